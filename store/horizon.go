@@ -119,7 +119,7 @@ func (h *horizon) shed() {
 		keep++
 	}
 	if keep < len(h.layers) {
-		h.layers = h.layers[:keep:keep]
+		h.layers = slices.Clone(h.layers[:keep]) // or their array would keep the others
 	}
 }
 

@@ -17,6 +17,10 @@ const (
 	partOverhead = 128
 	// keptLayers bounds the layers that stay for Hold beside the newest.
 	keptLayers = 4
+	// maxUnfiled is how many versions may wait for a reader before they are filed. Many
+	// at once take half the time, since the map stays in the processor's cache; these
+	// take about a millisecond.
+	maxUnfiled = 8192
 )
 
 // version is a row as one batch left it.
@@ -62,6 +66,9 @@ type layer struct {
 	rows  map[string]*version // the newest of each row, in place: a later one moves it
 	parts map[part][]*version // the same, for scans
 	bytes int64
+
+	unfiled [][]version // the newest batches, which rows and parts lack
+	waiting int         // versions in them
 }
 
 // newLayer begins a layer for about so many rows: a map that has to grow costs as
@@ -81,21 +88,51 @@ func (l *layer) add(index uint64, writes []write) {
 	defer l.mu.Unlock()
 	versions := make([]version, len(writes))
 	for i, w := range writes {
-		v := &versions[i]
+		versions[i] = version{write: w, index: index}
 		l.bytes += int64(len(w.row) + len(w.value) + layerOverhead)
-		if newest := l.rows[keyOf(w.row)]; newest != nil {
-			*v = *newest
-			*newest = version{w, index, v}
-			continue
-		}
-		*v = version{w, index, nil}
-		l.rows[keyOf(w.row)] = v
-		of := partOf(w.row)
-		if l.parts[of] == nil {
-			l.bytes += partOverhead
-		}
-		l.parts[of] = append(l.parts[of], v)
 	}
+	l.unfiled = append(l.unfiled, versions)
+	if l.waiting += len(versions); l.waiting >= maxUnfiled {
+		l.file()
+	}
+}
+
+// file enters the newest batches into rows and parts. Under mu.
+func (l *layer) file() {
+	for _, versions := range l.unfiled {
+		for i := range versions {
+			l.enter(&versions[i])
+		}
+	}
+	l.unfiled, l.waiting = l.unfiled[:0], 0
+}
+
+// enter makes a version the newest of its row.
+func (l *layer) enter(v *version) {
+	if newest := l.rows[keyOf(v.row)]; newest != nil {
+		*newest, *v = *v, *newest
+		newest.older = v
+		return
+	}
+	l.rows[keyOf(v.row)] = v
+	of := partOf(v.row)
+	list := l.parts[of]
+	if list == nil {
+		l.bytes += partOverhead
+	}
+	l.parts[of] = append(list, v)
+}
+
+// readLock is mu.RLock, once all that was added before is filed.
+func (l *layer) readLock() {
+	if l.mu.RLock(); l.waiting == 0 {
+		return
+	}
+	l.mu.RUnlock()
+	l.mu.Lock()
+	l.file()
+	l.mu.Unlock()
+	l.mu.RLock()
 }
 
 // size returns the bytes that it holds.
@@ -107,14 +144,14 @@ func (l *layer) size() int64 {
 
 // count returns the number of its rows.
 func (l *layer) count() int {
-	l.mu.RLock()
+	l.readLock()
 	defer l.mu.RUnlock()
 	return len(l.rows)
 }
 
 // get returns what an index sees of a row; ok is false if the layer does not say.
 func (l *layer) get(row []byte, index uint64) (w write, ok bool) {
-	l.mu.RLock()
+	l.readLock()
 	defer l.mu.RUnlock()
 	if v := l.rows[string(row)].at(index); v != nil {
 		return v.write, true
@@ -136,7 +173,7 @@ func (l *layer) all(index uint64) []write {
 // names returns the parts that may have rows of a prefix, from a row on,
 // ascending.
 func (l *layer) names(prefix, from string) (list []part) {
-	l.mu.RLock()
+	l.readLock()
 	defer l.mu.RUnlock()
 	least := partOf(from)
 	if len(prefix) >= partBytes {
@@ -158,7 +195,7 @@ func (l *layer) names(prefix, from string) (list []part) {
 // collect appends what an index sees of the rows of a part that have a prefix,
 // from a row on, in no order.
 func (l *layer) collect(list []write, p part, prefix, from string, index uint64) []write {
-	l.mu.RLock()
+	l.readLock()
 	defer l.mu.RUnlock()
 	list = slices.Grow(list, len(l.parts[p])) // most scans want the whole part
 	for _, newest := range l.parts[p] {

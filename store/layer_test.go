@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 )
 
 // TestOldViews: a view shows its index and nothing else, whatever reaches Badger
@@ -205,5 +207,16 @@ func TestLayerWalk(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Fatalf("prefix %q from %q at %d: got %q, want %q", prefix, from, index, got, want)
 		}
+	}
+}
+
+// If this fails, a store holds twice the memory: a layer stays after it has become a table.
+func TestSpilledLayerIsFreed(t *testing.T) {
+	s := open(t, t.TempDir())
+	apply(t, s, 0, 100, every(3))
+	l := weak.Make(s.db.Load().newest())
+	spill(t, s)
+	if runtime.GC(); l.Value() != nil {
+		t.Error("the layer is still in memory")
 	}
 }
