@@ -103,7 +103,7 @@ func (c *compaction) due() (list []int) {
 		list = append(list, l.Level)
 	}
 	if stale, _ := c.db.stale(); len(stale) > 0 {
-		list = append(list, len(levelsOf(c.db.bdb))-1)
+		list = append(list, len(c.db.levels)-1)
 	}
 	return list
 }
@@ -111,7 +111,7 @@ func (c *compaction) due() (list []int) {
 // flatten merges all that is there into the lowest level, where a deletion goes together
 // with what it deletes.
 func (c *compaction) flatten(ctx context.Context) error {
-	levels := levelsOf(c.db.bdb)
+	levels := c.db.levels
 	for i, l := range levels[:len(levels)-1] {
 		old := l.list()
 		there := func(t *table.Table) bool { return slices.Contains(old, t) }
@@ -157,7 +157,7 @@ func (c *compaction) merge(level int) error {
 		return c.db.fault()
 	}
 	defer func() { <-turns }()
-	if stalled.Load() > 0 && len(levelsOf(c.db.bdb)[0].list()) <= levelZeroUrgent {
+	if stalled.Load() > 0 && len(c.db.levels[0].list()) <= levelZeroUrgent {
 		return errLater // a store whose writers wait goes first
 	}
 	m := c.db.plan(level)

@@ -27,6 +27,7 @@ type database struct {
 	dir        string
 	conf       Config
 	bdb        *badger.DB
+	levels     []*level // of bdb
 	compaction compaction
 
 	writing sync.Mutex // one change of the newest layer at a time: the writer's, DeletePrefixes's, spill's
@@ -95,6 +96,7 @@ func openDatabase(dir string, conf Config, c *record) (*database, error) {
 	if db.bdb, err = openBadger(badgerOptions(dir, conf)); err != nil {
 		return nil, fmt.Errorf("store: open %s: %w", dir, err)
 	}
+	db.levels = levelsOf(db.bdb)
 	db.compaction.begin(db)
 	if c != nil {
 		if err = verifyRows(db.bdb, dir, *c); err != nil {

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
 )
@@ -32,6 +33,9 @@ func replaceTables(l *level, old, new []*table.Table) error
 
 //go:linkname deleteTables github.com/dgraph-io/badger/v4.(*levelHandler).deleteTables
 func deleteTables(l *level, old []*table.Table) error
+
+//go:linkname fetchIndex github.com/dgraph-io/badger/v4/table.(*Table).fetchIndex
+func fetchIndex(t *table.Table) *fb.TableIndex
 
 // level begins as Badger's levelHandler does (level_handler.go).
 type level struct {

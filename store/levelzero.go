@@ -19,7 +19,7 @@ var stalled atomic.Int32
 
 // crowded says whether level 0 takes no other table: each makes reads slower, and the next
 // merge larger.
-func (db *database) crowded() bool { return len(levelsOf(db.bdb)[0].list()) >= levelZeroStall }
+func (db *database) crowded() bool { return len(db.levels[0].list()) >= levelZeroStall }
 
 // awaitPlace waits until level 0 takes another table. The caller holds db.spilling.
 func (db *database) awaitPlace() error {

@@ -33,7 +33,7 @@ type merge struct {
 // of another the table below which least has to be written again for its size. That is
 // RocksDB's kMinOverlappingRatio. Of the lowest, what is stale is written again.
 func (db *database) plan(from int) *merge {
-	levels := levelsOf(db.bdb)
+	levels := db.levels
 	if from == len(levels)-1 {
 		stale, _ := db.stale()
 		if db.compaction.full.Load() { // one may fit
@@ -75,7 +75,7 @@ const staleShare = 8
 // together with what it hides, and no other merge may ever touch them. more says that
 // there are such tables, though it may be too early for all of them.
 func (db *database) stale() (list []*table.Table, more bool) {
-	levels, info := levelsOf(db.bdb), db.bdb.Levels()
+	levels, info := db.levels, db.bdb.Levels()
 	if info[len(info)-1].StaleDatSize == 0 {
 		return nil, false
 	}
@@ -210,7 +210,7 @@ func (m *merge) rest(worked time.Duration) {
 	if m.commits = commits.Load(); m.commits == before {
 		return
 	}
-	first := levelsOf(m.db.bdb)[0]
+	first := m.db.levels[0]
 	waiting := len(first.list())
 	if m.upper == first {
 		waiting -= len(m.top)

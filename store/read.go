@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -19,7 +18,7 @@ type reading struct {
 	own    []write
 }
 
-// rows returns the transaction that reads Badger. Most batches need none.
+// rows returns the transaction that scans Badger. Most batches need none.
 func (r *reading) rows() *badger.Txn {
 	if r.txn == nil {
 		r.txn = r.db.bdb.NewTransactionAt(r.index, false)
@@ -46,20 +45,9 @@ func (r *reading) get(row []byte) (value []byte, ok bool, err error) {
 			return w.value, !w.delete, nil
 		}
 	}
-	err = r.db.guard(func() error {
-		item, err := r.rows().Get(row)
-		switch {
-		case errors.Is(err, badger.ErrKeyNotFound):
-			value, ok = nil, false
-			return nil
-		case err != nil:
-			return fmt.Errorf("store: get: %w", err)
-		}
-		ok = true
-		return item.Value(func(v []byte) error { // a copy made for this item
-			value = v
-			return nil
-		})
+	err = r.db.unpanic(func() (err error) {
+		value, ok, err = r.db.lookup(row, r.index)
+		return err
 	})
 	return value, ok && err == nil, err
 }

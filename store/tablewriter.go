@@ -114,7 +114,7 @@ func (db *database) load(m Meta, rows func(put func(row, value []byte) error) er
 	if err != nil {
 		return errors.Join(err, w.remove())
 	}
-	levels := levelsOf(db.bdb)
+	levels := db.levels
 	lowest := len(levels) - 1
 	return (&merge{db: db, upper: levels[0], lower: levels[lowest], to: lowest}).install(w.tables)
 }
