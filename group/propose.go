@@ -5,76 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
-	"shardkv/internal/shard"
 )
 
 const (
-	// proposers is how many entries of client commands may be under way at once. An
-	// entry costs three syncs and some 300 µs of CPU on all replicas together, however
-	// few commands it carries. So while one is under way, the next leaves only once it
-	// holds fillCommands or fillBytes.
-	proposers    = 3
-	fillCommands = 64
-	fillBytes    = 256 << 10
-	// When the only entry under way is back, the clients that it answered are about to
-	// send again, and the next entry waits for them. If it left at once, they would
-	// miss it and travel in the one after that: two groups of clients that take turns,
-	// each in entries of half the size. The wait is half as long as the last entry took,
-	// so that a fast disk is not slowed down, and gatherBound at most.
-	gatherBound = time.Millisecond
-	// If a small entry took busyFactor times as long as the quickest one, processors or
-	// disks are busy, and fewer, larger entries are faster for everybody. Then the next
-	// entry waits busyWait times as long as the last one took, and busyBound at most.
-	busyFactor = 4
-	busyWait   = 2
-	busyBound  = 16 * time.Millisecond
-	// The time of the quickest entry is forgotten slowly, since the network between the
-	// voters may have changed: after leastFades entries it counts as e times as long.
-	leastFades = 10_000
-	// entryCommands and entryBytes bound the client commands of one entry, and their weight.
-	// What arrived together and is larger by itself has an entry to itself.
-	entryCommands = 256
-	entryBytes    = 1 << 20
-	// queueBytes bounds the batches that wait for an entry.
-	queueBytes = 32 << 20
-	// stampBound is how long they may wait for a new leader's first exchange of
+	// stampBound is how long batches may wait for a new leader's first exchange of
 	// clocks, which takes a round trip.
 	stampBound = time.Second
 	// MaxReplyBytes is how large the replies to one call of Execute grow, and those
 	// to one batch more: a few dozen GETDEL of large values would fit no message.
 	MaxReplyBytes = 4 << 20
 )
-
-// submission is a set of batches that arrived together; they share one entry.
-type submission struct {
-	raw      [][]byte
-	shards   []shard.ID // of raw
-	commands int
-	bytes    int
-	weight   int // bytes, and what the commands write beside them
-	replies  []machine.BatchReply
-	err      error
-	done     chan struct{} // closed once replies or err is set
-}
-
-// queue holds the submissions that no entry has taken yet.
-type queue struct {
-	mu       sync.Mutex
-	ready    sync.Cond
-	list     []*submission
-	commands int           // in list
-	bytes    int           // in list
-	flying   int           // entries under way
-	want     int           // commands worth waiting for; 0 = leave at once
-	timer    *time.Timer   // ends the wait for them
-	least    time.Duration // how long the quickest entry took lately
-	closed   bool
-}
 
 // Execute runs batches, in one entry, and returns their replies in order; those
 // beyond MaxReplyBytes are left out, and had by asking again, in doubt.
@@ -138,16 +82,7 @@ func (g *Group) execute(ctx context.Context, batches []machine.Batch) ([]machine
 
 // submit runs batches in one entry.
 func (g *Group) submit(ctx context.Context, batches []machine.Batch) ([]machine.BatchReply, error) {
-	s, start := &submission{done: make(chan struct{})}, time.Now()
-	for _, b := range batches {
-		raw := b.Append(make([]byte, 0, b.Size()))
-		s.raw, s.shards = append(s.raw, raw), append(s.shards, b.Shard)
-		s.commands += len(b.Commands)
-		s.bytes += len(raw)
-		for _, c := range b.Commands {
-			s.weight += c.Weight()
-		}
-	}
+	s, start := newSubmission(batches), time.Now()
 	if err := g.queue.put(s); err != nil {
 		return nil, err
 	}
@@ -161,135 +96,6 @@ func (g *Group) submit(ctx context.Context, batches []machine.Batch) ([]machine.
 		}
 		return nil, consensus.ErrInDoubt
 	}
-}
-
-func (q *queue) put(s *submission) error {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	switch {
-	case q.closed:
-		return ErrClosed
-	case q.bytes > 0 && q.bytes+s.bytes > queueBytes:
-		return consensus.ErrOverloaded
-	}
-	was := q.due()
-	q.list = append(q.list, s)
-	q.commands += s.commands
-	q.bytes += s.bytes
-	if !was && q.due() { // else there is nothing to do, or somebody is on it
-		q.cond().Signal()
-	}
-	return nil
-}
-
-func (q *queue) cond() *sync.Cond {
-	if q.ready.L == nil {
-		q.ready.L = &q.mu
-	}
-	return &q.ready
-}
-
-// remove takes a submission back that no entry has taken.
-func (q *queue) remove(s *submission) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for i, t := range q.list {
-		if t == s {
-			q.list = append(q.list[:i], q.list[i+1:]...)
-			q.commands -= s.commands
-			q.bytes -= s.bytes
-			return true
-		}
-	}
-	return false
-}
-
-// due says whether an entry should leave now.
-func (q *queue) due() bool {
-	switch {
-	case len(q.list) == 0:
-		return false
-	case q.commands >= fillCommands || q.bytes >= fillBytes:
-		return true
-	}
-	return q.flying == 0 && q.commands >= q.want
-}
-
-// take waits until an entry is due and returns as many submissions as fit it;
-// nil once the queue is closed. landed must follow.
-func (q *queue) take() []*submission {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for !q.due() && !q.closed {
-		q.cond().Wait()
-	}
-	commands, bytes, weight, n := 0, 0, 0, 0
-	for _, s := range q.list {
-		if weight += s.weight; n > 0 && (commands+s.commands > entryCommands || weight > entryBytes) {
-			break
-		}
-		commands, bytes, n = commands+s.commands, bytes+s.bytes, n+1
-	}
-	taken := slices.Clone(q.list[:n])
-	q.list = slices.Delete(q.list, 0, n)
-	q.commands -= commands
-	q.bytes -= bytes
-	if q.flying++; q.due() {
-		q.cond().Signal() // what had no room does not wait for the next submission
-	}
-	return taken
-}
-
-// landed notes that an entry is back: how many commands it had, and how long it took.
-// If no other is under way, the next one waits until its clients are here again, or
-// for a bounded time. telling: the entry was small and succeeded, so the time it took
-// tells how busy the machine is. The caller must call take next: nobody is woken here.
-func (q *queue) landed(commands int, took time.Duration, telling bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	wait := min(gatherBound, took/2)
-	if telling {
-		if q.least += q.least / leastFades; q.least == 0 || took < q.least {
-			q.least = took
-		}
-		if took > busyFactor*q.least {
-			wait = min(busyWait*took, busyBound)
-		}
-	}
-	if q.flying--; q.flying == 0 && q.commands < fillCommands {
-		q.want = commands + q.commands
-		if q.timer == nil {
-			q.timer = time.AfterFunc(wait, q.gathered)
-		} else {
-			q.timer.Reset(wait)
-		}
-	}
-}
-
-// gathered ends the wait for more.
-func (q *queue) gathered() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.want = 0; q.due() {
-		q.cond().Signal()
-	}
-}
-
-// close refuses what waits and what still comes.
-func (q *queue) close() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.closed = true
-	for _, s := range q.list {
-		s.finish(nil, ErrClosed)
-	}
-	q.list, q.commands, q.bytes = nil, 0, 0
-	q.cond().Broadcast()
-}
-
-func (s *submission) finish(replies []machine.BatchReply, err error) {
-	s.replies, s.err = replies, err
-	close(s.done)
 }
 
 // propose is one of the loops that turn submissions into entries.

@@ -17,7 +17,7 @@ func commands(n int) *submission {
 }
 
 // TestGather: after an entry the next one waits for those whom it answered, for
-// as long as half of its way but never longer than the bound, unless the machine is
+// twice as long as it took but never longer than the bound, unless the machine is
 // busy, and an entry that is full, or the first of all, does not wait.
 func TestGather(t *testing.T) {
 	for _, c := range []struct {
@@ -29,13 +29,13 @@ func TestGather(t *testing.T) {
 		back    int           // commands that come at once after it
 		want    time.Duration // that the next one waits
 	}{
-		{"all are back", time.Millisecond, 10 * time.Millisecond, true, 3, 8, 0},
-		{"some stay away", 0, 10 * time.Millisecond, true, 3, 7, gatherBound},
-		{"a busy machine", time.Millisecond, 5 * time.Millisecond, true, 3, 7, 10 * time.Millisecond},
-		{"a large entry", time.Millisecond, 10 * time.Millisecond, false, 3, 7, gatherBound},
-		{"a hanging one", time.Millisecond, time.Second, true, 3, 7, busyBound},
-		{"hosts far apart", 9 * time.Millisecond, 10 * time.Millisecond, true, 3, 7, gatherBound},
-		{"a short way", 0, 600 * time.Microsecond, true, 3, 7, 300 * time.Microsecond},
+		{"most are back", time.Millisecond, 10 * time.Millisecond, true, 3, 6, 0},
+		{"some stay away", 0, 10 * time.Millisecond, true, 3, 5, gatherBound},
+		{"a busy machine", time.Millisecond, 5 * time.Millisecond, true, 3, 5, 10 * time.Millisecond},
+		{"a large entry", time.Millisecond, 10 * time.Millisecond, false, 3, 5, gatherBound},
+		{"a hanging one", time.Millisecond, time.Second, true, 3, 5, busyBound},
+		{"hosts far apart", 9 * time.Millisecond, 10 * time.Millisecond, true, 3, 5, gatherBound},
+		{"a short way", 0, 600 * time.Microsecond, true, 3, 5, 1200 * time.Microsecond},
 		{"enough for an entry", time.Millisecond, 10 * time.Millisecond, true, fillCommands, 1, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {

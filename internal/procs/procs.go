@@ -38,6 +38,7 @@ const (
 
 var (
 	tasks atomic.Int32             // that asked for several processors
+	alone atomic.Bool              // follow has chosen one processor
 	turn  = make(chan struct{}, 1) // one has begun or ended
 )
 
@@ -78,6 +79,16 @@ func done() {
 	}
 }
 
+// CatchUp lets goroutines go first for which something has arrived from the network. It is
+// for who is about to send a batch that they may add to: with one processor nobody has
+// looked at the network for as long as there was something to do.
+func CatchUp() {
+	if alone.Load() {
+		awaitPoll()
+		runtime.Gosched()
+	}
+}
+
 // load is what was seen of it.
 type load struct {
 	quiet int // looks in a row at which one processor was enough
@@ -102,6 +113,7 @@ func follow(ctx context.Context) {
 	many := max(least, runtime.GOMAXPROCS(0))
 	runtime.GOMAXPROCS(many)
 	defer runtime.SetDefaultGOMAXPROCS()
+	defer alone.Store(false)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	var seen load
@@ -121,5 +133,6 @@ func follow(ctx context.Context) {
 			}
 		}
 		runtime.GOMAXPROCS(want) // costs nothing where it is so
+		alone.Store(want == 1)
 	}
 }

@@ -5,3 +5,5 @@ package procs
 func letOthersFinish() {}
 
 func restMonitor() {}
+
+func awaitPoll() {}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"shardkv/internal/socket"
 )
 
 // Request is one command as a client sent it.
@@ -221,21 +223,11 @@ func (r *Reader) account() {
 // readFD reads from a non-blocking descriptor; false makes the runtime wait for
 // it to be readable, for which an empty buffer goes back to the pool.
 func (r *Reader) readFD(fd uintptr) bool {
-	for {
-		n, err := syscall.Read(int(fd), r.space())
-		switch err {
-		case nil:
-			r.n = n
-			return true
-		case syscall.EINTR:
-		case syscall.EAGAIN:
-			r.release(false)
-			return false
-		default:
-			r.fail = err
-			return true
-		}
+	if r.n, r.fail = socket.Read(fd, r.space()); r.fail == syscall.EAGAIN {
+		r.release(false)
+		return false
 	}
+	return true
 }
 
 // space returns where to read to: the free end of the buffer, after making

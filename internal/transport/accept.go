@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"shardkv/internal/socket"
 )
 
 // accept takes connections until Close.
@@ -87,7 +89,7 @@ func (t *Transport) shake(conn net.Conn) error {
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	return hand(&namedConn{Conn: conn, remote: nodeAddr{p.From.Node, conn.RemoteAddr().String()}})
+	return hand(&namedConn{Conn: socket.Wrap(conn), remote: nodeAddr{p.From.Node, conn.RemoteAddr().String()}})
 }
 
 // receiver finds who takes the connection.
@@ -137,7 +139,7 @@ func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 		}
 		return nil, fmt.Errorf("node %s at %s: %w", p.Target, addr, err)
 	}
-	return &namedConn{Conn: conn, remote: nodeAddr{remote.Node, addr}}, nil
+	return &namedConn{Conn: socket.Wrap(conn), remote: nodeAddr{remote.Node, addr}}, nil
 }
 
 func (t *Transport) present(conn net.Conn, p preface) (Identity, error) {

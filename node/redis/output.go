@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"shardkv/internal/socket"
 )
 
 // errSlow is why a client that does not read was cut off.
@@ -118,18 +120,9 @@ func (o *output) writeNow(p []byte) ([]byte, error) {
 // writeFD writes to a non-blocking descriptor until it is full; it never makes
 // the runtime wait.
 func (o *output) writeFD(fd uintptr) bool {
-	for len(o.now) > 0 {
-		n, err := syscall.Write(int(fd), o.now)
-		switch err {
-		case nil:
-			o.now = o.now[n:]
-		case syscall.EINTR:
-		case syscall.EAGAIN:
-			return true
-		default:
-			o.fail = err
-			return true
-		}
+	n, err := socket.Write(fd, o.now)
+	if o.now = o.now[n:]; err != syscall.EAGAIN {
+		o.fail = err
 	}
 	return true
 }

@@ -1,0 +1,11 @@
+//go:build !linux || race
+
+package socket
+
+import "syscall"
+
+// The race detector learns from these two that a write comes before its read.
+
+func receive(fd uintptr, p []byte) (int, error) { return syscall.Read(int(fd), p) }
+
+func send(fd uintptr, p []byte) (int, error) { return syscall.Write(int(fd), p) }
