@@ -84,8 +84,14 @@ func kept(replies []byte) []byte {
 	if len(replies) > maxKept {
 		return nil
 	}
+	if bytes.Equal(replies, oneOK) {
+		return oneOK
+	}
 	return slices.Clone(replies)
 }
+
+// oneOK is the replies to a lone SET. Records share it, so it is in the processor's cache.
+var oneOK = appendReplies(nil, []kv.Reply{{Kind: kv.Status, Data: []byte("OK")}})
 
 // remembered returns the replies to the newest batch of a lane.
 func (m *Machine) remembered(tx Tx, b *Batch, rec *shard.Record) []kv.Reply {

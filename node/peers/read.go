@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"shardkv/group"
 	"shardkv/group/machine"
@@ -74,8 +75,10 @@ func readReads(r *wire.Reader) (shard.GID, []group.Read) {
 	gid := shard.ReadGID(r)
 	n := bounded(r, 3, maxReads)
 	reads := make([]group.Read, 0, n)
+	args := make([][]byte, 0, n)
 	for range n {
-		read := group.Read{Shard: shard.ReadID(r), Command: kv.ReadCommand(r)}
+		read := group.Read{Shard: shard.ReadID(r)}
+		read.Command, args = kv.ReadCommandIn(args, r)
 		if r.Err() == nil && read.Command.IsWrite() {
 			r.Fail("%s is no read", read.Command.Name())
 		}
@@ -89,7 +92,11 @@ func readReads(r *wire.Reader) (shard.GID, []group.Read) {
 
 // appendReadReplies writes replies, of which a group gives no more than fit a message.
 func appendReadReplies(b []byte, replies []group.ReadReply) []byte {
-	b = binary.AppendUvarint(b, uint64(len(replies)))
+	size := binary.MaxVarintLen32
+	for i := range replies {
+		size += 1 + replies[i].Reply.Size()
+	}
+	b = binary.AppendUvarint(slices.Grow(b, size), uint64(len(replies)))
 	for _, reply := range replies {
 		b = append(b, byte(reply.Code))
 		if reply.Code == machine.OK {

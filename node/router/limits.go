@@ -21,12 +21,6 @@ const (
 	// MaxMerged bounds the values of an MGET over several shards, in bytes.
 	MaxMerged = 64 << 20
 
-	// fillWrites is how many batches a message to another node holds at least while one
-	// is on its way. Fewer gain little by leaving: the leader has them wait for the entry
-	// of those before. But nobody waits longer than fillFor for a message that hangs.
-	fillWrites = 4
-	fillFor    = 10 * time.Millisecond
-
 	mgetTurn        = 128                    // keys of such an MGET that are read together: twice MaxMerged at most
 	commandOverhead = 256                    // what a waiting command costs beside its bytes
 	attemptTimeout  = 2 * time.Second        // an attempt without an answer for that long is in doubt

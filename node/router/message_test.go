@@ -70,13 +70,12 @@ func TestBatchLimits(t *testing.T) {
 	}
 }
 
-// While a message is on its way to another node the next one fills with the batches of
-// some lanes, and while a few are with those of many; a lane has one batch on its way per
-// shard. One that waits alone leaves once a message is back.
+// While a few messages are on their way to another node the next one fills with the batches
+// of many lanes; a lane has one batch on its way per shard.
 func TestCoalescing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		const delay = fillFor / 2
+		const delay = 5 * time.Millisecond
 		f.fate = func(int, attempt) fate { return fate{delay: delay} }
 		r := open(t, f, func(c *Config) { c.Lanes = 64 })
 		defer end(t, r)
@@ -90,7 +89,7 @@ func TestCoalescing(t *testing.T) {
 		for _, c := range calls {
 			sizes = append(sizes, len(c.batches))
 		}
-		if want := []int{1, fillWrites, fillWrites, fillWrites, 63 - 3*fillWrites}; !slices.Equal(sizes, want) {
+		if want := []int{1, 1, 1, 1, 64 - remoteFlights}; !slices.Equal(sizes, want) {
 			t.Fatalf("messages of %v batches, want %v", sizes, want)
 		}
 		for i := range 64 { // now all on one lane
@@ -108,15 +107,6 @@ func TestCoalescing(t *testing.T) {
 		if len(calls) != 2 || len(calls[1].batches) != 1 || len(calls[1].batches[0].Commands) != 63 {
 			t.Fatalf("%d messages", len(calls))
 		}
-		begin := time.Now()
-		for range 2 {
-			wg.Go(func() { expect(t, do(t, r.Conn(), "SET "+key(1, "k")+" x"), "OK") })
-			synctest.Wait()
-		}
-		wg.Wait()
-		if took := time.Since(begin); took != 2*delay {
-			t.Errorf("two clients took %v", took)
-		}
 	})
 }
 
@@ -133,7 +123,7 @@ func TestNoWriteWaitsForASlowMessage(t *testing.T) {
 		synctest.Wait()
 		begin := time.Now()
 		expect(t, do(t, r.Conn(), "SET "+key(1, "l")+" x"), "OK")
-		if took := time.Since(begin); took != fillFor {
+		if took := time.Since(begin); took != 0 {
 			t.Errorf("a write behind it took %v", took)
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"shardkv/internal/shard"
 )
@@ -17,7 +16,6 @@ type outbox struct {
 	writes line[*queue]
 	reads  line[*segment]
 	near   line[*segment] // reads for this node's replica, which does not lead
-	looks  bool           // a timer looks at the writes again; writes.mu is held
 	tenure atomic.Pointer[tenure]
 	turns  windows // of what replicas read that do not lead
 	others targets
@@ -50,9 +48,8 @@ type line[T any] struct {
 	mu      sync.Mutex
 	list    []T
 	flights int
-	last    time.Time // when a sender last took some
-	claimed bool      // one of the senders has yet to take what is in the list
-	rest    bool      // a message had no room for what is in the list
+	claimed bool // one of the senders has yet to take what is in the list
+	rest    bool // a message had no room for what is in the list
 }
 
 func (l *line[T]) put(item T) {
@@ -85,7 +82,6 @@ func (l *line[T]) take(to []T, n int) []T {
 		l.flights--
 		return to
 	}
-	l.last = time.Now()
 	to = append(to, l.list[:n]...)
 	rest := copy(l.list, l.list[n:])
 	clear(l.list[rest:])
@@ -118,32 +114,14 @@ func (o *outbox) claim(k kind) bool {
 		limit = localFlights
 	}
 	switch {
-	case k == writing && limit == localFlights:
-		return o.writes.claim(limit, nil)
 	case k == writing:
-		return o.writes.claim(limit, func(list []*queue) bool { return len(list) >= fillWrites || o.slow() })
+		return o.writes.claim(limit, nil)
 	case limit == localFlights:
 		return o.line(k).claim(limit, nil)
 	case o.r.cfg.Balance != ToLeader: // they go to several nodes
 		return o.reads.claim(limit*max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
 	}
 	return o.reads.claim(limit, fillMessage)
-}
-
-// slow says whether the last message of writes has been away for so long that others do
-// not wait for it; if not, they are looked at again when it has. writes.mu is held.
-func (o *outbox) slow() bool {
-	left := time.Until(o.writes.last.Add(fillFor))
-	if left > 0 && !o.looks {
-		o.looks = true
-		time.AfterFunc(left, func() {
-			o.writes.mu.Lock()
-			o.looks = false
-			o.writes.mu.Unlock()
-			o.kick(writing)
-		})
-	}
-	return left <= 0
 }
 
 // fillMessage says whether segments hold fillReads reads.
@@ -167,12 +145,12 @@ func (o *outbox) line(k kind) *line[*segment] {
 
 // once sends one message; false if there was none, then the flight has ended.
 func (o *outbox) once(k kind, loop bool) bool {
+	// Clients whose commands have arrived go first: those then cost no message of
+	// their own, and reads on the leader's node no probe.
+	runtime.Gosched()
 	if k == writing {
 		return o.sendWrites(loop)
 	}
-	// Clients whose commands have arrived go first: their reads then cost no
-	// message of their own, and on the leader's node no probe.
-	runtime.Gosched()
 	return o.sendReads(k, loop)
 }
 
