@@ -13,10 +13,9 @@ import (
 // works: io_submit(2), whose end is told through an eventfd(2) that the runtime polls.
 // One write at a time.
 type async struct {
-	context uintptr // aio_context_t
-	done    *os.File
+	context uintptr  // aio_context_t
+	done    *os.File // never read: the runtime is told of each change of its count
 	block   *iocb
-	count   [8]byte // read from done; of no interest
 }
 
 // iocb is struct iocb of linux/aio_abi.h, without names for what stays zero.
@@ -63,15 +62,26 @@ func newAsync() *async {
 func (a *async) write(fd uintptr, b []byte, off int64) (begun bool, err error) {
 	c := a.block
 	c.fd, c.buf, c.bytes, c.offset = uint32(fd), uint64(uintptr(unsafe.Pointer(&b[0]))), uint64(len(b)), off
-	if n, _, _ := unix.Syscall(unix.SYS_IO_SUBMIT, a.context, 1, uintptr(unsafe.Pointer(&c))); int(n) != 1 {
+	poll, err := a.done.SyscallConn()
+	if err != nil {
 		return false, nil
 	}
-	// Whatever becomes of this, the next call returns no sooner than the write has ended:
-	// until then b is the kernel's.
-	_, _ = a.done.Read(a.count[:])
 	var e ioEvent
 	n, errno := uintptr(0), unix.EINTR
-	for errno == unix.EINTR {
+	// Begun inside, its end cannot come before the runtime listens.
+	_ = poll.Read(func(uintptr) (over bool) {
+		if !begun {
+			taken, _, _ := unix.Syscall(unix.SYS_IO_SUBMIT, a.context, 1, uintptr(unsafe.Pointer(&c)))
+			begun = taken == 1
+			return !begun
+		}
+		n, _, _ = unix.RawSyscall6(unix.SYS_IO_GETEVENTS, a.context, 0, 1, uintptr(unsafe.Pointer(&e)), 0, 0)
+		return n != 0
+	})
+	if !begun {
+		return false, nil
+	}
+	for n != 1 && errno == unix.EINTR { // whatever became of polling, b is the kernel's until the end
 		n, _, errno = unix.Syscall6(unix.SYS_IO_GETEVENTS, a.context, 1, 1, uintptr(unsafe.Pointer(&e)), 0, 0)
 	}
 	runtime.KeepAlive(b)

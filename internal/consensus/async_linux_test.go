@@ -20,17 +20,17 @@ func TestAsync(t *testing.T) {
 		}
 	}()
 	d := &files.direct
-	if !d.open(w.(*segmentFile)) || d.async == nil {
+	if !d.open(w.(*segmentFile)) || d.writer.async == nil {
 		t.Logf("no asynchronous direct I/O here")
 		return
 	}
 	for i := range 3 {
-		if begun, err := d.async.write(d.file.Fd(), d.blocks[:diskBlock], int64(i*diskBlock)); !begun || err != nil {
+		if begun, err := d.writer.async.write(d.file.Fd(), d.blocks[:diskBlock], int64(i*diskBlock)); !begun || err != nil {
 			t.Fatalf("write %d: begun %v, %v", i, begun, err)
 		}
 	}
 	_, plain := d.file.WriteAt(d.blocks[1:], 0) // tmpfs takes even that
-	if begun, err := d.async.write(d.file.Fd(), d.blocks[1:], 0); begun && (err == nil) != (plain == nil) {
+	if begun, err := d.writer.async.write(d.file.Fd(), d.blocks[1:], 0); begun && (err == nil) != (plain == nil) {
 		t.Errorf("an odd write ends with %v, by a plain call with %v", err, plain)
 	}
 }

@@ -16,7 +16,7 @@ const (
 	diskBlock = 4 << 10
 	// directBytes is how much an append may touch to be written directly. Go gives
 	// memory of this size pages of its own.
-	directBytes = 64 << 10
+	directBytes = 256 << 10
 )
 
 // direct writes small appends past the kernel's cache: one call that ends when they
@@ -34,7 +34,7 @@ type direct struct {
 	at      int64        // where blocks begin in the segment
 	n       int          // bytes in blocks, zeros follow; 0 = the segment is not written directly now
 	refused bool         // the file system does not take it
-	async   *async       // nil = the kernel has none
+	writer  blockWriter
 }
 
 // wholeBlocks rounds up.
@@ -77,7 +77,7 @@ func (d *direct) open(f *segmentFile) bool {
 		d.file.Close() // all that it wrote is durable
 	}
 	if d.blocks == nil {
-		d.blocks, d.async = make([]byte, directBytes), newAsync()
+		d.blocks = make([]byte, directBytes)
 	}
 	d.of, d.file, d.n = f, file, 0
 	return true
@@ -86,7 +86,7 @@ func (d *direct) open(f *segmentFile) bool {
 // write makes durable what was taken.
 func (d *direct) write() error {
 	b := d.blocks[:wholeBlocks(d.n)]
-	err := d.put(b)
+	err := d.writer.write(d.file, b, d.at)
 	if !errors.Is(err, syscall.EINVAL) {
 		return err
 	}
@@ -95,23 +95,6 @@ func (d *direct) write() error {
 		return err
 	}
 	return datasync(d.of.File)
-}
-
-// put writes whole blocks. With one processor, a call that waits for the disk would stop
-// all goroutines, so the write is asynchronous then. Where the kernel has no such writes,
-// each asks for several processors, also while there are some: they would go otherwise.
-func (d *direct) put(b []byte) error {
-	one := runtime.GOMAXPROCS(0) == 1
-	if one && d.async != nil {
-		if begun, err := d.async.write(d.file.Fd(), b, d.at); begun {
-			return err
-		}
-	}
-	if one || d.async == nil {
-		defer procs.Spread()()
-	}
-	_, err := d.file.WriteAt(b, d.at)
-	return err
 }
 
 // read reads from f what was appended, durable or not.
@@ -130,14 +113,6 @@ func (d *direct) read(f *segmentFile, b []byte, off int64) (int, error) {
 	return n, err
 }
 
-// close is for when no write is under way.
-func (d *direct) close() error {
-	if d.async == nil {
-		return nil
-	}
-	return d.async.close()
-}
-
 // leave is for a segment that is closed.
 func (d *direct) leave(f *segmentFile) error {
 	d.mu.Lock()
@@ -148,4 +123,36 @@ func (d *direct) leave(f *segmentFile) error {
 	err := d.file.Close()
 	d.of, d.file, d.n = nil, nil, 0
 	return err
+}
+
+// blockWriter writes to files that are open for direct writes, one write at a time.
+type blockWriter struct {
+	once  sync.Once
+	async *async // nil = the kernel has none
+}
+
+// write writes whole blocks. With one processor, a call that waits for the disk would stop
+// all goroutines, so the write is asynchronous then. Where the kernel has no such writes,
+// each asks for several processors, also while there are some: they would go otherwise.
+func (d *blockWriter) write(f *os.File, b []byte, off int64) error {
+	d.once.Do(func() { d.async = newAsync() })
+	one := runtime.GOMAXPROCS(0) == 1
+	if one && d.async != nil {
+		if begun, err := d.async.write(f.Fd(), b, off); begun {
+			return err
+		}
+	}
+	if one || d.async == nil {
+		defer procs.Spread()()
+	}
+	_, err := f.WriteAt(b, off)
+	return err
+}
+
+// close is for when no write is under way.
+func (d *blockWriter) close() error {
+	if d.async == nil {
+		return nil
+	}
+	return d.async.close()
 }

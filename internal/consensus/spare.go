@@ -23,7 +23,8 @@ const (
 	zeroWorth = 64 << 10
 )
 
-var zeros [zeroChunk]byte
+// zeros are on the heap, which aligns them for direct writes.
+var zeros = sync.OnceValue(func() []byte { return make([]byte, zeroChunk) })
 
 // spare is the next segment. It is zeroed while the one before is filled, and
 // no faster than that: written at once it would hold up the appends.
@@ -32,6 +33,7 @@ type spare struct {
 	size uint64 // of a segment, in bytes
 	log  *slog.Logger
 
+	writer  blockWriter // of the goroutine that zeroes
 	work    sync.WaitGroup
 	mu      sync.Mutex
 	filled  uint64 // bytes of the segment that is appended to
@@ -63,8 +65,7 @@ func (s *spare) follow(end uint64, worth bool) {
 	}
 }
 
-// catchUp zeroes a chunk at a time until the target is reached. It does not ask for more
-// processors (procs.Spread): half of the time there would be several, for a sync now and then.
+// catchUp zeroes a chunk at a time until the target is reached.
 func (s *spare) catchUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,10 +89,23 @@ func (s *spare) extend(from, to uint64) error {
 			return leaveNone(s.path, err)
 		}
 	}
+	if s.zeroDirectly(from, to) == nil {
+		return nil
+	}
 	if err := writeZeros(s.path, from, to); err != nil {
 		return leaveNone(s.path, err)
 	}
 	return nil
+}
+
+// zeroDirectly is writeZeros for one chunk, without filling the kernel's cache or holding
+// a processor. Not every file system takes it.
+func (s *spare) zeroDirectly(from, to uint64) error {
+	f, err := openDirect(s.path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.writer.write(f, zeros()[:to-from], int64(from)), f.Close())
 }
 
 // become gives the spare its name in the log if it is ready. Late, it should
@@ -117,7 +131,7 @@ func (s *spare) close() error {
 	s.closed = true
 	s.mu.Unlock()
 	s.work.Wait()
-	return leaveNone(s.path, nil)
+	return leaveNone(s.path, s.writer.close())
 }
 
 // reserve makes the file with all its blocks: a full disk is known at once, and
@@ -137,7 +151,7 @@ func writeZeros(path string, from, to uint64) error {
 		return err
 	}
 	for ; from < to && err == nil; from += zeroChunk {
-		_, err = f.WriteAt(zeros[:min(zeroChunk, to-from)], int64(from))
+		_, err = f.WriteAt(zeros()[:min(zeroChunk, to-from)], int64(from))
 	}
 	if err == nil {
 		err = f.Sync()
