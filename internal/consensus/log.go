@@ -69,8 +69,8 @@ type entryLog struct {
 	cut func(hi, last uint64) uint64
 
 	syncing  *syncing
-	ahead    func([]*raft.Log) bool // says whether entries may be sent while they are synced; nil = never
-	appended func(newest uint64)    // told of each append, before the library sends it; nil = nobody
+	ahead    func([]*raft.Log) bool         // says whether entries may be sent while they are synced; nil = never
+	appended func(newest uint64, bytes int) // told of each append, before the library sends it; nil = nobody
 }
 
 func newEntryLog(store raft.LogStore, g *guard, b Bounds, stored func(time.Duration, int, int), size int64) (*entryLog, error) {
@@ -180,7 +180,7 @@ func (e *entryLog) StoreLogs(logs []*raft.Log) error {
 	e.recent.add(logs)
 	e.weights.add(logs)
 	if e.appended != nil {
-		e.appended(logs[len(logs)-1].Index)
+		e.appended(logs[len(logs)-1].Index, size)
 	}
 	if !left {
 		durable(nil)

@@ -168,12 +168,12 @@ func TestTransferWaitsForNoRest(t *testing.T) {
 			w.propose(l, "x")
 			pass(time.Millisecond)
 			w.propose(l, "y")
-			pass(spareRest)
+			pass(spareStep)
 			to, start := w.others(l)[i%2], time.Now()
 			if err := l.Transfer(context.Background(), to); err != nil {
 				t.Fatal(err)
 			}
-			if took := time.Since(start); took > 4*spareRest {
+			if took := time.Since(start); took > 4*spareStep {
 				t.Errorf("handed over to %s in %v", to, took)
 			}
 			l = w.leader(l.c.ID)

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -95,6 +96,7 @@ func (r *Replica) IndexFor(w Witness) (index uint64, ok bool) {
 func (r *Replica) probes() {
 	g := &r.reads
 	for {
+		runtime.Gosched() // who is about to read shares this round
 		g.mu.Lock()
 		now := g.next
 		g.next = nil

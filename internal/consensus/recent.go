@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"sort"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -158,6 +159,20 @@ func (w *weights) bytes() int64 {
 		return 0
 	}
 	return w.total - w.marks[0].sum
+}
+
+// between is the weight of the entries above lo and up to hi, give or take a step and an
+// entry.
+func (w *weights) between(lo, hi uint64) int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	upTo := func(index uint64) int64 {
+		if i := sort.Search(len(w.marks), func(i int) bool { return w.marks[i].index >= index }); i < len(w.marks) {
+			return w.marks[i].sum
+		}
+		return w.total
+	}
+	return max(upTo(hi)-upTo(lo), 0)
 }
 
 // trailing is how many of the newest entries weigh at most maxBytes, up to

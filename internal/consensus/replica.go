@@ -170,7 +170,7 @@ func openLog(dir string, c Config, meta *metaStore) (*wal.WAL, *segmentFiles, er
 	}
 	meta.wait = files.syncing.wait
 	log, err := wal.Open(dir, wal.WithSegmentSize(c.Bounds.SegmentBytes), wal.WithLogger(newLogger(c.Log)),
-		wal.WithSegmentFiler(segment.NewFiler(dir, files)), wal.WithMetaStore(meta))
+		wal.WithSegmentFiler(filer{segment.NewFiler(dir, files)}), wal.WithMetaStore(meta))
 	if errors.Is(err, wal.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
@@ -274,7 +274,7 @@ func (r *Replica) launch() (err error) {
 		NoLegacyTelemetry:        true,
 		Logger:                   newLogger(r.c.Log),
 	}
-	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left)
+	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left, r.awaitMachine)
 	r.trans.leads, r.trans.voters, r.trans.down, r.journal.appended = r.leads, r.voterIDs, r.life.down, r.trans.appended
 	rf, err := raft.NewRaft(conf, r.fsm, r.journal, stableStore{r.wal, r.guard}, r.snaps, r.trans)
 	if err != nil {

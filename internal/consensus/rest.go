@@ -52,7 +52,7 @@ func (t *transport) untilBeat(p progress) time.Duration { return time.Until(p.se
 func (t *transport) restAppend(id raft.ServerID, term uint64) (leftOut bool) {
 	t.mu.Lock()
 	p := t.peers[id]
-	if t.term != term || p.commit < p.match || p.match != t.newest {
+	if t.term != term || p.commit < p.match || p.match != t.newest.index {
 		t.mu.Unlock()
 		return true
 	}
@@ -83,29 +83,44 @@ func (t *transport) due(sent time.Time) time.Time {
 
 // appended is called after each append to our own log: it ends the rest of those that
 // wait for something to tell.
-func (t *transport) appended(newest uint64) {
+func (t *transport) appended(newest uint64, bytes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.newest = newest
+	t.newest = logEnd{newest, t.newest.bytes + int64(bytes)}
 	if t.more != nil {
 		close(t.more)
 		t.more = nil
 	}
 }
 
+// A follower is spare while a majority has the log without it. It then rests, and what comes
+// meanwhile reaches it in one append, with one message, one sync and one transaction of its
+// store; each entry by itself would cost that.
 const (
-	// spareRest is how long a follower rests after an append that a majority did not need
-	// it for. What comes meanwhile reaches it in one append, with one message, one sync
-	// and one transaction of its store; each entry by itself would cost that.
-	spareRest = 5 * time.Millisecond
-	// spareLag is how many entries it may lack to rest: who has to catch up does not.
-	spareLag = 8
+	// spareStep is how long it rests before the leader looks whether it is still spare; on a
+	// busy machine twice as long as its append took. If another follower falls silent, an
+	// entry waits for two steps at most.
+	spareStep = 4 * time.Millisecond
+	// spareRest bounds the whole rest, and half of it a step.
+	spareRest = 50 * time.Millisecond
+	// spareLag and spareBytes are how much it may lack to rest: no more than goes into one
+	// append that is written directly. Who has to catch up does not rest.
+	spareLag   = maxAppendEntries / 2
+	spareBytes = directBytes / 2
+	// readersStay is for how long followers rest one step only after one has served reads.
+	readersStay = time.Second
 )
 
-// spare says whether a majority of the voters has the log up to an index without a
-// follower. It is asked before that one's own answer is noted: of two that answer at once
-// none is spare.
-func (t *transport) spare(id raft.ServerID, term, index uint64) bool {
+// logEnd is how far our own log has come.
+type logEnd struct {
+	index uint64 // of the entry that it was given last
+	bytes int64  // that it was given since it was opened
+}
+
+// spare says whether a follower that has the log up to match may rest: it lacks little, and
+// a majority of the voters has the log up to index without it. It is first asked before
+// that one's own answer is noted: of two that answer at once none is spare.
+func (t *transport) spare(id raft.ServerID, term, match, index uint64) bool {
 	if !t.leads(term) || t.urgent.Load() > 0 {
 		return false
 	}
@@ -118,13 +133,41 @@ func (t *transport) spare(id raft.ServerID, term, index uint64) bool {
 			have++
 		}
 	}
-	return t.term == term && t.newest <= index+spareLag && 2*have > len(voters)
+	return t.term == term && t.newest.index <= match+spareLag && 2*have > len(voters)
 }
 
-// restSpare holds back the answer of a spare follower.
-func (t *transport) restSpare() {
-	select {
-	case <-time.After(spareRest):
-	case <-t.down:
+// restSpare holds back the answer of a spare follower, whose append up to match took so
+// long, while the others take each entry within a step.
+func (t *transport) restSpare(id raft.ServerID, term, match uint64, took time.Duration) {
+	step := min(max(spareStep, 2*took), spareRest/2)
+	begin, _ := t.end()
+	before := begin
+	for i := range spareRest / step {
+		select {
+		case <-time.After(step):
+		case <-t.down:
+			return
+		}
+		now, read := t.end()
+		idle := i > 0 && now == begin // there is nothing to gather, and a commit to tell
+		if idle || read || now.bytes-begin.bytes > spareBytes || !t.spare(id, term, match, before.index) {
+			return
+		}
+		before = now
 	}
+}
+
+// end returns the end of our own log, and whether readers wait for followers to reach it.
+func (t *transport) end() (end logEnd, read bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.newest, time.Since(t.read) < readersStay
+}
+
+// FollowerReads tells a leader that a follower serves reads, so that for a while none is
+// left far behind.
+func (r *Replica) FollowerReads() {
+	r.trans.mu.Lock()
+	defer r.trans.mu.Unlock()
+	r.trans.read = time.Now()
 }

@@ -23,7 +23,7 @@ func newResting(t *testing.T) resting {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tr := newTransport(c, new(syncing), func(uint64) bool { return false }, func(uint64) bool { return false })
+	tr := newTransport(c, new(syncing), func(uint64) bool { return false }, func(uint64) bool { return false }, func() bool { return true })
 	t.Cleanup(func() { tr.Close() })
 	return resting{tr, t}
 }
@@ -76,7 +76,7 @@ func TestAppendsRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, leads := newResting(t), true
 		r.leads = func(uint64) bool { return leads }
-		r.appended(1)
+		r.appended(1, 0)
 		for range 20 {
 			r.hear(1)
 			r.expect("idle", 1, true, r.quiet/2, 2*r.quiet)
@@ -88,7 +88,7 @@ func TestAppendsRest(t *testing.T) {
 		r.hear(1)
 		go func() {
 			pass(time.Millisecond)
-			r.appended(2)
+			r.appended(2, 0)
 		}()
 		r.expect("an entry comes", 1, false, time.Millisecond, time.Millisecond)
 		r.expect("there is an entry to send", 1, false, 0, 0)
@@ -151,11 +151,40 @@ func TestSpareFollowerRests(t *testing.T) {
 		followers := w.others(l)
 		slices.SortFunc(followers, func(a, b string) int { return int(appends[a].Load() - appends[b].Load()) })
 		spare, quick := appends[followers[0]].Load(), appends[followers[1]].Load()
-		if quick < 80 || spare > 40 {
+		if quick < 80 || spare > 10 {
 			t.Errorf("100 entries took %d appends of one follower and %d of the other", quick, spare)
 		}
 		w.cut(l.c.ID, followers[1])
-		write(1, spareRest)
+		write(1, 2*spareStep)
 		write(10, 0)
 	})
+}
+
+// If this fails, a spare follower falls far behind, or readers wait for it.
+func TestSpareRestEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(resting)
+		steps     time.Duration
+	}{
+		"nothing happens":     {func(resting) {}, 2},
+		"the other keeps up":  {func(r resting) { r.appended(2, 1); r.hear(2) }, spareRest / spareStep},
+		"the other is silent": {func(r resting) { r.appended(2, 1) }, 2},
+		"many entries":        {func(r resting) { r.appended(2+spareLag, 1) }, 1},
+		"many bytes":          {func(r resting) { r.appended(2, spareBytes+1) }, 1},
+		"followers read":      {func(r resting) { (&Replica{trans: r.transport}).FollowerReads() }, 1},
+		"a transfer":          {func(r resting) { r.urgent.Add(1) }, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newResting(t)
+			r.leads = func(uint64) bool { return true }
+			r.voters = func() []raft.ServerID { return []raft.ServerID{"l", "f", "spare"} }
+			r.appended(1, 1)
+			r.hear(1)
+			time.AfterFunc(spareStep/2, func() { c.meanwhile(r) })
+			start := time.Now()
+			if r.restSpare("spare", 1, 1, 0); time.Since(start) != c.steps*spareStep {
+				t.Errorf("%s: rested for %v, want %v", name, time.Since(start), c.steps*spareStep)
+			}
+		})
+	}
 }

@@ -34,6 +34,7 @@ type network struct {
 	timeout time.Duration // of a call, or a dial
 	log     hclog.Logger
 	room    func(bytes int64) error // says whether a snapshot may take so many
+	admit   func() bool             // waits until the replica takes more entries; false if it does not
 
 	requests chan raft.RPC
 	follows  func(term uint64) bool          // says whether this server is a follower in a term
@@ -46,9 +47,9 @@ type network struct {
 	idle map[raft.ServerAddress][]*peerConn
 }
 
-func newNetwork(c Config, follows func(term uint64) bool) *network {
+func newNetwork(c Config, follows func(term uint64) bool, admit func() bool) *network {
 	n := &network{
-		id: c.ID, streams: c.Streams, timeout: c.Timing.RPC, log: newLogger(c.Log), room: c.room,
+		id: c.ID, streams: c.Streams, timeout: c.Timing.RPC, log: newLogger(c.Log), room: c.room, admit: admit,
 		requests: make(chan raft.RPC), follows: follows, beats: make(chan *raft.AppendEntriesRequest, 1),
 		closed: make(chan struct{}), idle: map[raft.ServerAddress][]*peerConn{},
 	}

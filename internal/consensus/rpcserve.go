@@ -81,6 +81,9 @@ func (n *network) serve(c net.Conn) {
 // nothing is answered before it hears of it.
 func (n *network) hand(rpc raft.RPC) bool {
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if ok && len(q.Entries) > 0 && !n.admit() {
+		return false
+	}
 	if !ok || !isHeartbeat(q) || !n.follows(q.Term) {
 		return n.pass(rpc)
 	}

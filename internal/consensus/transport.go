@@ -30,8 +30,9 @@ type transport struct {
 	stand  map[raft.ServerID]standstill
 	beats  map[raft.ServerID]*time.Timer // of the heartbeats that rest
 	urgent atomic.Int32                  // transfers of leadership under way: no append rests
-	newest uint64                        // index of the entry that our own log was given last
-	more   chan struct{}                 // closed when it gets another; nil while no append rests
+	read   time.Time                     // when a follower last asked for an index to read at
+	newest logEnd                        // of our own log
+	more   chan struct{}                 // closed when it gets an entry; nil while no append rests
 }
 
 // progress is what a follower has, by the newest append that succeeded in this term.
@@ -53,10 +54,10 @@ const (
 
 // newTransport makes the transport of a replica. own syncs the replica's log; follows
 // says whether the replica is a follower in a term, left whether a term that it led in is
-// over.
-func newTransport(c Config, own *syncing, follows, left func(term uint64) bool) *transport {
+// over; admit is the network's.
+func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, admit func() bool) *transport {
 	return &transport{
-		network: newNetwork(c, follows),
+		network: newNetwork(c, follows, admit),
 		left:    left,
 		quiet:   min(quietCommits*c.Timing.Commit, c.Timing.Election/quietPart),
 		syncing: own,
@@ -102,13 +103,13 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 	case beat:
 	case err == nil && a.Success:
 		last := q.PrevLogEntry + uint64(len(q.Entries))
-		spare := len(q.Entries) > 0 && t.spare(id, q.Term, last)
+		spare := len(q.Entries) > 0 && t.spare(id, q.Term, last, last)
 		t.note(id, q.Term, progress{last, q.LeaderCommitIndex, start})
 		if len(q.Entries) > 0 {
 			err = t.syncing.upTo(last)
 		}
 		if spare && err == nil {
-			t.restSpare()
+			t.restSpare(id, q.Term, last, time.Since(start))
 		}
 	case len(q.Entries) > 0:
 		t.vain(id, q.Term, start)

@@ -1,0 +1,36 @@
+package consensus
+
+import "time"
+
+// maxBacklog is how many bytes of committed entries may wait for a follower's machine
+// before it takes no more. The library would queue 128 appends, whatever their size: in
+// memory, and to be applied before that follower could lead.
+const maxBacklog = 32 << 20
+
+// awaitMachine waits until the backlog allows another append; false if that takes as long
+// as its sender waits, or the replica is down.
+func (r *Replica) awaitMachine() bool {
+	if r.backlog() <= maxBacklog {
+		return true
+	}
+	late := time.After(r.c.Timing.RPC)
+	for moved := r.fsm.wait(); r.backlog() > maxBacklog; moved = r.fsm.wait() {
+		select {
+		case <-moved:
+		case <-late:
+			return false
+		case <-r.life.down:
+			return false
+		}
+	}
+	return true
+}
+
+// backlog estimates the bytes of entries that are committed and not applied. Others must
+// not count: it may take another append to commit them.
+func (r *Replica) backlog() int64 {
+	if !r.guard.armed.Load() {
+		return 0
+	}
+	return r.journal.weights.between(r.fsm.meta().Index, r.raft.CommitIndex())
+}
