@@ -2,9 +2,12 @@ package membership
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // A process ends itself over a conflict only if it is the newcomer: it is not
@@ -126,7 +129,7 @@ func (l *List) conflictLoop(ctx context.Context) {
 			return
 		case c := <-l.candidates:
 			named := c.kind == conflictName || c.kind == conflictNode
-			if named && !l.answers(c.other.Name, net.UDPAddrFromAddrPort(c.other.addr)) {
+			if named && (!l.answers(c.other.Name, net.UDPAddrFromAddrPort(c.other.addr)) || l.leadsHere(c.other)) {
 				l.mu.Lock()
 				l.moved = time.Now().Add(movedFor) // we ourselves, before we came to this address
 				l.mu.Unlock()
@@ -151,6 +154,24 @@ func (l *List) answers(name string, addr net.Addr) bool {
 	for range pings {
 		if rtt, err := l.gossip.Ping(name, addr); err == nil && rtt < time.Minute {
 			return true
+		}
+	}
+	return false
+}
+
+// leadsHere tells whether a record's address leads to this very process, as one may that it
+// advertised before a restart: a random word that is sent there comes back.
+func (l *List) leadsHere(r record) bool {
+	const tries, wait = 3, 100 * time.Millisecond
+	word := rand.Text()
+	for range tries {
+		_ = l.gossip.SendToAddress(memberlist.Address{Addr: r.addr.String(), Name: r.Name}, []byte(word)) // as if it were lost
+		select {
+		case heard := <-l.words:
+			if heard == word {
+				return true
+			}
+		case <-time.After(wait):
 		}
 	}
 	return false

@@ -103,3 +103,21 @@ func TestWhoLosesAConflict(t *testing.T) {
 		}
 	}
 }
+
+// If this fails, a node whose advertised address was changed, and that is still reached at
+// the old one, takes itself for a copy and ends.
+func TestOwnFormerAddressIsNoCopy(t *testing.T) {
+	c := conf(t, 1)
+	l := open(t, c)
+	former := record{Member: c.Self, settled: true, addr: netip.MustParseAddrPort(c.Bind)}
+	former.Gossip = c.Bind
+	l.candidates <- candidate{conflictName, former}
+	until(t, "it knows that it has moved", func() bool {
+		if len(l.Conflict()) > 0 {
+			t.Fatal(<-l.Conflict())
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return !l.moved.IsZero()
+	})
+}

@@ -19,9 +19,16 @@ func (d delegate) NodeMeta(int) []byte {
 	return appendMeta(nil, d.l.self)
 }
 
+// NotifyMsg hears what leadsHere has sent.
+func (d delegate) NotifyMsg(word []byte) {
+	select {
+	case d.l.words <- string(word):
+	default:
+	}
+}
+
 // The library's own broadcasts and state exchange are not used: they promise
 // neither order nor delivery.
-func (delegate) NotifyMsg([]byte)                {}
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }
 func (delegate) MergeRemoteState([]byte, bool)   {}
