@@ -93,8 +93,8 @@ func (s *Server) evict() {
 			return
 		}
 		most.account.shut()
+		s.metrics.evicted.Inc() // before its client can notice
 		most.net.Close()
-		s.metrics.evicted.Inc()
 	}
 }
 
