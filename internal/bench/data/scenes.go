@@ -177,10 +177,8 @@ func grow(ctx context.Context, s *scene) error {
 		if err := s.settle(ctx); err != nil {
 			return err
 		}
-		for _, op := range []string{load.Set, load.Get} {
-			if _, err := s.full(ctx, s.spec(op, value, keys)); err != nil {
-				return err
-			}
+		if err := s.speed(ctx, value, keys); err != nil {
+			return err
 		}
 		start := time.Now()
 		if _, err := s.Nodes[0].Status(ctx); err != nil {
@@ -206,4 +204,23 @@ func grow(ctx context.Context, s *scene) error {
 		say(start, "all nodes killed and serving again; status took %.0f ms, a node %d MiB of anonymous memory", millis(status), anonymous>>20)
 	}
 	return nil
+}
+
+// speed measures SETs and GETs, and the snapshots that the first node takes meanwhile.
+func (s *scene) speed(ctx context.Context, value, keys int) error {
+	before, err := s.Nodes[0].Metrics(ctx)
+	if err != nil {
+		return err
+	}
+	for _, op := range []string{load.Set, load.Get} {
+		if _, err := s.full(ctx, s.spec(op, value, keys)); err != nil {
+			return err
+		}
+	}
+	after, err := s.Nodes[0].Metrics(ctx)
+	const count, sum = "shardkv_store_checkpoint_seconds_count", "shardkv_store_checkpoint_seconds_sum"
+	if n := after[count] - before[count]; n > 0 {
+		fmt.Printf("           %.0f snapshots of a node took %.0f ms on average, in the background\n", n, 1e3*(after[sum]-before[sum])/n)
+	}
+	return err
 }
