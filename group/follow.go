@@ -33,7 +33,7 @@ func (p Point) now() int64 {
 // Point returns a point for replicas that read at it. Leader only, as Read.
 func (g *Group) Point(ctx context.Context) (Point, error) {
 	p := Point{Epoch: g.cfg.Machine.Epoch, Asked: time.Now()}
-	g.replica.FollowerReads()
+	g.replica.NoteFollowerRead()
 	var err error
 	p.Index, err = g.replica.ReadIndex(ctx)
 	p.Clock = g.clock.Stamp(g.replica.Term())

@@ -66,34 +66,50 @@ func (a *async) write(fd uintptr, b []byte, off int64) (begun bool, err error) {
 	if err != nil {
 		return false, nil
 	}
-	var e ioEvent
-	n, errno := uintptr(0), unix.EINTR
-	// Begun inside, its end cannot come before the runtime listens.
+	var written int
+	ended := false
+	// Submitted inside Read, so that the runtime listens before the write ends.
 	_ = poll.Read(func(uintptr) (over bool) {
 		if !begun {
 			taken, _, _ := unix.Syscall(unix.SYS_IO_SUBMIT, a.context, 1, uintptr(unsafe.Pointer(&c)))
 			begun = taken == 1
 			return !begun
 		}
-		n, _, _ = unix.RawSyscall6(unix.SYS_IO_GETEVENTS, a.context, 0, 1, uintptr(unsafe.Pointer(&e)), 0, 0)
-		return n != 0
+		written, ended, err = a.reap(false)
+		return ended
 	})
-	if !begun {
-		return false, nil
-	}
-	for n != 1 && errno == unix.EINTR { // whatever became of polling, b is the kernel's until the end
-		n, _, errno = unix.Syscall6(unix.SYS_IO_GETEVENTS, a.context, 1, 1, uintptr(unsafe.Pointer(&e)), 0, 0)
+	for begun && !ended { // whatever became of polling, b is the kernel's until the end
+		written, ended, err = a.reap(true)
 	}
 	runtime.KeepAlive(b)
-	switch {
-	case int(n) != 1:
-		return true, os.NewSyscallError("io_getevents", errno)
-	case e.result < 0:
-		return true, os.NewSyscallError("io_submit", unix.Errno(-e.result))
-	case e.result != int64(len(b)):
-		return true, io.ErrShortWrite
+	if begun && err == nil && written != len(b) {
+		err = io.ErrShortWrite
 	}
-	return true, nil
+	return begun, err
+}
+
+// reap returns the outcome of the write under way, if that has ended. A signal may cut its
+// wait short.
+func (a *async) reap(wait bool) (written int, ended bool, err error) {
+	var (
+		e     ioEvent
+		n     uintptr
+		errno unix.Errno
+	)
+	if wait {
+		n, _, errno = unix.Syscall6(unix.SYS_IO_GETEVENTS, a.context, 1, 1, uintptr(unsafe.Pointer(&e)), 0, 0)
+	} else {
+		n, _, errno = unix.RawSyscall6(unix.SYS_IO_GETEVENTS, a.context, 0, 1, uintptr(unsafe.Pointer(&e)), 0, 0)
+	}
+	switch {
+	case n == 0 || errno == unix.EINTR:
+		return 0, false, nil
+	case errno != 0:
+		return 0, true, os.NewSyscallError("io_getevents", errno)
+	case e.result < 0:
+		return 0, true, os.NewSyscallError("io_submit", unix.Errno(-e.result))
+	}
+	return int(e.result), true, nil
 }
 
 func (a *async) destroy() { _, _, _ = unix.Syscall(unix.SYS_IO_DESTROY, a.context, 0, 0) }

@@ -20,6 +20,7 @@ func TestAsync(t *testing.T) {
 		}
 	}()
 	d := &files.direct
+	d.writer.once.Do(func() { d.writer.async = newAsync() })
 	if !d.open(w.(*segmentFile)) || d.writer.async == nil {
 		t.Logf("no asynchronous direct I/O here")
 		return

@@ -125,6 +125,9 @@ func (d *direct) leave(f *segmentFile) error {
 	return err
 }
 
+// close is for when no write is under way.
+func (d *direct) close() error { return d.writer.close() }
+
 // blockWriter writes to files that are open for direct writes, one write at a time.
 type blockWriter struct {
 	once  sync.Once
@@ -134,15 +137,15 @@ type blockWriter struct {
 // write writes whole blocks. With one processor, a call that waits for the disk would stop
 // all goroutines, so the write is asynchronous then. Where the kernel has no such writes,
 // each asks for several processors, also while there are some: they would go otherwise.
-func (d *blockWriter) write(f *os.File, b []byte, off int64) error {
-	d.once.Do(func() { d.async = newAsync() })
+func (w *blockWriter) write(f *os.File, b []byte, off int64) error {
+	w.once.Do(func() { w.async = newAsync() })
 	one := runtime.GOMAXPROCS(0) == 1
-	if one && d.async != nil {
-		if begun, err := d.async.write(f.Fd(), b, off); begun {
+	if one && w.async != nil {
+		if begun, err := w.async.write(f.Fd(), b, off); begun {
 			return err
 		}
 	}
-	if one || d.async == nil {
+	if one || w.async == nil {
 		defer procs.Spread()()
 	}
 	_, err := f.WriteAt(b, off)
@@ -150,9 +153,9 @@ func (d *blockWriter) write(f *os.File, b []byte, off int64) error {
 }
 
 // close is for when no write is under way.
-func (d *blockWriter) close() error {
-	if d.async == nil {
+func (w *blockWriter) close() error {
+	if w.async == nil {
 		return nil
 	}
-	return d.async.close()
+	return w.async.close()
 }

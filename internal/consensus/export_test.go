@@ -211,7 +211,7 @@ func TestSnapshotEndsWithLeadership(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Streams = played{c.Streams}
-		tr := newTransport(c, new(syncing), func(uint64) bool { return true }, func(uint64) bool { return false }, func() bool { return true })
+		tr := loneTransport(c)
 		defer tr.Close()
 		data, read := strings.NewReader(strings.Repeat("x", 1<<20)), 0
 		tr.leads = func(uint64) bool { return read < 2 }

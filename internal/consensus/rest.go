@@ -101,13 +101,13 @@ const (
 	// busy machine twice as long as its append took. If another follower falls silent, an
 	// entry waits for two steps at most.
 	spareStep = 4 * time.Millisecond
-	// spareRest bounds the whole rest, and half of it a step.
+	// spareRest bounds the whole rest; a step is at most half of it.
 	spareRest = 50 * time.Millisecond
 	// spareLag and spareBytes are how much it may lack to rest: no more than goes into one
 	// append that is written directly. Who has to catch up does not rest.
 	spareLag   = maxAppendEntries / 2
 	spareBytes = directBytes / 2
-	// readersStay is for how long followers rest one step only after one has served reads.
+	// readersStay is for how long a rest is one spareStep after a follower has served reads.
 	readersStay = time.Second
 )
 
@@ -140,7 +140,10 @@ func (t *transport) spare(id raft.ServerID, term, match, index uint64) bool {
 // long, while the others take each entry within a step.
 func (t *transport) restSpare(id raft.ServerID, term, match uint64, took time.Duration) {
 	step := min(max(spareStep, 2*took), spareRest/2)
-	begin, _ := t.end()
+	if t.followersRead() {
+		step = spareStep
+	}
+	begin := t.end()
 	before := begin
 	for i := range spareRest / step {
 		select {
@@ -148,26 +151,33 @@ func (t *transport) restSpare(id raft.ServerID, term, match uint64, took time.Du
 		case <-t.down:
 			return
 		}
-		now, read := t.end()
+		now := t.end()
 		idle := i > 0 && now == begin // there is nothing to gather, and a commit to tell
-		if idle || read || now.bytes-begin.bytes > spareBytes || !t.spare(id, term, match, before.index) {
+		if idle || t.followersRead() || now.bytes-begin.bytes > spareBytes || !t.spare(id, term, match, before.index) {
 			return
 		}
 		before = now
 	}
 }
 
-// end returns the end of our own log, and whether readers wait for followers to reach it.
-func (t *transport) end() (end logEnd, read bool) {
+// end returns the end of our own log.
+func (t *transport) end() logEnd {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.newest, time.Since(t.read) < readersStay
+	return t.newest
 }
 
-// FollowerReads tells a leader that a follower serves reads, so that for a while none is
+// followersRead says whether readers may be waiting for a follower's log.
+func (t *transport) followersRead() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Since(t.asked) < readersStay
+}
+
+// NoteFollowerRead tells a leader that a follower serves reads, so that for a while none is
 // left far behind.
-func (r *Replica) FollowerReads() {
+func (r *Replica) NoteFollowerRead() {
 	r.trans.mu.Lock()
 	defer r.trans.mu.Unlock()
-	r.trans.read = time.Now()
+	r.trans.asked = time.Now()
 }

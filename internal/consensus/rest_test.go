@@ -23,7 +23,7 @@ func newResting(t *testing.T) resting {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tr := newTransport(c, new(syncing), func(uint64) bool { return false }, func(uint64) bool { return false }, func() bool { return true })
+	tr := loneTransport(c)
 	t.Cleanup(func() { tr.Close() })
 	return resting{tr, t}
 }
@@ -171,7 +171,7 @@ func TestSpareRestEnds(t *testing.T) {
 		"the other is silent": {func(r resting) { r.appended(2, 1) }, 2},
 		"many entries":        {func(r resting) { r.appended(2+spareLag, 1) }, 1},
 		"many bytes":          {func(r resting) { r.appended(2, spareBytes+1) }, 1},
-		"followers read":      {func(r resting) { (&Replica{trans: r.transport}).FollowerReads() }, 1},
+		"followers read":      {func(r resting) { (&Replica{trans: r.transport}).NoteFollowerRead() }, 1},
 		"a transfer":          {func(r resting) { r.urgent.Add(1) }, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -187,4 +187,22 @@ func TestSpareRestEnds(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If this fails, a slow append keeps entries waiting for long, or readers at all.
+func TestSpareStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newResting(t)
+		r.leads = func(uint64) bool { return false } // one step each
+		expect := func(took, want time.Duration) {
+			start := time.Now()
+			if r.restSpare("spare", 1, 1, took); time.Since(start) != want {
+				t.Errorf("after an append of %v: a step of %v, want %v", took, time.Since(start), want)
+			}
+		}
+		expect(spareStep, 2*spareStep)
+		expect(time.Second, spareRest/2)
+		(&Replica{trans: r.transport}).NoteFollowerRead()
+		expect(time.Second, spareStep)
+	})
 }

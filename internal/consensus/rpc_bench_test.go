@@ -23,7 +23,7 @@ func BenchmarkAppendEntries(b *testing.B) {
 		peers[id] = &tcpStreams{Listener: l, peers: peers}
 		c := Config{ID: id, Streams: peers[id], Log: slog.New(slog.DiscardHandler)}
 		c.Timing.RPC = 2 * time.Second
-		return newTransport(c, new(syncing), func(uint64) bool { return true }, func(uint64) bool { return false }, func() bool { return true })
+		return loneTransport(c)
 	}
 	leader, follower := open("a"), open("b")
 	go func() {

@@ -86,7 +86,7 @@ func (s *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) 
 // close ends what runs in the background, to be called once the log is closed.
 func (s *segmentFiles) close() error {
 	s.syncing.close()
-	return errors.Join(s.direct.writer.close(), s.spare.close())
+	return errors.Join(s.direct.close(), s.spare.close())
 }
 
 // segmentFile is the segment that is appended to, by one goroutine at a time. Each

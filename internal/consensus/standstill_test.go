@@ -159,7 +159,7 @@ func TestFailedCopyAndRetry(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tr := newTransport(c, new(syncing), func(uint64) bool { return true }, func(uint64) bool { return false }, func() bool { return true })
+		tr := loneTransport(c)
 		tr.leads = func(uint64) bool { return true }
 		defer tr.Close()
 		install := func(to raft.ServerAddress, data io.Reader) {

@@ -30,7 +30,7 @@ type transport struct {
 	stand  map[raft.ServerID]standstill
 	beats  map[raft.ServerID]*time.Timer // of the heartbeats that rest
 	urgent atomic.Int32                  // transfers of leadership under way: no append rests
-	read   time.Time                     // when a follower last asked for an index to read at
+	asked  time.Time                     // when a follower last asked for an index to read at
 	newest logEnd                        // of our own log
 	more   chan struct{}                 // closed when it gets an entry; nil while no append rests
 }
@@ -54,7 +54,7 @@ const (
 
 // newTransport makes the transport of a replica. own syncs the replica's log; follows
 // says whether the replica is a follower in a term, left whether a term that it led in is
-// over; admit is the network's.
+// over; admit waits until it takes more entries.
 func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, admit func() bool) *transport {
 	return &transport{
 		network: newNetwork(c, follows, admit),

@@ -164,3 +164,9 @@ func TestCallsThatSayNothing(t *testing.T) {
 		w.heal()
 	})
 }
+
+// loneTransport is a transport without a replica: it follows in every term, leaves none,
+// and takes all entries.
+func loneTransport(c Config) *transport {
+	return newTransport(c, new(syncing), func(uint64) bool { return true }, func(uint64) bool { return false }, func() bool { return true })
+}
