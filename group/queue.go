@@ -23,10 +23,10 @@ const (
 	// send again, and the next entry waits for them. If it left at once, they would
 	// miss it and travel in the one after that: two groups of clients that take turns,
 	// each in entries of half the size. It waits for gatherPercent of them, since some go
-	// to other groups; gatherWait times as long as the last entry took, so that a fast
+	// to other groups; gatherFactor times as long as the last entry took, so that a fast
 	// disk is not slowed down; and gatherBound at most.
 	gatherPercent = 80
-	gatherWait    = 2
+	gatherFactor  = 2
 	gatherBound   = 2 * time.Millisecond
 	// If a small entry took busyFactor times as long as the quickest one, processors or
 	// disks are busy, and fewer, larger entries are faster for everybody. Then the bound is
@@ -64,14 +64,21 @@ func newSubmission(batches []machine.Batch) *submission {
 	}
 	all := make([]byte, 0, size)
 	for i, b := range batches {
+		start := len(all)
 		all = b.Append(all)
-		s.raw[i], s.shards[i], s.bytes = all[s.bytes:], b.Shard, len(all)
+		s.raw[i], s.shards[i] = all[start:], b.Shard
 		s.commands += len(b.Commands)
 		for _, c := range b.Commands {
 			s.weight += c.Weight()
 		}
 	}
+	s.bytes = len(all)
 	return s
+}
+
+func (s *submission) finish(replies []machine.BatchReply, err error) {
+	s.replies, s.err = replies, err
+	close(s.done)
 }
 
 // queue holds the submissions that no entry has taken yet.
@@ -149,9 +156,10 @@ func (q *queue) await() {
 func (q *queue) take() []*submission {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.await(); q.commands > 1 && !q.full() { // a lone client has nobody to wait for
+	q.await()
+	if q.commands > 1 && !q.full() { // a lone client has nobody to wait for
 		q.mu.Unlock()
-		procs.CatchUp()
+		procs.YieldToNetwork()
 		q.mu.Lock()
 		q.await()
 	}
@@ -190,7 +198,8 @@ func (q *queue) landed(commands int, took time.Duration, telling bool) {
 	}
 	if q.flying--; q.flying == 0 && q.commands < fillCommands {
 		q.want = ((commands+q.commands)*gatherPercent + 50) / 100 // rounded
-		if wait := min(gatherWait*took, bound); q.timer == nil {
+		wait := min(gatherFactor*took, bound)
+		if q.timer == nil {
 			q.timer = time.AfterFunc(wait, q.gathered)
 		} else {
 			q.timer.Reset(wait)
@@ -217,9 +226,4 @@ func (q *queue) close() {
 	}
 	q.list, q.commands, q.bytes = nil, 0, 0
 	q.cond().Broadcast()
-}
-
-func (s *submission) finish(replies []machine.BatchReply, err error) {
-	s.replies, s.err = replies, err
-	close(s.done)
 }

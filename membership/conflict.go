@@ -129,7 +129,7 @@ func (l *List) conflictLoop(ctx context.Context) {
 			return
 		case c := <-l.candidates:
 			named := c.kind == conflictName || c.kind == conflictNode
-			if named && (!l.answers(c.other.Name, net.UDPAddrFromAddrPort(c.other.addr)) || l.leadsHere(c.other)) {
+			if named && !l.isAnother(c.other) {
 				l.mu.Lock()
 				l.moved = time.Now().Add(movedFor) // we ourselves, before we came to this address
 				l.mu.Unlock()
@@ -159,16 +159,21 @@ func (l *List) answers(name string, addr net.Addr) bool {
 	return false
 }
 
-// leadsHere tells whether a record's address leads to this very process, as one may that it
-// advertised before a restart: a random word that is sent there comes back.
-func (l *List) leadsHere(r record) bool {
-	const tries, wait = 3, 100 * time.Millisecond
-	word := rand.Text()
+// isAnother tells whether a record is of a process that is alive, and not this one.
+func (l *List) isAnother(r record) bool {
+	return l.answers(r.Name, net.UDPAddrFromAddrPort(r.addr)) && !l.reachesUs(r)
+}
+
+// reachesUs tells whether what is sent to a record's address arrives here, as it may with
+// an address that this node advertised before a restart.
+func (l *List) reachesUs(r record) bool {
+	const tries, wait = 10, 50 * time.Millisecond // many: a pause of this process costs one
+	nonce := rand.Text()
 	for range tries {
-		_ = l.gossip.SendToAddress(memberlist.Address{Addr: r.addr.String(), Name: r.Name}, []byte(word)) // as if it were lost
+		_ = l.gossip.SendToAddress(memberlist.Address{Addr: r.addr.String(), Name: r.Name}, []byte(nonce)) // as if it were lost
 		select {
-		case heard := <-l.words:
-			if heard == word {
+		case echo := <-l.echoes:
+			if echo == nonce {
 				return true
 			}
 		case <-time.After(wait):

@@ -19,10 +19,10 @@ func (d delegate) NodeMeta(int) []byte {
 	return appendMeta(nil, d.l.self)
 }
 
-// NotifyMsg hears what leadsHere has sent.
-func (d delegate) NotifyMsg(word []byte) {
+// NotifyMsg hears what reachesUs has sent.
+func (d delegate) NotifyMsg(nonce []byte) {
 	select {
-	case d.l.words <- string(word):
+	case d.l.echoes <- string(nonce):
 	default:
 	}
 }

@@ -95,7 +95,7 @@ type signals struct {
 	rejoin     chan struct{} // capacity 1: look for peers now
 	conflict   chan error    // capacity 1
 	candidates chan candidate
-	words      chan string // capacity 1: see leadsHere
+	echoes     chan string // capacity 1: see reachesUs
 }
 
 // record is a member and what only this package needs of it.
@@ -115,7 +115,7 @@ func Open(ctx context.Context, c Config) (*List, error) {
 		config: c, log: c.Log,
 		signals: signals{
 			changed: make(chan struct{}, 1), regossip: make(chan struct{}, 1), rejoin: make(chan struct{}, 1),
-			conflict: make(chan error, 1), candidates: make(chan candidate, maxCandidates), words: make(chan string, 1),
+			conflict: make(chan error, 1), candidates: make(chan candidate, maxCandidates), echoes: make(chan string, 1),
 		},
 		others: make(map[string]*record), resolved: make(map[string][]netip.AddrPort),
 		aliases: make(map[netip.AddrPort]string),

@@ -16,8 +16,8 @@ import (
 // (level_handler.go get), an iterator takes the block for the end of its table.
 // The only trace is the text of y.ErrChecksumMismatch, which is formatted in the
 // goroutine that met the fault, before it goes on. So we put our own error in
-// that variable and count its formatting. A reader that finds the count changed
-// verifies the tables before it believes its result.
+// that variable and count its formatting. A scan or a merge that finds the count changed
+// verifies the tables before it believes its result; lookup.go checks its blocks itself.
 var mismatches atomic.Uint64
 
 type mismatch struct{ error }

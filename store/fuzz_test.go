@@ -81,6 +81,6 @@ func FuzzTable(f *testing.F) {
 			t.Fatal(err)
 		}
 		_ = checkTable(t.Context(), path, &pacer{})
-		_ = checkBlock(b)
+		_, _ = openBlock(b)
 	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Badger exports no call that takes a finished table, and none that replaces some by
-// others. These are the functions that its own flush and compactors use. If a version
+// others, nor a table's index. These are the functions that it uses itself. If a version
 // lacks one, the program does not link; if one has changed, only TestBadgerVersion says so.
 
 //go:linkname reserveFileID github.com/dgraph-io/badger/v4.(*levelsController).reserveFileID

@@ -17,10 +17,10 @@ const (
 	partOverhead = 128
 	// keptLayers bounds the layers that stay for Hold beside the newest.
 	keptLayers = 4
-	// maxUnfiled is how many versions may wait for a reader before they are filed. Many
+	// maxPending is how many versions may wait for a reader before they are entered. Many
 	// at once take half the time, since the map stays in the processor's cache; these
 	// take about a millisecond.
-	maxUnfiled = 8192
+	maxPending = 8192
 )
 
 // version is a row as one batch left it.
@@ -67,7 +67,7 @@ type layer struct {
 	parts map[part][]*version // the same, for scans
 	bytes int64
 
-	unfiled [][]version // the newest batches, which rows and parts lack
+	pending [][]version // the newest batches, which rows and parts lack
 	waiting int         // versions in them
 }
 
@@ -91,20 +91,20 @@ func (l *layer) add(index uint64, writes []write) {
 		versions[i] = version{write: w, index: index}
 		l.bytes += int64(len(w.row) + len(w.value) + layerOverhead)
 	}
-	l.unfiled = append(l.unfiled, versions)
-	if l.waiting += len(versions); l.waiting >= maxUnfiled {
-		l.file()
+	l.pending = append(l.pending, versions)
+	if l.waiting += len(versions); l.waiting >= maxPending {
+		l.enterPending()
 	}
 }
 
-// file enters the newest batches into rows and parts. Under mu.
-func (l *layer) file() {
-	for _, versions := range l.unfiled {
+// enterPending enters the newest batches into rows and parts. Under mu.
+func (l *layer) enterPending() {
+	for _, versions := range l.pending {
 		for i := range versions {
 			l.enter(&versions[i])
 		}
 	}
-	l.unfiled, l.waiting = l.unfiled[:0], 0
+	l.pending, l.waiting = l.pending[:0], 0
 }
 
 // enter makes a version the newest of its row.
@@ -123,30 +123,31 @@ func (l *layer) enter(v *version) {
 	l.parts[of] = append(list, v)
 }
 
-// readLock is mu.RLock, once all that was added before is filed.
+// readLock is mu.RLock, once all that was added before is entered.
 func (l *layer) readLock() {
-	if l.mu.RLock(); l.waiting == 0 {
+	l.mu.RLock()
+	if l.waiting == 0 {
 		return
 	}
 	l.mu.RUnlock()
 	l.mu.Lock()
-	l.file()
+	l.enterPending()
 	l.mu.Unlock()
 	l.mu.RLock()
 }
 
-// size returns the bytes that it holds.
+// size returns the bytes that it holds; a part counts once its first row is entered.
 func (l *layer) size() int64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.bytes
 }
 
-// count returns the number of its rows.
+// count returns the number of its rows, or more: each pending version counts as one.
 func (l *layer) count() int {
-	l.readLock()
+	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return len(l.rows)
+	return len(l.rows) + l.waiting
 }
 
 // get returns what an index sees of a row; ok is false if the layer does not say.

@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"sort"
@@ -15,10 +14,11 @@ import (
 // usualKey is how many bytes of a key a lookup has room for without allocating.
 const usualKey = 128
 
-// lookup is the search for one row in Badger's tables. Badger's own (Txn.Get) reads a
+// search is that for one row in Badger's tables. Badger's own (Txn.Get) reads a
 // block of every table that has a version of the row, allocates some twenty times, and
-// takes a damaged block for one without the row.
-type lookup struct {
+// takes a damaged block for one without the row. This one relies on badgerOptions: no
+// compression, no encryption, every value in its table.
+type search struct {
 	key     []byte // the row with the index that it is read at, as tables have it
 	hash    uint32 // of the row, for bloom filters
 	version uint64 // of the newest write found so far; 0 = none
@@ -29,7 +29,7 @@ type lookup struct {
 // lookup returns what the tables have of a row at an index. A damaged block fails the
 // database.
 func (db *database) lookup(row []byte, index uint64) (value []byte, ok bool, err error) {
-	s := lookup{key: appendKey(make([]byte, 0, usualKey), row, index), hash: y.Hash(row)}
+	s := search{key: appendKey(make([]byte, 0, usualKey), row, index), hash: y.Hash(row)}
 	for n, l := range db.levels { // downwards, as merges move rows
 		if err := s.inLevel(l, n == 0); err != nil {
 			db.fail(err)
@@ -40,7 +40,7 @@ func (db *database) lookup(row []byte, index uint64) (value []byte, ok bool, err
 }
 
 // inLevel searches the tables of a level, the newest first if they overlap.
-func (s *lookup) inLevel(l *level, overlap bool) error {
+func (s *search) inLevel(l *level, overlap bool) error {
 	l.RLock() // keeps them mapped
 	defer l.RUnlock()
 	tables := l.tables
@@ -62,7 +62,7 @@ func (s *lookup) inLevel(l *level, overlap bool) error {
 
 // inTable looks at the first entry of a table that is not below the key. It is in the last
 // block that begins no later, or else begins the next one.
-func (s *lookup) inTable(t *table.Table) error {
+func (s *search) inTable(t *table.Table) error {
 	var at fb.BlockOffset
 	index := fetchIndex(t)
 	blocks := index.OffsetsLength()
@@ -85,7 +85,7 @@ func (s *lookup) inTable(t *table.Table) error {
 
 // inBlock looks at the first entry of a block that is not below the key; false if there
 // is none.
-func (s *lookup) inBlock(b block) bool {
+func (s *search) inBlock(b block) bool {
 	room := make([]byte, 0, usualKey)
 	i := sort.Search(b.len(), func(i int) bool {
 		key, _ := b.entry(i, room)
@@ -100,43 +100,4 @@ func (s *lookup) inBlock(b block) bool {
 		s.version, s.value, s.exists = y.ParseTs(key), bytes.Clone(v.Value), v.Meta&bitDelete == 0
 	}
 	return true
-}
-
-// block is a block of a table whose checksum is right (Badger's table/builder.go): entries,
-// where each begins, their number, the checksum, its length.
-type block struct {
-	entries []byte
-	offsets []byte // 4 bytes for each entry
-}
-
-// openBlock checks a block and finds its parts, which alias b.
-func openBlock(b []byte) (block, error) {
-	if err := checkBlock(b); err != nil {
-		return block{}, err
-	}
-	b, sumBytes := cutNumber(b)
-	b, entries := cutNumber(b[:len(b)-sumBytes])
-	end := len(b) - 4*entries
-	return block{entries: b[:end], offsets: b[end:]}, nil
-}
-
-// cutNumber takes a number of 4 bytes off the end.
-func cutNumber(b []byte) (rest []byte, n int) {
-	end := len(b) - 4
-	return b[:end], int(binary.BigEndian.Uint32(b[end:]))
-}
-
-func (b block) len() int { return len(b.offsets) / 4 }
-
-// entry returns an entry, whose key is appended to room. It is stored as: how many bytes
-// the key shares with the block's first, how many follow, those, the value.
-func (b block) entry(i int, room []byte) (key, value []byte) {
-	const head = 4
-	order, e := binary.NativeEndian, b.entries
-	if i+1 < b.len() {
-		e = e[:order.Uint32(b.offsets[4*(i+1):])]
-	}
-	e = e[order.Uint32(b.offsets[4*i:]):]
-	shared, own := order.Uint16(e), order.Uint16(e[2:])
-	return append(append(room, b.entries[head:][:shared]...), e[head:][:own]...), e[head:][own:]
 }

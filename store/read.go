@@ -49,7 +49,7 @@ func (r *reading) get(row []byte) (value []byte, ok bool, err error) {
 		value, ok, err = r.db.lookup(row, r.index)
 		return err
 	})
-	return value, ok && err == nil, err
+	return value, ok, err
 }
 
 // visit is called for each row of a scan with its bytes on disk, more or less.

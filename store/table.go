@@ -87,7 +87,7 @@ func checkEnd(f *os.File) error {
 	if _, err := f.ReadAt(b, int64(at.Offset())); err != nil {
 		return err
 	}
-	if err := checkBlock(b); err != nil {
+	if _, err := openBlock(b); err != nil {
 		return fmt.Errorf("last block: %w", err)
 	}
 	return nil
@@ -115,19 +115,6 @@ func checkSum(data, message []byte) error {
 		return errors.New("wrong checksum")
 	}
 	return nil
-}
-
-// checkBlock checks one block: data, then the length of its checksum at the end.
-func checkBlock(b []byte) error {
-	if len(b) < 4 {
-		return errors.New("short block")
-	}
-	n := len(b) - 4
-	length := int64(binary.BigEndian.Uint32(b[n:]))
-	if length > int64(n) {
-		return errors.New("wrong checksum length")
-	}
-	return checkSum(b[:n-int(length)], b[n-int(length):n])
 }
 
 // checkTable reads a table file and checks every block, pacing itself. A file
@@ -164,7 +151,7 @@ func checkTable(ctx context.Context, path string, pace *pacer) error {
 		if _, err := io.ReadFull(io.NewSectionReader(f, int64(at.Offset()), int64(n)), buf[:n]); err != nil {
 			return fault(err)
 		}
-		if err := checkBlock(buf[:n]); err != nil {
+		if _, err := openBlock(buf[:n]); err != nil {
 			return fault(fmt.Errorf("block %d: %w", i, err))
 		}
 		if err := pace.spend(ctx, n); err != nil {

@@ -29,7 +29,7 @@ func (m *room) readBatch(r *wire.Reader) Batch {
 	m.commands = slices.Grow(m.commands, n)
 	for range n {
 		var c kv.Command
-		c, m.args = kv.ReadCommandIn(m.args, r)
+		c, m.args = kv.ReadCommand(m.args, r)
 		m.commands = append(m.commands, c)
 	}
 	b.Commands = m.commands[first:len(m.commands):len(m.commands)]

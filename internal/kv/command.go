@@ -107,14 +107,9 @@ func (c Command) Append(b []byte) []byte {
 
 // ReadCommand reads what Append wrote. It checks that the op is known and the
 // number of arguments fits; the arguments themselves are checked by Exec.
-func ReadCommand(r *wire.Reader) Command {
-	c, _ := ReadCommandIn(nil, r)
-	return c
-}
-
-// ReadCommandIn is ReadCommand with memory for the arguments of many commands:
-// it appends to args, and the command has its part of what it returns.
-func ReadCommandIn(args [][]byte, r *wire.Reader) (Command, [][]byte) {
+// args is memory for the arguments of many commands: it is appended to and returned,
+// and the command has its part of it.
+func ReadCommand(args [][]byte, r *wire.Reader) (Command, [][]byte) {
 	op := Op(r.Byte())
 	n := r.Count(1)
 	if r.Err() == nil && !op.spec().fits(n) {

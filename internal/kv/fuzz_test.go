@@ -18,7 +18,7 @@ func FuzzReadCommand(f *testing.F) {
 	}
 	f.Add([]byte{byte(OpMGet), 255, 255, 255, 255, 15})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c := ReadCommand(wire.NewReader(b))
+		c, _ := ReadCommand(nil, wire.NewReader(b))
 		if c.Op == 0 {
 			return
 		}

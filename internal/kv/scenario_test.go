@@ -85,7 +85,7 @@ func roundTrip(t testing.TB, c Command) Command {
 		t.Fatalf("%s: %d bytes encoded, Size says %d", c.Name(), len(b), c.Size())
 	}
 	r := wire.NewReader(b)
-	got := ReadCommand(r)
+	got, _ := ReadCommand(nil, r)
 	if err := r.Close(); err != nil {
 		t.Fatalf("%s: %v", c.Name(), err)
 	}

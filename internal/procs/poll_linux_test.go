@@ -8,10 +8,10 @@ import (
 )
 
 // If this fails, a batch leaves without what has arrived for it.
-func TestCatchUp(t *testing.T) {
+func TestYieldToNetwork(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	alone.Store(true)
-	defer alone.Store(false)
+	single.Store(true)
+	defer single.Store(false)
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestCatchUp(t *testing.T) {
 	missed := 0
 	for sent := int64(1); sent <= rounds; sent++ {
 		w.Write([]byte{0})
-		if CatchUp(); read.Load() < sent {
+		if YieldToNetwork(); read.Load() < sent {
 			missed++
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"context"
 	"os"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,9 +38,10 @@ const (
 )
 
 var (
-	tasks atomic.Int32             // that asked for several processors
-	alone atomic.Bool              // follow has chosen one processor
-	turn  = make(chan struct{}, 1) // one has begun or ended
+	tasks   atomic.Int32             // that asked for several processors
+	polling sync.Mutex               // held by the caller of awaitPoll
+	single  atomic.Bool              // follow has chosen one processor
+	turn    = make(chan struct{}, 1) // one has begun or ended
 )
 
 // Tune is for the whole process, before it begins its work; stop, for when that has ended.
@@ -79,14 +81,20 @@ func done() {
 	}
 }
 
-// CatchUp lets goroutines go first for which something has arrived from the network. It is
-// for who is about to send a batch that they may add to: with one processor nobody has
-// looked at the network for as long as there was something to do.
-func CatchUp() {
-	if alone.Load() {
-		awaitPoll()
-		runtime.Gosched()
+// YieldToNetwork lets goroutines go first for which something has arrived. Call it before
+// sending a batch that they may add to: with one processor nobody has looked at the network
+// for as long as there was something to do.
+func YieldToNetwork() {
+	if !single.Load() {
+		return
 	}
+	if polling.TryLock() {
+		awaitPoll()
+	} else {
+		polling.Lock() // the look that another waits for serves this caller too
+	}
+	polling.Unlock()
+	runtime.Gosched()
 }
 
 // load is what was seen of it.
@@ -113,7 +121,7 @@ func follow(ctx context.Context) {
 	many := max(least, runtime.GOMAXPROCS(0))
 	runtime.GOMAXPROCS(many)
 	defer runtime.SetDefaultGOMAXPROCS()
-	defer alone.Store(false)
+	defer single.Store(false)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	var seen load
@@ -133,6 +141,6 @@ func follow(ctx context.Context) {
 			}
 		}
 		runtime.GOMAXPROCS(want) // costs nothing where it is so
-		alone.Store(want == 1)
+		single.Store(want == 1)
 	}
 }

@@ -67,7 +67,8 @@ func (t *transfer) run(name string, p []byte, poll func(func(uintptr) bool) erro
 	defer t.Unlock()
 	t.buf, t.n, t.err = p, 0, nil
 	err := poll(t.step)
-	if t.buf = nil; err == nil {
+	t.buf = nil
+	if err == nil {
 		err = os.NewSyscallError(name, t.err)
 	}
 	return t.n, err

@@ -78,7 +78,7 @@ func readReads(r *wire.Reader) (shard.GID, []group.Read) {
 	args := make([][]byte, 0, n)
 	for range n {
 		read := group.Read{Shard: shard.ReadID(r)}
-		read.Command, args = kv.ReadCommandIn(args, r)
+		read.Command, args = kv.ReadCommand(args, r)
 		if r.Err() == nil && read.Command.IsWrite() {
 			r.Fail("%s is no read", read.Command.Name())
 		}
