@@ -11,12 +11,16 @@ import (
 )
 
 const (
-	// countPage is how many keys are counted between two looks at the clock.
+	// countPage is how many keys are counted between two rests. With one processor clients
+	// wait for a page.
 	countPage = 1000
 	// countRest makes counting take at most 1/(1+countRest) of a core.
 	countRest = 24
 	// countAgain is how soon a shard that changes is counted again.
 	countAgain = 10 * time.Second
+	// countPerKey puts that off for a large shard that is still being written to, whose
+	// count is out of date at once: one of 20,000 keys is counted every 100 s.
+	countPerKey = 5 * time.Millisecond
 	// countIdle is how often shards are looked at for change.
 	countIdle = time.Second
 )
@@ -33,7 +37,7 @@ type Count struct {
 type counts struct {
 	mu      sync.Mutex
 	byShard map[shard.ID]Count
-	dirty   map[shard.ID]bool // written to since the last walk began
+	dirty   map[shard.ID]time.Time // of the newest write since the last walk began
 }
 
 // mark notes that shards were written to.
@@ -41,10 +45,11 @@ func (c *counts) mark(shards []shard.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.dirty == nil {
-		c.dirty = make(map[shard.ID]bool)
+		c.dirty = make(map[shard.ID]time.Time)
 	}
+	now := time.Now()
 	for _, s := range shards {
-		c.dirty[s] = true
+		c.dirty[s] = now
 	}
 }
 
@@ -74,7 +79,12 @@ func (c *counts) begin(s shard.ID, birth uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := c.byShard[s]
-	due := last.when.IsZero() || last.birth != birth || c.dirty[s] && time.Since(last.when) >= countAgain
+	written, dirty := c.dirty[s]
+	again := countAgain
+	if time.Since(written) < countAgain {
+		again = max(again, time.Duration(last.Keys)*countPerKey)
+	}
+	due := last.when.IsZero() || last.birth != birth || dirty && time.Since(last.when) >= again
 	if due {
 		delete(c.dirty, s)
 		if c.byShard == nil {
@@ -104,10 +114,8 @@ func (g *Group) count(ctx context.Context) {
 			if !h.Status.Serves() || !g.counts.begin(s, h.Birth) {
 				continue
 			}
-			start := time.Now()
-			g.countOne(ctx, s)
 			busy = true
-			if !sleep(ctx, countRest*time.Since(start)) {
+			if !g.countOne(ctx, s, h.Birth) {
 				return
 			}
 		}
@@ -117,22 +125,32 @@ func (g *Group) count(ctx context.Context) {
 	}
 }
 
-func (g *Group) countOne(ctx context.Context, s shard.ID) {
-	v, p, err := g.view()
-	if err != nil {
-		return
-	}
-	defer v.Close()
-	n := Count{birth: p.view.Shard(s).Birth}
-	for position, done := uint64(0), false; !done && ctx.Err() == nil; {
+// countOne walks a copy of a shard, with a rest after each page; false once ctx has ended.
+// The pages are of different moments: a write in between has the shard counted again.
+func (g *Group) countOne(ctx context.Context, s shard.ID, birth uint64) bool {
+	n := Count{birth: birth}
+	for position, done := uint64(0), false; !done; {
+		start := time.Now()
+		v, p, err := g.view()
+		if err != nil {
+			break
+		}
 		position, done = p.view.Walk(v, s, position, countPage, func(key []byte, val kv.Value) {
 			n.Keys++
 			n.Bytes += int64(len(key) + len(val.Data))
 		})
+		v.Close()
+		if h := p.view.Shard(s); g.check(v.Err()) != nil || !h.Status.Serves() || h.Birth != birth {
+			break
+		}
+		if done {
+			g.counts.set(s, n)
+		}
+		if !sleep(ctx, countRest*time.Since(start)) {
+			break
+		}
 	}
-	if g.check(v.Err()) == nil && ctx.Err() == nil {
-		g.counts.set(s, n)
-	}
+	return ctx.Err() == nil
 }
 
 // Count returns an estimate of what this copy of the shard holds, frozen ones

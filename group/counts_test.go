@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shardkv/group/machine"
@@ -51,6 +52,28 @@ func TestGivenUpWriteIsCounted(t *testing.T) {
 	w.await("mark", func() bool {
 		g.counts.mu.Lock()
 		defer g.counts.mu.Unlock()
-		return g.counts.dirty[s]
+		return !g.counts.dirty[s].IsZero()
+	})
+}
+
+// If this fails, counting large shards takes its share of a core for as long as clients
+// write, or their figures stay wrong afterwards.
+func TestLargeShardIsCountedOnceQuiet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const small, large = 1, 2
+		var c counts
+		for s, keys := range map[shard.ID]int64{small: 100, large: 1_000_000} {
+			c.begin(s, 7)
+			c.set(s, Count{Keys: keys, birth: 7})
+		}
+		<-time.After(countAgain)
+		c.mark([]shard.ID{small, large})
+		if !c.begin(small, 7) || c.begin(large, 7) {
+			t.Error("while both are written to, the small one alone should be counted")
+		}
+		<-time.After(countAgain)
+		if !c.begin(large, 7) {
+			t.Error("the large one is not counted though it is quiet")
+		}
 	})
 }
