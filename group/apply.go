@@ -70,7 +70,7 @@ func (a applier) Apply(entries []consensus.Entry) []any {
 		if failpoint.Enabled {
 			pointsOf(e, res).stepped()
 		}
-		owed = owed || res.Kind != machine.Batches
+		owed = owed || res.Kind != machine.Batches && res.Kind != machine.Tick
 		results[i] = res
 	}
 	commit(len(entries))

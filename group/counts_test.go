@@ -77,3 +77,23 @@ func TestLargeShardIsCountedOnceQuiet(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, every replica looks through all its shards for rows that left, once a second
+// for as long as keys expire.
+func TestTickIsNoMove(t *testing.T) {
+	w := newWorld(t, "a")
+	w.openAll(1)
+	w.config(all(1)...)
+	w.do(1, 1, "SET", "k", "v")
+	g := w.leader(1)
+	w.await("a tick that wakes nobody", func() bool { // the driver may still be at work
+		moved := g.moved.Next()
+		_, err := g.expire(t.Context())
+		select {
+		case <-moved:
+			return false
+		default:
+			return err == nil
+		}
+	})
+}
