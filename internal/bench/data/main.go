@@ -39,6 +39,8 @@ type scene struct {
 	*harness.Cluster
 	mib, value, keys, clients int
 	measure                   time.Duration
+	dir                       string // in which clusters have their folders
+	groups                    []int
 }
 
 var scenes = map[string]struct {
@@ -61,7 +63,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, args []string) (err error) {
+func run(ctx context.Context, args []string) error {
 	s := scene{}
 	f := flag.NewFlagSet("data", flag.ContinueOnError)
 	f.Usage = func() {
@@ -70,10 +72,10 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	f.IntVar(&s.mib, "mib", 1024, "`MiB` of values to move or to copy")
 	f.IntVar(&s.value, "value", 4096, "`bytes` of a value, to move or to copy")
-	f.IntVar(&s.keys, "keys", 5_000_000, "`number` of keys of 256 bytes to grow to; a hundredth of them to begin with")
+	f.IntVar(&s.keys, "keys", 5_000_000, "`number` of keys of 256 bytes in the larger cluster of grow; the other has a hundredth")
 	f.IntVar(&s.clients, "clients", 64, "`number` of clients")
 	f.DurationVar(&s.measure, "duration", 10*time.Second, "measured `time` of each load")
-	dir := f.String("dir", "/var/tmp", "`folder` for the nodes' data; on a real disk, not in memory")
+	f.StringVar(&s.dir, "dir", "/var/tmp", "`folder` for the nodes' data; on a real disk, not in memory")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -81,12 +83,18 @@ func run(ctx context.Context, args []string) (err error) {
 	if !ok || f.NArg() != 1 || min(s.mib, s.value, s.keys/100, s.clients, int(s.measure)) < 1 {
 		return errors.New("want one of move, kill, wipe and grow, and numbers above 0 (-h explains them)")
 	}
-	root, err := os.MkdirTemp(*dir, "shardkv-data-")
+	s.groups = chosen.groups
+	return s.play(ctx, chosen.run)
+}
+
+// play calls run with a copy of the scene that has a new cluster, and removes that afterwards.
+func (s scene) play(ctx context.Context, run func(context.Context, *scene) error) (err error) {
+	root, err := os.MkdirTemp(s.dir, "shardkv-data-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(root)) }()
-	s.Cluster, err = harness.New(root, harness.Settings{Name: "data", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(chosen.groups...)...)
+	s.Cluster, err = harness.New(root, harness.Settings{Name: "data", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(s.groups...)...)
 	if err != nil {
 		return err
 	}
@@ -94,10 +102,10 @@ func run(ctx context.Context, args []string) (err error) {
 	if err := s.Start(); err != nil {
 		return err
 	}
-	if err := harness.Await(readyBound, func(ctx context.Context) error { return s.joined(ctx, len(chosen.groups)) }); err != nil {
+	if err := harness.Await(readyBound, func(ctx context.Context) error { return s.joined(ctx, len(s.groups)) }); err != nil {
 		return err
 	}
-	return chosen.run(ctx, &s)
+	return run(ctx, &s)
 }
 
 // joined returns nil if so many groups are in the config, and serve.
