@@ -27,6 +27,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/go-hclog":         {"internal/consensus"},
 	"github.com/dgraph-io/badger/v4":        {"store"},
 	"github.com/dgraph-io/ristretto/v2":     {"store"},
+	"github.com/google/flatbuffers":         {"store"},
 	"github.com/hashicorp/memberlist":       {"membership"},
 	"github.com/BurntSushi/toml":            {"node/config"},
 	"github.com/urfave/cli/v2":              {"internal/cli"},

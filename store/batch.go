@@ -67,13 +67,13 @@ func (b *Batch) Get(row []byte) ([]byte, bool) {
 
 // Scan calls fn for every row with that prefix, ascending, beginning with the
 // row from (included; nil = the first), until fn returns false. It sees the
-// batch as it was when Scan was called.
+// batch as it was when Scan was called. Row and value are valid during the call only.
 func (b *Batch) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 	if b.err != nil {
 		return
 	}
 	b.settle()
-	err := b.scan(prefix, from, false, func(row, value []byte, _ int64) ([]byte, bool) { return nil, fn(row, value) })
+	err := b.scan(prefix, from, func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) })
 	if err != nil {
 		b.err = err
 	}
@@ -147,7 +147,6 @@ func (b *Batch) Commit(m Meta) error {
 func (b *Batch) Discard() {
 	if !b.done {
 		b.done = true
-		b.end()
 		if cap(b.own) <= entryRows {
 			clear(b.own)
 			b.db.spare = b.own[:0]

@@ -1,54 +1,129 @@
 package store
 
 import (
+	"encoding/binary"
 	"errors"
 	"os"
-	"slices"
-	"sync"
 	"time"
 
+	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 	"github.com/dgraph-io/ristretto/v2/z"
+	flatbuffers "github.com/google/flatbuffers/go"
 
 	"shardkv/internal/durable"
 )
 
-// newBuilder begins a table of about so many bytes.
-func (db *database) newBuilder(bytes int64) *table.Builder {
-	o := buildTableOptions(db.bdb)
-	o.TableSize = uint64(bytes * 9 / 16) // Badger begins with twice as much memory, and doubles it then
-	return table.NewTableBuilder(o)
+// bloomBits is how many bits a table's bloom filter has for each key. A lookup asks some ten
+// tables, and with these reads one in 300 in vain.
+const bloomBits = 12
+
+// tableBuilder writes a table file as its entries come, and keeps only the index in memory.
+// Badger's own builder keeps the whole table, twice at the end.
+type tableBuilder struct {
+	db      *database
+	file    *os.File
+	out     *durable.Writer
+	block   blockBuilder
+	written uint32 // bytes of the blocks before it
+
+	index      *flatbuffers.Builder
+	blocks     []flatbuffers.UOffsetT // where index has each of them
+	hashes     []uint32               // of the row of each entry
+	maxVersion uint64
+	stale      uint32 // bytes that another merge may leave out
 }
 
-// images has memory for the bytes of a table, to be used again.
-var images = sync.Pool{New: func() any { return new([]byte) }}
-
-// writeTable writes what was built to a new file, syncs and opens it; rest is that of
-// durable.WriteLarge. The directory is the caller's to sync. After an error there is no
-// file. Badger's own call for it copies the bytes into a mapped file: a page fault for each
-// 4 KiB, and a signal that ends the process if the disk is full.
-func (db *database) writeTable(b *table.Builder, rest func(worked time.Duration)) (*table.Table, error) {
-	defer b.Close()
+// newTable begins a table in a new file; after is that of durable.NewWriter. Either finish
+// or abort must follow.
+func (db *database) newTable(after func(worked time.Duration) error) (*tableBuilder, error) {
 	name := tablePath(db.dir, reserveFileID(controllerOf(db.bdb)))
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	data, image := b.Done(), images.Get().(*[]byte)
-	*image = slices.Grow((*image)[:0], data.Size)[:data.Size]
-	data.Copy(*image)
-	err = durable.WriteLarge(f, *image, rest)
-	images.Put(image)
-	var mapped *z.MmapFile
-	if err == nil {
-		mapped, err = z.OpenMmapFileUsing(f, 0, true)
+	return &tableBuilder{db: db, file: f, out: durable.NewWriter(f, after), index: flatbuffers.NewBuilder(0)}, nil
+}
+
+// add takes the next entry, in the order of y.CompareKeys, and keeps nothing of it. stale:
+// another merge of the table may leave it out.
+func (b *tableBuilder) add(e entry, stale bool) error {
+	if !b.block.fits(e) {
+		if err := b.writeBlock(); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close(), os.Remove(name))
+	if size := b.block.add(e); stale {
+		b.stale += uint32(size)
 	}
-	t, err := table.OpenTable(mapped, buildTableOptions(db.bdb))
+	b.hashes = append(b.hashes, y.Hash(e.row()))
+	b.maxVersion = max(b.maxVersion, e.version())
+	return nil
+}
+
+// writeBlock ends the block at hand, which is not empty.
+func (b *tableBuilder) writeBlock() error {
+	first, data := b.index.CreateByteVector(b.block.first), b.block.finish()
+	fb.BlockOffsetStart(b.index)
+	fb.BlockOffsetAddOffset(b.index, b.written)
+	fb.BlockOffsetAddLen(b.index, uint32(len(data)))
+	fb.BlockOffsetAddKey(b.index, first)
+	b.blocks = append(b.blocks, fb.BlockOffsetEnd(b.index))
+	b.written += uint32(len(data))
+	_, err := b.out.Write(data)
+	return err
+}
+
+// finishIndex returns the index of the blocks that were written.
+func (b *tableBuilder) finishIndex() []byte {
+	x := b.index
+	filter, blocks := x.CreateByteVector(y.NewFilter(b.hashes, bloomBits)), x.CreateVectorOfTables(b.blocks)
+	fb.TableIndexStart(x)
+	fb.TableIndexAddMaxVersion(x, b.maxVersion)
+	fb.TableIndexAddKeyCount(x, uint32(len(b.hashes)))
+	fb.TableIndexAddStaleDataSize(x, b.stale)
+	fb.TableIndexAddUncompressedSize(x, b.written)
+	fb.TableIndexAddOnDiskSize(x, b.written) // and the index itself, once its length is known
+	fb.TableIndexAddBloomFilter(x, filter)
+	fb.TableIndexAddOffsets(x, blocks)
+	x.Finish(fb.TableIndexEnd(x))
+	index := x.FinishedBytes()
+	fb.GetRootAsTableIndex(index, 0).MutateOnDiskSize(b.written + uint32(len(index)))
+	return index
+}
+
+// finish syncs and opens the table, which has an entry at least. The directory is the
+// caller's to sync. After an error there is no file.
+func (b *tableBuilder) finish() (*table.Table, error) {
+	mapped, err := b.complete()
 	if err != nil {
-		return nil, errors.Join(err, os.Remove(name))
+		return nil, errors.Join(err, b.abort())
+	}
+	t, err := table.OpenTable(mapped, buildTableOptions(b.db.bdb))
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(b.file.Name()))
 	}
 	return t, nil
 }
+
+// complete writes the rest of the file, syncs and maps it.
+func (b *tableBuilder) complete() (*z.MmapFile, error) {
+	if err := b.writeBlock(); err != nil {
+		return nil, err
+	}
+	index := b.finishIndex()
+	footer := appendSum(binary.BigEndian.AppendUint32(nil, uint32(len(index))), index)
+	for _, p := range [][]byte{index, footer} {
+		if _, err := b.out.Write(p); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.out.Sync(); err != nil {
+		return nil, err
+	}
+	return z.OpenMmapFileUsing(b.file, 0, true)
+}
+
+// abort removes the file.
+func (b *tableBuilder) abort() error { return errors.Join(b.file.Close(), os.Remove(b.file.Name())) }

@@ -66,7 +66,7 @@ func (db *database) spill() (Meta, error) {
 		return m, nil
 	}
 	failpoint.Hit("store.spill.before")
-	if err := db.addTable(m, l.all(m.Index)); err != nil {
+	if err := db.addTable(m, l); err != nil {
 		return Meta{}, db.broken(err)
 	}
 	failpoint.Hit("store.spill.after")

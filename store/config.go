@@ -30,7 +30,7 @@ const (
 	// With Badger's 10 MiB there is one more level between level 0 and most of the rows,
 	// and each copies every row several times.
 	baseLevelBytes = 128 << 20
-	tableBytes     = 16 << 20 // of a table that a merge makes, in memory
+	tableBytes     = 16 << 20 // of a table that a merge makes
 	rowOverhead    = 32       // bytes that a row takes in a table beside its own: version, header, index
 
 	// Of Badger's own memtable and value log, which stay empty: the least it takes.

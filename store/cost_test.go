@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"strconv"
@@ -138,5 +139,48 @@ func BenchmarkScanOverLayer(b *testing.B) {
 		v := s.View()
 		v.Scan([]byte{'d'}, nil, func(_, _ []byte) bool { return false })
 		v.Close()
+	}
+}
+
+// BenchmarkSpill is a checkpoint of as many rows of 256 B as bring one about.
+func BenchmarkSpill(b *testing.B) {
+	s, r := benchStore(b, 0), rand.New(rand.NewPCG(1, 2))
+	s.db.Load().compaction.mu.Lock() // merges come while the timer stands
+	defer s.db.Load().compaction.mu.Unlock()
+	b.ReportAllocs()
+	for b.Loop() {
+		b.StopTimer()
+		if s.db.Load().crowded() {
+			if err := s.db.Load().compaction.merge(0); err != nil {
+				b.Fatal(err)
+			}
+		}
+		for range 24 {
+			batch := s.Begin()
+			for range 1000 {
+				batch.Put(fmt.Appendf(nil, "d%02d........%016x", r.IntN(85), r.Uint64()), make([]byte, 256))
+			}
+			if err := batch.Commit(Meta{Index: s.Meta().Index + 1}); err != nil {
+				b.Fatal(err)
+			}
+		}
+		b.StartTimer()
+		if _, err := s.Checkpoint(); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+// BenchmarkScanOverTables reads 100,000 rows.
+func BenchmarkScanOverTables(b *testing.B) {
+	s := benchStore(b, 100_000)
+	if _, err := s.Checkpoint(); err != nil {
+		b.Fatal(err)
+	}
+	v := s.View()
+	defer v.Close()
+	b.ReportAllocs()
+	for b.Loop() {
+		v.Scan(nil, nil, func(_, _ []byte) bool { return true })
 	}
 }

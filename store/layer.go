@@ -2,7 +2,10 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"container/heap"
+	"encoding/binary"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -160,15 +163,49 @@ func (l *layer) get(row []byte, index uint64) (w write, ok bool) {
 	return write{}, false
 }
 
-// all returns what an index sees of all rows, in order.
-func (l *layer) all(index uint64) []write {
-	list := make([]write, 0, l.count())
-	for _, p := range l.names("", "") {
-		begin := len(list)
-		list = l.collect(list, p, "", "", index)
-		slices.SortFunc(list[begin:], func(a, b write) int { return bytes.Compare(a.row, b.row) })
+// all walks what an index sees of all rows, in order. A part is sorted when its turn has come,
+// so that its rows are still in the processor's cache when they are used.
+func (l *layer) all(index uint64) iter.Seq[write] {
+	return func(yield func(write) bool) {
+		var list []write
+		var order []ranked
+		for _, p := range l.names("", "") {
+			list = l.collect(list[:0], p, "", "", index)
+			order = ascending(order[:0], list)
+			for _, r := range order {
+				if !yield(list[r.at]) {
+					return
+				}
+			}
+		}
 	}
-	return list
+}
+
+// ranked stands for a write while a list is sorted.
+type ranked struct {
+	head uint64 // the bytes of its row behind those that all rows of the list share
+	at   int
+}
+
+// ascending appends the places of writes in the order of their rows. It seldom has to compare
+// more than their heads (PostgreSQL's abbreviated keys), which lie side by side.
+func ascending(order []ranked, list []write) []ranked {
+	shared := MaxRowKey
+	for _, w := range list {
+		shared = min(shared, sharedBytes(list[0].row, w.row))
+	}
+	for i, w := range list {
+		var head [8]byte
+		copy(head[:], w.row[shared:])
+		order = append(order, ranked{binary.BigEndian.Uint64(head[:]), i})
+	}
+	slices.SortFunc(order, func(a, b ranked) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
+		return bytes.Compare(list[a.at].row, list[b.at].row)
+	})
+	return order
 }
 
 // names returns the parts that may have rows of a prefix, from a row on,

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dgraph-io/badger/v4/y"
+	"github.com/dgraph-io/badger/v4/table"
 
 	"shardkv/internal/durable"
 )
@@ -43,30 +43,12 @@ func (db *database) awaitPlace() error {
 	return nil
 }
 
-// addTable writes rows, which ascend, and the meta row at m.Index into a table of level
+// addTable writes the rows of a layer and the meta row at m.Index into a table of level
 // 0, as Badger does with its own memtables: those stay empty, since a layer is one
 // already, and in order. The table is on stable storage, and seen by readers, once this
 // has returned. The caller holds db.spilling.
-func (db *database) addTable(m Meta, rows []write) error {
-	size := int64(0)
-	for _, w := range rows {
-		size += w.size()
-	}
-	b := db.newBuilder(size)
-	var key []byte
-	put := func(w write) {
-		key = appendKey(key[:0], w.row, m.Index)
-		v := y.ValueStruct{Value: w.value}
-		if w.delete {
-			v.Meta = bitDelete
-		}
-		b.Add(key, v, 0)
-	}
-	put(write{row: metaKey, value: m.mark()})
-	for _, w := range rows {
-		put(w)
-	}
-	t, err := db.writeTable(b, nil)
+func (db *database) addTable(m Meta, l *layer) error {
+	t, err := db.writeLayer(m, l)
 	if err != nil {
 		return err
 	}
@@ -77,4 +59,23 @@ func (db *database) addTable(m Meta, rows []write) error {
 		return errors.Join(err, t.Close(-1)) // the MANIFEST may name the file: it stays
 	}
 	return t.DecrRef() // Badger has a reference of its own
+}
+
+// writeLayer makes that table.
+func (db *database) writeLayer(m Meta, l *layer) (*table.Table, error) {
+	b, err := db.newTable(nil)
+	if err != nil {
+		return nil, err
+	}
+	key := appendKey(nil, metaKey, m.Index)
+	if err := b.add(entry{key: key, value: m.mark()}, false); err != nil {
+		return nil, errors.Join(err, b.abort())
+	}
+	for w := range l.all(m.Index) {
+		key = appendKey(key[:0], w.row, m.Index)
+		if err := b.add(entry{key: key, value: w.value, delete: w.delete}, false); err != nil {
+			return nil, errors.Join(err, b.abort())
+		}
+	}
+	return b.finish()
 }

@@ -10,9 +10,9 @@ func (c Config) Memory() int64 {
 	}
 	// The newest layer, the one that becomes a table, kept ones.
 	memory := (2 + keptLayers) * c.MemTableBytes
-	// That table, while it is built in buffers of up to four times its size, and as the
-	// bytes of its file; and one that a merge makes, of which few run at a time.
-	memory += 5*c.MemTableBytes + 3*tableBytes
+	// The index of that table while it is built, and of one that a merge makes. Where keys are
+	// as large as blocks it is as large as the table, and its buffer grows by doubling.
+	memory += 3 * (c.MemTableBytes + tableBytes)
 	// Badger's own memtable, with nodes and room for a transaction of its own.
 	memory += unusedMemtable * 130 / 100
 	return memory

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -126,13 +127,7 @@ func (m *merge) inputs() []*table.Table { return slices.Concat(m.top, m.bottom) 
 func (m *merge) run() error {
 	defer procs.Spread()()
 	w := &tableWriter{db: m.db, rest: m.rest}
-	err := m.db.guard(func() error {
-		if err := w.remove(); err != nil { // of the try before: guard repeats it
-			return err
-		}
-		return m.write(w)
-	})
-	if err != nil {
+	if err := m.db.guard(func() error { return m.write(w) }); err != nil {
 		if err = errors.Join(err, w.remove()); errors.Is(err, ErrFull) {
 			return err
 		}
@@ -147,56 +142,46 @@ func (m *merge) run() error {
 // write writes what is left of the rows.
 func (m *merge) write(w *tableWriter) (err error) {
 	discard := m.db.advanceDiscard()
-	rows, left := m.open()
-	defer func() { err = errors.Join(err, rows.Close()) }()
+	it, left := m.open()
+	defer func() { err = errors.Join(err, it.close()) }()
 	var last []byte  // key at hand: a row and a version
 	settled := false // nobody sees what comes of that row
-	for rows.Rewind(); rows.Valid(); rows.Next() {
-		key, value := rows.Key(), rows.Value()
-		older := y.SameKey(key, last)
-		if settled = settled && older; settled {
+	for it.seek([]byte{ownRows}); it.valid(); it.next() {
+		left--
+		e := it.entry()
+		older := y.SameKey(e.key, last)
+		if settled = settled && older; settled || bytes.Equal(e.key, last) {
 			continue
 		}
-		last = append(last[:0], key...)
-		void := m.lowest && value.Meta&bitDelete != 0
-		if settled = y.ParseTs(key) <= discard; settled && void {
+		last = append(last[:0], e.key...)
+		void := m.lowest && e.delete
+		if settled = e.version() <= discard; settled && void {
 			continue
 		}
-		if err := w.add(key, value, older || void); err != nil {
+		if err := w.add(e, older || void); err != nil {
 			return err
 		}
 	}
-	if *left != 0 { // for Badger a table ends at a block whose framing is damaged
-		m.db.suspect()
-		return errors.Join(m.db.fault(), errors.New("rows are missing"))
+	if it.err != nil {
+		return it.err
+	}
+	if left != 0 { // an index has changed since it was checked
+		return fmt.Errorf("%w: %s: a merge misses %d entries", ErrDamaged, m.db.dir, left)
 	}
 	return w.finish()
 }
 
-// counted is a run of tables without overlap. left counts down the versions of all runs.
-type counted struct {
-	*table.ConcatIterator
-	left *int
-}
-
-// Next implements y.Iterator.
-func (c counted) Next() { *c.left--; c.ConcatIterator.Next() }
-
-// open returns the versions to merge, and how many of them, equal ones too, are to come.
-func (m *merge) open() (rows y.Iterator, left *int) {
-	left = new(int)
-	var runs []y.Iterator
-	read := func(run ...*table.Table) {
-		for _, t := range run {
-			*left += int(t.KeyCount())
-		}
-		runs = append(runs, counted{table.NewConcatIterator(run, table.NOCACHE), left})
+// open returns the entries to merge, and their number.
+func (m *merge) open() (it *iterator, entries int) {
+	it = new(iterator)
+	for _, t := range slices.Backward(m.top) {
+		it.add(t)
 	}
-	for _, t := range slices.Backward(m.top) { // the newest first: of equal versions the first counts
-		read(t)
+	it.add(m.bottom...)
+	for _, t := range m.inputs() {
+		entries += int(t.KeyCount())
 	}
-	read(m.bottom...)
-	return table.NewMergeIterator(runs, false), left
+	return it, entries
 }
 
 // commits counts those of all stores of this process.

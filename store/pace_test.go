@@ -37,7 +37,7 @@ func TestPace(t *testing.T) {
 	if late := s.Pace(entry); soon <= 0 || late <= soon || late > longestPace {
 		t.Errorf("waits of %v, and of %v before the layer is full", soon, late)
 	}
-	if err := db.addTable(m, before.all(m.Index)); err != nil {
+	if err := db.addTable(m, before); err != nil {
 		t.Fatal(err)
 	}
 	db.sunk(before, m)

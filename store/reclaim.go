@@ -61,7 +61,7 @@ func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []write, s
 	if bytes.Compare(from, prefixes[0]) < 0 {
 		from = prefixes[0]
 	}
-	err = v.scan(nil, from, true, func(row, _ []byte, n int64) (to []byte, more bool) {
+	err = v.scan(nil, from, func(row, value []byte) (to []byte, more bool) {
 		for !bytes.HasPrefix(row, prefixes[0]) {
 			if bytes.Compare(row, prefixes[0]) < 0 {
 				return prefixes[0], true
@@ -70,8 +70,8 @@ func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []write, s
 				return nil, false
 			}
 		}
-		deletes = append(deletes, write{row: row, delete: true})
-		size += n
+		deletes = append(deletes, write{row: bytes.Clone(row), delete: true})
+		size += write{row: row, value: value}.size()
 		return nil, len(deletes) < max
 	})
 	return deletes, size, err

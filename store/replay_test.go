@@ -47,10 +47,9 @@ func TestReplay(t *testing.T) {
 				}
 				naive := reading{db: s.db.Load(), index: ^uint64(0)}
 				rows := map[string]string{}
-				if err := naive.scan(nil, nil, false, func(row, value []byte, _ int64) ([]byte, bool) { rows[string(row)] = string(value); return nil, true }); err != nil {
+				if err := naive.scan(nil, nil, func(row, value []byte) ([]byte, bool) { rows[string(row)] = string(value); return nil, true }); err != nil {
 					t.Fatal(err)
 				}
-				naive.end()
 				if sumOf(rows) == sumOf(model(at)) {
 					t.Fatal("a read of the newest versions would do: nothing is tested")
 				}

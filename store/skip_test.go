@@ -8,7 +8,7 @@ import (
 )
 
 // TestSkipScan: each call is given the first row from where the last one said,
-// wherever rows lie, and none comes twice though a block of another store fails.
+// wherever rows lie.
 func TestSkipScan(t *testing.T) {
 	r := rand.New(rand.NewPCG(8, 1))
 	word := func(least, most int) string {
@@ -61,11 +61,7 @@ func TestSkipScan(t *testing.T) {
 			if want := first(prefix, from); ended || string(row) != want {
 				t.Fatalf("prefix %q from %q: got %q, want %q, ended %v", prefix, from, row, want, ended)
 			}
-			switch r.IntN(8) {
-			case 0:
-				mismatches.Add(1)
-			case 1:
-				ended = true
+			if ended = r.IntN(8) == 0; ended {
 				return nil
 			}
 			if from = string(row[:1+r.IntN(len(row))]) + word(1, 3); from <= string(row) {

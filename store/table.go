@@ -9,10 +9,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"sort"
 	"time"
 
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 
 	"shardkv/internal/wire"
 )
@@ -30,6 +32,35 @@ type tableIndex struct {
 }
 
 func tablePath(dir string, id uint64) string { return table.NewFilename(id, dir) }
+
+// tablesFrom leaves out the first tables of a run, which have only keys below one.
+func tablesFrom(run []*table.Table, key []byte) []*table.Table {
+	return run[sort.Search(len(run), func(i int) bool { return y.CompareKeys(run[i].Biggest(), key) >= 0 }):]
+}
+
+func blocksOf(t *table.Table) int { return fetchIndex(t).OffsetsLength() }
+
+// blockFor returns the last block of a table that does not begin above a key, or else the
+// first. The first entry that is not below the key is in it, or begins the next one.
+func blockFor(t *table.Table, key []byte) int {
+	var at fb.BlockOffset
+	index := fetchIndex(t)
+	return sort.Search(index.OffsetsLength()-1, func(i int) bool {
+		index.Offsets(&at, i+1)
+		return y.CompareKeys(at.KeyBytes(), key) > 0
+	})
+}
+
+// readBlock checks a block of an open table, whose mapping it aliases; ErrDamaged otherwise.
+func readBlock(t *table.Table, i int) (block, error) {
+	var at fb.BlockOffset
+	fetchIndex(t).Offsets(&at, i)
+	b, err := openBlock(t.Data[at.Offset():][:at.Len()])
+	if err != nil {
+		err = fmt.Errorf("%w: %s: block %d: %w", ErrDamaged, t.Filename(), i, err)
+	}
+	return b, err
+}
 
 // readTableIndex reads and checks the index at the end of a table file.
 func readTableIndex(f *os.File) (tableIndex, error) {
@@ -93,16 +124,28 @@ func checkEnd(f *os.File) error {
 	return nil
 }
 
-// checkSum compares data with a Badger checksum message: field 1 the algorithm
-// (absent or 0: CRC32C), field 2 the sum.
+// The fields of Badger's checksum message, in the encoding of Protocol Buffers.
+const (
+	algorithmTag = 1 << 3 // absent or 0: CRC32C
+	sumTag       = 2 << 3
+)
+
+// appendSum appends the checksum message for data, and its length.
+func appendSum(b, data []byte) []byte {
+	start := len(b)
+	b = binary.AppendUvarint(append(b, sumTag), uint64(crc32.Checksum(data, castagnoli)))
+	return binary.BigEndian.AppendUint32(b, uint32(len(b)-start))
+}
+
+// checkSum compares data with a checksum message.
 func checkSum(data, message []byte) error {
 	var algorithm, sum uint64
 	for r := wire.NewReader(message); r.Len() > 0; {
 		tag, v := r.Byte(), r.Uvarint()
 		switch tag {
-		case 1 << 3:
+		case algorithmTag:
 			algorithm = v
-		case 2 << 3:
+		case sumTag:
 			sum = v
 		default:
 			return errors.New("unreadable checksum")

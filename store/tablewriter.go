@@ -2,10 +2,8 @@ package store
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"syscall"
 	"time"
 
@@ -17,51 +15,52 @@ import (
 // after another.
 type tableWriter struct {
 	db     *database
-	rest   func(worked time.Duration) // that of durable.WriteLarge
-	b      *table.Builder             // nil between two tables
-	size   int64                      // of what it holds, more or less
+	rest   func(worked time.Duration) // called after each step of a durable.Writer
+	b      *tableBuilder              // nil between two tables
 	last   []byte                     // key that was added last
 	tables []*table.Table             // finished; their directory is not synced
 }
 
-// add takes the next version. stale: another merge of the same table may leave it out.
-func (w *tableWriter) add(key []byte, v y.ValueStruct, stale bool) error {
-	if w.size >= tableBytes && !y.SameKey(key, w.last) { // a row stays in one table
+// add is that of tableBuilder.
+func (w *tableWriter) add(e entry, stale bool) (err error) {
+	if w.b != nil && w.b.written >= tableBytes && !y.SameKey(e.key, w.last) { // a row stays in one table
 		if err := w.finish(); err != nil {
 			return err
 		}
 	}
 	if w.b == nil {
-		w.b = w.db.newBuilder(tableBytes)
+		if w.b, err = w.db.newTable(w.stepped); err != nil {
+			return passing(err)
+		}
 	}
-	if stale {
-		w.b.AddStaleKey(key, v, 0)
-	} else {
-		w.b.Add(key, v, 0)
-	}
-	w.size += int64(len(key) + len(v.Value) + rowOverhead)
-	w.last = append(w.last[:0], key...)
-	return nil
+	w.last = append(w.last[:0], e.key...)
+	return passing(w.b.add(e, stale))
+}
+
+// stepped rests, and says whether another step may be written.
+func (w *tableWriter) stepped(worked time.Duration) error {
+	w.rest(worked)
+	return errors.Join(w.db.fault(), room(w.db.conf.Dir, mergeMargin/2))
 }
 
 // finish ends the table at hand, if there is one.
 func (w *tableWriter) finish() error {
-	b, size := w.b, w.size
-	if w.b, w.size = nil, 0; b == nil {
+	if w.b == nil {
 		return nil
 	}
-	if err := errors.Join(w.db.fault(), room(w.db.conf.Dir, size+mergeMargin/2)); err != nil {
-		b.Close()
-		return err
-	}
-	t, err := w.db.writeTable(b, w.rest)
-	for _, passing := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
-		if errors.Is(err, passing) { // nothing has changed: the merge is made later
-			return fmt.Errorf("%w: %w", ErrFull, err)
-		}
-	}
-	if err == nil {
+	t, err := w.b.finish()
+	if w.b = nil; err == nil {
 		w.tables = append(w.tables, t)
+	}
+	return passing(err)
+}
+
+// passing marks a want of something that may come back as ErrFull: nothing has changed, and
+// the tables are written later.
+func passing(err error) error {
+	switch errno, _ := errors.AsType[syscall.Errno](err); errno {
+	case syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM:
+		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
 	return err
 }
@@ -69,18 +68,13 @@ func (w *tableWriter) finish() error {
 // remove removes the tables, which nobody has seen.
 func (w *tableWriter) remove() (err error) {
 	if w.b != nil {
-		w.b.Close()
+		err = w.b.abort()
 	}
 	for _, t := range w.tables {
 		err = errors.Join(err, t.DecrRef())
 	}
-	w.b, w.size, w.tables = nil, 0, nil
+	w.b, w.tables = nil, nil
 	return err
-}
-
-// appendKey appends the key that Badger has for a version of a row.
-func appendKey(b, row []byte, index uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(b, row...), math.MaxUint64-index)
 }
 
 // load makes a new database what rows puts, in ascending order, at m.Index. The rows go
@@ -99,7 +93,7 @@ func (db *database) load(m Meta, rows func(put func(row, value []byte) error) er
 			return fmt.Errorf("row %q after %q", row, y.ParseKey(w.last))
 		}
 		key = appendKey(key[:0], row, m.Index)
-		return w.add(key, y.ValueStruct{Value: value}, false)
+		return w.add(entry{key: key, value: value}, false)
 	}
 	var err error
 	if m.Index > 0 {

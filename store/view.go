@@ -72,13 +72,13 @@ func (v *View) Get(row []byte) ([]byte, bool) {
 }
 
 // Scan calls fn for every row with that prefix, ascending, beginning with the
-// row from (included; nil = the first), until fn returns false. After a fault it
-// ends early, and Err says why.
+// row from (included; nil = the first), until fn returns false. Row and value are valid
+// during the call only. After a fault it ends early, and Err says why.
 func (v *View) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 	if v.unusable() {
 		return
 	}
-	err := v.scan(prefix, from, false, func(row, value []byte, _ int64) ([]byte, bool) { return nil, fn(row, value) })
+	err := v.scan(prefix, from, func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) })
 	if err != nil {
 		v.err = err
 	}
@@ -92,7 +92,7 @@ func (v *View) SkipScan(prefix []byte, fn func(row []byte) (to []byte)) {
 	if v.unusable() {
 		return
 	}
-	err := v.scan(prefix, nil, true, func(row, _ []byte, _ int64) ([]byte, bool) {
+	err := v.scan(prefix, nil, func(row, _ []byte) ([]byte, bool) {
 		to := fn(row)
 		return to, to != nil
 	})
@@ -115,7 +115,6 @@ func (v *View) Err() error { return v.err }
 func (v *View) Close() {
 	if !v.closed {
 		v.closed = true
-		v.end()
 		v.db.unpin(v.index, v.hold)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // Reader reads committed rows. Scan walks the rows that begin with prefix, in
 // ascending order, starting at the row from (inclusive; nil = the first), until
-// fn returns false.
+// fn returns false. Row and value are valid during the call only.
 type Reader interface {
 	Get(row []byte) ([]byte, bool)
 	Scan(prefix, from []byte, fn func(row, value []byte) bool)

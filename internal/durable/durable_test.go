@@ -69,8 +69,8 @@ func TestSealed(t *testing.T) {
 	}
 }
 
-// TestWriteLarge: all of it arrives, and the disk is left to others in between.
-func TestWriteLarge(t *testing.T) {
+// TestWriter: all of it arrives, and the disk is left to others in between.
+func TestWriter(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,13 @@ func TestWriteLarge(t *testing.T) {
 		data[i] = byte(i >> 10)
 	}
 	rests := 0
-	if err := WriteLarge(f, data, func(time.Duration) { rests++ }); err != nil {
+	w := NewWriter(f, func(time.Duration) error { rests++; return nil })
+	for _, p := range [][]byte{data[:7], data[7 : 3*step], data[3*step:]} {
+		if _, err := w.Write(p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Sync(); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, data) || rests != 4 {

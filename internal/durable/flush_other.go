@@ -5,4 +5,4 @@ package durable
 import "os"
 
 // flush is for Linux.
-func flush(*os.File, int64, int64) error { return nil }
+func flush(*os.File, bool) error { return nil }

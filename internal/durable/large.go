@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"bufio"
 	"os"
 	"time"
 
@@ -12,21 +13,50 @@ import (
 // step 3.5 ms, with a rest of as long after each 1.2 ms, and alone 0.2 ms.
 const step = 256 << 10
 
-// WriteLarge writes data at the beginning of a new file and syncs it, a step at a time.
-// After each it calls rest, unless that is nil, with the time that it took.
-func WriteLarge(f *os.File, data []byte, rest func(worked time.Duration)) error {
+// Writer writes a new, large file, a step at a time. Its first error sticks.
+type Writer struct {
+	buffer *bufio.Writer
+	file   *os.File
+}
+
+// NewWriter writes to f, which is empty. After each step it calls after with the time that
+// the step took; an error of that is one of the write. If after is nil, the disk works on one
+// step while the next is made.
+func NewWriter(f *os.File, after func(worked time.Duration) error) *Writer {
+	return &Writer{buffer: bufio.NewWriterSize(&stepper{file: f, after: after}, step), file: f}
+}
+
+// Write implements io.Writer.
+func (w *Writer) Write(p []byte) (int, error) { return w.buffer.Write(p) }
+
+// Sync puts all that was written on stable storage. The directory is the caller's to sync.
+func (w *Writer) Sync() error {
 	defer procs.Spread()()
-	for at := 0; at < len(data); at += step {
-		begun, end := time.Now(), min(at+step, len(data))
-		if _, err := f.WriteAt(data[at:end], int64(at)); err != nil {
-			return err
-		}
-		if err := flush(f, int64(at), int64(end-at)); err != nil {
-			return err
-		}
-		if rest != nil {
-			rest(time.Since(begun))
-		}
+	if err := w.buffer.Flush(); err != nil {
+		return err
 	}
-	return f.Sync()
+	return w.file.Sync()
+}
+
+// stepper is the unbuffered side of a Writer.
+type stepper struct {
+	file  *os.File
+	at    int64
+	after func(worked time.Duration) error
+}
+
+// Write implements io.Writer.
+func (s *stepper) Write(p []byte) (written int, err error) {
+	defer procs.Spread()()
+	for written < len(p) && err == nil {
+		begun, n := time.Now(), 0
+		if n, err = s.file.WriteAt(p[written:min(written+step, len(p))], s.at); err == nil {
+			err = flush(s.file, s.after != nil)
+		}
+		if err == nil && s.after != nil {
+			err = s.after(time.Since(begun))
+		}
+		written, s.at = written+n, s.at+int64(n)
+	}
+	return written, err
 }

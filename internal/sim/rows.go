@@ -35,7 +35,10 @@ func (t *Rows) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 	p := string(prefix)
 	i, _ := t.find(max(p, string(from)))
 	for ; i < len(t.rows) && strings.HasPrefix(t.rows[i].Key, p); i++ {
-		if !fn([]byte(t.rows[i].Key), t.rows[i].Value) {
+		row, value := []byte(t.rows[i].Key), slices.Clone(t.rows[i].Value)
+		more := fn(row, value)
+		clear(row) // who keeps them is found out
+		if clear(value); !more {
 			return
 		}
 	}
