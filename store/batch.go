@@ -6,7 +6,7 @@ import (
 )
 
 // Batch is one transaction being built. Slices given to Put and Delete are kept
-// and never change again, nor do those that it returns.
+// and never change again, nor do those that Get returns.
 type Batch struct {
 	reading                // at the last committed index; of a row that own has twice the last counts
 	place   map[string]int // row -> position in own, as far as somebody has read: see settle

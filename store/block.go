@@ -73,22 +73,24 @@ func cutNumber(b []byte) (rest []byte, n int) {
 
 func (b block) len() int { return len(b.offsets) / offsetBytes }
 
-// entry returns an entry, whose key is appended to room; its value aliases the block.
-func (b block) entry(i int, room []byte) entry {
+// entry returns an entry, whose key is appended to buf; its value aliases the block.
+func (b block) entry(i int, buf []byte) entry {
 	order, e := binary.NativeEndian, b.entries
 	if i+1 < b.len() {
 		e = e[:order.Uint32(b.offsets[offsetBytes*(i+1):])]
 	}
 	e = e[order.Uint32(b.offsets[offsetBytes*i:]):]
 	shared, own := order.Uint16(e), order.Uint16(e[2:])
-	key, rest := append(append(room, b.entries[keyHead:][:shared]...), e[keyHead:][:own]...), e[keyHead:][own:]
+	key := append(buf, b.entries[keyHead:][:shared]...)
+	key = append(key, e[keyHead:][:own]...)
+	rest := e[keyHead:][own:]
 	return entry{key: key, value: slices.Clip(rest[valueHead:]), delete: rest[0]&bitDelete != 0}
 }
 
 // search returns the first entry that is not below a key; len if there is none.
 func (b block) search(key []byte) int {
-	room := make([]byte, 0, usualKey)
-	return sort.Search(b.len(), func(i int) bool { return y.CompareKeys(b.entry(i, room).key, key) >= 0 })
+	buf := make([]byte, 0, usualKey)
+	return sort.Search(b.len(), func(i int) bool { return y.CompareKeys(b.entry(i, buf).key, key) >= 0 })
 }
 
 // blockBuilder makes one block after another in the same memory.
@@ -112,8 +114,11 @@ func (b *blockBuilder) add(e entry) int {
 	if e.delete {
 		head[0] = bitDelete
 	}
-	p := order.AppendUint16(order.AppendUint16(b.entries, uint16(shared)), uint16(len(e.key)-shared))
-	b.entries = append(append(append(p, e.key[shared:]...), head[:]...), e.value...)
+	p := order.AppendUint16(b.entries, uint16(shared))
+	p = order.AppendUint16(p, uint16(len(e.key)-shared))
+	p = append(p, e.key[shared:]...)
+	p = append(p, head[:]...)
+	b.entries = append(p, e.value...)
 	b.offsets = order.AppendUint32(b.offsets, uint32(start))
 	return len(b.entries) - start + offsetBytes
 }

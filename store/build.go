@@ -54,7 +54,8 @@ func (b *tableBuilder) add(e entry, stale bool) error {
 			return err
 		}
 	}
-	if size := b.block.add(e); stale {
+	size := b.block.add(e)
+	if stale {
 		b.stale += uint32(size)
 	}
 	b.hashes = append(b.hashes, y.Hash(e.row()))
@@ -64,7 +65,8 @@ func (b *tableBuilder) add(e entry, stale bool) error {
 
 // writeBlock ends the block at hand, which is not empty.
 func (b *tableBuilder) writeBlock() error {
-	first, data := b.index.CreateByteVector(b.block.first), b.block.finish()
+	first := b.index.CreateByteVector(b.block.first)
+	data := b.block.finish()
 	fb.BlockOffsetStart(b.index)
 	fb.BlockOffsetAddOffset(b.index, b.written)
 	fb.BlockOffsetAddLen(b.index, uint32(len(data)))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"runtime/debug"
 	"sync/atomic"
 )
@@ -39,17 +38,6 @@ func (db *database) fail(err error) {
 	}
 }
 
-// checkTables reads every table once.
-func (db *database) checkTables(ctx context.Context, bytesPerSecond int64) error {
-	pace := &pacer{bytesPerSecond: bytesPerSecond}
-	for _, t := range db.bdb.Tables() {
-		if err := checkTable(ctx, tablePath(db.dir, t.ID), pace); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
-}
-
 // guard runs a read of the mapped tables, and fails the database if that meets damage or a
 // page that the disk does not deliver. The kernel tells of the latter by SIGBUS, which would
 // end the process with all its replicas.
@@ -64,7 +52,7 @@ func (db *database) guard(read func() error) (err error) {
 			return
 		case callerPanic:
 			panic(r.value)
-		case pageFault: // whether that lasts is for Open and Scrub to find out
+		case pageFault: // no damage: the disk may be back soon
 			db.fail(fmt.Errorf("store: %s: the disk does not deliver a page of a table", db.dir))
 		default: // an index has changed since it was checked
 			db.fail(fmt.Errorf("%w: %s: panic while reading: %v", ErrDamaged, db.dir, r))

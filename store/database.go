@@ -58,7 +58,6 @@ func badgerOptions(dir string, c Config) badger.Options {
 		WithNumCompactors(0).                     // compaction merges instead
 		WithNumGoroutines(1).
 		WithCompactL0OnClose(false).
-		WithBlockSize(blockBytes).
 		WithCompression(options.None). // values are the users'; and a mapped block needs no copy
 		WithBlockCacheSize(0).         // it counts a mapped block as the rest of its table, and holds three
 		WithIndexCacheSize(0).

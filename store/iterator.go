@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"container/heap"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
@@ -40,8 +41,13 @@ func (r *run) seek(key []byte) (err error) {
 
 // next goes on to the next entry.
 func (r *run) next() (err error) {
-	if r.at++; r.at == r.block.len() {
-		if r.at, r.number = 0, r.number+1; r.number == blocksOf(r.tables[0]) {
+	r.at++
+	if r.at == r.block.len() {
+		r.at, r.number = 0, r.number+1
+		if t := r.tables[0]; r.number >= blocksOf(t) {
+			if !bytes.Equal(r.entry.key, t.Biggest()) { // its index has changed since it was checked
+				return fmt.Errorf("%w: %s ends before its last row", ErrDamaged, t.Filename())
+			}
 			r.tables, r.number = r.tables[1:], 0
 		}
 		if len(r.tables) == 0 {
@@ -65,7 +71,7 @@ func (l runs) Less(i, j int) bool {
 	return order < 0 || order == 0 && l[i].age < l[j].age
 }
 func (l runs) Swap(i, j int) { l[i], l[j] = l[j], l[i] }
-func (l *runs) Push(r any)   { *l = append(*l, r.(*run)) }
+func (l *runs) Push(any)     { panic("store: runs only end") }
 func (l *runs) Pop() any {
 	last := (*l)[len(*l)-1]
 	*l = (*l)[:len(*l)-1]
@@ -111,7 +117,8 @@ func (it *iterator) entry() entry { return it.runs[0].entry }
 
 // next goes on to the next entry.
 func (it *iterator) next() {
-	switch it.err = it.runs[0].next(); {
+	it.err = it.runs[0].next()
+	switch {
 	case it.err != nil:
 		it.runs = nil
 	case len(it.runs[0].tables) == 0:
@@ -127,58 +134,4 @@ func (it *iterator) close() (err error) {
 		err = errors.Join(err, t.DecrRef())
 	}
 	return err
-}
-
-// tableRows walks what an index sees in the tables of the rows that have a prefix.
-type tableRows struct {
-	iterator
-	prefix []byte
-	index  uint64
-	last   []byte // the row that was taken last
-}
-
-// rowsAt opens the tables that may have rows of a prefix, from a row on. Seek comes next.
-func (db *database) rowsAt(index uint64, prefix, from []byte) *tableRows {
-	rows := &tableRows{prefix: prefix, index: index}
-	key := appendKey(nil, from, math.MaxUint64)
-	add := func(run ...*table.Table) {
-		run = tablesFrom(run, key)
-		behind := slices.IndexFunc(run, func(t *table.Table) bool {
-			first := y.ParseKey(t.Smallest())
-			return bytes.Compare(first, prefix) > 0 && !bytes.HasPrefix(first, prefix)
-		})
-		if behind >= 0 {
-			run = run[:behind]
-		}
-		rows.add(run...)
-	}
-	for n, l := range db.levels { // downwards, as merges move rows
-		l.RLock()
-		if n > 0 {
-			add(l.tables...)
-		} else {
-			for _, t := range slices.Backward(l.tables) {
-				add(t)
-			}
-		}
-		l.RUnlock()
-	}
-	return rows
-}
-
-// first returns the next row, which may be a deletion, until it is taken; its row is nil at
-// the end and after an error.
-func (r *tableRows) first() write {
-	for ; r.valid() && bytes.HasPrefix(r.entry().row(), r.prefix); r.next() {
-		if e := r.entry(); e.version() <= r.index && !bytes.Equal(e.row(), r.last) {
-			return write{row: e.row(), value: e.value, delete: e.delete}
-		}
-	}
-	return write{}
-}
-
-// take passes the row that first returned, with its older versions.
-func (r *tableRows) take() {
-	r.last = append(r.last[:0], r.entry().row()...)
-	r.next()
 }

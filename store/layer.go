@@ -2,9 +2,7 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"container/heap"
-	"encoding/binary"
 	"iter"
 	"slices"
 	"strings"
@@ -171,7 +169,7 @@ func (l *layer) all(index uint64) iter.Seq[write] {
 		var order []ranked
 		for _, p := range l.names("", "") {
 			list = l.collect(list[:0], p, "", "", index)
-			order = ascending(order[:0], list)
+			order = ascending(order, list)
 			for _, r := range order {
 				if !yield(list[r.at]) {
 					return
@@ -179,33 +177,6 @@ func (l *layer) all(index uint64) iter.Seq[write] {
 			}
 		}
 	}
-}
-
-// ranked stands for a write while a list is sorted.
-type ranked struct {
-	head uint64 // the bytes of its row behind those that all rows of the list share
-	at   int
-}
-
-// ascending appends the places of writes in the order of their rows. It seldom has to compare
-// more than their heads (PostgreSQL's abbreviated keys), which lie side by side.
-func ascending(order []ranked, list []write) []ranked {
-	shared := MaxRowKey
-	for _, w := range list {
-		shared = min(shared, sharedBytes(list[0].row, w.row))
-	}
-	for i, w := range list {
-		var head [8]byte
-		copy(head[:], w.row[shared:])
-		order = append(order, ranked{binary.BigEndian.Uint64(head[:]), i})
-	}
-	slices.SortFunc(order, func(a, b ranked) int {
-		if a.head != b.head {
-			return cmp.Compare(a.head, b.head)
-		}
-		return bytes.Compare(list[a.at].row, list[b.at].row)
-	})
-	return order
 }
 
 // names returns the parts that may have rows of a prefix, from a row on,

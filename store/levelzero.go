@@ -61,7 +61,7 @@ func (db *database) addTable(m Meta, l *layer) error {
 	return t.DecrRef() // Badger has a reference of its own
 }
 
-// writeLayer makes that table.
+// writeLayer writes a layer and the meta row into a table that no level has yet.
 func (db *database) writeLayer(m Meta, l *layer) (*table.Table, error) {
 	b, err := db.newTable(nil)
 	if err != nil {

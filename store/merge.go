@@ -144,13 +144,13 @@ func (m *merge) write(w *tableWriter) (err error) {
 	discard := m.db.advanceDiscard()
 	it, left := m.open()
 	defer func() { err = errors.Join(err, it.close()) }()
-	var last []byte  // key at hand: a row and a version
-	settled := false // nobody sees what comes of that row
-	for it.seek([]byte{ownRows}); it.valid(); it.next() {
+	var last []byte                                       // key at hand: a row and a version
+	settled := false                                      // nobody sees what comes of that row
+	for it.seek([]byte{ownRows}); it.valid(); it.next() { // from the least of all rows
 		left--
 		e := it.entry()
 		older := y.SameKey(e.key, last)
-		if settled = settled && older; settled || bytes.Equal(e.key, last) {
+		if settled = settled && older; settled || bytes.Equal(e.key, last) { // of equal ones the first counts
 			continue
 		}
 		last = append(last[:0], e.key...)

@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 )
@@ -51,10 +50,14 @@ func (r *reading) scan(prefix, from []byte, fn visit) error {
 	if len(start) == 0 || start[0] == ownRows {
 		start = []byte{ownRows + 1}
 	}
-	return r.db.guard(func() (err error) {
+	return r.db.guard(func() error {
 		over := r.over(string(prefix), string(start))
 		below := r.db.rowsAt(r.index, prefix, start)
-		defer func() { err = errors.Join(err, below.close()) }()
+		defer func() {
+			if err := below.close(); err != nil { // the rows were right all the same
+				r.db.conf.Log.Warn("a merged table stays until the next start", "dir", r.db.dir, "reason", err)
+			}
+		}()
 		below.seek(start)
 		return r.walk(over, below, fn)
 	})

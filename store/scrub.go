@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"math/rand/v2"
 	"time"
 )
@@ -66,4 +67,17 @@ func (s *Store) scrubOnce(ctx context.Context, bytesPerSecond int64) error {
 		return fault // and so the reading was given up, or is pointless
 	}
 	return err
+}
+
+// checkTables reads every table once, and nothing of it through its mapping.
+func (db *database) checkTables(ctx context.Context, bytesPerSecond int64) error {
+	pace := &pacer{bytesPerSecond: bytesPerSecond}
+	for _, l := range db.levels {
+		for _, t := range l.list() {
+			if err := checkTable(ctx, tablePath(db.dir, t.ID()), pace); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -34,8 +34,8 @@ type tableIndex struct {
 func tablePath(dir string, id uint64) string { return table.NewFilename(id, dir) }
 
 // tablesFrom leaves out the first tables of a run, which have only keys below one.
-func tablesFrom(run []*table.Table, key []byte) []*table.Table {
-	return run[sort.Search(len(run), func(i int) bool { return y.CompareKeys(run[i].Biggest(), key) >= 0 }):]
+func tablesFrom(tables []*table.Table, key []byte) []*table.Table {
+	return tables[sort.Search(len(tables), func(i int) bool { return y.CompareKeys(tables[i].Biggest(), key) >= 0 }):]
 }
 
 func blocksOf(t *table.Table) int { return fetchIndex(t).OffsetsLength() }

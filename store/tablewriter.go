@@ -21,7 +21,7 @@ type tableWriter struct {
 	tables []*table.Table             // finished; their directory is not synced
 }
 
-// add is that of tableBuilder.
+// add takes the next entry. stale: another merge of the same table may leave it out.
 func (w *tableWriter) add(e entry, stale bool) (err error) {
 	if w.b != nil && w.b.written >= tableBytes && !y.SameKey(e.key, w.last) { // a row stays in one table
 		if err := w.finish(); err != nil {
@@ -49,7 +49,8 @@ func (w *tableWriter) finish() error {
 		return nil
 	}
 	t, err := w.b.finish()
-	if w.b = nil; err == nil {
+	w.b = nil
+	if err == nil {
 		w.tables = append(w.tables, t)
 	}
 	return passing(err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4/fb"
+	flatbuffers "github.com/google/flatbuffers/go"
 )
 
 // readers read all that oneTable has written.
@@ -61,5 +62,19 @@ func TestPageThatCannotBeRead(t *testing.T) {
 		if v.Err() == nil || s.Err() == nil || errors.Is(s.Err(), ErrDamaged) {
 			t.Errorf("%s: the view says %v, the store %v", name, v.Err(), s.Err())
 		}
+	}
+}
+
+// If this fails, a scan leaves rows out because an index was damaged after Open had checked it.
+func TestIndexThatLostBlocks(t *testing.T) {
+	s, _, _ := oneTable(t)
+	table := s.db.Load().levels[0].list()[0]
+	const blocksField, lengthBytes = 4, 4 // a vector of FlatBuffers stands behind its length
+	index := fetchIndex(table).Table()
+	index.MutateUint32(index.Vector(flatbuffers.UOffsetT(index.Offset(blocksField)))-lengthBytes, 1)
+	v := s.View()
+	defer v.Close()
+	if readers["scan"](v); !errors.Is(v.Err(), ErrDamaged) {
+		t.Errorf("got %v, want ErrDamaged", v.Err())
 	}
 }

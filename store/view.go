@@ -1,7 +1,7 @@
 package store
 
-// View is the rows at one index. For one goroutine at a time. The slices it
-// returns stay valid and must not be changed.
+// View is the rows at one index. For one goroutine at a time. The slices that
+// Get returns stay valid and must not be changed.
 type View struct {
 	reading
 	hold   bool
@@ -86,8 +86,8 @@ func (v *View) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 
 // SkipScan calls fn for the first row with that prefix, and then for the first
 // one from the row on that fn returned, which is above, until fn returns nil. All
-// is one pass, and what it skips costs little. After a fault it ends early, and
-// Err says why.
+// is one pass, and what it skips costs little. Row is valid during the call only. After a
+// fault it ends early, and Err says why.
 func (v *View) SkipScan(prefix []byte, fn func(row []byte) (to []byte)) {
 	if v.unusable() {
 		return

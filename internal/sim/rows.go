@@ -38,7 +38,8 @@ func (t *Rows) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 		row, value := []byte(t.rows[i].Key), slices.Clone(t.rows[i].Value)
 		more := fn(row, value)
 		clear(row) // who keeps them is found out
-		if clear(value); !more {
+		clear(value)
+		if !more {
 			return
 		}
 	}

@@ -41,7 +41,6 @@ func (w *Writer) Sync() error {
 // stepper is the unbuffered side of a Writer.
 type stepper struct {
 	file  *os.File
-	at    int64
 	after func(worked time.Duration) error
 }
 
@@ -50,13 +49,13 @@ func (s *stepper) Write(p []byte) (written int, err error) {
 	defer procs.Spread()()
 	for written < len(p) && err == nil {
 		begun, n := time.Now(), 0
-		if n, err = s.file.WriteAt(p[written:min(written+step, len(p))], s.at); err == nil {
+		if n, err = s.file.Write(p[written:min(written+step, len(p))]); err == nil {
 			err = flush(s.file, s.after != nil)
 		}
 		if err == nil && s.after != nil {
 			err = s.after(time.Since(begun))
 		}
-		written, s.at = written+n, s.at+int64(n)
+		written += n
 	}
 	return written, err
 }
