@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,12 +14,11 @@ import (
 
 // noise is a value that no compression would shrink.
 func noise(seed uint64, n int) []byte {
-	b := make([]byte, n)
-	r := rand.New(rand.NewPCG(seed, 3))
-	for i := range b {
-		b[i] = byte(r.Uint32())
+	b, r := make([]byte, 0, n+8), rand.NewPCG(seed, 3)
+	for len(b) < n { // byte by byte it takes minutes under the race detector
+		b = binary.LittleEndian.AppendUint64(b, r.Uint64())
 	}
-	return b
+	return b[:n]
 }
 
 // tmpfs mounts a small file system of its own.
