@@ -3,9 +3,11 @@ package durable
 import (
 	"bytes"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 )
@@ -76,13 +78,13 @@ func TestWriter(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	data := make([]byte, 3*step+5)
+	data := make([]byte, 3*Step+5)
 	for i := range data {
 		data[i] = byte(i >> 10)
 	}
 	rests := 0
 	w := NewWriter(f, func(time.Duration) error { rests++; return nil })
-	for _, p := range [][]byte{data[:7], data[7 : 3*step], data[3*step:]} {
+	for _, p := range [][]byte{data[:7], data[7 : 3*Step], data[3*Step:]} {
 		if _, err := w.Write(p); err != nil {
 			t.Fatal(err)
 		}
@@ -92,5 +94,32 @@ func TestWriter(t *testing.T) {
 	}
 	if got, err := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, data) || rests != 4 {
 		t.Errorf("%d bytes of %d, %d rests, %v", len(got), len(data), rests, err)
+	}
+}
+
+// TestRemove: the name goes first, and then a step at a time.
+func TestRemove(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	f, err := os.Create(path)
+	if err == nil {
+		err = f.Truncate(3*freeStep + 5)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	var sizes []int64
+	err = Remove(path, func(time.Duration) {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("a file that is cut still has its name: %v", err)
+		}
+		size, _ := f.Seek(0, io.SeekEnd)
+		sizes = append(sizes, size)
+	})
+	if want := []int64{3 * freeStep, 2 * freeStep, freeStep}; err != nil || !slices.Equal(sizes, want) {
+		t.Errorf("sizes %v, %v; want %v", sizes, err, want)
+	}
+	if err := Remove(path, nil); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("no file: %v", err)
 	}
 }

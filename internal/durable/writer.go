@@ -8,10 +8,10 @@ import (
 	"shardkv/internal/procs"
 )
 
-// step is how many bytes of a large file the disk gets at once, since other files' syncs wait
+// Step is how many bytes of a large file the disk gets at once, since other files' syncs wait
 // for them. Beside three writers of 8 MiB at once a sync took 16 ms (the median), with this
 // step 3.5 ms, with a rest of as long after each 1.2 ms, and alone 0.2 ms.
-const step = 256 << 10
+const Step = 256 << 10
 
 // Writer writes a new, large file, a step at a time. Its first error sticks.
 type Writer struct {
@@ -23,7 +23,7 @@ type Writer struct {
 // the step took; an error of that is one of the write. If after is nil, the disk works on one
 // step while the next is made.
 func NewWriter(f *os.File, after func(worked time.Duration) error) *Writer {
-	return &Writer{buffer: bufio.NewWriterSize(&stepper{file: f, after: after}, step), file: f}
+	return &Writer{buffer: bufio.NewWriterSize(&stepper{file: f, after: after}, Step), file: f}
 }
 
 // Write implements io.Writer.
@@ -49,7 +49,7 @@ func (s *stepper) Write(p []byte) (written int, err error) {
 	defer procs.Spread()()
 	for written < len(p) && err == nil {
 		begun, n := time.Now(), 0
-		if n, err = s.file.Write(p[written:min(written+step, len(p))]); err == nil {
+		if n, err = s.file.Write(p[written:min(written+Step, len(p))]); err == nil {
 			err = flush(s.file, s.after != nil)
 		}
 		if err == nil && s.after != nil {

@@ -1,0 +1,47 @@
+package durable
+
+import (
+	"errors"
+	"os"
+	"time"
+
+	"shardkv/internal/procs"
+)
+
+// freeStep is how many bytes of a large file are given back at once. A file system may tell
+// the disk of each freed block (mount option discard), and other files' syncs wait for that:
+// 340 ms for a file of 340 MiB.
+const freeStep = 1 << 20
+
+// Remove removes a large file that nobody reads any more: its name at once, and then its
+// blocks, as Free does. The directory is the caller's to sync.
+func Remove(path string, after func(worked time.Duration)) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil { // for want of a descriptor, perhaps
+		return os.Remove(path)
+	}
+	if err := os.Remove(path); err != nil {
+		return errors.Join(err, f.Close())
+	}
+	return Free(f, after)
+}
+
+// Free closes a large file that has no name and no other reader, and gives its blocks back a
+// step at a time, as RocksDB's DeleteScheduler does. After each step it calls after with the
+// time that the step took.
+func Free(f *os.File, after func(worked time.Duration)) error {
+	defer procs.Spread()()
+	info, err := f.Stat()
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	// Whole steps stay: the end of a block that is cut would have to be written.
+	for steps := (info.Size() - 1) / freeStep; steps > 0; steps-- {
+		begun := time.Now()
+		if f.Truncate(steps*freeStep) != nil {
+			break // Close frees the rest
+		}
+		after(time.Since(begun))
+	}
+	return f.Close()
+}
