@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"bufio"
 	"errors"
 	"io"
 	"math"
@@ -10,12 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/durable"
+
 	"github.com/hashicorp/raft"
 )
 
 const (
-	// sendingFactor bounds the log while a snapshot is sent, in TrailingBytes. It may
-	// grow as large as the snapshot: the longer that takes, the more comes meanwhile.
+	// sendingFactor bounds the log while a follower catches up, in TrailingBytes. It may
+	// grow as large as a snapshot that is sent: the longer that takes, the more comes meanwhile.
 	sendingFactor = 4
 	// sendingGrace is how long its receiver has at least to catch up afterwards.
 	sendingGrace = 10 * time.Second
@@ -57,12 +58,14 @@ func (e *export) write(q *raft.InstallSnapshotRequest, check func() error) error
 func (e *export) fill() error {
 	e.from.install.RLock()
 	defer e.from.install.RUnlock()
-	w := bufio.NewWriterSize(e, installBuffer)
+	// Nobody needs this file after a crash. But what the kernel is left to write it writes all
+	// at once, and the logs beside it stand still for seconds.
+	w := durable.NewWriter(e.File, e.stepped)
 	m, err := e.from.machine.Export(w)
 	if err != nil {
 		return err
 	}
-	if err := w.Flush(); err != nil {
+	if err := w.Sync(); err != nil {
 		return err
 	}
 	meta, err := snapshotMeta(stateID, m)
@@ -75,14 +78,15 @@ func (e *export) fill() error {
 	return err
 }
 
-// Write implements io.Writer.
-func (e *export) Write(p []byte) (int, error) {
-	if err := errors.Join(e.check(), e.from.room(int64(len(p)))); err != nil {
-		return 0, err
+// stepped notes how much is written, says whether more may be, and leaves the disk to clients
+// for as long as it had it.
+func (e *export) stepped(worked time.Duration) error {
+	size, err := e.Seek(0, io.SeekCurrent)
+	e.size.Store(size)
+	if !e.late() {
+		time.Sleep(worked)
 	}
-	n, err := e.File.Write(p)
-	e.size.Add(int64(n))
-	return n, err
+	return errors.Join(err, e.check(), e.from.room(durable.Step))
 }
 
 // Close implements io.Closer.
@@ -90,8 +94,8 @@ func (e *export) Close() error {
 	if e.File == nil {
 		return nil
 	}
-	e.from.sending.end(e)
-	return e.File.Close()
+	defer e.from.sending.end(e)
+	return durable.Free(e.File, time.Sleep)
 }
 
 // sending knows the snapshots that are on their way or arrived a moment ago.
@@ -118,8 +122,8 @@ func (s *sending) end(e *export) {
 	s.files[e] = time.Now().Add(max(sendingGrace, time.Since(e.began)))
 }
 
-// oldest returns the lowest index being sent, and the largest size.
-func (s *sending) oldest(now time.Time) (index uint64, size int64, ok bool) {
+// oldest returns the lowest index being sent, math.MaxUint64 if none is, and the largest size.
+func (s *sending) oldest(now time.Time) (index uint64, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	index = math.MaxUint64
@@ -128,22 +132,22 @@ func (s *sending) oldest(now time.Time) (index uint64, size int64, ok bool) {
 			delete(s.files, e)
 			continue
 		}
-		index, size, ok = min(index, e.index), max(size, e.size.Load()), true
+		index, size = min(index, e.index), max(size, e.size.Load())
 	}
-	return index, size, ok
+	return index, size
 }
 
 // cut returns up to where the log, which ends at last, may be cut, at most to hi.
-// While a snapshot is on its way, what its receiver will need next stays, within a
-// bound and if there is room: else it would need another one at once, and under load
-// never catch up.
+// What a slow follower needs next stays, within a bound and if there is room: else a pause
+// of seconds would cost it a whole snapshot. So does what the receiver of one will need:
+// else it would need another one at once, and under load never catch up.
 func (s *snapshots) cut(hi, last uint64) uint64 {
-	index, size, ok := s.sending.oldest(time.Now())
-	if !ok || s.room(0) != nil {
+	index, size := s.sending.oldest(time.Now())
+	if index = min(index, s.slowest()); index > hi || s.room(0) != nil {
 		return hi
 	}
 	most := s.journal.weights.trailing(last, s.kept(size))
-	return min(hi, max(index-1, last-min(last, most)))
+	return min(hi, max(max(index, 1)-1, last-min(last, most)))
 }
 
 // kept is how many bytes of log stay at most while a snapshot of a size is on its way.

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // gatedMachine applies no command until its gate is closed.
@@ -79,4 +81,40 @@ func TestFullSegmentsHoldNoMemory(t *testing.T) {
 	if grown := heap() - before; grown > segments*testSegment/2 {
 		t.Errorf("%d segments hold %d MiB", segments, grown>>20)
 	}
+}
+
+// If this fails, a follower whose store waits for some seconds needs a whole snapshot; or the
+// log waits for it without a bound.
+func TestLogWaitsForSlowFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b", "c")
+		slow := raft.ServerID(w.others(l)[0])
+		w.stop(string(slow))
+		has := l.fsm.meta().Index
+		for range 4 * minTrailing {
+			w.propose(l, strings.Repeat(".", 2<<10))
+		}
+		last := l.fsm.meta().Index
+		hi := last - minTrailing
+		cut := func(ago time.Duration) uint64 {
+			l.trans.note(slow, l.Term(), progress{match: has, sent: time.Now().Add(-ago)})
+			return l.snaps.cut(hi, last)
+		}
+		synctest.Wait()
+		if got := cut(slowPatience); got != hi {
+			t.Errorf("for one that stands still the log is cut at %d, want %d", got, hi)
+		}
+		if got := cut(slowPatience / 2); got != has-1 {
+			t.Errorf("for a slow one the log is cut at %d, want %d", got, has-1)
+		}
+		l.trans.unheard(slow, l.Term())
+		if got := l.snaps.cut(hi, last); got != hi {
+			t.Errorf("for one that is away the log is cut at %d, want %d", got, hi)
+		}
+		l.snaps.trailingBytes = 1
+		if got := cut(0); got != hi {
+			t.Errorf("for one that lacks too much the log is cut at %d, want %d", got, hi)
+		}
+	})
 }

@@ -115,7 +115,7 @@ func (r *Replica) open(ctx context.Context) error {
 	r.journal.held, r.journal.syncing, r.journal.ahead = held, r.segments.syncing, r.ahead
 	r.fsm = newApplier(r.c, r.fail, r.life.isDown)
 	r.snaps = &snapshots{dir: r.c.Dir, machine: r.c.Machine, fsm: r.fsm, log: r.c.Log, metrics: r.c.Metrics, journal: r.journal,
-		trailingBytes: r.c.Bounds.TrailingBytes, room: r.c.room, sync: datasync}
+		trailingBytes: r.c.Bounds.TrailingBytes, room: r.c.room}
 	r.fsm.snaps, r.journal.cut = r.snaps, r.snaps.cut
 	if r.snaps.floor, err = readRecord(r.snaps.path(floorFile)); err != nil {
 		return err
@@ -276,6 +276,7 @@ func (r *Replica) launch() (err error) {
 	}
 	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left, r.awaitMachine)
 	r.trans.leads, r.trans.voters, r.trans.down, r.journal.appended = r.leads, r.voterIDs, r.life.down, r.trans.appended
+	r.snaps.slowest = r.trans.slowest
 	rf, err := raft.NewRaft(conf, r.fsm, r.journal, stableStore{r.wal, r.guard}, r.snaps, r.trans)
 	if err != nil {
 		return err

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/durable"
 	"shardkv/internal/failpoint"
 )
 
@@ -18,14 +20,11 @@ func (s *snapshots) Create(_ raft.SnapshotVersion, index, term uint64, c raft.Co
 	return &sink{to: s, rec: record{index: index, term: term, membership: encodeMembership(c), membershipIndex: cIndex}}, nil
 }
 
-// syncBytes of a snapshot are synced at once: with more, other groups whose logs are
-// on the same disk would wait for seconds.
-const syncBytes = 8 << 20
-
 type sink struct {
 	to   *snapshots
 	rec  record
 	file *os.File
+	out  *durable.Writer // of file
 	done bool
 }
 
@@ -84,12 +83,9 @@ func (k *sink) Write(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		k.file = f
+		k.file, k.out = f, durable.NewWriter(f, func(time.Duration) error { return k.to.room(durable.Step) })
 	}
-	n, err := k.file.Write(p)
-	if before := k.rec.size; err == nil && (before+int64(n))/syncBytes > before/syncBytes {
-		err = errors.Join(k.to.sync(k.file), k.to.room(0))
-	}
+	n, err := k.out.Write(p)
 	k.rec.size += int64(n)
 	k.rec.sum = crc32.Update(k.rec.sum, castagnoli, p[:n])
 	return n, err
@@ -107,7 +103,7 @@ func (k *sink) Close() error {
 		return errors.New("snapshot is empty")
 	}
 	failpoint.Hit("consensus.received.before")
-	err := k.file.Sync()
+	err := k.out.Sync()
 	if cerr := k.file.Close(); err == nil {
 		err = cerr
 	}

@@ -41,8 +41,8 @@ type snapshots struct {
 	metrics Metrics
 	journal *entryLog
 	room    func(bytes int64) error // says whether a snapshot may take so many more
-	sync    func(*os.File) error    // datasync; tests watch it
 
+	slowest       func() uint64 // transport.slowest
 	sending       sending
 	trailingBytes int64 // Bounds.TrailingBytes
 
@@ -212,7 +212,7 @@ func (s *snapshots) reject(rec record) error {
 // forget removes what was received; the meta goes first, it makes the data count.
 func (s *snapshots) forget() error {
 	for _, name := range []string{receivedMeta, receivedData} {
-		if err := os.Remove(s.path(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := durable.Remove(s.path(name), time.Sleep); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		if err := durable.Sync(s.dir); err != nil {

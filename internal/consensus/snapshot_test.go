@@ -27,6 +27,7 @@ func lag(w *world) (*Replica, []string) {
 	w.propose(l, "first")
 	w.same("first")
 	w.stop("c")
+	pass(2 * l.c.Timing.Election) // the log waits for who answers
 	all := []string{"first"}
 	for i := range 2*minTrailing + 20 {
 		// Long enough to fill files of the log: raft-wal goes on serving what
@@ -206,30 +207,6 @@ func TestOlderNeverReplacesNewer(t *testing.T) {
 		}
 		if err := receive(extra.Index+10, m.Term); err != nil {
 			t.Fatalf("newer: %v", err)
-		}
-	})
-}
-
-// If this fails, a large snapshot is synced in one go, and other groups of the node
-// wait for seconds.
-func TestSnapshotIsSyncedInParts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newWorld(t).form("a")
-		syncs := 0
-		l.snaps.sync = func(*os.File) error { syncs++; return nil }
-		k, err := l.snaps.Create(1, l.fsm.meta().Index+5, 1, raft.Configuration{}, 1, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer k.Cancel()
-		part := make([]byte, syncBytes/4)
-		for range 13 {
-			if _, err := k.Write(part); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if syncs != 3 {
-			t.Errorf("%d syncs of %d MiB", syncs, 13*len(part)>>20)
 		}
 	})
 }

@@ -3,12 +3,13 @@ package consensus
 import (
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"shardkv/internal/durable"
 
 	"github.com/hashicorp/raft"
 )
@@ -63,22 +64,28 @@ func TestSnapshotLeavesTheReserve(t *testing.T) {
 	})
 }
 
-// If this fails, a snapshot goes on when others have taken the space meanwhile.
-func TestSnapshotStopsWithoutRoom(t *testing.T) {
-	room := errNoRoom
-	k := &sink{to: &snapshots{room: func(int64) error { return room }, sync: datasync}}
-	var err error
-	if k.file, err = os.Create(filepath.Join(t.TempDir(), receivedData)); err != nil {
-		t.Fatal(err)
-	}
-	defer k.file.Close()
-	if _, err := k.Write(make([]byte, syncBytes)); !errors.Is(err, errNoRoom) {
-		t.Errorf("without room: %v", err)
-	}
-	room = nil
-	if _, err := k.Write(make([]byte, syncBytes)); err != nil {
-		t.Errorf("with room: %v", err)
-	}
+// If this fails, a snapshot goes to the disk in one go, and other groups of the node wait for
+// seconds; or it goes on when others have taken the space meanwhile.
+func TestSnapshotIsReceivedInSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newWorld(t).form("a")
+		var room error
+		steps := 0
+		l.snaps.room = func(int64) error { steps++; return room }
+		k, err := l.snaps.Create(1, l.fsm.meta().Index+5, 1, raft.Configuration{}, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer k.Cancel()
+		part := make([]byte, 3*durable.Step)
+		if _, err := k.Write(part); err != nil || steps != 3 {
+			t.Errorf("with room: %d steps, %v", steps, err)
+		}
+		room = errNoRoom
+		if _, err := k.Write(part); !errors.Is(err, errNoRoom) {
+			t.Errorf("without room: %v", err)
+		}
+	})
 }
 
 // If this fails, a snapshot that cannot be installed stays there: it keeps a full disk

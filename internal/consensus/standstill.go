@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -86,4 +87,22 @@ func (t *transport) standsStill(id string, term uint64) time.Duration {
 		return 0
 	}
 	return s.until.Sub(s.since)
+}
+
+// slowPatience is how long the log waits for a follower that takes nothing. One whose store
+// waits for a merge is back within it.
+const slowPatience = 30 * time.Second
+
+// slowest returns the last entry of the follower that has fewest, of those that answer and get
+// on; math.MaxUint64 if there is none.
+func (t *transport) slowest() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	index := uint64(math.MaxUint64)
+	for id, p := range t.peers {
+		if t.stand[id].away.IsZero() && time.Since(p.sent) < slowPatience {
+			index = min(index, p.match)
+		}
+	}
+	return index
 }
