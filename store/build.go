@@ -32,7 +32,7 @@ type tableBuilder struct {
 	blocks     []flatbuffers.UOffsetT // where index has each of them
 	hashes     []uint32               // of the row of each entry
 	maxVersion uint64
-	stale      uint32 // bytes that another merge may leave out
+	stale      uint32 // bytes of stale entries
 }
 
 // newTable begins a table in a new file; after is that of durable.NewWriter. Either finish
@@ -47,7 +47,7 @@ func (db *database) newTable(after func(worked time.Duration) error) (*tableBuil
 }
 
 // add takes the next entry, in the order of y.CompareKeys, and keeps nothing of it. stale:
-// another merge of the table may leave it out.
+// a merge into the lowest level may leave it out.
 func (b *tableBuilder) add(e entry, stale bool) error {
 	if !b.block.fits(e) {
 		if err := b.writeBlock(); err != nil {

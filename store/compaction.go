@@ -17,6 +17,8 @@ import (
 const (
 	// mergeRetry is how long a merge waits that could not be made.
 	mergeRetry = time.Second
+	// maxBacklog is how many times its size a level may have before writers wait for its merges.
+	maxBacklog = 3
 	// staleRetry is how soon it is looked again whether stale rows may go.
 	staleRetry = 5 * time.Second
 )
@@ -65,7 +67,7 @@ func (c *compaction) step() (more bool) {
 	}
 	var err error
 	for _, level := range c.due() {
-		if err = c.merge(level); !errors.Is(err, ErrFull) {
+		if err = c.merge(level, anyTable); !errors.Is(err, ErrFull) {
 			break
 		}
 	}
@@ -85,7 +87,7 @@ func (c *compaction) step() (more bool) {
 
 // due returns the levels that Badger would merge, the most urgent first, and then the
 // lowest if stale rows may go. A level 0 whose merge
-// might not end before spills wait comes first, unless a level below is ten times as large
+// might not end before spills wait comes first, unless a level below is maxBacklog times as large
 // as it should be: every merge of level 0 writes all of that again.
 func (c *compaction) due() (list []int) {
 	levels := slices.DeleteFunc(c.db.bdb.Levels(), func(l badger.LevelInfo) bool { return l.Score < 1 })
@@ -94,7 +96,7 @@ func (c *compaction) due() (list []int) {
 		case l.Level > 0:
 			return l.Score
 		case l.NumTables > levelZeroUrgent:
-			return 10
+			return maxBacklog
 		}
 		return l.Adjusted // less the larger the level below is
 	}
@@ -108,15 +110,17 @@ func (c *compaction) due() (list []int) {
 	return list
 }
 
-// flatten merges all that is there into the lowest level, where a deletion goes together
-// with what it deletes.
+// flatten merges level 0, and then brings the deletions into the lowest level, where they go
+// together with what they delete. Tables without any stay where they are.
 func (c *compaction) flatten(ctx context.Context) error {
 	levels := c.db.levels
 	for i, l := range levels[:len(levels)-1] {
-		old := l.list()
-		there := func(t *table.Table) bool { return slices.Contains(old, t) }
-		for n := len(old); n > 0; n-- {
-			if i == 0 && !slices.ContainsFunc(l.list(), there) { // a merge takes many of level 0
+		old, wanted := l.list(), hasStale
+		if i == 0 {
+			wanted = func(t *table.Table) bool { return slices.Contains(old, t) }
+		}
+		for n := len(old); n > 0; n-- { // clients may add deletions for ever
+			if !slices.ContainsFunc(l.list(), wanted) {
 				break
 			}
 			err := c.now(ctx, i)
@@ -136,18 +140,18 @@ func (c *compaction) flatten(ctx context.Context) error {
 	return nil
 }
 
-// now merges a level after the merge under way.
+// now merges what a level has of stale rows, or level 0, after the merge under way.
 func (c *compaction) now(ctx context.Context, level int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return c.merge(level)
+	return c.merge(level, hasStale)
 }
 
 // merge brings tables of a level into a lower one. The caller holds mu.
-func (c *compaction) merge(level int) error {
+func (c *compaction) merge(level int, eligible func(*table.Table) bool) error {
 	if err := c.db.fault(); err != nil {
 		return err
 	}
@@ -160,7 +164,7 @@ func (c *compaction) merge(level int) error {
 	if stalled.Load() > 0 && len(c.db.levels[0].list()) <= levelZeroUrgent {
 		return errLater // a store whose writers wait goes first
 	}
-	m := c.db.plan(level)
+	m := c.db.plan(level, eligible)
 	if len(m.inputs()) == 0 {
 		return nil
 	}
@@ -172,7 +176,10 @@ func (c *compaction) merge(level int) error {
 	c.full.Store(false)
 	c.merging.Store(true)
 	defer c.merging.Store(false)
-	return m.run()
+	if err := m.run(); err != nil {
+		return err
+	}
+	return c.db.sink()
 }
 
 // turns bounds the merges under way in this process, by the processors that it starts with:

@@ -23,9 +23,9 @@ const (
 	MinMemTable     = 16 << 20
 	DefaultMemTable = 24 << 20 // checkpoints come sooner as a rule
 	minReserve      = 1 << 20
-	levelZeroTables = 8                   // before they are merged
-	levelZeroUrgent = 2 * levelZeroTables // before that goes before other merges
-	levelZeroStall  = 3 * levelZeroTables // before a spill waits for it
+	levelZeroTables = 12 // before they are merged
+	levelZeroUrgent = 20 // before that goes before other merges
+	levelZeroStall  = 28 // before a spill waits for it
 
 	// With Badger's 10 MiB there is one more level between level 0 and most of the rows,
 	// and each copies every row several times.

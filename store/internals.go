@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
@@ -63,6 +64,11 @@ func levelsOf(bdb *badger.DB) []*level {
 // manifestOf returns its manifestFile.
 func manifestOf(bdb *badger.DB) unsafe.Pointer {
 	return reflect.ValueOf(bdb).Elem().FieldByName("manifest").UnsafePointer()
+}
+
+// referencesTo returns how many hold a table open: its level, iterators, a merge.
+func referencesTo(t *table.Table) int32 {
+	return (*atomic.Int32)(reflect.ValueOf(t).Elem().FieldByName("ref").Addr().UnsafePointer()).Load()
 }
 
 const bitDelete = 1 << 0 // how Badger marks a deletion (value.go)

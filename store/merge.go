@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+	"github.com/dgraph-io/ristretto/v2/z"
 
 	"shardkv/internal/durable"
 	"shardkv/internal/procs"
@@ -27,13 +29,14 @@ type merge struct {
 	to           int            // the number of the lower level
 	top, bottom  []*table.Table // of the upper and of the lower one
 	commits      uint64         // what the counter of that name said at the last rest
+	committed    time.Time      // when that was last seen to have changed
 	lowest       bool           // no level below has rows in the range: deletions have nothing to hide
 }
 
 // plan chooses what to merge of a level: of level 0, where tables overlap, the oldest ones, and
-// of another the table below which least has to be written again for its size. That is
+// of another the eligible table below which least has to be written again for its size. That is
 // RocksDB's kMinOverlappingRatio. Of the lowest, what is stale is written again.
-func (db *database) plan(from int) *merge {
+func (db *database) plan(from int, eligible func(*table.Table) bool) *merge {
 	levels := db.levels
 	if from == len(levels)-1 {
 		stale, _ := db.stale()
@@ -51,6 +54,8 @@ func (db *database) plan(from int) *merge {
 		for len(m.top) > 1 && sizeOf(m.top) > baseLevelBytes {
 			m.top = m.top[:len(m.top)-1]
 		}
+	} else {
+		m.top = slices.DeleteFunc(m.top, func(t *table.Table) bool { return !eligible(t) })
 	}
 	m.lower = levels[m.to]
 	below := m.lower.list()
@@ -65,6 +70,34 @@ func (db *database) plan(from int) *merge {
 		m.lowest = m.lowest && len(overlapping(l.list(), m.inputs()...)) == 0
 	}
 	return m
+}
+
+func anyTable(*table.Table) bool   { return true }
+func hasStale(t *table.Table) bool { return t.StaleDataSize() > 0 }
+
+// sink hands each table that has nothing below it to the next level as it is (LevelDB's trivial
+// move), before a merge from above writes it again. Small ones wait for more rows. After an
+// error the database has failed.
+func (db *database) sink() error {
+	for to := 2; to < len(db.levels); to++ {
+		m := &merge{db: db, upper: db.levels[to-1], lower: db.levels[to], to: to}
+		below := m.lower.list()
+		for _, t := range m.upper.list() {
+			if t.Size() >= smallTable && len(overlapping(below, t)) == 0 {
+				m.top = append(m.top, t)
+			}
+		}
+		if len(m.top) == 0 {
+			continue
+		}
+		if err := m.record(m.top); err != nil {
+			return err
+		}
+		if err := m.publish(m.top); err != nil {
+			return db.broken(err)
+		}
+	}
+	return nil
 }
 
 // staleShare is the part of a table, 1/staleShare, from which on it is worth to write it
@@ -127,6 +160,11 @@ func (m *merge) inputs() []*table.Table { return slices.Concat(m.top, m.bottom) 
 func (m *merge) run() error {
 	defer procs.Spread()()
 	w := &tableWriter{db: m.db, rest: m.rest}
+	for _, l := range m.db.levels[m.to+1:] {
+		if w.ends.below = l.list(); len(w.ends.below) > 0 {
+			break
+		}
+	}
 	if err := m.db.guard(func() error { return m.write(w) }); err != nil {
 		if err = errors.Join(err, w.remove()); errors.Is(err, ErrFull) {
 			return err
@@ -154,11 +192,10 @@ func (m *merge) write(w *tableWriter) (err error) {
 			continue
 		}
 		last = append(last[:0], e.key...)
-		void := m.lowest && e.delete
-		if settled = e.version() <= discard; settled && void {
+		if settled = e.version() <= discard; settled && m.lowest && e.delete {
 			continue
 		}
-		if err := w.add(e, older || void); err != nil {
+		if err := w.add(e, older || e.delete); err != nil {
 			return err
 		}
 	}
@@ -187,36 +224,35 @@ func (m *merge) open() (it *iterator, entries int) {
 // commits counts those of all stores of this process.
 var commits atomic.Uint64
 
-// rest lets clients have the disk for as long as the merge had it, unless nobody has
-// written since the last rest. The more tables come to level 0 meanwhile the less: they
-// would keep clients waiting for longer.
+// lull is how long after the last commit clients count as gone. It is longer than many steps of
+// a merge: clients that wait for the disk commit nothing.
+const lull = 50 * time.Millisecond
+
+// rest lets clients have the disk for as long as the merge had it, unless nobody writes. The
+// more tables come to level 0 meanwhile the less: they would keep clients waiting for longer.
 func (m *merge) rest(worked time.Duration) {
-	before := m.commits
-	if m.commits = commits.Load(); m.commits == before {
+	if n := commits.Load(); n != m.commits {
+		m.commits, m.committed = n, time.Now()
+	}
+	if time.Since(m.committed) > lull {
 		return
 	}
-	first := m.db.levels[0]
-	waiting := len(first.list())
-	if m.upper == first {
-		waiting -= len(m.top)
+	waiting := 0
+	for _, t := range m.db.levels[0].list() {
+		if !slices.Contains(m.top, t) {
+			waiting++
+		}
 	}
 	if stalled.Load() == 0 {
 		time.Sleep(worked * time.Duration(max(0, levelZeroTables-waiting)) / levelZeroTables)
 	}
 }
 
-// install puts tables in the place of those that were merged.
+// install puts new tables in the place of those that were merged, and removes these.
 func (m *merge) install(tables []*table.Table) error {
-	var changes []*pb.ManifestChange
-	for _, t := range tables {
-		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(m.to)})
-	}
-	for _, t := range m.inputs() {
-		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})
-	}
 	err := durable.Sync(m.db.dir)
 	if err == nil {
-		err = m.db.record(func() error { return addChanges(manifestOf(m.db.bdb), changes, m.db.bdb.Opts()) })
+		err = m.record(tables)
 	}
 	if err != nil { // the MANIFEST may name the new files: they stay
 		for _, t := range tables {
@@ -224,17 +260,47 @@ func (m *merge) install(tables []*table.Table) error {
 		}
 		return err
 	}
-	// In this order no reader, who goes from level 0 down, misses a row.
+	for _, t := range m.inputs() {
+		t.IncrRef() // or Badger would remove them, all at once
+	}
+	err = m.publish(tables)
+	for _, t := range slices.Concat(tables, m.inputs()) {
+		err = errors.Join(err, m.release(t))
+	}
+	return err
+}
+
+// record notes in the MANIFEST that the lower level has tables instead of the inputs, which
+// may be the same.
+func (m *merge) record(tables []*table.Table) error {
+	defer procs.Spread()()
+	var changes []*pb.ManifestChange
+	for _, t := range m.inputs() {
+		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})
+	}
+	for _, t := range tables {
+		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(m.to)})
+	}
+	return m.db.record(func() error { return addChanges(manifestOf(m.db.bdb), changes, m.db.bdb.Opts()) })
+}
+
+// publish shows readers what record has noted. They go from level 0 down, so in this order none
+// misses a row.
+func (m *merge) publish(tables []*table.Table) error {
 	if err := replaceTables(m.lower, m.bottom, tables); err != nil {
 		return err
 	}
-	if err := deleteTables(m.upper, m.top); err != nil {
-		return err
+	return deleteTables(m.upper, m.top)
+}
+
+// release gives up a reference to a table. With the last one the file goes, step by step;
+// only a level hands out new ones.
+func (m *merge) release(t *table.Table) error {
+	if referencesTo(t) > 1 {
+		return t.DecrRef()
 	}
-	for _, t := range tables { // the level has references of its own
-		if err := t.DecrRef(); err != nil {
-			return err
-		}
+	if err := errors.Join(z.Munmap(t.Data), os.Remove(t.Filename())); err != nil {
+		return errors.Join(err, t.Fd.Close())
 	}
-	return nil
+	return durable.Free(t.Fd, m.rest)
 }

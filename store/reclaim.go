@@ -109,7 +109,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 	return nil
 }
 
-// compact merges all tables and drops what nobody can see.
+// compact drops what is deleted and nobody can see.
 func (db *database) compact(ctx context.Context) error {
 	if !db.reclaiming.TryLock() {
 		return errors.New("store: reclaim: already running")

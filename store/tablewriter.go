@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
 )
 
 // tableWriter writes versions of rows, in the order of y.CompareKeys, to one new table
@@ -16,14 +15,15 @@ import (
 type tableWriter struct {
 	db     *database
 	rest   func(worked time.Duration) // called after each step of a durable.Writer
-	b      *tableBuilder              // nil between two tables
-	last   []byte                     // key that was added last
-	tables []*table.Table             // finished; their directory is not synced
+	ends   boundaries
+	b      *tableBuilder  // nil between two tables
+	last   []byte         // row that was added last
+	tables []*table.Table // finished; their directory is not synced
 }
 
-// add takes the next entry. stale: another merge of the same table may leave it out.
+// add takes the next entry. stale: a merge into the lowest level may leave it out.
 func (w *tableWriter) add(e entry, stale bool) (err error) {
-	if w.b != nil && w.b.written >= tableBytes && !y.SameKey(e.key, w.last) { // a row stays in one table
+	if !bytes.Equal(e.row(), w.last) && w.ends.between(w.last, e.row(), w.written()) { // a row stays in one table
 		if err := w.finish(); err != nil {
 			return err
 		}
@@ -33,8 +33,16 @@ func (w *tableWriter) add(e entry, stale bool) (err error) {
 			return passing(err)
 		}
 	}
-	w.last = append(w.last[:0], e.key...)
+	w.last = append(w.last[:0], e.row()...)
 	return passing(w.b.add(e, stale))
+}
+
+// written returns the bytes of the table at hand.
+func (w *tableWriter) written() uint32 {
+	if w.b == nil {
+		return 0
+	}
+	return w.b.written
 }
 
 // stepped rests, and says whether another step may be written.
@@ -90,8 +98,8 @@ func (db *database) load(m Meta, rows func(put func(row, value []byte) error) er
 		if m.Index == 0 {
 			return errors.New("rows at index 0")
 		}
-		if w.last != nil && bytes.Compare(row, y.ParseKey(w.last)) <= 0 {
-			return fmt.Errorf("row %q after %q", row, y.ParseKey(w.last))
+		if w.last != nil && bytes.Compare(row, w.last) <= 0 {
+			return fmt.Errorf("row %q after %q", row, w.last)
 		}
 		key = appendKey(key[:0], row, m.Index)
 		return w.add(entry{key: key, value: value}, false)

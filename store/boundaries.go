@@ -1,0 +1,56 @@
+package store
+
+import (
+	"bytes"
+
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+)
+
+const (
+	// smallTable is the least that is worth a file of its own, in bytes.
+	smallTable = tableBytes / 16
+	// maxOverlap bounds the bytes of the next level that lie wholly within a table's range,
+	// and so the time and the space that its merge takes.
+	maxOverlap = 8 * tableBytes
+)
+
+// boundaries says where the tables of a merge end: if it can be, where one of the next level
+// does, which then is not written again for each of two (RocksDB's
+// level_compaction_dynamic_file_size). The zero value has no next level.
+type boundaries struct {
+	below   []*table.Table // of the next level, those that do not end before the last row
+	inside  bool           // that row is in the range of the first
+	overlap int64          // bytes of those that have ended since the table at hand began
+	behind  bool           // the table at hand began because the one before it was full
+}
+
+// between says whether a table of so many bytes ends between two rows. It must see every
+// row; before the first, last is nil.
+func (b *boundaries) between(last, row []byte, written uint32) bool {
+	passed, wasInside := false, b.inside
+	for len(b.below) > 0 && bytes.Compare(y.ParseKey(b.below[0].Biggest()), row) < 0 {
+		b.overlap += b.below[0].Size()
+		b.below, passed = b.below[1:], true
+	}
+	b.inside = len(b.below) > 0 && bytes.Compare(y.ParseKey(b.below[0].Smallest()), row) <= 0
+
+	enough := uint32(tableBytes)
+	switch {
+	case last == nil || b.overlap > maxOverlap:
+		enough = 0
+	case b.inside != wasInside, partOf(row) > partOf(last)+1:
+		// Rows with nothing below them, as of a shard that arrives, sink without being written
+		// again. So no table should span the place of a part that is absent.
+		if enough = smallTable; b.behind {
+			enough = 0
+		}
+	case passed:
+		enough = tableBytes / 2
+	}
+	if written < enough {
+		return false
+	}
+	b.overlap, b.behind = 0, enough > smallTable
+	return true
+}
