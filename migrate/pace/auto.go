@@ -10,7 +10,7 @@ const (
 	// a shard is pulled nobody serves it, and later changes of the config wait for the
 	// move. So a move that took several times longer would harm more clients than it
 	// spared. Start is the rate at which a pull begins if there are clients.
-	Least = 6 << 20
+	Least = 5 << 20
 	Start = 16 << 20
 	// rise is what the rate gains after a window in which clients felt nothing, and fall
 	// the part that is left of it after one in which they did.
