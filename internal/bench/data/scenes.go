@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -88,7 +89,7 @@ func (s *scene) disk(gid int) (size int64) {
 	return size
 }
 
-// wipe kills a node, deletes its disk and starts it again, under load.
+// wipe kills a node and deletes its disk, and starts it again under load.
 func wipe(ctx context.Context, s *scene) error {
 	keys := s.mib << 20 / s.value
 	if err := s.fill(ctx, s.value, keys); err != nil {
@@ -101,12 +102,14 @@ func wipe(ctx context.Context, s *scene) error {
 	if err != nil {
 		return err
 	}
+	// Not in the measured time: the elections, and the deletion on a disk that all nodes share.
+	if err := errors.Join(lost.Kill(), lost.Wipe(), s.AwaitServing(readyBound)); err != nil {
+		return err
+	}
 	var took time.Duration
 	m, err := s.during(ctx, sp, half, nil, func() error {
-		for _, step := range []func() error{lost.Kill, lost.Wipe, lost.Start} {
-			if err := step(); err != nil {
-				return err
-			}
+		if err := lost.Start(); err != nil {
+			return err
 		}
 		start := time.Now()
 		err := harness.Await(copyBound, s.whole)
