@@ -22,12 +22,12 @@ type boundaries struct {
 	below   []*table.Table // of the next level, those that do not end before the last row
 	inside  bool           // that row is in the range of the first
 	overlap int64          // bytes of those that have ended since the table at hand began
-	behind  bool           // the table at hand began because the one before it was full
+	sequel  bool           // the table at hand goes on where one ended for its size
 }
 
-// between says whether a table of so many bytes ends between two rows. It must see every
-// row; before the first, last is nil.
-func (b *boundaries) between(last, row []byte, written uint32) bool {
+// advance goes from the last row to the next, and says whether the table at hand, of so many
+// bytes, ends between them. It must see every row; before the first, last is nil.
+func (b *boundaries) advance(last, row []byte, written uint32) bool {
 	passed, wasInside := false, b.inside
 	for len(b.below) > 0 && bytes.Compare(y.ParseKey(b.below[0].Biggest()), row) < 0 {
 		b.overlap += b.below[0].Size()
@@ -35,22 +35,21 @@ func (b *boundaries) between(last, row []byte, written uint32) bool {
 	}
 	b.inside = len(b.below) > 0 && bytes.Compare(y.ParseKey(b.below[0].Smallest()), row) <= 0
 
+	// Rows with nothing below them, as of a shard that arrives, sink without being written
+	// again. So they get tables of their own, and none should span a part that is absent.
+	gap := b.inside != wasInside || partOf(row) > partOf(last)+1
 	enough := uint32(tableBytes)
 	switch {
-	case last == nil || b.overlap > maxOverlap:
+	case last == nil, b.overlap > maxOverlap, gap && b.sequel:
 		enough = 0
-	case b.inside != wasInside, partOf(row) > partOf(last)+1:
-		// Rows with nothing below them, as of a shard that arrives, sink without being written
-		// again. So no table should span the place of a part that is absent.
-		if enough = smallTable; b.behind {
-			enough = 0
-		}
+	case gap:
+		enough = smallTable
 	case passed:
 		enough = tableBytes / 2
 	}
 	if written < enough {
 		return false
 	}
-	b.overlap, b.behind = 0, enough > smallTable
+	b.overlap, b.sequel = 0, !gap && written >= tableBytes/2
 	return true
 }

@@ -38,9 +38,7 @@ func arrive(t *testing.T, s *Store, shards ...int) {
 	db := s.db.Load()
 	db.compaction.mu.Lock()
 	defer db.compaction.mu.Unlock()
-	to := len(db.levels) - 2
-	m := &merge{db: db, upper: db.levels[0], lower: db.levels[to], to: to, top: db.levels[0].list()}
-	m.bottom = overlapping(m.lower.list(), m.top...)
+	m := db.newMerge(0, len(db.levels)-2, db.levels[0].list()...)
 	if err := m.run(); err != nil {
 		t.Fatal(err)
 	}
@@ -123,9 +121,9 @@ func TestBoundaries(t *testing.T) {
 	} {
 		ends := func(written uint32) bool {
 			b := boundaries{below: lowestTables(s)}
-			b.between(nil, c.last, 0)
+			b.advance(nil, c.last, 0)
 			b.overlap += c.overlap
-			return b.between(c.last, c.row, written)
+			return b.advance(c.last, c.row, written)
 		}
 		if !ends(c.want) || c.want > 0 && ends(c.want-1) {
 			t.Errorf("%s: a table does not end from %d bytes on", c.name, c.want)
@@ -138,9 +136,9 @@ func TestBoundaries(t *testing.T) {
 func TestBoundaryBehindFullTable(t *testing.T) {
 	var b boundaries
 	got := []bool{
-		b.between(shardRow(1, 1), shardRow(1, 2), tableBytes),
-		b.between(shardRow(1, 2), shardRow(7, 1), 1),
-		b.between(shardRow(7, 1), shardRow(9, 1), 1),
+		b.advance(shardRow(1, 1), shardRow(1, 2), tableBytes),
+		b.advance(shardRow(1, 2), shardRow(7, 1), 1),
+		b.advance(shardRow(7, 1), shardRow(9, 1), 1),
 	}
 	if want := []bool{true, true, false}; !slices.Equal(got, want) {
 		t.Errorf("tables end: %v, want %v", got, want)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"runtime"
 	"slices"
 	"sync"
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/table"
 )
 
 const (
@@ -67,7 +67,7 @@ func (c *compaction) step() (more bool) {
 	}
 	var err error
 	for _, level := range c.due() {
-		if err = c.merge(level, anyTable); !errors.Is(err, ErrFull) {
+		if err = c.merge(func() *merge { return c.db.plan(level) }); !errors.Is(err, ErrFull) {
 			break
 		}
 	}
@@ -85,12 +85,13 @@ func (c *compaction) step() (more bool) {
 	return len(c.due()) > 0
 }
 
-// due returns the levels that Badger would merge, the most urgent first, and then the
-// lowest if stale rows may go. A level 0 whose merge
+// due returns the levels that Badger would merge, the most urgent first; then those that a store
+// which has shrunk needs no more, and the lowest if stale rows may go. A level 0 whose merge
 // might not end before spills wait comes first, unless a level below is maxBacklog times as large
 // as it should be: every merge of level 0 writes all of that again.
 func (c *compaction) due() (list []int) {
-	levels := slices.DeleteFunc(c.db.bdb.Levels(), func(l badger.LevelInfo) bool { return l.Score < 1 })
+	all := c.db.bdb.Levels()
+	levels := slices.DeleteFunc(slices.Clone(all), func(l badger.LevelInfo) bool { return l.Score < 1 })
 	urgency := func(l badger.LevelInfo) float64 {
 		switch {
 		case l.Level > 0:
@@ -104,6 +105,11 @@ func (c *compaction) due() (list []int) {
 	for _, l := range levels {
 		list = append(list, l.Level)
 	}
+	for i := 1; i < len(all)-2; i++ {
+		if all[i].NumTables > 0 && all[i+1].TargetSize <= baseLevelBytes {
+			list = append(list, i)
+		}
+	}
 	if stale, _ := c.db.stale(); len(stale) > 0 {
 		list = append(list, len(c.db.levels)-1)
 	}
@@ -114,44 +120,50 @@ func (c *compaction) due() (list []int) {
 // together with what they delete. Tables without any stay where they are.
 func (c *compaction) flatten(ctx context.Context) error {
 	levels := c.db.levels
-	for i, l := range levels[:len(levels)-1] {
-		old, wanted := l.list(), hasStale
-		if i == 0 {
-			wanted = func(t *table.Table) bool { return slices.Contains(old, t) }
+	for _, t := range levels[0].list() {
+		if !slices.Contains(levels[0].list(), t) { // a merge takes many, the oldest first
+			continue
 		}
-		for n := len(old); n > 0; n-- { // clients may add deletions for ever
-			if !slices.ContainsFunc(l.list(), wanted) {
-				break
-			}
-			err := c.now(ctx, i)
-			for errors.Is(err, errLater) {
-				select {
-				case <-ctx.Done():
-				case <-time.After(mergeRetry):
-				}
-				err = c.now(ctx, i)
-			}
-			if err != nil {
+		if err := c.now(ctx, func() *merge { return c.db.plan(0) }); err != nil {
+			return err
+		}
+	}
+	for level := 1; level < len(levels)-1; level++ {
+		// Once in the order of keys: clients may add deletions for ever.
+		for key := appendKey(nil, metaKey, math.MaxUint64); ; {
+			var m *merge
+			if err := c.now(ctx, func() *merge { m = c.db.planStale(level, key); return m }); err != nil {
 				return err
 			}
+			if len(m.top) == 0 {
+				break
+			}
+			key = m.top[0].Biggest()
 		}
 	}
 	c.wake() // for what views still needed
 	return nil
 }
 
-// now merges what a level has of stale rows, or level 0, after the merge under way.
-func (c *compaction) now(ctx context.Context, level int) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := ctx.Err(); err != nil {
-		return err
+// now makes a merge after the one under way, and after those of other stores that go first.
+func (c *compaction) now(ctx context.Context, plan func() *merge) error {
+	for ctx.Err() == nil {
+		c.mu.Lock()
+		err := c.merge(plan)
+		c.mu.Unlock()
+		if !errors.Is(err, errLater) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(mergeRetry):
+		}
 	}
-	return c.merge(level, hasStale)
+	return ctx.Err()
 }
 
-// merge brings tables of a level into a lower one. The caller holds mu.
-func (c *compaction) merge(level int, eligible func(*table.Table) bool) error {
+// merge makes the merge that plan returns once it is this store's turn. The caller holds mu.
+func (c *compaction) merge(plan func() *merge) error {
 	if err := c.db.fault(); err != nil {
 		return err
 	}
@@ -164,7 +176,7 @@ func (c *compaction) merge(level int, eligible func(*table.Table) bool) error {
 	if stalled.Load() > 0 && len(c.db.levels[0].list()) <= levelZeroUrgent {
 		return errLater // a store whose writers wait goes first
 	}
-	m := c.db.plan(level, eligible)
+	m := plan()
 	if len(m.inputs()) == 0 {
 		return nil
 	}

@@ -150,3 +150,17 @@ func TestShortTable(t *testing.T) {
 		t.Errorf("merge: %v, the store: %v; want ErrDamaged", err, s.Err())
 	}
 }
+
+// If this fails, a store that has shrunk writes every row once more than it has to, for ever.
+func TestSurplusLevelsAreEmptied(t *testing.T) {
+	s := open(t, t.TempDir())
+	db := s.db.Load()
+	apply(t, s, 0, 100, every(3))
+	spill(t, s)
+	if err := db.compaction.now(t.Context(), func() *merge { return db.newMerge(0, 2, db.levels[0].list()...) }); err != nil {
+		t.Fatal(err)
+	}
+	db.compaction.wake()
+	await(t, "the table is above the lowest level", func() bool { return len(db.levels[len(db.levels)-2].list()) == 1 })
+	expect(t, s, 100)
+}

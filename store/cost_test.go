@@ -151,7 +151,7 @@ func BenchmarkSpill(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		if s.db.Load().crowded() {
-			if err := s.db.Load().compaction.merge(0, anyTable); err != nil {
+			if err := s.db.Load().plan(0).run(); err != nil {
 				b.Fatal(err)
 			}
 		}

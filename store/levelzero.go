@@ -30,7 +30,7 @@ func (db *database) awaitPlace() error {
 	defer stalled.Add(-1)
 	for db.crowded() && !db.closing.Load() {
 		if db.compaction.full.Load() {
-			if err := room(db.conf.Dir, withMargin(sizeOf(db.plan(0, anyTable).inputs()))); err != nil {
+			if err := room(db.conf.Dir, withMargin(sizeOf(db.plan(0).inputs()))); err != nil {
 				return fmt.Errorf("tables wait to be merged: %w", err)
 			}
 		}

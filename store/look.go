@@ -40,7 +40,7 @@ func (db *database) admit(bytes int64) error {
 	db.seen.used += bytes
 	want := db.conf.ReserveBytes
 	if db.seen.free < 2*uint64(want) && !db.compaction.merging.Load() {
-		layer, next := db.newest().size()+bytes, db.plan(0, anyTable)
+		layer, next := db.newest().size()+bytes, db.plan(0)
 		want = max(want, layer+withMargin(sizeOf(next.top)+sizeOf(next.lower.list())+layer)) // its rows may lie anywhere
 	}
 	return enough(db.conf.Dir, db.seen.free, want)

@@ -2,12 +2,10 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"sort"
 	"sync/atomic"
 	"time"
 
@@ -32,48 +30,6 @@ type merge struct {
 	committed    time.Time      // when that was last seen to have changed
 	lowest       bool           // no level below has rows in the range: deletions have nothing to hide
 }
-
-// plan chooses what to merge of a level: of level 0, where tables overlap, the oldest ones, and
-// of another the eligible table below which least has to be written again for its size. That is
-// RocksDB's kMinOverlappingRatio. Of the lowest, what is stale is written again.
-func (db *database) plan(from int, eligible func(*table.Table) bool) *merge {
-	levels := db.levels
-	if from == len(levels)-1 {
-		stale, _ := db.stale()
-		if db.compaction.full.Load() { // one may fit
-			stale = stale[:min(1, len(stale))]
-		}
-		return &merge{db: db, upper: levels[from], lower: levels[from], to: from, bottom: stale, lowest: true}
-	}
-	m := &merge{db: db, upper: levels[from], to: from + 1, lowest: true}
-	m.top = m.upper.list()
-	if from == 0 {
-		for info := db.bdb.Levels(); !info[m.to].IsBaseLevel; {
-			m.to++
-		}
-		for len(m.top) > 1 && sizeOf(m.top) > baseLevelBytes {
-			m.top = m.top[:len(m.top)-1]
-		}
-	} else {
-		m.top = slices.DeleteFunc(m.top, func(t *table.Table) bool { return !eligible(t) })
-	}
-	m.lower = levels[m.to]
-	below := m.lower.list()
-	if from > 0 && len(m.top) > 1 {
-		ratio := func(t *table.Table) float64 {
-			return float64(sizeOf(overlapping(below, t))) / float64(t.Size())
-		}
-		m.top = []*table.Table{slices.MinFunc(m.top, func(a, b *table.Table) int { return cmp.Compare(ratio(a), ratio(b)) })}
-	}
-	m.bottom = overlapping(below, m.top...)
-	for _, l := range levels[m.to+1:] {
-		m.lowest = m.lowest && len(overlapping(l.list(), m.inputs()...)) == 0
-	}
-	return m
-}
-
-func anyTable(*table.Table) bool   { return true }
-func hasStale(t *table.Table) bool { return t.StaleDataSize() > 0 }
 
 // sink hands each table that has nothing below it to the next level as it is (LevelDB's trivial
 // move), before a merge from above writes it again. Small ones wait for more rows. After an
@@ -100,71 +56,24 @@ func (db *database) sink() error {
 	return nil
 }
 
-// staleShare is the part of a table, 1/staleShare, from which on it is worth to write it
-// again without what is stale.
-const staleShare = 8
-
-// stale returns neighbouring tables of the lowest level to write again. Where a view, or
-// the next checkpoint, needed what a merge would have left out, a deletion got there
-// together with what it hides, and no other merge may ever touch them. more says that
-// there are such tables, though it may be too early for all of them.
-func (db *database) stale() (list []*table.Table, more bool) {
-	levels, info := db.levels, db.bdb.Levels()
-	if info[len(info)-1].StaleDatSize == 0 {
-		return nil, false
-	}
-	discard := db.advanceDiscard()
-	for _, t := range levels[len(levels)-1].list() {
-		worth := int64(t.StaleDataSize()) > t.Size()/staleShare
-		more = more || worth
-		if worth = worth && t.MaxVersion() <= discard; worth && sizeOf(list) < baseLevelBytes {
-			list = append(list, t)
-		} else if len(list) > 0 {
-			break
-		}
-	}
-	return list, more
-}
-
-// overlapping returns the tables of a level below 0 that may have rows between the first
-// and the last of some others.
-func overlapping(level []*table.Table, others ...*table.Table) []*table.Table {
-	if len(others) == 0 {
-		return nil
-	}
-	first, last := others[0].Smallest(), others[0].Biggest()
-	for _, t := range others {
-		if y.CompareKeys(t.Smallest(), first) < 0 {
-			first = t.Smallest()
-		}
-		if y.CompareKeys(t.Biggest(), last) > 0 {
-			last = t.Biggest()
-		}
-	}
-	begin := sort.Search(len(level), func(i int) bool { return bytes.Compare(y.ParseKey(level[i].Biggest()), y.ParseKey(first)) >= 0 })
-	end := sort.Search(len(level), func(i int) bool { return bytes.Compare(y.ParseKey(level[i].Smallest()), y.ParseKey(last)) > 0 })
-	return level[begin:max(begin, end)]
-}
-
-func sizeOf(tables []*table.Table) (bytes int64) {
-	for _, t := range tables {
-		bytes += t.Size()
-	}
-	return bytes
-}
-
 func (m *merge) inputs() []*table.Table { return slices.Concat(m.top, m.bottom) }
+
+// below returns the tables of the first level beneath the lower one that has any.
+func (m *merge) below() []*table.Table {
+	for _, l := range m.db.levels[m.to+1:] {
+		if tables := l.list(); len(tables) > 0 {
+			return tables
+		}
+	}
+	return nil
+}
 
 // run merges. After ErrFull nothing has changed; after any other error the database has
 // failed.
 func (m *merge) run() error {
 	defer procs.Spread()()
 	w := &tableWriter{db: m.db, rest: m.rest}
-	for _, l := range m.db.levels[m.to+1:] {
-		if w.ends.below = l.list(); len(w.ends.below) > 0 {
-			break
-		}
-	}
+	w.ends.below = m.below()
 	if err := m.db.guard(func() error { return m.write(w) }); err != nil {
 		if err = errors.Join(err, w.remove()); errors.Is(err, ErrFull) {
 			return err
@@ -264,7 +173,10 @@ func (m *merge) install(tables []*table.Table) error {
 		t.IncrRef() // or Badger would remove them, all at once
 	}
 	err = m.publish(tables)
-	for _, t := range slices.Concat(tables, m.inputs()) {
+	for _, t := range tables { // the level has references of its own
+		err = errors.Join(err, t.DecrRef())
+	}
+	for _, t := range m.inputs() {
 		err = errors.Join(err, m.release(t))
 	}
 	return err

@@ -90,7 +90,7 @@ func (db *database) addBetween(deletes []write) {
 // worthwhile is how many bytes have to be deleted, or Reclaim costs more than it gives.
 const worthwhile = 32 << 20
 
-// Reclaim gives the bytes of deleted and overwritten rows back to the file
+// Reclaim gives the bytes of deleted rows back to the file
 // system, as far as open views allow: call it when idle after many deletes; it
 // does nothing until DeletePrefixes has deleted 32 MiB. Readers and the writer go on
 // meanwhile. It checkpoints first.

@@ -23,7 +23,7 @@ type tableWriter struct {
 
 // add takes the next entry. stale: a merge into the lowest level may leave it out.
 func (w *tableWriter) add(e entry, stale bool) (err error) {
-	if !bytes.Equal(e.row(), w.last) && w.ends.between(w.last, e.row(), w.written()) { // a row stays in one table
+	if !bytes.Equal(e.row(), w.last) && w.ends.advance(w.last, e.row(), w.written()) { // a row stays in one table
 		if err := w.finish(); err != nil {
 			return err
 		}
