@@ -9,15 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/durable"
-
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/durable"
 )
 
 const (
-	// sendingFactor bounds the log while a follower catches up, in TrailingBytes. It may
+	// catchUpFactor bounds the log while a follower catches up, in TrailingBytes. It may
 	// grow as large as a snapshot that is sent: the longer that takes, the more comes meanwhile.
-	sendingFactor = 4
+	catchUpFactor = 4
 	// sendingGrace is how long its receiver has at least to catch up afterwards.
 	sendingGrace = 10 * time.Second
 )
@@ -78,15 +78,19 @@ func (e *export) fill() error {
 	return err
 }
 
-// stepped notes how much is written, says whether more may be, and leaves the disk to clients
-// for as long as it had it.
+// stepped notes how much is written, rests, and says whether more may be.
 func (e *export) stepped(worked time.Duration) error {
 	size, err := e.Seek(0, io.SeekCurrent)
 	e.size.Store(size)
+	e.rest(worked)
+	return errors.Join(err, e.check(), e.from.room(durable.Step))
+}
+
+// rest leaves the disk to clients for as long as the export had it, unless its receiver cannot wait.
+func (e *export) rest(worked time.Duration) {
 	if !e.late() {
 		time.Sleep(worked)
 	}
-	return errors.Join(err, e.check(), e.from.room(durable.Step))
 }
 
 // Close implements io.Closer.
@@ -95,7 +99,7 @@ func (e *export) Close() error {
 		return nil
 	}
 	defer e.from.sending.end(e)
-	return durable.Free(e.File, time.Sleep)
+	return durable.Free(e.File, e.rest)
 }
 
 // sending knows the snapshots that are on their way or arrived a moment ago.
@@ -150,8 +154,9 @@ func (s *snapshots) cut(hi, last uint64) uint64 {
 	return min(hi, max(max(index, 1)-1, last-min(last, most)))
 }
 
-// kept is how many bytes of log stay at most while a snapshot of a size is on its way.
-func (s *snapshots) kept(size int64) int64 { return max(sendingFactor*s.trailingBytes, size) }
+// kept is how many bytes of log stay at most for a follower that is sent a snapshot of a
+// size, or none.
+func (s *snapshots) kept(size int64) int64 { return max(catchUpFactor*s.trailingBytes, size) }
 
 // late says whether a quarter of what the log keeps has been written since the snapshot
 // began. Sent no faster than before, it could be too old once it is installed: then its

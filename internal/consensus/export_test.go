@@ -157,7 +157,7 @@ func TestLogWaitsForSnapshotBeingSent(t *testing.T) {
 		}
 		load()
 		load()
-		if n := l.Status().LogBytes; n > 2*sendingFactor*l.c.Bounds.TrailingBytes {
+		if n := l.Status().LogBytes; n > 2*catchUpFactor*l.c.Bounds.TrailingBytes {
 			t.Fatalf("%d bytes of log", n)
 		}
 		if err := file.Close(); err != nil {
