@@ -86,6 +86,9 @@ func openDatabase(dir string, conf Config, c *record) (*database, error) {
 		if err = removeUnused(dir); err != nil {
 			return nil, err
 		}
+		if _, err := os.Stat(filepath.Join(dir, owedFile)); err == nil {
+			db.deleted.Store(worthwhile)
+		}
 	}
 	// What Badger writes by itself when it starts must fit: it would die of it.
 	if err := room(conf.Dir, minReserve); err != nil {

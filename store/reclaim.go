@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 )
 
@@ -43,7 +45,7 @@ func (s *Store) DeletePrefixes(prefixes [][]byte, from []byte, max int) (n int, 
 	if len(deletes) == max {
 		next = append(slices.Clone(deletes[max-1].row), 0) // the least row above it
 	}
-	v.db.deleted.Add(size)
+	v.db.owe(size)
 	if v.db.newest().size() >= v.db.conf.MemTableBytes {
 		if _, err := v.db.checkpoint(); err != nil {
 			return len(deletes), next, err
@@ -90,10 +92,29 @@ func (db *database) addBetween(deletes []write) {
 // worthwhile is how many bytes have to be deleted, or Reclaim costs more than it gives.
 const worthwhile = 32 << 20
 
+// owedFile is there, empty, while a Reclaim is worthwhile. After a restart nothing else says so:
+// the rows are deleted already.
+const owedFile = "RECLAIM"
+
+// owe adds to the bytes that a Reclaim would give back. The next spill syncs the directory.
+func (db *database) owe(bytes int64) {
+	now, path := db.deleted.Add(bytes), filepath.Join(db.dir, owedFile)
+	var err error
+	switch before := now - bytes; {
+	case before < worthwhile && now >= worthwhile:
+		err = os.WriteFile(path, nil, 0o644)
+	case before >= worthwhile && now < worthwhile:
+		err = os.Remove(path)
+	}
+	if err != nil { // that costs space or time, and only after a restart
+		db.conf.Log.Warn("note whether space is to be reclaimed", "reason", err)
+	}
+}
+
 // Reclaim gives the bytes of deleted rows back to the file
 // system, as far as open views allow: call it when idle after many deletes; it
-// does nothing until DeletePrefixes has deleted 32 MiB. Readers and the writer go on
-// meanwhile. It checkpoints first.
+// does nothing until DeletePrefixes has deleted 32 MiB, before a restart or since.
+// Readers and the writer go on meanwhile. It checkpoints first.
 func (s *Store) Reclaim(ctx context.Context) error {
 	s.busy.RLock()
 	defer s.busy.RUnlock()
@@ -105,7 +126,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 	if err := db.compact(ctx); err != nil {
 		return err
 	}
-	db.deleted.Add(-before)
+	db.owe(-before)
 	return nil
 }
 

@@ -240,3 +240,25 @@ func TestDeletePrefixesBesideWriter(t *testing.T) {
 	check(s)
 	check(reopen(t, s))
 }
+
+// If this fails, a kill between the deletion of a shard and its merges leaves its bytes for ever;
+// or each start merges again.
+func TestReclaimAfterCrash(t *testing.T) {
+	s := open(t, t.TempDir())
+	const rows = 140
+	deadAndLive(t, s, rows, 1)
+	if n, _, err := s.DeletePrefixes([][]byte{[]byte("dead")}, nil, 2*rows); n != rows || err != nil {
+		t.Fatal(n, err)
+	}
+	if _, err := s.Checkpoint(); err != nil {
+		t.Fatal(err)
+	}
+	s = open(t, crash(t, s))
+	before := s.Size()
+	if err := s.Reclaim(t.Context()); err != nil || s.Size() > before/2 {
+		t.Errorf("%d MiB of %d are left, %v", s.Size()>>20, before>>20, err)
+	}
+	if owed := reopen(t, s).db.Load().deleted.Load(); owed != 0 {
+		t.Errorf("%d bytes are still owed", owed)
+	}
+}
