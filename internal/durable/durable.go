@@ -1,6 +1,7 @@
 // Package durable puts files on stable storage. What WriteFile and WriteSealed replace
 // is, after a crash at any moment, of the process or of the machine, the old content or
-// the new one, whole.
+// the new one, whole. Large files are written and freed in steps, so that the syncs of
+// others do not wait for them.
 //
 // It must not know what the files hold.
 package durable
