@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 
@@ -91,4 +92,27 @@ func (c *call) take(ready []*segment) ([]*segment, int) {
 	ready = append(ready, c.ready...)
 	c.ready = c.ready[:0]
 	return ready, c.left
+}
+
+// alarm is a context whose end is told on a channel. A connection has the same ones for many
+// commands, and so waits for one channel of its own, not for three of which two are everybody's.
+type alarm struct {
+	context.Context
+	stop func() bool
+}
+
+// set makes ctx the alarm's context.
+func (a *alarm) set(ctx context.Context, ring chan<- struct{}) {
+	if a.Context != ctx {
+		a.clear()
+		a.Context, a.stop = ctx, context.AfterFunc(ctx, func() { wake.Poke(ring) })
+	}
+}
+
+// clear leaves it without one.
+func (a *alarm) clear() {
+	if a.stop != nil {
+		a.stop()
+	}
+	*a = alarm{}
 }

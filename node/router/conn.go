@@ -19,8 +19,11 @@ type Options struct {
 // doc.go gives them. It is used by one goroutine at a time.
 type Conn struct {
 	r       *Router
-	lane    *lane
-	until   context.Context // ends when the time of the pipeline is up, or with the router
+	lane    *lane               // for when none is idle
+	fences  map[shard.ID]*queue // where writes were given up
+	wake    chan struct{}       // something is finished, or a context has ended
+	caller  alarm               // of the context that Do was given
+	until   alarm               // ends when the time of the pipeline is up, or with the router
 	replies []kv.Reply
 	shards  []shard.ID
 	work    *work
@@ -49,20 +52,25 @@ type touch struct {
 // maxIdleOps is the length of the pipeline whose memory a connection keeps.
 const maxIdleOps = 64
 
-// Conn binds a connection to a lane.
+// Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
-	return &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)]}
+	return &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], wake: make(chan struct{}, 1)}
 }
 
 // Close ends the use of the Conn.
-func (c *Conn) Close() { c.work, c.replies, c.until = nil, nil, nil }
+func (c *Conn) Close() {
+	c.caller.clear()
+	c.until.clear()
+	c.work, c.replies = nil, nil
+}
 
 // Do executes a pipeline and returns one reply per command, valid until the
 // next Do. It returns within the timeout, and gives nothing up before seven
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
 // its time were up.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
-	c.until = c.r.pipelines.context(c.r.ctx, c.r.cfg.Timeout)
+	c.caller.set(ctx, c.wake)
+	c.until.set(c.r.pipelines.context(c.r.ctx, c.r.cfg.Timeout), c.wake)
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
 	c.shards = c.shards[:0]
 	from, large := 0, false // large: an MGET from there on may be read again, in pieces
@@ -70,24 +78,24 @@ func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Repl
 		id, one := cmd.Shard(c.r.cfg.Shards)
 		c.shards = append(c.shards, id)
 		if large && cmd.IsWrite() { // which those pieces would show
-			c.stretch(ctx, cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
+			c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
 			from, large = i, false
 		}
 		if one {
 			large = large || cmd.Op == kv.OpMGet && len(cmd.Args)*kv.MaxValue > kv.MaxReply
 			continue
 		}
-		c.stretch(ctx, cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
-		c.replies[i] = c.spread(ctx, cmd, opt)
+		c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
+		c.replies[i] = c.spread(cmd, opt)
 		from, large = i+1, false
 	}
-	c.stretch(ctx, cmds[from:], c.shards[from:], c.replies[from:], opt)
+	c.stretch(cmds[from:], c.shards[from:], c.replies[from:], opt)
 	return c.replies
 }
 
 // spread executes a command over several shards: all of them beside each other, but
 // an MGET in turns, so that one whose values are too many ends before all are here.
-func (c *Conn) spread(ctx context.Context, cmd kv.Command, opt Options) kv.Reply {
+func (c *Conn) spread(cmd kv.Command, opt Options) kv.Reply {
 	if cmd.Op == kv.OpMSet {
 		return kv.ErrorReply(textCrossSlot)
 	}
@@ -105,7 +113,7 @@ func (c *Conn) spread(ctx context.Context, cmd kv.Command, opt Options) kv.Reply
 		for keys := 0; to < len(cmds) && (to == from || keys+len(cmds[to].Args) <= most); to++ {
 			keys += len(cmds[to].Args)
 		}
-		c.stretch(ctx, cmds[from:to], shards[from:to], replies[from:to], Options{ReadOnly: opt.ReadOnly})
+		c.stretch(cmds[from:to], shards[from:to], replies[from:to], Options{ReadOnly: opt.ReadOnly})
 		for _, p := range replies[from:to] {
 			size += p.Size()
 			failed = failed || p.Kind == kv.Error
@@ -119,7 +127,7 @@ func (c *Conn) spread(ctx context.Context, cmd kv.Command, opt Options) kv.Reply
 
 // stretch executes commands of one shard each: those of one shard in their
 // order, different shards beside each other.
-func (c *Conn) stretch(ctx context.Context, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) {
+func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) {
 	if len(cmds) == 0 {
 		return
 	}
@@ -134,7 +142,7 @@ func (c *Conn) stretch(ctx context.Context, cmds []kv.Command, shards []shard.ID
 		w.link(o, shards[i], len(cmds) == 1, opt.ReadOnly)
 	}
 	w.call.left = len(w.segs)
-	finished := len(w.segs) == 0 || c.await(ctx, w)
+	finished := len(w.segs) == 0 || c.await(w)
 	if !finished {
 		c.expire(w)
 	}
@@ -151,13 +159,13 @@ func (c *Conn) stretch(ctx context.Context, cmds []kv.Command, shards []shard.ID
 	}
 	for i, cmd := range cmds {
 		if cmd.Op == kv.OpMGet && kv.IsTooLarge(replies[i]) {
-			replies[i] = c.halve(ctx, cmd, shards[i], replies[i], Options{ReadOnly: opt.ReadOnly})
+			replies[i] = c.halve(cmd, shards[i], replies[i], Options{ReadOnly: opt.ReadOnly})
 		}
 	}
 }
 
 // halve reads an MGET whose values are too many for one reply in two pieces.
-func (c *Conn) halve(ctx context.Context, cmd kv.Command, id shard.ID, refusal kv.Reply, opt Options) kv.Reply {
+func (c *Conn) halve(cmd kv.Command, id shard.ID, refusal kv.Reply, opt Options) kv.Reply {
 	n := len(cmd.Args) / 2
 	if n == 0 {
 		return refusal
@@ -166,7 +174,7 @@ func (c *Conn) halve(ctx context.Context, cmd kv.Command, id shard.ID, refusal k
 	size := 0
 	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
 		var reply [1]kv.Reply
-		c.stretch(ctx, []kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], opt)
+		c.stretch([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], opt)
 		size += reply[0].Size()
 		switch {
 		case reply[0].Kind == kv.Error:
@@ -200,7 +208,7 @@ func (c *Conn) prepare(n int) *work {
 	w := c.work
 	if w == nil || cap(w.ops) < n {
 		w = &work{ops: make([]op, 0, n), segs: make([]segment, 0, n)}
-		w.call.wake = make(chan struct{}, 1)
+		w.call.wake = c.wake
 	}
 	c.work = w
 	if n > maxIdleOps {
@@ -254,9 +262,9 @@ func (w *work) link(o *op, id shard.ID, single, readOnly bool) {
 
 // await submits the segments in their turn until all are finished; false if
 // the time is up before.
-func (c *Conn) await(ctx context.Context, w *work) bool {
+func (c *Conn) await(w *work) bool {
 	left := 1
-	for c.until.Err() == nil && ctx.Err() == nil {
+	for c.until.Err() == nil && c.caller.Err() == nil {
 		inline := c.submit(w)
 		if w.ready, left = w.call.take(w.ready[:0]); left == 0 {
 			return true
@@ -264,9 +272,7 @@ func (c *Conn) await(ctx context.Context, w *work) bool {
 		if inline || len(w.ready) > 0 {
 			continue
 		}
-		if !c.sleep(ctx, w) {
-			break
-		}
+		<-c.wake
 		w.ready, left = w.call.take(w.ready[:0])
 		if left == 0 {
 			return true
@@ -274,17 +280,6 @@ func (c *Conn) await(ctx context.Context, w *work) bool {
 	}
 	_, left = w.call.take(nil)
 	return left == 0
-}
-
-// sleep waits until something is finished; false if the time is up.
-func (c *Conn) sleep(ctx context.Context, w *work) bool {
-	select {
-	case <-w.call.wake:
-		return true
-	case <-c.until.Done():
-	case <-ctx.Done():
-	}
-	return false
 }
 
 // hasTime says whether an attempt that begins now is over before the pipeline's
@@ -304,7 +299,7 @@ func (c *Conn) submit(w *work) (inline bool) {
 		s.submitted = true
 		switch {
 		case s.write:
-			w.touch(touch{c.lane.queue(s.shard).submit(s), writing})
+			w.touch(touch{c.queue(s.shard).submit(s), writing})
 		case s.stale:
 			w.stale = append(w.stale, s)
 		default:
@@ -339,6 +334,7 @@ func (c *Conn) expire(w *work) {
 			c.refuseAll(s)
 		case s.write:
 			s.queue.abandon(s)
+			c.keepTo(s.queue)
 		default:
 			c.r.dropRead(s)
 		}

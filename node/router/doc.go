@@ -4,8 +4,8 @@
 // whatever is lost on the way: lanes, batches and sequence numbers are here,
 // the dedup table that they are checked against is in group/machine.
 //
-// Words: a lane is a client id of this process, drawn anew at each start; every
-// connection is bound to one. A queue is one lane's commands for one shard; it
+// Words: a lane is a client id of this process, drawn anew at each start; writes
+// take one that is idle (lane.go). A queue is one lane's commands for one shard; it
 // has one batch on its way at a time. An attempt is one delivery of a batch. It
 // ends answered, refused (certainly not executed) or in doubt.
 //
@@ -16,7 +16,8 @@
 //   - A command whose time is up leaves a batch that is not in doubt, and only
 //     then is it answered as certainly not executed.
 //   - A batch that nobody waits for any more is given up by numbering the next
-//     one higher, which fences it. That concerns its own shard only.
+//     one higher, which fences it. That concerns its own shard only, where its
+//     connections keep to that lane from then on.
 //   - Commands of one connection on one shard run in their order, reads among
 //     them; a command over several shards waits for all earlier ones and all
 //     later ones wait for it.

@@ -92,12 +92,10 @@ func TestCoalescing(t *testing.T) {
 		if want := []int{1, 1, 1, 1, 64 - remoteFlights}; !slices.Equal(sizes, want) {
 			t.Fatalf("messages of %v batches, want %v", sizes, want)
 		}
-		for i := range 64 { // now all on one lane
-			wg.Go(func() {
-				c := r.Conn()
-				c.lane = r.lanes[0]
-				expect(t, do(t, c, fmt.Sprintf("SET %s%d w", key(1, "k"), i)), "OK")
-			})
+		narrow := open(t, f, func(c *Config) { c.Lanes, c.Origin = 1, testOrigin+1 })
+		defer end(t, narrow)
+		for i := range 64 {
+			wg.Go(func() { expect(t, do(t, narrow.Conn(), fmt.Sprintf("SET %s%d w", key(1, "k"), i)), "OK") })
 			if i == 0 {
 				synctest.Wait()
 			}

@@ -2,31 +2,11 @@ package router
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
-
-// lane is a client id; it has a queue per shard that it was used for.
-type lane struct {
-	r      *Router
-	id     shard.Lane
-	queues []atomic.Pointer[queue] // by shard
-}
-
-func newLane(r *Router, id shard.Lane) *lane {
-	return &lane{r: r, id: id, queues: make([]atomic.Pointer[queue], r.cfg.Shards)}
-}
-
-func (l *lane) queue(s shard.ID) *queue {
-	if q := l.queues[s].Load(); q != nil {
-		return q
-	}
-	l.queues[s].CompareAndSwap(nil, &queue{r: l.r, lane: l.id, shard: s, seq: 1})
-	return l.queues[s].Load()
-}
 
 // queueState says who will look at a queue next.
 type queueState uint8
@@ -55,6 +35,13 @@ type queue struct {
 	flight   uint64 // number of the attempt; what is said of an earlier one counts no more
 	attempts int    // refused or doubtful ones in a row
 	reason   reason // of the last refusal
+}
+
+// isIdle says whether a write would leave at once, unless another comes first.
+func (q *queue) isIdle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.state == idle
 }
 
 // submit appends the writes of a segment. If nobody is at work on the queue it

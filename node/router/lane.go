@@ -1,0 +1,51 @@
+package router
+
+import (
+	"sync/atomic"
+
+	"shardkv/internal/shard"
+)
+
+// lane is a client id; it has a queue per shard that it was used for.
+type lane struct {
+	r      *Router
+	id     shard.Lane
+	queues []atomic.Pointer[queue] // by shard
+}
+
+func newLane(r *Router, id shard.Lane) *lane {
+	return &lane{r: r, id: id, queues: make([]atomic.Pointer[queue], r.cfg.Shards)}
+}
+
+func (l *lane) queue(s shard.ID) *queue {
+	if q := l.queues[s].Load(); q != nil {
+		return q
+	}
+	l.queues[s].CompareAndSwap(nil, &queue{r: l.r, lane: l.id, shard: s, seq: 1})
+	return l.queues[s].Load()
+}
+
+// queue chooses where the next writes of a connection to a shard wait. Its earlier ones there
+// have their outcome, so any lane keeps the order, and it takes the first that is idle: few
+// lanes are then in use, whose queues and rows of the dedup table stay in the processors' caches.
+//
+// A write that was given up may still arrive, and only its own lane fences it.
+func (c *Conn) queue(s shard.ID) *queue {
+	if q := c.fences[s]; q != nil {
+		return q
+	}
+	for _, l := range c.r.lanes {
+		if q := l.queue(s); q.isIdle() {
+			return q
+		}
+	}
+	return c.lane.queue(s)
+}
+
+// keepTo binds a connection to a queue, for its shard.
+func (c *Conn) keepTo(q *queue) {
+	if c.fences == nil {
+		c.fences = make(map[shard.ID]*queue)
+	}
+	c.fences[q.shard] = q
+}
