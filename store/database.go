@@ -28,6 +28,7 @@ type database struct {
 	conf       Config
 	bdb        *badger.DB
 	levels     []*level // of bdb
+	catalog    catalog  // of those
 	compaction compaction
 
 	writing sync.Mutex // one change of the newest layer at a time: the writer's, DeletePrefixes's, spill's
@@ -98,11 +99,13 @@ func openDatabase(dir string, conf Config, c *record) (*database, error) {
 		return nil, fmt.Errorf("store: open %s: %w", dir, err)
 	}
 	db.levels = levelsOf(db.bdb)
+	err = db.updateCatalog()
 	db.compaction.begin(db)
-	if c != nil {
-		if err = verifyRows(db.bdb, dir, *c); err != nil {
-			return nil, errors.Join(err, db.close())
-		}
+	if err == nil && c != nil {
+		err = verifyRows(db.bdb, dir, *c)
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.close())
 	}
 	return db, nil
 }

@@ -31,7 +31,7 @@ func (r *run) seek(key []byte) (err error) {
 	if r.tables = tablesFrom(r.tables, key); len(r.tables) == 0 {
 		return nil
 	}
-	r.number = blockFor(r.tables[0], key)
+	r.number = blockFor(r.tables[0], key, 0, blocksOf(r.tables[0]))
 	if r.block, err = readBlock(r.tables[0], r.number); err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (db *database) addTable(m Meta, l *layer) error {
 	if err != nil {
 		return errors.Join(err, t.Close(-1)) // the MANIFEST may name the file: it stays
 	}
-	return t.DecrRef() // Badger has a reference of its own
+	return errors.Join(t.DecrRef(), db.updateCatalog()) // Badger has a reference of its own
 }
 
 // writeLayer writes a layer and the meta row into a table that no level has yet.

@@ -1,11 +1,6 @@
 package store
 
-import (
-	"slices"
-
-	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
-)
+import "github.com/dgraph-io/badger/v4/y"
 
 // usualKey is how many bytes of a key a lookup has room for without allocating.
 const usualKey = 128
@@ -15,6 +10,7 @@ const usualKey = 128
 // takes a damaged block for one without the row.
 type search struct {
 	hash    uint32 // of the row, for bloom filters
+	fence   fence  // of the row
 	version uint64 // of the newest write found so far; 0 = none
 	value   []byte // of that write, a copy
 	exists  bool   // that write is no deletion
@@ -23,40 +19,42 @@ type search struct {
 // lookup returns what the tables have of a row at an index. Call it within guard.
 func (db *database) lookup(row []byte, index uint64) (value []byte, ok bool, err error) {
 	key := appendKey(make([]byte, 0, usualKey), row, index) // as a field of s it would be allocated
-	s := search{hash: y.Hash(row)}
-	for n, l := range db.levels { // downwards, as merges move rows
-		if err := s.inLevel(key, l, n == 0); err != nil {
+	s := search{hash: y.Hash(row), fence: fenceOf(row)}
+	c := &db.catalog
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if c.err != nil {
+		return nil, false, c.err
+	}
+	for n := range c.shelves {
+		cards := c.shelves[n].cards
+		if n > 0 && len(cards) > 0 {
+			cards = c.shelves[n].cardFor(key, &s.fence)
+		}
+		if err := s.inTables(key, cards); err != nil {
 			return nil, false, err
 		}
 	}
 	return s.value, s.exists, nil
 }
 
-// inLevel searches the tables of a level, the newest first if they overlap.
-func (s *search) inLevel(key []byte, l *level, overlap bool) error {
-	l.RLock() // keeps them mapped
-	defer l.RUnlock()
-	tables := l.tables
-	if !overlap {
-		tables = tablesFrom(tables, key)
-		tables = tables[:min(1, len(tables))]
-	}
-	for _, t := range slices.Backward(tables) {
+// inTables searches tables, the newest first, which is the last.
+func (s *search) inTables(key []byte, cards []card) error {
+	for i := len(cards) - 1; i >= 0; i-- {
 		// The first hit need not be the newest: a replay writes older versions again.
-		if t.MaxVersion() <= s.version || t.DoesNotHave(s.hash) {
-			continue
-		}
-		if err := s.inTable(key, t); err != nil {
-			return err
+		if c := &cards[i]; c.maxVersion > s.version && c.filter.MayContain(s.hash) {
+			if err := s.inTable(key, c); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
 // inTable looks at the first entry of a table that is not below the key.
-func (s *search) inTable(key []byte, t *table.Table) error {
-	for n := blockFor(t, key); n < blocksOf(t); n++ {
-		b, err := readBlock(t, n)
+func (s *search) inTable(key []byte, c *card) error {
+	for n := c.blockFor(key, &s.fence); n < c.blocks; n++ {
+		b, err := readBlock(c.table, n)
 		if err != nil {
 			return err
 		}

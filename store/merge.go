@@ -199,10 +199,11 @@ func (m *merge) record(tables []*table.Table) error {
 // publish shows readers what record has noted. They go from level 0 down, so in this order none
 // misses a row.
 func (m *merge) publish(tables []*table.Table) error {
-	if err := replaceTables(m.lower, m.bottom, tables); err != nil {
-		return err
+	err := replaceTables(m.lower, m.bottom, tables)
+	if err == nil {
+		err = deleteTables(m.upper, m.top)
 	}
-	return deleteTables(m.upper, m.top)
+	return errors.Join(err, m.db.updateCatalog())
 }
 
 // release gives up a reference to a table. With the last one the file goes, step by step;

@@ -40,13 +40,14 @@ func tablesFrom(tables []*table.Table, key []byte) []*table.Table {
 
 func blocksOf(t *table.Table) int { return fetchIndex(t).OffsetsLength() }
 
-// blockFor returns the last block of a table that does not begin above a key, or else the
-// first. The first entry that is not below the key is in it, or begins the next one.
-func blockFor(t *table.Table, key []byte) int {
+// blockFor returns, of the blocks of a table from one up to another, which is left out, the last
+// that does not begin above a key, or else the first. If they are all, the first entry that is
+// not below the key is in that block, or begins the next one.
+func blockFor(t *table.Table, key []byte, from, to int) int {
 	var at fb.BlockOffset
 	index := fetchIndex(t)
-	return sort.Search(index.OffsetsLength()-1, func(i int) bool {
-		index.Offsets(&at, i+1)
+	return from + sort.Search(to-from-1, func(i int) bool {
+		index.Offsets(&at, from+i+1)
 		return y.CompareKeys(at.KeyBytes(), key) > 0
 	})
 }
