@@ -26,32 +26,49 @@ const (
 	sweepMost = 5 * time.Minute
 	// sweepRetry is how soon a sweep that failed is tried again.
 	sweepRetry = 5 * time.Second
+	// reclaimEvery is how often it is looked whether clients have deleted enough, or enough has
+	// expired, to give the bytes back.
+	reclaimEvery = 10 * time.Second
 )
 
 // sweep deletes the rows of copies that left, found by seek after each change
-// and at the start, and gives their bytes back to the file system. That merges
-// the tables, and so do the deletions by themselves, however few rows have left:
-// beside a move it would cost more than the move. So it waits for the last of
-// the shards that leave one after the other, within bounds.
+// and at the start, and gives their bytes back to the file system, and those of deleted keys.
 func (g *Group) sweep() {
-	since, late := time.Now(), true // the last sweep; no departure followed the last one
-	for {
+	for g.ctx.Err() == nil {
 		moved := g.moved.Next()
-		if late || !g.departing() || time.Since(since) > sweepMost {
-			err := g.sweepOnce()
-			if err == nil { // also for rows of an earlier sweep, whose bytes had no room to be merged
-				err = g.store.Reclaim(g.ctx)
-			}
-			since = time.Now()
-			if err != nil && g.ctx.Err() == nil {
-				g.cfg.Log.Warn("rows of departed shards stay for now", "group", g.cfg.Machine.GID, "reason", g.check(err))
-				if !sleep(g.ctx, sweepRetry) {
-					return
-				}
-				continue
-			}
+		err := g.sweepOnce()
+		if err == nil {
+			err = g.reclaimUntil(moved)
 		}
-		if late = g.untilMoved(moved); !sleep(g.ctx, sweepRest+rand.N(sweepRest)) {
+		if err != nil && g.ctx.Err() == nil {
+			g.cfg.Log.Warn("rows that left or were deleted stay for now", "group", g.cfg.Machine.GID, "reason", g.check(err))
+			sleep(g.ctx, sweepRetry)
+			continue
+		}
+		g.awaitDepartures()
+	}
+}
+
+// reclaimUntil gives bytes back, at once and then from time to time, until the next change or
+// a move.
+func (g *Group) reclaimUntil(moved <-chan struct{}) error {
+	for {
+		if err := g.store.Reclaim(g.ctx, g.cfg.Disk().Short); err != nil || g.departing() {
+			return err
+		}
+		if g.changesWithin(moved, reclaimEvery) {
+			return nil
+		}
+	}
+}
+
+// awaitDepartures waits for the last of the shards that leave one after the other, within
+// bounds. A sweep merges tables, however few rows have left: beside a move it would cost more
+// than the move.
+func (g *Group) awaitDepartures() {
+	for begin := time.Now(); sleep(g.ctx, sweepRest+rand.N(sweepRest)); {
+		moved := g.moved.Next()
+		if !g.departing() || time.Since(begin) > sweepMost || !g.changesWithin(moved, sweepMore) {
 			return
 		}
 	}
@@ -63,20 +80,15 @@ func (g *Group) departing() bool {
 	return n[migrate.Leaving]+n[migrate.BePulling] > 0
 }
 
-// untilMoved waits for the next change; true if shards are being pulled from
-// here and none came in time.
-func (g *Group) untilMoved(moved <-chan struct{}) bool {
-	var late <-chan time.Time
-	if g.departing() {
-		late = time.After(sweepMore)
-	}
+// changesWithin waits for a change, of which the group's end is one; false if none came in time.
+func (g *Group) changesWithin(moved <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-g.ctx.Done():
 	case <-moved:
-	case <-late:
-		return true
+	case <-time.After(d):
+		return false
 	}
-	return false
+	return true
 }
 
 // sweepOnce deletes everything that is garbage now.

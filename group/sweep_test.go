@@ -1,13 +1,61 @@
 package group
 
 import (
+	"context"
 	"encoding/binary"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
+	"shardkv/migrate"
 	"shardkv/store"
 )
+
+// If this fails, a group that was quiet for some minutes merges its tables as soon as a move
+// has begun, and its clients wait for both; or a move that is stuck keeps the disk for ever.
+func TestSweepWaitsForTheMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := store.Open(store.Config{Dir: t.TempDir()})
+		must(t, err)
+		defer func() { must(t, s.Close()) }()
+		g := &Group{store: s, mach: machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(testShards)})}
+		g.cfg.Disk = func() Disk { return Disk{} }
+		g.ctx, g.cancel = context.WithCancel(t.Context())
+		apply := func(entry []byte) {
+			b, index := s.Begin(), s.Meta().Index+1
+			g.mach.Step(b, entry)
+			must(t, b.Commit(store.Meta{Index: index}))
+			g.publish(index, true)
+		}
+		give := func(num uint64, gid shard.GID) {
+			apply(machine.EncodeConfigs(1, shard.Config{Num: num, Owners: all(gid), Groups: map[shard.GID]shard.Group{gid: {Epoch: 1}}}))
+		}
+		garbage := func() bool {
+			v := s.View()
+			defer v.Close()
+			return len(machine.Garbage(v, g.published.Load().view)) > 0
+		}
+		give(1, 1)
+		apply(machine.EncodeBatches(1, [][]byte{machine.Batch{Lane: shard.Lane{Origin: 1}, Seq: 1}.Append(nil)})) // a row of shard 0
+		g.wg.Go(g.sweep)
+		defer g.wg.Wait()
+		defer g.cancel()
+		<-time.After(2 * sweepMost)
+
+		give(2, 2)
+		first := migrate.Lost{Num: 2, Epoch: 1, Shards: []shard.ID{0}}
+		apply(machine.EncodeFreeze(1, first))
+		apply(machine.EncodeDrop(1, first))
+		if <-time.After(sweepMore); !garbage() {
+			t.Error("swept while the other shards are to follow")
+		}
+		if <-time.After(sweepMore); garbage() {
+			t.Error("not swept though none has followed")
+		}
+	})
+}
 
 // BenchmarkGarbage looks for the rows of the 85 of 256 shards that left, with
 // few rows each, half of them in memory.

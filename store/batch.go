@@ -11,6 +11,7 @@ type Batch struct {
 	reading                // at the last committed index; of a row that own has twice the last counts
 	place   map[string]int // row -> position in own, as far as somebody has read: see settle
 	bytes   int64
+	erased  int64 // bytes of the rows that it deletes
 	err     error
 	done    bool
 }
@@ -82,8 +83,14 @@ func (b *Batch) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 // Put sets a row.
 func (b *Batch) Put(row, value []byte) { b.set(write{row: row, value: value}) }
 
-// Delete removes a row, whether it is there or not.
-func (b *Batch) Delete(row []byte) { b.set(write{row: row, delete: true}) }
+// Delete removes a row, whether it is there or not. It reads it, to know what a Reclaim
+// would gain.
+func (b *Batch) Delete(row []byte) {
+	if value, ok := b.Get(row); ok {
+		b.erased += write{row: row, value: value}.size()
+	}
+	b.set(write{row: row, delete: true})
+}
 
 func (b *Batch) set(w write) {
 	if err := checkRow(w.row, w.value); err != nil && b.err == nil {
@@ -139,6 +146,7 @@ func (b *Batch) Commit(m Meta) error {
 		return b.err
 	}
 	db.add(m, b.own)
+	db.erased.Add(b.erased)
 	commits.Add(1)
 	return nil
 }

@@ -37,7 +37,8 @@ type database struct {
 	spilling  sync.Mutex  // one spill at a time
 	closing   atomic.Bool // spills wait for no merge any more
 
-	deleted atomic.Int64 // bytes of rows deleted since the last Reclaim
+	deleted atomic.Int64 // bytes of rows that the next Reclaim gives back
+	erased  atomic.Int64 // bytes of rows that batches have deleted, and that are not among those
 	seen    look         // the writer's last look at the free space
 	spare   []write      // the writer's: memory of its last batch, for the next
 

@@ -111,14 +111,23 @@ func (db *database) owe(bytes int64) {
 	}
 }
 
-// Reclaim gives the bytes of deleted rows back to the file
-// system, as far as open views allow: call it when idle after many deletes; it
-// does nothing until DeletePrefixes has deleted 32 MiB, before a restart or since.
+// erasedShare is the part of a store, 1/erasedShare, that batches must have deleted for a
+// Reclaim: their rows lie anywhere, so it writes all the others again.
+const erasedShare = 4
+
+// Reclaim gives the bytes of deleted rows back to the file system, as far as open views
+// allow: merges would come by them only after many more writes. It does nothing, at no cost,
+// until DeletePrefixes has deleted 32 MiB, before a restart or since; or until batches have
+// since Open, and that is a quarter of the store or the disk is short of space.
 // Readers and the writer go on meanwhile. It checkpoints first.
-func (s *Store) Reclaim(ctx context.Context) error {
+func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	s.busy.RLock()
 	defer s.busy.RUnlock()
 	db := s.db.Load()
+	if bytes := db.erased.Load(); bytes >= worthwhile && (short || bytes >= s.Size()/erasedShare) {
+		db.erased.Add(-bytes)
+		db.owe(bytes)
+	}
 	before := db.deleted.Load()
 	if before < worthwhile {
 		return db.fault()

@@ -67,7 +67,7 @@ func TestReclaim(t *testing.T) {
 			slowest.Store(max(slowest.Load(), int64(time.Since(start))))
 		}
 	})
-	if err := s.Reclaim(t.Context()); err != nil {
+	if err := s.Reclaim(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	close(stop)
@@ -125,7 +125,7 @@ func TestReclaimUnderView(t *testing.T) {
 	if n, _, err := s.DeletePrefixes([][]byte{[]byte("dead")}, nil, 2*rows); n != rows || err != nil {
 		t.Fatal(n, err)
 	}
-	if err := s.Reclaim(t.Context()); err != nil {
+	if err := s.Reclaim(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	if n := len(rowsOf(t, v)); n != 2*rows || s.Size() < before*9/10 { // the merge itself saves a little
@@ -255,10 +255,44 @@ func TestReclaimAfterCrash(t *testing.T) {
 	}
 	s = open(t, crash(t, s))
 	before := s.Size()
-	if err := s.Reclaim(t.Context()); err != nil || s.Size() > before/2 {
+	if err := s.Reclaim(t.Context(), false); err != nil || s.Size() > before/2 {
 		t.Errorf("%d MiB of %d are left, %v", s.Size()>>20, before>>20, err)
 	}
 	if owed := reopen(t, s).db.Load().deleted.Load(); owed != 0 {
 		t.Errorf("%d bytes are still owed", owed)
+	}
+}
+
+// If this fails, what clients delete stays on the disk for as long as little is written, a
+// group that is short of space for good; or a few deletions write a whole store again.
+func TestReclaimErased(t *testing.T) {
+	const rows = 160 // 40 MiB of the dead ones
+	for _, c := range []struct {
+		name        string
+		erase, live int
+		short, want bool
+	}{
+		{"most of the store", rows, 1 << 10, false, true},
+		{"too little", rows / 2, 1 << 10, true, false},
+		{"a small share", rows, 900 << 10, false, false},
+		{"a small share of a short disk", rows, 900 << 10, true, true},
+	} {
+		s := open(t, t.TempDir())
+		deadAndLive(t, s, rows, c.live)
+		b := s.Begin()
+		for i := range c.erase {
+			b.Delete(fmt.Appendf(nil, "dead%03d", i))
+			b.Delete(fmt.Appendf(nil, "dead%03d", i)) // it counts once
+		}
+		if err := b.Commit(testMeta(rows + 1)); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Reclaim(t.Context(), c.short); err != nil {
+			t.Fatal(err)
+		}
+		left := s.Size() - int64(rows*c.live)
+		if back := left < 16<<20; back != c.want {
+			t.Errorf("%s: %d MiB beside the live rows", c.name, left>>20)
+		}
 	}
 }

@@ -123,7 +123,7 @@ func TestFull(t *testing.T) {
 		}
 	})
 	await(t, "room comes back", func() bool {
-		if err := s.Reclaim(t.Context()); errors.Is(err, ErrFull) {
+		if err := s.Reclaim(t.Context(), false); errors.Is(err, ErrFull) {
 			return false // as above
 		} else if err != nil {
 			t.Fatal(err)
