@@ -38,7 +38,7 @@ func (n *Node) openGroup(ctx context.Context, r *replica) (*group.Group, error) 
 		Wall: n.clock.Now, Disk: n.disk.Disk, Refused: n.stats.refusals(r.gid), Log: n.logOf(r.gid),
 		Scrubbed: n.stats.scrubs.WithLabelValues(label(r.gid)).Inc,
 		Retried:  n.stats.retries(r.gid), Copied: n.stats.copies(r.gid),
-		Store:   store.Config{ReserveBytes: storeReserve, MemTableBytes: n.cfg.Memory.Memtable},
+		Store:   store.Config{ReserveBytes: storeReserve, MemTableBytes: n.cfg.Memory.Memtable, Spilled: n.stats.spills(r.gid)},
 		Compare: n.stats.compare(r.gid, n.cfg.Groups.CompareInterval),
 		Peers:   n.peers, Configs: n.peers, Donors: n.peers, Latencies: n.peers.Latencies,
 		Pulls:  driver.Settings{BytesPerSecond: n.cfg.Migration.PullRate, Pulls: n.cfg.Migration.ParallelPulls},

@@ -16,12 +16,13 @@ import (
 
 // stats is what a node counts beside its client commands.
 type stats struct {
-	propose, store, apply, probe, checkpoint *prometheus.HistogramVec
-	entries, installed, pulled, again        *prometheus.CounterVec
-	refused                                  *prometheus.CounterVec
-	passes, partial, read, differences       *prometheus.CounterVec
-	scrubs                                   *prometheus.CounterVec
-	retried, moved, pulling, learned         *prometheus.CounterVec
+	propose, store, apply, probe       *prometheus.HistogramVec
+	checkpoint, spill                  *prometheus.HistogramVec
+	entries, installed, pulled, again  *prometheus.CounterVec
+	refused                            *prometheus.CounterVec
+	passes, partial, read, differences *prometheus.CounterVec
+	scrubs                             *prometheus.CounterVec
+	retried, moved, pulling, learned   *prometheus.CounterVec
 
 	throttle group.Throttle // of what this node's replicas read in order to be compared
 	rate     *prometheus.GaugeVec
@@ -34,7 +35,8 @@ func newStats(n *Node) *stats {
 		store:       latency("raft_store_seconds", "Time of one append to the log, fsync included."),
 		apply:       latency("raft_apply_seconds", "Time of applying one batch of entries to the store."),
 		probe:       latency("raft_read_index_seconds", "Time of confirming one linearizable read index."),
-		checkpoint:  latency("store_checkpoint_seconds", "Time of making the applied state durable."),
+		checkpoint:  latency("store_checkpoint_seconds", "Time of making the applied state durable, the spill included."),
+		spill:       latency("store_spill_seconds", "Time of writing a memtable as a table."),
 		entries:     counter("raft_entries_applied_total", "Log entries applied."),
 		installed:   counter("raft_snapshot_received_bytes_total", "Bytes of snapshots installed."),
 		pulled:      counter("shard_pull_bytes_total", "Bytes of shards pulled and taken."),
@@ -53,7 +55,7 @@ func newStats(n *Node) *stats {
 	s.rate = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "shard_pull_rate_bytes", Help: "Bytes per second that pull_rate = \"auto\" last allowed the pulls of the group; 0 is a pause.",
 	}, byGroup)
-	n.metrics.MustRegister(s.propose, s.store, s.apply, s.probe, s.checkpoint, s.entries, s.installed, s.pulled, s.again, s.refused,
+	n.metrics.MustRegister(s.propose, s.store, s.apply, s.probe, s.checkpoint, s.spill, s.entries, s.installed, s.pulled, s.again, s.refused,
 		s.passes, s.partial, s.read, s.differences, s.scrubs, s.retried, s.moved, s.pulling, s.learned, s.rate,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), gauges{n})
 	return s
@@ -102,6 +104,12 @@ func (s *stats) raft(gid shard.GID, led func()) consensus.Metrics {
 		Installed:    func(_ time.Duration, bytes int64) { installed.Add(float64(bytes)) },
 		Led:          led,
 	}
+}
+
+// spills times those of one group's store.
+func (s *stats) spills(gid shard.GID) func(time.Duration) {
+	spill := s.spill.WithLabelValues(label(gid))
+	return func(took time.Duration) { spill.Observe(took.Seconds()) }
 }
 
 // driver counts the pulls of one group.

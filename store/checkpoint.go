@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"shardkv/internal/durable"
 	"shardkv/internal/failpoint"
@@ -65,12 +66,14 @@ func (db *database) spill() (Meta, error) {
 	if l == nil {
 		return m, nil
 	}
+	start := time.Now()
 	failpoint.Hit("store.spill.before")
 	if err := db.addTable(m, l); err != nil {
 		return Meta{}, db.broken(err)
 	}
 	failpoint.Hit("store.spill.after")
 	db.sunk(l, m)
+	db.conf.Spilled(time.Since(start))
 	return m, nil
 }
 

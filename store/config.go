@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 )
 
 // Limits of rows and batches. A row of more is a programming error: the layers
@@ -49,6 +50,8 @@ type Config struct {
 	MemTableBytes int64        // what a layer holds before the writer has to wait until it is a table; default DefaultMemTable, minimum MinMemTable
 	ReserveBytes  int64        // free bytes of the file system below which no batch is begun; default DefaultReserve
 	Log           *slog.Logger // default: discard
+
+	Spilled func(took time.Duration) // is told when a layer has become a table; optional
 }
 
 // withDefaults returns c filled in, or all that is wrong with it.
@@ -68,6 +71,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.ReserveBytes < minReserve {
 		errs = append(errs, fmt.Errorf("reserve of %d bytes, want at least %d", c.ReserveBytes, minReserve))
+	}
+	if c.Spilled == nil {
+		c.Spilled = func(time.Duration) {}
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

@@ -10,19 +10,16 @@ import (
 	"shardkv/internal/bench/load"
 )
 
-const (
-	growValue = 256 // bytes
-	// growRounds is how often the two clusters take turns: what a machine gives changes by
-	// more within minutes than the data makes.
-	growRounds = 3
-)
+// growRounds is how often the two clusters take turns: what a machine gives changes by
+// more within minutes than the data makes.
+const growRounds = 3
 
 // grow measures a cluster with all keys against one with a hundredth of them.
 func grow(ctx context.Context, large *scene) error {
 	return large.play(ctx, func(ctx context.Context, small *scene) error {
 		small.keys /= 100
 		for _, s := range []*scene{small, large} {
-			if err := s.fill(ctx, growValue, s.keys); err != nil {
+			if err := s.fill(ctx, usualValue, s.keys); err != nil {
 				return err
 			}
 		}
@@ -66,7 +63,7 @@ func (s *scene) speed(ctx context.Context) (map[string]float64, error) {
 	}
 	rates := map[string]float64{}
 	for _, op := range []string{load.Set, load.Get} {
-		if rates[op], err = s.full(ctx, s.spec(op, growValue, s.keys)); err != nil {
+		if rates[op], err = s.full(ctx, s.spec(op, usualValue, s.keys)); err != nil {
 			return nil, err
 		}
 	}
@@ -74,9 +71,10 @@ func (s *scene) speed(ctx context.Context) (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	const count, sum = "shardkv_store_checkpoint_seconds_count", "shardkv_store_checkpoint_seconds_sum"
-	if n := after[count] - before[count]; n > 0 {
-		fmt.Printf("           %.0f snapshots of a node took %.0f ms on average, in the background\n", n, 1e3*(after[sum]-before[sum])/n)
+	grown := func(name string) float64 { return after["shardkv_store_"+name] - before["shardkv_store_"+name] }
+	if n := grown("checkpoint_seconds_count"); n > 0 {
+		all, spill := 1e3*grown("checkpoint_seconds_sum")/n, 1e3*grown("spill_seconds_sum")/n
+		fmt.Printf("           %.0f snapshots of a node, on average: %.0f ms to write the memtable, then %.0f ms\n", n, spill, all-spill)
 	}
 	return rates, s.settle(ctx)
 }

@@ -29,6 +29,8 @@ const (
 	shards      = 256
 	readyBound  = 2 * time.Minute
 	copyBound   = time.Hour // of what takes longer with more data
+	usualValue  = 256       // bytes, as in internal/bench
+	usualKeys   = 100_000
 	fillClients = 256
 	fillBatch   = 16
 	timeout     = 10 * time.Second // of one request
@@ -38,6 +40,7 @@ const (
 type scene struct {
 	*harness.Cluster
 	mib, value, keys, clients int
+	heavy                     bool // clients write the values that move
 	measure                   time.Duration
 	dir                       string // in which clusters have their folders
 	groups                    []int
@@ -74,6 +77,7 @@ func run(ctx context.Context, args []string) error {
 	f.IntVar(&s.value, "value", 4096, "`bytes` of a value, to move or to copy")
 	f.IntVar(&s.keys, "keys", 5_000_000, "`number` of keys of 256 bytes in the larger cluster of grow; the other has a hundredth")
 	f.IntVar(&s.clients, "clients", 64, "`number` of clients")
+	f.BoolVar(&s.heavy, "heavy", false, "clients overwrite the values that are moved or copied, not 100,000 others of 256 bytes")
 	f.DurationVar(&s.measure, "duration", 10*time.Second, "measured `time` of each load")
 	f.StringVar(&s.dir, "dir", "/var/tmp", "`folder` for the nodes' data; on a real disk, not in memory")
 	if err := f.Parse(args); err != nil {
@@ -140,6 +144,14 @@ func (s *scene) spec(op string, value, keys int) load.Spec {
 		}
 	}
 	return sp
+}
+
+// beside is the load beside which so many keys are moved or copied.
+func (s *scene) beside(keys int) load.Spec {
+	if s.heavy {
+		return s.spec(load.Set, s.value, keys)
+	}
+	return s.spec(load.Set, usualValue, usualKeys)
 }
 
 // fill writes every key once.

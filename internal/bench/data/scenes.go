@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"shardkv/internal/bench/load"
 	"shardkv/internal/harness"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
@@ -42,7 +41,7 @@ func move(ctx context.Context, s *scene) error {
 	}
 	say(left, "group 1 has given back 80 %% of the disk space of what left it")
 
-	sp := s.spec(load.Set, s.value, keys)
+	sp := s.beside(keys)
 	half, quiet, err := s.baseline(ctx, sp)
 	if err != nil {
 		return err
@@ -96,7 +95,7 @@ func wipe(ctx context.Context, s *scene) error {
 		return err
 	}
 	lost := s.Nodes[2]
-	sp := s.spec(load.Set, s.value, keys)
+	sp := s.beside(keys)
 	sp.Addrs = sp.Addrs[:2]
 	half, quiet, err := s.baseline(ctx, sp)
 	if err != nil {
