@@ -11,6 +11,7 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 )
 
 const (
@@ -55,7 +56,7 @@ func (d *duties) loop(ctx context.Context, do func(context.Context)) {
 			return
 		case <-state:
 		case <-world:
-		case <-time.After(dutyEvery):
+		case <-time.After(wake.Together(dutyEvery)):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
 
@@ -119,7 +120,7 @@ func (g *Group) count(ctx context.Context) {
 				return
 			}
 		}
-		if !busy && !sleep(ctx, countIdle) {
+		if !busy && !sleep(ctx, wake.Together(countIdle)) {
 			return
 		}
 	}

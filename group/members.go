@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"shardkv/internal/reconcile"
+	"shardkv/internal/wake"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 // reconcile brings the group's membership to what is wanted, one change at a
 // time.
 func (g *Group) reconcile(ctx context.Context) {
-	for sleep(ctx, reconcileEvery) {
+	for sleep(ctx, wake.Together(reconcileEvery)) {
 		change, ready := g.nextChange()
 		if !ready || change.Verb == reconcile.None {
 			continue

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"shardkv/internal/wake"
 )
 
 // relief gives leadership away while this replica cannot apply, so that the
@@ -21,7 +23,7 @@ func (g *Group) relief() {
 		select {
 		case <-g.ctx.Done():
 		case <-woken:
-		case <-time.After(exchangeEvery):
+		case <-time.After(wake.Together(exchangeEvery)):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/durable"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/node/api"
 	"shardkv/store"
 )
@@ -138,15 +139,13 @@ func (n *Node) tend(ctx context.Context, r *replica, g tended) error {
 // guard waits until the replica has to end, and returns why: it failed, its group has begun
 // another epoch, or ctx ended. If it has failed by then as well, the error says so too.
 func (n *Node) guard(ctx context.Context, g tended) error {
-	tick := time.NewTicker(replicaEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return errors.Join(failure(g), ctx.Err())
 		case err := <-g.Failed():
 			return failed(g, err)
-		case <-tick.C:
+		case <-time.After(wake.Together(replicaEvery)):
 			if n.peers.Registry().Groups[g.GID()].Epoch > g.Epoch() {
 				return errors.Join(failure(g), errOldEpoch)
 			}

@@ -27,6 +27,9 @@ const (
 	least = 4
 	// every is how often the load is looked at.
 	every = 100 * time.Millisecond
+	// While less than idle of a processor is used, it is looked at every idleEvery.
+	idle      = 0.05
+	idleEvery = 250 * time.Millisecond
 	// One processor is too few once more than full of its time is used. It is enough again
 	// once several were used for less than free of one, calm times in a row.
 	full = 0.85
@@ -136,9 +139,14 @@ func follow(ctx context.Context) {
 				continue // the next look decides
 			}
 		case <-tick.C:
-			if c, f, end := usage(); tasks.Load() == 0 && seen.one(float64(c-cpu)/float64(end.Sub(at)), f-faults) {
-				want = 1
+			c, f, end := usage()
+			used, next := float64(c-cpu)/float64(end.Sub(at)), every
+			if tasks.Load() == 0 && seen.one(used, f-faults) {
+				if want = 1; used < idle {
+					next = wake.Together(idleEvery)
+				}
 			}
+			tick.Reset(next)
 		}
 		runtime.GOMAXPROCS(want) // costs nothing where it is so
 		single.Store(want == 1)

@@ -54,3 +54,11 @@ func Poke(ch chan<- struct{}) {
 	default:
 	}
 }
+
+// Together returns how long a loop waits that looks at something once a period: until the next
+// multiple of that on the clock, a quarter of it at least. To be woken costs an idle process more
+// than the look does, and so it is woken once for all loops whose periods have a multiple there.
+func Together(period time.Duration) time.Duration {
+	least := period / 4
+	return least + period - time.Duration(time.Now().Add(least).UnixNano()%int64(period))
+}

@@ -38,3 +38,17 @@ func TestSignal(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, each loop wakes an idle node by itself, or one spins.
+func TestTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const period = time.Second
+		for range 100 {
+			<-time.After(37 * time.Millisecond)
+			d := Together(period)
+			if at := time.Now().Add(d); !at.Equal(at.Truncate(period)) || d <= period/4 || d > period*5/4 {
+				t.Fatalf("at %v it waits for %v", time.Now(), d)
+			}
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 )
 
@@ -19,7 +20,7 @@ func (p *Peers) pollLoop() {
 	for {
 		p.lookAtSelf()
 		changed := p.Changed() // before the look at who has no leader
-		leaderless, wait := p.leaderless(), localEvery
+		leaderless, wait := p.leaderless(), wake.Together(localEvery)
 		switch {
 		case event:
 			wait = localAgain
