@@ -197,7 +197,7 @@ func (b *bench) one(ctx context.Context, round int, sv servers, s store, w workl
 		return fmt.Errorf("%s: %w", w, err)
 	}
 	fmt.Fprintf(os.Stderr, "round %d  %-16s %-20s %8.0f /s  p50 %7.2f  p99 %7.2f ms  %6.1f us CPU  %.2f other cores  %d errors %s\n",
-		round, s.name, w, res.PerSecond, res.P50/1e3, res.P99/1e3, res.ServerMicros, res.OtherCores, res.Errors+res.WarmupErrors, res.FirstError)
+		round, s.name, w, res.PerSecond, res.P50/1e3, res.P99/1e3, res.ServerMicros, otherCores(res), res.Errors+res.WarmupErrors, res.FirstError)
 	return b.keep(record{Round: round, Workload: w.name(), Store: s.name, Result: &res})
 }
 

@@ -83,4 +83,4 @@ func p50(r load.Result) float64          { return r.P50 / 1e3 }
 func p99(r load.Result) float64          { return r.P99 / 1e3 }
 func serverMicros(r load.Result) float64 { return r.ServerMicros }
 func clientCores(r load.Result) float64  { return r.ClientCores }
-func otherCores(r load.Result) float64   { return r.OtherCores }
+func otherCores(r load.Result) float64   { return r.OtherCores + r.StolenCores }

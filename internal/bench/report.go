@@ -32,7 +32,7 @@ func report(w io.Writer, records []record) error {
 	storeTable(&b, all, "Latency p99, ms", "%.2f", p99)
 	storeTable(&b, all, "CPU of the servers, µs per operation", "%.0f", serverMicros)
 	storeTable(&b, all, "CPU of the load generator, cores", "%.2f", clientCores)
-	storeTable(&b, all, "CPU of anything else, cores", "%.2f", otherCores)
+	storeTable(&b, all, "CPU of anything else, or withheld by the host, cores", "%.2f", otherCores)
 	faults(&b, records)
 	_, err := w.Write(b.Bytes())
 	return err
@@ -84,7 +84,7 @@ func faults(w io.Writer, records []record) {
 		case res == nil:
 		default:
 			runs++
-			if res.OtherCores > disturbedCores {
+			if otherCores(*res) > disturbedCores {
 				disturbed++
 			}
 			if res.Errors+res.WarmupErrors+res.Misses > 0 {

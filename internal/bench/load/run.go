@@ -163,6 +163,7 @@ func total(clients []*client, seconds float64, before, after usage) Result {
 	res.ServerCores = (after.servers - before.servers) / seconds
 	res.ClientCores = (after.client - before.client) / seconds
 	res.OtherCores = max((after.machine-before.machine)/seconds-res.ServerCores-res.ClientCores, 0)
+	res.StolenCores = (after.stolen - before.stolen) / seconds
 	if res.Ops > 0 {
 		res.ServerMicros = (after.servers - before.servers) * 1e6 / float64(res.Ops)
 	}

@@ -96,7 +96,7 @@ func TestUsageOfThisProcess(t *testing.T) {
 	if u.client < 0 || u.servers < 0 || u.machine < u.servers {
 		t.Errorf("%+v", u)
 	}
-	if got, err := machineSeconds("cpu  100 20 30 999 50 6 7 8 0 0\ncpu0 1\n"); err != nil || got != 1.63 {
-		t.Errorf("%v, %v", got, err)
+	if work, stolen, err := machineSeconds("cpu  100 20 30 999 50 6 7 8 0 0\ncpu0 1\n"); err != nil || work != 1.63 || stolen != 0.08 {
+		t.Errorf("%v, %v, %v", work, stolen, err)
 	}
 }

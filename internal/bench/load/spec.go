@@ -65,5 +65,6 @@ type Result struct {
 	ServerCores  float64 // CPU seconds of the servers per second
 	ClientCores  float64 // the same of the load generator
 	OtherCores   float64 // the same of everything else on the machine: the noise
+	StolenCores  float64 // the same of what a virtual machine wanted and its host withheld
 	ServerMicros float64 // CPU microseconds of the servers per operation
 }

@@ -13,8 +13,9 @@ import (
 // architecture that Go and Linux share.
 const ticksPerSecond = 100
 
-// usage is CPU seconds used so far: by the servers, by this process, by all.
-type usage struct{ servers, client, machine float64 }
+// usage is CPU seconds used so far: by the servers, by this process, by all; and those that
+// the host of a virtual machine gave to others instead.
+type usage struct{ servers, client, machine, stolen float64 }
 
 func readUsage(pids []int) (u usage, err error) {
 	var ru syscall.Rusage
@@ -33,7 +34,7 @@ func readUsage(pids []int) (u usage, err error) {
 	if err != nil {
 		return u, err
 	}
-	u.machine, err = machineSeconds(string(b))
+	u.machine, u.stolen, err = machineSeconds(string(b))
 	return u, err
 }
 
@@ -50,11 +51,14 @@ func processSeconds(pid int) (float64, error) {
 	return sum(strings.Fields(rest), 11, 12)
 }
 
-// machineSeconds adds what the first line of /proc/stat counts as work: user,
-// nice, system, irq, softirq; not idle, iowait and steal.
-func machineSeconds(stat string) (float64, error) {
+// machineSeconds reads the first line of /proc/stat. Work is user, nice, system, irq and softirq.
+func machineSeconds(stat string) (work, stolen float64, err error) {
 	line, _, _ := strings.Cut(stat, "\n")
-	return sum(strings.Fields(line), 1, 2, 3, 6, 7)
+	fields := strings.Fields(line)
+	if work, err = sum(fields, 1, 2, 3, 6, 7); err == nil {
+		stolen, err = sum(fields, 8)
+	}
+	return work, stolen, err
 }
 
 var errFields = errors.New("too few fields in /proc")
