@@ -20,7 +20,7 @@ type Options struct {
 type Conn struct {
 	r       *Router
 	lane    *lane               // for when none is idle
-	fences  map[shard.ID]*queue // where writes were given up
+	kept    map[shard.ID]*queue // where writes were given up
 	wake    chan struct{}       // something is finished, or a context has ended
 	caller  alarm               // of the context that Do was given
 	until   alarm               // ends when the time of the pipeline is up, or with the router
@@ -333,8 +333,9 @@ func (c *Conn) expire(w *work) {
 		case !s.submitted:
 			c.refuseAll(s)
 		case s.write:
-			s.queue.abandon(s)
-			c.keepTo(s.queue)
+			if unknown := s.queue.abandon(s); unknown {
+				c.keepTo(s.queue)
+			}
 		default:
 			c.r.dropRead(s)
 		}

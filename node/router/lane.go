@@ -31,7 +31,7 @@ func (l *lane) queue(s shard.ID) *queue {
 //
 // A write that was given up may still arrive, and only its own lane fences it.
 func (c *Conn) queue(s shard.ID) *queue {
-	if q := c.fences[s]; q != nil {
+	if q := c.kept[s]; q != nil {
 		return q
 	}
 	for _, l := range c.r.lanes {
@@ -44,8 +44,8 @@ func (c *Conn) queue(s shard.ID) *queue {
 
 // keepTo binds a connection to a queue, for its shard.
 func (c *Conn) keepTo(q *queue) {
-	if c.fences == nil {
-		c.fences = make(map[shard.ID]*queue)
+	if c.kept == nil {
+		c.kept = make(map[shard.ID]*queue)
 	}
-	c.fences[q.shard] = q
+	c.kept[q.shard] = q
 }

@@ -293,8 +293,8 @@ func (q *queue) goOn() next {
 // abandon answers the commands of a segment whose time is up. Those that are in no batch
 // yet are taken out: they were certainly not executed. Of the others nobody knows. A batch
 // that nobody waits for any more is given up. The next one has a higher number, and once
-// that is executed the group refuses the old one.
-func (q *queue) abandon(s *segment) {
+// that is executed the group refuses the old one. unknown says that some were in a batch.
+func (q *queue) abandon(s *segment) (unknown bool) {
 	q.mu.Lock()
 	out := false
 	for _, o := range s.ops {
@@ -303,7 +303,7 @@ func (q *queue) abandon(s *segment) {
 			o.state, o.reply, out = done, q.reason.reply(), true
 			q.r.release(o)
 		case flying:
-			o.state, o.reply = abandoned, doubtReply
+			o.state, o.reply, unknown = abandoned, doubtReply, true
 		}
 	}
 	if out {
@@ -316,6 +316,7 @@ func (q *queue) abandon(s *segment) {
 			o.kick(writing)
 		}
 	}
+	return unknown
 }
 
 // takeOut removes the answered commands from those that wait.
