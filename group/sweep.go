@@ -24,7 +24,8 @@ const (
 	// sweepMost is how long a move may put it off: its bytes are on the disk twice
 	// if both groups have replicas here.
 	sweepMost = 5 * time.Minute
-	// sweepRetry is how soon a sweep that failed is tried again.
+	// sweepRetry is how soon a sweep that failed is tried again; twice as late each time, up to
+	// sweepMore, since every try makes a table.
 	sweepRetry = 5 * time.Second
 	// reclaimEvery is how often it is looked whether clients have deleted enough, or enough has
 	// expired, to give the bytes back.
@@ -34,7 +35,7 @@ const (
 // sweep deletes the rows of copies that left, found by seek after each change
 // and at the start, and gives their bytes back to the file system, and those of deleted keys.
 func (g *Group) sweep() {
-	for g.ctx.Err() == nil {
+	for retry := sweepRetry; g.ctx.Err() == nil; {
 		moved := g.moved.Next()
 		err := g.sweepOnce()
 		if err == nil {
@@ -42,9 +43,11 @@ func (g *Group) sweep() {
 		}
 		if err != nil && g.ctx.Err() == nil {
 			g.cfg.Log.Warn("rows that left or were deleted stay for now", "group", g.cfg.Machine.GID, "reason", g.check(err))
-			sleep(g.ctx, sweepRetry)
+			sleep(g.ctx, retry)
+			retry = min(2*retry, sweepMore)
 			continue
 		}
+		retry = sweepRetry
 		g.awaitDepartures()
 	}
 }
@@ -56,7 +59,7 @@ func (g *Group) reclaimUntil(moved <-chan struct{}) error {
 		if err := g.store.Reclaim(g.ctx, g.cfg.Disk().Short); err != nil || g.departing() {
 			return err
 		}
-		if g.changesWithin(moved, reclaimEvery) {
+		if g.awaitChange(moved, reclaimEvery+rand.N(sweepRest)) {
 			return nil
 		}
 	}
@@ -68,7 +71,7 @@ func (g *Group) reclaimUntil(moved <-chan struct{}) error {
 func (g *Group) awaitDepartures() {
 	for begin := time.Now(); sleep(g.ctx, sweepRest+rand.N(sweepRest)); {
 		moved := g.moved.Next()
-		if !g.departing() || time.Since(begin) > sweepMost || !g.changesWithin(moved, sweepMore) {
+		if left := sweepMost - time.Since(begin); !g.departing() || left <= 0 || !g.awaitChange(moved, min(sweepMore, left)) {
 			return
 		}
 	}
@@ -80,8 +83,8 @@ func (g *Group) departing() bool {
 	return n[migrate.Leaving]+n[migrate.BePulling] > 0
 }
 
-// changesWithin waits for a change, of which the group's end is one; false if none came in time.
-func (g *Group) changesWithin(moved <-chan struct{}, d time.Duration) bool {
+// awaitChange waits for a change, of which the group's end is one; false if none came in time.
+func (g *Group) awaitChange(moved <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-g.ctx.Done():
 	case <-moved:

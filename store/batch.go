@@ -83,11 +83,15 @@ func (b *Batch) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 // Put sets a row.
 func (b *Batch) Put(row, value []byte) { b.set(write{row: row, value: value}) }
 
-// Delete removes a row, whether it is there or not. It reads it, to know what a Reclaim
-// would gain.
+// Delete removes a row, whether it is there or not. It looks what the row takes in a table,
+// for Reclaim; one that has not got there yet takes nothing once it is deleted.
 func (b *Batch) Delete(row []byte) {
-	if value, ok := b.Get(row); ok {
-		b.erased += write{row: row, value: value}.size()
+	if _, recent := b.inLayers(row); !recent && b.err == nil {
+		var value []byte
+		var there bool
+		if value, there, b.err = b.inTables(row); there {
+			b.erased += write{row: row, value: value}.size()
+		}
 	}
 	b.set(write{row: row, delete: true})
 }

@@ -78,10 +78,11 @@ func newCard(t *table.Table) card {
 	return c
 }
 
-// blockFor is the function of that name, for a key whose row has a fence.
+// blockFor returns the last block that does not begin above a key, or else the first. f is the
+// fence of its row.
 func (c *card) blockFor(key []byte, f *fence) int {
 	from, to := c.starts.equal(f)
-	return blockFor(c.table, key, max(from-1, 0)*fenceBlocks, min(to*fenceBlocks, c.blocks))
+	return blockFor(c.table, key, max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, c.blocks))
 }
 
 // cardFor returns, of a level whose tables do not overlap, the first table that does not end

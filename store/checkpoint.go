@@ -133,6 +133,7 @@ func (db *database) checkpoint() (Meta, error) {
 		return Meta{}, fmt.Errorf("store: checkpoint: %w", err) // the last one stands, or this one does
 	}
 	failpoint.Hit("store.checkpoint.recorded")
+	db.noteErased()
 	db.mu.Lock()
 	db.durable = m.Index
 	db.mu.Unlock()

@@ -37,10 +37,10 @@ type database struct {
 	spilling  sync.Mutex  // one spill at a time
 	closing   atomic.Bool // spills wait for no merge any more
 
-	deleted atomic.Int64 // bytes of rows that the next Reclaim gives back
-	erased  atomic.Int64 // bytes of rows that batches have deleted, and that are not among those
-	seen    look         // the writer's last look at the free space
-	spare   []write      // the writer's: memory of its last batch, for the next
+	owed   atomic.Int64 // bytes of rows that the next Reclaim gives back
+	erased atomic.Int64 // bytes of rows in tables that batches have deleted, and that are not among those
+	seen   look         // the writer's last look at the free space
+	spare  []write      // the writer's: memory of its last batch, for the next
 
 	checkpointing sync.Mutex
 	reclaiming    sync.Mutex // one Reclaim at a time
@@ -89,8 +89,9 @@ func openDatabase(dir string, conf Config, c *record) (*database, error) {
 			return nil, err
 		}
 		if _, err := os.Stat(filepath.Join(dir, owedFile)); err == nil {
-			db.deleted.Store(worthwhile)
+			db.owed.Store(worthwhile)
 		}
+		db.recallErased()
 	}
 	// What Badger writes by itself when it starts must fit: it would die of it.
 	if err := room(conf.Dir, minReserve); err != nil {
@@ -153,6 +154,7 @@ func (db *database) close() error {
 	db.compaction.end()
 	db.spilling.Lock()
 	defer db.spilling.Unlock()
+	_ = db.updateCatalog() // empties it, since the database has failed
 	return db.bdb.Close()
 }
 

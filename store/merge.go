@@ -93,15 +93,20 @@ func (m *merge) write(w *tableWriter) (err error) {
 	defer func() { err = errors.Join(err, it.close()) }()
 	var last []byte                                       // key at hand: a row and a version
 	settled := false                                      // nobody sees what comes of that row
+	deleted, freed := false, int64(0)                     // a deletion has settled it; bytes of such rows
 	for it.seek([]byte{ownRows}); it.valid(); it.next() { // from the least of all rows
 		left--
 		e := it.entry()
 		older := y.SameKey(e.key, last)
 		if settled = settled && older; settled || bytes.Equal(e.key, last) { // of equal ones the first counts
+			if deleted {
+				deleted, freed = false, freed+write{row: e.row(), value: e.value}.size()
+			}
 			continue
 		}
 		last = append(last[:0], e.key...)
-		if settled = e.version() <= discard; settled && m.lowest && e.delete {
+		settled = e.version() <= discard
+		if deleted = settled && e.delete; deleted && m.lowest {
 			continue
 		}
 		if err := w.add(e, older || e.delete); err != nil {
@@ -114,6 +119,7 @@ func (m *merge) write(w *tableWriter) (err error) {
 	if left != 0 { // an index has changed since it was checked
 		return fmt.Errorf("%w: %s: a merge misses %d entries", ErrDamaged, m.db.dir, left)
 	}
+	m.db.takeErased(freed)
 	return w.finish()
 }
 

@@ -24,11 +24,24 @@ func (r *reading) get(row []byte) (value []byte, ok bool, err error) {
 	if err := r.db.fault(); err != nil {
 		return nil, false, err
 	}
+	if w, ok := r.inLayers(row); ok {
+		return w.value, !w.delete, nil
+	}
+	return r.inTables(row)
+}
+
+// inLayers returns the newest write of a row that no table has to be asked for.
+func (r *reading) inLayers(row []byte) (w write, ok bool) {
 	for _, l := range r.layers {
-		if w, ok := l.get(row, r.index); ok {
-			return w.value, !w.delete, nil
+		if w, ok = l.get(row, r.index); ok {
+			break
 		}
 	}
+	return w, ok
+}
+
+// inTables reads a row below the layers.
+func (r *reading) inTables(row []byte) (value []byte, ok bool, err error) {
 	err = r.db.guard(func() (err error) {
 		value, ok, err = r.db.lookup(row, r.index)
 		return err

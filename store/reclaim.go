@@ -98,7 +98,7 @@ const owedFile = "RECLAIM"
 
 // owe adds to the bytes that a Reclaim would give back. The next spill syncs the directory.
 func (db *database) owe(bytes int64) {
-	now, path := db.deleted.Add(bytes), filepath.Join(db.dir, owedFile)
+	now, path := db.owed.Add(bytes), filepath.Join(db.dir, owedFile)
 	var err error
 	switch before := now - bytes; {
 	case before < worthwhile && now >= worthwhile:
@@ -111,24 +111,23 @@ func (db *database) owe(bytes int64) {
 	}
 }
 
-// erasedShare is the part of a store, 1/erasedShare, that batches must have deleted for a
-// Reclaim: their rows lie anywhere, so it writes all the others again.
-const erasedShare = 4
-
 // Reclaim gives the bytes of deleted rows back to the file system, as far as open views
-// allow: merges would come by them only after many more writes. It does nothing, at no cost,
-// until DeletePrefixes has deleted 32 MiB, before a restart or since; or until batches have
-// since Open, and that is a quarter of the store or the disk is short of space.
+// allow: merges would come by them only after many more writes. It does nothing for less than
+// 32 MiB, before a restart or since. What DeletePrefixes has deleted always counts; what batches
+// have, once it is a share of the store, a smaller one if the disk is short of space.
 // Readers and the writer go on meanwhile. It checkpoints first.
 func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	s.busy.RLock()
 	defer s.busy.RUnlock()
-	db := s.db.Load()
-	if bytes := db.erased.Load(); bytes >= worthwhile && (short || bytes >= s.Size()/erasedShare) {
-		db.erased.Add(-bytes)
+	db, share := s.db.Load(), int64(erasedShare)
+	if short {
+		share = shortShare
+	}
+	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= s.Size()/share {
+		db.takeErased(bytes)
 		db.owe(bytes)
 	}
-	before := db.deleted.Load()
+	before := db.owed.Load()
 	if before < worthwhile {
 		return db.fault()
 	}

@@ -258,7 +258,7 @@ func TestReclaimAfterCrash(t *testing.T) {
 	if err := s.Reclaim(t.Context(), false); err != nil || s.Size() > before/2 {
 		t.Errorf("%d MiB of %d are left, %v", s.Size()>>20, before>>20, err)
 	}
-	if owed := reopen(t, s).db.Load().deleted.Load(); owed != 0 {
+	if owed := reopen(t, s).db.Load().owed.Load(); owed != 0 {
 		t.Errorf("%d bytes are still owed", owed)
 	}
 }
@@ -277,16 +277,20 @@ func TestReclaimErased(t *testing.T) {
 		{"a small share", rows, 900 << 10, false, false},
 		{"a small share of a short disk", rows, 900 << 10, true, true},
 	} {
-		s := open(t, t.TempDir())
+		dir := t.TempDir()
+		s := open(t, dir)
 		deadAndLive(t, s, rows, c.live)
 		b := s.Begin()
 		for i := range c.erase {
 			b.Delete(fmt.Appendf(nil, "dead%03d", i))
-			b.Delete(fmt.Appendf(nil, "dead%03d", i)) // it counts once
 		}
 		if err := b.Commit(testMeta(rows + 1)); err != nil {
 			t.Fatal(err)
 		}
+		if err := s.Close(); err != nil { // a restart forgets nothing
+			t.Fatal(err)
+		}
+		s = open(t, dir)
 		if err := s.Reclaim(t.Context(), c.short); err != nil {
 			t.Fatal(err)
 		}
@@ -294,5 +298,34 @@ func TestReclaimErased(t *testing.T) {
 		if back := left < 16<<20; back != c.want {
 			t.Errorf("%s: %d MiB beside the live rows", c.name, left>>20)
 		}
+	}
+}
+
+// If this fails, a queue or a cache has its store written again and again for rows that take no
+// space any more: they never got into a table, or a merge has dropped them.
+func TestErasedIsWhatTablesHold(t *testing.T) {
+	s := open(t, t.TempDir())
+	db := s.db.Load()
+	commit := func(change func(b *Batch)) {
+		b := s.Begin()
+		change(b)
+		if err := b.Commit(testMeta(s.Meta().Index + 1)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	row := write{row: []byte("row"), value: noise(1, 1000)}
+	put, erase := func(b *Batch) { b.Put(row.row, row.value) }, func(b *Batch) { b.Delete(row.row) }
+	commit(put)
+	if commit(erase); db.erased.Load() != 0 {
+		t.Errorf("%d bytes for a row of a layer", db.erased.Load())
+	}
+	commit(put)
+	spill(t, s)
+	commit(erase)
+	if commit(erase); db.erased.Load() != row.size() {
+		t.Errorf("%d bytes for a row of %d in a table", db.erased.Load(), row.size())
+	}
+	if err := db.compact(t.Context()); err != nil || db.erased.Load() != 0 {
+		t.Errorf("%d bytes after a merge: %v", db.erased.Load(), err)
 	}
 }

@@ -55,9 +55,9 @@ func Poke(ch chan<- struct{}) {
 	}
 }
 
-// Together returns how long a loop waits that looks at something once a period: until the next
-// multiple of that on the clock, a quarter of it at least. To be woken costs an idle process more
-// than the look does, and so it is woken once for all loops whose periods have a multiple there.
+// Together returns the time until the clock's next multiple of period that is more than a quarter
+// of it away. Loops that wait so wake an idle process once, not once each: that costs more than
+// what they then do.
 func Together(period time.Duration) time.Duration {
 	least := period / 4
 	return least + period - time.Duration(time.Now().Add(least).UnixNano()%int64(period))
