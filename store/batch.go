@@ -84,9 +84,9 @@ func (b *Batch) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 func (b *Batch) Put(row, value []byte) { b.set(write{row: row, value: value}) }
 
 // Delete removes a row, whether it is there or not. It looks what the row takes in a table,
-// for Reclaim; one that has not got there yet takes nothing once it is deleted.
+// for Reclaim, unless it was just deleted; what has not got there yet takes nothing.
 func (b *Batch) Delete(row []byte) {
-	if _, recent := b.inLayers(row); !recent && b.err == nil {
+	if w, _ := b.inLayers(row); !w.delete && b.err == nil {
 		var value []byte
 		var there bool
 		if value, there, b.err = b.inTables(row); there {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -266,39 +267,36 @@ func TestReclaimAfterCrash(t *testing.T) {
 // If this fails, what clients delete stays on the disk for as long as little is written, a
 // group that is short of space for good; or a few deletions write a whole store again.
 func TestReclaimErased(t *testing.T) {
-	const rows = 160 // 40 MiB of the dead ones
-	for _, c := range []struct {
-		name        string
-		erase, live int
-		short, want bool
-	}{
-		{"most of the store", rows, 1 << 10, false, true},
-		{"too little", rows / 2, 1 << 10, true, false},
-		{"a small share", rows, 900 << 10, false, false},
-		{"a small share of a short disk", rows, 900 << 10, true, true},
-	} {
-		dir := t.TempDir()
-		s := open(t, dir)
-		deadAndLive(t, s, rows, c.live)
+	const rows, live = 130, 800 << 10 // the dead ones are 32.5 MiB, just under a quarter
+	dir := t.TempDir()
+	s := open(t, dir)
+	deadAndLive(t, s, rows, live)
+	erase := func(kind string, from, to int) {
 		b := s.Begin()
-		for i := range c.erase {
-			b.Delete(fmt.Appendf(nil, "dead%03d", i))
+		for i := from; i < to; i++ {
+			b.Delete(fmt.Appendf(nil, "%s%03d", kind, i))
 		}
-		if err := b.Commit(testMeta(rows + 1)); err != nil {
+		if err := errors.Join(b.Commit(testMeta(s.Meta().Index+1)), s.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Close(); err != nil { // a restart forgets nothing
+		s = open(t, dir) // a restart forgets nothing
+	}
+	reclaim := func(what string, short, want bool) {
+		before := s.Size()
+		if err := s.Reclaim(t.Context(), short); err != nil {
 			t.Fatal(err)
 		}
-		s = open(t, dir)
-		if err := s.Reclaim(t.Context(), c.short); err != nil {
-			t.Fatal(err)
-		}
-		left := s.Size() - int64(rows*c.live)
-		if back := left < 16<<20; back != c.want {
-			t.Errorf("%s: %d MiB beside the live rows", c.name, left>>20)
+		if after := s.Size(); (after < before-8<<20) != want {
+			t.Errorf("%s: %d MiB before, %d after", what, before>>20, after>>20)
 		}
 	}
+	erase("dead", 0, rows/2)
+	reclaim("too little", true, false)
+	erase("dead", rows/2, rows)
+	reclaim("a small share", false, false)
+	reclaim("a small share of a short disk", true, true)
+	erase("live", 0, rows)
+	reclaim("all of the store", false, true)
 }
 
 // If this fails, a queue or a cache has its store written again and again for rows that take no
@@ -321,6 +319,7 @@ func TestErasedIsWhatTablesHold(t *testing.T) {
 	}
 	commit(put)
 	spill(t, s)
+	commit(put) // as EXPIRE does
 	commit(erase)
 	if commit(erase); db.erased.Load() != row.size() {
 		t.Errorf("%d bytes for a row of %d in a table", db.erased.Load(), row.size())
