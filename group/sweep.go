@@ -35,6 +35,9 @@ const (
 // sweep deletes the rows of copies that left, found by seek after each change
 // and at the start, and gives their bytes back to the file system, and those of deleted keys.
 func (g *Group) sweep() {
+	if g.departing() { // a restart in the middle of a move
+		g.awaitDepartures()
+	}
 	for retry := sweepRetry; g.ctx.Err() == nil; {
 		moved := g.moved.Next()
 		err := g.sweepOnce()

@@ -16,6 +16,11 @@ import (
 // If this fails, a group that was quiet for some minutes merges its tables as soon as a move
 // has begun, and its clients wait for both; or a move that is stuck keeps the disk for ever.
 func TestSweepWaitsForTheMove(t *testing.T) {
+	t.Run("running", func(t *testing.T) { sweepBesideMove(t, false) })
+	t.Run("restarted", func(t *testing.T) { sweepBesideMove(t, true) })
+}
+
+func sweepBesideMove(t *testing.T, restarted bool) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := store.Open(store.Config{Dir: t.TempDir()})
 		must(t, err)
@@ -39,7 +44,9 @@ func TestSweepWaitsForTheMove(t *testing.T) {
 		}
 		give(1, 1)
 		apply(machine.EncodeBatches(1, [][]byte{machine.Batch{Lane: shard.Lane{Origin: 1}, Seq: 1}.Append(nil)})) // a row of shard 0
-		g.wg.Go(g.sweep)
+		if !restarted {
+			g.wg.Go(g.sweep)
+		}
 		defer g.wg.Wait()
 		defer g.cancel()
 		<-time.After(2 * sweepMost)
@@ -48,6 +55,9 @@ func TestSweepWaitsForTheMove(t *testing.T) {
 		first := migrate.Lost{Num: 2, Epoch: 1, Shards: []shard.ID{0}}
 		apply(machine.EncodeFreeze(1, first))
 		apply(machine.EncodeDrop(1, first))
+		if restarted {
+			g.wg.Go(g.sweep)
+		}
 		if <-time.After(sweepMore); !garbage() {
 			t.Error("swept while the other shards are to follow")
 		}
