@@ -9,16 +9,18 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/wake"
 )
 
 // reads gathers callers of ReadIndex: one probe runs at a time, and all who
 // came before it started share its answer.
 type reads struct {
-	mu      sync.Mutex
-	running bool
-	next    *round // not started
+	wanted chan struct{} // woken when there is a next round
+	mu     sync.Mutex
+	next   *round // not started
 
-	// Of the last probe that was confirmed; its goroutine's alone, of which one runs at a time.
+	// Of the last probe that was confirmed; its goroutine's alone.
 	took     time.Duration
 	answered []string
 }
@@ -45,13 +47,10 @@ func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
 	g.mu.Lock()
 	if g.next == nil {
 		g.next = &round{done: make(chan struct{})}
+		wake.Poke(g.wanted)
 	}
 	mine := g.next
 	mine.count++
-	if !g.running {
-		g.running = true
-		go r.probes()
-	}
 	g.mu.Unlock()
 	select {
 	case <-mine.done:
@@ -92,19 +91,20 @@ func (r *Replica) IndexFor(w Witness) (index uint64, ok bool) {
 	return index, 2*agree > voters
 }
 
-// probes runs rounds until nobody waits.
+// probes runs rounds until the replica is down. A goroutine for each would have to grow its stack.
 func (r *Replica) probes() {
 	g := &r.reads
 	for {
+		select {
+		case <-g.wanted:
+		case <-r.life.down:
+			return
+		}
 		runtime.Gosched() // who is about to read shares this round
 		g.mu.Lock()
 		now := g.next
 		g.next = nil
-		g.running = now != nil
 		g.mu.Unlock()
-		if now == nil {
-			return
-		}
 		start := time.Now()
 		now.index, now.err = r.probe()
 		if r.c.Metrics.Probed != nil {

@@ -69,6 +69,7 @@ func Open(ctx context.Context, c Config) (*Replica, error) {
 		return nil, err
 	}
 	r := &Replica{c: c, life: newLife(), changes: make(chan struct{}, 1), ended: make(chan struct{})}
+	r.reads.wanted = make(chan struct{}, 1)
 	r.guard = &guard{fail: r.fail, stall: c.Timing.StoreStall}
 	if err := r.open(ctx); err != nil {
 		r.life.end(nil)
@@ -289,6 +290,7 @@ func (r *Replica) launch() (err error) {
 func (r *Replica) start() {
 	r.loops.Go(r.follow)
 	r.loops.Go(r.checkpoints)
+	go r.probes() // Close does not wait for voters that are silent
 }
 
 // Bootstrap writes exactly this configuration as the first of the group. Every
