@@ -18,7 +18,8 @@ const (
 
 	// What one batch may hold. A single command is handed out whatever its size.
 	BatchCommands = 256
-	BatchBytes    = 1 << 20 // as sent
+	BatchBytes    = 1 << 20   // as sent
+	GatherBytes   = 256 << 10 // from which on Gather reads no more
 
 	FlushBytes = 32 << 10 // what a Writer holds before its sink has it
 

@@ -32,6 +32,8 @@ type Reader struct {
 	try  func(fd uintptr) bool
 	n    int   // bytes of the last read
 	fail error // its error
+	full bool  // it took all the room there was: more may have arrived
+	poll bool  // a read that finds nothing does not wait
 
 	unauth bool
 	charge func(bytes int64) // see Charge; nil = nobody
@@ -88,7 +90,7 @@ func (r *Reader) Buffered() bool { return r.from < len(r.buf) }
 // before it: io.EOF, a *ProtocolError, or the connection's.
 func (r *Reader) Next(dst []Request) ([]Request, error) {
 	for r.err == nil {
-		if r.parseBatch(); len(r.parse.ends) > 0 {
+		if r.parseBatch(BatchCommands); len(r.parse.ends) > 0 {
 			return r.handOut(dst), nil
 		}
 		if r.err == nil {
@@ -99,12 +101,40 @@ func (r *Reader) Next(dst []Request) ([]Request, error) {
 	return dst, r.err
 }
 
+// Behind says whether more may have arrived than Next has read.
+func (r *Reader) Behind() bool { return r.full && !r.unauth }
+
+// Gather adds to a batch what has arrived behind it, up to GatherBytes, and does not wait. A read
+// brings few commands if they are large. An error is left for Next.
+func (r *Reader) Gather(batch []Request) []Request {
+	r.poll = true
+	defer func() { r.poll = false }()
+	bytes := 0
+	for _, q := range batch {
+		for _, arg := range q.Args {
+			bytes += len(arg)
+		}
+	}
+	for r.err == nil && r.Behind() && len(batch) < BatchCommands && bytes < GatherBytes {
+		if err := r.fill(); err != nil {
+			if err != syscall.EAGAIN {
+				r.err = err
+			}
+			break
+		}
+		bytes += r.n
+		if r.parseBatch(BatchCommands - len(batch)); len(r.parse.ends) > 0 {
+			batch = r.handOut(batch)
+		}
+	}
+	return batch
+}
+
 // Release gives the buffers back; the reader must not be used any more.
 func (r *Reader) Release() { r.err = net.ErrClosed; r.release(true); r.account() }
 
-// parseBatch finds whole commands in the buffer, up to the limits of a batch.
-func (r *Reader) parseBatch() {
-	limit := BatchCommands
+// parseBatch finds whole commands in the buffer, up to so many and BatchBytes.
+func (r *Reader) parseBatch(limit int) {
 	if r.unauth {
 		limit = 1
 	}
@@ -223,9 +253,11 @@ func (r *Reader) account() {
 // readFD reads from a non-blocking descriptor; false makes the runtime wait for
 // it to be readable, for which an empty buffer goes back to the pool.
 func (r *Reader) readFD(fd uintptr) bool {
-	if r.n, r.fail = socket.Read(fd, r.space()); r.fail == syscall.EAGAIN {
+	room := r.space()
+	r.n, r.fail = socket.Read(fd, room)
+	if r.full = r.n == len(room); r.fail == syscall.EAGAIN {
 		r.release(false)
-		return false
+		return r.poll
 	}
 	return true
 }

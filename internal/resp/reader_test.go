@@ -6,9 +6,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/iotest"
 
@@ -184,7 +186,7 @@ func TestAnnouncedTakesNoMemory(t *testing.T) {
 		}
 		r = NewReader(&pieces{[]byte(head + "x"), 1 << 20})
 		r.fill()
-		r.parseBatch()
+		r.parseBatch(BatchCommands)
 		if space := r.space(); cap(r.buf) > blockBytes || len(space) == 0 {
 			t.Errorf("%q: a buffer of %d bytes", head, cap(r.buf))
 		}
@@ -273,4 +275,60 @@ func FuzzReader(f *testing.F) {
 			}
 		}
 	})
+}
+
+// If this fails, a pipeline of large values is executed three at a time, a batch waits for a
+// command that may never be whole, or one connection takes any amount of memory.
+func TestGather(t *testing.T) {
+	command := func(i int) []byte { return multibulk("set", strconv.Itoa(i), strings.Repeat("v", 5000)) }
+	const sent = GatherBytes/5000 + 10
+	client, server := socketPair(t, 4*GatherBytes)
+	for i := range sent {
+		client.Write(command(i))
+	}
+	last := command(sent)
+	client.Write(last[:100])
+
+	r := NewReader(server)
+	var all []Request
+	for batches := 0; len(all) < sent; batches++ {
+		batch, err := r.Next(nil)
+		batch = r.Gather(batch)
+		if err != nil || batches == 2 || 5000*len(batch) > GatherBytes+2*blockBytes {
+			t.Fatalf("batch %d has %d commands: %v", batches, len(batch), err)
+		}
+		all = append(all, batch...)
+	}
+	client.Write(last[100:])
+	client.Close()
+	rest := readAll(r)
+	if all = append(all, rest.requests...); len(all) != sent+1 || rest.err != io.EOF {
+		t.Fatalf("%d commands, want %d: %v", len(all), sent+1, rest.err)
+	}
+	for i, q := range all {
+		if !bytes.Equal(multibulk(words(q)...), command(i)) {
+			t.Fatalf("command %d is not what was sent", i)
+		}
+	}
+}
+
+// socketPair returns a connection whose one end has at once what was written to the other, up to
+// so many bytes.
+func socketPair(t *testing.T, bytes int) (client, server net.Conn) {
+	t.Helper()
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		err = syscall.SetsockoptInt(fds[0], syscall.SOL_SOCKET, syscall.SO_SNDBUF, bytes)
+	}
+	var ends [2]net.Conn
+	for i := 0; i < len(ends) && err == nil; i++ {
+		f := os.NewFile(uintptr(fds[i]), "socket")
+		ends[i], err = net.FileConn(f)
+		f.Close()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ends[0].Close(); ends[1].Close() })
+	return ends[0], ends[1]
 }

@@ -74,7 +74,7 @@ func (c *conn) serve() {
 			return
 		}
 		before := c.writer.Sent()
-		c.execute()
+		c.gatherAndExecute()
 		err = c.writer.Flush()
 		c.server.metrics.sent.Add(float64(c.writer.Sent() - before))
 		if c.forget(); err != nil {
@@ -82,6 +82,19 @@ func (c *conn) serve() {
 		}
 	}
 	c.linger()
+}
+
+// gatherAndExecute executes the batch with what has arrived behind it, so that a pipeline of
+// large values takes few entries of the log. Where many connections send such they share entries
+// anyway, and the rest waits in their sockets.
+func (c *conn) gatherAndExecute() {
+	if c.reader.Behind() {
+		defer c.server.gathering.Add(-1)
+		if c.server.gathering.Add(1) <= maxGathering {
+			c.requests = c.reader.Gather(c.requests)
+		}
+	}
+	c.execute()
 }
 
 // close ends the connection for good.

@@ -29,10 +29,11 @@ type Server struct {
 	ctx    context.Context // ends when connections are closed by force
 	cancel context.CancelCauseFunc
 
-	nextID   atomic.Int64
-	commands atomic.Int64
-	closing  atomic.Bool
-	running  sync.WaitGroup // accept loop and connections
+	nextID    atomic.Int64
+	commands  atomic.Int64
+	gathering atomic.Int32 // connections whose batch had more behind it
+	closing   atomic.Bool
+	running   sync.WaitGroup // accept loop and connections
 
 	outputs outputs
 	ahead   turns
