@@ -21,8 +21,8 @@ type Batch struct {
 func (s *Store) Begin() *Batch {
 	db := s.db.Load()
 	index, layers := db.top()
-	own := db.spare
-	db.spare = nil
+	own := db.writes
+	db.writes = nil
 	return &Batch{reading: reading{db: db, index: index, layers: layers, own: own}, err: db.fault()}
 }
 
@@ -161,7 +161,7 @@ func (b *Batch) Discard() {
 		b.done = true
 		if cap(b.own) <= entryRows {
 			clear(b.own)
-			b.db.spare = b.own[:0]
+			b.db.writes = b.own[:0]
 		}
 		b.own, b.place = nil, nil
 	}

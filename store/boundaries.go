@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
@@ -20,6 +21,7 @@ const (
 // level_compaction_dynamic_file_size). The zero value has no next level.
 type boundaries struct {
 	below   []*table.Table // of the next level, those that do not end before the last row
+	inputs  []*table.Table // that the rows come from
 	inside  bool           // that row is in the range of the first
 	overlap int64          // bytes of those that have ended since the table at hand began
 	sequel  bool           // the table at hand goes on where one ended for its size
@@ -36,11 +38,12 @@ func (b *boundaries) advance(last, row []byte, written uint32) bool {
 	b.inside = len(b.below) > 0 && bytes.Compare(y.ParseKey(b.below[0].Smallest()), row) <= 0
 
 	// Rows with nothing below them, as of a shard that arrives, sink without being written
-	// again. So they get tables of their own, and none should span a part that is absent.
+	// again. So they get tables of their own, and none should span a part that is absent,
+	// however few rows come before them.
 	gap := b.inside != wasInside || partOf(row) > partOf(last)+1
 	enough := uint32(tableBytes)
 	switch {
-	case last == nil, b.overlap > maxOverlap, gap && b.sequel:
+	case last == nil, b.overlap > maxOverlap, gap && b.sequel, gap && partOf(row) != partOf(last) && b.bytesOf(partOf(row)) >= smallTable:
 		enough = 0
 	case gap:
 		enough = smallTable
@@ -52,4 +55,13 @@ func (b *boundaries) advance(last, row []byte, written uint32) bool {
 	}
 	b.overlap, b.sequel = 0, !gap && written >= tableBytes/2
 	return true
+}
+
+// bytesOf returns about how many bytes the inputs have of a part.
+func (b *boundaries) bytesOf(p part) (bytes int64) {
+	from, to := appendKey(nil, p.prefix(), math.MaxUint64), appendKey(nil, (p+1).prefix(), math.MaxUint64)
+	for _, t := range b.inputs {
+		bytes += offsetOf(t, to) - offsetOf(t, from)
+	}
+	return bytes
 }

@@ -74,13 +74,29 @@ func TestArrivalsSink(t *testing.T) {
 	s := open(t, t.TempDir())
 	arrive(t, s, 1, 9)
 	old := lowestTables(s)
-	arrive(t, s, 3, 5, 7) // the first stays above, together with the meta row
+	arrive(t, s, 3, 5, 7)
 	now := lowestTables(s)
-	if len(old) != 2 || len(now) != 4 || now[0] != old[0] || now[3] != old[1] {
-		t.Errorf("the lowest level had %d tables and has %d, want two new ones between the same two", len(old), len(now))
+	if len(old) != 2 || len(now) != 5 || now[0] != old[0] || now[4] != old[1] {
+		t.Errorf("the lowest level had %d tables and has %d, want three new ones between the same two", len(old), len(now))
 	}
 	expectShards(t, s, 1, 3, 5, 7, 9)
 	expectShards(t, open(t, crash(t, s)), 1, 3, 5, 7, 9)
+}
+
+// If this fails, a client's write to the shard before it keeps a shard that arrives from sinking.
+func TestArrivalSinksBehindFewRows(t *testing.T) {
+	s := open(t, t.TempDir())
+	arrive(t, s, 1, 9)
+	b := s.Begin()
+	b.Put(shardRow(1, 5), noise(1+5, shardValue))
+	if err := b.Commit(testMeta(s.Meta().Index + 1)); err != nil {
+		t.Fatal(err)
+	}
+	arrive(t, s, 3)
+	if !slices.ContainsFunc(lowestTables(s), func(t *table.Table) bool { return bytes.HasPrefix(t.Smallest(), shardRow(3, 0)) }) {
+		t.Error("no table of the lowest level begins with the shard")
+	}
+	expectShards(t, s, 1, 3, 9)
 }
 
 // If this fails, the bytes of one shard that left cost as much as all that stay.

@@ -11,8 +11,6 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 	"github.com/dgraph-io/ristretto/v2/z"
 	flatbuffers "github.com/google/flatbuffers/go"
-
-	"shardkv/internal/durable"
 )
 
 // bloomBits is how many bits a table's bloom filter has for each key. A lookup asks some ten
@@ -22,9 +20,7 @@ const bloomBits = 12
 // tableBuilder writes a table file as its entries come, and keeps only the index in memory.
 // Badger's own builder keeps the whole table, twice at the end.
 type tableBuilder struct {
-	db      *database
-	file    *os.File
-	out     *durable.Writer
+	out     tableFile
 	block   blockBuilder
 	written uint32 // bytes of the blocks before it
 
@@ -35,15 +31,10 @@ type tableBuilder struct {
 	stale      uint32 // bytes of stale entries
 }
 
-// newTable begins a table in a new file; after is that of durable.NewWriter. Either finish
-// or abort must follow.
-func (db *database) newTable(after func(worked time.Duration) error) (*tableBuilder, error) {
-	name := tablePath(db.dir, reserveFileID(controllerOf(db.bdb)))
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	return &tableBuilder{db: db, file: f, out: durable.NewWriter(f, after), index: flatbuffers.NewBuilder(0)}, nil
+// newTable begins a table of about so many bytes; after is that of durable.NewWriter. Either
+// finish or abort must follow.
+func (db *database) newTable(bytes int64, after func(worked time.Duration) error) *tableBuilder {
+	return &tableBuilder{out: tableFile{db: db, expect: bytes, after: after}, index: flatbuffers.NewBuilder(0)}
 }
 
 // add takes the next entry, in the order of y.CompareKeys, and keeps nothing of it. stale:
@@ -102,9 +93,9 @@ func (b *tableBuilder) finish() (*table.Table, error) {
 	if err != nil {
 		return nil, errors.Join(err, b.abort())
 	}
-	t, err := table.OpenTable(mapped, buildTableOptions(b.db.bdb))
+	t, err := table.OpenTable(mapped, buildTableOptions(b.out.db.bdb))
 	if err != nil {
-		return nil, errors.Join(err, os.Remove(b.file.Name()))
+		return nil, errors.Join(err, os.Remove(b.out.file.Name()))
 	}
 	return t, nil
 }
@@ -121,11 +112,11 @@ func (b *tableBuilder) complete() (*z.MmapFile, error) {
 			return nil, err
 		}
 	}
-	if err := b.out.Sync(); err != nil {
+	if err := b.out.sync(); err != nil {
 		return nil, err
 	}
-	return z.OpenMmapFileUsing(b.file, 0, true)
+	return z.OpenMmapFileUsing(b.out.file, 0, true)
 }
 
 // abort removes the file.
-func (b *tableBuilder) abort() error { return errors.Join(b.file.Close(), os.Remove(b.file.Name())) }
+func (b *tableBuilder) abort() error { return b.out.remove() }

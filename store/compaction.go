@@ -19,7 +19,7 @@ const (
 	mergeRetry = time.Second
 	// maxBacklog is how many times its size a level may have before writers wait for its merges.
 	maxBacklog = 3
-	// staleRetry is how soon it is looked again whether stale rows may go.
+	// staleRetry is how soon it is looked again whether stale rows may go, or spares.
 	staleRetry = 5 * time.Second
 )
 
@@ -67,7 +67,12 @@ func (c *compaction) step() (more bool) {
 	}
 	var err error
 	for _, level := range c.due() {
-		if err = c.merge(func() *merge { return c.db.plan(level) }); !errors.Is(err, ErrFull) {
+		plan := func() *merge {
+			m := c.db.plan(level)
+			m.routine = m.upper != m.lower
+			return m
+		}
+		if err = c.merge(plan); !errors.Is(err, ErrFull) {
 			break
 		}
 	}
@@ -76,13 +81,25 @@ func (c *compaction) step() (more bool) {
 		return false
 	}
 	if err != nil {
+		if c.full.Load() {
+			c.freeSpares(0)
+		}
 		c.timer.Reset(mergeRetry)
 		return false
 	}
-	if _, later := c.db.stale(); later {
+	if _, later := c.db.stale(); c.freeSpares(spareLife) || later {
 		c.timer.Reset(staleRetry) // this may undo a wake, so due is asked after it
 	}
 	return len(c.due()) > 0
+}
+
+// freeSpares removes those of an age or more, and says whether others are left. The caller holds mu.
+func (c *compaction) freeSpares(age time.Duration) bool {
+	left, err := c.db.spares.free(time.Now().Add(-age), c.db.restOfMerge(reclaimRest, nil))
+	if err != nil {
+		c.db.conf.Log.Warn("a merged table stays until the next start", "dir", c.db.dir, "reason", err)
+	}
+	return left
 }
 
 // due returns the levels that Badger would merge, the most urgent first; then those that a store

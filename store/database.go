@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -30,17 +31,19 @@ type database struct {
 	levels     []*level // of bdb
 	catalog    catalog  // of those
 	compaction compaction
+	spares     spares
 
 	writing sync.Mutex // one change of the newest layer at a time: the writer's, DeletePrefixes's, spill's
 
 	recording sync.Mutex  // one record of the MANIFEST at a time
 	spilling  sync.Mutex  // one spill at a time
+	spilled   time.Time   // when the last one began; under spilling
 	closing   atomic.Bool // spills wait for no merge any more
 
 	owed   atomic.Int64 // bytes of rows that the next Reclaim gives back
 	erased atomic.Int64 // bytes of rows in tables that batches have deleted, and that are not among those
 	seen   look         // the writer's last look at the free space
-	spare  []write      // the writer's: memory of its last batch, for the next
+	writes []write      // the writer's: memory of its last batch, for the next
 
 	checkpointing sync.Mutex
 	reclaiming    sync.Mutex // one Reclaim at a time

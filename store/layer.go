@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"container/heap"
+	"encoding/binary"
 	"iter"
 	"slices"
 	"strings"
@@ -56,6 +57,9 @@ func partOf[T string | []byte](row T) (p part) {
 	}
 	return p
 }
+
+// prefix returns the first bytes that p stands for.
+func (p part) prefix() []byte { return binary.BigEndian.AppendUint32(nil, uint32(p))[4-partBytes:] }
 
 // layer holds the rows of the batches that Badger does not have yet: a restart
 // replays them, so only the next checkpoint needs them there, each row once.
@@ -169,6 +173,7 @@ func (l *layer) all(index uint64) iter.Seq[write] {
 		var order []ranked
 		for _, p := range l.names("", "") {
 			list = l.collect(list[:0], p, "", "", index)
+			prefetch(list)
 			order = ascending(order, list)
 			for _, r := range order {
 				if !yield(list[r.at]) {

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/dgraph-io/badger/v4/pb"
@@ -26,9 +24,8 @@ type merge struct {
 	upper, lower *level
 	to           int            // the number of the lower level
 	top, bottom  []*table.Table // of the upper and of the lower one
-	commits      uint64         // what the counter of that name said at the last rest
-	committed    time.Time      // when that was last seen to have changed
 	lowest       bool           // no level below has rows in the range: deletions have nothing to hide
+	routine      bool           // it is not made for the space that it frees: it takes its time, and its inputs become spares
 }
 
 // sink hands each table that has nothing below it to the next level as it is (LevelDB's trivial
@@ -72,8 +69,7 @@ func (m *merge) below() []*table.Table {
 // failed.
 func (m *merge) run() error {
 	defer procs.Spread()()
-	w := &tableWriter{db: m.db, rest: m.rest}
-	w.ends.below = m.below()
+	w := &tableWriter{db: m.db, rest: m.rest(), ends: boundaries{below: m.below(), inputs: m.inputs()}}
 	if err := m.db.guard(func() error { return m.write(w) }); err != nil {
 		if err = errors.Join(err, w.remove()); errors.Is(err, ErrFull) {
 			return err
@@ -84,6 +80,14 @@ func (m *merge) run() error {
 		return m.db.broken(err)
 	}
 	return nil
+}
+
+// rest returns what is called after each step.
+func (m *merge) rest() func(worked time.Duration) {
+	if m.routine {
+		return m.db.restOfMerge(mergeRest, m.top)
+	}
+	return m.db.restOfMerge(reclaimRest, m.top)
 }
 
 // write writes what is left of the rows.
@@ -136,33 +140,6 @@ func (m *merge) open() (it *iterator, entries int) {
 	return it, entries
 }
 
-// commits counts those of all stores of this process.
-var commits atomic.Uint64
-
-// lull is how long after the last commit clients count as gone. It is longer than many steps of
-// a merge: clients that wait for the disk commit nothing.
-const lull = 50 * time.Millisecond
-
-// rest lets clients have the disk for as long as the merge had it, unless nobody writes. The
-// more tables come to level 0 meanwhile the less: they would keep clients waiting for longer.
-func (m *merge) rest(worked time.Duration) {
-	if n := commits.Load(); n != m.commits {
-		m.commits, m.committed = n, time.Now()
-	}
-	if time.Since(m.committed) > lull {
-		return
-	}
-	waiting := 0
-	for _, t := range m.db.levels[0].list() {
-		if !slices.Contains(m.top, t) {
-			waiting++
-		}
-	}
-	if stalled.Load() == 0 {
-		time.Sleep(worked * time.Duration(max(0, levelZeroTables-waiting)) / levelZeroTables)
-	}
-}
-
 // install puts new tables in the place of those that were merged, and removes these.
 func (m *merge) install(tables []*table.Table) error {
 	err := durable.Sync(m.db.dir)
@@ -182,8 +159,9 @@ func (m *merge) install(tables []*table.Table) error {
 	for _, t := range tables { // the level has references of its own
 		err = errors.Join(err, t.DecrRef())
 	}
+	rest := m.rest()
 	for _, t := range m.inputs() {
-		err = errors.Join(err, m.release(t))
+		err = errors.Join(err, m.release(t, rest))
 	}
 	return err
 }
@@ -212,14 +190,15 @@ func (m *merge) publish(tables []*table.Table) error {
 	return errors.Join(err, m.db.updateCatalog())
 }
 
-// release gives up a reference to a table. With the last one the file goes, step by step;
-// only a level hands out new ones.
-func (m *merge) release(t *table.Table) error {
+// release gives up a reference to a table. With the last one the file becomes a spare, or goes,
+// step by step; only a level hands out new ones.
+func (m *merge) release(t *table.Table, rest func(worked time.Duration)) error {
 	if referencesTo(t) > 1 {
 		return t.DecrRef()
 	}
-	if err := errors.Join(z.Munmap(t.Data), os.Remove(t.Filename())); err != nil {
-		return errors.Join(err, t.Fd.Close())
+	err := errors.Join(z.Munmap(t.Data), t.Fd.Close())
+	if m.routine && m.db.spares.keep(t.Filename(), t.Size()) {
+		return err
 	}
-	return durable.Free(t.Fd, m.rest)
+	return errors.Join(err, durable.Remove(t.Filename(), rest))
 }

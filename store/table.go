@@ -52,6 +52,13 @@ func blockFor(t *table.Table, key []byte, from, to int) int {
 	})
 }
 
+// offsetOf returns where the block of a table begins that blockFor finds for a key.
+func offsetOf(t *table.Table, key []byte) int64 {
+	var at fb.BlockOffset
+	fetchIndex(t).Offsets(&at, blockFor(t, key, 0, blocksOf(t)))
+	return int64(at.Offset())
+}
+
 // readBlock checks a block of an open table, whose mapping it aliases; ErrDamaged otherwise.
 func readBlock(t *table.Table, i int) (block, error) {
 	var at fb.BlockOffset

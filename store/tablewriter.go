@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -18,20 +19,19 @@ type tableWriter struct {
 	ends   boundaries
 	b      *tableBuilder  // nil between two tables
 	last   []byte         // row that was added last
+	usual  int64          // bytes of the last table that was not small
 	tables []*table.Table // finished; their directory is not synced
 }
 
 // add takes the next entry. stale: a merge into the lowest level may leave it out.
-func (w *tableWriter) add(e entry, stale bool) (err error) {
+func (w *tableWriter) add(e entry, stale bool) error {
 	if !bytes.Equal(e.row(), w.last) && w.ends.advance(w.last, e.row(), w.written()) { // a row stays in one table
 		if err := w.finish(); err != nil {
 			return err
 		}
 	}
 	if w.b == nil {
-		if w.b, err = w.db.newTable(w.stepped); err != nil {
-			return passing(err)
-		}
+		w.b = w.db.newTable(cmp.Or(w.usual, tableBytes/2), w.stepped)
 	}
 	w.last = append(w.last[:0], e.row()...)
 	return passing(w.b.add(e, stale))
@@ -58,10 +58,13 @@ func (w *tableWriter) finish() error {
 	}
 	t, err := w.b.finish()
 	w.b = nil
-	if err == nil {
-		w.tables = append(w.tables, t)
+	if err != nil {
+		return passing(err)
 	}
-	return passing(err)
+	if w.tables = append(w.tables, t); t.Size() >= smallTable {
+		w.usual = t.Size()
+	}
+	return nil
 }
 
 // passing marks a want of something that may come back as ErrFull: nothing has changed, and

@@ -3,7 +3,6 @@ package store
 import (
 	"os"
 	"path/filepath"
-	"strings"
 )
 
 // Badger makes these files for what we do not use: its own log and memtable, values
@@ -16,7 +15,7 @@ const (
 )
 
 // removeUnused removes, before Badger opens a generation, its files that hold
-// nothing of ours; Badger makes them anew. So damage to them costs nothing. No
+// nothing of ours; Badger makes its own anew. So damage to them costs nothing. No
 // table refers to a value log: verifyTables has made sure of it.
 func removeUnused(dir string) error {
 	entries, err := os.ReadDir(dir)
@@ -25,7 +24,7 @@ func removeUnused(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if name == discardName || name == keyRegistryName || strings.HasSuffix(name, valueLogSuffix) || strings.HasSuffix(name, memtableSuffix) {
+		if ext := filepath.Ext(name); name == discardName || name == keyRegistryName || ext == valueLogSuffix || ext == memtableSuffix || ext == spareSuffix {
 			if err := os.Remove(filepath.Join(dir, name)); err != nil {
 				return err
 			}

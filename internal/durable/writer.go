@@ -13,13 +13,13 @@ import (
 // step 3.5 ms, with a rest of as long after each 1.2 ms, and alone 0.2 ms.
 const Step = 256 << 10
 
-// Writer writes a new, large file, a step at a time. Its first error sticks.
+// Writer writes a large file, a step at a time. Its first error sticks.
 type Writer struct {
 	buffer *bufio.Writer
 	file   *os.File
 }
 
-// NewWriter writes to f, which is empty. After each step it calls after with the time that
+// NewWriter writes to f from its start, over what it may hold. After each step it calls after with the time that
 // the step took; an error of that is one of the write. If after is nil, the disk works on one
 // step while the next is made.
 func NewWriter(f *os.File, after func(worked time.Duration) error) *Writer {
