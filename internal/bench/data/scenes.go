@@ -9,12 +9,13 @@ import (
 	"syscall"
 	"time"
 
+	"shardkv/internal/bench/load"
 	"shardkv/internal/harness"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
 )
 
-// move has a group join and leave again: half of all data moves each time.
+// move has a group join, and then leave and join beside clients: half of all data moves each time.
 func move(ctx context.Context, s *scene) error {
 	if err := s.group(ctx, "leave"); err != nil {
 		return err
@@ -41,27 +42,38 @@ func move(ctx context.Context, s *scene) error {
 	}
 	say(left, "group 1 has given back 80 %% of the disk space of what left it")
 
-	sp := s.beside(keys)
+	var joined api.Config
+	if err := s.Nodes[0].Get(ctx, "/v1/config", &joined); err != nil {
+		return err
+	}
+	moves := func(key []byte) bool { return joined.Shards[shard.Of(key, shards)] == 2 }
+	if err := s.moveBeside(ctx, "leave", s.beside(keys), moves); err != nil {
+		return err
+	}
+	if err := s.settle(ctx); err != nil {
+		return err
+	}
+	return s.moveBeside(ctx, "join", s.beside(keys), moves) // it is given the same shards again
+}
+
+// moveBeside has group 2 join or leave beside clients at half of their full speed.
+func (s *scene) moveBeside(ctx context.Context, verb string, sp load.Spec, moves func(key []byte) bool) error {
 	half, quiet, err := s.baseline(ctx, sp)
 	if err != nil {
 		return err
 	}
-	var config api.Config
-	if err := s.Nodes[0].Get(ctx, "/v1/config", &config); err != nil {
-		return err
-	}
-	moves := func(key []byte) bool { return config.Shards[shard.Of(key, shards)] == 2 }
-	start = time.Now()
+	var took time.Duration
+	start := time.Now()
 	m, err := s.during(ctx, sp, half, moves, func() error {
-		err := s.group(ctx, "leave")
+		err := s.group(ctx, verb)
 		took = time.Since(start)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%7.1f s  group 2 left under load: %.1f MiB/s; clients got %.0f SETs a second, %d errors\n",
-		took.Seconds(), float64(s.mib)/took.Seconds(), float64(m.those.Count()+m.rest.Count())/took.Seconds(), m.failed)
+	fmt.Printf("%7.1f s  %s of group 2 under load: %.1f MiB/s; clients got %.0f SETs a second, %d errors\n",
+		took.Seconds(), verb, float64(s.mib)/took.Seconds(), float64(m.those.Count()+m.rest.Count())/took.Seconds(), m.failed)
 	fmt.Printf("           p99 %.1f ms on shards that stayed (%.1f times that without a move), %.1f ms on those that moved; slowest %.0f ms\n",
 		millis(m.rest.Quantile(0.99)), float64(m.rest.Quantile(0.99))/float64(quiet), millis(m.those.Quantile(0.99)), millis(max(m.those.Max(), m.rest.Max())))
 	return nil
