@@ -238,7 +238,7 @@ func (r *Reader) fill() error {
 }
 
 // account tells of the memory held. It is called before a wait for bytes, so what a
-// whole command took is counted until it has been executed.
+// whole command took is counted until it has been executed, or Gather reads on.
 func (r *Reader) account() {
 	var held int64
 	if r.block == nil && r.Buffered() {

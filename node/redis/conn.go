@@ -89,9 +89,11 @@ func (c *conn) serve() {
 // anyway, and the rest waits in their sockets.
 func (c *conn) gatherAndExecute() {
 	if c.reader.Behind() {
-		defer c.server.gathering.Add(-1)
-		if c.server.gathering.Add(1) <= maxGathering {
+		select {
+		case c.server.gathering <- struct{}{}:
+			defer func() { <-c.server.gathering }()
 			c.requests = c.reader.Gather(c.requests)
+		default:
 		}
 	}
 	c.execute()

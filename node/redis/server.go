@@ -29,14 +29,14 @@ type Server struct {
 	ctx    context.Context // ends when connections are closed by force
 	cancel context.CancelCauseFunc
 
-	nextID    atomic.Int64
-	commands  atomic.Int64
-	gathering atomic.Int32 // connections whose batch had more behind it
-	closing   atomic.Bool
-	running   sync.WaitGroup // accept loop and connections
+	nextID   atomic.Int64
+	commands atomic.Int64
+	closing  atomic.Bool
+	running  sync.WaitGroup // accept loop and connections
 
-	outputs outputs
-	ahead   turns
+	outputs   outputs
+	gathering chan struct{} // a token for each connection that has read ahead
+	ahead     turns
 
 	mu    sync.Mutex
 	conns map[int64]*conn
@@ -68,6 +68,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	s := &Server{
 		config: config, listener: l, metrics: m, started: time.Now(), runID: hex.EncodeToString(id[:]),
 		password: sha256.Sum256([]byte(config.Password)), conns: make(map[int64]*conn), outputs: outputs{limit: config.OutputTotal},
+		gathering: make(chan struct{}, maxGathering),
 	}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.running.Go(s.accept)
