@@ -20,8 +20,8 @@ const (
 // does, which then is not written again for each of two (RocksDB's
 // level_compaction_dynamic_file_size). The zero value has no next level.
 type boundaries struct {
-	below   []*table.Table // of the next level, those that do not end before the last row
 	inputs  []*table.Table // that the rows come from
+	below   []*table.Table // of the next level, those that do not end before the last row
 	inside  bool           // that row is in the range of the first
 	overlap int64          // bytes of those that have ended since the table at hand began
 	sequel  bool           // the table at hand goes on where one ended for its size
@@ -41,9 +41,10 @@ func (b *boundaries) advance(last, row []byte, written uint32) bool {
 	// again. So they get tables of their own, and none should span a part that is absent,
 	// however few rows come before them.
 	gap := b.inside != wasInside || partOf(row) > partOf(last)+1
+	largePart := gap && partOf(row) != partOf(last) && b.bytesOf(partOf(row)) >= smallTable // begins here
 	enough := uint32(tableBytes)
 	switch {
-	case last == nil, b.overlap > maxOverlap, gap && b.sequel, gap && partOf(row) != partOf(last) && b.bytesOf(partOf(row)) >= smallTable:
+	case last == nil, b.overlap > maxOverlap, gap && b.sequel, largePart:
 		enough = 0
 	case gap:
 		enough = smallTable

@@ -93,9 +93,9 @@ func (c *compaction) step() (more bool) {
 	return len(c.due()) > 0
 }
 
-// freeSpares removes those of an age or more, and says whether others are left. The caller holds mu.
+// freeSpares removes those of an age or more, and says whether others are left.
 func (c *compaction) freeSpares(age time.Duration) bool {
-	left, err := c.db.spares.free(time.Now().Add(-age), c.db.restOfMerge(reclaimRest, nil))
+	left, err := c.db.spares.free(time.Now().Add(-age), c.db.restOfMerge(awaitedRest, nil))
 	if err != nil {
 		c.db.conf.Log.Warn("a merged table stays until the next start", "dir", c.db.dir, "reason", err)
 	}
@@ -165,7 +165,9 @@ func (c *compaction) flatten(ctx context.Context) error {
 // now makes a merge after the one under way, and after those of other stores that go first.
 func (c *compaction) now(ctx context.Context, plan func() *merge) error {
 	for ctx.Err() == nil {
+		queued.Add(1)
 		c.mu.Lock()
+		queued.Add(-1)
 		err := c.merge(plan)
 		c.mu.Unlock()
 		if !errors.Is(err, errLater) {
@@ -184,9 +186,7 @@ func (c *compaction) merge(plan func() *merge) error {
 	if err := c.db.fault(); err != nil {
 		return err
 	}
-	select {
-	case turns <- struct{}{}:
-	case <-c.db.ended.Done():
+	if !c.takeTurn() {
 		return c.db.fault()
 	}
 	defer func() { <-turns }()
@@ -209,6 +209,18 @@ func (c *compaction) merge(plan func() *merge) error {
 		return err
 	}
 	return c.db.sink()
+}
+
+// takeTurn waits for one; false if the database ends before.
+func (c *compaction) takeTurn() bool {
+	queued.Add(1)
+	defer queued.Add(-1)
+	select {
+	case turns <- struct{}{}:
+		return true
+	case <-c.db.ended.Done():
+		return false
+	}
 }
 
 // turns bounds the merges under way in this process, by the processors that it starts with:

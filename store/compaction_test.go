@@ -30,7 +30,8 @@ func TestBadgerVersion(t *testing.T) {
 func TestMerges(t *testing.T) {
 	s := open(t, t.TempDir())
 	db := s.db.Load()
-	const rows = 2 * (levelZeroStall + 1) * MinMemTable >> 20
+	db.conf.MemTableBytes = 1 << 20 // with the least that may be set the test took a hundred seconds
+	const rows = 2 * (levelZeroStall + 1)
 	for i := uint64(1); i <= rows; i++ {
 		b := s.Begin()
 		b.Put(fmt.Appendf(nil, "r%05d", i), noise(i, 512<<10))

@@ -63,7 +63,7 @@ func (db *database) addTable(m Meta, l *layer) error {
 
 // writeLayer writes a layer and the meta row into a table that no level has yet.
 func (db *database) writeLayer(m Meta, l *layer) (*table.Table, error) {
-	b := db.newTable(l.size(), db.restOfSpill())
+	b := db.newTable(l.size(), db.restOfSpill(l))
 	key := appendKey(nil, metaKey, m.Index)
 	if err := b.add(entry{key: key, value: m.mark()}, false); err != nil {
 		return nil, errors.Join(err, b.abort())

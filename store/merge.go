@@ -87,7 +87,7 @@ func (m *merge) rest() func(worked time.Duration) {
 	if m.routine {
 		return m.db.restOfMerge(mergeRest, m.top)
 	}
-	return m.db.restOfMerge(reclaimRest, m.top)
+	return m.db.restOfMerge(awaitedRest, m.top)
 }
 
 // write writes what is left of the rows.

@@ -122,8 +122,9 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	db, share := s.db.Load(), int64(erasedShare)
 	if short {
 		share = shortShare
+		db.compaction.freeSpares(0)
 	}
-	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= s.Size()/share {
+	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= (s.Size()-db.spares.size())/share {
 		db.takeErased(bytes)
 		db.owe(bytes)
 	}

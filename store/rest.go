@@ -13,7 +13,7 @@ import (
 const (
 	spillRest   = 6
 	mergeRest   = 4
-	reclaimRest = 1 // somebody may wait for the space
+	awaitedRest = 1 // somebody waits for the space, or for the turn
 )
 
 const (
@@ -25,42 +25,49 @@ const (
 	rareSpill = 3 * time.Second
 )
 
-// commits counts those of all stores of this process.
-var commits atomic.Uint64
+var (
+	commits atomic.Uint64 // of all stores of this process
+	queued  atomic.Int32  // merges that wait for their turn
+)
 
 // resting returns what is called after each step of some work. It sleeps so many times as long as
-// the step took, unless nobody writes, or a spill waits for merges.
-func resting(times func() float64) func(worked time.Duration) {
-	var seen uint64       // what commits said at the last rest
-	var changed time.Time // when that was last seen to have changed
+// the step took, unless nobody writes, a spill waits for merges, or the database ends. No rest is
+// longer than a lull: a step may have been slow since the disk hung.
+func (db *database) resting(times func() float64) func(worked time.Duration) {
+	seen := commits.Load() // at the last rest
+	var changed time.Time  // when that was last seen to have changed
 	return func(worked time.Duration) {
 		if n := commits.Load(); n != seen {
 			seen, changed = n, time.Now()
 		}
-		if time.Since(changed) <= lull && stalled.Load() == 0 {
-			time.Sleep(time.Duration(times() * float64(worked)))
+		if time.Since(changed) <= lull && stalled.Load() == 0 && !db.closing.Load() && db.fault() == nil {
+			time.Sleep(min(lull, time.Duration(times()*float64(worked))))
 		}
 	}
 }
 
-// restOfMerge is for work that merges wait for. The more tables level 0 has beside those that
-// it merges the less it rests: they would keep clients waiting for longer.
+// restOfMerge is for work in the compaction's turn. It rests less while other merges wait, and the
+// more tables level 0 has beside those that it merges: they would keep clients waiting for longer.
 func (db *database) restOfMerge(most float64, merged []*table.Table) func(worked time.Duration) {
-	return resting(func() float64 {
+	return db.resting(func() float64 {
 		waiting := slices.DeleteFunc(db.levels[0].list(), func(t *table.Table) bool { return slices.Contains(merged, t) })
-		return most * max(0, 1-float64(len(waiting))/levelZeroTables)
+		share := max(0, 1-float64(len(waiting))/levelZeroTables)
+		if queued.Load() > 0 {
+			return awaitedRest * share
+		}
+		return most * share
 	})
 }
 
-// restOfSpill is for a spill that begins now, nil if it is a rare one. The more the next layer
-// holds the less it rests, and not at all long before Pace would slow the writer. The caller holds
-// db.spilling.
-func (db *database) restOfSpill() func(worked time.Duration) error {
+// restOfSpill is for the spill of a layer that begins now: nil if it is a rare one, or the layer
+// is full, so that the writer waits. The more the next layer holds the less it rests, and not at
+// all long before Pace would slow the writer. The caller holds db.spilling.
+func (db *database) restOfSpill(l *layer) func(worked time.Duration) error {
 	last := db.spilled
-	if db.spilled = time.Now(); db.spilled.Sub(last) >= rareSpill {
+	if db.spilled = time.Now(); db.spilled.Sub(last) >= rareSpill || l.size() >= db.conf.MemTableBytes {
 		return nil
 	}
-	rest := resting(func() float64 {
+	rest := db.resting(func() float64 {
 		return spillRest * max(0, 1-4*float64(db.newest().size())/float64(db.conf.MemTableBytes))
 	})
 	return func(worked time.Duration) error { rest(worked); return nil }

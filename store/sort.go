@@ -40,6 +40,7 @@ const cacheLine = 64
 
 // prefetch brings the beginnings of rows and values into the processor's cache. With nothing
 // between the loads it waits for many at a time, where sorting and copying would for each in turn.
+// The sum, and that it is not inlined, keep the compiler from leaving the loads out.
 //
 //go:noinline
 func prefetch(list []write) (sum byte) {

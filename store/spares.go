@@ -66,13 +66,20 @@ func (s *spares) reuse(path string, bytes int64) bool {
 	return true
 }
 
+// size returns the bytes of all.
+func (s *spares) size() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bytes
+}
+
 // forget takes one off the list. Under mu.
 func (s *spares) forget(f spare) {
 	s.files, s.bytes = slices.DeleteFunc(s.files, func(g spare) bool { return g.path == f.path }), s.bytes-f.bytes
 }
 
 // free removes those that were kept up to a time, and says whether others are left. rest is
-// that of durable.Free.
+// that of durable.Remove.
 func (s *spares) free(upTo time.Time, rest func(worked time.Duration)) (left bool, err error) {
 	for {
 		s.mu.Lock()

@@ -77,6 +77,10 @@ func TestSparesGo(t *testing.T) {
 			t.Errorf("%d spares on a small disk", n)
 		}
 		s := merged(t, 2*spareRoom)
+		if err := s.Reclaim(t.Context(), true); err != nil || len(spareFiles(t, s)) != 0 {
+			t.Errorf("%d spares on a disk that is short of space: %v", len(spareFiles(t, s)), err)
+		}
+		s = merged(t, 2*spareRoom)
 		before := len(spareFiles(t, s))
 		time.Sleep(spareLife + staleRetry)
 		if after := len(spareFiles(t, s)); before != levelZeroTables || after != 0 {

@@ -169,7 +169,7 @@ func checkSum(data, message []byte) error {
 }
 
 // checkTable reads a table file and checks every block, pacing itself. A file
-// that Badger deleted meanwhile is fine: fs.ErrNotExist.
+// that was merged meanwhile, and is deleted or written over, is fine: fs.ErrNotExist.
 func checkTable(ctx context.Context, path string, pace *pacer) error {
 	f, err := os.Open(path)
 	if err != nil {

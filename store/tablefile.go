@@ -57,7 +57,12 @@ func (f *tableFile) sync() error {
 	if err := f.create(); err != nil {
 		return err
 	}
-	if err := f.file.Truncate(f.bytes); err != nil {
+	rest := func(worked time.Duration) {
+		if f.after != nil {
+			_ = f.after(worked) // it refuses to write more, not to free
+		}
+	}
+	if err := durable.Shrink(f.file, f.bytes, rest); err != nil {
 		return err
 	}
 	return f.out.Sync()

@@ -3,6 +3,7 @@ package store
 import (
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // Badger makes these files for what we do not use: its own log and memtable, values
@@ -14,6 +15,8 @@ const (
 	keyRegistryName = "KEYREGISTRY"
 )
 
+var unusedSuffixes = []string{memtableSuffix, valueLogSuffix, spareSuffix}
+
 // removeUnused removes, before Badger opens a generation, its files that hold
 // nothing of ours; Badger makes its own anew. So damage to them costs nothing. No
 // table refers to a value log: verifyTables has made sure of it.
@@ -24,7 +27,7 @@ func removeUnused(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if ext := filepath.Ext(name); name == discardName || name == keyRegistryName || ext == valueLogSuffix || ext == memtableSuffix || ext == spareSuffix {
+		if name == discardName || name == keyRegistryName || slices.Contains(unusedSuffixes, filepath.Ext(name)) {
 			if err := os.Remove(filepath.Join(dir, name)); err != nil {
 				return err
 			}

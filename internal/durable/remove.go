@@ -31,17 +31,23 @@ func Remove(path string, after func(worked time.Duration)) error {
 // time that the step took.
 func Free(f *os.File, after func(worked time.Duration)) error {
 	defer procs.Spread()()
+	_ = Shrink(f, 0, after) // Close frees the rest
+	return f.Close()
+}
+
+// Shrink cuts off what a file has beyond a size, in such steps.
+func Shrink(f *os.File, size int64, after func(worked time.Duration)) error {
 	info, err := f.Stat()
 	if err != nil {
-		return errors.Join(err, f.Close())
+		return err
 	}
-	// Whole steps stay: the end of a block that is cut would have to be written.
-	for steps := (info.Size() - 1) / freeStep; steps > 0; steps-- {
+	for end := info.Size(); end > size && err == nil; {
+		// Whole steps stay: the end of a block that is cut would have to be written.
+		end = max(size, (end-1)/freeStep*freeStep)
 		begun := time.Now()
-		if f.Truncate(steps*freeStep) != nil {
-			break // Close frees the rest
+		if err = f.Truncate(end); err == nil && end > size {
+			after(time.Since(begun))
 		}
-		after(time.Since(begun))
 	}
-	return f.Close()
+	return err
 }

@@ -19,9 +19,9 @@ type Writer struct {
 	file   *os.File
 }
 
-// NewWriter writes to f from its start, over what it may hold. After each step it calls after with the time that
-// the step took; an error of that is one of the write. If after is nil, the disk works on one
-// step while the next is made.
+// NewWriter writes to f from its start, over what it may hold. After each step it calls after
+// with the time that the step took; an error of that is one of the write. If after is nil, the
+// disk works on one step while the next is made.
 func NewWriter(f *os.File, after func(worked time.Duration) error) *Writer {
 	return &Writer{buffer: bufio.NewWriterSize(&stepper{file: f, after: after}, Step), file: f}
 }
