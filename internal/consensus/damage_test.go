@@ -233,7 +233,10 @@ func (s stopped) open(w *world, name string, b []byte) (commands []string, term 
 // never with another error, which would keep it down. A killed one may have lost
 // its last append, which looks torn.
 func TestDamagedFilesOfReplica(t *testing.T) {
-	const tries = 25 // of each file
+	tries := 25 // of each file
+	if testing.Short() {
+		tries = 4
+	}
 	for _, killed := range []bool{false, true} {
 		t.Run(fmt.Sprint("killed ", killed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -7,4 +7,6 @@
 // TestKillAll, SHARDKV_E2E_INCREMENTS of increments for TestIncrements. Without
 // SHARDKV_BIN the binary is built first. Histories that are not legal are saved
 // with -artifacts.
+//
+// Tests that mostly wait run in parallel; the others have the machine to themselves.
 package e2e

@@ -17,6 +17,7 @@ import (
 // again with its data: every shard serves within 5 s of the last start, and
 // there is one cluster.
 func TestFormsInAnyOrder(t *testing.T) {
+	t.Parallel()
 	for round := range rounds(4, 100) {
 		rnd := rand.New(rand.NewPCG(uint64(round), 1))
 		delay := time.Duration(rnd.IntN(rounds(3000, 30000))) * time.Millisecond
@@ -168,6 +169,7 @@ func fullVoters(ctx context.Context, n *harness.Node, want int) error {
 // TestTwoWiped deletes the data of two nodes of three: no new cluster, and no
 // write is accepted.
 func TestTwoWiped(t *testing.T) {
+	t.Parallel()
 	c := three(t, 1)
 	id := oneCluster(t, c)
 	for _, n := range c.Nodes[1:] {

@@ -30,6 +30,7 @@ func byGroup(t *testing.T, n *harness.Node, groups int) map[int]string {
 // TestGroupDown stops one whole group: the keys of others are unaffected, those
 // of the group get a clear answer in time, and status says so within 2 s.
 func TestGroupDown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, spread(2)...)
 	must(t, c.Start())
 	must(t, c.AwaitServing(15*time.Second))

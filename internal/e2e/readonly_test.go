@@ -93,6 +93,7 @@ func get(t *testing.T, c *harness.Client) (int64, error) {
 // TestReadOnlyConnection: a READONLY connection is answered by the node itself,
 // never from a state older than the bound, whatever stands still.
 func TestReadOnlyConnection(t *testing.T) {
+	t.Parallel()
 	specs := harness.Three(1)
 	for i := range specs {
 		specs[i].Extra = "[client]\ntimeout = \"2s\"\n"
