@@ -44,7 +44,7 @@ func TestRestOfSpill(t *testing.T) {
 		if d := rested(); d != 0 {
 			t.Errorf("while the next layer fills up it rests for %v", d)
 		}
-		if time.Sleep(rareSpill); db.restOfSpill(db.newest()) != nil {
+		if <-time.After(rareSpill); db.restOfSpill(db.newest()) != nil {
 			t.Error("a rare spill rests")
 		}
 	})

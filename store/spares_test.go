@@ -40,7 +40,7 @@ func merged(t *testing.T, disk int64) *Store {
 	for range levelZeroTables {
 		checkpointBulk(t, s, 3)
 	}
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 	if n := len(s.db.Load().levels[0].list()); n != 0 {
 		t.Fatalf("level 0 has %d tables", n)
 	}
@@ -82,7 +82,7 @@ func TestSparesGo(t *testing.T) {
 		}
 		s = merged(t, 2*spareRoom)
 		before := len(spareFiles(t, s))
-		time.Sleep(spareLife + staleRetry)
+		<-time.After(spareLife + staleRetry)
 		if after := len(spareFiles(t, s)); before != levelZeroTables || after != 0 {
 			t.Errorf("%d spares after a merge and %d later, want %d and none", before, after, levelZeroTables)
 		}
