@@ -173,7 +173,6 @@ func (l *layer) all(index uint64) iter.Seq[write] {
 		var order []ranked
 		for _, p := range l.names("", "") {
 			list = l.collect(list[:0], p, "", "", index)
-			prefetch(list)
 			order = ascending(order, list)
 			for _, r := range order {
 				if !yield(list[r.at]) {

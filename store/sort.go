@@ -34,21 +34,3 @@ func ascending(reuse []ranked, list []write) []ranked {
 	})
 	return order
 }
-
-// cacheLine is how many bytes a processor fetches at once.
-const cacheLine = 64
-
-// prefetch brings the beginnings of rows and values into the processor's cache. With nothing
-// between the loads it waits for many at a time, where sorting and copying would for each in turn.
-// The sum, and that it is not inlined, keep the compiler from leaving the loads out.
-//
-//go:noinline
-func prefetch(list []write) (sum byte) {
-	for _, w := range list {
-		sum += w.row[0]
-		for i := 0; i < min(len(w.value), 4*cacheLine); i += cacheLine {
-			sum += w.value[i]
-		}
-	}
-	return sum
-}
