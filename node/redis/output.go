@@ -120,7 +120,7 @@ func (o *output) writeNow(p []byte) ([]byte, error) {
 // writeFD writes to a non-blocking descriptor until it is full; it never makes
 // the runtime wait.
 func (o *output) writeFD(fd uintptr) bool {
-	n, err := socket.Write(fd, o.now)
+	n, err := socket.WriteTogether(fd, o.now)
 	if o.now = o.now[n:]; err != syscall.EAGAIN {
 		o.fail = err
 	}
