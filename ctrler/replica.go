@@ -121,6 +121,9 @@ func (r *Replica) Changed() <-chan struct{} { return r.changed.Next() }
 // Status is the Raft status of this replica, for display.
 func (r *Replica) Status() consensus.Status { return r.raft.Status() }
 
+// ServerID names this replica in the ctrler.
+func (r *Replica) ServerID() string { return r.cfg.ID }
+
 // Term answers another server's question for this one's term.
 func (r *Replica) Term() uint64 { return r.raft.Term() }
 

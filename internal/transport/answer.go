@@ -39,11 +39,11 @@ func (t *Transport) serveAsks(conn *namedConn) {
 	defer context.AfterFunc(t.ctx, func() { conn.Close() })()
 	stream := newFrames(conn)
 	a := &answerer{
-		t: t, from: conn.remote.node, out: newOutbox(),
+		t: t, from: conn.remote.node, out: newOutbox(stream.send),
 		slots: make(chan struct{}, MaxInFlight), work: make(chan question), times: deadlines{parent: ctx, opened: time.Now()},
 	}
 	a.wg.Go(func() {
-		if err := a.out.run(ctx.Done(), stream.send); err != nil {
+		if err := a.out.run(ctx.Done()); err != nil {
 			a.out.close(err) // handlers that still run need not wait for room
 			cancel()
 			conn.Close()
@@ -70,6 +70,10 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 			if r.Err() != nil {
 				return fmt.Errorf("%w: %w", errFrame, r.Err())
 			}
+			if a.t.handlers.quick[k].Load() {
+				a.answer(question{ctx, number, k, req}, r.Len() == 0)
+				continue
+			}
 			select {
 			case a.slots <- struct{}{}:
 			case <-ctx.Done():
@@ -90,7 +94,7 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 // of a read.
 func (a *answerer) worker(ctx context.Context, q question) {
 	for {
-		a.answer(q)
+		a.answer(q, false)
 		<-a.slots
 		if a.idle.Add(1) > maxIdleWorkers {
 			a.idle.Add(-1)
@@ -105,9 +109,12 @@ func (a *answerer) worker(ctx context.Context, q question) {
 	}
 }
 
-func (a *answerer) answer(q question) {
+// answer runs the handler. alone: the caller writes the answer itself if it can, and waits for the
+// peer to take it.
+func (a *answerer) answer(q question, alone bool) {
 	st, body := a.t.serve(q.ctx, a.from, q.kind, q.req)
-	_, err := a.out.put(len(body)+24, true, func(b []byte, _ uint64) []byte {
+	f := frame{size: len(body) + 24, wait: true, alone: func(uint64) bool { return alone }}
+	_, err := a.out.put(f, func(b []byte, _ uint64) []byte {
 		b = binary.AppendUvarint(b, q.number)
 		b = append(b, byte(st))
 		return wire.AppendBytes(b, body)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/wire"
@@ -20,6 +21,7 @@ var (
 type asker struct {
 	out   *outbox
 	slots chan struct{} // one token for each Ask in flight
+	read  atomic.Uint64 // number of the newest request that was answered
 	free  sync.Pool     // of *asked; not shared, for its channels belong to one synctest bubble
 
 	mu      sync.Mutex
@@ -35,8 +37,8 @@ type asked struct {
 	err    error // instead of an answer
 }
 
-func newAsker() *asker {
-	a := &asker{out: newOutbox(), slots: make(chan struct{}, MaxInFlight), pending: make(map[uint64]*asked)}
+func newAsker(send func([]byte) error) *asker {
+	a := &asker{out: newOutbox(send), slots: make(chan struct{}, MaxInFlight), pending: make(map[uint64]*asked)}
 	a.free.New = func() any { return &asked{answer: make(chan struct{}, 1)} }
 	return a
 }
@@ -52,10 +54,14 @@ func (t *Transport) Ask(ctx context.Context, node string, k Kind, req []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	return l.asks.ask(ctx, k, req)
+	return l.asks.ask(ctx, k, req, t.handlers.quick[k].Load())
 }
 
-func (a *asker) ask(ctx context.Context, k Kind, req []byte) ([]byte, error) {
+// drained says whether the peer has read all requests before one. The connection then takes a
+// small one at once, whatever has become of the peer since.
+func (a *asker) drained(number uint64) bool { return a.read.Load() == number-1 }
+
+func (a *asker) ask(ctx context.Context, k Kind, req []byte, quick bool) ([]byte, error) {
 	select {
 	case a.slots <- struct{}{}:
 	default:
@@ -70,7 +76,11 @@ func (a *asker) ask(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
 	}
 	w := a.free.Get().(*asked)
-	number, err := a.out.put(len(req)+24, false, func(b []byte, number uint64) []byte {
+	f := frame{size: len(req) + 24}
+	if quick && len(req) <= maxQuick {
+		f.alone = a.drained
+	}
+	number, err := a.out.put(f, func(b []byte, number uint64) []byte {
 		a.mu.Lock()
 		a.pending[number] = w // fail comes later: it closes the outbox first
 		a.mu.Unlock()
@@ -125,13 +135,14 @@ func appendAsk(b []byte, number uint64, k Kind, timeout time.Duration, req []byt
 // openAsks starts the two goroutines of a fresh link. Their end is the link's
 // end, and the other way round.
 func (t *Transport) openAsks(l *link) error {
-	a, stream := newAsker(), newFrames(l.conn)
+	stream := newFrames(l.conn)
+	a := newAsker(stream.send)
 	fail := func(err error) {
 		a.fail(err)
 		l.close()
 	}
 	ok := t.start(func() {
-		fail(a.out.run(l.done, stream.send))
+		fail(a.out.run(l.done))
 	}) && t.start(func() {
 		fail(a.receive(stream))
 	})
@@ -155,6 +166,7 @@ func (a *asker) receive(stream *frames) error {
 			if r.Err() != nil {
 				return r.Err()
 			}
+			a.read.Store(max(a.read.Load(), number))
 			a.mu.Lock()
 			w := a.pending[number]
 			delete(a.pending, number)

@@ -17,7 +17,7 @@
 //     as the registry or the history of configs.
 //   - Bulk, for an answer in many large pieces: the rows of shards that move.
 //
-// Ask and Call reach the same handlers (Handle), Bulk has its own (HandleBulk).
+// Ask and Call reach the same handlers (Handle, HandleQuick), Bulk has its own (HandleBulk).
 //
 // Call and Bulk are gRPC, where a unary call takes 27 µs of CPU. An Ask is a message
 // with a length in front and a number by which its answer finds it (frames.go). Over a

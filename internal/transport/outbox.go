@@ -17,8 +17,11 @@ type outbox struct {
 	last   uint64 // number of the newest frame put
 	taken  uint64 // number of the newest frame handed to the connection
 	err    error  // why it is closed
+	busy   bool   // somebody is writing
+	failed error  // what a write met
 
 	wake chan struct{} // capacity 1
+	send func([]byte) error
 }
 
 type chunk struct {
@@ -26,18 +29,25 @@ type chunk struct {
 	last uint64
 }
 
-func newOutbox() *outbox {
-	o := &outbox{wake: make(chan struct{}, 1)}
+func newOutbox(send func([]byte) error) *outbox {
+	o := &outbox{wake: make(chan struct{}, 1), send: send}
 	o.room.L = &o.mu
 	return o
 }
 
-// put appends one frame, written by fill, and returns its number. size is about
-// what it will measure. When full it waits, or returns errFull.
-func (o *outbox) put(size int, wait bool, fill func(b []byte, number uint64) []byte) (uint64, error) {
+// frame is what put takes.
+type frame struct {
+	size  int                      // about what it will measure, in bytes
+	wait  bool                     // for room, if there is none
+	alone func(number uint64) bool // the caller of put writes it, if no other frame is here; nil = never
+}
+
+// put appends one frame, written by fill, and returns its number. When full it waits,
+// or returns errFull.
+func (o *outbox) put(f frame, fill func(b []byte, number uint64) []byte) (uint64, error) {
 	o.mu.Lock()
-	for o.err == nil && o.bytes > 0 && o.bytes+size > maxQueued {
-		if !wait {
+	for o.err == nil && o.bytes > 0 && o.bytes+f.size > maxQueued {
+		if !f.wait {
 			o.mu.Unlock()
 			return 0, errFull
 		}
@@ -49,8 +59,8 @@ func (o *outbox) put(size int, wait bool, fill func(b []byte, number uint64) []b
 	}
 	n := len(o.chunks)
 	idle := n == 0
-	if idle || len(*o.chunks[n-1].buf)+size > maxFlush {
-		buf := chunks.Get(frameHead + size)
+	if idle || len(*o.chunks[n-1].buf)+f.size > maxFlush {
+		buf := chunks.Get(frameHead + f.size)
 		*buf = (*buf)[:frameHead] // filled in when it is sent
 		o.chunks = append(o.chunks, chunk{buf: buf})
 		n++
@@ -61,21 +71,23 @@ func (o *outbox) put(size int, wait bool, fill func(b []byte, number uint64) []b
 	*c.buf = fill(*c.buf, o.last)
 	c.last = o.last
 	o.bytes += len(*c.buf) - before
-	number := o.last
+	number, call := o.last, idle
+	if idle && f.alone != nil && o.writable() && f.alone(number) {
+		o.write()
+		call = len(o.chunks) > 0 || o.failed != nil
+	}
 	o.mu.Unlock()
-	if idle {
+	if call {
 		wake.Poke(o.wake)
 	}
 	return number, nil
 }
 
-// take returns the oldest chunk; its frames count as handed over.
-func (o *outbox) take() (*[]byte, bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.chunks) == 0 || o.err != nil {
-		return nil, false
-	}
+// writable says whether write may be called. o.mu is held.
+func (o *outbox) writable() bool { return len(o.chunks) > 0 && !o.busy && o.failed == nil }
+
+// write hands the oldest chunk to the connection. o.mu is held, but not meanwhile.
+func (o *outbox) write() {
 	c := o.chunks[0]
 	if len(o.chunks) == 1 {
 		o.chunks = o.chunks[:0]
@@ -85,7 +97,12 @@ func (o *outbox) take() (*[]byte, bool) {
 	o.bytes -= len(*c.buf) - frameHead
 	o.taken = c.last
 	o.room.Broadcast()
-	return c.buf, true
+	o.busy = true
+	o.mu.Unlock()
+	err := o.send(*c.buf)
+	chunks.Put(c.buf)
+	o.mu.Lock()
+	o.busy, o.failed = false, err
 }
 
 // close makes every put fail with err and returns the number of the newest
@@ -101,7 +118,7 @@ func (o *outbox) close(err error) (taken uint64) {
 }
 
 // run writes until done is closed or a write fails.
-func (o *outbox) run(done <-chan struct{}, send func([]byte) error) error {
+func (o *outbox) run(done <-chan struct{}) error {
 	for {
 		select {
 		case <-done:
@@ -111,16 +128,18 @@ func (o *outbox) run(done <-chan struct{}, send func([]byte) error) error {
 		// Whoever is about to put a frame goes first: it then costs no message of
 		// its own. Measured: half the CPU of a busy stream.
 		runtime.Gosched()
-		for {
-			buf, ok := o.take()
-			if !ok {
-				break
-			}
-			err := send(*buf)
-			chunks.Put(buf)
-			if err != nil {
-				return err
-			}
+		if err := o.flush(); err != nil {
+			return err
 		}
 	}
+}
+
+// flush writes all that waits, unless a caller of put is writing, who wakes run again.
+func (o *outbox) flush() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for o.writable() {
+		o.write()
+	}
+	return o.failed
 }

@@ -46,11 +46,20 @@ func (t *Transport) newServer() *grpc.Server {
 // handlers are looked up with every message and change only at start.
 type handlers struct {
 	calls [256]atomic.Pointer[Handler]
+	quick [256]atomic.Bool
 	bulks [256]atomic.Pointer[BulkHandler]
 }
 
 // Handle registers the handler of Call and Ask for a kind.
 func (t *Transport) Handle(k Kind, h Handler) { t.handlers.calls[k].Store(&h) }
+
+// HandleQuick is Handle for a handler that waits for nothing, and whose Asks others wait for. It runs
+// in the goroutine that reads them, without their deadline, and where the stream is idle no
+// other goroutine writes them or their answers.
+func (t *Transport) HandleQuick(k Kind, h Handler) {
+	t.Handle(k, h)
+	t.handlers.quick[k].Store(true)
+}
 
 // HandleBulk registers the handler of Bulk for a kind.
 func (t *Transport) HandleBulk(k Kind, h BulkHandler) { t.handlers.bulks[k].Store(&h) }

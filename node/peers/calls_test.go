@@ -125,6 +125,13 @@ func TestTermsOfSeveralGroups(t *testing.T) {
 		if _, err := a.Term(t.Context(), 1, "b.00000002"); !errors.Is(err, errNoReplica) {
 			t.Errorf("a server of another disk answered: %v", err)
 		}
+		r.nodes["b"].keep("", 9)
+		if term, err := a.Term(t.Context(), 0, server("b")); term != 9 || err != nil {
+			t.Errorf("ctrler: term %d, %v", term, err)
+		}
+		if _, err := a.Term(t.Context(), 0, "b.00000002"); !errors.Is(err, errNoReplica) {
+			t.Errorf("a ctrler of another disk answered: %v", err)
+		}
 		if term, err := r.nodes["b"].Term(t.Context(), 1, server("b")); term != 100 || err != nil {
 			t.Errorf("own term %d, %v", term, err)
 		}

@@ -16,9 +16,11 @@ import (
 	"shardkv/internal/wire"
 )
 
+func (c *fakeCtrler) ServerID() string { return c.id }
+
 // keep gives a node a ctrler replica.
 func (n *testNode) keep(leader string, term uint64) *fakeCtrler {
-	c := &fakeCtrler{status: following(leader, term)}
+	c := &fakeCtrler{id: server(n.id), status: following(leader, term)}
 	if leader == n.id {
 		c.status = leading(leader, term)
 	}

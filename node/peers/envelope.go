@@ -115,10 +115,12 @@ func whole(a answer) handler {
 }
 
 // handle serves one kind of calls.
-func (p *Peers) handle(k transport.Kind, h handler) {
-	p.cfg.Net.Handle(k, func(ctx context.Context, from string, req []byte) ([]byte, error) {
+func (p *Peers) handle(k transport.Kind, h handler) { p.cfg.Net.Handle(k, enveloped(h)) }
+
+func enveloped(h handler) transport.Handler {
+	return func(ctx context.Context, from string, req []byte) ([]byte, error) {
 		return run(ctx, from, req, h)
-	})
+	}
 }
 
 func run(ctx context.Context, from string, req []byte, h handler) ([]byte, error) {

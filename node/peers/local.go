@@ -17,6 +17,7 @@ import (
 // Network carries the calls; *transport.Transport.
 type Network interface {
 	Handle(k transport.Kind, h transport.Handler)
+	HandleQuick(k transport.Kind, h transport.Handler)
 	HandleBulk(k transport.Kind, h transport.BulkHandler)
 	Call(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
 	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
@@ -83,6 +84,7 @@ var _ Group = (*group.Group)(nil)
 
 // Ctrler is a replica of the ctrler; *ctrler.Replica.
 type Ctrler interface {
+	ServerID() string
 	Status() consensus.Status
 	Term() uint64
 	NewestKnown() uint64

@@ -99,7 +99,7 @@ func (p *Peers) register() {
 	p.handle(kindExecute, p.serveExecute)
 	p.handle(kindRead, p.serveRead)
 	p.handle(kindWalk, p.serveWalk)
-	p.handle(kindTerms, p.serveTerms)
+	p.cfg.Net.HandleQuick(kindTerms, enveloped(p.serveTerms))
 	p.handle(kindLatencies, p.serveLatencies)
 	p.handle(kindDrop, whole(p.dropHere))
 	p.handle(kindConfigs, p.serveConfigs)

@@ -321,6 +321,8 @@ func (g *fakeGroup) Remove(context.Context, string) error { return g.call() }
 
 // fakeCtrler holds a history, and changes nothing.
 type fakeCtrler struct {
+	id string
+
 	Ctrler
 	mu     sync.Mutex
 	status consensus.Status

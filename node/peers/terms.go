@@ -23,10 +23,11 @@ func (p *Peers) Term(ctx context.Context, gid shard.GID, serverID string) (uint6
 	return p.terms.ask(ctx, node, probe{gid, serverID})
 }
 
-// termHere returns the term of one of this node's replicas.
+// termHere returns the term of one of this node's replicas. It waits for nothing:
+// see transport.HandleQuick.
 func (p *Peers) termHere(gid shard.GID, serverID string) (uint64, error) {
 	if gid == 0 {
-		if c, ok := p.cfg.Local.Ctrler(); ok && p.offered(0) == serverID {
+		if c, ok := p.cfg.Local.Ctrler(); ok && c.ServerID() == serverID {
 			return c.Term(), nil
 		}
 		return 0, errNoReplica
@@ -35,16 +36,6 @@ func (p *Peers) termHere(gid shard.GID, serverID string) (uint64, error) {
 		return g.Term(), nil
 	}
 	return 0, errNoReplica
-}
-
-// offered returns the ServerID of this node's place in a group.
-func (p *Peers) offered(gid shard.GID) string {
-	for _, o := range p.cfg.Local.Offers() {
-		if o.GID == gid {
-			return o.Server
-		}
-	}
-	return ""
 }
 
 // probe asks for the term of one server.
