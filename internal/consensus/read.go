@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,6 +21,7 @@ type reads struct {
 	mu     sync.Mutex
 	next   *round // not started
 
+	others atomic.Bool // the last probe needed another voter
 	// Of the last probe that was confirmed; its goroutine's alone.
 	took     time.Duration
 	answered []string
@@ -73,6 +75,9 @@ type Witness struct {
 // say this server's term, itself and perhaps the witness, are no majority of the
 // voters. That it looks at its own term last is no harm: terms only grow.
 func (r *Replica) IndexFor(w Witness) (index uint64, ok bool) {
+	if w.Server == "" && r.reads.others.Load() {
+		return 0, false
+	}
 	term, ready := r.lead()
 	if !ready {
 		return 0, false
@@ -138,7 +143,7 @@ func (r *Replica) probe() (uint64, error) {
 // these bounds, no longer is waited for: all others are asked.
 const (
 	hedgeTimes = 2
-	hedgeLeast = time.Millisecond
+	hedgeLeast = 10 * time.Millisecond // a busy process answers some milliseconds late, now and then
 	hedgeMost  = 20 * time.Millisecond
 )
 
@@ -169,7 +174,7 @@ func (r *Replica) confirm(term uint64, servers []raft.Server) error {
 	if need > len(peers) {
 		return fmt.Errorf("%w: no voter can confirm term %d", ErrNotLeader, term)
 	}
-	if need == 0 {
+	if r.reads.others.Store(need > 0); need == 0 {
 		return nil
 	}
 	p := &poll{r: r, term: term, peers: peers, need: need}
