@@ -3,7 +3,6 @@ package shard
 import (
 	"cmp"
 	"iter"
-	"maps"
 	"slices"
 )
 
@@ -42,14 +41,31 @@ const (
 
 // Dedup is the dedup table of one shard. It moves with the shard. The zero
 // value is an empty table.
-type Dedup struct{ lanes map[Lane]*Record }
+type Dedup struct {
+	// Ascending by lane. A shard has few, and each command misses the processor's cache at every
+	// step to its record: a map takes four.
+	lanes []laneRecord
+}
+
+type laneRecord struct {
+	lane Lane
+	Record
+}
+
+// find returns where a lane is, or would be.
+func (d *Dedup) find(l Lane) (at int, found bool) {
+	return slices.BinarySearchFunc(d.lanes, l, func(r laneRecord, l Lane) int { return r.lane.Compare(l) })
+}
 
 // Check says whether batch seq of a lane is fresh; the record is the lane's, nil
-// if there is none. It may be changed in place, until the lane is put or deleted.
+// if there is none. It may be changed in place, until any lane is put or deleted.
 func (d *Dedup) Check(l Lane, seq uint64) (Verdict, *Record) {
-	rec := d.lanes[l]
-	switch {
-	case rec == nil || seq > rec.Seq:
+	i, found := d.find(l)
+	if !found {
+		return Fresh, nil
+	}
+	switch rec := &d.lanes[i].Record; {
+	case seq > rec.Seq:
 		return Fresh, rec
 	case seq == rec.Seq:
 		return Duplicate, rec
@@ -60,28 +76,33 @@ func (d *Dedup) Check(l Lane, seq uint64) (Verdict, *Record) {
 
 // Get returns the record of a lane.
 func (d *Dedup) Get(l Lane) (Record, bool) {
-	if rec := d.lanes[l]; rec != nil {
-		return *rec, true
+	if i, found := d.find(l); found {
+		return d.lanes[i].Record, true
 	}
 	return Record{}, false
 }
 
 // Put replaces the record of a lane.
 func (d *Dedup) Put(l Lane, rec Record) {
-	if d.lanes == nil {
-		d.lanes = make(map[Lane]*Record)
+	if i, found := d.find(l); found {
+		d.lanes[i].Record = rec
+	} else {
+		d.lanes = slices.Insert(d.lanes, i, laneRecord{l, rec})
 	}
-	d.lanes[l] = &rec
 }
 
 // Delete forgets a lane.
-func (d *Dedup) Delete(l Lane) { delete(d.lanes, l) }
+func (d *Dedup) Delete(l Lane) {
+	if i, found := d.find(l); found {
+		d.lanes = slices.Delete(d.lanes, i, i+1)
+	}
+}
 
-// All walks the lanes in ascending order.
+// All walks the lanes in ascending order. None is put or deleted meanwhile.
 func (d *Dedup) All() iter.Seq2[Lane, Record] {
 	return func(yield func(Lane, Record) bool) {
-		for _, l := range slices.SortedFunc(maps.Keys(d.lanes), Lane.Compare) {
-			if !yield(l, *d.lanes[l]) {
+		for _, r := range d.lanes {
+			if !yield(r.lane, r.Record) {
 				return
 			}
 		}
