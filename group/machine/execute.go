@@ -116,11 +116,14 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write) {
 // rows is what kv.Exec reads a shard through.
 type rows struct {
 	r      Reader
-	prefix []byte // with room behind it for the rest of a row
+	prefix []byte   // with room behind it for the rest of a row
+	room   [56]byte // of prefix, as a rule
 }
 
 func newRows(r Reader, s shard.ID, birth uint64) *rows {
-	return &rows{r, appendPrefix(make([]byte, 0, 96), dataRow, s, birth)}
+	v := &rows{r: r}
+	v.prefix = appendPrefix(v.room[:0], dataRow, s, birth)
+	return v
 }
 
 // Get returns the value of a key, expired or not.

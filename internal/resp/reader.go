@@ -63,7 +63,14 @@ var blocks = sync.Pool{New: func() any { return new([blockBytes]byte) }}
 // a network connection of the operating system, the reader takes a buffer only
 // once there is something to read.
 func NewReader(conn io.Reader) *Reader {
-	r := &Reader{conn: conn}
+	r := new(Reader)
+	r.Init(conn)
+	return r
+}
+
+// Init makes a zero Reader what NewReader returns, in place. It must not be copied then.
+func (r *Reader) Init(conn io.Reader) {
+	r.conn = conn
 	if s, ok := conn.(syscall.Conn); ok {
 		if _, isNet := conn.(net.Conn); isNet {
 			if raw, err := s.SyscallConn(); err == nil {
@@ -71,7 +78,6 @@ func NewReader(conn io.Reader) *Reader {
 			}
 		}
 	}
-	return r
 }
 
 // Unauthenticated switches the limits that hold before authentication, and
@@ -188,6 +194,7 @@ func (r *Reader) handOut(dst []Request) []Request {
 	if give {
 		r.leave()
 	}
+	r.release(false) // the next connection reads into the same memory, which is in the processor's cache
 	return dst
 }
 

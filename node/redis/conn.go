@@ -19,9 +19,9 @@ type conn struct {
 	net     net.Conn
 	id      int64
 	born    time.Time
-	reader  *resp.Reader
+	reader  resp.Reader
 	writer  *resp.Writer
-	output  *output
+	output  output
 	account account
 
 	back     Conn // nil until the first data command
@@ -35,6 +35,14 @@ type conn struct {
 	quit     bool  // close after the replies so far
 
 	shown shown
+
+	one room // of requests and pending
+}
+
+// room is for one command, beside the rest of a connection; router.Conn says why.
+type room struct {
+	request [1]resp.Request
+	command [1]kv.Command
 }
 
 // shown is what CLIENT LIST shows of a connection to others.
@@ -51,8 +59,10 @@ type label struct{ name, libName, libVer string }
 func newConn(s *Server, n net.Conn, id int64) *conn {
 	c := &conn{server: s, net: n, id: id, born: time.Now(), most: 1, authed: s.config.Password == ""}
 	c.account = account{of: &s.outputs, over: s.evict}
-	c.output = newOutput(n, s.config.OutputLimit, s.config.WriteTimeout, s.metrics.slow.Inc, &c.account)
-	c.reader, c.writer = resp.NewReader(n), resp.NewWriter(c.output)
+	c.output.init(n, s.config.OutputLimit, s.config.WriteTimeout, s.metrics.slow.Inc, &c.account)
+	c.reader.Init(n)
+	c.writer = resp.NewWriter(&c.output)
+	c.requests, c.pending = c.one.request[:0], c.one.command[:0]
 	c.reader.Unauthenticated(!c.authed)
 	c.reader.Charge(c.account.change)
 	c.shown.label.Store(&label{})
@@ -142,6 +152,7 @@ func (c *conn) linger() {
 // forget lets go of a batch's memory.
 func (c *conn) forget() {
 	clear(c.requests)
+	c.one = room{} // they may have outgrown it
 	if cap(c.requests) > keptCommands {
 		c.requests = nil
 	}
@@ -219,10 +230,10 @@ func (c *conn) flushPending() bool {
 		c.quit = true
 		return false
 	}
-	start := time.Now()
-	c.shown.active.Store(start.Sub(c.server.started).Milliseconds())
+	start := time.Since(c.server.started) // reads one clock, time.Now two
+	c.shown.active.Store(start.Milliseconds())
 	replies := c.back.Do(c.server.ctx, c.pending, Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly})
-	took := time.Since(start).Seconds()
+	took := (time.Since(c.server.started) - start).Seconds()
 	if held := weight(replies); held > 0 {
 		c.account.charge(held)
 		defer c.account.release(held)

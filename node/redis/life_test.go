@@ -284,7 +284,8 @@ func footprint() int64 {
 func TestBacklogInPieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		o := newOutput(near, 1<<20, time.Second, func() {}, &account{of: &outputs{limit: 1 << 30}})
+		var o output
+		o.init(near, 1<<20, time.Second, func() {}, &account{of: &outputs{limit: 1 << 30}})
 		var want []byte
 		for i, size := range []int{1, firstPiece - 1, 1, firstPiece, 3 * writeChunk, 5, 5, writeChunk + 1, 7} {
 			p := bytes.Repeat([]byte{byte('a' + i)}, size)
@@ -308,7 +309,8 @@ func TestOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		slow := 0
-		o := newOutput(near, 1000, time.Second, func() { slow++ }, &account{of: &outputs{limit: 1 << 30}})
+		var o output
+		o.init(near, 1000, time.Second, func() { slow++ }, &account{of: &outputs{limit: 1 << 30}})
 		for i := range 100 {
 			if i == 50 { // 50 × 10 bytes wait by now
 				go func() {

@@ -41,15 +41,15 @@ type output struct {
 	err     error
 }
 
-func newOutput(conn net.Conn, limit int, timeout time.Duration, slow func(), a *account) *output {
-	o := &output{conn: conn, limit: limit, timeout: timeout, slow: slow, account: a}
+// init makes a zero output ready.
+func (o *output) init(conn net.Conn, limit int, timeout time.Duration, slow func(), a *account) {
+	o.conn, o.limit, o.timeout, o.slow, o.account = conn, limit, timeout, slow, a
 	o.changed.L = &o.mu
 	if s, ok := conn.(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
 			o.raw, o.try = raw, o.writeFD
 		}
 	}
-	return o
 }
 
 // Write implements io.Writer; it does not keep p. It blocks only while the

@@ -28,6 +28,13 @@ type Conn struct {
 	shards  []shard.ID
 	work    *work
 	floor   time.Time // this connection's writes were all acknowledged by then
+
+	// Room for one command, beside the rest: between its commands a connection drops out of
+	// the processor's caches, and each object of its own is another page to find.
+	one struct {
+		reply [1]kv.Reply
+		shard [1]shard.ID
+	}
 }
 
 // work is the memory of a stretch, used again unless some of it was left behind
@@ -41,6 +48,13 @@ type work struct {
 	touched []touch
 	stale   []*segment // reads that this node's replicas may answer as they stand
 	wrote   bool
+
+	one struct { // as in Conn
+		op      [1]op
+		seg     [1]segment
+		ready   [1]*segment
+		touched [1]touch
+	}
 }
 
 // touch is an outbox that was given something of a kind.
@@ -54,7 +68,9 @@ const maxIdleOps = 64
 
 // Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
-	return &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], wake: make(chan struct{}, 1)}
+	c := &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], wake: make(chan struct{}, 1)}
+	c.replies, c.shards = c.one.reply[:0], c.one.shard[:0]
+	return c
 }
 
 // Close ends the use of the Conn.
@@ -71,6 +87,7 @@ func (c *Conn) Close() {
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
 	c.caller.set(ctx, c.wake)
 	c.until.set(c.r.pipelines.context(c.r.ctx, c.r.cfg.Timeout), c.wake)
+	c.one.reply[0] = kv.Reply{} // replies may outgrow it
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
 	c.shards = c.shards[:0]
 	from, large := 0, false // large: an MGET from there on may be read again, in pieces
@@ -206,15 +223,22 @@ func (c *Conn) refuse(o *op, id shard.ID, opt Options) (kv.Reply, bool) {
 
 func (c *Conn) prepare(n int) *work {
 	w := c.work
-	if w == nil || cap(w.ops) < n {
-		w = &work{ops: make([]op, 0, n), segs: make([]segment, 0, n)}
-		w.call.wake = c.wake
+	if w == nil || min(cap(w.ops), cap(w.segs)) < n {
+		w = newWork(n, c.wake)
 	}
 	c.work = w
 	if n > maxIdleOps {
 		c.work = nil
 	}
 	w.ops = w.ops[:n]
+	return w
+}
+
+// newWork has room for n commands.
+func newWork(n int, wake chan struct{}) *work {
+	w := &work{call: call{wake: wake}}
+	w.ops, w.segs = slices.Grow(w.one.op[:0], n), slices.Grow(w.one.seg[:0], n)
+	w.ready, w.touched = w.one.ready[:0], w.one.touched[:0]
 	return w
 }
 

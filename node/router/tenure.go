@@ -30,10 +30,10 @@ type window struct {
 // context returns the context of what begins now. It ends with parent,
 // within the timeout, and not before seven eighths of it.
 func (l *windows) context(parent context.Context, timeout time.Duration) context.Context {
-	now := time.Now()
-	if w := l.now.Load(); w != nil && now.Before(w.until) {
+	if w := l.now.Load(); w != nil && time.Until(w.until) > 0 {
 		return w.ctx
 	}
+	now := time.Now()
 	w := &window{until: now.Add(timeout / 8)}
 	w.ctx, w.cancel = context.WithDeadline(parent, now.Add(timeout))
 	l.now.Store(w)
