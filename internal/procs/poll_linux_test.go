@@ -3,7 +3,6 @@ package procs
 import (
 	"os"
 	"runtime"
-	"sync/atomic"
 	"testing"
 )
 
@@ -17,20 +16,24 @@ func TestYieldToNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	var read atomic.Int64
+	read := make(chan struct{}, 1)
 	go func() {
 		defer r.Close()
-		for n := 1; n > 0; read.Add(int64(n)) {
-			n, _ = r.Read(make([]byte, 1))
+		for {
+			if n, _ := r.Read(make([]byte, 1)); n == 0 {
+				return
+			}
+			read <- struct{}{}
 		}
 	}()
 	const rounds = 1000
 	missed := 0
-	for sent := int64(1); sent <= rounds; sent++ {
+	for range rounds {
 		w.Write([]byte{0})
-		if YieldToNetwork(); read.Load() < sent {
+		if YieldToNetwork(); len(read) == 0 {
 			missed++
 		}
+		<-read // else a reader whose thread the kernel holds up once misses hundreds of rounds
 	}
 	if missed > rounds/2 { // the scheduler promises no order; with Gosched alone it is nearly all
 		t.Errorf("%d of %d times the reader had not run", missed, rounds)
