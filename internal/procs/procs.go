@@ -50,7 +50,7 @@ var (
 // Tune is for the whole process, before it begins its work; stop, for when that has ended.
 // Once at a time. It follows the load, unless the environment says how many processors to use.
 func Tune() (stop func()) {
-	restMonitor()
+	monitor := restMonitor()
 	letOthersFinish()
 	if os.Getenv("GOMAXPROCS") != "" {
 		return func() {}
@@ -59,7 +59,7 @@ func Tune() (stop func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		follow(ctx)
+		follow(ctx, monitor)
 	}()
 	return func() {
 		cancel()
@@ -83,6 +83,9 @@ func done() {
 		wake.Poke(turn)
 	}
 }
+
+// Single says whether Tune has chosen one processor for now.
+func Single() bool { return single.Load() }
 
 // YieldToNetwork lets goroutines go first for which something has arrived. Call it before
 // sending a batch that they may add to: with one processor nobody has looked at the network
@@ -120,11 +123,12 @@ func (l *load) one(used float64, faults int64) bool {
 }
 
 // follow chooses the number of processors until ctx ends.
-func follow(ctx context.Context) {
+func follow(ctx context.Context, monitor *monitor) {
 	many := max(least, runtime.GOMAXPROCS(0))
 	runtime.GOMAXPROCS(many)
 	defer runtime.SetDefaultGOMAXPROCS()
 	defer single.Store(false)
+	defer monitor.rest(false)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	var seen load
@@ -150,5 +154,6 @@ func follow(ctx context.Context) {
 		}
 		runtime.GOMAXPROCS(want) // costs nothing where it is so
 		single.Store(want == 1)
+		monitor.rest(want == 1)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -36,19 +37,31 @@ func TestLetOthersFinish(t *testing.T) {
 	}
 }
 
-// If this fails, the runtime interrupts whatever the process does, every 20 µs. Who may
-// not look at other threads' slack may not set it either, and nothing is changed.
+// If this fails, the runtime interrupts whatever the process does, every 20 µs, or the
+// program's own timers are late. Who may not look at other threads' slack may not set it
+// either, and nothing is changed.
 func TestRestMonitor(t *testing.T) {
-	restMonitor()
-	tasks, err := os.ReadDir("/proc/self/task")
-	if err != nil {
-		t.Fatal(err)
+	m := restMonitor()
+	defer m.rest(false)
+	late := func(want time.Duration) {
+		t.Helper()
+		var got []string
+		for _, id := range threads() {
+			slack, err := os.ReadFile(slackFile(id))
+			if errors.Is(err, os.ErrPermission) {
+				return
+			}
+			if err == nil && string(slack) != string(m.usual) {
+				got = append(got, strings.TrimSpace(string(slack)))
+			}
+		}
+		if !slices.Equal(got, []string{strconv.Itoa(int(want))}) {
+			t.Errorf("threads may be late by %v ns, want one by %v", got, want)
+		}
 	}
-	want := strconv.Itoa(int(monitorSlack))
-	if !slices.ContainsFunc(tasks, func(task os.DirEntry) bool {
-		slack, err := os.ReadFile("/proc/" + task.Name() + "/timerslack_ns")
-		return errors.Is(err, os.ErrPermission) || strings.TrimSpace(string(slack)) == want
-	}) {
-		t.Error("no thread may wake late")
-	}
+	late(monitorSlack)
+	_ = os.WriteFile(slackFile(threads()[2]), []byte("777777"), 0) // as if the monitor had started it
+	m.threads--
+	m.rest(true)
+	late(singleSlack)
 }

@@ -4,6 +4,10 @@ package procs
 
 func letOthersFinish() {}
 
-func restMonitor() {}
+type monitor struct{}
+
+func restMonitor() *monitor { return nil }
+
+func (*monitor) rest(bool) {}
 
 func awaitPoll() {}
