@@ -30,6 +30,8 @@ const scrubBound = 2 * time.Minute
 const scrubsMetric = `shardkv_store_scrubs_total{group="%d"}`
 
 // syncs are the calls that make data durable; an append to the log is one of the last two.
+// Replies to three clients or more at once are an io_submit too, which strace cannot tell apart:
+// while that is delayed the whole node stands still.
 const syncs = "fsync,fdatasync,pwrite64,io_submit"
 
 // trace attaches strace to a process with an injection; the result detaches it.

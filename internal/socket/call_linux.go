@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxCall is how many bytes one call copies: the garbage collector cannot stop it.
-const maxCall = 256 << 10
+// bare says whether calls leave the runtime out.
+const bare = true
 
 func receive(fd uintptr, p []byte) (int, error) { return call(unix.SYS_RECVFROM, fd, p, 0) }
 

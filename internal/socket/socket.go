@@ -18,6 +18,9 @@ import (
 	"syscall"
 )
 
+// maxCall is how many bytes one call copies: the garbage collector cannot stop it.
+const maxCall = 256 << 10
+
 // conn is a TCP connection whose Read and Write use those of this package.
 type conn struct {
 	*net.TCPConn

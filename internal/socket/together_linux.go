@@ -1,5 +1,3 @@
-//go:build !race
-
 package socket
 
 import (
@@ -8,6 +6,7 @@ import (
 	"syscall"
 
 	"shardkv/internal/aio"
+	"shardkv/internal/procs"
 )
 
 const (
@@ -19,51 +18,58 @@ const (
 	leastShared = 3
 )
 
-// share is one write in a call of many.
-type share struct {
+// part is one write in a call of many.
+type part struct {
 	fd   uintptr
 	p    []byte // what is left to write
 	err  error
 	done chan struct{} // capacity 1
 }
 
-var shares = sync.Pool{New: func() any { return &share{done: make(chan struct{}, 1)} }}
+var parts = sync.Pool{New: func() any { return &part{done: make(chan struct{}, 1)} }}
 
-// sharing gathers the writes of a process. The goroutine of the first makes the call for all.
-type sharing struct {
+// batcher gathers the writes of a process. The goroutine of the first makes the call for all.
+type batcher struct {
 	mu      sync.Mutex
-	waiting []*share
+	waiting []*part
 
 	calling sync.Mutex // guards all below
 	context aio.Context
-	taken   []*share
+	taken   []*part
 	writes  [maxShared]aio.Write
 	list    [maxShared]*aio.Write
 	events  [maxShared]aio.Event
 }
 
-// shared is nil where the kernel has no such call.
-var shared = sync.OnceValue(func() *sharing {
+// theBatcher is nil where the kernel has no such call.
+var theBatcher = sync.OnceValue(func() *batcher {
 	context, err := aio.Open(maxShared)
 	if err != nil {
 		return nil
 	}
-	return &sharing{context: context}
+	return &batcher{context: context}
 })
 
 // WriteTogether is Write for one of many goroutines that were woken at once, each to write a
 // little to a socket of its own. While the process has one processor it lets the others go
 // first, and one system call writes for all. fd must stay open until it returns.
 func WriteTogether(fd uintptr, p []byte) (written int, err error) {
-	if len(p) == 0 || len(p) > maxSharedBytes || runtime.GOMAXPROCS(0) > 1 || shared() == nil {
+	if !bare || !procs.Single() || theBatcher() == nil {
 		return Write(fd, p)
 	}
-	s := shares.Get().(*share)
+	return theBatcher().write(fd, p)
+}
+
+func (b *batcher) write(fd uintptr, p []byte) (written int, err error) {
+	if len(p) == 0 || len(p) > maxSharedBytes {
+		return Write(fd, p)
+	}
+	s := parts.Get().(*part)
 	s.fd, s.p = fd, p
-	shared().join(s)
+	b.join(s)
 	written, err = len(p)-len(s.p), s.err
 	s.p, s.err = nil, nil
-	shares.Put(s)
+	parts.Put(s)
 	if err != nil && err != syscall.EINTR {
 		return written, err
 	}
@@ -72,52 +78,52 @@ func WriteTogether(fd uintptr, p []byte) (written int, err error) {
 }
 
 // join returns once s has had its turn. What is left of it then is its owner's to write.
-func (g *sharing) join(s *share) {
-	g.mu.Lock()
-	before := len(g.waiting)
+func (b *batcher) join(s *part) {
+	b.mu.Lock()
+	before := len(b.waiting)
 	if before < maxShared {
-		g.waiting = append(g.waiting, s)
+		b.waiting = append(b.waiting, s)
 	}
-	g.mu.Unlock()
+	b.mu.Unlock()
 	switch {
 	case before == 0:
 		runtime.Gosched()
-		g.serve()
+		b.serve()
 	case before < maxShared:
 		<-s.done
 	}
 }
 
 // serve gives all that wait their turn. The caller's is the first.
-func (g *sharing) serve() {
-	g.calling.Lock()
-	defer g.calling.Unlock()
-	g.mu.Lock()
-	g.taken, g.waiting = g.waiting, g.taken[:0]
-	g.mu.Unlock()
-	if len(g.taken) >= leastShared {
-		g.call()
+func (b *batcher) serve() {
+	b.calling.Lock()
+	defer b.calling.Unlock()
+	b.mu.Lock()
+	b.taken, b.waiting = b.waiting, b.taken[:0]
+	b.mu.Unlock()
+	if len(b.taken) >= leastShared {
+		b.call()
 	}
-	for _, s := range g.taken[1:] {
+	for _, s := range b.taken[1:] {
 		s.done <- struct{}{}
 	}
 }
 
 // call writes what was taken, as far as the kernel and the sockets take it.
-func (g *sharing) call() {
-	for i, s := range g.taken {
-		g.writes[i] = aio.NewWrite(s.fd, s.p, 0)
-		g.writes[i].Tag, g.list[i] = uint64(i), &g.writes[i]
+func (b *batcher) call() {
+	for i, s := range b.taken {
+		b.writes[i] = aio.NewWrite(s.fd, s.p, 0)
+		b.writes[i].Tag, b.list[i] = uint64(i), &b.writes[i]
 	}
-	left := g.context.SubmitNow(g.list[:len(g.taken)])
+	left := b.context.SubmitNow(b.list[:len(b.taken)])
 	for wait := false; left > 0; wait = true { // Linux has ended them all; a sandbox may not have
-		n, err := g.context.Reap(g.events[:left], wait)
+		n, err := b.context.Reap(b.events[:left], wait)
 		if err != nil {
-			g.giveUp(err)
+			b.giveUp(err)
 			return
 		}
-		for _, e := range g.events[:n] {
-			s := g.taken[e.Tag]
+		for _, e := range b.events[:n] {
+			s := b.taken[e.Tag]
 			written, err := e.Outcome()
 			s.p, s.err = s.p[written:], err
 		}
@@ -127,10 +133,10 @@ func (g *sharing) call() {
 
 // giveUp fails the writes of a call whose outcome cannot be had. No later call is taken, since
 // it would find their events.
-func (g *sharing) giveUp(err error) {
-	for _, s := range g.taken {
+func (b *batcher) giveUp(err error) {
+	for _, s := range b.taken {
 		s.err = err
 	}
-	g.context.Close()
-	g.context = 0
+	b.context.Close()
+	b.context = 0
 }

@@ -9,22 +9,33 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"shardkv/internal/aio"
 )
 
-// outcome is what WriteTogether returned.
+// outcome is what a write returned.
 type outcome struct {
 	n   int
 	err error
 }
 
+// open returns the batcher of the process, or where there is none one whose calls take nothing.
+func open(t *testing.T) *batcher {
+	if b := theBatcher(); b != nil {
+		return b
+	}
+	t.Log("this kernel has no io_submit")
+	return new(batcher)
+}
+
 // together writes to all connections at once, with one processor.
 func together(t *testing.T, conns []*conn, text func(i int) []byte) []outcome {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	got := make([]outcome, len(conns))
+	b, got := open(t), make([]outcome, len(conns))
 	var all sync.WaitGroup
 	for i, c := range conns {
 		all.Go(func() {
-			if err := c.raw.Control(func(fd uintptr) { got[i].n, got[i].err = WriteTogether(fd, text(i)) }); err != nil {
+			if err := c.raw.Control(func(fd uintptr) { got[i].n, got[i].err = b.write(fd, text(i)) }); err != nil {
 				t.Error(err)
 			}
 		})
@@ -99,5 +110,36 @@ func TestTogetherEachHasItsOwnFault(t *testing.T) {
 	near[deaf].Close()
 	if got, err := io.ReadAll(far[deaf]); err != nil || len(got) != taken {
 		t.Errorf("%d bytes were said to be written, %d came: %v", taken, len(got), err)
+	}
+}
+
+// If this fails, each write takes a call of its own after all, or one whose outcome was lost
+// is repeated.
+func TestOneCallWritesForAll(t *testing.T) {
+	b := new(batcher)
+	b.context, _ = aio.Open(maxShared)
+	near, _ := pairs(t, leastShared)
+	call := func() (left int) {
+		b.taken = nil
+		for _, c := range near {
+			c.raw.Control(func(fd uintptr) { b.taken = append(b.taken, &part{fd: fd, p: bytes.Repeat([]byte("x"), 100)}) })
+		}
+		b.call()
+		for _, s := range b.taken {
+			left += len(s.p)
+		}
+		return left
+	}
+	if left := call(); (left == 0) != (b.context != 0) {
+		t.Errorf("%d bytes are left, context %x", left, b.context)
+	}
+	b.giveUp(syscall.EPERM)
+	for _, s := range b.taken {
+		if s.err != syscall.EPERM {
+			t.Errorf("given up: %v", s.err)
+		}
+	}
+	if left := call(); left != 100*leastShared {
+		t.Errorf("after giving up a call leaves %d bytes", left)
 	}
 }
