@@ -132,12 +132,16 @@ func (r *replica) renew(nodeID, why string) error {
 // lost returns why the replica is to be made anew, or is on its way to its
 // group since it was; "" if neither.
 func (r *replica) lost() string {
+	var st consensus.Status
+	if g := r.running(); g != nil {
+		st = g.Raft() // may wait, which nobody does who holds r.mu
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.id.Condemned != "" {
 		return r.id.Condemned
 	}
-	if r.anew != "" && r.group != nil && seated(r.group.Raft(), r.id.ServerID) {
+	if r.anew != "" && seated(st, r.id.ServerID) {
 		r.anew = ""
 	}
 	return r.anew
