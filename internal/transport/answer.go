@@ -32,8 +32,8 @@ type question struct {
 	req    []byte
 }
 
-// serveAsks runs a handler for each request of a peer, side by side, and sends
-// the answers as they come.
+// serveAsks runs a handler for each request of a peer, side by side unless it is quick, and
+// sends the answers as they come.
 func (t *Transport) serveAsks(conn *namedConn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer context.AfterFunc(t.ctx, func() { conn.Close() })()
@@ -71,7 +71,7 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 				return fmt.Errorf("%w: %w", errFrame, r.Err())
 			}
 			if a.t.handlers.quick[k].Load() {
-				a.answer(question{ctx, number, k, req}, r.Len() == 0)
+				a.answer(question{ctx, number, k, req}, always)
 				continue
 			}
 			select {
@@ -94,7 +94,7 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 // of a read.
 func (a *answerer) worker(ctx context.Context, q question) {
 	for {
-		a.answer(q, false)
+		a.answer(q, nil)
 		<-a.slots
 		if a.idle.Add(1) > maxIdleWorkers {
 			a.idle.Add(-1)
@@ -109,11 +109,13 @@ func (a *answerer) worker(ctx context.Context, q question) {
 	}
 }
 
-// answer runs the handler. alone: the caller writes the answer itself if it can, and waits for the
-// peer to take it.
-func (a *answerer) answer(q question, alone bool) {
+// always is for frame.alone.
+func always(uint64) bool { return true }
+
+// answer runs the handler; alone is that of frame.
+func (a *answerer) answer(q question, alone func(uint64) bool) {
 	st, body := a.t.serve(q.ctx, a.from, q.kind, q.req)
-	f := frame{size: len(body) + 24, wait: true, alone: func(uint64) bool { return alone }}
+	f := frame{size: len(body) + 24, wait: true, alone: alone}
 	_, err := a.out.put(f, func(b []byte, _ uint64) []byte {
 		b = binary.AppendUvarint(b, q.number)
 		b = append(b, byte(st))

@@ -71,13 +71,13 @@ func (o *outbox) put(f frame, fill func(b []byte, number uint64) []byte) (uint64
 	*c.buf = fill(*c.buf, o.last)
 	c.last = o.last
 	o.bytes += len(*c.buf) - before
-	number, call := o.last, idle
+	number, poke := o.last, idle
 	if idle && f.alone != nil && o.writable() && f.alone(number) {
 		o.write()
-		call = len(o.chunks) > 0 || o.failed != nil
+		poke = len(o.chunks) > 0 || o.failed != nil
 	}
 	o.mu.Unlock()
-	if call {
+	if poke {
 		wake.Poke(o.wake)
 	}
 	return number, nil

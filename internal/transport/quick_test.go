@@ -76,3 +76,29 @@ func TestQuickAskThatCannotBeWrittenEndsTheStream(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, a quick Ask is handed to another goroutine after all, or what came while its
+// caller wrote it is never sent.
+func TestCallerWritesItsFrameAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sent, done := make(chan string), make(chan struct{})
+		defer close(done)
+		o := newOutbox(func(b []byte) error { sent <- string(b[frameHead:]); return nil })
+		put := func(text string) {
+			o.put(frame{alone: always}, func(b []byte, _ uint64) []byte { return append(b, text...) })
+		}
+		go put("first")
+		if got := <-sent; got != "first" {
+			t.Errorf("without run: %q", got)
+		}
+		go o.run(done)
+		synctest.Wait()
+		go put("second")
+		synctest.Wait()
+		put("third")
+		synctest.Wait() // run has looked, and found somebody writing
+		if got := <-sent + " " + <-sent; got != "second third" {
+			t.Errorf("sent %q", got)
+		}
+	})
+}
