@@ -73,7 +73,8 @@ type Witness struct {
 
 // IndexFor returns an index as ReadIndex does, and asks nobody; false if those who
 // say this server's term, itself and perhaps the witness, are no majority of the
-// voters. That it looks at its own term last is no harm: terms only grow.
+// voters. That it looks at its own term last is no harm: terms only grow. Without a witness
+// it does not look at all while probes need others.
 func (r *Replica) IndexFor(w Witness) (index uint64, ok bool) {
 	if w.Server == "" && r.reads.others.Load() {
 		return 0, false

@@ -67,6 +67,30 @@ func TestWitnessOfACutOffLeader(t *testing.T) {
 	})
 }
 
+// If this fails, a voter that is left alone goes on handing each read to a probe.
+func TestLoneVoterStopsProbing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b")
+		alone := func() bool {
+			if _, err := l.ReadIndex(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			_, ok := l.IndexFor(Witness{})
+			return ok
+		}
+		if alone() {
+			t.Error("one of two voters is a majority")
+		}
+		if err := l.Remove(t.Context(), w.others(l)[0]); err != nil {
+			t.Fatal(err)
+		}
+		if !alone() {
+			t.Error("the last voter is no majority")
+		}
+	})
+}
+
 // If this fails, less than a majority is taken for one.
 func TestWitnessMakesAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
