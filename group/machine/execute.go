@@ -116,14 +116,16 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write) {
 // rows is what kv.Exec reads a shard through.
 type rows struct {
 	r      Reader
-	prefix []byte   // with room behind it for the rest of a row
-	room   [56]byte // of prefix, as a rule
+	prefix []byte // with room behind it for the rest of a row
 }
 
 func newRows(r Reader, s shard.ID, birth uint64) *rows {
-	v := &rows{r: r}
-	v.prefix = appendPrefix(v.room[:0], dataRow, s, birth)
-	return v
+	v := new(struct {
+		rows
+		room [88]byte // in the same allocation
+	})
+	v.rows = rows{r, appendPrefix(v.room[:0], dataRow, s, birth)}
+	return &v.rows
 }
 
 // Get returns the value of a key, expired or not.
