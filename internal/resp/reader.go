@@ -59,16 +59,9 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 var blocks = sync.Pool{New: func() any { return new([blockBytes]byte) }}
 
-// NewReader returns a reader of conn without authentication limits. If conn is
-// a network connection of the operating system, the reader takes a buffer only
-// once there is something to read.
-func NewReader(conn io.Reader) *Reader {
-	r := new(Reader)
-	r.Init(conn)
-	return r
-}
-
-// Init makes a zero Reader what NewReader returns, in place. It must not be copied then.
+// Init makes a zero Reader one of conn, without authentication limits; in place, so that it
+// can lie within its owner. If conn is a network connection of the operating system, the
+// reader takes a buffer only once there is something to read.
 func (r *Reader) Init(conn io.Reader) {
 	r.conn = conn
 	if s, ok := conn.(syscall.Conn); ok {

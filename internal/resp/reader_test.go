@@ -53,7 +53,7 @@ func TestMalformed(t *testing.T) {
 			readers["bytes"] = iotest.OneByteReader(bytes.NewReader(c.Input))
 		}
 		for how, in := range readers {
-			r := NewReader(in)
+			r := newReader(in)
 			r.Unauthenticated(c.Unauth)
 			checkCase(t, c, how, readAll(r))
 		}
@@ -102,7 +102,7 @@ func TestInline(t *testing.T) {
 		"echo \x00\xff\n":                   {"echo", "\x00\xff"},
 		strings.Repeat("x", 60000) + " y\n": {strings.Repeat("x", 60000), "y"},
 	} {
-		o := readAll(NewReader(iotest.HalfReader(strings.NewReader(line))))
+		o := readAll(newReader(iotest.HalfReader(strings.NewReader(line))))
 		if o.err != io.EOF || len(o.requests) != 1 || !slices.Equal(words(o.requests[0]), want) {
 			t.Errorf("%.40q: %.60q, %v", line, o.requests, o.err)
 		}
@@ -128,7 +128,7 @@ func TestAnyPieces(t *testing.T) {
 		want = append(want, args)
 	}
 	for _, piece := range []int{1 << 30, 100_000, 16 << 10, 4096, 700, 61} {
-		r := NewReader(&pieces{stream, piece})
+		r := newReader(&pieces{stream, piece})
 		var all []Request
 		for {
 			before := len(all)
@@ -166,7 +166,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 }
 
 func TestBatchLimits(t *testing.T) {
-	r := NewReader(bytes.NewReader(bytes.Repeat(multibulk("ping"), 1000)))
+	r := newReader(bytes.NewReader(bytes.Repeat(multibulk("ping"), 1000)))
 	first, _ := r.Next(nil)
 	if len(first) != BatchCommands {
 		t.Errorf("first batch of %d commands, want %d", len(first), BatchCommands)
@@ -180,11 +180,11 @@ func TestBatchLimits(t *testing.T) {
 // A frame that announces much and sends little must cost little.
 func TestAnnouncedTakesNoMemory(t *testing.T) {
 	for _, head := range []string{"*1048576\r\n", "*4096\r\n$4000000\r\n", "*1\r\n$536870912\r\n", "*2\r\n$3\r\nGET\r\n$4194000\r\n"} {
-		r := NewReader(strings.NewReader(head + "x"))
+		r := newReader(strings.NewReader(head + "x"))
 		if o := readAll(r); len(o.requests) != 0 {
 			t.Errorf("%q gave commands", head)
 		}
-		r = NewReader(&pieces{[]byte(head + "x"), 1 << 20})
+		r = newReader(&pieces{[]byte(head + "x"), 1 << 20})
 		r.fill()
 		r.parseBatch(BatchCommands)
 		if space := r.space(); cap(r.buf) > blockBytes || len(space) == 0 {
@@ -199,7 +199,7 @@ func TestSkipIsBounded(t *testing.T) {
 	const size = 64 << 20
 	head := "*2\r\n$4\r\nECHO\r\n$" + strconv.Itoa(size) + "\r\n"
 	in := io.MultiReader(strings.NewReader(head), io.LimitReader(zeros{}, size), strings.NewReader("\r\nPING\r\n"))
-	r := NewReader(in)
+	r := newReader(in)
 	q, err := r.Next(nil)
 	if err != nil || q[0].Refusal == "" {
 		t.Fatalf("%v, %v", q, err)
@@ -234,7 +234,7 @@ func TestIdleHoldsNoBuffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	r := NewReader(server)
+	r := newReader(server)
 	if r.raw == nil {
 		t.Fatal("a TCP connection is not read by its descriptor")
 	}
@@ -259,7 +259,7 @@ func FuzzReader(f *testing.F) {
 	}
 	f.Add(append(multibulk("set", "a", "b"), "get a\r\n*0\r\nget \"b\"\n"...), uint8(7), false)
 	f.Fuzz(func(t *testing.T, in []byte, size uint8, unauth bool) {
-		whole, cut := NewReader(bytes.NewReader(in)), NewReader(&pieces{in, int(size)%64 + 1})
+		whole, cut := newReader(bytes.NewReader(in)), newReader(&pieces{in, int(size)%64 + 1})
 		whole.Unauthenticated(unauth)
 		cut.Unauthenticated(unauth)
 		a, b := readAll(whole), readAll(cut)
@@ -289,7 +289,7 @@ func TestGather(t *testing.T) {
 	last := command(sent)
 	client.Write(last[:100])
 
-	r := NewReader(server)
+	r := newReader(server)
 	var all []Request
 	for batches := 0; len(all) < sent; batches++ {
 		batch, err := r.Next(nil)
@@ -331,4 +331,10 @@ func socketPair(t *testing.T, bytes int) (client, server net.Conn) {
 	}
 	t.Cleanup(func() { ends[0].Close(); ends[1].Close() })
 	return ends[0], ends[1]
+}
+
+func newReader(conn io.Reader) *Reader {
+	r := new(Reader)
+	r.Init(conn)
+	return r
 }

@@ -88,7 +88,8 @@ func FuzzConn(f *testing.F) {
 // expected is how many replies an input may have: one for each command up to a
 // QUIT or what else ends a connection, and one for what breaks the stream.
 func expected(in []byte, unauth bool) (least, most int) {
-	r := resp.NewReader(bytes.NewReader(in))
+	var r resp.Reader
+	r.Init(bytes.NewReader(in))
 	for {
 		q, err := r.Next(nil)
 		for _, q := range q {
