@@ -1,7 +1,6 @@
 package procs
 
 import (
-	"os"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -16,12 +15,8 @@ import (
 func letOthersFinish() {
 	for changed := true; changed; { // threads begun meanwhile inherit either
 		changed = false
-		tasks, err := os.ReadDir("/proc/self/task")
-		if err != nil {
-			return
-		}
-		for _, task := range tasks {
-			id, err := strconv.Atoi(task.Name())
+		for _, thread := range threads() {
+			id, err := strconv.Atoi(thread)
 			if err != nil {
 				continue
 			}

@@ -43,25 +43,28 @@ func TestLetOthersFinish(t *testing.T) {
 func TestRestMonitor(t *testing.T) {
 	m := restMonitor()
 	defer m.rest(false)
-	late := func(want time.Duration) {
+	late := func(single bool, want time.Duration) {
 		t.Helper()
 		var got []string
-		for _, id := range threads() {
-			slack, err := os.ReadFile(slackFile(id))
-			if errors.Is(err, os.ErrPermission) {
-				return
-			}
-			if err == nil && string(slack) != string(m.usual) {
-				got = append(got, strings.TrimSpace(string(slack)))
+		for seen := []string(nil); !slices.Equal(seen, threads()); { // the monitor may start one meanwhile
+			seen, got = threads(), nil
+			m.threads--
+			m.rest(single)
+			for _, id := range seen {
+				slack, err := os.ReadFile(slackFile(id))
+				if errors.Is(err, os.ErrPermission) {
+					return
+				}
+				if err == nil && string(slack) != string(m.usual) {
+					got = append(got, strings.TrimSpace(string(slack)))
+				}
 			}
 		}
 		if !slices.Equal(got, []string{strconv.Itoa(int(want))}) {
 			t.Errorf("threads may be late by %v ns, want one by %v", got, want)
 		}
 	}
-	late(monitorSlack)
+	late(false, monitorSlack)
 	_ = os.WriteFile(slackFile(threads()[2]), []byte("777777"), 0) // as if the monitor had started it
-	m.threads--
-	m.rest(true)
-	late(singleSlack)
+	late(true, singleSlack)
 }
