@@ -16,7 +16,7 @@ import (
 var errSlow = errors.New("client does not read its replies")
 
 // output is the way to a client. As long as the client reads, Write is one
-// system call and nothing more. When the socket is full the rest goes to a
+// system call, which other clients' replies may share. When the socket is full the rest goes to a
 // backlog of at most limit bytes, drained by a goroutine that lives only so
 // long: the connection reads and executes on meanwhile, since many clients
 // write a whole pipeline before they read its first reply.
