@@ -176,8 +176,8 @@ func TestLargeRepliesWaitForTheirReader(t *testing.T) {
 	f.before = func(context.Context) { made++ }
 	s := serve(t, f, func(c *Config) { c.WriteTimeout = 200 * time.Millisecond })
 	dial(t, s).send(strings.Repeat(frame("GET", "big"), 64))
-	eventually(t, "the connection is gone", func() bool { return len(s.all()) == 0 })
-	if f.largest > 1 || made > 4 { // the first, one that the sockets had room for, and what is made ahead in 0.4 s
+	eventually(t, "the connection has come and gone", func() bool { return s.nextID.Load() == 1 && len(s.all()) == 0 })
+	if f.largest != 1 || made > 4 { // the first, one that the sockets had room for, and what is made ahead in 0.4 s
 		t.Errorf("replies of 1 MB were made in %d batches of up to %d", made, f.largest)
 	}
 }
