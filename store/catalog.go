@@ -5,7 +5,6 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 )
@@ -32,11 +31,10 @@ type shelf struct {
 
 // card stands for a table.
 type card struct {
-	table      *table.Table
 	maxVersion uint64
 	filter     y.Filter // aliases the table's mapping
-	blocks     int
-	starts     fences // of the first row of every fenceBlocks-th block
+	starts     fences   // of the first row of every fenceBlocks-th block
+	blocks
 }
 
 // fence is the first bytes of a row, filled up with zeros, as numbers. Rows with different
@@ -67,12 +65,10 @@ func (l fences) equal(f *fence) (from, to int) {
 
 // newCard reads the index of a table.
 func newCard(t *table.Table) card {
-	index := fetchIndex(t)
-	c := card{table: t, maxVersion: t.MaxVersion(), filter: index.BloomFilterBytes(), blocks: index.OffsetsLength()}
-	c.starts = make(fences, (c.blocks+fenceBlocks-1)/fenceBlocks)
-	var at fb.BlockOffset
+	c := card{maxVersion: t.MaxVersion(), filter: fetchIndex(t).BloomFilterBytes(), blocks: blocksOf(t)}
+	c.starts = make(fences, (c.count+fenceBlocks-1)/fenceBlocks)
 	for i := range c.starts {
-		index.Offsets(&at, i*fenceBlocks)
+		at := c.place(i * fenceBlocks)
 		c.starts[i] = fenceOf(y.ParseKey(at.KeyBytes()))
 	}
 	return c
@@ -82,7 +78,7 @@ func newCard(t *table.Table) card {
 // fence of its row.
 func (c *card) blockFor(key []byte, f *fence) int {
 	from, to := c.starts.equal(f)
-	return blockFor(c.table, key, max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, c.blocks))
+	return c.find(key, max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, c.count))
 }
 
 // cardFor returns, of a level whose tables do not overlap, the first table that does not end

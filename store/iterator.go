@@ -31,8 +31,9 @@ func (r *run) seek(key []byte) (err error) {
 	if r.tables = tablesFrom(r.tables, key); len(r.tables) == 0 {
 		return nil
 	}
-	r.number = blockFor(r.tables[0], key, 0, blocksOf(r.tables[0]))
-	if r.block, err = readBlock(r.tables[0], r.number); err != nil {
+	l := blocksOf(r.tables[0])
+	r.number = l.find(key, 0, l.count)
+	if r.block, err = l.read(r.number); err != nil {
 		return err
 	}
 	r.at = r.block.search(key) - 1
@@ -44,7 +45,7 @@ func (r *run) next() (err error) {
 	r.at++
 	if r.at == r.block.len() {
 		r.at, r.number = 0, r.number+1
-		if t := r.tables[0]; r.number >= blocksOf(t) {
+		if t := r.tables[0]; r.number >= blocksOf(t).count {
 			if !bytes.Equal(r.entry.key, t.Biggest()) { // its index has changed since it was checked
 				return fmt.Errorf("%w: %s ends before its last row", ErrDamaged, t.Filename())
 			}
@@ -53,7 +54,8 @@ func (r *run) next() (err error) {
 		if len(r.tables) == 0 {
 			return nil
 		}
-		if r.block, err = readBlock(r.tables[0], r.number); err != nil {
+		l := blocksOf(r.tables[0])
+		if r.block, err = l.read(r.number); err != nil {
 			return err
 		}
 	}

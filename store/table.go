@@ -15,6 +15,7 @@ import (
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+	flatbuffers "github.com/google/flatbuffers/go"
 
 	"shardkv/internal/wire"
 )
@@ -38,36 +39,54 @@ func tablesFrom(tables []*table.Table, key []byte) []*table.Table {
 	return tables[sort.Search(len(tables), func(i int) bool { return y.CompareKeys(tables[i].Biggest(), key) >= 0 }):]
 }
 
-func blocksOf(t *table.Table) int { return fetchIndex(t).OffsetsLength() }
+// blocks are those of an open table. It aliases the mapping: the way there from the table leads
+// over four pages of memory.
+type blocks struct {
+	table *table.Table
+	data  []byte
+	index flatbuffers.Table
+	list  flatbuffers.UOffsetT // where index has the vector of their places
+	count int
+}
 
-// blockFor returns, of the blocks of a table from one up to another, which is left out, the last
-// that does not begin above a key, or else the first. If they are all, the first entry that is
-// not below the key is in that block, or begins the next one.
-func blockFor(t *table.Table, key []byte, from, to int) int {
-	var at fb.BlockOffset
-	index := fetchIndex(t)
+func blocksOf(t *table.Table) blocks {
+	const offsetsField = 4 // Badger's fb/TableIndex.go
+	index := fetchIndex(t).Table()
+	field := flatbuffers.UOffsetT(index.Offset(offsetsField))
+	return blocks{table: t, data: t.Data, index: index, list: index.Vector(field), count: index.VectorLen(field)}
+}
+
+// place returns what the index says of a block.
+func (l *blocks) place(i int) (at fb.BlockOffset) {
+	at.Init(l.index.Bytes, l.index.Indirect(l.list+flatbuffers.UOffsetT(i)*flatbuffers.SizeUOffsetT))
+	return at
+}
+
+// find returns, of the blocks from one up to another, which is left out, the last that does not
+// begin above a key, or else the first. If they are all, the first entry that is not below the
+// key is in that block, or begins the next one.
+func (l *blocks) find(key []byte, from, to int) int {
 	return from + sort.Search(to-from-1, func(i int) bool {
-		index.Offsets(&at, from+i+1)
+		at := l.place(from + i + 1)
 		return y.CompareKeys(at.KeyBytes(), key) > 0
 	})
 }
 
-// offsetOf returns where the block of a table begins that blockFor finds for a key.
-func offsetOf(t *table.Table, key []byte) int64 {
-	var at fb.BlockOffset
-	fetchIndex(t).Offsets(&at, blockFor(t, key, 0, blocksOf(t)))
-	return int64(at.Offset())
-}
-
-// readBlock checks a block of an open table, whose mapping it aliases; ErrDamaged otherwise.
-func readBlock(t *table.Table, i int) (block, error) {
-	var at fb.BlockOffset
-	fetchIndex(t).Offsets(&at, i)
-	b, err := openBlock(t.Data[at.Offset():][:at.Len()])
+// read checks a block, which aliases the mapping; ErrDamaged otherwise.
+func (l *blocks) read(i int) (block, error) {
+	at := l.place(i)
+	b, err := openBlock(l.data[at.Offset():][:at.Len()])
 	if err != nil {
-		err = fmt.Errorf("%w: %s: block %d: %w", ErrDamaged, t.Filename(), i, err)
+		err = fmt.Errorf("%w: %s: block %d: %w", ErrDamaged, l.table.Filename(), i, err)
 	}
 	return b, err
+}
+
+// offsetOf returns where the block of a table begins that find finds for a key.
+func offsetOf(t *table.Table, key []byte) int64 {
+	l := blocksOf(t)
+	at := l.place(l.find(key, 0, l.count))
+	return int64(at.Offset())
 }
 
 // readTableIndex reads and checks the index at the end of a table file.
