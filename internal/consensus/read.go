@@ -22,9 +22,31 @@ type reads struct {
 	next   *round // not started
 
 	others atomic.Bool // the last probe needed another voter
-	// Of the last probe that was confirmed; its goroutine's alone.
-	took     time.Duration
-	answered []string
+
+	// The rest belongs to the goroutine of the probes.
+	took     time.Duration // the last one that was confirmed
+	answered []string      // who did so
+	patience patience
+}
+
+// patience is a context that probes share: timers of its own were a tenth of what one cost.
+type patience struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	until  time.Time // when too little is left of it
+}
+
+// from returns a context that ends between hedgeLeast and hedgeMost after now, or when the next
+// one is made.
+func (p *patience) from(now time.Time) context.Context {
+	if !now.Before(p.until) {
+		if p.cancel != nil {
+			p.cancel()
+		}
+		p.ctx, p.cancel = context.WithDeadline(context.Background(), now.Add(hedgeMost))
+		p.until = now.Add(hedgeMost - hedgeLeast)
+	}
+	return p.ctx
 }
 
 type round struct {
@@ -165,7 +187,8 @@ type poll struct {
 }
 
 // confirm returns nil once a majority of the voters, this one counted, says term.
-// It asks one of them itself: with three voters no other goroutine takes part.
+// Where that takes one other, who was quick the last time, it is tried without a poll: with
+// three voters that is nearly every probe.
 func (r *Replica) confirm(term uint64, servers []raft.Server) error {
 	peers, voting := r.voters(servers)
 	need := (len(peers) + 1) / 2 // beside this server
@@ -178,6 +201,19 @@ func (r *Replica) confirm(term uint64, servers []raft.Server) error {
 	if r.reads.others.Store(need > 0); need == 0 {
 		return nil
 	}
+	if need == 1 && hedgeTimes*r.reads.took <= hedgeLeast {
+		start := time.Now()
+		if said, err := r.c.Terms(r.reads.patience.from(start), peers[0]); err == nil && said == term {
+			r.reads.took, r.reads.answered = time.Since(start), peers[:1]
+			return nil
+		}
+		peers = append(peers[1:], peers[0])
+	}
+	return r.askAround(term, peers, need)
+}
+
+// askAround returns nil once so many of the peers say term.
+func (r *Replica) askAround(term uint64, peers []string, need int) error {
 	p := &poll{r: r, term: term, peers: peers, need: need}
 	p.ctx, p.end = context.WithTimeout(context.Background(), r.c.Timing.Probe)
 	defer p.end()

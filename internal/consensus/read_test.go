@@ -101,6 +101,9 @@ func TestReadsShareProbes(t *testing.T) {
 				if slow.Load() {
 					passUntil(ctx, 50*time.Millisecond)
 				}
+				if ctx.Err() != nil {
+					return 0, ctx.Err()
+				}
 				return terms(ctx, id)
 			}
 		}
@@ -171,6 +174,52 @@ func TestProbeAsksAsFewAsItTakes(t *testing.T) {
 		if n, took := read(); n != 1 || took > time.Millisecond {
 			t.Errorf("one voter still silent: the next read asked %d voters and took %v", n, took)
 		}
+	})
+}
+
+// If this fails, a quick voter confirms whatever it says, or one that has become slow
+// counts no more, or is given up and asked again by every probe.
+func TestProbeWhenTheQuickVoterChanges(t *testing.T) {
+	const slow = 2 * hedgeMost
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		var gone atomic.Value // id
+		var ahead, delay atomic.Int64
+		w.tune = func(c *Config) {
+			terms := c.Terms
+			c.Terms = func(ctx context.Context, id string) (uint64, error) {
+				if id == gone.Load() {
+					return 0, errors.New("injected: connection refused")
+				}
+				if passUntil(ctx, time.Duration(delay.Load())); ctx.Err() != nil {
+					return 0, ctx.Err()
+				}
+				term, err := terms(ctx, id)
+				return term + uint64(ahead.Load()), err
+			}
+		}
+		l := w.form("a", "b", "c")
+		w.propose(l, "x")
+		for _, id := range w.others(l) {
+			if err := w.replicas[id].WaitApplied(context.Background(), l.fsm.meta().Index); err != nil {
+				t.Fatal(err)
+			}
+		}
+		read := func(what string, want error, within time.Duration) {
+			t.Helper()
+			start := time.Now()
+			if _, err := l.ReadIndex(context.Background()); !errors.Is(err, want) || time.Since(start) > within {
+				t.Errorf("%s: %v after %v, want %v within %v", what, err, time.Since(start), want, within)
+			}
+		}
+		gone.Store(w.others(l)[0])
+		read("the other is gone", nil, 0)
+		ahead.Store(1)
+		read("in a later term", ErrNotLeader, 0)
+		ahead.Store(0)
+		delay.Store(int64(slow))
+		read("slow", nil, hedgeMost+slow)
+		read("known to be slow", nil, slow)
 	})
 }
 
