@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"shardkv/internal/procs"
 	"shardkv/internal/shard"
 )
 
@@ -116,12 +117,12 @@ func (o *outbox) claim(k kind) bool {
 	switch {
 	case k == writing:
 		return o.writes.claim(limit, nil)
-	case limit == localFlights:
+	case limit == localFlights && !procs.Single(): // side by side, also while they wait for the disk
 		return o.line(k).claim(limit, nil)
-	case o.r.cfg.Balance != ToLeader: // they go to several nodes
+	case limit == remoteFlights && o.r.cfg.Balance != ToLeader: // they go to several nodes
 		return o.reads.claim(limit*max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
 	}
-	return o.reads.claim(limit, fillMessage)
+	return o.line(k).claim(limit, fillMessage)
 }
 
 // fillMessage says whether segments hold fillReads reads.
@@ -151,6 +152,7 @@ func (o *outbox) once(k kind, loop bool) bool {
 	if k == writing {
 		return o.sendWrites(loop)
 	}
+	procs.YieldToNetwork() // also those whom the last message has answered; writes gain nothing by that
 	return o.sendReads(k, loop)
 }
 
