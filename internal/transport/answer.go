@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"shardkv/internal/wire"
+	"shardkv/internal/workers"
 )
 
 // answerer is the serving side of one long-lived stream.
@@ -18,8 +18,7 @@ type answerer struct {
 	from  string
 	out   *outbox
 	slots chan struct{}
-	work  chan question // taken by idle workers
-	idle  atomic.Int32
+	work  *workers.Pool[question]
 	wg    sync.WaitGroup
 	times deadlines
 }
@@ -40,8 +39,9 @@ func (t *Transport) serveAsks(conn *namedConn) {
 	stream := newFrames(conn)
 	a := &answerer{
 		t: t, from: conn.remote.node, out: newOutbox(stream.send),
-		slots: make(chan struct{}, MaxInFlight), work: make(chan question), times: deadlines{parent: ctx, opened: time.Now()},
+		slots: make(chan struct{}, MaxInFlight), times: deadlines{parent: ctx, opened: time.Now()},
 	}
+	a.work = workers.New(a.answerInSlot, a.wg.Go, ctx.Done())
 	a.wg.Go(func() {
 		if err := a.out.run(ctx.Done()); err != nil {
 			a.out.close(err) // handlers that still run need not wait for room
@@ -79,34 +79,15 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-			q := question{a.times.context(ms), number, k, req}
-			select {
-			case a.work <- q:
-			default:
-				a.wg.Go(func() { a.worker(ctx, q) })
-			}
+			a.work.Go(question{a.times.context(ms), number, k, req})
 		}
 	}
 }
 
-// worker runs handlers. It waits for another request for its stack's sake:
-// handlers are deep, and growing a new goroutine's stack was a tenth of the CPU
-// of a read.
-func (a *answerer) worker(ctx context.Context, q question) {
-	for {
-		a.answer(q, nil)
-		<-a.slots
-		if a.idle.Add(1) > maxIdleWorkers {
-			a.idle.Add(-1)
-			return
-		}
-		select {
-		case q = <-a.work:
-			a.idle.Add(-1)
-		case <-ctx.Done():
-			return
-		}
-	}
+// answerInSlot answers a question for which a slot was taken.
+func (a *answerer) answerInSlot(q question) {
+	a.answer(q, nil)
+	<-a.slots
 }
 
 // always is for frame.alone.

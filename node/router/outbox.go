@@ -158,13 +158,15 @@ func (o *outbox) once(k kind, loop bool) bool {
 
 // kick starts a sender if one is needed.
 func (o *outbox) kick(k kind) {
-	if !o.claim(k) {
-		return
+	if o.claim(k) {
+		o.r.senders.Go(touch{o, k})
 	}
-	o.r.start(func() {
-		for o.once(k, true) {
-		}
-	})
+}
+
+// send empties a line that was claimed.
+func (t touch) send() {
+	for t.outbox.once(t.kind, true) {
+	}
 }
 
 // runOnce sends one message in the caller's goroutine, if a sender is needed,

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/workers"
 )
 
 // Config of a Router.
@@ -89,6 +90,7 @@ type Router struct {
 	next    atomic.Uint32 // lane of the next connection
 	pending atomic.Int64  // bytes of commands that wait for their outcome
 	pacer   pacer
+	senders *workers.Pool[touch]
 	detours []atomic.Pointer[detour] // by shard
 
 	pipelines windows // the time that each may take
@@ -112,6 +114,7 @@ func Open(c Config) (*Router, error) {
 	for i := range c.Lanes {
 		r.lanes = append(r.lanes, newLane(r, shard.Lane{Origin: c.Origin, Num: uint32(i)}))
 	}
+	r.senders = workers.New(touch.send, r.start, r.ctx.Done())
 	r.pacer.kick = make(chan struct{}, 1)
 	r.wg.Go(r.pace)
 	return r, nil
@@ -129,14 +132,12 @@ func (r *Router) Close() error {
 }
 
 // start runs f in a goroutine that Close waits for; after Close it does not.
-func (r *Router) start(f func()) bool {
+func (r *Router) start(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed {
-		return false
+	if !r.closed {
+		r.wg.Go(f)
 	}
-	r.wg.Go(f)
-	return true
 }
 
 // owner returns the group that the newest config gives a shard, 0 if none.
