@@ -25,8 +25,8 @@ const (
 	commandOverhead = 256                    // what a waiting command costs beside its bytes
 	attemptTimeout  = 2 * time.Second        // an attempt without an answer for that long is in doubt
 	remoteFlights   = 4                      // messages on their way from here to a replica on another node
-	fillReads       = 16                     // reads that another such message holds at least, while one is on its way
 	localFlights    = 1024                   // and to one on this node, which coalesces by itself
+	fillReads       = 16                     // reads in a message beside another: to a leader elsewhere, or here with one processor
 	replicaTimeout  = 500 * time.Millisecond // a replica that is not the leader answers reads within that
 	detourFor       = 500 * time.Millisecond // a shard's owner that sent us elsewhere is asked again after that, if nobody else served it
 	behindPause     = 100 * time.Millisecond // a replica that was behind is passed over for so long

@@ -128,37 +128,47 @@ func TestNoWriteWaitsForASlowMessage(t *testing.T) {
 }
 
 // Reads for another node wait for the message on its way, unless they are many:
-// the machine then pays for few messages, and a slow one delays few reads.
+// the machine then pays for few messages, and a slow one delays few reads. So do those
+// for this node while it has one processor; with more they wait for nothing.
 func TestCoalescingReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFake()
-		var mu sync.Mutex
-		var sizes []int
-		f.onRead = func(_ int, reads []group.Read) ([]group.ReadReply, error, bool) {
-			mu.Lock()
-			sizes = append(sizes, len(reads))
-			mu.Unlock()
-			<-time.After(10 * time.Millisecond)
-			return nil, nil, false
-		}
-		r := open(t, f, nil)
-		defer end(t, r)
-		for _, clients := range []int{fillReads, 3 * fillReads} {
-			sizes = nil
-			begin := time.Now()
-			var wg sync.WaitGroup
-			for i := range clients {
-				wg.Go(func() { expect(t, do(t, r.Conn(), "GET "+key(1, "k")), "nil") })
-				if i == 0 {
-					synctest.Wait() // it is on its way
+	const here, there, delay = 0, 1, 10 * time.Millisecond // shards
+	for _, c := range []struct {
+		shard        int
+		single, wait bool
+	}{{there, false, true}, {here, true, true}, {here, false, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			var mu sync.Mutex
+			var sizes []int
+			f.onRead = func(_ int, reads []group.Read) ([]group.ReadReply, error, bool) {
+				mu.Lock()
+				sizes = append(sizes, len(reads))
+				mu.Unlock()
+				<-time.After(delay)
+				return nil, nil, false
+			}
+			r := open(t, f, nil)
+			defer end(t, r)
+			r.single = func() bool { return c.single }
+			for _, clients := range []int{fillReads, 3 * fillReads} {
+				sizes = nil
+				begin := time.Now()
+				var wg sync.WaitGroup
+				for i := range clients {
+					wg.Go(func() { expect(t, do(t, r.Conn(), "GET "+key(c.shard, "k")), "nil") })
+					if i == 0 {
+						synctest.Wait() // it is on its way
+					}
+				}
+				wg.Wait()
+				n, took := len(sizes), time.Since(begin)
+				few := n >= 2 && n <= 1+clients/fillReads && sizes[0] == 1 && sizes[1] >= min(clients-1, fillReads)
+				if c.wait && (!few || took > 2*delay || clients == fillReads && took == delay) || !c.wait && took != delay {
+					t.Errorf("%+v: %d reads went in messages of %v, %v", c, clients, sizes, took)
 				}
 			}
-			wg.Wait()
-			if n := len(sizes); n < 2 || n > 1+clients/fillReads || sizes[0] != 1 || sizes[1] < min(clients-1, fillReads) || time.Since(begin) > 20*time.Millisecond {
-				t.Errorf("%d reads went in messages of %v, %v", clients, sizes, time.Since(begin))
-			}
-		}
-	})
+		})
+	}
 }
 
 // If this fails, what a full message had no room for waits for its answer.

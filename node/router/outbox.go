@@ -108,21 +108,25 @@ func (l *line[T]) leave() {
 	l.mu.Unlock()
 }
 
+// claim makes the caller a sender of a kind, if one is needed.
 func (o *outbox) claim(k kind) bool {
 	node, _ := o.r.cfg.Table.Leader(o.gid)
-	limit := remoteFlights
-	if k == readingNear || node == o.r.cfg.Self {
-		limit = localFlights
-	}
+	local := node == o.r.cfg.Self
 	switch {
+	case k == readingNear:
+		return o.near.claim(localFlights, nil)
+	case k == writing && local:
+		return o.writes.claim(localFlights, nil)
 	case k == writing:
-		return o.writes.claim(limit, nil)
-	case limit == localFlights && !procs.Single(): // side by side, also while they wait for the disk
-		return o.line(k).claim(limit, nil)
-	case limit == remoteFlights && o.r.cfg.Balance != ToLeader: // they go to several nodes
-		return o.reads.claim(limit*max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
+		return o.writes.claim(remoteFlights, nil)
+	case local && o.r.single(): // side by side they would only make more and smaller probes
+		return o.reads.claim(localFlights, fillMessage)
+	case local:
+		return o.reads.claim(localFlights, nil)
+	case o.r.cfg.Balance != ToLeader: // they go to several nodes
+		return o.reads.claim(remoteFlights*max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
 	}
-	return o.line(k).claim(limit, fillMessage)
+	return o.reads.claim(remoteFlights, fillMessage)
 }
 
 // fillMessage says whether segments hold fillReads reads.
@@ -164,7 +168,7 @@ func (o *outbox) kick(k kind) {
 }
 
 // send empties a line that was claimed.
-func (t touch) send() {
+func send(t touch) {
 	for t.outbox.once(t.kind, true) {
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/procs"
 	"shardkv/internal/shard"
 	"shardkv/internal/workers"
 )
@@ -93,7 +94,8 @@ type Router struct {
 	senders *workers.Pool[touch]
 	detours []atomic.Pointer[detour] // by shard
 
-	pipelines windows // the time that each may take
+	pipelines windows     // the time that each may take
+	single    func() bool // procs.Single
 
 	mu       sync.Mutex
 	closed   bool
@@ -109,12 +111,12 @@ func Open(c Config) (*Router, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("router: %w", err)
 	}
-	r := &Router{cfg: c, detours: make([]atomic.Pointer[detour], c.Shards)}
+	r := &Router{cfg: c, single: procs.Single, detours: make([]atomic.Pointer[detour], c.Shards)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	for i := range c.Lanes {
 		r.lanes = append(r.lanes, newLane(r, shard.Lane{Origin: c.Origin, Num: uint32(i)}))
 	}
-	r.senders = workers.New(touch.send, r.start, r.ctx.Done())
+	r.senders = workers.New(send, r.start, r.ctx.Done())
 	r.pacer.kick = make(chan struct{}, 1)
 	r.wg.Go(r.pace)
 	return r, nil
