@@ -34,7 +34,7 @@ type card struct {
 	maxVersion uint64
 	filter     y.Filter // aliases the table's mapping
 	starts     fences   // of the first row of every fenceBlocks-th block
-	blocks
+	blocks     blocks
 }
 
 // fence is the first bytes of a row, filled up with zeros, as numbers. Rows with different
@@ -66,9 +66,9 @@ func (l fences) equal(f *fence) (from, to int) {
 // newCard reads the index of a table.
 func newCard(t *table.Table) card {
 	c := card{maxVersion: t.MaxVersion(), filter: fetchIndex(t).BloomFilterBytes(), blocks: blocksOf(t)}
-	c.starts = make(fences, (c.count+fenceBlocks-1)/fenceBlocks)
+	c.starts = make(fences, (c.blocks.count+fenceBlocks-1)/fenceBlocks)
 	for i := range c.starts {
-		at := c.place(i * fenceBlocks)
+		at := c.blocks.place(i * fenceBlocks)
 		c.starts[i] = fenceOf(y.ParseKey(at.KeyBytes()))
 	}
 	return c
@@ -78,14 +78,14 @@ func newCard(t *table.Table) card {
 // fence of its row.
 func (c *card) blockFor(key []byte, f *fence) int {
 	from, to := c.starts.equal(f)
-	return c.find(key, max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, c.count))
+	return c.blocks.find(key, max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, c.blocks.count))
 }
 
 // cardFor returns, of a level whose tables do not overlap, the first table that does not end
 // below a key; none if all do.
 func (s *shelf) cardFor(key []byte, f *fence) []card {
 	from, to := s.ends.equal(f)
-	from += sort.Search(to-from, func(i int) bool { return y.CompareKeys(s.cards[from+i].table.Biggest(), key) >= 0 })
+	from += sort.Search(to-from, func(i int) bool { return y.CompareKeys(s.cards[from+i].blocks.table.Biggest(), key) >= 0 })
 	return s.cards[from:min(from+1, len(s.cards))]
 }
 
@@ -99,7 +99,7 @@ func (db *database) updateCatalog() error {
 	known := map[*table.Table]card{}
 	for _, s := range c.shelves {
 		for _, card := range s.cards {
-			known[card.table] = card
+			known[card.blocks.table] = card
 		}
 	}
 	shelves := make([]shelf, len(db.levels))

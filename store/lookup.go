@@ -53,8 +53,8 @@ func (s *search) inTables(key []byte, cards []card) error {
 
 // inTable looks at the first entry of a table that is not below the key.
 func (s *search) inTable(key []byte, c *card) error {
-	for n := c.blockFor(key, &s.fence); n < c.count; n++ {
-		b, err := c.read(n)
+	for n := c.blockFor(key, &s.fence); n < c.blocks.count; n++ {
+		b, err := c.blocks.read(n)
 		if err != nil {
 			return err
 		}

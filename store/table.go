@@ -39,8 +39,8 @@ func tablesFrom(tables []*table.Table, key []byte) []*table.Table {
 	return tables[sort.Search(len(tables), func(i int) bool { return y.CompareKeys(tables[i].Biggest(), key) >= 0 }):]
 }
 
-// blocks are those of an open table. It aliases the mapping: the way there from the table leads
-// over four pages of memory.
+// blocks are those of an open table, and alias its mapping. Who keeps them saves the way from
+// the table to its index, which leads over four pages of memory.
 type blocks struct {
 	table *table.Table
 	data  []byte
@@ -53,6 +53,9 @@ func blocksOf(t *table.Table) blocks {
 	const offsetsField = 4 // Badger's fb/TableIndex.go
 	index := fetchIndex(t).Table()
 	field := flatbuffers.UOffsetT(index.Offset(offsetsField))
+	if field == 0 {
+		return blocks{table: t}
+	}
 	return blocks{table: t, data: t.Data, index: index, list: index.Vector(field), count: index.VectorLen(field)}
 }
 
