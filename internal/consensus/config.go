@@ -56,7 +56,7 @@ type Timing struct {
 	Election      time.Duration // without a heartbeat a follower stands after 1 to 2 times this: 400 ms
 	Commit        time.Duration // an idle follower learns of a commit within twice this: 50 ms
 	RPC           time.Duration // one Raft call or dial; per 256 KiB of a snapshot, 15 to install it: 2 s
-	Probe         time.Duration // one round of ReadIndex: 500 ms
+	Probe         time.Duration // a round of ReadIndex polls the voters for so long: 500 ms
 	Enqueue       time.Duration // a proposal waits so long for the log to take it: 1 s
 	StoreStall    time.Duration // one append to the log; beyond, the replica fails: 3 s
 	IdleSnapshot  time.Duration // quiet for so long: checkpoint if there is enough for one: 5 s

@@ -161,7 +161,7 @@ func (r *Replica) probe() (uint64, error) {
 	return index, nil
 }
 
-// A probe asks no more voters than a majority takes, those first that answered
+// A poll asks no more voters than a majority takes, those first that answered
 // the last time. Who is silent for hedgeTimes as long as the last probe took, in
 // these bounds, no longer is waited for: all others are asked.
 const (
