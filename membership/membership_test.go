@@ -106,6 +106,7 @@ func TestLastKnownPeersAreEnough(t *testing.T) {
 	c1 := conf(t, 1)
 	c2 := conf(t, 2, c1.Bind)
 	a, b := open(t, c1), open(t, c2)
+	until(t, "they meet", sees(a, "n1", "n2"))
 	until(t, "the peer is written down", func() bool { return len(readPeers(c2.PeersFile, b.log)) == 1 })
 	b.Close()
 	until(t, "the other forgets", sees(a, "n1"))

@@ -99,7 +99,7 @@ func TestVerifyNamesSilentGroups(t *testing.T) {
 func TestMoveFromGroupThatIsDown(t *testing.T) {
 	n := twoGroups(t)
 	donor := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
-	await(t, "third group", func() bool { return slices.Contains(n.peers.Config().Owners, 3) })
+	await(t, "third group", func() bool { return slices.Contains(n.peers.Config().Owners, 3) && n.peers.Table().Leaders[3] != "" })
 	if err := donor.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -111,14 +111,16 @@ func TestMemberThatDiedBefore(t *testing.T) {
 	_, nodes := threeNodes(t)
 	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
 	dead := nodes[2]
+	alive := func() bool {
+		return slices.ContainsFunc(nodes[1].members(), func(m membership.Member) bool { return m.Node == dead.id.self.ID && m.Alive })
+	}
+	await(t, "news of its life", alive)
 	for _, n := range []*Node{dead, nodes[0]} {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	await(t, "news of the death", func() bool {
-		return !slices.ContainsFunc(nodes[1].members(), func(m membership.Member) bool { return m.Node == dead.id.self.ID && m.Alive })
-	})
+	await(t, "news of the death", func() bool { return !alive() })
 	n, err := Open(t.Context(), nodes[0].cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
