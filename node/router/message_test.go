@@ -38,7 +38,7 @@ func TestBatchLimits(t *testing.T) {
 		"bytes":         {repeat(5, big), "[[2] [2] [1]]"},
 		"weight":        {repeat(100, again), "[[63] [37]]"},
 		"alone":         {[]string{"SET " + key(1, "k") + " 1", "GETSET " + key(1, "k") + " 2", "GETDEL " + key(1, "k"), "SET " + key(1, "k") + " 3 GET", "INCR " + key(1, "k")}, "[[1] [1] [1] [1] [1]]"},
-		"two of a kind": {append(repeat(200, small(1)), repeat(100, small(3))...), "[[200 56] [44]]"},
+		"two of a kind": {append(repeat(200, small(1)), repeat(100, small(3))...), "[[200] [100]]"},
 		"large": {[]string{"SET " + key(1, "k") + " 1", "MSET " + strings.Join(repeat(3, func(i int) string {
 			return fmt.Sprintf("%s%d %s", key(1, "m"), i, strings.Repeat("y", 900_000))
 		}), " "), "SET " + key(1, "k") + " 2"}, "[[1] [1] [1]]"},
@@ -55,7 +55,9 @@ func TestBatchLimits(t *testing.T) {
 					}
 				}
 				var sizes [][]int
-				for _, a := range f.calls() {
+				calls := f.calls() // those of two shards leave side by side
+				slices.SortStableFunc(calls, func(a, b attempt) int { return int(a.batches[0].Shard) - int(b.batches[0].Shard) })
+				for _, a := range calls {
 					var message []int
 					for _, b := range a.batches {
 						message = append(message, len(b.Commands))
@@ -198,28 +200,37 @@ func TestFullMessagesLeaveTogether(t *testing.T) {
 	})
 }
 
-// The same for those that a message did not even look at: after an election all
-// queues of a group have something to send at once.
+// The same after an election, when all queues of a group have something to send at once.
 func TestManyQueuesLeaveTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const delay = 10 * time.Millisecond
-		f := newFake()
-		f.leaders[2] = ""
-		f.fate = func(int, attempt) fate { return fate{delay: delay} }
-		r := open(t, f, func(c *Config) { c.Lanes = MaxBatchCommands + 1 })
-		defer end(t, r)
-		var clients sync.WaitGroup
-		for range r.cfg.Lanes {
-			clients.Go(func() { expect(t, do(t, r.Conn(), "SET "+key(1, "k")+" v"), "OK") })
-		}
-		<-time.After(time.Second)
-		f.change(func() { f.leaders[2] = "n2" })
-		begin := time.Now()
-		clients.Wait()
-		if took := time.Since(begin); took >= 2*delay {
-			t.Errorf("%d lanes: %v", r.cfg.Lanes, took)
-		}
-	})
+	for _, c := range []struct {
+		name             string
+		queues, commands int
+	}{
+		{"a message does not even look at the last", MaxBatchCommands + 1, 1},
+		{"a message has room for half of the last", 2, 2 * MaxBatchCommands / 3},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const delay = 10 * time.Millisecond
+			f := newFake()
+			f.leaders[2] = ""
+			f.fate = func(int, attempt) fate { return fate{delay: delay} }
+			r := open(t, f, func(cfg *Config) { cfg.Lanes = c.queues })
+			defer end(t, r)
+			lines := repeat(c.commands, func(int) string { return "SET " + key(1, "k") + " v" })
+			var clients sync.WaitGroup
+			for range c.queues {
+				clients.Go(func() { expect(t, do(t, r.Conn(), lines...), slices.Repeat([]string{"OK"}, c.commands)...) })
+				synctest.Wait() // or the next may find the same queue idle
+			}
+			<-time.After(time.Second)
+			f.change(func() { f.leaders[2] = "n2" })
+			begin := time.Now()
+			clients.Wait()
+			if took := time.Since(begin); took >= 2*delay {
+				t.Errorf("%s queue: %v", c.name, took)
+			}
+		})
+	}
 }
 
 // Reads are repeated until they succeed, a message's rest is asked for again,

@@ -124,21 +124,25 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 	return false
 }
 
-// form takes commands into a new batch; false if not even one has room.
+// form takes commands into a new batch; false if they are better off in the next message:
+// what this one has no room for would wait for its answer.
 func (q *queue) form(clock int64, m *writeMessage) bool {
 	n, weight := 0, 0
 	for _, o := range q.waiting {
 		more, alone := o.cmd.Weight(), o.cmd.Alone()
-		if !m.fits(n+1, weight+more) || alone && n > 0 {
+		if alone && n > 0 {
+			break
+		}
+		if !m.fits(n+1, weight+more) {
+			if m.commands > 0 {
+				return false
+			}
 			break
 		}
 		n, weight = n+1, weight+more
 		if alone {
 			break
 		}
-	}
-	if n == 0 {
-		return false
 	}
 	q.batch = append(q.batch[:0], q.waiting[:n]...)
 	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
