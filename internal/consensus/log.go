@@ -40,12 +40,23 @@ func (g *guard) stop(err error) error {
 	return err
 }
 
-// watch fails the replica unless the returned function is called in time.
-func (g *guard) watch(what string) func() bool {
-	t := time.AfterFunc(g.stall, func() {
-		g.fail(fmt.Errorf("%w: %s takes more than %v", ErrHangs, what, g.stall))
+// watch fails the replica unless the returned function is called in time. The last part of
+// that time begins only when the timer has run: a process that was paused finds it overdue,
+// and its disk has had no chance.
+func (g *guard) watch(what string) (returned func()) {
+	const lastPart = 4
+	var over atomic.Bool
+	t := time.AfterFunc(g.stall-g.stall/lastPart, func() {
+		time.AfterFunc(g.stall/lastPart, func() {
+			if !over.Load() {
+				g.fail(fmt.Errorf("%w: %s takes more than %v", ErrHangs, what, g.stall))
+			}
+		})
 	})
-	return t.Stop
+	return func() {
+		over.Store(true)
+		t.Stop()
+	}
 }
 
 // entryLog is the library's LogStore over raft-wal, which checks nothing when
