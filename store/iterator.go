@@ -17,7 +17,8 @@ import (
 type run struct {
 	tables []*table.Table // the one at hand and those to come; none = at the end
 	age    int            // of equal keys in several runs, that of the least age counts
-	number int            // of the block at hand, in its table
+	blocks blocks         // of the table at hand
+	number int            // of the block at hand, among those
 	block  block
 	at     int // in that block
 	entry  entry
@@ -31,9 +32,9 @@ func (r *run) seek(key []byte) (err error) {
 	if r.tables = tablesFrom(r.tables, key); len(r.tables) == 0 {
 		return nil
 	}
-	l := blocksOf(r.tables[0])
-	r.number = l.find(key, 0, l.count)
-	if r.block, err = l.read(r.number); err != nil {
+	r.blocks = blocksOf(r.tables[0])
+	r.number = r.blocks.find(key, 0, r.blocks.count)
+	if r.block, err = r.blocks.read(r.number); err != nil {
 		return err
 	}
 	r.at = r.block.search(key) - 1
@@ -45,17 +46,16 @@ func (r *run) next() (err error) {
 	r.at++
 	if r.at == r.block.len() {
 		r.at, r.number = 0, r.number+1
-		if t := r.tables[0]; r.number >= blocksOf(t).count {
-			if !bytes.Equal(r.entry.key, t.Biggest()) { // its index has changed since it was checked
+		if r.number >= r.blocks.count {
+			if t := r.tables[0]; !bytes.Equal(r.entry.key, t.Biggest()) { // its index has changed since it was checked
 				return fmt.Errorf("%w: %s ends before its last row", ErrDamaged, t.Filename())
 			}
-			r.tables, r.number = r.tables[1:], 0
+			if r.tables = r.tables[1:]; len(r.tables) == 0 {
+				return nil
+			}
+			r.blocks, r.number = blocksOf(r.tables[0]), 0
 		}
-		if len(r.tables) == 0 {
-			return nil
-		}
-		l := blocksOf(r.tables[0])
-		if r.block, err = l.read(r.number); err != nil {
+		if r.block, err = r.blocks.read(r.number); err != nil {
 			return err
 		}
 	}
