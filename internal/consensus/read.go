@@ -26,27 +26,7 @@ type reads struct {
 	// The rest belongs to the goroutine of the probes.
 	took     time.Duration // the last one that was confirmed
 	answered []string      // who did so
-	patience patience
-}
-
-// patience is a context that probes share: timers of its own were a tenth of what one cost.
-type patience struct {
-	ctx    context.Context
-	cancel context.CancelFunc
-	until  time.Time // when too little is left of it
-}
-
-// from returns a context that ends between hedgeLeast and hedgeMost after now, or when the next
-// one is made.
-func (p *patience) from(now time.Time) context.Context {
-	if !now.Before(p.until) {
-		if p.cancel != nil {
-			p.cancel()
-		}
-		p.ctx, p.cancel = context.WithDeadline(context.Background(), now.Add(hedgeMost))
-		p.until = now.Add(hedgeMost - hedgeLeast)
-	}
-	return p.ctx
+	timeouts wake.Timeouts // timers of its own were a tenth of what a probe cost
 }
 
 type round struct {
@@ -203,7 +183,8 @@ func (r *Replica) confirm(term uint64, servers []raft.Server) error {
 	}
 	if need == 1 && hedgeTimes*r.reads.took <= hedgeLeast {
 		start := time.Now()
-		if said, err := r.c.Terms(r.reads.patience.from(start), peers[0]); err == nil && said == term {
+		ctx := r.reads.timeouts.Context(context.Background(), hedgeLeast, hedgeMost)
+		if said, err := r.c.Terms(ctx, peers[0]); err == nil && said == term {
 			r.reads.took, r.reads.answered = time.Since(start), peers[:1]
 			return nil
 		}

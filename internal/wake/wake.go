@@ -1,5 +1,6 @@
 // Package wake tells goroutines that something changed, without saying what:
 // they look for themselves. Signal wakes all who wait, Poke the one who does.
+// Together and Timeouts spare a process some of the timers that wake it.
 //
 // Invariant: whoever takes the channel of a Signal before looking misses no change.
 package wake

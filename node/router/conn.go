@@ -86,7 +86,7 @@ func (c *Conn) Close() {
 // its time were up.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
 	c.caller.set(ctx, c.wake)
-	c.until.set(c.r.pipelines.context(c.r.ctx, c.r.cfg.Timeout), c.wake)
+	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), c.wake)
 	c.one.reply[0] = kv.Reply{} // replies may outgrow it
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
 	c.shards = c.shards[:0]

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/procs"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 )
 
 // outbox is what goes to one group: queues that have a batch to send, and reads.
@@ -18,7 +19,7 @@ type outbox struct {
 	reads  line[*segment]
 	near   line[*segment] // reads for this node's replica, which does not lead
 	tenure atomic.Pointer[tenure]
-	turns  windows // of what replicas read that do not lead
+	turns  wake.Timeouts // of what replicas read that do not lead
 	others targets
 }
 
@@ -156,7 +157,11 @@ func (o *outbox) once(k kind, loop bool) bool {
 	if k == writing {
 		return o.sendWrites(loop)
 	}
-	procs.YieldToNetwork() // also those whom the last message has answered; writes gain nothing by that
+	// So do those whom this sender's last message has answered. Before a first message a lone
+	// client would pay for the look, and writes gain nothing by it.
+	if loop {
+		procs.YieldToNetwork()
+	}
 	return o.sendReads(k, loop)
 }
 

@@ -59,7 +59,7 @@ func (o *outbox) readBalanced(m *readMessage, leader string, loop bool) bool {
 }
 
 func (o *outbox) askReplica(node string, m *readMessage) ([]group.ReadReply, error) {
-	ctx := o.turns.context(o.r.ctx, min(replicaTimeout, o.r.cfg.Timeout/2))
+	ctx := within(o.r.ctx, &o.turns, min(replicaTimeout, o.r.cfg.Timeout/2))
 	replies, err := o.r.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
 	if err == nil {
 		err = m.check(replies)

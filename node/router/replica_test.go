@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,14 +17,15 @@ import (
 
 // ways counts what a router tells of its reads.
 type ways struct {
+	mu    sync.Mutex
 	reads [Ways]int
 	ages  []time.Duration
 }
 
 func (w *ways) hook(c *Config) {
 	c.Metrics = Metrics{
-		Read:  func(way Way, reads int) { w.reads[way] += reads },
-		Stale: func(age time.Duration) { w.ages = append(w.ages, age) },
+		Read:  func(way Way, reads int) { w.mu.Lock(); defer w.mu.Unlock(); w.reads[way] += reads },
+		Stale: func(age time.Duration) { w.mu.Lock(); defer w.mu.Unlock(); w.ages = append(w.ages, age) },
 	}
 }
 

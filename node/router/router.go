@@ -11,6 +11,7 @@ import (
 
 	"shardkv/internal/procs"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/internal/workers"
 )
 
@@ -94,8 +95,8 @@ type Router struct {
 	senders *workers.Pool[touch]
 	detours []atomic.Pointer[detour] // by shard
 
-	pipelines windows     // the time that each may take
-	single    func() bool // procs.Single
+	pipelines wake.Timeouts // the time that each may take
+	single    func() bool   // procs.Single
 
 	mu       sync.Mutex
 	closed   bool

@@ -2,42 +2,26 @@ package router
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
+
+	"shardkv/internal/wake"
 )
 
 // tenure is the time during which one node leads a group, as far as this node
 // knows. When it ends the attempts on their way to that node end in doubt, to be
 // repeated at the successor at once: a host that hangs answers nothing for long.
 type tenure struct {
-	node   string
-	ctx    context.Context
-	cancel context.CancelFunc
-	windows
+	node     string
+	ctx      context.Context
+	cancel   context.CancelFunc
+	attempts wake.Timeouts
 }
 
-// windows gives contexts to attempts and to pipelines: those that begin within a
-// short time share one, since a timer for each would cost more than the rest of
-// the router.
-type windows struct{ now atomic.Pointer[window] }
-
-type window struct {
-	ctx    context.Context
-	cancel context.CancelFunc // not called: the deadline or the tenure ends it
-	until  time.Time
-}
-
-// context returns the context of what begins now. It ends with parent,
-// within the timeout, and not before seven eighths of it.
-func (l *windows) context(parent context.Context, timeout time.Duration) context.Context {
-	if w := l.now.Load(); w != nil && time.Until(w.until) > 0 {
-		return w.ctx
-	}
-	now := time.Now()
-	w := &window{until: now.Add(timeout / 8)}
-	w.ctx, w.cancel = context.WithDeadline(parent, now.Add(timeout))
-	l.now.Store(w)
-	return w.ctx
+// within returns the context of what begins now, an attempt or a pipeline: a timer for each
+// would cost more than the rest of the router. It ends with parent, within the timeout, and
+// not before seven eighths of it.
+func within(parent context.Context, l *wake.Timeouts, timeout time.Duration) context.Context {
+	return l.Context(parent, timeout-timeout/8, timeout)
 }
 
 // attempt returns the context of an attempt that begins now, to be sent to node,
@@ -47,7 +31,7 @@ func (o *outbox) attempt(node string) context.Context {
 	for t == nil || t.node != node {
 		t = o.succeed(t, node)
 	}
-	return t.windows.context(t.ctx, min(attemptTimeout, o.r.cfg.Timeout))
+	return within(t.ctx, &t.attempts, min(attemptTimeout, o.r.cfg.Timeout))
 }
 
 // succeed ends the tenure old and begins that of node, unless somebody was faster.
