@@ -98,11 +98,16 @@ func (t *transport) appended(newest uint64, bytes int) {
 // store; each entry by itself would cost that.
 const (
 	// spareStep is how long it rests before the leader looks whether it is still spare; on a
-	// busy machine twice as long as its append took. If another follower falls silent, an
-	// entry waits for two steps at most.
-	spareStep = 4 * time.Millisecond
-	// spareRest bounds the whole rest; a step is at most half of it.
-	spareRest = 50 * time.Millisecond
+	// busy machine spareTimes as long as its append took, up to spareStepMost. If another
+	// follower falls silent, an entry waits for two steps at most.
+	spareStep     = 4 * time.Millisecond
+	spareTimes    = 4
+	spareStepMost = 25 * time.Millisecond
+	// spareRest bounds the whole rest, in which each of many groups on busy nodes makes some
+	// ten entries. An idle follower hears nothing for as long (see due).
+	spareRest = 150 * time.Millisecond
+	// spareLull is how long after the last entry it ends: there is a commit to tell.
+	spareLull = 50 * time.Millisecond
 	// spareLag and spareBytes are how much it may lack to rest: no more than goes into one
 	// append that is written directly. Who has to catch up does not rest.
 	spareLag   = maxAppendEntries / 2
@@ -139,20 +144,23 @@ func (t *transport) spare(id raft.ServerID, term, match, index uint64) bool {
 // restSpare holds back the answer of a spare follower, whose append up to match took so
 // long, while the others take each entry within a step.
 func (t *transport) restSpare(id raft.ServerID, term, match uint64, took time.Duration) {
-	step := min(max(spareStep, 2*took), spareRest/2)
+	step := min(max(spareStep, spareTimes*took), spareStepMost)
 	if t.followersRead() {
 		step = spareStep
 	}
 	begin := t.end()
-	before := begin
-	for i := range spareRest / step {
+	before, began := begin, time.Now()
+	for i, grown := 0, began; time.Since(began)+step <= spareRest; i++ {
 		select {
 		case <-time.After(step):
 		case <-t.down:
 			return
 		}
 		now := t.end()
-		idle := i > 0 && now == begin // there is nothing to gather, and a commit to tell
+		if now != before {
+			grown = time.Now()
+		}
+		idle := i > 0 && now == begin || time.Since(grown) >= spareLull // there is nothing to gather
 		if idle || t.followersRead() || now.bytes-begin.bytes > spareBytes || !t.spare(id, term, match, before.index) {
 			return
 		}

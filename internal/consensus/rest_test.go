@@ -162,12 +162,18 @@ func TestSpareFollowerRests(t *testing.T) {
 
 // If this fails, a spare follower falls far behind, or readers wait for it.
 func TestSpareRestEnds(t *testing.T) {
+	trickle := func(r resting) {
+		for i := range spareRest/(spareLull-spareStep) + 1 {
+			time.AfterFunc(i*(spareLull-spareStep), func() { r.appended(2+uint64(i), 1); r.hear(2 + uint64(i)) })
+		}
+	}
 	for name, c := range map[string]struct {
 		meanwhile func(resting)
 		steps     time.Duration
 	}{
 		"nothing happens":     {func(resting) {}, 2},
-		"the other keeps up":  {func(r resting) { r.appended(2, 1); r.hear(2) }, spareRest / spareStep},
+		"the other keeps up":  {trickle, spareRest / spareStep},
+		"no more comes":       {func(r resting) { r.appended(2, 1); r.hear(2) }, 2 + spareLull/spareStep},
 		"the other is silent": {func(r resting) { r.appended(2, 1) }, 2},
 		"many entries":        {func(r resting) { r.appended(2+spareLag, 1) }, 1},
 		"many bytes":          {func(r resting) { r.appended(2, spareBytes+1) }, 1},
@@ -200,8 +206,8 @@ func TestSpareStep(t *testing.T) {
 				t.Errorf("after an append of %v: a step of %v, want %v", took, time.Since(start), want)
 			}
 		}
-		expect(spareStep, 2*spareStep)
-		expect(time.Second, spareRest/2)
+		expect(spareStep, spareTimes*spareStep)
+		expect(time.Second, spareStepMost)
 		(&Replica{trans: r.transport}).NoteFollowerRead()
 		expect(time.Second, spareStep)
 	})

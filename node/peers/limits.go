@@ -53,7 +53,7 @@ const (
 	hintBound    = time.Second
 	redirectWait = 50 * time.Millisecond  // before a leader is looked for again
 	pointBound   = 500 * time.Millisecond // a leader's answer to how far the log is
-	catchUp      = 15 * time.Millisecond  // a reader waits so long for its replica, which may rest for 5 ms
+	catchUp      = 15 * time.Millisecond  // a reader waits so long for its replica, which rests for 4 ms while it is read
 	renewBound   = 2 * time.Second        // the same in the background
 
 	maxNodes       = 1024    // entries of a table
