@@ -31,7 +31,7 @@ func TestGather(t *testing.T) {
 	}{
 		{"most are back", time.Millisecond, 10 * time.Millisecond, true, 3, 6, 0},
 		{"some stay away", 0, 10 * time.Millisecond, true, 3, 5, gatherBound},
-		{"a busy machine", time.Millisecond, 5 * time.Millisecond, true, 3, 5, 10 * time.Millisecond},
+		{"a busy machine", time.Millisecond, 5 * time.Millisecond, true, 3, 5, 15 * time.Millisecond},
 		{"a large entry", time.Millisecond, 10 * time.Millisecond, false, 3, 5, gatherBound},
 		{"a hanging one", time.Millisecond, time.Second, true, 3, 5, busyBound},
 		{"hosts far apart", 9 * time.Millisecond, 10 * time.Millisecond, true, 3, 5, gatherBound},
@@ -63,6 +63,43 @@ func TestGather(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If this fails, a group among many on a busy machine makes ever smaller entries, or the
+// clients that are left when most have gone wait for the others for ever.
+func TestGatherTheUsual(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const quick, slow = time.Millisecond, 10 * time.Millisecond
+		var q queue
+		defer q.close()
+		entry := func(n int, took time.Duration) (waited time.Duration) {
+			start := time.Now()
+			must(t, q.put(commands(n)))
+			q.take()
+			q.landed(n, took, true)
+			return time.Since(start)
+		}
+		for range 10 * usualOf {
+			entry(20, quick)
+		}
+		entry(5, quick)
+		if waited := entry(5, slow); waited != 0 {
+			t.Errorf("on a quiet machine 5 commands after 5 waited %v", waited)
+		}
+		if waited := entry(5, slow); waited != busyBound {
+			t.Errorf("on a busy one they waited %v, though 20 are usual", waited)
+		}
+		entry(1, slow)
+		if waited := entry(1, slow); waited != 0 {
+			t.Errorf("a lone client waited %v", waited)
+		}
+		for range 3 * usualOf {
+			entry(5, slow)
+		}
+		if waited := entry(5, slow); waited != 0 {
+			t.Errorf("they wait %v when 5 have long been usual", waited)
+		}
+	})
 }
 
 // If this fails, a few small commands have one entry write hundreds of megabytes on each

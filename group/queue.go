@@ -29,10 +29,15 @@ const (
 	gatherFactor  = 2
 	gatherBound   = 2 * time.Millisecond
 	// If a small entry took busyFactor times as long as the quickest one, processors or
-	// disks are busy, and fewer, larger entries are faster for everybody. Then the bound is
-	// busyBound.
+	// disks are busy, and fewer, larger entries are faster for everybody. Then the next one
+	// waits busyGather times as long, up to busyBound, and for as many commands as entries
+	// usually hold: with many groups few of the clients come back to this one, and by the
+	// last entry alone each small one would be followed by a smaller one.
 	busyFactor = 4
+	busyGather = 3
 	busyBound  = 16 * time.Millisecond
+	// usualOf is over about how many entries their usual size is averaged.
+	usualOf = 16
 	// The time of the quickest entry is forgotten slowly, since the network between the
 	// voters may have changed: after leastFades entries it counts as e times as long.
 	leastFades = 10_000
@@ -92,6 +97,7 @@ type queue struct {
 	want     int           // commands worth waiting for; 0 = leave at once
 	timer    *time.Timer   // ends the wait for them
 	least    time.Duration // how long the quickest entry took lately
+	usual    float64       // commands of an entry, lately
 	closed   bool
 }
 
@@ -187,18 +193,23 @@ func (q *queue) take() []*submission {
 func (q *queue) landed(commands int, took time.Duration, telling bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	bound := gatherBound
+	busy := false
 	if telling {
 		if q.least += q.least / leastFades; q.least == 0 || took < q.least {
 			q.least = took
 		}
-		if took > busyFactor*q.least {
-			bound = busyBound
-		}
+		busy = took > busyFactor*q.least
 	}
+	q.usual += (float64(min(commands, fillCommands)) - q.usual) / usualOf
 	if q.flying--; q.flying == 0 && q.commands < fillCommands {
 		q.want = ((commands+q.commands)*gatherPercent + 50) / 100 // rounded
-		wait := min(gatherFactor*took, bound)
+		wait := min(gatherFactor*took, gatherBound)
+		if busy {
+			wait = min(busyGather*took, busyBound)
+		}
+		if busy && q.want > 1 { // a lone client has nobody to wait for
+			q.want = max(q.want, int(q.usual))
+		}
 		if q.timer == nil {
 			q.timer = time.AfterFunc(wait, q.gathered)
 		} else {

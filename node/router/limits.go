@@ -24,7 +24,7 @@ const (
 	mgetTurn        = 128                    // keys of such an MGET that are read together: twice MaxMerged at most
 	commandOverhead = 256                    // what a waiting command costs beside its bytes
 	attemptTimeout  = 2 * time.Second        // an attempt without an answer for that long is in doubt
-	remoteFlights   = 4                      // messages on their way from here to a replica on another node
+	remoteFlights   = 8                      // messages on their way from here to a replica on another node
 	localFlights    = 1024                   // and to one on this node, which coalesces by itself
 	fillReads       = 16                     // reads in a message beside another: to a leader elsewhere, or here with one processor
 	replicaTimeout  = 500 * time.Millisecond // a replica that is not the leader answers reads within that

@@ -91,7 +91,7 @@ func TestCoalescing(t *testing.T) {
 		for _, c := range calls {
 			sizes = append(sizes, len(c.batches))
 		}
-		if want := []int{1, 1, 1, 1, 64 - remoteFlights}; !slices.Equal(sizes, want) {
+		if want := append(slices.Repeat([]int{1}, remoteFlights), 64-remoteFlights); !slices.Equal(sizes, want) {
 			t.Fatalf("messages of %v batches, want %v", sizes, want)
 		}
 		narrow := open(t, f, func(c *Config) { c.Lanes, c.Origin = 1, testOrigin+1 })
