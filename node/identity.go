@@ -61,11 +61,11 @@ type identity struct {
 // openIdentity creates or reads the data directory and locks it.
 func openIdentity(c config.Config) (_ *identity, err error) {
 	if err := os.MkdirAll(c.DataDir, 0o750); err != nil {
-		return nil, fmt.Errorf("data_dir cannot be used: %w", err)
+		return nil, fmt.Errorf("data_dir cannot be used: %w: create it for this user, or set another", err)
 	}
 	d := &identity{dir: c.DataDir}
 	if d.lock, err = os.OpenFile(filepath.Join(d.dir, lockFile), os.O_CREATE|os.O_RDWR, 0o640); err != nil {
-		return nil, fmt.Errorf("data_dir cannot be used: %w", err)
+		return nil, fmt.Errorf("data_dir cannot be used: %w: create it for this user, or set another", err)
 	}
 	defer func() {
 		if err != nil {

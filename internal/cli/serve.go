@@ -16,8 +16,9 @@ const closeWithin = 9 * time.Second
 
 func (c *command) serve() *ucli.Command {
 	return &ucli.Command{
-		Name:  "serve",
-		Usage: "run one node until SIGTERM or SIGINT",
+		Name:      "serve",
+		Usage:     "run one node until SIGTERM or SIGINT",
+		ArgsUsage: "--config FILE",
 		Flags: append([]ucli.Flag{
 			&ucli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML); config.example.toml shows every key"},
 		}, logFlags()...),

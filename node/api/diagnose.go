@@ -79,7 +79,7 @@ func (s *Status) leaderless() []string {
 		}
 	}
 	if s.Cluster.ID != "" && s.Ctrler.Leader == "" {
-		out = append(out, "the ctrler has no leader: data is served, but the config cannot change; "+s.revive(0, s.Ctrler.Servers))
+		out = append(out, "the ctrler has no leader: the config cannot change, though groups serve without it; "+s.revive(0, s.Ctrler.Servers))
 	}
 	return out
 }

@@ -70,7 +70,7 @@ func TestDiagnose(t *testing.T) {
 		}, 0, []string{
 			"group 1 has no leader: its 8 shards are not served; host-b and host-c do not answer: start them",
 			"group 2 has no leader: its 8 shards are not served; host-b and host-c do not answer: start them",
-			"the ctrler has no leader: data is served, but the config cannot change; host-b and host-c do not answer: start them",
+			"the ctrler has no leader: the config cannot change, though groups serve without it; host-b and host-c do not answer: start them",
 			"the ctrler, group 1, group 2 and group 3 have 1 of 3 voters alive: host-b and host-c do not answer: start them",
 		}},
 		{"two disks lost", func(s *api.Status) {
@@ -92,10 +92,10 @@ func TestDiagnose(t *testing.T) {
 			s.Ctrler = api.Ctrler{}
 			s.Members[0].Ctrler, s.Members[1].Alive, s.Members[2].Alive = false, false, false
 		}, 0, []string{
-			"the ctrler has no leader: data is served, but the config cannot change; none of its nodes answers: start them",
+			"the ctrler has no leader: the config cannot change, though groups serve without it; none of its nodes answers: start them",
 		}},
 		{"a ctrler that starts", func(s *api.Status) { s.Ctrler = api.Ctrler{}; s.Members[2].Alive = false }, 0, []string{
-			"the ctrler has no leader: data is served, but the config cannot change; the replicas on host-a and host-b are being opened or made anew; if this stays, see the log there",
+			"the ctrler has no leader: the config cannot change, though groups serve without it; the replicas on host-a and host-b are being opened or made anew; if this stays, see the log there",
 		}},
 		{"no group in the config", func(s *api.Status) { s.Groups[0].InConfig, s.Groups[1].InConfig = false, false }, 0, []string{
 			"no group is in the config, so nothing can be stored: `shardkv group join 1` gives the shards to group 1",
