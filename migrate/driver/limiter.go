@@ -12,6 +12,8 @@ import (
 // when it is asked for, so that those who pull side by side take turns; what
 // it turned out to be is settled when it is there.
 type limiter struct {
+	turn chan struct{} // filled by who is next; the others wait for it in the order of their coming
+
 	mu      sync.Mutex
 	rate    int64         // bytes per second; 0 = no limit
 	paused  bool          // no pull may begin
@@ -20,7 +22,9 @@ type limiter struct {
 }
 
 // newLimiter keeps to bytes per second; 0 is no limit.
-func newLimiter(rate int64) *limiter { return &limiter{rate: rate, changed: make(chan struct{})} }
+func newLimiter(rate int64) *limiter {
+	return &limiter{turn: make(chan struct{}, 1), rate: rate, changed: make(chan struct{})}
+}
 
 // set changes the rate, bytes per second and above 0, for those who wait too. paused: it
 // is for pulls that have begun, and no other does until the next set.
@@ -51,28 +55,47 @@ func (l *limiter) cost(bytes int) time.Duration {
 // begun: nobody may serve its shard meanwhile.
 func (l *limiter) wait(ctx context.Context, begun bool) (bytes int, err error) {
 	for ctx.Err() == nil {
-		bytes, left, changed := l.take(begun)
+		bytes, changed := l.inTurn(ctx, begun)
 		if bytes > 0 {
 			return bytes, nil
 		}
-		timer := time.NewTimer(left)
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-timer.C: // another may have been first: look again
 		}
-		timer.Stop()
 	}
 	return 0, ctx.Err()
 }
 
-// take pays for a piece, or returns how long to wait.
+// inTurn pays for a piece, after those who came before. It returns no bytes once ctx has
+// ended, or if the pull may not begin until something has changed: others go on meanwhile.
+func (l *limiter) inTurn(ctx context.Context, begun bool) (bytes int, changed <-chan struct{}) {
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+	}
+	for ctx.Err() == nil {
+		bytes, left, changed := l.take(begun)
+		if left == 0 {
+			return bytes, changed
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-time.After(left):
+		}
+	}
+	return 0, nil
+}
+
+// take pays for a piece, or returns how long to wait; neither if the pull may not begin.
 func (l *limiter) take(begun bool) (bytes int, left time.Duration, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
 	if l.paused && !begun {
-		return 0, lookAgain, l.changed
+		return 0, 0, l.changed
 	}
 	if left := l.free.Sub(now); left > 0 {
 		return 0, left, l.changed

@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -111,4 +112,31 @@ func TestFreedPullsAreNew(t *testing.T) {
 	if j := r.together(tasks[1:], 0, now); j.again {
 		t.Error("a pull that its donor answered without the shard counts as tried")
 	}
+}
+
+// If this fails, a pull that has begun may lose its turn again and again, while nobody serves its shard.
+func TestLimiterTakesTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pulls, pieces = 3, 20
+		l, got := newLimiter(1<<20), make(chan int, pulls*pieces)
+		if _, err := l.wait(t.Context(), true); err != nil {
+			t.Fatal(err)
+		}
+		for i := range pulls {
+			go func() {
+				for range pieces {
+					_, _ = l.wait(t.Context(), true) // fails only once the test is over
+					got <- i
+				}
+			}()
+			synctest.Wait()
+		}
+		var order []int
+		for range pulls * pieces {
+			order = append(order, <-got)
+		}
+		if !slices.Equal(order, slices.Repeat([]int{0, 1, 2}, pieces)) {
+			t.Errorf("pieces went to %v", order)
+		}
+	})
 }
