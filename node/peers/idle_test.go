@@ -68,3 +68,10 @@ func TestIdleReplicas(t *testing.T) {
 		quiet("all is well again")
 	}, "a", "b")
 }
+
+// dawdle takes so long. It makes no timer that is due already: see docs/TESTING.md.
+func dawdle(d time.Duration) {
+	if d > 0 {
+		<-time.After(d)
+	}
+}

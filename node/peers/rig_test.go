@@ -239,7 +239,7 @@ func (g *fakeGroup) Point(context.Context) (group.Point, error) {
 	g.points++
 	p, slow := group.Point{Epoch: g.view.Epoch() + g.epoch, Index: g.log, Clock: 5}, g.slow
 	g.mu.Unlock()
-	<-time.After(slow)
+	dawdle(slow)
 	return p, g.call()
 }
 
@@ -268,7 +268,7 @@ func (g *fakeGroup) ReadReached(_ group.Point, reads []group.Read) ([]group.Read
 	g.mu.Lock()
 	slow := g.slow
 	g.mu.Unlock()
-	<-time.After(slow)
+	dawdle(slow)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	replies := make([]group.ReadReply, len(reads))

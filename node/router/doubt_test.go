@@ -16,11 +16,10 @@ import (
 // later runs f d from now in its own goroutine; the returned func waits for it.
 func later(d time.Duration, f func()) (wait func()) {
 	done := make(chan struct{})
-	go func() {
+	time.AfterFunc(d, func() { // not After: docs/TESTING.md says why
 		defer close(done)
-		<-time.After(d)
 		f()
-	}()
+	})
 	return func() { <-done }
 }
 
