@@ -11,6 +11,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
+	"shardkv/migrate"
 )
 
 // Compare says how the leader compares its group's replicas in the background.
@@ -80,7 +81,7 @@ func (g *Group) compare(ctx context.Context) {
 func (g *Group) pass(ctx context.Context, condemned string) (server string) {
 	g.findings.begin(false)
 	all := true
-	for _, s := range g.spans() {
+	for s := range g.spans {
 		server, whole := g.compareSpan(ctx, s, condemned)
 		if server != "" || ctx.Err() != nil {
 			return server
@@ -97,27 +98,36 @@ func (g *Group) pass(ctx context.Context, condemned string) (server string) {
 	return ""
 }
 
-// spans cuts the group's content into pieces that are small enough, as far as
-// the leader has counted. They begin at any shard, so that every one gets its
-// turn even if no leader stays long enough for a whole pass.
-func (g *Group) spans() (list []Span) {
+// spans cuts the group's content into pieces that are small enough, as far as the leader
+// has counted, each when its turn has come: a pass may take hours. They begin at any
+// shard, so that every one gets its turn even if no leader stays long enough for a whole pass.
+func (g *Group) spans(yield func(Span) bool) {
 	shards := g.published.Load().view.Shards()
-	start, room := rand.IntN(shards), int64(0)
-	for i := range shards {
-		s := shard.ID((start + i) % shards)
-		size := g.Count(s).Bytes
-		if n := len(list) - 1; n >= 0 && size <= room && s == list[n].Last+1 && s-list[n].First < spanShards {
-			list[n].Last = s
-			room -= size
-			continue
+	for left, s := shards, rand.IntN(shards); left > 0; {
+		size, n := g.size(shard.ID(s)), 1
+		for ; n < min(left, spanShards, shards-s); n++ {
+			next := g.size(shard.ID(s + n))
+			if size+next > spanBytes {
+				break
+			}
+			size += next
 		}
 		parts := min(max(1, int((size+spanBytes-1)/spanBytes)), machine.MaxParts)
 		for p := range parts {
-			list = append(list, Span{s, s, machine.Part{Num: p, Of: parts}})
+			if !yield(Span{shard.ID(s), shard.ID(s + n - 1), machine.Part{Num: p, Of: parts}}) {
+				return
+			}
 		}
-		room = spanBytes - size
+		left, s = left-n, (s+n)%shards
 	}
-	return list
+}
+
+// size is what a shard adds to a span, in bytes. One that has not been counted fills it.
+func (g *Group) size(s shard.ID) int64 {
+	if n := g.Count(s); n.birth != 0 || g.published.Load().view.Shard(s).Status == migrate.Absent {
+		return n.Bytes
+	}
+	return spanBytes
 }
 
 // compareSpan compares one piece, and what differs once more, at another index:

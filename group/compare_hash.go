@@ -23,9 +23,12 @@ const (
 	compareStride = 32
 	// reachPause is the pause between two looks at how far a replica is.
 	reachPause = 100 * time.Millisecond
-	// pinAge is how long a pin waits for its comparison: what it pins takes
-	// disk space.
-	pinAge = 2 * time.Minute
+	// PinWait is how long one may wait for the pins of other replicas before
+	// asking for hashes.
+	PinWait = 15 * time.Second
+	// pinAge is how long a pin waits for its comparison. That never comes where the
+	// replica answered late or is far behind, and what it pins takes disk space.
+	pinAge = PinWait + 5*time.Second
 	// hashStep is how many bytes of rows are hashed between two looks at the
 	// time. To begin reading costs a walk over what the store holds in memory.
 	hashStep = 1 << 20

@@ -17,15 +17,27 @@ type Span struct {
 	Part        machine.Part
 }
 
-// HashSpan is Hashes for a span of shards, at the rate of the node's Throttle.
-// What it returns is remembered for a while: see Condemn.
+// HashSpan is Hashes for a span of shards, at the rate of the node's Throttle, or at once
+// from when its view keeps swept rows on the disk. What it returns is remembered for a
+// while: see Condemn.
 func (g *Group) HashSpan(ctx context.Context, pin string, index uint64, span Span) ([]ShardHash, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)() // Close waits for open views
+	paced, hurry := context.WithCancel(ctx)
+	defer hurry()
+	swept := g.swept.Next()
+	go func() {
+		select {
+		case <-swept:
+			hurry()
+		case <-paced.Done():
+		}
+	}()
 	list, err := g.hashes(ctx, pin, index, span, func(bytes int, took time.Duration) bool {
 		g.cfg.Compare.Read(bytes)
-		return g.cfg.Compare.Throttle.pay(ctx, bytes, took)
+		g.cfg.Compare.Throttle.pay(paced, bytes, took)
+		return ctx.Err() == nil
 	})
 	if err == nil {
 		g.told.add(statement{pin, index, list})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -197,7 +198,7 @@ func TestSpansCoverAll(t *testing.T) {
 			g.counts.byShard[s] = n
 		}
 		g.counts.mu.Unlock()
-		spans := g.spans()
+		spans := slices.Collect(g.spans)
 		if k, l := count(spans); k != 200 || l != lanes {
 			t.Errorf("shards of %d bytes: %d keys, %d lanes in %v, want 200 and %d", size, k, l, spans, lanes)
 		}
@@ -218,9 +219,8 @@ func TestThrottle(t *testing.T) {
 	var a Throttle
 	begun := time.Now()
 	for range 4 { // two replicas share it
-		if !a.pay(t.Context(), readRate/20, 0) || !a.pay(t.Context(), 0, 50*time.Millisecond/readRest) {
-			t.Fatal("interrupted")
-		}
+		a.pay(t.Context(), readRate/20, 0)
+		a.pay(t.Context(), 0, 50*time.Millisecond/readRest)
 	}
 	if took := time.Since(begun); took < 350*time.Millisecond {
 		t.Errorf("what costs 400 ms took %v", took)
@@ -232,12 +232,10 @@ func TestThrottleGivesBack(t *testing.T) {
 	var a Throttle
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if a.pay(ctx, 3600*readRate, 0) {
-		t.Fatal("an hour is paid for at once")
-	}
+	a.pay(ctx, 3600*readRate, 0)
 	ctx, cancel = context.WithTimeout(t.Context(), waitBound)
 	defer cancel()
-	if !a.pay(ctx, 1, 0) {
+	if a.pay(ctx, 1, 0); ctx.Err() != nil {
 		t.Error("the next one waits for what was given up")
 	}
 }

@@ -46,10 +46,9 @@ func (t *Throttle) enter(ctx context.Context) bool {
 func (t *Throttle) leave() { <-t.turn }
 
 // pay is told after each step how many bytes it read and how long it took, and waits
-// until the node has kept to its bounds. It returns false if ctx ended before. What was
-// left of the wait is then taken back: nobody else should wait for a comparison that was
-// given up.
-func (t *Throttle) pay(ctx context.Context, bytes int, took time.Duration) bool {
+// until the node has kept to its bounds, or ctx ends. What was left of the wait is then
+// taken back: nobody else should wait for a comparison that was given up.
+func (t *Throttle) pay(ctx context.Context, bytes int, took time.Duration) {
 	price := max(time.Duration(bytes)*time.Second/readRate, took*readRest)
 	t.mu.Lock()
 	if now := time.Now(); t.free.Before(now) {
@@ -59,14 +58,10 @@ func (t *Throttle) pay(ctx context.Context, bytes int, took time.Duration) bool 
 	due := t.free
 	debt := time.Until(due)
 	t.mu.Unlock()
-	if debt < readDebt {
-		return ctx.Err() == nil
-	}
-	if sleep(ctx, debt) {
-		return true
+	if debt < readDebt || sleep(ctx, debt) {
+		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.free = t.free.Add(-max(0, min(price, time.Until(due))))
-	return false
 }

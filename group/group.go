@@ -98,6 +98,7 @@ type Group struct {
 	written   atomic.Int64 // bytes of rows that the last Apply wrote
 	changed   wake.Signal  // the time of the next expiry changed
 	moved     wake.Signal  // the shards' states or the group's tasks changed
+	swept     wake.Signal  // rows of shards that left were deleted
 
 	driver atomic.Pointer[driver.Driver] // of the term that this replica leads; nil otherwise
 	failed chan error

@@ -113,5 +113,8 @@ func (g *Group) sweepOnce() error {
 		}
 		more = from != nil && sleep(g.ctx, max(sweepPause, sweepShare*time.Since(began)))
 	}
+	if len(dead) > 0 {
+		g.swept.Wake()
+	}
 	return nil
 }

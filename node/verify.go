@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"shardkv/group"
 	"shardkv/internal/shard"
@@ -65,6 +66,7 @@ func (p picture) verify(ctx context.Context, gid shard.GID) (shards []api.Verifi
 	replicas := p.holders(gid)
 	high, alike := uint64(0), true
 	pinning, cancel := firstPart(ctx, 0.25)
+	defer time.AfterFunc(group.PinWait, cancel).Stop()
 	p.each(replicas, func(r *pinned) { r.pin, r.index, r.err = p.n.peers.Pin(pinning, r.node, gid) })
 	cancel()
 	for _, r := range replicas {

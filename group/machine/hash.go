@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -75,37 +76,38 @@ func (h *Hasher) begin(kind byte) {
 // stands for, and be free of faults, before the sums are believed.
 func (h *Hasher) Step(r Reader, maxBytes int) (bytes int, done bool) {
 	for h.kind != 0 && bytes < maxBytes {
-		var last []byte
+		var next []byte // the row to go on from; nil = none of this kind
 		r.Scan([]byte{h.kind}, h.from, func(row, value []byte) bool {
-			if h.behind(row) {
-				last = nil
+			switch {
+			case len(row) < prefixLen:
+				return true
+			case h.behind(row):
+				return false
+			case !h.view.holds(copyOf(row)): // of a copy that left, however large
+				next = above(row[:prefixLen])
 				return false
 			}
 			h.add(row, value)
-			last = append(last[:0], row...)
-			bytes += len(row) + len(value)
-			return bytes < maxBytes
+			if bytes += len(row) + len(value); bytes >= maxBytes {
+				next = append(slices.Clone(row), 0) // the least row above it
+			}
+			return next == nil
 		})
-		if bytes >= maxBytes && last != nil {
-			h.from = append(last, 0) // the least row above it
-			break
+		if h.from = next; next == nil {
+			h.next()
 		}
-		h.next()
 	}
 	return bytes, h.kind == 0
 }
 
 // behind says whether a row, and all after it, lie behind the range.
 func (h *Hasher) behind(row []byte) bool {
-	if len(row) < prefixLen {
-		return false
-	}
-	if s := shard.ID(binary.BigEndian.Uint16(row[1:])); s != h.last || h.first != h.last {
+	s, birth := copyOf(row)
+	if s != h.last || h.first != h.last {
 		return s > h.last
 	}
 	// Of one shard the part ends it, unless the row is of a copy that left.
-	held := binary.BigEndian.Uint64(row[3:]) == h.view.Shard(h.last).Birth
-	return held && h.kind == dataRow && h.outside(row[prefixLen:]) > 0
+	return h.view.holds(s, birth) && h.kind == dataRow && h.outside(row[prefixLen:]) > 0
 }
 
 // outside says whether a key's place lies before (-1) or behind (1) the part.
@@ -122,16 +124,10 @@ func (h *Hasher) outside(place []byte) int {
 	return 0
 }
 
-// add takes a row into the sum of its shard; rows of copies that left, and those
-// of other parts, are none of it.
+// add takes a row into the sum of its shard; those of other parts are none of it.
 func (h *Hasher) add(row, value []byte) {
-	if len(row) < prefixLen {
-		return
-	}
-	i := int(binary.BigEndian.Uint16(row[1:])) - int(h.first)
-	if i < 0 || i >= len(h.sums) || h.hashes[i] == nil || binary.BigEndian.Uint64(row[3:]) != h.view.shards[h.sums[i].Shard].birth {
-		return
-	}
+	s, _ := copyOf(row)
+	i := int(s - h.first)
 	place := row[prefixLen:]
 	if h.kind == dataRow && h.outside(place) != 0 {
 		return

@@ -129,9 +129,15 @@ func births(r Seeker, kind byte, fn func(s shard.ID, birth uint64, first []byte)
 		if len(row) < prefixLen {
 			return nil
 		}
-		fn(shard.ID(binary.BigEndian.Uint16(row[1:])), binary.BigEndian.Uint64(row[3:]), row)
+		s, birth := copyOf(row)
+		fn(s, birth, row)
 		return above(row[:prefixLen])
 	})
+}
+
+// copyOf returns which copy of which shard a row of at least prefixLen bytes belongs to.
+func copyOf(row []byte) (s shard.ID, birth uint64) {
+	return shard.ID(binary.BigEndian.Uint16(row[1:])), binary.BigEndian.Uint64(row[3:])
 }
 
 // above returns the least row above all that begin with prefix, nil if there is
