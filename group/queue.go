@@ -206,9 +206,9 @@ func (q *queue) landed(commands int, took time.Duration, telling bool) {
 		wait := min(gatherFactor*took, gatherBound)
 		if busy {
 			wait = min(busyGather*took, busyBound)
-		}
-		if busy && q.want > 1 { // a lone client has nobody to wait for
-			q.want = max(q.want, int(q.usual))
+			if q.want > 1 { // a lone client has nobody to wait for
+				q.want = max(q.want, int(q.usual))
+			}
 		}
 		if q.timer == nil {
 			q.timer = time.AfterFunc(wait, q.gathered)
