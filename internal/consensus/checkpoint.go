@@ -37,7 +37,7 @@ func (r *Replica) checkpoints() {
 			}
 		}
 		if idle {
-			r.journal.recent.clear()
+			r.journal.recent.shrink()
 		}
 	}
 }

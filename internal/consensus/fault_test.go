@@ -20,6 +20,7 @@ type faulty struct {
 	raft.LogStore
 	failures atomic.Int32  // so many appends fail, every third
 	appends  atomic.Int32  // counts them
+	reads    atomic.Int32  // counts the entries that were read
 	refuses  atomic.Bool   // every append fails
 	keepTail atomic.Int32  // so many truncations fail
 	fired    atomic.Int32  // so many faults were met
@@ -56,6 +57,7 @@ func (f *faulty) DeleteRange(lo, hi uint64) error {
 }
 
 func (f *faulty) GetLog(i uint64, l *raft.Log) error {
+	f.reads.Add(1)
 	if i == f.hold.Load() {
 		f.fired.Add(1)
 		<-f.hang

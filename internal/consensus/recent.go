@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"sort"
 	"sync"
 
@@ -51,11 +52,17 @@ func (c *recent) add(logs []*raft.Log) {
 	c.logs = c.logs[drop:]
 }
 
-// clear frees all of it; the files have it too.
-func (c *recent) clear() {
+// shrink frees all but the newest entry, whose term an idle leader looks up for each append;
+// the files have the others too.
+func (c *recent) shrink() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.logs, c.bytes = nil, 0
+	if len(c.logs) == 0 {
+		return
+	}
+	newest := *c.logs[len(c.logs)-1]
+	newest.Data = slices.Clone(newest.Data) // or the whole call that brought it would stay
+	c.logs, c.bytes = []*raft.Log{&newest}, sizeOf(&newest)
 }
 
 // remove forgets what lies in [lo, hi], a prefix or a suffix of the log.

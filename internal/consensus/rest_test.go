@@ -122,6 +122,27 @@ func TestIdleGroupAnswersAtOnce(t *testing.T) {
 	})
 }
 
+// If this fails, an idle leader reads its log from the disk for every append, or keeps all
+// of its cache.
+func TestIdleLeaderReadsNoFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		faults := w.withFaults()
+		l := w.form("a", "b", "c")
+		w.propose(l, "x")
+		w.propose(l, "y")
+		pass(3 * l.c.Timing.IdleSnapshot)
+		reads := &faults[l.c.ID].reads
+		before := reads.Load()
+		if pass(time.Second); reads.Load() != before {
+			t.Errorf("%d entries read in a second", reads.Load()-before)
+		}
+		if l.journal.recent.get(l.raft.LastIndex()-1) != nil {
+			t.Error("the cache has more than the newest entry")
+		}
+	})
+}
+
 // If this fails, each entry costs both followers an append, or a write waits for one that
 // rests though the other is gone.
 func TestSpareFollowerRests(t *testing.T) {
