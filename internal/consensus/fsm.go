@@ -19,6 +19,10 @@ import (
 // larger than the entries that they come from, and are written faster.
 const writtenPart = 2
 
+// calmSnapshot is after how long half of SnapshotBytes are enough for a checkpoint, which then
+// takes half as long. Where they come sooner, more and smaller tables would cost too much to merge.
+const calmSnapshot = 4 * time.Second
+
 // notApplied is the result of an entry that this replica, having failed,
 // did not apply though it is committed.
 type notApplied struct{}
@@ -42,6 +46,7 @@ type applier struct {
 
 	bounds       Bounds
 	limits       Bounds        // of the next checkpoint, drawn anew after each
+	calm         time.Time     // from when half of their bytes are enough
 	sinceEntries atomic.Uint64 // applied since the last checkpoint
 	sinceBytes   atomic.Int64
 	dirty, full  chan struct{} // woken when they grow, and pass their limits
@@ -66,6 +71,7 @@ func (a *applier) drawLimits() {
 		SnapshotEntries: uint64(math.Ceil(part * float64(b.SnapshotEntries))),
 		SnapshotBytes:   int64(part * float64(b.SnapshotBytes)),
 	}
+	a.calm = time.Now().Add(time.Duration(part * float64(calmSnapshot)))
 }
 
 func (a *applier) meta() Meta { return *a.now.Load() }
@@ -164,7 +170,7 @@ func (a *applier) apply(results []any, bytes int64) {
 	n := a.sinceEntries.Add(uint64(len(a.entries)))
 	size := a.sinceBytes.Add(bytes)
 	wake.Poke(a.dirty)
-	if n >= a.limits.SnapshotEntries || size >= a.limits.SnapshotBytes {
+	if n >= a.limits.SnapshotEntries || size >= a.limits.SnapshotBytes || size >= a.limits.SnapshotBytes/2 && start.After(a.calm) {
 		wake.Poke(a.full)
 	}
 }
