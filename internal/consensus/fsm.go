@@ -167,12 +167,21 @@ func (a *applier) apply(results []any, bytes int64) {
 	if w, ok := a.machine.(Writer); ok {
 		bytes = max(bytes, w.Written()/writtenPart)
 	}
-	n := a.sinceEntries.Add(uint64(len(a.entries)))
-	size := a.sinceBytes.Add(bytes)
+	a.sinceEntries.Add(uint64(len(a.entries)))
+	a.sinceBytes.Add(bytes)
 	wake.Poke(a.dirty)
-	if n >= a.limits.SnapshotEntries || size >= a.limits.SnapshotBytes || size >= a.limits.SnapshotBytes/2 && start.After(a.calm) {
+	if a.due(start) {
 		wake.Poke(a.full)
 	}
+}
+
+// due says whether the next checkpoint's limits are reached.
+func (a *applier) due(now time.Time) bool {
+	bytes := a.limits.SnapshotBytes
+	if now.After(a.calm) {
+		bytes /= 2
+	}
+	return a.sinceEntries.Load() >= a.limits.SnapshotEntries || a.sinceBytes.Load() >= bytes
 }
 
 // enough says whether so much was applied that a checkpoint is worth a small table of the
