@@ -50,17 +50,24 @@ func Comparable(index uint64) uint64 {
 // that of all, else at the next comparable one.
 type pins struct {
 	mu     sync.Mutex
-	views  map[string]*store.View
-	timers map[string]*time.Timer
+	byName map[string]*pin
 	closed bool // nothing is pinned any more
+}
+
+// pin is a view that waits for its comparison.
+type pin struct {
+	view  *store.View
+	swept <-chan struct{} // closed once rows were swept that it may keep on the disk
+	aged  *time.Timer
 }
 
 // Pin keeps everything from this replica's applied index on readable and
 // returns a name for it and the index.
 func (g *Group) Pin() (name string, index uint64, err error) {
+	swept := g.swept.Next()
 	v := g.store.Hold()
 	if err = g.answer(v.Err()); err == nil {
-		if name = rand.Text(); g.pins.add(name, v) {
+		if name = rand.Text(); g.pins.add(name, &pin{view: v, swept: swept}) {
 			return name, v.Index(), nil
 		}
 		err = errPinned
@@ -69,45 +76,44 @@ func (g *Group) Pin() (name string, index uint64, err error) {
 	return "", 0, err
 }
 
-func (p *pins) add(name string, v *store.View) bool {
+func (p *pins) add(name string, pinned *pin) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || len(p.views) >= maxPins {
+	if p.closed || len(p.byName) >= maxPins {
 		return false
 	}
-	if p.views == nil {
-		p.views, p.timers = make(map[string]*store.View), make(map[string]*time.Timer)
+	if p.byName == nil {
+		p.byName = make(map[string]*pin)
 	}
-	p.views[name] = v
-	p.timers[name] = time.AfterFunc(pinAge, func() {
-		if v := p.take(name); v != nil {
-			v.Close()
+	p.byName[name] = pinned
+	pinned.aged = time.AfterFunc(pinAge, func() {
+		if p.take(name) != nil {
+			pinned.view.Close()
 		}
 	})
 	return true
 }
 
-// take removes a pin and returns its view, nil if it is not there.
-func (p *pins) take(name string) *store.View {
+// take removes a pin and returns it, nil if it is not there.
+func (p *pins) take(name string) *pin {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v := p.views[name]
-	if v != nil {
-		p.timers[name].Stop()
-		delete(p.views, name)
-		delete(p.timers, name)
+	pinned := p.byName[name]
+	if pinned != nil {
+		pinned.aged.Stop()
+		delete(p.byName, name)
 	}
-	return v
+	return pinned
 }
 
 func (p *pins) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for name, v := range p.views {
-		p.timers[name].Stop()
-		v.Close()
+	for _, pinned := range p.byName {
+		pinned.aged.Stop()
+		pinned.view.Close()
 	}
-	p.views, p.timers, p.closed = nil, nil, true
+	p.byName, p.closed = nil, true
 }
 
 // ShardHash is the content of a shard on one replica at one log index.
@@ -123,17 +129,17 @@ type ShardHash struct {
 // Comparable one above it, and hashes what it held of each shard then. A leader
 // lengthens its log up to there. The pin is let go.
 func (g *Group) Hashes(ctx context.Context, pin string, index uint64) ([]ShardHash, error) {
-	return g.hashes(ctx, pin, index, Span{Last: shard.MaxShards - 1}, func(int, time.Duration) bool { return ctx.Err() == nil })
+	return g.hashes(ctx, pin, index, Span{Last: shard.MaxShards - 1}, func(int, time.Duration, <-chan struct{}) {})
 }
 
 // hashes is Hashes for a span. After each step of work it tells pace what it
-// took, and goes on if that returns true.
-func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span, pace func(bytes int, took time.Duration) bool) (list []ShardHash, err error) {
+// took; pace may wait, until swept is closed at most.
+func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span, pace func(bytes int, took time.Duration, swept <-chan struct{})) (list []ShardHash, err error) {
 	pinned := g.pins.take(pin)
 	if pinned == nil {
 		return nil, errNoPin
 	}
-	defer pinned.Close()
+	defer pinned.view.Close()
 	if err := g.reach(ctx, index); err != nil {
 		return nil, err
 	}
@@ -143,7 +149,7 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 		return nil, err
 	}
 	defer v.Close()
-	pinned.Close() // v stands alone, and what the pin holds is in memory
+	pinned.view.Close() // v stands alone, and what the pin holds is in memory
 	view, err := machine.LoadView(g.cfg.Machine, v)
 	if err = errors.Join(err, v.Err()); err != nil {
 		return nil, g.check(err)
@@ -152,7 +158,7 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 	for done := false; !done; begun = time.Now() {
 		var n int
 		n, done = h.Step(v, hashStep)
-		if !pace(n, time.Since(begun)) {
+		if pace(n, time.Since(begun), pinned.swept); ctx.Err() != nil {
 			return nil, errors.Join(ctx.Err(), g.ctx.Err())
 		}
 	}

@@ -17,27 +17,15 @@ type Span struct {
 	Part        machine.Part
 }
 
-// HashSpan is Hashes for a span of shards, at the rate of the node's Throttle, or at once
-// from when its view keeps swept rows on the disk. What it returns is remembered for a
-// while: see Condemn.
+// HashSpan is Hashes for a span of shards, at the rate of the node's Throttle until a sweep
+// ends: the disk space waits for it then. What it returns is remembered for a while: see Condemn.
 func (g *Group) HashSpan(ctx context.Context, pin string, index uint64, span Span) ([]ShardHash, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)() // Close waits for open views
-	paced, hurry := context.WithCancel(ctx)
-	defer hurry()
-	swept := g.swept.Next()
-	go func() {
-		select {
-		case <-swept:
-			hurry()
-		case <-paced.Done():
-		}
-	}()
-	list, err := g.hashes(ctx, pin, index, span, func(bytes int, took time.Duration) bool {
+	list, err := g.hashes(ctx, pin, index, span, func(bytes int, took time.Duration, swept <-chan struct{}) {
 		g.cfg.Compare.Read(bytes)
-		g.cfg.Compare.Throttle.pay(paced, bytes, took)
-		return ctx.Err() == nil
+		g.cfg.Compare.Throttle.pay(ctx, bytes, took, swept)
 	})
 	if err == nil {
 		g.told.add(statement{pin, index, list})

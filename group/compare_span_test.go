@@ -4,11 +4,13 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/sim"
+	"shardkv/store"
 )
 
 // If this fails, the disk space of shards that left comes back only when a comparison that
@@ -26,7 +28,10 @@ func TestSweepHurriesComparison(t *testing.T) {
 	must(t, err)
 	done := make(chan []ShardHash, 1)
 	go func() {
-		list, _ := g.HashSpan(t.Context(), pin, index, Span{Last: testShards - 1})
+		list, err := g.HashSpan(t.Context(), pin, index, Span{Last: testShards - 1})
+		if err != nil && !t.Failed() {
+			t.Error(err)
+		}
 		done <- list
 	}()
 	w.await("its first step", read.Load)
@@ -40,8 +45,31 @@ func TestSweepHurriesComparison(t *testing.T) {
 	}
 }
 
+// If this fails, a pin that nobody comes for keeps disk space for long, or verify loses those
+// of all replicas by waiting for one that is silent.
+func TestPinWaitsForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := store.Open(store.Config{Dir: t.TempDir()})
+		must(t, err)
+		defer func() { must(t, s.Close()) }()
+		var p pins
+		defer p.close()
+		for wait, want := range map[time.Duration]bool{PinWait + time.Second: true, 30 * time.Second: false} {
+			p.add("pin", &pin{view: s.Hold()})
+			<-time.After(wait)
+			pinned := p.take("pin")
+			if pinned != nil {
+				pinned.view.Close()
+			}
+			if there := pinned != nil; there != want {
+				t.Errorf("there after %v: %v", wait, there)
+			}
+		}
+	})
+}
+
 // If this fails, shards that have grown since a pass began, or that a new leader has yet to
-// count, are compared in pieces that take too long ever to end.
+// count, share a piece, which takes too long ever to end.
 func TestSpansFollowTheCounts(t *testing.T) {
 	g := &Group{}
 	m := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(testShards)})

@@ -182,7 +182,7 @@ func TestSpansCoverAll(t *testing.T) {
 		for _, s := range spans {
 			pin, index, err := g.Pin()
 			must(t, err)
-			list, err := g.hashes(t.Context(), pin, index, s, func(int, time.Duration) bool { return true })
+			list, err := g.hashes(t.Context(), pin, index, s, func(int, time.Duration, <-chan struct{}) {})
 			must(t, err)
 			for _, h := range list {
 				keys, lanes = keys+h.Keys, lanes+h.Lanes
@@ -219,8 +219,8 @@ func TestThrottle(t *testing.T) {
 	var a Throttle
 	begun := time.Now()
 	for range 4 { // two replicas share it
-		a.pay(t.Context(), readRate/20, 0)
-		a.pay(t.Context(), 0, 50*time.Millisecond/readRest)
+		a.pay(t.Context(), readRate/20, 0, nil)
+		a.pay(t.Context(), 0, 50*time.Millisecond/readRest, nil)
 	}
 	if took := time.Since(begun); took < 350*time.Millisecond {
 		t.Errorf("what costs 400 ms took %v", took)
@@ -232,10 +232,10 @@ func TestThrottleGivesBack(t *testing.T) {
 	var a Throttle
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	a.pay(ctx, 3600*readRate, 0)
+	a.pay(ctx, 3600*readRate, 0, nil)
 	ctx, cancel = context.WithTimeout(t.Context(), waitBound)
 	defer cancel()
-	if a.pay(ctx, 1, 0); ctx.Err() != nil {
+	if a.pay(ctx, 1, 0, nil); ctx.Err() != nil {
 		t.Error("the next one waits for what was given up")
 	}
 }

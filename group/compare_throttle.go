@@ -46,9 +46,9 @@ func (t *Throttle) enter(ctx context.Context) bool {
 func (t *Throttle) leave() { <-t.turn }
 
 // pay is told after each step how many bytes it read and how long it took, and waits
-// until the node has kept to its bounds, or ctx ends. What was left of the wait is then
-// taken back: nobody else should wait for a comparison that was given up.
-func (t *Throttle) pay(ctx context.Context, bytes int, took time.Duration) {
+// until the node has kept to its bounds, ctx ends or hurry is closed. What was left of the
+// wait is then taken back: nobody else should wait for it.
+func (t *Throttle) pay(ctx context.Context, bytes int, took time.Duration, hurry <-chan struct{}) {
 	price := max(time.Duration(bytes)*time.Second/readRate, took*readRest)
 	t.mu.Lock()
 	if now := time.Now(); t.free.Before(now) {
@@ -58,8 +58,14 @@ func (t *Throttle) pay(ctx context.Context, bytes int, took time.Duration) {
 	due := t.free
 	debt := time.Until(due)
 	t.mu.Unlock()
-	if debt < readDebt || sleep(ctx, debt) {
+	if debt < readDebt {
 		return
+	}
+	select {
+	case <-time.After(debt):
+		return
+	case <-ctx.Done():
+	case <-hurry:
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,6 +14,10 @@ import (
 // MaxParts bounds the parts into which the keys of a shard may be cut.
 const MaxParts = 1 << 15
 
+// skipBytes is how much of copies that left is read before the rest of one is skipped: small
+// ones cost less than to begin reading anew.
+const skipBytes = 64 << 10
+
 // Part is one of Of equal parts of a shard's keys in walking order, counted
 // from 0. The dedup table belongs to part 0. The zero value is the whole shard.
 type Part struct{ Num, Of int }
@@ -36,8 +40,8 @@ type Sum struct {
 }
 
 // Hasher sums up a range of shards, step by step, since they may be large. Rows of
-// one kind are read in one go, for to begin reading costs more than an empty
-// shard.
+// one kind are read in one go, up to a large copy that left, for to begin reading
+// costs more than an empty shard.
 type Hasher struct {
 	view        *View
 	first, last shard.ID
@@ -77,17 +81,20 @@ func (h *Hasher) begin(kind byte) {
 func (h *Hasher) Step(r Reader, maxBytes int) (bytes int, done bool) {
 	for h.kind != 0 && bytes < maxBytes {
 		var next []byte // the row to go on from; nil = none of this kind
+		dead := 0
 		r.Scan([]byte{h.kind}, h.from, func(row, value []byte) bool {
 			switch {
 			case len(row) < prefixLen:
-				return true
 			case h.behind(row):
 				return false
-			case !h.view.holds(copyOf(row)): // of a copy that left, however large
+			case h.view.holds(copyOf(row)):
+				h.add(row, value)
+			case dead >= skipBytes:
 				next = above(row[:prefixLen])
 				return false
+			default:
+				dead += len(row) + len(value)
 			}
-			h.add(row, value)
 			if bytes += len(row) + len(value); bytes >= maxBytes {
 				next = append(slices.Clone(row), 0) // the least row above it
 			}
