@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"shardkv/group"
 	"shardkv/internal/shard"
@@ -66,7 +65,8 @@ func (p picture) verify(ctx context.Context, gid shard.GID) (shards []api.Verifi
 	replicas := p.holders(gid)
 	high, alike := uint64(0), true
 	pinning, cancel := firstPart(ctx, 0.25)
-	defer time.AfterFunc(group.PinWait, cancel).Stop()
+	defer cancel()
+	pinning, cancel = context.WithTimeout(pinning, group.PinWait)
 	p.each(replicas, func(r *pinned) { r.pin, r.index, r.err = p.n.peers.Pin(pinning, r.node, gid) })
 	cancel()
 	for _, r := range replicas {
