@@ -36,6 +36,7 @@ func FuzzChange(f *testing.F) {
 	for _, seed := range []string{
 		`{"gids":[3]}`, `{"gids":[1,2]}`, `{"shard":3,"to":1}`, `{"gids":[3],"expect":2,"dry_run":true,"request_id":"x"}`,
 		`{"gids":[3],"gids":[1]}`, `{"GIDS":[3]}`, `{"gids":[1e0]}`, `{"gids":null}`, `null`, `[]`, `"`, "\xff", strings.Repeat("[", 10000),
+		`{"` + strings.Repeat("\xb5", 1000) + `":1}`,
 	} {
 		f.Add("join", seed)
 		f.Add("leave", seed)

@@ -141,8 +141,16 @@ func fail(w http.ResponseWriter, err error) {
 	} else if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		status = http.StatusServiceUnavailable
 	}
-	send(w, status, failureBody{oneLine(err.Error())})
+	text := oneLine(err.Error())
+	if (status == http.StatusBadRequest || status == http.StatusNotFound) && len(text) > maxRefusal {
+		text = strings.ToValidUTF8(text[:maxRefusal-len("…")], "") + "…"
+	}
+	send(w, status, failureBody{text})
 }
+
+// maxRefusal bounds, in bytes, an error that may quote the request: the precision of a format
+// counts characters, which take several.
+const maxRefusal = 500
 
 type failureBody struct {
 	Error string `json:"error"`
