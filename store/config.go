@@ -11,7 +11,7 @@ import (
 // above refuse keys and values long before.
 const (
 	MaxRowKey   = 60_000      // bytes; Badger's own limit is 65,000
-	MaxRowValue = 1<<20 - 1   // bytes; from 1 MiB on Badger would use its value log
+	MaxRowValue = 1<<20 - 1   // bytes
 	MaxEntry    = 1280 * 1024 // bytes of rows that one entry may write and still fit after Full() == false
 	entryRows   = 8192        // rows, likewise; more are committed in parts
 
@@ -34,8 +34,9 @@ const (
 	tableBytes     = 16 << 20 // of a table that a merge makes
 	rowOverhead    = 32       // bytes that a row takes in a table beside its own: version, header, index
 
-	// Of Badger's own memtable and value log, which stay empty: the least it takes.
-	unusedMemtable = 7 << 20
+	// Of Badger's own memtable and value log, which stay empty. The memtable is in the heap all
+	// the same, and the garbage collector lets as much garbage grow as there is in the heap.
+	unusedMemtable = 128 << 10
 	valueLogBytes  = 1 << 20
 )
 

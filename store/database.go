@@ -66,7 +66,7 @@ func badgerOptions(dir string, c Config) badger.Options {
 		WithCompression(options.None). // values are the users'; and a mapped block needs no copy
 		WithBlockCacheSize(0).         // it counts a mapped block as the rest of its table, and holds three
 		WithIndexCacheSize(0).
-		WithValueThreshold(MaxRowValue + 1). // everything stays in the tables
+		WithValueThreshold(unusedMemtable / 10). // it must fit, though no value goes that way
 		WithValueLogFileSize(valueLogBytes).
 		WithChecksumVerificationMode(options.OnBlockRead).
 		WithMetricsEnabled(false).
