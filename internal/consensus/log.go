@@ -78,6 +78,8 @@ type entryLog struct {
 	held      string // path of heldFile; "" = a sealed tail stays
 	// cut says how far a log that ends at last may be cut, at most to hi; nil = to hi.
 	cut func(hi, last uint64) uint64
+	// passed says up to where the machine and the followers have the log; nil = unknown.
+	passed func() uint64
 
 	syncing  *syncing
 	ahead    func([]*raft.Log) bool         // says whether entries may be sent while they are synced; nil = never
@@ -188,6 +190,9 @@ func (e *entryLog) StoreLogs(logs []*raft.Log) error {
 	}
 	failpoint.Hit("consensus.append.after")
 	e.truncated = false
+	if e.passed != nil {
+		e.recent.remove(0, max(e.passed(), 1)-1) // the next append names the term of that one
+	}
 	e.recent.add(logs)
 	e.weights.add(logs)
 	if e.appended != nil {

@@ -143,6 +143,38 @@ func TestIdleLeaderReadsNoFile(t *testing.T) {
 	})
 }
 
+// If this fails, each replica holds megabytes of entries that nobody reads again, or replication
+// reads from the disk what it has just written.
+func TestCacheKeepsWhatIsStillRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		faults := w.withFaults()
+		l := w.form("a", "b", "c")
+		w.propose(l, "first")
+		w.same("first")
+		reads := func() (n int64) {
+			for _, f := range faults {
+				n += int64(f.reads.Load())
+			}
+			return n
+		}
+		before := reads()
+		for range 10 * spareLag {
+			w.propose(l, "x")
+			pass(time.Millisecond)
+		}
+		if n := reads() - before; n != 0 {
+			t.Errorf("%d entries were read from files", n)
+		}
+		for id := range faults {
+			r := w.replicas[id]
+			if r.journal.recent.get(r.raft.LastIndex()-4*spareLag) != nil {
+				t.Errorf("%s still holds an entry that all have applied", id)
+			}
+		}
+	})
+}
+
 // If this fails, each entry costs both followers an append, or a write waits for one that
 // rests though the other is gone.
 func TestSpareFollowerRests(t *testing.T) {
