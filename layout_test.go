@@ -38,6 +38,7 @@ var libraries = map[string][]string{
 	"google.golang.org/grpc":                {"internal/transport"},
 	"github.com/tidwall/redcon":             {"internal/resp"},
 	"github.com/prometheus/client_golang":   {""},
+	"github.com/prometheus/procfs":          {"internal/procs"},
 	"golang.org/x/sys":                      {""},
 	"github.com/anishathalye/porcupine":     {"internal/chaos/history"},
 }

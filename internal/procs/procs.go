@@ -5,7 +5,8 @@
 // hand over to each other without waking threads, which saves a quarter of the CPU that a
 // command costs. But whoever waits for the disk in a system call keeps that processor, for
 // 20 ms at worst, and who computes for long shares it. So both say so by Spread, and the
-// log is written asynchronously (internal/consensus, direct).
+// log is written asynchronously (internal/consensus, direct). With one processor it also
+// keeps off a core for which others queue while the next stands idle (crowd).
 //
 // It must not know what the process does.
 package procs
@@ -132,6 +133,8 @@ func follow(ctx context.Context, monitor *monitor) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	var seen load
+	var cores crowd
+	defer cores.forget()
 	for cpu, faults, at := usage(); ; cpu, faults, at = usage() {
 		want := many
 		select {
@@ -149,11 +152,13 @@ func follow(ctx context.Context, monitor *monitor) {
 				if want = 1; used < idle {
 					next = wake.Together(idleEvery)
 				}
+				cores.look(used)
 			}
 			tick.Reset(next)
 		}
 		runtime.GOMAXPROCS(want) // costs nothing where it is so
 		single.Store(want == 1)
 		monitor.rest(want == 1)
+		cores.keepOff(want == 1)
 	}
 }

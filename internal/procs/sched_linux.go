@@ -13,19 +13,25 @@ import (
 // services of their own. What the operator has chosen stays; what the kernel
 // refuses is left out.
 func letOthersFinish() {
-	for changed := true; changed; { // threads begun meanwhile inherit either
+	changeThreads(func(id int) bool {
+		attr, err := unix.SchedGetAttr(id, 0)
+		if err != nil || attr.Policy != unix.SCHED_NORMAL {
+			return false
+		}
+		attr.Policy = unix.SCHED_BATCH
+		return unix.SchedSetAttr(id, attr, 0) == nil
+	})
+}
+
+// changeThreads calls change with each thread of the process, until it has changed none:
+// threads that begin meanwhile inherit the old or the new.
+func changeThreads(change func(id int) (changed bool)) {
+	for changed := true; changed; {
 		changed = false
 		for _, thread := range threads() {
-			id, err := strconv.Atoi(thread)
-			if err != nil {
-				continue
+			if id, err := strconv.Atoi(thread); err == nil && change(id) {
+				changed = true
 			}
-			attr, err := unix.SchedGetAttr(id, 0)
-			if err != nil || attr.Policy != unix.SCHED_NORMAL {
-				continue
-			}
-			attr.Policy = unix.SCHED_BATCH
-			changed = unix.SchedSetAttr(id, attr, 0) == nil || changed
 		}
 	}
 }

@@ -11,3 +11,11 @@ func restMonitor() *monitor { return nil }
 func (*monitor) rest(bool) {}
 
 func awaitPoll() {}
+
+type crowd struct{}
+
+func (*crowd) look(float64) {}
+
+func (*crowd) keepOff(bool) {}
+
+func (*crowd) forget() {}
