@@ -2,6 +2,7 @@ package procs
 
 import (
 	"os"
+	"runtime"
 	"strconv"
 	"testing"
 	"time"
@@ -23,7 +24,7 @@ func TestCrowded(t *testing.T) {
 		{"both full", map[int]float64{0: 0, 1: 0}, 0.33, none},
 		{"alone on a host", map[int]float64{0: 1, 1: 0.2, 2: 1, 3: 1}, 0.75, none},
 		{"beside a busy program", map[int]float64{4: 1, 5: 0.7, 6: 0}, 0.3, 6},
-		{"one core is allowed", map[int]float64{3: 0}, 0.33, none},
+		{"one core", map[int]float64{3: 0}, 0.33, none},
 		{"nothing is known", nil, 0.33, none},
 	} {
 		got, ok := crowded(c.idle, c.used)
@@ -36,74 +37,92 @@ func TestCrowded(t *testing.T) {
 	}
 }
 
-// If this fails, a process stays off a core for good, or takes one that its operator has
-// denied it. On a single core there is nothing to keep off.
-func TestKeepOff(t *testing.T) {
-	var usual unix.CPUSet
-	if err := unix.SchedGetaffinity(os.Getpid(), &usual); err != nil {
-		t.Fatal(err)
+// giveCores has all threads use those cores.
+func giveCores(to unix.CPUSet) {
+	seen := map[int]bool{}
+	changeThreads(func(id int) bool {
+		first := !seen[id]
+		seen[id] = true
+		return unix.SchedSetaffinity(id, &to) == nil && first
+	})
+}
+
+// crowdCore has c look for long enough at a machine of which that core is never idle, and
+// the others always.
+func crowdCore(c *crowd, core int) {
+	for range 60 { // crowdChance leaves it a chance of 1 in 10^13 to do nothing
+		c.idleShares(time.Now().Add(-time.Hour))
+		for other := range c.idle {
+			if other != core {
+				c.idle[other] -= time.Hour.Seconds()
+			}
+		}
+		before := c.until
+		if c.look(0.3); c.until != before {
+			break
+		}
 	}
-	first := 0
+	c.keepOff(true)
+}
+
+// If this fails, a process stays on a crowded core, stays off one for good, or takes one
+// that its operator has denied it. On a large machine, or a part of one, it keeps all.
+func TestKeepOff(t *testing.T) {
+	defer giveCores(coresOf(os.Getpid()))
+	var every, only unix.CPUSet
+	every.Fill()
+	giveCores(every)
+	usual, first := coresOf(os.Getpid()), 0
 	for !usual.IsSet(first) {
 		first++
 	}
-	narrow, only := usual, unix.CPUSet{}
-	if only.Set(first); usual.Count() > 1 {
+	only.Set(first)
+	var probe crowd
+	probe.idleShares(time.Now())
+	narrow := usual
+	if n := usual.Count(); n > 1 && n == len(probe.idle) && runtime.NumCPU() <= crowdCores {
 		narrow.Clear(first)
 	}
-	give := func(to unix.CPUSet) {
-		changeThreads(func(id int) bool {
-			var has unix.CPUSet
-			return unix.SchedGetaffinity(id, &has) == nil && has != to && unix.SchedSetaffinity(id, &to) == nil
-		})
-	}
-	defer give(usual)
 	expect := func(when string, want unix.CPUSet) {
 		t.Helper()
 		for _, thread := range threads() {
-			var has unix.CPUSet
-			if id, _ := strconv.Atoi(thread); unix.SchedGetaffinity(id, &has) == nil && has != want {
+			id, _ := strconv.Atoi(thread)
+			if has := coresOf(id); has.Count() > 0 && has != want {
 				t.Fatalf("%s: thread %d has cores %b, want %b", when, id, has[0], want[0])
 			}
 		}
 	}
-	const busy = 0.5
 	for name, step := range map[string]struct {
 		do   func(*crowd)
 		want unix.CPUSet
 	}{
-		"still crowded":       {func(c *crowd) { c.leave(first, time.Now()); c.keepOff(true) }, narrow},
+		"still crowded":       {func(c *crowd) { crowdCore(c, first) }, narrow},
 		"several processors":  {func(c *crowd) { c.keepOff(false) }, usual},
 		"one processor again": {func(c *crowd) { c.keepOff(false); c.keepOff(true) }, narrow},
-		"crowded here":        {func(c *crowd) { c.leave(first+1, time.Now()); c.keepOff(true) }, usual},
+		"crowded here":        {func(c *crowd) { crowdCore(c, first+1) }, usual},
 		"idle":                {func(c *crowd) { c.look(0); c.keepOff(true) }, usual},
-		"time is up":          {func(c *crowd) { c.until = time.Now().Add(-time.Second); c.look(busy); c.keepOff(true) }, usual},
-		"the operator's":      {func(c *crowd) { give(only); c.forget() }, only},
+		"time is up":          {func(c *crowd) { c.until = time.Now().Add(-time.Second); c.look(0.3); c.keepOff(true) }, usual},
+		"the operator's":      {func(c *crowd) { giveCores(only); c.keepOff(false); crowdCore(new(crowd), first) }, only},
+		"without files":       {func(c *crowd) { withoutFiles(t, func() { c.keepOff(false) }); c.keepOff(false) }, usual},
 	} {
-		give(usual)
-		c := &crowd{usual: usual}
-		c.leave(first, time.Now())
-		c.keepOff(true)
+		giveCores(every)
+		c := new(crowd)
+		crowdCore(c, first)
 		expect("at first", narrow)
 		step.do(c)
 		expect(name, step.want)
 	}
 }
 
-// If this fails, no core is ever found crowded, or one that the process may not use.
-func TestIdleShares(t *testing.T) {
-	var c crowd
-	if c.look(0.5); len(c.idle) == 0 || !c.until.IsZero() {
-		t.Fatalf("after the first look: %d cores are known, one is avoided until %v", len(c.idle), c.until)
+// withoutFiles calls do while the process can open none.
+func withoutFiles(t *testing.T, do func()) {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
 	}
-	for core := range c.idle {
-		c.usual.Zero()
-		c.usual.Set(core)
-		c.idle[core] -= 900 // of the 1,000 s below
-		shares := c.idleShares(c.at.Add(1000 * time.Second))
-		if len(shares) != 1 || shares[core] < 0.89 || shares[core] > 0.99 {
-			t.Errorf("shares %v, want 0.9 of core %d", shares, core)
-		}
-		return
+	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Max: limit.Max}); err != nil {
+		t.Fatal(err)
 	}
+	defer unix.Setrlimit(unix.RLIMIT_NOFILE, &limit)
+	do()
 }

@@ -134,7 +134,7 @@ func follow(ctx context.Context, monitor *monitor) {
 	defer tick.Stop()
 	var seen load
 	var cores crowd
-	defer cores.forget()
+	defer cores.keepOff(false)
 	for cpu, faults, at := usage(); ; cpu, faults, at = usage() {
 		want := many
 		select {

@@ -24,14 +24,18 @@ func letOthersFinish() {
 }
 
 // changeThreads calls change with each thread of the process, until it has changed none:
-// threads that begin meanwhile inherit the old or the new.
-func changeThreads(change func(id int) (changed bool)) {
-	for changed := true; changed; {
-		changed = false
-		for _, thread := range threads() {
+// threads that begin meanwhile inherit the old or the new. done is false if they could not
+// be listed, as for want of a file descriptor.
+func changeThreads(change func(id int) (changed bool)) (done bool) {
+	for {
+		list, changed := threads(), false
+		for _, thread := range list {
 			if id, err := strconv.Atoi(thread); err == nil && change(id) {
 				changed = true
 			}
+		}
+		if !changed {
+			return len(list) > 0
 		}
 	}
 }

@@ -17,5 +17,3 @@ type crowd struct{}
 func (*crowd) look(float64) {}
 
 func (*crowd) keepOff(bool) {}
-
-func (*crowd) forget() {}
