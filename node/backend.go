@@ -24,7 +24,11 @@ var _ redis.Backend = backend{}
 type conn struct{ *router.Conn }
 
 func (c conn) Do(ctx context.Context, cmds []kv.Command, o redis.Options) []kv.Reply {
-	return c.Conn.Do(ctx, cmds, router.Options{Redirect: o.Redirect, ReadOnly: o.ReadOnly})
+	return c.Conn.Do(ctx, cmds, router.Options(o))
+}
+
+func (c conn) Start(ctx context.Context, cmd kv.Command, o redis.Options, ready func()) bool {
+	return c.Conn.Start(ctx, cmd, router.Options(o), ready)
 }
 
 func (b backend) Conn() redis.Conn { return conn{b.n.router.Conn()} }

@@ -1,141 +1,99 @@
 package socket
 
 import (
-	"runtime"
 	"sync"
-	"syscall"
 
 	"shardkv/internal/aio"
-	"shardkv/internal/procs"
 )
 
-const (
-	// maxShared is how many writes share a call, and maxSharedBytes how large each may be:
-	// together no more than maxCall.
-	maxShared      = 64
-	maxSharedBytes = maxCall / maxShared
-	// leastShared is how many writes are worth the two calls that sharing takes.
-	leastShared = 3
-)
+// leastParts is how many writes are worth the two calls that sharing takes.
+const leastParts = 3
 
-// part is one write in a call of many.
-type part struct {
-	fd   uintptr
-	p    []byte // what is left to write
-	err  error
-	done chan struct{} // capacity 1
-}
-
-var parts = sync.Pool{New: func() any { return &part{done: make(chan struct{}, 1)} }}
-
-// batcher gathers the writes of a process. The goroutine of the first makes the call for all.
+// batcher makes the calls of a process that write to many sockets.
 type batcher struct {
 	mu      sync.Mutex
-	waiting []*part
+	context aio.Context   // 0 where the kernel has no such call, which then takes nothing
+	hold    func(uintptr) // add, made once
 
-	calling sync.Mutex // guards all below
-	context aio.Context
-	taken   []*part
-	writes  [maxShared]aio.Write
-	list    [maxShared]*aio.Write
-	events  [maxShared]aio.Event
+	parts  []Part
+	next   int // the first of them that has not been looked at
+	list   []*aio.Write
+	writes [MaxParts]aio.Write
+	events [MaxParts]aio.Event
 }
 
-// theBatcher is nil where the kernel has no such call.
-var theBatcher = sync.OnceValue(func() *batcher {
-	context, err := aio.Open(maxShared)
-	if err != nil {
-		return nil
-	}
-	return &batcher{context: context}
-})
+var theBatcher = sync.OnceValue(newBatcher)
 
-// WriteTogether is Write for one of many goroutines that were woken at once, each to write a
-// little to a socket of its own. While the process has one processor it lets the others go
-// first, and one system call writes for all. fd must stay open until it returns.
-func WriteTogether(fd uintptr, p []byte) (written int, err error) {
-	if !bare || !procs.Single() || theBatcher() == nil {
-		return Write(fd, p)
+func newBatcher() *batcher {
+	b := new(batcher)
+	b.hold = b.add
+	if context, err := aio.Open(MaxParts); err == nil {
+		b.context = context
 	}
-	return theBatcher().write(fd, p)
+	return b
 }
 
-func (b *batcher) write(fd uintptr, p []byte) (written int, err error) {
-	if len(p) == 0 || len(p) > maxSharedBytes {
-		return Write(fd, p)
+// WriteTogether writes to at most MaxParts sockets with one system call, as much as each takes
+// at once. What is left of a part then, which may be all, is the caller's to write in the usual
+// way; so it learns of errors too.
+func WriteTogether(parts []Part) {
+	if bare && len(parts) >= leastParts {
+		theBatcher().write(parts)
 	}
-	s := parts.Get().(*part)
-	s.fd, s.p = fd, p
-	b.join(s)
-	written, err = len(p)-len(s.p), s.err
-	s.p, s.err = nil, nil
-	parts.Put(s)
-	if err != nil && err != syscall.EINTR {
-		return written, err
-	}
-	n, err := Write(fd, p[written:]) // nothing, as a rule
-	return written + n, err
 }
 
-// join returns once s has had its turn. What is left of it then is its owner's to write.
-func (b *batcher) join(s *part) {
+func (b *batcher) write(parts []Part) {
 	b.mu.Lock()
-	before := len(b.waiting)
-	if before < maxShared {
-		b.waiting = append(b.waiting, s)
-	}
-	b.mu.Unlock()
-	switch {
-	case before == 0:
-		runtime.Gosched()
-		b.serve()
-	case before < maxShared:
-		<-s.done
-	}
+	defer b.mu.Unlock()
+	b.parts, b.next, b.list = parts, 0, b.list[:0]
+	b.holdRest()
+	b.parts = nil
 }
 
-// serve gives all that wait their turn. The caller's is the first.
-func (b *batcher) serve() {
-	b.calling.Lock()
-	defer b.calling.Unlock()
-	b.mu.Lock()
-	b.taken, b.waiting = b.waiting, b.taken[:0]
-	b.mu.Unlock()
-	if len(b.taken) >= leastShared {
+// holdRest makes the call from within Control of every socket: one that was closed meanwhile
+// would leave its descriptor, and so its reply, to the next client.
+func (b *batcher) holdRest() {
+	for b.next < len(b.parts) {
+		if b.next++; b.parts[b.next-1].To.Control(b.hold) == nil {
+			return
+		}
+	}
+	if len(b.list) > 0 {
 		b.call()
 	}
-	for _, s := range b.taken[1:] {
-		s.done <- struct{}{}
-	}
 }
 
-// call writes what was taken, as far as the kernel and the sockets take it.
+// add takes the descriptor of the part that was looked at last.
+func (b *batcher) add(fd uintptr) {
+	i := b.next - 1
+	b.writes[i] = aio.NewWrite(fd, b.parts[i].Left, 0)
+	b.writes[i].Tag = uint64(i)
+	b.list = append(b.list, &b.writes[i])
+	b.holdRest()
+}
+
+// call writes the list, as far as the kernel and the sockets take it.
 func (b *batcher) call() {
-	for i, s := range b.taken {
-		b.writes[i] = aio.NewWrite(s.fd, s.p, 0)
-		b.writes[i].Tag, b.list[i] = uint64(i), &b.writes[i]
-	}
-	left := b.context.SubmitNow(b.list[:len(b.taken)])
+	left := b.context.SubmitNow(b.list)
 	for wait := false; left > 0; wait = true { // Linux has ended them all; a sandbox may not have
 		n, err := b.context.Reap(b.events[:left], wait)
 		if err != nil {
-			b.giveUp(err)
+			b.giveUp()
 			return
 		}
 		for _, e := range b.events[:n] {
-			s := b.taken[e.Tag]
-			written, err := e.Outcome()
-			s.p, s.err = s.p[written:], err
+			written, _ := e.Outcome()
+			b.parts[e.Tag].Left = b.parts[e.Tag].Left[written:]
 		}
 		left -= n
 	}
 }
 
-// giveUp fails the writes of a call whose outcome cannot be had. No later call is taken, since
-// it would find their events.
-func (b *batcher) giveUp(err error) {
-	for _, s := range b.taken {
-		s.err = err
+// giveUp ends a call whose outcome cannot be had. No later call is taken, since it would find
+// its events.
+func (b *batcher) giveUp() {
+	for i := range b.parts {
+		b.parts[i].Lost = len(b.parts[i].Left) > 0
 	}
 	b.context.Close()
 	b.context = 0

@@ -2,46 +2,33 @@ package socket
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
-	"runtime"
-	"sync"
-	"syscall"
 	"testing"
-
-	"shardkv/internal/aio"
 )
 
-// outcome is what a write returned.
-type outcome struct {
-	n   int
-	err error
-}
-
-// open returns the batcher of the process, or where there is none one whose calls take nothing.
-func open(t *testing.T) *batcher {
-	if b := theBatcher(); b != nil {
-		return b
-	}
-	t.Log("this kernel has no io_submit")
-	return new(batcher)
-}
-
-// together writes to all connections at once, with one processor.
-func together(t *testing.T, conns []*conn, text func(i int) []byte) []outcome {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	b, got := open(t), make([]outcome, len(conns))
-	var all sync.WaitGroup
+// together writes to all connections with one call, and returns how much each has taken.
+func together(t *testing.T, b *batcher, conns []*conn, text func(i int) []byte) (written []int) {
+	var parts []Part
 	for i, c := range conns {
-		all.Go(func() {
-			if err := c.raw.Control(func(fd uintptr) { got[i].n, got[i].err = b.write(fd, text(i)) }); err != nil {
-				t.Error(err)
-			}
-		})
+		parts = append(parts, Part{To: c.raw, Left: text(i)})
 	}
-	all.Wait()
-	return got
+	b.write(parts)
+	for i, p := range parts {
+		if p.Lost || !bytes.HasSuffix(text(i), p.Left) {
+			t.Fatalf("part %d: lost %v, left %.40q", i, p.Lost, p.Left)
+		}
+		written = append(written, len(text(i))-len(p.Left))
+	}
+	return written
+}
+
+// share is what a socket with room takes of n bytes: nothing where the kernel has no such call.
+func (b *batcher) share(n int) int {
+	if b.context == 0 {
+		return 0
+	}
+	return n
 }
 
 // pairs returns both ends of n connections.
@@ -55,19 +42,20 @@ func pairs(t *testing.T, n int) (near, far []*conn) {
 
 // If this fails, a client gets another's reply, its own twice, or none.
 func TestTogetherEachGetsItsOwn(t *testing.T) {
-	for _, n := range []int{1, 2, 3, 64, 65, 200} {
+	b := theBatcher()
+	for _, n := range []int{1, 3, MaxParts} {
 		near, far := pairs(t, n)
 		text := func(i int) []byte { return bytes.Repeat(fmt.Appendf(nil, "to %d;", i), 1+i*7%900) }
 		for range 2 {
-			for i, got := range together(t, near, text) {
-				if got != (outcome{n: len(text(i))}) {
-					t.Errorf("%d of %d: wrote %v of %d bytes", i, n, got, len(text(i)))
+			for i, got := range together(t, b, near, text) {
+				if got != b.share(len(text(i))) {
+					t.Errorf("%d of %d: wrote %d of %d bytes", i, n, got, len(text(i)))
 				}
 			}
 		}
 		for i := range near {
 			near[i].Close()
-			if got, err := io.ReadAll(far[i]); err != nil || !bytes.Equal(got, bytes.Repeat(text(i), 2)) {
+			if got, err := io.ReadAll(far[i]); err != nil || !bytes.Equal(got, bytes.Repeat(text(i), b.share(2))) {
 				t.Errorf("%d of %d: read %.40q, %v", i, n, got, err)
 			}
 		}
@@ -77,8 +65,11 @@ func TestTogetherEachGetsItsOwn(t *testing.T) {
 // If this fails, a client that is gone or does not read disturbs the others, or what its
 // socket had no room for counts as written.
 func TestTogetherEachHasItsOwnFault(t *testing.T) {
-	const gone, deaf = 2, 5
+	const closed, gone, deaf, closedLast = 0, 2, 5, 7
+	b := theBatcher()
 	near, far := pairs(t, 8)
+	near[closed].Close()
+	near[closedLast].Close()
 	near[gone].CloseWrite()
 	near[deaf].SetWriteBuffer(4 << 10)
 	text := bytes.Repeat([]byte("0123456789"), 333)
@@ -87,23 +78,17 @@ func TestTogetherEachHasItsOwnFault(t *testing.T) {
 		if taken > overfull {
 			t.Fatal("a socket that nobody reads takes everything")
 		}
-		for i, got := range together(t, near, func(int) []byte { return text }) {
-			switch {
-			case i == gone:
-				if got.n != 0 || !errors.Is(got.err, syscall.EPIPE) {
-					t.Fatalf("to a closed socket: %v", got)
-				}
-			case i == deaf:
-				taken += got.n
-				if full = got.n < len(text); full != (got.err == syscall.EAGAIN) {
-					t.Fatalf("to a socket that fills up: %v", got)
-				}
-			case got != outcome{n: len(text)}:
-				t.Fatalf("to socket %d: %v", i, got)
-			default:
-				if _, err := io.ReadFull(far[i], make([]byte, len(text))); err != nil {
-					t.Fatal(err)
-				}
+		for i, got := range together(t, b, near, func(int) []byte { return text }) {
+			want := b.share(len(text))
+			switch i {
+			case deaf:
+				taken, full = taken+got, got < len(text)
+				continue
+			case closed, gone, closedLast:
+				want = 0
+			}
+			if _, err := io.ReadFull(far[i], make([]byte, got)); err != nil || got != want {
+				t.Fatalf("socket %d took %d bytes, want %d: %v", i, got, want, err)
 			}
 		}
 	}
@@ -113,33 +98,15 @@ func TestTogetherEachHasItsOwnFault(t *testing.T) {
 	}
 }
 
-// If this fails, each write takes a call of its own after all, or one whose outcome was lost
-// is repeated.
-func TestOneCallWritesForAll(t *testing.T) {
-	b := new(batcher)
-	b.context, _ = aio.Open(maxShared)
-	near, _ := pairs(t, leastShared)
-	call := func() (left int) {
-		b.taken = nil
-		for _, c := range near {
-			c.raw.Control(func(fd uintptr) { b.taken = append(b.taken, &part{fd: fd, p: bytes.Repeat([]byte("x"), 100)}) })
-		}
-		b.call()
-		for _, s := range b.taken {
-			left += len(s.p)
-		}
-		return left
+// If this fails, a write whose outcome was lost is repeated, or its event taken for another's.
+func TestTogetherGivesUp(t *testing.T) {
+	b := newBatcher()
+	b.parts = []Part{{Left: []byte("x")}, {}}
+	if b.giveUp(); !b.parts[0].Lost || b.parts[1].Lost {
+		t.Errorf("given up: %v", b.parts)
 	}
-	if left := call(); (left == 0) != (b.context != 0) {
-		t.Errorf("%d bytes are left, context %x", left, b.context)
-	}
-	b.giveUp(syscall.EPERM)
-	for _, s := range b.taken {
-		if s.err != syscall.EPERM {
-			t.Errorf("given up: %v", s.err)
-		}
-	}
-	if left := call(); left != 100*leastShared {
-		t.Errorf("after giving up a call leaves %d bytes", left)
+	near, _ := pairs(t, leastParts)
+	if got := together(t, b, near, func(int) []byte { return []byte("x") }); fmt.Sprint(got) != "[0 0 0]" {
+		t.Errorf("a later call wrote %v", got)
 	}
 }

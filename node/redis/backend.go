@@ -40,7 +40,16 @@ type Conn interface {
 	// by force.
 	Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply
 
-	// Close is called once, after the last Do.
+	// Start begins what Do does for a pipeline of one command, and does not wait for its
+	// outcome; false if it leaves that command to Do. ready is called once, by any goroutine,
+	// perhaps before Start has returned; it must not wait, nor call the Conn.
+	Start(ctx context.Context, cmd kv.Command, opt Options, ready func()) bool
+
+	// Finish is called after ready, and does not wait. It returns the command's reply, or
+	// false if it is too early after all: then ready is called once more.
+	Finish() (kv.Reply, bool)
+
+	// Close is called once, when the last command has its reply.
 	Close()
 }
 

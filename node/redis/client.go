@@ -116,10 +116,7 @@ func (c *conn) clientList(args [][]byte) {
 // describe is the line of a connection in CLIENT LIST; any goroutine may ask.
 // It has every field of Redis, since some clients fail on a missing one.
 func (c *conn) describe() string {
-	l, version, last := c.shown.label.Load(), 2, "NULL"
-	if c.shown.resp3.Load() {
-		version = 3
-	}
+	l, version, last := c.shown.label.Load(), c.protocol(), "NULL"
 	if name := c.shown.last.Load(); name != nil {
 		last = *name
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"shardkv/internal/procs"
 	"shardkv/internal/resp"
 )
 
@@ -72,6 +73,7 @@ type Config struct {
 	OutputLimit  int
 	WriteTimeout time.Duration
 	DrainTimeout time.Duration
+	single       func() bool // nil = procs.Single
 }
 
 // Info is what the node tells INFO about itself.
@@ -123,6 +125,9 @@ func (c Config) validate() (Config, error) {
 	}
 	if c.DrainTimeout == 0 {
 		c.DrainTimeout = DrainTimeout
+	}
+	if c.single == nil {
+		c.single = procs.Single
 	}
 	if c.Info == nil {
 		c.Info = func() Info { return Info{} }

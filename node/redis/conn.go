@@ -34,6 +34,7 @@ type conn struct {
 	large    int64 // bytes of the last replies, if they were large
 	quit     bool  // close after the replies so far
 
+	lone  lone
 	shown shown
 
 	one room // of requests and pending
@@ -60,6 +61,7 @@ func newConn(s *Server, n net.Conn, id int64) *conn {
 	c := &conn{server: s, net: n, id: id, born: time.Now(), most: 1, authed: s.config.Password == ""}
 	c.account = account{of: &s.outputs, over: s.evict}
 	c.output.init(n, s.config.OutputLimit, s.config.WriteTimeout, s.metrics.slow.Inc, &c.account)
+	c.lone.ready = func() { s.replier.add(c) }
 	c.reader.Init(n)
 	c.writer = resp.NewWriter(&c.output)
 	c.requests, c.pending = c.one.request[:0], c.one.command[:0]
@@ -79,18 +81,25 @@ func (c *conn) serve() {
 	defer c.close()
 	for !c.quit && !c.server.closing.Load() {
 		var err error
-		if c.requests, err = c.reader.Next(c.requests[:0]); err != nil {
-			c.explain(err)
-			return
+		c.requests, err = c.reader.Next(c.requests[:0])
+		c.lone.owed.Wait()
+		if err != nil {
+			if !c.explain(err) && !c.server.closing.Load() {
+				return
+			}
+			break
 		}
-		before := c.writer.Sent()
-		c.gatherAndExecute()
-		err = c.writer.Flush()
-		c.server.metrics.sent.Add(float64(c.writer.Sent() - before))
+		if !c.startLone() {
+			before := c.writer.Sent()
+			c.gatherAndExecute()
+			err = c.writer.Flush()
+			c.server.metrics.sent.Add(float64(c.writer.Sent() - before))
+		}
 		if c.forget(); err != nil {
 			return
 		}
 	}
+	c.lone.owed.Wait()
 	c.linger()
 }
 
@@ -119,14 +128,15 @@ func (c *conn) close() {
 	c.net.Close()
 }
 
-// explain answers a broken stream.
-func (c *conn) explain(err error) {
+// explain answers a broken stream, and says whether it was that.
+func (c *conn) explain(err error) bool {
 	var broken *resp.ProtocolError
-	if errors.As(err, &broken) {
-		c.server.metrics.broken.Inc()
-		c.writer.Error("ERR " + broken.Error())
-		c.linger()
+	if !errors.As(err, &broken) {
+		return false
 	}
+	c.server.metrics.broken.Inc()
+	c.writer.Error("ERR " + broken.Error())
+	return true
 }
 
 // linger delivers the last replies: closing a socket with unread input resets
@@ -223,16 +233,12 @@ func (c *conn) flushPending() bool {
 	if len(c.pending) == 0 || c.quit {
 		return !c.quit
 	}
-	if c.back == nil {
-		c.back = c.server.config.Backend.Conn()
-	}
 	if c.large > 0 && (c.server.closing.Load() || c.hold() != nil) { // nobody is there for the replies, nor to try again
 		c.quit = true
 		return false
 	}
-	start := time.Since(c.server.started) // reads one clock, time.Now two
-	c.shown.active.Store(start.Milliseconds())
-	replies := c.back.Do(c.server.ctx, c.pending, Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly})
+	start := c.begin()
+	replies := c.back.Do(c.server.ctx, c.pending, c.options())
 	took := (time.Since(c.server.started) - start).Seconds()
 	if held := weight(replies); held > 0 {
 		c.account.charge(held)
@@ -251,22 +257,44 @@ func (c *conn) flushPending() bool {
 		}
 		c.writer.Reply(replies[i])
 	}
-	c.pace(c.writer.Sent() - before)
+	c.pace(len(c.pending), c.weight, c.writer.Sent()-before)
 	clear(c.pending)
 	c.pending, c.weight = c.pending[:0], 0
 	return !c.quit
 }
 
+// begin prepares for data commands and returns the time since the server started.
+func (c *conn) begin() time.Duration {
+	if c.back == nil {
+		c.back = c.server.config.Backend.Conn()
+	}
+	now := time.Since(c.server.started) // reads one clock, time.Now two
+	c.shown.active.Store(now.Milliseconds())
+	return now
+}
+
+func (c *conn) options() Options {
+	return Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly}
+}
+
+// protocol returns the version of RESP that the client speaks; any goroutine may ask.
+func (c *conn) protocol() int {
+	if c.shown.resp3.Load() {
+		return 3
+	}
+	return 2
+}
+
 // pace keeps the replies of the next commands, which are in memory together, near
-// batchReplies, judged by those of the pending ones. Small ones say little of what
+// batchReplies, judged by the bytes of the last ones. Small ones say little of what
 // comes, so their number grows by batchGrowth at a time; it shrinks for large ones only.
-func (c *conn) pace(bytes int64) {
-	if c.large = 0; bytes >= int64(len(c.pending))*largeReply {
+func (c *conn) pace(commands, weight int, bytes int64) {
+	if c.large = 0; bytes >= int64(commands)*largeReply {
 		c.large = bytes
 	}
-	if c.weight > 0 {
-		fit := int64(c.weight) * batchReplies / max(bytes, 1)
-		c.most = int(min(max(fit, 1), max(int64(c.most), int64(c.weight)*batchGrowth), resp.BatchCommands))
+	if weight > 0 {
+		fit := int64(weight) * batchReplies / max(bytes, 1)
+		c.most = int(min(max(fit, 1), max(int64(c.most), int64(weight)*batchGrowth), resp.BatchCommands))
 	}
 }
 

@@ -28,6 +28,7 @@ type fake struct {
 	before   func(ctx context.Context) // called by Do
 	conns    int                       // open ones
 	largest  int                       // commands of one Do
+	started  int                       // commands
 	fail     error                     // of Scan and DBSize
 }
 
@@ -39,7 +40,7 @@ func (f *fake) Conn() Conn {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.conns++
-	return &fakeConn{f}
+	return &fakeConn{f: f}
 }
 
 func (f *fake) Scan(_ context.Context, cursor uint64, opt ScanOptions) (uint64, [][]byte, error) {
@@ -69,7 +70,37 @@ func (f *fake) DBSize(context.Context) (int64, error) {
 
 func (f *fake) Topology() Topology { return f.topology }
 
-type fakeConn struct{ f *fake }
+type fakeConn struct {
+	f     *fake
+	ready func()
+	early bool // the next Finish is
+	reply kv.Reply
+}
+
+// Start leaves MGET to Do, as the router does. Every seventh Finish is too early.
+func (c *fakeConn) Start(ctx context.Context, cmd kv.Command, opt Options, ready func()) bool {
+	if cmd.Op == kv.OpMGet {
+		return false
+	}
+	c.f.mu.Lock()
+	defer c.f.mu.Unlock()
+	c.f.started++
+	c.ready, c.early = ready, c.f.started%7 == 0
+	go func() {
+		c.reply = c.Do(ctx, []kv.Command{cmd}, opt)[0]
+		ready()
+	}()
+	return true
+}
+
+func (c *fakeConn) Finish() (kv.Reply, bool) {
+	if c.early {
+		c.early = false
+		c.ready()
+		return kv.Reply{}, false
+	}
+	return c.reply, true
+}
 
 func (c *fakeConn) Close() {
 	c.f.mu.Lock()
@@ -125,6 +156,7 @@ func (f *fake) elsewhere(cmd kv.Command, opt Options) string {
 func serve(t testing.TB, f *fake, change func(*Config)) *Server {
 	t.Helper()
 	config := Config{Listen: "127.0.0.1:0", Backend: f, OutputTotal: 64 << 20, Log: slog.New(slog.DiscardHandler)}
+	config.single = func() bool { return true }
 	if change != nil {
 		change(&config)
 	}
@@ -190,6 +222,16 @@ func (c *client) next() string {
 		c.t.Fatalf("reading a reply: %v", err)
 	}
 	return s
+}
+
+// read returns the next n bytes.
+func (c *client) read(n int) string {
+	c.t.Helper()
+	p := make([]byte, n)
+	if _, err := io.ReadFull(c.r, p); err != nil {
+		c.t.Fatal(err)
+	}
+	return string(p)
 }
 
 // closed waits for the server to close the connection, with nothing before.

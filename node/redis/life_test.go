@@ -28,11 +28,12 @@ func TestConfigReportsEveryFault(t *testing.T) {
 }
 
 // Close lets replies in flight out and refuses what comes later.
-func TestCloseDeliversReplies(t *testing.T) {
+func TestCloseDeliversReplies(t *testing.T) { bothWays(t, closeDeliversReplies) }
+
+func closeDeliversReplies(t *testing.T, way func(*Config)) {
 	f := newFake()
-	entered, leave := make(chan struct{}), make(chan struct{})
-	f.before = func(context.Context) { close(entered); <-leave }
-	s := serve(t, f, nil)
+	entered, leave := holdFirst(f)
+	s := serve(t, f, way)
 	idle, busy := dial(t, s), dial(t, s)
 	if idle.ask("PING") != "PONG" {
 		t.Fatal("no answer")
@@ -62,11 +63,13 @@ func TestCloseDeliversReplies(t *testing.T) {
 }
 
 // Close ends within its bound though the backend does not return by itself.
-func TestCloseByForce(t *testing.T) {
+func TestCloseByForce(t *testing.T) { bothWays(t, closeByForce) }
+
+func closeByForce(t *testing.T, way func(*Config)) {
 	f := newFake()
 	entered := make(chan struct{})
 	f.before = func(ctx context.Context) { close(entered); <-ctx.Done() }
-	s := serve(t, f, func(c *Config) { c.DrainTimeout = 50 * time.Millisecond })
+	s := serve(t, f, func(c *Config) { way(c); c.DrainTimeout = 50 * time.Millisecond })
 	k := dial(t, s)
 	k.send(frame("SET", "a", "1"))
 	<-entered

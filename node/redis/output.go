@@ -16,7 +16,7 @@ import (
 var errSlow = errors.New("client does not read its replies")
 
 // output is the way to a client. As long as the client reads, Write is one
-// system call, which other clients' replies may share. When the socket is full the rest goes to a
+// system call. When the socket is full the rest goes to a
 // backlog of at most limit bytes, drained by a goroutine that lives only so
 // long: the connection reads and executes on meanwhile, since many clients
 // write a whole pipeline before they read its first reply.
@@ -82,6 +82,9 @@ func (o *output) Write(p []byte) (int, error) {
 	return size, nil
 }
 
+// direct says whether the next bytes may go straight to raw: none wait before them.
+func (o *output) direct() bool { return o.raw != nil && !o.busy.Load() }
+
 // keep adds to the backlog; o.mu is held.
 func (o *output) keep(p []byte) {
 	for len(p) > 0 {
@@ -120,7 +123,7 @@ func (o *output) writeNow(p []byte) ([]byte, error) {
 // writeFD writes to a non-blocking descriptor until it is full; it never makes
 // the runtime wait.
 func (o *output) writeFD(fd uintptr) bool {
-	n, err := socket.WriteTogether(fd, o.now)
+	n, err := socket.Write(fd, o.now)
 	if o.now = o.now[n:]; err != syscall.EAGAIN {
 		o.fail = err
 	}

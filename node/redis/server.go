@@ -37,6 +37,7 @@ type Server struct {
 	outputs   outputs
 	gathering chan struct{} // a token for each connection that has read ahead
 	ahead     turns
+	replier   *replier
 
 	mu    sync.Mutex
 	conns map[int64]*conn
@@ -71,6 +72,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 		gathering: make(chan struct{}, maxGathering),
 	}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	s.replier = newReplier(s)
 	s.running.Go(s.accept)
 	return s, nil
 }
@@ -96,6 +98,7 @@ func (s *Server) Close() error {
 			}
 		})
 		s.running.Wait()
+		s.replier.close()
 		hurry.Stop()
 		force.Stop()
 		s.cancel(ErrClosed)

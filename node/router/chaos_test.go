@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -75,7 +76,13 @@ func (c *chaos) client(t *testing.T, id int, r *Router) {
 				lines = append(lines, fmt.Sprintf("APPEND %s <%d.%03d.%d>", k, id, call, i))
 			}
 		}
-		for i, reply := range do(t, conn, lines...) {
+		var replies []string
+		if len(lines) == 1 && call%2 == 0 {
+			replies = start(t, context.Background(), conn, lines[0])()
+		} else {
+			replies = do(t, conn, lines...)
+		}
+		for i, reply := range replies {
 			word := strings.Fields(lines[i])
 			if word[0] == "APPEND" {
 				c.issued[id] = append(c.issued[id], issued{word[1], word[2], reply})

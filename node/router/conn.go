@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"shardkv/internal/kv"
@@ -21,12 +20,12 @@ type Conn struct {
 	r       *Router
 	lane    *lane               // for when none is idle
 	kept    map[shard.ID]*queue // where writes were given up
-	wake    chan struct{}       // something is finished, or a context has ended
-	caller  alarm               // of the context that Do was given
-	until   alarm               // ends when the time of the pipeline is up, or with the router
+	bell    bell
+	caller  alarm // of the context that Do was given
+	until   alarm // ends when the time of the pipeline is up, or with the router
 	replies []kv.Reply
 	shards  []shard.ID
-	work    *work
+	started *work     // by Start, until Finish
 	floor   time.Time // this connection's writes were all acknowledged by then
 
 	// Room for one command, beside the rest: between its commands a connection drops out of
@@ -37,38 +36,9 @@ type Conn struct {
 	}
 }
 
-// work is the memory of a stretch, used again unless some of it was left behind
-// in a batch.
-type work struct {
-	call    call
-	ops     []op
-	segs    []segment
-	last    map[shard.ID]*segment
-	ready   []*segment
-	touched []touch
-	stale   []*segment // reads that this node's replicas may answer as they stand
-	wrote   bool
-
-	one struct { // as in Conn
-		op      [1]op
-		seg     [1]segment
-		ready   [1]*segment
-		touched [1]touch
-	}
-}
-
-// touch is an outbox that was given something of a kind.
-type touch struct {
-	outbox *outbox
-	kind   kind
-}
-
-// maxIdleOps is the length of the pipeline whose memory a connection keeps.
-const maxIdleOps = 64
-
 // Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
-	c := &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], wake: make(chan struct{}, 1)}
+	c := &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], bell: bell{wake: make(chan struct{}, 1)}}
 	c.replies, c.shards = c.one.reply[:0], c.one.shard[:0]
 	return c
 }
@@ -77,7 +47,7 @@ func (r *Router) Conn() *Conn {
 func (c *Conn) Close() {
 	c.caller.clear()
 	c.until.clear()
-	c.work, c.replies = nil, nil
+	c.replies = nil
 }
 
 // Do executes a pipeline and returns one reply per command, valid until the
@@ -85,8 +55,7 @@ func (c *Conn) Close() {
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
 // its time were up.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
-	c.caller.set(ctx, c.wake)
-	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), c.wake)
+	c.setAlarms(ctx)
 	c.one.reply[0] = kv.Reply{} // replies may outgrow it
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
 	c.shards = c.shards[:0]
@@ -109,6 +78,14 @@ func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Repl
 	c.stretch(cmds[from:], c.shards[from:], c.replies[from:], opt)
 	return c.replies
 }
+
+// setAlarms begins the time of a pipeline.
+func (c *Conn) setAlarms(ctx context.Context) {
+	c.caller.set(ctx, &c.bell)
+	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), &c.bell)
+}
+
+func (c *Conn) timeIsUp() bool { return c.until.Err() != nil || c.caller.Err() != nil }
 
 // spread executes a command over several shards: all of them beside each other, but
 // an MGET in turns, so that one whose values are too many ends before all are here.
@@ -148,7 +125,18 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 	if len(cmds) == 0 {
 		return
 	}
-	w := c.prepare(len(cmds))
+	w := c.begin(cmds, shards, opt)
+	c.end(w, len(w.segs) == 0 || c.await(w), replies)
+	for i, cmd := range cmds {
+		if cmd.Op == kv.OpMGet && kv.IsTooLarge(replies[i]) {
+			replies[i] = c.halve(cmd, shards[i], replies[i], Options{ReadOnly: opt.ReadOnly})
+		}
+	}
+}
+
+// begin makes the segments of a stretch.
+func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *work {
+	w := newWork(len(cmds), &c.bell)
 	for i := range cmds {
 		o := &w.ops[i]
 		o.cmd = cmds[i]
@@ -159,25 +147,22 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 		w.link(o, shards[i], len(cmds) == 1, opt.ReadOnly)
 	}
 	w.call.left = len(w.segs)
-	finished := len(w.segs) == 0 || c.await(w)
+	return w
+}
+
+// end gives each command of a stretch its reply, also if its segments are not finished.
+func (c *Conn) end(w *work, finished bool, replies []kv.Reply) {
 	if !finished {
 		c.expire(w)
 	}
-	for i := range cmds {
+	for i := range replies {
 		replies[i] = w.ops[i].reply
 	}
 	if w.wrote {
 		c.floor = time.Now()
 	}
 	if finished {
-		w.clear()
-	} else {
-		c.work = nil // a batch may still hold some of it
-	}
-	for i, cmd := range cmds {
-		if cmd.Op == kv.OpMGet && kv.IsTooLarge(replies[i]) {
-			replies[i] = c.halve(cmd, shards[i], replies[i], Options{ReadOnly: opt.ReadOnly})
-		}
+		w.recycle() // else a batch may still hold some of it
 	}
 }
 
@@ -221,82 +206,20 @@ func (c *Conn) refuse(o *op, id shard.ID, opt Options) (kv.Reply, bool) {
 	return kv.Reply{}, false
 }
 
-func (c *Conn) prepare(n int) *work {
-	w := c.work
-	if w == nil || min(cap(w.ops), cap(w.segs)) < n {
-		w = newWork(n, c.wake)
-	}
-	c.work = w
-	if n > maxIdleOps {
-		c.work = nil
-	}
-	w.ops = w.ops[:n]
-	return w
-}
-
-// newWork has room for n commands.
-func newWork(n int, wake chan struct{}) *work {
-	w := &work{call: call{wake: wake}}
-	w.ops, w.segs = slices.Grow(w.one.op[:0], n), slices.Grow(w.one.seg[:0], n)
-	w.ready, w.touched = w.one.ready[:0], w.one.touched[:0]
-	return w
-}
-
-// clear lets go of what the commands and replies hold.
-func (w *work) clear() {
-	clear(w.ops)
-	clear(w.segs)
-	clear(w.last)
-	clear(w.ready)
-	clear(w.touched)
-	clear(w.stale)
-	w.ops, w.segs, w.ready, w.touched, w.stale = w.ops[:0], w.segs[:0], w.ready[:0], w.touched[:0], w.stale[:0]
-	w.wrote = false
-}
-
-// link puts a command behind the earlier ones of its shard.
-func (w *work) link(o *op, id shard.ID, single, readOnly bool) {
-	write := o.cmd.IsWrite()
-	w.wrote = w.wrote || write
-	var last *segment
-	if !single {
-		if w.last == nil {
-			w.last = make(map[shard.ID]*segment)
-		}
-		last = w.last[id]
-	}
-	if last != nil && last.write == write {
-		last.add(o)
-		return
-	}
-	w.segs = w.segs[:len(w.segs)+1] // within its capacity: others point into it
-	s := &w.segs[len(w.segs)-1]
-	s.call, s.shard, s.write = &w.call, id, write
-	s.stale = readOnly && !write && last == nil // behind a write it would not show it
-	s.add(o)
-	if last != nil {
-		last.next = s
-	} else {
-		w.ready = append(w.ready, s)
-	}
-	if !single {
-		w.last[id] = s
-	}
-}
-
 // await submits the segments in their turn until all are finished; false if
 // the time is up before.
 func (c *Conn) await(w *work) bool {
 	left := 1
-	for c.until.Err() == nil && c.caller.Err() == nil {
-		inline := c.submit(w)
+	for !c.timeIsUp() {
+		c.submit(w)
+		inline := c.send(w)
 		if w.ready, left = w.call.take(w.ready[:0]); left == 0 {
 			return true
 		}
 		if inline || len(w.ready) > 0 {
 			continue
 		}
-		<-c.wake
+		<-c.bell.wake
 		w.ready, left = w.call.take(w.ready[:0])
 		if left == 0 {
 			return true
@@ -314,10 +237,8 @@ func (c *Conn) hasTime() bool {
 	return time.Until(until) >= min(attemptTimeout, c.r.cfg.Timeout*7/8)
 }
 
-// submit hands on the segments whose turn has come. If they all go to one
-// group, and there is time for it, this goroutine sends them itself (inline): a
-// lone client costs no hand-over.
-func (c *Conn) submit(w *work) (inline bool) {
+// submit puts the segments whose turn has come into their outboxes.
+func (c *Conn) submit(w *work) {
 	w.touched = w.touched[:0]
 	for _, s := range w.ready {
 		s.submitted = true
@@ -334,19 +255,16 @@ func (c *Conn) submit(w *work) (inline bool) {
 		w.touch(c.r.routeRead(s))
 	}
 	w.stale = w.stale[:0]
-	for _, t := range w.touched {
-		if len(w.touched) == 1 && c.hasTime() {
-			return t.outbox.runOnce(t.kind)
-		}
-		t.outbox.kick(t.kind)
-	}
-	return false
 }
 
-func (w *work) touch(t touch) {
-	if t.outbox != nil && !slices.Contains(w.touched, t) {
-		w.touched = append(w.touched, t)
+// send has them sent. If they all go to one group, and there is time for it, this goroutine,
+// which would wait anyway, does that itself (inline): it costs no hand-over.
+func (c *Conn) send(w *work) (inline bool) {
+	if len(w.touched) == 1 && c.hasTime() {
+		return w.touched[0].outbox.runOnce(w.touched[0].kind)
 	}
+	w.kick()
+	return false
 }
 
 // expire answers everything that has no outcome.

@@ -1,0 +1,138 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// bothWays runs a test with lone commands left to the replier, and to their connections.
+func bothWays(t *testing.T, test func(t *testing.T, way func(*Config))) {
+	for _, single := range []bool{true, false} {
+		t.Run(fmt.Sprint("single=", single), func(t *testing.T) {
+			test(t, func(c *Config) { c.single = func() bool { return single } })
+		})
+	}
+}
+
+// holdFirst makes the first data command wait. entered is closed once it does.
+func holdFirst(f *fake) (entered, leave chan struct{}) {
+	entered, leave = make(chan struct{}), make(chan struct{})
+	first := make(chan struct{}, 1)
+	first <- struct{}{}
+	f.before = func(context.Context) {
+		select {
+		case <-first:
+			close(entered)
+			<-leave
+		default:
+		}
+	}
+	return entered, leave
+}
+
+// If this fails, what follows a slow command overtakes it, or other clients wait for it.
+func TestSlowCommandHoldsOnlyItsOwn(t *testing.T) {
+	for name, c := range map[string]struct{ next, want string }{
+		"data":     {frame("INCR", "a"), ":2"},
+		"local":    {frame("PING"), "PONG"},
+		"pipeline": {frame("GET", "a") + frame("PING"), "1"},
+		"broken":   {"*x\r\n", "-ERR Protocol error: invalid multibulk length"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFake()
+			entered, leave := holdFirst(f)
+			s := serve(t, f, nil)
+			slow, other := dial(t, s), dial(t, s)
+			slow.send(frame("INCR", "a"))
+			<-entered
+			slow.send(c.next)
+			slow.Conn.(*net.TCPConn).CloseWrite()
+			for range 100 {
+				if got := other.ask("GET", "a"); got != "_" {
+					t.Fatalf("meanwhile a is %s", got)
+				}
+			}
+			close(leave)
+			if first, second := slow.next(), slow.next(); first != ":1" || second != c.want {
+				t.Errorf("replies %q, %q", first, second)
+			}
+		})
+	}
+}
+
+// If this fails, a client gets another's reply, or its own in another's protocol.
+func TestRepliesOfManyClients(t *testing.T) {
+	const clients, rounds = 150, 10
+	f, reg := newFake(), prometheus.NewRegistry()
+	s := serve(t, f, func(c *Config) { c.Registerer = reg })
+	all := make([]*client, clients)
+	value := func(i int) string { return strings.Repeat(fmt.Sprint(i, ";"), 1+i*i%3000) }
+	for i := range all {
+		all[i] = dial(t, s)
+		all[i].ask("HELLO", fmt.Sprint(2+i%2))
+		all[i].ask("SET", fmt.Sprint(i), value(i))
+	}
+	var arrived sync.WaitGroup // so that they are answered together
+	f.before = func(context.Context) { arrived.Done(); arrived.Wait() }
+	ask := func(command func(i int) string, want func(i int) string) {
+		arrived.Add(clients)
+		for i, k := range all {
+			k.send(command(i))
+		}
+		for i, k := range all {
+			if got := k.read(len(want(i))); got != want(i) {
+				t.Fatalf("client %d read %.40q, want %.40q", i, got, want(i))
+			}
+		}
+	}
+	for range rounds {
+		ask(func(i int) string { return frame("GET", fmt.Sprint(i)) },
+			func(i int) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(value(i)), value(i)) })
+		ask(func(int) string { return frame("GET", "none") },
+			func(i int) string { return []string{"$-1\r\n", "_\r\n"}[i%2] })
+	}
+	if n := values(t, reg)["shardkv_redis_command_duration_seconds get"]; n != 2*clients*rounds || f.started != clients*(1+2*rounds) {
+		t.Errorf("%v GETs were counted, %d commands started", n, f.started)
+	}
+}
+
+// If this fails, a client that does not read holds up the replier, or loses replies.
+func TestLoneCommandsOfAClientThatDoesNotRead(t *testing.T) {
+	const times = 300
+	f := newFake()
+	s := serve(t, f, func(c *Config) { c.OutputLimit = 64 << 10 })
+	deaf, other := dial(t, s), dial(t, s)
+	value := strings.Repeat("v", largeReply/2)
+	other.ask("SET", "a", value)
+	for range times {
+		deaf.send(frame("GET", "a"))
+		if other.ask("GET", "a") != value {
+			t.Fatal("wrong reply")
+		}
+	}
+	for i := range times {
+		if deaf.next() != value {
+			t.Fatalf("reply %d is wrong", i)
+		}
+	}
+}
+
+// If this fails, a client has large replies made one by one, as fast as it can ask.
+func TestLargeReplyEndsLoneCommands(t *testing.T) {
+	f := newFake()
+	k := dial(t, serve(t, f, nil))
+	k.ask("SET", "large", strings.Repeat("v", largeReply))
+	f.started = 0
+	for i, key := range []string{"large", "large", "none", "none"} {
+		k.ask("GET", key)
+		if want := []int{1, 1, 1, 2}[i]; f.started != want {
+			t.Fatalf("after GET %d, %d were started, want %d", i, f.started, want)
+		}
+	}
+}
