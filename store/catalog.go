@@ -78,7 +78,11 @@ func newCard(t *table.Table) card {
 // fence of its row.
 func (c *card) blockFor(key []byte, f *fence) int {
 	from, to := c.starts.equal(f)
-	return c.blocks.find(key, max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, c.blocks.count))
+	from, to = max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, c.blocks.count)
+	if to-from > 1 {
+		prefetch(c.blocks.places(from, to-1))
+	}
+	return c.blocks.find(key, from, to)
 }
 
 // cardFor returns, of a level whose tables do not overlap, the first table that does not end

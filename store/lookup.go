@@ -54,6 +54,7 @@ func (s *search) inTables(key []byte, cards []card) error {
 // inTable looks at the first entry of a table that is not below the key.
 func (s *search) inTable(key []byte, c *card) error {
 	for n := c.blockFor(key, &s.fence); n < c.blocks.count; n++ {
+		prefetch(c.blocks.bytes(n))
 		b, err := c.blocks.read(n)
 		if err != nil {
 			return err
@@ -71,4 +72,16 @@ func (s *search) consider(key []byte, e entry) {
 	if y.SameKey(e.key, key) && e.version() > s.version {
 		s.version, s.value, s.exists = e.version(), append([]byte{}, e.value...), !e.delete
 	}
+}
+
+// prefetch has the processor load the beginning of p, all lines at once. A search or a
+// checksum would wait for one after the other.
+//
+//go:noinline
+func prefetch(p []byte) (sum byte) {
+	const line, most = 64, 2 * blockBytes
+	for i := 0; i < min(len(p), most); i += line {
+		sum += p[i]
+	}
+	return sum
 }

@@ -75,10 +75,21 @@ func (l *blocks) find(key []byte, from, to int) int {
 	})
 }
 
+// places returns the part of the index that lies between what it says of two blocks.
+func (l *blocks) places(i, j int) []byte {
+	a, b := l.place(i), l.place(j)
+	return l.index.Bytes[min(a.Table().Pos, b.Table().Pos):max(a.Table().Pos, b.Table().Pos)]
+}
+
+// bytes returns a block as it is stored, unchecked.
+func (l *blocks) bytes(i int) []byte {
+	at := l.place(i)
+	return l.data[at.Offset():][:at.Len()]
+}
+
 // read checks a block, which aliases the mapping; ErrDamaged otherwise.
 func (l *blocks) read(i int) (block, error) {
-	at := l.place(i)
-	b, err := openBlock(l.data[at.Offset():][:at.Len()])
+	b, err := openBlock(l.bytes(i))
 	if err != nil {
 		err = fmt.Errorf("%w: %s: block %d: %w", ErrDamaged, l.table.Filename(), i, err)
 	}
