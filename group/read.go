@@ -42,28 +42,24 @@ func (g *Group) Read(ctx context.Context, reads []Read) ([]ReadReply, error) {
 // then asks nobody.
 func (g *Group) ReadFor(ctx context.Context, w consensus.Witness, reads []Read) ([]ReadReply, error) {
 	start := time.Now()
-	if err := g.barrier(ctx, w); err != nil {
-		return nil, err
-	}
-	replies, err := g.read(reads, func() int64 { return g.clock.Stamp(g.replica.Term()) })
+	replies, err := linearize(ctx, g.replica, w, func() ([]ReadReply, error) {
+		return g.read(reads, func() int64 { return g.clock.Stamp(g.replica.Term()) })
+	})
 	if err == nil {
 		g.latencies.since(start, len(replies))
 	}
 	return replies, err
 }
 
-// barrier returns once this replica has applied everything that was
+// linearize returns what read finds once the replica has applied everything that was
 // acknowledged before the call, or before the witness spoke.
-func (g *Group) barrier(ctx context.Context, w consensus.Witness) error {
-	index, ok := g.replica.IndexFor(w)
-	var err error
-	if !ok {
-		index, err = g.replica.ReadIndex(ctx)
+func linearize[T any](ctx context.Context, r *consensus.Replica, w consensus.Witness, read func() (T, error)) (T, error) {
+	var found, nothing T
+	var fault error
+	if err := r.Read(ctx, w, func() { found, fault = read() }); err != nil {
+		return nothing, closed(err)
 	}
-	if err == nil {
-		err = g.replica.WaitApplied(ctx, index)
-	}
-	return closed(err)
+	return found, fault
 }
 
 // closed tells the end of the replica in this package's words.
@@ -133,9 +129,10 @@ type Page struct {
 
 // Walk looks at keys of a shard at one linearizable point.
 func (g *Group) Walk(ctx context.Context, w Walk) (Page, error) {
-	if err := g.barrier(ctx, consensus.Witness{}); err != nil {
-		return Page{}, err
-	}
+	return linearize(ctx, g.replica, consensus.Witness{}, func() (Page, error) { return g.walk(w) })
+}
+
+func (g *Group) walk(w Walk) (Page, error) {
 	v, p, err := g.view()
 	if err != nil {
 		return Page{}, err

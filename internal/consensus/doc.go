@@ -8,7 +8,7 @@
 //     ErrClosed never took effect and never will. Every other failure wraps
 //     ErrInDoubt.
 //   - An index from ReadIndex covers every write acknowledged before the call,
-//     one from IndexFor those acknowledged before the witness spoke.
+//     Read with a witness shows those acknowledged before the witness spoke.
 //   - The machine sees every index from the first TermStart of a term on, in
 //     order, each once; after a crash again from its last checkpoint.
 //   - A log entry whose checksum does not hold is never applied nor sent.

@@ -2,9 +2,7 @@ package consensus
 
 import (
 	"context"
-	"fmt"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,8 +27,10 @@ type reads struct {
 	timeouts wake.Timeouts // timers of its own were a tenth of what a probe cost
 }
 
+// round is one probe and those who wait for it.
 type round struct {
-	done  chan struct{}
+	begun chan struct{} // closed once index is set
+	done  chan struct{} // closed once err is, too
 	count int
 	index uint64
 	err   error
@@ -41,28 +41,88 @@ type round struct {
 // otherwise, also when a majority does not confirm the term in time. Callers on
 // followers ask the leader for an index and then wait here.
 func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
+	mine, _, err := r.join()
+	if err == nil {
+		err = r.confirmed(ctx, mine)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return mine.index, nil
+}
+
+// Read calls read once the machine has applied an index as that of ReadIndex, whose errors it
+// has. With a witness it may need to ask nobody. After an error read may have been called all
+// the same, and what it saw may be stale.
+//
+// The first caller of a round reads while the voters are being asked. That is as good as
+// after: they are asked later than the call began, and the state is no older than the index.
+// The others wait, so that little is held while no answer comes.
+func (r *Replica) Read(ctx context.Context, w Witness, read func()) error {
+	if index, ok := r.indexFor(w); ok {
+		return r.readAt(ctx, index, read)
+	}
+	mine, first, err := r.join()
+	switch {
+	case err != nil:
+	case first:
+		err = r.await(ctx, mine.begun)
+		runtime.Gosched() // the question leaves first
+	default:
+		err = r.confirmed(ctx, mine)
+	}
+	if err == nil {
+		err = r.readAt(ctx, mine.index, read)
+	}
+	if err == nil {
+		err = r.confirmed(ctx, mine)
+	}
+	return err
+}
+
+func (r *Replica) readAt(ctx context.Context, index uint64, read func()) error {
+	err := r.WaitApplied(ctx, index)
+	if err == nil {
+		read()
+	}
+	return err
+}
+
+// join returns the round that begins next, and whether the caller is its first.
+func (r *Replica) join() (_ *round, first bool, _ error) {
 	if r.life.isDown() {
-		return 0, ErrClosed
+		return nil, false, ErrClosed
 	}
 	if _, ready := r.lead(); !ready {
-		return 0, ErrNotLeader
+		return nil, false, ErrNotLeader
 	}
 	g := &r.reads
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	if g.next == nil {
-		g.next = &round{done: make(chan struct{})}
+		g.next = &round{begun: make(chan struct{}), done: make(chan struct{})}
 		wake.Poke(g.wanted)
 	}
-	mine := g.next
-	mine.count++
-	g.mu.Unlock()
+	g.next.count++
+	return g.next, g.next.count == 1, nil
+}
+
+// confirmed waits for the outcome of a round.
+func (r *Replica) confirmed(ctx context.Context, of *round) error {
+	if err := r.await(ctx, of.done); err != nil {
+		return err
+	}
+	return of.err
+}
+
+func (r *Replica) await(ctx context.Context, closed <-chan struct{}) error {
 	select {
-	case <-mine.done:
-		return mine.index, mine.err
+	case <-closed:
+		return nil
 	case <-ctx.Done():
-		return 0, ctx.Err()
+		return ctx.Err()
 	case <-r.life.down:
-		return 0, ErrClosed
+		return ErrClosed
 	}
 }
 
@@ -73,11 +133,11 @@ type Witness struct {
 	Term   uint64
 }
 
-// IndexFor returns an index as ReadIndex does, and asks nobody; false if those who
+// indexFor returns an index as ReadIndex does, and asks nobody; false if those who
 // say this server's term, itself and perhaps the witness, are no majority of the
 // voters. That it looks at its own term last is no harm: terms only grow. Without a witness
 // it does not look at all while probes need others.
-func (r *Replica) IndexFor(w Witness) (index uint64, ok bool) {
+func (r *Replica) indexFor(w Witness) (index uint64, ok bool) {
 	if w.Server == "" && r.reads.others.Load() {
 		return 0, false
 	}
@@ -114,7 +174,7 @@ func (r *Replica) probes() {
 		g.next = nil
 		g.mu.Unlock()
 		start := time.Now()
-		now.index, now.err = r.probe()
+		now.err = r.probe(now)
 		if r.c.Metrics.Probed != nil {
 			r.c.Metrics.Probed(time.Since(start), now.count, now.err)
 		}
@@ -126,150 +186,20 @@ func (r *Replica) probes() {
 // no later term had begun by then. A server persists and publishes a term
 // before it votes in it, so a leader of a later term, elected by a majority
 // before this probe, would show in at least one of the answers counted.
-func (r *Replica) probe() (uint64, error) {
+func (r *Replica) probe(of *round) error {
 	term, ready := r.lead()
+	of.index = r.raft.CommitIndex()
+	close(of.begun)
 	if !ready {
-		return 0, ErrNotLeader
+		return ErrNotLeader
 	}
-	index := r.raft.CommitIndex()
 	if err := r.confirm(term, r.raft.GetConfiguration().Configuration().Servers); err != nil {
-		return 0, err
+		return err
 	}
 	if now, ready := r.lead(); !ready || now != term {
-		return 0, ErrNotLeader
+		return ErrNotLeader
 	}
-	return index, nil
-}
-
-// A poll asks no more voters than a majority takes, those first that answered
-// the last time. Who is silent for hedgeTimes as long as the last probe took, in
-// these bounds, no longer is waited for: all others are asked.
-const (
-	hedgeTimes = 2
-	hedgeLeast = 10 * time.Millisecond // a busy process answers some milliseconds late, now and then
-	hedgeMost  = 20 * time.Millisecond
-)
-
-// poll is one probe on its way to the voters.
-type poll struct {
-	r     *Replica
-	term  uint64
-	peers []string // the other voters, in the order in which they are asked
-	need  int      // of them must say term
-
-	ctx context.Context // ends once the outcome is known, or the time is up
-	end context.CancelFunc
-
-	mu      sync.Mutex
-	asked   int
-	refused int
-	yes     []string
-}
-
-// confirm returns nil once a majority of the voters, this one counted, says term.
-// Where that takes one other, who was quick the last time, it is tried without a poll: with
-// three voters that is nearly every probe.
-func (r *Replica) confirm(term uint64, servers []raft.Server) error {
-	peers, voting := r.voters(servers)
-	need := (len(peers) + 1) / 2 // beside this server
-	if !voting {
-		need = len(peers)/2 + 1
-	}
-	if need > len(peers) {
-		return fmt.Errorf("%w: no voter can confirm term %d", ErrNotLeader, term)
-	}
-	if r.reads.others.Store(need > 0); need == 0 {
-		return nil
-	}
-	if need == 1 && hedgeTimes*r.reads.took <= hedgeLeast {
-		start := time.Now()
-		ctx := r.reads.timeouts.Context(context.Background(), hedgeLeast, hedgeMost)
-		if said, err := r.c.Terms(ctx, peers[0]); err == nil && said == term {
-			r.reads.took, r.reads.answered = time.Since(start), peers[:1]
-			return nil
-		}
-		peers = append(peers[1:], peers[0])
-	}
-	return r.askAround(term, peers, need)
-}
-
-// askAround returns nil once so many of the peers say term.
-func (r *Replica) askAround(term uint64, peers []string, need int) error {
-	p := &poll{r: r, term: term, peers: peers, need: need}
-	p.ctx, p.end = context.WithTimeout(context.Background(), r.c.Timing.Probe)
-	defer p.end()
-	start := time.Now()
-	hedge := time.AfterFunc(min(max(hedgeTimes*r.reads.took, hedgeLeast), hedgeMost), func() { p.fork(len(peers)) })
-	defer hedge.Stop()
-	p.fork(need - 1)
-	p.ask()
-	<-p.ctx.Done()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.yes) < need {
-		return fmt.Errorf("%w: no majority confirms term %d within %v", ErrNotLeader, term, r.c.Timing.Probe)
-	}
-	r.reads.took, r.reads.answered = time.Since(start), p.yes[:need]
 	return nil
-}
-
-// fork asks up to n more voters, side by side.
-func (p *poll) fork(n int) {
-	p.mu.Lock()
-	n = min(n, len(p.peers)-p.asked)
-	p.mu.Unlock()
-	for range n {
-		go p.ask()
-	}
-}
-
-// ask asks the next voter, and for one that does not confirm the one after it.
-func (p *poll) ask() {
-	for yes := false; !yes && p.ctx.Err() == nil; {
-		p.mu.Lock()
-		if p.asked == len(p.peers) {
-			p.mu.Unlock()
-			return
-		}
-		id := p.peers[p.asked]
-		p.asked++
-		p.mu.Unlock()
-		term, err := p.r.c.Terms(p.ctx, id)
-		yes = err == nil && term == p.term
-		p.count(id, yes)
-	}
-}
-
-// count takes an answer, and ends the poll with the one that decides it.
-func (p *poll) count(id string, yes bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if yes {
-		p.yes = append(p.yes, id)
-	} else {
-		p.refused++
-	}
-	if len(p.yes) >= p.need || len(p.peers)-p.refused < p.need {
-		p.end()
-	}
-}
-
-// voters returns the other voters, those first that answered the last probe,
-// and whether this server is one.
-func (r *Replica) voters(servers []raft.Server) (peers []string, voting bool) {
-	var others []string
-	for _, s := range servers {
-		switch id := string(s.ID); {
-		case s.Suffrage != raft.Voter:
-		case id == r.c.ID:
-			voting = true
-		case slices.Contains(r.reads.answered, id):
-			peers = append(peers, id)
-		default:
-			others = append(others, id)
-		}
-	}
-	return append(peers, others...), voting
 }
 
 // WaitApplied returns once the machine has applied index.
@@ -279,12 +209,8 @@ func (r *Replica) WaitApplied(ctx context.Context, index uint64) error {
 		if r.fsm.meta().Index >= index {
 			return nil
 		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-r.life.down:
-			return ErrClosed
+		if err := r.await(ctx, moved); err != nil {
+			return err
 		}
 	}
 	return nil

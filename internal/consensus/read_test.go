@@ -63,6 +63,10 @@ func TestCutOffLeaderNeverReadsStale(t *testing.T) {
 			} else if err != nil && !errors.Is(err, ErrNotLeader) {
 				t.Fatal(err)
 			}
+			before = newest.Load()
+			if old.Read(context.Background(), Witness{}, func() { index = old.fsm.meta().Index }) == nil && index < before {
+				t.Fatalf("Read saw %d, %d was acknowledged before", index, before)
+			}
 			if old.raft.CommitIndex() < newest.Load() && old.raft.VerifyLeader().Error() == nil {
 				verified++
 			}
@@ -83,6 +87,38 @@ func passUntil(ctx context.Context, d time.Duration) {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
+}
+
+// If this fails, the time of a round is not used, many reads hold their replies while no
+// answer comes, or one returns before it is confirmed.
+func TestFirstOfARoundReadsMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const round = 5 * time.Millisecond
+		w := newWorld(t)
+		w.tune = func(c *Config) {
+			terms := c.Terms
+			c.Terms = func(ctx context.Context, id string) (uint64, error) {
+				passUntil(ctx, round)
+				return terms(ctx, id)
+			}
+		}
+		l := w.form("a", "b", "c")
+		w.propose(l, "x")
+		begin, got := time.Now(), make([]string, 3)
+		var wg sync.WaitGroup
+		for i := range got {
+			wg.Go(func() {
+				var read time.Duration
+				err := l.Read(context.Background(), Witness{}, func() { read = time.Since(begin) })
+				got[i] = fmt.Sprint(read, time.Since(begin), err)
+			})
+			synctest.Wait()
+		}
+		wg.Wait()
+		if want := "[0s 5ms <nil> 5ms 10ms <nil> 10ms 10ms <nil>]"; fmt.Sprint(got) != want {
+			t.Errorf("read at, returned at: %v, want %v", got, want)
+		}
+	})
 }
 
 // If this fails, each read costs a round of its own, or a read is answered by

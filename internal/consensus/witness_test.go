@@ -51,7 +51,7 @@ func TestWitnessOfACutOffLeader(t *testing.T) {
 				all = append(all, said{Witness{id, w.replicas[id].Term()}, before})
 			}
 			for _, s := range all {
-				index, ok := old.IndexFor(s.Witness)
+				index, ok := old.indexFor(s.Witness)
 				if ok && index < s.before {
 					t.Fatalf("read at %d, %d was acknowledged before", index, s.before)
 				}
@@ -76,7 +76,7 @@ func TestLoneVoterStopsProbing(t *testing.T) {
 			if _, err := l.ReadIndex(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			_, ok := l.IndexFor(Witness{})
+			_, ok := l.indexFor(Witness{})
 			return ok
 		}
 		if alone() {
@@ -94,7 +94,7 @@ func TestLoneVoterStopsProbing(t *testing.T) {
 // If this fails, less than a majority is taken for one.
 func TestWitnessMakesAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if _, ok := newWorld(t).form("a").IndexFor(Witness{}); !ok {
+		if _, ok := newWorld(t).form("a").indexFor(Witness{}); !ok {
 			t.Error("a lone voter is no majority")
 		}
 		w := newWorld(t)
@@ -103,7 +103,7 @@ func TestWitnessMakesAMajority(t *testing.T) {
 		term, other := l.Term(), w.others(l)[0]
 		expect := func(w Witness, want bool) {
 			t.Helper()
-			if index, ok := l.IndexFor(w); ok != want || ok && index < l.fsm.meta().Index {
+			if index, ok := l.indexFor(w); ok != want || ok && index < l.fsm.meta().Index {
 				t.Errorf("%+v: index %d, %v", w, index, ok)
 			}
 		}
@@ -125,7 +125,7 @@ func TestWitnessMakesAMajority(t *testing.T) {
 		expect(Witness{"d", term}, false)
 		expect(Witness{other, term}, false)
 		follower := w.replicas[other]
-		if _, ok := follower.IndexFor(Witness{l.c.ID, term}); ok {
+		if _, ok := follower.indexFor(Witness{l.c.ID, term}); ok {
 			t.Error("a follower gives an index")
 		}
 	})
