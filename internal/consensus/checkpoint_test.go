@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// If this fails, checkpoints under a moderate load take twice as long as they need, or a heavy
-// one makes twice as many tables.
+// If this fails, checkpoints under a moderate load take three times as long as they need, or a heavy
+// one makes three times as many tables.
 func TestCalmCheckpointIsSmaller(t *testing.T) {
 	const bound, step = 100_000, 1000
 	for _, c := range []struct {
@@ -17,7 +17,7 @@ func TestCalmCheckpointIsSmaller(t *testing.T) {
 		least, most int           // bytes until a checkpoint is due
 	}{
 		{0, bound * 3 / 4, bound},
-		{calmSnapshot / 10, bound * 3 / 8, bound / 2},
+		{calmSnapshot / 10, bound / 4, bound/3 + step},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			conf := Config{Machine: writer{openMachine(&disk{}), writtenPart * step}, Bounds: Bounds{SnapshotEntries: 1 << 30, SnapshotBytes: bound}}

@@ -66,7 +66,7 @@ type Timing struct {
 // Bounds limits what a log grows to and what a restart replays.
 type Bounds struct {
 	SnapshotEntries uint64 // checkpoint after so many entries: 16384
-	SnapshotBytes   int64  // checkpoint after so many bytes of entries, or half of them if those took some seconds: 8 MiB
+	SnapshotBytes   int64  // checkpoint after so many bytes of entries, or a third of them if those took some seconds: 8 MiB
 	TrailingEntries uint64 // entries kept behind a checkpoint for slow followers: 16384
 	TrailingBytes   int64  // bytes of them: 64 MiB
 	SegmentBytes    int    // one file of the log: 8 MiB

@@ -19,9 +19,12 @@ import (
 // larger than the entries that they come from, and are written faster.
 const writtenPart = 2
 
-// calmSnapshot is after how long half of SnapshotBytes are enough for a checkpoint, which then
-// takes half as long. Where they come sooner, more and smaller tables would cost too much to merge.
-const calmSnapshot = 4 * time.Second
+// calmSnapshot is after how long one in calmPart of SnapshotBytes is enough for a checkpoint, which
+// is then over sooner. Where they come faster, more and smaller tables would cost too much to merge.
+const (
+	calmSnapshot = 4 * time.Second
+	calmPart     = 3
+)
 
 // notApplied is the result of an entry that this replica, having failed,
 // did not apply though it is committed.
@@ -46,7 +49,7 @@ type applier struct {
 
 	bounds       Bounds
 	limits       Bounds        // of the next checkpoint, drawn anew after each
-	calm         time.Time     // from when half of their bytes are enough
+	calm         time.Time     // from when a part of their bytes is enough
 	sinceEntries atomic.Uint64 // applied since the last checkpoint
 	sinceBytes   atomic.Int64
 	dirty, full  chan struct{} // woken when they grow, and pass their limits
@@ -179,7 +182,7 @@ func (a *applier) apply(results []any, bytes int64) {
 func (a *applier) due(now time.Time) bool {
 	bytes := a.limits.SnapshotBytes
 	if now.After(a.calm) {
-		bytes /= 2
+		bytes /= calmPart
 	}
 	return a.sinceEntries.Load() >= a.limits.SnapshotEntries || a.sinceBytes.Load() >= bytes
 }
