@@ -103,6 +103,9 @@ func (r *Reader) Next(dst []Request) ([]Request, error) {
 // Behind says whether more may have arrived than Next has read.
 func (r *Reader) Behind() bool { return r.full && !r.unauth }
 
+// FallBehind makes that so, for a caller that has waited for something else since.
+func (r *Reader) FallBehind() { r.full = true }
+
 // Gather adds to a batch what has arrived behind it, up to GatherBytes, and does not wait. A read
 // brings few commands if they are large. An error is left for Next.
 func (r *Reader) Gather(batch []Request) []Request {

@@ -2,9 +2,11 @@ package socket
 
 import "syscall"
 
-// MaxParts is how many writes share a call. Together they should stay within 256 KiB, since
-// the garbage collector cannot stop it.
-const MaxParts = 64
+// How many writes share a call at most, and their bytes together.
+const (
+	MaxParts = 64
+	MaxBytes = maxCall
+)
 
 // Part is one of the writes of WriteTogether.
 type Part struct {

@@ -33,9 +33,9 @@ func newBatcher() *batcher {
 	return b
 }
 
-// WriteTogether writes to at most MaxParts sockets with one system call, as much as each takes
-// at once. What is left of a part then, which may be all, is the caller's to write in the usual
-// way; so it learns of errors too.
+// WriteTogether writes to several sockets with one system call, as much as each takes at once;
+// the caller keeps to MaxParts and MaxBytes. What is left of a part then, which may be all, is
+// the caller's to write in the usual way; so it learns of errors too.
 func WriteTogether(parts []Part) {
 	if bare && len(parts) >= leastParts {
 		theBatcher().write(parts)

@@ -31,6 +31,7 @@ const (
 	aheadGrace    = 50 * time.Millisecond  // for a client that reads, before that
 	aheadRate     = 4 << 20                // bytes a second of large replies that are made all the same, for all clients
 	aheadMost     = WriteTimeout / 2       // that a client waits for its part of that
+	loneBytes     = 8 << 10                // of a command that is left to the replier: see conn.startLone
 	maxGathering  = 16                     // connections at once that read ahead: see conn.gatherAndExecute
 	keptCommands  = 64                     // commands that an idle connection keeps room for
 	lingerBytes   = 64 << 20               // read and dropped after a last reply, so that the reply arrives

@@ -13,7 +13,7 @@ import (
 	"shardkv/internal/resp"
 )
 
-// conn is one client connection, served by one goroutine.
+// conn is one client connection, served by one goroutine, and for a lone command by the replier.
 type conn struct {
 	server  *Server
 	net     net.Conn
@@ -82,12 +82,12 @@ func (c *conn) serve() {
 	for !c.quit && !c.server.closing.Load() {
 		var err error
 		c.requests, err = c.reader.Next(c.requests[:0])
-		c.lone.owed.Wait()
+		c.awaitLone()
 		if err != nil {
 			if !c.explain(err) && !c.server.closing.Load() {
 				return
 			}
-			break
+			break // the replier may just have written
 		}
 		if !c.startLone() {
 			before := c.writer.Sent()
@@ -99,7 +99,7 @@ func (c *conn) serve() {
 			return
 		}
 	}
-	c.lone.owed.Wait()
+	c.awaitLone()
 	c.linger()
 }
 
@@ -286,15 +286,15 @@ func (c *conn) protocol() int {
 }
 
 // pace keeps the replies of the next commands, which are in memory together, near
-// batchReplies, judged by the bytes of the last ones. Small ones say little of what
-// comes, so their number grows by batchGrowth at a time; it shrinks for large ones only.
-func (c *conn) pace(commands, weight int, bytes int64) {
+// batchReplies, judged by the last ones: their number, weight and bytes. Small ones say little
+// of what comes, so their number grows by batchGrowth at a time; it shrinks for large ones only.
+func (c *conn) pace(commands, values int, bytes int64) {
 	if c.large = 0; bytes >= int64(commands)*largeReply {
 		c.large = bytes
 	}
-	if weight > 0 {
-		fit := int64(weight) * batchReplies / max(bytes, 1)
-		c.most = int(min(max(fit, 1), max(int64(c.most), int64(weight)*batchGrowth), resp.BatchCommands))
+	if values > 0 {
+		fit := int64(values) * batchReplies / max(bytes, 1)
+		c.most = int(min(max(fit, 1), max(int64(c.most), int64(values)*batchGrowth), resp.BatchCommands))
 	}
 }
 

@@ -17,15 +17,15 @@ import (
 // system call with others, would cost each connection more than the command does: between its
 // turns it drops out of the processor's caches.
 type lone struct {
-	owed   sync.WaitGroup // until the reply is written, nothing that follows is executed
-	ready  func()         // tells the replier
+	owed   sync.Mutex // held until the reply is written: the replier has the connection's back, output and pace
+	ready  func()     // tells the replier
 	op     kv.Op
 	weight int           // as weigh has it
 	start  time.Duration // since that of the server
 }
 
 // startLone starts the batch if it is such a command. With several processors connections
-// had better write their replies side by side, and large ones are theirs to pace.
+// had better write their replies side by side, and what is large is theirs to pace and to account for.
 func (c *conn) startLone() bool {
 	q := &c.requests[0]
 	if len(c.requests) > 1 || q.Refusal != "" || !c.authed || c.large > 0 || c.reader.Behind() ||
@@ -37,17 +37,36 @@ func (c *conn) startLone() bool {
 		return false
 	}
 	data, err := kv.Parse(q.Args)
-	if err != nil {
+	if err != nil || data.Size() > loneBytes {
 		return false
 	}
 	c.shown.last.Store(&cmd.name)
 	c.lone.op, c.lone.weight, c.lone.start = data.Op, weigh(data), c.begin()
-	c.lone.owed.Add(1)
+	c.lone.owed.Lock()
 	if !c.back.Start(c.server.ctx, data, c.options(), c.lone.ready) {
-		c.lone.owed.Done()
+		c.lone.owed.Unlock()
 		return false
 	}
 	return true
+}
+
+// awaitLone returns once no reply is owed. What has arrived during that wait joins the batch
+// that was read before it.
+func (c *conn) awaitLone() {
+	if !c.lone.owed.TryLock() {
+		c.lone.owed.Lock()
+		c.reader.FallBehind()
+	}
+	c.lone.owed.Unlock()
+}
+
+// writeRest writes what a shared call has left of a reply. It does not wait, since the command
+// was started without a backlog.
+func (c *conn) writeRest(p []byte) (err error) {
+	if len(p) > 0 {
+		_, err = c.output.Write(p)
+	}
+	return err
 }
 
 // replier writes the replies to lone commands, of many connections at a time. It waits for
@@ -58,8 +77,8 @@ type replier struct {
 	stop   chan struct{}
 	ended  sync.WaitGroup
 
-	mu    sync.Mutex
-	ready []*conn
+	mu  sync.Mutex
+	due []*conn
 
 	writer *resp.Writer // to bytes
 	bytes  bytes.Buffer // the replies that are not written yet
@@ -83,8 +102,8 @@ func (r *replier) close() {
 // add has a connection's reply looked for.
 func (r *replier) add(c *conn) {
 	r.mu.Lock()
-	r.ready = append(r.ready, c)
-	first := len(r.ready) == 1
+	r.due = append(r.due, c)
+	first := len(r.due) == 1
 	r.mu.Unlock()
 	if first {
 		wake.Poke(r.wake)
@@ -102,17 +121,19 @@ func (r *replier) run() {
 		}
 		runtime.Gosched() // the next message to a group leaves first, and travels meanwhile
 		r.mu.Lock()
-		taken, r.ready = r.ready, taken[:0]
+		taken, r.due = r.due, taken[:0]
 		r.mu.Unlock()
 		now := time.Since(r.server.started)
 		for _, c := range taken {
-			if reply, ok := c.back.Finish(); ok {
-				r.server.metrics.ops[c.lone.op].Observe((now - c.lone.start).Seconds())
-				r.encode(c, reply)
+			reply, ok := c.back.Finish()
+			if !ok {
+				continue
 			}
-			if len(r.conns) == socket.MaxParts || r.bytes.Len() >= largeReply {
-				r.flush()
+			if len(r.parts) == socket.MaxParts || r.bytes.Len()+reply.Size() > socket.MaxBytes {
+				r.flush() // a reply that is larger by itself thus shares no call
 			}
+			r.server.metrics.ops[c.lone.op].Observe((now - c.lone.start).Seconds())
+			r.encode(c, reply)
 		}
 		r.flush()
 		clear(taken)
@@ -139,12 +160,10 @@ func (r *replier) flush() {
 	r.server.metrics.sent.Add(float64(r.bytes.Len()))
 	socket.WriteTogether(r.parts)
 	for i, c := range r.conns {
-		if p := r.parts[i]; p.Lost {
+		if p := r.parts[i]; p.Lost || c.writeRest(p.Left) != nil {
 			c.net.Close()
-		} else if len(p.Left) > 0 {
-			_, _ = c.output.Write(p.Left) // never waits without a backlog; the connection's read meets the fault too
 		}
-		c.lone.owed.Done()
+		c.lone.owed.Unlock()
 	}
 	clear(r.conns)
 	clear(r.parts)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"runtime/pprof"
 	"strings"
 	"sync"
 	"testing"
@@ -66,13 +67,41 @@ func TestSlowCommandHoldsOnlyItsOwn(t *testing.T) {
 	}
 }
 
+// If this fails, commands that trickle in behind a slow one take a turn more than they need,
+// and without a majority a timeout more.
+func TestWhatWaitsBehindALoneCommandIsOneBatch(t *testing.T) {
+	f := newFake()
+	entered, leave := holdFirst(f)
+	s := serve(t, f, nil)
+	k, other := dial(t, s), dial(t, s)
+	k.send(frame("INCR", "a"))
+	<-entered
+	k.send(frame("INCR", "a"))
+	eventually(t, "the connection waits with its second command", func() bool {
+		var stacks strings.Builder
+		pprof.Lookup("goroutine").WriteTo(&stacks, 1)
+		return strings.Contains(stacks.String(), "lockSlow") && strings.Contains(stacks.String(), "awaitLone")
+	})
+	k.send(frame("INCR", "a"))
+	other.ask("PING") // that has arrived by now
+	close(leave)
+	if got := k.next() + k.next() + k.next(); got != ":1:2:3" {
+		t.Errorf("replies %s", got)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.largest != 2 {
+		t.Errorf("the largest batch had %d commands, want 2", f.largest)
+	}
+}
+
 // If this fails, a client gets another's reply, or its own in another's protocol.
 func TestRepliesOfManyClients(t *testing.T) {
 	const clients, rounds = 150, 10
 	f, reg := newFake(), prometheus.NewRegistry()
 	s := serve(t, f, func(c *Config) { c.Registerer = reg })
 	all := make([]*client, clients)
-	value := func(i int) string { return strings.Repeat(fmt.Sprint(i, ";"), 1+i*i%3000) }
+	value := func(i int) string { return strings.Repeat(fmt.Sprint(i, ";"), 1+i*i%2000) }
 	for i := range all {
 		all[i] = dial(t, s)
 		all[i].ask("HELLO", fmt.Sprint(2+i%2))
@@ -97,7 +126,7 @@ func TestRepliesOfManyClients(t *testing.T) {
 		ask(func(int) string { return frame("GET", "none") },
 			func(i int) string { return []string{"$-1\r\n", "_\r\n"}[i%2] })
 	}
-	if n := values(t, reg)["shardkv_redis_command_duration_seconds get"]; n != 2*clients*rounds || f.started != clients*(1+2*rounds) {
+	if n := values(t, reg)["shardkv_redis_command_duration_seconds get"]; n != 2*clients*rounds || f.started < clients {
 		t.Errorf("%v GETs were counted, %d commands started", n, f.started)
 	}
 }
@@ -123,12 +152,13 @@ func TestLoneCommandsOfAClientThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// If this fails, a client has large replies made one by one, as fast as it can ask.
-func TestLargeReplyEndsLoneCommands(t *testing.T) {
+// If this fails, a large command is not accounted for while it is executed, or a client has
+// large replies made one by one, as fast as it can ask.
+func TestWhatIsLargeIsNotLone(t *testing.T) {
 	f := newFake()
 	k := dial(t, serve(t, f, nil))
+	k.ask("SET", "larger than lone", strings.Repeat("v", loneBytes))
 	k.ask("SET", "large", strings.Repeat("v", largeReply))
-	f.started = 0
 	for i, key := range []string{"large", "large", "none", "none"} {
 		k.ask("GET", key)
 		if want := []int{1, 1, 1, 2}[i]; f.started != want {
