@@ -7,7 +7,7 @@
 //   - A proposal that ends with ErrNotLeader, ErrTooLarge, ErrOverloaded or
 //     ErrClosed never took effect and never will. Every other failure wraps
 //     ErrInDoubt.
-//   - An index from ReadIndex covers every write acknowledged before the call,
+//   - An index from ReadIndex covers every write acknowledged before the call;
 //     Read with a witness shows those acknowledged before the witness spoke.
 //   - The machine sees every index from the first TermStart of a term on, in
 //     order, each once; after a crash again from its last checkpoint.

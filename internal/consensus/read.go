@@ -55,29 +55,26 @@ func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
 // has. With a witness it may need to ask nobody. After an error read may have been called all
 // the same, and what it saw may be stale.
 //
-// The first caller of a round reads while the voters are being asked. That is as good as
-// after: they are asked later than the call began, and the state is no older than the index.
-// The others wait, so that little is held while no answer comes.
+// The first caller of a round reads while the voters are being asked, unless the machine is
+// behind. That is as good as after: they are asked later than the call began, and the state is
+// no older than the index. The others wait, so that little is held while no answer comes.
 func (r *Replica) Read(ctx context.Context, w Witness, read func()) error {
 	if index, ok := r.indexFor(w); ok {
 		return r.readAt(ctx, index, read)
 	}
 	mine, first, err := r.join()
-	switch {
-	case err != nil:
-	case first:
-		err = r.await(ctx, mine.begun)
+	if err != nil {
+		return err
+	}
+	if first && r.await(ctx, mine.begun) == nil && r.fsm.meta().Index >= mine.index {
 		runtime.Gosched() // the question leaves first
-	default:
-		err = r.confirmed(ctx, mine)
+		read()
+		return r.confirmed(ctx, mine)
 	}
-	if err == nil {
-		err = r.readAt(ctx, mine.index, read)
+	if err := r.confirmed(ctx, mine); err != nil {
+		return err
 	}
-	if err == nil {
-		err = r.confirmed(ctx, mine)
-	}
-	return err
+	return r.readAt(ctx, mine.index, read)
 }
 
 func (r *Replica) readAt(ctx context.Context, index uint64, read func()) error {
