@@ -4,7 +4,7 @@
 // monitor, which gives the processor to another thread if the kernel runs the receiver
 // first. The calls here leave the runtime out, and the kernel's layer for files too.
 //
-// Replies to many clients share one call (WriteTogether): the kernel is entered once, and
+// Replies to many clients may share one call (WriteTogether): the kernel is entered once, and
 // no client that is woken interrupts the rest.
 //
 // It must not know what is sent.

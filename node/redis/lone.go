@@ -14,8 +14,8 @@ import (
 
 // lone is a data command that came by itself, as most do. Its connection starts it and goes
 // back to reading; the replier answers. To be woken for the reply, and once more to share a
-// system call with others, would cost each connection more than the command does: between its
-// turns it drops out of the processor's caches.
+// system call with others, took a tenth of the GETs: between its turns a connection drops out
+// of the processor's caches.
 type lone struct {
 	owed   sync.Mutex // held until the reply is written: the replier has the connection's back, output and pace
 	ready  func()     // tells the replier
@@ -69,8 +69,8 @@ func (c *conn) writeRest(p []byte) (err error) {
 	return err
 }
 
-// replier writes the replies to lone commands, of many connections at a time. It waits for
-// none of them.
+// replier writes the replies to lone commands, of many connections at a time. It waits for no
+// client; but where its write passes OutputTotal, all wait for the eviction (Server.evict).
 type replier struct {
 	server *Server
 	wake   chan struct{}

@@ -21,7 +21,7 @@ type Conn struct {
 	lane    *lane               // for when none is idle
 	kept    map[shard.ID]*queue // where writes were given up
 	bell    bell
-	caller  alarm // of the context that Do was given
+	caller  alarm // of the context that Do or Start was given
 	until   alarm // ends when the time of the pipeline is up, or with the router
 	replies []kv.Reply
 	shards  []shard.ID
