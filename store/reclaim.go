@@ -122,7 +122,7 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	db, share := s.db.Load(), int64(erasedShare)
 	if short {
 		share = shortShare
-		db.compaction.freeSpares(0)
+		db.compaction.freeSpares(true)
 	}
 	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= (s.Size()-db.spares.size())/share {
 		db.takeErased(bytes)
@@ -132,6 +132,7 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	if before < worthwhile {
 		return db.fault()
 	}
+	db.compaction.freeSpares(true)
 	if err := db.compact(ctx); err != nil {
 		return err
 	}
