@@ -19,7 +19,7 @@ func TestReadsAgainstBadger(t *testing.T) {
 	defer s.View().Close() // merges keep every version
 	db := s.db.Load()
 	row := func(n int) []byte { return append(testRow(n/4), make([]byte, []int{0, 1, 2 * usualKey, 5000}[n%4])...) }
-	const rows, spills = 400, levelZeroTables + levelZeroJitter + 3
+	const rows, spills = 400, levelZeroTables + 3
 	for index := uint64(1); index <= spills; index++ {
 		b := s.Begin()
 		for range rows / 3 {
@@ -35,7 +35,7 @@ func TestReadsAgainstBadger(t *testing.T) {
 		if _, err := s.Checkpoint(); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "a merge", func() bool { return len(db.levels[0].list()) < levelZeroTables+levelZeroJitter })
+		await(t, "a merge", func() bool { return len(db.levels[0].list()) < levelZeroTables })
 	}
 	for index := range uint64(spills + 1) {
 		txn := db.bdb.NewTransactionAt(index, false)

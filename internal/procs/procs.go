@@ -8,7 +8,7 @@
 // log is written asynchronously (internal/consensus, direct). With one processor it also
 // keeps off a core for which others queue while the next stands idle (crowd).
 //
-// The heap lies on huge pages where the kernel allows it.
+// The beginning of the heap lies on huge pages, where the kernel gives them on request.
 //
 // It must not know what the process does.
 package procs
@@ -31,7 +31,9 @@ const (
 	// every is how often the load is looked at.
 	every = 100 * time.Millisecond
 	// linger is how long several processors stay after a Spread: another often follows at once.
+	// They stay for a look's time if they had left less than soon before: each change stops the world.
 	linger = 5 * time.Millisecond
+	soon   = 25 * time.Millisecond
 	// While less than idle of a processor is used, it is looked at every idleEvery.
 	idle      = 0.05
 	idleEvery = 250 * time.Millisecond
@@ -117,17 +119,22 @@ type load struct {
 	last   use  // of the process, at the last step
 	plain  use  // since the last look, outside of Spread: what is used there says nothing of the others
 	spread bool // since the last step
+
+	ended time.Duration // when that last ceased, as in use
+	again bool          // it has begun soon after
 }
 
 // step is called when the time that it last returned has passed, or else a Spread has begun or ended
 // (turned); busy says that one is under way. It returns what it has looked at, if it did.
 func (l *load) step(now use, turned, busy bool) (next time.Duration, looked use) {
 	if !l.spread {
-		l.plain = l.plain.plus(now.since(l.last))
+		l.plain, l.again = l.plain.plus(now.since(l.last)), now.time-l.ended < soon
+	} else {
+		l.ended = now.time
 	}
 	l.last, l.spread = now, turned || busy
 	switch {
-	case turned && !busy:
+	case turned && !busy && !l.again:
 		return linger, use{}
 	case l.spread || l.plain.time < every:
 		return every, use{}

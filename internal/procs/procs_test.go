@@ -35,7 +35,7 @@ func TestLoad(t *testing.T) {
 }
 
 // If this fails, every checkpoint is followed by 100 ms on several processors, or a process
-// that spreads often never notices that one is too few.
+// that spreads often changes their number each time, or never notices that one is too few.
 func TestSpreadEndsSoon(t *testing.T) {
 	l := load{quiet: calm}
 	var now use
@@ -61,6 +61,11 @@ func TestSpreadEndsSoon(t *testing.T) {
 			t.Fatal("several processors after it")
 		}
 	}
+	step(soon/2, 0, true, true)
+	if next := step(linger, 0, true, false); next != every {
+		t.Errorf("after one that came soon they stay for %v, want %v", next, every)
+	}
+	step(every, 0, false, false)
 	round(1)
 	if round(1); l.one() {
 		t.Error("one processor, which is busy all the time between")
