@@ -32,9 +32,9 @@ type compaction struct {
 	full    atomic.Bool // the disk had no room for the last merge that was due
 	merging atomic.Bool // a merge is under way, and has its room
 
-	mu     sync.Mutex  // held by a merge
-	timer  *time.Timer // runs what is due
-	enough int         // tables of level 0 for its next merge
+	mu      sync.Mutex  // held by a merge
+	timer   *time.Timer // runs what is due
+	mergeAt int         // tables of level 0 for its next merge
 }
 
 // begin takes charge of an open Badger.
@@ -42,15 +42,15 @@ func (c *compaction) begin(db *database) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.db = db
-	c.drawEnough()
+	c.drawMergeAt()
 	c.timer = time.AfterFunc(0, c.run)
 }
 
-// drawEnough sets when level 0 is merged next. Under an even load all replicas of all groups get
+// drawMergeAt sets when level 0 is merged next. Under an even load all replicas of all groups get
 // their tables in step; by one number they would all merge at once, which took a third of
 // the clients' writes for some seconds.
-func (c *compaction) drawEnough() {
-	c.enough = levelZeroTables - levelZeroJitter + rand.IntN(2*levelZeroJitter+1)
+func (c *compaction) drawMergeAt() {
+	c.mergeAt = levelZeroTables - levelZeroJitter + rand.IntN(2*levelZeroJitter+1)
 }
 
 // end waits for the merge under way. The database has failed, so no other begins.
@@ -120,7 +120,7 @@ func (c *compaction) due() (list []int) {
 	all := c.db.bdb.Levels()
 	levels := slices.DeleteFunc(slices.Clone(all), func(l badger.LevelInfo) bool {
 		if l.Level == 0 {
-			return l.NumTables < c.enough
+			return l.NumTables < c.mergeAt
 		}
 		return l.Score < 1
 	})
@@ -131,7 +131,7 @@ func (c *compaction) due() (list []int) {
 		case l.NumTables > levelZeroUrgent:
 			return maxBacklog
 		}
-		return l.Adjusted // less the larger the level below is
+		return l.Adjusted // less the larger the level below is; none below levelZeroTables
 	}
 	slices.SortFunc(levels, func(a, b badger.LevelInfo) int { return cmp.Compare(urgency(b), urgency(a)) })
 	for _, l := range levels {
@@ -224,7 +224,7 @@ func (c *compaction) merge(plan func() *merge) error {
 		return err
 	}
 	if m.upper == c.db.levels[0] {
-		c.drawEnough()
+		c.drawMergeAt()
 	}
 	return c.db.sink()
 }

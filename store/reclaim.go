@@ -132,10 +132,10 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	if before < worthwhile {
 		return db.fault()
 	}
-	db.compaction.freeSpares(true)
 	if err := db.compact(ctx); err != nil {
 		return err
 	}
+	db.compaction.freeSpares(true)
 	db.owe(-before)
 	return nil
 }

@@ -83,7 +83,8 @@ func (s *spares) forget(f spare) {
 // free removes all, or those whose time is up, and says whether others are left. rest is
 // that of durable.Remove.
 func (s *spares) free(all bool, rest func(worked time.Duration)) (left bool, err error) {
-	for now := time.Now(); ; {
+	now := time.Now()
+	for {
 		s.mu.Lock()
 		i := slices.IndexFunc(s.files, func(f spare) bool { return all || !f.until.After(now) })
 		if i < 0 {

@@ -41,13 +41,18 @@ func merged(t *testing.T, disk int64) *Store {
 	return s
 }
 
+// mergeAtUsual has the next merge of level 0 come at levelZeroTables.
+func mergeAtUsual(s *Store) {
+	c := &s.db.Load().compaction
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mergeAt = levelZeroTables
+}
+
 // fillLevelZero makes levelZeroTables tables and waits for their merge, in a synctest bubble.
 func fillLevelZero(t *testing.T, s *Store) {
 	t.Helper()
-	c := &s.db.Load().compaction
-	c.mu.Lock()
-	c.enough = levelZeroTables
-	c.mu.Unlock()
+	mergeAtUsual(s)
 	for range levelZeroTables {
 		checkpointBulk(t, s, 3)
 	}
