@@ -4,8 +4,6 @@ package procs
 
 func letOthersFinish() {}
 
-func askForHugePages() {}
-
 type monitor struct{}
 
 func restMonitor() *monitor { return nil }
