@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -31,8 +32,9 @@ type compaction struct {
 	full    atomic.Bool // the disk had no room for the last merge that was due
 	merging atomic.Bool // a merge is under way, and has its room
 
-	mu    sync.Mutex  // held by a merge
-	timer *time.Timer // runs what is due
+	mu      sync.Mutex  // held by a merge
+	timer   *time.Timer // runs what is due
+	mergeAt int         // tables of level 0 for its next merge
 }
 
 // begin takes charge of an open Badger.
@@ -40,7 +42,15 @@ func (c *compaction) begin(db *database) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.db = db
+	c.drawMergeAt()
 	c.timer = time.AfterFunc(0, c.run)
+}
+
+// drawMergeAt sets when level 0 is merged next. Under an even load all replicas of all groups get
+// their tables in step; by one number they would all merge at once, which took a third of
+// the clients' writes for some seconds.
+func (c *compaction) drawMergeAt() {
+	c.mergeAt = levelZeroTables - levelZeroJitter + rand.IntN(2*levelZeroJitter+1)
 }
 
 // end waits for the merge under way. The database has failed, so no other begins.
@@ -82,33 +92,38 @@ func (c *compaction) step() (more bool) {
 	}
 	if err != nil {
 		if c.full.Load() {
-			c.freeSpares(0)
+			c.freeSpares(true)
 		}
 		c.timer.Reset(mergeRetry)
 		return false
 	}
-	if _, later := c.db.stale(); c.freeSpares(spareLife) || later {
+	if _, later := c.db.stale(); c.freeSpares(false) || later {
 		c.timer.Reset(staleRetry) // this may undo a wake, so due is asked after it
 	}
 	return len(c.due()) > 0
 }
 
-// freeSpares removes those of an age or more, and says whether others are left.
-func (c *compaction) freeSpares(age time.Duration) bool {
-	left, err := c.db.spares.free(time.Now().Add(-age), c.db.restOfMerge(awaitedRest, nil))
+// freeSpares removes all, or those whose time is up, and says whether others are left.
+func (c *compaction) freeSpares(all bool) bool {
+	left, err := c.db.spares.free(all, c.db.restOfMerge(awaitedRest, nil))
 	if err != nil {
 		c.db.conf.Log.Warn("a merged table stays until the next start", "dir", c.db.dir, "reason", err)
 	}
 	return left
 }
 
-// due returns the levels that Badger would merge, the most urgent first; then those that a store
+// due returns the levels that are too large, the most urgent first; then those that a store
 // which has shrunk needs no more, and the lowest if stale rows may go. A level 0 whose merge
 // might not end before spills wait comes first, unless a level below is maxBacklog times as large
 // as it should be: every merge of level 0 writes all of that again.
 func (c *compaction) due() (list []int) {
 	all := c.db.bdb.Levels()
-	levels := slices.DeleteFunc(slices.Clone(all), func(l badger.LevelInfo) bool { return l.Score < 1 })
+	levels := slices.DeleteFunc(slices.Clone(all), func(l badger.LevelInfo) bool {
+		if l.Level == 0 {
+			return l.NumTables < c.mergeAt
+		}
+		return l.Score < 1
+	})
 	urgency := func(l badger.LevelInfo) float64 {
 		switch {
 		case l.Level > 0:
@@ -116,7 +131,7 @@ func (c *compaction) due() (list []int) {
 		case l.NumTables > levelZeroUrgent:
 			return maxBacklog
 		}
-		return l.Adjusted // less the larger the level below is
+		return l.Adjusted // less the larger the level below is; none below levelZeroTables
 	}
 	slices.SortFunc(levels, func(a, b badger.LevelInfo) int { return cmp.Compare(urgency(b), urgency(a)) })
 	for _, l := range levels {
@@ -207,6 +222,9 @@ func (c *compaction) merge(plan func() *merge) error {
 	defer c.merging.Store(false)
 	if err := m.run(); err != nil {
 		return err
+	}
+	if m.upper == c.db.levels[0] {
+		c.drawMergeAt()
 	}
 	return c.db.sink()
 }

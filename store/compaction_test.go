@@ -8,8 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/dgraph-io/badger/v4/fb"
 )
@@ -40,7 +43,7 @@ func TestMerges(t *testing.T) {
 		}
 	}
 	spill(t, s)
-	await(t, "level 0 is merged", func() bool { return db.bdb.Levels()[0].NumTables < levelZeroTables })
+	await(t, "level 0 is merged", func() bool { return db.bdb.Levels()[0].NumTables < levelZeroTables+levelZeroJitter })
 	var running bytes.Buffer
 	if err := pprof.Lookup("goroutine").WriteTo(&running, 2); err != nil {
 		t.Fatal(err)
@@ -55,6 +58,34 @@ func TestMerges(t *testing.T) {
 			t.Fatalf("row %d is lost: %v", i, v.Err())
 		}
 	}
+}
+
+// If this fails, stores that get their tables in step, as replicas do, all merge at once.
+func TestMergesAreOutOfStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, tmpfs(t, 1<<30))
+		const merges = 16 // by chance all are alike once in 10^12 runs
+		var sizes []int
+		for index, tables := uint64(1), 0; len(sizes) < merges; index++ {
+			b := s.Begin()
+			b.Put([]byte("row"), nil)
+			if err := b.Commit(testMeta(index)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := s.Checkpoint(); err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Second)
+			if tables++; len(s.db.Load().levels[0].list()) == 0 {
+				sizes, tables = append(sizes, tables), 0
+			} else if tables >= levelZeroTables+levelZeroJitter {
+				t.Fatalf("%d tables are not merged", tables)
+			}
+		}
+		if least := slices.Min(sizes); least == slices.Max(sizes) || least < levelZeroTables-levelZeroJitter {
+			t.Errorf("merges of %v tables", sizes)
+		}
+	})
 }
 
 // TestManySmallTables: checkpoints of a few rows each go on however many there are, and

@@ -24,7 +24,8 @@ const (
 	MinMemTable     = 16 << 20
 	DefaultMemTable = 24 << 20 // checkpoints come sooner as a rule
 	minReserve      = 1 << 20
-	levelZeroTables = 12 // before they are merged
+	levelZeroTables = 12 // before they are merged, on average
+	levelZeroJitter = 3  // more or fewer than that
 	levelZeroUrgent = 20 // before that goes before other merges
 	levelZeroStall  = 28 // before a spill waits for it
 

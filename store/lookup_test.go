@@ -19,6 +19,7 @@ func TestReadsAgainstBadger(t *testing.T) {
 	defer s.View().Close() // merges keep every version
 	db := s.db.Load()
 	row := func(n int) []byte { return append(testRow(n/4), make([]byte, []int{0, 1, 2 * usualKey, 5000}[n%4])...) }
+	mergeAtUsual(s)
 	const rows, spills = 400, levelZeroTables + 3
 	for index := uint64(1); index <= spills; index++ {
 		b := s.Begin()

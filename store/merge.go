@@ -197,7 +197,11 @@ func (m *merge) release(t *table.Table, rest func(worked time.Duration)) error {
 		return t.DecrRef()
 	}
 	err := errors.Join(z.Munmap(t.Data), t.Fd.Close())
-	if m.routine && m.db.spares.keep(t.Filename(), t.Size()) {
+	life := spareLife
+	if m.upper == m.db.levels[0] && slices.Contains(m.top, t) {
+		life = spillLife
+	}
+	if m.routine && m.db.spares.keep(t.Filename(), t.Size(), life) {
 		return err
 	}
 	return errors.Join(err, durable.Remove(t.Filename(), rest))

@@ -29,7 +29,7 @@ func TestReplay(t *testing.T) {
 			}
 			apply(t, s, 300, 700, random)
 			if seed >= 2 {
-				for range levelZeroTables + 1 {
+				for range levelZeroTables + levelZeroJitter + 1 {
 					spill(t, s)
 				}
 				if err := s.db.Load().compaction.flatten(t.Context()); err != nil { // drops nothing behind the checkpoint

@@ -22,6 +22,8 @@ const (
 	spareRoom = 16 * spareBytes
 	// spareLife is how long one waits. A store that writes little gives its space back.
 	spareLife = 15 * time.Second
+	// spillLife is that of one from level 0. Spills take those one by one, until the next merge is due.
+	spillLife = time.Minute
 )
 
 // spares are files of tables that were merged, kept to be written over by new ones, as RocksDB
@@ -29,24 +31,24 @@ const (
 // Beside 60 MB/s of tables the 99th percentile of a log's sync was 3 ms instead of 7.
 type spares struct {
 	mu    sync.Mutex
-	files []spare // the oldest first
+	files []spare
 	bytes int64
 }
 
 type spare struct {
 	path  string
 	bytes int64
-	since time.Time
+	until time.Time
 }
 
-// keep takes the file of a table that nobody reads any more, if there is room for it.
-func (s *spares) keep(path string, bytes int64) bool {
+// keep takes the file of a table that nobody reads any more, for some time, if there is room for it.
+func (s *spares) keep(path string, bytes int64, life time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if bytes < worthSpare || s.bytes+bytes > spareBytes || room(path, spareRoom) != nil || os.Rename(path, path+spareSuffix) != nil {
 		return false
 	}
-	s.files, s.bytes = append(s.files, spare{path + spareSuffix, bytes, time.Now()}), s.bytes+bytes
+	s.files, s.bytes = append(s.files, spare{path + spareSuffix, bytes, time.Now().Add(life)}), s.bytes+bytes
 	return true
 }
 
@@ -78,16 +80,18 @@ func (s *spares) forget(f spare) {
 	s.files, s.bytes = slices.DeleteFunc(s.files, func(g spare) bool { return g.path == f.path }), s.bytes-f.bytes
 }
 
-// free removes those that were kept up to a time, and says whether others are left. rest is
+// free removes all, or those whose time is up, and says whether others are left. rest is
 // that of durable.Remove.
-func (s *spares) free(upTo time.Time, rest func(worked time.Duration)) (left bool, err error) {
+func (s *spares) free(all bool, rest func(worked time.Duration)) (left bool, err error) {
+	now := time.Now()
 	for {
 		s.mu.Lock()
-		if left = len(s.files) > 0; !left || s.files[0].since.After(upTo) {
-			s.mu.Unlock()
-			return left, err
+		i := slices.IndexFunc(s.files, func(f spare) bool { return all || !f.until.After(now) })
+		if i < 0 {
+			defer s.mu.Unlock()
+			return len(s.files) > 0, err
 		}
-		f := s.files[0]
+		f := s.files[i]
 		s.forget(f)
 		s.mu.Unlock()
 		err = errors.Join(err, durable.Remove(f.path, rest))

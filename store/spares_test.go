@@ -37,6 +37,22 @@ func checkpointBulk(t *testing.T, s *Store, batches int) {
 func merged(t *testing.T, disk int64) *Store {
 	t.Helper()
 	s := open(t, tmpfs(t, disk))
+	fillLevelZero(t, s)
+	return s
+}
+
+// mergeAtUsual has the next merge of level 0 come at levelZeroTables.
+func mergeAtUsual(s *Store) {
+	c := &s.db.Load().compaction
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mergeAt = levelZeroTables
+}
+
+// fillLevelZero makes levelZeroTables tables and waits for their merge, in a synctest bubble.
+func fillLevelZero(t *testing.T, s *Store) {
+	t.Helper()
+	mergeAtUsual(s)
 	for range levelZeroTables {
 		checkpointBulk(t, s, 3)
 	}
@@ -44,7 +60,6 @@ func merged(t *testing.T, disk int64) *Store {
 	if n := len(s.db.Load().levels[0].list()); n != 0 {
 		t.Fatalf("level 0 has %d tables", n)
 	}
-	return s
 }
 
 // If this fails, a table has the end of an older one, or every table costs the disk new blocks.
@@ -81,10 +96,20 @@ func TestSparesGo(t *testing.T) {
 			t.Errorf("%d spares on a disk that is short of space: %v", len(spareFiles(t, s)), err)
 		}
 		s = merged(t, 2*spareRoom)
-		before := len(spareFiles(t, s))
+		s.db.Load().owe(worthwhile)
+		if err := s.Reclaim(t.Context(), false); err != nil || len(spareFiles(t, s)) != 0 {
+			t.Errorf("%d spares after rows have left: %v", len(spareFiles(t, s)), err)
+		}
+		s = merged(t, 2*spareRoom)
+		fillLevelZero(t, s) // this merge replaces tables of a lower level too
+		lower := len(spareFiles(t, s)) - levelZeroTables
 		<-time.After(spareLife + staleRetry)
-		if after := len(spareFiles(t, s)); before != levelZeroTables || after != 0 {
-			t.Errorf("%d spares after a merge and %d later, want %d and none", before, after, levelZeroTables)
+		if n := len(spareFiles(t, s)); lower <= 0 || n != levelZeroTables {
+			t.Errorf("%d spares of %d stay for spills, want %d of more", n, lower+levelZeroTables, levelZeroTables)
+		}
+		<-time.After(spillLife - spareLife)
+		if n := len(spareFiles(t, s)); n != 0 {
+			t.Errorf("%d spares in the end", n)
 		}
 	})
 }

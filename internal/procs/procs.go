@@ -8,6 +8,8 @@
 // log is written asynchronously (internal/consensus, direct). With one processor it also
 // keeps off a core for which others queue while the next stands idle (crowd).
 //
+// The beginning of the heap lies on huge pages, where the kernel gives them on request.
+//
 // It must not know what the process does.
 package procs
 
@@ -28,6 +30,10 @@ const (
 	least = 4
 	// every is how often the load is looked at.
 	every = 100 * time.Millisecond
+	// linger is how long several processors stay after a Spread: another often follows at once.
+	// They stay for a look's time if they had left less than soon before: each change stops the world.
+	linger = 5 * time.Millisecond
+	soon   = 25 * time.Millisecond
 	// While less than idle of a processor is used, it is looked at every idleEvery.
 	idle      = 0.05
 	idleEvery = 250 * time.Millisecond
@@ -49,10 +55,12 @@ var (
 )
 
 // Tune is for the whole process, before it begins its work; stop, for when that has ended.
-// Once at a time. It follows the load, unless the environment says how many processors to use.
+// Once at a time, and after the runtime's memory limit is set. It follows the load, unless the
+// environment says how many processors to use.
 func Tune() (stop func()) {
 	monitor := restMonitor()
 	letOthersFinish()
+	askForHugePages()
 	if os.Getenv("GOMAXPROCS") != "" {
 		return func() {}
 	}
@@ -107,11 +115,40 @@ func YieldToNetwork() {
 // load is what was seen of it.
 type load struct {
 	quiet int // looks in a row at which one processor was enough
+
+	last   use  // of the process, at the last step
+	plain  use  // since the last look, outside of Spread: what is used there says nothing of the others
+	spread bool // since the last step
+
+	ended time.Duration // when that last ceased, as in use
+	again bool          // it has begun soon after
 }
 
-// one says whether one processor is enough, by the share of one that was used since the
-// last look and by the page faults that waited for the disk.
-func (l *load) one(used float64, faults int64) bool {
+// step is called when the time that it last returned has passed, or else a Spread has begun or ended
+// (turned); busy says that one is under way. It returns what it has looked at, if it did.
+func (l *load) step(now use, turned, busy bool) (next time.Duration, looked use) {
+	if !l.spread {
+		l.plain, l.again = l.plain.plus(now.since(l.last)), now.time-l.ended < soon
+	} else {
+		l.ended = now.time
+	}
+	l.last, l.spread = now, turned || busy
+	switch {
+	case turned && !busy && !l.again:
+		return linger, use{}
+	case l.spread || l.plain.time < every:
+		return every, use{}
+	}
+	looked, l.plain = l.plain, use{}
+	if l.look(looked.share(), looked.faults); l.one() && looked.share() < idle {
+		return wake.Together(idleEvery), looked
+	}
+	return every, looked
+}
+
+// look takes note of the share of one processor that was used since the last look, and of the
+// page faults that waited for the disk.
+func (l *load) look(used float64, faults int64) {
 	switch {
 	case used > full || faults > mostFaults:
 		l.quiet = 0
@@ -120,8 +157,10 @@ func (l *load) one(used float64, faults int64) bool {
 	case l.quiet < calm:
 		l.quiet = 0
 	}
-	return l.quiet >= calm
 }
+
+// one says whether one processor is enough.
+func (l *load) one() bool { return l.quiet >= calm && !l.spread }
 
 // follow chooses the number of processors until ctx ends.
 func follow(ctx context.Context, monitor *monitor) {
@@ -132,33 +171,30 @@ func follow(ctx context.Context, monitor *monitor) {
 	defer monitor.rest(false)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	var seen load
+	seen := load{last: usage()}
 	var cores crowd
 	defer cores.keepOff(false)
-	for cpu, faults, at := usage(); ; cpu, faults, at = usage() {
-		want := many
+	for {
+		turned := false
 		select {
 		case <-ctx.Done():
 			return
-		case <-turn: // what was used up to here says nothing of the others
-			tick.Reset(every)
-			if tasks.Load() == 0 {
-				continue // the next look decides
-			}
+		case <-turn:
+			turned = true
 		case <-tick.C:
-			c, f, end := usage()
-			used, next := float64(c-cpu)/float64(end.Sub(at)), every
-			if tasks.Load() == 0 && seen.one(used, f-faults) {
-				if want = 1; used < idle {
-					next = wake.Together(idleEvery)
-				}
-				cores.look(used)
-			}
-			tick.Reset(next)
+		}
+		next, looked := seen.step(usage(), turned, tasks.Load() > 0)
+		tick.Reset(next)
+		one, want := seen.one(), many
+		if one && looked.time > 0 {
+			cores.look(looked.share())
+		}
+		if one {
+			want = 1
 		}
 		runtime.GOMAXPROCS(want) // costs nothing where it is so
-		single.Store(want == 1)
-		monitor.rest(want == 1)
-		cores.keepOff(want == 1)
+		single.Store(one)
+		monitor.rest(one)
+		cores.keepOff(one)
 	}
 }

@@ -25,13 +25,50 @@ func TestLoad(t *testing.T) {
 		{free / 2, 0, calm, true},
 		{0, mostFaults + 1, 1, false},
 	} {
-		one := false
 		for range look.times {
-			one = l.one(look.used, look.faults)
+			l.look(look.used, look.faults)
 		}
-		if one != look.one {
+		if one := l.one(); one != look.one {
 			t.Errorf("step %d: one processor is enough: %v, want %v", i, one, look.one)
 		}
+	}
+}
+
+// If this fails, every checkpoint is followed by 100 ms on several processors, or a process
+// that spreads often changes their number each time, or never notices that one is too few.
+func TestSpreadEndsSoon(t *testing.T) {
+	l := load{quiet: calm}
+	var now use
+	step := func(after time.Duration, used float64, turned, busy bool) time.Duration {
+		now = now.plus(use{time: after, cpu: time.Duration(used * float64(after))})
+		next, _ := l.step(now, turned, busy)
+		return next
+	}
+	// round has a Spread that takes a whole processor follow half a look's time at some load.
+	round := func(used float64) {
+		t.Helper()
+		if step(every/2, used, true, true); l.one() {
+			t.Fatal("one processor in a Spread")
+		}
+		step(every, 1, false, true)
+		if next := step(every/2, 1, true, false); l.one() || next != linger {
+			t.Fatalf("at its end one processor: %v, the next step after %v", l.one(), next)
+		}
+		step(linger, 1, false, false)
+	}
+	for range 2 * calm {
+		if round(free / 2); !l.one() {
+			t.Fatal("several processors after it")
+		}
+	}
+	step(soon/2, 0, true, true)
+	if next := step(linger, 0, true, false); next != every {
+		t.Errorf("after one that came soon they stay for %v, want %v", next, every)
+	}
+	step(every, 0, false, false)
+	round(1)
+	if round(1); l.one() {
+		t.Error("one processor, which is busy all the time between")
 	}
 }
 

@@ -4,6 +4,8 @@ package procs
 
 func letOthersFinish() {}
 
+func askForHugePages() {}
+
 type monitor struct{}
 
 func restMonitor() *monitor { return nil }
