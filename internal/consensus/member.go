@@ -148,8 +148,11 @@ func (h *handing) note(r *Replica, refused bool) {
 	}
 }
 
-// voterIDs returns those of the newest configuration.
+// voterIDs returns those of the newest configuration; none until the library runs.
 func (r *Replica) voterIDs() (ids []raft.ServerID) {
+	if !r.guard.armed.Load() {
+		return nil
+	}
 	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			ids = append(ids, s.ID)

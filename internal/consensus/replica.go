@@ -275,8 +275,8 @@ func (r *Replica) launch() (err error) {
 		NoLegacyTelemetry:        true,
 		Logger:                   newLogger(r.c.Log),
 	}
-	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left, r.awaitMachine)
-	r.trans.leads, r.trans.voters, r.trans.down, r.journal.appended = r.leads, r.voterIDs, r.life.down, r.trans.appended
+	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left, r.voterIDs, r.awaitMachine)
+	r.trans.leads, r.trans.down, r.journal.appended = r.leads, r.life.down, r.trans.appended
 	r.snaps.slowest = r.trans.slowest
 	r.journal.passed = func() uint64 { return min(r.fsm.meta().Index, r.trans.slowest()) }
 	rf, err := raft.NewRaft(conf, r.fsm, r.journal, stableStore{r.wal, r.guard}, r.snaps, r.trans)

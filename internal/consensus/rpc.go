@@ -38,6 +38,7 @@ type network struct {
 
 	requests chan raft.RPC
 	follows  func(term uint64) bool          // says whether this server is a follower in a term
+	voters   func() []raft.ServerID          // of the newest configuration
 	beats    chan *raft.AppendEntriesRequest // answered, and not told to the library yet
 	closed   chan struct{}
 	once     sync.Once
@@ -47,10 +48,10 @@ type network struct {
 	idle map[raft.ServerAddress][]*peerConn
 }
 
-func newNetwork(c Config, follows func(term uint64) bool, admit func() bool) *network {
+func newNetwork(c Config, follows func(term uint64) bool, voters func() []raft.ServerID, admit func() bool) *network {
 	n := &network{
 		id: c.ID, streams: c.Streams, timeout: c.Timing.RPC, log: newLogger(c.Log), room: c.room, admit: admit,
-		requests: make(chan raft.RPC), follows: follows, beats: make(chan *raft.AppendEntriesRequest, 1),
+		requests: make(chan raft.RPC), follows: follows, voters: voters, beats: make(chan *raft.AppendEntriesRequest, 1),
 		closed: make(chan struct{}), idle: map[raft.ServerAddress][]*peerConn{},
 	}
 	n.loops.Go(n.accept)

@@ -80,6 +80,12 @@ func (n *network) serve(c net.Conn) {
 // library's main goroutine may be busy with its disk, so a heartbeat that changes
 // nothing is answered before it hears of it.
 func (n *network) hand(rpc raft.RPC) bool {
+	switch q := rpc.Command.(type) {
+	case *raft.RequestPreVoteRequest:
+		n.vouch(&q.RPCHeader)
+	case *raft.RequestVoteRequest:
+		n.vouch(&q.RPCHeader)
+	}
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if ok && len(q.Entries) > 0 && !n.admit() {
 		return false
@@ -93,6 +99,15 @@ func (n *network) hand(rpc raft.RPC) bool {
 	default: // it has yet to hear of the one before
 	}
 	return true
+}
+
+// vouch has the library judge a candidate by its term and its log alone (Raft thesis, 4.1). It
+// refuses one that is no voter as far as this server knows; but that one may have been promoted
+// since, and be the only one who can win. The library looks up the ID, and gives its vote to Addr.
+func (n *network) vouch(candidate *raft.RPCHeader) {
+	if voters := n.voters(); len(voters) > 0 {
+		candidate.ID = []byte(voters[0])
+	}
 }
 
 // tellBeats lets the library know who leads, and that it is not silent.

@@ -21,7 +21,6 @@ type transport struct {
 	syncing *syncing               // of our own log
 	left    func(term uint64) bool // says whether this server has left a term
 	leads   func(term uint64) bool // says whether it leads in a term
-	voters  func() []raft.ServerID // of the newest configuration
 	down    <-chan struct{}        // closed when the replica serves no more
 
 	mu     sync.Mutex
@@ -54,10 +53,10 @@ const (
 
 // newTransport makes the transport of a replica. own syncs the replica's log; follows
 // says whether the replica is a follower in a term, left whether a term that it led in is
-// over; admit waits until it takes more entries.
-func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, admit func() bool) *transport {
+// over; voters are those of its newest configuration; admit waits until it takes more entries.
+func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, voters func() []raft.ServerID, admit func() bool) *transport {
 	return &transport{
-		network: newNetwork(c, follows, admit),
+		network: newNetwork(c, follows, voters, admit),
 		left:    left,
 		quiet:   min(quietCommits*c.Timing.Commit, c.Timing.Election/quietPart),
 		syncing: own,

@@ -1,0 +1,64 @@
+package consensus
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+)
+
+// If this fails, a group has no leader though a majority of its voters runs: the one with the
+// longest log is refused by those that have not heard that it is a voter.
+func TestVoteForOneWhosePromotionWasMissed(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters, learners, strangers []string // learners: all know them as non-voters
+		behind                      []string // with the one that is promoted last, a majority
+	}{
+		"a non-voter":        {voters: []string{"a", "b"}, learners: []string{"x"}, behind: []string{"b"}},
+		"a stranger":         {voters: []string{"a", "b"}, strangers: []string{"x"}, behind: []string{"b"}},
+		"its own one missed": {voters: []string{"a", "b", "c", "d"}, learners: []string{"e", "f", "x"}, behind: []string{"b", "e", "f"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, w := context.Background(), newWorld(t)
+				must := func(err error) {
+					t.Helper()
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				l := w.form(c.voters...)
+				if l.c.ID != "a" {
+					w.same()
+					must(l.Transfer(ctx, "a"))
+					l = w.leader(l.c.ID)
+				}
+				for _, id := range c.learners {
+					w.start(id)
+					must(l.AddNonvoter(ctx, id))
+				}
+				w.propose(l, "before")
+				w.same("before")
+				for _, id := range c.behind {
+					w.stop(id)
+				}
+				for _, id := range c.strangers {
+					w.start(id)
+				}
+				must(l.AddVoter(ctx, "x"))
+				for _, id := range c.learners[:max(len(c.learners)-1, 0)] {
+					must(l.AddVoter(ctx, id))
+				}
+				w.propose(l, "promoted")
+				w.same("before", "promoted")
+				for _, id := range w.others(w.replicas["x"]) {
+					w.stop(id)
+				}
+				for _, id := range c.behind {
+					w.start(id)
+				}
+				w.propose(w.leader(), "after")
+				w.same("before", "promoted", "after")
+			})
+		})
+	}
+}
