@@ -121,6 +121,39 @@ func TestFirstOfARoundReadsMeanwhile(t *testing.T) {
 	})
 }
 
+// slowApply is a machine that takes its time.
+type slowApply struct {
+	Machine
+	takes time.Duration
+}
+
+func (m slowApply) Apply(entries []Entry) []any {
+	pass(m.takes)
+	return m.Machine.Apply(entries)
+}
+
+// If this fails, the first of a round reads a state that lacks what is committed, and what a
+// follower may have shown already.
+func TestFirstOfARoundWaitsForItsMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const takes = 100 * time.Millisecond
+		w := newWorld(t)
+		w.tune = func(c *Config) { c.Machine = slowApply{c.Machine, takes} }
+		l := w.form("a", "b", "c")
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { l.Propose(context.Background(), []byte("x")) })
+		pass(takes / 2)
+		committed, seen := l.raft.CommitIndex(), l.fsm.meta().Index
+		if seen >= committed {
+			t.Fatal("the fault did not fire: the machine is not behind")
+		}
+		if err := l.Read(context.Background(), Witness{}, func() { seen = l.fsm.meta().Index }); err != nil || seen < committed {
+			t.Errorf("read at %d what is committed up to %d: %v", seen, committed, err)
+		}
+	})
+}
+
 // If this fails, each read costs a round of its own, or a read is answered by
 // a probe that had started before it came.
 func TestReadsShareProbes(t *testing.T) {

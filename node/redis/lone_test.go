@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"shardkv/internal/socket"
 )
 
 // bothWays runs a test with lone commands left to the replier, and to their connections.
@@ -149,6 +151,67 @@ func TestLoneCommandsOfAClientThatDoesNotRead(t *testing.T) {
 		if deaf.next() != value {
 			t.Fatalf("reply %d is wrong", i)
 		}
+	}
+}
+
+// holdAll makes the next n data commands wait. entered returns once they all do.
+func holdAll(f *fake, n int) (entered func(), leave chan struct{}) {
+	var all sync.WaitGroup
+	all.Add(n)
+	leave = make(chan struct{})
+	f.before = func(context.Context) { all.Done(); <-leave }
+	return all.Wait, leave
+}
+
+// If this fails, clients that are gone before their replies cost the others theirs, or stay for ever.
+func TestRepliesToClientsThatAreGone(t *testing.T) {
+	const clients = 40
+	f := newFake()
+	entered, leave := holdAll(f, clients)
+	s := serve(t, f, nil)
+	all := make([]*client, clients)
+	for i := range all {
+		all[i] = dial(t, s)
+		all[i].send(frame("INCRBY", fmt.Sprint(i), fmt.Sprint(i)))
+	}
+	entered()
+	for i := 0; i < clients; i += 2 {
+		all[i].Conn.(*net.TCPConn).SetLinger(0) // a reset, so that the write fails
+		all[i].Close()
+	}
+	close(leave)
+	for i := 1; i < clients; i += 2 {
+		if got := all[i].next(); got != fmt.Sprint(":", i) {
+			t.Errorf("client %d read %s", i, got)
+		}
+	}
+	eventually(t, "half of the connections are left", func() bool {
+		return strings.Contains(all[1].ask("INFO", "clients"), fmt.Sprintf("connected_clients:%d\r", clients/2))
+	})
+}
+
+// If this fails, the replier holds the replies of all clients at once, and writes for as long as that takes.
+func TestSharedCallsAreBoundedInBytes(t *testing.T) {
+	f := newFake()
+	s := serve(t, f, nil)
+	value := strings.Repeat("v", socket.MaxBytes/2)
+	dial(t, s).ask("SET", "a", value)
+	entered, leave := holdAll(f, socket.MaxParts)
+	all := make([]*client, socket.MaxParts)
+	for i := range all {
+		all[i] = dial(t, s)
+		all[i].send(frame("GET", "a"))
+	}
+	entered()
+	close(leave)
+	for i, k := range all {
+		if k.next() != value {
+			t.Fatalf("reply %d is wrong", i)
+		}
+	}
+	s.Close()
+	if held := s.replier.bytes.Cap(); held > 2*socket.MaxBytes { // a buffer grows by doubling
+		t.Errorf("it has held %d bytes", held)
 	}
 }
 
