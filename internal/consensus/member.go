@@ -32,9 +32,17 @@ func (r *Replica) AddVoter(ctx context.Context, id string) error {
 	})
 }
 
-// Remove removes a server; nothing happens if it is none. A leader that
-// removes itself goes on until that is committed.
+// Remove removes a server; nothing happens if it is none. A leader that is to go
+// itself hands over instead, and the caller asks again: ErrNotLeader, or ErrOverloaded
+// if it still leads. With its own removal in its log alone, it would stand in no
+// election and vote for nobody.
 func (r *Replica) Remove(ctx context.Context, id string) error {
+	if id == r.c.ID {
+		if err := r.Transfer(ctx); err != nil && r.standing().leading {
+			return fmt.Errorf("%w: another has to lead first: %w", ErrOverloaded, err)
+		}
+		return ErrNotLeader
+	}
 	return r.change(ctx, func(is *raft.Server) bool { return is != nil }, id, func(prev uint64) raft.IndexFuture {
 		return r.raft.RemoveServer(raft.ServerID(id), prev, r.c.Timing.Enqueue)
 	})

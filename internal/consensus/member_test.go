@@ -69,8 +69,11 @@ func TestMembership(t *testing.T) {
 		}
 		// The leader leaves.
 		self := l.c.ID
-		must(l.Remove(ctx, self))
+		if err := l.Remove(ctx, self); !errors.Is(err, ErrNotLeader) {
+			t.Fatalf("of itself: %v", err)
+		}
 		next := w.leader(self)
+		must(next.Remove(ctx, self))
 		w.stop(self)
 		w.propose(next, "z")
 		w.same("x", "y", "z")

@@ -84,7 +84,9 @@ func (n *network) hand(rpc raft.RPC) bool {
 	case *raft.RequestPreVoteRequest:
 		n.vouch(&q.RPCHeader)
 	case *raft.RequestVoteRequest:
-		n.vouch(&q.RPCHeader)
+		if !q.LeadershipTransfer { // that has had no pre-vote, and deposes a leader
+			n.vouch(&q.RPCHeader)
+		}
 	}
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if ok && len(q.Entries) > 0 && !n.admit() {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // If this fails, a group has no leader though a majority of its voters runs: the one with the
@@ -61,4 +64,46 @@ func TestVoteForOneWhosePromotionWasMissed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If this fails, a server that was removed ends the term of a sound leader: because it has
+// not heard of its removal, or because a handover from before has reached it late.
+func TestRemovedServerDeposesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b", "c", "d")
+		w.propose(l, "x")
+		w.same("x")
+		gone, term := w.others(l)[0], l.Term()
+		w.stop(gone)
+		if err := l.Remove(t.Context(), gone); err != nil {
+			t.Fatal(err)
+		}
+		pass(10 * time.Second) // the leader has given up telling it
+		w.start(gone)
+		late := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.c.ID)}}
+		if err := l.trans.TimeoutNow(raft.ServerID(gone), raft.ServerAddress(gone), late, new(raft.TimeoutNowResponse)); err != nil {
+			t.Fatal(err)
+		}
+		pass(10 * time.Second)
+		if l.Term() != term {
+			t.Errorf("term %d has become %d", term, l.Term())
+		}
+	})
+}
+
+// If this fails, a group of two whose leader was to leave while the other was away never
+// has a leader again.
+func TestLeaderDoesNotRemoveItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b")
+		other := w.others(l)[0]
+		w.stop(other)
+		if err := l.Remove(t.Context(), l.c.ID); err == nil {
+			t.Fatal("it was removed without a majority")
+		}
+		w.start(other)
+		w.propose(w.leader(), "x")
+	})
 }
