@@ -50,6 +50,9 @@ type Config struct {
 	Log       *slog.Logger
 	Pulls     driver.Settings
 	Pulled    driver.Metrics
+	// QueueBytes bounds the batches that wait for an entry; beyond, they are refused with
+	// consensus.ErrOverloaded. 0: DefaultQueueBytes.
+	QueueBytes int64
 	// Latencies returns, by node, how long client commands took that leaders executed
 	// where one of these groups has a replica. Optional; see driver.Config.Foreground.
 	Latencies func(ctx context.Context, gids []shard.GID) map[string]pace.Latencies
@@ -127,7 +130,7 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 	if c.Copied == nil {
 		c.Copied = func(int, int) {}
 	}
-	g := &Group{cfg: c, failed: make(chan error, 1)}
+	g := &Group{cfg: c, queue: queue{most: c.QueueBytes}, failed: make(chan error, 1)}
 	g.clock.wall = c.Wall
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	defer func() {

@@ -1,6 +1,6 @@
 package group
 
-// QueueMemory is the bytes that the client commands of one group may take here:
-// the batches that wait for an entry, and the entries on their way, each as
-// commands and encoded.
-const QueueMemory = queueBytes + 2*proposers*entryBytes
+// QueueMemory returns the bytes that the client commands of a group with that
+// Config.QueueBytes may take here: the batches that wait for an entry, and the
+// entries on their way, each as commands and encoded.
+func QueueMemory(queueBytes int64) int64 { return queueBytes + 2*proposers*entryBytes }

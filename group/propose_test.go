@@ -117,6 +117,24 @@ func TestEntryByWeight(t *testing.T) {
 	}
 }
 
+// If this fails, a leader that is behind holds all that is sent to it, or never takes a
+// submission that is larger than its bound.
+func TestQueueIsBounded(t *testing.T) {
+	q := queue{most: 100}
+	for i, step := range []struct {
+		bytes int
+		want  error
+		take  bool
+	}{{bytes: 60}, {bytes: 41, want: consensus.ErrOverloaded}, {bytes: 40, take: true}, {bytes: 101}} {
+		if err := q.put(&submission{commands: 1, bytes: step.bytes}); !errors.Is(err, step.want) {
+			t.Errorf("step %d: %v, want %v", i, err, step.want)
+		}
+		if step.take {
+			q.take()
+		}
+	}
+}
+
 // wakes counts how often a waiter of a condition goes on.
 type wakes struct {
 	sync.Locker

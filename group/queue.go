@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -45,8 +46,8 @@ const (
 	// What arrived together and is larger by itself has an entry to itself.
 	entryCommands = 256
 	entryBytes    = 1 << 20
-	// queueBytes bounds the batches that wait for an entry.
-	queueBytes = 32 << 20
+	// DefaultQueueBytes bounds the batches that wait for an entry.
+	DefaultQueueBytes = 32 << 20
 )
 
 // submission is a set of batches that arrived together; they share one entry.
@@ -93,6 +94,7 @@ type queue struct {
 	list     []*submission
 	commands int           // in list
 	bytes    int           // in list
+	most     int64         // Config.QueueBytes
 	flying   int           // entries under way
 	want     int           // commands worth waiting for; 0 = leave at once
 	timer    *time.Timer   // ends the wait for them
@@ -107,7 +109,7 @@ func (q *queue) put(s *submission) error {
 	switch {
 	case q.closed:
 		return ErrClosed
-	case q.bytes > 0 && q.bytes+s.bytes > queueBytes:
+	case q.bytes > 0 && int64(q.bytes+s.bytes) > cmp.Or(q.most, DefaultQueueBytes):
 		return consensus.ErrOverloaded
 	}
 	was := q.due()

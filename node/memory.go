@@ -16,7 +16,6 @@ import (
 	"shardkv/node/config"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
-	"shardkv/node/router"
 	"shardkv/store"
 )
 
@@ -59,12 +58,12 @@ func Memory(c config.Config) []Share {
 		{"program", process, 1},
 		{"client connections", connection, redis.MaxConns},
 		{"clients: unread replies, half-sent commands", c.Memory.ClientOutput, 1},
-		{"commands that wait for their outcome", router.MaxPending, 1},
+		{"commands that wait for their outcome", c.Memory.Commands, 1},
 		{"calls to a peer", transport.PeerMemory, others},
 		{"answers with pieces of shards", handedOut, peers.MaxChunks},
 		{"Raft group: log cache, proposals, appends", consensus.Bounds{CacheBytes: c.Memory.LogCache}.Memory(others), rafts},
 		{"store: memtables, tables being built", store.Config{MemTableBytes: c.Memory.Memtable}.Memory(), rafts},
-		{"group: commands that wait for an entry", group.QueueMemory, replicas},
+		{"group: commands that wait for an entry", group.QueueMemory(c.Memory.Batches), replicas},
 		{"group: pulls of shards", driver.PullMemory, replicas * c.Migration.ParallelPulls},
 	}
 }

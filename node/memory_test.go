@@ -16,6 +16,8 @@ func TestMemory(t *testing.T) {
 		"memtable":       func(c *config.Config) { c.Memory.Memtable *= 2 },
 		"log cache":      func(c *config.Config) { c.Memory.LogCache *= 2 },
 		"client output":  func(c *config.Config) { c.Memory.ClientOutput *= 2 },
+		"commands":       func(c *config.Config) { c.Memory.Commands *= 2 },
+		"batches":        func(c *config.Config) { c.Memory.Batches *= 2 },
 		"parallel pulls": func(c *config.Config) { c.Migration.ParallelPulls *= 2 },
 		"groups":         func(c *config.Config) { c.Roles.Groups = append(c.Roles.Groups, 2) },
 		"replicas":       func(c *config.Config) { c.Cluster.GroupReplicas += 2 },

@@ -72,6 +72,8 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.size("memory.memtable", c.Memory.Memtable, MinMemtable, MaxMemtable)
 	j.size("memory.log_cache", c.Memory.LogCache, MinCache, MaxMemory)
 	j.size("memory.client_output", c.Memory.ClientOutput, MinCache, MaxMemory)
+	j.size("memory.commands", c.Memory.Commands, MinWaiting, MaxMemory)
+	j.size("memory.batches", c.Memory.Batches, MinWaiting, MaxMemory)
 	j.within("migration.parallel_pulls", c.Migration.ParallelPulls, driver.MaxPulls)
 	return c, j.faults
 }

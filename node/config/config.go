@@ -4,9 +4,11 @@ import (
 	"log/slog"
 	"time"
 
+	"shardkv/group"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/migrate/driver"
+	"shardkv/node/router"
 	"shardkv/store"
 )
 
@@ -108,6 +110,8 @@ type Memory struct {
 	Memtable     int64 // of each group's store: its newest writes, until they are a table
 	LogCache     int64 // newest entries of each Raft log
 	ClientOutput int64 // unread replies and half-sent commands of all clients; beyond, the largest holder is closed
+	Commands     int64 // of all clients, that wait for their outcome; beyond, -OOM
+	Batches      int64 // that wait for an entry of each group's log; beyond, their senders try again
 }
 
 // The bounds of Memory's fields.
@@ -115,6 +119,7 @@ const (
 	MinMemtable = store.MinMemTable
 	MaxMemtable = 64 << 20
 	MinCache    = 1 << 20
+	MinWaiting  = 8 << 20 // of Commands and Batches: room for the largest command
 	MaxMemory   = 1 << 40
 )
 
@@ -188,6 +193,7 @@ func Default() Config {
 		Migration: Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},
 		Memory: Memory{
 			Memtable: store.DefaultMemTable, LogCache: consensus.DefaultCacheBytes, ClientOutput: 256 << 20,
+			Commands: router.DefaultMaxPending, Batches: group.DefaultQueueBytes,
 		},
 	}
 }

@@ -153,6 +153,8 @@ var keys = map[string]func(*Config, any) string{
 	"memory.memtable":      size(func(c *Config) *int64 { return &c.Memory.Memtable }),
 	"memory.log_cache":     size(func(c *Config) *int64 { return &c.Memory.LogCache }),
 	"memory.client_output": size(func(c *Config) *int64 { return &c.Memory.ClientOutput }),
+	"memory.commands":      size(func(c *Config) *int64 { return &c.Memory.Commands }),
+	"memory.batches":       size(func(c *Config) *int64 { return &c.Memory.Batches }),
 
 	"migration.pull_rate":      rate,
 	"migration.parallel_pulls": count(func(c *Config) *int { return &c.Migration.ParallelPulls }),

@@ -12,8 +12,8 @@ const (
 	DefaultTimeout = 5 * time.Second
 	// DefaultMaxStaleness bounds what a connection that sent READONLY reads.
 	DefaultMaxStaleness = time.Second
-	// MaxPending bounds the bytes of all commands that wait for their outcome.
-	MaxPending = 64 << 20
+	// DefaultMaxPending bounds the bytes of all commands that wait for their outcome.
+	DefaultMaxPending = 64 << 20
 	// MaxBatchCommands and MaxBatchBytes bound a batch, and a message of several
 	// batches, by its commands and their weight; one larger command travels alone.
 	MaxBatchCommands = 256

@@ -11,10 +11,10 @@ func TestPendingIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.moving[1] = true
-		r := open(t, f, nil)
+		const n = 8
+		r := open(t, f, func(c *Config) { c.MaxPending = n << 20 })
 		defer end(t, r)
 		line := "SET " + key(1, "k") + " " + strings.Repeat("x", 1_000_000)
-		n := MaxPending / 1_000_000
 		got := do(t, r.Conn(), repeat(n+5, func(int) string { return line })...)
 		for i := range got {
 			want := "-TRYAGAIN"

@@ -25,6 +25,7 @@ type Config struct {
 	Table   Table
 	Sender  Sender
 
+	MaxPending    int64         // bytes of all commands that wait for their outcome; 0: DefaultMaxPending
 	FollowerReads bool          // where this node has a replica, reads are executed on it, linearizable
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: DefaultMaxStaleness
 	Balance       Balance       // where reads are forwarded to
@@ -55,8 +56,8 @@ func (c *Config) check() error {
 	if c.Shards < 1 || c.Shards > shard.MaxShards {
 		errs = append(errs, fmt.Errorf("%d shards", c.Shards))
 	}
-	if c.Timeout < 0 || c.Lanes < 0 || c.MaxStaleness < 0 {
-		errs = append(errs, errors.New("negative timeout, staleness or number of lanes"))
+	if c.Timeout < 0 || c.Lanes < 0 || c.MaxStaleness < 0 || c.MaxPending < 0 {
+		errs = append(errs, errors.New("negative timeout, staleness, number of lanes or pending bytes"))
 	}
 	if c.Balance > LeastOutstanding {
 		errs = append(errs, fmt.Errorf("balance %d", c.Balance))
@@ -72,6 +73,9 @@ func (c *Config) check() error {
 	}
 	if c.MaxStaleness == 0 {
 		c.MaxStaleness = DefaultMaxStaleness
+	}
+	if c.MaxPending == 0 {
+		c.MaxPending = DefaultMaxPending
 	}
 	if c.Metrics.Read == nil {
 		c.Metrics.Read = func(Way, int) {}
@@ -163,7 +167,7 @@ func (r *Router) outbox(gid shard.GID) *outbox {
 // admit counts a command in; false if too much waits already.
 func (r *Router) admit(o *op) bool {
 	o.size = int64(o.cmd.Size() + commandOverhead)
-	if r.pending.Add(o.size) > MaxPending {
+	if r.pending.Add(o.size) > r.cfg.MaxPending {
 		r.release(o)
 		return false
 	}

@@ -16,7 +16,7 @@ const (
 	textClosing   = "TRYAGAIN this node is shutting down"
 	textInDoubt   = "TIMEOUT no outcome within the client timeout; the write may or may not have been executed"
 	textCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
-	textFull      = "OOM too many commands wait on this node"
+	textFull      = "OOM too many commands wait on this node: send fewer at once, or raise memory.commands"
 	textMerged    = "ERR reply exceeds maximum allowed size"
 )
 
