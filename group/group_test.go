@@ -109,8 +109,15 @@ func TestShardsMove(t *testing.T) {
 			t.Fatalf("k%d is %q after the move", i, got.Data)
 		}
 	}
+	w.awaitSwept(1)
+}
+
+// awaitSwept waits until no replica of a group that has lost all shards has rows of them.
+func (w *world) awaitSwept(gid shard.GID) {
+	t := w.t
+	t.Helper()
 	for _, s := range w.servers() {
-		g := w.group(1, s)
+		g := w.group(gid, s)
 		w.await("sweep", func() bool {
 			v, p, err := g.view()
 			must(t, err)

@@ -199,6 +199,24 @@ func TestShortGroupTakesNoShards(t *testing.T) {
 	}
 }
 
+// If this fails, a group that is short of space cannot be relieved by one that has room.
+func TestShardsLeaveAShortGroup(t *testing.T) {
+	w := newWorld(t, "a", "b", "c")
+	w.roomy = 2
+	w.openAll(1)
+	w.openAll(2)
+	w.config(all(1)...)
+	w.do(1, 1, "SET", "k", "v")
+	w.setDisks(Disk{Short: true})
+	w.await("shortage", func() bool { return w.leader(1).Shortage() != "" })
+	w.config(all(2)...)
+	w.await("settled groups", func() bool { return w.settled(1) && w.settled(2) })
+	if r := w.do(2, 2, "APPEND", "k", "+"); r.Kind != kv.Int || r.Int != 2 {
+		t.Errorf("at the new owner: %+v", r)
+	}
+	w.awaitSwept(1)
+}
+
 // A group whose leader's disk hangs goes on elsewhere before it has anything to
 // write.
 func TestHangingLeaderHandsOver(t *testing.T) {

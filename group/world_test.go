@@ -41,6 +41,7 @@ type world struct {
 	skew     map[string]int64                      // of a node's wall clock, ms
 	slow     time.Duration                         // of an answer to a question for the clock
 	disk     map[string]Disk                       // of a node
+	roomy    shard.GID                             // a group whose replicas have disks of their own, with room
 	compare  Compare                               // of replicas that are opened
 	scrubbed func()                                // likewise
 	spoil    func(server string, list []ShardHash) // what a leader is told of hashes
@@ -116,7 +117,7 @@ func (w *world) open(gid shard.GID, node string) *Group {
 		},
 		Peers: worldPeers{w, gid}, Configs: w, Donors: w, Compare: w.compare, Scrubbed: w.scrubbed,
 		Wall: func() int64 { w.mu.Lock(); defer w.mu.Unlock(); return time.Now().UnixMilli() + w.skew[node] },
-		Disk: func() Disk { w.mu.Lock(); defer w.mu.Unlock(); return w.disk[node] },
+		Disk: func() Disk { w.mu.Lock(); defer w.mu.Unlock(); return w.diskOf(gid, node) },
 		Log:  slog.New(slog.DiscardHandler),
 	})
 	must(w.t, err)
@@ -124,6 +125,14 @@ func (w *world) open(gid shard.GID, node string) *Group {
 	w.groups[fmt.Sprint(gid, "@", id)] = g
 	w.mu.Unlock()
 	return g
+}
+
+// diskOf returns the disk of a group's replica on a node; w.mu is held.
+func (w *world) diskOf(gid shard.GID, node string) Disk {
+	if gid == w.roomy {
+		return Disk{}
+	}
+	return w.disk[node]
 }
 
 // openAll opens the group on every node.
@@ -244,7 +253,7 @@ func (p worldPeers) Vitals(_ context.Context, server string) (Vitals, error) {
 	<-time.After(slow)
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	return Vitals{time.Now().UnixMilli() + p.w.skew[server[:32]], p.w.disk[server[:32]]}, nil
+	return Vitals{time.Now().UnixMilli() + p.w.skew[server[:32]], p.w.diskOf(p.gid, server[:32])}, nil
 }
 
 func (p worldPeers) Candidates(shard.GID) (list []reconcile.Candidate) {

@@ -23,6 +23,7 @@ type groups struct {
 	states  map[shard.GID]*migrate.State
 	pieces  int                                             // of each shard
 	room    int                                             // pieces of an answer; 0 = no bound
+	sent    int                                             // pieces, by donors
 	refused map[migrate.Outcome]int                         // by donors
 	call    func(ctx context.Context, from shard.GID) error // before each call to a donor
 	took    map[shard.ID][]string                           // cursors accepted
@@ -115,6 +116,7 @@ func (g *groups) Chunks(ctx context.Context, gid shard.GID, _ uint64, list []mig
 		return nil, nil, err
 	}
 	chunks := cut(answered, g.pieces, g.room)
+	g.sent += len(chunks)
 	return machine.AppendChunks(nil, chunks), chunks, nil
 }
 
@@ -259,6 +261,33 @@ func TestLeaderLostMidChunk(t *testing.T) {
 		pass(5 * time.Second)
 		if !g.settled(1, 2) || len(g.took[0]) != 4 {
 			t.Errorf("shard %v, pieces taken %q", g.status(1, 0), g.took[0])
+		}
+	})
+}
+
+// If this fails, a shard is sent from its start again when the donor gets another leader.
+func TestDonorLeaderLostMidShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroups(4, []shard.GID{2}, []shard.GID{1})
+		elected := time.Now().Add(3 * time.Second)
+		g.call = func(_ context.Context, gid shard.GID) error {
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			if gid == 2 && g.sent >= 2 && time.Now().Before(elected) {
+				return errors.New("no leader")
+			}
+			return nil
+		}
+		for _, gid := range []shard.GID{1, 2} {
+			_, stop := g.start(t, gid)
+			defer stop()
+		}
+		sent := func() int { g.mu.Lock(); defer g.mu.Unlock(); return g.sent }
+		if pass(time.Until(elected) - time.Millisecond); sent() != 2 {
+			t.Fatalf("%d pieces before the leader was lost, want 2", sent())
+		}
+		if pass(10 * time.Second); !g.settled(1, 2) || sent() != 4 {
+			t.Errorf("shard %v after %d pieces, want 4", g.status(1, 0), sent())
 		}
 	})
 }
