@@ -11,9 +11,9 @@ var (
 	ErrNotLeader = errors.New("not the leader")
 	// ErrTooLarge: the proposal exceeds MaxProposal bytes. Not logged.
 	ErrTooLarge = errors.New("proposal too large")
-	// ErrOverloaded: too many proposals are in flight, or the log took none for
-	// a while. Not logged.
-	ErrOverloaded = errors.New("too many proposals in flight")
+	// ErrOverloaded: too many proposals are in flight, the log took none for a
+	// while, or a change of membership has to wait. Not logged; try again.
+	ErrOverloaded = errors.New("replica busy")
 	// ErrClosed: the replica was closed or had failed before the call. Not logged.
 	ErrClosed = errors.New("replica closed")
 	// ErrInDoubt: the proposal may have been logged, or may still be.

@@ -22,7 +22,7 @@ func (f *flight) enter(size int) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.count >= maxInFlight || f.bytes+size > maxInFlightBytes {
-		return fmt.Errorf("%w: %d of %d bytes", ErrOverloaded, f.count, f.bytes)
+		return fmt.Errorf("%w: %d proposals of %d bytes are in flight", ErrOverloaded, f.count, f.bytes)
 	}
 	f.count++
 	f.bytes += size

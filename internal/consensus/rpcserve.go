@@ -84,7 +84,7 @@ func (n *network) hand(rpc raft.RPC) bool {
 	case *raft.RequestPreVoteRequest:
 		n.vouch(&q.RPCHeader)
 	case *raft.RequestVoteRequest:
-		if !q.LeadershipTransfer { // that has had no pre-vote, and deposes a leader
+		if !q.LeadershipTransfer { // a handover skips the pre-vote, so a removed server could depose a leader
 			n.vouch(&q.RPCHeader)
 		}
 	}

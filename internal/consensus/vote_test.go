@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,12 +14,12 @@ import (
 // longest log is refused by those that have not heard that it is a voter.
 func TestVoteForOneWhosePromotionWasMissed(t *testing.T) {
 	for name, c := range map[string]struct {
-		voters, learners, strangers []string // learners: all know them as non-voters
-		behind                      []string // with the one that is promoted last, a majority
+		voters, nonvoters, strangers []string // all know the non-voters, nobody a stranger
+		behind                       []string // miss all promotions; with x, a majority
 	}{
-		"a non-voter":        {voters: []string{"a", "b"}, learners: []string{"x"}, behind: []string{"b"}},
+		"a non-voter":        {voters: []string{"a", "b"}, nonvoters: []string{"x"}, behind: []string{"b"}},
 		"a stranger":         {voters: []string{"a", "b"}, strangers: []string{"x"}, behind: []string{"b"}},
-		"its own one missed": {voters: []string{"a", "b", "c", "d"}, learners: []string{"e", "f", "x"}, behind: []string{"b", "e", "f"}},
+		"its own one missed": {voters: []string{"a", "b", "c", "d"}, nonvoters: []string{"e", "f", "x"}, behind: []string{"b", "e", "f"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -35,7 +36,7 @@ func TestVoteForOneWhosePromotionWasMissed(t *testing.T) {
 					must(l.Transfer(ctx, "a"))
 					l = w.leader(l.c.ID)
 				}
-				for _, id := range c.learners {
+				for _, id := range c.nonvoters {
 					w.start(id)
 					must(l.AddNonvoter(ctx, id))
 				}
@@ -48,8 +49,8 @@ func TestVoteForOneWhosePromotionWasMissed(t *testing.T) {
 					w.start(id)
 				}
 				must(l.AddVoter(ctx, "x"))
-				for _, id := range c.learners[:max(len(c.learners)-1, 0)] {
-					must(l.AddVoter(ctx, id))
+				for _, id := range c.nonvoters {
+					must(l.AddVoter(ctx, id)) // nothing happens for x
 				}
 				w.propose(l, "promoted")
 				w.same("before", "promoted")
@@ -105,5 +106,18 @@ func TestLeaderDoesNotRemoveItself(t *testing.T) {
 		}
 		w.start(other)
 		w.propose(w.leader(), "x")
+	})
+}
+
+// If this fails, the caller looks for another leader where there can be none, or a group
+// loses its last voter.
+func TestLastVoterIsNotRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a")
+		if err := l.Remove(t.Context(), "a"); !errors.Is(err, ErrOverloaded) {
+			t.Errorf("%v, want %v", err, ErrOverloaded)
+		}
+		w.propose(l, "x")
 	})
 }
