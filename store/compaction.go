@@ -92,20 +92,23 @@ func (c *compaction) step() (more bool) {
 	}
 	if err != nil {
 		if c.full.Load() {
-			c.freeSpares(true)
+			c.freeAllSpares()
 		}
 		c.timer.Reset(mergeRetry)
 		return false
 	}
-	if _, later := c.db.stale(); c.freeSpares(false) || later {
+	if _, later := c.db.stale(); c.freeSpares(time.Now()) || later {
 		c.timer.Reset(staleRetry) // this may undo a wake, so due is asked after it
 	}
 	return len(c.due()) > 0
 }
 
-// freeSpares removes all, or those whose time is up, and says whether others are left.
-func (c *compaction) freeSpares(all bool) bool {
-	left, err := c.db.spares.free(all, c.db.restOfMerge(awaitedRest, nil))
+// freeAllSpares removes those that there are now: no spare waits longer than spillLife.
+func (c *compaction) freeAllSpares() { c.freeSpares(time.Now().Add(spillLife)) }
+
+// freeSpares removes those whose time is up by then, and says whether others are left.
+func (c *compaction) freeSpares(by time.Time) bool {
+	left, err := c.db.spares.free(by, c.db.restOfMerge(awaitedRest, nil))
 	if err != nil {
 		c.db.conf.Log.Warn("a merged table stays until the next start", "dir", c.db.dir, "reason", err)
 	}
@@ -131,7 +134,7 @@ func (c *compaction) due() (list []int) {
 		case l.NumTables > levelZeroUrgent:
 			return maxBacklog
 		}
-		return l.Adjusted // less the larger the level below is; none below levelZeroTables
+		return l.Adjusted // less the larger the next level is; 0 with fewer than levelZeroTables tables
 	}
 	slices.SortFunc(levels, func(a, b badger.LevelInfo) int { return cmp.Compare(urgency(b), urgency(a)) })
 	for _, l := range levels {

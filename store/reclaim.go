@@ -122,7 +122,7 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	db, share := s.db.Load(), int64(erasedShare)
 	if short {
 		share = shortShare
-		db.compaction.freeSpares(true)
+		db.compaction.freeAllSpares()
 	}
 	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= (s.Size()-db.spares.size())/share {
 		db.takeErased(bytes)
@@ -135,7 +135,7 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	if err := db.compact(ctx); err != nil {
 		return err
 	}
-	db.compaction.freeSpares(true)
+	db.compaction.freeAllSpares()
 	db.owe(-before)
 	return nil
 }

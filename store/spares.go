@@ -80,16 +80,16 @@ func (s *spares) forget(f spare) {
 	s.files, s.bytes = slices.DeleteFunc(s.files, func(g spare) bool { return g.path == f.path }), s.bytes-f.bytes
 }
 
-// free removes all, or those whose time is up, and says whether others are left. rest is
+// free removes those whose time is up by then, and says whether others are left. rest is
 // that of durable.Remove.
-func (s *spares) free(all bool, rest func(worked time.Duration)) (left bool, err error) {
-	now := time.Now()
+func (s *spares) free(by time.Time, rest func(worked time.Duration)) (left bool, err error) {
 	for {
 		s.mu.Lock()
-		i := slices.IndexFunc(s.files, func(f spare) bool { return all || !f.until.After(now) })
+		i := slices.IndexFunc(s.files, func(f spare) bool { return !f.until.After(by) })
 		if i < 0 {
-			defer s.mu.Unlock()
-			return len(s.files) > 0, err
+			left = len(s.files) > 0
+			s.mu.Unlock()
+			return left, err
 		}
 		f := s.files[i]
 		s.forget(f)
