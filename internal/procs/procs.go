@@ -31,7 +31,8 @@ const (
 	// every is how often the load is looked at.
 	every = 100 * time.Millisecond
 	// linger is how long several processors stay after a Spread: another often follows at once.
-	// They stay for a look's time if they had left less than soon before: each change stops the world.
+	// If they had left less than soon before, they stay until no Spread has come for a look's
+	// time: each change stops the world.
 	linger = 5 * time.Millisecond
 	soon   = 25 * time.Millisecond
 	// While less than idle of a processor is used, it is looked at every idleEvery.
@@ -112,20 +113,21 @@ func YieldToNetwork() {
 	runtime.Gosched()
 }
 
-// load is what was seen of it.
+// load is what follow knows of how busy the process is.
 type load struct {
 	quiet int // looks in a row at which one processor was enough
 
 	last   use  // of the process, at the last step
 	plain  use  // since the last look, outside of Spread: what is used there says nothing of the others
-	spread bool // since the last step
+	spread bool // a Spread was under way, or lingered, since the last step
 
-	ended time.Duration // when that last ceased, as in use
-	again bool          // it has begun soon after
+	ended time.Duration // when the last one ceased to linger, on the clock of use
+	again bool          // the next one began less than soon after that
 }
 
 // step is called when the time that it last returned has passed, or else a Spread has begun or ended
-// (turned); busy says that one is under way. It returns what it has looked at, if it did.
+// (turned); busy says that one is under way. It returns the time until the next step, and the use
+// that it has looked at, if it did.
 func (l *load) step(now use, turned, busy bool) (next time.Duration, looked use) {
 	if !l.spread {
 		l.plain, l.again = l.plain.plus(now.since(l.last)), now.time-l.ended < soon
@@ -140,7 +142,8 @@ func (l *load) step(now use, turned, busy bool) (next time.Duration, looked use)
 		return every, use{}
 	}
 	looked, l.plain = l.plain, use{}
-	if l.look(looked.share(), looked.faults); l.one() && looked.share() < idle {
+	l.look(looked.share(), looked.faults)
+	if l.one() && looked.share() < idle {
 		return wake.Together(idleEvery), looked
 	}
 	return every, looked

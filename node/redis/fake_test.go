@@ -22,14 +22,16 @@ import (
 
 // fake is a Backend over a map.
 type fake struct {
-	mu       sync.Mutex
-	data     map[string]kv.Value
-	topology Topology
-	before   func(ctx context.Context) // called by Do
-	conns    int                       // open ones
-	largest  int                       // commands of one Do
-	started  int                       // commands
-	fail     error                     // of Scan and DBSize
+	mu        sync.Mutex
+	data      map[string]kv.Value
+	topology  Topology
+	before    func(ctx context.Context) // called by Do
+	conns     int                       // open ones
+	largest   int                       // commands of one Do
+	started   int                       // commands
+	answered  int                       // of those
+	finishing sync.RWMutex              // held to make Finish wait
+	fail      error                     // of Scan and DBSize
 }
 
 func newFake() *fake { return &fake{data: make(map[string]kv.Value)} }
@@ -89,11 +91,16 @@ func (c *fakeConn) Start(ctx context.Context, cmd kv.Command, opt Options, ready
 	go func() {
 		c.reply = c.Do(ctx, []kv.Command{cmd}, opt)[0]
 		ready()
+		c.f.mu.Lock()
+		defer c.f.mu.Unlock()
+		c.f.answered++
 	}()
 	return true
 }
 
 func (c *fakeConn) Finish() (kv.Reply, bool) {
+	c.f.finishing.RLock()
+	defer c.f.finishing.RUnlock()
 	if c.early {
 		c.early = false
 		c.ready()

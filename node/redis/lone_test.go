@@ -7,6 +7,7 @@ import (
 	"runtime/pprof"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -154,20 +155,19 @@ func TestLoneCommandsOfAClientThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// holdAll makes the next n data commands wait. entered returns once they all do.
-func holdAll(f *fake, n int) (entered func(), leave chan struct{}) {
-	var all sync.WaitGroup
-	all.Add(n)
+// holdAll makes data commands wait until leave is closed. entered returns once n of them do.
+func holdAll(t *testing.T, f *fake, n int) (entered func(), leave chan struct{}) {
+	var waiting atomic.Int64
 	leave = make(chan struct{})
-	f.before = func(context.Context) { all.Done(); <-leave }
-	return all.Wait, leave
+	f.before = func(context.Context) { waiting.Add(1); <-leave }
+	return func() { eventually(t, "all commands wait", func() bool { return waiting.Load() == int64(n) }) }, leave
 }
 
 // If this fails, clients that are gone before their replies cost the others theirs, or stay for ever.
 func TestRepliesToClientsThatAreGone(t *testing.T) {
 	const clients = 40
 	f := newFake()
-	entered, leave := holdAll(f, clients)
+	entered, leave := holdAll(t, f, clients)
 	s := serve(t, f, nil)
 	all := make([]*client, clients)
 	for i := range all {
@@ -196,14 +196,23 @@ func TestSharedCallsAreBoundedInBytes(t *testing.T) {
 	s := serve(t, f, nil)
 	value := strings.Repeat("v", socket.MaxBytes/2)
 	dial(t, s).ask("SET", "a", value)
-	entered, leave := holdAll(f, socket.MaxParts)
+	entered, leave := holdAll(t, f, socket.MaxParts)
 	all := make([]*client, socket.MaxParts)
 	for i := range all {
 		all[i] = dial(t, s)
 		all[i].send(frame("GET", "a"))
 	}
 	entered()
-	close(leave)
+	func() {
+		f.finishing.Lock() // the replier then finds at least half of them due at once
+		defer f.finishing.Unlock()
+		close(leave)
+		eventually(t, "all replies are due", func() bool {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			return f.answered == f.started
+		})
+	}()
 	for i, k := range all {
 		if k.next() != value {
 			t.Fatalf("reply %d is wrong", i)
