@@ -9,9 +9,9 @@ import (
 	"shardkv/internal/harness"
 )
 
-// kill has a group join twice, undisturbed and with its leader, which pulls the shards,
-// killed halfway, to see whether the next one goes on where it stopped. The few pieces
-// under way to the killed one are not counted.
+// kill has a group join three times: undisturbed, with its leader, which pulls the shards,
+// killed halfway, and with the donor's, to see whether the next one goes on where it
+// stopped. The few pieces that are under way at the kill are not counted.
 func kill(ctx context.Context, s *scene) error {
 	if err := s.group(ctx, "leave"); err != nil {
 		return err
@@ -30,11 +30,22 @@ func kill(ctx context.Context, s *scene) error {
 	if err != nil {
 		return err
 	}
-	whole -= before
+	for _, gid := range []uint32{2, 1} {
+		if err := s.killHalfway(ctx, gid, whole-before); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// killHalfway has group 2 leave and join, which takes whole bytes undisturbed, and kills
+// the leader of a group when half of them have come.
+func (s *scene) killHalfway(ctx context.Context, gid uint32, whole float64) error {
 	if err := s.group(ctx, "leave"); err != nil {
 		return err
 	}
-	if before, err = s.pulled(ctx); err != nil {
+	before, err := s.pulled(ctx)
+	if err != nil {
 		return err
 	}
 	start, joined := time.Now(), make(chan error, 1)
@@ -49,9 +60,17 @@ func kill(ctx context.Context, s *scene) error {
 			return err
 		}
 	}
-	leader, err := s.leader(ctx, 2)
+	leader, err := s.leader(ctx, gid)
 	if err != nil {
 		return err
+	}
+	other, err := s.leader(ctx, 3-gid)
+	if err != nil {
+		return err
+	}
+	victim := fmt.Sprint("group ", gid)
+	if other == leader {
+		victim = "both groups"
 	}
 	lost, err := pulledBy(ctx, leader)
 	if err != nil {
@@ -73,7 +92,8 @@ func kill(ctx context.Context, s *scene) error {
 	if err != nil {
 		return err
 	}
-	say(start, "group 2 joined though its leader was killed halfway: %.0f MiB came, %.1f %% more than without that", (after+lost-before)/(1<<20), 100*((after+lost-before)/whole-1))
+	came := after + lost - before
+	say(start, "group 2 joined though the leader of %s was killed halfway: %.0f MiB came, %.1f %% more than without that", victim, came/(1<<20), 100*(came/whole-1))
 	return nil
 }
 

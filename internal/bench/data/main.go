@@ -1,10 +1,12 @@
-// Command data measures what the amount of data costs a cluster: three nodes on this
-// machine, each with every group, one of four scenes at a time.
+// Command data measures what the amount of data costs a cluster, and what else has no peer
+// to be compared with: three nodes on this machine, each with every group, one scene at a time.
 //
 //	go run ./internal/bench/data move    a group joins and leaves, with and without clients
-//	go run ./internal/bench/data kill    a group joins, and its leader is killed meanwhile
+//	go run ./internal/bench/data kill    a group joins, and its leader or the donor's is killed meanwhile
 //	go run ./internal/bench/data wipe    a node comes back without its disk
 //	go run ./internal/bench/data grow    speed, boot and memory with little data and with much
+//	go run ./internal/bench/data stale   how old reads after READONLY are
+//	go run ./internal/bench/data idle    what a node without clients takes of a core
 //
 // It prints a line a step; docs/BENCHMARKS.md has what it printed. It uses the load
 // generator of internal/bench, in this process, and starts the nodes by harness.
@@ -50,10 +52,12 @@ var scenes = map[string]struct {
 	groups []int
 	run    func(ctx context.Context, s *scene) error
 }{
-	"move": {[]int{1, 2}, move},
-	"kill": {[]int{1, 2}, kill},
-	"wipe": {[]int{1, 2, 3}, wipe},
-	"grow": {[]int{1, 2, 3}, grow},
+	"move":  {[]int{1, 2}, move},
+	"kill":  {[]int{1, 2}, kill},
+	"wipe":  {[]int{1, 2, 3}, wipe},
+	"grow":  {[]int{1, 2, 3}, grow},
+	"stale": {[]int{1}, stale},
+	"idle":  {[]int{1, 2, 3}, idle},
 }
 
 func main() {
@@ -70,7 +74,7 @@ func run(ctx context.Context, args []string) error {
 	s := scene{}
 	f := flag.NewFlagSet("data", flag.ContinueOnError)
 	f.Usage = func() {
-		fmt.Fprintln(f.Output(), "usage: go run ./internal/bench/data [flags] move|kill|wipe|grow\n\nMeasures what the amount of data costs a cluster of three nodes.")
+		fmt.Fprintln(f.Output(), "usage: go run ./internal/bench/data [flags] move|kill|wipe|grow|stale|idle\n\nMeasures a cluster of three nodes; docs/BENCHMARKS.md explains the scenes.")
 		f.PrintDefaults()
 	}
 	f.IntVar(&s.mib, "mib", 1024, "`MiB` of values to move or to copy")
@@ -85,7 +89,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	chosen, ok := scenes[f.Arg(0)]
 	if !ok || f.NArg() != 1 || min(s.mib, s.value, s.keys/100, s.clients, int(s.measure)) < 1 {
-		return errors.New("want one of move, kill, wipe and grow, and numbers above 0 (-h explains them)")
+		return errors.New("want one of move, kill, wipe, grow, stale and idle, and numbers above 0 (-h explains them)")
 	}
 	s.groups = chosen.groups
 	return s.play(ctx, chosen.run)
