@@ -121,7 +121,7 @@ func (o *outbox) claim(k kind) bool {
 	case k == writing:
 		return o.writes.claim(remoteFlights, nil)
 	case local && o.r.single(): // side by side they would only make more and smaller probes
-		return o.reads.claim(localFlights, fillMessage)
+		return o.reads.claim(localFlights, never)
 	case local:
 		return o.reads.claim(localFlights, nil)
 	case o.r.cfg.Balance != ToLeader: // they go to several nodes
@@ -129,6 +129,9 @@ func (o *outbox) claim(k kind) bool {
 	}
 	return o.reads.claim(remoteFlights, fillMessage)
 }
+
+// never is for reads that wait for the message on its way, however many they are.
+func never([]*segment) bool { return false }
 
 // fillMessage says whether segments hold fillReads reads.
 func fillMessage(segs []*segment) bool {
