@@ -229,6 +229,8 @@ func TestViews(t *testing.T) {
 	if _, ok := v.Get(testRow(1)); ok || !errors.Is(v.Err(), ErrClosed) {
 		t.Errorf("a view of a closed store answers: %v", v.Err())
 	}
+	v.Close() // until then it may write into the folder that is removed next
+	await(t, "the store ends", func() bool { _, err := s.lock.Stat(); return errors.Is(err, os.ErrClosed) })
 }
 
 // If this fails, a replica that is rebuilt loses files to the one that it replaces.
