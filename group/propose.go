@@ -107,7 +107,7 @@ func (g *Group) propose() {
 		}
 		raw := taken[0].raw
 		if len(taken) > 1 {
-			raw = nil
+			raw = make([][]byte, 0, len(taken))
 			for _, s := range taken {
 				raw = append(raw, s.raw...)
 			}

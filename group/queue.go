@@ -60,19 +60,26 @@ type submission struct {
 	replies  []machine.BatchReply
 	err      error
 	done     chan struct{} // closed once replies or err is set
+
+	// With many groups most submissions have a batch or two: then raw and shards lie here.
+	few struct {
+		raw    [2][]byte
+		shards [2]shard.ID
+	}
 }
 
 func newSubmission(batches []machine.Batch) *submission {
-	s := &submission{raw: make([][]byte, len(batches)), shards: make([]shard.ID, len(batches)), done: make(chan struct{})}
+	s := &submission{done: make(chan struct{})}
+	s.raw, s.shards = slices.Grow(s.few.raw[:0], len(batches)), slices.Grow(s.few.shards[:0], len(batches))
 	size := 0
 	for i := range batches {
 		size += batches[i].Size()
 	}
 	all := make([]byte, 0, size)
-	for i, b := range batches {
+	for _, b := range batches {
 		start := len(all)
 		all = b.Append(all)
-		s.raw[i], s.shards[i] = all[start:], b.Shard
+		s.raw, s.shards = append(s.raw, all[start:]), append(s.shards, b.Shard)
 		s.commands += len(b.Commands)
 		for _, c := range b.Commands {
 			s.weight += c.Weight()

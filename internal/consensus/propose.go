@@ -41,6 +41,13 @@ type outcome struct {
 	err    error
 }
 
+// proposal is an entry on its way through the library.
+type proposal struct {
+	entry []byte // sealed
+	size  int    // as flight counts it
+	done  chan<- outcome
+}
+
 // Propose appends data to the log and returns what the machine answered once
 // it is applied here. ErrNotLeader, ErrTooLarge, ErrOverloaded and ErrClosed
 // mean certainly not logged, now or later; ErrInDoubt that it may be. data may
@@ -71,20 +78,8 @@ func (r *Replica) propose(ctx context.Context, data []byte) (any, error) {
 		r.flight.leave(len(data))
 		return nil, err
 	}
-	// The library's future has no context: a goroutine of its own waits for it.
-	entry, size := seal(Command, data), len(data)
 	done := make(chan outcome, 1)
-	go func() {
-		defer r.life.calls.Done()
-		f := r.apply(entry)
-		err := r.judge(f.Error(), f.Response)
-		r.flight.leave(size)
-		if err != nil {
-			done <- outcome{err: err}
-			return
-		}
-		done <- outcome{result: f.Response()}
-	}()
+	r.proposals.Go(proposal{seal(Command, data), len(data), done})
 	select {
 	case o := <-done:
 		return o.result, o.err
@@ -98,6 +93,20 @@ func (r *Replica) propose(ctx context.Context, data []byte) (any, error) {
 	default:
 		return nil, fmt.Errorf("%w: replica went down", ErrInDoubt)
 	}
+}
+
+// carry hands a proposal to the library and waits for its future. That has no context, so
+// it is not the proposer's goroutine that does.
+func (r *Replica) carry(p proposal) {
+	defer r.life.calls.Done()
+	f := r.apply(p.entry)
+	err := r.judge(f.Error(), f.Response)
+	r.flight.leave(p.size)
+	if err != nil {
+		p.done <- outcome{err: err}
+		return
+	}
+	p.done <- outcome{result: f.Response()}
 }
 
 // apply is the library's, for an entry that was sealed.

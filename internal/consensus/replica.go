@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 
 	"shardkv/internal/failpoint"
+	"shardkv/internal/workers"
 )
 
 // maxAppendEntries bounds one AppendEntries call, one append of the leader and
@@ -47,6 +48,7 @@ type Replica struct {
 	meta      *metaStore
 	lock      *os.File
 	loops     sync.WaitGroup
+	proposals *workers.Pool[proposal]
 	shutdown  func() raft.Future
 	ended     chan struct{} // closed once the library's goroutines have ended
 	closeOnce sync.Once
@@ -70,6 +72,7 @@ func Open(ctx context.Context, c Config) (*Replica, error) {
 	}
 	r := &Replica{c: c, life: newLife(), changes: make(chan struct{}, 1), ended: make(chan struct{})}
 	r.reads.wanted = make(chan struct{}, 1)
+	r.proposals = workers.New(r.carry, func(work func()) { go work() }, r.life.down)
 	r.guard = &guard{fail: r.fail, stall: c.Timing.StoreStall}
 	if err := r.open(ctx); err != nil {
 		r.life.end(nil)

@@ -19,6 +19,9 @@ import (
 // Requests and answers begin with callVersion; an answer goes on with a code.
 const callVersion = 1
 
+// answerRoom is what the answer to a few writes takes, in bytes: it then need not grow.
+const answerRoom = 64
+
 type code byte
 
 const (
@@ -126,7 +129,7 @@ func enveloped(h handler) transport.Handler {
 func run(ctx context.Context, from string, req []byte, h handler) ([]byte, error) {
 	r := wire.NewReader(req)
 	r.Version(callVersion, "peer request")
-	b, err := []byte{callVersion, byte(codeOK)}, r.Err()
+	b, err := append(make([]byte, 0, answerRoom), callVersion, byte(codeOK)), r.Err()
 	if err == nil {
 		b, err = h(ctx, from, r, b)
 	}
