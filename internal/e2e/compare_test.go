@@ -245,6 +245,7 @@ func TestWrongLeader(t *testing.T) {
 // TestDamagedTableIsFound: a block that no client reads is met by the comparison,
 // and its replica takes the same road.
 func TestDamagedTableIsFound(t *testing.T) {
+	t.Parallel()
 	c := compared(t)
 	n := others(c, leader(t, c, 1))[0]
 	before := serverID(n)

@@ -14,6 +14,7 @@ import (
 // TestThreeProcesses: three processes, one group, SET and GET through any of them,
 // and nothing acknowledged lost by kill -9 of the leader.
 func TestThreeProcesses(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
 	must(t, c.Start())
 	must(t, c.AwaitServing(bar(formBound)))

@@ -66,6 +66,7 @@ func oneCluster(t *testing.T, c *harness.Cluster) string {
 
 // TestNineNodes forms three ctrlers and six nodes with one group each.
 func TestNineNodes(t *testing.T) {
+	t.Parallel()
 	var specs []harness.Spec
 	for i := range 9 {
 		s := harness.Spec{Name: fmt.Sprintf("n%d", i), Ctrler: i < 3}
@@ -88,6 +89,7 @@ func TestNineNodes(t *testing.T) {
 
 // TestNewAddresses restarts every host with another address and the same data.
 func TestNewAddresses(t *testing.T) {
+	t.Parallel()
 	c := three(t, 1, 2)
 	id := oneCluster(t, c)
 	l := startLoad(c, 6, "k")
@@ -112,6 +114,7 @@ func TestNewAddresses(t *testing.T) {
 // TestOneWiped deletes the data of one node of three: it comes back under its
 // name as new replicas and is a full voter again within 60 s.
 func TestOneWiped(t *testing.T) {
+	t.Parallel()
 	c := three(t, 1, 2)
 	l := startLoad(c, 6, "k")
 	<-time.After(time.Second)

@@ -35,6 +35,7 @@ func refused(t *testing.T, n *harness.Node, words ...string) {
 // TestIdentityConflicts starts nodes that must not get in; the members are
 // untouched throughout.
 func TestIdentityConflicts(t *testing.T) {
+	t.Parallel()
 	c := three(t, 1)
 	l := startLoad(c, 4, "k")
 	extra := func(s harness.Spec) *harness.Node {

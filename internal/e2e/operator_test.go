@@ -45,6 +45,7 @@ func cliJSON[T any](t *testing.T, n *harness.Node, args ...string) (v T) {
 // TestOperator is a day in the life of one cluster: four nodes, of which the
 // last has spare copies, and a gateway, with one gossip key.
 func TestOperator(t *testing.T) {
+	t.Parallel()
 	specs := append(harness.Three(1, 2), harness.Spec{Name: "d", Groups: []int{1, 2}}, harness.Spec{Name: "gateway"})
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3, GossipKey: "MDEyMzQ1Njc4OWFiY2RlZg=="}, specs...)
 	must(t, c.Start())

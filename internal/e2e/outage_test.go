@@ -128,6 +128,7 @@ func takenBack(t *testing.T, c *harness.Cluster, ctl *harness.Node, key string) 
 // of the change are served, status says what waits for what, and all is done
 // soon after the donor is back.
 func TestDonorDown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, spread(3)...)
 	must(t, c.Start())
 	must(t, c.AwaitServing(15*time.Second))

@@ -323,6 +323,7 @@ func readerCutOff(t *testing.T, c *harness.Cluster) {
 // TestReadOnlyClusterClient: a cluster-aware client that reads from replicas
 // finds them, and they answer instead of sending it on.
 func TestReadOnlyClusterClient(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3, Redirect: true}, harness.Three(1, 2, 3)...)
 	must(t, c.Start())
 	must(t, c.AwaitServing(3*formBound))
