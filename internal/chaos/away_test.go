@@ -80,13 +80,16 @@ func (k absence) try(t *testing.T, seed uint64) {
 	must(t, harness.Await(awayBound, s.serving))
 	must(t, harness.Await(awayBound, func(ctx context.Context) error { return s.caughtUp(ctx, first+uint64(configs)) }))
 	s.note("all at config %d, %v after they were back", s.newest(), time.Since(back).Round(time.Millisecond))
+	if k.bin != "" {
+		must(t, s.awaitCopies(1))
+	}
 	happened := s.verdict()
 	for i, b := range had {
 		if err := b.there(s.members[i]); err != nil {
 			t.Error(err)
 		}
 	}
-	if copies := happened[told["snapshot installed"]]; (copies > 0) != (k.bin != "") {
+	if copies := happened[told["snapshot installed"]]; copies > 0 && k.bin == "" {
 		t.Errorf("%d snapshots were installed", copies)
 	}
 	learned, err := gone[0].view().Metric(t.Context(), copiedConfigs)

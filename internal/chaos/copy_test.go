@@ -48,15 +48,25 @@ func TestCopiesBrokenOff(t *testing.T) {
 	for i, k := range breaks {
 		s.brokenOff(s.members[i%len(s.members)], b, k)
 	}
-	happened := s.verdict()
+	must(t, s.awaitCopies(len(breaks)))
+	s.verdict()
 	for _, m := range s.members {
 		if err := b.there(m); err != nil {
 			t.Error(err)
 		}
 	}
-	if installed := happened[told["snapshot installed"]]; installed < len(breaks) {
-		t.Errorf("%d snapshots were installed, want %d at least", installed, len(breaks))
-	}
+}
+
+// awaitCopies waits until the logs tell of so many installed snapshots. A replica tells of
+// one only after it has begun to answer from it.
+func (s *small) awaitCopies(want int) error {
+	return harness.Await(copyBound, func(context.Context) error {
+		happened, _ := s.logs()
+		if installed := happened[told["snapshot installed"]]; installed < want {
+			return fmt.Errorf("%d snapshots were installed, want %d at least", installed, want)
+		}
+		return nil
+	})
 }
 
 // copyBreak says why a copy is made, who is killed while it is, and when.

@@ -132,6 +132,9 @@ func (w *world) caughtUp(ctx context.Context, newest uint64) error {
 		return err
 	}
 	for _, s := range list {
+		if len(s.Replicas) < 3 { // one that is so far behind that it lacks the shard is not listed
+			return fmt.Errorf("shard %d of group %d has %d replicas", s.Shard, s.GID, len(s.Replicas))
+		}
 		for _, r := range s.Replicas {
 			if r.ConfigNum != newest || r.State != "serving" {
 				return fmt.Errorf("shard %d of group %d on %s is %q at config %d, the newest is %d", s.Shard, s.GID, r.Node, r.State, r.ConfigNum, newest)

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +15,7 @@ type standstill struct {
 	since time.Time // the first of them began; zero if there is none
 	until time.Time // the last of them ended
 	away  time.Time // the follower last failed to answer a heartbeat
+	back  bool      // it has answered one since
 	// copying is when the copy began that is under way, zero if none is: a
 	// follower that is told to stand still would be restarted, and lose it.
 	copying time.Time
@@ -48,12 +50,43 @@ func (t *transport) unheard(id raft.ServerID, term uint64) {
 	}
 }
 
+// heard notes that the follower has answered a heartbeat.
+func (t *transport) heard(id raft.ServerID, term uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s, ok := t.stand[id]; ok && t.term == term {
+		s.back = true
+		t.stand[id] = s
+	}
+}
+
+// isAway says whether the newest heartbeat to the follower has failed.
+func (t *transport) isAway(id raft.ServerID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.stand[id]
+	return !s.away.IsZero() && !s.back
+}
+
+// awaitReturn holds a call that failed for as long as its voter is away. The library waits
+// twice as long after each failure, up to 10 s (replication.go:213), and for that long a
+// voter that is back would be of no use to a majority.
+func (t *transport) awaitReturn(id raft.ServerID, term uint64) {
+	for t.isAway(id) && t.leads(term) && slices.Contains(t.voters(), id) {
+		select {
+		case <-time.After(t.quiet):
+		case <-t.down:
+			return
+		}
+	}
+}
+
 // suspend holds the standstill back while a copy is under way. It is not
 // forgotten: a follower that fails every copy stands still as well.
 func (t *transport) suspend(id raft.ServerID, term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s, ok := t.stand[id]; ok && t.reach(term) {
+	if s, ok := t.stand[id]; ok && t.term == term {
 		s.copying = time.Now()
 		t.stand[id] = s
 	}

@@ -202,3 +202,47 @@ func TestFailedCopyAndRetry(t *testing.T) {
 		want("an append hung while its follower was away", hung-time.Minute)
 	})
 }
+
+// If this fails, nodes that are restarted one after the other leave a group without a
+// majority: the follower that is back waits for its entries while the next one is down.
+func TestFollowerThatIsBackIsNotKeptWaiting(t *testing.T) {
+	leaves := map[string]func(w *world) (leader *Replica, gone string){
+		"between appends": func(w *world) (*Replica, string) {
+			l := w.form("a", "b", "c")
+			gone := w.others(l)[0]
+			w.stop(gone)
+			w.propose(l, "x")
+			return l, gone
+		},
+		"during a copy": func(w *world) (*Replica, string) {
+			l, _ := lag(w)
+			tune := w.tune
+			w.tune = func(c *Config) { tune(c); c.Machine.(*machine).slow = 2 * time.Second }
+			w.start("c")
+			pass(time.Second)
+			w.stop("c")
+			w.tune = tune
+			return l, "c"
+		},
+	}
+	for how, leave := range leaves {
+		for _, away := range []time.Duration{7 * time.Second, 12 * time.Second, 24 * time.Second, time.Minute} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				l, gone := leave(w)
+				pass(away)
+				w.start(gone)
+				pass(time.Second)
+				for _, id := range w.others(l) {
+					if id != gone {
+						w.stop(id)
+					}
+				}
+				start := time.Now()
+				if _, err := l.Propose(t.Context(), []byte("y")); err != nil || time.Since(start) > 100*time.Millisecond {
+					t.Errorf("it left %s for %v: then a proposal took %v: %v", how, away, time.Since(start), err)
+				}
+			})
+		}
+	}
+}

@@ -100,6 +100,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 	case beat && err != nil:
 		t.unheard(id, q.Term)
 	case beat:
+		t.heard(id, q.Term)
 	case err == nil && a.Success:
 		last := q.PrevLogEntry + uint64(len(q.Entries))
 		spare := len(q.Entries) > 0 && t.spare(id, q.Term, last, last)
@@ -112,6 +113,10 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 		}
 	case len(q.Entries) > 0:
 		t.vain(id, q.Term, start)
+	}
+	if err != nil && !beat {
+		q.Entries = nil // the library reads them anew
+		t.awaitReturn(id, q.Term)
 	}
 	return err
 }
@@ -176,7 +181,11 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 // busy, or needs none.
 func (t *transport) install(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, own *source) error {
 	if e, ok := own.Reader.(*export); ok {
-		if needed, err := t.needs(id, to, q, a, e); !needed {
+		needed, err := t.needs(id, to, q, a, e)
+		if err != nil {
+			t.awaitReturn(id, q.Term) // not after a copy that broke off, which keeps its file and the log
+		}
+		if !needed {
 			return err
 		}
 		if err := e.write(q, own.check); err != nil {
