@@ -208,7 +208,7 @@ func (r *Replica) Transfer(ctx context.Context, to ...string) error {
 		switch id := r.heir(now.term, to); {
 		case id != "":
 			hand = func() raft.Future { return r.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)) }
-		case len(to) > 0:
+		case len(to) > 0, slices.ContainsFunc(r.voterIDs(), r.trans.isAway): // the library might choose that one
 			done <- errNoHeir
 			return
 		}

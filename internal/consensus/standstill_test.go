@@ -246,3 +246,26 @@ func TestFollowerThatIsBackIsNotKeptWaiting(t *testing.T) {
 		}
 	}
 }
+
+// If this fails, a leader that has nobody to hand over to tries a voter that is away, and
+// ends itself when the second such transfer hangs.
+func TestNoTransferToWhoIsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		faults := w.withFaults()
+		l := w.form("a", "b", "c")
+		others := w.others(l)
+		w.stop(others[0])
+		faults[others[1]].refuses.Store(true)
+		go l.Propose(t.Context(), []byte("x"))
+		pass(time.Minute)
+		for range 3 {
+			if err := l.Transfer(t.Context()); !errors.Is(err, errNoHeir) {
+				t.Errorf("transfer: %v", err)
+			}
+		}
+		faults[others[1]].refuses.Store(false)
+		pass(15 * time.Second)
+		w.propose(l, "y")
+	})
+}
