@@ -35,9 +35,7 @@ const (
 // sweep deletes the rows of copies that left, found by seek after each change
 // and at the start, and gives their bytes back to the file system, and those of deleted keys.
 func (g *Group) sweep() {
-	if g.departing() { // a restart in the middle of a move
-		g.awaitDepartures()
-	}
+	g.awaitDepartures() // also at a start: the seeks would read a fifth of cold tables before anybody is served
 	for retry := sweepRetry; g.ctx.Err() == nil; {
 		moved := g.moved.Next()
 		err := g.sweepOnce()

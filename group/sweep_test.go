@@ -22,49 +22,92 @@ func TestSweepWaitsForTheMove(t *testing.T) {
 
 func sweepBesideMove(t *testing.T, restarted bool) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := store.Open(store.Config{Dir: t.TempDir()})
-		must(t, err)
-		defer func() { must(t, s.Close()) }()
-		g := &Group{store: s, mach: machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(testShards)})}
-		g.cfg.Disk = func() Disk { return Disk{} }
-		g.ctx, g.cancel = context.WithCancel(t.Context())
-		apply := func(entry []byte) {
-			b, index := s.Begin(), s.Meta().Index+1
-			g.mach.Step(b, entry)
-			must(t, b.Commit(store.Meta{Index: index}))
-			g.publish(index, true)
-		}
-		give := func(num uint64, gid shard.GID) {
-			apply(machine.EncodeConfigs(1, shard.Config{Num: num, Owners: all(gid), Groups: map[shard.GID]shard.Group{gid: {Epoch: 1}}}))
-		}
-		garbage := func() bool {
-			v := s.View()
-			defer v.Close()
-			return len(machine.Garbage(v, g.published.Load().view)) > 0
-		}
-		give(1, 1)
-		apply(machine.EncodeBatches(1, [][]byte{machine.Batch{Lane: shard.Lane{Origin: 1}, Seq: 1}.Append(nil)})) // a row of shard 0
+		g := newDonor(t)
 		if !restarted {
 			g.wg.Go(g.sweep)
 		}
-		defer g.wg.Wait()
-		defer g.cancel()
 		<-time.After(2 * sweepMost)
 
-		give(2, 2)
-		first := migrate.Lost{Num: 2, Epoch: 1, Shards: []shard.ID{0}}
-		apply(machine.EncodeFreeze(1, first))
-		apply(machine.EncodeDrop(1, first))
+		g.lose(0)
 		if restarted {
 			g.wg.Go(g.sweep)
 		}
-		if <-time.After(sweepMore); !garbage() {
+		if <-time.After(sweepMore); !g.hasGarbage() {
 			t.Error("swept while the other shards are to follow")
 		}
-		if <-time.After(sweepMore); garbage() {
+		if <-time.After(sweepMore); g.hasGarbage() {
 			t.Error("not swept though none has followed")
 		}
 	})
+}
+
+// If this fails, a replica that boots seeks through all of its tables before it serves; or
+// what left before a restart stays for ever.
+func TestSweepWaitsForTheBoot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newDonor(t)
+		var shards []shard.ID
+		for s := range shard.ID(testShards) {
+			shards = append(shards, s)
+		}
+		if g.lose(shards...); g.departing() {
+			t.Fatal("the move is not over")
+		}
+		g.wg.Go(g.sweep)
+		if <-time.After(sweepRest / 2); !g.hasGarbage() {
+			t.Error("swept at once")
+		}
+		if <-time.After(2 * sweepRest); g.hasGarbage() {
+			t.Error("not swept")
+		}
+	})
+}
+
+// donor is a replica without Raft that has all shards, and a row of shard 0.
+type donor struct {
+	*Group
+	t *testing.T
+}
+
+func newDonor(t *testing.T) donor {
+	s, err := store.Open(store.Config{Dir: t.TempDir()})
+	must(t, err)
+	g := donor{&Group{store: s, mach: machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(testShards)})}, t}
+	g.cfg.Disk = func() Disk { return Disk{} }
+	g.ctx, g.cancel = context.WithCancel(t.Context())
+	t.Cleanup(func() {
+		g.wg.Wait()
+		must(t, s.Close())
+	})
+	g.give(1, 1)
+	g.commit(machine.EncodeBatches(1, [][]byte{machine.Batch{Lane: shard.Lane{Origin: 1}, Seq: 1}.Append(nil)}))
+	return g
+}
+
+func (g donor) commit(entry []byte) {
+	b, index := g.store.Begin(), g.store.Meta().Index+1
+	g.mach.Step(b, entry)
+	must(g.t, b.Commit(store.Meta{Index: index}))
+	g.publish(index, true)
+}
+
+// give applies a config in which one group has all shards.
+func (g donor) give(num uint64, gid shard.GID) {
+	g.commit(machine.EncodeConfigs(1, shard.Config{Num: num, Owners: all(gid), Groups: map[shard.GID]shard.Group{gid: {Epoch: 1}}}))
+}
+
+// lose gives all shards to another group, which pulls those that are named.
+func (g donor) lose(shards ...shard.ID) {
+	g.give(2, 2)
+	lost := migrate.Lost{Num: 2, Epoch: 1, Shards: shards}
+	g.commit(machine.EncodeFreeze(1, lost))
+	g.commit(machine.EncodeDrop(1, lost))
+}
+
+func (g donor) hasGarbage() bool {
+	v := g.store.View()
+	defer v.Close()
+	return len(machine.Garbage(v, g.published.Load().view)) > 0
 }
 
 // BenchmarkGarbage looks for the rows of the 85 of 256 shards that left, with
