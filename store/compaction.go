@@ -42,15 +42,17 @@ func (c *compaction) begin(db *database) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.db = db
-	c.drawMergeAt()
+	c.drawMergeAt(len(db.levels[0].list())) // or a lower draw than the last would have it merge while it boots
 	c.timer = time.AfterFunc(0, c.run)
 }
 
 // drawMergeAt sets when level 0 is merged next. Under an even load all replicas of all groups get
 // their tables in step; by one number they would all merge at once, which took a third of
-// the clients' writes for some seconds.
-func (c *compaction) drawMergeAt() {
-	c.mergeAt = levelZeroTables - levelZeroJitter + rand.IntN(2*levelZeroJitter+1)
+// the clients' writes for some seconds. It is at more than so many tables, if any draw is.
+func (c *compaction) drawMergeAt(above int) {
+	const most = levelZeroTables + levelZeroJitter
+	least := min(max(levelZeroTables-levelZeroJitter, above+1), most)
+	c.mergeAt = least + rand.IntN(most-least+1)
 }
 
 // end waits for the merge under way. The database has failed, so no other begins.
@@ -227,7 +229,7 @@ func (c *compaction) merge(plan func() *merge) error {
 		return err
 	}
 	if m.upper == c.db.levels[0] {
-		c.drawMergeAt()
+		c.drawMergeAt(0)
 	}
 	return c.db.sink()
 }

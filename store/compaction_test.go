@@ -67,15 +67,7 @@ func TestMergesAreOutOfStep(t *testing.T) {
 		const merges = 16 // by chance all are alike once in 10^12 runs
 		var sizes []int
 		for index, tables := uint64(1), 0; len(sizes) < merges; index++ {
-			b := s.Begin()
-			b.Put([]byte("row"), nil)
-			if err := b.Commit(testMeta(index)); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := s.Checkpoint(); err != nil {
-				t.Fatal(err)
-			}
-			<-time.After(time.Second)
+			addSmallTable(t, s, index)
 			if tables++; len(s.db.Load().levels[0].list()) == 0 {
 				sizes, tables = append(sizes, tables), 0
 			} else if tables >= levelZeroTables+levelZeroJitter {
@@ -86,6 +78,46 @@ func TestMergesAreOutOfStep(t *testing.T) {
 			t.Errorf("merges of %v tables", sizes)
 		}
 	})
+}
+
+// If this fails, a restart merges tables that needed no merge before it, while clients wait for the boot.
+func TestOpenMakesNoMergeDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, tmpfs(t, 1<<30))
+		const tables = levelZeroTables + levelZeroJitter - 1
+		c := &s.db.Load().compaction
+		c.mu.Lock()
+		c.mergeAt = tables + 1
+		c.mu.Unlock()
+		for index := range uint64(tables) {
+			addSmallTable(t, s, index+1)
+		}
+		for range 16 { // a free draw leaves them alone once in seven times
+			s = reopen(t, s)
+			<-time.After(time.Second)
+			if n := len(s.db.Load().levels[0].list()); n != tables {
+				t.Fatalf("%d tables of %d are left", n, tables)
+			}
+		}
+		addSmallTable(t, s, tables+1)
+		if n := len(s.db.Load().levels[0].list()); n != 0 {
+			t.Errorf("%d tables are not merged", n)
+		}
+	})
+}
+
+// addSmallTable adds one to level 0, and leaves time, in a bubble, for the merge that it makes due.
+func addSmallTable(t *testing.T, s *Store, index uint64) {
+	t.Helper()
+	b := s.Begin()
+	b.Put([]byte("row"), nil)
+	if err := b.Commit(testMeta(index)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Checkpoint(); err != nil {
+		t.Fatal(err)
+	}
+	<-time.After(time.Second)
 }
 
 // TestManySmallTables: checkpoints of a few rows each go on however many there are, and
