@@ -277,3 +277,19 @@ func TestDamagedFilesOfReplica(t *testing.T) {
 		})
 	}
 }
+
+// If this fails, the end of a torn append stays in the log, or a whole one is cleared.
+func TestTrimZeros(t *testing.T) {
+	sizes := []int{0, 1, 4095, 4096, 4097, 3 * 4096}
+	for _, used := range sizes {
+		for _, zeros := range sizes {
+			b := make([]byte, used+zeros)
+			if used > 0 {
+				b[used-1] = 1
+			}
+			if got := len(trimZeros(b)); got != used {
+				t.Errorf("%d bytes before %d zeros: %d are left", used, zeros, got)
+			}
+		}
+	}
+}

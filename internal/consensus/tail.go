@@ -44,16 +44,26 @@ func checkTail(dir string, state types.PersistentState) error {
 	if err != nil {
 		return err
 	}
-	if limit := state.Segments[n-1].SizeLimit; len(b) < int(limit) && len(bytes.Trim(b, "\x00")) > 0 {
+	used := len(trimZeros(b))
+	if limit := state.Segments[n-1].SizeLimit; len(b) < int(limit) && used > 0 {
 		return fmt.Errorf("%w: %s was made with %d bytes and has %d", ErrDamaged, path, limit, len(b))
 	}
 	last, at, damaged := tailDamage(b)
 	if damaged {
 		return fmt.Errorf("%w: %s: the append at byte %d does not match its checksum", ErrDamaged, path, at)
 	}
-	end := max(at, len(bytes.TrimRight(b, "\x00")))
+	end := max(at, used)
 	clear(b[at:end])
 	return writeAgain(path, b[last:end], int64(last))
+}
+
+// trimZeros is bytes.TrimRight, which would go through megabytes of an unused segment byte by byte.
+func trimZeros(b []byte) []byte {
+	var page [4 << 10]byte
+	for bytes.HasSuffix(b, page[:]) {
+		b = b[:len(b)-len(page)]
+	}
+	return bytes.TrimRight(b, "\x00")
 }
 
 // writeAgain writes what the file has at an offset, and syncs it. If a process is
