@@ -186,12 +186,13 @@ func (r *Replica) heir(term uint64, among []string) (id raft.ServerID) {
 	return id
 }
 
-// errNoHeir says that none of the voters that were asked for could take over.
-var errNoHeir = errors.New("none of those voters has answered of late")
+// errNoHeir says that a transfer was not begun, since nobody could take over.
+var errNoHeir = errors.New("no voter that could take over has answered of late")
 
 // Transfer hands leadership to the most advanced voter, or to the most advanced
 // one of those named in to, and returns once this replica leads no more. After
-// an error it may still lead.
+// an error it may still lead. It fails at once if none of those has answered within an
+// election timeout, unless none was named and no voter is away.
 func (r *Replica) Transfer(ctx context.Context, to ...string) error {
 	if err := r.life.enter(); err != nil {
 		return err
