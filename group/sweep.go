@@ -33,9 +33,11 @@ const (
 )
 
 // sweep deletes the rows of copies that left, found by seek after each change
-// and at the start, and gives their bytes back to the file system, and those of deleted keys.
+// and after the start, and gives their bytes back to the file system, and those of deleted keys.
 func (g *Group) sweep() {
-	g.awaitDepartures() // also at a start: the seeks would read a fifth of cold tables before anybody is served
+	// A restart may fall into a move. And the first rest gives the boot a head start: the
+	// seeks read a fifth of the tables if the kernel has none in its cache.
+	g.awaitDepartures()
 	for retry := sweepRetry; g.ctx.Err() == nil; {
 		moved := g.moved.Next()
 		err := g.sweepOnce()

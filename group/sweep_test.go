@@ -41,9 +41,9 @@ func sweepBesideMove(t *testing.T, restarted bool) {
 	})
 }
 
-// If this fails, a replica that boots seeks through all of its tables before it serves; or
-// what left before a restart stays for ever.
-func TestSweepWaitsForTheBoot(t *testing.T) {
+// If this fails, a replica that boots seeks through its tables while others are still
+// being opened; or what left before a restart stays for ever.
+func TestSweepRestsFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newDonor(t)
 		var shards []shard.ID

@@ -42,13 +42,13 @@ func (c *compaction) begin(db *database) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.db = db
-	c.drawMergeAt(len(db.levels[0].list())) // or a lower draw than the last would have it merge while it boots
+	c.drawMergeAt(len(db.levels[0].list())) // a lower draw would begin a merge beside the boot
 	c.timer = time.AfterFunc(0, c.run)
 }
 
 // drawMergeAt sets when level 0 is merged next. Under an even load all replicas of all groups get
 // their tables in step; by one number they would all merge at once, which took a third of
-// the clients' writes for some seconds. It is at more than so many tables, if any draw is.
+// the clients' writes for some seconds. The draw exceeds above, or is the highest of all.
 func (c *compaction) drawMergeAt(above int) {
 	const most = levelZeroTables + levelZeroJitter
 	least := min(max(levelZeroTables-levelZeroJitter, above+1), most)

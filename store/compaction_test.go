@@ -106,6 +106,20 @@ func TestOpenMakesNoMergeDue(t *testing.T) {
 	})
 }
 
+// If this fails, a store that was killed with a crowded level 0 panics when it is opened, or
+// lets that grow.
+func TestDrawMergeAt(t *testing.T) {
+	const most = levelZeroTables + levelZeroJitter
+	for above, least := range map[int]int{0: levelZeroTables - levelZeroJitter, most - 2: most - 1, most: most, levelZeroStall: most} {
+		for range 100 {
+			var c compaction
+			if c.drawMergeAt(above); c.mergeAt < least || c.mergeAt > most {
+				t.Fatalf("with %d tables a merge is due at %d, want %d … %d", above, c.mergeAt, least, most)
+			}
+		}
+	}
+}
+
 // addSmallTable adds one to level 0, and leaves time, in a bubble, for the merge that it makes due.
 func addSmallTable(t *testing.T, s *Store, index uint64) {
 	t.Helper()

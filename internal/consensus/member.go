@@ -191,8 +191,8 @@ var errNoHeir = errors.New("no voter that could take over has answered of late")
 
 // Transfer hands leadership to the most advanced voter, or to the most advanced
 // one of those named in to, and returns once this replica leads no more. After
-// an error it may still lead. It fails at once if none of those has answered within an
-// election timeout, unless none was named and no voter is away.
+// an error it may still lead. If no such voter has answered within an election
+// timeout it fails at once; but with no names and nobody away the library chooses.
 func (r *Replica) Transfer(ctx context.Context, to ...string) error {
 	if err := r.life.enter(); err != nil {
 		return err
