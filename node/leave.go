@@ -61,6 +61,7 @@ func (c cluster) Leave(ctx context.Context) (groups []api.Left, err error) {
 	if err := n.list.Leave(goodbyeBound); err != nil {
 		n.log.Warn("gossip was not told", "reason", err)
 	}
+	n.log.Info("this node has left the cluster for good and ends")
 	time.AfterFunc(answerFirst, func() { n.fail(errLeft) })
 	return groups, nil
 }

@@ -270,8 +270,8 @@ func nodeLeave(t *testing.T, c *harness.Cluster) {
 	cli(t, leaver, 0, "node", "leave")
 	status, err := leaver.ExitCode()
 	must(t, err)
-	if status != 0 {
-		t.Errorf("the node that left ended with %d\n%s", status, leaver.LogTail(5))
+	if tail := leaver.LogTail(50); status != 0 || !strings.Contains(tail, "has left the cluster for good") {
+		t.Errorf("the node that left ended with %d, want 0 and a log that says why\n%s", status, tail)
 	}
 	must(t, harness.Await(30*time.Second, func(ctx context.Context) error { return seats(ctx, a, "c") }))
 	must(t, c.AwaitServing(3*formBound))
