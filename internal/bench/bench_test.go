@@ -66,7 +66,7 @@ func TestReportHidesNoError(t *testing.T) {
 	if err := report(&out, again); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"1970-01-01", "| set-64 | 3.00 |", `| 2 | etcd | set-64 | 0 | 3 | 0 | a \| b |`, "| 2 | nats |  |  |  |  | failed: gone |"} {
+	for _, want := range []string{"1970-01-01", "| set-64 | 3.00 |", "| workload | shardkv | etcd |\n", `| 2 | etcd | set-64 | 0 | 3 | 0 | a \| b |`, "| 2 | nats |  |  |  |  | failed: gone |"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, out.String())
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"shardkv/internal/bench/load"
@@ -53,9 +54,16 @@ func ratioTable(w io.Writer, all map[string]results, first, second string) {
 	table(w, first+" ÷ "+second, []string{"workload", "operations per second", "p99", "server CPU per operation", "rounds"}, rows)
 }
 
-// storeTable prints one metric of every store.
+// storeTable prints one metric of every store that has a result.
 func storeTable(w io.Writer, all map[string]results, title, format string, metric func(load.Result) float64) {
-	names := storeNames()
+	names := slices.DeleteFunc(storeNames(), func(name string) bool {
+		for _, r := range all {
+			if r.of(name, metric).n > 0 {
+				return false
+			}
+		}
+		return true
+	})
 	var rows [][]string
 	for _, c := range workloads {
 		row, any := []string{c.name()}, false

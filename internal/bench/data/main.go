@@ -89,7 +89,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	chosen, ok := scenes[f.Arg(0)]
 	if !ok || f.NArg() != 1 || min(s.mib, s.value, s.keys/100, s.clients, int(s.measure)) < 1 {
-		return errors.New("want one of move, kill, wipe, grow, stale and idle, and numbers above 0 (-h explains them)")
+		return errors.New("want flags first, with numbers above 0, then one of move, kill, wipe, grow, stale and idle (-h explains them)")
 	}
 	s.groups = chosen.groups
 	return s.play(ctx, chosen.run)
