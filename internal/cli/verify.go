@@ -17,6 +17,8 @@ func (c *command) verify() *ucli.Command {
 	return &ucli.Command{
 		Name:  "verify",
 		Usage: "compare every shard's content across its replicas at one log index; exit status 1 where two differ",
+		Description: "The verdict is the first line, and shards that differ come first.\n" +
+			"LANES counts the entries of a shard's dedup table, by which a retry takes effect once.",
 		Flags: []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "how long to wait for replicas", Value: time.Minute}},
 		Action: func(ctx *ucli.Context) error {
 			if err := want(ctx, 0, 0); err != nil {
