@@ -40,7 +40,7 @@ var libraries = map[string][]string{
 	"github.com/prometheus/client_golang":   {""},
 	"github.com/prometheus/procfs":          {"internal/procs"},
 	"golang.org/x/sys":                      {""},
-	"github.com/anishathalye/porcupine":     {"internal/chaos/history"},
+	"github.com/anishathalye/porcupine":     {"internal/tooling/chaos/history"},
 }
 
 // imports returns the import graph of the non-test code: package -> imports.

@@ -9,7 +9,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
-	"shardkv/internal/sim"
+	"shardkv/internal/tooling/sim"
 	"shardkv/store"
 )
 

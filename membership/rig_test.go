@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/harness"
+	"shardkv/internal/tooling/harness"
 	"shardkv/internal/shard"
 )
 

@@ -2,7 +2,7 @@ package migrate
 
 // Mutant is one rule of this design broken on purpose, so that the simulator
 // can prove that it would notice. The zero value is the product; nothing but
-// internal/sim sets another one, and no configuration reaches it.
+// internal/tooling/sim sets another one, and no configuration reaches it.
 type Mutant uint8
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"shardkv/internal/harness"
+	"shardkv/internal/tooling/harness"
 )
 
 // output is a writer that a test may look at meanwhile.

@@ -11,7 +11,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/sim"
+	"shardkv/internal/tooling/sim"
 	"shardkv/migrate"
 )
 

@@ -8,7 +8,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/sim"
+	"shardkv/internal/tooling/sim"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )

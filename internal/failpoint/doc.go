@@ -1,6 +1,6 @@
 // Package failpoint names the moments before and after each durable step, at
 // which a test build can end or hold up the process. The fault harness
-// (internal/chaos, TestFailpoints) walks through all of them.
+// (internal/tooling/chaos, TestFailpoints) walks through all of them.
 //
 //	failpoint.Hit("consensus.append.before")
 //

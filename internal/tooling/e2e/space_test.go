@@ -1,0 +1,64 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"shardkv/internal/tooling/harness"
+)
+
+// tableBytes returns what the tables of all groups take on all nodes.
+func tableBytes(c *harness.Cluster) (bytes int64) {
+	for _, n := range c.Nodes {
+		tables, _ := filepath.Glob(filepath.Join(n.Dir, "groups", "*", "rows", "*", "*.sst"))
+		for _, name := range tables {
+			if info, err := os.Stat(name); err == nil {
+				bytes += info.Size()
+			}
+		}
+	}
+	return bytes
+}
+
+// If this fails, keys that were deleted or have expired keep their disk space for as long as
+// nothing else is written.
+func TestDeletedKeysFreeTheDisk(t *testing.T) {
+	const keys, size = 200, 500_000 // up to 32 MiB may stay
+	c := three(t, 1)
+	conn := &harness.Client{Addr: c.Nodes[0].Client}
+	defer conn.Close()
+	do := func(args ...string) {
+		t.Helper()
+		must(t, harness.Await(refusedBound, func(context.Context) error {
+			_, _, err := conn.Do(args...)
+			return err
+		}))
+	}
+	for i := range keys {
+		do("SET", fmt.Sprint("k", i), strings.Repeat("v", size))
+	}
+	before := tableBytes(c)
+	if before < keys*size {
+		t.Fatalf("only %d MiB are in tables: nothing is tested", before>>20)
+	}
+	for i := range keys {
+		if key := fmt.Sprint("k", i); i%10 == 0 {
+			do("PEXPIRE", key, "1")
+		} else {
+			do("DEL", key)
+		}
+	}
+	must(t, harness.Await(time.Minute, func(context.Context) error {
+		if now := tableBytes(c); now > before/2 {
+			return fmt.Errorf("the tables take %d MiB, before %d", now>>20, before>>20)
+		}
+		return nil
+	}))
+}
