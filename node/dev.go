@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"time"
 
-	"shardkv/internal/procs"
 	"shardkv/internal/shard"
 	"shardkv/node/config"
 )
@@ -95,7 +94,6 @@ func Dev(ctx context.Context, o DevOptions, out io.Writer) (err error) {
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}
 	limitMemory(o.node(0, dir), o.Nodes, o.Log)
-	defer procs.Tune()()
 	nodes := make([]*Node, 0, o.Nodes)
 	defer func() { err = errors.Join(err, closeAll(nodes)) }()
 	type end struct {

@@ -14,7 +14,6 @@ import (
 
 	"shardkv/ctrler"
 	"shardkv/internal/durable"
-	"shardkv/internal/procs"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wake"
@@ -68,7 +67,6 @@ type Node struct {
 // HTTP port or node leave ends it.
 func Run(ctx context.Context, c config.Config, log *slog.Logger) error {
 	limitMemory(c, 1, log)
-	defer procs.Tune()()
 	n, err := Open(ctx, c, log)
 	if err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 
 	"shardkv/internal/durable"
 	"shardkv/internal/failpoint"
-	"shardkv/internal/procs"
 )
 
 // metaKey is the row that says what the others stand for.
@@ -103,7 +102,6 @@ func (db *database) broken(err error) error {
 func (db *database) checkpoint() (Meta, error) {
 	db.checkpointing.Lock()
 	defer db.checkpointing.Unlock()
-	defer procs.Spread()()
 	defer db.compaction.wake()
 	if err := db.fault(); err != nil {
 		return Meta{}, err

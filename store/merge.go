@@ -13,7 +13,6 @@ import (
 	"github.com/dgraph-io/ristretto/v2/z"
 
 	"shardkv/internal/durable"
-	"shardkv/internal/procs"
 )
 
 // merge replaces tables of one level, and those of a lower level in their range, by new
@@ -68,7 +67,6 @@ func (m *merge) below() []*table.Table {
 // run merges. After ErrFull nothing has changed; after any other error the database has
 // failed.
 func (m *merge) run() error {
-	defer procs.Spread()()
 	w := &tableWriter{db: m.db, rest: m.rest(), ends: boundaries{below: m.below(), inputs: m.inputs()}}
 	if err := m.db.guard(func() error { return m.write(w) }); err != nil {
 		if err = errors.Join(err, w.remove()); errors.Is(err, ErrFull) {
@@ -169,7 +167,6 @@ func (m *merge) install(tables []*table.Table) error {
 // record notes in the MANIFEST that the lower level has tables instead of the inputs, which
 // may be the same.
 func (m *merge) record(tables []*table.Table) error {
-	defer procs.Spread()()
 	var changes []*pb.ManifestChange
 	for _, t := range m.inputs() {
 		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 
 	"shardkv/internal/failpoint"
-	"shardkv/internal/procs"
 	"shardkv/internal/wire"
 )
 
@@ -34,7 +33,6 @@ const (
 // Export writes the rows at the last committed index: a checksummed stream that
 // Install reads. It holds a view meanwhile, and one frame in memory.
 func (s *Store) Export(w io.Writer) (Meta, error) {
-	defer procs.Spread()()
 	s.busy.RLock()
 	defer s.busy.RUnlock()
 	v, m, err := s.viewMeta()
@@ -187,7 +185,6 @@ func (in *frameReader) next() (kind byte, body []byte, err error) {
 // Views opened before go on reading the old rows until they are closed. It also
 // mends a damaged store.
 func (s *Store) Install(r io.Reader) error {
-	defer procs.Spread()()
 	s.busy.RLock()
 	defer s.busy.RUnlock()
 	old := s.db.Load()

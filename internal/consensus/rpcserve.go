@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/procs"
 	"shardkv/internal/wire"
 )
 
@@ -58,7 +57,6 @@ func (n *network) serve(c net.Conn) {
 				n.log.Warn("a snapshot is refused", "from", c.RemoteAddr(), "reason", err)
 				return
 			}
-			defer procs.Spread()() // the library writes it to a file; no other call follows
 			rpc.Reader = io.LimitReader(&steady{conn: c, in: in, wait: n.timeout}, snapshot.Size)
 		}
 		if !n.hand(rpc) {

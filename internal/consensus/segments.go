@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"shardkv/internal/durable"
-	"shardkv/internal/procs"
 )
 
 // segmentFiles is the file system under raft-wal. Where its own reserves the
@@ -141,7 +140,6 @@ func (f *segmentFile) toDisk() error {
 	if d := &f.files.direct; d.holds(f) {
 		return d.write()
 	}
-	defer procs.Spread()()
 	return datasync(f.File)
 }
 

@@ -16,13 +16,11 @@ import (
 	"slices"
 
 	"shardkv/internal/failpoint"
-	"shardkv/internal/procs"
 )
 
 // WriteFile replaces the file at path, readable by its owner and group. The new
 // content is on stable storage once it has returned.
 func WriteFile(path string, data []byte) error {
-	defer procs.Spread()()
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
 	if err != nil {
@@ -46,7 +44,6 @@ func WriteFile(path string, data []byte) error {
 // Sync puts a file, or the entries of a directory, on stable storage by its
 // name. Pages of the file that were changed through a mapping are covered.
 func Sync(path string) error {
-	defer procs.Spread()()
 	f, err := os.Open(path)
 	if err != nil {
 		return err

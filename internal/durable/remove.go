@@ -4,8 +4,6 @@ import (
 	"errors"
 	"os"
 	"time"
-
-	"shardkv/internal/procs"
 )
 
 // freeStep is how many bytes of a large file are given back at once. A file system may tell
@@ -30,7 +28,6 @@ func Remove(path string, after func(worked time.Duration)) error {
 // step at a time, as RocksDB's DeleteScheduler does. After each step it calls after with the
 // time that the step took.
 func Free(f *os.File, after func(worked time.Duration)) error {
-	defer procs.Spread()()
 	_ = Shrink(f, 0, after) // Close frees the rest
 	return f.Close()
 }

@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"os"
 	"time"
-
-	"shardkv/internal/procs"
 )
 
 // Step is how many bytes of a large file the disk gets at once, since other files' syncs wait
@@ -31,7 +29,6 @@ func (w *Writer) Write(p []byte) (int, error) { return w.buffer.Write(p) }
 
 // Sync puts all that was written on stable storage. The directory is the caller's to sync.
 func (w *Writer) Sync() error {
-	defer procs.Spread()()
 	if err := w.buffer.Flush(); err != nil {
 		return err
 	}
@@ -46,7 +43,6 @@ type stepper struct {
 
 // Write implements io.Writer.
 func (s *stepper) Write(p []byte) (written int, err error) {
-	defer procs.Spread()()
 	for written < len(p) && err == nil {
 		begun, n := time.Now(), 0
 		if n, err = s.file.Write(p[written:min(written+Step, len(p))]); err == nil {
