@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
@@ -22,10 +23,11 @@ const (
 	Drop                  // the new owner has the shards: forget the frozen copies
 	Served                // the old owner has dropped its copies
 	Freeze                // the new owner begins to pull the shards: serve them no more
+	Upgrade               // raise the group's cluster version; since version 2
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
@@ -123,4 +125,10 @@ func EncodeDrop(stamp int64, lost migrate.Lost) []byte {
 // has dropped its copies.
 func EncodeServed(stamp int64, lost migrate.Lost) []byte {
 	return lost.Append(head(Served, stamp, lost.Size()))
+}
+
+// EncodeUpgrade makes the entry that raises the group's cluster version. It may
+// be proposed only once the ctrler has recorded that version.
+func EncodeUpgrade(stamp int64, to version.Cluster) []byte {
+	return append(head(Upgrade, stamp, 1), byte(to))
 }

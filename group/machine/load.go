@@ -59,14 +59,9 @@ func (m *Machine) loadShards(r Reader) error {
 
 func (m *Machine) loadGroup(r Reader) error {
 	if value, ok := r.Get([]byte{groupRow}); ok {
-		gid, epoch, clock, err := readGroup(value)
-		if err != nil {
+		if err := m.readGroup(value); err != nil {
 			return err
 		}
-		if gid != m.state.GID || epoch != m.state.Epoch {
-			return fmt.Errorf("they are of group %d epoch %d, not %d epoch %d", gid, epoch, m.state.GID, m.state.Epoch)
-		}
-		m.clock = clock
 	}
 	if value, ok := r.Get([]byte{configRow}); ok {
 		cr := wire.NewReader(slices.Clone(value))

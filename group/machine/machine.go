@@ -2,6 +2,7 @@ package machine
 
 import (
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/migrate"
 )
 
@@ -15,18 +16,19 @@ type Config struct {
 // Machine is the state of a group beside its rows: everything that an entry
 // needs without reading. One goroutine at a time uses it.
 type Machine struct {
-	state migrate.State
-	clock int64
-	dedup []shard.Dedup // by shard; the rows 'l' in memory
-	due   []int64       // by shard: time of its first hint, 0 = none
-	since []int64       // by shard: log time at which it moved in; 0 = not since this machine was made
-	next  int64         // not above the least due of the shards that expire; 0 = none
-	idle  laneQueue     // lanes of served shards by last use
-	view  *View         // the published one; nil once something changed
-	held  []held        // the shards of views; nil once one changed
-	reads rows          // what commands read through
-	room  room          // for the entry at hand
-	slab  slab          // for the rows that it writes
+	state   migrate.State
+	version version.Cluster
+	clock   int64
+	dedup   []shard.Dedup // by shard; the rows 'l' in memory
+	due     []int64       // by shard: time of its first hint, 0 = none
+	since   []int64       // by shard: log time at which it moved in; 0 = not since this machine was made
+	next    int64         // not above the least due of the shards that expire; 0 = none
+	idle    laneQueue     // lanes of served shards by last use
+	view    *View         // the published one; nil once something changed
+	held    []held        // the shards of views; nil once one changed
+	reads   rows          // what commands read through
+	room    room          // for the entry at hand
+	slab    slab          // for the rows that it writes
 
 	mutant migrate.Mutant
 }
@@ -35,10 +37,11 @@ type Machine struct {
 func New(c Config) *Machine {
 	n := len(c.Base.Owners)
 	return &Machine{
-		state: migrate.New(c.GID, c.Epoch, c.Base),
-		dedup: make([]shard.Dedup, n),
-		due:   make([]int64, n),
-		since: make([]int64, n),
+		state:   migrate.New(c.GID, c.Epoch, c.Base),
+		version: version.V1,
+		dedup:   make([]shard.Dedup, n),
+		due:     make([]int64, n),
+		since:   make([]int64, n),
 	}
 }
 
@@ -72,7 +75,7 @@ func (m *Machine) Publish() *View {
 	}
 	m.view = &View{
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config,
-		clock: m.clock, shards: m.held, mutant: m.mutant,
+		version: m.version, clock: m.clock, shards: m.held, mutant: m.mutant,
 	}
 	return m.view
 }

@@ -1,35 +1,45 @@
 package machine
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
 
-// Step applies one entry. It is total: what a client or a peer can send is
-// refused in the Result; an entry that does not decode means that the log is
-// damaged or written by another program, and panics naming its kind. The
-// transaction must be committed or dropped together with the machine.
+// Step is Apply for an entry that this program has made; it panics on any other.
 func (m *Machine) Step(tx Tx, entry []byte) Result {
+	res, err := m.Apply(tx, entry)
+	if err != nil {
+		panic(err)
+	}
+	return res
+}
+
+// Apply applies one entry. What a client or a peer can send is refused in the
+// Result. An entry that does not decode is a version.ErrUnknown, since the log
+// has verified its checksum; nothing of it is applied, and the caller must apply
+// no later one. The transaction must be committed or dropped together with the
+// machine.
+func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 	res := Result{Num: m.Num(), Clock: m.clock}
 	if len(entry) == 0 {
-		return res
+		return res, nil
 	}
 	r := wire.NewReader(entry)
 	r.Version(entryVersion, "entry")
 	kind := Kind(r.Byte())
 	stamp := r.Varint()
-	if r.Err() != nil || kind == TermStart || kind >= kinds {
-		panic(fmt.Errorf("entry of kind %d: %w", kind, errUnknown(r)))
+	if kind == TermStart || kind >= kinds {
+		r.Fail("kind %d", kind)
 	}
 	d := m.decode(kind, r)
 	defer m.room.empty()
 	if err := r.Close(); err != nil {
-		panic(fmt.Errorf("%v entry: %w", kind, err))
+		return res, fmt.Errorf("%v entry: %w: %w", kind, err, version.ErrUnknown)
 	}
 	m.advance(tx, stamp)
 	res.Kind = kind
@@ -48,9 +58,11 @@ func (m *Machine) Step(tx Tx, entry []byte) Result {
 		res.Outcome = all(d.lost.Shards, func(s shard.ID) migrate.Outcome { return m.served(tx, s, d.lost.Num) })
 	case Freeze:
 		res.Outcome = m.freeze(tx, d.lost)
+	case Upgrade:
+		res.Outcome = m.upgrade(tx, d.version)
 	}
 	res.Num, res.Clock = m.Num(), m.clock
-	return res
+	return res, nil
 }
 
 // all does a step with each of a list; one that is refused does not keep the
@@ -63,19 +75,13 @@ func all[T any](list []T, step func(T) migrate.Outcome) migrate.Outcome {
 	return out
 }
 
-func errUnknown(r *wire.Reader) error {
-	if r.Err() == nil {
-		r.Fail("unknown kind")
-	}
-	return r.Err()
-}
-
 // decoded is the body of an entry; its kind says which fields are set.
 type decoded struct {
 	batches []Batch
 	configs []shard.Config
 	chunks  []Chunk
 	lost    migrate.Lost
+	version version.Cluster
 }
 
 // decode reads a whole entry before anything of it is applied.
@@ -107,6 +113,8 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 		d.chunks = ReadChunks(r)
 	case Drop, Served, Freeze:
 		d.lost = migrate.ReadLost(r)
+	case Upgrade:
+		d.version = r.ClusterVersion()
 	}
 	return d
 }
@@ -120,19 +128,12 @@ func (m *Machine) advance(tx Tx, stamp int64) {
 	}
 }
 
-const groupVersion = 1
-
-func (m *Machine) putGroup(tx Tx) {
-	b := append(make([]byte, 0, 32), groupVersion)
-	b = binary.AppendUvarint(b, uint64(m.state.GID))
-	b = binary.AppendUvarint(b, m.state.Epoch)
-	b = binary.AppendVarint(b, m.clock)
-	tx.Put([]byte{groupRow}, b)
-}
-
-func readGroup(b []byte) (gid shard.GID, epoch uint64, clock int64, err error) {
-	r := wire.NewReader(b)
-	r.Version(groupVersion, "group row")
-	gid, epoch, clock = shard.ReadGID(r), r.Uvarint(), r.Varint()
-	return gid, epoch, clock, r.Close()
+// upgrade raises the group's cluster version, and never lowers it.
+func (m *Machine) upgrade(tx Tx, to version.Cluster) migrate.Outcome {
+	if to <= m.version {
+		return migrate.Already
+	}
+	m.version, m.view = to, nil
+	m.putGroup(tx)
+	return migrate.Done
 }

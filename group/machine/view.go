@@ -5,6 +5,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/migrate"
 )
 
@@ -19,12 +20,13 @@ type held struct {
 // View is what a Machine stood for at one point of the log. It never changes
 // and may be shared; its readers must read rows of that same point.
 type View struct {
-	gid    shard.GID
-	epoch  uint64
-	config shard.Config
-	clock  int64
-	shards []held
-	mutant migrate.Mutant
+	gid     shard.GID
+	epoch   uint64
+	config  shard.Config
+	version version.Cluster
+	clock   int64
+	shards  []held
+	mutant  migrate.Mutant
 }
 
 // GID returns the group.
@@ -32,6 +34,9 @@ func (v *View) GID() shard.GID { return v.gid }
 
 // Epoch returns the epoch of the group; see shard.Group.
 func (v *View) Epoch() uint64 { return v.epoch }
+
+// Version returns the cluster version that the group's log has reached.
+func (v *View) Version() version.Cluster { return v.version }
 
 // Clock returns the log time, ms.
 func (v *View) Clock() int64 { return v.clock }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"shardkv/internal/version"
 )
 
 // ErrMalformed is wrapped by every error of a Reader.
@@ -75,6 +77,15 @@ func (r *Reader) Version(want byte, what string) {
 	if v := r.Byte(); r.err == nil && v != want {
 		r.Fail("%s has format version %d, this program knows %d", what, v, want)
 	}
+}
+
+// ClusterVersion reads one byte and faults unless this program supports it.
+func (r *Reader) ClusterVersion() version.Cluster {
+	v := version.Cluster(r.Byte())
+	if v < version.V1 || v > version.Latest {
+		r.Fail("cluster version %d, this program supports up to %d", v, version.Latest)
+	}
+	return v
 }
 
 // Byte reads one byte.

@@ -9,6 +9,7 @@ import (
 
 	"shardkv/internal/procs"
 	"shardkv/internal/resp"
+	"shardkv/internal/version"
 )
 
 // Limits of the client port.
@@ -63,6 +64,8 @@ type Config struct {
 	// Info gives the numbers and sections of INFO that this package does not
 	// know. Optional.
 	Info func() Info
+	// ClusterVersion returns the cluster's version as this node knows it. Optional: nil means 1.
+	ClusterVersion func() version.Cluster
 	// Now is the wall clock, for TIME. Optional.
 	Now func() time.Time
 	// Registerer takes the metrics. Optional.

@@ -1,0 +1,46 @@
+// Package version names the cluster versions.
+//
+// A cluster version says which formats the nodes of a cluster may write to
+// their logs and disks and send to each other. It rises only once every member
+// understands the next one, and never falls. Code that writes a new format
+// compares the version of its Raft group, or of its node, with a constant here.
+//
+// To add a version, add its constant and move Latest.
+package version
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Cluster is a cluster version.
+type Cluster uint8
+
+const (
+	// V1 is the version of the first release, which has no notion of versions.
+	V1 Cluster = 1
+	// V2 records the version itself and adds the bit commands.
+	V2 Cluster = 2
+
+	// Latest is the highest version that this program supports.
+	Latest = V2
+)
+
+// ErrUnknown marks data that matches its checksum but has a version, kind or
+// option that this program does not know. Such data is not damaged: whoever
+// meets it stops, and neither deletes nor interprets it.
+var ErrUnknown = errors.New("written by a newer release of shardkv: run that release on this host")
+
+// Unknown returns an ErrUnknown that says what was met.
+func Unknown(format string, args ...any) error {
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), ErrUnknown)
+}
+
+// Require returns nil if a cluster at version have allows what needs version
+// need, and otherwise an error that tells the operator what to do.
+func Require(what string, need, have Cluster) error {
+	if have >= need {
+		return nil
+	}
+	return fmt.Errorf("%s needs cluster version %d, and this cluster is at %d: upgrade every node, then run shardkv upgrade finalize", what, need, have)
+}
