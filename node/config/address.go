@@ -115,6 +115,19 @@ func split(addr string) (h host, port int, why string) {
 	return host{name: name}, int(n), ""
 }
 
+// withPort adds the default gossip port to a bare host name or IP address. An
+// IPv6 address may stand with or without brackets.
+func withPort(addr string) string {
+	const port = "7381"
+	if strings.HasSuffix(addr, "]") {
+		return addr + ":" + port
+	}
+	if _, err := netip.ParseAddr(addr); err == nil || addr != "" && !strings.Contains(addr, ":") {
+		return net.JoinHostPort(addr, port)
+	}
+	return addr
+}
+
 // validName accepts host names as in RFC 1123, and underscores, which people
 // use. A last label of digits alone is a mistyped IP address.
 func validName(name string) bool {

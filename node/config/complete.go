@@ -28,6 +28,7 @@ func (c Config) Complete(h Host) (Config, error) {
 // are judged.
 func (c Config) complete(h Host) (Config, []Fault) {
 	j := &judge{}
+	c.Cluster.Placement, c.Client.Balance = strings.ToLower(c.Cluster.Placement), strings.ToLower(c.Client.Balance)
 	if c.Name == "" {
 		c.Name = h.Name
 		j.check("name", c.Name != "", "this host has no name: set one")
@@ -48,7 +49,8 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	listenFine := j.listen(c.Listen, h)
 	c.Advertise = j.advertise(c.Listen, c.Advertise, listenFine, h)
 
-	j.join(c.Gossip.Join)
+	c.HTTP.AllowedHosts = j.allowedHosts(c.HTTP.AllowedHosts)
+	c.Gossip.Join = j.join(c.Gossip.Join)
 	switch len(c.Gossip.Key) {
 	case 0, 16, 24, 32:
 	default:
@@ -58,7 +60,8 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.check("client.timeout", c.Client.Timeout >= time.Millisecond, "%v is too short: want 1ms or more", c.Client.Timeout)
 	j.check("client.timeout", c.Client.Timeout <= MaxTimeout, "%v is too long: want %v or less", c.Client.Timeout, MaxTimeout)
 	j.password(string(c.Client.Password))
-	j.check("client.max_staleness", c.Client.MaxStaleness >= MinStaleness, "%v is too short: want %v or more", c.Client.MaxStaleness, MinStaleness)
+	j.check("client.max_staleness", c.Client.MaxStaleness == 0 || c.Client.MaxStaleness >= MinStaleness,
+		"%v is too short: want %v or more, or 0s for linearizable reads", c.Client.MaxStaleness, MinStaleness)
 	j.check("client.max_staleness", c.Client.MaxStaleness <= MaxStaleness, "%v is too long: want %v or less", c.Client.MaxStaleness, MaxStaleness)
 	j.check("client.balance", slices.Contains([]string{BalanceLeader, BalanceRoundRobin, BalanceLeastOutstanding}, c.Client.Balance),
 		"%q is no way to balance reads: want %q, %q or %q", clip(c.Client.Balance), BalanceLeader, BalanceRoundRobin, BalanceLeastOutstanding)
@@ -145,14 +148,28 @@ func (j *judge) groups(gids []shard.GID) {
 	j.check("roles.groups", len(gids) <= MaxGroups, "%d groups: a node takes %d or fewer", len(gids), MaxGroups)
 }
 
-func (j *judge) join(addrs []string) {
+// join returns the addresses, each with a port.
+func (j *judge) join(addrs []string) (full []string) {
 	j.check("gossip.join", len(addrs) > 0, "empty: list the gossip addresses of the ctrler nodes; a node alone lists its own")
 	j.check("gossip.join", len(addrs) <= MaxJoin, "%d addresses: want %d or fewer", len(addrs), MaxJoin)
 	for _, a := range addrs {
-		host, _, why := split(a)
+		full = append(full, withPort(a))
+		host, _, why := split(withPort(a))
 		j.check("gossip.join", why == "", "%q %s", clip(a), why)
 		j.check("gossip.join", why != "" || !host.wildcard(), "%q is no address to dial: name the host", clip(a))
 	}
+	return full
+}
+
+// allowedHosts returns the names in the form in which they are compared.
+func (j *judge) allowedHosts(hosts []string) (names []string) {
+	for _, given := range hosts {
+		h, _, why := split(withPort(given))
+		j.check("http.allowed_hosts", why == "" && !h.wildcard(),
+			`%q is not a host name: want one without scheme or wildcard, as in "kv.example.com"`, clip(given))
+		names = append(names, strings.ToLower(strings.TrimSuffix(h.name, ".")))
+	}
+	return names
 }
 
 func (j *judge) password(p string) {

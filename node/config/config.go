@@ -30,7 +30,7 @@ const (
 	MinRate = 64 << 10
 	MaxRate = 1 << 40
 
-	// Bounds of Client.MaxStaleness: below, asking the leader takes as long; above,
+	// Bounds of a nonzero Client.MaxStaleness: below, asking the leader takes as long; above,
 	// nobody would call it a bound.
 	MinStaleness = 10 * time.Millisecond
 	MaxStaleness = time.Hour
@@ -50,6 +50,7 @@ type Config struct {
 	Gossip    Gossip
 	Groups    Groups
 	Client    Client
+	HTTP      HTTP
 	Storage   Storage
 	Migration Migration
 	Memory    Memory
@@ -88,7 +89,7 @@ type Addresses struct {
 
 // Gossip says how a node finds the others.
 type Gossip struct {
-	Join []string // host:port; at least one
+	Join []string // host:port, at least one; Complete adds the default port to a bare host
 	Key  Secret   // 16, 24 or 32 raw bytes; empty = gossip is not encrypted
 }
 
@@ -135,7 +136,7 @@ type Client struct {
 	Redirect bool          // answer -MOVED instead of forwarding
 	Password Secret        // empty = none
 
-	MaxStaleness  time.Duration // how old what a READONLY connection reads may be
+	MaxStaleness  time.Duration // how old what a READONLY connection reads may be; 0 = linearizable
 	FollowerReads bool          // a replica that does not lead answers reads too, linearizable
 	Balance       string        // BalanceLeader, BalanceRoundRobin or BalanceLeastOutstanding
 }
@@ -146,6 +147,14 @@ const (
 	BalanceRoundRobin       = "round-robin"
 	BalanceLeastOutstanding = "least-outstanding"
 )
+
+// HTTP holds the settings of the HTTP port.
+type HTTP struct {
+	// AllowedHosts are the host names, besides the node's own, under which
+	// browsers may reach the port. Complete reduces each to lower case without
+	// port, brackets or trailing dot.
+	AllowedHosts []string
+}
 
 // Storage says how a node treats its disk.
 type Storage struct {
@@ -188,7 +197,7 @@ func Default() Config {
 		},
 		Gossip:    Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:    Groups{AutoJoin: true, CompareInterval: time.Hour},
-		Client:    Client{Timeout: 5 * time.Second, MaxStaleness: time.Second, Balance: BalanceLeader},
+		Client:    Client{Timeout: 5 * time.Second, Balance: BalanceLeader},
 		Storage:   Storage{MinFree: Space{Percent: 5}},
 		Migration: Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},
 		Memory: Memory{

@@ -256,3 +256,26 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// TestSpellings checks that each spelling gives the same Config as the normal one.
+func TestSpellings(t *testing.T) {
+	for _, c := range []struct{ key, typed, normal string }{
+		{"log_level", `"WARN"`, `"warn"`},
+		{"cluster.placement", `"Ring"`, `"ring"`},
+		{"client.balance", `"Round-Robin"`, `"round-robin"`},
+		{"client.max_staleness", `"0"`, `"0s"`},
+		{"migration.pull_rate", `"Unlimited"`, `"unlimited"`},
+		{"migration.pull_rate", `"AUTO"`, `"auto"`},
+		{"migration.pull_rate", `"12mib/s"`, `"12MiB/s"`},
+		{"memory.memtable", `"32mb"`, `"32MiB"`},
+		{"gossip.join", `["b", "10.0.0.2", "c:1"]`, `["b:7381", "10.0.0.2:7381", "c:1"]`},
+		{"gossip.join", `["fd00::3", "[::1]", "fe80::1%eth0"]`, `["[fd00::3]:7381", "[::1]:7381", "[fe80::1%eth0]:7381"]`},
+		{"http.allowed_hosts", `["KV.example.com.", "b:8080"]`, `["kv.example.com", "b"]`},
+	} {
+		got, err := Parse("f.toml", []byte(c.key+"="+c.typed), testHost)
+		want, wantErr := Parse("f.toml", []byte(c.key+"="+c.normal), testHost)
+		if err != nil || wantErr != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s = %s:\ngot  %+v, %v\nwant %+v, %v", c.key, c.typed, got, err, want, wantErr)
+		}
+	}
+}

@@ -135,7 +135,7 @@ var keys = map[string]func(*Config, any) string{
 	"advertise.gossip": given(text(func(c *Config) *string { return &c.Advertise.Gossip })),
 	"advertise.http":   given(text(func(c *Config) *string { return &c.Advertise.HTTP })),
 
-	"gossip.join": join,
+	"gossip.join": texts("addresses", "10.0.0.1:7381", func(c *Config) *[]string { return &c.Gossip.Join }),
 	"gossip.key":  gossipKey,
 
 	"groups.auto_join":        boolean(func(c *Config) *bool { return &c.Groups.AutoJoin }),
@@ -147,6 +147,8 @@ var keys = map[string]func(*Config, any) string{
 	"client.max_staleness":  duration(func(c *Config) *time.Duration { return &c.Client.MaxStaleness }),
 	"client.follower_reads": boolean(func(c *Config) *bool { return &c.Client.FollowerReads }),
 	"client.balance":        text(func(c *Config) *string { return &c.Client.Balance }),
+
+	"http.allowed_hosts": texts("host names", "kv.example.com", func(c *Config) *[]string { return &c.HTTP.AllowedHosts }),
 
 	"storage.min_free": space(func(c *Config) *Space { return &c.Storage.MinFree }),
 
@@ -226,10 +228,10 @@ func logLevel(c *Config, v any) string {
 	return ""
 }
 
-// ParseLogLevel reads debug, info, warn or error.
+// ParseLogLevel reads debug, info, warn or error, in any letter case.
 func ParseLogLevel(s string) (slog.Level, error) {
 	for _, level := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
-		if s == strings.ToLower(level.String()) {
+		if strings.EqualFold(s, level.String()) {
 			return level, nil
 		}
 	}
@@ -256,21 +258,24 @@ func groups(c *Config, v any) string {
 	return ""
 }
 
-func join(c *Config, v any) string {
-	list, ok := v.([]any)
-	if !ok {
-		return want(`a list of addresses, as in ["10.0.0.1:7381"]`, v)
-	}
-	addrs := make([]string, 0, len(list))
-	for _, item := range list {
-		s, ok := item.(string)
+// texts reads a list of strings; what and example describe them in a fault.
+func texts(what, example string, field func(*Config) *[]string) func(*Config, any) string {
+	return func(c *Config, v any) string {
+		list, ok := v.([]any)
 		if !ok {
-			return "among the addresses, " + want("a string in quotes", item)
+			return want(fmt.Sprintf("a list of %s, as in [%q]", what, example), v)
 		}
-		addrs = append(addrs, s)
+		var all []string
+		for _, item := range list {
+			s, ok := item.(string)
+			if !ok {
+				return "among the " + what + ", " + want("a string in quotes", item)
+			}
+			all = append(all, s)
+		}
+		*field(c) = all
+		return ""
 	}
-	c.Gossip.Join = addrs
-	return ""
 }
 
 func gossipKey(c *Config, v any) string {

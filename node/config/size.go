@@ -16,8 +16,9 @@ var units = []struct {
 // parseSize reads a whole number with a unit, as in "64MB"; false if it is not
 // one, or beyond 2^50 bytes.
 func parseSize(s string) (int64, bool) {
+	s = strings.ToUpper(s)
 	for _, u := range units {
-		digits, ok := strings.CutSuffix(s, u.name)
+		digits, ok := strings.CutSuffix(s, strings.ToUpper(u.name))
 		if !ok {
 			digits, ok = strings.CutSuffix(s, strings.Replace(u.name, "i", "", 1))
 		}
@@ -76,7 +77,7 @@ func rate(c *Config, v any) string {
 	if !ok {
 		return want(`"auto", "unlimited" or a rate in quotes, as in "12MiB/s"`, v)
 	}
-	switch s {
+	switch strings.ToLower(s) {
 	case "auto":
 		c.Migration.PullRate = AutoRate
 		return ""
@@ -84,9 +85,10 @@ func rate(c *Config, v any) string {
 		c.Migration.PullRate = Unlimited
 		return ""
 	}
-	digits, perSecond := strings.CutSuffix(s, "/s")
+	digits, perSecond := strings.CutSuffix(strings.ToLower(s), "/s")
 	n, ok := parseSize(digits)
-	if !ok || !perSecond || n == 0 {
+	bits := strings.HasSuffix(s, "b/s") && s != strings.ToLower(s) // "Mb/s" means megabits
+	if !ok || !perSecond || bits || n == 0 {
 		return fmt.Sprintf(`%q is not a rate: want "auto", "unlimited" or as in "12MiB/s"`, clip(s))
 	}
 	c.Migration.PullRate = n
