@@ -21,8 +21,8 @@
 // passed NAME") and, before it acts, when one fires ("failpoint: fired NAME=kill@3").
 // A text that cannot be read, and a name that is not listed, end the process.
 //
-// Points lists every name, where in the source it stands, and what has to happen
-// for it to be passed; a test compares the list with the source.
+// Points lists every name and what has to happen for it to be passed;
+// a test compares the list with the source.
 //
 // Why not pingcap/failpoint or etcd's gofail: both keep the points in comments or
 // marker calls that a tool rewrites before the build and restores after it. That

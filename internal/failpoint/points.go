@@ -18,113 +18,97 @@ const (
 // Point is one name.
 type Point struct {
 	Name string
-	File string // where Hit is called, from the root of the repository
-	Func string // and in which function; methods without their receiver
 	Need Need
 }
-
-const (
-	logFile      = "internal/consensus/log.go"
-	snapshotFile = "internal/consensus/snapshot.go"
-	sinkFile     = "internal/consensus/sink.go"
-	storeFile    = "store/checkpoint.go"
-	streamFile   = "store/stream.go"
-	pointsFile   = "group/points.go"
-	driverFile   = "migrate/driver/driver.go"
-	pullFile     = "migrate/driver/pull.go"
-	replicasFile = "node/replicas.go"
-	identityFile = "node/identity.go"
-	formingFile  = "ctrler/forming.go"
-)
 
 // Points lists all of them. X.before stands before the step X takes effect on
 // disk, X.after behind it and before anybody is told.
 var Points = []Point{
-	{"consensus.append.before", logFile, "StoreLogs", Load},
-	{"consensus.append.after", logFile, "StoreLogs", Load},
-	{"consensus.cut.before", logFile, "remove", Load}, // the beginning of the log, behind a checkpoint
-	{"consensus.cut.after", logFile, "remove", Load},
-	{"consensus.truncate.before", logFile, "remove", Diverged}, // its end
-	{"consensus.truncate.after", logFile, "remove", Diverged},
-	{"consensus.vote.before", logFile, "Set", Election},
-	{"consensus.vote.after", logFile, "Set", Election},
-	{"consensus.term.before", logFile, "SetUint64", Election},
-	{"consensus.term.after", logFile, "SetUint64", Election},
-	{"consensus.checkpoint.before", snapshotFile, "checkpoint", Load},
-	{"consensus.floor.before", snapshotFile, "raise", Load},
-	{"consensus.floor.after", snapshotFile, "raise", Load},
-	{"consensus.received.before", sinkFile, "Close", Rebuild}, // its data are not synced
-	{"consensus.received.synced", sinkFile, "Close", Rebuild}, // the note that makes them count is not written
-	{"consensus.received.after", sinkFile, "Close", Rebuild},
-	{"consensus.install.before", snapshotFile, "complete", Rebuild},
-	{"consensus.install.after", snapshotFile, "complete", Rebuild},
-	{"consensus.forget.before", snapshotFile, "complete", Rebuild},
-	{"consensus.forget.after", snapshotFile, "complete", Rebuild},
-	{"consensus.bootstrap.before", "internal/consensus/replica.go", "Bootstrap", Formation},
-	{"consensus.bootstrap.after", "internal/consensus/replica.go", "Bootstrap", Formation},
+	{"consensus.append.before", Load},
+	{"consensus.append.after", Load},
+	{"consensus.cut.before", Load}, // the beginning of the log, behind a checkpoint
+	{"consensus.cut.after", Load},
+	{"consensus.truncate.before", Diverged}, // its end
+	{"consensus.truncate.after", Diverged},
+	{"consensus.vote.before", Election},
+	{"consensus.vote.after", Election},
+	{"consensus.term.before", Election},
+	{"consensus.term.after", Election},
+	{"consensus.checkpoint.before", Load},
+	{"consensus.floor.before", Load},
+	{"consensus.floor.after", Load},
+	{"consensus.received.before", Rebuild}, // its data are not synced
+	{"consensus.received.synced", Rebuild}, // the note that makes them count is not written
+	{"consensus.received.after", Rebuild},
+	{"consensus.install.before", Rebuild},
+	{"consensus.install.after", Rebuild},
+	{"consensus.forget.before", Rebuild},
+	{"consensus.forget.after", Rebuild},
+	{"consensus.bootstrap.before", Formation},
+	{"consensus.bootstrap.after", Formation},
 
-	{"store.spill.before", storeFile, "spill", Load}, // from memory into a table
-	{"store.spill.after", storeFile, "spill", Load},
-	{"store.checkpoint.spilled", storeFile, "checkpoint", Load}, // what the checkpoint relies on is not yet known
-	{"store.checkpoint.synced", storeFile, "checkpoint", Load},  // its record is not written
-	{"store.checkpoint.recorded", storeFile, "checkpoint", Load},
-	{"store.install.rows", streamFile, "loadRows", Rebuild},
-	{"store.install.loaded", streamFile, "Install", Rebuild},
-	{"store.install.durable", streamFile, "Install", Rebuild},
-	{"store.install.switched", streamFile, "Install", Rebuild},
+	{"store.spill.before", Load}, // from memory into a table
+	{"store.spill.after", Load},
+	{"store.checkpoint.spilled", Load}, // what the checkpoint relies on is not yet known
+	{"store.checkpoint.synced", Load},  // its record is not written
+	{"store.checkpoint.recorded", Load},
+	{"store.install.rows", Rebuild},
+	{"store.install.loaded", Rebuild},
+	{"store.install.durable", Rebuild},
+	{"store.install.switched", Rebuild},
 
-	{"durable.rename.before", "internal/durable/durable.go", "WriteFile", Load}, // of any small file
-	{"durable.rename.after", "internal/durable/durable.go", "WriteFile", Load},
+	{"durable.rename.before", Load}, // of any small file
+	{"durable.rename.after", Load},
 
-	{"group.commit.before", "group/apply.go", "Apply", Load},
-	{"group.commit.after", "group/apply.go", "Apply", Load},
-	{"group.publish.after", "group/apply.go", "Apply", Load},
-	{"group.config.stepped", pointsFile, "pointsOf", Load}, // in the machine, not yet in the store
-	{"group.config.committed", pointsFile, "pointsOf", Load},
-	{"group.chunk.stepped", pointsFile, "pointsOf", Load},
-	{"group.chunk.committed", pointsFile, "pointsOf", Load},
-	{"group.flip.stepped", pointsFile, "pointsOf", Load}, // the last chunk: the shard is served from here
-	{"group.flip.committed", pointsFile, "pointsOf", Load},
-	{"group.freeze.stepped", pointsFile, "pointsOf", Load}, // served by nobody until the last chunk is taken
-	{"group.freeze.committed", pointsFile, "pointsOf", Load},
-	{"group.drop.stepped", pointsFile, "pointsOf", Load},
-	{"group.drop.committed", pointsFile, "pointsOf", Load},
-	{"group.served.stepped", pointsFile, "pointsOf", Load},
-	{"group.served.committed", pointsFile, "pointsOf", Load},
+	{"group.commit.before", Load},
+	{"group.commit.after", Load},
+	{"group.publish.after", Load},
+	{"group.config.stepped", Load}, // in the machine, not yet in the store
+	{"group.config.committed", Load},
+	{"group.chunk.stepped", Load},
+	{"group.chunk.committed", Load},
+	{"group.flip.stepped", Load}, // the last chunk: the shard is served from here
+	{"group.flip.committed", Load},
+	{"group.freeze.stepped", Load}, // served by nobody until the last chunk is taken
+	{"group.freeze.committed", Load},
+	{"group.drop.stepped", Load},
+	{"group.drop.committed", Load},
+	{"group.served.stepped", Load},
+	{"group.served.committed", Load},
 
-	{"ctrler.commit.before", "ctrler/apply.go", "Apply", Load},
-	{"ctrler.commit.after", "ctrler/apply.go", "Apply", Load},
-	{"ctrler.promise.before", formingFile, "save", Formation},
-	{"ctrler.promise.after", formingFile, "save", Formation},
-	{"ctrler.abandon.before", formingFile, "save", Abandoned},
-	{"ctrler.abandon.after", formingFile, "save", Abandoned},
-	{"ctrler.bootstrap.before", formingFile, "bootstrap", Proposer},
-	{"ctrler.bootstrap.after", formingFile, "bootstrap", Proposer},
+	{"ctrler.commit.before", Load},
+	{"ctrler.commit.after", Load},
+	{"ctrler.promise.before", Formation},
+	{"ctrler.promise.after", Formation},
+	{"ctrler.abandon.before", Abandoned},
+	{"ctrler.abandon.after", Abandoned},
+	{"ctrler.bootstrap.before", Proposer},
+	{"ctrler.bootstrap.after", Proposer},
 
-	{"driver.configs.before", driverFile, "takeConfigs", Leader}, // fetched, not proposed
-	{"driver.configs.after", driverFile, "takeConfigs", Leader},
-	{"driver.pull.before", pullFile, "fetch", Leader},
-	{"driver.pull.after", pullFile, "fetch", Leader},
-	{"driver.chunk.before", pullFile, "pull", Leader},
-	{"driver.chunk.after", pullFile, "pull", Leader},
-	{"driver.drop.before", driverFile, "drop", Leader},
-	{"driver.drop.after", driverFile, "drop", Leader}, // the donor has dropped, Served is not proposed
-	{"driver.served.after", driverFile, "drop", Leader},
+	{"driver.configs.before", Leader}, // fetched, not proposed
+	{"driver.configs.after", Leader},
+	{"driver.pull.before", Leader},
+	{"driver.pull.after", Leader},
+	{"driver.chunk.before", Leader},
+	{"driver.chunk.after", Leader},
+	{"driver.drop.before", Leader},
+	{"driver.drop.after", Leader}, // the donor has dropped, Served is not proposed
+	{"driver.served.after", Leader},
 
-	{"node.identity.before", identityFile, "readSelf", Formation},
-	{"node.identity.after", identityFile, "readSelf", Formation},
-	{"node.cluster.before", identityFile, "belong", Formation},
-	{"node.cluster.after", identityFile, "belong", Formation},
-	{"node.left.before", identityFile, "leave", Farewell},
-	{"node.left.after", identityFile, "leave", Farewell},
-	{"node.replica.emptied", replicasFile, "newReplicaID", Formation},
-	{"node.replica.after", replicasFile, "newReplicaID", Formation},
-	{"node.base.before", replicasFile, "settle", Formation},
-	{"node.base.after", replicasFile, "settle", Formation},
-	{"node.epoch.after", replicasFile, "settle", Formation},
+	{"node.identity.before", Formation},
+	{"node.identity.after", Formation},
+	{"node.cluster.before", Formation},
+	{"node.cluster.after", Formation},
+	{"node.left.before", Farewell},
+	{"node.left.after", Farewell},
+	{"node.replica.emptied", Formation},
+	{"node.replica.after", Formation},
+	{"node.base.before", Formation},
+	{"node.base.after", Formation},
+	{"node.epoch.after", Formation},
 
-	{"peers.config.before", "node/peers/configs.go", "fileLoop", Load},
-	{"peers.config.after", "node/peers/configs.go", "fileLoop", Load},
-	{"membership.peers.before", "membership/peersfile.go", "writePeers", Formation},
-	{"membership.peers.after", "membership/peersfile.go", "writePeers", Formation},
+	{"peers.config.before", Load},
+	{"peers.config.after", Load},
+	{"membership.peers.before", Formation},
+	{"membership.peers.after", Formation},
 }

@@ -1,7 +1,6 @@
 package failpoint_test
 
 import (
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -17,25 +16,18 @@ import (
 
 const root = "../.."
 
-// TestListed holds the list to the source: each name once, there where the list
-// says, and no other.
+// TestListed holds the list to the source: each name once, and no other.
 func TestListed(t *testing.T) {
 	var want, found []string
 	for _, p := range failpoint.Points {
-		want = append(want, fmt.Sprintf("%s in %s %s", p.Name, p.File, p.Func))
+		want = append(want, p.Name)
 	}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
-		name, err := filepath.Rel(root, path)
-		if err != nil {
-			return err
-		}
 		hits, err := hitsIn(path)
-		for _, h := range hits {
-			found = append(found, fmt.Sprintf("%s in %s %s", h.name, filepath.ToSlash(name), h.fn))
-		}
+		found = append(found, hits...)
 		return err
 	})
 	if err != nil {
@@ -62,10 +54,8 @@ func count(list []string, p string) (n int) {
 	return n
 }
 
-type hit struct{ name, fn string }
-
 // hitsIn returns the points of a file.
-func hitsIn(path string) (hits []hit, err error) {
+func hitsIn(path string) (hits []string, err error) {
 	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
@@ -91,7 +81,7 @@ func hitsIn(path string) (hits []hit, err error) {
 			if lit, ok := call.Args[0].(*ast.BasicLit); ok {
 				name, _ = strconv.Unquote(lit.Value)
 			}
-			hits = append(hits, hit{name, fn.Name.Name})
+			hits = append(hits, name)
 			return true
 		})
 	}
