@@ -8,8 +8,6 @@ import (
 	"net"
 	"sync"
 	"time"
-
-	"shardkv/internal/socket"
 )
 
 // accept takes connections until Close.
@@ -75,6 +73,9 @@ func (t *Transport) shake(conn net.Conn) error {
 	if err == nil {
 		err = t.config.Check(p.From)
 	}
+	if err == nil {
+		err = t.adopt(p.From, p.Version)
+	}
 	var hand func(net.Conn) error
 	if err == nil {
 		hand, err = t.receiver(p)
@@ -83,13 +84,22 @@ func (t *Transport) shake(conn net.Conn) error {
 		_, _ = conn.Write(encodeRefuse(err.Error()))
 		return err
 	}
-	if _, err := conn.Write(encodeAccept(self)); err != nil {
+	// A dialer at a lower version adopts ours before it sends anything, or hangs up.
+	v := t.Version()
+	if _, err := conn.Write(encodeAccept(self, v)); err != nil {
 		return err
 	}
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	return hand(&namedConn{Conn: socket.Wrap(conn), remote: nodeAddr{p.From.Node, conn.RemoteAddr().String()}})
+	named, err := t.admit(conn, v, nodeAddr{p.From.Node, conn.RemoteAddr().String()})
+	if err != nil {
+		return err
+	}
+	if err = hand(named); err != nil {
+		named.Close()
+	}
+	return err
 }
 
 // receiver finds who takes the connection.
@@ -127,8 +137,9 @@ func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	remote, err := t.present(conn, p)
+	named, err := t.present(conn, addr, p)
 	if err == nil && !stop() {
+		named.Close()
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -139,25 +150,28 @@ func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 		}
 		return nil, fmt.Errorf("node %s at %s: %w", p.Target, addr, err)
 	}
-	return &namedConn{Conn: socket.Wrap(conn), remote: nodeAddr{remote.Node, addr}}, nil
+	return named, nil
 }
 
-func (t *Transport) present(conn net.Conn, p preface) (Identity, error) {
-	p.From = t.config.Identity()
+func (t *Transport) present(conn net.Conn, addr string, p preface) (net.Conn, error) {
+	p.From, p.Version = t.config.Identity(), t.Version()
 	if _, err := conn.Write(p.encode()); err != nil {
-		return Identity{}, err
+		return nil, err
 	}
-	remote, err := readAnswer(conn)
+	remote, v, err := readAnswer(conn)
 	if err != nil {
-		return Identity{}, err
+		return nil, err
 	}
 	if remote.Node != p.Target {
-		return Identity{}, fmt.Errorf("%w: node %s answers there", ErrRefused, remote.Node)
+		return nil, fmt.Errorf("%w: node %s answers there", ErrRefused, remote.Node)
 	}
-	if err := t.config.Check(remote); err != nil {
-		return Identity{}, fmt.Errorf("%w: by this node: %w", ErrRefused, err)
+	if err = t.config.Check(remote); err == nil {
+		err = t.adopt(remote, v)
 	}
-	return remote, nil
+	if err != nil {
+		return nil, fmt.Errorf("%w: by this node: %w", ErrRefused, err)
+	}
+	return t.admit(conn, v, nodeAddr{remote.Node, addr})
 }
 
 // namedConn is a connection that knows which node is at its other end, and says
@@ -165,6 +179,7 @@ func (t *Transport) present(conn net.Conn, p preface) (Identity, error) {
 type namedConn struct {
 	net.Conn
 	remote nodeAddr
+	fence  *fence
 	closed func() // may be nil
 	once   sync.Once
 }
@@ -174,6 +189,7 @@ func (c *namedConn) RemoteAddr() net.Addr { return c.remote }
 func (c *namedConn) Close() error {
 	err := c.Conn.Close()
 	c.once.Do(func() {
+		c.fence.release(c.Conn)
 		if c.closed != nil {
 			c.closed()
 		}

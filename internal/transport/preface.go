@@ -7,21 +7,20 @@ import (
 	"io"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
 // Both messages begin alike in every version: magic, version, and the length of
 // the rest, so that an unknown version can be refused in words.
 //
-// The version is that of all that follows too, so that nodes which would not
-// understand each other's Raft messages or calls part here: 2 since Raft messages
-// have a format of their own, 3 since refusals say whom to ask instead, 4 since reports
-// hold only what is read.
+// The version byte is the sender's cluster version plus versionOffset; the
+// first release sends 4.
 const (
-	prefaceVersion = 4
-	prefaceMagic   = "skvP"
-	answerMagic    = "skvA"
-	prefixLen      = 4 + 1 + 2 // magic, version, length of the body (big endian)
+	versionOffset = 3
+	prefaceMagic  = "skvP"
+	answerMagic   = "skvA"
+	prefixLen     = 4 + 1 + 2 // magic, version, length of the body (big endian)
 )
 
 type streamType byte
@@ -43,12 +42,13 @@ var errNotPeer = errors.New("not a shardkv peer connection")
 
 // preface is the first thing a dialer says.
 type preface struct {
-	From   Identity
-	Target string // node id that is meant: an address may have a new owner
-	Type   streamType
-	Group  uint32 // raft streams only, as the next two
-	Epoch  uint64
-	Server string // ServerID of the target replica
+	Version version.Cluster
+	From    Identity
+	Target  string // node id that is meant: an address may have a new owner
+	Type    streamType
+	Group   uint32 // raft streams only, as the next two
+	Epoch   uint64
+	Server  string // ServerID of the target replica
 }
 
 func appendIdentity(b []byte, i Identity) []byte {
@@ -80,7 +80,7 @@ func (p preface) encode() []byte {
 		b = binary.AppendUvarint(b, p.Epoch)
 		b = wire.AppendString(b, p.Server)
 	}
-	return seal(b, prefaceMagic)
+	return seal(b, prefaceMagic, p.Version)
 }
 
 // decodePreface reads the body of a preface.
@@ -102,9 +102,9 @@ func decodePreface(body []byte) (preface, error) {
 }
 
 // seal fills in the prefix of a message whose body begins at prefixLen.
-func seal(b []byte, magic string) []byte {
+func seal(b []byte, magic string, v version.Cluster) []byte {
 	copy(b, magic)
-	b[4] = prefaceVersion
+	b[4] = byte(v) + versionOffset
 	binary.BigEndian.PutUint16(b[5:], uint16(len(b)-prefixLen))
 	return b
 }
@@ -129,56 +129,65 @@ func readMessage(r io.Reader, magic string) (version byte, body []byte, err erro
 // readPreface reads a dialer's first message. An error that is not
 // errNotPeer deserves an answer.
 func readPreface(r io.Reader) (preface, error) {
-	version, body, err := readMessage(r, prefaceMagic)
+	v, body, err := readMessage(r, prefaceMagic)
 	if err != nil {
 		return preface{}, fmt.Errorf("%w: %w", errNotPeer, err)
 	}
-	if version != prefaceVersion {
-		return preface{}, apart(version, prefaceVersion)
+	cluster, err := clusterVersion(v)
+	if err != nil {
+		return preface{}, err
 	}
-	return decodePreface(body)
+	p, err := decodePreface(body)
+	p.Version = cluster
+	return p, err
 }
 
-// apart says, in words that are right at both ends, why two versions do not talk.
-func apart(caller, called byte) error {
-	return fmt.Errorf("the calling node speaks version %d of the peer protocol, the called one version %d: run the same release of shardkv on both", caller, called)
+// clusterVersion reads a version byte. Its error is worded to be right at both ends.
+func clusterVersion(b byte) (version.Cluster, error) {
+	v := int(b) - versionOffset
+	if v < int(version.V1) || v > int(version.Latest) {
+		return 0, fmt.Errorf("one node is at cluster version %d, the other supports 1 to %d: run the same release of shardkv on both", v, version.Latest)
+	}
+	return version.Cluster(v), nil
 }
 
-func encodeAccept(self Identity) []byte {
+func encodeAccept(self Identity, v version.Cluster) []byte {
 	b := append(make([]byte, prefixLen, 256), answerAccept)
-	return seal(appendIdentity(b, self), answerMagic)
+	return seal(appendIdentity(b, self), answerMagic, v)
 }
 
 // encodeRefuse carries plain text in every version.
 func encodeRefuse(reason string) []byte {
 	b := append(make([]byte, prefixLen, 256), answerRefuse)
-	return seal(append(b, reason[:min(len(reason), maxReason)]...), answerMagic)
+	return seal(append(b, reason[:min(len(reason), maxReason)]...), answerMagic, version.V1)
 }
 
-// readAnswer returns who accepted; a refusal is ErrRefused with the reason.
-func readAnswer(r io.Reader) (Identity, error) {
-	version, body, err := readMessage(r, answerMagic)
+// readAnswer returns who accepted, and at which cluster version; a refusal is
+// ErrRefused with the reason.
+func readAnswer(r io.Reader) (Identity, version.Cluster, error) {
+	v, body, err := readMessage(r, answerMagic)
 	if err != nil {
-		return Identity{}, fmt.Errorf("preface not answered: %w", err)
+		return Identity{}, 0, fmt.Errorf("preface not answered: %w", err)
 	}
-	return decodeAnswer(version, body)
+	return decodeAnswer(v, body)
 }
 
-func decodeAnswer(version byte, body []byte) (Identity, error) {
+func decodeAnswer(v byte, body []byte) (Identity, version.Cluster, error) {
 	r := wire.NewReader(body)
 	code := r.Byte()
+	cluster, err := clusterVersion(v)
 	switch {
 	case r.Err() != nil:
-		return Identity{}, r.Err()
-	case code == answerRefuse && version < prefaceVersion: // what it says has no advice
-		return Identity{}, fmt.Errorf("%w: %w (%q)", ErrRefused, apart(prefaceVersion, version), r.Rest())
+		return Identity{}, 0, r.Err()
+	case code == answerRefuse && err != nil:
+		return Identity{}, 0, fmt.Errorf("%w: %w (%q)", ErrRefused, err, r.Rest())
 	case code == answerRefuse:
-		return Identity{}, fmt.Errorf("%w: %q", ErrRefused, r.Rest())
-	case version != prefaceVersion:
-		return Identity{}, fmt.Errorf("%w: %w", ErrRefused, apart(prefaceVersion, version))
+		return Identity{}, 0, fmt.Errorf("%w: %q", ErrRefused, r.Rest())
+	case err != nil:
+		return Identity{}, 0, fmt.Errorf("%w: %w", ErrRefused, err)
 	case code != answerAccept:
-		return Identity{}, fmt.Errorf("%w: answer of code %d", ErrRefused, code)
+		return Identity{}, 0, fmt.Errorf("%w: answer of code %d", ErrRefused, code)
 	}
 	id := readIdentity(r)
-	return id, r.Close()
+	return id, cluster, r.Close()
 }

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"shardkv/internal/version"
 )
 
 var prefaces = []preface{
-	{From: identity("a"), Target: "b", Type: streamCalls},
-	{From: Identity{Node: "a"}, Target: "b", Type: streamBulk},
-	{From: identity("a"), Target: "b", Type: streamRaft, Group: 1<<32 - 1, Epoch: 1 << 60, Server: "b.00000001"},
+	{Version: version.V1, From: identity("a"), Target: "b", Type: streamCalls},
+	{Version: version.V1, From: Identity{Node: "a"}, Target: "b", Type: streamBulk},
+	{Version: version.Latest, From: identity("a"), Target: "b", Type: streamRaft, Group: 1<<32 - 1, Epoch: 1 << 60, Server: "b.00000001"},
 }
 
 func TestPrefaceRoundTrip(t *testing.T) {
@@ -25,12 +27,12 @@ func TestPrefaceRoundTrip(t *testing.T) {
 			t.Errorf("%d bytes left of what follows", in.Len())
 		}
 	}
-	id, err := readAnswer(bytes.NewReader(encodeAccept(identity("b"))))
-	if err != nil || id != identity("b") {
+	id, v, err := readAnswer(bytes.NewReader(encodeAccept(identity("b"), version.V1)))
+	if err != nil || id != identity("b") || v != version.V1 {
 		t.Errorf("answer read as %+v, %v", id, err)
 	}
 	long := strings.Repeat("reason ", 1000)
-	if _, err := readAnswer(bytes.NewReader(encodeRefuse(long))); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "reason") {
+	if _, _, err := readAnswer(bytes.NewReader(encodeRefuse(long))); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "reason") {
 		t.Errorf("refusal read as %v", err)
 	}
 }
@@ -39,27 +41,27 @@ func TestPrefaceRoundTrip(t *testing.T) {
 // other call by call, or do not say what is to be done.
 func TestForeignVersionsAreNamed(t *testing.T) {
 	const advice = "run the same release of shardkv on both"
-	for _, version := range []byte{1, 9} {
+	for _, v := range []byte{1, 9} {
 		b := prefaces[0].encode()
-		b[4] = version
-		want := fmt.Sprintf("calling node speaks version %d of the peer protocol, the called one version %d: %s", version, prefaceVersion, advice)
+		b[4] = v
+		want := fmt.Sprintf("cluster version %d, the other supports 1 to %d: %s", int(v)-versionOffset, version.Latest, advice)
 		if _, err := readPreface(bytes.NewReader(b)); err == nil || errors.Is(err, errNotPeer) || !strings.Contains(err.Error(), want) {
-			t.Errorf("preface of version %d: %v", version, err)
+			t.Errorf("preface of version %d: %v", v, err)
 		}
-		b = encodeAccept(identity("b"))
-		b[4] = version
-		if _, err := readAnswer(bytes.NewReader(b)); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), advice) {
-			t.Errorf("accepted by version %d: %v", version, err)
+		b = encodeAccept(identity("b"), version.V1)
+		b[4] = v
+		if _, _, err := readAnswer(bytes.NewReader(b)); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), advice) {
+			t.Errorf("accepted by version %d: %v", v, err)
 		}
 	}
 	b := encodeRefuse("peer protocol version 2, this node speaks 1")
 	b[4] = 1
-	if _, err := readAnswer(bytes.NewReader(b)); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), advice) {
+	if _, _, err := readAnswer(bytes.NewReader(b)); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), advice) {
 		t.Errorf("refused by version 1: %v", err)
 	}
 	b = encodeRefuse("too old")
 	b[4] = 9
-	if _, err := readAnswer(bytes.NewReader(b)); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "too old") {
+	if _, _, err := readAnswer(bytes.NewReader(b)); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "too old") {
 		t.Errorf("newer refusal: %v", err)
 	}
 	if _, err := readPreface(strings.NewReader("GET / HTTP/1.1\r\n\r\n")); !errors.Is(err, errNotPeer) {
@@ -84,11 +86,11 @@ func FuzzPreface(f *testing.F) {
 }
 
 func FuzzAnswer(f *testing.F) {
-	f.Add(byte(prefaceVersion), encodeAccept(identity("b"))[prefixLen:])
-	f.Add(byte(prefaceVersion), encodeRefuse("no")[prefixLen:])
-	f.Fuzz(func(t *testing.T, version byte, body []byte) {
-		if id, err := decodeAnswer(version, body); err == nil && version != prefaceVersion {
-			t.Errorf("version %d accepted as %+v", version, id)
+	f.Add(byte(4), encodeAccept(identity("b"), version.V1)[prefixLen:])
+	f.Add(byte(4), encodeRefuse("no")[prefixLen:])
+	f.Fuzz(func(t *testing.T, v byte, body []byte) {
+		if id, _, err := decodeAnswer(v, body); err == nil && (v < 4 || v > byte(version.Latest)+versionOffset) {
+			t.Errorf("version %d accepted as %+v", v, id)
 		}
 	})
 }

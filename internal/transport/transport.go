@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
+
+	"shardkv/internal/version"
 )
 
 // Kind names a message type; whoever registers its handler owns the number.
@@ -55,6 +57,9 @@ type Config struct {
 	Resolve  func(node string) (addr string, err error) // where a node's peer port is now; called for each dial
 	Net      Net                                        // nil: TCP
 	Log      *slog.Logger                               // nil: none
+
+	Version     version.Cluster             // the cluster version on this node's disk; 0: version 1
+	SaveVersion func(version.Cluster) error // makes a higher one durable; nil: it is not kept
 }
 
 func (c *Config) check() error {
@@ -70,6 +75,9 @@ func (c *Config) check() error {
 	}
 	if c.Check == nil {
 		c.Check = func(remote Identity) error { return c.Identity().Match(remote) }
+	}
+	if c.SaveVersion == nil {
+		c.SaveVersion = func(version.Cluster) error { return nil }
 	}
 	if c.Net == nil {
 		c.Net = tcp{}
@@ -87,6 +95,7 @@ type Transport struct {
 	server   *grpc.Server
 	incoming *queueListener // connections handed to the gRPC server
 	warnings *warnings
+	fence    fence
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -115,6 +124,8 @@ func Open(ctx context.Context, c Config) (*Transport, error) {
 		shaking:  make(map[net.Conn]struct{}), streams: make(map[streamKey]*Streams),
 		peers: make(map[peerKey]*peerSlot),
 	}
+	t.fence.conns = make(map[net.Conn]struct{})
+	t.fence.version.Store(uint32(max(c.Version, version.V1)))
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.server = t.newServer()
 	t.wg.Go(t.accept)

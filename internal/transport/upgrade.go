@@ -1,0 +1,83 @@
+package transport
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"shardkv/internal/version"
+)
+
+// fence keeps both ends of every connection at the same cluster version, and
+// that version on their disks. So whatever a node sends in the formats of its
+// version reaches only nodes that understand them, and that can no longer be
+// started with a release that does not.
+type fence struct {
+	raising sync.Mutex // held while a new version is saved
+	version atomic.Uint32
+
+	mu    sync.Mutex
+	conns map[net.Conn]struct{} // all that have finished their handshake
+}
+
+// Version returns this node's cluster version.
+func (t *Transport) Version() version.Cluster { return version.Cluster(t.fence.version.Load()) }
+
+// Raise moves this node to a higher cluster version for good. It closes every
+// connection; each peer then takes the version over in its next handshake, or
+// is refused if its release is too old.
+func (t *Transport) Raise(to version.Cluster) error {
+	f := &t.fence
+	f.raising.Lock()
+	defer f.raising.Unlock()
+	if to <= t.Version() {
+		return nil
+	}
+	if err := t.config.SaveVersion(to); err != nil {
+		return fmt.Errorf("saving cluster version %d: %w", to, err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for conn := range f.conns {
+		conn.Close()
+	}
+	clear(f.conns)
+	f.version.Store(uint32(to)) // Last, so that no new format takes an old connection.
+	t.config.Log.Info("cluster version raised", "version", to)
+	return nil
+}
+
+// adopt raises this node to the version of a peer that has passed Check.
+func (t *Transport) adopt(remote Identity, v version.Cluster) error {
+	switch {
+	case v <= t.Version():
+		return nil
+	case remote.Cluster == "" && t.config.Identity().Cluster != "":
+		// A stranger must not end this cluster's chance to roll back.
+		return fmt.Errorf("node %s is at cluster version %d and has not joined this cluster", remote.Node, v)
+	}
+	return t.Raise(v)
+}
+
+var errRaised = errors.New("the cluster version rose during the handshake")
+
+// admit registers a connection whose handshake agreed on version v.
+func (t *Transport) admit(conn net.Conn, v version.Cluster, remote nodeAddr) (net.Conn, error) {
+	f := &t.fence
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if v != t.Version() {
+		return nil, errRaised
+	}
+	f.conns[conn] = struct{}{}
+	return &namedConn{Conn: conn, remote: remote, fence: f}, nil
+}
+
+// release forgets a connection that was closed.
+func (f *fence) release(conn net.Conn) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.conns, conn)
+}
