@@ -8,6 +8,7 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/failpoint"
+	"shardkv/internal/version"
 	"shardkv/store"
 )
 
@@ -22,6 +23,9 @@ func (a applier) Apply(entries []consensus.Entry) []any {
 	results := make([]any, len(entries))
 	for i := range results {
 		results[i] = errNotApplied
+	}
+	if r.halted {
+		return results
 	}
 	state, meta := r.State(), r.store.Meta()
 	b, done := r.store.Begin(), 0
@@ -44,9 +48,12 @@ func (a applier) Apply(entries []consensus.Entry) []any {
 			}
 			b = r.store.Begin()
 		}
-		var reply any
-		state, reply = step(state, b, e)
-		replies = append(replies, reply)
+		next, reply, err := step(state, b, e)
+		if err != nil {
+			r.halt(b, e.Index, err)
+			return results
+		}
+		state, replies = next, append(replies, reply)
 		meta = store.Meta(consensus.Meta(meta).After(e))
 	}
 	if len(entries) > 0 {
@@ -58,26 +65,33 @@ func (a applier) Apply(entries []consensus.Entry) []any {
 }
 
 // step applies one entry. What cannot be decoded though its checksum is right is
-// a fault of the program: no replica may go past it in its own way.
-func step(s *placement.State, b *store.Batch, e consensus.Entry) (*placement.State, any) {
+// a version.ErrUnknown.
+func step(s *placement.State, b *store.Batch, e consensus.Entry) (*placement.State, any, error) {
 	if e.Kind != consensus.Command {
-		return s, nil
+		return s, nil, nil
 	}
 	c, err := placement.ReadCommand(slices.Clone(e.Data)) // rows may keep parts of it
 	if err != nil {
-		panic(fmt.Sprintf("ctrler, entry %d of term %d, kind %v: %v", e.Index, e.Term, e.Kind, err))
+		return s, nil, version.Unknown("%v", err)
 	}
 	next, reply := s.Step(b, c)
-	return next, reply
+	return next, reply, nil
 }
 
 // commit writes the batch. After a fault the replica has failed, a full disk
 // included: one that waited would keep its leadership, and the others can go on.
 func (r *Replica) commit(b *store.Batch, m store.Meta) bool {
 	if err := b.Commit(m); err != nil {
-		b.Discard()
-		r.fail(fmt.Errorf("applying entry %d: %w", m.Index, err))
+		r.halt(b, m.Index, err)
 		return false
 	}
 	return true
+}
+
+// halt drops the batch and fails the replica. Raft may deliver more entries
+// before it is closed; applying them would leave a gap.
+func (r *Replica) halt(b *store.Batch, index uint64, err error) {
+	b.Discard()
+	r.halted = true
+	r.fail(fmt.Errorf("applying entry %d: %w", index, err))
 }

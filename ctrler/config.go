@@ -9,6 +9,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
+	"shardkv/internal/version"
 )
 
 // Config describes one replica.
@@ -28,6 +29,12 @@ type Config struct {
 	// Scrubbed is called when every table of the store was read and is whole.
 	// Optional.
 	Scrubbed func()
+	// Version returns this node's cluster version, which a leader records in the
+	// log. Default: version 1.
+	Version func() version.Cluster
+	// Forming is called at the leader before it records a new cluster, with the
+	// node ids of the voters. It may raise Version. Optional.
+	Forming func(voters []string) error
 
 	lostFor time.Duration // tests shorten it
 }
@@ -60,6 +67,12 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Scrubbed == nil {
 		c.Scrubbed = func() {}
+	}
+	if c.Version == nil {
+		c.Version = func() version.Cluster { return version.V1 }
+	}
+	if c.Forming == nil {
+		c.Forming = func([]string) error { return nil }
 	}
 	if c.lostFor == 0 {
 		c.lostFor = lostFor

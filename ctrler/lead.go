@@ -63,7 +63,7 @@ func (d *duties) loop(ctx context.Context, do func(context.Context)) {
 
 // all does what is due, one thing after the other.
 func (d *duties) all(ctx context.Context) {
-	if !d.record(ctx) {
+	if !d.record(ctx) || !d.upgrade(ctx) {
 		return
 	}
 	nodes := d.r.cfg.World.Nodes()
@@ -92,11 +92,29 @@ func (d *duties) record(ctx context.Context) bool {
 	for _, v := range saved.Voters { // one that is gone already must be known by name to be replaced
 		nodes = append(nodes, placement.Node{ID: v.Node, Name: v.Name})
 	}
-	_, err := d.r.propose(ctx, placement.CreateCluster{Cluster: c, Nodes: nodes})
+	var voters []string
+	for _, s := range d.r.Status().Servers {
+		voters = append(voters, shard.NodeOf(s.ID))
+	}
+	err := d.r.cfg.Forming(voters)
+	if err == nil {
+		_, err = d.r.propose(ctx, placement.CreateCluster{Cluster: c, Nodes: nodes})
+	}
 	d.report("record", err)
 	if err == nil {
 		d.r.log.Info("cluster formed", "cluster", c.ID, "shards", c.Shards, "placement", c.Placement)
 	}
+	return err == nil
+}
+
+// upgrade brings the log to this node's cluster version, and says whether it is there.
+func (d *duties) upgrade(ctx context.Context) bool {
+	to := d.r.cfg.Version()
+	if to <= d.r.State().Version() {
+		return true
+	}
+	_, err := d.r.propose(ctx, placement.Upgrade{To: to})
+	d.report("upgrade", err)
 	return err == nil
 }
 

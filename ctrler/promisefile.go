@@ -8,6 +8,7 @@ import (
 
 	"shardkv/ctrler/promise"
 	"shardkv/internal/durable"
+	"shardkv/internal/version"
 	"shardkv/store"
 )
 
@@ -29,7 +30,7 @@ func (f promiseFile) read() (promise.Saved, error) {
 	}
 	s, err := promise.ReadSaved(b)
 	if err != nil {
-		return s, fmt.Errorf("%s: %w", f.path(), err)
+		return s, version.Unknown("%s: %v", f.path(), err)
 	}
 	return s, nil
 }

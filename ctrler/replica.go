@@ -6,15 +6,17 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
+	"shardkv/internal/durable"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
+	"shardkv/internal/wire"
 	"shardkv/store"
 )
 
@@ -31,6 +33,7 @@ type Replica struct {
 	state   atomic.Pointer[placement.State]
 	changed wake.Signal // the state
 	around  wake.Signal // the world
+	halted  bool        // an entry was not applied; only Apply uses it
 	failed  chan error
 	fault   sync.Once
 	ctx     context.Context // ends with Close
@@ -57,7 +60,7 @@ func Open(ctx context.Context, c Config) (_ *Replica, err error) {
 			c.Streams.Close()
 		}
 	}()
-	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
+	if err := durable.MkdirAll(c.Dir, 0o755); err != nil {
 		return nil, err
 	}
 	if r.forming, err = loadForming(c); err != nil {
@@ -145,7 +148,9 @@ func (r *Replica) Failed() <-chan error { return r.failed }
 // fail records why this replica must stop; only the first reason is told.
 func (r *Replica) fail(err error) {
 	r.fault.Do(func() {
-		r.log.Error("ctrler replica stops", "server", r.cfg.ID, "reason", err)
+		if !errors.Is(err, version.ErrUnknown) { // The owner reports that.
+			r.log.Error("ctrler replica stops", "server", r.cfg.ID, "reason", err)
+		}
 		r.failed <- err
 	})
 }
@@ -163,6 +168,9 @@ func (r *Replica) load() error {
 	v := r.store.View()
 	defer v.Close()
 	s, err := placement.Load(v)
+	if v.Err() == nil && errors.Is(err, wire.ErrMalformed) { // The store has verified the rows.
+		err = version.Unknown("%v", err)
+	}
 	if err := errors.Join(v.Err(), err); err != nil {
 		return fmt.Errorf("loading the config history: %w", err)
 	}

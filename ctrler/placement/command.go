@@ -11,7 +11,7 @@ import (
 const commandVersion = 1
 
 // Command is one entry of the ctrler's log: CreateCluster, Introduce, CreateGroup,
-// Join, Leave or Move.
+// Join, Leave, Move or Upgrade.
 type Command interface {
 	// Append appends the encoding that ReadCommand reads.
 	Append(b []byte) []byte
@@ -96,6 +96,7 @@ const (
 	tagJoin
 	tagLeave
 	tagMove
+	tagUpgrade
 )
 
 func (CreateCluster) Kind() string { return "create cluster" }
@@ -203,6 +204,8 @@ func readBody(r *wire.Reader, tag byte) Command {
 		return Leave{readRequest(r), r.Uvarint(), shard.ReadGIDs(r)}
 	case tagMove:
 		return Move{readRequest(r), r.Uvarint(), r.Uvarint(), shard.ReadGID(r)}
+	case tagUpgrade:
+		return Upgrade{r.ClusterVersion()}
 	default:
 		r.Fail("unknown kind %d", tag)
 		return nil

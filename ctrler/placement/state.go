@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -18,6 +19,7 @@ type State struct {
 	nodes    map[string]string // node id -> name
 	owed     map[pull]uint64
 	requests requests
+	version  version.Cluster
 }
 
 // pull is "the receiver gained a shard from the donor"; State.owed has the
@@ -28,13 +30,16 @@ type pull struct{ receiver, donor shard.GID }
 func New() *State {
 	return &State{
 		newest: shard.Empty(0), groups: map[shard.GID]Group{},
-		nodes: map[string]string{}, owed: map[pull]uint64{},
+		nodes: map[string]string{}, owed: map[pull]uint64{}, version: version.V1,
 	}
 }
 
 // Load returns the state that the rows stand for.
 func Load(r Reader) (*State, error) {
 	s := New()
+	if err := s.loadVersion(r); err != nil {
+		return nil, err
+	}
 	row, ok := r.Get([]byte{rowCluster})
 	if !ok {
 		return s, nil
@@ -130,6 +135,6 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 // edit returns a copy of s whose maps may be changed.
 func (s *State) edit() *State {
 	return &State{
-		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests,
+		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.version,
 	}
 }

@@ -38,6 +38,8 @@ func (s *State) Step(tx Tx, c Command) (*State, Reply) {
 		next, err = s.introduce(tx, c)
 	case CreateGroup:
 		next, err = s.createGroup(tx, c)
+	case Upgrade:
+		next = s.upgrade(tx, c)
 	default:
 		var num uint64
 		next, num, err = s.reconfigure(tx, c)
