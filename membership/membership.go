@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
 
@@ -45,6 +46,7 @@ type Member struct {
 	CtrlerReplicas int
 	Formed         bool // holds ctrler state
 	Version        string
+	Supports       version.Cluster // its highest cluster version; 0 from the first release
 }
 
 func (m Member) clone() Member {

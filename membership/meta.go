@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -22,6 +23,9 @@ const (
 	flagSettled
 	flagLeaving
 )
+
+// supportsShift puts Member.Supports into the four flag bits that the first release ignores.
+const supportsShift = 4
 
 // How an address is written: IPs compactly, host names as they are.
 const (
@@ -44,7 +48,7 @@ func appendMeta(b []byte, r record) []byte {
 	b = append(b, metaVersion)
 	id, _ := nodeBytes(r.Node) // checked by Open
 	b = append(b, append(id, make([]byte, 16)...)[:16]...)
-	var flags byte
+	flags := byte(r.Supports) << supportsShift
 	for flag, on := range map[byte]bool{flagCtrler: r.Ctrler, flagFormed: r.Formed, flagSettled: r.settled, flagLeaving: r.leaving} {
 		if on {
 			flags |= flag
@@ -76,6 +80,7 @@ func readMeta(meta []byte) (record, error) {
 	flags := r.Byte()
 	m.Ctrler, m.Formed = flags&flagCtrler != 0, flags&flagFormed != 0
 	m.settled, m.leaving = flags&flagSettled != 0, flags&flagLeaving != 0
+	m.Supports = version.Cluster(flags >> supportsShift)
 	m.started = int64(r.Uint64())
 	m.Shards, m.CtrlerReplicas = int(r.Uint16()), int(r.Uint16())
 	m.Cluster, m.Placement, m.Version = r.String(), r.String(), r.String()

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/tooling/harness"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/harness"
 )
 
 // patience bounds every wait; what is waited for takes 3 s at most when the machine is idle.

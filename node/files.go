@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"shardkv/internal/durable"
+	"shardkv/internal/version"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -21,6 +22,11 @@ func sum(before []byte) []byte {
 }
 
 func readJSON(path string, v any) (found bool, err error) {
+	return readVersioned(path, formatOne, v)
+}
+
+// readVersioned reads a file whose format version is at most newest.
+func readVersioned(path string, newest int, v any) (found bool, err error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -36,8 +42,8 @@ func readJSON(path string, v any) (found bool, err error) {
 	if err := json.Unmarshal(b, &head); err != nil {
 		return false, fmt.Errorf("%s: %w", path, err)
 	}
-	if head.Version != formatOne {
-		return false, fmt.Errorf("%s has format version %d, this program knows %d", path, head.Version, formatOne)
+	if head.Version < formatOne || head.Version > newest {
+		return false, version.Unknown("%s has format version %d, this program knows %d", path, head.Version, newest)
 	}
 	return true, json.Unmarshal(b, v)
 }

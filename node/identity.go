@@ -12,6 +12,7 @@ import (
 
 	"shardkv/internal/durable"
 	"shardkv/internal/failpoint"
+	"shardkv/internal/version"
 	"shardkv/node/config"
 )
 
@@ -33,10 +34,10 @@ var errIdentity = errors.New("identity conflict")
 
 // self is who this data directory belongs to, born with it.
 type self struct {
-	Version int    `json:"version"`
-	ID      string `json:"id"`   // node id, 32 hex digits
-	Name    string `json:"name"` // of the node that it was made for
-	Left    bool   `json:"left"` // the node has left its cluster for good
+	Version int    `json:"version"` // the cluster version, so that older releases refuse the directory
+	ID      string `json:"id"`      // node id, 32 hex digits
+	Name    string `json:"name"`    // of the node that it was made for
+	Left    bool   `json:"left"`    // the node has left its cluster for good
 }
 
 // clusterID is the cluster that this data directory belongs to, once it is known.
@@ -54,13 +55,15 @@ type identity struct {
 	lock *os.File
 	self self
 
+	writing sync.Mutex // guards node.json, self.Version and self.Left
+
 	mu      sync.Mutex
 	cluster clusterID // ID "" until known
 }
 
 // openIdentity creates or reads the data directory and locks it.
 func openIdentity(c config.Config) (_ *identity, err error) {
-	if err := os.MkdirAll(c.DataDir, 0o750); err != nil {
+	if err := durable.MkdirAll(c.DataDir, 0o750); err != nil {
 		return nil, fmt.Errorf("data_dir cannot be used: %w: create it for this user, or set another", err)
 	}
 	d := &identity{dir: c.DataDir}
@@ -85,7 +88,7 @@ func openIdentity(c config.Config) (_ *identity, err error) {
 }
 
 func (d *identity) readSelf(name string) error {
-	found, err := d.read(nodeFile, &d.self)
+	found, err := d.read(nodeFile, int(version.Latest), &d.self)
 	if err != nil {
 		return err
 	}
@@ -124,8 +127,8 @@ func (d *identity) used() bool {
 const startEmpty = "start with an empty data directory, the others hold a copy"
 
 // read reads a file without which nobody knows whose directory this is.
-func (d *identity) read(file string, v any) (found bool, err error) {
-	found, err = readJSON(filepath.Join(d.dir, file), v)
+func (d *identity) read(file string, newest int, v any) (found bool, err error) {
+	found, err = readVersioned(filepath.Join(d.dir, file), newest, v)
 	if errors.Is(err, durable.ErrDamaged) {
 		err = fmt.Errorf("%w; %s", err, startEmpty)
 	}
@@ -134,17 +137,28 @@ func (d *identity) read(file string, v any) (found bool, err error) {
 
 func (d *identity) writeSelf() error { return writeJSON(filepath.Join(d.dir, nodeFile), d.self) }
 
+// saveVersion records the cluster version that this node is about to use.
+func (d *identity) saveVersion(v version.Cluster) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	d.self.Version = int(v)
+	return d.writeSelf()
+}
+
 // leave marks the directory as that of a node that is gone.
 func (d *identity) leave() error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
 	d.self.Left = true
 	failpoint.Hit("node.left.before")
 	err := d.writeSelf()
 	failpoint.Hit("node.left.after")
+	d.self.Left = err == nil
 	return err
 }
 
 func (d *identity) readCluster(c config.Config) error {
-	found, err := d.read(clusterFile, &d.cluster)
+	found, err := d.read(clusterFile, formatOne, &d.cluster)
 	if err != nil || !found {
 		return err
 	}

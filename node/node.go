@@ -16,10 +16,12 @@ import (
 	"shardkv/internal/durable"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/membership"
 	"shardkv/node/api"
 	"shardkv/node/config"
+	"shardkv/node/internal/upgrade"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
@@ -41,6 +43,8 @@ type Node struct {
 	router *router.Router
 	redis  *redis.Server
 	http   *api.Endpoint
+
+	upgrade *upgrade.Service
 
 	replicas   map[shard.GID]*replica // by role; the map is never changed
 	ctrl       atomic.Pointer[ctrler.Replica]
@@ -103,7 +107,7 @@ func Open(ctx context.Context, c config.Config, log *slog.Logger) (_ *Node, err 
 	n.disk = newDisk(c.DataDir, c.Storage.MinFree, n.log)
 	n.disk.look()
 	for _, step := range []func(context.Context) error{
-		n.openReplicas, n.openTransport, n.openPeers, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
+		n.openReplicas, n.openTransport, n.openUpgrade, n.openPeers, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -138,6 +142,7 @@ func (n *Node) openReplicas(context.Context) error {
 func (n *Node) openTransport(ctx context.Context) (err error) {
 	n.trans, err = transport.Open(ctx, transport.Config{
 		Listen: n.cfg.Listen.Peer, Identity: n.identity, Resolve: n.resolve, Log: n.log,
+		Version: version.Cluster(n.id.self.Version), SaveVersion: n.id.saveVersion,
 	})
 	return listening(ctx, "peer", n.cfg.Listen.Peer, err)
 }
@@ -182,7 +187,7 @@ func (n *Node) openMembership(ctx context.Context) (err error) {
 			Client: n.cfg.Advertise.Client, Peer: n.cfg.Advertise.Peer, HTTP: n.cfg.Advertise.HTTP,
 			Ctrler: n.cfg.Roles.Ctrler, Groups: n.cfg.Roles.Groups,
 			Shards: n.cfg.Cluster.Shards, Placement: n.cfg.Cluster.Placement,
-			CtrlerReplicas: n.cfg.Cluster.CtrlerReplicas, Formed: n.formed(), Version: api.Version(),
+			CtrlerReplicas: n.cfg.Cluster.CtrlerReplicas, Formed: n.formed(), Version: api.Version(), Supports: version.Latest,
 		},
 		ClusterName: n.cfg.Cluster.Name, Bind: n.cfg.Listen.Gossip, Advertise: n.cfg.Advertise.Gossip,
 		Join: n.cfg.Gossip.Join, Key: []byte(n.cfg.Gossip.Key), PeersFile: n.id.path(peersFile), Log: n.log,
@@ -211,7 +216,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Password: string(n.cfg.Client.Password),
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics, Log: n.log,
-		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) },
+		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
 }

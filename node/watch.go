@@ -234,5 +234,5 @@ func (n *Node) problems() (lines []string) {
 	if text := n.disk.problem(n.cfg.Name); text != "" {
 		lines = append(lines, text)
 	}
-	return lines
+	return append(lines, n.upgrade.Problems()...)
 }

@@ -128,7 +128,7 @@ func EncodeServed(stamp int64, lost migrate.Lost) []byte {
 }
 
 // EncodeUpgrade makes the entry that raises the group's cluster version. It may
-// be proposed only once the ctrler has recorded that version.
+// be proposed only by a node that is at that version.
 func EncodeUpgrade(stamp int64, to version.Cluster) []byte {
 	return append(head(Upgrade, stamp, 1), byte(to))
 }

@@ -37,6 +37,7 @@ const (
 	kindChunks // bulk
 	kindDrop
 	kindRead
+	_ // 30 is the probe of package upgrade
 )
 
 const (

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"shardkv/node/api"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+func (c *command) upgrade() *ucli.Command {
+	return &ucli.Command{
+		Name:  "upgrade",
+		Usage: "follow and finish an upgrade to a new release",
+		Subcommands: []*ucli.Command{{
+			Name:   "status",
+			Usage:  "the cluster version and each member's release",
+			Action: c.upgradeStatus,
+		}, {
+			Name:   "finalize",
+			Usage:  "raise the cluster version once every member runs the new release; there is no way back",
+			Flags:  []ucli.Flag{&ucli.StringSliceFlag{Name: "without", Usage: "go on without the member `NAME`, which is gone for good"}},
+			Action: c.finalize,
+		}},
+	}
+}
+
+func (c *command) upgradeStatus(ctx *ucli.Context) error {
+	if err := want(ctx, 0, 0); err != nil {
+		return err
+	}
+	return explainOldNode(ctx, show(c, ctx, "/v1/upgrade", nil, upgradeText, new(api.UpgradeStatus)))
+}
+
+func upgradeText(u api.UpgradeStatus) string {
+	t := newTable("NODE", "STATE", "RELEASE", ">SUPPORTS")
+	ready := 0
+	for _, m := range u.Members {
+		supports := "?"
+		if m.Supports > 0 {
+			supports = strconv.Itoa(m.Supports)
+		}
+		if m.Ready {
+			ready++
+		}
+		t.row(m.Node, upDown(m.Alive), cmp.Or(m.Release, "?"), supports)
+	}
+	next := fmt.Sprintf("%d of %d members are ready for version %d", ready, len(u.Members), u.Latest)
+	switch {
+	case u.Version == u.Latest:
+		next = "nothing to finalize"
+	case ready == len(u.Members):
+		next += "; run `shardkv upgrade finalize`"
+	}
+	return fmt.Sprintf("cluster version %d: %s\n\n%s", u.Version, next, t)
+}
+
+func (c *command) finalize(ctx *ucli.Context) error {
+	if err := want(ctx, 0, 0); err != nil {
+		return err
+	}
+	raw, err := asJSON(ctx)
+	if err != nil {
+		return err
+	}
+	cl, err := newClient(ctx)
+	if err != nil {
+		return err
+	}
+	var done api.Finalized
+	request := api.FinalizeRequest{Without: ctx.StringSlice("without")}
+	body, err := cl.do(ctx.Context, http.MethodPost, "/v1/upgrade/finalize", nil, request, api.FinalizeBudget+answerTimeout, &done)
+	if err != nil {
+		return explainOldNode(ctx, err)
+	}
+	c.warn(done.Warnings)
+	switch {
+	case raw:
+		return c.print(string(body))
+	case done.Previous == done.Version:
+		return c.print(fmt.Sprintf("the cluster is at version %d already\n", done.Version))
+	}
+	return c.print(fmt.Sprintf("the cluster is at version %d\n", done.Version))
+}
+
+// explainOldNode replaces the error of a node that has no upgrade routes.
+func explainOldNode(ctx *ucli.Context, err error) error {
+	if r := new(refusal); !errors.As(err, &r) || r.status != http.StatusNotFound {
+		return err
+	}
+	cl, err := newClient(ctx)
+	if err != nil {
+		return err
+	}
+	var node api.Node
+	if _, err := cl.get(ctx.Context, "/v1/node", nil, answerTimeout, &node); err != nil {
+		return err
+	}
+	return fmt.Errorf("%s runs the old release %s, which supports only cluster version 1: upgrade it, or give --addr of an upgraded node", node.Name, node.Version)
+}

@@ -1,0 +1,157 @@
+package upgrade
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"shardkv/internal/transport"
+	"shardkv/internal/version"
+	"shardkv/membership"
+	"shardkv/node/api"
+)
+
+// kindProbe is the peer call that returns a probe. Package peers reserves the number.
+const kindProbe transport.Kind = 30
+
+const probeTimeout = 1500 * time.Millisecond
+
+// Network is the part of *transport.Transport that an upgrade uses.
+type Network interface {
+	Handle(k transport.Kind, h transport.Handler)
+	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
+	Version() version.Cluster
+	Raise(to version.Cluster) error
+}
+
+// Config connects a Service to its node.
+type Config struct {
+	Self   string // node id
+	Net    Network
+	Gossip func() []membership.Member
+	Status func(context.Context) api.Status
+	// Founders returns the names of the nodes that a group had when it joined.
+	Founders func(gid uint32) []string
+	// Names returns the name of every node that the ctrler has ever met.
+	Names func() []string
+	// Led returns the version in the log of each Raft group that this node leads; 0 is the ctrler.
+	Led func() map[uint32]version.Cluster
+}
+
+// Service is one node's api.Upgrader.
+type Service struct{ cfg Config }
+
+// New returns the service and has it answer the other nodes' probes.
+func New(c Config) *Service {
+	s := &Service{c}
+	c.Net.Handle(kindProbe, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(s.self()) })
+	return s
+}
+
+// probe is what a node says of its versions. It travels as JSON, since releases
+// that share no other format must be able to read it.
+type probe struct {
+	Release  string                     `json:"release"`
+	Supports version.Cluster            `json:"supports"`
+	Led      map[uint32]version.Cluster `json:"led"`
+}
+
+func (s *Service) self() probe { return probe{api.Version(), version.Latest, s.cfg.Led()} }
+
+// probeAll returns the probes of the members that answer, by node id. The first
+// release refuses the call.
+func (s *Service) probeAll(ctx context.Context, members []api.UpgradeMember) map[string]probe {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	probes := map[string]probe{s.cfg.Self: s.self()}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, m := range members {
+		if m.ID == s.cfg.Self || m.ID == "" {
+			continue
+		}
+		wg.Go(func() {
+			var p probe
+			if b, err := s.cfg.Net.Ask(ctx, m.ID, kindProbe, nil); err == nil && json.Unmarshal(b, &p) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				probes[m.ID] = p
+			}
+		})
+	}
+	wg.Wait()
+	return probes
+}
+
+// Status lists the members with their releases.
+func (s *Service) Status(ctx context.Context) api.UpgradeStatus {
+	u, _ := s.survey(ctx)
+	return u
+}
+
+func (s *Service) survey(ctx context.Context) (api.UpgradeStatus, api.Status) {
+	asking, cancel := context.WithTimeout(ctx, api.StatusBudget)
+	defer cancel()
+	status := s.cfg.Status(asking)
+	members := s.members(status)
+	probes, gossiped := s.probeAll(ctx, members), s.gossiped()
+	for i := range members {
+		m := &members[i]
+		if p, ok := probes[m.ID]; ok {
+			m.Release, m.Supports, m.Alive = p.Release, int(p.Supports), true
+			m.Ready = p.Supports >= version.Latest
+		} else {
+			m.Supports = int(gossiped[m.ID])
+		}
+	}
+	return api.UpgradeStatus{Version: int(s.cfg.Net.Version()), Latest: int(version.Latest), Members: members}, status
+}
+
+// members returns those of status, and the nodes of groups that are down as a
+// whole: after a rolling restart only the config remembers those.
+func (s *Service) members(status api.Status) []api.UpgradeMember {
+	list := []api.UpgradeMember{}
+	for _, m := range status.Members {
+		list = append(list, api.UpgradeMember{Node: m.Node, ID: m.ID, Release: m.Version, Alive: m.Alive})
+	}
+	for _, g := range status.Groups {
+		if slices.ContainsFunc(g.Servers, func(s api.Server) bool { return s.Alive }) {
+			continue
+		}
+		for _, name := range s.cfg.Founders(g.GID) {
+			if !listed(list, name) {
+				list = append(list, api.UpgradeMember{Node: name})
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b api.UpgradeMember) int { return strings.Compare(a.Node, b.Node) })
+	return list
+}
+
+func listed(members []api.UpgradeMember, name string) bool {
+	return slices.ContainsFunc(members, func(m api.UpgradeMember) bool { return m.Node == name })
+}
+
+// gossiped returns the highest version that each node supports according to gossip.
+func (s *Service) gossiped() map[string]version.Cluster {
+	supports := map[string]version.Cluster{}
+	for _, m := range s.cfg.Gossip() {
+		supports[m.Node] = max(m.Supports, version.V1)
+	}
+	return supports
+}
+
+// Problems names the running nodes that are too old for this cluster.
+func (s *Service) Problems() (lines []string) {
+	v := s.cfg.Net.Version()
+	for _, m := range s.cfg.Gossip() {
+		if m.Alive && max(m.Supports, version.V1) < v {
+			lines = append(lines, fmt.Sprintf("%s runs a release that is too old for cluster version %d, and is refused: upgrade it", m.Name, v))
+		}
+	}
+	return lines
+}
