@@ -33,7 +33,7 @@ func start(bin, logFile string, env []string, args ...string) (*Process, error) 
 	p := &Process{cmd: exec.Command(bin, args...), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.Env = append(os.Environ(), env...)
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	p.cmd.SysProcAttr = processAttr()
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
