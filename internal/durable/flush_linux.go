@@ -2,17 +2,25 @@ package durable
 
 import (
 	"os"
-	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
-// flush hands what was written of a file to the disk, once that has done what it got before,
-// and may wait for it. That does not make it durable: neither the file's blocks nor what the
-// disk keeps in memory are synced.
+// syncFileRange is replaced by tests.
+var syncFileRange = unix.SyncFileRange
+
+// flush starts the writeback of a file once the previous one is complete, and
+// may wait for it. It is only a hint and makes nothing durable, so a system that
+// refuses it, as gVisor does, is no error. An I/O error is: the kernel reports
+// it once, and the next fsync would succeed.
 func flush(f *os.File, wait bool) error {
-	const waitBefore, write, waitAfter = 1, 2, 4 // sync_file_range(2)
-	flags := waitBefore | write
+	flags := unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE
 	if wait {
-		flags |= waitAfter
+		flags |= unix.SYNC_FILE_RANGE_WAIT_AFTER
 	}
-	return os.NewSyscallError("sync_file_range", syscall.SyncFileRange(int(f.Fd()), 0, 0, flags))
+	err := syncFileRange(int(f.Fd()), 0, 0, flags)
+	if refused(err) || err == unix.EINTR {
+		return nil
+	}
+	return os.NewSyscallError("sync_file_range", err)
 }
