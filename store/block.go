@@ -8,6 +8,8 @@ import (
 	"sort"
 
 	"github.com/dgraph-io/badger/v4/y"
+
+	"shardkv/internal/version"
 )
 
 const (
@@ -23,10 +25,13 @@ const (
 
 // entry is a version of a row in a table.
 type entry struct {
-	key    []byte // see appendKey
-	value  []byte
-	delete bool
+	key     []byte // see appendKey
+	value   []byte
+	delete  bool
+	unknown bool // it has flags that this program never writes
 }
+
+var errUnknownEntry = version.Unknown("entry with unknown flags")
 
 // appendKey appends the key that Badger has for a version of a row.
 func appendKey(b, row []byte, index uint64) []byte {
@@ -84,7 +89,7 @@ func (b block) entry(i int, buf []byte) entry {
 	key := append(buf, b.entries[keyHead:][:shared]...)
 	key = append(key, e[keyHead:][:own]...)
 	rest := e[keyHead:][own:]
-	return entry{key: key, value: slices.Clip(rest[valueHead:]), delete: rest[0]&bitDelete != 0}
+	return entry{key: key, value: slices.Clip(rest[valueHead:]), delete: rest[0]&bitDelete != 0, unknown: rest[0]&^bitDelete|rest[1]|rest[2] != 0}
 }
 
 // search returns the first entry that is not below a key; len if there is none.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"shardkv/internal/durable"
 )
 
 const (
@@ -264,14 +266,14 @@ var errLater = errors.New("tables are merged later")
 // claim reserves so many bytes for a merge. It returns ErrFull if there is no room, and
 // errLater if there will be.
 func claim(dir string, bytes int64) error {
-	free, err := freeSpace(dir)
+	free, _, err := durable.Space(dir)
 	if err == nil {
 		err = enough(dir, free, bytes)
 	}
 	switch {
 	case errors.Is(err, ErrFull) && claimed.Load() > 0: // others remove tables when they end
 		return errLater
-	case err == nil && uint64(claimed.Add(bytes)) > free:
+	case err == nil && claimed.Add(bytes) > free:
 		claimed.Add(-bytes)
 		return errLater
 	}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4/fb"
+
+	"shardkv/internal/durable"
 )
 
 // TestBadgerVersion: internals.go mirrors what this version of Badger does not export.
@@ -156,7 +158,7 @@ func TestManySmallTables(t *testing.T) {
 		}
 	}
 	ballast := filepath.Join(dir, "ballast")
-	free, err := freeSpace(dir)
+	free, _, err := durable.Space(dir)
 	if err == nil {
 		err = os.WriteFile(ballast, make([]byte, free-mergeMargin/2), 0o600)
 	}

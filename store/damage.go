@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync/atomic"
+
+	"shardkv/internal/version"
 )
 
 // health is the first fault of a generation.
@@ -59,7 +61,7 @@ func (db *database) guard(read func() error) (err error) {
 		}
 		err = db.fault()
 	}()
-	if err = read(); errors.Is(err, ErrDamaged) {
+	if err = read(); unreadable(err) {
 		db.fail(err)
 	}
 	return err
@@ -70,3 +72,20 @@ type pageFault interface{ Addr() uintptr }
 
 // callerPanic carries a panic of a Scan's callback past guard.
 type callerPanic struct{ value any }
+
+// badFile names the file of a failed check, which counts as damage unless the
+// format is unknown. It returns nil for nil.
+func badFile(path string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, version.ErrUnknown):
+		return fmt.Errorf("store: %s: %w", path, err)
+	}
+	return fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+}
+
+// unreadable reports whether err means damaged data or an unknown format.
+func unreadable(err error) bool {
+	return errors.Is(err, ErrDamaged) || errors.Is(err, version.ErrUnknown)
+}

@@ -82,12 +82,6 @@ func openDatabase(dir string, conf Config, c *record) (*database, error) {
 	if c != nil {
 		db.durable = c.Meta.Index
 		db.reset(c.Meta)
-		if err = verifyManifest(dir, c.Manifest); err != nil {
-			return nil, err
-		}
-		if err = verifyTables(dir); err != nil {
-			return nil, err
-		}
 		if err = removeUnused(dir); err != nil {
 			return nil, err
 		}

@@ -100,26 +100,17 @@ func removeLeftovers(dir, keep string) error {
 	return durable.Sync(dir)
 }
 
-// freeSpace returns the bytes of the file system that this process may use.
-func freeSpace(dir string) (uint64, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("store: free space of %s: %w", dir, err)
-	}
-	return st.Bavail * uint64(st.Bsize), nil
-}
-
 // room returns ErrFull if fewer than want bytes are free.
 func room(dir string, want int64) error {
-	free, err := freeSpace(dir)
+	free, _, err := durable.Space(dir)
 	if err != nil {
 		return err
 	}
 	return enough(dir, free, want)
 }
 
-func enough(dir string, free uint64, want int64) error {
-	if free < uint64(want) {
+func enough(dir string, free int64, want int64) error {
+	if free < want {
 		return fmt.Errorf("%w: %s has %d MiB free, %d MiB are needed", ErrFull, dir, free>>20, want>>20)
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"shardkv/internal/version"
 )
 
 // TestDamagedHeaders: Badger reads the beginning of each of its files when it
@@ -95,7 +97,7 @@ func TestValueLogsHoldNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(config(dir)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "refers to a value log") {
+	if _, err := Open(config(dir)); !errors.Is(err, version.ErrUnknown) || !strings.Contains(err.Error(), "refers to a value log") {
 		t.Fatalf("open: %v, want what the table refers to", err)
 	}
 	if after, err := filepath.Glob(filepath.Join(rows, "*"+valueLogSuffix)); err != nil || !slices.Equal(after, before) {

@@ -59,7 +59,9 @@ func (r *run) next() (err error) {
 			return err
 		}
 	}
-	r.entry = r.block.entry(r.at, r.entry.key[:0])
+	if r.entry = r.block.entry(r.at, r.entry.key[:0]); r.entry.unknown {
+		return badFile(r.tables[0].Filename(), errUnknownEntry)
+	}
 	return nil
 }
 

@@ -25,15 +25,15 @@ const (
 	maxPending = 8192
 )
 
-// version is a row as one batch left it.
-type version struct {
+// rowVersion is a row as one batch left it.
+type rowVersion struct {
 	write
 	index uint64
-	older *version
+	older *rowVersion
 }
 
 // at returns the version that an index sees, nil if it is not in this layer.
-func (v *version) at(index uint64) *version {
+func (v *rowVersion) at(index uint64) *rowVersion {
 	for v != nil && v.index > index {
 		v = v.older
 	}
@@ -68,18 +68,18 @@ type layer struct {
 	sunk bool   // Badger has it; under horizon.mu
 
 	mu    sync.RWMutex
-	rows  map[string]*version // the newest of each row, in place: a later one moves it
-	parts map[part][]*version // the same, for scans
+	rows  map[string]*rowVersion // the newest of each row, in place: a later one moves it
+	parts map[part][]*rowVersion // the same, for scans
 	bytes int64
 
-	pending [][]version // the newest batches, which rows and parts lack
-	waiting int         // versions in them
+	pending [][]rowVersion // the newest batches, which rows and parts lack
+	waiting int            // versions in them
 }
 
 // newLayer begins a layer for about so many rows: a map that has to grow costs as
 // much again.
 func newLayer(base uint64, rows int) *layer {
-	return &layer{base: base, rows: make(map[string]*version, rows), parts: map[part][]*version{}}
+	return &layer{base: base, rows: make(map[string]*rowVersion, rows), parts: map[part][]*rowVersion{}}
 }
 
 // keyOf is a row as the key of a map, without a copy: rows are kept and never
@@ -91,9 +91,9 @@ func keyOf(row []byte) string { return unsafe.String(unsafe.SliceData(row), len(
 func (l *layer) add(index uint64, writes []write) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	versions := make([]version, len(writes))
+	versions := make([]rowVersion, len(writes))
 	for i, w := range writes {
-		versions[i] = version{write: w, index: index}
+		versions[i] = rowVersion{write: w, index: index}
 		l.bytes += int64(len(w.row) + len(w.value) + layerOverhead)
 	}
 	l.pending = append(l.pending, versions)
@@ -113,7 +113,7 @@ func (l *layer) enterPending() {
 }
 
 // enter makes a version the newest of its row.
-func (l *layer) enter(v *version) {
+func (l *layer) enter(v *rowVersion) {
 	if newest := l.rows[keyOf(v.row)]; newest != nil {
 		*newest, *v = *v, *newest
 		newest.older = v

@@ -1,6 +1,10 @@
 package store
 
-import "time"
+import (
+	"time"
+
+	"shardkv/internal/durable"
+)
 
 const (
 	// lookAge is how long a commit believes an earlier one's look at the free
@@ -17,13 +21,13 @@ const (
 // lets in little that a fresh look would have refused.
 type look struct {
 	at   time.Time
-	free uint64 // bytes of the file system
-	used int64  // bytes committed on the strength of it
+	free int64 // bytes of the file system
+	used int64 // bytes committed on the strength of it
 }
 
 // holds says whether bytes more may be committed without another look.
 func (l look) holds(reserve, bytes int64, now time.Time) bool {
-	return l.free >= 2*uint64(reserve) && l.used+bytes <= lookBytes && now.Sub(l.at) < lookAge
+	return l.free >= 2*reserve && l.used+bytes <= lookBytes && now.Sub(l.at) < lookAge
 }
 
 // admit returns ErrFull if the file system has less room than the reserve, or than the
@@ -31,7 +35,7 @@ func (l look) holds(reserve, bytes int64, now time.Time) bool {
 // nothing back.
 func (db *database) admit(bytes int64) error {
 	if now := time.Now(); !db.seen.holds(db.conf.ReserveBytes, bytes, now) {
-		free, err := freeSpace(db.conf.Dir)
+		free, _, err := durable.Space(db.conf.Dir)
 		if err != nil {
 			return err
 		}
@@ -39,7 +43,7 @@ func (db *database) admit(bytes int64) error {
 	}
 	db.seen.used += bytes
 	want := db.conf.ReserveBytes
-	if db.seen.free < 2*uint64(want) && !db.compaction.merging.Load() {
+	if db.seen.free < 2*want && !db.compaction.merging.Load() {
 		layer, next := db.newest().size()+bytes, db.plan(0)
 		want = max(want, layer+withMargin(sizeOf(next.top)+sizeOf(next.lower.list())+layer)) // its rows may lie anywhere
 	}

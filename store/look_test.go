@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"shardkv/internal/durable"
 )
 
 // TestLook: a look is believed while it showed plenty, not for long, and for few
@@ -16,7 +18,7 @@ func TestLook(t *testing.T) {
 	const reserve = 64 << 20
 	now := time.Now()
 	for _, c := range []struct {
-		free        uint64
+		free        int64
 		used, bytes int64
 		age         time.Duration
 		want        bool
@@ -66,7 +68,7 @@ func TestFullBetweenLooks(t *testing.T) {
 	if err := commit(10); err != nil {
 		t.Fatal(err)
 	}
-	free, err := freeSpace(dir)
+	free, _, err := durable.Space(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +77,7 @@ func TestFullBetweenLooks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ballast.Close()
-	if err := syscall.Fallocate(int(ballast.Fd()), 0, 0, int64(free)-conf.ReserveBytes/2); err != nil {
+	if err := syscall.Fallocate(int(ballast.Fd()), 0, 0, free-conf.ReserveBytes/2); err != nil {
 		t.Fatal(err)
 	}
 	if err := commit(2 * lookBytes); err == nil {
@@ -90,7 +92,7 @@ func TestFullBetweenLooks(t *testing.T) {
 	if err := commit(10); err != nil {
 		t.Fatalf("with room: %v", err)
 	}
-	if err := syscall.Fallocate(int(ballast.Fd()), 0, 0, int64(free)-conf.ReserveBytes/2); err != nil {
+	if err := syscall.Fallocate(int(ballast.Fd()), 0, 0, free-conf.ReserveBytes/2); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "a small batch is refused", func() bool { return commit(10) != nil })

@@ -60,7 +60,11 @@ func (s *search) inTable(key []byte, c *card) error {
 			return err
 		}
 		if i := b.search(key); i < b.len() {
-			s.consider(key, b.entry(i, make([]byte, 0, usualKey)))
+			e := b.entry(i, make([]byte, 0, usualKey))
+			if e.unknown {
+				return badFile(c.blocks.table.Filename(), errUnknownEntry)
+			}
+			s.consider(key, e)
 			break
 		}
 	}

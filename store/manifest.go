@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,15 +9,21 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+
+	"shardkv/internal/version"
 )
 
 // Layout of Badger's MANIFEST, which names its tables (v4.9.6, manifest.go): a header,
 // then sets of changes, each behind its length and its CRC32C.
 const (
 	manifestName    = "MANIFEST"
-	manifestHeader  = 8
+	manifestMagic   = "Bdgr"
+	knownHeader     = manifestMagic + "\x00\x00\x00\x08" // the application's version, then Badger's
+	manifestHeader  = len(knownHeader)
 	manifestFraming = 8
 	// headBytes is enough of a MANIFEST to hold its first change.
 	headBytes = 64
@@ -71,18 +78,29 @@ func verifyManifest(dir string, want beginning) error {
 	if err != nil {
 		return err
 	}
-	if int64(len(b)) >= want.Length && beginningOf(b[:want.Length]) == want {
-		return nil
+	if !want.matches(b) && !want.rewrittenAs(b) {
+		return badFile(path, fmt.Errorf("the first %d bytes are not what the checkpoint recorded", want.Length))
 	}
-	// Another beginning: Badger wrote the file anew, or that is damaged. It does so
-	// after 10,000 deleted tables, and begins with those that are left, where the
-	// first file began with none. One set that cannot be read would end the file for
-	// Badger, which deletes the tables behind.
-	anew := beginningOf(b[:min(int64(len(b)), want.Length)]).Head != want.Head
-	if anew && len(b) > manifestHeader+manifestFraming && binary.BigEndian.Uint32(b[manifestHeader:]) > 0 && len(wholeSets(b)) == len(b) {
-		return nil
+	if !bytes.HasPrefix(b, []byte(knownHeader)) {
+		return badFile(path, version.Unknown("format %q, this program knows %q", b[:min(len(b), manifestHeader)], knownHeader))
 	}
-	return fmt.Errorf("%w: %s: the first %d bytes are not what the checkpoint recorded", ErrDamaged, path, want.Length)
+	return nil
+}
+
+func (p beginning) matches(manifest []byte) bool {
+	return int64(len(manifest)) >= p.Length && beginningOf(manifest[:p.Length]) == p
+}
+
+// rewrittenAs reports whether b is an intact MANIFEST that Badger wrote after the
+// checkpoint, as it does every 10,000 deleted tables. Such a file starts with
+// the remaining tables, whereas the first one starts with an empty change set.
+func (p beginning) rewrittenAs(b []byte) bool {
+	if len(b) <= manifestHeader+manifestFraming || !bytes.HasPrefix(b, []byte(manifestMagic)) {
+		return false
+	}
+	b = append([]byte(knownHeader), b[manifestHeader:]...) // a difference in the header alone is damage
+	return beginningOf(b[:min(int64(len(b)), p.Length)]).Head != p.Head &&
+		binary.BigEndian.Uint32(b[manifestHeader:]) > 0 && len(wholeSets(b)) == len(b)
 }
 
 // verifyTables checks that every table of the MANIFEST is there with its index and its last
@@ -95,10 +113,19 @@ func verifyTables(dir string) error {
 	if err != nil {
 		return err
 	}
-	manifest, _, err := badger.ReplayManifestFile(f, 0, badger.DefaultOptions(dir).WithLogger(nil))
+	o := badger.DefaultOptions(dir).WithLogger(nil)
+	manifest, _, err := badger.ReplayManifestFile(f, 0, o)
 	f.Close()
+	if err != nil && strings.Contains(err.Error(), "invalid manifestChange op") { // Badger has no sentinel for it
+		err = version.Unknown("unknown kind of change")
+	}
+	for id, t := range manifest.Tables {
+		if t.Compression != options.None || t.KeyID != 0 || int(t.Level) >= o.MaxLevels {
+			err = version.Unknown("table %d has options %+v", id, t)
+		}
+	}
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+		return badFile(path, err)
 	}
 	for id := range manifest.Tables {
 		path := tablePath(dir, id)
@@ -112,7 +139,7 @@ func verifyTables(dir string) error {
 		err = checkEnd(f)
 		f.Close()
 		if err != nil {
-			return fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+			return badFile(path, err)
 		}
 	}
 	return nil

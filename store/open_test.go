@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"shardkv/internal/durable"
 )
 
 // TestLocked: two users of one directory would tear each other's files.
@@ -83,7 +85,7 @@ func TestOpenFull(t *testing.T) {
 	}
 	dir := tmpfs(t, 12<<20)
 	copyTree(t, s.conf.Dir, dir)
-	free, err := freeSpace(dir)
+	free, _, err := durable.Space(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

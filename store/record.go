@@ -8,7 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
+	"shardkv/internal/durable"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -19,10 +22,6 @@ const (
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// errOtherVersion is not damage: what is whole must not be made anew, on all
-// replicas perhaps, since their program was changed.
-var errOtherVersion = errors.New("written by another version of shardkv")
 
 // record is what a checkpoint writes beside the rows: what they stand for, and
 // what the MANIFEST must hold for that to be true.
@@ -63,19 +62,25 @@ func (c record) encode() []byte {
 	b := []byte{recordVersion}
 	b = c.Meta.append(b)
 	b = c.Manifest.append(b)
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	return durable.Seal(b)
 }
 
 func decodeRecord(b []byte) (record, error) {
 	if len(b) < 5 || crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
 		return record{}, errors.New("wrong checksum")
 	}
-	if b[0] != recordVersion {
-		return record{}, errOtherVersion
-	}
-	r := wire.NewReader(b[1 : len(b)-4])
+	r := wire.NewReader(b[:len(b)-4])
+	r.Version(recordVersion, "checkpoint")
 	c := record{Meta: readMeta(r), Manifest: readBeginning(r)}
-	return c, r.Close()
+	return c, unknown(r.Close())
+}
+
+// unknown classifies a failure to decode bytes that matched their checksum.
+func unknown(err error) error {
+	if err == nil || errors.Is(err, version.ErrUnknown) {
+		return err
+	}
+	return version.Unknown("%s", strings.TrimPrefix(err.Error(), wire.ErrMalformed.Error()+": "))
 }
 
 // readRecord reads the checkpoint of a generation.
@@ -89,11 +94,5 @@ func readRecord(dir string) (record, error) {
 		return record{}, fmt.Errorf("store: read checkpoint: %w", err)
 	}
 	c, err := decodeRecord(b)
-	switch {
-	case errors.Is(err, errOtherVersion):
-		return record{}, fmt.Errorf("store: %s was %w: run that one, or remove this replica while a majority of the others is whole", path, err)
-	case err != nil:
-		return record{}, fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
-	}
-	return c, nil
+	return c, badFile(path, err)
 }

@@ -60,7 +60,7 @@ func (s *Store) scrubOnce(ctx context.Context, bytesPerSecond int64) error {
 	defer cancel()
 	defer context.AfterFunc(db.ended, cancel)()
 	err := db.checkTables(ctx, bytesPerSecond)
-	if errors.Is(err, ErrDamaged) {
+	if unreadable(err) {
 		db.fail(err)
 	}
 	if fault := db.fault(); err != nil && fault != nil {

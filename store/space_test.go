@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"shardkv/internal/durable"
 )
 
 // noise is a value that no compression would shrink.
@@ -86,7 +88,7 @@ func TestFull(t *testing.T) {
 			t.Fatal("never full")
 		}
 	}
-	if free, err := freeSpace(conf.Dir); err != nil || i < 20 || free > 150<<20 {
+	if free, _, err := durable.Space(conf.Dir); err != nil || i < 20 || free > 150<<20 {
 		t.Fatalf("refused after %d batches with %d bytes free", i, free)
 	}
 	if _, err := s.Checkpoint(); err != nil {

@@ -8,6 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"shardkv/internal/durable"
+	"shardkv/internal/version"
 )
 
 // ErrFull says that the file system lacks the room that a call needs. Nothing was
@@ -52,13 +55,14 @@ type Store struct {
 // Open opens the generation under c.Dir that CURRENT names, or makes the first
 // one, and checks what the last checkpoint recorded. Meta is then that
 // checkpoint's, and reads start there. The error wraps ErrDamaged if the files
-// are not what the checkpoint left.
+// are not what the checkpoint left. If they are intact but in a newer format, it
+// wraps version.ErrUnknown instead. In both cases no file has changed.
 func Open(c Config) (*Store, error) {
 	conf, err := c.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(conf.Dir, 0o755); err != nil {
+	if err := durable.MkdirAll(conf.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("store: open: %w", err)
 	}
 	s := &Store{conf: conf, grace: closeBound}
@@ -75,23 +79,29 @@ func Open(c Config) (*Store, error) {
 }
 
 func (s *Store) open() (*database, error) {
+	names, err := generations(s.conf.Dir)
+	if err != nil {
+		return nil, err
+	}
+	// CURRENT has no version, so the records say whether the layout is known.
+	for _, name := range names {
+		if _, err := readRecord(filepath.Join(s.conf.Dir, name)); errors.Is(err, version.ErrUnknown) {
+			return nil, err
+		}
+	}
 	name, err := current(s.conf.Dir)
 	switch {
 	case err != nil:
 		return nil, err
 	case name == "":
-		return s.create()
+		return s.create(names)
 	}
 	return s.reopen(name)
 }
 
 // create makes the first generation. Without CURRENT there is either nothing or
 // the beginning of an earlier try, which has committed nothing.
-func (s *Store) create() (*database, error) {
-	names, err := generations(s.conf.Dir)
-	if err != nil {
-		return nil, err
-	}
+func (s *Store) create(names []string) (*database, error) {
 	for _, name := range names {
 		if c, err := readRecord(filepath.Join(s.conf.Dir, name)); err == nil && c.Meta.Index > 0 {
 			return nil, fmt.Errorf("%w: %s is missing, yet %s holds rows", ErrDamaged, filepath.Join(s.conf.Dir, currentFile), name)
@@ -126,6 +136,12 @@ func (s *Store) reopen(name string) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := verifyManifest(dir, c.Manifest); err != nil {
+		return nil, err
+	}
+	if err := verifyTables(dir); err != nil {
+		return nil, err
+	}
 	if err := removeLeftovers(s.conf.Dir, name); err != nil {
 		return nil, err
 	}
@@ -154,9 +170,10 @@ func (s *Store) Size() int64 { return diskSize(s.conf.Dir) }
 func (s *Store) Err() error { return s.db.Load().fault() }
 
 // Fault returns why a replica must stop that was answered err: err itself if it tells of
-// damage, or what has ended the store. Nil: nothing of the kind, or the store is closed.
+// damage or an unknown format, or what has ended the store.
+// Nil: nothing of the kind, or the store is closed.
 func (s *Store) Fault(err error) error {
-	if err == nil || errors.Is(err, ErrDamaged) {
+	if err == nil || unreadable(err) {
 		return err
 	}
 	if why := s.Err(); !errors.Is(why, ErrClosed) {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 
 	"shardkv/internal/failpoint"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -119,7 +121,11 @@ func newFrameReader(r io.Reader) (*frameReader, error) {
 	case string(head[:len(streamMagic)]) != streamMagic:
 		return nil, errors.New("not a stream of rows")
 	case head[len(streamMagic)] != streamVersion:
-		return nil, fmt.Errorf("stream of rows has format version %d, this program knows %d", head[len(streamMagic)], streamVersion)
+		err := fmt.Errorf("stream of rows has format version %d, this program knows %d", head[len(streamMagic)], streamVersion)
+		if _, _, bad := in.next(); bad == nil { // the first frame's checksum covers the version
+			err = unknown(err)
+		}
+		return nil, err
 	}
 	return in, nil
 }
@@ -188,8 +194,8 @@ func (s *Store) Install(r io.Reader) error {
 	s.busy.RLock()
 	defer s.busy.RUnlock()
 	old := s.db.Load()
-	if errors.Is(old.fault(), ErrClosed) {
-		return ErrClosed
+	if err := old.fault(); errors.Is(err, ErrClosed) || errors.Is(err, version.ErrUnknown) {
+		return err
 	}
 	name, err := nextName(s.conf.Dir)
 	if err != nil {
@@ -256,12 +262,12 @@ func (s *Store) load(db *database, r io.Reader) error {
 		return err
 	}
 	if kind != frameMeta {
-		return fmt.Errorf("stream begins with frame %q", kind)
+		return version.Unknown("stream begins with frame %q", kind)
 	}
 	head := wire.NewReader(body)
 	m := readMeta(head)
 	if err := head.Close(); err != nil {
-		return err
+		return unknown(err)
 	}
 	if err := db.load(m, func(put func(row, value []byte) error) error { return s.loadRows(in, put) }); err != nil {
 		return err
@@ -291,12 +297,12 @@ func (s *Store) loadRows(in *frameReader, put func(row, value []byte) error) err
 			failpoint.Hit("store.install.rows")
 		case kind == frameEnd:
 			end := wire.NewReader(body)
-			if want := end.Uvarint(); end.Close() != nil || want != rows {
+			if want := end.Uvarint(); end.Close() == nil && want != rows {
 				return fmt.Errorf("stream of %d rows ends after %d", want, rows)
 			}
-			return nil
+			return unknown(end.Err())
 		default:
-			return fmt.Errorf("frame of unknown kind %q", kind)
+			return version.Unknown("frame of unknown kind %q", kind)
 		}
 	}
 }
@@ -304,8 +310,8 @@ func (s *Store) loadRows(in *frameReader, put func(row, value []byte) error) err
 func loadFrame(put func(row, value []byte) error, body []byte) (n uint64, err error) {
 	for r := wire.NewReader(body); r.Len() > 0; n++ {
 		row, value := r.Bytes(), r.Bytes()
-		if err := errors.Join(r.Err(), checkRow(row, value)); err != nil {
-			return n, err
+		if err := cmp.Or(r.Err(), checkRow(row, value)); err != nil {
+			return n, unknown(err)
 		}
 		if err := put(row, value); err != nil {
 			return n, err

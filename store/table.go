@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -13,10 +14,12 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 	flatbuffers "github.com/google/flatbuffers/go"
 
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -91,7 +94,7 @@ func (l *blocks) bytes(i int) []byte {
 func (l *blocks) read(i int) (block, error) {
 	b, err := openBlock(l.bytes(i))
 	if err != nil {
-		err = fmt.Errorf("%w: %s: block %d: %w", ErrDamaged, l.table.Filename(), i, err)
+		err = badFile(l.table.Filename(), fmt.Errorf("block %d: %w", i, err))
 	}
 	return b, err
 }
@@ -139,30 +142,40 @@ func readTableIndex(f *os.File) (tableIndex, error) {
 	x := tableIndex{fb.GetRootAsTableIndex(index, 0), info.Size()}
 	// Badger counts blocks, index, and what values take in its value logs.
 	if int64(x.OnDiskSize()) != end+int64(len(index)) {
-		return tableIndex{}, errors.New("table refers to a value log")
+		return tableIndex{}, version.Unknown("table refers to a value log")
 	}
 	return x, nil
 }
 
-// checkEnd checks the index and the last block of a table file.
+// checkEnd checks the index, the last block and the reserved rows of a table file.
 func checkEnd(f *os.File) error {
 	index, err := readTableIndex(f)
 	if err != nil {
 		return err
 	}
+	if _, err := index.block(f, index.OffsetsLength()-1); err != nil {
+		return fmt.Errorf("last block: %w", err)
+	}
+	first, _ := index.block(f, 0) // damage here is reported when the block is read
+	for i := range first.len() {
+		e := first.entry(i, nil)
+		if e.key[0] == ownRows && (!bytes.Equal(e.row(), metaKey) || !bytes.HasPrefix(e.value, []byte{metaVersion})) {
+			return version.Unknown("reserved row %q of format %.1q", e.row(), e.value)
+		}
+	}
+	return nil
+}
+
+func (x tableIndex) block(f *os.File, i int) (block, error) {
 	var at fb.BlockOffset
-	n := index.OffsetsLength()
-	if n == 0 || !index.Offsets(&at, n-1) || int64(at.Offset())+int64(at.Len()) > index.size {
-		return errors.New("table index: no last block")
+	if i < 0 || !x.Offsets(&at, i) || int64(at.Offset())+int64(at.Len()) > x.size {
+		return block{}, errors.New("not in the file")
 	}
 	b := make([]byte, at.Len())
 	if _, err := f.ReadAt(b, int64(at.Offset())); err != nil {
-		return err
+		return block{}, err
 	}
-	if _, err := openBlock(b); err != nil {
-		return fmt.Errorf("last block: %w", err)
-	}
-	return nil
+	return openBlock(b)
 }
 
 // The fields of Badger's checksum message, in the encoding of Protocol Buffers.
@@ -195,6 +208,9 @@ func checkSum(data, message []byte) error {
 			return errors.New("unreadable checksum")
 		}
 	}
+	if algorithm == uint64(pb.Checksum_XXHash64) && y.CalculateChecksum(data, pb.Checksum_XXHash64) == sum {
+		return version.Unknown("checksum algorithm XXHash64")
+	}
 	if algorithm != 0 || uint64(crc32.Checksum(data, castagnoli)) != sum {
 		return errors.New("wrong checksum")
 	}
@@ -213,7 +229,7 @@ func checkTable(ctx context.Context, path string, pace *pacer) error {
 		if info, serr := os.Stat(path); errors.Is(serr, fs.ErrNotExist) || serr == nil && info.Size() == 0 {
 			return fs.ErrNotExist // compacted away while we read it; Badger cuts before it removes
 		}
-		return fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+		return badFile(path, err)
 	}
 	index, err := readTableIndex(f)
 	if err != nil {
