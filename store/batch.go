@@ -60,9 +60,7 @@ func (b *Batch) Get(row []byte) ([]byte, bool) {
 		return nil, false
 	}
 	value, ok, err := b.get(row)
-	if err != nil {
-		b.err = err
-	}
+	b.Fail(err)
 	return value, ok
 }
 
@@ -75,9 +73,7 @@ func (b *Batch) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 	}
 	b.settle()
 	err := b.scan(prefix, from, func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) })
-	if err != nil {
-		b.err = err
-	}
+	b.Fail(err)
 }
 
 // Put sets a row.
@@ -97,9 +93,7 @@ func (b *Batch) Delete(row []byte) {
 }
 
 func (b *Batch) set(w write) {
-	if err := checkRow(w.row, w.value); err != nil && b.err == nil {
-		b.err = err
-	}
+	b.Fail(checkRow(w.row, w.value))
 	w.value = w.value[:len(w.value):len(w.value)] // whoever appends to it later gets a copy
 	b.bytes += w.size()
 	b.own = append(b.own, w)
@@ -112,6 +106,14 @@ func (b *Batch) Size() int64 { return b.bytes }
 // to it: an entry of MaxEntry bytes of rows might not fit beside what it holds.
 func (b *Batch) Full() bool {
 	return b.bytes+MaxEntry > maxBatchBytes || len(b.own)+entryRows > maxBatchRows
+}
+
+// Fail records that the caller cannot use a row it has read. Commit then writes
+// nothing and returns err. A nil error is ignored.
+func (b *Batch) Fail(err error) {
+	if b.err == nil {
+		b.err = err
+	}
 }
 
 // Err returns the first fault, which Commit would return.

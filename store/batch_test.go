@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -64,4 +65,17 @@ func TestBatchBytes(t *testing.T) {
 		t.Errorf("%d writes of %d bytes", n, size)
 	}
 	b.Discard()
+}
+
+func TestFailInsideScan(t *testing.T) {
+	s, want := open(t, closedStore(t)), errors.New("undecodable")
+	v, b := s.View(), s.Begin()
+	defer v.Close()
+	v.Scan(nil, nil, func(_, _ []byte) bool { v.Fail(want); return false })
+	b.Scan(nil, nil, func(_, _ []byte) bool { b.Fail(want); return false })
+	b.Delete(testRow(1))
+	if err := b.Commit(testMeta(21)); err != want || v.Err() != want {
+		t.Errorf("commit: %v, view: %v", err, v.Err())
+	}
+	expect(t, s, 20)
 }

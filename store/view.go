@@ -65,9 +65,7 @@ func (v *View) Get(row []byte) ([]byte, bool) {
 		return nil, false
 	}
 	value, ok, err := v.get(row)
-	if err != nil {
-		v.err = err
-	}
+	v.Fail(err)
 	return value, ok
 }
 
@@ -79,9 +77,7 @@ func (v *View) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 		return
 	}
 	err := v.scan(prefix, from, func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) })
-	if err != nil {
-		v.err = err
-	}
+	v.Fail(err)
 }
 
 // SkipScan calls fn for the first row with that prefix, and then for the first
@@ -96,9 +92,7 @@ func (v *View) SkipScan(prefix []byte, fn func(row []byte) (to []byte)) {
 		to := fn(row)
 		return to, to != nil
 	})
-	if err != nil {
-		v.err = err
-	}
+	v.Fail(err)
 }
 
 func (v *View) unusable() bool {
@@ -106,6 +100,14 @@ func (v *View) unusable() bool {
 		v.err = ErrClosed
 	}
 	return v.err != nil
+}
+
+// Fail records that the caller cannot use a row it has read. The view then acts
+// as after a read error, but the store does not fail. A nil error is ignored.
+func (v *View) Fail(err error) {
+	if v.err == nil {
+		v.err = err
+	}
 }
 
 // Err returns the first fault.
