@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -22,7 +21,7 @@ var errUnformed = errors.New("the cluster has not formed, and what this node pro
 // is unknown and nothing was promised or held under it; it is "" after an error.
 func (n *Node) readCtrlerID() error {
 	dir := n.id.path(ctrlerDir)
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := durable.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
 	var id replicaID
@@ -84,6 +83,7 @@ func (n *Node) runCtrler(ctx context.Context) error {
 			CtrlerReplicas: n.cfg.Cluster.CtrlerReplicas, GroupReplicas: n.cfg.Cluster.GroupReplicas,
 		},
 		Streams: n.trans.Raft(0, 0, id), Terms: n.terms(0), Metrics: n.stats.raft(0, n.peers.Wake), Log: n.logOf(0),
+		Version: n.trans.Version, Forming: n.upgrade.Bootstrap,
 		Scrubbed: n.stats.scrubs.WithLabelValues(label(0)).Inc,
 	})
 	if err != nil {

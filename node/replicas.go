@@ -72,7 +72,7 @@ type replica struct {
 // tell any more which server's state it holds, the replica is condemned.
 func openReplica(dir string, gid shard.GID, nodeID string) (*replica, error) {
 	r := &replica{gid: gid, dir: filepath.Join(dir, strconv.FormatUint(uint64(gid), 10))}
-	if err := os.MkdirAll(r.dir, 0o750); err != nil {
+	if err := durable.MkdirAll(r.dir, 0o750); err != nil {
 		return nil, err
 	}
 	err := readReplicaID(r.dir, nodeID, &r.id)
