@@ -3,6 +3,11 @@ package cli
 import (
 	"context"
 	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
 	"time"
 
 	"shardkv/node/config"
@@ -34,8 +39,10 @@ func (c *command) serve() *ucli.Command {
 				return err
 			}
 			here := config.ThisHost()
-			here.Lacks = config.Lacks // what check allows, since the file may be for another host
-			cfg, err := loadConfig(ctx.String("config"), here)
+			// Only serve knows that the file is for this host. Names are judged once they resolve.
+			here.Lacks = func(host string) bool { return !isName(host) && config.Lacks(host) }
+			file := ctx.String("config")
+			cfg, err := loadConfig(file, here)
 			if err != nil {
 				return err
 			}
@@ -47,9 +54,22 @@ func (c *command) serve() *ucli.Command {
 				return err
 			}
 			if w := cfg.Warning(); w != "" {
-				log.Warn(w, "file", ctx.String("config"))
+				log.Warn(w, "file", file)
 			}
-			return closing(ctx.Context, log, func(ctx context.Context) error { return c.runNode(ctx, cfg, log) })
+			return closing(ctx.Context, log, func(ctx context.Context) error {
+				err := awaitNames(ctx, cfg, net.DefaultResolver.LookupHost, log)
+				if ctx.Err() != nil {
+					return nil
+				}
+				if err == nil {
+					here.Lacks = config.Lacks
+					_, err = cfg.Complete(here)
+				}
+				if err != nil {
+					return usagef("%s: %v", file, err)
+				}
+				return c.runNode(ctx, cfg, log)
+			})
 		},
 	}
 }
@@ -75,7 +95,7 @@ func levelFlag(ctx *ucli.Context) (*slog.Level, error) {
 
 func (c *command) logger(ctx *ucli.Context, level slog.Level) (*slog.Logger, error) {
 	o := &slog.HandlerOptions{Level: level}
-	switch f := ctx.String("log-format"); f {
+	switch f := ctx.String("log-format"); strings.ToLower(f) {
 	case "text":
 		return slog.New(slog.NewTextHandler(c.stderr, o)), nil
 	case "json":
@@ -88,12 +108,18 @@ func (c *command) logger(ctx *ucli.Context, level slog.Level) (*slog.Logger, err
 // closing runs until ctx ends and then gives it a bounded time to close. What
 // is still open by then is closed by the end of the process, as kill -9 would.
 func closing(ctx context.Context, log *slog.Logger, run func(context.Context) error) error {
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP) // never stopped: the process ends after this
 	done := make(chan error, 1)
 	go func() { done <- run(ctx) }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
+	for ctx.Err() == nil {
+		select {
+		case err := <-done:
+			return err
+		case <-hangup:
+			log.Warn("SIGHUP is ignored: restart the process to change its configuration, or end it with SIGTERM")
+		case <-ctx.Done():
+		}
 	}
 	select {
 	case err := <-done:
