@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -27,6 +28,17 @@ type Command struct {
 
 // Name returns the name in lower case, "" for no command.
 func (c Command) Name() string { return c.Op.spec().name }
+
+// Version returns the cluster version from which the command may be sent to
+// another node or logged.
+func (c Command) Version() version.Cluster { return version.V1 }
+
+// Splittable says whether the command may be executed shard by shard: see Split.
+func (c Command) Splittable() bool { return c.Op.spec().keys == allKeys }
+
+// ValuePerKey says whether the reply is an array with the value of each key, so
+// that it can exceed MaxReply.
+func (c Command) ValuePerKey() bool { return c.Op == OpMGet }
 
 // IsWrite says whether the command can change data and so must go through the
 // log. GETEX without options is a read.
@@ -105,8 +117,10 @@ func (c Command) Append(b []byte) []byte {
 	return b
 }
 
-// ReadCommand reads what Append wrote. It checks that the op is known and the
-// number of arguments fits; the arguments themselves are checked by Exec.
+// ReadCommand reads what Append wrote. It fails on an op, option or number that
+// Parse would refuse: only a newer release can have sent that, and to answer it
+// with an error would make this replica differ from those that execute it.
+//
 // args is memory for the arguments of many commands: it is appended to and returned,
 // and the command has its part of it.
 func ReadCommand(args [][]byte, r *wire.Reader) (Command, [][]byte) {
@@ -126,5 +140,10 @@ func ReadCommand(args [][]byte, r *wire.Reader) (Command, [][]byte) {
 	if r.Err() != nil {
 		return Command{}, args
 	}
-	return Command{op, args[first:len(args):len(args)]}, args
+	c := Command{op, args[first:len(args):len(args)]}
+	if c.check() != "" {
+		r.Fail("command %s with an unknown option or argument", c.Name())
+		return Command{}, args
+	}
+	return c, args
 }

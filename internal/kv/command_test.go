@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"shardkv/internal/wire"
 )
 
 // TestCounts checks the limits that a scenario cannot spell out.
@@ -98,6 +100,28 @@ func TestWeight(t *testing.T) {
 		}
 		if got := c.Weight() - c.Size(); got != more {
 			t.Errorf("%s weighs %d more, want %d", line, got, more)
+		}
+	}
+}
+
+// A replica that answered a newer release's option with an error would differ from
+// those that execute it. What Parse accepts must decode, even if Exec refuses it.
+func TestUnknownOptionsDoNotDecode(t *testing.T) {
+	for line, decodes := range map[string]bool{
+		"SET k v IFEQ old": false, "SET k v NX XX": false, "SET k v EX 1.5": false, "GETEX k KEEPTTL": false,
+		"EXPIRE k 1 EQ": false, "PEXPIRE k 1 NX GT": false, "EXPIREAT k 1 EQ": false, "PEXPIREAT k 1 EQ": false,
+		"SETEX k 0 v": false, "INCR k SATURATE": false, "INCRBY k 1e3": false, "INCRBYFLOAT k 0x10": false,
+		"SETRANGE k 1000000 v": false,
+
+		"GETEX k EX soon": true, "GETEX k PX -1": true, "SET k v EX soon EX 1": true, "SET k v nx NX get": true,
+		"SET k v PX 9223372036854775807": true, "EXPIRE k -1 XX GT": true, "INCRBYFLOAT k inf": true,
+		`SETRANGE k 9999999 ""`: true,
+	} {
+		args := fields(t, line)
+		r := wire.NewReader(Command{opOf(args[0]), args[1:]}.Append(nil))
+		ReadCommand(nil, r)
+		if err := r.Close(); (err == nil) != decodes {
+			t.Errorf("%s: error %v, want it to decode: %v", line, err, decodes)
 		}
 	}
 }
