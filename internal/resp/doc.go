@@ -6,7 +6,7 @@
 // limits before it takes memory, and takes memory only as bytes arrive; a
 // well-formed command beyond a limit is skipped in bounded memory and handed
 // out as a refusal, in its place; a malformed one ends the stream; a reader
-// that waits between commands holds no buffer; what it hands out is never
+// that waits on a socket between commands holds no buffer; what it hands out is never
 // written again. The writer holds at most FlushBytes before its sink has them.
 //
 // It must not know what a command means, nor anything of shards, authentication

@@ -1,5 +1,7 @@
 package resp
 
+import "time"
+
 // Limits of a reader. The ones of Redis's own name are Redis's.
 const (
 	MaxArgs    = 4096     // arguments of a command, its name included: MSET of 1024 keys has 2049
@@ -26,4 +28,6 @@ const (
 	maxHeader  = 64       // bytes of a "*3" or "$5" line
 	blockBytes = 16 << 10 // a pooled read buffer; also the least growth of a larger one
 	minRoom    = 512      // less free space than this is not worth a read
+
+	gatherWait = time.Millisecond // see Gather
 )

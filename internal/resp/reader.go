@@ -1,13 +1,14 @@
 package resp
 
 import (
+	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
-
-	"shardkv/internal/socket"
+	"time"
 )
 
 // Request is one command as a client sent it.
@@ -101,14 +102,21 @@ func (r *Reader) Next(dst []Request) ([]Request, error) {
 }
 
 // Behind says whether more may have arrived than Next has read.
-func (r *Reader) Behind() bool { return r.full && !r.unauth }
-
-// FallBehind makes that so, for a caller that has waited for something else since.
-func (r *Reader) FallBehind() { r.full = true }
+func (r *Reader) Behind() bool { return !r.unauth && (r.full || r.raw == nil && r.Buffered()) }
 
 // Gather adds to a batch what has arrived behind it, up to GatherBytes, and does not wait. A read
 // brings few commands if they are large. An error is left for Next.
+//
+// A connection without a descriptor cannot be polled. There Gather waits up to gatherWait for
+// commands that have begun to arrive, and clears the read deadline afterwards.
 func (r *Reader) Gather(batch []Request) []Request {
+	if r.raw == nil {
+		conn, ok := r.conn.(net.Conn)
+		if !ok || conn.SetReadDeadline(time.Now().Add(gatherWait)) != nil {
+			return batch
+		}
+		defer conn.SetReadDeadline(time.Time{})
+	}
 	r.poll = true
 	defer func() { r.poll = false }()
 	bytes := 0
@@ -119,7 +127,7 @@ func (r *Reader) Gather(batch []Request) []Request {
 	}
 	for r.err == nil && r.Behind() && len(batch) < BatchCommands && bytes < GatherBytes {
 		if err := r.fill(); err != nil {
-			if err != syscall.EAGAIN {
+			if err != syscall.EAGAIN && !errors.Is(err, os.ErrDeadlineExceeded) {
 				r.err = err
 			}
 			break
@@ -220,7 +228,7 @@ func (r *Reader) fill() error {
 	r.account()
 	if r.raw == nil {
 		n, err := r.conn.Read(r.space())
-		r.buf = r.buf[:len(r.buf)+n]
+		r.buf, r.n = r.buf[:len(r.buf)+n], n
 		if n > 0 {
 			return nil // an error comes again
 		}
@@ -257,7 +265,9 @@ func (r *Reader) account() {
 // it to be readable, for which an empty buffer goes back to the pool.
 func (r *Reader) readFD(fd uintptr) bool {
 	room := r.space()
-	r.n, r.fail = socket.Read(fd, room)
+	for r.fail = syscall.EINTR; r.fail == syscall.EINTR; {
+		r.n, r.fail = syscall.Read(int(fd), room)
+	}
 	if r.full = r.n == len(room); r.fail == syscall.EAGAIN {
 		r.release(false)
 		return r.poll

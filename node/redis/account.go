@@ -94,7 +94,7 @@ func (s *Server) evict() {
 		}
 		most.account.shut()
 		s.metrics.evicted.Inc() // before its client can notice
-		most.net.Close()
+		abort(most.net)
 	}
 }
 

@@ -40,13 +40,14 @@ type Conn interface {
 	// by force.
 	Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply
 
-	// Start begins what Do does for a pipeline of one command, and does not wait for its
-	// outcome; false if it leaves that command to Do. ready is called once, by any goroutine,
-	// perhaps before Start has returned; it must not wait, nor call the Conn.
+	// Start is never called and may return false.
+	//
+	// Deprecated: every command goes through Do.
 	Start(ctx context.Context, cmd kv.Command, opt Options, ready func()) bool
 
-	// Finish is called after ready, and does not wait. It returns the command's reply, or
-	// false if it is too early after all: then ready is called once more.
+	// Finish is never called and may return false.
+	//
+	// Deprecated: every command goes through Do.
 	Finish() (kv.Reply, bool)
 
 	// Close is called once, when the last command has its reply.

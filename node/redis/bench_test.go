@@ -26,12 +26,9 @@ func (s *stub) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Reply {
 	return s.replies
 }
 
-func (s *stub) Start(_ context.Context, _ kv.Command, _ Options, ready func()) bool {
-	ready()
-	return true
-}
+func (s *stub) Start(context.Context, kv.Command, Options, func()) bool { return false }
 
-func (s *stub) Finish() (kv.Reply, bool) { return kv.Reply{Kind: kv.Status, Data: ok}, true }
+func (s *stub) Finish() (kv.Reply, bool) { return kv.Reply{}, false }
 
 var ok = []byte("OK")
 

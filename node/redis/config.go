@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"shardkv/internal/procs"
 	"shardkv/internal/resp"
 	"shardkv/internal/version"
 )
@@ -23,8 +22,7 @@ const (
 	MaxClientName = 256              // bytes of CLIENT SETNAME and SETINFO values
 
 	unsentBytes   = 128 << 10              // of replies, that the kernel keeps for a client that does not read
-	writeChunk    = 64 << 10               // bytes under one write deadline
-	firstPiece    = 16 << 10               // least room for what waits for a client
+	writeChunk    = 64 << 10               // bytes that a client must take within WriteTimeout
 	batchReplies  = 1 << 20                // replies that are made together, judged by the last ones: see conn.pace
 	batchGrowth   = 16                     // values asked for together at most, compared with the last time
 	largeReply    = 64 << 10               // from this size on, on average, replies are large: see conn.hold
@@ -32,7 +30,6 @@ const (
 	aheadGrace    = 50 * time.Millisecond  // for a client that reads, before that
 	aheadRate     = 4 << 20                // bytes a second of large replies that are made all the same, for all clients
 	aheadMost     = WriteTimeout / 2       // that a client waits for its part of that
-	loneBytes     = 8 << 10                // of a command that is left to the replier: see conn.startLone
 	maxGathering  = 16                     // connections at once that read ahead: see conn.gatherAndExecute
 	keptCommands  = 64                     // commands that an idle connection keeps room for
 	lingerBytes   = 64 << 20               // read and dropped after a last reply, so that the reply arrives
@@ -77,7 +74,6 @@ type Config struct {
 	OutputLimit  int
 	WriteTimeout time.Duration
 	DrainTimeout time.Duration
-	single       func() bool // nil = procs.Single
 }
 
 // Info is what the node tells INFO about itself.
@@ -129,9 +125,6 @@ func (c Config) validate() (Config, error) {
 	}
 	if c.DrainTimeout == 0 {
 		c.DrainTimeout = DrainTimeout
-	}
-	if c.single == nil {
-		c.single = procs.Single
 	}
 	if c.Info == nil {
 		c.Info = func() Info { return Info{} }

@@ -13,7 +13,7 @@ import (
 	"shardkv/internal/resp"
 )
 
-// conn is one client connection, served by one goroutine, and for a lone command by the replier.
+// conn is one client connection, served by one goroutine.
 type conn struct {
 	server  *Server
 	net     net.Conn
@@ -34,16 +34,7 @@ type conn struct {
 	large    int64 // bytes of the last replies, if they were large
 	quit     bool  // close after the replies so far
 
-	lone  lone
 	shown shown
-
-	one room // of requests and pending
-}
-
-// room is for one command, beside the rest of a connection; router.Conn says why.
-type room struct {
-	request [1]resp.Request
-	command [1]kv.Command
 }
 
 // shown is what CLIENT LIST shows of a connection to others.
@@ -61,10 +52,8 @@ func newConn(s *Server, n net.Conn, id int64) *conn {
 	c := &conn{server: s, net: n, id: id, born: time.Now(), most: 1, authed: s.config.Password == ""}
 	c.account = account{of: &s.outputs, over: s.evict}
 	c.output.init(n, s.config.OutputLimit, s.config.WriteTimeout, s.metrics.slow.Inc, &c.account)
-	c.lone.ready = func() { s.replier.add(c) }
 	c.reader.Init(n)
 	c.writer = resp.NewWriter(&c.output)
-	c.requests, c.pending = c.one.request[:0], c.one.command[:0]
 	c.reader.Unauthenticated(!c.authed)
 	c.reader.Charge(c.account.change)
 	c.shown.label.Store(&label{})
@@ -82,24 +71,20 @@ func (c *conn) serve() {
 	for !c.quit && !c.server.closing.Load() {
 		var err error
 		c.requests, err = c.reader.Next(c.requests[:0])
-		c.awaitLone()
 		if err != nil {
 			if !c.explain(err) && !c.server.closing.Load() {
 				return
 			}
-			break // the replier may just have written
+			break
 		}
-		if !c.startLone() {
-			before := c.writer.Sent()
-			c.gatherAndExecute()
-			err = c.writer.Flush()
-			c.server.metrics.sent.Add(float64(c.writer.Sent() - before))
-		}
+		before := c.writer.Sent()
+		c.gatherAndExecute()
+		err = c.writer.Flush()
+		c.server.metrics.sent.Add(float64(c.writer.Sent() - before))
 		if c.forget(); err != nil {
 			return
 		}
 	}
-	c.awaitLone()
 	c.linger()
 }
 
@@ -162,7 +147,6 @@ func (c *conn) linger() {
 // forget lets go of a batch's memory.
 func (c *conn) forget() {
 	clear(c.requests)
-	c.one = room{} // they may have outgrown it
 	if cap(c.requests) > keptCommands {
 		c.requests = nil
 	}
@@ -237,8 +221,12 @@ func (c *conn) flushPending() bool {
 		c.quit = true
 		return false
 	}
-	start := c.begin()
-	replies := c.back.Do(c.server.ctx, c.pending, c.options())
+	if c.back == nil {
+		c.back = c.server.config.Backend.Conn()
+	}
+	start := time.Since(c.server.started) // reads one clock, time.Now two
+	c.shown.active.Store(start.Milliseconds())
+	replies := c.back.Do(c.server.ctx, c.pending, Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly})
 	took := (time.Since(c.server.started) - start).Seconds()
 	if held := weight(replies); held > 0 {
 		c.account.charge(held)
@@ -261,20 +249,6 @@ func (c *conn) flushPending() bool {
 	clear(c.pending)
 	c.pending, c.weight = c.pending[:0], 0
 	return !c.quit
-}
-
-// begin prepares for data commands and returns the time since the server started.
-func (c *conn) begin() time.Duration {
-	if c.back == nil {
-		c.back = c.server.config.Backend.Conn()
-	}
-	now := time.Since(c.server.started) // reads one clock, time.Now two
-	c.shown.active.Store(now.Milliseconds())
-	return now
-}
-
-func (c *conn) options() Options {
-	return Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly}
 }
 
 // protocol returns the version of RESP that the client speaks; any goroutine may ask.

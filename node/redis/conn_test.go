@@ -4,25 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"runtime/pprof"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"shardkv/internal/socket"
 )
-
-// bothWays runs a test with lone commands left to the replier, and to their connections.
-func bothWays(t *testing.T, test func(t *testing.T, way func(*Config))) {
-	for _, single := range []bool{true, false} {
-		t.Run(fmt.Sprint("single=", single), func(t *testing.T) {
-			test(t, func(c *Config) { c.single = func() bool { return single } })
-		})
-	}
-}
 
 // holdFirst makes the first data command wait. entered is closed once it does.
 func holdFirst(f *fake) (entered, leave chan struct{}) {
@@ -70,34 +58,6 @@ func TestSlowCommandHoldsOnlyItsOwn(t *testing.T) {
 	}
 }
 
-// If this fails, commands that trickle in behind a slow one take a turn more than they need,
-// and without a majority a timeout more.
-func TestWhatWaitsBehindALoneCommandIsOneBatch(t *testing.T) {
-	f := newFake()
-	entered, leave := holdFirst(f)
-	s := serve(t, f, nil)
-	k, other := dial(t, s), dial(t, s)
-	k.send(frame("INCR", "a"))
-	<-entered
-	k.send(frame("INCR", "a"))
-	eventually(t, "the connection waits with its second command", func() bool {
-		var stacks strings.Builder
-		pprof.Lookup("goroutine").WriteTo(&stacks, 1)
-		return strings.Contains(stacks.String(), "lockSlow") && strings.Contains(stacks.String(), "awaitLone")
-	})
-	k.send(frame("INCR", "a"))
-	other.ask("PING") // that has arrived by now
-	close(leave)
-	if got := k.next() + k.next() + k.next(); got != ":1:2:3" {
-		t.Errorf("replies %s", got)
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.largest != 2 {
-		t.Errorf("the largest batch had %d commands, want 2", f.largest)
-	}
-}
-
 // If this fails, a client gets another's reply, or its own in another's protocol.
 func TestRepliesOfManyClients(t *testing.T) {
 	const clients, rounds = 150, 10
@@ -129,13 +89,13 @@ func TestRepliesOfManyClients(t *testing.T) {
 		ask(func(int) string { return frame("GET", "none") },
 			func(i int) string { return []string{"$-1\r\n", "_\r\n"}[i%2] })
 	}
-	if n := values(t, reg)["shardkv_redis_command_duration_seconds get"]; n != 2*clients*rounds || f.started < clients {
-		t.Errorf("%v GETs were counted, %d commands started", n, f.started)
+	if n := values(t, reg)["shardkv_redis_command_duration_seconds get"]; n != 2*clients*rounds {
+		t.Errorf("%v GETs were counted", n)
 	}
 }
 
-// If this fails, a client that does not read holds up the replier, or loses replies.
-func TestLoneCommandsOfAClientThatDoesNotRead(t *testing.T) {
+// If this fails, a client that does not read holds up others, or loses replies.
+func TestSingleCommandsOfAClientThatDoesNotRead(t *testing.T) {
 	const times = 300
 	f := newFake()
 	s := serve(t, f, func(c *Config) { c.OutputLimit = 64 << 10 })
@@ -188,53 +148,4 @@ func TestRepliesToClientsThatAreGone(t *testing.T) {
 	eventually(t, "half of the connections are left", func() bool {
 		return strings.Contains(all[1].ask("INFO", "clients"), fmt.Sprintf("connected_clients:%d\r", clients/2))
 	})
-}
-
-// If this fails, the replier holds the replies of all clients at once, and writes for as long as that takes.
-func TestSharedCallsAreBoundedInBytes(t *testing.T) {
-	f := newFake()
-	s := serve(t, f, nil)
-	value := strings.Repeat("v", socket.MaxBytes/2)
-	dial(t, s).ask("SET", "a", value)
-	entered, leave := holdAll(t, f, socket.MaxParts)
-	all := make([]*client, socket.MaxParts)
-	for i := range all {
-		all[i] = dial(t, s)
-		all[i].send(frame("GET", "a"))
-	}
-	entered()
-	func() {
-		f.finishing.Lock() // the replier then finds at least half of them due at once
-		defer f.finishing.Unlock()
-		close(leave)
-		eventually(t, "all replies are due", func() bool {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			return f.answered == f.started
-		})
-	}()
-	for i, k := range all {
-		if k.next() != value {
-			t.Fatalf("reply %d is wrong", i)
-		}
-	}
-	s.Close()
-	if held := s.replier.bytes.Cap(); held > 2*socket.MaxBytes { // a buffer grows by doubling
-		t.Errorf("it has held %d bytes", held)
-	}
-}
-
-// If this fails, a large command is not accounted for while it is executed, or a client has
-// large replies made one by one, as fast as it can ask.
-func TestWhatIsLargeIsNotLone(t *testing.T) {
-	f := newFake()
-	k := dial(t, serve(t, f, nil))
-	k.ask("SET", "larger than lone", strings.Repeat("v", loneBytes))
-	k.ask("SET", "large", strings.Repeat("v", largeReply))
-	for i, key := range []string{"large", "large", "none", "none"} {
-		k.ask("GET", key)
-		if want := []int{1, 1, 1, 2}[i]; f.started != want {
-			t.Fatalf("after GET %d, %d were started, want %d", i, f.started, want)
-		}
-	}
 }

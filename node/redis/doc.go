@@ -1,7 +1,6 @@
 // Package redis serves the Redis protocol on a node's client port: connections,
 // pipelines, the commands that a node answers by itself (PING, HELLO, COMMAND,
-// CLIENT, CLUSTER, INFO …), and SCAN. Commands on data go to a Backend; while
-// the process has one processor, one goroutine answers those that come alone (lone.go).
+// CLIENT, CLUSTER, INFO …), and SCAN. Commands on data go to a Backend.
 //
 // Invariants: replies leave in the order of their commands; a protocol error is
 // answered once and ends its connection, never another one; nothing a client

@@ -22,16 +22,13 @@ import (
 
 // fake is a Backend over a map.
 type fake struct {
-	mu        sync.Mutex
-	data      map[string]kv.Value
-	topology  Topology
-	before    func(ctx context.Context) // called by Do
-	conns     int                       // open ones
-	largest   int                       // commands of one Do
-	started   int                       // commands
-	answered  int                       // of those
-	finishing sync.RWMutex              // held to make Finish wait
-	fail      error                     // of Scan and DBSize
+	mu       sync.Mutex
+	data     map[string]kv.Value
+	topology Topology
+	before   func(ctx context.Context) // called by Do
+	conns    int                       // open ones
+	largest  int                       // commands of one Do
+	fail     error                     // of Scan and DBSize
 }
 
 func newFake() *fake { return &fake{data: make(map[string]kv.Value)} }
@@ -73,40 +70,8 @@ func (f *fake) DBSize(context.Context) (int64, error) {
 func (f *fake) Topology() Topology { return f.topology }
 
 type fakeConn struct {
-	f     *fake
-	ready func()
-	early bool // the next Finish is
-	reply kv.Reply
-}
-
-// Start leaves MGET to Do, as the router does. Every seventh Finish is too early.
-func (c *fakeConn) Start(ctx context.Context, cmd kv.Command, opt Options, ready func()) bool {
-	if cmd.Op == kv.OpMGet {
-		return false
-	}
-	c.f.mu.Lock()
-	defer c.f.mu.Unlock()
-	c.f.started++
-	c.ready, c.early = ready, c.f.started%7 == 0
-	go func() {
-		c.reply = c.Do(ctx, []kv.Command{cmd}, opt)[0]
-		ready()
-		c.f.mu.Lock()
-		defer c.f.mu.Unlock()
-		c.f.answered++
-	}()
-	return true
-}
-
-func (c *fakeConn) Finish() (kv.Reply, bool) {
-	c.f.finishing.RLock()
-	defer c.f.finishing.RUnlock()
-	if c.early {
-		c.early = false
-		c.ready()
-		return kv.Reply{}, false
-	}
-	return c.reply, true
+	f    *fake
+	Conn // nil: the deprecated methods must not be called
 }
 
 func (c *fakeConn) Close() {
@@ -163,7 +128,6 @@ func (f *fake) elsewhere(cmd kv.Command, opt Options) string {
 func serve(t testing.TB, f *fake, change func(*Config)) *Server {
 	t.Helper()
 	config := Config{Listen: "127.0.0.1:0", Backend: f, OutputTotal: 64 << 20, Log: slog.New(slog.DiscardHandler)}
-	config.single = func() bool { return true }
 	if change != nil {
 		change(&config)
 	}

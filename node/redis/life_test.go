@@ -28,12 +28,10 @@ func TestConfigReportsEveryFault(t *testing.T) {
 }
 
 // Close lets replies in flight out and refuses what comes later.
-func TestCloseDeliversReplies(t *testing.T) { bothWays(t, closeDeliversReplies) }
-
-func closeDeliversReplies(t *testing.T, way func(*Config)) {
+func TestCloseDeliversReplies(t *testing.T) {
 	f := newFake()
 	entered, leave := holdFirst(f)
-	s := serve(t, f, way)
+	s := serve(t, f, nil)
 	idle, busy := dial(t, s), dial(t, s)
 	if idle.ask("PING") != "PONG" {
 		t.Fatal("no answer")
@@ -63,13 +61,11 @@ func closeDeliversReplies(t *testing.T, way func(*Config)) {
 }
 
 // Close ends within its bound though the backend does not return by itself.
-func TestCloseByForce(t *testing.T) { bothWays(t, closeByForce) }
-
-func closeByForce(t *testing.T, way func(*Config)) {
+func TestCloseByForce(t *testing.T) {
 	f := newFake()
 	entered := make(chan struct{})
 	f.before = func(ctx context.Context) { close(entered); <-ctx.Done() }
-	s := serve(t, f, func(c *Config) { way(c); c.DrainTimeout = 50 * time.Millisecond })
+	s := serve(t, f, func(c *Config) { c.DrainTimeout = 50 * time.Millisecond })
 	k := dial(t, s)
 	k.send(frame("SET", "a", "1"))
 	<-entered
@@ -290,7 +286,7 @@ func TestBacklogInPieces(t *testing.T) {
 		var o output
 		o.init(near, 1<<20, time.Second, func() {}, &account{of: &outputs{limit: 1 << 30}})
 		var want []byte
-		for i, size := range []int{1, firstPiece - 1, 1, firstPiece, 3 * writeChunk, 5, 5, writeChunk + 1, 7} {
+		for i, size := range []int{1, writeChunk - 1, 1, writeChunk, 3 * writeChunk, 5, 5, writeChunk + 1, 7} {
 			p := bytes.Repeat([]byte{byte('a' + i)}, size)
 			want = append(want, p...)
 			if _, err := o.Write(p); err != nil {

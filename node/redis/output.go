@@ -2,14 +2,11 @@ package redis
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"shardkv/internal/socket"
 )
 
 // errSlow is why a client that does not read was cut off.
@@ -19,7 +16,8 @@ var errSlow = errors.New("client does not read its replies")
 // system call. When the socket is full the rest goes to a
 // backlog of at most limit bytes, drained by a goroutine that lives only so
 // long: the connection reads and executes on meanwhile, since many clients
-// write a whole pipeline before they read its first reply.
+// write a whole pipeline before they read its first reply. On a connection
+// without a descriptor, such as a tls.Conn, every reply goes through the backlog.
 type output struct {
 	conn    net.Conn
 	raw     syscall.RawConn // nil where conn has no descriptor
@@ -82,24 +80,17 @@ func (o *output) Write(p []byte) (int, error) {
 	return size, nil
 }
 
-// direct says whether the next bytes may go straight to raw: none wait before them.
-func (o *output) direct() bool { return o.raw != nil && !o.busy.Load() }
-
 // keep adds to the backlog; o.mu is held.
 func (o *output) keep(p []byte) {
 	for len(p) > 0 {
-		n := len(o.backlog)
-		if n == 0 || len(o.backlog[n-1]) == cap(o.backlog[n-1]) {
-			size := writeChunk
-			if n == 0 { // often all there is
-				size = min(max(len(p), firstPiece), writeChunk)
-			}
-			o.backlog = append(o.backlog, make([]byte, 0, size))
-			n++
+		if n := len(o.backlog); n == 0 { // often the only piece, so it grows as needed
+			o.backlog = append(o.backlog, nil)
+		} else if len(o.backlog[n-1]) == writeChunk {
+			o.backlog = append(o.backlog, make([]byte, 0, writeChunk))
 		}
-		last := o.backlog[n-1]
-		room := min(len(p), cap(last)-len(last))
-		o.backlog[n-1], p = append(last, p[:room]...), p[room:]
+		last := &o.backlog[len(o.backlog)-1]
+		room := min(len(p), writeChunk-len(*last))
+		*last, p = append(*last, p[:room]...), p[room:]
 	}
 }
 
@@ -120,11 +111,10 @@ func (o *output) writeNow(p []byte) ([]byte, error) {
 	return p, err
 }
 
-// writeFD writes to a non-blocking descriptor until it is full; it never makes
-// the runtime wait.
+// writeFD writes what a non-blocking descriptor takes and never waits.
 func (o *output) writeFD(fd uintptr) bool {
-	n, err := socket.Write(fd, o.now)
-	if o.now = o.now[n:]; err != syscall.EAGAIN {
+	n, err := syscall.Write(int(fd), o.now)
+	if o.now = o.now[max(n, 0):]; err != syscall.EAGAIN && err != syscall.EINTR {
 		o.fail = err
 	}
 	return true
@@ -137,12 +127,9 @@ func (o *output) drain() {
 	for len(o.backlog) > 0 && o.err == nil {
 		part := o.backlog[0]
 		o.backlog[0], o.backlog = nil, o.backlog[1:]
-		o.mu.Unlock()
-		err := o.writePart(part)
-		o.mu.Lock()
+		o.writePart(part)
 		o.pending -= len(part)
 		o.account.release(int64(len(part)))
-		o.err = err
 		o.changed.Broadcast()
 	}
 	if o.err != nil {
@@ -153,34 +140,45 @@ func (o *output) drain() {
 	o.changed.Broadcast()
 }
 
-// writePart writes within the timeout, or ends the connection: but not while the
-// client still sends, since many read only after that.
-func (o *output) writePart(part []byte) error {
-	for {
+// writePart writes within the timeout or ends the connection. The timeout starts
+// again while the client still sends, since many read only after that. It is a
+// timer because a tls.Conn is unusable after a write deadline has passed.
+// The caller holds o.mu, which is released during the write.
+func (o *output) writePart(part []byte) {
+	kept, done := o.kept, false
+	var timer *time.Timer
+	timer = time.AfterFunc(o.timeout, func() {
 		o.mu.Lock()
-		kept := o.kept
-		o.mu.Unlock()
-		o.conn.SetWriteDeadline(time.Now().Add(o.timeout))
-		n, err := o.conn.Write(part)
-		if err == nil {
-			o.conn.SetWriteDeadline(time.Time{})
-			return nil
-		}
-		part = part[n:]
-		var late net.Error
-		if errors.As(err, &late) && late.Timeout() {
-			o.mu.Lock()
-			sends := o.kept > kept
-			o.mu.Unlock()
-			if sends {
-				continue
-			}
+		defer o.mu.Unlock()
+		switch {
+		case done:
+		case o.kept > kept:
+			kept = o.kept
+			timer.Reset(o.timeout)
+		default:
+			o.err = errSlow
 			o.slow()
-			err = fmt.Errorf("%w: %d bytes in %v", errSlow, len(part), o.timeout)
+			abort(o.conn)
 		}
-		o.conn.Close() // wakes the connection's goroutine
-		return err
+	})
+	o.mu.Unlock()
+	_, err := o.conn.Write(part)
+	o.mu.Lock()
+	done = true
+	timer.Stop()
+	if err != nil && o.err == nil {
+		o.err = err
+		abort(o.conn) // wakes the connection's goroutine
 	}
+}
+
+// abort closes a connection without waiting for its client. A tls.Conn writes
+// when it is closed, so the connection under it is closed instead.
+func abort(conn net.Conn) {
+	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		conn = wrapper.NetConn()
+	}
+	conn.Close()
 }
 
 // awaitRead waits until no more than so many bytes are left for the client, for a

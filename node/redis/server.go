@@ -37,7 +37,6 @@ type Server struct {
 	outputs   outputs
 	gathering chan struct{} // a token for each connection that has read ahead
 	ahead     turns
-	replier   *replier
 
 	mu    sync.Mutex
 	conns map[int64]*conn
@@ -72,7 +71,6 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 		gathering: make(chan struct{}, maxGathering),
 	}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
-	s.replier = newReplier(s)
 	s.running.Go(s.accept)
 	return s, nil
 }
@@ -94,11 +92,10 @@ func (s *Server) Close() error {
 		hurry := time.AfterFunc(s.config.DrainTimeout, func() { s.cancel(ErrClosed) })
 		force := time.AfterFunc(s.config.DrainTimeout+hurryTime, func() {
 			for _, c := range s.all() {
-				c.net.Close()
+				abort(c.net)
 			}
 		})
 		s.running.Wait()
-		s.replier.close()
 		hurry.Stop()
 		force.Stop()
 		s.cancel(ErrClosed)
@@ -144,7 +141,7 @@ func (s *Server) start(n net.Conn) {
 	s.mu.Unlock()
 	if full {
 		s.metrics.rejected.Inc()
-		n.SetWriteDeadline(time.Now().Add(acceptPause))
+		n.SetDeadline(time.Now().Add(acceptPause))
 		n.Write([]byte("-ERR max number of clients reached\r\n"))
 		n.Close()
 		return
