@@ -111,6 +111,9 @@ func (v *View) Read(r Reader, s shard.ID, c kv.Command) (Code, kv.Reply) {
 	return OK, reply
 }
 
+// ScanPosition returns the 48-bit position at which Walk finds a key.
+func ScanPosition(key []byte) uint64 { return hash48(key) }
+
 // Walk calls fn for the keys of a shard in the order of SCAN, beginning at a
 // 48-bit position, and returns the position to go on at; done says that there
 // is none. It looks at limit keys and at all further ones of the last one's

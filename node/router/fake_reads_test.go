@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -73,7 +74,6 @@ func (f *fake) ReadStale(gid shard.GID, reads []group.Read, within time.Duration
 	return f.answer(gid, reads), f.age, true
 }
 
-// Walk goes by key instead of hash: keys are "{tag}NNN", the position is NNN.
 func (f *fake) Walk(ctx context.Context, node string, gid shard.GID, w group.Walk) (group.Page, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -87,11 +87,19 @@ func (f *fake) Walk(ctx context.Context, node string, gid shard.GID, w group.Wal
 	for key := range f.rows[w.Shard] {
 		keys = append(keys, key)
 	}
-	slices.Sort(keys)
+	slices.SortFunc(keys, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
+	return page(keys, w), nil
+}
+
+func position(key string) uint64 { return machine.ScanPosition([]byte(key)) }
+
+// page answers a walk from the sorted keys of its shard.
+func page(keys []string, w group.Walk) group.Page {
+	first, _ := slices.BinarySearchFunc(keys, w.Position, func(key string, at uint64) int { return cmp.Compare(position(key), at) })
 	p := group.Page{Done: true}
-	for i, key := range keys[min(int(w.Position), len(keys)):] {
+	for i, key := range keys[first:] {
 		if i == w.Limit {
-			p.Done, p.Next = false, w.Position+uint64(i)
+			p.Done, p.Next = false, position(key)
 			break
 		}
 		p.Num++
@@ -99,5 +107,5 @@ func (f *fake) Walk(ctx context.Context, node string, gid shard.GID, w group.Wal
 			p.Keys = append(p.Keys, []byte(key))
 		}
 	}
-	return p, nil
+	return p
 }

@@ -11,6 +11,7 @@ import (
 
 	"shardkv/internal/procs"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/internal/workers"
 )
@@ -30,6 +31,8 @@ type Config struct {
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: DefaultMaxStaleness
 	Balance       Balance       // where reads are forwarded to
 	Metrics       Metrics
+
+	ClusterVersion func() version.Cluster // decides the form of SCAN cursors; nil: version.Latest
 }
 
 // Metrics are optional hooks, called inline: they must be quick.
@@ -76,6 +79,9 @@ func (c *Config) check() error {
 	}
 	if c.MaxPending == 0 {
 		c.MaxPending = DefaultMaxPending
+	}
+	if c.ClusterVersion == nil {
+		c.ClusterVersion = func() version.Cluster { return version.Latest }
 	}
 	if c.Metrics.Read == nil {
 		c.Metrics.Read = func(Way, int) {}

@@ -12,45 +12,47 @@ import (
 	"shardkv/internal/shard"
 )
 
-// A cursor of SCAN is a shard (14 bits) and a position in it (48 bits), which
-// is the same on every node and outlasts moves. 0 is the start and the end.
-const positionBits = 48
-
 var errCursor = errors.New("ERR invalid cursor")
 
 // Scan returns keys from cursor on, about count of them, and the cursor that
 // continues, 0 at the end. There may be none though it is not the end. The
 // text of an error is a whole error reply.
 func (r *Router) Scan(ctx context.Context, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
-	id, position := cursor>>positionBits, cursor&(1<<positionBits-1)
-	if id >= uint64(r.cfg.Shards) {
+	from := r.decodeCursor(cursor)
+	if from >= r.endOffset() {
 		return 0, nil, errCursor
 	}
-	deadline, bytes := time.Now().Add(r.cfg.Timeout), 0
-	for range scanPages {
-		limit := min(count-len(keys), scanPageKeys)
-		if limit <= 0 || bytes >= scanBytes {
+	at, deadline, bytes := from, time.Now().Add(r.cfg.Timeout), 0
+	for pages := 0; ; pages++ {
+		advanced := at.floor() > from
+		if advanced && (len(keys) >= count || bytes >= scanBytes || pages >= scanPages) {
 			break
 		}
-		p, err := r.walk(ctx, deadline, group.Walk{Shard: shard.ID(id), Position: position, Limit: limit})
-		if err != nil && len(keys) == 0 {
-			return 0, nil, err
-		}
+		limit := min(max(count-len(keys), 1), scanPageKeys)
+		p, err := r.walk(ctx, deadline, group.Walk{Shard: at.shard(), Position: at.position(), Limit: limit})
 		if err != nil {
+			if !advanced || len(keys) == 0 {
+				return 0, nil, err
+			}
 			break // what was found is worth more; the next step meets the fault again
 		}
 		for _, key := range p.Keys {
 			bytes += len(key)
 		}
 		keys = append(keys, p.Keys...)
-		if position = p.Next; p.Done {
-			id, position = id+1, 0
+		if p.Done {
+			at = offsetAt(at.shard()+1, 0)
+		} else {
+			at = offsetAt(at.shard(), p.Next)
 		}
-		if id == uint64(r.cfg.Shards) {
+		if at == r.endOffset() {
 			return 0, keys, nil
 		}
 	}
-	return id<<positionBits | position, keys, nil
+	for len(keys) > 0 && r.keyOffset(keys[len(keys)-1]) >= at.floor() {
+		keys = keys[:len(keys)-1] // the next step returns it
+	}
+	return r.encodeCursor(at.floor()), keys, nil
 }
 
 // DBSize counts the keys of all shards, each page of each shard at its own

@@ -38,7 +38,7 @@ func TestScanAndDBSize(t *testing.T) {
 				if cursor = next; cursor == 0 {
 					break
 				}
-				if cursor>>62 != 0 {
+				if cursor>>53 != 0 {
 					t.Fatalf("cursor %x", cursor)
 				}
 				if steps == 3 {
@@ -67,7 +67,7 @@ func TestScanFaults(t *testing.T) {
 		f.change(func() { f.leaders[2] = "" })
 		begin := time.Now()
 		next, keys, err := r.Scan(t.Context(), 0, 10) // shard 0 answers, shard 1 does not
-		if next != 1<<positionBits || len(keys) != 1 || err != nil {
+		if r.decodeCursor(next) != offsetAt(1, 0).floor() || len(keys) != 1 || err != nil {
 			t.Fatal(next, keys, err)
 		}
 		if _, _, err = r.Scan(t.Context(), next, 10); err == nil {

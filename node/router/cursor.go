@@ -1,0 +1,54 @@
+package router
+
+import (
+	"shardkv/group/machine"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+)
+
+// offset is a place in the order of SCAN: a shard (14 bits) and a position in
+// it (48 bits). It is the same on every node and outlasts moves.
+//
+// Some clients keep the cursor in a float64, so a step of SCAN ends only at a
+// multiple of cursorStep. At cluster version 1 the cursor is that offset, which
+// is how nodes of the first release read it. From version 2 on it is the odd
+// number 2*(offset/cursorStep)+1, which is below 2^40.
+type offset uint64
+
+const (
+	positionBits = 48
+	// Multiples of cursorStep have at most 48 significant bits and 15 significant
+	// digits: a float64 holds them exactly, and JavaScript prints them exactly.
+	cursorStep = 1024 * 10_000
+)
+
+func offsetAt(s shard.ID, position uint64) offset { return offset(s)<<positionBits | offset(position) }
+
+func (o offset) shard() shard.ID  { return shard.ID(o >> positionBits) }
+func (o offset) position() uint64 { return uint64(o) & (1<<positionBits - 1) }
+func (o offset) floor() offset    { return o - o%cursorStep }
+
+func (r *Router) keyOffset(key []byte) offset {
+	return offsetAt(shard.Of(key, r.cfg.Shards), machine.ScanPosition(key))
+}
+
+func (r *Router) endOffset() offset { return offset(r.cfg.Shards) << positionBits }
+
+// encodeCursor returns the cursor of a multiple of cursorStep.
+func (r *Router) encodeCursor(o offset) uint64 {
+	if r.cfg.ClusterVersion() < version.V2 {
+		return uint64(o)
+	}
+	return uint64(o/cursorStep*2 + 1)
+}
+
+// decodeCursor accepts both forms, so that a scan outlasts the upgrade. A node
+// that has not yet heard of version 2 takes the short form for an earlier offset:
+// it repeats keys and skips none.
+func (r *Router) decodeCursor(cursor uint64) offset {
+	o := offset(cursor)
+	if r.cfg.ClusterVersion() >= version.V2 && o%2 == 1 && o/2 <= r.endOffset()/cursorStep {
+		return o / 2 * cursorStep
+	}
+	return o
+}
