@@ -11,7 +11,7 @@ import (
 // Options says how a pipeline is executed.
 type Options struct {
 	Redirect bool // answer -MOVED for keys led elsewhere
-	ReadOnly bool // READONLY was sent: where this node has a replica, it answers reads within MaxStaleness
+	ReadOnly bool // READONLY was sent: where this node has a replica, it answers reads; see Config.MaxStaleness
 }
 
 // Conn executes the commands of one client connection, in the order that
@@ -245,7 +245,7 @@ func (c *Conn) submit(w *work) {
 		switch {
 		case s.write:
 			w.touch(touch{c.queue(s.shard).submit(s), writing})
-		case s.stale:
+		case s.readOnly && c.r.cfg.MaxStaleness > 0:
 			w.stale = append(w.stale, s)
 		default:
 			w.touch(c.r.routeRead(s))

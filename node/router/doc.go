@@ -24,7 +24,7 @@
 //   - Reads are linearizable, executed by the leader or by a replica that has
 //     come as far as the leader was after the read arrived. Only a connection
 //     that sent READONLY reads older states, of this node's replica, by
-//     MaxStaleness at most and never from before its own writes.
+//     MaxStaleness (0 by default) at most and never from before its own writes.
 //   - A replica that cannot answer leaves its reads to the leader, and is passed
 //     over for a while.
 //   - A shard on the move is looked for where refusals say that it is, and at all

@@ -10,7 +10,9 @@ const (
 	DefaultLanes = 16
 	// DefaultTimeout is how long a command is tried.
 	DefaultTimeout = 5 * time.Second
-	// DefaultMaxStaleness bounds what a connection that sent READONLY reads.
+	// DefaultMaxStaleness is what a Config.MaxStaleness of 0 used to stand for.
+	//
+	// Deprecated: reads are stale only if Config.MaxStaleness names a bound.
 	DefaultMaxStaleness = time.Second
 	// DefaultMaxPending bounds the bytes of all commands that wait for their outcome.
 	DefaultMaxPending = 64 << 20

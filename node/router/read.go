@@ -34,7 +34,7 @@ func (r *Router) routeRead(s *segment) touch {
 		return touch{}
 	}
 	t := touch{r.outbox(gid), reading}
-	if (r.cfg.FollowerReads || s.stale) && t.outbox.nearby() {
+	if (r.cfg.FollowerReads || s.readOnly) && t.outbox.nearby() {
 		t.kind = readingNear
 	}
 	t.outbox.line(t.kind).put(s)

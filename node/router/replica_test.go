@@ -75,13 +75,29 @@ func TestReadOnly(t *testing.T) {
 	})
 }
 
+func allowStale(c *Config) { c.MaxStaleness = time.Second }
+
+// Without a bound, READONLY reads go to this node's replica and are never stale.
+func TestReadOnlyIsLinearizableByDefault(t *testing.T) {
+	for _, redirect := range []bool{false, true} {
+		f, w := newFake(), &ways{}
+		f.hosts[2], f.age = true, time.Nanosecond
+		r := open(t, f, w.hook)
+		got := r.Conn().Do(t.Context(), commands(t, "GET "+key(1, "k")), Options{ReadOnly: true, Redirect: redirect})
+		if text(got[0]) != "nil" || w.reads != [Ways]int{AtFollower: 1} {
+			t.Errorf("redirect %v: %s, ways %v", redirect, text(got[0]), w.reads)
+		}
+		end(t, r)
+	}
+}
+
 // A replica that does not serve the shard answers nothing.
 func TestReadOnlyOfMovedShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.hosts[2], f.age = true, time.Millisecond
 		k := key(1, "k")
-		r := open(t, f, nil)
+		r := open(t, f, allowStale)
 		defer end(t, r)
 		expect(t, do(t, r.Conn(), "SET "+k+" v"), "OK")
 		f.change(func() { f.moving[1] = true })
@@ -98,7 +114,7 @@ func TestReadOnlyOfMovedShard(t *testing.T) {
 // With redirects, READONLY is what lets a replica answer.
 func TestReadOnlyInsteadOfMoved(t *testing.T) {
 	f := newFake()
-	r := open(t, f, nil)
+	r := open(t, f, allowStale)
 	defer end(t, r)
 	k := key(1, "k")
 	for _, hosted := range []bool{false, true} {
@@ -282,7 +298,7 @@ func TestReadOnlyPipeline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.hosts[2] = true
-		r := open(t, f, nil)
+		r := open(t, f, allowStale)
 		defer end(t, r)
 		var sets, gets, want []string
 		for i := range 3 * MaxBatchCommands {

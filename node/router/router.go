@@ -28,7 +28,7 @@ type Config struct {
 
 	MaxPending    int64         // bytes of all commands that wait for their outcome; 0: DefaultMaxPending
 	FollowerReads bool          // where this node has a replica, reads are executed on it, linearizable
-	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: DefaultMaxStaleness
+	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: its reads are linearizable
 	Balance       Balance       // where reads are forwarded to
 	Metrics       Metrics
 
@@ -73,9 +73,6 @@ func (c *Config) check() error {
 	}
 	if c.Lanes == 0 {
 		c.Lanes = DefaultLanes
-	}
-	if c.MaxStaleness == 0 {
-		c.MaxStaleness = DefaultMaxStaleness
 	}
 	if c.MaxPending == 0 {
 		c.MaxPending = DefaultMaxPending

@@ -84,7 +84,7 @@ func (w *work) link(o *op, id shard.ID, single, readOnly bool) {
 	w.segs = w.segs[:len(w.segs)+1] // within its capacity: others point into it
 	s := &w.segs[len(w.segs)-1]
 	s.call, s.shard, s.write = &w.call, id, write
-	s.stale = readOnly && !write && last == nil // behind a write it would not show it
+	s.readOnly = readOnly && !write && last == nil // behind a write it would not show it
 	s.add(o)
 	if last != nil {
 		last.next = s

@@ -18,7 +18,7 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// maxStale is client.max_staleness of these tests, which is its default.
+// maxStale is client.max_staleness of the tests that allow stale reads.
 const maxStale = time.Second
 
 // outlast lets the bound on staleness pass: that it is over is what these tests
@@ -96,7 +96,7 @@ func TestReadOnlyConnection(t *testing.T) {
 	t.Parallel()
 	specs := harness.Three(1)
 	for i := range specs {
-		specs[i].Extra = "[client]\ntimeout = \"2s\"\n"
+		specs[i].Extra = fmt.Sprintf("[client]\ntimeout = \"2s\"\nmax_staleness = %q\n", maxStale)
 	}
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	must(t, c.Start())
@@ -321,7 +321,8 @@ func readerCutOff(t *testing.T, c *harness.Cluster) {
 }
 
 // TestReadOnlyClusterClient: a cluster-aware client that reads from replicas
-// finds them, and they answer instead of sending it on.
+// finds them, and they answer instead of sending it on. By default they show
+// every acknowledged write.
 func TestReadOnlyClusterClient(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3, Redirect: true}, harness.Three(1, 2, 3)...)
@@ -337,18 +338,24 @@ func TestReadOnlyClusterClient(t *testing.T) {
 	for i := range keys {
 		must(t, rdb.Set(t.Context(), fmt.Sprint("key", i), i, 0).Err())
 	}
-	outlast(maxStale)
+	outlast(maxStale) // idle followers hear of the last commit late, and would leave reads to the leader
 	for i := range 20 * keys {
 		if v, err := rdb.Get(t.Context(), fmt.Sprint("key", i%keys)).Int(); err != nil || v != i%keys {
 			t.Fatalf("key%d: %d, %v", i%keys, v, err)
 		}
 	}
-	stale := int64(0)
+	local := int64(0)
 	for _, n := range c.Nodes {
-		stale += reads(t, n, "stale")
+		local += reads(t, n, "follower")
 	}
-	if stale < 20*keys*9/10 {
-		t.Errorf("%d of %d reads were answered by replicas", stale, 20*keys)
+	if local < 20*keys*9/10 {
+		t.Errorf("%d of %d reads were answered by replicas", local, 20*keys)
+	}
+	for i := range 200 {
+		must(t, rdb.Set(t.Context(), "fresh", i, 0).Err())
+		if v, err := rdb.Get(t.Context(), "fresh").Int(); err != nil || v != i {
+			t.Fatalf("wrote %d, read %d, %v", i, v, err)
+		}
 	}
 	follower, _ := followerOf(t, c, 1)
 	key := byGroup(t, follower, 3)[1]

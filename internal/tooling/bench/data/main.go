@@ -102,7 +102,11 @@ func (s scene) play(ctx context.Context, run func(context.Context, *scene) error
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(root)) }()
-	s.Cluster, err = harness.New(root, harness.Settings{Name: "data", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(s.groups...)...)
+	specs := harness.Three(s.groups...)
+	for i := range specs {
+		specs[i].Extra = "[client]\nmax_staleness = \"1s\"\n" // only the scene stale sends READONLY
+	}
+	s.Cluster, err = harness.New(root, harness.Settings{Name: "data", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	if err != nil {
 		return err
 	}
