@@ -117,15 +117,18 @@ func TestEntryByWeight(t *testing.T) {
 	}
 }
 
-// If this fails, a leader that is behind holds all that is sent to it, or never takes a
-// submission that is larger than its bound.
+// If this fails, a leader that is behind holds all that is sent to it, or refuses a large
+// submission where it would take a small one.
 func TestQueueIsBounded(t *testing.T) {
 	q := queue{most: 100}
 	for i, step := range []struct {
 		bytes int
 		want  error
 		take  bool
-	}{{bytes: 60}, {bytes: 41, want: consensus.ErrOverloaded}, {bytes: 40, take: true}, {bytes: 101}} {
+	}{
+		{bytes: 60}, {bytes: 40}, {bytes: 1, want: consensus.ErrOverloaded, take: true},
+		{bytes: 99}, {bytes: 101}, {bytes: 1, want: consensus.ErrOverloaded},
+	} {
 		if err := q.put(&submission{commands: 1, bytes: step.bytes}); !errors.Is(err, step.want) {
 			t.Errorf("step %d: %v, want %v", i, err, step.want)
 		}

@@ -110,13 +110,15 @@ type queue struct {
 	closed   bool
 }
 
+// put appends a submission unless the queue is full. Its size does not count, or
+// small submissions would take every gap before a large one fits.
 func (q *queue) put(s *submission) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case q.closed:
 		return ErrClosed
-	case q.bytes > 0 && int64(q.bytes+s.bytes) > cmp.Or(q.most, DefaultQueueBytes):
+	case int64(q.bytes) >= cmp.Or(q.most, DefaultQueueBytes):
 		return consensus.ErrOverloaded
 	}
 	was := q.due()

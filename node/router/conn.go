@@ -14,6 +14,12 @@ type Options struct {
 	ReadOnly bool // READONLY was sent: where this node has a replica, it answers reads; see Config.MaxStaleness
 }
 
+// mode says how the commands of a stretch are executed.
+type mode struct {
+	Options
+	parts bool // they are parts of an admitted command: neither redirected nor refused
+}
+
 // Conn executes the commands of one client connection, in the order that
 // doc.go gives them. It is used by one goroutine at a time.
 type Conn struct {
@@ -64,18 +70,18 @@ func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Repl
 		id, one := cmd.Shard(c.r.cfg.Shards)
 		c.shards = append(c.shards, id)
 		if large && cmd.IsWrite() { // which those pieces would show
-			c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
+			c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], mode{Options: opt})
 			from, large = i, false
 		}
 		if one {
 			large = large || cmd.Op == kv.OpMGet && len(cmd.Args)*kv.MaxValue > kv.MaxReply
 			continue
 		}
-		c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
+		c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], mode{Options: opt})
 		c.replies[i] = c.spread(cmd, opt)
 		from, large = i+1, false
 	}
-	c.stretch(cmds[from:], c.shards[from:], c.replies[from:], opt)
+	c.stretch(cmds[from:], c.shards[from:], c.replies[from:], mode{Options: opt})
 	return c.replies
 }
 
@@ -93,6 +99,9 @@ func (c *Conn) spread(cmd kv.Command, opt Options) kv.Reply {
 	if cmd.Op == kv.OpMSet {
 		return kv.ErrorReply(textCrossSlot)
 	}
+	if c.r.full() {
+		return kv.ErrorReply(textFull)
+	}
 	parts := cmd.Split(c.r.cfg.Shards)
 	cmds, shards, replies := make([]kv.Command, len(parts)), make([]shard.ID, len(parts)), make([]kv.Reply, len(parts))
 	for i, p := range parts {
@@ -107,7 +116,7 @@ func (c *Conn) spread(cmd kv.Command, opt Options) kv.Reply {
 		for keys := 0; to < len(cmds) && (to == from || keys+len(cmds[to].Args) <= most); to++ {
 			keys += len(cmds[to].Args)
 		}
-		c.stretch(cmds[from:to], shards[from:to], replies[from:to], Options{ReadOnly: opt.ReadOnly})
+		c.stretch(cmds[from:to], shards[from:to], replies[from:to], mode{opt, true})
 		for _, p := range replies[from:to] {
 			size += p.Size()
 			failed = failed || p.Kind == kv.Error
@@ -121,7 +130,7 @@ func (c *Conn) spread(cmd kv.Command, opt Options) kv.Reply {
 
 // stretch executes commands of one shard each: those of one shard in their
 // order, different shards beside each other.
-func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) {
+func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt mode) {
 	if len(cmds) == 0 {
 		return
 	}
@@ -129,13 +138,13 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 	c.end(w, len(w.segs) == 0 || c.await(w), replies)
 	for i, cmd := range cmds {
 		if cmd.Op == kv.OpMGet && kv.IsTooLarge(replies[i]) {
-			replies[i] = c.halve(cmd, shards[i], replies[i], Options{ReadOnly: opt.ReadOnly})
+			replies[i] = c.halve(cmd, shards[i], replies[i], opt.Options)
 		}
 	}
 }
 
 // begin makes the segments of a stretch.
-func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *work {
+func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt mode) *work {
 	w := newWork(len(cmds), &c.bell)
 	for i := range cmds {
 		o := &w.ops[i]
@@ -144,6 +153,7 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *work {
 			o.reply = refusal
 			continue
 		}
+		c.r.charge(o)
 		w.link(o, shards[i], len(cmds) == 1, opt.ReadOnly)
 	}
 	w.call.left = len(w.segs)
@@ -176,7 +186,7 @@ func (c *Conn) halve(cmd kv.Command, id shard.ID, refusal kv.Reply, opt Options)
 	size := 0
 	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
 		var reply [1]kv.Reply
-		c.stretch([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], opt)
+		c.stretch([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], mode{opt, true})
 		size += reply[0].Size()
 		switch {
 		case reply[0].Kind == kv.Error:
@@ -189,8 +199,11 @@ func (c *Conn) halve(cmd kv.Command, id shard.ID, refusal kv.Reply, opt Options)
 	return whole
 }
 
-// refuse answers what is not even tried, and counts in what is.
-func (c *Conn) refuse(o *op, id shard.ID, opt Options) (kv.Reply, bool) {
+// refuse answers what is not even tried.
+func (c *Conn) refuse(o *op, id shard.ID, opt mode) (kv.Reply, bool) {
+	if opt.parts {
+		return kv.Reply{}, false
+	}
 	r := c.r
 	if opt.Redirect {
 		gid := r.owner(id)
@@ -200,7 +213,7 @@ func (c *Conn) refuse(o *op, id shard.ID, opt Options) (kv.Reply, bool) {
 			return movedReply(o.cmd.Args[0], client), true
 		}
 	}
-	if !r.admit(o) {
+	if r.full() {
 		return kv.ErrorReply(textFull), true
 	}
 	return kv.Reply{}, false

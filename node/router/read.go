@@ -74,10 +74,10 @@ func (o *outbox) sendReads(k kind, loop bool) bool {
 		if m.segs = line.take(m.segs[:0], MaxBatchCommands); len(m.segs) == 0 {
 			return false
 		}
-		line.putBack(m.fill())
-	}
-	if len(m.reads) == MaxBatchCommands {
-		o.kick(k) // what had no room does not wait for the answer
+		if rest := m.fill(); len(rest) > 0 || len(m.reads) == MaxBatchCommands {
+			line.putBack(rest)
+			o.kick(k) // what had no room does not wait for the answer
+		}
 	}
 	if k == readingNear {
 		o.readNear(m, loop)
@@ -87,29 +87,39 @@ func (o *outbox) sendReads(k kind, loop bool) bool {
 	return true
 }
 
-// fill takes as many reads as a message may carry from its segments, and returns
-// those that are left out.
+// fill takes reads from the message's segments, in order, up to the first that does
+// not fit: no small read overtakes a large one. It returns the segments of which it
+// has taken nothing.
 func (m *readMessage) fill() (rest []*segment) {
 	m.from = m.from[:0]
 	for i, s := range m.segs {
-		m.from = append(m.from, len(m.reads))
-		s.call.mu.Lock()
-		for _, p := range s.ops[s.at:] {
-			size := p.cmd.Size()
-			if len(m.reads) > 0 && (len(m.reads) == MaxBatchCommands || m.bytes+size > MaxBatchBytes) {
-				break
-			}
-			m.reads = append(m.reads, group.Read{Shard: s.shard, Command: p.cmd})
-			m.bytes += size
+		from := len(m.reads)
+		m.from = append(m.from, from)
+		if m.add(s) {
+			continue
 		}
-		s.call.mu.Unlock()
-		if len(m.reads) == MaxBatchCommands {
-			rest = m.segs[i+1:]
-			m.segs = m.segs[:i+1]
-			return rest
+		if len(m.reads) > from {
+			i++
 		}
+		m.segs, rest = m.segs[:i], m.segs[i:]
+		break
 	}
-	return nil
+	return rest
+}
+
+// add takes the unanswered reads of a segment; false if not all of them fit.
+func (m *readMessage) add(s *segment) bool {
+	s.call.mu.Lock()
+	defer s.call.mu.Unlock()
+	for _, p := range s.ops[s.at:] {
+		size := p.cmd.Size()
+		if len(m.reads) > 0 && (len(m.reads) == MaxBatchCommands || m.bytes+size > MaxBatchBytes) {
+			return false
+		}
+		m.reads = append(m.reads, group.Read{Shard: s.shard, Command: p.cmd})
+		m.bytes += size
+	}
+	return true
 }
 
 // part returns the replies to the reads of a segment, if there are that many.

@@ -26,7 +26,7 @@ type Config struct {
 	Table   Table
 	Sender  Sender
 
-	MaxPending    int64         // bytes of all commands that wait for their outcome; 0: DefaultMaxPending
+	MaxPending    int64         // bytes of waiting commands at which further ones are refused; 0: DefaultMaxPending
 	FollowerReads bool          // where this node has a replica, reads are executed on it, linearizable
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: its reads are linearizable
 	Balance       Balance       // where reads are forwarded to
@@ -167,14 +167,14 @@ func (r *Router) outbox(gid shard.GID) *outbox {
 	return o.(*outbox)
 }
 
-// admit counts a command in; false if too much waits already.
-func (r *Router) admit(o *op) bool {
+// full says whether new commands are refused. That must not depend on their size,
+// or small commands would take every gap before a large one fits.
+func (r *Router) full() bool { return r.pending.Load() >= r.cfg.MaxPending }
+
+// charge counts an admitted command in.
+func (r *Router) charge(o *op) {
 	o.size = int64(o.cmd.Size() + commandOverhead)
-	if r.pending.Add(o.size) > r.cfg.MaxPending {
-		r.release(o)
-		return false
-	}
-	return true
+	r.pending.Add(o.size)
 }
 
 // release counts a command out, once.

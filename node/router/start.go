@@ -17,7 +17,7 @@ func (c *Conn) Start(ctx context.Context, cmd kv.Command, opt Options, ready fun
 		return false
 	}
 	c.setAlarms(ctx)
-	w := c.begin([]kv.Command{cmd}, []shard.ID{id}, opt)
+	w := c.begin([]kv.Command{cmd}, []shard.ID{id}, mode{Options: opt})
 	if !c.timeIsUp() {
 		c.submit(w)
 		w.kick()
