@@ -114,9 +114,6 @@ func useGoRedisAdmin(t *testing.T, ctx context.Context, c *goredis.Client) {
 	if n, err := c.ClusterKeySlot(ctx, "foo").Result(); n != 12182 || err != nil {
 		t.Errorf("CLUSTER KEYSLOT: %d, %v", n, err)
 	}
-	if _, err := c.TxPipelined(ctx, func(p goredis.Pipeliner) error { p.Get(ctx, "a"); return nil }); err == nil || !strings.HasPrefix(err.Error(), "ERR unknown command 'multi'") {
-		t.Errorf("MULTI: %v", err)
-	}
 }
 
 // rueidis pipelines by itself, reads while it writes, and checks the types of

@@ -31,6 +31,7 @@ type conn struct {
 	most     int          // of that, which may go to the Backend together
 	authed   bool
 	readOnly bool
+	inMulti  bool  // see multi.go
 	large    int64 // bytes of the last replies, if they were large
 	quit     bool  // close after the replies so far
 
@@ -167,7 +168,7 @@ func (c *conn) execute() {
 			continue
 		}
 		cmd := lookup(q.Args[0])
-		if cmd == nil || cmd.run != nil || !c.authed {
+		if cmd == nil || cmd.run != nil || !c.authed || c.inMulti {
 			if c.flushPending() {
 				c.local(cmd, q.Args)
 			}

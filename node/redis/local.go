@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,6 +40,9 @@ func (c *conn) local(cmd *command, args [][]byte) {
 	case cmd == nil:
 		_, err := kv.Parse(args) // knows the words
 		c.refuse(err.Error())
+		return
+	case c.inMulti && !slices.Contains([]string{"exec", "discard", "reset", "quit"}, cmd.name):
+		c.refuse(textInMulti)
 		return
 	}
 	start := time.Now()
@@ -145,7 +149,7 @@ func (c *conn) setReadWrite([][]byte) {
 }
 
 func (c *conn) reset([][]byte) {
-	c.readOnly = false
+	c.readOnly, c.inMulti = false, false
 	c.setProtocol(2)
 	c.setAuthed(c.server.config.Password == "")
 	c.relabel(func(l *label) { l.name = "" })

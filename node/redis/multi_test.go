@@ -1,0 +1,58 @@
+package redis
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	goredis "github.com/redis/go-redis/v9"
+)
+
+func TestNothingInMultiIsExecuted(t *testing.T) {
+	for end, reply := range map[string]string{"EXEC": "-EXECABORT ", "DISCARD": "OK", "RESET": "RESET", "QUIT": "OK"} {
+		steps := [][2]string{
+			{"INCR balance", ":1"}, {"WATCH balance", "-ERR "}, {"multi", "OK"},
+			{"INCR balance", "-" + textInMulti}, {"CLIENT SETNAME x", "-" + textInMulti}, {"MULTI", "-ERR "},
+			{"NOSUCH", "-ERR unknown"}, {"DISCARD x", "-ERR wrong number"}, {"DEL balance", "-" + textInMulti},
+			{end, reply},
+		}
+		if end != "QUIT" {
+			steps = append(steps, [][2]string{{"GET balance", "1"}, {"CLIENT GETNAME", "_"}, {"EXEC", "-ERR EXEC without MULTI"}}...)
+		}
+		for _, depth := range []int{1, 4, len(steps)} {
+			s := serve(t, newFake(), nil)
+			k := dial(t, s)
+			for pipeline := range slices.Chunk(steps, depth) {
+				lines := ""
+				for _, step := range pipeline {
+					lines += step[0] + "\r\n"
+				}
+				k.send(lines)
+				for _, step := range pipeline {
+					if got := k.next(); !strings.HasPrefix(got, step[1]) {
+						t.Errorf("%s, pipelines of %d: %s got %q, want %q", end, depth, step[0], got, step[1])
+					}
+				}
+			}
+			if got := dial(t, s).ask("GET", "balance"); got != "1" {
+				t.Errorf("%s, pipelines of %d: the balance is %s", end, depth, got)
+			}
+		}
+	}
+}
+
+func TestPoolSurvivesATransaction(t *testing.T) {
+	ctx := t.Context()
+	c := goredis.NewClient(&goredis.Options{Addr: serve(t, newFake(), nil).Addr().String(), PoolSize: 1})
+	defer c.Close()
+	incr := func(p goredis.Pipeliner) error { return p.Incr(ctx, "n").Err() }
+	if _, err := c.TxPipelined(ctx, incr); err == nil || !strings.Contains(err.Error(), noTransactions) {
+		t.Errorf("transaction: %v", err)
+	}
+	if c.Watch(ctx, func(tx *goredis.Tx) error { _, err := tx.TxPipelined(ctx, incr); return err }, "n") == nil {
+		t.Error("WATCH succeeded")
+	}
+	if n, err := c.Incr(ctx, "n").Result(); n != 1 || err != nil {
+		t.Errorf("afterwards: %d, %v", n, err)
+	}
+}
