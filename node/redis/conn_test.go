@@ -149,3 +149,24 @@ func TestRepliesToClientsThatAreGone(t *testing.T) {
 		return strings.Contains(all[1].ask("INFO", "clients"), fmt.Sprintf("connected_clients:%d\r", clients/2))
 	})
 }
+
+func TestLowerLimitEndsTheNewest(t *testing.T) {
+	f := newFake()
+	entered, leave := holdFirst(f)
+	s := serve(t, f, nil)
+	oldest, newest := dial(t, s), dial(t, s)
+	newest.send(frame("INCR", "a"))
+	<-entered
+	s.SetMaxConns(1)
+	close(leave)
+	if got := newest.next(); got != ":1" {
+		t.Errorf("the reply in flight is %q", got)
+	}
+	newest.closed()
+	if got := dial(t, s).next(); got != "-ERR max number of clients reached" {
+		t.Errorf("another client got %q", got)
+	}
+	if got := oldest.ask("CONFIG", "GET", "maxclients"); got != "[maxclients 1]" {
+		t.Error(got)
+	}
+}

@@ -29,6 +29,7 @@ type Server struct {
 	ctx    context.Context // ends when connections are closed by force
 	cancel context.CancelCauseFunc
 
+	maxConns atomic.Int64
 	nextID   atomic.Int64
 	commands atomic.Int64
 	closing  atomic.Bool
@@ -71,12 +72,34 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 		gathering: make(chan struct{}, maxGathering),
 	}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	s.SetMaxConns(config.MaxConns)
 	s.running.Go(s.accept)
 	return s, nil
 }
 
 // Addr returns the address that is listened on.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
+
+// Conns returns the number of open connections.
+func (s *Server) Conns() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.conns)
+}
+
+// SetMaxConns changes the limit on connections. The newest ones beyond it end
+// once the commands that they are executing have been answered.
+func (s *Server) SetMaxConns(n int) {
+	s.maxConns.Store(int64(n))
+	if s.Conns() <= n {
+		return
+	}
+	for i, c := range s.all() {
+		if i >= n {
+			c.interrupt()
+		}
+	}
+}
 
 // Close stops accepting, lets every connection deliver the replies of the
 // commands it is executing, and closes them. After DrainTimeout the Backend is
@@ -132,7 +155,7 @@ func (s *Server) accept() {
 func (s *Server) start(n net.Conn) {
 	s.metrics.accepted.Inc()
 	s.mu.Lock()
-	full := len(s.conns) >= s.config.MaxConns
+	full := len(s.conns) >= int(s.maxConns.Load())
 	var c *conn
 	if !full {
 		c = newConn(s, n, s.nextID.Add(1))
