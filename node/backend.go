@@ -82,8 +82,14 @@ func ranges(t *peers.Table) (list []redis.SlotRange) {
 
 // info is what INFO says of the node.
 func (n *Node) info() redis.Info {
-	t := n.peers.Table()
-	keys := int64(0)
+	return redis.Info{Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table())}
+}
+
+// countKeys adds up the leaders' estimates; -1 if a group that owns shards has no leader.
+func countKeys(t *peers.Table) (keys int64) {
+	if slices.ContainsFunc(t.Config.Owners, func(gid shard.GID) bool { return gid != 0 && t.Leaders[gid] == "" }) {
+		return -1
+	}
 	for gid, node := range t.Leaders {
 		for _, h := range t.Holders[gid] {
 			if h.Node == node {
@@ -91,5 +97,5 @@ func (n *Node) info() redis.Info {
 			}
 		}
 	}
-	return redis.Info{Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: keys}
+	return keys
 }

@@ -194,6 +194,9 @@ func (c *conn) clusterInfo([][]byte) {
 		ok += int(r.Last) - int(r.First) + 1
 		leaders[r.GID] = true
 	}
+	if unserved := c.server.config.UnservedSlots; unserved != nil {
+		ok = max(0, min(ok, assigned-unserved())) // an owner with a leader may still wait for its data
+	}
 	state := "ok"
 	if ok < shard.Slots {
 		state = "fail"

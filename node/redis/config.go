@@ -63,6 +63,9 @@ type Config struct {
 	Info func() Info
 	// ClusterVersion returns the cluster's version as this node knows it. Optional: nil means 1.
 	ClusterVersion func() version.Cluster
+	// UnservedSlots asks the cluster how many assigned slots no group can serve. It may
+	// block for a second or two. Optional.
+	UnservedSlots func() int
 	// Now is the wall clock, for TIME. Optional.
 	Now func() time.Time
 	// Registerer takes the metrics. Optional.
@@ -81,7 +84,7 @@ type Info struct {
 	Version  string    // of shardkv
 	Node     string    // name of this node
 	Cluster  string    // name of the cluster
-	Keys     int64     // estimate over the whole cluster
+	Keys     int64     // estimate over the whole cluster; negative = unknown
 	Sections []Section // more sections, in order
 }
 

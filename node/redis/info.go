@@ -37,14 +37,12 @@ func (c *conn) info(args [][]byte) {
 	c.writer.Verbatim(b.String())
 }
 
-// sections are INFO's: those of Redis that clients and dashboards read, with
-// what is true here, then the node's own.
+// sections are INFO's: those of Redis that clients and dashboards read, then the
+// node's own. A field is measured, holds by design (nothing blocks, is evicted or
+// is written without a log; every node takes writes), or is left out.
 func (s *Server) sections() []Section {
 	in := s.config.Info()
 	up := int64(time.Since(s.started).Seconds())
-	s.mu.Lock()
-	open := len(s.conns)
-	s.mu.Unlock()
 	enabled := "0"
 	if s.config.Redirect {
 		enabled = "1"
@@ -59,19 +57,23 @@ func (s *Server) sections() []Section {
 			{"node", in.Node}, {"cluster", in.Cluster},
 		}},
 		{"Clients", []Field{
-			{"connected_clients", strconv.Itoa(open)}, {"maxclients", strconv.Itoa(s.config.MaxConns)}, {"blocked_clients", "0"},
+			{"connected_clients", strconv.Itoa(s.Conns())}, {"maxclients", number(s.maxConns.Load())}, {"blocked_clients", "0"},
 		}},
 		{"Memory", memory()},
-		{"Persistence", []Field{{"loading", "0"}, {"async_loading", "0"}, {"aof_enabled", "1"}, {"aof_last_write_status", "ok"}}},
+		{"Persistence", []Field{{"loading", "0"}, {"async_loading", "0"}, {"aof_enabled", "1"}}},
 		{"Stats", []Field{
 			{"total_connections_received", number(s.nextID.Load())}, {"total_commands_processed", number(s.commands.Load())},
 			{"evicted_keys", "0"},
 		}},
-		{"Replication", []Field{{"role", "master"}, {"connected_slaves", "0"}}},
+		{"Replication", []Field{{"role", "master"}}},
 		{"Cluster", []Field{{"cluster_enabled", enabled}}},
 	}
 	sections = append(sections, in.Sections...)
-	return append(sections, Section{"Keyspace", []Field{{"db0", fmt.Sprintf("keys=%d,expires=0,avg_ttl=0", in.Keys)}}})
+	keyspace := Section{Name: "Keyspace"}
+	if in.Keys >= 0 {
+		keyspace.Fields = []Field{{"db0", "keys=" + number(in.Keys)}}
+	}
+	return append(sections, keyspace)
 }
 
 func number(n int64) string { return strconv.FormatInt(n, 10) }
@@ -81,15 +83,17 @@ func (s *Server) port() string {
 	return port
 }
 
-// memory reads the runtime's own figures, which stops nothing.
+// memory reports the Go heap and, where the kernel tells it, the resident set.
 func memory() []Field {
-	samples := []runtimemetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"}}
-	runtimemetrics.Read(samples)
-	used, total := samples[0].Value.Uint64(), samples[1].Value.Uint64()
-	return []Field{
-		{"used_memory", strconv.FormatUint(used, 10)}, {"used_memory_rss", strconv.FormatUint(total, 10)},
-		{"maxmemory", "0"}, {"maxmemory_policy", "noeviction"},
+	heap := []runtimemetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	runtimemetrics.Read(heap)
+	fields := []Field{{"used_memory", strconv.FormatUint(heap[0].Value.Uint64(), 10)}}
+	statm, _ := os.ReadFile("/proc/self/statm") // Linux only
+	var size, resident int64                    // pages
+	if _, err := fmt.Sscan(string(statm), &size, &resident); err == nil {
+		fields = append(fields, Field{"used_memory_rss", number(resident * int64(os.Getpagesize()))})
 	}
+	return append(fields, Field{"maxmemory", "0"}, Field{"maxmemory_policy", "noeviction"})
 }
 
 // settings are what CONFIG GET knows: what clients and benchmarks ask for.
@@ -100,7 +104,7 @@ func (s *Server) settings() []Field {
 	}
 	return []Field{
 		{"appendfsync", "always"}, {"appendonly", "yes"}, {"cluster-enabled", enabled}, {"databases", "1"},
-		{"maxclients", strconv.Itoa(s.config.MaxConns)}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
+		{"maxclients", number(s.maxConns.Load())}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
 		{"notify-keyspace-events", ""}, {"port", s.port()}, {"proto-max-bulk-len", strconv.Itoa(resp.MaxCommand)},
 		{"save", ""}, {"tcp-keepalive", strconv.Itoa(int(keepAliveIdle.Seconds()))}, {"timeout", "0"},
 	}

@@ -88,3 +88,10 @@ func TestScenariosNameEveryCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestInfoLeavesOutAnUnknownKeyCount(t *testing.T) {
+	s := serve(t, newFake(), func(c *Config) { c.Info = func() Info { return Info{Keys: -1} } })
+	if got := dial(t, s).ask("INFO", "keyspace"); got != "# Keyspace\r\n" {
+		t.Error(got)
+	}
+}
