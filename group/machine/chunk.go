@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
@@ -80,18 +80,32 @@ func (c Chunk) Size() int {
 // ReadChunk reads what Append wrote; rows alias the input. Rows and records
 // that no donor stores are a fault, so that what passes can be applied.
 func ReadChunk(r *wire.Reader) Chunk {
-	r.Version(chunkVersion, "chunk")
-	c := Chunk{Shard: shard.ReadID(r), From: migrate.ReadCursor(r), Next: migrate.ReadCursor(r), Last: r.Bool(), Clock: r.Varint()}
+	c, _ := readChunk(r)
+	return c
+}
+
+// readChunk also returns the fault of r if it is an unknown format, as opposed to
+// broken framing.
+func readChunk(r *wire.Reader) (c Chunk, unknown error) {
+	if v := r.Byte(); r.Err() == nil && v != chunkVersion {
+		r.Fail("chunk has format version %d, this program knows %d", v, chunkVersion)
+		return c, r.Err()
+	}
+	c = Chunk{Shard: shard.ReadID(r), From: migrate.ReadCursor(r), Next: migrate.ReadCursor(r), Last: r.Bool(), Clock: r.Varint()}
 	for range r.Count(2) {
-		row := Row{r.Bytes(), r.Bytes()}
-		if r.Err() == nil {
-			row.check(r)
-		}
-		c.Rows = append(c.Rows, row)
+		c.addRow(r.Bytes(), r.Bytes())
 	}
 	for range r.Count(laneLen + 1) {
 		if lane := r.Take(laneLen); lane != nil {
-			c.Lanes = append(c.Lanes, LaneRecord{laneOf(lane), r.Bytes()})
+			c.addLane(lane, r.Bytes())
+		}
+	}
+	if r.Err() != nil {
+		return c, nil
+	}
+	for _, row := range c.Rows {
+		if err := checkData(row.Place, row.Value); err != nil {
+			r.Fail("key in a chunk of shard %d: %v", c.Shard, err)
 		}
 	}
 	for _, l := range c.Lanes {
@@ -99,7 +113,13 @@ func ReadChunk(r *wire.Reader) Chunk {
 			r.Fail("record of lane %v: %v", l.Lane, err)
 		}
 	}
-	return c
+	return c, r.Err()
+}
+
+func (c *Chunk) addRow(place, value []byte) { c.Rows = append(c.Rows, Row{place, value}) }
+
+func (c *Chunk) addLane(place, value []byte) {
+	c.Lanes = append(c.Lanes, LaneRecord{laneOf(place), value})
 }
 
 // AppendChunks appends the encoding of a list of chunks.
@@ -116,26 +136,33 @@ func AppendChunks(b []byte, chunks []Chunk) []byte {
 }
 
 // ReadChunks reads what AppendChunks wrote: no more chunks than there are shards.
-func ReadChunks(r *wire.Reader) (chunks []Chunk) {
-	n := r.Count(minChunk)
-	if n > shard.MaxShards {
-		r.Fail("%d chunks", n)
-		return nil
-	}
-	for range n {
-		if r.Err() == nil {
-			chunks = append(chunks, ReadChunk(r))
-		}
-	}
+func ReadChunks(r *wire.Reader) []Chunk {
+	chunks, _ := readChunks(r)
 	return chunks
 }
 
-func (row Row) check(r *wire.Reader) {
-	if len(row.Place) <= hashLen || len(row.Place) > hashLen+kv.MaxKey {
-		r.Fail("place of %d bytes", len(row.Place))
-	} else if _, err := kv.ReadValue(row.Value); err != nil {
-		r.Fail("value of key %q: %v", row.Place[hashLen:], err)
+// DecodeChunks is ReadChunks for a whole message. A chunk or row of an unknown
+// format is a version.ErrUnknown; a truncated message is not.
+func DecodeChunks(raw []byte) ([]Chunk, error) {
+	r := wire.NewReader(raw)
+	chunks, unknown := readChunks(r)
+	if unknown != nil {
+		return nil, version.Unknown("%v", unknown)
 	}
+	return chunks, r.Close()
+}
+
+func readChunks(r *wire.Reader) (chunks []Chunk, unknown error) {
+	n := r.Count(minChunk)
+	if n > shard.MaxShards {
+		r.Fail("%d chunks", n)
+	}
+	for len(chunks) < n && r.Err() == nil {
+		var c Chunk
+		c, unknown = readChunk(r)
+		chunks = append(chunks, c)
+	}
+	return chunks, unknown
 }
 
 // RefusedError says why a donor does not hand out a shard.
@@ -196,45 +223,42 @@ func (v *View) pieces(r Reader, list []migrate.Place, maxBytes int, answers func
 // piece returns what continues a shard, of about maxBytes.
 func (v *View) piece(r Reader, at migrate.Place, maxBytes int) Chunk {
 	c := Chunk{Shard: at.Shard, From: at.Cursor, Next: at.Cursor, Clock: v.clock}
-	if at.Cursor.Phase == migrate.Data {
+	size := 0
+	for _, kind := range contentKinds(v.version) {
+		if kind.phase < c.Next.Phase {
+			continue
+		}
+		if kind.phase > c.Next.Phase {
+			c.Next = migrate.Cursor{Num: c.Next.Num, Phase: kind.phase}
+		}
 		var done bool
-		if maxBytes, done = v.fill(r, dataRow, &c, maxBytes); !done {
+		if size, done = v.fill(r, kind, &c, size, maxBytes); !done {
 			return c
 		}
-		c.Next = migrate.Cursor{Num: at.Cursor.Num, Phase: migrate.Lanes}
 	}
-	_, c.Last = v.fill(r, laneRow, &c, maxBytes)
+	c.Last = true
 	return c
 }
 
-// fill adds rows, or else records of the dedup table, until left bytes are used up: one
-// is enough to make progress. done says that none of that kind is left.
-func (v *View) fill(r Reader, kind byte, c *Chunk, left int) (rest int, done bool) {
-	done = true
-	v.after(r, kind, c.Shard, c.Next.After, func(place, value []byte) bool {
-		n := len(place) + len(value)
-		if done = n <= left || len(c.Rows)+len(c.Lanes) == 0; !done {
-			return false
-		}
-		left -= n
-		if kind == dataRow {
-			c.Rows = append(c.Rows, Row{slices.Clone(place), slices.Clone(value)})
-		} else {
-			c.Lanes = append(c.Lanes, LaneRecord{laneOf(place), slices.Clone(value)})
-		}
-		c.Next.After = string(place)
-		return true
-	})
-	return left, done
-}
-
-// after walks what stands behind the prefix of a shard's rows of one kind,
-// beginning after a place.
-func (v *View) after(r Reader, kind byte, s shard.ID, place string, fn func(place, value []byte) bool) {
-	prefix := prefixOf(kind, s, v.shards[s].birth)
-	from := append(slices.Clone(prefix), place...)
-	if place != "" {
+// fill adds the next rows of one kind to a chunk that holds size bytes, up to
+// maxBytes, and returns its new size. An empty chunk takes a row of any size.
+// done says that no row of the kind is left.
+func (v *View) fill(r Reader, kind rowKind, c *Chunk, size, maxBytes int) (_ int, done bool) {
+	prefix := prefixOf(kind.tag, c.Shard, v.shards[c.Shard].birth)
+	from := append(slices.Clone(prefix), c.Next.After...)
+	if c.Next.After != "" {
 		from = append(from, 0) // the least row above it
 	}
-	r.Scan(prefix, from, func(row, value []byte) bool { return fn(row[prefixLen:], value) })
+	done = true
+	r.Scan(prefix, from, func(row, value []byte) bool {
+		place := row[prefixLen:]
+		n := len(place) + len(value)
+		if done = (size == 0 || size+n <= maxBytes) && known(r, row, kind.check(place, value)); done {
+			size += n
+			kind.pack(c, slices.Clone(place), slices.Clone(value))
+			c.Next.After = string(place)
+		}
+		return done
+	})
+	return size, done
 }

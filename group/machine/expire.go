@@ -40,6 +40,12 @@ func hintTime(at, now int64) int64 {
 
 // hint notes that a key may expire. place is the rest of its data row.
 func (m *Machine) hint(tx Tx, s shard.ID, place []byte, at int64) {
+	// Each time a hint is placed anew, at most an eighth of the life is left.
+	m.hinted += int64(1 + (bits.Len64(uint64(max(0, at-m.clock)/exactHint))+2)/3)
+	m.putHint(tx, s, place, at)
+}
+
+func (m *Machine) putHint(tx Tx, s shard.ID, place []byte, at int64) {
 	when := hintTime(at, m.clock)
 	row := m.slab.take(prefixLen + timeLen + len(place))
 	row = appendTime(appendPrefix(row, hintRow, s, m.state.Shards[s].Birth), when)
@@ -116,28 +122,32 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int) (gone, used int) {
 	var hints [][]byte
 	from := appendTime(slices.Clone(prefix), m.due[s]) // behind all that were deleted before
 	m.due[s] = 0
-	tx.Scan(prefix, from, func(row, _ []byte) bool {
+	tx.Scan(prefix, from, func(row, value []byte) bool {
+		if !known(tx, row, checkHint(row[prefixLen:], value)) {
+			return false
+		}
 		if at := timeOf(row[prefixLen:]); at > m.clock || len(hints) == limit {
 			m.due[s] = at
 			return false
 		}
-		hints = append(hints, slices.Clone(row))
+		hints = append(hints, append(m.slab.take(len(row)), row...))
 		return true
 	})
 	for _, row := range hints {
 		tx.Delete(row)
 		place := row[prefixLen+timeLen:]
-		data := append(appendPrefix(make([]byte, 0, prefixLen+len(place)), dataRow, s, birth), place...)
+		data := append(appendPrefix(m.slab.take(prefixLen+len(place)), dataRow, s, birth), place...)
 		value, ok := tx.Get(data)
 		if !ok {
 			continue
 		}
-		switch val := mustValue(data, value); {
+		switch val, ok := readValue(tx, data, value); {
+		case !ok:
 		case kv.Expired(val, m.clock) || m.mutant == migrate.HintTrusted:
 			tx.Delete(data)
 			gone++
 		case val.ExpireAt != 0:
-			m.hint(tx, s, place, val.ExpireAt)
+			m.putHint(tx, s, place, val.ExpireAt)
 		}
 	}
 	return gone, len(hints)

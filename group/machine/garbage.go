@@ -13,8 +13,8 @@ import (
 // left alone.
 func Garbage(r Seeker, v *View) [][]byte {
 	var dead [][]byte
-	for _, kind := range []byte{dataRow, laneRow, hintRow} {
-		births(r, kind, func(s shard.ID, birth uint64, first []byte) {
+	for _, kind := range rowKinds {
+		births(r, kind.tag, func(s shard.ID, birth uint64, first []byte) {
 			if birth <= v.config.Num && !v.holds(s, birth) {
 				dead = append(dead, slices.Clone(first[:prefixLen]))
 			}

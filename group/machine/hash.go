@@ -6,7 +6,6 @@ import (
 	"hash"
 	"slices"
 
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )
@@ -48,13 +47,16 @@ type Hasher struct {
 	part        Part
 	sums        []Sum       // by shard, from first on
 	hashes      []hash.Hash // likewise; nil for what is absent
-	kind        byte        // of the rows that come next; 0 = none
-	from        []byte      // the least of them
+	kinds       []rowKind   // left to read, the current one first
+	from        []byte      // the next row
 }
 
 // NewHasher begins the sums of the same part of the shards first to last.
 func NewHasher(v *View, first, last shard.ID, p Part) *Hasher {
-	h := &Hasher{view: v, first: first, last: last, part: p}
+	h := &Hasher{view: v, first: first, last: last, part: p, kinds: contentKinds(v.version)}
+	if p.Num != 0 {
+		h.kinds = slices.DeleteFunc(h.kinds, func(k rowKind) bool { return !k.keyed })
+	}
 	for id := int(first); id <= int(last) && id < len(v.shards); id++ {
 		held, sum := v.shards[id], hash.Hash(nil)
 		if held.status != migrate.Absent {
@@ -64,30 +66,38 @@ func NewHasher(v *View, first, last shard.ID, p Part) *Hasher {
 		h.sums = append(h.sums, Sum{Shard: shard.ID(id), Status: held.status})
 		h.hashes = append(h.hashes, sum)
 	}
-	h.begin(dataRow)
-	if from, _ := p.bounds(); from > 0 && first == last && len(h.sums) > 0 {
-		h.from = appendHash(prefixOf(dataRow, first, v.shards[first].birth), from)
-	}
+	h.seek()
 	return h
 }
 
-func (h *Hasher) begin(kind byte) {
-	h.kind, h.from = kind, binary.BigEndian.AppendUint16([]byte{kind}, uint16(h.first))
+// seek goes to the first row of the current kind that may be in the range.
+func (h *Hasher) seek() {
+	if len(h.kinds) == 0 {
+		return
+	}
+	tag := h.kinds[0].tag
+	h.from = binary.BigEndian.AppendUint16([]byte{tag}, uint16(h.first))
+	if from, _ := h.part.bounds(); from > 0 && h.first == h.last && len(h.sums) > 0 {
+		h.from = appendHash(prefixOf(tag, h.first, h.view.shards[h.first].birth), from)
+	}
 }
 
 // Step reads the next rows, of about maxBytes, and returns how many bytes they
 // were; done says that all are in the sums. r must show the rows that the view
 // stands for, and be free of faults, before the sums are believed.
 func (h *Hasher) Step(r Reader, maxBytes int) (bytes int, done bool) {
-	for h.kind != 0 && bytes < maxBytes {
+	for len(h.kinds) > 0 && bytes < maxBytes {
 		var next []byte // the row to go on from; nil = none of this kind
 		dead := 0
-		r.Scan([]byte{h.kind}, h.from, func(row, value []byte) bool {
+		r.Scan([]byte{h.kinds[0].tag}, h.from, func(row, value []byte) bool {
 			switch {
 			case len(row) < prefixLen:
 			case h.behind(row):
 				return false
 			case h.view.holds(copyOf(row)):
+				if !known(r, row, h.kinds[0].check(row[prefixLen:], value)) {
+					return false
+				}
 				h.add(row, value)
 			case dead >= skipBytes:
 				next = above(row[:prefixLen])
@@ -104,7 +114,7 @@ func (h *Hasher) Step(r Reader, maxBytes int) (bytes int, done bool) {
 			h.next()
 		}
 	}
-	return bytes, h.kind == 0
+	return bytes, len(h.kinds) == 0
 }
 
 // behind says whether a row, and all after it, lie behind the range.
@@ -114,7 +124,7 @@ func (h *Hasher) behind(row []byte) bool {
 		return s > h.last
 	}
 	// Of one shard the part ends it, unless the row is of a copy that left.
-	return h.view.holds(s, birth) && h.kind == dataRow && h.outside(row[prefixLen:]) > 0
+	return h.view.holds(s, birth) && h.kinds[0].keyed && h.outside(row[prefixLen:]) > 0
 }
 
 // outside says whether a key's place lies before (-1) or behind (1) the part.
@@ -136,17 +146,13 @@ func (h *Hasher) add(row, value []byte) {
 	s, _ := copyOf(row)
 	i := int(s - h.first)
 	place := row[prefixLen:]
-	if h.kind == dataRow && h.outside(place) != 0 {
+	if h.kinds[0].keyed && h.outside(place) != 0 {
 		return
 	}
 	hashNumbers(h.hashes[i], uint64(len(place)), uint64(len(value)))
 	h.hashes[i].Write(place)
 	h.hashes[i].Write(value)
-	if h.kind == laneRow {
-		h.sums[i].Lanes++
-	} else if v, err := kv.ReadValue(value); err != nil || !kv.Expired(v, h.view.clock) {
-		h.sums[i].Keys++ // an unreadable value is there too, and will be found to differ
-	}
+	h.kinds[0].count(&h.sums[i], value, h.view.clock)
 }
 
 // next goes on to the rows of the next kind.
@@ -156,11 +162,8 @@ func (h *Hasher) next() {
 			hashNumbers(sum, 1<<63) // where the rows of a kind end
 		}
 	}
-	if h.kind == dataRow && h.part.Num == 0 {
-		h.begin(laneRow)
-	} else {
-		h.kind = 0
-	}
+	h.kinds = h.kinds[1:]
+	h.seek()
 }
 
 // Sums returns the sums of the shards that are not absent.

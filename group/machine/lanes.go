@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"container/heap"
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -96,7 +95,7 @@ var oneOK = appendReplies(nil, []kv.Reply{{Kind: kv.Status, Data: []byte("OK")}}
 // remembered returns the replies to the newest batch of a lane.
 func (m *Machine) remembered(tx Tx, b *Batch, rec *shard.Record) []kv.Reply {
 	if rec.Reply != nil {
-		return mustReplies(rec.Reply)
+		return readReplies(wire.NewReader(rec.Reply))
 	}
 	row := m.laneRow(b.Shard, b.Lane)
 	value, ok := tx.Get(row)
@@ -104,10 +103,10 @@ func (m *Machine) remembered(tx Tx, b *Batch, rec *shard.Record) []kv.Reply {
 		return nil // a fault of the disk: nothing of this transaction is answered
 	}
 	stored, err := readRecord(value)
-	if err != nil {
-		panic(fmt.Errorf("lane row %x: %w", row, err))
+	if !known(tx, row, err) {
+		return nil
 	}
-	return mustReplies(stored.Reply)
+	return readReplies(wire.NewReader(stored.Reply))
 }
 
 // age is the log time of a lane's last use. It takes in the stamp, since a
@@ -153,16 +152,17 @@ func (m *Machine) recordRefusal(tx Tx, b *Batch, code Code) {
 // forget drops the table of a shard from memory; its rows are garbage.
 func (m *Machine) forget(s shard.ID) { m.dedup[s] = shard.Dedup{} }
 
-// putLane takes over the record of a lane that moved in.
-func (m *Machine) putLane(tx Tx, s shard.ID, l LaneRecord) {
-	value := slices.Clone(l.Record)
-	rec, err := readRecord(value)
-	if err != nil {
-		panic(fmt.Errorf("record of lane %v: %w", l.Lane, err))
+// putLanes stores the dedup records of a chunk, which ReadChunk has checked.
+func (m *Machine) putLanes(tx Tx, c Chunk) {
+	if m.mutant == migrate.DedupStays {
+		return
 	}
-	rec.Reply = kept(rec.Reply)
-	m.dedup[s].Put(l.Lane, rec)
-	tx.Put(m.laneRow(s, l.Lane), value)
+	for _, l := range c.Lanes {
+		rec, _ := readRecord(l.Record)
+		rec.Reply = kept(rec.Reply)
+		m.dedup[c.Shard].Put(l.Lane, rec)
+		tx.Put(m.laneRow(c.Shard, l.Lane), slices.Clone(l.Record))
+	}
 }
 
 // watchLanes queues the lanes of a shard that begins to be served.

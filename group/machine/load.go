@@ -1,18 +1,20 @@
 package machine
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
 
 // ErrRows is wrapped by every error of Load: the rows are not those of this
-// group, or damaged.
+// group, or of an unknown format. The latter is also a version.ErrUnknown.
 var ErrRows = errors.New("rows do not fit the group")
 
 // Load returns the machine that the rows stand for; without rows, what New
@@ -30,7 +32,9 @@ func Load(c Config, r Seeker) (*Machine, error) {
 			return nil, fmt.Errorf("%w: dedup table of shard %d: %w", ErrRows, s, err)
 		}
 	}
-	m.loadDue(r)
+	if err := cmp.Or(checkKinds(r), m.loadDue(r)); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRows, err)
+	}
 	return m, nil
 }
 
@@ -47,7 +51,9 @@ func LoadView(c Config, r Reader) (*View, error) {
 // loadShards loads what stands beside the shards' keys and dedup tables.
 func (m *Machine) loadShards(r Reader) error {
 	err := m.loadGroup(r)
-	if err != nil {
+	if errors.Is(err, wire.ErrMalformed) {
+		return version.Unknown("%v", err)
+	} else if err != nil {
 		return err
 	}
 	r.Scan([]byte{shardRow}, []byte{shardRow}, func(row, value []byte) bool {
@@ -78,13 +84,16 @@ func (m *Machine) loadGroup(r Reader) error {
 }
 
 func (m *Machine) loadShard(row, value []byte) error {
-	if len(row) != 3 || int(binary.BigEndian.Uint16(row[1:])) >= len(m.state.Shards) {
+	if len(row) != 3 {
+		return version.Unknown("shard row %x", row)
+	}
+	if int(binary.BigEndian.Uint16(row[1:])) >= len(m.state.Shards) {
 		return fmt.Errorf("shard row %x", row)
 	}
 	r := wire.NewReader(value)
 	h := migrate.ReadShard(r)
 	if err := r.Close(); err != nil {
-		return fmt.Errorf("shard row %x: %w", row, err)
+		return unknownRow(row, err)
 	}
 	m.state.Shards[binary.BigEndian.Uint16(row[1:])] = h
 	return nil
@@ -93,12 +102,14 @@ func (m *Machine) loadShard(row, value []byte) error {
 func (m *Machine) loadLanes(r Reader, s shard.ID, birth uint64) (err error) {
 	prefix := prefixOf(laneRow, s, birth)
 	r.Scan(prefix, prefix, func(row, value []byte) bool {
-		var rec shard.Record
-		if rec, err = readRecord(value); err == nil && len(row) == prefixLen+laneLen {
-			rec.Reply = kept(rec.Reply)
-			m.dedup[s].Put(laneOf(row[prefixLen:]), rec)
+		rec, bad := readRecord(value)
+		if bad != nil || len(row) != prefixLen+laneLen {
+			err = unknownRow(row, checkLane(row[prefixLen:], value))
+			return false
 		}
-		return err == nil
+		rec.Reply = kept(rec.Reply)
+		m.dedup[s].Put(laneOf(row[prefixLen:]), rec)
+		return true
 	})
 	if m.state.Shards[s].Status.Serves() {
 		m.watchLanes(s)
@@ -107,13 +118,18 @@ func (m *Machine) loadLanes(r Reader, s shard.ID, birth uint64) (err error) {
 }
 
 // loadDue finds the first hint of each shard that has any, by seeks.
-func (m *Machine) loadDue(r Seeker) {
+func (m *Machine) loadDue(r Seeker) (err error) {
 	births(r, hintRow, func(s shard.ID, birth uint64, first []byte) {
 		if int(s) < len(m.due) && m.state.Shards[s].Status != migrate.Absent && m.state.Shards[s].Birth == birth {
+			if bad := checkHint(first[prefixLen:], nil); bad != nil {
+				err = unknownRow(first, bad)
+				return
+			}
 			m.due[s] = timeOf(first[prefixLen:])
 		}
 	})
 	m.findNext()
+	return err
 }
 
 // births calls fn for each copy of a shard that has rows of a kind, with its

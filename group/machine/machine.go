@@ -23,6 +23,7 @@ type Machine struct {
 	due     []int64       // by shard: time of its first hint, 0 = none
 	since   []int64       // by shard: log time at which it moved in; 0 = not since this machine was made
 	next    int64         // not above the least due of the shards that expire; 0 = none
+	hinted  int64         // see Hinted
 	idle    laneQueue     // lanes of served shards by last use
 	view    *View         // the published one; nil once something changed
 	held    []held        // the shards of views; nil once one changed
@@ -54,6 +55,10 @@ func (m *Machine) Break(x migrate.Mutant) {
 
 // Clock returns the log time, ms.
 func (m *Machine) Clock() int64 { return m.clock }
+
+// Hinted returns an upper bound of the hints that Ticks must follow for the keys
+// written since this machine was loaded. It is not replicated state.
+func (m *Machine) Hinted() int64 { return m.hinted }
 
 // Num returns the number of the newest config taken.
 func (m *Machine) Num() uint64 { return m.state.Config.Num }

@@ -73,13 +73,8 @@ func (m *Machine) install(tx Tx, c Chunk) migrate.Outcome {
 	if out != migrate.Done {
 		return out
 	}
-	for _, row := range c.Rows {
-		m.putRow(tx, c.Shard, row)
-	}
-	if m.mutant != migrate.DedupStays {
-		for _, l := range c.Lanes {
-			m.putLane(tx, c.Shard, l)
-		}
+	for _, kind := range contentKinds(m.version) {
+		kind.unpack(m, tx, c)
 	}
 	if !c.Last {
 		m.putShard(tx, c.Shard)
@@ -94,17 +89,21 @@ func (m *Machine) install(tx Tx, c Chunk) migrate.Outcome {
 	return out
 }
 
-func (m *Machine) putRow(tx Tx, s shard.ID, row Row) {
-	data := make([]byte, 0, prefixLen+len(row.Place))
-	data = append(appendPrefix(data, dataRow, s, m.state.Shards[s].Birth), row.Place...)
-	val := mustValue(data, row.Value)
-	if m.mutant == migrate.ExpiryStays {
-		val.ExpireAt = 0
-		row.Value = kv.Value{Data: val.Data}.Append(nil)
-	}
-	tx.Put(data, row.Value)
-	if val.ExpireAt != 0 {
-		m.hint(tx, s, row.Place, val.ExpireAt)
+// putRows stores the keys of a chunk, which ReadChunk has checked, and their hints.
+func (m *Machine) putRows(tx Tx, c Chunk) {
+	s := c.Shard
+	for _, row := range c.Rows {
+		data := make([]byte, 0, prefixLen+len(row.Place))
+		data = append(appendPrefix(data, dataRow, s, m.state.Shards[s].Birth), row.Place...)
+		val, _ := kv.ReadValue(row.Value)
+		if m.mutant == migrate.ExpiryStays {
+			val.ExpireAt = 0
+			row.Value = kv.Value{Data: val.Data}.Append(nil)
+		}
+		tx.Put(data, row.Value)
+		if val.ExpireAt != 0 {
+			m.hint(tx, s, row.Place, val.ExpireAt)
+		}
 	}
 }
 

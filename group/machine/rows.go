@@ -7,6 +7,11 @@ import (
 )
 
 // Reader reads the rows of a group at one point of its log.
+//
+// A Reader of rows that another release may have written also needs a method
+// Fail(error). It is called with a version.ErrUnknown for a row that does not
+// decode, and its owner must then discard the result and the transaction, as
+// after a read error. Without the method such a row is a panic.
 type Reader interface {
 	// Get returns the value of a row. It stays valid, in replies too that
 	// outlive the transaction, and must not be changed.

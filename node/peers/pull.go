@@ -91,9 +91,8 @@ func (p *Peers) chunksFrom(ctx context.Context, node string, want pullRequest) (
 		return nil, nil, err
 	}
 	raw := r.Rest()
-	r = wire.NewReader(raw)
-	chunks := machine.ReadChunks(r)
-	if err := done(r); err != nil {
+	chunks, err := machine.DecodeChunks(raw)
+	if err != nil {
 		return nil, nil, err
 	}
 	return raw, chunks, answers(chunks, want.places)

@@ -1,0 +1,122 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
+	"shardkv/migrate"
+)
+
+// rowKind describes one kind of a shard's rows. A row is the kind's tag, the
+// shard, the birth of its copy, and a place whose layout the kind defines.
+type rowKind struct {
+	tag byte
+	// since is the first cluster version with such rows. Below it the kind is left
+	// out, because even a kind without rows changes hashes and cursors.
+	since version.Cluster
+	// check returns an error if this release would not have written the row.
+	check func(place, value []byte) error
+	// derived rows are an index of other rows. They are neither hashed nor moved,
+	// and need none of the fields below.
+	derived bool
+
+	// keyed places begin with the hash of a key, by which a Part divides them.
+	// Other rows belong to part 0.
+	keyed bool
+	count func(sum *Sum, value []byte, clock int64)
+
+	phase  migrate.Phase // of the move that copies these rows
+	pack   func(c *Chunk, place, value []byte)
+	unpack func(m *Machine, tx Tx, c Chunk)
+}
+
+// rowKinds is the registry that loading, moving, hashing and cleanup read. Its
+// order is that of hashes and of phases, so new kinds go at the end.
+var rowKinds = []rowKind{
+	{
+		tag: dataRow, since: version.V1, check: checkData, keyed: true, count: countKey,
+		phase: migrate.Data, pack: (*Chunk).addRow, unpack: (*Machine).putRows,
+	},
+	{
+		tag: laneRow, since: version.V1, check: checkLane, count: countLane,
+		phase: migrate.Lanes, pack: (*Chunk).addLane, unpack: (*Machine).putLanes,
+	},
+	{tag: hintRow, since: version.V1, check: checkHint, derived: true},
+}
+
+// contentKinds returns the kinds that are hashed and moved at a cluster version.
+func contentKinds(v version.Cluster) []rowKind {
+	return slices.DeleteFunc(slices.Clone(rowKinds), func(k rowKind) bool { return k.derived || k.since > v })
+}
+
+// checkKinds looks for rows of an unknown kind, with one seek for each kind.
+func checkKinds(r Seeker) (err error) {
+	r.SkipScan(nil, func(row []byte) (to []byte) {
+		tag := row[0]
+		if tag == configRow || tag == groupRow || tag == shardRow ||
+			slices.ContainsFunc(rowKinds, func(k rowKind) bool { return k.tag == tag }) {
+			return []byte{tag + 1}
+		}
+		err = version.Unknown("rows of kind %q", tag)
+		return nil
+	})
+	return err
+}
+
+func checkData(place, value []byte) error {
+	if len(place) <= hashLen || len(place) > hashLen+kv.MaxKey {
+		return fmt.Errorf("place of %d bytes", len(place))
+	}
+	_, err := kv.ReadValue(value)
+	return err
+}
+
+func checkLane(place, value []byte) error {
+	if len(place) != laneLen {
+		return fmt.Errorf("lane of %d bytes", len(place))
+	}
+	_, err := readRecord(value)
+	return err
+}
+
+func checkHint(place, value []byte) error {
+	if len(place) < timeLen+hashLen || len(value) > 0 {
+		return fmt.Errorf("hint of %d bytes with a value of %d", len(place), len(value))
+	}
+	return nil
+}
+
+func countKey(sum *Sum, value []byte, clock int64) {
+	if v, _ := kv.ReadValue(value); !kv.Expired(v, clock) {
+		sum.Keys++
+	}
+}
+
+func countLane(sum *Sum, _ []byte, _ int64) { sum.Lanes++ }
+
+// unknownRow is the error for a row that does not decode. The store has verified
+// its checksum, so it is not damaged. The text leaves out the client's key.
+func unknownRow(row []byte, err error) error {
+	return version.Unknown("row %x: %v", row[:min(len(row), prefixLen+hashLen)], err)
+}
+
+// known reports whether a row decoded, and otherwise fails its Reader.
+func known(r Reader, row []byte, err error) bool {
+	if err == nil {
+		return true
+	}
+	f, ok := r.(interface{ Fail(error) })
+	if !ok {
+		panic(unknownRow(row, err))
+	}
+	f.Fail(unknownRow(row, err))
+	return false
+}
+
+// readValue decodes a data row, or fails its Reader.
+func readValue(r Reader, row, value []byte) (kv.Value, bool) {
+	val, err := kv.ReadValue(value)
+	return val, known(r, row, err)
+}
