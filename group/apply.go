@@ -25,25 +25,32 @@ type published struct {
 	view   *machine.View
 	tasks  []migrate.Task // what the group owes
 	expiry int64          // log time at which the next key may expire, ms; 0 = none
+	hinted int64          // see machine.Machine.Hinted
 }
 
-// Apply applies committed entries in as few store transactions as fit, none of
-// which spans an index at which replicas are compared. Behind one that failed
-// nothing more is committed: the store would stand for entries that it lacks, and
-// a restart would not apply them.
+// Apply applies committed entries. Once one has failed, no later one is applied:
+// the store would claim entries that it lacks, and a restart would skip them.
 func (a applier) Apply(entries []consensus.Entry) []any {
-	g := a.g
-	results := make([]any, len(entries))
+	results, n := make([]any, len(entries)), 0
+	if !a.g.halted && a.g.fault.Load() == nil {
+		n = a.g.apply(entries, results)
+	}
+	for ; n < len(results); n++ {
+		results[n], a.g.halted = errNotApplied, true
+	}
+	return results
+}
+
+// apply fills in results and returns how many entries it committed. It uses as few
+// transactions as fit, and none that spans an index at which replicas are compared.
+func (g *Group) apply(entries []consensus.Entry, results []any) int {
 	meta, first, owed := g.store.Meta(), 0, false
 	b := g.store.Begin()
 	g.written.Store(0)
 	commit := func(end int) (ok bool) {
 		g.written.Add(b.Size())
 		failpoint.Hit("group.commit.before")
-		if err := g.commit(b, meta); err != nil {
-			for i := first; i < len(results); i++ {
-				results[i] = errNotApplied
-			}
+		if g.commit(b, meta) != nil {
 			return false
 		}
 		failpoint.Hit("group.commit.after")
@@ -58,7 +65,7 @@ func (a applier) Apply(entries []consensus.Entry) []any {
 	for i, e := range entries {
 		if b.Full() || i > first && Comparable(meta.Index) < e.Index {
 			if !commit(i) {
-				return results
+				return first
 			}
 			b = g.store.Begin()
 		}
@@ -66,7 +73,12 @@ func (a applier) Apply(entries []consensus.Entry) []any {
 		if e.Kind != consensus.Command {
 			continue
 		}
-		res := g.step(b, e)
+		res, err := g.mach.Apply(b, e.Data)
+		if err != nil {
+			b.Discard()
+			g.fail(fmt.Errorf("log entry %d: %w", e.Index, err))
+			return first
+		}
 		if failpoint.Enabled {
 			pointsOf(e, res).stepped()
 		}
@@ -74,18 +86,7 @@ func (a applier) Apply(entries []consensus.Entry) []any {
 		results[i] = res
 	}
 	commit(len(entries))
-	return results
-}
-
-// step applies one command; what cannot be decoded, though its checksum is
-// right, is a fault of the program, and its panic says where.
-func (g *Group) step(b *store.Batch, e consensus.Entry) machine.Result {
-	defer func() {
-		if r := recover(); r != nil {
-			panic(fmt.Sprintf("group %d, entry %d of term %d: %v", g.cfg.Machine.GID, e.Index, e.Term, r))
-		}
-	}()
-	return g.mach.Step(b, e.Data)
+	return first
 }
 
 // commit writes the batch, waiting for disk space if there is none. After any
@@ -116,7 +117,7 @@ func (g *Group) commit(b *store.Batch, m store.Meta) error {
 // publish makes the machine's state visible as that of index. owed says that
 // the group's tasks may have changed.
 func (g *Group) publish(index uint64, owed bool) {
-	p := &published{index: index, view: g.mach.Publish()}
+	p := &published{index: index, view: g.mach.Publish(), hinted: g.mach.Hinted()}
 	p.expiry, _ = g.mach.NextExpiry()
 	if last := g.published.Load(); last != nil && !owed {
 		p.tasks = last.tasks

@@ -146,7 +146,7 @@ func (g *Group) compareSpan(ctx context.Context, span Span, condemned string) (s
 		}
 	}
 	g.cfg.Log.Warn("replicas differ, and are compared once more", "group", g.cfg.Machine.GID, "shard", s, "index", first.index, "hashes", g.said(first, s))
-	if _, err := g.expire(ctx); err != nil { // the index of its own
+	if err := g.advanceClock(ctx); err != nil { // the index of its own
 		return "", false
 	}
 	second := g.survey(ctx, Span{s, s, span.Part})

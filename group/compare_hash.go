@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -151,8 +152,8 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 	defer v.Close()
 	pinned.view.Close() // v stands alone, and what the pin holds is in memory
 	view, err := machine.LoadView(g.cfg.Machine, v)
-	if err = errors.Join(err, v.Err()); err != nil {
-		return nil, g.check(err)
+	if err = cmp.Or(v.Err(), err); err != nil {
+		return nil, g.answer(err)
 	}
 	h := machine.NewHasher(view, span.First, span.Last, span.Part)
 	for done := false; !done; begun = time.Now() {
@@ -173,7 +174,7 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 func (g *Group) reach(ctx context.Context, index uint64) error {
 	for {
 		if st := g.replica.Status(); st.Ready && st.LastLog < index {
-			if _, err := g.expire(ctx); err == nil {
+			if g.advanceClock(ctx) == nil {
 				continue
 			}
 		}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
@@ -62,6 +64,9 @@ type Config struct {
 	// Copied is told of an installed snapshot: how many of its shards are being
 	// pulled, and how many configs came with it instead of one by one. Optional.
 	Copied func(pulling, configs int)
+	// Version returns this node's cluster version, which a leader records in the log.
+	// Nil: version 1.
+	Version func() version.Cluster
 }
 
 // Peers is what the leader asks about other nodes.
@@ -97,6 +102,7 @@ type Group struct {
 
 	install   sync.RWMutex // held for writing while the store's rows are replaced
 	mach      *machine.Machine
+	halted    bool // an entry was not applied; only Apply uses it
 	published atomic.Pointer[published]
 	written   atomic.Int64 // bytes of rows that the last Apply wrote
 	changed   wake.Signal  // the time of the next expiry changed
@@ -119,6 +125,7 @@ type Group struct {
 // Open opens the replica. ctx bounds the opening only. store.ErrDamaged,
 // consensus.ErrDamaged and consensus.ErrDataLoss mean that it must be rebuilt
 // from its peers under a new server id; so does a *DiffersError from Failed.
+// version.ErrUnknown means that its files must be kept for a newer release.
 func Open(ctx context.Context, c Config) (_ *Group, err error) {
 	c.Compare.setDefaults()
 	if c.Scrubbed == nil {
@@ -131,6 +138,8 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 		c.Copied = func(int, int) {}
 	}
 	g := &Group{cfg: c, queue: queue{most: c.QueueBytes}, failed: make(chan error, 1)}
+	c.Log = slog.New(quietHandler{cmp.Or(c.Log, slog.New(slog.DiscardHandler)).Handler(), g})
+	g.cfg.Log = c.Log
 	g.clock.wall = c.Wall
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	defer func() {
@@ -179,7 +188,7 @@ func (g *Group) load() error {
 	v := g.store.View()
 	defer v.Close()
 	m, err := machine.Load(g.cfg.Machine, v)
-	if err = errors.Join(err, v.Err()); err != nil {
+	if err = cmp.Or(v.Err(), err); err != nil {
 		return err
 	}
 	g.mach = m
@@ -220,18 +229,6 @@ func (g *Group) close() error {
 	}
 	return errors.Join(errs...)
 }
-
-// fail records why this replica must stop; only the first reason is kept.
-func (g *Group) fail(err error) {
-	if g.fault.CompareAndSwap(nil, &err) {
-		g.cfg.Log.Error("replica stops", "group", g.cfg.Machine.GID, "server", g.cfg.ServerID, "reason", err)
-		g.failed <- err
-	}
-}
-
-// Failed yields the reason when the replica can serve no more and must be
-// closed; see Open for what it means.
-func (g *Group) Failed() <-chan error { return g.failed }
 
 // GID returns the group; Epoch how often it was created; ServerID this replica's id.
 func (g *Group) GID() shard.GID   { return g.cfg.Machine.GID }
@@ -277,34 +274,20 @@ func (a applier) Export(w io.Writer) (consensus.Meta, error) {
 func (a applier) Install(r io.Reader) error {
 	a.g.install.Lock()
 	defer a.g.install.Unlock()
+	if err := a.g.fault.Load(); err != nil {
+		return *err // its rows stay as they are
+	}
 	old := a.g.published.Load()
 	if err := a.g.store.Install(r); err != nil {
-		return err
+		return a.g.failIfUnknown(err)
 	}
 	if err := a.g.load(); err != nil {
-		return a.g.check(err)
+		a.g.fail(err) // the machine no longer matches the rows
+		return err
 	}
 	configs := a.g.published.Load().view.Num() - old.view.Num()
 	a.g.cfg.Copied(a.g.States()[migrate.Pulling], int(configs))
 	return nil
-}
-
-// check fails the replica if err is a fault of the store's files: it would go on to lead, and
-// answer no read.
-func (g *Group) check(err error) error {
-	if why := g.store.Fault(err); why != nil {
-		g.fail(why)
-	}
-	return err
-}
-
-// answer is check for what is about to be handed out: a replica that has failed
-// answers nothing any more.
-func (g *Group) answer(err error) error {
-	if err = g.check(err); err == nil && g.fault.Load() != nil {
-		err = ErrClosed
-	}
-	return err
 }
 
 // Size returns the bytes that the replica's rows take on disk.

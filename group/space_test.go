@@ -140,10 +140,10 @@ func (w *world) mixed() {
 	seq := last.(uint64) + 1
 	_, view, _ := g.Published()
 	b := machine.Batch{Lane: shard.Lane{Origin: 1, Num: 1}, Seq: seq, Shard: s, Stamp: view.Clock()}
-	b.Commands = []kv.Command{command(w.t, "APPEND k x"), command(w.t, "EXPIRE k 100"), command(w.t, "SET k y")}
+	b.Commands = []kv.Command{command(w.t.(*testing.T), "APPEND k x"), command(w.t.(*testing.T), "EXPIRE k 100"), command(w.t.(*testing.T), "SET k y")}
 	foreign, doubt := b, b
 	foreign.Shard, foreign.Commands = testShards+1, b.Commands[:1]
-	doubt.Seq, doubt.InDoubt, doubt.Commands = seq+1, true, []kv.Command{command(w.t, "APPEND k +"), command(w.t, "DEL k"), command(w.t, "SET k old")}
+	doubt.Seq, doubt.InDoubt, doubt.Commands = seq+1, true, []kv.Command{command(w.t.(*testing.T), "APPEND k +"), command(w.t.(*testing.T), "DEL k"), command(w.t.(*testing.T), "SET k old")}
 	replies, err := g.Execute(w.t.Context(), []machine.Batch{b, foreign, doubt})
 	must(w.t, err)
 	seqs.Store([2]uint32{1, uint32(s)}, seq+1)

@@ -105,6 +105,9 @@ func (g *Group) sweepOnce() error {
 	}
 	dead := machine.Garbage(v, p.view)
 	v.Close()
+	if err := v.Err(); err != nil {
+		return err
+	}
 	var from []byte
 	for more := len(dead) > 0; more && g.ctx.Err() == nil; {
 		began := time.Now()

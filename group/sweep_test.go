@@ -84,11 +84,12 @@ func newDonor(t *testing.T) donor {
 	return g
 }
 
-func (g donor) commit(entry []byte) {
+func (g donor) commit(entry []byte) machine.Result {
 	b, index := g.store.Begin(), g.store.Meta().Index+1
-	g.mach.Step(b, entry)
+	res := g.mach.Step(b, entry)
 	must(g.t, b.Commit(store.Meta{Index: index}))
 	g.publish(index, true)
+	return res
 }
 
 // give applies a config in which one group has all shards.

@@ -29,7 +29,7 @@ const (
 // world is a few nodes in one process, with real stores and logs on disk, that
 // reach each other through a network in memory; the ctrler is a list.
 type world struct {
-	t        *testing.T
+	t        testing.TB
 	net      *transport.Memory
 	dir      string
 	nodes    []string
@@ -50,7 +50,7 @@ type world struct {
 // nodeID returns a node id of the right length.
 func nodeID(name string) string { return strings.Repeat("0", 32-len(name)) + name }
 
-func newWorld(t *testing.T, nodes ...string) *world {
+func newWorld(t testing.TB, nodes ...string) *world {
 	w := &world{
 		t: t, net: transport.NewMemory(), dir: t.TempDir(), trans: map[string]*transport.Transport{},
 		groups: map[string]*Group{}, configs: []shard.Config{shard.Empty(testShards)}, skew: map[string]int64{}, disk: map[string]Disk{},
