@@ -22,25 +22,20 @@ const (
 type Budget struct {
 	Clients, HTTP int // connections at once
 
-	limit    int // of the process
-	headroom int // what clients must leave unused in the process
+	warn     bool // a server admits fewer clients than wanted
+	limit    int  // of the process
+	headroom int  // what clients must leave unused in the process
 }
 
-// Plan returns and logs the budget of a node that wants to admit so many clients,
+// Plan returns the budget of a node that wants to admit so many clients,
 // has replicas of so many groups, and is one of so many nodes in this process.
-func Plan(clients, groups, nodes int, log *slog.Logger) Budget {
+func Plan(clients, groups, nodes int) Budget {
 	limit := math.MaxInt32
 	var r syscall.Rlimit // Go has raised the soft limit to the hard one
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r) == nil {
 		limit = int(min(r.Cur, math.MaxInt32))
 	}
-	b := divide(limit, clients, groups, nodes)
-	level, text := slog.LevelInfo, "client limit"
-	if b.Clients < clients && nodes == 1 {
-		level, text = slog.LevelWarn, "client limit lowered to fit the limit on open files: raise ulimit -n or LimitNOFILE to admit more"
-	}
-	log.Log(context.Background(), level, text, "maxclients", b.Clients, "http_connections", b.HTTP, "open_files", limit)
-	return b
+	return divide(limit, clients, groups, nodes)
 }
 
 func divide(limit, clients, groups, nodes int) Budget {
@@ -49,7 +44,7 @@ func divide(limit, clients, groups, nodes int) Budget {
 	http := min(max((share-reserve)/8, minConns), maxHTTP)
 	return Budget{
 		Clients: min(max(share-reserve-http, minConns), clients), HTTP: http,
-		limit: limit, headroom: (reserve/3 + http) * nodes,
+		warn: nodes == 1 && share-reserve-http < clients, limit: limit, headroom: (reserve/3 + http) * nodes,
 	}
 }
 
@@ -59,8 +54,14 @@ type Port interface {
 	SetMaxConns(n int)
 }
 
-// Watch keeps the port's limit within what storage and peers leave, until ctx ends.
+// Watch logs the budget and keeps the port's limit within what storage and peers
+// leave, until ctx ends.
 func (b Budget) Watch(ctx context.Context, port Port, log *slog.Logger) {
+	level, text := slog.LevelInfo, "client limit"
+	if b.warn {
+		level, text = slog.LevelWarn, "client limit lowered to fit the limit on open files: raise ulimit -n or LimitNOFILE to admit more"
+	}
+	log.Log(ctx, level, text, "maxclients", b.Clients, "http_connections", b.HTTP, "open_files", b.limit)
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	for last := b.Clients; ; {
