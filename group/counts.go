@@ -5,16 +5,16 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/kv"
+	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
 
 const (
-	// countPage is how many keys are counted between two rests. With one processor clients
-	// wait for a page.
-	countPage = 1000
+	// countRows and countBytes bound what is counted between two rests.
+	countRows  = 1000
+	countBytes = 4 << 20
 	// countRest makes counting take at most 1/(1+countRest) of a core.
 	countRest = 24
 	// countAgain is how soon a shard that changes is counted again.
@@ -26,19 +26,27 @@ const (
 	countIdle = time.Second
 )
 
-// Count is what a shard holds, as it was when it was last walked.
+// Count is what a shard held when it was last walked or sampled.
 type Count struct {
 	Keys, Bytes int64
-	birth       uint64    // of the copy that was walked
-	when        time.Time // the walk began; zero: it does not count any more
+	birth       uint64    // of the copy that was counted
+	when        time.Time // the newest walk began; zero: another one is due
+	taken       time.Time // the figures include all writes before it; zero: they are a guess
+	current     bool      // nothing was written since taken
+	walked      bool      // this leader has seen every key of the copy
 }
+
+// Covers says whether the figures reflect all writes acknowledged before t, to within 20 %.
+func (n Count) Covers(t time.Time) bool { return n.current || !n.taken.Before(t) }
 
 // counts is kept by the leader in the background: a count walks its shard, so
 // its price is limited and paid only for shards that changed.
 type counts struct {
 	mu      sync.Mutex
 	byShard map[shard.ID]Count
-	dirty   map[shard.ID]time.Time // of the newest write since the last walk began
+	dirty   map[shard.ID]time.Time // of the newest write
+	staled  time.Time              // of the newest change to unknown shards
+	sampler sampler
 }
 
 // mark notes that shards were written to.
@@ -59,10 +67,24 @@ func (c *counts) mark(shards []shard.ID) {
 func (c *counts) stale() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.staled = time.Now()
 	for s, n := range c.byShard {
 		n.when = time.Time{}
 		c.byShard[s] = n
 	}
+}
+
+// reset forgets all counts, which only a leader keeps up to date.
+func (c *counts) reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.staled = time.Now()
+	clear(c.byShard)
+}
+
+// isCurrent says whether a shard is unchanged since it was counted. c.mu is held.
+func (c *counts) isCurrent(s shard.ID, n Count) bool {
+	return n.taken.After(c.dirty[s]) && n.taken.After(c.staled)
 }
 
 // get returns the newest count of that copy of a shard.
@@ -70,6 +92,7 @@ func (c *counts) get(s shard.ID, birth uint64) Count {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n := c.byShard[s]; n.birth == birth {
+		n.current = c.isCurrent(s, n)
 		return n
 	}
 	return Count{}
@@ -80,14 +103,14 @@ func (c *counts) begin(s shard.ID, birth uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := c.byShard[s]
-	written, dirty := c.dirty[s]
+	written := c.dirty[s]
+	dirty := !written.Before(last.when)
 	again := countAgain
 	if time.Since(written) < countAgain {
 		again = max(again, time.Duration(last.Keys)*countPerKey)
 	}
 	due := last.when.IsZero() || last.birth != birth || dirty && time.Since(last.when) >= again
 	if due {
-		delete(c.dirty, s)
 		if c.byShard == nil {
 			c.byShard = make(map[shard.ID]Count)
 		}
@@ -97,22 +120,47 @@ func (c *counts) begin(s shard.ID, birth uint64) bool {
 	return due
 }
 
+// set records the result of a walk, unless writes and a sample have overtaken it.
 func (c *counts) set(s shard.ID, n Count) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n.when = c.byShard[s].when
+	last := c.byShard[s]
+	if last.birth == n.birth && last.taken.After(n.taken) && !c.isCurrent(s, n) {
+		n = last
+	}
+	n.when, n.walked = last.when, true
 	c.byShard[s] = n
 }
 
-// count keeps the counts of served shards fresh until ctx ends.
+// estimate records the result of a sample, unless a walk has found the exact figures.
+func (c *counts) estimate(s shard.ID, n Count) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last := c.byShard[s]; last.birth == n.birth {
+		if c.isCurrent(s, last) {
+			return
+		}
+		n.when, n.walked = last.when, n.walked || last.walked
+	}
+	if c.byShard == nil {
+		c.byShard = make(map[shard.ID]Count)
+	}
+	c.byShard[s] = n
+}
+
+// countable says whether the group has a complete copy of a shard.
+func countable(h migrate.Shard) bool { return h.Status.Serves() || h.Status == migrate.BePulling }
+
+// count keeps the counts fresh until ctx ends.
 func (g *Group) count(ctx context.Context) {
-	g.counts.stale()
+	g.counts.reset()
+	defer g.counts.reset()
 	for {
 		busy := false
 		for id := range g.published.Load().view.Shards() {
 			s := shard.ID(id)
 			h := g.published.Load().view.Shard(s)
-			if !h.Status.Serves() || !g.counts.begin(s, h.Birth) {
+			if !countable(h) || !g.counts.begin(s, h.Birth) {
 				continue
 			}
 			busy = true
@@ -129,29 +177,35 @@ func (g *Group) count(ctx context.Context) {
 // countOne walks a copy of a shard, with a rest after each page; false once ctx has ended.
 // The pages are of different moments: a write in between has the shard counted again.
 func (g *Group) countOne(ctx context.Context, s shard.ID, birth uint64) bool {
-	n := Count{birth: birth}
-	for position, done := uint64(0), false; !done; {
+	taken := time.Now()
+	for t := (machine.Tally{}); t.Fraction < 1; {
 		start := time.Now()
-		v, p, err := g.view()
-		if err != nil {
+		if !g.countPage(s, birth, &t, countRows) {
 			break
 		}
-		position, done = p.view.Walk(v, s, position, countPage, func(key []byte, val kv.Value) {
-			n.Keys++
-			n.Bytes += int64(len(key) + len(val.Data))
-		})
-		v.Close()
-		if h := p.view.Shard(s); g.check(v.Err()) != nil || !h.Status.Serves() || h.Birth != birth {
-			break
-		}
-		if done {
-			g.counts.set(s, n)
+		if t.Fraction == 1 {
+			g.counts.set(s, Count{Keys: t.Keys, Bytes: t.Bytes, birth: birth, taken: taken})
 		}
 		if !sleep(ctx, countRest*time.Since(start)) {
 			break
 		}
 	}
 	return ctx.Err() == nil
+}
+
+// countPage continues a tally; false if that copy of the shard cannot be read any more.
+func (g *Group) countPage(s shard.ID, birth uint64, t *machine.Tally, rows int) bool {
+	v, p, err := g.view()
+	if err != nil {
+		return false
+	}
+	defer v.Close()
+	if h := p.view.Shard(s); !countable(h) || h.Birth != birth {
+		return false
+	}
+	p.view.Count(v, s, t, rows, countBytes)
+	g.counts.sampler.observe(s, t.Largest)
+	return g.check(v.Err()) == nil
 }
 
 // Count returns an estimate of what this copy of the shard holds, frozen ones

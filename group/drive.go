@@ -53,7 +53,8 @@ func (d donors) Chunks(ctx context.Context, gid shard.GID, epoch uint64, list []
 	if why != "" && (all || len(list) == 0) {
 		return nil, nil, fmt.Errorf("group %d takes no shards: %s: make room, or delete keys", d.g.cfg.Machine.GID, why)
 	}
-	return d.Donors.Chunks(ctx, gid, epoch, list, maxBytes)
+	raw, chunks, err := d.Donors.Chunks(ctx, gid, epoch, list, maxBytes)
+	return raw, chunks, d.g.failIfUnknown(err)
 }
 
 // driven is the driver.Group of a Group.

@@ -144,11 +144,12 @@ type Driver struct {
 type Progress struct {
 	From     shard.GID
 	Num      uint64
-	Bytes    int64     // of rows taken
-	Again    int64     // bytes that came and were not taken
-	Started  time.Time // when this leader began with the shard
-	Last     time.Time // when it last got on; zero: not yet
-	WaitsFor string    // why it does not get on; "" = it does
+	First    migrate.Cursor // where this leader began
+	Bytes    int64          // of keys and values taken
+	Again    int64          // bytes that came and were not taken
+	Started  time.Time      // when this leader began with the shard
+	Last     time.Time      // when it last got on; zero: not yet
+	WaitsFor string         // why it does not get on; "" = it does
 
 	queued time.Time // since when it has no place to begin; zero: it has one
 }

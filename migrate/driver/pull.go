@@ -183,7 +183,7 @@ func (d *Driver) came(j *job, f fetched, taken bool) {
 		i := slices.IndexFunc(j.tasks, func(t migrate.Task) bool { return t.Shard == c.Shard })
 		d.edit(j.tasks[i], func(p *Progress) {
 			if taken {
-				p.Bytes, p.Last, p.WaitsFor = p.Bytes+int64(c.Size()), time.Now(), ""
+				p.Bytes, p.Last, p.WaitsFor = p.Bytes+c.DataBytes(), time.Now(), ""
 			} else {
 				p.Again += int64(c.Size())
 			}
@@ -217,7 +217,7 @@ func (d *Driver) edit(t migrate.Task, fn func(*Progress)) {
 	defer d.mu.Unlock()
 	p := d.progress[t.Shard]
 	if p.Num != t.Num {
-		p = Progress{From: t.Peer, Num: t.Num, Started: time.Now()}
+		p = Progress{From: t.Peer, Num: t.Num, First: t.Cursor, Started: time.Now()}
 	}
 	if !p.queued.IsZero() { // that time is no lack of progress
 		p.Started, p.queued = p.Started.Add(time.Since(p.queued)), time.Time{}

@@ -1,0 +1,110 @@
+package group
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/migrate"
+	"shardkv/store"
+)
+
+const (
+	// sampleKeys keys of equal size give a standard error of 5 %.
+	sampleKeys = 400
+	// sampleMin is the smallest sample that is a better guess than an outdated count.
+	sampleMin = 16
+	// sampleBound is how long one caller waits for samples.
+	sampleBound = 500 * time.Millisecond
+	// sampleBurst is how much time sampling may use at once. In the long run it gets
+	// the same share of a core as counting, however often status is polled.
+	sampleBurst = 2 * time.Second
+)
+
+// sampler is the state of Recount.
+type sampler struct {
+	mu     sync.Mutex // held while sampling
+	repaid time.Time  // when the time spent so far is earned back
+
+	// largest is the size of each shard's largest key that was written or counted here.
+	// A sample alone could miss a few large values that hold most of the bytes.
+	largest [shard.MaxShards]atomic.Int32
+}
+
+func (p *sampler) observe(s shard.ID, size int64) {
+	for l := &p.largest[s]; ; {
+		if old := l.Load(); int32(size) <= old || l.CompareAndSwap(old, int32(size)) {
+			return
+		}
+	}
+}
+
+// observedTx reports the size of each written key to the sampler.
+type observedTx struct {
+	*store.Batch
+	sampler *sampler
+}
+
+func (tx observedTx) Put(row, value []byte) {
+	tx.sampler.observe(machine.KeySize(row, value))
+	tx.Batch.Put(row, value)
+}
+
+// observed returns the transaction that entries are applied in.
+func (g *Group) observed(b *store.Batch) machine.Tx { return observedTx{b, &g.counts.sampler} }
+
+// Recount updates the leader's outdated counts from samples, frozen shards first.
+// It takes about half a second at most; Count.Covers tells which it reached.
+func (g *Group) Recount(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, sampleBound)
+	defer cancel()
+	p := &g.counts.sampler
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	start := time.Now()
+	debt := max(0, p.repaid.Sub(start))
+	defer func() { p.repaid = start.Add(debt + countRest*time.Since(start)) }()
+	ctx, stop := context.WithTimeout(ctx, sampleBurst-debt/countRest)
+	defer stop()
+
+	view := g.published.Load().view
+	for _, frozen := range []bool{true, false} {
+		for id := 0; id < view.Shards() && ctx.Err() == nil; id++ {
+			s := shard.ID(id)
+			if h := view.Shard(s); countable(h) && frozen == (h.Status == migrate.BePulling) {
+				g.sample(ctx, s, h.Birth)
+			}
+		}
+	}
+}
+
+// sample counts a shard until the estimate is precise enough, or ctx ends.
+func (g *Group) sample(ctx context.Context, s shard.ID, birth uint64) {
+	last := g.counts.get(s, birth)
+	if last.Covers(time.Now()) {
+		return
+	}
+	n := Count{birth: birth, taken: time.Now()}
+	var t machine.Tally
+	for precise := false; !precise; {
+		if ctx.Err() != nil || !g.countPage(s, birth, &t, sampleKeys/2) {
+			if t.Keys < sampleMin {
+				return
+			}
+			n.taken = time.Time{}
+			break
+		}
+		largest := float64(kv.MaxValue)
+		if last.walked {
+			largest = float64(g.counts.sampler.largest[s].Load())
+		}
+		// The relative variance of the estimate is at most (1-Fraction) * largest / Bytes.
+		precise = (1-t.Fraction)*largest*sampleKeys <= float64(t.Bytes)
+	}
+	n.Keys, n.Bytes, n.walked = int64(float64(t.Keys)/t.Fraction), int64(float64(t.Bytes)/t.Fraction), t.Fraction == 1
+	g.counts.estimate(s, n)
+}
