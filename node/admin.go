@@ -113,28 +113,13 @@ func (c cluster) Change(ctx context.Context, change api.Change) (api.Changed, er
 		cancel()
 	}
 	out := api.Changed{ConfigNum: done.Num, Moves: []api.Moving{}, Warnings: n.quorumWarnings(p, done, before.Owners)}
-	sizes := map[shard.ID]peers.Shard{}
-	if change.DryRun {
-		sizes = n.sizes(ctx)
-	}
 	for _, m := range done.Moves {
-		size := sizes[m.Shard]
-		out.Moves = append(out.Moves, api.Moving{Shard: int(m.Shard), From: uint32(m.From), To: uint32(m.To), Keys: size.Keys, Bytes: size.Bytes})
+		out.Moves = append(out.Moves, api.Moving{Shard: int(m.Shard), From: uint32(m.From), To: uint32(m.To)})
+	}
+	if change.DryRun {
+		n.sizeMoves(ctx, out.Moves)
 	}
 	return out, nil
-}
-
-// sizes returns what each served shard holds.
-func (n *Node) sizes(ctx context.Context) map[shard.ID]peers.Shard {
-	sizes := map[shard.ID]peers.Shard{}
-	for _, list := range n.gatherShards(ctx) {
-		for _, h := range list[0].Shards {
-			if h.Status.Serves() {
-				sizes[h.Shard] = h
-			}
-		}
-	}
-	return sizes
 }
 
 // quorumWarnings names donors of a change that cannot give their shards away; owners

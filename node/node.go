@@ -21,6 +21,7 @@ import (
 	"shardkv/membership"
 	"shardkv/node/api"
 	"shardkv/node/config"
+	"shardkv/node/internal/fdlimit"
 	"shardkv/node/internal/upgrade"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
@@ -32,6 +33,7 @@ type Node struct {
 	cfg     config.Config
 	log     *slog.Logger
 	metrics *prometheus.Registry
+	fds     fdlimit.Budget
 	stats   *stats
 	clock   *wallClock
 	disk    *disk
@@ -88,7 +90,12 @@ func Run(ctx context.Context, c config.Config, log *slog.Logger) error {
 
 // Open starts everything a node is made of, from the data directory up to the
 // ports for clients. ctx bounds the opening only.
-func Open(ctx context.Context, c config.Config, log *slog.Logger) (_ *Node, err error) {
+func Open(ctx context.Context, c config.Config, log *slog.Logger) (*Node, error) {
+	return open(ctx, c, 1, log)
+}
+
+// open is Open for one of so many nodes in this process.
+func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ *Node, err error) {
 	n := &Node{cfg: c, metrics: prometheus.NewRegistry(), replicas: map[shard.GID]*replica{}, world: make(chan struct{}, 1), failed: make(chan error, 1)}
 	n.log = slog.New(logged{Handler: log.Handler(), name: n.name, quiet: &n.allEnd})
 	n.stats = newStats(n)
@@ -106,6 +113,7 @@ func Open(ctx context.Context, c config.Config, log *slog.Logger) (_ *Node, err 
 	}
 	n.disk = newDisk(c.DataDir, c.Storage.MinFree, n.log)
 	n.disk.look()
+	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openReplicas, n.openTransport, n.openUpgrade, n.openPeers, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
 	} {
@@ -166,7 +174,7 @@ func (n *Node) resolve(node string) (string, error) {
 func (n *Node) openPeers(context.Context) (err error) {
 	n.peers, err = peers.Open(peers.Config{
 		Self: n.id.self.ID, Name: n.cfg.Name, Shards: n.cfg.Cluster.Shards, Net: n.trans,
-		Members: n.members, Local: local{n}, AutoJoin: n.cfg.Groups.AutoJoin,
+		Members: n.members, Local: local{n}, AutoJoin: n.cfg.Groups.AutoJoin, HasPassword: n.cfg.Client.Password != "",
 		ConfigFile: n.id.path(configFile), Log: n.log,
 	})
 	return err
@@ -201,13 +209,15 @@ func (n *Node) openRouter(context.Context) (err error) {
 	n.router, err = router.Open(router.Config{
 		Self: n.id.self.ID, Shards: n.cfg.Cluster.Shards, Timeout: c.Timeout, Table: n.peers, Sender: n.peers, MaxPending: n.cfg.Memory.Commands,
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: countReads(n.metrics),
+		ClusterVersion: n.trans.Version,
 	})
 	return err
 }
 
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
-		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n}, Password: string(n.cfg.Client.Password), Metrics: n.metrics, Log: n.log,
+		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP,
+		Password: string(n.cfg.Client.Password), Metrics: n.metrics, Log: n.log,
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
 }
@@ -216,6 +226,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Password: string(n.cfg.Client.Password),
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics, Log: n.log,
+		MaxConns: n.fds.Clients, UnservedSlots: n.unservedSlots,
 		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
@@ -232,6 +243,7 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.watch(n.ctx) })
 	n.wg.Go(func() { n.spread(n.ctx) })
 	n.wg.Go(func() { n.disk.watch(n.ctx) })
+	n.wg.Go(func() { n.fds.Watch(n.ctx, n.redis, n.log) })
 	n.wg.Go(func() { giveBack(n.ctx) })
 }
 

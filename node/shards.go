@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"shardkv/internal/shard"
@@ -15,66 +14,14 @@ import (
 	"shardkv/node/peers"
 )
 
-// heldShards is what one node's replica of a group holds.
-type heldShards struct {
-	node string
-	peers.ShardReport
-}
-
-// gatherShards asks every replica that answers what it holds of each shard,
-// side by side.
-func (n *Node) gatherShards(ctx context.Context) map[shard.GID][]heldShards {
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	held := map[shard.GID][]heldShards{}
-	for gid, holders := range n.peers.Table().Holders {
-		if gid == 0 {
-			continue
-		}
-		for _, h := range holders {
-			wg.Go(func() {
-				if r, err := n.peers.ShardsOf(ctx, h.Node, gid); err == nil {
-					mu.Lock()
-					defer mu.Unlock()
-					held[gid] = append(held[gid], heldShards{h.Node, r})
-				}
-			})
-		}
-	}
-	wg.Wait()
-	for gid, list := range held { // the one that knows most first
-		slices.SortFunc(list, func(a, b heldShards) int {
-			return cmp.Or(-compareBool(a.Leading, b.Leading), -cmp.Compare(a.Config, b.Config), cmp.Compare(a.node, b.node))
-		})
-		held[gid] = list
-	}
-	return held
-}
-
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	default:
-		return -1
-	}
-}
-
 // Shards lists each shard once per group that owns it, or still holds it.
 func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
 	n := c.n
 	asking, cancel := firstPart(ctx, gatherShare)
 	held := n.gatherShards(asking)
 	cancel()
-	var num uint64
-	for _, list := range held {
-		for _, r := range list {
-			num = max(num, r.Config)
-		}
-	}
-	config := n.newest(ctx, num)
+	config := n.newest(ctx, held.configNum())
+	outages := held.outages(ctx, config, n.peers.ConfigOf)
 	type place struct {
 		shard shard.ID
 		gid   shard.GID
@@ -84,7 +31,12 @@ func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
 		p := place{s, gid}
 		if rows[p] == nil {
 			first, last := shard.SlotRange(s, n.cfg.Cluster.Shards)
-			rows[p] = &api.Shard{Shard: int(s), GID: uint32(gid), Slots: [2]int{int(first), int(last)}, Replicas: []api.ShardReplica{}}
+			size := held.size(gid, s)
+			_, down := outages[s]
+			rows[p] = &api.Shard{
+				Shard: int(s), GID: uint32(gid), Slots: [2]int{int(first), int(last)}, Replicas: []api.ShardReplica{},
+				Keys: size.Keys, Bytes: size.Bytes, SizeUnknown: gid != 0 && (down || !size.SizeKnown), Unserved: down || !held.led(gid),
+			}
 		}
 		return rows[p]
 	}
@@ -92,12 +44,9 @@ func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
 		row(shard.ID(s), gid)
 	}
 	for gid, list := range held {
-		for i, r := range list {
+		for _, r := range list {
 			for _, h := range r.Shards {
 				out := row(h.Shard, gid)
-				if i == 0 && h.Status.Serves() {
-					out.Keys, out.Bytes = h.Keys, h.Bytes
-				}
 				out.Replicas = append(out.Replicas, api.ShardReplica{Node: n.peers.Name(r.node), ConfigNum: r.Config, State: shownState(h.Status)})
 			}
 		}
@@ -109,6 +58,24 @@ func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
 	}
 	slices.SortFunc(list, func(a, b api.Shard) int { return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.GID, b.GID)) })
 	return list, nil
+}
+
+// sizeMoves fills in the sizes of the shards that a change would move.
+func (n *Node) sizeMoves(ctx context.Context, list []api.Moving) {
+	held := n.gatherShards(ctx)
+	for i := range list {
+		m := &list[i]
+		var newest peers.Shard // an earlier move may not have reached m.From yet
+		for gid := range held {
+			h := held.at(gid, shard.ID(m.Shard))
+			if h.Status.Serves() || h.Status == migrate.BePulling && held.at(h.Peer, h.Shard).Status == migrate.Pulling {
+				if h.Num > newest.Num || h.Num == newest.Num && h.SizeKnown {
+					newest = h
+				}
+			}
+		}
+		m.Keys, m.Bytes, m.SizeUnknown = newest.Keys, newest.Bytes, m.From != 0 && !newest.SizeKnown
+	}
 }
 
 // shownState is the word for a status. That a shard which is to be pulled may still be
@@ -123,17 +90,21 @@ func shownState(s migrate.Status) string {
 // moves is the shards on the move, by the group that gains them.
 type moves struct {
 	n    *Node
-	held map[shard.GID][]heldShards
+	held holdings
 	to   map[shard.GID][]peers.Shard
 }
 
 // migrations lists every shard on the move and what it waits for.
-func (n *Node) migrations(held map[shard.GID][]heldShards) (list []api.Migration) {
+func (n *Node) migrations(held holdings) (list []api.Migration) {
 	m := moves{n, held, map[shard.GID][]peers.Shard{}}
 	for gid, replicas := range held {
 		for _, h := range replicas[0].Shards {
 			if h.Status == migrate.Pulling || h.Status == migrate.GCing {
 				m.to[gid] = append(m.to[gid], h)
+			}
+			gives := held.led(gid) && (h.Status == migrate.Leaving || h.Status == migrate.BePulling)
+			if gives && !held.led(h.Peer) && held.at(h.Peer, h.Shard).Num < h.Num { // only the donor knows of this move
+				m.to[h.Peer] = append(m.to[h.Peer], peers.Shard{Shard: h.Shard, Status: migrate.Pulling, Num: h.Num, Peer: gid})
 			}
 		}
 	}
@@ -148,7 +119,6 @@ func (n *Node) migrations(held map[shard.GID][]heldShards) (list []api.Migration
 
 func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 	out := api.Migration{Shard: int(h.Shard), From: uint32(h.Peer), To: uint32(gid), ConfigNum: h.Num, State: h.Status.String()}
-	out.BytesTotal = m.total(h)
 	if p := h.Pull; p != nil {
 		out.Bytes, out.Started = p.Bytes, p.Started
 		if !p.Last.IsZero() {
@@ -159,24 +129,24 @@ func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 		}
 	} else {
 		out.Started = time.Now() // no leader has begun with it
-		if out.WaitsFor = "its turn"; !m.held[gid][0].Leading {
+		if out.WaitsFor = "its turn"; !m.held.led(gid) {
 			out.WaitsFor = fmt.Sprintf("a leader of group %d", gid)
 		}
 	}
-	out.BytesTotal = max(out.BytesTotal, out.Bytes)
-	return out
-}
-
-// total returns how much the donor holds of a shard, as far as it is known.
-func (m moves) total(h peers.Shard) int64 {
-	for _, r := range m.held[h.Peer] {
-		for _, d := range r.Shards {
-			if d.Shard == h.Shard && d.Bytes > 0 {
-				return d.Bytes
-			}
-		}
+	if h.Status == migrate.GCing { // all has arrived
+		out.Bytes, out.BytesTotal, out.SizeUnknown, out.ProgressUnknown = h.Bytes, h.Bytes, !h.SizeKnown, !h.SizeKnown
+		return out
 	}
-	return 0
+	donor := m.held.at(h.Peer, h.Shard)
+	out.Bytes += int64(h.Inherited * float64(donor.Bytes))
+	out.BytesTotal, out.SizeUnknown = donor.Bytes, !donor.SizeKnown
+	out.ProgressUnknown = len(m.held[gid]) == 0 || h.Inherited > 0 && out.SizeUnknown
+	if donor.SizeKnown { // the total may be an estimate, and the pull is not complete
+		out.BytesTotal = max(out.BytesTotal, out.Bytes+(out.Bytes+98)/99)
+	} else if out.BytesTotal <= out.Bytes {
+		out.BytesTotal = 0
+	}
+	return out
 }
 
 // chain says whom a shard waits for, whom that one waits for, and so on.

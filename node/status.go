@@ -20,23 +20,27 @@ type cluster struct{ n *Node }
 
 var _ api.Cluster = cluster{}
 
-// gather asks every known node for its report, side by side. Who does not
-// answer before ctx ends is not in the result.
+// gather asks every known node for its report.
 func (n *Node) gather(ctx context.Context) map[string]peers.Report {
-	reports := map[string]peers.Report{}
+	return askNodes(ctx, n.peers.Table(), n.peers.NodeReport)
+}
+
+// askNodes asks every known node in parallel and returns the answers by node id.
+func askNodes[T any](ctx context.Context, t *peers.Table, ask func(context.Context, string) (T, error)) map[string]T {
+	answers := map[string]T{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for node := range n.peers.Table().Nodes {
+	for node := range t.Nodes {
 		wg.Go(func() {
-			if r, err := n.peers.NodeReport(ctx, node); err == nil {
+			if a, err := ask(ctx, node); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				reports[node] = r
+				answers[node] = a
 			}
 		})
 	}
 	wg.Wait()
-	return reports
+	return answers
 }
 
 // gatherShare is the part of the time there is in which all nodes are asked: the newest
@@ -58,15 +62,18 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	n := c.n
 	asking, cancel := firstPart(ctx, gatherShare)
 	defer cancel()
-	var shards map[shard.GID][]heldShards
+	var shards holdings
+	var passwords map[string]bool
 	var wg sync.WaitGroup
 	wg.Go(func() { shards = n.gatherShards(asking) })
+	wg.Go(func() { passwords = askNodes(asking, n.peers.Table(), n.peers.HasPassword) })
 	reports := n.gather(asking)
 	wg.Wait()
 	k := n.id.known()
 	s := api.Status{Cluster: api.ClusterInfo{
 		ID: k.ID, Name: n.cfg.Cluster.Name, Shards: n.cfg.Cluster.Shards, Placement: n.cfg.Cluster.Placement,
 		CtrlerReplicas: n.voters(0), GroupReplicas: n.voters(1), // of any group
+		Version: int(n.trans.Version()),
 	}}
 	for _, r := range reports {
 		s.Config.Num = max(s.Config.Num, r.Config)
@@ -74,14 +81,27 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	}
 	slices.Sort(s.Problems)
 	s.Problems = slices.Compact(s.Problems)
-	newest := n.newest(ctx, s.Config.Num)
+	newest := n.newest(ctx, max(s.Config.Num, shards.configNum()))
 	s.Config.Num = max(s.Config.Num, newest.Num)
 	p := picture{n, reports}
 	s.Ctrler.Leader, s.Ctrler.Servers = p.raft(0)
+	unserved := map[shard.GID]int{}
+	for _, gid := range shards.outages(ctx, newest, n.peers.ConfigOf) {
+		unserved[gid]++
+	}
 	for _, gid := range p.groups() {
-		s.Groups = append(s.Groups, p.group(gid, newest))
+		s.Groups = append(s.Groups, p.group(gid, newest, shards, unserved[gid]))
+		delete(unserved, gid)
+	}
+	if len(unserved) > 0 {
+		s.Problems = append(s.Problems, "some shards are not served: no group that answers has their data; start the nodes that are down")
 	}
 	s.Members = p.members()
+	for i, m := range s.Members {
+		if has, told := passwords[m.ID]; told {
+			s.Members[i].HasPassword = &has
+		}
+	}
 	s.Migrations = n.migrations(shards)
 	return s
 }
@@ -239,13 +259,13 @@ func farther(a, b int64) int64 {
 	return a
 }
 
-func (p picture) group(gid shard.GID, newest shard.Config) api.Group {
+func (p picture) group(gid shard.GID, newest shard.Config, held holdings, unserved int) api.Group {
 	b, _ := best(p.replicas(gid))
 	reg, formed := p.n.peers.Registry().Groups[gid]
 	_, in := newest.Groups[gid]
 	g := api.Group{
 		GID: uint32(gid), InConfig: in, ConfigNum: b.Config, Keys: b.Keys, Bytes: b.Bytes,
-		Epoch: cmp.Or(reg.Epoch, b.Epoch), Formed: formed || b.Epoch > 0,
+		Epoch: cmp.Or(reg.Epoch, b.Epoch), Formed: formed || in || unserved > 0 || b.Epoch > 0,
 		States: api.States{
 			Serving: b.States[migrate.Serving], Pulling: b.States[migrate.Pulling],
 			BePulling: b.States[migrate.BePulling] + b.States[migrate.Leaving], GCing: b.States[migrate.GCing],
@@ -257,6 +277,18 @@ func (p picture) group(gid shard.GID, newest shard.Config) api.Group {
 		}
 	}
 	g.Leader, g.Servers = p.raft(gid)
+	switch {
+	case g.Leader == "":
+		g.States.Serving, g.Unserved, g.SizeUnknown = 0, unserved, in || unserved > 0
+	case !held.led(gid):
+		g.SizeUnknown = true
+	default:
+		g.Keys, g.Bytes = 0, 0
+		for _, h := range held[gid][0].Shards {
+			size := held.size(gid, h.Shard)
+			g.Keys, g.Bytes, g.SizeUnknown = g.Keys+size.Keys, g.Bytes+size.Bytes, g.SizeUnknown || !size.SizeKnown
+		}
+	}
 	return g
 }
 

@@ -21,7 +21,7 @@ func (c *command) completion() *ucli.Command {
 				return err
 			}
 			scripts := map[string]func(*ucli.App) string{"bash": bash, "zsh": zsh, "fish": fish}
-			script, ok := scripts[ctx.Args().First()]
+			script, ok := scripts[strings.ToLower(ctx.Args().First())]
 			if !ok {
 				return usagef("%q is not a shell that can be completed: want bash, zsh or fish", clip(ctx.Args().First()))
 			}

@@ -157,11 +157,12 @@ func movesText(done api.Changed) string {
 	fmt.Fprintf(&b, "config %d would move %s\n\n", done.ConfigNum, plural(len(done.Moves), "shard"))
 	t := newTable(">SHARD", ">FROM", ">TO", ">KEYS", ">SIZE")
 	var keys, bytes int64
+	unknown := false
 	for _, m := range done.Moves {
-		t.row(fmt.Sprint(m.Shard), owner(m.From), owner(m.To), number(m.Keys), size(m.Bytes))
-		keys, bytes = keys+m.Keys, bytes+m.Bytes
+		t.row(fmt.Sprint(m.Shard), owner(m.From), owner(m.To), orUnknown(number(m.Keys), m.SizeUnknown), orUnknown(size(m.Bytes), m.SizeUnknown))
+		keys, bytes, unknown = keys+m.Keys, bytes+m.Bytes, unknown || m.SizeUnknown
 	}
-	t.total("total", "", "", number(keys), size(bytes))
+	t.total("total", "", "", orUnknown(number(keys), unknown), orUnknown(size(bytes), unknown))
 	b.WriteString(t.String())
 	return b.String()
 }

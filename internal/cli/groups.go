@@ -36,27 +36,27 @@ func groupsText(groups []api.Group) string {
 		case !g.Formed:
 			leader = "(not formed)"
 		case leader == "":
-			leader = "NONE"
+			leader, g.States.Serving, g.SizeUnknown = "NONE", 0, g.SizeUnknown || g.InConfig // older nodes do not say so
 		}
 		if !g.InConfig {
 			joined = "no"
 		}
-		t.row(fmt.Sprint(g.GID), joined, leader, number(g.ConfigNum), number(g.Shards), number(g.Keys), size(g.Bytes),
-			none(g.States.Serving), none(g.States.Pulling), none(g.States.BePulling), none(g.States.GCing), votersUp(g.Servers), replicas(g.Servers))
+		up, voters := api.CountVoters(g.Servers)
+		silent := g.Formed && len(g.Servers) == 0
+		t.row(fmt.Sprint(g.GID), joined, leader, orUnknown(number(g.ConfigNum), silent), number(g.Shards),
+			orUnknown(number(g.Keys), g.SizeUnknown), orUnknown(size(g.Bytes), g.SizeUnknown),
+			none(g.States.Serving), orUnknown(none(g.States.Pulling), silent), orUnknown(none(g.States.BePulling), silent), orUnknown(none(g.States.GCing), silent),
+			fmt.Sprintf("%d of %s", up, orUnknown(number(voters), silent)), orUnknown(replicas(g.Servers), silent))
+		sum.SizeUnknown = sum.SizeUnknown || g.SizeUnknown
 		sum.Shards, sum.Keys, sum.Bytes = sum.Shards+g.Shards, sum.Keys+g.Keys, sum.Bytes+g.Bytes
 		sum.States.Serving += g.States.Serving
 		sum.States.Pulling += g.States.Pulling
 		sum.States.BePulling += g.States.BePulling
 		sum.States.GCing += g.States.GCing
 	}
-	t.total("total", "", plural(len(groups), "group"), "", number(sum.Shards), number(sum.Keys), size(sum.Bytes),
+	t.total("total", "", plural(len(groups), "group"), "", number(sum.Shards), orUnknown(number(sum.Keys), sum.SizeUnknown), orUnknown(size(sum.Bytes), sum.SizeUnknown),
 		none(sum.States.Serving), none(sum.States.Pulling), none(sum.States.BePulling), none(sum.States.GCing), "", "")
 	return t.String()
-}
-
-func votersUp(servers []api.Server) string {
-	up, all := api.CountVoters(servers)
-	return fmt.Sprintf("%d of %d", up, all)
 }
 
 // replicas names the nodes of a group, those that are no voter or down marked.

@@ -165,7 +165,7 @@ func want(ctx *ucli.Context, least, most int) error {
 
 // asJSON reads the -o flag.
 func asJSON(ctx *ucli.Context) (bool, error) {
-	switch o := ctx.String("output"); o {
+	switch o := ctx.String("output"); strings.ToLower(o) {
 	case "json":
 		return true, nil
 	case "table":

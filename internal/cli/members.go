@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -20,7 +21,7 @@ func membersText(members []api.Member) string {
 		if m.Alive {
 			up++
 		}
-		t.row(m.Node, upDown(m.Alive), roles(m), m.Client, m.Peer, m.Gossip, m.HTTP, m.Version)
+		t.row(m.Node, upDown(m.Alive), roles(m), cmp.Or(m.Client, "?"), cmp.Or(m.Peer, "?"), cmp.Or(m.Gossip, "?"), cmp.Or(m.HTTP, "?"), cmp.Or(m.Version, "?"))
 	}
 	t.total("total", fmt.Sprintf("%d of %d up", up, len(members)), "", "", "", "", "", "")
 	return t.String()

@@ -21,12 +21,27 @@ func (c *command) migrations() *ucli.Command {
 
 func migrationsText(migrations []api.Migration, now time.Time) string {
 	t := newTable(">SHARD", ">FROM", ">TO", ">CONFIG", "STATE", ">MOVED", ">OF", ">DONE", ">AGE", ">IDLE", "WAITS FOR")
-	var moved, of int64
+	sum := api.Migration{State: "gcing"}
 	for _, m := range migrations {
-		t.row(fmt.Sprint(m.Shard), fmt.Sprint(m.From), fmt.Sprint(m.To), number(m.ConfigNum), m.State, size(m.Bytes), size(m.BytesTotal),
-			percent(m.Bytes, m.BytesTotal), age(now.Sub(m.Started)), age(now.Sub(m.LastProgress())), cmp.Or(oneLine(m.WaitsFor), "-"))
-		moved, of = moved+m.Bytes, of+m.BytesTotal
+		moved, of, done := progressCells(m)
+		t.row(fmt.Sprint(m.Shard), fmt.Sprint(m.From), fmt.Sprint(m.To), number(m.ConfigNum), m.State, moved, of, done,
+			age(now.Sub(m.Started)), age(now.Sub(m.LastProgress())), cmp.Or(oneLine(m.WaitsFor), "-"))
+		sum.Bytes, sum.BytesTotal = sum.Bytes+m.Bytes, sum.BytesTotal+m.BytesTotal
+		sum.SizeUnknown, sum.ProgressUnknown = sum.SizeUnknown || m.SizeUnknown, sum.ProgressUnknown || m.ProgressUnknown
+		if m.State != "gcing" {
+			sum.State = m.State
+		}
 	}
-	t.total("total", "", "", "", plural(len(migrations), "shard"), size(moved), size(of), percent(moved, of), "", "", "")
+	moved, of, done := progressCells(sum)
+	t.total("total", "", "", "", plural(len(migrations), "shard"), moved, of, done, "", "", "")
 	return t.String()
+}
+
+// progressCells shows 100% only once all of a shard has arrived.
+func progressCells(m api.Migration) (moved, of, done string) {
+	done = "100%"
+	if m.State != "gcing" {
+		done = orUnknown(percent(min(m.Bytes, m.BytesTotal-1), m.BytesTotal), m.SizeUnknown || m.ProgressUnknown)
+	}
+	return orUnknown(size(m.Bytes), m.ProgressUnknown), orUnknown(size(m.BytesTotal), m.SizeUnknown), done
 }

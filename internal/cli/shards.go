@@ -17,16 +17,20 @@ func (c *command) shards() *ucli.Command {
 func shardsText(shards []api.Shard) string {
 	t := newTable(">SHARD", ">GROUP", ">SLOTS", ">KEYS", ">SIZE", "STATE", "REPLICAS")
 	var keys, bytes int64
+	unknown := false
 	owners := map[uint32]bool{}
 	for _, s := range shards {
 		state, where := shardReplicas(s.Replicas)
-		t.row(fmt.Sprint(s.Shard), owner(s.GID), fmt.Sprintf("%d-%d", s.Slots[0], s.Slots[1]), number(s.Keys), size(s.Bytes), state, where)
-		keys, bytes = keys+s.Keys, bytes+s.Bytes
+		if s.Unserved {
+			state = "UNSERVED"
+		}
+		t.row(fmt.Sprint(s.Shard), owner(s.GID), fmt.Sprintf("%d-%d", s.Slots[0], s.Slots[1]), orUnknown(number(s.Keys), s.SizeUnknown), orUnknown(size(s.Bytes), s.SizeUnknown), state, where)
+		keys, bytes, unknown = keys+s.Keys, bytes+s.Bytes, unknown || s.SizeUnknown
 		if s.GID != 0 {
 			owners[s.GID] = true
 		}
 	}
-	t.total("total", plural(len(owners), "group"), "", number(keys), size(bytes), "", "")
+	t.total("total", plural(len(owners), "group"), "", orUnknown(number(keys), unknown), orUnknown(size(bytes), unknown), "", "")
 	return t.String()
 }
 

@@ -98,7 +98,8 @@ func statusText(s api.Status, now time.Time) string {
 	if id == "" {
 		id = "not formed"
 	}
-	fmt.Fprintf(&b, "\ncluster %s (%s), %s shards, config %d\n", s.Cluster.Name, id, number(s.Cluster.Shards), s.Config.Num)
+	fmt.Fprintf(&b, "\ncluster %s (%s), %s shards, config %d, version %d\n", s.Cluster.Name, id, number(s.Cluster.Shards), s.Config.Num,
+		max(s.Cluster.Version, 1)) // the first release reports none
 	b.WriteString("\nCTRLER\n" + raftText(s.Ctrler))
 	b.WriteString("\nGROUPS\n" + groupsText(s.Groups))
 	b.WriteString("\nMEMBERS\n" + membersText(s.Members))
@@ -131,7 +132,7 @@ func raftText(r api.Ctrler) string {
 		if s.Leader {
 			role = "leader"
 		}
-		t.row(s.Node, role, upDown(s.Alive), number(s.Applied))
+		t.row(s.Node, role, upDown(s.Alive), orUnknown(number(s.Applied), !s.Alive))
 	}
 	return t.String()
 }

@@ -84,6 +84,14 @@ func none(n int) string {
 	return number(n)
 }
 
+// orUnknown replaces a cell whose value is not known.
+func orUnknown(cell string, unknown bool) string {
+	if unknown {
+		return "?"
+	}
+	return cell
+}
+
 // size writes bytes with a binary unit: 29.8 MiB.
 func size(n int64) string {
 	if n < 1024 {

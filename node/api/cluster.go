@@ -47,6 +47,12 @@ type Cluster interface {
 	Ready() error
 }
 
+// NodeChecker is a Cluster that answers /readyz?scope=node. For any other, Ready does.
+type NodeChecker interface {
+	// NodeReady returns nil once the node has joined and its own replicas are open.
+	NodeReady() error
+}
+
 // Verbs of a Change.
 const (
 	Join  = "join"
@@ -79,6 +85,8 @@ type Moving struct {
 	To    uint32 `json:"to"`
 	Keys  int64  `json:"keys"`
 	Bytes int64  `json:"bytes"`
+
+	SizeUnknown bool `json:"size_unknown,omitempty"` // Keys and Bytes are 0 or a guess
 }
 
 // Left is a Raft group that a node with a vote has left.
@@ -113,6 +121,9 @@ type Shard struct {
 	Keys     int64          `json:"keys"`
 	Bytes    int64          `json:"bytes"`
 	Replicas []ShardReplica `json:"replicas"`
+
+	SizeUnknown bool `json:"size_unknown,omitempty"` // Keys and Bytes are 0 or a guess
+	Unserved    bool `json:"unserved,omitempty"`     // this group has no leader, or waits for the data of one that has none
 }
 
 // ShardReplica is one node's copy of a shard.

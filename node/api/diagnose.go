@@ -22,7 +22,7 @@ const (
 // empty ones. now is the wall clock.
 func (s *Status) Diagnose(now time.Time) {
 	s.fill()
-	found := slices.Concat(s.formation(), s.leaderless(), s.unowned(), s.unformed(), s.stopped(), s.standing(), s.voters(), s.stuck(now), s.clocks(), s.spares())
+	found := slices.Concat(s.formation(), s.leaderless(), s.unowned(), s.unprotected(), s.unformed(), s.stopped(), s.standing(), s.voters(), s.stuck(now), s.clocks(), s.spares())
 	for _, p := range s.Problems {
 		if p = oneLine(p); !slices.Contains(found, p) {
 			found = append(found, p)
@@ -74,14 +74,47 @@ func heard(names []string) string {
 func (s *Status) leaderless() []string {
 	var out []string
 	for _, g := range s.Groups {
-		if g.Leader == "" && g.Formed && (g.InConfig || g.Shards > 0) {
-			out = append(out, fmt.Sprintf("group %d has no leader: its %s not served; %s", g.GID, plural(g.Shards, "shard is", "shards are"), s.revive(g.GID, g.Servers)))
+		if g.Leader != "" || !g.Formed {
+			continue
 		}
+		moves := 0
+		for _, m := range s.Migrations {
+			if m.From == g.GID || m.To == g.GID {
+				moves++
+			}
+		}
+		var effect string
+		switch {
+		case g.Unserved == 0 && moves > 0:
+			effect = plural(moves, "move waits", "moves wait") + " for it"
+		case g.Unserved > 0 || g.InConfig || g.Shards > 0:
+			effect = "its " + plural(cmp.Or(g.Unserved, g.Shards), "shard is", "shards are") + " not served"
+		case len(g.Servers) == 0 && slices.ContainsFunc(s.Members, func(m Member) bool { return m.Alive && m.has(g.GID) }):
+			effect = "none of its voters runs"
+		default:
+			continue // it has handed over all its shards and may be stopped
+		}
+		out = append(out, fmt.Sprintf("group %d has no leader: %s; %s", g.GID, effect, s.revive(g.GID, g.Servers)))
 	}
 	if s.Cluster.ID != "" && s.Ctrler.Leader == "" {
 		out = append(out, "the ctrler has no leader: the config cannot change, though groups serve without it; "+s.revive(0, s.Ctrler.Servers))
 	}
 	return out
+}
+
+// unprotected names the nodes without a password, if others have one.
+func (s *Status) unprotected() []string {
+	names := map[bool][]string{}
+	for _, m := range s.Members {
+		if m.HasPassword != nil {
+			names[*m.HasPassword] = append(names[*m.HasPassword], m.Node)
+		}
+	}
+	open := names[false]
+	if len(open) == 0 || len(names[true]) == 0 {
+		return nil
+	}
+	return []string{named(open) + or(" has", " have", open) + " no client.password, unlike other nodes: anybody can read and change all data there; set it and restart " + or("the node", "the nodes", open)}
 }
 
 func (s *Status) unowned() []string {
@@ -111,7 +144,7 @@ func (s *Status) unformed() []string {
 				here = append(here, m.Node)
 			}
 		}
-		if !g.Formed && len(here) > 0 && len(here) < s.Cluster.GroupReplicas && slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Formed }) {
+		if !g.Formed && len(here) > 0 && slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Formed }) {
 			out = append(out, fmt.Sprintf("group %d has not formed: %d nodes have to have it in their roles.groups, and %s", g.GID, s.Cluster.GroupReplicas, heard(here)))
 		}
 	}

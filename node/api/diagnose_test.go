@@ -12,6 +12,7 @@ import (
 
 // TestDiagnose: what a person reads first, for each thing that can be wrong.
 func TestDiagnose(t *testing.T) {
+	yes, no := true, false
 	dead := func(servers []api.Server, names ...string) {
 		for i := range servers {
 			for _, name := range names {
@@ -87,6 +88,22 @@ func TestDiagnose(t *testing.T) {
 		}},
 		{"an election", func(s *api.Status) { s.Groups[0].Leader, s.Groups[0].Shards = "", 1 }, 0, []string{
 			"group 1 has no leader: its 1 shard is not served; its nodes are electing one; if this stays, check the network between them",
+		}},
+		{"a dead group that has left with its data", func(s *api.Status) { s.Groups[2].Leader, s.Groups[2].Unserved = "", 5 }, 0, []string{
+			"group 3 has no leader: its 5 shards are not served; its nodes are electing one; if this stays, check the network between them",
+		}},
+		{"a move that waits for a group outside the config", func(s *api.Status) {
+			s.Groups[2].Leader, s.Migrations = "", []api.Migration{{From: 3, To: 1, State: "gcing", Started: apitest.Started}}
+		}, 0, []string{
+			"group 3 has no leader: 1 move waits for it; its nodes are electing one; if this stays, check the network between them",
+		}},
+		{"a group without a running voter", func(s *api.Status) { s.Groups[2].Leader, s.Groups[2].Servers = "", nil }, 0, []string{
+			"group 3 has no leader: none of its voters runs; the replicas on host-a, host-b and host-c are being opened or made anew; if this stays, see the log there",
+		}},
+		{"no password anywhere", func(s *api.Status) { s.Members[0].HasPassword = &no }, 0, nil},
+		{"a password beside nodes that cannot tell", func(s *api.Status) { s.Members[0].HasPassword = &yes }, 0, nil},
+		{"a missing password", func(s *api.Status) { s.Members[0].HasPassword, s.Members[2].HasPassword = &yes, &no }, 0, []string{
+			"host-c has no client.password, unlike other nodes: anybody can read and change all data there; set it and restart the node",
 		}},
 		{"a silent ctrler", func(s *api.Status) {
 			s.Ctrler = api.Ctrler{}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ type Options struct {
 	Password string              // "" = none; else the bearer token
 	Metrics  prometheus.Gatherer // served at /metrics
 	Log      *slog.Logger
+	Upgrader Upgrader // nil: no upgrade routes
+	MaxConns int      // connections at once; 0 = 1024
 }
 
 // check reports everything that is missing at once.
@@ -70,7 +73,7 @@ func Open(ctx context.Context, o Options) (*Endpoint, error) {
 	}
 	go func() {
 		defer close(e.done)
-		if err := e.http.Serve(netutil.LimitListener(l, maxConns)); !errors.Is(err, http.ErrServerClosed) {
+		if err := e.http.Serve(netutil.LimitListener(l, cmp.Or(o.MaxConns, maxConns))); !errors.Is(err, http.ErrServerClosed) {
 			e.failed <- fmt.Errorf("http: %w", err)
 		}
 	}()

@@ -31,6 +31,7 @@ func Handler(o Options) http.Handler {
 	for path, r := range s.routes() {
 		v1.Handle(path, r)
 	}
+	handleUpgrade(v1, o.Upgrader)
 	v1.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, NotFound("no such endpoint: %.100q", r.URL.Path))
 	})
@@ -38,16 +39,28 @@ func Handler(o Options) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", authorized(o.Password, sameOrigin(v1)))
 	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
-	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := o.Cluster.Ready(); err != nil {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			io.WriteString(w, oneLine(err.Error())+"\n")
-			return
-		}
-		io.WriteString(w, "ready\n")
-	})
+	mux.HandleFunc("/readyz", s.ready)
 	mux.Handle("/metrics", promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{Timeout: ReadBudget}))
-	return mux
+	return knownHost(o, mux)
+}
+
+func (s service) ready(w http.ResponseWriter, r *http.Request) {
+	check := s.cluster.Ready
+	switch scope := r.URL.Query().Get("scope"); scope {
+	case "":
+	case "node":
+		if c, ok := s.cluster.(NodeChecker); ok {
+			check = c.NodeReady
+		}
+	default:
+		fail(w, Invalid("%.40q is not a scope: want scope=node, or none", scope))
+		return
+	}
+	if err := check(); err != nil {
+		http.Error(w, oneLine(err.Error()), http.StatusServiceUnavailable)
+		return
+	}
+	io.WriteString(w, "ready\n")
 }
 
 // authorized asks for the password as a bearer token.

@@ -22,6 +22,7 @@ type ClusterInfo struct {
 	Placement      string `json:"placement"`
 	CtrlerReplicas int    `json:"ctrler_replicas"` // voters wanted
 	GroupReplicas  int    `json:"group_replicas"`
+	Version        int    `json:"version"` // the cluster version
 }
 
 // ConfigInfo names the newest config that the node could learn of.
@@ -62,6 +63,9 @@ type Group struct {
 	Servers   []Server `json:"servers"`
 	Epoch     uint64   `json:"epoch"`
 	Formed    bool     `json:"formed"` // false: not enough of its nodes have met
+
+	SizeUnknown bool `json:"size_unknown,omitempty"`    // Keys and Bytes are 0 or a guess
+	Unserved    int  `json:"unserved_shards,omitempty"` // shards, its own or not, that nobody serves until it has a leader
 }
 
 // States counts a group's shards by state.
@@ -85,6 +89,8 @@ type Member struct {
 	Groups  []uint32 `json:"groups"`
 	Version string   `json:"version"`
 	Deaf    bool     `json:"deaf,omitempty"` // gossip hears it, but it has not answered this node for seconds
+
+	HasPassword *bool `json:"has_password,omitempty"` // nil: it does not answer, or is too old to tell
 }
 
 // Migration is one shard on the move.
@@ -99,4 +105,7 @@ type Migration struct {
 	Started    time.Time  `json:"started"`
 	Progress   *time.Time `json:"progress,omitempty"` // when it last got on; nil = not since it started
 	WaitsFor   string     `json:"waits_for"`          // the chain of who waits for whom, in words; "" = nothing
+
+	SizeUnknown     bool `json:"size_unknown,omitempty"`     // BytesTotal is 0 or a guess
+	ProgressUnknown bool `json:"progress_unknown,omitempty"` // Bytes is 0 or a guess
 }

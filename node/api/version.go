@@ -3,7 +3,7 @@ package api
 import "runtime/debug"
 
 // release is what this source calls itself where the build knows no better.
-const release = "0.1.0"
+const release = "0.2.0"
 
 // Version names this binary: the release and, where the build recorded it, the
 // commit.

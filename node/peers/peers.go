@@ -15,15 +15,16 @@ import (
 
 // Config of Peers.
 type Config struct {
-	Self       string // node id of this node
-	Name       string
-	Shards     int                        // of the cluster
-	Net        Network                    // *transport.Transport
-	Members    func() []membership.Member // what gossip says now; must not call Peers. Wake after a change
-	Local      Local                      // what this node holds
-	AutoJoin   bool                       // this node's setting of groups.auto_join
-	ConfigFile string                     // the newest config known; "": not kept
-	Log        *slog.Logger               // nil: none
+	Self        string // node id of this node
+	Name        string
+	Shards      int                        // of the cluster
+	Net         Network                    // *transport.Transport
+	Members     func() []membership.Member // what gossip says now; must not call Peers. Wake after a change
+	Local       Local                      // what this node holds
+	AutoJoin    bool                       // this node's setting of groups.auto_join
+	HasPassword bool                       // clients of this node must authenticate
+	ConfigFile  string                     // the newest config known; "": not kept
+	Log         *slog.Logger               // nil: none
 }
 
 func (c *Config) check() error {
@@ -95,6 +96,8 @@ func Open(c Config) (*Peers, error) {
 func (p *Peers) register() {
 	p.handle(kindReport, p.serveReport)
 	p.handle(kindShards, whole(p.shardsHere))
+	p.handle(kindSizes, whole(p.sizesHere))
+	p.handle(kindHasPassword, whole(p.hasPasswordHere))
 	p.handle(kindHint, p.serveHint)
 	p.handle(kindExecute, p.serveExecute)
 	p.handle(kindRead, p.serveRead)

@@ -27,6 +27,10 @@ type Shard struct {
 	Keys   int64     // estimates, of the leader only
 	Bytes  int64
 	Pull   *driver.Progress // of the leader's pull or drop, if there is one
+
+	// Only SizesOf sets these.
+	SizeKnown bool    // Keys and Bytes are up to date
+	Inherited float64 // the fraction of the shard that earlier leaders pulled
 }
 
 // ShardsOf asks a node what its replica of a group holds.
@@ -103,6 +107,11 @@ func (p *Peers) shardsHere(_ context.Context, r *wire.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return reportShards(g, time.Now()).append(nil), nil
+}
+
+// reportShards lists a replica's shards in ascending order.
+func reportShards(g Group, asked time.Time) ShardReport {
 	_, view, _ := g.Published()
 	s := ShardReport{Config: view.Num(), Leading: g.Raft().Leading}
 	progress := g.Progress()
@@ -114,12 +123,12 @@ func (p *Peers) shardsHere(_ context.Context, r *wire.Reader) ([]byte, error) {
 		out := Shard{Shard: shard.ID(id), Status: h.Status, Num: h.Num, Peer: h.Peer}
 		if s.Leading {
 			n := g.Count(out.Shard)
-			out.Keys, out.Bytes = n.Keys, n.Bytes
+			out.Keys, out.Bytes, out.SizeKnown = n.Keys, n.Bytes, n.Covers(asked)
 			if got, ok := progress[out.Shard]; ok {
 				out.Pull = &got
 			}
 		}
 		s.Shards = append(s.Shards, out)
 	}
-	return s.append(nil), nil
+	return s
 }

@@ -13,7 +13,7 @@ func (c *Cluster) Status(context.Context) api.Status {
 	defer c.mu.Unlock()
 	cfg := c.newest()
 	st := api.Status{
-		Cluster: api.ClusterInfo{ID: "5b1d3f0c", Name: "prod", Shards: Shards, Placement: "balanced", CtrlerReplicas: 3, GroupReplicas: 3},
+		Cluster: api.ClusterInfo{ID: "5b1d3f0c", Name: "prod", Shards: Shards, Placement: "balanced", CtrlerReplicas: 3, GroupReplicas: 3, Version: 2},
 		Config:  api.ConfigInfo{Num: cfg.Num},
 		Ctrler:  api.Ctrler{Leader: "host-a", Servers: servers("host-a", 91)},
 	}
