@@ -103,7 +103,7 @@ func Dev(ctx context.Context, o DevOptions, out io.Writer) (err error) {
 	ends := make(chan end, o.Nodes)
 	for i := range o.Nodes {
 		c := o.node(i, dir)
-		n, err := Open(ctx, c, o.Log.With("node", c.Name))
+		n, err := open(ctx, c, o.Nodes, o.Log.With("node", c.Name))
 		if taken := new(unbindable); errors.As(err, &taken) { // there is no file with a key
 			return fmt.Errorf("node %d cannot listen on %s: %w: choose another --client-port", i, taken.addr, taken.err)
 		}

@@ -42,7 +42,7 @@ func (n *Node) openGroup(ctx context.Context, r *replica) (*group.Group, error) 
 		Compare: n.stats.compare(r.gid, n.cfg.Groups.CompareInterval),
 		Peers:   n.peers, Configs: n.peers, Donors: n.peers, Latencies: n.peers.Latencies,
 		Pulls:  driver.Settings{BytesPerSecond: n.cfg.Migration.PullRate, Pulls: n.cfg.Migration.ParallelPulls},
-		Pulled: n.stats.driver(r.gid), QueueBytes: n.cfg.Memory.Batches,
+		Pulled: n.stats.driver(r.gid), QueueBytes: n.cfg.Memory.Batches, Version: n.trans.Version,
 	})
 }
 

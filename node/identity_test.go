@@ -81,10 +81,10 @@ func TestIdentity(t *testing.T) {
 // A file of a later format is refused, not misread.
 func TestIdentityFormat(t *testing.T) {
 	dir := t.TempDir()
-	if err := writeJSON(filepath.Join(dir, nodeFile), self{Version: 2}); err != nil {
+	if err := writeJSON(filepath.Join(dir, nodeFile), self{Version: 99}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openIdentity(testConfig(dir)); err == nil || !strings.Contains(err.Error(), "format version 2") {
+	if _, err := openIdentity(testConfig(dir)); err == nil || !strings.Contains(err.Error(), "format version 99") {
 		t.Errorf("%v", err)
 	}
 }
