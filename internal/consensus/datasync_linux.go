@@ -26,9 +26,3 @@ func datasync(f *os.File) error {
 	}
 	return nil
 }
-
-// openDirect opens a file for writes that are durable when they return, and pass the
-// kernel's cache.
-func openDirect(path string) (*os.File, error) {
-	return os.OpenFile(path, os.O_WRONLY|syscall.O_DIRECT|syscall.O_DSYNC, 0)
-}

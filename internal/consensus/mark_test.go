@@ -107,7 +107,7 @@ func TestMarkFollowsSync(t *testing.T) {
 		t.Fatal("not marked")
 	}
 	files.syncing.sync = func(f *segmentFile) error {
-		if err := errors.Join(files.direct.leave(f), f.File.Close()); err != nil {
+		if err := f.File.Close(); err != nil {
 			t.Error(err)
 		}
 		return f.flush()

@@ -109,9 +109,9 @@ const (
 	// spareLull is how long after the last entry it ends: there is a commit to tell.
 	spareLull = 50 * time.Millisecond
 	// spareLag and spareBytes are how much it may lack to rest: no more than goes into one
-	// append that is written directly. Who has to catch up does not rest.
+	// small append. Who has to catch up does not rest.
 	spareLag   = maxAppendEntries / 2
-	spareBytes = directBytes / 2
+	spareBytes = 128 << 10
 	// readersStay is for how long a rest is one spareStep after a follower has served reads.
 	readersStay = time.Second
 )

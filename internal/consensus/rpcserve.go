@@ -50,14 +50,14 @@ func (n *network) serve(c net.Conn) {
 		}
 		answer := make(chan raft.RPCResponse, 1)
 		rpc := raft.RPC{Command: q, RespChan: answer}
-		snapshot, isSnapshot := q.(*raft.InstallSnapshotRequest)
+		install, isSnapshot := q.(*raft.InstallSnapshotRequest)
 		if isSnapshot {
 			// Twice its size: the machine makes its new state beside the file.
-			if err := n.room(2 * snapshot.Size); err != nil {
+			if err := n.room(2 * install.Size); err != nil {
 				n.log.Warn("a snapshot is refused", "from", c.RemoteAddr(), "reason", err)
 				return
 			}
-			rpc.Reader = io.LimitReader(&steady{conn: c, in: in, wait: n.timeout}, snapshot.Size)
+			rpc.Reader = io.LimitReader(&steady{conn: c, in: in, wait: n.timeout}, install.Size)
 		}
 		if !n.hand(rpc) {
 			return

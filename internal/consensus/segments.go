@@ -15,7 +15,7 @@ import (
 // segmentFiles is the file system under raft-wal. Where its own reserves the
 // blocks of a segment and syncs each append with fsync, this one has written
 // zeros over all of it beforehand, so that an append changes no metadata, and
-// syncs with fdatasync, or in the call that writes (direct): one write and one
+// syncs with fdatasync: one write and one
 // flush (DESIGN.md has the figures). Nothing relies on the zeros: either way covers
 // the size and the blocks of a file where they have changed.
 //
@@ -25,7 +25,6 @@ type segmentFiles struct {
 	*walfs.FS
 	spare   *spare
 	syncing *syncing
-	direct  direct
 	mark    *syncMark
 }
 
@@ -77,20 +76,16 @@ func (s *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) 
 	if err != nil {
 		return nil, err
 	}
-	info, err := f.Stat()
-	if err == nil {
-		err = durable.Sync(dir)
-	}
-	if err != nil {
+	if err := durable.Sync(dir); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &segmentFile{File: f, files: s, size: info.Size()}, nil
+	return &segmentFile{File: f, files: s}, nil
 }
 
 // close ends what runs in the background, to be called once the log is closed.
 func (s *segmentFiles) close() error {
 	s.syncing.close()
-	return errors.Join(s.direct.close(), s.spare.close(), s.mark.close())
+	return errors.Join(s.spare.close(), s.mark.close())
 }
 
 // segmentFile is the segment that is appended to, by one goroutine at a time. Each
@@ -98,7 +93,6 @@ func (s *segmentFiles) close() error {
 type segmentFile struct {
 	*os.File
 	files          *segmentFiles
-	size           int64 // when it was opened
 	end            int64 // of the newest append
 	appends, bytes uint64
 }
@@ -112,15 +106,7 @@ func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
 	f.appends++
 	f.bytes += uint64(len(b))
 	f.files.spare.follow(uint64(f.end), f.bytes/f.appends < zeroWorth)
-	if f.files.direct.take(f, b, off) {
-		return len(b), nil
-	}
 	return f.File.WriteAt(b, off)
-}
-
-// ReadAt implements io.ReaderAt.
-func (f *segmentFile) ReadAt(b []byte, off int64) (int, error) {
-	return f.files.direct.read(f, b, off)
 }
 
 // Sync implements types.WritableFile.
@@ -128,22 +114,14 @@ func (f *segmentFile) Sync() error { return f.files.syncing.file(f) }
 
 // flush makes the newest append durable, and marks it so before anybody is told.
 func (f *segmentFile) flush() error {
-	if err := f.toDisk(); err != nil {
+	if err := datasync(f.File); err != nil {
 		return err
 	}
 	f.files.mark.set(f.Name(), f.end)
 	return nil
 }
 
-// toDisk ends the newest append the way in which WriteAt began it.
-func (f *segmentFile) toDisk() error {
-	if d := &f.files.direct; d.holds(f) {
-		return d.write()
-	}
-	return datasync(f.File)
-}
-
 // Close implements io.Closer.
 func (f *segmentFile) Close() error {
-	return errors.Join(f.files.syncing.wait(), f.files.direct.leave(f), f.File.Close())
+	return errors.Join(f.files.syncing.wait(), f.File.Close())
 }

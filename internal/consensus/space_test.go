@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/internal/durable"
-
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/durable"
 )
 
 const plenty = 1 << 40

@@ -23,8 +23,8 @@ const (
 	zeroWorth = 64 << 10
 )
 
-// zeros are on the heap, which aligns them for direct writes.
-var zeros = sync.OnceValue(func() []byte { return make([]byte, zeroChunk) })
+// zeros is never written to.
+var zeros [zeroChunk]byte
 
 // spare is the next segment. It is zeroed while the one before is filled, and
 // no faster than that: written at once it would hold up the appends.
@@ -33,7 +33,6 @@ type spare struct {
 	size uint64 // of a segment, in bytes
 	log  *slog.Logger
 
-	writer  blockWriter // of the goroutine that zeroes
 	work    sync.WaitGroup
 	mu      sync.Mutex
 	filled  uint64 // bytes of the segment that is appended to
@@ -89,23 +88,10 @@ func (s *spare) extend(from, to uint64) error {
 			return leaveNone(s.path, err)
 		}
 	}
-	if s.zeroDirectly(from, to) == nil {
-		return nil
-	}
 	if err := writeZeros(s.path, from, to); err != nil {
 		return leaveNone(s.path, err)
 	}
 	return nil
-}
-
-// zeroDirectly is writeZeros for one chunk, without filling the kernel's cache or holding
-// a processor. Not every file system takes it.
-func (s *spare) zeroDirectly(from, to uint64) error {
-	f, err := openDirect(s.path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(s.writer.write(f, zeros()[:to-from], int64(from)), f.Close())
 }
 
 // become gives the spare its name in the log if it is ready. Late, it should
@@ -131,7 +117,7 @@ func (s *spare) close() error {
 	s.closed = true
 	s.mu.Unlock()
 	s.work.Wait()
-	return leaveNone(s.path, s.writer.close())
+	return leaveNone(s.path, nil)
 }
 
 // reserve makes the file with all its blocks: a full disk is known at once, and
@@ -151,7 +137,7 @@ func writeZeros(path string, from, to uint64) error {
 		return err
 	}
 	for ; from < to && err == nil; from += zeroChunk {
-		_, err = f.WriteAt(zeros()[:min(zeroChunk, to-from)], int64(from))
+		_, err = f.WriteAt(zeros[:min(zeroChunk, to-from)], int64(from))
 	}
 	if err == nil {
 		err = f.Sync()

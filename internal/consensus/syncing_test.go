@@ -174,13 +174,6 @@ func TestCrashBeforeSync(t *testing.T) {
 					w.until(time.Second, "entry on "+id, func() bool { return has(w.replicas[id], long) })
 				}
 				files := filesIn(t, l.c.Dir)
-				if d := &l.segments.direct; d.n > 0 { // the disk may have any part of it
-					name, err := filepath.Rel(l.c.Dir, d.of.Name())
-					if err != nil {
-						t.Fatal(err)
-					}
-					copy(files[name][d.at:], d.blocks[:d.n])
-				}
 				platters[l.c.ID].turn()
 				if err := <-result; err != nil {
 					t.Fatal(err)
