@@ -14,6 +14,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 
+	"shardkv/internal/durable"
 	"shardkv/internal/failpoint"
 	"shardkv/internal/workers"
 )
@@ -90,7 +91,7 @@ func Open(ctx context.Context, c Config) (*Replica, error) {
 
 func (r *Replica) open(ctx context.Context) error {
 	dir := filepath.Join(r.c.Dir, logDir)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	lock, err := takeLock(r.c.Dir)

@@ -49,7 +49,7 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 	}
 	ready, late, err := s.spare.become(path, size)
 	if err == nil && !ready {
-		err = reserve(path, size)
+		err = reserve(s.FS, path, size)
 	}
 	if err == nil && !ready && !late { // the first segment, or one after a truncation
 		err = writeZeros(path, 0, size)

@@ -3,7 +3,8 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"syscall"
+
+	"shardkv/internal/durable"
 )
 
 // snapshotReserve is what a snapshot leaves free on the disk, in bytes. With less the
@@ -28,9 +29,6 @@ func (c Config) room(bytes int64) error {
 
 // freeSpace returns the bytes of the file system that this process may use.
 func freeSpace(dir string) (int64, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("free space of %s: %w", dir, err)
-	}
-	return int64(st.Bavail) * int64(st.Bsize), nil
+	free, _, err := durable.Space(dir)
+	return free, err
 }

@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 
 	walfs "github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/types"
 )
 
 const (
@@ -84,7 +86,7 @@ func (s *spare) catchUp() {
 
 func (s *spare) extend(from, to uint64) error {
 	if from == 0 {
-		if err := reserve(s.path, s.size); err != nil {
+		if err := reserve(walfs.New(), s.path, s.size); err != nil {
 			return leaveNone(s.path, err)
 		}
 	}
@@ -120,14 +122,18 @@ func (s *spare) close() error {
 	return leaveNone(s.path, nil)
 }
 
-// reserve makes the file with all its blocks: a full disk is known at once, and
-// extents are long.
-func reserve(path string, size uint64) error {
-	f, err := walfs.New().Create(filepath.Dir(path), filepath.Base(path), size)
-	if err != nil {
-		return err
+// reserve creates a file and allocates its blocks, so that a full disk shows at once.
+// Where the kernel refuses to preallocate, the file only gets its size.
+func reserve(vfs types.VFS, path string, size uint64) error {
+	f, err := vfs.Create(filepath.Dir(path), filepath.Base(path), size)
+	if err == nil {
+		return f.Close()
 	}
-	return f.Close()
+	// A failure to open the file is a PathError; that of fallocate is a bare number.
+	if errno, ok := err.(syscall.Errno); ok && (errno.Is(errors.ErrUnsupported) || errno == syscall.EINVAL || errno == syscall.EPERM) {
+		return os.Truncate(path, int64(size))
+	}
+	return err
 }
 
 // writeZeros over bytes from … to of the file, durably.
