@@ -1,11 +1,27 @@
 package consensus
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 // maxBacklog is how many bytes of committed entries may wait for a follower's machine
 // before it takes no more. The library would queue 128 appends, whatever their size: in
 // memory, and to be applied before that follower could lead.
 const maxBacklog = 32 << 20
+
+// admit reports whether the library may see a peer's request. One of a newer release
+// fails the replica before it changes the log.
+func (r *Replica) admit(request any) bool {
+	if err := checkRequest(request); err != nil {
+		r.fail(fmt.Errorf("received from the leader: %w", err))
+		return false
+	}
+	q, ok := request.(*raft.AppendEntriesRequest)
+	return !ok || len(q.Entries) == 0 || r.awaitMachine()
+}
 
 // awaitMachine waits until the backlog allows another append; false if that takes as long
 // as its sender waits, or the replica is down.

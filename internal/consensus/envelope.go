@@ -1,12 +1,15 @@
 package consensus
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -33,23 +36,77 @@ func envelopeSum(kind Kind, data []byte) uint32 {
 	return crc32.Update(sum, castagnoli, data)
 }
 
-// unseal is the inverse of seal; data aliases b.
+// unseal is the inverse of seal; data aliases b. Its errors are ErrDamaged or
+// version.ErrUnknown. A newer envelope may keep its checksum elsewhere, so the
+// version is read first; on disk the log's own checksum covers it.
 func unseal(b []byte) (kind Kind, data []byte, err error) {
-	r := wire.NewReader(b)
-	r.Version(envelopeVersion, "log entry")
-	kind = Kind(r.Byte())
-	sum := r.Uint32()
-	data = r.Rest()
-	if err := r.Close(); err != nil {
-		return 0, nil, err
+	if len(b) > 0 && b[0] > envelopeVersion {
+		return 0, nil, version.Unknown("envelope version %d", b[0])
+	}
+	if len(b) < envelopeSize || b[0] != envelopeVersion {
+		return 0, nil, fmt.Errorf("%w: no envelope", ErrDamaged)
+	}
+	kind, data = Kind(b[1]), b[envelopeSize:]
+	if got, want := binary.BigEndian.Uint32(b[2:]), envelopeSum(kind, data); got != want {
+		return 0, nil, fmt.Errorf("%w: checksum is %08x, content gives %08x", ErrDamaged, got, want)
 	}
 	if kind != Command && kind != TermStart {
-		return 0, nil, fmt.Errorf("%w: log entry of kind %d", wire.ErrMalformed, kind)
-	}
-	if want := envelopeSum(kind, data); sum != want {
-		return 0, nil, fmt.Errorf("checksum is %08x, content gives %08x", sum, want)
+		return 0, nil, version.Unknown("entry kind %d", kind)
 	}
 	return kind, data, nil
+}
+
+// checkEntry returns version.ErrUnknown for an entry that only a newer release can
+// apply. The library would panic on some of them. Damage is left to the applier.
+func checkEntry(l *raft.Log) (err error) {
+	switch {
+	case len(l.Extensions) > 0:
+		err = version.Unknown("extensions")
+	case l.Type == raft.LogNoop:
+	case l.Type == raft.LogConfiguration:
+		err = checkConfiguration(l.Data)
+	case l.Type != raft.LogCommand:
+		err = version.Unknown("Raft entry type %d", l.Type)
+	case !bytes.HasPrefix(l.Data, []byte{envelopeVersion, byte(Command)}):
+		_, _, err = unseal(l.Data)
+	}
+	if errors.Is(err, version.ErrUnknown) {
+		return fmt.Errorf("log entry %d: %w", l.Index, err)
+	}
+	return nil
+}
+
+// checkConfiguration is checkEntry for a configuration in the library's encoding.
+func checkConfiguration(b []byte) (err error) {
+	defer func() {
+		if recover() != nil {
+			err = version.Unknown("encoding of a Raft configuration")
+		}
+	}()
+	for _, s := range raft.DecodeConfiguration(b).Servers {
+		if s.Suffrage != raft.Voter && s.Suffrage != raft.Nonvoter {
+			return version.Unknown("role %d of server %s", s.Suffrage, s.ID)
+		}
+	}
+	return nil
+}
+
+// checkRequest is checkEntry for everything that a leader sends.
+func checkRequest(request any) error {
+	switch q := request.(type) {
+	case *raft.AppendEntriesRequest:
+		for _, l := range q.Entries {
+			if err := checkEntry(l); err != nil {
+				return err
+			}
+		}
+	case *raft.InstallSnapshotRequest:
+		if q.SnapshotVersion > raft.SnapshotVersionMax {
+			return version.Unknown("snapshot version %d", q.SnapshotVersion)
+		}
+		return checkConfiguration(q.Configuration)
+	}
+	return nil
 }
 
 // encodeMembership is the form of a configuration outside the log, where the
@@ -66,6 +123,9 @@ func encodeMembership(c raft.Configuration) []byte {
 
 func decodeMembership(b []byte) (raft.Configuration, error) {
 	var c raft.Configuration
+	if len(b) > 0 && b[0] > membershipVersion {
+		return c, version.Unknown("membership version %d", b[0])
+	}
 	r := wire.NewReader(b)
 	r.Version(membershipVersion, "membership")
 	for n := r.Count(2); n > 0; n-- {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"shardkv/internal/durable"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -63,6 +64,9 @@ func readRecord(path string) (record, error) {
 		return record{}, err
 	}
 	rec, err := decodeRecord(b)
+	if err != nil && len(b) > 0 { // four zero bytes pass for an empty file with its checksum
+		return record{}, version.Unknown("%s: %v", path, err)
+	}
 	if err != nil {
 		return record{}, fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
 	}

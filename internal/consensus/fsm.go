@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
 
@@ -127,7 +128,7 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 		if l.Type == raft.LogConfiguration {
 			e.Data = encodeMembership(raft.DecodeConfiguration(l.Data))
 		} else if e.Kind, e.Data, fault = unseal(l.Data); fault != nil {
-			fault = fmt.Errorf("%w: committed entry %d: %w", ErrDamaged, l.Index, fault)
+			fault = fmt.Errorf("committed entry %d: %w", l.Index, fault)
 			results[i] = notApplied{}
 			continue
 		}
@@ -153,7 +154,7 @@ func (a *applier) apply(results []any, bytes int64) {
 	}
 	copy(results, answers)
 	if m.Index != last.Index {
-		a.fail(fmt.Errorf("%w: machine stands at %d, was given entries up to %d", ErrStalled, m.Index, last.Index))
+		a.fail(whyStopped(answers, m.Index, last.Index))
 	}
 	for i, e := range a.entries {
 		if e.Index > m.Index {
@@ -176,6 +177,16 @@ func (a *applier) apply(results []any, bytes int64) {
 	if a.due(start) {
 		wake.Poke(a.full)
 	}
+}
+
+// whyStopped explains why the machine stopped at an index before the last one.
+func whyStopped(answers []any, at, last uint64) error {
+	for _, answer := range answers {
+		if err, ok := answer.(error); ok && errors.Is(err, version.ErrUnknown) {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: machine stands at %d, was given entries up to %d", ErrStalled, at, last)
 }
 
 // due says whether the next checkpoint's limits are reached.
@@ -218,7 +229,11 @@ func (a *applier) Restore(from io.ReadCloser) error {
 	if a.failed() {
 		return ErrClosed
 	}
-	return a.snaps.complete(*rec, from)
+	err := a.snaps.complete(*rec, from)
+	if errors.Is(err, version.ErrUnknown) {
+		a.fail(err)
+	}
+	return err
 }
 
 // checkpointer implements raft.FSMSnapshot: the state is where it is, it only

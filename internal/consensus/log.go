@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"shardkv/internal/failpoint"
+	"shardkv/internal/version"
 )
 
 // DefaultCacheBytes is Bounds.CacheBytes unless given.
@@ -137,8 +138,10 @@ func (e *entryLog) GetLog(index uint64, l *raft.Log) error {
 		return err
 	case err != nil:
 		return e.guard.stop(fmt.Errorf("%w: entry %d cannot be read: %w", ErrDamaged, index, err))
-	case len(l.Extensions) != 4 || l.Index != index || binary.BigEndian.Uint32(l.Extensions) != logSum(l):
+	case len(l.Extensions) < 4 || l.Index != index || binary.BigEndian.Uint32(l.Extensions) != logSum(l):
 		return e.guard.stop(fmt.Errorf("%w: entry %d does not match its checksum", ErrDamaged, index))
+	case len(l.Extensions) > 4:
+		return e.guard.stop(version.Unknown("log entry %d: extensions", index))
 	}
 	l.Extensions = nil
 	return nil

@@ -63,7 +63,10 @@ func (m Meta) After(e Entry) Meta {
 //
 // Entries it was given are committed, an error cannot undo them. A machine that
 // cannot apply them all, for a fault of its own disk, returns with its Meta where
-// it got to: the replica fails with ErrStalled, to be opened anew.
+// it got to: the replica fails with ErrStalled, to be opened anew. A machine that
+// meets an entry of a newer release does the same and gives a version.ErrUnknown as
+// that entry's result: the replica fails with it. Either way the log keeps what
+// the machine has not applied.
 type Machine interface {
 	// Apply applies committed entries in order and returns one result each.
 	// Indexes ascend but may have gaps. TermStart and Membership come too: they

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"shardkv/internal/durable"
+	"shardkv/internal/version"
 )
 
 const markFile = "synced"
@@ -59,11 +60,17 @@ func writeMark(path string, end int) error {
 }
 
 // readMark returns up to which byte the segment at path was durable, 0 if that is not known.
-func readMark(path string) (end int) {
+func readMark(path string) (end int, err error) {
 	const endBytes = 8
-	b, err := durable.ReadSealed(filepath.Join(filepath.Dir(path), markFile))
-	if err != nil || len(b) < endBytes || string(b[endBytes:]) != filepath.Base(path) {
-		return 0
+	file, name := filepath.Join(filepath.Dir(path), markFile), filepath.Base(path)
+	b, err := durable.ReadSealed(file)
+	switch {
+	case err != nil || len(b) == 0:
+		return 0, nil
+	case len(b) != endBytes+len(name): // it has no version, but all segment names are of one length
+		return 0, version.Unknown("%s: a record of %d bytes", file, len(b))
+	case string(b[endBytes:]) != name:
+		return 0, nil
 	}
-	return int(binary.BigEndian.Uint64(b))
+	return int(binary.BigEndian.Uint64(b)), nil
 }

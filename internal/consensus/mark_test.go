@@ -102,7 +102,7 @@ func TestMarkFollowsSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := segmentsIn(t, dir)[0]
-	before := readMark(path)
+	before, _ := readMark(path)
 	if before == 0 {
 		t.Fatal("not marked")
 	}
@@ -115,7 +115,7 @@ func TestMarkFollowsSync(t *testing.T) {
 	if err := w.StoreLog(sealedEntry(2)); err == nil {
 		t.Fatal("a closed file was synced")
 	}
-	if after := readMark(path); after != before {
+	if after, _ := readMark(path); after != before {
 		t.Errorf("marked %d, want %d", after, before)
 	}
 }

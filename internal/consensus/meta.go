@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"shardkv/internal/durable"
+	"shardkv/internal/version"
 )
 
 const (
@@ -61,14 +62,28 @@ func openMeta(dir string) (s *metaStore, found bool, err error) {
 	case err != nil:
 		return nil, true, err
 	}
-	if err := json.Unmarshal(b, m); err != nil {
-		return nil, true, fmt.Errorf("%w: %s: %w", ErrDamaged, s.path, err)
-	}
-	if m.Version != metaVersion {
-		return nil, true, fmt.Errorf("%s has format version %d, this program knows %d", s.path, m.Version, metaVersion)
+	if err := m.decode(b); err != nil {
+		return nil, true, fmt.Errorf("%s: %w", s.path, err)
 	}
 	s.now.Store(m)
 	return s, true, nil
+}
+
+// decode parses content whose checksum is right.
+func (m *logMeta) decode(b []byte) error {
+	if len(b) == 0 { // four zero bytes pass for an empty file with its checksum
+		return ErrDamaged
+	}
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields() // the next write would drop them
+	err := d.Decode(m)
+	if m.Version != metaVersion {
+		return version.Unknown("format version %d", m.Version)
+	}
+	if err != nil {
+		return version.Unknown("%v", err)
+	}
+	return nil
 }
 
 // change publishes a copy of the content with change made, once it is durable.

@@ -64,7 +64,8 @@ type hooks struct {
 // Open starts the replica in c.Dir. ctx bounds the opening only.
 //
 // Errors: ErrDataLoss and ErrDamaged tell the owner to rebuild the replica
-// under a new id; others are of the file system or the machine.
+// under a new id; version.ErrUnknown to keep its files for a newer release;
+// others are of the file system or the machine.
 func Open(ctx context.Context, c Config) (*Replica, error) {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -146,6 +147,11 @@ func checkLog(dir string) (*metaStore, error) {
 		return nil, err
 	}
 	if found {
+		for _, info := range meta.now.Load().Log.Segments {
+			if err := checkSegmentFormat(dir, info); err != nil {
+				return nil, err
+			}
+		}
 		return meta, checkTail(dir, meta.now.Load().Log)
 	}
 	if _, err := os.Stat(filepath.Join(dir, olderMeta)); err == nil {
@@ -225,8 +231,12 @@ func (r *Replica) verify(ctx context.Context) error {
 		if err := r.journal.GetLog(i, &l); err != nil {
 			return err
 		}
+		if err := checkEntry(&l); err != nil {
+			return err
+		}
 	}
-	return nil
+	_, err = r.snaps.List() // the library would flatten this error
+	return err
 }
 
 // undoHalfBootstrap makes a server empty again whose bootstrap was cut off by a
@@ -272,7 +282,7 @@ func (r *Replica) launch() (err error) {
 		NoLegacyTelemetry:        true,
 		Logger:                   newLogger(r.c.Log),
 	}
-	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left, r.voterIDs, r.awaitMachine)
+	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left, r.voterIDs, r.admit)
 	r.trans.leads, r.trans.down, r.journal.appended = r.leads, r.life.down, r.trans.appended
 	r.snaps.slowest = r.trans.slowest
 	r.journal.passed = func() uint64 { return min(r.fsm.meta().Index, r.trans.slowest()) }

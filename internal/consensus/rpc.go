@@ -34,7 +34,7 @@ type network struct {
 	timeout time.Duration // of a call, or a dial
 	log     hclog.Logger
 	room    func(bytes int64) error // says whether a snapshot may take so many
-	admit   func() bool             // waits until the replica takes more entries; false if it does not
+	admit   func(any) bool          // waits until the replica takes more entries; false if it does not
 
 	requests chan raft.RPC
 	follows  func(term uint64) bool          // says whether this server is a follower in a term
@@ -48,7 +48,7 @@ type network struct {
 	idle map[raft.ServerAddress][]*peerConn
 }
 
-func newNetwork(c Config, follows func(term uint64) bool, voters func() []raft.ServerID, admit func() bool) *network {
+func newNetwork(c Config, follows func(term uint64) bool, voters func() []raft.ServerID, admit func(any) bool) *network {
 	n := &network{
 		id: c.ID, streams: c.Streams, timeout: c.Timing.RPC, log: newLogger(c.Log), room: c.room, admit: admit,
 		requests: make(chan raft.RPC), follows: follows, voters: voters, beats: make(chan *raft.AppendEntriesRequest, 1),

@@ -315,7 +315,7 @@ func pairOfNetworks(t *testing.T) (a, b *network) {
 			t.Fatal(err)
 		}
 		c.hooks.free = func(string) (int64, error) { return plenty, nil } // there is no directory
-		n := newNetwork(c, func(term uint64) bool { return term == 1 }, noVoters, func() bool { return true })
+		n := newNetwork(c, func(term uint64) bool { return term == 1 }, noVoters, func(any) bool { return true })
 		t.Cleanup(func() {
 			if err := n.Close(); err != nil {
 				t.Error(err)

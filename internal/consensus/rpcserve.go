@@ -87,7 +87,7 @@ func (n *network) hand(rpc raft.RPC) bool {
 		}
 	}
 	q, ok := rpc.Command.(*raft.AppendEntriesRequest)
-	if ok && len(q.Entries) > 0 && !n.admit() {
+	if !n.admit(rpc.Command) {
 		return false
 	}
 	if !ok || !isHeartbeat(q) || !n.follows(q.Term) {

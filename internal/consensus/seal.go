@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/durable"
+	"shardkv/internal/version"
 )
 
 // raft-wal seals a full segment's file and begins the next one in the
@@ -85,11 +86,11 @@ func encodeHeld(l *raft.Log) []byte {
 
 func decodeHeld(b []byte) (*raft.Log, error) {
 	n := len(b) - crc32.Size
-	if n < heldHeader || crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
+	if n < 1 || crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
 		return nil, fmt.Errorf("%w: the entry held aside does not match its checksum", ErrDamaged)
 	}
-	if b[0] != heldVersion {
-		return nil, fmt.Errorf("entry held aside has format version %d, this program knows %d", b[0], heldVersion)
+	if b[0] != heldVersion || n < heldHeader {
+		return nil, version.Unknown("file %s: format version %d", heldFile, b[0])
 	}
 	return &raft.Log{
 		Index: binary.BigEndian.Uint64(b[1:]), Term: binary.BigEndian.Uint64(b[9:]), Type: raft.LogType(b[17]),

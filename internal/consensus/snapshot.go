@@ -18,6 +18,7 @@ import (
 
 	"shardkv/internal/durable"
 	"shardkv/internal/failpoint"
+	"shardkv/internal/version"
 )
 
 const (
@@ -164,7 +165,10 @@ func (s *snapshots) complete(rec record, from io.Reader) error {
 	if s.machine.Meta().Index < rec.index {
 		failpoint.Hit("consensus.install.before")
 		if err := s.machine.Install(bufio.NewReaderSize(from, installBuffer)); err != nil {
-			return fmt.Errorf("install snapshot at %d: %w", rec.index, errors.Join(err, s.reject(rec)))
+			if !errors.Is(err, version.ErrUnknown) { // else it stays for a newer release
+				err = errors.Join(err, s.reject(rec))
+			}
+			return fmt.Errorf("install snapshot at %d: %w", rec.index, err)
 		}
 		failpoint.Hit("consensus.install.after")
 	}
@@ -255,6 +259,9 @@ func (s *snapshots) resume() error {
 }
 
 func (s *snapshots) checkReceived(rec record) error {
+	if _, err := decodeMembership(rec.membership); errors.Is(err, version.ErrUnknown) {
+		return err
+	}
 	f, err := os.Open(s.path(receivedData))
 	if err != nil {
 		return err

@@ -6,12 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
+	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"shardkv/internal/version"
 )
 
 const (
@@ -19,8 +23,9 @@ const (
 	// three zeros, length or checksum) and a payload padded to its size. An append
 	// is entries, an index if it fills the segment, and a commit with the CRC-32C of
 	// all since the commit before.
-	segmentHeader = 32
-	frameHeader   = 8
+	segmentHeader    = 32
+	frameHeader      = 8
+	segmentVersionAt = 7 // offset of the format version, which is 0
 	// tailSearch bounds the bytes that are looked at in search of a whole append.
 	tailSearch = 256 << 20
 )
@@ -41,7 +46,11 @@ func checkTail(dir string, state types.PersistentState) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	used, size, synced := len(trimZeros(b)), int(state.Segments[n-1].SizeLimit), readMark(path)
+	synced, err := readMark(path)
+	if err != nil {
+		return err
+	}
+	used, size := len(trimZeros(b)), int(state.Segments[n-1].SizeLimit)
 	last, at, damaged := tailDamage(b)
 	switch {
 	case len(b) < size && used > 0:
@@ -125,4 +134,27 @@ func wholeAppend(b []byte, from, at int) (end, read int, whole bool) {
 		}
 	}
 	return 0, read, false
+}
+
+// checkSegmentFormat returns version.ErrUnknown for a segment of a newer raft-wal,
+// which this one would call corrupt. The checksum of the first append covers the header.
+func checkSegmentFormat(dir string, info types.SegmentInfo) error {
+	path := filepath.Join(dir, segment.FileName(info))
+	if info.Codec != wal.CodecBinaryV1 {
+		return version.Unknown("%s: codec %d", path, info.Codec)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil // reported by whoever needs the file
+	}
+	defer f.Close()
+	var v [1]byte
+	if _, err := f.ReadAt(v[:], segmentVersionAt); err != nil || v[0] == 0 {
+		return nil
+	}
+	b, err := io.ReadAll(f)
+	if _, _, whole := wholeAppend(b, 0, segmentHeader); whole {
+		return version.Unknown("%s: format version %d", path, v[0])
+	}
+	return err
 }

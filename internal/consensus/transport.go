@@ -54,7 +54,7 @@ const (
 // newTransport makes the transport of a replica. own syncs the replica's log; follows
 // says whether the replica is a follower in a term, left whether a term that it led in is
 // over; voters are those of its newest configuration; admit waits until it takes more entries.
-func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, voters func() []raft.ServerID, admit func() bool) *transport {
+func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, voters func() []raft.ServerID, admit func(any) bool) *transport {
 	return &transport{
 		network: newNetwork(c, follows, voters, admit),
 		left:    left,

@@ -168,7 +168,7 @@ func TestCallsThatSayNothing(t *testing.T) {
 // loneTransport is a transport without a replica: it follows in every term, leaves none,
 // and takes all entries.
 func loneTransport(c Config) *transport {
-	return newTransport(c, new(syncing), func(uint64) bool { return true }, func(uint64) bool { return false }, noVoters, func() bool { return true })
+	return newTransport(c, new(syncing), func(uint64) bool { return true }, func(uint64) bool { return false }, noVoters, func(any) bool { return true })
 }
 
 func noVoters() []raft.ServerID { return nil }
