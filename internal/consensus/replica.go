@@ -284,6 +284,7 @@ func (r *Replica) launch() (err error) {
 	}
 	r.trans = newTransport(r.c, r.journal.syncing, r.follows, r.left, r.voterIDs, r.admit)
 	r.trans.leads, r.trans.down, r.journal.appended = r.leads, r.life.down, r.trans.appended
+	r.trans.leaderless = r.leaderless
 	r.snaps.slowest = r.trans.slowest
 	r.journal.passed = func() uint64 { return min(r.fsm.meta().Index, r.trans.slowest()) }
 	rf, err := raft.NewRaft(conf, r.fsm, r.journal, stableStore{r.wal, r.guard}, r.snaps, r.trans)

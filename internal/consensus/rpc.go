@@ -36,13 +36,14 @@ type network struct {
 	room    func(bytes int64) error // says whether a snapshot may take so many
 	admit   func(any) bool          // waits until the replica takes more entries; false if it does not
 
-	requests chan raft.RPC
-	follows  func(term uint64) bool          // says whether this server is a follower in a term
-	voters   func() []raft.ServerID          // of the newest configuration
-	beats    chan *raft.AppendEntriesRequest // answered, and not told to the library yet
-	closed   chan struct{}
-	once     sync.Once
-	loops    sync.WaitGroup
+	requests   chan raft.RPC
+	follows    func(term uint64) bool          // says whether this server is a follower in a term
+	voters     func() []raft.ServerID          // of the newest configuration
+	leaderless func() bool                     // says whether it is a follower that knows no leader
+	beats      chan *raft.AppendEntriesRequest // answered, and not told to the library yet
+	closed     chan struct{}
+	once       sync.Once
+	loops      sync.WaitGroup
 
 	mu   sync.Mutex
 	idle map[raft.ServerAddress][]*peerConn

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -65,6 +66,9 @@ func (n *network) serve(c net.Conn) {
 		select {
 		case a := <-answer:
 			out = appendAnswer(out[:0], a)
+			if vote, ok := a.Response.(*raft.RequestPreVoteResponse); ok && !vote.Granted {
+				n.campaignAsNonvoter()
+			}
 		case <-n.closed:
 			return
 		}
@@ -108,6 +112,23 @@ func (n *network) vouch(candidate *raft.RPCHeader) {
 	if voters := n.voters(); len(voters) > 0 {
 		candidate.ID = []byte(voters[0])
 	}
+}
+
+// campaignAsNonvoter starts an election if this server has no leader and is no voter in its
+// own configuration. It has just refused a candidate that counts on its vote, so it may hold the
+// only log that can win (Raft thesis, 4.2.2). The library would never let it campaign, but does
+// so on TimeoutNow, and rightly leaves out its own vote.
+func (n *network) campaignAsNonvoter() {
+	if n.isNonvoter() && n.leaderless() {
+		q := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		n.pass(raft.RPC{Command: q, RespChan: make(chan raft.RPCResponse, 1)})
+	}
+}
+
+// isNonvoter reports whether this server has a configuration, and no vote in it.
+func (n *network) isNonvoter() bool {
+	voters := n.voters()
+	return len(voters) > 0 && !slices.Contains(voters, raft.ServerID(n.id))
 }
 
 // tellBeats lets the library know who leads, and that it is not silent.

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -51,6 +52,11 @@ func (r *Replica) lead() (term uint64, ready bool) {
 // follows says whether this replica is a follower in a term.
 func (r *Replica) follows(term uint64) bool {
 	return r.guard.armed.Load() && r.raft.State() == raft.Follower && r.raft.CurrentTerm() == term
+}
+
+// leaderless says whether this replica is a follower that knows no leader.
+func (r *Replica) leaderless() bool {
+	return r.guard.armed.Load() && r.raft.State() == raft.Follower && r.standing().leader == ""
 }
 
 // leads says whether this replica is the leader of a term.
@@ -170,7 +176,8 @@ const beginRetry = 20 * time.Millisecond
 // begin proposes TermStart until it is applied or leadership is gone. The
 // library's own no-op never reaches the machine, and a Barrier leaves no index
 // that the machine would see: without TermStart a reader of an idle new leader
-// would wait for ever.
+// would wait for ever. A leader without a vote was elected only to pass its log on,
+// and hands over instead.
 func (r *Replica) begin(done <-chan struct{}) {
 	if r.life.enter() != nil {
 		return
@@ -182,13 +189,17 @@ func (r *Replica) begin(done <-chan struct{}) {
 			wake.Poke(r.fsm.started) // look again: leadership may have come back
 		}()
 		for {
-			now := r.standing()
-			if !now.leading || now.ready {
+			switch now := r.standing(); {
+			case !now.leading:
 				return
-			}
-			f := r.apply(seal(TermStart, nil))
-			if r.judge(f.Error(), f.Response) == nil {
+			case !slices.Contains(r.voterIDs(), raft.ServerID(r.c.ID)):
+				_ = r.Transfer(context.Background()) // tried again while it leads
+			case now.ready:
 				return
+			default:
+				if f := r.apply(seal(TermStart, nil)); r.judge(f.Error(), f.Response) == nil {
+					return
+				}
 			}
 			select {
 			case <-time.After(beginRetry):

@@ -262,6 +262,10 @@ func (s *source) Read(p []byte) (n int, err error) {
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+	if q.LeadershipTransfer && t.isNonvoter() { // no transfer, see campaignAsNonvoter: it must not depose a leader
+		plain := *q
+		plain.LeadershipTransfer, q = false, &plain
+	}
 	return t.insist(func() error { return t.network.RequestVote(id, to, q, a) })
 }
 

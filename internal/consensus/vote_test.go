@@ -121,3 +121,57 @@ func TestLastVoterIsNotRemoved(t *testing.T) {
 		w.propose(l, "x")
 	})
 }
+
+// If this fails, three of four voters elect nobody: the longest log is on a server
+// that this very log has removed.
+func TestRemovalReachedOnlyTheRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b", "c", "d")
+		w.propose(l, "x")
+		w.same("x")
+		others := w.others(l)
+		removed := w.replicas[others[0]]
+		w.cut(l.c.ID, others[1])
+		w.cut(l.c.ID, others[2])
+		go l.Remove(t.Context(), removed.c.ID)
+		w.until(time.Second, "removal", func() bool { return len(removed.Status().Servers) == 3 })
+		w.stop(l.c.ID)
+		w.propose(w.leader(removed.c.ID), "y")
+		w.stop(removed.c.ID)
+		w.same("x", "y")
+	})
+}
+
+// If this fails, two of three voters elect nobody: they have a promotion that was never
+// committed, and the promoted server has a later leader's entry in its place.
+func TestPromotionWasOverwritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b", "c")
+		w.start("x")
+		if err := l.AddNonvoter(t.Context(), "x"); err != nil {
+			t.Fatal(err)
+		}
+		w.propose(l, "before")
+		w.same("before")
+		term, last, servers := l.Term(), l.raft.LastIndex(), l.Status().Servers
+		servers[3].Voter = true
+		w.stop(l.c.ID)
+		sender := w.start("sender") // stands in for the two leaders that have died
+		for _, id := range w.others(sender) {
+			entry := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(servers))}
+			if id == "x" {
+				entry = &raft.Log{Index: last + 1, Term: term + 1, Type: raft.LogNoop}
+			}
+			q := &raft.AppendEntriesRequest{RPCHeader: headerOf(l.c.ID), Term: entry.Term, PrevLogEntry: last, PrevLogTerm: term, Entries: []*raft.Log{entry}}
+			var a raft.AppendEntriesResponse
+			if err := sender.trans.network.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), q, &a); err != nil || !a.Success {
+				t.Fatal(a, err)
+			}
+		}
+		w.stop("sender")
+		w.propose(w.leader("x"), "after")
+		w.same("before", "after")
+	})
+}
