@@ -12,16 +12,6 @@ import (
 // the follower nothing new, its goroutine rests in it: until the follower has to hear
 // from its leader again, or until there is something to tell.
 
-// rest holds back a call that tells nothing new. leftOut says that the library should
-// take it for a success, without a word to the follower; else it is to be sent now.
-func (t *transport) rest(id raft.ServerID, term uint64, beat bool) (leftOut bool) {
-	if beat {
-		t.restBeat(id)
-		return true
-	}
-	return t.restAppend(id, term)
-}
-
 // restBeat holds a heartbeat back for as long as appends succeed often enough to stand in
 // for it: each puts the timer off (see note). Then the heartbeat counts as a success, and
 // the library's next one is sent. So a follower that falls silent counts as present no

@@ -18,20 +18,22 @@ type transport struct {
 	*network
 
 	quiet   time.Duration          // how long an append that succeeded stands in for empty ones
+	grace   time.Duration          // how long an unanswered heartbeat counts as contact
 	syncing *syncing               // of our own log
 	left    func(term uint64) bool // says whether this server has left a term
 	leads   func(term uint64) bool // says whether it leads in a term
 	down    <-chan struct{}        // closed when the replica serves no more
 
-	mu     sync.Mutex
-	term   uint64
-	peers  map[raft.ServerID]progress
-	stand  map[raft.ServerID]standstill
-	beats  map[raft.ServerID]*time.Timer // of the heartbeats that rest
-	urgent atomic.Int32                  // transfers of leadership under way: no append rests
-	asked  time.Time                     // when a follower last asked for an index to read at
-	newest logEnd                        // of our own log
-	more   chan struct{}                 // closed when it gets an entry; nil while no append rests
+	mu      sync.Mutex
+	term    uint64
+	peers   map[raft.ServerID]progress
+	stand   map[raft.ServerID]standstill
+	beats   map[raft.ServerID]*time.Timer // of the heartbeats that rest
+	pending map[raft.ServerID]*pendingHeartbeat
+	urgent  atomic.Int32  // transfers of leadership under way: no append rests
+	asked   time.Time     // when a follower last asked for an index to read at
+	newest  logEnd        // of our own log
+	more    chan struct{} // closed when it gets an entry; nil while no append rests
 }
 
 // progress is what a follower has, by the newest append that succeeded in this term.
@@ -60,6 +62,8 @@ func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, 
 		left:    left,
 		quiet:   min(quietCommits*c.Timing.Commit, c.Timing.Election/quietPart),
 		syncing: own,
+		grace:   graceElections * c.Timing.Election,
+		pending: map[raft.ServerID]*pendingHeartbeat{},
 		peers:   map[raft.ServerID]progress{},
 		stand:   map[raft.ServerID]standstill{},
 		beats:   map[raft.ServerID]*time.Timer{},
@@ -71,36 +75,47 @@ func newTransport(c Config, own *syncing, follows, left func(term uint64) bool, 
 // them meanwhile, but not before the term has changed here.
 var errTermLeft = errors.New("this server leads no more")
 
-// AppendEntries implements raft.Transport. A call that tells the follower nothing new is
-// left out while an append has just succeeded: such calls are most of what an idle group
-// costs (see rest). If the follower's disk hangs, no append succeeds, and the heartbeats
-// are sent.
-//
-// The library learns that a follower has entries only once they are durable here as well,
-// since it counts this server among those that have them.
+// AppendEntries implements raft.Transport. The library goes by the entries that q holds on return.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	start := time.Now()
-	beat := isHeartbeat(q)
-	if !beat {
-		trim(q)
+	if isHeartbeat(q) {
+		return t.heartbeat(id, to, q, a)
 	}
-	if !beat && t.left(q.Term) {
+	whole := *q
+	if err := t.appendPart(id, to, q, a); err != nil {
+		q.Entries = nil // the library reads them again
+		t.awaitReturn(id, q.Term)
+		return err
+	}
+	// The library has read all entries from disk, and would read the rest again for each
+	// part. So the rest follows at once, unless a commit may be waiting for this answer.
+	for a.Success && len(q.Entries) < len(whole.Entries) {
+		sent := len(q.Entries)
+		last, next := q.Entries[sent-1], whole
+		next.PrevLogEntry, next.PrevLogTerm, next.Entries = last.Index, last.Term, whole.Entries[sent:]
+		var answer raft.AppendEntriesResponse
+		if last.Index > whole.LeaderCommitIndex || t.appendPart(id, to, &next, &answer) != nil || !answer.Success {
+			break
+		}
+		q.Entries = whole.Entries[:sent+len(next.Entries)]
+	}
+	return nil
+}
+
+// appendPart trims q to one call and sends it, unless it tells the follower nothing new.
+// It returns only once the entries are durable here too, because the library has already
+// counted this server among those that have them.
+func (t *transport) appendPart(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	trim(q)
+	if t.left(q.Term) {
 		return errTermLeft
 	}
-	if t.known(id, q, beat, start) {
-		if t.rest(id, q.Term, beat) {
-			*a = raft.AppendEntriesResponse{Term: q.Term, Success: true}
-			return nil
-		}
-		start = time.Now()
+	if t.known(id, q) && t.restAppend(id, q.Term) {
+		*a = raft.AppendEntriesResponse{Term: q.Term, Success: true}
+		return nil
 	}
+	start := time.Now()
 	err := t.network.AppendEntries(id, to, q, a)
 	switch {
-	// A heartbeat names no entry: its success says nothing about the log.
-	case beat && err != nil:
-		t.unheard(id, q.Term)
-	case beat:
-		t.heard(id, q.Term)
 	case err == nil && a.Success:
 		last := q.PrevLogEntry + uint64(len(q.Entries))
 		spare := len(q.Entries) > 0 && t.spare(id, q.Term, last, last)
@@ -114,23 +129,16 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 	case len(q.Entries) > 0:
 		t.vain(id, q.Term, start)
 	}
-	if err != nil && !beat {
-		q.Entries = nil // the library reads them anew
-		t.awaitReturn(id, q.Term)
-	}
 	return err
 }
 
 // known says whether an append of late has told the follower all that q says.
-func (t *transport) known(id raft.ServerID, q *raft.AppendEntriesRequest, beat bool, now time.Time) bool {
+func (t *transport) known(id raft.ServerID, q *raft.AppendEntriesRequest) bool {
 	if len(q.Entries) > 0 {
 		return false
 	}
 	p, ok := t.progress(id, q.Term)
-	if beat {
-		return ok && now.Sub(p.sent) < 2*t.quiet
-	}
-	return ok && t.urgent.Load() == 0 && now.Sub(p.sent) < t.quiet && q.PrevLogEntry == p.match && q.LeaderCommitIndex <= p.commit
+	return ok && t.urgent.Load() == 0 && time.Since(p.sent) < t.quiet && q.PrevLogEntry == p.match && q.LeaderCommitIndex <= p.commit
 }
 
 // maxAppendBytes bounds the data of one AppendEntries call.

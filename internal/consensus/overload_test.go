@@ -1,0 +1,84 @@
+package consensus
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// lateStreams delay each answer to a peer.
+type lateStreams struct {
+	Streams
+	delay *atomic.Int64
+}
+
+func (s lateStreams) Accept() (net.Conn, error) {
+	c, err := s.Streams.Accept()
+	return lateConn{c, s.delay}, err
+}
+
+type lateConn struct {
+	net.Conn
+	delay *atomic.Int64
+}
+
+func (c lateConn) Write(b []byte) (int, error) {
+	passUntil(context.Background(), time.Duration(c.delay.Load()))
+	return c.Conn.Write(b)
+}
+
+// If this fails, a leader steps down because its followers are short of CPU, or stays
+// though they are silent.
+func TestLeaderOutlastsSlowFollowers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, delay := newWorld(t), new(atomic.Int64)
+		w.tune = func(c *Config) {
+			c.Streams = lateStreams{c.Streams, delay}
+			if c.ID != "a" { // their timers run late as well
+				c.Timing.Election = 3 * time.Second
+			}
+		}
+		l := w.form("a", "b", "c")
+		term, election := l.Term(), l.c.Timing.Election
+		delay.Store(int64(2 * election))
+		for range 10 {
+			w.propose(l, "x")
+		}
+		if l.Term() != term {
+			t.Errorf("term %d became %d", term, l.Term())
+		}
+		delay.Store(0)
+		pass(time.Second)
+		delay.Store(int64(6 * election))
+		w.until(4*election, "step down", func() bool { return !l.Status().Leading })
+	})
+}
+
+// If this fails, a leader reads each large entry many times for a follower that is behind.
+func TestCatchingUpReadsEntriesOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const entries = 24
+		w := newWorld(t)
+		faults := w.withFaults()
+		tune := w.tune
+		w.tune = func(c *Config) { tune(c); c.Bounds.SnapshotBytes = 1 << 40 }
+		l := w.form("a", "b", "c")
+		away := w.others(l)[0]
+		w.stop(away)
+		pass(time.Second)
+		for range entries {
+			w.propose(l, strings.Repeat("x", 1<<20))
+		}
+		reads := &faults[l.c.ID].reads
+		reads.Store(0)
+		w.start(away)
+		w.same(w.machine(l.c.ID).commands()...)
+		if n := reads.Load(); n > entries*3/2 {
+			t.Errorf("%d reads for %d entries", n, entries)
+		}
+	})
+}
