@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net"
+	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -324,4 +326,23 @@ func pairOfNetworks(t *testing.T) (a, b *network) {
 		return n
 	}
 	return open("a"), open("b")
+}
+
+// If this fails, a receiver that was paused blames the sender and drops the snapshot.
+func TestSnapshotSurvivesPausedReceiver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, _ := net.Pipe()
+		paused := false
+		s := &steady{conn: conn, wait: 2 * time.Second, in: bufio.NewReader(readerFunc(func(p []byte) (int, error) {
+			if paused {
+				return 1, nil
+			}
+			paused = true
+			pass(5 * time.Second)
+			return 0, os.ErrDeadlineExceeded
+		}))}
+		if n, err := s.Read(make([]byte, 1)); n != 1 || err != nil {
+			t.Error(n, err)
+		}
+	})
 }

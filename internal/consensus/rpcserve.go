@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"time"
 
@@ -172,11 +173,17 @@ type steady struct {
 }
 
 func (s *steady) Read(p []byte) (n int, err error) {
-	if s.err == nil {
-		s.err = s.conn.SetReadDeadline(time.Now().Add(s.wait))
-	}
-	if s.err == nil {
-		n, s.err = s.in.Read(p)
+	for s.err == nil {
+		deadline := time.Now().Add(s.wait)
+		if s.err = s.conn.SetReadDeadline(deadline); s.err != nil {
+			break
+		}
+		n, err = s.in.Read(p)
+		// A timeout that is noticed late means that this process was paused, not the sender.
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(deadline) < s.wait/4 {
+			s.err = err
+			break
+		}
 	}
 	return n, s.err
 }

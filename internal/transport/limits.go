@@ -18,6 +18,7 @@ const (
 	prefaceTimeout  = 2 * time.Second        // how long an acceptor waits for a preface
 	redialPause     = 50 * time.Millisecond  // after a failed dial, calls fail at once for that long
 	silence         = 4 * time.Second        // unacknowledged or unanswered by the other host's kernel: the connection is dead
+	raftSilence     = 30 * time.Second       // the same for raft streams: their calls have deadlines, and the receiver of a snapshot may stall
 	keepaliveIdle   = time.Second            // idle time before the kernel probes
 	deadlineStep    = 250 * time.Millisecond // handlers of Asks see deadlines rounded up to this
 	defaultDeadline = 30 * time.Second       // deadline of a handler whose caller has none

@@ -74,6 +74,7 @@ func (s *Streams) Dial(server string, timeout time.Duration) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	ctx = context.WithValue(ctx, userTimeoutKey{}, raftSilence)
 	conn, err := s.t.dial(ctx, preface{
 		Target: node, Type: streamRaft, Group: s.key.group, Epoch: s.key.epoch, Server: server,
 	})

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"io"
 	"net"
 	"syscall"
 	"testing"
@@ -46,5 +47,37 @@ func TestSilenceIsSetOnBothEnds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// The user timeout also ends a connection whose window stays zero. If this fails, a snapshot
+// starts over whenever its receiver waits some seconds for its disk.
+func TestRaftStreamOutlastsStalledReceiver(t *testing.T) {
+	t.Parallel()
+	const size = 32 << 20 // more than the socket buffers take
+	r := newRig(t, false)
+	receiver := r.open("b", nil).Raft(1, 7, serverB)
+	near, err := r.open("a", nil).Raft(1, 7, serverA).Dial(serverB, 5*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	far, err := receiver.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sent := make(chan error, 1)
+	go func() {
+		_, err := near.Write(make([]byte, size))
+		sent <- err
+	}()
+	select {
+	case err := <-sent:
+		if err != nil {
+			t.Fatalf("while the receiver stalls: %v", err)
+		}
+	case <-time.After(silence + 2*time.Second):
+	}
+	if _, err := io.CopyN(io.Discard, far, size); err != nil {
+		t.Error(err)
 	}
 }
