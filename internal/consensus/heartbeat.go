@@ -56,7 +56,8 @@ func (t *transport) startHeartbeat(id raft.ServerID, to raft.ServerAddress, q ra
 	t.pending[id] = h
 	go func() { // ends with its connection at the latest
 		defer close(h.done)
-		if h.err = t.network.AppendEntries(id, to, &q, &h.answer); h.err != nil {
+		h.err = t.insist(func() error { return t.network.AppendEntries(id, to, &q, &h.answer) })
+		if h.err != nil {
 			t.unheard(id, q.Term)
 		} else {
 			t.heard(id, q.Term)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
 
@@ -95,7 +96,9 @@ func (r *Replica) fail(reason error) {
 	if !r.life.end(reason) {
 		return
 	}
-	r.c.Log.Error("replica failed", "server", r.c.ID, "reason", reason)
+	if !errors.Is(reason, version.ErrUnknown) { // the owner logs that one
+		r.c.Log.Error("replica failed", "server", r.c.ID, "reason", reason)
+	}
 	wake.Poke(r.changes)
 	go func() {
 		r.c.Streams.Cut()

@@ -82,3 +82,26 @@ func TestCatchingUpReadsEntriesOnce(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, raising the cluster version, which closes every peer connection, costs an election.
+func TestLeaderOutlastsReconnects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b", "c")
+		w.propose(l, "x")
+		w.same("x")
+		for i := range 50 {
+			for _, id := range w.others(l) {
+				w.streams[l.c.ID].sever([2]string{l.c.ID, id})
+			}
+			for range 100 + i {
+				pass(10 * time.Millisecond)
+				for id, r := range w.replicas {
+					if got := r.Status().LeaderID; got != l.c.ID {
+						t.Fatalf("%s follows %q", id, got)
+					}
+				}
+			}
+		}
+	})
+}
