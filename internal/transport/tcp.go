@@ -22,6 +22,7 @@ var keepalive = net.KeepAliveConfig{
 
 func (tcp) Listen(addr string) (net.Listener, error) {
 	lc := net.ListenConfig{KeepAliveConfig: keepalive, Control: userTimeout(silence)}
+	lc.SetMultipathTCP(false) // Go's default for listeners, which has no user timeout
 	return lc.Listen(context.Background(), "tcp", addr)
 }
 
