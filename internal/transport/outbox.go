@@ -46,7 +46,7 @@ type frame struct {
 // or returns errFull.
 func (o *outbox) put(f frame, fill func(b []byte, number uint64) []byte) (uint64, error) {
 	o.mu.Lock()
-	for o.err == nil && o.bytes > 0 && o.bytes+f.size > maxQueued {
+	for o.err == nil && o.bytes > maxQueued-MaxMessage { // whatever f's size, or small frames would starve large ones
 		if !f.wait {
 			o.mu.Unlock()
 			return 0, errFull
