@@ -52,17 +52,6 @@ func (g *Group) executeShort(ctx context.Context, batches []machine.Batch, why s
 	return replies, nil
 }
 
-// grows says whether a command may add data: those that Redis refuses when its
-// memory is full. To give a key an end, or none, is none of them.
-func grows(c kv.Command) bool {
-	switch c.Op {
-	case kv.OpDel, kv.OpUnlink, kv.OpGetDel, kv.OpGetEx, kv.OpPersist,
-		kv.OpExpire, kv.OpPExpire, kv.OpExpireAt, kv.OpPExpireAt:
-		return false
-	}
-	return c.IsWrite()
-}
-
 // sifted is a batch of which commands may have been taken out.
 type sifted struct {
 	batch   machine.Batch // with what passes
@@ -80,7 +69,7 @@ func sift(b machine.Batch, all bool) sifted {
 	s.refused = make([]bool, len(b.Commands))
 	s.batch.Commands = make([]kv.Command, 0, len(b.Commands))
 	for i, c := range b.Commands {
-		if s.refused[i] = all || grows(c); s.refused[i] {
+		if s.refused[i] = all || c.Grows(); s.refused[i] {
 			s.count++
 		} else {
 			s.batch.Commands = append(s.batch.Commands, c)

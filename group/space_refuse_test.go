@@ -24,9 +24,9 @@ func command(t *testing.T, line string) kv.Command {
 func TestGrows(t *testing.T) {
 	for _, line := range []string{
 		"SET k v", "SET k v GET", "SETEX k 9 v", "PSETEX k 9 v", "SETNX k v", "GETSET k v", "APPEND k v", "SETRANGE k 0 v",
-		"INCR k", "DECR k", "INCRBY k 1", "DECRBY k 1", "INCRBYFLOAT k 1", "MSET k v",
+		"INCR k", "DECR k", "INCRBY k 1", "DECRBY k 1", "INCRBYFLOAT k 1", "MSET k v", "SETBIT k 0 1",
 	} {
-		if !grows(command(t, line)) {
+		if !command(t, line).Grows() {
 			t.Errorf("%s adds data", line)
 		}
 	}
@@ -34,7 +34,7 @@ func TestGrows(t *testing.T) {
 		"DEL k", "UNLINK k", "GETDEL k", "GETEX k PERSIST", "PERSIST k",
 		"EXPIRE k 9", "PEXPIRE k 9", "EXPIREAT k 9", "PEXPIREAT k 9", "GET k", "STRLEN k",
 	} {
-		if grows(command(t, line)) {
+		if command(t, line).Grows() {
 			t.Errorf("%s adds no data", line)
 		}
 	}

@@ -27,57 +27,48 @@ type Command struct {
 }
 
 // Name returns the name in lower case, "" for no command.
-func (c Command) Name() string { return c.Op.spec().name }
+func (c Command) Name() string { return c.Op.spec().Name }
 
 // Version returns the cluster version from which the command may be sent to
 // another node or logged.
-func (c Command) Version() version.Cluster { return version.V1 }
+func (c Command) Version() version.Cluster { return c.Op.spec().Version }
 
 // Splittable says whether the command may be executed shard by shard: see Split.
-func (c Command) Splittable() bool { return c.Op.spec().keys == allKeys }
+func (c Command) Splittable() bool { return c.Op.spec().merge != nil }
 
 // ValuePerKey says whether the reply is an array with the value of each key, so
 // that it can exceed MaxReply.
-func (c Command) ValuePerKey() bool { return c.Op == OpMGet }
+func (c Command) ValuePerKey() bool { return c.Op.spec().Flags.Has(FlagValuePerKey) }
 
 // IsWrite says whether the command can change data and so must go through the
 // log. GETEX without options is a read.
 func (c Command) IsWrite() bool {
-	return c.Op.spec().write && (c.Op != OpGetEx || len(c.Args) > 1)
+	s := c.Op.spec()
+	return s.Flags.Has(FlagWrite) && (s.reads == nil || !s.reads(c))
 }
+
+// Grows says whether the command may add data, so that a short disk refuses it.
+func (c Command) Grows() bool { return c.Op.spec().Flags.Has(FlagDenyOOM) }
 
 // Alone says whether the command returns a value that it may also change: it
 // travels alone in its batch, so that the replies that the dedup table stores
 // stay small.
 func (c Command) Alone() bool {
-	switch c.Op {
-	case OpGetSet, OpGetDel:
-		return true
-	case OpGetEx:
-		return len(c.Args) > 1
-	case OpSet:
-		if len(c.Args) > 2 {
-			o, _ := parseOptions(c.Op, c.Args[2:])
-			return o.get
-		}
-	}
-	return false
+	alone := c.Op.spec().alone
+	return alone != nil && alone(c)
 }
 
 // Keys returns the keys in the order in which the client named them.
 func (c Command) Keys() [][]byte {
-	switch c.Op.spec().keys {
-	case allKeys:
-		return c.Args
-	case keyPairs:
-		keys := make([][]byte, 0, len(c.Args)/2)
-		for i := 0; i+1 < len(c.Args); i += 2 {
-			keys = append(keys, c.Args[i])
-		}
-		return keys
-	default:
-		return c.Args[:min(1, len(c.Args))]
+	first, end, step := c.keyRange()
+	if step == 1 {
+		return c.Args[first:end]
 	}
+	keys := make([][]byte, 0, len(c.Args)/step)
+	for i := first; i < end; i += step {
+		keys = append(keys, c.Args[i])
+	}
+	return keys
 }
 
 // Size returns the bytes that Append adds, or a few more for each argument.
@@ -95,15 +86,21 @@ const rewritten = 16 << 10
 
 // Weight is Size and what the command writes beside its arguments, more or less, in bytes.
 func (c Command) Weight() int {
-	n := c.Size()
-	switch c.Op {
-	case OpSetRange:
-		offset, _ := strconv.Atoi(string(c.Args[1])) // any, if nothing is written
-		return n + min(max(offset, rewritten), MaxValue)
-	case OpAppend, OpGetEx, OpExpire, OpPExpire, OpExpireAt, OpPExpireAt, OpPersist:
-		return n + rewritten
+	if weight := c.Op.spec().weight; weight != nil {
+		return c.Size() + weight(c)
 	}
-	return n
+	return c.Size()
+}
+
+func rewrites(Command) int { return rewritten }
+
+// padsTo weighs a command that extends a value to the offset behind its key, of
+// which perByte units make a byte.
+func padsTo(perByte int) func(Command) int {
+	return func(c Command) int {
+		offset, _ := strconv.Atoi(string(c.Args[1])) // any, if nothing is written
+		return min(max(offset/perByte, rewritten), MaxValue)
+	}
 }
 
 // Append appends the encoding of c. The version byte is that of the message

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -88,7 +89,7 @@ func TestWeight(t *testing.T) {
 	for line, more := range map[string]int{
 		"SET k v": 0, "DEL k": 0, "INCR k": 0,
 		"EXPIRE k 60": rewritten, "APPEND k v": rewritten, "SETRANGE k 5 v": rewritten, "SETRANGE k 999999 v": 999_999,
-		"SETRANGE k 9223372036854775807 ": MaxValue,
+		"SETRANGE k 9223372036854775807 ": MaxValue, "SETBIT k 800000 1": 100_000,
 	} {
 		var args [][]byte
 		for _, a := range strings.Split(line, " ") {
@@ -111,17 +112,35 @@ func TestUnknownOptionsDoNotDecode(t *testing.T) {
 		"SET k v IFEQ old": false, "SET k v NX XX": false, "SET k v EX 1.5": false, "GETEX k KEEPTTL": false,
 		"EXPIRE k 1 EQ": false, "PEXPIRE k 1 NX GT": false, "EXPIREAT k 1 EQ": false, "PEXPIREAT k 1 EQ": false,
 		"SETEX k 0 v": false, "INCR k SATURATE": false, "INCRBY k 1e3": false, "INCRBYFLOAT k 0x10": false,
-		"SETRANGE k 1000000 v": false,
+		"SETRANGE k 1000000 v": false, "SETBIT k 0 2": false,
 
 		"GETEX k EX soon": true, "GETEX k PX -1": true, "SET k v EX soon EX 1": true, "SET k v nx NX get": true,
 		"SET k v PX 9223372036854775807": true, "EXPIRE k -1 XX GT": true, "INCRBYFLOAT k inf": true,
 		`SETRANGE k 9999999 ""`: true,
 	} {
 		args := fields(t, line)
-		r := wire.NewReader(Command{opOf(args[0]), args[1:]}.Append(nil))
+		r := wire.NewReader(Command{Lookup(byName, args[0]), args[1:]}.Append(nil))
 		ReadCommand(nil, r)
 		if err := r.Close(); (err == nil) != decodes {
 			t.Errorf("%s: error %v, want it to decode: %v", line, err, decodes)
+		}
+	}
+}
+
+// The ops of the first release keep their numbers, and no other reaches its nodes.
+func TestTable(t *testing.T) {
+	released := strings.Fields(`get set setex psetex setnx getset getex getdel append strlen getrange setrange incr decr incrby decrby
+		incrbyfloat mget mset del unlink exists expire pexpire expireat pexpireat ttl pttl expiretime pexpiretime persist type`)
+	for s := range Specs() {
+		old := int(s.op) <= len(released)
+		if old && s.Name != released[s.op-1] || old != (s.Version == version.V1) || s.Version == 0 || s.Version > version.Latest {
+			t.Errorf("%s is op %d of version %d", s.Name, s.op, s.Version)
+		}
+		if s.Flags.Has(FlagWrite) == s.Flags.Has(FlagReadOnly) || s.exec == nil {
+			t.Errorf("%s needs a handler, and either reads or writes", s.Name)
+		}
+		if s.Flags.Has(FlagWrite) && s.Arity < 0 && s.Keys.Last > 0 && s.check == nil {
+			t.Errorf("%s would decode with unknown options", s.Name)
 		}
 	}
 }

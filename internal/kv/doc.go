@@ -2,6 +2,9 @@
 // small reader gives a reply and the writes it wants. Replies and refusals are
 // those of Redis 7, word for word where Redis has the case.
 //
+// A command is a row in table.go and a handler. Parsing, decoding, routing,
+// admission on a short disk, COMMAND and docs/commands.md all read that row.
+//
 // Invariants: Exec is total, deterministic and never half-done: a command that
 // is refused gives no writes. A key exists until now (the log clock of its
 // group) reaches its expiry; no other clock decides that. What Parse accepts,

@@ -26,65 +26,19 @@ func Exec(v View, c Command, now int64) (Reply, []Write) { return ExecIn(nil, v,
 // ExecIn is Exec with room for the writes, which holds them if they fit: most
 // commands want one.
 func ExecIn(room []Write, v View, c Command, now int64) (Reply, []Write) {
-	return run(call{v, c.Op, c.Args, now, room[:0]})
+	s := c.Op.spec()
+	if !s.fits(len(c.Args)) {
+		return ErrorReply("ERR wrong number of arguments for '" + s.Name + "' command"), nil
+	}
+	return s.exec(call{v, c.Op, c.Args, now, room[:0]})
 }
 
-func run(x call) (Reply, []Write) {
-	if !x.op.spec().fits(len(x.args)) {
-		return ErrorReply("ERR wrong number of arguments for '" + x.op.spec().name + "' command"), nil
-	}
-	switch x.op {
-	case OpGet:
-		return x.get(), nil
-	case OpSet:
-		return x.set()
-	case OpSetEx, OpPSetEx:
-		return x.setEx()
-	case OpSetNX:
-		return x.setNX()
-	case OpGetSet:
-		return x.get(), x.put(x.args[0], x.args[1], 0)
-	case OpGetEx:
-		return x.getEx()
-	case OpGetDel:
-		return x.getDel()
-	case OpAppend:
-		return x.append()
-	case OpStrLen:
-		old, _ := x.lookup(x.args[0])
-		return IntReply(int64(len(old.Data))), nil
-	case OpGetRange:
-		return x.getRange(), nil
-	case OpSetRange:
-		return x.setRange()
-	case OpIncr:
-		return x.add(1)
-	case OpDecr:
-		return x.add(-1)
-	case OpIncrBy, OpDecrBy:
-		return x.addBy()
-	case OpIncrByFloat:
-		return x.addFloat()
-	case OpMGet:
-		return x.mget(), nil
-	case OpMSet:
-		return x.mset()
-	case OpDel, OpUnlink:
-		return x.del()
-	case OpExists:
-		return x.exists(), nil
-	case OpExpire, OpPExpire, OpExpireAt, OpPExpireAt:
-		return x.expire()
-	case OpTTL, OpPTTL, OpExpireTime, OpPExpireTime:
-		return x.ttl(), nil
-	case OpPersist:
-		return x.persist()
-	default: // OpType
-		if _, found := x.lookup(x.args[0]); found {
-			return replyString, nil
-		}
-		return replyNone, nil
-	}
+// handler executes a command that has the right number of arguments.
+type handler func(call) (Reply, []Write)
+
+// read makes a handler of a function that writes nothing.
+func read(f func(call) Reply) handler {
+	return func(x call) (Reply, []Write) { return f(x), nil }
 }
 
 // lookup returns the value of a key that exists now.

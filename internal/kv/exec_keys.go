@@ -127,3 +127,10 @@ func (x call) persist() (Reply, []Write) {
 	}
 	return IntReply(1), x.put(x.args[0], old.Data, 0)
 }
+
+func (x call) typeOf() Reply {
+	if _, found := x.lookup(x.args[0]); found {
+		return replyString
+	}
+	return replyNone
+}

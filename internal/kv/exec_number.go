@@ -6,6 +6,9 @@ import (
 	"strconv"
 )
 
+func (x call) incr() (Reply, []Write) { return x.add(1) }
+func (x call) decr() (Reply, []Write) { return x.add(-1) }
+
 func (x call) addBy() (Reply, []Write) {
 	parse := parseNumber
 	if x.op == OpDecrBy {

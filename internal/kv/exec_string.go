@@ -48,7 +48,7 @@ func (x call) set() (Reply, []Write) {
 }
 
 func (x call) setEx() (Reply, []Write) {
-	e, text := parseExpire(x.op, x.args[1])
+	e, text := parseExpire(Command{x.op, x.args})
 	if text != "" {
 		return ErrorReply(text), nil
 	}
@@ -65,6 +65,8 @@ func (x call) setNX() (Reply, []Write) {
 	}
 	return IntReply(1), x.put(x.args[0], x.args[1], 0)
 }
+
+func (x call) getSet() (Reply, []Write) { return x.get(), x.put(x.args[0], x.args[1], 0) }
 
 func (x call) getEx() (Reply, []Write) {
 	if _, _, text := splitOptions(x.op, x.args[1:]); text != "" {
@@ -114,36 +116,27 @@ func (x call) append() (Reply, []Write) {
 	return IntReply(int64(size)), x.put(key, whole, old.ExpireAt)
 }
 
+func (x call) strLen() Reply {
+	v, _ := x.lookup(x.args[0])
+	return IntReply(int64(len(v.Data)))
+}
+
 func (x call) getRange() Reply {
-	start, text := parseNumber(x.args[1])
-	if text != "" {
-		return ErrorReply(text)
-	}
-	end, text := parseNumber(x.args[2])
+	r, text := parseRange(Command{x.op, x.args})
 	if text != "" {
 		return ErrorReply(text)
 	}
 	v, _ := x.lookup(x.args[0])
-	size := int64(len(v.Data))
-	if start < 0 && end < 0 && start > end {
+	first, last := clampRange(r.start, r.end, int64(len(v.Data)))
+	if r.reversed() || first > last {
 		return replyEmpty
 	}
-	if start < 0 {
-		start = max(0, size+start)
-	}
-	if end < 0 {
-		end = max(0, size+end)
-	}
-	end = min(end, size-1)
-	if start > end {
-		return replyEmpty
-	}
-	return BulkReply(v.Data[start : end+1])
+	return BulkReply(v.Data[first : last+1])
 }
 
 func (x call) setRange() (Reply, []Write) {
 	key, data := x.args[0], x.args[2]
-	offset, text := parseOffset(x.args[1], data)
+	offset, text := parseOffset(Command{x.op, x.args})
 	if text != "" {
 		return ErrorReply(text), nil
 	}

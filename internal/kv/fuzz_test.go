@@ -97,7 +97,8 @@ func FuzzReadValue(f *testing.F) {
 
 func FuzzParse(f *testing.F) {
 	for _, line := range []string{"GET\nk", "SET\nk\nv\nEX\n10", "EXPIRE\nk\n-9223372036854775808\nNX", "INCRBYFLOAT\nf\n-1.5e300",
-		"SETRANGE\nk\n999999\nx", "GETRANGE\nk\n-9223372036854775808\n-1", "MSET\na\n1\nb", "nosuch\na"} {
+		"SETRANGE\nk\n999999\nx", "GETRANGE\nk\n-9223372036854775808\n-1", "MSET\na\n1\nb", "nosuch\na",
+		"SETBIT\nk\n99\n1", "BITCOUNT\nk\n1\n-2\nBIT", "BITPOS\nk\n0\n9223372036854775807"} {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

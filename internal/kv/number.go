@@ -41,8 +41,9 @@ func parseDecrement(p []byte) (int64, string) {
 
 // parseOffset reads the offset of SETRANGE. Writing nothing is allowed at any
 // offset.
-func parseOffset(p, data []byte) (int64, string) {
-	n, text := parseNumber(p)
+func parseOffset(c Command) (int64, string) {
+	data := c.Args[2]
+	n, text := parseNumber(c.Args[1])
 	switch {
 	case text != "":
 		return 0, text
@@ -52,6 +53,32 @@ func parseOffset(p, data []byte) (int64, string) {
 		return 0, textValueSize
 	}
 	return n, ""
+}
+
+// indexRange is a range as a client names it: both ends are included, and a
+// negative one counts from the end of the value.
+type indexRange struct{ start, end int64 }
+
+// parseRange reads the two numbers behind the key.
+func parseRange(c Command) (r indexRange, text string) {
+	if r.start, text = parseNumber(c.Args[1]); text == "" {
+		r.end, text = parseNumber(c.Args[2])
+	}
+	return r, text
+}
+
+// reversed says that the range is empty even if clampRange moves both ends to 0.
+func (r indexRange) reversed() bool { return r.end < r.start && r.start < 0 }
+
+// clampRange resolves a range over size elements; it is empty if first > last.
+func clampRange(start, end, size int64) (first, last int64) {
+	if start < 0 {
+		start = max(0, size+start)
+	}
+	if end < 0 {
+		end = max(0, size+end)
+	}
+	return start, min(end, size-1)
 }
 
 // Limits of a floating point number. Redis computes with the 80-bit numbers of

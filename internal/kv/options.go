@@ -36,6 +36,21 @@ type options struct {
 	expiry                        expiry
 }
 
+func parseSet(c Command) (options, string) { return parseOptions(c.Op, c.Args[2:]) }
+
+func setGets(c Command) bool {
+	o, _ := parseSet(c)
+	return o.get
+}
+
+// checkGetEx leaves out the number, which matters only if the key exists.
+func checkGetEx(c Command) string {
+	_, _, text := splitOptions(c.Op, c.Args[1:])
+	return text
+}
+
+func keyOnly(c Command) bool { return len(c.Args) == 1 }
+
 // parseOptions reads the options of SET or GETEX.
 func parseOptions(op Op, args [][]byte) (options, string) {
 	o, number, text := splitOptions(op, args)
@@ -101,12 +116,7 @@ func (o *options) expireOption(arg []byte) expireUnit {
 }
 
 // parseExpire reads the number of SETEX or PSETEX.
-func parseExpire(op Op, number []byte) (expiry, string) {
-	if op == OpSetEx {
-		return positiveExpire(op, inSeconds, number)
-	}
-	return positiveExpire(op, inMillis, number)
-}
+func parseExpire(c Command) (expiry, string) { return positiveExpire(c.Op, unitOf(c.Op), c.Args[1]) }
 
 func positiveExpire(op Op, unit expireUnit, number []byte) (expiry, string) {
 	n, ok := parseInt(number)
@@ -130,7 +140,7 @@ func scaleExpire(op Op, unit expireUnit, n int64) (expiry, string) {
 	return expiry{unit, n}, ""
 }
 
-func expireText(op Op) string { return "ERR invalid expire time in '" + op.spec().name + "' command" }
+func expireText(op Op) string { return "ERR invalid expire time in '" + op.spec().Name + "' command" }
 
 // condition is one of the options of EXPIRE and its kin.
 type condition struct {
@@ -170,9 +180,9 @@ func parseExpireOptions(c Command) (o condition, text string) {
 
 func unitOf(op Op) expireUnit {
 	switch op {
-	case OpExpire:
+	case OpExpire, OpSetEx:
 		return inSeconds
-	case OpPExpire:
+	case OpPExpire, OpPSetEx:
 		return inMillis
 	case OpExpireAt:
 		return atSeconds

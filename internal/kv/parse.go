@@ -41,16 +41,21 @@ func Parse(args [][]byte) (Command, error) {
 	if len(args) == 0 {
 		return Command{}, &Refusal{"ERR empty command"}
 	}
-	op := opOf(args[0])
+	op := Lookup(byName, args[0])
 	if op == 0 {
 		return Command{}, unknownCommand(args)
 	}
-	c, s := Command{op, args[1:]}, op.spec()
+	return op.spec().Parse(args)
+}
+
+// Parse is the function Parse for a caller that has looked the name up.
+func (s *Spec) Parse(args [][]byte) (Command, error) {
+	c := Command{s.op, args[1:]}
 	if !s.fits(len(c.Args)) {
 		if len(c.Args) > MaxArgs {
 			return Command{}, &Refusal{tooManyText(s)}
 		}
-		return Command{}, &Refusal{"ERR wrong number of arguments for '" + s.name + "' command"}
+		return Command{}, &Refusal{"ERR wrong number of arguments for '" + s.Name + "' command"}
 	}
 	if text := c.checkLimits(s); text != "" {
 		return Command{}, &Refusal{text}
@@ -61,8 +66,8 @@ func Parse(args [][]byte) (Command, error) {
 	return c, nil
 }
 
-func tooManyText(s *spec) string {
-	if s.keys == firstKey {
+func tooManyText(s *Spec) string {
+	if s.Keys.Last > 0 {
 		return textArgs
 	}
 	return textTooMany
@@ -92,7 +97,7 @@ func oneLine(text string) string {
 	}, text)
 }
 
-func (c Command) checkLimits(s *spec) string {
+func (c Command) checkLimits(s *Spec) string {
 	size := 0
 	for _, a := range c.Args {
 		size += len(a)
@@ -103,14 +108,11 @@ func (c Command) checkLimits(s *spec) string {
 	if s.value > 0 && len(c.Args[s.value]) > MaxValue {
 		return textValueSize
 	}
-	step := c.step()
-	if step == 0 {
-		return checkKey(c.Args[0])
-	}
-	if len(c.Args)/step > MaxKeys {
+	first, end, step := c.keyRange()
+	if end-first > MaxKeys*step {
 		return textTooMany
 	}
-	for i := 0; i < len(c.Args); i += step {
+	for i := first; i < end; i += step {
 		if text := checkKey(c.Args[i]); text != "" {
 			return text
 		}
@@ -132,28 +134,22 @@ func checkKey(key []byte) string {
 }
 
 // check refuses what no state of the data could accept.
-func (c Command) check() (text string) {
-	switch c.Op {
-	case OpSet:
-		_, text = parseOptions(c.Op, c.Args[2:])
-	case OpGetEx:
-		_, _, text = splitOptions(c.Op, c.Args[1:]) // the number matters only if the key exists
-	case OpSetEx, OpPSetEx:
-		_, text = parseExpire(c.Op, c.Args[1])
-	case OpExpire, OpPExpire, OpExpireAt, OpPExpireAt:
-		_, text = parseExpireOptions(c)
-	case OpIncrBy:
-		_, text = parseNumber(c.Args[1])
-	case OpDecrBy:
-		_, text = parseDecrement(c.Args[1])
-	case OpIncrByFloat:
-		_, text = parseFloat(c.Args[1])
-	case OpGetRange:
-		if _, text = parseNumber(c.Args[1]); text == "" {
-			_, text = parseNumber(c.Args[2])
-		}
-	case OpSetRange:
-		_, text = parseOffset(c.Args[1], c.Args[2])
+func (c Command) check() string {
+	if check := c.Op.spec().check; check != nil {
+		return check(c)
 	}
-	return text
+	return ""
+}
+
+// parses makes a check of the parser that a handler uses.
+func parses[T any](parse func(Command) (T, string)) func(Command) string {
+	return func(c Command) string {
+		_, text := parse(c)
+		return text
+	}
+}
+
+// operand makes a check of a parser for the argument behind the key.
+func operand[T any](parse func([]byte) (T, string)) func(Command) string {
+	return parses(func(c Command) (T, string) { return parse(c.Args[1]) })
 }

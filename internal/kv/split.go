@@ -16,11 +16,12 @@ const textPartly = "TIMEOUT partly done: some keys were not reached in time"
 // Shard returns the one shard that holds every key of c; ok is false if there
 // are several. It allocates nothing, so it is asked before Split.
 func (c Command) Shard(shards int) (id shard.ID, ok bool) {
-	if len(c.Args) == 0 {
+	first, end, step := c.keyRange()
+	if first >= end {
 		return 0, true
 	}
-	id, step := shard.Of(c.Args[0], shards), c.step()
-	for i := step; step > 0 && i < len(c.Args); i += step {
+	id = shard.Of(c.Args[first], shards)
+	for i := first + step; i < end; i += step {
 		if shard.Of(c.Args[i], shards) != id {
 			return 0, false
 		}
@@ -28,35 +29,21 @@ func (c Command) Shard(shards int) (id shard.ID, ok bool) {
 	return id, true
 }
 
-// step is the distance of the keys among the arguments, 0 if there is one key.
-func (c Command) step() int {
-	switch c.Op.spec().keys {
-	case allKeys:
-		return 1
-	case keyPairs:
-		return 2
-	}
-	return 0
-}
-
 // Split cuts a command by the shards of its keys; parts stand in the order of
-// their first key. Commands of one key are one part. The parts of a MSET are
-// not to be executed: it is atomic, so more than one part is a refusal.
+// their first key. Commands of one key are one part. Several parts may be
+// executed and merged only if the command is Splittable.
 func (c Command) Split(shards int) []Part {
-	step := c.step()
 	if id, one := c.Shard(shards); one {
-		index := make([]int, max(1, len(c.Args)/max(1, step)))
-		if step == 0 {
-			index = index[:1]
-		}
+		index := make([]int, len(c.Keys()))
 		for i := range index {
 			index[i] = i
 		}
 		return []Part{{id, c, index}}
 	}
 	var parts []Part
+	first, end, step := c.keyRange()
 	at := make(map[shard.ID]int)
-	for i := 0; i < len(c.Args); i += step {
+	for i := first; i < end; i += step {
 		id := shard.Of(c.Args[i], shards)
 		n, known := at[id]
 		if !known {
@@ -66,7 +53,7 @@ func (c Command) Split(shards int) []Part {
 		}
 		p := &parts[n]
 		p.Command.Args = append(p.Command.Args, c.Args[i:i+step]...)
-		p.Index = append(p.Index, i/step)
+		p.Index = append(p.Index, (i-first)/step)
 	}
 	return parts
 }
@@ -93,15 +80,16 @@ func Merge(c Command, parts []Part, replies []Reply) Reply {
 		return ErrorReply(textPartly)
 	case failed != nil:
 		return *failed
-	case c.Op == OpMGet:
-		return mergeValues(c, parts, replies)
-	default:
-		var sum int64
-		for _, p := range replies {
-			sum += p.Int
-		}
-		return IntReply(sum)
 	}
+	return c.Op.spec().merge(c, parts, replies)
+}
+
+func mergeSum(_ Command, _ []Part, replies []Reply) Reply {
+	var sum int64
+	for _, p := range replies {
+		sum += p.Int
+	}
+	return IntReply(sum)
 }
 
 func mergeValues(c Command, parts []Part, replies []Reply) Reply {

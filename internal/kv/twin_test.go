@@ -298,7 +298,10 @@ func TestTwin(t *testing.T) {
 				split.apply(writes)
 				replies = append(replies, reply)
 			}
-			if got := Merge(c, parts, replies); c.Op != OpMSet && got.String() != reply.String() {
+			if c.Op == OpMSet {
+				continue // its parts are never merged
+			}
+			if got := Merge(c, parts, replies); got.String() != reply.String() {
 				t.Fatalf("%q: %s whole, %s in parts", f, reply, got)
 			}
 		}

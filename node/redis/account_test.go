@@ -15,6 +15,7 @@ import (
 // more than the total together, whatever each may take; those who hold most are
 // closed and somebody who reads is served all the time.
 func TestOutputsOfAllClients(t *testing.T) {
+	t.Parallel()
 	const total = 8 << 20
 	f := newFake()
 	f.data["big"] = kv.Value{Data: make([]byte, 100_000)}

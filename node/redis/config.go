@@ -132,6 +132,9 @@ func (c Config) validate() (Config, error) {
 	if c.Info == nil {
 		c.Info = func() Info { return Info{} }
 	}
+	if c.ClusterVersion == nil {
+		c.ClusterVersion = func() version.Cluster { return version.V1 }
+	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}

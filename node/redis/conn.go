@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
+	"shardkv/internal/version"
 )
 
 // conn is one client connection, served by one goroutine.
@@ -174,14 +176,14 @@ func (c *conn) execute() {
 			}
 			continue
 		}
-		data, err := kv.Parse(q.Args)
+		data, err := c.parse(cmd, q.Args)
 		if err != nil {
 			if c.flushPending() {
 				c.refuse(err.Error())
 			}
 			continue
 		}
-		c.shown.last.Store(&cmd.name)
+		c.shown.last.Store(&cmd.Name)
 		w := weigh(data)
 		if c.weight+w > c.most && !c.flushPending() {
 			break
@@ -196,18 +198,26 @@ func (c *conn) execute() {
 	c.server.commands.Add(int64(len(c.requests)))
 }
 
+// parse reads a command on data, unless the cluster's version does not have it yet.
+func (c *conn) parse(cmd *command, args [][]byte) (kv.Command, error) {
+	if cmd.Version > version.V1 {
+		if have := c.server.config.ClusterVersion(); have < cmd.Version {
+			return kv.Command{}, fmt.Errorf("ERR %w", version.Require(strings.ToUpper(cmd.Name), cmd.Version, have))
+		}
+	}
+	return cmd.Parse(args)
+}
+
 // weigh is how many values, each up to kv.MaxValue, a command's reply may hold:
 // a batch of MGETs, whose replies are in memory together, must not be larger
 // than one of GETs, and one of SETs need not be small. A DEL of several keys counts
 // likewise, since they are executed one after the other within one client timeout.
 func weigh(c kv.Command) int {
 	switch {
-	case (c.Op == kv.OpDel || c.Op == kv.OpUnlink) && len(c.Args) > 1:
+	case c.ValuePerKey(), c.Splittable() && c.IsWrite() && len(c.Args) > 1:
 		return min(len(c.Args), kv.MaxReply/kv.MaxValue)
 	case c.IsWrite() && !c.Alone():
 		return 0
-	case c.Op == kv.OpMGet:
-		return min(len(c.Args), kv.MaxReply/kv.MaxValue)
 	}
 	return 1
 }

@@ -1,8 +1,10 @@
 package redis
 
 import (
-	"fmt"
+	"slices"
 	"strings"
+
+	"shardkv/internal/kv"
 )
 
 func (c *conn) commandCount([][]byte) { c.writer.Int(int64(len(table))) }
@@ -24,7 +26,7 @@ func (c *conn) commandInfo(args [][]byte) {
 		container, sub, isSub := strings.Cut(string(name), "|")
 		cmd, prefix := lookup([]byte(container)), ""
 		if cmd != nil && isSub {
-			cmd, prefix = cmd.sub([]byte(sub)), cmd.name+"|"
+			cmd, prefix = cmd.sub([]byte(sub)), cmd.Name+"|"
 		}
 		if cmd == nil {
 			c.writer.NullArray()
@@ -38,17 +40,17 @@ func (c *conn) commandInfo(args [][]byte) {
 // arity, flags, keys, ACL categories, tips, key specifications, subcommands.
 func (c *conn) writeCommand(cmd *command, prefix string) {
 	w := c.writer
-	flags := strings.Fields(cmd.flags)
+	flags := cmd.Flags.Names()
 	w.Array(10)
-	w.BulkString(prefix + cmd.name)
-	w.Int(int64(cmd.arity))
+	w.BulkString(prefix + cmd.Name)
+	w.Int(int64(cmd.Arity))
 	w.Set(len(flags))
 	for _, f := range flags {
 		w.Status(f)
 	}
-	w.Int(int64(cmd.first))
-	w.Int(int64(cmd.last))
-	w.Int(int64(cmd.step))
+	w.Int(int64(cmd.Keys.First))
+	w.Int(int64(cmd.Keys.Last))
+	w.Int(int64(cmd.Keys.Step))
 	categories := cmd.categories()
 	w.Set(len(categories))
 	for _, a := range categories {
@@ -58,23 +60,23 @@ func (c *conn) writeCommand(cmd *command, prefix string) {
 	c.writeKeySpec(cmd)
 	w.Array(len(cmd.subs))
 	for _, s := range cmd.subs {
-		c.writeCommand(s, cmd.name+"|")
+		c.writeCommand(s, cmd.Name+"|")
 	}
 }
 
 func (c *conn) writeKeySpec(cmd *command) {
 	w := c.writer
-	if cmd.first == 0 {
+	if cmd.Keys.First == 0 {
 		w.Set(0)
 		return
 	}
 	access := "RO"
-	if strings.HasPrefix(cmd.flags, "write") {
+	if cmd.Flags.Has(kv.FlagWrite) {
 		access = "RW"
 	}
-	last := cmd.last
+	last := cmd.Keys.Last
 	if last > 0 { // counted from the first key
-		last -= cmd.first
+		last -= cmd.Keys.First
 	}
 	w.Set(1)
 	w.Map(3)
@@ -88,7 +90,7 @@ func (c *conn) writeKeySpec(cmd *command) {
 	w.BulkString("spec")
 	w.Map(1)
 	w.BulkString("index")
-	w.Int(int64(cmd.first))
+	w.Int(int64(cmd.Keys.First))
 	w.BulkString("find_keys")
 	w.Map(2)
 	w.BulkString("type")
@@ -98,7 +100,7 @@ func (c *conn) writeKeySpec(cmd *command) {
 	w.BulkString("lastkey")
 	w.Int(int64(last))
 	w.BulkString("keystep")
-	w.Int(int64(cmd.step))
+	w.Int(int64(cmd.Keys.Step))
 	w.BulkString("limit")
 	w.Int(0)
 }
@@ -106,7 +108,7 @@ func (c *conn) writeKeySpec(cmd *command) {
 // categories are the ACL categories that follow from flags and group.
 func (m *command) categories() []string {
 	var all []string
-	for _, f := range strings.Fields(m.flags) {
+	for _, f := range m.Flags.Names() {
 		switch f {
 		case "write":
 			all = append(all, "@write")
@@ -116,13 +118,15 @@ func (m *command) categories() []string {
 			all = append(all, "@admin", "@dangerous")
 		}
 	}
-	switch m.group {
+	switch m.Doc.Group {
 	case "generic":
 		all = append(all, "@keyspace")
-	case "string", "connection":
-		all = append(all, "@"+m.group)
+	case "transactions":
+		all = append(all, "@transaction")
+	case "string", "bitmap", "connection":
+		all = append(all, "@"+m.Doc.Group)
 	}
-	if strings.Contains(m.flags, "fast") {
+	if m.Flags.Has(kv.FlagFast) {
 		return append(all, "@fast")
 	}
 	return append(all, "@slow")
@@ -146,23 +150,23 @@ func (c *conn) commandDocs(args [][]byte) {
 
 func (c *conn) writeDocs(cmd *command, prefix string) {
 	w := c.writer
-	w.BulkString(prefix + cmd.name)
+	w.BulkString(prefix + cmd.Name)
 	fields := 3
 	if len(cmd.subs) > 0 {
 		fields++
 	}
 	w.Map(fields)
 	w.BulkString("summary")
-	w.BulkString(cmd.summary)
+	w.BulkString(cmd.Doc.Summary)
 	w.BulkString("since")
-	w.BulkString(cmd.since)
+	w.BulkString(cmd.Doc.Since)
 	w.BulkString("group")
-	w.BulkString(cmd.group)
+	w.BulkString(cmd.Doc.Group)
 	if len(cmd.subs) > 0 {
 		w.BulkString("subcommands")
 		w.Map(len(cmd.subs))
 		for _, s := range cmd.subs {
-			c.writeDocs(s, cmd.name+"|")
+			c.writeDocs(s, cmd.Name+"|")
 		}
 	}
 }
@@ -178,10 +182,10 @@ func (c *conn) commandList(args [][]byte) {
 		}
 		switch value := args[4]; strings.ToLower(string(args[3])) {
 		case "pattern":
-			keep = func(cmd *command) bool { return match(value, []byte(cmd.name), true) }
+			keep = func(cmd *command) bool { return match(value, []byte(cmd.Name), true) }
 		case "aclcat":
 			keep = func(cmd *command) bool {
-				return strings.Contains(" "+strings.Join(cmd.categories(), " ")+" ", fmt.Sprintf(" @%s ", strings.ToLower(string(value))))
+				return slices.Contains(cmd.categories(), "@"+strings.ToLower(string(value)))
 			}
 		case "module":
 			keep = func(*command) bool { return false }
@@ -193,7 +197,7 @@ func (c *conn) commandList(args [][]byte) {
 	var found []string
 	for _, cmd := range table {
 		if keep(cmd) {
-			found = append(found, cmd.name)
+			found = append(found, cmd.Name)
 		}
 	}
 	c.writer.Array(len(found))

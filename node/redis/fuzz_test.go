@@ -48,9 +48,9 @@ func FuzzConn(f *testing.F) {
 		}
 	}
 	for _, cmd := range table {
-		f.Add([]byte(cmd.name+" a b c d\r\n"+cmd.name+"\r\n"+frame(cmd.name, "a", "1")), uint8(9), false)
+		f.Add([]byte(cmd.Name+" a b c d\r\n"+cmd.Name+"\r\n"+frame(cmd.Name, "a", "1")), uint8(9), false)
 		for _, s := range cmd.subs {
-			f.Add([]byte(cmd.name+" "+s.name+"\r\n"+cmd.name+" "+s.name+" a\r\n"), uint8(30), false)
+			f.Add([]byte(cmd.Name+" "+s.Name+"\r\n"+cmd.Name+" "+s.Name+" a\r\n"), uint8(30), false)
 		}
 	}
 	f.Add([]byte("AUTH secret\r\nHELLO 3\r\nGET a\r\nRESET\r\nGET a\r\nHELLO 3 AUTH default secret\r\nQUIT\r\n"), uint8(60), true)

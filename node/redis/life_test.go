@@ -214,6 +214,7 @@ func TestTurnsAreBounded(t *testing.T) {
 
 // A client that still sends is not cut off, however long it reads nothing.
 func TestLongPipelineBeforeReading(t *testing.T) {
+	t.Parallel()
 	s := serve(t, newFake(), func(c *Config) { c.WriteTimeout = time.Second })
 	k := dial(t, s)
 	const parts, each = 12, 10_000

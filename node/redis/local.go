@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,19 +33,19 @@ func (c *conn) local(cmd *command, args [][]byte) {
 		c.quit = true
 		c.refuse(textHTTP)
 		return
-	case !c.authed && (cmd == nil || !cmd.noAuth):
+	case !c.authed && (cmd == nil || !cmd.Flags.Has(kv.FlagNoAuth)):
 		c.refuse(textNoAuth)
 		return
 	case cmd == nil:
 		_, err := kv.Parse(args) // knows the words
 		c.refuse(err.Error())
 		return
-	case c.inMulti && !slices.Contains([]string{"exec", "discard", "reset", "quit"}, cmd.name):
+	case c.inMulti && !cmd.Flags.Has(kv.FlagEndsMulti):
 		c.refuse(textInMulti)
 		return
 	}
 	start := time.Now()
-	c.shown.last.Store(&cmd.name)
+	c.shown.last.Store(&cmd.Name)
 	c.shown.active.Store(start.Sub(c.server.started).Milliseconds())
 	c.dispatch(cmd, args)
 	if seen := c.server.metrics.local[cmd]; seen != nil {
@@ -56,21 +55,21 @@ func (c *conn) local(cmd *command, args [][]byte) {
 
 // dispatch finds the subcommand, if any, checks the number of arguments, runs.
 func (c *conn) dispatch(cmd *command, args [][]byte) {
-	name, target := cmd.name, cmd
+	name, target := cmd.Name, cmd
 	if len(cmd.subs) > 0 && len(args) > 1 {
 		if strings.EqualFold(string(args[1]), "help") && len(args) == 2 {
 			c.help(cmd)
 			return
 		}
 		if target = cmd.sub(args[1]); target == nil {
-			c.refuse(fmt.Sprintf("ERR unknown subcommand '%.*s'. Try %s HELP.", quoted, args[1], strings.ToUpper(cmd.name)))
+			c.refuse(fmt.Sprintf("ERR unknown subcommand '%.*s'. Try %s HELP.", quoted, args[1], strings.ToUpper(cmd.Name)))
 			return
 		}
-		whole := cmd.name + "|" + target.name
+		whole := cmd.Name + "|" + target.Name
 		c.shown.last.Store(&whole)
 		name = whole
 	}
-	if !target.takes(len(args)) {
+	if !target.Takes(len(args)) {
 		c.refuse("ERR wrong number of arguments for '" + name + "' command")
 		return
 	}
@@ -88,10 +87,10 @@ func crossProtocol(name []byte) bool {
 
 func (c *conn) help(cmd *command) {
 	c.writer.Array(1 + 2*len(cmd.subs))
-	c.writer.Status(strings.ToUpper(cmd.name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
+	c.writer.Status(strings.ToUpper(cmd.Name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
 	for _, s := range cmd.subs {
-		c.writer.Status(strings.ToUpper(s.name))
-		c.writer.Status("    " + s.summary)
+		c.writer.Status(strings.ToUpper(s.Name))
+		c.writer.Status("    " + s.Doc.Summary)
 	}
 }
 

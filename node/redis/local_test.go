@@ -78,12 +78,12 @@ func TestScenariosNameEveryCommand(t *testing.T) {
 		all = append(all, bytes.ToUpper(b)...)
 	}
 	for _, cmd := range serverCommands {
-		if !bytes.Contains(all, []byte("\n"+strings.ToUpper(cmd.name))) {
-			t.Errorf("no scenario sends %s", cmd.name)
+		if !bytes.Contains(all, []byte("\n"+strings.ToUpper(cmd.Name))) {
+			t.Errorf("no scenario sends %s", cmd.Name)
 		}
 		for _, s := range cmd.subs {
-			if !bytes.Contains(all, []byte("\n"+strings.ToUpper(cmd.name+" "+s.name))) {
-				t.Errorf("no scenario sends %s %s", cmd.name, s.name)
+			if !bytes.Contains(all, []byte("\n"+strings.ToUpper(cmd.Name+" "+s.Name))) {
+				t.Errorf("no scenario sends %s %s", cmd.Name, s.Name)
 			}
 		}
 	}

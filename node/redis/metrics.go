@@ -57,7 +57,7 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 	}
 	for _, cmd := range table {
 		if cmd.run != nil {
-			m.local[cmd] = m.latency.WithLabelValues(cmd.name)
+			m.local[cmd] = m.latency.WithLabelValues(cmd.Name)
 		}
 	}
 	for _, code := range codes {

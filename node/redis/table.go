@@ -3,159 +3,112 @@ package redis
 import (
 	"slices"
 	"strings"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
-// command is what COMMAND says of a command, and how to run it.
+// command is a row of the command table.
 type command struct {
-	name              string
-	arity             int    // name included; negative = at least
-	flags             string // as COMMAND names them, separated by blanks
-	first, last, step int    // positions of the keys; 0 = none
-	group, since      string
-	summary           string
-
-	run    func(c *conn, args [][]byte) // nil: a command on data, the Backend's
-	noAuth bool                         // allowed before AUTH
-	subs   []*command                   // by name; args still hold both names
-}
-
-// table is every command in order of name, as Redis 7.2 describes them. It is
-// filled at start, since COMMAND itself, which is in it, reads it.
-var table []*command
-
-var stringCommands = []*command{
-	{"append", 3, "write denyoom fast", 1, 1, 1, "string", "2.0.0", "Appends a string to the value of a key.", nil, false, nil},
-	{"decr", 2, "write denyoom fast", 1, 1, 1, "string", "1.0.0", "Decrements the integer value of a key by one.", nil, false, nil},
-	{"decrby", 3, "write denyoom fast", 1, 1, 1, "string", "1.0.0", "Decrements a number from the integer value of a key.", nil, false, nil},
-	{"get", 2, "readonly fast", 1, 1, 1, "string", "1.0.0", "Returns the string value of a key.", nil, false, nil},
-	{"getdel", 2, "write fast", 1, 1, 1, "string", "6.2.0", "Returns the string value of a key after deleting the key.", nil, false, nil},
-	{"getex", -2, "write fast", 1, 1, 1, "string", "6.2.0", "Returns the string value of a key after setting its expiration time.", nil, false, nil},
-	{"getrange", 4, "readonly", 1, 1, 1, "string", "2.4.0", "Returns a substring of the string stored at a key.", nil, false, nil},
-	{"getset", 3, "write denyoom fast", 1, 1, 1, "string", "1.0.0", "Returns the previous string value of a key after setting it to a new value.", nil, false, nil},
-	{"incr", 2, "write denyoom fast", 1, 1, 1, "string", "1.0.0", "Increments the integer value of a key by one.", nil, false, nil},
-	{"incrby", 3, "write denyoom fast", 1, 1, 1, "string", "1.0.0", "Increments the integer value of a key by a number.", nil, false, nil},
-	{"incrbyfloat", 3, "write denyoom fast", 1, 1, 1, "string", "2.6.0", "Increments the floating point value of a key by a number.", nil, false, nil},
-	{"mget", -2, "readonly fast", 1, -1, 1, "string", "1.0.0", "Returns the string values of one or more keys.", nil, false, nil},
-	{"mset", -3, "write denyoom", 1, -1, 2, "string", "1.0.1", "Sets the string values of one or more keys of one shard.", nil, false, nil},
-	{"psetex", 4, "write denyoom", 1, 1, 1, "string", "2.6.0", "Sets the string value and the expiration time in milliseconds of a key.", nil, false, nil},
-	{"set", -3, "write denyoom", 1, 1, 1, "string", "1.0.0", "Sets the string value of a key.", nil, false, nil},
-	{"setex", 4, "write denyoom", 1, 1, 1, "string", "2.0.0", "Sets the string value and the expiration time of a key.", nil, false, nil},
-	{"setnx", 3, "write denyoom fast", 1, 1, 1, "string", "1.0.0", "Sets the string value of a key only when the key does not exist.", nil, false, nil},
-	{"setrange", 4, "write denyoom", 1, 1, 1, "string", "2.2.0", "Overwrites a part of a string value with another by an offset.", nil, false, nil},
-	{"strlen", 2, "readonly fast", 1, 1, 1, "string", "2.2.0", "Returns the length of a string value.", nil, false, nil},
-}
-
-var keyCommands = []*command{
-	{"del", -2, "write", 1, -1, 1, "generic", "1.0.0", "Deletes one or more keys.", nil, false, nil},
-	{"exists", -2, "readonly fast", 1, -1, 1, "generic", "1.0.0", "Determines whether one or more keys exist.", nil, false, nil},
-	{"expire", -3, "write fast", 1, 1, 1, "generic", "1.0.0", "Sets the expiration time of a key in seconds.", nil, false, nil},
-	{"expireat", -3, "write fast", 1, 1, 1, "generic", "1.2.0", "Sets the expiration time of a key to a Unix timestamp.", nil, false, nil},
-	{"expiretime", 2, "readonly fast", 1, 1, 1, "generic", "7.0.0", "Returns the expiration time of a key as a Unix timestamp.", nil, false, nil},
-	{"persist", 2, "write fast", 1, 1, 1, "generic", "2.2.0", "Removes the expiration time of a key.", nil, false, nil},
-	{"pexpire", -3, "write fast", 1, 1, 1, "generic", "2.6.0", "Sets the expiration time of a key in milliseconds.", nil, false, nil},
-	{"pexpireat", -3, "write fast", 1, 1, 1, "generic", "2.6.0", "Sets the expiration time of a key to a Unix timestamp in milliseconds.", nil, false, nil},
-	{"pexpiretime", 2, "readonly fast", 1, 1, 1, "generic", "7.0.0", "Returns the expiration time of a key as a Unix timestamp in milliseconds.", nil, false, nil},
-	{"pttl", 2, "readonly fast", 1, 1, 1, "generic", "2.6.0", "Returns the time to live of a key in milliseconds.", nil, false, nil},
-	{"ttl", 2, "readonly fast", 1, 1, 1, "generic", "1.0.0", "Returns the time to live of a key in seconds.", nil, false, nil},
-	{"type", 2, "readonly fast", 1, 1, 1, "generic", "1.0.0", "Determines the type of the value stored at a key.", nil, false, nil},
-	{"unlink", -2, "write fast", 1, -1, 1, "generic", "4.0.0", "Deletes one or more keys.", nil, false, nil},
+	kv.Spec
+	run  func(c *conn, args [][]byte) // nil: a command on data, the Backend's
+	subs []*command                   // by name; args still hold both names
 }
 
 const (
-	always   = "loading stale fast"
-	preAuth  = "noscript loading stale fast no_auth allow_busy"
-	ofServer = "loading stale"
+	anyState = kv.FlagLoading | kv.FlagStale
+	ofConn   = anyState | kv.FlagNoScript
+	preAuth  = ofConn | kv.FlagFast | kv.FlagNoAuth | kv.FlagAllowBusy
 )
 
+// serverCommands are the rows whose handlers need a connection. Those of commands
+// on data are in package kv.
 var serverCommands = []*command{
-	{"auth", -2, preAuth, 0, 0, 0, "connection", "1.0.0", "Authenticates the connection.", (*conn).auth, true, nil},
-	{"client", -2, "", 0, 0, 0, "connection", "2.4.0", "A container for client connection commands.", (*conn).unreachable, false, []*command{
-		{"getname", 2, "noscript loading stale", 0, 0, 0, "connection", "2.6.9", "Returns the name of the connection.", (*conn).clientGetName, false, nil},
-		{"id", 2, "noscript loading stale", 0, 0, 0, "connection", "5.0.0", "Returns the unique client ID of the connection.", (*conn).clientID, false, nil},
-		{"info", 2, "noscript loading stale", 0, 0, 0, "connection", "6.2.0", "Returns information about the connection.", (*conn).clientInfo, false, nil},
-		{"list", -2, "admin noscript loading stale", 0, 0, 0, "connection", "2.4.0", "Lists open connections.", (*conn).clientList, false, nil},
-		{"no-evict", 3, "admin noscript loading stale", 0, 0, 0, "connection", "7.0.0", "Accepted and without effect: nothing is evicted.", (*conn).clientSwitch, false, nil},
-		{"no-touch", 3, "noscript loading stale", 0, 0, 0, "connection", "7.2.0", "Accepted and without effect: no access times are kept.", (*conn).clientSwitch, false, nil},
-		{"setinfo", 4, "noscript loading stale", 0, 0, 0, "connection", "7.2.0", "Sets information of the client library.", (*conn).clientSetInfo, false, nil},
-		{"setname", 3, "noscript loading stale", 0, 0, 0, "connection", "2.6.9", "Sets the connection name.", (*conn).clientSetName, false, nil},
-	}},
-	{"cluster", -2, "", 0, 0, 0, "cluster", "3.0.0", "A container for cluster commands.", (*conn).unreachable, false, []*command{
-		{"info", 2, ofServer, 0, 0, 0, "cluster", "3.0.0", "Returns information about the state of the cluster.", (*conn).clusterInfo, false, nil},
-		{"keyslot", 3, ofServer, 0, 0, 0, "cluster", "3.0.0", "Returns the hash slot of a key.", (*conn).clusterKeySlot, false, nil},
-		{"myid", 2, ofServer, 0, 0, 0, "cluster", "3.0.0", "Returns the ID of this node.", (*conn).clusterMyID, false, nil},
-		{"nodes", 2, ofServer, 0, 0, 0, "cluster", "3.0.0", "Returns the nodes and the slots they lead.", (*conn).clusterNodes, false, nil},
-		{"shards", 2, ofServer, 0, 0, 0, "cluster", "7.0.0", "Returns the mapping of slots to groups.", (*conn).clusterShards, false, nil},
-		{"slots", 2, ofServer, 0, 0, 0, "cluster", "3.0.0", "Returns the mapping of slots to nodes.", (*conn).clusterSlots, false, nil},
-	}},
-	{"command", -1, ofServer, 0, 0, 0, "server", "2.8.13", "Returns detailed information about all commands.", (*conn).commandAll, false, []*command{
-		{"count", 2, ofServer, 0, 0, 0, "server", "2.8.13", "Returns a count of commands.", (*conn).commandCount, false, nil},
-		{"docs", -2, ofServer, 0, 0, 0, "server", "7.0.0", "Returns documentation about commands.", (*conn).commandDocs, false, nil},
-		{"info", -2, ofServer, 0, 0, 0, "server", "2.8.13", "Returns information about some or all commands.", (*conn).commandInfo, false, nil},
-		{"list", -2, ofServer, 0, 0, 0, "server", "7.0.0", "Returns a list of command names.", (*conn).commandList, false, nil},
-	}},
-	{"config", -2, "", 0, 0, 0, "server", "2.0.0", "A container for server configuration commands.", (*conn).unreachable, false, []*command{
-		{"get", -3, "admin noscript loading stale", 0, 0, 0, "server", "2.0.0", "Returns the effective values of configuration parameters.", (*conn).configGet, false, nil},
-	}},
-	{"dbsize", 1, "readonly fast", 0, 0, 0, "server", "1.0.0", "Returns the number of keys in the cluster, by walking them.", (*conn).dbSize, false, nil},
-	{"discard", 1, "noscript loading stale", 0, 0, 0, "transactions", "2.0.0", "Ends MULTI.", (*conn).discard, false, nil},
-	{"exec", 1, "noscript loading stale", 0, 0, 0, "transactions", "1.2.0", "Ends MULTI with -EXECABORT.", (*conn).exec, false, nil},
-	{"multi", 1, "noscript loading stale", 0, 0, 0, "transactions", "1.2.0", "Has every command refused until EXEC or DISCARD.", (*conn).multi, false, nil},
-	{"echo", 2, always, 0, 0, 0, "connection", "1.0.0", "Returns the given string.", (*conn).echo, false, nil},
-	{"hello", -1, preAuth, 0, 0, 0, "connection", "6.0.0", "Handshakes with the server.", (*conn).hello, true, nil},
-	{"info", -1, ofServer, 0, 0, 0, "server", "1.0.0", "Returns information and statistics about the server.", (*conn).info, false, nil},
-	{"ping", -1, "fast", 0, 0, 0, "connection", "1.0.0", "Returns the server's liveliness response.", (*conn).ping, false, nil},
-	{"quit", -1, preAuth, 0, 0, 0, "connection", "1.0.0", "Closes the connection.", (*conn).doQuit, true, nil},
-	{"readonly", 1, always, 0, 0, 0, "cluster", "3.0.0", "Enables reads from replicas on the connection; they may be stale, by up to client.max_staleness.", (*conn).setReadOnly, false, nil},
-	{"readwrite", 1, always, 0, 0, 0, "cluster", "3.0.0", "Ends READONLY.", (*conn).setReadWrite, false, nil},
-	{"reset", 1, preAuth, 0, 0, 0, "connection", "6.2.0", "Resets the connection.", (*conn).reset, true, nil},
-	{"scan", -2, "readonly", 0, 0, 0, "generic", "2.8.0", "Iterates over the key names in the cluster.", (*conn).scan, false, nil},
-	{"select", 2, always, 0, 0, 0, "connection", "1.0.0", "Changes the selected database; there is only 0.", (*conn).selectDB, false, nil},
-	{"time", 1, always, 0, 0, 0, "server", "2.6.0", "Returns the server time.", (*conn).time, false, nil},
+	row("auth", -2, preAuth, (*conn).auth, "connection", "1.0.0", "[user] password", "Logs in with client.password. The only user is default."),
+	row("client", -2, 0, (*conn).unreachable, "connection", "2.4.0", "", "Commands about connections.",
+		row("getname", 2, ofConn, (*conn).clientGetName, "connection", "2.6.9", "", "Tells this connection's name."),
+		row("id", 2, ofConn, (*conn).clientID, "connection", "5.0.0", "", "Tells this connection's number."),
+		row("info", 2, ofConn, (*conn).clientInfo, "connection", "6.2.0", "", "Describes this connection."),
+		row("list", -2, ofConn|kv.FlagAdmin, (*conn).clientList, "connection", "2.4.0",
+			"[TYPE type | ID id ...]", "Describes the connections to this node."),
+		row("no-evict", 3, ofConn|kv.FlagAdmin, (*conn).clientSwitch, "connection", "7.0.0", "ON | OFF", "Accepted and without effect."),
+		row("no-touch", 3, ofConn, (*conn).clientSwitch, "connection", "7.2.0", "ON | OFF", "Accepted and without effect: no access times are kept."),
+		row("setinfo", 4, ofConn, (*conn).clientSetInfo, "connection", "7.2.0",
+			"LIB-NAME name | LIB-VER version", "Records the client library for CLIENT LIST."),
+		row("setname", 3, ofConn, (*conn).clientSetName, "connection", "2.6.9", "name", "Names this connection."),
+	),
+	row("cluster", -2, 0, (*conn).unreachable, "cluster", "3.0.0", "", "Commands for cluster-aware clients.",
+		row("info", 2, anyState, (*conn).clusterInfo, "cluster", "3.0.0", "", "Tells whether every slot is served."),
+		row("keyslot", 3, anyState, (*conn).clusterKeySlot, "cluster", "3.0.0", "key", "Computes a key's slot."),
+		row("myid", 2, anyState, (*conn).clusterMyID, "cluster", "3.0.0", "", "Tells this node's id, as 40 hex digits."),
+		row("nodes", 2, anyState, (*conn).clusterNodes, "cluster", "3.0.0", "", "Lists the nodes and the slots they lead."),
+		row("shards", 2, anyState, (*conn).clusterShards, "cluster", "7.0.0", "", "Lists the groups with their slots and nodes."),
+		row("slots", 2, anyState, (*conn).clusterSlots, "cluster", "3.0.0", "", "Lists the slot ranges with their leaders and replicas."),
+	),
+	row("command", -1, anyState, (*conn).commandAll, "server", "2.8.13", "", "The same as COMMAND INFO.",
+		row("count", 2, anyState, (*conn).commandCount, "server", "2.8.13", "", "Counts the commands."),
+		row("docs", -2, anyState, (*conn).commandDocs, "server", "7.0.0", "[name ...]", "Gives the summaries of commands."),
+		row("info", -2, anyState, (*conn).commandInfo, "server", "2.8.13", "[name ...]", "Gives the arity, flags and key positions of commands."),
+		row("list", -2, anyState, (*conn).commandList, "server", "7.0.0",
+			"[FILTERBY PATTERN pattern | FILTERBY ACLCAT category]", "Names the commands."),
+	),
+	row("config", -2, 0, (*conn).unreachable, "server", "2.0.0", "", "Commands about settings.",
+		row("get", -3, ofConn|kv.FlagAdmin, (*conn).configGet, "server", "2.0.0",
+			"pattern [pattern ...]", "Reads the Redis settings that clients ask for, such as maxclients."),
+	),
+	row("dbsize", 1, kv.FlagReadOnly|kv.FlagFast, (*conn).dbSize, "server", "1.0.0", "", "Counts the keys of the whole cluster by walking them."),
+	row("discard", 1, ofConn|kv.FlagFast|kv.FlagAllowBusy|kv.FlagEndsMulti, (*conn).discard, "transactions", "2.0.0", "", "Ends MULTI."),
+	row("exec", 1, ofConn|kv.FlagEndsMulti, (*conn).exec, "transactions", "1.2.0", "", "Ends MULTI with -EXECABORT."),
+	row("multi", 1, ofConn|kv.FlagFast|kv.FlagAllowBusy, (*conn).multi, "transactions", "1.2.0",
+		"", "Makes the connection refuse commands until EXEC or DISCARD."),
+	row("echo", 2, anyState|kv.FlagFast, (*conn).echo, "connection", "1.0.0", "text", "Answers with the text."),
+	row("hello", -1, preAuth, (*conn).hello, "connection", "6.0.0",
+		"[2 | 3 [AUTH user password] [SETNAME name]]", "Chooses RESP2 or RESP3 and describes the node."),
+	row("info", -1, anyState, (*conn).info, "server", "1.0.0", "[section ...]", "Reports this node's figures."),
+	row("ping", -1, kv.FlagFast, (*conn).ping, "connection", "1.0.0", "[text]", "Answers PONG, or with the text."),
+	row("quit", -1, preAuth|kv.FlagEndsMulti, (*conn).doQuit, "connection", "1.0.0", "", "Hangs up after the replies so far."),
+	row("readonly", 1, anyState|kv.FlagFast, (*conn).setReadOnly, "cluster", "3.0.0",
+		"", "Lets replicas answer this connection's reads, which are stale by at most client.max_staleness."),
+	row("readwrite", 1, anyState|kv.FlagFast, (*conn).setReadWrite, "cluster", "3.0.0", "", "Ends READONLY."),
+	row("reset", 1, preAuth|kv.FlagEndsMulti, (*conn).reset, "connection", "6.2.0",
+		"", "Undoes AUTH, HELLO, MULTI, READONLY and CLIENT SETNAME."),
+	row("scan", -2, kv.FlagReadOnly, (*conn).scan, "generic", "2.8.0",
+		"cursor [MATCH pattern] [COUNT n] [TYPE type]", "Lists the keys of the whole cluster, a page at a time."),
+	row("select", 2, anyState|kv.FlagFast, (*conn).selectDB, "connection", "1.0.0", "0", "Accepts database 0, the only one."),
+	row("time", 1, anyState|kv.FlagFast, (*conn).time, "server", "2.6.0", "", "Reads this node's clock."),
 }
 
-// maxName is at least the length of the longest command name.
-const maxName = 16
+func row(name string, arity int, flags kv.Flags, run func(*conn, [][]byte), group, since, syntax, summary string, subs ...*command) *command {
+	doc := kv.Doc{Group: group, Since: since, Syntax: syntax, Summary: summary}
+	return &command{kv.Spec{Name: name, Arity: arity, Flags: flags, Version: version.V1, Doc: doc}, run, subs}
+}
 
-// names finds a command of the table.
-var names = make(map[string]*command)
+// All commands. The handler of COMMAND reads them, so they are filled in init.
+var (
+	table []*command // sorted by name
+	names = make(map[string]*command)
+)
 
 func init() {
-	table = slices.Concat(stringCommands, keyCommands, serverCommands)
-	slices.SortFunc(table, func(a, b *command) int { return strings.Compare(a.name, b.name) })
+	table = slices.Clone(serverCommands)
+	for spec := range kv.Specs() {
+		table = append(table, &command{Spec: spec})
+	}
+	slices.SortFunc(table, func(a, b *command) int { return strings.Compare(a.Name, b.Name) })
 	for _, cmd := range table {
-		names[cmd.name] = cmd
+		names[cmd.Name] = cmd
 	}
 }
 
 // lookup finds a command by its name in any case; nil if there is none.
-func lookup(name []byte) *command {
-	var low [maxName]byte
-	if len(name) > maxName {
-		return nil
-	}
-	for i, c := range name {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		low[i] = c
-	}
-	return names[string(low[:len(name)])]
-}
+func lookup(name []byte) *command { return kv.Lookup(names, name) }
 
 // sub finds a subcommand by its name in any case.
 func (m *command) sub(name []byte) *command {
 	for _, s := range m.subs {
-		if strings.EqualFold(s.name, string(name)) {
+		if strings.EqualFold(s.Name, string(name)) {
 			return s
 		}
 	}
 	return nil
-}
-
-// takes says whether the command may have n arguments, its name included.
-func (m *command) takes(n int) bool {
-	if m.arity < 0 {
-		return n >= -m.arity
-	}
-	return n == m.arity
 }

@@ -3,65 +3,46 @@ package redis
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 
-	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
-// Table and kv know the same data commands with the same least arguments.
-func TestTableAgreesWithKV(t *testing.T) {
-	known := make(map[string]bool)
-	for op := 1; op < 256; op++ {
-		if name := (kv.Command{Op: kv.Op(op)}).Name(); name != "" {
-			known[name] = true
-			if cmd := lookup([]byte(name)); cmd == nil || cmd.run != nil {
-				t.Errorf("%s is no data command of the table", name)
-			}
-		}
+func TestNewCommandsWaitForVersion2(t *testing.T) {
+	var at atomic.Uint32
+	f := newFake()
+	k := dial(t, serve(t, f, func(c *Config) { c.ClusterVersion = func() version.Cluster { return version.Cluster(at.Load()) } }))
+	steps := [][2]string{
+		{"SETBIT k 1 1", ":0"}, {"GETBIT k 1", ":1"}, {"BITCOUNT k", ":1"}, {"BITPOS k 1", ":1"}, {"SUBSTR k 0 0", "@"}, {"TOUCH k x", ":1"},
 	}
-	for _, cmd := range table {
-		if (cmd.run == nil) != known[cmd.name] {
-			t.Errorf("%s: kv knows it: %v", cmd.name, known[cmd.name])
-		}
-		if cmd.run != nil {
-			continue
-		}
-		for n := 1; n < 8; n++ {
-			args := make([][]byte, n)
-			for i := range args {
-				args[i] = []byte("1")
+	for _, v := range []version.Cluster{version.V1, version.V2} {
+		at.Store(uint32(v))
+		for _, step := range steps {
+			args, want := strings.Fields(step[0]), step[1]
+			if v == version.V1 {
+				want = "-ERR " + version.Require(args[0], version.V2, v).Error()
 			}
-			args[0] = []byte(cmd.name)
-			_, err := kv.Parse(args)
-			refused := err != nil && strings.HasPrefix(err.Error(), "ERR wrong number of arguments")
-			if cmd.name == "mset" && n > 2 && n%2 == 0 {
-				continue // pairs are kv's to count
+			if got := k.ask(args...); got != want {
+				t.Errorf("%s at version %d: %q, want %q", step[0], v, got, want)
 			}
-			if refused == cmd.takes(n) {
-				t.Errorf("%s with %d words: table says %v, kv %v", cmd.name, n, cmd.takes(n), err)
-			}
-		}
-		parsed, err := kv.Parse([][]byte{[]byte(cmd.name), []byte("1"), []byte("1"), []byte("1")}[:max(cmd.arity, -cmd.arity)])
-		write := strings.HasPrefix(cmd.flags, "write")
-		if err == nil && cmd.name != "getex" && parsed.IsWrite() != write {
-			t.Errorf("%s: write %v in the table", cmd.name, write)
 		}
 	}
 }
 
 func TestTableIsComplete(t *testing.T) {
 	for i, cmd := range table {
-		if i > 0 && table[i-1].name >= cmd.name {
-			t.Errorf("%s is out of order", cmd.name)
+		if i > 0 && table[i-1].Name >= cmd.Name {
+			t.Errorf("%s is out of order", cmd.Name)
 		}
-		if len(cmd.name) > maxName || cmd.name != strings.ToLower(cmd.name) || cmd.summary == "" || cmd.since == "" || cmd.group == "" {
+		if cmd.Name != strings.ToLower(cmd.Name) || cmd.Doc.Summary == "" || cmd.Doc.Since == "" || cmd.Doc.Group == "" {
 			t.Errorf("%+v", cmd)
 		}
-		if lookup([]byte(strings.ToUpper(cmd.name))) != cmd {
-			t.Errorf("%s is not found in capitals", cmd.name)
+		if lookup([]byte(strings.ToUpper(cmd.Name))) != cmd {
+			t.Errorf("%s is not found in capitals", cmd.Name)
 		}
-		if (cmd.first > 0) != (cmd.run == nil) {
-			t.Errorf("%s: first key %d", cmd.name, cmd.first)
+		if (cmd.Keys.First > 0) != (cmd.run == nil) {
+			t.Errorf("%s: first key %d", cmd.Name, cmd.Keys.First)
 		}
 	}
 }

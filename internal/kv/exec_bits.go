@@ -1,0 +1,161 @@
+package kv
+
+import "math/bits"
+
+const (
+	textBitOffset = "ERR bit offset is not an integer or out of range"
+	textBit       = "ERR bit is not an integer or out of range"
+	textBitPos    = "ERR The bit argument must be 1 or 0."
+)
+
+// parseBitOffset reads an offset into Redis's largest string. Bit 0 is the
+// highest bit of the first byte.
+func parseBitOffset(p []byte) (int64, string) {
+	n, ok := parseInt(p)
+	if !ok || n < 0 || n >= 1<<32 {
+		return 0, textBitOffset
+	}
+	return n, ""
+}
+
+func bitAt(data []byte, offset int64) int64 {
+	if offset/8 >= int64(len(data)) {
+		return 0
+	}
+	return int64(data[offset/8] >> (7 - offset%8) & 1)
+}
+
+func (x call) getBit() Reply {
+	offset, text := parseBitOffset(x.args[1])
+	if text != "" {
+		return ErrorReply(text)
+	}
+	v, _ := x.lookup(x.args[0])
+	return IntReply(bitAt(v.Data, offset))
+}
+
+// parseSetBit checks the arguments of SETBIT and returns the offset.
+func parseSetBit(c Command) (int64, string) {
+	offset, text := parseBitOffset(c.Args[1])
+	switch {
+	case text != "":
+		return 0, text
+	case !is(c.Args[2], "0") && !is(c.Args[2], "1"):
+		return 0, textBit
+	case offset/8 >= MaxValue:
+		return 0, textValueSize
+	}
+	return offset, ""
+}
+
+func (x call) setBit() (Reply, []Write) {
+	offset, text := parseSetBit(Command{x.op, x.args})
+	if text != "" {
+		return ErrorReply(text), nil
+	}
+	old, _ := x.lookup(x.args[0])
+	was, size := bitAt(old.Data, offset), max(len(old.Data), int(offset/8)+1)
+	flip := (was == 1) != is(x.args[2], "1")
+	if !flip && size == len(old.Data) {
+		return IntReply(was), nil
+	}
+	data := make([]byte, size) // the old bytes belong to the view
+	copy(data, old.Data)
+	if flip {
+		data[offset/8] ^= 0x80 >> (offset % 8)
+	}
+	return IntReply(was), x.put(x.args[0], data, old.ExpireAt)
+}
+
+// bitRange is a range of bit offsets, both included; empty if first > last.
+type bitRange struct{ first, last int64 }
+
+// parseBitRange reads [start [end [BYTE | BIT]]] for a value of size bytes.
+func parseBitRange(args [][]byte, size int) (bitRange, string) {
+	start, end, unit, ok := int64(0), int64(-1), int64(8), true
+	if len(args) > 0 {
+		start, ok = parseInt(args[0])
+	}
+	switch {
+	case len(args) > 3:
+		return bitRange{}, textSyntax
+	case !ok:
+		return bitRange{}, textNotInt
+	case len(args) < 3, is(args[2], "BYTE"):
+	case is(args[2], "BIT"):
+		unit = 1
+	default:
+		return bitRange{}, textSyntax
+	}
+	if len(args) > 1 {
+		if end, ok = parseInt(args[1]); !ok {
+			return bitRange{}, textNotInt
+		}
+	}
+	if start, end = clampRange(start, end, int64(size)*8/unit); start > end {
+		return bitRange{0, -1}, ""
+	}
+	return bitRange{start * unit, (end+1)*unit - 1}, ""
+}
+
+// mask returns the bits of byte i that lie in the range.
+func (r bitRange) mask(i int64) byte {
+	return (0xff >> max(r.first-8*i, 0)) & (0xff << max(8*i+7-r.last, 0))
+}
+
+// bitCount, like bitPos and as in Redis 7.2, judges the range only if the key exists.
+func (x call) bitCount() Reply {
+	v, found := x.lookup(x.args[0])
+	if !found {
+		return IntReply(0)
+	}
+	switch len(x.args) {
+	case 2:
+		return ErrorReply(textSyntax)
+	case 3, 4:
+		bounds, text := parseRange(Command{x.op, x.args})
+		if text != "" {
+			return ErrorReply(text)
+		}
+		if bounds.reversed() {
+			return IntReply(0)
+		}
+	}
+	r, text := parseBitRange(x.args[1:], len(v.Data))
+	if text != "" {
+		return ErrorReply(text)
+	}
+	n := 0
+	for i := r.first / 8; 8*i <= r.last; i++ {
+		n += bits.OnesCount8(v.Data[i] & r.mask(i))
+	}
+	return IntReply(int64(n))
+}
+
+func (x call) bitPos() Reply {
+	bit, text := parseNumber(x.args[1])
+	if text != "" {
+		return ErrorReply(text)
+	}
+	if bit != 0 && bit != 1 {
+		return ErrorReply(textBitPos)
+	}
+	v, found := x.lookup(x.args[0])
+	if !found {
+		return IntReply(-bit) // all zeros: the first 0 is at 0, and there is no 1
+	}
+	r, text := parseBitRange(x.args[2:], len(v.Data))
+	if text != "" {
+		return ErrorReply(text)
+	}
+	invert := byte(bit - 1) // 0xff in the search for a 0
+	for i := r.first / 8; 8*i <= r.last; i++ {
+		if b := (v.Data[i] ^ invert) & r.mask(i); b != 0 {
+			return IntReply(8*i + int64(bits.LeadingZeros8(b)))
+		}
+	}
+	if bit == 0 && len(x.args) < 4 && r.first <= r.last { // without an end, zeros follow the value
+		return IntReply(r.last + 1)
+	}
+	return IntReply(-1)
+}

@@ -1,0 +1,132 @@
+package kv
+
+import (
+	"iter"
+	"slices"
+
+	"shardkv/internal/version"
+)
+
+// Spec is a row of the command table. Commands that a node answers by itself
+// have only the exported fields.
+type Spec struct {
+	Name    string // lower case
+	Arity   int    // words, the name included; negative = at least so many
+	Flags   Flags
+	Keys    KeyRange
+	Version version.Cluster // the first that has the command
+	Doc     Doc
+
+	op   Op
+	exec handler
+
+	// The rest is optional.
+	value  int                                  // index in Args of a value, which MaxValue limits
+	check  func(Command) string                 // refuses what no data could accept; see ReadCommand
+	reads  func(Command) bool                   // this form of a write command only reads
+	alone  func(Command) bool                   // see Command.Alone
+	weight func(Command) int                    // bytes written beside the arguments
+	merge  func(Command, []Part, []Reply) Reply // joins the shards' replies; nil = cannot be split
+}
+
+// Doc is what COMMAND DOCS and the reference say of a command.
+type Doc struct {
+	Group   string // as Redis groups its commands
+	Since   string // the first release of Redis that had it
+	Syntax  string // of the arguments
+	Summary string
+}
+
+// KeyRange gives the positions of a command's keys, the name being at 0. A negative
+// Last counts from the end. The zero value means no keys.
+type KeyRange struct{ First, Last, Step int }
+
+// Flags are the properties of a command.
+type Flags uint16
+
+// The flags that Redis has, in the order in which COMMAND lists them, then our own.
+const (
+	FlagWrite Flags = 1 << iota // goes through the log
+	FlagReadOnly
+	FlagDenyOOM // may add data: refused while disk space is short
+	FlagAdmin
+	FlagNoScript
+	FlagLoading
+	FlagStale
+	FlagFast
+	FlagNoAuth // allowed before AUTH
+	FlagAllowBusy
+
+	FlagEndsMulti   // executed inside MULTI
+	FlagValuePerKey // see Command.ValuePerKey
+)
+
+var flagNames = []string{"write", "readonly", "denyoom", "admin", "noscript", "loading", "stale", "fast", "no_auth", "allow_busy"}
+
+// Has says whether a flag is set.
+func (f Flags) Has(flag Flags) bool { return f&flag != 0 }
+
+// Names returns the flags that Redis has, by its names.
+func (f Flags) Names() (names []string) {
+	for i, name := range flagNames {
+		if f.Has(1 << i) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// The table's indexes. Handlers read them, so they are filled in init.
+var (
+	specs  [256]Spec // zero for an unknown op
+	byName = make(map[string]Op)
+)
+
+func init() {
+	for op := OpGet; int(op) < len(table); op++ {
+		specs[op] = table[op]
+		specs[op].op = op
+		byName[table[op].Name] = op
+	}
+}
+
+// Specs yields the commands on data.
+func Specs() iter.Seq[Spec] { return slices.Values(specs[OpGet:len(table)]) }
+
+// maxName is at least the length of the longest command name.
+const maxName = 24
+
+// Lookup finds a command's name, in any case, among names in lower case. It
+// allocates nothing.
+func Lookup[T any](index map[string]T, name []byte) (found T) {
+	var low [maxName]byte
+	if len(name) > len(low) {
+		return found
+	}
+	for i, c := range name {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		low[i] = c
+	}
+	return index[string(low[:len(name)])]
+}
+
+func (o Op) spec() *Spec { return &specs[o] }
+
+// Takes says whether the arity allows n words, the name included.
+func (s *Spec) Takes(n int) bool { return n == s.Arity || s.Arity < 0 && n >= -s.Arity }
+
+// fits says whether a command on data may have n arguments.
+func (s *Spec) fits(n int) bool {
+	return s.Takes(n+1) && n <= MaxArgs && (s.Keys.Step == 1 || n%s.Keys.Step == 0)
+}
+
+// keyRange returns where the keys are in c.Args: from first to before end.
+func (c Command) keyRange() (first, end, step int) {
+	k := c.Op.spec().Keys
+	if end = k.Last; end < 0 {
+		end += len(c.Args) + 1
+	}
+	return max(k.First-1, 0), min(end, len(c.Args)), max(k.Step, 1)
+}

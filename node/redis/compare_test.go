@@ -1,0 +1,83 @@
+package redis
+
+import (
+	"bufio"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
+)
+
+// startRedis starts the Redis 7.2 program that SHARDKV_REDIS_SERVER names, or skips the test.
+func startRedis(t *testing.T) *client {
+	program := os.Getenv("SHARDKV_REDIS_SERVER")
+	if program == "" {
+		t.Skip("set SHARDKV_REDIS_SERVER to the path of a redis-server 7.2")
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	cmd := exec.CommandContext(t.Context(), program, "--bind", "127.0.0.1", "--port", itoa(l.Addr().(*net.TCPAddr).Port), "--save", "", "--dir", t.TempDir())
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cmd.Wait() })
+	var conn net.Conn
+	eventually(t, "redis-server listens", func() bool {
+		conn, err = net.Dial("tcp", l.Addr().String())
+		return err == nil
+	})
+	t.Cleanup(func() { conn.Close() })
+	return &client{conn, t, bufio.NewReader(conn)}
+}
+
+// The rows of the table, and the replies to random commands on bits and ranges, are Redis's.
+func TestAgainstRedis(t *testing.T) {
+	theirs := startRedis(t)
+	ours := dial(t, serve(t, newFake(), func(c *Config) { c.ClusterVersion = func() version.Cluster { return version.Latest } }))
+	for s := range kv.Specs() {
+		got, _, _ := strings.Cut(ours.ask("COMMAND", "INFO", s.Name), "[@")
+		want, _, _ := strings.Cut(theirs.ask("COMMAND", "INFO", s.Name), "[@")
+		if got != want {
+			t.Errorf("%s, Redis says %s", got, want)
+		}
+	}
+	words := map[string][]string{
+		"key":   {"a", "b", "c"},
+		"value": {"", "\x00", "\xff", "\xff\xff\xff", "\x00\x00\x10", "\xff\xf0\x00", "more than eight bytes"},
+		"bit":   strings.Fields("0 1 0 1 0 1 0 1 2 -1 x 01"),
+		"n":     strings.Fields("0 0 1 2 3 5 7 8 9 15 16 23 24 100 -1 -1 -2 -3 -7 -8 -9 -24 -25 -999 x #1 4294967296 9223372036854775807 -9223372036854775808"),
+		"unit":  strings.Fields("BIT bit BYTE byte word"),
+	}
+	forms := []string{
+		"SET key value", "DEL key", "GET key", "TOUCH key key", "SUBSTR key n n", "GETRANGE key n n", "GETBIT key n", "SETBIT key n bit", "SETBIT key n",
+		"BITCOUNT key", "BITCOUNT key n", "BITCOUNT key n n", "BITCOUNT key n n unit", "BITCOUNT key n n unit n",
+		"BITPOS key bit", "BITPOS key bit n", "BITPOS key bit n n", "BITPOS key bit n n unit", "BITPOS key bit n n unit n",
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 1000 {
+		var commands [100][]string
+		var pipeline strings.Builder
+		for i := range commands {
+			commands[i] = strings.Fields(forms[random.IntN(len(forms))])
+			for j, kind := range commands[i][1:] {
+				commands[i][1+j] = words[kind][random.IntN(len(words[kind]))]
+			}
+			pipeline.WriteString(frame(commands[i]...))
+		}
+		ours.send(pipeline.String())
+		theirs.send(pipeline.String())
+		for _, args := range commands {
+			if got, want := ours.next(), theirs.next(); got != want {
+				t.Fatalf("%q: %q, Redis says %q", args, got, want)
+			}
+		}
+	}
+}
