@@ -8,7 +8,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
-	"shardkv/internal/procs"
 	"shardkv/internal/shard"
 )
 
@@ -161,24 +160,13 @@ func (q *queue) due() bool {
 // full says whether what waits is worth an entry beside those under way.
 func (q *queue) full() bool { return q.commands >= fillCommands || q.bytes >= fillBytes }
 
-// await returns when an entry is due, or the queue closed; q.mu is held.
-func (q *queue) await() {
-	for !q.due() && !q.closed {
-		q.cond().Wait()
-	}
-}
-
 // take waits until an entry is due and returns as many submissions as fit it;
 // nil once the queue is closed. landed must follow.
 func (q *queue) take() []*submission {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.await()
-	if q.commands > 1 && !q.full() { // a lone client has nobody to wait for
-		q.mu.Unlock()
-		procs.YieldToNetwork()
-		q.mu.Lock()
-		q.await()
+	for !q.due() && !q.closed {
+		q.cond().Wait()
 	}
 	commands, bytes, weight, n := 0, 0, 0, 0
 	for _, s := range q.list {

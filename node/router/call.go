@@ -62,10 +62,10 @@ func (s *segment) add(o *op) {
 
 // call is one stretch of a pipeline on its way.
 type call struct {
-	mu    sync.Mutex
-	left  int        // segments not finished
-	ready []*segment // segments whose turn has come
-	bell  *bell
+	mu     sync.Mutex
+	left   int           // segments not finished
+	ready  []*segment    // segments whose turn has come
+	notify chan struct{} // of the Conn
 }
 
 // finished takes note of a segment that has all its replies.
@@ -81,7 +81,7 @@ func (c *call) finishedLocked(s *segment) {
 		c.ready = append(c.ready, s.next)
 	}
 	if s.next != nil || c.left == 0 {
-		c.bell.ring()
+		wake.Poke(c.notify)
 	}
 }
 
@@ -94,29 +94,7 @@ func (c *call) take(ready []*segment) ([]*segment, int) {
 	return ready, c.left
 }
 
-// over says whether all segments are finished.
-func (c *call) over() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.left == 0
-}
-
-// bell tells a connection that something is finished, or that a context has ended.
-type bell struct {
-	wake  chan struct{} // where Do waits
-	armed atomic.Bool   // the next ring goes to ready instead
-	ready func()
-}
-
-func (b *bell) ring() {
-	if b.armed.Swap(false) {
-		b.ready()
-	} else {
-		wake.Poke(b.wake)
-	}
-}
-
-// alarm is a context whose end rings a bell. A connection has the same ones for many
+// alarm is a context whose end notifies a connection. A connection has the same ones for many
 // commands, and so waits for one channel of its own, not for three of which two are everybody's.
 type alarm struct {
 	context.Context
@@ -124,10 +102,10 @@ type alarm struct {
 }
 
 // set makes ctx the alarm's context.
-func (a *alarm) set(ctx context.Context, b *bell) {
+func (a *alarm) set(ctx context.Context, notify chan struct{}) {
 	if a.Context != ctx {
 		a.clear()
-		a.Context, a.stop = ctx, context.AfterFunc(ctx, b.ring)
+		a.Context, a.stop = ctx, context.AfterFunc(ctx, func() { wake.Poke(notify) })
 	}
 }
 

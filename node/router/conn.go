@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/kv"
@@ -18,6 +19,7 @@ type Options struct {
 type mode struct {
 	Options
 	parts bool // they are parts of an admitted command: neither redirected nor refused
+	async bool // the caller sends nothing itself, and so notices the end of its context at once
 }
 
 // Conn executes the commands of one client connection, in the order that
@@ -26,27 +28,18 @@ type Conn struct {
 	r       *Router
 	lane    *lane               // for when none is idle
 	kept    map[shard.ID]*queue // where writes were given up
-	bell    bell
-	caller  alarm // of the context that Do or Start was given
-	until   alarm // ends when the time of the pipeline is up, or with the router
+	notify  chan struct{}       // capacity 1: a segment is finished, or a context has ended
+	caller  alarm               // of the context that Do was given
+	until   alarm               // ends when the time of the pipeline is up, or with the router
 	replies []kv.Reply
 	shards  []shard.ID
-	started *work     // by Start, until Finish
-	floor   time.Time // this connection's writes were all acknowledged by then
-
-	// Room for one command, beside the rest: between its commands a connection drops out of
-	// the processor's caches, and each object of its own is another page to find.
-	one struct {
-		reply [1]kv.Reply
-		shard [1]shard.ID
-	}
+	started atomic.Pointer[kv.Reply] // by Start, until Finish
+	floor   time.Time                // this connection's writes were all acknowledged by then
 }
 
 // Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
-	c := &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], bell: bell{wake: make(chan struct{}, 1)}}
-	c.replies, c.shards = c.one.reply[:0], c.one.shard[:0]
-	return c
+	return &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], notify: make(chan struct{}, 1)}
 }
 
 // Close ends the use of the Conn.
@@ -61,8 +54,12 @@ func (c *Conn) Close() {
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
 // its time were up.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
-	c.setAlarms(ctx)
-	c.one.reply[0] = kv.Reply{} // replies may outgrow it
+	return c.do(ctx, cmds, mode{Options: opt})
+}
+
+func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
+	c.caller.set(ctx, c.notify)
+	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), c.notify)
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
 	c.shards = c.shards[:0]
 	from, large := 0, false // large: an MGET from there on may be read again, in pieces
@@ -70,25 +67,19 @@ func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Repl
 		id, one := cmd.Shard(c.r.cfg.Shards)
 		c.shards = append(c.shards, id)
 		if large && cmd.IsWrite() { // which those pieces would show
-			c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], mode{Options: opt})
+			c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
 			from, large = i, false
 		}
 		if one {
 			large = large || cmd.Op == kv.OpMGet && len(cmd.Args)*kv.MaxValue > kv.MaxReply
 			continue
 		}
-		c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], mode{Options: opt})
-		c.replies[i] = c.spread(cmd, opt)
+		c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
+		c.replies[i] = c.spread(cmd, opt.Options)
 		from, large = i+1, false
 	}
-	c.stretch(cmds[from:], c.shards[from:], c.replies[from:], mode{Options: opt})
+	c.stretch(cmds[from:], c.shards[from:], c.replies[from:], opt)
 	return c.replies
-}
-
-// setAlarms begins the time of a pipeline.
-func (c *Conn) setAlarms(ctx context.Context) {
-	c.caller.set(ctx, &c.bell)
-	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), &c.bell)
 }
 
 func (c *Conn) timeIsUp() bool { return c.until.Err() != nil || c.caller.Err() != nil }
@@ -116,7 +107,7 @@ func (c *Conn) spread(cmd kv.Command, opt Options) kv.Reply {
 		for keys := 0; to < len(cmds) && (to == from || keys+len(cmds[to].Args) <= most); to++ {
 			keys += len(cmds[to].Args)
 		}
-		c.stretch(cmds[from:to], shards[from:to], replies[from:to], mode{opt, true})
+		c.stretch(cmds[from:to], shards[from:to], replies[from:to], mode{Options: opt, parts: true})
 		for _, p := range replies[from:to] {
 			size += p.Size()
 			failed = failed || p.Kind == kv.Error
@@ -135,7 +126,7 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 		return
 	}
 	w := c.begin(cmds, shards, opt)
-	c.end(w, len(w.segs) == 0 || c.await(w), replies)
+	c.end(w, len(w.segs) == 0 || c.await(w, opt.async), replies)
 	for i, cmd := range cmds {
 		if cmd.Op == kv.OpMGet && kv.IsTooLarge(replies[i]) {
 			replies[i] = c.halve(cmd, shards[i], replies[i], opt.Options)
@@ -145,7 +136,7 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 
 // begin makes the segments of a stretch.
 func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt mode) *work {
-	w := newWork(len(cmds), &c.bell)
+	w := newWork(len(cmds), c.notify)
 	for i := range cmds {
 		o := &w.ops[i]
 		o.cmd = cmds[i]
@@ -186,7 +177,7 @@ func (c *Conn) halve(cmd kv.Command, id shard.ID, refusal kv.Reply, opt Options)
 	size := 0
 	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
 		var reply [1]kv.Reply
-		c.stretch([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], mode{opt, true})
+		c.stretch([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], mode{Options: opt, parts: true})
 		size += reply[0].Size()
 		switch {
 		case reply[0].Kind == kv.Error:
@@ -221,18 +212,18 @@ func (c *Conn) refuse(o *op, id shard.ID, opt mode) (kv.Reply, bool) {
 
 // await submits the segments in their turn until all are finished; false if
 // the time is up before.
-func (c *Conn) await(w *work) bool {
+func (c *Conn) await(w *work, async bool) bool {
 	left := 1
 	for !c.timeIsUp() {
 		c.submit(w)
-		inline := c.send(w)
+		inline := c.send(w, async)
 		if w.ready, left = w.call.take(w.ready[:0]); left == 0 {
 			return true
 		}
 		if inline || len(w.ready) > 0 {
 			continue
 		}
-		<-c.bell.wake
+		<-c.notify
 		w.ready, left = w.call.take(w.ready[:0])
 		if left == 0 {
 			return true
@@ -272,8 +263,8 @@ func (c *Conn) submit(w *work) {
 
 // send has them sent. If they all go to one group, and there is time for it, this goroutine,
 // which would wait anyway, does that itself (inline): it costs no hand-over.
-func (c *Conn) send(w *work) (inline bool) {
-	if len(w.touched) == 1 && c.hasTime() {
+func (c *Conn) send(w *work, async bool) (inline bool) {
+	if len(w.touched) == 1 && !async && c.hasTime() {
 		return w.touched[0].outbox.runOnce(w.touched[0].kind)
 	}
 	w.kick()

@@ -131,13 +131,13 @@ func TestNoWriteWaitsForASlowMessage(t *testing.T) {
 
 // Reads for another node wait for the message on its way, unless they are many:
 // the machine then pays for few messages, and a slow one delays few reads. Those for this
-// node all wait while it has one processor, and share a probe; with more they wait for nothing.
+// node wait for nothing.
 func TestCoalescingReads(t *testing.T) {
 	const here, there, delay = 0, 1, 10 * time.Millisecond // shards
 	for _, c := range []struct {
-		shard        int
-		single, wait bool
-	}{{there, false, true}, {here, true, true}, {here, false, false}} {
+		shard int
+		wait  bool
+	}{{there, true}, {here, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			var mu sync.Mutex
@@ -151,7 +151,6 @@ func TestCoalescingReads(t *testing.T) {
 			}
 			r := open(t, f, nil)
 			defer end(t, r)
-			r.single = func() bool { return c.single }
 			for _, clients := range []int{fillReads, 3 * fillReads} {
 				sizes = nil
 				begin := time.Now()
@@ -167,9 +166,6 @@ func TestCoalescingReads(t *testing.T) {
 				few := n >= 2 && n <= 1+clients/fillReads && sizes[0] == 1 && sizes[1] >= min(clients-1, fillReads)
 				if c.wait && (!few || took > 2*delay || clients == fillReads && took == delay) || !c.wait && took != delay {
 					t.Errorf("%+v: %d reads went in messages of %v, %v", c, clients, sizes, took)
-				}
-				if c.single && (n != 2 || took != 2*delay) {
-					t.Errorf("one processor: %d reads went in messages of %v, %v; want the first, then all others", clients, sizes, took)
 				}
 			}
 		})

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"shardkv/internal/procs"
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
 )
@@ -120,8 +119,6 @@ func (o *outbox) claim(k kind) bool {
 		return o.writes.claim(localFlights, nil)
 	case k == writing:
 		return o.writes.claim(remoteFlights, nil)
-	case local && o.r.single(): // side by side they would only make more and smaller probes
-		return o.reads.claim(localFlights, never)
 	case local:
 		return o.reads.claim(localFlights, nil)
 	case o.r.cfg.Balance != ToLeader: // they go to several nodes
@@ -129,9 +126,6 @@ func (o *outbox) claim(k kind) bool {
 	}
 	return o.reads.claim(remoteFlights, fillMessage)
 }
-
-// never is for reads that wait for the message on its way, however many they are.
-func never([]*segment) bool { return false }
 
 // fillMessage says whether segments hold fillReads reads.
 func fillMessage(segs []*segment) bool {
@@ -159,11 +153,6 @@ func (o *outbox) once(k kind, loop bool) bool {
 	runtime.Gosched()
 	if k == writing {
 		return o.sendWrites(loop)
-	}
-	// So do those whom this sender's last message has answered. Before a first message a lone
-	// client would pay for the look, and writes gain nothing by it.
-	if loop {
-		procs.YieldToNetwork()
 	}
 	return o.sendReads(k, loop)
 }

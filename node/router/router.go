@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/procs"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
@@ -103,7 +102,6 @@ type Router struct {
 	detours []atomic.Pointer[detour] // by shard
 
 	pipelines wake.Timeouts // the time that each may take
-	single    func() bool   // procs.Single
 
 	mu       sync.Mutex
 	closed   bool
@@ -119,7 +117,7 @@ func Open(c Config) (*Router, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("router: %w", err)
 	}
-	r := &Router{cfg: c, single: procs.Single, detours: make([]atomic.Pointer[detour], c.Shards)}
+	r := &Router{cfg: c, detours: make([]atomic.Pointer[detour], c.Shards)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	for i := range c.Lanes {
 		r.lanes = append(r.lanes, newLane(r, shard.Lane{Origin: c.Origin, Num: uint32(i)}))

@@ -93,7 +93,10 @@ func TestFinishTooEarly(t *testing.T) {
 		defer end(t, r)
 		c := r.Conn()
 		finish := start(t, context.Background(), c, "INCR k")
-		c.bell.ring()
+		if _, ok := c.Finish(); ok {
+			t.Error("finished before the reply")
+		}
+		c.notify <- struct{}{}
 		expect(t, finish(), "1")
 	})
 }

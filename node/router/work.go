@@ -18,13 +18,6 @@ type work struct {
 	touched []touch
 	stale   []*segment // reads that this node's replicas may answer as they stand
 	wrote   bool
-
-	one struct { // as in Conn
-		op      [1]op
-		seg     [1]segment
-		ready   [1]*segment
-		touched [1]touch
-	}
 }
 
 // touch is an outbox that was given something of a kind.
@@ -36,17 +29,12 @@ type touch struct {
 // maxPooledOps is the length of the stretch whose memory is used again.
 const maxPooledOps = 64
 
-// works are shared by all connections: the one that was used last is still in the processor's cache.
-var works = sync.Pool{New: func() any {
-	w := new(work)
-	w.ops, w.segs, w.ready, w.touched = w.one.op[:0], w.one.seg[:0], w.one.ready[:0], w.one.touched[:0]
-	return w
-}}
+var works = sync.Pool{New: func() any { return new(work) }}
 
 // newWork has n empty commands.
-func newWork(n int, b *bell) *work {
+func newWork(n int, notify chan struct{}) *work {
 	w := works.Get().(*work)
-	w.call.bell, w.ops, w.segs = b, slices.Grow(w.ops, n)[:n], slices.Grow(w.segs, n)
+	w.call.notify, w.ops, w.segs = notify, slices.Grow(w.ops, n)[:n], slices.Grow(w.segs, n)
 	return w
 }
 
@@ -62,7 +50,7 @@ func (w *work) recycle() {
 	clear(w.touched)
 	clear(w.stale)
 	w.ops, w.segs, w.ready, w.touched, w.stale = w.ops[:0], w.segs[:0], w.ready[:0], w.touched[:0], w.stale[:0]
-	w.call.bell, w.wrote = nil, false
+	w.call.notify, w.wrote = nil, false
 	works.Put(w)
 }
 
