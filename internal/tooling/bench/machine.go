@@ -40,6 +40,13 @@ func describe(ctx context.Context, s settings, t tools) (machine, error) {
 		commit = "of an unknown commit" // an archive without git is as good
 	}
 	m.Versions = append(m.Versions, "shardkv "+commit, runtime.Version())
+	if t.baseline != "" {
+		v, err := output(ctx, "", t.baseline, "version")
+		if err != nil {
+			return m, err
+		}
+		m.Versions = append(m.Versions, "baseline "+v)
+	}
 	if t.etcd != "" {
 		m.Versions = append(m.Versions, "etcd "+etcdVersion)
 	}

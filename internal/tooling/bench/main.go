@@ -29,6 +29,7 @@ type settings struct {
 	seed             uint64
 	cases            *regexp.Regexp
 	stores           []string
+	baseline         string
 	dir, cache       string
 	out, from, lock  string
 	block            int
@@ -86,6 +87,7 @@ func parse(args []string) (settings, error) {
 	cases := f.String("cases", ".", "`regexp` of the workloads to run; -list prints their names")
 	f.BoolVar(&s.short, "short", false, "only the workloads that say most: "+strings.Join(shortCases, ", "))
 	stores := f.String("stores", strings.Join(storeNames(), ","), "`names` of what to measure, with commas between")
+	f.StringVar(&s.baseline, "baseline", "", "another shardkv `binary` to measure too, as the store baseline")
 	f.StringVar(&s.dir, "dir", dataRoot(), "`folder` for the servers' data; on a real disk, not in memory")
 	f.StringVar(&s.cache, "cache", "", "`folder` that keeps the built peers (default: shardkv-bench in the user's cache folder)")
 	f.StringVar(&s.out, "out", "", "`file` that every result is appended to, a JSON object a line")
@@ -114,10 +116,13 @@ func (s *settings) complete(cases, stores string, rest []string) error {
 		errs = append(errs, fmt.Errorf("-cases %q names no workload", cases))
 	}
 	for name := range strings.SplitSeq(stores, ",") {
-		if _, ok := findStore(name); !ok || slices.Contains(s.stores, name) {
+		if !slices.Contains(storeNames(), name) || slices.Contains(s.stores, name) {
 			errs = append(errs, fmt.Errorf("-stores: %q is none of %s, or named twice", name, strings.Join(storeNames(), ", ")))
 		}
 		s.stores = append(s.stores, name)
+	}
+	if s.baseline != "" {
+		s.stores = append(s.stores, "baseline")
 	}
 	if s.cache == "" {
 		base, err := os.UserCacheDir()

@@ -70,6 +70,7 @@ type store struct {
 var stores = []store{
 	{name: "shardkv", servers: "shardkv", client: "resp"},
 	{name: "shardkv-aware", servers: "shardkv", client: "resp-cluster"},
+	{name: "baseline", servers: "baseline", client: "resp"},
 	{name: "etcd", servers: "etcd", client: "etcd", peer: true},
 	{name: "nats", servers: "nats", client: "nats", peer: true},
 	{name: "redis", servers: "redis", client: "resp-cluster"},
@@ -82,6 +83,7 @@ var groupCases = []string{"set-256", "get-256"}
 
 // ratios are the comparisons: first through second.
 var ratios = [][2]string{
+	{"shardkv", "baseline"},
 	{"shardkv", "etcd"},
 	{"shardkv", "nats"},
 	{"shardkv-aware", "etcd"},
@@ -89,10 +91,13 @@ var ratios = [][2]string{
 	{"shardkv-9groups", "shardkv-1group"},
 }
 
+// storeNames lists the stores that need no other flag.
 func storeNames() []string {
 	var names []string
 	for _, s := range stores {
-		names = append(names, s.name)
+		if s.name != "baseline" {
+			names = append(names, s.name)
+		}
 	}
 	return names
 }

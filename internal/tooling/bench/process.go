@@ -37,9 +37,10 @@ type servers interface {
 // starters start each kind of servers in an empty folder. What they return
 // must be stopped even beside an error.
 var starters = map[string]func(ctx context.Context, t tools, dir string) (servers, error){
-	"shardkv":         func(ctx context.Context, t tools, dir string) (servers, error) { return startShardkv(t, dir, 3) },
-	"shardkv-1group":  func(ctx context.Context, t tools, dir string) (servers, error) { return startShardkv(t, dir, 1) },
-	"shardkv-9groups": func(ctx context.Context, t tools, dir string) (servers, error) { return startShardkv(t, dir, 9) },
+	"shardkv":         func(_ context.Context, t tools, dir string) (servers, error) { return startShardkv(t.shardkv, dir, 3) },
+	"shardkv-1group":  func(_ context.Context, t tools, dir string) (servers, error) { return startShardkv(t.shardkv, dir, 1) },
+	"shardkv-9groups": func(_ context.Context, t tools, dir string) (servers, error) { return startShardkv(t.shardkv, dir, 9) },
+	"baseline":        func(_ context.Context, t tools, dir string) (servers, error) { return startShardkv(t.baseline, dir, 3) },
 	"etcd":            startEtcd,
 	"nats":            startNATS,
 	"redis":           startRedis,

@@ -56,7 +56,7 @@ func ratioTable(w io.Writer, all map[string]results, first, second string) {
 
 // storeTable prints one metric of every store that has a result.
 func storeTable(w io.Writer, all map[string]results, title, format string, metric func(load.Result) float64) {
-	names := slices.DeleteFunc(storeNames(), func(name string) bool {
+	names := slices.DeleteFunc(append(storeNames(), "baseline"), func(name string) bool {
 		for _, r := range all {
 			if r.of(name, metric).n > 0 {
 				return false

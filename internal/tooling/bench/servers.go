@@ -25,16 +25,16 @@ const (
 // shardkvServers are three nodes that run the same groups.
 type shardkvServers struct{ cluster *harness.Cluster }
 
-func startShardkv(t tools, dir string, groups int) (servers, error) {
-	// harness builds a binary of its own unless it is told of one.
-	if err := os.Setenv("SHARDKV_BIN", t.shardkv); err != nil {
-		return nil, err
-	}
+func startShardkv(bin, dir string, groups int) (servers, error) {
 	var gids []int
 	for gid := 1; gid <= groups; gid++ {
 		gids = append(gids, gid)
 	}
-	c, err := harness.New(dir, harness.Settings{Name: "bench", Shards: shards, CtrlerReplicas: members, GroupReplicas: members}, harness.Three(gids...)...)
+	specs := harness.Three(gids...)
+	for i := range specs {
+		specs[i].Bin = bin
+	}
+	c, err := harness.New(dir, harness.Settings{Name: "bench", Shards: shards, CtrlerReplicas: members, GroupReplicas: members}, specs...)
 	if err != nil {
 		return nil, err
 	}

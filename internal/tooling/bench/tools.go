@@ -22,11 +22,11 @@ const (
 
 // tools are paths of programs; empty if no chosen store needs them.
 type tools struct {
-	self, peers     string // load generators
-	root            string // of the main module
-	shardkv         string
-	etcd, nats      string
-	redis, redisCLI string
+	self, peers       string // load generators
+	root              string // of the main module
+	shardkv, baseline string
+	etcd, nats        string
+	redis, redisCLI   string
 }
 
 var errNoRedis = errors.New(`redis-server or redis-cli is missing; on Debian:
@@ -57,6 +57,11 @@ func buildTools(ctx context.Context, s settings, work string) (t tools, err erro
 		t.redisCLI, err2 = exec.LookPath("redis-cli")
 		if err1 != nil || err2 != nil {
 			return t, errNoRedis
+		}
+	}
+	if needs("baseline") {
+		if t.baseline, err = exec.LookPath(s.baseline); err != nil {
+			return t, fmt.Errorf("-baseline: %w", err)
 		}
 	}
 	if needs("shardkv") {
