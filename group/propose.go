@@ -9,6 +9,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/shard"
 )
 
 const (
@@ -27,14 +28,25 @@ const (
 // reply that begins with OOM is of a command that was refused for want of disk
 // space and will not be executed by this call.
 func (g *Group) Execute(ctx context.Context, batches []machine.Batch) ([]machine.BatchReply, error) {
+	return g.ExecuteEncoded(ctx, machine.AppendBatches(nil, batches))
+}
+
+// ExecuteEncoded is Execute for what machine.AppendBatches wrote. The batches are
+// checked and go into the log as they are, so data must never change afterwards.
+// If they do not decode, none is executed and the error wraps wire.ErrMalformed.
+func (g *Group) ExecuteEncoded(ctx context.Context, data []byte) ([]machine.BatchReply, error) {
 	if err := g.answer(nil); err != nil {
 		return nil, err
 	}
 	if why, all := g.lacks(); why != "" && g.replica.Status().Ready {
+		batches, err := machine.DecodeBatches(data)
+		if err != nil {
+			return nil, err
+		}
 		replies, err := g.executeShort(ctx, batches, why, all)
 		return fitting(replies), err
 	}
-	replies, err := g.execute(ctx, batches)
+	replies, err := g.admit(ctx, data)
 	return fitting(replies), err
 }
 
@@ -52,36 +64,49 @@ func fitting(replies []machine.BatchReply) []machine.BatchReply {
 	return replies
 }
 
-// execute runs batches, except those for shards that are not served here: clients
-// of a shard on the move try again and again, and an entry costs more than all that
-// they ask for.
+// execute runs what executeShort has left of some batches.
 func (g *Group) execute(ctx context.Context, batches []machine.Batch) ([]machine.BatchReply, error) {
+	return g.admit(ctx, machine.AppendBatches(nil, batches))
+}
+
+// admit is the only way of batches into the log. It refuses those that an older
+// replica might not understand. It also refuses those for shards that are not served
+// here, since clients retry often during a move and each try would cost an entry.
+func (g *Group) admit(ctx context.Context, data []byte) ([]machine.BatchReply, error) {
+	batches, err := machine.SplitBatches(data)
+	if err != nil {
+		return nil, err
+	}
 	view := g.published.Load().view
-	away := func(b machine.Batch) bool { return view.Accepts(b.Shard) != machine.OK }
-	if !slices.ContainsFunc(batches, away) || !g.replica.Status().Ready {
+	refused := func(b machine.EncodedBatch) bool {
+		return view.Accepts(b.Shard) != machine.OK || b.Version > view.Version()
+	}
+	if !slices.ContainsFunc(batches, refused) {
 		return g.submit(ctx, batches)
 	}
-	here := slices.DeleteFunc(slices.Clone(batches), away)
+	if !g.replica.Status().Ready { // the leader may know better
+		return nil, consensus.ErrNotLeader
+	}
+	here := slices.DeleteFunc(slices.Clone(batches), refused)
 	var got []machine.BatchReply
 	if len(here) > 0 {
-		var err error
 		if got, err = g.submit(ctx, here); err != nil {
 			return nil, err
 		}
 	}
 	replies := make([]machine.BatchReply, len(batches))
 	for i, b := range batches {
-		if away(b) {
-			replies[i] = view.Refusal(b.Shard)
-		} else {
+		if !refused(b) {
 			replies[i], got = got[0], got[1:]
+		} else if replies[i] = view.Refusal(b.Shard); replies[i].Code == machine.OK {
+			replies[i].Code = machine.Unsupported
 		}
 	}
 	return replies, nil
 }
 
 // submit runs batches in one entry.
-func (g *Group) submit(ctx context.Context, batches []machine.Batch) ([]machine.BatchReply, error) {
+func (g *Group) submit(ctx context.Context, batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
 	s, start := newSubmission(batches), time.Now()
 	if err := g.queue.put(s); err != nil {
 		return nil, err
@@ -100,22 +125,21 @@ func (g *Group) submit(ctx context.Context, batches []machine.Batch) ([]machine.
 
 // propose is one of the loops that turn submissions into entries.
 func (g *Group) propose() {
+	var raw [][]byte
+	var shards []shard.ID
 	for {
 		taken := g.queue.take()
 		if len(taken) == 0 {
 			return
 		}
-		raw := taken[0].raw
-		if len(taken) > 1 {
-			raw = make([][]byte, 0, len(taken))
-			for _, s := range taken {
-				raw = append(raw, s.raw...)
-			}
-		}
+		raw, shards = raw[:0], shards[:0]
 		var res machine.Result
 		start, commands, bytes := time.Now(), 0, 0
 		for _, s := range taken {
 			commands, bytes = commands+s.commands, bytes+s.bytes
+			for _, b := range s.batches {
+				raw, shards = append(raw, b.Data), append(shards, b.Shard)
+			}
 		}
 		g.pace(g.ctx, bytes)
 		err := g.awaitClock()
@@ -128,15 +152,16 @@ func (g *Group) propose() {
 		if err == nil && res.Retried > 0 {
 			g.cfg.Retried(res.Retried, res.Moved)
 		}
+		clear(raw)
+		g.counts.mark(shards) // whether or not anybody still waits
 		replies := res.Replies
 		for _, s := range taken {
-			g.counts.mark(s.shards) // whether or not anybody still waits
 			if err != nil {
 				s.finish(nil, err)
 				continue
 			}
-			s.finish(replies[:len(s.raw)], nil)
-			replies = replies[len(s.raw):]
+			s.finish(replies[:len(s.batches)], nil)
+			replies = replies[len(s.batches):]
 		}
 		g.queue.landed(commands, time.Since(start), err == nil && bytes < fillBytes)
 	}

@@ -8,12 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+	"shardkv/internal/wire"
 )
 
 func commands(n int) *submission {
-	return &submission{raw: make([][]byte, 1), commands: n, bytes: n, done: make(chan struct{})}
+	return &submission{commands: n, bytes: n, done: make(chan struct{})}
 }
 
 // TestGather: after an entry the next one waits for those whom it answered, for
@@ -201,5 +205,35 @@ func TestNoBatchBeforeLeading(t *testing.T) {
 	alone := w.open(1, w.nodes[0]) // it never leads
 	if err := alone.awaitClock(); !errors.Is(err, consensus.ErrNotLeader) {
 		t.Errorf("a replica that does not lead proposes: %v", err)
+	}
+}
+
+// If this fails, the log gets an entry that stops some replicas, or all.
+func TestLeaderLogsOnlyWhatReplicasUnderstand(t *testing.T) {
+	w := newWorld(t, "a")
+	w.openAll(1)
+	w.config(all(1)...)
+	w.do(1, 1, "SET", "k", "")
+	g := w.leader(1)
+	_, view, _ := g.Published()
+	batch := func(lane uint32, cmds ...kv.Command) machine.Batch {
+		return machine.Batch{Lane: shard.Lane{Origin: 5, Num: lane}, Seq: 1, Shard: shard.Of([]byte("k"), testShards), Stamp: view.Clock(), Commands: cmds}
+	}
+	grow := command(t, "APPEND k x")
+	for _, bad := range []kv.Command{{Op: 250, Args: grow.Args}, {Op: kv.OpSetRange, Args: grow.Args[:1]}} {
+		if _, err := g.Execute(t.Context(), []machine.Batch{batch(0, grow), batch(1, bad)}); !errors.Is(err, wire.ErrMalformed) {
+			t.Fatalf("%+v: %v", bad, err)
+		}
+	}
+	batches := []machine.Batch{batch(2, grow, command(t, "SETBIT k 0 1")), batch(3, grow)}
+	replies, err := g.Execute(t.Context(), batches)
+	if err != nil || replies[0].Code != machine.Unsupported || replies[1].Replies[0].Int != 1 {
+		t.Fatalf("at version 1: %+v, %v", replies, err)
+	}
+	_, err = g.entry(t.Context(), func(stamp int64) []byte { return machine.EncodeUpgrade(stamp, version.V2) })
+	must(t, err)
+	replies, err = g.Execute(t.Context(), batches)
+	if err != nil || replies[0].Code != machine.OK || replies[0].Replies[0].Int != 2 {
+		t.Fatalf("at version 2: %+v, %v", replies, err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
-	"shardkv/internal/shard"
 )
 
 const (
@@ -51,40 +50,20 @@ const (
 
 // submission is a set of batches that arrived together; they share one entry.
 type submission struct {
-	raw      [][]byte
-	shards   []shard.ID // of raw
+	batches  []machine.EncodedBatch
 	commands int
 	bytes    int
 	weight   int // bytes, and what the commands write beside them
 	replies  []machine.BatchReply
 	err      error
 	done     chan struct{} // closed once replies or err is set
-
-	// With many groups most submissions have a batch or two: then raw and shards lie here.
-	few struct {
-		raw    [2][]byte
-		shards [2]shard.ID
-	}
 }
 
-func newSubmission(batches []machine.Batch) *submission {
-	s := &submission{done: make(chan struct{})}
-	s.raw, s.shards = slices.Grow(s.few.raw[:0], len(batches)), slices.Grow(s.few.shards[:0], len(batches))
-	size := 0
-	for i := range batches {
-		size += batches[i].Size()
-	}
-	all := make([]byte, 0, size)
+func newSubmission(batches []machine.EncodedBatch) *submission {
+	s := &submission{batches: batches, done: make(chan struct{})}
 	for _, b := range batches {
-		start := len(all)
-		all = b.Append(all)
-		s.raw, s.shards = append(s.raw, all[start:]), append(s.shards, b.Shard)
-		s.commands += len(b.Commands)
-		for _, c := range b.Commands {
-			s.weight += c.Weight()
-		}
+		s.commands, s.bytes, s.weight = s.commands+b.Commands, s.bytes+len(b.Data), s.weight+b.Weight
 	}
-	s.bytes = len(all)
 	return s
 }
 

@@ -55,15 +55,16 @@ func (b Batch) Size() int {
 // ReadBatch reads what Append wrote; commands alias the input.
 func ReadBatch(r *wire.Reader) Batch { return new(room).readBatch(r) }
 
-func readBatchHead(r *wire.Reader) Batch {
+func readBatchHead(r *wire.Reader) (b Batch, commands int) {
 	r.Version(batchVersion, "batch")
-	return Batch{
+	b = Batch{
 		Lane:    readLane(r),
 		Seq:     r.Uvarint(),
 		Shard:   shard.ReadID(r),
 		Stamp:   r.Varint(),
 		InDoubt: r.Bool(),
 	}
+	return b, readCount(r, 2, MaxBatch)
 }
 
 func readLane(r *wire.Reader) shard.Lane {
@@ -81,16 +82,17 @@ func readLane(r *wire.Reader) shard.Lane {
 type Code uint8
 
 const (
-	OK         Code = iota // executed now or before; Replies holds one reply per command
-	WrongGroup             // this group does not own the shard by the config it has taken
-	Moving                 // it owns the shard but does not hold the data yet
-	Fenced                 // the lane has gone on: a later batch of it was executed
-	Expired                // the stamp is below the horizon: too old to tell whether it ran before
-	Misrouted              // a key of the batch lies in another shard, or the shard does not exist
+	OK          Code = iota // executed now or before; Replies holds one reply per command
+	WrongGroup              // this group does not own the shard by the config it has taken
+	Moving                  // it owns the shard but does not hold the data yet
+	Fenced                  // the lane has gone on: a later batch of it was executed
+	Expired                 // the stamp is below the horizon: too old to tell whether it ran before
+	Misrouted               // a key of the batch lies in another shard, or the shard does not exist
+	Unsupported             // a command needs a cluster version that the group's log has not reached yet
 	codes
 )
 
-var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted"}
+var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported"}
 
 func (c Code) String() string {
 	if int(c) < len(codeNames) {
@@ -135,11 +137,8 @@ func appendReplies(b []byte, replies []kv.Reply) []byte {
 }
 
 func readReplies(r *wire.Reader) []kv.Reply {
-	n := r.Count(1)
-	if n > MaxBatch {
-		r.Fail("%d replies", n)
-	}
-	if n == 0 || r.Err() != nil {
+	n := readCount(r, 1, MaxBatch)
+	if n == 0 {
 		return nil
 	}
 	replies := make([]kv.Reply, 0, n)

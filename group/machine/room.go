@@ -19,12 +19,7 @@ type room struct {
 const maxRoom = 8 * MaxBatch
 
 func (m *room) readBatch(r *wire.Reader) Batch {
-	b := readBatchHead(r)
-	n := r.Count(2)
-	if n > MaxBatch {
-		r.Fail("batch of %d commands", n)
-		return b
-	}
+	b, n := readBatchHead(r)
 	first := len(m.commands)
 	m.commands = slices.Grow(m.commands, n)
 	for range n {

@@ -3,7 +3,10 @@ package peers
 import (
 	"context"
 	"encoding/binary"
+	"errors"
+	"fmt"
 
+	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
@@ -17,13 +20,12 @@ func (p *Peers) Execute(ctx context.Context, node string, gid shard.GID, batches
 			return nil, err
 		}
 		replies, err := g.Execute(ctx, batches)
+		if errors.Is(err, wire.ErrMalformed) {
+			return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+		}
 		return replies, local(g, err)
 	}
-	size := 16
-	for _, batch := range batches {
-		size += batch.Size()
-	}
-	req := appendBatches(request(size), gid, batches)
+	req := machine.AppendBatches(binary.AppendUvarint(request(binary.MaxVarintLen32), uint64(gid)), batches)
 	r, err := unwrap(p.cfg.Net.Ask(ctx, node, kindExecute, req))
 	if err != nil {
 		return nil, err
@@ -38,28 +40,6 @@ func local(g Group, err error) error {
 		return nil
 	}
 	return explain(classify(hinted(g, err)))
-}
-
-func appendBatches(b []byte, gid shard.GID, batches []machine.Batch) []byte {
-	b = binary.AppendUvarint(b, uint64(gid))
-	b = binary.AppendUvarint(b, uint64(len(batches)))
-	for _, batch := range batches {
-		b = batch.Append(b)
-	}
-	return b
-}
-
-func readBatches(r *wire.Reader) (shard.GID, []machine.Batch) {
-	gid := shard.ReadGID(r)
-	n := bounded(r, 14, maxBatches)
-	batches := make([]machine.Batch, 0, n)
-	for range n {
-		batches = append(batches, machine.ReadBatch(r))
-		if r.Err() != nil {
-			return gid, nil
-		}
-	}
-	return gid, batches
 }
 
 func appendBatchReplies(b []byte, replies []machine.BatchReply) []byte {
@@ -83,7 +63,7 @@ func readBatchReplies(r *wire.Reader) []machine.BatchReply {
 }
 
 func (p *Peers) serveExecute(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
-	gid, batches := readBatches(r)
+	gid, data := shard.ReadGID(r), r.Rest()
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
@@ -91,9 +71,22 @@ func (p *Peers) serveExecute(ctx context.Context, _ string, r *wire.Reader, b []
 	if err != nil {
 		return nil, err
 	}
-	replies, err := g.Execute(ctx, batches)
+	replies, err := executeEncoded(ctx, g, data)
 	if err != nil {
 		return nil, hinted(g, err)
 	}
 	return appendBatchReplies(b, replies), nil
+}
+
+// executeEncoded hands a replica the bytes that arrived. The interface Group has
+// no method for that, so other implementations of it get them decoded.
+func executeEncoded(ctx context.Context, g Group, data []byte) ([]machine.BatchReply, error) {
+	if g, ok := g.(*group.Group); ok {
+		return g.ExecuteEncoded(ctx, data)
+	}
+	batches, err := machine.DecodeBatches(data)
+	if err != nil {
+		return nil, err
+	}
+	return g.Execute(ctx, batches)
 }

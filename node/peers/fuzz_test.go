@@ -66,15 +66,31 @@ func FuzzPoint(f *testing.F) {
 	decoder(f, readPoint, func(p group.Point) []byte { return appendPoint(nil, p) }, group.Point{Epoch: 1, Index: 1 << 40, Clock: -1})
 }
 
-type forwarded struct {
-	gid     shard.GID
-	batches []machine.Batch
-}
-
+// A leader accepts exactly the batches that its replicas can decode, and logs them as they came.
 func FuzzExecute(f *testing.F) {
-	decoder(f, func(r *wire.Reader) forwarded { gid, b := readBatches(r); return forwarded{gid, b} },
-		func(x forwarded) []byte { return appendBatches(nil, x.gid, x.batches) },
-		forwarded{1, []machine.Batch{{Lane: shard.Lane{Origin: 1, Num: 2}, Seq: 3, Shard: 4, Stamp: 5, InDoubt: true, Commands: []kv.Command{get("k")}}}})
+	b := machine.Batch{Lane: shard.Lane{Origin: 1, Num: 2}, Seq: 3, Shard: 4, Stamp: 5, InDoubt: true, Commands: []kv.Command{get("k")}}
+	seed := machine.AppendBatches(nil, []machine.Batch{b, b})
+	if got, err := machine.DecodeBatches(seed); err != nil || !bytes.Equal(machine.AppendBatches(nil, got), seed) {
+		f.Errorf("%+v is not read as written: %v", b, err)
+	}
+	for i := range seed {
+		f.Add(seed[:i+1])
+		f.Add(append(append(seed[:i:i], 0xff), seed[i+1:]...))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		want, wantErr := machine.DecodeBatches(data)
+		got, err := machine.SplitBatches(data)
+		if (err == nil) != (wantErr == nil) {
+			t.Fatalf("split: %v; decoded: %v", err, wantErr)
+		}
+		for i := 0; err == nil && i < len(want); i++ {
+			r := wire.NewReader(got[i].Data)
+			same := bytes.Equal(machine.ReadBatch(r).Append(nil), want[i].Append(nil))
+			if !same || r.Close() != nil || got[i].Shard != want[i].Shard || got[i].Commands != len(want[i].Commands) {
+				t.Errorf("%+v, want %+v", got[i], want[i])
+			}
+		}
+	})
 }
 
 func FuzzBatchReplies(f *testing.F) {

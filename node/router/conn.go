@@ -71,7 +71,7 @@ func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
 			from, large = i, false
 		}
 		if one {
-			large = large || cmd.Op == kv.OpMGet && len(cmd.Args)*kv.MaxValue > kv.MaxReply
+			large = large || cmd.ValuePerKey() && len(cmd.Args)*kv.MaxValue > kv.MaxReply
 			continue
 		}
 		c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
@@ -87,7 +87,7 @@ func (c *Conn) timeIsUp() bool { return c.until.Err() != nil || c.caller.Err() !
 // spread executes a command over several shards: all of them beside each other, but
 // an MGET in turns, so that one whose values are too many ends before all are here.
 func (c *Conn) spread(cmd kv.Command, opt Options) kv.Reply {
-	if cmd.Op == kv.OpMSet {
+	if !cmd.Splittable() {
 		return kv.ErrorReply(textCrossSlot)
 	}
 	if c.r.full() {
@@ -99,7 +99,7 @@ func (c *Conn) spread(cmd kv.Command, opt Options) kv.Reply {
 		cmds[i], shards[i] = p.Command, p.Shard
 	}
 	most := len(cmd.Args)
-	if cmd.Op == kv.OpMGet {
+	if cmd.ValuePerKey() {
 		most = mgetTurn
 	}
 	size, failed := 0, false
@@ -128,7 +128,7 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 	w := c.begin(cmds, shards, opt)
 	c.end(w, len(w.segs) == 0 || c.await(w, opt.async), replies)
 	for i, cmd := range cmds {
-		if cmd.Op == kv.OpMGet && kv.IsTooLarge(replies[i]) {
+		if cmd.ValuePerKey() && kv.IsTooLarge(replies[i]) {
 			replies[i] = c.halve(cmd, shards[i], replies[i], opt.Options)
 		}
 	}

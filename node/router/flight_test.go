@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/group"
+	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/peers"
@@ -191,5 +192,22 @@ func TestOneOnTheWay(t *testing.T) {
 				t.Fatalf("message %d: %+v", i, a.batches)
 			}
 		}
+	})
+}
+
+// A group that has not reached a command's cluster version is asked again.
+func TestUnsupportedIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, begin := newFake(), time.Now()
+		f.fate = func(int, attempt) fate {
+			if time.Since(begin) < DefaultTimeout+time.Second {
+				return fate{reply: []machine.BatchReply{{Code: machine.Unsupported}}}
+			}
+			return fate{}
+		}
+		r := open(t, f, nil)
+		defer end(t, r)
+		expect(t, do(t, r.Conn(), "INCR k"), "-TRYAGAIN")
+		expect(t, do(t, r.Conn(), "INCR k"), "1")
 	})
 }

@@ -40,6 +40,7 @@ const (
 	unreachable
 	closing
 	misrouted
+	upgrading
 )
 
 // reasonOf says why a group did not execute what was sent to it for a shard, by a code
@@ -48,6 +49,8 @@ func reasonOf(code machine.Code, gid shard.GID, s shard.ID) reason {
 	switch code {
 	case machine.Moving:
 		return reason{moving, gid, s}
+	case machine.Unsupported:
+		return reason{upgrading, gid, s}
 	case machine.WrongGroup:
 		return reason{notOwned, gid, s}
 	default:
@@ -72,6 +75,8 @@ func (w reason) text() string {
 		return fmt.Sprintf("TRYAGAIN the leader of group %d was not reached", w.gid)
 	case misrouted:
 		return fmt.Sprintf("ERR this node and group %d disagree about the keys of shard %d", w.gid, w.shard)
+	case upgrading:
+		return fmt.Sprintf("TRYAGAIN group %d has not yet reached the cluster version of this command: see shardkv upgrade finalize", w.gid)
 	case closing:
 		return textClosing
 	default:
