@@ -5,7 +5,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
 
@@ -136,7 +135,7 @@ func (v *rows) Get(key []byte) (kv.Value, bool) {
 	if !ok {
 		return kv.Value{}, false
 	}
-	return mustValue(row, value), true
+	return readValue(v.r, row, value)
 }
 
 // mustValue decodes a row that this program wrote.
@@ -146,13 +145,4 @@ func mustValue(row, value []byte) kv.Value {
 		panic(fmt.Errorf("data row %x: %w", row, err))
 	}
 	return val
-}
-
-func mustReplies(b []byte) []kv.Reply {
-	r := wire.NewReader(b)
-	replies := readReplies(r)
-	if err := r.Close(); err != nil {
-		panic(fmt.Errorf("replies in the dedup table: %w", err))
-	}
-	return replies
 }

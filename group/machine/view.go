@@ -137,10 +137,11 @@ func (v *View) Walk(r Reader, s shard.ID, position uint64, limit int, fn func(ke
 			last = h
 		}
 		seen++
-		if val := mustValue(row, value); !kv.Expired(val, v.clock) {
+		val, ok := readValue(r, row, value)
+		if ok && !kv.Expired(val, v.clock) {
 			fn(place[hashLen:], val)
 		}
-		return true
+		return ok
 	})
 	return next, done
 }
