@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"bytes"
 	"container/heap"
 	"math/bits"
 	"slices"
@@ -51,6 +52,9 @@ func (m *Machine) putHint(tx Tx, s shard.ID, place []byte, at int64) {
 	row = appendTime(appendPrefix(row, hintRow, s, m.state.Shards[s].Birth), when)
 	tx.Put(append(row, place...), nil)
 	m.dueAt(s, when)
+	if m.resume != nil && when <= timeOf(m.resume[prefixLen:]) {
+		m.resume = nil
+	}
 }
 
 func (m *Machine) dueAt(s shard.ID, when int64) {
@@ -121,13 +125,18 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int) (gone, used int) {
 	prefix := prefixOf(hintRow, s, birth)
 	var hints [][]byte
 	from := appendTime(slices.Clone(prefix), m.due[s]) // behind all that were deleted before
+	if bytes.HasPrefix(m.resume, from) {
+		from = m.resume // or each Tick would pass the tombstones of all hints of the same time
+	}
 	m.due[s] = 0
 	tx.Scan(prefix, from, func(row, value []byte) bool {
 		if !known(tx, row, checkHint(row[prefixLen:], value)) {
 			return false
 		}
 		if at := timeOf(row[prefixLen:]); at > m.clock || len(hints) == limit {
-			m.due[s] = at
+			if m.due[s] = at; at <= m.clock {
+				m.resume = slices.Clone(row)
+			}
 			return false
 		}
 		hints = append(hints, append(m.slab.take(len(row)), row...))

@@ -23,6 +23,7 @@ type Machine struct {
 	due     []int64       // by shard: time of its first hint, 0 = none
 	since   []int64       // by shard: log time at which it moved in; 0 = not since this machine was made
 	next    int64         // not above the least due of the shards that expire; 0 = none
+	resume  []byte        // the hint at which a Tick last reached its limit; its shard has none below it
 	hinted  int64         // see Hinted
 	idle    laneQueue     // lanes of served shards by last use
 	view    *View         // the published one; nil once something changed
