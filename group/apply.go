@@ -73,7 +73,7 @@ func (g *Group) apply(entries []consensus.Entry, results []any) int {
 		if e.Kind != consensus.Command {
 			continue
 		}
-		res, err := g.mach.Apply(b, e.Data)
+		res, err := g.mach.Apply(g.observed(b), e.Data)
 		if err != nil {
 			b.Discard()
 			g.fail(fmt.Errorf("log entry %d: %w", e.Index, err))

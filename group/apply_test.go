@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
@@ -34,22 +35,23 @@ func TestNothingIsAppliedBehindAGap(t *testing.T) {
 	entry := func(index uint64) consensus.Entry {
 		return consensus.Entry{Index: index, Term: 1, Kind: consensus.Command, Data: machine.EncodeTick(int64(index))}
 	}
-	applier{g}.Apply([]consensus.Entry{entry(compareStride)})
+	applier{g}.Apply([]consensus.Entry{entry(consistency.Stride)})
 	// The store refuses an index that it has, as it may refuse any transaction.
-	results := applier{g}.Apply([]consensus.Entry{entry(compareStride), entry(compareStride + 1), entry(2*compareStride + 1)})
+	results := applier{g}.Apply([]consensus.Entry{entry(consistency.Stride), entry(consistency.Stride + 1), entry(2*consistency.Stride + 1)})
 	for i, res := range results {
 		if res != errNotApplied {
 			t.Errorf("entry %d of the call: %v", i, res)
 		}
 	}
-	if index := g.store.Meta().Index; index != compareStride {
-		t.Errorf("the store stands for %d entries, the last one before the fault was %d", index, compareStride)
+	if index := g.store.Meta().Index; index != consistency.Stride {
+		t.Errorf("the store stands for %d entries, the last one before the fault was %d", index, consistency.Stride)
 	}
 }
 
 // If this fails, one client ends a group for good: the replies to one batch do not
 // fit the row that remembers them, on any replica and after any restart.
 func TestLongReplies(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -75,6 +77,7 @@ func TestLongReplies(t *testing.T) {
 // If this fails, the replies to a message of GETDEL or GETEX fit none on their way
 // back, at the first attempt as at any later one.
 func TestRepliesOfOneCall(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)

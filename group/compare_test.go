@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -87,6 +87,7 @@ func (w *world) differs(g *Group, s shard.ID) {
 }
 
 func TestWrongFollowerEnds(t *testing.T) {
+	t.Parallel()
 	w, passes := newCompared(t, 40)
 	w.await("a pass", func() bool { return passes.Load() > 1 })
 	g := w.follower(1)
@@ -100,6 +101,7 @@ func TestWrongFollowerEnds(t *testing.T) {
 // A leader that is the odd one answers nothing from the moment it knows, and
 // the others elect.
 func TestWrongLeaderEnds(t *testing.T) {
+	t.Parallel()
 	w, passes := newCompared(t, 40)
 	w.await("a pass", func() bool { return passes.Load() > 1 })
 	g := w.leader(1)
@@ -123,6 +125,7 @@ func TestWrongLeaderEnds(t *testing.T) {
 
 // Of two that differ none is ended, and it is said; a third decides.
 func TestTwoThatDiffer(t *testing.T) {
+	t.Parallel()
 	w, _ := newCompared(t, 40)
 	third := w.follower(1)
 	w.down(third)
@@ -144,6 +147,7 @@ func TestTwoThatDiffer(t *testing.T) {
 
 // One comparison alone costs no replica.
 func TestFaultThatGoesAway(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	var passes, spoiled, twice atomic.Int64
 	w.compare = Compare{Every: 50 * time.Millisecond, Passed: func() { passes.Add(1) }, Differed: func() { twice.Add(1) }}
@@ -171,6 +175,7 @@ func TestFaultThatGoesAway(t *testing.T) {
 
 // The spans of a pass cover every key and lane once, however the shards are cut.
 func TestSpansCoverAll(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -178,11 +183,11 @@ func TestSpansCoverAll(t *testing.T) {
 		w.do(1, uint32(i%7), "SET", fmt.Sprint("k", i), "v")
 	}
 	g := w.leader(1)
-	count := func(spans []Span) (keys, lanes int) {
+	count := func(spans []consistency.Span) (keys, lanes int) {
 		for _, s := range spans {
 			pin, index, err := g.Pin()
 			must(t, err)
-			list, err := g.hashes(t.Context(), pin, index, s, func(int, time.Duration, <-chan struct{}) {})
+			list, err := g.hashes(t.Context(), pin, index, Span(s), func(int, time.Duration, <-chan struct{}) {})
 			must(t, err)
 			for _, h := range list {
 				keys, lanes = keys+h.Keys, lanes+h.Lanes
@@ -190,15 +195,15 @@ func TestSpansCoverAll(t *testing.T) {
 		}
 		return keys, lanes
 	}
-	_, lanes := count([]Span{{0, testShards - 1, whole}})
-	for _, size := range []int64{0, 1, spanBytes / 3, spanBytes, spanBytes + 1, 5*spanBytes + 7} {
+	_, lanes := count([]consistency.Span{{Last: testShards - 1}})
+	for _, size := range []int64{0, 1, consistency.SpanBytes / 3, consistency.SpanBytes, consistency.SpanBytes + 1, 5*consistency.SpanBytes + 7} {
 		g.counts.mu.Lock()
 		for s, n := range g.counts.byShard {
 			n.Bytes, n.when = size*int64(s%3), time.Now()
 			g.counts.byShard[s] = n
 		}
 		g.counts.mu.Unlock()
-		spans := slices.Collect(g.spans)
+		spans := slices.Collect(g.checker().Spans)
 		if k, l := count(spans); k != 200 || l != lanes {
 			t.Errorf("shards of %d bytes: %d keys, %d lanes in %v, want 200 and %d", size, k, l, spans, lanes)
 		}
@@ -214,52 +219,10 @@ func TestSpansCoverAll(t *testing.T) {
 	}
 }
 
-// If this fails, comparing takes more of the disk or of a core than is written.
-func TestThrottle(t *testing.T) {
-	var a Throttle
-	begun := time.Now()
-	for range 4 { // two replicas share it
-		a.pay(t.Context(), readRate/20, 0, nil)
-		a.pay(t.Context(), 0, 50*time.Millisecond/readRest, nil)
-	}
-	if took := time.Since(begun); took < 350*time.Millisecond {
-		t.Errorf("what costs 400 ms took %v", took)
-	}
-}
-
-// What a comparison that was given up has booked keeps nobody else waiting.
-func TestThrottleGivesBack(t *testing.T) {
-	var a Throttle
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	a.pay(ctx, 3600*readRate, 0, nil)
-	ctx, cancel = context.WithTimeout(t.Context(), waitBound)
-	defer cancel()
-	if a.pay(ctx, 1, 0, nil); ctx.Err() != nil {
-		t.Error("the next one waits for what was given up")
-	}
-}
-
-// Of the groups that share a node one is compared at a time.
-func TestThrottleTakesTurns(t *testing.T) {
-	var a Throttle
-	if !a.enter(t.Context()) {
-		t.Fatal("nobody is there")
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if a.enter(ctx) {
-		t.Fatal("two at once")
-	}
-	a.leave()
-	if !a.enter(t.Context()) {
-		t.Fatal("the turn did not come back")
-	}
-}
-
 // A pass in which a replica was not heard says nothing of it: what was found
 // stays, and it is not counted.
 func TestSilentReplicaIsNoCleanPass(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	var passes, missed atomic.Int64
 	w.compare = Compare{Every: 50 * time.Millisecond, Passed: func() { passes.Add(1) }, Missed: func() { missed.Add(1) }}
@@ -272,7 +235,7 @@ func TestSilentReplicaIsNoCleanPass(t *testing.T) {
 	for range 20 { // a leader that loses its lead forgets what it found
 		g := w.leader(1)
 		term := g.Raft().Term
-		g.findings.add(3, "differs")
+		g.findings.Add(3, "differs")
 		before, end := passes.Load(), missed.Load()+6 // three passes at least
 		w.await("passes without it", func() bool { return missed.Load() > end })
 		lines := g.Problems()
@@ -290,22 +253,6 @@ func TestSilentReplicaIsNoCleanPass(t *testing.T) {
 	t.Fatal("no leader stays for the length of a pass")
 }
 
-// Only what compared alike is forgotten.
-func TestFindingsEnd(t *testing.T) {
-	var f findings
-	f.begin(true)
-	for s := range shard.ID(3) {
-		f.add(s, "differs")
-	}
-	f.begin(false)
-	f.keep(1)
-	f.done(2)
-	f.end()
-	if got := f.merged(); len(got) != 1 || got[1] == "" {
-		t.Errorf("left: %v", got)
-	}
-}
-
 // If this fails, a leader that dies while it hands over is sound again.
 func TestCondemnedLeaderTellsFirst(t *testing.T) {
 	for range 3 { // a hand-over that is very fast is over before the look
@@ -313,7 +260,7 @@ func TestCondemnedLeaderTellsFirst(t *testing.T) {
 		w.openAll(1)
 		g := w.leader(1)
 		g.failed = make(chan error) // who sends waits for the reader
-		go g.condemn(Charge{})
+		go g.quarantine(Charge{})
 		var led bool
 		select {
 		case <-g.failed:
@@ -327,4 +274,43 @@ func TestCondemnedLeaderTellsFirst(t *testing.T) {
 		}
 	}
 	t.Error("it hands over before its owner is told")
+}
+
+// A replica goes by what it said itself, twice, to the leader of this term.
+func TestVerifyCharge(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.openAll(1)
+	w.config(all(1)...)
+	w.do(1, 1, "SET", "k", "v")
+	g := w.leader(1)
+	var claims [2]Claim
+	for i := range claims {
+		pin, index, err := g.Pin()
+		must(t, err)
+		list, err := g.HashSpan(t.Context(), pin, index, Span{0, testShards - 1, whole})
+		must(t, err)
+		claims[i] = Claim{pin, index, 3, byShard(list)[3], "other"}
+		w.do(1, 1, "SET", "k", fmt.Sprint(i))
+	}
+	good := Charge{g.Term(), claims}
+	must(t, g.verifyCharge(good))
+	for what, edit := range map[string]func(*Charge){
+		"of another term":        func(c *Charge) { c.Term-- },
+		"the same index twice":   func(c *Charge) { c.By[0] = c.By[1] },
+		"the wrong way round":    func(c *Charge) { c.By[0], c.By[1] = c.By[1], c.By[0] },
+		"two shards":             func(c *Charge) { c.By[0].Shard = 4 },
+		"an unknown comparison":  func(c *Charge) { c.By[0].Pin = "x" },
+		"another index":          func(c *Charge) { c.By[1].Index++ },
+		"a hash that was not it": func(c *Charge) { c.By[1].Own = "x" },
+		"no difference":          func(c *Charge) { c.By[1].Others = c.By[1].Own },
+	} {
+		c := good
+		if edit(&c); g.verifyCharge(c) == nil {
+			t.Errorf("a charge stands that is %s", what)
+		}
+	}
+	if err := g.Condemn(t.Context(), good); err != errLeads {
+		t.Errorf("a leader is told by another one: %v", err)
+	}
 }

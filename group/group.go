@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
@@ -94,9 +95,9 @@ type Group struct {
 	clock     stampClock
 	space     space
 	queue     queue
-	pins      pins
-	told      told     // hashes that were told to a leader
-	findings  findings // differences, as this leader knows them
+	pins      consistency.Pins
+	reported  consistency.History
+	findings  consistency.Findings
 	counts    counts
 	latencies latencies
 
@@ -116,7 +117,7 @@ type Group struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	handing sync.Mutex // held while a condemned leader hands over
+	handing sync.Mutex // held while a quarantined leader hands over
 
 	closing sync.Once
 	closed  error // of Close
@@ -223,7 +224,7 @@ func (g *Group) close() error {
 		errs = append(errs, g.replica.Close())
 	}
 	g.wg.Wait()
-	g.pins.close()
+	g.pins.Close()
 	if g.store != nil {
 		errs = append(errs, g.store.Close())
 	}

@@ -61,6 +61,7 @@ func (w *world) hashes(gid shard.GID) map[shard.ID]map[string]bool {
 // Three replicas keep what was acknowledged through the loss of the leader and
 // through the restart of everything, once each.
 func TestFailoverAndRestart(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -95,6 +96,7 @@ func TestFailoverAndRestart(t *testing.T) {
 // Shards move between two groups, with their keys and dedup tables, and the
 // rows that left are deleted.
 func TestShardsMove(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.openAll(2)
@@ -133,6 +135,7 @@ func (w *world) awaitSwept(gid shard.GID) {
 // Keys expire by the log clock, which a Tick moves, on all replicas alike, and
 // TTL counts down between ticks.
 func TestExpiry(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -151,6 +154,7 @@ func TestExpiry(t *testing.T) {
 // A leader whose wall clock is far from the others' hands over, and its stamps
 // never reach the log.
 func TestSkewedLeaderHandsOver(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -169,6 +173,7 @@ func TestSkewedLeaderHandsOver(t *testing.T) {
 
 // Leadership goes to the voter that may have it.
 func TestHandOver(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	for _, heir := range w.servers() {
@@ -182,6 +187,7 @@ func TestHandOver(t *testing.T) {
 
 // Counts follow what is stored.
 func TestCounts(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -202,6 +208,7 @@ func TestCounts(t *testing.T) {
 // key would be counted from a log clock that has stood for an hour, and be over
 // at the first exchange.
 func TestNoLifeFromAClockThatStood(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -229,6 +236,7 @@ func TestNoLifeFromAClockThatStood(t *testing.T) {
 // what was applied up to the end of a transaction, and entries come together
 // differently on each replica.
 func TestComparedUnderLoad(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -262,6 +270,7 @@ func TestComparedUnderLoad(t *testing.T) {
 
 // If this fails, a restart replays many short entries that write long values.
 func TestWrittenBytesCount(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)

@@ -17,6 +17,7 @@ import (
 // soon after it opens, long before a first comparison, and a whole one says that
 // it is.
 func TestDamagedTableIsMetSoon(t *testing.T) {
+	t.Parallel()
 	w, scrubs := newWorld(t, "a"), new(atomic.Int64)
 	w.scrubbed = func() { scrubs.Add(1) }
 	w.openAll(1)
@@ -48,7 +49,7 @@ func TestDamagedTableIsMetSoon(t *testing.T) {
 		if !errors.Is(err, store.ErrDamaged) {
 			t.Fatalf("it ended with %v", err)
 		}
-	case <-time.After(firstPass / 2): // then it might be a comparison
+	case <-time.After(time.Minute / 2): // then it might be a comparison
 		t.Fatal("a damaged table is not met")
 	}
 	if scrubs.Load() != before {

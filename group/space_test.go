@@ -104,6 +104,7 @@ func (w *world) setDisks(d Disk) {
 // refused what adds data, certainly not executed, and nothing else; it ends by
 // itself.
 func TestShortGroup(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -136,7 +137,7 @@ func TestShortGroup(t *testing.T) {
 func (w *world) mixed() {
 	w.t.Helper()
 	s, g := shard.Of([]byte("k"), testShards), w.leader(1)
-	last, _ := seqs.Load([2]uint32{1, uint32(s)})
+	last, _ := w.seqs.Load([2]uint32{1, uint32(s)})
 	seq := last.(uint64) + 1
 	_, view, _ := g.Published()
 	b := machine.Batch{Lane: shard.Lane{Origin: 1, Num: 1}, Seq: seq, Shard: s, Stamp: view.Clock()}
@@ -146,7 +147,7 @@ func (w *world) mixed() {
 	doubt.Seq, doubt.InDoubt, doubt.Commands = seq+1, true, []kv.Command{command(w.t.(*testing.T), "APPEND k +"), command(w.t.(*testing.T), "DEL k"), command(w.t.(*testing.T), "SET k old")}
 	replies, err := g.Execute(w.t.Context(), []machine.Batch{b, foreign, doubt})
 	must(w.t, err)
-	seqs.Store([2]uint32{1, uint32(s)}, seq+1)
+	w.seqs.Store([2]uint32{1, uint32(s)}, seq+1)
 	if r := replies[0].Replies; len(r) != 3 || r[0].Kind != kv.Error || r[1].Int != 1 || r[2].Kind != kv.Error {
 		w.t.Errorf("mixed: %+v", replies[0])
 	}
@@ -171,6 +172,7 @@ func (a *asking) Chunks(_ context.Context, _ shard.GID, _ uint64, list []migrate
 
 // TestShortGroupTakesNoShards: what a group pulls must fit on every replica.
 func TestShortGroupTakesNoShards(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.openAll(2)
@@ -201,6 +203,7 @@ func TestShortGroupTakesNoShards(t *testing.T) {
 
 // If this fails, a group that is short of space cannot be relieved by one that has room.
 func TestShardsLeaveAShortGroup(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.roomy = 2
 	w.openAll(1)
@@ -220,6 +223,7 @@ func TestShardsLeaveAShortGroup(t *testing.T) {
 // A group whose leader's disk hangs goes on elsewhere before it has anything to
 // write.
 func TestHangingLeaderHandsOver(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -250,6 +254,7 @@ func TestHangingLeaderHandsOver(t *testing.T) {
 // TestStuckLeaderHandsOver: a leader that cannot apply keeps its group from
 // going on; it gives way to a voter with room, and to no other.
 func TestStuckLeaderHandsOver(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)

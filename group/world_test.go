@@ -17,6 +17,7 @@ import (
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
@@ -37,6 +38,8 @@ type world struct {
 	mu       sync.Mutex
 	groups   map[string]*Group // by server id
 	configs  []shard.Config
+	version  version.Cluster // of all nodes
+	seqs     sync.Map        // lane number and shard -> newest seq
 	newer    wake.Signal
 	skew     map[string]int64                      // of a node's wall clock, ms
 	slow     time.Duration                         // of an answer to a question for the clock
@@ -116,9 +119,10 @@ func (w *world) open(gid shard.GID, node string) *Group {
 			Timing: consensus.Timing{Election: 400 * time.Millisecond, StoreStall: waitBound, CloseDeadline: waitBound},
 		},
 		Peers: worldPeers{w, gid}, Configs: w, Donors: w, Compare: w.compare, Scrubbed: w.scrubbed,
-		Wall: func() int64 { w.mu.Lock(); defer w.mu.Unlock(); return time.Now().UnixMilli() + w.skew[node] },
-		Disk: func() Disk { w.mu.Lock(); defer w.mu.Unlock(); return w.diskOf(gid, node) },
-		Log:  slog.New(slog.DiscardHandler),
+		Wall:    func() int64 { w.mu.Lock(); defer w.mu.Unlock(); return time.Now().UnixMilli() + w.skew[node] },
+		Disk:    func() Disk { w.mu.Lock(); defer w.mu.Unlock(); return w.diskOf(gid, node) },
+		Version: func() version.Cluster { w.mu.Lock(); defer w.mu.Unlock(); return w.version },
+		Log:     slog.New(slog.DiscardHandler),
 	})
 	must(w.t, err)
 	w.mu.Lock()
@@ -295,8 +299,6 @@ func (p worldPeers) Condemn(ctx context.Context, server string, gid shard.GID, c
 	return errors.New("down")
 }
 
-var seqs sync.Map // lane number and shard -> newest seq
-
 // do executes one command as a client would, retrying while it is refused or in
 // doubt.
 func (w *world) do(gid shard.GID, lane uint32, args ...string) kv.Reply {
@@ -308,9 +310,9 @@ func (w *world) do(gid shard.GID, lane uint32, args ...string) kv.Reply {
 	cmd, err := kv.Parse(raw)
 	must(w.t, err)
 	s := shard.Of(cmd.Keys()[0], testShards)
-	last, _ := seqs.LoadOrStore([2]uint32{lane, uint32(s)}, uint64(0))
+	last, _ := w.seqs.LoadOrStore([2]uint32{lane, uint32(s)}, uint64(0))
 	b := machine.Batch{Lane: shard.Lane{Origin: 1, Num: lane}, Seq: last.(uint64) + 1, Shard: s, Commands: []kv.Command{cmd}}
-	seqs.Store([2]uint32{lane, uint32(s)}, b.Seq)
+	w.seqs.Store([2]uint32{lane, uint32(s)}, b.Seq)
 	var reply kv.Reply
 	w.await("outcome of "+strings.Join(args, " "), func() bool {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Second)

@@ -30,7 +30,7 @@ func (v *View) Count(r Reader, s shard.ID, t *Tally, rows, bytes int) {
 			return false
 		}
 		rows, bytes = rows-1, bytes-len(value)
-		if val := mustValue(row, value); !kv.Expired(val, v.clock) {
+		if val, ok := readValue(r, row, value); ok && !kv.Expired(val, v.clock) {
 			n := int64(len(place) - hashLen + len(val.Data))
 			t.Keys, t.Bytes, t.Largest = t.Keys+1, t.Bytes+n, max(t.Largest, n)
 		}

@@ -1,24 +1,32 @@
 package group
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/sim"
-	"shardkv/store"
 )
 
 // If this fails, the disk space of shards that left comes back only when a comparison that
 // began before, on a busy machine, has had its rests.
 func TestSweepHurriesComparison(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	var read atomic.Bool
-	w.compare = Compare{Throttle: &Throttle{free: time.Now().Add(time.Hour)}, Read: func(int) { read.Store(true) }}
+	w.compare = Compare{Throttle: &Throttle{}, Read: func(int) { read.Store(true) }}
+	go w.compare.Throttle.shared.Wait(t.Context(), 0, time.Minute, nil) // books hours
+	w.await("booking", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		w.compare.Throttle.shared.Wait(ctx, 0, 0, nil)
+		return ctx.Err() != nil
+	})
 	w.openAll(1)
 	w.openAll(2)
 	w.config(all(1)...)
@@ -45,51 +53,29 @@ func TestSweepHurriesComparison(t *testing.T) {
 	}
 }
 
-// If this fails, a pin that nobody comes for keeps disk space for long, or verify loses those
-// of all replicas by waiting for one that is silent.
-func TestPinWaitsForAWhile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, err := store.Open(store.Config{Dir: t.TempDir()})
-		must(t, err)
-		defer func() { must(t, s.Close()) }()
-		var p pins
-		defer p.close()
-		for wait, want := range map[time.Duration]bool{PinWait + time.Second: true, 30 * time.Second: false} {
-			p.add("pin", &pin{view: s.Hold()})
-			<-time.After(wait)
-			pinned := p.take("pin")
-			if pinned != nil {
-				pinned.view.Close()
-			}
-			if there := pinned != nil; there != want {
-				t.Errorf("there after %v: %v", wait, there)
-			}
-		}
-	})
-}
-
 // If this fails, shards that have grown since a pass began, or that a new leader has yet to
 // count, share a piece, which takes too long ever to end.
 func TestSpansFollowTheCounts(t *testing.T) {
 	g := &Group{}
+	checker := consistency.Checker{Group: checked{g}}
 	m := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(testShards)})
 	m.Step(&sim.Rows{}, machine.EncodeConfigs(1, shard.Config{Num: 1, Owners: all(1), Groups: map[shard.GID]shard.Group{1: {Epoch: 1}}}))
 	g.published.Store(&published{view: m.Publish()})
-	if spans := slices.Collect(g.spans); len(spans) != testShards {
+	if spans := slices.Collect(checker.Spans); len(spans) != testShards {
 		t.Errorf("shards that were not counted: %v", spans)
 	}
 	for s := range shard.ID(testShards) {
 		g.counts.begin(s, 1)
-		g.counts.set(s, Count{Bytes: spanBytes / 2, birth: 1})
+		g.counts.set(s, Count{Bytes: consistency.SpanBytes / 2, birth: 1})
 	}
 	first := true
-	for s := range g.spans {
-		if first && s.Last-s.First > 1 || !first && s != (Span{s.First, s.First, machine.Part{Num: s.Part.Num, Of: 2}}) {
+	for s := range checker.Spans {
+		if first && s.Last-s.First > 1 || !first && Span(s) != (Span{s.First, s.First, machine.Part{Num: s.Part.Num, Of: 2}}) {
 			t.Errorf("span %v", s)
 		}
 		first = false
 		for s := range shard.ID(testShards) {
-			g.counts.set(s, Count{Bytes: 2 * spanBytes, birth: 1})
+			g.counts.set(s, Count{Bytes: 2 * consistency.SpanBytes, birth: 1})
 		}
 	}
 }

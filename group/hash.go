@@ -6,30 +6,20 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"sync"
 	"time"
 
+	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
-	"shardkv/store"
 )
 
 const (
-	// maxPins bounds the comparisons that may be under way on a replica.
-	maxPins = 8
-	// compareStride is the distance of the indexes at which every replica's store
-	// shows just what was applied by then, however entries came together
-	// elsewhere: no transaction spans one.
-	compareStride = 32
 	// reachPause is the pause between two looks at how far a replica is.
 	reachPause = 100 * time.Millisecond
 	// PinWait is how long one may wait for the pins of other replicas before
 	// asking for hashes.
-	PinWait = 15 * time.Second
-	// pinAge is how long a pin waits for its comparison. That never comes where the
-	// replica answered late or is far behind, and what it pins takes disk space.
-	pinAge = PinWait + 5*time.Second
+	PinWait = consistency.PinWait
 	// hashStep is how many bytes of rows are hashed between two looks at the
 	// time. To begin reading costs a walk over what the store holds in memory.
 	hashStep = 1 << 20
@@ -42,25 +32,7 @@ var (
 
 // Comparable returns the first index from index on at which all replicas can be
 // compared.
-func Comparable(index uint64) uint64 {
-	return (index + compareStride - 1) / compareStride * compareStride
-}
-
-// pins holds views for comparisons between replicas: each replica pins what it
-// has applied, the comparison is made at the highest of those indexes if it is
-// that of all, else at the next comparable one.
-type pins struct {
-	mu     sync.Mutex
-	byName map[string]*pin
-	closed bool // nothing is pinned any more
-}
-
-// pin is a view that waits for its comparison.
-type pin struct {
-	view  *store.View
-	swept <-chan struct{} // closed once rows were swept that it may keep on the disk
-	aged  *time.Timer
-}
+func Comparable(index uint64) uint64 { return consistency.Align(index) }
 
 // Pin keeps everything from this replica's applied index on readable and
 // returns a name for it and the index.
@@ -68,53 +40,13 @@ func (g *Group) Pin() (name string, index uint64, err error) {
 	swept := g.swept.Next()
 	v := g.store.Hold()
 	if err = g.answer(v.Err()); err == nil {
-		if name = rand.Text(); g.pins.add(name, &pin{view: v, swept: swept}) {
+		if name = rand.Text(); g.pins.Add(name, &consistency.Pin{View: v, Swept: swept}) {
 			return name, v.Index(), nil
 		}
 		err = errPinned
 	}
 	v.Close()
 	return "", 0, err
-}
-
-func (p *pins) add(name string, pinned *pin) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed || len(p.byName) >= maxPins {
-		return false
-	}
-	if p.byName == nil {
-		p.byName = make(map[string]*pin)
-	}
-	p.byName[name] = pinned
-	pinned.aged = time.AfterFunc(pinAge, func() {
-		if p.take(name) != nil {
-			pinned.view.Close()
-		}
-	})
-	return true
-}
-
-// take removes a pin and returns it, nil if it is not there.
-func (p *pins) take(name string) *pin {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	pinned := p.byName[name]
-	if pinned != nil {
-		pinned.aged.Stop()
-		delete(p.byName, name)
-	}
-	return pinned
-}
-
-func (p *pins) close() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, pinned := range p.byName {
-		pinned.aged.Stop()
-		pinned.view.Close()
-	}
-	p.byName, p.closed = nil, true
 }
 
 // ShardHash is the content of a shard on one replica at one log index.
@@ -133,14 +65,45 @@ func (g *Group) Hashes(ctx context.Context, pin string, index uint64) ([]ShardHa
 	return g.hashes(ctx, pin, index, Span{Last: shard.MaxShards - 1}, func(int, time.Duration, <-chan struct{}) {})
 }
 
+// Span is the piece of a group's content that one comparison covers: the shards
+// First to Last, the same part of each.
+type Span struct {
+	First, Last shard.ID
+	Part        machine.Part
+}
+
+// HashSpan is Hashes for a span of shards, at the rate of the node's Throttle until a sweep
+// ends: the disk space waits for it then. What it returns is remembered for a while: see Condemn.
+func (g *Group) HashSpan(ctx context.Context, pin string, index uint64, span Span) ([]ShardHash, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(g.ctx, cancel)() // Close waits for open views
+	list, err := g.hashes(ctx, pin, index, span, func(bytes int, took time.Duration, swept <-chan struct{}) {
+		g.cfg.Compare.Read(bytes)
+		g.cfg.Compare.Throttle.shared.Wait(ctx, bytes, took, swept)
+	})
+	if err == nil {
+		g.reported.Add(pin, index, byShard(list))
+	}
+	return list, err
+}
+
+func byShard(list []ShardHash) consistency.Hashes {
+	hashes := consistency.Hashes{}
+	for _, h := range list {
+		hashes[h.Shard] = h.Hash
+	}
+	return hashes
+}
+
 // hashes is Hashes for a span. After each step of work it tells pace what it
 // took; pace may wait, until swept is closed at most.
 func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span, pace func(bytes int, took time.Duration, swept <-chan struct{})) (list []ShardHash, err error) {
-	pinned := g.pins.take(pin)
+	pinned := g.pins.Take(pin)
 	if pinned == nil {
 		return nil, errNoPin
 	}
-	defer pinned.view.Close()
+	defer pinned.View.Close()
 	if err := g.reach(ctx, index); err != nil {
 		return nil, err
 	}
@@ -150,7 +113,7 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 		return nil, err
 	}
 	defer v.Close()
-	pinned.view.Close() // v stands alone, and what the pin holds is in memory
+	pinned.View.Close() // v stands alone, and what the pin holds is in memory
 	view, err := machine.LoadView(g.cfg.Machine, v)
 	if err = cmp.Or(v.Err(), err); err != nil {
 		return nil, g.answer(err)
@@ -159,7 +122,7 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 	for done := false; !done; begun = time.Now() {
 		var n int
 		n, done = h.Step(v, hashStep)
-		if pace(n, time.Since(begun), pinned.swept); ctx.Err() != nil {
+		if pace(n, time.Since(begun), pinned.Swept); ctx.Err() != nil {
 			return nil, errors.Join(ctx.Err(), g.ctx.Err())
 		}
 	}
@@ -170,9 +133,9 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 }
 
 // reach waits until index is applied here; while this replica leads and its log
-// ends before, it adds ticks.
+// ends before, it adds empty entries.
 func (g *Group) reach(ctx context.Context, index uint64) error {
-	for {
+	for g.published.Load().index < index {
 		if st := g.replica.Status(); st.Ready && st.LastLog < index {
 			if g.advanceClock(ctx) == nil {
 				continue
@@ -186,4 +149,5 @@ func (g *Group) reach(ctx context.Context, index uint64) error {
 			return err
 		}
 	}
+	return nil
 }
