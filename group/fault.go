@@ -12,8 +12,6 @@ import (
 	"shardkv/internal/version"
 )
 
-const stopMessage = "replica stops"
-
 // Failed yields the reason when the replica can serve no more and must be
 // closed; see Open for what it means.
 func (g *Group) Failed() <-chan error { return g.failed }
@@ -21,7 +19,7 @@ func (g *Group) Failed() <-chan error { return g.failed }
 // fail records why this replica must stop; only the first reason is kept.
 func (g *Group) fail(err error) {
 	if g.fault.CompareAndSwap(nil, &err) {
-		g.cfg.Log.Error(stopMessage, "group", g.cfg.Machine.GID, "server", g.cfg.ServerID, "reason", err)
+		g.cfg.Log.Error("replica stops", "group", g.cfg.Machine.GID, "server", g.cfg.ServerID, "reason", err)
 		g.failed <- err
 	}
 }
@@ -57,14 +55,14 @@ func (g *Group) answer(err error) error {
 }
 
 // quietHandler mutes a replica that has stopped at an unknown format. All its
-// loops fail until it is closed, and would bury the line that says what to do.
+// loops fail until it is closed, and would bury the one line that its owner logs.
 type quietHandler struct {
 	slog.Handler
 	g *Group
 }
 
 func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
-	if err := h.g.fault.Load(); err != nil && errors.Is(*err, version.ErrUnknown) && r.Message != stopMessage {
+	if err := h.g.fault.Load(); err != nil && errors.Is(*err, version.ErrUnknown) {
 		return nil
 	}
 	return h.Handler.Handle(ctx, r)
