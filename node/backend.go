@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
+	"shardkv/node/config"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
@@ -42,7 +43,7 @@ func (b backend) DBSize(ctx context.Context) (int64, error) { return b.n.router.
 // Topology shows the cluster as CLUSTER SLOTS and its kin do.
 func (b backend) Topology() redis.Topology {
 	t := b.n.peers.Table()
-	top := redis.Topology{Self: b.n.id.self.ID, Epoch: t.Config.Num}
+	top := redis.Topology{Self: b.n.dir.Node(), Epoch: t.Config.Num}
 	for id, n := range t.Nodes {
 		host, port, err := net.SplitHostPort(n.Client)
 		if err != nil {
@@ -98,4 +99,9 @@ func countKeys(t *peers.Table) (keys int64) {
 		}
 	}
 	return keys
+}
+
+// balances are the router's words for client.balance.
+var balances = map[string]router.Balance{
+	config.BalanceLeader: router.ToLeader, config.BalanceRoundRobin: router.RoundRobin, config.BalanceLeastOutstanding: router.LeastOutstanding,
 }

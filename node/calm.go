@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"shardkv/internal/wake"
 )
 
 const (
@@ -42,10 +44,7 @@ func (h heap) calm(before heap) bool {
 // collector by itself leaves the heap at twice what is in use until more is
 // allocated, or for two minutes.
 func giveBack(ctx context.Context) {
-	for before := readHeap(); ; {
-		if sleep(ctx, calmEvery); ctx.Err() != nil {
-			return
-		}
+	for before := readHeap(); wake.Sleep(ctx, calmEvery); {
 		now := readHeap()
 		if now.calm(before) {
 			debug.FreeOSMemory()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
+	"shardkv/node/api"
 	"shardkv/node/config"
 )
 
@@ -162,4 +163,19 @@ func closeAll(nodes []*Node) error {
 		all = append(all, <-errs)
 	}
 	return errors.Join(all...)
+}
+
+// allServing says whether this node sees every shard served and nothing moving.
+func (n *Node) allServing(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, api.StatusBudget)
+	defer cancel()
+	s := n.admin.Status(ctx)
+	serving := 0
+	for _, g := range s.Groups {
+		if g.States.Pulling+g.States.BePulling+g.States.GCing > 0 || g.InConfig && g.Leader == "" {
+			return false
+		}
+		serving += g.States.Serving
+	}
+	return serving == s.Cluster.Shards
 }

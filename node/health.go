@@ -2,37 +2,35 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
+	"strings"
 
 	"shardkv/internal/shard"
 	"shardkv/node/api"
+	"shardkv/node/internal/admin"
 	"shardkv/node/peers"
 )
+
+// cluster is a node's api.Cluster: package admin, plus readiness and leaving.
+type cluster struct {
+	*admin.Service
+	n *Node
+}
 
 var (
 	_ api.HostNamer   = cluster{}
 	_ api.NodeChecker = cluster{}
 )
 
-// HostNames returns this node's own names and the configured ones.
-func (c cluster) HostNames() []string {
-	cfg := c.n.cfg
-	host, _ := os.Hostname() // without it there is one name fewer
-	own := []string{host, cfg.Name, cfg.Advertise.HTTP, cfg.Advertise.Client, cfg.Advertise.Peer, cfg.Advertise.Gossip}
-	return append(own, cfg.HTTP.AllowedHosts...)
-}
-
 // NodeReady returns nil once this node has joined and its own replicas are open.
 func (c cluster) NodeReady() error {
 	n := c.n
-	if n.closing.Load() || n.id.known().ID == "" || n.list.Alone() && !n.anyLed() {
+	if n.closing.Load() || n.dir.Cluster().ID == "" || n.list.Alone() && !n.anyLed() {
 		return cmp.Or(n.ready(), errors.New("this node has not joined the cluster"))
 	}
-	own, err := n.peers.NodeReport(n.ctx, n.id.self.ID)
+	own, err := n.peers.NodeReport(n.ctx, n.dir.Node())
 	if err != nil {
 		return err
 	}
@@ -48,17 +46,108 @@ func (c cluster) NodeReady() error {
 	return nil
 }
 
-// unservedSlots counts the assigned slots that no group can serve. It asks the
-// groups, because the routing table learns of a failure only seconds later.
-func (n *Node) unservedSlots() (slots int) {
-	ctx, cancel := context.WithTimeout(n.ctx, api.StatusBudget)
-	defer cancel()
-	asking, stop := firstPart(ctx, gatherShare)
-	defer stop()
-	held := n.askReplicas(asking, n.peers.ShardsOf, true)
-	for s := range held.outages(ctx, n.newest(ctx, held.configNum()), n.peers.ConfigOf) {
-		first, last := shard.SlotRange(s, n.cfg.Cluster.Shards)
-		slots += int(last-first) + 1
+// Ready returns nil once this node can serve clients. After that, a group without a leader
+// is no reason while another one has one: every node would give it, and a load balancer
+// would have none left.
+func (c cluster) Ready() error {
+	n := c.n
+	err := n.ready()
+	if err == nil {
+		n.served.Store(true)
+		return nil
 	}
-	return slots
+	if n.served.Load() && !n.closing.Load() && !n.list.Alone() && n.anyLed() {
+		return nil
+	}
+	return err
+}
+
+// ready returns nil once this node can serve clients, else why not.
+func (n *Node) ready() error {
+	if n.closing.Load() {
+		return errors.New("this node is shutting down")
+	}
+	if n.dir.Cluster().ID == "" {
+		return fmt.Errorf("the cluster has not formed: %s", n.waiting())
+	}
+	t := n.peers.Table()
+	if t.Config.Num == 0 {
+		if silent := n.list.Unheard(); len(silent) > 0 {
+			return fmt.Errorf("no configuration is known; no answer from %s", strings.Join(silent, ", "))
+		}
+		return fmt.Errorf("no configuration is known: no group has joined yet")
+	}
+	for gid := range t.Config.Groups {
+		if !t.Nodes[t.Leaders[gid]].Reachable() {
+			text := api.GroupName(gid) + " has no leader that answers"
+			if silent := n.list.Unheard(); len(silent) > 0 { // with a wrong gossip key it hears nobody
+				text += "; no answer from " + strings.Join(silent, ", ")
+			}
+			return errors.New(text)
+		}
+	}
+	return nil
+}
+
+// anyLed says whether a group in the config has a leader that answers.
+func (n *Node) anyLed() bool {
+	t := n.peers.Table()
+	for gid := range t.Config.Groups {
+		if t.Nodes[t.Leaders[gid]].Reachable() {
+			return true
+		}
+	}
+	return false
+}
+
+// waiting says what keeps the cluster from forming.
+func (n *Node) waiting() string {
+	var lines []string
+	if silent := n.list.Unheard(); len(silent) > 0 {
+		lines = append(lines, "no answer from "+strings.Join(silent, ", "))
+	}
+	if c := n.replicas.Ctrler(); c != nil {
+		lines = append(lines, c.Waiting()...)
+	} else if err := n.replicas.Fault(0); err != nil {
+		lines = append(lines, "the ctrler replica here is down: "+err.Error())
+	} else if text := n.differs(); text != "" {
+		lines = append(lines, text)
+	}
+	if len(lines) == 0 {
+		return "waiting for its ctrler nodes"
+	}
+	return strings.Join(lines, "; ")
+}
+
+// differs names a node whose settings do not fit the cluster that this node waits for, and
+// says which; "" if there is none. A ctrler replica finds that out by itself (Waiting), so
+// this is for nodes without one.
+func (n *Node) differs() string {
+	own := n.cfg.Cluster
+	for _, m := range n.members() {
+		switch {
+		case !m.Alive:
+		case m.Shards != own.Shards:
+			return fmt.Sprintf("%s has shards = %d, this node %d", m.Name, m.Shards, own.Shards)
+		case m.Placement != own.Placement:
+			return fmt.Sprintf("%s has placement = %q, this node %q", m.Name, m.Placement, own.Placement)
+		}
+	}
+	return ""
+}
+
+// problems tells what this node finds wrong with itself, one line each.
+func (n *Node) problems() (lines []string) {
+	lines = n.replicas.Problems()
+	if n.listed.Load() && n.dir.Cluster().ID == "" {
+		lines = append(lines, fmt.Sprintf("%s waits for the cluster to form: %s", n.cfg.Name, n.waiting()))
+	}
+	if n.listed.Load() && n.dir.Cluster().ID != "" && n.list.Alone() { // the others see that it answers, and would call all well
+		lines = append(lines, fmt.Sprintf("%s hears no other node by gossip, so it can call none: if they run, correct gossip.key or gossip.join there",
+			n.cfg.Name))
+	}
+	if text := n.disk.Problem(n.cfg.Name); text != "" {
+		lines = append(lines, text)
+	}
+	return append(lines, n.upgrade.Problems()...)
 }

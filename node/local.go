@@ -12,18 +12,14 @@ type local struct{ n *Node }
 var _ peers.Local = local{}
 
 func (l local) Group(gid shard.GID) (peers.Group, bool) {
-	r := l.n.replicas[gid]
-	if r == nil {
-		return nil, false
-	}
-	if g := r.running(); g != nil {
+	if g := l.n.replicas.Group(gid); g != nil {
 		return g, true
 	}
 	return nil, false
 }
 
 func (l local) Ctrler() (peers.Ctrler, bool) {
-	if c := l.n.ctrl.Load(); c != nil {
+	if c := l.n.replicas.Ctrler(); c != nil {
 		return c, true
 	}
 	return nil, false
@@ -31,30 +27,15 @@ func (l local) Ctrler() (peers.Ctrler, bool) {
 
 // Offers lists the replicas of this node, by group; one that has left its
 // group offers itself no more.
-func (l local) Offers() (offers []peers.Offer) {
+func (l local) Offers() []peers.Offer {
 	if l.n.leaving.Load() {
 		return nil
 	}
-	if id := l.n.ctrlID.Load(); id != nil {
-		offers = append(offers, peers.Offer{Server: *id})
-	}
-	for _, gid := range l.n.cfg.Roles.Groups {
-		r := l.n.replicas[gid]
-		server, epoch := r.offer()
-		if g := r.running(); g != nil && len(g.Raft().Servers) == 0 {
-			epoch = 0 // it runs, but no leader has given it anything
-		}
-		o := peers.Offer{GID: gid, Server: server, Epoch: epoch}
-		if err := r.why(); err != nil {
-			o.Fault = err.Error()
-		}
-		offers = append(offers, o)
-	}
-	return offers
+	return l.n.replicas.Offers()
 }
 
 func (l local) Wall() int64 { return l.n.clock.Now() }
 
-func (l local) Disk() group.Disk { return l.n.disk.Disk() }
+func (l local) Disk() group.Disk { return l.n.disk.State() }
 
 func (l local) Problems() []string { return l.n.problems() }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/node/api"
 	"shardkv/node/config"
+	"shardkv/node/internal/admin"
 )
 
 // loneNode starts one node of a cluster of three.
@@ -34,7 +36,7 @@ func TestConfigThatNobodyCanTell(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	num := uint64(5)
-	_, err := cluster{loneNode(t)}.Config(ctx, &num)
+	_, err := loneNode(t).admin.Config(ctx, &num)
 	if e := new(api.Error); !errors.As(err, &e) || e.Status != http.StatusServiceUnavailable {
 		t.Errorf("without a ctrler: %v", err)
 	}
@@ -69,7 +71,7 @@ func TestChangeIsSeenAtOnce(t *testing.T) {
 	n := twoGroups(t)
 	for s := range 8 {
 		to := 3 - n.peers.Config().Owners[s] // the other group
-		done, err := cluster{n}.Change(t.Context(), api.Change{Verb: api.Move, Shard: s, To: uint32(to), RequestID: fmt.Sprint(s)})
+		done, err := n.admin.Change(t.Context(), api.Change{Verb: api.Move, Shard: s, To: uint32(to), RequestID: fmt.Sprint(s)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,15 +84,21 @@ func TestChangeIsSeenAtOnce(t *testing.T) {
 // If this fails, verify says that a shard has no answer, and not who should have given it.
 func TestVerifyNamesSilentGroups(t *testing.T) {
 	n := twoGroups(t)
-	silent := picture{n, nil}.holders(2)
-	if len(silent) != 1 || silent[0].node != n.id.self.ID {
-		t.Errorf("replicas of a group that does not answer: %+v", silent)
-	}
-	if _, err := (cluster{n}).Change(t.Context(), api.Change{Verb: api.Leave, GIDs: []uint32{2}, RequestID: "leave"}); err != nil {
+	other := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
+	await(t, "third group", func() bool {
+		return slices.Contains(n.peers.Config().Owners, 3) && n.peers.Registry().Groups[3].Epoch > 0 && n.allServing(t.Context())
+	})
+	if err := other.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if gone := (picture{n, nil}).holders(2); len(gone) > 0 {
-		t.Errorf("a group that has left, and may have been stopped, is to answer: %+v", gone)
+	if v, err := n.admin.Verify(t.Context()); err != nil || len(v.Unanswered) != 1 || !strings.HasPrefix(v.Unanswered[0], "group 3 on gateway") {
+		t.Errorf("replicas of a group that does not answer: %q, %v", v.Unanswered, err)
+	}
+	if _, err := n.admin.Change(t.Context(), api.Change{Verb: api.Leave, GIDs: []uint32{3}, RequestID: "leave"}); err != nil {
+		t.Fatal(err)
+	}
+	if v, err := n.admin.Verify(t.Context()); err != nil || len(v.Unanswered) > 0 {
+		t.Errorf("a group that has left, and may have been stopped, is to answer: %q, %v", v.Unanswered, err)
 	}
 }
 
@@ -105,7 +113,7 @@ func TestMoveFromGroupThatIsDown(t *testing.T) {
 	}
 	await(t, "news of its end", func() bool { return n.peers.Table().Leaders[3] == "" })
 	s := slices.Index(n.peers.Config().Owners, 3)
-	done, err := cluster{n}.Change(t.Context(), api.Change{Verb: api.Move, Shard: s, To: 1, RequestID: "move"})
+	done, err := n.admin.Change(t.Context(), api.Change{Verb: api.Move, Shard: s, To: 1, RequestID: "move"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +126,7 @@ func TestMoveFromGroupThatIsDown(t *testing.T) {
 // without a config.
 func TestNoConfigHasTheHighestNumber(t *testing.T) {
 	expect := uint64(math.MaxUint64)
-	_, err := cluster{&Node{}}.Change(t.Context(), api.Change{Verb: api.Join, GIDs: []uint32{1}, Expect: &expect})
+	_, err := new(admin.Service).Change(t.Context(), api.Change{Verb: api.Join, GIDs: []uint32{1}, Expect: &expect})
 	if e := new(api.Error); !errors.As(err, &e) || e.Status != http.StatusConflict {
 		t.Errorf("expected config %d: %v", expect, err)
 	}
@@ -159,8 +167,22 @@ func TestClocksOfSmallGroups(t *testing.T) {
 	t.Setenv(offsetEnv, "1m")
 	gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
 	await(t, "problem", func() bool {
-		s := cluster{n}.Status(t.Context())
+		s := n.admin.Status(t.Context())
 		s.Diagnose(time.Now())
 		return slices.ContainsFunc(s.Problems, func(p string) bool { return strings.HasPrefix(p, "clocks are apart: that of gateway is") })
 	})
+}
+
+// A node whose own ctrler replica keeps the cluster from forming says so.
+func TestWaitingNamesTheFault(t *testing.T) {
+	old := loneNode(t)
+	if err := errors.Join(old.Close(), os.WriteFile(old.dir.Path("ctrler", "PROMISE"), []byte("damaged"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	n, err := Open(t.Context(), old.cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	await(t, "advice", func() bool { return strings.Contains(n.waiting(), "start it with an empty data directory") })
 }

@@ -10,18 +10,17 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"shardkv/ctrler"
-	"shardkv/internal/durable"
-	"shardkv/internal/shard"
+	"shardkv/group"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/membership"
 	"shardkv/node/api"
 	"shardkv/node/config"
+	"shardkv/node/internal/admin"
+	"shardkv/node/internal/datadir"
 	"shardkv/node/internal/fdlimit"
+	"shardkv/node/internal/metrics"
+	"shardkv/node/internal/supervisor"
 	"shardkv/node/internal/upgrade"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
@@ -32,34 +31,30 @@ import (
 type Node struct {
 	cfg     config.Config
 	log     *slog.Logger
-	metrics *prometheus.Registry
+	metrics *metrics.Set
 	fds     fdlimit.Budget
-	stats   *stats
 	clock   *wallClock
-	disk    *disk
+	disk    *datadir.Disk
 
-	id     *identity
-	trans  *transport.Transport
-	list   *membership.List
-	peers  *peers.Peers
-	router *router.Router
-	redis  *redis.Server
-	http   *api.Endpoint
+	dir      *datadir.Dir
+	replicas *supervisor.Supervisor
+	trans    *transport.Transport
+	list     *membership.List
+	peers    *peers.Peers
+	router   *router.Router
+	redis    *redis.Server
+	http     *api.Endpoint
+	admin    *admin.Service
+	upgrade  *upgrade.Service
 
-	upgrade *upgrade.Service
-
-	replicas   map[shard.GID]*replica // by role; the map is never changed
-	ctrl       atomic.Pointer[ctrler.Replica]
-	ctrlID     atomic.Pointer[string] // ServerID of the ctrler replica; nil without the role
-	ctrlFault  atomic.Pointer[error]  // why there is no ctrler replica, if it failed
-	world      chan struct{}          // capacity 1: what the ctrler knows of the others may have changed
-	warned     sync.Once              // of replica counts that differ from the cluster's
-	registered wake.Signal            // the registry, or a replica, changed
-	listed     atomic.Bool            // peers and list are there
-	leaving    atomic.Bool
-	closing    atomic.Bool
-	served     atomic.Bool // it could serve clients once, and somebody has asked
-	allEnd     atomic.Bool // the whole cluster ends with this node: nobody takes over, and that peers go is no news
+	compareReads group.Throttle // shared by the comparisons of all groups
+	world        chan struct{}  // capacity 1: what the ctrler knows of the others may have changed
+	warned       sync.Once      // of replica counts that differ from the cluster's
+	listed       atomic.Bool    // peers and list are there
+	leaving      atomic.Bool
+	closing      atomic.Bool
+	served       atomic.Bool // it could serve clients once, and somebody has asked
+	allEnd       atomic.Bool // the whole cluster ends with this node: nobody takes over, and that peers go is no news
 
 	failed chan error
 	ctx    context.Context // ends when closing begins
@@ -96,9 +91,8 @@ func Open(ctx context.Context, c config.Config, log *slog.Logger) (*Node, error)
 
 // open is Open for one of so many nodes in this process.
 func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ *Node, err error) {
-	n := &Node{cfg: c, metrics: prometheus.NewRegistry(), replicas: map[shard.GID]*replica{}, world: make(chan struct{}, 1), failed: make(chan error, 1)}
+	n := &Node{cfg: c, metrics: metrics.New(), world: make(chan struct{}, 1), failed: make(chan error, 1)}
 	n.log = slog.New(logged{Handler: log.Handler(), name: n.name, quiet: &n.allEnd})
-	n.stats = newStats(n)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	defer func() {
 		if err != nil {
@@ -108,14 +102,14 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	if n.clock, err = newWallClock(os.Getenv(offsetEnv)); err != nil {
 		return nil, err
 	}
-	if n.id, err = openIdentity(c); err != nil {
+	if n.dir, err = datadir.Open(c); err != nil {
 		return nil, err
 	}
-	n.disk = newDisk(c.DataDir, c.Storage.MinFree, n.log)
-	n.disk.look()
+	n.disk = datadir.NewDisk(c.DataDir, c.Storage.MinFree, n.log)
+	n.disk.Poll()
 	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openReplicas, n.openTransport, n.openUpgrade, n.openPeers, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
+		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openAdmin, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -125,32 +119,10 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	return n, nil
 }
 
-// openReplicas finds or makes the directories of this node's replicas; the
-// replicas open once the cluster is there.
-func (n *Node) openReplicas(context.Context) error {
-	for _, gid := range n.cfg.Roles.Groups {
-		r, err := openReplica(n.id.path(groupsDir), gid, n.id.self.ID)
-		if err != nil {
-			return err
-		}
-		if err := r.why(); err != nil {
-			n.log.Error("replica is down", "group", gid, "reason", err)
-		}
-		n.replicas[gid] = r
-	}
-	if !n.cfg.Roles.Ctrler {
-		return nil
-	}
-	if err := n.readCtrlerID(); !errors.Is(err, durable.ErrDamaged) {
-		return err
-	}
-	return nil // keepCtrler meets it again
-}
-
 func (n *Node) openTransport(ctx context.Context) (err error) {
 	n.trans, err = transport.Open(ctx, transport.Config{
 		Listen: n.cfg.Listen.Peer, Identity: n.identity, Resolve: n.resolve, Log: n.log,
-		Version: version.Cluster(n.id.self.Version), SaveVersion: n.id.saveVersion,
+		Version: n.dir.Version(), SaveVersion: n.dir.SaveVersion,
 	})
 	return listening(ctx, "peer", n.cfg.Listen.Peer, err)
 }
@@ -158,7 +130,7 @@ func (n *Node) openTransport(ctx context.Context) (err error) {
 // identity is what this node tells whoever it is connected to.
 func (n *Node) identity() transport.Identity {
 	return transport.Identity{
-		Node: n.id.self.ID, Cluster: n.id.known().ID, Name: n.cfg.Cluster.Name,
+		Node: n.dir.Node(), Cluster: n.dir.Cluster().ID, Name: n.cfg.Cluster.Name,
 		Shards: n.cfg.Cluster.Shards, Placement: n.cfg.Cluster.Placement,
 	}
 }
@@ -173,11 +145,18 @@ func (n *Node) resolve(node string) (string, error) {
 
 func (n *Node) openPeers(context.Context) (err error) {
 	n.peers, err = peers.Open(peers.Config{
-		Self: n.id.self.ID, Name: n.cfg.Name, Shards: n.cfg.Cluster.Shards, Net: n.trans,
+		Self: n.dir.Node(), Name: n.cfg.Name, Shards: n.cfg.Cluster.Shards, Net: n.trans,
 		Members: n.members, Local: local{n}, AutoJoin: n.cfg.Groups.AutoJoin, HasPassword: n.cfg.Client.Password != "",
-		ConfigFile: n.id.path(configFile), Log: n.log,
+		ConfigFile: n.dir.Path(datadir.ConfigFile), Log: n.log,
 	})
 	return err
+}
+
+func (n *Node) openAdmin(context.Context) error {
+	n.admin = admin.New(n.cfg, n.dir, n.peers, n.trans.Version)
+	return n.metrics.Registry.Register(metrics.Gauges{
+		Self: n.dir.Node(), GIDs: n.cfg.Roles.Groups, Group: n.replicas.Group, Ctrler: n.replicas.Ctrler, Table: n.peers.Table, Disk: n.disk,
+	})
 }
 
 // members is what gossip says; it starts after whoever asks.
@@ -191,14 +170,14 @@ func (n *Node) members() []membership.Member {
 func (n *Node) openMembership(ctx context.Context) (err error) {
 	n.list, err = membership.Open(ctx, membership.Config{
 		Self: membership.Member{
-			Name: n.cfg.Name, Node: n.id.self.ID, Cluster: n.id.known().ID,
+			Name: n.cfg.Name, Node: n.dir.Node(), Cluster: n.dir.Cluster().ID,
 			Client: n.cfg.Advertise.Client, Peer: n.cfg.Advertise.Peer, HTTP: n.cfg.Advertise.HTTP,
 			Ctrler: n.cfg.Roles.Ctrler, Groups: n.cfg.Roles.Groups,
 			Shards: n.cfg.Cluster.Shards, Placement: n.cfg.Cluster.Placement,
 			CtrlerReplicas: n.cfg.Cluster.CtrlerReplicas, Formed: n.formed(), Version: api.Version(), Supports: version.Latest,
 		},
 		ClusterName: n.cfg.Cluster.Name, Bind: n.cfg.Listen.Gossip, Advertise: n.cfg.Advertise.Gossip,
-		Join: n.cfg.Gossip.Join, Key: []byte(n.cfg.Gossip.Key), PeersFile: n.id.path(peersFile), Log: n.log,
+		Join: n.cfg.Gossip.Join, Key: []byte(n.cfg.Gossip.Key), PeersFile: n.dir.Path(datadir.PeersFile), Log: n.log,
 	})
 	n.listed.Store(err == nil)
 	return listening(ctx, "gossip", n.cfg.Listen.Gossip, err)
@@ -207,8 +186,8 @@ func (n *Node) openMembership(ctx context.Context) (err error) {
 func (n *Node) openRouter(context.Context) (err error) {
 	c := n.cfg.Client
 	n.router, err = router.Open(router.Config{
-		Self: n.id.self.ID, Shards: n.cfg.Cluster.Shards, Timeout: c.Timeout, Table: n.peers, Sender: n.peers, MaxPending: n.cfg.Memory.Commands,
-		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: countReads(n.metrics),
+		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Timeout: c.Timeout, Table: n.peers, Sender: n.peers, MaxPending: n.cfg.Memory.Commands,
+		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
 		ClusterVersion: n.trans.Version,
 	})
 	return err
@@ -216,8 +195,8 @@ func (n *Node) openRouter(context.Context) (err error) {
 
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
-		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP,
-		Password: string(n.cfg.Client.Password), Metrics: n.metrics, Log: n.log,
+		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP,
+		Password: string(n.cfg.Client.Password), Metrics: n.metrics.Registry, Log: n.log,
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
 }
@@ -225,8 +204,8 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Password: string(n.cfg.Client.Password),
-		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics, Log: n.log,
-		MaxConns: n.fds.Clients, UnservedSlots: n.unservedSlots,
+		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
+		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
@@ -234,15 +213,9 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 
 // start begins the work that goes on until Close.
 func (n *Node) start() {
-	for _, r := range n.replicas {
-		n.wg.Go(func() { n.keep(n.ctx, r) })
-	}
-	if n.cfg.Roles.Ctrler {
-		n.wg.Go(func() { n.keepCtrler(n.ctx) })
-	}
+	n.wg.Go(func() { n.replicas.Run(n.ctx, n.peers) })
 	n.wg.Go(func() { n.watch(n.ctx) })
-	n.wg.Go(func() { n.spread(n.ctx) })
-	n.wg.Go(func() { n.disk.watch(n.ctx) })
+	n.wg.Go(func() { n.disk.Watch(n.ctx) })
 	n.wg.Go(func() { n.fds.Watch(n.ctx, n.redis, n.log) })
 	n.wg.Go(func() { giveBack(n.ctx) })
 }
@@ -272,8 +245,8 @@ func (n *Node) close() error {
 	if n.redis != nil {
 		errs = append(errs, n.redis.Close())
 	}
-	if !n.allEnd.Load() {
-		n.handOver()
+	if n.replicas != nil && !n.allEnd.Load() {
+		n.replicas.StepDown()
 	}
 	n.cancel()
 	if n.http != nil {
@@ -292,8 +265,8 @@ func (n *Node) close() error {
 	if n.peers != nil {
 		errs = append(errs, n.peers.Close())
 	}
-	if n.id != nil {
-		errs = append(errs, n.id.Close())
+	if n.dir != nil {
+		errs = append(errs, n.dir.Close())
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("close: %w", err)

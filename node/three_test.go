@@ -38,7 +38,7 @@ func TestStrayWhileForming(t *testing.T) {
 	o, nodes := threeNodes(t)
 	await(t, "bootstrap", func() bool {
 		for _, n := range nodes {
-			if c := n.ctrl.Load(); c != nil && c.Formed() {
+			if c := n.replicas.Ctrler(); c != nil && c.Formed() {
 				return true
 			}
 		}
@@ -56,8 +56,8 @@ func TestStrayWhileForming(t *testing.T) {
 	}
 	defer stray.Close()
 	for _, n := range nodes {
-		await(t, "cluster", func() bool { return n.id.known().ID != "" })
-		if id := n.id.known().ID; id == "older" {
+		await(t, "cluster", func() bool { return n.dir.Cluster().ID != "" })
+		if id := n.dir.Cluster().ID; id == "older" {
 			t.Errorf("%s takes the cluster of a stray node for its own", n.cfg.Name)
 		}
 	}
@@ -71,7 +71,7 @@ func TestLeaveThatFails(t *testing.T) {
 	n := nodes[0]
 	await(t, "leader", func() bool {
 		i := slices.IndexFunc(nodes, func(other *Node) bool {
-			g := other.replicas[1].running()
+			g := other.replicas.Group(1)
 			return g != nil && g.Raft().Leading
 		})
 		if i >= 0 {
@@ -79,28 +79,28 @@ func TestLeaveThatFails(t *testing.T) {
 		}
 		return i >= 0
 	})
-	r := n.replicas[1]
 	n.leaving.Store(true)
-	n.disk.hangs.Store(true) // ends a leader
-	r.running().DiskHangs()
-	await(t, "failure", func() bool { return r.running() == nil })
-	n.disk.hangs.Store(false)
-	await(t, "replica", func() bool { return r.running() != nil })
+	written := make(chan error)
+	n.disk.ProbeWrite = func(string) error { return <-written }
+	n.disk.Probe(n.replicas.Group(1).DiskHangs) // ends a leader
+	await(t, "failure", func() bool { return n.replicas.Group(1) == nil })
+	close(written)
+	await(t, "replica", func() bool { return n.replicas.Group(1) != nil })
 	n.leaving.Store(false)
 	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
 
-	block := n.id.path(nodeFile + ".tmp") // root writes where it may not
+	block := n.dir.Path("node.json.tmp") // root writes where it may not
 	if err := os.Mkdir(block, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (cluster{n}).Leave(t.Context()); err == nil || !strings.Contains(err.Error(), "try again") {
+	if _, err := (cluster{n.admin, n}).Leave(t.Context()); err == nil || !strings.Contains(err.Error(), "try again") {
 		t.Fatalf("left, and could not write that down: %v", err)
 	}
 	if err := os.Remove(block); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "leave", func() bool {
-		_, err := cluster{n}.Leave(t.Context())
+		_, err := cluster{n.admin, n}.Leave(t.Context())
 		return err == nil
 	})
 }
@@ -112,7 +112,7 @@ func TestMemberThatDiedBefore(t *testing.T) {
 	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
 	dead := nodes[2]
 	alive := func() bool {
-		return slices.ContainsFunc(nodes[1].members(), func(m membership.Member) bool { return m.Node == dead.id.self.ID && m.Alive })
+		return slices.ContainsFunc(nodes[1].members(), func(m membership.Member) bool { return m.Node == dead.dir.Node() && m.Alive })
 	}
 	await(t, "news of its life", alive)
 	for _, n := range []*Node{dead, nodes[0]} {
@@ -127,9 +127,9 @@ func TestMemberThatDiedBefore(t *testing.T) {
 	}
 	nodes[0] = n
 	await(t, "members", func() bool {
-		members := cluster{n}.Status(t.Context()).Members
+		members := n.admin.Status(t.Context()).Members
 		return len(members) == 3 && slices.ContainsFunc(members, func(m api.Member) bool {
-			return m.Node == dead.cfg.Name && m.ID == dead.id.self.ID && !m.Alive && m.Ctrler && slices.Equal(m.Groups, []uint32{1})
+			return m.Node == dead.cfg.Name && m.ID == dead.dir.Node() && !m.Alive && m.Ctrler && slices.Equal(m.Groups, []uint32{1})
 		})
 	})
 }
@@ -151,12 +151,12 @@ func TestMemberWithAnotherGossipKey(t *testing.T) {
 	}
 	nodes[2] = n
 	await(t, "problem", func() bool {
-		return strings.Contains(strings.Join(cluster{nodes[0]}.Status(t.Context()).Problems, "\n"), c.Name+" hears no other node by gossip")
+		return strings.Contains(strings.Join(nodes[0].admin.Status(t.Context()).Problems, "\n"), c.Name+" hears no other node by gossip")
 	})
-	nodes[0].handOver()
-	nodes[1].handOver() // the next leader tells every node that it can reach
+	nodes[0].replicas.StepDown()
+	nodes[1].replicas.StepDown() // the next leader tells every node that it can reach
 	await(t, "reason", func() bool {
-		n.handOver() // that was not to be it
+		n.replicas.StepDown() // that was not to be it
 		err := n.ready()
 		return err != nil && strings.HasSuffix(err.Error(), "no answer from "+o.addr(0, 2)+", "+o.addr(1, 2))
 	})

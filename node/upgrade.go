@@ -7,12 +7,14 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
+	"shardkv/node/api"
 	"shardkv/node/internal/upgrade"
 )
 
 func (n *Node) openUpgrade(context.Context) error {
 	n.upgrade = upgrade.New(upgrade.Config{
-		Self: n.id.self.ID, Net: n.trans, Gossip: n.members, Status: cluster{n}.Status, Led: n.ledVersions,
+		Self: n.dir.Node(), Net: n.trans, Gossip: n.members, Led: n.ledVersions,
+		Status:   func(ctx context.Context) api.Status { return n.admin.Status(ctx) },
 		Founders: func(gid uint32) []string { return n.peers.Config().Groups[shard.GID(gid)].Members },
 		Names:    func() []string { return slices.Collect(maps.Values(n.peers.Registry().Names)) },
 	})

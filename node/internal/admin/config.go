@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"context"
@@ -15,41 +15,20 @@ import (
 	"shardkv/node/peers"
 )
 
-// Self describes this node.
-func (c cluster) Self() api.Node {
-	return api.Node{Name: c.n.cfg.Name, ID: c.n.id.self.ID, Client: c.n.cfg.Advertise.Client, Version: api.Version(), ClientTimeout: c.n.cfg.Client.Timeout.Seconds()}
-}
-
-// Ready returns nil once this node can serve clients. After that, a group without a leader
-// is no reason while another one has one: every node would give it, and a load balancer
-// would have none left.
-func (c cluster) Ready() error {
-	n := c.n
-	err := n.ready()
-	if err == nil {
-		n.served.Store(true)
-		return nil
-	}
-	if n.served.Load() && !n.closing.Load() && !n.list.Alone() && n.anyLed() {
-		return nil
-	}
-	return err
-}
-
 // Config returns a config, the newest one from the ctrler's leader.
-func (c cluster) Config(ctx context.Context, num *uint64) (api.Config, error) {
+func (a *Service) Config(ctx context.Context, num *uint64) (api.Config, error) {
 	var config shard.Config
 	var err error
 	switch {
 	case num == nil:
-		config, err = c.n.peers.Newest(ctx)
+		config, err = a.peers.Newest(ctx)
 	case *num == 0:
-		config = shard.Empty(c.n.cfg.Cluster.Shards)
+		config = shard.Empty(a.cfg.Cluster.Shards)
 	default:
-		config, err = c.n.configOf(ctx, *num)
+		config, err = a.configOf(ctx, *num)
 	}
 	if err != nil {
-		return api.Config{}, said(err)
+		return api.Config{}, apiError(err)
 	}
 	out := api.Config{Num: config.Num, Shards: make([]uint32, len(config.Owners)), Groups: map[string][]string{}}
 	for s, gid := range config.Owners {
@@ -63,12 +42,12 @@ func (c cluster) Config(ctx context.Context, num *uint64) (api.Config, error) {
 
 // configOf returns an old config. That nobody who was asked has it does not mean that
 // there is none: only the ctrler's leader knows the newest.
-func (n *Node) configOf(ctx context.Context, num uint64) (shard.Config, error) {
-	config, err := n.peers.ConfigOf(ctx, num)
+func (a *Service) configOf(ctx context.Context, num uint64) (shard.Config, error) {
+	config, err := a.peers.ConfigOf(ctx, num)
 	if !errors.Is(err, ctrler.ErrNoConfig) {
 		return config, err
 	}
-	newest, err := n.peers.Newest(ctx)
+	newest, err := a.peers.Newest(ctx)
 	switch {
 	case err != nil:
 		return shard.Config{}, err
@@ -84,8 +63,7 @@ func (n *Node) configOf(ctx context.Context, num uint64) (shard.Config, error) {
 var verbs = map[string]peers.Verb{api.Join: peers.Join, api.Leave: peers.Leave, api.Move: peers.Move}
 
 // Change has the ctrler change the config.
-func (c cluster) Change(ctx context.Context, change api.Change) (api.Changed, error) {
-	n := c.n
+func (a *Service) Change(ctx context.Context, change api.Change) (api.Changed, error) {
 	p := peers.Change{Verb: verbs[change.Verb], Shard: uint64(change.Shard), To: shard.GID(change.To), DryRun: change.DryRun}
 	for _, gid := range change.GIDs {
 		p.GIDs = append(p.GIDs, shard.GID(gid))
@@ -102,29 +80,29 @@ func (c cluster) Change(ctx context.Context, change api.Change) (api.Changed, er
 		sum := sha256.Sum256([]byte(change.RequestID))
 		copy(p.Request[:], sum[:])
 	}
-	before := n.peers.Config() // in the new config a moved shard is the target's
-	done, err := n.peers.Change(ctx, p)
+	before := a.peers.Config() // in the new config a moved shard is the target's
+	done, err := a.peers.Change(ctx, p)
 	if err != nil {
-		return api.Changed{}, said(err)
+		return api.Changed{}, apiError(err)
 	}
 	if !change.DryRun { // who asks here next is to see the change; if this fails, it comes a moment later
 		asking, cancel := firstPart(ctx, 0.25)
-		_, _ = n.peers.Newest(asking)
+		_, _ = a.peers.Newest(asking)
 		cancel()
 	}
-	out := api.Changed{ConfigNum: done.Num, Moves: []api.Moving{}, Warnings: n.quorumWarnings(p, done, before.Owners)}
+	out := api.Changed{ConfigNum: done.Num, Moves: []api.Moving{}, Warnings: a.quorumWarnings(p, done, before.Owners)}
 	for _, m := range done.Moves {
 		out.Moves = append(out.Moves, api.Moving{Shard: int(m.Shard), From: uint32(m.From), To: uint32(m.To)})
 	}
 	if change.DryRun {
-		n.sizeMoves(ctx, out.Moves)
+		a.sizeMoves(ctx, out.Moves)
 	}
 	return out, nil
 }
 
 // quorumWarnings names donors of a change that cannot give their shards away; owners
 // are those of before.
-func (n *Node) quorumWarnings(p peers.Change, done peers.Changed, owners []shard.GID) (lines []string) {
+func (a *Service) quorumWarnings(p peers.Change, done peers.Changed, owners []shard.GID) (lines []string) {
 	donors := map[shard.GID]bool{}
 	for _, m := range done.Moves {
 		donors[m.From] = m.From != 0
@@ -137,7 +115,7 @@ func (n *Node) quorumWarnings(p peers.Change, done peers.Changed, owners []shard
 	if p.Verb == peers.Move && int(p.Shard) < len(owners) {
 		donors[owners[p.Shard]] = true
 	}
-	leaders := n.peers.Table().Leaders
+	leaders := a.peers.Table().Leaders
 	for gid, gives := range donors {
 		if gives && gid != 0 && leaders[gid] == "" {
 			lines = append(lines, fmt.Sprintf("group %d has no leader: its shards stay unserved until a majority of its nodes is up, and the groups that are to take them carry out no later change before that", gid))
@@ -146,8 +124,8 @@ func (n *Node) quorumWarnings(p peers.Change, done peers.Changed, owners []shard
 	return lines
 }
 
-// said puts an error of the ctrler into the API's words.
-func said(err error) error {
+// apiError puts an error of the ctrler into the API's words.
+func apiError(err error) error {
 	var refusal *placement.Refusal
 	switch {
 	case errors.As(err, &refusal):

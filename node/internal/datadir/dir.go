@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"crypto/rand"
@@ -21,18 +21,17 @@ const (
 	lockFile    = "LOCK"
 	nodeFile    = "node.json"
 	clusterFile = "cluster.json"
-	peersFile   = "peers.json"
-	configFile  = "config.bin"
+	PeersFile   = "peers.json"
+	ConfigFile  = "config.bin"
 	ctrlerDir   = "ctrler"
 	groupsDir   = "groups"
 	formatOne   = 1 // version of the JSON files
 )
 
-// errIdentity is wrapped by what ends a process whose identity, or whose data's
-// identity, is in conflict.
-var errIdentity = errors.New("identity conflict")
+// ErrConflict marks a conflict of node or cluster identity, which ends the process.
+var ErrConflict = errors.New("identity conflict")
 
-// self is who this data directory belongs to, born with it.
+// self is the content of node.json.
 type self struct {
 	Version int    `json:"version"` // the cluster version, so that older releases refuse the directory
 	ID      string `json:"id"`      // node id, 32 hex digits
@@ -40,8 +39,8 @@ type self struct {
 	Left    bool   `json:"left"`    // the node has left its cluster for good
 }
 
-// clusterID is the cluster that this data directory belongs to, once it is known.
-type clusterID struct {
+// Cluster is the cluster that this data directory belongs to, once it is known.
+type Cluster struct {
 	Version   int    `json:"version"`
 	ID        string `json:"id"`
 	Name      string `json:"name"`
@@ -49,8 +48,8 @@ type clusterID struct {
 	Placement string `json:"placement"`
 }
 
-// identity is the locked data directory and what it says.
-type identity struct {
+// Dir is a locked data directory.
+type Dir struct {
 	dir  string
 	lock *os.File
 	self self
@@ -58,15 +57,15 @@ type identity struct {
 	writing sync.Mutex // guards node.json, self.Version and self.Left
 
 	mu      sync.Mutex
-	cluster clusterID // ID "" until known
+	cluster Cluster // ID "" until known
 }
 
-// openIdentity creates or reads the data directory and locks it.
-func openIdentity(c config.Config) (_ *identity, err error) {
+// Open creates or reads the data directory and locks it.
+func Open(c config.Config) (_ *Dir, err error) {
 	if err := durable.MkdirAll(c.DataDir, 0o750); err != nil {
 		return nil, fmt.Errorf("data_dir cannot be used: %w: create it for this user, or set another", err)
 	}
-	d := &identity{dir: c.DataDir}
+	d := &Dir{dir: c.DataDir}
 	if d.lock, err = os.OpenFile(filepath.Join(d.dir, lockFile), os.O_CREATE|os.O_RDWR, 0o640); err != nil {
 		return nil, fmt.Errorf("data_dir cannot be used: %w: create it for this user, or set another", err)
 	}
@@ -76,7 +75,7 @@ func openIdentity(c config.Config) (_ *identity, err error) {
 		}
 	}()
 	if err := syscall.Flock(int(d.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, fmt.Errorf("%w: data directory %s is in use by another process: stop that one, or set another data_dir", errIdentity, d.dir)
+		return nil, fmt.Errorf("%w: data directory %s is in use by another process: stop that one, or set another data_dir", ErrConflict, d.dir)
 	}
 	if err := d.readSelf(c.Name); err != nil {
 		return nil, err
@@ -87,18 +86,16 @@ func openIdentity(c config.Config) (_ *identity, err error) {
 	return d, nil
 }
 
-func (d *identity) readSelf(name string) error {
+func (d *Dir) readSelf(name string) error {
 	found, err := d.read(nodeFile, int(version.Latest), &d.self)
 	if err != nil {
 		return err
 	}
 	if !found && d.used() {
-		return fmt.Errorf("%w: %s is missing; put it back, or %s", durable.ErrDamaged, d.path(nodeFile), startEmpty)
+		return fmt.Errorf("%w: %s is missing; put it back, or %s", durable.ErrDamaged, d.Path(nodeFile), startEmpty)
 	}
 	if !found {
-		id := make([]byte, 16)
-		rand.Read(id)
-		d.self = self{Version: formatOne, ID: hex.EncodeToString(id), Name: name}
+		d.self = self{Version: formatOne, ID: randomHex(16), Name: name}
 		failpoint.Hit("node.identity.before")
 		err := d.writeSelf()
 		failpoint.Hit("node.identity.after")
@@ -106,47 +103,63 @@ func (d *identity) readSelf(name string) error {
 	}
 	switch {
 	case d.self.Left:
-		return fmt.Errorf("%w: the node of data directory %s has left its cluster for good; use an empty directory", errIdentity, d.dir)
+		return fmt.Errorf("%w: the node of data directory %s has left its cluster for good; use an empty directory", ErrConflict, d.dir)
 	case d.self.Name != name:
-		return fmt.Errorf("%w: data directory %s belongs to node %q, the configuration says %q: correct name or data_dir", errIdentity, d.dir, d.self.Name, name)
+		return fmt.Errorf("%w: data directory %s belongs to node %q, the configuration says %q: correct name or data_dir", ErrConflict, d.dir, d.self.Name, name)
 	}
 	return nil
 }
 
+func randomHex(bytes int) string {
+	b := make([]byte, bytes)
+	rand.Read(b)
+	return hex.EncodeToString(b)
+}
+
+// Node returns the node's id.
+func (d *Dir) Node() string { return d.self.ID }
+
+// Version returns the recorded cluster version.
+func (d *Dir) Version() version.Cluster {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	return version.Cluster(d.self.Version)
+}
+
 // used says whether the directory holds what a node makes after its identity.
-func (d *identity) used() bool {
+func (d *Dir) used() bool {
 	for _, name := range []string{clusterFile, ctrlerDir, groupsDir} {
-		if _, err := os.Stat(d.path(name)); err == nil {
+		if _, err := os.Stat(d.Path(name)); err == nil {
 			return true
 		}
 	}
 	return false
 }
 
-// startEmpty is what to do about a directory of which nobody knows whose it is.
+// startEmpty is the advice for a directory that has lost its identity.
 const startEmpty = "start with an empty data directory, the others hold a copy"
 
-// read reads a file without which nobody knows whose directory this is.
-func (d *identity) read(file string, newest int, v any) (found bool, err error) {
-	found, err = readVersioned(filepath.Join(d.dir, file), newest, v)
+// read reads one of the identity files.
+func (d *Dir) read(file string, newest int, v any) (found bool, err error) {
+	found, err = readJSON(filepath.Join(d.dir, file), newest, v)
 	if errors.Is(err, durable.ErrDamaged) {
 		err = fmt.Errorf("%w; %s", err, startEmpty)
 	}
 	return found, err
 }
 
-func (d *identity) writeSelf() error { return writeJSON(filepath.Join(d.dir, nodeFile), d.self) }
+func (d *Dir) writeSelf() error { return writeJSON(filepath.Join(d.dir, nodeFile), d.self) }
 
-// saveVersion records the cluster version that this node is about to use.
-func (d *identity) saveVersion(v version.Cluster) error {
+// SaveVersion records the cluster version that this node is about to use.
+func (d *Dir) SaveVersion(v version.Cluster) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	d.self.Version = int(v)
 	return d.writeSelf()
 }
 
-// leave marks the directory as that of a node that is gone.
-func (d *identity) leave() error {
+// MarkLeft marks the directory as that of a node that is gone.
+func (d *Dir) MarkLeft() error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	d.self.Left = true
@@ -157,41 +170,41 @@ func (d *identity) leave() error {
 	return err
 }
 
-func (d *identity) readCluster(c config.Config) error {
+func (d *Dir) readCluster(c config.Config) error {
 	found, err := d.read(clusterFile, formatOne, &d.cluster)
 	if err != nil || !found {
 		return err
 	}
-	return d.cluster.fits(c)
+	return d.cluster.Check(c)
 }
 
-// fits says why the configuration is not one of this cluster, or nil.
-func (k clusterID) fits(c config.Config) error {
+// Check says why the configuration is not one of this cluster, or nil.
+func (k Cluster) Check(c config.Config) error {
 	switch {
 	case k.Name != c.Cluster.Name:
-		return fmt.Errorf("%w: the data belongs to cluster %q, cluster.name says %q: put it back, or set another data_dir", errIdentity, k.Name, c.Cluster.Name)
+		return fmt.Errorf("%w: the data belongs to cluster %q, cluster.name says %q: put it back, or set another data_dir", ErrConflict, k.Name, c.Cluster.Name)
 	case k.Shards != c.Cluster.Shards:
-		return fmt.Errorf("%w: the cluster has %d shards, cluster.shards says %d: put it back, it cannot be changed", errIdentity, k.Shards, c.Cluster.Shards)
+		return fmt.Errorf("%w: the cluster has %d shards, cluster.shards says %d: put it back, it cannot be changed", ErrConflict, k.Shards, c.Cluster.Shards)
 	case k.Placement != c.Cluster.Placement:
-		return fmt.Errorf("%w: the cluster's placement is %q, cluster.placement says %q: put it back, it cannot be changed", errIdentity, k.Placement, c.Cluster.Placement)
+		return fmt.Errorf("%w: the cluster's placement is %q, cluster.placement says %q: put it back, it cannot be changed", ErrConflict, k.Placement, c.Cluster.Placement)
 	}
 	return nil
 }
 
-// known returns the cluster; its ID is "" until it is known.
-func (d *identity) known() clusterID {
+// Cluster returns the cluster; its ID is "" until it is known.
+func (d *Dir) Cluster() Cluster {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.cluster
 }
 
-// belong records, once and for all, which cluster this directory belongs to.
-func (d *identity) belong(k clusterID) error {
+// SetCluster records, once and for all, which cluster this directory belongs to.
+func (d *Dir) SetCluster(k Cluster) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.cluster.ID != "" {
 		if d.cluster.ID != k.ID {
-			return fmt.Errorf("%w: the data belongs to cluster %s, the others to cluster %s", errIdentity, d.cluster.ID, k.ID)
+			return fmt.Errorf("%w: the data belongs to cluster %s, the others to cluster %s", ErrConflict, d.cluster.ID, k.ID)
 		}
 		return nil
 	}
@@ -205,10 +218,10 @@ func (d *identity) belong(k clusterID) error {
 	return nil
 }
 
-// path returns a path inside the data directory.
-func (d *identity) path(elem ...string) string {
+// Path returns a path inside the data directory.
+func (d *Dir) Path(elem ...string) string {
 	return filepath.Join(append([]string{d.dir}, elem...)...)
 }
 
 // Close unlocks the directory.
-func (d *identity) Close() error { return d.lock.Close() }
+func (d *Dir) Close() error { return d.lock.Close() }

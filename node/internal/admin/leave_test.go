@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"strings"
@@ -7,37 +7,38 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
+	"shardkv/node/config"
 	"shardkv/node/peers"
 )
 
-// If this fails, a node that leaves keeps a seat whose server id it does not know
+// If this fails, a node that leaves stays a member whose server id it does not know
 // (its file is damaged) or does not use any more, and its group counts on it.
-func TestSeats(t *testing.T) {
+func TestLocalServers(t *testing.T) {
 	self := strings.Repeat("a", 32)
 	b, c := strings.Repeat("b", 32), strings.Repeat("c", 32)
 	leader := peers.Replica{GID: 2, Running: true, Ready: true, Term: 3, Server: b + ".1", Servers: []consensus.Server{
 		{ID: self + ".1", Voter: true}, {ID: b + ".1", Voter: true}, {ID: c + ".1", Voter: true}, {ID: self + ".2"},
 	}}
 	replicas := map[string]peers.Replica{b: leader, c: {GID: 2, Running: true, Server: c + ".1"}}
-	seats := seatsOf(self, 2, replicas)
-	if len(seats) != 2 || seats[0].server != self+".1" || seats[1].server != self+".2" || seats[0].gid != 2 {
-		t.Fatalf("%+v", seats)
+	servers := serversOf(self, 2, replicas)
+	if len(servers) != 2 || servers[0].server != self+".1" || servers[1].server != self+".2" || servers[0].gid != 2 {
+		t.Fatalf("%+v", servers)
 	}
-	for _, s := range seats {
-		if err := s.free(); err != nil {
+	for _, s := range servers {
+		if err := s.checkRemoval(); err != nil {
 			t.Error(err)
 		}
 	}
 	replicas[self] = peers.Replica{GID: 2, Running: true, Server: self + ".2"}
 	delete(replicas, c) // one of the two other voters answers, and this node's newer replica
-	if err := seatsOf(self, 2, replicas)[0].free(); err == nil {
+	if err := serversOf(self, 2, replicas)[0].checkRemoval(); err == nil {
 		t.Error("a group may be left that has no live majority then")
 	}
-	alone := seat{gid: 2, node: self, members: leader.Servers[:1]}
-	if err := alone.free(); err == nil || !strings.Contains(err.Error(), "the only voter of group 2") {
+	alone := localServer{gid: 2, node: self, members: leader.Servers[:1]}
+	if err := alone.checkRemoval(); err == nil || !strings.Contains(err.Error(), "the only voter of group 2") {
 		t.Errorf("its only voter: %v", err)
 	}
-	if got := seatsOf(strings.Repeat("d", 32), 2, replicas); len(got) > 0 {
+	if got := serversOf(strings.Repeat("d", 32), 2, replicas); len(got) > 0 {
 		t.Errorf("a stranger sits at %+v", got)
 	}
 }
@@ -57,17 +58,17 @@ func TestWhatALeaverLeaves(t *testing.T) {
 		{4, 1, 0, api.Left{GID: 2, Voters: 4, Wanted: 5}},
 		{4, 1, 3, api.Left{GID: 2, Voters: 5, Wanted: 5, Tolerates: 1}},
 	} {
-		s := seat{gid: 2, node: self, members: []consensus.Server{{ID: self + ".1", Voter: true}}, answers: map[string]bool{self: true}}
+		s := localServer{gid: 2, node: self, members: []consensus.Server{{ID: self + ".1", Voter: true}}, answers: map[string]bool{self: true}}
 		for i := range c.voters + c.copies {
 			node := string(rune('b' + i))
 			s.members = append(s.members, consensus.Server{ID: node + ".1", Voter: i < c.voters})
 			s.answers[node] = i >= c.dead
 		}
-		if got, votes := s.leaves(c.want.Wanted); got != c.want || !votes {
+		if got, votes := s.afterRemoval(c.want.Wanted); got != c.want || !votes {
 			t.Errorf("%+v: %+v, %v", c, got, votes)
 		}
 		s.members[0].Voter = false
-		if _, votes := s.leaves(3); votes {
+		if _, votes := s.afterRemoval(3); votes {
 			t.Error("a copy votes")
 		}
 	}
@@ -76,11 +77,11 @@ func TestWhatALeaverLeaves(t *testing.T) {
 // If this fails, a node whose own replica is down leaves a group that nobody can be
 // asked about, or cannot leave for one that never formed.
 func TestWhomToAskBeforeLeaving(t *testing.T) {
-	n := &Node{replicas: map[shard.GID]*replica{2: {}}}
-	if !n.takesPart(2, true) || n.takesPart(2, false) || n.takesPart(3, true) || n.takesPart(0, true) {
+	a := &Service{cfg: config.Config{Roles: config.Roles{Groups: []shard.GID{2}}}}
+	if !a.takesPart(2, true) || a.takesPart(2, false) || a.takesPart(3, true) || a.takesPart(0, true) {
 		t.Error("wrong groups may count on this node")
 	}
-	if n.cfg.Roles.Ctrler = true; !n.takesPart(0, false) {
+	if a.cfg.Roles.Ctrler = true; !a.takesPart(0, false) {
 		t.Error("the ctrler may not count on this node")
 	}
 }

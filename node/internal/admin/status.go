@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"shardkv/internal/shard"
 	"shardkv/migrate"
@@ -14,66 +13,22 @@ import (
 	"shardkv/node/peers"
 )
 
-// cluster is the api.Cluster of a node: it asks the other nodes for what it
-// does not hold itself.
-type cluster struct{ n *Node }
-
-var _ api.Cluster = cluster{}
-
-// gather asks every known node for its report.
-func (n *Node) gather(ctx context.Context) map[string]peers.Report {
-	return askNodes(ctx, n.peers.Table(), n.peers.NodeReport)
-}
-
-// askNodes asks every known node in parallel and returns the answers by node id.
-func askNodes[T any](ctx context.Context, t *peers.Table, ask func(context.Context, string) (T, error)) map[string]T {
-	answers := map[string]T{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for node := range t.Nodes {
-		wg.Go(func() {
-			if a, err := ask(ctx, node); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[node] = a
-			}
-		})
-	}
-	wg.Wait()
-	return answers
-}
-
-// gatherShare is the part of the time there is in which all nodes are asked: the newest
-// config may have to be fetched after that.
-const gatherShare = 0.85
-
-// firstPart bounds a step to a share of the time there is, so that a node that hangs in
-// it leaves time for what comes after.
-func firstPart(ctx context.Context, share float64) (context.Context, context.CancelFunc) {
-	end, ok := ctx.Deadline()
-	if !ok {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeout(ctx, time.Duration(share*float64(time.Until(end))))
-}
-
 // Status puts together what all nodes that answer say.
-func (c cluster) Status(ctx context.Context) api.Status {
-	n := c.n
+func (a *Service) Status(ctx context.Context) api.Status {
 	asking, cancel := firstPart(ctx, gatherShare)
 	defer cancel()
 	var shards holdings
 	var passwords map[string]bool
 	var wg sync.WaitGroup
-	wg.Go(func() { shards = n.gatherShards(asking) })
-	wg.Go(func() { passwords = askNodes(asking, n.peers.Table(), n.peers.HasPassword) })
-	reports := n.gather(asking)
+	wg.Go(func() { shards = a.gatherShards(asking) })
+	wg.Go(func() { passwords = askNodes(asking, a.peers.Table(), a.peers.HasPassword) })
+	reports := a.gather(asking)
 	wg.Wait()
-	k := n.id.known()
+	k := a.id.Cluster()
 	s := api.Status{Cluster: api.ClusterInfo{
-		ID: k.ID, Name: n.cfg.Cluster.Name, Shards: n.cfg.Cluster.Shards, Placement: n.cfg.Cluster.Placement,
-		CtrlerReplicas: n.voters(0), GroupReplicas: n.voters(1), // of any group
-		Version: int(n.trans.Version()),
+		ID: k.ID, Name: a.cfg.Cluster.Name, Shards: a.cfg.Cluster.Shards, Placement: a.cfg.Cluster.Placement,
+		CtrlerReplicas: a.Voters(0), GroupReplicas: a.Voters(1), // of any group
+		Version: int(a.version()),
 	}}
 	for _, r := range reports {
 		s.Config.Num = max(s.Config.Num, r.Config)
@@ -81,59 +36,47 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	}
 	slices.Sort(s.Problems)
 	s.Problems = slices.Compact(s.Problems)
-	newest := n.newest(ctx, max(s.Config.Num, shards.configNum()))
+	newest := a.newest(ctx, max(s.Config.Num, shards.configNum()))
 	s.Config.Num = max(s.Config.Num, newest.Num)
-	p := picture{n, reports}
-	s.Ctrler.Leader, s.Ctrler.Servers = p.raft(0)
+	v := view{a, reports}
+	s.Ctrler.Leader, s.Ctrler.Servers = v.raft(0)
 	unserved := map[shard.GID]int{}
-	for _, gid := range shards.outages(ctx, newest, n.peers.ConfigOf) {
+	for _, gid := range shards.outages(ctx, newest, a.peers.ConfigOf) {
 		unserved[gid]++
 	}
-	for _, gid := range p.groups() {
-		s.Groups = append(s.Groups, p.group(gid, newest, shards, unserved[gid]))
+	for _, gid := range v.groups() {
+		s.Groups = append(s.Groups, v.group(gid, newest, shards, unserved[gid]))
 		delete(unserved, gid)
 	}
 	if len(unserved) > 0 {
 		s.Problems = append(s.Problems, "some shards are not served: no group that answers has their data; start the nodes that are down")
 	}
-	s.Members = p.members()
+	s.Members = v.members()
 	for i, m := range s.Members {
 		if has, told := passwords[m.ID]; told {
 			s.Members[i].HasPassword = &has
 		}
 	}
-	s.Migrations = n.migrations(shards)
+	s.Migrations = a.migrations(shards)
 	return s
 }
 
-// newest returns the newest config known here, or config num if that is newer: others
-// have it already.
-func (n *Node) newest(ctx context.Context, num uint64) shard.Config {
-	known := n.peers.Config()
-	if num > known.Num {
-		if c, err := n.peers.ConfigOf(ctx, num); err == nil {
-			return c
-		}
-	}
-	return known
-}
-
-// picture is the cluster as the reports that came in show it.
-type picture struct {
-	n       *Node
+// view is the cluster as the reports that came in show it.
+type view struct {
+	*Service
 	reports map[string]peers.Report // by node id
 }
 
 // groups lists the gids that anybody knows of.
-func (p picture) groups() []shard.GID {
+func (v view) groups() []shard.GID {
 	gids := map[shard.GID]bool{}
-	for gid := range p.n.peers.Registry().Groups {
+	for gid := range v.peers.Registry().Groups {
 		gids[gid] = true
 	}
-	for gid := range p.n.peers.Config().Groups {
+	for gid := range v.peers.Config().Groups {
 		gids[gid] = true
 	}
-	for _, node := range p.n.peers.Table().Nodes {
+	for _, node := range v.peers.Table().Nodes {
 		for _, gid := range node.Groups {
 			gids[gid] = true
 		}
@@ -142,9 +85,9 @@ func (p picture) groups() []shard.GID {
 }
 
 // replicas returns the running replicas of a group, by node id.
-func (p picture) replicas(gid shard.GID) map[string]peers.Replica {
+func (v view) replicas(gid shard.GID) map[string]peers.Replica {
 	found := map[string]peers.Replica{}
-	for node, r := range p.reports {
+	for node, r := range v.reports {
 		for _, replica := range r.Replicas {
 			if replica.GID == gid && replica.Running {
 				found[node] = replica
@@ -169,20 +112,20 @@ func best(replicas map[string]peers.Replica) (best peers.Replica, leader string)
 }
 
 // raft describes a Raft group's servers by its most knowing replica.
-func (p picture) raft(gid shard.GID) (leader string, servers []api.Server) {
-	replicas := p.replicas(gid)
+func (v view) raft(gid shard.GID) (leader string, servers []api.Server) {
+	replicas := v.replicas(gid)
 	b, leading := best(replicas)
-	median, all := p.clock(b), p.clocks()
+	median, all := v.clock(b), v.clocks()
 	for _, s := range b.Servers {
 		node := shard.NodeOf(s.ID)
 		r, answers := replicas[node]
 		answers = answers && r.Server == s.ID
-		server := api.Server{Node: p.n.peers.Name(node), Voter: s.Voter, Alive: answers, Leader: node == leading && answers, FailedBecause: p.fault(gid, node)}
-		server.Wiped = !answers && p.wiped(node, server.Node)
+		server := api.Server{Node: v.peers.Name(node), Voter: s.Voter, Alive: answers, Leader: node == leading && answers, FailedBecause: v.fault(gid, node)}
+		server.Wiped = !answers && v.wiped(node, server.Node)
 		if answers {
 			server.Applied = r.Applied
-			server.ClockOffset = float64(farther(p.offset(node)-median, p.offset(node)-all)) / 1000
-			applies, led := p.n.peers.Table().Nodes[node].Idle(r)
+			server.ClockOffset = float64(farther(v.offset(node)-median, v.offset(node)-all)) / 1000
+			applies, led := v.peers.Table().Nodes[node].Idle(r)
 			server.StandsStill = max(s.StandsStill, applies).Seconds()
 			if leading != "" && !server.Leader {
 				server.Unled = led.Seconds()
@@ -192,15 +135,15 @@ func (p picture) raft(gid shard.GID) (leader string, servers []api.Server) {
 	}
 	slices.SortFunc(servers, func(a, b api.Server) int { return cmp.Compare(a.Node, b.Node) })
 	if leading != "" {
-		leader = p.n.peers.Name(leading)
+		leader = v.peers.Name(leading)
 	}
 	return leader, servers
 }
 
 // wiped tells whether a node of that name answers under another id: its data
 // directory is a new one.
-func (p picture) wiped(node, name string) bool {
-	for id, r := range p.reports {
+func (v view) wiped(node, name string) bool {
+	for id, r := range v.reports {
 		if id != node && r.Name == name {
 			return true
 		}
@@ -209,8 +152,8 @@ func (p picture) wiped(node, name string) bool {
 }
 
 // fault returns why a node's replica does not run.
-func (p picture) fault(gid shard.GID, node string) string {
-	for _, r := range p.reports[node].Replicas {
+func (v view) fault(gid shard.GID, node string) string {
+	for _, r := range v.reports[node].Replicas {
 		if r.GID == gid {
 			return r.Fault
 		}
@@ -219,15 +162,15 @@ func (p picture) fault(gid shard.GID, node string) string {
 }
 
 // offset is a node's wall clock less this node's, in ms, at its last poll.
-func (p picture) offset(node string) int64 { return p.n.peers.Table().Nodes[node].Offset }
+func (v view) offset(node string) int64 { return v.peers.Table().Nodes[node].Offset }
 
 // clock returns the lower median of the offsets of a group's voters.
-func (p picture) clock(r peers.Replica) int64 {
+func (v view) clock(r peers.Replica) int64 {
 	var offsets []int64
 	for _, s := range r.Servers {
 		node := shard.NodeOf(s.ID)
-		if _, answers := p.reports[node]; s.Voter && answers {
-			offsets = append(offsets, p.offset(node))
+		if _, answers := v.reports[node]; s.Voter && answers {
+			offsets = append(offsets, v.offset(node))
 		}
 	}
 	return lowerMedian(offsets)
@@ -235,10 +178,10 @@ func (p picture) clock(r peers.Replica) int64 {
 
 // clocks returns the lower median of the offsets of all nodes: a group of one voter has
 // nobody to differ from, but shards move between groups.
-func (p picture) clocks() int64 {
+func (v view) clocks() int64 {
 	var offsets []int64
-	for node := range p.reports {
-		offsets = append(offsets, p.offset(node))
+	for node := range v.reports {
+		offsets = append(offsets, v.offset(node))
 	}
 	return lowerMedian(offsets)
 }
@@ -259,9 +202,9 @@ func farther(a, b int64) int64 {
 	return a
 }
 
-func (p picture) group(gid shard.GID, newest shard.Config, held holdings, unserved int) api.Group {
-	b, _ := best(p.replicas(gid))
-	reg, formed := p.n.peers.Registry().Groups[gid]
+func (v view) group(gid shard.GID, newest shard.Config, held holdings, unserved int) api.Group {
+	b, _ := best(v.replicas(gid))
+	reg, formed := v.peers.Registry().Groups[gid]
 	_, in := newest.Groups[gid]
 	g := api.Group{
 		GID: uint32(gid), InConfig: in, ConfigNum: b.Config, Keys: b.Keys, Bytes: b.Bytes,
@@ -276,7 +219,7 @@ func (p picture) group(gid shard.GID, newest shard.Config, held holdings, unserv
 			g.Shards++
 		}
 	}
-	g.Leader, g.Servers = p.raft(gid)
+	g.Leader, g.Servers = v.raft(gid)
 	switch {
 	case g.Leader == "":
 		g.States.Serving, g.Unserved, g.SizeUnknown = 0, unserved, in || unserved > 0
@@ -292,9 +235,9 @@ func (p picture) group(gid shard.GID, newest shard.Config, held holdings, unserv
 	return g
 }
 
-func (p picture) members() (list []api.Member) {
-	for id, node := range p.n.peers.Table().Nodes {
-		_, answers := p.reports[id]
+func (v view) members() (list []api.Member) {
+	for id, node := range v.peers.Table().Nodes {
+		_, answers := v.reports[id]
 		m := api.Member{
 			Node: node.Name, ID: id, Alive: answers, Client: node.Client, Peer: node.Peer, Gossip: node.Gossip,
 			HTTP: node.HTTP, Ctrler: node.Ctrler, Version: node.Version, Deaf: !answers && node.Deaf(),
@@ -304,7 +247,7 @@ func (p picture) members() (list []api.Member) {
 		}
 		list = append(list, m)
 	}
-	list = append(list, p.unheard(list)...)
+	list = append(list, v.unheard(list)...)
 	slices.SortFunc(list, func(a, b api.Member) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID)) })
 	return list
 }
@@ -312,12 +255,12 @@ func (p picture) members() (list []api.Member) {
 // unheard lists the nodes of Raft servers that are not among the members: gossip does
 // not tell a node of those that died before it started. One whose disk was wiped is
 // there under its new id.
-func (p picture) unheard(members []api.Member) (list []api.Member) {
-	for _, gid := range append([]shard.GID{0}, p.groups()...) {
-		b, _ := best(p.replicas(gid))
+func (v view) unheard(members []api.Member) (list []api.Member) {
+	for _, gid := range append([]shard.GID{0}, v.groups()...) {
+		b, _ := best(v.replicas(gid))
 		for _, s := range b.Servers {
 			id := shard.NodeOf(s.ID)
-			name := p.n.peers.Name(id)
+			name := v.peers.Name(id)
 			if slices.ContainsFunc(members, func(m api.Member) bool { return m.ID == id || m.Node == name }) {
 				continue
 			}
@@ -333,19 +276,4 @@ func (p picture) unheard(members []api.Member) (list []api.Member) {
 		}
 	}
 	return list
-}
-
-// allServing says whether this node sees every shard served and nothing moving.
-func (n *Node) allServing(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, api.StatusBudget)
-	defer cancel()
-	s := cluster{n}.Status(ctx)
-	serving := 0
-	for _, g := range s.Groups {
-		if g.States.Pulling+g.States.BePulling+g.States.GCing > 0 || g.InConfig && g.Leader == "" {
-			return false
-		}
-		serving += g.States.Serving
-	}
-	return serving == s.Cluster.Shards
 }

@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"cmp"
@@ -22,17 +22,17 @@ type heldShards struct {
 type holdings map[shard.GID][]heldShards
 
 // gatherShards asks every replica for its shards and their sizes.
-func (n *Node) gatherShards(ctx context.Context) holdings {
-	return n.askReplicas(ctx, n.peers.SizesOf, false)
+func (a *Service) gatherShards(ctx context.Context) holdings {
+	return a.askReplicas(ctx, a.peers.SizesOf, false)
 }
 
 // askReplicas asks all replicas in parallel. With untilLeader it stops waiting for a
 // group once its leader has answered.
-func (n *Node) askReplicas(ctx context.Context, ask func(context.Context, string, shard.GID) (peers.ShardReport, error), untilLeader bool) holdings {
+func (a *Service) askReplicas(ctx context.Context, ask func(context.Context, string, shard.GID) (peers.ShardReport, error), untilLeader bool) holdings {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	held := holdings{}
-	for gid, holders := range n.peers.Table().Holders {
+	for gid, holders := range a.peers.Table().Holders {
 		if gid == 0 {
 			continue
 		}

@@ -1,4 +1,4 @@
-package node
+package supervisor
 
 import (
 	"fmt"
@@ -21,13 +21,13 @@ func TestUneven(t *testing.T) {
 		{leaders{0: "a", 1: "a", 2: "a", 3: "b"}, all, "1 [c]"},
 		{leaders{0: "a", 1: "a", 2: "b", 3: "c"}, all, "0 []"},
 		{leaders{0: "a", 1: "a", 2: "a", 3: "b", 4: "c"}, all, "0 []"}, // it would only change sides
-		{leaders{1: "b", 2: "b", 3: "b"}, all, "0 []"},                 // others see to theirs
+		{leaders{1: "b", 2: "b", 3: "b"}, all, "0 []"},                 // others see to ttargets
 		{leaders{1: "a", 2: "a", 3: "a"}, func(gid shard.GID) []string {
 			return map[shard.GID][]string{1: {"a"}, 2: {"a"}, 3: {"a", "c"}}[gid]
 		}, "3 [c]"},
 	} {
-		gid, heirs := uneven("a", c.leaders, c.voters)
-		if got := fmt.Sprint(gid, heirs); got != c.want {
+		gid, targets := uneven("a", c.leaders, c.voters)
+		if got := fmt.Sprint(gid, targets); got != c.want {
 			t.Errorf("%v: %s, want %s", c.leaders, got, c.want)
 		}
 	}
@@ -39,9 +39,9 @@ func TestUneven(t *testing.T) {
 	moves := 0
 	for quiet := 0; quiet < 3; {
 		for _, self := range []string{"a", "b", "c"} {
-			gid, heirs := uneven(self, now, all)
-			if quiet++; len(heirs) > 0 {
-				now[gid], quiet = heirs[0], 0
+			gid, targets := uneven(self, now, all)
+			if quiet++; len(targets) > 0 {
+				now[gid], quiet = targets[0], 0
 				moves++
 			}
 		}

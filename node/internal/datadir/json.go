@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"bytes"
@@ -21,12 +21,8 @@ func sum(before []byte) []byte {
 	return fmt.Appendf(nil, ",\n  \"checksum\": \"%08x\"\n}\n", crc32.Checksum(before, castagnoli))
 }
 
-func readJSON(path string, v any) (found bool, err error) {
-	return readVersioned(path, formatOne, v)
-}
-
-// readVersioned reads a file whose format version is at most newest.
-func readVersioned(path string, newest int, v any) (found bool, err error) {
+// readJSON reads a file whose format version is at most newest.
+func readJSON(path string, newest int, v any) (found bool, err error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"cmp"
@@ -15,13 +15,12 @@ import (
 )
 
 // Shards lists each shard once per group that owns it, or still holds it.
-func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
-	n := c.n
+func (a *Service) Shards(ctx context.Context) ([]api.Shard, error) {
 	asking, cancel := firstPart(ctx, gatherShare)
-	held := n.gatherShards(asking)
+	held := a.gatherShards(asking)
 	cancel()
-	config := n.newest(ctx, held.configNum())
-	outages := held.outages(ctx, config, n.peers.ConfigOf)
+	config := a.newest(ctx, held.configNum())
+	outages := held.outages(ctx, config, a.peers.ConfigOf)
 	type place struct {
 		shard shard.ID
 		gid   shard.GID
@@ -30,7 +29,7 @@ func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
 	row := func(s shard.ID, gid shard.GID) *api.Shard {
 		p := place{s, gid}
 		if rows[p] == nil {
-			first, last := shard.SlotRange(s, n.cfg.Cluster.Shards)
+			first, last := shard.SlotRange(s, a.cfg.Cluster.Shards)
 			size := held.size(gid, s)
 			_, down := outages[s]
 			rows[p] = &api.Shard{
@@ -47,7 +46,7 @@ func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
 		for _, r := range list {
 			for _, h := range r.Shards {
 				out := row(h.Shard, gid)
-				out.Replicas = append(out.Replicas, api.ShardReplica{Node: n.peers.Name(r.node), ConfigNum: r.Config, State: shownState(h.Status)})
+				out.Replicas = append(out.Replicas, api.ShardReplica{Node: a.peers.Name(r.node), ConfigNum: r.Config, State: shownState(h.Status)})
 			}
 		}
 	}
@@ -61,8 +60,8 @@ func (c cluster) Shards(ctx context.Context) ([]api.Shard, error) {
 }
 
 // sizeMoves fills in the sizes of the shards that a change would move.
-func (n *Node) sizeMoves(ctx context.Context, list []api.Moving) {
-	held := n.gatherShards(ctx)
+func (a *Service) sizeMoves(ctx context.Context, list []api.Moving) {
+	held := a.gatherShards(ctx)
 	for i := range list {
 		m := &list[i]
 		var newest peers.Shard // an earlier move may not have reached m.From yet
@@ -89,14 +88,14 @@ func shownState(s migrate.Status) string {
 
 // moves is the shards on the move, by the group that gains them.
 type moves struct {
-	n    *Node
+	*Service
 	held holdings
 	to   map[shard.GID][]peers.Shard
 }
 
 // migrations lists every shard on the move and what it waits for.
-func (n *Node) migrations(held holdings) (list []api.Migration) {
-	m := moves{n, held, map[shard.GID][]peers.Shard{}}
+func (a *Service) migrations(held holdings) (list []api.Migration) {
+	m := moves{a, held, map[shard.GID][]peers.Shard{}}
 	for gid, replicas := range held {
 		for _, h := range replicas[0].Shards {
 			if h.Status == migrate.Pulling || h.Status == migrate.GCing {
@@ -156,7 +155,7 @@ func (m moves) chain(h peers.Shard, reason string, seen []shard.GID) string {
 		return fmt.Sprintf("group %d", donor)
 	}
 	seen = append(seen, donor)
-	if m.n.peers.Table().Leaders[donor] == "" && len(m.held[donor]) == 0 {
+	if m.peers.Table().Leaders[donor] == "" && len(m.held[donor]) == 0 {
 		return fmt.Sprintf("group %d: none of its nodes answers", donor)
 	}
 	if replicas := m.held[donor]; len(replicas) > 0 && replicas[0].Config < h.Num {
@@ -172,10 +171,10 @@ func (m moves) chain(h peers.Shard, reason string, seen []shard.GID) string {
 }
 
 // Locate says who serves a key.
-func (c cluster) Locate(ctx context.Context, key []byte) (api.Location, error) {
-	n, t := c.n, c.n.peers.Table()
+func (a *Service) Locate(ctx context.Context, key []byte) (api.Location, error) {
+	t := a.peers.Table()
 	slot := shard.Slot(key)
-	s := shard.OfSlot(slot, n.cfg.Cluster.Shards)
+	s := shard.OfSlot(slot, a.cfg.Cluster.Shards)
 	at := api.Location{Key: string(key), Slot: int(slot), Shard: int(s)}
 	if int(s) >= len(t.Config.Owners) || t.Config.Owners[s] == 0 {
 		return at, nil
@@ -186,15 +185,30 @@ func (c cluster) Locate(ctx context.Context, key []byte) (api.Location, error) {
 	if leader == "" {
 		return at, nil
 	}
-	r, err := n.peers.ShardsOf(ctx, leader, gid)
+	r, err := a.peers.ShardsOf(ctx, leader, gid)
 	if err != nil || !r.Leading {
 		return at, nil // known, but it does not answer, or leads no more
 	}
-	at.Leader = n.peers.Name(leader)
+	at.Leader = a.peers.Name(leader)
 	for _, h := range r.Shards {
 		if h.Shard == s {
 			at.State = shownState(h.Status)
 		}
 	}
 	return at, nil
+}
+
+// UnservedSlots counts the assigned slots that no group can serve. It asks the
+// groups, because the routing table learns of a failure only seconds later.
+func (a *Service) UnservedSlots(ctx context.Context) (slots int) {
+	ctx, cancel := context.WithTimeout(ctx, api.StatusBudget)
+	defer cancel()
+	asking, stop := firstPart(ctx, gatherShare)
+	defer stop()
+	held := a.askReplicas(asking, a.peers.ShardsOf, true)
+	for s := range held.outages(ctx, a.newest(ctx, held.configNum()), a.peers.ConfigOf) {
+		first, last := shard.SlotRange(s, a.cfg.Cluster.Shards)
+		slots += int(last-first) + 1
+	}
+	return slots
 }

@@ -1,4 +1,4 @@
-package node
+package admin
 
 import (
 	"cmp"
@@ -22,17 +22,17 @@ type pinned struct {
 }
 
 // Verify compares the replicas of every group, each group at one log index.
-func (c cluster) Verify(ctx context.Context) (api.Verification, error) {
+func (a *Service) Verify(ctx context.Context) (api.Verification, error) {
 	asking, cancel := firstPart(ctx, 0.25)
-	p := picture{c.n, c.n.gather(asking)}
+	v := view{a, a.gather(asking)}
 	cancel()
 	out := api.Verification{OK: true, Shards: []api.VerifiedShard{}, Unanswered: []string{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	seen := map[shard.ID]bool{}
-	for _, gid := range p.groups() {
+	for _, gid := range v.groups() {
 		wg.Go(func() {
-			shards, silent := p.verify(ctx, gid)
+			shards, silent := v.verify(ctx, gid)
 			mu.Lock()
 			defer mu.Unlock()
 			out.Shards = append(out.Shards, shards...)
@@ -43,7 +43,7 @@ func (c cluster) Verify(ctx context.Context) (api.Verification, error) {
 		})
 	}
 	wg.Wait()
-	for s, gid := range c.n.peers.Config().Owners {
+	for s, gid := range a.peers.Config().Owners {
 		if gid != 0 && !seen[shard.ID(s)] {
 			out.Shards = append(out.Shards, api.VerifiedShard{Shard: s, GID: uint32(gid), Replicas: []api.VerifiedReplica{}})
 		}
@@ -61,13 +61,13 @@ func (c cluster) Verify(ctx context.Context) (api.Verification, error) {
 // verify compares the replicas of one group: all pin what they have applied,
 // and then hash at the highest of those indexes; where they differ, at the next
 // one at which the stores of all replicas can show their state.
-func (p picture) verify(ctx context.Context, gid shard.GID) (shards []api.VerifiedShard, silent []string) {
-	replicas := p.holders(gid)
+func (v view) verify(ctx context.Context, gid shard.GID) (shards []api.VerifiedShard, silent []string) {
+	replicas := v.holders(gid)
 	high, alike := uint64(0), true
 	pinning, cancel := firstPart(ctx, 0.25)
 	defer cancel()
 	pinning, cancel = context.WithTimeout(pinning, group.PinWait)
-	p.each(replicas, func(r *pinned) { r.pin, r.index, r.err = p.n.peers.Pin(pinning, r.node, gid) })
+	v.each(replicas, func(r *pinned) { r.pin, r.index, r.err = v.peers.Pin(pinning, r.node, gid) })
 	cancel()
 	for _, r := range replicas {
 		alike = alike && (r.err != nil || high == 0 || r.index == high)
@@ -76,16 +76,16 @@ func (p picture) verify(ctx context.Context, gid shard.GID) (shards []api.Verifi
 	if !alike {
 		high = group.Comparable(high)
 	}
-	p.each(replicas, func(r *pinned) {
+	v.each(replicas, func(r *pinned) {
 		if r.err == nil {
-			r.list, r.err = p.n.peers.Hashes(ctx, r.node, gid, r.pin, high)
+			r.list, r.err = v.peers.Hashes(ctx, r.node, gid, r.pin, high)
 		}
 	})
 	rows := map[shard.ID]*api.VerifiedShard{}
 	answered := 0
 	for _, r := range replicas {
 		if r.err != nil {
-			silent = append(silent, fmt.Sprintf("%s on %s: %v", api.GroupName(gid), p.n.peers.Name(r.node), r.err))
+			silent = append(silent, fmt.Sprintf("%s on %s: %v", api.GroupName(gid), v.peers.Name(r.node), r.err))
 			continue
 		}
 		answered++
@@ -94,7 +94,7 @@ func (p picture) verify(ctx context.Context, gid shard.GID) (shards []api.Verifi
 				rows[h.Shard] = &api.VerifiedShard{Shard: int(h.Shard), GID: uint32(gid), Index: high}
 			}
 			rows[h.Shard].Replicas = append(rows[h.Shard].Replicas, api.VerifiedReplica{
-				Node: p.n.peers.Name(r.node), Hash: h.Hash, Keys: int64(h.Keys), Lanes: int64(h.Lanes),
+				Node: v.peers.Name(r.node), Hash: h.Hash, Keys: int64(h.Keys), Lanes: int64(h.Lanes),
 			})
 		}
 	}
@@ -111,25 +111,25 @@ func (p picture) verify(ctx context.Context, gid shard.GID) (shards []api.Verifi
 // holders lists the nodes that should hold a replica of the group; where none of it
 // answers, those that formed it. A group outside the config holds nothing that anybody
 // needs: it may have been stopped for good.
-func (p picture) holders(gid shard.GID) (list []*pinned) {
-	b, _ := best(p.replicas(gid))
+func (v view) holders(gid shard.GID) (list []*pinned) {
+	b, _ := best(v.replicas(gid))
 	for _, s := range b.Servers {
 		list = append(list, &pinned{node: shard.NodeOf(s.ID)})
 	}
 	if len(list) > 0 {
 		return list
 	}
-	if _, in := p.n.peers.Config().Groups[gid]; !in {
+	if _, in := v.peers.Config().Groups[gid]; !in {
 		return nil
 	}
-	for _, id := range p.n.peers.Registry().Groups[gid].Servers {
+	for _, id := range v.peers.Registry().Groups[gid].Servers {
 		list = append(list, &pinned{node: shard.NodeOf(id)})
 	}
 	return list
 }
 
 // each calls fn for every replica side by side.
-func (p picture) each(replicas []*pinned, fn func(*pinned)) {
+func (v view) each(replicas []*pinned, fn func(*pinned)) {
 	var wg sync.WaitGroup
 	for _, r := range replicas {
 		wg.Go(func() { fn(r) })

@@ -1,0 +1,8 @@
+// Package admin answers an operator's questions about the whole cluster and
+// carries out changes to it: status, shards, verify, configs and node leave.
+//
+// It keeps no state and asks every node, its own too, through package peers. A
+// node that hangs costs only a share of the deadline and is reported as silent.
+//
+// It must not know HTTP, or how this node runs its replicas.
+package admin

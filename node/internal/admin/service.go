@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"sync"
+	"time"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+	"shardkv/node/config"
+	"shardkv/node/internal/datadir"
+	"shardkv/node/peers"
+)
+
+// Identity says who this node is; *datadir.Dir.
+type Identity interface {
+	Node() string
+	Cluster() datadir.Cluster
+}
+
+// Service implements the parts of api.Cluster that do not depend on the node's life cycle.
+type Service struct {
+	cfg     config.Config
+	id      Identity
+	peers   *peers.Peers
+	version func() version.Cluster
+}
+
+// New returns the Service of a node.
+func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster) *Service {
+	return &Service{c, id, p, clusterVersion}
+}
+
+// Self describes this node.
+func (a *Service) Self() api.Node {
+	return api.Node{Name: a.cfg.Name, ID: a.id.Node(), Client: a.cfg.Advertise.Client, Version: api.Version(), ClientTimeout: a.cfg.Client.Timeout.Seconds()}
+}
+
+// HostNames returns this node's own names and the configured ones.
+func (a *Service) HostNames() []string {
+	cfg := a.cfg
+	host, _ := os.Hostname() // without it there is one name fewer
+	own := []string{host, cfg.Name, cfg.Advertise.HTTP, cfg.Advertise.Client, cfg.Advertise.Peer, cfg.Advertise.Gossip}
+	return append(own, cfg.HTTP.AllowedHosts...)
+}
+
+// Voters is the wanted number of voters of a Raft group, 0 being the ctrler: the
+// cluster's, which this node's file may not know.
+func (a *Service) Voters(gid shard.GID) int {
+	k := a.peers.Registry().Cluster
+	if gid == 0 {
+		return cmp.Or(k.CtrlerReplicas, a.cfg.Cluster.CtrlerReplicas)
+	}
+	return cmp.Or(k.GroupReplicas, a.cfg.Cluster.GroupReplicas)
+}
+
+// gather asks every known node for its report.
+func (a *Service) gather(ctx context.Context) map[string]peers.Report {
+	return askNodes(ctx, a.peers.Table(), a.peers.NodeReport)
+}
+
+// askNodes asks every known node in parallel and returns the answers by node id.
+func askNodes[T any](ctx context.Context, t *peers.Table, ask func(context.Context, string) (T, error)) map[string]T {
+	answers := map[string]T{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for node := range t.Nodes {
+		wg.Go(func() {
+			if answer, err := ask(ctx, node); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[node] = answer
+			}
+		})
+	}
+	wg.Wait()
+	return answers
+}
+
+// gatherShare is the part of the time there is in which all nodes are asked: the newest
+// config may have to be fetched after that.
+const gatherShare = 0.85
+
+// firstPart bounds a step to a share of the time there is, so that a node that hangs in
+// it leaves time for what comes after.
+func firstPart(ctx context.Context, share float64) (context.Context, context.CancelFunc) {
+	end, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, time.Duration(share*float64(time.Until(end))))
+}
+
+// newest returns the newest config known here, or config num if that is newer: others
+// have it already.
+func (a *Service) newest(ctx context.Context, num uint64) shard.Config {
+	known := a.peers.Config()
+	if num > known.Num {
+		if c, err := a.peers.ConfigOf(ctx, num); err == nil {
+			return c
+		}
+	}
+	return known
+}

@@ -1,0 +1,14 @@
+// Package datadir owns the layout of a node's data directory and watches its disk.
+//
+//	LOCK                      held by the one process that uses the directory
+//	node.json                 node id, name and cluster version
+//	cluster.json              the cluster, once it is known
+//	peers.json, config.bin    caches of gossip addresses and of the newest config
+//	ctrler/, groups/N/        one replica each; replica.json holds its server id
+//	*.quarantine[2]           beside a replica: its files from before a rebuild
+//
+// A directory belongs to one node of one cluster. A server id never outlives any
+// part of its replica's state, so that no server votes after forgetting its log.
+//
+// The package must not decide when a replica is rebuilt.
+package datadir

@@ -1,0 +1,20 @@
+// Package supervisor runs a node's replicas, those of groups and of the ctrler
+// alike. What happens to one that fails depends on the error:
+//
+//	unknown format     it stays stopped and untouched until the process ends
+//	damage             it is rebuilt; until that is allowed it is reopened
+//	differs from peers it is rebuilt, and never reopened, even after a restart
+//	anything else      it is reopened
+//
+// A rebuild gives up the replica's vote: its successor has a new server id. So
+// the replica first stops, and then the leader must pass a read barrier, which a
+// majority of the voters answers. Nothing cached counts. Of replicas that fail
+// together, the last to stop is confirmed by none of the others, so they cannot
+// all rebuild unless a majority remains.
+//
+// Another voter may still fail after the barrier. The old files therefore stay in
+// quarantine until the successor has replaced the old server, or disk space is
+// short. In both cases a new barrier must pass before they are deleted.
+//
+// The package must not know how a replica is configured or what it stores.
+package supervisor

@@ -1,0 +1,97 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"shardkv/internal/consensus"
+	"shardkv/internal/shard"
+	"shardkv/internal/wake"
+)
+
+const (
+	// balanceEvery is far longer than an election, so that a flapping host does
+	// not move leaderships back and forth.
+	balanceEvery    = 20 * time.Second
+	balanceTimeout  = 5 * time.Second
+	stepDownTimeout = 3 * time.Second
+)
+
+// StepDown transfers every leadership of this node to another voter.
+func (s *Supervisor) StepDown() {
+	ctx, cancel := context.WithTimeout(context.Background(), stepDownTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, sl := range s.slots {
+		r := sl.state.Load().replica
+		if r == nil || !r.Raft().Leading || len(r.Raft().Servers) < 2 {
+			continue
+		}
+		wg.Go(func() {
+			if err := r.Transfer(ctx); err != nil && !errors.Is(err, consensus.ErrNotLeader) {
+				s.cfg.Log.Warn("leadership not handed over", "of", sl.title, "reason", err)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// balanceLeaders transfers groups, one at a time, to nodes that lead fewer.
+// Otherwise the first node to be up after a restart would keep all of them.
+func (s *Supervisor) balanceLeaders(ctx context.Context) {
+	for wake.Sleep(ctx, balanceEvery) {
+		gid, targets := uneven(s.cfg.Dir.Node(), s.peers.Table().Leaders, s.liveVoters)
+		g := s.Group(gid)
+		if g == nil {
+			continue
+		}
+		s.cfg.Log.Info("hands a group over: this node leads more than others", "group", gid, "to", targets)
+		ctx, cancel := context.WithTimeout(ctx, balanceTimeout)
+		err := g.HandOver(ctx, func(server string) bool { return slices.Contains(targets, shard.NodeOf(server)) })
+		cancel()
+		if err != nil {
+			s.cfg.Log.Warn("leadership stays", "group", gid, "reason", err)
+		}
+	}
+}
+
+func (s *Supervisor) liveVoters(gid shard.GID) (nodes []string) {
+	if g := s.Group(gid); g != nil {
+		for _, m := range g.Raft().Servers {
+			if node := shard.NodeOf(m.ID); m.Voter && s.peers.Table().Nodes[node].Answers {
+				nodes = append(nodes, node)
+			}
+		}
+	}
+	return nodes
+}
+
+// uneven returns a group that a node leads though another of its voters' nodes
+// leads at least two groups fewer, and the nodes that lead fewest of those.
+func uneven(self string, leaders map[shard.GID]string, voters func(shard.GID) []string) (gid shard.GID, targets []string) {
+	leads := map[string]int{}
+	for g, node := range leaders {
+		if g != 0 {
+			leads[node]++
+		}
+	}
+	least := leads[self] - 1
+	for _, g := range slices.Sorted(maps.Keys(leaders)) {
+		if g == 0 || leaders[g] != self {
+			continue
+		}
+		for _, node := range voters(g) {
+			switch {
+			case leads[node] < least:
+				gid, targets, least = g, []string{node}, leads[node]
+			case leads[node] == least && g == gid:
+				targets = append(targets, node)
+			}
+		}
+	}
+	return gid, targets
+}
