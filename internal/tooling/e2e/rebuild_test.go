@@ -32,10 +32,14 @@ func checksums(t *testing.T, dir string) map[string]uint32 {
 	return sums
 }
 
-// editFile changes a file and returns a function that puts the old content back.
+// editFile changes or creates a file and returns a function that undoes that.
 func editFile(t *testing.T, path string, edit func([]byte) []byte) (undo func()) {
 	t.Helper()
 	b, err := os.ReadFile(path)
+	if os.IsNotExist(err) {
+		must(t, os.WriteFile(path, edit(nil), 0o600))
+		return func() { must(t, os.Remove(path)) }
+	}
 	must(t, err)
 	must(t, os.WriteFile(path, edit(bytes.Clone(b)), 0o600))
 	return func() { must(t, os.WriteFile(path, b, 0o600)) }
