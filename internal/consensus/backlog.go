@@ -45,8 +45,8 @@ func (r *Replica) awaitMachine() bool {
 // backlog estimates the bytes of entries that are committed and not applied. Others must
 // not count: it may take another append to commit them.
 func (r *Replica) backlog() int64 {
-	if !r.guard.armed.Load() {
+	if !r.running.Load() {
 		return 0
 	}
-	return r.journal.weights.between(r.fsm.meta().Index, r.raft.CommitIndex())
+	return r.log.Sizes().Between(r.fsm.meta().Index, r.raft.CommitIndex())
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"shardkv/internal/consensus/raftlog"
 )
 
 var chaosSeeds = flag.Int("chaos.seeds", 4, "seeds of TestChaos")
@@ -115,7 +117,7 @@ func runChaos(t *testing.T, seed uint64) (acked, unknown, reads, installs int) {
 	tune := w.tune
 	w.tune = func(cf *Config) {
 		tune(cf)
-		cf.Bounds = Bounds{SegmentBytes: 64 << 10, TrailingEntries: minTrailing, CacheEntries: 4, SnapshotEntries: 200}
+		cf.Bounds = Bounds{SegmentBytes: 64 << 10, TrailingEntries: raftlog.MinTrailing, CacheEntries: 4, SnapshotEntries: 200}
 		cf.Metrics.Installed = func(time.Duration, int64) { c.mu.Lock(); installs++; c.mu.Unlock() }
 	}
 	w.form(chaosNodes...)
@@ -183,6 +185,7 @@ func (c *chaos) check(final []string) (acked, unknown int) {
 // snapshot installed in about half of the runs, so there are more of them, within
 // a bound, until all has happened.
 func TestChaos(t *testing.T) {
+	t.Parallel()
 	var acked, unknown, reads, installs int
 	missing := func() bool { return acked == 0 || unknown == 0 || reads == 0 || installs == 0 }
 	for seed := 0; seed < *chaosSeeds || missing() && seed < *chaosSeeds+16; seed++ {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/consensus/snapshot"
 	"shardkv/internal/wake"
 )
 
@@ -37,7 +38,7 @@ func (r *Replica) checkpoints() {
 			}
 		}
 		if idle {
-			r.journal.recent.shrink()
+			r.log.ShrinkCache()
 		}
 	}
 }
@@ -68,7 +69,7 @@ func (r *Replica) awaitTurn(timer *time.Timer) (idle, ok bool) {
 // machine, and cut the log to what the bounds leave behind it.
 func (r *Replica) checkpoint() error {
 	conf := r.raft.ReloadableConfig()
-	conf.TrailingLogs = r.journal.weights.trailing(r.c.Bounds.TrailingEntries, r.c.Bounds.TrailingBytes)
+	conf.TrailingLogs = r.log.Sizes().Trailing(r.c.Bounds.TrailingEntries, r.c.Bounds.TrailingBytes)
 	if err := r.raft.ReloadConfig(conf); err != nil {
 		return err
 	}
@@ -77,4 +78,10 @@ func (r *Replica) checkpoint() error {
 		return nil
 	}
 	return err
+}
+
+func (r *Replica) checkpointed(took time.Duration, m snapshot.Meta) {
+	if r.c.Metrics.Checkpointed != nil {
+		r.c.Metrics.Checkpointed(took, Meta(m))
+	}
 }

@@ -2,17 +2,27 @@ package consensus
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
+
+	"shardkv/internal/consensus/raftnet"
+)
+
+// File names and limits of the parts, which the tests of whole replicas rely on.
+const (
+	logDir          = "log"
+	metaFile        = "meta"
+	receivedMeta    = "received.meta"
+	stateID         = "state"
+	receivedID      = "received"
+	batchStep       = 4 * time.Millisecond
+	maxBatchEntries = raftnet.MaxAppendEntries / 2
 )
 
 // world is a Raft group in one bubble of synctest: real logs on files, streams
@@ -26,7 +36,8 @@ type world struct {
 	streams  map[string]*memStreams
 	cuts     map[[2]string]bool
 	tune     func(*Config)
-	opened   func(*Replica) // if not nil, is shown each before it writes
+	platters map[string]*platter // nil unless syncs can be held up
+	opened   func(*Replica)      // if not nil, is shown each before it writes
 }
 
 // pass lets the time of the bubble pass.
@@ -57,6 +68,10 @@ func (w *world) config(id string) Config {
 	}
 	if w.tune != nil {
 		w.tune(&c)
+	}
+	if w.platters != nil {
+		w.platters[id] = &platter{turns: make(chan struct{})}
+		c.hooks.sync = w.platters[id].sync
 	}
 	return c
 }
@@ -277,118 +292,4 @@ func (s *memStreams) Cut() {
 	}
 	s.mu.Unlock()
 	s.Close()
-}
-
-// disk is what of a machine outlives its process.
-type disk struct {
-	mu    sync.Mutex
-	saved []byte
-}
-
-type content struct {
-	Meta
-	Commands []string
-	Indexes  []uint64
-}
-
-// machine keeps every command it was given, in order.
-type machine struct {
-	disk     *disk
-	mu       sync.Mutex
-	now      content
-	installs int
-	exports  atomic.Int32
-	during   func()        // if not nil, called by Export once the state is read
-	refuse   error         // of Install
-	failed   error         // of Checkpoint
-	slow     time.Duration // Install takes so long
-	stuck    bool          // Apply applies the first entry only
-}
-
-func openMachine(d *disk) *machine {
-	m := &machine{disk: d}
-	if d.saved != nil {
-		if err := json.Unmarshal(d.saved, &m.now); err != nil {
-			panic(err)
-		}
-	}
-	return m
-}
-
-func (m *machine) Apply(entries []Entry) []any {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	results := make([]any, len(entries))
-	for i, e := range entries {
-		if m.stuck && i > 0 {
-			break
-		}
-		m.now.Meta = m.now.After(e)
-		if e.Kind == Command {
-			m.now.Commands = append(m.now.Commands, string(e.Data))
-			m.now.Indexes = append(m.now.Indexes, e.Index)
-			results[i] = "ok " + string(e.Data)
-		}
-	}
-	return results
-}
-
-func (m *machine) Meta() Meta {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.now.Meta
-}
-
-func (m *machine) commands() []string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return append([]string{}, m.now.Commands...)
-}
-
-func (m *machine) encode() ([]byte, Meta) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	b, err := json.Marshal(m.now)
-	if err != nil {
-		panic(err)
-	}
-	return b, m.now.Meta
-}
-
-func (m *machine) Checkpoint() (Meta, error) {
-	b, meta := m.encode()
-	m.disk.mu.Lock()
-	defer m.disk.mu.Unlock()
-	m.disk.saved = b
-	return meta, m.failed
-}
-
-func (m *machine) Export(w io.Writer) (Meta, error) {
-	b, meta := m.encode()
-	m.exports.Add(1)
-	if m.during != nil {
-		m.during()
-	}
-	_, err := w.Write(b)
-	return meta, err
-}
-
-func (m *machine) Install(r io.Reader) error {
-	pass(m.slow)
-	if m.refuse != nil {
-		return m.refuse
-	}
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return err
-	}
-	var c content
-	if err := json.Unmarshal(b, &c); err != nil {
-		return err
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.disk.saved, m.now = b, c
-	m.installs++
-	return nil
 }

@@ -8,13 +8,14 @@ import (
 	"net"
 	"time"
 
+	"shardkv/internal/consensus/raftnet"
 	"shardkv/internal/failpoint"
 )
 
 const (
 	// MaxProposal bounds the data of one proposal, in bytes: a command of 4 MiB
 	// and what surrounds it.
-	MaxProposal = 5 << 20
+	MaxProposal = raftnet.MaxEntryBytes
 	// maxInFlight bounds the proposals that wait for their result.
 	maxInFlight = 1024
 	// maxInFlightBytes bounds their data together, and with it one append to the
@@ -140,4 +141,16 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("consensus config: %w", errors.Join(faults...))
 	}
 	return c, nil
+}
+
+// DefaultCacheBytes is Bounds.CacheBytes unless given.
+const DefaultCacheBytes = 4 << 20
+
+// Memory returns the bytes that a log of these bounds may hold for a replica
+// with so many followers: its newest entries, and as a leader the proposals that wait
+// and what is read for one append to each follower, or as a follower its backlog, the
+// append that exceeded that and the next one.
+func (b Bounds) Memory(followers int) int64 {
+	defaultTo(&b.CacheBytes, DefaultCacheBytes)
+	return b.CacheBytes + max(maxInFlightBytes+int64(followers)*raftnet.MaxAppendBytes, maxBacklog+2*raftnet.MaxAppendBytes)
 }

@@ -1,7 +1,8 @@
 // Package consensus keeps one replicated log for one Machine: a thin layer
 // over hashicorp/raft and raft-wal that closes the gaps those two leave open.
 // The ctrler and every shard group are one Replica each. DESIGN.md beside this
-// file has the flows and the trade-offs.
+// file has the flows and the trade-offs. The log on disk is in raftlog,
+// snapshots are in snapshot, and the messages between replicas in raftnet.
 //
 // Invariants:
 //   - A proposal that ends with ErrNotLeader, ErrTooLarge, ErrOverloaded or
@@ -12,6 +13,8 @@
 //   - The machine sees every index from the first TermStart of a term on, in
 //     order, each once; after a crash again from its last checkpoint.
 //   - A log entry whose checksum does not hold is never applied nor sent.
+//   - A format of a newer release stops the replica with version.ErrUnknown
+//     and stays on disk.
 //   - An older snapshot never replaces a newer one.
 //   - What was received as a snapshot is installed, even across a crash.
 //

@@ -2,7 +2,8 @@ package consensus
 
 import (
 	"errors"
-	"fmt"
+
+	"shardkv/internal/consensus/raftlog"
 )
 
 var (
@@ -24,14 +25,14 @@ var (
 	// ErrDataLoss: the machine's durable state is older than the log can
 	// replay, or newer state is missing. The replica must be rebuilt under a
 	// new id.
-	ErrDataLoss = errors.New("data loss detected")
+	ErrDataLoss = raftlog.ErrDataLoss
 	// ErrDamaged: a log entry or a file does not match its checksum.
-	ErrDamaged = errors.New("damaged log")
+	ErrDamaged = raftlog.ErrDamaged
 	// ErrStalled: the disk, the machine or a leadership transfer hangs or gave
 	// up; the owner reopens the replica, in a new process if the disk is at fault.
-	ErrStalled = errors.New("replica stalled")
+	ErrStalled = raftlog.ErrStalled
 	// ErrHangs is ErrStalled where a write has not returned for Timing.StoreStall.
-	ErrHangs = fmt.Errorf("%w: the disk hangs", ErrStalled)
+	ErrHangs = raftlog.ErrHangs
 	// ErrConfigChanged: the membership changed under the caller; look again.
 	ErrConfigChanged = errors.New("membership changed meanwhile")
 )

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"fmt"
-	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -10,11 +9,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/consensus/raftlog"
 )
 
 // If this fails, a follower that is down has its leader write its whole state to a
 // file, again and again; or one that has come back waits for it.
 func TestNoExportForAbsentFollower(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l, all := lag(w)
@@ -36,6 +38,7 @@ func TestNoExportForAbsentFollower(t *testing.T) {
 // If this fails, a follower gets a second copy when only the answer to the first was
 // lost, or one that has a new leader gets one from the old.
 func TestNoExportForWhoNeedsNone(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a", "b", "c")
@@ -66,6 +69,7 @@ func TestNoExportForWhoNeedsNone(t *testing.T) {
 // If this fails, a follower whose snapshot takes long to write needs the next one as
 // soon as it has it, for ever.
 func TestLogWaitsForSnapshotBeingWritten(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l, all := lag(w)
@@ -73,7 +77,7 @@ func TestLogWaitsForSnapshotBeingWritten(t *testing.T) {
 		m.during = sync.OnceFunc(func() {
 			defer close(written)
 			for range 3 {
-				for range 2 * minTrailing {
+				for range 2 * raftlog.MinTrailing {
 					all = append(all, fmt.Sprint("v", len(all), strings.Repeat(".", 2<<10)))
 					w.propose(l, all[len(all)-1])
 				}
@@ -94,6 +98,7 @@ func TestLogWaitsForSnapshotBeingWritten(t *testing.T) {
 // If this fails, a follower that takes long to install a snapshot, even longer than
 // its sender waits, is sent one after the other for as long as there are writes.
 func TestSlowInstallation(t *testing.T) {
+	t.Parallel()
 	for slow, bound := range map[time.Duration]time.Duration{3 * time.Second: 10 * time.Second, 40 * time.Second: time.Minute} {
 		t.Run(slow.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -119,137 +124,10 @@ func TestSlowInstallation(t *testing.T) {
 	}
 }
 
-// exported returns a snapshot that is written and not sent yet.
-func exported(t *testing.T, l *Replica) (*raft.SnapshotMeta, *export) {
-	t.Helper()
-	meta, file, err := l.snaps.Open(stateID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	e := file.(*export)
-	if err := e.write(new(raft.InstallSnapshotRequest), func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
-	return meta, e
-}
-
-// If this fails, a follower that takes a snapshot under load needs the next one
-// as soon as it has it, for ever.
-func TestLogWaitsForSnapshotBeingSent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tune = func(c *Config) { c.Bounds = Bounds{SegmentBytes: 64 << 10, TrailingBytes: 256 << 10} }
-		l := w.form("a")
-		load := func() {
-			for range 30 {
-				w.propose(l, strings.Repeat("x", 16<<10))
-			}
-			if err := l.checkpoint(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		w.propose(l, "x")
-		meta, file := exported(t, l)
-		load()
-		load()
-		if first := l.Status().FirstLog; first > meta.Index {
-			t.Fatalf("cut to %d while the snapshot at %d is sent", first, meta.Index)
-		}
-		load()
-		load()
-		if n := l.Status().LogBytes; n > 2*catchUpFactor*l.c.Bounds.TrailingBytes {
-			t.Fatalf("%d bytes of log", n)
-		}
-		if err := file.Close(); err != nil {
-			t.Fatal(err)
-		}
-		pass(2 * sendingGrace)
-		load()
-		if n := l.Status().LogBytes; n > 5*minTrailing*16<<10 {
-			t.Fatalf("%d bytes of log long after", n)
-		}
-	})
-}
-
-// If this fails, a follower that takes a large snapshot for minutes, while more comes
-// than the log keeps otherwise, never catches up.
-func TestLogWaitsForLargeSnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tune = func(c *Config) { c.Bounds = Bounds{SegmentBytes: 64 << 10, TrailingBytes: 64 << 10} }
-		l := w.form("a")
-		w.propose(l, "x")
-		meta, e := exported(t, l)
-		e.size.Store(8 << 20)
-		load := func(when string) {
-			for range 4 * minTrailing {
-				w.propose(l, strings.Repeat("x", 8<<10))
-			}
-			if err := l.checkpoint(); err != nil {
-				t.Fatal(err)
-			}
-			if first := l.Status().FirstLog; first > meta.Index {
-				t.Errorf("%s: cut to %d, the snapshot is at %d", when, first, meta.Index)
-			}
-		}
-		load("while it is sent")
-		pass(10 * sendingGrace)
-		if err := e.Close(); err != nil {
-			t.Fatal(err)
-		}
-		pass(5 * sendingGrace)
-		load("while its receiver catches up")
-	})
-}
-
-// If this fails, one that has been replaced goes on sending its state, and its
-// follower reads that and takes nothing from the next leader meanwhile.
-func TestSnapshotEndsWithLeadership(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, err := newWorld(t).config("a").withDefaults()
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Streams = played{c.Streams}
-		tr := loneTransport(c)
-		defer tr.Close()
-		data, read := strings.NewReader(strings.Repeat("x", 1<<20)), 0
-		tr.leads = func(uint64) bool { return read < 2 }
-		err = tr.InstallSnapshot("f", "hears", &raft.InstallSnapshotRequest{Term: 1, Size: data.Size()}, new(raft.InstallSnapshotResponse),
-			readerFunc(func(p []byte) (int, error) { read++; return data.Read(p) }))
-		if err != errTermLeft || read != 2 {
-			t.Errorf("%v after %d reads", err, read)
-		}
-	})
-}
-
-// If this fails, a large snapshot is sent as fast as the disks go, and clients wait; or
-// so slowly that its follower is away for minutes.
-func TestSnapshotRate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const size = 4 * copyRate
-		left := size
-		s := &source{check: func() error { return nil }, Reader: readerFunc(func(p []byte) (int, error) {
-			if left == 0 {
-				return 0, io.EOF
-			}
-			n := min(len(p), left)
-			left -= n
-			return n, nil
-		})}
-		start := time.Now()
-		if n, err := io.Copy(io.Discard, s); n != size || err != nil {
-			t.Fatal(n, err)
-		}
-		if took := time.Since(start); took < 4*time.Second-2*copySlack || took > 4*time.Second {
-			t.Errorf("%d MiB took %v", size>>20, took)
-		}
-	})
-}
-
 // If this fails, a follower never catches up while more is written than the log can keep
-// for as long as a snapshot takes at copyRate.
+// for as long as a snapshot takes at snapshotRate.
 func TestSnapshotUnderManyWrites(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.tune = func(c *Config) { c.Bounds = Bounds{SegmentBytes: 1 << 20, TrailingBytes: 64 << 10} }
@@ -261,8 +139,8 @@ func TestSnapshotUnderManyWrites(t *testing.T) {
 				w.propose(l, strings.Repeat("x", size))
 			}
 		}
-		write(8, 1<<20) // 0.3 s at copyRate
-		write(2*minTrailing, 16<<10)
+		write(8, 1<<20) // 0.3 s at snapshotRate
+		write(2*raftlog.MinTrailing, 16<<10)
 		if err := l.checkpoint(); err != nil {
 			t.Fatal(err)
 		}
@@ -273,14 +151,10 @@ func TestSnapshotUnderManyWrites(t *testing.T) {
 				t.Fatalf("%d exports for one follower", n)
 			}
 			lag, known := l.Lag(behind)
-			return known && lag <= spareLag
+			return known && lag <= maxBatchEntries
 		})
 		if n := w.machine(l.c.ID).exports.Load(); n != 1 {
 			t.Errorf("%d exports for one follower", n)
 		}
 	})
 }
-
-type readerFunc func([]byte) (int, error)
-
-func (f readerFunc) Read(p []byte) (int, error) { return f(p) }

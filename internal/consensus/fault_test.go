@@ -87,6 +87,7 @@ func (w *world) withFaults() map[string]*faulty {
 // If this fails, one failed append leaves a follower behind for ever while
 // everything looks healthy.
 func TestFailedAppendDoesNotWedge(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const clients, each = 8, 150
 		w := newWorld(t)
@@ -121,6 +122,7 @@ func TestFailedAppendDoesNotWedge(t *testing.T) {
 // If this fails, a leader whose disk hangs keeps its group down for ever, or
 // its clients wait for ever.
 func TestHangingDisk(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		faults := w.withFaults()
@@ -163,6 +165,7 @@ func TestHangingDisk(t *testing.T) {
 
 // If this fails, an entry that a disk has changed is applied or sent.
 func TestDamagedEntryIsNeverServed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		faults := w.withFaults()
@@ -190,6 +193,7 @@ func TestDamagedEntryIsNeverServed(t *testing.T) {
 // If this fails, a damaged entry that a follower meets when it is committed
 // takes the whole process down: the library panics on its main goroutine.
 func TestDamagedEntryOnFollower(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		faults := w.withFaults()
@@ -223,6 +227,7 @@ func TestDamagedEntryOnFollower(t *testing.T) {
 
 // If this fails, damage on disk is replayed after a restart, or panics.
 func TestDamagedFileStopsOpen(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
@@ -259,6 +264,7 @@ func TestDamagedFileStopsOpen(t *testing.T) {
 
 // If this fails, an entry damaged on its way is applied by a replica.
 func TestDamagedEnvelopeStopsMachine(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
@@ -289,6 +295,7 @@ func TestDamagedEnvelopeStopsMachine(t *testing.T) {
 
 // If this fails, an entry behind an installed snapshot is applied again.
 func TestAppliedEntriesAreSkipped(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
@@ -311,6 +318,7 @@ func TestAppliedEntriesAreSkipped(t *testing.T) {
 // If this fails, a machine whose disk is at fault takes the process with it,
 // or is taken to have applied what it has not.
 func TestMachineThatGivesUp(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/consensus/raftlog"
+	"shardkv/internal/consensus/snapshot"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
@@ -38,7 +40,7 @@ type applier struct {
 	fail    func(error)
 	failed  func() bool
 	metrics Metrics
-	snaps   *snapshots
+	snaps   *snapshot.Store
 
 	now     atomic.Pointer[Meta]
 	term    atomic.Uint64 // newest term whose start is applied
@@ -126,13 +128,13 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 		}
 		e := Entry{Index: l.Index, Term: l.Term, Kind: Membership}
 		if l.Type == raft.LogConfiguration {
-			e.Data = encodeMembership(raft.DecodeConfiguration(l.Data))
+			e.Data = snapshot.EncodeMembership(raft.DecodeConfiguration(l.Data))
 		} else if e.Kind, e.Data, fault = unseal(l.Data); fault != nil {
 			fault = fmt.Errorf("committed entry %d: %w", l.Index, fault)
 			results[i] = notApplied{}
 			continue
 		}
-		bytes += sizeOf(l)
+		bytes += raftlog.EntrySize(l)
 		a.entries = append(a.entries, e)
 	}
 	if len(a.entries) > 0 {
@@ -217,35 +219,36 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	default:
 	}
 	a.drawLimits()
-	return checkpointer{}, nil
+	return snapshot.Checkpoint{}, nil
 }
 
 // Restore implements raft.FSM, for a snapshot just received.
 func (a *applier) Restore(from io.ReadCloser) error {
-	rec := a.snaps.waiting.Swap(nil)
-	if rec == nil {
-		return errors.New("restore of a snapshot that was not received")
-	}
 	if a.failed() {
 		return ErrClosed
 	}
-	err := a.snaps.complete(*rec, from)
+	err := a.snaps.Restore(from)
 	if errors.Is(err, version.ErrUnknown) {
 		a.fail(err)
 	}
 	return err
 }
 
-// checkpointer implements raft.FSMSnapshot: the state is where it is, it only
-// has to become durable.
-type checkpointer struct{}
+// snapshotMachine implements snapshot.Machine.
+type snapshotMachine struct{ a *applier }
 
-func (checkpointer) Persist(s raft.SnapshotSink) error {
-	k, ok := s.(*sink)
-	if !ok {
-		return fmt.Errorf("unknown snapshot sink %T", s)
-	}
-	return k.checkpoint()
+func (s snapshotMachine) Meta() snapshot.Meta       { return snapshot.Meta(s.a.machine.Meta()) }
+func (s snapshotMachine) Applied() snapshot.Meta    { return snapshot.Meta(s.a.meta()) }
+func (s snapshotMachine) Publish(m snapshot.Meta)   { s.a.settle(Meta(m)) }
+func (s snapshotMachine) Down() bool                { return s.a.failed() }
+func (s snapshotMachine) Install(r io.Reader) error { return s.a.machine.Install(r) }
+
+func (s snapshotMachine) Checkpoint() (snapshot.Meta, error) {
+	m, err := s.a.machine.Checkpoint()
+	return snapshot.Meta(m), err
 }
 
-func (checkpointer) Release() {}
+func (s snapshotMachine) Export(w io.Writer) (snapshot.Meta, error) {
+	m, err := s.a.machine.Export(w)
+	return snapshot.Meta(m), err
+}

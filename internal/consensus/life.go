@@ -161,8 +161,8 @@ func (r *Replica) release() error {
 	if r.trans != nil {
 		errs = append(errs, r.trans.Close())
 	}
-	if r.wal != nil {
-		errs = append(errs, r.wal.Close(), r.segments.close())
+	if r.log != nil {
+		errs = append(errs, r.log.Close())
 	}
 	if r.lock != nil {
 		errs = append(errs, r.lock.Close())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/consensus/snapshot"
 	"shardkv/internal/reconcile"
 )
 
@@ -80,7 +81,7 @@ func (r *Replica) changeNow(wanted func(*raft.Server) bool, id string, do func(p
 		return ErrNotLeader
 	}
 	m := r.fsm.meta()
-	c, err := decodeMembership(m.Membership)
+	c, err := snapshot.DecodeMembership(m.Membership)
 	if err != nil {
 		return err
 	}
@@ -128,11 +129,11 @@ func (r *Replica) Lag(id string) (entries uint64, known bool) {
 	if id == r.c.ID {
 		return 0, true
 	}
-	p, ok := r.trans.progress(raft.ServerID(id), s.term)
+	match, _, ok := r.trans.Match(raft.ServerID(id), s.term)
 	if !ok {
 		return 0, false
 	}
-	return last - min(p.match, last), true
+	return last - min(match, last), true
 }
 
 // handing notices a leadership transfer that never ends: the library may leave
@@ -158,7 +159,7 @@ func (h *handing) note(r *Replica, refused bool) {
 
 // voterIDs returns those of the newest configuration; none until the library runs.
 func (r *Replica) voterIDs() (ids []raft.ServerID) {
-	if !r.guard.armed.Load() {
+	if !r.running.Load() {
 		return nil
 	}
 	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
@@ -178,9 +179,9 @@ func (r *Replica) heir(term uint64, among []string) (id raft.ServerID) {
 		if s.Suffrage != raft.Voter || string(s.ID) == r.c.ID || len(among) > 0 && !slices.Contains(among, string(s.ID)) {
 			continue
 		}
-		p, ok := r.trans.progress(s.ID, term)
-		if ok && time.Since(p.sent) < r.c.Timing.Election && p.match > best {
-			best, id = p.match, s.ID
+		match, sent, ok := r.trans.Match(s.ID, term)
+		if ok && time.Since(sent) < r.c.Timing.Election && match > best {
+			best, id = match, s.ID
 		}
 	}
 	return id
@@ -209,13 +210,13 @@ func (r *Replica) Transfer(ctx context.Context, to ...string) error {
 		switch id := r.heir(now.term, to); {
 		case id != "":
 			hand = func() raft.Future { return r.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)) }
-		case len(to) > 0, slices.ContainsFunc(r.voterIDs(), r.trans.isAway): // the library might choose that one
+		case len(to) > 0, slices.ContainsFunc(r.voterIDs(), r.trans.Unreachable): // the library might choose that one
 			done <- errNoHeir
 			return
 		}
-		r.trans.urgent.Add(1) // the library waits for the heir's answer, and takes no entries
+		expedited := r.trans.Expedite() // the library waits for the heir's answer, and takes no entries
 		err := endWith(hand(), r.ended).Error()
-		r.trans.urgent.Add(-1)
+		expedited()
 		if err != nil && r.standing().leading {
 			r.knock()
 		}

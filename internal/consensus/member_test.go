@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/consensus/snapshot"
 )
 
 func names(r *Replica) string {
@@ -60,7 +62,7 @@ func TestMembership(t *testing.T) {
 		if s := l.Status(); len(s.Servers) != 3 || s.MembershipIndex == 0 {
 			t.Fatalf("%+v", s)
 		}
-		if c, err := decodeMembership(l.fsm.meta().Membership); err != nil || len(c.Servers) != 3 {
+		if c, err := snapshot.DecodeMembership(l.fsm.meta().Membership); err != nil || len(c.Servers) != 3 {
 			t.Fatalf("%v, %v", c, err)
 		}
 		follower := w.others(l)[0]
@@ -171,12 +173,12 @@ func TestTransferWaitsForNoRest(t *testing.T) {
 			w.propose(l, "x")
 			pass(time.Millisecond)
 			w.propose(l, "y")
-			pass(spareStep)
+			pass(batchStep)
 			to, start := w.others(l)[i%2], time.Now()
 			if err := l.Transfer(context.Background(), to); err != nil {
 				t.Fatal(err)
 			}
-			if took := time.Since(start); took > 4*spareStep {
+			if took := time.Since(start); took > 4*batchStep {
 				t.Errorf("handed over to %s in %v", to, took)
 			}
 			l = w.leader(l.c.ID)
@@ -289,7 +291,7 @@ func TestVoteOverStaleConnections(t *testing.T) {
 			if err := ask(l.trans.RequestPreVote); err != nil { // leaves a connection
 				t.Fatal(err)
 			}
-			if err := ask(l.trans.network.RequestPreVote); err == nil {
+			if err := ask(l.trans.Endpoint.RequestPreVote); err == nil {
 				t.Fatal("the fault did not fire: the connection was not stale")
 			}
 			if err := ask(l.trans.RequestPreVote); err != nil {

@@ -13,10 +13,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/consensus/raftlog"
 )
 
 // If this fails, a replica that has forgotten what it acknowledged votes on.
 func TestDataLossIsDetected(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		lose func(w *world, l *Replica)
@@ -36,8 +39,8 @@ func TestDataLossIsDetected(t *testing.T) {
 			w.stop("a")
 			w.start("a")
 			r := w.replicas["a"]
-			last, _ := r.journal.LastIndex()
-			if err := r.wal.DeleteRange(r.fsm.meta().Index, last); err != nil {
+			last, _ := r.log.LastIndex()
+			if err := r.log.DeleteRange(r.fsm.meta().Index, last); err != nil {
 				w.t.Fatal(err)
 			}
 		}},
@@ -46,8 +49,8 @@ func TestDataLossIsDetected(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				l := w.form("a")
-				l.c.Bounds.TrailingEntries = minTrailing
-				for i := range 2 * minTrailing {
+				l.c.Bounds.TrailingEntries = raftlog.MinTrailing
+				for i := range 2 * raftlog.MinTrailing {
 					w.propose(l, fmt.Sprint(i, strings.Repeat(".", 2<<10)))
 				}
 				if err := l.checkpoint(); err != nil {
@@ -71,6 +74,7 @@ func TestDataLossIsDetected(t *testing.T) {
 // If this fails, a machine that lost its newest checkpoint, though the log has
 // all behind the one before, must be rebuilt for nothing.
 func TestOlderCheckpointReplays(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
@@ -95,6 +99,7 @@ func TestOlderCheckpointReplays(t *testing.T) {
 // If this fails, a replica that cannot write as it starts is taken for
 // damaged, and deleted.
 func TestUnwritableIsNotDamaged(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
@@ -111,6 +116,7 @@ func TestUnwritableIsNotDamaged(t *testing.T) {
 
 // If this fails, who forms a group on a disk that refuses to be written waits for ever.
 func TestBootstrapFails(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		r := w.start("a")
@@ -128,6 +134,7 @@ func TestBootstrapFails(t *testing.T) {
 
 // If this fails, two replicas write one log, or the second waits for ever.
 func TestOpenTwice(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
@@ -150,6 +157,7 @@ func TestOpenTwice(t *testing.T) {
 // If this fails, a replica whose log lost the file that names its segments stays
 // down and is never made anew from its peers.
 func TestLogWithoutItsIndexIsDamaged(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
@@ -169,6 +177,7 @@ func TestLogWithoutItsIndexIsDamaged(t *testing.T) {
 // If this fails, a server that has state is taken for one without, and makes it
 // anew; or one that never had any stays down for nothing.
 func TestUntouched(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		dir := w.config("a").Dir
@@ -182,7 +191,7 @@ func TestUntouched(t *testing.T) {
 		w.start("a")
 		w.stop("a")
 		untouched(true)
-		if err := w.start("a").wal.SetUint64(termKey, 1); err != nil {
+		if err := w.start("a").log.SetUint64(termKey, 1); err != nil {
 			t.Fatal(err)
 		}
 		untouched(false)
@@ -197,6 +206,7 @@ func TestUntouched(t *testing.T) {
 // If this fails, a process killed while it makes its log for the first time takes
 // that for damage; and a group all of whose founders were killed then never forms.
 func TestKilledWhileTheLogIsMade(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		dir := filepath.Join(w.config("a").Dir, logDir)
@@ -212,6 +222,7 @@ func TestKilledWhileTheLogIsMade(t *testing.T) {
 
 // If this fails, a group is born twice.
 func TestBootstrapOnlyWhenEmpty(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		servers := []Server{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}}
@@ -235,10 +246,11 @@ func TestBootstrapOnlyWhenEmpty(t *testing.T) {
 // If this fails, a server that was killed while it bootstrapped is taken for
 // one with state, and its group never begins.
 func TestHalfBootstrapIsUndone(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		r := w.start("a")
-		if err := r.wal.SetUint64(termKey, 1); err != nil {
+		if err := r.log.SetUint64(termKey, 1); err != nil {
 			t.Fatal(err)
 		}
 		w.stop("a")
@@ -248,6 +260,7 @@ func TestHalfBootstrapIsUndone(t *testing.T) {
 
 // If this fails, a configuration that cannot work is found out in service.
 func TestConfigNamesEveryFault(t *testing.T) {
+	t.Parallel()
 	_, err := Open(context.Background(), Config{Timing: Timing{Election: 1}, Bounds: Bounds{SegmentBytes: 1}})
 	for _, want := range []string{"id is", "dir is", "machine is", "streams are", "terms is", "1ns", "segments"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -258,6 +271,7 @@ func TestConfigNamesEveryFault(t *testing.T) {
 
 // If this fails, a restart replays for long, or the log fills the disk.
 func TestCheckpointsAndBounds(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var made atomic.Int32
@@ -285,7 +299,11 @@ func TestCheckpointsAndBounds(t *testing.T) {
 		if n := l.Status().LogBytes; n > 4<<20 {
 			t.Fatalf("%d bytes of log", n)
 		}
-		if n := dirBytes(filepath.Join(l.c.Dir, logDir)); n > 6<<20 {
+		n := 0
+		for _, b := range filesIn(t, filepath.Join(l.c.Dir, logDir)) {
+			n += len(b)
+		}
+		if n > 6<<20 {
 			t.Fatalf("%d bytes of files", n)
 		}
 		before = made.Load()
@@ -321,6 +339,7 @@ func (w writer) Written() int64 { return w.wrote }
 
 // If this fails, a restart after short entries that wrote much takes long.
 func TestCheckpointAfterMuchWritten(t *testing.T) {
+	t.Parallel()
 	for wrote, want := range map[int64]bool{1000: false, 1 << 20: true} {
 		c := Config{Machine: writer{openMachine(&disk{}), wrote}, Bounds: Bounds{SnapshotEntries: 100, SnapshotBytes: 100_000}}
 		a := newApplier(c, func(err error) { t.Error(err) }, func() bool { return false })
@@ -331,20 +350,5 @@ func TestCheckpointAfterMuchWritten(t *testing.T) {
 		if _, err := a.Snapshot(); err != nil || len(a.full) != 0 {
 			t.Errorf("%d bytes written: another checkpoint is due as soon as one begins: %v", wrote, err)
 		}
-	}
-}
-
-// A log of an older version is no damage: made anew on all replicas at once,
-// since their program was changed, nothing would be left.
-func TestOlderLogIsNoDamage(t *testing.T) {
-	dir := t.TempDir()
-	for _, name := range []string{olderMeta, "00000000000000000001-0000000000000000.wal"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("x"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	_, err := checkLog(dir)
-	if err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "older version of shardkv") {
-		t.Errorf("a log with %s: %v", olderMeta, err)
 	}
 }

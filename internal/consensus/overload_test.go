@@ -34,6 +34,7 @@ func (c lateConn) Write(b []byte) (int, error) {
 // If this fails, a leader steps down because its followers are short of CPU, or stays
 // though they are silent.
 func TestLeaderOutlastsSlowFollowers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, delay := newWorld(t), new(atomic.Int64)
 		w.tune = func(c *Config) {
@@ -60,6 +61,7 @@ func TestLeaderOutlastsSlowFollowers(t *testing.T) {
 
 // If this fails, a leader reads each large entry many times for a follower that is behind.
 func TestCatchingUpReadsEntriesOnce(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const entries = 24
 		w := newWorld(t)
@@ -85,6 +87,7 @@ func TestCatchingUpReadsEntriesOnce(t *testing.T) {
 
 // If this fails, raising the cluster version, which closes every peer connection, costs an election.
 func TestLeaderOutlastsReconnects(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a", "b", "c")
@@ -103,5 +106,46 @@ func TestLeaderOutlastsReconnects(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// If this fails, a leader gives up since its followers' disks are slow, or a follower
+// stands for election since it can append nothing.
+func TestHeartbeatsAreEnough(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		platters, faults := w.onPlatters(true), w.withFaults()
+		l := w.form("a", "b", "c")
+		w.propose(l, "x")
+		w.same("x")
+		followed := func(what string) {
+			t.Helper()
+			for range 150 {
+				pass(10 * time.Millisecond)
+				for id, r := range w.replicas {
+					if st := r.Status(); st.LeaderID != l.c.ID {
+						t.Fatalf("%s: %s follows %q", what, id, st.LeaderID)
+					}
+				}
+			}
+		}
+		others := w.others(l)
+		for _, id := range others {
+			platters[id].stops.Store(true)
+		}
+		result := send(l, "y")
+		followed("slow disks")
+		for _, id := range others {
+			platters[id].turn()
+		}
+		if err := <-result; err != nil {
+			t.Fatal(err)
+		}
+		faults[others[0]].refuses.Store(true)
+		w.propose(l, "z")
+		followed("a disk that takes nothing")
+		faults[others[0]].refuses.Store(false)
+		w.same("x", "y", "z")
 	})
 }

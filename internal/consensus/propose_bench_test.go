@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -42,4 +43,10 @@ func BenchmarkPropose(b *testing.B) {
 			}
 		})
 	}
+}
+
+// quantile q of the times, in microseconds.
+func quantile(times []time.Duration, q float64) float64 {
+	slices.Sort(times)
+	return float64(times[int(q*float64(len(times)-1))].Microseconds())
 }

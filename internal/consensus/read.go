@@ -212,3 +212,7 @@ func (r *Replica) WaitApplied(ctx context.Context, index uint64) error {
 	}
 	return nil
 }
+
+// NoteFollowerRead tells a leader that a follower serves reads, so that for a while none is
+// left far behind.
+func (r *Replica) NoteFollowerRead() { r.trans.NoteFollowerRead() }

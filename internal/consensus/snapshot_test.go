@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/consensus/raftlog"
 )
 
 // lag forms a group, leaves c behind by more than the log keeps, and returns
@@ -29,14 +31,14 @@ func lag(w *world) (*Replica, []string) {
 	w.stop("c")
 	pass(2 * l.c.Timing.Election) // the log waits for who answers
 	all := []string{"first"}
-	for i := range 2*minTrailing + 20 {
+	for i := range 2*raftlog.MinTrailing + 20 {
 		// Long enough to fill files of the log: raft-wal goes on serving what
 		// was cut as long as it stands in a file still in use.
 		all = append(all, fmt.Sprint("v", i, strings.Repeat(".", 2<<10)))
 		w.propose(l, all[len(all)-1])
 	}
-	w.tune = func(c *Config) { c.Bounds.TrailingEntries = minTrailing; c.Bounds.SegmentBytes = 64 << 10 }
-	l.c.Bounds.TrailingEntries = minTrailing
+	w.tune = func(c *Config) { c.Bounds.TrailingEntries = raftlog.MinTrailing; c.Bounds.SegmentBytes = 64 << 10 }
+	l.c.Bounds.TrailingEntries = raftlog.MinTrailing
 	if err := l.checkpoint(); err != nil {
 		w.t.Fatal(err)
 	}
@@ -49,6 +51,7 @@ func lag(w *world) (*Replica, []string) {
 // If this fails, a follower that was away for long never comes back, or keeps
 // rows that its group has deleted.
 func TestSnapshotToLaggingFollower(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l, all := lag(w)
@@ -75,6 +78,7 @@ func TestSnapshotToLaggingFollower(t *testing.T) {
 // If this fails, a snapshot that was received when the process died is
 // forgotten though the log was cut, or half of it is taken for the whole.
 func TestReceivedNotInstalledSurvives(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l, all := lag(w)
@@ -113,6 +117,7 @@ func TestReceivedNotInstalledSurvives(t *testing.T) {
 // If this fails, a follower that cannot remove what a snapshot replaced, for want of
 // space say, is sent a whole one again for each write.
 func TestLogThatASnapshotCannotReplace(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l, all := lag(w)
@@ -138,109 +143,5 @@ func TestLogThatASnapshotCannotReplace(t *testing.T) {
 		w.tune = tune
 		w.start("c")
 		w.same(append(all, "after")...)
-	})
-}
-
-// If this fails, a torn received file is installed, or keeps a replica down.
-func TestReceivedDamagedIsDropped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		l := w.form("a")
-		w.propose(l, "x")
-		w.stop("a")
-		dir := l.c.Dir
-		if err := os.WriteFile(filepath.Join(dir, receivedData), []byte("torn"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := writeRecord(filepath.Join(dir, receivedMeta), record{index: 99, term: 9, size: 4, sum: 1}); err != nil {
-			t.Fatal(err)
-		}
-		w.start("a")
-		w.leader()
-		w.same("x")
-	})
-}
-
-// If this fails, an older snapshot, late on its way or from a checkpoint that
-// raced with an installation, takes state or log back.
-func TestOlderNeverReplacesNewer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		l := w.form("a")
-		for i := range 5 {
-			w.propose(l, fmt.Sprint(i))
-		}
-		m := l.fsm.meta()
-		conf, err := decodeMembership(m.Membership)
-		if err != nil {
-			t.Fatal(err)
-		}
-		receive := func(index, term uint64) error {
-			k, err := l.snaps.Create(1, index, term, conf, m.MembershipIndex, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer k.Cancel()
-			_, err = k.Write([]byte("state"))
-			return err
-		}
-		if err := receive(m.Index-1, m.Term); !errors.Is(err, errOlder) {
-			t.Fatalf("behind what is applied: %v", err)
-		}
-		if err := receive(m.Index-1, m.Term+1); !errors.Is(err, errOlder) {
-			t.Fatalf("behind what is applied, of another term: %v", err)
-		}
-		w.propose(l, "more")
-		if err := l.checkpoint(); err != nil {
-			t.Fatal(err)
-		}
-		if err := l.snaps.checkpoint(2, m.Term); !errors.Is(err, errOlder) {
-			t.Fatalf("local, below the floor: %v", err)
-		}
-		// At what is applied, with more in the log behind it: a late duplicate.
-		extra := &raft.Log{Index: l.raft.LastIndex() + 1, Term: m.Term, Data: seal(Command, nil)}
-		if err := l.journal.StoreLog(extra); err != nil {
-			t.Fatal(err)
-		}
-		if err := receive(l.fsm.meta().Index, l.fsm.meta().Term); !errors.Is(err, errOlder) {
-			t.Fatalf("late duplicate: %v", err)
-		}
-		if err := receive(extra.Index+10, m.Term); err != nil {
-			t.Fatalf("newer: %v", err)
-		}
-	})
-}
-
-// If this fails, the library's second Close of a sink fails every checkpoint.
-func TestSinkCloseTwice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		l := w.form("a")
-		k, err := l.snaps.Create(1, l.fsm.meta().Index+5, 1, raft.Configuration{}, 1, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := k.Write([]byte("state")); err != nil {
-			t.Fatal(err)
-		}
-		for range 2 {
-			if err := k.Close(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if k.ID() != receivedID {
-			t.Fatalf("id %q", k.ID())
-		}
-		if err := k.Cancel(); err != nil {
-			t.Fatal(err)
-		}
-		meta, f, err := l.snaps.Open(receivedID)
-		if err != nil {
-			t.Fatal("cancel after close took it away: ", err)
-		}
-		f.Close()
-		if meta.Size != 5 {
-			t.Fatalf("size %d", meta.Size)
-		}
 	})
 }

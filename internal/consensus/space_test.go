@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/consensus/snapshot"
 )
 
 const plenty = 1 << 40
@@ -24,7 +24,7 @@ func (w *world) withSpace(free map[string]*atomic.Int64) {
 			tune(c)
 		}
 		n := free[c.ID]
-		c.hooks.free = func(string) (int64, error) { return n.Load(), nil }
+		c.hooks.space = func(string) (int64, int64, error) { return n.Load(), plenty, nil }
 	}
 }
 
@@ -46,12 +46,12 @@ func TestSnapshotLeavesTheReserve(t *testing.T) {
 		l, all := lag(w)
 		w.withSpace(free)
 		m := w.machine(l.c.ID)
-		free[l.c.ID].Store(snapshotReserve + 100<<10)
+		free[l.c.ID].Store(snapshot.Reserve + 100<<10)
 		c := w.start("c")
 		pass(time.Minute)
 		atSender := m.exports.Load()
 		free[l.c.ID].Store(plenty)
-		free["c"].Store(snapshotReserve + 400<<10) // enough for the file
+		free["c"].Store(snapshot.Reserve + 400<<10) // enough for the file
 		pass(time.Minute)
 		if n := m.exports.Load() - atSender; atSender == 0 || atSender > 20 || n == 0 || n > 10 {
 			t.Errorf("%d and %d exports in a minute", atSender, n)
@@ -61,30 +61,6 @@ func TestSnapshotLeavesTheReserve(t *testing.T) {
 		}
 		free["c"].Store(plenty)
 		w.until(11*time.Second, "state on c", func() bool { return len(w.machine("c").commands()) == len(all) })
-	})
-}
-
-// If this fails, a snapshot goes to the disk in one go, and other groups of the node wait for
-// seconds; or it goes on when others have taken the space meanwhile.
-func TestSnapshotIsReceivedInSteps(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newWorld(t).form("a")
-		var room error
-		steps := 0
-		l.snaps.room = func(int64) error { steps++; return room }
-		k, err := l.snaps.Create(1, l.fsm.meta().Index+5, 1, raft.Configuration{}, 1, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer k.Cancel()
-		part := make([]byte, 3*durable.Step)
-		if _, err := k.Write(part); err != nil || steps != 3 {
-			t.Errorf("with room: %d steps, %v", steps, err)
-		}
-		room = errNoRoom
-		if _, err := k.Write(part); !errors.Is(err, errNoRoom) {
-			t.Errorf("without room: %v", err)
-		}
 	})
 }
 
@@ -117,7 +93,7 @@ func TestSnapshotWithoutRoomIsForgotten(t *testing.T) {
 			free   int64
 			failed error
 			left   int
-		}{{plenty, nil, 0}, {snapshotReserve, nil, 0}, {plenty, errors.New("failed"), 2}} {
+		}{{plenty, nil, 0}, {snapshot.Reserve, nil, 0}, {plenty, errors.New("failed"), 2}} {
 			free["a"].Store(plenty)
 			receive()
 			_, file, err := l.snaps.Open(receivedID)
@@ -126,7 +102,7 @@ func TestSnapshotWithoutRoomIsForgotten(t *testing.T) {
 			}
 			free["a"].Store(c.free)
 			m.failed = c.failed
-			if err := l.fsm.Restore(file); !errors.Is(err, m.refuse) || errors.Is(err, errNoRoom) != (c.free < plenty) {
+			if err := l.fsm.Restore(file); !errors.Is(err, m.refuse) || errors.Is(err, snapshot.ErrNoRoom) != (c.free < plenty) {
 				t.Errorf("%+v: %v", c, err)
 			}
 			file.Close()

@@ -51,22 +51,22 @@ func (r *Replica) lead() (term uint64, ready bool) {
 
 // follows says whether this replica is a follower in a term.
 func (r *Replica) follows(term uint64) bool {
-	return r.guard.armed.Load() && r.raft.State() == raft.Follower && r.raft.CurrentTerm() == term
+	return r.running.Load() && r.raft.State() == raft.Follower && r.raft.CurrentTerm() == term
 }
 
 // leaderless says whether this replica is a follower that knows no leader.
 func (r *Replica) leaderless() bool {
-	return r.guard.armed.Load() && r.raft.State() == raft.Follower && r.standing().leader == ""
+	return r.running.Load() && r.raft.State() == raft.Follower && r.standing().leader == ""
 }
 
 // leads says whether this replica is the leader of a term.
 func (r *Replica) leads(term uint64) bool {
-	return r.guard.armed.Load() && r.raft.State() == raft.Leader && r.raft.CurrentTerm() == term
+	return r.running.Load() && r.raft.State() == raft.Leader && r.raft.CurrentTerm() == term
 }
 
 // left says whether this replica is in another term than one that it led in.
 func (r *Replica) left(term uint64) bool {
-	return r.guard.armed.Load() && r.raft.CurrentTerm() != term
+	return r.running.Load() && r.raft.CurrentTerm() != term
 }
 
 // Status returns the present state. It does not block.
@@ -74,19 +74,19 @@ func (r *Replica) Status() Status {
 	s, m := r.standing(), r.fsm.meta()
 	var first, last uint64
 	r.life.whileUp(func() { // raft-wal panics when it is read while it closes
-		first, _ = r.journal.FirstIndex()
-		last, _ = r.journal.LastIndex()
+		first, _ = r.log.FirstIndex()
+		last, _ = r.log.LastIndex()
 	})
 	servers := serversOf(r.raft.GetConfiguration().Configuration())
 	for i := range servers {
 		if s.leading {
-			servers[i].StandsStill = r.trans.standsStill(servers[i].ID, s.term)
+			servers[i].StandsStill = r.trans.StalledFor(servers[i].ID, s.term)
 		}
 	}
 	return Status{
 		LeaderID: s.leader, Term: s.term, Leading: s.leading, Ready: s.ready,
 		Commit: r.raft.CommitIndex(), Applied: m.Index,
-		FirstLog: first, LastLog: last, LogBytes: r.journal.weights.bytes(),
+		FirstLog: first, LastLog: last, LogBytes: r.log.Sizes().Total(),
 		Servers: servers, MembershipIndex: m.MembershipIndex,
 		Failed: r.life.why(),
 	}
@@ -208,4 +208,20 @@ func (r *Replica) begin(done <-chan struct{}) {
 			}
 		}
 	}()
+}
+
+// mayOverlap reports whether entries may be replicated while they are being synced here. The
+// library counts this server once they are written. That is safe only if a majority also needs
+// a follower, whose answer the transport holds back until the sync is done. Configurations
+// change who counts, so they are synced at once.
+func (r *Replica) mayOverlap(logs []*raft.Log) bool {
+	if !r.running.Load() || r.raft.State() != raft.Leader {
+		return false
+	}
+	for _, l := range logs {
+		if l.Type != raft.LogCommand {
+			return false
+		}
+	}
+	return len(r.voterIDs()) > 1
 }

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -23,14 +24,14 @@ type platter struct {
 	fails atomic.Bool
 }
 
-func (p *platter) sync(f *segmentFile) error {
+func (p *platter) sync() error {
 	if p.stops.Load() {
 		<-p.turns
 	}
 	if p.fails.Load() {
 		return syscall.EIO
 	}
-	return f.flush()
+	return nil
 }
 
 // turn ends what stops has begun.
@@ -42,16 +43,11 @@ func (p *platter) turn() {
 // onPlatters returns the disks of the replicas that are started from now on. Answers
 // of followers are held back only if held.
 func (w *world) onPlatters(held bool) map[string]*platter {
-	platters := map[string]*platter{}
-	w.opened = func(r *Replica) {
-		p := &platter{turns: make(chan struct{})}
-		platters[r.c.ID] = p
-		r.segments.syncing.sync = p.sync
-		if !held {
-			r.trans.syncing = new(syncing)
-		}
+	w.platters = map[string]*platter{}
+	if !held {
+		w.opened = func(r *Replica) { r.trans.WaitDurable = func(uint64) error { return nil } }
 	}
-	return platters
+	return w.platters
 }
 
 // send proposes a command and returns where its result will be.
@@ -67,13 +63,14 @@ func send(r *Replica, cmd string) <-chan error {
 // has tells whether the log of the replica has the command as its last entry.
 func has(r *Replica, cmd string) bool {
 	var l raft.Log
-	err := r.journal.GetLog(r.raft.LastIndex(), &l)
+	err := r.log.GetLog(r.raft.LastIndex(), &l)
 	return err == nil && strings.HasSuffix(string(l.Data), cmd)
 }
 
 // If this fails, a write takes two syncs one after the other; or it is answered,
 // or applied, when only one disk has it. Without the hold that is so.
 func TestSyncWhileReplicating(t *testing.T) {
+	t.Parallel()
 	for _, held := range []bool{true, false} {
 		t.Run(fmt.Sprint("held ", held), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -119,6 +116,7 @@ func TestSyncWhileReplicating(t *testing.T) {
 // If this fails, a leader goes on with a log that its disk does not have, or its
 // group is without a leader for long.
 func TestLeaderFailsToSync(t *testing.T) {
+	t.Parallel()
 	for _, hangs := range []bool{true, false} {
 		t.Run(fmt.Sprint("hangs ", hangs), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -160,6 +158,7 @@ func TestLeaderFailsToSync(t *testing.T) {
 // If this fails, a crash of a leader in the middle of an append costs its replica,
 // or what was acknowledged before.
 func TestCrashBeforeSync(t *testing.T) {
+	t.Parallel()
 	for _, kept := range []float64{0, 0.1, 0.5, 0.9, 1} {
 		t.Run(fmt.Sprint("kept ", kept), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -168,6 +167,7 @@ func TestCrashBeforeSync(t *testing.T) {
 				l := w.form("a", "b", "c")
 				w.propose(l, "x")
 				platters[l.c.ID].stops.Store(true)
+				before := filesIn(t, l.c.Dir)
 				long := "y" + strings.Repeat(".", 9000)
 				result := send(l, long)
 				for _, id := range w.others(l) {
@@ -184,7 +184,7 @@ func TestCrashBeforeSync(t *testing.T) {
 				}
 				for name, b := range files {
 					if strings.HasSuffix(name, ".wal") {
-						last, end, _ := tailDamage(b)
+						last, end := framesEnd(before[name]), framesEnd(b)
 						clear(b[last+int(kept*float64(end-last)) : end])
 					}
 					path := filepath.Join(l.c.Dir, name)
@@ -209,6 +209,7 @@ func TestCrashBeforeSync(t *testing.T) {
 // If this fails, one that led tells the next leader that it has an entry which its
 // disk does not have. It is told of nothing new, so there is nothing to write.
 func TestFormerLeaderSyncsBeforeItAnswers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		platters := w.onPlatters(true)
@@ -221,7 +222,7 @@ func TestFormerLeaderSyncsBeforeItAnswers(t *testing.T) {
 		w.until(time.Second, "entry on "+next.c.ID, func() bool { return has(next, "y") })
 		var x, y raft.Log
 		last := next.raft.LastIndex()
-		if err := errors.Join(next.journal.GetLog(last-1, &x), next.journal.GetLog(last, &y)); err != nil {
+		if err := errors.Join(next.log.GetLog(last-1, &x), next.log.GetLog(last, &y)); err != nil {
 			t.Fatal(err)
 		}
 		q := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(next.c.ID), Addr: []byte(next.c.ID)},
@@ -229,7 +230,7 @@ func TestFormerLeaderSyncsBeforeItAnswers(t *testing.T) {
 		answer := make(chan error, 1)
 		go func() {
 			a := new(raft.AppendEntriesResponse)
-			err := next.trans.network.AppendEntries(raft.ServerID(l.c.ID), raft.ServerAddress(l.c.ID), q, a)
+			err := next.trans.Endpoint.AppendEntries(raft.ServerID(l.c.ID), raft.ServerAddress(l.c.ID), q, a)
 			if !a.Success {
 				err = errors.Join(err, errors.New("refused"))
 			}
@@ -253,67 +254,50 @@ func TestFormerLeaderSyncsBeforeItAnswers(t *testing.T) {
 // If this fails, a commit counts a disk that does not have the entry yet, or one
 // that is about to leave.
 func TestSyncedAtOnce(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
+		var overlapped atomic.Bool
+		w.opened = func(r *Replica) {
+			overlap := r.log.Overlap
+			r.log.Overlap = func(logs []*raft.Log) bool {
+				ok := overlap(logs)
+				overlapped.CompareAndSwap(false, ok)
+				return ok
+			}
+		}
 		l := w.form("a")
 		w.propose(l, "x")
 		command, change := &raft.Log{Type: raft.LogCommand}, &raft.Log{Type: raft.LogConfiguration}
-		if l.ahead([]*raft.Log{command}) || l.segments.syncing.newest.Load() != nil {
+		if l.mayOverlap([]*raft.Log{command}) || overlapped.Load() {
 			t.Error("the only voter has not synced at once")
 		}
 		w.start("b")
 		if err := l.AddNonvoter(context.Background(), "b"); err != nil {
 			t.Fatal(err)
 		}
-		if l.ahead([]*raft.Log{command}) {
+		if l.mayOverlap([]*raft.Log{command}) {
 			t.Error("a server without a vote is counted")
 		}
 		w.until(10*time.Second, "caught up", func() bool { lag, known := l.Lag("b"); return known && lag == 0 })
 		if err := l.AddVoter(context.Background(), "b"); err != nil {
 			t.Fatal(err)
 		}
-		if l.segments.syncing.newest.Load() != nil {
+		if overlapped.Load() {
 			t.Error("a configuration was not synced at once")
 		}
-		if !l.ahead([]*raft.Log{command, command}) || l.ahead([]*raft.Log{command, change}) {
+		if !l.mayOverlap([]*raft.Log{command, command}) || l.mayOverlap([]*raft.Log{command, change}) {
 			t.Error("with two voters commands may wait, and nothing else")
 		}
 		w.propose(l, "y")
-		if l.segments.syncing.newest.Load() == nil {
+		if !overlapped.Load() {
 			t.Error("a command was synced before it was sent")
 		}
-		if w.replicas["b"].ahead([]*raft.Log{command}) {
+		if w.replicas["b"].mayOverlap([]*raft.Log{command}) {
 			t.Error("a follower has not synced at once")
 		}
 	})
 }
 
-// If this fails, a crash leaves a segment that is said to be full and is not whole,
-// or a term that is newer than a log which has lost its end.
-func TestMetaWaitsForSync(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, files, meta := openParts(t, t.TempDir())
-		p := &platter{turns: make(chan struct{})}
-		files.syncing.sync = p.sync
-		p.stops.Store(true)
-		full := &raft.Log{Index: 1, Term: 1, Data: make([]byte, sealSegment)}
-		synced := make(chan error, 1)
-		left, err := files.syncing.behind(1, func(err error) { synced <- err }, func() error { return w.StoreLog(full) })
-		if !left || err != nil {
-			t.Fatal(left, err)
-		}
-		voted := make(chan error, 1)
-		go func() { voted <- w.SetUint64(termKey, 7) }()
-		synctest.Wait()
-		if m := meta.now.Load(); len(m.Log.Segments) != 1 || len(voted) > 0 || len(m.Stable) > 0 {
-			t.Errorf("written before the append was synced: %+v", m)
-		}
-		p.turn()
-		if err := errors.Join(<-synced, <-voted, w.StoreLog(&raft.Log{Index: 2, Term: 1})); err != nil {
-			t.Fatal(err)
-		}
-		if m := meta.now.Load(); len(m.Log.Segments) != 2 || m.Log.Segments[0].SealTime.IsZero() {
-			t.Errorf("the next segment was not begun: %+v", m)
-		}
-	})
-}
+// framesEnd returns where the frames of a segment end. They are padded to 8 bytes.
+func framesEnd(b []byte) int { return (len(bytes.TrimRight(b, "\x00")) + 7) / 8 * 8 }

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,24 +14,8 @@ import (
 // If this fails, a follower that lacks many large entries is sent more than a
 // call may carry, over and over.
 func TestAppendIsBoundedByBytes(t *testing.T) {
-	entries := func(sizes ...int) (q raft.AppendEntriesRequest) {
-		for _, n := range sizes {
-			q.Entries = append(q.Entries, &raft.Log{Data: make([]byte, n)})
-		}
-		return q
-	}
+	t.Parallel()
 	const m = 1 << 20
-	for _, c := range []struct {
-		q    raft.AppendEntriesRequest
-		want int
-	}{
-		{entries(), 0}, {entries(5 * m), 1}, {entries(5*m, 1), 1}, {entries(1, 5*m), 1},
-		{entries(m, m, m, m), 4}, {entries(m, m, m, m, 1), 4}, {entries(1, 2, 3), 3},
-	} {
-		if trim(&c.q); len(c.q.Entries) != c.want {
-			t.Errorf("%d entries left, want %d", len(c.q.Entries), c.want)
-		}
-	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a", "b", "c")
@@ -47,6 +32,7 @@ func TestAppendIsBoundedByBytes(t *testing.T) {
 // If this fails, a follower that cannot truncate its log applies entries that
 // were never committed.
 func TestUncommittedTailIsNeverApplied(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		faults := w.withFaults()
@@ -91,6 +77,7 @@ func (w *world) mend(a string, others ...string) {
 // leader, an append whose parts are of two logs. That follower then has the last entry
 // of the next leader behind one that was never committed, and applies it.
 func TestAppendOfTwoLogs(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		faults := w.withFaults()
@@ -128,47 +115,24 @@ func TestAppendOfTwoLogs(t *testing.T) {
 	})
 }
 
-// If this fails, an idle group costs twice as much, or a follower whose disk
-// hangs hears nothing and stands for election, or one learns late of a commit.
-func TestCallsThatSayNothing(t *testing.T) {
+// If this fails, a leader that was replaced appends entries in the term of the next
+// one, whose log has others in their place (hashicorp/raft#695).
+func TestReplacedLeaderAppendsNothing(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a", "b", "c")
 		w.propose(l, "x")
-		pass(1001 * time.Millisecond) // not when appends are due
-		id := raft.ServerID(w.others(l)[0])
-		sent := func(prev, commit uint64) bool {
-			q := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(l.c.ID), Addr: []byte(l.c.ID)},
-				Term: l.Term(), PrevLogEntry: prev, PrevLogTerm: l.Term(), LeaderCommitIndex: commit}
-			return l.trans.AppendEntries(id, raft.ServerAddress(id), q, new(raft.AppendEntriesResponse)) != nil // it is cut off
+		synctest.Wait()
+		next, last := w.replicas[w.others(l)[0]], l.raft.LastIndex()
+		q := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(next.c.ID), Addr: []byte(next.c.ID)}, Term: l.Term() + 1}
+		if err := next.trans.Endpoint.AppendEntries(raft.ServerID(l.c.ID), raft.ServerAddress(l.c.ID), q, new(raft.AppendEntriesResponse)); err != nil {
+			t.Fatal(err)
 		}
-		last := l.raft.LastIndex()
-		w.cut(l.c.ID, string(id))
-		l.trans.note(id, l.Term(), progress{match: last, commit: last - 1, sent: time.Now()})
-		if sent(last, last-1) {
-			t.Error("a call was sent that says what the append of just now has said")
+		synctest.Wait()
+		err := l.raft.Apply([]byte("y"), time.Second).Error() // of a proposer that has seen it lead
+		if !errors.Is(err, raft.ErrNotLeader) || l.raft.LastIndex() != last {
+			t.Errorf("%v; the log ends at %d, it ended at %d", err, l.raft.LastIndex(), last)
 		}
-		if !sent(last, last) || !sent(last-1, last-1) {
-			t.Error("a new commit index, or a comparison of the logs, was left out")
-		}
-		pass(l.trans.quiet)
-		if !sent(last, last-1) {
-			t.Error("an empty append was left out for too long")
-		}
-		if sent(0, 0) {
-			t.Error("a heartbeat was sent in place of an append")
-		}
-		if !sent(0, 0) {
-			t.Error("no heartbeat though no append has succeeded for a while")
-		}
-		w.heal()
 	})
 }
-
-// loneTransport is a transport without a replica: it follows in every term, leaves none,
-// and takes all entries.
-func loneTransport(c Config) *transport {
-	return newTransport(c, new(syncing), func(uint64) bool { return true }, func(uint64) bool { return false }, noVoters, func(any) bool { return true })
-}
-
-func noVoters() []raft.ServerID { return nil }

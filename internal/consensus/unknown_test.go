@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/consensus/raftlog"
 	"shardkv/internal/durable"
 	"shardkv/internal/version"
 )
@@ -52,6 +53,7 @@ func headerOf(id string) raft.RPCHeader {
 
 // If this fails, an entry of a newer release ends the process or has its replica deleted.
 func TestUnknownEntry(t *testing.T) {
+	t.Parallel()
 	for name, entry := range map[string]raft.Log{
 		"version":       {Data: append([]byte{envelopeVersion + 1}, seal(Command, nil)[1:]...)},
 		"kind":          {Data: seal(99, nil)},
@@ -71,7 +73,7 @@ func TestUnknownEntry(t *testing.T) {
 			})
 		}
 		run("at open", func(t *testing.T, w *world, l *Replica) {
-			if err := l.journal.StoreLog(&entry); err != nil {
+			if err := l.log.StoreLog(&entry); err != nil {
 				t.Fatal(err)
 			}
 			w.stop("a")
@@ -80,7 +82,7 @@ func TestUnknownEntry(t *testing.T) {
 		run("received", func(t *testing.T, w *world, l *Replica) {
 			q := &raft.AppendEntriesRequest{RPCHeader: headerOf("b"), Term: entry.Term + 1,
 				PrevLogEntry: entry.Index - 1, PrevLogTerm: entry.Term, Entries: []*raft.Log{&entry}, LeaderCommitIndex: entry.Index}
-			if err := w.start("b").trans.network.AppendEntries("a", "a", q, new(raft.AppendEntriesResponse)); err == nil {
+			if err := w.start("b").trans.Endpoint.AppendEntries("a", "a", q, new(raft.AppendEntriesResponse)); err == nil {
 				t.Error("the entry was answered")
 			}
 			wantUnknown(t, w.failure(l))
@@ -96,6 +98,7 @@ func TestUnknownEntry(t *testing.T) {
 
 // If this fails, a file of a newer release is deleted, overwritten or taken for damage.
 func TestUnknownFile(t *testing.T) {
+	t.Parallel()
 	sealed := func(content string) func([]byte) []byte {
 		return func([]byte) []byte { return durable.Seal([]byte(content)) }
 	}
@@ -137,6 +140,7 @@ func TestUnknownFile(t *testing.T) {
 }
 
 func TestUnknownMembership(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		if err := w.form("a").checkpoint(); err != nil {
@@ -150,6 +154,7 @@ func TestUnknownMembership(t *testing.T) {
 
 // If this fails, a snapshot of a newer release is sent again and again.
 func TestUnknownSnapshot(t *testing.T) {
+	t.Parallel()
 	wantUnknown(t, checkRequest(&raft.InstallSnapshotRequest{SnapshotVersion: 2}))
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -182,10 +187,11 @@ func (m olderMachine) Apply(entries []Entry) []any {
 
 // If this fails, the log is compacted past an entry that only a newer release can apply.
 func TestNewerReleaseReplays(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a")
-		all := append([]string{"old", "new"}, slices.Repeat([]string{"later"}, 2*minTrailing)...)
+		all := append([]string{"old", "new"}, slices.Repeat([]string{"later"}, 2*raftlog.MinTrailing)...)
 		for _, cmd := range all {
 			w.propose(l, cmd)
 		}
@@ -197,9 +203,6 @@ func TestNewerReleaseReplays(t *testing.T) {
 		wantUnknown(t, w.failure(l))
 		if _, err := l.fsm.Snapshot(); err == nil {
 			t.Error("a failed replica begins a checkpoint")
-		}
-		if err := l.snaps.checkpoint(l.raft.LastIndex(), 2); err == nil {
-			t.Error("a checkpoint covers what the machine has not applied")
 		}
 		w.stop("a")
 		w.tune = nil

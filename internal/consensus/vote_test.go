@@ -166,7 +166,7 @@ func TestPromotionWasOverwritten(t *testing.T) {
 			}
 			q := &raft.AppendEntriesRequest{RPCHeader: headerOf(l.c.ID), Term: entry.Term, PrevLogEntry: last, PrevLogTerm: term, Entries: []*raft.Log{entry}}
 			var a raft.AppendEntriesResponse
-			if err := sender.trans.network.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), q, &a); err != nil || !a.Success {
+			if err := sender.trans.Endpoint.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), q, &a); err != nil || !a.Success {
 				t.Fatal(a, err)
 			}
 		}

@@ -1,0 +1,54 @@
+package consensus
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"shardkv/internal/consensus/raftnet"
+)
+
+// gatedMachine applies no command until its gate is closed.
+type gatedMachine struct {
+	Machine
+	gate <-chan struct{}
+}
+
+func (m gatedMachine) Apply(entries []Entry) []any {
+	if entries[len(entries)-1].Kind == Command {
+		<-m.gate
+	}
+	return m.Machine.Apply(entries)
+}
+
+// If this fails, a follower whose store is slow takes hundreds of MiB of entries into
+// memory, or disturbs its group, or does not catch up afterwards.
+func TestBacklogIsBounded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, gate := newWorld(t), make(chan struct{})
+		release := sync.OnceFunc(func() { close(gate) })
+		defer release()
+		w.tune = func(c *Config) { c.Bounds.SnapshotBytes = 1 << 40 }
+		l := w.form("a", "b", "c")
+		id, term := w.others(l)[0], l.Term()
+		w.stop(id)
+		w.tune = func(c *Config) { c.Machine, c.Bounds.SnapshotBytes = gatedMachine{c.Machine, gate}, 1<<40 }
+		slow := w.start(id)
+		const entry = 1 << 20
+		for range maxBacklog / entry * 3 / 2 {
+			w.propose(l, strings.Repeat("x", entry))
+		}
+		pass(3 * l.c.Timing.RPC)
+		if took := slow.log.Sizes().Total(); took < maxBacklog || took > maxBacklog+2*raftnet.MaxAppendBytes {
+			t.Errorf("the follower took %d MiB", took>>20)
+		}
+		release()
+		w.until(time.Minute, "follower that caught up", func() bool { return slow.fsm.meta().Index == l.fsm.meta().Index })
+		if l.Term() != term {
+			t.Errorf("term %d became %d", term, l.Term())
+		}
+	})
+}

@@ -1,0 +1,210 @@
+package raftnet
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// connPool is how many idle connections per peer are kept: one for heartbeats,
+	// one for entries.
+	connPool = 2
+	// connBuffer is what a connection gathers before it writes, or reads at once:
+	// more than most calls take.
+	connBuffer = 32 << 10
+	// snapshotScale is how many bytes of a snapshot may take as long as a call.
+	snapshotScale = 256 << 10
+	// installCalls is how many calls long a follower may take to install one, however
+	// small: it makes new files, on a disk that may be busy.
+	installCalls = 15
+)
+
+// Endpoint is a plain raft.Transport over Streams, with one call at a time on each connection.
+type Endpoint struct {
+	Config
+
+	requests chan raft.RPC
+	beats    chan *raft.AppendEntriesRequest // answered, and not yet passed to the library
+	closed   chan struct{}
+	once     sync.Once
+	loops    sync.WaitGroup
+
+	mu   sync.Mutex
+	idle map[raft.ServerAddress][]*peerConn
+}
+
+func newEndpoint(c Config) *Endpoint {
+	n := &Endpoint{
+		Config: c, requests: make(chan raft.RPC), beats: make(chan *raft.AppendEntriesRequest, 1),
+		closed: make(chan struct{}), idle: map[raft.ServerAddress][]*peerConn{},
+	}
+	n.loops.Go(n.accept)
+	n.loops.Go(n.deliverHeartbeats)
+	return n
+}
+
+// Close implements raft.WithClose. It ends all connections, and waits for what
+// serves them.
+func (n *Endpoint) Close() error {
+	var err error
+	n.once.Do(func() {
+		close(n.closed)
+		n.Streams.Cut()
+		err = n.Streams.Close()
+	})
+	n.loops.Wait()
+	return err
+}
+
+// LocalAddr implements raft.Transport. It is the server id: addresses never
+// enter the log.
+func (n *Endpoint) LocalAddr() raft.ServerAddress { return raft.ServerAddress(n.ID) }
+
+// EncodePeer implements raft.Transport.
+func (n *Endpoint) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte { return []byte(addr) }
+
+// DecodePeer implements raft.Transport.
+func (n *Endpoint) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
+
+// AppendEntriesPipeline implements raft.Transport. The library then calls
+// AppendEntries for all, without a word in the log.
+func (n *Endpoint) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
+// AppendEntries implements raft.Transport.
+func (n *Endpoint) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	return n.call(to, q, a)
+}
+
+// RequestVote implements raft.Transport.
+func (n *Endpoint) RequestVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+	return n.call(to, q, a)
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (n *Endpoint) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+	return n.call(to, q, a)
+}
+
+// TimeoutNow implements raft.Transport.
+func (n *Endpoint) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+	return n.call(to, q, a)
+}
+
+// InstallSnapshot implements raft.Transport. It has a connection of its own.
+func (n *Endpoint) InstallSnapshot(_ raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+	c, err := n.dial(to)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.SetDeadline(time.Now().Add(n.Timeout * time.Duration(installCalls+q.Size/snapshotScale))); err != nil {
+		return err
+	}
+	if err := c.send(q); err != nil {
+		return err
+	}
+	size, err := io.Copy(c, data)
+	if err != nil {
+		return err
+	}
+	if size != q.Size { // the follower would wait for the rest, or read on
+		return fmt.Errorf("%d bytes of a snapshot of %d", size, q.Size)
+	}
+	return c.receive(a)
+}
+
+// call sends q and waits for a. A connection that has failed is not used again.
+func (n *Endpoint) call(to raft.ServerAddress, q raft.WithRPCHeader, a any) error {
+	c, err := n.take(to)
+	if err != nil {
+		return err
+	}
+	err = c.SetDeadline(time.Now().Add(n.Timeout))
+	if err == nil {
+		err = c.send(q)
+	}
+	if err == nil {
+		err = c.receive(a)
+	}
+	if err != nil {
+		c.Close()
+		return err
+	}
+	n.keep(to, c)
+	return nil
+}
+
+// take returns the connection to a peer that was used last, or a new one.
+func (n *Endpoint) take(to raft.ServerAddress) (*peerConn, error) {
+	n.mu.Lock()
+	idle := n.idle[to]
+	if last := len(idle) - 1; last >= 0 {
+		c := idle[last]
+		idle[last], n.idle[to] = nil, idle[:last]
+		n.mu.Unlock()
+		return c, nil
+	}
+	n.mu.Unlock()
+	return n.dial(to)
+}
+
+func (n *Endpoint) keep(to raft.ServerAddress, c *peerConn) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.idle[to]) < connPool {
+		n.idle[to] = append(n.idle[to], c)
+	} else {
+		c.Close()
+	}
+}
+
+func (n *Endpoint) dial(to raft.ServerAddress) (*peerConn, error) {
+	c, err := n.Streams.Dial(string(to), n.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &peerConn{Conn: c, in: bufio.NewReaderSize(c, rpcHeadSize+maxAnswer), out: bufio.NewWriterSize(c, connBuffer)}, nil
+}
+
+// peerConn is a connection to a peer that serves one call at a time.
+type peerConn struct {
+	net.Conn
+	in  *bufio.Reader
+	out *bufio.Writer
+}
+
+// send writes q at once, or if it is larger than the buffer, in as few pieces as
+// need no more memory.
+func (c *peerConn) send(q raft.WithRPCHeader) error {
+	c.out.Write(appendRequest(c.out.AvailableBuffer(), q)) // an error stays until Flush
+	if q, ok := q.(*raft.AppendEntriesRequest); ok {
+		for _, l := range q.Entries {
+			c.out.Write(l.Data)
+		}
+	}
+	return c.out.Flush()
+}
+
+func (c *peerConn) receive(a any) error {
+	kind, size, err := peekHead(c.in, maxAnswer)
+	if err != nil {
+		return err
+	}
+	b, err := c.in.Peek(rpcHeadSize + size)
+	if err != nil {
+		return err
+	}
+	if err := decodeAnswer(kind, b[rpcHeadSize:], a); err != nil {
+		return err
+	}
+	_, err = c.in.Discard(len(b))
+	return err
+}

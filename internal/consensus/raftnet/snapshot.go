@@ -1,0 +1,142 @@
+package raftnet
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"shardkv/internal/consensus/snapshot"
+)
+
+// InstallSnapshot implements raft.Transport. The time that it takes does not count as a stall.
+func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+	t.beginSnapshot(id, q.Term)
+	own := &throttledReader{Reader: data, check: func() error {
+		if !t.Leads(q.Term) {
+			return errTermLeft
+		}
+		return nil
+	}}
+	err := t.install(id, to, q, a, own)
+	t.endSnapshot(id, q.Term)
+	switch {
+	case err == nil && a.Success:
+		t.recordProgress(id, q.Term, progress{match: q.LastLogIndex})
+	case !own.failed:
+		t.recordFailure(id, q.Term, time.Now())
+	}
+	return err
+}
+
+// install sends a snapshot, which is written first unless the follower is away, is
+// busy, or needs none.
+func (t *Transport) install(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, own *throttledReader) error {
+	if e, ok := own.Reader.(*snapshot.Export); ok {
+		needed, err := t.needsSnapshot(id, to, q, a, e)
+		if err != nil {
+			t.awaitReachable(id, q.Term) // not after a copy that broke off, which keeps its file and the log
+		}
+		if !needed {
+			return err
+		}
+		if err := e.Prepare(q, own.check); err != nil {
+			own.failed = true
+			return fmt.Errorf("export snapshot: %w", err)
+		}
+	}
+	return t.Endpoint.InstallSnapshot(id, to, q, a, own)
+}
+
+// needsSnapshot asks the follower for the entry that q names, and then tries the follower's own
+// last entry: it may have installed a snapshot after the sender timed out. If either matches,
+// or the follower is in a later term, it fills in the answer and no snapshot is sent.
+func (t *Transport) needsSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, e *snapshot.Export) (bool, error) {
+	has, err := t.matches(id, to, q)
+	if err == nil && !has.Success && e.Rewind(q, has.LastLog) {
+		has, err = t.matches(id, to, q)
+	}
+	if err != nil {
+		return false, err
+	}
+	*a = raft.InstallSnapshotResponse{Term: has.Term, Success: has.Success}
+	return !has.Success && has.Term <= q.Term, nil
+}
+
+// matches asks the follower whether its log has the last entry of q. Like the
+// snapshot, the question waits for the main goroutine of its library.
+func (t *Transport) matches(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest) (has raft.AppendEntriesResponse, err error) {
+	last := &raft.AppendEntriesRequest{RPCHeader: q.RPCHeader, Term: q.Term, PrevLogEntry: q.LastLogIndex, PrevLogTerm: q.LastLogTerm}
+	err = t.retryStale(func() error { return t.Endpoint.AppendEntries(id, to, last, &has) })
+	return has, err
+}
+
+const (
+	// snapshotRate bounds how fast a snapshot is sent, in bytes a second: at full speed it
+	// keeps the disks from the logs beside it, at both ends. 1 GiB takes half a minute. The
+	// bound ends where the snapshot would come too late (Export.Late).
+	snapshotRate = 32 << 20
+	// rateSlack is how much of a delay is made up for: timers are late on a busy machine.
+	rateSlack = 100 * time.Millisecond
+	// minRateDelay is the shortest delay that is worth a timer; about 1 MiB is sent at once.
+	minRateDelay = 30 * time.Millisecond
+)
+
+// throttledReader reads the leader's snapshot at snapshotRate. It records read errors, which
+// are not the follower's fault.
+type throttledReader struct {
+	io.Reader
+	check  func() error // ends it: a follower that reads on hears no other leader
+	failed bool
+	paid   time.Time // what was read takes until then at snapshotRate
+}
+
+func (s *throttledReader) Read(p []byte) (n int, err error) {
+	if err = s.check(); err == nil {
+		n, err = s.Reader.Read(p)
+	}
+	s.failed = s.failed || err != nil && err != io.EOF
+	if earliest := time.Now().Add(-rateSlack); s.paid.Before(earliest) {
+		s.paid = earliest
+	}
+	s.paid = s.paid.Add(time.Duration(n) * time.Second / snapshotRate)
+	if wait := time.Until(s.paid); wait >= minRateDelay {
+		if e, ok := s.Reader.(*snapshot.Export); ok && e.Late() {
+			s.paid = time.Now()
+		} else {
+			time.Sleep(wait)
+		}
+	}
+	return n, err
+}
+
+// timeoutReader reads a snapshot from a peer and fails if no data arrives in time. The
+// library's main goroutine reads it and cannot vote meanwhile, so it must not wait for a paused
+// leader.
+type timeoutReader struct {
+	conn net.Conn
+	in   *bufio.Reader
+	wait time.Duration
+	err  error // stays: the library reads on after it
+}
+
+func (s *timeoutReader) Read(p []byte) (n int, err error) {
+	for s.err == nil {
+		deadline := time.Now().Add(s.wait)
+		if s.err = s.conn.SetReadDeadline(deadline); s.err != nil {
+			break
+		}
+		n, err = s.in.Read(p)
+		// A timeout that is noticed late means that this process was paused, not the sender.
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(deadline) < s.wait/4 {
+			s.err = err
+			break
+		}
+	}
+	return n, s.err
+}
