@@ -3,6 +3,9 @@ package store
 import (
 	"errors"
 	"fmt"
+
+	"shardkv/store/internal/lsm"
+	"shardkv/store/internal/memtable"
 )
 
 // Batch is one transaction being built. Slices given to Put and Delete are kept
@@ -20,10 +23,10 @@ type Batch struct {
 // see its own writes. One batch at a time.
 func (s *Store) Begin() *Batch {
 	db := s.db.Load()
-	index, layers := db.top()
+	index, memtables := db.top()
 	own := db.writes
 	db.writes = nil
-	return &Batch{reading: reading{db: db, index: index, layers: layers, own: own}, err: db.fault()}
+	return &Batch{reading: reading{db: db, index: index, memtables: memtables, own: own}, err: db.latch.Err()}
 }
 
 // settle leaves the last write of each row, and finds it a place. Only readers
@@ -38,12 +41,12 @@ func (b *Batch) settle() {
 	all, added := b.own, b.own[len(b.place):]
 	b.own = b.own[:len(b.place)]
 	for _, w := range added {
-		if i, ok := b.place[keyOf(w.row)]; ok {
-			b.bytes -= b.own[i].size()
+		if i, ok := b.place[w.Key()]; ok {
+			b.bytes -= b.own[i].Size()
 			b.own[i] = w
 			continue
 		}
-		b.place[keyOf(w.row)] = len(b.own)
+		b.place[w.Key()] = len(b.own)
 		b.own = append(b.own, w)
 	}
 	clear(all[len(b.own):]) // or their memory would be held by the next batch
@@ -54,7 +57,7 @@ func (b *Batch) settle() {
 func (b *Batch) Get(row []byte) ([]byte, bool) {
 	b.settle()
 	if i, ok := b.place[string(row)]; ok {
-		return b.own[i].value, !b.own[i].delete
+		return b.own[i].Value, !b.own[i].Delete
 	}
 	if b.err != nil {
 		return nil, false
@@ -77,25 +80,25 @@ func (b *Batch) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 }
 
 // Put sets a row.
-func (b *Batch) Put(row, value []byte) { b.set(write{row: row, value: value}) }
+func (b *Batch) Put(row, value []byte) { b.set(memtable.Write{Row: row, Value: value}) }
 
 // Delete removes a row, whether it is there or not. It looks what the row takes in a table,
 // for Reclaim, unless it was just deleted; what has not got there yet takes nothing.
 func (b *Batch) Delete(row []byte) {
-	if w, _ := b.inLayers(row); !w.delete && b.err == nil {
+	if w, _ := b.inMemory(row); !w.Delete && b.err == nil {
 		var value []byte
 		var there bool
-		if value, there, b.err = b.inTables(row); there {
-			b.erased += write{row: row, value: value}.size()
+		if value, there, b.err = b.db.tree.Get(row, b.index); there {
+			b.erased += memtable.Write{Row: row, Value: value}.Size()
 		}
 	}
-	b.set(write{row: row, delete: true})
+	b.set(memtable.Write{Row: row, Delete: true})
 }
 
-func (b *Batch) set(w write) {
-	b.Fail(checkRow(w.row, w.value))
-	w.value = w.value[:len(w.value):len(w.value)] // whoever appends to it later gets a copy
-	b.bytes += w.size()
+func (b *Batch) set(w memtable.Write) {
+	b.Fail(checkRow(w.Row, w.Value))
+	w.Value = w.Value[:len(w.Value):len(w.Value)] // whoever appends to it later gets a copy
+	b.bytes += w.Size()
 	b.own = append(b.own, w)
 }
 
@@ -122,7 +125,7 @@ func (b *Batch) Err() error { return b.err }
 // Commit makes the batch and the meta at m.Index, which must be greater than
 // the last committed index, what readers see. If the file system lacks the room
 // for it (see admit) it changes nothing and returns ErrFull; the batch is kept, and
-// Commit may be called again. While there was plenty it looks less often: see look.
+// Commit may be called again.
 // After any other error the batch is at its end.
 func (b *Batch) Commit(m Meta) error {
 	db := b.db
@@ -131,17 +134,17 @@ func (b *Batch) Commit(m Meta) error {
 		return errors.New("store: batch has ended")
 	case b.err == nil && m.Index <= b.index:
 		b.err = fmt.Errorf("store: batch at index %d after %d", m.Index, b.index)
-	case b.err == nil && db.fault() != nil:
-		b.err = db.fault()
+	case b.err == nil && db.latch.Err() != nil:
+		b.err = db.latch.Err()
 	case b.err == nil:
 		if err := db.admit(b.bytes); err != nil {
 			return err
 		}
-		if db.newest().size() < db.conf.MemTableBytes {
+		if db.active().Size() < db.conf.MemTableBytes {
 			break
 		}
-		_, err := db.spill()
-		db.compaction.wake()
+		_, err := db.flush()
+		db.tree.Wake()
 		if errors.Is(err, ErrFull) {
 			return err
 		}
@@ -153,7 +156,7 @@ func (b *Batch) Commit(m Meta) error {
 	}
 	db.add(m, b.own)
 	db.erased.Add(b.erased)
-	commits.Add(1)
+	lsm.NoteCommit()
 	return nil
 }
 

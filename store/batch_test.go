@@ -12,6 +12,7 @@ import (
 // TestBatchTwin: whatever comes first, writes of a row again and again or reads,
 // a batch shows its last write, and so do views once it is committed.
 func TestBatchTwin(t *testing.T) {
+	t.Parallel()
 	s, r, rows := open(t, t.TempDir()), rand.New(rand.NewPCG(8, 1)), map[string]string{}
 	row := func() string { return fmt.Sprintf("r%02d", r.IntN(20)) }
 	for index := uint64(1); index <= 300; index++ {
@@ -43,7 +44,7 @@ func TestBatchTwin(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.IntN(20) == 0 {
-			spill(t, s)
+			flush(t, s)
 		}
 		v := s.View()
 		if got := rowsOf(t, v); !maps.Equal(got, rows) {
@@ -56,6 +57,7 @@ func TestBatchTwin(t *testing.T) {
 // TestBatchBytes: a row that is read and written in turns, as by many APPENDs,
 // counts and is kept once.
 func TestBatchBytes(t *testing.T) {
+	t.Parallel()
 	b := open(t, t.TempDir()).Begin()
 	for range 100 {
 		b.Get([]byte("row"))
@@ -68,6 +70,7 @@ func TestBatchBytes(t *testing.T) {
 }
 
 func TestFailInsideScan(t *testing.T) {
+	t.Parallel()
 	s, want := open(t, closedStore(t)), errors.New("undecodable")
 	v, b := s.View(), s.Begin()
 	defer v.Close()

@@ -1,13 +1,17 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"time"
+
+	"shardkv/store/internal/badgerx"
+	"shardkv/store/internal/lsm"
 )
 
-// Limits of rows and batches. A row of more is a programming error: the layers
+// Limits of rows and batches. A row of more is a programming error: the packages
 // above refuse keys and values long before.
 const (
 	MaxRowKey   = 60_000      // bytes; Badger's own limit is 65,000
@@ -15,7 +19,7 @@ const (
 	MaxEntry    = 1280 * 1024 // bytes of rows that one entry may write and still fit after Full() == false
 	entryRows   = 8192        // rows, likewise; more are committed in parts
 
-	// Of a batch, which holds what it gathers twice: in itself and, committed, in a layer.
+	// Of a batch, which holds what it gathers twice: in itself and, committed, in a memtable.
 	maxBatchBytes = 4 << 20
 	maxBatchRows  = 4 * entryRows
 )
@@ -24,36 +28,23 @@ const (
 	MinMemTable     = 16 << 20
 	DefaultMemTable = 24 << 20 // checkpoints come sooner as a rule
 	minReserve      = 1 << 20
-	levelZeroTables = 12 // before they are merged, on average
-	levelZeroJitter = 3  // more or fewer than that
-	levelZeroUrgent = 20 // before that goes before other merges
-	levelZeroStall  = 28 // before a spill waits for it
-
-	// With Badger's 10 MiB there is one more level between level 0 and most of the rows,
-	// and each copies every row several times.
-	baseLevelBytes = 128 << 20
-	tableBytes     = 16 << 20 // of a table that a merge makes
-	rowOverhead    = 32       // bytes that a row takes in a table beside its own: version, header, index
-
-	// Of Badger's own memtable and value log, which stay empty. The memtable is in the heap all
-	// the same, and the garbage collector lets as much garbage grow as there is in the heap.
-	unusedMemtable = 128 << 10
-	valueLogBytes  = 1 << 20
+	// keptMemtables bounds the memtables that a Hold keeps beside the active one.
+	keptMemtables = 4
 )
 
 // DefaultReserve is what a store leaves free, in bytes, for what it writes by itself.
-// Commit wants more while the next merge does: see admit.
+// Commit wants more while the next compaction does: see admit.
 const DefaultReserve = 256 << 20
 
 // Config says where the rows are and how much memory they may use. Zero values
 // take the defaults.
 type Config struct {
 	Dir           string       // directory of this store alone; created if missing
-	MemTableBytes int64        // what a layer holds before the writer has to wait until it is a table; default DefaultMemTable, minimum MinMemTable
+	MemTableBytes int64        // what a memtable holds before the writer has to wait until it is a table; default DefaultMemTable, minimum MinMemTable
 	ReserveBytes  int64        // free bytes of the file system below which no batch is begun; default DefaultReserve
 	Log           *slog.Logger // default: discard
 
-	Spilled func(took time.Duration) // is told when a layer has become a table; optional
+	Spilled func(took time.Duration) // is called after each flush of a memtable; optional
 }
 
 // withDefaults returns c filled in, or all that is wrong with it.
@@ -84,4 +75,15 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("store: config: %w", err)
 	}
 	return c, nil
+}
+
+// Memory returns the bytes of Go heap that a store of this configuration may
+// take. Tables and their indexes are mapped and do not count.
+func (c Config) Memory() int64 {
+	size := cmp.Or(c.MemTableBytes, DefaultMemTable)
+	memtables := (2 + keptMemtables) * size // the active one, one being flushed, held ones
+	// A flush and a compaction each build an index, in a buffer that grows by
+	// doubling. With keys as large as blocks it is as large as its table.
+	indexes := 3 * (size + lsm.TableBytes)
+	return memtables + indexes + badgerx.MemtableBytes*130/100 // Badger's arena has 30 % extra
 }

@@ -4,49 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"strconv"
-	"strings"
 	"testing"
 )
-
-// TestIdleMemory: four stores with some data in one process stay small.
-func TestIdleMemory(t *testing.T) {
-	if dir := os.Getenv("STORE_IDLE"); dir != "" {
-		for n := range 4 {
-			s := open(t, fmt.Sprint(dir, "/", n))
-			apply(t, s, s.Meta().Index, 2000, every(20))
-		}
-		status, err := os.ReadFile("/proc/self/status")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(status)) {
-			if v, ok := strings.CutPrefix(line, "VmRSS:"); ok {
-				fmt.Println("RSS", strings.Fields(v)[0])
-			}
-		}
-		return
-	}
-	child := exec.Command(os.Args[0], "-test.run=^TestIdleMemory$")
-	child.Env = append(os.Environ(), "STORE_IDLE="+t.TempDir())
-	out, err := child.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	for line := range strings.Lines(string(out)) {
-		if v, ok := strings.CutPrefix(strings.TrimSpace(line), "RSS "); ok {
-			kib, _ := strconv.Atoi(v)
-			t.Logf("four stores take %d MiB", kib>>10)
-			if kib > 120<<10 { // 26 as a rule; the race detector takes its own
-				t.Errorf("four idle stores take %d MiB, want at most 120", kib>>10)
-			}
-			return
-		}
-	}
-	t.Fatalf("no figure in %s", out)
-}
 
 func benchStore(b *testing.B, rows int) *Store {
 	s := open(b, b.TempDir())
@@ -71,11 +30,11 @@ func BenchmarkViewOpenClose(b *testing.B) {
 }
 
 func BenchmarkViewGet(b *testing.B) {
-	for _, where := range []string{"layer", "table"} {
+	for _, where := range []string{"memtable", "table"} {
 		b.Run(where, func(b *testing.B) {
 			s := benchStore(b, 20_000)
 			if where == "table" {
-				spill(b, s)
+				flush(b, s)
 			}
 			b.ReportAllocs()
 			i := uint32(0)
@@ -126,7 +85,7 @@ func BenchmarkCheckpoint(b *testing.B) {
 	}
 }
 
-func BenchmarkScanOverLayer(b *testing.B) {
+func BenchmarkScanOverMemtable(b *testing.B) {
 	s := open(b, b.TempDir())
 	batch := s.Begin()
 	for n := range 10_000 {
@@ -142,18 +101,14 @@ func BenchmarkScanOverLayer(b *testing.B) {
 	}
 }
 
-// BenchmarkSpill is a checkpoint of as many rows of 256 B as bring one about.
-func BenchmarkSpill(b *testing.B) {
+// BenchmarkFlush is a checkpoint of as many rows of 256 B as bring one about.
+func BenchmarkFlush(b *testing.B) {
 	s, r := benchStore(b, 0), rand.New(rand.NewPCG(1, 2))
-	s.db.Load().compaction.mu.Lock() // merges come while the timer stands
-	defer s.db.Load().compaction.mu.Unlock()
 	b.ReportAllocs()
 	for b.Loop() {
 		b.StopTimer()
-		if s.db.Load().crowded() {
-			if err := s.db.Load().plan(0).run(); err != nil {
-				b.Fatal(err)
-			}
+		if s.Meta().Index%(8*24) == 0 { // before a compaction is due and runs beside the flush
+			check(b, s.db.Load().compact(b.Context()))
 		}
 		for range 24 {
 			batch := s.Begin()

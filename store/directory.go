@@ -100,22 +100,6 @@ func removeLeftovers(dir, keep string) error {
 	return durable.Sync(dir)
 }
 
-// room returns ErrFull if fewer than want bytes are free.
-func room(dir string, want int64) error {
-	free, _, err := durable.Space(dir)
-	if err != nil {
-		return err
-	}
-	return enough(dir, free, want)
-}
-
-func enough(dir string, free int64, want int64) error {
-	if free < want {
-		return fmt.Errorf("%w: %s has %d MiB free, %d MiB are needed", ErrFull, dir, free>>20, want>>20)
-	}
-	return nil
-}
-
 // lock makes sure that one process at a time uses the directory.
 func lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o644)

@@ -2,14 +2,14 @@ package store
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
 	"reflect"
 	"testing"
+
+	"shardkv/store/internal/lsm"
 )
 
 func FuzzRecord(f *testing.F) {
-	c := record{Meta: testMeta(77), Manifest: beginning{Length: 70, Sum: 1, Head: 2}}
+	c := record{Meta: testMeta(77), Manifest: lsm.ManifestSum{Length: 70, Sum: 1, Head: 2}}
 	f.Add(c.encode())
 	f.Add(record{}.encode())
 	f.Add([]byte{})
@@ -41,46 +41,5 @@ func FuzzStream(f *testing.F) {
 				t.Fatalf("frame of %d bytes", len(body))
 			}
 		}
-	})
-}
-
-// FuzzManifest: what is whole of any bytes is their beginning, and whole itself.
-func FuzzManifest(f *testing.F) {
-	s := open(f, f.TempDir())
-	apply(f, s, 0, 5, every(2))
-	spill(f, s)
-	b, err := os.ReadFile(filepath.Join(s.db.Load().dir, manifestName))
-	if err != nil || len(wholeSets(b)) != len(b) {
-		f.Fatalf("%d of %d bytes are whole: %v", len(wholeSets(b)), len(b), err)
-	}
-	f.Add(b)
-	f.Fuzz(func(t *testing.T, b []byte) {
-		w := wholeSets(b)
-		if !bytes.HasPrefix(b, w) || len(wholeSets(w)) != len(w) {
-			t.Fatalf("%q of %q is whole", w, b)
-		}
-	})
-}
-
-func FuzzTable(f *testing.F) {
-	s := open(f, f.TempDir())
-	apply(f, s, 0, 200, every(5))
-	spill(f, s)
-	names, _ := filepath.Glob(filepath.Join(s.db.Load().dir, "*.sst"))
-	for _, name := range names {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(b)
-		f.Add(b[:len(b)/2])
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		path := filepath.Join(t.TempDir(), "t")
-		if err := os.WriteFile(path, b, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		_ = checkTable(t.Context(), path, &pacer{})
-		_, _ = openBlock(b)
 	})
 }

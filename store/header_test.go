@@ -4,14 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"shardkv/internal/version"
+	"shardkv/store/internal/badgerx"
 )
 
 // TestDamagedHeaders: Badger reads the beginning of each of its files when it
@@ -19,6 +21,7 @@ import (
 // registry. A damaged or lost one costs the replica nothing: an error that is not
 // damage would leave it down for good.
 func TestDamagedHeaders(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	apply(t, s, 0, 100, every(3))
 	if _, err := s.Checkpoint(); err != nil {
@@ -60,6 +63,7 @@ func TestDamagedHeaders(t *testing.T) {
 // TestValueLogsHoldNothing: the largest row stays in the tables; a table that
 // refers to a value log, as none of ours does, keeps the logs from being removed.
 func TestValueLogsHoldNothing(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, dir)
 	b := s.Begin()
@@ -71,7 +75,7 @@ func TestValueLogsHoldNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := rowsDir(t, dir)
-	log := glob(t, rows, "*"+valueLogSuffix)
+	log := glob(t, rows, "*.vlog")
 	if info, err := os.Stat(log); err != nil || info.Size() > 20 {
 		t.Fatalf("%s holds something: %v, %v", log, info, err)
 	}
@@ -85,7 +89,7 @@ func TestValueLogsHoldNothing(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	db, err := openBadger(badgerOptions(rows, mustConfig(t, dir)).WithValueThreshold(100))
+	db, err := badger.OpenManaged(badgerx.Options(rows).WithValueThreshold(100))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,36 +97,14 @@ func TestValueLogsHoldNothing(t *testing.T) {
 	if err := errors.Join(txn.Set([]byte("outside"), noise(2, 1000)), txn.CommitAt(2, nil), db.Close()); err != nil {
 		t.Fatal(err)
 	}
-	before, err := filepath.Glob(filepath.Join(rows, "*"+valueLogSuffix))
+	before, err := filepath.Glob(filepath.Join(rows, "*.vlog"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(config(dir)); !errors.Is(err, version.ErrUnknown) || !strings.Contains(err.Error(), "refers to a value log") {
 		t.Fatalf("open: %v, want what the table refers to", err)
 	}
-	if after, err := filepath.Glob(filepath.Join(rows, "*"+valueLogSuffix)); err != nil || !slices.Equal(after, before) {
+	if after, err := filepath.Glob(filepath.Join(rows, "*.vlog")); err != nil || !slices.Equal(after, before) {
 		t.Fatalf("value logs %v, want %v: %v", after, before, err)
-	}
-}
-
-// TestOpeningIsToldOnce: Badger's own lines about what keeps it from opening are
-// in the error; the node, which tries twice a second, tells it once.
-func TestOpeningIsToldOnce(t *testing.T) {
-	s := open(t, t.TempDir())
-	apply(t, s, 0, 100, every(3))
-	if _, err := s.Checkpoint(); err != nil {
-		t.Fatal(err)
-	}
-	dir := crash(t, s)
-	rows := rowsDir(t, dir)
-	damageFile(t, glob(t, rows, "*"+valueLogSuffix), flip(5)) // Open would not let Badger see it
-	var out bytes.Buffer
-	c := mustConfig(t, dir)
-	c.Log = slog.New(slog.NewTextHandler(&out, nil))
-	if _, err := openBadger(badgerOptions(rows, c)); err == nil {
-		t.Fatal("a damaged value log does not keep Badger from opening: nothing is tested")
-	}
-	if out.Len() > 0 {
-		t.Errorf("told beside the error: %s", &out)
 	}
 }

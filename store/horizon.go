@@ -5,35 +5,37 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"shardkv/store/internal/memtable"
 )
 
 // horizon says which versions are visible and which must be kept.
 type horizon struct {
-	mu      sync.Mutex
-	last    Meta
-	spilled Meta           // what Badger stands for
-	durable uint64         // index of the last checkpoint
-	discard uint64         // up to here merges keep only the newest version of a row
-	pins    map[uint64]int // index -> views
-	holds   int            // views that need every later index too
-	layers  []*layer       // newest first, never changed in place; the first takes the writes
-	retired bool           // no new views
-	idle    chan struct{}  // closed when retired and without views
+	mu        sync.Mutex
+	last      Meta
+	durable   uint64            // index of the last checkpoint
+	discard   uint64            // up to here compactions keep only the newest version of a row
+	pins      map[uint64]int    // index -> views
+	holds     int               // views that need every later index too
+	memtables []*memtable.Table // newest first, never changed in place; the first takes the writes
+	unflushed bool              // the second memtable is being flushed
+	retired   bool              // no new views
+	idle      chan struct{}     // closed when retired and without views
 }
 
 func newHorizon() horizon {
 	return horizon{pins: map[uint64]int{}, idle: make(chan struct{})}
 }
 
-// pin holds a point for a view, and returns its index and the layers to read it
+// pin holds a point for a view, and returns its index and the memtables to read it
 // with.
-func (h *horizon) pin(at point) (index uint64, layers []*layer, err error) {
+func (h *horizon) pin(at point) (index uint64, memtables []*memtable.Table, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if index = at.index; at.newest {
 		index = h.last.Index
 	}
-	oldest := max(h.discard, h.layers[len(h.layers)-1].base)
+	oldest := max(h.discard, h.memtables[len(h.memtables)-1].Base)
 	switch {
 	case h.retired:
 		return 0, nil, ErrReplaced
@@ -44,7 +46,7 @@ func (h *horizon) pin(at point) (index uint64, layers []*layer, err error) {
 	if at.hold {
 		h.holds++
 	}
-	return index, h.layers, nil
+	return index, h.memtables, nil
 }
 
 func (h *horizon) unpin(index uint64, hold bool) {
@@ -60,66 +62,66 @@ func (h *horizon) unpin(index uint64, hold bool) {
 	h.settle()
 }
 
-// reset makes Badger alone, at that meta, all there is.
+// reset starts with an empty memtable over tables that stand for m.
 func (h *horizon) reset(m Meta) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.last, h.spilled, h.layers = m, m, []*layer{newLayer(m.Index, 0)}
+	h.last, h.memtables = m, []*memtable.Table{memtable.New(m.Index, 0)}
 }
 
-// top returns the last committed index and the layers to read it with.
-func (h *horizon) top() (index uint64, layers []*layer) {
+// top returns the last committed index and the memtables to read it with.
+func (h *horizon) top() (index uint64, memtables []*memtable.Table) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.last.Index, h.layers
+	return h.last.Index, h.memtables
 }
 
-// newest returns the layer that takes the writes. Under database.writing.
-func (h *horizon) newest() *layer {
+// active returns the memtable that takes the writes. Under database.writing.
+func (h *horizon) active() *memtable.Table {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.layers[0]
+	return h.memtables[0]
 }
 
-// rotate begins a new layer and returns the one before and what it stands for;
-// nil if Badger stands there already. Under database.writing.
-func (h *horizon) rotate() (*layer, Meta) {
+// rotate begins a new memtable and returns the one before and what it stands for;
+// nil if there is nothing to flush. Under database.writing.
+func (h *horizon) rotate() (*memtable.Table, Meta) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	top := h.layers[0]
-	if h.last.Index == h.spilled.Index && top.size() == 0 {
+	top := h.memtables[0]
+	if h.last.Index == top.Base && top.Size() == 0 {
 		return nil, h.last
 	}
-	h.layers = append([]*layer{newLayer(h.last.Index, top.count())}, h.layers...)
+	h.memtables = append([]*memtable.Table{memtable.New(h.last.Index, top.Len())}, h.memtables...)
+	h.unflushed = true
 	return top, h.last
 }
 
-// spills says whether a layer is on its way into Badger.
-func (h *horizon) spills() bool {
+// flushPending reports whether a rotated memtable is not yet in a table.
+func (h *horizon) flushPending() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.layers) > 1 && !h.layers[1].sunk
+	return h.unflushed
 }
 
-// sunk notes that Badger has a layer, and stands for m with it.
-func (h *horizon) sunk(l *layer, m Meta) {
+// flushed notes that the rotated memtable is in a table.
+func (h *horizon) flushed() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	l.sunk, h.spilled = true, m
+	h.unflushed = false
 	h.shed()
 }
 
-// shed drops the layers that Badger has, as far as nobody holds them. Under mu.
+// shed drops the flushed memtables that no Hold needs. Under mu.
 func (h *horizon) shed() {
 	keep := 1
 	if h.holds > 0 {
-		keep += keptLayers
-	}
-	for keep < len(h.layers) && !h.layers[keep].sunk {
+		keep += keptMemtables
+	} else if h.unflushed {
 		keep++
 	}
-	if keep < len(h.layers) {
-		h.layers = slices.Clone(h.layers[:keep]) // or their array would keep the others
+	if keep < len(h.memtables) {
+		h.memtables = slices.Clone(h.memtables[:keep]) // or their array would keep the others
 	}
 }
 
@@ -142,7 +144,7 @@ func (h *horizon) retire() {
 	h.settle()
 }
 
-// advanceDiscard returns the index up to which a merge keeps only the newest version of a
+// advanceDiscard returns the index up to which a compaction keeps only the newest version of a
 // row: neither the last checkpoint nor an open view sees others, and no view is opened below.
 func (h *horizon) advanceDiscard() uint64 {
 	h.mu.Lock()

@@ -9,6 +9,11 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"shardkv/store/internal/badgerx"
+	"shardkv/store/internal/lsm"
 )
 
 func exported(t testing.TB, s *Store) *bytes.Buffer {
@@ -21,6 +26,7 @@ func exported(t testing.TB, s *Store) *bytes.Buffer {
 }
 
 func TestExportInstall(t *testing.T) {
+	t.Parallel()
 	for _, index := range []uint64{0, 2000} {
 		from := open(t, t.TempDir())
 		apply(t, from, 0, index, every(9))
@@ -80,19 +86,23 @@ func expectBulk(t *testing.T, s *Store, index uint64) {
 // TestInstallNeedsNoCompaction: rows that come in order are written once, into tables
 // of the lowest level, none of which is large in memory.
 func TestInstallNeedsNoCompaction(t *testing.T) {
+	t.Parallel()
 	from := open(t, t.TempDir())
 	bulk(t, from, 100)
 	s := open(t, t.TempDir())
 	if err := s.Install(exported(t, from)); err != nil {
 		t.Fatal(err)
 	}
-	tables := s.db.Load().bdb.Tables()
-	for _, table := range tables {
-		if table.Level != 6 || table.OnDiskSize > tableBytes*9/8 {
-			t.Errorf("table of %d bytes at level %d", table.OnDiskSize, table.Level)
+	copied, err := badger.OpenManaged(badgerx.Options(rowsDir(t, crash(t, s))))
+	check(t, err)
+	defer copied.Close()
+	tables := copied.Tables()
+	for _, info := range tables {
+		if info.Level != 6 || info.OnDiskSize > lsm.TableBytes*9/8 {
+			t.Errorf("table of %d bytes at level %d", info.OnDiskSize, info.Level)
 		}
 	}
-	if len(tables) < 100*bulkRows*bulkValue/tableBytes {
+	if len(tables) < 100*bulkRows*bulkValue/lsm.TableBytes {
 		t.Errorf("%d tables", len(tables))
 	}
 	s = open(t, crash(t, s))
@@ -104,6 +114,7 @@ func TestInstallNeedsNoCompaction(t *testing.T) {
 // TestCloseDuringInstall: a Close that does not wait for an installation leaves nothing
 // open, so that this process can open the store again.
 func TestCloseDuringInstall(t *testing.T) {
+	t.Parallel()
 	from := open(t, t.TempDir())
 	apply(t, from, 0, 60, every(10))
 	for at, index := range map[string]uint64{"loaded": 10, "durable": 10, "switched": 60} {
@@ -134,6 +145,7 @@ func TestCloseDuringInstall(t *testing.T) {
 // TestInstallReplaces: nothing of the old rows is left, also not those of a
 // higher index; views opened before see the old ones until closed.
 func TestInstallReplaces(t *testing.T) {
+	t.Parallel()
 	from := open(t, t.TempDir())
 	apply(t, from, 0, 100, every(10))
 	s := open(t, t.TempDir())
@@ -162,6 +174,7 @@ func TestInstallReplaces(t *testing.T) {
 
 // TestInstallBroken: a stream that is cut or changed anywhere changes nothing.
 func TestInstallBroken(t *testing.T) {
+	t.Parallel()
 	from := open(t, t.TempDir())
 	apply(t, from, 0, 60, every(10))
 	good := exported(t, from).Bytes()
@@ -188,6 +201,7 @@ func TestInstallBroken(t *testing.T) {
 // TestInstallKilled: killed between two stages, a store holds the old rows or
 // the new ones, and no leftovers.
 func TestInstallKilled(t *testing.T) {
+	t.Parallel()
 	from := open(t, t.TempDir())
 	apply(t, from, 0, 300, every(10))
 	stream := exported(t, from).Bytes()
@@ -233,6 +247,7 @@ func TestInstallKilled(t *testing.T) {
 
 // TestCreateKilled: the first start may die before CURRENT is written.
 func TestCreateKilled(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	dir := crash(t, s)
 	if err := os.Remove(filepath.Join(dir, currentFile)); err != nil {

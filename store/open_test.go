@@ -5,17 +5,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-
-	"shardkv/internal/durable"
 )
 
 // TestLocked: two users of one directory would tear each other's files.
 func TestLocked(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	if _, err := Open(config(s.conf.Dir)); err == nil || !strings.Contains(err.Error(), "in use") || errors.Is(err, ErrDamaged) {
 		t.Fatalf("opened twice: %v", err)
@@ -47,7 +45,7 @@ func TestNotDamage(t *testing.T) {
 	}
 	s := open(t, t.TempDir())
 	apply(t, s, 0, 100, every(5))
-	spill(t, s)
+	flush(t, s)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -67,46 +65,4 @@ func TestNotDamage(t *testing.T) {
 		t.Fatal("no open was refused")
 	}
 	expect(t, open(t, s.conf.Dir), 100)
-}
-
-// TestOpenFull: a store that was killed on a disk that is full now says so; it
-// would die of a signal if it tried.
-func TestOpenFull(t *testing.T) {
-	s := open(t, t.TempDir())
-	for i := range uint64(4) {
-		b := s.Begin()
-		b.Put(fmt.Appendf(nil, "r%d", i), noise(i, 1<<20-1))
-		if err := b.Commit(testMeta(i + 1)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := s.Checkpoint(); err != nil {
-		t.Fatal(err)
-	}
-	dir := tmpfs(t, 12<<20)
-	copyTree(t, s.conf.Dir, dir)
-	free, _, err := durable.Space(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "ballast"), make([]byte, free-minReserve/2), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Open(config(dir)); !errors.Is(err, ErrFull) {
-		t.Fatalf("open: %v, want ErrFull", err)
-	}
-	if err := syscall.Mount("", dir, "", syscall.MS_REMOUNT, "size=192m"); err != nil {
-		t.Fatal(err)
-	}
-	got, err := Open(config(dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer got.Close()
-	if m := got.Meta(); m.Index != 4 {
-		t.Errorf("meta %+v", m)
-	}
-	if _, err := os.Stat(filepath.Join(dir, lockFile)); err != nil {
-		t.Error(err)
-	}
 }

@@ -8,6 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"shardkv/store/internal/fault"
+	"shardkv/store/internal/memtable"
 )
 
 // DeletePrefixes deletes up to max rows that begin with one of the prefixes,
@@ -29,7 +32,7 @@ func (s *Store) DeletePrefixes(prefixes [][]byte, from []byte, max int) (n int, 
 		}
 	}
 	// Deletes are what makes room, so they may use half of the reserve.
-	if err := room(s.conf.Dir, s.conf.ReserveBytes/2); err != nil {
+	if err := fault.CheckSpace(s.conf.Dir, s.conf.ReserveBytes/2); err != nil {
 		return 0, nil, err
 	}
 	v := s.View()
@@ -43,10 +46,10 @@ func (s *Store) DeletePrefixes(prefixes [][]byte, from []byte, max int) (n int, 
 	}
 	v.db.addBetween(deletes)
 	if len(deletes) == max {
-		next = append(slices.Clone(deletes[max-1].row), 0) // the least row above it
+		next = append(slices.Clone(deletes[max-1].Row), 0) // the least row above it
 	}
 	v.db.owe(size)
-	if v.db.newest().size() >= v.db.conf.MemTableBytes {
+	if v.db.active().Size() >= v.db.conf.MemTableBytes {
 		if _, err := v.db.checkpoint(); err != nil {
 			return len(deletes), next, err
 		}
@@ -56,7 +59,7 @@ func (s *Store) DeletePrefixes(prefixes [][]byte, from []byte, max int) (n int, 
 
 // dead returns deletions of up to max rows that begin with one of the prefixes,
 // from a row on, and their bytes.
-func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []write, size int64, err error) {
+func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []memtable.Write, size int64, err error) {
 	if len(prefixes) == 0 || max <= 0 {
 		return nil, 0, nil
 	}
@@ -72,8 +75,8 @@ func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []write, s
 				return nil, false
 			}
 		}
-		deletes = append(deletes, write{row: bytes.Clone(row), delete: true})
-		size += write{row: row, value: value}.size()
+		deletes = append(deletes, memtable.Write{Row: bytes.Clone(row), Delete: true})
+		size += memtable.Write{Row: row, Value: value}.Size()
 		return nil, len(deletes) < max
 	})
 	return deletes, size, err
@@ -82,11 +85,11 @@ func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []write, s
 // addBetween adds deletions of dead rows at the last committed index, between
 // two batches of the writer. The versions equal to that index that exist already
 // are other rows' or dead ones.
-func (db *database) addBetween(deletes []write) {
+func (db *database) addBetween(deletes []memtable.Write) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
 	m := db.meta()
-	db.newest().add(m.Index, deletes)
+	db.active().Add(m.Index, deletes)
 }
 
 // worthwhile is how many bytes have to be deleted, or Reclaim costs more than it gives.
@@ -96,7 +99,7 @@ const worthwhile = 32 << 20
 // the rows are deleted already.
 const owedFile = "RECLAIM"
 
-// owe adds to the bytes that a Reclaim would give back. The next spill syncs the directory.
+// owe adds to the bytes that a Reclaim would give back. The next flush syncs the directory.
 func (db *database) owe(bytes int64) {
 	now, path := db.owed.Add(bytes), filepath.Join(db.dir, owedFile)
 	var err error
@@ -112,7 +115,7 @@ func (db *database) owe(bytes int64) {
 }
 
 // Reclaim gives the bytes of deleted rows back to the file system, as far as open views
-// allow: merges would come by them only after many more writes. It does nothing for less than
+// allow: compactions would come by them only after many more writes. It does nothing for less than
 // 32 MiB, before a restart or since. What DeletePrefixes has deleted always counts; what batches
 // have, once it is a share of the store, a smaller one if the disk is short of space.
 // Readers and the writer go on meanwhile. It checkpoints first.
@@ -122,20 +125,20 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	db, share := s.db.Load(), int64(erasedShare)
 	if short {
 		share = shortShare
-		db.compaction.freeAllSpares()
+		db.tree.PurgeRecycled()
 	}
-	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= (s.Size()-db.spares.size())/share {
+	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= (s.Size()-db.tree.RecycledBytes())/share {
 		db.takeErased(bytes)
 		db.owe(bytes)
 	}
 	before := db.owed.Load()
 	if before < worthwhile {
-		return db.fault()
+		return db.latch.Err()
 	}
 	if err := db.compact(ctx); err != nil {
 		return err
 	}
-	db.compaction.freeAllSpares()
+	db.tree.PurgeRecycled()
 	db.owe(-before)
 	return nil
 }
@@ -150,7 +153,7 @@ func (db *database) compact(ctx context.Context) error {
 	if err != nil || m.Index == 0 {
 		return err
 	}
-	if err := db.compaction.flatten(ctx); err != nil {
+	if err := db.tree.CompactTombstones(ctx); err != nil {
 		return fmt.Errorf("store: reclaim: %w", err)
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"shardkv/store/internal/memtable"
 )
 
 // deadAndLive writes so many rows that begin with "dead", of 256 KiB, and as many that begin
@@ -23,7 +25,7 @@ func deadAndLive(t *testing.T, s *Store, rows uint64, live int) {
 			t.Fatal(err)
 		}
 	}
-	spill(t, s)
+	flush(t, s)
 }
 
 // TestReclaim: the bytes of deleted rows come back to the file system, and
@@ -87,8 +89,9 @@ func TestReclaim(t *testing.T) {
 
 // If this fails, the deletions of a large shard take more memory than was said.
 func TestDeletionsInMemory(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
-	const rows = MinMemTable / layerOverhead
+	const rows = MinMemTable / memtable.RowOverhead
 	for i := uint64(0); i < rows; i += 1000 {
 		b := s.Begin()
 		for j := i; j < i+1000; j++ {
@@ -98,14 +101,14 @@ func TestDeletionsInMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	spill(t, s)
+	flush(t, s)
 	most := int64(0)
 	for from := []byte("dead"); from != nil; {
 		var err error
 		if _, from, err = s.DeletePrefixes([][]byte{[]byte("dead")}, from, 1000); err != nil {
 			t.Fatal(err)
 		}
-		most = max(most, s.db.Load().newest().size())
+		most = max(most, s.db.Load().active().Size())
 	}
 	if most < MinMemTable/2 || most > MinMemTable {
 		t.Errorf("deletions took up to %d bytes, want at most %d", most, MinMemTable)
@@ -129,11 +132,11 @@ func TestReclaimUnderView(t *testing.T) {
 	if err := s.Reclaim(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(rowsOf(t, v)); n != 2*rows || s.Size() < before*9/10 { // the merge itself saves a little
+	if n := len(rowsOf(t, v)); n != 2*rows || s.Size() < before*9/10 { // the compaction itself saves a little
 		t.Fatalf("the view has %d rows, and the files %d MiB of %d", n, s.Size()>>20, before>>20)
 	}
 	v.Close()
-	s.db.Load().compaction.wake() // it looks by itself every staleRetry
+	s.db.Load().tree.Wake() // it looks by itself every few seconds
 	await(t, "the files shrink", func() bool { return s.Size() < before/2 })
 	after := s.View()
 	defer after.Close()
@@ -145,6 +148,7 @@ func TestReclaimUnderView(t *testing.T) {
 // TestDeletePrefixes: the rows of many prefixes go, as many at a time as asked
 // for, and no others.
 func TestDeletePrefixes(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	for half := range uint64(2) {
 		b := s.Begin()
@@ -155,7 +159,7 @@ func TestDeletePrefixes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if half == 0 {
-			spill(t, s)
+			flush(t, s)
 		}
 	}
 	var prefixes [][]byte
@@ -197,6 +201,7 @@ func TestDeletePrefixes(t *testing.T) {
 // TestDeletePrefixesBesideWriter: rows of a dead prefix go while the writer goes
 // on, at indexes that it has used already, and none of its rows is lost.
 func TestDeletePrefixesBesideWriter(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	b := s.Begin()
 	for i := range 3000 {
@@ -242,8 +247,8 @@ func TestDeletePrefixesBesideWriter(t *testing.T) {
 	check(reopen(t, s))
 }
 
-// If this fails, a kill between the deletion of a shard and its merges leaves its bytes for ever;
-// or each start merges again.
+// If this fails, a kill between the deletion of a shard and its compactions leaves its bytes for ever;
+// or each start compactions again.
 func TestReclaimAfterCrash(t *testing.T) {
 	s := open(t, t.TempDir())
 	const rows = 140
@@ -300,8 +305,9 @@ func TestReclaimErased(t *testing.T) {
 }
 
 // If this fails, a queue or a cache has its store written again and again for rows that take no
-// space any more: they never got into a table, or a merge has dropped them.
+// space any more: they never got into a table, or a compaction has dropped them.
 func TestErasedIsWhatTablesHold(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	db := s.db.Load()
 	commit := func(change func(b *Batch)) {
@@ -311,20 +317,20 @@ func TestErasedIsWhatTablesHold(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	row := write{row: []byte("row"), value: noise(1, 1000)}
-	put, erase := func(b *Batch) { b.Put(row.row, row.value) }, func(b *Batch) { b.Delete(row.row) }
+	row := memtable.Write{Row: []byte("row"), Value: noise(1, 1000)}
+	put, erase := func(b *Batch) { b.Put(row.Row, row.Value) }, func(b *Batch) { b.Delete(row.Row) }
 	commit(put)
 	if commit(erase); db.erased.Load() != 0 {
-		t.Errorf("%d bytes for a row of a layer", db.erased.Load())
+		t.Errorf("%d bytes for a row of a memtable", db.erased.Load())
 	}
 	commit(put)
-	spill(t, s)
+	flush(t, s)
 	commit(put) // as EXPIRE does
 	commit(erase)
-	if commit(erase); db.erased.Load() != row.size() {
-		t.Errorf("%d bytes for a row of %d in a table", db.erased.Load(), row.size())
+	if commit(erase); db.erased.Load() != row.Size() {
+		t.Errorf("%d bytes for a row of %d in a table", db.erased.Load(), row.Size())
 	}
 	if err := db.compact(t.Context()); err != nil || db.erased.Load() != 0 {
-		t.Errorf("%d bytes after a merge: %v", db.erased.Load(), err)
+		t.Errorf("%d bytes after a compaction: %v", db.erased.Load(), err)
 	}
 }

@@ -3,9 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +11,8 @@ import (
 	"shardkv/internal/durable"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
+	"shardkv/store/internal/fault"
+	"shardkv/store/internal/lsm"
 )
 
 const (
@@ -27,7 +27,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // what the MANIFEST must hold for that to be true.
 type record struct {
 	Meta     Meta
-	Manifest beginning
+	Manifest lsm.ManifestSum
 }
 
 func (m Meta) append(b []byte) []byte {
@@ -48,20 +48,12 @@ func readMeta(r *wire.Reader) Meta {
 	return m
 }
 
-func (s beginning) append(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(s.Length))
-	b = binary.BigEndian.AppendUint32(b, s.Sum)
-	return binary.BigEndian.AppendUint32(b, s.Head)
-}
-
-func readBeginning(r *wire.Reader) beginning {
-	return beginning{Length: int64(r.Uvarint() & (1<<62 - 1)), Sum: r.Uint32(), Head: r.Uint32()}
-}
-
 func (c record) encode() []byte {
 	b := []byte{recordVersion}
 	b = c.Meta.append(b)
-	b = c.Manifest.append(b)
+	b = binary.AppendUvarint(b, uint64(c.Manifest.Length))
+	b = binary.BigEndian.AppendUint32(b, c.Manifest.Sum)
+	b = binary.BigEndian.AppendUint32(b, c.Manifest.Head)
 	return durable.Seal(b)
 }
 
@@ -71,7 +63,8 @@ func decodeRecord(b []byte) (record, error) {
 	}
 	r := wire.NewReader(b[:len(b)-4])
 	r.Version(recordVersion, "checkpoint")
-	c := record{Meta: readMeta(r), Manifest: readBeginning(r)}
+	c := record{Meta: readMeta(r)}
+	c.Manifest = lsm.ManifestSum{Length: int64(r.Uvarint() & (1<<62 - 1)), Sum: r.Uint32(), Head: r.Uint32()}
 	return c, unknown(r.Close())
 }
 
@@ -87,12 +80,9 @@ func unknown(err error) error {
 func readRecord(dir string) (record, error) {
 	path := filepath.Join(dir, recordFile)
 	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return record{}, fmt.Errorf("%w: %s is missing", ErrDamaged, path)
-	}
 	if err != nil {
-		return record{}, fmt.Errorf("store: read checkpoint: %w", err)
+		return record{}, fault.OpenFailed(path, err)
 	}
 	c, err := decodeRecord(b)
-	return c, badFile(path, err)
+	return c, fault.BadFile(path, err)
 }

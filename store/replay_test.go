@@ -9,12 +9,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"shardkv/store/internal/lsm"
 )
 
 // TestReplay: a store that was killed starts at its last checkpoint, whatever
 // newer versions it has on disk, and replaying the log with other batch
 // boundaries gives the rows of every index on the way.
 func TestReplay(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
@@ -22,27 +25,27 @@ func TestReplay(t *testing.T) {
 			s := open(t, t.TempDir())
 			apply(t, s, 0, 300, random)
 			if seed%2 == 1 {
-				spill(t, s)
+				flush(t, s)
 			}
 			if m, err := s.Checkpoint(); err != nil || m.Index != 300 {
 				t.Fatal(m, err)
 			}
 			apply(t, s, 300, 700, random)
 			if seed >= 2 {
-				for range levelZeroTables + levelZeroJitter + 1 {
-					spill(t, s)
+				for range lsm.L0Stall {
+					flush(t, s)
 				}
-				if err := s.db.Load().compaction.flatten(t.Context()); err != nil { // drops nothing behind the checkpoint
+				if err := s.db.Load().tree.CompactTombstones(t.Context()); err != nil { // drops nothing behind the checkpoint
 					t.Fatal(err)
 				}
 			}
 			apply(t, s, 700, 900, random)
-			spill(t, s)
+			flush(t, s)
 			at := uint64(300)
 			for round := range 3 { // killed again and again in the middle of the replay
 				s = open(t, crash(t, s))
 				expect(t, s, at)
-				if max := s.db.Load().bdb.MaxVersion(); max <= at {
+				if max := flushedIndex(t, s); max <= at {
 					t.Fatalf("no version after the checkpoint is left: %d", max)
 				}
 				naive := reading{db: s.db.Load(), index: ^uint64(0)}
@@ -59,7 +62,7 @@ func TestReplay(t *testing.T) {
 					apply(t, s, at, end, random)
 					at = end
 					if r.IntN(3) == 0 {
-						spill(t, s)
+						flush(t, s)
 					}
 					expect(t, s, at)
 				}
@@ -68,7 +71,7 @@ func TestReplay(t *testing.T) {
 						t.Fatal(err)
 					}
 					if seed >= 2 {
-						spill(t, s)
+						flush(t, s)
 					}
 				} else {
 					at = max(300, s.recordedIndex())
@@ -110,7 +113,7 @@ func TestKilled(t *testing.T) {
 				fmt.Printf("checkpoint %d\n", m.Index)
 			}
 			if i%5000 == 2500 {
-				spill(t, s)
+				flush(t, s)
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"math/rand/v2"
 	"time"
 )
@@ -47,37 +46,9 @@ func (s *Store) Scrub(ctx context.Context, whole func()) error {
 	}
 }
 
-// scrubOnce reads every table once, bytesPerSecond at most (0 = as fast as it
-// goes), and checks it. A damaged one ends the store with ErrDamaged.
+// scrubOnce checks every table once, at no more than bytesPerSecond.
 func (s *Store) scrubOnce(ctx context.Context, bytesPerSecond int64) error {
 	s.busy.RLock()
 	defer s.busy.RUnlock()
-	db := s.db.Load()
-	if err := db.fault(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(db.ended, cancel)()
-	err := db.checkTables(ctx, bytesPerSecond)
-	if unreadable(err) {
-		db.fail(err)
-	}
-	if fault := db.fault(); err != nil && fault != nil {
-		return fault // and so the reading was given up, or is pointless
-	}
-	return err
-}
-
-// checkTables reads every table once, and nothing of it through its mapping.
-func (db *database) checkTables(ctx context.Context, bytesPerSecond int64) error {
-	pace := &pacer{bytesPerSecond: bytesPerSecond}
-	for _, l := range db.levels {
-		for _, t := range l.list() {
-			if err := checkTable(ctx, tablePath(db.dir, t.ID()), pace); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-	}
-	return nil
+	return s.db.Load().tree.Scrub(ctx, bytesPerSecond)
 }

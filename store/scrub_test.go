@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 )
 
 func TestScrubPaced(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	for i := range uint64(8) {
 		b := s.Begin()
@@ -17,7 +19,7 @@ func TestScrubPaced(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	spill(t, s)
+	flush(t, s)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- s.scrubOnce(ctx, 1) }() // one byte a second: it waits after the first step
@@ -25,7 +27,7 @@ func TestScrubPaced(t *testing.T) {
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	if err := s.scrubOnce(t.Context(), 0); err != nil {
+	if err := s.scrubOnce(t.Context(), math.MaxInt64); err != nil {
 		t.Fatal(err)
 	}
 	other := open(t, t.TempDir())
@@ -59,7 +61,7 @@ func TestScrubTells(t *testing.T) {
 	t.Parallel()
 	s := open(t, t.TempDir())
 	apply(t, s, 0, 400, every(3))
-	spill(t, s)
+	flush(t, s)
 	ctx, cancel := context.WithTimeout(t.Context(), scrubBound)
 	defer cancel()
 	told := false

@@ -10,6 +10,7 @@ import (
 // TestSkipScan: each call is given the first row from where the last one said,
 // wherever rows lie.
 func TestSkipScan(t *testing.T) {
+	t.Parallel()
 	r := rand.New(rand.NewPCG(8, 1))
 	word := func(least, most int) string {
 		b := make([]byte, least+r.IntN(most-least+1))
@@ -34,9 +35,9 @@ func TestSkipScan(t *testing.T) {
 		}
 		switch index {
 		case 100:
-			spill(t, s)
+			flush(t, s)
 		case 200:
-			spill(t, s)
+			flush(t, s)
 		}
 	}
 	var rows []string

@@ -2,41 +2,19 @@ package store
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"shardkv/internal/durable"
+	"shardkv/store/internal/lsm"
+	"shardkv/store/internal/sstable"
 )
-
-// noise is a value that no compression would shrink.
-func noise(seed uint64, n int) []byte {
-	b, r := make([]byte, 0, n+8), rand.NewPCG(seed, 3)
-	for len(b) < n { // byte by byte it takes minutes under the race detector
-		b = binary.LittleEndian.AppendUint64(b, r.Uint64())
-	}
-	return b[:n]
-}
-
-// tmpfs mounts a small file system of its own.
-func tmpfs(t *testing.T, size int64) (dir string) {
-	t.Helper()
-	dir = t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", size)); err != nil {
-		t.Fatalf("mount (the test needs root): %v", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
-}
 
 // TestFull: on a file system that fills up, batches are refused while there is
 // still room for what Badger does by itself; nothing is lost, and it goes on
@@ -168,4 +146,107 @@ func TestFullAtClose(t *testing.T) {
 	}
 	defer s.Close()
 	expect(t, s, 20)
+}
+
+// A sample is reused only if it showed plenty, briefly, and for few bytes.
+func TestSpaceSample(t *testing.T) {
+	t.Parallel()
+	const reserve = 64 << 20
+	now := time.Now()
+	for _, c := range []struct {
+		free        int64
+		used, bytes int64
+		age         time.Duration
+		want        bool
+	}{
+		{2 * reserve, 0, sampleBytes, sampleAge - 1, true},
+		{2*reserve - 1, 0, 1, 0, false},
+		{2 * reserve, 0, sampleBytes + 1, 0, false},
+		{2 * reserve, sampleBytes - 9, 10, 0, false},
+		{2 * reserve, 0, 1, sampleAge, false},
+	} {
+		l := spaceSample{at: now.Add(-c.age), free: c.free, used: c.used}
+		if l.covers(reserve, c.bytes, now) != c.want {
+			t.Errorf("%+v: want %v", c, c.want)
+		}
+	}
+	if (spaceSample{}).covers(minReserve, 0, now) {
+		t.Error("what was never looked at is believed")
+	}
+}
+
+// TestManySmallTables: checkpoints of a few rows each go on however many there are, and
+// end with an error, not never, while the disk is too full for merging them.
+func TestManySmallTables(t *testing.T) {
+	dir := tmpfs(t, 64<<20)
+	conf := config(filepath.Join(dir, "rows"))
+	s, err := Open(conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { s.Close() }()
+	checkpoint := func() error {
+		index := s.Meta().Index
+		apply(t, s, index, index+1, every(1))
+		_, err := s.Checkpoint()
+		return err
+	}
+	for range 5 * lsm.L0Stall {
+		if err := checkpoint(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ballast := filepath.Join(dir, "ballast")
+	free, _, err := durable.Space(dir)
+	if err == nil {
+		err = os.WriteFile(ballast, make([]byte, free-lsm.SpaceMargin/2), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := 0; err == nil; n++ {
+		if n > lsm.L0Stall {
+			t.Fatal("tables are merged without room")
+		}
+		if err = checkpoint(); err != nil && !errors.Is(err, ErrFull) {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Remove(ballast); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "checkpoints go on with room", func() bool { _, err := s.Checkpoint(); return err == nil })
+	index := s.Meta().Index
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if s, err = Open(conf); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, s, index)
+}
+
+// Reclaim removes obsolete files on a short disk, and after rows have left.
+func TestReclaimPurgesRecycledFiles(t *testing.T) {
+	for _, short := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, tmpfs(t, 2*sstable.RecycleFree))
+			db := s.db.Load()
+			for n := 0; db.tree.RecycledBytes() == 0; n++ {
+				if n > lsm.L0Stall {
+					t.Fatal("no file is recycled")
+				}
+				bulk(t, s, 2)
+				flush(t, s)
+				<-time.After(time.Second)
+			}
+			if !short {
+				db.owe(worthwhile)
+			}
+			check(t, s.Reclaim(t.Context(), short))
+			if left, _ := filepath.Glob(filepath.Join(db.dir, "*"+sstable.RecycledSuffix)); len(left) > 0 {
+				t.Errorf("short %v: %d files are left", short, len(left))
+			}
+		})
+	}
 }

@@ -11,22 +11,24 @@ import (
 
 	"shardkv/internal/durable"
 	"shardkv/internal/version"
+	"shardkv/store/internal/fault"
+	"shardkv/store/internal/lsm"
 )
 
 // ErrFull says that the file system lacks the room that a call needs. Nothing was
 // written; the same call succeeds once there is room.
-var ErrFull = errors.New("store: disk full")
+var ErrFull = fault.ErrFull
 
 // ErrDamaged says that the files do not hold what they held when it was made
 // durable. It sticks: the store answers nothing any more and is to be rebuilt
 // from the replica's peers, by Install or in a new directory.
-var ErrDamaged = errors.New("store: damaged")
+var ErrDamaged = fault.ErrDamaged
 
 // ErrReplaced says that Install has replaced the rows.
-var ErrReplaced = errors.New("store: replaced by an installed snapshot")
+var ErrReplaced = fault.ErrReplaced
 
 // ErrClosed says that the store is closed.
-var ErrClosed = errors.New("store: closed")
+var ErrClosed = fault.ErrClosed
 
 // Meta says what the rows stand for: the last Raft entry in them and the newest
 // membership up to it.
@@ -56,7 +58,7 @@ type Store struct {
 // one, and checks what the last checkpoint recorded. Meta is then that
 // checkpoint's, and reads start there. The error wraps ErrDamaged if the files
 // are not what the checkpoint left. If they are intact but in a newer format, it
-// wraps version.ErrUnknown instead. In both cases no file has changed.
+// wraps version.ErrUnknown instead, and no file has changed.
 func Open(c Config) (*Store, error) {
 	conf, err := c.withDefaults()
 	if err != nil {
@@ -110,14 +112,14 @@ func (s *Store) create(names []string) (*database, error) {
 	if err := removeLeftovers(s.conf.Dir, ""); err != nil {
 		return nil, err
 	}
-	if err := room(s.conf.Dir, s.conf.ReserveBytes); err != nil {
+	if err := fault.CheckSpace(s.conf.Dir, s.conf.ReserveBytes); err != nil {
 		return nil, err
 	}
 	name, err := nextName(s.conf.Dir)
 	if err != nil {
 		return nil, err
 	}
-	db, err := openDatabase(filepath.Join(s.conf.Dir, name), s.conf, nil)
+	db, err := openDatabase(filepath.Join(s.conf.Dir, name), s.conf, Meta{})
 	if err != nil {
 		return nil, err
 	}
@@ -136,16 +138,13 @@ func (s *Store) reopen(name string) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := verifyManifest(dir, c.Manifest); err != nil {
-		return nil, err
-	}
-	if err := verifyTables(dir); err != nil {
+	if err := lsm.Verify(dir, c.Manifest, checkOwnRow); err != nil {
 		return nil, err
 	}
 	if err := removeLeftovers(s.conf.Dir, name); err != nil {
 		return nil, err
 	}
-	return openDatabase(dir, s.conf, &c)
+	return openDatabase(dir, s.conf, c.Meta)
 }
 
 // Meta returns that of the last committed batch (after Open and Install: of the
@@ -167,13 +166,13 @@ func (s *Store) Size() int64 { return diskSize(s.conf.Dir) }
 
 // Err returns why the store has stopped answering: ErrDamaged, a fault of the
 // disk, ErrClosed; nil while it is well.
-func (s *Store) Err() error { return s.db.Load().fault() }
+func (s *Store) Err() error { return s.db.Load().latch.Err() }
 
 // Fault returns why a replica must stop that was answered err: err itself if it tells of
 // damage or an unknown format, or what has ended the store.
 // Nil: nothing of the kind, or the store is closed.
 func (s *Store) Fault(err error) error {
-	if err == nil || unreadable(err) {
+	if err == nil || fault.Unreadable(err) {
 		return err
 	}
 	if why := s.Err(); !errors.Is(why, ErrClosed) {
@@ -199,12 +198,12 @@ func (s *Store) close() error {
 	s.closing = true
 	db := s.db.Load()
 	s.turn.Unlock()
-	db.closing.Store(true)
+	db.tree.BeginClose()
 	_, err := db.checkpoint()
-	if db.fault() != nil {
+	if db.latch.Err() != nil {
 		err = nil // reported when it happened; there is nothing to save
 	}
-	db.fail(ErrClosed)
+	db.latch.Set(ErrClosed)
 	db.retire()
 	quiet := make(chan struct{})
 	go func() {

@@ -8,9 +8,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"shardkv/store/internal/memtable"
 )
 
 func TestCommitAndReopen(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	if m := s.Meta(); m.Index != 0 {
 		t.Fatalf("new store has meta %+v", m)
@@ -30,6 +33,7 @@ func TestCommitAndReopen(t *testing.T) {
 }
 
 func TestBatchReadsItsWrites(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	put := func(b *Batch, rows ...string) {
 		for _, row := range rows {
@@ -84,6 +88,7 @@ func TestBatchReadsItsWrites(t *testing.T) {
 // TestBatchLimits: whatever an entry may write fits a batch that was not Full,
 // and what exceeds Badger's transaction is still one step to readers.
 func TestBatchLimits(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	b, n := s.Begin(), 0
 	for ; !b.Full(); n++ {
@@ -122,11 +127,11 @@ func TestBatchLimits(t *testing.T) {
 	if n := count(v); n != many {
 		t.Errorf("%d rows, want %d", n, many)
 	}
-	for _, w := range []write{{row: nil}, {row: []byte{ownRows, 1}}, {row: make([]byte, MaxRowKey+1)}, {row: []byte("x"), value: make([]byte, MaxRowValue+1)}} {
+	for _, w := range []memtable.Write{{Row: nil}, {Row: []byte{ownRows, 1}}, {Row: make([]byte, MaxRowKey+1)}, {Row: []byte("x"), Value: make([]byte, MaxRowValue+1)}} {
 		b := s.Begin()
-		b.Put(w.row, w.value)
+		b.Put(w.Row, w.Value)
 		if err := b.Commit(Meta{Index: 3}); err == nil {
-			t.Errorf("row of %d + %d bytes was taken", len(w.row), len(w.value))
+			t.Errorf("row of %d + %d bytes was taken", len(w.Row), len(w.Value))
 		}
 	}
 	if err := s.Err(); err != nil {
@@ -137,6 +142,7 @@ func TestBatchLimits(t *testing.T) {
 // TestReadersSeeWholeBatches: beside the writer, every view shows one batch's
 // rows, and those of the index it says.
 func TestReadersSeeWholeBatches(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	const rows, batches = 100, 300
 	var readers sync.WaitGroup
@@ -172,7 +178,7 @@ func TestReadersSeeWholeBatches(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i%7 == 0 {
-			spill(t, s)
+			flush(t, s)
 		}
 		if i%50 == 0 {
 			if _, err := s.Checkpoint(); err != nil {
@@ -184,6 +190,7 @@ func TestReadersSeeWholeBatches(t *testing.T) {
 }
 
 func TestViews(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	apply(t, s, 0, 100, every(1))
 	v100 := s.Hold()
@@ -235,6 +242,7 @@ func TestViews(t *testing.T) {
 
 // If this fails, a replica that is rebuilt loses files to the one that it replaces.
 func TestClosedLateBesideAnother(t *testing.T) {
+	t.Parallel()
 	s := open(t, t.TempDir())
 	apply(t, s, 0, 20, every(1))
 	v := s.View()
@@ -250,7 +258,7 @@ func TestClosedLateBesideAnother(t *testing.T) {
 		t.Error("the second has its files where the first one, still open, writes by name")
 	}
 	apply(t, next, 0, 20, every(1))
-	spill(t, next)
+	flush(t, next)
 	files := func() string {
 		entries, err := os.ReadDir(next.db.Load().dir)
 		if err != nil {

@@ -19,14 +19,8 @@ import (
 
 	"shardkv/internal/durable"
 	"shardkv/internal/version"
+	"shardkv/store/internal/lsm"
 )
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func expectUnknown(t *testing.T, err error) {
 	t.Helper()
@@ -62,7 +56,7 @@ func editManifest(change func([]byte) []byte) edit {
 		damageFile(t, filepath.Join(rows, manifestName), change)
 		c, err := readRecord(rows)
 		check(t, err)
-		c.Manifest, err = readManifest(rows)
+		c.Manifest, err = lsm.SyncManifest(rows)
 		check(t, err)
 		check(t, os.WriteFile(filepath.Join(rows, recordFile), c.encode(), 0o600))
 	}
@@ -98,6 +92,7 @@ func closedStore(t *testing.T) string {
 
 // A newer format taken for damage would make every replica delete itself.
 func TestUnknownFormatChangesNothing(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]edit{
 		"record version":            editRecord(flip(0)),
 		"meta version":              editRecord(flip(1)),
@@ -146,6 +141,7 @@ func TestUnknownFormatChangesNothing(t *testing.T) {
 
 // A version that does not match its checksum is damage, so the replica is rebuilt.
 func TestDamagedVersionIsDamage(t *testing.T) {
+	t.Parallel()
 	for _, rewritten := range []bool{false, true} {
 		dir := closedStore(t)
 		rows := rowsDir(t, dir)
@@ -167,6 +163,7 @@ func TestDamagedVersionIsDamage(t *testing.T) {
 
 // An entry with unknown flags is neither read as a plain value nor deleted.
 func TestUnknownEntryStopsTheStore(t *testing.T) {
+	t.Parallel()
 	for name, read := range readers {
 		for _, value := range []y.ValueStruct{{Meta: 8}, {UserMeta: 1}, {ExpiresAt: 1}} {
 			t.Run(name, func(t *testing.T) {
@@ -184,6 +181,7 @@ func TestUnknownEntryStopsTheStore(t *testing.T) {
 }
 
 func TestUnknownStream(t *testing.T) {
+	t.Parallel()
 	s := open(t, closedStore(t))
 	stream := func(format byte, frames ...string) []byte {
 		var b bytes.Buffer

@@ -15,7 +15,7 @@ type View struct {
 func (s *Store) View() *View { return s.newest(false) }
 
 // Hold is a View that keeps every later index readable by ViewAt too, until it
-// is closed or keptLayers spills have passed: memory is bounded.
+// is closed or keptMemtables flushes have passed: memory is bounded.
 func (s *Store) Hold() *View { return s.newest(true) }
 
 func (s *Store) newest(hold bool) *View {
@@ -42,12 +42,12 @@ type point struct {
 func (s *Store) view(at point) (*View, error) {
 	for {
 		db := s.db.Load()
-		if err := db.fault(); err != nil {
+		if err := db.latch.Err(); err != nil {
 			return nil, err
 		}
-		index, layers, err := db.pin(at)
+		index, memtables, err := db.pin(at)
 		if err == nil {
-			return &View{reading: reading{db: db, index: index, layers: layers}, hold: at.hold}, nil
+			return &View{reading: reading{db: db, index: index, memtables: memtables}, hold: at.hold}, nil
 		}
 		if s.db.Load() == db { // else Install came between
 			return nil, err

@@ -45,13 +45,14 @@ func answers(s *Store, index uint64) error {
 // cuts each: it opens and answers right, or says that it is damaged. Any other
 // error would leave its replica down for good, any other answer be a wrong one.
 func TestDamageAnywhere(t *testing.T) {
+	t.Parallel()
 	tries := 12 // of each file
 	if testing.Short() {
 		tries = 3
 	}
 	s := open(t, t.TempDir())
 	apply(t, s, 0, 400, every(3))
-	spill(t, s)
+	flush(t, s)
 	apply(t, s, 400, 800, every(3))
 	if _, err := s.Checkpoint(); err != nil {
 		t.Fatal(err)

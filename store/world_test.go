@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -14,7 +15,18 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
+	"golang.org/x/sys/unix"
+
+	"shardkv/internal/wire"
+	"shardkv/store/internal/memtable"
+	"shardkv/store/internal/storetest"
 )
+
+var check, noise, tmpfs = storetest.Check, storetest.Noise, storetest.Tmpfs
+
+const manifestName = badger.ManifestFilename
 
 // The tests' entries: entry i changes a few of 300 rows in a way that only i
 // decides, so the rows after i entries are known.
@@ -22,12 +34,12 @@ const testRows = 300
 
 func testRow(n int) []byte { return fmt.Appendf(nil, "d%03d", n) }
 
-func entryWrites(i uint64) (writes []write) {
+func entryWrites(i uint64) (writes []memtable.Write) {
 	r := rand.New(rand.NewPCG(i, 7))
 	for range 1 + r.IntN(4) {
-		w := write{row: testRow(r.IntN(testRows))}
-		if w.delete = r.IntN(3) == 0; !w.delete {
-			w.value = fmt.Appendf(nil, "%d:%0*d", i, r.IntN(200), 0)
+		w := memtable.Write{Row: testRow(r.IntN(testRows))}
+		if w.Delete = r.IntN(3) == 0; !w.Delete {
+			w.Value = fmt.Appendf(nil, "%d:%0*d", i, r.IntN(200), 0)
 		}
 		writes = append(writes, w)
 	}
@@ -38,10 +50,10 @@ func model(index uint64) map[string]string {
 	rows := map[string]string{}
 	for i := uint64(1); i <= index; i++ {
 		for _, w := range entryWrites(i) {
-			if w.delete {
-				delete(rows, string(w.row))
+			if w.Delete {
+				delete(rows, string(w.Row))
 			} else {
-				rows[string(w.row)] = string(w.value)
+				rows[string(w.Row)] = string(w.Value)
 			}
 		}
 	}
@@ -60,10 +72,10 @@ func apply(t testing.TB, s *Store, from, to uint64, cut func(i uint64) bool) {
 		for i < to {
 			i++
 			for _, w := range entryWrites(i) {
-				if w.delete {
-					b.Delete(w.row)
+				if w.Delete {
+					b.Delete(w.Row)
 				} else {
-					b.Put(w.row, w.value)
+					b.Put(w.Row, w.Value)
 				}
 			}
 			if cut(i) {
@@ -207,7 +219,7 @@ func copyTree(t testing.TB, from, to string) {
 
 // copySparse copies the data of a file and leaves its holes.
 func copySparse(src, dst string) error {
-	const seekData, seekHole = 3, 4
+	const seekData, seekHole = unix.SEEK_DATA, unix.SEEK_HOLE
 	from, err := os.Open(src)
 	if err != nil {
 		return err
@@ -259,12 +271,21 @@ func await(t testing.TB, what string, condition func() bool) {
 	}
 }
 
-// spill brings what was committed into a table, without a checkpoint.
-func spill(t testing.TB, s *Store) {
+// flush brings what was committed into a table, without a checkpoint.
+func flush(t testing.TB, s *Store) {
 	t.Helper()
 	db := s.db.Load()
-	if _, err := db.spill(); err != nil {
+	if _, err := db.flush(); err != nil {
 		t.Fatal(err)
 	}
-	db.compaction.wake()
+	db.tree.Wake()
+}
+
+// flushedIndex returns the highest index that a table holds.
+func flushedIndex(t testing.TB, s *Store) uint64 {
+	mark, _, err := s.db.Load().tree.Get(metaKey, math.MaxUint64)
+	check(t, err)
+	r := wire.NewReader(mark)
+	r.Version(metaVersion, "meta row")
+	return r.Uvarint()
 }

@@ -1,0 +1,141 @@
+package lsm
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+
+	"shardkv/store/internal/sstable"
+)
+
+const (
+	// maxBacklog is how many times its target size a level may reach before it
+	// goes ahead of an urgent level 0, whose every compaction rewrites it.
+	maxBacklog = 3
+	// A bottom table is rewritten once 1/staleShare of it is stale.
+	staleShare = 8
+)
+
+// dueLevels returns the levels that are too large, most urgent first; then those
+// that a shrunken tree no longer needs; then the bottom, if stale entries can go.
+// Level 0 is too large from trigger tables on.
+func (t *Tree) dueLevels(trigger int) (due []int) {
+	all := t.db.Levels()
+	for _, l := range all {
+		if l.Level == 0 && l.NumTables >= trigger || l.Level > 0 && l.Score >= 1 {
+			due = append(due, l.Level)
+		}
+	}
+	slices.SortFunc(due, func(a, b int) int { return cmp.Compare(urgency(all[b]), urgency(all[a])) })
+	for i := 1; i < len(all)-2; i++ {
+		if all[i].NumTables > 0 && all[i+1].TargetSize <= baseLevelBytes {
+			due = append(due, i)
+		}
+	}
+	if stale, _ := t.staleTables(); len(stale) > 0 {
+		due = append(due, t.bottom())
+	}
+	return due
+}
+
+func urgency(l badger.LevelInfo) float64 {
+	switch {
+	case l.Level > 0:
+		return l.Score
+	case l.NumTables > l0Urgent:
+		return maxBacklog
+	}
+	return l.Adjusted // falls as the next level grows; 0 below l0Trigger tables
+}
+
+// pick chooses the compaction of a level: the oldest tables of level 0, the
+// stale ones of the bottom, and elsewhere the table that overlaps the fewest
+// bytes for its size (RocksDB's kMinOverlappingRatio).
+func (t *Tree) pick(from int) *compaction {
+	upper, to := t.tables(from), from+1
+	switch {
+	case from == t.bottom():
+		stale, _ := t.staleTables()
+		if t.scheduler.diskFull.Load() { // a single table may still fit
+			stale = stale[:min(1, len(stale))]
+		}
+		return &compaction{tree: t, from: from, to: from, lower: stale, bottommost: true}
+	case from == 0:
+		for info := t.db.Levels(); !info[to].IsBaseLevel; {
+			to++
+		}
+		for len(upper) > 1 && sizeOf(upper) > baseLevelBytes {
+			upper = upper[:len(upper)-1]
+		}
+	case len(upper) > 1:
+		below := t.tables(to)
+		ratio := func(u *table.Table) float64 { return float64(sizeOf(overlapping(below, u))) / float64(u.Size()) }
+		upper = []*table.Table{slices.MinFunc(upper, func(a, b *table.Table) int { return cmp.Compare(ratio(a), ratio(b)) })}
+	}
+	return t.newCompaction(from, to, upper...)
+}
+
+// pickStale chooses the first table of a middle level, from key on, that has
+// stale entries, if any. It reads mapped indexes, so the caller holds scheduler.mu.
+func (t *Tree) pickStale(from int, key []byte) *compaction {
+	for _, u := range sstable.From(t.tables(from), key) {
+		if u.StaleDataSize() > 0 {
+			return t.newCompaction(from, from+1, u)
+		}
+	}
+	return t.newCompaction(from, from+1)
+}
+
+// newCompaction completes the inputs. The levels between from and to are empty.
+func (t *Tree) newCompaction(from, to int, upper ...*table.Table) *compaction {
+	c := &compaction{tree: t, from: from, to: to, upper: upper, lower: overlapping(t.tables(to), upper...), bottommost: true}
+	for _, l := range t.levels[to+1:] {
+		c.bottommost = c.bottommost && len(overlapping(l.Tables(), c.inputs()...)) == 0
+	}
+	return c
+}
+
+// staleTables returns adjacent bottom tables that are worth rewriting now, and
+// whether any are or will be. A tombstone that reaches the bottom while a reader
+// needs the row under it stays there, and no other compaction may ever come by.
+func (t *Tree) staleTables() (now []*table.Table, pending bool) {
+	if t.db.Levels()[t.bottom()].StaleDatSize == 0 {
+		return nil, false
+	}
+	discard := t.conf.Discard()
+	for _, u := range t.tables(t.bottom()) {
+		worth := int64(u.StaleDataSize()) > u.Size()/staleShare
+		pending = pending || worth
+		if worth && u.MaxVersion() <= discard && sizeOf(now) < baseLevelBytes {
+			now = append(now, u)
+		} else if len(now) > 0 {
+			break
+		}
+	}
+	return now, pending
+}
+
+// overlapping returns the tables of a sorted level in the range that others span.
+func overlapping(level []*table.Table, others ...*table.Table) []*table.Table {
+	begin, end := len(level), 0
+	for _, t := range others {
+		begin = min(begin, sort.Search(len(level), func(i int) bool { return bytes.Compare(lastRow(level[i]), firstRow(t)) >= 0 }))
+		end = max(end, sort.Search(len(level), func(i int) bool { return bytes.Compare(firstRow(level[i]), lastRow(t)) > 0 }))
+	}
+	return level[begin:max(begin, end)]
+}
+
+func firstRow(t *table.Table) []byte { return y.ParseKey(t.Smallest()) }
+func lastRow(t *table.Table) []byte  { return y.ParseKey(t.Biggest()) }
+
+func sizeOf(tables []*table.Table) (bytes int64) {
+	for _, t := range tables {
+		bytes += t.Size()
+	}
+	return bytes
+}

@@ -1,0 +1,166 @@
+package lsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/pb"
+
+	"shardkv/internal/version"
+	"shardkv/store/internal/badgerx"
+	"shardkv/store/internal/fault"
+	"shardkv/store/internal/memtable"
+	"shardkv/store/internal/storetest"
+)
+
+var check, noise, tmpfs = storetest.Check, storetest.Noise, storetest.Tmpfs
+
+// fixture is a tree and the rows that it should hold.
+type fixture struct {
+	*Tree
+	t       testing.TB
+	index   uint64
+	rows    map[string][]byte
+	discard atomic.Uint64
+	keepAll bool // discard stays 0
+}
+
+func open(t testing.TB, dir string) *fixture {
+	f := &fixture{t: t, rows: map[string][]byte{}}
+	f.openIn(dir)
+	t.Cleanup(func() { f.Close() })
+	return f
+}
+
+func (f *fixture) openIn(dir string) {
+	log := slog.New(slog.DiscardHandler)
+	tree, err := Open(Config{Dir: dir, Log: log, Latch: fault.NewLatch(dir, log), Discard: f.discard.Load, Dropped: func(int64) {}})
+	check(f.t, err)
+	f.Tree = tree
+}
+
+// reopen continues in dir, which has the tree's files.
+func (f *fixture) reopen(dir string) {
+	sum, err := SyncManifest(dir)
+	check(f.t, errors.Join(err, f.Close(), Verify(dir, sum, func(_, _ []byte) error { return nil })))
+	f.openIn(dir)
+}
+
+// flush adds a table to level 0 at the next index.
+func (f *fixture) flush(writes ...memtable.Write) {
+	f.index++
+	mem := memtable.New(0, 0)
+	mem.Add(f.index, writes)
+	for _, w := range writes {
+		if f.rows[w.Key()] = w.Value; w.Delete {
+			delete(f.rows, w.Key())
+		}
+	}
+	check(f.t, f.WaitForL0())
+	check(f.t, f.Flush(f.index, memtable.Write{Row: leastRow}, mem, nil))
+	if !f.keepAll {
+		f.discard.Store(f.index)
+	}
+	f.Wake()
+}
+
+// flushKiB adds a table of about that size.
+func (f *fixture) flushKiB(size int) {
+	var writes []memtable.Write
+	for n := range size / 4 {
+		writes = append(writes, memtable.Write{Row: fmt.Appendf(nil, "r%04d.%04d", f.index, n), Value: noise(f.index, 4<<10)})
+	}
+	f.flush(writes...)
+}
+
+// settle runs the compactions that are due.
+func (f *fixture) settle() {
+	for f.scheduler.step() {
+	}
+}
+
+func (f *fixture) setTrigger(tables int) {
+	f.scheduler.mu.Lock()
+	defer f.scheduler.mu.Unlock()
+	f.scheduler.trigger = tables
+}
+
+func (f *fixture) compactL0Into(level int) {
+	check(f.t, f.scheduler.runManual(f.t.Context(), func() *compaction { return f.newCompaction(0, level, f.tables(0)...) }))
+}
+
+// each calls fn for the live rows of a scan.
+func (f *fixture) each(index uint64, prefix, from []byte, fn func(w memtable.Write)) {
+	var rows []memtable.Write
+	check(f.t, f.Scan(index, prefix, from, func(it *Iterator) error {
+		for ; ; it.Next() {
+			w, err := it.Current()
+			if w.Row == nil {
+				return err
+			}
+			if !w.Delete {
+				rows = append(rows, memtable.Write{Row: bytes.Clone(w.Row), Value: bytes.Clone(w.Value)})
+			}
+		}
+	}))
+	for _, w := range rows {
+		fn(w)
+	}
+}
+
+// expectRows compares lookups and a scan with what was flushed.
+func (f *fixture) expectRows() {
+	f.t.Helper()
+	scanned := map[string][]byte{}
+	f.each(f.index, nil, []byte{1}, func(w memtable.Write) { scanned[w.Key()] = w.Value })
+	if !maps.EqualFunc(scanned, f.rows, bytes.Equal) {
+		f.t.Errorf("a scan finds %d rows that are not the %d flushed", len(scanned), len(f.rows))
+	}
+	for row, want := range f.rows {
+		if got, ok, err := f.Get([]byte(row), f.index); !ok || !bytes.Equal(got, want) {
+			f.t.Fatalf("row %q is lost: %v", row, err)
+		}
+	}
+}
+
+// The complete change sets of any bytes are a prefix, and complete themselves.
+func FuzzManifest(f *testing.F) {
+	tree := open(f, f.TempDir())
+	tree.flush()
+	b, err := os.ReadFile(filepath.Join(tree.conf.Dir, badger.ManifestFilename))
+	if err != nil || len(wholeSets(b)) != len(b) {
+		f.Fatalf("%d of %d bytes are whole: %v", len(wholeSets(b)), len(b), err)
+	}
+	f.Add(b)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if w := wholeSets(b); !bytes.HasPrefix(b, w) || len(wholeSets(w)) != len(w) {
+			t.Fatalf("%q of %q is whole", w, b)
+		}
+	})
+}
+
+// Badger may rewrite the MANIFEST after a checkpoint. That is no damage.
+func TestRewrittenManifest(t *testing.T) {
+	f := open(t, t.TempDir())
+	f.flushKiB(4)
+	sum, err := SyncManifest(f.conf.Dir)
+	check(t, err)
+	churn := []*pb.ManifestChange{{Op: pb.ManifestChange_CREATE, Id: 99}, {Op: pb.ManifestChange_DELETE, Id: 99}}
+	check(t, badgerx.AppendManifest(f.db, slices.Repeat(churn, 10_001)))
+	b, err := os.ReadFile(filepath.Join(f.conf.Dir, badger.ManifestFilename))
+	if check(t, errors.Join(err, sum.check(b))); !sum.rewrittenAs(b) {
+		t.Fatal("the MANIFEST was not rewritten")
+	}
+	if b[7]++; !errors.Is(sum.check(b), version.ErrUnknown) {
+		t.Errorf("rewritten by a newer Badger: %v", sum.check(b))
+	}
+}

@@ -1,0 +1,101 @@
+package lsm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/table"
+
+	"shardkv/internal/version"
+	"shardkv/store/internal/badgerx"
+	"shardkv/store/internal/fault"
+	"shardkv/store/internal/sstable"
+)
+
+// Verify checks the MANIFEST of a closed tree against want, and the ends of its
+// tables, whose first rows it passes to checkRow. It changes nothing, whereas
+// Badger would accept a cut MANIFEST and delete the tables that it no longer names.
+func Verify(dir string, want ManifestSum, checkRow func(row, value []byte) error) error {
+	path := filepath.Join(dir, badger.ManifestFilename)
+	f, err := os.Open(path)
+	if err != nil {
+		return fault.OpenFailed(path, err)
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
+	if err != nil {
+		return err
+	}
+	if err := want.check(b); err != nil {
+		return fault.BadFile(path, err)
+	}
+	ids, err := replayManifest(f, badgerx.Options(dir))
+	if err != nil {
+		return fault.BadFile(path, err)
+	}
+	var damage error // reported last: it must not get a table of unknown format deleted
+	for _, id := range ids {
+		err := sstable.VerifyEnds(table.NewFilename(id, dir), checkRow)
+		if err != nil && !errors.Is(err, fault.ErrDamaged) {
+			return err
+		}
+		damage = cmp.Or(damage, err)
+	}
+	return damage
+}
+
+// replayManifest returns the ids of the live tables.
+func replayManifest(f *os.File, o badger.Options) ([]uint64, error) {
+	manifest, _, err := badger.ReplayManifestFile(f, 0, o)
+	if err != nil && strings.Contains(err.Error(), "invalid manifestChange op") { // Badger has no sentinel for it
+		return nil, version.Unknown("unknown kind of change")
+	}
+	for id, t := range manifest.Tables {
+		if t.Compression != options.None || t.KeyID != 0 || int(t.Level) >= o.MaxLevels {
+			return nil, version.Unknown("table %d has options %+v", id, t)
+		}
+	}
+	return slices.Sorted(maps.Keys(manifest.Tables)), err
+}
+
+// Scrub checks every block of every table, at no more than bytesPerSecond, and
+// sets the latch if one is unreadable. It ends early once the latch is set.
+func (t *Tree) Scrub(ctx context.Context, bytesPerSecond int64) error {
+	const step = 1 << 20 // bytes between two pauses
+	latch, unpaced := t.conf.Latch, 0
+	pace := func(bytes int) error {
+		if unpaced += bytes; unpaced >= step {
+			select {
+			case <-ctx.Done():
+			case <-latch.Done():
+			case <-time.After(time.Duration(unpaced) * time.Second / time.Duration(bytesPerSecond)):
+			}
+			unpaced = 0
+		}
+		return cmp.Or(latch.Err(), ctx.Err())
+	}
+	for _, l := range t.levels {
+		for _, u := range l.Tables() {
+			err := sstable.Verify(table.NewFilename(u.ID(), t.conf.Dir), pace)
+			if fault.Unreadable(err) {
+				latch.Set(err)
+			}
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return cmp.Or(latch.Err(), err)
+			}
+		}
+	}
+	return latch.Err()
+}
