@@ -1,8 +1,6 @@
 package machine
 
 import (
-	"fmt"
-
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
@@ -136,13 +134,4 @@ func (v *rows) Get(key []byte) (kv.Value, bool) {
 		return kv.Value{}, false
 	}
 	return readValue(v.r, row, value)
-}
-
-// mustValue decodes a row that this program wrote.
-func mustValue(row, value []byte) kv.Value {
-	val, err := kv.ReadValue(value)
-	if err != nil {
-		panic(fmt.Errorf("data row %x: %w", row, err))
-	}
-	return val
 }
