@@ -46,7 +46,7 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	}
 	var tree map[string]any
 	if _, err := toml.Decode(string(text), &tree); err != nil {
-		return Config{}, &Error{file, []Fault{syntaxFault(err)}}
+		return Config{}, &Error{file, []Fault{syntaxFault(err, string(text))}}
 	}
 	c := Default()
 	c.unset = len(tree) == 0
@@ -69,13 +69,17 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	return c, nil
 }
 
-func syntaxFault(err error) Fault {
+func syntaxFault(err error, file string) Fault {
 	var pe toml.ParseError
 	if !errors.As(err, &pe) {
 		return Fault{Text: "not TOML"}
 	}
 	text := strings.TrimSuffix(pe.Message, ".")
+	lines := strings.Split(file, "\n")
+	code, _, _ := strings.Cut(lines[min(max(pe.Position.Line, 1), len(lines))-1], "#")
 	switch lower := strings.ToLower(pe.LastKey); {
+	case strings.ContainsAny(code, "\u00a0\u202f\u200b“”‘’"): // pasted from a web page, and hard to see
+		text = "the line has a non-ASCII space or quotation mark: type it again"
 	case strings.Contains(lower, "pas"), strings.Contains(lower, "key"): // mistyped or not, what was found there stays unsaid
 		text = "want a string in quotes"
 	case strings.HasPrefix(text, "expected value but found"):
