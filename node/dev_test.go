@@ -2,10 +2,12 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -36,20 +38,11 @@ func (o *output) String() string {
 
 func (o *output) has(line string) bool { return strings.Contains(o.String(), line) }
 
-// devPort returns a client port such that those of three nodes are free.
-func devPort(t *testing.T) int {
-	t.Helper()
-	port, err := harness.FreeRow("127.0.0.1", 12, func(i int) int { return i/4*devPortStep + i%4 })
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
-}
-
 // TestDev runs a whole cluster in this process, with real ports and files: every
 // node answers every key, and its data is there after a restart. It ends without a
 // word: if that fails, a person who pressed Ctrl-C reads of peers that are gone.
 func TestDev(t *testing.T) {
+	t.Parallel()
 	log := &output{}
 	o := DevOptions{
 		Nodes: 3, Groups: 2, Replicas: 3, Shards: 16, DataDir: t.TempDir(), ClientPort: devPort(t),
@@ -92,6 +85,7 @@ func TestDev(t *testing.T) {
 
 // A node that is told to leave ends alone, and the next run has a new one in its place.
 func TestDevNodeLeaves(t *testing.T) {
+	t.Parallel()
 	o := DevOptions{
 		Nodes: 3, Groups: 1, Replicas: 3, Shards: 4, DataDir: t.TempDir(), ClientPort: devPort(t), Log: slog.New(slog.DiscardHandler),
 	}
@@ -154,4 +148,27 @@ func TestDevOptions(t *testing.T) {
 			t.Errorf("%+v was taken", bad)
 		}
 	}
+}
+
+// lastRow is the first port that devPort last tried.
+var lastRow struct {
+	sync.Mutex
+	port int
+}
+
+// devPort returns the first port of a free row for three nodes. Rows ascend, so
+// that none is probed or taken while a parallel test is about to bind it.
+func devPort(t *testing.T) int {
+	t.Helper()
+	const first, span, step = 8000, 2000, 3 * devPortStep // below the harness's ports
+	lastRow.Lock()
+	defer lastRow.Unlock()
+	for range span / step {
+		lastRow.port = first + (cmp.Or(lastRow.port, os.Getpid())+step)%span
+		if lastRow.port+step <= first+span && harness.RowIsFree("127.0.0.1", lastRow.port, 12, func(i int) int { return i/4*devPortStep + i%4 }) {
+			return lastRow.port
+		}
+	}
+	t.Fatal("no free ports")
+	return 0
 }

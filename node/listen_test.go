@@ -47,7 +47,7 @@ func TestUnbindable(t *testing.T) {
 	for want, edit := range map[string]func(*config.Addresses){
 		"listen.gossip: " + udp + " cannot be listened on: address already in use":                                        func(a *config.Addresses) { a.Gossip = udp },
 		"listen.peer: 192.0.2.1:7380 cannot be listened on: cannot assign requested address: set an address of this host": func(a *config.Addresses) { a.Peer = "192.0.2.1:7380" },
-		"listen.http: no..such.host:7382 cannot be listened on: lookup":                                            func(a *config.Addresses) { a.HTTP = "no..such.host:7382" },
+		"listen.http: no..such.host:7382 cannot be listened on: lookup":                                                   func(a *config.Addresses) { a.HTTP = "no..such.host:7382" },
 	} {
 		if got := open(edit); !strings.HasPrefix(got, want) {
 			t.Errorf("got  %s\nwant %s", got, want)

@@ -33,6 +33,7 @@ func loneNode(t *testing.T) *Node {
 // If this fails, a script that looks for a config is told that there is none, while
 // those who would know are only down.
 func TestConfigThatNobodyCanTell(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	num := uint64(5)
@@ -44,6 +45,7 @@ func TestConfigThatNobodyCanTell(t *testing.T) {
 
 // If this fails, a balancer goes on sending clients to a node that closes.
 func TestNotReadyWhileClosing(t *testing.T) {
+	t.Parallel()
 	n := loneNode(t)
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
@@ -68,6 +70,7 @@ func twoGroups(t *testing.T) *Node {
 // If this fails, status and locate show the config of before to whoever has just
 // changed it.
 func TestChangeIsSeenAtOnce(t *testing.T) {
+	t.Parallel()
 	n := twoGroups(t)
 	for s := range 8 {
 		to := 3 - n.peers.Config().Owners[s] // the other group
@@ -83,6 +86,7 @@ func TestChangeIsSeenAtOnce(t *testing.T) {
 
 // If this fails, verify says that a shard has no answer, and not who should have given it.
 func TestVerifyNamesSilentGroups(t *testing.T) {
+	t.Parallel()
 	n := twoGroups(t)
 	other := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
 	await(t, "third group", func() bool {
@@ -105,6 +109,7 @@ func TestVerifyNamesSilentGroups(t *testing.T) {
 // If this fails, whoever moves a shard away from a group that is down is not told that
 // nobody serves it until that group is back.
 func TestMoveFromGroupThatIsDown(t *testing.T) {
+	t.Parallel()
 	n := twoGroups(t)
 	donor := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
 	await(t, "third group", func() bool { return slices.Contains(n.peers.Config().Owners, 3) && n.peers.Table().Leaders[3] != "" })
@@ -148,6 +153,7 @@ func gateway(t *testing.T, n *Node, edit func(*config.Config), log *slog.Logger)
 // If this fails, a node that is no ctrler waits for ever for a cluster that it cannot
 // be of, and does not say why.
 func TestGatewayNamesTheDifference(t *testing.T) {
+	t.Parallel()
 	g := gateway(t, loneNode(t), func(c *config.Config) { c.Cluster.Shards = 32 }, slog.New(slog.DiscardHandler))
 	await(t, "reason", func() bool { return strings.HasSuffix(g.ready().Error(), "dev-0 has shards = 16, this node 32") })
 }
@@ -155,6 +161,7 @@ func TestGatewayNamesTheDifference(t *testing.T) {
 // If this fails, other replica counts in the file of a node that is no ctrler are
 // ignored without a word.
 func TestGatewayWarnsOfReplicaCounts(t *testing.T) {
+	t.Parallel()
 	log := &output{}
 	gateway(t, twoGroups(t), func(c *config.Config) { c.Cluster.GroupReplicas = 5 }, slog.New(slog.NewTextHandler(log, nil)))
 	await(t, "warning", func() bool { return log.has("the cluster was formed with other replica counts") })
@@ -175,6 +182,7 @@ func TestClocksOfSmallGroups(t *testing.T) {
 
 // A node whose own ctrler replica keeps the cluster from forming says so.
 func TestWaitingNamesTheFault(t *testing.T) {
+	t.Parallel()
 	old := loneNode(t)
 	if err := errors.Join(old.Close(), os.WriteFile(old.dir.Path("ctrler", "PROMISE"), []byte("damaged"), 0o600)); err != nil {
 		t.Fatal(err)

@@ -35,6 +35,7 @@ func threeNodes(t *testing.T) (o DevOptions, nodes []*Node) {
 // formed is believed about its id, and all who formed the new one end over that, at
 // every start.
 func TestStrayWhileForming(t *testing.T) {
+	t.Parallel()
 	o, nodes := threeNodes(t)
 	await(t, "bootstrap", func() bool {
 		for _, n := range nodes {
@@ -66,6 +67,7 @@ func TestStrayWhileForming(t *testing.T) {
 // If this fails, a node whose leave came to nothing can neither try again nor go on:
 // it offers its replicas to nobody, and one that failed meanwhile stays down.
 func TestLeaveThatFails(t *testing.T) {
+	t.Parallel()
 	_, nodes := threeNodes(t)
 	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
 	n := nodes[0]
@@ -108,6 +110,7 @@ func TestLeaveThatFails(t *testing.T) {
 // If this fails, whoever asks a node that started after another one died does not
 // see that one among the members.
 func TestMemberThatDiedBefore(t *testing.T) {
+	t.Parallel()
 	_, nodes := threeNodes(t)
 	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
 	dead := nodes[2]
@@ -138,6 +141,7 @@ func TestMemberThatDiedBefore(t *testing.T) {
 // clients without naming who does not answer it, and status on the other nodes, which
 // it still answers, says all is well.
 func TestMemberWithAnotherGossipKey(t *testing.T) {
+	t.Parallel()
 	o, nodes := threeNodes(t)
 	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
 	c := nodes[2].cfg
