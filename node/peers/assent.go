@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,11 +11,12 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // Promise delivers a bootstrap message to the ctrler of another node.
 func (p *Peers) Promise(ctx context.Context, node string, message []byte) error {
-	_, err := unwrap(p.cfg.Net.Ask(ctx, node, kindPromise, append(request(len(message)), message...)))
+	_, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindPromise, append(rpc.NewRequest(len(message)), message...)))
 	return err
 }
 
@@ -30,27 +30,19 @@ func (p *Peers) servePromise(_ context.Context, _ string, r *wire.Reader, b []by
 
 // Assent asks the leader of a group whether it is formed and how far it is.
 func (p *Peers) Assent(ctx context.Context, gid shard.GID) (ctrler.Assent, error) {
-	req := binary.AppendUvarint(request(16), uint64(gid))
-	r, err := p.atLeader(ctx, gid, kindAssent, req, p.assentHere)
+	req := rpc.GroupRequest(gid)
+	r, err := p.atLeader(ctx, gid, rpc.KindAssent, req, p.assentHere)
 	if err != nil {
 		return ctrler.Assent{}, err
 	}
-	a := readAssent(r)
-	if err := done(r); err != nil {
+	a := rpc.ReadAssent(r)
+	if err := rpc.Finish(r); err != nil {
 		return ctrler.Assent{}, err
 	}
 	if a.GID != gid {
 		return ctrler.Assent{}, fmt.Errorf("assent of group %d instead of %d", a.GID, gid)
 	}
 	return a, nil
-}
-
-func appendAssent(b []byte, a ctrler.Assent) []byte {
-	return wire.AppendBool(a.Assent.Append(b), a.AutoJoin)
-}
-
-func readAssent(r *wire.Reader) ctrler.Assent {
-	return ctrler.Assent{Assent: placement.ReadAssent(r), AutoJoin: r.Bool()}
 }
 
 // assentHere answers for a group that this node leads: a read barrier proves it.
@@ -70,7 +62,7 @@ func (p *Peers) assentHere(ctx context.Context, r *wire.Reader) ([]byte, error) 
 	}
 	slices.Sort(a.Members)
 	a.Members = slices.Compact(a.Members)
-	return appendAssent(nil, a), nil
+	return rpc.AppendAssent(nil, a), nil
 }
 
 // GroupReport asks any replica of a group how far the group is, its leader first.
@@ -87,10 +79,10 @@ func (p *Peers) GroupReport(ctx context.Context, gid shard.GID) (placement.Repor
 	}
 	errs := []error{fmt.Errorf("group %d: %w", gid, errNoLeader)}
 	for _, node := range nodes {
-		r, err := p.ask(ctx, node, kindProgress, binary.AppendUvarint(request(16), uint64(gid)), p.progressHere)
+		r, err := p.ask(ctx, node, rpc.KindProgress, rpc.GroupRequest(gid), p.progressHere)
 		if err == nil {
 			report := placement.ReadReport(r)
-			if err = done(r); err == nil {
+			if err = rpc.Finish(r); err == nil {
 				return report, nil
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"shardkv/group"
@@ -16,6 +15,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
+	"shardkv/node/peers/internal/rpc"
 )
 
 func get(key string) kv.Command { return kv.Command{Op: kv.OpGet, Args: [][]byte{[]byte(key)}} }
@@ -115,51 +115,26 @@ func TestTermsOfSeveralGroups(t *testing.T) {
 		for range 21 {
 			switch got := <-answers; {
 			case got.gid == 21:
-				if !errors.Is(got.err, errNoReplica) {
+				if !errors.Is(got.err, rpc.ErrNoReplica) {
 					t.Errorf("group without a replica: %v", got.err)
 				}
 			case got.err != nil || got.term != uint64(got.gid)+99:
 				t.Errorf("group %d: term %d, %v", got.gid, got.term, got.err)
 			}
 		}
-		if _, err := a.Term(t.Context(), 1, "b.00000002"); !errors.Is(err, errNoReplica) {
+		if _, err := a.Term(t.Context(), 1, "b.00000002"); !errors.Is(err, rpc.ErrNoReplica) {
 			t.Errorf("a server of another disk answered: %v", err)
 		}
 		r.nodes["b"].keep("", 9)
 		if term, err := a.Term(t.Context(), 0, server("b")); term != 9 || err != nil {
 			t.Errorf("ctrler: term %d, %v", term, err)
 		}
-		if _, err := a.Term(t.Context(), 0, "b.00000002"); !errors.Is(err, errNoReplica) {
+		if _, err := a.Term(t.Context(), 0, "b.00000002"); !errors.Is(err, rpc.ErrNoReplica) {
 			t.Errorf("a ctrler of another disk answered: %v", err)
 		}
 		if term, err := r.nodes["b"].Term(t.Context(), 1, server("b")); term != 100 || err != nil {
 			t.Errorf("own term %d, %v", term, err)
 		}
-	}, "a", "b")
-}
-
-// If this fails, a group's probe fails because that of another group, which was
-// to take it along, was given up.
-func TestTermsOutliveWhoSendsThem(t *testing.T) {
-	inBubble(t, func(t *testing.T, r *rig) {
-		r.nodes["b"].host(1).set(following("", 7), nil)
-		a := r.nodes["a"]
-		call, _ := a.terms.join("b", probe{2, server("b")})
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			if term, err := a.Term(t.Context(), 1, server("b")); term != 7 || err != nil {
-				t.Errorf("term %d, %v", term, err)
-			}
-		}()
-		synctest.Wait()
-		if len(call.ask) != 2 {
-			t.Fatalf("%d questions in the call", len(call.ask))
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		a.terms.send(ctx, "b", call)
-		<-done
 	}, "a", "b")
 }
 

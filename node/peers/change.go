@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // Verb says what a Change does.
@@ -45,10 +46,10 @@ type Changed struct {
 func (p *Peers) Change(ctx context.Context, c Change) (Changed, error) {
 	var doubt error // of an attempt that may still be done, whatever becomes of those after it
 	for {
-		r, err := p.atLeader(ctx, 0, kindChange, c.append(request(64)), p.changeHere)
+		r, err := p.atLeader(ctx, 0, rpc.KindChange, c.append(rpc.NewRequest(64)), p.changeHere)
 		if err == nil {
 			changed := readChanged(r)
-			return changed, done(r)
+			return changed, rpc.Finish(r)
 		}
 		var refusal *placement.Refusal
 		if errors.As(err, &refusal) {
@@ -103,7 +104,7 @@ func (c Changed) append(b []byte) []byte {
 
 func readChanged(r *wire.Reader) Changed {
 	c := Changed{Num: r.Uvarint()}
-	for range bounded(r, 3, shard.MaxShards) {
+	for range rpc.Count(r, 3, shard.MaxShards) {
 		c.Moves = append(c.Moves, placement.Transfer{Shard: shard.ReadID(r), From: shard.ReadGID(r), To: shard.ReadGID(r)})
 	}
 	return c
@@ -152,12 +153,12 @@ func (c Change) at(ctx context.Context, replica Ctrler) (Changed, error) {
 
 // Newest returns the newest config, linearizably, from the ctrler's leader.
 func (p *Peers) Newest(ctx context.Context) (shard.Config, error) {
-	r, err := p.atLeader(ctx, 0, kindNewest, request(0), p.newestHere)
+	r, err := p.atLeader(ctx, 0, rpc.KindNewest, rpc.NewRequest(0), p.newestHere)
 	if err != nil {
 		return shard.Config{}, err
 	}
 	c := shard.ReadConfig(r)
-	if err := done(r); err != nil {
+	if err := rpc.Finish(r); err != nil {
 		return shard.Config{}, err
 	}
 	p.adopt(c)
@@ -174,4 +175,12 @@ func (p *Peers) newestHere(ctx context.Context, r *wire.Reader) ([]byte, error) 
 	}
 	c, err := replica.Newest(ctx)
 	return c.Append(nil), err
+}
+
+func readGIDs(r *wire.Reader) []shard.GID {
+	var gids []shard.GID
+	for range rpc.Count(r, 1, maxGroups) {
+		gids = append(gids, shard.ReadGID(r))
+	}
+	return gids
 }

@@ -6,116 +6,98 @@ import (
 	"fmt"
 
 	"shardkv/group"
-	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // HashSpan asks a server for the hashes of a span of its shards; see
 // group.Group.HashSpan. Another replica in its place refuses.
 func (p *Peers) HashSpan(ctx context.Context, serverID string, gid shard.GID, pin string, index uint64, span group.Span) ([]group.ShardHash, error) {
-	req := wanted{gid, serverID, pin, index, span}
-	r, err := p.ask(ctx, shard.NodeOf(serverID), kindHashSpan, req.append(request(128)), p.hashSpanHere)
-	if err != nil {
-		return nil, err
-	}
-	list := readHashes(r)
-	return list, done(r)
+	req := rpc.HashRequest{GID: gid, Server: serverID, Pin: pin, Index: index, Span: span}
+	r, err := p.ask(ctx, shard.NodeOf(serverID), rpc.KindHashSpan, req.Append(rpc.NewRequest(128)), p.hashSpanHere)
+	return rpc.Decode(r, err, rpc.ReadHashes)
 }
 
 func (p *Peers) hashSpanHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
-	w := readWanted(r)
+	w := rpc.ReadHashRequest(r)
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
-	g, err := p.server(w.gid, w.server)
+	g, err := p.server(w.GID, w.Server)
 	if err != nil {
 		return nil, err
 	}
-	list, err := g.HashSpan(ctx, w.pin, w.index, w.span)
-	return appendHashes(nil, list), err
+	list, err := g.HashSpan(ctx, w.Pin, w.Index, w.Span)
+	return rpc.AppendHashes(nil, list), err
 }
 
 // Condemn brings a charge to the server that it is against; see
 // group.Group.Condemn. Another replica in its place refuses.
 func (p *Peers) Condemn(ctx context.Context, serverID string, gid shard.GID, charge group.Charge) error {
-	req := accused{gid, serverID, charge}
-	_, err := p.ask(ctx, shard.NodeOf(serverID), kindCondemn, req.append(request(512)), p.condemnHere)
+	req := rpc.QuarantineRequest{GID: gid, Server: serverID, Charge: charge}
+	_, err := p.ask(ctx, shard.NodeOf(serverID), rpc.KindCondemn, req.Append(rpc.NewRequest(512)), p.condemnHere)
 	return err
 }
 
 func (p *Peers) condemnHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
-	a := readAccused(r)
+	a := rpc.ReadQuarantineRequest(r)
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
-	g, err := p.server(a.gid, a.server)
+	g, err := p.server(a.GID, a.Server)
 	if err != nil {
 		return nil, err
 	}
-	return nil, g.Condemn(ctx, a.charge)
+	return nil, g.Condemn(ctx, a.Charge)
 }
 
 // server returns this node's replica of a group if it has that id.
 func (p *Peers) server(gid shard.GID, id string) (Group, error) {
 	g, err := p.replica(gid)
 	if err == nil && g.ServerID() != id {
-		err = fmt.Errorf("%w: it is %s here", errNoReplica, g.ServerID())
+		err = fmt.Errorf("%w: it is %s here", rpc.ErrNoReplica, g.ServerID())
 	}
 	return g, err
 }
 
-// wanted is what a HashSpan asks for.
-type wanted struct {
-	gid    shard.GID
-	server string
-	pin    string
-	index  uint64
-	span   group.Span
-}
-
-func (w wanted) append(b []byte) []byte {
-	b = wire.AppendString(binary.AppendUvarint(b, uint64(w.gid)), w.server)
-	b = binary.AppendUvarint(wire.AppendString(b, w.pin), w.index)
-	for _, n := range []int{int(w.span.First), int(w.span.Last), w.span.Part.Num, w.span.Part.Of} {
-		b = binary.AppendUvarint(b, uint64(n))
+// Pin has a node's replica of a group keep what it has applied readable; see
+// group.Group.Pin. The node may be named by its id or by that of its server.
+func (p *Peers) Pin(ctx context.Context, node string, gid shard.GID) (name string, index uint64, err error) {
+	r, err := p.ask(ctx, shard.NodeOf(node), rpc.KindPin, rpc.GroupRequest(gid), p.pinHere)
+	if err != nil {
+		return "", 0, err
 	}
-	return b
+	name, index = r.String(), r.Uvarint()
+	return name, index, rpc.Finish(r)
 }
 
-func readWanted(r *wire.Reader) wanted {
-	w := wanted{gid: shard.ReadGID(r), server: r.String(), pin: r.String(), index: r.Uvarint()}
-	w.span = group.Span{First: shard.ReadID(r), Last: shard.ReadID(r)}
-	w.span.Part = machine.Part{Num: r.Int(machine.MaxParts), Of: r.Int(machine.MaxParts)}
-	if part := w.span.Part; part.Num >= max(1, part.Of) {
-		r.Fail("part %d of %d", part.Num, part.Of)
+func (p *Peers) pinHere(_ context.Context, r *wire.Reader) ([]byte, error) {
+	_, g, err := p.named(r)
+	if err != nil {
+		return nil, err
 	}
-	return w
+	name, index, err := g.Pin()
+	return binary.AppendUvarint(wire.AppendString(nil, name), index), err
 }
 
-// accused is a charge and whom it is against.
-type accused struct {
-	gid    shard.GID
-	server string
-	charge group.Charge
+// Hashes asks a node for the content hashes of its replica's shards at a log
+// index at or above that of the pin.
+func (p *Peers) Hashes(ctx context.Context, node string, gid shard.GID, pin string, index uint64) ([]group.ShardHash, error) {
+	req := wire.AppendString(rpc.GroupRequest(gid), pin)
+	r, err := p.ask(ctx, node, rpc.KindHashes, binary.AppendUvarint(req, index), p.hashesHere)
+	return rpc.Decode(r, err, rpc.ReadHashes)
 }
 
-func (a accused) append(b []byte) []byte {
-	b = wire.AppendString(binary.AppendUvarint(b, uint64(a.gid)), a.server)
-	b = binary.AppendUvarint(b, a.charge.Term)
-	for _, c := range a.charge.By {
-		b = binary.AppendUvarint(wire.AppendString(b, c.Pin), c.Index)
-		b = binary.AppendUvarint(b, uint64(c.Shard))
-		b = wire.AppendString(wire.AppendString(b, c.Own), c.Others)
+func (p *Peers) hashesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	gid, pin, index := shard.ReadGID(r), r.String(), r.Uvarint()
+	if err := r.Close(); err != nil {
+		return nil, err
 	}
-	return b
-}
-
-func readAccused(r *wire.Reader) accused {
-	a := accused{gid: shard.ReadGID(r), server: r.String()}
-	a.charge.Term = r.Uvarint()
-	for i := range a.charge.By {
-		a.charge.By[i] = group.Claim{Pin: r.String(), Index: r.Uvarint(), Shard: shard.ReadID(r), Own: r.String(), Others: r.String()}
+	g, err := p.replica(gid)
+	if err != nil {
+		return nil, err
 	}
-	return a
+	list, err := g.Hashes(ctx, pin, index)
+	return rpc.AppendHashes(nil, list), err
 }

@@ -5,28 +5,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
 	"slices"
 
 	"shardkv/ctrler"
-	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
-// configs is what is known of the ctrler's history.
-type configs struct {
-	newest   shard.Config
-	recent   map[uint64]shard.Config // for those who are behind
-	fetching bool
-	learned  chan shard.Config // capacity 1: newest one, to be written to the file
-	newer    wake.Signal
-}
-
-// adopt takes a newer config over.
+// adopt publishes a config if it is newer than the known one.
 func (p *Peers) adopt(c shard.Config) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -34,41 +21,47 @@ func (p *Peers) adopt(c shard.Config) bool {
 }
 
 func (p *Peers) adoptLocked(c shard.Config) bool {
-	if c.Num <= p.configs.newest.Num || len(c.Owners) != p.cfg.Shards {
+	if len(c.Owners) != p.cfg.Shards || !p.configs.Adopt(c) {
 		return false
 	}
-	p.configs.newest = c
-	p.remember(c)
 	p.rebuild()
-	p.configs.newer.Wake()
-	select { // the file is a help at the next start: only the newest counts
-	case <-p.configs.learned:
-	default:
-	}
-	p.configs.learned <- c
+	p.newer.Wake()
 	return true
 }
 
-// remember keeps a config for those who ask for it next. p.mu is held.
-func (p *Peers) remember(c shard.Config) {
-	if len(p.configs.recent) >= maxRecent {
-		delete(p.configs.recent, slices.Min(slices.Collect(maps.Keys(p.configs.recent))))
+// persistConfigs loads the config of the last run, and saves newer ones until Close.
+func (p *Peers) persistConfigs(file string) {
+	if err := p.configs.Load(file, p.cfg.Shards); err != nil {
+		p.cfg.Log.Warn("cannot read the last known config", "file", file, "reason", err)
 	}
-	p.configs.recent[c.Num] = c
+	newer := p.Newer()
+	p.wg.Go(func() {
+		for {
+			select {
+			case <-p.ctx.Done():
+				return
+			case <-newer:
+			}
+			newer = p.Newer()
+			if err := p.configs.Save(file); err != nil {
+				p.cfg.Log.Warn("cannot keep the newest config", "reason", err)
+			}
+		}
+	})
 }
 
 // fetchFrom gets the newest config of a node, in the background. p.mu is held.
 func (p *Peers) fetchFrom(node string) {
-	if p.configs.fetching {
+	if p.fetching {
 		return // it will be noticed again
 	}
-	p.configs.fetching = p.startLocked(func() {
+	p.fetching = p.startLocked(func() {
 		ctx, cancel := context.WithTimeout(p.ctx, fetchBound)
 		defer cancel()
 		configs, err := p.configsOf(ctx, node, 0, 1)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.configs.fetching = false
+		p.fetching = false
 		if err != nil {
 			p.cfg.Log.Debug("newer config not fetched", "from", p.names[node], "reason", err)
 			return
@@ -80,22 +73,20 @@ func (p *Peers) fetchFrom(node string) {
 }
 
 // Newer returns a channel that is closed when a newer config becomes known.
-func (p *Peers) Newer() <-chan struct{} { return p.configs.newer.Next() }
+func (p *Peers) Newer() <-chan struct{} { return p.newer.Next() }
 
 // From returns consecutive configs from num on, at most most; none if num is
 // newer than the newest one known here.
 func (p *Peers) From(ctx context.Context, num uint64, most int) ([]shard.Config, error) {
-	p.mu.Lock()
-	newest := p.configs.newest.Num
+	newest := p.configs.Newest().Num
 	var list []shard.Config
 	for n := num; n <= newest && len(list) < most; n++ {
-		c, ok := p.configs.recent[n]
+		c, ok := p.configs.Get(n)
 		if !ok {
 			break
 		}
 		list = append(list, c)
 	}
-	p.mu.Unlock()
 	if len(list) > 0 || num > newest {
 		return list, nil
 	}
@@ -108,9 +99,7 @@ func (p *Peers) ConfigOf(ctx context.Context, num uint64) (shard.Config, error) 
 	if num == 0 {
 		return shard.Empty(p.cfg.Shards), nil
 	}
-	p.mu.Lock()
-	c, ok := p.configs.recent[num]
-	p.mu.Unlock()
+	c, ok := p.configs.Get(num)
 	if ok {
 		return c, nil
 	}
@@ -129,11 +118,7 @@ func (p *Peers) history(ctx context.Context, num uint64, most int) ([]shard.Conf
 		list, err := p.configsOf(asking, node, num, most)
 		cancel()
 		if err == nil && len(list) > 0 {
-			p.mu.Lock()
-			for _, c := range list {
-				p.remember(c)
-			}
-			p.mu.Unlock()
+			p.configs.Add(list)
 			return list, nil
 		}
 		if err != nil {
@@ -193,20 +178,20 @@ func (p *Peers) configsOf(ctx context.Context, node string, num uint64, most int
 	if node == p.cfg.Self {
 		return p.localConfigs(num, most)
 	}
-	req := binary.AppendUvarint(binary.AppendUvarint(request(16), num), uint64(most))
-	r, err := unwrap(p.cfg.Net.Call(ctx, node, kindConfigs, req))
+	req := binary.AppendUvarint(binary.AppendUvarint(rpc.NewRequest(16), num), uint64(most))
+	r, err := unwrap(p.cfg.Net.Call(ctx, node, rpc.KindConfigs, req))
 	if err != nil {
 		return nil, err
 	}
 	var list []shard.Config
-	for range bounded(r, 3, maxConfigs) {
+	for range rpc.Count(r, 3, maxConfigs) {
 		c := shard.ReadConfig(r)
 		if r.Err() == nil && num > 0 && c.Num != num+uint64(len(list)) {
 			r.Fail("config %d among those from %d on", c.Num, num)
 		}
 		list = append(list, c)
 	}
-	return list, done(r)
+	return list, rpc.Finish(r)
 }
 
 func (p *Peers) serveConfigs(_ context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
@@ -240,9 +225,7 @@ func (p *Peers) localConfigs(num uint64, most int) ([]shard.Config, error) {
 	}
 	var list []shard.Config
 	for ; len(list) < most; num++ {
-		p.mu.Lock()
-		c, ok := p.configs.recent[num]
-		p.mu.Unlock()
+		c, ok := p.configs.Get(num)
 		if replica, holds := p.cfg.Local.Ctrler(); !ok && holds {
 			found, err := replica.Query(num)
 			if err != nil && !errors.Is(err, ctrler.ErrNoConfig) {
@@ -259,49 +242,4 @@ func (p *Peers) localConfigs(num uint64, most int) ([]shard.Config, error) {
 		return nil, ctrler.ErrNoConfig
 	}
 	return list, nil
-}
-
-// readConfigFile takes the newest config of the last run, so that this node can
-// route before it has met anybody.
-func (p *Peers) readConfigFile() {
-	if p.cfg.ConfigFile == "" {
-		return
-	}
-	b, err := durable.ReadSealed(p.cfg.ConfigFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	var c shard.Config
-	if err == nil {
-		r := wire.NewReader(b)
-		c = shard.ReadConfig(r)
-		err = r.Close()
-	}
-	if err != nil {
-		p.cfg.Log.Warn("cannot read the last known config", "file", p.cfg.ConfigFile, "reason", err)
-		return
-	}
-	if len(c.Owners) == p.cfg.Shards {
-		p.configs.newest = c
-		p.configs.recent[c.Num] = c
-	}
-}
-
-// fileLoop writes the newest config to the file.
-func (p *Peers) fileLoop() {
-	for {
-		select {
-		case <-p.ctx.Done():
-			return
-		case c := <-p.configs.learned:
-			if p.cfg.ConfigFile == "" {
-				continue
-			}
-			failpoint.Hit("peers.config.before")
-			if err := durable.WriteSealed(p.cfg.ConfigFile, c.Append(nil)); err != nil {
-				p.cfg.Log.Warn("cannot keep the newest config", "reason", err)
-			}
-			failpoint.Hit("peers.config.after")
-		}
-	}
 }

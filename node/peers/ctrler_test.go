@@ -14,6 +14,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/topology"
 )
 
 func (c *fakeCtrler) ServerID() string { return c.id }
@@ -70,9 +71,9 @@ func TestConfigsSpread(t *testing.T) {
 		}
 	}, "b")
 	synctest.Test(t, func(t *testing.T) {
-		p := &Peers{cfg: Config{ConfigFile: file, Shards: testShards}, configs: configs{recent: map[uint64]shard.Config{}}}
-		if p.readConfigFile(); p.configs.newest.Num != 3 {
-			t.Errorf("after a restart: config %d", p.configs.newest.Num)
+		var configs topology.Configs
+		if err := configs.Load(file, testShards); err != nil || configs.Newest().Num != 3 {
+			t.Errorf("after a restart: config %d, %v", configs.Newest().Num, err)
 		}
 	})
 }
@@ -88,10 +89,14 @@ func TestFewOldConfigsAreRemembered(t *testing.T) {
 				t.Fatalf("config %d: %v, %v", num, c, err)
 			}
 		}
-		a.Peers.mu.Lock()
-		defer a.Peers.mu.Unlock()
-		if n := len(a.configs.recent); n > maxRecent {
-			t.Errorf("%d configs in memory, limit %d", n, maxRecent)
+		n := 0
+		for num := range uint64(201) {
+			if _, ok := a.configs.Get(num); ok {
+				n++
+			}
+		}
+		if n > topology.MaxCached {
+			t.Errorf("%d configs in memory, limit %d", n, topology.MaxCached)
 		}
 	}, "a")
 }

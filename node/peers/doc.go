@@ -1,6 +1,8 @@
 // Package peers is what a node knows of the other nodes and how it calls them:
 // the routing table, the newest config, the registry of groups, and one file for
-// each family of typed calls.
+// each family of typed calls. Package internal/topology has the rules by which
+// that knowledge changes, and internal/rpc the protocol. The exported types of this
+// package keep their encodings here.
 //
 // Each node asks every other one for a Report once a second, at once when woken,
 // and every 100 ms while a group has no leader. A node whose replica has begun to
@@ -19,7 +21,7 @@
 //     the leader gave (follow.go); how old that point is, is told by the clock of
 //     the node that asked for it, from before it asked;
 //   - this node calls itself without encoding anything;
-//   - every message starts with a version byte, and is decoded here.
+//   - every message starts with a version byte.
 //
 // It must not know what a command means, how Raft works or how bytes travel.
 package peers

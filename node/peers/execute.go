@@ -10,6 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // Execute hands batches to a group's replica on a node; see router.Sender.
@@ -25,41 +26,9 @@ func (p *Peers) Execute(ctx context.Context, node string, gid shard.GID, batches
 		}
 		return replies, local(g, err)
 	}
-	req := machine.AppendBatches(binary.AppendUvarint(request(binary.MaxVarintLen32), uint64(gid)), batches)
-	r, err := unwrap(p.cfg.Net.Ask(ctx, node, kindExecute, req))
-	if err != nil {
-		return nil, err
-	}
-	replies := readBatchReplies(r)
-	return replies, done(r)
-}
-
-// local turns an error of this node's own replica into what a remote one's would be.
-func local(g Group, err error) error {
-	if err == nil {
-		return nil
-	}
-	return explain(classify(hinted(g, err)))
-}
-
-func appendBatchReplies(b []byte, replies []machine.BatchReply) []byte {
-	b = binary.AppendUvarint(b, uint64(len(replies)))
-	for _, reply := range replies {
-		b = reply.Append(b)
-	}
-	return b
-}
-
-func readBatchReplies(r *wire.Reader) []machine.BatchReply {
-	n := bounded(r, 4, maxBatches)
-	replies := make([]machine.BatchReply, 0, n)
-	for range n {
-		replies = append(replies, machine.ReadBatchReply(r))
-		if r.Err() != nil {
-			return nil
-		}
-	}
-	return replies
+	req := machine.AppendBatches(binary.AppendUvarint(rpc.NewRequest(binary.MaxVarintLen32), uint64(gid)), batches)
+	r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindExecute, req))
+	return rpc.Decode(r, err, rpc.ReadBatchReplies)
 }
 
 func (p *Peers) serveExecute(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
@@ -75,7 +44,7 @@ func (p *Peers) serveExecute(ctx context.Context, _ string, r *wire.Reader, b []
 	if err != nil {
 		return nil, hinted(g, err)
 	}
-	return appendBatchReplies(b, replies), nil
+	return rpc.AppendBatchReplies(b, replies), nil
 }
 
 // executeEncoded hands a replica the bytes that arrived. The interface Group has

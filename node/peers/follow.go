@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // ErrBehind: the replica has not yet applied what the leader has committed.
@@ -94,7 +94,7 @@ func (f *follower) ask() {
 func (p *Peers) point(gid shard.GID) (point group.Point, err error) {
 	ctx, cancel := context.WithTimeout(p.ctx, pointBound)
 	defer cancel()
-	req := binary.AppendUvarint(request(16), uint64(gid))
+	req := rpc.GroupRequest(gid)
 	asked := time.Now()
 	for range 2 {
 		node := p.Table().Leaders[gid]
@@ -102,10 +102,10 @@ func (p *Peers) point(gid shard.GID) (point group.Point, err error) {
 			return point, &NotLeaderError{}
 		}
 		var r *wire.Reader
-		if r, err = p.ask(ctx, node, kindPoint, req, p.pointHere); err == nil {
-			point = readPoint(r)
+		if r, err = p.ask(ctx, node, rpc.KindPoint, req, p.pointHere); err == nil {
+			point = rpc.ReadPoint(r)
 			point.Asked = asked
-			return point, done(r)
+			return point, rpc.Finish(r)
 		}
 		var other *NotLeaderError
 		if !errors.As(err, &other) {
@@ -122,16 +122,7 @@ func (p *Peers) pointHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 		return nil, err
 	}
 	point, err := g.Point(ctx)
-	return appendPoint(nil, point), hinted(g, err)
-}
-
-// appendPoint leaves Asked out: it is of the asking node's clock.
-func appendPoint(b []byte, p group.Point) []byte {
-	return binary.AppendVarint(binary.AppendUvarint(binary.AppendUvarint(b, p.Epoch), p.Index), p.Clock)
-}
-
-func readPoint(r *wire.Reader) group.Point {
-	return group.Point{Epoch: r.Uvarint(), Index: r.Uvarint(), Clock: r.Varint()}
+	return rpc.AppendPoint(nil, point), hinted(g, err)
 }
 
 // reach waits, not for long, until the replica has applied a point. On an idle
@@ -183,7 +174,7 @@ func (f *follower) renew(g Group) {
 // ReadReplica executes reads on any replica of a group; see router.Sender.
 func (p *Peers) ReadReplica(ctx context.Context, node string, gid shard.GID, reads []group.Read) ([]group.ReadReply, error) {
 	if node != p.cfg.Self {
-		return p.readAt(ctx, node, kindReadReplica, gid, reads)
+		return p.readAt(ctx, node, rpc.KindReadReplica, gid, reads)
 	}
 	g, err := p.replica(gid)
 	if err != nil {

@@ -6,9 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/ctrler"
 	"shardkv/ctrler/placement"
-	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
@@ -16,32 +14,8 @@ import (
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
+	"shardkv/node/peers/internal/rpc"
 )
-
-// decoder fuzzes a decoder: whatever it takes is written and read again alike.
-func decoder[T any](f *testing.F, read func(*wire.Reader) T, write func(T) []byte, seeds ...T) {
-	for _, s := range seeds {
-		b := write(s)
-		r := wire.NewReader(b)
-		if again := write(read(r)); r.Close() != nil || !bytes.Equal(again, b) {
-			f.Errorf("%+v is not read as written: %v", s, r.Err())
-		}
-		f.Add(b)
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		r := wire.NewReader(b)
-		v := read(r)
-		if r.Close() != nil {
-			return
-		}
-		once := write(v)
-		r = wire.NewReader(once)
-		again := write(read(r))
-		if err := r.Close(); err != nil || !bytes.Equal(once, again) {
-			t.Errorf("%+v: %v", v, err)
-		}
-	})
-}
 
 func FuzzReport(f *testing.F) {
 	full := Replica{
@@ -53,17 +27,8 @@ func FuzzReport(f *testing.F) {
 		Report{Node: "a", Name: "host-a", Wall: -1, Config: 3, Replicas: []Replica{full, {GID: 2, Server: "x", Fault: "gone"}}, Problems: []string{"x"}}, Report{})
 }
 
-func FuzzVitals(f *testing.F) {
-	decoder(f, readVitals, func(v group.Vitals) []byte { return appendVitals(nil, v) },
-		group.Vitals{Wall: -1, Disk: group.Disk{Free: 1 << 62, Full: true, Hangs: true}}, group.Vitals{})
-}
-
 func FuzzHint(f *testing.F) {
 	decoder(f, ReadHint, func(h Hint) []byte { return h.Append(nil) }, Hint{Config: 3, Registry: 4, Leading: []Leading{{1, 2, 3}}})
-}
-
-func FuzzPoint(f *testing.F) {
-	decoder(f, readPoint, func(p group.Point) []byte { return appendPoint(nil, p) }, group.Point{Epoch: 1, Index: 1 << 40, Clock: -1})
 }
 
 // A leader accepts exactly the batches that its replicas can decode, and logs them as they came.
@@ -93,16 +58,6 @@ func FuzzExecute(f *testing.F) {
 	})
 }
 
-func FuzzBatchReplies(f *testing.F) {
-	decoder(f, readBatchReplies, func(list []machine.BatchReply) []byte { return appendBatchReplies(nil, list) },
-		[]machine.BatchReply{{Replies: []kv.Reply{kv.IntReply(1)}, Clock: 2}, {Code: machine.Fenced}})
-}
-
-func FuzzPull(f *testing.F) {
-	decoder(f, readPull, func(p pullRequest) []byte { return p.append(nil) },
-		pullRequest{1, 2, 3, []migrate.Place{{Shard: 4, Cursor: migrate.Cursor{Num: 5, Phase: migrate.Lanes, After: "x"}}, {}}})
-}
-
 type dropped struct {
 	gid  shard.GID
 	lost migrate.Lost
@@ -112,30 +67,6 @@ func FuzzDrop(f *testing.F) {
 	decoder(f, func(r *wire.Reader) dropped { return dropped{shard.ReadGID(r), migrate.ReadLost(r)} },
 		func(x dropped) []byte { return x.lost.Append(binary.AppendUvarint(nil, uint64(x.gid))) },
 		dropped{1, migrate.Lost{Num: 2, Epoch: 3, Shards: []shard.ID{4, 5}}})
-}
-
-type wantedReads struct {
-	gid   shard.GID
-	reads []group.Read
-}
-
-func FuzzReads(f *testing.F) {
-	decoder(f, func(r *wire.Reader) wantedReads { gid, list := readReads(r); return wantedReads{gid, list} },
-		func(x wantedReads) []byte { return appendReads(nil, x.gid, x.reads) }, wantedReads{1, []group.Read{{Shard: 3, Command: get("k")}}})
-}
-
-func FuzzReadReplies(f *testing.F) {
-	decoder(f, readReadReplies, func(list []group.ReadReply) []byte { return appendReadReplies(nil, list) },
-		[]group.ReadReply{{Reply: kv.BulkReply([]byte("v"))}, {Code: machine.Moving}})
-}
-
-func FuzzPage(f *testing.F) {
-	decoder(f, readPage, func(p group.Page) []byte { return appendPage(nil, p) },
-		group.Page{Keys: [][]byte{[]byte("k")}, Num: 2, Next: 3, Done: true}, group.Page{Code: machine.WrongGroup})
-}
-
-func FuzzTerms(f *testing.F) {
-	decoder(f, readProbes, func(list []probe) []byte { return appendProbes(nil, list) }, []probe{{1, "a.1"}, {0, ""}})
 }
 
 func FuzzChange(f *testing.F) {
@@ -158,34 +89,39 @@ func FuzzShardReport(f *testing.F) {
 		ShardReport{Config: 3, Leading: true, Shards: []Shard{{Shard: 1, Status: migrate.Pulling, Num: 2, Peer: 3, Keys: 4, Bytes: 5, Pull: pull}, {}}})
 }
 
-func FuzzHashes(f *testing.F) {
-	decoder(f, readHashes, func(list []group.ShardHash) []byte { return appendHashes(nil, list) },
-		[]group.ShardHash{{Shard: 1, Status: migrate.Serving, Hash: "ff", Keys: 2, Lanes: 3}})
-}
-
-func FuzzHashSpan(f *testing.F) {
-	decoder(f, readWanted, func(w wanted) []byte { return w.append(nil) },
-		wanted{1, server("a"), "pin", 7, group.Span{First: 1, Last: 9, Part: machine.Part{Num: 2, Of: 3}}}, wanted{})
-}
-
-func FuzzCondemn(f *testing.F) {
-	decoder(f, readAccused, func(a accused) []byte { return a.append(nil) },
-		accused{1, server("a"), group.Charge{Term: 3, By: [2]group.Claim{{Pin: "p", Index: 7, Shard: 1, Own: "ff", Others: "00"}, {Pin: "q", Index: 8, Shard: 1, Own: "ee"}}}})
-}
-
-func FuzzAssent(f *testing.F) {
-	decoder(f, readAssent, func(a ctrler.Assent) []byte { return appendAssent(nil, a) },
-		ctrler.Assent{Assent: placement.Assent{GID: 1, Epoch: 2, Config: 3, Members: []string{"a"}}, AutoJoin: true})
-}
-
 // FuzzAnswer feeds what a peer may answer; none of it may panic.
 func FuzzAnswer(f *testing.F) {
-	for c := range codeFailed + 2 {
-		f.Add([]byte{callVersion, byte(c), 1})
+	for c := range rpc.CodeFailed + 2 {
+		f.Add(append(rpc.NewRequest(2), byte(c), 1))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := unwrap(b, nil); err == nil && r == nil {
 			t.Error("neither an answer nor an error")
+		}
+	})
+}
+
+// decoder fuzzes a decoder: whatever it takes is written and read again alike.
+func decoder[T any](f *testing.F, read func(*wire.Reader) T, write func(T) []byte, seeds ...T) {
+	for _, s := range seeds {
+		b := write(s)
+		r := wire.NewReader(b)
+		if again := write(read(r)); r.Close() != nil || !bytes.Equal(again, b) {
+			f.Errorf("%+v is not read as written: %v", s, r.Err())
+		}
+		f.Add(b)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r := wire.NewReader(b)
+		v := read(r)
+		if r.Close() != nil {
+			return
+		}
+		once := write(v)
+		r = wire.NewReader(once)
+		again := write(read(r))
+		if err := r.Close(); err != nil || !bytes.Equal(once, again) {
+			t.Errorf("%+v: %v", v, err)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"shardkv/internal/consensus"
+	"shardkv/internal/shard"
 )
 
 // If this fails, a replica that does nothing more passes for one that is well, or
@@ -74,4 +75,14 @@ func dawdle(d time.Duration) {
 	if d > 0 {
 		<-time.After(d)
 	}
+}
+
+// replica returns what the report says of a group; zero if nothing.
+func (p Report) replica(gid shard.GID) Replica {
+	for _, r := range p.Replicas {
+		if r.GID == gid {
+			return r
+		}
+	}
+	return Replica{}
 }

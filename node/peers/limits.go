@@ -1,44 +1,6 @@
 package peers
 
-import (
-	"time"
-
-	"shardkv/internal/transport"
-)
-
-// The kinds of messages. Numbers are the wire format: never reuse one.
-const (
-	kindReport transport.Kind = 1 + iota
-	kindShards
-	kindHint
-	kindExecute
-	_ // was reads without a witness
-	kindWalk
-	kindTerms
-	_ // was a clock alone
-	_ // was one piece of one shard
-	_ // was a drop of one shard
-	kindConfigs
-	kindNewest
-	kindChange
-	kindRegistry
-	kindAssent
-	kindProgress
-	kindPromise
-	kindPin
-	kindHashes
-	kindRemove
-	kindVitals
-	kindHashSpan
-	kindCondemn
-	kindLatencies
-	kindPoint
-	kindReadReplica
-	kindChunks // bulk
-	kindDrop
-	kindRead
-	_ // 30 is the probe of package upgrade
-)
+import "time"
 
 const (
 	pollEvery    = time.Second
@@ -63,14 +25,8 @@ const (
 	maxServers     = 1024    // of one Raft group
 	maxStandsStill = 1 << 40 // ms of one server, 35 years
 	maxProblems    = 32      // of one report
-	maxText        = 512     // bytes of an error's text
-	maxRecent      = 64      // configs kept in memory
 	maxConfigs     = 64      // of one answer
 	maxConfigBytes = 4 << 20 // of one answer; one config always fits
 	MaxChunks      = 16      // calls for pieces of shards answered at once
-	maxReads       = 4096    // of one call
-	maxBatches     = 4096    // of one call
-	maxKeys        = 1 << 20 // of one page
-	maxProbes      = 256     // groups asked about in one call
 	maxGroups      = 10_000  // of a registry
 )

@@ -10,7 +10,10 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
+	"shardkv/internal/wire"
 	"shardkv/membership"
+	"shardkv/node/peers/internal/rpc"
+	"shardkv/node/peers/internal/topology"
 )
 
 // Config of Peers.
@@ -46,7 +49,9 @@ func (c *Config) check() error {
 type Peers struct {
 	cfg       Config
 	table     atomic.Pointer[Table]
-	terms     probes
+	terms     rpc.TermBatcher
+	configs   topology.Configs
+	newer     wake.Signal // a config was adopted
 	own       ownReport
 	followers sync.Map        // shard.GID -> *follower
 	wake      chan struct{}   // capacity 1: poll now
@@ -59,10 +64,10 @@ type Peers struct {
 	closed   bool
 	nodes    map[string]*nodeState // by node id
 	names    map[string]string     // node id -> name, of whoever was heard of
-	leaders  map[shard.GID]leader
+	leaders  topology.Leaders
 	changed  chan struct{}         // closed and replaced at each change of config or leader
 	known    map[shard.GID]Replica // this node's replicas at the last look
-	configs  configs
+	fetching bool                  // a newer config is being fetched
 	registry registered
 	pulls    chan struct{} // a token for each call for pieces of shards that is being answered
 }
@@ -76,51 +81,53 @@ func Open(c Config) (*Peers, error) {
 	p := &Peers{
 		cfg: c, wake: make(chan struct{}, 1), seen: make(chan struct{}, 1), changed: make(chan struct{}),
 		nodes: make(map[string]*nodeState), names: make(map[string]string),
-		leaders: make(map[shard.GID]leader), known: make(map[shard.GID]Replica),
-		configs: configs{recent: make(map[uint64]shard.Config), learned: make(chan shard.Config, 1)},
-		pulls:   make(chan struct{}, MaxChunks),
+		leaders: make(topology.Leaders), known: make(map[shard.GID]Replica),
+		pulls: make(chan struct{}, MaxChunks),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.terms.init(p)
-	p.readConfigFile()
+	p.terms.Call = func(ctx context.Context, node string, req []byte) (*wire.Reader, error) {
+		return unwrap(c.Net.Ask(ctx, node, rpc.KindTerms, req))
+	}
+	if c.ConfigFile != "" {
+		p.persistConfigs(c.ConfigFile)
+	}
 	p.mu.Lock()
 	p.rebuild()
 	p.mu.Unlock()
 	p.register()
 	p.wg.Go(p.pollLoop)
-	p.wg.Go(p.fileLoop)
 	return p, nil
 }
 
 // register announces every kind of call.
 func (p *Peers) register() {
-	p.handle(kindReport, p.serveReport)
-	p.handle(kindShards, whole(p.shardsHere))
-	p.handle(kindSizes, whole(p.sizesHere))
-	p.handle(kindHasPassword, whole(p.hasPasswordHere))
-	p.handle(kindHint, p.serveHint)
-	p.handle(kindExecute, p.serveExecute)
-	p.handle(kindRead, p.serveRead)
-	p.handle(kindWalk, p.serveWalk)
-	p.cfg.Net.HandleQuick(kindTerms, enveloped(p.serveTerms))
-	p.handle(kindLatencies, p.serveLatencies)
-	p.handle(kindDrop, whole(p.dropHere))
-	p.handle(kindConfigs, p.serveConfigs)
-	p.handle(kindNewest, whole(p.newestHere))
-	p.handle(kindChange, whole(p.changeHere))
-	p.handle(kindRegistry, p.serveRegistry)
-	p.handle(kindAssent, whole(p.assentHere))
-	p.handle(kindProgress, whole(p.progressHere))
-	p.handle(kindPromise, p.servePromise)
-	p.handle(kindPin, whole(p.pinHere))
-	p.handle(kindHashes, whole(p.hashesHere))
-	p.handle(kindRemove, whole(p.removeHere))
-	p.handle(kindVitals, p.serveVitals)
-	p.handle(kindHashSpan, whole(p.hashSpanHere))
-	p.handle(kindCondemn, whole(p.condemnHere))
-	p.handle(kindPoint, whole(p.pointHere))
-	p.handle(kindReadReplica, p.serveReadReplica)
-	p.cfg.Net.HandleBulk(kindChunks, p.serveChunks)
+	p.handle(rpc.KindReport, p.serveReport)
+	p.handle(rpc.KindShards, whole(p.shardsHere))
+	p.handle(rpc.KindSizes, whole(p.sizesHere))
+	p.handle(rpc.KindHasPassword, whole(p.hasPasswordHere))
+	p.handle(rpc.KindHint, p.serveHint)
+	p.handle(rpc.KindExecute, p.serveExecute)
+	p.handle(rpc.KindRead, p.serveRead)
+	p.handle(rpc.KindWalk, p.serveWalk)
+	p.cfg.Net.HandleQuick(rpc.KindTerms, enveloped(rpc.ServeTerms(p.termHere)))
+	p.handle(rpc.KindLatencies, p.serveLatencies)
+	p.handle(rpc.KindDrop, whole(p.dropHere))
+	p.handle(rpc.KindConfigs, p.serveConfigs)
+	p.handle(rpc.KindNewest, whole(p.newestHere))
+	p.handle(rpc.KindChange, whole(p.changeHere))
+	p.handle(rpc.KindRegistry, p.serveRegistry)
+	p.handle(rpc.KindAssent, whole(p.assentHere))
+	p.handle(rpc.KindProgress, whole(p.progressHere))
+	p.handle(rpc.KindPromise, p.servePromise)
+	p.handle(rpc.KindPin, whole(p.pinHere))
+	p.handle(rpc.KindHashes, whole(p.hashesHere))
+	p.handle(rpc.KindRemove, whole(p.removeHere))
+	p.handle(rpc.KindVitals, p.serveVitals)
+	p.handle(rpc.KindHashSpan, whole(p.hashSpanHere))
+	p.handle(rpc.KindCondemn, whole(p.condemnHere))
+	p.handle(rpc.KindPoint, whole(p.pointHere))
+	p.handle(rpc.KindReadReplica, p.serveReadReplica)
+	p.cfg.Net.HandleBulk(rpc.KindChunks, p.serveChunks)
 }
 
 // Wake polls the other nodes at once: gossip or a replica of this node changed.

@@ -2,11 +2,13 @@ package peers
 
 import (
 	"context"
+	"encoding/binary"
 	"time"
 
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // pollLoop looks at this node's own replicas, so that a new leader or config is
@@ -109,7 +111,7 @@ func (p *Peers) pollOne(node string) {
 		p.take(s, r)
 	}
 	if err != nil && !s.member.Alive {
-		p.unseat(node)
+		p.leaders.Forget(node)
 		p.rebuildIfNews()
 	}
 }
@@ -121,7 +123,7 @@ func (p *Peers) take(s *nodeState, r Report) {
 	for _, replica := range r.Replicas {
 		p.lead(r.Node, replica)
 	}
-	if r.Config > p.configs.newest.Num {
+	if r.Config > p.configs.Newest().Num {
 		p.fetchFrom(r.Node)
 	}
 	p.rebuild()
@@ -132,12 +134,8 @@ func (p *Peers) NodeReport(ctx context.Context, node string) (Report, error) {
 	if node == p.cfg.Self {
 		return p.self(), nil
 	}
-	r, err := unwrap(p.cfg.Net.Ask(ctx, node, kindReport, request(0)))
-	if err != nil {
-		return Report{}, err
-	}
-	report := ReadReport(r)
-	return report, done(r)
+	r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindReport, rpc.NewRequest(0)))
+	return rpc.Decode(r, err, ReadReport)
 }
 
 func (p *Peers) serveReport(_ context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
@@ -199,15 +197,70 @@ func (p *Peers) takeSelf() {
 	p.rebuild()
 }
 
-// rebuildIfNews publishes a table if leaders changed. p.mu is held.
-func (p *Peers) rebuildIfNews() {
-	t := p.table.Load()
-	for gid, l := range p.leaders {
-		if t.Leaders[gid] != l.node {
-			p.rebuild()
-			return
-		}
+// Hint is what a node tells the others without being asked.
+type Hint struct {
+	Config   uint64    // number of a config that the sender has; 0: nothing new
+	Registry uint64    // log index of the ctrler's leader; 0: nothing new
+	Leading  []Leading // groups that the sender has begun to lead
+}
+
+// Append appends the encoding of h.
+func (h Hint) Append(b []byte) []byte {
+	b = binary.AppendUvarint(b, h.Config)
+	b = binary.AppendUvarint(b, h.Registry)
+	b = binary.AppendUvarint(b, uint64(len(h.Leading)))
+	for _, l := range h.Leading {
+		b = binary.AppendUvarint(b, uint64(l.GID))
+		b = binary.AppendUvarint(b, l.Epoch)
+		b = binary.AppendUvarint(b, l.Term)
 	}
+	return b
+}
+
+// ReadHint reads what Append wrote.
+func ReadHint(r *wire.Reader) Hint {
+	h := Hint{Config: r.Uvarint(), Registry: r.Uvarint()}
+	for range rpc.Count(r, 3, maxReplicas) {
+		h.Leading = append(h.Leading, Leading{shard.ReadGID(r), r.Uvarint(), r.Uvarint()})
+	}
+	return h
+}
+
+// spread tells every node that may hear it. A node that does not finds out when
+// it polls next.
+func (p *Peers) spread(h Hint) {
+	req := h.Append(rpc.NewRequest(64))
+	for id, n := range p.Table().Nodes {
+		if id == p.cfg.Self || !n.Reachable() {
+			continue
+		}
+		p.start(func() {
+			ctx, cancel := context.WithTimeout(p.ctx, hintBound)
+			defer cancel()
+			_, _ = p.cfg.Net.Ask(ctx, id, rpc.KindHint, req)
+		})
+	}
+}
+
+func (p *Peers) serveHint(_ context.Context, from string, r *wire.Reader, b []byte) ([]byte, error) {
+	h := ReadHint(r)
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range h.Leading {
+		p.lead(from, Replica{GID: l.GID, Epoch: l.Epoch, Term: l.Term, Running: true, Leading: true, Ready: true})
+	}
+	if h.Config > p.configs.Newest().Num {
+		p.fetchFrom(from)
+	}
+	if h.Registry > p.registry.wanted {
+		p.registry.wanted = h.Registry
+		p.refreshRegistry()
+	}
+	p.rebuildIfNews()
+	return b, nil
 }
 
 // Leading says that the sender leads a group and serves.

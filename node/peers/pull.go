@@ -2,16 +2,19 @@ package peers
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
+	"shardkv/migrate/pace"
+	"shardkv/node/peers/internal/rpc"
 )
 
 var (
@@ -31,7 +34,7 @@ func (p *Peers) Chunks(ctx context.Context, gid shard.GID, epoch uint64, list []
 		return nil, nil, fmt.Errorf("%w: no replica answers", ErrRefused)
 	}
 	var errs []error
-	want := pullRequest{gid, epoch, min(maxBytes, machine.ChunkBytes), list}
+	want := rpc.PullRequest{GID: gid, Epoch: epoch, MaxBytes: min(maxBytes, machine.ChunkBytes), Places: list}
 	for _, node := range nodes {
 		asking, cancel := p.whileLeading(ctx, gid, node)
 		raw, chunks, err := p.chunksFrom(asking, node, want)
@@ -47,33 +50,7 @@ func (p *Peers) Chunks(ctx context.Context, gid shard.GID, epoch uint64, list []
 	return nil, nil, errors.Join(errs...)
 }
 
-// whileLeading returns a context for a call to a node. Unless another node leads the
-// group already, it also ends once one does: a host that hangs would keep the caller
-// waiting.
-func (p *Peers) whileLeading(ctx context.Context, gid shard.GID, node string) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	changed := p.Changed()
-	if l := p.Table().Leaders[gid]; l != "" && l != node {
-		return ctx, cancel
-	}
-	p.start(func() {
-		for {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return
-			}
-			changed = p.Changed()
-			if now := p.Table().Leaders[gid]; now != "" && now != node {
-				cancel()
-				return
-			}
-		}
-	})
-	return ctx, cancel
-}
-
-func (p *Peers) chunksFrom(ctx context.Context, node string, want pullRequest) ([]byte, []machine.Chunk, error) {
+func (p *Peers) chunksFrom(ctx context.Context, node string, want rpc.PullRequest) ([]byte, []machine.Chunk, error) {
 	if node == p.cfg.Self {
 		chunks, err := p.chunksHere(ctx, want)
 		if err != nil {
@@ -82,7 +59,7 @@ func (p *Peers) chunksFrom(ctx context.Context, node string, want pullRequest) (
 		return machine.AppendChunks(nil, chunks), chunks, nil
 	}
 	var answer []byte
-	err := p.cfg.Net.Bulk(ctx, node, kindChunks, want.append(request(64)), func(frame []byte) error {
+	err := p.cfg.Net.Bulk(ctx, node, rpc.KindChunks, want.Append(rpc.NewRequest(64)), func(frame []byte) error {
 		answer = frame
 		return nil
 	})
@@ -95,7 +72,7 @@ func (p *Peers) chunksFrom(ctx context.Context, node string, want pullRequest) (
 	if err != nil {
 		return nil, nil, err
 	}
-	return raw, chunks, answers(chunks, want.places)
+	return raw, chunks, answers(chunks, want.Places)
 }
 
 // answers says whether chunks are what was asked for: pieces that continue some
@@ -114,47 +91,28 @@ func answers(chunks []machine.Chunk, list []migrate.Place) error {
 	return nil
 }
 
-// pullRequest asks a replica for pieces of shards.
-type pullRequest struct {
-	gid      shard.GID
-	epoch    uint64 // of the group that is meant
-	maxBytes int    // of the pieces together, more or less
-	places   []migrate.Place
-}
-
-func (p pullRequest) append(b []byte) []byte {
-	for _, v := range []uint64{uint64(p.gid), p.epoch, uint64(p.maxBytes)} {
-		b = binary.AppendUvarint(b, v)
-	}
-	return migrate.AppendPlaces(b, p.places)
-}
-
-func readPull(r *wire.Reader) pullRequest {
-	return pullRequest{shard.ReadGID(r), r.Uvarint(), int(min(r.Uvarint(), machine.ChunkBytes)), migrate.ReadPlaces(r)}
-}
-
 // chunksHere hands out pieces, if this node's replica is of that epoch of the
 // group.
-func (p *Peers) chunksHere(ctx context.Context, want pullRequest) ([]machine.Chunk, error) {
+func (p *Peers) chunksHere(ctx context.Context, want rpc.PullRequest) ([]machine.Chunk, error) {
 	select {
 	case p.pulls <- struct{}{}:
 		defer func() { <-p.pulls }()
 	default:
 		return nil, fmt.Errorf("%w: %d calls for pieces of shards are being answered", ErrOverloaded, MaxChunks)
 	}
-	g, err := p.replica(want.gid)
+	g, err := p.replica(want.GID)
 	if err != nil {
 		return nil, err
 	}
-	if g.Epoch() != want.epoch {
+	if g.Epoch() != want.Epoch {
 		return nil, &machine.RefusedError{Outcome: migrate.WrongEpoch}
 	}
-	return g.Chunks(ctx, want.places, want.maxBytes)
+	return g.Chunks(ctx, want.Places, want.MaxBytes)
 }
 
 func (p *Peers) serveChunks(ctx context.Context, from string, req []byte, send func([]byte) error) error {
-	answer, err := run(ctx, from, req, func(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
-		want := readPull(r)
+	return send(rpc.Serve(ctx, from, req, func(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
+		want := rpc.ReadPullRequest(r)
 		if err := r.Close(); err != nil {
 			return nil, err
 		}
@@ -163,22 +121,18 @@ func (p *Peers) serveChunks(ctx context.Context, from string, req []byte, send f
 			return nil, err
 		}
 		return machine.AppendChunks(b, chunks), nil
-	})
-	if err != nil {
-		return err
-	}
-	return send(answer)
+	}, classify))
 }
 
 // Drop tells the leader of a group to forget its copies of shards.
 func (p *Peers) Drop(ctx context.Context, gid shard.GID, lost migrate.Lost) (migrate.Outcome, error) {
-	req := lost.Append(binary.AppendUvarint(request(32), uint64(gid)))
-	r, err := p.atLeader(ctx, gid, kindDrop, req, p.dropHere)
+	req := lost.Append(rpc.GroupRequest(gid))
+	r, err := p.atLeader(ctx, gid, rpc.KindDrop, req, p.dropHere)
 	if err != nil {
 		return migrate.Early, err
 	}
 	out := migrate.Outcome(r.Byte())
-	return out, done(r)
+	return out, rpc.Finish(r)
 }
 
 func (p *Peers) dropHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
@@ -195,4 +149,59 @@ func (p *Peers) dropHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 		return nil, hinted(g, err)
 	}
 	return []byte{byte(out)}, nil
+}
+
+// latenciesBound is how long a node may take to answer: it is asked again soon.
+const latenciesBound = 200 * time.Millisecond
+
+// Latencies returns, by node, how long client commands took in the groups led there,
+// from every node that holds a replica of one of these groups and answers.
+func (p *Peers) Latencies(ctx context.Context, gids []shard.GID) map[string]pace.Latencies {
+	nodes := map[string]bool{}
+	for _, gid := range gids {
+		for _, h := range p.Table().Holders[gid] {
+			nodes[h.Node] = true
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, latenciesBound)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	all := make(map[string]pace.Latencies, len(nodes))
+	for node := range nodes {
+		wg.Go(func() {
+			if l, err := p.latenciesAt(ctx, node); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				all[node] = l
+			}
+		})
+	}
+	wg.Wait()
+	return all
+}
+
+func (p *Peers) latenciesAt(ctx context.Context, node string) (pace.Latencies, error) {
+	if node == p.cfg.Self {
+		return p.latenciesHere(), nil
+	}
+	r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindLatencies, rpc.NewRequest(0)))
+	return rpc.Decode(r, err, pace.ReadLatencies)
+}
+
+// latenciesHere adds up what this node's replicas counted.
+func (p *Peers) latenciesHere() (sum pace.Latencies) {
+	for _, o := range p.cfg.Local.Offers() {
+		if g, ok := p.cfg.Local.Group(o.GID); ok {
+			sum.Add(g.Latencies())
+		}
+	}
+	return sum
+}
+
+func (p *Peers) serveLatencies(_ context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	return p.latenciesHere().Append(b), nil
 }

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // Registry is what the ctrler has recorded besides the configs. It is shared:
@@ -95,12 +96,8 @@ func (p *Peers) registryOf(ctx context.Context, node string) (Registry, error) {
 	if node == p.cfg.Self {
 		return p.localRegistry()
 	}
-	r, err := unwrap(p.cfg.Net.Call(ctx, node, kindRegistry, request(0)))
-	if err != nil {
-		return Registry{}, err
-	}
-	g := readRegistry(r)
-	return g, done(r)
+	r, err := unwrap(p.cfg.Net.Call(ctx, node, rpc.KindRegistry, rpc.NewRequest(0)))
+	return rpc.Decode(r, err, readRegistry)
 }
 
 func (p *Peers) localRegistry() (Registry, error) {
@@ -134,11 +131,11 @@ func (g Registry) append(b []byte) []byte {
 
 func readRegistry(r *wire.Reader) Registry {
 	g := Registry{r.Uvarint(), placement.ReadCluster(r), map[shard.GID]placement.Group{}, map[string]string{}}
-	for range bounded(r, 8, maxGroups) {
+	for range rpc.Count(r, 8, maxGroups) {
 		gid := shard.ReadGID(r)
 		g.Groups[gid] = placement.ReadGroup(r)
 	}
-	for range bounded(r, 2, maxNames) {
+	for range rpc.Count(r, 2, maxNames) {
 		id := r.String()
 		g.Names[id] = r.String()
 	}

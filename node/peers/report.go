@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
+	"shardkv/node/peers/internal/rpc"
 )
 
 const reportVersion = 3
@@ -62,10 +63,10 @@ func (p Report) Append(b []byte) []byte {
 func ReadReport(r *wire.Reader) Report {
 	r.Version(reportVersion, "report")
 	p := Report{Node: r.String(), Name: r.String(), Wall: r.Varint(), Config: r.Uvarint()}
-	for range bounded(r, 5, maxReplicas) {
+	for range rpc.Count(r, 5, maxReplicas) {
 		p.Replicas = append(p.Replicas, readReplica(r))
 	}
-	for range bounded(r, 1, maxProblems) {
+	for range rpc.Count(r, 1, maxProblems) {
 		p.Problems = append(p.Problems, r.String())
 	}
 	return p
@@ -105,7 +106,7 @@ func readReplica(r *wire.Reader) Replica {
 	p.Leader, p.Term, p.Leading, p.Ready = r.String(), r.Uvarint(), r.Bool(), r.Bool()
 	p.Commit, p.Applied, p.Config = r.Uvarint(), r.Uvarint(), r.Uvarint()
 	p.Keys, p.Bytes = int64(r.Uvarint()), int64(r.Uvarint())
-	for range bounded(r, 3, maxServers) {
+	for range rpc.Count(r, 3, maxServers) {
 		p.Servers = append(p.Servers, consensus.Server{ID: r.String(), Voter: r.Bool(), StandsStill: time.Duration(r.Int(maxStandsStill)) * time.Millisecond})
 	}
 	for i := range p.States {
@@ -146,7 +147,7 @@ func (p *Peers) makeReport() Report {
 	r.Problems = p.cfg.Local.Problems()
 	r.Problems = slices.Clone(r.Problems[:min(len(r.Problems), maxProblems)])
 	for i, line := range r.Problems {
-		r.Problems[i] = clip(line)
+		r.Problems[i] = rpc.Clip(line)
 	}
 	return r
 }
@@ -158,7 +159,7 @@ func (p *Peers) replicas(counts bool) []Replica {
 		if len(list) == maxReplicas {
 			break
 		}
-		r := Replica{GID: o.GID, Epoch: o.Epoch, Server: o.Server, Fault: clip(o.Fault)}
+		r := Replica{GID: o.GID, Epoch: o.Epoch, Server: o.Server, Fault: rpc.Clip(o.Fault)}
 		if o.GID == 0 {
 			if c, ok := p.cfg.Local.Ctrler(); ok {
 				r.raft(c.Status())
@@ -177,7 +178,7 @@ func (p *Replica) raft(s consensus.Status) {
 	p.Leader, p.Term, p.Leading, p.Ready = s.LeaderID, s.Term, s.Leading, s.Ready
 	p.Commit, p.Applied, p.Servers = s.Commit, s.Applied, s.Servers
 	if s.Failed != nil {
-		p.Fault = clip(s.Failed.Error())
+		p.Fault = rpc.Clip(s.Failed.Error())
 	}
 }
 

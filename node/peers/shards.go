@@ -5,10 +5,13 @@ import (
 	"encoding/binary"
 	"time"
 
+	"shardkv/group"
+	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
+	"shardkv/node/peers/internal/rpc"
 )
 
 // ShardReport is what one replica holds of each shard.
@@ -35,12 +38,8 @@ type Shard struct {
 
 // ShardsOf asks a node what its replica of a group holds.
 func (p *Peers) ShardsOf(ctx context.Context, node string, gid shard.GID) (ShardReport, error) {
-	r, err := p.ask(ctx, node, kindShards, binary.AppendUvarint(request(16), uint64(gid)), p.shardsHere)
-	if err != nil {
-		return ShardReport{}, err
-	}
-	s := readShards(r)
-	return s, done(r)
+	r, err := p.ask(ctx, node, rpc.KindShards, rpc.GroupRequest(gid), p.shardsHere)
+	return rpc.Decode(r, err, readShards)
 }
 
 func (s ShardReport) append(b []byte) []byte {
@@ -64,14 +63,14 @@ func (h Shard) append(b []byte) []byte {
 			b = binary.AppendUvarint(b, v)
 		}
 		b = appendTime(appendTime(b, g.Started), g.Last)
-		b = wire.AppendString(b, clip(g.WaitsFor))
+		b = wire.AppendString(b, rpc.Clip(g.WaitsFor))
 	}
 	return b
 }
 
 func readShards(r *wire.Reader) ShardReport {
 	s := ShardReport{Config: r.Uvarint(), Leading: r.Bool()}
-	for range bounded(r, 7, shard.MaxShards) {
+	for range rpc.Count(r, 7, shard.MaxShards) {
 		h := Shard{Shard: shard.ReadID(r), Status: migrate.Status(r.Byte()), Num: r.Uvarint(), Peer: shard.ReadGID(r)}
 		h.Keys, h.Bytes = int64(r.Uvarint()), int64(r.Uvarint())
 		if h.Status >= migrate.Statuses {
@@ -131,4 +130,67 @@ func reportShards(g Group, asked time.Time) ShardReport {
 		s.Shards = append(s.Shards, out)
 	}
 	return s
+}
+
+// fractionUnit is the wire format's 1.0.
+const fractionUnit = 1 << 20
+
+// recounter is a Group that can update its counts on demand.
+type recounter interface{ Recount(ctx context.Context) }
+
+var _ recounter = (*group.Group)(nil)
+
+// SizesOf is ShardsOf with up-to-date sizes, for which a leader may take half a
+// second. It also sets SizeKnown and Inherited, unless the node is too old to tell.
+func (p *Peers) SizesOf(ctx context.Context, node string, gid shard.GID) (ShardReport, error) {
+	r, err := p.ask(ctx, node, rpc.KindSizes, rpc.GroupRequest(gid), p.sizesHere)
+	if err != nil {
+		return p.ShardsOf(ctx, node, gid)
+	}
+	s := readShards(r)
+	for i := range s.Shards {
+		s.Shards[i].SizeKnown, s.Shards[i].Inherited = r.Bool(), float64(r.Int(fractionUnit))/fractionUnit
+	}
+	return s, rpc.Finish(r)
+}
+
+func (p *Peers) sizesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	_, g, err := p.named(r)
+	if err != nil {
+		return nil, err
+	}
+	asked, ready := time.Now(), g.Raft().Ready
+	if c, ok := g.(recounter); ok && ready {
+		c.Recount(ctx)
+	}
+	_, _, tasks := g.Published()
+	cursors := map[shard.ID]migrate.Cursor{}
+	for _, t := range tasks {
+		cursors[t.Shard] = t.Cursor
+	}
+	s := reportShards(g, asked)
+	b := s.append(nil)
+	for _, h := range s.Shards {
+		first := cursors[h.Shard]
+		if h.Pull != nil {
+			first = h.Pull.First
+		}
+		b = binary.AppendUvarint(wire.AppendBool(b, ready && h.SizeKnown), uint64(machine.FractionCopied(first)*fractionUnit))
+	}
+	return b, nil
+}
+
+// HasPassword asks a node whether its clients must authenticate. It fails for a
+// node that is too old to tell.
+func (p *Peers) HasPassword(ctx context.Context, node string) (bool, error) {
+	r, err := p.ask(ctx, node, rpc.KindHasPassword, rpc.NewRequest(0), p.hasPasswordHere)
+	if err != nil {
+		return false, err
+	}
+	has := r.Bool()
+	return has, rpc.Finish(r)
+}
+
+func (p *Peers) hasPasswordHere(_ context.Context, r *wire.Reader) ([]byte, error) {
+	return wire.AppendBool(nil, p.cfg.HasPassword), r.Close()
 }

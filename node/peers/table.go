@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/wake"
 	"shardkv/membership"
 	"shardkv/migrate"
+	"shardkv/node/peers/internal/topology"
 )
 
 // Table is what this node knows of the cluster. It is never changed.
@@ -31,8 +32,8 @@ type Node struct {
 	Report            Report // the last one; empty if there is none
 	Offset            int64  // its wall clock less ours at that report, ms
 
-	at    time.Time // of the report
-	signs map[shard.GID]sign
+	at       time.Time // of the report
+	progress map[shard.GID]topology.Progress
 }
 
 // Reachable tells whether the node is worth a call: it answers, or has not been
@@ -53,20 +54,13 @@ type Held struct {
 
 // nodeState is what is known of a node between two tables.
 type nodeState struct {
-	member  membership.Member
-	report  Report
-	at      time.Time // of the report; zero: none
-	signs   map[shard.GID]sign
-	offset  int64
-	polling bool
-	failing bool // the last poll failed
-}
-
-// leader is the newest leader known of a group.
-type leader struct {
-	node  string // "" = none known
-	epoch uint64 // of the group: each begins with term 1 again
-	term  uint64
+	member   membership.Member
+	report   Report
+	at       time.Time // of the report; zero: none
+	progress map[shard.GID]topology.Progress
+	offset   int64
+	polling  bool
+	failing  bool // the last poll failed
 }
 
 // Table returns the present table.
@@ -77,11 +71,11 @@ func (p *Peers) rebuild() {
 	p.takeMembers()
 	old := p.table.Load()
 	t := &Table{
-		Config: p.configs.newest, Nodes: make(map[string]Node, len(p.nodes)),
-		Leaders: make(map[shard.GID]string, len(p.leaders)), Holders: make(map[shard.GID][]Held), holding: make(map[shard.GID][]string),
+		Config: p.configs.Newest(), Nodes: make(map[string]Node, len(p.nodes)),
+		Leaders: p.leaders.Nodes(), Holders: make(map[shard.GID][]Held), holding: make(map[shard.GID][]string),
 	}
 	for id, s := range p.nodes {
-		n := Node{Member: s.member, Report: s.report, Offset: s.offset, at: s.at, signs: s.signs}
+		n := Node{Member: s.member, Report: s.report, Offset: s.offset, at: s.at, progress: s.progress}
 		n.Answers = id == p.cfg.Self || !s.at.IsZero() && time.Since(s.at) < silentAfter
 		t.Nodes[id] = n
 		if !n.Answers {
@@ -100,11 +94,6 @@ func (p *Peers) rebuild() {
 		t.Holders[gid] = held
 		for _, h := range held {
 			t.holding[gid] = append(t.holding[gid], h.Node)
-		}
-	}
-	for gid, l := range p.leaders {
-		if l.node != "" {
-			t.Leaders[gid] = l.node
 		}
 	}
 	t.donors = t.findDonors()
@@ -147,7 +136,7 @@ func (p *Peers) takeMembers() {
 	for id := range p.nodes {
 		if !present[id] {
 			delete(p.nodes, id)
-			p.unseat(id)
+			p.leaders.Forget(id)
 		}
 	}
 }
@@ -234,9 +223,7 @@ func (p *Peers) Changed() <-chan struct{} {
 // is the node that it named instead, "" if none.
 func (p *Peers) NotLeader(gid shard.GID, node, hint string) {
 	p.mu.Lock()
-	if l := p.leaders[gid]; l.node == node && hint != node {
-		l.node = hint
-		p.leaders[gid] = l
+	if p.leaders.Redirect(gid, node, hint) {
 		p.rebuild()
 	}
 	p.mu.Unlock()
@@ -246,44 +233,58 @@ func (p *Peers) NotLeader(gid shard.GID, node, hint string) {
 // Stale reports that a group does not own a shard that Config gave it.
 func (p *Peers) Stale(shard.GID) { p.Wake() }
 
-// unseat forgets that a node leads: it is gone. Its groups may have no majority left
-// to elect another leader, and no caller who finds out. p.mu is held.
-func (p *Peers) unseat(node string) {
-	for gid, l := range p.leaders {
-		if l.node == node {
-			l.node = ""
-			p.leaders[gid] = l
-		}
+// lead takes in what a replica says about its group's leader. p.mu is held.
+func (p *Peers) lead(node string, r Replica) {
+	if r.Running {
+		l := topology.Leader{Node: shard.NodeOf(r.Leader), Epoch: r.Epoch, Term: r.Term}
+		s := p.nodes[l.Node]
+		p.leaders.Observe(r.GID, topology.Observation{Leader: l, From: node, Leading: r.Leading, Ready: r.Ready, Reachable: s != nil && !s.failing})
 	}
 }
 
-// lead takes note of what a replica says of its group's leader. p.mu is held.
-// An older term never wins. Within a term a replica that says it is the leader, or
-// is it no more, is believed; what others say of it only fills a gap.
-func (p *Peers) lead(node string, r Replica) {
-	l, says := p.leaders[r.GID], shard.NodeOf(r.Leader)
-	next := leader{epoch: r.Epoch, term: r.Term}
-	age := cmp.Or(cmp.Compare(r.Epoch, l.epoch), cmp.Compare(r.Term, l.term))
-	taken := age == 0 && l.node != "" && l.node != node // another one leads in this term
-	switch {
-	case !r.Running || age < 0:
-		return
-	case r.Leading && r.Ready:
-		next.node = node
-	case r.Leading: // about to serve; it says so when it does
-		if taken {
-			return
-		}
-	case says != "" && says != node:
-		if s := p.nodes[says]; taken || s == nil || s.failing {
-			return
-		}
-		next.node = says
-	default: // it knows of no leader
-		if l.node != node {
-			return
-		}
-		next = leader{epoch: l.epoch, term: l.term}
+// rebuildIfNews publishes a table if leaders changed. p.mu is held.
+func (p *Peers) rebuildIfNews() {
+	if !maps.Equal(p.Table().Leaders, p.leaders.Nodes()) {
+		p.rebuild()
 	}
-	p.leaders[r.GID] = next
+}
+
+// hear takes over a report of the node. If the node was silent before, nobody knows what
+// its replicas did meanwhile. So the last report is forgotten, and they begin anew.
+func (s *nodeState) hear(r Report) {
+	now := time.Now()
+	if now.Sub(s.at) >= silentAfter {
+		s.progress = nil
+	}
+	progress := make(map[shard.GID]topology.Progress, len(r.Replicas))
+	for _, is := range r.Replicas {
+		progress[is.GID] = s.progress[is.GID].Next(is.sample(), now)
+	}
+	s.report, s.at, s.progress = r, now, progress
+}
+
+// deafAfter is how long a node may leave this one without an answer before it counts as
+// deaf. If its process had ended, gossip would have noticed by then.
+const deafAfter = 5 * time.Second
+
+// Deaf tells whether the node runs, as gossip hears, and yet does not answer this one:
+// its peer port cannot be reached from here, or it refuses the connection.
+func (n Node) Deaf() bool { return n.Alive && !n.Answers && time.Since(n.at) >= deafAfter }
+
+// Idle tells for how long the node's replica has not got on: applied nothing of what it
+// knows to be committed, and known no leader. is: its state now.
+func (n Node) Idle(is Replica) (applies, led time.Duration) {
+	if !n.Answers {
+		return 0, 0
+	}
+	now := time.Now()
+	s := n.progress[is.GID].Next(is.sample(), now)
+	return now.Sub(s.Applied), now.Sub(s.Led)
+}
+
+func (p Replica) sample() topology.Sample {
+	if !p.Running {
+		return topology.Sample{}
+	}
+	return topology.Sample{Server: p.Server, Applied: p.Applied, Commit: p.Commit, HasLeader: p.Leader != ""}
 }

@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/membership"
 	"shardkv/migrate"
+	"shardkv/node/peers/internal/topology"
 )
 
 func following(node string, term uint64) consensus.Status {
@@ -131,14 +132,14 @@ func TestWhoIsBelievedToLead(t *testing.T) {
 		}
 		return r
 	}
-	known := leader{node: x, epoch: 1, term: 5}
+	known := topology.Leader{Node: x, Epoch: 1, Term: 5}
 	for name, c := range map[string]struct {
 		from   string
 		r      Replica
-		before leader
+		before topology.Leader
 		after  string
 	}{
-		"hearsay fills a gap":              {me, run(1, 5, x, false, false), leader{epoch: 1, term: 5}, x},
+		"hearsay fills a gap":              {me, run(1, 5, x, false, false), topology.Leader{Epoch: 1, Term: 5}, x},
 		"hearsay loses to what is known":   {me, run(1, 5, y, false, false), known, x},
 		"hearsay of a newer term":          {me, run(1, 6, y, false, false), known, y},
 		"own word of a newer term":         {y, run(1, 6, y, true, true), known, y},
@@ -150,14 +151,14 @@ func TestWhoIsBelievedToLead(t *testing.T) {
 		"a candidate knows nothing":        {me, run(1, 9, "", false, false), known, x},
 		"follower that names itself":       {x, run(1, 5, x, false, false), known, ""},
 		"a new epoch starts at term 1":     {y, run(2, 1, y, true, true), known, y},
-		"an old epoch is over":             {x, run(1, 99, x, true, true), leader{node: y, epoch: 2, term: 1}, y},
+		"an old epoch is over":             {x, run(1, 99, x, true, true), topology.Leader{Node: y, Epoch: 2, Term: 1}, y},
 		"a replica that is down":           {y, Replica{GID: 1, Epoch: 1, Term: 9, Leading: true, Ready: true}, known, x},
-		"hearsay about one that is silent": {me, run(1, 5, "silent", false, false), leader{epoch: 1, term: 5}, ""},
-		"hearsay about one that has left":  {me, run(1, 5, "left", false, false), leader{epoch: 1, term: 5}, ""},
+		"hearsay about one that is silent": {me, run(1, 5, "silent", false, false), topology.Leader{Epoch: 1, Term: 5}, ""},
+		"hearsay about one that has left":  {me, run(1, 5, "left", false, false), topology.Leader{Epoch: 1, Term: 5}, ""},
 	} {
-		p := &Peers{leaders: map[shard.GID]leader{1: c.before}, nodes: map[string]*nodeState{x: {}, y: {}, "silent": {failing: true}}}
+		p := &Peers{leaders: topology.Leaders{1: c.before}, nodes: map[string]*nodeState{x: {}, y: {}, "silent": {failing: true}}}
 		p.lead(c.from, c.r)
-		if got := p.leaders[1].node; got != c.after {
+		if got := p.leaders[1].Node; got != c.after {
 			t.Errorf("%s: leader %q, want %q", name, got, c.after)
 		}
 	}
@@ -166,7 +167,7 @@ func TestWhoIsBelievedToLead(t *testing.T) {
 func TestRefusalsMoveTheLeader(t *testing.T) {
 	p := &Peers{
 		cfg:     Config{Members: func() []membership.Member { return nil }},
-		leaders: map[shard.GID]leader{1: {node: "a", term: 5}}, changed: make(chan struct{}),
+		leaders: topology.Leaders{1: {Node: "a", Term: 5}}, changed: make(chan struct{}),
 	}
 	p.rebuild()
 	for _, step := range []struct{ node, hint, after string }{

@@ -3,13 +3,13 @@ package peers
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"slices"
 
 	"shardkv/group"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
 
 var _ group.Peers = (*Peers)(nil)
@@ -20,33 +20,19 @@ func (p *Peers) Vitals(ctx context.Context, serverID string) (group.Vitals, erro
 	if node == p.cfg.Self {
 		return p.vitals(), nil
 	}
-	r, err := unwrap(p.cfg.Net.Ask(ctx, node, kindVitals, request(0)))
-	if err != nil {
-		return group.Vitals{}, err
-	}
-	v := readVitals(r)
-	return v, done(r)
+	r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindVitals, rpc.NewRequest(0)))
+	return rpc.Decode(r, err, rpc.ReadVitals)
 }
 
 func (p *Peers) vitals() group.Vitals {
 	return group.Vitals{Wall: p.cfg.Local.Wall(), Disk: p.cfg.Local.Disk()}
 }
 
-func appendVitals(b []byte, v group.Vitals) []byte {
-	b = binary.AppendVarint(b, v.Wall)
-	b = binary.AppendUvarint(b, uint64(v.Disk.Free))
-	return wire.AppendBool(wire.AppendBool(wire.AppendBool(b, v.Disk.Short), v.Disk.Full), v.Disk.Hangs)
-}
-
-func readVitals(r *wire.Reader) group.Vitals {
-	return group.Vitals{Wall: r.Varint(), Disk: group.Disk{Free: int64(r.Uvarint()), Short: r.Bool(), Full: r.Bool(), Hangs: r.Bool()}}
-}
-
 func (p *Peers) serveVitals(_ context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
-	return appendVitals(b, p.vitals()), nil
+	return rpc.AppendVitals(b, p.vitals()), nil
 }
 
 // Candidates returns the replicas of a group that nodes offer now: those of the
@@ -91,8 +77,8 @@ func (p *Peers) Resigned(gid shard.GID, serverID string) bool {
 
 // Remove tells the leader of a group to take a server out of it.
 func (p *Peers) Remove(ctx context.Context, gid shard.GID, serverID string) error {
-	req := wire.AppendString(binary.AppendUvarint(request(64), uint64(gid)), serverID)
-	_, err := p.atLeader(ctx, gid, kindRemove, req, p.removeHere)
+	req := wire.AppendString(rpc.GroupRequest(gid), serverID)
+	_, err := p.atLeader(ctx, gid, rpc.KindRemove, req, p.removeHere)
 	return err
 }
 
@@ -113,4 +99,28 @@ func (p *Peers) removeHere(ctx context.Context, r *wire.Reader) ([]byte, error) 
 		return nil, err
 	}
 	return nil, hinted(g, g.Remove(ctx, server))
+}
+
+// Term asks a server of a group (0: the ctrler) for its current term; see
+// consensus.Config.Terms.
+func (p *Peers) Term(ctx context.Context, gid shard.GID, serverID string) (uint64, error) {
+	if shard.NodeOf(serverID) == p.cfg.Self {
+		return p.termHere(gid, serverID)
+	}
+	return p.terms.Term(ctx, gid, serverID)
+}
+
+// termHere returns the term of one of this node's replicas. It waits for nothing:
+// see transport.HandleQuick.
+func (p *Peers) termHere(gid shard.GID, serverID string) (uint64, error) {
+	if gid == 0 {
+		if c, ok := p.cfg.Local.Ctrler(); ok && c.ServerID() == serverID {
+			return c.Term(), nil
+		}
+		return 0, rpc.ErrNoReplica
+	}
+	if g, ok := p.cfg.Local.Group(gid); ok && g.ServerID() == serverID {
+		return g.Term(), nil
+	}
+	return 0, rpc.ErrNoReplica
 }

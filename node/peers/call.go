@@ -9,7 +9,40 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
 )
+
+// answer serves a kind of call that a node may make to itself as well (Peers.ask): it reads
+// a request from r and returns the answer.
+type answer func(ctx context.Context, r *wire.Reader) ([]byte, error)
+
+// whole makes the handler that serves other nodes from an answer.
+func whole(a answer) rpc.Handler {
+	return func(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
+		body, err := a(ctx, r)
+		return append(b, body...), err
+	}
+}
+
+// handle serves one kind of call.
+func (p *Peers) handle(k transport.Kind, h rpc.Handler) { p.cfg.Net.Handle(k, enveloped(h)) }
+
+func enveloped(h rpc.Handler) transport.Handler {
+	return func(ctx context.Context, from string, req []byte) ([]byte, error) {
+		return rpc.Serve(ctx, from, req, h, classify), nil
+	}
+}
+
+// unwrap returns the body of a reply. A failed call is a refusal only if it was not
+// sent: after a transport.RemoteError perhaps just the reply was too large.
+func unwrap(reply []byte, err error) (*wire.Reader, error) {
+	if errors.Is(err, transport.ErrNotSent) {
+		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+	} else if err != nil {
+		return nil, err
+	}
+	return rpc.Body(reply, explain)
+}
 
 var errNoLeader = errors.New("no leader is known")
 
@@ -24,7 +57,7 @@ func (p *Peers) atLeader(ctx context.Context, gid shard.GID, k transport.Kind, r
 			r, err := p.ask(asking, node, k, req, here)
 			deposed := err != nil && asking.Err() != nil && ctx.Err() == nil
 			cancel()
-			if deposed && k != kindChange {
+			if deposed && k != rpc.KindChange {
 				last = err
 				continue // the others do no harm when they are done twice
 			}
@@ -70,7 +103,7 @@ func (p *Peers) ask(ctx context.Context, node string, k transport.Kind, req []by
 	if node != p.cfg.Self {
 		return unwrap(p.cfg.Net.Ask(ctx, node, k, req))
 	}
-	return unwrap(run(ctx, node, req, whole(here)))
+	return unwrap(rpc.Serve(ctx, node, req, whole(here), classify), nil)
 }
 
 // replica returns this node's open replica of a group, or the refusal that sends
@@ -111,17 +144,28 @@ func (p *Peers) sendOn(gid shard.GID) error {
 	return &NotLeaderError{Leader: hint}
 }
 
-// hinted puts the leader that a replica follows into its refusal.
-func hinted(g Group, err error) error {
-	if err == nil {
-		return nil
+// whileLeading returns a context for a call to a node. Unless another node leads the
+// group already, it also ends once one does: a host that hangs would keep the caller
+// waiting.
+func (p *Peers) whileLeading(ctx context.Context, gid shard.GID, node string) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	changed := p.Changed()
+	if l := p.Table().Leaders[gid]; l != "" && l != node {
+		return ctx, cancel
 	}
-	if c, text := classify(err); c == codeNotLeader && text == "" {
-		hint := shard.NodeOf(g.Raft().LeaderID)
-		if hint == shard.NodeOf(g.ServerID()) {
-			hint = "" // it leads, but does not serve yet
+	p.start(func() {
+		for {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
+			changed = p.Changed()
+			if now := p.Table().Leaders[gid]; now != "" && now != node {
+				cancel()
+				return
+			}
 		}
-		return &NotLeaderError{Leader: hint}
-	}
-	return err
+	})
+	return ctx, cancel
 }

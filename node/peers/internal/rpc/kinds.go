@@ -1,0 +1,43 @@
+package rpc
+
+import "shardkv/internal/transport"
+
+// The kinds of messages. Numbers are the wire format: never reuse one.
+const (
+	KindReport transport.Kind = 1 + iota
+	KindShards
+	KindHint
+	KindExecute
+	_ // was reads without a witness
+	KindWalk
+	KindTerms
+	_ // was a clock alone
+	_ // was one piece of one shard
+	_ // was a drop of one shard
+	KindConfigs
+	KindNewest
+	KindChange
+	KindRegistry
+	KindAssent
+	KindProgress
+	KindPromise
+	KindPin
+	KindHashes
+	KindRemove
+	KindVitals
+	KindHashSpan
+	KindCondemn
+	KindLatencies
+	KindPoint
+	KindReadReplica
+	KindChunks // bulk
+	KindDrop
+	KindRead
+	_ // 30 is the probe of package upgrade
+)
+
+// Nodes of the first release refuse these calls.
+const (
+	KindSizes       transport.Kind = 40
+	KindHasPassword transport.Kind = 41
+)
