@@ -297,3 +297,8 @@ func (g *Group) Size() int64 { return g.store.Size() }
 // Skew returns how far this host's clock was from its voters', in ms, when this
 // replica last compared them as leader.
 func (g *Group) Skew() int64 { return g.clock.Skew() }
+
+// QueueMemory returns the bytes that the client commands of a group with that
+// Config.QueueBytes may take here: the batches that wait for an entry, and the
+// entries on their way, each as commands and encoded.
+func QueueMemory(queueBytes int64) int64 { return queueBytes + 2*proposers*entryBytes }
