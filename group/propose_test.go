@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -223,5 +224,16 @@ func TestLeaderLogsOnlyWhatReplicasUnderstand(t *testing.T) {
 		if _, err := g.Execute(t.Context(), []machine.Batch{batch(0, grow), batch(1, bad)}); !errors.Is(err, wire.ErrMalformed) {
 			t.Fatalf("%+v: %v", bad, err)
 		}
+	}
+	batches := []machine.Batch{batch(2, grow, command(t, "SETBIT k 0 1")), batch(3, grow)}
+	replies, err := g.Execute(t.Context(), batches)
+	if err != nil || replies[0].Code != machine.Unsupported || replies[1].Replies[0].Int != 1 {
+		t.Fatalf("at version 1: %+v, %v", replies, err)
+	}
+	_, err = g.entry(t.Context(), func(stamp int64) []byte { return machine.EncodeUpgrade(stamp, version.V2) })
+	must(t, err)
+	replies, err = g.Execute(t.Context(), batches)
+	if err != nil || replies[0].Code != machine.OK || replies[0].Replies[0].Int != 2 {
+		t.Fatalf("at version 2: %+v, %v", replies, err)
 	}
 }
