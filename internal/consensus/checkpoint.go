@@ -68,11 +68,6 @@ func (r *Replica) awaitTurn(timer *time.Timer) (idle, ok bool) {
 // checkpoint has the library take a snapshot, which costs a checkpoint of the
 // machine, and cut the log to what the bounds leave behind it.
 func (r *Replica) checkpoint() error {
-	conf := r.raft.ReloadableConfig()
-	conf.TrailingLogs = r.log.Sizes().Trailing(r.c.Bounds.TrailingEntries, r.c.Bounds.TrailingBytes)
-	if err := r.raft.ReloadConfig(conf); err != nil {
-		return err
-	}
 	err := endWith(r.raft.Snapshot(), r.ended).Error()
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
@@ -84,4 +79,10 @@ func (r *Replica) checkpointed(took time.Duration, m snapshot.Meta) {
 	if r.c.Metrics.Checkpointed != nil {
 		r.c.Metrics.Checkpointed(took, Meta(m))
 	}
+}
+
+// compactLimit returns how far a log that ends at last may be compacted, at most to hi.
+func (r *Replica) compactLimit(hi, last uint64) uint64 {
+	keep := r.log.Sizes().Trailing(r.c.Bounds.TrailingEntries, r.c.Bounds.TrailingBytes)
+	return r.snaps.CompactLimit(min(hi, last-min(last, keep)), last)
 }

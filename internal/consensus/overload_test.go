@@ -149,3 +149,21 @@ func TestHeartbeatsAreEnough(t *testing.T) {
 		w.same("x", "y", "z")
 	})
 }
+
+// If this fails, a leader whose followers are gone takes writes for the whole of its lease.
+func TestLeaderWithoutQuorumStepsDown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b", "c", "d")
+		term := l.Term()
+		w.stop(w.others(l)[0])
+		pass(5 * time.Second)
+		w.propose(l, "x")
+		w.stop(w.others(l)[0])
+		w.until(5*l.c.Timing.Election/2, "step down", func() bool { return !l.Status().Leading })
+		if s := l.Status(); s.LeaderID != "" || s.Term != term {
+			t.Errorf("after term %d: %+v", term, s)
+		}
+	})
+}

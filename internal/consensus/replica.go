@@ -15,7 +15,6 @@ import (
 	"shardkv/internal/consensus/raftnet"
 	"shardkv/internal/consensus/snapshot"
 	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
 	"shardkv/internal/workers"
 )
 
@@ -176,25 +175,6 @@ func (r *Replica) verify(ctx context.Context) error {
 	return err
 }
 
-// undoHalfBootstrap makes a server empty again whose bootstrap was cut off by a
-// crash: the library writes term 1 first and the entry after, and would take
-// the former for state. Nobody leads or votes in term 1 otherwise.
-func (r *Replica) undoHalfBootstrap() error {
-	last, err := r.log.LastIndex()
-	if err != nil || last > 0 || r.fsm.meta().Index > 0 || r.snaps.Floor().Index > 0 {
-		return err
-	}
-	term, err := r.log.GetUint64(termKey)
-	if err != nil {
-		return err
-	}
-	voted, err := r.log.GetUint64(voteKey)
-	if err != nil || term != 1 || voted != 0 {
-		return err
-	}
-	return r.log.SetUint64(termKey, 0)
-}
-
 // launch starts the library, whose constructor panics on a log it cannot read.
 func (r *Replica) launch() (err error) {
 	defer func() {
@@ -214,8 +194,8 @@ func (r *Replica) launch() (err error) {
 		BatchApplyCh:             true,
 		SnapshotInterval:         never,
 		SnapshotThreshold:        1 << 62,
-		TrailingLogs:             r.c.Bounds.TrailingEntries,
-		NoSnapshotRestoreOnStart: true, // the machine is durable by itself
+		TrailingLogs:             raftlog.MinTrailing, // compactLimit keeps more
+		NoSnapshotRestoreOnStart: true,                // the machine is durable by itself
 		NoLegacyTelemetry:        true,
 		Logger:                   newLogger(r.c.Log),
 	}
@@ -225,10 +205,10 @@ func (r *Replica) launch() (err error) {
 		Admit: r.admit, Room: r.snaps.Room, WaitDurable: r.log.WaitDurable,
 	})
 	r.log.Hooks = raftlog.Hooks{
-		CompactLimit: r.snaps.CompactLimit, Overlap: r.mayOverlap, Appended: r.trans.Appended,
+		CompactLimit: r.compactLimit, Overlap: r.mayOverlap, Appended: r.trans.Appended,
 		Consumed: func() uint64 { return min(r.fsm.meta().Index, r.trans.Slowest()) },
 	}
-	rf, err := raft.NewRaft(conf, r.fsm, r.log, r.log, r.snaps, r.trans)
+	rf, err := raft.NewRaft(conf, r.fsm, r.log, &longLease{StableStore: r.log, conf: conf}, r.snaps, r.trans)
 	if err != nil {
 		return err
 	}
@@ -241,26 +221,6 @@ func (r *Replica) start() {
 	r.loops.Go(r.follow)
 	r.loops.Go(r.checkpoints)
 	go r.probes() // Close does not wait for voters that are silent
-}
-
-// Bootstrap writes exactly this configuration as the first of the group. Every
-// one of its servers may call it with the same servers; nobody else ever.
-// ErrNotEmpty if there is state, also from a peer that was faster.
-func (r *Replica) Bootstrap(servers []Server) error {
-	if err := r.life.enter(); err != nil {
-		return err
-	}
-	defer r.life.calls.Done()
-	failpoint.Hit("consensus.bootstrap.before")
-	err := endWith(r.raft.BootstrapCluster(configurationOf(servers)), r.life.down).Error() // a disk that refuses the term fails the replica
-	if err == raft.ErrCantBootstrap {
-		return ErrNotEmpty
-	}
-	if err != nil {
-		return fmt.Errorf("bootstrap: %w", err)
-	}
-	failpoint.Hit("consensus.bootstrap.after")
-	return nil
 }
 
 // Term is this server's current term, the answer to a peer's probe. It is 0

@@ -40,8 +40,7 @@ func (n *Endpoint) ignoreMembership(candidate *raft.RPCHeader) {
 // so on TimeoutNow, and rightly leaves out its own vote.
 func (n *Endpoint) campaignAsNonvoter() {
 	if n.isNonvoter() && n.Leaderless() {
-		q := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-		n.deliver(raft.RPC{Command: q, RespChan: make(chan raft.RPCResponse, 1)})
+		n.notify(&raft.TimeoutNowRequest{RPCHeader: localHeader})
 	}
 }
 

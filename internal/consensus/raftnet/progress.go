@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -53,10 +54,10 @@ func (t *Transport) Match(id raft.ServerID, term uint64) (index uint64, sent tim
 
 // stall is a run of calls in which a follower accepted none of the entries that it lacks.
 type stall struct {
-	since  time.Time // the first of them began; zero if there is none
-	until  time.Time // the last of them ended
-	missed time.Time // the follower last failed to answer a heartbeat
-	back   bool      // it has answered one since
+	since        time.Time // the first of them began; zero if there is none
+	until        time.Time // the last of them ended
+	missed       time.Time // the follower last failed to answer a heartbeat
+	failingSince time.Time // all heartbeats have failed since then; zero if the last was answered
 	// snapshotSince is when the current snapshot began, or zero. No stall is reported
 	// meanwhile, because an operator would restart the follower and abort it.
 	snapshotSince time.Time
@@ -86,7 +87,7 @@ func (t *Transport) heartbeatFailed(id raft.ServerID, term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.enterTerm(term) {
-		t.stalls[id] = stall{missed: time.Now()}
+		t.stalls[id] = stall{missed: time.Now(), failingSince: cmp.Or(t.stalls[id].failingSince, time.Now())}
 	}
 }
 
@@ -95,7 +96,7 @@ func (t *Transport) heartbeatAnswered(id raft.ServerID, term uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s, ok := t.stalls[id]; ok && t.term == term {
-		s.back = true
+		s.failingSince = time.Time{}
 		t.stalls[id] = s
 	}
 }
@@ -104,8 +105,7 @@ func (t *Transport) heartbeatAnswered(id raft.ServerID, term uint64) {
 func (t *Transport) Unreachable(id raft.ServerID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.stalls[id]
-	return !s.missed.IsZero() && !s.back
+	return !t.stalls[id].failingSince.IsZero()
 }
 
 // awaitReachable holds a failed call until its voter answers heartbeats again. The library

@@ -108,11 +108,34 @@ func (n *Endpoint) deliverHeartbeats() {
 	for {
 		select {
 		case q := <-n.beats:
-			n.deliver(raft.RPC{Command: q, RespChan: make(chan raft.RPCResponse, 1)})
+			n.notify(q)
 		case <-n.closed:
 			return
 		}
 	}
+}
+
+// localHeader is that of requests which this server makes to its own library.
+var localHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+
+// AppendFirst has the local library store the first entry of its log, and reports whether it did.
+func (n *Endpoint) AppendFirst(l *raft.Log) bool {
+	answer := make(chan raft.RPCResponse, 1)
+	q := &raft.AppendEntriesRequest{RPCHeader: localHeader, Term: l.Term, Entries: []*raft.Log{l}}
+	if !n.deliver(raft.RPC{Command: q, RespChan: answer}) {
+		return false
+	}
+	select {
+	case a := <-answer:
+		return a.Error == nil && a.Response.(*raft.AppendEntriesResponse).Success
+	case <-n.Down:
+		return false
+	}
+}
+
+// notify delivers a request whose answer nobody needs.
+func (n *Endpoint) notify(request any) {
+	n.deliver(raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)})
 }
 
 // deliver passes a call to the library, or drops it once its sender has timed out. A replica
@@ -126,6 +149,8 @@ func (n *Endpoint) deliver(rpc raft.RPC) bool {
 	select {
 	case n.requests <- rpc:
 		return true
+	case <-n.Down:
+		return false
 	case <-time.After(n.Timeout):
 		return false
 	case <-n.closed:

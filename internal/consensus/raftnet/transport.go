@@ -15,18 +15,16 @@ type Transport struct {
 	*Endpoint
 
 	quiet time.Duration // how long an append that succeeded stands in for empty ones
-	grace time.Duration // how long an unanswered heartbeat counts as contact
 
 	mu           sync.Mutex
 	term         uint64
 	peers        map[raft.ServerID]progress
 	stalls       map[raft.ServerID]stall
 	beats        map[raft.ServerID]*time.Timer // of the delayed heartbeats
-	pending      map[raft.ServerID]*pendingHeartbeat
-	urgent       atomic.Int32  // transfers of leadership under way: no append is delayed
-	followerRead time.Time     // when a follower last asked for an index to read at
-	newest       logEnd        // of our own log
-	more         chan struct{} // closed when it gets an entry; nil while no append is delayed
+	urgent       atomic.Int32                  // transfers of leadership under way: no append is delayed
+	followerRead time.Time                     // when a follower last asked for an index to read at
+	newest       logEnd                        // of our own log
+	more         chan struct{}                 // closed when it gets an entry; nil while no append is delayed
 }
 
 // Transport.quiet is quietCommits times Config.Commit, but at most the election timeout
@@ -44,8 +42,6 @@ func New(c Config) *Transport {
 	return &Transport{
 		Endpoint: newEndpoint(c),
 		quiet:    min(quietCommits*c.Commit, c.Election/quietPart),
-		grace:    graceElections * c.Election,
-		pending:  map[raft.ServerID]*pendingHeartbeat{},
 		peers:    map[raft.ServerID]progress{},
 		stalls:   map[raft.ServerID]stall{},
 		beats:    map[raft.ServerID]*time.Timer{},
