@@ -3,8 +3,12 @@ package sim
 import (
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/migrate"
 )
+
+// upgradeAfter times its gid is how many entries a group applies at version 1.
+const upgradeAfter = 10
 
 // drive lets the leader of a group, or one that believes to be it, do one of
 // the things that the group owes.
@@ -18,6 +22,10 @@ func (w *world) drive(g *group) {
 	}
 	if !r.up() || r.leads == 0 || !r.ready {
 		return
+	}
+	// Groups reach the latest cluster version at different points, also during moves.
+	if r.m.Publish().Version() < version.Latest && r.applied > upgradeAfter*int(g.gid) {
+		r.entry(func(stamp int64) []byte { return machine.EncodeUpgrade(stamp, version.Latest) }, 0, nil)
 	}
 	if w.chance(25) {
 		r.g.exchange()
