@@ -19,15 +19,15 @@ const (
 	module       = "shardkv/"
 )
 
-// libraries lists who imports a third-party library; "" is whoever likes. One that
+// libraries lists the folders that may import a third-party library; "" is any. One that
 // is not here may be used by tests only.
 var libraries = map[string][]string{
 	"github.com/hashicorp/raft":             {"internal/consensus"},
-	"github.com/hashicorp/raft-wal":         {"internal/consensus"},
+	"github.com/hashicorp/raft-wal":         {"internal/consensus/raftlog"},
 	"github.com/hashicorp/go-hclog":         {"internal/consensus"},
-	"github.com/dgraph-io/badger/v4":        {"store"},
-	"github.com/dgraph-io/ristretto/v2":     {"store"},
-	"github.com/google/flatbuffers":         {"store"},
+	"github.com/dgraph-io/badger/v4":        {"store/internal"},
+	"github.com/dgraph-io/ristretto/v2":     {"store/internal/sstable"},
+	"github.com/google/flatbuffers":         {"store/internal/sstable"},
 	"github.com/hashicorp/memberlist":       {"membership"},
 	"github.com/BurntSushi/toml":            {"node/config"},
 	"github.com/urfave/cli/v2":              {"internal/cli"},
@@ -38,7 +38,6 @@ var libraries = map[string][]string{
 	"google.golang.org/grpc":                {"internal/transport"},
 	"github.com/tidwall/redcon":             {"internal/resp"},
 	"github.com/prometheus/client_golang":   {""},
-	"github.com/prometheus/procfs":          {"internal/procs"},
 	"golang.org/x/sys":                      {""},
 	"github.com/anishathalye/porcupine":     {"internal/tooling/chaos/history"},
 }
@@ -98,7 +97,8 @@ func TestLibraries(t *testing.T) {
 				continue // the standard library and the project itself
 			}
 			lib := library(imp)
-			if homes := libraries[lib]; !slices.Contains(homes, "") && !slices.Contains(homes, pkg) {
+			inside := func(home string) bool { return home == "" || strings.HasPrefix(pkg+"/", home+"/") }
+			if !slices.ContainsFunc(libraries[lib], inside) {
 				t.Errorf("%s imports %s; see the table in layout_test.go", pkg, imp)
 			}
 			delete(unused, lib)
@@ -122,7 +122,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	for _, pkg := range []string{"internal/wire", "internal/shard", "internal/kv", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile"} {
+	for _, pkg := range []string{"internal/version", "internal/wire", "internal/shard", "internal/kv", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile"} {
 		for _, imp := range graph[module+pkg] {
 			if slices.Contains([]string{"time", "net", "os", "sync", "context", "math/rand", "math/rand/v2", "log", "log/slog", "crypto/rand"}, imp) {
 				t.Errorf("%s is pure and imports %s", pkg, imp)
