@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -130,13 +131,10 @@ func TestRemovalReachedOnlyTheRemoved(t *testing.T) {
 		l := w.form("a", "b", "c", "d")
 		w.propose(l, "x")
 		w.same("x")
-		others := w.others(l)
-		removed := w.replicas[others[0]]
-		w.cut(l.c.ID, others[1])
-		w.cut(l.c.ID, others[2])
-		go l.Remove(t.Context(), removed.c.ID)
-		w.until(time.Second, "removal", func() bool { return len(removed.Status().Servers) == 3 })
+		removed, term, last := w.replicas[w.others(l)[0]], l.Term(), l.raft.LastIndex()
+		rest := slices.DeleteFunc(l.Status().Servers, func(s Server) bool { return s.ID == removed.c.ID })
 		w.stop(l.c.ID)
+		w.plant(removed.c.ID, term, &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(rest))})
 		w.propose(w.leader(removed.c.ID), "y")
 		w.stop(removed.c.ID)
 		w.same("x", "y")
@@ -158,20 +156,26 @@ func TestPromotionWasOverwritten(t *testing.T) {
 		term, last, servers := l.Term(), l.raft.LastIndex(), l.Status().Servers
 		servers[3].Voter = true
 		w.stop(l.c.ID)
-		sender := w.start("sender") // stands in for the two leaders that have died
-		for _, id := range w.others(sender) {
+		for _, id := range w.others(l) {
 			entry := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(configurationOf(servers))}
 			if id == "x" {
 				entry = &raft.Log{Index: last + 1, Term: term + 1, Type: raft.LogNoop}
 			}
-			q := &raft.AppendEntriesRequest{RPCHeader: headerOf(l.c.ID), Term: entry.Term, PrevLogEntry: last, PrevLogTerm: term, Entries: []*raft.Log{entry}}
-			var a raft.AppendEntriesResponse
-			if err := sender.trans.Endpoint.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), q, &a); err != nil || !a.Success {
-				t.Fatal(a, err)
-			}
+			w.plant(id, term, entry)
 		}
-		w.stop("sender")
 		w.propose(w.leader("x"), "after")
 		w.same("before", "after")
 	})
+}
+
+// plant sends a server one entry, as the last act of a leader that then dies.
+func (w *world) plant(id string, prevTerm uint64, entry *raft.Log) {
+	w.t.Helper()
+	sender := w.start("sender")
+	defer w.stop("sender")
+	q := &raft.AppendEntriesRequest{RPCHeader: headerOf("sender"), Term: entry.Term, PrevLogEntry: entry.Index - 1, PrevLogTerm: prevTerm, Entries: []*raft.Log{entry}}
+	var a raft.AppendEntriesResponse
+	if err := sender.trans.Endpoint.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), q, &a); err != nil || !a.Success {
+		w.t.Fatal(a, err)
+	}
 }
