@@ -1,0 +1,50 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"shardkv/internal/tooling/harness"
+)
+
+// runbook runs against a node every `shardkv` command in the code blocks of one
+// section of docs/operations.md, and returns their output. A command must exit
+// with 0, or with 1 if its comment says "exits 1". pairs are the section's example
+// arguments, each followed by what the test uses in its place.
+func runbook(t *testing.T, n *harness.Node, heading string, pairs ...string) (output string) {
+	t.Helper()
+	page, err := os.ReadFile("../../../docs/operations.md")
+	must(t, err)
+	section := regexp.MustCompile(`(?s)\n##+ ` + regexp.QuoteMeta(heading) + `(\n.*?)(\n##|$)`).FindSubmatch(page)
+	if section == nil {
+		t.Fatalf("docs/operations.md has no section %q", heading)
+	}
+	lines := regexp.MustCompile(`(?m)^ *(?:\$ )?shardkv ([^#\n]*)(.*)$`).FindAllStringSubmatch(string(section[1]), -1)
+	if len(lines) == 0 {
+		t.Fatalf("section %q has no commands", heading)
+	}
+	actual := map[string]string{}
+	for i := 0; i < len(pairs); i += 2 {
+		actual[pairs[i]] = pairs[i+1]
+	}
+	for _, line := range lines {
+		args, want := strings.Fields(line[1]), 0
+		for i, arg := range args {
+			if to, ok := actual[arg]; ok {
+				args[i] = to
+			}
+		}
+		if strings.Contains(line[2], "exits 1") {
+			want = 1
+		}
+		stdout, stderr, status := n.CLI(12*formBound, args...)
+		if output += stdout + stderr; status != want {
+			t.Fatalf("shardkv %s exits with %d, want %d:\n%s", strings.Join(args, " "), status, want, output)
+		}
+	}
+	return output
+}
