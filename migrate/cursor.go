@@ -17,7 +17,13 @@ const (
 	Data  Phase = iota // rows of keys, by hash and key
 	Lanes              // the dedup table, by lane
 	phases
+
+	// CatchUp follows all other phases of a live move: only changes are left.
+	CatchUp Phase = 127
 )
+
+// hasJournal is set in the encoded phase of a cursor, or status of a shard, that has a journal.
+const hasJournal = 0x80
 
 // Cursor is how far the copy of a shard is. It is replicated state of the new
 // owner; a chunk names the one it continues. Comparable with ==.
@@ -25,23 +31,40 @@ type Cursor struct {
 	Num   uint64 // the config of the move
 	Phase Phase
 	After string // position of the last row taken in this phase, exclusive; "" = from the start
+
+	Journal uint64 // ID of the donor's journal; 0 = the copy is of a frozen shard
+	Offset  uint64 // the copy has all changes before this offset of the journal
 }
 
-// Begun says whether part of the shard is here: then its donor serves it no more.
+// Begun says whether part of the shard is here.
 func (c Cursor) Begun() bool { return c != Cursor{Num: c.Num} }
+
+// Covers says whether the copy has passed a row's place.
+func (c Cursor) Covers(p Phase, place []byte) bool {
+	return p < c.Phase || p == c.Phase && string(place) <= c.After
+}
 
 // Append appends the encoding of c.
 func (c Cursor) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, c.Num)
-	b = append(b, byte(c.Phase))
-	return wire.AppendString(b, c.After)
+	if c.Journal == 0 {
+		return wire.AppendString(append(b, byte(c.Phase)), c.After)
+	}
+	b = wire.AppendString(append(b, byte(c.Phase)|hasJournal), c.After)
+	return binary.AppendUvarint(binary.AppendUvarint(b, c.Journal), c.Offset)
 }
 
 // ReadCursor reads what Append wrote. The message it stands in carries the
 // version.
 func ReadCursor(r *wire.Reader) Cursor {
 	c := Cursor{Num: r.Uvarint(), Phase: Phase(r.Byte()), After: r.String()}
-	if c.Phase >= phases {
+	if c.Phase&hasJournal != 0 {
+		c.Phase &^= hasJournal
+		if c.Journal, c.Offset = r.Uvarint(), r.Uvarint(); c.Journal == 0 {
+			r.Fail("cursor of journal 0")
+		}
+	}
+	if c.Phase >= phases && (c.Phase != CatchUp || c.Journal == 0) {
 		r.Fail("cursor of phase %d", c.Phase)
 	}
 	return c

@@ -32,7 +32,7 @@ type Task struct {
 }
 
 // Pending derives the work of the group's leader from its state, by shard, but pulls
-// that have begun first: nobody serves those shards. A group that is settled owes only
+// that have begun first: they are frozen or keep a journal. A group that is settled owes only
 // the next config.
 func (s *State) Pending() []Task {
 	var begun, tasks []Task

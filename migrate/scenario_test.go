@@ -60,7 +60,7 @@ func do(t *testing.T, s *migrate.State, d *datadriven.TestData) string {
 	case "pending":
 		out := ""
 		for _, task := range s.Pending() {
-			out += fmt.Sprintf("%v num=%d shard=%d peer=%d epoch=%d cursor=%v\n", task.Kind, task.Num, task.Shard, task.Peer, task.Epoch, task.Cursor)
+			out += fmt.Sprintf("%v num=%d shard=%d peer=%d epoch=%d cursor={%d %d %s}\n", task.Kind, task.Num, task.Shard, task.Peer, task.Epoch, task.Cursor.Num, task.Cursor.Phase, task.Cursor.After)
 		}
 		return out
 	}

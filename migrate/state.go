@@ -11,7 +11,7 @@ const (
 	Pulling                 // ours by config, its data still comes from Peer; not served
 	BePulling               // lost to Peer, frozen for everything until Peer drops it
 	GCing                   // ours and served; Peer still holds the frozen copy
-	Leaving                 // lost to Peer, served until Peer begins to pull it
+	Leaving                 // lost to Peer, served until Peer asks for the last chunk
 	Statuses                // how many there are
 )
 
@@ -34,14 +34,15 @@ func (s Status) Settled() bool { return s == Serving || s == Absent }
 type Shard struct {
 	Status    Status
 	Num       uint64    // config at which the move began that Status is a step of
-	Birth     uint64    // config at which the present copy began; prefix of its rows
+	Birth     uint64    // config at which the present copy began, see BirthNum; prefix of its rows
 	Peer      shard.GID // Pulling, GCing: the donor; Leaving, BePulling: the new owner; else 0
 	PeerEpoch uint64    // that of Peer which the config names
 	Cursor    Cursor    // Pulling: how far the copy is; else zero
+	Journal   Journal   // Leaving, BePulling: of a live move; else zero
 }
 
 // State is all that a group knows of its shards. It is a value that its owner
-// changes in place, through Advance, Freeze, Accept, Drop and Served alone.
+// changes in place, through its methods alone.
 type State struct {
 	GID    shard.GID
 	Epoch  uint64       // of this group; see shard.Group

@@ -24,25 +24,20 @@ func Answers(have uint64, h Shard, num uint64, mutant Mutant) Outcome {
 // Freeze ends the service of a shard that config num took away, so that its new
 // owner can pull it.
 func (s *State) Freeze(id shard.ID, num uint64) Outcome {
-	if int(id) >= len(s.Shards) {
-		return Invalid
-	}
-	h := &s.Shards[id]
-	switch {
-	case s.mutant == FreezeAnyStatus && h.Status.Serves():
-	case s.Config.Num < num:
-		return Early
-	case s.Config.Num > num || h.Status == BePulling || h.Status == Absent:
-		return Already
-	case h.Status != Leaving:
+	switch out := s.leaving(id, num); {
+	case s.mutant == FreezeAnyStatus && s.Shards[id].Status.Serves():
+	case out != Done:
+		return out
+	case s.Shards[id].Journal.ID != 0: // it waits for its Cutover
 		return WrongStatus
 	}
-	h.Status = BePulling
+	s.Shards[id].Status = BePulling
 	return Done
 }
 
 // Accept takes a chunk that continues from and leads to next; the last one
-// lets the shard serve. The caller applies the rows if the outcome is Done.
+// lets the shard serve, and one that leads back to the start restarts the copy.
+// The caller applies the rows if the outcome is Done.
 func (s *State) Accept(id shard.ID, from, next Cursor, last bool) Outcome {
 	if int(id) >= len(s.Shards) {
 		return Invalid
@@ -55,7 +50,9 @@ func (s *State) Accept(id shard.ID, from, next Cursor, last bool) Outcome {
 		h.Status, h.Cursor = GCing, Cursor{}
 		return Done
 	}
-	h.Cursor = next
+	if h.Cursor = next; from.Begun() && !next.Begun() {
+		h.Restart()
+	}
 	return Done
 }
 

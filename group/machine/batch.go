@@ -89,10 +89,11 @@ const (
 	Expired                 // the stamp is below the horizon: too old to tell whether it ran before
 	Misrouted               // a key of the batch lies in another shard, or the shard does not exist
 	Unsupported             // a command needs a cluster version that the group's log has not reached yet
+	Throttled               // the shard's writers have outrun its live move; since version 2
 	codes
 )
 
-var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported"}
+var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported", "throttled"}
 
 func (c Code) String() string {
 	if int(c) < len(codeNames) {

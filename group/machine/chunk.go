@@ -23,7 +23,7 @@ const ChunkBytes = 512 << 10
 // MaxChunkBytes is what a chunk's rows may then be, the last one beyond the aim.
 const MaxChunkBytes = ChunkBytes + 1<<20
 
-// Chunk is a piece of a frozen shard, from its donor to its new owner.
+// Chunk is a piece of a shard, from its donor to its new owner.
 type Chunk struct {
 	Shard shard.ID
 	From  migrate.Cursor // the cursor that it continues; names the config
@@ -32,7 +32,16 @@ type Chunk struct {
 	Clock int64          // the donor's log time, ms; taken over with the last chunk
 	Rows  []Row          // keys in walking order
 	Lanes []LaneRecord   // the dedup table, by lane
+
+	// The rest is set in live moves only. Their Rows and Lanes begin with those that changed.
+	Live    bool     // the donor still serves the shard
+	Deleted [][]byte // rows to delete, each as its kind's tag and its place
+	Resent  uint64   // how much of DataBytes is changes
+	Backlog uint64   // bytes of changes that did not fit
 }
+
+// Restarts says whether the chunk tells the recipient to discard its partial copy.
+func (c Chunk) Restarts() bool { return !c.Last && c.From.Begun() && !c.Next.Begun() }
 
 // Row is a key as it is stored: its place (48-bit hash, then the key) and its
 // value.
@@ -62,12 +71,25 @@ func (c Chunk) Append(b []byte) []byte {
 		b = appendLane(b, l.Lane)
 		b = wire.AppendBytes(b, l.Record)
 	}
+	if c.Next.Journal != 0 {
+		b = binary.AppendUvarint(binary.AppendUvarint(wire.AppendBool(b, c.Live), c.Resent), c.Backlog)
+		b = binary.AppendUvarint(b, uint64(len(c.Deleted)))
+		for _, name := range c.Deleted {
+			b = wire.AppendBytes(b, name)
+		}
+	}
 	return b
 }
 
 // Size returns the bytes that Append adds, or some more.
 func (c Chunk) Size() int {
 	n := 64 + len(c.From.After) + len(c.Next.After)
+	if c.From.Journal != 0 || c.Next.Journal != 0 {
+		n += 7 * binary.MaxVarintLen64
+	}
+	for _, name := range c.Deleted {
+		n += len(name) + 5
+	}
 	for _, row := range c.Rows {
 		n += len(row.Place) + len(row.Value) + 10
 	}
@@ -100,8 +122,19 @@ func readChunk(r *wire.Reader) (c Chunk, unknown error) {
 			c.addLane(lane, r.Bytes())
 		}
 	}
+	if c.Next.Journal != 0 {
+		c.Live, c.Resent, c.Backlog = r.Bool(), r.Uvarint(), r.Uvarint()
+		for range r.Count(2) {
+			c.Deleted = append(c.Deleted, r.Bytes())
+		}
+	}
 	if r.Err() != nil {
 		return c, nil
+	}
+	for _, name := range c.Deleted {
+		if err := checkName(name); err != nil {
+			r.Fail("deletion in a chunk of shard %d: %v", c.Shard, err)
+		}
 	}
 	for _, row := range c.Rows {
 		if err := checkData(row.Place, row.Value); err != nil {
@@ -173,38 +206,40 @@ func (e *RefusedError) Error() string { return fmt.Sprintf("chunk refused: %v", 
 // Chunks returns the pieces that continue the shards of a list, in its order,
 // until they hold about maxBytes together (at least one row); only the last may
 // leave more of its shard. What it does not reach is for another call, and so is
-// what it refuses: all that is not BePulling since the very config of the move. If
+// what it refuses: all that has neither a journal nor a freeze for this move. If
 // that is the whole list it fails with a *RefusedError. r must show the rows that v
 // stands for.
 func (v *View) Chunks(r Reader, list []migrate.Place, maxBytes int) ([]Chunk, error) {
-	return v.pieces(r, list, maxBytes, v.answers)
+	return v.pieces(r, list, maxBytes, v.hasChunk)
 }
 
 // Unfrozen returns the shards that must be frozen before Chunks returns all that
 // it has room for: the group still serves them.
 func (v *View) Unfrozen(r Reader, list []migrate.Place, maxBytes int) (ids []shard.ID) {
-	leaving := func(s shard.ID, num uint64) bool { return v.Shard(s).Status == migrate.Leaving && v.config.Num == num }
-	if !slices.ContainsFunc(list, func(at migrate.Place) bool { return leaving(at.Shard, at.Cursor.Num) }) {
-		return nil
-	}
-	chunks, _ := v.pieces(r, list, maxBytes, func(s shard.ID, num uint64) migrate.Outcome {
-		if leaving(s, num) {
-			return migrate.Done
-		}
-		return v.answers(s, num)
-	})
-	for _, c := range chunks {
-		if leaving(c.Shard, c.From.Num) {
-			ids = append(ids, c.Shard)
-		}
+	for _, c := range v.unfrozen(r, list, maxBytes) {
+		ids = append(ids, c.Shard)
 	}
 	return ids
 }
 
+// unfrozen returns the chunks of served shards that Chunks would return after a freeze.
+func (v *View) unfrozen(r Reader, list []migrate.Place, maxBytes int) []Chunk {
+	if !slices.ContainsFunc(list, func(at migrate.Place) bool { return v.leaving(at.Shard, at.Cursor.Num) }) {
+		return nil
+	}
+	chunks, _ := v.pieces(r, list, maxBytes, func(at migrate.Place) migrate.Outcome {
+		if v.leaving(at.Shard, at.Cursor.Num) {
+			return migrate.Done
+		}
+		return v.hasChunk(at)
+	})
+	return slices.DeleteFunc(chunks, func(c Chunk) bool { return !v.leaving(c.Shard, c.From.Num) })
+}
+
 // pieces does the work of Chunks for the shards that answers has no objection to.
-func (v *View) pieces(r Reader, list []migrate.Place, maxBytes int, answers func(shard.ID, uint64) migrate.Outcome) (chunks []Chunk, err error) {
+func (v *View) pieces(r Reader, list []migrate.Place, maxBytes int, answers func(migrate.Place) migrate.Outcome) (chunks []Chunk, err error) {
 	for _, at := range list {
-		if out := answers(at.Shard, at.Cursor.Num); out != migrate.Done {
+		if out := answers(at); out != migrate.Done {
 			err = &RefusedError{out}
 			continue
 		}
@@ -220,24 +255,21 @@ func (v *View) pieces(r Reader, list []migrate.Place, maxBytes int, answers func
 	return chunks, err
 }
 
-// piece returns what continues a shard, of about maxBytes.
-func (v *View) piece(r Reader, at migrate.Place, maxBytes int) Chunk {
-	c := Chunk{Shard: at.Shard, From: at.Cursor, Next: at.Cursor, Clock: v.clock}
+// addRows adds about maxBytes of the rows after c.Next; done says that none is left.
+func (v *View) addRows(r Reader, c *Chunk, maxBytes int) (done bool) {
 	size := 0
 	for _, kind := range contentKinds(v.version) {
 		if kind.phase < c.Next.Phase {
 			continue
 		}
 		if kind.phase > c.Next.Phase {
-			c.Next = migrate.Cursor{Num: c.Next.Num, Phase: kind.phase}
+			c.Next.Phase, c.Next.After = kind.phase, ""
 		}
-		var done bool
-		if size, done = v.fill(r, kind, &c, size, maxBytes); !done {
-			return c
+		if size, done = v.fill(r, kind, c, size, maxBytes); !done {
+			return false
 		}
 	}
-	c.Last = true
-	return c
+	return true
 }
 
 // fill adds the next rows of one kind to a chunk that holds size bytes, up to

@@ -24,10 +24,12 @@ const (
 	Served                // the old owner has dropped its copies
 	Freeze                // the new owner begins to pull the shards: serve them no more
 	Upgrade               // raise the group's cluster version; since version 2
+	Track                 // start the journal of a live move; since version 2
+	Cutover               // freeze a shard whose live copy has caught up; since version 2
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

@@ -1,10 +1,12 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 )
@@ -29,7 +31,11 @@ type rowKind struct {
 
 	phase  migrate.Phase // of the move that copies these rows
 	pack   func(c *Chunk, place, value []byte)
-	unpack func(m *Machine, tx Tx, c Chunk)
+	unpack func(m *Machine, tx Tx, c Chunk) // may overwrite rows of earlier chunks
+	// checkPlace is check for a row that a live move deletes. deleting, if set, removes
+	// such a row from the recipient's tables in memory.
+	checkPlace func(place []byte) error
+	deleting   func(m *Machine, s shard.ID, place []byte)
 }
 
 // rowKinds is the registry that loading, moving, hashing and cleanup read. Its
@@ -37,13 +43,25 @@ type rowKind struct {
 var rowKinds = []rowKind{
 	{
 		tag: dataRow, since: version.V1, check: checkData, keyed: true, count: countKey,
-		phase: migrate.Data, pack: (*Chunk).addRow, unpack: (*Machine).putRows,
+		phase: migrate.Data, pack: (*Chunk).addRow, unpack: (*Machine).putRows, checkPlace: checkDataPlace,
 	},
 	{
 		tag: laneRow, since: version.V1, check: checkLane, count: countLane,
-		phase: migrate.Lanes, pack: (*Chunk).addLane, unpack: (*Machine).putLanes,
+		phase: migrate.Lanes, pack: (*Chunk).addLane, unpack: (*Machine).putLanes, checkPlace: checkLanePlace,
+		deleting: func(m *Machine, s shard.ID, place []byte) { m.dedup[s].Delete(laneOf(place)) },
 	},
 	{tag: hintRow, since: version.V1, check: checkHint, derived: true},
+	{tag: journalRow, since: version.V2, check: checkJournal, derived: true},
+}
+
+// contentKind returns the kind with a tag if its rows move, and otherwise nil.
+func contentKind(tag byte) *rowKind {
+	for i := range rowKinds {
+		if k := &rowKinds[i]; k.tag == tag && !k.derived {
+			return k
+		}
+	}
+	return nil
 }
 
 // contentKinds returns the kinds that are hashed and moved at a cluster version.
@@ -65,20 +83,28 @@ func checkKinds(r Seeker) (err error) {
 	return err
 }
 
-func checkData(place, value []byte) error {
+func checkDataPlace(place []byte) error {
 	if len(place) <= hashLen || len(place) > hashLen+kv.MaxKey {
 		return fmt.Errorf("place of %d bytes", len(place))
 	}
-	_, err := kv.ReadValue(value)
-	return err
+	return nil
 }
 
-func checkLane(place, value []byte) error {
+func checkData(place, value []byte) error {
+	_, err := kv.ReadValue(value)
+	return cmp.Or(checkDataPlace(place), err)
+}
+
+func checkLanePlace(place []byte) error {
 	if len(place) != laneLen {
 		return fmt.Errorf("lane of %d bytes", len(place))
 	}
+	return nil
+}
+
+func checkLane(place, value []byte) error {
 	_, err := readRecord(value)
-	return err
+	return cmp.Or(checkLanePlace(place), err)
 }
 
 func checkHint(place, value []byte) error {
@@ -104,15 +130,18 @@ func unknownRow(row []byte, err error) error {
 
 // known reports whether a row decoded, and otherwise fails its Reader.
 func known(r Reader, row []byte, err error) bool {
-	if err == nil {
-		return true
+	if err != nil {
+		fail(r, unknownRow(row, err))
 	}
+	return err == nil
+}
+
+func fail(r Reader, err error) {
 	f, ok := r.(interface{ Fail(error) })
 	if !ok {
-		panic(unknownRow(row, err))
+		panic(err)
 	}
-	f.Fail(unknownRow(row, err))
-	return false
+	f.Fail(err)
 }
 
 // readValue decodes a data row, or fails its Reader.

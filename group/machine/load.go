@@ -96,6 +96,7 @@ func (m *Machine) loadShard(row, value []byte) error {
 		return unknownRow(row, err)
 	}
 	m.state.Shards[binary.BigEndian.Uint16(row[1:])] = h
+	m.updateTracked(shard.ID(binary.BigEndian.Uint16(row[1:])))
 	return nil
 }
 

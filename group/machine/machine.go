@@ -26,6 +26,7 @@ type Machine struct {
 	resume  []byte        // the hint at which a Tick last reached its limit; its shard has none below it
 	hinted  int64         // see Hinted
 	idle    laneQueue     // lanes of served shards by last use
+	tracked []shard.ID    // the shards that have a journal
 	view    *View         // the published one; nil once something changed
 	held    []held        // the shards of views; nil once one changed
 	reads   rows          // what commands read through
@@ -81,7 +82,7 @@ func (m *Machine) Publish() *View {
 	}
 	m.view = &View{
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config,
-		version: m.version, clock: m.clock, shards: m.held, mutant: m.mutant,
+		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(), mutant: m.mutant,
 	}
 	return m.view
 }

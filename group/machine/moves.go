@@ -33,6 +33,7 @@ func (m *Machine) configure(tx Tx, configs []shard.Config) migrate.Outcome {
 // moved follows a change of a shard's status.
 func (m *Machine) moved(tx Tx, s shard.ID) {
 	m.putShard(tx, s)
+	m.updateTracked(s)
 	switch m.state.Shards[s].Status {
 	case migrate.Absent, migrate.Pulling:
 		m.forget(s)
@@ -73,6 +74,11 @@ func (m *Machine) install(tx Tx, c Chunk) migrate.Outcome {
 	if out != migrate.Done {
 		return out
 	}
+	if c.Restarts() {
+		m.moved(tx, c.Shard)
+		return out
+	}
+	m.deleteRows(tx, c)
 	for _, kind := range contentKinds(m.version) {
 		kind.unpack(m, tx, c)
 	}

@@ -49,13 +49,15 @@ type Tx interface {
 //	'd' shard birth hash key                   kv.Value
 //	'l' shard birth lane                       record of the dedup table
 //	'x' shard birth time hash key              hint: the key may expire then
+//	'j' shard config offset                    journal of the live move of that config
 const (
-	configRow = 'c'
-	groupRow  = 'm'
-	shardRow  = 's'
-	dataRow   = 'd'
-	laneRow   = 'l'
-	hintRow   = 'x'
+	configRow  = 'c'
+	groupRow   = 'm'
+	shardRow   = 's'
+	dataRow    = 'd'
+	laneRow    = 'l'
+	hintRow    = 'x'
+	journalRow = 'j'
 )
 
 const (

@@ -43,6 +43,11 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 	}
 	m.advance(tx, stamp)
 	res.Kind = kind
+	if len(m.tracked) > 0 {
+		journal := &journalTx{Tx: tx, m: m}
+		defer journal.finish()
+		tx = journal
+	}
 	switch kind {
 	case Batches:
 		m.execute(tx, d.batches, &res)
@@ -60,6 +65,10 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		res.Outcome = m.freeze(tx, d.lost)
 	case Upgrade:
 		res.Outcome = m.upgrade(tx, d.version)
+	case Track:
+		res.Outcome = m.track(tx, d.place, d.journal)
+	case Cutover:
+		res.Outcome = m.cutover(tx, d.place)
 	}
 	res.Num, res.Clock = m.Num(), m.clock
 	return res, nil
@@ -82,6 +91,8 @@ type decoded struct {
 	chunks  []Chunk
 	lost    migrate.Lost
 	version version.Cluster
+	place   migrate.Place
+	journal migrate.Journal
 }
 
 // decode reads a whole entry before anything of it is applied.
@@ -115,6 +126,11 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 		d.lost = migrate.ReadLost(r)
 	case Upgrade:
 		d.version = r.ClusterVersion()
+	case Track, Cutover:
+		d.place = migrate.Place{Shard: shard.ReadID(r), Cursor: migrate.ReadCursor(r)}
+		if kind == Track {
+			d.journal = migrate.Journal{ID: r.Uvarint(), Limit: r.Uvarint()}
+		}
 	}
 	return d
 }

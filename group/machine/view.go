@@ -20,13 +20,14 @@ type held struct {
 // View is what a Machine stood for at one point of the log. It never changes
 // and may be shared; its readers must read rows of that same point.
 type View struct {
-	gid     shard.GID
-	epoch   uint64
-	config  shard.Config
-	version version.Cluster
-	clock   int64
-	shards  []held
-	mutant  migrate.Mutant
+	gid      shard.GID
+	epoch    uint64
+	config   shard.Config
+	version  version.Cluster
+	clock    int64
+	shards   []held
+	journals map[shard.ID]migrate.Journal
+	mutant   migrate.Mutant
 }
 
 // GID returns the group.
@@ -47,7 +48,7 @@ func (v *View) Num() uint64 { return v.config.Num }
 // Shards returns the number of shards of the cluster.
 func (v *View) Shards() int { return len(v.shards) }
 
-// Shard returns a shard without its epoch and cursor; the zero value if there
+// Shard returns a shard without its epoch, cursor and journal; the zero value if there
 // is no such shard.
 func (v *View) Shard(s shard.ID) migrate.Shard {
 	if int(s) >= len(v.shards) {

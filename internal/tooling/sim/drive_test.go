@@ -89,7 +89,7 @@ func (r *replica) nextConfig(task migrate.Task) {
 	}, nil)
 }
 
-// pull asks any replica of the donor for pieces of some shards; its leader freezes
+// pull asks any replica of the donor for pieces of some shards; its leader prepares
 // them first. What it sends may be proposed much later, by the leader of that time.
 func (r *replica) pull(task migrate.Task, list []migrate.Task) {
 	w := r.g.w
@@ -110,12 +110,12 @@ func (r *replica) pull(task migrate.Task, list []migrate.Task) {
 		if from.host.down || w.groups[task.Peer] != donor || donor.epoch != task.Epoch {
 			return
 		}
-		lost := migrate.Lost{Num: task.Num, Epoch: task.Epoch, Shards: from.m.Publish().Unfrozen(from.rows, places, size)}
-		if len(lost.Shards) == 0 || from.leads == 0 || !from.ready {
+		prepare := from.m.Publish().Prepare(from.rows, places, size, w.newJournal())
+		if prepare == nil || from.leads == 0 || !from.ready {
 			from.handOut(r, places, size)
 			return
 		}
-		from.entry(func(stamp int64) []byte { return machine.EncodeFreeze(stamp, lost) }, 0, func(_ machine.Result, known bool) {
+		from.entry(prepare, 0, func(_ machine.Result, known bool) {
 			if known {
 				from.handOut(r, places, size)
 			}
@@ -134,6 +134,7 @@ func (r *replica) handOut(to *replica, places []migrate.Place, size int) {
 	if len(chunks) > 1 {
 		w.reached[shardsTogether]++
 	}
+	w.judgeChunks(r, chunks)
 	raw := machine.AppendChunks(nil, chunks)
 	w.send(to.host.id, func() { w.groups[to.g.gid].take(to, raw) }, nil)
 }

@@ -71,12 +71,12 @@ func (w *world) sweep(r *replica) {
 	}
 	for _, row := range r.rows.All() {
 		kind := row.Key[0]
-		if kind != 'd' && kind != 'l' && kind != 'x' {
+		if kind != 'd' && kind != 'l' && kind != 'x' && kind != 'j' {
 			continue
 		}
 		s, birth := place(row.Key)
 		switch h := v.Shard(s); {
-		case h.Status != migrate.Serving || h.Birth != birth:
+		case h.Status != migrate.Serving || h.Birth != birth || kind == 'j':
 			w.fail("NOORPHAN", "group %d keeps row %q of shard %d copy of %d", r.g.gid, row.Key, s, birth)
 		case kind == 'l':
 			w.fail("LANES", "group %d keeps a lane of shard %d for ever", r.g.gid, s)
@@ -93,6 +93,10 @@ func place(key string) (shard.ID, uint64) {
 
 // dead says whether a row belongs to a copy that left.
 func dead(v *machine.View, key string) bool {
+	if key[0] == 'j' {
+		s, num := place(key)
+		return v.Journal(s).ID == 0 || v.Shard(s).Num != num
+	}
 	if kind := key[0]; kind != 'd' && kind != 'l' && kind != 'x' {
 		return false
 	}

@@ -186,6 +186,7 @@ func (o *oracle) applied(r *replica, before *machine.View, e entry, res machine.
 	}
 	o.newest[r.g.gid] = r.applied
 	o.flipped = false
+	w.judgeJournals(r, e, res)
 	defer w.countResult(r, before, e, res)
 	if res.Kind == machine.Batches || res.Kind == machine.Tick {
 		return

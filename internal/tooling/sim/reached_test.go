@@ -37,6 +37,11 @@ const (
 	manyChunks
 	shardsTogether
 	servedLeaving
+	changeSent
+	deleteSent
+	copyRestarted
+	cutoverRefused
+	tailSent
 	states
 )
 
@@ -50,6 +55,7 @@ var reachedNames = [states]string{
 	"shard not here yet", "gid reborn in a new epoch", "disks lost while a Drop was owed",
 	"no new epoch of a group that is needed", "shard moved in several chunks", "several shards came together",
 	"lost shard served until it was pulled",
+	"changed row sent again", "deletion sent", "live copy restarted", "cutover refused at apply", "last chunk carried changes",
 }
 
 type reached [states]int

@@ -34,7 +34,11 @@ func TestSeeds(t *testing.T) {
 	n := seeds(t, 2000)
 	var sum reached
 	var mu sync.Mutex
+	failFast := os.Getenv("SHARDKV_SIM_FAILFAST") != ""
 	each(n, func(seed int) {
+		if failFast && t.Failed() {
+			return
+		}
 		w := newWorld(uint64(seed), migrate.None, sound)
 		verdict := w.run(steps)
 		mu.Lock()
