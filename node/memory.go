@@ -45,7 +45,7 @@ const (
 )
 
 // Memory is what a node with this configuration may take at most, part by part:
-// the sum that README.md documents. Nothing is spent in advance; a part is what
+// the sum that `shardkv check` prints. Nothing is spent in advance; a part is what
 // it may grow to.
 func Memory(c config.Config) []Share {
 	replicas := len(c.Roles.Groups)

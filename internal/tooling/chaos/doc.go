@@ -1,6 +1,6 @@
 // Package chaos breaks a real cluster in every way that its kernel allows while
 // clients work and shards move, and judges what the clients were told. Its tests
-// stand behind the build tag chaos and need root; docs/TESTING.md says how to
+// stand behind the build tag chaos and need root; docs/testing.md says how to
 // run and replay them.
 //
 // A run is drawn from one seed (plan), carried out on processes in network

@@ -79,7 +79,7 @@ const devNodes = 3
 // devPort is the distance of port i of a dev cluster from the first.
 func devPort(i int) int { return i/4*10 + i%4 }
 
-// TestReadmeDev follows "Two commands": dev is ready within 5 s, redis-cli and
+// TestReadmeDev follows "Try it": dev is ready within 5 s, redis-cli and
 // status work as written, SIGINT ends it with status 0 and nothing left over.
 func TestReadmeDev(t *testing.T) {
 	r := readReadme(t)
@@ -187,7 +187,7 @@ func firstLines(s string, n int) string {
 	return strings.Join(lines[:min(n, len(lines))], "")
 }
 
-// TestReadmeCluster follows "A real cluster in five minutes", each host being
+// TestReadmeCluster follows "Run a real cluster", each host being
 // an address of the loopback network.
 func TestReadmeCluster(t *testing.T) {
 	r := readReadme(t)

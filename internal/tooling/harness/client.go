@@ -16,7 +16,7 @@ import (
 // clientBound is how long one command may take; longer than client.timeout.
 const clientBound = 10 * time.Second
 
-// Outcome is what a reply says of a command: README.md, "What it promises".
+// Outcome is what a reply says of a command: see docs/guarantees.md.
 type Outcome uint8
 
 const (
@@ -38,8 +38,7 @@ type ServerError string
 
 func (e ServerError) Error() string { return string(e) }
 
-// refusals are the codes that say "certainly not executed" (README.md, "What it
-// promises").
+// refusals are the codes that say "certainly not executed".
 var refusals = []string{"TRYAGAIN", "CLUSTERDOWN", "MOVED", "ERR", "WRONGTYPE", "CROSSSLOT", "NOAUTH", "WRONGPASS", "OOM"}
 
 // Result is what became of a command: its reply, a string, int64, []any or nil,

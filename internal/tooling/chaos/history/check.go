@@ -32,7 +32,7 @@ func (v Verdict) String() string {
 const DefaultBudget = time.Minute
 
 // MaxInconclusive is the share of keys that may stay unjudged in a run that
-// still counts as good; TESTING's 1 %.
+// still counts as good.
 const MaxInconclusive = 0.01
 
 // Options of a check.
