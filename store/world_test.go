@@ -24,7 +24,7 @@ import (
 	"shardkv/store/internal/storetest"
 )
 
-var check, noise, tmpfs = storetest.Check, storetest.Noise, storetest.Tmpfs
+var check, noise = storetest.Check, storetest.Noise
 
 const manifestName = badger.ManifestFilename
 

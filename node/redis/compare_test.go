@@ -1,7 +1,10 @@
+//go:build redis
+
 package redis
 
 import (
 	"bufio"
+	"cmp"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -13,12 +16,9 @@ import (
 	"shardkv/internal/version"
 )
 
-// startRedis starts the Redis 7.2 program that SHARDKV_REDIS_SERVER names, or skips the test.
+// startRedis starts the Redis 7.2 program that SHARDKV_REDIS_SERVER names, or the one in PATH.
 func startRedis(t *testing.T) *client {
-	program := os.Getenv("SHARDKV_REDIS_SERVER")
-	if program == "" {
-		t.Skip("set SHARDKV_REDIS_SERVER to the path of a redis-server 7.2")
-	}
+	program := cmp.Or(os.Getenv("SHARDKV_REDIS_SERVER"), "redis-server")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +26,7 @@ func startRedis(t *testing.T) *client {
 	l.Close()
 	cmd := exec.CommandContext(t.Context(), program, "--bind", "127.0.0.1", "--port", itoa(l.Addr().(*net.TCPAddr).Port), "--save", "", "--dir", t.TempDir())
 	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("%v; set SHARDKV_REDIS_SERVER to the path of a redis-server 7.2", err)
 	}
 	t.Cleanup(func() { cmd.Wait() })
 	var conn net.Conn

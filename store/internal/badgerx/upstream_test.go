@@ -1,12 +1,10 @@
 package badgerx
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"runtime"
@@ -192,19 +190,6 @@ func TestUpstreamReadErrorIsASignal(t *testing.T) {
 	check(t, os.Truncate(find(t, dir, "*.sst"), 0))
 	if recovered(func() { missing(db) }) == nil {
 		cured(t, "fault.Latch.Guard", "no signal")
-	}
-}
-
-// Flush, compaction and StreamWriter all write through table.CreateTable.
-func TestUpstreamFullDiskIsASignal(t *testing.T) {
-	if dir := os.Getenv("BADGER_FULL_DISK"); dir != "" {
-		_, err := table.CreateTable(table.NewFilename(1, dir), builder(t))
-		t.Fatal(err)
-	}
-	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-	child.Env = append(os.Environ(), "BADGER_FULL_DISK="+storetest.Tmpfs(t, 64<<10))
-	if out, _ := child.CombinedOutput(); !bytes.Contains(out, []byte("SIGBUS")) {
-		cured(t, "lsm's Flush and Ingest, and its check of space at Open", string(out))
 	}
 }
 

@@ -36,7 +36,7 @@ func TestCompactsWhenWoken(t *testing.T) {
 
 // Trees that flush in step, as replicas do, must not all compact at once.
 func TestTriggerVaries(t *testing.T) {
-	f := open(t, tmpfs(t, 1<<30))
+	f := open(t, t.TempDir())
 	var sizes []int
 	for tables := 1; len(sizes) < 16; tables++ { // by chance all are alike once in 10^12 runs
 		f.flush()
@@ -53,7 +53,7 @@ func TestTriggerVaries(t *testing.T) {
 
 // A restart must not start a compaction while clients wait for it.
 func TestOpenMakesNothingDue(t *testing.T) {
-	f := open(t, tmpfs(t, 1<<30))
+	f := open(t, t.TempDir())
 	const tables = l0Trigger + l0Jitter - 1
 	f.setTrigger(tables + 1)
 	for range tables {

@@ -1,3 +1,5 @@
+//go:build root
+
 package lsm
 
 import (
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"shardkv/store/internal/sstable"
+	"shardkv/store/internal/storetest"
 )
 
 func (f *fixture) recycledFiles() (list []os.FileInfo) {
@@ -37,7 +40,7 @@ func (f *fixture) fillL0() *fixture {
 // New tables reuse files, and keep nothing of their old content.
 func TestFilesAreRecycled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := open(t, tmpfs(t, 2*sstable.RecycleFree)).fillL0()
+		f := open(t, storetest.Tmpfs(t, 2*sstable.RecycleFree)).fillL0()
 		old := f.recycledFiles()
 		for i, size := range []int{512, 1024} { // shorter than those, and longer
 			f.flushKiB(size)
@@ -58,10 +61,10 @@ func TestFilesAreRecycled(t *testing.T) {
 // A tree that is quiet or on a small disk keeps no obsolete files.
 func TestRecycledFilesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if n := len(open(t, tmpfs(t, sstable.RecycleFree)).fillL0().recycledFiles()); n != 0 {
+		if n := len(open(t, storetest.Tmpfs(t, sstable.RecycleFree)).fillL0().recycledFiles()); n != 0 {
 			t.Errorf("%d recycled files on a small disk", n)
 		}
-		f := open(t, tmpfs(t, 2*sstable.RecycleFree)).fillL0().fillL0() // the second also replaces lower tables
+		f := open(t, storetest.Tmpfs(t, 2*sstable.RecycleFree)).fillL0().fillL0() // the second also replaces lower tables
 		before := len(f.recycledFiles())
 		<-time.After(recycleTTL + cleanupDelay)
 		if n := len(f.recycledFiles()); before <= l0Trigger || n != l0Trigger {

@@ -22,7 +22,7 @@ import (
 	"shardkv/store/internal/storetest"
 )
 
-var check, noise, tmpfs = storetest.Check, storetest.Noise, storetest.Tmpfs
+var check, noise = storetest.Check, storetest.Noise
 
 // fixture is a tree and the rows that it should hold.
 type fixture struct {

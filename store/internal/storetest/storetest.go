@@ -28,7 +28,7 @@ func Noise(seed uint64, n int) []byte {
 	return b[:n]
 }
 
-// Tmpfs mounts a file system of that size for the test.
+// Tmpfs mounts a file system of that size for the test, which needs the build tag root.
 func Tmpfs(t *testing.T, size int64) (dir string) {
 	t.Helper()
 	if runtime.GOOS != "linux" {

@@ -1,3 +1,5 @@
+//go:build root
+
 package store
 
 import (
@@ -9,13 +11,14 @@ import (
 	"testing"
 
 	"shardkv/internal/durable"
+	"shardkv/store/internal/storetest"
 )
 
 // TestFullBetweenSamples: others fill the disk just after a commit found plenty.
 // Large batches are refused at once, small ones soon, and both are taken again
 // once there is room.
 func TestFullBetweenSamples(t *testing.T) {
-	dir := tmpfs(t, 160<<20)
+	dir := storetest.Tmpfs(t, 160<<20)
 	conf := Config{Dir: dir, ReserveBytes: 16 << 20}
 	s, err := Open(conf)
 	if err != nil {
@@ -90,7 +93,7 @@ func TestOpenFull(t *testing.T) {
 	if _, err := s.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
-	dir := tmpfs(t, 12<<20)
+	dir := storetest.Tmpfs(t, 12<<20)
 	copyTree(t, s.conf.Dir, dir)
 	free, _, err := durable.Space(dir)
 	if err != nil {
