@@ -1,22 +1,42 @@
-# Each target is one plain command that can be typed as well.
+FUZZTIME ?= 10s
+
 help: ## print the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed 's/:.*## /\t/'
 build: ## the binary, ./shardkv
 	go build -o shardkv .
 dev: ## a whole cluster in one process
 	go run . dev
-test: ## the tests
+test: ## the tests that need only Go
 	go test ./...
-e2e: ## tests with real processes
-	go test -tags e2e -count=1 ./internal/tooling/e2e
-chaos: ## faults on real processes in network namespaces, the long form
+race: ## the concurrent packages under the race detector
+	.ci/run race
+lint: ## gofmt, vet and staticcheck
+	.ci/run gofmt vet staticcheck
+test-root: ## the tests that mount a small file system; needs root
+	.ci/run tagged
+test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
+	go test -tags redis -count=1 -run AgainstRedis ./node/redis
+e2e: ## real processes, upgrades and API compatibility; needs root
+	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
+chaos: ## every fault test and failpoint once; needs root
+	go test -tags chaos -count=1 -timeout 1h ./internal/tooling/chaos/...
+chaos-long: ## the fault tests with many rounds; needs root, takes hours
 	SHARDKV_CHAOS=long go test -tags chaos -count=1 -timeout 12h ./internal/tooling/chaos
-failpoints: ## every failpoint alone and every pair of them, about an hour
+failpoints: ## every failpoint alone and every pair; needs root, about an hour
 	SHARDKV_CHAOS=long go test -tags chaos -count=1 -v -parallel 4 -timeout 4h -run TestFailpoints ./internal/tooling/chaos
-bench: ## beside etcd, NATS and Redis Cluster; about an hour
-	go run ./internal/tooling/bench -short
+# A lone "context deadline exceeded" is go.dev/issue/75804. A count, such as
+# FUZZTIME=100000x, avoids it.
+fuzz: ## every fuzz test for FUZZTIME
+	@status=0; \
+	for target in $$(grep -ro --include='*_test.go' '^func Fuzz[^(]*' . | sed 's|/[^/]*:func |:|'); do \
+		echo "== $$target"; \
+		go test -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) "$${target%:*}" || status=1; \
+	done; \
+	exit $$status
 sim: ## the simulators, 100,000 seeds
 	SHARDKV_SIM_SEEDS=100000 go test -count=1 -timeout 4h ./internal/tooling/sim ./ctrler/promise
-ci: ## everything that must pass
+bench: ## beside etcd, NATS and Redis Cluster; about an hour
+	go run ./internal/tooling/bench -short
+ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dev test e2e chaos failpoints bench sim ci
+.PHONY: help build dev test race lint test-root test-redis e2e chaos chaos-long failpoints fuzz sim bench ci
