@@ -59,6 +59,9 @@ func TestSnapshotLeavesTheReserve(t *testing.T) {
 		if got, files := len(w.machine("c").commands()), received(c); got > 1 || len(files) > 0 {
 			t.Errorf("%d commands and %v on a disk without room", got, files)
 		}
+		if !c.Status().NoRoom || l.Status().NoRoom {
+			t.Error("the status does not tell which disk lacks room")
+		}
 		free["c"].Store(plenty)
 		w.until(11*time.Second, "state on c", func() bool { return len(w.machine("c").commands()) == len(all) })
 	})

@@ -23,6 +23,7 @@ type Status struct {
 	Servers         []Server // of the newest configuration, maybe not committed
 	MembershipIndex uint64   // of the newest configuration applied
 	Failed          error    // why the replica failed; nil while it works
+	NoRoom          bool     // the last snapshot did not fit on this disk
 }
 
 // standing is the part of a status whose changes are told: see Replica.changes.
@@ -88,7 +89,7 @@ func (r *Replica) Status() Status {
 		Commit: r.raft.CommitIndex(), Applied: m.Index,
 		FirstLog: first, LastLog: last, LogBytes: r.log.Sizes().Total(),
 		Servers: servers, MembershipIndex: m.MembershipIndex,
-		Failed: r.life.why(),
+		Failed: r.life.why(), NoRoom: r.snaps.NoRoom(),
 	}
 }
 

@@ -19,5 +19,9 @@ func (s *Store) Room(bytes int64) error {
 	if err == nil && n-Reserve < bytes {
 		err = fmt.Errorf("%w: %s has %d MiB free, %d MiB are needed", ErrNoRoom, s.c.Dir, n>>20, (bytes+Reserve)>>20)
 	}
+	s.noRoom.Store(errors.Is(err, ErrNoRoom))
 	return err
 }
+
+// NoRoom reports whether the last call of Room returned ErrNoRoom.
+func (s *Store) NoRoom() bool { return s.noRoom.Load() }

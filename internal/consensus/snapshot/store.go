@@ -64,6 +64,7 @@ type Config struct {
 type Store struct {
 	c         Config
 	transfers transfers
+	noRoom    atomic.Bool // see NoRoom
 
 	mu    sync.Mutex // guards floor and its file
 	floor record

@@ -83,7 +83,9 @@ func (s *Supervisor) finishRebuild(ctx context.Context, sl *slot) {
 		if !done {
 			why = "disk space is short"
 		}
-		if !done && !s.cfg.Disk.State().Short || !sl.hasQuorum(ctx) {
+		// A snapshot needs twice its size, which may be far more than a short disk has.
+		needed := s.cfg.Disk.State().Short || st.replica != nil && st.replica.Raft().NoRoom
+		if !done && !needed || !sl.hasQuorum(ctx) {
 			return
 		}
 		if err := sl.dir.Purge(); err != nil {

@@ -43,16 +43,20 @@ type rig struct {
 	servers                  atomic.Pointer[[]consensus.Server]
 	opens, probes            atomic.Int32
 	open, short, full, alone atomic.Bool
+	noRoom                   atomic.Bool
 }
 
 func (r *rig) Failed() <-chan error     { return r.failed }
 func (r *rig) Close() error             { r.onClose(); r.open.Store(false); return nil }
-func (r *rig) Raft() consensus.Status   { return consensus.Status{Servers: *r.servers.Load()} }
 func (r *rig) State() group.Disk        { return group.Disk{Short: r.short.Load()} }
 func (r *rig) Has(int64) bool           { return !r.full.Load() }
 func (r *rig) Probe(func())             { r.probes.Add(1) }
 func (r *rig) Wake()                    {}
 func (r *rig) Registry() peers.Registry { return peers.Registry{} }
+
+func (r *rig) Raft() consensus.Status {
+	return consensus.Status{Servers: *r.servers.Load(), NoRoom: r.noRoom.Load()}
+}
 
 // Table names a leader whether or not there still is one.
 func (r *rig) Table() *peers.Table {
@@ -239,6 +243,17 @@ func TestShortDiskEndsQuarantineOnlyWithQuorum(t *testing.T) {
 		r.want(2, 0, ": rebuilding")
 		r.fail(store.ErrDamaged)
 		r.want(3, 0, ": rebuilding")
+	})
+}
+
+func TestQuarantineMakesRoomForTheSnapshot(t *testing.T) {
+	eachRole(t, func(t *testing.T, r *rig) {
+		r.fail(store.ErrDamaged)
+		r.alone.Store(true)
+		r.noRoom.Store(true)
+		r.want(2, 1, ": rebuilding")
+		r.alone.Store(false)
+		r.want(2, 0, ": rebuilding")
 	})
 }
 
