@@ -24,15 +24,15 @@ func isName(host string) bool {
 	return host != "" && err != nil
 }
 
-// awaitNames waits until the names resolve that a node needs in order to start:
+// awaitNames waits until the names resolve by which a node joins its cluster:
 // an orchestrator may publish a host's name only after starting its process.
-// The other advertised addresses need to resolve only for those who dial them.
+// The other advertised addresses need to resolve only for those who dial them,
+// and any other unknown name to listen on is a mistake that is reported at once.
 func awaitNames(ctx context.Context, c config.Config, lookup func(context.Context, string) ([]string, error), log *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
 	defer cancel()
 	for _, a := range []struct{ key, addr string }{
-		{"listen.client", c.Listen.Client}, {"listen.peer", c.Listen.Peer}, {"listen.gossip", c.Listen.Gossip},
-		{"listen.http", c.Listen.HTTP}, {"advertise.gossip", c.Advertise.Gossip},
+		{"listen.peer", c.Listen.Peer}, {"listen.gossip", c.Listen.Gossip}, {"advertise.gossip", c.Advertise.Gossip},
 	} {
 		host, _, _ := net.SplitHostPort(a.addr)
 		if !isName(host) {

@@ -24,6 +24,8 @@ func TestAwaitNames(t *testing.T) {
 		{"advertise.gossip", 0, never, 0, 0, "<nil>"},
 		{"advertise.gossip", soon, never, soon, 1, "<nil>"},
 		{"listen.peer", soon, never, soon, 1, "<nil>"},
+		{"listen.client", never, never, 0, 0, "<nil>"},
+		{"listen.http", never, never, 0, 0, "<nil>"},
 		{"advertise.client", never, never, 0, 0, "<nil>"},
 		{"advertise.gossip", never, soon, soon, 1, "advertise.gossip"},
 		{"listen.gossip", never, never, resolveWithin, 1, `listen.gossip: "a.test" did not resolve within 1m0s (no such host)`},
