@@ -184,6 +184,13 @@ func (c *conn) clusterNodes([][]byte) {
 	c.writer.Verbatim(b.String())
 }
 
+// unservedSlots asks the cluster, once for all concurrent callers. It costs a call to
+// every replica, and clients that reconnect together all send CLUSTER INFO.
+func (s *Server) unservedSlots() int {
+	n, _, _ := s.unserved.Do("", func() (any, error) { return s.config.UnservedSlots(), nil })
+	return n.(int)
+}
+
 func (c *conn) clusterInfo([][]byte) {
 	v := c.topology()
 	assigned, ok, leaders := 0, 0, make(map[uint32]bool)
@@ -194,8 +201,8 @@ func (c *conn) clusterInfo([][]byte) {
 		ok += int(r.Last) - int(r.First) + 1
 		leaders[r.GID] = true
 	}
-	if unserved := c.server.config.UnservedSlots; unserved != nil {
-		ok = max(0, min(ok, assigned-unserved())) // an owner with a leader may still wait for its data
+	if c.server.config.UnservedSlots != nil {
+		ok = max(0, min(ok, assigned-c.server.unservedSlots())) // an owner with a leader may still wait for its data
 	}
 	state := "ok"
 	if ok < shard.Slots {

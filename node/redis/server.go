@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 )
 
 // ErrClosed is what a command gets that the end of the server cut off.
@@ -38,6 +40,7 @@ type Server struct {
 	outputs   outputs
 	gathering chan struct{} // a token for each connection that has read ahead
 	ahead     turns
+	unserved  singleflight.Group
 
 	mu    sync.Mutex
 	conns map[int64]*conn
