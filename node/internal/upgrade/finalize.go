@@ -61,9 +61,9 @@ func check(u api.UpgradeStatus, names, without []string) error {
 	for _, m := range u.Members {
 		switch {
 		case m.Ready:
-		case m.Alive: // It is not gone, whatever the operator says.
+		case m.Alive && m.Supports < u.Latest:
 			old = append(old, m.Node)
-		case !slices.Contains(without, m.Node):
+		case m.Alive, !slices.Contains(without, m.Node): // A live node is not gone, whatever the operator says.
 			silent = append(silent, m.Node)
 		}
 	}

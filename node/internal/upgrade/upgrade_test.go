@@ -73,8 +73,8 @@ func TestFinalize(t *testing.T) {
 	}{
 		{"all new", func(*world) {}, "", version.Latest, "started again: former] <nil>"},
 		{"former member named", func(*world) {}, "former", version.Latest, "[] <nil>"},
-		{"old, though gossip says new", rollBack, "", version.V1, "an old release runs on c"},
-		{"old and declared gone", rollBack, "c", version.V1, "an old release runs on c"},
+		{"old, though gossip says new", rollBack, "c", version.V1, "no answer from c"},
+		{"old and declared gone", func(w *world) { rollBack(w); w.gossip[2].Supports = 0 }, "c", version.V1, "an old release runs on c"},
 		{"dead", kill, "", version.V1, "no answer from c"},
 		{"dead and declared gone", kill, "c", version.Latest, "<nil>"},
 		{"mistyped name", kill, "x", version.V1, `no member "x"`},
