@@ -29,6 +29,8 @@ const (
 // Count is what a shard held when it was last walked or sampled.
 type Count struct {
 	Keys, Bytes int64
+	Expiring    int64     // keys with an expiry time
+	MeanExpiry  int64     // of those, ms since the Unix epoch
 	birth       uint64    // of the copy that was counted
 	when        time.Time // the newest walk began; zero: another one is due
 	taken       time.Time // the figures include all writes before it; zero: they are a guess
@@ -184,7 +186,7 @@ func (g *Group) countOne(ctx context.Context, s shard.ID, birth uint64) bool {
 			break
 		}
 		if t.Fraction == 1 {
-			g.counts.set(s, Count{Keys: t.Keys, Bytes: t.Bytes, birth: birth, taken: taken})
+			g.counts.set(s, Count{Keys: t.Keys, Bytes: t.Bytes, Expiring: t.Expiring, MeanExpiry: t.MeanExpiry, birth: birth, taken: taken})
 		}
 		if !sleep(ctx, countRest*time.Since(start)) {
 			break

@@ -206,7 +206,8 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Password: string(n.cfg.Client.Password),
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
-		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
+		Keyspace: func() (keys, expiring, meanTTL int64, err error) { return n.peers.Keyspace(n.ctx) },
+		Now:      func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
 }

@@ -13,6 +13,8 @@ import (
 // those counted so far are a uniform sample of the shard.
 type Tally struct {
 	Keys, Bytes int64   // Bytes: of keys and values
+	Expiring    int64   // keys with an expiry time
+	MeanExpiry  int64   // of those, ms
 	Largest     int64   // bytes of the largest key and value
 	Fraction    float64 // of the hash space that is counted; 1 when complete
 	next        string  // place of the first row that is not counted
@@ -33,6 +35,10 @@ func (v *View) Count(r Reader, s shard.ID, t *Tally, rows, bytes int) {
 		if val, ok := readValue(r, row, value); ok && !kv.Expired(val, v.clock) {
 			n := int64(len(place) - hashLen + len(val.Data))
 			t.Keys, t.Bytes, t.Largest = t.Keys+1, t.Bytes+n, max(t.Largest, n)
+			if val.ExpireAt != 0 {
+				t.Expiring++
+				t.MeanExpiry += (val.ExpireAt - t.MeanExpiry) / t.Expiring
+			}
 		}
 		return true
 	})

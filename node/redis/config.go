@@ -66,6 +66,9 @@ type Config struct {
 	// UnservedSlots asks the cluster how many assigned slots no group can serve. It may
 	// block for a second or two. Optional.
 	UnservedSlots func() int
+	// Keyspace asks the cluster for the figures of INFO keyspace; meanTTL is in ms. Optional:
+	// without it, or after an error, the section shows Info.Keys alone.
+	Keyspace func() (keys, expiring, meanTTL int64, err error)
 	// Now is the wall clock, for TIME. Optional.
 	Now func() time.Time
 	// Registerer takes the metrics. Optional.

@@ -22,7 +22,7 @@ func (c *conn) info(args [][]byte) {
 	}
 	all := len(wanted) == 0 || wanted["all"] || wanted["default"] || wanted["everything"]
 	var b strings.Builder
-	for _, s := range c.server.sections() {
+	for _, s := range c.server.sections(all || wanted["keyspace"]) {
 		if !all && !wanted[strings.ToLower(s.Name)] {
 			continue
 		}
@@ -40,7 +40,7 @@ func (c *conn) info(args [][]byte) {
 // sections are INFO's: those of Redis that clients and dashboards read, then the
 // node's own. A field is measured, holds by design (nothing blocks, is evicted or
 // is written without a log; every node takes writes), or is left out.
-func (s *Server) sections() []Section {
+func (s *Server) sections(withKeyspace bool) []Section {
 	in := s.config.Info()
 	up := int64(time.Since(s.started).Seconds())
 	enabled := "0"
@@ -70,10 +70,19 @@ func (s *Server) sections() []Section {
 	}
 	sections = append(sections, in.Sections...)
 	keyspace := Section{Name: "Keyspace"}
-	if in.Keys >= 0 {
-		keyspace.Fields = []Field{{"db0", "keys=" + number(in.Keys)}}
+	if withKeyspace && in.Keys >= 0 {
+		keyspace.Fields = []Field{{"db0", s.keyspace(in)}}
 	}
 	return append(sections, keyspace)
+}
+
+func (s *Server) keyspace(in Info) string {
+	if s.config.Keyspace != nil {
+		if keys, expiring, ttl, err := s.config.Keyspace(); err == nil {
+			return fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", keys, expiring, ttl)
+		}
+	}
+	return "keys=" + number(in.Keys)
 }
 
 func number(n int64) string { return strconv.FormatInt(n, 10) }

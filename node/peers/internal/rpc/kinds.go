@@ -40,4 +40,5 @@ const (
 const (
 	KindSizes       transport.Kind = 40
 	KindHasPassword transport.Kind = 41
+	KindKeyspace    transport.Kind = 42
 )
