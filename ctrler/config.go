@@ -9,7 +9,9 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
+	"shardkv/migrate"
 )
 
 // Config describes one replica.
@@ -24,6 +26,9 @@ type Config struct {
 	Terms  func(ctx context.Context, serverID string) (uint64, error)
 	Log    *slog.Logger     // default: discard
 	Timing consensus.Timing // zero: consensus's defaults
+	// Order sends a step of a repair to the leader of a group. Without it no group
+	// can be recovered or abandoned.
+	Order func(ctx context.Context, gid shard.GID, epoch uint64, o migrate.Order) (migrate.Inventory, error)
 	// Metrics are optional hooks.
 	Metrics consensus.Metrics
 	// Scrubbed is called when every table of the store was read and is whole.

@@ -79,7 +79,7 @@ func (d *duties) creation(gid shard.GID, g placement.Group, registered bool, o o
 				present++
 			}
 		}
-		if !d.lostLong(gid, present <= len(g.Servers)/2) {
+		if g.Abandoned == 0 && !d.lostLong(gid, present <= len(g.Servers)/2) {
 			return nil, ""
 		}
 	} else if len(o.old) > 0 {

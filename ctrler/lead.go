@@ -26,6 +26,7 @@ func (r *Replica) lead(uint64) (stop func()) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	var wg sync.WaitGroup
 	d := &duties{r: r, unwilling: map[shard.GID]time.Time{}}
+	wg.Go(func() { r.repairs(ctx) })
 	wg.Go(func() { d.loop(ctx, d.all) })
 	wg.Go(func() { d.loop(ctx, d.voters) })
 	return func() {

@@ -35,6 +35,9 @@ type Task struct {
 // that have begun first: they are frozen or keep a journal. A group that is settled owes only
 // the next config.
 func (s *State) Pending() []Task {
+	if s.Repair.Paused() {
+		return nil
+	}
 	var begun, tasks []Task
 	settled := true
 	for i := range s.Shards {

@@ -48,6 +48,7 @@ type State struct {
 	Epoch  uint64       // of this group; see shard.Group
 	Config shard.Config // the newest config taken; never changed in place
 	Shards []Shard      // by shard.ID
+	Repair Repair
 	mutant Mutant
 }
 

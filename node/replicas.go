@@ -50,7 +50,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Replica, error) {
 	id, k := dir.ID().ServerID, n.cfg.Cluster
 	c := ctrler.Config{
-		Node: n.dir.Node(), ID: id, Dir: dir.Path, World: ctrlerWorld{n},
+		Node: n.dir.Node(), ID: id, Dir: dir.Path, World: ctrlerWorld{n}, Order: n.peers.Repair,
 		Setup: placement.Cluster{
 			Name: k.Name, Shards: k.Shards, Placement: k.Placement, CtrlerReplicas: k.CtrlerReplicas, GroupReplicas: k.GroupReplicas,
 		},

@@ -200,6 +200,12 @@ func readBody(r *wire.Reader, tag byte) Command {
 			c.Assents = append(c.Assents, ReadAssent(r))
 		}
 		return c
+	case tagAbandon:
+		return Abandon{shard.ReadGID(r)}
+	case tagProgress:
+		return Progress{readInventories(r)}
+	case tagRepair:
+		return Repair{readInventories(r)}
 	case tagLeave:
 		return Leave{readRequest(r), r.Uvarint(), shard.ReadGIDs(r)}
 	case tagMove:

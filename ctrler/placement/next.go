@@ -188,6 +188,8 @@ func (s *State) checkAssent(a Assent) *Refusal {
 		return refuse("group 0 is the ctrler; group ids start at 1")
 	case !ok:
 		return refuse("group %d has not formed: start its nodes first", a.GID)
+	case g.Abandoned > 0:
+		return refuse("group %d was abandoned: start nodes with its role, which form it anew", a.GID)
 	case a.Epoch == 0: // it was in the config when the change came, so nobody asked it
 		return refuse("group %d has only just left: try again", a.GID)
 	case a.Epoch != g.Epoch:

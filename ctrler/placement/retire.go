@@ -14,6 +14,9 @@ func (s *State) retire(tx Tx, c CreateGroup) *Refusal {
 	if n := s.newest.Counts()[c.GID]; n > 0 {
 		return refuse("group %d owns %d shards in config %d: its present epoch is still needed", c.GID, n, s.newest.Num)
 	}
+	if s.groups[c.GID].Abandoned > s.repaired.Num {
+		return refuse("group %d was abandoned, and its shards are not yet repaired", c.GID)
+	}
 	known := s.edit() // a refusal must have written nothing
 	known.conclude(void{}, c.Reports)
 	if len(known.owing(c.GID)) > 0 {

@@ -32,6 +32,7 @@ const (
 	rowGroup   = 'g' // gid -> Group
 	rowNode    = 'm' // node id -> name
 	rowOwed    = 'o' // receiver, donor -> number of the last config that made the pull owed
+	rowRepair  = 'x' // -> Repaired
 	rowVersion = 'v' // -> cluster version; absent at version 1
 )
 

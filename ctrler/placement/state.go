@@ -19,6 +19,7 @@ type State struct {
 	nodes    map[string]string // node id -> name
 	owed     map[pull]uint64
 	requests requests
+	repaired Repaired
 	version  version.Cluster
 }
 
@@ -62,6 +63,9 @@ func Load(r Reader) (*State, error) {
 		s.owed[p] = w.Uvarint()
 	})
 	if err != nil {
+		return nil, err
+	}
+	if err := s.loadRepair(r); err != nil {
 		return nil, err
 	}
 	s.requests, err = loadRequests(r, s.newest.Num)
@@ -135,6 +139,6 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 // edit returns a copy of s whose maps may be changed.
 func (s *State) edit() *State {
 	return &State{
-		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.version,
+		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.version,
 	}
 }

@@ -36,6 +36,12 @@ func (s *State) Step(tx Tx, c Command) (*State, Reply) {
 		next, err = s.createCluster(tx, c)
 	case Introduce:
 		next, err = s.introduce(tx, c)
+	case Abandon:
+		next, err = s.abandon(tx, c)
+	case Progress:
+		next = s.progress(tx, c.Groups)
+	case Repair:
+		next, err = s.repair(tx, c)
 	case CreateGroup:
 		next, err = s.createGroup(tx, c)
 	case Upgrade:

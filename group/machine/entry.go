@@ -26,10 +26,11 @@ const (
 	Upgrade               // raise the group's cluster version; since version 2
 	Track                 // start the journal of a live move; since version 2
 	Cutover               // freeze a shard whose live copy has caught up; since version 2
+	Repair                // a step of the repair after a group was recovered or abandoned; since version 2
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
+	"shardkv/migrate"
 )
 
 // putGroup writes the group row. Its format version is the group's cluster
@@ -16,6 +18,9 @@ func (m *Machine) putGroup(tx Tx) {
 	b = binary.AppendUvarint(b, uint64(m.state.GID))
 	b = binary.AppendUvarint(b, m.state.Epoch)
 	b = binary.AppendVarint(b, m.clock)
+	if m.state.Repair != (migrate.Repair{}) {
+		b = m.state.Repair.Append(b)
+	}
 	tx.Put([]byte{groupRow}, b)
 }
 
@@ -25,6 +30,9 @@ func (m *Machine) readGroup(value []byte) error {
 	m.version = r.ClusterVersion()
 	gid, epoch := shard.ReadGID(r), r.Uvarint()
 	m.clock = r.Varint()
+	if m.version >= version.V2 && r.Len() > 0 {
+		m.state.Repair = migrate.ReadRepair(r)
+	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("group row: %w", err)
 	}

@@ -15,6 +15,9 @@ import (
 // are frozen. A larger one gets a journal with the ID and Limit of fresh, and is
 // frozen once its copy has caught up. Cluster version 1 has no journals.
 func (v *View) Prepare(r Reader, list []migrate.Place, maxBytes int, fresh migrate.Journal) func(stamp int64) []byte {
+	if v.repair.Paused() {
+		return nil
+	}
 	if v.version < version.V2 {
 		return v.freezeEntry(v.Unfrozen(r, list, maxBytes))
 	}
@@ -81,6 +84,9 @@ func (m *Machine) cutover(tx Tx, at migrate.Place) migrate.Outcome {
 
 // hasChunk says whether this replica can continue a copy.
 func (v *View) hasChunk(at migrate.Place) migrate.Outcome {
+	if v.repair.Paused() {
+		return migrate.Early // a recovery may have rewound the rows and the journal
+	}
 	j, c := v.journals[at.Shard], at.Cursor
 	live := j.ID != 0 && v.leaving(at.Shard, c.Num)
 	if out := v.answers(at.Shard, c.Num); out != migrate.Done && !live {

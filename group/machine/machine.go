@@ -81,7 +81,7 @@ func (m *Machine) Publish() *View {
 		}
 	}
 	m.view = &View{
-		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config,
+		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair,
 		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(), mutant: m.mutant,
 	}
 	return m.view

@@ -48,7 +48,13 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		defer journal.finish()
 		tx = journal
 	}
+	if kind.pausable() && m.state.Repair.Paused() {
+		res.Outcome, res.Clock = migrate.Early, m.clock
+		return res, nil
+	}
 	switch kind {
+	case Repair:
+		res.Outcome = m.repair(tx, d.order)
 	case Batches:
 		m.execute(tx, d.batches, &res)
 	case Tick:
@@ -88,6 +94,7 @@ func all[T any](list []T, step func(T) migrate.Outcome) migrate.Outcome {
 type decoded struct {
 	batches []Batch
 	configs []shard.Config
+	order   migrate.Order
 	chunks  []Chunk
 	lost    migrate.Lost
 	version version.Cluster
@@ -111,6 +118,8 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 			m.room.batches = append(m.room.batches, b)
 		}
 		d.batches = m.room.batches
+	case Repair:
+		d.order = migrate.ReadOrder(r)
 	case Configs:
 		n := r.Count(4)
 		if n > MaxConfigs {

@@ -23,6 +23,7 @@ type View struct {
 	gid      shard.GID
 	epoch    uint64
 	config   shard.Config
+	repair   migrate.Repair
 	version  version.Cluster
 	clock    int64
 	shards   []held

@@ -12,12 +12,13 @@ import (
 // ctrler is the history of configs, by the very rules of the product. It is
 // always there; what is sent to it may come late, twice or never.
 type ctrler struct {
-	w        *world
-	state    *placement.State
-	rows     Rows
-	configs  []shard.Config // by number
-	requests uint64
-	joining  [maxGID + 1]int // joins on their way
+	w         *world
+	state     *placement.State
+	rows      Rows
+	configs   []shard.Config // by number
+	requests  uint64
+	joining   [maxGID + 1]int // joins on their way
+	keepDisks bool            // groups that have left are not wiped
 }
 
 func newCtrler(w *world) *ctrler {
@@ -37,9 +38,13 @@ func (c *ctrler) do(cmd placement.Command) (reply placement.Reply, made bool) {
 	before := c.state.Newest().Num
 	c.state, reply = c.state.Step(&c.rows, cmd)
 	made = c.state.Newest().Num > before
-	if made {
-		c.configs = append(c.configs, c.state.Newest())
-		c.w.note("config %d: %v", c.state.Newest().Num, c.state.Newest().Owners)
+	for num := before + 1; num <= c.state.Newest().Num; num++ {
+		config, err := c.state.Query(&c.rows, num)
+		if err != nil {
+			panic(err)
+		}
+		c.configs = append(c.configs, config)
+		c.w.note("config %d: %v", num, config.Owners)
 	}
 	return reply, made
 }
@@ -181,6 +186,9 @@ func (c *ctrler) send(cmd placement.Command, joins shard.GID) {
 // leave --wait: once nobody pulls from it. That others have yet to tell it to
 // drop what they pulled is no reason to keep it.
 func (c *ctrler) wipe() {
+	if c.keepDisks {
+		return
+	}
 	w := c.w
 	start := w.n(maxGID)
 	c.mistake(shard.GID(1 + start))

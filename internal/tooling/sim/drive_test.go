@@ -185,6 +185,9 @@ func (r *replica) drop(task migrate.Task, list []migrate.Task) {
 
 // pulls says what a replica has still to pull, for the ctrler.
 func (r *replica) pulls() (from []shard.GID) {
+	if v := r.m.Publish(); v.Repair().Paused() {
+		return v.Inventory().Pulling
+	}
 	for _, task := range r.m.Pending() {
 		if task.Kind == migrate.Pull || r.g.w.flaw == owedDropForbids && task.Kind == migrate.Drop {
 			from = append(from, task.Peer)

@@ -38,7 +38,7 @@ func (w *world) judgeTokens(values map[*listKey]string) {
 		}
 	}
 	for text, t := range w.oracle.tokens {
-		if t.ended && t.how == acked && !found[text] {
+		if t.ended && t.how == acked && !found[text] && !t.key.excused {
 			w.fail("NOLOSS", "%s was acknowledged and is not in %s", text, t.key.name)
 		}
 	}

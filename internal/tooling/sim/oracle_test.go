@@ -30,6 +30,8 @@ type listKey struct {
 	name  string
 	floor int    // length, in tokens, that some operation that has ended has seen or made
 	seen  string // longest value read
+
+	excused bool // its shard's newest copy has died
 }
 
 // ttlKey is a key that is set once, with a life.
@@ -40,6 +42,8 @@ type ttlKey struct {
 	shown  int // order at which a set or a read that showed it had ended; 0 = never
 	gone   int // order at which a read that found it expired had ended; 0 = never
 	unsure bool
+
+	excused bool // see listKey
 }
 
 // oracle holds what must never happen against what does.
@@ -94,7 +98,7 @@ func (o *op) floor() {
 func settleAppend(o *op, h how, reply kv.Reply) {
 	t, w := o.token, o.c.w
 	t.how, t.ended, t.place = h, true, -1
-	if h != acked || reply.Kind != kv.Int {
+	if h != acked || reply.Kind != kv.Int || t.key.excused {
 		return
 	}
 	t.place = int(reply.Int)/tokenLen - 1
@@ -106,7 +110,7 @@ func settleAppend(o *op, h how, reply kv.Reply) {
 }
 
 func settleRead(o *op, h how, reply kv.Reply) {
-	if h != acked {
+	if h != acked || o.list.excused {
 		return
 	}
 	k, w, value := o.list, o.c.w, string(reply.Data)
@@ -139,7 +143,7 @@ func settleSet(o *op, h how, reply kv.Reply) {
 // settleGone judges a read of a key with a life: once gone it stays so, and it
 // goes neither before its time nor, within what clocks allow, early.
 func settleGone(o *op, h how, reply kv.Reply) {
-	if h != acked {
+	if h != acked || o.ttl.excused {
 		return
 	}
 	k, w := o.ttl, o.c.w

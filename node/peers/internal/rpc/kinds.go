@@ -41,4 +41,7 @@ const (
 	KindSizes       transport.Kind = 40
 	KindHasPassword transport.Kind = 41
 	KindKeyspace    transport.Kind = 42
+	KindRepair      transport.Kind = 65
+	KindAbandon     transport.Kind = 66
+	KindRepairs     transport.Kind = 67
 )

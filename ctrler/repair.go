@@ -1,0 +1,103 @@
+package ctrler
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"shardkv/ctrler/placement"
+	"shardkv/internal/version"
+	"shardkv/internal/wake"
+	"shardkv/migrate"
+)
+
+// inspectEvery is how often the leader asks the groups what they hold.
+const inspectEvery = time.Second
+
+// repairs brings the groups and the configs into agreement after a group was
+// recovered or abandoned. See migrate/DESIGN.md.
+func (r *Replica) repairs(ctx context.Context) {
+	log := duties{r: r}
+	for ctx.Err() == nil {
+		changed := r.changed.Next()
+		log.report("repair", r.repair(ctx))
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-time.After(wake.Together(inspectEvery)):
+		}
+	}
+}
+
+func (r *Replica) repair(ctx context.Context) error {
+	groups := r.inspect(ctx)
+	if r.State().NeedsProgress(groups) {
+		// The commit also proves that the state has every config that lost replicas applied.
+		if _, err := r.propose(ctx, placement.Progress{Groups: groups}); err != nil {
+			return err
+		}
+	}
+	groups, err := r.sendDue(ctx, groups)
+	s := r.State()
+	if err != nil || !s.NeedsRepair(groups) {
+		return err
+	}
+	if missing := s.Missing(groups); len(missing) > 0 {
+		return &placement.Refusal{Text: waitsFor(missing[0])} // the others go on with their moves meanwhile
+	}
+	groups = r.sendAll(ctx, groups, migrate.Order{Kind: migrate.Pause, Num: s.Newest().Num})
+	if _, err := r.propose(ctx, placement.Repair{Groups: groups}); err != nil {
+		return err
+	}
+	done := r.State().LastRepair()
+	r.log.Warn("shards repaired", "config", done.Num, "empty", ranges(done.Empty), "may_lack_writes", ranges(done.Stale))
+	_, err = r.sendDue(ctx, groups)
+	return err
+}
+
+// inspect returns the inventories of the groups whose leaders answer.
+func (r *Replica) inspect(ctx context.Context) (groups []migrate.Inventory) {
+	s := r.State()
+	if r.cfg.Order == nil || s.Version() < version.V2 {
+		return nil
+	}
+	for _, gid := range slices.Sorted(maps.Keys(s.Groups())) {
+		if g := s.Groups()[gid]; g.Abandoned == 0 {
+			groups = append(groups, migrate.Inventory{GID: gid, Epoch: g.Epoch})
+		}
+	}
+	return r.sendAll(ctx, groups, migrate.Order{Kind: migrate.Inspect})
+}
+
+// sendAll sends an order to groups and returns the answers that came.
+func (r *Replica) sendAll(ctx context.Context, groups []migrate.Inventory, o migrate.Order) []migrate.Inventory {
+	answers := make([]migrate.Inventory, len(groups))
+	each(ctx, len(groups), func(ctx context.Context, i int) {
+		if inv, err := r.cfg.Order(ctx, groups[i].GID, groups[i].Epoch, o); err == nil {
+			answers[i] = inv
+		}
+	})
+	return slices.DeleteFunc(answers, func(inv migrate.Inventory) bool { return inv.GID == 0 })
+}
+
+// sendDue sends each group the order that it waits for, and updates its inventory.
+func (r *Replica) sendDue(ctx context.Context, groups []migrate.Inventory) ([]migrate.Inventory, error) {
+	errs := make([]error, len(groups))
+	each(ctx, len(groups), func(ctx context.Context, i int) {
+		var o migrate.Order
+		if o, errs[i] = r.orderFor(groups[i]); errs[i] == nil && o.Kind != migrate.Inspect {
+			groups[i], errs[i] = r.cfg.Order(ctx, groups[i].GID, groups[i].Epoch, o)
+		}
+	})
+	return groups, cmp.Or(errs...)
+}
+
+func (r *Replica) orderFor(inv migrate.Inventory) (migrate.Order, error) {
+	s := r.State()
+	v := r.store.View() // taken after the state: never behind it
+	defer v.Close()
+	o, err := s.OrderFor(v, inv)
+	return o, cmp.Or(r.check(v.Err()), err)
+}

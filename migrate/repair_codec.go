@@ -1,0 +1,63 @@
+package migrate
+
+import (
+	"encoding/binary"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/wire"
+)
+
+func appendUvarints(b []byte, values ...uint64) []byte {
+	for _, v := range values {
+		b = binary.AppendUvarint(b, v)
+	}
+	return b
+}
+
+// Append appends the encoding of r.
+func (r Repair) Append(b []byte) []byte {
+	return wire.AppendBool(appendUvarints(b, r.Generation, r.PausedAt), r.Unverified)
+}
+
+// ReadRepair reads what Append wrote.
+func ReadRepair(r *wire.Reader) Repair {
+	return Repair{Generation: r.Uvarint(), PausedAt: r.Uvarint(), Unverified: r.Bool()}
+}
+
+// Append appends the encoding of o.
+func (o Order) Append(b []byte) []byte {
+	b = appendUvarints(append(b, byte(o.Kind)), o.Generation, o.Num, uint64(len(o.Changed)))
+	return o.Config.Append(appendUvarints(b, o.Changed...))
+}
+
+// ReadOrder reads what Append wrote.
+func ReadOrder(r *wire.Reader) Order {
+	o := Order{Kind: OrderKind(r.Byte()), Generation: r.Uvarint(), Num: r.Uvarint()}
+	if o.Kind >= orderKinds {
+		r.Fail("order of kind %d", o.Kind)
+	}
+	for range r.Count(1) {
+		o.Changed = append(o.Changed, r.Uvarint())
+	}
+	o.Config = shard.ReadConfig(r)
+	return o
+}
+
+// Append appends the encoding of inv.
+func (inv Inventory) Append(b []byte) []byte {
+	b = inv.Repair.Append(appendUvarints(b, uint64(inv.GID), inv.Epoch, inv.Config))
+	b = appendUvarints(shard.AppendGIDs(b, inv.Pulling), uint64(len(inv.Copies)))
+	for _, c := range inv.Copies {
+		b = wire.AppendBool(appendUvarints(b, uint64(c.Shard), c.Owned, uint64(c.Peer)), c.Frozen)
+	}
+	return b
+}
+
+// ReadInventory reads what Append wrote.
+func ReadInventory(r *wire.Reader) Inventory {
+	inv := Inventory{GID: shard.ReadGID(r), Epoch: r.Uvarint(), Config: r.Uvarint(), Repair: ReadRepair(r), Pulling: shard.ReadGIDs(r)}
+	for range r.Count(4) {
+		inv.Copies = append(inv.Copies, Copy{Shard: shard.ReadID(r), Owned: r.Uvarint(), Peer: shard.ReadGID(r), Frozen: r.Bool()})
+	}
+	return inv
+}
