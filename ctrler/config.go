@@ -9,6 +9,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"
@@ -37,6 +38,10 @@ type Config struct {
 	// Version returns this node's cluster version, which a leader records in the
 	// log. Default: version 1.
 	Version func() version.Cluster
+	// Goal returns what is wanted of the ctrler's membership, and NewCounts the voter
+	// counts that a leader is to record. Both are optional and used from version 2 on.
+	Goal      func() reconcile.Goal
+	NewCounts func() map[shard.GID]int
 	// Forming is called at the leader before it records a new cluster, with the
 	// node ids of the voters. It may raise Version. Optional.
 	Forming func(voters []string) error

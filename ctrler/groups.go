@@ -31,7 +31,7 @@ func (d *duties) groups(ctx context.Context, nodes []Node) {
 	for _, gid := range slices.Sorted(maps.Keys(byGroup)) {
 		subject := fmt.Sprintf("group %d", gid)
 		g, registered := d.r.Registry()[gid]
-		c, reason := d.creation(gid, g, registered, byGroup[gid], cluster.GroupReplicas)
+		c, reason := d.creation(gid, g, registered, byGroup[gid], d.r.State().Hosts().Wanted(cluster, gid))
 		switch {
 		case reason != "":
 			d.complain(subject, reason)

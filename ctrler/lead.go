@@ -10,6 +10,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
 )
@@ -39,6 +40,7 @@ func (r *Replica) lead(uint64) (stop func()) {
 // and from what the nodes offer, so it may be dropped at any moment.
 type duties struct {
 	r         *Replica
+	planner   reconcile.Planner // only voters uses it
 	joins     joining
 	lost      map[shard.GID]time.Time // since when the group's servers are not there
 	unwilling map[shard.GID]time.Time // groups that do not join by themselves: when last asked
@@ -69,6 +71,7 @@ func (d *duties) all(ctx context.Context) {
 	}
 	nodes := d.r.cfg.World.Nodes()
 	d.introduce(ctx, nodes)
+	d.counts(ctx)
 	d.groups(ctx, nodes)
 	d.join(ctx)
 }

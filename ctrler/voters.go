@@ -2,10 +2,13 @@ package ctrler
 
 import (
 	"context"
+	"time"
 
+	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 // voters brings the ctrler's own membership to what is wanted, one change at a
@@ -17,14 +20,19 @@ func (d *duties) voters(ctx context.Context) {
 		return // the first voters go unchanged until one of them has recorded the cluster
 	}
 	var candidates []reconcile.Candidate
-	resigned := map[string]bool{}
+	nodes := map[string]Node{}
 	for _, n := range d.r.cfg.World.Nodes() {
 		if n.Ctrler != "" {
 			candidates = append(candidates, reconcile.Candidate{ID: n.Ctrler, Name: n.Name})
 		}
-		resigned[n.ID] = n.Resigned
+		nodes[n.ID] = n
 	}
-	change := reconcile.Next(d.r.servers(ctx, st, candidates, resigned), candidates, cluster.CtrlerReplicas)
+	goal := reconcile.Goal{Voters: cluster.CtrlerReplicas}
+	if d.r.cfg.Goal != nil && d.r.State().Version() >= version.V2 {
+		goal = d.r.cfg.Goal()
+	}
+	servers := d.r.servers(ctx, st, candidates, nodes)
+	change := d.planner.Next(time.Now(), servers, candidates, goal)
 	if change.Verb == reconcile.None {
 		return
 	}
@@ -36,7 +44,7 @@ func (d *duties) voters(ctx context.Context) {
 
 // servers describes the members of the configuration. A member that gossip does
 // not know is asked itself before it is called unreachable.
-func (r *Replica) servers(ctx context.Context, st consensus.Status, candidates []reconcile.Candidate, resigned map[string]bool) []reconcile.Server {
+func (r *Replica) servers(ctx context.Context, st consensus.Status, candidates []reconcile.Candidate, nodes map[string]Node) []reconcile.Server {
 	names := r.State().Nodes()
 	list := make([]reconcile.Server, len(st.Servers))
 	each(ctx, len(st.Servers), func(ctx context.Context, i int) {
@@ -45,10 +53,10 @@ func (r *Replica) servers(ctx context.Context, st consensus.Status, candidates [
 		lag, known := r.raft.Lag(s.ID)
 		list[i] = reconcile.Server{
 			ID: s.ID, Name: names[node], Voter: s.Voter,
-			Reachable: s.ID == r.cfg.ID, CaughtUp: known && lag <= reconcile.MaxLag, Resigned: resigned[node],
+			Reachable: s.ID == r.cfg.ID, CaughtUp: known && lag <= reconcile.MaxLag, Resigned: nodes[node].Resigned,
 		}
 		for _, c := range candidates {
-			list[i].Reachable = list[i].Reachable || c.ID == s.ID
+			list[i].Reachable = list[i].Reachable || c.ID == s.ID && !nodes[node].CtrlerDown
 		}
 		if !list[i].Reachable {
 			_, err := r.cfg.Terms(ctx, s.ID)
@@ -62,4 +70,31 @@ func (r *Replica) servers(ctx context.Context, st consensus.Status, candidates [
 // node must not offer it any more. Leader only.
 func (r *Replica) Remove(ctx context.Context, serverID string) error {
 	return r.leaderError(r.raft.Remove(ctx, serverID))
+}
+
+// counts records the voter counts on which the members' files have come to agree.
+func (d *duties) counts(ctx context.Context) {
+	if d.r.cfg.NewCounts == nil || d.r.State().Version() < version.V2 {
+		return
+	}
+	if counts := d.r.cfg.NewCounts(); len(counts) > 0 {
+		_, err := d.r.propose(ctx, placement.Hosts{Voters: counts})
+		d.report("voter counts", err)
+	}
+}
+
+// RemoveNodes records that the nodes with these ids are gone for good. As Join.
+func (r *Replica) RemoveNodes(ctx context.Context, ids []string) error {
+	c := placement.Hosts{Removed: map[string]bool{}}
+	for _, id := range ids {
+		c.Removed[id] = true
+	}
+	if err := r.barrier(ctx); err != nil {
+		return err
+	}
+	if err := r.State().Check(c); err != nil { // It must not reach a log of version 1.
+		return err
+	}
+	_, err := r.propose(ctx, c)
+	return err
 }

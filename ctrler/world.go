@@ -34,6 +34,8 @@ type Node struct {
 	Ctrler   string              // ServerID of its ctrler replica; "" without the role, or while it is not known
 	Resigned bool                // it says that it has not the role
 	Groups   map[shard.GID]Offer // by group it has the role of
+
+	CtrlerDown bool // its ctrler replica is not open
 }
 
 // Offer is one node's replica of a group.

@@ -65,6 +65,8 @@ type Config struct {
 	// Copied is told of an installed snapshot: how many of its shards are being
 	// pulled, and how many configs came with it instead of one by one. Optional.
 	Copied func(pulling, configs int)
+	// Goal returns what is wanted of the membership. From version 2 on it replaces Voters. Optional.
+	Goal func() reconcile.Goal
 	// Version returns this node's cluster version, which a leader records in the log.
 	// Nil: version 1.
 	Version func() version.Cluster

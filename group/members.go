@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"shardkv/internal/reconcile"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
 
@@ -18,20 +19,24 @@ const (
 // reconcile brings the group's membership to what is wanted, one change at a
 // time.
 func (g *Group) reconcile(ctx context.Context) {
-	for sleep(ctx, wake.Together(reconcileEvery)) {
-		change, ready := g.nextChange()
+	var planner reconcile.Planner
+	for changed := false; changed || sleep(ctx, wake.Together(reconcileEvery)); {
+		changed = false
+		change, ready := g.nextChange(&planner)
 		if !ready || change.Verb == reconcile.None {
 			continue
 		}
 		g.cfg.Log.Info("membership changes", "group", g.cfg.Machine.GID, "change", change)
 		if err := g.bring(ctx, change); err != nil {
 			g.cfg.Log.Info("membership stays for now", "group", g.cfg.Machine.GID, "change", change, "reason", err)
+			continue
 		}
+		changed = change.Verb == reconcile.Remove && ctx.Err() == nil // Its successor is promoted at once.
 	}
 }
 
 // nextChange decides; ready is false while another change is not committed.
-func (g *Group) nextChange() (c reconcile.Change, ready bool) {
+func (g *Group) nextChange(planner *reconcile.Planner) (c reconcile.Change, ready bool) {
 	st := g.replica.Status()
 	if !st.Ready {
 		return c, false
@@ -48,7 +53,11 @@ func (g *Group) nextChange() (c reconcile.Change, ready bool) {
 			Resigned:  g.cfg.Peers.Resigned(gid, s.ID),
 		})
 	}
-	return reconcile.Next(servers, g.cfg.Peers.Candidates(gid), g.cfg.Voters), true
+	goal := reconcile.Goal{Voters: g.cfg.Voters}
+	if _, view, _ := g.Published(); g.cfg.Goal != nil && view.Version() >= version.V2 {
+		goal = g.cfg.Goal()
+	}
+	return planner.Next(time.Now(), servers, g.cfg.Peers.Candidates(gid), goal), true
 }
 
 // bring makes the change, in bounded time.

@@ -57,7 +57,7 @@ func (w ctrlerWorld) Nodes() (nodes []ctrler.Node) {
 			switch {
 			case r.Server == "": // its node does not know it either
 			case r.GID == 0:
-				c.Ctrler = r.Server
+				c.Ctrler, c.CtrlerDown = r.Server, !r.Running
 			default:
 				c.Groups[r.GID] = ctrler.Offer{Server: r.Server, Epoch: r.Epoch}
 			}

@@ -18,6 +18,9 @@ const (
 // errLeft ends the process of a node that has left for good.
 var errLeft = errors.New("this node has left the cluster for good")
 
+// errRemoved ends the process of a node that returns after its removal.
+var errRemoved = errors.New("this node was removed from the cluster for good: start it with an empty data directory to join as a new node")
+
 // Leave takes this node out of its Raft groups and the gossip, for good, and
 // returns what becomes of the groups.
 func (c cluster) Leave(ctx context.Context) ([]api.Left, error) {

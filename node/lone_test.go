@@ -164,7 +164,7 @@ func TestGatewayWarnsOfReplicaCounts(t *testing.T) {
 	t.Parallel()
 	log := &output{}
 	gateway(t, twoGroups(t), func(c *config.Config) { c.Cluster.GroupReplicas = 5 }, slog.New(slog.NewTextHandler(log, nil)))
-	await(t, "warning", func() bool { return log.has("the cluster was formed with other replica counts") })
+	await(t, "warning", func() bool { return log.has("the cluster has other replica counts") })
 }
 
 // If this fails, keys expire early or late after a move between groups of one replica,

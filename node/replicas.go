@@ -8,6 +8,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/migrate/driver"
 	"shardkv/node/internal/datadir"
@@ -41,6 +42,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 		Store:   store.Config{ReserveBytes: datadir.StoreReserve, MemTableBytes: n.cfg.Memory.Memtable},
 		Compare: group.Compare{Every: n.cfg.Groups.CompareInterval, Throttle: &n.compareReads},
 		Peers:   n.peers, Configs: n.peers, Donors: n.peers, Latencies: n.peers.Latencies,
+		Goal:  func() reconcile.Goal { return n.admin.Goal(gid) },
 		Pulls: driver.Settings{BytesPerSecond: n.cfg.Migration.PullRate, Pulls: n.cfg.Migration.ParallelPulls},
 	}
 	n.metrics.Group(&c, n.peers.Wake)
@@ -56,6 +58,7 @@ func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Re
 		},
 		Streams: n.trans.Raft(0, 0, id), Terms: n.terms(0), Log: n.logOf(0),
 		Version: n.trans.Version, Forming: n.upgrade.Bootstrap,
+		Goal: func() reconcile.Goal { return n.admin.Goal(0) }, NewCounts: n.admin.NewCounts,
 	}
 	n.metrics.Ctrler(&c, n.peers.Wake)
 	return ctrler.Open(ctx, c)

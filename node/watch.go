@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/ctrler/placement"
 	"shardkv/internal/wake"
 	"shardkv/membership"
 	"shardkv/node/internal/datadir"
@@ -24,7 +23,11 @@ func (n *Node) watch(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		n.learnCluster()
-		n.warnOnce(n.peers.Registry().Cluster)
+		n.warnOfCounts()
+		if n.peers.Removed() {
+			n.fail(errors.Join(errRemoved, n.dir.MarkLeft()))
+			return
+		}
 		n.list.Ready(n.ready() == nil)
 		select {
 		case <-ctx.Done():
@@ -41,19 +44,6 @@ func (n *Node) watch(ctx context.Context) {
 		}
 		wake.Poke(n.world)
 	}
-}
-
-// warnOnce logs it if the config file of this node names other replica counts than the
-// cluster was formed with. It does so once, when the cluster's are known.
-func (n *Node) warnOnce(rec placement.Cluster) {
-	if rec.ID == "" {
-		return
-	}
-	n.warned.Do(func() {
-		if rec.CtrlerReplicas != n.cfg.Cluster.CtrlerReplicas || rec.GroupReplicas != n.cfg.Cluster.GroupReplicas {
-			n.log.Warn("the cluster was formed with other replica counts; they stay", "ctrler_replicas", rec.CtrlerReplicas, "group_replicas", rec.GroupReplicas)
-		}
-	})
 }
 
 // learnCluster takes the identity of the cluster over from a member that knows it, if this

@@ -188,6 +188,8 @@ func readBody(r *wire.Reader, tag byte) Command {
 		return CreateCluster{ReadCluster(r), readNodes(r)}
 	case tagIntroduce:
 		return Introduce{readNodes(r)}
+	case tagHosts:
+		return ReadHosts(r)
 	case tagCreateGroup:
 		c := CreateGroup{GID: shard.ReadGID(r), Epoch: r.Uvarint(), Servers: r.Strings(), Nodes: readNodes(r)}
 		for range r.Count(4) {

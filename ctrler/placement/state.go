@@ -20,6 +20,7 @@ type State struct {
 	owed     map[pull]uint64
 	requests requests
 	repaired Repaired
+	hosts    Hosts
 	version  version.Cluster
 }
 
@@ -66,6 +67,9 @@ func Load(r Reader) (*State, error) {
 		return nil, err
 	}
 	if err := s.loadRepair(r); err != nil {
+		return nil, err
+	}
+	if err := eachRow(r, rowHosts, 0, func(_ []byte, w *wire.Reader) { s.hosts = ReadHosts(w) }); err != nil {
 		return nil, err
 	}
 	s.requests, err = loadRequests(r, s.newest.Num)
@@ -139,6 +143,6 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 // edit returns a copy of s whose maps may be changed.
 func (s *State) edit() *State {
 	return &State{
-		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.version,
+		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version,
 	}
 }

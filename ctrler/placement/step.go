@@ -42,6 +42,8 @@ func (s *State) Step(tx Tx, c Command) (*State, Reply) {
 		next = s.progress(tx, c.Groups)
 	case Repair:
 		next, err = s.repair(tx, c)
+	case Hosts:
+		next, err = s.mergeHosts(tx, c)
 	case CreateGroup:
 		next, err = s.createGroup(tx, c)
 	case Upgrade:

@@ -11,10 +11,10 @@ import (
 func (c *command) node() *ucli.Command {
 	return &ucli.Command{
 		Name:  "node",
-		Usage: "act on the node at --addr",
+		Usage: "take a node out of the cluster",
 		Subcommands: []*ucli.Command{{
 			Name:  "leave",
-			Usage: "take the node out of its Raft groups and the gossip for good; its process ends",
+			Usage: "take the node at --addr out of its Raft groups and the gossip for good; its process ends",
 			Action: func(ctx *ucli.Context) error {
 				if err := want(ctx, 0, 0); err != nil {
 					return err
@@ -38,6 +38,36 @@ func (c *command) node() *ucli.Command {
 				}
 				return c.print(left.Node + " has left the cluster for good\n")
 			},
+		}, {
+			Name:      "remove",
+			Usage:     "take a dead node out of its Raft groups and out of status for good",
+			ArgsUsage: "NAME",
+			Action:    c.removeNode,
 		}},
 	}
+}
+
+func (c *command) removeNode(ctx *ucli.Context) error {
+	if err := want(ctx, 1, 1); err != nil {
+		return err
+	}
+	raw, err := asJSON(ctx)
+	if err != nil {
+		return err
+	}
+	cl, err := newClient(ctx)
+	if err != nil {
+		return err
+	}
+	var removed api.Removed
+	request := api.RemoveRequest{Node: ctx.Args().First()}
+	body, err := cl.do(ctx.Context, http.MethodPost, "/v1/node/remove", nil, request, api.LeaveBudget+answerTimeout, &removed)
+	if err != nil {
+		return explainOldNode(ctx, err)
+	}
+	c.warn(removed.Warnings)
+	if raw {
+		return c.print(string(body))
+	}
+	return c.print(removed.Node + " has been removed from the cluster for good\n")
 }

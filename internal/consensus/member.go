@@ -110,7 +110,14 @@ func (r *Replica) Change(ctx context.Context, c reconcile.Change) error {
 	case reconcile.AddNonvoter:
 		return r.AddNonvoter(ctx, c.ID)
 	case reconcile.AddVoter:
-		return r.AddVoter(ctx, c.ID)
+		return r.promote(ctx, c.ID)
+	case reconcile.Demote:
+		return r.demote(ctx, c.ID)
+	case reconcile.Swap:
+		if err := r.promote(ctx, c.ID); err != nil {
+			return err
+		}
+		return r.demote(ctx, c.Old)
 	case reconcile.Remove:
 		return r.Remove(ctx, c.ID)
 	default:

@@ -2,13 +2,14 @@
 // the cluster wants: one change at a time, or none. The leader of each group
 // asks it again and again.
 //
-// Invariants: it never proposes a change after which the voters that can be
-// reached would be no majority; a voter goes only when a new replica under the
-// same node name has caught up to take its place, so that a wiped disk comes back
-// as a new server and never as an amnesiac voter; or, if its node has given the
-// role up, when any further copy has. The old one goes first: with
-// both, a group of three would have four voters, one of them dead, and lose its
-// majority for good if the same disk failed again.
+// No change leaves the reachable voters without a majority. The number of voters
+// falls only to a lower count that the files state, or when a node is removed.
+//
+// A voter that stays unreachable is demoted after a spare has been promoted, so
+// it keeps its copy in case it returns. A voter whose node has a new replica, or
+// has given up the role, is removed just before its caught-up successor is
+// promoted: with both, a group of three would have four voters, one of them dead,
+// and lose its majority for good if the same disk failed again.
 //
 // It is pure, and must not know how servers are reached or changed.
 package reconcile
@@ -48,12 +49,15 @@ const (
 	AddNonvoter
 	AddVoter
 	Remove
+	Demote
+	Swap // promote ID, then demote Old
 )
 
 // Change is the next step.
 type Change struct {
 	Verb Verb
 	ID   string
+	Old  string // of a Swap
 }
 
 // String tells the change as a log line does.
@@ -65,6 +69,10 @@ func (c Change) String() string {
 		return fmt.Sprintf("make %s a voter", c.ID)
 	case Remove:
 		return fmt.Sprintf("remove %s", c.ID)
+	case Demote:
+		return fmt.Sprintf("make %s a non-voter", c.ID)
+	case Swap:
+		return fmt.Sprintf("give the vote of %s to %s", c.Old, c.ID)
 	default:
 		return "nothing"
 	}
@@ -74,15 +82,13 @@ func (c Change) String() string {
 // being non-voters. Candidates are replicas that answer now; two of one name
 // contest it, and neither gets in.
 func Next(servers []Server, candidates []Candidate, voters int) Change {
+	return newGroup(servers, candidates).next(voters)
+}
+
+func newGroup(servers []Server, candidates []Candidate) group {
 	servers, candidates = slices.Clone(servers), uncontested(candidates)
 	slices.SortFunc(servers, func(a, b Server) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	g := group{servers, candidates}
-	for _, step := range []func() Change{g.replace, g.forget, func() Change { return g.promote(voters) }, g.release, g.admit} {
-		if c := step(); c.Verb != None {
-			return c
-		}
-	}
-	return Change{}
+	return group{servers, candidates}
 }
 
 type group struct {
@@ -90,12 +96,28 @@ type group struct {
 	candidates []Candidate
 }
 
+func (g group) next(voters int) Change {
+	return cmp.Or(g.replace(), g.forget(), g.promote(voters), g.release(), g.admit())
+}
+
+func (g group) voters() (n int) {
+	for _, s := range g.servers {
+		if s.Voter {
+			n++
+		}
+	}
+	return n
+}
+
+// spare says whether a server could take a vote now.
+func (g group) spare(s Server) bool { return !s.Voter && s.Reachable && s.CaughtUp && g.offered(s) }
+
 // replace removes a lost voter whose successor votes already, or has caught up and
 // can.
 func (g group) replace() Change {
 	for _, old := range g.servers {
 		if old.Voter && g.lost(old) && g.hasSuccessor(old, true) && g.majority(old.ID, "") {
-			return Change{Remove, old.ID}
+			return Change{Verb: Remove, ID: old.ID}
 		}
 	}
 	return Change{}
@@ -105,7 +127,7 @@ func (g group) replace() Change {
 func (g group) forget() Change {
 	for _, old := range g.servers {
 		if !old.Voter && g.lost(old) && g.hasSuccessor(old, false) {
-			return Change{Remove, old.ID}
+			return Change{Verb: Remove, ID: old.ID}
 		}
 	}
 	return Change{}
@@ -113,15 +135,9 @@ func (g group) forget() Change {
 
 // promote makes a non-voter that has caught up a voter where one is wanted.
 func (g group) promote(voters int) Change {
-	have := 0
 	for _, s := range g.servers {
-		if s.Voter {
-			have++
-		}
-	}
-	for _, s := range g.servers {
-		if have < voters && !s.Voter && s.Reachable && s.CaughtUp && g.offered(s) && g.majority("", s.ID) {
-			return Change{AddVoter, s.ID}
+		if g.spare(s) && g.voters() < voters && g.majority("", s.ID) {
+			return Change{Verb: AddVoter, ID: s.ID}
 		}
 	}
 	return Change{}
@@ -131,10 +147,10 @@ func (g group) promote(voters int) Change {
 // another replica can vote in its place. Until then it stays: a node that is given
 // the role back brings its log and its vote, which may be the one that is missing.
 func (g group) release() Change {
-	spare := slices.ContainsFunc(g.servers, func(s Server) bool { return !s.Voter && s.Reachable && s.CaughtUp && g.offered(s) })
+	spare := slices.ContainsFunc(g.servers, g.spare)
 	for _, old := range g.servers {
 		if old.Resigned && !old.Reachable && (!old.Voter || spare && g.majority(old.ID, "")) {
-			return Change{Remove, old.ID}
+			return Change{Verb: Remove, ID: old.ID}
 		}
 	}
 	return Change{}
@@ -144,7 +160,7 @@ func (g group) release() Change {
 func (g group) admit() Change {
 	for _, c := range g.candidates {
 		if !slices.ContainsFunc(g.servers, func(s Server) bool { return s.ID == c.ID }) {
-			return Change{AddNonvoter, c.ID}
+			return Change{Verb: AddNonvoter, ID: c.ID}
 		}
 	}
 	return Change{}

@@ -94,10 +94,10 @@ func (s *Status) leaderless() []string {
 		default:
 			continue // it has handed over all its shards and may be stopped
 		}
-		out = append(out, fmt.Sprintf("group %d has no leader: %s; %s", g.GID, effect, s.revive(g.GID, g.Servers)))
+		out = append(out, fmt.Sprintf("group %d has no leader: %s; %s", g.GID, effect, s.revive(g.GID, g.Servers)+s.ifLost(g.GID, g.Servers)))
 	}
 	if s.Cluster.ID != "" && s.Ctrler.Leader == "" {
-		out = append(out, "the ctrler has no leader: the config cannot change, though groups serve without it; "+s.revive(0, s.Ctrler.Servers))
+		out = append(out, "the ctrler has no leader: the config cannot change, though groups serve without it; "+s.revive(0, s.Ctrler.Servers)+s.ifLost(0, s.Ctrler.Servers))
 	}
 	return out
 }
@@ -145,7 +145,7 @@ func (s *Status) unformed() []string {
 			}
 		}
 		if !g.Formed && len(here) > 0 && slices.ContainsFunc(s.Groups, func(g Group) bool { return g.Formed }) {
-			out = append(out, fmt.Sprintf("group %d has not formed: %d nodes have to have it in their roles.groups, and %s", g.GID, s.Cluster.GroupReplicas, heard(here)))
+			out = append(out, fmt.Sprintf("group %d has not formed: %d nodes have to have it in their roles.groups, and %s", g.GID, cmp.Or(g.VotersWanted, s.Cluster.GroupReplicas), heard(here)))
 		}
 	}
 	return out
@@ -213,6 +213,11 @@ func (s *Status) stuck(now time.Time) []string {
 		line := fmt.Sprintf("%s made no progress from group %d to group %d for %v", what, c.from, c.to, longest[c].Truncate(time.Second))
 		if c.waits != "" {
 			line += ": " + c.waits
+		}
+		for _, g := range s.Groups {
+			if g.Leader == "" && (g.GID == c.from || g.GID == c.to) {
+				line += s.ifLost(g.GID, g.Servers)
+			}
 		}
 		out = append(out, line)
 	}

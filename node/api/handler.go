@@ -31,6 +31,7 @@ func Handler(o Options) http.Handler {
 	for path, r := range s.routes() {
 		v1.Handle(path, r)
 	}
+	handleRemove(v1, o.Cluster)
 	handleUpgrade(v1, o.Upgrader)
 	v1.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, NotFound("no such endpoint: %.100q", r.URL.Path))

@@ -66,6 +66,8 @@ type Group struct {
 
 	SizeUnknown bool `json:"size_unknown,omitempty"`    // Keys and Bytes are 0 or a guess
 	Unserved    int  `json:"unserved_shards,omitempty"` // shards, its own or not, that nobody serves until it has a leader
+
+	VotersWanted int `json:"voters_wanted,omitempty"` // 0: ClusterInfo.GroupReplicas
 }
 
 // States counts a group's shards by state.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,6 +35,11 @@ func (s *Status) voters() []string {
 		switch {
 		case live < all:
 			lack = fmt.Sprintf("%d of %d voters alive: %s", live, max(all, wanted), s.absent(gid, servers))
+			if live > all/2 {
+				lack += s.ifGone(deadOf(servers, true)...)
+			} else {
+				lack += s.ifLost(gid, servers)
+			}
 		case all < wanted:
 			lack = fmt.Sprintf("%s and %d are wanted: start another node with that role, or wait until a new copy has caught up", plural(all, "voter", "voters"), wanted)
 		default:
@@ -134,7 +140,7 @@ func (s *Status) absent(gid uint32, servers []Server) string {
 	if len(resigned) > 0 {
 		line := named(resigned) + or(" runs", " run", resigned) + " without that role: put it back there"
 		if slices.ContainsFunc(servers, func(r Server) bool { return r.Leader }) { // else nobody can take other voters
-			line += ", or start another node with it"
+			line += ", or start another node with it, or run `shardkv node leave` there"
 		}
 		lines = append(lines, line)
 	}
@@ -177,7 +183,7 @@ func (s *Status) spares() []string {
 	})
 	var out []string
 	for _, name := range copies.order {
-		cure := "start it"
+		cure := "start it" + s.ifGone(name)
 		if m := s.member(name); m != nil && m.Deaf {
 			cure = reach
 		}
@@ -217,7 +223,7 @@ func (s *Status) eachRaft(visit func(gid uint32, wanted int, servers []Server)) 
 	}
 	for _, g := range s.Groups {
 		if g.Formed {
-			visit(g.GID, s.Cluster.GroupReplicas, g.Servers)
+			visit(g.GID, cmp.Or(g.VotersWanted, s.Cluster.GroupReplicas), g.Servers)
 		}
 	}
 }

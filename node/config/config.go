@@ -65,6 +65,11 @@ type Cluster struct {
 	Placement      string // Balanced or Ring; recorded when the cluster forms
 	CtrlerReplicas int    // voters of the ctrler
 	GroupReplicas  int    // voters of each group
+
+	// ReplaceAfter is how long a voter may be unreachable before a non-voter takes its vote; 0 = never.
+	ReplaceAfter time.Duration
+	// These say that the file omits the count. No Raft group shrinks to such a default.
+	CtrlerReplicasOmitted, GroupReplicasOmitted bool
 }
 
 // The values of Cluster.Placement.
@@ -190,7 +195,7 @@ func Default() Config {
 	return Config{
 		DataDir:  "/var/lib/shardkv",
 		LogLevel: slog.LevelInfo,
-		Cluster:  Cluster{Name: "prod", Shards: 256, Placement: Balanced, CtrlerReplicas: 3, GroupReplicas: 3},
+		Cluster:  Cluster{Name: "prod", Shards: 256, Placement: Balanced, CtrlerReplicas: 3, GroupReplicas: 3, ReplaceAfter: 5 * time.Minute},
 		Roles:    Roles{Ctrler: true, Groups: []shard.GID{1}},
 		Listen: Addresses{
 			Client: "127.0.0.1:7379", Peer: "127.0.0.1:7380", Gossip: "127.0.0.1:7381", HTTP: "127.0.0.1:7382",

@@ -50,6 +50,8 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	}
 	c := Default()
 	c.unset = len(tree) == 0
+	cluster, _ := tree["cluster"].(map[string]any)
+	c.Cluster.CtrlerReplicasOmitted, c.Cluster.GroupReplicasOmitted = cluster["ctrler_replicas"] == nil, cluster["group_replicas"] == nil
 	faults := walk("", tree, &c)
 	c, more := c.complete(h)
 	for _, f := range more {
@@ -125,6 +127,7 @@ var keys = map[string]func(*Config, any) string{
 	"cluster.placement":       text(func(c *Config) *string { return &c.Cluster.Placement }),
 	"cluster.ctrler_replicas": count(func(c *Config) *int { return &c.Cluster.CtrlerReplicas }),
 	"cluster.group_replicas":  count(func(c *Config) *int { return &c.Cluster.GroupReplicas }),
+	"cluster.replace_after":   replaceAfter,
 
 	"roles.ctrler": boolean(func(c *Config) *bool { return &c.Roles.Ctrler }),
 	"roles.groups": groups,
@@ -308,6 +311,16 @@ func duration(field func(*Config) *time.Duration) func(*Config, any) string {
 		*field(c) = d
 		return ""
 	}
+}
+
+func replaceAfter(c *Config, v any) string {
+	s, _ := v.(string)
+	d, _ := time.ParseDuration(s) // 0 if it is none
+	if d <= 0 && !strings.EqualFold(s, "never") {
+		return `want a duration above zero in quotes, as in "5m", or "never"`
+	}
+	c.Cluster.ReplaceAfter = d
+	return ""
 }
 
 func password(c *Config, v any) string {

@@ -26,6 +26,7 @@ type Config struct {
 	Local       Local                      // what this node holds
 	AutoJoin    bool                       // this node's setting of groups.auto_join
 	HasPassword bool                       // clients of this node must authenticate
+	Counts      func() Counts              // of this node's file; nil or zero at cluster version 1
 	ConfigFile  string                     // the newest config known; "": not kept
 	Log         *slog.Logger               // nil: none
 }
@@ -125,6 +126,7 @@ func (p *Peers) register() {
 	p.handle(rpc.KindPin, whole(p.pinHere))
 	p.handle(rpc.KindHashes, whole(p.hashesHere))
 	p.handle(rpc.KindRemove, whole(p.removeHere))
+	p.handle(rpc.KindRemoveNodes, whole(p.removeNodesHere))
 	p.handle(rpc.KindVitals, p.serveVitals)
 	p.handle(rpc.KindHashSpan, whole(p.hashSpanHere))
 	p.handle(rpc.KindCondemn, whole(p.condemnHere))

@@ -138,11 +138,15 @@ func (p *Peers) NodeReport(ctx context.Context, node string) (Report, error) {
 	return rpc.Decode(r, err, ReadReport)
 }
 
-func (p *Peers) serveReport(_ context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
+func (p *Peers) serveReport(_ context.Context, from string, r *wire.Reader, b []byte) ([]byte, error) {
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
-	return p.self().Append(b), nil
+	report := p.self()
+	p.mu.Lock()
+	report.askerRemoved = p.registry.now.Hosts.Removed[from]
+	p.mu.Unlock()
+	return report.Append(b), nil
 }
 
 func (p *Peers) lookAtSelf() {

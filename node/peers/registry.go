@@ -23,6 +23,7 @@ type Registry struct {
 	Cluster placement.Cluster // ID "" while there is none
 	Groups  map[shard.GID]placement.Group
 	Names   map[string]string // node id -> name, of wiped nodes too
+	Hosts   placement.Hosts   // empty at cluster version 1
 }
 
 // registered is the registry as last heard.
@@ -111,7 +112,7 @@ func (p *Peers) localRegistry() (Registry, error) {
 	if !ok {
 		return Registry{}, ctrler.ErrNotFormed
 	}
-	return Registry{at, cluster, s.Groups(), s.Nodes()}, nil
+	return Registry{at, cluster, s.Groups(), s.Nodes(), s.Hosts()}, nil
 }
 
 func (g Registry) append(b []byte) []byte {
@@ -126,11 +127,14 @@ func (g Registry) append(b []byte) []byte {
 	for _, id := range names {
 		b = wire.AppendString(wire.AppendString(b, id), g.Names[id])
 	}
+	if len(g.Hosts.Voters)+len(g.Hosts.Removed) > 0 {
+		b = placement.AppendHosts(b, g.Hosts)
+	}
 	return b
 }
 
 func readRegistry(r *wire.Reader) Registry {
-	g := Registry{r.Uvarint(), placement.ReadCluster(r), map[shard.GID]placement.Group{}, map[string]string{}}
+	g := Registry{r.Uvarint(), placement.ReadCluster(r), map[shard.GID]placement.Group{}, map[string]string{}, placement.Hosts{}}
 	for range rpc.Count(r, 8, maxGroups) {
 		gid := shard.ReadGID(r)
 		g.Groups[gid] = placement.ReadGroup(r)
@@ -138,6 +142,9 @@ func readRegistry(r *wire.Reader) Registry {
 	for range rpc.Count(r, 2, maxNames) {
 		id := r.String()
 		g.Names[id] = r.String()
+	}
+	if r.Len() > 0 {
+		g.Hosts = placement.ReadHosts(r)
 	}
 	return g
 }

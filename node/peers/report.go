@@ -23,6 +23,10 @@ type Report struct {
 	Config   uint64 // number of the newest config it holds
 	Replicas []Replica
 	Problems []string
+
+	// These are sent from cluster version 2 on.
+	Counts       Counts
+	askerRemoved bool // the node that asked has been removed
 }
 
 // Replica is one node's replica of a group, or its offer of one.
@@ -56,7 +60,11 @@ func (p Report) Append(b []byte) []byte {
 	for _, r := range p.Replicas {
 		b = r.append(b)
 	}
-	return wire.AppendStrings(b, p.Problems)
+	b = wire.AppendStrings(b, p.Problems)
+	if p.Counts == (Counts{}) && !p.askerRemoved {
+		return b
+	}
+	return wire.AppendBool(appendCount(appendCount(b, p.Counts.Ctrler), p.Counts.Group), p.askerRemoved)
 }
 
 // ReadReport reads what Append wrote.
@@ -68,6 +76,9 @@ func ReadReport(r *wire.Reader) Report {
 	}
 	for range rpc.Count(r, 1, maxProblems) {
 		p.Problems = append(p.Problems, r.String())
+	}
+	if r.Len() > 0 {
+		p.Counts, p.askerRemoved = Counts{readCount(r), readCount(r)}, r.Bool()
 	}
 	return p
 }
@@ -138,6 +149,9 @@ func (p *Peers) self() Report {
 	}
 	r := o.report
 	r.Wall = p.cfg.Local.Wall()
+	if p.cfg.Counts != nil {
+		r.Counts = p.cfg.Counts()
+	}
 	return r
 }
 

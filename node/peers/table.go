@@ -121,6 +121,9 @@ func (t *Table) findDonors() (donors []shard.GID) {
 func (p *Peers) takeMembers() {
 	present := make(map[string]bool)
 	for _, m := range p.cfg.Members() {
+		if p.registry.now.Hosts.Removed[m.Node] && m.Node != p.cfg.Self {
+			continue
+		}
 		s := p.nodes[m.Node]
 		if s == nil {
 			if len(p.nodes) >= maxNodes {

@@ -26,6 +26,7 @@ type Settings struct {
 	JoinAll                       bool   // gossip.join lists every node, not the ctrler nodes alone
 	Password                      string // client.password; the harness uses it too
 	Redirect                      bool   // client.redirect
+	ReplaceAfter                  string // cluster.replace_after
 }
 
 // Cluster is a set of nodes under one folder.

@@ -43,6 +43,9 @@ func (n *Node) config() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "name = %q\ndata_dir = %q\n", n.Name, n.Dir)
 	fmt.Fprintf(&b, "[cluster]\nname = %q\nshards = %d\nctrler_replicas = %d\ngroup_replicas = %d\n", c.Name, c.Shards, c.CtrlerReplicas, c.GroupReplicas)
+	if c.ReplaceAfter != "" {
+		fmt.Fprintf(&b, "replace_after = %q\n", c.ReplaceAfter)
+	}
 	if c.Placement != "" {
 		fmt.Fprintf(&b, "placement = %q\n", c.Placement)
 	}

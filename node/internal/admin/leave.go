@@ -26,6 +26,9 @@ func (a *Service) PlanLeave(ctx context.Context) (plan LeavePlan, err error) {
 	if a.id.Cluster().ID == "" {
 		return plan, api.Unavailable("the cluster has not formed: there is nothing to leave")
 	}
+	if err := a.needRegistry(ctx); err != nil {
+		return plan, err
+	}
 	servers, silent := a.servers(ctx)
 	if len(silent) > 0 {
 		return plan, api.Refused("no replica of %s answers, so nobody can say whether it can do without this node: start its other nodes first", silent[0])
@@ -70,16 +73,19 @@ type localServer struct {
 	answers map[string]bool // node ids of those that run a replica
 }
 
-// servers lists this node's servers in all Raft groups, as their leaders see them, and
-// names the groups of its roles of which nobody answers.
+// servers lists the servers of this node and of its former data directories in all Raft
+// groups, as their leaders see them, and names the groups of its roles of which nobody answers.
 func (a *Service) servers(ctx context.Context) (servers []localServer, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, api.StatusBudget)
 	defer cancel()
 	v := view{a, a.gather(ctx)}
+	former := slices.DeleteFunc(a.idsOf(a.cfg.Name), func(id string) bool { return id == a.id.Node() || v.reports[id].Node != "" })
 	formed := a.peers.Registry().Groups
 	for _, gid := range append([]shard.GID{0}, v.groups()...) {
 		replicas := v.replicas(gid)
-		servers = append(servers, serversOf(a.id.Node(), gid, replicas)...)
+		for _, id := range append(former, a.id.Node()) {
+			servers = append(servers, serversOf(id, gid, replicas)...)
+		}
 		if _, exists := formed[gid]; len(replicas) == 0 && a.takesPart(gid, exists) {
 			silent = append(silent, api.GroupName(gid))
 		}

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"sync"
@@ -45,16 +44,6 @@ func (a *Service) HostNames() []string {
 	host, _ := os.Hostname() // without it there is one name fewer
 	own := []string{host, cfg.Name, cfg.Advertise.HTTP, cfg.Advertise.Client, cfg.Advertise.Peer, cfg.Advertise.Gossip}
 	return append(own, cfg.HTTP.AllowedHosts...)
-}
-
-// Voters is the wanted number of voters of a Raft group, 0 being the ctrler: the
-// cluster's, which this node's file may not know.
-func (a *Service) Voters(gid shard.GID) int {
-	k := a.peers.Registry().Cluster
-	if gid == 0 {
-		return cmp.Or(k.CtrlerReplicas, a.cfg.Cluster.CtrlerReplicas)
-	}
-	return cmp.Or(k.GroupReplicas, a.cfg.Cluster.GroupReplicas)
 }
 
 // gather asks every known node for its report.

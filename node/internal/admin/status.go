@@ -58,6 +58,8 @@ func (a *Service) Status(ctx context.Context) api.Status {
 		}
 	}
 	s.Migrations = a.migrations(shards)
+	a.forgetRemoved(&s)
+	a.addCounts(&s)
 	return s
 }
 

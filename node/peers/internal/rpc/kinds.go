@@ -45,3 +45,6 @@ const (
 	KindAbandon     transport.Kind = 66
 	KindRepairs     transport.Kind = 67
 )
+
+// KindRemoveNodes needs cluster version 2.
+const KindRemoveNodes transport.Kind = 55

@@ -1,0 +1,78 @@
+package reconcile
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"shardkv/internal/shard"
+)
+
+// Goal is what the cluster wants of a Raft group.
+type Goal struct {
+	Voters       int             // 0: not known now, so the count stays
+	Shrink       bool            // voters beyond Voters lose their vote
+	ReplaceAfter time.Duration   // then an unreachable voter's vote goes to a non-voter; 0: never
+	Removed      map[string]bool // ids of the nodes that are gone for good
+}
+
+// Planner extends Next by shrinking and by replacing hosts. A leader uses a new
+// one for each term; the zero value is ready.
+type Planner struct {
+	voters int                  // the last known Goal.Voters
+	down   map[string]time.Time // since when each server is unreachable
+}
+
+// Next returns the next change towards the goal.
+func (p *Planner) Next(now time.Time, servers []Server, candidates []Candidate, goal Goal) Change {
+	removed := func(id string) bool { return goal.Removed[shard.NodeOf(id)] }
+	g := newGroup(servers, slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return removed(c.ID) }))
+	down := map[string]time.Time{}
+	for i, s := range g.servers {
+		if !s.Reachable || removed(s.ID) {
+			g.servers[i].Reachable = false
+			down[s.ID] = cmp.Or(p.down[s.ID], now)
+		}
+	}
+	p.down, p.voters = down, cmp.Or(goal.Voters, p.voters, g.voters())
+	overdue := func(id string) bool {
+		return removed(id) || goal.ReplaceAfter > 0 && now.Sub(down[id]) >= goal.ReplaceAfter
+	}
+	return cmp.Or(g.shrink(goal), g.next(p.voters), g.swap(overdue), g.evict(removed))
+}
+
+// shrink demotes a surplus voter: an unreachable one, else the last by name, so
+// that the groups of the same hosts keep their votes together.
+func (g group) shrink(goal Goal) Change {
+	if !goal.Shrink || goal.Voters == 0 || g.voters() <= goal.Voters {
+		return Change{}
+	}
+	for _, healthy := range []bool{false, true} {
+		for _, s := range slices.Backward(g.servers) {
+			if s.Voter && (s.Reachable && s.CaughtUp) == healthy && g.majority(s.ID, "") {
+				return Change{Verb: Demote, ID: s.ID}
+			}
+		}
+	}
+	return Change{}
+}
+
+// swap gives the vote of a server that is overdue to a spare.
+func (g group) swap(overdue func(id string) bool) Change {
+	old := slices.IndexFunc(g.servers, func(s Server) bool { return s.Voter && !s.Reachable && overdue(s.ID) })
+	spare := slices.IndexFunc(g.servers, g.spare)
+	if old < 0 || spare < 0 || !g.majority("", "") {
+		return Change{}
+	}
+	return Change{Verb: Swap, ID: g.servers[spare].ID, Old: g.servers[old].ID}
+}
+
+// evict removes a server of a node that the operator has removed.
+func (g group) evict(removed func(id string) bool) Change {
+	for _, s := range g.servers {
+		if removed(s.ID) && g.majority(s.ID, "") {
+			return Change{Verb: Remove, ID: s.ID}
+		}
+	}
+	return Change{}
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"shardkv/internal/version"
+)
+
+// canMend says whether the cluster has the commands that are named here.
+func (s *Status) canMend() bool { return s.Cluster.Version >= int(version.V2) }
+
+// ifLost names the command for a Raft group whose majority does not come back;
+// "" while it has one.
+func (s *Status) ifLost(gid uint32, servers []Server) string {
+	var survivor Server
+	for _, r := range servers {
+		if r.Alive && r.FailedBecause == "" && (!survivor.Alive || r.Applied > survivor.Applied) {
+			survivor = r
+		}
+	}
+	const lost = "; if the majority is lost for good, run "
+	switch live, all := CountVoters(servers); {
+	case !s.canMend() || live > all/2:
+		return ""
+	case survivor.Alive && gid == 0:
+		return fmt.Sprintf(lost+"`shardkv ctrler recover --from %s`", shellWord(survivor.Node))
+	case survivor.Alive:
+		return fmt.Sprintf(lost+"`shardkv group recover %d --from %s`", gid, shellWord(survivor.Node))
+	case gid == 0:
+		return lost + "`shardkv ctrler recover --from NODE` once a replica runs"
+	}
+	return fmt.Sprintf("; if every replica is lost for good, run `shardkv group abandon %d`", gid)
+}
+
+// ifGone names the commands that remove those of the nodes that are down.
+func (s *Status) ifGone(names ...string) string {
+	var commands []string
+	for _, name := range slices.Compact(names) {
+		if m := s.member(name); m == nil || !m.Alive && !m.Deaf {
+			commands = append(commands, "`shardkv node remove "+shellWord(name)+"`")
+		}
+	}
+	if !s.canMend() || len(commands) == 0 {
+		return ""
+	}
+	return "; if " + or("it is", "they are", commands) + " gone for good, run " + named(commands)
+}
+
+var plainWord = regexp.MustCompile(`^[\w.-]+$`)
+
+// shellWord quotes a node's name if a shell would not take it as it is.
+func shellWord(name string) string {
+	if plainWord.MatchString(name) {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
