@@ -143,8 +143,8 @@ func TestDiagnose(t *testing.T) {
 			dead(s.Groups[1].Servers, "host-c")
 			s.Members[1].Ctrler, s.Members[2].Groups = false, []uint32{1, 3}
 		}, 0, []string{
-			"the ctrler has 2 of 3 voters alive: host-b runs without that role: put it back there, or start another node with it",
-			"group 2 has 2 of 3 voters alive: host-c runs without that role: put it back there, or start another node with it",
+			"the ctrler has 2 of 3 voters alive: host-b runs without that role: put it back there, or start another node with it, or run `shardkv node leave` there",
+			"group 2 has 2 of 3 voters alive: host-c runs without that role: put it back there, or start another node with it, or run `shardkv node leave` there",
 		}},
 		{"a role given up by too many", func(s *api.Status) {
 			dead(s.Groups[1].Servers, "host-a", "host-b", "host-c")
@@ -220,6 +220,7 @@ func TestDiagnose(t *testing.T) {
 		fake := apitest.New()
 		fake.Edit = c.edit
 		st := fake.Status(t.Context())
+		st.Cluster.Version = 1 // TestProblemsNameTheirCommands covers what version 2 adds.
 		st.Diagnose(apitest.Started.Add(c.after))
 		if got, want := strings.Join(st.Problems, "\n"), strings.Join(c.want, "\n"); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, want)

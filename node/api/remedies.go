@@ -13,7 +13,7 @@ import (
 func (s *Status) canMend() bool { return s.Cluster.Version >= int(version.V2) }
 
 // ifLost names the command for a Raft group whose majority does not come back;
-// "" while it has one.
+// "" while it has one, or is not needed.
 func (s *Status) ifLost(gid uint32, servers []Server) string {
 	var survivor Server
 	for _, r := range servers {
@@ -23,7 +23,7 @@ func (s *Status) ifLost(gid uint32, servers []Server) string {
 	}
 	const lost = "; if the majority is lost for good, run "
 	switch live, all := CountVoters(servers); {
-	case !s.canMend() || live > all/2:
+	case !s.canMend() || live > all/2 || s.Drained(gid):
 		return ""
 	case survivor.Alive && gid == 0:
 		return fmt.Sprintf(lost+"`shardkv ctrler recover --from %s`", shellWord(survivor.Node))
@@ -57,4 +57,10 @@ func shellWord(name string) string {
 		return name
 	}
 	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+// Drained says whether a group is out of the config and nothing waits for it.
+func (s *Status) Drained(gid uint32) bool {
+	return slices.ContainsFunc(s.Groups, func(g Group) bool { return g.GID == gid && !g.InConfig && g.Unserved == 0 }) &&
+		!slices.ContainsFunc(s.Migrations, func(m Migration) bool { return m.From == gid || m.To == gid })
 }

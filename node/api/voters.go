@@ -35,10 +35,10 @@ func (s *Status) voters() []string {
 		switch {
 		case live < all:
 			lack = fmt.Sprintf("%d of %d voters alive: %s", live, max(all, wanted), s.absent(gid, servers))
-			if live > all/2 {
+			if live > all/2 || s.Drained(gid) {
 				lack += s.ifGone(deadOf(servers, true)...)
-			} else {
-				lack += s.ifLost(gid, servers)
+			} else if s.canMend() { // The same words for all, so that one line says them.
+				lack += "; if the majority is lost for good, run the `recover` or `abandon` command above"
 			}
 		case all < wanted:
 			lack = fmt.Sprintf("%s and %d are wanted: start another node with that role, or wait until a new copy has caught up", plural(all, "voter", "voters"), wanted)

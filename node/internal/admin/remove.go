@@ -85,7 +85,7 @@ func checkDispensable(s api.Status, name string) error {
 		case g.Leader != "" && live > all/2:
 		case g.GID == 0:
 			return api.Unavailable("the ctrler has no leader, nothing was changed: start its nodes, or run `shardkv ctrler recover` first")
-		case drained(s, g):
+		case s.Drained(g.GID):
 		case hasServer(g, name), all == 0 && (at < 0 || slices.Contains(s.Members[at].Groups, g.GID)):
 			return api.Refused("group %d has no leader and may need the data on %s: start its nodes, or run `shardkv group recover %[1]d` or `shardkv group abandon %[1]d` first", g.GID, name)
 		}
@@ -102,7 +102,7 @@ func (a *Service) forgetRemoved(s *api.Status) {
 	s.Members = slices.DeleteFunc(s.Members, func(m api.Member) bool { return reg.Hosts.Removed[m.ID] })
 	var groups []api.Group
 	for _, g := range s.Groups {
-		if g.Leader == "" && drained(*s, g) {
+		if g.Leader == "" && s.Drained(g.GID) {
 			if !slices.ContainsFunc(s.Members, func(m api.Member) bool { return slices.Contains(m.Groups, g.GID) }) {
 				continue
 			}
@@ -113,12 +113,6 @@ func (a *Service) forgetRemoved(s *api.Status) {
 		groups = append(groups, g)
 	}
 	s.Groups = groups
-}
-
-// drained says whether a group is out of the config and nothing waits for it.
-func drained(s api.Status, g api.Group) bool {
-	return !g.InConfig && g.Unserved == 0 &&
-		!slices.ContainsFunc(s.Migrations, func(m api.Migration) bool { return m.From == g.GID || m.To == g.GID })
 }
 
 // raftGroups returns the ctrler, as group 0, and the groups.
