@@ -88,6 +88,7 @@ func TestHostsGrowAndShrink(t *testing.T) {
 	restartHosts(t, a)
 	awaitServers(t, a, 1, "a b c")
 	awaitHealthy(t, a)
+	wantMatch(t, runbook(t, a, "Change the number of voters"), "3 of 3")
 
 	c.CtrlerReplicas, c.GroupReplicas = 1, 1
 	restartHosts(t, added...)
@@ -125,7 +126,7 @@ func TestHostsAllReplaced(t *testing.T) {
 		must(t, old.Kill())
 		must(t, c.Nodes[i+3].Start())
 		awaitServers(t, d, 3, servers)
-		cli(t, d, 0, "node", "remove", old.Name)
+		runbook(t, d, "Remove a dead host", "host-c", old.Name)
 		wantForgotten(t, d, old.Name)
 	}
 	awaitServers(t, d, 3, "d e f")
@@ -169,7 +170,7 @@ func TestHostsOfLeftGroupAreForgotten(t *testing.T) {
 		return a.Serving(ctx)
 	}))
 	do(t, a, "SET", victim, intact)
-	group(t, a, "leave", "2")
+	runbook(t, a, "Remove a group", "4", "2")
 	must(t, b.Kill())
 	cli(t, a, 0, "node", "remove", "b")
 	wantForgotten(t, a, "b")

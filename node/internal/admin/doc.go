@@ -1,5 +1,6 @@
 // Package admin answers an operator's questions about the whole cluster and
-// carries out changes to it: status, shards, verify, configs and node leave.
+// carries out changes to it: status, shards, verify, configs, node leave and node
+// remove. It also derives the wanted voter counts from the nodes' reports.
 //
 // It keeps no state and asks every node, its own too, through package peers. A
 // node that hangs costs only a share of the deadline and is reported as silent.
