@@ -46,11 +46,13 @@ type donors struct {
 
 // Chunks asks for pieces of shards. While a voter's disk is short it begins with none,
 // since what comes must be stored on every replica; but it goes on with those that are
-// half here, which nobody serves.
+// frozen or almost complete.
 func (d donors) Chunks(ctx context.Context, gid shard.GID, epoch uint64, list []migrate.Place, maxBytes int) ([]byte, []machine.Chunk, error) {
 	why, all := d.g.lacks()
-	if why != "" && !all {
-		list = slices.DeleteFunc(slices.Clone(list), func(at migrate.Place) bool { return !at.Cursor.Begun() })
+	if why != "" && !all && maxBytes != driver.FrozenOnly {
+		list = slices.DeleteFunc(slices.Clone(list), func(at migrate.Place) bool {
+			return !at.Cursor.Begun() || at.Cursor.Journal != 0 && at.Cursor.Phase != migrate.CatchUp
+		})
 	}
 	if why != "" && (all || len(list) == 0) {
 		return nil, nil, fmt.Errorf("group %d takes no shards: %s: make room, or delete keys", d.g.cfg.Machine.GID, why)
@@ -72,7 +74,10 @@ func (d driven) TakeConfigs(ctx context.Context, configs []shard.Config) (migrat
 }
 
 func (d driven) TakeChunks(ctx context.Context, raw []byte) (migrate.Outcome, error) {
-	d.g.pace(ctx, len(raw)) // else clients alone would pay for what a move writes
+	// Moves are paced like clients, except for the last chunks, which clients wait for.
+	if !slices.ContainsFunc(d.Tasks(), func(t migrate.Task) bool { return t.Cursor.Phase == migrate.CatchUp }) {
+		d.g.pace(ctx, len(raw))
+	}
 	return d.outcome(ctx, func(stamp int64) []byte { return machine.EncodeChunks(stamp, raw) })
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"shardkv/group/internal/backlog"
 	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
@@ -102,6 +103,7 @@ type Group struct {
 	findings  consistency.Findings
 	counts    counts
 	latencies latencies
+	backlogs  backlog.Throttle
 
 	install   sync.RWMutex // held for writing while the store's rows are replaced
 	mach      *machine.Machine

@@ -38,7 +38,7 @@ func pointsOf(e consensus.Entry, res machine.Result) points {
 			func() { failpoint.Hit("group.chunk.stepped") },
 			func() { failpoint.Hit("group.chunk.committed") },
 		}
-	case machine.Freeze:
+	case machine.Freeze, machine.Cutover:
 		return points{
 			func() { failpoint.Hit("group.freeze.stepped") },
 			func() { failpoint.Hit("group.freeze.committed") },

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"shardkv/group/machine"
@@ -78,31 +77,54 @@ func (g *Group) admit(ctx context.Context, data []byte) ([]machine.BatchReply, e
 		return nil, err
 	}
 	view := g.published.Load().view
-	refused := func(b machine.EncodedBatch) bool {
-		return view.Accepts(b.Shard) != machine.OK || b.Version > view.Version()
+	var replies []machine.BatchReply // nil unless one is refused
+	for i, b := range batches {
+		if code := g.admission(view, b); code != machine.OK {
+			if replies == nil {
+				replies = make([]machine.BatchReply, len(batches))
+			}
+			replies[i] = view.Refusal(b.Shard)
+			replies[i].Code = code
+		}
 	}
-	if !slices.ContainsFunc(batches, refused) {
+	if replies == nil {
 		return g.submit(ctx, batches)
 	}
 	if !g.replica.Status().Ready { // the leader may know better
 		return nil, consensus.ErrNotLeader
 	}
-	here := slices.DeleteFunc(slices.Clone(batches), refused)
+	var here []machine.EncodedBatch
+	for i, b := range batches {
+		if replies[i].Code == machine.OK {
+			here = append(here, b)
+		}
+	}
 	var got []machine.BatchReply
 	if len(here) > 0 {
 		if got, err = g.submit(ctx, here); err != nil {
 			return nil, err
 		}
 	}
-	replies := make([]machine.BatchReply, len(batches))
-	for i, b := range batches {
-		if !refused(b) {
+	for i := range replies {
+		if replies[i].Code == machine.OK {
 			replies[i], got = got[0], got[1:]
-		} else if replies[i] = view.Refusal(b.Shard); replies[i].Code == machine.OK {
-			replies[i].Code = machine.Unsupported
 		}
 	}
 	return replies, nil
+}
+
+// admission says why a batch must not be proposed now, or OK. A throttled batch is
+// refused rather than delayed, since it shares its message with other shards.
+func (g *Group) admission(view *machine.View, b machine.EncodedBatch) machine.Code {
+	switch code := view.Accepts(b.Shard); {
+	case code != machine.OK:
+		return code
+	case b.Version > view.Version():
+		return machine.Unsupported
+	case g.backlogs.Holds(b.Shard, view.Journal(b.Shard)):
+		return machine.Throttled
+	}
+	return machine.OK
 }
 
 // submit runs batches in one entry.

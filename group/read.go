@@ -3,7 +3,6 @@ package group
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"shardkv/group/machine"
@@ -149,53 +148,6 @@ func (g *Group) walk(w Walk) (Page, error) {
 		}
 	})
 	return page, g.answer(v.Err())
-}
-
-// Chunks hands out pieces of shards that the group lost, as machine.View.Chunks
-// does; any replica may, of those that are frozen. A *machine.RefusedError says why
-// not.
-func (g *Group) Chunks(ctx context.Context, list []migrate.Place, maxBytes int) ([]machine.Chunk, error) {
-	if err := g.freeze(ctx, list, maxBytes); err != nil {
-		return nil, err
-	}
-	v, p, err := g.view()
-	if err != nil {
-		return nil, err
-	}
-	defer v.Close()
-	chunks, err := p.view.Chunks(v, list, maxBytes)
-	return chunks, errors.Join(err, g.answer(v.Err()))
-}
-
-// freeze has the leader end the service of the shards that Chunks has room for, and
-// of no others: clients wait from here on until the shard has arrived.
-func (g *Group) freeze(ctx context.Context, list []migrate.Place, maxBytes int) error {
-	if !g.replica.Status().Ready {
-		return nil
-	}
-	v, p, err := g.view()
-	if err != nil {
-		return err
-	}
-	lost := migrate.Lost{Num: p.view.Num(), Epoch: g.Epoch(), Shards: p.view.Unfrozen(v, list, maxBytes)}
-	v.Close()
-	if len(lost.Shards) == 0 {
-		return nil
-	}
-	if _, err = g.entry(ctx, func(stamp int64) []byte { return machine.EncodeFreeze(stamp, lost) }); err != nil {
-		return fmt.Errorf("freeze shards %v: %w", lost.Shards, err)
-	}
-	return nil
-}
-
-// Drop tells the group that the new owner holds all of these shards. Leader
-// only.
-func (g *Group) Drop(ctx context.Context, lost migrate.Lost) (migrate.Outcome, error) {
-	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeDrop(stamp, lost) })
-	if err != nil {
-		return migrate.Early, fmt.Errorf("drop shards %v: %w", lost.Shards, err)
-	}
-	return res.Outcome, nil
 }
 
 // Published returns the newest view of the group, its log index and its tasks.

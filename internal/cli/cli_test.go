@@ -59,9 +59,10 @@ func TestMigrations(t *testing.T) {
 	progress := apitest.Started.Add(80 * time.Second)
 	w.api.Edit = func(st *api.Status) {
 		st.Migrations = []api.Migration{
-			{Shard: 3, From: 1, To: 2, ConfigNum: 4, State: "pulling", Bytes: 1 << 20, BytesTotal: 8 << 20, Started: apitest.Started, Progress: &progress},
-			{Shard: 1024, From: 1, To: 2, ConfigNum: 4, State: "pulling", BytesTotal: 3 << 30, Started: apitest.Started.Add(-26 * time.Hour), WaitsFor: "group 1 has no leader"},
-			{Shard: 5, From: 10, To: 2, ConfigNum: 4, State: "gcing", Bytes: 900, BytesTotal: 900, Started: apitest.Started.Add(-50 * time.Minute)},
+			{Shard: 3, From: 1, To: 2, ConfigNum: 4, State: "pulling", Bytes: 1 << 20, BytesTotal: 8 << 20, Started: apitest.Started, Progress: &progress,
+				Phase: "copy", BytesPerSecond: 2 << 20, SecondsLeft: 4},
+			{Shard: 1024, From: 1, To: 2, ConfigNum: 4, State: "pulling", BytesTotal: 3 << 30, Started: apitest.Started.Add(-26 * time.Hour), WaitsFor: "group 1 has no leader", Phase: "waiting"},
+			{Shard: 5, From: 10, To: 2, ConfigNum: 4, State: "gcing", Phase: "cleanup", Bytes: 900, BytesTotal: 900, Started: apitest.Started.Add(-50 * time.Minute)},
 		}
 	}
 	status, out, line := run(apitest.Started.Add(92*time.Second), "migrations")

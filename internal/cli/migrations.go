@@ -20,11 +20,13 @@ func (c *command) migrations() *ucli.Command {
 }
 
 func migrationsText(migrations []api.Migration, now time.Time) string {
-	t := newTable(">SHARD", ">FROM", ">TO", ">CONFIG", "STATE", ">MOVED", ">OF", ">DONE", ">AGE", ">IDLE", "WAITS FOR")
+	t := newTable(">SHARD", ">FROM", ">TO", ">CONFIG", "STATE", ">MOVED", ">OF", ">DONE", "PHASE", ">RATE", ">LEFT", ">AGE", ">IDLE", "WAITS FOR")
 	sum := api.Migration{State: "gcing"}
 	for _, m := range migrations {
 		moved, of, done := progressCells(m)
-		t.row(fmt.Sprint(m.Shard), fmt.Sprint(m.From), fmt.Sprint(m.To), number(m.ConfigNum), m.State, moved, of, done,
+		rate, left := rateCells(m)
+		sum.BytesPerSecond += m.BytesPerSecond
+		t.row(fmt.Sprint(m.Shard), fmt.Sprint(m.From), fmt.Sprint(m.To), number(m.ConfigNum), m.State, moved, of, done, cmp.Or(m.Phase, "-"), rate, left,
 			age(now.Sub(m.Started)), age(now.Sub(m.LastProgress())), cmp.Or(oneLine(m.WaitsFor), "-"))
 		sum.Bytes, sum.BytesTotal = sum.Bytes+m.Bytes, sum.BytesTotal+m.BytesTotal
 		sum.SizeUnknown, sum.ProgressUnknown = sum.SizeUnknown || m.SizeUnknown, sum.ProgressUnknown || m.ProgressUnknown
@@ -33,7 +35,11 @@ func migrationsText(migrations []api.Migration, now time.Time) string {
 		}
 	}
 	moved, of, done := progressCells(sum)
-	t.total("total", "", "", "", plural(len(migrations), "shard"), moved, of, done, "", "", "")
+	if sum.BytesPerSecond > 0 && !sum.SizeUnknown && !sum.ProgressUnknown {
+		sum.SecondsLeft = (sum.BytesTotal - sum.Bytes + sum.BytesPerSecond - 1) / sum.BytesPerSecond
+	}
+	rate, left := rateCells(sum)
+	t.total("total", "", "", "", plural(len(migrations), "shard"), moved, of, done, "", rate, left, "", "", "")
 	return t.String()
 }
 
@@ -44,4 +50,11 @@ func progressCells(m api.Migration) (moved, of, done string) {
 		done = orUnknown(percent(min(m.Bytes, m.BytesTotal-1), m.BytesTotal), m.SizeUnknown || m.ProgressUnknown)
 	}
 	return orUnknown(size(m.Bytes), m.ProgressUnknown), orUnknown(size(m.BytesTotal), m.SizeUnknown), done
+}
+
+func rateCells(m api.Migration) (rate, left string) {
+	if m.BytesPerSecond == 0 {
+		return "-", "-"
+	}
+	return size(m.BytesPerSecond) + "/s", orUnknown(age(time.Duration(m.SecondsLeft)*time.Second), m.SecondsLeft <= 0)
 }

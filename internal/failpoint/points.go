@@ -91,6 +91,7 @@ var Points = []Point{
 	{"driver.pull.after", Leader},
 	{"driver.chunk.before", Leader},
 	{"driver.chunk.after", Leader},
+	{"driver.catchup.before", Leader}, // a live copy lacks only changes
 	{"driver.drop.before", Leader},
 	{"driver.drop.after", Leader}, // the donor has dropped, Served is not proposed
 	{"driver.served.after", Leader},

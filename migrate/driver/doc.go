@@ -15,6 +15,7 @@
 //     then go together, in one call to each donor;
 //   - all pulls together keep to a rate, given or found by migrate/pace from
 //     what clients feel; pieces are small where the rate is;
+//   - the rate does not hold up a live move that is behind its writers or about to end;
 //   - no call is made under a lock.
 //
 // It must not know Raft, the network or rows: Group, Configs and Donors do.

@@ -45,10 +45,8 @@ const (
 	firstPause = 50 * time.Millisecond
 	lastPause  = time.Second
 	earlyPause = 2 * firstPause
-	// DefaultPulls and MaxPulls are how many pulls may be under way at once. A large
-	// shard is served by nobody while it is pulled, and so for longer if others are
-	// pulled beside it: 400 MiB among 16 clients took as long with 2 as with 8, but the
-	// slowest command 0.8 s instead of 2.4 s.
+	// DefaultPulls and MaxPulls are how many pulls may be under way at once. They share
+	// one rate, so more of them only make each shard take longer.
 	DefaultPulls = 2
 	MaxPulls     = maxTasks
 	// PullMemory is the bytes that one pull may take: the piece that is
@@ -90,7 +88,7 @@ type Donors interface {
 	// Chunks asks group gid, in that epoch, for the pieces of shards that continue
 	// a list, of about maxBytes together, and returns them encoded and decoded: at
 	// least one, of some of the shards in the list's order, of which only the last may
-	// leave more. Those shards the group serves no more.
+	// leave more. The group serves those shards no more, unless a chunk is Live.
 	Chunks(ctx context.Context, gid shard.GID, epoch uint64, list []migrate.Place, maxBytes int) (raw []byte, chunks []machine.Chunk, err error)
 	// Drop tells the leader of group gid to forget copies of shards.
 	Drop(ctx context.Context, gid shard.GID, lost migrate.Lost) (migrate.Outcome, error)
@@ -120,6 +118,9 @@ type Settings struct {
 type Metrics struct {
 	Pulled func(bytes int, taken bool) // chunks came; taken: they were accepted
 	Paced  func(bytesPerSecond int64)  // Auto allows so much now; 0 = a pause
+	// Paused is told how long a shard that has arrived was unserved: from this leader's
+	// request for its first frozen chunk until the last one was applied.
+	Paused func(time.Duration)
 }
 
 // Driver runs the tasks of one leader's term.
@@ -132,6 +133,9 @@ type Driver struct {
 	loops  sync.WaitGroup // adapt
 
 	heard chan struct{} // a group answered that had not
+
+	copying      atomic.Bool // a chunk of a live copy came since pullFrozen last ran
+	askingFrozen sync.Map    // the donors that pullFrozen is asking
 
 	mu       sync.Mutex
 	progress map[shard.ID]Progress
@@ -146,12 +150,15 @@ type Progress struct {
 	Num      uint64
 	First    migrate.Cursor // where this leader began
 	Bytes    int64          // of keys and values taken
+	Rate     int64          // of Bytes, per second, lately
 	Again    int64          // bytes that came and were not taken
 	Started  time.Time      // when this leader began with the shard
 	Last     time.Time      // when it last got on; zero: not yet
 	WaitsFor string         // why it does not get on; "" = it does
 
-	queued time.Time // since when it has no place to begin; zero: it has one
+	queued   time.Time     // since when it has no place to begin; zero: it has one
+	frozen   time.Time     // when the first frozen chunk was asked for
+	measured time.Duration // what Rate is the average of
 }
 
 // New prepares a driver; Run does the work.
@@ -183,6 +190,7 @@ func (d *Driver) Run(ctx context.Context) {
 	for {
 		moved := d.cfg.Group.Moved()
 		wait := d.begin(ctx, &r, &wg)
+		d.pullFrozen(ctx, &r, &wg)
 		select {
 		case <-ctx.Done():
 			return

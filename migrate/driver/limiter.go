@@ -105,6 +105,13 @@ func (l *limiter) take(begun bool) (bytes int, left time.Duration, changed <-cha
 	return bytes, 0, nil
 }
 
+// chunkBytes returns how many bytes a piece should have at the present rate.
+func (l *limiter) chunkBytes() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return pace.Chunk(l.rate)
+}
+
 // settle corrects what was paid for a piece.
 func (l *limiter) settle(asked, came int) {
 	l.mu.Lock()

@@ -16,11 +16,35 @@ import (
 	"shardkv/migrate"
 )
 
+// rateWindow is over about how long Progress.Rate is averaged.
+const rateWindow = 3 * time.Second
+
+// urgency says how a request for chunks is paced.
+type urgency uint8
+
+const (
+	starting urgency = iota // keeps to the rate and to its pauses
+	begun                   // keeps to the rate
+	urgent                  // the donor's clients wait for it
+)
+
+// urgencyAt returns that of a copy which is so many bytes of changes behind.
+func urgencyAt(c migrate.Cursor, backlog uint64) urgency {
+	switch {
+	case c.Phase == migrate.CatchUp || backlog > 0:
+		return urgent
+	case c.Begun():
+		return begun
+	}
+	return starting
+}
+
 // fetched is pieces of shards, or why there are none.
 type fetched struct {
 	raw    []byte
 	chunks []machine.Chunk
 	err    error
+	asked  time.Time
 }
 
 // last returns the piece that may not be the end of its shard.
@@ -28,13 +52,9 @@ func (f fetched) last() machine.Chunk { return f.chunks[len(f.chunks)-1] }
 
 // pull brings shards here that are small enough to come together, or one, piece
 // by piece: the next one is fetched while the present one goes through the log.
-// From the first piece on the donor's copy is frozen, so it does not matter which of
-// its replicas answers, or when.
 func (d *Driver) pull(ctx context.Context, j *job) error {
-	var places []migrate.Place
 	for _, t := range j.tasks {
 		d.edit(t, func(*Progress) {})
-		places = append(places, migrate.Place{Shard: t.Shard, Cursor: t.Cursor})
 	}
 	d.begins(ctx, j.first)
 	defer d.ends(j.first)
@@ -42,12 +62,16 @@ func (d *Driver) pull(ctx context.Context, j *job) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel() // ends a fetch that nobody waits for
-	fetch := func(begun bool, places ...migrate.Place) <-chan fetched {
+	fetch := func(u urgency, places ...migrate.Place) <-chan fetched {
 		c := make(chan fetched, 1)
-		wg.Go(func() { c <- d.fetch(ctx, j.first, begun, places) })
+		wg.Go(func() { c <- d.fetch(ctx, j.first, u, places) })
 		return c
 	}
-	next, first := fetch(j.again || j.first.Cursor.Begun(), places...), true
+	u := urgencyAt(j.first.Cursor, 0)
+	if j.again {
+		u = max(u, begun)
+	}
+	next, first := fetch(u, placesOf(j.tasks)...), true
 	for {
 		f := <-next
 		if f.err != nil {
@@ -58,15 +82,22 @@ func (d *Driver) pull(ctx context.Context, j *job) error {
 			first = false
 		}
 		last := f.last()
-		if !last.Last {
-			next = fetch(true, migrate.Place{Shard: last.Shard, Cursor: last.Next})
+		at, u := migrate.Place{Shard: last.Shard, Cursor: last.Next}, max(begun, urgencyAt(last.Next, last.Backlog))
+		// A request that may freeze the shard waits until all else is committed here.
+		prefetch := !last.Last && last.Next.Phase != migrate.CatchUp
+		if prefetch {
+			next = fetch(u, at)
 		}
 		failpoint.Hit("driver.chunk.before")
 		err := agreed(d.take(ctx, f.raw))
 		failpoint.Hit("driver.chunk.after")
-		d.came(j, f, err == nil)
+		d.came(j.tasks, f, err == nil)
 		if err != nil || last.Last {
 			return err
+		}
+		if !prefetch {
+			failpoint.Hit("driver.catchup.before")
+			next = fetch(u, at)
 		}
 	}
 }
@@ -87,12 +118,13 @@ func (d *Driver) free(j *job, chunks []machine.Chunk) {
 	}
 }
 
-// fetch asks a donor for the pieces at some places, once the rate allows it. begun: the
-// donor may serve these shards no more.
-func (d *Driver) fetch(ctx context.Context, donor migrate.Task, begun bool, places []migrate.Place) (f fetched) {
-	size, err := d.limit.wait(ctx, begun)
-	if err != nil {
-		return fetched{err: err}
+// fetch asks a donor for the pieces at some places, once the rate allows it.
+func (d *Driver) fetch(ctx context.Context, donor migrate.Task, u urgency, places []migrate.Place) (f fetched) {
+	size := d.limit.chunkBytes()
+	if u != urgent {
+		if size, f.err = d.limit.wait(ctx, u == begun); f.err != nil {
+			return f
+		}
 	}
 	bound := askBound
 	if _, asked := d.hasAnswered(donor.Peer); !asked {
@@ -101,12 +133,19 @@ func (d *Driver) fetch(ctx context.Context, donor migrate.Task, begun bool, plac
 	asking, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
 	failpoint.Hit("driver.pull.before")
+	f.asked = time.Now()
 	f.raw, f.chunks, f.err = d.cfg.Donors.Chunks(asking, donor.Peer, donor.Epoch, places, size)
 	failpoint.Hit("driver.pull.after")
 	if ctx.Err() == nil { // else we took the question back
 		d.answered(donor.Peer, f.err)
 	}
-	d.limit.settle(size, len(f.raw))
+	if u != urgent {
+		paid := len(f.raw)
+		for _, c := range f.chunks {
+			paid -= int(c.Resent) // or writers would starve the copy
+		}
+		d.limit.settle(size, paid)
+	}
 	d.pulled.Add(int64(len(f.raw)))
 	return f
 }
@@ -178,19 +217,43 @@ func (d *Driver) prune(tasks []migrate.Task) {
 }
 
 // came notes pieces of shards.
-func (d *Driver) came(j *job, f fetched, taken bool) {
+func (d *Driver) came(tasks []migrate.Task, f fetched, taken bool) {
 	for _, c := range f.chunks {
-		i := slices.IndexFunc(j.tasks, func(t migrate.Task) bool { return t.Shard == c.Shard })
-		d.edit(j.tasks[i], func(p *Progress) {
-			if taken {
-				p.Bytes, p.Last, p.WaitsFor = p.Bytes+c.DataBytes(), time.Now(), ""
+		i := slices.IndexFunc(tasks, func(t migrate.Task) bool { return t.Shard == c.Shard })
+		var frozen time.Time
+		d.edit(tasks[i], func(p *Progress) {
+			if !c.Live && !c.Restarts() && p.frozen.IsZero() {
+				p.frozen = f.asked
+			}
+			if frozen = p.frozen; taken {
+				p.add(c)
 			} else {
 				p.Again += int64(c.Size())
 			}
 		})
+		if c.Live {
+			d.copying.Store(true)
+		}
+		if taken && c.Last && d.cfg.Metrics.Paused != nil {
+			d.cfg.Metrics.Paused(time.Since(frozen))
+		}
 	}
 	if d.cfg.Metrics.Pulled != nil {
 		d.cfg.Metrics.Pulled(len(f.raw), taken)
+	}
+}
+
+// add counts a chunk that was taken.
+func (p *Progress) add(c machine.Chunk) {
+	n, now := c.DataBytes()-int64(c.Resent), time.Now()
+	if !p.Last.IsZero() && now.After(p.Last) {
+		before := min(p.measured, rateWindow)
+		p.measured = before + now.Sub(p.Last)
+		p.Rate = int64((float64(p.Rate)*before.Seconds() + float64(n)) / p.measured.Seconds())
+	}
+	p.Bytes, p.Last, p.WaitsFor = p.Bytes+n, now, ""
+	if c.Restarts() {
+		p.First, p.Bytes, p.Again = c.Next, 0, p.Again+p.Bytes
 	}
 }
 
@@ -200,7 +263,7 @@ func (d *Driver) waits(t migrate.Task, err error) {
 		return // no shard waits for that
 	}
 	why := err.Error()
-	if early(err) { // each of its replicas says so
+	if early(err) && t.Cursor.Journal == 0 { // each of its replicas says so
 		why = fmt.Sprintf("not yet at config %d", t.Num)
 	}
 	d.edit(t, func(p *Progress) { p.WaitsFor = fmt.Sprintf("group %d: %s", t.Peer, why) })

@@ -44,6 +44,8 @@ type running struct {
 	retry   map[key]backoff
 	fit     map[shard.GID]int // shards that an answer of a group has room for, as far as is known
 	drops   time.Time         // since when drops wait; zero: none does
+
+	askedFrozen time.Time // see pullFrozen
 }
 
 func newRunning() running {

@@ -6,10 +6,9 @@ import (
 )
 
 const (
-	// Least is the rate that a move keeps whatever clients feel, in bytes a second. While
-	// a shard is pulled nobody serves it, and later changes of the config wait for the
-	// move. So a move that took several times longer would harm more clients than it
-	// spared. Start is the rate at which a pull begins if there are clients.
+	// Least is the rate that a move keeps whatever clients feel, in bytes a second. Later
+	// changes of the config wait for the move, and at cluster version 1 so do its clients.
+	// Start is the rate at which a pull begins if there are clients.
 	Least = 5 << 20
 	Start = 16 << 20
 	// rise is what the rate gains after a window in which clients felt nothing, and fall

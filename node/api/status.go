@@ -110,4 +110,8 @@ type Migration struct {
 
 	SizeUnknown     bool `json:"size_unknown,omitempty"`     // BytesTotal is 0 or a guess
 	ProgressUnknown bool `json:"progress_unknown,omitempty"` // Bytes is 0 or a guess
+
+	Phase          string `json:"phase,omitempty"`            // waiting, copy, catch-up, frozen or cleanup
+	BytesPerSecond int64  `json:"bytes_per_second,omitempty"` // over the last few seconds
+	SecondsLeft    int64  `json:"seconds_left,omitempty"`     // at that rate, rounded up; 0 = unknown
 }

@@ -32,8 +32,10 @@ type Shard struct {
 	Pull   *driver.Progress // of the leader's pull or drop, if there is one
 
 	// Only SizesOf sets these.
-	SizeKnown bool    // Keys and Bytes are up to date
-	Inherited float64 // the fraction of the shard that earlier leaders pulled
+	SizeKnown  bool    // Keys and Bytes are up to date
+	Inherited  float64 // the fraction of the shard that earlier leaders pulled
+	CatchingUp bool    // only changes are left to pull
+	Rate       int64   // of the pull, in bytes per second
 }
 
 // ShardsOf asks a node what its replica of a group holds.
@@ -141,7 +143,7 @@ type recounter interface{ Recount(ctx context.Context) }
 var _ recounter = (*group.Group)(nil)
 
 // SizesOf is ShardsOf with up-to-date sizes, for which a leader may take half a
-// second. It also sets SizeKnown and Inherited, unless the node is too old to tell.
+// second. It also sets the remaining fields, unless the node is too old to tell.
 func (p *Peers) SizesOf(ctx context.Context, node string, gid shard.GID) (ShardReport, error) {
 	r, err := p.ask(ctx, node, rpc.KindSizes, rpc.GroupRequest(gid), p.sizesHere)
 	if err != nil {
@@ -150,6 +152,7 @@ func (p *Peers) SizesOf(ctx context.Context, node string, gid shard.GID) (ShardR
 	s := readShards(r)
 	for i := range s.Shards {
 		s.Shards[i].SizeKnown, s.Shards[i].Inherited = r.Bool(), float64(r.Int(fractionUnit))/fractionUnit
+		s.Shards[i].CatchingUp, s.Shards[i].Rate = r.Bool(), r.Varint()
 	}
 	return s, rpc.Finish(r)
 }
@@ -173,9 +176,10 @@ func (p *Peers) sizesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	for _, h := range s.Shards {
 		first := cursors[h.Shard]
 		if h.Pull != nil {
-			first = h.Pull.First
+			first, h.Rate = h.Pull.First, h.Pull.Rate
 		}
 		b = binary.AppendUvarint(wire.AppendBool(b, ready && h.SizeKnown), uint64(machine.FractionCopied(first)*fractionUnit))
+		b = binary.AppendVarint(wire.AppendBool(b, cursors[h.Shard].Phase == migrate.CatchUp), h.Rate)
 	}
 	return b, nil
 }

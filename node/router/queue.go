@@ -177,7 +177,7 @@ func (q *queue) answered(flight uint64, gid shard.GID, p machine.BatchReply) nex
 			q.finish(o, p.Replies[i])
 		}
 		return q.goOn()
-	case p.Code == machine.WrongGroup, p.Code == machine.Moving, p.Code == machine.Unsupported:
+	case p.Code == machine.WrongGroup, p.Code == machine.Moving, p.Code == machine.Unsupported, p.Code == machine.Throttled:
 		return q.refuse(reasonOf(p.Code, gid, q.shard))
 	case q.inDoubt, p.Code == machine.OK:
 		// The group cannot tell any more what became of the batch, or its answer makes

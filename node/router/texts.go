@@ -41,6 +41,7 @@ const (
 	closing
 	misrouted
 	upgrading
+	throttled
 )
 
 // reasonOf says why a group did not execute what was sent to it for a shard, by a code
@@ -51,6 +52,8 @@ func reasonOf(code machine.Code, gid shard.GID, s shard.ID) reason {
 		return reason{moving, gid, s}
 	case machine.Unsupported:
 		return reason{upgrading, gid, s}
+	case machine.Throttled:
+		return reason{throttled, gid, s}
 	case machine.WrongGroup:
 		return reason{notOwned, gid, s}
 	default:
@@ -77,6 +80,8 @@ func (w reason) text() string {
 		return fmt.Sprintf("ERR this node and group %d disagree about the keys of shard %d", w.gid, w.shard)
 	case upgrading:
 		return fmt.Sprintf("TRYAGAIN group %d has not yet reached the cluster version of this command: see shardkv upgrade finalize", w.gid)
+	case throttled:
+		return fmt.Sprintf("TRYAGAIN writes to shard %d are slowed until its move has caught up", w.shard)
 	case closing:
 		return textClosing
 	default:

@@ -26,7 +26,7 @@ const (
 )
 
 // newCluster prepares a cluster that is killed and deleted when the test ends.
-func newCluster(t *testing.T, s harness.Settings, specs ...harness.Spec) *harness.Cluster {
+func newCluster(t testing.TB, s harness.Settings, specs ...harness.Spec) *harness.Cluster {
 	t.Helper()
 	root, err := harness.TempRoot()
 	if err != nil {
@@ -57,7 +57,7 @@ func three(t *testing.T, groups ...int) *harness.Cluster {
 	return c
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

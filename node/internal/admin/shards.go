@@ -132,11 +132,12 @@ func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 			out.WaitsFor = fmt.Sprintf("a leader of group %d", gid)
 		}
 	}
+	donor := m.held.at(h.Peer, h.Shard)
+	out.Phase = phase(h, donor)
 	if h.Status == migrate.GCing { // all has arrived
 		out.Bytes, out.BytesTotal, out.SizeUnknown, out.ProgressUnknown = h.Bytes, h.Bytes, !h.SizeKnown, !h.SizeKnown
 		return out
 	}
-	donor := m.held.at(h.Peer, h.Shard)
 	out.Bytes += int64(h.Inherited * float64(donor.Bytes))
 	out.BytesTotal, out.SizeUnknown = donor.Bytes, !donor.SizeKnown
 	out.ProgressUnknown = len(m.held[gid]) == 0 || h.Inherited > 0 && out.SizeUnknown
@@ -145,7 +146,25 @@ func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 	} else if out.BytesTotal <= out.Bytes {
 		out.BytesTotal = 0
 	}
+	if out.WaitsFor == "" && h.Rate > 0 {
+		out.BytesPerSecond, out.SecondsLeft = h.Rate, (max(0, out.BytesTotal-out.Bytes)+h.Rate-1)/h.Rate
+	}
 	return out
+}
+
+// phase names how far a move is. Only a frozen shard is not served.
+func phase(recipient, donor peers.Shard) string {
+	switch {
+	case recipient.Status == migrate.GCing:
+		return "cleanup"
+	case donor.Status == migrate.BePulling && donor.Num == recipient.Num:
+		return "frozen"
+	case recipient.CatchingUp:
+		return "catch-up"
+	case recipient.Inherited > 0 || recipient.Pull != nil && recipient.Pull.Bytes > 0:
+		return "copy"
+	}
+	return "waiting"
 }
 
 // chain says whom a shard waits for, whom that one waits for, and so on.

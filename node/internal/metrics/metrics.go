@@ -16,7 +16,7 @@ import (
 // Set is what a node counts beside its client commands.
 type Set struct {
 	propose, store, apply, probe       *prometheus.HistogramVec
-	checkpoint, spill                  *prometheus.HistogramVec
+	checkpoint, spill, pause           *prometheus.HistogramVec
 	entries, installed, pulled, again  *prometheus.CounterVec
 	refused                            *prometheus.CounterVec
 	passes, partial, read, differences *prometheus.CounterVec
@@ -37,6 +37,7 @@ func New() *Set {
 		probe:       latency("raft_read_index_seconds", "Time of confirming one linearizable read index."),
 		checkpoint:  latency("store_checkpoint_seconds", "Time of making the applied state durable, the spill included."),
 		spill:       latency("store_spill_seconds", "Time of writing a memtable as a table."),
+		pause:       latency("shard_move_pause_seconds", "Time for which a shard that moved to the group was served by nobody."),
 		entries:     counter("raft_entries_applied_total", "Log entries applied."),
 		installed:   counter("raft_snapshot_received_bytes_total", "Bytes of snapshots installed."),
 		pulled:      counter("shard_pull_bytes_total", "Bytes of shards pulled and taken."),
@@ -55,7 +56,7 @@ func New() *Set {
 	s.rate = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "shard_pull_rate_bytes", Help: "Bytes per second that pull_rate = \"auto\" last allowed the pulls of the group; 0 is a pause.",
 	}, byGroup)
-	s.Registry.MustRegister(s.propose, s.store, s.apply, s.probe, s.checkpoint, s.spill, s.entries, s.installed, s.pulled, s.again, s.refused,
+	s.Registry.MustRegister(s.propose, s.store, s.apply, s.probe, s.checkpoint, s.spill, s.pause, s.entries, s.installed, s.pulled, s.again, s.refused,
 		s.passes, s.partial, s.read, s.differences, s.scrubs, s.retried, s.moved, s.pulling, s.learned, s.rate,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
@@ -129,6 +130,8 @@ func (s *Set) Group(c *group.Config, leaderChanged func()) {
 	flush, rate := s.spill.WithLabelValues(l), s.rate.WithLabelValues(l)
 	c.Store.Spilled = func(took time.Duration) { flush.Observe(took.Seconds()) }
 	c.Pulled.Paced = func(bytesPerSecond int64) { rate.Set(float64(bytesPerSecond)) }
+	pause := s.pause.WithLabelValues(l)
+	c.Pulled.Paused = func(d time.Duration) { pause.Observe(d.Seconds()) }
 	pulled := map[bool]func(int){true: add(s.pulled), false: add(s.again)}
 	c.Pulled.Pulled = func(bytes int, taken bool) { pulled[taken](bytes) }
 }
