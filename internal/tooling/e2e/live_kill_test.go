@@ -64,7 +64,7 @@ func TestLiveMoveLeadersKilled(t *testing.T) {
 		}
 	}()
 	j := l.Judge(t.Context(), history.Options{})
-	if faults := append(j.Faults, clients.Filled(targets, bulk)...); !j.Report.OK() || len(faults) > 0 {
+	if faults := append(j.Faults, clients.Filled(targets, bulk)...); j.Report.Verdict() != history.Legal || len(faults) > 0 {
 		t.Errorf("%v\n%s", j.Report, strings.Join(faults, "\n"))
 	}
 	t.Log(j.Report)
