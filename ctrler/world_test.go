@@ -16,6 +16,7 @@ import (
 	"shardkv/ctrler/promise"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
 )
 
@@ -28,7 +29,7 @@ const (
 // a network in memory, gossip that is a list, and groups that are entries of one.
 type world struct {
 	t        *testing.T
-	net      *transport.Memory
+	net      *memnet.Network
 	dir      string
 	replicas int           // voters wanted
 	election time.Duration // timeout of hosts that are started
@@ -60,7 +61,7 @@ type group struct {
 }
 
 func newWorld(t *testing.T, hosts int) *world {
-	w := &world{t: t, net: transport.NewMemory(), dir: t.TempDir(), replicas: 3, election: 300 * time.Millisecond,
+	w := &world{t: t, net: memnet.New(), dir: t.TempDir(), replicas: 3, election: 300 * time.Millisecond,
 		groups: map[shard.GID]*group{}, reports: map[shard.GID]placement.Report{}}
 	for i := range hosts {
 		w.hosts = append(w.hosts, &host{w: w, name: fmt.Sprintf("host-%c", 'a'+i), listed: true, offers: map[shard.GID]Offer{}})

@@ -16,6 +16,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
@@ -31,7 +32,7 @@ const (
 // reach each other through a network in memory; the ctrler is a list.
 type world struct {
 	t        testing.TB
-	net      *transport.Memory
+	net      *memnet.Network
 	dir      string
 	nodes    []string
 	trans    map[string]*transport.Transport
@@ -55,7 +56,7 @@ func nodeID(name string) string { return strings.Repeat("0", 32-len(name)) + nam
 
 func newWorld(t testing.TB, nodes ...string) *world {
 	w := &world{
-		t: t, net: transport.NewMemory(), dir: t.TempDir(), trans: map[string]*transport.Transport{},
+		t: t, net: memnet.New(), dir: t.TempDir(), trans: map[string]*transport.Transport{},
 		groups: map[string]*Group{}, configs: []shard.Config{shard.Empty(testShards)}, skew: map[string]int64{}, disk: map[string]Disk{},
 	}
 	for _, name := range nodes {

@@ -23,7 +23,7 @@ func TestCutLinks(t *testing.T) {
 		if err := errors.Join(ask(a, "b", time.Second), ask(b, "a", time.Second)); err != nil {
 			t.Fatal(err)
 		}
-		for _, h := range []hop{{"a", "b"}, {"b", "a"}} {
+		for _, h := range []struct{ from, to string }{{"a", "b"}, {"b", "a"}} {
 			r.mem.Cut(h.from, h.to)
 			if err := ask(a, "b", time.Second); !errors.Is(err, ErrBroken) {
 				t.Errorf("cut %v: %v", h, err)

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"shardkv/internal/tooling/memnet"
 )
 
 // bulkFrames is how many frames kindEcho answers in bulk.
@@ -14,7 +16,7 @@ const bulkFrames = 20
 // rig is a small cluster of transports, over TCP or in memory.
 type rig struct {
 	t    testing.TB
-	mem  *Memory // nil: TCP
+	mem  *memnet.Network // nil: TCP
 	mu   sync.Mutex
 	addr map[string]string
 }
@@ -29,7 +31,7 @@ const (
 func newRig(t testing.TB, memory bool) *rig {
 	r := &rig{t: t, addr: make(map[string]string)}
 	if memory {
-		r.mem = NewMemory()
+		r.mem = memnet.New()
 	}
 	return r
 }

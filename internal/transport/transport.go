@@ -43,7 +43,7 @@ type RemoteError struct{ Text string }
 
 func (e *RemoteError) Error() string { return e.Text }
 
-// Net makes connections: TCP, or the in-memory twin of the tests (NewMemory).
+// Net makes connections: TCP, or the in-memory twin of the tests (package memnet).
 type Net interface {
 	Listen(addr string) (net.Listener, error)
 	Dial(ctx context.Context, addr string) (net.Conn, error)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/version"
 )
 
@@ -23,7 +24,7 @@ type host struct {
 
 // start runs a release that supports versions up to supports. Each request and
 // answer is the version of its sender, which the receiver must have on disk.
-func (h *host) start(t *testing.T, mem *Memory, supports version.Cluster) *Transport {
+func (h *host) start(t *testing.T, mem *memnet.Network, supports version.Cluster) *Transport {
 	if old := h.transport.Load(); old != nil {
 		old.Close()
 	}
@@ -73,7 +74,7 @@ func (h *host) ask(t *testing.T, to *host) error {
 func TestNewFormatsReachOnlyFencedNodes(t *testing.T) {
 	for seed := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) {
-			random, mem := rand.New(rand.NewPCG(seed, 0)), NewMemory()
+			random, mem := rand.New(rand.NewPCG(seed, 0)), memnet.New()
 			var hosts []*host
 			for i := range 4 {
 				hosts = append(hosts, &host{id: identity(fmt.Sprint("n", i))})
@@ -114,7 +115,7 @@ func TestVersionSpreadsByHandshake(t *testing.T) {
 		{"stranger", "", "c1", version.V2, version.V1},
 	} {
 		for _, raisedDials := range []bool{true, false} {
-			mem, raised, peer := NewMemory(), &host{id: identity("a")}, &host{id: identity("b")}
+			mem, raised, peer := memnet.New(), &host{id: identity("a")}, &host{id: identity("b")}
 			raised.id.Cluster, peer.id.Cluster = c.raised, c.cluster
 			peer.start(t, mem, c.supports)
 			if err := raised.start(t, mem, version.V2).Raise(version.V2); err != nil {

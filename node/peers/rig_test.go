@@ -16,6 +16,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
 	"shardkv/membership"
 	"shardkv/migrate"
@@ -28,7 +29,7 @@ const testShards = 8
 // rig is a cluster of nodes that have only their Peers, over the in-memory net.
 type rig struct {
 	t     *testing.T
-	net   *transport.Memory
+	net   *memnet.Network
 	mu    sync.Mutex
 	nodes map[string]*testNode
 	dead  map[string]bool // by gossip
@@ -49,7 +50,7 @@ type testNode struct {
 // inBubble runs a test under synctest, with nodes of those ids.
 func inBubble(t *testing.T, f func(t *testing.T, r *rig), ids ...string) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: transport.NewMemory(), nodes: map[string]*testNode{}, dead: map[string]bool{}}
+		r := &rig{t: t, net: memnet.New(), nodes: map[string]*testNode{}, dead: map[string]bool{}}
 		for _, id := range ids {
 			r.open(id, "")
 		}

@@ -1,4 +1,4 @@
-package transport
+package memnet
 
 import (
 	"io"
@@ -12,7 +12,7 @@ const memPipeSize = 1 << 20 // bytes on their way in one direction; a writer the
 
 // memConn is one end of a connection in memory.
 type memConn struct {
-	m       *Memory
+	m       *Network
 	hop     hop // from this end to the other
 	out, in *memPipe
 }
@@ -42,7 +42,7 @@ func (c *memConn) SetWriteDeadline(t time.Time) error { c.out.writeBy.set(c.out,
 
 // memPipe is one direction: what was written and not yet read.
 type memPipe struct {
-	m   *Memory
+	m   *Network
 	hop hop
 
 	mu              sync.Mutex
@@ -59,7 +59,7 @@ type memDeadline struct {
 	timer *time.Timer
 }
 
-func newMemPipe(m *Memory, h hop) *memPipe {
+func newMemPipe(m *Network, h hop) *memPipe {
 	p := &memPipe{m: m, hop: h}
 	p.changed.L = &p.mu
 	return p

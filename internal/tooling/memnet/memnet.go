@@ -1,4 +1,5 @@
-package transport
+// Package memnet is an in-memory network for tests of the peer transport and its users.
+package memnet
 
 import (
 	"context"
@@ -9,11 +10,11 @@ import (
 	"time"
 )
 
-// Memory is a network in memory, for tests: hosts, and directed links between
+// Network is a network in memory, for tests: hosts, and directed links between
 // them that can be cut and healed. It behaves as TCP does: bytes written over a
 // cut link wait for it to heal, a dial over it hangs, and a connection with a cut
 // link dies after as long a silence as the real one.
-type Memory struct {
+type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*memListener // by address
 	cuts      map[hop]*time.Timer
@@ -21,22 +22,27 @@ type Memory struct {
 	healed    chan struct{} // closed and replaced by each Heal
 }
 
+const (
+	silence = 4 * time.Second // the user timeout of the real transport
+	backlog = 64              // connections that wait for Accept
+)
+
 type hop struct{ from, to string }
 
-// NewMemory makes a network without hosts.
-func NewMemory() *Memory {
-	return &Memory{
+// New makes a network without hosts.
+func New() *Network {
+	return &Network{
 		listeners: make(map[string]*memListener), cuts: make(map[hop]*time.Timer),
 		conns: make(map[*memConn]struct{}), healed: make(chan struct{}),
 	}
 }
 
-// Host returns the Net of one host. It must listen on its own name, and is
+// Host returns one host. It must listen on its own name, and is
 // dialed by it.
-func (m *Memory) Host(name string) Net { return memHost{m, name} }
+func (m *Network) Host(name string) Host { return Host{m, name} }
 
 // Cut stops everything that goes from one host to another, not the way back.
-func (m *Memory) Cut(from, to string) {
+func (m *Network) Cut(from, to string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h := hop{from, to}
@@ -46,7 +52,7 @@ func (m *Memory) Cut(from, to string) {
 }
 
 // Heal undoes Cut.
-func (m *Memory) Heal(from, to string) {
+func (m *Network) Heal(from, to string) {
 	m.mu.Lock()
 	if timer := m.cuts[hop{from, to}]; timer != nil {
 		timer.Stop()
@@ -65,12 +71,12 @@ func (m *Memory) Heal(from, to string) {
 }
 
 // Break ends every connection between two hosts at once, as a crash does.
-func (m *Memory) Break(a, b string) {
+func (m *Network) Break(a, b string) {
 	m.breakAll(hop{a, b})
 	m.breakAll(hop{b, a})
 }
 
-func (m *Memory) breakAll(h hop) {
+func (m *Network) breakAll(h hop) {
 	m.mu.Lock()
 	var broken []*memConn
 	for c := range m.conns {
@@ -90,18 +96,19 @@ var (
 	errConnRefused = errors.New("connection refused")
 )
 
-func (m *Memory) isCut(h hop) bool {
+func (m *Network) isCut(h hop) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.cuts[h] != nil
 }
 
-type memHost struct {
-	m    *Memory
+// Host implements transport.Net.
+type Host struct {
+	m    *Network
 	name string
 }
 
-func (h memHost) Listen(addr string) (net.Listener, error) {
+func (h Host) Listen(addr string) (net.Listener, error) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
 	if addr != h.name {
@@ -110,12 +117,12 @@ func (h memHost) Listen(addr string) (net.Listener, error) {
 	if h.m.listeners[addr] != nil {
 		return nil, fmt.Errorf("address %s is in use", addr)
 	}
-	l := &memListener{queueListener: newQueueListener(memAddr(addr)), m: h.m}
+	l := &memListener{addr: memAddr(addr), conns: make(chan net.Conn, backlog), m: h.m}
 	h.m.listeners[addr] = l
 	return l, nil
 }
 
-func (h memHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (h Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	there, back := hop{h.name, addr}, hop{addr, h.name}
 	for {
 		h.m.mu.Lock()
@@ -136,7 +143,7 @@ func (h memHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
-func (m *Memory) connect(there hop, l *memListener) (net.Conn, error) {
+func (m *Network) connect(there hop, l *memListener) (net.Conn, error) {
 	back := hop{there.to, there.from}
 	a, b := newMemPipe(m, there), newMemPipe(m, back)
 	near := &memConn{m: m, hop: there, out: a, in: b}
@@ -144,7 +151,7 @@ func (m *Memory) connect(there hop, l *memListener) (net.Conn, error) {
 	m.mu.Lock()
 	m.conns[near], m.conns[far] = struct{}{}, struct{}{}
 	m.mu.Unlock()
-	if err := l.put(far); err != nil {
+	if !l.put(far) {
 		near.Close()
 		far.Close()
 		return nil, fmt.Errorf("dial %s: %w", there.to, errConnRefused)
@@ -152,18 +159,43 @@ func (m *Memory) connect(there hop, l *memListener) (net.Conn, error) {
 	return near, nil
 }
 
+// memListener is open for as long as its network lists it.
 type memListener struct {
-	*queueListener
-	m *Memory
+	m     *Network
+	addr  memAddr
+	conns chan net.Conn
+}
+
+func (l *memListener) put(c net.Conn) bool {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	if l.m.listeners[string(l.addr)] != l || len(l.conns) == backlog {
+		return false
+	}
+	l.conns <- c
+	return true
+}
+
+func (l *memListener) Addr() net.Addr { return l.addr }
+
+func (l *memListener) Accept() (net.Conn, error) {
+	if c, ok := <-l.conns; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
 }
 
 func (l *memListener) Close() error {
 	l.m.mu.Lock()
 	if l.m.listeners[l.addr.String()] == l {
 		delete(l.m.listeners, l.addr.String())
+		close(l.conns)
 	}
 	l.m.mu.Unlock()
-	return l.queueListener.Close()
+	for c := range l.conns {
+		c.Close()
+	}
+	return nil
 }
 
 type memAddr string
