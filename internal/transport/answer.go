@@ -71,7 +71,7 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 				return fmt.Errorf("%w: %w", errFrame, r.Err())
 			}
 			if a.t.handlers.quick[k].Load() {
-				a.answer(question{ctx, number, k, req}, always)
+				a.answer(question{ctx, number, k, req})
 				continue
 			}
 			select {
@@ -86,18 +86,14 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 
 // answerInSlot answers a question for which a slot was taken.
 func (a *answerer) answerInSlot(q question) {
-	a.answer(q, nil)
+	a.answer(q)
 	<-a.slots
 }
 
-// always is for frame.alone.
-func always(uint64) bool { return true }
-
-// answer runs the handler; alone is that of frame.
-func (a *answerer) answer(q question, alone func(uint64) bool) {
+// answer runs the handler and queues its answer.
+func (a *answerer) answer(q question) {
 	st, body := a.t.serve(q.ctx, a.from, q.kind, q.req)
-	f := frame{size: len(body) + 24, wait: true, alone: alone}
-	_, err := a.out.put(f, func(b []byte, _ uint64) []byte {
+	_, err := a.out.put(len(body)+24, true, func(b []byte, _ uint64) []byte {
 		b = binary.AppendUvarint(b, q.number)
 		b = append(b, byte(st))
 		return wire.AppendBytes(b, body)

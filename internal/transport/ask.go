@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"shardkv/internal/wire"
@@ -21,7 +20,6 @@ var (
 type asker struct {
 	out   *outbox
 	slots chan struct{} // one token for each Ask in flight
-	read  atomic.Uint64 // number of the newest request that was answered
 	free  sync.Pool     // of *asked; not shared, for its channels belong to one synctest bubble
 
 	mu      sync.Mutex
@@ -54,14 +52,10 @@ func (t *Transport) Ask(ctx context.Context, node string, k Kind, req []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	return l.asks.ask(ctx, k, req, t.handlers.quick[k].Load())
+	return l.asks.ask(ctx, k, req)
 }
 
-// drained says whether the peer has read all requests before one. The connection then takes a
-// small one at once, whatever has become of the peer since.
-func (a *asker) drained(number uint64) bool { return a.read.Load() == number-1 }
-
-func (a *asker) ask(ctx context.Context, k Kind, req []byte, quick bool) ([]byte, error) {
+func (a *asker) ask(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 	select {
 	case a.slots <- struct{}{}:
 	default:
@@ -76,11 +70,7 @@ func (a *asker) ask(ctx context.Context, k Kind, req []byte, quick bool) ([]byte
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
 	}
 	w := a.free.Get().(*asked)
-	f := frame{size: len(req) + 24}
-	if quick && len(req) <= maxQuick {
-		f.alone = a.drained
-	}
-	number, err := a.out.put(f, func(b []byte, number uint64) []byte {
+	number, err := a.out.put(len(req)+24, false, func(b []byte, number uint64) []byte {
 		a.mu.Lock()
 		a.pending[number] = w // fail comes later: it closes the outbox first
 		a.mu.Unlock()
@@ -166,7 +156,6 @@ func (a *asker) receive(stream *frames) error {
 			if r.Err() != nil {
 				return r.Err()
 			}
-			a.read.Store(max(a.read.Load(), number))
 			a.mu.Lock()
 			w := a.pending[number]
 			delete(a.pending, number)

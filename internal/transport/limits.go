@@ -8,7 +8,6 @@ const (
 	MaxInFlight     = 4096                   // Asks without an answer, per peer and direction; more wait
 	maxQueued       = 16 << 20               // bytes of Asks not yet handed to the connection, per peer; more is refused
 	maxFlush        = 256 << 10              // Asks and answers coalesced into one message, in bytes
-	maxQuick        = 2 << 10                // bytes of a quick Ask that its caller writes itself: any empty socket takes them
 	maxCalls        = 1024                   // unary calls and bulk streams a connection may have open
 	maxHandshakes   = 256                    // connections that have not finished their preface
 	maxBacklog      = 64                     // raft streams accepted and not yet taken by their replica

@@ -87,7 +87,7 @@ func TestUnsentIsToldFromDoubt(t *testing.T) {
 	results := make(chan error, 2)
 	for range 2 {
 		go func() {
-			_, err := a.ask(context.Background(), kindEcho, make([]byte, maxFlush), false) // a chunk each
+			_, err := a.ask(context.Background(), kindEcho, make([]byte, maxFlush)) // a chunk each
 			results <- err
 		}()
 	}
@@ -96,15 +96,13 @@ func TestUnsentIsToldFromDoubt(t *testing.T) {
 		defer out.mu.Unlock()
 		return len(out.chunks) == 2
 	})
-	out.mu.Lock()
-	out.write()
-	out.mu.Unlock()
+	out.take()
 	a.fail(errors.New("reset"))
 	first, second := <-results, <-results
 	if errors.Is(first, ErrNotSent) == errors.Is(second, ErrNotSent) || errors.Is(first, ErrBroken) == errors.Is(second, ErrBroken) {
 		t.Errorf("one was handed to the connection, one not: %v; %v", first, second)
 	}
-	if _, err := a.ask(context.Background(), kindEcho, nil, false); !errors.Is(err, ErrNotSent) {
+	if _, err := a.ask(context.Background(), kindEcho, nil); !errors.Is(err, ErrNotSent) {
 		t.Errorf("asked on a broken stream: %v", err)
 	}
 }

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 
 	"shardkv/internal/wake"
@@ -17,8 +18,6 @@ type outbox struct {
 	last   uint64 // number of the newest frame put
 	taken  uint64 // number of the newest frame handed to the connection
 	err    error  // why it is closed
-	busy   bool   // somebody is writing
-	failed error  // what a write met
 
 	wake chan struct{} // capacity 1
 	send func([]byte) error
@@ -35,32 +34,24 @@ func newOutbox(send func([]byte) error) *outbox {
 	return o
 }
 
-// frame is what put takes.
-type frame struct {
-	size  int                      // about what it will measure, in bytes
-	wait  bool                     // for room, if there is none
-	alone func(number uint64) bool // the caller of put writes it, if no other frame is here; nil = never
-}
-
-// put appends one frame, written by fill, and returns its number. When full it waits,
-// or returns errFull.
-func (o *outbox) put(f frame, fill func(b []byte, number uint64) []byte) (uint64, error) {
+// put appends a frame of about size bytes, written by fill, and returns its number.
+// A full outbox returns errFull unless wait is set.
+func (o *outbox) put(size int, wait bool, fill func(b []byte, number uint64) []byte) (uint64, error) {
 	o.mu.Lock()
-	for o.err == nil && o.bytes > maxQueued-MaxMessage { // whatever f's size, or small frames would starve large ones
-		if !f.wait {
-			o.mu.Unlock()
+	defer o.mu.Unlock()
+	for o.err == nil && o.bytes > maxQueued-MaxMessage { // whatever the size, or small frames would starve large ones
+		if !wait {
 			return 0, errFull
 		}
 		o.room.Wait()
 	}
 	if o.err != nil {
-		o.mu.Unlock()
 		return 0, o.err
 	}
 	n := len(o.chunks)
 	idle := n == 0
-	if idle || len(*o.chunks[n-1].buf)+f.size > maxFlush {
-		buf := chunks.Get(frameHead + f.size)
+	if idle || len(*o.chunks[n-1].buf)+size > maxFlush {
+		buf := chunks.Get(frameHead + size)
 		*buf = (*buf)[:frameHead] // filled in when it is sent
 		o.chunks = append(o.chunks, chunk{buf: buf})
 		n++
@@ -71,38 +62,25 @@ func (o *outbox) put(f frame, fill func(b []byte, number uint64) []byte) (uint64
 	*c.buf = fill(*c.buf, o.last)
 	c.last = o.last
 	o.bytes += len(*c.buf) - before
-	number, poke := o.last, idle
-	if idle && f.alone != nil && o.writable() && f.alone(number) {
-		o.write()
-		poke = len(o.chunks) > 0 || o.failed != nil
-	}
-	o.mu.Unlock()
-	if poke {
+	if idle {
 		wake.Poke(o.wake)
 	}
-	return number, nil
+	return o.last, nil
 }
 
-// writable says whether write may be called. o.mu is held.
-func (o *outbox) writable() bool { return len(o.chunks) > 0 && !o.busy && o.failed == nil }
-
-// write hands the oldest chunk to the connection. o.mu is held, but not meanwhile.
-func (o *outbox) write() {
-	c := o.chunks[0]
-	if len(o.chunks) == 1 {
-		o.chunks = o.chunks[:0]
-	} else {
-		o.chunks = o.chunks[1:]
+// take removes the oldest chunk, which then counts as handed over; nil if there is none.
+func (o *outbox) take() *[]byte {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.chunks) == 0 {
+		return nil
 	}
+	c := o.chunks[0]
+	o.chunks = slices.Delete(o.chunks, 0, 1)
 	o.bytes -= len(*c.buf) - frameHead
 	o.taken = c.last
 	o.room.Broadcast()
-	o.busy = true
-	o.mu.Unlock()
-	err := o.send(*c.buf)
-	chunks.Put(c.buf)
-	o.mu.Lock()
-	o.busy, o.failed = false, err
+	return c.buf
 }
 
 // close makes every put fail with err and returns the number of the newest
@@ -128,18 +106,11 @@ func (o *outbox) run(done <-chan struct{}) error {
 		// Whoever is about to put a frame goes first: it then costs no message of
 		// its own. Measured: half the CPU of a busy stream.
 		runtime.Gosched()
-		if err := o.flush(); err != nil {
-			return err
+		for buf := o.take(); buf != nil; buf = o.take() {
+			if err := o.send(*buf); err != nil {
+				return err
+			}
+			chunks.Put(buf)
 		}
 	}
-}
-
-// flush writes all that waits, unless a caller of put is writing, who wakes run again.
-func (o *outbox) flush() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for o.writable() {
-		o.write()
-	}
-	return o.failed
 }

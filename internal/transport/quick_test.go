@@ -15,8 +15,7 @@ const kindQuick Kind = 200
 
 func echoed(_ context.Context, _ string, req []byte) ([]byte, error) { return req, nil }
 
-// If this fails, a frame that its caller writes cuts into another, or leaves behind one that
-// came meanwhile.
+// If this fails, the answers of quick and other handlers are mixed up or lost.
 func TestQuickAsksAmongOthers(t *testing.T) {
 	both(t, func(t *testing.T, r *rig) {
 		a, b := r.open("a", nil), r.open("b", nil)
@@ -54,7 +53,7 @@ func TestQuickAskNeverWaitsForTheConnection(t *testing.T) {
 		defer close(resumed)
 		for i := range 5 {
 			start := time.Now()
-			_, err := a.ask(within(t, time.Second), kindQuick, nil, true)
+			_, err := a.ask(within(t, time.Second), kindQuick, nil)
 			if took := time.Since(start); !errors.Is(err, ErrBroken) || took != time.Second {
 				t.Errorf("ask %d: %v after %v", i, err, took)
 			}
@@ -68,37 +67,11 @@ func TestQuickAskThatCannotBeWrittenEndsTheStream(t *testing.T) {
 		reset := errors.New("reset")
 		a := newAsker(func([]byte) error { return reset })
 		go func() { a.fail(a.out.run(nil)) }()
-		if _, err := a.ask(t.Context(), kindQuick, nil, true); !errors.Is(err, ErrBroken) || !errors.Is(err, reset) {
+		if _, err := a.ask(t.Context(), kindQuick, nil); !errors.Is(err, ErrBroken) || !errors.Is(err, reset) {
 			t.Errorf("written in vain: %v", err)
 		}
-		if _, err := a.ask(t.Context(), kindQuick, nil, true); !errors.Is(err, ErrNotSent) {
+		if _, err := a.ask(t.Context(), kindQuick, nil); !errors.Is(err, ErrNotSent) {
 			t.Errorf("after that: %v", err)
-		}
-	})
-}
-
-// If this fails, a quick Ask is handed to another goroutine after all, or what came while its
-// caller wrote it is never sent.
-func TestCallerWritesItsFrameAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		sent, done := make(chan string), make(chan struct{})
-		defer close(done)
-		o := newOutbox(func(b []byte) error { sent <- string(b[frameHead:]); return nil })
-		put := func(text string) {
-			o.put(frame{alone: always}, func(b []byte, _ uint64) []byte { return append(b, text...) })
-		}
-		go put("first")
-		if got := <-sent; got != "first" {
-			t.Errorf("without run: %q", got)
-		}
-		go o.run(done)
-		synctest.Wait()
-		go put("second")
-		synctest.Wait()
-		put("third")
-		synctest.Wait() // run has looked, and found somebody writing
-		if got := <-sent + " " + <-sent; got != "second third" {
-			t.Errorf("sent %q", got)
 		}
 	})
 }

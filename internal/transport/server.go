@@ -54,9 +54,7 @@ type handlers struct {
 func (t *Transport) Handle(k Kind, h Handler) { t.handlers.calls[k].Store(&h) }
 
 // HandleQuick is Handle for a handler that waits for nothing, and whose Asks others wait for. It runs
-// in the goroutine that reads them, without their deadline, and where the stream is idle no
-// other goroutine writes them or their answers. So a peer that reads no answers has no more Asks
-// read. The node that asks goes by its own registration.
+// in the goroutine that reads them, without their deadline, and takes no slot.
 func (t *Transport) HandleQuick(k Kind, h Handler) {
 	t.Handle(k, h)
 	t.handlers.quick[k].Store(true)
