@@ -10,7 +10,6 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
-	"shardkv/internal/wire"
 	"shardkv/membership"
 	"shardkv/node/peers/internal/rpc"
 	"shardkv/node/peers/internal/topology"
@@ -49,7 +48,6 @@ func (c *Config) check() error {
 type Peers struct {
 	cfg       Config
 	table     atomic.Pointer[Table]
-	terms     rpc.TermBatcher
 	configs   topology.Configs
 	newer     wake.Signal // a config was adopted
 	own       ownReport
@@ -85,9 +83,6 @@ func Open(c Config) (*Peers, error) {
 		pulls: make(chan struct{}, MaxChunks),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.terms.Call = func(ctx context.Context, node string, req []byte) (*wire.Reader, error) {
-		return unwrap(c.Net.Ask(ctx, node, rpc.KindTerms, req))
-	}
 	if c.ConfigFile != "" {
 		p.persistConfigs(c.ConfigFile)
 	}

@@ -107,7 +107,12 @@ func (p *Peers) Term(ctx context.Context, gid shard.GID, serverID string) (uint6
 	if shard.NodeOf(serverID) == p.cfg.Self {
 		return p.termHere(gid, serverID)
 	}
-	return p.terms.Term(ctx, gid, serverID)
+	r, err := unwrap(p.cfg.Net.Ask(ctx, shard.NodeOf(serverID), rpc.KindTerms, rpc.TermRequest(gid, serverID)))
+	term, err := rpc.Decode(r, err, (*wire.Reader).Uvarint)
+	if err == nil && term == 0 {
+		return 0, rpc.ErrNoReplica
+	}
+	return term, err
 }
 
 // termHere returns the term of one of this node's replicas. It waits for nothing:
