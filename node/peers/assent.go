@@ -32,11 +32,8 @@ func (p *Peers) servePromise(_ context.Context, _ string, r *wire.Reader, b []by
 func (p *Peers) Assent(ctx context.Context, gid shard.GID) (ctrler.Assent, error) {
 	req := rpc.GroupRequest(gid)
 	r, err := p.atLeader(ctx, gid, rpc.KindAssent, req, p.assentHere)
+	a, err := rpc.Decode(r, err, rpc.ReadAssent)
 	if err != nil {
-		return ctrler.Assent{}, err
-	}
-	a := rpc.ReadAssent(r)
-	if err := rpc.Finish(r); err != nil {
 		return ctrler.Assent{}, err
 	}
 	if a.GID != gid {
@@ -80,11 +77,9 @@ func (p *Peers) GroupReport(ctx context.Context, gid shard.GID) (placement.Repor
 	errs := []error{fmt.Errorf("group %d: %w", gid, errNoLeader)}
 	for _, node := range nodes {
 		r, err := p.ask(ctx, node, rpc.KindProgress, rpc.GroupRequest(gid), p.progressHere)
+		report, err := rpc.Decode(r, err, placement.ReadReport)
 		if err == nil {
-			report := placement.ReadReport(r)
-			if err = rpc.Finish(r); err == nil {
-				return report, nil
-			}
+			return report, nil
 		}
 		errs = append(errs, err)
 	}

@@ -119,11 +119,16 @@ func (p *Peers) replica(gid shard.GID) (Group, error) {
 // of it.
 func (p *Peers) named(r *wire.Reader) (shard.GID, Group, error) {
 	gid := shard.ReadGID(r)
-	if err := r.Close(); err != nil {
-		return gid, nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	return gid, g, err
+}
+
+// target checks that a request was well-formed, and returns the replica that it is for.
+func (p *Peers) target(r *wire.Reader, gid shard.GID) (Group, error) {
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	return p.replica(gid)
 }
 
 // ctrler returns this node's ctrler replica, or the refusal that sends the

@@ -154,11 +154,8 @@ func (c Change) at(ctx context.Context, replica Ctrler) (Changed, error) {
 // Newest returns the newest config, linearizably, from the ctrler's leader.
 func (p *Peers) Newest(ctx context.Context) (shard.Config, error) {
 	r, err := p.atLeader(ctx, 0, rpc.KindNewest, rpc.NewRequest(0), p.newestHere)
+	c, err := rpc.Decode(r, err, shard.ReadConfig)
 	if err != nil {
-		return shard.Config{}, err
-	}
-	c := shard.ReadConfig(r)
-	if err := rpc.Finish(r); err != nil {
 		return shard.Config{}, err
 	}
 	p.adopt(c)

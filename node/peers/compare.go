@@ -21,10 +21,7 @@ func (p *Peers) HashSpan(ctx context.Context, serverID string, gid shard.GID, pi
 
 func (p *Peers) hashSpanHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	w := rpc.ReadHashRequest(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.server(w.GID, w.Server)
+	g, err := p.server(r, w.GID, w.Server)
 	if err != nil {
 		return nil, err
 	}
@@ -42,10 +39,7 @@ func (p *Peers) Condemn(ctx context.Context, serverID string, gid shard.GID, cha
 
 func (p *Peers) condemnHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	a := rpc.ReadQuarantineRequest(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.server(a.GID, a.Server)
+	g, err := p.server(r, a.GID, a.Server)
 	if err != nil {
 		return nil, err
 	}
@@ -53,8 +47,8 @@ func (p *Peers) condemnHere(ctx context.Context, r *wire.Reader) ([]byte, error)
 }
 
 // server returns this node's replica of a group if it has that id.
-func (p *Peers) server(gid shard.GID, id string) (Group, error) {
-	g, err := p.replica(gid)
+func (p *Peers) server(r *wire.Reader, gid shard.GID, id string) (Group, error) {
+	g, err := p.target(r, gid)
 	if err == nil && g.ServerID() != id {
 		err = fmt.Errorf("%w: it is %s here", rpc.ErrNoReplica, g.ServerID())
 	}
@@ -91,10 +85,7 @@ func (p *Peers) Hashes(ctx context.Context, node string, gid shard.GID, pin stri
 
 func (p *Peers) hashesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	gid, pin, index := shard.ReadGID(r), r.String(), r.Uvarint()
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	if err != nil {
 		return nil, err
 	}

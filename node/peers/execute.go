@@ -33,10 +33,7 @@ func (p *Peers) Execute(ctx context.Context, node string, gid shard.GID, batches
 
 func (p *Peers) serveExecute(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
 	gid, data := shard.ReadGID(r), r.Rest()
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	if err != nil {
 		return nil, err
 	}

@@ -137,10 +137,7 @@ func (p *Peers) Drop(ctx context.Context, gid shard.GID, lost migrate.Lost) (mig
 
 func (p *Peers) dropHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	gid, lost := shard.ReadGID(r), migrate.ReadLost(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +167,8 @@ func (p *Peers) Latencies(ctx context.Context, gids []shard.GID) map[string]pace
 	all := make(map[string]pace.Latencies, len(nodes))
 	for node := range nodes {
 		wg.Go(func() {
-			if l, err := p.latenciesAt(ctx, node); err == nil {
+			r, err := p.ask(ctx, node, rpc.KindLatencies, rpc.NewRequest(0), p.latenciesHere)
+			if l, err := rpc.Decode(r, err, pace.ReadLatencies); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				all[node] = l
@@ -181,27 +179,13 @@ func (p *Peers) Latencies(ctx context.Context, gids []shard.GID) map[string]pace
 	return all
 }
 
-func (p *Peers) latenciesAt(ctx context.Context, node string) (pace.Latencies, error) {
-	if node == p.cfg.Self {
-		return p.latenciesHere(), nil
-	}
-	r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindLatencies, rpc.NewRequest(0)))
-	return rpc.Decode(r, err, pace.ReadLatencies)
-}
-
 // latenciesHere adds up what this node's replicas counted.
-func (p *Peers) latenciesHere() (sum pace.Latencies) {
+func (p *Peers) latenciesHere(_ context.Context, r *wire.Reader) ([]byte, error) {
+	var sum pace.Latencies
 	for _, o := range p.cfg.Local.Offers() {
 		if g, ok := p.cfg.Local.Group(o.GID); ok {
 			sum.Add(g.Latencies())
 		}
 	}
-	return sum
-}
-
-func (p *Peers) serveLatencies(_ context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	return p.latenciesHere().Append(b), nil
+	return sum.Append(nil), r.Close()
 }

@@ -59,10 +59,7 @@ func (p *Peers) serveReadReplica(ctx context.Context, _ string, r *wire.Reader, 
 
 func (p *Peers) answerReads(r *wire.Reader, b []byte, read func(Group, []group.Read) ([]group.ReadReply, error)) ([]byte, error) {
 	gid, reads := rpc.ReadReads(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	if err != nil {
 		return nil, err
 	}
@@ -93,10 +90,7 @@ func (p *Peers) Walk(ctx context.Context, node string, gid shard.GID, w group.Wa
 
 func (p *Peers) serveWalk(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
 	gid, w := shard.ReadGID(r), group.Walk{Shard: shard.ReadID(r), Position: r.Uvarint(), Limit: r.Int(rpc.MaxKeys), CountOnly: r.Bool()}
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	if err != nil {
 		return nil, err
 	}

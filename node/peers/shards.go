@@ -184,11 +184,7 @@ func (p *Peers) sizesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 // node that is too old to tell.
 func (p *Peers) HasPassword(ctx context.Context, node string) (bool, error) {
 	r, err := p.ask(ctx, node, rpc.KindHasPassword, rpc.NewRequest(0), p.hasPasswordHere)
-	if err != nil {
-		return false, err
-	}
-	has := r.Bool()
-	return has, rpc.Finish(r)
+	return rpc.Decode(r, err, (*wire.Reader).Bool)
 }
 
 func (p *Peers) hasPasswordHere(_ context.Context, r *wire.Reader) ([]byte, error) {

@@ -16,23 +16,12 @@ var _ group.Peers = (*Peers)(nil)
 
 // Vitals asks the node of a server for its clock and its disk.
 func (p *Peers) Vitals(ctx context.Context, serverID string) (group.Vitals, error) {
-	node := shard.NodeOf(serverID)
-	if node == p.cfg.Self {
-		return p.vitals(), nil
-	}
-	r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindVitals, rpc.NewRequest(0)))
+	r, err := p.ask(ctx, shard.NodeOf(serverID), rpc.KindVitals, rpc.NewRequest(0), p.vitalsHere)
 	return rpc.Decode(r, err, rpc.ReadVitals)
 }
 
-func (p *Peers) vitals() group.Vitals {
-	return group.Vitals{Wall: p.cfg.Local.Wall(), Disk: p.cfg.Local.Disk()}
-}
-
-func (p *Peers) serveVitals(_ context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	return rpc.AppendVitals(b, p.vitals()), nil
+func (p *Peers) vitalsHere(_ context.Context, r *wire.Reader) ([]byte, error) {
+	return rpc.AppendVitals(nil, group.Vitals{Wall: p.cfg.Local.Wall(), Disk: p.cfg.Local.Disk()}), r.Close()
 }
 
 // Candidates returns the replicas of a group that nodes offer now: those of the
