@@ -11,6 +11,14 @@ import (
 // ErrMalformed is wrapped by every error of a Reader.
 var ErrMalformed = errors.New("malformed message")
 
+// AppendUvarints appends each number as a uvarint.
+func AppendUvarints(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
 // AppendBytes appends p preceded by its length as a uvarint.
 func AppendBytes(b, p []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(p)))

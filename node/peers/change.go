@@ -95,9 +95,7 @@ func (c Changed) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, c.Num)
 	b = binary.AppendUvarint(b, uint64(len(c.Moves)))
 	for _, m := range c.Moves {
-		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To)} {
-			b = binary.AppendUvarint(b, v)
-		}
+		b = wire.AppendUvarints(b, uint64(m.Shard), uint64(m.From), uint64(m.To))
 	}
 	return b
 }

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"shardkv/group"
@@ -74,9 +73,7 @@ func (p *Peers) answerReads(r *wire.Reader, b []byte, read func(Group, []group.R
 func (p *Peers) Walk(ctx context.Context, node string, gid shard.GID, w group.Walk) (group.Page, error) {
 	if node != p.cfg.Self {
 		req := rpc.GroupRequest(gid)
-		for _, v := range []uint64{uint64(w.Shard), w.Position, uint64(max(0, w.Limit))} {
-			req = binary.AppendUvarint(req, v)
-		}
+		req = wire.AppendUvarints(req, uint64(w.Shard), w.Position, uint64(max(0, w.Limit)))
 		r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindWalk, wire.AppendBool(req, w.CountOnly)))
 		return rpc.Decode(r, err, rpc.ReadPage)
 	}

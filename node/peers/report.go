@@ -84,9 +84,7 @@ func (p Replica) append(b []byte) []byte {
 	b = wire.AppendString(b, p.Leader)
 	b = binary.AppendUvarint(b, p.Term)
 	b = wire.AppendBool(wire.AppendBool(b, p.Leading), p.Ready)
-	for _, v := range []uint64{p.Commit, p.Applied, p.Config, uint64(p.Keys), uint64(p.Bytes)} {
-		b = binary.AppendUvarint(b, v)
-	}
+	b = wire.AppendUvarints(b, p.Commit, p.Applied, p.Config, uint64(p.Keys), uint64(p.Bytes))
 	b = binary.AppendUvarint(b, uint64(len(p.Servers)))
 	for _, s := range p.Servers {
 		b = wire.AppendBool(wire.AppendString(b, s.ID), s.Voter)

@@ -53,15 +53,11 @@ func (s ShardReport) append(b []byte) []byte {
 
 func (h Shard) append(b []byte) []byte {
 	b = append(binary.AppendUvarint(b, uint64(h.Shard)), byte(h.Status))
-	for _, v := range []uint64{h.Num, uint64(h.Peer), uint64(h.Keys), uint64(h.Bytes)} {
-		b = binary.AppendUvarint(b, v)
-	}
+	b = wire.AppendUvarints(b, h.Num, uint64(h.Peer), uint64(h.Keys), uint64(h.Bytes))
 	b = wire.AppendBool(b, h.Pull != nil)
 	if h.Pull != nil {
 		g := h.Pull
-		for _, v := range []uint64{uint64(g.From), g.Num, uint64(g.Bytes), uint64(g.Again)} {
-			b = binary.AppendUvarint(b, v)
-		}
+		b = wire.AppendUvarints(b, uint64(g.From), g.Num, uint64(g.Bytes), uint64(g.Again))
 		b = appendTime(appendTime(b, g.Started), g.Last)
 		b = wire.AppendString(b, rpc.Clip(g.WaitsFor))
 	}

@@ -39,13 +39,6 @@ const (
 	maxRefusal = 512
 )
 
-func appendNumbers(b []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
-}
-
 // endMessage completes the message that begins at start and is followed by so
 // many bytes of data that belong to it.
 func endMessage(b []byte, start int, kind rpcKind, data int) []byte {
@@ -79,22 +72,22 @@ func appendRequest(b []byte, q raft.WithRPCHeader) []byte {
 	switch q := q.(type) {
 	case *raft.AppendEntriesRequest:
 		kind = rpcAppend
-		b = appendNumbers(b, q.Term, q.PrevLogEntry, q.PrevLogTerm, q.LeaderCommitIndex, uint64(len(q.Entries)))
+		b = wire.AppendUvarints(b, q.Term, q.PrevLogEntry, q.PrevLogTerm, q.LeaderCommitIndex, uint64(len(q.Entries)))
 		for _, l := range q.Entries {
 			b = appendEntryHead(b, l)
 			data += len(l.Data)
 		}
 	case *raft.RequestVoteRequest:
 		kind = rpcVote
-		b = wire.AppendBool(appendNumbers(b, q.Term, q.LastLogIndex, q.LastLogTerm), q.LeadershipTransfer)
+		b = wire.AppendBool(wire.AppendUvarints(b, q.Term, q.LastLogIndex, q.LastLogTerm), q.LeadershipTransfer)
 	case *raft.RequestPreVoteRequest:
 		kind = rpcPreVote
-		b = appendNumbers(b, q.Term, q.LastLogIndex, q.LastLogTerm)
+		b = wire.AppendUvarints(b, q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.TimeoutNowRequest:
 		kind = rpcTimeoutNow
 	case *raft.InstallSnapshotRequest:
 		kind = rpcSnapshot
-		b = appendNumbers(b, uint64(q.SnapshotVersion), q.Term, q.LastLogIndex, q.LastLogTerm, q.ConfigurationIndex, uint64(q.Size))
+		b = wire.AppendUvarints(b, uint64(q.SnapshotVersion), q.Term, q.LastLogIndex, q.LastLogTerm, q.ConfigurationIndex, uint64(q.Size))
 		b = wire.AppendBytes(b, q.Configuration)
 	default:
 		panic(fmt.Sprintf("consensus: no raft request: %T", q))
@@ -152,7 +145,7 @@ func readSender(r *wire.Reader) raft.RPCHeader {
 
 // appendEntryHead appends all of l but its data.
 func appendEntryHead(b []byte, l *raft.Log) []byte {
-	b = append(appendNumbers(b, l.Index, l.Term), byte(l.Type))
+	b = append(wire.AppendUvarints(b, l.Index, l.Term), byte(l.Type))
 	var at int64
 	if !l.AppendedAt.IsZero() {
 		at = l.AppendedAt.UnixNano()
@@ -209,19 +202,19 @@ func appendAnswer(b []byte, a raft.RPCResponse) []byte {
 	switch a := a.Response.(type) {
 	case *raft.AppendEntriesResponse:
 		kind = rpcAppend
-		b = appendNumbers(b, a.Term, a.LastLog)
+		b = wire.AppendUvarints(b, a.Term, a.LastLog)
 		b = wire.AppendBool(wire.AppendBool(b, a.Success), a.NoRetryBackoff)
 	case *raft.RequestVoteResponse:
 		kind = rpcVote
-		b = wire.AppendBool(appendNumbers(b, a.Term), a.Granted)
+		b = wire.AppendBool(wire.AppendUvarints(b, a.Term), a.Granted)
 	case *raft.RequestPreVoteResponse:
 		kind = rpcPreVote
-		b = wire.AppendBool(appendNumbers(b, a.Term), a.Granted)
+		b = wire.AppendBool(wire.AppendUvarints(b, a.Term), a.Granted)
 	case *raft.TimeoutNowResponse:
 		kind = rpcTimeoutNow
 	case *raft.InstallSnapshotResponse:
 		kind = rpcSnapshot
-		b = wire.AppendBool(appendNumbers(b, a.Term), a.Success)
+		b = wire.AppendBool(wire.AppendUvarints(b, a.Term), a.Success)
 	default:
 		panic(fmt.Sprintf("consensus: no raft answer: %T", a))
 	}

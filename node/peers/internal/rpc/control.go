@@ -69,9 +69,7 @@ type PullRequest struct {
 
 // Append encodes the request.
 func (p PullRequest) Append(b []byte) []byte {
-	for _, v := range []uint64{uint64(p.GID), p.Epoch, uint64(p.MaxBytes)} {
-		b = binary.AppendUvarint(b, v)
-	}
+	b = wire.AppendUvarints(b, uint64(p.GID), p.Epoch, uint64(p.MaxBytes))
 	return migrate.AppendPlaces(b, p.Places)
 }
 
