@@ -41,10 +41,8 @@ func (l *List) rejoinLoop(ctx context.Context) {
 			pause = rejoinUnready
 		}
 		l.mu.Unlock()
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, rejoinApart) {
 			return
-		case <-time.After(rejoinApart):
 		}
 		select {
 		case <-ctx.Done():

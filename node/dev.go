@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/node/api"
 	"shardkv/node/config"
 )
@@ -134,13 +135,9 @@ func Dev(ctx context.Context, o DevOptions, out io.Writer) (err error) {
 
 // announce waits until every shard serves and says so.
 func (o DevOptions) announce(ctx context.Context, n *Node, out io.Writer) {
-	tick := time.NewTicker(devReadyEvery)
-	defer tick.Stop()
 	for !n.allServing(ctx) {
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, devReadyEvery) {
 			return
-		case <-tick.C:
 		}
 	}
 	fmt.Fprintln(out, "ready")

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"shardkv/internal/wake"
 )
 
 const (
@@ -25,10 +27,8 @@ const (
 func (s *Store) Scrub(ctx context.Context, whole func()) error {
 	wait := rand.N(scrubSoon)
 	for {
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, wait) {
 			return nil
-		case <-time.After(wait):
 		}
 		wait = scrubRest
 		switch err := s.scrubOnce(ctx, scrubRate); {

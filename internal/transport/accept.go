@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"shardkv/internal/wake"
 )
 
 // accept takes connections until Close.
@@ -25,10 +27,8 @@ func (t *Transport) accept() {
 			return
 		}
 		t.warnings.warn("accept", "cannot accept a peer connection", err)
-		select {
-		case <-t.ctx.Done():
+		if !wake.Sleep(t.ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		pause = min(2*pause, maxPause)
 	}

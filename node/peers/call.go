@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
+	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/internal/rpc"
 )
@@ -76,9 +76,7 @@ func (p *Peers) atLeader(ctx context.Context, gid shard.GID, k transport.Kind, r
 				continue // go there at once, but not in circles
 			}
 		}
-		select {
-		case <-time.After(redirectWait):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, redirectWait) {
 			return nil, fmt.Errorf("%w: leader of group %d: %w", ErrRefused, gid, last)
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/internal/rpc"
 )
@@ -64,10 +64,8 @@ func (p *Peers) Change(ctx context.Context, c Change) (Changed, error) {
 		if (c.Request == placement.RequestID{}) { // nothing would tell it from a new one
 			return Changed{}, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, redirectWait) {
 			return Changed{}, fmt.Errorf("the ctrler: %w", err)
-		case <-time.After(redirectWait):
 		}
 	}
 }

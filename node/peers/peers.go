@@ -63,7 +63,7 @@ type Peers struct {
 	nodes    map[string]*nodeState // by node id
 	names    map[string]string     // node id -> name, of whoever was heard of
 	leaders  topology.Leaders
-	changed  chan struct{}         // closed and replaced at each change of config or leader
+	changed  wake.Signal           // at each change of config or leader
 	known    map[shard.GID]Replica // this node's replicas at the last look
 	fetching bool                  // a newer config is being fetched
 	registry registered
@@ -77,7 +77,7 @@ func Open(c Config) (*Peers, error) {
 		return nil, fmt.Errorf("peers: %w", err)
 	}
 	p := &Peers{
-		cfg: c, wake: make(chan struct{}, 1), seen: make(chan struct{}, 1), changed: make(chan struct{}),
+		cfg: c, wake: make(chan struct{}, 1), seen: make(chan struct{}, 1),
 		nodes: make(map[string]*nodeState), names: make(map[string]string),
 		leaders: make(topology.Leaders), known: make(map[shard.GID]Replica),
 		pulls: make(chan struct{}, MaxChunks),

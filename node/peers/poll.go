@@ -41,10 +41,8 @@ func (p *Peers) pollLoop() {
 		p.mu.Unlock()
 		next := time.After(wait)
 		if event { // however many there are
-			select {
-			case <-p.ctx.Done():
+			if !wake.Sleep(p.ctx, wakeApart) {
 				return
-			case <-time.After(wakeApart):
 			}
 		}
 		woken, event = false, true

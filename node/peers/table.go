@@ -99,8 +99,7 @@ func (p *Peers) rebuild() {
 	t.donors = t.findDonors()
 	p.table.Store(t)
 	if old == nil || old.Config.Num != t.Config.Num || !maps.Equal(old.Leaders, t.Leaders) {
-		close(p.changed)
-		p.changed = make(chan struct{})
+		p.changed.Wake()
 	}
 	wake.Poke(p.seen)
 }
@@ -213,11 +212,7 @@ func (p *Peers) Donors() []shard.GID { return p.Table().donors }
 
 // Changed returns a channel that is closed at the next change of config or
 // leader. To miss none, take it before looking.
-func (p *Peers) Changed() <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.changed
-}
+func (p *Peers) Changed() <-chan struct{} { return p.changed.Next() }
 
 // NotLeader reports that a node does not lead a group or cannot be reached; hint
 // is the node that it named instead, "" if none.

@@ -167,7 +167,7 @@ func TestWhoIsBelievedToLead(t *testing.T) {
 func TestRefusalsMoveTheLeader(t *testing.T) {
 	p := &Peers{
 		cfg:     Config{Members: func() []membership.Member { return nil }},
-		leaders: topology.Leaders{1: {Node: "a", Term: 5}}, changed: make(chan struct{}),
+		leaders: topology.Leaders{1: {Node: "a", Term: 5}},
 	}
 	p.rebuild()
 	for _, step := range []struct{ node, hint, after string }{

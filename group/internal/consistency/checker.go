@@ -10,6 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 )
 
 const (
@@ -67,7 +68,7 @@ type Checker struct {
 // Run makes passes over all shards until ctx ends.
 func (c *Checker) Run(ctx context.Context) {
 	defer c.Findings.reset()
-	for wait := min(firstPass, c.Every); sleep(ctx, wait); {
+	for wait := min(firstPass, c.Every); wake.Sleep(ctx, wait); {
 		start := time.Now()
 		c.pass(ctx)
 		wait = max(passPause, c.Every-time.Since(start))
@@ -176,12 +177,4 @@ func (c *Checker) resolve(ctx context.Context, s shard.ID, first, second survey)
 	c.Findings.remove(s)
 	c.quarantined = server
 	return true
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 )
 
 const (
@@ -51,7 +52,7 @@ func (c *Checker) survey(ctx context.Context, span Span) (out survey) {
 	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
 	defer cancel()
 	for range idleTries {
-		if was := c.Group.Applied(); !sleep(ctx, idleFor) || c.Group.Applied() == was {
+		if was := c.Group.Applied(); !wake.Sleep(ctx, idleFor) || c.Group.Applied() == was {
 			break
 		}
 	}

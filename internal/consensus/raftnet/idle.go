@@ -42,10 +42,7 @@ func (t *Transport) delayEmptyAppend(id raft.ServerID, term uint64) (skip bool) 
 		t.mu.Unlock()
 		return true
 	}
-	if t.more == nil {
-		t.more = make(chan struct{})
-	}
-	more := t.more
+	more := t.more.Next()
 	t.mu.Unlock()
 	timer := time.NewTimer(time.Until(t.nextIdleAppend(p.sent)))
 	defer timer.Stop()
@@ -71,8 +68,5 @@ func (t *Transport) Appended(newest uint64, bytes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.newest = logEnd{newest, t.newest.bytes + int64(bytes)}
-	if t.more != nil {
-		close(t.more)
-		t.more = nil
-	}
+	t.more.Wake()
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/wake"
 )
 
 // Transport implements raft.Transport. It learns each follower's match index from its answers,
@@ -24,7 +26,7 @@ type Transport struct {
 	urgent       atomic.Int32                  // transfers of leadership under way: no append is delayed
 	followerRead time.Time                     // when a follower last asked for an index to read at
 	newest       logEnd                        // of our own log
-	more         chan struct{}                 // closed when it gets an entry; nil while no append is delayed
+	more         wake.Signal                   // it got an entry
 }
 
 // Transport.quiet is quietCommits times Config.Commit, but at most the election timeout

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/wake"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/sstable"
 )
@@ -158,10 +159,7 @@ func (s *scheduler) runManual(ctx context.Context, pick func() *compaction) erro
 		if !errors.Is(err, errYield) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryDelay):
-		}
+		wake.Sleep(ctx, retryDelay)
 	}
 	return ctx.Err()
 }
