@@ -122,9 +122,7 @@ func Open(ctx context.Context, c Config) (*List, error) {
 		others: make(map[string]*record), resolved: make(map[string][]netip.AddrPort),
 		aliases: make(map[netip.AddrPort]string),
 	}
-	if l.log == nil {
-		l.log = slog.New(slog.DiscardHandler)
-	}
+	l.log = cmp.Or(l.log, slog.New(slog.DiscardHandler))
 	conf, err := l.gossipConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("membership: %w", err)

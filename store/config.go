@@ -53,24 +53,18 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
 		errs = append(errs, errors.New("no directory"))
 	}
-	if c.MemTableBytes == 0 {
-		c.MemTableBytes = DefaultMemTable
-	}
+	c.MemTableBytes = cmp.Or(c.MemTableBytes, DefaultMemTable)
 	if c.MemTableBytes < MinMemTable || c.MemTableBytes >= 1<<30 {
 		errs = append(errs, fmt.Errorf("memtable of %d bytes, want %d … %d", c.MemTableBytes, MinMemTable, 1<<30))
 	}
-	if c.ReserveBytes == 0 {
-		c.ReserveBytes = DefaultReserve
-	}
+	c.ReserveBytes = cmp.Or(c.ReserveBytes, DefaultReserve)
 	if c.ReserveBytes < minReserve {
 		errs = append(errs, fmt.Errorf("reserve of %d bytes, want at least %d", c.ReserveBytes, minReserve))
 	}
 	if c.Spilled == nil {
 		c.Spilled = func(time.Duration) {}
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if err := errors.Join(errs...); err != nil {
 		return c, fmt.Errorf("store: config: %w", err)
 	}

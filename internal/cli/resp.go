@@ -75,7 +75,7 @@ func askOnce(ctx context.Context, addr, password string, args []string) (reply, 
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	r := bufio.NewReader(conn)
+	r := bufio.NewReaderSize(conn, maxLine)
 	if password != "" { // with the user's name it is accepted where none is wanted, too
 		if _, err := exchange(conn, r, []string{"AUTH", "default", password}); err != nil {
 			return reply{}, err
@@ -166,20 +166,11 @@ func readReply(r *bufio.Reader) (reply, error) {
 	return reply{}, errReply
 }
 
+// readLine refuses a line that is longer than the buffer of r.
 func readLine(r *bufio.Reader) (string, error) {
-	var line []byte
-	for {
-		part, err := r.ReadSlice('\n')
-		line = append(line, part...)
-		if len(line) > maxLine {
-			return "", errReply
-		}
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, bufio.ErrBufferFull) {
-			return "", err
-		}
+	line, err := r.ReadSlice('\n')
+	if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+		return "", err
 	}
 	text, ok := strings.CutSuffix(string(line), "\r\n")
 	if !ok {

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,9 +107,7 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Machine != nil, "machine is missing")
 	need(c.Streams != nil, "streams are missing")
 	need(c.Terms != nil, "terms is missing")
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	t := &c.Timing
 	defaultTo(&t.Election, 400*time.Millisecond)
 	defaultTo(&t.Commit, 50*time.Millisecond)

@@ -3,6 +3,8 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"strings"
+	"unicode"
 )
 
 // inline takes a command typed as a line off the buffer; more: the line has not
@@ -103,31 +105,13 @@ func unquote(line []byte, in, out int, quote byte) (int, int, bool) {
 }
 
 func unescape(c byte) byte {
-	switch c {
-	case 'n':
-		return '\n'
-	case 'r':
-		return '\r'
-	case 't':
-		return '\t'
-	case 'b':
-		return '\b'
-	case 'a':
-		return '\a'
+	if i := strings.IndexByte("nrtba", c); i >= 0 {
+		return "\n\r\t\b\a"[i]
 	}
 	return c
 }
 
-func hex(c byte) int {
-	switch {
-	case '0' <= c && c <= '9':
-		return int(c - '0')
-	case 'a' <= c && c <= 'f':
-		return int(c-'a') + 10
-	case 'A' <= c && c <= 'F':
-		return int(c-'A') + 10
-	}
-	return -1
-}
+// hex returns the value of a hexadecimal digit, or -1.
+func hex(c byte) int { return strings.IndexRune("0123456789abcdef", unicode.ToLower(rune(c))) }
 
 func blank(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }

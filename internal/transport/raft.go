@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -90,10 +92,7 @@ func (s *Streams) Dial(server string, timeout time.Duration) (net.Conn, error) {
 func (s *Streams) Cut() {
 	s.mu.Lock()
 	s.cut = true
-	open := make([]*namedConn, 0, len(s.open))
-	for c := range s.open {
-		open = append(open, c)
-	}
+	open := slices.Collect(maps.Keys(s.open))
 	s.mu.Unlock()
 	for _, c := range open {
 		c.Close()

@@ -1,10 +1,12 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"sync"
 
@@ -82,9 +84,7 @@ func (c *Config) check() error {
 	if c.Net == nil {
 		c.Net = tcp{}
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return errors.Join(errs...)
 }
 
@@ -149,14 +149,7 @@ func (t *Transport) Close() error {
 	for conn := range t.shaking {
 		conn.Close()
 	}
-	var streams []*Streams
-	for _, s := range t.streams {
-		streams = append(streams, s)
-	}
-	var slots []*peerSlot
-	for _, s := range t.peers {
-		slots = append(slots, s)
-	}
+	streams, slots := maps.Clone(t.streams), maps.Clone(t.peers)
 	t.mu.Unlock()
 
 	err := t.listener.Close()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,7 +24,8 @@ type Host struct {
 
 // ThisHost asks the machine.
 func ThisHost() Host {
-	h := Host{Name: hostName()}
+	name, _ := os.Hostname() // without one, the file must name the node
+	h := Host{Name: name}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return h // then a wildcard needs an advertise address, and is told so

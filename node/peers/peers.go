@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,9 +38,7 @@ func (c *Config) check() error {
 	if c.Shards < 1 || c.Shards > shard.MaxShards {
 		errs = append(errs, fmt.Errorf("%d shards", c.Shards))
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return errors.Join(errs...)
 }
 

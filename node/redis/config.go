@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"time"
@@ -120,18 +121,10 @@ func (c Config) validate() (Config, error) {
 	if len(c.Password) > resp.UnauthBulk {
 		faults = append(faults, errors.New("password longer than a client may send it"))
 	}
-	if c.MaxConns == 0 {
-		c.MaxConns = MaxConns
-	}
-	if c.OutputLimit == 0 {
-		c.OutputLimit = OutputLimit
-	}
-	if c.WriteTimeout == 0 {
-		c.WriteTimeout = WriteTimeout
-	}
-	if c.DrainTimeout == 0 {
-		c.DrainTimeout = DrainTimeout
-	}
+	c.MaxConns = cmp.Or(c.MaxConns, MaxConns)
+	c.OutputLimit = cmp.Or(c.OutputLimit, OutputLimit)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, WriteTimeout)
+	c.DrainTimeout = cmp.Or(c.DrainTimeout, DrainTimeout)
 	if c.Info == nil {
 		c.Info = func() Info { return Info{} }
 	}
