@@ -2,8 +2,6 @@ package consensus
 
 import (
 	"context"
-	"io"
-	"log"
 	"log/slog"
 	"slices"
 	"strings"
@@ -33,6 +31,8 @@ var ordinary = []string{
 // warnings and errors become warnings, each text once per quietFor, for neither
 // says that something is lost.
 type logger struct {
+	hclog.Logger // a null logger, for the methods that the libraries do not need
+
 	to   *slog.Logger
 	args []any
 	seen *seen
@@ -44,7 +44,7 @@ type seen struct {
 }
 
 func newLogger(to *slog.Logger) hclog.Logger {
-	return &logger{to: to, seen: &seen{last: map[string]time.Time{}}}
+	return &logger{Logger: hclog.NewNullLogger(), to: to, seen: &seen{last: map[string]time.Time{}}}
 }
 
 func (s *seen) recently(text string) bool {
@@ -80,28 +80,18 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	l.to.Log(context.Background(), to, "raft: "+msg, args...)
 }
 
-func (l *logger) Trace(msg string, args ...any) {}
 func (l *logger) Debug(msg string, args ...any) { l.Log(hclog.Debug, msg, args...) }
 func (l *logger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args...) }
 func (l *logger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
 func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
-func (l *logger) IsTrace() bool { return false }
 func (l *logger) IsDebug() bool { return l.to.Enabled(context.Background(), slog.LevelDebug) }
 func (l *logger) IsInfo() bool  { return l.IsDebug() }
 func (l *logger) IsWarn() bool  { return true }
 func (l *logger) IsError() bool { return true }
 
-func (l *logger) ImpliedArgs() []any { return l.args }
 func (l *logger) With(args ...any) hclog.Logger {
-	return &logger{to: l.to, args: append(append([]any{}, l.args...), args...), seen: l.seen}
+	return &logger{Logger: l.Logger, to: l.to, args: append(append([]any{}, l.args...), args...), seen: l.seen}
 }
-func (l *logger) Name() string                   { return "raft" }
 func (l *logger) Named(string) hclog.Logger      { return l }
 func (l *logger) ResetNamed(string) hclog.Logger { return l }
-func (l *logger) SetLevel(hclog.Level)           {}
-func (l *logger) GetLevel() hclog.Level          { return hclog.Debug }
-func (l *logger) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger {
-	return log.New(io.Discard, "", 0)
-}
-func (l *logger) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return io.Discard }
