@@ -118,7 +118,7 @@ func walk(path string, table map[string]any, c *Config) []Fault {
 var keys = map[string]func(*Config, any) string{
 	"name":      text(func(c *Config) *string { return &c.Name }),
 	"data_dir":  text(func(c *Config) *string { return &c.DataDir }),
-	"log_level": logLevel,
+	"log_level": logLevel(func(c *Config) *slog.Level { return &c.LogLevel }),
 
 	"cluster.name":            text(func(c *Config) *string { return &c.Cluster.Name }),
 	"cluster.shards":          count(func(c *Config) *int { return &c.Cluster.Shards }),
@@ -140,14 +140,14 @@ var keys = map[string]func(*Config, any) string{
 	"advertise.http":   given(text(func(c *Config) *string { return &c.Advertise.HTTP })),
 
 	"gossip.join": texts("addresses", "10.0.0.1:7381", func(c *Config) *[]string { return &c.Gossip.Join }),
-	"gossip.key":  gossipKey,
+	"gossip.key":  gossipKey(func(c *Config) *Secret { return &c.Gossip.Key }),
 
 	"groups.auto_join":        boolean(func(c *Config) *bool { return &c.Groups.AutoJoin }),
 	"groups.compare_interval": duration(func(c *Config) *time.Duration { return &c.Groups.CompareInterval }),
 
 	"client.timeout":        duration(func(c *Config) *time.Duration { return &c.Client.Timeout }),
 	"client.redirect":       boolean(func(c *Config) *bool { return &c.Client.Redirect }),
-	"client.password":       password,
+	"client.password":       password(func(c *Config) *Secret { return &c.Client.Password }),
 	"client.max_staleness":  duration(func(c *Config) *time.Duration { return &c.Client.MaxStaleness }),
 	"client.follower_reads": boolean(func(c *Config) *bool { return &c.Client.FollowerReads }),
 	"client.balance":        text(func(c *Config) *string { return &c.Client.Balance }),
@@ -162,7 +162,7 @@ var keys = map[string]func(*Config, any) string{
 	"memory.commands":      size(func(c *Config) *int64 { return &c.Memory.Commands }),
 	"memory.batches":       size(func(c *Config) *int64 { return &c.Memory.Batches }),
 
-	"migration.pull_rate":      rate,
+	"migration.pull_rate":      rate(func(c *Config) *int64 { return &c.Migration.PullRate }),
 	"migration.parallel_pulls": count(func(c *Config) *int { return &c.Migration.ParallelPulls }),
 }
 
@@ -176,16 +176,38 @@ var sections = func() map[string]bool {
 	return s
 }()
 
-func text(field func(*Config) *string) func(*Config, any) string {
-	return func(c *Config, v any) string {
-		s, ok := v.(string)
-		if !ok {
-			return want("a string in quotes", v)
+// scalar makes the setter of a key whose TOML value is a V, which wanted describes.
+// If parse returns an error, the field keeps its default.
+func scalar[V, T any](wanted string, parse func(V) (T, error)) func(field func(*Config) *T) func(*Config, any) string {
+	return func(field func(*Config) *T) func(*Config, any) string {
+		return func(c *Config, v any) string {
+			raw, ok := v.(V)
+			if !ok {
+				return want(wanted, v)
+			}
+			parsed, err := parse(raw)
+			if err != nil {
+				return err.Error()
+			}
+			*field(c) = parsed
+			return ""
 		}
-		*field(c) = s
-		return ""
 	}
 }
+
+// The types of scalar keys.
+var (
+	text      = scalar("a string in quotes", func(s string) (string, error) { return s, nil })
+	password  = scalar("a string in quotes", func(s string) (Secret, error) { return Secret(s), nil })
+	count     = scalar("a whole number", func(n int64) (int, error) { return int(n), nil })
+	boolean   = scalar("true or false", func(b bool) (bool, error) { return b, nil })
+	logLevel  = scalar("a string in quotes", ParseLogLevel)
+	gossipKey = scalar("a string in quotes", parseGossipKey)
+	duration  = scalar(`a duration in quotes, as in "5s"`, parseDuration)
+	size      = scalar(`bytes with a unit in quotes, as in "64MiB"`, parseMemory)
+	space     = scalar(`an amount of space in quotes, as in "5%" or "512MiB"`, ParseSpace)
+	rate      = scalar(`"auto", "unlimited" or a rate in quotes, as in "12MiB/s"`, parseRate)
+)
 
 // given refuses the empty string where it would silently mean "not given".
 func given(set func(*Config, any) string) func(*Config, any) string {
@@ -195,41 +217,6 @@ func given(set func(*Config, any) string) func(*Config, any) string {
 		}
 		return set(c, v)
 	}
-}
-
-func count(field func(*Config) *int) func(*Config, any) string {
-	return func(c *Config, v any) string {
-		n, ok := v.(int64)
-		if !ok {
-			return want("a whole number", v)
-		}
-		*field(c) = int(n)
-		return ""
-	}
-}
-
-func boolean(field func(*Config) *bool) func(*Config, any) string {
-	return func(c *Config, v any) string {
-		b, ok := v.(bool)
-		if !ok {
-			return want("true or false", v)
-		}
-		*field(c) = b
-		return ""
-	}
-}
-
-func logLevel(c *Config, v any) string {
-	s, ok := v.(string)
-	if !ok {
-		return want("a string in quotes", v)
-	}
-	level, err := ParseLogLevel(s)
-	if err != nil {
-		return err.Error()
-	}
-	c.LogLevel = level
-	return ""
 }
 
 // ParseLogLevel reads debug, info, warn or error, in any letter case.
@@ -282,41 +269,20 @@ func texts(what, example string, field func(*Config) *[]string) func(*Config, an
 	}
 }
 
-func gossipKey(c *Config, v any) string {
-	s, ok := v.(string)
-	if !ok {
-		return want("a string in quotes", v)
-	}
+func parseGossipKey(s string) (Secret, error) {
 	raw, err := base64.StdEncoding.Strict().DecodeString(s)
 	if err != nil || strings.ContainsAny(s, "\r\n") {
-		return "not base64: `head -c 32 /dev/urandom | base64` makes a key" // the text may be a key mistyped: not shown
+		return "", errors.New("not base64: `head -c 32 /dev/urandom | base64` makes a key") // s may be a mistyped key, so it is not shown
 	}
-	c.Gossip.Key = Secret(raw)
-	return ""
+	return Secret(raw), nil
 }
 
-func duration(field func(*Config) *time.Duration) func(*Config, any) string {
-	return func(c *Config, v any) string {
-		s, ok := v.(string)
-		if !ok {
-			return want(`a duration in quotes, as in "5s"`, v)
-		}
-		d, err := time.ParseDuration(s)
-		if err != nil {
-			return fmt.Sprintf(`%q is not a duration: want a number with a unit, as in "5s" or "500ms"`, s)
-		}
-		*field(c) = d
-		return ""
+func parseDuration(s string) (time.Duration, error) {
+	d, err := time.ParseDuration(s)
+	if err != nil {
+		return 0, fmt.Errorf(`%q is not a duration: want a number with a unit, as in "5s" or "500ms"`, s)
 	}
-}
-
-func password(c *Config, v any) string {
-	s, ok := v.(string)
-	if !ok {
-		return want("a string in quotes", v)
-	}
-	c.Client.Password = Secret(s)
-	return ""
+	return d, nil
 }
 
 // want says which type was wanted and which was found, never the value: it may

@@ -55,42 +55,28 @@ func Rate(n int64) string {
 	return Size(n) + "/s"
 }
 
-// size reads bytes with a unit.
-func size(field func(*Config) *int64) func(*Config, any) string {
-	return func(c *Config, v any) string {
-		s, ok := v.(string)
-		if !ok {
-			return want(`bytes with a unit in quotes, as in "64MiB"`, v)
-		}
-		n, ok := parseSize(s)
-		if !ok {
-			return fmt.Sprintf(`%q is no size: want bytes with a unit, as in "64MiB"`, clip(s))
-		}
-		*field(c) = n
-		return ""
+// parseMemory reads a key of the memory table.
+func parseMemory(s string) (int64, error) {
+	n, ok := parseSize(s)
+	if !ok {
+		return 0, fmt.Errorf(`%q is no size: want bytes with a unit, as in "64MiB"`, clip(s))
 	}
+	return n, nil
 }
 
-// rate reads migration.pull_rate.
-func rate(c *Config, v any) string {
-	s, ok := v.(string)
-	if !ok {
-		return want(`"auto", "unlimited" or a rate in quotes, as in "12MiB/s"`, v)
-	}
+// parseRate reads migration.pull_rate.
+func parseRate(s string) (int64, error) {
 	switch strings.ToLower(s) {
 	case "auto":
-		c.Migration.PullRate = AutoRate
-		return ""
+		return AutoRate, nil
 	case "unlimited":
-		c.Migration.PullRate = Unlimited
-		return ""
+		return Unlimited, nil
 	}
 	digits, perSecond := strings.CutSuffix(strings.ToLower(s), "/s")
 	n, ok := parseSize(digits)
 	bits := strings.HasSuffix(s, "b/s") && s != strings.ToLower(s) // "Mb/s" means megabits
 	if !ok || !perSecond || bits || n == 0 {
-		return fmt.Sprintf(`%q is not a rate: want "auto", "unlimited" or as in "12MiB/s"`, clip(s))
+		return 0, fmt.Errorf(`%q is not a rate: want "auto", "unlimited" or as in "12MiB/s"`, clip(s))
 	}
-	c.Migration.PullRate = n
-	return ""
+	return n, nil
 }

@@ -42,18 +42,3 @@ func ParseSpace(text string) (Space, error) {
 	}
 	return Space{Percent: p}, nil
 }
-
-func space(field func(*Config) *Space) func(*Config, any) string {
-	return func(c *Config, v any) string {
-		s, ok := v.(string)
-		if !ok {
-			return want(`an amount of space in quotes, as in "5%" or "512MiB"`, v)
-		}
-		got, err := ParseSpace(s)
-		if err != nil {
-			return err.Error()
-		}
-		*field(c) = got
-		return ""
-	}
-}
