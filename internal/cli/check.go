@@ -16,10 +16,8 @@ func (c *command) check() *ucli.Command {
 		Name:      "check",
 		Usage:     "say whether a configuration file is right; exit status 2 if not",
 		ArgsUsage: "FILE",
+		Before:    arity(1, 1),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 1, 1); err != nil {
-				return err
-			}
 			raw, err := asJSON(ctx)
 			if err != nil {
 				return err

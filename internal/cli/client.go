@@ -36,6 +36,14 @@ type client struct {
 	http     *http.Client
 }
 
+// globalFlags returns the client for --addr, and whether -o asks for JSON.
+func globalFlags(ctx *ucli.Context) (cl *client, raw bool, err error) {
+	if raw, err = asJSON(ctx); err == nil {
+		cl, err = newClient(ctx)
+	}
+	return cl, raw, err
+}
+
 // newClient takes the address from --addr, else from the environment.
 func newClient(ctx *ucli.Context) (*client, error) {
 	from, addr := "--addr", ctx.String("addr")
@@ -182,11 +190,7 @@ func (c *client) unreachable(err error, within time.Duration) error {
 // show fetches path into v and prints it: the JSON as it came, or what text
 // makes of it.
 func show[T any](c *command, ctx *ucli.Context, path string, query url.Values, text func(T) string, v *T) error {
-	raw, err := asJSON(ctx)
-	if err != nil {
-		return err
-	}
-	cl, err := newClient(ctx)
+	cl, raw, err := globalFlags(ctx)
 	if err != nil {
 		return err
 	}

@@ -16,10 +16,8 @@ func (c *command) completion() *ucli.Command {
 		Description: "bash: source <(shardkv completion bash)\n" +
 			"zsh:  source <(shardkv completion zsh)\n" +
 			"fish: shardkv completion fish | source",
+		Before: arity(1, 1),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 1, 1); err != nil {
-				return err
-			}
 			scripts := map[string]func(*ucli.App) string{"bash": bash, "zsh": zsh, "fish": fish}
 			script, ok := scripts[strings.ToLower(ctx.Args().First())]
 			if !ok {

@@ -18,10 +18,8 @@ func (c *command) config() *ucli.Command {
 		Name:      "config",
 		Usage:     "the newest config, or config NUM: which group owns which shard",
 		ArgsUsage: "[NUM]",
+		Before:    arity(0, 1),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 0, 1); err != nil {
-				return err
-			}
 			query := url.Values{}
 			if ctx.NArg() == 1 {
 				_, err := strconv.ParseUint(ctx.Args().First(), 10, 64)

@@ -25,11 +25,9 @@ const (
 func (c *command) get() *ucli.Command {
 	return &ucli.Command{
 		Name: "get", Usage: "print the value of a key; exit status 1 if there is none", ArgsUsage: "KEY",
-		Flags: []ucli.Flag{&ucli.BoolFlag{Name: "raw", Usage: "print the value alone, without a newline after it"}},
+		Flags:  []ucli.Flag{&ucli.BoolFlag{Name: "raw", Usage: "print the value alone, without a newline after it"}},
+		Before: arity(1, 1),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 1, 1); err != nil {
-				return err
-			}
 			key := ctx.Args().First()
 			raw, r, err := c.data(ctx, []string{key}, "GET", key)
 			switch {
@@ -118,10 +116,8 @@ func (c *command) write(name, redis, usage string, result func(reply) (string, a
 func (c *command) del() *ucli.Command {
 	return &ucli.Command{
 		Name: "del", Usage: "delete keys and print how many there were", ArgsUsage: "KEY…",
+		Before: arity(1, maxKeys),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 1, maxKeys); err != nil {
-				return err
-			}
 			keys := ctx.Args().Slice()
 			raw, r, err := c.data(ctx, keys, append([]string{"DEL"}, keys...)...)
 			var e *redisError
@@ -156,10 +152,7 @@ func (c *command) data(ctx *ucli.Context, keys []string, args ...string) (raw bo
 			return false, r, err
 		}
 	}
-	if raw, err = asJSON(ctx); err != nil {
-		return false, r, err
-	}
-	cl, err := newClient(ctx)
+	cl, raw, err := globalFlags(ctx)
 	if err != nil {
 		return false, r, err
 	}

@@ -21,10 +21,8 @@ func (c *command) dev() *ucli.Command {
 			&ucli.StringFlag{Name: "data-dir", Usage: "keep the data in `DIR`", DefaultText: "a temporary folder, removed at the end"},
 			&ucli.IntFlag{Name: "client-port", Usage: "Redis port of the first node; node i has client, peer, gossip and http at PORT + 10·i + 0, 1, 2, 3", Value: 7379},
 		}, logFlags()...),
+		Before: arity(0, 0),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 0, 0); err != nil {
-				return err
-			}
 			o, err := readDev(ctx)
 			if err != nil {
 				return err

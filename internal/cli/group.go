@@ -105,11 +105,7 @@ func (c *command) change(ctx *ucli.Context, verb string, body api.ChangeRequest)
 	if timeout <= 0 {
 		return usagef("--timeout %v: want more than nothing, such as 60s", timeout)
 	}
-	raw, err := asJSON(ctx)
-	if err != nil {
-		return err
-	}
-	cl, err := newClient(ctx)
+	cl, raw, err := globalFlags(ctx)
 	if err != nil {
 		return err
 	}

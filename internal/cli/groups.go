@@ -16,12 +16,10 @@ func (c *command) groups() *ucli.Command {
 // listing is a command without arguments that prints one table.
 func listing[T any](c *command, name, usage, path string, text func(T) string) *ucli.Command {
 	return &ucli.Command{
-		Name:  name,
-		Usage: usage,
+		Name:   name,
+		Usage:  usage,
+		Before: arity(0, 0),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 0, 0); err != nil {
-				return err
-			}
 			return show(c, ctx, path, nil, text, new(T))
 		},
 	}

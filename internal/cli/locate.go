@@ -18,10 +18,8 @@ func (c *command) locate() *ucli.Command {
 		Name:      "locate",
 		Usage:     "slot, shard, owner group and leader of a key",
 		ArgsUsage: "KEY",
+		Before:    arity(1, 1),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 1, 1); err != nil {
-				return err
-			}
 			key, err := keyOf(ctx.Args().First())
 			if err != nil {
 				return err

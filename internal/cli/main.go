@@ -138,6 +138,11 @@ func each(cmds []*ucli.Command, visit func(*ucli.Command)) {
 	}
 }
 
+// arity is want as a check before the action.
+func arity(least, most int) ucli.BeforeFunc {
+	return func(ctx *ucli.Context) error { return want(ctx, least, most) }
+}
+
 // want checks the number of arguments; most < 0 means any number.
 func want(ctx *ucli.Context, least, most int) error {
 	n := ctx.NArg()

@@ -13,17 +13,11 @@ func (c *command) node() *ucli.Command {
 		Name:  "node",
 		Usage: "act on the node at --addr",
 		Subcommands: []*ucli.Command{{
-			Name:  "leave",
-			Usage: "take the node out of its Raft groups and the gossip for good; its process ends",
+			Name:   "leave",
+			Usage:  "take the node out of its Raft groups and the gossip for good; its process ends",
+			Before: arity(0, 0),
 			Action: func(ctx *ucli.Context) error {
-				if err := want(ctx, 0, 0); err != nil {
-					return err
-				}
-				raw, err := asJSON(ctx)
-				if err != nil {
-					return err
-				}
-				cl, err := newClient(ctx)
+				cl, raw, err := globalFlags(ctx)
 				if err != nil {
 					return err
 				}

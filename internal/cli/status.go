@@ -23,10 +23,8 @@ func (c *command) status() *ucli.Command {
 			&ucli.BoolFlag{Name: "watch", Usage: "repeat every second, until interrupted"},
 			&ucli.BoolFlag{Name: "check", Usage: "exit with status 3 where the cluster works but something is degraded"},
 		},
+		Before: arity(0, 0),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 0, 0); err != nil {
-				return err
-			}
 			if ctx.Bool("watch") && ctx.Bool("check") {
 				return usagef("status takes --watch or --check, not both")
 			}

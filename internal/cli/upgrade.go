@@ -63,11 +63,7 @@ func (c *command) finalize(ctx *ucli.Context) error {
 	if err := want(ctx, 0, 0); err != nil {
 		return err
 	}
-	raw, err := asJSON(ctx)
-	if err != nil {
-		return err
-	}
-	cl, err := newClient(ctx)
+	cl, raw, err := globalFlags(ctx)
 	if err != nil {
 		return err
 	}

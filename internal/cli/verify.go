@@ -19,20 +19,14 @@ func (c *command) verify() *ucli.Command {
 		Usage: "compare every shard's content across its replicas at one log index; exit status 1 where two differ",
 		Description: "The verdict is the first line, and shards that differ come first.\n" +
 			"LANES counts the entries of a shard's dedup table, by which a retry takes effect once.",
-		Flags: []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "how long to wait for replicas", Value: time.Minute}},
+		Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "how long to wait for replicas", Value: time.Minute}},
+		Before: arity(0, 0),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 0, 0); err != nil {
-				return err
-			}
 			timeout := ctx.Duration("timeout")
 			if timeout <= 0 || timeout > api.MaxVerify {
 				return usagef("--timeout %v: want more than nothing and up to %v", timeout, api.MaxVerify)
 			}
-			raw, err := asJSON(ctx)
-			if err != nil {
-				return err
-			}
-			cl, err := newClient(ctx)
+			cl, raw, err := globalFlags(ctx)
 			if err != nil {
 				return err
 			}

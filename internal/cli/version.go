@@ -11,12 +11,10 @@ import (
 
 func (c *command) version() *ucli.Command {
 	return &ucli.Command{
-		Name:  "version",
-		Usage: "print the version of this binary",
+		Name:   "version",
+		Usage:  "print the version of this binary",
+		Before: arity(0, 0),
 		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 0, 0); err != nil {
-				return err
-			}
 			raw, err := asJSON(ctx)
 			if err != nil {
 				return err
