@@ -36,8 +36,6 @@ type poll struct {
 }
 
 // confirm returns nil once a majority of the voters, this one counted, says term.
-// Where that takes one other, who was quick the last time, it is tried without a poll: with
-// three voters that is nearly every probe.
 func (r *Replica) confirm(term uint64, servers []raft.Server) error {
 	peers, voting := r.voters(servers)
 	need := (len(peers) + 1) / 2 // beside this server
@@ -49,15 +47,6 @@ func (r *Replica) confirm(term uint64, servers []raft.Server) error {
 	}
 	if r.reads.others.Store(need > 0); need == 0 {
 		return nil
-	}
-	if need == 1 && hedgeTimes*r.reads.took <= hedgeLeast {
-		start := time.Now()
-		ctx := r.reads.timeouts.Context(context.Background(), hedgeLeast, hedgeMost)
-		if said, err := r.c.Terms(ctx, peers[0]); err == nil && said == term {
-			r.reads.took, r.reads.answered = time.Since(start), peers[:1]
-			return nil
-		}
-		peers = append(peers[1:], peers[0])
 	}
 	return r.askAround(term, peers, need)
 }

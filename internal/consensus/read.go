@@ -24,7 +24,6 @@ type reads struct {
 	// The rest belongs to the goroutine of the probes.
 	took     time.Duration // the last one that was confirmed
 	answered []string      // who did so
-	timeouts wake.Timeouts // timers of its own were a tenth of what a probe cost
 }
 
 // round is one probe and those who wait for it.
