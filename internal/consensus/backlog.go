@@ -30,7 +30,7 @@ func (r *Replica) awaitMachine() bool {
 		return true
 	}
 	late := time.After(r.c.Timing.RPC)
-	for moved := r.fsm.wait(); r.backlog() > maxBacklog; moved = r.fsm.wait() {
+	for moved := r.fsm.moved.Next(); r.backlog() > maxBacklog; moved = r.fsm.moved.Next() {
 		select {
 		case <-moved:
 		case <-late:

@@ -6,7 +6,6 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -46,9 +45,8 @@ type applier struct {
 	term    atomic.Uint64 // newest term whose start is applied
 	started chan struct{} // woken when term has moved
 
-	mu      sync.Mutex
-	moved   chan struct{} // closed at the next Apply; nil while nobody waits
-	entries []Entry       // scratch
+	moved   wake.Signal // more has been applied
+	entries []Entry     // scratch
 
 	bounds       Bounds
 	limits       Bounds        // of the next checkpoint, drawn anew after each
@@ -85,22 +83,7 @@ func (a *applier) meta() Meta { return *a.now.Load() }
 // settle publishes what the machine has applied and wakes who waits for it.
 func (a *applier) settle(m Meta) {
 	a.now.Store(&m)
-	a.mu.Lock()
-	if a.moved != nil {
-		close(a.moved)
-		a.moved = nil
-	}
-	a.mu.Unlock()
-}
-
-// wait returns a channel that is closed when more has been applied.
-func (a *applier) wait() <-chan struct{} {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.moved == nil {
-		a.moved = make(chan struct{})
-	}
-	return a.moved
+	a.moved.Wake()
 }
 
 // Apply implements raft.FSM.

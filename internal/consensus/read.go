@@ -201,7 +201,7 @@ func (r *Replica) probe(of *round) error {
 // WaitApplied returns once the machine has applied index.
 func (r *Replica) WaitApplied(ctx context.Context, index uint64) error {
 	for r.fsm.meta().Index < index {
-		moved := r.fsm.wait()
+		moved := r.fsm.moved.Next()
 		if r.fsm.meta().Index >= index {
 			return nil
 		}
