@@ -99,6 +99,7 @@ func (p *Peers) register() {
 	p.handle(rpc.KindShards, whole(p.shardsHere))
 	p.handle(rpc.KindSizes, whole(p.sizesHere))
 	p.handle(rpc.KindHasPassword, whole(p.hasPasswordHere))
+	p.handle(rpc.KindKeyspace, whole(p.keyspaceHere))
 	p.handle(rpc.KindHint, p.serveHint)
 	p.handle(rpc.KindExecute, p.serveExecute)
 	p.handle(rpc.KindRead, p.serveRead)
