@@ -13,17 +13,11 @@ func (c *command) node() *ucli.Command {
 		Name:  "node",
 		Usage: "take a node out of the cluster",
 		Subcommands: []*ucli.Command{{
-			Name:  "leave",
-			Usage: "take the node at --addr out of its Raft groups and the gossip for good; its process ends",
+			Name:   "leave",
+			Usage:  "take the node at --addr out of its Raft groups and the gossip for good; its process ends",
+			Before: arity(0, 0),
 			Action: func(ctx *ucli.Context) error {
-				if err := want(ctx, 0, 0); err != nil {
-					return err
-				}
-				raw, err := asJSON(ctx)
-				if err != nil {
-					return err
-				}
-				cl, err := newClient(ctx)
+				cl, raw, err := globalFlags(ctx)
 				if err != nil {
 					return err
 				}
@@ -42,20 +36,14 @@ func (c *command) node() *ucli.Command {
 			Name:      "remove",
 			Usage:     "take a dead node out of its Raft groups and out of status for good",
 			ArgsUsage: "NAME",
+			Before:    arity(1, 1),
 			Action:    c.removeNode,
 		}},
 	}
 }
 
 func (c *command) removeNode(ctx *ucli.Context) error {
-	if err := want(ctx, 1, 1); err != nil {
-		return err
-	}
-	raw, err := asJSON(ctx)
-	if err != nil {
-		return err
-	}
-	cl, err := newClient(ctx)
+	cl, raw, err := globalFlags(ctx)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,6 @@ type reads struct {
 	// The rest belongs to the goroutine of the probes.
 	took     time.Duration // the last one that was confirmed
 	answered []string      // who did so
-	timeouts wake.Timeouts // timers of its own were a tenth of what a probe cost
 }
 
 // round is one probe and those who wait for it.
@@ -202,7 +201,7 @@ func (r *Replica) probe(of *round) error {
 // WaitApplied returns once the machine has applied index.
 func (r *Replica) WaitApplied(ctx context.Context, index uint64) error {
 	for r.fsm.meta().Index < index {
-		moved := r.fsm.wait()
+		moved := r.fsm.moved.Next()
 		if r.fsm.meta().Index >= index {
 			return nil
 		}

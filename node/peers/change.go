@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/internal/rpc"
 )
@@ -64,10 +64,8 @@ func (p *Peers) Change(ctx context.Context, c Change) (Changed, error) {
 		if (c.Request == placement.RequestID{}) { // nothing would tell it from a new one
 			return Changed{}, err
 		}
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, redirectWait) {
 			return Changed{}, fmt.Errorf("the ctrler: %w", err)
-		case <-time.After(redirectWait):
 		}
 	}
 }
@@ -95,9 +93,7 @@ func (c Changed) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, c.Num)
 	b = binary.AppendUvarint(b, uint64(len(c.Moves)))
 	for _, m := range c.Moves {
-		for _, v := range []uint64{uint64(m.Shard), uint64(m.From), uint64(m.To)} {
-			b = binary.AppendUvarint(b, v)
-		}
+		b = wire.AppendUvarints(b, uint64(m.Shard), uint64(m.From), uint64(m.To))
 	}
 	return b
 }
@@ -154,11 +150,8 @@ func (c Change) at(ctx context.Context, replica Ctrler) (Changed, error) {
 // Newest returns the newest config, linearizably, from the ctrler's leader.
 func (p *Peers) Newest(ctx context.Context) (shard.Config, error) {
 	r, err := p.atLeader(ctx, 0, rpc.KindNewest, rpc.NewRequest(0), p.newestHere)
+	c, err := rpc.Decode(r, err, shard.ReadConfig)
 	if err != nil {
-		return shard.Config{}, err
-	}
-	c := shard.ReadConfig(r)
-	if err := rpc.Finish(r); err != nil {
 		return shard.Config{}, err
 	}
 	p.adopt(c)

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
-	"shardkv/internal/wire"
 	"shardkv/membership"
 	"shardkv/node/peers/internal/rpc"
 	"shardkv/node/peers/internal/topology"
@@ -39,9 +39,7 @@ func (c *Config) check() error {
 	if c.Shards < 1 || c.Shards > shard.MaxShards {
 		errs = append(errs, fmt.Errorf("%d shards", c.Shards))
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return errors.Join(errs...)
 }
 
@@ -50,7 +48,6 @@ func (c *Config) check() error {
 type Peers struct {
 	cfg       Config
 	table     atomic.Pointer[Table]
-	terms     rpc.TermBatcher
 	configs   topology.Configs
 	newer     wake.Signal // a config was adopted
 	own       ownReport
@@ -66,7 +63,7 @@ type Peers struct {
 	nodes    map[string]*nodeState // by node id
 	names    map[string]string     // node id -> name, of whoever was heard of
 	leaders  topology.Leaders
-	changed  chan struct{}         // closed and replaced at each change of config or leader
+	changed  wake.Signal           // at each change of config or leader
 	known    map[shard.GID]Replica // this node's replicas at the last look
 	fetching bool                  // a newer config is being fetched
 	registry registered
@@ -80,15 +77,12 @@ func Open(c Config) (*Peers, error) {
 		return nil, fmt.Errorf("peers: %w", err)
 	}
 	p := &Peers{
-		cfg: c, wake: make(chan struct{}, 1), seen: make(chan struct{}, 1), changed: make(chan struct{}),
+		cfg: c, wake: make(chan struct{}, 1), seen: make(chan struct{}, 1),
 		nodes: make(map[string]*nodeState), names: make(map[string]string),
 		leaders: make(topology.Leaders), known: make(map[shard.GID]Replica),
 		pulls: make(chan struct{}, MaxChunks),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.terms.Call = func(ctx context.Context, node string, req []byte) (*wire.Reader, error) {
-		return unwrap(c.Net.Ask(ctx, node, rpc.KindTerms, req))
-	}
 	if c.ConfigFile != "" {
 		p.persistConfigs(c.ConfigFile)
 	}
@@ -106,12 +100,13 @@ func (p *Peers) register() {
 	p.handle(rpc.KindShards, whole(p.shardsHere))
 	p.handle(rpc.KindSizes, whole(p.sizesHere))
 	p.handle(rpc.KindHasPassword, whole(p.hasPasswordHere))
+	p.handle(rpc.KindKeyspace, whole(p.keyspaceHere))
 	p.handle(rpc.KindHint, p.serveHint)
 	p.handle(rpc.KindExecute, p.serveExecute)
 	p.handle(rpc.KindRead, p.serveRead)
 	p.handle(rpc.KindWalk, p.serveWalk)
 	p.cfg.Net.HandleQuick(rpc.KindTerms, enveloped(rpc.ServeTerms(p.termHere)))
-	p.handle(rpc.KindLatencies, p.serveLatencies)
+	p.handle(rpc.KindLatencies, whole(p.latenciesHere))
 	p.handle(rpc.KindDrop, whole(p.dropHere))
 	p.handle(rpc.KindConfigs, p.serveConfigs)
 	p.handle(rpc.KindNewest, whole(p.newestHere))
@@ -127,7 +122,7 @@ func (p *Peers) register() {
 	p.handle(rpc.KindHashes, whole(p.hashesHere))
 	p.handle(rpc.KindRemove, whole(p.removeHere))
 	p.handle(rpc.KindRemoveNodes, whole(p.removeNodesHere))
-	p.handle(rpc.KindVitals, p.serveVitals)
+	p.handle(rpc.KindVitals, whole(p.vitalsHere))
 	p.handle(rpc.KindHashSpan, whole(p.hashSpanHere))
 	p.handle(rpc.KindCondemn, whole(p.condemnHere))
 	p.handle(rpc.KindPoint, whole(p.pointHere))

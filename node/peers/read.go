@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"shardkv/group"
@@ -59,10 +58,7 @@ func (p *Peers) serveReadReplica(ctx context.Context, _ string, r *wire.Reader, 
 
 func (p *Peers) answerReads(r *wire.Reader, b []byte, read func(Group, []group.Read) ([]group.ReadReply, error)) ([]byte, error) {
 	gid, reads := rpc.ReadReads(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	if err != nil {
 		return nil, err
 	}
@@ -77,9 +73,7 @@ func (p *Peers) answerReads(r *wire.Reader, b []byte, read func(Group, []group.R
 func (p *Peers) Walk(ctx context.Context, node string, gid shard.GID, w group.Walk) (group.Page, error) {
 	if node != p.cfg.Self {
 		req := rpc.GroupRequest(gid)
-		for _, v := range []uint64{uint64(w.Shard), w.Position, uint64(max(0, w.Limit))} {
-			req = binary.AppendUvarint(req, v)
-		}
+		req = wire.AppendUvarints(req, uint64(w.Shard), w.Position, uint64(max(0, w.Limit)))
 		r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindWalk, wire.AppendBool(req, w.CountOnly)))
 		return rpc.Decode(r, err, rpc.ReadPage)
 	}
@@ -93,10 +87,7 @@ func (p *Peers) Walk(ctx context.Context, node string, gid shard.GID, w group.Wa
 
 func (p *Peers) serveWalk(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
 	gid, w := shard.ReadGID(r), group.Walk{Shard: shard.ReadID(r), Position: r.Uvarint(), Limit: r.Int(rpc.MaxKeys), CountOnly: r.Bool()}
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	g, err := p.replica(gid)
+	g, err := p.target(r, gid)
 	if err != nil {
 		return nil, err
 	}

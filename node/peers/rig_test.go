@@ -9,13 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/ctrler"
-	"shardkv/ctrler/placement"
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
 	"shardkv/membership"
 	"shardkv/migrate"
@@ -28,7 +27,7 @@ const testShards = 8
 // rig is a cluster of nodes that have only their Peers, over the in-memory net.
 type rig struct {
 	t     *testing.T
-	net   *transport.Memory
+	net   *memnet.Network
 	mu    sync.Mutex
 	nodes map[string]*testNode
 	dead  map[string]bool // by gossip
@@ -49,7 +48,7 @@ type testNode struct {
 // inBubble runs a test under synctest, with nodes of those ids.
 func inBubble(t *testing.T, f func(t *testing.T, r *rig), ids ...string) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, net: transport.NewMemory(), nodes: map[string]*testNode{}, dead: map[string]bool{}}
+		r := &rig{t: t, net: memnet.New(), nodes: map[string]*testNode{}, dead: map[string]bool{}}
 		for _, id := range ids {
 			r.open(id, "")
 		}
@@ -318,83 +317,3 @@ func (g *fakeGroup) Condemn(_ context.Context, c group.Charge) error {
 }
 
 func (g *fakeGroup) Remove(context.Context, string) error { return g.call() }
-
-// fakeCtrler holds a history, and changes nothing.
-type fakeCtrler struct {
-	id string
-
-	Ctrler
-	mu     sync.Mutex
-	status consensus.Status
-	newest uint64
-	err    error
-}
-
-func (c *fakeCtrler) set(edit func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	edit()
-}
-
-func configNum(num uint64) shard.Config {
-	c := shard.Empty(testShards)
-	c.Num = num
-	c.Groups[1] = shard.Group{Epoch: 3, Members: []string{fmt.Sprint("at ", num)}}
-	return c
-}
-
-func (c *fakeCtrler) NewestKnown() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.newest
-}
-
-func (c *fakeCtrler) Status() consensus.Status {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.status
-}
-
-func (c *fakeCtrler) Term() uint64            { return c.Status().Term }
-func (c *fakeCtrler) State() *placement.State { return placement.New() }
-
-func (c *fakeCtrler) Query(num uint64) (shard.Config, error) {
-	if num > c.NewestKnown() {
-		return shard.Config{}, ctrler.ErrNoConfig
-	}
-	return configNum(num), nil
-}
-
-func (c *fakeCtrler) leads() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.err == nil && !c.status.Leading {
-		return &ctrler.NotLeaderError{Leader: c.status.LeaderID}
-	}
-	return c.err
-}
-
-func (c *fakeCtrler) Newest(context.Context) (shard.Config, error) {
-	return configNum(c.NewestKnown()), c.leads()
-}
-
-func (c *fakeCtrler) Join(_ context.Context, id placement.RequestID, _ uint64, gids []shard.GID) (uint64, error) {
-	if err := c.leads(); err != nil {
-		return 0, err
-	}
-	if gids[0] == 9 {
-		return 0, &placement.Refusal{Text: "group 9 has not formed"}
-	}
-	return 5, nil
-}
-
-func (c *fakeCtrler) PlanMove(_ context.Context, _ uint64, s uint64, gid shard.GID) (placement.Change, error) {
-	return placement.Change{Num: 6, Moves: []placement.Transfer{{Shard: shard.ID(s), From: 1, To: gid}}}, c.leads()
-}
-
-func (c *fakeCtrler) Receive(message []byte) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.newest = uint64(len(message))
-	return nil
-}

@@ -55,15 +55,11 @@ func (s ShardReport) append(b []byte) []byte {
 
 func (h Shard) append(b []byte) []byte {
 	b = append(binary.AppendUvarint(b, uint64(h.Shard)), byte(h.Status))
-	for _, v := range []uint64{h.Num, uint64(h.Peer), uint64(h.Keys), uint64(h.Bytes)} {
-		b = binary.AppendUvarint(b, v)
-	}
+	b = wire.AppendUvarints(b, h.Num, uint64(h.Peer), uint64(h.Keys), uint64(h.Bytes))
 	b = wire.AppendBool(b, h.Pull != nil)
 	if h.Pull != nil {
 		g := h.Pull
-		for _, v := range []uint64{uint64(g.From), g.Num, uint64(g.Bytes), uint64(g.Again)} {
-			b = binary.AppendUvarint(b, v)
-		}
+		b = wire.AppendUvarints(b, uint64(g.From), g.Num, uint64(g.Bytes), uint64(g.Again))
 		b = appendTime(appendTime(b, g.Started), g.Last)
 		b = wire.AppendString(b, rpc.Clip(g.WaitsFor))
 	}
@@ -188,11 +184,7 @@ func (p *Peers) sizesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 // node that is too old to tell.
 func (p *Peers) HasPassword(ctx context.Context, node string) (bool, error) {
 	r, err := p.ask(ctx, node, rpc.KindHasPassword, rpc.NewRequest(0), p.hasPasswordHere)
-	if err != nil {
-		return false, err
-	}
-	has := r.Bool()
-	return has, rpc.Finish(r)
+	return rpc.Decode(r, err, (*wire.Reader).Bool)
 }
 
 func (p *Peers) hasPasswordHere(_ context.Context, r *wire.Reader) ([]byte, error) {
