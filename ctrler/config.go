@@ -45,6 +45,8 @@ type Config struct {
 	// Forming is called at the leader before it records a new cluster, with the
 	// node ids of the voters. It may raise Version. Optional.
 	Forming func(voters []string) error
+	// Force recovers the ctrler from this replica; see Replica.PlanRecovery. Optional.
+	Force *consensus.Force
 
 	lostFor time.Duration // tests shorten it
 }

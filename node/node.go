@@ -20,6 +20,7 @@ import (
 	"shardkv/node/internal/datadir"
 	"shardkv/node/internal/fdlimit"
 	"shardkv/node/internal/metrics"
+	"shardkv/node/internal/recovery"
 	"shardkv/node/internal/supervisor"
 	"shardkv/node/internal/upgrade"
 	"shardkv/node/peers"
@@ -45,6 +46,7 @@ type Node struct {
 	redis    *redis.Server
 	http     *api.Endpoint
 	admin    *admin.Service
+	recovery *recovery.Service
 	upgrade  *upgrade.Service
 
 	compareReads group.Throttle // shared by the comparisons of all groups
@@ -109,7 +111,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.disk.Poll()
 	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openAdmin, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
+		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -122,7 +124,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 func (n *Node) openTransport(ctx context.Context) (err error) {
 	n.trans, err = transport.Open(ctx, transport.Config{
 		Listen: n.cfg.Listen.Peer, Identity: n.identity, Resolve: n.resolve, Log: n.log,
-		Version: n.dir.Version(), SaveVersion: n.dir.SaveVersion,
+		Version: n.dir.Version(), SaveVersion: n.dir.SaveVersion, Learn: n.learnRecoveries,
 	})
 	return listening(ctx, "peer", n.cfg.Listen.Peer, err)
 }
@@ -131,7 +133,7 @@ func (n *Node) openTransport(ctx context.Context) (err error) {
 func (n *Node) identity() transport.Identity {
 	return transport.Identity{
 		Node: n.dir.Node(), Cluster: n.dir.Cluster().ID, Name: n.cfg.Cluster.Name,
-		Shards: n.cfg.Cluster.Shards, Placement: n.cfg.Cluster.Placement,
+		Shards: n.cfg.Cluster.Shards, Placement: n.cfg.Cluster.Placement, Recoveries: n.dir.Recoveries.Encode(),
 	}
 }
 
@@ -195,7 +197,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
-		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP,
+		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
 		Password: string(n.cfg.Client.Password), Metrics: n.metrics.Registry, Log: n.log,
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)

@@ -30,12 +30,16 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 	if err != nil {
 		return nil, err
 	}
+	force, err := dir.Force()
+	if err != nil {
+		return nil, err
+	}
 	gid, id := dir.GID, dir.ID()
 	c := group.Config{
 		Machine:  machine.Config{GID: gid, Epoch: id.Epoch, Base: base},
 		ServerID: id.ServerID, Founders: id.Founders, Dir: dir.Path, Voters: n.admin.Voters(gid),
 		Consensus: consensus.Config{
-			Streams: n.trans.Raft(uint32(gid), id.Epoch, id.ServerID), Terms: n.terms(gid),
+			Streams: n.trans.Raft(uint32(gid), id.StreamEpoch(), id.ServerID), Terms: n.terms(gid), Force: force,
 			Bounds: consensus.Bounds{CacheBytes: n.cfg.Memory.LogCache},
 		},
 		Wall: n.clock.Now, Disk: n.disk.State, Version: n.trans.Version, QueueBytes: n.cfg.Memory.Batches, Log: n.logOf(gid),
@@ -50,13 +54,17 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 }
 
 func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Replica, error) {
+	force, err := dir.Force()
+	if err != nil {
+		return nil, err
+	}
 	id, k := dir.ID().ServerID, n.cfg.Cluster
 	c := ctrler.Config{
 		Node: n.dir.Node(), ID: id, Dir: dir.Path, World: ctrlerWorld{n}, Order: n.peers.Repair,
 		Setup: placement.Cluster{
 			Name: k.Name, Shards: k.Shards, Placement: k.Placement, CtrlerReplicas: k.CtrlerReplicas, GroupReplicas: k.GroupReplicas,
 		},
-		Streams: n.trans.Raft(0, 0, id), Terms: n.terms(0), Log: n.logOf(0),
+		Streams: n.trans.Raft(0, dir.ID().StreamEpoch(), id), Force: force, Terms: n.terms(0), Log: n.logOf(0),
 		Version: n.trans.Version, Forming: n.upgrade.Bootstrap,
 		Goal: func() reconcile.Goal { return n.admin.Goal(0) }, NewCounts: n.admin.NewCounts,
 	}

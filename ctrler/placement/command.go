@@ -210,6 +210,10 @@ func readBody(r *wire.Reader, tag byte) Command {
 		return Repair{readInventories(r)}
 	case tagLeave:
 		return Leave{readRequest(r), r.Uvarint(), shard.ReadGIDs(r)}
+	case tagAdoptConfig:
+		return AdoptConfig{shard.ReadConfig(r)}
+	case tagAdoptRegistry:
+		return readAdoptRegistry(r)
 	case tagMove:
 		return Move{readRequest(r), r.Uvarint(), r.Uvarint(), shard.ReadGID(r)}
 	case tagUpgrade:

@@ -106,6 +106,9 @@ func (s *State) changedAfter(r Reader, num uint64) ([]uint64, error) {
 		if err != nil {
 			return nil, err
 		}
+		if _, lost := r.Get(numRow(rowGap, num)); lost { // It may have moved any shard.
+			d.Owners = []run{{Count: uint64(len(changed))}}
+		}
 		for _, run := range d.Owners {
 			for i := run.First; i < min(run.First+run.Count, uint64(len(changed))); i++ {
 				changed[i] = num
@@ -117,8 +120,8 @@ func (s *State) changedAfter(r Reader, num uint64) ([]uint64, error) {
 
 // NeedsRepair says whether a group was abandoned, or has paused, since the last Repair.
 func (s *State) NeedsRepair(groups []migrate.Inventory) bool {
-	for _, g := range s.groups {
-		if g.Abandoned > s.repaired.Num {
+	for gid, g := range s.groups {
+		if g.Abandoned > s.repaired.Num || s.owed[pull{unknownReceiver, gid}] > 0 {
 			return true
 		}
 	}

@@ -29,6 +29,7 @@ const (
 	rowNewest  = 'n' // -> number of the newest config
 	rowDelta   = 'h' // config number -> what it changed
 	rowFull    = 'f' // config number, a multiple of FullEvery -> the whole config
+	rowGap     = 'l' // config number -> 1; that config was lost with the ctrler's majority
 	rowGroup   = 'g' // gid -> Group
 	rowNode    = 'm' // node id -> name
 	rowOwed    = 'o' // receiver, donor -> number of the last config that made the pull owed

@@ -137,6 +137,9 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 	case num > s.newest.Num:
 		return shard.Config{}, fmt.Errorf("%w: config %d, the newest is %d", ErrNoConfig, num, s.newest.Num)
 	}
+	if _, lost := r.Get(numRow(rowGap, num)); lost {
+		return shard.Config{}, fmt.Errorf("%w: config %d was lost with the ctrler's majority", ErrNoConfig, num)
+	}
 	return rebuild(r, s.cluster.Shards, num)
 }
 

@@ -44,6 +44,10 @@ func (s *State) Step(tx Tx, c Command) (*State, Reply) {
 		next, err = s.repair(tx, c)
 	case Hosts:
 		next, err = s.mergeHosts(tx, c)
+	case AdoptConfig:
+		next, err = s.adoptConfig(tx, c.Config)
+	case AdoptRegistry:
+		next = s.adoptRegistry(tx, c)
 	case CreateGroup:
 		next, err = s.createGroup(tx, c)
 	case Upgrade:

@@ -43,6 +43,7 @@ func (c *command) group() *ucli.Command {
 				Name: "move", Usage: "give one shard to a group of the config", ArgsUsage: "SHARD GID", Flags: flags(),
 				Action: c.move,
 			},
+			c.groupRecover(), c.groupAbandon(),
 		},
 	}
 }

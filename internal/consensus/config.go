@@ -49,6 +49,7 @@ type Config struct {
 	Timing  Timing
 	Bounds  Bounds
 	Metrics Metrics
+	Force   *Force // nil unless the group is recovered from this replica
 
 	hooks hooks // faults, set by tests of this package
 }

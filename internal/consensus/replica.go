@@ -117,6 +117,9 @@ func (r *Replica) open(ctx context.Context) error {
 	if err := r.undoHalfBootstrap(); err != nil {
 		return fmt.Errorf("read the vote: %w", err)
 	}
+	if err := r.force(); err != nil {
+		return fmt.Errorf("force a new membership: %w", err)
+	}
 	return r.launch()
 }
 

@@ -76,6 +76,9 @@ func (t *Transport) shake(conn net.Conn) error {
 	if err == nil {
 		err = t.adopt(p.From, p.Version)
 	}
+	if err == nil {
+		err = t.learn(p.From)
+	}
 	var hand func(net.Conn) error
 	if err == nil {
 		hand, err = t.receiver(p)
@@ -85,14 +88,14 @@ func (t *Transport) shake(conn net.Conn) error {
 		return err
 	}
 	// A dialer at a lower version adopts ours before it sends anything, or hangs up.
-	v := t.Version()
+	self, v := t.config.Identity(), t.Version()
 	if _, err := conn.Write(encodeAccept(self, v)); err != nil {
 		return err
 	}
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	named, err := t.admit(conn, v, nodeAddr{p.From.Node, conn.RemoteAddr().String()})
+	named, err := t.establish(conn, v, self.Recoveries, nodeAddr{p.From.Node, conn.RemoteAddr().String()})
 	if err != nil {
 		return err
 	}
@@ -168,10 +171,13 @@ func (t *Transport) present(conn net.Conn, addr string, p preface) (net.Conn, er
 	if err = t.config.Check(remote); err == nil {
 		err = t.adopt(remote, v)
 	}
+	if err == nil {
+		err = t.learn(remote)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: by this node: %w", ErrRefused, err)
 	}
-	return t.admit(conn, v, nodeAddr{remote.Node, addr})
+	return t.establish(conn, v, remote.Recoveries, nodeAddr{remote.Node, addr})
 }
 
 // namedConn is a connection that knows which node is at its other end, and says

@@ -9,6 +9,9 @@ type Identity struct {
 	Name      string // cluster name
 	Shards    int
 	Placement string
+	// Recoveries encodes the recoveries of Raft groups that the node knows of. It is
+	// "" if there are none, as always at cluster version 1.
+	Recoveries string
 }
 
 // Match tells why two nodes are not of one cluster, or nil. A node without a

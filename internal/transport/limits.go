@@ -11,7 +11,7 @@ const (
 	maxCalls        = 1024                   // unary calls and bulk streams a connection may have open
 	maxHandshakes   = 256                    // connections that have not finished their preface
 	maxBacklog      = 64                     // raft streams accepted and not yet taken by their replica
-	maxPreface      = 1024                   // body of a preface, in bytes
+	maxPreface      = 32 << 10               // body of a preface, in bytes
 	maxReason       = 400                    // text of a refusal, in bytes
 	dialTimeout     = time.Second            // TCP connect and preface of a call; raft dials bring their own
 	prefaceTimeout  = 2 * time.Second        // how long an acceptor waits for a preface

@@ -80,7 +80,7 @@ func (p preface) encode() []byte {
 		b = binary.AppendUvarint(b, p.Epoch)
 		b = wire.AppendString(b, p.Server)
 	}
-	return seal(b, prefaceMagic, p.Version)
+	return seal(append(b, p.From.Recoveries...), prefaceMagic, p.Version)
 }
 
 // decodePreface reads the body of a preface.
@@ -98,6 +98,7 @@ func decodePreface(body []byte) (preface, error) {
 	default:
 		r.Fail("stream type %d", p.Type)
 	}
+	p.From.Recoveries = string(r.Rest())
 	return p, r.Close()
 }
 
@@ -153,7 +154,7 @@ func clusterVersion(b byte) (version.Cluster, error) {
 
 func encodeAccept(self Identity, v version.Cluster) []byte {
 	b := append(make([]byte, prefixLen, 256), answerAccept)
-	return seal(appendIdentity(b, self), answerMagic, v)
+	return seal(append(appendIdentity(b, self), self.Recoveries...), answerMagic, v)
 }
 
 // encodeRefuse carries plain text in every version.
@@ -189,5 +190,6 @@ func decodeAnswer(v byte, body []byte) (Identity, version.Cluster, error) {
 		return Identity{}, 0, fmt.Errorf("%w: answer of code %d", ErrRefused, code)
 	}
 	id := readIdentity(r)
+	id.Recoveries = string(r.Rest())
 	return id, cluster, r.Close()
 }

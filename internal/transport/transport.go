@@ -60,8 +60,9 @@ type Config struct {
 	Net      Net                                        // nil: TCP
 	Log      *slog.Logger                               // nil: none
 
-	Version     version.Cluster             // the cluster version on this node's disk; 0: version 1
-	SaveVersion func(version.Cluster) error // makes a higher one durable; nil: it is not kept
+	Version     version.Cluster               // the cluster version on this node's disk; 0: version 1
+	SaveVersion func(version.Cluster) error   // makes a higher one durable; nil: it is not kept
+	Learn       func(recoveries string) error // merges a peer's Identity.Recoveries into ours; see Disconnect
 }
 
 func (c *Config) check() error {

@@ -40,10 +40,7 @@ func (t *Transport) Raise(to version.Cluster) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for conn := range f.conns {
-		conn.Close()
-	}
-	clear(f.conns)
+	f.closeAll()
 	f.version.Store(uint32(to)) // Last, so that no new format takes an old connection.
 	t.config.Log.Info("cluster version raised", "version", to)
 	return nil
@@ -73,6 +70,14 @@ func (t *Transport) admit(conn net.Conn, v version.Cluster, remote nodeAddr) (ne
 	}
 	f.conns[conn] = struct{}{}
 	return &namedConn{Conn: conn, remote: remote, fence: f}, nil
+}
+
+// closeAll closes every connection. f.mu is held.
+func (f *fence) closeAll() {
+	for conn := range f.conns {
+		conn.Close()
+	}
+	clear(f.conns)
 }
 
 // release forgets a connection that was closed.

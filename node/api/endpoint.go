@@ -16,13 +16,14 @@ import (
 
 // Options is what an Endpoint, or Handler alone, needs.
 type Options struct {
-	Listen   string // host:port
-	Cluster  Cluster
-	Password string              // "" = none; else the bearer token
-	Metrics  prometheus.Gatherer // served at /metrics
-	Log      *slog.Logger
-	Upgrader Upgrader // nil: no upgrade routes
-	MaxConns int      // connections at once; 0 = 1024
+	Listen    string // host:port
+	Cluster   Cluster
+	Password  string              // "" = none; else the bearer token
+	Metrics   prometheus.Gatherer // served at /metrics
+	Log       *slog.Logger
+	Upgrader  Upgrader  // nil: no upgrade routes
+	Recoverer Recoverer // nil: no routes to recover or abandon
+	MaxConns  int       // connections at once; 0 = 1024
 }
 
 // check reports everything that is missing at once.

@@ -32,6 +32,7 @@ func Handler(o Options) http.Handler {
 		v1.Handle(path, r)
 	}
 	handleRemove(v1, o.Cluster)
+	handleRecover(v1, o.Recoverer)
 	handleUpgrade(v1, o.Upgrader)
 	v1.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, NotFound("no such endpoint: %.100q", r.URL.Path))

@@ -149,12 +149,13 @@ func (c Change) at(ctx context.Context, replica Ctrler) (Changed, error) {
 
 // Newest returns the newest config, linearizably, from the ctrler's leader.
 func (p *Peers) Newest(ctx context.Context) (shard.Config, error) {
+	store := p.unlessRewound()
 	r, err := p.atLeader(ctx, 0, rpc.KindNewest, rpc.NewRequest(0), p.newestHere)
 	c, err := rpc.Decode(r, err, shard.ReadConfig)
 	if err != nil {
 		return shard.Config{}, err
 	}
-	p.adopt(c)
+	store(func() { p.adoptLocked(c) })
 	return c, nil
 }
 

@@ -13,13 +13,7 @@ import (
 	"shardkv/node/peers/internal/rpc"
 )
 
-// adopt publishes a config if it is newer than the known one.
-func (p *Peers) adopt(c shard.Config) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.adoptLocked(c)
-}
-
+// adoptLocked publishes a config if it is newer than the known one. p.mu is held.
 func (p *Peers) adoptLocked(c shard.Config) bool {
 	if len(c.Owners) != p.cfg.Shards || !p.configs.Adopt(c) {
 		return false
@@ -58,16 +52,16 @@ func (p *Peers) fetchFrom(node string) {
 	p.fetching = p.startLocked(func() {
 		ctx, cancel := context.WithTimeout(p.ctx, fetchBound)
 		defer cancel()
+		store := p.unlessRewound()
 		configs, err := p.configsOf(ctx, node, 0, 1)
+		if err == nil && len(configs) > 0 {
+			store(func() { p.adoptLocked(configs[0]) })
+		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.fetching = false
 		if err != nil {
 			p.cfg.Log.Debug("newer config not fetched", "from", p.names[node], "reason", err)
-			return
-		}
-		for _, c := range configs {
-			p.adoptLocked(c)
 		}
 	})
 }
@@ -115,10 +109,10 @@ func (p *Peers) history(ctx context.Context, num uint64, most int) ([]shard.Conf
 	var errs []error
 	for _, node := range p.keepers(num) {
 		asking, cancel := context.WithTimeout(ctx, fetchBound) // others have it too
+		store := p.unlessRewound()
 		list, err := p.configsOf(asking, node, num, most)
 		cancel()
-		if err == nil && len(list) > 0 {
-			p.configs.Add(list)
+		if err == nil && len(list) > 0 && store(func() { p.configs.Add(list) }) {
 			return list, nil
 		}
 		if err != nil {

@@ -49,7 +49,8 @@ type Peers struct {
 	cfg       Config
 	table     atomic.Pointer[Table]
 	configs   topology.Configs
-	newer     wake.Signal // a config was adopted
+	newer     wake.Signal   // a config was adopted
+	rewinds   atomic.Uint64 // recoveries of the ctrler since Open
 	own       ownReport
 	followers sync.Map        // shard.GID -> *follower
 	wake      chan struct{}   // capacity 1: poll now

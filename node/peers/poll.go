@@ -170,9 +170,14 @@ func (p *Peers) lookAtSelf() {
 	if news {
 		p.takeSelf()
 	}
+	store := p.unlessRewound()
 	if c, ok := p.cfg.Local.Ctrler(); ok && c.NewestKnown() > p.Config().Num {
-		if config, err := c.Query(c.NewestKnown()); err == nil && p.adopt(config) {
-			hint.Config = config.Num
+		if config, err := c.Query(c.NewestKnown()); err == nil {
+			store(func() {
+				if p.adoptLocked(config) {
+					hint.Config = config.Num
+				}
+			})
 		}
 	}
 	if hint.Config > 0 || hint.Registry > 0 || len(hint.Leading) > 0 {

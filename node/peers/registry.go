@@ -52,14 +52,15 @@ func (p *Peers) Registry() Registry {
 func (p *Peers) FetchRegistry(ctx context.Context) (Registry, error) {
 	var errs []error
 	for _, node := range p.ctrlers() {
+		store := p.unlessRewound()
 		g, err := p.registryOf(ctx, node)
 		if err == nil {
-			p.mu.Lock()
-			if p.registry.asked = time.Now(); g.At > p.registry.now.At {
-				p.registry.now = g
-				wake.Poke(p.seen)
-			}
-			p.mu.Unlock()
+			store(func() {
+				if p.registry.asked = time.Now(); g.At > p.registry.now.At {
+					p.registry.now = g
+					wake.Poke(p.seen)
+				}
+			})
 			return g, nil
 		}
 		errs = append(errs, err)

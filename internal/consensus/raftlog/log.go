@@ -125,6 +125,9 @@ func (e *Log) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
+// Peek reads an entry without checking it. Unlike GetLog it never fails the replica.
+func (e *Log) Peek(index uint64, l *raft.Log) error { return e.read(index, l) }
+
 // read is the store's GetLog, whose decoder panics on some entries that are
 // damaged.
 func (e *Log) read(index uint64, l *raft.Log) (err error) {

@@ -22,10 +22,13 @@ type patch struct {
 
 // killPatches runs a test of this package once with each patch, and expects it to
 // fail with the patch's verdict. The files on disk are not changed.
-func killPatches(t *testing.T, test string, patches []patch) {
+func killPatches(t *testing.T, test string, patches []patch) { killPatchesIn(t, ".", test, patches) }
+
+// killPatchesIn is killPatches for a test of any package.
+func killPatchesIn(t *testing.T, pkg, test string, patches []patch) {
 	for _, p := range patches {
 		t.Run(p.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", p.overlay(t), "-run", "^"+test+"$", ".")
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", p.overlay(t), "-run", "^"+test+"$", pkg)
 			cmd.Env = append(os.Environ(), "SHARDKV_SIM_FAILFAST=1")
 			out, err := cmd.CombinedOutput()
 			verdict := regexp.MustCompile(".*(" + p.oracle + ").*").Find(out)

@@ -50,6 +50,8 @@ type Cluster struct {
 
 // Dir is a locked data directory.
 type Dir struct {
+	Recoveries Recoveries
+
 	dir  string
 	lock *os.File
 	self self
@@ -81,6 +83,10 @@ func Open(c config.Config) (_ *Dir, err error) {
 		return nil, err
 	}
 	if err := d.readCluster(c); err != nil {
+		return nil, err
+	}
+	d.Recoveries.path = d.Path(recoveriesFile)
+	if _, err := d.read(recoveriesFile, formatOne, &d.Recoveries.file); err != nil {
 		return nil, err
 	}
 	return d, nil

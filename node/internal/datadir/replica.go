@@ -30,6 +30,7 @@ type ReplicaID struct {
 	Epoch     uint64   `json:"epoch"`               // of the group; 0 until it is known
 	Founders  []string `json:"founders"`            // empty if this replica was not one of them
 	Condemned string   `json:"condemned,omitempty"` // why the state must not be opened again
+	Recovery  Recovery `json:"recovery,omitzero"`   // the latest that it took part in
 }
 
 // Replica is the directory of one replica. One goroutine at a time changes it;

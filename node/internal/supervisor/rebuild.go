@@ -45,7 +45,7 @@ func (sl *slot) hasQuorum(ctx context.Context) bool {
 func (s *Supervisor) rebuild(ctx context.Context, sl *slot, why string) {
 	sl.quarantine.Lock()
 	defer sl.quarantine.Unlock()
-	if !sl.hasQuorum(ctx) {
+	if !s.abandoned(sl) && !sl.hasQuorum(ctx) {
 		return
 	}
 	oldFiles, err := s.vacate(sl.dir)

@@ -24,7 +24,15 @@ func (s *Supervisor) groupSlot(gid shard.GID) *slot {
 		noun: "replica", title: fmt.Sprintf("replica of group %d", gid), closeRoom: datadir.StoreRoom,
 	}
 	sl.open = func(ctx context.Context) (replica, error) {
+		if s.abandoned(sl) { // A new epoch would delete the files instead of quarantining them.
+			if err := s.enterRecovery(sl); err != nil {
+				return nil, err
+			}
+		}
 		if err := s.awaitEpoch(ctx, sl); err != nil {
+			return nil, err
+		}
+		if err := s.enterRecovery(sl); err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithTimeout(ctx, openTimeout)
@@ -89,6 +97,9 @@ func (s *Supervisor) ctrlerSlot() *slot {
 	// down until that much is free.
 	sl := &slot{dir: s.cfg.Dir.Replica(0), log: s.cfg.Log, noun: "ctrler replica", title: "ctrler replica", closeRoom: datadir.StoreReserve}
 	sl.open = func(ctx context.Context) (replica, error) {
+		if err := s.enterRecovery(sl); err != nil {
+			return nil, err
+		}
 		ctx, cancel := context.WithTimeout(ctx, openTimeout)
 		defer cancel()
 		c, err := s.cfg.OpenCtrler(ctx, sl.dir)

@@ -25,6 +25,7 @@ type replica interface {
 	Raft() consensus.Status
 	Transfer(context.Context) error
 	DiskHangs()
+	Stop(reason error)
 	Failed() <-chan error
 	Close() error
 }
@@ -95,7 +96,7 @@ func (s *Supervisor) runOnce(ctx context.Context, sl *slot) (ran bool, err error
 	if err != nil {
 		return false, err
 	}
-	sl.set(r, nil)
+	s.publish(sl, r)
 	s.peers.Wake()
 	err = errors.Join(sl.watch(ctx, r), pendingFailure(r))
 	s.checkDisk(err)

@@ -33,7 +33,7 @@ const (
 	KindChunks // bulk
 	KindDrop
 	KindRead
-	_ // 30 is the probe of package upgrade
+	_ // 30 is the probe of package upgrade; 60 and 61 are of package recovery
 )
 
 // Nodes of the first release refuse these calls.

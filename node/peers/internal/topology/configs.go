@@ -18,6 +18,7 @@ const MaxCached = 64
 
 // Configs caches the ctrler's history. It is safe for concurrent use.
 type Configs struct {
+	saving sync.Mutex
 	mu     sync.Mutex
 	newest shard.Config
 	cached map[uint64]shard.Config
@@ -68,6 +69,23 @@ func (cs *Configs) Get(num uint64) (shard.Config, bool) {
 	return c, ok
 }
 
+// All returns the cached configs, in no order.
+func (cs *Configs) All() []shard.Config {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return slices.Collect(maps.Values(cs.cached))
+}
+
+// Rewind forgets the configs above a number.
+func (cs *Configs) Rewind(keep uint64) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	maps.DeleteFunc(cs.cached, func(num uint64, _ shard.Config) bool { return num > keep })
+	if cs.newest.Num > keep {
+		cs.newest = cs.cached[keep]
+	}
+}
+
 // Load adopts the config that Save wrote, so that a node can route before it has met
 // another. It ignores a missing file, and a config with another number of shards.
 func (cs *Configs) Load(file string, shards int) error {
@@ -86,6 +104,8 @@ func (cs *Configs) Load(file string, shards int) error {
 
 // Save writes the newest config to a file.
 func (cs *Configs) Save(file string) error {
+	cs.saving.Lock()
+	defer cs.saving.Unlock()
 	failpoint.Hit("peers.config.before")
 	err := durable.WriteSealed(file, cs.Newest().Append(nil))
 	failpoint.Hit("peers.config.after")

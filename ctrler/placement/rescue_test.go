@@ -1,0 +1,110 @@
+package placement
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"shardkv/internal/shard"
+)
+
+func (r *replica) fork() *replica { return &replica{rows{}.with(r.rows), r.state} }
+
+// randomStep applies a command, which may be refused, and returns it.
+func (r *replica) randomStep(t *testing.T, random *rand.Rand) Command {
+	gid := shard.GID(1 + random.IntN(4))
+	c := []Command{
+		CreateGroup{GID: gid, Epoch: 1, Servers: []string{fmt.Sprint(random.Int())}},
+		Join{Assents: r.assents(gid)}, Join{Assents: r.assents(gid)},
+		Leave{GIDs: []shard.GID{gid}},
+		Move{Shard: random.Uint64N(16), GID: gid},
+	}[random.IntN(5)]
+	r.step(t, c)
+	return c
+}
+
+// The survivor has applied a part of the history. Its log holds some more, and
+// then commands that were never committed. The groups stand at any config, and
+// some are silent.
+func TestRescueSimulation(t *testing.T) {
+	t.Parallel()
+	reached := map[string]int{}
+	for seed := range uint64(1500) {
+		if simulateRescue(t, rand.New(rand.NewPCG(seed, 0)), reached); t.Failed() {
+			t.Fatalf("seed %d", seed)
+		}
+	}
+	for _, what := range []string{"refused", "dropped", "adopted", "gap", "repair"} {
+		if reached[what] < 20 {
+			t.Errorf("%q happened %d times", what, reached[what])
+		}
+	}
+}
+
+func simulateRescue(t *testing.T, random *rand.Rand, reached map[string]int) {
+	run := func(r *replica, most int) (log []Command) {
+		for range random.IntN(most) {
+			log = append(log, r.randomStep(t, random))
+		}
+		return log
+	}
+	majority := newReplica(t, 16, Balanced)
+	run(majority, 30)
+	survivor := majority.fork()
+	tail := slices.Concat(run(majority, 10), run(majority.fork(), 6))
+	run(majority, 20)
+	truth := func(num uint64) shard.Config { c, _ := majority.state.Query(majority.rows, num); return c }
+
+	e, applied := Evidence{Heard: map[shard.GID]uint64{}, Registries: []map[shard.GID]Group{majority.state.groups}}, map[shard.GID]uint64{}
+	for gid := range shard.GID(5) {
+		g, exists := majority.state.groups[gid]
+		num := g.Base + random.Uint64N(majority.state.newest.Num-g.Base+1)
+		switch fate := random.IntN(12); {
+		case !exists || fate == 0:
+			e.Lost = append(e.Lost, gid)
+		case fate == 1:
+			applied[gid] = num
+		default:
+			applied[gid], e.Heard[gid] = num, num
+			e.Configs = append(e.Configs, truth(g.Base), truth(num))
+		}
+	}
+	plan, err := survivor.state.Rescue(tail, e)
+	if err != nil {
+		if reached["refused"]++; len(applied) == len(e.Heard) || !strings.Contains(err.Error(), "--lost") {
+			t.Error(err)
+		}
+		return
+	}
+	for _, c := range slices.Concat(tail[:plan.Keep], plan.Commands) {
+		survivor.step(t, c)
+	}
+	reached["dropped"] += min(1, len(tail)-plan.Keep)
+	reached["adopted"] += min(1, int(plan.Newest-plan.Own))
+	reached["gap"] += min(1, len(plan.Gaps))
+	if loaded, err := Load(survivor.rows); err != nil || !sameConfig(loaded.newest, survivor.state.newest) || !reflect.DeepEqual(loaded.groups, survivor.state.groups) {
+		t.Errorf("the rows differ from the state: %v", err)
+	}
+	run(survivor, 20)
+	for gid, at := range applied {
+		if got, want := survivor.state.groups[gid], majority.state.groups[gid]; got.Base != want.Base || !slices.Equal(got.Servers, want.Servers) {
+			t.Errorf("group %d is registered as %v, and was formed as %v", gid, got, want)
+		}
+		for num := range max(at, plan.Newest) + 1 {
+			switch c, err := survivor.state.Query(survivor.rows, num); {
+			case errors.Is(err, ErrNoConfig) && slices.Contains(plan.Gaps, num):
+				if num > at {
+					if reached["repair"]++; !survivor.state.NeedsRepair(nil) {
+						t.Errorf("group %d waits for ever for config %d", gid, num)
+					}
+				}
+			case err != nil || num <= at && !sameConfig(c, truth(num)):
+				t.Errorf("group %d has applied another config %d (%v)", gid, num, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"shardkv/ctrler/placement"
+	"shardkv/group/machine"
+	"shardkv/internal/shard"
+	"shardkv/internal/wake"
+	"shardkv/node/api"
+)
+
+// repairTimeout is how long a command waits to tell what became of the shards.
+const repairTimeout = 5 * time.Second
+
+func planGroup(p *plan, own replica, generation uint64) {
+	p.commands = [][]byte{machine.EncodeRecovered(generation)}
+	p.MayLose = []string{
+		fmt.Sprintf("acknowledged writes to group %d that %s had not received (its log ends at entry %d)", own.GID, p.From, own.LastLog),
+		"shards that moved to the group after that entry: they may come back older, or empty",
+	}
+}
+
+// Abandon fences every replica of a group and has other groups take its shards.
+func (s *Service) Abandon(ctx context.Context, req api.RecoverRequest) (api.Recovered, error) {
+	gid, done := shard.GID(req.GID), api.Recovered{GID: req.GID}
+	if err := s.require("group abandon"); err != nil {
+		return done, err
+	}
+	v, err := s.leaderless(ctx, gid)
+	if err != nil {
+		return done, err
+	}
+	if done.MayLose, err = s.abandon(ctx, gid, true); err != nil {
+		return done, err
+	}
+	if len(done.MayLose) == 0 {
+		done.MayLose = []string{"nothing more: every shard has a complete copy in another group"}
+	}
+	registry, err := s.Peers.FetchRegistry(ctx)
+	if err != nil {
+		return done, err
+	}
+	g := registry.Groups[gid]
+	if list := v.of(gid); len(list) > 0 && list[0].Epoch >= g.Epoch {
+		return done, api.Refused("%s still has a replica of group %d, nothing was changed: run `shardkv group recover %[2]d --from %[1]s`, or stop that node to give its data up", s.name(list[0].Server), gid)
+	}
+	if done.Stopped = s.names(ctx, g.Servers); !req.AcceptDataLoss {
+		return done, nil
+	}
+	if last := s.Dir.Recoveries.Get(gid); last.Epoch != g.Epoch || last.Survivor != "" {
+		if err := s.Dir.Recoveries.Add(gid, s.nextRecovery(gid, g.Epoch, "")); err != nil {
+			return done, err
+		}
+	}
+	s.survey(ctx) // Its handshakes spread the fence.
+	if _, err := s.abandon(ctx, gid, false); err != nil {
+		return done, api.InDoubt("group %d is fenced but may not be abandoned yet (%v): run the command again", gid, err)
+	}
+	done.Done, done.Warnings = true, s.outcome(ctx)
+	return done, nil
+}
+
+// abandon asks the ctrler, and again if the call fails: a fence closes connections.
+func (s *Service) abandon(ctx context.Context, gid shard.GID, dryRun bool) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
+	defer cancel()
+	for {
+		lines, err := s.Peers.Abandon(ctx, gid, dryRun)
+		if refusal, ok := errors.AsType[*placement.Refusal](err); ok {
+			return nil, api.Refused("%v", refusal)
+		} else if err == nil {
+			return lines, nil
+		} else if !wake.Sleep(ctx, pollInterval) {
+			return nil, api.Unavailable("the ctrler has no leader that answers: start its nodes, or run `shardkv ctrler recover` first")
+		}
+	}
+}
+
+// outcome says what the ctrler's repair of the shards has lost, or what it waits for.
+func (s *Service) outcome(ctx context.Context) []string {
+	lines := []string{"the group serves once the ctrler has a leader: start its nodes, or run `shardkv ctrler recover`"}
+	if !s.hasLeader(ctx, 0) {
+		return lines
+	}
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
+	defer cancel()
+	for {
+		now, pending, err := s.Peers.Repairs(ctx)
+		if err == nil {
+			lines = now
+		}
+		if err == nil && !pending || !wake.Sleep(ctx, pollInterval) {
+			return lines
+		}
+	}
+}

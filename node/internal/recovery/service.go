@@ -1,0 +1,152 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"shardkv/ctrler/placement"
+	"shardkv/internal/shard"
+	"shardkv/internal/transport"
+	"shardkv/internal/version"
+	"shardkv/internal/wake"
+	"shardkv/node/api"
+	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/supervisor"
+	"shardkv/node/peers"
+)
+
+// Peer calls, in JSON. Package peers reserves the numbers.
+const (
+	kindSurvey  transport.Kind = 60
+	kindRecover transport.Kind = 61
+)
+
+const (
+	pollInterval = 100 * time.Millisecond
+	// electionTimeout is enough to notice that a leader is gone, or to elect one.
+	electionTimeout = 5 * time.Second
+)
+
+// Service is one node's api.Recoverer.
+type Service struct {
+	GIDs     []shard.GID // the node's groups
+	Dir      *datadir.Dir
+	Net      *transport.Transport
+	Peers    *peers.Peers
+	Replicas *supervisor.Supervisor
+	Log      *slog.Logger
+
+	running sync.Mutex // one recovery at a time
+}
+
+// Start makes the service answer other nodes, and fence when the node learns of a recovery.
+func (s *Service) Start() {
+	s.Dir.Recoveries.Fence = s.fence
+	s.Net.Handle(kindSurvey, handler(s.describe))
+	s.Net.Handle(kindRecover, handler(s.recoverHere))
+}
+
+func (s *Service) fence(gid shard.GID, old, next datadir.Recovery) error {
+	s.Log.Warn("a Raft group was recovered or abandoned", "group", gid, "generation", next.Generation, "survivor", next.Survivor)
+	s.Net.Disconnect()
+	s.Replicas.Fence(gid, next)
+	if next.Generation != old.Generation+1 {
+		next.Config = 0 // A recovery that this node missed may have kept fewer.
+	}
+	return s.Peers.Recovered(gid, next.Config)
+}
+
+// nextRecovery numbers a new recovery. A survey has merged the others' records before.
+func (s *Service) nextRecovery(gid shard.GID, epoch uint64, survivor string) datadir.Recovery {
+	last := max(s.Dir.Recoveries.Get(gid).Generation, s.Peers.Registry().Groups[gid].Generation)
+	return datadir.Recovery{Epoch: epoch, Generation: last + 1, Time: time.Now().UnixMilli(), Survivor: survivor}
+}
+
+func (s *Service) require(what string) error {
+	if err := version.Require(what, version.V2, s.Net.Version()); err != nil {
+		return api.Refused("%v", err)
+	}
+	return nil
+}
+
+// leaderless returns a survey in which a group has no leader and cannot elect one.
+func (s *Service) leaderless(ctx context.Context, gid shard.GID) (survey, error) {
+	for start := time.Now(); ; {
+		v := s.survey(ctx)
+		list, late := v.of(gid), time.Since(start) > electionTimeout
+		switch _, majority := list.silent(); {
+		case !list.led() && !majority:
+			return v, ctx.Err()
+		case list.led() && (majority || late):
+			note := ""
+			if from := s.Dir.Recoveries.Get(gid).Survivor; from != "" {
+				note = " (its recovery from " + s.name(from) + " is complete)"
+			}
+			return nil, api.Refused("%s has a leader%s, nothing was changed: see `shardkv status`", title(gid), note)
+		case late || !wake.Sleep(ctx, pollInterval):
+			return nil, api.Refused("a majority of %s runs and can elect a leader, nothing was changed: see `shardkv status`", title(gid))
+		}
+	}
+}
+
+func title(gid shard.GID) string { return api.GroupName(uint32(gid)) }
+
+// name returns the name of a node, given its id or that of one of its servers.
+func (s *Service) name(id string) string { return s.Peers.Name(shard.NodeOf(id)) }
+
+func (s *Service) names(ctx context.Context, ids []string) []string {
+	var logged placement.Rescue // After a restart without a leader, only the ctrler's log has the names.
+	if c := s.Replicas.Ctrler(); c != nil {
+		logged, _, _ = c.PlanRecovery(ctx, placement.Evidence{})
+	}
+	names := []string{}
+	for _, id := range ids {
+		names = append(names, cmp.Or(logged.Names[shard.NodeOf(id)], s.name(id)))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+type reply[A any] struct {
+	Answer A
+	Error  *api.Error
+}
+
+func handler[Q, A any](serve func(context.Context, Q) (A, error)) transport.Handler {
+	return func(ctx context.Context, _ string, b []byte) (_ []byte, err error) {
+		var q Q
+		var r reply[A]
+		if err := json.Unmarshal(b, &q); err != nil {
+			return nil, err
+		}
+		if r.Answer, err = serve(ctx, q); err != nil && !errors.As(err, &r.Error) {
+			return nil, err
+		}
+		return json.Marshal(r)
+	}
+}
+
+// call asks a node; here answers for this one.
+func call[Q, A any](ctx context.Context, s *Service, node string, k transport.Kind, q Q, here func(context.Context, Q) (A, error)) (A, error) {
+	if node == s.Dir.Node() {
+		return here(ctx, q)
+	}
+	var r reply[A]
+	b, err := json.Marshal(q)
+	if err == nil {
+		b, err = s.Net.Ask(ctx, node, k, b)
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &r)
+	}
+	if r.Error != nil {
+		err = r.Error
+	}
+	return r.Answer, err
+}

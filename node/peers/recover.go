@@ -1,0 +1,41 @@
+package peers
+
+import "shardkv/internal/shard"
+
+// CachedConfigs returns the configs that this node remembers, in no order.
+func (p *Peers) CachedConfigs() []shard.Config { return p.configs.All() }
+
+// Recovered forgets what was heard from a Raft group before it was recovered.
+// For the ctrler that includes the registry, and the configs above keep: their
+// numbers will be used again.
+func (p *Peers) Recovered(gid shard.GID, keep uint64) error {
+	p.mu.Lock()
+	delete(p.leaders, gid)
+	if gid == 0 {
+		p.rewinds.Add(1)
+		p.registry = registered{refreshing: p.registry.refreshing}
+		p.configs.Rewind(keep)
+	}
+	p.rebuild()
+	p.mu.Unlock()
+	p.Wake()
+	if gid == 0 && p.cfg.ConfigFile != "" {
+		return p.configs.Save(p.cfg.ConfigFile)
+	}
+	return nil
+}
+
+// unlessRewound is called before configs or the registry are fetched. The function
+// that it returns calls store under p.mu, unless the ctrler was recovered meanwhile.
+func (p *Peers) unlessRewound() func(store func()) bool {
+	before := p.rewinds.Load()
+	return func(store func()) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.rewinds.Load() != before {
+			return false
+		}
+		store()
+		return true
+	}
+}

@@ -1,0 +1,35 @@
+package peers
+
+import (
+	"path/filepath"
+	"testing"
+
+	"shardkv/internal/shard"
+	"shardkv/node/peers/internal/topology"
+)
+
+func (p *Peers) adopt(c shard.Config) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.adoptLocked(c)
+}
+
+// A config that the recovered ctrler did not keep must not come back from memory,
+// from disk or from a call that was under way.
+func TestRecoveredCtrlerRewindsConfigs(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		file := filepath.Join(t.TempDir(), "config")
+		a := r.open("a", file)
+		a.adopt(configNum(2))
+		a.adopt(configNum(3))
+		store := a.unlessRewound()
+		if err := a.Recovered(0, 2); err != nil {
+			t.Fatal(err)
+		}
+		store(func() { a.adoptLocked(configNum(3)) })
+		var saved topology.Configs
+		if err := saved.Load(file, testShards); err != nil || saved.Newest().Num != 2 || a.Config().Num != 2 || len(a.CachedConfigs()) != 1 {
+			t.Errorf("saved %d (%v), newest %d, %d cached", saved.Newest().Num, err, a.Config().Num, len(a.CachedConfigs()))
+		}
+	})
+}
