@@ -162,6 +162,7 @@ func TestUpgradeRolling(t *testing.T) {
 	if err := dial(t, a).SetBit(t.Context(), "bits", 7, 1).Err(); err == nil || !strings.Contains(err.Error(), "upgrade finalize") {
 		t.Errorf("SETBIT at version 1: %v", err)
 	}
+	wantNotRemoved(t, a, "c", "upgrade finalize")
 
 	startMove()
 	cli(t, a, 0, "upgrade", "finalize")
