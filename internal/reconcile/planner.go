@@ -41,20 +41,25 @@ func (p *Planner) Next(now time.Time, servers []Server, candidates []Candidate, 
 	return cmp.Or(g.shrink(goal), g.next(p.voters), g.swap(overdue), g.evict(removed))
 }
 
-// shrink demotes a surplus voter: an unreachable one, else the last by name, so
-// that the groups of the same hosts keep their votes together.
+// shrink demotes a surplus voter: a dead one, else the last by name, so
+// that the groups of the same hosts keep their votes together. A replica that is
+// being opened is not dead: its restart is usually what changed the count.
 func (g group) shrink(goal Goal) Change {
 	if !goal.Shrink || goal.Voters == 0 || g.voters() <= goal.Voters {
 		return Change{}
 	}
-	for _, healthy := range []bool{false, true} {
-		for _, s := range slices.Backward(g.servers) {
-			if s.Voter && (s.Reachable && s.CaughtUp) == healthy && g.majority(s.ID, "") {
-				return Change{Verb: Demote, ID: s.ID}
+	var surplus Server
+	for _, s := range g.servers {
+		if s.Voter {
+			if surplus = s; !s.Reachable && !g.offered(s) {
+				break
 			}
 		}
 	}
-	return Change{}
+	if !g.majority(surplus.ID, "") {
+		return Change{}
+	}
+	return Change{Verb: Demote, ID: surplus.ID}
 }
 
 // swap gives the vote of a server that is overdue to a spare.
@@ -67,7 +72,8 @@ func (g group) swap(overdue func(id string) bool) Change {
 	return Change{Verb: Swap, ID: g.servers[spare].ID, Old: g.servers[old].ID}
 }
 
-// evict removes a server of a node that the operator has removed.
+// evict removes a server of a node that the operator has removed. A voter goes
+// even while its successor is catching up, which may take hours.
 func (g group) evict(removed func(id string) bool) Change {
 	for _, s := range g.servers {
 		if removed(s.ID) && g.majority(s.ID, "") {

@@ -143,3 +143,10 @@ func (w *world) converge() {
 		w.Fatalf("%v does not meet %+v", w.servers, w.goal)
 	}
 }
+
+func TestShrinkWaitsForRestartedVoter(t *testing.T) {
+	servers, candidates := parse(t, "server a.1 voter down\nserver b.1 voter\ncandidate a.1\ncandidate b.1")
+	if c := new(Planner).Next(time.Unix(0, 0), servers, candidates, Goal{Voters: 1, Shrink: true}); c.Verb != None {
+		t.Error(c)
+	}
+}

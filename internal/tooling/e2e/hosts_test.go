@@ -91,10 +91,10 @@ func TestHostsGrowAndShrink(t *testing.T) {
 	wantMatch(t, runbook(t, a, "Change the number of voters"), "3 of 3")
 
 	c.CtrlerReplicas, c.GroupReplicas = 1, 1
-	restartHosts(t, added...)
-	named(t, a, `group 2 keeps its voter count of 3 .*group_replicas \(1 on b, c; 3 on a\)`)
+	restartHosts(t, c.Nodes[:2]...)
+	named(t, a, `group 2 keeps its voter count of 3 .*group_replicas \(1 on a, b; 3 on c\)`)
 	awaitServers(t, a, 3, "a b c")
-	restartHosts(t, a)
+	restartHosts(t, c.Node("c"))
 	awaitServers(t, a, 1, "a (b) (c)")
 	awaitHealthy(t, a)
 }

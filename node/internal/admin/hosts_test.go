@@ -78,3 +78,13 @@ func TestNeededNodeIsNotRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalAwaitsSuccessor(t *testing.T) {
+	g := api.Group{Servers: []api.Server{{Voter: true, Alive: true}}}
+	for _, alive := range []bool{false, true} {
+		s := api.Status{Members: []api.Member{{Ctrler: true, Alive: true}, {Ctrler: true, Alive: alive}}}
+		if awaitsVoter(s, g, 2) != alive || awaitsVoter(s, g, 1) {
+			t.Errorf("wrong with a successor that is alive: %v", alive)
+		}
+	}
+}

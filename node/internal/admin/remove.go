@@ -14,7 +14,9 @@ import (
 const (
 	// removeGrace is how long gossip and elections get to notice that a node has just died.
 	removeGrace = 8 * time.Second
-	removePoll  = 200 * time.Millisecond
+	// successorWait is how long the answer waits for other replicas to take the votes.
+	successorWait = 20 * time.Second
+	removePoll    = 200 * time.Millisecond
 )
 
 var _ api.NodeRemover = (*Service)(nil)
@@ -35,14 +37,15 @@ func (a *Service) RemoveNode(ctx context.Context, name string) ([]api.Left, erro
 	if err := a.peers.RemoveNodes(ctx, ids); err != nil {
 		return nil, api.InDoubt("the ctrler has not confirmed the removal (%v): run `shardkv node remove %s` again", err, name)
 	}
-	for wake.Sleep(ctx, removePoll) {
+	for start := time.Now(); wake.Sleep(ctx, removePoll); {
 		s := a.boundedStatus(ctx)
 		waits := ctx.Err() != nil || !a.peers.Registry().Hosts.Removed[ids[0]]
 		var left []api.Left
 		for _, g := range raftGroups(s) {
-			waits = waits || hasServer(g, name)
+			wanted := a.Voters(shard.GID(g.GID))
+			waits = waits || hasServer(g, name) || time.Since(start) < successorWait && awaitsVoter(s, g, wanted)
 			if live, all := api.CountVoters(g.Servers); g.Leader != "" {
-				left = append(left, api.Left{GID: g.GID, Voters: all, Wanted: a.Voters(shard.GID(g.GID)), Tolerates: live - (all/2 + 1)})
+				left = append(left, api.Left{GID: g.GID, Voters: all, Wanted: wanted, Tolerates: live - (all/2 + 1)})
 			}
 		}
 		if !waits {
@@ -50,6 +53,18 @@ func (a *Service) RemoveNode(ctx context.Context, name string) ([]api.Left, erro
 		}
 	}
 	return nil, api.InDoubt("%s is removed, but a Raft group still counts it until it has a leader: see `shardkv status`", name)
+}
+
+// awaitsVoter says whether a group lacks a voter and a live node could become one.
+func awaitsVoter(s api.Status, g api.Group, wanted int) bool {
+	live, all := api.CountVoters(g.Servers)
+	hosts := 0
+	for _, m := range s.Members {
+		if m.Alive && (g.GID == 0 && m.Ctrler || slices.Contains(m.Groups, g.GID)) {
+			hosts++
+		}
+	}
+	return live > all/2 && all < wanted && hosts > live
 }
 
 // awaitDead returns the ids of the node of that name, at least one, once it can be removed.
