@@ -2,15 +2,15 @@
 // next, which shards are served, which are owed to whom.
 //
 // A shard on a group is Absent, Serving, Pulling (gained, its data still on the
-// way), Leaving (lost, served until the new owner begins to pull it), BePulling
+// way), Leaving (lost, served until the new owner asks for the rest), BePulling
 // (lost, frozen until the new owner has it) or GCing (gained and served, the old
 // owner not yet told to drop it).
 //
 // Invariants:
 //   - config N+1 is taken only when every shard is Serving or Absent, and only
 //     N+1; so no obligation is ever overwritten;
-//   - only a frozen shard is handed out, so the old owner stops before the new one
-//     starts;
+//   - only a frozen shard yields a last chunk, so the old owner stops before the
+//     new one starts; earlier chunks need a freeze or a Journal;
 //   - a chunk is taken only by a Pulling shard and only if it continues the
 //     shard's cursor, which carries the config number; so of two leaders that
 //     send chunks at once one is refused;
