@@ -48,7 +48,6 @@ type Disk struct {
 	dir     string
 	min     config.Space
 	statfs  func(dir string) (free, total int64, err error) // tests have their own
-	write   func(dir string) error                          // writeProbe, or a test's own
 	log     *slog.Logger
 	seen    atomic.Pointer[sample]
 	probing atomic.Bool // a write is under way that tells whether the disk hangs
