@@ -10,7 +10,7 @@ import (
 )
 
 // Replies of the router itself. The code of each says whether the command can
-// have been executed; README.md has the table.
+// have been executed; docs/guarantees.md has the table.
 const (
 	textLate      = "TRYAGAIN not executed within the client timeout"
 	textClosing   = "TRYAGAIN this node is shutting down"

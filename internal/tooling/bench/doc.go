@@ -1,6 +1,6 @@
 // Command bench measures shardkv beside etcd, NATS JetStream and Redis Cluster
 // on one machine, in one run, and prints Markdown tables of the medians over the
-// rounds: docs/BENCHMARKS.md says what is measured and how the peers are
+// rounds: docs/benchmarks.md says what is measured and how the peers are
 // arranged.
 //
 //	go run ./internal/tooling/bench -h

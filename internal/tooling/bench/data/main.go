@@ -8,7 +8,7 @@
 //	go run ./internal/tooling/bench/data stale   how old reads after READONLY are
 //	go run ./internal/tooling/bench/data idle    what a node without clients takes of a core
 //
-// It prints a line a step; docs/BENCHMARKS.md has what it printed. It uses the load
+// It prints a line a step; docs/benchmarks.md lists the scenes. It uses the load
 // generator of internal/tooling/bench, in this process, and starts the nodes by harness.
 package main
 
@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string) error {
 	s := scene{}
 	f := flag.NewFlagSet("data", flag.ContinueOnError)
 	f.Usage = func() {
-		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle\n\nMeasures a cluster of three nodes; docs/BENCHMARKS.md explains the scenes.")
+		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle\n\nMeasures a cluster of three nodes; docs/benchmarks.md explains the scenes.")
 		f.PrintDefaults()
 	}
 	f.IntVar(&s.mib, "mib", 1024, "`MiB` of values to move or to copy")
