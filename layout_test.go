@@ -35,7 +35,7 @@ var libraries = map[string][]string{
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
 	"golang.org/x/term":                     {"internal/cli"},
 	"golang.org/x/net":                      {"node/api"},
-	"golang.org/x/sync":                     {"node/redis"},
+	"golang.org/x/sync":                     {""},
 	"google.golang.org/grpc":                {"internal/transport"},
 	"github.com/tidwall/redcon":             {"internal/resp"},
 	"github.com/prometheus/client_golang":   {""},
