@@ -34,6 +34,7 @@ func (w *world) start() {
 // TestForms: hosts that start one after the other form one cluster, which is
 // still there after all of them were restarted, with the same history everywhere.
 func TestForms(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3)
 	a := w.hosts[0].start()
 	w.await("a word on what is missing", func() bool { return len(a.r.Waiting()) > 0 })
@@ -79,6 +80,7 @@ func TestForms(t *testing.T) {
 // TestCommands: the four operations through the leader, their refusals, retries
 // and plans; the others say who leads.
 func TestCommands(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3)
 	w.election = 2 * time.Second // all goes to one leader, which has to stay
 	w.start()
@@ -163,6 +165,7 @@ func followers(t *testing.T, w *world, leader *host) {
 // TestAutoJoinOnce: a group that was told to leave does not come back by itself,
 // also through a leader change.
 func TestAutoJoinOnce(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.form(true, 1, 2)
 	w.await("both groups in one config", func() bool { return w.leader().r.NewestKnown() == 1 })
@@ -184,6 +187,7 @@ func TestAutoJoinOnce(t *testing.T) {
 // TestWipedHostIsReplaced: a host whose disk is lost becomes a voter again under
 // its new id, and the old one goes; a fourth host is a copy without a vote.
 func TestWipedHostIsReplaced(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.form(true, 1)
 	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
@@ -211,6 +215,7 @@ func TestWipedHostIsReplaced(t *testing.T) {
 // TestRoleGivenUp: a node that has not the role any more keeps its vote until a
 // copy can vote instead, and is a copy itself when it is given the role back.
 func TestRoleGivenUp(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.form(true, 1)
 	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
@@ -240,6 +245,7 @@ func TestRoleGivenUp(t *testing.T) {
 
 // TestTwoOfThreeWiped: the last one with state keeps the two from forming anew.
 func TestTwoOfThreeWiped(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.settled()
 	w.hosts[0].stop()
@@ -270,6 +276,7 @@ func TestTwoOfThreeWiped(t *testing.T) {
 // TestNewEpoch: a group that left and lost its disks is created again, but not
 // before what it had to give was pulled.
 func TestNewEpoch(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.form(true, 1, 2)
 	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
@@ -299,6 +306,7 @@ func TestNewEpoch(t *testing.T) {
 // TestNewEpochsTogether: one group pulled from another and both lost their disks;
 // a third, which pulled from the one alone, speaks for both.
 func TestNewEpochsTogether(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.form(true, 1, 2, 3)
 	newest := func() shard.Config { return w.leader().r.State().Newest() }
@@ -326,6 +334,7 @@ func TestNewEpochsTogether(t *testing.T) {
 
 // TestSnapshot: what one replica exports another one installs, and has its state.
 func TestSnapshot(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.form(true, 1, 2)
 	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
@@ -351,6 +360,7 @@ func TestSnapshot(t *testing.T) {
 
 // TestDamagedPromise: a promise that cannot be read is not taken for none.
 func TestDamagedPromise(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 1)
 	h := w.hosts[0]
 	dir := filepath.Join(w.dir, h.node())

@@ -106,6 +106,7 @@ func (w *world) lines() string {
 // TestSimulation: never two clusters that serve, and one that does once the
 // faults are over. SHARDKV_SIM_SEEDS sets the number of seeds.
 func TestSimulation(t *testing.T) {
+	t.Parallel()
 	seeds := uint64(2400)
 	if text := os.Getenv("SHARDKV_SIM_SEEDS"); text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
@@ -140,6 +141,7 @@ func TestSimulation(t *testing.T) {
 
 // TestMutants: each rule, broken, is found out by the oracle.
 func TestMutants(t *testing.T) {
+	t.Parallel()
 	mutants := []struct {
 		name  string
 		world plan // where it can show

@@ -100,6 +100,7 @@ func TestUnprotectedNode(t *testing.T) {
 // TestSizesOfAFreshShard moves 200 MB just after they were written, and restarts the
 // leaders of both groups on the way.
 func TestSizesOfAFreshShard(t *testing.T) {
+	t.Parallel()
 	const keys, valueSize = 4000, 50_000
 	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 1, GroupReplicas: 1},
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1, 2}, Extra: "[migration]\npull_rate = \"20MiB/s\"\n"})

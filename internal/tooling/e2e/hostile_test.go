@@ -48,6 +48,9 @@ type hostile struct {
 // every input gets its answer, and, in the long form, other clients, paced at
 // half of the full load, wait no more than twice as long.
 func TestHostileClients(t *testing.T) {
+	if !long() { // the short form compares no latencies, and mostly waits in awaitCut
+		t.Parallel()
+	}
 	idle, slow, inputs := rounds(300, 2000), rounds(20, 100), rounds(200, 1000)
 	c := three(t, 1, 2, 3)
 	descriptors(t, c.Nodes[0], uint64(idle+slow+200))

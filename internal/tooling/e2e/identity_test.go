@@ -124,6 +124,7 @@ func TestIdentityConflicts(t *testing.T) {
 // TestMemory holds a node with three groups to its bounds, idle and with a
 // million keys of 100 B.
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	c := three(t, 1, 2, 3)
 	for _, n := range c.Nodes {
 		rss, anon, err := n.RSS()

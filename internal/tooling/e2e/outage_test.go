@@ -171,6 +171,7 @@ func TestDonorDown(t *testing.T) {
 // TestCtrlerMajorityDown leaves one ctrler of three: data goes on, and changes
 // of the config get a clear error within 3 s.
 func TestCtrlerMajorityDown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, spread(2)...)
 	must(t, c.Start())
 	must(t, c.AwaitServing(15*time.Second))
