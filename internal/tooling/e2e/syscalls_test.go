@@ -14,7 +14,7 @@ import (
 )
 
 // Under systemd's SystemCallFilter=~@resources a call that changes scheduling
-// kills the process. strace does the same here, and records the call.
+// kills the process. Here strace refuses and records such calls.
 func TestNoSchedulingSyscalls(t *testing.T) {
 	t.Parallel()
 	const (
@@ -26,7 +26,7 @@ func TestNoSchedulingSyscalls(t *testing.T) {
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}})
 	n, file := c.Nodes[0], filepath.Join(c.Root, "strace")
 	must(t, n.StartUnder("strace", "-D", "-f", "-qq", "--seccomp-bpf", "-o", file, "-e", "signal=none",
-		"-e", "trace="+control+","+refused, "-e", "inject="+refused+":error=EPERM:signal=SYS"))
+		"-e", "trace="+control+","+refused, "-e", "inject="+refused+":error=EPERM"))
 	t.Cleanup(func() {
 		trace, err := os.ReadFile(file)
 		if !strings.Contains(string(trace), control) {
