@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strconv"
 
+	"shardkv/ctrler/placement"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/migrate"
 	"shardkv/node/api"
 	"shardkv/node/config"
 	"shardkv/node/peers"
@@ -83,20 +85,24 @@ func ranges(t *peers.Table) (list []redis.SlotRange) {
 
 // info is what INFO says of the node.
 func (n *Node) info() redis.Info {
-	return redis.Info{Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table())}
+	return redis.Info{Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table(), n.peers.Registry().Groups)}
 }
 
-// countKeys adds up the leaders' estimates; -1 if a group that owns shards has no leader.
-func countKeys(t *peers.Table) (keys int64) {
-	if slices.ContainsFunc(t.Config.Owners, func(gid shard.GID) bool { return gid != 0 && t.Leaders[gid] == "" }) {
-		return -1
-	}
-	for gid, node := range t.Leaders {
+// countKeys adds up the leaders' estimates; -1 if shards may be at a group without a leader,
+// which need not be in the config any more.
+func countKeys(t *peers.Table, groups map[shard.GID]placement.Group) (keys int64) {
+	served, leaderless := 0, len(groups) == 0
+	for gid := range groups {
+		leaderless = leaderless || t.Leaders[gid] == ""
 		for _, h := range t.Holders[gid] {
-			if h.Node == node {
+			if h.Node == t.Leaders[gid] {
 				keys += h.Keys
+				served += h.States[migrate.Serving] + h.States[migrate.GCing] + h.States[migrate.Leaving]
 			}
 		}
+	}
+	if leaderless && served < len(t.Config.Owners) {
+		return -1
 	}
 	return keys
 }

@@ -1,0 +1,25 @@
+package node
+
+import (
+	"testing"
+
+	"shardkv/ctrler/placement"
+	"shardkv/internal/shard"
+	"shardkv/migrate"
+	"shardkv/node/peers"
+)
+
+// Group 2 has left and is down. Its keys count as unknown until group 1 has them.
+func TestKeysOfADeadDonorAreUnknown(t *testing.T) {
+	for serving, want := range map[int]int64{1: -1, 2: 7} {
+		leader := peers.Held{Node: "a", Replica: peers.Replica{Keys: 7}}
+		leader.States[migrate.Serving] = serving
+		table := &peers.Table{
+			Config:  shard.Config{Owners: []shard.GID{1, 1}},
+			Leaders: map[shard.GID]string{1: "a"}, Holders: map[shard.GID][]peers.Held{1: {leader}},
+		}
+		if got := countKeys(table, map[shard.GID]placement.Group{1: {}, 2: {}}); got != want {
+			t.Errorf("%d of 2 shards served: %d keys, want %d", serving, got, want)
+		}
+	}
+}
