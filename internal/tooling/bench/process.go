@@ -77,7 +77,7 @@ func (p *processes) start(name, bin string, args ...string) error {
 	}
 	defer log.Close()
 	r.cmd.Stdout, r.cmd.Stderr, r.cmd.Dir = log, log, p.dir
-	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	r.cmd.SysProcAttr = processAttr()
 	if err := r.cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", name, err)
 	}
