@@ -28,7 +28,7 @@ const (
 	attemptTimeout  = 2 * time.Second        // an attempt without an answer for that long is in doubt
 	remoteFlights   = 8                      // messages on their way from here to a replica on another node
 	localFlights    = 1024                   // and to one on this node, which coalesces by itself
-	fillReads       = 16                     // reads in a message beside another, to a leader elsewhere
+	fillReads       = 16                     // reads that justify a second message to a leader
 	replicaTimeout  = 500 * time.Millisecond // a replica that is not the leader answers reads within that
 	detourFor       = 500 * time.Millisecond // a shard's owner that sent us elsewhere is asked again after that, if nobody else served it
 	behindPause     = 100 * time.Millisecond // a replica that was behind is passed over for so long

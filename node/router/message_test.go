@@ -129,15 +129,11 @@ func TestNoWriteWaitsForASlowMessage(t *testing.T) {
 	})
 }
 
-// Reads for another node wait for the message on its way, unless they are many:
-// the machine then pays for few messages, and a slow one delays few reads. Those for this
-// node wait for nothing.
+// Reads wait for the message on its way, unless they are many:
+// the machine then pays for few messages, and a slow one delays few reads.
 func TestCoalescingReads(t *testing.T) {
 	const here, there, delay = 0, 1, 10 * time.Millisecond // shards
-	for _, c := range []struct {
-		shard int
-		wait  bool
-	}{{there, true}, {here, false}} {
+	for _, s := range []int{there, here} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			var mu sync.Mutex
@@ -156,7 +152,7 @@ func TestCoalescingReads(t *testing.T) {
 				begin := time.Now()
 				var wg sync.WaitGroup
 				for i := range clients {
-					wg.Go(func() { expect(t, do(t, r.Conn(), "GET "+key(c.shard, "k")), "nil") })
+					wg.Go(func() { expect(t, do(t, r.Conn(), "GET "+key(s, "k")), "nil") })
 					if i == 0 {
 						synctest.Wait() // it is on its way
 					}
@@ -164,8 +160,8 @@ func TestCoalescingReads(t *testing.T) {
 				wg.Wait()
 				n, took := len(sizes), time.Since(begin)
 				few := n >= 2 && n <= 1+clients/fillReads && sizes[0] == 1 && sizes[1] >= min(clients-1, fillReads)
-				if c.wait && (!few || took > 2*delay || clients == fillReads && took == delay) || !c.wait && took != delay {
-					t.Errorf("%+v: %d reads went in messages of %v, %v", c, clients, sizes, took)
+				if !few || took > 2*delay || clients == fillReads && took == delay {
+					t.Errorf("shard %d: %d reads went in messages of %v, %v", s, clients, sizes, took)
 				}
 			}
 		})

@@ -120,7 +120,7 @@ func (o *outbox) claim(k kind) bool {
 	case k == writing:
 		return o.writes.claim(remoteFlights, nil)
 	case local:
-		return o.reads.claim(localFlights, nil)
+		return o.reads.claim(localFlights, fillMessage)
 	case o.r.cfg.Balance != ToLeader: // they go to several nodes
 		return o.reads.claim(remoteFlights*max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
 	}
