@@ -3,8 +3,10 @@
 //	LOCK                      held by the one process that uses the directory
 //	node.json                 node id, name and cluster version
 //	cluster.json              the cluster, once it is known
+//	recoveries.json           the latest recovery of each Raft group, if any
 //	peers.json, config.bin    caches of gossip addresses and of the newest config
 //	ctrler/, groups/N/        one replica each; replica.json holds its server id
+//	force.json                in a replica: how it goes on as a survivor
 //	*.quarantine[2]           beside a replica: its files from before a rebuild
 //
 // A directory belongs to one node of one cluster. A server id never outlives any

@@ -11,6 +11,7 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 )
 
 const (
@@ -102,7 +103,11 @@ func (s *Service) ask(ctx context.Context, nodes []string, q question, timeout t
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {
-			if a, err := call(ctx, s, node, kindSurvey, q, s.describe); err == nil {
+			a, err := call(ctx, s, node, kindSurvey, q, s.describe)
+			if err != nil && wake.Sleep(ctx, pollInterval) { // Another recovery may just have closed the connection.
+				a, err = call(ctx, s, node, kindSurvey, q, s.describe)
+			}
+			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				answers[node] = a

@@ -1,0 +1,56 @@
+package recovery
+
+import (
+	"strings"
+	"testing"
+
+	"shardkv/internal/consensus"
+	"shardkv/internal/shard"
+	"shardkv/internal/tooling/memnet"
+	"shardkv/internal/transport"
+	"shardkv/node/api"
+)
+
+func TestNeedsVersionTwo(t *testing.T) {
+	net, err := transport.Open(t.Context(), transport.Config{
+		Listen: "a", Net: memnet.New().Host("a"), Identity: func() transport.Identity { return transport.Identity{} },
+		Resolve: func(node string) (string, error) { return node, nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer net.Close()
+	s, req := &Service{Net: net}, api.RecoverRequest{GID: 1, AcceptDataLoss: true}
+	_, recovering := s.Recover(t.Context(), req)
+	_, abandoning := s.Abandon(t.Context(), req)
+	for _, err := range []error{recovering, abandoning} {
+		if err == nil || !strings.Contains(err.Error(), "upgrade finalize") {
+			t.Errorf("at version 1: %v", err)
+		}
+	}
+}
+
+// Each letter is a node. The ctrler is on a, b and c, and has lost b and c.
+func TestWhichGroupsAreHeard(t *testing.T) {
+	for _, c := range []struct {
+		voters, answer string
+		heard          bool
+	}{{"xyz", "xy", true}, {"xyz", "x", false}, {"xyz", "", false}, {"abc", "a", true}, {"abx", "a", false}, {"xyz", "xn", false}} {
+		v := survey{}
+		add := func(gid shard.GID, voters, nodes string) {
+			servers := []consensus.Server{{ID: "n.1"}}
+			for _, node := range strings.Split(voters, "") {
+				servers = append(servers, consensus.Server{ID: node + ".1", Voter: true})
+			}
+			for _, node := range strings.Split(nodes, "") {
+				v[node] = answer{Replicas: append(v[node].Replicas, replica{GID: gid, Epoch: 1, Server: node + ".1", Servers: servers})}
+			}
+		}
+		add(0, "abc", "a")
+		add(1, c.voters, c.answer)
+		e, err := v.evidence()
+		if _, heard := e.Heard[1]; err != nil || heard != c.heard {
+			t.Errorf("%+v: heard %v, %v", c, heard, err)
+		}
+	}
+}
