@@ -1,6 +1,10 @@
 package peers
 
-import "shardkv/internal/shard"
+import (
+	"slices"
+
+	"shardkv/internal/shard"
+)
 
 // CachedConfigs returns the configs that this node remembers, in no order.
 func (p *Peers) CachedConfigs() []shard.Config { return p.configs.All() }
@@ -11,6 +15,12 @@ func (p *Peers) CachedConfigs() []shard.Config { return p.configs.All() }
 func (p *Peers) Recovered(gid shard.GID, keep uint64) error {
 	p.mu.Lock()
 	delete(p.leaders, gid)
+	for _, s := range p.nodes { // The last report of a lost node would make its replica a member again.
+		if i := slices.IndexFunc(s.report.Replicas, func(r Replica) bool { return r.GID == gid }); i >= 0 {
+			s.report.Replicas = slices.Clone(s.report.Replicas)
+			s.report.Replicas[i] = Replica{GID: gid}
+		}
+	}
 	if gid == 0 {
 		p.rewinds.Add(1)
 		p.registry = registered{refreshing: p.registry.refreshing}

@@ -3,6 +3,7 @@ package peers
 import (
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"shardkv/internal/shard"
 	"shardkv/node/peers/internal/topology"
@@ -32,4 +33,17 @@ func TestRecoveredCtrlerRewindsConfigs(t *testing.T) {
 			t.Errorf("saved %d (%v), newest %d, %d cached", saved.Newest().Num, err, a.Config().Num, len(a.CachedConfigs()))
 		}
 	})
+}
+
+func TestRecoveredGroupForgetsLostReplicas(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		a := r.nodes["a"]
+		r.nodes["b"].host(1).set(leading("b", 5), nil)
+		until(t, "b leads and reports", func() bool { return a.Table().Leaders[1] == "b" && len(a.Replicas(1)) == 1 })
+		r.nodes["b"].close()
+		synctest.Wait()
+		if err := a.Recovered(1, 0); err != nil || a.Table().Leaders[1] != "" || len(a.Replicas(1))+len(a.Candidates(1)) > 0 {
+			t.Errorf("leaders %v, replicas %v, candidates %v: %v", a.Table().Leaders, a.Replicas(1), a.Candidates(1), err)
+		}
+	}, "a", "b")
 }

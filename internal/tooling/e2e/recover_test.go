@@ -81,6 +81,7 @@ func TestRecoverFromOneOfThreeHosts(t *testing.T) {
 	must(t, err)
 	must(t, d.Start())
 	awaitCheck(t, d)
+	cli(t, a, 0, "node", "remove", "c")
 	replicasEqual(t, d)
 	killEach(t, a)
 	swapAll(t, d, "after", "without the survivor")
