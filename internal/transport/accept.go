@@ -50,7 +50,7 @@ func (t *Transport) welcome(conn net.Conn) {
 		t.mu.Unlock()
 		if err != nil {
 			conn.Close()
-			if !errors.Is(err, io.EOF) { // somebody only looked whether the port is open
+			if !errors.Is(err, io.EOF) && !errors.Is(err, errRaised) { // a port check, or a peer that will dial again
 				t.warnings.warn("accept "+err.Error(), "peer connection refused", fmt.Errorf("from %v: %w", conn.RemoteAddr(), err))
 			}
 		}
