@@ -35,8 +35,10 @@ fuzz: ## every fuzz test for FUZZTIME
 	exit $$status
 sim: ## the simulators, 100,000 seeds
 	SHARDKV_SIM_SEEDS=100000 go test -count=1 -timeout 4h ./internal/tooling/sim ./ctrler/promise
+mutants: ## plant bugs as patches, which the simulators must catch
+	go test -tags mutants -count=1 -timeout 1h -run Patch ./internal/tooling/sim
 bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dev test race lint test-root test-redis e2e chaos chaos-long failpoints fuzz sim bench ci
+.PHONY: help build dev test race lint test-root test-redis e2e chaos chaos-long failpoints fuzz sim mutants bench ci
