@@ -2,13 +2,13 @@ package ctrler
 
 import (
 	"context"
-	"time"
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
+	"shardkv/internal/wake"
 )
 
 // voters brings the ctrler's own membership to what is wanted, one change at a
@@ -32,7 +32,7 @@ func (d *duties) voters(ctx context.Context) {
 		goal = d.r.cfg.Goal()
 	}
 	servers := d.r.servers(ctx, st, candidates, nodes)
-	change := d.planner.Next(time.Now(), servers, candidates, goal)
+	change := d.planner.Next(wake.Monotonic(), servers, candidates, goal)
 	if change.Verb == reconcile.None {
 		return
 	}

@@ -57,7 +57,7 @@ func (g *Group) nextChange(planner *reconcile.Planner) (c reconcile.Change, read
 	if _, view, _ := g.Published(); g.cfg.Goal != nil && view.Version() >= version.V2 {
 		goal = g.cfg.Goal()
 	}
-	return planner.Next(time.Now(), servers, g.cfg.Peers.Candidates(gid), goal), true
+	return planner.Next(wake.Monotonic(), servers, g.cfg.Peers.Candidates(gid), goal), true
 }
 
 // bring makes the change, in bounded time.

@@ -3,7 +3,6 @@ package reconcile
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"shardkv/internal/shard"
 )
@@ -12,31 +11,34 @@ import (
 type Goal struct {
 	Voters       int             // 0: not known now, so the count stays
 	Shrink       bool            // voters beyond Voters lose their vote
-	ReplaceAfter time.Duration   // then an unreachable voter's vote goes to a non-voter; 0: never
+	ReplaceAfter int64           // ms; then an unreachable voter's vote goes to a non-voter; 0: never
 	Removed      map[string]bool // ids of the nodes that are gone for good
 }
 
 // Planner extends Next by shrinking and by replacing hosts. A leader uses a new
 // one for each term; the zero value is ready.
 type Planner struct {
-	voters int                  // the last known Goal.Voters
-	down   map[string]time.Time // since when each server is unreachable
+	voters int              // the last known Goal.Voters
+	down   map[string]int64 // since when each server is unreachable
 }
 
-// Next returns the next change towards the goal.
-func (p *Planner) Next(now time.Time, servers []Server, candidates []Candidate, goal Goal) Change {
+// Next returns the next change towards the goal. now is a monotonic clock, in ms.
+func (p *Planner) Next(now int64, servers []Server, candidates []Candidate, goal Goal) Change {
 	removed := func(id string) bool { return goal.Removed[shard.NodeOf(id)] }
 	g := newGroup(servers, slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return removed(c.ID) }))
-	down := map[string]time.Time{}
+	down := map[string]int64{}
 	for i, s := range g.servers {
 		if !s.Reachable || removed(s.ID) {
 			g.servers[i].Reachable = false
-			down[s.ID] = cmp.Or(p.down[s.ID], now)
+			down[s.ID] = now
+			if since, ok := p.down[s.ID]; ok {
+				down[s.ID] = since
+			}
 		}
 	}
 	p.down, p.voters = down, cmp.Or(goal.Voters, p.voters, g.voters())
 	overdue := func(id string) bool {
-		return removed(id) || goal.ReplaceAfter > 0 && now.Sub(down[id]) >= goal.ReplaceAfter
+		return removed(id) || goal.ReplaceAfter > 0 && now-down[id] >= goal.ReplaceAfter
 	}
 	return cmp.Or(g.shrink(goal), g.next(p.voters), g.swap(overdue), g.evict(removed))
 }

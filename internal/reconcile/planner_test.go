@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 )
 
 func TestAgree(t *testing.T) {
@@ -30,11 +29,11 @@ func TestAgree(t *testing.T) {
 type world struct {
 	*testing.T
 	rnd     *rand.Rand
-	now     time.Time
+	now     int64
 	planner Planner
 	goal    Goal
 	servers []Server
-	down    map[string]time.Time
+	down    map[string]int64
 }
 
 var hosts = []string{"a", "b", "c", "d", "e", "f", "g"}
@@ -44,8 +43,8 @@ func TestPlannerProperties(t *testing.T) {
 	for seed := range uint64(300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := world{
-				T: t, rnd: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(0, 0), down: map[string]time.Time{},
-				goal:    Goal{Voters: 3, ReplaceAfter: time.Duration(seed%3) * 5 * time.Second, Removed: map[string]bool{}},
+				T: t, rnd: rand.New(rand.NewPCG(seed, 0)), now: 1, down: map[string]int64{},
+				goal:    Goal{Voters: 3, ReplaceAfter: int64(seed%3) * 5000, Removed: map[string]bool{}},
 				servers: []Server{{ID: "a", Name: "a", Voter: true}},
 			}
 			for range 200 {
@@ -60,7 +59,7 @@ func TestPlannerProperties(t *testing.T) {
 	}
 }
 
-func (w *world) up(host string) bool { return w.down[host].IsZero() }
+func (w *world) up(host string) bool { return w.down[host] == 0 }
 
 func (w *world) disturb() {
 	switch host, n := hosts[w.rnd.IntN(len(hosts))], w.rnd.IntN(40); {
@@ -90,7 +89,7 @@ func (w *world) count() (live, all int) {
 
 // step makes one change and checks it. With faults, logs lag and swaps are interrupted.
 func (w *world) step(faults bool) Verb {
-	defer func() { w.now = w.now.Add(time.Second) }()
+	defer func() { w.now += 1000 }()
 	var candidates []Candidate
 	for _, host := range hosts {
 		if w.up(host) {
@@ -107,7 +106,7 @@ func (w *world) step(faults bool) Verb {
 	}
 	steps := []Change{c}
 	if c.Verb == Swap {
-		overdue := w.goal.ReplaceAfter > 0 && !w.up(c.Old) && w.now.Sub(w.down[c.Old]) >= w.goal.ReplaceAfter
+		overdue := w.goal.ReplaceAfter > 0 && !w.up(c.Old) && w.now-w.down[c.Old] >= w.goal.ReplaceAfter
 		if !overdue && !w.goal.Removed[c.Old] {
 			w.Fatalf("%v: too early", c)
 		}
@@ -134,7 +133,7 @@ func (w *world) converge() {
 	if live, all := w.count(); live <= all/2 {
 		return
 	}
-	w.goal.Voters, w.goal.Shrink, w.goal.ReplaceAfter = 1+w.rnd.IntN(len(hosts)-len(w.down)), true, time.Second
+	w.goal.Voters, w.goal.Shrink, w.goal.ReplaceAfter = 1+w.rnd.IntN(len(hosts)-len(w.down)), true, 1000
 	for range 40 {
 		w.step(false)
 	}
@@ -146,7 +145,7 @@ func (w *world) converge() {
 
 func TestShrinkWaitsForRestartedVoter(t *testing.T) {
 	servers, candidates := parse(t, "server a.1 voter down\nserver b.1 voter\ncandidate a.1\ncandidate b.1")
-	if c := new(Planner).Next(time.Unix(0, 0), servers, candidates, Goal{Voters: 1, Shrink: true}); c.Verb != None {
+	if c := new(Planner).Next(0, servers, candidates, Goal{Voters: 1, Shrink: true}); c.Verb != None {
 		t.Error(c)
 	}
 }

@@ -63,3 +63,8 @@ func Together(period time.Duration) time.Duration {
 	least := period / 4
 	return least + period - time.Duration(time.Now().Add(least).UnixNano()%int64(period))
 }
+
+var started = time.Now()
+
+// Monotonic returns the ms since the process started: the time for packages without a clock.
+func Monotonic() int64 { return time.Since(started).Milliseconds() }

@@ -291,7 +291,7 @@ func parseDuration(s string) (time.Duration, error) {
 func replaceAfter(c *Config, v any) string {
 	s, _ := v.(string)
 	d, _ := time.ParseDuration(s) // 0 if it is none
-	if d <= 0 && !strings.EqualFold(s, "never") {
+	if d < time.Millisecond && !strings.EqualFold(s, "never") {
 		return `want a duration above zero in quotes, as in "5m", or "never"`
 	}
 	c.Cluster.ReplaceAfter = d

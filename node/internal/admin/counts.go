@@ -28,7 +28,7 @@ func (a *Service) Voters(gid shard.GID) int {
 // Goal returns what the leader of a Raft group is to bring about at version 2.
 func (a *Service) Goal(gid shard.GID) reconcile.Goal {
 	goal := goalOf(a.peers.Table(), a.peers.Registry(), gid)
-	goal.ReplaceAfter = a.cfg.Cluster.ReplaceAfter
+	goal.ReplaceAfter = a.cfg.Cluster.ReplaceAfter.Milliseconds()
 	return goal
 }
 
