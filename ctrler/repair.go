@@ -3,6 +3,7 @@ package ctrler
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -19,16 +20,28 @@ const inspectEvery = time.Second
 // repairs brings the groups and the configs into agreement after a group was
 // recovered or abandoned. See migrate/DESIGN.md.
 func (r *Replica) repairs(ctx context.Context) {
+	defer r.blocked.Store(nil)
 	log := duties{r: r}
 	for ctx.Err() == nil {
 		changed := r.changed.Next()
-		log.report("repair", r.repair(ctx))
+		err := r.repair(ctx)
+		log.report("repair", err)
+		blocked, _ := errors.AsType[*placement.Refusal](err)
+		r.blocked.Store(blocked)
 		select {
 		case <-ctx.Done():
 		case <-changed:
 		case <-time.After(wake.Together(inspectEvery)):
 		}
 	}
+}
+
+// Problems says, on the leader, why a repair cannot be done.
+func (r *Replica) Problems() []string {
+	if why := r.blocked.Load(); why != nil {
+		return []string{why.Text}
+	}
+	return nil
 }
 
 func (r *Replica) repair(ctx context.Context) error {
@@ -75,7 +88,9 @@ func (r *Replica) inspect(ctx context.Context) (groups []migrate.Inventory) {
 func (r *Replica) sendAll(ctx context.Context, groups []migrate.Inventory, o migrate.Order) []migrate.Inventory {
 	answers := make([]migrate.Inventory, len(groups))
 	each(ctx, len(groups), func(ctx context.Context, i int) {
-		if inv, err := r.cfg.Order(ctx, groups[i].GID, groups[i].Epoch, o); err == nil {
+		if o.Kind == migrate.Pause && groups[i].PausedAt >= o.Num {
+			answers[i] = groups[i] // an earlier round gave up on a slow commit
+		} else if inv, err := r.cfg.Order(ctx, groups[i].GID, groups[i].Epoch, o); err == nil {
 			answers[i] = inv
 		}
 	})

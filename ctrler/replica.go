@@ -31,9 +31,10 @@ type Replica struct {
 	raft    *consensus.Replica
 	forming *forming
 	state   atomic.Pointer[placement.State]
-	changed wake.Signal // the state
-	around  wake.Signal // the world
-	halted  bool        // an entry was not applied; only Apply uses it
+	blocked atomic.Pointer[placement.Refusal] // see Problems
+	changed wake.Signal                       // the state
+	around  wake.Signal                       // the world
+	halted  bool                              // an entry was not applied; only Apply uses it
 	failed  chan error
 	fault   sync.Once
 	ctx     context.Context // ends with Close

@@ -45,7 +45,7 @@ type Throttle struct{ shared consistency.Throttle }
 
 // Problems returns the unresolved differences between replicas that this leader
 // has found, one line each.
-func (g *Group) Problems() []string { return g.findings.Lines() }
+func (g *Group) Problems() []string { return append(g.repairProblems(), g.findings.Lines()...) }
 
 // checker returns what compares the replicas during one term.
 func (g *Group) checker() *consistency.Checker {

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"fmt"
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
@@ -18,4 +19,12 @@ func (g *Group) Repair(ctx context.Context, o migrate.Order) (_ migrate.Inventor
 		_, err = g.entry(ctx, func(stamp int64) []byte { return machine.EncodeRepair(stamp, o) })
 	}
 	return g.published.Load().view.Inventory(), g.answer(err)
+}
+
+func (g *Group) repairProblems() []string {
+	if !g.published.Load().view.Repair().Unverified || !g.replica.Status().Ready {
+		return nil
+	}
+	return []string{fmt.Sprintf("group %d was recovered and serves nothing until the ctrler has checked its shards: "+
+		"if the ctrler has no leader, start its nodes or run `shardkv ctrler recover --from NODE`", g.GID())}
 }

@@ -228,6 +228,8 @@ func (o *oracle) changed(r *replica, s shard.ID, x, y migrate.Shard) {
 	}
 	m := move{s, y.Num}
 	switch {
+	case x.Status == migrate.Pulling && y.Status == migrate.Serving && content(r, s, y.Birth) != content(r, s, 0):
+		w.fail("PARTIAL", "group %d serves a partial copy of shard %d", r.g.gid, s)
 	case y.Status == migrate.BePulling:
 		o.frozen[m] = content(r, s, y.Birth)
 	case x.Status == migrate.Pulling && y.Status == migrate.GCing:

@@ -111,7 +111,7 @@ func (held holdings) outages(ctx context.Context, newest shard.Config, configOf 
 	out := map[shard.ID]shard.GID{}
 	for id, gid := range newest.Owners {
 		for s, num := shard.ID(id), newest.Num; !served[s] && gid != 0; {
-			if !held.led(gid) {
+			if h := held.at(gid, s); !held.led(gid) || h.Status == migrate.BePulling && h.Peer == 0 { // or frozen by a recovery
 				out[s] = gid
 				break
 			}

@@ -101,7 +101,7 @@ func (a *Service) migrations(held holdings) (list []api.Migration) {
 			if h.Status == migrate.Pulling || h.Status == migrate.GCing {
 				m.to[gid] = append(m.to[gid], h)
 			}
-			gives := held.led(gid) && (h.Status == migrate.Leaving || h.Status == migrate.BePulling)
+			gives := held.led(gid) && h.Peer != 0 && (h.Status == migrate.Leaving || h.Status == migrate.BePulling)
 			if gives && !held.led(h.Peer) && held.at(h.Peer, h.Shard).Num < h.Num { // only the donor knows of this move
 				m.to[h.Peer] = append(m.to[h.Peer], peers.Shard{Shard: h.Shard, Status: migrate.Pulling, Num: h.Num, Peer: gid})
 			}

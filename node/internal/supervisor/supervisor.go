@@ -150,6 +150,9 @@ func (s *Supervisor) Problems() (lines []string) {
 			lines = append(lines, g.Problems()...)
 		}
 	}
+	if c := s.Ctrler(); c != nil {
+		lines = append(lines, c.Problems()...)
+	}
 	return lines
 }
 
