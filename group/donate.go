@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"shardkv/group/machine"
+	"shardkv/internal/consensus"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
@@ -31,6 +32,10 @@ func (g *Group) Chunks(ctx context.Context, list []migrate.Place, maxBytes int) 
 		return nil, err
 	}
 	defer v.Close()
+	if g.replica.Term()/consensus.GenerationTerms > p.view.Repair().Generation {
+		// A survivor first applies entries that were never committed, so its journal may differ.
+		return nil, &machine.RefusedError{Outcome: migrate.Early}
+	}
 	chunks, err := p.view.Chunks(v, list, maxBytes)
 	for _, c := range chunks {
 		g.backlogs.Sent(c)

@@ -1,22 +1,13 @@
 package migrate
 
 import (
-	"encoding/binary"
-
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 )
 
-func appendUvarints(b []byte, values ...uint64) []byte {
-	for _, v := range values {
-		b = binary.AppendUvarint(b, v)
-	}
-	return b
-}
-
 // Append appends the encoding of r.
 func (r Repair) Append(b []byte) []byte {
-	return wire.AppendBool(appendUvarints(b, r.Generation, r.PausedAt), r.Unverified)
+	return wire.AppendBool(wire.AppendUvarints(b, r.Generation, r.PausedAt), r.Unverified)
 }
 
 // ReadRepair reads what Append wrote.
@@ -26,8 +17,8 @@ func ReadRepair(r *wire.Reader) Repair {
 
 // Append appends the encoding of o.
 func (o Order) Append(b []byte) []byte {
-	b = appendUvarints(append(b, byte(o.Kind)), o.Generation, o.Num, uint64(len(o.Changed)))
-	return o.Config.Append(appendUvarints(b, o.Changed...))
+	b = wire.AppendUvarints(append(b, byte(o.Kind)), o.Generation, o.Num, uint64(len(o.Changed)))
+	return o.Config.Append(wire.AppendUvarints(b, o.Changed...))
 }
 
 // ReadOrder reads what Append wrote.
@@ -45,10 +36,10 @@ func ReadOrder(r *wire.Reader) Order {
 
 // Append appends the encoding of inv.
 func (inv Inventory) Append(b []byte) []byte {
-	b = inv.Repair.Append(appendUvarints(b, uint64(inv.GID), inv.Epoch, inv.Config))
-	b = appendUvarints(shard.AppendGIDs(b, inv.Pulling), uint64(len(inv.Copies)))
+	b = inv.Repair.Append(wire.AppendUvarints(b, uint64(inv.GID), inv.Epoch, inv.Config))
+	b = wire.AppendUvarints(shard.AppendGIDs(b, inv.Pulling), uint64(len(inv.Copies)))
 	for _, c := range inv.Copies {
-		b = wire.AppendBool(appendUvarints(b, uint64(c.Shard), c.Owned, uint64(c.Peer)), c.Frozen)
+		b = wire.AppendBool(wire.AppendUvarints(b, uint64(c.Shard), c.Owned, uint64(c.Peer)), c.Frozen)
 	}
 	return b
 }

@@ -8,8 +8,9 @@
 // ones are rebuilt by Query from deltas on top of the last full row, so neither
 // memory nor the cost of a look-up grows with the history.
 //
-// Invariants: config N+1 differs from N by exactly one accepted command, and no
-// config ever changes; after a Join or Leave of the balanced placement the
+// Invariants: config N+1 differs from N by one accepted command (a Repair may make
+// two), and no config ever changes;
+// after a Join or Leave of the balanced placement the
 // fullest and the emptiest member differ by at most one shard, with the least
 // number of moves that can reach that from where it began; equal histories give
 // equal rows, whatever the order inside a command; a request id that made one of

@@ -18,6 +18,9 @@ type Force struct {
 	Commands [][]byte // applied after the old entries, before the replica serves
 }
 
+// GenerationTerms times a recovery's generation is its Force.Term.
+const GenerationTerms = 1 << 32
+
 // force carries out Config.Force. The one append at its end is the commit point.
 func (r *Replica) force() error {
 	f, m := r.c.Force, r.fsm.meta()

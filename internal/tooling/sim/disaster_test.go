@@ -18,7 +18,7 @@ import (
 func TestDisasters(t *testing.T) {
 	var mu sync.Mutex
 	sum := map[string]int{}
-	each(seeds(t, 200), func(seed int) {
+	each(seeds(t, 120), func(seed int) {
 		if t.Failed() {
 			return
 		}

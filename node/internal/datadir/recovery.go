@@ -35,7 +35,7 @@ func (r Recovery) after(o Recovery) bool {
 }
 
 // Term is the Raft term that the survivor begins with, above all of earlier generations.
-func (r Recovery) Term() uint64 { return r.Generation << 32 }
+func (r Recovery) Term() uint64 { return r.Generation * consensus.GenerationTerms }
 
 // Recoveries holds the latest recovery of each Raft group that this node knows of.
 type Recoveries struct {
