@@ -49,7 +49,9 @@ func (r *Replica) Repairs(ctx context.Context) (lines []string, pending bool, er
 }
 
 func describe(p placement.Repaired, missing []shard.GID) (lines []string) {
-	if len(p.Empty) > 0 {
+	if len(p.Empty) > 0 && len(missing) > 0 {
+		lines = append(lines, "shards that start empty, unless a group without a leader has them: "+ranges(p.Empty))
+	} else if len(p.Empty) > 0 {
 		lines = append(lines, "shards that lose all their keys and start empty: "+ranges(p.Empty))
 	}
 	if len(p.Stale) > 0 {

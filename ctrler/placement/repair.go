@@ -209,7 +209,5 @@ func (s *State) PlanAbandon(gid shard.GID, groups []migrate.Inventory) (Repaired
 		return Repaired{}, nil, err
 	}
 	_, result := next.locate(groups)
-	missing := next.Missing(groups)
-	result.Empty = slices.DeleteFunc(result.Empty, func(id shard.ID) bool { return slices.Contains(missing, s.newest.Owners[id]) })
-	return result, missing, nil
+	return result, next.Missing(groups), nil
 }

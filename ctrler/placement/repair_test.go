@@ -42,6 +42,9 @@ func TestAbandonAndRepair(t *testing.T) {
 
 	do(placement.Abandon{GID: 2}, "upgrade finalize")
 	do(placement.Upgrade{To: version.V2}, "")
+	if plan, missing, _ := s.PlanAbandon(2, nil); len(plan.Empty) != 2 || !slices.Equal(missing, []shard.GID{1}) {
+		t.Errorf("while group 1 is silent the plan loses %v and waits for %v", plan.Empty, missing)
+	}
 	do(placement.Abandon{GID: 3}, "no group 3")
 	do(placement.Abandon{GID: 2}, "")
 	do(placement.Abandon{GID: 2}, "")
