@@ -9,6 +9,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
+	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
 
@@ -27,6 +28,19 @@ func (e endless) Chunks(ctx context.Context, gid shard.GID, epoch uint64, list [
 	return raw, chunks, err
 }
 
+// notifying wakes its driver after each chunk, as a real group does.
+type notifying struct {
+	Group
+	moved wake.Signal
+}
+
+func (n *notifying) Moved() <-chan struct{} { return n.moved.Next() }
+
+func (n *notifying) TakeChunks(ctx context.Context, raw []byte) (migrate.Outcome, error) {
+	defer n.moved.Wake()
+	return n.Group.TakeChunks(ctx, raw)
+}
+
 func TestFrozenShardDoesNotWaitForLiveCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroups(1<<30, []shard.GID{2, 3}, []shard.GID{1, 1})
@@ -36,7 +50,7 @@ func TestFrozenShardDoesNotWaitForLiveCopies(t *testing.T) {
 		}
 		var arrived atomic.Int64
 		_, stop := g.start(t, 1, func(c *Config) {
-			c.Pulls, c.Donors = 1, endless{g}
+			c.Pulls, c.Donors, c.Group = 1, endless{g}, &notifying{Group: c.Group}
 			c.Metrics.Paused = func(time.Duration) { arrived.Add(1) }
 		})
 		defer stop()
