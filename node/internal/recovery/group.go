@@ -48,6 +48,9 @@ func (s *Service) Abandon(ctx context.Context, req api.RecoverRequest) (api.Reco
 	if list := v.of(gid); len(list) > 0 && list[0].Epoch >= g.Epoch {
 		return done, api.Refused("%s still has a replica of group %d, nothing was changed: run `shardkv group recover %[2]d --from %[1]s`, or stop that node to give its data up", s.name(list[0].Server), gid)
 	}
+	if nodes := v.closed(gid, g.Epoch); len(nodes) > 0 && g.Abandoned == 0 {
+		return done, api.Refused("%s has a replica of group %d that is not open, nothing was changed: see `shardkv status`, or stop that node to give its data up", s.name(nodes[0]), gid)
+	}
 	if done.Stopped = s.names(ctx, g.Servers); !req.AcceptDataLoss {
 		return done, nil
 	}

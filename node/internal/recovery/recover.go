@@ -84,6 +84,9 @@ func (s *Service) recoverHere(ctx context.Context, req api.RecoverRequest) (none
 	if best := list[0]; best.LastLog > own.LastLog {
 		p.Warnings = []string{fmt.Sprintf("the log on %s is %d entries longer, and is discarded unless you recover from there", s.name(best.Server), best.LastLog-own.LastLog)}
 	}
+	for _, node := range v.closed(gid, own.Epoch) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the replica on %s is not open and is discarded, though it may be whole: see `shardkv status`", s.name(node)))
+	}
 	rec := s.nextRecovery(gid, own.Epoch, own.Server)
 	if gid == 0 {
 		err = s.planCtrler(ctx, &p, req, v)

@@ -82,7 +82,10 @@ func (s *Service) leaderless(ctx context.Context, gid shard.GID) (survey, error)
 		list, late := v.of(gid), time.Since(start) > electionTimeout
 		switch _, majority := list.silent(); {
 		case !list.led() && !majority:
-			return v, ctx.Err()
+			// A replica that is being opened may restore the majority.
+			if late || len(v.closed(gid, 0)) == 0 || !wake.Sleep(ctx, pollInterval) {
+				return v, ctx.Err()
+			}
 		case list.led() && (majority || late):
 			note := ""
 			if from := s.Dir.Recoveries.Get(gid).Survivor; from != "" {

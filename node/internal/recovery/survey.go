@@ -27,6 +27,7 @@ type question struct {
 
 type answer struct {
 	Replicas []replica
+	Closed   map[shard.GID]uint64 // the epochs of group replicas that may hold state and are not open
 	Configs  [][]byte
 	At       uint64 // the ctrler's log index that the fields below show
 	Groups   map[shard.GID]placement.Group
@@ -58,9 +59,13 @@ func (s *Service) describe(ctx context.Context, q question) (a answer, err error
 			}
 		}
 	}
+	a.Closed = map[shard.GID]uint64{}
 	for _, gid := range s.GIDs {
 		g := s.Replicas.Group(gid)
 		if g == nil {
+			if id := s.Replicas.ReplicaID(gid); id.Condemned == "" {
+				a.Closed[gid] = id.Epoch
+			}
 			continue
 		}
 		_, view, _ := g.Published()
@@ -132,6 +137,17 @@ func (v survey) of(gid shard.GID) (list replicas) {
 		return cmp.Or(cmp.Compare(b.LastLog, a.LastLog), cmp.Compare(a.Server, b.Server))
 	})
 	return slices.DeleteFunc(list, func(r replica) bool { return r.Epoch < epoch })
+}
+
+// closed returns the nodes whose replica of a group's epoch is still opening, or waits for its disk.
+func (v survey) closed(gid shard.GID, epoch uint64) (nodes []string) {
+	for node, a := range v {
+		if a.Closed[gid] >= max(1, epoch) {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 // replicas are those of one group that answered.

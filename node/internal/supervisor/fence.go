@@ -59,3 +59,13 @@ func (s *Supervisor) abandoned(sl *slot) bool {
 	rec, id := s.cfg.Dir.Recoveries.Get(sl.dir.GID), sl.dir.ID()
 	return rec.Survivor == "" && id.Epoch > 0 && id.Predates(rec)
 }
+
+// ReplicaID returns the identity of a replica, open or not; zero while it is not known.
+func (s *Supervisor) ReplicaID(gid shard.GID) datadir.ReplicaID {
+	for _, sl := range s.slots {
+		if sl.dir.GID == gid {
+			return sl.dir.ID()
+		}
+	}
+	return datadir.ReplicaID{}
+}
