@@ -43,6 +43,7 @@ func newCluster(t testing.TB, s harness.Settings, specs ...harness.Spec) *harnes
 		if t.Failed() {
 			c.Logs(os.Stderr, 40)
 		}
+		c.ReleasePorts()
 		os.RemoveAll(root)
 	})
 	return c

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"os"
 	"strconv"
 	"sync"
@@ -51,6 +52,19 @@ func freeAddrs(host string, n int) (addrs []string, err error) {
 // FreeAddrs returns n addresses of a host whose ports are free for TCP and UDP,
 // and that no other node of this process was given.
 func FreeAddrs(host string, n int) ([]string, error) { return freeAddrs(host, n) }
+
+// ReleasePorts lets other clusters use the ports of one that will not run again.
+func (c *Cluster) ReleasePorts() {
+	taken.Lock()
+	defer taken.Unlock()
+	for _, n := range c.Nodes {
+		for _, addr := range []string{n.Client, n.Peer, n.Gossip, n.HTTP} {
+			if at, err := netip.ParseAddrPort(addr); err == nil {
+				delete(taken.ports, int(at.Port()))
+			}
+		}
+	}
+}
 
 // FreeRow returns the first port of a row of n that are all free on a host,
 // each offset from the first by what at says.
