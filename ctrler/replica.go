@@ -149,7 +149,7 @@ func (r *Replica) Failed() <-chan error { return r.failed }
 // fail records why this replica must stop; only the first reason is told.
 func (r *Replica) fail(err error) {
 	r.fault.Do(func() {
-		if !errors.Is(err, version.ErrUnknown) { // The owner reports that.
+		if !errors.Is(err, version.ErrUnknown) && !errors.Is(err, consensus.ErrRecovering) { // The owner reports those.
 			r.log.Error("ctrler replica stops", "server", r.cfg.ID, "reason", err)
 		}
 		r.failed <- err

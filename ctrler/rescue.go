@@ -12,7 +12,7 @@ import (
 func (r *Replica) Stop(reason error) {
 	r.fail(reason)
 	r.cancel()
-	r.raft.Stall(reason.Error())
+	r.raft.Stop(reason)
 }
 
 // PlanRecovery says how the ctrler would go on from this replica, and the log

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/group/internal/consistency"
+	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )
@@ -19,7 +20,9 @@ func (g *Group) Failed() <-chan error { return g.failed }
 // fail records why this replica must stop; only the first reason is kept.
 func (g *Group) fail(err error) {
 	if g.fault.CompareAndSwap(nil, &err) {
-		g.cfg.Log.Error("replica stops", "group", g.cfg.Machine.GID, "server", g.cfg.ServerID, "reason", err)
+		if !errors.Is(err, consensus.ErrRecovering) { // The owner reports that.
+			g.cfg.Log.Error("replica stops", "group", g.cfg.Machine.GID, "server", g.cfg.ServerID, "reason", err)
+		}
 		g.failed <- err
 	}
 }

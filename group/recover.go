@@ -11,7 +11,7 @@ import (
 func (g *Group) Stop(reason error) {
 	g.fail(reason)
 	g.cancel()
-	g.replica.Stall(reason.Error())
+	g.replica.Stop(reason)
 }
 
 // KnownConfigs returns the configs in the replica's log, committed or not, its

@@ -33,6 +33,8 @@ var (
 	ErrStalled = raftlog.ErrStalled
 	// ErrHangs is ErrStalled where a write has not returned for Timing.StoreStall.
 	ErrHangs = raftlog.ErrHangs
+	// ErrRecovering: the owner stopped the replica on purpose, so no error is logged.
+	ErrRecovering = errors.New("its group is being recovered or abandoned")
 	// ErrConfigChanged: the membership changed under the caller; look again.
 	ErrConfigChanged = errors.New("membership changed meanwhile")
 )

@@ -96,7 +96,7 @@ func (r *Replica) fail(reason error) {
 	if !r.life.end(reason) {
 		return
 	}
-	if !errors.Is(reason, version.ErrUnknown) { // the owner logs that one
+	if !errors.Is(reason, version.ErrUnknown) && !errors.Is(reason, ErrRecovering) { // the owner logs those
 		r.c.Log.Error("replica failed", "server", r.c.ID, "reason", reason)
 	}
 	wake.Poke(r.changes)
@@ -111,6 +111,9 @@ func (r *Replica) fail(reason error) {
 
 // Stall fails the replica with ErrStalled: its owner knows that it cannot write.
 func (r *Replica) Stall(why string) { r.fail(fmt.Errorf("%w: %s", ErrStalled, why)) }
+
+// Stop is Stall with a reason that errors.Is finds.
+func (r *Replica) Stop(reason error) { r.fail(fmt.Errorf("%w: %w", ErrStalled, reason)) }
 
 // Failed yields one error, here or to WhileLeading, when the replica has failed: it
 // serves nothing more and the owner closes it. ErrDamaged and ErrDataLoss: rebuild it

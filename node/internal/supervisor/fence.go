@@ -3,11 +3,12 @@ package supervisor
 import (
 	"errors"
 
+	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/datadir"
 )
 
-var errRecovery = errors.New("its group is being recovered or abandoned")
+var errRecovery = consensus.ErrRecovering
 
 // Fence stops a replica from before a recovery, the survivor too, and hides it at
 // once. It is for datadir.Recoveries.Fence.

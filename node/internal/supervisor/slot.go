@@ -70,7 +70,9 @@ func (s *Supervisor) supervise(ctx context.Context, sl *slot) {
 			sl.log.Error(sl.noun+" is stopped and its files are kept", "reason", err)
 			return
 		}
-		if ran || err.Error() != logged {
+		if errors.Is(err, errRecovery) {
+			sl.log.Info(sl.noun+" is closed", "reason", err)
+		} else if ran || err.Error() != logged {
 			logged = err.Error()
 			sl.log.Error(sl.noun+" is down", "reason", err)
 		}

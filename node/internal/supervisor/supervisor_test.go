@@ -329,3 +329,13 @@ func TestRebuilt(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveryLogsNoError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, roles["group"])
+		r.fail(errRecovery)
+		if log := r.log.String(); r.opens.Load() != 2 || strings.Contains(log, "ERROR") {
+			t.Errorf("%d opens:\n%s", r.opens.Load(), log)
+		}
+	})
+}
