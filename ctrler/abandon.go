@@ -43,14 +43,25 @@ func (r *Replica) Repairs(ctx context.Context) (lines []string, pending bool, er
 		return nil, true, nil
 	}
 	for _, line := range describe(s.LastRepair(), nil) {
-		lines = append(lines, fmt.Sprintf("repair at config %d: %s", s.LastRepair().Num, line))
+		lines = append(lines, fmt.Sprintf(repairPrefix+"%s", s.LastRepair().Num, line))
 	}
 	return lines, false, nil
 }
 
+const repairPrefix = "repair at config %d: "
+
+// RepairsAfter removes from the lines of Repairs those about a repair up to config num.
+func RepairsAfter(lines []string, num uint64) []string {
+	return slices.DeleteFunc(lines, func(line string) bool {
+		var at uint64
+		n, _ := fmt.Sscanf(line, repairPrefix, &at)
+		return n == 1 && at <= num
+	})
+}
+
 func describe(p placement.Repaired, missing []shard.GID) (lines []string) {
 	if len(p.Empty) > 0 && len(missing) > 0 {
-		lines = append(lines, "shards that start empty, unless a group without a leader has them: "+ranges(p.Empty))
+		lines = append(lines, "shards that start empty, unless a group without a leader has them (it cannot be asked, so its own are listed too): "+ranges(p.Empty))
 	} else if len(p.Empty) > 0 {
 		lines = append(lines, "shards that lose all their keys and start empty: "+ranges(p.Empty))
 	}

@@ -104,7 +104,7 @@ func recoveredText(r api.Recovered) string {
 	if len(r.Stopped) > 0 {
 		b.WriteString(": on " + strings.Join(r.Stopped, ", "))
 	}
-	b.WriteString("\n")
+	b.WriteString(" (replacements with empty data directories may run)\n")
 	switch {
 	case r.Done && r.From == "":
 		fmt.Fprintf(&b, "%s is abandoned\n", api.GroupName(r.GID))

@@ -37,6 +37,9 @@ func (s *Service) planCtrler(ctx context.Context, p *plan, req api.RecoverReques
 	if err != nil {
 		return api.Refused("%v; nothing was changed", err)
 	}
+	if err := checkLost(rescue, e.Lost); err != nil {
+		return err
+	}
 	p.dropFrom, p.ConfigNum = dropFrom, rescue.Newest
 	for _, command := range rescue.Commands {
 		p.commands = append(p.commands, command.Append(nil))
@@ -51,6 +54,22 @@ func (s *Service) planCtrler(ctx context.Context, p *plan, req api.RecoverReques
 	for _, gid := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(e.Lost, maps.Keys(e.Heard))))) {
 		if _, majority := full.of(gid).silent(); !majority {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("group %d has no majority: keep its lost replicas stopped until `shardkv group recover %[1]d` or `shardkv group abandon %[1]d` is done", gid))
+		}
+	}
+	return nil
+}
+
+// checkLost refuses a group that the recovered ctrler would not know.
+func checkLost(rescue placement.Rescue, lost []shard.GID) error {
+	var groups map[shard.GID]placement.Group
+	for _, command := range rescue.Commands {
+		if registry, ok := command.(placement.AdoptRegistry); ok {
+			groups = registry.Groups
+		}
+	}
+	for _, gid := range lost {
+		if _, known := groups[gid]; !known {
+			return api.Refused("no running node knows a group %d, nothing was changed: leave out --lost %[1]d", gid)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"shardkv/ctrler"
 	"shardkv/ctrler/placement"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
@@ -37,14 +38,16 @@ func (s *Service) Abandon(ctx context.Context, req api.RecoverRequest) (api.Reco
 	if done.MayLose, err = s.abandon(ctx, gid, true); err != nil {
 		return done, err
 	}
-	if len(done.MayLose) == 0 {
-		done.MayLose = []string{"nothing more: every shard has a complete copy in another group"}
-	}
 	registry, err := s.Peers.FetchRegistry(ctx)
 	if err != nil {
 		return done, err
 	}
-	g := registry.Groups[gid]
+	g, before := registry.Groups[gid], s.Peers.Config().Num
+	if len(done.MayLose) == 0 && g.Abandoned > 0 {
+		done.MayLose = []string{fmt.Sprintf("nothing more: it was abandoned at config %d, and the ctrler's log lists what was lost", g.Abandoned)}
+	} else if len(done.MayLose) == 0 {
+		done.MayLose = []string{"nothing more: every shard has a complete copy in another group"}
+	}
 	if list := v.of(gid); len(list) > 0 && list[0].Epoch >= g.Epoch {
 		return done, api.Refused("%s still has a replica of group %d, nothing was changed: run `shardkv group recover %[2]d --from %[1]s`, or stop that node to give its data up", s.name(list[0].Server), gid)
 	}
@@ -63,7 +66,7 @@ func (s *Service) Abandon(ctx context.Context, req api.RecoverRequest) (api.Reco
 	if _, err := s.abandon(ctx, gid, false); err != nil {
 		return done, api.InDoubt("group %d is fenced but may not be abandoned yet (%v): run the command again", gid, err)
 	}
-	done.Done, done.Warnings = true, s.outcome(ctx)
+	done.Done, done.Warnings = true, s.outcome(ctx, before)
 	return done, nil
 }
 
@@ -78,14 +81,14 @@ func (s *Service) abandon(ctx context.Context, gid shard.GID, dryRun bool) ([]st
 		} else if err == nil {
 			return lines, nil
 		} else if !wake.Sleep(ctx, pollInterval) {
-			return nil, api.Unavailable("the ctrler has no leader that answers: start its nodes, or run `shardkv ctrler recover` first")
+			return nil, api.Unavailable("the ctrler has no leader that answers: start its nodes, or run `shardkv ctrler recover --from NODE` first")
 		}
 	}
 }
 
-// outcome says what the ctrler's repair of the shards has lost, or what it waits for.
-func (s *Service) outcome(ctx context.Context) []string {
-	lines := []string{"the group serves once the ctrler has a leader: start its nodes, or run `shardkv ctrler recover`"}
+// outcome says what a repair after the given config has lost, or what it waits for.
+func (s *Service) outcome(ctx context.Context, after uint64) []string {
+	lines := []string{"the group serves once the ctrler has a leader: start its nodes, or run `shardkv ctrler recover --from NODE`"}
 	if !s.hasLeader(ctx, 0) {
 		return lines
 	}
@@ -94,7 +97,7 @@ func (s *Service) outcome(ctx context.Context) []string {
 	for {
 		now, pending, err := s.Peers.Repairs(ctx)
 		if err == nil {
-			lines = now
+			lines = ctrler.RepairsAfter(now, after)
 		}
 		if err == nil && !pending || !wake.Sleep(ctx, pollInterval) {
 			return lines

@@ -34,7 +34,10 @@ func (s *Service) Recover(ctx context.Context, req api.RecoverRequest) (api.Reco
 	if err != nil || !req.AcceptDataLoss {
 		return plan, err
 	}
-	before := s.Dir.Recoveries.Get(gid)
+	before, config := s.Dir.Recoveries.Get(gid), s.Peers.Config().Num
+	if gid == 0 {
+		config = plan.ConfigNum
+	}
 	if _, err := call(ctx, s, node, kindRecover, req, s.recoverHere); err != nil && !errors.Is(err, transport.ErrBroken) {
 		return plan, err
 	}
@@ -43,7 +46,7 @@ func (s *Service) Recover(ctx context.Context, req api.RecoverRequest) (api.Reco
 			return plan, api.InDoubt("%s has no leader yet: see `shardkv status`; it is safe to run the command again", title(gid))
 		}
 	}
-	plan.Done, plan.Warnings = true, append(plan.Warnings, s.outcome(ctx)...)
+	plan.Done, plan.Warnings = true, append(plan.Warnings, s.outcome(ctx, config)...)
 	return plan, nil
 }
 
@@ -116,6 +119,8 @@ func (s *Service) survivor(gid shard.GID, list replicas) (replica, error) {
 		advice = "give --from " + s.name(list[0].Server)
 	} else if fault != nil {
 		advice = fmt.Sprintf("try again once it is open (%v)", fault)
+	} else if _, known := s.Peers.Registry().Groups[gid]; gid != 0 && !known {
+		advice = "it knows no such group, see `shardkv status`"
 	} else if gid != 0 {
 		advice += fmt.Sprintf(", or run `shardkv group abandon %d` if none is left", gid)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/memnet"
@@ -51,6 +52,15 @@ func TestWhichGroupsAreHeard(t *testing.T) {
 		e, err := v.evidence()
 		if _, heard := e.Heard[1]; err != nil || heard != c.heard {
 			t.Errorf("%+v: heard %v, %v", c, heard, err)
+		}
+	}
+}
+
+func TestLostGroupMustExist(t *testing.T) {
+	rescue := placement.Rescue{Commands: []placement.Command{placement.AdoptRegistry{Groups: map[shard.GID]placement.Group{2: {}}}}}
+	for gid, known := range map[shard.GID]bool{2: true, 99: false} {
+		if err := checkLost(rescue, []shard.GID{2, gid}); (err == nil) != known {
+			t.Errorf("group %d: %v", gid, err)
 		}
 	}
 }

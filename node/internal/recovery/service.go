@@ -103,14 +103,20 @@ func title(gid shard.GID) string { return api.GroupName(uint32(gid)) }
 // name returns the name of a node, given its id or that of one of its servers.
 func (s *Service) name(id string) string { return s.Peers.Name(shard.NodeOf(id)) }
 
-func (s *Service) names(ctx context.Context, ids []string) []string {
-	var logged placement.Rescue // After a restart without a leader, only the ctrler's log has the names.
+// LoggedNames returns the names in this node's ctrler log, by node id. After a
+// restart without a leader, nothing else has those of dead nodes.
+func (s *Service) LoggedNames(ctx context.Context) map[string]string {
+	var logged placement.Rescue
 	if c := s.Replicas.Ctrler(); c != nil {
 		logged, _, _ = c.PlanRecovery(ctx, placement.Evidence{})
 	}
-	names := []string{}
+	return logged.Names
+}
+
+func (s *Service) names(ctx context.Context, ids []string) []string {
+	logged, names := s.LoggedNames(ctx), []string{}
 	for _, id := range ids {
-		names = append(names, cmp.Or(logged.Names[shard.NodeOf(id)], s.name(id)))
+		names = append(names, cmp.Or(logged[shard.NodeOf(id)], s.name(id)))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
