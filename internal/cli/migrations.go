@@ -27,7 +27,7 @@ func migrationsText(migrations []api.Migration, now time.Time) string {
 		rate, left := rateCells(m)
 		sum.BytesPerSecond += m.BytesPerSecond
 		t.row(fmt.Sprint(m.Shard), fmt.Sprint(m.From), fmt.Sprint(m.To), number(m.ConfigNum), m.State, moved, of, done, cmp.Or(m.Phase, "-"), rate, left,
-			age(now.Sub(m.Started)), age(now.Sub(m.LastProgress())), cmp.Or(oneLine(m.WaitsFor), "-"))
+			orUnknown(age(now.Sub(m.Started)), m.AgeUnknown), orUnknown(age(now.Sub(m.LastProgress())), m.AgeUnknown), cmp.Or(oneLine(m.WaitsFor), "-"))
 		sum.Bytes, sum.BytesTotal = sum.Bytes+m.Bytes, sum.BytesTotal+m.BytesTotal
 		sum.SizeUnknown, sum.ProgressUnknown = sum.SizeUnknown || m.SizeUnknown, sum.ProgressUnknown || m.ProgressUnknown
 		if m.State != "gcing" {

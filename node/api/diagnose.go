@@ -97,7 +97,11 @@ func (s *Status) leaderless() []string {
 		out = append(out, fmt.Sprintf("group %d has no leader: %s; %s", g.GID, effect, s.revive(g.GID, g.Servers)+s.ifLost(g.GID, g.Servers)))
 	}
 	if s.Cluster.ID != "" && s.Ctrler.Leader == "" {
-		out = append(out, "the ctrler has no leader: the config cannot change, though groups serve without it; "+s.revive(0, s.Ctrler.Servers)+s.ifLost(0, s.Ctrler.Servers))
+		at := len(out)
+		if s.ifLost(0, s.Ctrler.Servers) != "" {
+			at = 0 // The remedies for groups need the ctrler.
+		}
+		out = slices.Insert(out, at, "the ctrler has no leader: the config cannot change, though groups serve without it; "+s.revive(0, s.Ctrler.Servers)+s.ifLost(0, s.Ctrler.Servers))
 	}
 	return out
 }

@@ -110,6 +110,7 @@ type Migration struct {
 
 	SizeUnknown     bool `json:"size_unknown,omitempty"`     // BytesTotal is 0 or a guess
 	ProgressUnknown bool `json:"progress_unknown,omitempty"` // Bytes is 0 or a guess
+	AgeUnknown      bool `json:"age_unknown,omitempty"`      // Started is the time of this answer
 
 	Phase          string `json:"phase,omitempty"`            // waiting, copy, catch-up, frozen or cleanup
 	BytesPerSecond int64  `json:"bytes_per_second,omitempty"` // over the last few seconds

@@ -90,7 +90,7 @@ func (a *Service) Change(ctx context.Context, change api.Change) (api.Changed, e
 		_, _ = a.peers.Newest(asking)
 		cancel()
 	}
-	out := api.Changed{ConfigNum: done.Num, Moves: []api.Moving{}, Warnings: a.quorumWarnings(p, done, before.Owners)}
+	out := api.Changed{ConfigNum: done.Num, Moves: []api.Moving{}, Warnings: a.quorumWarnings(ctx, p, done, before.Owners)}
 	for _, m := range done.Moves {
 		out.Moves = append(out.Moves, api.Moving{Shard: int(m.Shard), From: uint32(m.From), To: uint32(m.To)})
 	}
@@ -102,7 +102,7 @@ func (a *Service) Change(ctx context.Context, change api.Change) (api.Changed, e
 
 // quorumWarnings names donors of a change that cannot give their shards away; owners
 // are those of before.
-func (a *Service) quorumWarnings(p peers.Change, done peers.Changed, owners []shard.GID) (lines []string) {
+func (a *Service) quorumWarnings(ctx context.Context, p peers.Change, done peers.Changed, owners []shard.GID) (lines []string) {
 	donors := map[shard.GID]bool{}
 	for _, m := range done.Moves {
 		donors[m.From] = m.From != 0
@@ -115,13 +115,25 @@ func (a *Service) quorumWarnings(p peers.Change, done peers.Changed, owners []sh
 	if p.Verb == peers.Move && int(p.Shard) < len(owners) {
 		donors[owners[p.Shard]] = true
 	}
+	ctx, cancel := firstPart(ctx, 0.1)
+	defer cancel()
 	leaders := a.peers.Table().Leaders
 	for gid, gives := range donors {
-		if gives && gid != 0 && leaders[gid] == "" {
+		if gives && gid != 0 && leaderGone(ctx, leaders[gid], gid, a.peers.ShardsOf) {
 			lines = append(lines, fmt.Sprintf("group %d has no leader: its shards stay unserved until a majority of its nodes is up, and the groups that are to take them carry out no later change before that", gid))
 		}
 	}
 	return lines
+}
+
+// leaderGone asks the leader that the routing table names, since the table learns of
+// a failure only seconds later. A slow leader does not count as gone.
+func leaderGone(ctx context.Context, leader string, gid shard.GID, ask func(context.Context, string, shard.GID) (peers.ShardReport, error)) bool {
+	if leader == "" {
+		return true
+	}
+	_, err := ask(ctx, leader, gid)
+	return err != nil && ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // apiError puts an error of the ctrler into the API's words.

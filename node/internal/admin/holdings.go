@@ -91,6 +91,9 @@ func (held holdings) size(gid shard.GID, s shard.ID) peers.Shard {
 	if !held.led(gid) || h.Status.Serves() {
 		return h
 	}
+	if h.Status == migrate.BePulling && h.Peer == 0 {
+		return peers.Shard{} // Frozen by a recovery: the ctrler has yet to say whose copy counts.
+	}
 	if donor := held.at(h.Peer, s); h.Status == migrate.Pulling && !(held.led(h.Peer) && donor.Status.Serves()) {
 		return donor
 	}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"io"
 	"maps"
 	"testing"
 
@@ -56,6 +57,34 @@ func TestPullIsNeverCompleteEarly(t *testing.T) {
 		got := m.one(2, peers.Shard{Status: migrate.Pulling, Peer: 1, Inherited: 0.5, Pull: &driver.Progress{Bytes: 550}})
 		if got.Bytes != 1050 || got.SizeUnknown == known || known && got.BytesTotal <= got.Bytes || !known && got.BytesTotal != 0 {
 			t.Errorf("size known %v: %+v", known, got)
+		}
+	}
+}
+
+func TestRecoveredShardIsNotShownEmpty(t *testing.T) {
+	held := holdings{1: leaderWith(1, peers.Shard{Status: migrate.BePulling, Num: 2, Keys: 7, SizeKnown: true})}
+	if got := held.size(1, 0); got.SizeKnown {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestMoveWithoutLeaders(t *testing.T) {
+	m := moves{held: holdings{2: {{"a", peers.ShardReport{Config: 2}}}}}
+	if got := m.one(2, peers.Shard{Status: migrate.Pulling, Peer: 1}); !got.AgeUnknown || !got.ProgressUnknown {
+		t.Errorf("%+v", got)
+	}
+	for donor, want := range map[shard.GID]string{1: "group 1: none of its nodes answers", 2: "group 2: it has no leader"} {
+		if got := m.chain(peers.Shard{Peer: donor, Num: 2}, "dial errors", nil); got != want {
+			t.Errorf("waits for %q, want %q", got, want)
+		}
+	}
+}
+
+func TestLeaderThatJustDiedIsGone(t *testing.T) {
+	for err, want := range map[error]bool{nil: false, context.DeadlineExceeded: false, io.EOF: true} {
+		ask := func(context.Context, string, shard.GID) (peers.ShardReport, error) { return peers.ShardReport{}, err }
+		if got := leaderGone(t.Context(), "a", 1, ask); got != want {
+			t.Errorf("%v: gone %v", err, got)
 		}
 	}
 }

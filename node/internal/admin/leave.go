@@ -78,7 +78,7 @@ type localServer struct {
 func (a *Service) servers(ctx context.Context) (servers []localServer, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, api.StatusBudget)
 	defer cancel()
-	v := view{a, a.gather(ctx)}
+	v := view{Service: a, reports: a.gather(ctx)}
 	former := slices.DeleteFunc(a.idsOf(a.cfg.Name), func(id string) bool { return id == a.id.Node() || v.reports[id].Node != "" })
 	formed := a.peers.Registry().Groups
 	for _, gid := range append([]shard.GID{0}, v.groups()...) {

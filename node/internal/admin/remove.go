@@ -99,10 +99,10 @@ func checkDispensable(s api.Status, name string) error {
 		switch {
 		case g.Leader != "" && live > all/2:
 		case g.GID == 0:
-			return api.Unavailable("the ctrler has no leader, nothing was changed: start its nodes, or run `shardkv ctrler recover` first")
+			return api.Unavailable("the ctrler has no leader, nothing was changed: start its nodes, or run `shardkv ctrler recover --from NODE` first")
 		case s.Drained(g.GID):
 		case hasServer(g, name), all == 0 && (at < 0 || slices.Contains(s.Members[at].Groups, g.GID)):
-			return api.Refused("group %d has no leader and may need the data on %s: start its nodes, or run `shardkv group recover %[1]d` or `shardkv group abandon %[1]d` first", g.GID, name)
+			return api.Refused("group %d has no leader and may need the data on %s: start its nodes, or run `shardkv group recover %[1]d --from NODE` or `shardkv group abandon %[1]d` first", g.GID, name)
 		}
 	}
 	return nil

@@ -26,11 +26,13 @@ type Service struct {
 	id      Identity
 	peers   *peers.Peers
 	version func() version.Cluster
+
+	loggedNames func(context.Context) map[string]string // by node id; reads the ctrler's log
 }
 
 // New returns the Service of a node.
-func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster) *Service {
-	return &Service{c, id, p, clusterVersion}
+func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string) *Service {
+	return &Service{c, id, p, clusterVersion, loggedNames}
 }
 
 // Self describes this node.

@@ -127,7 +127,7 @@ func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 			out.WaitsFor = m.chain(h, p.WaitsFor, nil)
 		}
 	} else {
-		out.Started = time.Now() // no leader has begun with it
+		out.Started, out.AgeUnknown = time.Now(), true // Only a leader that works on it keeps the times.
 		if out.WaitsFor = "its turn"; !m.held.led(gid) {
 			out.WaitsFor = fmt.Sprintf("a leader of group %d", gid)
 		}
@@ -140,7 +140,7 @@ func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 	}
 	out.Bytes += int64(h.Inherited * float64(donor.Bytes))
 	out.BytesTotal, out.SizeUnknown = donor.Bytes, !donor.SizeKnown
-	out.ProgressUnknown = len(m.held[gid]) == 0 || h.Inherited > 0 && out.SizeUnknown
+	out.ProgressUnknown = !m.held.led(gid) || h.Inherited > 0 && out.SizeUnknown
 	if donor.SizeKnown { // the total may be an estimate, and the pull is not complete
 		out.BytesTotal = max(out.BytesTotal, out.Bytes+(out.Bytes+98)/99)
 	} else if out.BytesTotal <= out.Bytes {
@@ -174,7 +174,7 @@ func (m moves) chain(h peers.Shard, reason string, seen []shard.GID) string {
 		return fmt.Sprintf("group %d", donor)
 	}
 	seen = append(seen, donor)
-	if m.peers.Table().Leaders[donor] == "" && len(m.held[donor]) == 0 {
+	if len(m.held[donor]) == 0 {
 		return fmt.Sprintf("group %d: none of its nodes answers", donor)
 	}
 	if replicas := m.held[donor]; len(replicas) > 0 && replicas[0].Config < h.Num {
@@ -185,6 +185,9 @@ func (m moves) chain(h peers.Shard, reason string, seen []shard.GID) string {
 			}
 		}
 		return text
+	}
+	if !m.held.led(donor) {
+		return fmt.Sprintf("group %d: it has no leader", donor)
 	}
 	return strings.TrimSpace(reason)
 }

@@ -38,7 +38,10 @@ func (a *Service) Status(ctx context.Context) api.Status {
 	s.Problems = slices.Compact(s.Problems)
 	newest := a.newest(ctx, max(s.Config.Num, shards.configNum()))
 	s.Config.Num = max(s.Config.Num, newest.Num)
-	v := view{a, reports}
+	v := view{Service: a, reports: reports}
+	if _, leader := best(v.replicas(0)); leader == "" && slices.ContainsFunc(v.members(), func(m api.Member) bool { return m.Node == m.ID }) {
+		v.names = a.loggedNames(ctx)
+	}
 	s.Ctrler.Leader, s.Ctrler.Servers = v.raft(0)
 	unserved := map[shard.GID]int{}
 	for _, gid := range shards.outages(ctx, newest, a.peers.ConfigOf) {
@@ -67,6 +70,14 @@ func (a *Service) Status(ctx context.Context) api.Status {
 type view struct {
 	*Service
 	reports map[string]peers.Report // by node id
+	names   map[string]string       // by node id, for those that peers cannot name
+}
+
+func (v view) name(node string) string {
+	if name := v.peers.Name(node); name != node {
+		return name
+	}
+	return cmp.Or(v.names[node], node)
 }
 
 // groups lists the gids that anybody knows of.
@@ -122,7 +133,7 @@ func (v view) raft(gid shard.GID) (leader string, servers []api.Server) {
 		node := shard.NodeOf(s.ID)
 		r, answers := replicas[node]
 		answers = answers && r.Server == s.ID
-		server := api.Server{Node: v.peers.Name(node), Voter: s.Voter, Alive: answers, Leader: node == leading && answers, FailedBecause: v.fault(gid, node)}
+		server := api.Server{Node: v.name(node), Voter: s.Voter, Alive: answers, Leader: node == leading && answers, FailedBecause: v.fault(gid, node)}
 		server.Wiped = !answers && v.wiped(node, server.Node)
 		if answers {
 			server.Applied = r.Applied
@@ -262,7 +273,7 @@ func (v view) unheard(members []api.Member) (list []api.Member) {
 		b, _ := best(v.replicas(gid))
 		for _, s := range b.Servers {
 			id := shard.NodeOf(s.ID)
-			name := v.peers.Name(id)
+			name := v.name(id)
 			if slices.ContainsFunc(members, func(m api.Member) bool { return m.ID == id || m.Node == name }) {
 				continue
 			}

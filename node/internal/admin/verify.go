@@ -24,7 +24,7 @@ type pinned struct {
 // Verify compares the replicas of every group, each group at one log index.
 func (a *Service) Verify(ctx context.Context) (api.Verification, error) {
 	asking, cancel := firstPart(ctx, 0.25)
-	v := view{a, a.gather(asking)}
+	v := view{Service: a, reports: a.gather(asking)}
 	cancel()
 	out := api.Verification{OK: true, Shards: []api.VerifiedShard{}, Unanswered: []string{}}
 	var mu sync.Mutex
