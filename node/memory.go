@@ -35,8 +35,12 @@ func Sum(shares []Share) (n int64) {
 }
 
 const (
+	// liveChunk is the largest chunk of a live move, which carries changes beside its rows.
+	liveChunk = machine.MaxChunkBytes + machine.ChunkBytes
+	// pull is what one pull takes with such chunks.
+	pull = driver.PullMemory / machine.MaxChunkBytes * liveChunk
 	// handedOut is a piece on its way to another group, as rows and bytes.
-	handedOut = 2 * machine.MaxChunkBytes
+	handedOut = 2 * liveChunk
 	// connection is what a client takes that sends and reads small commands:
 	// buffers of 16 and 32 KiB, stacks, its commands.
 	connection = 64 << 10
@@ -64,7 +68,7 @@ func Memory(c config.Config) []Share {
 		{"Raft group: log cache, proposals, appends", consensus.Bounds{CacheBytes: c.Memory.LogCache}.Memory(others), rafts},
 		{"store: memtables, tables being built", store.Config{MemTableBytes: c.Memory.Memtable}.Memory(), rafts},
 		{"group: commands that wait for an entry", group.QueueMemory(c.Memory.Batches), replicas},
-		{"group: pulls of shards", driver.PullMemory, replicas * c.Migration.ParallelPulls},
+		{"group: pulls of shards", pull, replicas * c.Migration.ParallelPulls},
 	}
 }
 
