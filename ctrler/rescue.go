@@ -37,3 +37,6 @@ func (r *Replica) PlanRecovery(ctx context.Context, e placement.Evidence) (plan 
 	plan, err = s.Rescue(tail, e)
 	return plan, append(indexes, 0)[plan.Keep], err
 }
+
+// LastTerm returns the term of the replica's last log entry.
+func (r *Replica) LastTerm() uint64 { return r.raft.LastTerm() }

@@ -23,3 +23,6 @@ func (g *Group) KnownConfigs(ctx context.Context) (list []shard.Config, err erro
 
 // Base returns the number of the config that the group's epoch began at.
 func (g *Group) Base() uint64 { return g.cfg.Machine.Base.Num }
+
+// LastTerm returns the term of the replica's last log entry.
+func (g *Group) LastTerm() uint64 { return g.replica.LastTerm() }

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -68,6 +69,14 @@ func (r *Replica) leads(term uint64) bool {
 // left says whether this replica is in another term than one that it led in.
 func (r *Replica) left(term uint64) bool {
 	return r.running.Load() && r.raft.CurrentTerm() != term
+}
+
+// LastTerm returns the term of the last entry, in the log or in a snapshot.
+func (r *Replica) LastTerm() uint64 {
+	stats := r.raft.Stats()
+	logged, _ := strconv.ParseUint(stats["last_log_term"], 10, 64)
+	compacted, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
+	return max(logged, compacted)
 }
 
 // Status returns the present state. It does not block.

@@ -84,7 +84,9 @@ func (s *Service) recoverHere(ctx context.Context, req api.RecoverRequest) (none
 	}
 	silent, _ := list.silent()
 	p := plan{Recovered: api.Recovered{GID: req.GID, From: req.From, Stopped: s.names(ctx, silent)}}
-	if best := list[0]; best.LastLog > own.LastLog {
+	if best := list[0]; best.LastTerm > own.LastTerm {
+		p.Warnings = []string{fmt.Sprintf("the log on %s has entries of a later leader, and is discarded unless you recover from there", s.name(best.Server))}
+	} else if best.LastLog > own.LastLog {
 		p.Warnings = []string{fmt.Sprintf("the log on %s is %d entries longer, and is discarded unless you recover from there", s.name(best.Server), best.LastLog-own.LastLog)}
 	}
 	for _, node := range v.closed(gid, own.Epoch) {

@@ -27,7 +27,7 @@ type question struct {
 
 type answer struct {
 	Replicas []replica
-	Closed   map[shard.GID]uint64 // the epochs of group replicas that may hold state and are not open
+	Closed   map[shard.GID]uint64 // the epochs of replicas that may hold state and are not open
 	Configs  [][]byte
 	At       uint64 // the ctrler's log index that the fields below show
 	Groups   map[shard.GID]placement.Group
@@ -40,6 +40,7 @@ type replica struct {
 	GID                          shard.GID
 	Server, Leader               string
 	Epoch, Base, Config, LastLog uint64
+	LastTerm                     uint64
 	Servers                      []consensus.Server
 }
 
@@ -50,16 +51,18 @@ func (s *Service) describe(ctx context.Context, q question) (a answer, err error
 			a.Replicas = append(a.Replicas, r)
 		}
 	}
+	a.Closed = map[shard.GID]uint64{}
 	configs := s.Peers.CachedConfigs()
 	if c := s.Replicas.Ctrler(); c != nil {
-		add(replica{Server: c.ServerID(), Config: c.NewestKnown()}, c.Status())
+		add(replica{Server: c.ServerID(), Config: c.NewestKnown(), LastTerm: c.LastTerm()}, c.Status())
 		for num := q.After + 1; q.Evidence && num <= c.NewestKnown(); num++ {
 			if config, err := c.Query(num); err == nil {
 				configs = append(configs, config)
 			}
 		}
+	} else if id := s.Replicas.ReplicaID(0); id.ServerID != "" && id.Condemned == "" {
+		a.Closed[0] = 1 // The ctrler has no epochs, and 0 would mean no state.
 	}
-	a.Closed = map[shard.GID]uint64{}
 	for _, gid := range s.GIDs {
 		g := s.Replicas.Group(gid)
 		if g == nil {
@@ -69,7 +72,7 @@ func (s *Service) describe(ctx context.Context, q question) (a answer, err error
 			continue
 		}
 		_, view, _ := g.Published()
-		add(replica{GID: gid, Server: g.ServerID(), Epoch: g.Epoch(), Base: g.Base(), Config: view.Num()}, g.Raft())
+		add(replica{GID: gid, Server: g.ServerID(), Epoch: g.Epoch(), Base: g.Base(), Config: view.Num(), LastTerm: g.LastTerm()}, g.Raft())
 		if q.Evidence {
 			known, err := g.KnownConfigs(ctx)
 			if err != nil {
@@ -123,7 +126,7 @@ func (s *Service) ask(ctx context.Context, nodes []string, q question, timeout t
 	return answers
 }
 
-// of returns the replicas of a group's latest epoch, the longest log first.
+// of returns the replicas of a group's latest epoch, the most recent log first.
 func (v survey) of(gid shard.GID) (list replicas) {
 	var epoch uint64
 	for _, a := range v {
@@ -134,7 +137,7 @@ func (v survey) of(gid shard.GID) (list replicas) {
 		}
 	}
 	slices.SortFunc(list, func(a, b replica) int {
-		return cmp.Or(cmp.Compare(b.LastLog, a.LastLog), cmp.Compare(a.Server, b.Server))
+		return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastLog, a.LastLog), cmp.Compare(a.Server, b.Server))
 	})
 	return slices.DeleteFunc(list, func(r replica) bool { return r.Epoch < epoch })
 }

@@ -20,3 +20,10 @@ func TestClosedReplicasOfTheEpochCount(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterTermRanksBeforeLongerLog(t *testing.T) {
+	v := survey{"n": {Replicas: []replica{{Server: "a", LastTerm: 1, LastLog: 9}, {Server: "b", LastTerm: 2, LastLog: 4}, {Server: "c", LastTerm: 2, LastLog: 5}}}}
+	if list := v.of(0); list[0].Server != "c" || list[1].Server != "b" {
+		t.Errorf("%+v", list)
+	}
+}
