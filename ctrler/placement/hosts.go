@@ -13,7 +13,7 @@ import (
 
 const (
 	tagHosts byte = 8
-	rowHosts      = 'r' // -> Hosts; absent at version 1
+	rowHosts byte = 'r' // -> Hosts; absent at version 1
 )
 
 // Hosts holds the voter counts and the removed nodes. As a command it is merged
