@@ -50,11 +50,10 @@ func (c Config) complete(h Host) (Config, []Fault) {
 
 	c.HTTP.AllowedHosts = j.allowedHosts(c.HTTP.AllowedHosts)
 	c.Gossip.Join = j.join(c.Gossip.Join)
-	switch len(c.Gossip.Key) {
-	case 0, 16, 24, 32:
-	default:
-		j.fault("gossip.key", "%d bytes: want base64 of 16, 24 or 32 bytes", len(c.Gossip.Key))
-	}
+	j.gossipKeys("gossip.key", c.Gossip.Key)
+	j.gossipKeys("gossip.accept_keys", c.Gossip.AcceptKeys...)
+	c.TLS = j.tls(c.TLS)
+	j.users(c.Users, c.Client.Password)
 	j.check("groups.compare_interval", c.Groups.CompareInterval >= MinCompare, "%v is too short: want %v or more", c.Groups.CompareInterval, MinCompare)
 	j.check("client.timeout", c.Client.Timeout >= time.Millisecond, "%v is too short: want 1ms or more", c.Client.Timeout)
 	j.check("client.timeout", c.Client.Timeout <= MaxTimeout, "%v is too long: want %v or less", c.Client.Timeout, MaxTimeout)

@@ -54,6 +54,8 @@ type Config struct {
 	Storage   Storage
 	Migration Migration
 	Memory    Memory
+	TLS       TLS
+	Users     []User
 
 	unset bool // it came from a file that sets no key
 }
@@ -96,6 +98,9 @@ type Addresses struct {
 type Gossip struct {
 	Join []string // host:port, at least one; Complete adds the default port to a bare host
 	Key  Secret   // 16, 24 or 32 raw bytes; empty = gossip is not encrypted
+
+	// AcceptKeys are further keys that decrypt. An empty one admits plain text.
+	AcceptKeys []Secret
 }
 
 // Groups holds the settings of the groups that this node leads.
@@ -203,6 +208,7 @@ func Default() Config {
 		Gossip:    Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:    Groups{AutoJoin: true, CompareInterval: time.Hour},
 		Client:    Client{Timeout: 5 * time.Second, Balance: BalanceLeader},
+		TLS:       TLS{Peer: PeerOff},
 		Storage:   Storage{MinFree: Space{Percent: 5}},
 		Migration: Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},
 		Memory: Memory{

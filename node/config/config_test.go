@@ -88,7 +88,7 @@ func TestExample(t *testing.T) {
 	}
 	for key := range keys {
 		name := key[strings.LastIndexByte(key, '.')+1:]
-		if !regexp.MustCompile(`(?m)^(# )?` + name + ` *=.*#.*[a-z]`).Match(text) {
+		if !regexp.MustCompile(`(?m)^(# )?(\[\[)?` + name + `( *=|\]\]).*#.*[a-z]`).Match(text) {
 			t.Errorf("%s is not shown with a comment", key)
 		}
 	}
@@ -107,9 +107,11 @@ func TestGood(t *testing.T) {
 		Advertise: Addresses{
 			"host-a.example.com:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382",
 		},
+		TLS: TLS{Peer: PeerOff},
 		Gossip: Gossip{
 			[]string{"10.0.0.1:7381", "10.0.0.2:7381", "ctrlers.example.com:7381", "[fd00::3]:7381"},
 			"\x00\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f",
+			nil,
 		},
 		Groups:    Groups{false, 10 * time.Minute},
 		Client:    Client{750 * time.Millisecond, true, "open sesame", 250 * time.Millisecond, true, BalanceRoundRobin},
@@ -220,7 +222,7 @@ func TestHint(t *testing.T) {
 	for key, want := range map[string]string{
 		"shrads": "cluster.shards", "cluster.shrads": "cluster.shards", "shards": "cluster.shards", "cluster.timeout": "client.timeout",
 		"dataDir": "data_dir", "datadir": "data_dir", "listen.clent": "listen.client", "advertize": "[advertise]",
-		"group": "[groups]", "tls": "", "gossip.keys": "gossip.key", "roles.group": "roles.groups", "join": "gossip.join",
+		"group": "[groups]", "oauth": "", "gossip.keys": "gossip.key", "roles.group": "roles.groups", "join": "gossip.join",
 		"client.pasword": "client.password", "x": "", strings.Repeat("n", 100): "",
 	} {
 		if got := nearest(key); got != want {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -27,7 +28,9 @@ func Load(path string, h Host) (Config, error) {
 		}
 		return Config{}, &Error{path, []Fault{{Text: "the configuration file cannot be read: " + err.Error()}}}
 	}
-	return Parse(path, text, h)
+	c, err := Parse(path, text, h)
+	c.TLS = c.TLS.resolve(filepath.Dir(path))
+	return c, err
 }
 
 func read(path string) ([]byte, error) {
@@ -142,8 +145,18 @@ var keys = map[string]func(*Config, any) string{
 	"advertise.gossip": given(text(func(c *Config) *string { return &c.Advertise.Gossip })),
 	"advertise.http":   given(text(func(c *Config) *string { return &c.Advertise.HTTP })),
 
-	"gossip.join": texts("addresses", "10.0.0.1:7381", func(c *Config) *[]string { return &c.Gossip.Join }),
-	"gossip.key":  gossipKey(func(c *Config) *Secret { return &c.Gossip.Key }),
+	"gossip.join":        texts("addresses", "10.0.0.1:7381", func(c *Config) *[]string { return &c.Gossip.Join }),
+	"gossip.key":         gossipKey(func(c *Config) *Secret { return &c.Gossip.Key }),
+	"gossip.accept_keys": acceptKeys,
+
+	"tls.ca":     text(func(c *Config) *string { return &c.TLS.CA }),
+	"tls.cert":   text(func(c *Config) *string { return &c.TLS.Cert }),
+	"tls.key":    text(func(c *Config) *string { return &c.TLS.Key }),
+	"tls.peer":   text(func(c *Config) *string { return &c.TLS.Peer }),
+	"tls.client": boolean(func(c *Config) *bool { return &c.TLS.Client }),
+	"tls.http":   boolean(func(c *Config) *bool { return &c.TLS.HTTP }),
+
+	"users": users,
 
 	"groups.auto_join":        boolean(func(c *Config) *bool { return &c.Groups.AutoJoin }),
 	"groups.compare_interval": duration(func(c *Config) *time.Duration { return &c.Groups.CompareInterval }),
@@ -255,21 +268,27 @@ func groups(c *Config, v any) string {
 // texts reads a list of strings; what and example describe them in a fault.
 func texts(what, example string, field func(*Config) *[]string) func(*Config, any) string {
 	return func(c *Config, v any) string {
-		list, ok := v.([]any)
-		if !ok {
-			return want(fmt.Sprintf("a list of %s, as in [%q]", what, example), v)
+		all, why := stringList(what, example, v)
+		if why == "" {
+			*field(c) = all
 		}
-		var all []string
-		for _, item := range list {
-			s, ok := item.(string)
-			if !ok {
-				return "among the " + what + ", " + want("a string in quotes", item)
-			}
-			all = append(all, s)
-		}
-		*field(c) = all
-		return ""
+		return why
 	}
+}
+
+func stringList(what, example string, v any) (all []string, why string) {
+	list, ok := v.([]any)
+	if !ok {
+		return nil, want(fmt.Sprintf("a list of %s, as in [%q]", what, example), v)
+	}
+	for _, item := range list {
+		s, ok := item.(string)
+		if !ok {
+			return nil, "among the " + what + ", " + want("a string in quotes", item)
+		}
+		all = append(all, s)
+	}
+	return all, ""
 }
 
 func parseGossipKey(s string) (Secret, error) {

@@ -1,0 +1,85 @@
+package config
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// TLS names the node's certificate files and the ports that use them.
+type TLS struct {
+	CA     string // PEM file with the authorities that sign node certificates
+	Cert   string // PEM file with this node's certificate, then any intermediates
+	Key    string // PEM file with its private key
+	Peer   string // PeerOff, PeerAccept, PeerPrefer or PeerRequire
+	Client bool   // the Redis port speaks TLS
+	HTTP   bool   // the HTTP port speaks TLS
+}
+
+// The values of TLS.Peer, in the order of a rolling switch.
+const (
+	PeerOff     = "off"     // plain text only
+	PeerAccept  = "accept"  // accepts both, dials plain text
+	PeerPrefer  = "prefer"  // accepts both, dials TLS
+	PeerRequire = "require" // TLS only
+)
+
+// Enabled reports whether any port uses the certificate.
+func (t TLS) Enabled() bool { return t.Client || t.HTTP || t.Peer != "" && t.Peer != PeerOff }
+
+// resolve looks for relative paths in dir, the directory of the configuration
+// file. One that is not there stays relative to the working directory, as data_dir is.
+func (t TLS) resolve(dir string) TLS {
+	for _, path := range []*string{&t.CA, &t.Cert, &t.Key} {
+		if *path == "" || filepath.IsAbs(*path) {
+			continue
+		}
+		if _, err := os.Lstat(filepath.Join(dir, *path)); !os.IsNotExist(err) {
+			*path = filepath.Join(dir, *path)
+		}
+	}
+	return t
+}
+
+func (j *judge) tls(t TLS) TLS {
+	t.Peer = cmp.Or(strings.ToLower(t.Peer), PeerOff)
+	if !slices.Contains([]string{PeerOff, PeerAccept, PeerPrefer, PeerRequire}, t.Peer) {
+		j.fault("tls.peer", "%q is not a mode: want %q, %q, %q or %q", clip(t.Peer), PeerOff, PeerAccept, PeerPrefer, PeerRequire)
+		return t
+	}
+	file := func(key, path string, needed bool, command string) {
+		if needed && path == "" {
+			j.caused("tls", key, "needed for TLS: name the file that `shardkv tls %s` writes", command)
+		}
+		j.check(key, !strings.Contains(path, "-----BEGIN"), "want the path of a PEM file, not its content")
+	}
+	file("tls.ca", t.CA, t.Peer != PeerOff, "init")
+	file("tls.cert", t.Cert, t.Enabled(), "issue")
+	file("tls.key", t.Key, t.Enabled(), "issue")
+	return t
+}
+
+// MaxAcceptKeys bounds Gossip.AcceptKeys: a packet may be tried with each.
+const MaxAcceptKeys = 8
+
+func acceptKeys(c *Config, v any) string {
+	list, why := stringList("keys", "BASE64", v)
+	c.Gossip.AcceptKeys = nil
+	for _, s := range list {
+		key, err := parseGossipKey(s)
+		if err != nil {
+			return err.Error()
+		}
+		c.Gossip.AcceptKeys = append(c.Gossip.AcceptKeys, key)
+	}
+	return why
+}
+
+func (j *judge) gossipKeys(name string, keys ...Secret) {
+	j.check(name, len(keys) <= MaxAcceptKeys, "%d keys: want %d or fewer", len(keys), MaxAcceptKeys)
+	for _, key := range keys {
+		j.check(name, slices.Contains([]int{0, 16, 24, 32}, len(key)), "%d bytes: want base64 of 16, 24 or 32 bytes", len(key))
+	}
+}

@@ -1,0 +1,132 @@
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// User is one [[users]] table.
+type User struct {
+	Name      string   // unique; printable, without spaces or colons
+	Passwords []Secret // at least one: clear text, or HashPrefix and 64 hex digits
+	Access    string   // AccessRead, AccessWrite or AccessAdmin
+	Keys      []string // glob patterns; nil = all keys
+}
+
+// The values of User.Access.
+const (
+	AccessRead  = "read"
+	AccessWrite = "write"
+	AccessAdmin = "admin"
+)
+
+const (
+	// DefaultUser is the user whose password is Client.Password.
+	DefaultUser = "default"
+	// HashPrefix marks a user's password that is given as its SHA-256.
+	HashPrefix = "sha256:"
+
+	maxPasswords = 8  // of one user
+	maxPatterns  = 64 // of one user
+)
+
+func users(c *Config, v any) string {
+	const wanted = "one [[users]] table for each user"
+	tables, ok := v.([]map[string]any)
+	inline, isList := v.([]any)
+	if !ok && !isList {
+		return want(wanted, v)
+	}
+	for _, item := range inline {
+		table, ok := item.(map[string]any)
+		if !ok {
+			return want(wanted, item)
+		}
+		tables = append(tables, table)
+	}
+	c.Users = nil
+	for i, table := range tables {
+		var u User
+		u.Name, _ = table["name"].(string)
+		for _, key := range slices.Sorted(maps.Keys(table)) {
+			if why := u.set(key, table[key]); why != "" {
+				return fmt.Sprintf("%s: %s: %s", u.label(i), clip(key), why)
+			}
+		}
+		c.Users = append(c.Users, u)
+	}
+	return ""
+}
+
+// set stores one key of the user's table and returns what is wrong with it.
+func (u *User) set(key string, v any) (why string) {
+	switch key {
+	case "name", "access":
+		s, ok := v.(string)
+		if !ok {
+			return want("a string in quotes", v)
+		}
+		if key == "access" {
+			u.Access = strings.ToLower(s)
+		}
+	case "passwords":
+		var list []string
+		list, why = stringList("passwords", "…", v)
+		for _, p := range list {
+			u.Passwords = append(u.Passwords, Secret(p))
+		}
+	case "keys":
+		if u.Keys, why = stringList("patterns", "app:*", v); why == "" && len(u.Keys) == 0 {
+			return "empty: list patterns, or leave the key out for all keys"
+		}
+	default:
+		return "unknown key: want name, passwords, access or keys"
+	}
+	return why
+}
+
+// label names the user at index i in a fault.
+func (u User) label(i int) string {
+	if u.Name == "" {
+		return fmt.Sprintf("user %d", i+1)
+	}
+	return fmt.Sprintf("user %q", clip(u.Name))
+}
+
+func (j *judge) users(all []User, defaultPassword Secret) {
+	seen := map[string]bool{}
+	for i, u := range all {
+		var own judge
+		own.user(u)
+		own.check("name", !seen[u.Name], "listed twice")
+		own.check("name", u.Name != DefaultUser || defaultPassword == "", "client.password defines this user too: move that password to passwords")
+		seen[u.Name] = true
+		for _, f := range own.faults {
+			j.fault("users", "%s: %s: %s", u.label(i), f.Key, f.Text)
+		}
+	}
+}
+
+func (j *judge) user(u User) {
+	j.check("name", u.Name != "", "missing: give the user a name")
+	j.name("name", u.Name)
+	j.check("name", !strings.ContainsAny(u.Name, " :"), "holds a space or a colon: leave them out")
+	j.check("passwords", len(u.Passwords) > 0, "missing: want at least one")
+	j.check("passwords", len(u.Passwords) <= maxPasswords, "%d passwords: want %d or fewer", len(u.Passwords), maxPasswords)
+	for _, p := range u.Passwords {
+		j.check("passwords", p != "" && len(p) <= MaxPassword, "one is %d bytes long: want 1 to %d", len(p), MaxPassword)
+		j.check("passwords", !strings.ContainsFunc(string(p), unicode.IsControl), "one holds a control character: HTTP cannot carry it")
+		if digits, hashed := strings.CutPrefix(string(p), HashPrefix); hashed {
+			sum, err := hex.DecodeString(digits)
+			j.check("passwords", err == nil && len(sum) == sha256.Size, "want 64 hex digits after %q, as sha256sum prints them", HashPrefix)
+		}
+	}
+	j.check("access", slices.Contains([]string{AccessRead, AccessWrite, AccessAdmin}, u.Access),
+		"want %q, %q or %q, found %q", AccessRead, AccessWrite, AccessAdmin, clip(u.Access))
+	j.check("keys", len(u.Keys) <= maxPatterns, "%d patterns: want %d or fewer", len(u.Keys), maxPatterns)
+}
