@@ -27,6 +27,7 @@ type op struct {
 	seg   *segment
 	size  int64 // counted in Router.pending
 	state opState
+	hot   bool // it reads a hot key
 }
 
 // segment is a run of a connection's commands on one shard, all reads or all
@@ -46,6 +47,7 @@ type segment struct {
 	at        int // reads answered
 	gone      bool
 	readOnly  bool // goes to this node's replica, if there is one
+	hot       bool // begins with a read of a hot key
 	submitted bool // the connection's own
 	attempts  int  // the attempt's own
 	reason    reason

@@ -54,6 +54,7 @@ func (c *Conn) Close() {
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
 // its time were up.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
+	defer c.r.observe(len(cmds), time.Now())
 	return c.do(ctx, cmds, mode{Options: opt})
 }
 
@@ -145,6 +146,7 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt mode) *work {
 			continue
 		}
 		c.r.charge(o)
+		o.hot = c.r.record(o.cmd, shards[i])
 		w.link(o, shards[i], len(cmds) == 1, opt.ReadOnly)
 	}
 	w.call.left = len(w.segs)

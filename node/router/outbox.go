@@ -17,6 +17,7 @@ type outbox struct {
 	writes line[*queue]
 	reads  line[*segment]
 	near   line[*segment] // reads for this node's replica, which does not lead
+	hot    line[*segment] // reads of hot keys, for any replica
 	tenure atomic.Pointer[tenure]
 	turns  wake.Timeouts // of what replicas read that do not lead
 	others targets
@@ -29,6 +30,7 @@ const (
 	writing kind = iota
 	reading
 	readingNear
+	readingHot
 )
 
 func newOutbox(r *Router, gid shard.GID) *outbox { return &outbox{r: r, gid: gid} }
@@ -115,6 +117,8 @@ func (o *outbox) claim(k kind) bool {
 	switch {
 	case k == readingNear:
 		return o.near.claim(localFlights, nil)
+	case k == readingHot:
+		return o.hot.claim(max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
 	case k == writing && local:
 		return o.writes.claim(localFlights, nil)
 	case k == writing:
@@ -140,8 +144,11 @@ func fillMessage(segs []*segment) bool {
 
 // line is where reads of a kind wait.
 func (o *outbox) line(k kind) *line[*segment] {
-	if k == readingNear {
+	switch k {
+	case readingNear:
 		return &o.near
+	case readingHot:
+		return &o.hot
 	}
 	return &o.reads
 }

@@ -33,10 +33,8 @@ func (r *Router) routeRead(s *segment) touch {
 		r.pauseRead(s, reason{noOwner, 0, s.shard})
 		return touch{}
 	}
-	t := touch{r.outbox(gid), reading}
-	if (r.cfg.FollowerReads || s.readOnly) && t.outbox.nearby() {
-		t.kind = readingNear
-	}
+	o := r.outbox(gid)
+	t := touch{o, o.readKind(s)}
 	t.outbox.line(t.kind).put(s)
 	return t
 }
@@ -79,10 +77,13 @@ func (o *outbox) sendReads(k kind, loop bool) bool {
 			o.kick(k) // what had no room does not wait for the answer
 		}
 	}
-	if k == readingNear {
+	switch k {
+	case readingNear:
 		o.readNear(m, loop)
-	} else {
-		o.read(m, loop)
+	case readingHot:
+		o.read(m, LeastOutstanding, false) // This sender will not empty the plain line.
+	default:
+		o.read(m, o.r.cfg.Balance, loop)
 	}
 	return true
 }
@@ -148,7 +149,7 @@ func executed(replies []group.ReadReply) (n int) {
 	return n
 }
 
-func (o *outbox) read(m *readMessage, loop bool) {
+func (o *outbox) read(m *readMessage, how Balance, loop bool) {
 	r := o.r
 	node, _ := r.cfg.Table.Leader(o.gid)
 	if node == "" {
@@ -158,7 +159,7 @@ func (o *outbox) read(m *readMessage, loop bool) {
 		o.pauseReads(m, reason{kind: noLeader, gid: o.gid})
 		return
 	}
-	if !o.readBalanced(m, node, loop) {
+	if !o.readBalanced(m, how, node, loop) {
 		o.readLeader(m, node, loop)
 	}
 }

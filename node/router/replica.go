@@ -35,13 +35,13 @@ func (o *outbox) readNear(m *readMessage, loop bool) {
 
 // readBalanced has one of the group's replicas on other nodes execute a message;
 // false if it is for the leader to do so.
-func (o *outbox) readBalanced(m *readMessage, leader string, loop bool) bool {
+func (o *outbox) readBalanced(m *readMessage, how Balance, leader string, loop bool) bool {
 	r := o.r
-	if r.cfg.Balance == ToLeader || leader == r.cfg.Self {
+	if how == ToLeader || leader == r.cfg.Self {
 		return false
 	}
 	n := len(m.reads)
-	node := o.others.choose(r.cfg.Balance, r.cfg.Table.Replicas(o.gid), r.cfg.Self, n)
+	node := o.others.choose(how, r.cfg.Table.Replicas(o.gid), r.cfg.Self, n)
 	if node == "" {
 		return false
 	}

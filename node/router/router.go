@@ -30,6 +30,7 @@ type Config struct {
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: its reads are linearizable
 	Balance       Balance       // where reads are forwarded to
 	Metrics       Metrics
+	Traffic       Traffic // optional
 
 	ClusterVersion func() version.Cluster // decides the form of SCAN cursors; nil: version.Latest
 }
@@ -78,6 +79,9 @@ func (c *Config) check() error {
 	}
 	if c.ClusterVersion == nil {
 		c.ClusterVersion = func() version.Cluster { return version.Latest }
+	}
+	if c.Traffic == nil {
+		c.Traffic = noTraffic{}
 	}
 	if c.Metrics.Read == nil {
 		c.Metrics.Read = func(Way, int) {}

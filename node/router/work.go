@@ -73,6 +73,7 @@ func (w *work) link(o *op, id shard.ID, single, readOnly bool) {
 	s := &w.segs[len(w.segs)-1]
 	s.call, s.shard, s.write = &w.call, id, write
 	s.readOnly = readOnly && !write && last == nil // behind a write it would not show it
+	s.hot = o.hot && last == nil
 	s.add(o)
 	if last != nil {
 		last.next = s

@@ -1,0 +1,49 @@
+package router
+
+import (
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// Traffic observes the commands of this node's clients. It is called inline.
+type Traffic interface {
+	// Record counts one access to a key, and says whether it is a read that
+	// should be spread over the replicas. It does not keep key.
+	Record(id shard.ID, db uint8, key []byte, write bool) (hot bool)
+	// Observe records the latency of commands that were executed together.
+	Observe(commands int, took time.Duration)
+}
+
+type noTraffic struct{}
+
+func (noTraffic) Record(shard.ID, uint8, []byte, bool) bool { return false }
+func (noTraffic) Observe(int, time.Duration)                {}
+
+// record counts the keys of a command on one shard, and says whether it reads a hot one.
+func (r *Router) record(cmd kv.Command, id shard.ID) (hot bool) {
+	write := cmd.IsWrite()
+	for _, key := range cmd.Keys() {
+		hot = r.cfg.Traffic.Record(id, 0, key, write) || hot
+	}
+	return hot
+}
+
+// observe records the latency of commands that began at start.
+func (r *Router) observe(commands int, start time.Time) {
+	r.cfg.Traffic.Observe(commands, time.Since(start))
+}
+
+// readKind chooses the line for a segment of reads. The leader's node answers hot
+// reads itself, since forwarding them would cost it more.
+func (o *outbox) readKind(s *segment) kind {
+	cfg := &o.r.cfg
+	switch {
+	case (cfg.FollowerReads || s.readOnly || s.hot) && o.nearby():
+		return readingNear
+	case s.hot && cfg.Balance == ToLeader && !cfg.Table.Hosts(o.gid):
+		return readingHot
+	}
+	return reading
+}
