@@ -62,9 +62,17 @@ func (t *Transport) shake(conn net.Conn) error {
 	if err := conn.SetDeadline(time.Now().Add(prefaceTimeout)); err != nil {
 		return err
 	}
-	p, err := readPreface(conn)
+	settings := t.tls.Load()
+	conn, in, err := settings.serve(conn)
+	if err != nil {
+		return err
+	}
+	p, err := readPreface(in)
 	if errors.Is(err, errNotPeer) {
 		return err
+	}
+	if err == nil {
+		err = t.authenticate(settings, conn, p.From.Node)
 	}
 	self := t.config.Identity()
 	if err == nil && p.Target != self.Node {
@@ -98,6 +106,10 @@ func (t *Transport) shake(conn net.Conn) error {
 	named, err := t.establish(conn, v, self.Recoveries, nodeAddr{p.From.Node, conn.RemoteAddr().String()})
 	if err != nil {
 		return err
+	}
+	if t.tls.Load() != settings { // After establish, so that no SetTLS is missed.
+		named.Close()
+		return errTLSChanged
 	}
 	if err = hand(named); err != nil {
 		named.Close()
@@ -135,12 +147,17 @@ func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("where is node %s: %w", p.Target, err)
 	}
-	conn, err := t.config.Net.Dial(ctx, addr)
+	settings := t.tls.Load()
+	conn, err := t.dialTLS(ctx, settings, p.Target, addr)
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	named, err := t.present(conn, addr, p)
+	if err == nil && t.tls.Load() != settings {
+		named.Close()
+		err = errTLSChanged
+	}
 	if err == nil && !stop() {
 		named.Close()
 		err = ctx.Err()

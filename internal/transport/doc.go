@@ -8,6 +8,9 @@
 // somebody else, is a clear error on both sides and never a silent merge.
 // A raft stream then belongs to the Streams of that (group, epoch, server).
 //
+// Mutual TLS, if it is on, comes before the preface (tls.go). Each end checks that the
+// certificate bears the name of the other's node id before it acts on anything else.
+//
 // A node calls another one in three ways, each on a connection of its own so that
 // none waits behind another:
 //

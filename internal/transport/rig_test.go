@@ -45,6 +45,14 @@ func (r *rig) resolve(node string) (string, error) {
 	return "", fmt.Errorf("no such node")
 }
 
+// nameOf names each node of the rig by its id.
+func (r *rig) nameOf(node string) string {
+	if _, err := r.resolve(node); err != nil {
+		return ""
+	}
+	return node
+}
+
 func identity(node string) Identity {
 	return Identity{Node: node, Cluster: "c1", Name: "prod", Shards: 16, Placement: "balanced"}
 }
@@ -56,7 +64,7 @@ func (r *rig) open(node string, edit func(*Identity)) *Transport {
 	if edit != nil {
 		edit(&id)
 	}
-	c := Config{Listen: "127.0.0.1:0", Identity: func() Identity { return id }, Resolve: r.resolve}
+	c := Config{Listen: "127.0.0.1:0", Identity: func() Identity { return id }, Resolve: r.resolve, NameOf: r.nameOf}
 	if r.mem != nil {
 		c.Listen, c.Net = node, r.mem.Host(node)
 	} else if addr, err := r.resolve(node); err == nil {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 
@@ -63,6 +64,9 @@ type Config struct {
 	Version     version.Cluster               // the cluster version on this node's disk; 0: version 1
 	SaveVersion func(version.Cluster) error   // makes a higher one durable; nil: it is not kept
 	Learn       func(recoveries string) error // merges a peer's Identity.Recoveries into ours; see Disconnect
+
+	TLS    TLS                      // until SetTLS
+	NameOf func(node string) string // the name that the certificate of a node id must bear; "" = unknown. Required with TLS
 }
 
 func (c *Config) check() error {
@@ -97,6 +101,7 @@ type Transport struct {
 	incoming *queueListener // connections handed to the gRPC server
 	warnings *warnings
 	fence    fence
+	tls      atomic.Pointer[TLS]
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -125,6 +130,7 @@ func Open(ctx context.Context, c Config) (*Transport, error) {
 		shaking:  make(map[net.Conn]struct{}), streams: make(map[streamKey]*Streams),
 		peers: make(map[peerKey]*peerSlot),
 	}
+	t.tls.Store(&c.TLS)
 	t.fence.conns = make(map[net.Conn]struct{})
 	t.fence.version.Store(uint32(max(c.Version, version.V1)))
 	t.ctx, t.cancel = context.WithCancel(context.Background())

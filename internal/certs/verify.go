@@ -1,0 +1,53 @@
+package certs
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Verify checks that a chain, leaf first, leads to one of the roots and allows the
+// usage. It returns the path to the root that stays valid longest.
+func Verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) ([]*x509.Certificate, error) {
+	if len(chain) == 0 || roots == nil { // nil would mean the system's roots
+		return nil, errors.New("no certificate, or no CA to verify it")
+	}
+	if err := CheckDates(chain[0]); err != nil {
+		return nil, err
+	}
+	paths, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: Pool(chain[1:]...), KeyUsages: []x509.ExtKeyUsage{usage}})
+	if err != nil {
+		return nil, err
+	}
+	return slices.MaxFunc(paths, func(a, b []*x509.Certificate) int { return byExpiry(FirstToExpire(a), FirstToExpire(b)) }), nil
+}
+
+// FirstToExpire returns the certificate that limits the life of a chain.
+func FirstToExpire(chain []*x509.Certificate) *x509.Certificate {
+	return slices.MinFunc(chain, byExpiry)
+}
+
+func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+
+// CheckDates returns an error unless the certificate is valid now.
+func CheckDates(c *x509.Certificate) error {
+	switch now := time.Now(); {
+	case now.After(c.NotAfter):
+		return fmt.Errorf("the certificate of %q expired at %s: issue a new one", c.Subject.CommonName, c.NotAfter.Format(time.RFC3339))
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("the certificate of %q is not valid before %s: check the clocks", c.Subject.CommonName, c.NotBefore.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// CheckName returns an error unless the certificate belongs to the node. DNS names
+// count only without a common name, because several nodes may share a host name.
+func CheckName(c *x509.Certificate, node string) error {
+	owner := c.Subject.CommonName
+	if node != "" && (owner == node || owner == "" && slices.Contains(c.DNSNames, node)) {
+		return nil
+	}
+	return fmt.Errorf("the certificate belongs to %q, not to node %q: issue one for that name", owner, node)
+}
