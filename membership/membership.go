@@ -62,17 +62,19 @@ type Config struct {
 	Advertise   string       // host:port that others reach it at; empty: as bound
 	Join        []string     // host:port; a host name may stand for several addresses
 	Key         []byte       // 16, 24 or 32 bytes; empty: no encryption
+	AcceptKeys  [][]byte     // further keys that decrypt; an empty one admits plain text
 	PeersFile   string       // last known peers; empty: not kept
 	Log         *slog.Logger // nil: none
 }
 
 // List is the live view of the cluster's members.
 type List struct {
-	config Config
-	log    *slog.Logger
-	gossip *memberlist.Memberlist
-	own    netip.AddrPort // advertised
-	bound  netip.AddrPort
+	config  Config
+	log     *slog.Logger
+	gossip  *memberlist.Memberlist
+	keyring *memberlist.Keyring // nil without keys
+	own     netip.AddrPort      // advertised
+	bound   netip.AddrPort
 
 	signals
 	stop    context.CancelFunc
@@ -300,12 +302,7 @@ func (l *List) gossipConfig(ctx context.Context) (*memberlist.Config, error) {
 	if c.ClusterName == "" {
 		faults = append(faults, errors.New("no cluster name"))
 	}
-	if len(c.Key) > 0 {
-		if err := memberlist.ValidateKey(c.Key); err != nil {
-			faults = append(faults, fmt.Errorf("gossip key: %w", err))
-		}
-		conf.SecretKey = c.Key
-	}
+	faults = append(faults, l.configureKeys(conf))
 	conf.Label = "shardkv:" + c.ClusterName
 	if len(conf.Label) > memberlist.LabelMaxSize {
 		faults = append(faults, fmt.Errorf("cluster name of %d bytes", len(c.ClusterName)))
