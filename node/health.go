@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"shardkv/internal/shard"
 	"shardkv/node/api"
@@ -149,5 +150,6 @@ func (n *Node) problems() (lines []string) {
 	if text := n.disk.Problem(n.cfg.Name); text != "" {
 		lines = append(lines, text)
 	}
+	lines = append(lines, n.credentials.Load().Expiry(time.Now())...)
 	return append(lines, n.upgrade.Problems()...)
 }

@@ -21,6 +21,7 @@ import (
 	"shardkv/node/internal/fdlimit"
 	"shardkv/node/internal/metrics"
 	"shardkv/node/internal/recovery"
+	"shardkv/node/internal/security"
 	"shardkv/node/internal/supervisor"
 	"shardkv/node/internal/upgrade"
 	"shardkv/node/peers"
@@ -49,6 +50,8 @@ type Node struct {
 	recovery *recovery.Service
 	upgrade  *upgrade.Service
 
+	credentials atomic.Pointer[security.Credentials] // replaced by a reload
+
 	compareReads group.Throttle // shared by the comparisons of all groups
 	world        chan struct{}  // capacity 1: what the ctrler knows of the others may have changed
 	warned       sync.Once      // of replica counts that differ from the cluster's
@@ -69,15 +72,23 @@ type Node struct {
 // Run runs a node until ctx ends, or until an identity conflict, the loss of its
 // HTTP port or node leave ends it.
 func Run(ctx context.Context, c config.Config, log *slog.Logger) error {
+	return Serve(ctx, c, log, Reload{})
+}
+
+// Serve is Run for a node that reloads its configuration.
+func Serve(ctx context.Context, c config.Config, log *slog.Logger, r Reload) error {
 	limitMemory(c, 1, log)
 	n, err := Open(ctx, c, log)
 	if err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
-		err = nil
-	case err = <-n.Failed():
+	for err == nil && ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-r.Signal:
+			n.reload(r)
+		case err = <-n.Failed():
+		}
 	}
 	if errors.Is(err, errLeft) {
 		err = nil
@@ -104,6 +115,11 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	if n.clock, err = newWallClock(os.Getenv(offsetEnv)); err != nil {
 		return nil, err
 	}
+	creds, err := security.Load(c.Name, c.TLS)
+	if err != nil {
+		return nil, err
+	}
+	n.credentials.Store(creds)
 	if n.dir, err = datadir.Open(c); err != nil {
 		return nil, err
 	}
@@ -125,6 +141,7 @@ func (n *Node) openTransport(ctx context.Context) (err error) {
 	n.trans, err = transport.Open(ctx, transport.Config{
 		Listen: n.cfg.Listen.Peer, Identity: n.identity, Resolve: n.resolve, Log: n.log,
 		Version: n.dir.Version(), SaveVersion: n.dir.SaveVersion, Learn: n.learnRecoveries,
+		TLS: n.credentials.Load().Peer, NameOf: n.certifiedName,
 	})
 	return listening(ctx, "peer", n.cfg.Listen.Peer, err)
 }
@@ -179,7 +196,8 @@ func (n *Node) openMembership(ctx context.Context) (err error) {
 			CtrlerReplicas: n.cfg.Cluster.CtrlerReplicas, Formed: n.formed(), Version: api.Version(), Supports: version.Latest,
 		},
 		ClusterName: n.cfg.Cluster.Name, Bind: n.cfg.Listen.Gossip, Advertise: n.cfg.Advertise.Gossip,
-		Join: n.cfg.Gossip.Join, Key: []byte(n.cfg.Gossip.Key), PeersFile: n.dir.Path(datadir.PeersFile), Log: n.log,
+		Join: n.cfg.Gossip.Join, Key: []byte(n.cfg.Gossip.Key), AcceptKeys: acceptKeys(n.cfg.Gossip),
+		PeersFile: n.dir.Path(datadir.PeersFile), Log: n.log,
 	})
 	n.listed.Store(err == nil)
 	return listening(ctx, "gossip", n.cfg.Listen.Gossip, err)
@@ -199,6 +217,7 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
 		Password: string(n.cfg.Client.Password), Metrics: n.metrics.Registry, Log: n.log,
+		TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
 }
@@ -210,6 +229,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Keyspace: func() (keys, expiring, meanTTL int64, err error) { return n.peers.Keyspace(n.ctx) },
 		Now:      func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
+		TLS: security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
 }

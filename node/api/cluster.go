@@ -103,6 +103,7 @@ type Node struct {
 	ID            string  `json:"id"`
 	Client        string  `json:"client"`                 // address of the Redis protocol, as others dial it
 	ClientTimeout float64 `json:"client_timeout_seconds"` // how long it tries before it gives a command up
+	ClientTLS     bool    `json:"client_tls,omitempty"`   // Client speaks TLS
 	Version       string  `json:"version"`
 }
 

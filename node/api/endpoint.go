@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -21,9 +22,10 @@ type Options struct {
 	Password  string              // "" = none; else the bearer token
 	Metrics   prometheus.Gatherer // served at /metrics
 	Log       *slog.Logger
-	Upgrader  Upgrader  // nil: no upgrade routes
-	Recoverer Recoverer // nil: no routes to recover or abandon
-	MaxConns  int       // connections at once; 0 = 1024
+	Upgrader  Upgrader    // nil: no upgrade routes
+	Recoverer Recoverer   // nil: no routes to recover or abandon
+	MaxConns  int         // connections at once; 0 = 1024
+	TLS       *tls.Config // nil: plain text
 }
 
 // check reports everything that is missing at once.
@@ -66,6 +68,10 @@ func Open(ctx context.Context, o Options) (*Endpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("http: %w", err)
 	}
+	l = netutil.LimitListener(l, cmp.Or(o.MaxConns, maxConns))
+	if o.TLS != nil {
+		l = tls.NewListener(l, o.TLS) // net/http bounds the handshake by headerTimeout
+	}
 	e := &Endpoint{
 		http:     newServer(ctx, o),
 		listener: l,
@@ -74,7 +80,7 @@ func Open(ctx context.Context, o Options) (*Endpoint, error) {
 	}
 	go func() {
 		defer close(e.done)
-		if err := e.http.Serve(netutil.LimitListener(l, cmp.Or(o.MaxConns, maxConns))); !errors.Is(err, http.ErrServerClosed) {
+		if err := e.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			e.failed <- fmt.Errorf("http: %w", err)
 		}
 	}()

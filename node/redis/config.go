@@ -2,6 +2,7 @@ package redis
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"time"
@@ -70,6 +71,8 @@ type Config struct {
 	// Keyspace asks the cluster for the figures of INFO keyspace; meanTTL is in ms. Optional:
 	// without it, or after an error, the section shows Info.Keys alone.
 	Keyspace func() (keys, expiring, meanTTL int64, err error)
+	// TLS makes the port speak TLS only. Optional.
+	TLS *tls.Config
 	// Now is the wall clock, for TIME. Optional.
 	Now func() time.Time
 	// Registerer takes the metrics. Optional.

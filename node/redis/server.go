@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type Server struct {
 	maxConns atomic.Int64
 	nextID   atomic.Int64
 	commands atomic.Int64
+	refusing atomic.Int64 // see refuseFull
 	closing  atomic.Bool
 	running  sync.WaitGroup // accept loop and connections
 
@@ -66,6 +68,9 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		m.unregister(config.Registerer)
 		return nil, fmt.Errorf("redis server: %w", err)
+	}
+	if config.TLS != nil {
+		l = tls.NewListener(l, config.TLS)
 	}
 	var id [20]byte
 	rand.Read(id[:]) // never fails
@@ -167,14 +172,14 @@ func (s *Server) start(n net.Conn) {
 	s.mu.Unlock()
 	if full {
 		s.metrics.rejected.Inc()
-		n.SetDeadline(time.Now().Add(acceptPause))
-		n.Write([]byte("-ERR max number of clients reached\r\n"))
-		n.Close()
+		s.refuseFull(n)
 		return
 	}
 	s.metrics.open.Inc()
 	s.running.Go(func() {
-		c.serve()
+		if s.handshake(n) {
+			c.serve()
+		}
 		s.mu.Lock()
 		delete(s.conns, c.id)
 		s.mu.Unlock()

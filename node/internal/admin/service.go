@@ -37,7 +37,10 @@ func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() ver
 
 // Self describes this node.
 func (a *Service) Self() api.Node {
-	return api.Node{Name: a.cfg.Name, ID: a.id.Node(), Client: a.cfg.Advertise.Client, Version: api.Version(), ClientTimeout: a.cfg.Client.Timeout.Seconds()}
+	return api.Node{
+		Name: a.cfg.Name, ID: a.id.Node(), Client: a.cfg.Advertise.Client, Version: api.Version(),
+		ClientTimeout: a.cfg.Client.Timeout.Seconds(), ClientTLS: a.cfg.TLS.Client,
+	}
 }
 
 // HostNames returns this node's own names and the configured ones.

@@ -1,0 +1,90 @@
+package security
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"shardkv/internal/certs"
+	"shardkv/internal/tooling/certtest"
+	"shardkv/node/config"
+)
+
+const day = 24 * time.Hour
+
+func issue(ca *certtest.CA, node string, life time.Duration) config.TLS {
+	ca.Issue(node, life)
+	cert, key := certs.Paths(ca.Dir, node)
+	return config.TLS{CA: ca.File, Cert: cert, Key: key, Peer: config.PeerRequire}
+}
+
+func TestLoadRefuses(t *testing.T) {
+	ca := certtest.New(t)
+	good, other := issue(ca, "a", day), issue(ca, "b", day)
+	text, _ := os.ReadFile(ca.File)
+	cut := filepath.Join(ca.Dir, "cut.pem")
+	if err := os.WriteFile(cut, append(text, text[:100]...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for want, edit := range map[string]func(*config.TLS){
+		"tls.ca: open":         func(f *config.TLS) { f.CA += ".missing" },
+		"truncated":            func(f *config.TLS) { f.CA = cut },
+		"unknown authority":    func(f *config.TLS) { f.CA = certtest.New(t).File },
+		"holds no certificate": func(f *config.TLS) { f.Cert = f.Key },
+		"is not the key":       func(f *config.TLS) { f.Key = other.Key },
+		`belongs to "b"`:       func(f *config.TLS) { *f = other },
+		"expired at":           func(f *config.TLS) { *f = issue(certtest.New(t), "a", certtest.Expired) },
+	} {
+		files := good
+		edit(&files)
+		if _, err := Load("a", files); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestExpiry(t *testing.T) {
+	for _, c := range []struct {
+		life, after time.Duration
+		want        string
+	}{
+		{15 * day, 0, ""},
+		{15 * day, 2 * day, "the TLS certificate of a expires"},
+		{15 * day, 16 * day, "the TLS certificate of a expired"},
+		{2 * certtest.Year, certtest.Year - day, "the CA certificate of a expires"},
+	} {
+		creds, err := Load("a", issue(certtest.New(t), "a", c.life))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _, _ := strings.Cut(strings.Join(creds.Expiry(time.Now().Add(c.after)), ""), " at "); got != c.want {
+			t.Errorf("after %v of %v: %q, want %q", c.after, c.life, got, c.want)
+		}
+	}
+}
+
+func TestExposure(t *testing.T) {
+	c := config.Default()
+	expect := func(want string) {
+		t.Helper()
+		var keys []string
+		for _, w := range Exposure(c) {
+			key, _, _ := strings.Cut(w, ":")
+			keys = append(keys, strings.TrimPrefix(key, "listen."))
+		}
+		if got := strings.Join(keys, " "); got != want {
+			t.Errorf("warnings of %q, want %q", got, want)
+		}
+	}
+	expect("")
+	c.Listen = config.Addresses{Client: ":1", Peer: "0.0.0.0:2", Gossip: "192.0.2.1:3", HTTP: "host-a:4"}
+	expect("client peer gossip http")
+	c.TLS, c.Gossip.Key = config.TLS{Peer: config.PeerPrefer, Client: true}, "key"
+	expect("client peer http")
+	c.TLS.Peer, c.Client.Password = config.PeerRequire, "secret"
+	expect("http")
+	c.TLS.HTTP, c.Gossip.AcceptKeys = true, []config.Secret{""}
+	expect("gossip")
+}

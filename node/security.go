@@ -1,0 +1,42 @@
+package node
+
+import (
+	"time"
+
+	"shardkv/node/config"
+	"shardkv/node/internal/security"
+)
+
+// CheckSecurity reads the certificate files of a configuration. It returns why a
+// node could not start with them, or warnings of expiry and of unprotected ports.
+func CheckSecurity(c config.Config) (warnings []string, err error) {
+	creds, err := security.Load(c.Name, c.TLS)
+	if err != nil {
+		return nil, err
+	}
+	return append(creds.Expiry(time.Now()), security.Exposure(c)...), nil
+}
+
+// certifiedName returns the name that the certificate of a node id must bear, or
+// "" if the id is unknown. The ctrler's record outranks what gossip claims.
+func (n *Node) certifiedName(node string) string {
+	if !n.listed.Load() {
+		return ""
+	}
+	if name := n.peers.Registry().Names[node]; name != "" {
+		return name
+	}
+	for _, m := range n.members() {
+		if m.Node == node {
+			return m.Name
+		}
+	}
+	return ""
+}
+
+func acceptKeys(g config.Gossip) (keys [][]byte) {
+	for _, key := range g.AcceptKeys {
+		keys = append(keys, []byte(key))
+	}
+	return keys
+}
