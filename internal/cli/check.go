@@ -26,7 +26,14 @@ func (c *command) check() *ucli.Command {
 			if err != nil {
 				return err
 			}
+			warnings, err := node.CheckSecurity(cfg)
+			if err != nil {
+				return usagef("%s: %v", ctx.Args().First(), err)
+			}
 			if w := cfg.Warning(); w != "" {
+				warnings = append([]string{w}, warnings...)
+			}
+			for _, w := range warnings {
 				c.warn([]string{ctx.Args().First() + ": " + w})
 			}
 			if raw {

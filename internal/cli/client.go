@@ -15,7 +15,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unicode"
 
 	ucli "github.com/urfave/cli/v2"
 )
@@ -31,9 +30,10 @@ const (
 
 // client speaks to one node's API.
 type client struct {
-	addr     string
-	password string
-	http     *http.Client
+	credentials
+	scheme string // http or https
+	addr   string
+	http   *http.Client
 }
 
 // globalFlags returns the client for --addr, and whether -o asks for JSON.
@@ -50,19 +50,19 @@ func newClient(ctx *ucli.Context) (*client, error) {
 	if env := os.Getenv("SHARDKV_ADDR"); env != "" && !ctx.IsSet("addr") {
 		from, addr = "SHARDKV_ADDR", env
 	}
-	dialled, err := dialable(addr)
+	creds, err := readCredentials(ctx)
+	if err != nil {
+		return nil, err
+	}
+	scheme, hostPort := creds.cutScheme(addr)
+	dialled, err := dialable(hostPort)
 	if err != nil {
 		return nil, usagef("%s %s: want %v", from, clip(addr), err)
 	}
-	password := os.Getenv("SHARDKV_PASSWORD")
-	if strings.ContainsFunc(password, unicode.IsControl) {
-		return nil, usagef("SHARDKV_PASSWORD holds a control character, perhaps the end of a line: no password has one")
-	}
 	return &client{
-		addr:     dialled,
-		password: password,
+		credentials: creds, scheme: scheme, addr: dialled,
 		http: &http.Client{
-			Transport:     &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext},
+			Transport:     &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSClientConfig: creds.tlsConfig()},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}, nil
@@ -115,7 +115,7 @@ func (c *client) get(ctx context.Context, path string, query url.Values, within 
 func (c *client) do(ctx context.Context, method, path string, query url.Values, body any, within time.Duration, v any) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	u := url.URL{Scheme: "http", Host: c.addr, Path: path, RawQuery: query.Encode()}
+	u := url.URL{Scheme: c.scheme, Host: c.addr, Path: path, RawQuery: query.Encode()}
 	var r io.Reader
 	if body != nil {
 		b, err := json.Marshal(body)
@@ -131,9 +131,7 @@ func (c *client) do(ctx context.Context, method, path string, query url.Values, 
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if c.password != "" {
-		req.Header.Set("Authorization", "Bearer "+c.password)
-	}
+	c.authorize(req)
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, c.unreachable(err, within)
@@ -157,6 +155,9 @@ func (c *client) read(resp *http.Response, answer []byte, v any) error {
 		}
 		return nil
 	}
+	if bytes.HasPrefix(answer, []byte("Client sent an HTTP request to an HTTPS server")) { // from net/http
+		return fmt.Errorf("%s speaks TLS: %s", c.addr, hintCA)
+	}
 	var e struct {
 		Error string `json:"error"`
 	}
@@ -168,6 +169,9 @@ func (c *client) read(resp *http.Response, answer []byte, v any) error {
 
 // unreachable says why there is no answer, and what to do.
 func (c *client) unreachable(err error, within time.Duration) error {
+	if why := explainTLS(err, c.addr); why != nil {
+		return why
+	}
 	var op *net.OpError
 	switch {
 	case errors.Is(err, context.Canceled):

@@ -8,8 +8,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"shardkv/node/api"
-
 	ucli "github.com/urfave/cli/v2"
 )
 
@@ -156,14 +154,14 @@ func (c *command) data(ctx *ucli.Context, keys []string, args ...string) (raw bo
 	if err != nil {
 		return false, r, err
 	}
-	var self api.Node
-	if _, err := cl.get(ctx.Context, "/v1/node", nil, answerTimeout, &self); err != nil {
+	self, err := cl.redisPort(ctx.Context)
+	if err != nil {
 		return false, r, err
 	}
 	within := dataDefault
 	if self.ClientTimeout > 0 {
 		within = time.Duration(self.ClientTimeout*float64(time.Second)) + dataMargin
 	}
-	r, err = ask(ctx.Context, self.Client, cl.password, within, args...)
+	r, err = cl.ask(ctx.Context, self.Client, self.ClientTLS, within, args...)
 	return raw, r, err
 }

@@ -40,6 +40,7 @@ func (c *command) dev() *ucli.Command {
 				return err
 			}
 			o.Log = log
+			ignoreHangups(ctx.Context, log)
 			return closing(ctx.Context, log, func(ctx context.Context) error { return c.runCluster(ctx, o, c.stdout) })
 		},
 	}
@@ -60,4 +61,18 @@ func readDev(ctx *ucli.Context) (node.DevOptions, error) {
 		return o, usagef("%v", err)
 	}
 	return o, nil
+}
+
+func ignoreHangups(ctx context.Context, log *slog.Logger) {
+	signals := hangups()
+	go func() {
+		for {
+			select {
+			case <-signals:
+				log.Warn("SIGHUP is ignored: dev has no file to reload; end it with SIGTERM")
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
 }

@@ -39,7 +39,7 @@ var errDegraded = errors.New("the cluster is degraded")
 // Main runs one command line, args[0] being the program's name, and returns the
 // exit status.
 func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	c := &command{stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, runNode: node.Run, runCluster: node.Dev}
+	c := &command{stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, runNode: node.Serve, runCluster: node.Dev}
 	return c.main(args)
 }
 
@@ -51,7 +51,7 @@ type command struct {
 
 	// What serve and dev run until the context ends, so that their flags, signals and
 	// exit statuses are tested without it.
-	runNode    func(context.Context, config.Config, *slog.Logger) error
+	runNode    func(context.Context, config.Config, *slog.Logger, node.Reload) error
 	runCluster func(context.Context, node.DevOptions, io.Writer) error
 }
 
@@ -103,11 +103,12 @@ func (c *command) app() *ucli.App {
 		HideVersion:     true,
 		Flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "addr", Usage: "http address `HOST:PORT` of any node (environment: SHARDKV_ADDR)", Value: defaultAddr},
+			&ucli.StringFlag{Name: "ca", Usage: "speak TLS and trust the authorities in `FILE` (environment: SHARDKV_CA)"},
 			&ucli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "print `FORMAT`: table or json", Value: "table"},
 		},
 		Commands: []*ucli.Command{
 			c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.migrations(), c.config(), c.locate(),
-			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.upgrade(), c.check(), c.completion(), c.version(),
+			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.upgrade(), c.tls(), c.check(), c.completion(), c.version(),
 		},
 		Action:         func(*ucli.Context) error { return usagef("no command; `shardkv --help` lists them") },
 		OnUsageError:   func(_ *ucli.Context, err error, _ bool) error { return usagef("%v", err) },

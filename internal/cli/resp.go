@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,11 +37,11 @@ func (e *redisError) kind() string {
 
 // ask sends one command to the node's client address, or to where that one
 // sends us, and returns the reply.
-func ask(ctx context.Context, addr, password string, within time.Duration, args ...string) (reply, error) {
+func (c credentials) ask(ctx context.Context, addr string, secure bool, within time.Duration, args ...string) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for range maxMoves {
-		r, err := askOnce(ctx, addr, password, args)
+		r, err := c.askOnce(ctx, addr, secure, args)
 		var e *redisError
 		if !errors.As(err, &e) || e.kind() != "MOVED" {
 			return r, explain(err, addr)
@@ -68,16 +69,16 @@ func movedTo(text string) (addr string, ok bool) {
 	return net.JoinHostPort(fields[2][:colon], fields[2][colon+1:]), true
 }
 
-func askOnce(ctx context.Context, addr, password string, args []string) (reply, error) {
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+func (c credentials) askOnce(ctx context.Context, addr string, secure bool, args []string) (reply, error) {
+	conn, err := c.dial(ctx, addr, secure)
 	if err != nil {
 		return reply{}, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	r := bufio.NewReaderSize(conn, maxLine)
-	if password != "" { // with the user's name it is accepted where none is wanted, too
-		if _, err := exchange(conn, r, []string{"AUTH", "default", password}); err != nil {
+	if c.password != "" { // with the user's name it is accepted where none is wanted, too
+		if _, err := exchange(conn, r, []string{"AUTH", cmp.Or(c.user, "default"), c.password}); err != nil {
 			return reply{}, err
 		}
 	}
@@ -90,6 +91,9 @@ func askOnce(ctx context.Context, addr, password string, args []string) (reply, 
 
 // explain adds what to do to errors that say it not themselves.
 func explain(err error, addr string) error {
+	if why := explainTLS(err, addr); why != nil {
+		return why
+	}
 	var op *net.OpError
 	var e *redisError
 	switch {

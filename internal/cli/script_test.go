@@ -37,7 +37,15 @@ func TestMain(m *testing.M) {
 	})
 }
 
-func fakeNode(ctx context.Context, c config.Config, log *slog.Logger) error {
+func fakeNode(ctx context.Context, c config.Config, log *slog.Logger, r node.Reload) error {
+	go func() {
+		select {
+		case <-r.Signal:
+			next, err := r.Load()
+			log.Warn("SIGHUP is passed on", "next", next.LogLevel, "err", err)
+		case <-ctx.Done():
+		}
+	}()
 	return fakeRun(ctx, log, fmt.Sprintf("node %s of %s", c.Name, c.Cluster.Name))
 }
 

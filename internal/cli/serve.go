@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"shardkv/node"
 	"shardkv/node/config"
 
 	ucli "github.com/urfave/cli/v2"
@@ -22,7 +23,7 @@ const closeWithin = 9 * time.Second
 func (c *command) serve() *ucli.Command {
 	return &ucli.Command{
 		Name:      "serve",
-		Usage:     "run one node until SIGTERM or SIGINT",
+		Usage:     "run one node until SIGTERM or SIGINT; SIGHUP reloads certificates, users and keys",
 		ArgsUsage: "--config FILE",
 		Flags: append([]ucli.Flag{
 			&ucli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML); config.example.toml shows every key"},
@@ -42,14 +43,16 @@ func (c *command) serve() *ucli.Command {
 			// Only serve knows that the file is for this host. Names are judged once they resolve.
 			here.Lacks = func(host string) bool { return !isName(host) && config.Lacks(host) }
 			file := ctx.String("config")
-			cfg, err := loadConfig(file, here)
+			reload := reloadOnHangup(file, here, level)
+			cfg, err := reload.Load()
 			if err != nil {
 				return err
 			}
-			if level == nil {
-				level = &cfg.LogLevel
+			if _, err := node.CheckSecurity(cfg); err != nil {
+				return usagef("%s: %v", file, err)
 			}
-			log, err := c.logger(ctx, *level)
+			reload.Level.Set(cfg.LogLevel)
+			log, err := c.logger(ctx, reload.Level)
 			if err != nil {
 				return err
 			}
@@ -68,10 +71,28 @@ func (c *command) serve() *ucli.Command {
 				if err != nil {
 					return usagef("%s: %v", file, err)
 				}
-				return c.runNode(ctx, cfg, log)
+				return c.runNode(ctx, cfg, log, reload)
 			})
 		},
 	}
+}
+
+// reloadOnHangup has file read again at each SIGHUP. A level from --log-level outranks the file's.
+func reloadOnHangup(file string, here config.Host, level *slog.Level) node.Reload {
+	return node.Reload{Signal: hangups(), Level: new(slog.LevelVar), Load: func() (config.Config, error) {
+		cfg, err := loadConfig(file, here)
+		if level != nil {
+			cfg.LogLevel = *level
+		}
+		return cfg, err
+	}}
+}
+
+// hangups catches SIGHUP until the process ends.
+func hangups() <-chan os.Signal {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGHUP)
+	return signals
 }
 
 func logFlags() []ucli.Flag {
@@ -93,7 +114,7 @@ func levelFlag(ctx *ucli.Context) (*slog.Level, error) {
 	return &level, nil
 }
 
-func (c *command) logger(ctx *ucli.Context, level slog.Level) (*slog.Logger, error) {
+func (c *command) logger(ctx *ucli.Context, level slog.Leveler) (*slog.Logger, error) {
 	o := &slog.HandlerOptions{Level: level}
 	switch f := ctx.String("log-format"); strings.ToLower(f) {
 	case "text":
@@ -108,18 +129,12 @@ func (c *command) logger(ctx *ucli.Context, level slog.Level) (*slog.Logger, err
 // closing runs until ctx ends and then gives it a bounded time to close. What
 // is still open by then is closed by the end of the process, as kill -9 would.
 func closing(ctx context.Context, log *slog.Logger, run func(context.Context) error) error {
-	hangup := make(chan os.Signal, 1)
-	signal.Notify(hangup, syscall.SIGHUP) // never stopped: the process ends after this
 	done := make(chan error, 1)
 	go func() { done <- run(ctx) }()
-	for ctx.Err() == nil {
-		select {
-		case err := <-done:
-			return err
-		case <-hangup:
-			log.Warn("SIGHUP is ignored: restart the process to change its configuration, or end it with SIGTERM")
-		case <-ctx.Done():
-		}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
 	}
 	select {
 	case err := <-done:

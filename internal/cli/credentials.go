@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"unicode"
+
+	"shardkv/internal/certs"
+	"shardkv/node/api"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+const hintCA = "name the cluster's ca.pem with --ca or SHARDKV_CA"
+
+var errPlainPort = errors.New("speaks plain text, not TLS")
+
+// credentials say who the command line is, and which nodes it trusts.
+type credentials struct {
+	user, password string
+	roots          *x509.CertPool // nil: no CA was named, so the system's count
+}
+
+func readCredentials(ctx *ucli.Context) (c credentials, err error) {
+	c.user, c.password = os.Getenv("SHARDKV_USER"), os.Getenv("SHARDKV_PASSWORD")
+	switch {
+	case strings.ContainsFunc(c.password, unicode.IsControl):
+		return c, usagef("SHARDKV_PASSWORD holds a control character, perhaps the end of a line: no password has one")
+	case strings.ContainsFunc(c.user, unicode.IsControl) || strings.ContainsAny(c.user, " :"):
+		return c, usagef("SHARDKV_USER holds a space, a colon or a control character: no user's name has one")
+	}
+	from, file := "--ca", ctx.String("ca")
+	if !ctx.IsSet("ca") {
+		from, file = "SHARDKV_CA", os.Getenv("SHARDKV_CA")
+	}
+	if file != "" {
+		if c.roots, err = certs.ReadPool(file); err != nil {
+			return c, usagef("%s: %v", from, err)
+		}
+	}
+	return c, nil
+}
+
+// cutScheme decides how addr is reached. A CA implies TLS, which http:// overrides;
+// https:// asks for TLS without one.
+func (c credentials) cutScheme(addr string) (scheme, hostPort string) {
+	if rest, ok := strings.CutPrefix(addr, "https://"); ok {
+		return "https", rest
+	}
+	if c.roots == nil {
+		return "http", addr
+	}
+	if rest, ok := strings.CutPrefix(addr, "http://"); ok {
+		return "http", rest
+	}
+	return "https", addr
+}
+
+func (c credentials) tlsConfig() *tls.Config { return &tls.Config{RootCAs: c.roots} }
+
+func (c credentials) authorize(req *http.Request) {
+	switch {
+	case c.password == "":
+	case c.user != "":
+		req.SetBasicAuth(c.user, c.password)
+	default:
+		req.Header.Set("Authorization", "Bearer "+c.password)
+	}
+}
+
+// dial connects to a Redis port. Every error is that of a dial: nothing was sent.
+func (c credentials) dial(ctx context.Context, addr string, secure bool) (net.Conn, error) {
+	if !secure {
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+	}
+	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: answerTimeout}, Config: c.tlsConfig()}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Err: err}
+	}
+	return conn, nil
+}
+
+// redisPort asks the node for its Redis port. A CA may be meant for that port
+// alone, so a plain HTTP port is asked too if no password crosses a network for it.
+func (c *client) redisPort(ctx context.Context) (self api.Node, err error) {
+	_, err = c.get(ctx, "/v1/node", nil, answerTimeout, &self)
+	host, _, _ := net.SplitHostPort(c.addr)
+	if errors.Is(err, errPlainPort) && c.roots != nil && (c.password == "" || net.ParseIP(host).IsLoopback()) {
+		plain := *c
+		plain.scheme = "http"
+		if _, err := plain.get(ctx, "/v1/node", nil, answerTimeout, &self); err != nil || self.ClientTLS {
+			return self, err
+		}
+	}
+	return self, err
+}
+
+// explainTLS says what to do about a failed handshake; nil if err is something else.
+func explainTLS(err error, addr string) error {
+	var invalid *tls.CertificateVerificationError
+	switch {
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return fmt.Errorf("%s %w: leave out --ca and SHARDKV_CA, or write --addr http://%[1]s", addr, errPlainPort)
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return fmt.Errorf("%s does not speak TLS: check the address, and the [tls] table of that node", addr)
+	case !errors.As(err, &invalid):
+		return nil
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("the TLS certificate of %s is signed by an unknown authority: %s", addr, hintCA)
+	case errors.As(err, new(x509.HostnameError)):
+		return fmt.Errorf("the TLS certificate of %s is for another host (%q): use a host that it names, or issue it with this --host", addr, invalid.Err)
+	}
+	return fmt.Errorf("the TLS certificate of %s is refused (%w): renew it with `shardkv tls issue`", addr, invalid.Err)
+}
