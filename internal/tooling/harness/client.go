@@ -72,7 +72,7 @@ func (c *Client) Retry(bound time.Duration, args ...string) (reply any, out Outc
 func (c *Client) Pipeline(commands ...[]string) []Result {
 	results := make([]Result, len(commands))
 	if c.conn == nil {
-		conn, err := net.DialTimeout("tcp", c.Addr, time.Second)
+		conn, err := Dial(c.Addr, time.Second)
 		if err != nil {
 			return lost(results, Refused, err) // nothing was sent
 		}

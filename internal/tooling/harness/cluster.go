@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"shardkv/node/api"
@@ -23,10 +24,12 @@ type Settings struct {
 	Shards                        int
 	CtrlerReplicas, GroupReplicas int
 	Placement, GossipKey          string
-	JoinAll                       bool   // gossip.join lists every node, not the ctrler nodes alone
-	Password                      string // client.password; the harness uses it too
-	Redirect                      bool   // client.redirect
-	ReplaceAfter                  string // cluster.replace_after
+	JoinAll                       bool     // gossip.join lists every node, not the ctrler nodes alone
+	Password                      string   // client.password; the harness uses it too
+	Redirect                      bool     // client.redirect
+	ReplaceAfter                  string   // cluster.replace_after
+	TLS                           bool     // on the peer, Redis and HTTP ports; the harness uses it too
+	AcceptKeys                    []string // gossip.accept_keys
 }
 
 // Cluster is a set of nodes under one folder.
@@ -34,6 +37,8 @@ type Cluster struct {
 	Settings
 	Root  string
 	Nodes []*Node
+
+	issuing sync.Mutex // held while the CA is made
 }
 
 // New prepares a cluster under root; nothing is started.
@@ -94,6 +99,7 @@ func (c *Cluster) Start(nodes ...*Node) error {
 
 // Close kills what still runs.
 func (c *Cluster) Close() error {
+	defer c.forgetTLS()
 	var errs []error
 	for _, n := range c.Nodes {
 		if n.Running() {
@@ -122,7 +128,7 @@ func (n *Node) Get(ctx context.Context, path string, out any) error {
 	if n.cluster != nil && n.cluster.Password != "" {
 		req.Header.Set("Authorization", "Bearer "+n.cluster.Password)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,9 @@ func (n *Node) CLI(bound time.Duration, args ...string) (stdout, stderr string, 
 	if n.cluster != nil && n.cluster.Password != "" {
 		cmd.Env = append(os.Environ(), "SHARDKV_PASSWORD="+n.cluster.Password)
 	}
+	if file, secure := authorities.Load(n.HTTP); secure {
+		cmd.Env = append(cmd.Environ(), "SHARDKV_CA="+file.(string))
+	}
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return out.String(), err.Error(), -1
 	}

@@ -55,6 +55,9 @@ func (n *Node) config() string {
 	if c.GossipKey != "" {
 		fmt.Fprintf(&b, "key = %q\n", c.GossipKey)
 	}
+	if len(c.AcceptKeys) > 0 {
+		fmt.Fprintf(&b, "accept_keys = [%s]\n", quoted(c.AcceptKeys))
+	}
 	if c.Password != "" || c.Redirect {
 		fmt.Fprintf(&b, "[client]\npassword = %q\nredirect = %v\n", c.Password, c.Redirect)
 	}
@@ -84,7 +87,7 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(n.File, []byte(n.config()), 0o644); err != nil {
+	if err := n.writeConfig(); err != nil {
 		return err
 	}
 	n.Process, err = start(bin, n.Log, n.Env, "serve", "--config", n.File)

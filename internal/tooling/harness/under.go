@@ -2,7 +2,6 @@ package harness
 
 import (
 	"errors"
-	"os"
 )
 
 // StartUnder is Start for a process that another command puts into its place
@@ -15,7 +14,7 @@ func (n *Node) StartUnder(wrap ...string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(n.File, []byte(n.config()), 0o644); err != nil {
+	if err := n.writeConfig(); err != nil {
 		return err
 	}
 	args := append(wrap[1:len(wrap):len(wrap)], bin, "serve", "--config", n.File)
