@@ -20,12 +20,14 @@ type Host struct {
 	// Lacks says whether nothing can listen on a host, an IP address or a name, here: it is
 	// another one, or unknown. nil: the file may be meant for another one.
 	Lacks func(host string) bool
+	// Env holds the SHARDKV_* variables, which override the keys of a file.
+	Env map[string]string
 }
 
 // ThisHost asks the machine.
 func ThisHost() Host {
 	name, _ := os.Hostname() // without one, the file must name the node
-	h := Host{Name: name}
+	h := Host{Name: name, Env: environment()}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return h // then a wildcard needs an advertise address, and is told so

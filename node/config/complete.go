@@ -79,9 +79,13 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	return c, j.faults
 }
 
-// Warning says in one line what is allowed and hardly meant: a node that names no
-// other to join, and cannot be a cluster by itself. "" if there is nothing.
+// Warning says in one line what is allowed and hardly meant: a misspelled variable,
+// or a node that names no other to join and cannot be a cluster by itself. "" if there is nothing.
 func (c Config) Warning() string {
+	return strings.TrimSpace(strings.Join(c.envTypos, " ") + " " + c.joinWarning())
+}
+
+func (c Config) joinWarning() string {
 	alone := !slices.ContainsFunc(c.Gossip.Join, func(a string) bool { return a != c.Listen.Gossip && a != c.Advertise.Gossip })
 	text := "gossip.join names this node alone"
 	switch {

@@ -57,7 +57,8 @@ type Config struct {
 	TLS       TLS
 	Users     []User
 
-	unset bool // it came from a file that sets no key
+	unset    bool     // it came from a file that sets no key
+	envTypos []string // warnings about misspelled variables
 }
 
 // Cluster is what all nodes of a cluster agree on.

@@ -1,4 +1,5 @@
-// Package config turns a TOML file into the Config of one node.
+// Package config turns a TOML file, SHARDKV_* variables and files of secrets into
+// the Config of one node.
 //
 // Invariants: a Config that Load, Parse or Complete returned is whole (every
 // default filled in, every address dialable, every count in range) and is not

@@ -42,20 +42,23 @@ func read(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxFile+1))
 }
 
-// Parse reads the text of a configuration file; file names it in errors.
+// Parse reads the text of a configuration file; file names it in errors, and
+// the files of secrets are relative to it.
 func Parse(file string, text []byte, h Host) (Config, error) {
 	if len(text) > maxFile {
 		return Config{}, &Error{file, []Fault{{Text: fmt.Sprintf("larger than %d KiB: not a configuration file", maxFile>>10)}}}
 	}
-	var tree map[string]any
+	tree := map[string]any{}
 	if _, err := toml.Decode(string(text), &tree); err != nil {
 		return Config{}, &Error{file, []Fault{syntaxFault(err, string(text))}}
 	}
 	c := Default()
-	c.unset = len(tree) == 0
+	faults := applyEnv(tree, h.Env)
+	c.unset, c.envTypos = len(tree) == 0, envTypos(h.Env)
+	faults = append(faults, readSecrets(tree, filepath.Dir(file))...)
 	cluster, _ := tree["cluster"].(map[string]any)
 	c.Cluster.CtrlerReplicasOmitted, c.Cluster.GroupReplicasOmitted = cluster["ctrler_replicas"] == nil, cluster["group_replicas"] == nil
-	faults := walk("", tree, &c)
+	faults = append(faults, walk("", tree, &c)...)
 	c, more := c.complete(h)
 	for _, f := range more {
 		// One fault a key: a value that could not be read left the default there.
@@ -67,6 +70,7 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 		if faults[i].Line = line(string(text), faults[i].Key); faults[i].Line == 0 && faults[i].cause != "" {
 			faults[i].Line = line(string(text), faults[i].cause)
 		}
+		blameEnv(&faults[i], h.Env)
 	}
 	if err := newError(file, faults); err != nil {
 		return Config{}, err

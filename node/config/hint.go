@@ -23,7 +23,7 @@ func nearest(key string) string {
 			best, at = distance, candidate
 		}
 	}
-	for _, known := range slices.Sorted(maps.Keys(keys)) {
+	for _, known := range allKeys() {
 		consider(min(edits(key, known), 1+edits(last(key), last(known))), known)
 	}
 	for _, table := range slices.Sorted(maps.Keys(sections)) {

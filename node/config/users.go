@@ -35,19 +35,28 @@ const (
 	maxPatterns  = 64 // of one user
 )
 
-func users(c *Config, v any) string {
+// userTables accepts [[users]] tables and an array of inline tables.
+func userTables(v any) (tables []map[string]any, why string) {
 	const wanted = "one [[users]] table for each user"
 	tables, ok := v.([]map[string]any)
 	inline, isList := v.([]any)
 	if !ok && !isList {
-		return want(wanted, v)
+		return nil, want(wanted, v)
 	}
 	for _, item := range inline {
 		table, ok := item.(map[string]any)
 		if !ok {
-			return want(wanted, item)
+			return nil, want(wanted, item)
 		}
 		tables = append(tables, table)
+	}
+	return tables, ""
+}
+
+func users(c *Config, v any) string {
+	tables, why := userTables(v)
+	if why != "" {
+		return why
 	}
 	c.Users = nil
 	for i, table := range tables {
