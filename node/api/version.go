@@ -5,9 +5,15 @@ import "runtime/debug"
 // release is what this source calls itself where the build knows no better.
 const release = "0.2.0"
 
+// buildCommit is set by deploy/dist.sh, since Go records no commit in a linked work tree.
+var buildCommit string
+
 // Version names this binary: the release and, where the build recorded it, the
 // commit.
 func Version() string {
+	if buildCommit != "" {
+		return release + "+" + buildCommit
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return release
