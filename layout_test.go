@@ -37,6 +37,7 @@ var libraries = map[string][]string{
 	"golang.org/x/net":                      {"node/api"},
 	"golang.org/x/sync":                     {""},
 	"google.golang.org/grpc":                {"internal/transport"},
+	"github.com/google/btree":               {"internal/kv", "store/internal"},
 	"github.com/tidwall/redcon":             {"internal/resp"},
 	"github.com/prometheus/client_golang":   {""},
 	"golang.org/x/sys":                      {""},
@@ -123,7 +124,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	for _, pkg := range []string{"internal/version", "internal/wire", "internal/shard", "internal/kv", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile"} {
+	for _, pkg := range []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/kv", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile"} {
 		for _, imp := range graph[module+pkg] {
 			if slices.Contains([]string{"time", "net", "os", "sync", "context", "math/rand", "math/rand/v2", "log", "log/slog", "crypto/rand"}, imp) {
 				t.Errorf("%s is pure and imports %s", pkg, imp)

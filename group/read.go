@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"shardkv/group/machine"
@@ -91,6 +92,7 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 // says that it is over.
 func readOne(rows machine.Reader, view *machine.View, r Read, now func() int64) ReadReply {
 	cmd := r.Command
+	cmd.Seed = rand.Uint32()
 	if cmd.Op == kv.OpTTL {
 		cmd.Op = kv.OpPTTL
 	}

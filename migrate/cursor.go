@@ -16,6 +16,12 @@ type Phase uint8
 const (
 	Data  Phase = iota // rows of keys, by hash and key
 	Lanes              // the dedup table, by lane
+
+	// Since cluster version 2.
+	OtherDatabases // the keys of all databases but 0
+	Elements       // the rows of collections
+	Cleanup        // the dropped collections
+	Counters       // the last ID of a collection
 	phases
 
 	// CatchUp follows all other phases of a live move: only changes are left.

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	chunkVersion = 1
-	minChunk     = 10 // bytes of the smallest one
+	chunkVersion   = 1
+	chunkWithOther = 'o' // the version of a chunk that has Other rows
+	minChunk       = 10  // bytes of the smallest one
 )
 
 // ChunkBytes is how many bytes of rows a chunk aims at: with one value of the
@@ -32,6 +33,7 @@ type Chunk struct {
 	Clock int64          // the donor's log time, ms; taken over with the last chunk
 	Rows  []Row          // keys in walking order
 	Lanes []LaneRecord   // the dedup table, by lane
+	Other []Row          // rows of the kinds since cluster version 2; a Place begins with its tag
 
 	// The rest is set in live moves only. Their Rows and Lanes begin with those that changed.
 	Live    bool     // the donor still serves the shard
@@ -55,17 +57,17 @@ type LaneRecord struct {
 
 // Append appends the encoding of c.
 func (c Chunk) Append(b []byte) []byte {
-	b = append(b, chunkVersion)
+	if len(c.Other) == 0 {
+		b = append(b, chunkVersion)
+	} else {
+		b = appendRows(append(b, chunkWithOther), c.Other)
+	}
 	b = binary.AppendUvarint(b, uint64(c.Shard))
 	b = c.From.Append(b)
 	b = c.Next.Append(b)
 	b = wire.AppendBool(b, c.Last)
 	b = binary.AppendVarint(b, c.Clock)
-	b = binary.AppendUvarint(b, uint64(len(c.Rows)))
-	for _, row := range c.Rows {
-		b = wire.AppendBytes(b, row.Place)
-		b = wire.AppendBytes(b, row.Value)
-	}
+	b = appendRows(b, c.Rows)
 	b = binary.AppendUvarint(b, uint64(len(c.Lanes)))
 	for _, l := range c.Lanes {
 		b = appendLane(b, l.Lane)
@@ -81,6 +83,21 @@ func (c Chunk) Append(b []byte) []byte {
 	return b
 }
 
+func appendRows(b []byte, rows []Row) []byte {
+	b = binary.AppendUvarint(b, uint64(len(rows)))
+	for _, row := range rows {
+		b = wire.AppendBytes(wire.AppendBytes(b, row.Place), row.Value)
+	}
+	return b
+}
+
+func readRows(r *wire.Reader) (rows []Row) {
+	for range r.Count(2) {
+		rows = append(rows, Row{r.Bytes(), r.Bytes()})
+	}
+	return rows
+}
+
 // Size returns the bytes that Append adds, or some more.
 func (c Chunk) Size() int {
 	n := 64 + len(c.From.After) + len(c.Next.After)
@@ -91,6 +108,9 @@ func (c Chunk) Size() int {
 		n += len(name) + 5
 	}
 	for _, row := range c.Rows {
+		n += len(row.Place) + len(row.Value) + 10
+	}
+	for _, row := range c.Other {
 		n += len(row.Place) + len(row.Value) + 10
 	}
 	for _, l := range c.Lanes {
@@ -109,14 +129,15 @@ func ReadChunk(r *wire.Reader) Chunk {
 // readChunk also returns the fault of r if it is an unknown format, as opposed to
 // broken framing.
 func readChunk(r *wire.Reader) (c Chunk, unknown error) {
-	if v := r.Byte(); r.Err() == nil && v != chunkVersion {
+	var other []Row
+	if v := r.Byte(); v == chunkWithOther {
+		other = readRows(r)
+	} else if r.Err() == nil && v != chunkVersion {
 		r.Fail("chunk has format version %d, this program knows %d", v, chunkVersion)
 		return c, r.Err()
 	}
 	c = Chunk{Shard: shard.ReadID(r), From: migrate.ReadCursor(r), Next: migrate.ReadCursor(r), Last: r.Bool(), Clock: r.Varint()}
-	for range r.Count(2) {
-		c.addRow(r.Bytes(), r.Bytes())
-	}
+	c.Rows, c.Other = readRows(r), other
 	for range r.Count(laneLen + 1) {
 		if lane := r.Take(laneLen); lane != nil {
 			c.addLane(lane, r.Bytes())
@@ -146,7 +167,23 @@ func readChunk(r *wire.Reader) (c Chunk, unknown error) {
 			r.Fail("record of lane %v: %v", l.Lane, err)
 		}
 	}
+	for _, row := range c.Other {
+		if err := checkOther(row); err != nil {
+			r.Fail("row in a chunk of shard %d: %v", c.Shard, err)
+		}
+	}
 	return c, r.Err()
+}
+
+func checkOther(row Row) error {
+	if err := checkName(row.Place); err != nil {
+		return err
+	}
+	kind := contentKind(row.Place[0])
+	if kind.pack != nil {
+		return fmt.Errorf("row of kind %q", kind.tag)
+	}
+	return kind.check(row.Place[1:], row.Value)
 }
 
 func (c *Chunk) addRow(place, value []byte) { c.Rows = append(c.Rows, Row{place, value}) }
@@ -287,7 +324,7 @@ func (v *View) fill(r Reader, kind rowKind, c *Chunk, size, maxBytes int) (_ int
 		n := len(place) + len(value)
 		if done = (size == 0 || size+n <= maxBytes) && known(r, row, kind.check(place, value)); done {
 			size += n
-			kind.pack(c, slices.Clone(place), slices.Clone(value))
+			kind.addTo(c, slices.Clone(place), slices.Clone(value))
 			c.Next.After = string(place)
 		}
 		return done

@@ -83,8 +83,7 @@ func within(c kv.Command, s shard.ID, shards int) bool {
 // run executes the commands of a batch; later ones see the writes of earlier
 // ones through the transaction.
 func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
-	m.reads.r = tx
-	m.reads.prefix = appendPrefix(m.reads.prefix[:0], dataRow, b.Shard, m.state.Shards[b.Shard].Birth)
+	m.reads = rows{tx, b.Shard, m.state.Shards[b.Shard].Birth, m.reads.row}
 	for i, c := range b.Commands {
 		reply, writes := kv.ExecIn(m.room.write[:], &m.reads, c, m.clock)
 		replies[i] = reply
@@ -93,45 +92,4 @@ func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
 		}
 	}
 	m.reads.r = nil
-}
-
-// write puts or deletes one key. The hint of an overwritten expiry stays: to
-// find it would cost a blind SET a read.
-func (m *Machine) write(tx Tx, s shard.ID, w kv.Write) {
-	row := m.slab.take(prefixLen + hashLen + len(w.Key))
-	row = appendPlace(appendPrefix(row, dataRow, s, m.state.Shards[s].Birth), w.Key)
-	if w.Delete {
-		tx.Delete(row)
-		return
-	}
-	tx.Put(row, w.Value.Append(m.slab.take(w.Value.Size())))
-	if w.Value.ExpireAt != 0 {
-		m.hint(tx, s, row[prefixLen:], w.Value.ExpireAt)
-	}
-}
-
-// rows is what kv.Exec reads a shard through.
-type rows struct {
-	r      Reader
-	prefix []byte // with room behind it for the rest of a row
-}
-
-func newRows(r Reader, s shard.ID, birth uint64) *rows {
-	v := new(struct {
-		rows
-		room [88]byte // in the same allocation
-	})
-	v.rows = rows{r, appendPrefix(v.room[:0], dataRow, s, birth)}
-	return &v.rows
-}
-
-// Get returns the value of a key, expired or not.
-func (v *rows) Get(key []byte) (kv.Value, bool) {
-	row := appendPlace(v.prefix[:prefixLen], key)
-	v.prefix = row[:prefixLen]
-	value, ok := v.r.Get(row)
-	if !ok {
-		return kv.Value{}, false
-	}
-	return readValue(v.r, row, value)
 }

@@ -39,18 +39,30 @@ func hintTime(at, now int64) int64 {
 	return at &^ (grain - 1)
 }
 
-// hint notes that a key may expire. place is the rest of its data row.
-func (m *Machine) hint(tx Tx, s shard.ID, place []byte, at int64) {
-	// Each time a hint is placed anew, at most an eighth of the life is left.
-	m.hinted += int64(1 + (bits.Len64(uint64(max(0, at-m.clock)/exactHint))+2)/3)
-	m.putHint(tx, s, place, at)
+// hintExpiry gives a key that has moved in its hint.
+func (m *Machine) hintExpiry(tx Tx, row, value []byte) {
+	if v, _ := kv.ReadValue(value); v.ExpireAt != 0 {
+		m.hint(tx, row, v.ExpireAt)
+	}
 }
 
-func (m *Machine) putHint(tx Tx, s shard.ID, place []byte, at int64) {
+// hint makes a Tick visit a row: a key that may expire, or a dropped collection.
+func (m *Machine) hint(tx Tx, target []byte, at int64) {
+	// Each time a hint is placed anew, at most an eighth of the life is left.
+	m.hinted += int64(1 + (bits.Len64(uint64(max(0, at-m.clock)/exactHint))+2)/3)
+	m.putHint(tx, target, at)
+}
+
+func (m *Machine) putHint(tx Tx, target []byte, at int64) {
+	s, birth := copyOf(target)
+	place, tag := target[prefixLen:], target[:1:1]
+	if tag[0] == dataRow {
+		tag = nil
+	}
 	when := hintTime(at, m.clock)
 	row := m.slab.take(prefixLen + timeLen + len(place))
-	row = appendTime(appendPrefix(row, hintRow, s, m.state.Shards[s].Birth), when)
-	tx.Put(append(row, place...), nil)
+	row = appendTime(appendPrefix(row, hintRow, s, birth), when)
+	tx.Put(append(row, place...), tag)
 	m.dueAt(s, when)
 	if m.resume != nil && when <= timeOf(m.resume[prefixLen:]) {
 		m.resume = nil
@@ -87,12 +99,12 @@ func (m *Machine) expire(tx Tx) (gone int, more bool) {
 	if m.mutant == migrate.TickDoesNothing {
 		return 0, false
 	}
-	left := MaxHintsPerTick
+	left, budget := MaxHintsPerTick, cleanupRows
 	for s, due := range m.due {
 		if due == 0 || due > m.clock || !m.expires(shard.ID(s)) {
 			continue
 		}
-		n, used := m.expireKeys(tx, shard.ID(s), left)
+		n, used := m.expireKeys(tx, shard.ID(s), left, &budget)
 		gone, left = gone+n, left-used
 		if left == 0 {
 			break
@@ -119,11 +131,11 @@ func (m *Machine) findNext() {
 	}
 }
 
-// expireKeys follows up to limit due hints of a shard.
-func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int) (gone, used int) {
+// expireKeys follows up to limit due hints of a shard. budget is that of cleanUp.
+func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int, budget *int) (gone, used int) {
 	birth := m.state.Shards[s].Birth
 	prefix := prefixOf(hintRow, s, birth)
-	var hints [][]byte
+	var hints, targets [][]byte
 	from := appendTime(slices.Clone(prefix), m.due[s]) // behind all that were deleted before
 	if bytes.HasPrefix(m.resume, from) {
 		from = m.resume // or each Tick would pass the tombstones of all hints of the same time
@@ -140,23 +152,31 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int) (gone, used int) {
 			return false
 		}
 		hints = append(hints, append(m.slab.take(len(row)), row...))
+		target := append(appendPrefix(m.slab.take(len(row)-timeLen), dataRow, s, birth), row[prefixLen+timeLen:]...)
+		copy(target, value) // its tag
+		targets = append(targets, target)
 		return true
 	})
 	for _, row := range hints {
 		tx.Delete(row)
-		place := row[prefixLen+timeLen:]
-		data := append(appendPrefix(m.slab.take(prefixLen+len(place)), dataRow, s, birth), place...)
+	}
+	for _, data := range targets {
 		value, ok := tx.Get(data)
 		if !ok {
+			continue
+		}
+		if data[0] == cleanupRow {
+			*budget = m.cleanUp(tx, data, value, max(*budget, minCleanupRows))
 			continue
 		}
 		switch val, ok := readValue(tx, data, value); {
 		case !ok:
 		case kv.Expired(val, m.clock) || m.mutant == migrate.HintTrusted:
 			tx.Delete(data)
+			m.dropElements(tx, data, val)
 			gone++
 		case val.ExpireAt != 0:
-			m.putHint(tx, s, place, val.ExpireAt)
+			m.putHint(tx, data, val.ExpireAt)
 		}
 	}
 	return gone, len(hints)

@@ -152,7 +152,9 @@ func (h *Hasher) add(row, value []byte) {
 	hashNumbers(h.hashes[i], uint64(len(place)), uint64(len(value)))
 	h.hashes[i].Write(place)
 	h.hashes[i].Write(value)
-	h.kinds[0].count(&h.sums[i], value, h.view.clock)
+	if count := h.kinds[0].count; count != nil {
+		count(&h.sums[i], value, h.view.clock)
+	}
 }
 
 // next goes on to the rows of the next kind.

@@ -54,6 +54,10 @@ func (t *journalTx) Delete(row []byte) {
 	t.record(row, 0)
 }
 
+func (t *journalTx) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
+	scanRange(t.Tx, lo, hi, reverse, fn)
+}
+
 // Fail passes on an error; see Reader.
 func (t *journalTx) Fail(err error) { fail(t.Tx, err) }
 

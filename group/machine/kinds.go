@@ -27,11 +27,15 @@ type rowKind struct {
 	// keyed places begin with the hash of a key, by which a Part divides them.
 	// Other rows belong to part 0.
 	keyed bool
-	count func(sum *Sum, value []byte, clock int64)
+	count func(sum *Sum, value []byte, clock int64) // optional
 
-	phase  migrate.Phase // of the move that copies these rows
+	phase migrate.Phase // of the move that copies these rows
+	// The kinds of version 1 have fields of their own in a Chunk. All others travel in
+	// Chunk.Other and have neither pack nor unpack.
 	pack   func(c *Chunk, place, value []byte)
 	unpack func(m *Machine, tx Tx, c Chunk) // may overwrite rows of earlier chunks
+	// arrived, if set, indexes a row of Chunk.Other that has been stored.
+	arrived func(m *Machine, tx Tx, row, value []byte)
 	// checkPlace is check for a row that a live move deletes. deleting, if set, removes
 	// such a row from the recipient's tables in memory.
 	checkPlace func(place []byte) error
@@ -52,6 +56,24 @@ var rowKinds = []rowKind{
 	},
 	{tag: hintRow, since: version.V1, check: checkHint, derived: true},
 	{tag: journalRow, since: version.V2, check: checkJournal, derived: true},
+	{
+		tag: dbRow, since: version.V2, check: checkDBData, count: countKey,
+		phase: migrate.OtherDatabases, checkPlace: checkDBPlace, arrived: (*Machine).hintExpiry,
+	},
+	{tag: elementRow, since: version.V2, check: anyValue(checkElementPlace), keyed: true, phase: migrate.Elements, checkPlace: checkElementPlace},
+	{
+		tag: cleanupRow, since: version.V2, check: anyValue(checkCleanupPlace),
+		phase: migrate.Cleanup, checkPlace: checkCleanupPlace, arrived: (*Machine).hintCleanup,
+	},
+	{tag: counterRow, since: version.V2, check: checkCounter, phase: migrate.Counters, checkPlace: placeOfLength(1, 1), arrived: (*Machine).setLastID},
+}
+
+func (k *rowKind) addTo(c *Chunk, place, value []byte) {
+	if k.pack != nil {
+		k.pack(c, place, value)
+		return
+	}
+	c.Other = append(c.Other, Row{append([]byte{k.tag}, place...), value})
 }
 
 // contentKind returns the kind with a tag if its rows move, and otherwise nil.
@@ -83,9 +105,40 @@ func checkKinds(r Seeker) (err error) {
 	return err
 }
 
-func checkDataPlace(place []byte) error {
-	if len(place) <= hashLen || len(place) > hashLen+kv.MaxKey {
-		return fmt.Errorf("place of %d bytes", len(place))
+var (
+	checkDataPlace    = placeOfLength(hashLen, hashLen+kv.MaxKey)
+	checkElementPlace = placeOfLength(hashLen+idLen+1, hashLen+idLen+kv.MaxSub)
+	checkCleanupPlace = placeOfLength(idLen+hashLen, idLen+hashLen)
+)
+
+func placeOfLength(least, most int) func(place []byte) error {
+	return func(place []byte) error {
+		if len(place) < least || len(place) > most {
+			return fmt.Errorf("place of %d bytes", len(place))
+		}
+		return nil
+	}
+}
+
+func anyValue(checkPlace func([]byte) error) func(place, value []byte) error {
+	return func(place, _ []byte) error { return checkPlace(place) }
+}
+
+func checkDBPlace(place []byte) error {
+	if len(place) == 0 || place[0] == 0 || place[0] >= kv.Databases {
+		return fmt.Errorf("database %.1x", place)
+	}
+	return checkDataPlace(place[1:])
+}
+
+func checkDBData(place, value []byte) error {
+	_, err := kv.ReadValue(value)
+	return cmp.Or(checkDBPlace(place), err)
+}
+
+func checkCounter(place, value []byte) error {
+	if len(place) != 1 || len(value) != idLen {
+		return fmt.Errorf("counter of %d bytes with a value of %d", len(place), len(value))
 	}
 	return nil
 }
@@ -108,7 +161,7 @@ func checkLane(place, value []byte) error {
 }
 
 func checkHint(place, value []byte) error {
-	if len(place) < timeLen+hashLen || len(value) > 0 {
+	if len(place) < timeLen+hashLen || len(value) > 1 || len(value) == 1 && value[0] != dbRow && value[0] != cleanupRow {
 		return fmt.Errorf("hint of %d bytes with a value of %d", len(place), len(value))
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
@@ -18,7 +19,8 @@ const (
 	// maxReplies is how many bytes of replies a record holds, so that it fits a row:
 	// a little more than the largest one alone. Beyond it none are remembered, and a
 	// retry learns that the batch was executed but not its outcome. That takes many
-	// INCRBYFLOAT of numbers with thousands of digits.
+	// INCRBYFLOAT of numbers with thousands of digits. From cluster version 2 on the
+	// limit is kv.MaxWriteReply.
 	maxReplies = kv.MaxValue + 1<<10
 	// maxKept is how many of them stay in memory; more are read from the row again.
 	maxKept = 512
@@ -58,7 +60,7 @@ func (m *Machine) record(tx Tx, b *Batch, known *shard.Record, replies []kv.Repl
 	for i := range replies {
 		size += replies[i].Size()
 	}
-	if size > maxReplies {
+	if size > kv.MaxWriteReply || size > maxReplies && m.version < version.V2 {
 		size, replies = 0, nil
 	}
 	size += 1 + 2*binary.MaxVarintLen64 + 2
@@ -149,8 +151,8 @@ func (m *Machine) recordRefusal(tx Tx, b *Batch, code Code) {
 	}
 }
 
-// forget drops the table of a shard from memory; its rows are garbage.
-func (m *Machine) forget(s shard.ID) { m.dedup[s] = shard.Dedup{} }
+// forget drops the tables of a shard from memory; its rows are garbage.
+func (m *Machine) forget(s shard.ID) { m.dedup[s], m.lastID[s] = shard.Dedup{}, 0 }
 
 // putLanes stores the dedup records of a chunk, which ReadChunk has checked.
 func (m *Machine) putLanes(tx Tx, c Chunk) {

@@ -153,7 +153,7 @@ func (v *View) addChanges(r Reader, c *Chunk, j migrate.Journal) {
 			return
 		}
 		if exists && known(r, row, kind.check(place, value)) {
-			kind.pack(c, place, value)
+			kind.addTo(c, place, value)
 		} else if needed {
 			c.Deleted = append(c.Deleted, name)
 		}

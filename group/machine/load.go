@@ -32,7 +32,7 @@ func Load(c Config, r Seeker) (*Machine, error) {
 			return nil, fmt.Errorf("%w: dedup table of shard %d: %w", ErrRows, s, err)
 		}
 	}
-	if err := cmp.Or(checkKinds(r), m.loadDue(r)); err != nil {
+	if err := cmp.Or(checkKinds(r), m.loadDue(r), m.loadCounters(r)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRows, err)
 	}
 	return m, nil
@@ -115,6 +115,19 @@ func (m *Machine) loadLanes(r Reader, s shard.ID, birth uint64) (err error) {
 	if m.state.Shards[s].Status.Serves() {
 		m.watchLanes(s)
 	}
+	return err
+}
+
+func (m *Machine) loadCounters(r Reader) (err error) {
+	view := m.Publish()
+	r.Scan([]byte{counterRow}, []byte{counterRow}, func(row, value []byte) bool {
+		if bad := checkCounter(row[min(len(row), prefixLen):], value); bad != nil {
+			err = unknownRow(row, bad)
+		} else if view.holds(copyOf(row)) {
+			m.setLastID(nil, row, value)
+		}
+		return err == nil
+	})
 	return err
 }
 

@@ -22,6 +22,7 @@ type Machine struct {
 	dedup   []shard.Dedup // by shard; the rows 'l' in memory
 	due     []int64       // by shard: time of its first hint, 0 = none
 	since   []int64       // by shard: log time at which it moved in; 0 = not since this machine was made
+	lastID  []uint64      // by shard; the rows 'n' in memory
 	next    int64         // not above the least due of the shards that expire; 0 = none
 	resume  []byte        // the hint at which a Tick last reached its limit; its shard has none below it
 	hinted  int64         // see Hinted
@@ -44,6 +45,7 @@ func New(c Config) *Machine {
 		version: version.V1,
 		dedup:   make([]shard.Dedup, n),
 		due:     make([]int64, n),
+		lastID:  make([]uint64, n),
 		since:   make([]int64, n),
 	}
 }

@@ -3,6 +3,7 @@ package machine
 import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/migrate"
 )
 
@@ -80,8 +81,11 @@ func (m *Machine) install(tx Tx, c Chunk) migrate.Outcome {
 	}
 	m.deleteRows(tx, c)
 	for _, kind := range contentKinds(m.version) {
-		kind.unpack(m, tx, c)
+		if kind.unpack != nil {
+			kind.unpack(m, tx, c)
+		}
 	}
+	m.putOther(tx, c)
 	if !c.Last {
 		m.putShard(tx, c.Shard)
 		return out
@@ -108,7 +112,21 @@ func (m *Machine) putRows(tx Tx, c Chunk) {
 		}
 		tx.Put(data, row.Value)
 		if val.ExpireAt != 0 {
-			m.hint(tx, s, row.Place, val.ExpireAt)
+			m.hint(tx, data, val.ExpireAt)
+		}
+	}
+}
+
+// putOther stores the rows of the newer kinds. They prove that the cluster has version 2,
+// which this group needs to hash them and pass them on.
+func (m *Machine) putOther(tx Tx, c Chunk) {
+	for _, other := range c.Other {
+		m.upgrade(tx, version.V2)
+		kind := contentKind(other.Place[0])
+		row := append(prefixOf(kind.tag, c.Shard, m.state.Shards[c.Shard].Birth), other.Place[1:]...)
+		tx.Put(row, other.Value)
+		if kind.arrived != nil {
+			kind.arrived(m, tx, row, other.Value)
 		}
 	}
 }

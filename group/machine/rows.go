@@ -3,6 +3,7 @@ package machine
 import (
 	"encoding/binary"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
 
@@ -46,9 +47,13 @@ type Tx interface {
 //	'c'                                        config
 //	'm'                                        group: gid, epoch, clock
 //	's' shard                                  migrate.Shard, unless Absent
-//	'd' shard birth hash key                   kv.Value
+//	'd' shard birth hash key                   kv.Value of a key in database 0
+//	'k' shard birth db hash key                kv.Value of a key in another database
+//	'e' shard birth hash id subkey             element of a collection
+//	'g' shard birth id hash                    a dropped collection: the subkey that cleanup has reached
+//	'n' shard birth 0                          the last id of a collection
 //	'l' shard birth lane                       record of the dedup table
-//	'x' shard birth time hash key              hint: the key may expire then
+//	'x' shard birth time place                 hint: a Tick visits that row then; the value is its tag, unless 'd'
 //	'j' shard config offset                    journal of the live move of that config
 const (
 	configRow  = 'c'
@@ -58,6 +63,10 @@ const (
 	laneRow    = 'l'
 	hintRow    = 'x'
 	journalRow = 'j'
+	dbRow      = 'k'
+	elementRow = 'e'
+	cleanupRow = 'g'
+	counterRow = 'n'
 )
 
 const (
@@ -65,6 +74,9 @@ const (
 	hashLen   = 6
 	laneLen   = 8 + 4
 	timeLen   = 8
+	idLen     = 8
+
+	elementPrefixLen = prefixLen + hashLen + idLen
 )
 
 // hashBits is the width of the order in which keys are walked and moved: with
@@ -108,17 +120,4 @@ func appendTime(b []byte, at int64) []byte { return binary.BigEndian.AppendUint6
 
 func timeOf(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
 
-// hash48 is FNV-1a, finished by a mixer since FNV alone leaves the high bits of
-// short keys alike. It is the order of rows on disk: it never changes.
-func hash48(key []byte) uint64 {
-	h := uint64(14695981039346656037)
-	for _, c := range key {
-		h = (h ^ uint64(c)) * 1099511628211
-	}
-	h ^= h >> 33
-	h *= 0xff51afd7ed558ccd
-	h ^= h >> 33
-	h *= 0xc4ceb9fe1a85ec53
-	h ^= h >> 33
-	return h >> (64 - hashBits)
-}
+func hash48(key []byte) uint64 { return kv.Hash48(key) }

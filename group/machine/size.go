@@ -17,31 +17,56 @@ type Tally struct {
 	MeanExpiry  int64   // of those, ms
 	Largest     int64   // bytes of the largest key and value
 	Fraction    float64 // of the hash space that is counted; 1 when complete
-	next        string  // place of the first row that is not counted
+	DBs         [kv.Databases]DBTally
+	next        string // hash and key of the first row that is not counted
 }
 
-// Count continues a tally for about so many rows or bytes, whichever comes first.
-// Unlike Walk it also reads a frozen shard.
+// DBTally is the part of a Tally that belongs to one database.
+type DBTally struct{ Keys, Expiring, MeanExpiry int64 }
+
+// Count continues a tally for about so many rows or bytes of each database, whichever
+// comes first. Unlike Walk it also reads a frozen shard.
 func (v *View) Count(r Reader, s shard.ID, t *Tally, rows, bytes int) {
-	prefix := prefixOf(dataRow, s, v.shards[s].birth)
-	t.Fraction = 1
-	r.Scan(prefix, append(slices.Clone(prefix), t.next...), func(row, value []byte) bool {
-		place := row[prefixLen:]
-		if rows <= 0 || bytes <= 0 {
-			t.next, t.Fraction = string(place), fractionBefore(place)
-			return false
-		}
-		rows, bytes = rows-1, bytes-len(value)
-		if val, ok := readValue(r, row, value); ok && !kv.Expired(val, v.clock) {
-			n := int64(len(place) - hashLen + len(val.Data))
-			t.Keys, t.Bytes, t.Largest = t.Keys+1, t.Bytes+n, max(t.Largest, n)
-			if val.ExpireAt != 0 {
-				t.Expiring++
-				t.MeanExpiry += (val.ExpireAt - t.MeanExpiry) / t.Expiring
+	dbs, end := v.Databases(r, s), ""
+	scan := func(db uint8, fn func(row, value []byte)) {
+		prefix, rows, bytes := appendKeyPrefix(nil, s, v.shards[s].birth, db), rows, bytes
+		r.Scan(prefix, append(slices.Clone(prefix), t.next...), func(row, value []byte) bool {
+			place := row[len(prefix):]
+			if end != "" && string(place) >= end {
+				return false
+			} else if rows <= 0 || bytes <= 0 {
+				end = string(place)
+				return false
 			}
-		}
-		return true
-	})
+			rows, bytes = rows-1, bytes-len(value)
+			fn(row, value)
+			return true
+		})
+	}
+	for _, db := range dbs[1:] { // all databases must stop at one place
+		scan(db, func(_, _ []byte) {})
+	}
+	for _, db := range dbs {
+		scan(db, func(row, value []byte) {
+			if val, ok := readValue(r, row, value); ok && !kv.Expired(val, v.clock) {
+				t.add(row, val)
+			}
+		})
+	}
+	if t.Fraction = 1; end != "" {
+		t.next, t.Fraction = end, fractionBefore([]byte(end))
+	}
+}
+
+func (t *Tally) add(row []byte, val kv.Value) {
+	num, place := splitKeyRow(row)
+	db, n := &t.DBs[num], int64(len(place)-hashLen+len(val.Data))+val.Bytes
+	t.Keys, db.Keys, t.Bytes, t.Largest = t.Keys+1, db.Keys+1, t.Bytes+n, max(t.Largest, n)
+	if val.ExpireAt != 0 {
+		t.Expiring, db.Expiring = t.Expiring+1, db.Expiring+1
+		t.MeanExpiry += (val.ExpireAt - t.MeanExpiry) / t.Expiring
+		db.MeanExpiry += (val.ExpireAt - db.MeanExpiry) / db.Expiring
+	}
 }
 
 func fractionBefore(place []byte) float64 { return float64(placeHash(place)) / (1 << hashBits) }
@@ -63,14 +88,24 @@ func (c Chunk) DataBytes() (n int64) {
 		val, _ := kv.ReadValue(row.Value) // ReadChunk has checked it
 		n += int64(len(row.Place) - hashLen + len(val.Data))
 	}
+	for _, row := range c.Other {
+		switch row.Place[0] {
+		case dbRow:
+			val, _ := kv.ReadValue(row.Value)
+			n += int64(len(row.Place) - 2 - hashLen + len(val.Data))
+		case elementRow:
+			n += int64(len(row.Place) - 1 - hashLen - idLen + len(row.Value))
+		}
+	}
 	return n
 }
 
 // KeySize returns the shard of a row and about the bytes that a Tally counts for it;
 // 0 bytes if the row holds no key.
 func KeySize(row, value []byte) (shard.ID, int64) {
-	if row[0] != dataRow {
+	if row[0] != dataRow && row[0] != dbRow {
 		return 0, 0
 	}
-	return shard.ID(binary.BigEndian.Uint16(row[1:])), int64(len(row) - prefixLen - hashLen + len(value))
+	val, _ := kv.ReadValue(value)
+	return shard.ID(binary.BigEndian.Uint16(row[1:])), int64(len(row)-prefixLen-hashLen+len(value)) + min(val.Bytes, 1<<30)
 }

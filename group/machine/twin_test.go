@@ -15,7 +15,11 @@ import (
 // twin is a shard as a map: what commands mean, without rows, hints or ticks.
 type twin map[string]kv.Value
 
-func (w twin) Get(key []byte) (kv.Value, bool) { v, ok := w[string(key)]; return v, ok }
+func (twin) Element(uint8, []byte, kv.Value, []byte) ([]byte, bool) { return nil, false }
+
+func (twin) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) {}
+
+func (w twin) Get(_ uint8, key []byte) (kv.Value, bool) { v, ok := w[string(key)]; return v, ok }
 
 func (w twin) exec(c kv.Command, now int64) kv.Reply {
 	reply, writes := kv.Exec(w, c, now)

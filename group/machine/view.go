@@ -116,22 +116,27 @@ func (v *View) Read(r Reader, s shard.ID, c kv.Command) (Code, kv.Reply) {
 // ScanPosition returns the 48-bit position at which Walk finds a key.
 func ScanPosition(key []byte) uint64 { return hash48(key) }
 
-// Walk calls fn for the keys of a shard in the order of SCAN, beginning at a
+// Walk calls fn for the keys of a shard's database 0 in the order of SCAN, beginning at a
 // 48-bit position, and returns the position to go on at; done says that there
 // is none. It looks at limit keys and at all further ones of the last one's
 // hash, so that a position never falls between two keys. Expired keys are not
 // shown. The slices are valid during the call only. Ask Accepts first: of a
 // shard that is not served nothing is shown, and done is true.
 func (v *View) Walk(r Reader, s shard.ID, position uint64, limit int, fn func(key []byte, val kv.Value)) (next uint64, done bool) {
+	return v.WalkDB(r, s, 0, position, limit, fn)
+}
+
+// WalkDB is Walk for any database.
+func (v *View) WalkDB(r Reader, s shard.ID, db uint8, position uint64, limit int, fn func(key []byte, val kv.Value)) (next uint64, done bool) {
 	if v.Accepts(s) != OK || position>>hashBits != 0 {
 		return 0, true
 	}
 	done = true
-	prefix := prefixOf(dataRow, s, v.shards[s].birth)
+	prefix := appendKeyPrefix(nil, s, v.shards[s].birth, db)
 	from := appendHash(slices.Clone(prefix), position)
 	seen, last := 0, uint64(0)
 	r.Scan(prefix, from, func(row, value []byte) bool {
-		place := row[prefixLen:]
+		place := row[len(prefix):]
 		if h := placeHash(place); seen >= limit && h != last {
 			next, done = h, false
 			return false

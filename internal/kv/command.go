@@ -15,14 +15,25 @@ const (
 	MaxValue   = 1_000_000 // bytes of a value
 	MaxKeys    = 1024      // keys of one command
 	MaxCommand = 4 << 20   // bytes of all arguments together
-	MaxArgs    = 2 * MaxKeys
-	MaxReply   = 6 << 20 // bytes of values in one reply (MGET), so that it fits a message between nodes
+	MaxArgs    = 1<<17 - 1 // arguments of a command on collections
+	MaxReply   = 6 << 20   // bytes of values in one reply (MGET), so that it fits a message between nodes
+
+	MaxWriteReply = MaxElement // bytes of a write's reply, which the dedup table stores in one row
+	MaxWrite      = 16 << 20   // bytes of element rows that one command writes
+	MaxScan       = 256 << 20  // bytes of element rows that one write reads
+
+	maxStringArgs = 2 * MaxKeys // arguments of the other commands
 )
+
+// selectDB precedes the database of an encoded command, unless that is 0.
+const selectDB Op = 255
 
 // Command is one command on data. What Parse or ReadCommand returned is never
 // changed; its arguments alias the input of those.
 type Command struct {
 	Op   Op
+	DB   uint8
+	Seed uint32   // varies random picks outside the log; it is not encoded
 	Args [][]byte // as the client sent them, without the name
 }
 
@@ -31,7 +42,36 @@ func (c Command) Name() string { return c.Op.spec().Name }
 
 // Version returns the cluster version from which the command may be sent to
 // another node or logged.
-func (c Command) Version() version.Cluster { return c.Op.spec().Version }
+func (c Command) Version() version.Cluster {
+	v := c.Op.spec().Version
+	if v != version.V1 {
+		return v
+	}
+	for i, end, step := c.keyRange(); i < end; i += step {
+		if c.DB != 0 || len(c.Args[i]) == 0 {
+			return version.V2
+		}
+	}
+	return v
+}
+
+// Has says whether the command's row has a flag.
+func (c Command) Has(flag Flags) bool { return c.Op.spec().Flags.Has(flag) }
+
+// Timeout says whether the client waits if the reply is nil, and for how many ms; 0 = for ever.
+func (c Command) Timeout() (ms int64, blocks bool) {
+	if timeout := c.Op.spec().timeout; timeout != nil {
+		return timeout(c)
+	}
+	return 0, false
+}
+
+// secondsAt is the timeout in the first argument (0) or the last (-1).
+func secondsAt(index int) func(Command) (int64, bool) {
+	return func(c Command) (int64, bool) {
+		return new(stage).timeout(c.Args[(index+len(c.Args))%len(c.Args)]), true
+	}
+}
 
 // Splittable says whether the command may be executed shard by shard: see Split.
 func (c Command) Splittable() bool { return c.Op.spec().merge != nil }
@@ -60,6 +100,9 @@ func (c Command) Alone() bool {
 
 // Keys returns the keys in the order in which the client named them.
 func (c Command) Keys() [][]byte {
+	if keys := c.Op.spec().keys; keys != nil {
+		return keys(c)
+	}
 	first, end, step := c.keyRange()
 	if step == 1 {
 		return c.Args[first:end]
@@ -71,9 +114,37 @@ func (c Command) Keys() [][]byte {
 	return keys
 }
 
+// AllKeys returns every key that Exec may read or write. COPY and MOVE reach into
+// a second database.
+func (c Command) AllKeys() (all []Key) {
+	for _, key := range c.Keys() {
+		all = append(all, Key{c.DB, string(key)})
+	}
+	if other := c.Op.spec().otherDB; other != nil {
+		if db := other(&stage{call: call{db: c.DB, args: c.Args}}); db != c.DB {
+			all = append(all, Key{db, all[len(all)-1].Name})
+		}
+	}
+	return all
+}
+
+// countedKeys finds keys that follow their number, which is at an index of Args.
+func countedKeys(at int) func(Command) [][]byte {
+	return func(c Command) [][]byte {
+		n, _ := parseInt(c.Args[at])
+		if rest := c.Args[at+1:]; n > 0 && n <= int64(len(rest)) {
+			return rest[:n:n]
+		}
+		return nil
+	}
+}
+
 // Size returns the bytes that Append adds, or a few more for each argument.
 func (c Command) Size() int {
 	n := 1 + 2
+	if c.DB != 0 {
+		n += 2
+	}
 	for _, a := range c.Args {
 		n += len(a) + 4
 	}
@@ -94,6 +165,9 @@ func (c Command) Weight() int {
 
 func rewrites(Command) int { return rewritten }
 
+// copies weighs a command that may write MaxWrite bytes, so that few share an entry.
+func copies(Command) int { return MaxWrite / 64 }
+
 // padsTo weighs a command that extends a value to the offset behind its key, of
 // which perByte units make a byte.
 func padsTo(perByte int) func(Command) int {
@@ -106,6 +180,9 @@ func padsTo(perByte int) func(Command) int {
 // Append appends the encoding of c. The version byte is that of the message
 // that carries it.
 func (c Command) Append(b []byte) []byte {
+	if c.DB != 0 {
+		b = append(b, byte(selectDB), c.DB)
+	}
 	b = append(b, byte(c.Op))
 	b = binary.AppendUvarint(b, uint64(len(c.Args)))
 	for _, a := range c.Args {
@@ -121,7 +198,12 @@ func (c Command) Append(b []byte) []byte {
 // args is memory for the arguments of many commands: it is appended to and returned,
 // and the command has its part of it.
 func ReadCommand(args [][]byte, r *wire.Reader) (Command, [][]byte) {
-	op := Op(r.Byte())
+	op, db := Op(r.Byte()), uint8(0)
+	if op == selectDB {
+		if db, op = r.Byte(), Op(r.Byte()); db == 0 || db >= Databases {
+			r.Fail("database %d", db)
+		}
+	}
 	n := r.Count(1)
 	if r.Err() == nil && !op.spec().fits(n) {
 		r.Fail("command %d with %d arguments", op, n)
@@ -137,7 +219,7 @@ func ReadCommand(args [][]byte, r *wire.Reader) (Command, [][]byte) {
 	if r.Err() != nil {
 		return Command{}, args
 	}
-	c := Command{op, args[first:len(args):len(args)]}
+	c := Command{Op: op, DB: db, Args: args[first:len(args):len(args)]}
 	if c.check() != "" {
 		r.Fail("command %s with an unknown option or argument", c.Name())
 		return Command{}, args

@@ -74,7 +74,7 @@ func TestAllocations(t *testing.T) {
 
 func BenchmarkSet(b *testing.B) {
 	w := world{}
-	c := Command{OpSet, [][]byte{[]byte("key:000001"), bytes.Repeat([]byte("x"), 256)}}
+	c := Command{Op: OpSet, Args: [][]byte{[]byte("key:000001"), bytes.Repeat([]byte("x"), 256)}}
 	buf := make([]byte, 0, 1024)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -112,14 +112,14 @@ func TestUnknownOptionsDoNotDecode(t *testing.T) {
 		"SET k v IFEQ old": false, "SET k v NX XX": false, "SET k v EX 1.5": false, "GETEX k KEEPTTL": false,
 		"EXPIRE k 1 EQ": false, "PEXPIRE k 1 NX GT": false, "EXPIREAT k 1 EQ": false, "PEXPIREAT k 1 EQ": false,
 		"SETEX k 0 v": false, "INCR k SATURATE": false, "INCRBY k 1e3": false, "INCRBYFLOAT k 0x10": false,
-		"SETRANGE k 1000000 v": false, "SETBIT k 0 2": false,
+		"SETRANGE k 1000000 v": false, "SETBIT k 0 2": false, "LMPOP 1 k LEFT FAST": false, "COPY a b LAZY": false,
 
 		"GETEX k EX soon": true, "GETEX k PX -1": true, "SET k v EX soon EX 1": true, "SET k v nx NX get": true,
 		"SET k v PX 9223372036854775807": true, "EXPIRE k -1 XX GT": true, "INCRBYFLOAT k inf": true,
 		`SETRANGE k 9999999 ""`: true,
 	} {
 		args := fields(t, line)
-		r := wire.NewReader(Command{Lookup(byName, args[0]), args[1:]}.Append(nil))
+		r := wire.NewReader(Command{Op: Lookup(byName, args[0]), Args: args[1:]}.Append(nil))
 		ReadCommand(nil, r)
 		if err := r.Close(); (err == nil) != decodes {
 			t.Errorf("%s: error %v, want it to decode: %v", line, err, decodes)
@@ -136,10 +136,10 @@ func TestTable(t *testing.T) {
 		if old && s.Name != released[s.op-1] || old != (s.Version == version.V1) || s.Version == 0 || s.Version > version.Latest {
 			t.Errorf("%s is op %d of version %d", s.Name, s.op, s.Version)
 		}
-		if s.Flags.Has(FlagWrite) == s.Flags.Has(FlagReadOnly) || s.exec == nil {
+		if s.Flags.Has(FlagWrite) == s.Flags.Has(FlagReadOnly) || (s.exec == nil) == (s.run == nil) {
 			t.Errorf("%s needs a handler, and either reads or writes", s.Name)
 		}
-		if s.Flags.Has(FlagWrite) && s.Arity < 0 && s.Keys.Last > 0 && s.check == nil {
+		if s.Flags.Has(FlagWrite) && s.Arity < 0 && s.Keys.Last > 0 && s.check == nil && s.run == nil {
 			t.Errorf("%s would decode with unknown options", s.Name)
 		}
 	}

@@ -1,9 +1,12 @@
-// Package kv is what the string commands of shardkv mean: a command over a
+// Package kv is what the commands on data mean: a command over a
 // small reader gives a reply and the writes it wants. Replies and refusals are
 // those of Redis 7, word for word where Redis has the case.
 //
-// A command is a row in table.go and a handler. Parsing, decoding, routing,
+// A command is a row in a table and a handler. Parsing, decoding, routing,
 // admission on a short disk, COMMAND and docs/commands.md all read that row.
+//
+// A collection is a header under its key and ordered element rows. Its handlers
+// work on a stage, which collects their writes and enforces the limits.
 //
 // Invariants: Exec is total, deterministic and never half-done: a command that
 // is refused gives no writes. A key exists until now (the log clock of its

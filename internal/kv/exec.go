@@ -1,17 +1,20 @@
 package kv
 
+import "cmp"
+
 // Replies that are the same each time. Nobody changes a reply's bytes.
 var (
-	replyOK     = Reply{Kind: Status, Data: []byte("OK")}
-	replyString = Reply{Kind: Status, Data: []byte("string")}
-	replyNone   = Reply{Kind: Status, Data: []byte("none")}
-	replyEmpty  = Reply{Kind: Bulk, Data: []byte{}}
+	replyOK        = Reply{Kind: Status, Data: []byte("OK")}
+	replyWrongType = ErrorReply(textWrongType)
+	replyNone      = Reply{Kind: Status, Data: []byte("none")}
+	replyEmpty     = Reply{Kind: Bulk, Data: []byte{}}
 )
 
 // call is one execution.
 type call struct {
 	view View
 	op   Op
+	db   uint8
 	args [][]byte
 	now  int64   // log clock, ms
 	room []Write // empty: for the write of a command that has one
@@ -28,9 +31,28 @@ func Exec(v View, c Command, now int64) (Reply, []Write) { return ExecIn(nil, v,
 func ExecIn(room []Write, v View, c Command, now int64) (Reply, []Write) {
 	s := c.Op.spec()
 	if !s.fits(len(c.Args)) {
-		return ErrorReply("ERR wrong number of arguments for '" + s.Name + "' command"), nil
+		return ErrorReply(arityText(s)), nil
 	}
-	return s.exec(call{v, c.Op, c.Args, now, room[:0]})
+	x := call{v, c.Op, c.DB, c.Args, now, room[:0]}
+	if _, ok := v.(Clock); ok {
+		if keys := c.Keys(); len(keys) > 0 {
+			x.now = x.timeOf(c.DB, keys[0])
+		}
+	}
+	if s.run != nil {
+		return x.run(s, c.Seed)
+	}
+	return s.exec(x)
+}
+
+func (x call) command() Command { return Command{Op: x.op, DB: x.db, Args: x.args} }
+
+// timeOf returns the log time of a key's shard.
+func (x call) timeOf(db uint8, key []byte) int64 {
+	if clock, ok := x.view.(Clock); ok {
+		return cmp.Or(clock.Now(db, key), x.now)
+	}
+	return x.now
 }
 
 // handler executes a command that has the right number of arguments.
@@ -42,9 +64,11 @@ func read(f func(call) Reply) handler {
 }
 
 // lookup returns the value of a key that exists now.
-func (x call) lookup(key []byte) (Value, bool) {
-	v, found := x.view.Get(key)
-	if !found || Expired(v, x.now) {
+func (x call) lookup(key []byte) (Value, bool) { return x.lookupIn(x.db, key) }
+
+func (x call) lookupIn(db uint8, key []byte) (Value, bool) {
+	v, found := x.view.Get(db, key)
+	if !found || v.ExpireAt != 0 && Expired(v, x.timeOf(db, key)) {
 		return Value{}, false
 	}
 	return v, true
@@ -52,16 +76,23 @@ func (x call) lookup(key []byte) (Value, bool) {
 
 // put is the write of a value that expires at a log time, 0 = never.
 func (x call) put(key, data []byte, expireAt int64) []Write {
-	return append(x.room, Write{Key: key, Value: Value{data, expireAt}})
+	return x.store(key, Value{Data: data, ExpireAt: expireAt})
+}
+
+func (x call) store(key []byte, v Value) []Write {
+	return append(x.room, Write{DB: x.db, Key: key, Value: v})
 }
 
 // putUntil is put with an expiry that the client named: one that is over by
 // now takes the key away.
-func (x call) putUntil(key, data []byte, at int64) []Write {
+func (x call) putUntil(key []byte, v Value, at int64) []Write {
 	if at <= x.now || at == 0 {
 		return x.remove(key)
 	}
-	return x.put(key, data, at)
+	v.ExpireAt = at
+	return x.store(key, v)
 }
 
-func (x call) remove(key []byte) []Write { return append(x.room, Write{Key: key, Delete: true}) }
+func (x call) remove(key []byte) []Write {
+	return append(x.room, Write{DB: x.db, Key: key, Delete: true})
+}

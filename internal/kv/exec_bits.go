@@ -31,6 +31,9 @@ func (x call) getBit() Reply {
 		return ErrorReply(text)
 	}
 	v, _ := x.lookup(x.args[0])
+	if v.Type != String {
+		return replyWrongType
+	}
 	return IntReply(bitAt(v.Data, offset))
 }
 
@@ -49,11 +52,14 @@ func parseSetBit(c Command) (int64, string) {
 }
 
 func (x call) setBit() (Reply, []Write) {
-	offset, text := parseSetBit(Command{x.op, x.args})
+	offset, text := parseSetBit(x.command())
 	if text != "" {
 		return ErrorReply(text), nil
 	}
 	old, _ := x.lookup(x.args[0])
+	if old.Type != String {
+		return replyWrongType, nil
+	}
 	was, size := bitAt(old.Data, offset), max(len(old.Data), int(offset/8)+1)
 	flip := (was == 1) != is(x.args[2], "1")
 	if !flip && size == len(old.Data) {
@@ -106,6 +112,9 @@ func (r bitRange) mask(i int64) byte {
 // bitCount, like bitPos and as in Redis 7.2, judges the range only if the key exists.
 func (x call) bitCount() Reply {
 	v, found := x.lookup(x.args[0])
+	if v.Type != String {
+		return replyWrongType
+	}
 	if !found {
 		return IntReply(0)
 	}
@@ -113,7 +122,7 @@ func (x call) bitCount() Reply {
 	case 2:
 		return ErrorReply(textSyntax)
 	case 3, 4:
-		bounds, text := parseRange(Command{x.op, x.args})
+		bounds, text := parseRange(x.command())
 		if text != "" {
 			return ErrorReply(text)
 		}
@@ -141,6 +150,9 @@ func (x call) bitPos() Reply {
 		return ErrorReply(textBitPos)
 	}
 	v, found := x.lookup(x.args[0])
+	if v.Type != String {
+		return replyWrongType
+	}
 	if !found {
 		return IntReply(-bit) // all zeros: the first 0 is at 0, and there is no 1
 	}

@@ -5,7 +5,7 @@ import "bytes"
 func (x call) mget() Reply {
 	items, size := make([]Reply, len(x.args)), 0
 	for i, key := range x.args {
-		if v, found := x.lookup(key); found {
+		if v, found := x.lookup(key); found && v.Type == String {
 			items[i] = BulkReply(v.Data)
 			size += len(v.Data)
 		}
@@ -19,7 +19,7 @@ func (x call) mget() Reply {
 func (x call) mset() (Reply, []Write) {
 	writes := make([]Write, 0, len(x.args)/2)
 	for i := 0; i+1 < len(x.args); i += 2 {
-		writes = append(writes, Write{Key: x.args[i], Value: Value{Data: x.args[i+1]}})
+		writes = append(writes, Write{DB: x.db, Key: x.args[i], Value: Value{Data: x.args[i+1]}})
 	}
 	return replyOK, writes
 }
@@ -37,7 +37,7 @@ func (x call) del() (Reply, []Write) {
 		if _, found := x.lookup(key); !found || deleted(writes, gone, key) {
 			continue
 		}
-		writes = append(writes, Write{Key: key, Delete: true})
+		writes = append(writes, Write{DB: x.db, Key: key, Delete: true})
 		if gone != nil {
 			gone[string(key)] = struct{}{}
 		}
@@ -70,7 +70,7 @@ func (x call) exists() Reply {
 }
 
 func (x call) expire() (Reply, []Write) {
-	o, text := parseExpireOptions(Command{x.op, x.args})
+	o, text := parseExpireOptions(x.command())
 	if text != "" {
 		return ErrorReply(text), nil
 	}
@@ -83,7 +83,7 @@ func (x call) expire() (Reply, []Write) {
 	if !found || !o.holds(old.ExpireAt, at) {
 		return IntReply(0), nil
 	}
-	return IntReply(1), x.putUntil(key, old.Data, max(at, 0)) // before the epoch is past, too
+	return IntReply(1), x.putUntil(key, old, max(at, 0)) // before the epoch is past, too
 }
 
 // holds says whether the conditions let an expiry (0 = none) be replaced.
@@ -125,12 +125,13 @@ func (x call) persist() (Reply, []Write) {
 	if !found || old.ExpireAt == 0 {
 		return IntReply(0), nil
 	}
-	return IntReply(1), x.put(x.args[0], old.Data, 0)
+	old.ExpireAt = 0
+	return IntReply(1), x.store(x.args[0], old)
 }
 
 func (x call) typeOf() Reply {
-	if _, found := x.lookup(x.args[0]); found {
-		return replyString
+	if v, found := x.lookup(x.args[0]); found {
+		return StatusReply(v.Type.String())
 	}
 	return replyNone
 }

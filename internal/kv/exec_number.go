@@ -24,6 +24,9 @@ func (x call) addBy() (Reply, []Write) {
 func (x call) add(n int64) (Reply, []Write) {
 	key := x.args[0]
 	old, found := x.lookup(key)
+	if old.Type != String {
+		return replyWrongType, nil
+	}
 	var sum int64
 	if found {
 		var ok bool
@@ -31,16 +34,23 @@ func (x call) add(n int64) (Reply, []Write) {
 			return ErrorReply(textNotInt), nil
 		}
 	}
-	if n > 0 && sum > math.MaxInt64-n || n < 0 && sum < math.MinInt64-n {
+	if overflows(sum, n) {
 		return ErrorReply(textOverflow), nil
 	}
 	sum += n
 	return IntReply(sum), x.put(key, strconv.AppendInt(nil, sum, 10), old.ExpireAt)
 }
 
+func overflows(sum, n int64) bool {
+	return n > 0 && sum > math.MaxInt64-n || n < 0 && sum < math.MinInt64-n
+}
+
 func (x call) addFloat() (Reply, []Write) {
 	n, textArg := parseFloat(x.args[1])
 	old, found := x.lookup(x.args[0])
+	if old.Type != String {
+		return replyWrongType, nil
+	}
 	value, text := new(big.Float), ""
 	if found {
 		value, text = parseFloat(old.Data)

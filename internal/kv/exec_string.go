@@ -2,6 +2,9 @@ package kv
 
 func (x call) get() Reply {
 	v, found := x.lookup(x.args[0])
+	if v.Type != String {
+		return replyWrongType
+	}
 	if !found {
 		return Reply{}
 	}
@@ -28,6 +31,9 @@ func (x call) set() (Reply, []Write) {
 		old, found = x.lookup(key)
 	}
 	if o.get {
+		if old.Type != String {
+			return replyWrongType, nil
+		}
 		if reply = (Reply{}); found {
 			reply = BulkReply(old.Data)
 		}
@@ -40,7 +46,7 @@ func (x call) set() (Reply, []Write) {
 	}
 	switch {
 	case o.expiry.unit != noExpire:
-		return reply, x.putUntil(key, data, at)
+		return reply, x.putUntil(key, Value{Data: data}, at)
 	case o.keepTTL:
 		return reply, x.put(key, data, old.ExpireAt)
 	}
@@ -48,7 +54,7 @@ func (x call) set() (Reply, []Write) {
 }
 
 func (x call) setEx() (Reply, []Write) {
-	e, text := parseExpire(Command{x.op, x.args})
+	e, text := parseExpire(x.command())
 	if text != "" {
 		return ErrorReply(text), nil
 	}
@@ -56,7 +62,7 @@ func (x call) setEx() (Reply, []Write) {
 	if !ok {
 		return ErrorReply(expireText(x.op)), nil
 	}
-	return replyOK, x.putUntil(x.args[0], x.args[2], at)
+	return replyOK, x.putUntil(x.args[0], Value{Data: x.args[2]}, at)
 }
 
 func (x call) setNX() (Reply, []Write) {
@@ -66,13 +72,22 @@ func (x call) setNX() (Reply, []Write) {
 	return IntReply(1), x.put(x.args[0], x.args[1], 0)
 }
 
-func (x call) getSet() (Reply, []Write) { return x.get(), x.put(x.args[0], x.args[1], 0) }
+func (x call) getSet() (Reply, []Write) {
+	old := x.get()
+	if old.Kind == Error {
+		return old, nil
+	}
+	return old, x.put(x.args[0], x.args[1], 0)
+}
 
 func (x call) getEx() (Reply, []Write) {
 	if _, _, text := splitOptions(x.op, x.args[1:]); text != "" {
 		return ErrorReply(text), nil
 	}
 	old, found := x.lookup(x.args[0])
+	if old.Type != String {
+		return replyWrongType, nil
+	}
 	if !found {
 		return Reply{}, nil
 	}
@@ -86,7 +101,7 @@ func (x call) getEx() (Reply, []Write) {
 	}
 	switch {
 	case o.expiry.unit != noExpire:
-		return BulkReply(old.Data), x.putUntil(x.args[0], old.Data, at)
+		return BulkReply(old.Data), x.putUntil(x.args[0], old, at)
 	case o.persist && old.ExpireAt != 0:
 		return BulkReply(old.Data), x.put(x.args[0], old.Data, 0)
 	}
@@ -95,6 +110,9 @@ func (x call) getEx() (Reply, []Write) {
 
 func (x call) getDel() (Reply, []Write) {
 	old, found := x.lookup(x.args[0])
+	if old.Type != String {
+		return replyWrongType, nil
+	}
 	if !found {
 		return Reply{}, nil
 	}
@@ -104,6 +122,9 @@ func (x call) getDel() (Reply, []Write) {
 func (x call) append() (Reply, []Write) {
 	key, data := x.args[0], x.args[1]
 	old, found := x.lookup(key)
+	if old.Type != String {
+		return replyWrongType, nil
+	}
 	size := len(old.Data) + len(data)
 	if size > MaxValue {
 		return ErrorReply(textValueSize), nil
@@ -118,15 +139,21 @@ func (x call) append() (Reply, []Write) {
 
 func (x call) strLen() Reply {
 	v, _ := x.lookup(x.args[0])
+	if v.Type != String {
+		return replyWrongType
+	}
 	return IntReply(int64(len(v.Data)))
 }
 
 func (x call) getRange() Reply {
-	r, text := parseRange(Command{x.op, x.args})
+	r, text := parseRange(x.command())
 	if text != "" {
 		return ErrorReply(text)
 	}
 	v, _ := x.lookup(x.args[0])
+	if v.Type != String {
+		return replyWrongType
+	}
 	first, last := clampRange(r.start, r.end, int64(len(v.Data)))
 	if r.reversed() || first > last {
 		return replyEmpty
@@ -136,11 +163,14 @@ func (x call) getRange() Reply {
 
 func (x call) setRange() (Reply, []Write) {
 	key, data := x.args[0], x.args[2]
-	offset, text := parseOffset(Command{x.op, x.args})
+	offset, text := parseOffset(x.command())
 	if text != "" {
 		return ErrorReply(text), nil
 	}
 	old, _ := x.lookup(key)
+	if old.Type != String {
+		return replyWrongType, nil
+	}
 	if len(data) == 0 {
 		return IntReply(int64(len(old.Data))), nil
 	}

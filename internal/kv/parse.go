@@ -14,6 +14,10 @@ func (r *Refusal) Error() string { return r.Text }
 // Texts of refusals, as Redis 7 words them; limits of our own at the end.
 const (
 	textSyntax    = "ERR syntax error"
+	textWrongType = "WRONGTYPE Operation against a key holding the wrong kind of value"
+	textNoKey     = "ERR no such key"
+	textPositive  = "ERR value is out of range, must be positive"
+	textNumKeys   = "ERR numkeys should be greater than 0"
 	textNotInt    = "ERR value is not an integer or out of range"
 	textNotFloat  = "ERR value is not a valid float"
 	textOverflow  = "ERR increment or decrement would overflow"
@@ -25,13 +29,17 @@ const (
 )
 
 var (
-	textEmptyKey  = "ERR key is empty"
 	textKeySize   = "ERR key exceeds maximum allowed size (" + strconv.Itoa(MaxKey) + " bytes)"
 	textValueSize = "ERR string exceeds maximum allowed size (" + strconv.Itoa(MaxValue) + " bytes)"
 	textTooMany   = "ERR too many keys in one command (at most " + strconv.Itoa(MaxKeys) + ")"
-	textArgs      = "ERR too many arguments in one command (at most " + strconv.Itoa(MaxArgs) + ")"
+	textArgs      = "ERR too many arguments in one command (at most " + strconv.Itoa(maxStringArgs) + ")"
+	textManyArgs  = "ERR too many arguments in one command (at most " + strconv.Itoa(MaxArgs) + ")"
 	textCommand   = "ERR command exceeds maximum allowed size (" + strconv.Itoa(MaxCommand) + " bytes)"
 	textReplySize = "ERR reply exceeds maximum allowed size (" + strconv.Itoa(MaxReply) + " bytes)"
+
+	textWriteReplySize = "ERR reply of a write exceeds maximum allowed size (" + strconv.Itoa(MaxWriteReply) + " bytes); take fewer elements at a time"
+	textWriteSize      = "ERR command would write more than " + strconv.Itoa(MaxWrite) + " bytes; work on fewer elements at a time"
+	textScanSize       = "ERR write would read more than " + strconv.Itoa(MaxScan) + " bytes; work on fewer elements at a time"
 )
 
 // Parse reads a command as a client sent it, the name first, and checks all
@@ -50,12 +58,12 @@ func Parse(args [][]byte) (Command, error) {
 
 // Parse is the function Parse for a caller that has looked the name up.
 func (s *Spec) Parse(args [][]byte) (Command, error) {
-	c := Command{s.op, args[1:]}
+	c := Command{Op: s.op, Args: args[1:]}
 	if !s.fits(len(c.Args)) {
-		if len(c.Args) > MaxArgs {
+		if len(c.Args) > s.maxArgs() {
 			return Command{}, &Refusal{tooManyText(s)}
 		}
-		return Command{}, &Refusal{"ERR wrong number of arguments for '" + s.Name + "' command"}
+		return Command{}, &Refusal{arityText(s)}
 	}
 	if text := c.checkLimits(s); text != "" {
 		return Command{}, &Refusal{text}
@@ -66,7 +74,12 @@ func (s *Spec) Parse(args [][]byte) (Command, error) {
 	return c, nil
 }
 
+func arityText(s *Spec) string { return "ERR wrong number of arguments for '" + s.Name + "' command" }
+
 func tooManyText(s *Spec) string {
+	if s.run != nil {
+		return textManyArgs
+	}
 	if s.Keys.Last > 0 {
 		return textArgs
 	}
@@ -100,7 +113,9 @@ func oneLine(text string) string {
 func (c Command) checkLimits(s *Spec) string {
 	size := 0
 	for _, a := range c.Args {
-		size += len(a)
+		if size += len(a); s.run != nil && len(a) > MaxValue {
+			return textValueSize
+		}
 	}
 	if size > MaxCommand {
 		return textCommand
@@ -108,27 +123,17 @@ func (c Command) checkLimits(s *Spec) string {
 	if s.value > 0 && len(c.Args[s.value]) > MaxValue {
 		return textValueSize
 	}
-	first, end, step := c.keyRange()
-	if end-first > MaxKeys*step {
+	keys, step := c.keyArgs()
+	if len(keys) > MaxKeys*step {
 		return textTooMany
 	}
-	for i := first; i < end; i += step {
-		if text := checkKey(c.Args[i]); text != "" {
-			return text
+	for i := 0; i < len(keys); i += step {
+		if len(keys[i]) > MaxKey {
+			return textKeySize
 		}
-		if step == 2 && len(c.Args[i+1]) > MaxValue {
+		if step == 2 && len(keys[i+1]) > MaxValue {
 			return textValueSize
 		}
-	}
-	return ""
-}
-
-func checkKey(key []byte) string {
-	switch {
-	case len(key) == 0:
-		return textEmptyKey
-	case len(key) > MaxKey:
-		return textKeySize
 	}
 	return ""
 }
@@ -137,6 +142,9 @@ func checkKey(key []byte) string {
 func (c Command) check() string {
 	if check := c.Op.spec().check; check != nil {
 		return check(c)
+	}
+	if c.Op.spec().run != nil {
+		return c.dryRun()
 	}
 	return ""
 }

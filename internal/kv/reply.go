@@ -17,11 +17,23 @@ const (
 	Bulk
 	Array
 	Error
+
+	// Since cluster version 2. Items of a map or of pairs are flat: two for each entry.
+	NilArray
+	Map       // RESP2: a flat array
+	SetOf     // RESP2: an array
+	Double    // the text is in Data; RESP2: a bulk string
+	Pairs     // RESP3: an array of pairs; RESP2: a flat array
+	Bool      // 0 or 1 in Int; RESP2: an integer
+	NestedMap // RESP3: a map; RESP2: an array of pairs
 	kindEnd
 )
 
-// maxDepth bounds arrays in arrays; no command of today nests them.
-const maxDepth = 4
+// MaxDepth bounds arrays in arrays.
+const MaxDepth = 128
+
+// replyOverhead is what Size counts for an item beside its text.
+const replyOverhead = 12
 
 // Reply is the outcome of a command, apart from any protocol.
 type Reply struct {
@@ -40,13 +52,45 @@ func BulkReply(p []byte) Reply { return Reply{Kind: Bulk, Data: p} }
 // ErrorReply returns an Error; text begins with its code.
 func ErrorReply(text string) Reply { return Reply{Kind: Error, Data: []byte(text)} }
 
+// StatusReply returns a Status.
+func StatusReply(text string) Reply { return Reply{Kind: Status, Data: []byte(text)} }
+
+func arrayOf(items ...Reply) Reply { return Reply{Kind: Array, Items: items} }
+
+func flagReply(set bool) Reply {
+	if set {
+		return IntReply(1)
+	}
+	return IntReply(0)
+}
+
+func firstOrNil(items []Reply) Reply {
+	if len(items) == 0 {
+		return Reply{}
+	}
+	return items[0]
+}
+
+// IsLimit says whether p refuses a command for passing a limit of size.
+func IsLimit(p Reply) bool {
+	if p.Kind != Error {
+		return false
+	}
+	switch string(p.Data) {
+	case textKeySize, textValueSize, textTooMany, textArgs, textManyArgs, textCommand,
+		textReplySize, textWriteReplySize, textWriteSize, textScanSize:
+		return true
+	}
+	return false
+}
+
 // IsTooLarge says whether p refuses an MGET since its values exceed MaxReply:
 // asked for in pieces, they can be had.
 func IsTooLarge(p Reply) bool { return p.Kind == Error && string(p.Data) == textReplySize }
 
 // Size returns the bytes that Append adds, or a few more.
 func (p Reply) Size() int {
-	n := 12 + len(p.Data)
+	n := replyOverhead + len(p.Data)
 	for _, item := range p.Items {
 		n += item.Size()
 	}
@@ -58,11 +102,11 @@ func (p Reply) Size() int {
 func (p Reply) Append(b []byte) []byte {
 	b = append(b, byte(p.Kind))
 	switch p.Kind {
-	case Int:
+	case Int, Bool:
 		b = binary.AppendVarint(b, p.Int)
-	case Status, Bulk, Error:
+	case Status, Bulk, Error, Double:
 		b = wire.AppendBytes(b, p.Data)
-	case Array:
+	case Array, Map, SetOf, Pairs, NestedMap:
 		b = binary.AppendUvarint(b, uint64(len(p.Items)))
 		for _, item := range p.Items {
 			b = item.Append(b)
@@ -72,25 +116,28 @@ func (p Reply) Append(b []byte) []byte {
 }
 
 // ReadReply reads what Append wrote.
-func ReadReply(r *wire.Reader) Reply { return readReply(r, maxDepth) }
+func ReadReply(r *wire.Reader) Reply {
+	items := MaxReply / replyOverhead // an item costs many times its byte on the wire
+	return readReply(r, MaxDepth, &items)
+}
 
-func readReply(r *wire.Reader, depth int) Reply {
+func readReply(r *wire.Reader, depth int, items *int) Reply {
 	p := Reply{Kind: Kind(r.Byte())}
 	switch p.Kind {
-	case Nil:
-	case Int:
+	case Nil, NilArray:
+	case Int, Bool:
 		p.Int = r.Varint()
-	case Status, Bulk, Error:
+	case Status, Bulk, Error, Double:
 		p.Data = r.Bytes()
-	case Array:
+	case Array, Map, SetOf, Pairs, NestedMap:
 		n := r.Count(1)
-		if n > MaxKeys || depth == 0 { // an item costs many times its byte on the wire
+		if *items -= n; *items < 0 || depth == 0 || n%2 == 1 && p.Kind != Array && p.Kind != SetOf {
 			r.Fail("array of %d items, %d more levels allowed", n, depth)
 			return Reply{}
 		}
 		p.Items = make([]Reply, n)
 		for i := range p.Items {
-			p.Items[i] = readReply(r, depth-1)
+			p.Items[i] = readReply(r, depth-1, items)
 		}
 	default:
 		r.Fail("reply of kind %d", p.Kind)

@@ -11,10 +11,14 @@ import (
 	"shardkv/internal/wire"
 )
 
-// world is the data that a scenario works on.
+// world is a View of strings.
 type world map[string]Value
 
-func (w world) Get(key []byte) (Value, bool) { v, ok := w[string(key)]; return v, ok }
+func (world) Element(uint8, []byte, Value, []byte) ([]byte, bool) { return nil, false }
+
+func (world) Elements(uint8, []byte, Value, Range, func(_, _ []byte) bool) {}
+
+func (w world) Get(_ uint8, key []byte) (Value, bool) { v, ok := w[string(key)]; return v, ok }
 
 func (w world) apply(writes []Write) {
 	for _, x := range writes {
@@ -22,7 +26,7 @@ func (w world) apply(writes []Write) {
 			delete(w, string(x.Key))
 			continue
 		}
-		w[string(x.Key)] = Value{append([]byte{}, x.Value.Data...), x.Value.ExpireAt}
+		w[string(x.Key)] = Value{Data: append([]byte{}, x.Value.Data...), ExpireAt: x.Value.ExpireAt}
 	}
 }
 
@@ -56,9 +60,9 @@ func fields(t testing.TB, line string) [][]byte {
 
 func (p Reply) String() string {
 	switch p.Kind {
-	case Nil:
+	case Nil, NilArray:
 		return "(nil)"
-	case Status:
+	case Status, Double:
 		return string(p.Data)
 	case Int:
 		return fmt.Sprintf("(int) %d", p.Int)
@@ -94,10 +98,12 @@ func roundTrip(t testing.TB, c Command) Command {
 
 func TestExec(t *testing.T) {
 	datadriven.Walk(t, "testdata/exec", func(t *testing.T, path string) {
-		w := world{}
+		w := NewOverlay(nil)
 		now := int64(1_000_000)
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			d.MaybeScanArgs(t, "now", &now)
+			db := 0
+			d.MaybeScanArgs(t, "db", &db)
 			var out strings.Builder
 			for line := range strings.Lines(d.Input) {
 				c, err := Parse(fields(t, line))
@@ -105,9 +111,10 @@ func TestExec(t *testing.T) {
 					fmt.Fprintf(&out, "refused: -%v\n", err)
 					continue
 				}
+				c.DB = uint8(db)
 				c = roundTrip(t, c)
 				reply, writes := Exec(w, c, now)
-				w.apply(writes)
+				w.Apply(writes)
 				fmt.Fprintln(&out, reply)
 			}
 			return out.String()

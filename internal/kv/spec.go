@@ -1,8 +1,8 @@
 package kv
 
 import (
+	"cmp"
 	"iter"
-	"slices"
 
 	"shardkv/internal/version"
 )
@@ -19,6 +19,7 @@ type Spec struct {
 
 	op   Op
 	exec handler
+	run  func(*stage) Reply // instead of exec and check, for a command on collections
 
 	// The rest is optional.
 	value  int                                  // index in Args of a value, which MaxValue limits
@@ -27,6 +28,10 @@ type Spec struct {
 	alone  func(Command) bool                   // see Command.Alone
 	weight func(Command) int                    // bytes written beside the arguments
 	merge  func(Command, []Part, []Reply) Reply // joins the shards' replies; nil = cannot be split
+
+	keys    func(Command) [][]byte      // finds all keys, where Keys cannot describe them
+	otherDB func(*stage) uint8          // a second database of the last key
+	timeout func(Command) (int64, bool) // see Command.Timeout
 }
 
 // Doc is what COMMAND DOCS and the reference say of a command.
@@ -42,7 +47,7 @@ type Doc struct {
 type KeyRange struct{ First, Last, Step int }
 
 // Flags are the properties of a command.
-type Flags uint16
+type Flags uint32
 
 // The flags that Redis has, in the order in which COMMAND lists them, then our own.
 const (
@@ -50,18 +55,24 @@ const (
 	FlagReadOnly
 	FlagDenyOOM // may add data: refused while disk space is short
 	FlagAdmin
+	FlagPubSub
 	FlagNoScript
+	FlagBlocking
 	FlagLoading
 	FlagStale
 	FlagFast
 	FlagNoAuth // allowed before AUTH
+	FlagMovableKeys
 	FlagAllowBusy
 
 	FlagEndsMulti   // executed inside MULTI
 	FlagValuePerKey // see Command.ValuePerKey
+	FlagWakes       // may give a blocked client something to take
 )
 
-var flagNames = []string{"write", "readonly", "denyoom", "admin", "noscript", "loading", "stale", "fast", "no_auth", "allow_busy"}
+var flagNames = []string{
+	"write", "readonly", "denyoom", "admin", "pubsub", "noscript", "blocking", "loading", "stale", "fast", "no_auth", "movablekeys", "allow_busy",
+}
 
 // Has says whether a flag is set.
 func (f Flags) Has(flag Flags) bool { return f&flag != 0 }
@@ -83,15 +94,36 @@ var (
 )
 
 func init() {
-	for op := OpGet; int(op) < len(table); op++ {
-		specs[op] = table[op]
-		specs[op].op = op
-		byName[table[op].Name] = op
+	for _, f := range families {
+		for i, s := range f.specs {
+			register(f.first+Op(i), s)
+			byName[s.Name] = f.first + Op(i)
+		}
 	}
+	register(OpLoad, loadSpec)
 }
 
-// Specs yields the commands on data.
-func Specs() iter.Seq[Spec] { return slices.Values(specs[OpGet:len(table)]) }
+func register(op Op, s Spec) {
+	s.op, s.Version = op, cmp.Or(s.Version, version.V2)
+	if s.keys != nil {
+		s.Flags |= FlagMovableKeys
+	}
+	if s.timeout != nil {
+		s.Flags |= FlagBlocking
+	}
+	specs[op] = s
+}
+
+// Specs yields the commands on data that clients can send.
+func Specs() iter.Seq[Spec] {
+	return func(yield func(Spec) bool) {
+		for op := range OpLoad {
+			if specs[op].Name != "" && !yield(specs[op]) {
+				return
+			}
+		}
+	}
+}
 
 // maxName is at least the length of the longest command name.
 const maxName = 24
@@ -119,7 +151,23 @@ func (s *Spec) Takes(n int) bool { return n == s.Arity || s.Arity < 0 && n >= -s
 
 // fits says whether a command on data may have n arguments.
 func (s *Spec) fits(n int) bool {
-	return s.Takes(n+1) && n <= MaxArgs && (s.Keys.Step == 1 || n%s.Keys.Step == 0)
+	return s.Takes(n+1) && n <= s.maxArgs() && (s.Keys.Step <= 1 || n%s.Keys.Step == 0)
+}
+
+func (s *Spec) maxArgs() int {
+	if s.run != nil {
+		return MaxArgs
+	}
+	return maxStringArgs
+}
+
+// keyArgs returns arguments of which the first and then every step-th is a key.
+func (c Command) keyArgs() (args [][]byte, step int) {
+	if keys := c.Op.spec().keys; keys != nil {
+		return keys(c), 1
+	}
+	first, end, step := c.keyRange()
+	return c.Args[first:end], step
 }
 
 // keyRange returns where the keys are in c.Args: from first to before end.
@@ -128,5 +176,6 @@ func (c Command) keyRange() (first, end, step int) {
 	if end = k.Last; end < 0 {
 		end += len(c.Args) + 1
 	}
-	return max(k.First-1, 0), min(end, len(c.Args)), max(k.Step, 1)
+	end = min(end, len(c.Args))
+	return min(max(k.First-1, 0), end), end, max(k.Step, 1)
 }

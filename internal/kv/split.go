@@ -16,13 +16,13 @@ const textPartly = "TIMEOUT partly done: some keys were not reached in time"
 // Shard returns the one shard that holds every key of c; ok is false if there
 // are several. It allocates nothing, so it is asked before Split.
 func (c Command) Shard(shards int) (id shard.ID, ok bool) {
-	first, end, step := c.keyRange()
-	if first >= end {
+	keys, step := c.keyArgs()
+	if len(keys) == 0 {
 		return 0, true
 	}
-	id = shard.Of(c.Args[first], shards)
-	for i := first + step; i < end; i += step {
-		if shard.Of(c.Args[i], shards) != id {
+	id = shard.Of(keys[0], shards)
+	for i := step; i < len(keys); i += step {
+		if shard.Of(keys[i], shards) != id {
 			return 0, false
 		}
 	}
@@ -41,19 +41,19 @@ func (c Command) Split(shards int) []Part {
 		return []Part{{id, c, index}}
 	}
 	var parts []Part
-	first, end, step := c.keyRange()
+	keys, step := c.keyArgs()
 	at := make(map[shard.ID]int)
-	for i := first; i < end; i += step {
-		id := shard.Of(c.Args[i], shards)
+	for i := 0; i < len(keys); i += step {
+		id := shard.Of(keys[i], shards)
 		n, known := at[id]
 		if !known {
 			n = len(parts)
 			at[id] = n
-			parts = append(parts, Part{Shard: id, Command: Command{Op: c.Op}})
+			parts = append(parts, Part{Shard: id, Command: Command{Op: c.Op, DB: c.DB}})
 		}
 		p := &parts[n]
-		p.Command.Args = append(p.Command.Args, c.Args[i:i+step]...)
-		p.Index = append(p.Index, (i-first)/step)
+		p.Command.Args = append(p.Command.Args, keys[i:i+step]...)
+		p.Index = append(p.Index, i/step)
 	}
 	return parts
 }

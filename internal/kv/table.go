@@ -48,15 +48,36 @@ const (
 	OpBitPos
 )
 
-const grows = FlagWrite | FlagDenyOOM
+// OpLoad is the op of LoadCommand.
+const OpLoad Op = 254
 
-var (
-	oneKey   = KeyRange{1, 1, 1}
-	allKeys  = KeyRange{1, -1, 1}
-	keyPairs = KeyRange{1, -1, 2}
+// families gives each table the op of its first row, so rows are only ever appended.
+// A row without a Version is of cluster version 2.
+var families = []struct {
+	first Op
+	specs []Spec
+}{
+	{OpGet, table[OpGet:]},
+	{50, genericCommands},
+	{70, hashCommands},
+	{100, listCommands},
+	{130, setCommands},
+}
+
+const (
+	grows    = FlagWrite | FlagDenyOOM
+	fastRead = FlagReadOnly | FlagFast
 )
 
-// table has a row for each command on data. A new row takes the newest cluster
+var (
+	oneKey     = KeyRange{1, 1, 1}
+	twoKeys    = KeyRange{1, 2, 1}
+	allButLast = KeyRange{1, -2, 1}
+	allKeys    = KeyRange{1, -1, 1}
+	keyPairs   = KeyRange{1, -1, 2}
+)
+
+// table has a row for each command on strings and expiry. A new row takes the newest cluster
 // version, even for a read, because older nodes cannot decode its op. A write with
 // options needs a check, which may never become stricter: logs must still decode.
 var table = [...]Spec{
@@ -111,7 +132,7 @@ var table = [...]Spec{
 		merge: mergeValues,
 		Doc:   Doc{"string", "1.0.0", "key [key ...]", "Reads several values."}},
 	OpMSet: {Name: "mset", Arity: -3, Flags: grows, Keys: keyPairs, Version: version.V1, exec: call.mset,
-		Doc: Doc{"string", "1.0.1", "key value [key value ...]", "Stores several values of one shard atomically."}},
+		Doc: Doc{"string", "1.0.1", "key value [key value ...]", "Stores several values atomically."}},
 	OpDel: {Name: "del", Arity: -2, Flags: FlagWrite, Keys: allKeys, Version: version.V1, exec: call.del,
 		merge: mergeSum,
 		Doc:   Doc{"generic", "1.0.0", "key [key ...]", "Removes keys and counts those that existed."}},
@@ -145,7 +166,7 @@ var table = [...]Spec{
 		weight: rewrites,
 		Doc:    Doc{"generic", "2.2.0", "key", "Keeps a key from expiring."}},
 	OpType: {Name: "type", Arity: 2, Flags: FlagReadOnly | FlagFast, Keys: oneKey, Version: version.V1, exec: read(call.typeOf),
-		Doc: Doc{"generic", "1.0.0", "key", "Answers string, or none for a missing key."}},
+		Doc: Doc{"generic", "1.0.0", "key", "Names the type of a key, or answers none if it is missing."}},
 	OpSubstr: {Name: "substr", Arity: 4, Flags: FlagReadOnly, Keys: oneKey, Version: version.V2, exec: read(call.getRange),
 		check: parses(parseRange),
 		Doc:   Doc{"string", "1.0.0", "key start end", "The same as GETRANGE."}},

@@ -2,16 +2,60 @@ package kv
 
 import (
 	"encoding/binary"
+	"math"
 
 	"shardkv/internal/wire"
 )
 
-const valueVersion = 1
+// The first byte of an encoded Value.
+const (
+	valueVersion  = 1   // a string
+	headerVersion = 'c' // a collection, since cluster version 2
+)
 
-// Value is what a key holds.
+// Type is the type of a key. Its numbers are stored.
+type Type uint8
+
+// The types. All but String are collections.
+const (
+	String Type = iota
+	Hash
+	List
+	Set
+	ZSet
+	Stream
+	typeEnd
+)
+
+var typeNames = [typeEnd]string{"string", "hash", "list", "set", "zset", "stream"}
+
+// String returns the name that TYPE answers with.
+func (t Type) String() string { return typeNames[t] }
+
+// ParseType returns the type with a name in lower case.
+func ParseType(name string) (Type, bool) {
+	for t := range typeEnd {
+		if typeNames[t] == name {
+			return t, true
+		}
+	}
+	return 0, false
+}
+
+// Value is what a key holds: a string, or the header of a collection.
 type Value struct {
-	Data     []byte
-	ExpireAt int64 // log time, ms since the Unix epoch; 0 = never
+	Data     []byte // of a collection: metadata that its type defines
+	ExpireAt int64  // log time, ms since the Unix epoch; 0 = never
+	Type     Type
+
+	// The rest is for collections.
+	Len   int64 // elements, as a client counts them
+	Bytes int64 // of all element rows
+
+	// Whoever applies a Write sets these.
+	ID         uint64 // unique in the shard; 0 in a Write that creates the collection
+	Revision   uint64 // counts writes, so that an equal header proves equal elements
+	Tombstones int64  // element rows deleted under this ID
 }
 
 // Expired says whether the value is gone at log time now.
@@ -19,17 +63,24 @@ func Expired(v Value, now int64) bool { return v.ExpireAt != 0 && now >= v.Expir
 
 // Size returns the bytes that Append adds, or a few more.
 func (v Value) Size() int {
-	if v.ExpireAt == 0 {
+	switch {
+	case v.Type != String:
+		return 2 + 6*binary.MaxVarintLen64 + len(v.Data)
+	case v.ExpireAt == 0:
 		return 1 + 1 + len(v.Data)
 	}
 	return 1 + binary.MaxVarintLen64 + len(v.Data)
 }
 
-// Append appends the encoding of v: version, expiry, data to the end. Equal
-// values have equal encodings.
+// Append appends the encoding of v: version, expiry, a collection's fields, data to
+// the end. Equal values have equal encodings.
 func (v Value) Append(b []byte) []byte {
-	b = append(b, valueVersion)
-	b = binary.AppendUvarint(b, uint64(v.ExpireAt))
+	if v.Type == String {
+		b = binary.AppendUvarint(append(b, valueVersion), uint64(v.ExpireAt))
+	} else {
+		b = wire.AppendUvarints(append(b, headerVersion),
+			uint64(v.ExpireAt), uint64(v.Type), uint64(v.Len), uint64(v.Bytes), v.ID, v.Revision, uint64(v.Tombstones))
+	}
 	return append(b, v.Data...)
 }
 
@@ -40,28 +91,25 @@ func ReadValue(b []byte) (Value, error) {
 		return Value{Data: b[2:]}, nil
 	}
 	r := wire.NewReader(b)
-	r.Version(valueVersion, "value")
-	at := int64(r.Uvarint())
-	if at < 0 {
+	format := byte(valueVersion)
+	if len(b) > 0 && b[0] == headerVersion {
+		format = headerVersion
+	}
+	r.Version(format, "value")
+	v := Value{ExpireAt: int64(r.Uvarint())}
+	if v.ExpireAt < 0 {
 		r.Fail("expiry before the epoch")
 	}
-	data := r.Rest()
+	if format == headerVersion {
+		if v.Type = Type(r.Int(math.MaxUint8)); v.Type == String || v.Type >= typeEnd {
+			r.Fail("collection of type %d", v.Type)
+		}
+		v.Len, v.Bytes = int64(r.Uvarint()), int64(r.Uvarint())
+		v.ID, v.Revision, v.Tombstones = r.Uvarint(), r.Uvarint(), int64(r.Uvarint())
+	}
+	v.Data = r.Rest()
 	if err := r.Close(); err != nil {
 		return Value{}, err
 	}
-	return Value{data, at}, nil
-}
-
-// View is what Exec reads through. It is raw: a key that has expired is
-// returned like any other, Exec judges it with now.
-type View interface {
-	Get(key []byte) (Value, bool)
-}
-
-// Write is one change that a command wants. Writes of one command are applied
-// in order: the last one of a key stands.
-type Write struct {
-	Key    []byte
-	Value  Value
-	Delete bool
+	return v, nil
 }

@@ -4,7 +4,7 @@ import "time"
 
 // Limits of a reader. The ones of Redis's own name are Redis's.
 const (
-	MaxArgs    = 4096     // arguments of a command, its name included: MSET of 1024 keys has 2049
+	MaxArgs    = 1 << 17  // arguments of a command, its name included
 	MaxCommand = 4 << 20  // bytes of a command's arguments together; more is skipped
 	MaxInline  = 64 << 10 // bytes of an inline command (PROTO_INLINE_MAX_SIZE)
 

@@ -214,12 +214,64 @@ func (w *Writer) Reply(p kv.Reply) {
 		w.Bulk(p.Data)
 	case kv.Array:
 		w.Array(len(p.Items))
-		for _, item := range p.Items {
-			w.Reply(item)
-		}
+		w.items(p.Items)
+	case kv.NilArray:
+		w.NullArray()
+	case kv.Map:
+		w.Map(len(p.Items) / 2)
+		w.items(p.Items)
+	case kv.SetOf:
+		w.Set(len(p.Items))
+		w.items(p.Items)
+	case kv.Pairs, kv.NestedMap:
+		w.pairs(p.Items, w.resp3 == (p.Kind == kv.Pairs))
+	case kv.Double:
+		w.double(p.Data)
+	case kv.Bool:
+		w.boolean(p.Int != 0)
 	case kv.Error:
 		appendText(w, '-', p.Data)
 	default:
 		w.Null()
 	}
+}
+
+func (w *Writer) items(items []kv.Reply) {
+	for _, item := range items {
+		w.Reply(item)
+	}
+}
+
+// pairs writes an array of pairs if nested, and otherwise a map.
+func (w *Writer) pairs(items []kv.Reply, nested bool) {
+	if !nested {
+		w.Map(len(items) / 2)
+		w.items(items)
+		return
+	}
+	w.Array(len(items) / 2)
+	for ; len(items) >= 2; items = items[2:] {
+		w.Array(2)
+		w.items(items[:2])
+	}
+}
+
+func (w *Writer) double(text []byte) {
+	if w.resp3 {
+		appendText(w, ',', text)
+		return
+	}
+	w.Bulk(text)
+}
+
+func (w *Writer) boolean(v bool) {
+	text, n := "f", int64(0)
+	if v {
+		text, n = "t", 1
+	}
+	if w.resp3 {
+		appendText(w, '#', text)
+		return
+	}
+	w.Int(n)
 }

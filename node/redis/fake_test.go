@@ -33,7 +33,11 @@ type fake struct {
 
 func newFake() *fake { return &fake{data: make(map[string]kv.Value)} }
 
-func (f *fake) Get(key []byte) (kv.Value, bool) { v, ok := f.data[string(key)]; return v, ok }
+func (*fake) Element(uint8, []byte, kv.Value, []byte) ([]byte, bool) { return nil, false }
+
+func (*fake) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) {}
+
+func (f *fake) Get(_ uint8, key []byte) (kv.Value, bool) { v, ok := f.data[string(key)]; return v, ok }
 
 func (f *fake) Conn() Conn {
 	f.mu.Lock()

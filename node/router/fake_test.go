@@ -276,7 +276,11 @@ func (f *fake) applyBatch(gid shard.GID, b machine.Batch) machine.BatchReply {
 
 type rows map[string]kv.Value
 
-func (r rows) Get(key []byte) (kv.Value, bool) { v, ok := r[string(key)]; return v, ok }
+func (rows) Element(uint8, []byte, kv.Value, []byte) ([]byte, bool) { return nil, false }
+
+func (rows) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) {}
+
+func (r rows) Get(_ uint8, key []byte) (kv.Value, bool) { v, ok := r[string(key)]; return v, ok }
 
 func (f *fake) exec(s shard.ID, c kv.Command) kv.Reply {
 	reply, writes := kv.Exec(rows(f.rows[s]), c, f.clock)

@@ -1,0 +1,128 @@
+package machine
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// appendKeyPrefix appends what the rows of one database's keys begin with.
+func appendKeyPrefix(b []byte, s shard.ID, birth uint64, db uint8) []byte {
+	if db == 0 {
+		return appendPrefix(b, dataRow, s, birth)
+	}
+	return append(appendPrefix(b, dbRow, s, birth), db)
+}
+
+// appendElementPrefix appends what the rows of one collection begin with.
+func appendElementPrefix(b []byte, s shard.ID, birth, hash, id uint64) []byte {
+	return binary.BigEndian.AppendUint64(appendHash(appendPrefix(b, elementRow, s, birth), hash), id)
+}
+
+// splitKeyRow returns the database of a key's row, and its hash and key.
+func splitKeyRow(row []byte) (db uint8, place []byte) {
+	if row[0] == dbRow {
+		return row[prefixLen], row[prefixLen+1:]
+	}
+	return 0, row[prefixLen:]
+}
+
+// rows is the kv.View of one shard.
+type rows struct {
+	r     Reader
+	shard shard.ID
+	birth uint64
+	row   []byte // reused by lookups
+}
+
+func newRows(r Reader, s shard.ID, birth uint64) *rows {
+	v := new(struct {
+		rows
+		room [88]byte // in the same allocation
+	})
+	v.rows = rows{r, s, birth, v.room[:0]}
+	return &v.rows
+}
+
+// Keyspace returns the keys of a shard, whether or not it is served or locked.
+func (v *View) Keyspace(r Reader, s shard.ID) kv.View { return newRows(r, s, v.shards[s].birth) }
+
+func (v *rows) Get(db uint8, key []byte) (kv.Value, bool) {
+	v.row = appendPlace(appendKeyPrefix(v.row[:0], v.shard, v.birth, db), key)
+	return getValue(v.r, v.row)
+}
+
+func getValue(r Reader, row []byte) (kv.Value, bool) {
+	value, ok := r.Get(row)
+	if !ok {
+		return kv.Value{}, false
+	}
+	return readValue(r, row, value)
+}
+
+func (v *rows) Element(_ uint8, key []byte, header kv.Value, sub []byte) ([]byte, bool) {
+	v.row = append(appendElementPrefix(v.row[:0], v.shard, v.birth, hash48(key), header.ID), sub...)
+	return v.r.Get(v.row)
+}
+
+func (v *rows) Elements(_ uint8, key []byte, header kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
+	prefix := appendElementPrefix(make([]byte, 0, elementPrefixLen), v.shard, v.birth, hash48(key), header.ID)
+	scanElements(v.r, prefix, r, fn)
+}
+
+func scanElements(r Reader, prefix []byte, bounds kv.Range, fn func(sub, value []byte) bool) {
+	hi := slices.Concat(prefix, bounds.To)
+	if len(bounds.To) == 0 {
+		hi = above(prefix)
+	}
+	scanRange(r, slices.Concat(prefix, bounds.From), hi, bounds.Reverse, func(row, value []byte) bool {
+		return fn(row[elementPrefixLen:], value)
+	})
+}
+
+// rangeReader is a Reader that scans from lo to before hi, in either direction.
+type rangeReader interface {
+	ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool)
+}
+
+// scanRange scans rows of one kind. Reader is released API and cannot gain a method,
+// so one that is no rangeReader has the range copied.
+func scanRange(r Reader, lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
+	if ranged, ok := r.(rangeReader); ok {
+		ranged.ScanRange(lo, hi, reverse, fn)
+		return
+	}
+	var found [][2][]byte
+	r.Scan(lo[:1], lo, func(row, value []byte) bool {
+		inside := bytes.Compare(row, hi) < 0
+		if inside {
+			found = append(found, [2][]byte{slices.Clone(row), slices.Clone(value)})
+		}
+		return inside
+	})
+	if reverse {
+		slices.Reverse(found)
+	}
+	for _, row := range found {
+		if !fn(row[0], row[1]) {
+			return
+		}
+	}
+}
+
+// Databases returns the databases that may have keys in a shard, ascending. It always has 0.
+func (v *View) Databases(r Reader, s shard.ID) []uint8 {
+	dbs, prefix := []uint8{0}, prefixOf(dbRow, s, v.shards[s].birth)
+	for i := 0; i < len(dbs); i++ {
+		r.Scan(prefix, append(prefix, dbs[i]+1), func(row, _ []byte) bool {
+			if known(r, row, checkDBPlace(row[prefixLen:])) {
+				dbs = append(dbs, row[prefixLen])
+			}
+			return false
+		})
+	}
+	return dbs
+}

@@ -1,0 +1,156 @@
+package machine
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// These limits decide which rows an entry writes, so they are part of the log's format.
+const (
+	// A collection within these is deleted with its key; a larger one by Ticks.
+	inlineLen   = 16
+	inlineBytes = 16 << 10
+
+	// A collection up to renewBytes is copied to a new ID once it has renewTombstones
+	// and four more for each element. Otherwise scans of a short queue would pass the
+	// tombstones of all that went through it, until the store's next compaction.
+	renewTombstones = 256
+	renewBytes      = 1 << 20
+
+	// A Tick deletes about cleanupRows element rows, and minCleanupRows for each
+	// further hint. A row counts once more for each KiB.
+	cleanupRows    = 4 * MaxHintsPerTick
+	minCleanupRows = 8
+)
+
+// write puts or deletes one key. SET stays a blind write in a shard that never had a
+// collection; for the same reason the hint of an overwritten expiry stays.
+func (m *Machine) write(tx Tx, s shard.ID, w kv.Write) {
+	row := m.slab.take(prefixLen + 1 + hashLen + len(w.Key))
+	row = appendPlace(appendKeyPrefix(row, s, m.state.Shards[s].Birth, w.DB), w.Key)
+	var old kv.Value
+	if m.lastID[s] != 0 {
+		old, _ = getValue(tx, row)
+	}
+	if w.Value.ID == 0 || w.Delete {
+		m.dropElements(tx, row, old)
+		old = kv.Value{}
+	}
+	if w.Delete {
+		tx.Delete(row)
+		return
+	}
+	v := w.Value
+	if v.Type != kv.String {
+		v.ID, v.Revision, v.Tombstones = old.ID, old.Revision+1, old.Tombstones
+		v = m.writeElements(tx, row, v, w.Elements)
+	}
+	tx.Put(row, v.Append(m.slab.take(v.Size())))
+	if v.ExpireAt != 0 && v.ExpireAt != old.ExpireAt {
+		m.hint(tx, row, v.ExpireAt)
+	}
+}
+
+// elementPrefix returns the prefix of a collection, given the row of its key.
+func elementPrefix(keyRow []byte, id uint64) []byte {
+	s, birth := copyOf(keyRow)
+	_, place := splitKeyRow(keyRow)
+	return appendElementPrefix(make([]byte, 0, elementPrefixLen), s, birth, placeHash(place), id)
+}
+
+// writeElements applies changes to a collection and returns its header.
+func (m *Machine) writeElements(tx Tx, keyRow []byte, v kv.Value, changes []kv.Element) kv.Value {
+	if v.ID == 0 {
+		s, _ := copyOf(keyRow)
+		v.ID = m.nextID(tx, s)
+	}
+	prefix := elementPrefix(keyRow, v.ID)
+	for _, e := range changes {
+		row := append(append(m.slab.take(len(prefix)+len(e.Sub)), prefix...), e.Sub...)
+		if e.Delete {
+			tx.Delete(row)
+			v.Tombstones++
+		} else {
+			tx.Put(row, append(m.slab.take(len(e.Value)), e.Value...))
+		}
+	}
+	if v.Bytes > renewBytes || v.Tombstones < renewTombstones+max(4*v.Len, v.Bytes/64) {
+		return v
+	}
+	v.ID, v.Tombstones = 0, 0
+	return m.writeElements(tx, keyRow, v, takeElements(tx, prefix))
+}
+
+// takeElements deletes the rows of a small collection and returns them.
+func takeElements(tx Tx, prefix []byte) (taken []kv.Element) {
+	scanElements(tx, prefix, kv.Range{}, func(sub, value []byte) bool {
+		taken = append(taken, kv.Element{Sub: slices.Clone(sub), Value: slices.Clone(value)})
+		return true
+	})
+	for _, e := range taken {
+		tx.Delete(slices.Concat(prefix, e.Sub))
+	}
+	return taken
+}
+
+// dropElements disposes of the rows of a value that its key no longer holds.
+func (m *Machine) dropElements(tx Tx, keyRow []byte, old kv.Value) {
+	if old.Type == kv.String {
+		return
+	}
+	if old.Len <= inlineLen && old.Bytes <= inlineBytes {
+		takeElements(tx, elementPrefix(keyRow, old.ID))
+		return
+	}
+	s, birth := copyOf(keyRow)
+	_, place := splitKeyRow(keyRow)
+	row := append(binary.BigEndian.AppendUint64(prefixOf(cleanupRow, s, birth), old.ID), place[:hashLen]...)
+	tx.Put(row, nil)
+	m.hintCleanup(tx, row, nil)
+	m.hinted += (2*old.Len + old.Bytes>>10) * MaxHintsPerTick / cleanupRows
+}
+
+func (m *Machine) hintCleanup(tx Tx, row, _ []byte) { m.hint(tx, row, max(m.clock, 1)) }
+
+// cleanUp deletes the next rows of a dropped collection, beginning at a subkey. It
+// returns what is left of a budget of rows.
+func (m *Machine) cleanUp(tx Tx, row, from []byte, budget int) int {
+	s, birth := copyOf(row)
+	prefix := appendElementPrefix(nil, s, birth, placeHash(row[prefixLen+idLen:]), binary.BigEndian.Uint64(row[prefixLen:]))
+	var dead [][]byte
+	var next []byte
+	scanElements(tx, prefix, kv.Range{From: from}, func(sub, value []byte) bool {
+		if budget <= 0 {
+			next = slices.Clone(sub)
+			return false
+		}
+		dead, budget = append(dead, slices.Concat(prefix, sub)), budget-1-len(value)>>10
+		return true
+	})
+	for _, element := range dead {
+		tx.Delete(element)
+	}
+	if next == nil {
+		tx.Delete(row)
+	} else {
+		tx.Put(row, next)
+		m.putHint(tx, row, m.clock)
+	}
+	return budget
+}
+
+// nextID returns the ID of a new collection. The counter moves with the shard, which
+// keeps IDs unique across groups.
+func (m *Machine) nextID(tx Tx, s shard.ID) uint64 {
+	m.lastID[s]++
+	tx.Put(append(prefixOf(counterRow, s, m.state.Shards[s].Birth), 0), binary.BigEndian.AppendUint64(nil, m.lastID[s]))
+	return m.lastID[s]
+}
+
+func (m *Machine) setLastID(_ Tx, row, value []byte) {
+	s, _ := copyOf(row)
+	m.lastID[s] = binary.BigEndian.Uint64(value)
+}

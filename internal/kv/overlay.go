@@ -1,0 +1,212 @@
+package kv
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/google/btree"
+)
+
+// unstoredID is the ID of a collection that exists in an Overlay only.
+const unstoredID = math.MaxUint64
+
+// Overlay is a View with writes on top that are not stored yet.
+type Overlay struct {
+	base  View
+	keys  map[Key]*pending
+	order []*pending // by first write
+	size  int
+}
+
+// NewOverlay returns an Overlay without writes. A nil base has no keys.
+func NewOverlay(base View) *Overlay { return &Overlay{base: base, keys: map[Key]*pending{}} }
+
+// Apply adds writes that were computed on the Overlay. It keeps their slices.
+func (o *Overlay) Apply(writes []Write) {
+	for _, w := range writes {
+		p := o.keys[Key{w.DB, string(w.Key)}]
+		if p == nil {
+			p = &pending{db: w.DB, key: w.Key, stored: w.Value}
+			o.keys[Key{w.DB, string(w.Key)}] = p
+			o.order = append(o.order, p)
+		} else {
+			o.size -= p.size()
+		}
+		if w.Value.ID == 0 {
+			p.dropElements()
+		}
+		p.Value, p.deleted = w.Value, w.Delete
+		if p.Type != String {
+			p.Revision++
+		}
+		for _, e := range w.Elements {
+			p.change(e)
+		}
+		o.size += p.size()
+	}
+}
+
+// Writes returns one Write for each changed key, in the order of their first change.
+func (o *Overlay) Writes() []Write {
+	writes := make([]Write, len(o.order))
+	for i, p := range o.order {
+		writes[i] = p.write()
+	}
+	return writes
+}
+
+// Size returns the sum of the sizes of Writes.
+func (o *Overlay) Size() int { return o.size }
+
+// Get implements View.
+func (o *Overlay) Get(db uint8, key []byte) (Value, bool) {
+	p := o.keys[Key{db, string(key)}]
+	switch {
+	case p == nil && o.base != nil:
+		return o.base.Get(db, key)
+	case p == nil || p.deleted:
+		return Value{}, false
+	}
+	v := p.Value
+	if v.Type != String && v.ID == 0 {
+		v.ID = unstoredID
+	}
+	return v, true
+}
+
+// Element implements View.
+func (o *Overlay) Element(db uint8, key []byte, header Value, sub []byte) ([]byte, bool) {
+	if p := o.keys[Key{db, string(key)}]; p != nil {
+		return p.element(o.base, sub)
+	}
+	return o.base.Element(db, key, header, sub)
+}
+
+// Elements implements View.
+func (o *Overlay) Elements(db uint8, key []byte, header Value, r Range, fn func(sub, value []byte) bool) {
+	if p := o.keys[Key{db, string(key)}]; p != nil {
+		p.elements(o.base, r, fn)
+		return
+	}
+	o.base.Elements(db, key, header, r, fn)
+}
+
+// Now implements Clock.
+func (o *Overlay) Now(db uint8, key []byte) int64 {
+	if c, ok := o.base.(Clock); ok {
+		return c.Now(db, key)
+	}
+	return 0
+}
+
+// pending is a key with changes on top of a View.
+type pending struct {
+	Value
+	db      uint8
+	key     []byte
+	deleted bool
+	stored  Value // has the ID and Revision in the View; ID 0 = none of its elements count
+	changes *btree.BTreeG[Element]
+	changed int // bytes in changes
+}
+
+func (p *pending) size() int { return Write{Key: p.key, Value: p.Value}.Size() + p.changed }
+
+func (p *pending) dropElements() { p.stored, p.changes, p.changed = Value{}, nil, 0 }
+
+func (p *pending) change(e Element) {
+	if p.changes == nil {
+		less := func(a, b Element) bool { return bytes.Compare(a.Sub, b.Sub) < 0 }
+		p.changes = btree.NewWithFreeListG(8, less, btree.NewFreeListG[Element](0))
+	}
+	var old Element
+	var had bool
+	if e.Delete && p.stored.ID == 0 {
+		old, had = p.changes.Delete(e)
+	} else {
+		old, had = p.changes.ReplaceOrInsert(e)
+		p.changed += e.size()
+	}
+	if had {
+		p.changed -= old.size()
+	}
+}
+
+func (p *pending) write() Write {
+	if p.deleted {
+		return Write{DB: p.db, Key: p.key, Delete: true}
+	}
+	w := Write{DB: p.db, Key: p.key, Value: p.Value}
+	w.Value.ID = p.stored.ID
+	if w.Value.ID != 0 {
+		w.Value.Revision = p.stored.Revision
+	}
+	if p.changes != nil {
+		w.Elements = make([]Element, 0, p.changes.Len())
+		p.changes.Ascend(func(e Element) bool {
+			w.Elements = append(w.Elements, e)
+			return true
+		})
+	}
+	return w
+}
+
+func (p *pending) element(base View, sub []byte) ([]byte, bool) {
+	if p.changes != nil {
+		if e, ok := p.changes.Get(Element{Sub: sub}); ok {
+			return e.Value, !e.Delete
+		}
+	}
+	if p.stored.ID == 0 {
+		return nil, false
+	}
+	return base.Element(p.db, p.key, p.stored, sub)
+}
+
+// elements merges the changes into a scan of base. fn may change the row that it is
+// given, and rows that the scan has passed or will not reach.
+func (p *pending) elements(base View, r Range, fn func(sub, value []byte) bool) {
+	next, more := p.first(r), true
+	emit := func() {
+		more = next.Delete || fn(next.Sub, next.Value)
+		next = p.first(r.After(next.Sub))
+	}
+	if p.stored.ID != 0 {
+		base.Elements(p.db, p.key, p.stored, r, func(sub, value []byte) bool {
+			for more && next.Sub != nil {
+				order := bytes.Compare(next.Sub, sub)
+				if order != 0 && (order > 0) != r.Reverse {
+					break
+				}
+				if emit(); order == 0 {
+					return more
+				}
+			}
+			more = more && fn(sub, value)
+			return more
+		})
+	}
+	for more && next.Sub != nil {
+		emit()
+	}
+}
+
+// first returns the change that a scan meets first; its Sub is nil if there is none.
+func (p *pending) first(r Range) (found Element) {
+	take := func(e Element) bool {
+		if r.Contains(e.Sub) {
+			found = e
+		}
+		return r.Reverse && bytes.Equal(e.Sub, r.To)
+	}
+	switch {
+	case p.changes == nil:
+	case !r.Reverse:
+		p.changes.AscendGreaterOrEqual(Element{Sub: r.From}, take)
+	case len(r.To) == 0:
+		p.changes.Descend(take)
+	default:
+		p.changes.DescendLessOrEqual(Element{Sub: r.To}, take)
+	}
+	return found
+}
