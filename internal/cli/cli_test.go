@@ -209,7 +209,7 @@ func TestLateAnswer(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer silent.Close()
-	c := &client{addr: silent.Listener.Addr().String(), http: silent.Client()}
+	c := &client{scheme: "http", addr: silent.Listener.Addr().String(), http: silent.Client()}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, _, err := c.change(ctx, api.Leave, api.ChangeRequest{GIDs: []int64{3}})
