@@ -11,12 +11,17 @@ import (
 // Batch is one transaction being built. Slices given to Put and Delete are kept
 // and never change again, nor do those that Get returns.
 type Batch struct {
-	reading                // at the last committed index; of a row that own has twice the last counts
-	place   map[string]int // row -> position in own, as far as somebody has read: see settle
+	reading                  // at the last committed index
+	own     []memtable.Write // of a row that it has twice the last counts
+	place   map[string]int   // row -> position in own, as far as somebody has read: see settle
 	bytes   int64
 	erased  int64 // bytes of the rows that it deletes
 	err     error
 	done    bool
+
+	numSorted int   // so many of own are in sorted
+	replaced  []int // positions among those that were written again since
+	scans     int   // open ones
 }
 
 // Begin starts the next batch. Its reads are at the last committed index and
@@ -26,7 +31,7 @@ func (s *Store) Begin() *Batch {
 	index, memtables := db.top()
 	own := db.writes
 	db.writes = nil
-	return &Batch{reading: reading{db: db, index: index, memtables: memtables, own: own}, err: db.latch.Err()}
+	return &Batch{reading: reading{db: db, index: index, memtables: memtables}, own: own, err: db.latch.Err()}
 }
 
 // settle leaves the last write of each row, and finds it a place. Only readers
@@ -44,6 +49,9 @@ func (b *Batch) settle() {
 		if i, ok := b.place[w.Key()]; ok {
 			b.bytes -= b.own[i].Size()
 			b.own[i] = w
+			if i < b.numSorted {
+				b.replaced = append(b.replaced, i)
+			}
 			continue
 		}
 		b.place[w.Key()] = len(b.own)
@@ -71,12 +79,44 @@ func (b *Batch) Get(row []byte) ([]byte, bool) {
 // row from (included; nil = the first), until fn returns false. It sees the
 // batch as it was when Scan was called. Row and value are valid during the call only.
 func (b *Batch) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
+	b.scanWithin(memtable.Prefix(prefix, from), fn)
+}
+
+// ScanRange is Scan over the rows from lo up to but not including hi, descending if
+// reverse is set. An empty bound is no bound. Deleted rows outside the bounds cost
+// nothing. fn may read, write and scan the batch.
+func (b *Batch) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
+	b.scanWithin(memtable.Bounds{Lo: string(lo), Hi: string(hi), Reverse: reverse}, fn)
+}
+
+func (b *Batch) scanWithin(bounds memtable.Bounds, fn func(row, value []byte) bool) {
 	if b.err != nil {
 		return
 	}
+	b.sort()
+	b.scans++
+	b.Fail(b.scan(bounds, everyRow(fn)))
+	b.scans--
+}
+
+// sort adds what was written since the last scan to sorted.
+func (b *Batch) sort() {
 	b.settle()
-	err := b.scan(prefix, from, func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) })
-	b.Fail(err)
+	switch {
+	case b.numSorted == len(b.own) && len(b.replaced) == 0:
+		return
+	case b.sorted == nil:
+		b.sorted = new(memtable.Sorted)
+	case b.scans > 0: // they keep what they started with
+		b.sorted = b.sorted.Clone()
+	}
+	for _, i := range b.replaced {
+		b.sorted.Set(b.own[i])
+	}
+	for _, w := range b.own[b.numSorted:] {
+		b.sorted.Set(w)
+	}
+	b.numSorted, b.replaced = len(b.own), b.replaced[:0]
 }
 
 // Put sets a row.
@@ -168,6 +208,6 @@ func (b *Batch) Discard() {
 			clear(b.own)
 			b.db.writes = b.own[:0]
 		}
-		b.own, b.place = nil, nil
+		b.own, b.place, b.sorted, b.replaced, b.numSorted = nil, nil, nil, nil, 0
 	}
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -16,10 +15,10 @@ type reading struct {
 	db        *database
 	index     uint64
 	memtables []*memtable.Table // newest first
-	own       []memtable.Write
+	sorted    *memtable.Sorted  // a batch's writes as of its last scan
 }
 
-// get reads one row. It leaves own to the caller.
+// get reads one row. It leaves a batch's writes to the caller.
 func (r *reading) get(row []byte) (value []byte, ok bool, err error) {
 	if len(row) == 0 || row[0] == ownRows {
 		return nil, false, nil
@@ -45,32 +44,34 @@ func (r *reading) inMemory(row []byte) (w memtable.Write, ok bool) {
 
 // visit is called for each row of a scan; row and value are valid during the call
 // only. The scan goes on while it returns more: with the next row if to is nil,
-// else with the first row from to on, which must be greater.
+// else with the first row from to on, which must be greater; only an ascending scan may skip.
 type visit func(row, value []byte) (to []byte, more bool)
 
-// scan visits the rows with a prefix, from inclusive.
-func (r *reading) scan(prefix, from []byte, fn visit) error {
-	start := slices.MaxFunc([][]byte{prefix, from, {ownRows + 1}}, bytes.Compare)
-	return r.db.tree.Scan(r.index, prefix, start, func(disk *lsm.Iterator) error {
-		return r.merge(memtable.NewIterator(r.own, r.memtables, r.index, prefix, start), disk, fn)
+// everyRow is the visit that skips nothing.
+func everyRow(fn func(row, value []byte) bool) visit {
+	return func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) }
+}
+
+// scan visits the rows within b.
+func (r *reading) scan(b memtable.Bounds, fn visit) error {
+	if b.Lo = max(b.Lo, string(rune(ownRows+1))); b.Empty() {
+		return r.db.latch.Err()
+	}
+	return r.db.tree.Scan(r.index, b, func(disk *lsm.Iterator) error {
+		return r.merge(b, memtable.NewIterator(r.sorted, r.memtables, r.index, b), disk, fn)
 	})
 }
 
 // merge visits the rows of both iterators. A row in memory hides that on disk.
-func (r *reading) merge(mem *memtable.Iterator, disk *lsm.Iterator, fn visit) error {
+func (r *reading) merge(b memtable.Bounds, mem *memtable.Iterator, disk *lsm.Iterator, fn visit) error {
 	for {
 		newer := mem.Current()
 		w, err := disk.Current()
 		if err = cmp.Or(err, r.db.latch.Err()); err != nil || w.Row == nil && newer.Row == nil {
 			return err
 		}
-		order := 1 // of the row on disk against that in memory
-		if newer.Row == nil {
-			order = -1
-		} else if w.Row != nil {
-			order = bytes.Compare(w.Row, newer.Row)
-		}
-		if order >= 0 {
+		inMemory, onDisk := !b.Before(w.Row, newer.Row), !b.Before(newer.Row, w.Row)
+		if inMemory {
 			w = newer
 		}
 		to, more := call(fn, w)
@@ -82,10 +83,10 @@ func (r *reading) merge(mem *memtable.Iterator, disk *lsm.Iterator, fn visit) er
 			disk.SeekGE(to)
 			continue
 		}
-		if order <= 0 {
+		if onDisk {
 			disk.Next()
 		}
-		if order >= 0 {
+		if inMemory {
 			mem.Next()
 		}
 	}

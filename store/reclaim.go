@@ -66,7 +66,7 @@ func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []memtable
 	if bytes.Compare(from, prefixes[0]) < 0 {
 		from = prefixes[0]
 	}
-	err = v.scan(nil, from, func(row, value []byte) (to []byte, more bool) {
+	err = v.scan(memtable.Prefix(nil, from), func(row, value []byte) (to []byte, more bool) {
 		for !bytes.HasPrefix(row, prefixes[0]) {
 			if bytes.Compare(row, prefixes[0]) < 0 {
 				return prefixes[0], true

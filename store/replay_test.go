@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"shardkv/store/internal/lsm"
+
+	"shardkv/store/internal/memtable"
 )
 
 // TestReplay: a store that was killed starts at its last checkpoint, whatever
@@ -50,7 +52,7 @@ func TestReplay(t *testing.T) {
 				}
 				naive := reading{db: s.db.Load(), index: ^uint64(0)}
 				rows := map[string]string{}
-				if err := naive.scan(nil, nil, func(row, value []byte) ([]byte, bool) { rows[string(row)] = string(value); return nil, true }); err != nil {
+				if err := naive.scan(memtable.Bounds{}, func(row, value []byte) ([]byte, bool) { rows[string(row)] = string(value); return nil, true }); err != nil {
 					t.Fatal(err)
 				}
 				if sumOf(rows) == sumOf(model(at)) {

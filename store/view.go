@@ -1,5 +1,7 @@
 package store
 
+import "shardkv/store/internal/memtable"
+
 // View is the rows at one index. For one goroutine at a time. The slices that
 // Get returns stay valid and must not be changed.
 type View struct {
@@ -73,11 +75,18 @@ func (v *View) Get(row []byte) ([]byte, bool) {
 // row from (included; nil = the first), until fn returns false. Row and value are valid
 // during the call only. After a fault it ends early, and Err says why.
 func (v *View) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
-	if v.unusable() {
-		return
+	if !v.unusable() {
+		v.Fail(v.scan(memtable.Prefix(prefix, from), everyRow(fn)))
 	}
-	err := v.scan(prefix, from, func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) })
-	v.Fail(err)
+}
+
+// ScanRange is Scan over the rows from lo up to but not including hi, descending if
+// reverse is set. An empty bound is no bound. Deleted rows outside the bounds cost
+// nothing. fn may read and scan the view.
+func (v *View) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
+	if !v.unusable() {
+		v.Fail(v.scan(memtable.Bounds{Lo: string(lo), Hi: string(hi), Reverse: reverse}, everyRow(fn)))
+	}
 }
 
 // SkipScan calls fn for the first row with that prefix, and then for the first
@@ -88,7 +97,7 @@ func (v *View) SkipScan(prefix []byte, fn func(row []byte) (to []byte)) {
 	if v.unusable() {
 		return
 	}
-	err := v.scan(prefix, nil, func(row, _ []byte) ([]byte, bool) {
+	err := v.scan(memtable.Prefix(prefix, nil), func(row, _ []byte) ([]byte, bool) {
 		to := fn(row)
 		return to, to != nil
 	})

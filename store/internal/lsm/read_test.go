@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
@@ -56,6 +57,7 @@ func TestReadsAgainstBadger(t *testing.T) {
 		for range 20 {
 			from := row(r.IntN(rows))
 			f.expectSameScan(txn, from[:r.IntN(5)], from)
+			f.expectMirrorScan(index, from[:2], from)
 		}
 	}
 }
@@ -78,6 +80,29 @@ func (f *fixture) expectSameScan(txn *badger.Txn, prefix, from []byte) {
 	}
 }
 
+// expectMirrorScan compares a descending scan with the ascending one.
+func (f *fixture) expectMirrorScan(index uint64, prefix, from []byte) {
+	var up, down []string
+	describe := func(w memtable.Write) string { return fmt.Sprintf("%.50s %d %.8x", w.Row, len(w.Row), w.Value) }
+	f.each(index, prefix, from, func(w memtable.Write) { up = append(up, describe(w)) })
+	b := memtable.Prefix(prefix, from)
+	b.Reverse = true
+	check(f.t, f.Scan(index, b, func(it *Iterator) error {
+		for ; ; it.Next() {
+			w, err := it.Current()
+			if w.Row == nil {
+				return err
+			}
+			if !w.Delete {
+				down = append(down, describe(w))
+			}
+		}
+	}))
+	if slices.Reverse(down); !slices.Equal(up, down) {
+		f.t.Fatalf("prefix %q at %d: the %d rows ascending differ from the %d descending", prefix, index, len(up), len(down))
+	}
+}
+
 // Lookups find rows at the edge of a fence or a table, and among rows that are
 // longer or shorter than their fences.
 func TestFences(t *testing.T) {
@@ -96,6 +121,7 @@ func TestFences(t *testing.T) {
 	}
 	for _, where := range []string{"level 0", "bottom"} {
 		f.expectRows()
+		f.expectMirrorScan(f.index, nil, []byte("a"))
 		for _, row := range absent {
 			if _, ok, err := f.Get(row, f.index); ok || err != nil {
 				t.Fatalf("%s: row %q: found %v, %v", where, row, ok, err)
@@ -113,8 +139,10 @@ func TestFences(t *testing.T) {
 func TestPageThatCannotBeRead(t *testing.T) {
 	row := []byte("row")
 	for name, read := range map[string]func(f *fixture) error{
-		"get":  func(f *fixture) error { _, _, err := f.Get(row, 1); return err },
-		"scan": func(f *fixture) error { return f.Scan(1, nil, row, func(*Iterator) error { return nil }) },
+		"get": func(f *fixture) error { _, _, err := f.Get(row, 1); return err },
+		"scan": func(f *fixture) error {
+			return f.Scan(1, memtable.Prefix(row, nil), func(*Iterator) error { return nil })
+		},
 	} {
 		f := open(t, t.TempDir())
 		f.flush(memtable.Write{Row: row})

@@ -101,7 +101,7 @@ func (f *fixture) compactL0Into(level int) {
 // each calls fn for the live rows of a scan.
 func (f *fixture) each(index uint64, prefix, from []byte, fn func(w memtable.Write)) {
 	var rows []memtable.Write
-	check(f.t, f.Scan(index, prefix, from, func(it *Iterator) error {
+	check(f.t, f.Scan(index, memtable.Prefix(prefix, from), func(it *Iterator) error {
 		for ; ; it.Next() {
 			w, err := it.Current()
 			if w.Row == nil {

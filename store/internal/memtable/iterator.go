@@ -1,32 +1,30 @@
 package memtable
 
-import (
-	"bytes"
-	"container/heap"
-	"slices"
-)
+import "math"
+
+// A cursor's first page is small, since most scans end after a few rows.
+const minPage, maxPage = 4, 256
 
 // Iterator yields the newest write of each row of several tables, in order.
 type Iterator struct {
-	cursors []*cursor // newest first
+	bounds  Bounds
+	cursors []cursor // newest first
 	current Write
 }
 
-// NewIterator iterates over the rows with a prefix, from a row on, as index sees
-// them. The batch, which has each row once, overrides the tables, newest first.
-func NewIterator(batch []Write, tables []*Table, index uint64, prefix, from []byte) *Iterator {
-	b, own := bounds{string(prefix), string(from), index}, new(cursor)
-	for _, w := range batch {
-		if b.contain(w.Key()) {
-			own.rows = append(own.rows, w)
-		}
+// NewIterator iterates over the rows within b as index sees them. The batch,
+// which may be nil, overrides the tables, newest first.
+func NewIterator(batch *Sorted, tables []*Table, index uint64, b Bounds) *Iterator {
+	it := &Iterator{bounds: b, cursors: make([]cursor, 0, len(tables)+1)}
+	if batch != nil {
+		it.cursors = append(it.cursors, cursor{rest: b, tree: batch})
 	}
-	heap.Init(&own.rows)
-	it := &Iterator{cursors: []*cursor{own}}
+	first, last := PartitionOf(b.Lo), PartitionOf(b.Hi)
+	if b.Hi == "" {
+		last = math.MaxInt32
+	}
 	for _, t := range tables {
-		c := &cursor{table: t, bounds: b, partitions: t.partitionsIn(b)}
-		c.fill()
-		it.cursors = append(it.cursors, c)
+		it.cursors = append(it.cursors, cursor{rest: b, index: index, table: t, from: first, to: last + 1})
 	}
 	it.Next()
 	return it
@@ -38,61 +36,101 @@ func (it *Iterator) Current() Write { return it.current }
 // Next moves to the next row.
 func (it *Iterator) Next() {
 	it.current = Write{}
-	for _, c := range it.cursors {
-		if len(c.rows) > 0 && (it.current.Row == nil || c.rows[0].Key() < it.current.Key()) {
-			it.current = c.rows[0]
+	for i := range it.cursors {
+		if c := &it.cursors[i]; c.fill() && it.bounds.Before(c.page[0].Row, it.current.Row) {
+			it.current = c.page[0]
 		}
 	}
-	for _, c := range it.cursors {
-		if len(c.rows) > 0 && c.rows[0].Key() == it.current.Key() {
-			heap.Pop(&c.rows)
-			c.fill()
+	for i := range it.cursors {
+		if c := &it.cursors[i]; len(c.page) > 0 && c.page[0].Key() == it.current.Key() {
+			c.page = c.page[1:]
 		}
 	}
 }
 
-// SeekGE moves forward to the first row that is not below row.
+// SeekGE moves an ascending iterator forward to the first row that is not below row.
 func (it *Iterator) SeekGE(row []byte) {
-	if it.current.Row == nil || bytes.Compare(it.current.Row, row) >= 0 {
+	if !it.bounds.Before(it.current.Row, row) {
 		return
 	}
-	for _, c := range it.cursors {
-		c.seek(string(row))
+	for i := range it.cursors {
+		it.cursors[i].seek(string(row))
 	}
 	it.Next()
 }
 
-// cursor reads one table a partition at a time, since most scans end in the first.
+// cursor copies rows out a page at a time, so that no lock is held while they are used.
 type cursor struct {
-	bounds
-	table      *Table
-	rows       writeHeap   // the rest of the current partition
-	partitions []Partition // still to come
+	rest     Bounds // of the rows after the page
+	index    uint64
+	table    *Table    // nil for a batch
+	from, to Partition // the table's partitions still to come; to is excluded
+	tree     *Sorted   // being read; nil between partitions
+	page     []Write   // the unread end of buffer
+	buffer   []Write
+	pageSize int
 }
 
-func (c *cursor) fill() {
-	for len(c.rows) == 0 && len(c.partitions) > 0 {
-		c.rows = c.table.collect(c.rows, c.partitions[0], c.bounds)
-		c.partitions = c.partitions[1:]
-		heap.Init(&c.rows)
+// fill reads until the page has a row, and reports whether it has.
+func (c *cursor) fill() bool {
+	for len(c.page) == 0 && (c.tree != nil || c.nextPartition()) {
+		c.readPage()
+	}
+	return len(c.page) > 0
+}
+
+func (c *cursor) nextPartition() bool {
+	if c.from >= c.to {
+		return false
+	}
+	id, p := c.table.firstPartition(c.from, c.to, c.rest.Reverse)
+	switch {
+	case p == nil:
+		c.from = c.to
+		return false
+	case c.rest.Reverse:
+		c.to = id
+	default:
+		c.from = id + 1
+	}
+	c.table.sort(p)
+	c.tree = &p.sorted
+	return true
+}
+
+func (c *cursor) readPage() {
+	if c.table != nil {
+		c.table.mu.RLock()
+		defer c.table.mu.RUnlock()
+	}
+	if c.pageSize = min(max(4*c.pageSize, minPage), maxPage); cap(c.buffer) < c.pageSize {
+		c.buffer = make([]Write, 0, c.pageSize)
+	}
+	c.page = c.buffer
+	left := c.pageSize
+	c.tree.walk(c.rest, func(newest *rowVersion) bool {
+		if !c.rest.Reverse {
+			c.rest.Lo = newest.Key()
+		}
+		if left--; left < 0 {
+			return false
+		}
+		if c.rest.Reverse {
+			c.rest.Hi = newest.Key()
+		}
+		if v := newest.at(c.index); v != nil {
+			c.page = append(c.page, v.Write)
+		}
+		return true
+	})
+	if left >= 0 {
+		c.tree = nil
 	}
 }
 
-func (c *cursor) seek(from string) {
-	c.from = from
-	c.rows = slices.DeleteFunc(c.rows, func(w Write) bool { return w.Key() < from })
-	heap.Init(&c.rows)
-	skip, _ := slices.BinarySearch(c.partitions, PartitionOf(from))
-	c.partitions = c.partitions[skip:]
-	c.fill()
+func (c *cursor) seek(row string) {
+	for len(c.page) > 0 && c.page[0].Key() < row {
+		c.page = c.page[1:]
+	}
+	c.rest.Lo, c.from, c.pageSize = max(c.rest.Lo, row), max(c.from, PartitionOf(row)), 0
 }
-
-// writeHeap orders writes lazily, since most scans end after a few. Pop returns
-// nothing, which saves an allocation.
-type writeHeap []Write
-
-func (h writeHeap) Len() int           { return len(h) }
-func (h writeHeap) Less(i, j int) bool { return bytes.Compare(h[i].Row, h[j].Row) < 0 }
-func (h writeHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *writeHeap) Push(w any)        { *h = append(*h, w.(Write)) }
-func (h *writeHeap) Pop() any          { *h = (*h)[:len(*h)-1]; return nil }

@@ -1,19 +1,23 @@
 // Package memtable holds the versions of rows that are not yet in a table file.
 // It has no log of its own: a restart replays Raft's.
 //
-// A hash map serves point reads. For scans the rows are also listed by
-// partition, and a partition is ordered only when a scan reaches it.
+// A hash map serves point reads and a B-tree for each partition serves scans. A row
+// enters its tree when a scan first reaches the partition, so writes that are never
+// scanned do not pay for the order.
 package memtable
 
 import (
 	"sync"
 	"unsafe"
+
+	"github.com/tidwall/btree"
 )
 
 const (
 	// RowOverhead is the memory that a version takes beside its row and value.
 	RowOverhead       = 160
-	partitionOverhead = 128
+	partitionOverhead = 256
+	sortedOverhead    = 48 // of a row that is in a B-tree
 	// diskOverhead is what a version takes in a table file beside those.
 	diskOverhead = 32
 	// maxPending bounds the versions that are not yet in the map. Inserting many
@@ -53,8 +57,9 @@ type Table struct {
 	Base uint64 // the last index before this table took the writes
 
 	mu         sync.RWMutex
-	rows       map[string]*rowVersion      // the newest version of each row
-	partitions map[Partition][]*rowVersion // the same, for scans
+	rows       map[string]*rowVersion           // the newest version of each row
+	partitions map[Partition]*partition         // the same, for scans
+	ordered    btree.Map[Partition, *partition] // the same partitions
 	bytes      int64
 	pending    [][]rowVersion // batches that the maps still lack
 	numPending int            // versions in them
@@ -62,7 +67,7 @@ type Table struct {
 
 // New returns a table sized for so many rows. Growing a map doubles its cost.
 func New(base uint64, rows int) *Table {
-	return &Table{Base: base, rows: make(map[string]*rowVersion, rows), partitions: map[Partition][]*rowVersion{}}
+	return &Table{Base: base, rows: make(map[string]*rowVersion, rows), partitions: map[Partition]*partition{}}
 }
 
 // Add adds a batch, in which the last write of a row wins.
@@ -96,12 +101,15 @@ func (t *Table) insert(v *rowVersion) {
 		return
 	}
 	t.rows[v.Key()] = v
-	p := PartitionOf(v.Row)
-	list := t.partitions[p]
-	if list == nil {
+	id := PartitionOf(v.Row)
+	p := t.partitions[id]
+	if p == nil {
+		p = new(partition)
+		t.partitions[id] = p
+		t.ordered.Set(id, p)
 		t.bytes += partitionOverhead
 	}
-	t.partitions[p] = append(list, v)
+	p.rows = append(p.rows, v)
 }
 
 // readLock takes mu for reading, once all earlier batches are in the maps.

@@ -11,8 +11,7 @@ import (
 	"testing"
 )
 
-// Rows of any length come once and in order, as the index sees them, and an
-// iterator does not start by reading all partitions.
+// Rows of any length come once and in order, as the index sees them.
 func TestIterator(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 1))
 	word := func(most int) string {
@@ -43,11 +42,11 @@ func TestIterator(t *testing.T) {
 					want = append(want, w)
 				}
 			}
-			it := NewIterator(nil, []*Table{mem}, index, []byte(prefix), []byte(from))
-			c := it.cursors[1]
-			if n := len(mem.partitionsIn(c.bounds)); n > 8 && len(c.partitions) < 4 {
-				t.Fatalf("of %d partitions all but %d were read at once", n, len(c.partitions))
+			b := Prefix([]byte(prefix), []byte(from))
+			if b.Reverse = r.IntN(2) == 0; b.Reverse {
+				slices.Reverse(want)
 			}
+			it := NewIterator(nil, []*Table{mem}, index, b)
 			for ; it.Current().Row != nil; it.Next() {
 				got = append(got, it.Current())
 			}
@@ -55,5 +54,22 @@ func TestIterator(t *testing.T) {
 				t.Fatalf("prefix %q from %q at %d: got %v, want %v", prefix, from, index, got, want)
 			}
 		}
+	}
+}
+
+// A scan that ends early has sorted only its partition and copied only one page.
+func TestShortScan(t *testing.T) {
+	mem := New(0, 0)
+	for n := range 3000 {
+		mem.Add(1, []Write{{Row: fmt.Appendf(nil, "rr%04d", n)}})
+	}
+	for reverse, want := range map[bool]string{false: "rr0000", true: "rr2999"} {
+		it := NewIterator(nil, []*Table{mem}, 1, Bounds{Reverse: reverse})
+		if got, left := it.Current().Key(), len(it.cursors[0].page); got != want || left >= minPage {
+			t.Errorf("at %q with %d rows read ahead, want %q", got, left, want)
+		}
+	}
+	if n := mem.partitions[PartitionOf("rr1")].sorted.tree.Len(); n > 0 {
+		t.Errorf("%d rows of an unread partition are sorted", n)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
-	"strings"
 )
 
 // partitionBytes is the shortest prefix that most scans name.
@@ -31,42 +30,56 @@ func (p Partition) Prefix() []byte {
 	return binary.BigEndian.AppendUint32(nil, uint32(p))[4-partitionBytes:]
 }
 
-// bounds selects the rows with a prefix, from a row on, as an index sees them.
-type bounds struct {
-	prefix, from string
-	index        uint64
+// partition holds the newest version of each of its rows. Table.mu guards it.
+type partition struct {
+	rows   []*rowVersion // in order of arrival
+	sorted Sorted        // the first so many of them
 }
 
-func (b bounds) contain(row string) bool { return strings.HasPrefix(row, b.prefix) && row >= b.from }
-
-// partitionsIn returns the partitions that may have rows within b, ascending.
-func (t *Table) partitionsIn(b bounds) (list []Partition) {
+// firstPartition returns the least partition in [from, to), or the greatest; nil if there is none.
+func (t *Table) firstPartition(from, to Partition, reverse bool) (id Partition, p *partition) {
 	t.readLock()
 	defer t.mu.RUnlock()
-	first, least := PartitionOf(b.prefix), PartitionOf(b.from)
-	if len(b.prefix) >= partitionBytes {
-		if t.partitions[first] != nil && first >= least {
-			list = []Partition{first}
+	take := func(at Partition, found *partition) bool {
+		if from <= at && at < to {
+			id, p = at, found
 		}
-		return list
+		return false
 	}
-	shift := 8 * (partitionBytes - len(b.prefix))
-	for p := range t.partitions {
-		if p>>shift == first>>shift && p >= least {
-			list = append(list, p)
-		}
+	if reverse {
+		t.ordered.Descend(to-1, take)
+	} else {
+		t.ordered.Ascend(from, take)
 	}
-	slices.Sort(list)
-	return list
+	return id, p
 }
 
-// collect appends the writes of a partition that are within b, unordered.
-func (t *Table) collect(list []Write, p Partition, b bounds) []Write {
-	t.readLock()
+// sort adds the rows that have arrived since the last scan to the partition's tree.
+// It works in steps, so that the writer and point reads never wait long.
+func (t *Table) sort(p *partition) {
+	const step = 256
+	tree := &p.sorted.tree
+	t.mu.RLock()
+	done, all := tree.Len(), len(p.rows)
+	t.mu.RUnlock()
+	for done < all {
+		t.mu.Lock()
+		done = min(tree.Len()+step, len(p.rows))
+		for _, v := range p.rows[tree.Len():done] {
+			tree.Set(v.Key(), v)
+			t.bytes += sortedOverhead
+		}
+		t.mu.Unlock()
+	}
+}
+
+// collect appends the writes of a partition that index sees, unordered.
+func (t *Table) collect(list []Write, p *partition, index uint64) []Write {
+	t.mu.RLock()
 	defer t.mu.RUnlock()
-	list = slices.Grow(list, len(t.partitions[p])) // most scans want all of it
-	for _, newest := range t.partitions[p] {
-		if v := newest.at(b.index); v != nil && b.contain(v.Key()) {
+	list = slices.Grow(list, len(p.rows))
+	for _, newest := range p.rows {
+		if v := newest.at(index); v != nil {
 			list = append(list, v.Write)
 		}
 	}
@@ -74,13 +87,16 @@ func (t *Table) collect(list []Write, p Partition, b bounds) []Write {
 }
 
 // All yields the newest write of every row up to index, in order. It sorts one
-// partition at a time, so that the rows are still cached when they are used.
+// partition at a time, which is cheaper than filling its tree and leaves the rows cached.
 func (t *Table) All(index uint64) iter.Seq[Write] {
 	return func(yield func(Write) bool) {
 		var list []Write
 		var order []sortKey
-		for _, p := range t.partitionsIn(bounds{}) {
-			list = t.collect(list[:0], p, bounds{index: index})
+		t.readLock()
+		partitions := t.ordered.Values()
+		t.mu.RUnlock()
+		for _, p := range partitions {
+			list = t.collect(list[:0], p, index)
 			order = sortedKeys(order[:0], list)
 			for _, k := range order {
 				if !yield(list[k.at]) {

@@ -20,6 +20,8 @@ const (
 	keyHead, valueHead, offsetBytes = 4, 3, 4
 	// stackKey is the longest key that a lookup handles without allocating.
 	stackKey = 128
+	// newest is an index above that of every version.
+	newest = math.MaxUint64
 )
 
 // Entry is one version of a row.
@@ -38,7 +40,7 @@ func AppendKey(b, row []byte, index uint64) []byte {
 }
 
 // FirstKey returns the key that sorts before every version of a row.
-func FirstKey(row []byte) []byte { return y.KeyWithTs(row, math.MaxUint64) }
+func FirstKey(row []byte) []byte { return y.KeyWithTs(row, newest) }
 
 // Row returns the key without its version.
 func (e Entry) Row() []byte { return y.ParseKey(e.Key) }

@@ -1,0 +1,145 @@
+package sstable
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/dgraph-io/badger/v4/table"
+)
+
+// run is a position in one sorted run.
+type run struct {
+	tables   []*table.Table
+	age      int
+	reverse  bool // the heap puts greater rows first
+	ended    bool
+	tableNum int
+	reader   reader
+	block    block
+	blockNum int
+	entry    Entry
+	entryNum int
+}
+
+// seekGE moves to the first entry that is not below key.
+func (r *run) seekGE(key []byte) error {
+	if err := r.locate(key); err != nil {
+		return err
+	}
+	r.entryNum--
+	return r.next()
+}
+
+// seekLT moves to the last entry that is below key.
+func (r *run) seekLT(key []byte) error {
+	if err := r.locate(key); err != nil {
+		return err
+	}
+	return r.prev()
+}
+
+// locate moves to where key would be inserted, which may be the end of a block.
+func (r *run) locate(key []byte) error {
+	r.openTable(len(r.tables) - max(1, len(From(r.tables, key))))
+	if err := r.openBlock(r.reader.find(key, 0, r.reader.count)); err != nil {
+		return err
+	}
+	r.entryNum = r.block.search(key)
+	return nil
+}
+
+func (r *run) next() error {
+	if r.entryNum++; r.entryNum < r.block.len() {
+		return r.decode()
+	}
+	if r.blockNum+1 >= r.reader.count {
+		if err := r.checkEnd(); err != nil {
+			return err
+		}
+		if r.ended = r.tableNum+1 == len(r.tables); r.ended {
+			return nil
+		}
+		r.openTable(r.tableNum + 1)
+	}
+	if err := r.openBlock(r.blockNum + 1); err != nil {
+		return err
+	}
+	r.entryNum = 0
+	return r.decode()
+}
+
+func (r *run) prev() error {
+	if r.entryNum == 0 {
+		if r.blockNum == 0 {
+			if r.ended = r.tableNum == 0; r.ended {
+				return nil
+			}
+			r.openTable(r.tableNum - 1)
+			r.blockNum = r.reader.count
+		}
+		if err := r.openBlock(r.blockNum - 1); err != nil {
+			return err
+		}
+		r.entryNum = r.block.len()
+	}
+	if r.entryNum == r.block.len() && r.blockNum+1 >= r.reader.count {
+		if err := r.checkEnd(); err != nil {
+			return err
+		}
+	}
+	r.entryNum--
+	return r.decode()
+}
+
+// checkEnd, in a table's last block, detects an index that has lost blocks since it was checked.
+func (r *run) checkEnd() error {
+	last := r.block.entry(r.block.len()-1, make([]byte, 0, stackKey))
+	if !bytes.Equal(last.Key, r.reader.table.Biggest()) {
+		return r.reader.bad(errors.New("ends before its last row"))
+	}
+	return nil
+}
+
+func (r *run) openTable(n int) {
+	if r.reader.table != r.tables[n] {
+		r.tableNum, r.reader, r.blockNum = n, newReader(r.tables[n]), -1
+	}
+}
+
+func (r *run) openBlock(n int) (err error) {
+	if n != r.blockNum {
+		r.blockNum = n
+		r.block, err = r.reader.block(n)
+	}
+	return err
+}
+
+func (r *run) decode() error {
+	if r.entry = r.block.entry(r.entryNum, r.entry.Key[:0]); r.entry.unknown {
+		return r.reader.bad(errUnknownEntry)
+	}
+	return nil
+}
+
+// startsRow reports whether the block shows that the entry is its row's newest.
+func (r *run) startsRow() bool {
+	return r.entryNum > 0 && !bytes.Equal(r.entry.Row(), r.block.entry(r.entryNum-1, make([]byte, 0, stackKey)).Row())
+}
+
+// runHeap orders runs by their current rows, and then newest first.
+type runHeap []*run
+
+func (h runHeap) Len() int      { return len(h) }
+func (h runHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h *runHeap) Push(r any)   { *h = append(*h, r.(*run)) }
+func (h *runHeap) Pop() any     { *h = (*h)[:len(*h)-1]; return nil }
+func (h runHeap) Less(i, j int) bool {
+	a, b := h[i], h[j]
+	if order := bytes.Compare(a.entry.Row(), b.entry.Row()); order != 0 {
+		return order < 0 != a.reverse
+	}
+	if x, y := a.entry.Version(), b.entry.Version(); x != y {
+		return x > y
+	}
+	return a.age < b.age
+}
