@@ -88,8 +88,8 @@ func TestMixed(t *testing.T) {
 
 // mixed is one run; it returns what happened.
 func mixed(t *testing.T, seed uint64, shape plan.Shape) map[string]int {
-	t.Logf("replay: SHARDKV_CHAOS_SEED=%d SHARDKV_CHAOS_LENGTH=%v SHARDKV_CHAOS_GAP=%v SHARDKV_CHAOS_ONLY=%s SHARDKV_CHAOS=%s go test -tags chaos -count=1 -v -timeout 30m -run TestMixed ./internal/tooling/chaos",
-		seed, shape.Length, shape.Gap, os.Getenv("SHARDKV_CHAOS_ONLY"), os.Getenv("SHARDKV_CHAOS"))
+	t.Logf("replay: SHARDKV_CHAOS_SEED=%d SHARDKV_CHAOS_LENGTH=%v SHARDKV_CHAOS_GAP=%v SHARDKV_CHAOS_ONLY=%s SHARDKV_CHAOS=%s go test -tags chaos -count=1 -v -timeout 30m -run '^%s$' ./internal/tooling/chaos",
+		seed, shape.Length, shape.Gap, os.Getenv("SHARDKV_CHAOS_ONLY"), os.Getenv("SHARDKV_CHAOS"), strings.Split(t.Name(), "/")[0])
 	faults, changes := plan.Faults(seed, shape), plan.Changes(seed, shape)
 	for _, s := range append(append([]plan.Step{}, faults...), changes...) {
 		t.Log("planned ", s)

@@ -73,7 +73,7 @@ func newWorld(t *testing.T, specs []harness.Spec) *world {
 	root, err := os.MkdirTemp("", "shardkv-chaos-")
 	must(t, err)
 	w := &world{t: t, root: root, net: n, start: time.Now()}
-	w.cluster, err = harness.New(root, harness.Settings{Name: "chaos", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3})
+	w.cluster, err = harness.New(root, harness.Settings{Name: "chaos", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3, TLS: os.Getenv(tlsEnv) != ""})
 	must(t, err)
 	t.Cleanup(w.close)
 	for i, spec := range specs {

@@ -17,11 +17,14 @@ const (
 
 // RESP is a store behind the Redis protocol whose every address answers every
 // key: client i talks to address i modulo their number, over its own connection.
-type RESP struct{ Spec Spec }
+type RESP struct {
+	Spec Spec
+	Dial func(addr string, timeout time.Duration) (net.Conn, error) // nil: plain TCP
+}
 
 // Session connects one client.
 func (s *RESP) Session(client int) (Session, error) {
-	c := &conn{addr: s.Spec.Addrs[client%len(s.Spec.Addrs)], timeout: s.Spec.Timeout}
+	c := &conn{addr: s.Spec.Addrs[client%len(s.Spec.Addrs)], timeout: s.Spec.Timeout, dial: s.Dial}
 	return c, c.open()
 }
 
@@ -32,14 +35,22 @@ func (s *RESP) Close() error { return nil }
 type conn struct {
 	addr     string
 	timeout  time.Duration
+	dial     func(string, time.Duration) (net.Conn, error) // nil: plain TCP
 	conn     net.Conn
 	r        *bufio.Reader
 	out      []byte
 	deadline time.Time
 }
 
+func (c *conn) connect() (net.Conn, error) {
+	if c.dial != nil {
+		return c.dial(c.addr, c.timeout)
+	}
+	return net.DialTimeout("tcp", c.addr, c.timeout)
+}
+
 func (c *conn) open() error {
-	nc, err := net.DialTimeout("tcp", c.addr, c.timeout)
+	nc, err := c.connect()
 	if err != nil {
 		return err
 	}
