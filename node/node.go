@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"shardkv/group"
+	"shardkv/internal/acl"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/membership"
@@ -51,6 +52,7 @@ type Node struct {
 	upgrade  *upgrade.Service
 
 	credentials atomic.Pointer[security.Credentials] // replaced by a reload
+	users       *acl.Table
 
 	compareReads group.Throttle // shared by the comparisons of all groups
 	world        chan struct{}  // capacity 1: what the ctrler knows of the others may have changed
@@ -120,6 +122,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 		return nil, err
 	}
 	n.credentials.Store(creds)
+	n.users = acl.NewTable(security.Accounts(c))
 	if n.dir, err = datadir.Open(c); err != nil {
 		return nil, err
 	}
@@ -165,7 +168,7 @@ func (n *Node) resolve(node string) (string, error) {
 func (n *Node) openPeers(context.Context) (err error) {
 	n.peers, err = peers.Open(peers.Config{
 		Self: n.dir.Node(), Name: n.cfg.Name, Shards: n.cfg.Cluster.Shards, Net: n.trans,
-		Members: n.members, Local: local{n}, AutoJoin: n.cfg.Groups.AutoJoin, HasPassword: n.cfg.Client.Password != "",
+		Members: n.members, Local: local{n}, AutoJoin: n.cfg.Groups.AutoJoin, Protected: n.users.Protected,
 		ConfigFile: n.dir.Path(datadir.ConfigFile), Log: n.log, Counts: n.counts,
 	})
 	return err
@@ -216,7 +219,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
-		Password: string(n.cfg.Client.Password), Metrics: n.metrics.Registry, Log: n.log,
+		Users: n.users, Metrics: n.metrics.Registry, Log: n.log,
 		TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
@@ -224,7 +227,7 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 
 func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
-		Listen: n.cfg.Listen.Client, Backend: backend{n}, Password: string(n.cfg.Client.Password),
+		Listen: n.cfg.Listen.Client, Backend: backend{n}, Users: n.users,
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Keyspace: func() (keys, expiring, meanTTL int64, err error) { return n.peers.Keyspace(n.ctx) },

@@ -56,6 +56,8 @@ func (n *Node) apply(next config.Config) error {
 	}
 	n.credentials.Store(creds)
 	n.trans.SetTLS(creds.Peer)
+	n.users.Replace(security.Accounts(next))
+	n.redis.CloseRevoked()
 	return nil
 }
 

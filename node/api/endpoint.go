@@ -13,6 +13,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/net/netutil"
+
+	"shardkv/internal/acl"
 )
 
 // Options is what an Endpoint, or Handler alone, needs.
@@ -20,6 +22,7 @@ type Options struct {
 	Listen    string // host:port
 	Cluster   Cluster
 	Password  string              // "" = none; else the bearer token
+	Users     *acl.Table          // if set, takes the place of Password
 	Metrics   prometheus.Gatherer // served at /metrics
 	Log       *slog.Logger
 	Upgrader  Upgrader    // nil: no upgrade routes

@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"io"
@@ -39,7 +37,7 @@ func Handler(o Options) http.Handler {
 	})
 
 	mux := http.NewServeMux()
-	mux.Handle("/", authorized(o.Password, sameOrigin(v1)))
+	mux.Handle("/", authenticated(o, sameOrigin(authorized(o.Log, v1))))
 	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
 	mux.HandleFunc("/readyz", s.ready)
 	mux.Handle("/metrics", promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{Timeout: ReadBudget}))
@@ -63,28 +61,6 @@ func (s service) ready(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	io.WriteString(w, "ready\n")
-}
-
-// authorized asks for the password as a bearer token.
-func authorized(password string, next http.Handler) http.Handler {
-	if password == "" {
-		return next
-	}
-	want := sha256.Sum256([]byte(password)) // equal lengths, so that the comparison tells nothing
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		got := sha256.Sum256([]byte(token))
-		if !strings.EqualFold(scheme, "bearer") || subtle.ConstantTimeCompare(want[:], got[:]) != 1 {
-			w.Header().Set("WWW-Authenticate", `Bearer realm="shardkv"`)
-			text := "the password is missing: this cluster asks for it as a bearer token (the CLI takes it from SHARDKV_PASSWORD)"
-			if scheme != "" {
-				text = "the password is wrong: this cluster asks for it as a bearer token (the CLI takes it from SHARDKV_PASSWORD)"
-			}
-			fail(w, &Error{http.StatusUnauthorized, text})
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // sameOrigin keeps web pages of elsewhere from changing the cluster through a

@@ -26,6 +26,7 @@ type Config struct {
 	Local       Local                      // what this node holds
 	AutoJoin    bool                       // this node's setting of groups.auto_join
 	HasPassword bool                       // clients of this node must authenticate
+	Protected   func() bool                // the same where it can change; optional
 	Counts      func() Counts              // of this node's file; nil or zero at cluster version 1
 	ConfigFile  string                     // the newest config known; "": not kept
 	Log         *slog.Logger               // nil: none

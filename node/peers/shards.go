@@ -188,5 +188,5 @@ func (p *Peers) HasPassword(ctx context.Context, node string) (bool, error) {
 }
 
 func (p *Peers) hasPasswordHere(_ context.Context, r *wire.Reader) ([]byte, error) {
-	return wire.AppendBool(nil, p.cfg.HasPassword), r.Close()
+	return wire.AppendBool(nil, p.cfg.HasPassword || p.cfg.Protected != nil && p.cfg.Protected()), r.Close()
 }

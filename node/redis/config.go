@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"shardkv/internal/acl"
 	"shardkv/internal/resp"
 	"shardkv/internal/version"
 )
@@ -71,6 +72,8 @@ type Config struct {
 	// Keyspace asks the cluster for the figures of INFO keyspace; meanTTL is in ms. Optional:
 	// without it, or after an error, the section shows Info.Keys alone.
 	Keyspace func() (keys, expiring, meanTTL int64, err error)
+	// Users takes the place of Password. Optional.
+	Users *acl.Table
 	// TLS makes the port speak TLS only. Optional.
 	TLS *tls.Config
 	// Now is the wall clock, for TIME. Optional.
@@ -93,6 +96,9 @@ type Info struct {
 	Cluster  string    // name of the cluster
 	Keys     int64     // estimate over the whole cluster; negative = unknown
 	Sections []Section // more sections, in order
+
+	Hits, Misses int64 // keys that reads on this node found, and did not find
+	Expired      int64 // keys that expired in the groups that this node led
 }
 
 // Section is a part of the INFO reply.
@@ -128,6 +134,9 @@ func (c Config) validate() (Config, error) {
 	c.OutputLimit = cmp.Or(c.OutputLimit, OutputLimit)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, WriteTimeout)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, DrainTimeout)
+	if c.Users == nil {
+		c.Users = acl.NewTable(acl.DefaultAccounts(c.Password))
+	}
 	if c.Info == nil {
 		c.Info = func() Info { return Info{} }
 	}

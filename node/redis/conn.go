@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/acl"
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
 	"shardkv/internal/version"
@@ -31,6 +32,7 @@ type conn struct {
 	pending  []kv.Command // data commands of the batch, not yet executed
 	weight   int          // of them together, as weigh has it
 	most     int          // of that, which may go to the Backend together
+	refusals int          // error replies so far
 	authed   bool
 	readOnly bool
 	inMulti  bool  // see multi.go
@@ -42,6 +44,7 @@ type conn struct {
 
 // shown is what CLIENT LIST shows of a connection to others.
 type shown struct {
+	login  atomic.Pointer[acl.Login] // nil before AUTH
 	label  atomic.Pointer[label]
 	last   atomic.Pointer[string] // name of the last command
 	active atomic.Int64           // ms since the server started
@@ -52,12 +55,12 @@ type shown struct {
 type label struct{ name, libName, libVer string }
 
 func newConn(s *Server, n net.Conn, id int64) *conn {
-	c := &conn{server: s, net: n, id: id, born: time.Now(), most: 1, authed: s.config.Password == ""}
+	c := &conn{server: s, net: n, id: id, born: time.Now(), most: 1}
 	c.account = account{of: &s.outputs, over: s.evict}
 	c.output.init(n, s.config.OutputLimit, s.config.WriteTimeout, s.metrics.slow.Inc, &c.account)
 	c.reader.Init(n)
 	c.writer = resp.NewWriter(&c.output)
-	c.reader.Unauthenticated(!c.authed)
+	c.setLogin(s.config.Users.Anonymous())
 	c.reader.Charge(c.account.change)
 	c.shown.label.Store(&label{})
 	c.shown.active.Store(time.Since(s.started).Milliseconds())
@@ -161,6 +164,10 @@ func (c *conn) forget() {
 // execute answers a batch in order. Data commands that follow each other go to
 // the Backend together, as far as their replies are likely to be small.
 func (c *conn) execute() {
+	if c.shown.login.Load().Revoked() {
+		c.refuse(textNoAuth)
+		c.quit = true
+	}
 	for i := 0; i < len(c.requests) && !c.quit; i++ {
 		q := &c.requests[i]
 		if q.Refusal != "" {
@@ -179,7 +186,7 @@ func (c *conn) execute() {
 		data, err := c.parse(cmd, q.Args)
 		if err != nil {
 			if c.flushPending() {
-				c.refuse(err.Error())
+				c.reject(cmd, err.Error())
 			}
 			continue
 		}
@@ -198,14 +205,19 @@ func (c *conn) execute() {
 	c.server.commands.Add(int64(len(c.requests)))
 }
 
-// parse reads a command on data, unless the cluster's version does not have it yet.
+// parse reads a command on data, unless the cluster's version does not have it yet or
+// the user may not run it.
 func (c *conn) parse(cmd *command, args [][]byte) (kv.Command, error) {
 	if cmd.Version > version.V1 {
 		if have := c.server.config.ClusterVersion(); have < cmd.Version {
 			return kv.Command{}, fmt.Errorf("ERR %w", version.Require(strings.ToUpper(cmd.Name), cmd.Version, have))
 		}
 	}
-	return cmd.Parse(args)
+	data, err := cmd.Parse(args)
+	if err != nil {
+		return data, err
+	}
+	return data, c.user().Check(data)
 }
 
 // weigh is how many values, each up to kv.MaxValue, a command's reply may hold:
@@ -238,14 +250,15 @@ func (c *conn) flushPending() bool {
 	start := time.Since(c.server.started) // reads one clock, time.Now two
 	c.shown.active.Store(start.Milliseconds())
 	replies := c.back.Do(c.server.ctx, c.pending, Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly})
-	took := (time.Since(c.server.started) - start).Seconds()
+	took := time.Since(c.server.started) - start
+	c.recordData(c.pending, replies, took)
 	if held := weight(replies); held > 0 {
 		c.account.charge(held)
 		defer c.account.release(held)
 	}
 	before := c.writer.Sent()
 	for i := range c.pending {
-		c.server.metrics.ops[c.pending[i].Op].Observe(took)
+		c.server.metrics.ops[c.pending[i].Op].Observe(took.Seconds())
 		if i >= len(replies) {
 			c.refuse(fmt.Sprintf("ERR internal error: %d replies to %d commands", len(replies), len(c.pending)))
 			c.quit = true
@@ -323,6 +336,7 @@ func (t *turns) take(bytes int64) time.Duration {
 
 // refuse answers with an error.
 func (c *conn) refuse(text string) {
+	c.refusals++
 	c.server.metrics.countError([]byte(text))
 	c.writer.Error(text)
 }

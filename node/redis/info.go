@@ -13,8 +13,8 @@ import (
 	"shardkv/internal/resp"
 )
 
-// info is INFO [section …]: all sections, or those named; "all", "default" and
-// "everything" name all.
+// info is INFO [section …]: the sections named, or the default ones. As in Redis,
+// "all" and "everything" add commandstats to those.
 func (c *conn) info(args [][]byte) {
 	wanted := make(map[string]bool)
 	for _, a := range args[1:] {
@@ -22,7 +22,11 @@ func (c *conn) info(args [][]byte) {
 	}
 	all := len(wanted) == 0 || wanted["all"] || wanted["default"] || wanted["everything"]
 	var b strings.Builder
-	for _, s := range c.server.sections(all || wanted["keyspace"]) {
+	sections := c.server.sections(all || wanted["keyspace"])
+	if wanted["commandstats"] || wanted["all"] || wanted["everything"] {
+		sections = append(sections, c.server.stats.section())
+	}
+	for _, s := range sections {
 		if !all && !wanted[strings.ToLower(s.Name)] {
 			continue
 		}
@@ -63,7 +67,8 @@ func (s *Server) sections(withKeyspace bool) []Section {
 		{"Persistence", []Field{{"loading", "0"}, {"async_loading", "0"}, {"aof_enabled", "1"}}},
 		{"Stats", []Field{
 			{"total_connections_received", number(s.nextID.Load())}, {"total_commands_processed", number(s.commands.Load())},
-			{"evicted_keys", "0"},
+			{"expired_keys", number(in.Expired)}, {"evicted_keys", "0"},
+			{"keyspace_hits", number(in.Hits)}, {"keyspace_misses", number(in.Misses)},
 		}},
 		{"Replication", []Field{{"role", "master"}}},
 		{"Cluster", []Field{{"cluster_enabled", enabled}}},
@@ -107,6 +112,7 @@ func memory() []Field {
 
 // settings are what CONFIG GET knows: what clients and benchmarks ask for.
 func (s *Server) settings() []Field {
+	_, slowEntries := s.slow.Size()
 	enabled := "no"
 	if s.config.Redirect {
 		enabled = "yes"
@@ -115,7 +121,8 @@ func (s *Server) settings() []Field {
 		{"appendfsync", "always"}, {"appendonly", "yes"}, {"cluster-enabled", enabled}, {"databases", "1"},
 		{"maxclients", number(s.maxConns.Load())}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
 		{"notify-keyspace-events", ""}, {"port", s.port()}, {"proto-max-bulk-len", strconv.Itoa(resp.MaxCommand)},
-		{"save", ""}, {"tcp-keepalive", strconv.Itoa(int(keepAliveIdle.Seconds()))}, {"timeout", "0"},
+		{"save", ""}, {"slowlog-log-slower-than", number(s.slow.Threshold())}, {"slowlog-max-len", strconv.Itoa(slowEntries)},
+		{"tcp-keepalive", strconv.Itoa(int(keepAliveIdle.Seconds()))}, {"timeout", "0"},
 	}
 }
 

@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"fmt"
 	"strconv"
 	"strings"
@@ -34,7 +32,7 @@ func (c *conn) local(cmd *command, args [][]byte) {
 		c.refuse(textHTTP)
 		return
 	case !c.authed && (cmd == nil || !cmd.Flags.Has(kv.FlagNoAuth)):
-		c.refuse(textNoAuth)
+		c.reject(cmd, textNoAuth)
 		return
 	case cmd == nil:
 		_, err := kv.Parse(args) // knows the words
@@ -53,9 +51,9 @@ func (c *conn) local(cmd *command, args [][]byte) {
 	}
 }
 
-// dispatch finds the subcommand, if any, checks the number of arguments, runs.
+// dispatch finds the subcommand, if any, checks the arguments and the user, and runs it.
 func (c *conn) dispatch(cmd *command, args [][]byte) {
-	name, target := cmd.Name, cmd
+	target := cmd
 	if len(cmd.subs) > 0 && len(args) > 1 {
 		if strings.EqualFold(string(args[1]), "help") && len(args) == 2 {
 			c.help(cmd)
@@ -65,15 +63,18 @@ func (c *conn) dispatch(cmd *command, args [][]byte) {
 			c.refuse(fmt.Sprintf("ERR unknown subcommand '%.*s'. Try %s HELP.", quoted, args[1], strings.ToUpper(cmd.Name)))
 			return
 		}
-		whole := cmd.Name + "|" + target.Name
-		c.shown.last.Store(&whole)
-		name = whole
+		c.shown.last.Store(&target.fullName)
 	}
 	if !target.Takes(len(args)) {
-		c.refuse("ERR wrong number of arguments for '" + name + "' command")
+		c.reject(target, "ERR wrong number of arguments for '"+target.fullName+"' command")
 		return
 	}
-	target.run(c, args)
+	if err := c.authorize(target, args); err != nil {
+		c.reject(target, err.Error())
+		return
+	}
+	c.audit(target)
+	c.runRecorded(target, args)
 }
 
 // unreachable stands for a container without a subcommand, which its arity
@@ -150,7 +151,7 @@ func (c *conn) setReadWrite([][]byte) {
 func (c *conn) reset([][]byte) {
 	c.readOnly, c.inMulti = false, false
 	c.setProtocol(2)
-	c.setAuthed(c.server.config.Password == "")
+	c.setLogin(c.server.config.Users.Anonymous())
 	c.relabel(func(l *label) { l.name = "" })
 	c.writer.Status("RESET")
 }
@@ -160,46 +161,10 @@ func (c *conn) setProtocol(version int) {
 	c.shown.resp3.Store(version == 3)
 }
 
-func (c *conn) setAuthed(on bool) {
-	c.authed = on
-	c.reader.Unauthenticated(!on)
-}
-
-// passes checks user and password in a time that depends on neither. Without a
-// password the default user has any.
-func (c *conn) passes(user, password []byte) bool {
-	given := sha256.Sum256(password)
-	same := subtle.ConstantTimeCompare(given[:], c.server.password[:])
-	if c.server.config.Password == "" {
-		same = 1
-	}
-	return same&subtle.ConstantTimeCompare(user, []byte("default")) == 1
-}
-
-func (c *conn) auth(args [][]byte) {
-	user, password := []byte("default"), args[len(args)-1]
-	switch {
-	case len(args) > 3:
-		c.refuse(textSyntax)
-		return
-	case len(args) == 3:
-		user = args[1]
-	case c.server.config.Password == "":
-		c.refuse(textNoPass)
-		return
-	}
-	if !c.passes(user, password) {
-		c.refuse(textWrongPass)
-		return
-	}
-	c.setAuthed(true)
-	c.writer.Status("OK")
-}
-
 // hello is HELLO [version [AUTH user password] [SETNAME name]]. Nothing changes
 // unless all of it is accepted.
 func (c *conn) hello(args [][]byte) {
-	version, name, authed := c.writer.Protocol(), []byte(nil), c.authed
+	version, name, login := c.writer.Protocol(), []byte(nil), c.shown.login.Load()
 	if len(args) > 1 {
 		n, ok := integer(args[1])
 		if !ok {
@@ -215,7 +180,7 @@ func (c *conn) hello(args [][]byte) {
 	for i := 2; i < len(args); i++ {
 		switch more := len(args) - i - 1; {
 		case strings.EqualFold(string(args[i]), "auth") && more >= 2:
-			if authed = c.passes(args[i+1], args[i+2]); !authed {
+			if login = c.server.config.Users.Authenticate(string(args[i+1]), string(args[i+2])); login == nil {
 				c.refuse(textWrongPass)
 				return
 			}
@@ -231,11 +196,11 @@ func (c *conn) hello(args [][]byte) {
 			return
 		}
 	}
-	if !authed {
+	if login == nil {
 		c.refuse(textHelloAuth)
 		return
 	}
-	c.setAuthed(true)
+	c.setLogin(login)
 	if name != nil {
 		c.relabel(func(l *label) { l.name = string(name) })
 	}

@@ -23,7 +23,7 @@ type metrics struct {
 
 // codes are the first words of the error replies that this program makes; any
 // other is counted as "other".
-var codes = []string{"ERR", "TRYAGAIN", "CLUSTERDOWN", "MOVED", "TIMEOUT", "CROSSSLOT", "WRONGTYPE", "NOAUTH", "WRONGPASS", "NOPROTO", "OOM", "EXECABORT"}
+var codes = []string{"ERR", "TRYAGAIN", "CLUSTERDOWN", "MOVED", "TIMEOUT", "CROSSSLOT", "WRONGTYPE", "NOAUTH", "NOPERM", "WRONGPASS", "NOPROTO", "OOM", "EXECABORT"}
 
 func newMetrics(r prometheus.Registerer) (*metrics, error) {
 	counter := func(name, help string) prometheus.Counter {

@@ -67,14 +67,14 @@ func (c *conn) scan(args [][]byte) {
 			return
 		}
 	}
-	if a.pattern != nil {
+	if user := c.user(); a.pattern != nil || !user.AllKeys() {
 		kept := make([][]byte, 0, len(keys))
 		for _, k := range keys {
 			if c.server.ctx.Err() != nil { // all of it may take seconds
 				c.refuse(errorText(ErrClosed))
 				return
 			}
-			if match(a.pattern, k, false) {
+			if user.CanRead(k) && (a.pattern == nil || match(a.pattern, k, false)) {
 				kept = append(kept, k)
 			}
 		}

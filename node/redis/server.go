@@ -3,7 +3,6 @@ package redis
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
 	"errors"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/singleflight"
+
+	"shardkv/node/internal/slowlog"
 )
 
 // ErrClosed is what a command gets that the end of the server cut off.
@@ -25,7 +26,8 @@ type Server struct {
 	config   Config
 	listener net.Listener
 	metrics  *metrics
-	password [sha256.Size]byte // hash of it, so that comparing takes one time for all lengths
+	stats    stats
+	slow     *slowlog.Log
 	started  time.Time
 	runID    string
 
@@ -76,7 +78,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	rand.Read(id[:]) // never fails
 	s := &Server{
 		config: config, listener: l, metrics: m, started: time.Now(), runID: hex.EncodeToString(id[:]),
-		password: sha256.Sum256([]byte(config.Password)), conns: make(map[int64]*conn), outputs: outputs{limit: config.OutputTotal},
+		stats: newStats(), slow: slowlog.New(), conns: make(map[int64]*conn), outputs: outputs{limit: config.OutputTotal},
 		gathering: make(chan struct{}, maxGathering),
 	}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())

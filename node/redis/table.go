@@ -13,6 +13,8 @@ type command struct {
 	kv.Spec
 	run  func(c *conn, args [][]byte) // nil: a command on data, the Backend's
 	subs []*command                   // by name; args still hold both names
+
+	fullName string // as in "config|get"
 }
 
 const (
@@ -24,7 +26,10 @@ const (
 // serverCommands are the rows whose handlers need a connection. Those of commands
 // on data are in package kv.
 var serverCommands = []*command{
-	row("auth", -2, preAuth, (*conn).auth, "connection", "1.0.0", "[user] password", "Logs in with client.password. The only user is default."),
+	row("acl", -2, 0, (*conn).unreachable, "server", "6.0.0", "", "Commands about users.",
+		row("whoami", 2, ofConn, (*conn).aclWhoAmI, "server", "6.0.0", "", "Names this connection's user."),
+	),
+	row("auth", -2, preAuth, (*conn).auth, "connection", "1.0.0", "[user] password", "Logs in. Without a name the user is default."),
 	row("client", -2, 0, (*conn).unreachable, "connection", "2.4.0", "", "Commands about connections.",
 		row("getname", 2, ofConn, (*conn).clientGetName, "connection", "2.6.9", "", "Tells this connection's name."),
 		row("id", 2, ofConn, (*conn).clientID, "connection", "5.0.0", "", "Tells this connection's number."),
@@ -55,6 +60,8 @@ var serverCommands = []*command{
 	row("config", -2, 0, (*conn).unreachable, "server", "2.0.0", "", "Commands about settings.",
 		row("get", -3, ofConn|kv.FlagAdmin, (*conn).configGet, "server", "2.0.0",
 			"pattern [pattern ...]", "Reads the Redis settings that clients ask for, such as maxclients."),
+		row("set", -4, ofConn|kv.FlagAdmin, (*conn).configSet, "server", "2.0.0",
+			"name value [name value ...]", "Changes slowlog-log-slower-than or slowlog-max-len on this node until it restarts."),
 	),
 	row("dbsize", 1, kv.FlagReadOnly|kv.FlagFast, (*conn).dbSize, "server", "1.0.0", "", "Counts the keys of the whole cluster by walking them."),
 	row("discard", 1, ofConn|kv.FlagFast|kv.FlagAllowBusy|kv.FlagEndsMulti, (*conn).discard, "transactions", "2.0.0", "", "Ends MULTI."),
@@ -75,12 +82,17 @@ var serverCommands = []*command{
 	row("scan", -2, kv.FlagReadOnly, (*conn).scan, "generic", "2.8.0",
 		"cursor [MATCH pattern] [COUNT n] [TYPE type]", "Lists the keys of the whole cluster, a page at a time."),
 	row("select", 2, anyState|kv.FlagFast, (*conn).selectDB, "connection", "1.0.0", "0", "Accepts database 0, the only one."),
+	row("slowlog", -2, 0, (*conn).unreachable, "server", "2.2.12", "", "Commands about this node's log of slow commands.",
+		row("get", -2, anyState|kv.FlagAdmin, (*conn).slowlogGet, "server", "2.2.12", "[count]", "Lists the newest slow commands: 10 by default, all for -1."),
+		row("len", 2, anyState|kv.FlagAdmin, (*conn).slowlogLen, "server", "2.2.12", "", "Counts the entries of the slow log."),
+		row("reset", 2, anyState|kv.FlagAdmin, (*conn).slowlogReset, "server", "2.2.12", "", "Empties the slow log."),
+	),
 	row("time", 1, anyState|kv.FlagFast, (*conn).time, "server", "2.6.0", "", "Reads this node's clock."),
 }
 
 func row(name string, arity int, flags kv.Flags, run func(*conn, [][]byte), group, since, syntax, summary string, subs ...*command) *command {
 	doc := kv.Doc{Group: group, Since: since, Syntax: syntax, Summary: summary}
-	return &command{kv.Spec{Name: name, Arity: arity, Flags: flags, Version: version.V1, Doc: doc}, run, subs}
+	return &command{Spec: kv.Spec{Name: name, Arity: arity, Flags: flags, Version: version.V1, Doc: doc}, run: run, subs: subs}
 }
 
 // All commands. The handler of COMMAND reads them, so they are filled in init.
@@ -96,7 +108,10 @@ func init() {
 	}
 	slices.SortFunc(table, func(a, b *command) int { return strings.Compare(a.Name, b.Name) })
 	for _, cmd := range table {
-		names[cmd.Name] = cmd
+		names[cmd.Name], cmd.fullName = cmd, cmd.Name
+		for _, sub := range cmd.subs {
+			sub.fullName = cmd.Name + "|" + sub.Name
+		}
 	}
 }
 
