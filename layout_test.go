@@ -34,6 +34,7 @@ var libraries = map[string][]string{
 	"github.com/urfave/cli/v2":              {"internal/cli"},
 	"github.com/KimMachineGun/automemlimit": {"node"},
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
+	"github.com/redis/go-redis/v9":          {"internal/cli/internal/redisimport"},
 	"golang.org/x/term":                     {"internal/cli"},
 	"golang.org/x/net":                      {"node/api"},
 	"golang.org/x/sync":                     {""},

@@ -1,0 +1,200 @@
+package redisimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"shardkv/internal/kv"
+
+	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+)
+
+const (
+	parallelKeys  = 32       // collections that are copied at once
+	parallelBytes = 64 << 20 // their size together; a larger one is copied alone
+	pipelineBytes = 2 << 20  // strings in one pipeline, and elements in one command
+)
+
+// key is one key of a batch.
+type key struct {
+	name, kind string
+	size       int64 // bytes; an estimate for a collection
+	err        error // the outcome of the last attempt
+	partial    bool  // the destination may hold a part of it
+}
+
+// copier copies the keys of one database.
+type copier struct {
+	db         int
+	src, dst   client
+	noDatabase error // the destination's refusal of SELECT
+}
+
+// copyBatch returns the keys with their outcomes.
+func (c copier) copyBatch(ctx context.Context, names []string) []*key {
+	keys := make([]*key, len(names))
+	for i, name := range names {
+		keys[i] = &key{name: name, err: c.noDatabase}
+	}
+	if c.noDatabase != nil {
+		return keys
+	}
+	todo := slices.Clone(keys)
+	_ = retry(ctx, func() error { // each key keeps its own error
+		strs, collections := c.describe(ctx, todo)
+		for _, piece := range splitBySize(strs, func(k *key) int { return len(k.name) + int(k.size) }) {
+			c.copyStrings(ctx, piece)
+		}
+		c.copyCollections(ctx, collections)
+		if todo = slices.DeleteFunc(todo, func(k *key) bool { return final(k.err) }); len(todo) > 0 {
+			return todo[0].err
+		}
+		return nil
+	})
+	c.deletePartial(context.WithoutCancel(ctx), keys)
+	return keys
+}
+
+// describe reads types and sizes, and returns the keys that can be copied.
+func (c copier) describe(ctx context.Context, keys []*key) (strs, collections []*key) {
+	for i, r := range c.src.pipeline(ctx, forEach(keys, "type")) {
+		k := keys[i]
+		switch k.kind, k.err = r.Text(); {
+		case k.err != nil:
+		case k.kind == "none":
+			k.err = errGone
+		case len(k.name) > kv.MaxKey:
+			k.err = tooLong("name", int64(len(k.name)), kv.MaxKey)
+		case k.kind == "string":
+			strs = append(strs, k)
+		case collectionTypes[k.kind] != nil:
+			collections = append(collections, k)
+		default:
+			k.err = refusal(fmt.Sprintf("the type %q is not supported", k.kind))
+		}
+	}
+	for i, r := range c.src.pipeline(ctx, forEach(strs, "strlen")) {
+		k := strs[i]
+		if k.size, k.err = r.Int64(); k.size > kv.MaxValue {
+			k.err = tooLong("value", k.size, kv.MaxValue)
+		}
+	}
+	for i, r := range c.src.pipeline(ctx, forEach(collections, "memory", "usage")) {
+		collections[i].size, _ = r.Int64() // only a hint: a server may forbid MEMORY
+	}
+	return slices.DeleteFunc(strs, func(k *key) bool { return k.err != nil }), collections
+}
+
+func tooLong(what string, size, limit int64) error {
+	return refusal(fmt.Sprintf("its %s has %d bytes, and the limit is %d", what, size, limit))
+}
+
+// forEach returns one command for each key: the prefix, then its name.
+func forEach(keys []*key, prefix ...any) []command {
+	commands := make([]command, len(keys))
+	for i, k := range keys {
+		commands[i] = append(slices.Clone(prefix), k.name)
+	}
+	return commands
+}
+
+// splitBySize cuts items into runs of at most pipelineBytes, or of one item.
+func splitBySize[T any](items []T, size func(T) int) (runs [][]T) {
+	for len(items) > 0 {
+		n := 1
+		for sum := size(items[0]); n < len(items) && sum+size(items[n]) <= pipelineBytes; n++ {
+			sum += size(items[n])
+		}
+		runs, items = append(runs, items[:n]), items[n:]
+	}
+	return runs
+}
+
+func (c copier) copyStrings(ctx context.Context, keys []*key) {
+	var reads, writes []command
+	for _, k := range keys {
+		reads = append(reads, command{"get", k.name}, c.askExpiry(k.name))
+	}
+	replies := c.src.pipeline(ctx, reads)
+	var written []*key
+	for i, k := range keys {
+		value := replies[2*i]
+		at, err := expiry(replies[2*i+1])
+		if k.err = cmp.Or(value.Err(), err); errors.Is(k.err, redis.Nil) {
+			k.err = errGone
+		}
+		if k.err != nil {
+			continue
+		}
+		set := command{"set", k.name, value.Val()}
+		if at != 0 {
+			set = append(set, "pxat", at)
+		}
+		writes, written = append(writes, set), append(written, k)
+	}
+	for i, r := range c.dst.pipeline(ctx, writes) {
+		written[i].err = r.Err()
+	}
+}
+
+func (c copier) askExpiry(name string) command {
+	if c.src.server.majorVersion() < 7 {
+		return command{"pttl", name}
+	}
+	return command{"pexpiretime", name}
+}
+
+// expiry reads the reply to askExpiry as Unix milliseconds, or 0 for never.
+func expiry(r *redis.Cmd) (int64, error) {
+	ms, err := r.Int64()
+	switch {
+	case err != nil || ms == -1:
+		return 0, err
+	case ms == -2:
+		return 0, errGone
+	case r.Name() == "pttl":
+		return time.Now().UnixMilli() + ms, nil
+	}
+	return ms, nil
+}
+
+// copyCollections starts no further key once a server fails, so that a dead one
+// costs one timeout and not one for each key.
+func (c copier) copyCollections(ctx context.Context, keys []*key) {
+	group, healthy := errgroup.WithContext(ctx)
+	memory := semaphore.NewWeighted(parallelBytes)
+	for _, k := range keys {
+		weight := min(max(k.size, parallelBytes/parallelKeys), parallelBytes)
+		if memory.Acquire(healthy, weight) != nil {
+			k.err = context.Cause(healthy)
+			continue
+		}
+		group.Go(func() error {
+			defer memory.Release(weight)
+			if k.err = c.copyCollection(ctx, k); final(k.err) || changed(k.err) {
+				return nil
+			}
+			return k.err
+		})
+	}
+	_ = group.Wait() // each key keeps its own error
+}
+
+// deletePartial removes what failed keys have left in the destination.
+func (c copier) deletePartial(ctx context.Context, keys []*key) {
+	keys = slices.Clone(keys)
+	_ = retry(ctx, func() (err error) { // a key that stays partial is reported
+		keys = slices.DeleteFunc(keys, func(k *key) bool { return k.err == nil || !k.partial })
+		for i, r := range c.dst.pipeline(ctx, forEach(keys, "del")) {
+			keys[i].partial = r.Err() != nil
+			err = cmp.Or(err, r.Err())
+		}
+		return err
+	})
+}

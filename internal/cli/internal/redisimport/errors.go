@@ -1,0 +1,84 @@
+package redisimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	maxAttempts  = 6
+	firstBackoff = 100 * time.Millisecond
+)
+
+var (
+	errGone      = errors.New("the key expired or was deleted")
+	errChanged   = errors.New("it kept changing while it was copied: stop its writers")
+	errMalformed = refusal("the source's reply has an unknown form")
+)
+
+// refusal is a reason why a key cannot be copied.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// serverError is a server's error as text that is safe to print.
+type serverError struct {
+	server *server
+	cause  error
+}
+
+func (s *server) wrap(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &serverError{s, err}
+}
+
+func (e *serverError) Unwrap() error { return e.cause }
+
+func (e *serverError) Error() string {
+	// Redis echoes the arguments of a command that it does not know, even of AUTH.
+	text, _, _ := strings.Cut(e.cause.Error(), ", with args beginning")
+	if e.server.Password != "" {
+		text = strings.ReplaceAll(text, e.server.Password, "***")
+	}
+	quoted := strconv.Quote(fmt.Sprintf("%.300s", text))
+	return fmt.Sprintf("%s %s: %s", e.server.role, e.server.Addr, quoted[1:len(quoted)-1])
+}
+
+// hasCode reports whether err is an error reply that starts with the word code.
+func hasCode(err error, code string) bool {
+	reply, ok := errors.AsType[redis.Error](err)
+	return ok && strings.HasPrefix(reply.Error(), code+" ")
+}
+
+// refused reports whether another attempt would get the same answer.
+func refused(err error) bool {
+	_, own := errors.AsType[refusal](err)
+	return own || hasCode(err, "NOPERM") || hasCode(err, "ERR") && !redis.IsMaxClientsError(err)
+}
+
+func changed(err error) bool { return errors.Is(err, errChanged) || hasCode(err, "WRONGTYPE") }
+
+func final(err error) bool { return err == nil || errors.Is(err, errGone) || refused(err) }
+
+// retry repeats attempt, with exponential backoff, until its result is final.
+func retry(ctx context.Context, attempt func() error) error {
+	for n := 0; ; n++ {
+		err := attempt()
+		if final(err) || n == maxAttempts-1 {
+			return err
+		}
+		select {
+		case <-time.After(firstBackoff << n):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
