@@ -1,9 +1,13 @@
 FUZZTIME ?= 10s
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64
+DIST ?= dist
 
 help: ## print the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed 's/:.*## /\t/'
 build: ## the binary, ./shardkv
 	go build -o shardkv .
+dist: ## binaries for PLATFORMS, Debian packages and checksums, in DIST
+	deploy/dist.sh "$(DIST)" $(PLATFORMS)
 dev: ## a whole cluster in one process
 	go run . dev
 test: ## the tests that need only Go
@@ -16,6 +20,10 @@ test-root: ## the tests that mount a small file system; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 -run AgainstRedis ./node/redis
+test-import: ## import from Redis 7, from SHARDKV_REDIS_SERVER or PATH
+	go test -tags redis -count=1 ./internal/cli/internal/redisimport
+test-dist: ## the .deb, the Dockerfile and go install each run a cluster; needs root
+	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
@@ -41,4 +49,4 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dev test race lint test-root test-redis e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+.PHONY: help build dist test-dist test-import dev test race lint test-root test-redis e2e chaos chaos-long failpoints fuzz sim mutants bench ci

@@ -1,0 +1,13 @@
+# make dist && docker build -f deploy/Dockerfile -t shardkv .
+FROM scratch
+ARG TARGETARCH
+COPY dist/shardkv-linux-${TARGETARCH} /usr/bin/shardkv
+COPY deploy/container/shardkv.toml /etc/shardkv/shardkv.toml
+# Without a shell, copying is the way to make a folder that the user owns.
+COPY --chown=65532:65532 deploy/container/empty /data
+COPY --chown=65532:65532 deploy/container/empty /tmp
+USER 65532:65532
+VOLUME /data
+EXPOSE 7379 7380 7381 7381/udp 7382
+ENTRYPOINT ["/usr/bin/shardkv"]
+CMD ["serve", "--config", "/etc/shardkv/shardkv.toml"]

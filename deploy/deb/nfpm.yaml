@@ -1,0 +1,25 @@
+# deploy/dist.sh sets the variables.
+name: shardkv
+arch: ${ARCH}
+version: ${VERSION}
+version_schema: none
+section: database
+maintainer: ${MAINTAINER}
+description: Sharded, linearizable key-value store that speaks the Redis protocol
+depends: [passwd]
+umask: 0o022
+contents:
+  - {src: "${STAGE}/shardkv-linux-${ARCH}", dst: /usr/bin/shardkv, expand: true}
+  - {src: "${STAGE}/completion.bash", dst: /usr/share/bash-completion/completions/shardkv, expand: true}
+  - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_shardkv, expand: true}
+  - {src: "${STAGE}/completion.fish", dst: /usr/share/fish/vendor_completions.d/shardkv.fish, expand: true}
+  - {src: deploy/shardkv.service, dst: /usr/lib/systemd/system/shardkv.service, file_info: {mode: 0o644}}
+  - {src: deploy/deb/shardkv.toml, dst: /etc/shardkv/shardkv.toml, type: config, file_info: {mode: 0o644}}
+  - {src: deploy/deb/default, dst: /etc/default/shardkv, type: config, file_info: {mode: 0o600}}
+  - {src: config.example.toml, dst: /usr/share/doc/shardkv/config.example.toml}
+  - {src: README.md, dst: /usr/share/doc/shardkv/README.md}
+  - {src: docs, dst: /usr/share/doc/shardkv/docs}
+scripts:
+  postinstall: deploy/deb/postinst
+  preremove: deploy/deb/prerm
+  postremove: deploy/deb/postrm
