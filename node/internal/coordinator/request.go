@@ -1,0 +1,41 @@
+package coordinator
+
+import (
+	"context"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/txn"
+)
+
+// Tx executes the commands of a transaction.
+type Tx interface {
+	// Exec runs a command, which sees the transaction's earlier writes. A refused
+	// command is an Error reply. After an error the body must return at once.
+	// The command's arguments must never change afterwards.
+	Exec(kv.Command) (kv.Reply, error)
+}
+
+// Request is a transaction.
+type Request struct {
+	Keys     []kv.Key    // are read ahead and queued for; Body may use others too
+	ReadOnly bool        // a hint that Body will not write
+	Watches  []txn.Watch // if one has changed, Body does not run and the reply is a NilArray
+
+	// Body may run several times and on another goroutine, and only its last run counts.
+	// It must return soon after ctx ends. An error discards its writes, and the error's
+	// text becomes the reply. An Error reply keeps them.
+	Body func(ctx context.Context, tx Tx) (kv.Reply, error)
+}
+
+// Session runs the transactions of one client connection. The text of each error is a
+// whole error reply. With redirect, keys follow the rules of Redis Cluster.
+type Session interface {
+	// Run returns a nil error if the last run of the body took effect, or a watch had changed.
+	Run(ctx context.Context, r Request, redirect bool) (kv.Reply, error)
+	// Watch begins to watch keys.
+	Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.Watch, error)
+	// PipelineErr returns an error if a write has failed since EndPipeline. Run checks it.
+	PipelineErr() error
+	// EndPipeline notes that every command received so far has been answered.
+	EndPipeline()
+}
