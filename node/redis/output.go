@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
@@ -16,10 +17,11 @@ var errSlow = errors.New("client does not read its replies")
 // system call. When the socket is full the rest goes to a
 // backlog of at most limit bytes, drained by a goroutine that lives only so
 // long: the connection reads and executes on meanwhile, since many clients
-// write a whole pipeline before they read its first reply. On a connection
-// without a descriptor, such as a tls.Conn, every reply goes through the backlog.
+// write a whole pipeline before they read its first reply. With TLS the
+// backlog holds encrypted records: see tlsSocket.
 type output struct {
 	conn    net.Conn
+	secure  *tls.Conn       // over conn; nil without TLS
 	raw     syscall.RawConn // nil where conn has no descriptor
 	try     func(fd uintptr) bool
 	limit   int
@@ -41,6 +43,10 @@ type output struct {
 
 // init makes a zero output ready.
 func (o *output) init(conn net.Conn, limit int, timeout time.Duration, slow func(), a *account) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		socket := secure.NetConn().(*tlsSocket)
+		o.secure, socket.out, conn = secure, o, socket.Conn
+	}
 	o.conn, o.limit, o.timeout, o.slow, o.account = conn, limit, timeout, slow, a
 	o.changed.L = &o.mu
 	if s, ok := conn.(syscall.Conn); ok {
@@ -53,6 +59,14 @@ func (o *output) init(conn net.Conn, limit int, timeout time.Duration, slow func
 // Write implements io.Writer; it does not keep p. It blocks only while the
 // backlog is at its limit, and then no longer than the write timeout allows.
 func (o *output) Write(p []byte) (int, error) {
+	if o.secure != nil {
+		return o.secure.Write(p)
+	}
+	return o.send(p)
+}
+
+// send is Write for bytes that go on the wire as they are.
+func (o *output) send(p []byte) (int, error) {
 	size := len(p)
 	if !o.busy.Load() {
 		var err error
@@ -141,8 +155,7 @@ func (o *output) drain() {
 }
 
 // writePart writes within the timeout or ends the connection. The timeout starts
-// again while the client still sends, since many read only after that. It is a
-// timer because a tls.Conn is unusable after a write deadline has passed.
+// again while the client still sends, since many read only after that.
 // The caller holds o.mu, which is released during the write.
 func (o *output) writePart(part []byte) {
 	kept, done := o.kept, false

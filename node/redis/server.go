@@ -3,7 +3,6 @@ package redis
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -70,9 +69,6 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		m.unregister(config.Registerer)
 		return nil, fmt.Errorf("redis server: %w", err)
-	}
-	if config.TLS != nil {
-		l = tls.NewListener(l, config.TLS)
 	}
 	var id [20]byte
 	rand.Read(id[:]) // never fails
@@ -164,6 +160,9 @@ func (s *Server) accept() {
 // start serves a connection, or refuses it at the limit.
 func (s *Server) start(n net.Conn) {
 	s.metrics.accepted.Inc()
+	if s.config.TLS != nil {
+		n = serverTLS(n, s.config.TLS)
+	}
 	s.mu.Lock()
 	full := len(s.conns) >= int(s.maxConns.Load())
 	var c *conn

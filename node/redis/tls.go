@@ -14,6 +14,33 @@ const (
 	maxRefusals      = 16 // TLS clients beyond the limit that are told so at once; more are just closed
 )
 
+// tlsSocket is the connection under a tls.Conn. It hands the encrypted records to
+// the output, so that a reply takes one non-blocking write and no goroutine.
+type tlsSocket struct {
+	net.Conn
+	out *output // nil for a client that is refused
+}
+
+func serverTLS(n net.Conn, config *tls.Config) net.Conn {
+	return tls.Server(&tlsSocket{Conn: n}, config)
+}
+
+func (s *tlsSocket) Write(p []byte) (int, error) {
+	if s.out == nil {
+		return s.Conn.Write(p)
+	}
+	return s.out.send(p)
+}
+
+// SetWriteDeadline leaves timeouts to the output. crypto/tls sets a deadline in the
+// past after its closing alert, which may still be in the backlog.
+func (s *tlsSocket) SetWriteDeadline(t time.Time) error {
+	if s.out == nil {
+		return s.Conn.SetWriteDeadline(t)
+	}
+	return nil
+}
+
 // handshake completes TLS, if the connection has it, or closes the connection.
 func (s *Server) handshake(n net.Conn) bool {
 	secure, ok := n.(*tls.Conn)

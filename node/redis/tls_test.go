@@ -35,7 +35,7 @@ func overTLS(t *testing.T, test func(t *testing.T, s *Server, f *fake, k *client
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		c := newConn(s, tls.Server(near, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}}), 1)
+		c := newConn(s, serverTLS(near, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}}), 1)
 		s.conns[c.id] = c
 		defer delete(s.conns, c.id)
 		go c.serve()
