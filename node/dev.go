@@ -143,6 +143,7 @@ func (o DevOptions) announce(ctx context.Context, n *Node, out io.Writer) {
 	fmt.Fprintln(out, "ready")
 	fmt.Fprintf(out, "redis-cli -p %d\n", o.ClientPort)
 	fmt.Fprintf(out, "status: http://%s/v1/status, or: shardkv status --addr %s\n", o.addr(0, 3), o.addr(0, 3))
+	fmt.Fprintf(out, "web page: http://%s/\n", o.addr(0, 3))
 }
 
 // closeAll closes a whole cluster, side by side, so that the last nodes need not

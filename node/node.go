@@ -24,6 +24,7 @@ import (
 	"shardkv/node/internal/recovery"
 	"shardkv/node/internal/security"
 	"shardkv/node/internal/supervisor"
+	"shardkv/node/internal/traffic"
 	"shardkv/node/internal/upgrade"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
@@ -50,6 +51,8 @@ type Node struct {
 	admin    *admin.Service
 	recovery *recovery.Service
 	upgrade  *upgrade.Service
+	tracker  *traffic.Tracker
+	traffic  *traffic.Service
 
 	credentials atomic.Pointer[security.Credentials] // replaced by a reload
 	users       *acl.Table
@@ -130,7 +133,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.disk.Poll()
 	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
+		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -211,7 +214,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 	n.router, err = router.Open(router.Config{
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Timeout: c.Timeout, Table: n.peers, Sender: n.peers, MaxPending: n.cfg.Memory.Commands,
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
-		ClusterVersion: n.trans.Version,
+		Traffic: n.tracker, ClusterVersion: n.trans.Version,
 	})
 	return err
 }
@@ -219,7 +222,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
-		Users: n.users, Metrics: n.metrics.Registry, Log: n.log,
+		Users: n.users, Monitor: n.traffic, Metrics: n.metrics.Registry, Log: n.log,
 		TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
@@ -243,6 +246,7 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.watch(n.ctx) })
 	n.wg.Go(func() { n.disk.Watch(n.ctx) })
 	n.wg.Go(func() { n.fds.Watch(n.ctx, n.redis, n.log) })
+	n.wg.Go(func() { n.tracker.Run(n.ctx) })
 	n.wg.Go(func() { giveBack(n.ctx) })
 }
 

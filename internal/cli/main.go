@@ -107,7 +107,7 @@ func (c *command) app() *ucli.App {
 			&ucli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "print `FORMAT`: table or json", Value: "table"},
 		},
 		Commands: []*ucli.Command{
-			c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.migrations(), c.config(), c.locate(),
+			c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.hotkeys(), c.migrations(), c.config(), c.locate(),
 			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.upgrade(), c.importRedis(), c.tls(), c.check(), c.completion(), c.version(),
 		},
 		Action:         func(*ucli.Context) error { return usagef("no command; `shardkv --help` lists them") },

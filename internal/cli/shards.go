@@ -11,12 +11,12 @@ import (
 )
 
 func (c *command) shards() *ucli.Command {
-	return listing(c, "shards", "every shard: owner, slots, size, state on each replica", "/v1/shards", shardsText)
+	return listing(c, "shards", "every shard: owner, slots, size, rates, state on each replica", "/v1/shards", shardsText)
 }
 
 func shardsText(shards []api.Shard) string {
-	t := newTable(">SHARD", ">GROUP", ">SLOTS", ">KEYS", ">SIZE", "STATE", "REPLICAS")
-	var keys, bytes int64
+	t := newTable(">SHARD", ">GROUP", ">SLOTS", ">KEYS", ">SIZE", "STATE", ">READS/S", ">WRITES/S", "REPLICAS")
+	var keys, bytes, reads, writes int64
 	unknown := false
 	owners := map[uint32]bool{}
 	for _, s := range shards {
@@ -24,13 +24,14 @@ func shardsText(shards []api.Shard) string {
 		if s.Unserved {
 			state = "UNSERVED"
 		}
-		t.row(fmt.Sprint(s.Shard), owner(s.GID), fmt.Sprintf("%d-%d", s.Slots[0], s.Slots[1]), orUnknown(number(s.Keys), s.SizeUnknown), orUnknown(size(s.Bytes), s.SizeUnknown), state, where)
+		t.row(fmt.Sprint(s.Shard), owner(s.GID), fmt.Sprintf("%d-%d", s.Slots[0], s.Slots[1]), orUnknown(number(s.Keys), s.SizeUnknown), orUnknown(size(s.Bytes), s.SizeUnknown), state, number(s.Reads), number(s.Writes), where)
+		reads, writes = reads+s.Reads, writes+s.Writes
 		keys, bytes, unknown = keys+s.Keys, bytes+s.Bytes, unknown || s.SizeUnknown
 		if s.GID != 0 {
 			owners[s.GID] = true
 		}
 	}
-	t.total("total", plural(len(owners), "group"), "", orUnknown(number(keys), unknown), orUnknown(size(bytes), unknown), "", "")
+	t.total("total", plural(len(owners), "group"), "", orUnknown(number(keys), unknown), orUnknown(size(bytes), unknown), "", number(reads), number(writes), "")
 	return t.String()
 }
 

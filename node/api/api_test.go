@@ -105,7 +105,8 @@ func TestBad(t *testing.T) {
 		status               int
 		says                 string
 	}{
-		{"GET", "/", "", 404, "no such endpoint"},
+		{"GET", "/v1", "", 404, "no such endpoint"},
+		{"GET", "/v1/hotkeys?count=0", "", 400, "want 1 to 100"},
 		{"GET", "/v1/", "", 404, "no such endpoint"},
 		{"GET", "/v2/status", "", 404, "no such endpoint"},
 		{"GET", "/v1/status/x", "", 404, "no such endpoint"},

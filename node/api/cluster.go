@@ -122,6 +122,7 @@ type Shard struct {
 	Keys     int64          `json:"keys"`
 	Bytes    int64          `json:"bytes"`
 	Replicas []ShardReplica `json:"replicas"`
+	Rates                   // of a moving shard, at the group that has its data
 
 	SizeUnknown bool `json:"size_unknown,omitempty"` // Keys and Bytes are 0 or a guess
 	Unserved    bool `json:"unserved,omitempty"`     // this group has no leader, or waits for the data of one that has none

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"shardkv/node/api/internal/web"
 )
 
 // route is one endpoint.
@@ -24,7 +26,7 @@ type route struct {
 
 // Handler returns the API without a listener.
 func Handler(o Options) http.Handler {
-	s := service{o.Cluster}
+	s := service{o.Cluster, o.Monitor}
 	v1 := http.NewServeMux()
 	for path, r := range s.routes() {
 		v1.Handle(path, r)
@@ -38,6 +40,7 @@ func Handler(o Options) http.Handler {
 
 	mux := http.NewServeMux()
 	mux.Handle("/", authenticated(o, sameOrigin(authorized(o.Log, v1))))
+	web.Register(mux)
 	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
 	mux.HandleFunc("/readyz", s.ready)
 	mux.Handle("/metrics", promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{Timeout: ReadBudget}))

@@ -20,7 +20,10 @@ const (
 	maxShard = 16383
 )
 
-type service struct{ cluster Cluster }
+type service struct {
+	cluster Cluster
+	monitor Monitor // may be nil
+}
 
 func (s service) routes() map[string]route {
 	get, post := http.MethodGet, http.MethodPost
@@ -34,6 +37,9 @@ func (s service) routes() map[string]route {
 		"/v1/migrations":   {get, nil, StatusBudget, part(func(st Status) any { return st.Migrations })},
 		"/v1/config":       {get, []string{"num"}, ReadBudget, s.config},
 		"/v1/shards":       {get, nil, ReadBudget, s.shards},
+		"/v1/hotkeys":      {get, []string{"count"}, ReadBudget, s.traffic(func(t Traffic) any { return t.Keys })},
+		"/v1/traffic":      {get, []string{"count"}, ReadBudget, s.traffic(func(t Traffic) any { return t })},
+		"/v1/overview":     {get, nil, StatusBudget, s.overview},
 		"/v1/locate":       {get, []string{"key"}, ReadBudget, s.locate},
 		"/v1/verify":       {get, []string{"timeout"}, VerifyBudget, s.verify},
 		"/v1/node":         {get, nil, ReadBudget, func(*http.Request, url.Values) (any, error) { return s.cluster.Self(), nil }},
@@ -76,7 +82,7 @@ func (s service) config(r *http.Request, q url.Values) (any, error) {
 }
 
 func (s service) shards(r *http.Request, _ url.Values) (any, error) {
-	shards, err := s.cluster.Shards(r.Context())
+	shards, _, err := s.ratedShards(r.Context(), 0, false)
 	for i := range shards {
 		shards[i].Replicas = list(shards[i].Replicas)
 	}

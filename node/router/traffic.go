@@ -25,7 +25,7 @@ func (noTraffic) Observe(int, time.Duration)                {}
 func (r *Router) record(cmd kv.Command, id shard.ID) (hot bool) {
 	write := cmd.IsWrite()
 	for _, key := range cmd.Keys() {
-		hot = r.cfg.Traffic.Record(id, 0, key, write) || hot
+		hot = r.cfg.Traffic.Record(id, cmd.DB, key, write) || hot
 	}
 	return hot
 }

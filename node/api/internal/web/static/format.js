@@ -1,0 +1,39 @@
+// Numbers and keys as text.
+
+/** @import {HotKey, Rates} from "../types.js" */
+
+const MAX_KEY_LENGTH = 300;
+
+export const count = new Intl.NumberFormat("en").format;
+export const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 }).format;
+const twoDigits = new Intl.NumberFormat("en", { maximumSignificantDigits: 2 }).format;
+
+/** @param {number} n @param {string} noun */
+export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+/** @param {Rates | undefined} rates */
+export const load = (rates) => (rates ? rates.reads_per_s + rates.writes_per_s : 0);
+
+/** @param {number} bytes */
+export function size(bytes) {
+  const unit = Math.floor(Math.log2(Math.max(bytes, 1)) / 10);
+  return unit === 0 ? `${bytes} B` : `${(bytes / 1024 ** unit).toFixed(1)} ${"KMGTPE"[unit - 1]}iB`;
+}
+
+/** @param {number} seconds */
+export function duration(seconds) {
+  if (seconds < 1) return `${twoDigits(seconds * 1000)} ms`;
+  return seconds < 60 ? `${twoDigits(seconds)} s` : `${twoDigits(seconds / 60)} min`;
+}
+
+/** Escapes what is invisible, reorders text, or is not UTF-8. @param {HotKey} hot */
+export function keyText(hot) {
+  const name = hot.key_base64 ? atob(hot.key_base64) : hot.key;
+  const unprintable = hot.key_base64 ? /[^ -~]/g : /[\p{C}\p{Zl}\p{Zp}]/gu;
+  const text = name.slice(0, MAX_KEY_LENGTH).replace(unprintable, (char) => {
+    const hex = Number(char.codePointAt(0)).toString(16);
+    return hex.length > 2 ? `\\u{${hex}}` : `\\x${hex.padStart(2, "0")}`;
+  });
+  if (name.length > MAX_KEY_LENGTH) return `${text}…`;
+  return text === "" || text !== text.trim() ? `"${text}"` : text;
+}

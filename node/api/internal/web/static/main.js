@@ -1,0 +1,90 @@
+// Polls the node, and shows the cluster, the sign-in form, or that the node is gone.
+
+/** @import {Overview} from "../types.js" */
+import { Refusal, forgetCredentials, get, hasCredentials, setCredentials } from "./api.js";
+import { showCharts } from "./charts.js";
+import { byId, el, fill, input } from "./dom.js";
+import { showGroups, showHosts } from "./hosts.js";
+import { initKeys, showHotKeys } from "./keys.js";
+import { drawMap, initMap, showMap } from "./map.js";
+import { showMoves } from "./moves.js";
+import { setHealth, showSummary } from "./summary.js";
+import { initTheme } from "./theme.js";
+
+/** @type {{overview: Overview, at: Date} | undefined} */
+let last;
+
+/** @param {EventTarget} target @param {string} type */
+const next = (target, type) => new Promise((resolve) => target.addEventListener(type, resolve, { once: true }));
+
+/** @param {Overview} overview */
+function show(overview) {
+  if (last && last.overview.node.version !== overview.node.version) location.reload();
+  last = { overview, at: new Date() };
+  byId("offline").hidden = byId("sign-in").hidden = true;
+  byId("sign-out").hidden = !hasCredentials();
+  byId("main").hidden = false;
+  byId("main").classList.remove("stale");
+  for (const section of [showSummary, showMap, showMoves, showCharts, showHotKeys, showGroups, showHosts]) {
+    section(overview);
+  }
+}
+
+/** @param {unknown} cause */
+function showOffline(cause) {
+  const name = last?.overview.node.node ?? "This node";
+  const others = last?.overview.status.members.filter((m) => m.alive && m.http && m.node !== name) ?? [];
+  const links = others.slice(0, 5).map((m) => el("a", { href: `//${m.http}/` }, m.node));
+  fill(
+    "offline",
+    el("h2", {}, cause instanceof Refusal ? `${name} answers: ${cause.message}` : `${name} is not answering`),
+    el("p", {}, last && `What you see is from ${last.at.toLocaleTimeString()}. `, "The page keeps trying."),
+    links.length > 0 && el("p", {}, "Open another node:", ...links),
+  );
+  byId("offline").hidden = false;
+  byId("sign-in").hidden = true;
+  byId("main").classList.add("stale");
+  setHealth("No answer", "bad");
+}
+
+async function signIn() {
+  fill("sign-in-error", hasCredentials() && "Wrong user or password.");
+  forgetCredentials();
+  byId("main").hidden = byId("offline").hidden = byId("sign-out").hidden = true;
+  byId("sign-in").hidden = false;
+  setHealth("Signed out", "");
+  input("password").focus();
+  await next(byId("sign-in"), "submit");
+  setCredentials(input("user").value || "default", input("password").value);
+  input("password").value = "";
+}
+
+/** Each request reaches every node, so a hidden tab sends none and a slow cluster gets fewer. */
+async function poll() {
+  for (;;) {
+    const start = performance.now();
+    try {
+      const overview = await get("v1/overview");
+      queueMicrotask(() => show(overview)); // An error in there is not the node's.
+    } catch (cause) {
+      if (cause instanceof Refusal && cause.status === 401) {
+        await signIn();
+        continue;
+      }
+      showOffline(cause);
+    }
+    const pause = Math.min(Math.max(1000, 4 * (performance.now() - start)), 3000);
+    await new Promise((resolve) => setTimeout(resolve, pause));
+    while (document.hidden) await next(document, "visibilitychange");
+  }
+}
+
+byId("sign-in").addEventListener("submit", (event) => event.preventDefault());
+byId("sign-out").addEventListener("click", () => {
+  forgetCredentials();
+  location.reload();
+});
+initTheme(drawMap);
+initMap();
+initKeys();
+poll();

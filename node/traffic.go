@@ -1,0 +1,14 @@
+package node
+
+import (
+	"context"
+
+	"shardkv/internal/shard"
+	"shardkv/node/internal/traffic"
+)
+
+func (n *Node) openTraffic(context.Context) error {
+	n.tracker = traffic.NewTracker(n.cfg.Cluster.Shards, func() []shard.GID { return n.peers.Config().Owners })
+	n.traffic = traffic.NewService(n.dir.Node(), n.tracker, n.trans, n.peers.Table)
+	return nil
+}
