@@ -2,7 +2,6 @@ package resp
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 	"unicode"
 )
@@ -37,12 +36,9 @@ func (r *Reader) inline() (whole, more bool, err error) {
 		return false, false, &ProtocolError{"unbalanced quotes in request"}
 	}
 	r.pos += i + 1
-	switch n := len(p.spans) - first; {
-	case n == 0: // an empty line is no command
+	if len(p.spans) == first { // an empty line is no command
 		r.from = p.begin(r.pos)
 		return false, false, nil
-	case n > MaxArgs:
-		r.skip(fmt.Sprintf("ERR command of %d arguments, at most %d are allowed", n, MaxArgs))
 	}
 	r.finish()
 	return true, false, nil
