@@ -228,7 +228,7 @@ func (s *stage) linsert() Reply {
 }
 
 func (s *stage) lrem() Reply {
-	count := s.negatable(s.args[1])
+	count := max(s.int(s.args[1]), -math.MaxInt64)
 	l := s.openList(s.args[0])
 	equal := func(value []byte) bool { return bytes.Equal(value, s.args[2]) }
 	return IntReply(l.removeWhere(count < 0, l.Len, cmp.Or(max(count, -count), l.Len), equal))

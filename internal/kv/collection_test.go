@@ -1,0 +1,168 @@
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"shardkv/internal/wire"
+)
+
+// runLine executes a command, and passes its writes and its reply through their codecs.
+func runLine(t testing.TB, o *Overlay, format string, args ...any) Reply {
+	c, err := Parse(fields(t, fmt.Sprintf(format, args...)))
+	if err != nil {
+		return ErrorReply(err.Error())
+	}
+	return runCommand(t, o, c)
+}
+
+func runCommand(t testing.TB, o *Overlay, c Command) Reply {
+	reply, writes := Exec(o, roundTrip(t, c), 1000)
+	b, size := reply.Append(nil), reply.Size()
+	for _, w := range writes {
+		b, size = w.Append(b), size+w.Size()
+	}
+	r := wire.NewReader(b)
+	reply = ReadReply(r)
+	for range writes {
+		o.Apply([]Write{ReadWrite(r)})
+	}
+	if err := r.Close(); err != nil || len(b) > size {
+		t.Fatalf("%s: %d bytes of at most %d: %v", c.Name(), len(b), size, err)
+	}
+	return reply
+}
+
+// Ops are logged: a diff of this file may only add lines.
+func TestOps(t *testing.T) {
+	datadriven.RunTest(t, "testdata/ops", func(*testing.T, *datadriven.TestData) string {
+		var out strings.Builder
+		for s := range Specs() {
+			fmt.Fprintln(&out, s.op, s.Name)
+		}
+		return out.String()
+	})
+}
+
+func TestLimitsRefuseWhole(t *testing.T) {
+	base := NewOverlay(nil)
+	for i := range 20 {
+		runLine(t, base, "RPUSH list %c*%d", 'a'+i, MaxValue)
+		runLine(t, base, "SADD set %c*%d", 'a'+i, MaxValue)
+	}
+	for line, want := range map[string]string{
+		"LPOP list 2": textWriteReplySize, "SPOP set 2": textWriteReplySize,
+		"LRANGE list 0 -1": textReplySize, "SMEMBERS set": textReplySize,
+		"SRANDMEMBER set -100": textReplySize, "SRANDMEMBER set -9223372036854775807": textReplySize,
+		"RENAME list other": textWriteSize, "SUNIONSTORE other set": textWriteSize, "HSET h f x*1000001": textValueSize,
+	} {
+		o := NewOverlay(base)
+		if got := runLine(t, o, "%s", line); string(got.Data) != want || !IsLimit(got) || len(o.Writes()) > 0 {
+			t.Errorf("%s: %v with %d writes", line, got, len(o.Writes()))
+		}
+	}
+	runLine(t, base, "RPUSH k*%d x*%d", MaxKey, MaxValue)
+	if got := runLine(t, base, "BLPOP k*%d 0", MaxKey).String(); got != "[32768 bytes 1000000 bytes]" {
+		t.Errorf("the largest pop: %s", got)
+	}
+}
+
+// rowCounter counts the element rows that are read.
+type rowCounter struct {
+	View
+	rows int
+}
+
+func (c *rowCounter) Element(db uint8, key []byte, v Value, sub []byte) ([]byte, bool) {
+	c.rows++
+	return c.View.Element(db, key, v, sub)
+}
+
+func (c *rowCounter) Elements(db uint8, key []byte, v Value, r Range, fn func(sub, value []byte) bool) {
+	c.View.Elements(db, key, v, r, func(sub, value []byte) bool { c.rows++; return fn(sub, value) })
+}
+
+func thousands(t *testing.T) *Overlay {
+	o := NewOverlay(nil)
+	for i := range 2000 {
+		runLine(t, o, "RPUSH list %d", i)
+		runLine(t, o, "SADD set %d", i)
+		runLine(t, o, "HSET hash %d v", i)
+	}
+	return o
+}
+
+func TestPointOperationsTouchFewRows(t *testing.T) {
+	base := thousands(t)
+	for _, line := range []string{
+		"HSET hash 7 w", "HDEL hash 7", "HLEN hash", "HRANDFIELD hash", "HSCAN hash 0", "SADD set x", "SPOP set", "DEL set hash list",
+		"LPUSH list x", "RPOP list", "LINDEX list 1000", "LSET list 1000 x", "LRANGE list 1000 1005", "LTRIM list 1 -2", "LTRIM list 900 902",
+	} {
+		counter := &rowCounter{View: base}
+		o := NewOverlay(counter)
+		if reply := runLine(t, o, "%s", line); reply.Kind == Error || counter.rows > pickWindow || o.Size() > 200 {
+			t.Errorf("%s: %v after reading %d rows and writing %d bytes", line, reply, counter.rows, o.Size())
+		}
+	}
+}
+
+func TestScansAndPopsReachEveryMemberOnce(t *testing.T) {
+	o, seen := NewOverlay(thousands(t)), map[string]int{}
+	see := func(page Reply) {
+		for _, item := range page.Items {
+			seen[string(item.Data)]++
+		}
+	}
+	for cursor := "00"; cursor != "0"; {
+		reply := runLine(t, o, "SSCAN set %s", cursor)
+		cursor = string(reply.Items[0].Data)
+		see(reply.Items[1])
+	}
+	for range 400 {
+		see(runLine(t, o, "SPOP set 5"))
+	}
+	for i := range 2000 {
+		if n := seen[fmt.Sprint(i)]; n != 2 {
+			t.Fatalf("member %d was scanned and popped %d times", i, n)
+		}
+	}
+}
+
+// reload copies a key to a new Overlay, one item at a time.
+func reload(t *testing.T, from *Overlay, key string) *Overlay {
+	to := NewOverlay(nil)
+	v, _ := from.Get(0, []byte(key))
+	for cursor := []byte{}; cursor != nil; {
+		cursor = DumpFrom(from, 0, []byte(key), v, cursor, func(item [][]byte) bool {
+			c := LoadCommand(0, []byte(key), v.Type, v.ExpireAt, len(cursor) == 0, [][][]byte{item})
+			if reply := runCommand(t, to, c); reply.Kind == Error {
+				t.Fatalf("%.40q: %v", item, reply)
+			}
+			return false
+		})
+	}
+	return to
+}
+
+func TestDumpAndLoad(t *testing.T) {
+	for read, writes := range map[string]string{
+		"GET k":         `SET k ""`,
+		"HGETALL k":     `HSET k z 1 a "" x*1000000 y*1000000 m 2`,
+		"SMEMBERS k":    `SADD k z a "" x*200 m`,
+		"LRANGE k 0 -1": `LPUSH k a b "" c; LREM k 1 b`,
+	} {
+		from := NewOverlay(nil)
+		for line := range strings.SplitSeq(writes+"; PEXPIREAT k 5000", ";") {
+			runLine(t, from, "%s", line)
+		}
+		to := reload(t, from, "k")
+		got, want := runLine(t, to, "%s", read), runLine(t, from, "%s", read)
+		if !bytes.Equal(got.Append(nil), want.Append(nil)) || runLine(t, to, "PEXPIRETIME k").Int != 5000 {
+			t.Errorf("%s: %v, want %v", read, got, want)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+//go:build redis
+
+package differential
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// server answers a command with its reply in a form that can be compared.
+type server func(command) string
+
+func startRedis(t *testing.T) net.Conn {
+	dir, err := os.MkdirTemp("", "redis") // t.TempDir is too long for a socket's path
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	socket := filepath.Join(dir, "socket")
+	cmd := exec.CommandContext(t.Context(), cmp.Or(os.Getenv("SHARDKV_REDIS_SERVER"), "redis-server"),
+		"--port", "0", "--unixsocket", socket, "--save", "", "--dir", dir)
+	if err := cmd.Start(); err != nil {
+		t.Fatalf("%v; set SHARDKV_REDIS_SERVER to the path of a redis-server 7.2", err)
+	}
+	t.Cleanup(func() { cmd.Wait() })
+	for deadline := time.Now().Add(30 * time.Second); ; <-time.After(10 * time.Millisecond) {
+		conn, err := net.Dial("unix", socket)
+		if err == nil {
+			return conn
+		} else if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func overConn(t *testing.T, conn net.Conn, protocol int) server {
+	t.Cleanup(func() { conn.Close() })
+	r := bufio.NewReader(conn)
+	ask := func(c command) string {
+		frame := fmt.Appendf(nil, "*%d\r\n", len(c.args))
+		for _, a := range c.args {
+			frame = fmt.Appendf(frame, "$%d\r\n%s\r\n", len(a), a)
+		}
+		conn.SetDeadline(time.Now().Add(30 * time.Second))
+		if _, err := conn.Write(frame); err != nil {
+			t.Fatal(err)
+		}
+		return readReply(t, r, c)
+	}
+	ask(command{args: []string{"HELLO", strconv.Itoa(protocol)}})
+	return ask
+}
+
+func readReply(t *testing.T, r *bufio.Reader, c command) string {
+	line, err := r.ReadString('\n')
+	if err != nil {
+		t.Fatalf("%.40q: %v", c.args, err)
+	}
+	kind, text := line[:1], strings.TrimSuffix(line[1:], "\r\n")
+	switch n, _ := strconv.Atoi(text); {
+	case kind == "-" || n < 0:
+		return kind + text
+	case kind == "$" || kind == "=":
+		data := make([]byte, n+2)
+		if _, err := io.ReadFull(r, data); err != nil {
+			t.Fatal(err)
+		}
+		text = strconv.Quote(string(data[:n]))
+	case strings.Contains("*~>%", kind):
+		items := make([]string, n)
+		for i := range items {
+			if items[i] = readReply(t, r, c); kind == "%" {
+				items[i] += " " + readReply(t, r, c)
+			}
+		}
+		if c.mode == "~" {
+			slices.Sort(items)
+		}
+		return fmt.Sprint(kind, items)
+	}
+	if c.mode == "?" {
+		return kind
+	}
+	return kind + text
+}

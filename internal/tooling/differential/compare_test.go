@@ -1,0 +1,40 @@
+//go:build redis
+
+package differential
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// compare runs so many forms of each grammar that matches a pattern, on empty servers.
+func compare(t *testing.T, pattern string, forms int, start func(t *testing.T, protocol int) server) {
+	paths, _ := filepath.Glob(pattern)
+	if len(paths) == 0 {
+		t.Fatalf("no grammar matches %s", pattern)
+	}
+	seed, _ := strconv.ParseUint(os.Getenv("SHARDKV_SEED"), 10, 64)
+	for _, path := range paths {
+		for _, protocol := range []int{2, 3} {
+			t.Run(fmt.Sprintf("%s/RESP%d", strings.TrimSuffix(filepath.Base(path), ".txt"), protocol), func(t *testing.T) {
+				g, random := readGrammar(t, path), rand.New(rand.NewPCG(seed, uint64(protocol)))
+				ours, theirs := start(t, protocol), overConn(t, startRedis(t), protocol)
+				var recent []string
+				for range forms {
+					for _, c := range g.next(random) {
+						got, want := ours(c), theirs(c)
+						recent = append(recent[max(0, len(recent)-7):], fmt.Sprintf("%.60q", c.args))
+						if got != want {
+							t.Fatalf("seed %d:\n%s\nshardkv: %.2000s\nRedis:   %.2000s", seed, strings.Join(recent, "\n"), got, want)
+						}
+					}
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,13 @@
+// Package differential sends seeded random commands to Redis 7.2 and to shardkv, in
+// RESP2 and RESP3, and compares the replies. Its tests need the build tag redis and the
+// server that SHARDKV_REDIS_SERVER names. SHARDKV_SEED chooses other sequences.
+//
+// Each file in testdata is a grammar, which also has the words of words.def:
+//
+//	$name = a b "c d" x*200   words to choose from; x*200 repeats x
+//	GET $key [A|B $n]         a command; brackets are optional, | chooses
+//	~ SMEMBERS $key           the order of the reply's items does not count
+//	? SRANDMEMBER $key        only types, lengths of arrays and errors count
+//	A ; ~ B                   commands that follow each other
+//	5x SET $key v             chosen five times as often
+package differential

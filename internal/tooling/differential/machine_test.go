@@ -1,0 +1,50 @@
+//go:build redis
+
+package differential
+
+import (
+	"bufio"
+	"bytes"
+	"testing"
+	"time"
+
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/resp"
+	"shardkv/internal/shard"
+	"shardkv/internal/tooling/sim"
+	"shardkv/internal/version"
+)
+
+// TestMachine needs neither network nor disk on our side, so it can run many commands.
+func TestMachine(t *testing.T) { compare(t, "testdata/*.txt", 20_000, startMachine) }
+
+func startMachine(t *testing.T, protocol int) server {
+	m, rows := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)}), new(sim.Rows)
+	config := shard.Empty(1)
+	config.Num, config.Owners[0], config.Groups[1] = 1, 1, shard.Group{Epoch: 1}
+	m.Step(rows, machine.EncodeConfigs(0, config))
+	m.Step(rows, machine.EncodeUpgrade(0, version.Latest))
+	var batch machine.Batch
+	execute := func(args [][]byte) kv.Reply {
+		c, err := kv.Parse(args)
+		if err != nil {
+			return kv.ErrorReply(err.Error())
+		}
+		batch.Seq, batch.Stamp, batch.Commands = batch.Seq+1, time.Now().UnixMilli(), []kv.Command{c}
+		m.Step(rows, machine.EncodeTick(batch.Stamp))
+		return m.Step(rows, machine.EncodeBatches(batch.Stamp, [][]byte{batch.Append(nil)})).Replies[0].Replies[0]
+	}
+	var out bytes.Buffer
+	w, r := resp.NewWriter(&out), bufio.NewReader(&out)
+	w.SetProtocol(protocol)
+	return func(c command) string {
+		var args [][]byte
+		for _, a := range c.args {
+			args = append(args, []byte(a))
+		}
+		w.Reply(execute(args))
+		w.Flush()
+		return readReply(t, r, c)
+	}
+}
