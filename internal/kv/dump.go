@@ -23,11 +23,13 @@ var itemCodecs = [typeEnd]itemCodec{
 	Hash:   {dump: dumpEntry, load: loadEntry},
 	List:   {dump: func(_ *collection, _, value []byte) [][]byte { return [][]byte{value} }, load: loadElement},
 	Set:    {dump: dumpEntry, load: loadEntry},
+	ZSet:   {dump: dumpScored, load: loadScored},
 }
 
 // Dump calls fn for the items of a key until it returns false. The slices are valid
 // during the call only. A string's item is its value, a list's an element, a hash's
 // a field, its value and its number in insertion order, a set's a member and that number.
+// A sorted set's item is a member and its score as decimal text.
 func Dump(v View, db uint8, key []byte, header Value, fn func(item [][]byte) bool) {
 	DumpFrom(v, db, key, header, nil, fn)
 }

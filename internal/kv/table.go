@@ -62,6 +62,7 @@ var families = []struct {
 	{70, hashCommands},
 	{100, listCommands},
 	{130, setCommands},
+	{160, zsetCommands},
 }
 
 const (

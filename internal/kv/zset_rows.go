@@ -1,0 +1,211 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+)
+
+// zset is a sorted set: a dict from members to score codes, and a score index:
+//
+//	's' code member          empty, for a member of up to maxSortedPrefix bytes
+//	's' code prefix digest   the rest of a longer member
+//
+// The sort key of a member is 's', the code and the whole member. Rows are in the
+// order of their sort keys, except for ties: long members with one score and prefix.
+// The metadata lists the gaps of the index.
+type zset struct{ dict }
+
+const (
+	scoreRow        = 's'
+	memberOffset    = 1 + 8
+	maxSortedPrefix = 512
+	tieLen          = memberOffset + maxSortedPrefix
+
+	// maxTieBytes bounds the memory for sorting ties. More take several passes.
+	maxTieBytes = 8 << 20
+)
+
+// allScores is the range of all sort keys.
+var allScores = Range{From: []byte{scoreRow}, To: []byte{scoreRow + 1}}
+
+type scored struct {
+	member []byte
+	score  float64
+}
+
+func sortKey(code uint64, member []byte) []byte {
+	key := append(make([]byte, 0, memberOffset+len(member)), scoreRow)
+	return append(binary.BigEndian.AppendUint64(key, code), member...)
+}
+
+func scoredOf(key []byte) scored { return scored{key[memberOffset:], readScore(key[1:])} }
+
+func (e scored) key() []byte { return sortKey(scoreCode(e.score), e.member) }
+
+func (e scored) compare(other scored) int {
+	return cmp.Or(cmp.Compare(e.score, other.score), bytes.Compare(e.member, other.member))
+}
+
+// row returns the member's row of the score index.
+func (e scored) row() (sub, value []byte) {
+	if len(e.member) <= maxSortedPrefix {
+		return e.key(), nil
+	}
+	digest := sha256.Sum256(e.member)
+	return append(sortKey(scoreCode(e.score), e.member[:maxSortedPrefix]), digest[:]...), e.member[maxSortedPrefix:]
+}
+
+// rowSortKey returns the sort key of a row of the score index, as a copy.
+func rowSortKey(sub, value []byte) []byte { return slices.Concat(sub[:min(len(sub), tieLen)], value) }
+
+func (s *stage) openZSet(key []byte) zset { return zset{dict{s.open(key, ZSet)}} }
+
+// scoreOf also works on a plain set, whose members score 1.
+func (z zset) scoreOf(member []byte) (float64, bool) {
+	value, ok := z.find(member)
+	if z.Type == Set {
+		return 1, ok
+	}
+	return readScore(value), ok
+}
+
+// addNew stores members that the set does not have. It keeps their slices.
+func (z zset) addNew(members ...scored) {
+	for _, e := range members {
+		z.add(e.member, z.index(e))
+	}
+}
+
+// rescore gives a member another score.
+func (z zset) rescore(old scored, score float64) {
+	sub, value := old.row()
+	z.remove(sub, value)
+	z.noteRemoved(sub, 1)
+	z.update(entrySub(old.member), sub[1:memberOffset], z.index(scored{old.member, score}))
+}
+
+// index adds a row to the score index and returns the member's value for the dict.
+func (z zset) index(e scored) []byte {
+	sub, value := e.row()
+	z.insert(sub, value)
+	z.noteInserted(sub)
+	return sub[1:memberOffset:memberOffset]
+}
+
+// removeRun removes members that follow each other, in either direction.
+func (z zset) removeRun(members ...scored) {
+	var highest []byte
+	for _, e := range members {
+		sub, value := e.row()
+		z.remove(sub, value)
+		z.drop(e.member, sub[1:memberOffset])
+		if bytes.Compare(sub, highest) > 0 {
+			highest = sub
+		}
+	}
+	if highest != nil && z.Len > 0 {
+		z.noteRemoved(highest, len(members))
+	}
+}
+
+// walk calls fn for the members whose sort keys are in r, in order, until it returns
+// false. The member is valid during the call only.
+func (z zset) walk(r Range, fn func(scored) bool) {
+	rows := r
+	rows.From = r.From[:min(len(r.From), tieLen)]
+	if len(r.To) > tieLen {
+		rows.To = prefixEnd(r.To[:tieLen])
+	}
+	tied, more := ties{within: r}, true
+	z.scanIndex(rows, func(sub, value []byte) bool {
+		if len(tied.keys) > 0 && (len(sub) <= tieLen || !bytes.HasPrefix(tied.keys[0], sub[:tieLen])) {
+			more, tied = z.walkTies(tied, fn), ties{within: r}
+		}
+		switch {
+		case !more:
+		case len(sub) > tieLen:
+			tied.add(sub, value)
+		case r.Contains(sub):
+			more = fn(scoredOf(sub))
+		}
+		return more
+	})
+	z.walkTies(tied, fn)
+}
+
+// ties gathers the first sort keys of one score and prefix.
+type ties struct {
+	within Range
+	keys   [][]byte
+	bytes  int
+	rest   *Range // of the keys that did not fit
+}
+
+func (t *ties) add(sub, value []byte) bool {
+	key := rowSortKey(sub, value)
+	if !t.within.Contains(key) || t.rest != nil && t.rest.Contains(key) {
+		return true
+	}
+	t.keys = append(t.keys, key)
+	if t.bytes += len(key); t.bytes > maxTieBytes {
+		t.sort()
+		n := len(t.keys)
+		for ; t.bytes > maxTieBytes/2; n-- {
+			t.bytes -= len(t.keys[n-1])
+		}
+		t.keys, t.rest = slices.Delete(t.keys, n, len(t.keys)), new(t.within.After(t.keys[n-1]))
+	}
+	return true
+}
+
+func (t *ties) sort() {
+	if slices.SortFunc(t.keys, bytes.Compare); t.within.Reverse {
+		slices.Reverse(t.keys)
+	}
+}
+
+// walkTies visits the gathered keys and those that did not fit, and reports whether fn wants more.
+func (z zset) walkTies(t ties, fn func(scored) bool) bool {
+	for {
+		t.sort()
+		for _, key := range t.keys {
+			if z.stage.failed() || !fn(scoredOf(key)) {
+				return false
+			}
+		}
+		if t.rest == nil {
+			return true
+		}
+		prefix := t.keys[0][:tieLen]
+		t = ties{within: *t.rest}
+		z.scanIndex(Range{To: prefixEnd(prefix)}.After(prefix), t.add)
+	}
+}
+
+// prefixEnd returns the least subkey above all with a prefix, which starts with a row's tag.
+func prefixEnd(prefix []byte) []byte {
+	last := len(prefix) - 1
+	for prefix[last] == 0xff {
+		last--
+	}
+	return append(prefix[:last:last], prefix[last]+1)
+}
+
+func dumpScored(_ *collection, sub, value []byte) [][]byte {
+	if sub[0] != scoreRow {
+		return nil
+	}
+	e := scoredOf(rowSortKey(sub, value))
+	return [][]byte{e.member, scoreText(e.score)}
+}
+
+func loadScored(c *collection, item [][]byte) bool {
+	if len(item) != 2 {
+		return false
+	}
+	zset{dict{c}}.upsert(scored{item[0], c.stage.score(item[1], textBadItem)}, zaddOptions{})
+	return true
+}

@@ -1,0 +1,173 @@
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// uncompacted is a View of one collection that keeps every tombstone, and counts
+// the rows that scans step over.
+type uncompacted struct {
+	t      *testing.T
+	header Value
+	rows   pending
+	steps  int
+}
+
+func (u *uncompacted) Get(uint8, []byte) (Value, bool) { return u.header, u.header.Len > 0 }
+
+func (u *uncompacted) Element(_ uint8, _ []byte, _ Value, sub []byte) ([]byte, bool) {
+	return u.rows.element(world{}, sub)
+}
+
+func (u *uncompacted) Elements(_ uint8, _ []byte, _ Value, r Range, fn func(sub, value []byte) bool) {
+	for e := u.rows.first(r); e.Sub != nil; e = u.rows.first(r.After(e.Sub)) {
+		u.steps++
+		sub := bytes.Clone(e.Sub)
+		more := e.Delete || fn(sub, e.Value)
+		if clear(sub); !more { // it was valid during the call only
+			return
+		}
+	}
+}
+
+func (u *uncompacted) exec(c Command) Reply {
+	reply, writes := Exec(u, c, 1)
+	for _, w := range writes {
+		if w.Value.ID == 0 {
+			u.rows = pending{stored: Value{ID: 1}}
+		}
+		w.Value.ID = 1
+		u.header = w.Value
+		for _, e := range w.Elements {
+			u.rows.change(e)
+		}
+	}
+	return reply
+}
+
+func (u *uncompacted) do(format string, args ...any) Reply {
+	c, err := Parse(fields(u.t, fmt.Sprintf(format, args...)))
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	return u.exec(c)
+}
+
+func (u *uncompacted) expect(want []scored, command string) {
+	u.t.Helper()
+	if got, want := u.do("%s", command), scoredReply(want, true); !bytes.Equal(got.Append(nil), want.Append(nil)) {
+		u.t.Fatalf("%s:\n got %v\nwant %v", command, got, want)
+	}
+}
+
+// No gap hides a member, and ties come in order, however a set is churned.
+func TestZSetTwin(t *testing.T) {
+	for _, scores := range []int{1, 5, 1000} {
+		u, r := &uncompacted{t: t}, rand.New(rand.NewPCG(41, uint64(scores)))
+		var want []scored
+		for range 3000 {
+			prefix := strings.Repeat("\xff", []int{0, minGapKey, maxSortedPrefix - 1, maxSortedPrefix}[r.IntN(4)])
+			e := scored{fmt.Append(nil, prefix, r.IntN(25)), float64(r.IntN(scores) - 2)}
+			if at := r.IntN(len(want) + 1); r.IntN(8) == 0 {
+				u.do("zremrangebyrank z %d %d", at, at+3)
+				want = slices.Delete(want, at, min(at+4, len(want)))
+			} else {
+				u.do("zadd z %v %s", e.score, e.member)
+				want = slices.DeleteFunc(want, func(old scored) bool { return bytes.Equal(old.member, e.member) })
+				at, _ = slices.BinarySearchFunc(want, e, scored.compare)
+				want = slices.Insert(want, at, e)
+				if got := u.do("zrank z %s", e.member); got.Int != int64(at) {
+					t.Fatalf("rank %v, want %d", got, at)
+				}
+			}
+			skip := min(r.IntN(2), len(want)) // 1 makes the scan descend
+			u.expect(want[skip:], fmt.Sprintf("zrange z %d -1 withscores", skip))
+		}
+		var items [][][]byte
+		Dump(u, 0, nil, u.header, func(item [][]byte) bool {
+			items = append(items, [][]byte{bytes.Clone(item[0]), bytes.Clone(item[1])})
+			return true
+		})
+		loaded := &uncompacted{t: t}
+		loaded.exec(LoadCommand(0, []byte("z"), ZSet, 0, true, items))
+		loaded.expect(want, "zrange z 0 -1 withscores")
+		if loaded.header.Bytes != u.header.Bytes {
+			t.Errorf("the churned set counts %d bytes, its copy %d", u.header.Bytes, loaded.header.Bytes)
+		}
+	}
+}
+
+// The cost of a round does not grow with the members that have passed through.
+func TestZSetSkipsTombstones(t *testing.T) {
+	const backlog, rounds = 200, 4000
+	for name, w := range map[string]struct{ add, round string }{
+		"delay queue":    {"NEW mNEW", "zrangebyscore z -inf NEW limit 0 1; zrem z mOLD"},
+		"sliding window": {"NEW mNEW", "zremrangebyscore z 0 OLD"},
+		"descending":     {"-NEW mNEW", "zpopmax z"},
+		"one score":      {"0 a-prefix-that-is-longer-than-a-gap-key:NEW", "zpopmin z"},
+		"stuck head":     {"0 stuck NEW mNEW", "zrange z 0 1; zrem z mOLD"},
+		"priorities":     {"3NEW mNEW", "zadd z 1NEW a 2NEW b; zpopmin z 2; zpopmin z"},
+		"heartbeat":      {"0 stuck NEW m", "zrange z 0 -1"},
+	} {
+		u := &uncompacted{t: t}
+		for n := range backlog + rounds {
+			script := "zadd z " + w.add
+			if n >= backlog {
+				script += ";" + w.round
+			}
+			script = strings.NewReplacer("NEW", fmt.Sprint(10_000+n), "OLD", fmt.Sprint(10_000+n-backlog)).Replace(script)
+			for command := range strings.SplitSeq(script, ";") {
+				u.do("%s", command)
+			}
+		}
+		if each := u.steps / rounds; each > 5*gapSampling || u.header.Len > backlog+1 || len(u.header.Data) > 400 {
+			t.Errorf("%s: %d steps a round, %d members, %d bytes of metadata", name, each, u.header.Len, len(u.header.Data))
+		}
+	}
+}
+
+// The longest members sort although their ties do not fit in memory at once, and a
+// range of more than fewMembers takes is removed whether few or many remain.
+func TestZSetOfLongestMembers(t *testing.T) {
+	var all []scored
+	u := &uncompacted{t: t}
+	for n := range 20 {
+		all = append(all, scored{member: append(make([]byte, MaxValue-1, MaxValue), byte(n))})
+		u.exec(Command{Op: byName["zadd"], Args: [][]byte{[]byte("z"), []byte("0"), all[n].member}})
+	}
+	u.expect(all[7:12], "zrange z 7 11 withscores")
+	u.expect(all[9:14], "zrange z 9 13 withscores")
+	if got := u.do("zpopmin z 2"); !IsLimit(got) || u.header.Len != 20 {
+		t.Errorf("%v, and %d members left", got, u.header.Len)
+	}
+	u.do("pexpireat z 99")
+	u.do("zremrangebyrank z 0 5")
+	u.do("zadd z -1 low 1 high")
+	u.do("zremrangebyrank z 2 8")
+	u.expect([]scored{all[6], all[14]}, "zrange z 1 2 withscores")
+	for _, command := range []string{"zremrangebyrank z 1 -2", "zremrangebyscore z 0 0"} {
+		fork := *u // a rebuild leaves the old rows alone
+		if got := fork.do("%s", command); got.Int != 7 || fork.header.ExpireAt != 99 {
+			t.Errorf("%s: %v, expires at %d", command, got, fork.header.ExpireAt)
+		}
+		fork.expect([]scored{{[]byte("low"), -1}, {[]byte("high"), 1}}, "zrange z 0 -1 withscores")
+	}
+}
+
+func TestScoresKeepValueAndOrder(t *testing.T) {
+	r, last := rand.New(rand.NewPCG(4, 1)), 0.0
+	for range 5000 {
+		f := zeroIfNaN(math.Float64frombits(r.Uint64()))
+		parsed, _, inRange := parseDouble(scoreText(f))
+		if !inRange || parsed != f || scoredOf(scored{score: f}.key()).score != f || (f < last) != (scoreCode(f) < scoreCode(last)) {
+			t.Fatalf("%v after %v: text %s, code %x", f, last, scoreText(f), scoreCode(f))
+		}
+		last = f
+	}
+}
