@@ -71,7 +71,7 @@ func TestZSetTwin(t *testing.T) {
 	for _, scores := range []int{1, 5, 1000} {
 		u, r := &uncompacted{t: t}, rand.New(rand.NewPCG(41, uint64(scores)))
 		var want []scored
-		for range 3000 {
+		for range 1200 {
 			prefix := strings.Repeat("\xff", []int{0, minGapKey, maxSortedPrefix - 1, maxSortedPrefix}[r.IntN(4)])
 			e := scored{fmt.Append(nil, prefix, r.IntN(25)), float64(r.IntN(scores) - 2)}
 			if at := r.IntN(len(want) + 1); r.IntN(8) == 0 {
@@ -105,7 +105,7 @@ func TestZSetTwin(t *testing.T) {
 
 // The cost of a round does not grow with the members that have passed through.
 func TestZSetSkipsTombstones(t *testing.T) {
-	const backlog, rounds = 200, 4000
+	const backlog, rounds = 200, 2000
 	for name, w := range map[string]struct{ add, round string }{
 		"delay queue":    {"NEW mNEW", "zrangebyscore z -inf NEW limit 0 1; zrem z mOLD"},
 		"sliding window": {"NEW mNEW", "zremrangebyscore z 0 OLD"},

@@ -69,7 +69,7 @@ func readReply(t *testing.T, r *bufio.Reader, c command) string {
 	}
 	kind, text := line[:1], strings.TrimSuffix(line[1:], "\r\n")
 	switch n, _ := strconv.Atoi(text); {
-	case kind == "-" || n < 0:
+	case kind == "-" || n < 0 && kind != ",":
 		return kind + text
 	case kind == "$" || kind == "=":
 		data := make([]byte, n+2)
