@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -72,4 +73,31 @@ func TestShortScan(t *testing.T) {
 	if n := mem.partitions[PartitionOf("rr1")].sorted.tree.Len(); n > 0 {
 		t.Errorf("%d rows of an unread partition are sorted", n)
 	}
+}
+
+// Scans see their index while the writer and other scans change the tree under them.
+func TestScansBesideWriter(t *testing.T) {
+	const rows = 1000
+	mem := New(0, 0)
+	write := func(index uint64, n int) {
+		mem.Add(index, []Write{{Row: fmt.Appendf(nil, "row%04d", n), Delete: index > 1}})
+	}
+	for n := range rows {
+		write(1, 5*n)
+	}
+	var wg sync.WaitGroup
+	for _, reverse := range []bool{false, true} {
+		wg.Go(func() {
+			b, seen := Bounds{Reverse: reverse}, 0
+			for it := NewIterator(nil, []*Table{mem}, 1, b); it.Current().Row != nil && !it.Current().Delete; it.Next() {
+				seen++
+				write(2, seen*37%(5*rows))
+				NewIterator(nil, []*Table{mem}, 2, b)
+			}
+			if seen != rows {
+				t.Errorf("reverse %v: %d rows, want %d", reverse, seen, rows)
+			}
+		})
+	}
+	wg.Wait()
 }
