@@ -77,6 +77,9 @@ func (g *Group) expire(ctx context.Context) (machine.Result, error) {
 	if res.Expired > 0 {
 		g.counts.stale()
 	}
+	if g.cfg.Expired != nil {
+		g.cfg.Expired(res.Keys)
+	}
 	return res, err
 }
 

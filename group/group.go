@@ -15,6 +15,7 @@ import (
 	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/kv"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
@@ -66,6 +67,10 @@ type Config struct {
 	// Copied is told of an installed snapshot: how many of its shards are being
 	// pulled, and how many configs came with it instead of one by one. Optional.
 	Copied func(pulling, configs int)
+	// LookedUp is told of the hits and misses of reads on this replica. Optional.
+	LookedUp func(kv.Lookups)
+	// Expired is told, on the leader, of expired keys that were deleted. Optional.
+	Expired func(keys int)
 	// Goal returns what is wanted of the membership. From version 2 on it replaces Voters. Optional.
 	Goal func() reconcile.Goal
 	// Version returns this node's cluster version, which a leader records in the log.

@@ -79,10 +79,14 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 	}
 	defer v.Close()
 	replies := make([]ReadReply, 0, len(reads))
+	var lookups kv.Lookups
 	for size := 0; len(replies) < len(reads) && size < MaxReadBytes; {
-		reply := readOne(v, p.view, reads[len(replies)], now)
+		reply := readOne(v, p.view, reads[len(replies)], now, &lookups)
 		size += reply.Reply.Size()
 		replies = append(replies, reply)
+	}
+	if g.cfg.LookedUp != nil {
+		g.cfg.LookedUp(lookups)
 	}
 	return replies, g.answer(v.Err())
 }
@@ -90,13 +94,13 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 // readOne executes one read. The remaining time of a key counts down by the
 // leader's clock, which runs on while the log stands, but only the log clock
 // says that it is over.
-func readOne(rows machine.Reader, view *machine.View, r Read, now func() int64) ReadReply {
+func readOne(rows machine.Reader, view *machine.View, r Read, now func() int64, lookups *kv.Lookups) ReadReply {
 	cmd := r.Command
 	cmd.Seed = rand.Uint32()
 	if cmd.Op == kv.OpTTL {
 		cmd.Op = kv.OpPTTL
 	}
-	code, reply := view.Read(rows, r.Shard, cmd)
+	code, reply := view.ReadCounted(rows, r.Shard, cmd, lookups)
 	if cmd.Op != kv.OpPTTL || code != machine.OK || reply.Kind != kv.Int || reply.Int <= 0 {
 		return ReadReply{code, reply, view.Ask(r.Shard)}
 	}

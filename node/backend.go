@@ -85,7 +85,11 @@ func ranges(t *peers.Table) (list []redis.SlotRange) {
 
 // info is what INFO says of the node.
 func (n *Node) info() redis.Info {
-	return redis.Info{Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table(), n.peers.Registry().Groups)}
+	k := &n.metrics.Keyspace
+	return redis.Info{
+		Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table(), n.peers.Registry().Groups),
+		Hits: k.Hits.Load(), Misses: k.Misses.Load(), Expired: k.Expired.Load(),
+	}
 }
 
 // countKeys adds up the leaders' estimates; -1 if shards may be at a group without a leader,

@@ -181,6 +181,7 @@ func (n *Node) openAdmin(context.Context) error {
 	n.admin = admin.New(n.cfg, n.dir, n.peers, n.trans.Version, n.recovery.LoggedNames)
 	return n.metrics.Registry.Register(metrics.Gauges{
 		Self: n.dir.Node(), GIDs: n.cfg.Roles.Groups, Group: n.replicas.Group, Ctrler: n.replicas.Ctrler, Table: n.peers.Table, Disk: n.disk,
+		TLS: n.credentials.Load,
 	})
 }
 

@@ -56,6 +56,7 @@ type Result struct {
 	Clock   int64           // log time after the entry, ms
 	Num     uint64          // config number after the entry
 	Expired int             // Tick: keys and lanes that went
+	Keys    int             // Tick: the keys among them
 	More    bool            // Tick: the limit was reached, more is due at the same clock
 	Retried int             // Batches: commands executed before, answered from the dedup table
 	Moved   int             // those of them that another group had executed; a machine that was loaded since does not know

@@ -95,9 +95,9 @@ func (m *Machine) NextExpiry() (at int64, ok bool) {
 }
 
 // expire deletes the keys and lanes that are due, as many as one entry may.
-func (m *Machine) expire(tx Tx) (gone int, more bool) {
+func (m *Machine) expire(tx Tx) (gone, keys int, more bool) {
 	if m.mutant == migrate.TickDoesNothing {
-		return 0, false
+		return 0, 0, false
 	}
 	left, budget := MaxHintsPerTick, cleanupRows
 	for s, due := range m.due {
@@ -105,14 +105,14 @@ func (m *Machine) expire(tx Tx) (gone int, more bool) {
 			continue
 		}
 		n, used := m.expireKeys(tx, shard.ID(s), left, &budget)
-		gone, left = gone+n, left-used
+		keys, left = keys+n, left-used
 		if left == 0 {
 			break
 		}
 	}
 	m.findNext()
 	n, moreLanes := m.expireLanes(tx)
-	return gone + n, moreLanes || m.next != 0 && m.next <= m.clock
+	return keys + n, keys, moreLanes || m.next != 0 && m.next <= m.clock
 }
 
 // expires says whether keys of a shard may go now.

@@ -38,13 +38,17 @@ type rows struct {
 	row   []byte // reused by lookups
 }
 
-func newRows(r Reader, s shard.ID, birth uint64) *rows {
-	v := new(struct {
-		rows
-		room [88]byte // in the same allocation
-	})
+// countedRows is all that one read needs, in one allocation.
+type countedRows struct {
+	rows
+	lookups kv.Lookups
+	room    [88]byte
+}
+
+func newRows(r Reader, s shard.ID, birth uint64) *countedRows {
+	v := new(countedRows)
 	v.rows = rows{r, s, birth, v.room[:0]}
-	return &v.rows
+	return v
 }
 
 // Keyspace returns the keys of a shard, whether or not it is served or locked.

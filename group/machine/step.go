@@ -58,7 +58,7 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 	case Batches:
 		m.execute(tx, d.batches, &res)
 	case Tick:
-		res.Expired, res.More = m.expire(tx)
+		res.Expired, res.Keys, res.More = m.expire(tx)
 	case Configs:
 		res.Outcome = m.configure(tx, d.configs)
 	case Chunks:

@@ -106,10 +106,17 @@ func codeOf(status migrate.Status, mutant migrate.Mutant) Code {
 
 // Read executes a command that does not write on a shard, at the view's clock.
 func (v *View) Read(r Reader, s shard.ID, c kv.Command) (Code, kv.Reply) {
+	return v.ReadCounted(r, s, c, nil)
+}
+
+// ReadCounted is Read, and adds the command's lookups to total unless that is nil.
+func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups) (Code, kv.Reply) {
 	if code := v.Accepts(s); code != OK {
 		return code, kv.Reply{}
 	}
-	reply, _ := kv.Exec(newRows(r, s, v.shards[s].birth), c, v.clock)
+	keys := newRows(r, s, v.shards[s].birth)
+	reply, _ := keys.lookups.Exec(keys, c, v.clock)
+	total.Add(keys.lookups)
 	return OK, reply
 }
 

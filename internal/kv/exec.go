@@ -18,6 +18,8 @@ type call struct {
 	args [][]byte
 	now  int64   // log clock, ms
 	room []Write // empty: for the write of a command that has one
+
+	lookups *Lookups // nil: not counted
 }
 
 // Exec executes a command at log time now (ms): its reply and the writes it
@@ -29,11 +31,15 @@ func Exec(v View, c Command, now int64) (Reply, []Write) { return ExecIn(nil, v,
 // ExecIn is Exec with room for the writes, which holds them if they fit: most
 // commands want one.
 func ExecIn(room []Write, v View, c Command, now int64) (Reply, []Write) {
+	return execCounted(room, v, c, now, nil)
+}
+
+func execCounted(room []Write, v View, c Command, now int64, lookups *Lookups) (Reply, []Write) {
 	s := c.Op.spec()
 	if !s.fits(len(c.Args)) {
 		return ErrorReply(arityText(s)), nil
 	}
-	x := call{v, c.Op, c.DB, c.Args, now, room[:0]}
+	x := call{v, c.Op, c.DB, c.Args, now, room[:0], lookups}
 	if _, ok := v.(Clock); ok {
 		if keys := c.Keys(); len(keys) > 0 {
 			x.now = x.timeOf(c.DB, keys[0])
@@ -69,8 +75,10 @@ func (x call) lookup(key []byte) (Value, bool) { return x.lookupIn(x.db, key) }
 func (x call) lookupIn(db uint8, key []byte) (Value, bool) {
 	v, found := x.view.Get(db, key)
 	if !found || v.ExpireAt != 0 && Expired(v, x.timeOf(db, key)) {
+		x.lookups.Add(Lookups{Misses: 1})
 		return Value{}, false
 	}
+	x.lookups.Add(Lookups{Hits: 1})
 	return v, true
 }
 

@@ -118,7 +118,7 @@ func (s *Status) unprotected() []string {
 	if len(open) == 0 || len(names[true]) == 0 {
 		return nil
 	}
-	return []string{named(open) + or(" has", " have", open) + " no client.password, unlike other nodes: anybody can read and change all data there; set it and restart " + or("the node", "the nodes", open)}
+	return []string{named(open) + or(" has", " have", open) + " no client.password, unlike other nodes: anybody can read and change all data there; set it or [[users]], and send SIGHUP to " + or("the node", "the nodes", open)}
 }
 
 func (s *Status) unowned() []string {

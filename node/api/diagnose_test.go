@@ -103,7 +103,7 @@ func TestDiagnose(t *testing.T) {
 		{"no password anywhere", func(s *api.Status) { s.Members[0].HasPassword = &no }, 0, nil},
 		{"a password beside nodes that cannot tell", func(s *api.Status) { s.Members[0].HasPassword = &yes }, 0, nil},
 		{"a missing password", func(s *api.Status) { s.Members[0].HasPassword, s.Members[2].HasPassword = &yes, &no }, 0, []string{
-			"host-c has no client.password, unlike other nodes: anybody can read and change all data there; set it and restart the node",
+			"host-c has no client.password, unlike other nodes: anybody can read and change all data there; set it or [[users]], and send SIGHUP to the node",
 		}},
 		{"a silent ctrler", func(s *api.Status) {
 			s.Ctrler = api.Ctrler{}

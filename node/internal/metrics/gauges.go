@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/security"
 	"shardkv/node/peers"
 )
 
@@ -20,6 +21,7 @@ type Gauges struct {
 	Ctrler func() *ctrler.Replica       // likewise
 	Table  func() *peers.Table
 	Disk   *datadir.Disk
+	TLS    func() *security.Credentials // optional
 }
 
 func gauge(name, help string, labels ...string) *prometheus.Desc {
@@ -27,6 +29,8 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
+	upDesc      = gauge("group_replica_up", "1 if this node's replica of the group is open.", "group")
+	certDesc    = gauge("tls_certificate_expiry_timestamp_seconds", "When the first certificate of this node's chain expires.")
 	leaderDesc  = gauge("raft_leader", "1 if this node leads the Raft group (0 is the ctrler) and serves.", "group")
 	termDesc    = gauge("raft_term", "Raft term.", "group")
 	appliedDesc = gauge("raft_applied_index", "Newest log index applied.", "group")
@@ -70,6 +74,7 @@ func (g Gauges) Collect(out chan<- prometheus.Metric) {
 	}
 	for _, gid := range g.GIDs {
 		grp := g.Group(gid)
+		set(upDesc, flag(grp != nil), label(gid))
 		if grp == nil {
 			continue
 		}
@@ -83,6 +88,11 @@ func (g Gauges) Collect(out chan<- prometheus.Metric) {
 			if migrate.Status(status) != migrate.Absent {
 				set(shardsDesc, float64(count), label(gid), migrate.Status(status).String())
 			}
+		}
+	}
+	if g.TLS != nil {
+		if end := g.TLS().NotAfter(); !end.IsZero() {
+			set(certDesc, float64(end.Unix()))
 		}
 	}
 	set(freeDesc, float64(g.Disk.State().Free))

@@ -23,6 +23,7 @@ type Set struct {
 	scrubs                             *prometheus.CounterVec
 	retried, moved, pulling, learned   *prometheus.CounterVec
 
+	Keyspace Keyspace
 	Registry *prometheus.Registry
 	rate     *prometheus.GaugeVec
 }
@@ -59,6 +60,7 @@ func New() *Set {
 	s.Registry.MustRegister(s.propose, s.store, s.apply, s.probe, s.checkpoint, s.spill, s.pause, s.entries, s.installed, s.pulled, s.again, s.refused,
 		s.passes, s.partial, s.read, s.differences, s.scrubs, s.retried, s.moved, s.pulling, s.learned, s.rate,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.Keyspace.register(s.Registry)
 	return s
 }
 
@@ -122,6 +124,7 @@ func (s *Set) Group(c *group.Config, leaderChanged func()) {
 	}
 	both := func(f, g func(int)) func(int, int) { return func(a, b int) { f(a); g(b) } }
 	c.Consensus.Metrics = s.raft(c.Machine.GID, leaderChanged)
+	c.LookedUp, c.Expired = s.Keyspace.LookedUp, func(keys int) { s.Keyspace.Expired.Add(int64(keys)) }
 	c.Refused, c.Scrubbed = add(s.refused), inc(s.scrubs)
 	c.Retried, c.Copied = both(add(s.retried), add(s.moved)), both(add(s.pulling), add(s.learned))
 	c.Compare.Read, c.Compare.Differed = add(s.read), inc(s.differences)

@@ -65,6 +65,14 @@ func (c *Credentials) verify() (err error) {
 	return certs.CheckName(c.chain[0], c.node)
 }
 
+// NotAfter returns when the certificate or its CA ends; zero without TLS.
+func (c *Credentials) NotAfter() time.Time {
+	if len(c.chain) == 0 {
+		return time.Time{}
+	}
+	return certs.FirstToExpire(c.chain).NotAfter
+}
+
 // Expiry returns a warning if the certificate or its CA ends within 14 days.
 func (c *Credentials) Expiry(now time.Time) []string {
 	if c.chain == nil {

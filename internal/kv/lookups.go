@@ -1,0 +1,21 @@
+package kv
+
+// Lookups counts the keys that reads found and did not find. A missing element of a
+// collection that exists is a hit, as in Redis.
+type Lookups struct{ Hits, Misses int64 }
+
+// Exec is like the function Exec, and counts the lookups of a command that only reads.
+func (l *Lookups) Exec(v View, c Command, now int64) (Reply, []Write) {
+	if c.IsWrite() {
+		return Exec(v, c, now)
+	}
+	return execCounted(nil, v, c, now, l)
+}
+
+// Add adds other to l, unless l is nil.
+func (l *Lookups) Add(other Lookups) {
+	if l != nil {
+		l.Hits += other.Hits
+		l.Misses += other.Misses
+	}
+}
