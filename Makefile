@@ -24,6 +24,8 @@ test-import: ## import from Redis 7, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 ./internal/cli/internal/redisimport
 test-dist: ## the .deb, the Dockerfile and go install each run a cluster; needs root
 	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
+test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-redis-exporter
+	go test -tags monitoring -count=1 ./internal/tooling/monitoring
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
@@ -49,4 +51,4 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dist test-dist test-import dev test race lint test-root test-redis e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+.PHONY: help build dist test-dist test-import dev test race lint test-root test-redis test-monitoring e2e chaos chaos-long failpoints fuzz sim mutants bench ci

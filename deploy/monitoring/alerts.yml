@@ -1,0 +1,114 @@
+# Prometheus alert rules. Each cluster is one scrape job whose name starts with
+# "shardkv". See docs/monitoring.md.
+groups:
+  - name: shardkv
+    rules:
+      - alert: ShardkvNodeDown
+        expr: up{job=~"shardkv.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: Start the node, or replace its host.
+
+      - alert: ShardkvNoLeader
+        expr: max by (job, group) (shardkv_raft_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Raft group {{ $labels.group }} has no leader"
+          description: Bring back a majority of its voters; shardkv status names them. Group 0 is the ctrler.
+
+      - alert: ShardkvCommandsFail
+        expr: sum by (job) (rate(shardkv_redis_error_replies_total{code=~"CLUSTERDOWN|TIMEOUT|TRYAGAIN"}[2m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Commands keep failing"
+          description: Run shardkv status.
+
+      - alert: ShardkvWritesRefused
+        expr: shardkv_group_refuses_writes == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Group {{ $labels.group }} refuses writes for lack of disk space"
+          description: Free disk space, delete keys or add a group.
+
+      - alert: ShardkvReplicasDiffer
+        expr: increase(shardkv_compare_differences_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Replicas of group {{ $labels.group }} differed"
+          description: Run shardkv verify, and check the hardware of the replica that the log names.
+
+      - alert: ShardkvReplicaDown
+        expr: shardkv_group_replica_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica of group {{ $labels.group }} on {{ $labels.instance }} is not open"
+          description: The node's log gives the reason.
+
+      - alert: ShardkvReplicaLags
+        expr: max by (job, group) (shardkv_raft_commit_index offset 2m) - on (job, group) group_right shardkv_raft_applied_index > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replica of group {{ $labels.group }} on {{ $labels.instance }} is over two minutes behind"
+          description: Check the node's disk and network.
+
+      - alert: ShardkvFrequentElections
+        expr: max by (job, group) (changes(shardkv_raft_term[15m])) > 5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Raft group {{ $labels.group }} keeps electing leaders"
+          description: Look for an overloaded host or packet loss.
+
+      - alert: ShardkvMoveStalled
+        expr: (sum by (job, group) (rate(shardkv_shard_pull_bytes_total[5m])) == 0) and max by (job, group) (shardkv_group_shards{state="pulling"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} waits for shards and receives nothing"
+          description: shardkv migrations shows what it waits for.
+
+      - alert: ShardkvDiskLow
+        expr: shardkv_disk_free_bytes / shardkv_disk_threshold_bytes < 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is close to refusing writes"
+          description: Free disk space, delete keys or add a group.
+
+      - alert: ShardkvDiskSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(shardkv_raft_store_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Log writes on {{ $labels.instance }} take over 250 ms"
+          description: Check the disk and what else uses it.
+
+      - alert: ShardkvClockSkew
+        expr: max by (job) (abs(shardkv_clock_offset_seconds)) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Clocks are over a second apart"
+          description: Check time synchronization; shardkv status names the node.
+
+      - alert: ShardkvClientsRejected
+        expr: rate(shardkv_redis_connections_rejected_total[5m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is at its connection limit"
+          description: Raise its limit on open files, or spread clients over more nodes.
+
+      - alert: ShardkvCertificateExpires
+        expr: (shardkv_tls_certificate_expiry_timestamp_seconds - time()) / 86400 < 14
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate or CA of {{ $labels.instance }} ends within 14 days"
+          description: Renew it with shardkv tls issue, and send SIGHUP.
