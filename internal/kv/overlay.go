@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/google/btree"
+	"github.com/tidwall/btree"
 )
 
 // unstoredID is the ID of a collection that exists in an Overlay only.
@@ -117,14 +117,14 @@ func (p *pending) dropElements() { p.stored, p.changes, p.changed = Value{}, nil
 func (p *pending) change(e Element) {
 	if p.changes == nil {
 		less := func(a, b Element) bool { return bytes.Compare(a.Sub, b.Sub) < 0 }
-		p.changes = btree.NewWithFreeListG(8, less, btree.NewFreeListG[Element](0))
+		p.changes = btree.NewBTreeGOptions(less, btree.Options{Degree: 8, NoLocks: true})
 	}
 	var old Element
 	var had bool
 	if e.Delete && p.stored.ID == 0 {
 		old, had = p.changes.Delete(e)
 	} else {
-		old, had = p.changes.ReplaceOrInsert(e)
+		old, had = p.changes.Set(e)
 		p.changed += e.size()
 	}
 	if had {
@@ -143,7 +143,7 @@ func (p *pending) write() Write {
 	}
 	if p.changes != nil {
 		w.Elements = make([]Element, 0, p.changes.Len())
-		p.changes.Ascend(func(e Element) bool {
+		p.changes.Scan(func(e Element) bool {
 			w.Elements = append(w.Elements, e)
 			return true
 		})
@@ -202,11 +202,11 @@ func (p *pending) first(r Range) (found Element) {
 	switch {
 	case p.changes == nil:
 	case !r.Reverse:
-		p.changes.AscendGreaterOrEqual(Element{Sub: r.From}, take)
+		p.changes.Ascend(Element{Sub: r.From}, take)
 	case len(r.To) == 0:
-		p.changes.Descend(take)
+		p.changes.Reverse(take)
 	default:
-		p.changes.DescendLessOrEqual(Element{Sub: r.To}, take)
+		p.changes.Descend(Element{Sub: r.To}, take)
 	}
 	return found
 }
