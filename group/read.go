@@ -97,6 +97,9 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 func readOne(rows machine.Reader, view *machine.View, r Read, now func() int64, lookups *kv.Lookups) ReadReply {
 	cmd := r.Command
 	cmd.Seed = rand.Uint32()
+	if cmd.Has(kv.FlagIdleTimes) {
+		cmd.Ahead = max(0, now()-view.Clock())
+	}
 	if cmd.Op == kv.OpTTL {
 		cmd.Op = kv.OpPTTL
 	}

@@ -150,8 +150,10 @@ func reload(t *testing.T, from *Overlay, key string) *Overlay {
 
 func TestDumpAndLoad(t *testing.T) {
 	for read, writes := range map[string]string{
-		"GET k":         `SET k ""`,
-		"HGETALL k":     `HSET k z 1 a "" x*1000000 y*1000000 m 2`,
+		"GET k":     `SET k ""`,
+		"HGETALL k": `HSET k z 1 a "" x*1000000 y*1000000 m 2`,
+		"XINFO STREAM k FULL": `XADD k 1 a b; XADD k 2 c ""; XADD k 3 e f; XGROUP CREATE k z 0; XGROUP CREATE k g $;` +
+			`XREADGROUP GROUP z one COUNT 2 STREAMS k >; XCLAIM k z two 0 2 TIME 7; XGROUP CREATECONSUMER k g idle; XDEL k 1 3`,
 		"SMEMBERS k":    `SADD k z a "" x*200 m`,
 		"LRANGE k 0 -1": `LPUSH k a b "" c; LREM k 1 b`,
 	} {
@@ -164,5 +166,41 @@ func TestDumpAndLoad(t *testing.T) {
 		if !bytes.Equal(got.Append(nil), want.Append(nil)) || runLine(t, to, "PEXPIRETIME k").Int != 5000 {
 			t.Errorf("%s: %v, want %v", read, got, want)
 		}
+	}
+}
+
+// A backlog beyond the limit of a reply must not stop a consumer that names no COUNT.
+func TestStreamReadsEndBeforeTheLimit(t *testing.T) {
+	o := NewOverlay(nil)
+	runLine(t, o, "XGROUP CREATE s g 0 MKSTREAM")
+	for range 20 {
+		runLine(t, o, "XADD s * f x*400000")
+	}
+	for _, step := range []struct {
+		line    string
+		entries int
+	}{
+		{"XREAD STREAMS s 0", 10}, {"XREADGROUP GROUP g c STREAMS s >", 2}, {"XREADGROUP GROUP g c STREAMS s >", 2},
+		{"XREADGROUP GROUP g c STREAMS s 0", 2}, {"XAUTOCLAIM s g d 0 0", 2},
+	} {
+		if reply := runLine(t, o, "%s", step.line); len(reply.Items) < 2 || len(reply.Items[1].Items) != step.entries {
+			t.Errorf("%s: %v", step.line, reply)
+		}
+	}
+	if got := runLine(t, o, "XPENDING s g").String(); got != `[(int) 4 "1000-0" "1000-3" [["c" "2"] ["d" "2"]]]` {
+		t.Errorf("pending: %s", got)
+	}
+}
+
+func TestLongStreamIsTrimmedByCopyingTheRest(t *testing.T) {
+	base := NewOverlay(nil)
+	runLine(t, base, "XGROUP CREATE s g 0 MKSTREAM")
+	for range 5000 {
+		runLine(t, base, "XADD s * f v")
+	}
+	o := NewOverlay(base)
+	got := fmt.Sprint(runLine(t, o, "XTRIM s MAXLEN ~ 4750"), runLine(t, o, "XTRIM s MAXLEN 1"), runLine(t, o, "XREADGROUP GROUP g c STREAMS s >"))
+	if got != `(int) 200 (int) 4799 ["s" [["1000-4999" ["f" "v"]]]]` || o.Size() > 500 {
+		t.Errorf("%s after writing %d bytes", got, o.Size())
 	}
 }

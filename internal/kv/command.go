@@ -31,10 +31,11 @@ const selectDB Op = 255
 // Command is one command on data. What Parse or ReadCommand returned is never
 // changed; its arguments alias the input of those.
 type Command struct {
-	Op   Op
-	DB   uint8
-	Seed uint32   // varies random picks outside the log; it is not encoded
-	Args [][]byte // as the client sent them, without the name
+	Op    Op
+	DB    uint8
+	Seed  uint32   // varies random picks outside the log; it is not encoded
+	Ahead int64    // ms by which the leader's clock is ahead of the log time; it is not encoded
+	Args  [][]byte // as the client sent them, without the name
 }
 
 // Name returns the name in lower case, "" for no command.

@@ -40,8 +40,7 @@ func (s *stage) scanOptions(args [][]byte) (pattern []byte, count int64) {
 		case is(args[0], "MATCH"):
 			pattern = args[1]
 		case is(args[0], "COUNT"):
-			s.int(args[1])
-			count = s.intFrom(args[1], 1, textSyntax)
+			count = s.atLeast(args[1], 1, textSyntax)
 		default:
 			s.fail(textSyntax)
 		}

@@ -22,6 +22,7 @@ var itemCodecs = [typeEnd]itemCodec{
 	String: {header: func(c *collection) [][]byte { return [][]byte{c.Data} }, load: loadString},
 	Hash:   {dump: dumpEntry, load: loadEntry},
 	List:   {dump: func(_ *collection, _, value []byte) [][]byte { return [][]byte{value} }, load: loadElement},
+	Stream: {header: dumpStreamHeader, dump: dumpStreamRow, load: loadStreamItem},
 	Set:    {dump: dumpEntry, load: loadEntry},
 	ZSet:   {dump: dumpScored, load: loadScored},
 }
@@ -56,11 +57,7 @@ func DumpFrom(v View, db uint8, key []byte, header Value, cursor []byte, fn func
 func LoadCommand(db uint8, key []byte, t Type, expireAt int64, first bool, items [][][]byte) Command {
 	args := [][]byte{bytes.Clone(key), wire.AppendBool(wire.AppendUvarints(nil, uint64(t), uint64(expireAt)), first)}
 	for _, item := range items {
-		var arg []byte
-		for _, part := range item {
-			arg = wire.AppendBytes(arg, part)
-		}
-		args = append(args, arg)
+		args = append(args, appendItem(nil, item))
 	}
 	return Command{Op: OpLoad, DB: db, Args: args}
 }
@@ -92,6 +89,13 @@ func (s *stage) load() Reply {
 		}
 	}
 	return replyOK
+}
+
+func appendItem(b []byte, item [][]byte) []byte {
+	for _, part := range item {
+		b = wire.AppendBytes(b, part)
+	}
+	return b
 }
 
 func readItem(arg []byte) (item [][]byte, ok bool) {

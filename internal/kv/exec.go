@@ -46,7 +46,7 @@ func execCounted(room []Write, v View, c Command, now int64, lookups *Lookups) (
 		}
 	}
 	if s.run != nil {
-		return x.run(s, c.Seed)
+		return x.run(s, c)
 	}
 	return s.exec(x)
 }

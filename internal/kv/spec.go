@@ -68,6 +68,7 @@ const (
 	FlagEndsMulti   // executed inside MULTI
 	FlagValuePerKey // see Command.ValuePerKey
 	FlagWakes       // may give a blocked client something to take
+	FlagIdleTimes   // needs Command.Ahead, since the log time stands while nothing is written
 )
 
 var flagNames = []string{

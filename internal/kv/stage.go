@@ -20,6 +20,7 @@ type stage struct {
 	scanned int // bytes, with rowOverhead
 	logged  bool
 	random  uint64
+	ahead   int64 // see Command.Ahead
 }
 
 // rowOverhead is what a row counts towards the limits beside its bytes.
@@ -29,8 +30,8 @@ const rowOverhead = 48
 const needsData = "needs data"
 
 // run executes a staged handler.
-func (x call) run(s *Spec, seed uint32) (Reply, []Write) {
-	st := &stage{call: x, logged: s.Flags.Has(FlagWrite), random: uint64(x.now) ^ uint64(seed)<<32}
+func (x call) run(s *Spec, c Command) (Reply, []Write) {
+	st := &stage{call: x, logged: s.Flags.Has(FlagWrite), random: uint64(x.now) ^ uint64(c.Seed)<<32, ahead: c.Ahead}
 	reply := s.run(st)
 	if reply.Kind == Error {
 		st.fail(string(reply.Data))
@@ -92,10 +93,15 @@ func (s *stage) intFrom(arg []byte, least int64, text string) int64 {
 	return n
 }
 
+// atLeast is intFrom with the usual error for what is no integer.
+func (s *stage) atLeast(arg []byte, least int64, text string) int64 {
+	s.int(arg)
+	return s.intFrom(arg, least, text)
+}
+
 // negatable reads an integer whose negation is one too.
 func (s *stage) negatable(arg []byte) int64 {
-	s.int(arg)
-	return s.intFrom(arg, -math.MaxInt64,
+	return s.atLeast(arg, -math.MaxInt64,
 		"ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 }
 

@@ -63,6 +63,7 @@ var families = []struct {
 	{100, listCommands},
 	{130, setCommands},
 	{160, zsetCommands},
+	{210, streamCommands},
 }
 
 const (

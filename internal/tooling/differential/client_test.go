@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -84,13 +85,30 @@ func readReply(t *testing.T, r *bufio.Reader, c command) string {
 				items[i] += " " + readReply(t, r, c)
 			}
 		}
+		hideVolatile(items, c)
 		if c.mode == "~" {
 			slices.Sort(items)
 		}
 		return fmt.Sprint(kind, items)
 	}
-	if c.mode == "?" {
+	if c.mode == "?" || c.args[0] == "XINFO" && kind == ":" && len(text) == len("1700000000000") {
 		return kind
 	}
 	return kind + text
+}
+
+var volatile = regexp.MustCompile(`^\$"(idle|inactive|radix-tree-\w+)"`)
+
+// hideVolatile blanks the idle times of streams, and the size of Redis's tree.
+func hideVolatile(items []string, c command) {
+	if c.args[0] == "XPENDING" && len(items) == 4 && items[2][0] == ':' {
+		items[2] = ""
+	}
+	for i := 0; c.args[0] == "XINFO" && i < len(items); i++ {
+		if name := volatile.FindString(items[i]); name != "" && name == items[i] {
+			items[i+1] = ""
+		} else if name != "" {
+			items[i] = name
+		}
+	}
 }

@@ -30,11 +30,21 @@ func compare(t *testing.T, pattern string, forms int, start func(t *testing.T, p
 						got, want := ours(c), theirs(c)
 						recent = append(recent[max(0, len(recent)-7):], fmt.Sprintf("%.60q", c.args))
 						if got != want {
-							t.Fatalf("seed %d:\n%s\nshardkv: %.2000s\nRedis:   %.2000s", seed, strings.Join(recent, "\n"), got, want)
+							t.Fatalf("seed %d:\n%s\n%s", seed, strings.Join(recent, "\n"), difference(got, want))
 						}
 					}
 				}
 			})
 		}
 	}
+}
+
+// difference shows two replies around the first byte in which they differ.
+func difference(got, want string) string {
+	at := 0
+	for at < min(len(got), len(want)) && got[at] == want[at] {
+		at++
+	}
+	from := max(0, at-200)
+	return fmt.Sprintf("shardkv: %.350s\nRedis:   %.350s", got[from:], want[from:])
 }

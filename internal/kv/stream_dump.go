@@ -1,0 +1,85 @@
+package kv
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// The items of a stream begin with a word. IDs and numbers are decimal text:
+//
+//	stream    last-id max-deleted-id entries-added
+//	entry     id field value ...
+//	group     name last-delivered-id entries-read
+//	consumer  group name seen-time active-time
+//	pending   group id consumer delivery-time delivery-count
+
+func streamItem(word string, parts ...[]byte) [][]byte { return slices.Insert(parts, 0, []byte(word)) }
+
+func dumpStreamHeader(c *collection) [][]byte {
+	x := streamOf(c)
+	return streamItem("stream", x.last.text(), x.maxDeleted.text(), intText(x.added))
+}
+
+func dumpStreamRow(c *collection, sub, value []byte) [][]byte {
+	switch sub[0] {
+	case streamEntryRow:
+		fields, _ := readItem(value)
+		return append(streamItem("entry", idOf(sub).text()), fields...)
+	case groupRow:
+		g := streamOf(c).decodeGroup(sub[1:], value)
+		return streamItem("group", g.name, g.last.text(), intText(g.read))
+	}
+	var group []byte
+	streamOf(c).eachGroup(func(g *consumerGroup) {
+		if g.serial == binary.BigEndian.Uint64(sub[1:]) {
+			group = g.name
+		}
+	})
+	if sub[0] == consumerRow {
+		m := decodeConsumer(sub[serialPrefixLen:], value)
+		return streamItem("consumer", group, m.name, intText(m.seen), intText(m.active))
+	}
+	d := decodeDelivery(idOf(sub), value)
+	return streamItem("pending", group, d.id.text(), d.consumer, intText(d.time), intText(d.count))
+}
+
+func loadStreamItem(c *collection, item [][]byte) bool {
+	if len(item) < 4 {
+		return false
+	}
+	s, x := c.stage, streamOf(c)
+	switch word, parts := string(item[0]), item[1:]; word {
+	case "stream":
+		x.last, x.maxDeleted, x.added = s.id(parts[0]), s.id(parts[1]), s.int(parts[2])
+	case "entry":
+		id := s.id(parts[0])
+		if _, exists := x.get(id.sub(streamEntryRow)); exists || id.less(x.first) || x.last.less(id) {
+			return false
+		}
+		x.add(id, parts[1:])
+	case "group":
+		if x.group(parts[0]) != nil {
+			return false
+		}
+		x.addGroup(parts[0], s.id(parts[1]), s.int(parts[2]))
+	default:
+		g := x.group(parts[0])
+		return g != nil && g.load(word, parts[1:])
+	}
+	x.save()
+	return true
+}
+
+func (g *consumerGroup) load(word string, parts [][]byte) bool {
+	switch s := g.stream.stage; {
+	case word == "consumer" && len(parts) == 3:
+		c := g.consumer(parts[0], true)
+		c.seen, c.active = s.int(parts[1]), s.int(parts[2])
+	case word == "pending" && len(parts) == 4:
+		g.assign(g.delivery(s.id(parts[0])), g.consumer(parts[1], true), s.int(parts[2]), s.int(parts[3]))
+	default:
+		return false
+	}
+	g.save()
+	return true
+}

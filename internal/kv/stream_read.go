@@ -1,0 +1,182 @@
+package kv
+
+import (
+	"cmp"
+	"math"
+)
+
+// readOptions are those of XREAD and XREADGROUP.
+type readOptions struct {
+	keys, ids       [][]byte
+	group, consumer []byte
+	grouped, noAck  bool
+	blocks          bool
+	count, timeout  int64
+}
+
+func streamOptions(c Command) readOptions {
+	return (&stage{call: call{op: c.Op, args: c.Args}}).readOptions()
+}
+
+func streamKeys(c Command) [][]byte { return streamOptions(c).keys }
+
+func streamTimeout(c Command) (int64, bool) {
+	o := streamOptions(c)
+	return o.timeout, o.blocks
+}
+
+func (s *stage) readOptions() (o readOptions) {
+	spec, newest := s.op.spec(), "$"
+	writes := spec.Flags.Has(FlagWrite)
+	if writes {
+		newest = ">"
+	}
+	groupsOnly := func(option string) bool {
+		if !writes {
+			s.fail("ERR The " + option + " option is only supported by XREADGROUP. You called XREAD instead.")
+		}
+		return true
+	}
+	for rest := s.args; o.keys == nil && !s.failed(); {
+		switch {
+		case len(rest) > 1 && is(rest[0], "BLOCK"):
+			s.intFrom(rest[1], math.MinInt64, "ERR timeout is not an integer or out of range")
+			o.blocks, o.timeout, rest = true, s.intFrom(rest[1], 0, "ERR timeout is negative"), rest[2:]
+		case len(rest) > 1 && is(rest[0], "COUNT"):
+			o.count, rest = max(s.int(rest[1]), 0), rest[2:]
+		case len(rest) > 2 && is(rest[0], "GROUP"):
+			o.grouped, o.group, o.consumer, rest = groupsOnly("GROUP"), rest[1], rest[2], rest[3:]
+		case len(rest) > 0 && is(rest[0], "NOACK"):
+			o.noAck, rest = groupsOnly("NOACK"), rest[1:]
+		case len(rest) < 2 || !is(rest[0], "STREAMS"):
+			s.fail(textSyntax)
+		case len(rest)%2 == 0:
+			s.fail("ERR Unbalanced '" + spec.Name + "' list of streams: for each stream key an ID or '" + newest + "' must be specified.")
+		default:
+			end := 1 + len(rest)/2
+			o.keys, o.ids = rest[1:end:end], rest[end:]
+		}
+	}
+	if writes && !o.grouped {
+		s.fail("ERR Missing GROUP option for XREADGROUP")
+	}
+	o.count = cmp.Or(o.count, math.MaxInt64)
+	return o
+}
+
+// replyRoom ends a reply before its limit, for commands that a client repeats anyway.
+type replyRoom struct {
+	left  int
+	taken bool
+}
+
+// take says whether an item fits. The first always does, or the client would wait for ever.
+func (r *replyRoom) take(item Reply) bool {
+	if r.left -= item.Size(); r.left < 0 && r.taken {
+		return false
+	}
+	r.taken = true
+	return true
+}
+
+func (s *stage) xread() Reply {
+	o, room := s.readOptions(), &replyRoom{left: MaxReply - 2*MaxElement}
+	if o.grouped {
+		room.left = MaxWriteReply - replyOverhead
+	}
+	for _, key := range o.keys {
+		room.left -= len(key) + 2*replyOverhead
+	}
+	var items []Reply
+	for i, key := range o.keys {
+		var entries []Reply
+		if x := s.openStream(key); o.grouped {
+			entries = x.readGroup(o, o.ids[i], room)
+		} else {
+			entries = x.readAfter(x.readStart(o.ids[i]), o.count, room, func(streamID) {})
+		}
+		if entries != nil {
+			items = append(items, BulkReply(key), arrayOf(entries...))
+		}
+	}
+	if items == nil {
+		return Reply{Kind: NilArray}
+	}
+	return Reply{Kind: NestedMap, Items: items}
+}
+
+func (x *stream) readStart(arg []byte) streamID {
+	if is(arg, "$") {
+		return x.last
+	} else if is(arg, ">") {
+		x.stage.fail("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
+	}
+	return x.stage.id(arg)
+}
+
+// readAfter returns entries above an ID, and calls taken for each.
+func (x *stream) readAfter(after streamID, count int64, room *replyRoom, taken func(streamID)) (items []Reply) {
+	if after == maxID || room.taken && room.left < 0 {
+		return nil
+	}
+	x.entries(after.next(), maxID, left, count, func(id streamID, value []byte) bool {
+		item := x.entryReply(id, value)
+		if !room.take(item) {
+			return false
+		}
+		items = append(items, item)
+		taken(id)
+		return true
+	})
+	return items
+}
+
+const textDollarInGroup = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of " +
+	"this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
+
+// readGroup returns nil if the client asks for new entries and there are none.
+func (x *stream) readGroup(o readOptions, arg []byte, room *replyRoom) []Reply {
+	s, g := x.stage, x.group(o.group)
+	if g == nil {
+		s.fail(noKeyOrGroup(x.key, o.group) + " in XREADGROUP with GROUP option")
+		return nil
+	}
+	defer g.save()
+	c := g.visit(o.consumer)
+	if is(arg, "$") {
+		s.fail(textDollarInGroup)
+	} else if !is(arg, ">") && s.id(arg) != maxID {
+		return g.redeliver(c, s.id(arg), o.count, room)
+	}
+	return x.readAfter(g.last, o.count, room, func(id streamID) {
+		if g.last = id; g.read != unknownCount && !x.hasGapsFrom(id) {
+			g.read++
+		} else {
+			g.read = x.addedUpTo(id)
+		}
+		if !o.noAck {
+			g.assign(g.delivery(id), c, s.now, 1)
+			c.active = s.now
+		}
+	})
+}
+
+// redeliver returns the pending entries of a consumer above an ID; never nil.
+func (g *consumerGroup) redeliver(c *consumer, after streamID, count int64, room *replyRoom) []Reply {
+	x, items := g.stream, []Reply{}
+	g.deliveries(after.next(), maxID, c, func(d delivery) bool {
+		value, exists := x.get(d.id.sub(streamEntryRow))
+		item := arrayOf(d.id.reply(), Reply{Kind: NilArray})
+		if exists {
+			item = x.entryReply(d.id, value)
+		}
+		if !room.take(item) {
+			return false
+		}
+		if items = append(items, item); exists {
+			g.assign(d, c, x.stage.now, d.count+1)
+		}
+		return int64(len(items)) < count
+	})
+	return items
+}

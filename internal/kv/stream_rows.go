@@ -1,0 +1,256 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"strconv"
+
+	"shardkv/internal/wire"
+)
+
+// The rows of a stream. Entries come first, and a group before what belongs to it.
+//
+//	'e' id             fields and values
+//	'g' name           a consumer group
+//	'm' serial name    a consumer of the group with that serial number
+//	'p' serial id      an entry that was delivered and not acknowledged
+const (
+	streamEntryRow = 'e'
+	groupRow       = 'g'
+	consumerRow    = 'm'
+	deliveryRow    = 'p'
+)
+
+type streamID struct{ ms, seq uint64 }
+
+var minID, maxID = streamID{}, streamID{math.MaxUint64, math.MaxUint64}
+
+const textStreamID = "ERR Invalid stream ID specified as stream command argument"
+
+func (id streamID) less(o streamID) bool { return id.ms < o.ms || id.ms == o.ms && id.seq < o.seq }
+
+// next and previous wrap around at maxID and minID.
+func (id streamID) next() streamID {
+	if id.seq++; id.seq == 0 {
+		id.ms++
+	}
+	return id
+}
+
+func (id streamID) previous() streamID {
+	if id.seq--; id.seq == math.MaxUint64 {
+		id.ms--
+	}
+	return id
+}
+
+func (id streamID) text() []byte {
+	return strconv.AppendUint(append(strconv.AppendUint(nil, id.ms, 10), '-'), id.seq, 10)
+}
+
+func (id streamID) reply() Reply { return BulkReply(id.text()) }
+
+func (id streamID) sub(prefix ...byte) []byte {
+	b := append(make([]byte, 0, len(prefix)+17), prefix...)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.ms), id.seq)
+}
+
+func idOf(sub []byte) streamID {
+	return streamID{binary.BigEndian.Uint64(sub[len(sub)-16:]), binary.BigEndian.Uint64(sub[len(sub)-8:])}
+}
+
+func idRange(first, last streamID, prefix ...byte) Range {
+	return Range{From: first.sub(prefix...), To: append(last.sub(prefix...), 0)}
+}
+
+func readID(r *wire.Reader) streamID { return streamID{r.Uvarint(), r.Uvarint()} }
+
+func laterID(a, b streamID) streamID {
+	if a.less(b) {
+		return b
+	}
+	return a
+}
+
+// parseID reads "ms-seq", or "ms" with a default for seq.
+func parseID(arg []byte, seq uint64) (streamID, bool) {
+	parse := func(p []byte) (uint64, error) {
+		return strconv.ParseUint(string(bytes.TrimPrefix(p, []byte("+"))), 10, 64)
+	}
+	before, after, both := bytes.Cut(arg, []byte("-"))
+	ms, err := parse(before)
+	if both && err == nil {
+		seq, err = parse(after)
+	}
+	return streamID{ms, seq}, err == nil
+}
+
+func (s *stage) id(arg []byte) streamID {
+	id, ok := parseID(arg, 0)
+	if !ok {
+		s.fail(textStreamID)
+	}
+	return id
+}
+
+// idBound reads one end of a range, which may be "-", "+" or exclusive.
+func (s *stage) idBound(arg []byte, end side) streamID {
+	if is(arg, "-") {
+		return minID
+	} else if is(arg, "+") {
+		return maxID
+	}
+	arg, exclusive := bytes.CutPrefix(arg, []byte("("))
+	seq, edge, step, name := uint64(0), maxID, streamID.next, "start"
+	if end == right {
+		seq, edge, step, name = math.MaxUint64, minID, streamID.previous, "end"
+	}
+	id, ok := parseID(arg, seq)
+	switch {
+	case !ok:
+		s.fail(textStreamID)
+	case exclusive && id == edge:
+		s.fail("ERR invalid " + name + " ID for the interval")
+	case exclusive:
+		return step(id)
+	}
+	return id
+}
+
+// stream is a collection with its metadata decoded; save writes them back.
+type stream struct {
+	*collection
+	first      streamID // of the entries; scans begin here, behind the tombstones of trimming
+	last       streamID // the highest that was ever added
+	maxDeleted streamID
+	added      int64
+	groups     int64
+	serial     uint64 // of the newest group
+}
+
+func (s *stage) openStream(key []byte) *stream { return streamOf(s.open(key, Stream)) }
+
+func streamOf(c *collection) *stream {
+	if len(c.Data) == 0 {
+		return &stream{collection: c}
+	}
+	r := wire.NewReader(c.Data)
+	return &stream{c, readID(r), readID(r), readID(r), int64(r.Uvarint()), int64(r.Uvarint()), r.Uvarint()}
+}
+
+func (x *stream) save() {
+	x.setMeta(wire.AppendUvarints(nil, x.first.ms, x.first.seq, x.last.ms, x.last.seq, x.maxDeleted.ms, x.maxDeleted.seq,
+		uint64(x.added), uint64(x.groups), x.serial))
+}
+
+// entryFraming is more than what a reply puts around one entry and its key.
+const entryFraming = 256
+
+// add stores an entry above all others. It refuses one that XREADGROUP could not deliver.
+func (x *stream) add(id streamID, fields [][]byte) {
+	value := appendItem(nil, fields)
+	if len(x.key)+len(value)+len(fields)*replyOverhead+entryFraming > MaxWriteReply {
+		x.stage.fail(textValueSize)
+	}
+	x.insert(id.sub(streamEntryRow), value)
+	if x.Len++; x.Len == 1 {
+		x.first = id
+	}
+}
+
+// entries calls fn for up to count entries from first to last, under the rules of scan.
+func (x *stream) entries(first, last streamID, from side, count int64, fn func(id streamID, value []byte) bool) {
+	if count = min(count, x.Len); count <= 0 || x.last.less(first) {
+		return
+	}
+	r := idRange(laterID(first, x.first), last, streamEntryRow)
+	r.Reverse, r.Hint = from == right, int(count)
+	x.scan(r, func(sub, value []byte) bool {
+		count--
+		return fn(idOf(sub), value) && count > 0
+	})
+}
+
+func (x *stream) entryReply(id streamID, value []byte) Reply {
+	fields, _ := readItem(x.stage.keep(value))
+	x.stage.hold((2 + len(fields)) * (replyOverhead - 3)) // value has up to 3 bytes of length for each
+	items := make([]Reply, len(fields))
+	for i, f := range fields {
+		items[i] = BulkReply(f)
+	}
+	return arrayOf(id.reply(), arrayOf(items...))
+}
+
+func (x *stream) read(first, last streamID, from side, count int64) (items []Reply) {
+	x.entries(first, last, from, count, func(id streamID, value []byte) bool {
+		items = append(items, x.entryReply(id, value))
+		return true
+	})
+	return items
+}
+
+// nth returns the ID of the nth entry from one end, or minID for an empty stream.
+func (x *stream) nth(from side, n int64) (found streamID) {
+	x.entries(minID, maxID, from, n, func(id streamID, _ []byte) bool {
+		found = id
+		return true
+	})
+	return found
+}
+
+// dropOldest removes n entries. It copies the rest of the stream if that writes less.
+func (x *stream) dropOldest(n int64) {
+	if n <= 0 {
+		return
+	}
+	if kept := x.Len - n; kept*(x.Bytes/x.Len+rowOverhead) > n*rowOverhead || n < MaxWrite/rowOverhead/100 {
+		x.entries(minID, maxID, left, n, func(id streamID, value []byte) bool {
+			x.remove(id.sub(streamEntryRow), value)
+			x.first = id.next()
+			return true
+		})
+	} else if kept == 0 {
+		x.keepFrom([]byte{streamEntryRow + 1})
+	} else {
+		x.keepFrom(x.nth(right, kept).sub(streamEntryRow))
+	}
+	x.Len -= n
+	x.first = x.nth(left, 1)
+	x.save()
+}
+
+// keepFrom drops all rows below a subkey, however many.
+func (x *stream) keepFrom(sub []byte) {
+	var kept []Element
+	x.scan(Range{From: sub}, func(sub, value []byte) bool {
+		kept = append(kept, Element{Sub: x.stage.keep(sub), Value: x.stage.keep(value)})
+		return true
+	})
+	x.dropElements()
+	x.Bytes = 0
+	for _, e := range kept {
+		x.insert(e.Sub, e.Value)
+	}
+}
+
+// unknownCount is a group's count of read entries when deletions have made it unknowable.
+const unknownCount = -1
+
+// hasGapsFrom says whether XDEL may have removed an entry at or above an ID.
+func (x *stream) hasGapsFrom(id streamID) bool {
+	return x.Len > 0 && x.maxDeleted != minID && !x.maxDeleted.less(laterID(id, x.first))
+}
+
+// addedUpTo counts the entries ever added up to an ID, where the header tells that.
+func (x *stream) addedUpTo(id streamID) int64 {
+	switch {
+	case x.added == 0 || id == x.last || x.Len == 0 && id.less(x.last):
+		return x.added
+	case x.last.less(id) || x.first.less(id) || x.hasGapsFrom(minID):
+		return unknownCount
+	case id == x.first:
+		return x.added - x.Len + 1
+	}
+	return x.added - x.Len
+}
