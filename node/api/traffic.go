@@ -71,6 +71,8 @@ type SuggestedMove struct {
 
 // TrafficPoint is one second of the cluster's traffic. Latencies are 0 if no command ended in it.
 type TrafficPoint struct {
+	Time  int64 `json:"time"`  // of its end, in Unix seconds by the answering node's clock
+	Nodes int   `json:"nodes"` // how many it covers
 	Rates
 	P50 float64 `json:"p50_seconds"`
 	P99 float64 `json:"p99_seconds"`

@@ -86,9 +86,12 @@ func TestRealCluster(t *testing.T) {
 	p.see("problems", "shardkv node remove host-c")
 	p.see("hosts", `^host-c\s+down`)
 	p.shot("degraded")
+	client.Close()
 	must(t, c.Nodes[1].Kill())
 	p.see("totals", "0 of 256")
 	p.see("problems", "group 1 has no leader")
+	p.see("location", "not served")
+	p.see("throughput", `[1-9]\d+/s\s+0\s`) // The scale still fits the traffic of the dead host.
 	p.shots("broken")
 
 	must(t, c.Nodes[0].Pause())

@@ -42,7 +42,7 @@ func (l large) Status(ctx context.Context) api.Status {
 	}
 	s.Ctrler = api.Ctrler{Leader: s.Groups[0].Leader, Servers: s.Groups[0].Servers}
 	for i := range 300 {
-		m := api.Migration{Shard: i/60*shardsPerGroup + 600 + i%60, From: uint32(i/60 + 1), To: 16, State: "pulling", Phase: "waiting", BytesTotal: 9 << 20, Started: time.Now()}
+		m := api.Migration{Shard: (600+i%60)*largeGroups + i/60, From: uint32(i/60 + 1), To: 16, State: "pulling", Phase: "waiting", BytesTotal: 9 << 20, Started: time.Now()}
 		if i%60 == 0 {
 			m.Phase, m.Bytes, m.BytesPerSecond, m.SecondsLeft = "copy", int64(i+30)<<15, 2<<20, 3
 		}
@@ -53,7 +53,7 @@ func (l large) Status(ctx context.Context) api.Status {
 
 func (large) Shards(context.Context) (list []api.Shard, _ error) {
 	for i := range shard.MaxShards {
-		list = append(list, api.Shard{Shard: i, GID: uint32(i/shardsPerGroup + 1), Keys: 39_000, Bytes: 9<<20 + int64(i)})
+		list = append(list, api.Shard{Shard: i, GID: uint32(i%largeGroups + 1), Keys: 39_000, Bytes: 9<<20 + int64(i)})
 	}
 	return list, nil
 }
@@ -74,7 +74,7 @@ func (large) Traffic(context.Context, bool) api.Traffic {
 	for i := range 10 {
 		id := rnd.IntN(shard.MaxShards)
 		t.Shards[id] = about(int64(30_000 / (i + 1)))
-		t.Keys = append(t.Keys, api.HotKey{Key: strings.Repeat("feed:", i+1), DB: i / 8, Shard: id, GID: uint32(id/shardsPerGroup + 1), Rates: t.Shards[id], Spread: i == 0})
+		t.Keys = append(t.Keys, api.HotKey{Key: strings.Repeat("feed:", i+1), DB: i / 8, Shard: id, GID: uint32(id%largeGroups + 1), Rates: t.Shards[id], Spread: i == 0})
 	}
 	t.Advice = &api.Advice{Text: "Group 3 carries 11% of the load. To bring the busiest group down to 8%, run:", Moves: []api.SuggestedMove{{Shard: 2100, To: 9}}}
 	return t

@@ -73,7 +73,7 @@ func (t *Tracker) remember(total counts, seconds float64) {
 
 // mergeHistories aligns points by their age, so clocks need not agree. The
 // result begins with the oldest.
-func mergeHistories(reports []report) []api.TrafficPoint {
+func mergeHistories(reports []report, now time.Time) []api.TrafficPoint {
 	length := 0
 	for _, r := range reports {
 		length = max(length, len(r.History))
@@ -82,13 +82,18 @@ func mergeHistories(reports []report) []api.TrafficPoint {
 	for age := range points {
 		var rates counts
 		var latency histogram
+		nodes := 0
 		for _, r := range reports {
 			if age < len(r.History) {
 				rates = rates.plus(r.History[age].Rates)
+				nodes++
 				latency.add(r.History[age].Latency)
 			}
 		}
-		points[age] = api.TrafficPoint{Rates: rates.rounded(), P50: latency.quantile(0.5), P99: latency.quantile(0.99)}
+		points[age] = api.TrafficPoint{
+			Time: now.Unix() - int64(age), Nodes: nodes,
+			Rates: rates.rounded(), P50: latency.quantile(0.5), P99: latency.quantile(0.99),
+		}
 	}
 	slices.Reverse(points)
 	return points

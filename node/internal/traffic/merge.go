@@ -14,7 +14,7 @@ import (
 func merge(reports []report, shards int, table *peers.Table) api.Traffic {
 	owners := table.Config.Owners
 	t := api.Traffic{
-		Keys: mergeKeys(reports, owners), History: mergeHistories(reports),
+		Keys:  mergeKeys(reports, owners),
 		Nodes: map[string]api.Rates{}, Groups: map[uint32]api.Rates{}, Shards: make([]api.Rates, shards),
 	}
 	byShard := make([]counts, shards)

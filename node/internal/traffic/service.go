@@ -45,10 +45,10 @@ func NewService(self string, t *Tracker, net Network, table func() *peers.Table)
 
 // Traffic adds up the reports of all live nodes.
 func (s *Service) Traffic(ctx context.Context, history bool) api.Traffic {
-	table := s.table()
+	table, now := s.table(), time.Now()
 	reports, unanswered := s.gather(ctx, table, history)
 	t := merge(reports, len(s.tracker.shards), table)
-	t.Unanswered = unanswered
+	t.History, t.Unanswered = mergeHistories(reports, now), unanswered
 	return t
 }
 

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {{reads_per_s: number, writes_per_s: number}} Rates
- * @typedef {Rates & {p50_seconds: number, p99_seconds: number}} Point
+ * @typedef {Rates & {time: number, nodes: number, p50_seconds: number, p99_seconds: number}} Point
  * @typedef {Rates & {key: string, key_base64?: string, db: number, shard: number, gid: number,
  *   spread?: boolean}} HotKey
  * @typedef {{text: string, moves: {shard: number, to: number}[]}} Advice
@@ -23,6 +23,6 @@
  * @typedef {Record<"gid" | "keys" | "bytes" | "reads" | "writes" | "unserved", number[]>} Shards
  * @typedef {{node: {node: string, version: string}, status: Status, traffic: Traffic,
  *   shards: Shards}} Overview
- * @typedef {{slot: number, shard: number, gid: number, leader: string, state: string}} KeyLocation
+ * @typedef {{slot: number, shard: number}} KeyLocation
  */
 export {};

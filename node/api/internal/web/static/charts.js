@@ -1,6 +1,6 @@
 // Throughput and latency of the last minutes.
 
-/** @import {Overview} from "../types.js" */
+/** @import {Overview, Point} from "../types.js" */
 import { el, fill, span, swatch } from "./dom.js";
 import { compact, duration } from "./format.js";
 
@@ -8,8 +8,21 @@ import { compact, duration } from "./format.js";
 
 const COLOURS = ["var(--accent)", "var(--second)"];
 
+/** @type {Point[]} */
+let history = [];
+
+/** A node's history dies with it, so points that covered more nodes are kept. @param {Point[]} points */
+function remember(points) {
+  const known = new Map(history.map((p) => [p.time, p]));
+  history = points.map((p) => {
+    const old = known.get(p.time);
+    return old && old.nodes > p.nodes ? old : p;
+  });
+}
+
 /** @param {Overview} overview */
-export function showCharts({ traffic: { history = [] } }) {
+export function showCharts({ traffic }) {
+  remember(traffic.history ?? []);
   const rates = [
     { name: "reads", values: history.map((p) => p.reads_per_s) },
     { name: "writes", values: history.map((p) => p.writes_per_s) },

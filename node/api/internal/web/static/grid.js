@@ -1,4 +1,4 @@
-// A canvas of equal cells in reading order. 16,384 elements would be too slow to refresh.
+// A canvas of equal, numbered cells. 16,384 elements would be too slow to refresh.
 
 const HEIGHT = 260; // CSS pixels that the grid aims for
 const MAX_CELL_HEIGHT = 64;
@@ -6,10 +6,13 @@ const MIN_MARK = 10;
 const MARGIN = 2;
 
 export class Grid {
-  /** Sizes and clears the canvas. @param {HTMLCanvasElement} canvas @param {number} cells */
-  constructor(canvas, cells) {
+  /** Sizes and clears the canvas. @param {HTMLCanvasElement} canvas @param {number[]} order the cells in reading order */
+  constructor(canvas, order) {
+    const cells = order.length;
     const width = Math.max(canvas.clientWidth - 2 * MARGIN, 1);
-    this.cells = cells;
+    this.order = order;
+    this.positions = new Uint32Array(cells);
+    order.forEach((cell, position) => (this.positions[cell] = position));
     this.columns = Math.min(cells, 2 ** Math.max(0, Math.round(Math.log2((cells * width) / HEIGHT) / 2)));
     const rows = Math.ceil(cells / this.columns);
     this.cellWidth = width / this.columns;
@@ -19,22 +22,22 @@ export class Grid {
     canvas.height = Math.round((rows * this.cellHeight + 2 * MARGIN) * devicePixelRatio);
     this.context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
     this.context.scale(devicePixelRatio, devicePixelRatio);
-    this.context.strokeStyle = getComputedStyle(canvas).color;
+    this.context.strokeStyle = this.ink = getComputedStyle(canvas).color;
   }
 
   /** Returns the cell at a position, or -1. @param {number} x @param {number} y */
   cellAt(x, y) {
     const column = Math.floor((x - MARGIN) / this.cellWidth);
-    const cell = Math.floor((y - MARGIN) / this.cellHeight) * this.columns + column;
-    return column >= 0 && column < this.columns && cell >= 0 && cell < this.cells ? cell : -1;
+    const position = Math.floor((y - MARGIN) / this.cellHeight) * this.columns + column;
+    return column >= 0 && column < this.columns ? (this.order[position] ?? -1) : -1;
   }
 
   /** Returns x, y, width and height on device pixels, so that no seams show. @param {number} cell */
   box(cell) {
     /** @param {number} v */
     const snap = (v) => Math.round((v + MARGIN) * devicePixelRatio) / devicePixelRatio;
-    const x = (cell % this.columns) * this.cellWidth;
-    const y = Math.floor(cell / this.columns) * this.cellHeight;
+    const x = (this.positions[cell] % this.columns) * this.cellWidth;
+    const y = Math.floor(this.positions[cell] / this.columns) * this.cellHeight;
     return [snap(x), snap(y), snap(x + this.cellWidth - this.gap) - snap(x), snap(y + this.cellHeight - this.gap) - snap(y)];
   }
 

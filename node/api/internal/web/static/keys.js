@@ -1,19 +1,13 @@
-// Hot keys, and the box that locates a key.
+// The list of hot keys.
 
-/** @import {Advice, HotKey, KeyLocation, Overview} from "../types.js" */
-import { Refusal, get } from "./api.js";
-import { byId, dataOf, definitions, el, error, fill, input, note, span, swatch, table } from "./dom.js";
+/** @import {Advice, HotKey, Overview} from "../types.js" */
+import { byId, dataOf, el, fill, note, swatch, table } from "./dom.js";
 import { count, keyText } from "./format.js";
 import { selectShard } from "./map.js";
 import { groupColour } from "./theme.js";
 
 export function initKeys() {
   byId("hotkeys").addEventListener("click", (event) => selectShard(dataOf(event, "shard")));
-  byId("key").addEventListener("input", () => fill("location"));
-  byId("locate").addEventListener("submit", (event) => {
-    event.preventDefault();
-    locate(input("key").value);
-  });
 }
 
 /** @param {Overview} overview */
@@ -44,25 +38,4 @@ function row(hot) {
 function suggestion({ text, moves }) {
   const commands = moves.map((move) => el("code", {}, `shardkv group move ${move.shard} ${move.to}`));
   return el("div", { class: "advice" }, el("p", {}, text), ...commands);
-}
-
-/** @param {string} key */
-async function locate(key) {
-  try {
-    /** @type {KeyLocation} */
-    const at = await get(`v1/locate?${new URLSearchParams({ key })}`);
-    if (key !== input("key").value) return;
-    const facts = definitions({
-      Slot: String(at.slot),
-      Shard: String(at.shard),
-      Group: at.gid ? span(swatch(groupColour(at.gid)), String(at.gid)) : error("none"),
-      Leader: at.leader || error("none"),
-      State: at.state || "–",
-    });
-    fill("location", el("dl", {}, ...facts));
-    selectShard(at.shard);
-  } catch (cause) {
-    fill("location", error(cause instanceof Refusal ? cause.message : "The node is not answering."));
-    selectShard(-1);
-  }
 }

@@ -6,6 +6,7 @@ import { showCharts } from "./charts.js";
 import { byId, el, fill, input } from "./dom.js";
 import { showGroups, showHosts } from "./hosts.js";
 import { initKeys, showHotKeys } from "./keys.js";
+import { initLocate, showLocation } from "./locate.js";
 import { drawMap, initMap, showMap } from "./map.js";
 import { showMoves } from "./moves.js";
 import { setHealth, showSummary } from "./summary.js";
@@ -25,7 +26,7 @@ function show(overview) {
   byId("sign-out").hidden = !hasCredentials();
   byId("main").hidden = false;
   byId("main").classList.remove("stale");
-  for (const section of [showSummary, showMap, showMoves, showCharts, showHotKeys, showGroups, showHosts]) {
+  for (const section of [showSummary, showMap, showMoves, showCharts, showHotKeys, showLocation, showGroups, showHosts]) {
     section(overview);
   }
 }
@@ -87,4 +88,5 @@ byId("sign-out").addEventListener("click", () => {
 initTheme(drawMap);
 initMap();
 initKeys();
+initLocate();
 poll();

@@ -1,14 +1,11 @@
 // The map of the shards, coloured by group, size or load.
 
-/** @import {Overview, Shards} from "../types.js" */
+/** @import {Move, Overview, Shards} from "../types.js" */
 import { byId, dataOf, el, fill, span, swatch } from "./dom.js";
 import { count, plural, size } from "./format.js";
 import { Grid } from "./grid.js";
-import { activeFirst, progress } from "./moves.js";
+import { listed, progress } from "./moves.js";
 import { NEUTRAL, UNSERVED, groupColour, ramp } from "./theme.js";
-
-/** More frames than this would cover a map of small cells. */
-const MAX_SMALL_FRAMES = 16;
 
 const canvas = /** @type {HTMLCanvasElement} */ (byId("map"));
 const view = { mode: "group", hovered: -1, selected: -1, group: -1 };
@@ -43,7 +40,7 @@ export function selectShard(shard) {
 /** @param {Overview} overview */
 export function showMap(overview) {
   shown = overview;
-  fill("shard-count", count(overview.shards.gid.length));
+  fill("shard-count", `${count(overview.shards.gid.length)}, sorted by group`);
   drawMap();
 }
 
@@ -52,21 +49,30 @@ export function drawMap() {
   const { shards, status } = shown;
   const { colours, legend } = view.mode === "group" ? byGroup(shards) : byValue(shards);
   for (const shard of shards.unserved) colours[shard] = UNSERVED;
-  grid = new Grid(canvas, colours.length);
+  // Placement deals shards out in turn, so in their own order the colours would be noise.
+  grid = new Grid(canvas, [...colours.keys()].sort((a, b) => shards.gid[a] - shards.gid[b]));
   for (const [shard, colour] of colours.entries()) grid.paint(shard, colour);
-  const moves = activeFirst(status.migrations);
-  if (view.mode === "group") {
-    for (const move of moves) grid.paint(move.shard, groupColour(move.to), Math.max(progress(move), 0.15));
-  }
-  for (const move of grid.gap > 0 ? moves : moves.slice(0, MAX_SMALL_FRAMES)) grid.mark(move.shard, "frame");
+  drawMoves(grid, status.migrations);
   if (view.selected >= 0) grid.mark(view.selected, "ring");
   fill(
     "legend",
     ...legend,
-    moves.length > 0 && span(el("span", { class: "swatch outline" }), "moving"),
+    status.migrations.length > 0 && span(el("span", { class: "swatch outline" }), "moving"),
     shards.unserved.length > 0 && span(swatch(UNSERVED), "not served"),
   );
   describe();
+}
+
+/** Small cells have no room for progress, and frames on all would cover the map. @param {Grid} grid @param {Move[]} moves */
+function drawMoves(grid, moves) {
+  const small = grid.gap === 0;
+  if (view.mode === "group") {
+    for (const move of moves) {
+      if (small) grid.paint(move.shard, grid.ink, 0.5);
+      else grid.paint(move.shard, groupColour(move.to), Math.max(progress(move), 0.15));
+    }
+  }
+  for (const move of small ? listed(moves) : moves) grid.mark(move.shard, "frame");
 }
 
 /** @param {Shards} shards */

@@ -13,16 +13,16 @@ export function progress(move) {
   return move.bytes_total > 0 ? Math.min(move.bytes / move.bytes_total, 1) : 0;
 }
 
-/** @param {Move[]} moves */
-export function activeFirst(moves) {
+/** Returns the few moves that get a row, active ones first. @param {Move[]} moves */
+export function listed(moves) {
   /** @param {Move} move */
   const rank = (move) => ["cleanup", "waiting"].indexOf(move.phase ?? "waiting");
-  return moves.toSorted((a, b) => rank(a) - rank(b));
+  return moves.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_LISTED);
 }
 
 /** @param {Overview} overview */
 export function showMoves({ status: { migrations } }) {
-  const rows = activeFirst(migrations).slice(0, MAX_LISTED).map(row);
+  const rows = listed(migrations).map(row);
   byId("moves").hidden = rows.length === 0;
   fill(
     "moves",

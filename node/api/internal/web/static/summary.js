@@ -36,14 +36,14 @@ function problem(line) {
 
 /** @param {Overview} overview */
 function totals({ status, traffic, shards }) {
-  const about = status.groups.some((g) => g.size_unknown) ? "≈ " : "";
+  const unknown = status.groups.some((g) => g.size_unknown);
   const p99 = traffic.history?.at(-1)?.p99_seconds;
   const unserved = new Set(shards.unserved);
   return definitions({
     "Operations/s": count(load(traffic)),
     "Latency, p99": p99 ? duration(p99) : "–",
-    Keys: about + count(status.groups.reduce((sum, g) => sum + g.keys, 0)),
-    Data: about + size(status.groups.reduce((sum, g) => sum + g.bytes, 0)),
+    Keys: unknown ? "?" : count(status.groups.reduce((sum, g) => sum + g.keys, 0)),
+    Data: unknown ? "?" : size(status.groups.reduce((sum, g) => sum + g.bytes, 0)),
     "Hosts up": partOf(status.members.filter((m) => m.alive).length, status.members.length),
     "Shards served": partOf(shards.gid.filter((gid, i) => gid !== 0 && !unserved.has(i)).length, shards.gid.length),
   });
