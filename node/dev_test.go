@@ -120,7 +120,7 @@ func TestDevNodeLeaves(t *testing.T) {
 	}
 }
 
-func await(t *testing.T, what string, ok func() bool) {
+func await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -158,7 +158,7 @@ var lastRow struct {
 
 // devPort returns the first port of a free row for three nodes. Rows ascend, so
 // that none is probed or taken while a parallel test is about to bind it.
-func devPort(t *testing.T) int {
+func devPort(t testing.TB) int {
 	t.Helper()
 	const first, span, step = 8000, 2000, 3 * devPortStep // below the harness's ports
 	lastRow.Lock()

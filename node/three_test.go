@@ -13,7 +13,7 @@ import (
 )
 
 // threeNodes starts a cluster of one group.
-func threeNodes(t *testing.T) (o DevOptions, nodes []*Node) {
+func threeNodes(t testing.TB) (o DevOptions, nodes []*Node) {
 	o = DevOptions{Nodes: 3, Groups: 1, Replicas: 3, Shards: 16, ClientPort: devPort(t)}
 	dir := t.TempDir()
 	t.Cleanup(func() {
