@@ -149,12 +149,12 @@ func (x *stream) readGroup(o readOptions, arg []byte, room *replyRoom) []Reply {
 		return g.redeliver(c, s.id(arg), o.count, room)
 	}
 	return x.readAfter(g.last, o.count, room, func(id streamID) {
-		if g.last = id; g.read != unknownCount && !x.hasGapsFrom(id) {
+		if g.read != unknownCount && !g.last.less(x.first) && !x.hasGapsFrom(g.last) {
 			g.read++
 		} else {
 			g.read = x.addedUpTo(id)
 		}
-		if !o.noAck {
+		if g.last = id; !o.noAck {
 			g.assign(g.delivery(id), c, s.now, 1)
 			c.active = s.now
 		}
