@@ -1,0 +1,64 @@
+# For promtool test rules. The series are healthy for 20 minutes, then every alert has its cause.
+rule_files: [../../../../deploy/monitoring/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: up{job="shardkv",instance="a"}
+        values: 1+0x20 0+0x60
+      - series: shardkv_raft_leader{job="shardkv",instance="a",group="1"}
+        values: 1+0x20 0+0x60
+      - series: shardkv_redis_error_replies_total{job="shardkv",instance="a",code="TIMEOUT"}
+        values: 0+0x20 0+5x60
+      - series: shardkv_group_refuses_writes{job="shardkv",instance="a",group="1"}
+        values: 0+0x20 1+0x60
+      - series: shardkv_compare_differences_total{job="shardkv",instance="a",group="1"}
+        values: 0+0x20 1+0x60
+      - series: shardkv_group_replica_up{job="shardkv",instance="a",group="1"}
+        values: 1+0x20 0+0x60
+      - series: shardkv_raft_commit_index{job="shardkv",instance="a",group="1"}
+        values: 0+100x80
+      - series: shardkv_raft_applied_index{job="shardkv",instance="a",group="1"}
+        values: 0+100x20 2000+0x60
+      - series: shardkv_raft_term{job="shardkv",instance="a",group="1"}
+        values: 0+0x20 0+1x60
+      - series: shardkv_shard_pull_bytes_total{job="shardkv",instance="a",group="1"}
+        values: 0+100x20 2000+0x60
+      - series: shardkv_group_shards{job="shardkv",instance="a",group="1",state="pulling"}
+        values: 2+0x20 2+0x60
+      - series: shardkv_disk_free_bytes{job="shardkv",instance="a"}
+        values: 900+0x20 150+0x60
+      - series: shardkv_disk_threshold_bytes{job="shardkv",instance="a"}
+        values: 100+0x20 100+0x60
+      - series: shardkv_raft_store_seconds_bucket{job="shardkv",instance="a",le="0.1"}
+        values: 0+10x20 200+0x60
+      - series: shardkv_raft_store_seconds_bucket{job="shardkv",instance="a",le="1"}
+        values: 0+10x80
+      - series: shardkv_raft_store_seconds_bucket{job="shardkv",instance="a",le="+Inf"}
+        values: 0+10x80
+      - series: shardkv_clock_offset_seconds{job="shardkv",instance="a"}
+        values: 0+0x20 -3+0x60
+      - series: shardkv_redis_connections_rejected_total{job="shardkv",instance="a"}
+        values: 0+0x20 0+3x60
+      - series: shardkv_tls_certificate_expiry_timestamp_seconds{job="shardkv",instance="a"}
+        values: 1211400+0x20 1211400+0x60
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="ShardkvNodeDown"}', value: 1}
+          - {labels: '{alertname="ShardkvNoLeader"}', value: 1}
+          - {labels: '{alertname="ShardkvCommandsFail"}', value: 1}
+          - {labels: '{alertname="ShardkvWritesRefused"}', value: 1}
+          - {labels: '{alertname="ShardkvReplicasDiffer"}', value: 1}
+          - {labels: '{alertname="ShardkvReplicaDown"}', value: 1}
+          - {labels: '{alertname="ShardkvReplicaLags"}', value: 1}
+          - {labels: '{alertname="ShardkvFrequentElections"}', value: 1}
+          - {labels: '{alertname="ShardkvMoveStalled"}', value: 1}
+          - {labels: '{alertname="ShardkvDiskLow"}', value: 1}
+          - {labels: '{alertname="ShardkvDiskSlow"}', value: 1}
+          - {labels: '{alertname="ShardkvClockSkew"}', value: 1}
+          - {labels: '{alertname="ShardkvClientsRejected"}', value: 1}
+          - {labels: '{alertname="ShardkvCertificateExpires"}', value: 1}
