@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"shardkv/internal/consensus"
 )
 
 // ErrOtherEpoch: the point is of another epoch of the group than the replica.
@@ -32,10 +34,16 @@ func (p Point) now() int64 {
 
 // Point returns a point for replicas that read at it. Leader only, as Read.
 func (g *Group) Point(ctx context.Context) (Point, error) {
+	return g.PointFor(ctx, consensus.Witness{})
+}
+
+// PointFor is Point with a witness, as in ReadFor. The caller must set Asked to a
+// time before the witness spoke.
+func (g *Group) PointFor(ctx context.Context, w consensus.Witness) (Point, error) {
 	p := Point{Epoch: g.cfg.Machine.Epoch, Asked: time.Now()}
 	g.replica.NoteFollowerRead()
 	var err error
-	p.Index, err = g.replica.ReadIndex(ctx)
+	p.Index, err = g.replica.ReadIndexFor(ctx, w)
 	p.Clock = g.clock.Stamp(g.replica.Term())
 	return p, closed(err)
 }

@@ -50,6 +50,17 @@ func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
 	return mine.index, nil
 }
 
+// ReadIndexFor is ReadIndex for the writes acknowledged before the witness spoke.
+// It may need to ask nobody.
+func (r *Replica) ReadIndexFor(ctx context.Context, w Witness) (uint64, error) {
+	if w.Server != "" {
+		if index, ok := r.indexFor(w); ok {
+			return index, nil
+		}
+	}
+	return r.ReadIndex(ctx)
+}
+
 // Read calls read once the machine has applied an index as that of ReadIndex, whose errors it
 // has. With a witness it may need to ask nobody. After an error read may have been called all
 // the same, and what it saw may be stale.

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"shardkv/group"
+	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/internal/rpc"
 )
@@ -94,15 +96,18 @@ func (f *follower) ask() {
 func (p *Peers) point(gid shard.GID) (point group.Point, err error) {
 	ctx, cancel := context.WithTimeout(p.ctx, pointBound)
 	defer cancel()
-	req := rpc.GroupRequest(gid)
-	asked := time.Now()
+	asked := time.Now() // before the witness speaks
+	kind, req, here := rpc.KindPoint, rpc.GroupRequest(gid), p.pointHere
+	if p.cfg.Version != nil && p.cfg.Version() >= version.V2 {
+		kind, req, here = rpc.KindPointFor, rpc.AppendWitness(req, p.witness(gid)), p.pointForHere
+	}
 	for range 2 {
 		node := p.Table().Leaders[gid]
 		if node == "" {
 			return point, &NotLeaderError{}
 		}
 		var r *wire.Reader
-		if r, err = p.ask(ctx, node, rpc.KindPoint, req, p.pointHere); err == nil {
+		if r, err = p.ask(ctx, node, kind, req, here); err == nil {
 			point = rpc.ReadPoint(r)
 			point.Asked = asked
 			return point, rpc.Finish(r)
@@ -122,6 +127,28 @@ func (p *Peers) pointHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 		return nil, err
 	}
 	point, err := g.Point(ctx)
+	return rpc.AppendPoint(nil, point), hinted(g, err)
+}
+
+// witnessed is a Group that can use a witness to give a point without a round of its own.
+type witnessed interface {
+	PointFor(context.Context, consensus.Witness) (group.Point, error)
+}
+
+var _ witnessed = (*group.Group)(nil)
+
+func (p *Peers) pointForHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	gid, w := shard.ReadGID(r), rpc.ReadWitness(r)
+	g, err := p.target(r, gid)
+	if err != nil {
+		return nil, err
+	}
+	var point group.Point
+	if leader, ok := g.(witnessed); ok {
+		point, err = leader.PointFor(ctx, w)
+	} else {
+		point, err = g.Point(ctx)
+	}
 	return rpc.AppendPoint(nil, point), hinted(g, err)
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/membership"
 	"shardkv/node/peers/internal/rpc"
@@ -28,6 +29,7 @@ type Config struct {
 	HasPassword bool                       // clients of this node must authenticate
 	Protected   func() bool                // the same where it can change; optional
 	Counts      func() Counts              // of this node's file; nil or zero at cluster version 1
+	Version     func() version.Cluster     // of the cluster; nil: 1
 	ConfigFile  string                     // the newest config known; "": not kept
 	Log         *slog.Logger               // nil: none
 }
@@ -128,6 +130,7 @@ func (p *Peers) register() {
 	p.handle(rpc.KindHashSpan, whole(p.hashSpanHere))
 	p.handle(rpc.KindCondemn, whole(p.condemnHere))
 	p.handle(rpc.KindPoint, whole(p.pointHere))
+	p.handle(rpc.KindPointFor, whole(p.pointForHere))
 	p.handle(rpc.KindReadReplica, p.serveReadReplica)
 	p.cfg.Net.HandleBulk(rpc.KindChunks, p.serveChunks)
 }

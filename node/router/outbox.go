@@ -116,7 +116,7 @@ func (o *outbox) claim(k kind) bool {
 	local := node == o.r.cfg.Self
 	switch {
 	case k == readingNear:
-		return o.near.claim(localFlights, nil)
+		return o.near.claim(localFlights, fillMessage)
 	case k == readingHot:
 		return o.hot.claim(max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
 	case k == writing && local:

@@ -43,6 +43,7 @@ const (
 	KindKeyspace    transport.Kind = 42
 	KindRepair      transport.Kind = 65
 	KindAbandon     transport.Kind = 66
+	KindPointFor    transport.Kind = 86 // 85 is of package traffic
 	KindRepairs     transport.Kind = 67
 )
 
