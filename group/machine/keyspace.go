@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	_ "shardkv/internal/kv/commands" // every replica must know every op
 	"shardkv/internal/shard"
 )
 

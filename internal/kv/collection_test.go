@@ -56,9 +56,9 @@ func TestLimitsRefuseWhole(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"LPOP list 2": textWriteReplySize, "SPOP set 2": textWriteReplySize,
-		"LRANGE list 0 -1": textReplySize, "SMEMBERS set": textReplySize,
-		"SRANDMEMBER set -100": textReplySize, "SRANDMEMBER set -9223372036854775807": textReplySize,
-		"RENAME list other": textWriteSize, "SUNIONSTORE other set": textWriteSize, "HSET h f x*1000001": textValueSize,
+		"LRANGE list 0 -1": TextReplySize, "SMEMBERS set": TextReplySize,
+		"SRANDMEMBER set -100": TextReplySize, "SRANDMEMBER set -9223372036854775807": TextReplySize,
+		"RENAME list other": textWriteSize, "SUNIONSTORE other set": textWriteSize, "HSET h f x*1000001": TextValueSize,
 	} {
 		o := NewOverlay(base)
 		if got := runLine(t, o, "%s", line); string(got.Data) != want || !IsLimit(got) || len(o.Writes()) > 0 {
@@ -104,7 +104,7 @@ func TestPointOperationsTouchFewRows(t *testing.T) {
 	} {
 		counter := &rowCounter{View: base}
 		o := NewOverlay(counter)
-		if reply := runLine(t, o, "%s", line); reply.Kind == Error || counter.rows > pickWindow || o.Size() > 200 {
+		if reply := runLine(t, o, "%s", line); reply.Kind == Error || counter.rows > 32 || o.Size() > 200 {
 			t.Errorf("%s: %v after reading %d rows and writing %d bytes", line, reply, counter.rows, o.Size())
 		}
 	}

@@ -39,12 +39,12 @@ type Command struct {
 }
 
 // Name returns the name in lower case, "" for no command.
-func (c Command) Name() string { return c.Op.spec().Name }
+func (c Command) Name() string { return c.Op.Spec().Name }
 
 // Version returns the cluster version from which the command may be sent to
 // another node or logged.
 func (c Command) Version() version.Cluster {
-	v := c.Op.spec().Version
+	v := c.Op.Spec().Version
 	if v != version.V1 {
 		return v
 	}
@@ -57,51 +57,51 @@ func (c Command) Version() version.Cluster {
 }
 
 // Has says whether the command's row has a flag.
-func (c Command) Has(flag Flags) bool { return c.Op.spec().Flags.Has(flag) }
+func (c Command) Has(flag Flags) bool { return c.Op.Spec().Flags.Has(flag) }
 
 // Timeout says whether the client waits if the reply is nil, and for how many ms; 0 = for ever.
 func (c Command) Timeout() (ms int64, blocks bool) {
-	if timeout := c.Op.spec().timeout; timeout != nil {
+	if timeout := c.Op.Spec().Timeout; timeout != nil {
 		return timeout(c)
 	}
 	return 0, false
 }
 
-// secondsAt is the timeout in the first argument (0) or the last (-1).
-func secondsAt(index int) func(Command) (int64, bool) {
+// SecondsAt is the timeout in the first argument (0) or the last (-1).
+func SecondsAt(index int) func(Command) (int64, bool) {
 	return func(c Command) (int64, bool) {
-		return new(stage).timeout(c.Args[(index+len(c.Args))%len(c.Args)]), true
+		return new(Stage).Timeout(c.Args[(index+len(c.Args))%len(c.Args)]), true
 	}
 }
 
 // Splittable says whether the command may be executed shard by shard: see Split.
-func (c Command) Splittable() bool { return c.Op.spec().merge != nil }
+func (c Command) Splittable() bool { return c.Op.Spec().merge != nil }
 
 // ValuePerKey says whether the reply is an array with the value of each key, so
 // that it can exceed MaxReply.
-func (c Command) ValuePerKey() bool { return c.Op.spec().Flags.Has(FlagValuePerKey) }
+func (c Command) ValuePerKey() bool { return c.Op.Spec().Flags.Has(FlagValuePerKey) }
 
 // IsWrite says whether the command can change data and so must go through the
 // log. GETEX without options is a read.
 func (c Command) IsWrite() bool {
-	s := c.Op.spec()
-	return s.Flags.Has(FlagWrite) && (s.reads == nil || !s.reads(c))
+	s := c.Op.Spec()
+	return s.Flags.Has(FlagWrite) && (s.Reads == nil || !s.Reads(c))
 }
 
 // Grows says whether the command may add data, so that a short disk refuses it.
-func (c Command) Grows() bool { return c.Op.spec().Flags.Has(FlagDenyOOM) }
+func (c Command) Grows() bool { return c.Op.Spec().Flags.Has(FlagDenyOOM) }
 
 // Alone says whether the command returns a value that it may also change: it
 // travels alone in its batch, so that the replies that the dedup table stores
 // stay small.
 func (c Command) Alone() bool {
-	alone := c.Op.spec().alone
+	alone := c.Op.Spec().Alone
 	return alone != nil && alone(c)
 }
 
 // Keys returns the keys in the order in which the client named them.
 func (c Command) Keys() [][]byte {
-	if keys := c.Op.spec().keys; keys != nil {
+	if keys := c.Op.Spec().FindKeys; keys != nil {
 		return keys(c)
 	}
 	first, end, step := c.keyRange()
@@ -121,18 +121,18 @@ func (c Command) AllKeys() (all []Key) {
 	for _, key := range c.Keys() {
 		all = append(all, Key{c.DB, string(key)})
 	}
-	if other := c.Op.spec().otherDB; other != nil {
-		if db := other(&stage{call: call{db: c.DB, args: c.Args}}); db != c.DB {
+	if other := c.Op.Spec().OtherDB; other != nil {
+		if db := other(c.Parser()); db != c.DB {
 			all = append(all, Key{db, all[len(all)-1].Name})
 		}
 	}
 	return all
 }
 
-// countedKeys finds keys that follow their number, which is at an index of Args.
-func countedKeys(at int) func(Command) [][]byte {
+// CountedKeys finds keys that follow their number, which is at an index of Args.
+func CountedKeys(at int) func(Command) [][]byte {
 	return func(c Command) [][]byte {
-		n, _ := parseInt(c.Args[at])
+		n, _ := ParseInt(c.Args[at])
 		if rest := c.Args[at+1:]; n > 0 && n <= int64(len(rest)) {
 			return rest[:n:n]
 		}
@@ -158,16 +158,17 @@ const rewritten = 16 << 10
 
 // Weight is Size and what the command writes beside its arguments, more or less, in bytes.
 func (c Command) Weight() int {
-	if weight := c.Op.spec().weight; weight != nil {
+	if weight := c.Op.Spec().Weight; weight != nil {
 		return c.Size() + weight(c)
 	}
 	return c.Size()
 }
 
-func rewrites(Command) int { return rewritten }
+// WeighRewrite weighs a command that writes more than its arguments show.
+func WeighRewrite(Command) int { return rewritten }
 
-// copies weighs a command that may write MaxWrite bytes, so that few share an entry.
-func copies(Command) int { return MaxWrite / 64 }
+// WeighCopy weighs a command that may write MaxWrite bytes, so that few share an entry.
+func WeighCopy(Command) int { return MaxWrite / 64 }
 
 // padsTo weighs a command that extends a value to the offset behind its key, of
 // which perByte units make a byte.
@@ -206,7 +207,7 @@ func ReadCommand(args [][]byte, r *wire.Reader) (Command, [][]byte) {
 		}
 	}
 	n := r.Count(1)
-	if r.Err() == nil && !op.spec().fits(n) {
+	if r.Err() == nil && !op.Spec().fits(n) {
 		r.Fail("command %d with %d arguments", op, n)
 	}
 	if r.Err() != nil {

@@ -136,10 +136,10 @@ func TestTable(t *testing.T) {
 		if old && s.Name != released[s.op-1] || old != (s.Version == version.V1) || s.Version == 0 || s.Version > version.Latest {
 			t.Errorf("%s is op %d of version %d", s.Name, s.op, s.Version)
 		}
-		if s.Flags.Has(FlagWrite) == s.Flags.Has(FlagReadOnly) || (s.exec == nil) == (s.run == nil) {
+		if s.Flags.Has(FlagWrite) == s.Flags.Has(FlagReadOnly) || (s.exec == nil) == (s.Run == nil) {
 			t.Errorf("%s needs a handler, and either reads or writes", s.Name)
 		}
-		if s.Flags.Has(FlagWrite) && s.Arity < 0 && s.Keys.Last > 0 && s.check == nil && s.run == nil {
+		if s.Flags.Has(FlagWrite) && s.Arity < 0 && s.Keys.Last > 0 && s.check == nil && s.Run == nil {
 			t.Errorf("%s would decode with unknown options", s.Name)
 		}
 	}

@@ -6,7 +6,8 @@
 // admission on a short disk, COMMAND and docs/commands.md all read that row.
 //
 // A collection is a header under its key and ordered element rows. Its handlers
-// work on a stage, which collects their writes and enforces the limits.
+// work on a Stage, which collects their writes and enforces the limits. They are
+// in the packages below this one, and package commands registers them.
 //
 // Invariants: Exec is total, deterministic and never half-done: a command that
 // is refused gives no writes. A key exists until now (the log clock of its

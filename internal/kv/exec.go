@@ -4,8 +4,8 @@ import "cmp"
 
 // Replies that are the same each time. Nobody changes a reply's bytes.
 var (
-	replyOK        = Reply{Kind: Status, Data: []byte("OK")}
-	replyWrongType = ErrorReply(textWrongType)
+	ReplyOK        = Reply{Kind: Status, Data: []byte("OK")}
+	replyWrongType = ErrorReply(TextWrongType)
 	replyNone      = Reply{Kind: Status, Data: []byte("none")}
 	replyEmpty     = Reply{Kind: Bulk, Data: []byte{}}
 )
@@ -13,10 +13,10 @@ var (
 // call is one execution.
 type call struct {
 	view View
-	op   Op
-	db   uint8
-	args [][]byte
-	now  int64   // log clock, ms
+	Op   Op
+	DB   uint8
+	Args [][]byte
+	Now  int64   // log clock, ms
 	room []Write // empty: for the write of a command that has one
 
 	lookups *Lookups // nil: not counted
@@ -35,30 +35,30 @@ func ExecIn(room []Write, v View, c Command, now int64) (Reply, []Write) {
 }
 
 func execCounted(room []Write, v View, c Command, now int64, lookups *Lookups) (Reply, []Write) {
-	s := c.Op.spec()
+	s := c.Op.Spec()
 	if !s.fits(len(c.Args)) {
-		return ErrorReply(arityText(s)), nil
+		return ErrorReply(ArityText(s)), nil
 	}
 	x := call{v, c.Op, c.DB, c.Args, now, room[:0], lookups}
 	if _, ok := v.(Clock); ok {
 		if keys := c.Keys(); len(keys) > 0 {
-			x.now = x.timeOf(c.DB, keys[0])
+			x.Now = x.timeOf(c.DB, keys[0])
 		}
 	}
-	if s.run != nil {
+	if s.Run != nil {
 		return x.run(s, c)
 	}
 	return s.exec(x)
 }
 
-func (x call) command() Command { return Command{Op: x.op, DB: x.db, Args: x.args} }
+func (x call) command() Command { return Command{Op: x.Op, DB: x.DB, Args: x.Args} }
 
 // timeOf returns the log time of a key's shard.
 func (x call) timeOf(db uint8, key []byte) int64 {
 	if clock, ok := x.view.(Clock); ok {
-		return cmp.Or(clock.Now(db, key), x.now)
+		return cmp.Or(clock.Now(db, key), x.Now)
 	}
-	return x.now
+	return x.Now
 }
 
 // handler executes a command that has the right number of arguments.
@@ -70,7 +70,7 @@ func read(f func(call) Reply) handler {
 }
 
 // lookup returns the value of a key that exists now.
-func (x call) lookup(key []byte) (Value, bool) { return x.lookupIn(x.db, key) }
+func (x call) lookup(key []byte) (Value, bool) { return x.lookupIn(x.DB, key) }
 
 func (x call) lookupIn(db uint8, key []byte) (Value, bool) {
 	v, found := x.view.Get(db, key)
@@ -88,13 +88,13 @@ func (x call) put(key, data []byte, expireAt int64) []Write {
 }
 
 func (x call) store(key []byte, v Value) []Write {
-	return append(x.room, Write{DB: x.db, Key: key, Value: v})
+	return append(x.room, Write{DB: x.DB, Key: key, Value: v})
 }
 
 // putUntil is put with an expiry that the client named: one that is over by
 // now takes the key away.
 func (x call) putUntil(key []byte, v Value, at int64) []Write {
-	if at <= x.now || at == 0 {
+	if at <= x.Now || at == 0 {
 		return x.remove(key)
 	}
 	v.ExpireAt = at
@@ -102,5 +102,5 @@ func (x call) putUntil(key []byte, v Value, at int64) []Write {
 }
 
 func (x call) remove(key []byte) []Write {
-	return append(x.room, Write{DB: x.db, Key: key, Delete: true})
+	return append(x.room, Write{DB: x.DB, Key: key, Delete: true})
 }

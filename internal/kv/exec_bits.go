@@ -8,17 +8,18 @@ const (
 	textBitPos    = "ERR The bit argument must be 1 or 0."
 )
 
-// parseBitOffset reads an offset into Redis's largest string. Bit 0 is the
+// ParseBitOffset reads an offset into Redis's largest string. Bit 0 is the
 // highest bit of the first byte.
-func parseBitOffset(p []byte) (int64, string) {
-	n, ok := parseInt(p)
+func ParseBitOffset(p []byte) (int64, string) {
+	n, ok := ParseInt(p)
 	if !ok || n < 0 || n >= 1<<32 {
 		return 0, textBitOffset
 	}
 	return n, ""
 }
 
-func bitAt(data []byte, offset int64) int64 {
+// BitAt returns one bit. Those beyond the data are 0.
+func BitAt(data []byte, offset int64) int64 {
 	if offset/8 >= int64(len(data)) {
 		return 0
 	}
@@ -26,27 +27,27 @@ func bitAt(data []byte, offset int64) int64 {
 }
 
 func (x call) getBit() Reply {
-	offset, text := parseBitOffset(x.args[1])
+	offset, text := ParseBitOffset(x.Args[1])
 	if text != "" {
 		return ErrorReply(text)
 	}
-	v, _ := x.lookup(x.args[0])
+	v, _ := x.lookup(x.Args[0])
 	if v.Type != String {
 		return replyWrongType
 	}
-	return IntReply(bitAt(v.Data, offset))
+	return IntReply(BitAt(v.Data, offset))
 }
 
 // parseSetBit checks the arguments of SETBIT and returns the offset.
 func parseSetBit(c Command) (int64, string) {
-	offset, text := parseBitOffset(c.Args[1])
+	offset, text := ParseBitOffset(c.Args[1])
 	switch {
 	case text != "":
 		return 0, text
-	case !is(c.Args[2], "0") && !is(c.Args[2], "1"):
+	case !IsWord(c.Args[2], "0") && !IsWord(c.Args[2], "1"):
 		return 0, textBit
 	case offset/8 >= MaxValue:
-		return 0, textValueSize
+		return 0, TextValueSize
 	}
 	return offset, ""
 }
@@ -56,12 +57,12 @@ func (x call) setBit() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	old, _ := x.lookup(x.args[0])
+	old, _ := x.lookup(x.Args[0])
 	if old.Type != String {
 		return replyWrongType, nil
 	}
-	was, size := bitAt(old.Data, offset), max(len(old.Data), int(offset/8)+1)
-	flip := (was == 1) != is(x.args[2], "1")
+	was, size := BitAt(old.Data, offset), max(len(old.Data), int(offset/8)+1)
+	flip := (was == 1) != IsWord(x.Args[2], "1")
 	if !flip && size == len(old.Data) {
 		return IntReply(was), nil
 	}
@@ -70,7 +71,7 @@ func (x call) setBit() (Reply, []Write) {
 	if flip {
 		data[offset/8] ^= 0x80 >> (offset % 8)
 	}
-	return IntReply(was), x.put(x.args[0], data, old.ExpireAt)
+	return IntReply(was), x.put(x.Args[0], data, old.ExpireAt)
 }
 
 // bitRange is a range of bit offsets, both included; empty if first > last.
@@ -80,21 +81,21 @@ type bitRange struct{ first, last int64 }
 func parseBitRange(args [][]byte, size int) (bitRange, string) {
 	start, end, unit, ok := int64(0), int64(-1), int64(8), true
 	if len(args) > 0 {
-		start, ok = parseInt(args[0])
+		start, ok = ParseInt(args[0])
 	}
 	switch {
 	case len(args) > 3:
-		return bitRange{}, textSyntax
+		return bitRange{}, TextSyntax
 	case !ok:
 		return bitRange{}, textNotInt
-	case len(args) < 3, is(args[2], "BYTE"):
-	case is(args[2], "BIT"):
+	case len(args) < 3, IsWord(args[2], "BYTE"):
+	case IsWord(args[2], "BIT"):
 		unit = 1
 	default:
-		return bitRange{}, textSyntax
+		return bitRange{}, TextSyntax
 	}
 	if len(args) > 1 {
-		if end, ok = parseInt(args[1]); !ok {
+		if end, ok = ParseInt(args[1]); !ok {
 			return bitRange{}, textNotInt
 		}
 	}
@@ -111,16 +112,16 @@ func (r bitRange) mask(i int64) byte {
 
 // bitCount, like bitPos and as in Redis 7.2, judges the range only if the key exists.
 func (x call) bitCount() Reply {
-	v, found := x.lookup(x.args[0])
+	v, found := x.lookup(x.Args[0])
 	if v.Type != String {
 		return replyWrongType
 	}
 	if !found {
 		return IntReply(0)
 	}
-	switch len(x.args) {
+	switch len(x.Args) {
 	case 2:
-		return ErrorReply(textSyntax)
+		return ErrorReply(TextSyntax)
 	case 3, 4:
 		bounds, text := parseRange(x.command())
 		if text != "" {
@@ -130,7 +131,7 @@ func (x call) bitCount() Reply {
 			return IntReply(0)
 		}
 	}
-	r, text := parseBitRange(x.args[1:], len(v.Data))
+	r, text := parseBitRange(x.Args[1:], len(v.Data))
 	if text != "" {
 		return ErrorReply(text)
 	}
@@ -142,21 +143,21 @@ func (x call) bitCount() Reply {
 }
 
 func (x call) bitPos() Reply {
-	bit, text := parseNumber(x.args[1])
+	bit, text := parseNumber(x.Args[1])
 	if text != "" {
 		return ErrorReply(text)
 	}
 	if bit != 0 && bit != 1 {
 		return ErrorReply(textBitPos)
 	}
-	v, found := x.lookup(x.args[0])
+	v, found := x.lookup(x.Args[0])
 	if v.Type != String {
 		return replyWrongType
 	}
 	if !found {
 		return IntReply(-bit) // all zeros: the first 0 is at 0, and there is no 1
 	}
-	r, text := parseBitRange(x.args[2:], len(v.Data))
+	r, text := parseBitRange(x.Args[2:], len(v.Data))
 	if text != "" {
 		return ErrorReply(text)
 	}
@@ -166,7 +167,7 @@ func (x call) bitPos() Reply {
 			return IntReply(8*i + int64(bits.LeadingZeros8(b)))
 		}
 	}
-	if bit == 0 && len(x.args) < 4 && r.first <= r.last { // without an end, zeros follow the value
+	if bit == 0 && len(x.Args) < 4 && r.first <= r.last { // without an end, zeros follow the value
 		return IntReply(r.last + 1)
 	}
 	return IntReply(-1)

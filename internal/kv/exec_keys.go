@@ -3,25 +3,25 @@ package kv
 import "bytes"
 
 func (x call) mget() Reply {
-	items, size := make([]Reply, len(x.args)), 0
-	for i, key := range x.args {
+	items, size := make([]Reply, len(x.Args)), 0
+	for i, key := range x.Args {
 		if v, found := x.lookup(key); found && v.Type == String {
 			items[i] = BulkReply(v.Data)
 			size += len(v.Data)
 		}
 		if size > MaxReply {
-			return ErrorReply(textReplySize)
+			return ErrorReply(TextReplySize)
 		}
 	}
 	return Reply{Kind: Array, Items: items}
 }
 
 func (x call) mset() (Reply, []Write) {
-	writes := make([]Write, 0, len(x.args)/2)
-	for i := 0; i+1 < len(x.args); i += 2 {
-		writes = append(writes, Write{DB: x.db, Key: x.args[i], Value: Value{Data: x.args[i+1]}})
+	writes := make([]Write, 0, len(x.Args)/2)
+	for i := 0; i+1 < len(x.Args); i += 2 {
+		writes = append(writes, Write{DB: x.DB, Key: x.Args[i], Value: Value{Data: x.Args[i+1]}})
 	}
-	return replyOK, writes
+	return ReplyOK, writes
 }
 
 // fewKeys is up to where looking for a key in a list beats a map.
@@ -30,14 +30,14 @@ const fewKeys = 16
 func (x call) del() (Reply, []Write) {
 	var writes []Write
 	var gone map[string]struct{}
-	if len(x.args) > fewKeys {
-		gone = make(map[string]struct{}, len(x.args))
+	if len(x.Args) > fewKeys {
+		gone = make(map[string]struct{}, len(x.Args))
 	}
-	for _, key := range x.args {
+	for _, key := range x.Args {
 		if _, found := x.lookup(key); !found || deleted(writes, gone, key) {
 			continue
 		}
-		writes = append(writes, Write{DB: x.db, Key: key, Delete: true})
+		writes = append(writes, Write{DB: x.DB, Key: key, Delete: true})
 		if gone != nil {
 			gone[string(key)] = struct{}{}
 		}
@@ -61,7 +61,7 @@ func deleted(writes []Write, gone map[string]struct{}, key []byte) bool {
 
 func (x call) exists() Reply {
 	n := int64(0)
-	for _, key := range x.args {
+	for _, key := range x.Args {
 		if _, found := x.lookup(key); found {
 			n++
 		}
@@ -74,11 +74,11 @@ func (x call) expire() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := o.expiry.at(x.now)
+	at, ok := o.expiry.at(x.Now)
 	if !ok {
-		return ErrorReply(expireText(x.op)), nil
+		return ErrorReply(expireText(x.Op)), nil
 	}
-	key := x.args[0]
+	key := x.Args[0]
 	old, found := x.lookup(key)
 	if !found || !o.holds(old.ExpireAt, at) {
 		return IntReply(0), nil
@@ -100,7 +100,7 @@ func (o condition) holds(current, at int64) bool {
 }
 
 func (x call) ttl() Reply {
-	v, found := x.lookup(x.args[0])
+	v, found := x.lookup(x.Args[0])
 	if !found {
 		return IntReply(-2)
 	}
@@ -108,10 +108,10 @@ func (x call) ttl() Reply {
 		return IntReply(-1)
 	}
 	ms := v.ExpireAt
-	if x.op == OpTTL || x.op == OpPTTL {
-		ms = v.ExpireAt - x.now
+	if x.Op == OpTTL || x.Op == OpPTTL {
+		ms = v.ExpireAt - x.Now
 	}
-	if x.op == OpTTL || x.op == OpExpireTime {
+	if x.Op == OpTTL || x.Op == OpExpireTime {
 		ms = roundSeconds(ms)
 	}
 	return IntReply(ms)
@@ -121,17 +121,27 @@ func (x call) ttl() Reply {
 func roundSeconds(ms int64) int64 { return ms/1000 + (ms%1000+500)/1000 }
 
 func (x call) persist() (Reply, []Write) {
-	old, found := x.lookup(x.args[0])
+	old, found := x.lookup(x.Args[0])
 	if !found || old.ExpireAt == 0 {
 		return IntReply(0), nil
 	}
 	old.ExpireAt = 0
-	return IntReply(1), x.store(x.args[0], old)
+	return IntReply(1), x.store(x.Args[0], old)
 }
 
 func (x call) typeOf() Reply {
-	if v, found := x.lookup(x.args[0]); found {
+	if v, found := x.lookup(x.Args[0]); found {
 		return StatusReply(v.Type.String())
 	}
 	return replyNone
+}
+
+func (x call) msetNX() (Reply, []Write) {
+	for i := 0; i < len(x.Args); i += 2 {
+		if _, found := x.lookup(x.Args[i]); found {
+			return IntReply(0), nil
+		}
+	}
+	_, writes := x.mset()
+	return IntReply(1), writes
 }

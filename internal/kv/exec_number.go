@@ -11,10 +11,10 @@ func (x call) decr() (Reply, []Write) { return x.add(-1) }
 
 func (x call) addBy() (Reply, []Write) {
 	parse := parseNumber
-	if x.op == OpDecrBy {
+	if x.Op == OpDecrBy {
 		parse = parseDecrement
 	}
-	n, text := parse(x.args[1])
+	n, text := parse(x.Args[1])
 	if text != "" {
 		return ErrorReply(text), nil
 	}
@@ -22,7 +22,7 @@ func (x call) addBy() (Reply, []Write) {
 }
 
 func (x call) add(n int64) (Reply, []Write) {
-	key := x.args[0]
+	key := x.Args[0]
 	old, found := x.lookup(key)
 	if old.Type != String {
 		return replyWrongType, nil
@@ -30,37 +30,38 @@ func (x call) add(n int64) (Reply, []Write) {
 	var sum int64
 	if found {
 		var ok bool
-		if sum, ok = parseInt(old.Data); !ok {
+		if sum, ok = ParseInt(old.Data); !ok {
 			return ErrorReply(textNotInt), nil
 		}
 	}
-	if overflows(sum, n) {
-		return ErrorReply(textOverflow), nil
+	if Overflows(sum, n) {
+		return ErrorReply(TextOverflow), nil
 	}
 	sum += n
 	return IntReply(sum), x.put(key, strconv.AppendInt(nil, sum, 10), old.ExpireAt)
 }
 
-func overflows(sum, n int64) bool {
+// Overflows says whether sum + n leaves the range of int64.
+func Overflows(sum, n int64) bool {
 	return n > 0 && sum > math.MaxInt64-n || n < 0 && sum < math.MinInt64-n
 }
 
 func (x call) addFloat() (Reply, []Write) {
-	n, textArg := parseFloat(x.args[1])
-	old, found := x.lookup(x.args[0])
+	n, textArg := ParseFloat(x.Args[1])
+	old, found := x.lookup(x.Args[0])
 	if old.Type != String {
 		return replyWrongType, nil
 	}
 	value, text := new(big.Float), ""
 	if found {
-		value, text = parseFloat(old.Data)
+		value, text = ParseFloat(old.Data)
 	}
 	if text != "" || textArg != "" { // Redis judges the value first; the text is the same
-		return ErrorReply(textNotFloat), nil
+		return ErrorReply(TextNotFloat), nil
 	}
-	sum, text := addFloats(value, n)
+	sum, text := AddFloats(value, n)
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	return BulkReply(sum), x.put(x.args[0], sum, old.ExpireAt)
+	return BulkReply(sum), x.put(x.Args[0], sum, old.ExpireAt)
 }

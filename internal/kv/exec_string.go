@@ -1,7 +1,7 @@
 package kv
 
 func (x call) get() Reply {
-	v, found := x.lookup(x.args[0])
+	v, found := x.lookup(x.Args[0])
 	if v.Type != String {
 		return replyWrongType
 	}
@@ -12,19 +12,19 @@ func (x call) get() Reply {
 }
 
 func (x call) set() (Reply, []Write) {
-	key, data := x.args[0], x.args[1]
-	if len(x.args) == 2 { // the command of all commands: nothing to read
-		return replyOK, x.put(key, data, 0)
+	key, data := x.Args[0], x.Args[1]
+	if len(x.Args) == 2 { // the command of all commands: nothing to read
+		return ReplyOK, x.put(key, data, 0)
 	}
-	o, text := parseOptions(x.op, x.args[2:])
+	o, text := parseOptions(x.Op, x.Args[2:])
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := o.expiry.at(x.now)
+	at, ok := o.expiry.at(x.Now)
 	if !ok {
-		return ErrorReply(expireText(x.op)), nil
+		return ErrorReply(expireText(x.Op)), nil
 	}
-	reply := replyOK
+	reply := ReplyOK
 	var old Value
 	var found bool
 	if o.nx || o.xx || o.get || o.keepTTL {
@@ -58,18 +58,18 @@ func (x call) setEx() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := e.at(x.now)
+	at, ok := e.at(x.Now)
 	if !ok {
-		return ErrorReply(expireText(x.op)), nil
+		return ErrorReply(expireText(x.Op)), nil
 	}
-	return replyOK, x.putUntil(x.args[0], Value{Data: x.args[2]}, at)
+	return ReplyOK, x.putUntil(x.Args[0], Value{Data: x.Args[2]}, at)
 }
 
 func (x call) setNX() (Reply, []Write) {
-	if _, found := x.lookup(x.args[0]); found {
+	if _, found := x.lookup(x.Args[0]); found {
 		return IntReply(0), nil
 	}
-	return IntReply(1), x.put(x.args[0], x.args[1], 0)
+	return IntReply(1), x.put(x.Args[0], x.Args[1], 0)
 }
 
 func (x call) getSet() (Reply, []Write) {
@@ -77,57 +77,57 @@ func (x call) getSet() (Reply, []Write) {
 	if old.Kind == Error {
 		return old, nil
 	}
-	return old, x.put(x.args[0], x.args[1], 0)
+	return old, x.put(x.Args[0], x.Args[1], 0)
 }
 
 func (x call) getEx() (Reply, []Write) {
-	if _, _, text := splitOptions(x.op, x.args[1:]); text != "" {
+	if _, _, text := splitOptions(x.Op, x.Args[1:]); text != "" {
 		return ErrorReply(text), nil
 	}
-	old, found := x.lookup(x.args[0])
+	old, found := x.lookup(x.Args[0])
 	if old.Type != String {
 		return replyWrongType, nil
 	}
 	if !found {
 		return Reply{}, nil
 	}
-	o, text := parseOptions(x.op, x.args[1:])
+	o, text := parseOptions(x.Op, x.Args[1:])
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := o.expiry.at(x.now)
+	at, ok := o.expiry.at(x.Now)
 	if !ok {
-		return ErrorReply(expireText(x.op)), nil
+		return ErrorReply(expireText(x.Op)), nil
 	}
 	switch {
 	case o.expiry.unit != noExpire:
-		return BulkReply(old.Data), x.putUntil(x.args[0], old, at)
+		return BulkReply(old.Data), x.putUntil(x.Args[0], old, at)
 	case o.persist && old.ExpireAt != 0:
-		return BulkReply(old.Data), x.put(x.args[0], old.Data, 0)
+		return BulkReply(old.Data), x.put(x.Args[0], old.Data, 0)
 	}
 	return BulkReply(old.Data), nil
 }
 
 func (x call) getDel() (Reply, []Write) {
-	old, found := x.lookup(x.args[0])
+	old, found := x.lookup(x.Args[0])
 	if old.Type != String {
 		return replyWrongType, nil
 	}
 	if !found {
 		return Reply{}, nil
 	}
-	return BulkReply(old.Data), x.remove(x.args[0])
+	return BulkReply(old.Data), x.remove(x.Args[0])
 }
 
 func (x call) append() (Reply, []Write) {
-	key, data := x.args[0], x.args[1]
+	key, data := x.Args[0], x.Args[1]
 	old, found := x.lookup(key)
 	if old.Type != String {
 		return replyWrongType, nil
 	}
 	size := len(old.Data) + len(data)
 	if size > MaxValue {
-		return ErrorReply(textValueSize), nil
+		return ErrorReply(TextValueSize), nil
 	}
 	if found && len(data) == 0 {
 		return IntReply(int64(size)), nil
@@ -138,7 +138,7 @@ func (x call) append() (Reply, []Write) {
 }
 
 func (x call) strLen() Reply {
-	v, _ := x.lookup(x.args[0])
+	v, _ := x.lookup(x.Args[0])
 	if v.Type != String {
 		return replyWrongType
 	}
@@ -150,7 +150,7 @@ func (x call) getRange() Reply {
 	if text != "" {
 		return ErrorReply(text)
 	}
-	v, _ := x.lookup(x.args[0])
+	v, _ := x.lookup(x.Args[0])
 	if v.Type != String {
 		return replyWrongType
 	}
@@ -162,7 +162,7 @@ func (x call) getRange() Reply {
 }
 
 func (x call) setRange() (Reply, []Write) {
-	key, data := x.args[0], x.args[2]
+	key, data := x.Args[0], x.Args[2]
 	offset, text := parseOffset(x.command())
 	if text != "" {
 		return ErrorReply(text), nil

@@ -56,7 +56,7 @@ func total(t *testing.T, c Command) {
 }
 
 func FuzzReadReply(f *testing.F) {
-	for _, p := range []Reply{{}, replyOK, IntReply(-5), BulkReply([]byte("x")), ErrorReply(textSyntax), {Kind: Array, Items: []Reply{{}, IntReply(1)}}} {
+	for _, p := range []Reply{{}, ReplyOK, IntReply(-5), BulkReply([]byte("x")), ErrorReply(TextSyntax), {Kind: Array, Items: []Reply{{}, IntReply(1)}}} {
 		f.Add(p.Append(nil))
 	}
 	f.Add(bytes.Repeat([]byte{byte(Array), 1}, 50))

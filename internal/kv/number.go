@@ -9,9 +9,9 @@ import (
 
 const maxIntText = len("-9223372036854775808")
 
-// parseInt reads a signed 64-bit number in the one form that Redis accepts: no
+// ParseInt reads a signed 64-bit number in the one form that Redis accepts: no
 // leading zero, plus sign, space or "-0".
-func parseInt(p []byte) (int64, bool) {
+func ParseInt(p []byte) (int64, bool) {
 	if len(p) > maxIntText {
 		return 0, false
 	}
@@ -23,7 +23,7 @@ func parseInt(p []byte) (int64, bool) {
 }
 
 func parseNumber(p []byte) (int64, string) {
-	n, ok := parseInt(p)
+	n, ok := ParseInt(p)
 	if !ok {
 		return 0, textNotInt
 	}
@@ -50,7 +50,7 @@ func parseOffset(c Command) (int64, string) {
 	case n < 0:
 		return 0, textOffset
 	case len(data) > 0 && n > int64(MaxValue-len(data)):
-		return 0, textValueSize
+		return 0, TextValueSize
 	}
 	return n, ""
 }
@@ -93,18 +93,18 @@ const (
 	exponentChars = 6      // sign included: a longer one is out of range anyway
 )
 
-// parseFloat reads a decimal number as strtold does, without its hexadecimal
+// ParseFloat reads a decimal number as strtold does, without its hexadecimal
 // form. An infinity is a number here, and refused once it is added.
-func parseFloat(p []byte) (*big.Float, string) {
+func ParseFloat(p []byte) (*big.Float, string) {
 	if !floatSyntax(p) {
 		if inf := infinity(p); inf != nil {
 			return inf, ""
 		}
-		return nil, textNotFloat
+		return nil, TextNotFloat
 	}
 	f, _, err := big.ParseFloat(string(p), 10, floatBits, big.ToNearestEven)
 	if err != nil || !inRange(f) {
-		return nil, textNotFloat
+		return nil, TextNotFloat
 	}
 	return f, ""
 }
@@ -120,10 +120,10 @@ func floatSyntax(p []byte) bool {
 	if len(p) >= maxFloatText {
 		return false
 	}
-	p = trimSign(p)
+	p = TrimSign(p)
 	if at := bytes.IndexAny(p, "eE"); at >= 0 {
 		e := p[at+1:]
-		if n := len(trimSign(e)); n == 0 || len(e) > exponentChars || digits(trimSign(e)) != n {
+		if n := len(TrimSign(e)); n == 0 || len(e) > exponentChars || digits(TrimSign(e)) != n {
 			return false
 		}
 		p = p[:at]
@@ -136,8 +136,8 @@ func floatSyntax(p []byte) bool {
 	return p[n] == '.' && n+len(fraction) > 0 && digits(fraction) == len(fraction)
 }
 
-// trimSign takes off one sign.
-func trimSign(p []byte) []byte {
+// TrimSign takes off one sign.
+func TrimSign(p []byte) []byte {
 	if len(p) > 0 && (p[0] == '-' || p[0] == '+') {
 		return p[1:]
 	}
@@ -154,15 +154,15 @@ func digits(p []byte) int {
 }
 
 func infinity(p []byte) *big.Float {
-	word := trimSign(p)
-	if !is(word, "INF") && !is(word, "INFINITY") {
+	word := TrimSign(p)
+	if !IsWord(word, "INF") && !IsWord(word, "INFINITY") {
 		return nil
 	}
 	return new(big.Float).SetInf(p[0] == '-')
 }
 
-// addFloats returns the sum as the text that is stored.
-func addFloats(a, b *big.Float) (sum []byte, text string) {
+// AddFloats returns the sum as the text that is stored.
+func AddFloats(a, b *big.Float) (sum []byte, text string) {
 	if a.IsInf() || b.IsInf() {
 		return nil, textNaN
 	}

@@ -72,7 +72,7 @@ func splitOptions(op Op, args [][]byte) (o options, number []byte, text string) 
 			number = args[i]
 		case unit == noExpire && o.flag(op, args[i]):
 		default:
-			return o, nil, textSyntax
+			return o, nil, TextSyntax
 		}
 	}
 	return o, number, ""
@@ -81,15 +81,15 @@ func splitOptions(op Op, args [][]byte) (o options, number []byte, text string) 
 func (o *options) flag(op Op, arg []byte) bool {
 	set, free := op == OpSet, o.expiry.unit == noExpire
 	switch {
-	case set && is(arg, "NX") && !o.xx:
+	case set && IsWord(arg, "NX") && !o.xx:
 		o.nx = true
-	case set && is(arg, "XX") && !o.nx:
+	case set && IsWord(arg, "XX") && !o.nx:
 		o.xx = true
-	case set && is(arg, "GET"):
+	case set && IsWord(arg, "GET"):
 		o.get = true
-	case set && is(arg, "KEEPTTL") && free:
+	case set && IsWord(arg, "KEEPTTL") && free:
 		o.keepTTL = true
-	case !set && is(arg, "PERSIST") && free:
+	case !set && IsWord(arg, "PERSIST") && free:
 		o.persist = true
 	default:
 		return false
@@ -100,13 +100,13 @@ func (o *options) flag(op Op, arg []byte) bool {
 func (o *options) expireOption(arg []byte) expireUnit {
 	unit := noExpire
 	switch {
-	case is(arg, "EX"):
+	case IsWord(arg, "EX"):
 		unit = inSeconds
-	case is(arg, "PX"):
+	case IsWord(arg, "PX"):
 		unit = inMillis
-	case is(arg, "EXAT"):
+	case IsWord(arg, "EXAT"):
 		unit = atSeconds
-	case is(arg, "PXAT"):
+	case IsWord(arg, "PXAT"):
 		unit = atMillis
 	}
 	if o.keepTTL || o.persist || o.expiry.unit != noExpire && o.expiry.unit != unit {
@@ -119,7 +119,7 @@ func (o *options) expireOption(arg []byte) expireUnit {
 func parseExpire(c Command) (expiry, string) { return positiveExpire(c.Op, unitOf(c.Op), c.Args[1]) }
 
 func positiveExpire(op Op, unit expireUnit, number []byte) (expiry, string) {
-	n, ok := parseInt(number)
+	n, ok := ParseInt(number)
 	if !ok {
 		return expiry{}, textNotInt
 	}
@@ -140,7 +140,7 @@ func scaleExpire(op Op, unit expireUnit, n int64) (expiry, string) {
 	return expiry{unit, n}, ""
 }
 
-func expireText(op Op) string { return "ERR invalid expire time in '" + op.spec().Name + "' command" }
+func expireText(op Op) string { return "ERR invalid expire time in '" + op.Spec().Name + "' command" }
 
 // condition is one of the options of EXPIRE and its kin.
 type condition struct {
@@ -152,16 +152,16 @@ type condition struct {
 func parseExpireOptions(c Command) (o condition, text string) {
 	for _, arg := range c.Args[2:] {
 		switch {
-		case is(arg, "NX"):
+		case IsWord(arg, "NX"):
 			o.nx = true
-		case is(arg, "XX"):
+		case IsWord(arg, "XX"):
 			o.xx = true
-		case is(arg, "GT"):
+		case IsWord(arg, "GT"):
 			o.gt = true
-		case is(arg, "LT"):
+		case IsWord(arg, "LT"):
 			o.lt = true
 		default:
-			return o, oneLine("ERR Unsupported option " + string(arg[:min(len(arg), maxQuoted)]))
+			return o, OneLine("ERR Unsupported option " + string(arg[:min(len(arg), MaxQuoted)]))
 		}
 	}
 	switch {
@@ -170,7 +170,7 @@ func parseExpireOptions(c Command) (o condition, text string) {
 	case o.gt && o.lt:
 		return o, textGTLT
 	}
-	n, ok := parseInt(c.Args[1])
+	n, ok := ParseInt(c.Args[1])
 	if !ok {
 		return o, textNotInt
 	}
@@ -191,8 +191,8 @@ func unitOf(op Op) expireUnit {
 	}
 }
 
-// is compares an option with its upper case name, in any case.
-func is(arg []byte, upper string) bool {
+// IsWord compares an option with its upper case name, in any case.
+func IsWord(arg []byte, upper string) bool {
 	if len(arg) != len(upper) {
 		return false
 	}

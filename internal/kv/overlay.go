@@ -26,14 +26,14 @@ func (o *Overlay) Apply(writes []Write) {
 	for _, w := range writes {
 		p := o.keys[Key{w.DB, string(w.Key)}]
 		if p == nil {
-			p = &pending{db: w.DB, key: w.Key, stored: w.Value}
+			p = &pending{db: w.DB, Key: w.Key, stored: w.Value}
 			o.keys[Key{w.DB, string(w.Key)}] = p
 			o.order = append(o.order, p)
 		} else {
 			o.size -= p.size()
 		}
 		if w.Value.ID == 0 {
-			p.dropElements()
+			p.DropElements()
 		}
 		p.Value, p.deleted = w.Value, w.Delete
 		if p.Type != String {
@@ -103,16 +103,17 @@ func (o *Overlay) Now(db uint8, key []byte) int64 {
 type pending struct {
 	Value
 	db      uint8
-	key     []byte
+	Key     []byte
 	deleted bool
 	stored  Value // has the ID and Revision in the View; ID 0 = none of its elements count
 	changes *btree.BTreeG[Element]
 	changed int // bytes in changes
 }
 
-func (p *pending) size() int { return Write{Key: p.key, Value: p.Value}.Size() + p.changed }
+func (p *pending) size() int { return Write{Key: p.Key, Value: p.Value}.Size() + p.changed }
 
-func (p *pending) dropElements() { p.stored, p.changes, p.changed = Value{}, nil, 0 }
+// DropElements discards all rows and keeps the header.
+func (p *pending) DropElements() { p.stored, p.changes, p.changed = Value{}, nil, 0 }
 
 func (p *pending) change(e Element) {
 	if p.changes == nil {
@@ -134,9 +135,9 @@ func (p *pending) change(e Element) {
 
 func (p *pending) write() Write {
 	if p.deleted {
-		return Write{DB: p.db, Key: p.key, Delete: true}
+		return Write{DB: p.db, Key: p.Key, Delete: true}
 	}
-	w := Write{DB: p.db, Key: p.key, Value: p.Value}
+	w := Write{DB: p.db, Key: p.Key, Value: p.Value}
 	w.Value.ID = p.stored.ID
 	if w.Value.ID != 0 {
 		w.Value.Revision = p.stored.Revision
@@ -160,7 +161,7 @@ func (p *pending) element(base View, sub []byte) ([]byte, bool) {
 	if p.stored.ID == 0 {
 		return nil, false
 	}
-	return base.Element(p.db, p.key, p.stored, sub)
+	return base.Element(p.db, p.Key, p.stored, sub)
 }
 
 // elements merges the changes into a scan of base. fn may change the row that it is
@@ -172,7 +173,7 @@ func (p *pending) elements(base View, r Range, fn func(sub, value []byte) bool) 
 		next = p.first(r.After(next.Sub))
 	}
 	if p.stored.ID != 0 {
-		base.Elements(p.db, p.key, p.stored, r, func(sub, value []byte) bool {
+		base.Elements(p.db, p.Key, p.stored, r, func(sub, value []byte) bool {
 			for more && next.Sub != nil {
 				order := bytes.Compare(next.Sub, sub)
 				if order != 0 && (order > 0) != r.Reverse {

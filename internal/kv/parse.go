@@ -13,14 +13,14 @@ func (r *Refusal) Error() string { return r.Text }
 
 // Texts of refusals, as Redis 7 words them; limits of our own at the end.
 const (
-	textSyntax    = "ERR syntax error"
-	textWrongType = "WRONGTYPE Operation against a key holding the wrong kind of value"
-	textNoKey     = "ERR no such key"
-	textPositive  = "ERR value is out of range, must be positive"
-	textNumKeys   = "ERR numkeys should be greater than 0"
+	TextSyntax    = "ERR syntax error"
+	TextWrongType = "WRONGTYPE Operation against a key holding the wrong kind of value"
+	TextNoKey     = "ERR no such key"
+	TextPositive  = "ERR value is out of range, must be positive"
+	TextNumKeys   = "ERR numkeys should be greater than 0"
 	textNotInt    = "ERR value is not an integer or out of range"
-	textNotFloat  = "ERR value is not a valid float"
-	textOverflow  = "ERR increment or decrement would overflow"
+	TextNotFloat  = "ERR value is not a valid float"
+	TextOverflow  = "ERR increment or decrement would overflow"
 	textDecrement = "ERR decrement would overflow"
 	textNaN       = "ERR increment would produce NaN or Infinity"
 	textOffset    = "ERR offset is out of range"
@@ -30,12 +30,12 @@ const (
 
 var (
 	textKeySize   = "ERR key exceeds maximum allowed size (" + strconv.Itoa(MaxKey) + " bytes)"
-	textValueSize = "ERR string exceeds maximum allowed size (" + strconv.Itoa(MaxValue) + " bytes)"
+	TextValueSize = "ERR string exceeds maximum allowed size (" + strconv.Itoa(MaxValue) + " bytes)"
 	textTooMany   = "ERR too many keys in one command (at most " + strconv.Itoa(MaxKeys) + ")"
 	textArgs      = "ERR too many arguments in one command (at most " + strconv.Itoa(maxStringArgs) + ")"
 	textManyArgs  = "ERR too many arguments in one command (at most " + strconv.Itoa(MaxArgs) + ")"
 	textCommand   = "ERR command exceeds maximum allowed size (" + strconv.Itoa(MaxCommand) + " bytes)"
-	textReplySize = "ERR reply exceeds maximum allowed size (" + strconv.Itoa(MaxReply) + " bytes)"
+	TextReplySize = "ERR reply exceeds maximum allowed size (" + strconv.Itoa(MaxReply) + " bytes)"
 
 	textWriteReplySize = "ERR reply of a write exceeds maximum allowed size (" + strconv.Itoa(MaxWriteReply) + " bytes); take fewer elements at a time"
 	textWriteSize      = "ERR command would write more than " + strconv.Itoa(MaxWrite) + " bytes; work on fewer elements at a time"
@@ -53,7 +53,7 @@ func Parse(args [][]byte) (Command, error) {
 	if op == 0 {
 		return Command{}, unknownCommand(args)
 	}
-	return op.spec().Parse(args)
+	return op.Spec().Parse(args)
 }
 
 // Parse is the function Parse for a caller that has looked the name up.
@@ -63,7 +63,7 @@ func (s *Spec) Parse(args [][]byte) (Command, error) {
 		if len(c.Args) > s.maxArgs() {
 			return Command{}, &Refusal{tooManyText(s)}
 		}
-		return Command{}, &Refusal{arityText(s)}
+		return Command{}, &Refusal{ArityText(s)}
 	}
 	if text := c.checkLimits(s); text != "" {
 		return Command{}, &Refusal{text}
@@ -74,10 +74,11 @@ func (s *Spec) Parse(args [][]byte) (Command, error) {
 	return c, nil
 }
 
-func arityText(s *Spec) string { return "ERR wrong number of arguments for '" + s.Name + "' command" }
+// ArityText is the error for a wrong number of arguments.
+func ArityText(s *Spec) string { return "ERR wrong number of arguments for '" + s.Name + "' command" }
 
 func tooManyText(s *Spec) string {
-	if s.run != nil {
+	if s.Run != nil {
 		return textManyArgs
 	}
 	if s.Keys.Last > 0 {
@@ -87,21 +88,21 @@ func tooManyText(s *Spec) string {
 }
 
 // Limits of what an error quotes of its command, those of Redis.
-const maxQuoted = 128
+const MaxQuoted = 128
 
 func unknownCommand(args [][]byte) *Refusal {
 	var rest strings.Builder
 	for _, a := range args[1:] {
-		if rest.Len() >= maxQuoted {
+		if rest.Len() >= MaxQuoted {
 			break
 		}
-		fmt.Fprintf(&rest, "'%.*s' ", maxQuoted-rest.Len(), a)
+		fmt.Fprintf(&rest, "'%.*s' ", MaxQuoted-rest.Len(), a)
 	}
-	return &Refusal{oneLine(fmt.Sprintf("ERR unknown command '%.*s', with args beginning with: %s", maxQuoted, args[0], rest.String()))}
+	return &Refusal{OneLine(fmt.Sprintf("ERR unknown command '%.*s', with args beginning with: %s", MaxQuoted, args[0], rest.String()))}
 }
 
-// oneLine keeps what a client sent from breaking the line of an error reply.
-func oneLine(text string) string {
+// OneLine keeps what a client sent from breaking the line of an error reply.
+func OneLine(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\r' || r == '\n' {
 			return ' '
@@ -113,15 +114,15 @@ func oneLine(text string) string {
 func (c Command) checkLimits(s *Spec) string {
 	size := 0
 	for _, a := range c.Args {
-		if size += len(a); s.run != nil && len(a) > MaxValue {
-			return textValueSize
+		if size += len(a); s.Run != nil && len(a) > MaxValue {
+			return TextValueSize
 		}
 	}
 	if size > MaxCommand {
 		return textCommand
 	}
 	if s.value > 0 && len(c.Args[s.value]) > MaxValue {
-		return textValueSize
+		return TextValueSize
 	}
 	keys, step := c.keyArgs()
 	if len(keys) > MaxKeys*step {
@@ -132,7 +133,7 @@ func (c Command) checkLimits(s *Spec) string {
 			return textKeySize
 		}
 		if step == 2 && len(keys[i+1]) > MaxValue {
-			return textValueSize
+			return TextValueSize
 		}
 	}
 	return ""
@@ -140,10 +141,10 @@ func (c Command) checkLimits(s *Spec) string {
 
 // check refuses what no state of the data could accept.
 func (c Command) check() string {
-	if check := c.Op.spec().check; check != nil {
+	if check := c.Op.Spec().check; check != nil {
 		return check(c)
 	}
-	if c.Op.spec().run != nil {
+	if c.Op.Spec().Run != nil {
 		return c.dryRun()
 	}
 	return ""

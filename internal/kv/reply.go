@@ -32,8 +32,8 @@ const (
 // MaxDepth bounds arrays in arrays.
 const MaxDepth = 128
 
-// replyOverhead is what Size counts for an item beside its text.
-const replyOverhead = 12
+// ReplyOverhead is what Size counts for an item beside its text.
+const ReplyOverhead = 12
 
 // Reply is the outcome of a command, apart from any protocol.
 type Reply struct {
@@ -55,16 +55,19 @@ func ErrorReply(text string) Reply { return Reply{Kind: Error, Data: []byte(text
 // StatusReply returns a Status.
 func StatusReply(text string) Reply { return Reply{Kind: Status, Data: []byte(text)} }
 
-func arrayOf(items ...Reply) Reply { return Reply{Kind: Array, Items: items} }
+// ArrayOf returns an Array.
+func ArrayOf(items ...Reply) Reply { return Reply{Kind: Array, Items: items} }
 
-func flagReply(set bool) Reply {
+// FlagReply returns the integer 1 or 0.
+func FlagReply(set bool) Reply {
 	if set {
 		return IntReply(1)
 	}
 	return IntReply(0)
 }
 
-func firstOrNil(items []Reply) Reply {
+// FirstOrNil returns the first item, or Nil.
+func FirstOrNil(items []Reply) Reply {
 	if len(items) == 0 {
 		return Reply{}
 	}
@@ -77,8 +80,8 @@ func IsLimit(p Reply) bool {
 		return false
 	}
 	switch string(p.Data) {
-	case textKeySize, textValueSize, textTooMany, textArgs, textManyArgs, textCommand,
-		textReplySize, textWriteReplySize, textWriteSize, textScanSize:
+	case textKeySize, TextValueSize, textTooMany, textArgs, textManyArgs, textCommand,
+		TextReplySize, textWriteReplySize, textWriteSize, textScanSize:
 		return true
 	}
 	return false
@@ -86,11 +89,11 @@ func IsLimit(p Reply) bool {
 
 // IsTooLarge says whether p refuses an MGET since its values exceed MaxReply:
 // asked for in pieces, they can be had.
-func IsTooLarge(p Reply) bool { return p.Kind == Error && string(p.Data) == textReplySize }
+func IsTooLarge(p Reply) bool { return p.Kind == Error && string(p.Data) == TextReplySize }
 
 // Size returns the bytes that Append adds, or a few more.
 func (p Reply) Size() int {
-	n := replyOverhead + len(p.Data)
+	n := ReplyOverhead + len(p.Data)
 	for _, item := range p.Items {
 		n += item.Size()
 	}
@@ -117,7 +120,7 @@ func (p Reply) Append(b []byte) []byte {
 
 // ReadReply reads what Append wrote.
 func ReadReply(r *wire.Reader) Reply {
-	items := MaxReply / replyOverhead // an item costs many times its byte on the wire
+	items := MaxReply / ReplyOverhead // an item costs many times its byte on the wire
 	return readReply(r, MaxDepth, &items)
 }
 

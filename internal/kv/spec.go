@@ -8,7 +8,7 @@ import (
 )
 
 // Spec is a row of the command table. Commands that a node answers by itself
-// have only the exported fields.
+// have only the fields up to Doc.
 type Spec struct {
 	Name    string // lower case
 	Arity   int    // words, the name included; negative = at least so many
@@ -19,19 +19,19 @@ type Spec struct {
 
 	op   Op
 	exec handler
-	run  func(*stage) Reply // instead of exec and check, for a command on collections
+	Run  func(*Stage) Reply // instead of exec and check, for a command on collections
 
 	// The rest is optional.
 	value  int                                  // index in Args of a value, which MaxValue limits
 	check  func(Command) string                 // refuses what no data could accept; see ReadCommand
-	reads  func(Command) bool                   // this form of a write command only reads
-	alone  func(Command) bool                   // see Command.Alone
-	weight func(Command) int                    // bytes written beside the arguments
+	Reads  func(Command) bool                   // this form of a write command only reads
+	Alone  func(Command) bool                   // see Command.Alone
+	Weight func(Command) int                    // bytes written beside the arguments
 	merge  func(Command, []Part, []Reply) Reply // joins the shards' replies; nil = cannot be split
 
-	keys    func(Command) [][]byte      // finds all keys, where Keys cannot describe them
-	otherDB func(*stage) uint8          // a second database of the last key
-	timeout func(Command) (int64, bool) // see Command.Timeout
+	FindKeys func(Command) [][]byte      // finds all keys, where Keys cannot describe them
+	OtherDB  func(*Stage) uint8          // a second database of the last key
+	Timeout  func(Command) (int64, bool) // see Command.Timeout
 }
 
 // Doc is what COMMAND DOCS and the reference say of a command.
@@ -95,21 +95,28 @@ var (
 )
 
 func init() {
-	for _, f := range families {
-		for i, s := range f.specs {
-			register(f.first+Op(i), s)
-			byName[s.Name] = f.first + Op(i)
-		}
-	}
+	Register(OpGet, table[OpGet:])
 	register(OpLoad, loadSpec)
 }
 
+// Register adds commands with consecutive ops, during initialization. A row without
+// a Version is of cluster version 2.
+func Register(first Op, rows []Spec) {
+	for i, s := range rows {
+		register(first+Op(i), s)
+		byName[s.Name] = first + Op(i)
+	}
+}
+
 func register(op Op, s Spec) {
+	if specs[op].Name != "" {
+		panic("kv: " + s.Name + " has the op of " + specs[op].Name)
+	}
 	s.op, s.Version = op, cmp.Or(s.Version, version.V2)
-	if s.keys != nil {
+	if s.FindKeys != nil {
 		s.Flags |= FlagMovableKeys
 	}
-	if s.timeout != nil {
+	if s.Timeout != nil {
 		s.Flags |= FlagBlocking
 	}
 	specs[op] = s
@@ -145,7 +152,8 @@ func Lookup[T any](index map[string]T, name []byte) (found T) {
 	return index[string(low[:len(name)])]
 }
 
-func (o Op) spec() *Spec { return &specs[o] }
+// Spec returns the row of an op, which is empty for an unknown one.
+func (o Op) Spec() *Spec { return &specs[o] }
 
 // Takes says whether the arity allows n words, the name included.
 func (s *Spec) Takes(n int) bool { return n == s.Arity || s.Arity < 0 && n >= -s.Arity }
@@ -156,7 +164,7 @@ func (s *Spec) fits(n int) bool {
 }
 
 func (s *Spec) maxArgs() int {
-	if s.run != nil {
+	if s.Run != nil {
 		return MaxArgs
 	}
 	return maxStringArgs
@@ -164,7 +172,7 @@ func (s *Spec) maxArgs() int {
 
 // keyArgs returns arguments of which the first and then every step-th is a key.
 func (c Command) keyArgs() (args [][]byte, step int) {
-	if keys := c.Op.spec().keys; keys != nil {
+	if keys := c.Op.Spec().FindKeys; keys != nil {
 		return keys(c), 1
 	}
 	first, end, step := c.keyRange()
@@ -173,7 +181,7 @@ func (c Command) keyArgs() (args [][]byte, step int) {
 
 // keyRange returns where the keys are in c.Args: from first to before end.
 func (c Command) keyRange() (first, end, step int) {
-	k := c.Op.spec().Keys
+	k := c.Op.Spec().Keys
 	if end = k.Last; end < 0 {
 		end += len(c.Args) + 1
 	}

@@ -81,7 +81,7 @@ func Merge(c Command, parts []Part, replies []Reply) Reply {
 	case failed != nil:
 		return *failed
 	}
-	return c.Op.spec().merge(c, parts, replies)
+	return c.Op.Spec().merge(c, parts, replies)
 }
 
 func mergeSum(_ Command, _ []Part, replies []Reply) Reply {

@@ -113,3 +113,20 @@ func ReadValue(b []byte) (Value, error) {
 	}
 	return v, nil
 }
+
+// Hash48 is FNV-1a, finished by a mixer since FNV alone leaves the high bits of
+// short names alike. It is the order of rows on disk: it never changes.
+func Hash48(name []byte) uint64 {
+	h := uint64(14695981039346656037)
+	for _, c := range name {
+		h = (h ^ uint64(c)) * 1099511628211
+	}
+	return Mix(h) >> 16
+}
+
+// Mix spreads the bits of a number.
+func Mix(h uint64) uint64 {
+	h = (h ^ h>>33) * 0xff51afd7ed558ccd
+	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
+	return h ^ h>>33
+}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"shardkv/internal/kv"
+	_ "shardkv/internal/kv/commands" // completes kv.Specs
 	"shardkv/internal/version"
 )
 

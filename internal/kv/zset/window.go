@@ -1,20 +1,22 @@
-package kv
+package zset
 
 import (
 	"bytes"
 	"math"
 	"slices"
+
+	"shardkv/internal/kv"
 )
 
 // window selects consecutive members: up to limit of those in a range of sort
 // keys, after skipping some. The zero value selects none.
 type window struct {
-	Range
+	kv.Range
 	skip, limit int64
 }
 
 func keysBetween(from, to []byte, reverse bool) window {
-	return window{Range: Range{From: from, To: to, Reverse: reverse}, limit: math.MaxInt64}
+	return window{Range: kv.Range{From: from, To: to, Reverse: reverse}, limit: math.MaxInt64}
 }
 
 // fromEnd selects the lowest or the highest members.
@@ -41,7 +43,7 @@ func (z zset) visit(w window, fn func(scored) bool) {
 
 func (z zset) members(w window) (members []scored) {
 	z.visit(w, func(e scored) bool {
-		members = append(members, scored{z.stage.keep(e.member), e.score})
+		members = append(members, scored{z.Stage.Keep(e.member), e.score})
 		return true
 	})
 	return members
@@ -66,19 +68,19 @@ const (
 
 // openWindow reads the ends of a range and then opens the key, which is Redis's order
 // of checks. A window of ranks starts at the nearer end, whatever reverse says.
-func (s *stage) openWindow(key []byte, kind rangeKind, low, high []byte, reverse bool) (zset, window) {
+func openWindow(s *kv.Stage, key []byte, kind rangeKind, low, high []byte, reverse bool) (zset, window) {
 	switch kind {
 	case byScore:
-		w := s.scoreWindow(low, high, reverse)
-		return s.openZSet(key), w
+		w := scoreWindow(s, low, high, reverse)
+		return openZSet(s, key), w
 	case byLex:
-		from, to := s.lexBound(low, '('), s.lexBound(high, '[')
-		z := s.openZSet(key)
+		from, to := readLexBound(s, low, '('), readLexBound(s, high, '[')
+		z := openZSet(s, key)
 		return z, z.lexWindow(from, to, reverse)
 	}
-	start, stop := s.int(low), s.int(high)
-	z := s.openZSet(key)
-	first, last := clampIndexes(start, stop, z.Len)
+	start, stop := s.Int(low), s.Int(high)
+	z := openZSet(s, key)
+	first, last := kv.ClampIndexes(start, stop, z.Len)
 	w := fromEnd(reverse, last-first+1)
 	if w.skip = first; z.Len-1-last < first {
 		w.skip, w.Reverse = z.Len-1-last, !reverse
@@ -86,12 +88,12 @@ func (s *stage) openWindow(key []byte, kind rangeKind, low, high []byte, reverse
 	return z, w
 }
 
-func (s *stage) scoreWindow(low, high []byte, reverse bool) window {
-	from, excluded := s.scoreBound(low)
+func scoreWindow(s *kv.Stage, low, high []byte, reverse bool) window {
+	from, excluded := scoreBound(s, low)
 	if excluded {
 		from++
 	}
-	to, excluded := s.scoreBound(high)
+	to, excluded := scoreBound(s, high)
 	if !excluded {
 		to++
 	}
@@ -116,17 +118,17 @@ func (b lexBound) key(score float64) []byte {
 	return scored{b.member, score}.key()
 }
 
-// lexBound reads one end of a range of members. With the bracket after, the position
+// readLexBound reads one end of a range of members. With the bracket after, the position
 // is behind the member.
-func (s *stage) lexBound(arg []byte, after byte) lexBound {
+func readLexBound(s *kv.Stage, arg []byte, after byte) lexBound {
 	switch {
-	case is(arg, "-") || is(arg, "+"):
+	case kv.IsWord(arg, "-") || kv.IsWord(arg, "+"):
 		return lexBound{end: arg[0] == '+'}
 	case len(arg) == 0 || arg[0] != '(' && arg[0] != '[':
-		s.fail("ERR min or max not valid string range item")
+		s.Fail("ERR min or max not valid string range item")
 		return lexBound{}
 	case arg[0] == after:
-		return lexBound{member: Range{}.After(arg[1:]).From}
+		return lexBound{member: kv.Range{}.After(arg[1:]).From}
 	}
 	return lexBound{member: arg[1:]}
 }
@@ -183,7 +185,7 @@ func (z zset) removeWindow(w window) int64 {
 		z.removeRun(removed...)
 	} else if kept, ok := z.fewMembers(z.outside(w)...); ok {
 		expireAt := z.ExpireAt
-		z.clear()
+		z.Clear()
 		z.ExpireAt = expireAt
 		z.addNew(kept...)
 	} else {
@@ -202,11 +204,11 @@ func (z zset) outside(w window) []window {
 
 // fewMembers returns the members of windows, unless writing them could approach MaxWrite.
 func (z zset) fewMembers(windows ...window) (members []scored, ok bool) {
-	room := MaxWrite / 4
+	room := kv.MaxWrite / 4
 	for _, w := range windows {
 		z.visit(w, func(e scored) bool {
 			members = append(members, scored{slices.Clone(e.member), e.score})
-			room -= len(e.member) + 2*rowOverhead
+			room -= len(e.member) + 2*kv.RowOverhead
 			return room >= 0
 		})
 	}

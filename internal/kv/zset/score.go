@@ -1,4 +1,4 @@
-package kv
+package zset
 
 import (
 	"bytes"
@@ -7,6 +7,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"shardkv/internal/kv"
 )
 
 const signBit = 1 << 63
@@ -35,9 +37,9 @@ func readCode(p []byte) uint64 {
 	return binary.BigEndian.Uint64(code[:])
 }
 
-// parseDouble reads the forms of C's strtod, except NaN. A number that is not
+// ParseDouble reads the forms of C's strtod, except NaN. A number that is not
 // inRange is rounded to zero or an infinity.
-func parseDouble(p []byte) (f float64, ok, inRange bool) {
+func ParseDouble(p []byte) (f float64, ok, inRange bool) {
 	text, exponent := strings.ToLower(string(p)), "e"
 	if strings.Contains(text, "0x") {
 		if exponent = "p"; !strings.Contains(text, exponent) {
@@ -52,22 +54,22 @@ func parseDouble(p []byte) (f float64, ok, inRange bool) {
 	return f, true, err == nil && (f != 0 || strings.Trim(mantissa, "+-0x.") == "")
 }
 
-// score reads a score or a weight, or fails with text.
-func (s *stage) score(arg []byte, text string) float64 {
-	f, _, inRange := parseDouble(arg)
+// scoreArg reads a score or a weight, or fails with text.
+func scoreArg(s *kv.Stage, arg []byte, text string) float64 {
+	f, _, inRange := ParseDouble(arg)
 	if !inRange {
-		s.fail(text)
+		s.Fail(text)
 	}
 	return f
 }
 
 // scoreBound reads one end of a range of scores. Redis is more lenient here than
 // with scores: it takes leading space, and no digits for 0.
-func (s *stage) scoreBound(arg []byte) (code uint64, excluded bool) {
+func scoreBound(s *kv.Stage, arg []byte) (code uint64, excluded bool) {
 	arg, excluded = bytes.CutPrefix(arg, []byte("("))
-	f, ok, _ := parseDouble(bytes.TrimLeft(arg, " \t\n\v\f\r"))
+	f, ok, _ := ParseDouble(bytes.TrimLeft(arg, " \t\n\v\f\r"))
 	if !ok && len(arg) > 0 {
-		s.fail("ERR min or max is not a float")
+		s.Fail("ERR min or max is not a float")
 	}
 	return scoreCode(f), excluded
 }
@@ -81,7 +83,7 @@ func scoreText(f float64) []byte {
 	case math.IsInf(f, -1):
 		return []byte("-inf")
 	case f != 0 && f == math.Trunc(f) && math.Abs(f) <= 1<<62:
-		return intText(int64(f))
+		return kv.IntText(int64(f))
 	}
 	mantissa, power, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
 	_, fraction, _ := strings.Cut(mantissa, ".")
@@ -93,4 +95,4 @@ func scoreText(f float64) []byte {
 	return []byte(mantissa + "e" + power[:1] + strings.TrimPrefix(power[1:], "0"))
 }
 
-func scoreReply(f float64) Reply { return Reply{Kind: Double, Data: scoreText(f)} }
+func scoreReply(f float64) kv.Reply { return kv.Reply{Kind: kv.Double, Data: scoreText(f)} }

@@ -1,4 +1,4 @@
-package kv
+package zset
 
 import (
 	"bytes"
@@ -6,6 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/kv/dict"
 )
 
 // zset is a sorted set: a dict from members to score codes, and a score index:
@@ -16,7 +19,7 @@ import (
 // The sort key of a member is 's', the code and the whole member. Rows are in the
 // order of their sort keys, except for ties: long members with one score and prefix.
 // The metadata lists the gaps of the index.
-type zset struct{ dict }
+type zset struct{ dict.Dict }
 
 const (
 	scoreRow        = 's'
@@ -29,7 +32,7 @@ const (
 )
 
 // allScores is the range of all sort keys.
-var allScores = Range{From: []byte{scoreRow}, To: []byte{scoreRow + 1}}
+var allScores = kv.Range{From: []byte{scoreRow}, To: []byte{scoreRow + 1}}
 
 type scored struct {
 	member []byte
@@ -61,12 +64,12 @@ func (e scored) row() (sub, value []byte) {
 // rowSortKey returns the sort key of a row of the score index, as a copy.
 func rowSortKey(sub, value []byte) []byte { return slices.Concat(sub[:min(len(sub), tieLen)], value) }
 
-func (s *stage) openZSet(key []byte) zset { return zset{dict{s.open(key, ZSet)}} }
+func openZSet(s *kv.Stage, key []byte) zset { return zset{dict.Dict{Collection: s.Open(key, kv.ZSet)}} }
 
 // scoreOf also works on a plain set, whose members score 1.
 func (z zset) scoreOf(member []byte) (float64, bool) {
-	value, ok := z.find(member)
-	if z.Type == Set {
+	value, ok := z.Find(member)
+	if z.Type == kv.Set {
 		return 1, ok
 	}
 	return readScore(value), ok
@@ -75,22 +78,22 @@ func (z zset) scoreOf(member []byte) (float64, bool) {
 // addNew stores members that the set does not have. It keeps their slices.
 func (z zset) addNew(members ...scored) {
 	for _, e := range members {
-		z.add(e.member, z.index(e))
+		z.Add(e.member, z.index(e))
 	}
 }
 
 // rescore gives a member another score.
 func (z zset) rescore(old scored, score float64) {
 	sub, value := old.row()
-	z.remove(sub, value)
+	z.Remove(sub, value)
 	z.noteRemoved(sub, 1)
-	z.update(entrySub(old.member), sub[1:memberOffset], z.index(scored{old.member, score}))
+	z.Update(dict.EntrySub(old.member), sub[1:memberOffset], z.index(scored{old.member, score}))
 }
 
 // index adds a row to the score index and returns the member's value for the dict.
 func (z zset) index(e scored) []byte {
 	sub, value := e.row()
-	z.insert(sub, value)
+	z.Insert(sub, value)
 	z.noteInserted(sub)
 	return sub[1:memberOffset:memberOffset]
 }
@@ -100,8 +103,8 @@ func (z zset) removeRun(members ...scored) {
 	var highest []byte
 	for _, e := range members {
 		sub, value := e.row()
-		z.remove(sub, value)
-		z.drop(e.member, sub[1:memberOffset])
+		z.Remove(sub, value)
+		z.Drop(e.member, sub[1:memberOffset])
 		if bytes.Compare(sub, highest) > 0 {
 			highest = sub
 		}
@@ -113,7 +116,7 @@ func (z zset) removeRun(members ...scored) {
 
 // walk calls fn for the members whose sort keys are in r, in order, until it returns
 // false. The member is valid during the call only.
-func (z zset) walk(r Range, fn func(scored) bool) {
+func (z zset) walk(r kv.Range, fn func(scored) bool) {
 	rows := r
 	rows.From = r.From[:min(len(r.From), tieLen)]
 	if len(r.To) > tieLen {
@@ -138,10 +141,10 @@ func (z zset) walk(r Range, fn func(scored) bool) {
 
 // ties gathers the first sort keys of one score and prefix.
 type ties struct {
-	within Range
+	within kv.Range
 	keys   [][]byte
 	bytes  int
-	rest   *Range // of the keys that did not fit
+	rest   *kv.Range // of the keys that did not fit
 }
 
 func (t *ties) add(sub, value []byte) bool {
@@ -172,7 +175,7 @@ func (z zset) walkTies(t ties, fn func(scored) bool) bool {
 	for {
 		t.sort()
 		for _, key := range t.keys {
-			if z.stage.failed() || !fn(scoredOf(key)) {
+			if z.Stage.Failed() || !fn(scoredOf(key)) {
 				return false
 			}
 		}
@@ -181,7 +184,7 @@ func (z zset) walkTies(t ties, fn func(scored) bool) bool {
 		}
 		prefix := t.keys[0][:tieLen]
 		t = ties{within: *t.rest}
-		z.scanIndex(Range{To: prefixEnd(prefix)}.After(prefix), t.add)
+		z.scanIndex(kv.Range{To: prefixEnd(prefix)}.After(prefix), t.add)
 	}
 }
 
@@ -194,7 +197,7 @@ func prefixEnd(prefix []byte) []byte {
 	return append(prefix[:last:last], prefix[last]+1)
 }
 
-func dumpScored(_ *collection, sub, value []byte) [][]byte {
+func dumpScored(_ *kv.Collection, sub, value []byte) [][]byte {
 	if sub[0] != scoreRow {
 		return nil
 	}
@@ -202,10 +205,13 @@ func dumpScored(_ *collection, sub, value []byte) [][]byte {
 	return [][]byte{e.member, scoreText(e.score)}
 }
 
-func loadScored(c *collection, item [][]byte) bool {
+func loadScored(c *kv.Collection, item [][]byte) bool {
 	if len(item) != 2 {
 		return false
 	}
-	zset{dict{c}}.upsert(scored{item[0], c.stage.score(item[1], textBadItem)}, zaddOptions{})
+	zset{dict.Dict{Collection: c}}.upsert(scored{item[0], scoreArg(c.Stage, item[1], kv.TextBadItem)}, zaddOptions{})
 	return true
 }
+
+// Items is the codec of sorted sets: a member and its score as text.
+var Items = kv.ItemCodec{Dump: dumpScored, Load: loadScored}

@@ -1,9 +1,12 @@
-package kv
+package zset
 
 import (
 	"cmp"
 	"math"
 	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/kv/dict"
 )
 
 // weightedSet is an input of ZUNION and its like: a sorted set or a plain one.
@@ -18,8 +21,8 @@ func (in weightedSet) weigh(score float64) float64 { return float64(score * in.w
 
 func (in weightedSet) eachWeighted(fn func(scored) bool) {
 	visit := func(e scored) bool { return fn(scored{e.member, zeroIfNaN(in.weigh(e.score))}) }
-	if in.Type == Set {
-		in.each(func(name, _ []byte) bool { return visit(scored{name, 1}) })
+	if in.Type == kv.Set {
+		in.Each(func(name, _ []byte) bool { return visit(scored{name, 1}) })
 	} else {
 		in.visit(fromEnd(false, in.Len), visit)
 	}
@@ -34,7 +37,7 @@ func zeroIfNaN(f float64) float64 {
 
 // combination is the arguments of ZUNION and its like.
 type combination struct {
-	stage      *stage
+	stage      *kv.Stage
 	inputs     []weightedSet
 	least      bool // AGGREGATE MIN
 	greatest   bool // AGGREGATE MAX
@@ -42,28 +45,28 @@ type combination struct {
 	limit      int64
 }
 
-// combination reads "numkeys key... [options]" and allows the given options. Redis
+// readCombination reads "numkeys key... [options]" and allows the given options. Redis
 // checks the types of the keys before it reads those.
-func (s *stage) combination(args [][]byte, options []string) *combination {
-	c, n := &combination{stage: s}, s.int(args[0])
+func readCombination(s *kv.Stage, args [][]byte, options []string) *combination {
+	c, n := &combination{stage: s}, s.Int(args[0])
 	if n < 1 {
-		s.fail("ERR at least 1 input key is needed for '" + s.op.spec().Name + "' command")
+		s.Fail("ERR at least 1 input key is needed for '" + s.Op.Spec().Name + "' command")
 	} else if n >= int64(len(args)) {
-		s.fail(textSyntax)
+		s.Fail(kv.TextSyntax)
 	}
-	if s.failed() {
+	if s.Failed() {
 		return c
 	}
 	for _, key := range args[1 : 1+n] {
-		in := s.openAny(s.db, key)
-		if in.Type != Set {
-			in = s.open(key, ZSet)
+		in := s.OpenAny(s.DB, key)
+		if in.Type != kv.Set {
+			in = s.Open(key, kv.ZSet)
 		}
-		c.inputs = append(c.inputs, weightedSet{zset{dict{in}}, 1})
+		c.inputs = append(c.inputs, weightedSet{zset{dict.Dict{Collection: in}}, 1})
 	}
-	for args = args[1+n:]; len(args) > 0 && !s.failed(); {
-		if !slices.ContainsFunc(options, func(name string) bool { return is(args[0], name) }) {
-			s.fail(textSyntax)
+	for args = args[1+n:]; len(args) > 0 && !s.Failed(); {
+		if !slices.ContainsFunc(options, func(name string) bool { return kv.IsWord(args[0], name) }) {
+			s.Fail(kv.TextSyntax)
 		}
 		args = c.option(args[0], args[1:])
 	}
@@ -73,23 +76,23 @@ func (s *stage) combination(args [][]byte, options []string) *combination {
 // option reads one option and returns the arguments after it.
 func (c *combination) option(name []byte, args [][]byte) [][]byte {
 	switch {
-	case is(name, "WITHSCORES"):
+	case kv.IsWord(name, "WITHSCORES"):
 		c.withScores = true
 		return args
-	case is(name, "WEIGHTS") && len(args) >= len(c.inputs):
+	case kv.IsWord(name, "WEIGHTS") && len(args) >= len(c.inputs):
 		for i := range c.inputs {
-			c.inputs[i].weight = c.stage.score(args[i], "ERR weight value is not a float")
+			c.inputs[i].weight = scoreArg(c.stage, args[i], "ERR weight value is not a float")
 		}
 		return args[len(c.inputs):]
-	case is(name, "LIMIT") && len(args) > 0:
-		c.limit = c.stage.intFrom(args[0], 0, "ERR LIMIT can't be negative")
+	case kv.IsWord(name, "LIMIT") && len(args) > 0:
+		c.limit = c.stage.IntFrom(args[0], 0, "ERR LIMIT can't be negative")
 		return args[1:]
-	case is(name, "AGGREGATE") && len(args) > 0:
-		if c.least, c.greatest = is(args[0], "MIN"), is(args[0], "MAX"); c.least || c.greatest || is(args[0], "SUM") {
+	case kv.IsWord(name, "AGGREGATE") && len(args) > 0:
+		if c.least, c.greatest = kv.IsWord(args[0], "MIN"), kv.IsWord(args[0], "MAX"); c.least || c.greatest || kv.IsWord(args[0], "SUM") {
 			return args[1:]
 		}
 	}
-	c.stage.fail(textSyntax)
+	c.stage.Fail(kv.TextSyntax)
 	return nil
 }
 
@@ -117,7 +120,7 @@ func (c *combination) union() (members []scored) {
 				members[i].score = c.aggregate(members[i].score, e.score)
 			} else {
 				index[string(e.member)] = len(members)
-				members = append(members, scored{c.stage.keep(e.member), e.score})
+				members = append(members, scored{c.stage.Keep(e.member), e.score})
 			}
 			return true
 		})
@@ -141,7 +144,7 @@ func (c *combination) eachCommon(fn func(scored) bool) {
 
 func (c *combination) intersection() (members []scored) {
 	c.eachCommon(func(e scored) bool {
-		members = append(members, scored{c.stage.keep(e.member), e.score})
+		members = append(members, scored{c.stage.Keep(e.member), e.score})
 		return true
 	})
 	return members
@@ -150,20 +153,20 @@ func (c *combination) intersection() (members []scored) {
 func (c *combination) difference() (members []scored) {
 	others := slices.DeleteFunc(c.inputs[1:], func(in weightedSet) bool { return in.Len == 0 })
 	c.inputs[0].eachWeighted(func(e scored) bool {
-		if !slices.ContainsFunc(others, func(in weightedSet) bool { return in.has(e.member) }) {
-			members = append(members, scored{c.stage.keep(e.member), e.score})
+		if !slices.ContainsFunc(others, func(in weightedSet) bool { return in.Has(e.member) }) {
+			members = append(members, scored{c.stage.Keep(e.member), e.score})
 		}
 		return true
 	})
 	return members
 }
 
-func combineZSets(op func(*combination) []scored, options ...string) func(*stage) Reply {
+func combineZSets(op func(*combination) []scored, options ...string) func(*kv.Stage) kv.Reply {
 	options = append(options, "WITHSCORES")
-	return func(s *stage) Reply {
-		c := s.combination(s.args, options)
-		if s.failed() {
-			return Reply{}
+	return func(s *kv.Stage) kv.Reply {
+		c := readCombination(s, s.Args, options)
+		if s.Failed() {
+			return kv.Reply{}
 		}
 		members := op(c)
 		slices.SortFunc(members, scored.compare)
@@ -171,22 +174,24 @@ func combineZSets(op func(*combination) []scored, options ...string) func(*stage
 	}
 }
 
-func storeZSets(op func(*combination) []scored, options ...string) func(*stage) Reply {
-	return func(s *stage) Reply {
-		if c := s.combination(s.args[1:], options); !s.failed() {
-			return s.storeZSet(op(c))
+func storeZSets(op func(*combination) []scored, options ...string) func(*kv.Stage) kv.Reply {
+	return func(s *kv.Stage) kv.Reply {
+		if c := readCombination(s, s.Args[1:], options); !s.Failed() {
+			return storeZSet(s, op(c))
 		}
-		return Reply{}
+		return kv.Reply{}
 	}
 }
 
-func (s *stage) zintercard() Reply {
+func zintercard(s *kv.Stage) kv.Reply {
 	var n int64
-	if c := s.combination(s.args, []string{"LIMIT"}); !s.failed() {
+	if c := readCombination(s, s.Args, []string{"LIMIT"}); !s.Failed() {
 		c.eachCommon(func(scored) bool { n++; return n != c.limit })
 	}
-	return IntReply(n)
+	return kv.IntReply(n)
 }
 
 // destinationAndInputs finds the keys of "destination numkeys key...".
-func destinationAndInputs(c Command) [][]byte { return append(c.Args[:1:1], countedKeys(1)(c)...) }
+func destinationAndInputs(c kv.Command) [][]byte {
+	return append(c.Args[:1:1], kv.CountedKeys(1)(c)...)
+}

@@ -1,10 +1,11 @@
-package kv
+package zset
 
 import (
 	"bytes"
 	"encoding/binary"
 	"slices"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/wire"
 )
 
@@ -47,11 +48,11 @@ func (z zset) setGaps(removals uint64, gaps []gap) {
 	for _, g := range gaps {
 		meta = wire.AppendBytes(wire.AppendBytes(meta, g.from), g.to)
 	}
-	z.setMeta(meta)
+	z.SetData(meta)
 }
 
 // scanIndex is scan over the parts of r that are not in a gap. r has both bounds.
-func (z zset) scanIndex(r Range, fn func(sub, value []byte) bool) {
+func (z zset) scanIndex(r kv.Range, fn func(sub, value []byte) bool) {
 	_, gaps := z.gaps(make([]gap, 0, maxGaps))
 	for n, more := 0, true; n <= len(gaps) && more; n++ {
 		i, part := n, r
@@ -64,7 +65,7 @@ func (z zset) scanIndex(r Range, fn func(sub, value []byte) bool) {
 		if i < len(gaps) && bytes.Compare(gaps[i].from, r.To) < 0 {
 			part.To = gaps[i].from
 		}
-		z.scan(part, func(sub, value []byte) bool {
+		z.Scan(part, func(sub, value []byte) bool {
 			more = fn(sub, value)
 			return more
 		})
@@ -75,7 +76,7 @@ func (z zset) scanIndex(r Range, fn func(sub, value []byte) bool) {
 func (z zset) noteInserted(sub []byte) {
 	removals, gaps := z.gaps(make([]gap, 0, maxGaps+1))
 	for i, g := range gaps {
-		if (Range{From: g.from, To: g.to}).Contains(sub) {
+		if (kv.Range{From: g.from, To: g.to}).Contains(sub) {
 			n := max(gapKeyLen(sub, g.from), gapKeyLen(sub, g.to))
 			gaps = slices.Replace(gaps, i, i+1, gap{g.from, sub[:min(n, len(sub))]}, gap{keyAbove(sub, n), g.to})
 			z.setGaps(removals, evictGap(slices.DeleteFunc(gaps, gap.empty), -1))
@@ -88,7 +89,7 @@ func (z zset) noteInserted(sub []byte) {
 // their gap. The sample is hashed so that no periodic workload escapes it.
 func (z zset) noteRemoved(sub []byte, n int) {
 	removals, gaps := z.gaps(make([]gap, 0, maxGaps+1))
-	if removals += uint64(n); removals > gapSampling && mix(removals)%gapSampling < uint64(n) {
+	if removals += uint64(n); removals > gapSampling && kv.Mix(removals)%gapSampling < uint64(n) {
 		gaps = mergeGap(gaps, z.gapAround(sub, gaps))
 	}
 	z.setGaps(removals, gaps)
@@ -101,11 +102,11 @@ func (z zset) gapAround(sub []byte, known []gap) gap {
 	if n := len(known); n > 0 && bytes.Compare(known[n-1].to, g.to) > 0 {
 		g.to = known[n-1].to
 	}
-	z.scanIndex(Range{From: allScores.From, To: sub, Reverse: true, Hint: 1}, func(below, _ []byte) bool {
+	z.scanIndex(kv.Range{From: allScores.From, To: sub, Reverse: true, Hint: 1}, func(below, _ []byte) bool {
 		g.from = keyAbove(below, gapKeyLen(below, sub))
 		return false
 	})
-	z.scanIndex(Range{From: sub, To: allScores.To, Hint: 1}, func(above, _ []byte) bool {
+	z.scanIndex(kv.Range{From: sub, To: allScores.To, Hint: 1}, func(above, _ []byte) bool {
 		g.to = bytes.Clone(above[:min(gapKeyLen(above, sub), len(above))])
 		return false
 	})
@@ -153,7 +154,7 @@ func gapKeyLen(a, b []byte) int {
 // keyAbove returns the least key of up to n bytes that is above sub.
 func keyAbove(sub []byte, n int) []byte {
 	if len(sub) < n {
-		return Range{}.After(sub).From
+		return kv.Range{}.After(sub).From
 	}
 	return prefixEnd(sub[:n])
 }

@@ -1,4 +1,4 @@
-package kv
+package stream
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/wire"
 )
 
@@ -49,7 +50,7 @@ func (id streamID) text() []byte {
 	return strconv.AppendUint(append(strconv.AppendUint(nil, id.ms, 10), '-'), id.seq, 10)
 }
 
-func (id streamID) reply() Reply { return BulkReply(id.text()) }
+func (id streamID) reply() kv.Reply { return kv.BulkReply(id.text()) }
 
 func (id streamID) sub(prefix ...byte) []byte {
 	b := append(make([]byte, 0, len(prefix)+17), prefix...)
@@ -60,8 +61,8 @@ func idOf(sub []byte) streamID {
 	return streamID{binary.BigEndian.Uint64(sub[len(sub)-16:]), binary.BigEndian.Uint64(sub[len(sub)-8:])}
 }
 
-func idRange(first, last streamID, prefix ...byte) Range {
-	return Range{From: first.sub(prefix...), To: append(last.sub(prefix...), 0)}
+func idRange(first, last streamID, prefix ...byte) kv.Range {
+	return kv.Range{From: first.sub(prefix...), To: append(last.sub(prefix...), 0)}
 }
 
 func readID(r *wire.Reader) streamID { return streamID{r.Uvarint(), r.Uvarint()} }
@@ -86,32 +87,32 @@ func parseID(arg []byte, seq uint64) (streamID, bool) {
 	return streamID{ms, seq}, err == nil
 }
 
-func (s *stage) id(arg []byte) streamID {
+func idArg(s *kv.Stage, arg []byte) streamID {
 	id, ok := parseID(arg, 0)
 	if !ok {
-		s.fail(textStreamID)
+		s.Fail(textStreamID)
 	}
 	return id
 }
 
 // idBound reads one end of a range, which may be "-", "+" or exclusive.
-func (s *stage) idBound(arg []byte, end side) streamID {
-	if is(arg, "-") {
+func idBound(s *kv.Stage, arg []byte, end kv.Side) streamID {
+	if kv.IsWord(arg, "-") {
 		return minID
-	} else if is(arg, "+") {
+	} else if kv.IsWord(arg, "+") {
 		return maxID
 	}
 	arg, exclusive := bytes.CutPrefix(arg, []byte("("))
 	seq, edge, step, name := uint64(0), maxID, streamID.next, "start"
-	if end == right {
+	if end == kv.Right {
 		seq, edge, step, name = math.MaxUint64, minID, streamID.previous, "end"
 	}
 	id, ok := parseID(arg, seq)
 	switch {
 	case !ok:
-		s.fail(textStreamID)
+		s.Fail(textStreamID)
 	case exclusive && id == edge:
-		s.fail("ERR invalid " + name + " ID for the interval")
+		s.Fail("ERR invalid " + name + " ID for the interval")
 	case exclusive:
 		return step(id)
 	}
@@ -120,7 +121,7 @@ func (s *stage) idBound(arg []byte, end side) streamID {
 
 // stream is a collection with its metadata decoded; save writes them back.
 type stream struct {
-	*collection
+	*kv.Collection
 	first      streamID // of the entries; scans begin here, behind the tombstones of trimming
 	last       streamID // the highest that was ever added
 	maxDeleted streamID
@@ -129,18 +130,18 @@ type stream struct {
 	serial     uint64 // of the newest group
 }
 
-func (s *stage) openStream(key []byte) *stream { return streamOf(s.open(key, Stream)) }
+func openStream(s *kv.Stage, key []byte) *stream { return streamOf(s.Open(key, kv.Stream)) }
 
-func streamOf(c *collection) *stream {
+func streamOf(c *kv.Collection) *stream {
 	if len(c.Data) == 0 {
-		return &stream{collection: c}
+		return &stream{Collection: c}
 	}
 	r := wire.NewReader(c.Data)
 	return &stream{c, readID(r), readID(r), readID(r), int64(r.Uvarint()), int64(r.Uvarint()), r.Uvarint()}
 }
 
 func (x *stream) save() {
-	x.setMeta(wire.AppendUvarints(nil, x.first.ms, x.first.seq, x.last.ms, x.last.seq, x.maxDeleted.ms, x.maxDeleted.seq,
+	x.SetData(wire.AppendUvarints(nil, x.first.ms, x.first.seq, x.last.ms, x.last.seq, x.maxDeleted.ms, x.maxDeleted.seq,
 		uint64(x.added), uint64(x.groups), x.serial))
 }
 
@@ -149,40 +150,40 @@ const entryFraming = 256
 
 // add stores an entry above all others. It refuses one that XREADGROUP could not deliver.
 func (x *stream) add(id streamID, fields [][]byte) {
-	value := appendItem(nil, fields)
-	if len(x.key)+len(value)+len(fields)*replyOverhead+entryFraming > MaxWriteReply {
-		x.stage.fail(textValueSize)
+	value := kv.AppendItem(nil, fields)
+	if len(x.Key)+len(value)+len(fields)*kv.ReplyOverhead+entryFraming > kv.MaxWriteReply {
+		x.Stage.Fail(kv.TextValueSize)
 	}
-	x.insert(id.sub(streamEntryRow), value)
+	x.Insert(id.sub(streamEntryRow), value)
 	if x.Len++; x.Len == 1 {
 		x.first = id
 	}
 }
 
-// entries calls fn for up to count entries from first to last, under the rules of scan.
-func (x *stream) entries(first, last streamID, from side, count int64, fn func(id streamID, value []byte) bool) {
+// entries calls fn for up to count entries from first to last, under the rules of Scan.
+func (x *stream) entries(first, last streamID, from kv.Side, count int64, fn func(id streamID, value []byte) bool) {
 	if count = min(count, x.Len); count <= 0 || x.last.less(first) {
 		return
 	}
 	r := idRange(laterID(first, x.first), last, streamEntryRow)
-	r.Reverse, r.Hint = from == right, int(count)
-	x.scan(r, func(sub, value []byte) bool {
+	r.Reverse, r.Hint = from == kv.Right, int(count)
+	x.Scan(r, func(sub, value []byte) bool {
 		count--
 		return fn(idOf(sub), value) && count > 0
 	})
 }
 
-func (x *stream) entryReply(id streamID, value []byte) Reply {
-	fields, _ := readItem(x.stage.keep(value))
-	x.stage.hold((2 + len(fields)) * (replyOverhead - 3)) // value has up to 3 bytes of length for each
-	items := make([]Reply, len(fields))
+func (x *stream) entryReply(id streamID, value []byte) kv.Reply {
+	fields, _ := kv.ReadItem(x.Stage.Keep(value))
+	x.Stage.Hold((2 + len(fields)) * (kv.ReplyOverhead - 3)) // value has up to 3 bytes of length for each
+	items := make([]kv.Reply, len(fields))
 	for i, f := range fields {
-		items[i] = BulkReply(f)
+		items[i] = kv.BulkReply(f)
 	}
-	return arrayOf(id.reply(), arrayOf(items...))
+	return kv.ArrayOf(id.reply(), kv.ArrayOf(items...))
 }
 
-func (x *stream) read(first, last streamID, from side, count int64) (items []Reply) {
+func (x *stream) read(first, last streamID, from kv.Side, count int64) (items []kv.Reply) {
 	x.entries(first, last, from, count, func(id streamID, value []byte) bool {
 		items = append(items, x.entryReply(id, value))
 		return true
@@ -191,7 +192,7 @@ func (x *stream) read(first, last streamID, from side, count int64) (items []Rep
 }
 
 // nth returns the ID of the nth entry from one end, or minID for an empty stream.
-func (x *stream) nth(from side, n int64) (found streamID) {
+func (x *stream) nth(from kv.Side, n int64) (found streamID) {
 	x.entries(minID, maxID, from, n, func(id streamID, _ []byte) bool {
 		found = id
 		return true
@@ -204,33 +205,33 @@ func (x *stream) dropOldest(n int64) {
 	if n <= 0 {
 		return
 	}
-	if kept := x.Len - n; kept*(x.Bytes/x.Len+rowOverhead) > n*rowOverhead || n < MaxWrite/rowOverhead/100 {
-		x.entries(minID, maxID, left, n, func(id streamID, value []byte) bool {
-			x.remove(id.sub(streamEntryRow), value)
+	if kept := x.Len - n; kept*(x.Bytes/x.Len+kv.RowOverhead) > n*kv.RowOverhead || n < kv.MaxWrite/kv.RowOverhead/100 {
+		x.entries(minID, maxID, kv.Left, n, func(id streamID, value []byte) bool {
+			x.Remove(id.sub(streamEntryRow), value)
 			x.first = id.next()
 			return true
 		})
 	} else if kept == 0 {
 		x.keepFrom([]byte{streamEntryRow + 1})
 	} else {
-		x.keepFrom(x.nth(right, kept).sub(streamEntryRow))
+		x.keepFrom(x.nth(kv.Right, kept).sub(streamEntryRow))
 	}
 	x.Len -= n
-	x.first = x.nth(left, 1)
+	x.first = x.nth(kv.Left, 1)
 	x.save()
 }
 
 // keepFrom drops all rows below a subkey, however many.
 func (x *stream) keepFrom(sub []byte) {
-	var kept []Element
-	x.scan(Range{From: sub}, func(sub, value []byte) bool {
-		kept = append(kept, Element{Sub: x.stage.keep(sub), Value: x.stage.keep(value)})
+	var kept []kv.Element
+	x.Scan(kv.Range{From: sub}, func(sub, value []byte) bool {
+		kept = append(kept, kv.Element{Sub: x.Stage.Keep(sub), Value: x.Stage.Keep(value)})
 		return true
 	})
-	x.dropElements()
+	x.DropElements()
 	x.Bytes = 0
 	for _, e := range kept {
-		x.insert(e.Sub, e.Value)
+		x.Insert(e.Sub, e.Value)
 	}
 }
 

@@ -1,10 +1,11 @@
-package kv
+package stream
 
 import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/wire"
 )
 
@@ -44,16 +45,16 @@ type delivery struct {
 }
 
 func noKeyOrGroup(key, group []byte) string {
-	return oneLine(fmt.Sprintf("NOGROUP No such key '%.*s' or consumer group '%.*s'", maxQuoted, key, maxQuoted, group))
+	return kv.OneLine(fmt.Sprintf("NOGROUP No such key '%.*s' or consumer group '%.*s'", kv.MaxQuoted, key, kv.MaxQuoted, group))
 }
 
 func noGroup(key, group []byte) string {
-	return oneLine(fmt.Sprintf("NOGROUP No such consumer group '%.*s' for key name '%.*s'", maxQuoted, group, maxQuoted, key))
+	return kv.OneLine(fmt.Sprintf("NOGROUP No such consumer group '%.*s' for key name '%.*s'", kv.MaxQuoted, group, kv.MaxQuoted, key))
 }
 
 func (x *stream) namedSub(name []byte, prefix ...byte) []byte {
 	if len(name) > maxStreamName {
-		x.stage.fail(fmt.Sprintf("ERR name of a group or consumer exceeds maximum allowed size (%d bytes)", maxStreamName))
+		x.Stage.Fail(fmt.Sprintf("ERR name of a group or consumer exceeds maximum allowed size (%d bytes)", maxStreamName))
 	}
 	return append(prefix, name...)
 }
@@ -61,15 +62,15 @@ func (x *stream) namedSub(name []byte, prefix ...byte) []byte {
 // put writes a row if it has changed; old is nil for a new one.
 func (x *stream) put(sub, old, value []byte) {
 	if old == nil {
-		x.insert(sub, value)
+		x.Insert(sub, value)
 	} else if !bytes.Equal(old, value) {
-		x.update(sub, old, value)
+		x.Update(sub, old, value)
 	}
 }
 
 // group returns a group, or nil.
 func (x *stream) group(name []byte) *consumerGroup {
-	if value, ok := x.get(x.namedSub(name, groupRow)); ok {
+	if value, ok := x.Get(x.namedSub(name, groupRow)); ok {
 		return x.decodeGroup(name, value)
 	}
 	return nil
@@ -84,7 +85,7 @@ func (x *stream) decodeGroup(name, value []byte) *consumerGroup {
 }
 
 func (x *stream) eachGroup(fn func(*consumerGroup)) {
-	x.scan(Range{From: []byte{groupRow}, To: []byte{groupRow + 1}}, func(sub, value []byte) bool {
+	x.Scan(kv.Range{From: []byte{groupRow}, To: []byte{groupRow + 1}}, func(sub, value []byte) bool {
 		fn(x.decodeGroup(bytes.Clone(sub[1:]), value))
 		return true
 	})
@@ -111,12 +112,12 @@ func (g *consumerGroup) save() {
 func (g *consumerGroup) destroy() {
 	x := g.stream
 	for _, kind := range []byte{consumerRow, deliveryRow} {
-		x.scan(g.rows(kind), func(sub, value []byte) bool {
-			x.remove(sub, value)
+		x.Scan(g.rows(kind), func(sub, value []byte) bool {
+			x.Remove(sub, value)
 			return true
 		})
 	}
-	x.remove(x.namedSub(g.name, groupRow), g.stored)
+	x.Remove(x.namedSub(g.name, groupRow), g.stored)
 	x.groups--
 	x.save()
 }
@@ -127,8 +128,8 @@ func serialPrefix(kind byte, serial uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, serial)
 }
 
-func (g *consumerGroup) rows(kind byte) Range {
-	return Range{From: serialPrefix(kind, g.serial), To: serialPrefix(kind, g.serial+1)}
+func (g *consumerGroup) rows(kind byte) kv.Range {
+	return kv.Range{From: serialPrefix(kind, g.serial), To: serialPrefix(kind, g.serial+1)}
 }
 
 func (g *consumerGroup) consumerSub(name []byte) []byte {
@@ -141,10 +142,10 @@ func (g *consumerGroup) consumer(name []byte, create bool) *consumer {
 	if c != nil {
 		return c
 	}
-	if value, ok := g.stream.get(g.consumerSub(name)); ok {
+	if value, ok := g.stream.Get(g.consumerSub(name)); ok {
 		c = decodeConsumer(name, value)
 	} else if create {
-		c = &consumer{name: bytes.Clone(name), seen: g.stream.stage.now, active: -1}
+		c = &consumer{name: bytes.Clone(name), seen: g.stream.Stage.Now, active: -1}
 		g.consumers++
 	} else {
 		return nil
@@ -159,7 +160,7 @@ func (g *consumerGroup) consumer(name []byte, create bool) *consumer {
 // visit opens the consumer that sends a command.
 func (g *consumerGroup) visit(name []byte) *consumer {
 	c := g.consumer(name, true)
-	c.seen = g.stream.stage.now
+	c.seen = g.stream.Stage.Now
 	return c
 }
 
@@ -169,8 +170,8 @@ func decodeConsumer(name, value []byte) *consumer {
 }
 
 func (g *consumerGroup) eachConsumer(fn func(*consumer)) {
-	g.stream.scan(g.rows(consumerRow), func(sub, value []byte) bool {
-		g.stream.stage.hold(len(sub))
+	g.stream.Scan(g.rows(consumerRow), func(sub, value []byte) bool {
+		g.stream.Stage.Hold(len(sub))
 		fn(decodeConsumer(sub[serialPrefixLen:], value))
 		return true
 	})
@@ -182,7 +183,7 @@ func (g *consumerGroup) removeConsumer(c *consumer) {
 		g.acknowledge(d)
 		return true
 	})
-	g.stream.remove(g.consumerSub(c.name), c.stored)
+	g.stream.Remove(g.consumerSub(c.name), c.stored)
 	g.consumers, g.open, g.openOrder = g.consumers-1, nil, nil
 }
 
@@ -193,7 +194,7 @@ func (g *consumerGroup) deliverySub(id streamID) []byte {
 // delivery returns a pending entry; its stored is nil if the entry is not pending.
 func (g *consumerGroup) delivery(id streamID) delivery {
 	if g.pending > 0 {
-		if value, ok := g.stream.get(g.deliverySub(id)); ok {
+		if value, ok := g.stream.Get(g.deliverySub(id)); ok {
 			return decodeDelivery(id, value)
 		}
 	}
@@ -206,7 +207,7 @@ func decodeDelivery(id streamID, value []byte) delivery {
 }
 
 // deliveries calls fn for the pending entries from first to last, of one consumer or
-// for nil of all, under the rules of scan.
+// for nil of all, under the rules of Scan.
 func (g *consumerGroup) deliveries(first, last streamID, of *consumer, fn func(delivery) bool) {
 	remaining := g.pending
 	if of != nil {
@@ -215,7 +216,7 @@ func (g *consumerGroup) deliveries(first, last streamID, of *consumer, fn func(d
 	if remaining == 0 {
 		return
 	}
-	g.stream.scan(idRange(laterID(first, g.oldest), last, serialPrefix(deliveryRow, g.serial)...), func(sub, value []byte) bool {
+	g.stream.Scan(idRange(laterID(first, g.oldest), last, serialPrefix(deliveryRow, g.serial)...), func(sub, value []byte) bool {
 		d := decodeDelivery(idOf(sub), value)
 		if of != nil && !bytes.Equal(d.consumer, of.name) {
 			return true
@@ -241,6 +242,6 @@ func (g *consumerGroup) acknowledge(d delivery) {
 		return
 	}
 	g.consumer(d.consumer, true).pending--
-	g.stream.remove(g.deliverySub(d.id), d.stored)
+	g.stream.Remove(g.deliverySub(d.id), d.stored)
 	g.pending, g.oldestGone = g.pending-1, g.oldestGone || d.id == g.oldest
 }

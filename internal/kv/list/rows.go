@@ -1,44 +1,38 @@
-package kv
+package list
 
 import (
 	"bytes"
 	"encoding/binary"
+
+	"shardkv/internal/kv"
 )
 
-// list is a collection with one row for each element, under its position. Its
+// List is a collection with one row for each element, under its position. Its
 // metadata are the bounds of the positions, so that scans never meet the tombstones
 // of popped elements. LREM leaves holes; without any, an index is found directly.
-type list struct{ *collection }
+type List struct{ *kv.Collection }
 
-// side is an end of a list.
-type side bool
-
-const (
-	left  side = false
-	right side = true
-)
-
-func (s *stage) openList(key []byte) list { return list{s.open(key, List)} }
+func openList(s *kv.Stage, key []byte) List { return List{s.Open(key, kv.List)} }
 
 func listSub(position int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(position)^1<<63)
 }
 
 // bounds returns the lowest possible position, and the one behind the highest.
-func (l list) bounds() (head, tail int64) {
+func (l List) bounds() (head, tail int64) {
 	head, n := binary.Varint(l.Data)
 	tail, _ = binary.Varint(l.Data[max(n, 0):])
 	return head, tail
 }
 
-func (l list) setBounds(head, tail int64) {
-	l.setMeta(binary.AppendVarint(binary.AppendVarint(nil, head), tail))
+func (l List) setBounds(head, tail int64) {
+	l.SetData(binary.AppendVarint(binary.AppendVarint(nil, head), tail))
 }
 
 // extend returns a free position at one end.
-func (l list) extend(end side) int64 {
+func (l List) extend(end kv.Side) int64 {
 	head, tail := l.bounds()
-	if end == left {
+	if end == kv.Left {
 		l.setBounds(head-1, tail)
 		return head - 1
 	}
@@ -46,32 +40,33 @@ func (l list) extend(end side) int64 {
 	return tail
 }
 
-func (l list) push(end side, value []byte) {
-	if !l.stage.failed() {
-		l.insert(listSub(l.extend(end)), value)
+// Push adds an element at one end. It keeps value.
+func (l List) Push(end kv.Side, value []byte) {
+	if !l.Stage.Failed() {
+		l.Insert(listSub(l.extend(end)), value)
 		l.Len++
 	}
 }
 
-// walk skips elements at one end and calls fn for up to count more, under the rules of scan.
-func (l list) walk(from side, skip, count int64, fn func(position int64, value []byte) bool) {
+// walk skips elements at one end and calls fn for up to count more, under the rules of Scan.
+func (l List) walk(from kv.Side, skip, count int64, fn func(position int64, value []byte) bool) {
 	if count = min(count, l.Len-skip); count <= 0 {
 		return
 	}
 	head, tail := l.bounds()
 	if tail-head == l.Len {
-		if head += skip; from == right {
+		if head += skip; from == kv.Right {
 			head = tail - skip - count
 		}
 		tail, skip = head+count, 0
 	}
 	if tail-head == 1 { // a lookup can use bloom filters, a scan cannot
-		if value, ok := l.get(listSub(head)); ok {
+		if value, ok := l.Get(listSub(head)); ok {
 			fn(head, value)
 		}
 		return
 	}
-	l.scan(Range{listSub(head), listSub(tail), from == right, int(skip + count)}, func(sub, value []byte) bool {
+	l.Scan(kv.Range{From: listSub(head), To: listSub(tail), Reverse: from == kv.Right, Hint: int(skip + count)}, func(sub, value []byte) bool {
 		if skip--; skip >= 0 {
 			return true
 		}
@@ -81,14 +76,14 @@ func (l list) walk(from side, skip, count int64, fn func(position int64, value [
 }
 
 // between calls fn for the indexes first to last, from the nearer end, which it returns.
-func (l list) between(first, last int64, fn func(position int64, value []byte) bool) side {
-	from := side(l.Len-1-last < first)
+func (l List) between(first, last int64, fn func(position int64, value []byte) bool) kv.Side {
+	from := kv.Side(l.Len-1-last < first)
 	l.walk(from, min(first, l.Len-1-last), last-first+1, fn)
 	return from
 }
 
 // removeWhere removes up to count elements that match among the first limit at one end.
-func (l list) removeWhere(from side, limit, count int64, match func(value []byte) bool) (removed int64) {
+func (l List) removeWhere(from kv.Side, limit, count int64, match func(value []byte) bool) (removed int64) {
 	head, tail := l.bounds()
 	atEnd := true
 	l.walk(from, 0, limit, func(position int64, value []byte) bool {
@@ -96,8 +91,8 @@ func (l list) removeWhere(from side, limit, count int64, match func(value []byte
 			atEnd = false
 			return true
 		}
-		l.remove(listSub(position), value)
-		if position == head || atEnd && from == left {
+		l.Remove(listSub(position), value)
+		if position == head || atEnd && from == kv.Left {
 			head = position + 1
 		} else if position == tail-1 || atEnd {
 			tail = position
@@ -112,62 +107,72 @@ func (l list) removeWhere(from side, limit, count int64, match func(value []byte
 	return removed
 }
 
-func (l list) pop(from side, count int64) (items []Reply) {
+func (l List) pop(from kv.Side, count int64) (items []kv.Reply) {
 	l.removeWhere(from, count, count, func(value []byte) bool {
-		items = append(items, l.stage.bulk(value))
+		items = append(items, l.Stage.Bulk(value))
 		return true
 	})
 	return items
 }
 
 // insertAt makes room at an index by moving the elements of the shorter side outwards.
-func (l list) insertAt(index int64, value []byte) {
-	from, count := side(l.Len-index < index), min(index, l.Len-index)
+func (l List) insertAt(index int64, value []byte) {
+	from, count := kv.Side(l.Len-index < index), min(index, l.Len-index)
 	var positions []int64
 	var values [][]byte
 	l.walk(from, 0, count, func(position int64, value []byte) bool {
-		positions, values = append(positions, position), append(values, l.stage.keep(value))
+		positions, values = append(positions, position), append(values, l.Stage.Keep(value))
 		return true
 	})
 	values = append(values, value)
-	l.push(from, values[0])
+	l.Push(from, values[0])
 	for i, position := range positions {
-		l.update(listSub(position), values[i], values[i+1])
+		l.Update(listSub(position), values[i], values[i+1])
 	}
 }
 
 // trim keeps the indexes first to last. It copies them if that writes less than
 // deleting the others.
-func (l list) trim(first, last int64) {
+func (l List) trim(first, last int64) {
 	kept, behind := max(0, last-first+1), l.Len-1-last
-	if kept*(l.Bytes/l.Len+rowOverhead) > (l.Len-kept)*rowOverhead {
+	if kept*(l.Bytes/l.Len+kv.RowOverhead) > (l.Len-kept)*kv.RowOverhead {
 		all := func([]byte) bool { return true }
-		l.removeWhere(left, first, first, all)
-		l.removeWhere(right, behind, behind, all)
+		l.removeWhere(kv.Left, first, first, all)
+		l.removeWhere(kv.Right, behind, behind, all)
 		return
 	}
 	var values [][]byte
 	from := l.between(first, last, func(_ int64, value []byte) bool {
-		values = append(values, l.stage.keep(value))
+		values = append(values, l.Stage.Keep(value))
 		return true
 	})
 	expireAt := l.ExpireAt
-	l.clear()
+	l.Clear()
 	l.ExpireAt = expireAt
 	for _, value := range values {
-		l.push(!from, value)
+		l.Push(!from, value)
 	}
 }
 
 // indexes calls fn with the index of each element equal to value, among the first
 // limit at one end, until fn returns false.
-func (l list) indexes(from side, limit int64, value []byte, fn func(index int64) bool) {
+func (l List) indexes(from kv.Side, limit int64, value []byte, fn func(index int64) bool) {
 	index, step := int64(-1), int64(1)
-	if from == right {
+	if from == kv.Right {
 		index, step = l.Len, -1
 	}
 	l.walk(from, 0, limit, func(_ int64, v []byte) bool {
 		index += step
 		return !bytes.Equal(v, value) || fn(index)
 	})
+}
+
+// Items is the codec of lists.
+var Items = kv.ItemCodec{Dump: dumpElement, Load: loadElement}
+
+func dumpElement(_ *kv.Collection, _, value []byte) [][]byte { return [][]byte{value} }
+
+func loadElement(c *kv.Collection, item [][]byte) bool {
+	List{c}.Push(kv.Right, item[0])
+	return len(item) == 1
 }

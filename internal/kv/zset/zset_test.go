@@ -1,4 +1,4 @@
-package kv
+package zset
 
 import (
 	"bytes"
@@ -8,51 +8,56 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"shardkv/internal/kv"
 )
 
 // uncompacted is a View of one collection that keeps every tombstone, and counts
 // the rows that scans step over.
 type uncompacted struct {
 	t      *testing.T
-	header Value
-	rows   pending
+	header kv.Value
+	rows   *kv.Overlay // each value begins with 1, or is empty for a tombstone
 	steps  int
 }
 
-func (u *uncompacted) Get(uint8, []byte) (Value, bool) { return u.header, u.header.Len > 0 }
+func (u *uncompacted) Get(uint8, []byte) (kv.Value, bool) { return u.header, u.header.Len > 0 }
 
-func (u *uncompacted) Element(_ uint8, _ []byte, _ Value, sub []byte) ([]byte, bool) {
-	return u.rows.element(world{}, sub)
+func (u *uncompacted) Element(_ uint8, _ []byte, _ kv.Value, sub []byte) ([]byte, bool) {
+	value, _ := u.rows.Element(0, nil, u.header, sub)
+	return bytes.CutPrefix(value, []byte{1})
 }
 
-func (u *uncompacted) Elements(_ uint8, _ []byte, _ Value, r Range, fn func(sub, value []byte) bool) {
-	for e := u.rows.first(r); e.Sub != nil; e = u.rows.first(r.After(e.Sub)) {
+func (u *uncompacted) Elements(_ uint8, _ []byte, _ kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
+	u.rows.Elements(0, nil, u.header, r, func(sub, value []byte) bool {
 		u.steps++
-		sub := bytes.Clone(e.Sub)
-		more := e.Delete || fn(sub, e.Value)
-		if clear(sub); !more { // it was valid during the call only
-			return
-		}
-	}
+		sub = bytes.Clone(sub)
+		defer clear(sub) // it is valid during the call only
+		return len(value) == 0 || fn(sub, value[1:])
+	})
 }
 
-func (u *uncompacted) exec(c Command) Reply {
-	reply, writes := Exec(u, c, 1)
+func (u *uncompacted) exec(c kv.Command) kv.Reply {
+	reply, writes := kv.Exec(u, c, 1)
 	for _, w := range writes {
 		if w.Value.ID == 0 {
-			u.rows = pending{stored: Value{ID: 1}}
+			u.rows = kv.NewOverlay(nil)
+			u.rows.Apply([]kv.Write{{Value: w.Value}})
 		}
 		w.Value.ID = 1
 		u.header = w.Value
-		for _, e := range w.Elements {
-			u.rows.change(e)
+		for i, e := range w.Elements {
+			if w.Elements[i].Delete = false; !e.Delete {
+				w.Elements[i].Value = append([]byte{1}, e.Value...)
+			}
 		}
+		u.rows.Apply([]kv.Write{{Value: w.Value, Elements: w.Elements}})
 	}
 	return reply
 }
 
-func (u *uncompacted) do(format string, args ...any) Reply {
-	c, err := Parse(fields(u.t, fmt.Sprintf(format, args...)))
+func (u *uncompacted) do(format string, args ...any) kv.Reply {
+	c, err := kv.Parse(bytes.Fields(fmt.Appendf(nil, format, args...)))
 	if err != nil {
 		u.t.Fatal(err)
 	}
@@ -73,7 +78,7 @@ func TestZSetTwin(t *testing.T) {
 		var want []scored
 		for range 1200 {
 			prefix := strings.Repeat("\xff", []int{0, minGapKey, maxSortedPrefix - 1, maxSortedPrefix}[r.IntN(4)])
-			e := scored{fmt.Append(nil, prefix, r.IntN(25)), float64(r.IntN(scores) - 2)}
+			e := scored{member: fmt.Append(nil, prefix, r.IntN(25)), score: float64(r.IntN(scores) - 2)}
 			if at := r.IntN(len(want) + 1); r.IntN(8) == 0 {
 				u.do("zremrangebyrank z %d %d", at, at+3)
 				want = slices.Delete(want, at, min(at+4, len(want)))
@@ -90,12 +95,12 @@ func TestZSetTwin(t *testing.T) {
 			u.expect(want[skip:], fmt.Sprintf("zrange z %d -1 withscores", skip))
 		}
 		var items [][][]byte
-		Dump(u, 0, nil, u.header, func(item [][]byte) bool {
+		kv.Dump(u, 0, nil, u.header, func(item [][]byte) bool {
 			items = append(items, [][]byte{bytes.Clone(item[0]), bytes.Clone(item[1])})
 			return true
 		})
 		loaded := &uncompacted{t: t}
-		loaded.exec(LoadCommand(0, []byte("z"), ZSet, 0, true, items))
+		loaded.exec(kv.LoadCommand(0, []byte("z"), kv.ZSet, 0, true, items))
 		loaded.expect(want, "zrange z 0 -1 withscores")
 		if loaded.header.Bytes != u.header.Bytes {
 			t.Errorf("the churned set counts %d bytes, its copy %d", u.header.Bytes, loaded.header.Bytes)
@@ -138,12 +143,12 @@ func TestZSetOfLongestMembers(t *testing.T) {
 	var all []scored
 	u := &uncompacted{t: t}
 	for n := range 20 {
-		all = append(all, scored{member: append(make([]byte, MaxValue-1, MaxValue), byte(n))})
-		u.exec(Command{Op: byName["zadd"], Args: [][]byte{[]byte("z"), []byte("0"), all[n].member}})
+		all = append(all, scored{member: append(make([]byte, kv.MaxValue-1, kv.MaxValue), byte('a'+n))})
+		u.do("zadd z 0 %s", all[n].member)
 	}
 	u.expect(all[7:12], "zrange z 7 11 withscores")
 	u.expect(all[9:14], "zrange z 9 13 withscores")
-	if got := u.do("zpopmin z 2"); !IsLimit(got) || u.header.Len != 20 {
+	if got := u.do("zpopmin z 2"); !kv.IsLimit(got) || u.header.Len != 20 {
 		t.Errorf("%v, and %d members left", got, u.header.Len)
 	}
 	u.do("pexpireat z 99")
@@ -156,7 +161,7 @@ func TestZSetOfLongestMembers(t *testing.T) {
 		if got := fork.do("%s", command); got.Int != 7 || fork.header.ExpireAt != 99 {
 			t.Errorf("%s: %v, expires at %d", command, got, fork.header.ExpireAt)
 		}
-		fork.expect([]scored{{[]byte("low"), -1}, {[]byte("high"), 1}}, "zrange z 0 -1 withscores")
+		fork.expect([]scored{{member: []byte("low"), score: -1}, {member: []byte("high"), score: 1}}, "zrange z 0 -1 withscores")
 	}
 }
 
@@ -164,7 +169,7 @@ func TestScoresKeepValueAndOrder(t *testing.T) {
 	r, last := rand.New(rand.NewPCG(4, 1)), 0.0
 	for range 5000 {
 		f := zeroIfNaN(math.Float64frombits(r.Uint64()))
-		parsed, _, inRange := parseDouble(scoreText(f))
+		parsed, _, inRange := ParseDouble(scoreText(f))
 		if !inRange || parsed != f || scoredOf(scored{score: f}.key()).score != f || (f < last) != (scoreCode(f) < scoreCode(last)) {
 			t.Fatalf("%v after %v: text %s, code %x", f, last, scoreText(f), scoreCode(f))
 		}

@@ -1,4 +1,5 @@
-package kv
+// Package dict implements hashes and sets, and the member index of sorted sets.
+package dict
 
 import (
 	"bytes"
@@ -6,9 +7,11 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+
+	"shardkv/internal/kv"
 )
 
-// dict is a collection's map from names to values: the fields of a hash, or the
+// Dict is a collection's map from names to values: the fields of a hash, or the
 // members of a set. Its rows are ordered by a hash of the name, which gives cursors
 // and random picks:
 //
@@ -17,7 +20,7 @@ import (
 //	'n' digest        the longer name, which might not fit a row beside its value
 //
 // It keeps the collection's Len.
-type dict struct{ *collection }
+type Dict struct{ *kv.Collection }
 
 const (
 	entryRow    = 'm'
@@ -31,23 +34,8 @@ const (
 	pickWindow = 32
 )
 
-type entry struct{ name, value []byte }
-
-// Hash48 is FNV-1a, finished by a mixer since FNV alone leaves the high bits of
-// short names alike. It is the order of rows on disk: it never changes.
-func Hash48(name []byte) uint64 {
-	h := uint64(14695981039346656037)
-	for _, c := range name {
-		h = (h ^ uint64(c)) * 1099511628211
-	}
-	return mix(h) >> 16
-}
-
-func mix(h uint64) uint64 {
-	h = (h ^ h>>33) * 0xff51afd7ed558ccd
-	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
-	return h ^ h>>33
-}
+// Entry is a name and its value.
+type Entry struct{ Name, Value []byte }
 
 // positionSub returns the first subkey of a 48-bit hash, with room for more bytes.
 func positionSub(position uint64, more int) []byte {
@@ -58,8 +46,9 @@ func positionOf(sub []byte) uint64 {
 	return uint64(binary.BigEndian.Uint16(sub[1:]))<<32 | uint64(binary.BigEndian.Uint32(sub[3:]))
 }
 
-func entrySub(name []byte) []byte {
-	sub := positionSub(Hash48(name), min(len(name), maxInline+1))
+// EntrySub returns the subkey of a name's row.
+func EntrySub(name []byte) []byte {
+	sub := positionSub(kv.Hash48(name), min(len(name), maxInline+1))
 	if len(name) <= maxInline {
 		return append(sub, name...)
 	}
@@ -71,76 +60,78 @@ func longNameSub(sub []byte) []byte {
 	return append([]byte{longNameRow}, sub[nameOffset:nameOffset+sha256.Size]...)
 }
 
-func (d dict) nameOf(sub []byte) []byte {
+func (d Dict) nameOf(sub []byte) []byte {
 	if len(sub) <= nameOffset+maxInline {
 		return sub[nameOffset:]
 	}
-	name, _ := d.get(longNameSub(sub))
+	name, _ := d.Get(longNameSub(sub))
 	return name
 }
 
-func (d dict) find(name []byte) ([]byte, bool) {
+// Find returns the value of a name.
+func (d Dict) Find(name []byte) ([]byte, bool) {
 	if d.Len == 0 {
 		return nil, false
 	}
-	return d.get(entrySub(name))
+	return d.Get(EntrySub(name))
 }
 
-func (d dict) has(name []byte) bool {
-	_, ok := d.find(name)
+// Has says whether a name exists.
+func (d Dict) Has(name []byte) bool {
+	_, ok := d.Find(name)
 	return ok
 }
 
-// add stores a name that the dict does not have. It keeps both slices.
-func (d dict) add(name, value []byte) {
-	if d.stage.failed() {
+// Add stores a name that the dict does not have. It keeps both slices.
+func (d Dict) Add(name, value []byte) {
+	if d.Stage.Failed() {
 		return
 	}
-	sub := entrySub(name)
-	d.insert(sub, value)
+	sub := EntrySub(name)
+	d.Insert(sub, value)
 	if len(name) > maxInline {
-		d.insert(longNameSub(sub), name)
+		d.Insert(longNameSub(sub), name)
 	}
 	d.Len++
 }
 
-// drop removes a name whose value is old.
-func (d dict) drop(name, old []byte) {
-	sub := entrySub(name)
-	d.remove(sub, old)
+// Drop removes a name whose value is old.
+func (d Dict) Drop(name, old []byte) {
+	sub := EntrySub(name)
+	d.Remove(sub, old)
 	if len(name) > maxInline {
-		d.remove(longNameSub(sub), name)
+		d.Remove(longNameSub(sub), name)
 	}
 	d.Len--
 }
 
 // delete removes names and counts those that existed.
-func (d dict) delete(names ...[]byte) (n int64) {
+func (d Dict) delete(names ...[]byte) (n int64) {
 	for _, name := range names {
-		if old, ok := d.find(name); ok {
-			d.drop(name, old)
+		if old, ok := d.Find(name); ok {
+			d.Drop(name, old)
 			n++
 		}
 	}
 	return n
 }
 
-func entriesFrom(position uint64, hint int64) Range {
-	return Range{From: positionSub(position, 0), To: []byte{entryRow + 1}, Hint: int(hint)}
+func entriesFrom(position uint64, hint int64) kv.Range {
+	return kv.Range{From: positionSub(position, 0), To: []byte{entryRow + 1}, Hint: int(hint)}
 }
 
-// each calls fn for the entries in row order, under the rules of scan.
-func (d dict) each(fn func(name, value []byte) bool) {
-	d.scan(entriesFrom(0, d.Len), func(sub, value []byte) bool { return fn(d.nameOf(sub), value) })
+// Each calls fn for the entries in row order, under the rules of Scan.
+func (d Dict) Each(fn func(name, value []byte) bool) {
+	d.Scan(entriesFrom(0, d.Len), func(sub, value []byte) bool { return fn(d.nameOf(sub), value) })
 }
 
-func (d dict) keep(name, value []byte) entry {
-	d.stage.hold(len(name) + len(value))
-	return entry{append([]byte{}, name...), bytes.Clone(value)}
+func (d Dict) keep(name, value []byte) Entry {
+	d.Stage.Hold(len(name) + len(value))
+	return Entry{append([]byte{}, name...), bytes.Clone(value)}
 }
 
-func (d dict) all() (entries []entry) {
-	d.each(func(name, value []byte) bool {
+func (d Dict) all() (entries []Entry) {
+	d.Each(func(name, value []byte) bool {
 		entries = append(entries, d.keep(name, value))
 		return true
 	})
@@ -148,11 +139,11 @@ func (d dict) all() (entries []entry) {
 }
 
 // pick returns a random entry of a dict that is not empty.
-func (d dict) pick() (picked entry) {
+func (d Dict) pick() (picked Entry) {
 	window := min(d.Len, pickWindow)
-	skip := int64(d.stage.rand(uint64(window)))
-	for _, position := range []uint64{d.stage.rand(1 << 48), 0} { // wraps around once
-		d.scan(entriesFrom(position, skip+1), func(sub, value []byte) bool {
+	skip := int64(d.Stage.Rand(uint64(window)))
+	for _, position := range []uint64{d.Stage.Rand(1 << 48), 0} { // wraps around once
+		d.Scan(entriesFrom(position, skip+1), func(sub, value []byte) bool {
 			if skip--; skip < 0 {
 				picked = d.keep(d.nameOf(sub), value)
 			}
@@ -165,30 +156,30 @@ func (d dict) pick() (picked entry) {
 	return picked
 }
 
-// sample returns up to count distinct entries, or for a negative count exactly so
+// Sample returns up to count distinct entries, or for a negative count exactly so
 // many, which may repeat.
-func (d dict) sample(count int64) (entries []entry) {
-	s := d.stage
+func (d Dict) Sample(count int64) (entries []Entry) {
+	s := d.Stage
 	switch {
 	case d.Len == 0:
 	case count >= d.Len:
 		return d.all()
 	case count > d.Len/pickWindow && count > 1: // one pass costs less than so many picks
 		left := uint64(d.Len)
-		d.each(func(name, value []byte) bool {
-			if s.rand(left) < uint64(count)-uint64(len(entries)) {
+		d.Each(func(name, value []byte) bool {
+			if s.Rand(left) < uint64(count)-uint64(len(entries)) {
 				entries = append(entries, d.keep(name, value))
 			}
 			left--
 			return int64(len(entries)) < count
 		})
-	case count < -MaxReply/replyOverhead:
-		s.fail(textReplySize)
+	case count < -kv.MaxReply/kv.ReplyOverhead:
+		s.Fail(kv.TextReplySize)
 	default:
 		seen := map[string]bool{}
-		for int64(len(entries)) < max(count, -count) && !s.failed() {
-			if e := d.pick(); !seen[string(e.name)] {
-				entries, seen[string(e.name)] = append(entries, e), count > 0
+		for int64(len(entries)) < max(count, -count) && !s.Failed() {
+			if e := d.pick(); !seen[string(e.Name)] {
+				entries, seen[string(e.Name)] = append(entries, e), count > 0
 			}
 		}
 	}
@@ -198,19 +189,19 @@ func (d dict) sample(count int64) (entries []entry) {
 // The values of hashes and sets begin with a sequence number, and their metadata is
 // the last one. Redis lists small ones in insertion order, and programs rely on it.
 
-// addLast is add with the next sequence number.
-func (d dict) addLast(name, value []byte) {
+// addLast is Add with the next sequence number.
+func (d Dict) addLast(name, value []byte) {
 	last, _ := binary.Uvarint(d.Data)
 	d.addNumbered(last+1, name, value)
 }
 
-func (d dict) addNumbered(seq uint64, name, value []byte) {
-	if d.stage.failed() {
+func (d Dict) addNumbered(seq uint64, name, value []byte) {
+	if d.Stage.Failed() {
 		return
 	}
 	last, _ := binary.Uvarint(d.Data)
-	d.setMeta(binary.AppendUvarint(nil, max(last, seq)))
-	d.add(name, numbered(seq, value))
+	d.SetData(binary.AppendUvarint(nil, max(last, seq)))
+	d.Add(name, numbered(seq, value))
 }
 
 func numbered(seq uint64, value []byte) []byte {
@@ -228,7 +219,7 @@ func payload(value []byte) []byte {
 	return value[max(n, 0):]
 }
 
-func inInsertionOrder(entries []entry) []entry {
-	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(sequence(a.value), sequence(b.value)) })
+func inInsertionOrder(entries []Entry) []Entry {
+	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(sequence(a.Value), sequence(b.Value)) })
 	return entries
 }

@@ -1,33 +1,36 @@
-package kv
+package stream
 
 import (
 	"encoding/binary"
 	"slices"
+
+	"shardkv/internal/kv"
 )
 
-// The items of a stream begin with a word. IDs and numbers are decimal text:
+// Items is the codec of streams. An item begins with a word. IDs and numbers are decimal text:
 //
 //	stream    last-id max-deleted-id entries-added
 //	entry     id field value ...
 //	group     name last-delivered-id entries-read
 //	consumer  group name seen-time active-time
 //	pending   group id consumer delivery-time delivery-count
+var Items = kv.ItemCodec{Header: dumpStreamHeader, Dump: dumpStreamRow, Load: loadStreamItem}
 
 func streamItem(word string, parts ...[]byte) [][]byte { return slices.Insert(parts, 0, []byte(word)) }
 
-func dumpStreamHeader(c *collection) [][]byte {
+func dumpStreamHeader(c *kv.Collection) [][]byte {
 	x := streamOf(c)
-	return streamItem("stream", x.last.text(), x.maxDeleted.text(), intText(x.added))
+	return streamItem("stream", x.last.text(), x.maxDeleted.text(), kv.IntText(x.added))
 }
 
-func dumpStreamRow(c *collection, sub, value []byte) [][]byte {
+func dumpStreamRow(c *kv.Collection, sub, value []byte) [][]byte {
 	switch sub[0] {
 	case streamEntryRow:
-		fields, _ := readItem(value)
+		fields, _ := kv.ReadItem(value)
 		return append(streamItem("entry", idOf(sub).text()), fields...)
 	case groupRow:
 		g := streamOf(c).decodeGroup(sub[1:], value)
-		return streamItem("group", g.name, g.last.text(), intText(g.read))
+		return streamItem("group", g.name, g.last.text(), kv.IntText(g.read))
 	}
 	var group []byte
 	streamOf(c).eachGroup(func(g *consumerGroup) {
@@ -37,23 +40,23 @@ func dumpStreamRow(c *collection, sub, value []byte) [][]byte {
 	})
 	if sub[0] == consumerRow {
 		m := decodeConsumer(sub[serialPrefixLen:], value)
-		return streamItem("consumer", group, m.name, intText(m.seen), intText(m.active))
+		return streamItem("consumer", group, m.name, kv.IntText(m.seen), kv.IntText(m.active))
 	}
 	d := decodeDelivery(idOf(sub), value)
-	return streamItem("pending", group, d.id.text(), d.consumer, intText(d.time), intText(d.count))
+	return streamItem("pending", group, d.id.text(), d.consumer, kv.IntText(d.time), kv.IntText(d.count))
 }
 
-func loadStreamItem(c *collection, item [][]byte) bool {
+func loadStreamItem(c *kv.Collection, item [][]byte) bool {
 	if len(item) < 4 {
 		return false
 	}
-	s, x := c.stage, streamOf(c)
+	s, x := c.Stage, streamOf(c)
 	switch word, parts := string(item[0]), item[1:]; word {
 	case "stream":
-		x.last, x.maxDeleted, x.added = s.id(parts[0]), s.id(parts[1]), s.int(parts[2])
+		x.last, x.maxDeleted, x.added = idArg(s, parts[0]), idArg(s, parts[1]), s.Int(parts[2])
 	case "entry":
-		id := s.id(parts[0])
-		if _, exists := x.get(id.sub(streamEntryRow)); exists || id.less(x.first) || x.last.less(id) {
+		id := idArg(s, parts[0])
+		if _, exists := x.Get(id.sub(streamEntryRow)); exists || id.less(x.first) || x.last.less(id) {
 			return false
 		}
 		x.add(id, parts[1:])
@@ -61,7 +64,7 @@ func loadStreamItem(c *collection, item [][]byte) bool {
 		if x.group(parts[0]) != nil {
 			return false
 		}
-		x.addGroup(parts[0], s.id(parts[1]), s.int(parts[2]))
+		x.addGroup(parts[0], idArg(s, parts[1]), s.Int(parts[2]))
 	default:
 		g := x.group(parts[0])
 		return g != nil && g.load(word, parts[1:])
@@ -71,12 +74,12 @@ func loadStreamItem(c *collection, item [][]byte) bool {
 }
 
 func (g *consumerGroup) load(word string, parts [][]byte) bool {
-	switch s := g.stream.stage; {
+	switch s := g.stream.Stage; {
 	case word == "consumer" && len(parts) == 3:
 		c := g.consumer(parts[0], true)
-		c.seen, c.active = s.int(parts[1]), s.int(parts[2])
+		c.seen, c.active = s.Int(parts[1]), s.Int(parts[2])
 	case word == "pending" && len(parts) == 4:
-		g.assign(g.delivery(s.id(parts[0])), g.consumer(parts[1], true), s.int(parts[2]), s.int(parts[3]))
+		g.assign(g.delivery(idArg(s, parts[0])), g.consumer(parts[1], true), s.Int(parts[2]), s.Int(parts[3]))
 	default:
 		return false
 	}

@@ -1,0 +1,3 @@
+package kv_test
+
+import _ "shardkv/internal/kv/commands" // an internal test file could not import it

@@ -1,0 +1,196 @@
+package dict
+
+import (
+	"math"
+	"math/big"
+
+	"shardkv/internal/kv"
+)
+
+// HashCommands are those on hashes. A hash is a Dict whose values are numbered.
+var HashCommands = []kv.Spec{
+	{Name: "hset", Arity: -4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hset,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value [field value ...]", Summary: "Stores fields and counts the new ones."}},
+	{Name: "hmset", Arity: -4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hmset,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value [field value ...]", Summary: "Like HSET, and answers OK."}},
+	{Name: "hsetnx", Arity: 4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hsetnx,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value", Summary: "Stores a field if it is missing."}},
+	{Name: "hget", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: hget,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field", Summary: "Reads a field."}},
+	{Name: "hmget", Arity: -3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: hmget,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field [field ...]", Summary: "Reads several fields."}},
+	{Name: "hdel", Arity: -3, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: deleteFrom(kv.Hash),
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field [field ...]", Summary: "Removes fields and counts those that existed."}},
+	{Name: "hexists", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: memberOf(kv.Hash),
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field", Summary: "Tells whether a field exists."}},
+	{Name: "hlen", Arity: 2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: kv.LengthOf(kv.Hash),
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key", Summary: "Counts the fields."}},
+	{Name: "hstrlen", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: hstrlen,
+		Doc: kv.Doc{Group: "hash", Since: "3.2.0", Syntax: "key field", Summary: "Counts the bytes of a field's value."}},
+	{Name: "hgetall", Arity: 2, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: hgetall,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key", Summary: "Reads all fields and values, oldest first."}},
+	{Name: "hkeys", Arity: 2, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: hkeys,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key", Summary: "Lists the fields."}},
+	{Name: "hvals", Arity: 2, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: hvals,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key", Summary: "Lists the values."}},
+	{Name: "hincrby", Arity: 4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hincrby,
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field n", Summary: "Adds n to the 64-bit integer in a field."}},
+	{Name: "hincrbyfloat", Arity: 4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hincrbyfloat, Weight: kv.WeighRewrite,
+		Doc: kv.Doc{Group: "hash", Since: "2.6.0", Syntax: "key field x", Summary: "Adds x to the decimal number in a field."}},
+	{Name: "hrandfield", Arity: -2, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: hrandfield,
+		Doc: kv.Doc{Group: "hash", Since: "6.2.0", Syntax: "key [count [WITHVALUES]]", Summary: "Picks fields at random. A negative count allows repeats."}},
+	{Name: "hscan", Arity: -3, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: ScanOf(kv.Hash, orderedFields),
+		Doc: kv.Doc{Group: "hash", Since: "2.8.0", Syntax: "key cursor [MATCH pattern] [COUNT n]", Summary: "Walks the fields and values."}},
+}
+
+func openHash(s *kv.Stage) Dict { return Dict{s.Open(s.Args[0], kv.Hash)} }
+
+// setField stores a field, which keeps its place in the order.
+func (d Dict) setField(field, value []byte) {
+	if old, ok := d.Find(field); ok {
+		d.Update(EntrySub(field), old, numbered(sequence(old), value))
+	} else {
+		d.addLast(field, value)
+	}
+}
+
+func (d Dict) field(name []byte) kv.Reply {
+	value, ok := d.Find(name)
+	if !ok {
+		return kv.Reply{}
+	}
+	d.Stage.Hold(len(value))
+	return kv.BulkReply(payload(value))
+}
+
+func hset(s *kv.Stage) kv.Reply {
+	if len(s.Args)%2 == 0 {
+		return s.FailArity()
+	}
+	h := openHash(s)
+	before := h.Len
+	for i := 1; i < len(s.Args); i += 2 {
+		h.setField(s.Args[i], s.Args[i+1])
+	}
+	return kv.IntReply(h.Len - before)
+}
+
+func hmset(s *kv.Stage) kv.Reply {
+	hset(s)
+	return kv.ReplyOK
+}
+
+func hsetnx(s *kv.Stage) kv.Reply {
+	if openHash(s).Has(s.Args[1]) {
+		return kv.IntReply(0)
+	}
+	return hset(s)
+}
+
+func hget(s *kv.Stage) kv.Reply { return openHash(s).field(s.Args[1]) }
+
+func hstrlen(s *kv.Stage) kv.Reply { return kv.IntReply(int64(len(hget(s).Data))) }
+
+func hmget(s *kv.Stage) kv.Reply {
+	h, items := openHash(s), make([]kv.Reply, len(s.Args)-1)
+	for i, name := range s.Args[1:] {
+		items[i] = h.field(name)
+	}
+	return kv.ArrayOf(items...)
+}
+
+func deleteFrom(t kv.Type) func(*kv.Stage) kv.Reply {
+	return func(s *kv.Stage) kv.Reply { return kv.IntReply(Dict{s.Open(s.Args[0], t)}.delete(s.Args[1:]...)) }
+}
+
+func memberOf(t kv.Type) func(*kv.Stage) kv.Reply {
+	return func(s *kv.Stage) kv.Reply { return kv.FlagReply(Dict{s.Open(s.Args[0], t)}.Has(s.Args[1])) }
+}
+
+func hgetall(s *kv.Stage) kv.Reply {
+	return kv.Reply{Kind: kv.Map, Items: orderedFields(openHash(s).all())}
+}
+
+func hkeys(s *kv.Stage) kv.Reply {
+	var entries []Entry
+	h := openHash(s)
+	h.Each(func(name, value []byte) bool { // the values must not count towards the limit
+		entries = append(entries, h.keep(name, value[:len(value)-len(payload(value))]))
+		return true
+	})
+	return kv.ArrayOf(Names(inInsertionOrder(entries))...)
+}
+
+func hvals(s *kv.Stage) kv.Reply {
+	var items []kv.Reply
+	for _, e := range inInsertionOrder(openHash(s).all()) {
+		items = append(items, kv.BulkReply(payload(e.Value)))
+	}
+	return kv.ArrayOf(items...)
+}
+
+func hincrby(s *kv.Stage) kv.Reply {
+	n, sum := s.Int(s.Args[2]), int64(0)
+	h := openHash(s)
+	if old, ok := h.Find(s.Args[1]); ok {
+		sum = s.IntFrom(payload(old), math.MinInt64, "ERR hash value is not an integer")
+	}
+	if kv.Overflows(sum, n) {
+		return s.Fail(kv.TextOverflow)
+	}
+	h.setField(s.Args[1], kv.IntText(sum+n))
+	return kv.IntReply(sum + n)
+}
+
+func hincrbyfloat(s *kv.Stage) kv.Reply {
+	n, text := kv.ParseFloat(s.Args[2])
+	if text != "" {
+		return s.Fail(text)
+	} else if n.IsInf() {
+		return s.Fail("ERR value is NaN or Infinity")
+	}
+	h, value := openHash(s), new(big.Float)
+	if old, ok := h.Find(s.Args[1]); ok {
+		if value, text = kv.ParseFloat(payload(old)); text != "" {
+			return s.Fail("ERR hash value is not a float")
+		}
+	}
+	sum, text := kv.AddFloats(value, n)
+	s.Fail(text)
+	h.setField(s.Args[1], sum)
+	return kv.BulkReply(sum)
+}
+
+func hrandfield(s *kv.Stage) kv.Reply {
+	if len(s.Args) == 1 {
+		return kv.FirstOrNil(Names(openHash(s).Sample(1)))
+	}
+	count, withValues := s.SampleOptions("WITHVALUES")
+	entries := openHash(s).Sample(count)
+	if count > 0 {
+		inInsertionOrder(entries)
+	}
+	if withValues {
+		return kv.Reply{Kind: kv.Pairs, Items: namesAndValues(entries)}
+	}
+	return kv.ArrayOf(Names(entries)...)
+}
+
+// Names returns the names as bulk strings.
+func Names(entries []Entry) []kv.Reply {
+	items := make([]kv.Reply, len(entries))
+	for i, e := range entries {
+		items[i] = kv.BulkReply(e.Name)
+	}
+	return items
+}
+
+func namesAndValues(entries []Entry) []kv.Reply {
+	items := make([]kv.Reply, 0, 2*len(entries))
+	for _, e := range entries {
+		items = append(items, kv.BulkReply(e.Name), kv.BulkReply(payload(e.Value)))
+	}
+	return items
+}
+
+func orderedFields(entries []Entry) []kv.Reply { return namesAndValues(inInsertionOrder(entries)) }

@@ -1,0 +1,166 @@
+package generic
+
+import (
+	"bytes"
+	"math/big"
+	"strings"
+
+	"shardkv/internal/kv"
+)
+
+// bitField is one operation of BITFIELD.
+type bitField struct {
+	verb, overflow        string
+	signed                bool
+	width, offset, number int64
+}
+
+func readBitFields(s *kv.Stage) (fields []bitField, size int64) {
+	overflow := "WRAP"
+	for rest := s.Args[1:]; len(rest) > 0 && !s.Failed(); {
+		switch f := (bitField{verb: strings.ToUpper(string(rest[0])), overflow: overflow}); {
+		case f.verb == "OVERFLOW" && len(rest) > 1:
+			overflow, rest = strings.ToUpper(string(rest[1])), rest[2:]
+			if overflow != "WRAP" && overflow != "SAT" && overflow != "FAIL" {
+				s.Fail("ERR Invalid OVERFLOW type specified")
+			}
+		case f.verb == "GET" && len(rest) > 2:
+			s.Fail(f.locate(rest[1], rest[2]))
+			fields, rest = append(fields, f), rest[3:]
+		case (f.verb == "SET" || f.verb == "INCRBY") && len(rest) > 3:
+			s.Fail(f.locate(rest[1], rest[2]))
+			f.number, size = s.Int(rest[3]), max(size, (f.offset+f.width+7)/8)
+			fields, rest = append(fields, f), rest[4:]
+		default:
+			s.Fail(kv.TextSyntax)
+		}
+	}
+	return fields, size
+}
+
+// locate reads a type such as i8, and an offset in bits or, after #, in fields.
+func (f *bitField) locate(kind, offset []byte) (text string) {
+	f.signed = bytes.HasPrefix(kind, []byte("i"))
+	if f.signed || bytes.HasPrefix(kind, []byte("u")) {
+		f.width, _ = kv.ParseInt(kind[1:])
+	}
+	if f.width < 1 || f.width > 64 || f.width == 64 && !f.signed {
+		return "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
+	}
+	offset, inFields := bytes.CutPrefix(offset, []byte("#"))
+	if f.offset, text = kv.ParseBitOffset(offset); inFields {
+		f.offset *= f.width
+	}
+	return text
+}
+
+// wrap cuts a number to the field's width.
+func (f bitField) wrap(n int64) int64 {
+	if f.signed {
+		return n << (64 - f.width) >> (64 - f.width)
+	}
+	return n & (1<<f.width - 1)
+}
+
+// result returns what SET or INCRBY stores in the place of old.
+func (f bitField) result(old int64) (n int64, ok bool) {
+	exact, wrapped := big.NewInt(f.number), f.wrap(f.number)
+	if f.verb == "INCRBY" {
+		exact, wrapped = exact.Add(exact, big.NewInt(old)), f.wrap(old+f.number)
+	} else if !f.signed {
+		exact.SetUint64(uint64(f.number))
+	}
+	least := int64(0)
+	if f.signed {
+		least = -1 << (f.width - 1)
+	}
+	switch {
+	case f.overflow == "WRAP" || exact.Cmp(big.NewInt(wrapped)) == 0:
+		return wrapped, true
+	case exact.Sign() < 0:
+		return least, f.overflow == "SAT"
+	}
+	return f.wrap(least - 1), f.overflow == "SAT"
+}
+
+func (f bitField) apply(data []byte) kv.Reply {
+	var old int64
+	for i := range f.width {
+		old = old<<1 | kv.BitAt(data, f.offset+i)
+	}
+	if old = f.wrap(old); f.verb == "GET" {
+		return kv.IntReply(old)
+	}
+	n, ok := f.result(old)
+	if !ok {
+		return kv.Reply{}
+	}
+	for i := range f.width {
+		at := f.offset + f.width - 1 - i
+		data[at/8] ^= byte((old^n)>>i&1) << (7 - at%8)
+	}
+	if f.verb == "SET" {
+		return kv.IntReply(old)
+	}
+	return kv.IntReply(n)
+}
+
+func bitfield(s *kv.Stage) kv.Reply {
+	fields, size := readBitFields(s)
+	if size > 0 && !s.Spec().Flags.Has(kv.FlagWrite) {
+		s.Fail("ERR BITFIELD_RO only supports the GET subcommand")
+	} else if size > kv.MaxValue {
+		s.Fail(kv.TextValueSize)
+	}
+	c := s.Open(s.Args[0], kv.String)
+	if s.Failed() {
+		return kv.Reply{}
+	} else if size > 0 {
+		data := make([]byte, max(int(size), len(c.Data))) // the old bytes belong to the view
+		copy(data, c.Data)
+		c.SetData(data)
+	}
+	items := make([]kv.Reply, len(fields))
+	for i, f := range fields {
+		items[i] = f.apply(c.Data)
+	}
+	return kv.ArrayOf(items...)
+}
+
+var bitOperators = map[string]func(a, b byte) byte{
+	"and": func(a, b byte) byte { return a & b },
+	"or":  func(a, b byte) byte { return a | b },
+	"xor": func(a, b byte) byte { return a ^ b },
+	"not": func(_, b byte) byte { return ^b },
+}
+
+func bitop(s *kv.Stage) kv.Reply {
+	operator, not := kv.Lookup(bitOperators, s.Args[0]), kv.IsWord(s.Args[0], "NOT")
+	if operator == nil {
+		return s.Fail(kv.TextSyntax)
+	} else if not && len(s.Args) > 3 {
+		return s.Fail("ERR BITOP NOT must be called with a single source key.")
+	}
+	var result []byte
+	for n, key := range s.Args[2:] {
+		source := s.Open(key, kv.String)
+		result = append(result, make([]byte, max(0, len(source.Data)-len(result)))...)
+		if source.CountRead(nil, result); s.Failed() {
+			break
+		}
+		for i := range result {
+			var b byte
+			if i < len(source.Data) {
+				b = source.Data[i]
+			}
+			if n > 0 || not {
+				b = operator(result[i], b)
+			}
+			result[i] = b
+		}
+	}
+	if c := s.Replace(s.Args[1], kv.String); len(result) > 0 {
+		c.SetData(result)
+	}
+	return kv.IntReply(int64(len(result)))
+}

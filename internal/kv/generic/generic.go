@@ -1,0 +1,106 @@
+// Package generic implements the staged commands that belong to no type of collection.
+package generic
+
+import (
+	"bytes"
+
+	"shardkv/internal/kv"
+)
+
+// Commands belong to no type of collection.
+var Commands = []kv.Spec{
+	{Name: "rename", Arity: 3, Flags: kv.FlagWrite | kv.FlagWakes, Keys: kv.TwoKeys, Run: rename, Weight: kv.WeighCopy,
+		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key newkey", Summary: "Gives a key another name, replacing what had it."}},
+	{Name: "renamenx", Arity: 3, Flags: kv.FlagWrite | kv.FlagFast | kv.FlagWakes, Keys: kv.TwoKeys, Run: renameNX, Weight: kv.WeighCopy,
+		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key newkey", Summary: "Like RENAME, if the new name is free."}},
+	{Name: "copy", Arity: -3, Flags: kv.FlagsGrow | kv.FlagWakes, Keys: kv.TwoKeys, Run: copyKey, Weight: kv.WeighCopy,
+		OtherDB: func(s *kv.Stage) uint8 { db, _ := copyOptions(s); return db },
+		Doc:     kv.Doc{Group: "generic", Since: "6.2.0", Syntax: "source destination [DB n] [REPLACE]", Summary: "Duplicates a key with its expiry."}},
+	{Name: "move", Arity: 3, Flags: kv.FlagWrite | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey, Run: moveKey, Weight: kv.WeighCopy,
+		OtherDB: func(s *kv.Stage) uint8 { return database(s, s.Args[1]) },
+		Doc:     kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key db", Summary: "Transfers a key to a database that lacks it."}},
+	{Name: "sort", Arity: -2, Flags: kv.FlagsGrow | kv.FlagWakes, Keys: kv.OneKey, FindKeys: sortKeys, Run: sort, Reads: sortOnlyReads, Weight: kv.WeighCopy,
+		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key [BY nosort] [LIMIT offset count] [GET #] [ASC | DESC] [ALPHA] [STORE destination]", Summary: "Sorts a list, set or sorted set."}},
+	{Name: "sort_ro", Arity: -2, Flags: kv.FlagReadOnly, Keys: kv.OneKey, FindKeys: sortKeys, Run: sort,
+		Doc: kv.Doc{Group: "generic", Since: "7.0.0", Syntax: "key [BY nosort] [LIMIT offset count] [GET #] [ASC | DESC] [ALPHA]", Summary: "Like SORT, without STORE."}},
+	{Name: "bitfield", Arity: -2, Flags: kv.FlagsGrow, Keys: kv.OneKey, Run: bitfield, Alone: kv.Command.IsWrite, Weight: kv.WeighRewrite,
+		Doc: kv.Doc{Group: "bitmap", Since: "3.2.0", Syntax: "key [GET type offset | SET type offset n | INCRBY type offset n | OVERFLOW WRAP | SAT | FAIL ...]", Summary: "Reads and changes integers inside a value."}},
+	{Name: "bitfield_ro", Arity: -2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: bitfield,
+		Doc: kv.Doc{Group: "bitmap", Since: "6.0.0", Syntax: "key [GET type offset ...]", Summary: "Like BITFIELD, with GET only."}},
+	{Name: "bitop", Arity: -4, Flags: kv.FlagsGrow, Keys: kv.KeyRange{First: 2, Last: -1, Step: 1}, Run: bitop, Weight: kv.WeighCopy,
+		Doc: kv.Doc{Group: "bitmap", Since: "2.6.0", Syntax: "AND | OR | XOR | NOT destination key [key ...]", Summary: "Combines values bit by bit and stores the result."}},
+}
+
+const textSameKey = "ERR source and destination objects are the same"
+
+func rename(s *kv.Stage) kv.Reply {
+	from, to := s.OpenAny(s.DB, s.Args[0]), s.OpenAny(s.DB, s.Args[1])
+	if !from.Exists() {
+		return s.Fail(kv.TextNoKey)
+	}
+	if from != to {
+		to.CopyFrom(from)
+		from.Clear()
+	}
+	return kv.ReplyOK
+}
+
+func renameNX(s *kv.Stage) kv.Reply {
+	if s.OpenAny(s.DB, s.Args[0]).Exists() && s.OpenAny(s.DB, s.Args[1]).Exists() {
+		return kv.IntReply(0)
+	}
+	rename(s)
+	return kv.IntReply(1)
+}
+
+func database(s *kv.Stage, arg []byte) uint8 {
+	n := s.Int(arg)
+	if n != int64(int32(n)) {
+		s.Fail("ERR value is out of range, value must between -2147483648 and 2147483647")
+	} else if n < 0 || n >= kv.Databases {
+		s.Fail("ERR DB index is out of range")
+	}
+	return uint8(n)
+}
+
+func copyOptions(s *kv.Stage) (db uint8, replace bool) {
+	db = s.DB
+	for i := 2; i < len(s.Args); i++ {
+		switch {
+		case kv.IsWord(s.Args[i], "REPLACE"):
+			replace = true
+		case kv.IsWord(s.Args[i], "DB") && i+1 < len(s.Args):
+			i++
+			db = database(s, s.Args[i])
+		default:
+			s.Fail(kv.TextSyntax)
+		}
+	}
+	return db, replace
+}
+
+// copyTo copies the first key and says whether it did.
+func copyTo(s *kv.Stage, db uint8, key []byte, replace bool) bool {
+	if db == s.DB && bytes.Equal(key, s.Args[0]) {
+		s.Fail(textSameKey)
+	}
+	from, to := s.OpenAny(s.DB, s.Args[0]), s.OpenAny(db, key)
+	if !from.Exists() || to.Exists() && !replace {
+		return false
+	}
+	to.CopyFrom(from)
+	return true
+}
+
+func copyKey(s *kv.Stage) kv.Reply {
+	db, replace := copyOptions(s)
+	return kv.FlagReply(copyTo(s, db, s.Args[1], replace))
+}
+
+func moveKey(s *kv.Stage) kv.Reply {
+	moved := copyTo(s, database(s, s.Args[1]), s.Args[0], false)
+	if moved {
+		s.OpenAny(s.DB, s.Args[0]).Clear()
+	}
+	return kv.FlagReply(moved)
+}

@@ -1,0 +1,112 @@
+package generic
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/kv/list"
+	"shardkv/internal/kv/zset"
+)
+
+type sortOptions struct {
+	descending, alpha, unsorted bool
+	offset, count               int64
+	gets                        int // how often GET # is given
+	store                       [][]byte
+}
+
+// A pattern would name keys that routing and access checks cannot know beforehand.
+const textSortPattern = "ERR SORT does not read other keys through BY or GET patterns; use a script"
+
+func readSortOptions(s *kv.Stage) (o sortOptions) {
+	o.count = -1
+	for rest := s.Args[1:]; len(rest) > 0 && !s.Failed(); {
+		switch word, more := rest[0], len(rest) > 1; {
+		case kv.IsWord(word, "ASC") || kv.IsWord(word, "DESC"):
+			o.descending, rest = kv.IsWord(word, "DESC"), rest[1:]
+		case kv.IsWord(word, "ALPHA"):
+			o.alpha, rest = true, rest[1:]
+		case len(rest) > 2 && kv.IsWord(word, "LIMIT"):
+			o.offset, o.count, rest = s.Int(rest[1]), s.Int(rest[2]), rest[3:]
+		case more && kv.IsWord(word, "STORE") && s.Spec().Flags.Has(kv.FlagWrite):
+			o.store, rest = rest[1:2], rest[2:]
+		case more && kv.IsWord(word, "BY") && !bytes.ContainsRune(rest[1], '*'):
+			o.unsorted, rest = true, rest[2:]
+		case more && kv.IsWord(word, "GET") && kv.IsWord(rest[1], "#"):
+			o.gets, rest = o.gets+1, rest[2:]
+		case more && (kv.IsWord(word, "BY") || kv.IsWord(word, "GET")):
+			s.Fail(textSortPattern)
+		default:
+			s.Fail(kv.TextSyntax)
+		}
+	}
+	return o
+}
+
+func sortKeys(c kv.Command) [][]byte {
+	return append(c.Args[:1:1], readSortOptions(c.Parser()).store...)
+}
+
+func sortOnlyReads(c kv.Command) bool { return len(sortKeys(c)) == 1 }
+
+func sort(s *kv.Stage) kv.Reply {
+	o := readSortOptions(s)
+	elements := sorted(s.OpenAny(s.DB, s.Args[0]), o)
+	elements = elements[min(max(o.offset, 0), int64(len(elements))):]
+	if o.count >= 0 {
+		elements = elements[:min(o.count, int64(len(elements)))]
+	}
+	var items []kv.Reply
+	for _, e := range elements {
+		items = append(items, kv.BulkReply(e.text))
+		for i := 1; i < o.gets && !s.Failed(); i++ {
+			items = append(items, s.Bulk(e.text))
+		}
+	}
+	if o.store == nil {
+		return kv.ArrayOf(items...)
+	}
+	result := list.List{Collection: s.Replace(o.store[0], kv.List)}
+	for _, item := range items {
+		result.Push(kv.Right, item.Data)
+	}
+	return kv.IntReply(result.Len)
+}
+
+type sortElement struct {
+	text   []byte
+	number float64
+}
+
+func sorted(c *kv.Collection, o sortOptions) (elements []sortElement) {
+	s := c.Stage
+	if !c.Exists() {
+		return nil
+	} else if c.Type != kv.List && c.Type != kv.Set && c.Type != kv.ZSet {
+		s.Fail(kv.TextWrongType)
+		return nil
+	}
+	c.Items(nil, func(item [][]byte) bool {
+		e, ok := sortElement{text: s.Keep(item[0])}, true
+		if !o.alpha && !o.unsorted && len(e.text) > 0 {
+			e.number, ok, _ = zset.ParseDouble(e.text)
+		}
+		if !ok || math.IsNaN(e.number) {
+			s.Fail("ERR One or more scores can't be converted into double")
+		}
+		elements = append(elements, e)
+		return true
+	})
+	if !o.unsorted || c.Type == kv.Set {
+		slices.SortFunc(elements, func(a, b sortElement) int {
+			return cmp.Or(cmp.Compare(a.number, b.number), bytes.Compare(a.text, b.text))
+		})
+	}
+	if o.descending {
+		slices.Reverse(elements)
+	}
+	return elements
+}

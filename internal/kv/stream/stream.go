@@ -1,0 +1,223 @@
+// Package stream implements streams and their consumer groups.
+package stream
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+
+	"shardkv/internal/kv"
+)
+
+// Commands are those on streams.
+var Commands = []kv.Spec{
+	{Name: "xadd", Arity: -5, Flags: kv.FlagsGrow | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey, Run: xadd,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key [NOMKSTREAM] [MAXLEN | MINID [= | ~] bound [LIMIT n]] * | id field value [field value ...]", Summary: "Adds an entry and answers with its ID."}},
+	{Name: "xtrim", Arity: -4, Flags: kv.FlagWrite, Keys: kv.OneKey, Run: xtrim, Weight: kv.WeighRewrite,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key MAXLEN | MINID [= | ~] bound [LIMIT n]", Summary: "Removes the oldest entries, with ~ in steps of 100."}},
+	{Name: "xdel", Arity: -3, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xdel,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key id [id ...]", Summary: "Removes entries and counts those that existed."}},
+	{Name: "xlen", Arity: 2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: kv.LengthOf(kv.Stream),
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key", Summary: "Counts the entries."}},
+	{Name: "xrange", Arity: -4, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: xrange(kv.Left, 1, 2),
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key start end [COUNT n]", Summary: "Reads the entries between two IDs."}},
+	{Name: "xrevrange", Arity: -4, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: xrange(kv.Right, 2, 1),
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key end start [COUNT n]", Summary: "Like XRANGE, newest first."}},
+	{Name: "xsetid", Arity: -3, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: xsetid,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key id [ENTRIESADDED n] [MAXDELETEDID id]", Summary: "Changes the ID that new entries must exceed."}},
+	{Name: "xread", Arity: -4, Flags: kv.FlagReadOnly, FindKeys: streamKeys, Run: xread, Timeout: streamTimeout,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "[COUNT n] [BLOCK ms] STREAMS key [key ...] id [id ...]", Summary: "Reads the entries above an ID, or waits for some."}},
+	{Name: "xreadgroup", Arity: -7, Flags: kv.FlagWrite, FindKeys: streamKeys, Run: xread,
+		Timeout: streamTimeout, Alone: kv.Command.IsWrite, Weight: kv.WeighRewrite,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key [key ...] id [id ...]", Summary: "Delivers new entries to one consumer, or its pending ones again."}},
+	{Name: "xgroup", Arity: -2, Flags: kv.FlagWrite | kv.FlagWakes, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: xgroup, Weight: kv.WeighRewrite,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "CREATE | SETID | DESTROY | CREATECONSUMER | DELCONSUMER key group ...", Summary: "Manages consumer groups."}},
+	{Name: "xack", Arity: -4, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xack,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key group id [id ...]", Summary: "Marks pending entries as done."}},
+	{Name: "xpending", Arity: -3, Flags: kv.FlagReadOnly | kv.FlagIdleTimes, Keys: kv.OneKey, Run: xpending,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key group [[IDLE ms] start end count [consumer]]", Summary: "Sums up or lists the pending entries."}},
+	{Name: "xclaim", Arity: -6, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xclaim, Alone: kv.Command.IsWrite,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key group consumer min-idle id [id ...] [IDLE ms] [TIME unix-ms] [RETRYCOUNT n] [FORCE] [JUSTID] [LASTID id]", Summary: "Gives pending entries to another consumer."}},
+	{Name: "xautoclaim", Arity: -6, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xautoclaim, Alone: kv.Command.IsWrite, Weight: kv.WeighRewrite,
+		Doc: kv.Doc{Group: "stream", Since: "6.2.0", Syntax: "key group consumer min-idle start [COUNT n] [JUSTID]", Summary: "Like XCLAIM, for the next entries that are idle."}},
+	{Name: "xinfo", Arity: -2, Flags: kv.FlagReadOnly | kv.FlagIdleTimes, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: xinfo,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "STREAM key [FULL [COUNT n]] | GROUPS key | CONSUMERS key group", Summary: "Describes a stream, its groups or their consumers."}},
+}
+
+// trimStep entries go together in an approximate trim, like a node of Redis's tree.
+const trimStep = 100
+
+// trimOptions are those of XADD and XTRIM.
+type trimOptions struct {
+	byLen, byID, approximate, limited, noCreate bool
+
+	maxLen, limit int64
+	minID         streamID
+}
+
+// parseTrim reads options up to the first other word.
+func parseTrim(s *kv.Stage, args [][]byte) (o trimOptions, rest [][]byte) {
+	for o.limit = 100 * trimStep; len(args) > 0; args = args[1:] {
+		switch word := args[0]; {
+		case len(args) > 1 && (kv.IsWord(word, "MAXLEN") || kv.IsWord(word, "MINID")):
+			if o.byLen || o.byID {
+				s.Fail("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
+			}
+			if args = args[1:]; len(args) > 1 && (kv.IsWord(args[0], "~") || kv.IsWord(args[0], "=")) {
+				o.approximate, args = kv.IsWord(args[0], "~"), args[1:]
+			}
+			if kv.IsWord(word, "MINID") {
+				o.byID, o.minID = true, idArg(s, args[0])
+			} else {
+				o.byLen, o.maxLen = true, s.AtLeast(args[0], 0, "ERR The MAXLEN argument must be >= 0.")
+			}
+		case len(args) > 1 && kv.IsWord(word, "LIMIT"):
+			args = args[1:]
+			o.limited, o.limit = true, s.AtLeast(args[0], 0, "ERR The LIMIT argument must be >= 0.")
+		case kv.IsWord(word, "NOMKSTREAM"):
+			o.noCreate = true
+		default:
+			return o, args
+		}
+	}
+	return o, nil
+}
+
+func checkTrim(s *kv.Stage, o trimOptions, required bool) {
+	switch none := !o.byLen && !o.byID; {
+	case none && o.limited && o.limit > 0:
+		s.Fail("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
+	case none && required:
+		s.Fail("ERR syntax error, XTRIM must be called with a trimming strategy")
+	case o.limited && !o.approximate:
+		s.Fail("ERR syntax error, LIMIT cannot be used without the special ~ option")
+	}
+}
+
+func (x *stream) trim(o trimOptions) (n int64) {
+	most := x.Len
+	if o.approximate {
+		most = cmp.Or(o.limit, most)
+	}
+	if o.byLen {
+		n = min(max(x.Len-o.maxLen, 0), most)
+	} else if x.first.less(o.minID) {
+		x.entries(minID, o.minID.previous(), kv.Left, most, func(streamID, []byte) bool { n++; return true })
+	}
+	if o.approximate && n < x.Len {
+		n -= n % trimStep
+	}
+	x.dropOldest(n)
+	return n
+}
+
+func xtrim(s *kv.Stage) kv.Reply {
+	o, rest := parseTrim(s, s.Args[1:])
+	if len(rest) > 0 || o.noCreate {
+		return s.Fail(kv.TextSyntax)
+	}
+	checkTrim(s, o, true)
+	return kv.IntReply(openStream(s, s.Args[0]).trim(o))
+}
+
+func xadd(s *kv.Stage) kv.Reply {
+	o, rest := parseTrim(s, s.Args[1:])
+	id, auto, autoSeq := streamID{ms: uint64(s.Now)}, len(rest) == 0 || kv.IsWord(rest[0], "*"), false
+	if !auto {
+		text, cut := bytes.CutSuffix(rest[0], []byte("-*"))
+		if id, autoSeq = idArg(s, text), cut; cut && bytes.ContainsRune(text, '-') {
+			s.Fail(textStreamID)
+		}
+	}
+	if checkTrim(s, o, false); len(rest) < 3 || len(rest)%2 == 0 {
+		return s.FailArity()
+	} else if id == minID && !auto && !autoSeq {
+		return s.Fail("ERR The ID specified in XADD must be greater than 0-0")
+	}
+	x := openStream(s, s.Args[0])
+	switch {
+	case s.Failed() || o.noCreate && !x.Exists():
+		return kv.Reply{}
+	case x.last == maxID:
+		return s.Fail("ERR The stream has exhausted the last possible ID, unable to add more items")
+	case auto || autoSeq && id.ms == x.last.next().ms:
+		id = laterID(id, x.last.next())
+	case !x.last.less(id):
+		return s.Fail("ERR The ID specified in XADD is equal or smaller than the target stream top item")
+	}
+	x.add(id, rest[1:])
+	x.last, x.added = id, x.added+1
+	x.save()
+	x.trim(o)
+	return id.reply()
+}
+
+func xdel(s *kv.Stage) kv.Reply {
+	x := openStream(s, s.Args[0])
+	if !x.Exists() {
+		return kv.IntReply(0)
+	}
+	before := x.Len
+	for _, arg := range s.Args[1:] {
+		id := idArg(s, arg)
+		if old, ok := x.Get(id.sub(streamEntryRow)); ok {
+			x.Remove(id.sub(streamEntryRow), old)
+			x.Len, x.maxDeleted = x.Len-1, laterID(x.maxDeleted, id)
+		}
+	}
+	if x.Len < before {
+		x.first = x.nth(kv.Left, 1)
+		x.save()
+	}
+	return kv.IntReply(before - x.Len)
+}
+
+func xrange(from kv.Side, startAt, endAt int) func(*kv.Stage) kv.Reply {
+	return func(s *kv.Stage) kv.Reply {
+		first, last, count := idBound(s, s.Args[startAt], kv.Left), idBound(s, s.Args[endAt], kv.Right), int64(math.MaxInt64)
+		for rest := s.Args[3:]; len(rest) > 0; rest = rest[2:] {
+			if len(rest) < 2 || !kv.IsWord(rest[0], "COUNT") {
+				return s.Fail(kv.TextSyntax)
+			}
+			count = s.Int(rest[1])
+		}
+		x := openStream(s, s.Args[0])
+		if x.Exists() && count <= 0 {
+			return kv.Reply{Kind: kv.NilArray}
+		}
+		return kv.ArrayOf(x.read(first, last, from, count)...)
+	}
+}
+
+func xsetid(s *kv.Stage) kv.Reply {
+	const smaller = "ERR The ID specified in XSETID is smaller than "
+	id, added, maxDeleted := idArg(s, s.Args[1]), int64(-1), minID
+	for rest := s.Args[2:]; len(rest) > 0; rest = rest[2:] {
+		switch {
+		case len(rest) > 1 && kv.IsWord(rest[0], "ENTRIESADDED"):
+			added = s.AtLeast(rest[1], 0, "ERR entries_added must be positive")
+		case len(rest) > 1 && kv.IsWord(rest[0], "MAXDELETEDID"):
+			if maxDeleted = idArg(s, rest[1]); id.less(maxDeleted) {
+				s.Fail(smaller + "the provided max_deleted_entry_id")
+			}
+		default:
+			return s.Fail(kv.TextSyntax)
+		}
+	}
+	x := openStream(s, s.Args[0])
+	switch {
+	case !x.Exists():
+		return s.Fail(kv.TextNoKey)
+	case id.less(x.maxDeleted):
+		return s.Fail(smaller + "current max_deleted_entry_id")
+	case id.less(x.nth(kv.Right, 1)):
+		return s.Fail(smaller + "the target stream top item")
+	case added >= x.Len:
+		x.added = added
+	case added >= 0:
+		return s.Fail("ERR The entries_added specified in XSETID is smaller than the target stream length")
+	}
+	x.last, x.maxDeleted = id, cmp.Or(maxDeleted, x.maxDeleted)
+	x.save()
+	return kv.ReplyOK
+}
