@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	_ "shardkv/internal/kv/commands"
 )
 
 func TestCheck(t *testing.T) {
