@@ -23,7 +23,7 @@ func (g *Group) lead(term uint64) (stop func()) {
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { g.exchange(ctx, term) },
 		func(ctx context.Context) { g.paceExpiry(ctx, term, g) },
-		g.reconcile, g.count, g.drive, g.checker().Run, g.followVersion,
+		g.reconcile, g.count, g.drive, g.checker().Run, g.followVersion, g.expireBarriers,
 	} {
 		wg.Go(func() { loop(ctx) })
 	}

@@ -121,7 +121,7 @@ func (g *Group) admission(view *machine.View, b machine.EncodedBatch) machine.Co
 		return code
 	case b.Version > view.Version():
 		return machine.Unsupported
-	case g.backlogs.Holds(b.Shard, view.Journal(b.Shard)):
+	case view.Barrier() != 0, g.backlogs.Holds(b.Shard, view.Journal(b.Shard)):
 		return machine.Throttled
 	}
 	return machine.OK

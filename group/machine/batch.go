@@ -89,7 +89,7 @@ const (
 	Expired                 // the stamp is below the horizon: too old to tell whether it ran before
 	Misrouted               // a key of the batch lies in another shard, or the shard does not exist
 	Unsupported             // a command needs a cluster version that the group's log has not reached yet
-	Throttled               // the shard's writers have outrun its live move; since version 2
+	Throttled               // the shard's writers have outrun its live move, or a write barrier is raised; since version 2
 	codes
 )
 

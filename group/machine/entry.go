@@ -27,10 +27,11 @@ const (
 	Track                 // start the journal of a live move; since version 2
 	Cutover               // freeze a shard whose live copy has caught up; since version 2
 	Repair                // a step of the repair after a group was recovered or abandoned; since version 2
+	Barrier               // raise or lift the write barrier of a backup; since version 2
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

@@ -65,6 +65,9 @@ func (m *Machine) accepts(b *Batch) Code {
 			return Misrouted
 		}
 	}
+	if m.barrier != 0 {
+		return Throttled
+	}
 	if m.mutant == migrate.OwnershipUnchecked {
 		return OK
 	}

@@ -18,8 +18,11 @@ func (m *Machine) putGroup(tx Tx) {
 	b = binary.AppendUvarint(b, uint64(m.state.GID))
 	b = binary.AppendUvarint(b, m.state.Epoch)
 	b = binary.AppendVarint(b, m.clock)
-	if m.state.Repair != (migrate.Repair{}) {
+	if m.state.Repair != (migrate.Repair{}) || m.barrier != 0 {
 		b = m.state.Repair.Append(b)
+	}
+	if m.barrier != 0 {
+		b = binary.BigEndian.AppendUint64(b, m.barrier)
 	}
 	tx.Put([]byte{groupRow}, b)
 }
@@ -32,6 +35,9 @@ func (m *Machine) readGroup(value []byte) error {
 	m.clock = r.Varint()
 	if m.version >= version.V2 && r.Len() > 0 {
 		m.state.Repair = migrate.ReadRepair(r)
+		if r.Len() > 0 {
+			m.barrier = r.Uint64()
+		}
 	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("group row: %w", err)

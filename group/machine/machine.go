@@ -19,6 +19,7 @@ type Machine struct {
 	state   migrate.State
 	version version.Cluster
 	clock   int64
+	barrier uint64        // see EncodeBarrier; 0 = none
 	dedup   []shard.Dedup // by shard; the rows 'l' in memory
 	due     []int64       // by shard: time of its first hint, 0 = none
 	since   []int64       // by shard: log time at which it moved in; 0 = not since this machine was made
@@ -83,7 +84,7 @@ func (m *Machine) Publish() *View {
 		}
 	}
 	m.view = &View{
-		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair,
+		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
 		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(), mutant: m.mutant,
 	}
 	return m.view

@@ -18,7 +18,9 @@ func EncodeRecovered(generation uint64) []byte {
 }
 
 // pausable says whether a paused group refuses entries of this kind.
-func (k Kind) pausable() bool { return k != Batches && k != Tick && k != Upgrade && k != Repair }
+func (k Kind) pausable() bool {
+	return k != Batches && k != Tick && k != Upgrade && k != Repair && k != Barrier
+}
 
 func (m *Machine) repair(tx Tx, o migrate.Order) migrate.Outcome {
 	before := slices.Clone(m.state.Shards)

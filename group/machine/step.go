@@ -71,6 +71,8 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		res.Outcome = m.freeze(tx, d.lost)
 	case Upgrade:
 		res.Outcome = m.upgrade(tx, d.version)
+	case Barrier:
+		res.Outcome = m.changeBarrier(tx, d.barrier)
 	case Track:
 		res.Outcome = m.track(tx, d.place, d.journal)
 	case Cutover:
@@ -100,6 +102,7 @@ type decoded struct {
 	version version.Cluster
 	place   migrate.Place
 	journal migrate.Journal
+	barrier barrierChange
 }
 
 // decode reads a whole entry before anything of it is applied.
@@ -135,6 +138,8 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 		d.lost = migrate.ReadLost(r)
 	case Upgrade:
 		d.version = r.ClusterVersion()
+	case Barrier:
+		d.barrier = barrierChange{r.Uint64(), r.Bool()}
 	case Track, Cutover:
 		d.place = migrate.Place{Shard: shard.ReadID(r), Cursor: migrate.ReadCursor(r)}
 		if kind == Track {

@@ -26,6 +26,7 @@ type View struct {
 	repair   migrate.Repair
 	version  version.Cluster
 	clock    int64
+	barrier  uint64
 	shards   []held
 	journals map[shard.ID]migrate.Journal
 	mutant   migrate.Mutant

@@ -1,0 +1,121 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"shardkv/group/machine"
+	"shardkv/internal/consensus"
+	"shardkv/internal/version"
+	"shardkv/migrate"
+	"shardkv/store"
+)
+
+const (
+	// BarrierLease is how long a leader lets a write barrier stand. It is measured on the
+	// monotonic clock, because log time can stand still.
+	BarrierLease = time.Second
+	barrierRetry = 20 * time.Millisecond
+)
+
+var errBarrier = errors.New("the write barrier has expired, or another backup holds it")
+
+// Current returns a view that includes everything acknowledged before the call. Leader only.
+func (g *Group) Current(ctx context.Context) (*machine.View, error) {
+	return linearize(ctx, g.replica, consensus.Witness{}, func() (*machine.View, error) {
+		return g.published.Load().view, g.answer(nil)
+	})
+}
+
+// RaiseBarrier stops writes for up to BarrierLease and pins the rows. Leader only.
+// After an error the id must not be raised again.
+func (g *Group) RaiseBarrier(ctx context.Context, id uint64) (*PinnedView, error) {
+	if err := g.changeBarrier(ctx, id, true); err != nil {
+		return nil, err
+	}
+	rows, p, err := g.view()
+	if err != nil {
+		return nil, err
+	}
+	pinned := &PinnedView{View: p.view, g: g, rows: rows}
+	pinned.stop = context.AfterFunc(g.ctx, pinned.closeRows) // closing the store waits for its views
+	return pinned, nil
+}
+
+// LiftBarrier lets writes go on, and returns a view from after that. It fails unless
+// the barrier has stood ever since it was raised.
+func (g *Group) LiftBarrier(ctx context.Context, id uint64) (*machine.View, error) {
+	err := g.changeBarrier(ctx, id, false)
+	return g.published.Load().view, err
+}
+
+func (g *Group) changeBarrier(ctx context.Context, id uint64, raise bool) error {
+	if err := version.Require("backup", version.V2, g.published.Load().view.Version()); err != nil {
+		return err
+	}
+	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeBarrier(stamp, id, raise) })
+	if err == nil && res.Outcome != migrate.Done {
+		return errBarrier
+	}
+	return g.answer(err)
+}
+
+// expireBarriers lifts barriers whose backup has died. One from an earlier term goes
+// at once, since its backup asks the former leader.
+func (g *Group) expireBarriers(ctx context.Context) {
+	seen, deadline := g.published.Load().view.Barrier(), time.Now()
+	for {
+		changed := g.moved.Next()
+		if id := g.published.Load().view.Barrier(); id != seen {
+			seen, deadline = id, time.Now().Add(BarrierLease)
+		}
+		var due <-chan time.Time
+		if seen != 0 {
+			due = time.After(time.Until(deadline))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-due:
+			_ = g.changeBarrier(ctx, seen, false) // the next round tries again
+			deadline = time.Now().Add(barrierRetry)
+		}
+	}
+}
+
+// PinnedView keeps one point of the log readable until it or its replica is closed.
+// Rows that change meanwhile take disk space twice.
+type PinnedView struct {
+	View *machine.View
+
+	g    *Group
+	stop func() bool
+	mu   sync.Mutex
+	rows *store.View
+}
+
+// Read calls fn with the rows. After an error, what fn has found is incomplete.
+func (p *PinnedView) Read(fn func(machine.Reader)) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	fn(p.rows)
+	if errors.Is(p.rows.Err(), store.ErrClosed) {
+		return ErrClosed
+	}
+	return p.g.answer(p.rows.Err())
+}
+
+// Close releases the rows. It is idempotent.
+func (p *PinnedView) Close() {
+	p.stop()
+	p.closeRows()
+}
+
+func (p *PinnedView) closeRows() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rows.Close()
+}
