@@ -56,6 +56,9 @@ func (c *Collection) Items(cursor []byte, fn func(item [][]byte) bool) (next []b
 
 // LoadCommand returns the write that stores items of Dump, which it copies. The
 // first piece of a key replaces it. A piece must fit MaxCommand and MaxArgs.
+//
+// Without first, a piece may be repeated at any later time and changes nothing,
+// provided that the items of a list have their index as a second part.
 func LoadCommand(db uint8, key []byte, t Type, expireAt int64, first bool, items [][][]byte) Command {
 	args := [][]byte{bytes.Clone(key), wire.AppendBool(wire.AppendUvarints(nil, uint64(t), uint64(expireAt)), first)}
 	for _, item := range items {
