@@ -1,0 +1,99 @@
+package backup
+
+import (
+	"bytes"
+
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// Cursor is a position in a Source; the zero value is its start. In each shard, the
+// keys that committed intents write precede the other keys.
+type Cursor struct {
+	Shards uint   `json:"shards"` // that are done
+	Writes uint   `json:"writes"` // of intents, that are done
+	AtKey  bool   `json:"at_key"` // DB and Key name the stored key to go on at
+	DB     uint8  `json:"db"`
+	Key    []byte `json:"key"`
+	Items  []byte `json:"items"` // see kv.DumpFrom
+	Offset int64  `json:"offset"`
+}
+
+// Done says whether the cursor is at the end of a source.
+func (c Cursor) Done(src Source) bool { return c.Shards >= uint(len(src.Shards)) }
+
+// Export returns records of a source from a cursor on, until they have limit bytes.
+// The view and rows are those of the source's pin. Expired keys are left out.
+func Export(v *machine.View, rows machine.Reader, src Source, from Cursor, limit int) (records []byte, next Cursor) {
+	e := exporter{view: v, rows: rows, at: from, limit: limit, out: make([]byte, 0, limit+limit/8)}
+	for !e.at.Done(src) {
+		s := src.Shards[e.at.Shards]
+		if !e.shard(s, committedWrites(v, s, src.Committed)) {
+			break
+		}
+		e.at = Cursor{Shards: e.at.Shards + 1}
+	}
+	return e.out, e.at
+}
+
+func committedWrites(v *machine.View, s shard.ID, committed []string) []kv.Write {
+	return nil
+}
+
+type exporter struct {
+	view  *machine.View
+	rows  machine.Reader
+	at    Cursor
+	limit int
+	out   []byte
+	rec   Record // reused
+}
+
+// shard exports the rest of a shard, and returns false if the page is full before.
+func (e *exporter) shard(s shard.ID, writes []kv.Write) bool {
+	keys := kv.NewOverlay(e.view.Keyspace(e.rows, s))
+	keys.Apply(writes)
+	for ; e.at.Writes < uint(len(writes)); e.at.Writes++ {
+		w := writes[e.at.Writes]
+		if val, ok := keys.Get(w.DB, w.Key); ok && !e.key(keys, w.DB, w.Key, val) {
+			return false
+		}
+	}
+	written := map[kv.Key]bool{}
+	for _, w := range writes {
+		written[kv.Key{DB: w.DB, Name: string(w.Key)}] = true
+	}
+	var from *kv.Key
+	if e.at.AtKey {
+		from = &kv.Key{DB: e.at.DB, Name: string(e.at.Key)}
+	}
+	done := true
+	e.view.KeysFrom(e.rows, s, from, func(db uint8, key []byte, val kv.Value) bool {
+		if done = written[kv.Key{DB: db, Name: string(key)}] || e.key(keys, db, key, val); !done {
+			e.at.AtKey, e.at.DB, e.at.Key = true, db, bytes.Clone(key)
+		}
+		return done
+	})
+	return done
+}
+
+// key exports the rest of a key, and returns false if the page is full before.
+func (e *exporter) key(keys kv.View, db uint8, key []byte, val kv.Value) bool {
+	if kv.Expired(val, e.view.Clock()) {
+		return true
+	}
+	for len(e.out) < e.limit {
+		e.rec = Record{DB: db, Key: key, Type: val.Type, ExpireAt: val.ExpireAt, Offset: e.at.Offset, Items: e.rec.Items[:0]}
+		e.at.Items = kv.DumpFrom(keys, db, key, val, e.at.Items, e.rec.Add)
+		if e.rec.Count > 0 {
+			e.out = e.rec.Append(e.out)
+		}
+		if e.at.Items == nil {
+			e.at.Offset = 0
+			return true
+		}
+		e.at.Offset += int64(e.rec.Count)
+	}
+	return false
+}

@@ -1,0 +1,99 @@
+package backup
+
+import (
+	"encoding/json"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/wire"
+)
+
+// The routes of a node. All take POST.
+const (
+	PathCut     = "/v1/backup/cut"     // CutRequest -> Cut
+	PathRenew   = "/v1/backup/renew"   // Cut: keeps its pins
+	PathRelease = "/v1/backup/release" // Cut: closes its pins
+	PathPage    = "/v1/backup/page"    // PageRequest -> see AppendPage
+	PathMarker  = "/v1/restore/marker" // MarkerRequest -> Marker
+	PathLoad    = "/v1/restore/load"   // records: stores them
+	PathLookup  = "/v1/restore/lookup" // records -> Presence
+)
+
+// Sizes in bytes. A page ends with the record that reaches PageBytes.
+const (
+	PageBytes = 4 << 20
+	MaxPage   = 16 << 20
+)
+
+// CutRequest asks for a cut.
+type CutRequest struct {
+	Partial bool `json:"partial"` // leave out what groups that are down hold
+}
+
+// Cut is the cluster at one instant, in pinned views.
+type Cut struct {
+	ID        uint64      `json:"id,string"`
+	Time      int64       `json:"time"` // the latest log time, ms
+	Shards    int         `json:"shards"`
+	Sources   []Source    `json:"sources"`
+	Missing   []shard.ID  `json:"missing"`
+	Down      []shard.GID `json:"down"`
+	Undecided []string    `json:"undecided"` // transactions whose decision is in a missing shard
+}
+
+// Source is one group's part of a cut.
+type Source struct {
+	GID       shard.GID  `json:"gid"`
+	Node      string     `json:"node"`
+	Shards    []shard.ID `json:"shards"`
+	Committed []string   `json:"committed"` // transactions whose intents count as written
+}
+
+// PageRequest asks for the records of a source from a cursor on.
+type PageRequest struct {
+	ID     uint64 `json:"id,string"`
+	Source Source `json:"source"`
+	Cursor Cursor `json:"cursor"`
+}
+
+// AppendPage appends a page: the next cursor, then records.
+func AppendPage(b []byte, next Cursor, records []byte) []byte {
+	head, _ := json.Marshal(next) // it has only numbers and bytes
+	return append(wire.AppendBytes(b, head), records...)
+}
+
+// ReadPage reads what AppendPage wrote. The records alias b.
+func ReadPage(b []byte) (next Cursor, records []byte, err error) {
+	r := wire.NewReader(b)
+	err = json.Unmarshal(r.Bytes(), &next)
+	return next, r.Rest(), err
+}
+
+// MarkerOp is an operation on a Marker.
+type MarkerOp string
+
+// The operations. All may be repeated.
+const (
+	GetMarker    MarkerOp = "get"
+	CreateMarker MarkerOp = "create"
+	UpdateMarker MarkerOp = "update" // does nothing if there is none
+	DeleteMarker MarkerOp = "delete"
+)
+
+// MarkerRequest reads or changes the marker of a backup.
+type MarkerRequest struct {
+	Op     MarkerOp `json:"op"`
+	Backup string   `json:"backup"`
+	Files  int      `json:"files"`
+}
+
+// Marker is the key by which a cluster records an unfinished restore.
+type Marker struct {
+	Exists bool `json:"exists"`
+	Files  int  `json:"files"` // that are restored, in the manifest's order
+}
+
+// Presence counts the keys that begin in some records.
+type Presence struct {
+	Present int64 `json:"present"`
+	Absent  int64 `json:"absent"` // without those that have expired
+}

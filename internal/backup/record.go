@@ -1,0 +1,107 @@
+package backup
+
+import (
+	"encoding/binary"
+	"math"
+	"strconv"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/wire"
+)
+
+// A record ends with the item that reaches one of these limits.
+const (
+	recordBytes = 256 << 10
+	recordItems = 1024
+)
+
+// Record is one piece of a key's value.
+type Record struct {
+	DB       uint8
+	Key      []byte
+	Type     kv.Type
+	ExpireAt int64  // ms since the Unix epoch; 0 = never
+	Offset   int64  // items of the key in earlier records
+	Count    int    // items in this one
+	Items    []byte // encoded
+}
+
+// Add appends an item of kv.Dump and says whether there is room for another.
+func (rec *Record) Add(item [][]byte) bool {
+	rec.Items = binary.AppendUvarint(rec.Items, uint64(len(item)))
+	for _, part := range item {
+		rec.Items = wire.AppendBytes(rec.Items, part)
+	}
+	rec.Count++
+	return rec.Count < recordItems && len(rec.Items) < recordBytes
+}
+
+// Append appends the encoding of rec.
+func (rec *Record) Append(b []byte) []byte {
+	b = wire.AppendBytes(binary.AppendUvarint(b, uint64(rec.DB)), rec.Key)
+	b = wire.AppendString(b, rec.Type.String())
+	b = wire.AppendUvarints(b, uint64(rec.ExpireAt), uint64(rec.Offset), uint64(rec.Count))
+	return wire.AppendBytes(b, rec.Items)
+}
+
+// EachRecord calls fn for the records in data, which they alias, until the first error.
+func EachRecord(data []byte, fn func(Record) error) error {
+	for r := wire.NewReader(data); r.Len() > 0; {
+		rec := readRecord(r)
+		if err := r.Err(); err != nil {
+			return err
+		}
+		if err := fn(rec); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CountKeys checks records and returns how many keys begin in them.
+func CountKeys(data []byte) (keys int64, err error) {
+	err = EachRecord(data, func(rec Record) error {
+		if rec.Offset == 0 {
+			keys++
+		}
+		return rec.eachPart(func(int, []byte) {})
+	})
+	return keys, err
+}
+
+func readRecord(r *wire.Reader) Record {
+	rec := Record{DB: uint8(r.Int(kv.Databases - 1)), Key: r.Bytes()}
+	name, known := r.Bytes(), false
+	if rec.Type, known = kv.ParseType(string(name)); !known {
+		r.Fail("type %.20q needs a newer release", name)
+	}
+	rec.ExpireAt, rec.Offset = int64(r.Int(math.MaxInt)), int64(r.Int(math.MaxInt))
+	rec.Count, rec.Items = r.Int(recordItems), r.Bytes()
+	if rec.Count == 0 || len(rec.Key) > kv.MaxKey || len(rec.Items) > kv.MaxCommand/2 {
+		r.Fail("a record is empty or too large")
+	}
+	return rec
+}
+
+func (rec *Record) eachPart(fn func(item int, part []byte)) error {
+	r := wire.NewReader(rec.Items)
+	for item := range rec.Count {
+		for range r.Count(1) {
+			fn(item, r.Bytes())
+		}
+	}
+	return r.Close()
+}
+
+// Command returns the write that stores the record once the key's earlier records are
+// stored. Repeating it at any later time changes nothing.
+func (rec *Record) Command() (kv.Command, error) {
+	items := make([][][]byte, rec.Count)
+	err := rec.eachPart(func(i int, part []byte) { items[i] = append(items[i], part) })
+	if rec.Type == kv.List {
+		for i := range items {
+			items[i] = append(items[i], strconv.AppendInt(nil, rec.Offset+int64(i), 10))
+		}
+	}
+	return kv.LoadCommand(rec.DB, rec.Key, rec.Type, rec.ExpireAt, false, items), err
+}
