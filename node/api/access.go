@@ -118,7 +118,7 @@ func authorized(log *slog.Logger, routes *http.ServeMux) http.Handler {
 			fail(w, err)
 			return
 		}
-		if need == acl.Admin { // before it runs, since it may end the node
+		if need == acl.Admin && !unlogged[pattern] { // before it runs, since it may end the node
 			if listed {
 				body, err := peekBody(r)
 				if err != nil {

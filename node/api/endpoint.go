@@ -27,6 +27,7 @@ type Options struct {
 	Log       *slog.Logger
 	Upgrader  Upgrader    // nil: no upgrade routes
 	Recoverer Recoverer   // nil: no routes to recover or abandon
+	Backups   Backups     // nil: no routes for backup and restore
 	Monitor   Monitor     // nil: no hot keys, and all rates are 0
 	MaxConns  int         // connections at once; 0 = 1024
 	TLS       *tls.Config // nil: plain text

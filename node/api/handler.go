@@ -33,6 +33,7 @@ func Handler(o Options) http.Handler {
 	}
 	handleRemove(v1, o.Cluster)
 	handleRecover(v1, o.Recoverer)
+	handleBackups(v1, o.Backups)
 	handleUpgrade(v1, o.Upgrader)
 	v1.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, NotFound("no such endpoint: %.100q", r.URL.Path))

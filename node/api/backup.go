@@ -1,0 +1,88 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"time"
+
+	"shardkv/internal/backup"
+)
+
+// BackupBudget bounds one request of a backup or a restore, with its transfer.
+const BackupBudget = time.Minute
+
+// Backups answers the routes that package backup lists.
+type Backups interface {
+	Cut(context.Context, backup.CutRequest) (backup.Cut, error)
+	Renew(context.Context, backup.Cut) (struct{}, error)
+	Release(context.Context, backup.Cut) (struct{}, error)
+	Page(context.Context, backup.PageRequest) ([]byte, error)
+	Marker(context.Context, backup.MarkerRequest) (backup.Marker, error)
+	Load(ctx context.Context, records []byte) (struct{}, error)
+	Lookup(ctx context.Context, records []byte) (backup.Presence, error)
+}
+
+// unlogged has the admin routes that only continue a logged action, many times over.
+var unlogged = map[string]bool{backup.PathPage: true, backup.PathRenew: true, backup.PathLookup: true, backup.PathLoad: true}
+
+// handleBackups adds the routes of b, which may be nil.
+func handleBackups(mux *http.ServeMux, b Backups) {
+	if b == nil {
+		return
+	}
+	mux.Handle(backup.PathCut, bulkRoute(b.Cut))
+	mux.Handle(backup.PathRenew, bulkRoute(b.Renew))
+	mux.Handle(backup.PathRelease, bulkRoute(b.Release))
+	mux.Handle(backup.PathPage, bulkRoute(b.Page))
+	mux.Handle(backup.PathMarker, bulkRoute(b.Marker))
+	mux.Handle(backup.PathLoad, bulkRoute(b.Load))
+	mux.Handle(backup.PathLookup, bulkRoute(b.Lookup))
+}
+
+// bulkRoute serves large bodies. A []byte travels as it is, anything else as JSON.
+func bulkRoute[In, Out any](answer func(context.Context, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), BackupBudget)
+		defer cancel()
+		var in In
+		var out Out
+		err := readBulk(w, r, &in)
+		if err == nil {
+			out, err = answer(ctx, in)
+		}
+		switch data, raw := any(out).([]byte); {
+		case err != nil:
+			fail(w, err)
+		case raw:
+			w.Header().Set("Content-Type", "application/octet-stream")
+			w.Header().Set("Content-Length", strconv.Itoa(len(data)))
+			_, _ = w.Write(data) // the client notices a short body
+		default:
+			send(w, http.StatusOK, out)
+		}
+	}
+}
+
+func readBulk(w http.ResponseWriter, r *http.Request, in any) error {
+	if r.Method != http.MethodPost {
+		w.Header().Set("Allow", http.MethodPost)
+		return &Error{http.StatusMethodNotAllowed, "want POST for " + r.URL.Path}
+	}
+	conn := http.NewResponseController(w) // a recorder in a test has no deadlines
+	_ = conn.SetReadDeadline(time.Now().Add(BackupBudget))
+	_ = conn.SetWriteDeadline(time.Now().Add(BackupBudget + writeTimeout))
+	body := bytes.NewBuffer(make([]byte, 0, min(r.ContentLength, backup.MaxPage)+bytes.MinRead))
+	_, err := body.ReadFrom(http.MaxBytesReader(w, r.Body, backup.MaxPage))
+	if data, raw := in.(*[]byte); raw {
+		*data = body.Bytes()
+	} else if err == nil {
+		err = json.Unmarshal(body.Bytes(), in)
+	}
+	if err != nil {
+		return Invalid("malformed request: %v", err)
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"shardkv/group"
+	"shardkv/group/machine"
+	"shardkv/internal/backup"
+)
+
+// control takes a step on this node's replica.
+func (s *Service) control(ctx context.Context, req request) (_ backup.State, err error) {
+	var view *machine.View
+	switch g := s.cfg.Group(req.Pin.GID); {
+	case req.Op == renew:
+		s.pins.use(req.Pin)
+	case req.Op == release:
+		s.pins.remove(req.Pin)
+	case g == nil:
+		err = errors.New("its replica is not open")
+	case req.Op == probe:
+		view, err = g.Current(ctx)
+	case req.Op == raise:
+		view, err = s.pin(ctx, g, req.Pin)
+	case req.Op == lift:
+		view, err = g.LiftBarrier(ctx, req.Pin.Cut)
+	default:
+		err = fmt.Errorf("unknown step %d", req.Op)
+	}
+	if err != nil || view == nil {
+		return backup.State{}, err
+	}
+	return backup.StateOf(view), nil
+}
+
+func (s *Service) pin(ctx context.Context, g *group.Group, id pinID) (*machine.View, error) {
+	p, err := g.RaiseBarrier(ctx, id.Cut)
+	if err != nil {
+		return nil, err
+	}
+	return p.View, s.pins.add(id, p.View, p)
+}
+
+// export reads one page of a pin on this node.
+func (s *Service) export(req backup.PageRequest) (page []byte, err error) {
+	p := s.pins.use(pinID{req.ID, req.Source.GID})
+	if p == nil {
+		return nil, errors.New("the pinned view has expired, or the node has restarted")
+	}
+	for _, id := range req.Source.Shards {
+		if int(id) >= p.view.Shards() {
+			return nil, fmt.Errorf("there is no shard %d", id)
+		}
+	}
+	err = p.rows.Read(func(rows machine.Reader) {
+		records, next := backup.Export(p.view, rows, req.Source, req.Cursor, backup.PageBytes)
+		page = backup.AppendPage(nil, next, records)
+	})
+	return page, err
+}

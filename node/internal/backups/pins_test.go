@@ -1,0 +1,36 @@
+package backups
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type countedRows struct {
+	pinnedRows
+	closed atomic.Int32
+}
+
+func (r *countedRows) Close() { r.closed.Add(1) }
+
+func TestPinsAreLimitedAndExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pins
+		var rows countedRows
+		for cut := range uint64(maxPins + 1) {
+			if err := p.add(pinID{cut, 1}, nil, &rows); (err != nil) != (cut == maxPins) {
+				t.Fatalf("pin %d: %v", cut, err)
+			}
+		}
+		for range 3 {
+			<-time.After(pinIdle - time.Second)
+			if p.use(pinID{0, 1}) == nil {
+				t.Fatal("a renewed pin has expired")
+			}
+		}
+		if n := rows.closed.Load(); n != maxPins {
+			t.Fatalf("%d pins are closed, want all but the renewed one", n)
+		}
+	})
+}

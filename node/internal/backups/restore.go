@@ -1,0 +1,137 @@
+package backups
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/kv"
+	"shardkv/node/api"
+	"shardkv/node/router"
+)
+
+const (
+	// pipelines run side by side, because a lane has one batch in flight per shard.
+	pipelines     = 8
+	pipelineBytes = 256 << 10
+
+	markerDB     = kv.Databases - 1
+	markerPrefix = "shardkv:restore:"
+)
+
+// Load stores records through the router. It may be repeated after any error.
+func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
+	return struct{}{}, s.inRuns(ctx, records, func(run []backup.Record) error {
+		var cmds []kv.Command
+		for i, rec := range run {
+			cmd, err := rec.Command()
+			if err != nil {
+				return err
+			}
+			// A piece must not be stored if the one before it has failed.
+			if cmds = append(cmds, cmd); i+1 == len(run) || run[i+1].Offset > 0 {
+				if _, err := s.do(ctx, cmds...); err != nil {
+					return err
+				}
+				cmds = nil
+			}
+		}
+		return nil
+	})
+}
+
+// Lookup counts which keys of some records the cluster has.
+func (s *Service) Lookup(ctx context.Context, records []byte) (backup.Presence, error) {
+	var present, absent atomic.Int64
+	err := s.inRuns(ctx, records, func(run []backup.Record) error {
+		cmds := make([]kv.Command, len(run))
+		for i, rec := range run {
+			cmds[i] = kv.Command{Op: kv.OpExists, DB: rec.DB, Args: [][]byte{rec.Key}}
+		}
+		replies, err := s.do(ctx, cmds...)
+		for i, reply := range replies {
+			switch {
+			case run[i].Offset > 0:
+			case reply.Int > 0:
+				present.Add(1)
+			case !kv.Expired(kv.Value{ExpireAt: run[i].ExpireAt}, s.cfg.Wall()):
+				absent.Add(1)
+			}
+		}
+		return err
+	})
+	return backup.Presence{Present: present.Load(), Absent: absent.Load()}, err
+}
+
+// inRuns calls fn concurrently for runs of records. The records of one key share a run.
+func (s *Service) inRuns(ctx context.Context, records []byte, fn func([]backup.Record) error) error {
+	if _, err := backup.CountKeys(records); err != nil {
+		return api.Invalid("%v", err)
+	}
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(pipelines)
+	var run []backup.Record
+	size := 0
+	err := backup.EachRecord(records, func(rec backup.Record) error {
+		if full := run; rec.Offset == 0 && (len(run) >= router.MaxBatchCommands || size >= pipelineBytes) {
+			calls.Go(func() error { return fn(full) })
+			run, size = nil, 0
+		}
+		run, size = append(run, rec), size+len(rec.Key)+len(rec.Items)
+		return ctx.Err()
+	})
+	calls.Go(func() error {
+		if err != nil {
+			return err
+		}
+		return fn(run)
+	})
+	return calls.Wait()
+}
+
+// Marker changes the marker of a restore, and returns it as it is then.
+func (s *Service) Marker(ctx context.Context, req backup.MarkerRequest) (backup.Marker, error) {
+	key, files := []byte(markerPrefix+req.Backup), []byte(strconv.Itoa(req.Files))
+	get := kv.Command{Op: kv.OpGet, DB: markerDB, Args: [][]byte{key}}
+	change, ok := map[backup.MarkerOp]kv.Command{
+		backup.GetMarker:    get,
+		backup.CreateMarker: {Op: kv.OpSet, DB: markerDB, Args: [][]byte{key, files, []byte("NX")}},
+		backup.UpdateMarker: {Op: kv.OpSet, DB: markerDB, Args: [][]byte{key, files, []byte("XX")}},
+		backup.DeleteMarker: {Op: kv.OpDel, DB: markerDB, Args: [][]byte{key}},
+	}[req.Op]
+	if !ok || len(key) > kv.MaxKey {
+		return backup.Marker{}, api.Invalid("want the id of a backup, and get, create, update or delete")
+	}
+	replies, err := s.do(ctx, change, get)
+	if err != nil {
+		return backup.Marker{}, err
+	}
+	n, err := strconv.Atoi(string(replies[1].Data))
+	return backup.Marker{Exists: err == nil && n >= 0, Files: n}, nil
+}
+
+// do runs a pipeline. Its first error reply becomes the error, which is Unavailable if
+// another try may succeed.
+func (s *Service) do(ctx context.Context, cmds ...kv.Command) ([]kv.Reply, error) {
+	if err := s.checkVersion("backup restore"); err != nil {
+		return nil, err
+	}
+	conn := s.cfg.Router.Conn()
+	defer conn.Close()
+	replies := conn.Do(ctx, cmds, router.Options{})
+	for i, reply := range replies {
+		if reply.Kind != kv.Error {
+			continue
+		}
+		switch code, _, _ := strings.Cut(string(reply.Data), " "); code {
+		case "TRYAGAIN", "TIMEOUT", "CLUSTERDOWN", "OOM":
+			return nil, api.Unavailable("%s", reply.Data)
+		}
+		return nil, api.Refused("key %.100q in database %d: %s", cmds[i].Args[0], cmds[i].DB, reply.Data)
+	}
+	return replies, nil
+}

@@ -1,0 +1,184 @@
+// Package backups is a node's part in backups and restores. Any node coordinates a cut
+// and relays its pages; the leaders of the groups hold the pins. Package backup has the
+// protocol. Only pins outlast a request, and they expire.
+package backups
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"shardkv/group"
+	"shardkv/internal/backup"
+	"shardkv/internal/shard"
+	"shardkv/internal/transport"
+	"shardkv/node/api"
+	"shardkv/node/peers"
+	"shardkv/node/router"
+)
+
+// The calls between nodes, from cluster version 2 on.
+const (
+	kindControl transport.Kind = 70
+	kindPage    transport.Kind = 71
+)
+
+const (
+	frameBytes  = 256 << 10
+	pageTimeout = 30 * time.Second
+)
+
+// Config is what the service uses of its node.
+type Config struct {
+	Self   string // node id
+	Shards int
+	Net    *transport.Transport
+	Peers  *peers.Peers
+	Router *router.Router
+	Group  func(shard.GID) *group.Group // nil if no replica is open here
+	Wall   func() int64                 // ms since the Unix epoch
+}
+
+// Service implements api.Backups.
+type Service struct {
+	cfg  Config
+	pins pins
+}
+
+// New returns the service and has it answer the other nodes.
+func New(c Config) *Service {
+	s := &Service{cfg: c}
+	c.Net.Handle(kindControl, s.serveControl)
+	c.Net.HandleBulk(kindPage, s.servePage)
+	return s
+}
+
+// op is a step of a cut. Its numbers are the wire format.
+type op uint8
+
+const (
+	probe op = iota
+	raise
+	lift
+	renew
+	release
+)
+
+type request struct {
+	Op  op
+	Pin pinID
+}
+
+// broadcast has all sources take a step at once. It waits no longer than a barrier stands.
+func (s *Service) broadcast(ctx context.Context, o op, id uint64, sources []backup.Source) ([]backup.State, []error) {
+	ctx, cancel := context.WithTimeout(ctx, group.BarrierLease)
+	defer cancel()
+	states, errs := make([]backup.State, len(sources)), make([]error, len(sources))
+	var wg sync.WaitGroup
+	for i, src := range sources {
+		wg.Go(func() {
+			if states[i], errs[i] = s.ask(ctx, src.Node, request{o, pinID{id, src.GID}}); errs[i] != nil {
+				errs[i] = fmt.Errorf("group %d: %w", src.GID, errs[i])
+			}
+		})
+	}
+	wg.Wait()
+	return states, errs
+}
+
+func (s *Service) ask(ctx context.Context, node string, req request) (backup.State, error) {
+	switch node {
+	case "":
+		return backup.State{}, errors.New("no leader is known")
+	case s.cfg.Self:
+		return s.control(ctx, req)
+	}
+	b, err := s.cfg.Net.Ask(ctx, node, kindControl, encode(req))
+	if err != nil {
+		return backup.State{}, err
+	}
+	return decode[backup.State](b)
+}
+
+func (s *Service) serveControl(ctx context.Context, _ string, b []byte) ([]byte, error) {
+	req, err := decode[request](b)
+	if err != nil {
+		return nil, err
+	}
+	state, err := s.control(ctx, req)
+	return encode(state), err
+}
+
+// Renew keeps the pins of a cut from expiring. Page reports one that is lost.
+func (s *Service) Renew(ctx context.Context, c backup.Cut) (struct{}, error) {
+	return struct{}{}, s.notify(ctx, renew, c)
+}
+
+// Release closes the pins of a cut. Those that it cannot reach expire.
+func (s *Service) Release(ctx context.Context, c backup.Cut) (struct{}, error) {
+	return struct{}{}, s.notify(ctx, release, c)
+}
+
+func (s *Service) notify(ctx context.Context, o op, c backup.Cut) error {
+	if len(c.Sources) > shard.MaxShards {
+		return api.Invalid("a cut cannot have %d sources", len(c.Sources))
+	}
+	s.broadcast(ctx, o, c.ID, c.Sources)
+	return nil
+}
+
+// Page reads one page from the node that holds the pin.
+func (s *Service) Page(ctx context.Context, req backup.PageRequest) (page []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	if req.Source.Node == s.cfg.Self {
+		page, err = s.export(req)
+	} else {
+		page = make([]byte, 0, backup.PageBytes+frameBytes)
+		err = s.cfg.Net.Bulk(ctx, req.Source.Node, kindPage, encode(req), func(frame []byte) error {
+			if page = append(page, frame...); len(page) > backup.MaxPage {
+				return errors.New("the page is too large")
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, api.Unavailable("group %d cannot be read on node %.64s: %.300v", req.Source.GID, s.cfg.Peers.Name(req.Source.Node), err)
+	}
+	return page, nil
+}
+
+func (s *Service) servePage(_ context.Context, _ string, b []byte, send func([]byte) error) error {
+	req, err := decode[backup.PageRequest](b)
+	if err != nil {
+		return err
+	}
+	page, err := s.export(req)
+	if err != nil {
+		return err
+	}
+	for frame := range slices.Chunk(page, frameBytes) {
+		if err := send(frame); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func encode(v any) []byte {
+	var b bytes.Buffer
+	if err := gob.NewEncoder(&b).Encode(v); err != nil {
+		panic(err) // only a type that gob cannot encode fails
+	}
+	return b.Bytes()
+}
+
+func decode[T any](b []byte) (v T, err error) {
+	err = gob.NewDecoder(bytes.NewReader(b)).Decode(&v)
+	return v, err
+}
