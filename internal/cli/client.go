@@ -112,12 +112,16 @@ func (c *client) get(ctx context.Context, path string, query url.Values, within 
 	return c.do(ctx, http.MethodGet, path, query, nil, within, v)
 }
 
+// do sends body and reads the answer into v, as JSON unless they are a []byte and a *[]byte.
 func (c *client) do(ctx context.Context, method, path string, query url.Values, body any, within time.Duration, v any) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	u := url.URL{Scheme: c.scheme, Host: c.addr, Path: path, RawQuery: query.Encode()}
 	var r io.Reader
-	if body != nil {
+	contentType := "application/json"
+	if b, raw := body.([]byte); raw {
+		r, contentType = bytes.NewReader(b), "application/octet-stream"
+	} else if body != nil {
 		b, err := json.Marshal(body)
 		if err != nil {
 			return nil, err
@@ -129,7 +133,7 @@ func (c *client) do(ctx context.Context, method, path string, query url.Values, 
 		return nil, usagef("%s: want %s", clip(c.addr), wantAddr)
 	}
 	if body != nil {
-		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Content-Type", contentType)
 	}
 	c.authorize(req)
 	resp, err := c.http.Do(req)
@@ -150,7 +154,9 @@ func (c *client) do(ctx context.Context, method, path string, query url.Values, 
 func (c *client) read(resp *http.Response, answer []byte, v any) error {
 	foreign := fmt.Errorf("%s does not answer like a shardkv node (%s); %s", c.addr, resp.Status, hintAddr)
 	if resp.StatusCode == http.StatusOK {
-		if json.Unmarshal(answer, v) != nil {
+		if b, raw := v.(*[]byte); raw {
+			*b = answer
+		} else if json.Unmarshal(answer, v) != nil {
 			return foreign
 		}
 		return nil

@@ -1,0 +1,56 @@
+package archive
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/wake"
+)
+
+const (
+	renewInterval  = 4 * time.Second // a fifth of the time after which nodes close a pin
+	releaseTimeout = 2 * time.Second
+	pagePatience   = 2 * time.Second
+)
+
+// withCut has the cluster pinned while fn runs.
+func (o Options) withCut(ctx context.Context, fn func(backup.Cut) error) error {
+	var cut backup.Cut
+	if err := o.Post(ctx, backup.PathCut, backup.CutRequest{Partial: o.Partial}, &cut); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		for wake.Sleep(ctx, renewInterval) {
+			_ = o.Post(ctx, backup.PathRenew, cut, new(struct{})) // reading a lost pin fails
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+		defer cancel()
+		_ = o.Post(ctx, backup.PathRelease, cut, new(struct{})) // else the pins expire
+	})
+	defer renewing.Wait()
+	defer cancel()
+	return fn(cut)
+}
+
+// eachPage calls fn with each page of a source and the number of shards that end in it.
+func (o Options) eachPage(ctx context.Context, cut backup.Cut, src backup.Source, fn func(records []byte, shards uint) error) error {
+	for req := (backup.PageRequest{ID: cut.ID, Source: src}); !req.Cursor.Done(src); {
+		var page []byte
+		if err := o.retry(ctx, pagePatience, backup.PathPage, req, &page); err != nil {
+			return err
+		}
+		next, records, err := backup.ReadPage(page)
+		if err != nil {
+			return err
+		}
+		if err := fn(records, next.Shards-req.Cursor.Shards); err != nil {
+			return err
+		}
+		req.Cursor = next
+	}
+	return nil
+}

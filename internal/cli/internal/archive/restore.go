@@ -1,0 +1,147 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/wake"
+)
+
+const (
+	loadPatience       = 20 * time.Second // outlasts an election
+	checkpointInterval = time.Second
+	// settleTime lets the last writes of an interrupted restore arrive.
+	settleTime = time.Second
+)
+
+var errOtherKeys = errors.New("the cluster is not empty: it holds keys that this restore has not written; " +
+	"restore into a new cluster, or delete all keys with FLUSHALL")
+
+// Restore verifies a backup and loads it into a cluster that is empty, or holds nothing
+// but an interrupted restore of the same backup.
+func Restore(ctx context.Context, o Options) (Summary, error) {
+	m, err := readManifest(ctx, o.Storage)
+	if err != nil {
+		return Summary{}, err
+	}
+	r := restore{o, m}
+	from, err := r.prepare(ctx)
+	if err != nil {
+		return Summary{}, err
+	}
+	if err := r.load(ctx, from); err != nil {
+		return Summary{}, fmt.Errorf("%w; the restore is incomplete: run the same command again to go on", err)
+	}
+	return m.Summary, nil
+}
+
+type restore struct {
+	Options
+	manifest manifest
+}
+
+// prepare checks the backup and the cluster, and returns the first file to load.
+func (r restore) prepare(ctx context.Context) (from int, err error) {
+	if err := r.verify(ctx, r.manifest); err != nil {
+		return 0, err
+	}
+	marker, err := r.marker(ctx, backup.GetMarker, 0)
+	if err != nil {
+		return 0, err
+	}
+	if !marker.Exists {
+		return 0, r.begin(ctx)
+	}
+	if from, err = r.resume(ctx, marker); errors.Is(err, errOtherKeys) && wake.Sleep(ctx, settleTime) {
+		return r.resume(ctx, marker)
+	}
+	return from, err
+}
+
+// begin marks an empty cluster. The second count notices a restore of another backup
+// that has begun at the same time.
+func (r restore) begin(ctx context.Context) error {
+	if err := r.requireAtMost(ctx, 0); err != nil {
+		return err
+	}
+	if _, err := r.marker(ctx, backup.CreateMarker, 0); err != nil {
+		return err
+	}
+	return r.requireAtMost(ctx, 1)
+}
+
+// resume checks that the cluster has only the marker and keys of the backup. It goes
+// back before the marker if restored keys were deleted since.
+func (r restore) resume(ctx context.Context, marker backup.Marker) (from int, err error) {
+	from, known := min(marker.Files, len(r.manifest.Files)), int64(1)
+	err = r.eachFile(ctx, "comparing", r.manifest.Files, func(i int, records []byte, err error) error {
+		var p backup.Presence
+		if err == nil {
+			err = r.retry(ctx, loadPatience, backup.PathLookup, records, &p)
+		}
+		if known += p.Present; p.Absent > 0 {
+			from = min(from, i)
+		}
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return from, r.requireAtMost(ctx, known)
+}
+
+// requireAtMost counts the keys of all databases in a cut, until they are too many.
+func (r restore) requireAtMost(ctx context.Context, keys int64) error {
+	count := func(records []byte, _ uint) error {
+		n, err := backup.CountKeys(records)
+		if keys -= n; keys < 0 {
+			return errOtherKeys
+		}
+		return err
+	}
+	return r.withCut(ctx, func(cut backup.Cut) error {
+		for _, src := range cut.Sources {
+			if err := r.eachPage(ctx, cut, src, count); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// load stores the files in order, since a key may go on in the next, and removes the marker.
+func (r restore) load(ctx context.Context, from int) error {
+	var recorded time.Time
+	err := r.eachFile(ctx, "restoring", r.manifest.Files[from:], func(i int, records []byte, err error) error {
+		if err == nil && time.Since(recorded) >= checkpointInterval {
+			recorded, err = time.Now(), r.checkpoint(ctx, from+i)
+		}
+		if err != nil {
+			return err
+		}
+		return r.retry(ctx, loadPatience, backup.PathLoad, records, new(struct{}))
+	})
+	if err == nil {
+		err = r.checkpoint(ctx, len(r.manifest.Files))
+	}
+	if err == nil {
+		_, err = r.marker(ctx, backup.DeleteMarker, 0)
+	}
+	return err
+}
+
+func (r restore) checkpoint(ctx context.Context, files int) error {
+	marker, err := r.marker(ctx, backup.UpdateMarker, files)
+	if err == nil && !marker.Exists {
+		return errors.New("another client has flushed the cluster or finished this restore")
+	}
+	return err
+}
+
+func (r restore) marker(ctx context.Context, op backup.MarkerOp, files int) (m backup.Marker, err error) {
+	err = r.retry(ctx, loadPatience, backup.PathMarker, backup.MarkerRequest{Op: op, Backup: r.manifest.ID, Files: files}, &m)
+	return m, err
+}

@@ -1,0 +1,84 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"shardkv/internal/durable"
+)
+
+// Storage holds the files of one backup.
+type Storage interface {
+	// path returns the name of a file as the user knows it.
+	path(name string) string
+	list(ctx context.Context) ([]string, error)
+	// get returns up to limit bytes of a file, or fs.ErrNotExist.
+	get(ctx context.Context, name string, limit int64) ([]byte, error)
+	// put stores a file durably, whole or not at all.
+	put(ctx context.Context, name string, data []byte) error
+	remove(ctx context.Context, name string) error
+}
+
+// Open returns the storage at a folder's path or at s3://bucket/prefix, without touching it.
+func Open(place string) (Storage, error) {
+	if rest, ok := strings.CutPrefix(place, "s3://"); ok {
+		return openBucket(rest)
+	}
+	if place == "" || strings.Contains(place, "://") || strings.HasPrefix(place, "s3:") {
+		return nil, errors.New("want the path of a folder, or s3://BUCKET/PREFIX")
+	}
+	return folder(place), nil
+}
+
+type folder string
+
+func (f folder) path(name string) string { return filepath.Join(string(f), name) }
+
+func (f folder) list(context.Context) (names []string, err error) {
+	entries, err := os.ReadDir(string(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names, err
+}
+
+func (f folder) get(_ context.Context, name string, limit int64) ([]byte, error) {
+	info, err := os.Stat(f.path(name))
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() { // opening a pipe would block
+		return nil, fmt.Errorf("%s is not a regular file", f.path(name))
+	}
+	file, err := os.Open(f.path(name))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return readUpTo(file, info.Size(), limit)
+}
+
+func (f folder) put(_ context.Context, name string, data []byte) error {
+	if err := durable.MkdirAll(string(f), 0o700); err != nil {
+		return err
+	}
+	return durable.WriteFile(f.path(name), data)
+}
+
+func (f folder) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }
+
+func readUpTo(r io.Reader, expected, limit int64) ([]byte, error) {
+	b := bytes.NewBuffer(make([]byte, 0, max(0, min(expected, limit))+bytes.MinRead))
+	_, err := b.ReadFrom(io.LimitReader(r, limit))
+	return b.Bytes(), err
+}
