@@ -66,7 +66,7 @@ func (t *Tracker) keyRates(seconds float64) (list []keyRates) {
 		}
 	}
 	for h, s := range merged {
-		if exact := s.sum() == float64(s.samples); s.named && (exact || s.samples >= minSamples) {
+		if s.named && s.samples >= minSamples {
 			list = append(list, keyRates{Key: key{h.shard, h.db, string(s.name)}, Rates: s.per(seconds)})
 		}
 	}
