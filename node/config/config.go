@@ -148,6 +148,7 @@ type Client struct {
 	Password Secret        // empty = none
 
 	MaxStaleness  time.Duration // how old what a READONLY connection reads may be; 0 = linearizable
+	SpreadHotKeys bool          // followers answer reads of hot keys, linearizable
 	FollowerReads bool          // a replica that does not lead answers reads too, linearizable
 	Balance       string        // BalanceLeader, BalanceRoundRobin or BalanceLeastOutstanding
 }
@@ -208,7 +209,7 @@ func Default() Config {
 		},
 		Gossip:    Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:    Groups{AutoJoin: true, CompareInterval: time.Hour},
-		Client:    Client{Timeout: 5 * time.Second, Balance: BalanceLeader},
+		Client:    Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true},
 		TLS:       TLS{Peer: PeerOff},
 		Storage:   Storage{MinFree: Space{Percent: 5}},
 		Migration: Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},

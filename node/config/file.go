@@ -165,12 +165,13 @@ var keys = map[string]func(*Config, any) string{
 	"groups.auto_join":        boolean(func(c *Config) *bool { return &c.Groups.AutoJoin }),
 	"groups.compare_interval": duration(func(c *Config) *time.Duration { return &c.Groups.CompareInterval }),
 
-	"client.timeout":        duration(func(c *Config) *time.Duration { return &c.Client.Timeout }),
-	"client.redirect":       boolean(func(c *Config) *bool { return &c.Client.Redirect }),
-	"client.password":       password(func(c *Config) *Secret { return &c.Client.Password }),
-	"client.max_staleness":  duration(func(c *Config) *time.Duration { return &c.Client.MaxStaleness }),
-	"client.follower_reads": boolean(func(c *Config) *bool { return &c.Client.FollowerReads }),
-	"client.balance":        text(func(c *Config) *string { return &c.Client.Balance }),
+	"client.timeout":         duration(func(c *Config) *time.Duration { return &c.Client.Timeout }),
+	"client.redirect":        boolean(func(c *Config) *bool { return &c.Client.Redirect }),
+	"client.password":        password(func(c *Config) *Secret { return &c.Client.Password }),
+	"client.max_staleness":   duration(func(c *Config) *time.Duration { return &c.Client.MaxStaleness }),
+	"client.follower_reads":  boolean(func(c *Config) *bool { return &c.Client.FollowerReads }),
+	"client.spread_hot_keys": boolean(func(c *Config) *bool { return &c.Client.SpreadHotKeys }),
+	"client.balance":         text(func(c *Config) *string { return &c.Client.Balance }),
 
 	"http.allowed_hosts": texts("host names", "kv.example.com", func(c *Config) *[]string { return &c.HTTP.AllowedHosts }),
 

@@ -22,6 +22,7 @@ const (
 
 // Tracker counts the traffic of one node's clients. It implements router.Traffic.
 type Tracker struct {
+	spread bool
 	owners func() []shard.GID
 	seed   maphash.Seed
 
@@ -36,8 +37,9 @@ type Tracker struct {
 }
 
 // NewTracker returns a tracker for so many shards. owners gives the newest config's.
-func NewTracker(shards int, owners func() []shard.GID) *Tracker {
-	t := &Tracker{owners: owners, seed: maphash.MakeSeed(), shards: make([]struct{ reads, writes atomic.Uint32 }, shards)}
+// Without spread, Record calls no read hot.
+func NewTracker(shards int, spread bool, owners func() []shard.GID) *Tracker {
+	t := &Tracker{spread: spread, owners: owners, seed: maphash.MakeSeed(), shards: make([]struct{ reads, writes atomic.Uint32 }, shards)}
 	t.period.Store(1)
 	t.hot.Store(new([]key))
 	now := time.Now()
@@ -103,8 +105,10 @@ func (t *Tracker) rotate(now time.Time) {
 		}
 	}
 	seconds := now.Sub(open.start).Seconds()
-	hot := open.hotKeys(t.owners(), seconds)
-	t.hot.Store(&hot)
+	if t.spread {
+		hot := open.hotKeys(t.owners(), seconds)
+		t.hot.Store(&hot)
+	}
 	t.remember(total, seconds)
 
 	period := uint32(1)

@@ -14,7 +14,7 @@ import (
 var testOwners = []shard.GID{1, 1, 2, 2}
 
 func newTracker() *Tracker {
-	return NewTracker(len(testOwners), func() []shard.GID { return testOwners })
+	return NewTracker(len(testOwners), true, func() []shard.GID { return testOwners })
 }
 
 // pass plays seconds with so many accesses each, and returns the report after them.
@@ -57,10 +57,12 @@ func TestWhichReadsAreSpread(t *testing.T) {
 		"hot":                 {300, 10, 300, 0, true},
 		"hot in its group":    {300, 0, 0, 1700, true},
 		"one among many":      {300, 0, 1700, 0, false},
+		"turned off":          {300, 0, 0, 0, false},
 		"slow":                {100, 0, 0, 0, false},
 		"written about alike": {300, 200, 0, 0, false},
 	} {
 		tr := newTracker()
+		tr.spread = name != "turned off"
 		record := func(n int, id shard.ID, name string, write bool) {
 			for range n {
 				tr.Record(id, 0, []byte(name), write)
