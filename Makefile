@@ -26,6 +26,12 @@ test-dist: ## the .deb, the Dockerfile and go install each run a cluster; needs 
 	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
 test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-redis-exporter
 	go test -tags monitoring -count=1 ./internal/tooling/monitoring
+test-browser: ## the web page in Chromium
+	go test -tags browser -count=1 ./internal/tooling/browser
+# It runs on a copy, since node_modules holds Go files that ./... would match.
+lint-web: ## eslint and tsc on the web page; needs npm
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
+		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
@@ -51,4 +57,4 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dist test-dist test-import dev test race lint test-root test-redis test-monitoring e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+.PHONY: help build dist test-dist test-import dev test race lint lint-web test-browser test-root test-redis test-monitoring e2e chaos chaos-long failpoints fuzz sim mutants bench ci
