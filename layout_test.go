@@ -28,7 +28,7 @@ var libraries = map[string][]string{
 	"github.com/dgraph-io/badger/v4":        {"store/internal"},
 	"github.com/dgraph-io/ristretto/v2":     {"store/internal/sstable"},
 	"github.com/google/flatbuffers":         {"store/internal/sstable"},
-	"github.com/tidwall/btree":              {"internal/kv", "store/internal/memtable"},
+	"github.com/tidwall/btree":              {"internal/kv", "internal/txn", "store/internal/memtable"},
 	"github.com/hashicorp/memberlist":       {"membership"},
 	"github.com/BurntSushi/toml":            {"node/config"},
 	"github.com/urfave/cli/v2":              {"internal/cli"},
@@ -125,7 +125,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	for _, pkg := range []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/kv", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile"} {
+	for _, pkg := range []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile"} {
 		for _, imp := range graph[module+pkg] {
 			if slices.Contains([]string{"time", "net", "os", "sync", "context", "math/rand", "math/rand/v2", "log", "log/slog", "crypto/rand"}, imp) {
 				t.Errorf("%s is pure and imports %s", pkg, imp)

@@ -125,6 +125,9 @@ func (g *Group) publish(index uint64, owed bool) {
 		p.tasks = g.mach.Pending()
 	}
 	last := g.published.Swap(p)
+	if last != nil && !last.view.Transactions().Empty() {
+		g.unlocked.Wake()
+	}
 	if owed || last == nil {
 		g.moved.Wake()
 	}

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 
 	"shardkv/group/internal/backlog"
 	"shardkv/group/internal/consistency"
+	"shardkv/group/internal/reserve"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
@@ -109,6 +111,7 @@ type Group struct {
 	counts    counts
 	latencies latencies
 	backlogs  backlog.Throttle
+	reserved  reserve.Table
 
 	install   sync.RWMutex // held for writing while the store's rows are replaced
 	mach      *machine.Machine
@@ -118,6 +121,7 @@ type Group struct {
 	changed   wake.Signal  // the time of the next expiry changed
 	moved     wake.Signal  // the shards' states or the group's tasks changed
 	swept     wake.Signal  // rows of shards that left were deleted
+	unlocked  wake.Signal  // a transaction may have released locks
 
 	driver atomic.Pointer[driver.Driver] // of the term that this replica leads; nil otherwise
 	failed chan error
@@ -201,6 +205,7 @@ func (g *Group) load() error {
 	if err = cmp.Or(v.Err(), err); err != nil {
 		return err
 	}
+	m.KeepHistory(rand.Uint64() | 1)
 	g.mach = m
 	g.publish(v.Index(), true)
 	return nil

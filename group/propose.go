@@ -121,8 +121,10 @@ func (g *Group) admission(view *machine.View, b machine.EncodedBatch) machine.Co
 		return code
 	case b.Version > view.Version():
 		return machine.Unsupported
-	case view.Barrier() != 0, g.backlogs.Holds(b.Shard, view.Journal(b.Shard)):
+	case view.Barrier() != 0, g.throttled(view, b):
 		return machine.Throttled
+	case g.jumpsQueue(b):
+		return machine.Locked
 	}
 	return machine.OK
 }
@@ -160,7 +162,7 @@ func (g *Group) propose() {
 		for _, s := range taken {
 			commands, bytes = commands+s.commands, bytes+s.bytes
 			for _, b := range s.batches {
-				raw, shards = append(raw, b.Data), append(shards, b.Shard)
+				raw, shards = append(raw, b.Data), g.appendShards(shards, b)
 			}
 		}
 		g.pace(g.ctx, bytes)

@@ -131,6 +131,13 @@ func (q *queue) remove(s *submission) bool {
 	return false
 }
 
+// idle says whether no submission waits or is under way.
+func (q *queue) idle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.list) == 0 && q.flying == 0
+}
+
 // due says whether an entry should leave now.
 func (q *queue) due() bool {
 	return len(q.list) > 0 && (q.full() || q.flying == 0 && q.commands >= q.want)

@@ -137,7 +137,17 @@ type Page struct {
 
 // Walk looks at keys of a shard at one linearizable point.
 func (g *Group) Walk(ctx context.Context, w Walk) (Page, error) {
-	return linearize(ctx, g.replica, consensus.Witness{}, func() (Page, error) { return g.walk(w) })
+	view, err := linearize(ctx, g.replica, consensus.Witness{}, func() (*machine.View, error) { return g.published.Load().view, nil })
+	if err != nil {
+		return Page{}, err
+	}
+	if code := view.Accepts(w.Shard); code != machine.OK {
+		return Page{Code: code, Ask: view.Ask(w.Shard)}, nil
+	}
+	if !g.awaitIntents(ctx, w.Shard, view.Transactions().OfShard(w.Shard)) {
+		return Page{Code: machine.Locked}, nil
+	}
+	return g.walk(w)
 }
 
 func (g *Group) walk(w Walk) (Page, error) {

@@ -29,7 +29,7 @@ func (g *Group) executeShort(ctx context.Context, batches []machine.Batch, why s
 		if replies[i].Code == machine.OK { // else the owner may have room: its code is the answer
 			refused += list[i].count
 		}
-		if len(list[i].batch.Commands) > 0 {
+		if list[i].passes() {
 			pass = append(pass, list[i].batch)
 		}
 	}
@@ -41,7 +41,7 @@ func (g *Group) executeShort(ctx context.Context, batches []machine.Batch, why s
 		}
 	}
 	for i := range list {
-		if len(list[i].batch.Commands) > 0 {
+		if list[i].passes() {
 			replies[i], got = got[0], got[1:]
 		}
 		replies[i] = list[i].reply(replies[i], refusal)
@@ -59,11 +59,19 @@ type sifted struct {
 	count   int           // refused
 }
 
+func (s sifted) passes() bool { return len(s.batch.Commands) > 0 || s.batch.Step != nil }
+
 // sift takes out the commands that add data, or all. A batch in doubt stays
 // whole: what was or may yet be executed cannot be called refused.
 func sift(b machine.Batch, all bool) sifted {
 	s := sifted{batch: b}
 	if b.InDoubt {
+		return s
+	}
+	if b.Step != nil { // those that release locks always pass
+		if b.Step.Validates() && (all || b.Step.Grows) {
+			return sifted{refused: []bool{true}, count: 1}
+		}
 		return s
 	}
 	s.refused = make([]bool, len(b.Commands))

@@ -22,6 +22,8 @@ const (
 	Elements       // the rows of collections
 	Cleanup        // the dropped collections
 	Counters       // the last ID of a collection
+	Transactions   // intents and decisions
+	Watches        // the tokens of watched keys
 	phases
 
 	// CatchUp follows all other phases of a live move: only changes are left.

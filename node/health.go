@@ -140,6 +140,9 @@ func (n *Node) differs() string {
 // problems tells what this node finds wrong with itself, one line each.
 func (n *Node) problems() (lines []string) {
 	lines = n.replicas.Problems()
+	if n.listed.Load() {
+		lines = append(lines, n.router.Coordinator().Problems()...)
+	}
 	if n.listed.Load() && n.dir.Cluster().ID == "" {
 		lines = append(lines, fmt.Sprintf("%s waits for the cluster to form: %s", n.cfg.Name, n.waiting()))
 	}

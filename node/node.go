@@ -133,7 +133,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.disk.Poll()
 	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openMembership, n.openRouter, n.openAPI, n.openRedis,
+		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openRouter, n.openMembership, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -216,8 +216,12 @@ func (n *Node) openRouter(context.Context) (err error) {
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Timeout: c.Timeout, Table: n.peers, Sender: n.peers, MaxPending: n.cfg.Memory.Commands,
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
 		Traffic: n.tracker, ClusterVersion: n.trans.Version,
+		Querier: n.peers, LookedUp: n.metrics.Keyspace.LookedUp,
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return n.metrics.Registry.Register(n.router.Coordinator())
 }
 
 func (n *Node) openAPI(ctx context.Context) (err error) {
@@ -245,6 +249,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 func (n *Node) start() {
 	n.wg.Go(func() { n.replicas.Run(n.ctx, n.peers) })
 	n.wg.Go(func() { n.watch(n.ctx) })
+	n.wg.Go(func() { n.router.Coordinator().Recover(n.ctx, n.ledRecords) })
 	n.wg.Go(func() { n.disk.Watch(n.ctx) })
 	n.wg.Go(func() { n.fds.Watch(n.ctx, n.redis, n.log) })
 	n.wg.Go(func() { n.tracker.Run(n.ctx) })

@@ -5,12 +5,14 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/wire"
 )
 
 const (
 	batchVersion      = 1
 	batchReplyVersion = 2
+	stepVersion       = 't' // a batch with a Step, since cluster version 2
 )
 
 // MaxBatch is the largest number of commands in a batch.
@@ -25,10 +27,14 @@ type Batch struct {
 	Stamp    int64 // the group's log time as its node knew it at the first attempt, ms
 	InDoubt  bool  // an earlier attempt may have been executed
 	Commands []kv.Command
+	Step     *txn.Step // instead of Commands; see StepBatch
 }
 
 // Append appends the encoding of b.
 func (b Batch) Append(p []byte) []byte {
+	if b.Step != nil {
+		return b.Step.Append(wire.AppendBool(append(p, stepVersion), b.InDoubt))
+	}
 	p = append(p, batchVersion)
 	p = binary.BigEndian.AppendUint64(p, b.Lane.Origin)
 	p = binary.AppendUvarint(p, uint64(b.Lane.Num))
@@ -45,6 +51,9 @@ func (b Batch) Append(p []byte) []byte {
 
 // Size returns the bytes that Append adds, or a few more.
 func (b Batch) Size() int {
+	if b.Step != nil {
+		return b.Step.Size()
+	}
 	n := 48
 	for _, c := range b.Commands {
 		n += c.Size()
@@ -56,7 +65,12 @@ func (b Batch) Size() int {
 func ReadBatch(r *wire.Reader) Batch { return new(room).readBatch(r) }
 
 func readBatchHead(r *wire.Reader) (b Batch, commands int) {
-	r.Version(batchVersion, "batch")
+	if v := r.Byte(); v == stepVersion {
+		inDoubt := r.Bool()
+		return StepBatch(new(txn.ReadStep(r)), inDoubt), 0
+	} else if v != batchVersion {
+		r.Fail("batch has format version %d, this program knows %d", v, batchVersion)
+	}
 	b = Batch{
 		Lane:    readLane(r),
 		Seq:     r.Uvarint(),
@@ -90,10 +104,11 @@ const (
 	Misrouted               // a key of the batch lies in another shard, or the shard does not exist
 	Unsupported             // a command needs a cluster version that the group's log has not reached yet
 	Throttled               // the shard's writers have outrun its live move, or a write barrier is raised; since version 2
+	Locked                  // a transaction holds one of the keys; final for this batch number; since version 2
 	codes
 )
 
-var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported", "throttled"}
+var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported", "throttled", "locked"}
 
 func (c Code) String() string {
 	if int(c) < len(codeNames) {

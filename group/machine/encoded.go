@@ -6,6 +6,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
@@ -24,6 +25,7 @@ type EncodedBatch struct {
 	Commands int
 	Weight   int             // sum of kv.Command.Weight
 	Version  version.Cluster // the highest that a command needs
+	Step     *txn.Step       // if it carries one
 }
 
 // AppendBatches appends the encoding of a list of batches.
@@ -66,6 +68,9 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 			b.Weight, b.Version = b.Weight+c.Weight(), max(b.Version, c.Version())
 		}
 		b.Data, b.Shard, b.Commands = data[start:len(data)-r.Len()], head.Shard, commands
+		if head.Step != nil {
+			b.Step, b.Commands, b.Weight, b.Version = head.Step, 1, len(b.Data), version.V2
+		}
 	}
 	return batches, r.Close()
 }

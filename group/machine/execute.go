@@ -32,6 +32,11 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 		m.recordRefusal(tx, b, code)
 		return BatchReply{Code: code, Ask: m.Publish().Ask(b.Shard)}
 	}
+	if b.Step != nil && !b.Step.Validates() {
+		return m.finish(tx, b)
+	} else if b.Step != nil && b.Stamp < m.clock-shard.LaneTTL {
+		return BatchReply{Code: Expired} // its lane may have expired, and been fenced anew by a late Decide
+	}
 	table := &m.dedup[b.Shard]
 	verdict, rec := table.Check(b.Lane, b.Seq)
 	switch m.judged(verdict) {
@@ -40,12 +45,19 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 		if rec.Last < m.since[b.Shard] { // the record came with the shard
 			res.Moved += len(b.Commands)
 		}
-		return BatchReply{Code: OK, Replies: m.remembered(tx, b, rec)}
+		return recordedReply(m.remembered(tx, b, rec))
 	case shard.Fenced:
 		return BatchReply{Code: Fenced}
 	}
 	if b.Stamp < m.clock-shard.LaneTTL && m.mutant != migrate.NoHorizon {
 		return BatchReply{Code: Expired}
+	}
+	if b.Step != nil {
+		return m.recordVerdict(tx, b, rec, m.prepareOrCommit(tx, b.Step))
+	}
+	if m.meetsLock(b) {
+		m.record(tx, b, rec, lockedReplies) // its commands go another way, so no late copy may run
+		return BatchReply{Code: Locked}
 	}
 	m.run(tx, b, replies)
 	m.record(tx, b, rec, replies)

@@ -171,6 +171,10 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int, budget *int) (gone, u
 		}
 		switch val, ok := readValue(tx, data, value); {
 		case !ok:
+		case kv.Expired(val, m.clock) && m.lockedRow(data):
+			m.putHint(tx, data, m.clock+lockedRecheck)
+		case kv.Expired(val, m.clock) && data[0] == watchRow:
+			tx.Delete(data)
 		case kv.Expired(val, m.clock) || m.mutant == migrate.HintTrusted:
 			tx.Delete(data)
 			m.dropElements(tx, data, val)

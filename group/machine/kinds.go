@@ -66,6 +66,11 @@ var rowKinds = []rowKind{
 		phase: migrate.Cleanup, checkPlace: checkCleanupPlace, arrived: (*Machine).hintCleanup,
 	},
 	{tag: counterRow, since: version.V2, check: checkCounter, phase: migrate.Counters, checkPlace: placeOfLength(1, 1), arrived: (*Machine).setLastID},
+	{tag: txnRow, since: version.V2, check: anyValue(checkRecordPlace), phase: migrate.Transactions, checkPlace: checkRecordPlace},
+	{
+		tag: watchRow, since: version.V2, check: checkWatch, keyed: true,
+		phase: migrate.Watches, checkPlace: checkWatchPlace, arrived: (*Machine).indexWatch,
+	},
 }
 
 func (k *rowKind) addTo(c *Chunk, place, value []byte) {
@@ -161,7 +166,7 @@ func checkLane(place, value []byte) error {
 }
 
 func checkHint(place, value []byte) error {
-	if len(place) < timeLen+hashLen || len(value) > 1 || len(value) == 1 && value[0] != dbRow && value[0] != cleanupRow {
+	if len(place) < timeLen+hashLen || len(value) > 1 || len(value) == 1 && value[0] != dbRow && value[0] != cleanupRow && value[0] != watchRow {
 		return fmt.Errorf("hint of %d bytes with a value of %d", len(place), len(value))
 	}
 	return nil

@@ -152,7 +152,10 @@ func (m *Machine) recordRefusal(tx Tx, b *Batch, code Code) {
 }
 
 // forget drops the tables of a shard from memory; its rows are garbage.
-func (m *Machine) forget(s shard.ID) { m.dedup[s], m.lastID[s] = shard.Dedup{}, 0 }
+func (m *Machine) forget(s shard.ID) {
+	m.dedup[s], m.lastID[s] = shard.Dedup{}, 0
+	m.forgetTransactions(s)
+}
 
 // putLanes stores the dedup records of a chunk, which ReadChunk has checked.
 func (m *Machine) putLanes(tx Tx, c Chunk) {

@@ -32,6 +32,7 @@ func Load(c Config, r Seeker) (*Machine, error) {
 			return nil, fmt.Errorf("%w: dedup table of shard %d: %w", ErrRows, s, err)
 		}
 	}
+	m.loadWatched(r)
 	if err := cmp.Or(checkKinds(r), m.loadDue(r), m.loadCounters(r)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRows, err)
 	}
@@ -60,7 +61,7 @@ func (m *Machine) loadShards(r Reader) error {
 		err = m.loadShard(row, value)
 		return err == nil
 	})
-	return err
+	return cmp.Or(err, m.loadRecords(r, []byte{txnRow}))
 }
 
 func (m *Machine) loadGroup(r Reader) error {

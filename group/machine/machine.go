@@ -2,6 +2,7 @@ package machine
 
 import (
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 )
@@ -35,6 +36,10 @@ type Machine struct {
 	room    room          // for the entry at hand
 	slab    slab          // for the rows that it writes
 
+	txns    txn.Table // the rows 't' in memory
+	watched []bool    // by shard: it may have rows 'w'
+	history txn.History
+
 	mutant migrate.Mutant
 }
 
@@ -47,6 +52,7 @@ func New(c Config) *Machine {
 		dedup:   make([]shard.Dedup, n),
 		due:     make([]int64, n),
 		lastID:  make([]uint64, n),
+		watched: make([]bool, n),
 		since:   make([]int64, n),
 	}
 }
@@ -86,6 +92,7 @@ func (m *Machine) Publish() *View {
 	m.view = &View{
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
 		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(), mutant: m.mutant,
+		txns: m.txns.Snapshot(), history: m.history,
 	}
 	return m.view
 }

@@ -94,6 +94,7 @@ func (m *Machine) install(tx Tx, c Chunk) migrate.Outcome {
 		m.advance(tx, c.Clock)
 	}
 	m.moved(tx, c.Shard)
+	m.adoptTransactions(tx, c.Shard)
 	m.since[c.Shard] = m.clock
 	m.findNext()
 	return out

@@ -52,6 +52,8 @@ type Tx interface {
 //	'e' shard birth hash id subkey             element of a collection
 //	'g' shard birth id hash                    a dropped collection: the subkey that cleanup has reached
 //	'n' shard birth 0                          the last id of a collection
+//	't' shard birth id piece                   piece of a txn.Record: an intent or a decision
+//	'w' shard birth hash key db                the txn.Token of a watched key, as a kv.Value
 //	'l' shard birth lane                       record of the dedup table
 //	'x' shard birth time place                 hint: a Tick visits that row then; the value is its tag, unless 'd'
 //	'j' shard config offset                    journal of the live move of that config
@@ -67,6 +69,8 @@ const (
 	elementRow = 'e'
 	cleanupRow = 'g'
 	counterRow = 'n'
+	txnRow     = 't'
+	watchRow   = 'w'
 )
 
 const (

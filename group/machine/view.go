@@ -5,6 +5,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 )
@@ -29,6 +30,8 @@ type View struct {
 	barrier  uint64
 	shards   []held
 	journals map[shard.ID]migrate.Journal
+	txns     txn.Table
+	history  txn.History
 	mutant   migrate.Mutant
 }
 
@@ -114,6 +117,9 @@ func (v *View) Read(r Reader, s shard.ID, c kv.Command) (Code, kv.Reply) {
 func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups) (Code, kv.Reply) {
 	if code := v.Accepts(s); code != OK {
 		return code, kv.Reply{}
+	}
+	if v.readMeetsLock(r, s, c) {
+		return Locked, kv.Reply{}
 	}
 	keys := newRows(r, s, v.shards[s].birth)
 	reply, _ := keys.lookups.Exec(keys, c, v.clock)

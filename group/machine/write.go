@@ -31,6 +31,7 @@ const (
 func (m *Machine) write(tx Tx, s shard.ID, w kv.Write) {
 	row := m.slab.take(prefixLen + 1 + hashLen + len(w.Key))
 	row = appendPlace(appendKeyPrefix(row, s, m.state.Shards[s].Birth, w.DB), w.Key)
+	m.noteWrite(tx, s, row)
 	var old kv.Value
 	if m.lastID[s] != 0 {
 		old, _ = getValue(tx, row)

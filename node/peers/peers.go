@@ -109,6 +109,7 @@ func (p *Peers) register() {
 	p.handle(rpc.KindExecute, p.serveExecute)
 	p.handle(rpc.KindRead, p.serveRead)
 	p.handle(rpc.KindWalk, p.serveWalk)
+	p.handle(kindQuery, p.serveQuery)
 	p.cfg.Net.HandleQuick(rpc.KindTerms, enveloped(rpc.ServeTerms(p.termHere)))
 	p.handle(rpc.KindLatencies, whole(p.latenciesHere))
 	p.handle(rpc.KindDrop, whole(p.dropHere))

@@ -40,8 +40,9 @@ type segment struct {
 	one   [1]*op // room for ops: most segments are that short
 	next  *segment
 
-	queue *queue       // of a write that was submitted
-	left  atomic.Int32 // writes without an outcome
+	queue  *queue       // of a write that was submitted
+	left   atomic.Int32 // writes without an outcome
+	locked atomic.Bool  // it or an earlier segment of its shard met a lock; see locked.go
 
 	// Of reads, guarded by call.mu.
 	at        int // reads answered
@@ -80,6 +81,7 @@ func (c *call) finished(s *segment) {
 func (c *call) finishedLocked(s *segment) {
 	c.left--
 	if s.next != nil {
+		s.next.locked.Store(s.locked.Load())
 		c.ready = append(c.ready, s.next)
 	}
 	if s.next != nil || c.left == 0 {

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 // Options says how a pipeline is executed.
@@ -35,6 +36,7 @@ type Conn struct {
 	shards  []shard.ID
 	started atomic.Pointer[kv.Reply] // by Start, until Finish
 	floor   time.Time                // this connection's writes were all acknowledged by then
+	failed  bool                     // a write of the present pipeline has failed
 }
 
 // Conn returns the place for a new connection.
@@ -52,35 +54,11 @@ func (c *Conn) Close() {
 // Do executes a pipeline and returns one reply per command, valid until the
 // next Do. It returns within the timeout, and gives nothing up before seven
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
-// its time were up.
+// its time were up. From cluster version 2 on, the time starts anew at each command that
+// waits for earlier ones.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
 	defer c.r.observe(len(cmds), time.Now())
 	return c.do(ctx, cmds, mode{Options: opt})
-}
-
-func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
-	c.caller.set(ctx, c.notify)
-	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), c.notify)
-	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
-	c.shards = c.shards[:0]
-	from, large := 0, false // large: an MGET from there on may be read again, in pieces
-	for i, cmd := range cmds {
-		id, one := cmd.Shard(c.r.cfg.Shards)
-		c.shards = append(c.shards, id)
-		if large && cmd.IsWrite() { // which those pieces would show
-			c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
-			from, large = i, false
-		}
-		if one {
-			large = large || cmd.ValuePerKey() && len(cmd.Args)*kv.MaxValue > kv.MaxReply
-			continue
-		}
-		c.stretch(cmds[from:i], c.shards[from:i], c.replies[from:i], opt)
-		c.replies[i] = c.spread(cmd, opt.Options)
-		from, large = i+1, false
-	}
-	c.stretch(cmds[from:], c.shards[from:], c.replies[from:], opt)
-	return c.replies
 }
 
 func (c *Conn) timeIsUp() bool { return c.until.Err() != nil || c.caller.Err() != nil }
@@ -128,6 +106,7 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 	}
 	w := c.begin(cmds, shards, opt)
 	c.end(w, len(w.segs) == 0 || c.await(w, opt.async), replies)
+	c.retryLocked(cmds, shards, replies)
 	for i, cmd := range cmds {
 		if cmd.ValuePerKey() && kv.IsTooLarge(replies[i]) {
 			replies[i] = c.halve(cmd, shards[i], replies[i], opt.Options)
@@ -169,8 +148,12 @@ func (c *Conn) end(w *work, finished bool, replies []kv.Reply) {
 	}
 }
 
-// halve reads an MGET whose values are too many for one reply in two pieces.
+// halve reads an MGET whose values are too many for one reply: as a transaction, or
+// before cluster version 2 in two pieces.
 func (c *Conn) halve(cmd kv.Command, id shard.ID, refusal kv.Reply, opt Options) kv.Reply {
+	if c.r.txnVersion() >= version.V2 {
+		return c.atomically(cmd)
+	}
 	n := len(cmd.Args) / 2
 	if n == 0 {
 		return refusal
@@ -199,11 +182,9 @@ func (c *Conn) refuse(o *op, id shard.ID, opt mode) (kv.Reply, bool) {
 	}
 	r := c.r
 	if opt.Redirect {
-		gid := r.owner(id)
-		node, client := r.cfg.Table.Leader(gid)
-		replica := opt.ReadOnly && !o.cmd.IsWrite() && r.cfg.Table.Hosts(gid)
-		if gid != 0 && node != "" && node != r.cfg.Self && client != "" && !replica {
-			return movedReply(o.cmd.Args[0], client), true
+		replica := opt.ReadOnly && !o.cmd.IsWrite() && r.cfg.Table.Hosts(r.owner(id))
+		if client := r.ledElsewhere(id); client != "" && !replica && len(o.cmd.Keys()) > 0 {
+			return movedReply(o.cmd.Keys()[0], client), true
 		}
 	}
 	if r.full() {
@@ -247,6 +228,10 @@ func (c *Conn) hasTime() bool {
 func (c *Conn) submit(w *work) {
 	w.touched = w.touched[:0]
 	for _, s := range w.ready {
+		if s.locked.Load() {
+			c.r.refuseRead(s, lockedReply) // writes too: none has left
+			continue
+		}
 		s.submitted = true
 		switch {
 		case s.write:

@@ -21,6 +21,9 @@ type outbox struct {
 	tenure atomic.Pointer[tenure]
 	turns  wake.Timeouts // of what replicas read that do not lead
 	others targets
+
+	steps   line[*stepDelivery]
+	queries line[*queryDelivery]
 }
 
 // kind tells the lines of an outbox apart.
@@ -31,6 +34,8 @@ const (
 	reading
 	readingNear
 	readingHot
+	stepping
+	querying
 )
 
 func newOutbox(r *Router, gid shard.GID) *outbox { return &outbox{r: r, gid: gid} }
@@ -115,6 +120,12 @@ func (o *outbox) claim(k kind) bool {
 	node, _ := o.r.cfg.Table.Leader(o.gid)
 	local := node == o.r.cfg.Self
 	switch {
+	case k == stepping && local:
+		return o.steps.claim(localFlights, nil)
+	case k == stepping:
+		return o.steps.claim(remoteFlights, nil)
+	case k == querying:
+		return o.queries.claim(remoteFlights, nil)
 	case k == readingNear:
 		return o.near.claim(localFlights, fillMessage)
 	case k == readingHot:
@@ -158,8 +169,13 @@ func (o *outbox) once(k kind, loop bool) bool {
 	// Clients whose commands have arrived go first: those then cost no message of
 	// their own, and reads on the leader's node no probe.
 	runtime.Gosched()
-	if k == writing {
+	switch k {
+	case writing:
 		return o.sendWrites(loop)
+	case stepping:
+		return sendLine(o, k, &o.steps, o.r.executeSteps)
+	case querying:
+		return sendLine(o, k, &o.queries, o.r.cfg.Querier.Query)
 	}
 	return o.sendReads(k, loop)
 }

@@ -179,6 +179,8 @@ func (q *queue) answered(flight uint64, gid shard.GID, p machine.BatchReply) nex
 		return q.goOn()
 	case p.Code == machine.WrongGroup, p.Code == machine.Moving, p.Code == machine.Unsupported, p.Code == machine.Throttled:
 		return q.refuse(reasonOf(p.Code, gid, q.shard))
+	case p.Code == machine.Locked:
+		return q.handBack()
 	case q.inDoubt, p.Code == machine.OK:
 		// The group cannot tell any more what became of the batch, or its answer makes
 		// no sense: the outcome will never be known.

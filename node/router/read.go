@@ -248,7 +248,8 @@ func (s *segment) over() bool {
 // for any other one a sender is woken.
 func (o *outbox) goOnReading(s *segment, code machine.Code, mine touch) {
 	if code != machine.OK {
-		if why := reasonOf(code, o.gid, s.shard); why.kind == misrouted {
+		if why := reasonOf(code, o.gid, s.shard); why.kind == misrouted || why.kind == locked {
+			s.locked.Store(why.kind == locked)
 			o.r.refuseRead(s, why.reply())
 		} else {
 			o.r.pauseRead(s, why)

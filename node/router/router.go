@@ -9,10 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/internal/workers"
+	"shardkv/node/internal/coordinator"
 )
 
 // Config of a Router.
@@ -24,13 +27,15 @@ type Config struct {
 	Origin  uint64        // of the lanes; 0: random. Never the same twice, so set by tests only
 	Table   Table
 	Sender  Sender
+	Querier Querier // nil: no transactions, as at cluster version 1
 
 	MaxPending    int64         // bytes of waiting commands at which further ones are refused; 0: DefaultMaxPending
 	FollowerReads bool          // where this node has a replica, reads are executed on it, linearizable
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: its reads are linearizable
 	Balance       Balance       // where reads are forwarded to
 	Metrics       Metrics
-	Traffic       Traffic // optional
+	LookedUp      func(kv.Lookups) // is told of the hits and misses of transactions; optional
+	Traffic       Traffic          // optional
 
 	ClusterVersion func() version.Cluster // decides the form of SCAN cursors; nil: version.Latest
 }
@@ -102,6 +107,7 @@ type Router struct {
 	next    atomic.Uint32 // lane of the next connection
 	pending atomic.Int64  // bytes of commands that wait for their outcome
 	pacer   pacer
+	txns    *coordinator.Coordinator
 	senders *workers.Pool[touch]
 	detours []atomic.Pointer[detour] // by shard
 
@@ -127,6 +133,7 @@ func Open(c Config) (*Router, error) {
 		r.lanes = append(r.lanes, newLane(r, shard.Lane{Origin: c.Origin, Num: uint32(i)}))
 	}
 	r.senders = workers.New(send, r.start, r.ctx.Done())
+	r.txns = coordinator.New(c.Origin, func(ctx context.Context) txn.Cluster { return cluster{r, ctx} }, c.LookedUp)
 	r.pacer.kick = make(chan struct{}, 1)
 	r.wg.Go(r.pace)
 	return r, nil
@@ -135,6 +142,7 @@ func Open(c Config) (*Router, error) {
 // Close ends what is under way: commands in doubt are answered -TIMEOUT, the
 // others as not executed. It waits for its goroutines.
 func (r *Router) Close() error {
+	r.txns.Close()
 	r.mu.Lock()
 	r.closed = true
 	r.mu.Unlock()

@@ -42,6 +42,7 @@ const (
 	misrouted
 	upgrading
 	throttled
+	locked
 )
 
 // reasonOf says why a group did not execute what was sent to it for a shard, by a code
@@ -54,6 +55,8 @@ func reasonOf(code machine.Code, gid shard.GID, s shard.ID) reason {
 		return reason{upgrading, gid, s}
 	case machine.Throttled:
 		return reason{throttled, gid, s}
+	case machine.Locked:
+		return reason{locked, gid, s}
 	case machine.WrongGroup:
 		return reason{notOwned, gid, s}
 	default:
@@ -82,6 +85,8 @@ func (w reason) text() string {
 		return fmt.Sprintf("TRYAGAIN group %d has not yet reached the cluster version of this command: see shardkv upgrade finalize", w.gid)
 	case throttled:
 		return fmt.Sprintf("TRYAGAIN writes to shard %d are slowed until its move has caught up", w.shard)
+	case locked:
+		return textLocked
 	case closing:
 		return textClosing
 	default:

@@ -1,0 +1,96 @@
+package machine
+
+import (
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+)
+
+const (
+	answerBytes     = 1 << 20 // of values and elements in an Answer, and one more
+	smallValue      = 4 << 10 // a Load includes it unasked
+	smallCollection = 1 << 10 // a Load includes its elements
+)
+
+// Query answers a query of a transaction, apart from reservations. now is the
+// leader's running clock, or 0.
+func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
+	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Position: v.history.End()}
+	budget := answerBytes
+	for i := range q.Ops {
+		op := &q.Ops[i]
+		s := op.Shard(len(v.shards))
+		code := v.Accepts(s)
+		if code == OK && v.version < version.V2 {
+			code = Unsupported
+		}
+		if code != OK {
+			return txn.Answer{Code: uint8(code), Shard: s, Ask: v.Ask(s)}
+		}
+		keys := newRows(r, s, v.shards[s].birth)
+		state, expired := keys.state(op.Key, v.clock, q.Kind == txn.Load || op.Watched)
+		switch since, locked := v.txns.BlockedSince(op.Key, q.Exclusive || expired); {
+		case q.Kind != txn.Load && !op.Holds(state):
+			return txn.Answer{Verdict: txn.Conflict}
+		case q.Kind == txn.Scan:
+			a.Elements, a.More = keys.page(op.Key, state.Value, q.Range)
+		case locked && a.Now-since >= txn.StuckAfter:
+			return txn.Answer{Verdict: txn.Stuck}
+		case locked:
+			return txn.Answer{Verdict: txn.Busy}
+		case q.Kind == txn.Load:
+			budget -= keys.fit(op.Key, &state, q.Full, budget)
+			a.States = append(a.States, state)
+		}
+	}
+	if q.Kind == txn.Validate && !v.history.Unchanged(q.Since, q.Ops) {
+		a.Verdict = txn.Conflict
+	}
+	return a
+}
+
+// fit removes a large value from a state or adds a few elements, and returns its size.
+func (v *rows) fit(key kv.Key, s *txn.State, full bool, budget int) int {
+	switch size := len(s.Value.Data); {
+	case size > 0 && budget <= 0, size > smallValue && !full:
+		s.Value.Data, s.Partial = nil, true
+	case s.Value.Type != kv.String && s.Value.Bytes <= smallCollection && budget > 0:
+		if all, more := v.page(key, s.Value, kv.Range{Hint: smallCollection}); !more {
+			s.Elements = all
+		}
+	}
+	return len(s.Value.Data) + txn.ElementBytes(s.Elements...)
+}
+
+// page returns the first elements of a range: r.Hint at most, and one at least.
+func (v *rows) page(key kv.Key, header kv.Value, r kv.Range) (page []kv.Element, more bool) {
+	size := 0
+	v.Elements(key.DB, []byte(key.Name), header, r, func(sub, value []byte) bool {
+		if more = len(page) >= max(r.Hint, 1) || size >= answerBytes; more {
+			return false
+		}
+		both := slices.Concat(sub, value)
+		e := kv.Element{Sub: both[:len(sub):len(sub)], Value: slices.Clip(both[len(sub):])}
+		page, size = append(page, e), size+txn.ElementBytes(e)
+		return true
+	})
+	return page, more
+}
+
+// readMeetsLock says whether a read must wait for a transaction. A shared lock matters
+// once its key has expired, because the transaction may yet commit as if it had not.
+func (v *View) readMeetsLock(r Reader, s shard.ID, c kv.Command) bool {
+	if v.txns.Empty() {
+		return false
+	}
+	return slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool {
+		if !v.txns.Blocks(key, true) {
+			return false
+		}
+		_, expired := newRows(r, s, v.shards[s].birth).state(key, v.clock, false)
+		return v.txns.Blocks(key, expired)
+	})
+}

@@ -1,0 +1,144 @@
+package machine
+
+import (
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+)
+
+// StepBatch returns the batch that carries a step of a transaction.
+func StepBatch(s *txn.Step, inDoubt bool) Batch {
+	return Batch{Lane: s.ID.Lane, Seq: s.ID.Seq, Shard: s.Shard, Stamp: s.Stamp, InDoubt: inDoubt, Step: s}
+}
+
+// StepOutcome interprets the reply to a step. Unless it is final, the step is sent again.
+// inDoubt says that an earlier delivery may have been executed.
+func (p BatchReply) StepOutcome(inDoubt bool) (final bool, err error) {
+	switch {
+	case p.Code == OK && len(p.Replies) == 1 && p.Replies[0].Kind == kv.Int:
+		return true, txn.Verdict(p.Replies[0].Int).Err()
+	case p.Code == OK && len(p.Replies) == 1 && p.Replies[0].Kind == kv.Error && !inDoubt:
+		return true, txn.Refusal(p.Replies[0].Data)
+	case p.Code != OK && p.Code != Locked && p.Code != Expired && p.Code != Fenced:
+		return false, nil
+	case p.Code == OK || inDoubt:
+		return true, txn.ErrInDoubt
+	}
+	return true, txn.ErrBusy
+}
+
+func verdictReply(v txn.Verdict) BatchReply {
+	return BatchReply{Replies: []kv.Reply{kv.IntReply(int64(v))}}
+}
+
+// recordVerdict makes a verdict final: a late copy of the step gets the same one.
+func (m *Machine) recordVerdict(tx Tx, b *Batch, lane *shard.Record, v txn.Verdict) BatchReply {
+	reply := verdictReply(v)
+	m.record(tx, b, lane, reply.Replies)
+	return reply
+}
+
+// prepareOrCommit executes a step that the dedup table has not seen.
+func (m *Machine) prepareOrCommit(tx Tx, s *txn.Step) txn.Verdict {
+	if v := m.validate(tx, s); v != txn.OK {
+		return v
+	}
+	if s.Kind == txn.Prepare {
+		m.putRecord(tx, s)
+		return txn.OK
+	}
+	m.applyOps(tx, s.Ops)
+	if len(s.Participants) > 0 {
+		decision := *s
+		decision.Ops = nil
+		m.putRecord(tx, &decision)
+	}
+	return txn.OK
+}
+
+func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
+	shards := len(m.state.Shards)
+	unknown := func(s shard.ID) bool { return int(s) >= shards }
+	if unknown(step.Home) || slices.ContainsFunc(step.Participants, unknown) {
+		return txn.Conflict
+	}
+	for i := range step.Ops {
+		op := &step.Ops[i]
+		s := op.Shard(shards)
+		if !m.state.Shards[s].Status.Serves() || step.Kind == txn.Prepare && s != step.Shard {
+			return txn.Conflict
+		}
+		var state txn.State
+		var expired bool
+		if op.Level > txn.Blind || op.Watched {
+			state, expired = newRows(tx, s, m.state.Shards[s].Birth).state(op.Key, m.clock, op.Watched)
+		}
+		if m.txns.Blocks(op.Key, op.Exclusive() || expired) {
+			return txn.Busy
+		}
+		if !op.Holds(state) {
+			return txn.Conflict
+		}
+	}
+	return txn.OK
+}
+
+func (m *Machine) applyOps(tx Tx, ops []txn.Op) {
+	for i := range ops {
+		op := &ops[i]
+		s := op.Shard(len(m.state.Shards))
+		if op.Write != nil {
+			m.write(tx, s, *op.Write)
+		}
+		if op.Watch != (txn.Token{}) {
+			m.putWatch(tx, s, op.Key, op.Watch)
+		}
+	}
+}
+
+// finish executes the steps that follow Prepare and Commit. They are idempotent, so no
+// lane refuses them. One that overtakes its Prepare or Commit takes that one's place in
+// the lane, which aborts it.
+func (m *Machine) finish(tx Tx, b *Batch) BatchReply {
+	rec := m.txns.Get(b.Shard, b.Step.ID)
+	if rec != nil {
+		if b.Step.Kind == txn.Apply {
+			m.applyOps(tx, rec.Ops)
+		}
+		if b.Step.Kind != txn.Decide {
+			m.deleteRecord(tx, rec)
+		}
+		return verdictReply(txn.OK)
+	}
+	if seen, lane := m.dedup[b.Shard].Check(b.Lane, b.Seq); seen == shard.Fresh {
+		m.recordVerdict(tx, b, lane, txn.Conflict)
+	}
+	if b.Step.Kind == txn.Decide {
+		return verdictReply(txn.Conflict) // or it committed, and has no intent left to roll back
+	}
+	return verdictReply(txn.OK)
+}
+
+// lockedReplies is what the dedup table stores for a batch that was refused as Locked.
+// No command answers with an empty error.
+var lockedReplies = []kv.Reply{{Kind: kv.Error}}
+
+// recordedReply makes the reply to a duplicate.
+func recordedReply(replies []kv.Reply) BatchReply {
+	if len(replies) == 1 && replies[0].Kind == kv.Error && len(replies[0].Data) == 0 {
+		return BatchReply{Code: Locked}
+	}
+	return BatchReply{Code: OK, Replies: replies}
+}
+
+// meetsLock says whether a command of a batch uses a locked key.
+func (m *Machine) meetsLock(b *Batch) bool {
+	if m.txns.Empty() {
+		return false
+	}
+	return slices.ContainsFunc(b.Commands, func(c kv.Command) bool {
+		return slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool { return m.txns.Blocks(key, true) })
+	})
+}

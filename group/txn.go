@@ -1,0 +1,158 @@
+package group
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"shardkv/group/machine"
+	"shardkv/internal/consensus"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/wire"
+)
+
+const (
+	// reserveBound is how long a query queues for its keys. It is below the time after
+	// which the sender takes this node for unreachable.
+	reserveBound = 1250 * time.Millisecond
+	// lockBound is how long a reader waits for locks to end.
+	lockBound = 250 * time.Millisecond
+)
+
+// Query answers queries of transactions in order, and those beyond MaxReadBytes not at
+// all. A query with a lease may wait, and must come alone. Only the leader answers
+// anything but a Scan. w is as for ReadFor. Any error means: ask again.
+func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
+	if slices.ContainsFunc(queries, func(q txn.Query) bool { return q.Kind == txn.Load }) {
+		if err := g.awaitClock(); err != nil {
+			return nil, err
+		}
+	}
+	if len(queries) == 1 && queries[0].Lease > 0 {
+		return g.reserveAndQuery(ctx, w, queries)
+	}
+	return g.query(ctx, w, queries)
+}
+
+func (g *Group) query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
+	if slices.ContainsFunc(queries, func(q txn.Query) bool { return q.Linearizable }) {
+		return linearize(ctx, g.replica, w, func() ([]txn.Answer, error) { return g.queryPublished(queries) })
+	}
+	return g.queryPublished(queries)
+}
+
+func (g *Group) queryPublished(queries []txn.Query) ([]txn.Answer, error) {
+	v, p, err := g.view()
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	answers, now := make([]txn.Answer, 0, len(queries)), g.clock.Stamp(g.replica.Term())
+	for size := 0; len(answers) < len(queries) && size < MaxReadBytes; {
+		var a txn.Answer
+		switch q := &queries[len(answers)]; {
+		case q.Kind == txn.Release:
+			g.reserved.Release(q.Owner)
+		case q.Exclusive && g.reservedByOther(q.Ops, q.Owner):
+			a.Verdict = txn.Busy
+		default:
+			a = p.view.Query(v, q, now)
+		}
+		answers, size = append(answers, a), size+a.Size()
+	}
+	return answers, g.answer(v.Err())
+}
+
+// reserveAndQuery answers one query when it is its turn and its keys are unlocked.
+func (g *Group) reserveAndQuery(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
+	q := &queries[0]
+	keys := make([]kv.Key, len(q.Ops))
+	for i := range keys {
+		keys[i] = q.Ops[i].Key
+	}
+	queueing, cancel := context.WithTimeout(ctx, reserveBound)
+	defer cancel()
+	if !g.reserved.Acquire(queueing, q.Owner, keys, time.Duration(q.Lease)*time.Millisecond, q.Queue) {
+		return []txn.Answer{{Verdict: txn.Busy}}, nil
+	}
+	if q.Drain && !g.queue.idle() {
+		_, _ = g.submit(queueing, nil) // if it fails, validation may fail too
+	}
+	g.awaitUnlocked(ctx, func(t *txn.Table) bool {
+		return slices.ContainsFunc(keys, func(key kv.Key) bool { return t.Blocks(key, true) })
+	})
+	return g.query(ctx, w, queries)
+}
+
+// awaitUnlocked waits up to lockBound until locked returns false, and says whether it did.
+func (g *Group) awaitUnlocked(ctx context.Context, locked func(*txn.Table) bool) bool {
+	var timeout <-chan time.Time
+	for {
+		next := g.unlocked.Next()
+		if !locked(g.published.Load().view.Transactions()) {
+			return true
+		}
+		if timeout == nil {
+			timeout = time.After(lockBound)
+		}
+		select {
+		case <-next:
+		case <-timeout:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// awaitIntents waits for the intents that a shard has now. They may belong to
+// transactions that were acknowledged, whose keys a walk must show.
+func (g *Group) awaitIntents(ctx context.Context, s shard.ID, records []*txn.Record) bool {
+	return g.awaitUnlocked(ctx, func(t *txn.Table) bool {
+		return slices.ContainsFunc(records, func(rec *txn.Record) bool { return rec.Kind == txn.Prepare && t.Get(s, rec.ID) != nil })
+	})
+}
+
+func (g *Group) reservedByOther(ops []txn.Op, owner txn.Owner) bool {
+	return !g.reserved.Empty() && slices.ContainsFunc(ops, func(op txn.Op) bool { return g.reserved.Taken(op.Key, owner) })
+}
+
+// jumpsQueue says whether a batch uses a key that a transaction has reserved. A batch in
+// doubt passes, since only the dedup table can answer it.
+func (g *Group) jumpsQueue(encoded machine.EncodedBatch) bool {
+	if g.reserved.Empty() {
+		return false
+	}
+	switch b := machine.ReadBatch(wire.NewReader(encoded.Data)); {
+	case b.InDoubt:
+		return false
+	case b.Step != nil:
+		return g.reservedByOther(b.Step.Ops, b.Step.Owner)
+	default:
+		return slices.ContainsFunc(b.Commands, func(c kv.Command) bool {
+			return slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool { return g.reserved.Taken(key, txn.Owner{}) })
+		})
+	}
+}
+
+// appendShards appends the shards that a batch may write to.
+func (g *Group) appendShards(shards []shard.ID, b machine.EncodedBatch) []shard.ID {
+	if b.Step != nil && b.Step.Kind == txn.Commit {
+		for i := range b.Step.Ops {
+			shards = append(shards, b.Step.Ops[i].Shard(len(g.cfg.Machine.Base.Owners)))
+		}
+	}
+	return append(shards, b.Shard)
+}
+
+// throttled says whether a batch writes to a shard whose live move cannot keep up.
+// Steps that release locks always pass.
+func (g *Group) throttled(view *machine.View, b machine.EncodedBatch) bool {
+	holds := func(s shard.ID) bool { return g.backlogs.Holds(s, view.Journal(s)) }
+	if b.Step == nil {
+		return holds(b.Shard)
+	}
+	return b.Step.Validates() && slices.ContainsFunc(g.appendShards(nil, b), holds)
+}

@@ -1,0 +1,193 @@
+package txn
+
+import (
+	"cmp"
+	"errors"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// Cluster is how a coordinator reaches the groups. It sends the items of a list in parallel.
+type Cluster interface {
+	Shards() int
+	// Group returns the group that probably serves a shard.
+	Group(shard.ID) shard.GID
+	// Query asks the group of each query's first key once. An Answer with a Code is an error.
+	Query([]Query) ([]Answer, error)
+	// Send repeats each step until it has a verdict or the time is up. Any error but
+	// ErrInDoubt means that the step has not succeeded and never will.
+	Send([]Step) []error
+}
+
+// Plan says how an attempt deals with contention. The zero value is optimistic.
+// No plan affects safety.
+type Plan struct {
+	ReadOnly  bool // no write is expected
+	Lease     int  // if set, queue for the keys and reserve them for so many ms
+	Conflicts int  // failed validations so far
+}
+
+const (
+	minLease = 500
+	// lockReadsAfter is the number of conflicts after which an attempt without writes
+	// validates by logged locks, which need no History.
+	lockReadsAfter = 3
+)
+
+// After returns the plan that follows a failed attempt, whose bodies took so many ms.
+// Nothing is reserved while a key is unavailable, since that would block the others too.
+func (p Plan) After(err error, took int) Plan {
+	if errors.Is(err, ErrConflict) {
+		p.Conflicts++
+	} else if !errors.Is(err, ErrBusy) {
+		return Plan{ReadOnly: p.ReadOnly}
+	}
+	p.Lease = min(max(p.Lease, minLease+2*took), MaxLease)
+	return p
+}
+
+// Attempt runs one or more bodies in order on what it reads from the groups, and
+// commits them together. Call Begin, then Run for each body, then Commit or Validate
+// as Logged says, and in any case Finish.
+type Attempt struct {
+	cluster Cluster
+	owner   Owner
+	plan    Plan
+	err     error // ends the attempt
+
+	keys     map[kv.Key]*key
+	used     []*key
+	level    Level // of the command at hand
+	keyBytes int
+	read     int  // bytes
+	atomic   bool // all keys were read at one linearizable point
+
+	overlay *kv.Overlay // the writes of finished bodies
+	grows   bool
+	tokens  uint64
+	seed    uint32
+
+	releases []Query
+	cleanup  func(Cluster) error
+}
+
+// Begin starts an attempt and reads keys ahead.
+func Begin(c Cluster, owner Owner, plan Plan, keys []kv.Key) *Attempt {
+	a := &Attempt{cluster: c, owner: owner, plan: plan, keys: make(map[kv.Key]*key, len(keys))}
+	a.overlay, a.seed = kv.NewOverlay(remote{a}), uint32((owner.Origin+owner.Num)*0x9e3779b97f4a7c15>>32)
+	a.load(keys, false)
+	return a
+}
+
+// Err returns the error that has ended the attempt, if any.
+func (a *Attempt) Err() error { return a.err }
+
+func (a *Attempt) fail(err error) { a.err = cmp.Or(a.err, err) }
+
+// Size returns about how many bytes the attempt holds.
+func (a *Attempt) Size() int { return a.keyBytes + a.read + a.overlay.Size() }
+
+// Used returns the keys that the bodies have asked for, which a retry should read ahead.
+func (a *Attempt) Used() []kv.Key {
+	keys := make([]kv.Key, len(a.used))
+	for i, k := range a.used {
+		keys[i] = k.op.Key
+	}
+	return keys
+}
+
+// Result is the outcome of a body. It counts only if the attempt succeeds.
+type Result struct {
+	Reply   kv.Reply
+	Err     error // the body's writes were discarded
+	Wrote   bool
+	Lookups kv.Lookups
+}
+
+// Run runs a body on top of the earlier ones. If a watch has changed, the reply is a
+// NilArray instead.
+func (a *Attempt) Run(watches []Watch, body func(*Tx) (kv.Reply, error)) Result {
+	tx := &Tx{a: a, overlay: kv.NewOverlay(a.overlay)}
+	for _, w := range watches {
+		if tx.watched(w.Key) != w {
+			return Result{Reply: kv.Reply{Kind: kv.NilArray}}
+		}
+	}
+	reply, err := body(tx)
+	if err = cmp.Or(a.err, tx.err, err); err != nil {
+		return Result{Err: err}
+	}
+	writes := tx.overlay.Writes()
+	for _, w := range writes {
+		k := a.use(kv.Key{DB: w.DB, Name: string(w.Key)})
+		k.token, k.op.Watch = Token{}, Token{}
+	}
+	a.overlay.Apply(writes)
+	a.grows = a.grows || tx.grows
+	return Result{Reply: reply, Wrote: len(writes) > 0, Lookups: tx.lookups}
+}
+
+// Tx is the view of one body.
+type Tx struct {
+	a       *Attempt
+	overlay *kv.Overlay
+	grows   bool
+	lookups kv.Lookups
+	err     error
+}
+
+// Exec runs a command. After an error the body's writes are lost.
+func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
+	a := tx.a
+	if err := cmp.Or(a.err, tx.err); err != nil {
+		return kv.Reply{}, err
+	}
+	keys := cmd.AllKeys()
+	a.load(keys, cmd.ValuePerKey())
+	for _, name := range keys {
+		a.use(name)
+	}
+	a.level = Content
+	if cmd.Splittable() && !cmd.ValuePerKey() { // these only count keys
+		a.level = Existence
+	}
+	a.seed++
+	cmd.Seed = a.seed
+	reply, writes := tx.exec(cmd)
+	if kv.IsLimit(reply) {
+		tx.err = Refusal(reply.Data)
+	}
+	tx.overlay.Apply(writes)
+	tx.grows = tx.grows || len(writes) > 0 && cmd.Grows()
+	if tx.overlay.Size() > MaxBytes {
+		tx.err = ErrTooLarge
+	}
+	return reply, cmp.Or(a.err, tx.err)
+}
+
+// interrupt unwinds a command whose read has failed. Handlers trust that elements match
+// their header, so they must not go on with some missing.
+type interrupt struct{}
+
+func (tx *Tx) exec(cmd kv.Command) (reply kv.Reply, writes []kv.Write) {
+	defer func() {
+		if p := recover(); p != nil && p != (interrupt{}) {
+			panic(p)
+		}
+	}()
+	reply, writes = tx.lookups.Exec(tx.overlay, cmd, 0)
+	if !cmd.ValuePerKey() || !kv.IsTooLarge(reply) {
+		return reply, writes
+	}
+	// kv.MaxReply is for replies that travel between nodes, which this one does not.
+	reply, size := kv.Reply{Kind: kv.Array}, 0
+	for i := range cmd.Args {
+		one, _ := kv.Exec(tx.overlay, kv.Command{Op: cmd.Op, DB: cmd.DB, Args: cmd.Args[i : i+1]}, 0)
+		reply.Items, size = append(reply.Items, one.Items...), size+one.Size()
+	}
+	if size > MaxRead {
+		tx.err = ErrReadTooLarge
+	}
+	return reply, nil
+}

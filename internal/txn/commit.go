@@ -1,0 +1,147 @@
+package txn
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// Logged says whether the attempt must end with Commit. Otherwise Validate is enough.
+func (a *Attempt) Logged() bool {
+	if a.err != nil || len(a.used) == 0 {
+		return false
+	}
+	return a.overlay.Size() > 0 || a.plan.Conflicts >= lockReadsAfter ||
+		slices.ContainsFunc(a.used, func(k *key) bool { return k.op.Exclusive() })
+}
+
+// Validate ends an attempt without writes. Each key was unchanged from its read until
+// its validation, so all of them held together when Validate was called.
+func (a *Attempt) Validate() error {
+	if a.atomic || len(a.used) == 0 {
+		return a.err
+	}
+	var queries []Query
+	for _, keys := range groupBy(a.used, func(k *key) uint64 { return k.position.Replica }) {
+		q := Query{Kind: Validate, Ops: opsOf(keys), Linearizable: true, Since: keys[0].position}
+		for i, k := range keys {
+			q.Since.Writes = min(q.Since.Writes, k.position.Writes)
+			q.Ops[i].Level = min(k.op.Level, Existence) // the History covers all but expiry
+		}
+		queries = append(queries, q)
+	}
+	a.query(queries)
+	return a.err
+}
+
+// Commit makes the attempt take effect. No other attempt may use the lane of id meanwhile.
+func (a *Attempt) Commit(id ID) error {
+	for _, w := range a.overlay.Writes() {
+		a.keys[kv.Key{DB: w.DB, Name: string(w.Key)}].op.Write = &w
+	}
+	if sizeOf(opsOf(a.used)) > MaxBytes {
+		return ErrTooLarge
+	}
+	prepares, commit := a.steps(id)
+	if len(prepares) == 0 {
+		return send(a.cluster, commit)
+	}
+	a.cleanup = func(c Cluster) error { return resolve(c, Rollback, id, commit.Participants...) }
+	if err := send(a.cluster, prepares...); errors.Is(err, ErrInDoubt) {
+		return ErrUnprepared
+	} else if err != nil {
+		return err
+	}
+	err := send(a.cluster, commit)
+	if err == nil {
+		a.cleanup = func(c Cluster) error { return complete(c, &commit) }
+	} else if errors.Is(err, ErrInDoubt) {
+		a.cleanup = func(c Cluster) error { return decide(c, id, commit.Shard, commit.Participants...) }
+	}
+	return err
+}
+
+// steps divides the keys. The group with the most bytes is home, since it needs no intents.
+func (a *Attempt) steps(id ID) (prepares []Step, commit Step) {
+	shards := groupBy(a.used, func(k *key) shard.ID { return k.shard })
+	steps, gids, sizes := make([]Step, len(shards)), make([]shard.GID, len(shards)), map[shard.GID]int{}
+	home := 0
+	for i, keys := range shards {
+		steps[i] = Step{Kind: Prepare, ID: id, Shard: keys[0].shard, Stamp: keys[0].clock, Owner: a.owner, Ops: opsOf(keys)}
+		steps[i].Grows = a.grows && slices.ContainsFunc(keys, func(k *key) bool { return k.op.Write != nil && !k.op.Write.Delete })
+		gids[i] = a.cluster.Group(keys[0].shard)
+		if sizes[gids[i]] += steps[i].Size(); sizes[gids[i]] > sizes[gids[home]] {
+			home = i
+		}
+	}
+	commit = Step{Kind: Commit, ID: id, Shard: steps[home].Shard, Home: steps[home].Shard, Stamp: steps[home].Stamp, Owner: a.owner}
+	for i, s := range steps {
+		if gids[i] == gids[home] {
+			commit.Ops, commit.Grows = append(commit.Ops, s.Ops...), commit.Grows || s.Grows
+			continue
+		}
+		s.Home = commit.Shard
+		prepares, commit.Participants = append(prepares, s), append(commit.Participants, s.Shard)
+	}
+	return prepares, commit
+}
+
+// Distributed says whether Commit used more than one group.
+func (a *Attempt) Distributed() bool { return a.cleanup != nil }
+
+// Finish returns the tasks that release the attempt's reservations and locks. They may
+// run in parallel and after the reply. If one fails, leases and Recover make up for it.
+func (a *Attempt) Finish() (tasks []func(Cluster) error) {
+	if releases := a.releases; len(releases) > 0 {
+		tasks = append(tasks, func(c Cluster) error {
+			_, err := c.Query(releases)
+			return err
+		})
+	}
+	if a.cleanup != nil {
+		tasks = append(tasks, a.cleanup)
+	}
+	return tasks
+}
+
+// Recover finishes a record without its coordinator. It is safe at any time, also with
+// a stale record, but aborts a transaction that has not committed yet.
+func Recover(c Cluster, rec *Record) error {
+	if rec.Kind == Commit {
+		return complete(c, &rec.Step)
+	}
+	return decide(c, rec.ID, rec.Home, rec.Shard)
+}
+
+// decide resolves intents as their home shard says.
+func decide(c Cluster, id ID, home shard.ID, participants ...shard.ID) error {
+	switch err := send(c, Step{Kind: Decide, ID: id, Shard: home}); {
+	case err == nil:
+		return resolve(c, Apply, id, participants...)
+	case errors.Is(err, ErrConflict):
+		return resolve(c, Rollback, id, participants...)
+	default:
+		return err
+	}
+}
+
+// complete applies a committed transaction everywhere, and then drops its decision.
+func complete(c Cluster, commit *Step) error {
+	if err := resolve(c, Apply, commit.ID, commit.Participants...); err != nil {
+		return err
+	}
+	return send(c, Step{Kind: Forget, ID: commit.ID, Shard: commit.Shard})
+}
+
+func resolve(c Cluster, kind StepKind, id ID, participants ...shard.ID) error {
+	steps := make([]Step, len(participants))
+	for i, s := range participants {
+		steps[i] = Step{Kind: kind, ID: id, Shard: s}
+	}
+	return send(c, steps...)
+}
+
+func send(c Cluster, steps ...Step) error { return cmp.Or(c.Send(steps)...) }

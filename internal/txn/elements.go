@@ -1,0 +1,131 @@
+package txn
+
+import (
+	"bytes"
+	"slices"
+
+	"shardkv/internal/kv"
+)
+
+const (
+	minPage = 16      // rows of a collection's first Scan; each further one doubles
+	maxPage = 1 << 16 // rows
+	// A round trip costs about as much as reading missBytes. Once the lookups in a
+	// collection of up to wholeBytes have cost as much as all of it, all of it is read.
+	missBytes  = 4 << 10
+	wholeBytes = 8 << 20
+)
+
+// elementCache holds what an attempt has read of one revision of a collection.
+type elementCache struct {
+	points map[string][]kv.Element // results of lookups: one element or none
+	spans  []span
+}
+
+// span is all rows within bounds, ascending.
+type span struct {
+	bounds kv.Range
+	rows   []kv.Element
+}
+
+// covers says whether a scan of r begins inside the span.
+func (s span) covers(r kv.Range) bool {
+	if !r.Reverse {
+		return s.bounds.Contains(r.From)
+	}
+	return below(s.bounds.From, r.To) && (len(s.bounds.To) == 0 || !below(s.bounds.To, r.To))
+}
+
+// below says whether sub is less than an upper bound, of which the empty one is none.
+func below(sub, bound []byte) bool { return len(bound) == 0 || bytes.Compare(sub, bound) < 0 }
+
+func (s span) within(r kv.Range) []kv.Element {
+	compare := func(e kv.Element, sub []byte) int { return bytes.Compare(e.Sub, sub) }
+	first, _ := slices.BinarySearchFunc(s.rows, r.From, compare)
+	rows := s.rows[first:]
+	if len(r.To) > 0 {
+		end, _ := slices.BinarySearchFunc(rows, r.To, compare)
+		rows = rows[:end]
+	}
+	return rows
+}
+
+func (c *elementCache) find(r kv.Range) (span, bool) {
+	for _, s := range slices.Backward(c.spans) {
+		if s.covers(r) {
+			return s, true
+		}
+	}
+	return span{}, false
+}
+
+func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]byte, bool) {
+	k := a.use(kv.Key{DB: db, Name: string(name)})
+	c, r := &k.elements, kv.Range{From: sub, To: append(slices.Clip(sub), 0), Hint: 1}
+	rows, known := c.points[string(sub)]
+	if s, ok := c.find(r); ok {
+		rows = s.within(r)
+	} else if !known {
+		if c.points == nil {
+			c.points = map[string][]kv.Element{}
+		}
+		rows = a.scan(k, r).rows
+		c.points[string(sub)] = rows
+		if k.state.Value.Bytes <= int64(min((len(c.points)-1)*missBytes, wholeBytes)) {
+			a.Elements(db, name, header, kv.Range{Hint: maxPage}, func(_, _ []byte) bool { return true })
+		}
+	}
+	if len(rows) == 0 {
+		return nil, false
+	}
+	return rows[0].Value, true
+}
+
+func (a remote) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
+	k := a.use(kv.Key{DB: db, Name: string(name)})
+	for below(r.From, r.To) {
+		s, ok := k.elements.find(r)
+		if !ok {
+			r.Hint = min(max(r.Hint, minPage<<min(len(k.elements.spans), 4)), maxPage)
+			s = a.scan(k, r)
+			k.elements.spans, r.Hint = append(k.elements.spans, s), 2*r.Hint
+		}
+		rows, next := slices.All(s.within(r)), s.bounds.To
+		if r.Reverse {
+			rows, next = slices.Backward(s.within(r)), s.bounds.From
+			r.To = next
+		} else {
+			r.From = next
+		}
+		for _, e := range rows {
+			if !fn(e.Sub, e.Value) {
+				return
+			}
+		}
+		if len(next) == 0 {
+			return
+		}
+	}
+}
+
+// scan reads the first page of a range, or interrupts the command.
+func (a *Attempt) scan(k *key, r kv.Range) span {
+	r.From, r.To = bytes.Clone(r.From), bytes.Clone(r.To)
+	header := Op{Key: k.op.Key, Level: Content, Exists: true, Digest: k.op.Digest}
+	answers := a.query([]Query{{Kind: Scan, Ops: []Op{header}, Range: r}})
+	if answers == nil {
+		panic(interrupt{})
+	}
+	s := span{r, answers[0].Elements}
+	a.countRead(ElementBytes(s.rows...))
+	if r.Reverse {
+		slices.Reverse(s.rows)
+	}
+	switch {
+	case answers[0].More && r.Reverse:
+		s.bounds.From = s.rows[0].Sub
+	case answers[0].More:
+		s.bounds.To = r.After(s.rows[len(s.rows)-1].Sub).From
+	}
+	return s
+}

@@ -1,0 +1,54 @@
+package txn
+
+import "errors"
+
+// Limits of a transaction.
+const (
+	MaxKeys  = 10_000
+	MaxBytes = 4608 << 10 // keys and writes: the largest command fits, and the whole fits a log entry
+	MaxRead  = 64 << 20   // values and elements
+)
+
+// Refusal is an error that a retry would meet again. Its text is a whole error reply.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// The refusals of a transaction that passes a limit.
+const (
+	ErrTooManyKeys  Refusal = "ERR transaction uses more than 10000 keys: split it"
+	ErrTooLarge     Refusal = "ERR transaction has more than 4.5 MiB of keys and writes: split it"
+	ErrReadTooLarge Refusal = "ERR transaction reads more than 64 MiB: split it"
+)
+
+// Why an attempt failed. Each text is the reply if no time is left for another attempt.
+// Only ErrInDoubt leaves open whether the attempt took effect.
+var (
+	ErrConflict   = errors.New("TRYAGAIN the transaction's keys kept changing until the client timeout")
+	ErrBusy       = errors.New("TRYAGAIN other transactions held a key until the client timeout")
+	ErrStuck      = errors.New("TRYAGAIN a key is locked by an unfinished transaction: see shardkv status")
+	ErrUnprepared = errors.New("TRYAGAIN a group did not answer the transaction within the client timeout")
+	ErrInDoubt    = errors.New("TIMEOUT no outcome within the client timeout; the write may or may not have been executed")
+)
+
+// Verdict is a group's answer to a step or a query. Its numbers are stored.
+type Verdict uint8
+
+const (
+	OK       Verdict = iota // done; for Decide, the transaction has committed
+	Conflict                // something that was read has changed, or the transaction was aborted
+	Busy                    // a key is locked or reserved
+	Stuck                   // a key has been locked for StuckAfter
+	verdicts
+)
+
+// StuckAfter is the age, in ms, at which a lock is no longer worth queueing for.
+const StuckAfter = 1000
+
+// Err returns the error of a verdict, nil for OK.
+func (v Verdict) Err() error {
+	if v >= verdicts {
+		return ErrInDoubt
+	}
+	return [verdicts]error{nil, ErrConflict, ErrBusy, ErrStuck}[v]
+}

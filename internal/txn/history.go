@@ -1,0 +1,61 @@
+package txn
+
+import "shardkv/internal/kv"
+
+// historyChunk is how many writes a History remembers at least.
+const historyChunk = 16 << 10
+
+// Position is a point in the History of one replica.
+type Position struct{ Replica, Writes uint64 }
+
+// History lists the hashes of the keys that a replica wrote last. It tells a key that
+// is unchanged from one that was changed and changed back. It only appends, so a copy
+// is a snapshot that other goroutines may read. The zero value remembers nothing.
+type History struct {
+	end          Position
+	older, newer []uint64
+}
+
+// NewHistory returns an empty History. No other one may have had the number replica.
+func NewHistory(replica uint64) History { return History{end: Position{Replica: replica}} }
+
+// End returns the position behind the last write.
+func (h *History) End() Position { return h.end }
+
+// Add notes a write to the key with a kv.Hash48.
+func (h *History) Add(hash uint64) {
+	if h.end.Replica == 0 {
+		return
+	}
+	if len(h.newer) == historyChunk {
+		h.older, h.newer = h.newer, make([]uint64, 0, historyChunk)
+	}
+	h.newer = append(h.newer, hash)
+	h.end.Writes++
+}
+
+// Reset notes that any key may have changed.
+func (h *History) Reset() {
+	h.Add(0)
+	h.older, h.newer = nil, nil
+}
+
+// Unchanged says whether certainly none of the keys was written since a position.
+func (h *History) Unchanged(since Position, ops []Op) bool {
+	n := h.end.Writes - since.Writes
+	if since.Replica == 0 || since.Replica != h.end.Replica || n > uint64(len(h.older)+len(h.newer)) {
+		return false
+	}
+	hashes := make(map[uint64]bool, len(ops))
+	for i := range ops {
+		hashes[kv.Hash48([]byte(ops[i].Key.Name))] = true
+	}
+	for _, chunk := range [][]uint64{h.newer, h.older} {
+		for i := len(chunk) - 1; i >= 0 && n > 0; i, n = i-1, n-1 {
+			if hashes[chunk[i]] {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,216 @@
+package txn
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// key is what an attempt knows of one key.
+type key struct {
+	op    Op
+	shard shard.ID
+	used  bool
+	token Token // of its watch row after the bodies so far
+
+	requested bool // it is in a Load that is being built
+	loaded    bool
+	state     State
+	clock     int64
+	now       int64
+	position  Position
+	elements  elementCache
+}
+
+// CheckKeys refuses keys that no transaction can use together.
+func CheckKeys(keys []kv.Key) error {
+	size := 0
+	for _, k := range keys {
+		if size += len(k.Name) + opOverhead; len(k.Name) > kv.MaxKey {
+			return Refusal(fmt.Sprintf("ERR key is longer than %d bytes", kv.MaxKey))
+		}
+	}
+	return checkLimits(len(keys), size)
+}
+
+func checkLimits(keys, bytes int) error {
+	switch {
+	case keys > MaxKeys:
+		return ErrTooManyKeys
+	case bytes > MaxBytes:
+		return ErrTooLarge
+	}
+	return nil
+}
+
+// use returns a key that a body needs, loaded unless the attempt has failed.
+func (a *Attempt) use(name kv.Key) *key {
+	if a.keys[name] == nil {
+		a.load([]kv.Key{name}, false)
+	}
+	k := a.keys[name]
+	if !k.used {
+		k.used, a.used, a.keyBytes = true, append(a.used, k), a.keyBytes+len(name.Name)+opOverhead
+		a.fail(checkLimits(len(a.used), a.keyBytes))
+	}
+	return k
+}
+
+// load reads the keys that are not known yet; with full, also the values that were left out.
+func (a *Attempt) load(names []kv.Key, full bool) {
+	for {
+		first := len(a.keys) == 0
+		var missing []*key
+		for _, name := range names {
+			k := a.keys[name]
+			if k == nil {
+				k = &key{op: Op{Key: name}}
+				k.shard, a.keys[name] = k.op.Shard(a.cluster.Shards()), k
+			}
+			if !k.requested && (!k.loaded || full && k.state.Partial) {
+				k.requested, missing = true, append(missing, k)
+			}
+		}
+		if len(missing) == 0 || a.err != nil {
+			return
+		}
+		a.request(missing, full, first)
+	}
+}
+
+// request sends one Load to each group. Only an attempt's first request queues for
+// reservations, and does so in the order of the groups, so no two wait for each other.
+func (a *Attempt) request(keys []*key, full, first bool) {
+	groups := groupBy(keys, func(k *key) shard.GID { return a.cluster.Group(k.shard) })
+	a.atomic = first && a.plan.ReadOnly && len(groups) == 1
+	queue := first && a.plan.Lease > 0
+	queries := make([]Query, len(groups))
+	for i, keys := range groups {
+		queries[i] = Query{
+			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full,
+			Exclusive: !a.plan.ReadOnly, Lease: a.plan.Lease, Queue: queue, Drain: queue && a.plan.Conflicts > 0,
+		}
+		if a.plan.Lease > 0 {
+			a.releaseLater(keys[0])
+		}
+	}
+	together := len(queries)
+	if queue {
+		together = 1
+	}
+	for part := range slices.Chunk(queries, together) {
+		for _, answer := range a.query(part) {
+			for i, k := range groups[0] {
+				a.accept(k, &answer, answer.States[i])
+			}
+			groups = groups[1:]
+		}
+	}
+}
+
+// releaseLater makes Finish release the reservations in the group of a key.
+func (a *Attempt) releaseLater(k *key) {
+	c := a.cluster
+	if !slices.ContainsFunc(a.releases, func(q Query) bool { return c.Group(q.Ops[0].Shard(c.Shards())) == c.Group(k.shard) }) {
+		a.releases = append(a.releases, Query{Kind: Release, Owner: a.owner, Ops: []Op{{Key: k.op.Key}}})
+	}
+}
+
+// query returns the answers if all are OK, and otherwise fails the attempt.
+func (a *Attempt) query(queries []Query) []Answer {
+	if a.err != nil {
+		return nil
+	}
+	answers, err := a.cluster.Query(queries)
+	worst := OK
+	for i := range answers {
+		worst = max(worst, answers[i].Verdict)
+	}
+	if a.err = cmp.Or(err, worst.Err()); a.err != nil {
+		return nil
+	}
+	return answers
+}
+
+// accept stores the state of a key. A second state may only add the value.
+func (a *Attempt) accept(k *key, from *Answer, s State) {
+	if !k.loaded {
+		k.token, k.clock, k.now, k.position = s.Token, from.Clock, from.Now, from.Position
+		if s.Value.ExpireAt != 0 { // it exists until the log time says otherwise
+			k.now = min(k.now, s.Value.ExpireAt-1)
+		}
+	} else if !s.Exists || s.Token != k.state.Token || s.Value.ExpireAt != k.state.Value.ExpireAt {
+		a.fail(ErrConflict)
+	}
+	k.state, k.loaded, k.requested = s, true, false
+	if len(s.Elements) > 0 {
+		k.elements.spans = []span{{rows: s.Elements}}
+	}
+	a.countRead(len(s.Value.Data) + ElementBytes(s.Elements...))
+}
+
+func (a *Attempt) countRead(bytes int) {
+	if a.read += bytes; a.read > MaxRead {
+		a.fail(ErrReadTooLarge)
+	}
+}
+
+// observe makes the commit depend on so much of the key.
+func (k *key) observe(level Level) {
+	if level <= k.op.Level {
+		return
+	}
+	k.op.Level, k.op.Exists = level, k.state.Exists
+	if level == Content && k.state.Exists {
+		k.op.Digest = digestOf(k.state.Value)
+	}
+}
+
+// remote is the kv.View of an attempt on the groups.
+type remote struct{ *Attempt }
+
+func (a remote) Get(db uint8, name []byte) (kv.Value, bool) {
+	k := a.use(kv.Key{DB: db, Name: string(name)})
+	if a.level == Content && k.state.Partial {
+		a.load([]kv.Key{k.op.Key}, true)
+	}
+	if a.err != nil {
+		return kv.Value{}, false
+	}
+	k.observe(a.level)
+	return k.state.Value, k.state.Exists
+}
+
+// Now implements kv.Clock.
+func (a remote) Now(db uint8, name []byte) int64 {
+	k := a.use(kv.Key{DB: db, Name: string(name)})
+	if k.now == k.state.Value.ExpireAt-1 { // the time was held back, which is right only while the key exists
+		k.observe(Existence)
+	}
+	return k.now
+}
+
+// groupBy divides keys by a property, in ascending order of it.
+func groupBy[P cmp.Ordered](keys []*key, property func(*key) P) (groups [][]*key) {
+	by := map[P][]*key{}
+	for _, k := range keys {
+		p := property(k)
+		by[p] = append(by[p], k)
+	}
+	for _, p := range slices.Sorted(maps.Keys(by)) {
+		groups = append(groups, by[p])
+	}
+	return groups
+}
+
+func opsOf(keys []*key) []Op {
+	ops := make([]Op, len(keys))
+	for i, k := range keys {
+		ops[i] = k.op
+	}
+	return ops
+}

@@ -1,0 +1,110 @@
+package txn
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/wire"
+)
+
+// Level says how much of a key a transaction has seen.
+type Level uint8
+
+const (
+	Blind     Level = iota // nothing
+	Existence              // whether it exists
+	Content                // its value, or its header, which changes with every element
+)
+
+// Digest identifies a value.
+type Digest [16]byte
+
+func digestOf(v kv.Value) Digest {
+	sum := sha256.Sum256(v.Append(make([]byte, 0, v.Size())))
+	return Digest(sum[:])
+}
+
+// opOverhead is what a key counts toward MaxBytes beside its name and its write.
+const opOverhead = 96
+
+// Op is what a transaction expects of one key, and what it does to it.
+type Op struct {
+	Key kv.Key
+
+	Level   Level
+	Exists  bool   // from Existence on
+	Digest  Digest // at Content, if the key exists
+	Watched bool   // the key's watch row must have Token
+	Token   Token
+
+	Write *kv.Write
+	Watch Token // if set, it goes into the key's watch row after the write
+}
+
+// Shard returns the shard of the key.
+func (o *Op) Shard(shards int) shard.ID { return shard.Of([]byte(o.Key.Name), shards) }
+
+// Exclusive says whether the op changes something, and so shares its lock with nobody.
+func (o *Op) Exclusive() bool { return o.Write != nil || o.Watch != Token{} }
+
+// Holds says whether a key is as the transaction saw it.
+func (o *Op) Holds(s State) bool {
+	switch {
+	case o.Watched && o.Token != s.Token:
+		return false
+	case o.Level >= Existence && o.Exists != s.Exists:
+		return false
+	}
+	return o.Level < Content || !s.Exists || o.Digest == digestOf(s.Value)
+}
+
+func sizeOf(ops []Op) (n int) {
+	for i := range ops {
+		if n += opOverhead; ops[i].Write != nil {
+			n += ops[i].Write.Size()
+		} else {
+			n += len(ops[i].Key.Name)
+		}
+	}
+	return n
+}
+
+func appendOps(b []byte, ops []Op) []byte {
+	b = binary.AppendUvarint(b, uint64(len(ops)))
+	for i := range ops {
+		o := &ops[i]
+		if b = wire.AppendBool(b, o.Write != nil); o.Write != nil {
+			b = o.Write.Append(b)
+		} else {
+			b = wire.AppendString(append(b, o.Key.DB), o.Key.Name)
+		}
+		if b = wire.AppendBool(append(b, byte(o.Level)), o.Exists); o.Level == Content {
+			b = append(b, o.Digest[:]...)
+		}
+		b = o.Watch.Append(o.Token.Append(wire.AppendBool(b, o.Watched)))
+	}
+	return b
+}
+
+func readOps(r *wire.Reader) []Op {
+	ops := make([]Op, r.Count(12))
+	for i := range ops {
+		o := &ops[i]
+		if r.Bool() {
+			o.Write = new(kv.ReadWrite(r))
+			o.Key = kv.Key{DB: o.Write.DB, Name: string(o.Write.Key)}
+		} else {
+			o.Key = kv.Key{DB: uint8(r.Int(kv.Databases - 1)), Name: r.String()}
+		}
+		if len(o.Key.Name) > kv.MaxKey {
+			r.Fail("key of %d bytes", len(o.Key.Name))
+		}
+		if o.Level, o.Exists = Level(r.Int(int(Content))), r.Bool(); o.Level == Content {
+			copy(o.Digest[:], r.Take(len(o.Digest)))
+		}
+		o.Watched, o.Token, o.Watch = r.Bool(), ReadToken(r), ReadToken(r)
+	}
+	return ops
+}

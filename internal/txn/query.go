@@ -1,0 +1,161 @@
+package txn
+
+import (
+	"encoding/binary"
+	"math"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/wire"
+)
+
+// QueryKind is what a query asks of a group.
+type QueryKind uint8
+
+const (
+	Load     QueryKind = iota // the State of each key
+	Scan                      // elements of one collection, if its Op holds; any replica can answer
+	Validate                  // whether the Ops hold, and their keys are unchanged Since
+	Release                   // end the Owner's reservations
+)
+
+// MaxLease bounds a reservation, in ms.
+const MaxLease = 5000
+
+// Query is an unlogged message to a group's leader. It has at least one Op.
+type Query struct {
+	Kind         QueryKind
+	Ops          []Op
+	Linearizable bool // otherwise the answer may be stale
+	Owner        Owner
+
+	// For Load.
+	Full      bool // large values too
+	Exclusive bool // the keys may be written, so shared locks and reservations count too
+	Lease     int  // if set, reserve the keys for so many ms and wait for their locks to end
+	Queue     bool // also wait for earlier reservations
+	Drain     bool // also wait for writes that were admitted before
+
+	Range kv.Range // for Scan; its Hint limits the rows
+	Since Position // for Validate
+}
+
+// State is a key as a group holds it.
+type State struct {
+	Exists      bool
+	Value       kv.Value
+	Partial     bool         // Value.Data was left out
+	Elements    []kv.Element // all of a small collection, or none
+	Token       Token
+	TokenExpiry int64
+}
+
+// Answer answers a Query.
+type Answer struct {
+	// If Code, a machine.Code, is set, the group does not serve Shard, and Ask may.
+	Code  uint8
+	Shard shard.ID
+	Ask   shard.GID
+
+	Verdict  Verdict
+	Clock    int64 // the log time, which decides whether a key exists
+	Now      int64 // the leader's running clock, from which a new expiry counts
+	Position Position
+	States   []State      // of Load
+	Elements []kv.Element // of Scan
+	More     bool         // the range has further elements
+}
+
+// Size returns the bytes that Append adds, or some more.
+func (q *Query) Size() int { return 64 + sizeOf(q.Ops) + len(q.Range.From) + len(q.Range.To) }
+
+// Append appends the encoding of q.
+func (q *Query) Append(b []byte) []byte {
+	b = appendOps(append(b, byte(q.Kind)), q.Ops)
+	for _, flag := range q.flags() {
+		b = wire.AppendBool(b, *flag)
+	}
+	b = wire.AppendUvarints(b, q.Owner.Origin, q.Owner.Num, uint64(q.Lease), q.Since.Replica, q.Since.Writes, uint64(q.Range.Hint))
+	return wire.AppendBytes(wire.AppendBytes(b, q.Range.From), q.Range.To)
+}
+
+func (q *Query) flags() [6]*bool {
+	return [...]*bool{&q.Linearizable, &q.Full, &q.Exclusive, &q.Queue, &q.Drain, &q.Range.Reverse}
+}
+
+// ReadQuery reads what Append wrote.
+func ReadQuery(r *wire.Reader) Query {
+	q := Query{Kind: QueryKind(r.Int(int(Release))), Ops: readOps(r)}
+	if len(q.Ops) == 0 {
+		r.Fail("query without keys")
+	}
+	for _, flag := range q.flags() {
+		*flag = r.Bool()
+	}
+	q.Owner, q.Lease, q.Since = readOwner(r), r.Int(MaxLease), Position{r.Uvarint(), r.Uvarint()}
+	q.Range.Hint, q.Range.From, q.Range.To = r.Int(math.MaxInt32), r.Bytes(), r.Bytes()
+	return q
+}
+
+// ElementBytes returns the size of elements in an Answer.
+func ElementBytes(elements ...kv.Element) (n int) {
+	for _, e := range elements {
+		n += len(e.Sub) + len(e.Value) + 8
+	}
+	return n
+}
+
+// Size returns the bytes that Append adds, or some more.
+func (a *Answer) Size() int {
+	n := 64 + ElementBytes(a.Elements...)
+	for i := range a.States {
+		n += 48 + a.States[i].Value.Size() + ElementBytes(a.States[i].Elements...)
+	}
+	return n
+}
+
+// Append appends the encoding of a.
+func (a *Answer) Append(b []byte) []byte {
+	b = wire.AppendUvarints(append(b, a.Code), uint64(a.Shard), uint64(a.Ask), uint64(a.Verdict),
+		uint64(a.Clock), uint64(a.Now), a.Position.Replica, a.Position.Writes, uint64(len(a.States)))
+	var value []byte
+	for _, s := range a.States {
+		value = s.Value.Append(value[:0])
+		b = appendElements(wire.AppendBool(wire.AppendBool(wire.AppendBytes(b, value), s.Exists), s.Partial), s.Elements)
+		b = binary.AppendVarint(s.Token.Append(b), s.TokenExpiry)
+	}
+	return wire.AppendBool(appendElements(b, a.Elements), a.More)
+}
+
+// ReadAnswer reads what Append wrote. The result aliases the input.
+func ReadAnswer(r *wire.Reader) Answer {
+	a := Answer{
+		Code: r.Byte(), Shard: shard.ReadID(r), Ask: shard.ReadGID(r), Verdict: Verdict(r.Int(int(verdicts - 1))),
+		Clock: int64(r.Uvarint()), Now: int64(r.Uvarint()), Position: Position{r.Uvarint(), r.Uvarint()},
+	}
+	a.States = make([]State, r.Count(10))
+	for i := range a.States {
+		value, err := kv.ReadValue(r.Bytes())
+		if err != nil {
+			r.Fail("state of a key: %v", err)
+		}
+		a.States[i] = State{r.Bool(), value, r.Bool(), readElements(r), ReadToken(r), r.Varint()}
+	}
+	a.Elements, a.More = readElements(r), r.Bool()
+	return a
+}
+
+func appendElements(b []byte, elements []kv.Element) []byte {
+	b = binary.AppendUvarint(b, uint64(len(elements)))
+	for _, e := range elements {
+		b = wire.AppendBytes(wire.AppendBytes(b, e.Sub), e.Value)
+	}
+	return b
+}
+
+func readElements(r *wire.Reader) (elements []kv.Element) {
+	for range r.Count(3) {
+		elements = append(elements, kv.Element{Sub: r.Bytes(), Value: r.Bytes()})
+	}
+	return elements
+}

@@ -1,0 +1,120 @@
+package txn
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/wire"
+)
+
+// ID names an attempt in the log. It is a place in a lane, so the shards' dedup
+// tables execute each of its steps at most once.
+type ID struct {
+	Lane shard.Lane
+	Seq  uint64
+}
+
+// IDLen is the size of an encoded ID.
+const IDLen = 20
+
+func (id ID) String() string { return fmt.Sprintf("%016x-%d-%d", id.Lane.Origin, id.Lane.Num, id.Seq) }
+
+// Compare orders IDs.
+func (id ID) Compare(o ID) int { return cmp.Or(id.Lane.Compare(o.Lane), cmp.Compare(id.Seq, o.Seq)) }
+
+// Append appends the encoding of id.
+func (id ID) Append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, id.Lane.Origin), id.Lane.Num)
+	return binary.BigEndian.AppendUint64(b, id.Seq)
+}
+
+// ReadID reads what Append wrote.
+func ReadID(r *wire.Reader) ID {
+	return ID{shard.Lane{Origin: r.Uint64(), Num: r.Uint32()}, r.Uint64()}
+}
+
+// StepKind is what a step asks of a shard. Its numbers are stored.
+type StepKind uint8
+
+const (
+	Prepare  StepKind = iota // participant: validate, lock, and store the writes as an intent
+	Commit                   // home: validate, write, and record the decision
+	Decide                   // home: abort unless committed, and tell which
+	Apply                    // participant: write the intent and unlock
+	Rollback                 // participant: discard the intent and unlock
+	Forget                   // home: drop the decision
+)
+
+// Step is a logged message to one shard.
+type Step struct {
+	Kind  StepKind
+	ID    ID
+	Shard shard.ID
+
+	// The rest is for Prepare and Commit.
+	Stamp        int64 // a log time that the shard had reached before any Prepare was sent
+	Owner        Owner // whose reservations do not refuse the step
+	Grows        bool  // a short disk refuses it
+	Home         shard.ID
+	Participants []shard.ID // of a Commit
+	Ops          []Op       // those of a Commit may be in any shards of the group
+}
+
+// Validates says whether the step starts work, as opposed to finishing some.
+func (s *Step) Validates() bool { return s.Kind == Prepare || s.Kind == Commit }
+
+// Size returns the bytes that Append adds, or some more.
+func (s *Step) Size() int { return 72 + 2*len(s.Participants) + sizeOf(s.Ops) }
+
+// Append appends the encoding of s.
+func (s *Step) Append(b []byte) []byte {
+	b = binary.AppendUvarint(s.ID.Append(append(b, byte(s.Kind))), uint64(s.Shard))
+	if !s.Validates() {
+		return b
+	}
+	b = wire.AppendBool(binary.AppendVarint(b, s.Stamp), s.Grows)
+	b = wire.AppendUvarints(b, s.Owner.Origin, s.Owner.Num, uint64(s.Home), uint64(len(s.Participants)))
+	for _, p := range s.Participants {
+		b = binary.AppendUvarint(b, uint64(p))
+	}
+	return appendOps(b, s.Ops)
+}
+
+// ReadStep reads what Append wrote. Its writes alias the input.
+func ReadStep(r *wire.Reader) Step {
+	s := Step{Kind: StepKind(r.Int(int(Forget))), ID: ReadID(r), Shard: shard.ReadID(r)}
+	if !s.Validates() {
+		return s
+	}
+	s.Stamp, s.Grows, s.Owner, s.Home = r.Varint(), r.Bool(), readOwner(r), shard.ReadID(r)
+	for range r.Count(1) {
+		s.Participants = append(s.Participants, shard.ReadID(r))
+	}
+	s.Ops = readOps(r)
+	return s
+}
+
+// Record is what a shard keeps of an unfinished transaction. An intent is its Prepare,
+// and a decision is its Commit without the Ops. It never changes.
+type Record struct {
+	Step
+	Time  int64 // log time at which it was stored, ms
+	Bytes int   // of its encoding
+}
+
+const recordVersion = 1
+
+// EncodeRecord encodes the Record of a step.
+func EncodeRecord(s *Step, time int64) []byte {
+	return s.Append(binary.AppendVarint(append(make([]byte, 0, 16+s.Size()), recordVersion), time))
+}
+
+// DecodeRecord decodes what EncodeRecord wrote, and keeps data.
+func DecodeRecord(data []byte) (*Record, error) {
+	r := wire.NewReader(data)
+	r.Version(recordVersion, "transaction record")
+	rec := &Record{Time: r.Varint(), Step: ReadStep(r), Bytes: len(data)}
+	return rec, r.Close()
+}

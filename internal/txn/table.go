@@ -1,0 +1,134 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/google/btree"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// Table indexes the records of a group and the locks of its intents. The zero value
+// is empty. It is derived from rows.
+type Table struct {
+	records *btree.BTreeG[*Record] // nil while empty
+	locks   *btree.BTreeG[lock]
+}
+
+type lock struct {
+	key       kv.Key
+	id        ID
+	exclusive bool
+	time      int64
+}
+
+func lockLess(a, b lock) bool {
+	if order := cmp.Or(cmp.Compare(a.key.Name, b.key.Name), cmp.Compare(a.key.DB, b.key.DB)); order != 0 {
+		return order < 0
+	}
+	return a.id.Compare(b.id) < 0
+}
+
+func recordLess(a, b *Record) bool {
+	return cmp.Or(cmp.Compare(a.Shard, b.Shard), a.ID.Compare(b.ID)) < 0
+}
+
+// Empty says whether the table has no record.
+func (t *Table) Empty() bool { return t.records == nil }
+
+// Snapshot returns a copy in constant time. Other goroutines may read it.
+func (t *Table) Snapshot() Table {
+	if t.Empty() {
+		return Table{}
+	}
+	return Table{t.records.Clone(), t.locks.Clone()}
+}
+
+// Add adds a record and takes its locks.
+func (t *Table) Add(rec *Record) {
+	if t.Empty() {
+		*t = Table{btree.NewG(4, recordLess), btree.NewG(4, lockLess)}
+	}
+	t.records.ReplaceOrInsert(rec)
+	for _, op := range rec.Ops {
+		t.locks.ReplaceOrInsert(lock{op.Key, rec.ID, op.Exclusive(), rec.Time})
+	}
+}
+
+// Remove removes a record of the table and releases its locks.
+func (t *Table) Remove(rec *Record) {
+	for _, op := range rec.Ops {
+		t.locks.Delete(lock{key: op.Key, id: rec.ID})
+	}
+	if t.records.Delete(rec); t.records.Len() == 0 {
+		*t = Table{}
+	}
+}
+
+// Get returns a shard's record of a transaction, or nil.
+func (t *Table) Get(s shard.ID, id ID) *Record {
+	if t.Empty() {
+		return nil
+	}
+	rec, _ := t.records.Get(&Record{Step: Step{Shard: s, ID: id}})
+	return rec
+}
+
+// Blocks says whether a lock keeps others from reading a key, or from writing it.
+func (t *Table) Blocks(key kv.Key, write bool) bool {
+	_, blocked := t.BlockedSince(key, write)
+	return blocked
+}
+
+// BlockedSince is Blocks with the log time of the lock.
+func (t *Table) BlockedSince(key kv.Key, write bool) (time int64, blocked bool) {
+	if t.Empty() {
+		return 0, false
+	}
+	t.locks.AscendGreaterOrEqual(lock{key: key}, func(l lock) bool {
+		time, blocked = l.time, l.key == key && (write || l.exclusive)
+		return false // an exclusive lock is the only one of its key
+	})
+	return time, blocked
+}
+
+// All returns the records, by shard and ID.
+func (t *Table) All() []*Record { return t.between(0, shard.MaxShards-1) }
+
+// OfShard returns the records of one shard.
+func (t *Table) OfShard(s shard.ID) []*Record { return t.between(s, s) }
+
+func (t *Table) between(first, last shard.ID) (list []*Record) {
+	if t.Empty() {
+		return nil
+	}
+	t.records.AscendRange(&Record{Step: Step{Shard: first}}, &Record{Step: Step{Shard: last + 1}}, func(rec *Record) bool {
+		list = append(list, rec)
+		return true
+	})
+	return list
+}
+
+// Intents returns the records of participants.
+func (t *Table) Intents() []*Record {
+	return slices.DeleteFunc(t.All(), func(rec *Record) bool { return rec.Kind != Prepare })
+}
+
+// Decisions returns the records of committed transactions that may still have intents.
+func (t *Table) Decisions() []*Record {
+	return slices.DeleteFunc(t.All(), func(rec *Record) bool { return rec.Kind != Commit })
+}
+
+// CommittedWrites returns the writes in those intents of a shard that have committed.
+func (t *Table) CommittedWrites(s shard.ID, committed func(ID) bool) (writes []kv.Write) {
+	for _, rec := range t.OfShard(s) {
+		for _, op := range rec.Ops {
+			if op.Write != nil && committed(rec.ID) {
+				writes = append(writes, *op.Write)
+			}
+		}
+	}
+	return writes
+}

@@ -1,0 +1,168 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/txn"
+	"shardkv/internal/wake"
+)
+
+const (
+	// A batch starts no further body after batchTime or with batchBytes. A body that
+	// still runs after interruptAfter is stopped, and runs again alone.
+	batchTime      = 50 * time.Millisecond
+	batchBytes     = 1 << 20
+	interruptAfter = 250 * time.Millisecond
+
+	longestPause = 50 * time.Millisecond
+)
+
+// batch is jobs that run in one attempt, each on the writes of those before.
+type batch struct {
+	c    *Coordinator
+	jobs []*job
+	plan txn.Plan
+	used []kv.Key // by the last attempt that ran a body
+}
+
+func (c *Coordinator) newBatch(jobs ...*job) *batch {
+	writes := slices.ContainsFunc(jobs, func(j *job) bool { return !j.readOnly })
+	return &batch{c: c, jobs: slices.Clone(jobs), plan: txn.Plan{ReadOnly: !writes}}
+}
+
+func contended(err error) bool { return errors.Is(err, txn.ErrConflict) || errors.Is(err, txn.ErrBusy) }
+
+// runShared retries a batch through contention only. Any other failure may be due to
+// one job, so each then goes on alone. Jobs that had no room stay pending.
+func (c *Coordinator) runShared(jobs []*job) {
+	ctx := jobs[len(jobs)-1].ctx
+	if deadline, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(c.ctx, deadline)
+		defer cancel()
+	}
+	b := c.newBatch(jobs...)
+	err := b.attempt(ctx)
+	for contended(err) && ctx.Err() == nil {
+		err = b.attempt(ctx)
+	}
+	for _, j := range jobs {
+		if err != nil && j.state == pending {
+			j.state = isolated
+		}
+	}
+}
+
+// runAlone retries a job until it is finished or its time is up.
+func (c *Coordinator) runAlone(j *job) {
+	j.state = pending
+	b := c.newBatch(j)
+	for pause := time.Millisecond; j.state == pending; {
+		if err := b.attempt(j.ctx); j.state == pending && !contended(err) {
+			wake.Sleep(j.ctx, pause)
+			pause = min(2*pause, longestPause)
+		}
+	}
+}
+
+// attempt runs the pending jobs once.
+func (b *batch) attempt(ctx context.Context) error {
+	keys := b.keys()
+	if len(b.jobs) == 0 {
+		return nil
+	}
+	c := b.c
+	a := txn.Begin(c.cluster(ctx), txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}, b.plan, keys)
+	took := b.runBodies(ctx, a)
+	err := c.commit(ctx, a)
+	for _, task := range a.Finish() {
+		c.background(func(cluster txn.Cluster) { _ = task(cluster) }) // see Recover
+	}
+	c.countAttempt(a, err)
+	for _, j := range b.jobs {
+		b.settle(j, err)
+	}
+	if err != nil {
+		b.plan = b.plan.After(err, int(took.Milliseconds()))
+		if used := a.Used(); len(used) > 0 || !contended(err) {
+			b.used = used
+		}
+	}
+	return err
+}
+
+// keys drops the jobs that are over, and returns the keys to read ahead for the others.
+func (b *batch) keys() (keys []kv.Key) {
+	b.jobs = slices.DeleteFunc(b.jobs, func(j *job) bool {
+		if j.ctx.Err() != nil {
+			j.state = finished
+		}
+		return j.state != pending
+	})
+	for _, j := range b.jobs {
+		keys = append(keys, j.keys...)
+	}
+	return append(keys, b.used...)
+}
+
+// runBodies returns the time of the bodies that succeeded. An endless one must not
+// lengthen the next lease.
+func (b *batch) runBodies(ctx context.Context, a *txn.Attempt) (took time.Duration) {
+	if len(b.jobs) > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, interruptAfter)
+		defer cancel()
+	}
+	start, size := time.Now(), a.Size()
+	for i, j := range b.jobs {
+		if a.Err() != nil || i > 0 && (time.Since(start) > batchTime || a.Size()-size > batchBytes) {
+			break
+		}
+		result := a.Run(j.watches, func(tx *txn.Tx) (kv.Reply, error) { return j.body(ctx, tx) })
+		if result.Err == nil || a.Err() != nil {
+			took = time.Since(start)
+		}
+		if result.Err != nil && ctx.Err() != nil {
+			j.state = isolated
+		} else if a.Err() == nil {
+			j.result, j.state = result, executed
+		}
+	}
+	return took
+}
+
+func (c *Coordinator) commit(ctx context.Context, a *txn.Attempt) error {
+	if !a.Logged() {
+		return a.Validate()
+	}
+	id, ok := c.lanes.take(ctx)
+	if !ok {
+		return errLate
+	}
+	defer c.lanes.put(id)
+	return a.Commit(id)
+}
+
+// settle gives a job the outcome of an attempt. A job that stays pending keeps the
+// error as its reply for when the time is up.
+func (b *batch) settle(j *job, err error) {
+	ran := j.state == executed
+	_, refused := errors.AsType[txn.Refusal](err)
+	switch {
+	case j.state == isolated, err == nil && !ran:
+	case err == nil:
+		j.state = finished
+	case refused && len(b.jobs) == 1, errors.Is(err, txn.ErrInDoubt) && ran && j.result.Wrote:
+		j.result, j.state = txn.Result{Err: err}, finished
+	case ran && j.result.Err != nil:
+		j.state = pending
+	case refused, errors.Is(err, txn.ErrInDoubt):
+		j.result, j.state = txn.Result{Err: errLate}, pending
+	case ran || j.ctx.Err() == nil: // an attempt that was cut short tells less than the last
+		j.result, j.state = txn.Result{Err: err}, pending
+	}
+}

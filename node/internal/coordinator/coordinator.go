@@ -1,0 +1,150 @@
+// Package coordinator runs the transactions of a node's clients. It queues those that
+// share keys, commits them in batches, retries after conflicts, and finishes what other
+// coordinators have left behind. The protocol is in internal/txn.
+//
+// It keeps nothing on disk, and knows neither connections nor how groups are reached.
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/txn"
+	"shardkv/internal/wake"
+)
+
+const (
+	cleanupBound = 2 * time.Second // of one try to release locks
+	closeGrace   = 500 * time.Millisecond
+)
+
+var errLate = errors.New("TRYAGAIN not executed within the client timeout")
+
+// Coordinator runs transactions. It is also a prometheus.Collector.
+type Coordinator struct {
+	*metrics
+	cluster  func(context.Context) txn.Cluster
+	lookedUp func(kv.Lookups)
+	origin   uint64
+	attempts atomic.Uint64
+	lanes    *lanes
+	queues   queues
+	orphans  orphans
+	cleanups wake.Timeouts
+
+	mu     sync.Mutex
+	closed bool
+	tasks  sync.WaitGroup
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+// New returns a Coordinator. origin is that of this process's lanes, and cluster returns
+// a txn.Cluster whose calls end with a context. lookedUp is optional.
+func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func(kv.Lookups)) *Coordinator {
+	c := &Coordinator{metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin, lanes: newLanes(origin)}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// Close gives finished transactions a moment to release their locks.
+func (c *Coordinator) Close() {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
+	defer time.AfterFunc(closeGrace, c.cancel).Stop()
+	c.tasks.Wait()
+	c.cancel()
+}
+
+// background runs a task that no client waits for.
+func (c *Coordinator) background(task func(txn.Cluster)) {
+	ctx := c.cleanups.Context(c.ctx, cleanupBound*7/8, cleanupBound)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.tasks.Go(func() { task(c.cluster(ctx)) })
+	}
+}
+
+// job is a transaction on its way. The goroutine that runs its batch owns it.
+type job struct {
+	ctx      context.Context
+	keys     []kv.Key
+	readOnly bool
+	watches  []txn.Watch
+	body     func(context.Context, *txn.Tx) (kv.Reply, error)
+
+	result txn.Result
+	state  jobState
+	turn   chan []*job // a batch to run, or nil once another goroutine is done with the job
+}
+
+type jobState uint8
+
+const (
+	pending  jobState = iota // may run in a batch
+	executed                 // has a result that the attempt has yet to confirm
+	isolated                 // must run alone
+	finished
+)
+
+// Run runs a transaction until the deadline of ctx; see Session.
+func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
+	keys := slices.Clone(r.Keys)
+	for _, w := range r.Watches {
+		keys = append(keys, w.Key)
+	}
+	body := func(ctx context.Context, tx *txn.Tx) (kv.Reply, error) { return r.Body(ctx, tx) }
+	return c.run(&job{ctx: ctx, keys: keys, readOnly: r.ReadOnly, watches: r.Watches, body: body})
+}
+
+// Watch begins to watch keys; see Session.
+func (c *Coordinator) Watch(ctx context.Context, keys []kv.Key) ([]txn.Watch, error) {
+	watches := make([]txn.Watch, len(keys))
+	_, err := c.run(&job{ctx: ctx, keys: slices.Clone(keys), body: func(_ context.Context, tx *txn.Tx) (kv.Reply, error) {
+		for i, key := range keys {
+			watches[i] = tx.Watch(key)
+		}
+		return kv.Reply{}, nil
+	}})
+	if err != nil {
+		return nil, err
+	}
+	return watches, nil
+}
+
+func (c *Coordinator) run(j *job) (kv.Reply, error) {
+	j.keys, j.result.Err = distinct(j.keys), errLate
+	if err := txn.CheckKeys(j.keys); err != nil {
+		j.result.Err, j.state = err, finished
+	}
+	if j.state == pending && j.readOnly { // readers do not conflict, so they queue only after a failure
+		_ = c.newBatch(j).attempt(j.ctx)
+	}
+	if j.state == pending && len(j.keys) > 0 {
+		c.queues.run(j, c.runShared)
+	}
+	if j.state != finished {
+		c.runAlone(j)
+	}
+	c.countOutcome(j.result.Err)
+	if c.lookedUp != nil {
+		c.lookedUp(j.result.Lookups)
+	}
+	return j.result.Reply, j.result.Err
+}
+
+func distinct(keys []kv.Key) []kv.Key {
+	seen := make(map[kv.Key]bool, len(keys))
+	return slices.DeleteFunc(keys, func(key kv.Key) bool {
+		again := seen[key]
+		seen[key] = true
+		return again
+	})
+}

@@ -1,0 +1,72 @@
+package coordinator
+
+import (
+	"errors"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"shardkv/internal/txn"
+)
+
+type metrics struct {
+	outcomes, results *prometheus.CounterVec
+	recovered         prometheus.Counter
+	stuck             prometheus.Gauge
+}
+
+func newMetrics() *metrics {
+	opts := func(name, help string) prometheus.CounterOpts {
+		return prometheus.CounterOpts{Namespace: "shardkv", Name: name, Help: help}
+	}
+	return &metrics{
+		outcomes:  prometheus.NewCounterVec(opts("transactions_total", "Transactions of this node's clients: ok, refused or unknown."), []string{"outcome"}),
+		results:   prometheus.NewCounterVec(opts("transaction_attempts_total", "Attempts, each of one or more transactions: read_only, one_phase, two_phase, conflict, busy or failed."), []string{"result"}),
+		recovered: prometheus.NewCounter(opts("transaction_recovered_records_total", "Intents and decisions that this node finished for their coordinator.")),
+		stuck:     prometheus.NewGauge(prometheus.GaugeOpts(opts("transaction_stuck_records", "Intents and decisions that this node has tried and failed to finish."))),
+	}
+}
+
+func (m *metrics) all() []prometheus.Collector {
+	return []prometheus.Collector{m.outcomes, m.results, m.recovered, m.stuck}
+}
+
+// Describe implements prometheus.Collector.
+func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
+	for _, c := range m.all() {
+		c.Describe(ch)
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m *metrics) Collect(ch chan<- prometheus.Metric) {
+	for _, c := range m.all() {
+		c.Collect(ch)
+	}
+}
+
+func (m *metrics) countOutcome(err error) {
+	outcome := "refused"
+	if err == nil {
+		outcome = "ok"
+	} else if errors.Is(err, txn.ErrInDoubt) {
+		outcome = "unknown"
+	}
+	m.outcomes.WithLabelValues(outcome).Inc()
+}
+
+func (m *metrics) countAttempt(a *txn.Attempt, err error) {
+	result := "read_only"
+	switch {
+	case errors.Is(err, txn.ErrConflict):
+		result = "conflict"
+	case errors.Is(err, txn.ErrBusy):
+		result = "busy"
+	case err != nil:
+		result = "failed"
+	case a.Distributed():
+		result = "two_phase"
+	case a.Logged():
+		result = "one_phase"
+	}
+	m.results.WithLabelValues(result).Inc()
+}

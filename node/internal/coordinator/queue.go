@@ -1,0 +1,138 @@
+package coordinator
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"shardkv/internal/kv"
+)
+
+const (
+	batchJobs     = 256
+	batchKeyBytes = 256 << 10 // of the declared keys, each with keyOverhead
+	keyOverhead   = 64
+	// handOverAfter is how long a batch holds up its queue. It may run a slow script, or
+	// wait for a group that the next batch does not need.
+	handOverAfter = 500 * time.Millisecond
+)
+
+// queues lines up the jobs that declare a common key, which would only abort each other.
+type queues struct {
+	mu    sync.Mutex
+	byKey map[kv.Key]claim
+	made  uint64
+}
+
+// claim is the queue of a key, and how many jobs have declared the key.
+type claim struct {
+	queue *queue
+	jobs  int
+}
+
+// queue runs one batch at a time, on the goroutine of the batch's first job.
+type queue struct {
+	num     uint64
+	running bool
+	waiting []*job
+}
+
+// run returns once a job is no longer pending, or its context has ended.
+func (qs *queues) run(j *job, runBatch func([]*job)) {
+	q := qs.join(j)
+	defer qs.leave(j)
+	for {
+		jobs := qs.await(q, j)
+		if jobs == nil {
+			return
+		}
+		timer := time.AfterFunc(handOverAfter, func() { qs.advance(q, nil, true) })
+		runBatch(jobs)
+		qs.advance(q, jobs, timer.Stop())
+	}
+}
+
+// join takes the oldest queue of the job's keys, so that overlapping queues merge.
+func (qs *queues) join(j *job) (q *queue) {
+	j.turn = make(chan []*job, 1)
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	for _, key := range j.keys {
+		if other := qs.byKey[key].queue; other != nil && (q == nil || other.num < q.num) {
+			q = other
+		}
+	}
+	if q == nil {
+		qs.made++
+		q = &queue{num: qs.made}
+	}
+	if qs.byKey == nil {
+		qs.byKey = map[kv.Key]claim{}
+	}
+	for _, key := range j.keys {
+		qs.byKey[key] = claim{q, qs.byKey[key].jobs + 1}
+	}
+	q.waiting = append(q.waiting, j)
+	q.start()
+	return q
+}
+
+func (qs *queues) leave(j *job) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	for _, key := range j.keys {
+		if c := qs.byKey[key]; c.jobs > 1 {
+			qs.byKey[key] = claim{c.queue, c.jobs - 1}
+		} else {
+			delete(qs.byKey, key)
+		}
+	}
+}
+
+// await returns the batch that the job's goroutine must run, or nil.
+func (qs *queues) await(q *queue, j *job) []*job {
+	select {
+	case jobs := <-j.turn:
+		return jobs
+	case <-j.ctx.Done():
+	}
+	qs.mu.Lock()
+	if at := slices.Index(q.waiting, j); at >= 0 {
+		q.waiting = slices.Delete(q.waiting, at, at+1)
+		j.turn <- nil
+	}
+	qs.mu.Unlock()
+	return <-j.turn
+}
+
+// advance wakes the jobs of a batch, or puts them back at the front. With release, the
+// next batch may start.
+func (qs *queues) advance(q *queue, jobs []*job, release bool) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	var again []*job
+	for _, j := range jobs {
+		if j.state == pending && j.ctx.Err() == nil {
+			again = append(again, j)
+		} else {
+			j.turn <- nil
+		}
+	}
+	q.waiting, q.running = slices.Insert(q.waiting, 0, again...), q.running && !release
+	q.start()
+}
+
+func (q *queue) start() {
+	if q.running || len(q.waiting) == 0 {
+		return
+	}
+	n, size := 0, 0
+	for ; n < min(len(q.waiting), batchJobs) && size < batchKeyBytes; n++ {
+		for _, key := range q.waiting[n].keys {
+			size += len(key.Name) + keyOverhead
+		}
+	}
+	jobs := slices.Clone(q.waiting[:n])
+	q.waiting, q.running = slices.Delete(q.waiting, 0, n), true
+	jobs[0].turn <- jobs
+}

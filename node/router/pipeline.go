@@ -1,0 +1,98 @@
+package router
+
+import (
+	"context"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+)
+
+// pipeline cuts the commands of one Do into stretches, wherever a command must wait
+// for the earlier ones.
+type pipeline struct {
+	c    *Conn
+	cmds []kv.Command
+	opt  mode
+
+	// Of the stretch that is being gathered.
+	from      int
+	large     bool // an MGET may be read again afterwards, and would show later writes
+	writes    bool
+	lastWrite shard.ID
+	scattered bool // its writes go to several shards
+}
+
+func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
+	c.caller.set(ctx, c.notify)
+	c.startTimeout()
+	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
+	c.shards = c.shards[:0]
+	p := pipeline{c: c, cmds: cmds, opt: opt}
+	for i := range cmds {
+		p.add(i)
+	}
+	p.flush(len(cmds))
+	return c.replies
+}
+
+func (c *Conn) startTimeout() {
+	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), c.notify)
+}
+
+func (p *pipeline) add(i int) {
+	c, cmd := p.c, p.cmds[i]
+	id, one := cmd.Shard(c.r.cfg.Shards)
+	c.shards = append(c.shards, id)
+	write, wakes := cmd.IsWrite(), cmd.Has(kv.FlagWakes) && cmd.Op != kv.OpLoad
+	if !one || write && p.large || wakes && p.writesBeside(id) {
+		p.flush(i)
+		if c.r.txnVersion() >= version.V2 && !c.timeIsUp() { // a long pipeline that advances is no fault
+			c.startTimeout()
+		}
+	}
+	switch {
+	case wakes && c.failed:
+		p.answer(i, kv.ErrorReply(errPipeline.Error()))
+	case p.opt.Redirect && crossesSlots(cmd):
+		p.answer(i, kv.ErrorReply(textCrossSlot))
+	case !one:
+		p.answer(i, c.acrossShards(cmd, p.opt.Options))
+	case write:
+		p.scattered, p.writes, p.lastWrite = p.writesBeside(id), true, id
+	default:
+		p.large = p.large || cmd.ValuePerKey() && len(cmd.Args)*kv.MaxValue > kv.MaxReply
+	}
+}
+
+// writesBeside says whether the stretch writes to another shard.
+func (p *pipeline) writesBeside(id shard.ID) bool {
+	return p.scattered || p.writes && p.lastWrite != id
+}
+
+// crossesSlots applies the rule of Redis Cluster to the commands since version 2.
+func crossesSlots(cmd kv.Command) bool {
+	return kv.Command{Op: cmd.Op}.Version() > version.V1 && len(cmd.Keys()) > 1 && !oneSlot(cmd.AllKeys())
+}
+
+// flush executes the gathered commands before end.
+func (p *pipeline) flush(end int) {
+	c := p.c
+	c.stretch(p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end], p.opt)
+	p.passTo(end)
+}
+
+// answer gives a reply to a command that is part of no stretch.
+func (p *pipeline) answer(i int, reply kv.Reply) {
+	p.flush(i)
+	p.c.replies[i] = reply
+	p.passTo(i + 1)
+}
+
+// passTo notes failed writes before end, and begins a new stretch there.
+func (p *pipeline) passTo(end int) {
+	for i := p.from; i < end; i++ {
+		p.c.failed = p.c.failed || failsPipeline(p.c.replies[i]) && p.cmds[i].IsWrite()
+	}
+	*p = pipeline{c: p.c, cmds: p.cmds, opt: p.opt, from: end}
+}

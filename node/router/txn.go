@@ -1,0 +1,167 @@
+package router
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+	"shardkv/node/internal/coordinator"
+)
+
+var _ coordinator.Session = (*Conn)(nil)
+
+var errPipeline = errors.New("TRYAGAIN not executed, because an earlier write of the pipeline failed")
+
+// Coordinator returns what runs the transactions of this router's connections.
+func (r *Router) Coordinator() *coordinator.Coordinator { return r.txns }
+
+// txnVersion is the cluster version as far as transactions go.
+func (r *Router) txnVersion() version.Cluster {
+	if r.cfg.Querier == nil {
+		return version.V1
+	}
+	return r.cfg.ClusterVersion()
+}
+
+// Run implements coordinator.Session.
+func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) (reply kv.Reply, err error) {
+	defer c.r.observe(1, time.Now())
+	ctx, cancel := context.WithTimeout(ctx, c.r.cfg.Timeout)
+	defer cancel()
+	if err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr()); err == nil {
+		c.r.recordKeys(req.Keys, !req.ReadOnly)
+		reply, err = c.r.txns.Run(ctx, req)
+		c.floor = time.Now()
+	}
+	if err != nil && !req.ReadOnly {
+		c.failed = c.failed || failsPipeline(kv.ErrorReply(err.Error()))
+	}
+	return reply, err
+}
+
+// Watch implements coordinator.Session.
+func (c *Conn) Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.Watch, error) {
+	if err := c.r.admit(keys, redirect); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.r.cfg.Timeout)
+	defer cancel()
+	return c.r.txns.Watch(ctx, keys)
+}
+
+// PipelineErr implements coordinator.Session.
+func (c *Conn) PipelineErr() error {
+	if c.failed {
+		return errPipeline
+	}
+	return nil
+}
+
+// EndPipeline implements coordinator.Session.
+func (c *Conn) EndPipeline() { c.failed = false }
+
+// failsPipeline says whether a write's reply stops the commands that wait for it.
+func failsPipeline(p kv.Reply) bool {
+	if p.Kind != kv.Error {
+		return false
+	}
+	code, _, _ := bytes.Cut(p.Data, []byte(" "))
+	return slices.Contains([]string{"TIMEOUT", "TRYAGAIN", "CLUSTERDOWN", "OOM"}, string(code))
+}
+
+// admit refuses a transaction that is not even tried.
+func (r *Router) admit(keys []kv.Key, redirect bool) error {
+	if err := version.Require("a transaction", version.V2, r.txnVersion()); err != nil {
+		return fmt.Errorf("ERR %w", err)
+	}
+	if redirect && len(keys) > 0 {
+		if !oneSlot(keys) {
+			return txn.Refusal(textCrossSlot)
+		}
+		first := []byte(keys[0].Name)
+		if client := r.ledElsewhere(shard.Of(first, r.cfg.Shards)); client != "" {
+			return txn.Refusal(movedReply(first, client).Data)
+		}
+	}
+	if r.full() {
+		return txn.Refusal(textFull)
+	}
+	return nil
+}
+
+func oneSlot(keys []kv.Key) bool {
+	return !slices.ContainsFunc(keys, func(k kv.Key) bool { return shard.Slot([]byte(k.Name)) != shard.Slot([]byte(keys[0].Name)) })
+}
+
+// ledElsewhere returns the client address of a shard's leader, if that is another node.
+func (r *Router) ledElsewhere(id shard.ID) string {
+	gid := r.owner(id)
+	if node, client := r.cfg.Table.Leader(gid); gid != 0 && node != "" && node != r.cfg.Self {
+		return client
+	}
+	return ""
+}
+
+func (r *Router) recordKeys(keys []kv.Key, write bool) {
+	for _, key := range keys {
+		name := []byte(key.Name)
+		r.cfg.Traffic.Record(shard.Of(name, r.cfg.Shards), key.DB, name, write)
+	}
+}
+
+// acrossShards executes a command whose keys lie in several shards.
+func (c *Conn) acrossShards(cmd kv.Command, opt Options) kv.Reply {
+	if opt.Redirect || c.r.txnVersion() < version.V2 {
+		return c.spread(cmd, opt)
+	}
+	if c.r.full() {
+		return kv.ErrorReply(textFull)
+	}
+	c.r.recordKeys(cmd.AllKeys(), cmd.IsWrite())
+	return c.atomically(cmd)
+}
+
+// atomically executes one command as a transaction.
+func (c *Conn) atomically(cmd kv.Command) kv.Reply {
+	replies, err := c.transact(cmd)
+	switch {
+	case errors.Is(err, txn.ErrReadTooLarge) && cmd.ValuePerKey():
+		return kv.ErrorReply(textMerged)
+	case err != nil:
+		return kv.ErrorReply(err.Error())
+	}
+	return replies[0]
+}
+
+// transact executes commands of a pipeline as one transaction.
+func (c *Conn) transact(cmds ...kv.Command) ([]kv.Reply, error) {
+	replies, size := make([]kv.Reply, len(cmds)), int64(0)
+	req := coordinator.Request{ReadOnly: !slices.ContainsFunc(cmds, kv.Command.IsWrite)}
+	for _, cmd := range cmds {
+		req.Keys, size = append(req.Keys, cmd.AllKeys()...), size+int64(cmd.Size()+commandOverhead)
+	}
+	req.Body = func(_ context.Context, tx coordinator.Tx) (_ kv.Reply, err error) {
+		for i := 0; i < len(cmds) && err == nil; i++ {
+			replies[i], err = tx.Exec(cmds[i])
+		}
+		return kv.Reply{}, err
+	}
+	c.r.pending.Add(size)
+	defer c.r.pending.Add(-size)
+	deadline, _ := c.until.Deadline()
+	ctx, cancel := context.WithDeadline(c.caller.Context, deadline)
+	defer cancel()
+	_, err := c.r.txns.Run(ctx, req)
+	if !req.ReadOnly {
+		c.floor = time.Now()
+	}
+	return replies, err
+}
