@@ -192,7 +192,15 @@ func (b *bench) fill(ctx context.Context, round int, sv servers, s store, w work
 }
 
 func (b *bench) one(ctx context.Context, round int, sv servers, s store, w workload) error {
-	res, err := work(ctx, b.tools, s, b.spec(round, sv, s, w))
+	spec := b.spec(round, sv, s, w)
+	if ours, ok := sv.(shardkvServers); ok {
+		var config struct{ Shards []uint32 }
+		if err := ours.cluster.Nodes[0].Get(ctx, "/v1/config", &config); err != nil {
+			return err
+		}
+		spec.Owners = config.Shards
+	}
+	res, err := work(ctx, b.tools, s, spec)
 	if err != nil {
 		return fmt.Errorf("%s: %w", w, err)
 	}

@@ -45,6 +45,9 @@ var workloads = func() (list []workload) {
 	each(load.Get)
 	each(load.Mixed)
 	list = append(list, workload{load.Set, 64, value, pipelined}, workload{load.Get, 64, value, pipelined})
+	for _, op := range []string{load.MGet, load.TxnWithin, load.TxnAcross, load.HotIncr, load.HotScript} {
+		list = append(list, workload{op, 64, value, 1})
+	}
 	each(load.Append)
 	for _, size := range []int{valueTiny, valueBig} {
 		for _, op := range []string{load.Set, load.Get, load.Mixed, load.Append} {
@@ -76,6 +79,15 @@ var stores = []store{
 	{name: "redis", servers: "redis", client: "resp-cluster"},
 	{name: "shardkv-1group", servers: "shardkv-1group", client: "resp", only: groupCases},
 	{name: "shardkv-9groups", servers: "shardkv-9groups", client: "resp", only: groupCases},
+}
+
+// storesOf names the stores of the operations that not all can run.
+var storesOf = map[string][]string{
+	load.MGet:      {"shardkv", "baseline"},
+	load.TxnWithin: {"shardkv", "etcd"},
+	load.TxnAcross: {"shardkv", "etcd"},
+	load.HotIncr:   {"shardkv"},
+	load.HotScript: {"shardkv"},
 }
 
 // groupCases are the workloads that compare numbers of groups.
@@ -115,6 +127,9 @@ func findStore(name string) (store, bool) {
 func (s store) runs(w workload) bool {
 	if s.peer && w.pipeline > 1 {
 		return false
+	}
+	if names, limited := storesOf[w.op]; limited {
+		return slices.Contains(names, s.name)
 	}
 	return s.only == nil || slices.Contains(s.only, w.name())
 }

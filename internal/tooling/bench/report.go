@@ -28,6 +28,7 @@ func report(w io.Writer, records []record) error {
 	for _, p := range ratios {
 		ratioTable(&b, all, p[0], p[1])
 	}
+	hotKeyTable(&b, all)
 	storeTable(&b, all, "Operations per second", "%.0f", perSecond)
 	storeTable(&b, all, "Latency p50, ms", "%.2f", p50)
 	storeTable(&b, all, "Latency p99, ms", "%.2f", p99)
@@ -52,6 +53,18 @@ func ratioTable(w io.Writer, all map[string]results, first, second string) {
 			r.ratio(first, second, serverMicros).text("%.2f"), fmt.Sprint(q.n)})
 	}
 	table(w, first+" ÷ "+second, []string{"workload", "operations per second", "p99", "server CPU per operation", "rounds"}, rows)
+}
+
+// hotKeyTable compares the workloads on one key with INCR, and shows their fairness.
+func hotKeyTable(w io.Writer, all map[string]results) {
+	var rows [][]string
+	for _, name := range []string{"hot-incr-64", "hot-script-64"} {
+		r := results{name: all[name]["shardkv"], "incr": all["hot-incr-64"]["shardkv"]}
+		if share := r.of(name, func(res load.Result) float64 { return res.SlowestShare }); share.n > 0 {
+			rows = append(rows, []string{name, r.ratio(name, "incr", perSecond).text("%.2f"), share.text("%.2f")})
+		}
+	}
+	table(w, "One hot key", []string{"workload", "rate ÷ INCR's", "slowest client ÷ mean"}, rows)
 }
 
 // storeTable prints one metric of every store that has a result.

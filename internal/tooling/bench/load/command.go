@@ -12,6 +12,14 @@ func appendRequest(b []byte, r *Request) []byte {
 	switch r.Op {
 	case OpGet:
 		return appendBulk(append(b, "*2\r\n$3\r\nGET\r\n"...), r.Key)
+	case OpIncr:
+		return appendBulk(append(b, "*2\r\n$4\r\nINCR\r\n"...), r.Key)
+	case OpScript:
+		return appendBulk(append(b, evalLimiter...), r.Key)
+	case OpMGet:
+		return appendMGet(b, r)
+	case OpTxn:
+		return appendTxn(b, r)
 	case OpAppend:
 		b = append(b, "*3\r\n$6\r\nAPPEND\r\n"...)
 	default:
@@ -36,6 +44,9 @@ var errReply = errors.New("not a reply to this command")
 // readReply reads the reply to a request and sets its outcome. err is a fault
 // after which the connection must not be used.
 func readReply(r *bufio.Reader, q *Request) error {
+	if q.More != nil {
+		return readPerKey(r, q)
+	}
 	kind, line, err := readLine(r)
 	if err != nil {
 		return err
@@ -43,7 +54,7 @@ func readReply(r *bufio.Reader, q *Request) error {
 	switch {
 	case kind == '-':
 		q.Err = serverError(line)
-	case kind == '+' && q.Op == OpSet, kind == ':' && q.Op == OpAppend:
+	case kind == '+' && q.Op == OpSet, kind == ':' && (q.Op == OpAppend || q.Op == OpIncr || q.Op == OpScript):
 	case kind == '$' && q.Op == OpGet:
 		n, err := strconv.Atoi(string(line))
 		if err != nil {

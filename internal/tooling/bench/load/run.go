@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 )
@@ -146,7 +147,9 @@ func pause(ctx context.Context) {
 func total(clients []*client, seconds float64, before, after usage) Result {
 	var hist Histogram
 	var res Result
+	slowest := int64(math.MaxInt64)
 	for _, c := range clients {
+		slowest = min(slowest, c.hist.Count())
 		hist.Merge(&c.hist)
 		res.Misses += c.res.Misses
 		res.Errors += c.res.Errors
@@ -165,6 +168,7 @@ func total(clients []*client, seconds float64, before, after usage) Result {
 	res.OtherCores = max((after.machine-before.machine)/seconds-res.ServerCores-res.ClientCores, 0)
 	res.StolenCores = (after.stolen - before.stolen) / seconds
 	if res.Ops > 0 {
+		res.SlowestShare = float64(slowest) * float64(len(clients)) / float64(res.Ops)
 		res.ServerMicros = (after.servers - before.servers) * 1e6 / float64(res.Ops)
 	}
 	return res

@@ -12,6 +12,12 @@ const (
 	Mixed  = "mixed" // half set, half get
 	Append = "append"
 	Fill   = "fill"
+
+	TxnWithin = "txn-within" // sets two keys of one group atomically
+	TxnAcross = "txn-across" // the same with keys of two groups
+	MGet      = "mget"       // reads ten keys
+	HotIncr   = "hot-incr"   // all clients increment one key
+	HotScript = "hot-script" // all clients run a rate limiter on one key
 )
 
 // AppendBytes is what one append adds to a value.
@@ -31,12 +37,13 @@ type Spec struct {
 	Timeout  time.Duration // of one request
 	Seed     uint64        // of keys and values
 	Pids     []int         // of the servers, for their CPU time
+	Owners   []uint32      // the group of each shard; nil for a store without groups
 }
 
 // Validate returns every fault of the spec in one error.
 func (s Spec) Validate() error {
 	switch s.Op {
-	case Set, Get, Mixed, Append, Fill:
+	case Set, Get, Mixed, Append, Fill, TxnWithin, TxnAcross, MGet, HotIncr, HotScript:
 	default:
 		return fmt.Errorf("unknown workload %q", s.Op)
 	}
@@ -45,6 +52,9 @@ func (s Spec) Validate() error {
 	}
 	if s.Op != Fill && s.Duration <= 0 {
 		return fmt.Errorf("duration must be positive, not %v", s.Duration)
+	}
+	if s.Op == TxnAcross && !s.spansGroups() {
+		return fmt.Errorf("%s needs at least two groups", s.Op)
 	}
 	return nil
 }
@@ -62,6 +72,7 @@ type Result struct {
 	P95          float64
 	P99          float64
 	Max          float64
+	SlowestShare float64 // operations of the slowest client, over the mean of all
 	ServerCores  float64 // CPU seconds of the servers per second
 	ClientCores  float64 // the same of the load generator
 	OtherCores   float64 // the same of everything else on the machine: the noise

@@ -13,15 +13,20 @@ const (
 	OpSet Op = iota
 	OpGet
 	OpAppend
+	OpTxn
+	OpMGet
+	OpIncr
+	OpScript
 )
 
 // Request is one request and, after Session.Do, its outcome.
 type Request struct {
 	Op    Op
-	Key   []byte // valid until the next request is generated
-	Value []byte // likewise; nil for a get
-	Miss  bool   // a get whose key does not exist: no error
-	Err   error  // of the connection, of the server, or a timeout
+	Key   []byte   // valid until the next request is generated
+	More  [][]byte // the further keys of OpTxn and OpMGet
+	Value []byte   // likewise; nil for a get
+	Miss  bool     // a get whose key does not exist: no error
+	Err   error    // of the connection, of the server, or a timeout
 }
 
 // poolBytes is how many random bytes a client cuts its values from: values
@@ -73,6 +78,14 @@ func (g *generator) fill(batch []Request) int {
 			batch[i].Value = g.cut(AppendBytes)
 		case OpSet:
 			batch[i].Value = g.cut(size)
+		case OpTxn:
+			batch[i].Value, batch[i].More = g.cut(size), [][]byte{g.partner(batch[i].Key)}
+		case OpMGet:
+			for range mgetKeys - 1 {
+				batch[i].More = append(batch[i].More, g.key(g.rng.IntN(g.spec.Keys)))
+			}
+		case OpIncr, OpScript:
+			batch[i].Key = hotKey
 		}
 	}
 	return len(batch)
@@ -84,6 +97,14 @@ func (g *generator) op() Op {
 		return OpGet
 	case Append:
 		return OpAppend
+	case TxnWithin, TxnAcross:
+		return OpTxn
+	case MGet:
+		return OpMGet
+	case HotIncr:
+		return OpIncr
+	case HotScript:
+		return OpScript
 	case Mixed:
 		return Op(g.rng.IntN(2))
 	default:

@@ -66,6 +66,9 @@ func (s etcdSession) one(ctx context.Context, r *load.Request) {
 	case load.OpGet:
 		got, err := s.client.Get(ctx, string(r.Key))
 		r.Err, r.Miss = err, err == nil && len(got.Kvs) == 0
+	case load.OpTxn:
+		value := string(r.Value)
+		_, r.Err = s.client.Txn(ctx).Then(clientv3.OpPut(string(r.Key), value), clientv3.OpPut(string(r.More[0]), value)).Commit()
 	case load.OpAppend:
 		r.Err = s.append(ctx, string(r.Key), r.Value)
 	}
