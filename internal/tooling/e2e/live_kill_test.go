@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,10 +20,9 @@ import (
 // kills the leaders of both groups there. All keys are in the shard that moves.
 func TestLiveMoveLeadersKilled(t *testing.T) {
 	t.Parallel()
-	bin, points := filepath.Join(t.TempDir(), "shardkv"), filepath.Join(t.TempDir(), "points")
-	if out, err := exec.Command("go", "build", "-tags", "failpoint", "-o", bin, "shardkv").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	bin, err := harness.FailpointBinary()
+	must(t, err)
+	points := filepath.Join(t.TempDir(), "points")
 	specs := harness.Three(1)
 	for _, name := range []string{"x", "y", "z"} {
 		specs = append(specs, harness.Spec{Name: name, Groups: []int{2}})

@@ -99,17 +99,26 @@ var build = sync.OnceValues(func() (string, error) {
 	if bin := os.Getenv("SHARDKV_BIN"); bin != "" {
 		return bin, nil
 	}
+	return compile("")
+})
+
+// FailpointBinary is like Binary for a build whose failpoints can fire. It ignores SHARDKV_BIN.
+func FailpointBinary() (string, error) { return buildFailpoints() }
+
+var buildFailpoints = sync.OnceValues(func() (string, error) { return compile("failpoint") })
+
+func compile(tags string) (string, error) {
 	removeOld()
 	dir, err := os.MkdirTemp("", "shardkv-bin-")
 	if err != nil {
 		return "", err
 	}
 	bin := filepath.Join(dir, "shardkv")
-	if out, err := exec.Command("go", "build", "-o", bin, "shardkv").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-tags", tags, "-o", bin, "shardkv").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w\n%s", err, out)
 	}
 	return bin, nil
-})
+}
 
 // removeOld removes what test processes of earlier days have built: nothing runs at
 // the end of one.
