@@ -1,0 +1,71 @@
+package txnload
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"shardkv/internal/tooling/harness"
+)
+
+// expect requires an error that contains want, or none if want is empty.
+func expect(t *testing.T, input string, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("%s: got %v, want %q", input, err, want)
+	}
+}
+
+func TestCheckBank(t *testing.T) {
+	for snapshot, want := range map[string]string{
+		"50 150 100 100 100 100 1 0 0":  "",
+		"50 150 100 100 100 100 1 0 1":  "",
+		"50 100 100 100 100 100 1 0 0":  "balances",
+		"-1 201 100 100 100 100 1 0 0":  "balances",
+		"100 100 100 100 100 100 0 0 0": "0 transfers",
+		"50 150 100 100 100 100 2 0 1":  "3 transfers",
+		"nil 200 100 100 100 100 1 0 0": "9 numbers",
+		"":                              "9 numbers",
+	} {
+		var reply []any
+		for value := range strings.FieldsSeq(snapshot) {
+			reply = append(reply, value)
+		}
+		expect(t, snapshot, checkBank("MGET", reply, 1, 2), want)
+	}
+}
+
+func TestCheckSkew(t *testing.T) {
+	expect(t, "serial", checkSkew([][]int64{{1, 4}, {2}}), "")
+	expect(t, "skewed", checkSkew([][]int64{{1, 2}, {2}}), "both committed 2")
+}
+
+func TestCheckQueue(t *testing.T) {
+	pushed := map[string]harness.Outcome{"a": harness.OK, "b": harness.OK, "unknown": harness.Unknown, "refused": harness.Refused}
+	for found, want := range map[string]string{
+		"a b unknown":  "",
+		"a":            "",
+		"unknown":      "2 elements are missing",
+		"a b a":        "twice",
+		"a b refused":  "refused or never sent",
+		"a b invented": "refused or never sent",
+	} {
+		expect(t, found, checkQueue("list", pushed, strings.Fields(found), 1), want)
+	}
+}
+
+func TestIdle(t *testing.T) {
+	w := workload{name: "list", operations: []operation{{name: "push"}, {name: "pop"}}}
+	l := &Load{workloads: []workload{w}, progress: Progress{Effects: map[string]int{}}}
+	for range minEffects {
+		l.count(w, w.operations[0], true, false)
+		l.count(w, w.operations[1], false, false)
+		l.count(w, w.operations[1], true, true)
+	}
+	if got := l.Idle(Progress{}); !slices.Equal(got, []string{"list/pop"}) {
+		t.Errorf("since the start: %v", got)
+	}
+	if got := l.Idle(l.Progress()); !slices.Equal(got, []string{"list", "list/pop"}) {
+		t.Errorf("since now: %v", got)
+	}
+}
