@@ -22,7 +22,7 @@ import (
 // server answers a command with its reply in a form that can be compared.
 type server func(command) string
 
-func startRedis(t *testing.T) net.Conn {
+func startRedis(t *testing.T, protocol int) server {
 	dir, err := os.MkdirTemp("", "redis") // t.TempDir is too long for a socket's path
 	if err != nil {
 		t.Fatal(err)
@@ -38,14 +38,30 @@ func startRedis(t *testing.T) net.Conn {
 	for deadline := time.Now().Add(30 * time.Second); ; <-time.After(10 * time.Millisecond) {
 		conn, err := net.Dial("unix", socket)
 		if err == nil {
-			return conn
+			conn.Close()
+			return connect(t, protocol, "unix", socket, socket)
 		} else if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
 	}
 }
 
-func overConn(t *testing.T, conn net.Conn, protocol int) server {
+// connect opens the two connections of a grammar.
+func connect(t *testing.T, protocol int, network, addr1, addr2 string) server {
+	first, second := dial(t, protocol, network, addr1), dial(t, protocol, network, addr2)
+	return func(c command) string {
+		if c.second {
+			return second(c)
+		}
+		return first(c)
+	}
+}
+
+func dial(t *testing.T, protocol int, network, addr string) server {
+	conn, err := net.Dial(network, addr)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { conn.Close() })
 	r := bufio.NewReader(conn)
 	ask := func(c command) string {
@@ -81,12 +97,14 @@ func readReply(t *testing.T, r *bufio.Reader, c command) string {
 	case strings.Contains("*~>%", kind):
 		items := make([]string, n)
 		for i := range items {
-			if items[i] = readReply(t, r, c); kind == "%" {
+			if i < len(c.inner) {
+				items[i] = readReply(t, r, c.inner[i])
+			} else if items[i] = readReply(t, r, c); kind == "%" {
 				items[i] += " " + readReply(t, r, c)
 			}
 		}
 		hideVolatile(items, c)
-		if c.mode == "~" {
+		if c.mode == "~" || c.inLua && kind != "*" {
 			slices.Sort(items)
 		}
 		return fmt.Sprint(kind, items)

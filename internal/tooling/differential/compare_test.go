@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// compare runs so many forms of each grammar that matches a pattern, on empty servers.
-func compare(t *testing.T, pattern string, forms int, start func(t *testing.T, protocol int) server) {
+// compare draws so many times from each grammar that matches a pattern, on empty servers.
+func compare(t *testing.T, pattern string, draws int, draw func(grammar, *rand.Rand) []command, start func(t *testing.T, protocol int) server) {
 	paths, _ := filepath.Glob(pattern)
 	if len(paths) == 0 {
 		t.Fatalf("no grammar matches %s", pattern)
@@ -23,10 +23,11 @@ func compare(t *testing.T, pattern string, forms int, start func(t *testing.T, p
 		for _, protocol := range []int{2, 3} {
 			t.Run(fmt.Sprintf("%s/RESP%d", strings.TrimSuffix(filepath.Base(path), ".txt"), protocol), func(t *testing.T) {
 				g, random := readGrammar(t, path), rand.New(rand.NewPCG(seed, uint64(protocol)))
-				ours, theirs := start(t, protocol), overConn(t, startRedis(t), protocol)
+				g.protocol = protocol
+				ours, theirs := start(t, protocol), startRedis(t, protocol)
 				var recent []string
-				for range forms {
-					for _, c := range g.next(random) {
+				for range draws {
+					for _, c := range draw(g, random) {
 						got, want := ours(c), theirs(c)
 						recent = append(recent[max(0, len(recent)-7):], fmt.Sprintf("%.60q", c.args))
 						if got != want {

@@ -10,4 +10,7 @@
 //	? SRANDMEMBER $key        only types, lengths of arrays and errors count
 //	A ; ~ B                   commands that follow each other
 //	5x SET $key v             chosen five times as often
+//	@ SET $key v              sent on a second connection, to another node
+//
+// The grammars in testdata/cluster need more than the state machine.
 package differential

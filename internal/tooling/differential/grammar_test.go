@@ -12,13 +12,18 @@ import (
 )
 
 type grammar struct {
-	words map[string][]string
-	forms [][]string
+	words    map[string][]string
+	forms    [][]string
+	protocol int // of the connections
 }
 
 type command struct {
 	mode string // "", "~" or "?"
 	args []string
+
+	second bool      // sent on another connection
+	inner  []command // the reply has an item for each of them
+	inLua  bool      // the reply has passed through Lua tables, which have no order
 }
 
 var (
@@ -71,6 +76,8 @@ func (g grammar) next(random *rand.Rand) []command {
 		case skipped > 0:
 		case token == ";":
 			commands = append(commands, command{})
+		case len(c.args) == 0 && token == "@":
+			c.second = true
 		case len(c.args) == 0 && (token == "~" || token == "?"):
 			c.mode = token
 		default:

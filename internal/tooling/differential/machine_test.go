@@ -17,7 +17,7 @@ import (
 )
 
 // TestMachine needs neither network nor disk on our side, so it can run many commands.
-func TestMachine(t *testing.T) { compare(t, "testdata/*.txt", 20_000, startMachine) }
+func TestMachine(t *testing.T) { compare(t, "testdata/*.txt", 20_000, grammar.next, startMachine) }
 
 func startMachine(t *testing.T, protocol int) server {
 	m, rows := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)}), new(sim.Rows)
