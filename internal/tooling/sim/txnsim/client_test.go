@@ -1,0 +1,167 @@
+package txnsim
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/txn"
+)
+
+var (
+	counters = []string{"a", "b", "c", "d", "e"}
+	lists    = []string{"queue", "done"}
+	padding  = strings.Repeat(".", 40) // so that collections outgrow what a Load includes
+)
+
+// command parses words, which may begin with "1:" for database 1.
+func command(words ...any) kv.Command {
+	line, other := strings.CutPrefix(fmt.Sprintln(words...), "1:")
+	cmd, err := kv.Parse(bytes.Fields([]byte(line)))
+	if err != nil {
+		panic(err)
+	}
+	if other {
+		cmd.DB = 1
+	}
+	return cmd
+}
+
+func (w *world) randomRead() kv.Command {
+	a, b, n := pick(w, counters...), pick(w, counters...), w.rng.IntN(30)
+	return command(pick(w, [][]any{
+		{"GET", a}, {"GET", a}, {"MGET", a, b}, {"MGET a b c d e"}, {"EXISTS", a, b}, {"1:GET a"},
+		{"LRANGE", pick(w, lists...), n, n + 20}, {"HMGET hash", n, n + 1, n + 2},
+	}...)...)
+}
+
+func (w *world) randomWrite() kv.Command {
+	a, b, n := pick(w, counters...), pick(w, counters...), w.rng.IntN(30)
+	from, to := pick(w, lists...), pick(w, lists...)
+	if w.chance(12) {
+		words := pick(w, []any{"RPUSH", to}, []any{"HSET hash"})
+		for i := range 20 {
+			words = append(words, n+i, fmt.Sprint(n, padding))
+		}
+		return command(words...)
+	}
+	return command(pick(w, [][]any{
+		{"INCR", a}, {"INCR", a}, {"DECR", a}, {"SET", a, n % 2}, {"MSET", a, n, b, n}, {"DEL", a, b}, {"PERSIST", a}, {"1:INCR a"},
+		{"LMOVE", from, to, "RIGHT LEFT"}, {"RPOP", from, n}, {"RENAME", from, to}, {"HDEL hash", n},
+	}...)...)
+}
+
+func (p *process) client() {
+	for {
+		switch n := p.w.rng.IntN(10); {
+		case n < 4:
+			p.plainWrite()
+		case n < 6:
+			p.transact(p.watch(kv.Key{Name: pick(p.w, counters...)}))
+		default:
+			p.transact(nil)
+		}
+	}
+}
+
+func (p *process) begin(plan txn.Plan, keys []kv.Key) *txn.Attempt {
+	p.id.Seq++
+	return txn.Begin(p, txn.Owner{Origin: p.id.Lane.Origin, Num: p.id.Seq}, plan, keys)
+}
+
+// end commits an attempt. Its cleanup runs beside the client's next one.
+func (p *process) end(a *txn.Attempt) error {
+	if !a.Logged() {
+		return a.Validate()
+	}
+	err := a.Commit(p.id)
+	for _, task := range a.Finish() {
+		p.w.spawn(func(p *process) { _ = task(p) })
+	}
+	return err
+}
+
+func (p *process) watch(key kv.Key) *watch {
+	w := &watch{before: p.w.oracle.versions[key]}
+	a := p.begin(txn.Plan{}, nil)
+	a.Run(nil, func(tx *txn.Tx) (kv.Reply, error) {
+		w.Watch = tx.Watch(key)
+		return kv.Reply{}, nil
+	})
+	if p.end(a) != nil {
+		return nil
+	}
+	w.after = p.w.oracle.versions[key]
+	return w
+}
+
+// transact runs a batch of one or two bodies, of which the first may have a watch.
+func (p *process) transact(watched *watch) {
+	w, op := p.w, &operation{watch: watched, bodies: make([][]kv.Command, pick(p.w, 1, 1, 2))}
+	plan := txn.Plan{ReadOnly: w.chance(30), Conflicts: pick(w, 0, 0, 0, 9)}
+	var declared []kv.Key
+	for i := range op.bodies {
+		for range 1 + w.rng.IntN(3) {
+			cmd := w.randomRead()
+			if !plan.ReadOnly && w.chance(60) {
+				cmd = w.randomWrite()
+			}
+			if op.bodies[i] = append(op.bodies[i], cmd); w.chance(70) {
+				declared = append(declared, cmd.AllKeys()...)
+			}
+		}
+	}
+	w.invoke(op)
+	defer delete(w.oracle.open, op)
+	a := p.begin(plan, declared)
+	w.oracle.byID[p.id] = op
+	for i, body := range op.bodies {
+		var watches []txn.Watch
+		if i == 0 && watched != nil {
+			watches = append(watches, watched.Watch)
+		}
+		result := a.Run(watches, func(tx *txn.Tx) (_ kv.Reply, err error) {
+			for _, cmd := range body {
+				var reply kv.Reply
+				reply, err = tx.Exec(cmd)
+				op.replies = reply.Append(op.replies)
+			}
+			return kv.Reply{}, err
+		})
+		op.skipped = op.skipped || result.Reply.Kind == kv.NilArray
+	}
+	switch logged, err := a.Logged(), p.end(a); {
+	case errors.Is(err, txn.ErrInDoubt):
+		w.reached["commit in doubt"]++
+	case err == nil && !logged:
+		w.checkUnlogged(op)
+	default:
+		w.acknowledge(op, err == nil)
+	}
+}
+
+func (p *process) plainWrite() {
+	w, cmd := p.w, p.w.randomWrite()
+	if w.chance(40) {
+		cmd = command("SET", pick(w, counters...), 7, "PX", 1+w.rng.IntN(30))
+	}
+	s, one := cmd.Shard(shards)
+	if !one {
+		return
+	}
+	p.id.Seq++
+	op := &operation{bodies: [][]kv.Command{{cmd}}}
+	w.oracle.byID[p.id] = op
+	b := machine.Batch{Lane: p.id.Lane, Seq: p.id.Seq, Shard: s, Stamp: w.route(s).leader.Clock(), Commands: op.bodies[0]}
+	reply, answered := p.deliver(b)
+	for !answered {
+		reply, answered = p.deliver(b)
+	}
+	if reply.Code == machine.Locked {
+		w.reached["plain write locked"]++
+		w.acknowledge(op, false)
+	}
+}

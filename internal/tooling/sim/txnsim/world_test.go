@@ -1,0 +1,206 @@
+package txnsim
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+)
+
+const (
+	shards = 6
+	groups = 3
+	steps  = 1500
+)
+
+func TestSeeds(t *testing.T) {
+	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SHARDKV_SIM_SEEDS"), "100"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	reached := map[string]int{}
+	for seed := range uint64(seeds) {
+		newWorld(t, seed, reached).run()
+	}
+	want := []string{
+		"one-phase commit", "two-phase commit", "unlogged read", "commit in doubt", "late step", "watch changed", "watch held",
+		"plain write locked", "plain read locked", "locked key expired", "record moved", "record reloaded", "scan",
+	}
+	for kind := range txn.Forget + 1 {
+		want = append(want, fmt.Sprint("coordinator lost at step ", kind), fmt.Sprint("leader lost at step ", kind))
+	}
+	for _, name := range want {
+		if t.Logf("%7d %s", reached[name], name); reached[name] == 0 {
+			t.Errorf("never reached: %s", name)
+		}
+	}
+}
+
+type world struct {
+	t       *testing.T
+	seed    uint64
+	rng     *rand.Rand
+	reached map[string]int
+	faults  int // percent of messages
+	jumps   int // of the clocks, beyond the life of a lane
+
+	groups    []*group // by gid - 1
+	configs   []shard.Config
+	processes []*process
+	late      []func() // messages that their senders have given up
+	oracle    oracle
+}
+
+func newWorld(t *testing.T, seed uint64, reached map[string]int) *world {
+	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), reached: reached, oracle: newOracle()}
+	first := shard.Empty(shards)
+	first.Num = 1
+	for s := range first.Owners {
+		first.Owners[s] = shard.GID(1 + s%groups)
+		first.Groups[first.Owners[s]] = shard.Group{Epoch: 1}
+	}
+	w.configs = []shard.Config{shard.Empty(shards), first}
+	for gid := range shard.GID(groups) {
+		w.groups = append(w.groups, newGroup(w, gid+1))
+	}
+	for _, g := range w.groups {
+		g.drive()
+	}
+	w.faults = pick(w, 2, 10, 25)
+	return w
+}
+
+func (w *world) chance(percent int) bool { return w.rng.IntN(100) < percent }
+
+func pick[T any](w *world, list ...T) T { return list[w.rng.IntN(len(list))] }
+
+func (w *world) fail(oracle, format string, args ...any) {
+	w.t.Fatalf("seed %d: %s: %s", w.seed, oracle, fmt.Sprintf(format, args...))
+}
+
+func (w *world) run() {
+	clients := pick(w, 2, 3, 5)
+	for range steps {
+		if len(w.processes) < clients {
+			w.spawn((*process).client)
+		}
+		w.step()
+	}
+	w.settle()
+}
+
+func (w *world) step() {
+	switch g, n := pick(w, w.groups...), w.rng.IntN(100); {
+	case n < 62:
+		w.resume(pick(w, w.processes...))
+	case n < 70:
+		w.plainRead()
+	case n < 82:
+		g.drive()
+	case n < 86:
+		g.passTime()
+	case n < 89:
+		g.follow(w.rng.IntN(8))
+	case n < 93 && len(w.late) > 0:
+		i := w.rng.IntN(len(w.late))
+		w.late[i]()
+		w.late = slices.Delete(w.late, i, i+1)
+	case n < 97:
+		if records := pick(w, g.leader, g.follower).Publish().Transactions().All(); len(records) > 0 {
+			w.recover(pick(w, records...))
+		}
+	case n < 99:
+		w.checkCut()
+	default:
+		w.move()
+	}
+}
+
+func (w *world) recover(rec *txn.Record) {
+	w.spawn(func(p *process) { _ = txn.Recover(p, rec) })
+}
+
+func (w *world) move() {
+	next := w.configs[len(w.configs)-1].Clone()
+	next.Num++
+	next.Owners[w.rng.IntN(shards)] = pick(w, w.groups...).gid
+	w.configs = append(w.configs, next)
+}
+
+// settle kills all coordinators and ends the faults. Recovery alone must then unlock every key.
+func (w *world) settle() {
+	for _, p := range w.processes {
+		p.stop()
+	}
+	w.processes, w.faults = nil, 0
+	for busy := true; busy; {
+		busy = slices.Contains([]bool{w.groups[0].drive(), w.groups[1].drive(), w.groups[2].drive()}, true)
+	}
+	for _, deliver := range w.late {
+		deliver()
+	}
+	for _, g := range w.groups {
+		for _, rec := range g.leader.Publish().Transactions().All() {
+			w.recover(rec)
+		}
+	}
+	for len(w.processes) > 0 {
+		w.resume(pick(w, w.processes...))
+	}
+	for _, g := range w.groups {
+		if g.elect(); !g.leader.Publish().Transactions().Empty() {
+			w.fail("STUCK", "group %d keeps records", g.gid)
+		}
+	}
+	w.checkCut()
+}
+
+// process is a coroutine that pauses at each message.
+type process struct {
+	w     *world
+	id    txn.ID
+	yield func(struct{}) bool
+	next  func() (struct{}, bool)
+	stop  func()
+}
+
+type killed struct{}
+
+func (w *world) spawn(main func(*process)) {
+	p := &process{w: w, id: txn.ID{Lane: shard.Lane{Origin: w.rng.Uint64()}}}
+	p.next, p.stop = iter.Pull(func(yield func(struct{}) bool) {
+		defer func() {
+			if v := recover(); v != nil && v != (killed{}) {
+				panic(v)
+			}
+		}()
+		p.yield = yield
+		main(p)
+	})
+	w.processes = append(w.processes, p)
+}
+
+func (w *world) resume(p *process) {
+	if _, alive := p.next(); !alive {
+		w.processes = slices.DeleteFunc(w.processes, func(o *process) bool { return o == p })
+	}
+}
+
+func (p *process) pause() {
+	turns := 1
+	if p.w.chance(3) {
+		turns = 20
+	}
+	for range turns {
+		if !p.yield(struct{}{}) {
+			panic(killed{})
+		}
+	}
+}
