@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/wake"
 	"shardkv/migrate"
@@ -36,6 +37,31 @@ type Count struct {
 	taken       time.Time // the figures include all writes before it; zero: they are a guess
 	current     bool      // nothing was written since taken
 	walked      bool      // this leader has seen every key of the copy
+
+	dbs *[kv.Databases]machine.DBTally // of the keys that were seen; nil if all were in database 0
+}
+
+func databasesOf(t machine.Tally) *[kv.Databases]machine.DBTally {
+	if t.DBs[0].Keys == t.Keys {
+		return nil
+	}
+	return new(t.DBs)
+}
+
+// Databases splits the count by database, in the proportions of the keys that were seen.
+func (n Count) Databases() (dbs [kv.Databases]machine.DBTally) {
+	if n.dbs == nil {
+		dbs[0] = machine.DBTally{Keys: n.Keys, Expiring: n.Expiring, MeanExpiry: n.MeanExpiry}
+		return dbs
+	}
+	var seen int64
+	for _, db := range n.dbs {
+		seen += db.Keys
+	}
+	for i, db := range n.dbs {
+		dbs[i] = machine.DBTally{Keys: db.Keys * n.Keys / seen, Expiring: db.Expiring * n.Keys / seen, MeanExpiry: db.MeanExpiry}
+	}
+	return dbs
 }
 
 // Covers says whether the figures reflect all writes acknowledged before t, to within 20 %.
@@ -186,7 +212,7 @@ func (g *Group) countOne(ctx context.Context, s shard.ID, birth uint64) bool {
 			break
 		}
 		if t.Fraction == 1 {
-			g.counts.set(s, Count{Keys: t.Keys, Bytes: t.Bytes, Expiring: t.Expiring, MeanExpiry: t.MeanExpiry, birth: birth, taken: taken})
+			g.counts.set(s, Count{Keys: t.Keys, Bytes: t.Bytes, Expiring: t.Expiring, MeanExpiry: t.MeanExpiry, birth: birth, taken: taken, dbs: databasesOf(t)})
 		}
 		if !sleep(ctx, countRest*time.Since(start)) {
 			break

@@ -107,5 +107,6 @@ func (g *Group) sample(ctx context.Context, s shard.ID, birth uint64) {
 	}
 	n.Keys, n.Bytes, n.walked = int64(float64(t.Keys)/t.Fraction), int64(float64(t.Bytes)/t.Fraction), t.Fraction == 1
 	n.Expiring, n.MeanExpiry = int64(float64(t.Expiring)/t.Fraction), t.MeanExpiry
+	n.dbs = databasesOf(t)
 	g.counts.estimate(s, n)
 }

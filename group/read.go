@@ -122,6 +122,11 @@ type Walk struct {
 	Position  uint64 // 48 bits
 	Limit     int    // keys to look at; all those of the last one's hash come on top
 	CountOnly bool   // no keys, their number only
+
+	// The rest needs cluster version 2.
+	DB      uint8
+	Type    string // only keys of this type; "" = all
+	ListDBs bool   // fill Page.DBs
 }
 
 // Page is the answer to a Walk; if Code is not machine.OK, the shard is not
@@ -133,6 +138,7 @@ type Page struct {
 	Num  int       // keys seen
 	Next uint64    // position to go on at
 	Done bool      // no more keys
+	DBs  []uint8   // the databases that may have keys in the shard
 }
 
 // Walk looks at keys of a shard at one linearizable point.
@@ -160,7 +166,13 @@ func (g *Group) walk(w Walk) (Page, error) {
 	if page.Code != machine.OK {
 		return page, nil
 	}
-	page.Next, page.Done = p.view.Walk(v, w.Shard, w.Position, w.Limit, func(key []byte, _ kv.Value) {
+	if w.ListDBs {
+		page.DBs = p.view.Databases(v, w.Shard)
+	}
+	page.Next, page.Done = p.view.WalkDB(v, w.Shard, w.DB, w.Position, w.Limit, func(key []byte, val kv.Value) {
+		if w.Type != "" && val.Type.String() != w.Type {
+			return
+		}
 		page.Num++
 		if !w.CountOnly {
 			page.Keys = append(page.Keys, append([]byte(nil), key...))

@@ -37,7 +37,7 @@ func (c conn) Start(ctx context.Context, cmd kv.Command, o redis.Options, ready 
 func (b backend) Conn() redis.Conn { return conn{b.n.router.Conn()} }
 
 func (b backend) Scan(ctx context.Context, cursor uint64, o redis.ScanOptions) (uint64, [][]byte, error) {
-	return b.n.router.Scan(ctx, cursor, o.Count)
+	return b.n.router.ScanDB(ctx, o.DB, o.Type, cursor, o.Count)
 }
 
 func (b backend) DBSize(ctx context.Context) (int64, error) { return b.n.router.DBSize(ctx) }
@@ -90,6 +90,14 @@ func (n *Node) info() redis.Info {
 		Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table(), n.peers.Registry().Groups),
 		Hits: k.Hits.Load(), Misses: k.Misses.Load(), Expired: k.Expired.Load(),
 	}
+}
+
+func (n *Node) keyspace() (stats []redis.DBStats, err error) {
+	dbs, err := n.peers.Keyspace(n.ctx)
+	for _, db := range dbs {
+		stats = append(stats, redis.DBStats(db))
+	}
+	return stats, err
 }
 
 // countKeys adds up the leaders' estimates; -1 if shards may be at a group without a leader,

@@ -238,7 +238,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Users: n.users,
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
-		Keyspace: func() (keys, expiring, meanTTL int64, err error) { return n.peers.Keyspace(n.ctx) },
+		Keyspace: n.keyspace,
 		Now:      func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 		TLS: security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
 	})

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/internal/rpc"
@@ -19,9 +20,9 @@ const (
 	keyspaceBound    = 500 * time.Millisecond
 )
 
-// Keyspace estimates the cluster's keys, how many of them expire, and their
-// mean time to live in ms. It fails unless every owner's leader can tell.
-func (p *Peers) Keyspace(ctx context.Context) (keys, expiring, meanTTL int64, err error) {
+// Keyspace estimates the keys of each database.
+// It fails unless every owner's leader can tell.
+func (p *Peers) Keyspace(ctx context.Context) ([]DBStats, error) {
 	ctx, cancel := context.WithTimeout(ctx, keyspaceBound)
 	defer cancel()
 	t := p.Table()
@@ -31,25 +32,44 @@ func (p *Peers) Keyspace(ctx context.Context) (keys, expiring, meanTTL int64, er
 	for i, gid := range gids {
 		calls.Go(func() error {
 			r, err := p.ask(ctx, t.Leaders[gid], rpc.KindKeyspace, rpc.GroupRequest(gid), p.keyspaceHere)
-			parts[i], err = rpc.Decode(r, err, func(r *wire.Reader) keyspace { return keyspace{r.Varint(), r.Varint(), r.Varint()} })
+			parts[i], err = rpc.Decode(r, err, readKeyspace)
 			return err
 		})
 	}
-	err = calls.Wait()
+	err := calls.Wait()
 	var sum keyspace
 	for _, part := range parts {
-		sum.add(part)
+		for db := range part {
+			sum[db].add(part[db])
+		}
 	}
-	return sum.keys, sum.expiring, sum.meanTTL, err
+	return sum[:], err
 }
 
-type keyspace struct{ keys, expiring, meanTTL int64 }
+// DBStats counts the keys of a database and those that expire. MeanTTL is in ms.
+type DBStats struct{ Keys, Expiring, MeanTTL int64 }
 
-func (k *keyspace) add(o keyspace) {
-	k.keys, k.expiring = k.keys+o.keys, k.expiring+o.expiring
-	if o.expiring > 0 {
-		k.meanTTL += int64(float64(o.meanTTL-k.meanTTL) * float64(o.expiring) / float64(k.expiring))
+func (d *DBStats) add(o DBStats) {
+	d.Keys, d.Expiring = d.Keys+o.Keys, d.Expiring+o.Expiring
+	if o.Expiring > 0 {
+		d.MeanTTL += int64(float64(o.MeanTTL-d.MeanTTL) * float64(o.Expiring) / float64(d.Expiring))
 	}
+}
+
+type keyspace [kv.Databases]DBStats
+
+func (k *keyspace) encode() (b []byte) {
+	for _, db := range k {
+		b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(b, db.Keys), db.Expiring), db.MeanTTL)
+	}
+	return b
+}
+
+func readKeyspace(r *wire.Reader) (k keyspace) {
+	for db := range k {
+		k[db] = DBStats{r.Varint(), r.Varint(), r.Varint()}
+	}
+	return k
 }
 
 func (p *Peers) keyspaceHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
@@ -68,9 +88,10 @@ func (p *Peers) keyspaceHere(ctx context.Context, r *wire.Reader) ([]byte, error
 	sum, now := keyspace{}, p.cfg.Local.Wall()
 	for s := range shard.ID(view.Shards()) {
 		if view.Shard(s).Status.Serves() {
-			n := g.Count(s)
-			sum.add(keyspace{n.Keys, n.Expiring, max(0, n.MeanExpiry-now)})
+			for db, n := range g.Count(s).Databases() {
+				sum[db].add(DBStats{n.Keys, n.Expiring, max(0, n.MeanExpiry-now)})
+			}
 		}
 	}
-	return binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(nil, sum.keys), sum.expiring), sum.meanTTL), nil
+	return sum.encode(), nil
 }

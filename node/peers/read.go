@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"fmt"
 
 	"shardkv/group"
 	"shardkv/internal/consensus"
@@ -67,36 +66,4 @@ func (p *Peers) answerReads(r *wire.Reader, b []byte, read func(Group, []group.R
 		return nil, hinted(g, err)
 	}
 	return rpc.AppendReadReplies(b, replies), nil
-}
-
-// Walk looks at keys of a shard on a group's replica on a node; see router.Sender.
-func (p *Peers) Walk(ctx context.Context, node string, gid shard.GID, w group.Walk) (group.Page, error) {
-	if node != p.cfg.Self {
-		req := rpc.GroupRequest(gid)
-		req = wire.AppendUvarints(req, uint64(w.Shard), w.Position, uint64(max(0, w.Limit)))
-		r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindWalk, wire.AppendBool(req, w.CountOnly)))
-		return rpc.Decode(r, err, rpc.ReadPage)
-	}
-	g, err := p.replica(gid)
-	if err != nil {
-		return group.Page{}, err
-	}
-	page, err := g.Walk(ctx, w)
-	return page, local(g, err)
-}
-
-func (p *Peers) serveWalk(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
-	gid, w := shard.ReadGID(r), group.Walk{Shard: shard.ReadID(r), Position: r.Uvarint(), Limit: r.Int(rpc.MaxKeys), CountOnly: r.Bool()}
-	g, err := p.target(r, gid)
-	if err != nil {
-		return nil, err
-	}
-	page, err := g.Walk(ctx, w)
-	if err != nil {
-		return nil, hinted(g, err)
-	}
-	if len(page.Keys) > rpc.MaxKeys {
-		return nil, fmt.Errorf("page of %d keys", len(page.Keys))
-	}
-	return rpc.AppendPage(b, page), nil
 }

@@ -15,6 +15,8 @@ type permission struct {
 // permissions lists the commands whose flags do not imply the right permission.
 var permissions = map[string]permission{
 	"scan":            {level: acl.Read}, // filters its reply
+	"keys":            {level: acl.Read},
+	"randomkey":       {level: acl.Read},
 	"dbsize":          {level: acl.Read},
 	"eval_ro":         {level: acl.Read}, // each call of a script is checked
 	"evalsha_ro":      {level: acl.Read},

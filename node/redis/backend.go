@@ -20,7 +20,7 @@ type Backend interface {
 	// leading code in capitals it is sent as "ERR …".
 	Scan(ctx context.Context, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
 
-	// DBSize counts the keys of the whole cluster, exactly. Errors as Scan's.
+	// DBSize counts the keys of database 0 in the whole cluster, exactly. Errors as Scan's.
 	DBSize(ctx context.Context) (int64, error)
 
 	// Topology says who leads what, as this node knows it now. The value is
@@ -60,10 +60,14 @@ type Options struct {
 	ReadOnly bool // READONLY was sent: a replica on this node answers reads within its bound, also where Redirect would send them on
 }
 
-// ScanOptions says what one step of SCAN should return. MATCH and TYPE are the
+// ScanOptions says what one step of SCAN should return. MATCH is the
 // server's business, not the Backend's.
 type ScanOptions struct {
 	Count int // keys wanted, at least 1, at most MaxScanCount
+
+	// Both are zero at cluster version 1.
+	DB   uint8
+	Type string // in lower case; "" = all
 }
 
 // Topology is a snapshot of the cluster for CLUSTER SLOTS, SHARDS, NODES, INFO

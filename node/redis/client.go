@@ -122,8 +122,8 @@ func (c *conn) describe() string {
 	}
 	idle := time.Since(c.server.started) - time.Duration(c.shown.active.Load())*time.Millisecond
 	held := c.account.holds()
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=N db=0 sub=0 psub=0 ssub=0 multi=-1 "+
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=N db=%d sub=0 psub=0 ssub=0 multi=-1 "+
 		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), l.name, int(time.Since(c.born).Seconds()), max(0, int(idle.Seconds())),
+		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), l.name, int(time.Since(c.born).Seconds()), max(0, int(idle.Seconds())), c.shown.db.Load(),
 		held, held, last, c.user().Name, version, l.libName, l.libVer)
 }

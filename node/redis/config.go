@@ -69,9 +69,9 @@ type Config struct {
 	// UnservedSlots asks the cluster how many assigned slots no group can serve. It may
 	// block for a second or two. Optional.
 	UnservedSlots func() int
-	// Keyspace asks the cluster for the figures of INFO keyspace; meanTTL is in ms. Optional:
+	// Keyspace asks the cluster for the figures of INFO keyspace, by database. Optional:
 	// without it, or after an error, the section shows Info.Keys alone.
-	Keyspace func() (keys, expiring, meanTTL int64, err error)
+	Keyspace func() ([]DBStats, error)
 	// Users takes the place of Password. Optional.
 	Users *acl.Table
 	// TLS makes the port speak TLS only. Optional.
@@ -100,6 +100,9 @@ type Info struct {
 	Hits, Misses int64 // keys that reads on this node found, and did not find
 	Expired      int64 // keys that expired in the groups that this node led
 }
+
+// DBStats is a line of INFO keyspace. MeanTTL is in ms.
+type DBStats struct{ Keys, Expiring, MeanTTL int64 }
 
 // Section is a part of the INFO reply.
 type Section struct {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"shardkv/internal/acl"
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
-	"shardkv/internal/version"
 )
 
 // conn is one client connection, served by one goroutine.
@@ -39,6 +37,10 @@ type conn struct {
 	large    int64 // bytes of the last replies, if they were large
 	quit     bool  // close after the replies so far
 
+	db      uint8
+	queue   queue
+	watches watches
+
 	shown shown
 }
 
@@ -49,6 +51,7 @@ type shown struct {
 	last   atomic.Pointer[string] // name of the last command
 	active atomic.Int64           // ms since the server started
 	resp3  atomic.Bool
+	db     atomic.Uint32
 }
 
 // label is what a client says of itself; replaced whole.
@@ -85,6 +88,7 @@ func (c *conn) serve() {
 		}
 		before := c.writer.Sent()
 		c.gatherAndExecute()
+		c.endPipeline()
 		err = c.writer.Flush()
 		c.server.metrics.sent.Add(float64(c.writer.Sent() - before))
 		if c.forget(); err != nil {
@@ -112,6 +116,7 @@ func (c *conn) gatherAndExecute() {
 // close ends the connection for good.
 func (c *conn) close() {
 	c.reader.Release()
+	c.endMulti()
 	if c.back != nil {
 		c.back.Close()
 	}
@@ -205,21 +210,6 @@ func (c *conn) execute() {
 	c.server.commands.Add(int64(len(c.requests)))
 }
 
-// parse reads a command on data, unless the cluster's version does not have it yet or
-// the user may not run it.
-func (c *conn) parse(cmd *command, args [][]byte) (kv.Command, error) {
-	if cmd.Version > version.V1 {
-		if have := c.server.config.ClusterVersion(); have < cmd.Version {
-			return kv.Command{}, fmt.Errorf("ERR %w", version.Require(strings.ToUpper(cmd.Name), cmd.Version, have))
-		}
-	}
-	data, err := cmd.Parse(args)
-	if err != nil {
-		return data, err
-	}
-	return data, c.user().Check(data)
-}
-
 // weigh is how many values, each up to kv.MaxValue, a command's reply may hold:
 // a batch of MGETs, whose replies are in memory together, must not be larger
 // than one of GETs, and one of SETs need not be small. A DEL of several keys counts
@@ -244,12 +234,9 @@ func (c *conn) flushPending() bool {
 		c.quit = true
 		return false
 	}
-	if c.back == nil {
-		c.back = c.server.config.Backend.Conn()
-	}
 	start := time.Since(c.server.started) // reads one clock, time.Now two
 	c.shown.active.Store(start.Milliseconds())
-	replies := c.back.Do(c.server.ctx, c.pending, Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly})
+	replies := c.backendConn().Do(c.server.ctx, c.pending, Options{Redirect: c.server.config.Redirect, ReadOnly: c.readOnly})
 	took := time.Since(c.server.started) - start
 	c.recordData(c.pending, replies, took)
 	if held := weight(replies); held > 0 {
@@ -334,9 +321,10 @@ func (t *turns) take(bytes int64) time.Duration {
 	return free.Sub(now)
 }
 
-// refuse answers with an error.
+// refuse answers with an error, which aborts an open MULTI.
 func (c *conn) refuse(text string) {
 	c.refusals++
+	c.queue.failed = c.inMulti
 	c.server.metrics.countError([]byte(text))
 	c.writer.Error(text)
 }

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/resp"
+	"shardkv/internal/version"
 )
 
 // info is INFO [section …]: the sections named, or the default ones. As in Redis,
@@ -76,18 +78,34 @@ func (s *Server) sections(withKeyspace bool) []Section {
 	sections = append(sections, in.Sections...)
 	keyspace := Section{Name: "Keyspace"}
 	if withKeyspace && in.Keys >= 0 {
-		keyspace.Fields = []Field{{"db0", s.keyspace(in)}}
+		keyspace.Fields = s.keyspace(in)
 	}
 	return append(sections, keyspace)
 }
 
-func (s *Server) keyspace(in Info) string {
-	if s.config.Keyspace != nil {
-		if keys, expiring, ttl, err := s.config.Keyspace(); err == nil {
-			return fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", keys, expiring, ttl)
+// keyspace has a line for database 0 and for each other one with keys.
+func (s *Server) keyspace(in Info) (lines []Field) {
+	fallback := []Field{{"db0", "keys=" + number(in.Keys)}}
+	if s.config.Keyspace == nil {
+		return fallback
+	}
+	dbs, err := s.config.Keyspace()
+	if err != nil {
+		return fallback
+	}
+	for i, db := range dbs {
+		if i == 0 || db.Keys > 0 {
+			lines = append(lines, Field{"db" + strconv.Itoa(i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Expiring, db.MeanTTL)})
 		}
 	}
-	return "keys=" + number(in.Keys)
+	return lines
+}
+
+func (s *Server) databases() int {
+	if s.config.Redirect || s.config.ClusterVersion() < version.V2 {
+		return 1
+	}
+	return kv.Databases
 }
 
 func number(n int64) string { return strconv.FormatInt(n, 10) }
@@ -118,7 +136,7 @@ func (s *Server) settings() []Field {
 		enabled = "yes"
 	}
 	return []Field{
-		{"appendfsync", "always"}, {"appendonly", "yes"}, {"cluster-enabled", enabled}, {"databases", "1"},
+		{"appendfsync", "always"}, {"appendonly", "yes"}, {"cluster-enabled", enabled}, {"databases", strconv.Itoa(s.databases())},
 		{"maxclients", number(s.maxConns.Load())}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
 		{"notify-keyspace-events", ""}, {"port", s.port()}, {"proto-max-bulk-len", strconv.Itoa(resp.MaxCommand)},
 		{"save", ""}, {"slowlog-log-slower-than", number(s.slow.Threshold())}, {"slowlog-max-len", strconv.Itoa(slowEntries)},

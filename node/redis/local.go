@@ -38,9 +38,6 @@ func (c *conn) local(cmd *command, args [][]byte) {
 		_, err := kv.Parse(args) // knows the words
 		c.refuse(err.Error())
 		return
-	case c.inMulti && !cmd.Flags.Has(kv.FlagEndsMulti):
-		c.refuse(textInMulti)
-		return
 	}
 	start := time.Now()
 	c.shown.last.Store(&cmd.Name)
@@ -56,17 +53,23 @@ func (c *conn) dispatch(cmd *command, args [][]byte) {
 	target := cmd
 	if len(cmd.subs) > 0 && len(args) > 1 {
 		if strings.EqualFold(string(args[1]), "help") && len(args) == 2 {
-			c.help(cmd)
-			return
-		}
-		if target = cmd.sub(args[1]); target == nil {
+			target = helpRow(cmd)
+		} else if target = cmd.sub(args[1]); target == nil {
 			c.refuse(fmt.Sprintf("ERR unknown subcommand '%.*s'. Try %s HELP.", quoted, args[1], strings.ToUpper(cmd.Name)))
 			return
 		}
 		c.shown.last.Store(&target.fullName)
 	}
 	if !target.Takes(len(args)) {
-		c.reject(target, "ERR wrong number of arguments for '"+target.fullName+"' command")
+		c.rejectArity(target)
+		return
+	}
+	if err := c.available(cmd); err != nil {
+		c.reject(target, err.Error())
+		return
+	}
+	if c.inMulti && !target.Flags.Has(kv.FlagEndsMulti) {
+		c.enqueue(target, args)
 		return
 	}
 	if err := c.authorize(target, args); err != nil {
@@ -75,6 +78,20 @@ func (c *conn) dispatch(cmd *command, args [][]byte) {
 	}
 	c.audit(target)
 	c.runRecorded(target, args)
+}
+
+func (c *conn) rejectArity(cmd *command) {
+	prefix := "ERR "
+	if cmd.fullName == "exec" {
+		c.endMulti()
+		prefix = textAbortBecause
+	}
+	c.reject(cmd, prefix+"wrong number of arguments for '"+cmd.fullName+"' command")
+}
+
+// helpRow returns the HELP subcommand of a container.
+func helpRow(cmd *command) *command {
+	return &command{Spec: kv.Spec{Arity: 2}, fullName: cmd.fullName, run: func(c *conn, _ [][]byte) { c.help(cmd) }}
 }
 
 // unreachable stands for a container without a subcommand, which its arity
@@ -120,17 +137,6 @@ func (c *conn) time([][]byte) {
 	c.writer.BulkString(strconv.Itoa(now.Nanosecond() / 1000))
 }
 
-func (c *conn) selectDB(args [][]byte) {
-	switch n, ok := integer(args[1]); {
-	case !ok:
-		c.refuse(textNotInt)
-	case n != 0:
-		c.refuse("ERR DB index is out of range")
-	default:
-		c.writer.Status("OK")
-	}
-}
-
 // integer reads a number in the one form that Redis accepts: no plus sign, no
 // zeros in front.
 func integer(p []byte) (int64, bool) {
@@ -149,7 +155,9 @@ func (c *conn) setReadWrite([][]byte) {
 }
 
 func (c *conn) reset([][]byte) {
-	c.readOnly, c.inMulti = false, false
+	c.readOnly = false
+	c.endMulti()
+	c.setDB(0)
 	c.setProtocol(2)
 	c.setLogin(c.server.config.Users.Anonymous())
 	c.relabel(func(l *label) { l.name = "" })

@@ -8,12 +8,12 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-func TestNothingInMultiIsExecuted(t *testing.T) {
+func TestVersion1ExecutesNothingInMulti(t *testing.T) {
 	for end, reply := range map[string]string{"EXEC": "-EXECABORT ", "DISCARD": "OK", "RESET": "RESET", "QUIT": "OK"} {
 		steps := [][2]string{
 			{"INCR balance", ":1"}, {"WATCH balance", "-ERR "}, {"multi", "OK"},
-			{"INCR balance", "-" + textInMulti}, {"CLIENT SETNAME x", "-" + textInMulti}, {"MULTI", "-ERR "},
-			{"NOSUCH", "-ERR unknown"}, {"DISCARD x", "-ERR wrong number"}, {"DEL balance", "-" + textInMulti},
+			{"INCR balance", "-ERR MULTI needs cluster version 2"}, {"CLIENT SETNAME x", "-ERR MULTI needs cluster version 2"}, {"MULTI", "-ERR "},
+			{"NOSUCH", "-ERR unknown"}, {"DISCARD x", "-ERR wrong number"}, {"DEL balance", "-ERR MULTI needs cluster version 2"},
 			{end, reply},
 		}
 		if end != "QUIT" {
@@ -46,7 +46,7 @@ func TestPoolSurvivesATransaction(t *testing.T) {
 	c := goredis.NewClient(&goredis.Options{Addr: serve(t, newFake(), nil).Addr().String(), PoolSize: 1})
 	defer c.Close()
 	incr := func(p goredis.Pipeliner) error { return p.Incr(ctx, "n").Err() }
-	if _, err := c.TxPipelined(ctx, incr); err == nil || !strings.Contains(err.Error(), noTransactions) {
+	if _, err := c.TxPipelined(ctx, incr); err == nil || !strings.Contains(err.Error(), "upgrade finalize") {
 		t.Errorf("transaction: %v", err)
 	}
 	if c.Watch(ctx, func(tx *goredis.Tx) error { _, err := tx.TxPipelined(ctx, incr); return err }, "n") == nil {

@@ -1,9 +1,15 @@
 package redis
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
 // defaultCount is COUNT where the client names none, as in Redis.
@@ -13,6 +19,7 @@ type scanArgs struct {
 	cursor  uint64
 	count   int
 	pattern []byte // nil = all
+	keyType string // "" = all
 	none    bool   // TYPE of something that no key is
 }
 
@@ -30,7 +37,7 @@ func parseScan(args [][]byte) (a scanArgs, refusal string) {
 		switch value := args[i+1]; strings.ToLower(string(args[i])) {
 		case "match":
 			if len(value) > MaxPattern {
-				return a, fmt.Sprintf("ERR pattern of %d bytes, at most %d are allowed", len(value), MaxPattern)
+				return a, longPatternText(value)
 			}
 			a.pattern = value
 		case "count":
@@ -43,7 +50,9 @@ func parseScan(args [][]byte) (a scanArgs, refusal string) {
 			}
 			a.count = int(min(n, MaxScanCount))
 		case "type":
-			a.none = !strings.EqualFold(string(value), "string")
+			a.keyType = strings.ToLower(string(value))
+			_, known := kv.ParseType(a.keyType)
+			a.none = !known
 		default:
 			return a, textSyntax
 		}
@@ -51,50 +60,46 @@ func parseScan(args [][]byte) (a scanArgs, refusal string) {
 	return a, ""
 }
 
-func (c *conn) scan(args [][]byte) {
-	a, refusal := parseScan(args)
-	if refusal != "" {
-		c.refuse(refusal)
-		return
-	}
-	var next uint64
-	var keys [][]byte
-	if !a.none { // every key is a string: the walk for another type is over
-		var err error
-		next, keys, err = c.server.config.Backend.Scan(c.server.ctx, a.cursor, ScanOptions{Count: a.count})
-		if err != nil {
-			c.refuse(errorText(err))
-			return
-		}
-	}
-	if user := c.user(); a.pattern != nil || !user.AllKeys() {
-		kept := make([][]byte, 0, len(keys))
-		for _, k := range keys {
-			if c.server.ctx.Err() != nil { // all of it may take seconds
-				c.refuse(errorText(ErrClosed))
-				return
-			}
-			if user.CanRead(k) && (a.pattern == nil || match(a.pattern, k, false)) {
-				kept = append(kept, k)
-			}
-		}
-		keys = kept
-	}
-	c.writer.Array(2)
-	c.writer.BulkString(strconv.FormatUint(next, 10))
-	c.writer.Array(len(keys))
-	for _, k := range keys {
-		c.writer.Bulk(k)
-	}
+func longPatternText(pattern []byte) string {
+	return fmt.Sprintf("ERR pattern of %d bytes, at most %d are allowed", len(pattern), MaxPattern)
 }
 
-func (c *conn) dbSize([][]byte) {
-	n, err := c.server.config.Backend.DBSize(c.server.ctx)
-	if err != nil {
-		c.refuse(errorText(err))
-		return
+func (s *scope) scan(args [][]byte) kv.Reply {
+	a, refusal := parseScan(args)
+	if refusal != "" {
+		return kv.ErrorReply(refusal)
 	}
-	c.writer.Int(n)
+	config := &s.conn.server.config
+	if a.keyType != "" && config.ClusterVersion() < version.V2 { // every key is a string
+		a.none, a.keyType = a.keyType != "string", ""
+	}
+	if a.none {
+		return scanReply(0, nil)
+	}
+	next, keys, err := config.Backend.Scan(s.ctx, a.cursor, ScanOptions{Count: a.count, DB: s.db, Type: a.keyType})
+	keys = s.visible(s.withOwnWrites(keys, a), a.pattern)
+	if err = cmp.Or(err, context.Cause(s.ctx)); err != nil {
+		return s.fail(err)
+	}
+	return scanReply(next, keys)
+}
+
+// withOwnWrites corrects a page for what the transaction has written. Those keys come with the first page.
+func (s *scope) withOwnWrites(keys [][]byte, a scanArgs) [][]byte {
+	if a.cursor == 0 {
+		keys = append(slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(s.db, key) }), s.writtenKeys(s.db)...)
+	}
+	return slices.DeleteFunc(keys, func(key []byte) bool {
+		if !s.wrote(s.db, key) {
+			return false
+		}
+		is := s.typeOf(s.db, key)
+		return is == "none" || a.keyType != "" && is != a.keyType
+	})
+}
+
+func scanReply(next uint64, keys [][]byte) kv.Reply {
+	return kv.Reply{Kind: kv.Array, Items: []kv.Reply{kv.BulkReply(strconv.AppendUint(nil, next, 10)), keysReply(keys)}}
 }
 
 // errorText is the error reply for a Backend's error: its text, with ERR before

@@ -15,12 +15,16 @@ type command struct {
 	run  func(c *conn, args [][]byte) // nil: a command on data, the Backend's
 	subs []*command                   // by name; args still hold both names
 
+	inExec   scopedHandler // nil: EXEC calls run after the commit
+	inScript scopedHandler // nil: a script calls run, perhaps several times
+
 	fullName string // as in "config|get"
 }
 
 const (
 	anyState = kv.FlagLoading | kv.FlagStale
 	ofConn   = anyState | kv.FlagNoScript
+	ofMulti  = ofConn | kv.FlagFast | kv.FlagAllowBusy | kv.FlagEndsMulti
 	preAuth  = ofConn | kv.FlagFast | kv.FlagNoAuth | kv.FlagAllowBusy
 )
 
@@ -64,11 +68,11 @@ var serverCommands = []*command{
 		row("set", -4, ofConn|kv.FlagAdmin, (*conn).configSet, "server", "2.0.0",
 			"name value [name value ...]", "Changes slowlog-log-slower-than or slowlog-max-len on this node until it restarts."),
 	),
-	row("dbsize", 1, kv.FlagReadOnly|kv.FlagFast, (*conn).dbSize, "server", "1.0.0", "", "Counts the keys of the whole cluster by walking them."),
-	row("discard", 1, ofConn|kv.FlagFast|kv.FlagAllowBusy|kv.FlagEndsMulti, (*conn).discard, "transactions", "2.0.0", "", "Ends MULTI."),
-	row("exec", 1, ofConn|kv.FlagEndsMulti, (*conn).exec, "transactions", "1.2.0", "", "Ends MULTI with -EXECABORT."),
-	row("multi", 1, ofConn|kv.FlagFast|kv.FlagAllowBusy, (*conn).multi, "transactions", "1.2.0",
-		"", "Makes the connection refuse commands until EXEC or DISCARD."),
+	row("discard", 1, ofMulti, (*conn).discard, "transactions", "2.0.0", "", "Drops the queued commands and the watches."),
+	row("exec", 1, ofConn|kv.FlagEndsMulti, (*conn).exec, "transactions", "1.2.0", "", "Runs the queued commands as one atomic step, unless a watched key has changed."),
+	row("multi", 1, ofMulti, (*conn).multi, "transactions", "1.2.0", "", "Queues the following commands until EXEC. At version 1 they are refused."),
+	row("unwatch", 1, ofMulti&^kv.FlagEndsMulti, (*conn).unwatch, "transactions", "2.2.0", "", "Drops the watches."),
+	v2(allKeys(row("watch", -2, ofMulti, (*conn).watch, "transactions", "2.2.0", "key [key ...]", "Makes the next EXEC answer nil if one of the keys changes."))),
 	row("echo", 2, anyState|kv.FlagFast, (*conn).echo, "connection", "1.0.0", "text", "Answers with the text."),
 	row("hello", -1, preAuth, (*conn).hello, "connection", "6.0.0",
 		"[2 | 3 [AUTH user password] [SETNAME name]]", "Chooses RESP2 or RESP3 and describes the node."),
@@ -79,10 +83,15 @@ var serverCommands = []*command{
 		"", "Lets replicas answer this connection's reads, which are stale by at most client.max_staleness."),
 	row("readwrite", 1, anyState|kv.FlagFast, (*conn).setReadWrite, "cluster", "3.0.0", "", "Ends READONLY."),
 	row("reset", 1, preAuth|kv.FlagEndsMulti, (*conn).reset, "connection", "6.2.0",
-		"", "Undoes AUTH, HELLO, MULTI, READONLY and CLIENT SETNAME."),
-	row("scan", -2, kv.FlagReadOnly, (*conn).scan, "generic", "2.8.0",
-		"cursor [MATCH pattern] [COUNT n] [TYPE type]", "Lists the keys of the whole cluster, a page at a time."),
-	row("select", 2, anyState|kv.FlagFast, (*conn).selectDB, "connection", "1.0.0", "0", "Accepts database 0, the only one."),
+		"", "Undoes AUTH, HELLO, MULTI, WATCH, SELECT, READONLY and CLIENT SETNAME."),
+	scoped((*scope).scan, row("scan", -2, kv.FlagReadOnly, nil, "generic", "2.8.0",
+		"cursor [MATCH pattern] [COUNT n] [TYPE type]", "Lists the keys of the database, a page at a time.")),
+	scoped((*scope).selectDB, row("select", 2, anyState|kv.FlagFast, nil, "connection", "1.0.0", "index", "Chooses a database from 0 to 15. Version 1 has only 0.")),
+	scoped((*scope).dbSize, row("dbsize", 1, kv.FlagReadOnly|kv.FlagFast, nil, "server", "1.0.0", "", "Counts the keys of the database by walking them.")),
+	v2(scoped((*scope).keys, row("keys", 2, kv.FlagReadOnly, nil, "generic", "1.0.0", "pattern", "Lists the keys that match, up to a limit."))),
+	v2(scoped((*scope).randomKey, row("randomkey", 1, kv.FlagReadOnly, nil, "generic", "1.0.0", "", "Names a random key."))),
+	v2(scoped((*scope).flushDB, row("flushdb", -1, kv.FlagWrite, nil, "server", "1.0.0", "[ASYNC | SYNC]", "Deletes the keys of the database, shard by shard."))),
+	v2(scoped((*scope).flushAll, row("flushall", -1, kv.FlagWrite, nil, "server", "1.0.0", "[ASYNC | SYNC]", "Deletes the keys of all databases, shard by shard."))),
 	row("slowlog", -2, 0, (*conn).unreachable, "server", "2.2.12", "", "Commands about this node's log of slow commands.",
 		row("get", -2, anyState|kv.FlagAdmin, (*conn).slowlogGet, "server", "2.2.12", "[count]", "Lists the newest slow commands: 10 by default, all for -1."),
 		row("len", 2, anyState|kv.FlagAdmin, (*conn).slowlogLen, "server", "2.2.12", "", "Counts the entries of the slow log."),
@@ -94,6 +103,21 @@ var serverCommands = []*command{
 func row(name string, arity int, flags kv.Flags, run func(*conn, [][]byte), group, since, syntax, summary string, subs ...*command) *command {
 	doc := kv.Doc{Group: group, Since: since, Syntax: syntax, Summary: summary}
 	return &command{Spec: kv.Spec{Name: name, Arity: arity, Flags: flags, Version: version.V1, Doc: doc}, run: run, subs: subs}
+}
+
+// v2 marks a command that needs cluster version 2.
+func v2(cmd *command) *command {
+	cmd.Version = version.V2
+	for _, sub := range cmd.subs {
+		v2(sub)
+	}
+	return cmd
+}
+
+// allKeys marks a command whose arguments are all keys.
+func allKeys(cmd *command) *command {
+	cmd.Keys = kv.KeyRange{First: 1, Last: -1, Step: 1}
+	return cmd
 }
 
 // All commands. The handler of COMMAND reads them, so they are filled in init.

@@ -3,13 +3,10 @@ package router
 import (
 	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"shardkv/group"
 	"shardkv/group/machine"
-	"shardkv/internal/shard"
 )
 
 var errCursor = errors.New("ERR invalid cursor")
@@ -18,6 +15,11 @@ var errCursor = errors.New("ERR invalid cursor")
 // continues, 0 at the end. There may be none though it is not the end. The
 // text of an error is a whole error reply.
 func (r *Router) Scan(ctx context.Context, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
+	return r.ScanDB(ctx, 0, "", cursor, count)
+}
+
+// ScanDB is Scan for any database, and for keys of one type unless keyType is empty.
+func (r *Router) ScanDB(ctx context.Context, db uint8, keyType string, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
 	from := r.decodeCursor(cursor)
 	if from >= r.endOffset() {
 		return 0, nil, errCursor
@@ -29,7 +31,7 @@ func (r *Router) Scan(ctx context.Context, cursor uint64, count int) (next uint6
 			break
 		}
 		limit := min(max(count-len(keys), 1), scanPageKeys)
-		p, err := r.walk(ctx, deadline, group.Walk{Shard: at.shard(), Position: at.position(), Limit: limit})
+		p, err := r.walk(ctx, deadline, group.Walk{Shard: at.shard(), Position: at.position(), Limit: limit, DB: db, Type: keyType})
 		if err != nil {
 			if !advanced || len(keys) == 0 {
 				return 0, nil, err
@@ -53,50 +55,6 @@ func (r *Router) Scan(ctx context.Context, cursor uint64, count int) (next uint6
 		keys = keys[:len(keys)-1] // the next step returns it
 	}
 	return r.encodeCursor(at.floor()), keys, nil
-}
-
-// DBSize counts the keys of all shards, each page of each shard at its own
-// moment. Errors as Scan's.
-func (r *Router) DBSize(ctx context.Context) (int64, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var next, sum atomic.Int64
-	var walkers sync.WaitGroup
-	for range min(countWalkers, r.cfg.Shards) {
-		walkers.Go(func() {
-			for ctx.Err() == nil {
-				id := next.Add(1) - 1
-				if id >= int64(r.cfg.Shards) {
-					return
-				}
-				n, err := r.count(ctx, shard.ID(id))
-				if err != nil {
-					cancel(err) // the first one counts
-				}
-				sum.Add(n)
-			}
-		})
-	}
-	walkers.Wait()
-	if err := context.Cause(ctx); err != nil {
-		return 0, err
-	}
-	return sum.Load(), nil
-}
-
-func (r *Router) count(ctx context.Context, id shard.ID) (sum int64, err error) {
-	w := group.Walk{Shard: id, Limit: countPageKeys, CountOnly: true}
-	for {
-		// Each page has the whole time: a long count is no fault.
-		p, err := r.walk(ctx, time.Now().Add(r.cfg.Timeout), w)
-		if err != nil {
-			return 0, err
-		}
-		sum += int64(p.Num)
-		if w.Position = p.Next; p.Done {
-			return sum, nil
-		}
-	}
 }
 
 // walk asks for one page until it is answered or the time is up.

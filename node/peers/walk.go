@@ -1,0 +1,70 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+
+	"shardkv/group"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/transport"
+	"shardkv/internal/wire"
+	"shardkv/node/peers/internal/rpc"
+)
+
+// Walk looks at keys of a shard on a group's replica on a node; see router.Sender.
+func (p *Peers) Walk(ctx context.Context, node string, gid shard.GID, w group.Walk) (group.Page, error) {
+	if node != p.cfg.Self {
+		return p.askWalk(ctx, node, gid, w)
+	}
+	g, err := p.replica(gid)
+	if err != nil {
+		return group.Page{}, err
+	}
+	page, err := g.Walk(ctx, w)
+	return page, local(g, err)
+}
+
+// askWalk uses the call of cluster version 1 wherever that can express the walk.
+func (p *Peers) askWalk(ctx context.Context, node string, gid shard.GID, w group.Walk) (group.Page, error) {
+	req := wire.AppendUvarints(rpc.GroupRequest(gid), uint64(w.Shard), w.Position, uint64(max(0, w.Limit)))
+	kind, req := rpc.KindWalk, wire.AppendBool(req, w.CountOnly)
+	if w.DB != 0 || w.Type != "" || w.ListDBs {
+		kind, req = kindWalkDB, wire.AppendBool(wire.AppendBytes(append(req, w.DB), []byte(w.Type)), w.ListDBs)
+	}
+	r, err := unwrap(p.cfg.Net.Ask(ctx, node, kind, req))
+	return rpc.Decode(r, err, func(r *wire.Reader) group.Page {
+		page := rpc.ReadPage(r)
+		if w.ListDBs {
+			page.DBs = r.Bytes()
+		}
+		return page
+	})
+}
+
+func (p *Peers) serveWalk(withDB bool) rpc.Handler {
+	return func(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
+		gid, w := shard.ReadGID(r), group.Walk{Shard: shard.ReadID(r), Position: r.Uvarint(), Limit: r.Int(rpc.MaxKeys), CountOnly: r.Bool()}
+		if withDB {
+			w.DB, w.Type, w.ListDBs = uint8(r.Int(kv.Databases-1)), string(r.Bytes()), r.Bool()
+		}
+		g, err := p.target(r, gid)
+		if err != nil {
+			return nil, err
+		}
+		page, err := g.Walk(ctx, w)
+		if err != nil {
+			return nil, hinted(g, err)
+		}
+		if len(page.Keys) > rpc.MaxKeys {
+			return nil, fmt.Errorf("page of %d keys", len(page.Keys))
+		}
+		if b = rpc.AppendPage(b, page); w.ListDBs {
+			b = wire.AppendBytes(b, page.DBs)
+		}
+		return b, nil
+	}
+}
+
+// kindWalkDB is KindWalk with a database and a type. It needs cluster version 2.
+const kindWalkDB transport.Kind = 135
