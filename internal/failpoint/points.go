@@ -76,6 +76,10 @@ var Points = []Point{
 	{"group.served.stepped", Load},
 	{"group.served.committed", Load},
 
+	{"txn.commit.before", Load}, // all participants have prepared
+	{"txn.apply.before", Load},  // committed, and they still hold their locks
+	{"txn.forget.before", Load}, // only the decision is left
+
 	{"ctrler.commit.before", Load},
 	{"ctrler.commit.after", Load},
 	{"ctrler.promise.before", Formation},

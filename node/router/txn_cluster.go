@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"shardkv/group/machine"
+	"shardkv/internal/failpoint"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/wake"
@@ -75,6 +76,9 @@ type sending struct {
 }
 
 func (c cluster) Send(steps []txn.Step) []error {
+	if failpoint.Enabled && len(steps) > 0 {
+		beforeStep(&steps[0])
+	}
 	errs, open := make([]error, len(steps)), make([]*sending, len(steps))
 	late := c.r.failure(reason{})
 	for i := range steps {
@@ -88,6 +92,18 @@ func (c cluster) Send(steps []txn.Step) []error {
 		wake.Sleep(c.ctx, pauseAfter(attempts))
 	}
 	return errs
+}
+
+// beforeStep passes the failpoints between the phases of a distributed transaction.
+func beforeStep(s *txn.Step) {
+	switch {
+	case s.Kind == txn.Commit && len(s.Participants) > 0:
+		failpoint.Hit("txn.commit.before")
+	case s.Kind == txn.Apply:
+		failpoint.Hit("txn.apply.before")
+	case s.Kind == txn.Forget:
+		failpoint.Hit("txn.forget.before")
+	}
 }
 
 // post fills the outboxes first, so that the steps for one group share a message.
