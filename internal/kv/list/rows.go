@@ -172,7 +172,14 @@ var Items = kv.ItemCodec{Dump: dumpElement, Load: loadElement}
 
 func dumpElement(_ *kv.Collection, _, value []byte) [][]byte { return [][]byte{value} }
 
+// loadElement takes an item without an index for the next.
 func loadElement(c *kv.Collection, item [][]byte) bool {
-	List{c}.Push(kv.Right, item[0])
-	return len(item) == 1
+	index := c.Len
+	if len(item) > 1 {
+		index = c.Stage.Int(item[1])
+	}
+	if index == c.Len {
+		List{c}.Push(kv.Right, item[0])
+	}
+	return index < c.Len && len(item) <= 2
 }

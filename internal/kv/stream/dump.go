@@ -56,13 +56,16 @@ func loadStreamItem(c *kv.Collection, item [][]byte) bool {
 		x.last, x.maxDeleted, x.added = idArg(s, parts[0]), idArg(s, parts[1]), s.Int(parts[2])
 	case "entry":
 		id := idArg(s, parts[0])
-		if _, exists := x.Get(id.sub(streamEntryRow)); exists || id.less(x.first) || x.last.less(id) {
+		if _, exists := x.Get(id.sub(streamEntryRow)); exists {
+			return true
+		}
+		if id.less(x.first) || x.last.less(id) {
 			return false
 		}
 		x.add(id, parts[1:])
 	case "group":
 		if x.group(parts[0]) != nil {
-			return false
+			return true
 		}
 		x.addGroup(parts[0], idArg(s, parts[1]), s.Int(parts[2]))
 	default:
