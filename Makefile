@@ -50,7 +50,7 @@ fuzz: ## every fuzz test for FUZZTIME
 	done; \
 	exit $$status
 sim: ## the simulators, 100,000 seeds
-	SHARDKV_SIM_SEEDS=100000 go test -count=1 -timeout 4h ./internal/tooling/sim ./ctrler/promise
+	SHARDKV_SIM_SEEDS=100000 go test -count=1 -timeout 4h ./internal/tooling/sim/... ./ctrler/promise
 mutants: ## plant bugs as patches, which the simulators must catch
 	go test -tags mutants -count=1 -timeout 1h -run Patch ./internal/tooling/sim
 bench: ## beside etcd, NATS and Redis Cluster; about an hour

@@ -48,6 +48,7 @@ func (s *Service) Abandon(ctx context.Context, req api.RecoverRequest) (api.Reco
 	} else if len(done.MayLose) == 0 {
 		done.MayLose = []string{"nothing more: every shard has a complete copy in another group"}
 	}
+	done.MayLose = append(done.MayLose, v.halfApplied(gid, transactions{})...)
 	if list := v.of(gid); len(list) > 0 && list[0].Epoch >= g.Epoch {
 		return done, api.Refused("%s still has a replica of group %d, nothing was changed: run `shardkv group recover %[2]d --from %[1]s`, or stop that node to give its data up", s.name(list[0].Server), gid)
 	}

@@ -98,6 +98,7 @@ func (s *Service) recoverHere(ctx context.Context, req api.RecoverRequest) (none
 		rec.Config = p.ConfigNum
 	} else {
 		planGroup(&p, own, rec.Generation)
+		p.MayLose = append(p.MayLose, v.halfApplied(gid, own.Transactions)...)
 	}
 	if err != nil || !req.AcceptDataLoss {
 		return p.Recovered, err

@@ -42,6 +42,7 @@ type replica struct {
 	Epoch, Base, Config, LastLog uint64
 	LastTerm                     uint64
 	Servers                      []consensus.Server
+	Transactions                 transactions
 }
 
 func (s *Service) describe(ctx context.Context, q question) (a answer, err error) {
@@ -72,7 +73,10 @@ func (s *Service) describe(ctx context.Context, q question) (a answer, err error
 			continue
 		}
 		_, view, _ := g.Published()
-		add(replica{GID: gid, Server: g.ServerID(), Epoch: g.Epoch(), Base: g.Base(), Config: view.Num(), LastTerm: g.LastTerm()}, g.Raft())
+		add(replica{
+			GID: gid, Server: g.ServerID(), Epoch: g.Epoch(), Base: g.Base(), Config: view.Num(), LastTerm: g.LastTerm(),
+			Transactions: transactionsOf(view),
+		}, g.Raft())
 		if q.Evidence {
 			known, err := g.KnownConfigs(ctx)
 			if err != nil {
