@@ -43,6 +43,12 @@ func StateOf(v *machine.View) State {
 			st.Copies[s] = Copy{h.Status, h.Num, h.Birth, h.Peer}
 		}
 	}
+	for _, rec := range v.Transactions().Intents() {
+		st.Intents = append(st.Intents, Intent{rec.ID.String(), rec.Shard, rec.Home})
+	}
+	for _, rec := range v.Transactions().Decisions() {
+		st.Committed = append(st.Committed, rec.ID.String())
+	}
 	return st
 }
 

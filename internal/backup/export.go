@@ -2,10 +2,12 @@ package backup
 
 import (
 	"bytes"
+	"slices"
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 )
 
 // Cursor is a position in a Source; the zero value is its start. In each shard, the
@@ -27,18 +29,15 @@ func (c Cursor) Done(src Source) bool { return c.Shards >= uint(len(src.Shards))
 // The view and rows are those of the source's pin. Expired keys are left out.
 func Export(v *machine.View, rows machine.Reader, src Source, from Cursor, limit int) (records []byte, next Cursor) {
 	e := exporter{view: v, rows: rows, at: from, limit: limit, out: make([]byte, 0, limit+limit/8)}
+	committed := func(id txn.ID) bool { return slices.Contains(src.Committed, id.String()) }
 	for !e.at.Done(src) {
 		s := src.Shards[e.at.Shards]
-		if !e.shard(s, committedWrites(v, s, src.Committed)) {
+		if !e.shard(s, v.Transactions().CommittedWrites(s, committed)) {
 			break
 		}
 		e.at = Cursor{Shards: e.at.Shards + 1}
 	}
 	return e.out, e.at
-}
-
-func committedWrites(v *machine.View, s shard.ID, committed []string) []kv.Write {
-	return nil
 }
 
 type exporter struct {
