@@ -56,6 +56,11 @@ func (x call) run(s *Spec, c Command) (Reply, []Write) {
 // Parser returns a stage without data, for reading the arguments.
 func (c Command) Parser() *Stage { return &Stage{call: call{Op: c.Op, DB: c.DB, Args: c.Args}} }
 
+// Inspect returns a stage for reading keys outside a command, at log time now.
+func Inspect(v View, db uint8, now int64) *Stage {
+	return &Stage{call: call{view: v, DB: db, Now: now}}
+}
+
 // Spec returns the command's row.
 func (s *Stage) Spec() *Spec { return s.Op.Spec() }
 

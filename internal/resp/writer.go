@@ -195,6 +195,15 @@ func (w *Writer) Set(n int) {
 	w.Array(n)
 }
 
+// Push begins a message of n elements that is no reply; in RESP2 an array.
+func (w *Writer) Push(n int) {
+	if w.resp3 {
+		w.header('>', n)
+		return
+	}
+	w.Array(n)
+}
+
 // header writes a type byte and a number.
 func (w *Writer) header(kind byte, n int) {
 	w.room(lineRoom)

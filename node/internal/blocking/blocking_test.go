@@ -1,0 +1,147 @@
+package blocking
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/tooling/calltest"
+)
+
+// prompt is less than any timer that could stand in for a wake-up.
+const prompt = 20 * time.Millisecond
+
+func TestOldestIsServedFirstThroughElectionsAndMoves(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.change(func() { w.owner = 2 })
+		var clients []client
+		for i := range 20 {
+			clients = append(clients, w.block(nodes[i%3], "BLPOP other q q 0"))
+		}
+		for _, edit := range []func(){
+			func() {}, func() { w.leader = "b" }, func() { w.server = 2 }, func() { w.server = 3 },
+		} {
+			w.change(edit)
+			<-time.After(prompt)
+			w.do("RPUSH q 0 1 2 3")
+			for i, c := range clients[:4] {
+				w.expect(c, prompt, fmt.Sprint(i))
+			}
+			clients = clients[4:]
+		}
+		w.expectLogged(16)
+	})
+}
+
+func TestBurstWakesOneClientForEachElement(t *testing.T) {
+	simulate(t, func(w *world) {
+		for i := range 600 {
+			w.block(nodes[i%3], "BLMOVE q done LEFT LEFT 0")
+		}
+		w.do("RPUSH q" + strings.Repeat(" x", 500))
+		if <-time.After(500 * time.Millisecond); w.do("LLEN done").Int != 500 {
+			t.Error("the clients were served one by one")
+		}
+		w.expectLogged(500)
+	})
+}
+
+func TestStreamReaders(t *testing.T) {
+	simulate(t, func(w *world) {
+		const grouped = "XREADGROUP GROUP g c BLOCK 0 STREAMS s >"
+		w.do("XADD s * f old")
+		w.do("XGROUP CREATE s g $")
+		served := []client{w.block("a", grouped), w.block("b", "XREAD BLOCK 0 STREAMS none s $ $"), w.block("c", "XREAD BLOCK 0 STREAMS s $")}
+		last := w.block("b", grouped)
+		w.expectLogged(2)
+		w.do("XADD s * f new")
+		for _, c := range served {
+			w.expect(c, prompt, "new")
+		}
+		w.expectLogged(3)
+		w.do("PEXPIRE s 100")
+		w.expect(last, 2*sweepEvery, "NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option")
+	})
+}
+
+func TestTimeoutNeverHidesAPop(t *testing.T) {
+	for failure, want := range map[string]string{"": "x", "TIMEOUT in doubt": "TIMEOUT in doubt", "TRYAGAIN refused": ""} {
+		simulate(t, func(w *world) {
+			c := w.block("b", "BLPOP q 1")
+			w.change(func() { w.commit, w.failure = 5*time.Second, failure })
+			w.do("RPUSH q x")
+			w.expect(c, 6*time.Second, want)
+		})
+	}
+}
+
+func TestOutageIsNoErrorWithinTheTimeout(t *testing.T) {
+	simulate(t, func(w *world) {
+		before := w.block("b", "BLPOP q 0")
+		w.change(func() { w.failure = "CLUSTERDOWN no leader" })
+		during := w.block("c", "BLPOP q 0")
+		w.do("RPUSH q x x")
+		w.expect(w.block("a", "BLPOP q 8"), time.Minute, "CLUSTERDOWN no leader")
+		w.change(func() { w.failure = "" })
+		w.expect(before, time.Second, "x")
+		w.expect(during, time.Second, "x")
+	})
+}
+
+func TestTurnPassesOverLostClients(t *testing.T) {
+	simulate(t, func(w *world) {
+		for range 50 {
+			w.block("c", "BZPOPMIN z 0")
+		}
+		gone, last := w.block("b", "BZPOPMIN z 0"), w.block("b", "BZPOPMIN z 0")
+		w.net.Isolate("c", calltest.Hang)
+		gone.disconnect()
+		w.do("ZADD z 7 m")
+		w.expect(last, callTimeout+prompt, "7")
+		w.expectLogged(1)
+	})
+}
+
+func TestNobodyWaitsBesideAnElementAfterFaults(t *testing.T) {
+	for seed := range uint64(50) {
+		simulate(t, func(w *world) {
+			faults, random := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
+			w.net.Inject(func(_, _ string) calltest.Fault {
+				return calltest.Fault(faults.IntN(2) * faults.IntN(int(calltest.Faults)))
+			})
+			var clients []client
+			for i := range 40 {
+				if i < 20 {
+					clients = append(clients, w.block(nodes[random.IntN(3)], "BRPOP p q 0"))
+				} else {
+					w.do(fmt.Sprintf("LPUSH %c x", 'p'+random.IntN(2)))
+				}
+				if <-time.After(time.Duration(random.IntN(500)) * time.Millisecond); random.IntN(4) == 0 {
+					w.change(func() { w.leader, w.server, w.owner = nodes[random.IntN(3)], w.owner, shard.GID(1+random.IntN(3)) })
+				}
+			}
+			w.net.Inject(nil)
+			for _, c := range clients {
+				w.expect(c, leaseTime, "x")
+			}
+			w.expectNoState()
+		})
+	}
+}
+
+func (w *world) expectNoState() {
+	<-time.After(time.Minute)
+	for _, node := range nodes {
+		r, ws := w.registries[node], w.waiters[node]
+		r.mu.Lock()
+		ws.mu.Lock()
+		if len(r.sessions)+len(r.queues)+len(ws.tickets)+len(ws.links) > 0 {
+			w.t.Errorf("%s keeps %v %v %v %v", node, r.sessions, r.queues, ws.tickets, ws.links)
+		}
+		ws.mu.Unlock()
+		r.mu.Unlock()
+	}
+}

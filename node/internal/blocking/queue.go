@@ -1,0 +1,83 @@
+package blocking
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"shardkv/internal/kv/condition"
+	"shardkv/internal/shard"
+)
+
+// Clients are woken one at a time, so that the oldest gets the first element. A burst would
+// then take a commit for each, so one more is woken for every burstStep that can be served.
+const burstStep = 16
+
+// queue holds the tickets with one condition at one group, oldest first.
+type queue struct {
+	key     keyHash
+	cond    condition.Condition
+	entries []*entry
+	woken   int // entries whose turn it is
+}
+
+// keyHash names a key as Registry.Signal does. A collision costs one evaluation.
+type keyHash struct {
+	gid  shard.GID
+	hash uint64
+}
+
+// entry is a ticket in a Registry.
+type entry struct {
+	id      uint64
+	session *session
+	queue   *queue
+	since   time.Time
+	wokenAt time.Time // zero while it waits
+	asked   shard.GID // the last group that it was sent on to
+}
+
+func (q *queue) insert(e *entry) {
+	i := sort.Search(len(q.entries), func(i int) bool { return q.entries[i].since.After(e.since) })
+	q.entries = slices.Insert(q.entries, i, e)
+}
+
+func (q *queue) remove(e *entry) {
+	q.endTurn(e)
+	i := slices.Index(q.entries, e)
+	q.entries = slices.Delete(q.entries, i, i+1)
+}
+
+func (q *queue) endTurn(e *entry) {
+	if !e.wokenAt.IsZero() {
+		e.wokenAt = time.Time{}
+		q.woken--
+	}
+}
+
+// wake gives the oldest entries their turn. busy is q.woken from before available was
+// read: those entries may have taken their elements since.
+func (q *queue) wake(available, busy int, out map[*session][]notice) {
+	if available != condition.Everyone {
+		available = min(available, 1+min(available, len(q.entries))/burstStep)
+	}
+	for _, e := range q.entries {
+		if busy >= available {
+			return
+		}
+		if e.wokenAt.IsZero() {
+			e.wokenAt, q.woken, busy = time.Now(), q.woken+1, busy+1
+			out[e.session] = append(out[e.session], notice{id: e.id})
+		}
+	}
+}
+
+// redirect tells each entry once which group to ask.
+func (q *queue) redirect(ask shard.GID, out map[*session][]notice) {
+	for _, e := range q.entries {
+		if e.asked != ask {
+			e.asked = ask
+			out[e.session] = append(out[e.session], notice{e.id, ask})
+		}
+	}
+}
