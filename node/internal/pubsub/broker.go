@@ -1,0 +1,163 @@
+package pubsub
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"shardkv/internal/transport"
+	"shardkv/internal/wire"
+)
+
+const (
+	kindPublish  transport.Kind = 127
+	kindQuery    transport.Kind = 128
+	kindAnnounce transport.Kind = 129
+)
+
+// countTimeout is how long a publisher waits for a peer that is not yet lagging.
+const countTimeout = 250 * time.Millisecond
+
+// Network is the part of *transport.Transport that a Broker uses.
+type Network interface {
+	Handle(k transport.Kind, h transport.Handler)
+	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
+}
+
+// Broker is one node's part of pub/sub.
+type Broker struct {
+	net       Network
+	peers     func() []string
+	index     index
+	epoch     uint64        // tells this process from earlier ones of the node
+	seq       atomic.Uint64 // of the last batch to any peer
+	sources   sync.Map      // of *source, by node id
+	dropped   atomic.Int64
+	announced sync.Once
+
+	ctx     context.Context
+	cancel  context.CancelFunc
+	senders sync.WaitGroup
+
+	mu       sync.Mutex
+	outboxes map[string]*outbox // by node id; each has a sender
+}
+
+// NewLocal returns a broker without peers.
+func NewLocal() *Broker {
+	b := &Broker{peers: func() []string { return nil }, epoch: rand.Uint64(), outboxes: map[string]*outbox{}}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b
+}
+
+// New returns a broker that answers other nodes. peers lists the ids of the other live nodes.
+func New(net Network, peers func() []string) *Broker {
+	b := NewLocal()
+	b.net, b.peers = net, peers
+	net.Handle(kindPublish, b.servePublish)
+	net.Handle(kindQuery, b.serveQuery)
+	net.Handle(kindAnnounce, b.serveAnnounce)
+	return b
+}
+
+// Close drops what is unsent and waits for the senders. No Publish may run or follow.
+func (b *Broker) Close() {
+	b.cancel()
+	b.senders.Wait()
+}
+
+// Dropped returns how many messages were given up, counted once for each peer.
+func (b *Broker) Dropped() int64 { return b.dropped.Load() }
+
+// publication is one call of Publish. Broker.mu guards it.
+type publication struct {
+	receivers []int // by message
+	awaited   map[*outbox]bool
+	done      chan struct{} // closed when awaited becomes empty
+}
+
+func (p *publication) release(o *outbox) {
+	if !p.awaited[o] {
+		return
+	}
+	if delete(p.awaited, o); len(p.awaited) == 0 {
+		close(p.done)
+	}
+}
+
+// Publish sends messages in order and returns the number of receivers of each. Those at
+// lagging peers are not counted.
+func (b *Broker) Publish(messages ...Message) []int {
+	p := &publication{receivers: make([]int, len(messages)), awaited: map[*outbox]bool{}, done: make(chan struct{})}
+	items := make([]item, len(messages))
+	for i := range messages {
+		items[i] = item{messages[i].clone(), p, i}
+		p.receivers[i] = b.index.deliver(items[i].Message)
+	}
+	if len(items) == 0 || !b.enqueue(p, items) {
+		return p.receivers
+	}
+	select {
+	case <-p.done:
+	case <-time.After(countTimeout):
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		for o := range p.awaited {
+			o.setLagging()
+		}
+	}
+	return p.receivers
+}
+
+// enqueue hands items to each peer's outbox and reports whether any is awaited.
+func (b *Broker) enqueue(p *publication, items []item) bool {
+	peers := b.peers()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, node := range peers {
+		o := b.outboxes[node]
+		if o == nil {
+			o = &outbox{broker: b, node: node}
+			b.outboxes[node] = o
+			b.senders.Go(o.run)
+		}
+		if o.add(items); !o.lagging {
+			p.awaited[o] = true
+		}
+	}
+	return len(p.awaited) > 0
+}
+
+// source is the last batch from a peer.
+type source struct {
+	mu         sync.Mutex
+	epoch, seq uint64
+}
+
+// servePublish delivers a batch and answers with a count for each message. A repeated or
+// overtaken batch gets an empty answer.
+func (b *Broker) servePublish(_ context.Context, from string, req []byte) (counts []byte, err error) {
+	r := wire.NewReader(req)
+	epoch, seq := r.Uvarint(), r.Uvarint()
+	var messages []*Message
+	for r.Err() == nil && r.Len() > 0 {
+		messages = append(messages, readMessage(r))
+	}
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	entry, _ := b.sources.LoadOrStore(from, new(source))
+	s := entry.(*source)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if epoch == s.epoch && seq <= s.seq {
+		return nil, nil
+	}
+	s.epoch, s.seq = epoch, seq
+	for _, m := range messages {
+		counts = wire.AppendUvarints(counts, uint64(b.index.deliver(m)))
+	}
+	return counts, nil
+}

@@ -1,0 +1,133 @@
+package pubsub
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"shardkv/internal/tooling/calltest"
+)
+
+func start(t *testing.T, net *calltest.Network, node string, peers ...string) *Broker {
+	b := New(net.Port(node), func() []string { return peers })
+	t.Cleanup(b.Close)
+	return b
+}
+
+func listen(t *testing.T, b *Broker) *Subscriber {
+	s := b.NewSubscriber(func(int64) {}, func() { t.Error("cut off") })
+	s.Subscribe(Channel, "news")
+	return s
+}
+
+func numbered(i int) Message {
+	return Message{Channel: []byte("news"), Payload: []byte(strconv.Itoa(i))}
+}
+
+func received(s *Subscriber) (all []int) {
+	s.Drain(func(d Delivery) {
+		n, _ := strconv.Atoi(string(d.Payload))
+		all = append(all, n)
+	})
+	return all
+}
+
+func TestOrderedAndAtMostOnceUnderFaults(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, random := new(calltest.Network), rand.New(rand.NewPCG(1, 2))
+		a, s := start(t, net, "a", "b"), listen(t, start(t, net, "b", "a"))
+		net.Inject(func(_, _ string) calltest.Fault { return calltest.Fault(random.IntN(int(calltest.Faults))) })
+		for i := range 5000 {
+			a.Publish(numbered(i))
+			<-time.After(70 * time.Millisecond)
+		}
+		got := received(s)
+		if n := len(got); n < 500 || !slices.IsSorted(got) || len(slices.Compact(got)) != n {
+			t.Errorf("received %v", got)
+		}
+	})
+}
+
+func TestStalledPeerDelaysPublishersOnce(t *testing.T) {
+	for _, fault := range []calltest.Fault{calltest.Hang, calltest.Refuse} {
+		synctest.Test(t, func(t *testing.T) {
+			net := new(calltest.Network)
+			a := start(t, net, "a", "b", "c")
+			listen(t, start(t, net, "b", "a"))
+			listen(t, start(t, net, "c", "a"))
+			net.Isolate("c", fault)
+			var took time.Duration
+			for i := range 100 {
+				began := time.Now()
+				if n := a.Publish(numbered(i))[0]; n != 1 {
+					t.Fatalf("%d receivers", n)
+				}
+				took += time.Since(began)
+				<-time.After(time.Second)
+			}
+			if took >= 2*countTimeout || a.Dropped() == 0 {
+				t.Errorf("waited %v, dropped %d", took, a.Dropped())
+			}
+			net.Inject(nil)
+			<-time.After(2 * sendTimeout)
+			if got := a.Publish(numbered(0), Message{}); !slices.Equal(got, []int{2, 0}) {
+				t.Errorf("receivers after the stall: %v", got)
+			}
+			calls := net.Calls.Load()
+			if <-time.After(time.Hour); net.Calls.Load() != calls {
+				t.Error("an idle cluster makes calls")
+			}
+		})
+	}
+}
+
+func TestQueueOfLaggingPeerIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := new(calltest.Network)
+		a, _ := start(t, net, "a", "b"), start(t, net, "b")
+		net.Isolate("b", calltest.Hang)
+		for range 10 {
+			a.Publish(Message{Payload: make([]byte, maxLag/8-messageOverhead)})
+		}
+		if a.Dropped() != 2 {
+			t.Errorf("dropped %d", a.Dropped())
+		}
+	})
+}
+
+func TestFirstSubscriberWaitsUntilItsNodeIsKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, gossiped := new(calltest.Network), time.Now().Add(queryTimeout/2)
+		a := New(net.Port("a"), func() []string {
+			if time.Now().Before(gossiped) {
+				return nil
+			}
+			return []string{"b"}
+		})
+		defer a.Close()
+		s := listen(t, start(t, net, "b", "a"))
+		if a.Publish(numbered(7)); !slices.Equal(received(s), []int{7}) {
+			t.Error("the message was lost")
+		}
+	})
+}
+
+func TestSlowSubscriberIsCutOffWithoutAGap(t *testing.T) {
+	var held, cuts atomic.Int64
+	b := NewLocal()
+	s := b.NewSubscriber(func(n int64) { held.Add(n) }, func() { cuts.Add(1) })
+	s.Subscribe(Pattern, "n*")
+	for range 5 {
+		b.Publish(Message{Channel: []byte("n"), Payload: make([]byte, MaxUnread/4)})
+	}
+	before := len(received(s))
+	b.Publish(numbered(1))
+	s.UnsubscribeAll()
+	if after := len(received(s)); before != 3 || after != 0 || cuts.Load() != 1 || held.Load() != 0 || b.Topics(Pattern) != 0 {
+		t.Errorf("%d messages, then %d; cut off %d times; %d bytes held", before, after, cuts.Load(), held.Load())
+	}
+}

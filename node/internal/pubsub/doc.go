@@ -1,0 +1,12 @@
+// Package pubsub delivers messages to the subscribers of all nodes.
+//
+// A subscription exists only at its client's node, and every message goes to every live
+// node. So a confirmed subscription needs no propagation, and an idle cluster sends nothing.
+//
+// A node has one numbered batch in flight to each peer, and the peer ignores numbers that
+// it has passed. That gives order and at most one delivery. Nothing is stored.
+//
+// A publisher waits for the peers' counts of receivers, which also slows it to their pace.
+// A peer that fails or takes longer than countTimeout is lagging: it is still sent what fits
+// its queue, but nobody waits for it until it has caught up.
+package pubsub

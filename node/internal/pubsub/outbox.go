@@ -1,0 +1,129 @@
+package pubsub
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"shardkv/internal/wake"
+	"shardkv/internal/wire"
+)
+
+const (
+	maxLag      = 32 << 20  // bytes queued for a lagging peer; further messages are dropped
+	batchBytes  = 512 << 10 // a batch ends with the message that passes this size
+	sendTimeout = 5 * time.Second
+	sendTries   = 3
+	retryPause  = 100 * time.Millisecond
+)
+
+// item is a message of a publication.
+type item struct {
+	*Message
+	publication *publication
+	position    int
+}
+
+// outbox queues messages for one peer. It exists while it has some or the peer is lagging.
+// Broker.mu guards it.
+type outbox struct {
+	broker  *Broker
+	node    string
+	queue   []item // begins with the batch in flight
+	bytes   int64
+	lagging bool
+}
+
+// add needs no limit unless the peer is lagging, because each publisher waits.
+func (o *outbox) add(items []item) {
+	for _, it := range items {
+		if o.lagging && o.bytes+it.size() > maxLag {
+			o.broker.dropped.Add(1)
+			continue
+		}
+		o.queue, o.bytes = append(o.queue, it), o.bytes+it.size()
+	}
+}
+
+func (o *outbox) setLagging() {
+	if o.lagging {
+		return
+	}
+	o.lagging = true
+	for _, it := range o.queue {
+		it.publication.release(o)
+	}
+}
+
+// run sends batches. After a failure it sends even empty ones, to learn when the peer is back.
+func (o *outbox) run() {
+	for more := true; more; {
+		batch, all := o.nextBatch()
+		start := time.Now()
+		counts, err := o.send(batch)
+		more = o.finish(batch, counts, err, all && time.Since(start) < countTimeout)
+	}
+}
+
+func (o *outbox) nextBatch() (batch []item, all bool) {
+	o.broker.mu.Lock()
+	defer o.broker.mu.Unlock()
+	n := 0
+	for size := int64(0); n < len(o.queue) && size < batchBytes; n++ {
+		size += o.queue[n].size()
+	}
+	return o.queue[:n], n == len(o.queue)
+}
+
+func (o *outbox) send(batch []item) (counts []byte, err error) {
+	b := o.broker
+	req := wire.AppendUvarints(nil, b.epoch, b.seq.Add(1))
+	for _, it := range batch {
+		req = it.append(req)
+	}
+	ctx, cancel := context.WithTimeout(b.ctx, sendTimeout)
+	defer cancel()
+	for try := 1; ; try++ {
+		if counts, err = b.net.Ask(ctx, o.node, kindPublish, req); err == nil {
+			return counts, nil
+		}
+		b.mu.Lock()
+		o.setLagging()
+		b.mu.Unlock()
+		if try == sendTries || !wake.Sleep(ctx, retryPause) {
+			return nil, err
+		}
+	}
+}
+
+// finish takes a batch off the queue and reports whether the outbox goes on.
+func (o *outbox) finish(batch []item, counts []byte, err error, caughtUp bool) bool {
+	b := o.broker
+	gone := err != nil && (b.ctx.Err() != nil || !slices.Contains(b.peers(), o.node))
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if gone {
+		batch = o.queue
+	}
+	r := wire.NewReader(counts)
+	for _, it := range batch {
+		o.bytes -= it.size()
+		if n, p := r.Uvarint(), it.publication; p.awaited[o] {
+			if p.receivers[it.position] += int(n); it.position == len(p.receivers)-1 {
+				p.release(o)
+			}
+		}
+	}
+	clear(o.queue[:len(batch)])
+	o.queue = o.queue[len(batch):]
+	if err != nil {
+		b.dropped.Add(int64(len(batch)))
+	} else if caughtUp {
+		o.lagging = false
+	}
+	if gone || !o.lagging && len(o.queue) == 0 {
+		delete(b.outboxes, o.node)
+		return false
+	}
+	return true
+}
