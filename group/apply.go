@@ -125,6 +125,7 @@ func (g *Group) publish(index uint64, owed bool) {
 		p.tasks = g.mach.Pending()
 	}
 	last := g.published.Swap(p)
+	g.signal(last, p, owed)
 	if last != nil && !last.view.Transactions().Empty() {
 		g.unlocked.Wake()
 	}

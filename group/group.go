@@ -73,6 +73,9 @@ type Config struct {
 	LookedUp func(kv.Lookups)
 	// Expired is told, on the leader, of expired keys that were deleted. Optional.
 	Expired func(keys int)
+	// Signal is told when Available may have changed: for keys, given by their kv.Hash48, or
+	// for all if shards have moved. It must not block or keep the slice. Optional.
+	Signal func(hashes []uint64, moved bool)
 	// Goal returns what is wanted of the membership. From version 2 on it replaces Voters. Optional.
 	Goal func() reconcile.Goal
 	// Version returns this node's cluster version, which a leader records in the log.
@@ -115,7 +118,8 @@ type Group struct {
 
 	install   sync.RWMutex // held for writing while the store's rows are replaced
 	mach      *machine.Machine
-	halted    bool // an entry was not applied; only Apply uses it
+	halted    bool     // an entry was not applied; only Apply uses it
+	signaled  []uint64 // for the next Config.Signal
 	published atomic.Pointer[published]
 	written   atomic.Int64 // bytes of rows that the last Apply wrote
 	changed   wake.Signal  // the time of the next expiry changed
@@ -207,6 +211,7 @@ func (g *Group) load() error {
 	}
 	m.KeepHistory(rand.Uint64() | 1)
 	g.mach = m
+	m.OnSignal(g.noteSignal)
 	g.publish(v.Index(), true)
 	return nil
 }

@@ -18,9 +18,11 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/config"
 	"shardkv/node/internal/admin"
+	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/datadir"
 	"shardkv/node/internal/fdlimit"
 	"shardkv/node/internal/metrics"
+	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/recovery"
 	"shardkv/node/internal/security"
 	"shardkv/node/internal/supervisor"
@@ -53,6 +55,9 @@ type Node struct {
 	upgrade  *upgrade.Service
 	tracker  *traffic.Tracker
 	traffic  *traffic.Service
+	tickets  *blocking.Registry
+	waiters  *blocking.Waiters
+	broker   *pubsub.Broker
 
 	credentials atomic.Pointer[security.Credentials] // replaced by a reload
 	users       *acl.Table
@@ -133,7 +138,8 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.disk.Poll()
 	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openRouter, n.openMembership, n.openAPI, n.openRedis,
+		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openRouter,
+		n.openWaiting, n.openMembership, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -235,7 +241,7 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 
 func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
-		Listen: n.cfg.Listen.Client, Backend: backend{n}, Users: n.users,
+		Listen: n.cfg.Listen.Client, Backend: backend{n}, Waiters: n.waiters, Broker: n.broker, Users: n.users,
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Keyspace: n.keyspace,
@@ -287,6 +293,9 @@ func (n *Node) close() error {
 	n.cancel()
 	if n.http != nil {
 		errs = append(errs, n.http.Close())
+	}
+	if n.broker != nil {
+		n.broker.Close()
 	}
 	if n.router != nil {
 		errs = append(errs, n.router.Close())

@@ -49,6 +49,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 		Goal:  func() reconcile.Goal { return n.admin.Goal(gid) },
 		Pulls: driver.Settings{BytesPerSecond: n.cfg.Migration.PullRate, Pulls: n.cfg.Migration.ParallelPulls},
 	}
+	c.Signal = func(hashes []uint64, moved bool) { n.tickets.Signal(gid, hashes, moved) }
 	n.metrics.Group(&c, n.peers.Wake)
 	return group.Open(ctx, c)
 }

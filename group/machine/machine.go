@@ -40,6 +40,7 @@ type Machine struct {
 	watched []bool    // by shard: it may have rows 'w'
 	history txn.History
 
+	signal func(key []byte) // see OnSignal
 	mutant migrate.Mutant
 }
 
@@ -63,6 +64,9 @@ func (m *Machine) Break(x migrate.Mutant) {
 	m.state.Break(x)
 	m.view = nil
 }
+
+// OnSignal has f told of each write that may end a blocked client's wait. f must not keep the key.
+func (m *Machine) OnSignal(f func(key []byte)) { m.signal = f }
 
 // Clock returns the log time, ms.
 func (m *Machine) Clock() int64 { return m.clock }

@@ -36,6 +36,9 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write) {
 	if m.lastID[s] != 0 {
 		old, _ = getValue(tx, row)
 	}
+	if t := w.Value.Type; m.signal != nil && (t == kv.List || t == kv.ZSet || t == kv.Stream || old.Type == kv.Stream) {
+		m.signal(w.Key)
+	}
 	if w.Value.ID == 0 || w.Delete {
 		m.dropElements(tx, row, old)
 		old = kv.Value{}

@@ -95,6 +95,7 @@ func (s *Server) evict() {
 		most.account.shut()
 		s.metrics.evicted.Inc() // before its client can notice
 		abort(most.net)
+		most.unblock(errEnded)
 	}
 }
 

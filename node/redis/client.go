@@ -1,9 +1,12 @@
 package redis
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
+
+	"shardkv/node/internal/pubsub"
 )
 
 // relabel changes what the client says of itself.
@@ -80,8 +83,9 @@ func (c *conn) clientList(args [][]byte) {
 		switch option := strings.ToLower(string(args[2])); {
 		case option == "type" && len(args) == 4:
 			switch kind := strings.ToLower(string(args[3])); kind {
-			case "normal":
-			case "master", "replica", "slave", "pubsub":
+			case "normal", "pubsub":
+				keep = func(other *conn) bool { return other.subscribed() == (kind == "pubsub") }
+			case "master", "replica", "slave":
 				keep = func(*conn) bool { return false }
 			default:
 				c.refuse(fmt.Sprintf("ERR Unknown client type '%.*s'", quoted, args[3]))
@@ -113,6 +117,16 @@ func (c *conn) clientList(args [][]byte) {
 	c.writer.Verbatim(b.String())
 }
 
+func (c *conn) flags() (flags string) {
+	if c.subscribed() {
+		flags = "P"
+	}
+	if c.shown.blocked.Load() != nil {
+		flags += "b"
+	}
+	return cmp.Or(flags, "N")
+}
+
 // describe is the line of a connection in CLIENT LIST; any goroutine may ask.
 // It has every field of Redis, since some clients fail on a missing one.
 func (c *conn) describe() string {
@@ -122,8 +136,9 @@ func (c *conn) describe() string {
 	}
 	idle := time.Since(c.server.started) - time.Duration(c.shown.active.Load())*time.Millisecond
 	held := c.account.holds()
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=N db=%d sub=0 psub=0 ssub=0 multi=-1 "+
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=-1 "+
 		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), l.name, int(time.Since(c.born).Seconds()), max(0, int(idle.Seconds())), c.shown.db.Load(),
+		c.id, c.net.RemoteAddr(), c.net.LocalAddr(), l.name, int(time.Since(c.born).Seconds()), max(0, int(idle.Seconds())),
+		c.flags(), c.shown.db.Load(), c.subscriptions(pubsub.Channel), c.subscriptions(pubsub.Pattern), c.subscriptions(pubsub.ShardChannel),
 		held, held, last, c.user().Name, version, l.libName, l.libVer)
 }

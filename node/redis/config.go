@@ -12,6 +12,8 @@ import (
 	"shardkv/internal/acl"
 	"shardkv/internal/resp"
 	"shardkv/internal/version"
+	"shardkv/node/internal/blocking"
+	"shardkv/node/internal/pubsub"
 )
 
 // Limits of the client port.
@@ -74,6 +76,10 @@ type Config struct {
 	Keyspace func() ([]DBStats, error)
 	// Users takes the place of Password. Optional.
 	Users *acl.Table
+	// Waiters holds blocked clients. Optional: without it blocking commands answer at once.
+	Waiters *blocking.Waiters
+	// Broker carries pub/sub. Optional: without it messages stay within this server.
+	Broker *pubsub.Broker
 	// TLS makes the port speak TLS only. Optional.
 	TLS *tls.Config
 	// Now is the wall clock, for TIME. Optional.
@@ -139,6 +145,9 @@ func (c Config) validate() (Config, error) {
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, DrainTimeout)
 	if c.Users == nil {
 		c.Users = acl.NewTable(acl.DefaultAccounts(c.Password))
+	}
+	if c.Broker == nil {
+		c.Broker = pubsub.NewLocal()
 	}
 	if c.Info == nil {
 		c.Info = func() Info { return Info{} }

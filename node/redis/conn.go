@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +40,11 @@ type conn struct {
 	queue   queue
 	watches watches
 
+	gathering   bool  // it holds a token of Server.gathering
+	timedOut    bool  // the last blocking command found nothing
+	counted     int64 // of the writer's bytes, in the metrics
+	interrupted atomic.Bool
+
 	shown shown
 }
 
@@ -52,6 +56,9 @@ type shown struct {
 	active atomic.Int64           // ms since the server started
 	resp3  atomic.Bool
 	db     atomic.Uint32
+
+	blocked    atomic.Pointer[blockedCall]
+	subscriber atomic.Pointer[subscriber]
 }
 
 // label is what a client says of itself; replaced whole.
@@ -70,9 +77,20 @@ func newConn(s *Server, n net.Conn, id int64) *conn {
 	return c
 }
 
-// interrupt makes a connection that waits for commands end; one that executes
+// interrupt makes a connection that waits for commands or data end; one that executes
 // some ends after them.
-func (c *conn) interrupt() { c.net.SetReadDeadline(time.Now()) }
+func (c *conn) interrupt() {
+	c.interrupted.Store(true)
+	c.net.SetReadDeadline(time.Now())
+	c.unblock(errEnded)
+}
+
+// restoreInterrupt must follow whatever clears the read deadline.
+func (c *conn) restoreInterrupt() {
+	if c.interrupted.Load() {
+		c.interrupt()
+	}
+}
 
 // serve reads and executes batches until the client or the server ends it.
 func (c *conn) serve() {
@@ -81,21 +99,31 @@ func (c *conn) serve() {
 		var err error
 		c.requests, err = c.reader.Next(c.requests[:0])
 		if err != nil {
+			c.stopPushes()
 			if !c.explain(err) && !c.server.closing.Load() {
 				return
 			}
 			break
 		}
-		before := c.writer.Sent()
+		c.pausePushes()
 		c.gatherAndExecute()
 		c.endPipeline()
-		err = c.writer.Flush()
-		c.server.metrics.sent.Add(float64(c.writer.Sent() - before))
+		err = c.flush()
+		c.resumePushes()
 		if c.forget(); err != nil {
 			return
 		}
 	}
+	c.stopPushes()
 	c.linger()
+}
+
+// flush sends what was written, and counts it.
+func (c *conn) flush() error {
+	err, sent := c.writer.Flush(), c.writer.Sent()
+	c.server.metrics.sent.Add(float64(sent - c.counted))
+	c.counted = sent
+	return err
 }
 
 // gatherAndExecute executes the batch with what has arrived behind it, so that a pipeline of
@@ -105,16 +133,26 @@ func (c *conn) gatherAndExecute() {
 	if c.reader.Behind() {
 		select {
 		case c.server.gathering <- struct{}{}:
-			defer func() { <-c.server.gathering }()
+			c.gathering = true
+			defer c.endGathering()
 			c.requests = c.reader.Gather(c.requests)
+			c.restoreInterrupt()
 		default:
 		}
 	}
 	c.execute()
 }
 
+func (c *conn) endGathering() {
+	if c.gathering {
+		c.gathering = false
+		<-c.server.gathering
+	}
+}
+
 // close ends the connection for good.
 func (c *conn) close() {
+	c.stopPushes()
 	c.reader.Release()
 	c.endMulti()
 	if c.back != nil {
@@ -182,9 +220,12 @@ func (c *conn) execute() {
 			continue
 		}
 		cmd := lookup(q.Args[0])
-		if cmd == nil || cmd.run != nil || !c.authed || c.inMulti {
+		if cmd == nil || cmd.run != nil || !c.authed || c.inMulti || c.pushOnly() {
 			if c.flushPending() {
-				c.local(cmd, q.Args)
+				refusals := c.refusals
+				if c.local(cmd, q.Args); cmd.publishes() && c.refusals == refusals && !c.inMulti {
+					i += c.publishMore(cmd, c.requests[i+1:])
+				}
 			}
 			continue
 		}
@@ -196,6 +237,12 @@ func (c *conn) execute() {
 			continue
 		}
 		c.shown.last.Store(&cmd.Name)
+		if c.blocks(data) {
+			if c.flushPending() {
+				c.block(data)
+			}
+			continue
+		}
 		w := weigh(data)
 		if c.weight+w > c.most && !c.flushPending() {
 			break
@@ -268,57 +315,6 @@ func (c *conn) protocol() int {
 		return 3
 	}
 	return 2
-}
-
-// pace keeps the replies of the next commands, which are in memory together, near
-// batchReplies, judged by the last ones: their number, weight and bytes. Small ones say little
-// of what comes, so their number grows by batchGrowth at a time; it shrinks for large ones only.
-func (c *conn) pace(commands, values int, bytes int64) {
-	if c.large = 0; bytes >= int64(commands)*largeReply {
-		c.large = bytes
-	}
-	if values > 0 {
-		fit := int64(values) * batchReplies / max(bytes, 1)
-		c.most = int(min(max(fit, 1), max(int64(c.most), int64(values)*batchGrowth), resp.BatchCommands))
-	}
-}
-
-// hold keeps commands back while their client leaves large replies unread: to make
-// more, and to have them come from other nodes, is what others would wait for. Many
-// clients write a whole pipeline before they read, so it goes on all the same, but
-// slowly. An error says that the client is gone.
-func (c *conn) hold() error {
-	if err := c.writer.Flush(); err != nil {
-		return err
-	}
-	read, err := c.output.awaitRead(unreadLarge, aheadGrace)
-	if !read && err == nil {
-		_, err = c.output.awaitRead(unreadLarge, c.server.ahead.take(c.large))
-	}
-	return err
-}
-
-// turns spaces out what all connections together do ahead of their clients.
-type turns struct {
-	mu   sync.Mutex
-	free time.Time // when the next one may begin
-}
-
-// take returns how long the caller waits for its turn, for so many bytes: never as
-// long as would cut its client off.
-func (t *turns) take(bytes int64) time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	now := time.Now()
-	if t.free.Before(now) {
-		t.free = now
-	}
-	free := t.free.Add(time.Duration(bytes) * time.Second / aheadRate)
-	if free.Sub(now) > aheadMost {
-		return aheadMost
-	}
-	t.free = free
-	return free.Sub(now)
 }
 
 // refuse answers with an error, which aborts an open MULTI.

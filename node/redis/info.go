@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
 	"shardkv/internal/version"
+	"shardkv/node/internal/pubsub"
 )
 
 // info is INFO [section …]: the sections named, or the default ones. As in Redis,
@@ -44,7 +45,7 @@ func (c *conn) info(args [][]byte) {
 }
 
 // sections are INFO's: those of Redis that clients and dashboards read, then the
-// node's own. A field is measured, holds by design (nothing blocks, is evicted or
+// node's own. A field is measured, holds by design (nothing is evicted or
 // is written without a log; every node takes writes), or is left out.
 func (s *Server) sections(withKeyspace bool) []Section {
 	in := s.config.Info()
@@ -63,7 +64,7 @@ func (s *Server) sections(withKeyspace bool) []Section {
 			{"node", in.Node}, {"cluster", in.Cluster},
 		}},
 		{"Clients", []Field{
-			{"connected_clients", strconv.Itoa(s.Conns())}, {"maxclients", number(s.maxConns.Load())}, {"blocked_clients", "0"},
+			{"connected_clients", strconv.Itoa(s.Conns())}, {"maxclients", number(s.maxConns.Load())}, {"blocked_clients", number(s.blocked.Load())},
 		}},
 		{"Memory", memory()},
 		{"Persistence", []Field{{"loading", "0"}, {"async_loading", "0"}, {"aof_enabled", "1"}}},
@@ -71,6 +72,8 @@ func (s *Server) sections(withKeyspace bool) []Section {
 			{"total_connections_received", number(s.nextID.Load())}, {"total_commands_processed", number(s.commands.Load())},
 			{"expired_keys", number(in.Expired)}, {"evicted_keys", "0"},
 			{"keyspace_hits", number(in.Hits)}, {"keyspace_misses", number(in.Misses)},
+			{"pubsub_channels", s.topics(pubsub.Channel)}, {"pubsub_patterns", s.topics(pubsub.Pattern)},
+			{"pubsubshard_channels", s.topics(pubsub.ShardChannel)}, {"pubsub_dropped_messages", number(s.config.Broker.Dropped())},
 		}},
 		{"Replication", []Field{{"role", "master"}}},
 		{"Cluster", []Field{{"cluster_enabled", enabled}}},
@@ -107,6 +110,8 @@ func (s *Server) databases() int {
 	}
 	return kv.Databases
 }
+
+func (s *Server) topics(k pubsub.Kind) string { return strconv.Itoa(s.config.Broker.Topics(k)) }
 
 func number(n int64) string { return strconv.FormatInt(n, 10) }
 

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -68,6 +69,9 @@ func (c *conn) dispatch(cmd *command, args [][]byte) {
 		c.reject(target, err.Error())
 		return
 	}
+	if c.refuseWhileSubscribed(target) {
+		return
+	}
 	if c.inMulti && !target.Flags.Has(kv.FlagEndsMulti) {
 		c.enqueue(target, args)
 		return
@@ -113,6 +117,12 @@ func (c *conn) help(cmd *command) {
 }
 
 func (c *conn) ping(args [][]byte) {
+	if c.pushOnly() && len(args) <= 2 {
+		c.writer.Array(2)
+		c.writer.BulkString("pong")
+		c.writer.Bulk(bytes.Join(args[1:], nil))
+		return
+	}
 	switch len(args) {
 	case 1:
 		c.writer.Status("PONG")
@@ -126,6 +136,7 @@ func (c *conn) ping(args [][]byte) {
 func (c *conn) echo(args [][]byte) { c.writer.Bulk(args[1]) }
 
 func (c *conn) doQuit([][]byte) {
+	c.unsubscribeAll()
 	c.quit = true
 	c.writer.Status("OK")
 }
@@ -155,6 +166,7 @@ func (c *conn) setReadWrite([][]byte) {
 }
 
 func (c *conn) reset([][]byte) {
+	c.unsubscribeAll()
 	c.readOnly = false
 	c.endMulti()
 	c.setDB(0)

@@ -79,6 +79,9 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 // admit returns the keys that a command names, or the error that aborts its transaction.
 // As in Redis, a bad option is no such error: it is that command's reply.
 func (c *conn) admit(db uint8, cmd *command, args [][]byte) ([]kv.Key, error) {
+	if cmd.changesSubscriptions() { // its confirmations would not fit EXEC's reply
+		return nil, errors.New("ERR Command not allowed inside a transaction")
+	}
 	if cmd.run != nil {
 		return nil, c.authorize(cmd, args)
 	}

@@ -21,10 +21,11 @@ type scope struct {
 	tx   coordinator.Tx // nil outside a transaction
 	db   uint8
 
-	written map[kv.Key]bool // a walk of the shards does not see these changes
-	hooks   []func()
-	held    int
-	err     error // ends the attempt and discards its writes
+	written   map[kv.Key]bool     // a walk of the shards does not see these changes
+	receivers map[channelName]int // see scope.publish
+	hooks     []func()
+	held      int
+	err       error // ends the attempt and discards its writes
 }
 
 // scopedHandler runs a command that takes part in a transaction without being one of package kv.

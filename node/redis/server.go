@@ -36,6 +36,7 @@ type Server struct {
 	maxConns atomic.Int64
 	nextID   atomic.Int64
 	commands atomic.Int64
+	blocked  atomic.Int64 // clients that wait for data
 	refusing atomic.Int64 // see refuseFull
 	closing  atomic.Bool
 	running  sync.WaitGroup // accept loop and connections

@@ -46,6 +46,8 @@ var serverCommands = []*command{
 		row("setinfo", 4, ofConn, (*conn).clientSetInfo, "connection", "7.2.0",
 			"LIB-NAME name | LIB-VER version", "Records the client library for CLIENT LIST."),
 		row("setname", 3, ofConn, (*conn).clientSetName, "connection", "2.6.9", "name", "Names this connection."),
+		row("unblock", -3, ofConn|kv.FlagAdmin, (*conn).clientUnblock, "connection", "5.0.0",
+			"id [TIMEOUT | ERROR]", "Ends the wait of a blocked client of this node."),
 	),
 	row("cluster", -2, 0, (*conn).unreachable, "cluster", "3.0.0", "", "Commands for cluster-aware clients.",
 		row("info", 2, anyState, (*conn).clusterInfo, "cluster", "3.0.0", "", "Tells whether every slot is served."),
@@ -127,7 +129,7 @@ var (
 )
 
 func init() {
-	table = slices.Clone(serverCommands)
+	table = slices.Concat(serverCommands, pubsubCommands())
 	for spec := range kv.Specs() {
 		table = append(table, &command{Spec: spec})
 	}

@@ -1,0 +1,74 @@
+package redis
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/tooling/calltest"
+	"shardkv/internal/version"
+	"shardkv/node/internal/blocking"
+)
+
+// noRoutes knows no leader, so that nothing wakes a blocked client.
+type noRoutes struct{ blocking.Routes }
+
+func (noRoutes) Config() shard.Config { return shard.Config{} }
+
+func withWaiters(c *Config) {
+	c.ClusterVersion = func() version.Cluster { return version.V2 }
+	c.Waiters = blocking.NewWaiters(context.Background(), new(calltest.Network).Port(""), noRoutes{})
+}
+
+func expectPart(t *testing.T, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) {
+		t.Errorf("got %.300q, want %q", got, want)
+	}
+}
+
+func TestBlockedSubscriberGetsPushesUntilUnblocked(t *testing.T) {
+	s := serve(t, newFake(), withWaiters)
+	c := dial(t, s)
+	c.ask("HELLO", "3")
+	other := dial(t, s)
+	expect := func(want string) { t.Helper(); expectPart(t, c.read(len(want)), want) }
+	for reason, reply := range map[string]string{"TIMEOUT": "_\r\n", "ERROR": "-" + errUnblocked.Error() + "\r\n"} {
+		c.send("SUBSCRIBE c\r\nBLPOP q 0\r\n")
+		expect(">3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n")
+		expectPart(t, other.ask("CLIENT", "LIST", "TYPE", "pubsub"), "flags=Pb db=0 sub=1 psub=0")
+		other.ask("PUBLISH", "c", "x")
+		expect(">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n")
+		expectPart(t, other.ask("CLIENT", "UNBLOCK", "1", reason), "1")
+		expect(reply)
+	}
+}
+
+func TestSlowSubscriberIsDisconnected(t *testing.T) {
+	s := serve(t, newFake(), func(c *Config) { withWaiters(c); c.OutputLimit = 1 << 20 })
+	slow, publisher, payload := dial(t, s), dial(t, s), strings.Repeat("x", 1<<20)
+	slow.ask("SUBSCRIBE", "c")
+	for range 32 {
+		publisher.ask("PUBLISH", "c", payload)
+	}
+	expectPart(t, publisher.ask("PING"), "PONG")
+	eventually(t, "the subscriber and its memory are gone", func() bool { return s.Conns() == 1 && s.outputs.used.Load() == 0 })
+	expectPart(t, publisher.ask("INFO", "stats"), "pubsub_channels:0")
+}
+
+func TestPubSubRefusals(t *testing.T) {
+	c, long := dial(t, serve(t, newFake(), withWaiters)), strings.Repeat("x", kv.MaxKey+1)
+	expectPart(t, c.ask("SUBSCRIBE", "c", long), "a channel may have")
+	expectPart(t, c.ask("PUBLISH", long, "x"), "a channel may have")
+	expectPart(t, c.ask("PSUBSCRIBE", long[:MaxPattern+1]), "a pattern may have")
+	expectPart(t, c.ask(slicesOf("PSUBSCRIBE", 10_002)...), "may subscribe to 10000 patterns")
+	c.ask("MULTI")
+	expectPart(t, c.ask("SUBSCRIBE", "c"), "not allowed inside a transaction")
+
+	old := dial(t, serve(t, newFake(), func(c *Config) { c.ClusterVersion = nil }))
+	for _, name := range []string{"SUBSCRIBE", "PUBLISH", "PUBSUB"} {
+		expectPart(t, old.ask(name, "channels", "x"), "upgrade finalize")
+	}
+}
