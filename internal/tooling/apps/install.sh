@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Usage: install.sh DIR
+# Installs the programs that the tests run into DIR and prints their versions.
+# Sidekiq is a Debian package, so it is installed on the system.
+set -euo pipefail
+sources=$(cd "$(dirname "$0")/testdata" && pwd)
+mkdir -p "${1:?usage: install.sh DIR}"
+cd "$1"
+
+fail() {
+  echo "$1" >&2
+  exit 1
+}
+
+if ! hash sidekiq 2>/dev/null; then
+  [ "$(id -u)" = 0 ] || fail "Sidekiq is missing; run: sudo apt-get install ruby-sidekiq"
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends ruby-sidekiq >/dev/null
+fi
+
+# Each list is copied after its installation, so an interrupted one is repeated.
+if ! cmp -s "$sources/conda.txt" installed-conda.txt; then
+  hash micromamba 2>/dev/null || fail "micromamba is missing; install it and add it to PATH"
+  micromamba create -y -p "$PWD/conda" -c conda-forge -f "$sources/conda.txt"
+  cp "$sources/conda.txt" installed-conda.txt
+fi
+
+if ! cmp -s "$sources/package-lock.json" installed-npm.json; then
+  hash npm 2>/dev/null || fail "npm is missing; install Node.js 20 or later"
+  cp "$sources/package.json" "$sources/package-lock.json" .
+  npm ci --ignore-scripts --no-audit --no-fund
+  cp package-lock.json installed-npm.json
+fi
+
+tr '=' ' ' <installed-conda.txt
+sidekiq --version
+node -e 'for (const entry of Object.entries(require("./package.json").dependencies)) console.log(...entry)'
+go -C "$sources" list -m github.com/go-redsync/redsync/v4
