@@ -1,0 +1,50 @@
+package group
+
+import (
+	"errors"
+	"testing"
+
+	"shardkv/group/machine"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+)
+
+func TestAbandonedBarrierIsLifted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.openAll(1)
+	w.config(all(1)...)
+	g := w.leader(1)
+	if _, err := g.RaiseBarrier(t.Context(), 1); err == nil {
+		t.Fatal("a barrier was logged at cluster version 1")
+	}
+	w.mu.Lock()
+	w.version = version.V2
+	w.mu.Unlock()
+	w.do(1, 1, "SET", "k", "old")
+	lifted := func() bool { return w.leader(1).published.Load().view.Barrier() == 0 }
+
+	pinned, err := g.RaiseBarrier(t.Context(), 2)
+	must(t, err)
+	w.await("the end of the lease", lifted)
+	w.do(1, 2, "SET", "k", "new")
+	if _, err := g.LiftBarrier(t.Context(), 2); !errors.Is(err, errBarrier) {
+		t.Fatalf("lifting an expired barrier: %v", err)
+	}
+	read := func(rows machine.Reader) {
+		key := []byte("k")
+		if v, _ := pinned.View.Keyspace(rows, shard.Of(key, pinned.View.Shards())).Get(0, key); string(v.Data) != "old" {
+			t.Errorf("the pin shows %q", v.Data)
+		}
+	}
+	must(t, pinned.Read(read))
+
+	_, err = g.RaiseBarrier(t.Context(), 3)
+	must(t, err)
+	w.down(g)
+	if err := pinned.Read(func(rows machine.Reader) { rows.Get([]byte("m")) }); !errors.Is(err, ErrClosed) {
+		t.Fatalf("reading the pin of a closed replica: %v", err)
+	}
+	w.openAll(1)
+	w.await("the next leader to lift the barrier", lifted)
+}

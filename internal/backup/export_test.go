@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/tooling/sim"
+	"shardkv/internal/version"
+)
+
+// replica is a group that serves the cluster's only shard.
+type replica struct {
+	t    testing.TB
+	m    *machine.Machine
+	rows sim.Rows
+	seq  uint64
+	now  int64
+}
+
+var onlyShard = Source{Shards: []shard.ID{0}}
+
+func newReplica(t testing.TB) *replica {
+	r := &replica{t: t, now: 1000, m: machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)})}
+	r.m.Step(&r.rows, machine.EncodeUpgrade(r.now, version.V2))
+	r.m.Step(&r.rows, machine.EncodeConfigs(r.now, shard.Config{Num: 1, Owners: []shard.GID{1}, Groups: map[shard.GID]shard.Group{1: {Epoch: 1}}}))
+	return r
+}
+
+func (r *replica) apply(b machine.Batch) {
+	r.seq++
+	b.Seq, b.Stamp = r.seq, r.now
+	reply := r.m.Step(&r.rows, machine.EncodeBatches(r.now, [][]byte{b.Append(nil)})).Replies[0]
+	if reply.Code != machine.OK || len(reply.Replies) > 0 && reply.Replies[0].Kind == kv.Error {
+		r.t.Fatalf("batch %d: %+v", r.seq, reply)
+	}
+}
+
+func (r *replica) parse(db uint8, line string) kv.Command {
+	cmd, err := kv.Parse(bytes.Split([]byte(line), []byte(" ")))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	cmd.DB = db
+	return cmd
+}
+
+func (r *replica) do(db uint8, lines ...string) {
+	for _, line := range lines {
+		r.apply(machine.Batch{Commands: []kv.Command{r.parse(db, line)}})
+	}
+}
+
+func (r *replica) export(src Source, limit int) (all []byte) {
+	for at := (Cursor{}); !at.Done(src); {
+		records, next := Export(r.m.Publish(), &r.rows, src, at, limit)
+		var err error
+		if at, records, err = ReadPage(AppendPage(nil, next, records)); err != nil {
+			r.t.Fatal(err)
+		}
+		all = append(all, records...)
+	}
+	return all
+}
+
+func (r *replica) load(records []byte) {
+	err := EachRecord(records, func(rec Record) error {
+		cmd, err := rec.Command()
+		r.apply(machine.Batch{Commands: []kv.Command{cmd}})
+		return err
+	})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func TestExportAndRepeatedLoad(t *testing.T) {
+	src, dst := newReplica(t), newReplica(t)
+	var numbers strings.Builder
+	for i := range 2*recordItems + 2 {
+		fmt.Fprint(&numbers, " ", i)
+	}
+	src.do(0, "SET  empty-key", "SET empty-value ", "SET \xff binary", "SETRANGE large 999999 x", "SET expired x PXAT 1500", "RPUSH l"+numbers.String(), "LPOP l 2")
+	src.do(3, "HSET h"+numbers.String(), "SADD s"+numbers.String(), "ZADD z"+numbers.String(), "PEXPIREAT h 9000")
+	src.now = 2000
+	src.do(15, "XADD x 1 a b", "XADD x 2 c d", "XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >", "XDEL x 1", "XGROUP CREATE  g $ MKSTREAM")
+	want := src.export(onlyShard, PageBytes)
+	if keys, err := CountKeys(want); keys != 10 || err != nil {
+		t.Fatalf("%d keys, %v", keys, err)
+	}
+	if !bytes.Equal(src.export(onlyShard, 1), want) {
+		t.Fatal("the records depend on the size of a page")
+	}
+	dst.now = src.now
+	for round := range 2 {
+		if dst.load(want); !bytes.Equal(dst.export(onlyShard, PageBytes), want) {
+			t.Fatalf("load %d gives other records", round)
+		}
+		for line, db := range map[string]uint8{"LLEN l": 0, "HGETALL h": 3, "SCARD s": 3, "ZRANK z 2001": 3, "XINFO STREAM x FULL": 15} {
+			_, a := src.m.Publish().Read(&src.rows, 0, src.parse(db, line))
+			_, b := dst.m.Publish().Read(&dst.rows, 0, src.parse(db, line))
+			if !bytes.Equal(a.Append(nil), b.Append(nil)) {
+				t.Errorf("load %d: %s differs", round, line)
+			}
+		}
+	}
+}
+
+// Backups outlive releases, so these bytes never change.
+const goldenRecord = "\x02\x01h\x04hash\xa8\x46\x00\x01\x07\x03\x01f\x01v\x011"
+
+func TestRecordFormat(t *testing.T) {
+	r := newReplica(t)
+	r.do(2, "HSET h f v", "PEXPIREAT h 9000")
+	if got := r.export(onlyShard, 1); string(got) != goldenRecord {
+		t.Fatalf("got %q, want %q", got, goldenRecord)
+	}
+}
+
+func FuzzRecords(f *testing.F) {
+	f.Add([]byte(goldenRecord))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if _, err := CountKeys(data); err != nil {
+			return
+		}
+		keys := kv.NewOverlay(nil)
+		err := EachRecord(data, func(rec Record) error {
+			cmd, err := rec.Command()
+			_, writes := kv.Exec(keys, cmd, 0)
+			keys.Apply(writes)
+			return err
+		})
+		if err != nil {
+			t.Fatalf("checked records give no command: %v", err)
+		}
+	})
+}

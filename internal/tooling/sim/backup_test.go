@@ -1,0 +1,171 @@
+package sim
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"shardkv/group/machine"
+	"shardkv/internal/backup"
+	"shardkv/internal/kv"
+	"shardkv/migrate"
+)
+
+// backupRun is one attempt of a coordinator. It leaves out the groups whose barrier
+// fails, so that partial cuts are judged too.
+type backupRun struct {
+	w       *world
+	id      uint64
+	began   int
+	open    int // requests without an answer
+	parts   []*backupPart
+	floors  []int // of the list keys when the last raise was answered
+	covered *backupCoverage
+}
+
+type backupPart struct {
+	backup.Report
+	leader    *replica
+	view      *machine.View
+	rows      *Rows
+	confirmed bool
+}
+
+type backupCoverage struct{ whole, partial, moved, frozen atomic.Int64 }
+
+// TestBackups takes cuts amid all faults and moves. Every pin precedes the last answer
+// to a raise, so a cut is consistent if it has all that was acknowledged by then.
+func TestBackups(t *testing.T) {
+	var covered backupCoverage
+	each(seeds(t, 400), func(seed int) {
+		if t.Failed() {
+			return
+		}
+		w := newWorld(uint64(seed), migrate.None, sound)
+		run := &backupRun{}
+		for i := 0; i < steps && w.verdict == ""; i++ {
+			w.step()
+			if (run.open == 0 || w.order > run.began+150) && w.chance(5) { // a slow one overlaps with the next
+				run = &backupRun{w: w, id: run.id + 1, began: w.order, covered: &covered}
+				run.raise()
+			}
+			if r := w.anyGroup().lead(); r != nil && r.m.Publish().Barrier() != 0 && w.chance(8) {
+				r.changeBarrier(r.m.Publish().Barrier(), false, nil) // its lease is over
+			}
+		}
+		if w.verdict != "" {
+			t.Errorf("seed %d: %s", seed, w.verdict)
+		}
+	})
+	for name, n := range map[string]*atomic.Int64{
+		"whole cuts": &covered.whole, "partial cuts": &covered.partial, "cuts lost to a move": &covered.moved, "frozen copies": &covered.frozen,
+	} {
+		if t.Logf("%d %s", n.Load(), name); n.Load() == 0 {
+			t.Errorf("never reached: %s", name)
+		}
+	}
+}
+
+func (r *replica) changeBarrier(id uint64, raise bool, done func(machine.Result, bool)) {
+	r.entry(func(stamp int64) []byte { return machine.EncodeBarrier(stamp, id, raise) }, 0, done)
+}
+
+func (b *backupRun) raise() {
+	for _, g := range b.w.groups[1:] {
+		if r := g.lead(); r != nil && r.m.Publish().Version() > 1 {
+			b.parts = append(b.parts, &backupPart{Report: backup.Report{GID: g.gid}, leader: r})
+		}
+	}
+	b.broadcast(true, b.lift, func(p *backupPart) {
+		p.view, p.rows = p.leader.m.Publish(), p.leader.rows.Clone()
+		p.Pinned = backup.StateOf(p.view)
+	})
+}
+
+func (b *backupRun) lift() {
+	for _, k := range b.w.keys {
+		b.floors = append(b.floors, k.floor)
+	}
+	b.broadcast(false, b.judge, func(p *backupPart) {
+		p.Lifted, p.confirmed = backup.StateOf(p.leader.m.Publish()), p.view != nil
+	})
+}
+
+// broadcast calls done for each group that succeeds in time, and next once all have answered.
+func (b *backupRun) broadcast(raise bool, next func(), done func(*backupPart)) {
+	b.open = len(b.parts)
+	for _, p := range b.parts {
+		r, answered := p.leader, false
+		answer := func(res machine.Result, ok bool) {
+			if answered {
+				return
+			}
+			if answered = true; ok && res.Outcome == migrate.Done {
+				done(p)
+			}
+			if b.open--; b.open == 0 {
+				next()
+			}
+		}
+		lost := func() { answer(machine.Result{}, false) }
+		b.w.send(r.host.id, func() {
+			if r.host.down || r.leads == 0 || b.w.groups[p.GID] != r.g {
+				lost()
+			} else {
+				r.changeBarrier(b.id, raise, answer)
+			}
+		}, lost)
+	}
+}
+
+func (b *backupRun) judge() {
+	var parts []*backupPart
+	var reports []backup.Report
+	for _, p := range b.parts {
+		if p.confirmed {
+			parts, reports = append(parts, p), append(reports, p.Report)
+		}
+	}
+	cut, err := backup.Choose(shards, reports)
+	switch {
+	case err != nil:
+		b.covered.moved.Add(1)
+	case len(cut.Missing) > 0:
+		b.covered.partial.Add(1)
+	default:
+		b.covered.whole.Add(1)
+	}
+	for i, src := range cut.Sources {
+		saved := b.restore(parts[i], src)
+		for _, s := range src.Shards {
+			if parts[i].Lifted.Copies[s].Status == migrate.BePulling {
+				b.covered.frozen.Add(1)
+			}
+			for n := int(s); n < len(b.floors); n += shards { // see newListKey
+				k := b.w.keys[n]
+				v, _ := saved.Get(0, []byte(k.name))
+				if len(v.Data)/tokenLen < b.floors[n] || !strings.HasPrefix(string(v.Data), k.seen[:min(len(k.seen), len(v.Data))]) {
+					b.w.fail("CUT", "%s is saved as %q; %d tokens were acknowledged, and %q was read", k.name, v.Data, b.floors[n], k.seen)
+				}
+			}
+		}
+	}
+}
+
+func (b *backupRun) restore(p *backupPart, src backup.Source) kv.View {
+	saved := kv.NewOverlay(nil)
+	load := func(rec backup.Record) error {
+		cmd, err := rec.Command()
+		_, writes := kv.Exec(saved, cmd, 0)
+		saved.Apply(writes)
+		return err
+	}
+	for at := (backup.Cursor{}); !at.Done(src); {
+		var records []byte
+		records, at = backup.Export(p.view, p.rows, src, at, 100)
+		if err := backup.EachRecord(records, load); err != nil {
+			b.w.fail("CUT", "%v", err)
+		}
+	}
+	return saved
+}
