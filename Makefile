@@ -22,6 +22,8 @@ test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 -run AgainstRedis ./node/redis
 test-import: ## import from Redis 7, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 ./internal/cli/internal/redisimport
+test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
+	go test -tags s3 -count=1 ./internal/cli/internal/archive
 test-dist: ## the .deb, the Dockerfile and go install each run a cluster; needs root
 	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
 test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-redis-exporter
@@ -57,4 +59,4 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dist test-dist test-import dev test race lint lint-web test-browser test-root test-redis test-monitoring e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+.PHONY: help build dist test-dist test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-monitoring e2e chaos chaos-long failpoints fuzz sim mutants bench ci
