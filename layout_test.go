@@ -35,6 +35,9 @@ var libraries = map[string][]string{
 	"github.com/KimMachineGun/automemlimit": {"node"},
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
 	"github.com/redis/go-redis/v9":          {"internal/cli/internal/redisimport"},
+	"github.com/minio/minio-go/v7":          {"internal/cli/internal/archive"},
+	"github.com/klauspost/compress":         {"internal/cli/internal/archive"},
+	"gopkg.in/ini.v1":                       {"internal/cli/internal/archive"},
 	"golang.org/x/term":                     {"internal/cli"},
 	"golang.org/x/net":                      {"node/api"},
 	"golang.org/x/sync":                     {""},
@@ -125,7 +128,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	for _, pkg := range []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile"} {
+	for _, pkg := range []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "internal/reconcile", "internal/backup"} {
 		for _, imp := range graph[module+pkg] {
 			if slices.Contains([]string{"time", "net", "os", "sync", "context", "math/rand", "math/rand/v2", "log", "log/slog", "crypto/rand"}, imp) {
 				t.Errorf("%s is pure and imports %s", pkg, imp)

@@ -18,6 +18,7 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/config"
 	"shardkv/node/internal/admin"
+	"shardkv/node/internal/backups"
 	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/datadir"
 	"shardkv/node/internal/fdlimit"
@@ -53,6 +54,7 @@ type Node struct {
 	admin    *admin.Service
 	recovery *recovery.Service
 	upgrade  *upgrade.Service
+	backups  *backups.Service
 	tracker  *traffic.Tracker
 	traffic  *traffic.Service
 	tickets  *blocking.Registry
@@ -139,7 +141,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openRouter,
-		n.openWaiting, n.openMembership, n.openAPI, n.openRedis,
+		n.openWaiting, n.openMembership, n.openBackups, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -233,7 +235,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
-		Users: n.users, Monitor: n.traffic, Metrics: n.metrics.Registry, Log: n.log,
+		Users: n.users, Monitor: n.traffic, Backups: n.backups, Metrics: n.metrics.Registry, Log: n.log,
 		TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
