@@ -1,0 +1,96 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/tooling/harness"
+)
+
+// disturbBackup runs a backup command through a proxy, which calls disturb before it
+// passes on the second answer of a route.
+func disturbBackup(t *testing.T, n *harness.Node, path string, disturb func(kill func()), args ...string) (string, error) {
+	bin, err := harness.Binary()
+	must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var answers atomic.Int32
+	exited := make(chan struct{})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.HTTP})
+	proxy.ModifyResponse = func(r *http.Response) error {
+		if r.Request.URL.Path == path && answers.Add(1) == 2 {
+			disturb(func() { cancel(); <-exited })
+		}
+		return nil
+	}
+	server := httptest.NewServer(proxy)
+	defer server.Close()
+	out, err := exec.CommandContext(ctx, bin, append([]string{"--addr", server.Listener.Addr().String(), "backup"}, args...)...).CombinedOutput()
+	if close(exited); answers.Load() < 2 {
+		t.Fatalf("backup %v ended early: %v\n%s", args, err, out)
+	}
+	return string(out), err
+}
+
+func TestBackupInterrupted(t *testing.T) {
+	t.Parallel()
+	c := startShape(t, 4, 1, 1, harness.Three()[0], harness.Spec{Name: "b", Groups: []int{1}})
+	src, holder, dst, dir := c.Nodes[0], c.Nodes[1], emptyNode(t, 7, 1), t.TempDir()
+	reads := []string{"DBSIZE", "LLEN list"}
+	for i := range 40 { // the list spans three files
+		repliesTo(t, src, fmt.Sprint("RPUSH list ", i, strings.Repeat("x", 300_000)), fmt.Sprintf("SET %d v EX 9000", i))
+		reads = append(reads, fmt.Sprint("LINDEX list ", i), fmt.Sprint("PEXPIRETIME ", i))
+	}
+	killAt := func(n *harness.Node, path, verb string) {
+		if out, err := disturbBackup(t, n, path, func(kill func()) { kill() }, verb, dir); err == nil {
+			t.Fatalf("%s was not killed: %s", verb, out)
+		}
+	}
+
+	killAt(src, backup.PathPage, "create")
+	repliesTo(t, src, "SET after kill")
+	wantBackup(t, src, 1, "did not finish", "verify", dir)
+
+	out, err := disturbBackup(t, src, backup.PathPage, func(func()) {
+		if status, err := holder.Stop(); errors.Join(err, holder.Start()) != nil || status != 0 {
+			t.Errorf("the node with the pins did not restart: exit status %d, %v", status, err)
+		}
+	}, "create", dir)
+	if files, _ := os.ReadDir(dir); err != nil || !strings.Contains(out, "starts again") || len(files) != 3+1 {
+		t.Fatalf("create with a lost pin: %v, files %v\n%s", err, files, out)
+	}
+
+	repliesTo(t, dst, "SELECT 9", "SET other key")
+	wantBackup(t, dst, 1, "not empty", "restore", dir)
+	repliesTo(t, dst, "SELECT 9", "DEL other")
+	killAt(dst, backup.PathLoad, "restore")
+	if n := repliesTo(t, dst, "LLEN list", "SET other key")[0].(int64); n == 0 || n >= 40 {
+		t.Fatalf("the interrupted restore has %d of 40 elements", n)
+	}
+	wantBackup(t, dst, 1, "not empty", "restore", dir)
+	repliesTo(t, dst, "DEL other")
+	wantBackup(t, dst, 0, "keys: 42,", "restore", dir)
+	wantSameReplies(t, src, dst, append(reads, "SELECT 15", "DBSIZE")...)
+
+	// The marker is ahead of the data if restored keys are deleted.
+	repliesTo(t, dst, "FLUSHALL")
+	killAt(dst, backup.PathLoad, "restore")
+	marker := repliesTo(t, dst, "DEL list", "SELECT 15", "KEYS *")[2].([]any)[0]
+	repliesTo(t, dst, "SELECT 15", fmt.Sprintf("SET %s 2", marker))
+	wantBackup(t, dst, 0, "keys: 42,", "restore", dir)
+	wantSameReplies(t, src, dst, reads...)
+}
