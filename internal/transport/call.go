@@ -15,7 +15,10 @@ var unary = grpc.StreamDesc{StreamName: "Call"}
 
 // Call sends one request as a unary call: for control, not for what is sent often.
 func (t *Transport) Call(ctx context.Context, node string, k Kind, req []byte) ([]byte, error) {
-	stream, err := t.open(ctx, peerKey{node, streamCalls}, &unary, callPath, k, req)
+	s := t.slot(peerKey{node, streamCalls})
+	s.calls.Add(1)
+	defer s.calls.Add(-1)
+	stream, err := s.open(ctx, &unary, callPath, k, req)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +35,10 @@ func (t *Transport) Call(ctx context.Context, node string, k Kind, req []byte) (
 func (t *Transport) Bulk(ctx context.Context, node string, k Kind, req []byte, recv func([]byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // tells the sender when recv gives up
-	stream, err := t.open(ctx, peerKey{node, streamBulk}, &bulkStream, bulkPath, k, req)
+	s := t.slot(peerKey{node, streamBulk})
+	s.calls.Add(1)
+	defer s.calls.Add(-1)
+	stream, err := s.open(ctx, &bulkStream, bulkPath, k, req)
 	if err != nil {
 		return err
 	}
@@ -57,11 +63,11 @@ func (t *Transport) Bulk(ctx context.Context, node string, k Kind, req []byte, r
 
 // open sends one request on a stream of its own. Until it has been handed to the
 // connection a failure is ErrNotSent; a handler never runs without its request.
-func (t *Transport) open(ctx context.Context, key peerKey, desc *grpc.StreamDesc, path string, k Kind, req []byte) (grpc.ClientStream, error) {
+func (s *peerSlot) open(ctx context.Context, desc *grpc.StreamDesc, path string, k Kind, req []byte) (grpc.ClientStream, error) {
 	if len(req) > MaxMessage {
 		return nil, fmt.Errorf("%w: request of %d bytes, limit %d", ErrNotSent, len(req), MaxMessage)
 	}
-	l, err := t.slot(key).get(ctx)
+	l, err := s.get(ctx)
 	if err != nil {
 		return nil, err
 	}

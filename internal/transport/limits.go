@@ -19,6 +19,7 @@ const (
 	silence         = 4 * time.Second        // unacknowledged or unanswered by the other host's kernel: the connection is dead
 	raftSilence     = 30 * time.Second       // the same for raft streams: their calls have deadlines, and the receiver of a snapshot may stall
 	keepaliveIdle   = time.Second            // idle time before the kernel probes
+	idleAfter       = 10 * time.Second       // an unused connection for calls is closed after once to twice this
 	deadlineStep    = 250 * time.Millisecond // handlers of Asks see deadlines rounded up to this
 	defaultDeadline = 30 * time.Second       // deadline of a handler whose caller has none
 	maxDeadline     = 10 * time.Minute       // the longest that a handler of an Ask is given

@@ -48,11 +48,13 @@ func (l *link) alive() bool {
 
 // peerSlot holds the link to one peer and dials when it is wanted.
 type peerSlot struct {
-	t   *Transport
-	key peerKey
+	t     *Transport
+	key   peerKey
+	calls atomic.Int32 // open calls and bulk streams
 
 	mu        sync.Mutex
 	closed    bool
+	used      bool          // since the last takeIdle
 	forgotten bool          // another has its place
 	link      *link         // the newest; may be dead
 	dialing   chan struct{} // not nil while a dial is under way; closed at its end
@@ -85,7 +87,7 @@ func (s *peerSlot) forget() bool {
 		return false
 	}
 	defer s.mu.Unlock()
-	if s.dialing != nil || s.link != nil && s.link.alive() {
+	if s.dialing != nil || s.calls.Load() > 0 || s.link != nil && s.link.alive() {
 		return false
 	}
 	if s.forgotten = true; s.link != nil {
@@ -104,6 +106,7 @@ func (s *peerSlot) get(ctx context.Context) (*link, error) {
 			return nil, fmt.Errorf("%w: %w", ErrNotSent, ErrClosed)
 		case s.link != nil && s.link.alive():
 			l := s.link
+			s.used = true
 			s.mu.Unlock()
 			return l, nil
 		case s.dialing == nil && s.failure != nil && time.Since(s.failedAt) < redialPause:
@@ -145,7 +148,7 @@ func (s *peerSlot) dial(done chan struct{}) {
 	if err != nil {
 		s.failedAt = time.Now()
 	} else {
-		s.link = l
+		s.link, s.used = l, true
 	}
 	closed := s.closed
 	s.mu.Unlock()

@@ -136,6 +136,7 @@ func Open(ctx context.Context, c Config) (*Transport, error) {
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.server = t.newServer()
 	t.wg.Go(t.accept)
+	t.wg.Go(t.closeIdle)
 	t.wg.Go(func() { _ = t.server.Serve(t.incoming) })
 	return t, nil
 }
