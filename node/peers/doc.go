@@ -10,6 +10,11 @@
 // being asked (Hint). All of it is a hint except what Newest, Change, Execute,
 // Read, Point, Walk and Assent answer, which the leader itself vouches for.
 //
+// In a cluster of more than eight nodes only the relay, normally the ctrler's leader,
+// polls everybody. The others poll the nodes of their own groups and fetch the rest
+// from the relay in one call. They poll a node themselves if the relay has no recent
+// report of it or a call to it failed, so a lost relay only costs messages.
+//
 // Invariants:
 //   - a Table is never changed once published; a leader of an older term never
 //     replaces one of a newer term; the newest config never goes back;

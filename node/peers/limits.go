@@ -19,6 +19,11 @@ const (
 	catchUp      = 15 * time.Millisecond  // a reader waits so long for its replica, which rests for 4 ms while it is read
 	renewBound   = 2 * time.Second        // the same in the background
 
+	maxMesh      = 8                       // up to so many nodes all poll each other
+	relayAge     = 1500 * time.Millisecond // of the oldest report that is relayed
+	suspectFor   = 3 * time.Second         // a suspected node is polled directly for so long
+	apartPerNode = 10 * time.Millisecond   // between two rounds, for each node above maxMesh
+
 	maxNodes       = 1024    // entries of a table
 	maxNames       = 4096    // node ids whose names are remembered
 	maxReplicas    = 64      // of one report

@@ -70,6 +70,7 @@ type Peers struct {
 	changed  wake.Signal           // at each change of config or leader
 	known    map[shard.GID]Replica // this node's replicas at the last look
 	fetching bool                  // a newer config is being fetched
+	relaying bool                  // the relay is being asked
 	registry registered
 	pulls    chan struct{} // a token for each call for pieces of shards that is being answered
 }
@@ -101,6 +102,7 @@ func Open(c Config) (*Peers, error) {
 // register announces every kind of call.
 func (p *Peers) register() {
 	p.handle(rpc.KindReport, p.serveReport)
+	p.handle(rpc.KindRelay, p.serveRelay)
 	p.handle(rpc.KindShards, whole(p.shardsHere))
 	p.handle(rpc.KindSizes, whole(p.sizesHere))
 	p.handle(rpc.KindHasPassword, whole(p.hasPasswordHere))

@@ -29,12 +29,12 @@ func (p *Peers) pollLoop() {
 		case len(leaderless) > 0:
 			wait = hurryEvery
 		}
-		if woken || time.Since(full) >= pollEvery {
-			full = time.Now()
+		if since := time.Since(full); woken && since >= p.roundsApart() || since >= pollEvery {
+			full, woken = time.Now(), false
 			p.takeSelf() // also lets silent nodes show
-			p.poll(nil)
+			p.pollAll()
 		} else {
-			p.poll(leaderless)
+			p.pollUrgent(leaderless)
 		}
 		p.mu.Lock()
 		p.refreshRegistry()
@@ -45,7 +45,7 @@ func (p *Peers) pollLoop() {
 				return
 			}
 		}
-		woken, event = false, true
+		event = true
 		select {
 		case <-p.ctx.Done():
 			return
@@ -58,44 +58,11 @@ func (p *Peers) pollLoop() {
 	}
 }
 
-// leaderless returns the nodes that may know the leader of a group without one;
-// none is not nil.
-func (p *Peers) leaderless() map[string]bool {
-	t := p.Table()
-	nodes := map[string]bool{}
-	for id, n := range t.Nodes {
-		for gid := range t.Config.Groups {
-			for _, g := range n.Groups {
-				if g == gid && t.Leaders[gid] == "" {
-					nodes[id] = true
-				}
-			}
-		}
-		if n.Ctrler && t.Leaders[0] == "" {
-			nodes[id] = true
-		}
-	}
-	return nodes
-}
-
-// poll asks nodes side by side, all of them if only is nil. A node that has not
-// answered yet is not asked again.
-func (p *Peers) poll(only map[string]bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for id, s := range p.nodes {
-		if id == p.cfg.Self || s.polling || only != nil && !only[id] {
-			continue
-		}
-		s.polling = p.startLocked(func() { p.pollOne(id) })
-	}
-}
-
 func (p *Peers) pollOne(node string) {
 	ctx, cancel := context.WithTimeout(p.ctx, pollBound)
 	defer cancel()
 	asked := p.cfg.Local.Wall()
-	r, err := p.NodeReport(ctx, node)
+	r, err := p.askReport(ctx, node)
 	offset := r.Wall - (asked+p.cfg.Local.Wall())/2
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -106,7 +73,7 @@ func (p *Peers) pollOne(node string) {
 	s.polling, s.failing = false, err != nil
 	if err == nil && r.Node == node {
 		s.offset = offset
-		p.take(s, r)
+		p.takePolled(s, r)
 	}
 	if err != nil && !s.member.Alive {
 		p.leaders.Forget(node)
@@ -114,17 +81,29 @@ func (p *Peers) pollOne(node string) {
 	}
 }
 
-// take puts a report into the table. p.mu is held.
+// take records a report for the next table. p.mu is held.
 func (p *Peers) take(s *nodeState, r Report) {
 	s.hear(r)
 	p.name(r.Node, r.Name)
 	for _, replica := range r.Replicas {
 		p.lead(r.Node, replica)
 	}
+}
+
+// takePolled takes a first-hand report. A table costs as much as the cluster is
+// large, so there new counters alone wait for the next round's. Those of the
+// ctrler's leader do not: they say whether the registry is current. p.mu is held.
+func (p *Peers) takePolled(s *nodeState, r Report) {
+	t, before := p.Table(), s.fingerprint
+	p.take(s, r)
 	if r.Config > p.configs.Newest().Num {
 		p.fetchFrom(r.Node)
 	}
-	p.rebuild()
+	if len(p.nodes) <= maxMesh || s.fingerprint != before || !t.Nodes[r.Node].Answers || r.Node == t.Leaders[0] {
+		p.rebuild()
+	} else {
+		p.rebuildIfNews()
+	}
 }
 
 // NodeReport asks a node for its report.
@@ -132,6 +111,14 @@ func (p *Peers) NodeReport(ctx context.Context, node string) (Report, error) {
 	if node == p.cfg.Self {
 		return p.self(), nil
 	}
+	r, err := p.askReport(ctx, node)
+	if err != nil {
+		p.suspect(func(s *nodeState) bool { return s.member.Node == node })
+	}
+	return r, err
+}
+
+func (p *Peers) askReport(ctx context.Context, node string) (Report, error) {
 	r, err := unwrap(p.cfg.Net.Ask(ctx, node, rpc.KindReport, rpc.NewRequest(0)))
 	return rpc.Decode(r, err, ReadReport)
 }

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"slices"
+	"time"
 
 	"shardkv/internal/shard"
 )
@@ -19,7 +20,9 @@ func (p *Peers) Recovered(gid shard.GID, keep uint64) error {
 		if i := slices.IndexFunc(s.report.Replicas, func(r Replica) bool { return r.GID == gid }); i >= 0 {
 			s.report.Replicas = slices.Clone(s.report.Replicas)
 			s.report.Replicas[i] = Replica{GID: gid}
+			s.fingerprint = s.report.fingerprint()
 		}
+		s.suspected = time.Now() // The relay may still have such a report.
 	}
 	if gid == 0 {
 		p.rewinds.Add(1)

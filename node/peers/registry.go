@@ -77,7 +77,7 @@ func (p *Peers) FetchRegistry(ctx context.Context) (Registry, error) {
 // refreshRegistry asks in the background when what is known is old, or when a
 // newer one was heard of. p.mu is held.
 func (p *Peers) refreshRegistry() {
-	if p.registry.refreshing || p.registry.wanted <= p.registry.now.At && time.Since(p.registry.asked) < registryAge {
+	if p.registry.refreshing || p.registry.wanted <= p.registry.now.At && (time.Since(p.registry.asked) < registryAge || p.registryCurrent()) {
 		return
 	}
 	p.registry.asked = time.Now()
@@ -92,6 +92,12 @@ func (p *Peers) refreshRegistry() {
 			p.registry.wanted = 0 // once more after registryAge, or when told again
 		}
 	})
+}
+
+// registryCurrent says whether the ctrler's leader has reported nothing newer. p.mu is held.
+func (p *Peers) registryCurrent() bool {
+	t, at := p.Table(), p.registry.now.At
+	return at > 0 && slices.ContainsFunc(t.Holders[0], func(h Held) bool { return h.Node == t.Leaders[0] && h.Ready && h.Applied == at })
 }
 
 func (p *Peers) registryOf(ctx context.Context, node string) (Registry, error) {

@@ -31,6 +31,8 @@ type rig struct {
 	mu    sync.Mutex
 	nodes map[string]*testNode
 	dead  map[string]bool // by gossip
+
+	noRelay atomic.Bool // the nodes refuse rpc.KindRelay, like the first release
 }
 
 // testNode is one node: its Peers and what it pretends to hold.
@@ -43,6 +45,8 @@ type testNode struct {
 	groups map[shard.GID]*fakeGroup
 	ctrl   *fakeCtrler
 	wall   atomic.Int64
+
+	asks, received atomic.Int64 // see countingNet
 }
 
 // inBubble runs a test under synctest, with nodes of those ids.
@@ -78,7 +82,7 @@ func (r *rig) open(id, file string) *testNode {
 	r.nodes[id] = n
 	r.mu.Unlock()
 	n.Peers, err = Open(Config{
-		Self: id, Name: "name-" + id, Shards: testShards, Net: n.net, Members: r.members, Local: n, AutoJoin: true, ConfigFile: file,
+		Self: id, Name: "name-" + id, Shards: testShards, Net: countingNet{n.net, n}, Members: r.members, Local: n, AutoJoin: true, ConfigFile: file,
 	})
 	if err != nil {
 		r.t.Fatal(err)

@@ -61,6 +61,20 @@ type nodeState struct {
 	offset   int64
 	polling  bool
 	failing  bool // the last poll failed
+
+	fingerprint uint64    // of the report
+	relayed     bool      // the relay renews the report
+	polled      time.Time // when the last poll began
+	suspected   time.Time // see Peers.suspect
+}
+
+// answers says whether the node has answered lately, this node or the relay.
+func (s *nodeState) answers() bool {
+	limit := silentAfter
+	if s.relayed && !s.failing {
+		limit += relayAge
+	}
+	return !s.at.IsZero() && time.Since(s.at) < limit
 }
 
 // Table returns the present table.
@@ -76,7 +90,7 @@ func (p *Peers) rebuild() {
 	}
 	for id, s := range p.nodes {
 		n := Node{Member: s.member, Report: s.report, Offset: s.offset, at: s.at, progress: s.progress}
-		n.Answers = id == p.cfg.Self || !s.at.IsZero() && time.Since(s.at) < silentAfter
+		n.Answers = id == p.cfg.Self || s.answers()
 		t.Nodes[id] = n
 		if !n.Answers {
 			continue
@@ -225,11 +239,14 @@ func (p *Peers) NotLeader(gid shard.GID, node, hint string) {
 		p.rebuild()
 	}
 	p.mu.Unlock()
-	p.Wake()
+	p.Stale(gid)
 }
 
 // Stale reports that a group does not own a shard that Config gave it.
-func (p *Peers) Stale(shard.GID) { p.Wake() }
+func (p *Peers) Stale(gid shard.GID) {
+	p.suspect(func(s *nodeState) bool { return s.hosts(gid) })
+	p.Wake()
+}
 
 // lead takes in what a replica says about its group's leader. p.mu is held.
 func (p *Peers) lead(node string, r Replica) {
@@ -251,7 +268,7 @@ func (p *Peers) rebuildIfNews() {
 // its replicas did meanwhile. So the last report is forgotten, and they begin anew.
 func (s *nodeState) hear(r Report) {
 	now := time.Now()
-	if now.Sub(s.at) >= silentAfter {
+	if !s.answers() {
 		s.progress = nil
 	}
 	progress := make(map[shard.GID]topology.Progress, len(r.Replicas))
@@ -259,6 +276,7 @@ func (s *nodeState) hear(r Report) {
 		progress[is.GID] = s.progress[is.GID].Next(is.sample(), now)
 	}
 	s.report, s.at, s.progress = r, now, progress
+	s.fingerprint, s.relayed = r.fingerprint(), false
 }
 
 // deafAfter is how long a node may leave this one without an answer before it counts as

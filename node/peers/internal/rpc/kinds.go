@@ -49,3 +49,6 @@ const (
 
 // KindRemoveNodes needs cluster version 2.
 const KindRemoveNodes transport.Kind = 55
+
+// KindRelay is refused by the first release; the caller then polls each node.
+const KindRelay transport.Kind = 140
