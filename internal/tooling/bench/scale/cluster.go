@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"time"
+
+	"shardkv/internal/tooling/harness"
+	"shardkv/internal/wake"
+)
+
+const (
+	formTimeout = 3 * time.Minute
+	formPoll    = 200 * time.Millisecond // A status asks every node, which slows them down.
+)
+
+// withCluster prepares a cluster for use, and removes it afterwards.
+func withCluster(size int, bin string, use func(*harness.Cluster) error) error {
+	root, err := harness.TempRoot()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(root)
+	specs := make([]harness.Spec, size)
+	for i := range specs {
+		specs[i] = harness.Spec{Name: fmt.Sprintf("host-%02d", i+1), Ctrler: i < replicas, Groups: []int{i/replicas + 1}, Bin: bin}
+	}
+	c, err := harness.New(root, harness.Settings{Name: "scale", Shards: 256, CtrlerReplicas: replicas, GroupReplicas: replicas, Redirect: true}, specs...)
+	if err != nil {
+		return err
+	}
+	defer c.ReleasePorts()
+	return errors.Join(use(c), c.Close())
+}
+
+// form starts the nodes and waits until the cluster has formed.
+func form(ctx context.Context, c *harness.Cluster) (config, error) {
+	ctx, cancel := context.WithTimeout(ctx, formTimeout)
+	defer cancel()
+	if err := c.Start(); err != nil {
+		return config{}, err
+	}
+	for {
+		cfg, err := formed(ctx, c)
+		if err == nil {
+			return cfg, nil
+		}
+		for _, n := range c.Nodes {
+			if !n.Running() {
+				return cfg, fmt.Errorf("%s has exited: %s", n.Name, n.LogTail(3))
+			}
+		}
+		if !wake.Sleep(ctx, formPoll) {
+			return cfg, fmt.Errorf("the cluster has not formed: %w", err)
+		}
+	}
+}
+
+// config is the answer of /v1/config.
+type config struct {
+	Num    int
+	Shards []int // the owner of each
+	Groups map[int][]string
+}
+
+// formed succeeds if every group has joined, no shard moves and every node is ready.
+func formed(ctx context.Context, c *harness.Cluster) (cfg config, err error) {
+	first := c.Nodes[0]
+	if err := ready(ctx, first); err != nil {
+		return cfg, err
+	}
+	if err := first.Get(ctx, "/v1/config", &cfg); err != nil {
+		return cfg, err
+	}
+	if want := len(c.Nodes) / replicas; len(cfg.Groups) < want {
+		return cfg, fmt.Errorf("%d of %d groups have joined", len(cfg.Groups), want)
+	}
+	for _, n := range c.Nodes {
+		if err := ready(ctx, n); err != nil {
+			return cfg, err
+		}
+	}
+	return cfg, first.Serving(ctx)
+}
+
+func ready(ctx context.Context, n *harness.Node) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s is not ready", n.Name)
+	}
+	return nil
+}
