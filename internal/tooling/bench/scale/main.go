@@ -56,7 +56,7 @@ func parseFlags() (o options, err error) {
 	sizes := flag.String("sizes", "3,6,12,24,48", "numbers of processes, each a multiple of 3")
 	flag.StringVar(&o.bin, "bin", "", "the shardkv binary (default: built from this tree)")
 	flag.StringVar(&o.out, "out", ".", "folder for scale.md and scale.svg")
-	flag.IntVar(&o.rate, "rate", 200, "operations per second for each group, half SET and half GET")
+	flag.IntVar(&o.rate, "rate", 100, "operations per second for each group, half SET and half GET")
 	flag.DurationVar(&o.load, "load", 20*time.Second, "time measured under load")
 	flag.DurationVar(&o.idle, "idle", 15*time.Second, "time measured without load")
 	flag.BoolVar(&o.keep, "keep", false, "print the last cluster's addresses and keep it up until interrupted")
