@@ -98,10 +98,24 @@ func (rec *Record) eachPart(fn func(item int, part []byte)) error {
 func (rec *Record) Command() (kv.Command, error) {
 	items := make([][][]byte, rec.Count)
 	err := rec.eachPart(func(i int, part []byte) { items[i] = append(items[i], part) })
+	if rec.Type == kv.String && len(items) == 1 && len(items[0]) == 1 && err == nil {
+		return rec.set(items[0][0])
+	}
 	if rec.Type == kv.List {
 		for i := range items {
 			items[i] = append(items[i], strconv.AppendInt(nil, rec.Offset+int64(i), 10))
 		}
 	}
 	return kv.LoadCommand(rec.DB, rec.Key, rec.Type, rec.ExpireAt, false, items), err
+}
+
+// set stores a string by SET, which replicas apply much faster than a load.
+func (rec *Record) set(value []byte) (kv.Command, error) {
+	args := [][]byte{[]byte("SET"), rec.Key, value}
+	if rec.ExpireAt != 0 {
+		args = append(args, []byte("PXAT"), strconv.AppendInt(nil, rec.ExpireAt, 10))
+	}
+	cmd, err := kv.Parse(args)
+	cmd.DB = rec.DB
+	return cmd, err
 }
