@@ -61,7 +61,13 @@ func (c *txnClient) do(format string, args ...any) string {
 		cmds = append(cmds, parseLine(line))
 	}
 	defer c.EndPipeline()
-	return showReplies(c.Do(c.t.Context(), cmds, c.opt)...)
+	replies := c.Do(c.t.Context(), cmds, c.opt)
+	for _, p := range replies {
+		if p.Kind == kv.Error {
+			c.t.Logf("%s", p.Data)
+		}
+	}
+	return showReplies(replies...)
 }
 
 func (c *txnClient) want(want, format string, args ...any) {

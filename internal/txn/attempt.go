@@ -13,7 +13,8 @@ type Cluster interface {
 	Shards() int
 	// Group returns the group that probably serves a shard.
 	Group(shard.ID) shard.GID
-	// Query asks the group of each query's first key once. An Answer with a Code is an error.
+	// Query asks the group of each query's first key, once unless it says Retry.
+	// An Answer with a Code is an error.
 	Query([]Query) ([]Answer, error)
 	// Send repeats each step until it has a verdict or the time is up. Any error but
 	// ErrInDoubt means that the step has not succeeded and never will.
@@ -26,11 +27,12 @@ type Plan struct {
 	ReadOnly  bool // no write is expected
 	Lease     int  // if set, queue for the keys and reserve them for so many ms
 	Conflicts int  // failed validations so far
+	Faults    int  // attempts that found a shard unavailable
 }
 
 const (
 	minLease = 500
-	// lockReadsAfter is the number of conflicts after which an attempt without writes
+	// lockReadsAfter is the number of failures after which an attempt without writes
 	// validates by logged locks, which need no History.
 	lockReadsAfter = 3
 )
@@ -38,14 +40,24 @@ const (
 // After returns the plan that follows a failed attempt, whose bodies took so many ms.
 // Nothing is reserved while a key is unavailable, since that would block the others too.
 func (p Plan) After(err error, took int) Plan {
-	if errors.Is(err, ErrConflict) {
+	switch {
+	case errors.Is(err, ErrConflict):
 		p.Conflicts++
-	} else if !errors.Is(err, ErrBusy) {
+	case errors.Is(err, ErrStuck):
 		return Plan{ReadOnly: p.ReadOnly}
+	case !errors.Is(err, ErrBusy):
+		p.Lease, p.Faults = 0, p.Faults+1
+		return p
 	}
 	p.Lease = min(max(p.Lease, minLease+2*took), MaxLease)
 	return p
 }
+
+// A message about many shards fails if one has moved, which during a rebalance may be
+// every time. After a fault, each shard therefore gets its own, which follows it.
+func (p Plan) loadsByShard() bool   { return p.Faults > 0 && p.Lease == 0 }
+func (p Plan) commitsByShard() bool { return p.Faults > 0 && p.locksReads() }
+func (p Plan) locksReads() bool     { return p.Faults+p.Conflicts >= lockReadsAfter }
 
 // Attempt runs one or more bodies in order on what it reads from the groups, and
 // commits them together. Call Begin, then Run for each body, then Commit or Validate

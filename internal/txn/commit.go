@@ -14,7 +14,7 @@ func (a *Attempt) Logged() bool {
 	if a.err != nil || len(a.used) == 0 {
 		return false
 	}
-	return a.overlay.Size() > 0 || a.plan.Conflicts >= lockReadsAfter ||
+	return a.overlay.Size() > 0 || a.plan.locksReads() ||
 		slices.ContainsFunc(a.used, func(k *key) bool { return k.op.Exclusive() })
 }
 
@@ -79,7 +79,7 @@ func (a *Attempt) steps(id ID) (prepares []Step, commit Step) {
 	}
 	commit = Step{Kind: Commit, ID: id, Shard: steps[home].Shard, Home: steps[home].Shard, Stamp: steps[home].Stamp, Owner: a.owner}
 	for i, s := range steps {
-		if gids[i] == gids[home] {
+		if i == home || gids[i] == gids[home] && !a.plan.commitsByShard() {
 			commit.Ops, commit.Grows = append(commit.Ops, s.Ops...), commit.Grows || s.Grows
 			continue
 		}
@@ -89,7 +89,7 @@ func (a *Attempt) steps(id ID) (prepares []Step, commit Step) {
 	return prepares, commit
 }
 
-// Distributed says whether Commit used more than one group.
+// Distributed says whether Commit used two phases.
 func (a *Attempt) Distributed() bool { return a.cleanup != nil }
 
 // Finish returns the tasks that release the attempt's reservations and locks. They may

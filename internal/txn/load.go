@@ -86,12 +86,15 @@ func (a *Attempt) load(names []kv.Key, full bool) {
 // reservations, and does so in the order of the groups, so no two wait for each other.
 func (a *Attempt) request(keys []*key, full, first bool) {
 	groups := groupBy(keys, func(k *key) shard.GID { return a.cluster.Group(k.shard) })
+	if a.plan.loadsByShard() {
+		groups = groupBy(keys, func(k *key) shard.ID { return k.shard })
+	}
 	a.atomic = first && a.plan.ReadOnly && len(groups) == 1
 	queue := first && a.plan.Lease > 0
 	queries := make([]Query, len(groups))
 	for i, keys := range groups {
 		queries[i] = Query{
-			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full,
+			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full, Retry: a.plan.loadsByShard(),
 			Exclusive: !a.plan.ReadOnly, Lease: a.plan.Lease, Queue: queue, Drain: queue && a.plan.Conflicts > 0,
 		}
 		if a.plan.Lease > 0 {

@@ -38,6 +38,8 @@ type Query struct {
 
 	Range kv.Range // for Scan; its Hint limits the rows
 	Since Position // for Validate
+
+	Retry bool // the Cluster repeats it until it is served; not encoded
 }
 
 // State is a key as a group holds it.

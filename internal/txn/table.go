@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/google/btree"
+	"github.com/tidwall/btree"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -43,17 +43,18 @@ func (t *Table) Snapshot() Table {
 	if t.Empty() {
 		return Table{}
 	}
-	return Table{t.records.Clone(), t.locks.Clone()}
+	return Table{t.records.Copy(), t.locks.Copy()}
 }
 
 // Add adds a record and takes its locks.
 func (t *Table) Add(rec *Record) {
 	if t.Empty() {
-		*t = Table{btree.NewG(4, recordLess), btree.NewG(4, lockLess)}
+		options := btree.Options{Degree: 4, NoLocks: true} // small nodes, since each snapshot makes a change copy its path
+		*t = Table{btree.NewBTreeGOptions(recordLess, options), btree.NewBTreeGOptions(lockLess, options)}
 	}
-	t.records.ReplaceOrInsert(rec)
+	t.records.Set(rec)
 	for _, op := range rec.Ops {
-		t.locks.ReplaceOrInsert(lock{op.Key, rec.ID, op.Exclusive(), rec.Time})
+		t.locks.Set(lock{op.Key, rec.ID, op.Exclusive(), rec.Time})
 	}
 }
 
@@ -87,7 +88,7 @@ func (t *Table) BlockedSince(key kv.Key, write bool) (time int64, blocked bool) 
 	if t.Empty() {
 		return 0, false
 	}
-	t.locks.AscendGreaterOrEqual(lock{key: key}, func(l lock) bool {
+	t.locks.Ascend(lock{key: key}, func(l lock) bool {
 		time, blocked = l.time, l.key == key && (write || l.exclusive)
 		return false // an exclusive lock is the only one of its key
 	})
@@ -104,7 +105,10 @@ func (t *Table) between(first, last shard.ID) (list []*Record) {
 	if t.Empty() {
 		return nil
 	}
-	t.records.AscendRange(&Record{Step: Step{Shard: first}}, &Record{Step: Step{Shard: last + 1}}, func(rec *Record) bool {
+	t.records.Ascend(&Record{Step: Step{Shard: first}}, func(rec *Record) bool {
+		if rec.Shard > last {
+			return false
+		}
 		list = append(list, rec)
 		return true
 	})

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -24,33 +25,62 @@ func (c cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 	if answers, ok := c.scanLocally(queries); ok {
 		return answers, nil
 	}
-	list := make([]*queryDelivery, len(queries))
-	for i, q := range queries {
-		d := &queryDelivery{request: q, size: q.Size(), shard: q.Ops[0].Shard(c.Shards())}
-		list[i] = d
+	answers, open := make([]txn.Answer, len(queries)), make([]*asking, len(queries))
+	for i := range queries {
+		open[i] = &asking{query: &queries[i], answer: &answers[i]}
+	}
+	for attempts := 1; ; attempts++ {
+		c.ask(open)
+		if open = slices.DeleteFunc(open, c.answered); len(open) == 0 {
+			return answers, nil
+		}
+		if !open[0].query.Retry || c.r.ctx.Err() != nil || !wake.Sleep(c.ctx, pauseAfter(attempts)) {
+			return nil, c.r.failure(open[0].why)
+		}
+	}
+}
+
+// asking is a query without an answer.
+type asking struct {
+	query    *txn.Query
+	answer   *txn.Answer
+	why      reason
+	delivery *queryDelivery
+}
+
+func (c cluster) ask(open []*asking) {
+	var w work
+	for _, a := range open {
+		d := &queryDelivery{request: *a.query, size: a.query.Size(), shard: a.query.Ops[0].Shard(c.Shards())}
+		a.delivery = d
 		switch o := d.route(c.r); {
 		case o == nil:
-		case q.Lease > 0: // it may wait, so it shares no message
+		case a.query.Lease > 0: // it may wait, so it shares no message
 			c.r.start(func() { deliver(o, c.r.cfg.Querier.Query, d) })
 		default:
 			o.queries.put(d)
-			o.kick(querying)
+			w.touch(touch{o, querying})
 		}
 	}
-	answers := make([]txn.Answer, len(queries))
-	var err error
-	for i, d := range list {
-		out := d.wait(c.ctx, c.r)
-		switch a := out.answer; {
-		case !out.answered:
-			err = c.r.failure(out.why)
-		case a.Code != 0:
-			err = c.r.failure(c.r.learn(a.Shard, machine.Code(a.Code), out.why.gid, a.Ask))
-		default:
-			answers[i] = a
-		}
+	w.kick()
+}
+
+// answered waits for the delivery of a query, and says whether it was served.
+func (c cluster) answered(a *asking) bool {
+	out := a.delivery.wait(c.ctx, c.r)
+	if !out.answered {
+		a.why = cmp.Or(out.why, a.why)
+		return false
 	}
-	return answers, err
+	if code := machine.Code(out.answer.Code); code != machine.OK {
+		a.why = c.r.learn(out.answer.Shard, code, out.why.gid, out.answer.Ask)
+		return false
+	}
+	for i := range out.answer.States {
+		c.r.served(a.query.Ops[i].Shard(c.Shards()), out.why.gid)
+	}
+	*a.answer = out.answer
+	return true
 }
 
 // scanLocally asks this node's replica for elements, which saves a round trip if the

@@ -122,6 +122,9 @@ func (b *batch) runBodies(ctx context.Context, a *txn.Attempt) (took time.Durati
 		if a.Err() != nil || i > 0 && (time.Since(start) > batchTime || a.Size()-size > batchBytes) {
 			break
 		}
+		if j.ctx.Err() != nil { // its client has left while the keys were read
+			continue
+		}
 		result := a.Run(j.watches, func(tx *txn.Tx) (kv.Reply, error) { return j.body(ctx, tx) })
 		if result.Err == nil || a.Err() != nil {
 			took = time.Since(start)

@@ -101,7 +101,7 @@ func (p *process) watch(key kv.Key) *watch {
 // transact runs a batch of one or two bodies, of which the first may have a watch.
 func (p *process) transact(watched *watch) {
 	w, op := p.w, &operation{watch: watched, bodies: make([][]kv.Command, pick(p.w, 1, 1, 2))}
-	plan := txn.Plan{ReadOnly: w.chance(30), Conflicts: pick(w, 0, 0, 0, 9)}
+	plan := txn.Plan{ReadOnly: w.chance(30), Conflicts: pick(w, 0, 0, 0, 9), Faults: pick(w, 0, 0, 1)}
 	var declared []kv.Key
 	for i := range op.bodies {
 		for range 1 + w.rng.IntN(3) {

@@ -1,0 +1,52 @@
+package machine_test
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+)
+
+// The intent takes several rows. It must survive a restart, and verify must notice the
+// loss of a row of any kind that transactions add.
+func TestTransactionRows(t *testing.T) {
+	g := oneShard(1)
+	g.step(machine.EncodeUpgrade(1000, version.V2))
+	g.step(machine.EncodeConfigs(1000, oneShardConfig(1, 1)))
+	large := kv.Write{Key: []byte("a"), Value: kv.Value{Data: make([]byte, kv.MaxValue)}}
+	for _, s := range []txn.Step{
+		{Kind: txn.Prepare, ID: txn.ID{Seq: 1}, Ops: []txn.Op{{Write: &large}}},
+		{Kind: txn.Commit, ID: txn.ID{Seq: 2}, Participants: []shard.ID{0}, Ops: []txn.Op{{Watch: txn.Token{Serial: 1}}}},
+	} {
+		g.step(machine.EncodeBatches(1000, [][]byte{machine.StepBatch(&s, false).Append(nil)}))
+	}
+	view, err := machine.LoadView(g.config, g.rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writes := view.Transactions().CommittedWrites(0, func(txn.ID) bool { return true })
+	if len(writes) != 1 || writes[0].Size() != large.Size() || len(view.Transactions().Decisions()) != 1 {
+		t.Errorf("loaded %d writes of %d records", len(writes), len(view.Transactions().All()))
+	}
+	hash := func(rows machine.Reader) []machine.Sum {
+		h := machine.NewHasher(view, 0, 0, machine.Part{})
+		h.Step(rows, math.MaxInt)
+		return h.Sums()
+	}
+	for _, kind := range []byte("tw") {
+		without := g.rows.Clone()
+		if without.DeletePrefix([]byte{kind}); slices.Equal(hash(without), hash(g.rows)) {
+			t.Errorf("rows %q are not hashed", kind)
+		}
+	}
+	g.step(machine.EncodeTick(1000 + 2*txn.WatchTTL))
+	g.rows.Scan([]byte("w"), nil, func(row, _ []byte) bool {
+		t.Errorf("watch %q has not expired", row)
+		return true
+	})
+}

@@ -1,0 +1,30 @@
+//go:build mutants
+
+package sim
+
+import "testing"
+
+func TestPatchTransactions(t *testing.T) {
+	const step, rows, query = "group/machine/txn_step.go", "group/machine/txn_rows.go", "group/machine/txn_query.go"
+	const execute, commit = "group/machine/execute.go", "internal/txn/commit.go"
+	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME"
+	t.Setenv("SHARDKV_SIM_SEEDS", "3000") // a run ends at its first violation
+	killPatchesIn(t, "./txnsim", "TestSeeds", []patch{
+		{"reads are not validated", step, "if !op.Holds(state) {", "if !op.Holds(state) && false {", wrong},
+		{"a write ignores shared locks", step, "op.Exclusive() || expired", "expired", wrong},
+		{"an abort does not fence the commit", step, "seen == shard.Fresh", "seen == shard.Fresh && false", wrong},
+		{"a commit writes to a frozen shard", step, "!m.state.Shards[s].Status.Serves() || ", "", wrong},
+		{"a late step runs again", execute, "m.recordVerdict(tx, b, rec, m.prepareOrCommit(tx, b.Step))", "verdictReply(m.prepareOrCommit(tx, b.Step))", wrong},
+		{"a plain write ignores locks", execute, "m.meetsLock(b)", "false", wrong},
+		{"a locked batch runs late", execute, "m.record(tx, b, rec, lockedReplies)", "", "OUTCOME"},
+		{"a locked key expires for readers", query, "return v.txns.Blocks(key, expired)", "return v.txns.Blocks(key, expired && false)", "READ"},
+		{"a Tick deletes a locked key", "group/machine/expire.go", "m.lockedRow(data)", "false", wrong},
+		{"a Tick spins on a locked key", rows, "lockedRecheck = 1000", "lockedRecheck = 0", "SPIN"},
+		{"locks stay behind in a move", "group/machine/moves.go", "m.adoptTransactions(tx, c.Shard)", "", "REPLICA|" + wrong},
+		{"a write keeps the watch", rows, "if !m.watched[s] {", "if true {", wrong},
+		{"unlogged reads miss writes", rows, "m.history.Add(placeHash(place))", "", "SNAPSHOT"},
+		{"a decision is dropped early", commit, "commit.ID, commit.Participants...); err != nil", "commit.ID, commit.Participants...); false", wrong},
+		{"a commit in doubt is rolled back", commit, "decide(c, id, commit.Shard, ", "resolve(c, Rollback, id, ", wrong},
+		{"a participant gives up alone", commit, "decide(c, rec.ID, rec.Home, rec.Shard)", "resolve(c, Rollback, rec.ID, rec.Shard)", wrong},
+	})
+}

@@ -1,0 +1,29 @@
+package txn
+
+import (
+	"testing"
+
+	"shardkv/internal/kv"
+)
+
+func TestHistory(t *testing.T) {
+	h, ops := NewHistory(1), []Op{{Key: kv.Key{Name: "a"}}}
+	before, snapshot := h.End(), h
+	h.Add(kv.Hash48([]byte("a")))
+	after := h.End()
+	for _, remembered := range []bool{true, false} {
+		for i := range uint64(historyChunk) {
+			h.Add(i)
+		}
+		if h.Unchanged(before, ops) || h.Unchanged(after, ops) != remembered {
+			t.Errorf("wrong after %d writes", h.End().Writes)
+		}
+	}
+	if !snapshot.Unchanged(before, ops) || snapshot.Unchanged(after, ops) || snapshot.Unchanged(Position{Replica: 2}, ops) {
+		t.Error("a snapshot must vouch for its own past only")
+	}
+	end := h.End()
+	if h.Reset(); h.Unchanged(end, ops) {
+		t.Error("a read survived a reset")
+	}
+}
