@@ -110,6 +110,9 @@ const (
 
 var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported", "throttled", "locked"}
 
+// Known says whether this release has the code.
+func (c Code) Known() bool { return c < codes }
+
 func (c Code) String() string {
 	if int(c) < len(codeNames) {
 		return codeNames[c]
@@ -137,7 +140,7 @@ func (p BatchReply) Append(b []byte) []byte {
 func ReadBatchReply(r *wire.Reader) BatchReply {
 	r.Version(batchReplyVersion, "batch reply")
 	p := BatchReply{Code: Code(r.Byte()), Clock: r.Varint(), Ask: shard.ReadGID(r)}
-	if p.Code >= codes {
+	if !p.Code.Known() {
 		r.Fail("batch reply of code %d", p.Code)
 	}
 	p.Replies = readReplies(r)

@@ -11,10 +11,11 @@ import (
 // knows. When it ends the attempts on their way to that node end in doubt, to be
 // repeated at the successor at once: a host that hangs answers nothing for long.
 type tenure struct {
-	node     string
-	ctx      context.Context
-	cancel   context.CancelFunc
-	attempts wake.Timeouts
+	node        string
+	ctx         context.Context
+	cancel      context.CancelFunc
+	attempts    wake.Timeouts
+	txnAttempts wake.Timeouts
 }
 
 // within returns the context of what begins now, an attempt or a pipeline: a timer for each
@@ -27,11 +28,23 @@ func within(parent context.Context, l *wake.Timeouts, timeout time.Duration) con
 // attempt returns the context of an attempt that begins now, to be sent to node,
 // the group's leader.
 func (o *outbox) attempt(node string) context.Context {
+	t := o.tenureOf(node)
+	return within(t.ctx, &t.attempts, min(attemptTimeout, o.r.cfg.Timeout))
+}
+
+// txnAttempt is attempt for the messages of transactions, whose senders give up by
+// themselves. A short client timeout must not make a leader that queues them look dead.
+func (o *outbox) txnAttempt(node string) context.Context {
+	t := o.tenureOf(node)
+	return within(t.ctx, &t.txnAttempts, attemptTimeout)
+}
+
+func (o *outbox) tenureOf(node string) *tenure {
 	t := o.tenure.Load()
 	for t == nil || t.node != node {
 		t = o.succeed(t, node)
 	}
-	return within(t.ctx, &t.attempts, min(attemptTimeout, o.r.cfg.Timeout))
+	return t
 }
 
 // succeed ends the tenure old and begins that of node, unless somebody was faster.

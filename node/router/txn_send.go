@@ -93,7 +93,7 @@ func deliver[Q, A any](o *outbox, send sendFunc[Q, A], list ...*delivery[Q, A]) 
 	node, _ := o.r.cfg.Table.Leader(o.gid)
 	why, refused := reason{kind: noLeader, gid: o.gid}, true
 	for node != "" && len(list) > 0 {
-		ctx := o.attempt(node)
+		ctx := o.txnAttempt(node)
 		answers, err := send(ctx, node, o.gid, requests)
 		if err == nil && (len(answers) == 0 || len(answers) > len(list)) {
 			err = errReplies

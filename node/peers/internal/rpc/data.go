@@ -151,7 +151,7 @@ func ReadPoint(r *wire.Reader) group.Point {
 
 func readCode(r *wire.Reader) machine.Code {
 	c := machine.Code(r.Byte())
-	if c > machine.Misrouted {
+	if !c.Known() {
 		r.Fail("code %d", c)
 	}
 	return c
