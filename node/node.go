@@ -25,6 +25,7 @@ import (
 	"shardkv/node/internal/metrics"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/recovery"
+	"shardkv/node/internal/script"
 	"shardkv/node/internal/security"
 	"shardkv/node/internal/supervisor"
 	"shardkv/node/internal/traffic"
@@ -57,6 +58,7 @@ type Node struct {
 	backups  *backups.Service
 	tracker  *traffic.Tracker
 	traffic  *traffic.Service
+	scripts  *script.Cache
 	tickets  *blocking.Registry
 	waiters  *blocking.Waiters
 	broker   *pubsub.Broker
@@ -140,7 +142,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.disk.Poll()
 	n.fds = fdlimit.Plan(redis.MaxConns, len(c.Roles.Groups), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openRouter,
+		n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openAdmin, n.openTraffic, n.openScripts, n.openRouter,
 		n.openWaiting, n.openMembership, n.openBackups, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
@@ -246,8 +248,8 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Waiters: n.waiters, Broker: n.broker, Users: n.users,
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
-		Keyspace: n.keyspace,
-		Now:      func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
+		Keyspace: n.keyspace, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
+		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 		TLS: security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)

@@ -14,6 +14,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/pubsub"
+	"shardkv/node/internal/script"
 )
 
 // Limits of the client port.
@@ -80,6 +81,10 @@ type Config struct {
 	Waiters *blocking.Waiters
 	// Broker carries pub/sub. Optional: without it messages stay within this server.
 	Broker *pubsub.Broker
+	// Scripts caches scripts. Optional: without it they are not shared with other nodes.
+	Scripts *script.Cache
+	// ScriptTimeout limits one run of a script; 0 = 2.5 s.
+	ScriptTimeout time.Duration
 	// TLS makes the port speak TLS only. Optional.
 	TLS *tls.Config
 	// Now is the wall clock, for TIME. Optional.
@@ -143,6 +148,8 @@ func (c Config) validate() (Config, error) {
 	c.OutputLimit = cmp.Or(c.OutputLimit, OutputLimit)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, WriteTimeout)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, DrainTimeout)
+	c.Scripts = cmp.Or(c.Scripts, new(script.Cache))
+	c.ScriptTimeout = cmp.Or(c.ScriptTimeout, 2500*time.Millisecond)
 	if c.Users == nil {
 		c.Users = acl.NewTable(acl.DefaultAccounts(c.Password))
 	}

@@ -83,7 +83,10 @@ func (c *conn) admit(db uint8, cmd *command, args [][]byte) ([]kv.Key, error) {
 		return nil, errors.New("ERR Command not allowed inside a transaction")
 	}
 	if cmd.run != nil {
-		return nil, c.authorize(cmd, args)
+		if err := c.authorize(cmd, args); err != nil || !cmd.isEval() {
+			return nil, err
+		}
+		return c.admitEval(db, args)
 	}
 	data, err := c.parseIn(db, cmd, args)
 	if err == nil {
@@ -129,7 +132,7 @@ func (c *conn) plan(items []queued) (coordinator.Request, error) {
 			s.selectDB(item.args)
 		}
 		r.Keys = append(r.Keys, keys...)
-		r.ReadOnly = r.ReadOnly && !item.cmd.Flags.Has(kv.FlagWrite)
+		r.ReadOnly = r.ReadOnly && !item.cmd.Flags.Has(kv.FlagWrite) && !item.cmd.isEval()
 	}
 	return r, c.require("MULTI", version.V2)
 }
@@ -163,6 +166,8 @@ func (s *scope) runQueue(items []queued) {
 		switch item := &items[i]; {
 		case item.cmd.run == nil:
 			item.outcome = s.finish(s.call(item.cmd, item.args))
+		case item.cmd.fullName == "script|load": // for a later EVALSHA; the handler reports an error
+			s.conn.server.config.Scripts.Compile(item.args[2])
 		case item.cmd.inExec != nil:
 			item.outcome = s.finish(item.cmd.inExec(s, item.args))
 		}

@@ -129,7 +129,7 @@ var (
 )
 
 func init() {
-	table = slices.Concat(serverCommands, pubsubCommands())
+	table = slices.Concat(serverCommands, scriptCommands, pubsubCommands())
 	for spec := range kv.Specs() {
 		table = append(table, &command{Spec: spec})
 	}
