@@ -62,7 +62,7 @@ func BenchmarkHotKeyOverhead(b *testing.B) {
 	}
 }
 
-func servingNodes(b *testing.B) []*Node {
+func servingNodes(b testing.TB) []*Node {
 	_, nodes := threeNodes(b)
 	await(b, "service", func() bool { return nodes[0].allServing(b.Context()) })
 	return nodes

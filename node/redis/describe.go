@@ -123,7 +123,9 @@ func (m *command) categories() []string {
 		all = append(all, "@keyspace")
 	case "transactions":
 		all = append(all, "@transaction")
-	case "string", "bitmap", "connection":
+	case "sorted-set":
+		all = append(all, "@sortedset")
+	case "string", "bitmap", "connection", "hash", "list", "set", "stream", "pubsub", "scripting":
 		all = append(all, "@"+m.Doc.Group)
 	}
 	if m.Flags.Has(kv.FlagFast) {

@@ -8,7 +8,7 @@
 // their client reads them; one that neither reads nor sends is cut off at
 // WriteTimeout; unread replies and half-sent commands of all clients together stay
 // within OutputTotal; an idle connection holds no buffer; before AUTH only AUTH, HELLO,
-// QUIT and RESET are executed; nothing between MULTI and its end is.
+// QUIT and RESET are executed; a queued command takes effect once, and only if EXEC commits.
 //
 // It must not know how a command finds its shard, what a shard's state is, or
 // how nodes talk to each other: that is the Backend's. It gives no command a

@@ -15,8 +15,8 @@ import (
 	"shardkv/internal/resp/resptest"
 )
 
-// script is a connection whose client has sent everything already.
-type script struct {
+// replayConn is a connection whose client has sent everything already.
+type replayConn struct {
 	in   *bytes.Reader
 	size int // bytes of one read
 	mu   sync.Mutex
@@ -25,18 +25,18 @@ type script struct {
 	once sync.Once
 }
 
-func (s *script) Read(p []byte) (int, error) { return s.in.Read(p[:min(len(p), s.size)]) }
-func (s *script) Write(p []byte) (int, error) {
+func (s *replayConn) Read(p []byte) (int, error) { return s.in.Read(p[:min(len(p), s.size)]) }
+func (s *replayConn) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.out.Write(p)
 }
-func (s *script) Close() error                     { s.once.Do(func() { close(s.end) }); return nil }
-func (s *script) LocalAddr() net.Addr              { return &net.TCPAddr{} }
-func (s *script) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
-func (s *script) SetDeadline(time.Time) error      { return nil }
-func (s *script) SetReadDeadline(time.Time) error  { return nil }
-func (s *script) SetWriteDeadline(time.Time) error { return nil }
+func (s *replayConn) Close() error                     { s.once.Do(func() { close(s.end) }); return nil }
+func (s *replayConn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
+func (s *replayConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
+func (s *replayConn) SetDeadline(time.Time) error      { return nil }
+func (s *replayConn) SetReadDeadline(time.Time) error  { return nil }
+func (s *replayConn) SetWriteDeadline(time.Time) error { return nil }
 
 // FuzzConn feeds a connection anything: it must end by itself, answer each
 // command once, in well-formed replies, and answer the same however the bytes
@@ -60,7 +60,7 @@ func FuzzConn(f *testing.F) {
 		if unauth {
 			s = locked
 		}
-		k := &script{in: bytes.NewReader(in), size: int(size)%64 + 1, end: make(chan struct{})}
+		k := &replayConn{in: bytes.NewReader(in), size: int(size)%64 + 1, end: make(chan struct{})}
 		s.start(k)
 		select {
 		case <-k.end:

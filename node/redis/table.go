@@ -60,6 +60,7 @@ var serverCommands = []*command{
 	row("command", -1, anyState, (*conn).commandAll, "server", "2.8.13", "", "The same as COMMAND INFO.",
 		row("count", 2, anyState, (*conn).commandCount, "server", "2.8.13", "", "Counts the commands."),
 		row("docs", -2, anyState, (*conn).commandDocs, "server", "7.0.0", "[name ...]", "Gives the summaries of commands."),
+		row("getkeys", -3, anyState, (*conn).commandGetKeys, "server", "2.8.13", "command [arg ...]", "Names the keys of a command."),
 		row("info", -2, anyState, (*conn).commandInfo, "server", "2.8.13", "[name ...]", "Gives the arity, flags and key positions of commands."),
 		row("list", -2, anyState, (*conn).commandList, "server", "7.0.0",
 			"[FILTERBY PATTERN pattern | FILTERBY ACLCAT category]", "Names the commands."),

@@ -2,10 +2,12 @@ package redis
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/version"
 )
 
@@ -31,6 +33,7 @@ func TestNewCommandsWaitForVersion2(t *testing.T) {
 }
 
 func TestTableIsComplete(t *testing.T) {
+	keyed := []string{"watch", "spublish", "ssubscribe", "sunsubscribe"}
 	for i, cmd := range table {
 		if i > 0 && table[i-1].Name >= cmd.Name {
 			t.Errorf("%s is out of order", cmd.Name)
@@ -41,7 +44,7 @@ func TestTableIsComplete(t *testing.T) {
 		if lookup([]byte(strings.ToUpper(cmd.Name))) != cmd {
 			t.Errorf("%s is not found in capitals", cmd.Name)
 		}
-		if (cmd.Keys.First > 0) != (cmd.run == nil) {
+		if hasKeys := cmd.Keys.First > 0 || cmd.Flags.Has(kv.FlagMovableKeys); hasKeys != (cmd.run == nil || cmd.isEval() || slices.Contains(keyed, cmd.Name)) {
 			t.Errorf("%s: first key %d", cmd.Name, cmd.Keys.First)
 		}
 	}
