@@ -31,7 +31,6 @@ func takeSample(c *harness.Cluster) (s sample, err error) {
 		return s, fmt.Errorf("running ss, of the package iproute2: %w", err)
 	}
 	byPid := parseSockets(string(out))
-	s.at = time.Now()
 	for _, n := range c.Nodes {
 		cpu := cpuSeconds(n.Pid())
 		if cpu == 0 || !n.Running() {
@@ -39,6 +38,7 @@ func takeSample(c *harness.Cluster) (s sample, err error) {
 		}
 		s.cpu, s.sockets = append(s.cpu, cpu), append(s.sockets, byPid[n.Pid()])
 	}
+	s.at = time.Now() // Last, because the caller counts the operations next.
 	return s, nil
 }
 
