@@ -23,6 +23,12 @@ import (
 type server func(command) string
 
 func startRedis(t *testing.T, protocol int) server {
+	socket := redisSocket(t)
+	return connect(t, protocol, "unix", socket, socket)
+}
+
+// redisSocket starts a Redis and returns the path that it listens on.
+func redisSocket(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "redis") // t.TempDir is too long for a socket's path
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +45,7 @@ func startRedis(t *testing.T, protocol int) server {
 		conn, err := net.Dial("unix", socket)
 		if err == nil {
 			conn.Close()
-			return connect(t, protocol, "unix", socket, socket)
+			return socket
 		} else if time.Now().After(deadline) {
 			t.Fatal(err)
 		}
