@@ -51,6 +51,7 @@ var interpreters = sync.Pool{New: func() any {
 	lualib.OpenBit(in.VM)
 	lualib.OpenJSON(in.VM)
 	lualib.OpenMsgpack(in.VM)
+	lualib.OpenStruct(in.VM)
 	in.openRedis()
 	return in
 }}

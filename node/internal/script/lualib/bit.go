@@ -1,4 +1,4 @@
-// Package lualib has the libraries that Redis adds to Lua: bit, cjson and cmsgpack.
+// Package lualib has the libraries that Redis adds to Lua: bit, cjson, cmsgpack and struct.
 package lualib
 
 import (

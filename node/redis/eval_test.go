@@ -1,0 +1,77 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"shardkv/internal/acl"
+	"shardkv/internal/kv"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+	"shardkv/node/internal/coordinator"
+)
+
+// directBackend runs transactions without isolation, and fails every WATCH.
+type directBackend struct{ *fake }
+
+func (b directBackend) Conn() Conn { return directSession{b.fake.Conn()} }
+
+type directSession struct{ Conn }
+
+func (directSession) PipelineErr() error { return nil }
+func (directSession) EndPipeline()       {}
+
+func (directSession) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {
+	return nil, errors.New("TRYAGAIN no leader")
+}
+
+func (s directSession) Run(ctx context.Context, r coordinator.Request, _ bool) (kv.Reply, error) {
+	return r.Body(ctx, s)
+}
+
+func (s directSession) Exec(cmd kv.Command) (kv.Reply, error) {
+	return s.Do(context.Background(), []kv.Command{cmd}, Options{})[0], nil
+}
+
+func dialDirect(t *testing.T, change func(*Config)) *client {
+	return dial(t, serve(t, nil, func(c *Config) {
+		c.Backend, c.ClusterVersion = directBackend{newFake()}, func() version.Cluster { return version.V2 }
+		change(c)
+	}))
+}
+
+func TestRightsApplyInTransactions(t *testing.T) {
+	k := dialDirect(t, func(c *Config) {
+		c.Users = acl.NewTable([]acl.Account{testAccount("app", acl.Write, "app:*"), testAccount("viewer", acl.Read)})
+	})
+	k.matches("AUTH app pw-app", "OK")
+	k.matches("EVAL return(redis.call('incr','app:1')) 0", ":1")
+	k.matches("EVAL return 1 other", "-NOPERM")
+	k.matches("EVAL redis.call('get','other') 0", "-NOPERM")
+	k.matches("EVAL redis.call('flushall') 0", "-NOPERM")
+	k.matches("MULTI", "OK")
+	k.matches("GET other", "-NOPERM")
+	k.matches("EXEC", "-EXECABORT")
+	k.matches("AUTH viewer pw-viewer", "OK")
+	k.matches("EVAL redis.call('del','app:1') 0", "-NOPERM")
+}
+
+func TestFailedWatchStopsExec(t *testing.T) {
+	k := dialDirect(t, func(*Config) {})
+	k.matches("WATCH a", "-TRYAGAIN")
+	for _, want := range []string{"-TRYAGAIN", `\[:1\]`} {
+		k.matches("MULTI", "OK")
+		k.matches("INCR a", "QUEUED")
+		k.matches("EXEC", want)
+	}
+}
+
+func TestClusterModeRules(t *testing.T) {
+	k := dialDirect(t, func(c *Config) { c.Redirect = true })
+	k.matches("SELECT 1", "-ERR .*cluster mode")
+	k.matches("MOVE a 1", "-ERR .*cluster mode")
+	if got := k.ask("EVAL", "#!lua\nreturn redis.pcall('get', 'b')", "1", "a"); got != "-ERR Script attempted to access keys that do not hash to the same slot" {
+		t.Error(got)
+	}
+}
