@@ -29,7 +29,7 @@ const (
 // out. Where logs are short the replica learns of it by a copy, else by the log.
 func TestAwayForManyConfigs(t *testing.T) {
 	t.Parallel()
-	short, err := testBuild()
+	short, err := harness.FailpointBinary()
 	must(t, err)
 	all := []absence{{"killed", short}, {"paused", ""}, {"killed", ""}, {"paused", short}}
 	for _, k := range all[:form(1, len(all))] {

@@ -17,6 +17,7 @@ import (
 	"shardkv/internal/tooling/chaos/history"
 	"shardkv/internal/tooling/chaos/load"
 	"shardkv/internal/tooling/chaos/plan"
+	"shardkv/internal/tooling/chaos/txnload"
 	"shardkv/internal/tooling/harness"
 )
 
@@ -96,7 +97,12 @@ func mixed(t *testing.T, seed uint64, shape plan.Shape) map[string]int {
 	}
 	r := begin(t, seed)
 	n := newNemesis(r.w, r.x)
+	before := r.txns.Progress()
+	r.tasks.Go(func() { r.backups(r.ctx) })
 	n.run(t.Context(), shape.Length, faults, changes)
+	if idle := r.txns.Idle(before); len(idle) > 0 {
+		t.Errorf("no progress under the faults: %v", idle)
+	}
 	r.x.faultsOver()
 	r.end(n)
 	report(t, n, r, shape)
@@ -108,9 +114,13 @@ type run struct {
 	t    *testing.T
 	w    *world
 	l    *load.Load
+	txns *txnload.Load
 	x    *watch
 	rate float64 // operations a second before the first fault
 	stop func()  // the clients and the watch, once
+
+	ctx   context.Context // ends with stop
+	tasks sync.WaitGroup  // stop waits for them
 }
 
 // begin brings a cluster up and warms it.
@@ -124,11 +134,15 @@ func begin(t *testing.T, seed uint64) *run {
 	must(t, harness.Await(formBound, w.serving))
 	empty(t, w)
 	must(t, load.Fill(w.targets(), bulk))
+	txns, err := txnload.Start("t.", seed, w.root, w.targets)
+	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &run{t: t, w: w, l: load.Start(clients, seed, w.targets), x: newWatch(w)}
+	r := &run{t: t, w: w, l: load.Start(clients, seed, w.targets), txns: txns, x: newWatch(w), ctx: ctx}
 	r.stop = sync.OnceFunc(func() {
 		cancel()
 		r.l.Stop()
+		r.txns.Stop()
+		r.tasks.Wait()
 		r.x.wg.Wait()
 	})
 	t.Cleanup(r.stop)
@@ -158,12 +172,12 @@ func leastRate(t *testing.T) float64 {
 func (r *run) end(n *nemesis) {
 	r.t.Helper()
 	r.w.note("healed")
-	healed(r.t, r.w, r.l)
+	healed(r.t, r.w, r.l, r.txns)
 	if err := harness.Await(compareBound, r.x.comparing); err != nil {
 		r.t.Error(err)
 	}
 	r.stop()
-	verify(r.t, r.w, r.l, r.x)
+	verify(r.t, r.w, r.l, r.txns, r.x)
 	for _, err := range n.faults {
 		r.t.Errorf("injection: %v", err)
 	}
@@ -184,7 +198,7 @@ func empty(t *testing.T, w *world) {
 
 // healed makes sure that all run, and wants success, quiet and voters again in
 // time.
-func healed(t *testing.T, w *world, l *load.Load) {
+func healed(t *testing.T, w *world, l *load.Load, txns *txnload.Load) {
 	t.Helper()
 	start := time.Now()
 	for _, m := range w.members {
@@ -192,7 +206,9 @@ func healed(t *testing.T, w *world, l *load.Load) {
 	}
 	wait(t.Context(), recover)
 	ok, refused, unknown := l.Count()
+	before := txns.Progress()
 	wait(t.Context(), measure)
+	transactionsHealed(t, txns, before)
 	ok2, refused2, unknown2 := l.Count()
 	done, failed := ok2-ok, refused2-refused+unknown2-unknown
 	share := float64(done) / float64(max(done+failed, 1))
@@ -211,8 +227,18 @@ func healed(t *testing.T, w *world, l *load.Load) {
 	w.note("whole")
 }
 
+// transactionsHealed requires progress of each workload, and few failures, since before.
+func transactionsHealed(t *testing.T, txns *txnload.Load, before txnload.Progress) {
+	t.Helper()
+	now := txns.Progress()
+	answered, failed := now.Answered-before.Answered, now.Failed-before.Failed
+	if idle := txns.Idle(before); len(idle) > 0 || float64(answered) < success*float64(answered+failed) {
+		t.Errorf("transactions and queues %v after healing: %d answered, %d failed; without progress: %v", recover, answered, failed, idle)
+	}
+}
+
 // verify judges the run once the clients have stopped.
-func verify(t *testing.T, w *world, l *load.Load, x *watch) {
+func verify(t *testing.T, w *world, l *load.Load, txns *txnload.Load, x *watch) {
 	t.Helper()
 	made, err := w.writable(t.Context())
 	if err != nil {
@@ -227,7 +253,9 @@ func verify(t *testing.T, w *world, l *load.Load, x *watch) {
 		t.Errorf("CONFSEQ: %v", err)
 	}
 	j := l.Judge(ctx, history.Options{Dir: w.root})
-	for _, fault := range slices.Concat(j.Faults, x.faults, load.Filled(w.targets(), bulk)) {
+	txnKeys, txnFaults := txns.Judge()
+	w.note("transactions and queues: %+v", txns.Progress())
+	for _, fault := range slices.Concat(j.Faults, txnFaults, x.faults, load.Filled(w.targets(), bulk)) {
 		t.Error(fault)
 	}
 	ok, refused, unknown := l.Count()
@@ -235,7 +263,7 @@ func verify(t *testing.T, w *world, l *load.Load, x *watch) {
 	if v := j.Report.Verdict(); v != history.Legal {
 		t.Errorf("the history is %v", v)
 	}
-	if err := w.orphans(j.Keys+made+bulk, x.configs[newest]); err != nil {
+	if err := w.orphans(j.Keys+txnKeys+made+bulk, x.configs[newest]); err != nil {
 		t.Errorf("NOORPHAN, REPLEQ: %v", err)
 	}
 }

@@ -33,7 +33,7 @@ const (
 func TestCopiesBrokenOff(t *testing.T) {
 	t.Parallel()
 	seed := firstSeed(t)
-	bin, err := testBuild() // keeps a short log
+	bin, err := harness.FailpointBinary() // keeps a short log
 	must(t, err)
 	s := newSmall(t, bin, harness.Three(1))
 	size := form(8, 100) << 20

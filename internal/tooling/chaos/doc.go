@@ -5,6 +5,6 @@
 //
 // A run is drawn from one seed (plan), carried out on processes in network
 // namespaces (netns, harness) within a safety envelope, and judged from recorded
-// histories (load, history) and from what the cluster says of itself. Nothing
+// histories (load, txnload, history) and from what the cluster says of itself. Nothing
 // here is known to the product.
 package chaos

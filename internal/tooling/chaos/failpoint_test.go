@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"shardkv/internal/tooling/chaos/history"
 	"shardkv/internal/tooling/chaos/load"
 	"shardkv/internal/tooling/chaos/plan"
+	"shardkv/internal/tooling/chaos/txnload"
 	"shardkv/internal/tooling/harness"
 	"shardkv/node/api"
 )
@@ -50,27 +50,15 @@ type walk struct {
 	trials       int
 	verdicts     int
 
-	l    *load.Load // nil: nobody works
-	keys int        // that are there for good, of loads that were judged
+	l    *load.Load    // nil: nobody works
+	txns *txnload.Load // runs while l does
+	keys int           // that are there for good, of loads that were judged
 	ops  int64
 
 	formed bool        // the trial's cluster has formed
 	moving atomic.Bool // make changes
 	change sync.Mutex  // held during one
 }
-
-// testBuild builds the program with its failpoints, once.
-var testBuild = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "shardkv-bin-")
-	if err != nil {
-		return "", err
-	}
-	bin := filepath.Join(dir, "shardkv")
-	if out, err := exec.Command("go", "build", "-tags", "failpoint", "-o", bin, "shardkv").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return bin, nil
-})
 
 // TestFailpoints ends or holds up a process before and after each durable step,
 // while clients work and shards move: nothing is lost or doubled, no move is
@@ -166,7 +154,7 @@ func tell(t *testing.T, walks <-chan *walk, whole bool) {
 // newWalk prepares three nodes of the test build.
 func newWalk(t *testing.T, seed uint64) *walk {
 	t.Helper()
-	bin, err := testBuild()
+	bin, err := harness.FailpointBinary()
 	must(t, err)
 	k := &walk{t: t, seed: seed, dir: t.TempDir(), fired: map[string]int{}}
 	specs := harness.Three(1, 2, 3)
@@ -256,6 +244,10 @@ func (k *walk) work() error {
 		k.keys = heavyShards * heavyKeys
 	}
 	if k.l == nil {
+		var err error
+		if k.txns, err = txnload.Start(fmt.Sprintf("t%d.", k.verdicts), k.seed+uint64(k.verdicts), k.w.root, k.w.targets); err != nil {
+			return err
+		}
 		k.l = load.StartNamed(fmt.Sprintf("v%d.", k.verdicts), walkClients, k.seed+uint64(k.verdicts), k.w.targets)
 	}
 	return nil
@@ -284,6 +276,7 @@ func (k *walk) heavy(do func(conn *harness.Client, key, value string) error) err
 func (k *walk) rest() {
 	if k.l != nil {
 		k.l.Stop()
+		k.txns.Stop()
 		k.l = nil
 	}
 }
@@ -305,8 +298,9 @@ func (k *walk) judge() {
 		l := k.l
 		k.rest()
 		j := l.Judge(k.t.Context(), history.Options{Dir: k.w.root})
-		faults = j.Faults
-		k.keys += j.Keys
+		txnKeys, txnFaults := k.txns.Judge()
+		faults = append(j.Faults, txnFaults...)
+		k.keys += j.Keys + txnKeys
 		ok, refused, unknown := l.Count()
 		k.ops += ok
 		k.w.note("verdict %d on %d trials: %d operations done, %d refused, %d unknown; %d keys; %v", k.verdicts, len(k.since), ok, refused, unknown, j.Keys, j.Report)

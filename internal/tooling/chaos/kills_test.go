@@ -33,7 +33,7 @@ const (
 func TestKills(t *testing.T) {
 	t.Parallel()
 	seed := firstSeed(t)
-	bin, err := testBuild()
+	bin, err := harness.FailpointBinary()
 	must(t, err)
 	s := newSmall(t, bin, harness.Three(1))
 	rnd := rand.New(rand.NewPCG(seed, 7))
