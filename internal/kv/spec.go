@@ -17,6 +17,8 @@ type Spec struct {
 	Version version.Cluster // the first that has the command
 	Doc     Doc
 
+	Subcommands map[string]int // their arities, if a command on data has any
+
 	op   Op
 	exec handler
 	Run  func(*Stage) Reply // instead of exec and check, for a command on collections
@@ -157,6 +159,17 @@ func (o Op) Spec() *Spec { return &specs[o] }
 
 // Takes says whether the arity allows n words, the name included.
 func (s *Spec) Takes(n int) bool { return n == s.Arity || s.Arity < 0 && n >= -s.Arity }
+
+// CheckSubcommand says whether args, the name first, name a known subcommand and fit its
+// arity. Both hold if there is no subcommand. MULTI and scripts treat either mistake as
+// they do for a command, unlike a bad option.
+func (s *Spec) CheckSubcommand(args [][]byte) (known, fits bool) {
+	if s.Subcommands == nil || len(args) < 2 {
+		return true, true
+	}
+	sub := Spec{Arity: Lookup(s.Subcommands, args[1])}
+	return sub.Arity != 0, sub.Takes(len(args))
+}
 
 // fits says whether a command on data may have n arguments.
 func (s *Spec) fits(n int) bool {

@@ -16,18 +16,26 @@ type scriptHost struct {
 	slot int // of the keys so far; -1 before the first
 }
 
-// resolve finds a command or subcommand; nil if there is none.
-func resolve(args [][]byte) *command {
-	cmd := lookup(args[0])
+// resolve finds a command or subcommand; nil if there is none. fits says whether it
+// takes so many arguments.
+func resolve(args [][]byte) (cmd *command, fits bool) {
+	cmd = lookup(args[0])
 	if cmd != nil && len(cmd.subs) > 0 && len(args) > 1 {
-		return cmd.sub(args[1])
+		cmd = cmd.sub(args[1])
 	}
-	return cmd
+	if cmd == nil {
+		return nil, false
+	}
+	known, fits := cmd.CheckSubcommand(args)
+	if !known {
+		return nil, false
+	}
+	return cmd, fits && cmd.Takes(len(args))
 }
 
 func (h *scriptHost) Allows(args [][]byte) (allowed, known bool) {
-	cmd := resolve(args)
-	if cmd == nil || !cmd.Takes(len(args)) {
+	cmd, fits := resolve(args)
+	if !fits {
 		return false, false
 	}
 	_, err := h.conn.admit(h.db, cmd, args)
@@ -35,10 +43,10 @@ func (h *scriptHost) Allows(args [][]byte) (allowed, known bool) {
 }
 
 func (h *scriptHost) Call(args [][]byte) (reply kv.Reply, err error) {
-	switch cmd := resolve(args); {
+	switch cmd, fits := resolve(args); {
 	case cmd == nil:
 		reply = kv.ErrorReply("ERR Unknown Redis command called from script")
-	case !cmd.Takes(len(args)):
+	case !fits:
 		reply = kv.ErrorReply("ERR Wrong number of args calling Redis command from script")
 	case cmd.Flags.Has(kv.FlagNoScript):
 		reply = kv.ErrorReply("ERR This Redis command is not allowed from script")

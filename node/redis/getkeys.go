@@ -3,12 +3,12 @@ package redis
 // commandGetKeys is how cluster-aware clients route commands with movable keys.
 func (c *conn) commandGetKeys(args [][]byte) {
 	args = args[2:]
-	switch cmd := resolve(args); {
+	switch cmd, fits := resolve(args); {
 	case cmd == nil:
 		c.refuse("ERR Invalid command specified")
 	case cmd.run != nil && cmd.Keys.First == 0 && !cmd.isEval():
 		c.refuse("ERR The command has no key arguments")
-	case !cmd.Takes(len(args)):
+	case !fits:
 		c.refuse("ERR Invalid number of arguments specified for command")
 	case cmd.isEval():
 		keys, _ := evalKeys(args)

@@ -92,7 +92,8 @@ func (c *conn) admit(db uint8, cmd *command, args [][]byte) ([]kv.Key, error) {
 	if err == nil {
 		return data.AllKeys(), nil
 	}
-	if _, malformed := errors.AsType[*kv.Refusal](err); malformed && !isLimit(err) {
+	_, fits := cmd.CheckSubcommand(args)
+	if _, malformed := errors.AsType[*kv.Refusal](err); malformed && fits && !isLimit(err) {
 		return nil, nil
 	}
 	return nil, err

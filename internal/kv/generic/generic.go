@@ -29,7 +29,7 @@ var Commands = []kv.Spec{
 		Doc: kv.Doc{Group: "bitmap", Since: "6.0.0", Syntax: "key [GET type offset ...]", Summary: "Like BITFIELD, with GET only."}},
 	{Name: "bitop", Arity: -4, Flags: kv.FlagsGrow, Keys: kv.KeyRange{First: 2, Last: -1, Step: 1}, Run: bitop, Weight: kv.WeighCopy,
 		Doc: kv.Doc{Group: "bitmap", Since: "2.6.0", Syntax: "AND | OR | XOR | NOT destination key [key ...]", Summary: "Combines values bit by bit and stores the result."}},
-	{Name: "memory", Arity: -2, Flags: kv.FlagReadOnly, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: memory,
+	{Name: "memory", Arity: -2, Subcommands: map[string]int{"usage": -3}, Flags: kv.FlagReadOnly, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: memory,
 		Doc: kv.Doc{Group: "server", Since: "4.0.0", Syntax: "USAGE key [SAMPLES n]", Summary: "Estimates the bytes that one replica stores for a key."}},
 }
 

@@ -30,7 +30,7 @@ var Commands = []kv.Spec{
 	{Name: "xreadgroup", Arity: -7, Flags: kv.FlagWrite, FindKeys: streamKeys, Run: xread,
 		Timeout: streamTimeout, Alone: kv.Command.IsWrite, Weight: kv.WeighRewrite,
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key [key ...] id [id ...]", Summary: "Delivers new entries to one consumer, or its pending ones again."}},
-	{Name: "xgroup", Arity: -2, Flags: kv.FlagWrite | kv.FlagWakes, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: xgroup, Weight: kv.WeighRewrite,
+	{Name: "xgroup", Arity: -2, Subcommands: xgroupArity, Flags: kv.FlagWrite | kv.FlagWakes, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: xgroup, Weight: kv.WeighRewrite,
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "CREATE | SETID | DESTROY | CREATECONSUMER | DELCONSUMER key group ...", Summary: "Manages consumer groups."}},
 	{Name: "xack", Arity: -4, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xack,
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key group id [id ...]", Summary: "Marks pending entries as done."}},
@@ -40,7 +40,7 @@ var Commands = []kv.Spec{
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key group consumer min-idle id [id ...] [IDLE ms] [TIME unix-ms] [RETRYCOUNT n] [FORCE] [JUSTID] [LASTID id]", Summary: "Gives pending entries to another consumer."}},
 	{Name: "xautoclaim", Arity: -6, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xautoclaim, Alone: kv.Command.IsWrite, Weight: kv.WeighRewrite,
 		Doc: kv.Doc{Group: "stream", Since: "6.2.0", Syntax: "key group consumer min-idle start [COUNT n] [JUSTID]", Summary: "Like XCLAIM, for the next entries that are idle."}},
-	{Name: "xinfo", Arity: -2, Flags: kv.FlagReadOnly | kv.FlagIdleTimes, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: xinfo,
+	{Name: "xinfo", Arity: -2, Subcommands: xinfoArity, Flags: kv.FlagReadOnly | kv.FlagIdleTimes, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1}, Run: xinfo,
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "STREAM key [FULL [COUNT n]] | GROUPS key | CONSUMERS key group", Summary: "Describes a stream, its groups or their consumers."}},
 }
 
