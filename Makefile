@@ -20,6 +20,7 @@ test-root: ## the tests that mount a small file system; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 -run AgainstRedis ./node/redis
+	go test -tags redis -count=1 ./internal/tooling/differential
 test-import: ## import from Redis 7, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 ./internal/cli/internal/redisimport
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH

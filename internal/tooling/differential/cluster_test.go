@@ -1,0 +1,110 @@
+//go:build redis
+
+package differential
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"shardkv/internal/tooling/harness"
+)
+
+// TestCluster runs the grammars against three processes with a group each, so that
+// most commands on several keys are distributed transactions.
+func TestCluster(t *testing.T) {
+	for _, run := range []struct {
+		name, pattern string
+		draws         int
+		draw          func(grammar, *rand.Rand) []command
+	}{
+		{"plain", "testdata/*.txt", 400, grammar.next},
+		{"multi", "testdata/*.txt", 200, grammar.inMulti},
+		{"lua", "testdata/*.txt", 200, grammar.inScript},
+		{"session", "testdata/cluster/*.txt", 600, grammar.next},
+	} {
+		t.Run(run.name, func(t *testing.T) {
+			t.Parallel()
+			nodes := startCluster(t)
+			compare(t, run.pattern, run.draws, run.draw, func(t *testing.T, protocol int) server {
+				ask := connect(t, protocol, "tcp", nodes[0].Client, nodes[1].Client)
+				for _, args := range [][]string{{"FLUSHALL"}, {"SCRIPT", "FLUSH"}} {
+					if reply := ask(command{args: args}); reply != "+OK" {
+						t.Fatalf("%s: %s", args, reply)
+					}
+				}
+				return ask
+			})
+			if n, err := nodes[0].Metric(t.Context(), `shardkv_transaction_attempts_total{result="two_phase"}`); n == 0 {
+				t.Errorf("no transaction spanned groups: %v", err)
+			}
+		})
+	}
+}
+
+func startCluster(t *testing.T) []*harness.Node {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
+		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}}, harness.Spec{Name: "c", Groups: []int{3}})
+	must(err)
+	t.Cleanup(func() {
+		must(c.Close())
+		c.ReleasePorts()
+	})
+	must(c.Start())
+	must(harness.Await(time.Minute, func(ctx context.Context) error {
+		var config struct{ Groups map[string]any }
+		if err := c.Nodes[0].Get(ctx, "/v1/config", &config); len(config.Groups) < len(c.Nodes) {
+			return fmt.Errorf("%d groups have joined: %v", len(config.Groups), err)
+		}
+		return nil
+	}))
+	must(c.AwaitServing(time.Minute))
+	return c.Nodes
+}
+
+// several joins a few forms, so that a transaction reads its own writes.
+func (g grammar) several(random *rand.Rand) (commands []command) {
+	for range 1 + random.IntN(6) {
+		commands = append(commands, g.next(random)...)
+	}
+	return commands
+}
+
+func (g grammar) inMulti(random *rand.Rand) []command {
+	inner := g.several(random)
+	return slices.Concat([]command{{args: []string{"MULTI"}}}, inner, []command{{args: []string{"EXEC"}, inner: inner}})
+}
+
+// callAll takes a protocol, "call" or "pcall", and commands, each after its length.
+const callAll = `redis.setresp(tonumber(ARGV[1]))
+local replies, at = {}, 3
+while at <= #ARGV do
+  local last = at + ARGV[at]
+  local reply = redis[ARGV[2]](unpack(ARGV, at + 1, last))
+  if reply == nil then reply = 'nil' end
+  replies[#replies + 1], at = reply, last + 1
+end
+return replies`
+
+// inScript declares no keys, so the script fetches each when it needs it.
+func (g grammar) inScript(random *rand.Rand) []command {
+	call := []string{"call", "pcall", "pcall"}[random.IntN(3)]
+	protocol := 2 + random.IntN(g.protocol-1) // RESP2 would flatten a map in Lua's order
+	eval := command{args: []string{"EVAL", callAll, "0", strconv.Itoa(protocol), call}}
+	for _, c := range g.several(random) {
+		c.inLua = true
+		eval.args = append(append(eval.args, strconv.Itoa(len(c.args))), c.args...)
+		eval.inner = append(eval.inner, c)
+	}
+	return []command{eval}
+}
