@@ -1,6 +1,7 @@
 FUZZTIME ?= 10s
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64
 DIST ?= dist
+SHARDKV_APPS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/shardkv/apps
 
 help: ## print the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed 's/:.*## /\t/'
@@ -35,6 +36,12 @@ test-browser: ## the web page in Chromium
 lint-web: ## eslint and tsc on the web page; needs npm
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
 		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint
+apps: ## install and run programs written for Redis; needs micromamba and npm
+	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
+	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -count=1 -v -timeout 30m ./internal/tooling/apps
+bench-apps: ## jobs a second of three queues, beside one Redis
+	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
+	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Jobs -benchtime 2x ./internal/tooling/apps
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
@@ -60,4 +67,4 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dist test-dist test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-monitoring e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+.PHONY: help build dist test-dist test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci
