@@ -145,7 +145,7 @@ func TestUnknownRowStops(t *testing.T) {
 }
 
 func TestUnknownRowStopsLoadAndInstall(t *testing.T) {
-	for _, kind := range "lsmcez" {
+	for _, kind := range "lsmctfz" {
 		t.Run(string(kind), func(t *testing.T) {
 			from, to := newSeeded(t), newSeeded(t)
 			from.plant(byte(kind))
