@@ -29,7 +29,7 @@ func compare(t *testing.T, pattern string, draws int, draw func(grammar, *rand.R
 				for range draws {
 					for _, c := range draw(g, random) {
 						got, want := ours(c), theirs(c)
-						recent = append(recent[max(0, len(recent)-7):], fmt.Sprintf("%.60q", c.args))
+						recent = append(recent[max(0, len(recent)-24):], fmt.Sprintf("%.60q second=%v: %.60s", c.args, c.second, want))
 						if got != want {
 							t.Fatalf("seed %d:\n%s\n%s", seed, strings.Join(recent, "\n"), difference(got, want))
 						}
