@@ -24,6 +24,7 @@ func TestJobsSurviveFaults(t *testing.T) {
 			c := startCluster(t, harness.Spec{Name: "gateway"})
 			gateway := c.Node("gateway")
 			workers := startProxy(t, gateway.Client)
+			defer func() { t.Logf("failed commands of the workers: %v", workers.failures()) }()
 			d := q.deploy(t, 2, workers.addr, gateway.Client)
 			steps := faults(t, c, gateway)
 			for i, fault := range steps {
@@ -70,7 +71,6 @@ func (d *deployment) allAnswered(n totals) bool { return n.queued+n.failed == d.
 // checkJobs allows one missing job for each pop with an unknown outcome, and one repeated
 // job for each command of a worker that the cluster failed.
 func checkJobs(t *testing.T, q queue, d *deployment, workers *proxy) {
-	defer func() { t.Logf("failed commands of the workers: %v", workers.failures()) }()
 	var unknownPops, failed int
 	n := d.jobs.await(t, "every acknowledged job runs", func(n totals) bool {
 		unknownPops, failed = q.classify(workers.failures())
@@ -82,11 +82,6 @@ func checkJobs(t *testing.T, q queue, d *deployment, workers *proxy) {
 	}
 	if n.queued < totalJobs*99/100 {
 		t.Errorf("only %d of %d jobs were acknowledged", n.queued, totalJobs)
-	}
-	for _, worker := range d.workers {
-		if !worker.running() {
-			t.Errorf("a worker has ended: %v", worker.err)
-		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"shardkv/internal/tooling/harness"
@@ -19,6 +20,7 @@ type ledger struct {
 	queued map[string]bool
 	ran    map[string]bool
 	totals totals
+	ended  atomic.Bool // one of the programs has exited
 }
 
 type totals struct {
@@ -61,17 +63,20 @@ func (l *ledger) record(line string) bool {
 	return true
 }
 
-// await returns the first totals that satisfy ok.
+// await returns the first totals that satisfy ok. It fails if a program has exited.
 func (l *ledger) await(t testing.TB, what string, ok func(totals) bool) (seen totals) {
 	t.Helper()
 	must(t, harness.Await(bound, func(context.Context) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if seen = l.totals; !ok(seen) {
+		if seen = l.totals; !ok(seen) && !l.ended.Load() {
 			return fmt.Errorf("%s: %+v", what, seen)
 		}
 		return nil
 	}))
+	if l.ended.Load() {
+		t.Fatalf("%s: a worker or producer has exited: %+v", what, seen)
+	}
 	return seen
 }
 

@@ -62,6 +62,9 @@ func start(t testing.TB, addr string, jobs *ledger, args ...string) *program {
 			}
 		}
 		p.err = p.cmd.Wait()
+		if jobs != nil {
+			jobs.ended.Store(true)
+		}
 	}()
 	t.Cleanup(func() {
 		if p.running() {

@@ -36,16 +36,16 @@ func (q queue) scenario(t *testing.T, first, second string) {
 
 // deployment is the running workers and producers of a queue.
 type deployment struct {
-	jobs               *ledger
-	workers, producers []*program
-	submitted          int
+	jobs      *ledger
+	producers []*program
+	submitted int
 }
 
 // deploy starts count workers and count producers, and waits until they are ready.
 func (q queue) deploy(t testing.TB, count int, workerAddr, producerAddr string) *deployment {
 	d := &deployment{jobs: newLedger()}
 	for range count {
-		d.workers = append(d.workers, start(t, workerAddr, d.jobs, strings.Fields(q.worker)...))
+		start(t, workerAddr, d.jobs, strings.Fields(q.worker)...)
 		d.producers = append(d.producers, start(t, producerAddr, d.jobs, strings.Fields(q.client+" produce")...))
 	}
 	d.jobs.await(t, "the programs start", func(n totals) bool { return n.ready == 2*count })
