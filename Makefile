@@ -20,7 +20,7 @@ lint: ## gofmt, vet and staticcheck
 test-root: ## the tests that mount a small file system; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
-	go test -tags redis -count=1 -run AgainstRedis ./node/redis
+	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node
 	go test -tags redis -count=1 ./internal/tooling/differential
 test-import: ## import from Redis 7, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 ./internal/cli/internal/redisimport
@@ -33,8 +33,9 @@ test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-
 test-browser: ## the web page in Chromium
 	go test -tags browser -count=1 ./internal/tooling/browser
 # It runs on a copy, since node_modules holds Go files that ./... would match.
-lint-web: ## eslint and tsc on the web page; needs npm
+lint-web: ## eslint on all JavaScript, tsc on the web page; needs npm
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
+		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js "$$dir/testdata" && \
 		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint
 apps: ## install and run programs written for Redis; needs micromamba and npm
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
