@@ -59,3 +59,14 @@ func TestCacheEvictsTheLeastRecentlyUsed(t *testing.T) {
 		t.Error("script 1 alone should be gone")
 	}
 }
+
+func TestLongStringsAreNotNumbers(t *testing.T) {
+	for _, convert := range []string{"tonumber(s)", "tonumber(s, 16)", "math.max(s, s)", "bit.bor(s, s)", "s + 0"} {
+		for zeros, want := range map[int]int64{1023: 7, 1024: 0} {
+			source := fmt.Sprintf("local s = ('0'):rep(%d) .. '7' return %s", zeros, convert)
+			if r, err := evaluate(t, source, time.Minute); r.Int != want || err != nil {
+				t.Errorf("%s: %v, %v, want %d", source, r, err, want)
+			}
+		}
+	}
+}

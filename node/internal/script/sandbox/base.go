@@ -105,7 +105,11 @@ func tonumber(l *lua.LState) int {
 	if base < 2 || base > 36 {
 		l.ArgError(2, "base out of range")
 	}
-	text := strings.ToLower(strings.Trim(StringArg(l, 1), spaces))
+	text := StringArg(l, 1)
+	if len(text) > maxNumeral {
+		return Return(l, lua.LNil)
+	}
+	text = strings.ToLower(strings.Trim(text, spaces))
 	if base == 16 {
 		text = strings.TrimPrefix(text, "0x")
 	}

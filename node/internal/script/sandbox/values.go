@@ -12,6 +12,10 @@ import (
 
 const spaces = " \t\n\v\f\r"
 
+// maxNumeral is the length of the longest string that converts to a number. Conversion
+// cannot be interrupted, and one call such as math.max may convert thousands of strings.
+const maxNumeral = 1024
+
 // FormatNumber prints f as C's %g does with so many digits.
 func FormatNumber(f float64, digits int) string {
 	text := strconv.FormatFloat(f, 'g', digits, 64)
@@ -34,6 +38,9 @@ func Text(v lua.LValue) string {
 
 // ParseNumber reads a number as C's strtod does: a leading zero does not mean octal.
 func ParseNumber(text string) (float64, bool) {
+	if len(text) > maxNumeral {
+		return 0, false
+	}
 	text = strings.Trim(text, spaces)
 	if strings.ContainsAny(text, "xX") && !strings.ContainsAny(text, "pP") {
 		text += "p0"
