@@ -37,7 +37,7 @@ func fill(t *testing.T, c client) []string {
 func TestAllTypesAgainstRedis(t *testing.T) {
 	t.Parallel()
 	from := startRedis(t)
-	to := startRedis(t)
+	_, to := startShardkv(t, false)
 	names := fill(t, dial(t, from, 0))
 	run(t, dial(t, from, 15), "set string other", "rpush list a")
 	run(t, dial(t, to, 0), "set hash old ex 100", "set kept 1")
