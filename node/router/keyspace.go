@@ -78,8 +78,9 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	})
 	c.floor = time.Now()
 	if err != nil && begun.Load() {
-		return fmt.Errorf("TIMEOUT some keys may remain; send the command again: %s", strings.TrimPrefix(err.Error(), "TIMEOUT "))
+		err = fmt.Errorf("TIMEOUT some keys may remain; send the command again: %s", strings.TrimPrefix(err.Error(), "TIMEOUT "))
 	}
+	c.failed = c.failed || err != nil
 	return err
 }
 

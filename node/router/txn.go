@@ -41,8 +41,8 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 		reply, err = c.r.txns.Run(ctx, req)
 		c.floor = time.Now()
 	}
-	if err != nil && !req.ReadOnly {
-		c.failed = c.failed || failsPipeline(kv.ErrorReply(err.Error()))
+	if !req.ReadOnly {
+		c.noteWrite(err)
 	}
 	return reply, err
 }
@@ -54,7 +54,14 @@ func (c *Conn) Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.W
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.r.cfg.Timeout)
 	defer cancel()
-	return c.r.txns.Watch(ctx, keys)
+	watches, err := c.r.txns.Watch(ctx, keys)
+	c.noteWrite(err) // the EXEC that follows is refused
+	return watches, err
+}
+
+// noteWrite records the outcome of a write for PipelineErr.
+func (c *Conn) noteWrite(err error) {
+	c.failed = c.failed || err != nil && failsPipeline(kv.ErrorReply(err.Error()))
 }
 
 // PipelineErr implements coordinator.Session.
