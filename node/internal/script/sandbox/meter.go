@@ -20,6 +20,7 @@ const (
 	maxStack     = 1 << 16 // values on the stack
 
 	largeRun   = 4 << 20 // allocated bytes from which a run needs one of largeRuns
+	longRun    = 1 << 20 // steps from which it needs one too
 	checkSteps = 256     // between two looks at the clock
 )
 
@@ -40,7 +41,8 @@ var (
 	errStack  = fmt.Errorf("script exceeded its stack limit (%d calls, %d pcalls or coroutines, %d values)", maxCalls, maxProtected, maxStack)
 )
 
-// largeRuns bounds how many runs of the process can approach MaxMemory at once.
+// largeRuns bounds how many runs of the process can approach MaxMemory, or compete
+// with Raft for the processors, at once.
 var largeRuns = make(chan struct{}, 4)
 
 // meter enforces the limits of one run.
@@ -49,6 +51,7 @@ type meter struct {
 	limit    time.Duration
 	deadline time.Time
 	steps    int
+	total    int // steps before those
 	err      error
 
 	allocated int64
@@ -72,11 +75,16 @@ func (m *meter) Step(n int) {
 	if m.steps += n; m.steps < checkSteps && m.err == nil {
 		return
 	}
+	m.total += m.steps
 	if m.steps = 0; m.err != nil || m.ctx.Err() != nil {
 		m.Abort(m.ctx.Err())
 	}
 	if time.Until(m.deadline) <= 0 {
 		m.timeOut()
+	}
+	if m.total >= longRun && m.checked == 0 {
+		m.admitLarge()
+		m.checked = max(m.allocated, 1)
 	}
 }
 

@@ -1,0 +1,18 @@
+package sandbox
+
+import (
+	"testing"
+	"time"
+)
+
+func TestLongRunsTakeASlot(t *testing.T) {
+	m := meter{ctx: t.Context(), deadline: time.Now().Add(time.Hour)}
+	m.Step(longRun / 2)
+	short := len(largeRuns)
+	m.Step(longRun / 2)
+	m.Charge(2 * largeRun)
+	long := len(largeRuns)
+	if m.stop(); short != 0 || long != 1 || len(largeRuns) != 0 {
+		t.Errorf("%d slots taken while short, %d while long, %d afterwards", short, long, len(largeRuns))
+	}
+}
