@@ -45,6 +45,11 @@ func TestAgainstRedis(t *testing.T) {
 	for s := range kv.Specs() {
 		got, _, _ := strings.Cut(ours.ask("COMMAND", "INFO", s.Name), "[@")
 		want, _, _ := strings.Cut(theirs.ask("COMMAND", "INFO", s.Name), "[@")
+		// Redis gives the flags and keys of these with their subcommands.
+		if sub := map[string]string{"memory": "usage", "xgroup": "setid", "xinfo": "stream"}[s.Name]; sub != "" {
+			ofSub, _, _ := strings.Cut(theirs.ask("COMMAND", "INFO", s.Name+"|"+sub), "[@")
+			want = want[:strings.Index(want, " [")] + ofSub[strings.Index(ofSub, " ["):]
+		}
 		if got != want {
 			t.Errorf("%s, Redis says %s", got, want)
 		}
