@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"shardkv/internal/kv"
@@ -29,7 +30,7 @@ type Request struct {
 	Yield bool
 	// Exec runs a command without waiting for data.
 	Exec func(kv.Command) kv.Reply
-	// Blocked is called once, when the client begins to wait.
+	// Blocked is called once, when the client begins to wait for data or for the end of an outage.
 	Blocked func()
 }
 
@@ -43,9 +44,17 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(ms)*time.Millisecond)
 		defer cancel()
 	}
+	blocked := sync.OnceFunc(r.Blocked)
 	reply := ws.firstAttempt(connected, &r)
-	for Retryable(reply) && wake.Sleep(ctx, retryPause) {
+	for Retryable(reply) {
+		blocked() // An outage may last as long as an empty queue.
+		if !wake.Sleep(ctx, retryPause) {
+			break
+		}
 		reply = ws.firstAttempt(connected, &r)
+	}
+	if Retryable(reply) && connected.Err() != nil {
+		return timedOut
 	}
 	if !empty(reply) {
 		return reply
@@ -55,7 +64,7 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 		return kv.ErrorReply(fmt.Sprintf("OOM the clients of a node may wait for %d keys, or %d with so many in one command: use fewer keys or more nodes", MaxKeys, maxWideKeys))
 	}
 	defer ws.remove(w)
-	r.Blocked()
+	blocked()
 	for pause := time.Duration(0); ; pause = missPause {
 		select {
 		case <-ctx.Done():
