@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/paging"
 )
 
 // faultyBackend fails the writes of the key "down", and keeps a failure as the router does.
@@ -195,4 +197,60 @@ func TestHalfCloseGetsASlowReply(t *testing.T) {
 			k.replies("[" + strings.Repeat("_ ", c.reads-1) + "_]")
 		})
 	}
+}
+
+// SADD is a fast command, but not with so many members.
+func TestHangUpEndsALargeCommand(t *testing.T) {
+	t.Parallel()
+	f, ended := newFake(), make(chan struct{})
+	var k *client
+	f.before = func(ctx context.Context) {
+		<-time.After(time.Second) // a silence
+		k.Close()
+		<-ctx.Done()
+		close(ended)
+	}
+	k = dial(t, serveFaulty(t, faultyBackend{fake: f}, nil))
+	k.send(frame(append([]string{"SADD", "set"}, slices.Repeat([]string{strings.Repeat("m", 1000)}, 5000)...)...))
+	select {
+	case <-ended:
+	case <-time.After(patience):
+		t.Error("it still runs")
+	}
+}
+
+// The race detector sees it if the watch for a hang-up flushes while pages are written.
+func TestHalfCloseGetsAPagedReply(t *testing.T) {
+	t.Parallel()
+	const pages = 60
+	f := newFake()
+	f.before = func(ctx context.Context) {
+		sink, head := paging.From(ctx), kv.ArrayOf()
+		sink.Begin(nil)
+		for i := range pages {
+			page := kv.Page{Items: []kv.Reply{{Kind: kv.Bulk, Data: []byte("m")}}, Last: i == pages-1}
+			if i == 0 {
+				page.Head, page.Len = &head, pages
+			}
+			if err := sink.Write(page); err != nil {
+				t.Error(err)
+			}
+			<-time.After(10 * time.Millisecond)
+		}
+	}
+	k := dial(t, serveFaulty(t, faultyBackend{fake: f}, nil))
+	k.pipe("LRANGE list 0 -1")
+	k.Conn.(*net.TCPConn).CloseWrite()
+	k.replies("[" + strings.Repeat("m ", pages-1) + "m]")
+	k.closed()
+}
+
+func TestBlockedClientIsKnownDuringAnOutage(t *testing.T) {
+	s := serveFaulty(t, faultyBackend{fake: newFake()}, withWaiters)
+	k := dial(t, s)
+	k.pipe("PING;BLPOP down 0")
+	k.replies("PONG")
+	expectPart(t, dial(t, s).ask("INFO", "clients"), "blocked_clients:1")
+	s.CloseClients()
+	k.closed()
 }

@@ -23,6 +23,7 @@ func newPageWriter(c *conn) *pageWriter {
 }
 
 func (w *pageWriter) Begin(earlier []kv.Reply) {
+	w.conn.session.endWatch() // From here on, a failed write shows a hang-up.
 	w.conn.answer(earlier[w.answered:]...)
 	w.answered = len(earlier) + 1
 }

@@ -22,6 +22,7 @@ type session struct {
 	ctx    context.Context // ends at a hang-up, or when the server closes by force
 	cancel context.CancelCauseFunc
 	hungUp atomic.Bool
+	watch  *clientio.Watcher // for a hang-up during do
 
 	newError bool // the batch got an error other than that of pipelineErr
 }
@@ -50,12 +51,27 @@ func (s *session) hangUp() {
 	s.cancel(clients.ErrEnded)
 }
 
-// do executes commands on data. Only some on collections take long enough to be worth a watch.
+// do executes commands on data.
 func (s *session) do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
-	if slices.ContainsFunc(cmds, func(c kv.Command) bool { return c.Op.Spec().Run != nil && !c.Has(kv.FlagFast) }) {
-		defer s.io.WatchHangUp(s.hangUp).Stop()
+	if slices.ContainsFunc(cmds, mayTakeLong) {
+		watch := s.io.WatchHangUp(s.hangUp)
+		s.watch = &watch
+		defer s.endWatch()
 	}
 	return s.open().Do(ctx, cmds, opt)
+}
+
+// mayTakeLong says whether a command is worth a watch for a hang-up.
+func mayTakeLong(c kv.Command) bool {
+	return c.Op.Spec().Run != nil && !c.Has(kv.FlagFast) || c.Oversized() != ""
+}
+
+// endWatch must precede any writing during do, since the watch may write too.
+func (s *session) endWatch() {
+	if s.watch != nil {
+		s.watch.Stop()
+		s.watch = nil
+	}
 }
 
 // run executes a transaction.
