@@ -81,7 +81,7 @@ spec:
             failureThreshold: 2
           resources:
             requests: {cpu: "1", memory: 2Gi}
-            limits: {memory: 6Gi} # shardkv check adds up the worst case
+            limits: {memory: 8Gi} # above the worst case that shardkv check adds up
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

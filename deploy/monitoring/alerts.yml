@@ -58,7 +58,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Group {{ $labels.group }} refuses writes for lack of disk space"
-          description: Free disk space, delete keys or add a group.
+          description: Free disk space, delete keys or add hosts.
 
       - alert: ShardkvReplicasDiffer
         expr: increase(shardkv_compare_differences_total[1h]) > 0
@@ -125,7 +125,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is close to refusing writes"
-          description: Free disk space, delete keys or add a group.
+          description: Free disk space, delete keys or add hosts.
 
       - alert: ShardkvDiskSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(shardkv_raft_store_seconds_bucket[5m]))) > 0.25
