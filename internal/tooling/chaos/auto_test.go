@@ -186,7 +186,12 @@ func TestAutoFifty(t *testing.T) {
 	}
 	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 256, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	must(t, err)
-	defer c.Close()
+	defer func() {
+		if t.Failed() {
+			c.Logs(t.Output(), 20)
+		}
+		c.Close()
+	}()
 	var starts sync.WaitGroup
 	for _, n := range c.Nodes {
 		starts.Go(func() {
