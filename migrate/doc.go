@@ -19,7 +19,8 @@
 //   - what a leader owes the world is derived from the state by Pending, never
 //     kept apart from it.
 //
-// Only a Repair, after a group was recovered or abandoned, sets these rules aside.
+// Only the steps of a Repair set these rules aside: after a group was recovered or
+// abandoned, and when moves are cancelled.
 //
 // It is pure: values in, values out. It must not know rows, keys, commands,
 // Raft or clocks; group/machine moves the data that its verdicts allow.

@@ -15,7 +15,7 @@ import (
 // above refuse keys and values long before.
 const (
 	MaxRowKey   = 60_000      // bytes; Badger's own limit is 65,000
-	MaxRowValue = 1<<20 - 1   // bytes; more than the largest value of a client with its header
+	MaxRowValue = 1<<20 - 1   // bytes; longer values of clients are cut into several rows
 	MaxEntry    = 1280 * 1024 // bytes of rows that one entry may write and still fit after Full() == false
 	entryRows   = 8192        // rows, likewise; an entry of more makes its batch larger
 

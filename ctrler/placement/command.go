@@ -12,8 +12,8 @@ import (
 
 const commandVersion = 1
 
-// Command is one entry of the ctrler's log: CreateCluster, Introduce, CreateGroup,
-// Join, Leave, Move or Upgrade.
+// Command is one entry of the ctrler's log, such as a Join or a layout.Decision.
+// State.Step has a case for each kind.
 type Command interface {
 	// Append appends the encoding that ReadCommand reads.
 	Append(b []byte) []byte

@@ -8,7 +8,8 @@
 // decides durably and bootstraps. A proposal dies in one of two ways: its
 // proposer abandons it, or one of its members, asked by another one because the
 // proposer is gone, vetoes it durably, not having promised. Either releases the
-// promises made to it.
+// promises made to it. Among hosts with automatic roles, planner.Stand says which
+// count as candidates.
 //
 // Invariants: a node proposes or promises only while it hears every configured
 // address and no node with state or a cluster id; a node holds at most one

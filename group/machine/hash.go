@@ -30,7 +30,7 @@ func (p Part) bounds() (from, to uint64) {
 }
 
 // Sum is what replicas compare of a shard, or a part of it: the hash covers
-// status, keys, values, expiry times and the dedup table, with the group's log
+// its status and every kind of row that moves with it, and the group's log
 // time and config number. Replicas at the same log index agree.
 type Sum struct {
 	Shard  shard.ID

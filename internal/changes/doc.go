@@ -6,6 +6,7 @@
 //
 // Invariants:
 //   - replicas emit the same records for an entry, so a Cursor holds at any of them;
+//     only the events for new keys, which cost a read, are left out while none is wanted;
 //   - no record is delivered twice, and those of a key come in the order of its
 //     writes, also when its shard moves;
 //   - a record that is not delivered is followed by a gap.

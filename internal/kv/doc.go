@@ -9,6 +9,10 @@
 // work on a Stage, which collects their writes and enforces the limits. They are
 // in the packages below this one, and package commands registers them.
 //
+// From cluster version 3 on, a long string is a collection of pages (paged.go) and a long
+// element continues in further rows (continued.go). The commands of a log entry share a
+// Budget, and a read of any size can be delivered in Pages.
+//
 // Invariants: Exec is total, deterministic and never half-done: a command that
 // is refused gives no writes. Its outcome at a released cluster version never changes.
 // A key exists until now (the log clock of its group)

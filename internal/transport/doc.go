@@ -18,7 +18,8 @@
 //     reports. It is the cheapest.
 //   - Call, for control messages that are rare and whose answer may be long, such
 //     as the registry or the history of configs.
-//   - Bulk, for an answer in many large pieces: the rows of shards that move.
+//   - Bulk, for an answer in many large pieces: the rows of shards that move, and the
+//     pages of a backup.
 //
 // Ask and Call reach the same handlers (Handle, HandleQuick), Bulk has its own (HandleBulk).
 //

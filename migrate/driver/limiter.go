@@ -52,7 +52,7 @@ func (l *limiter) cost(bytes int) time.Duration {
 }
 
 // wait returns when a piece may be asked for, and how many bytes it should have.
-// begun: nobody may serve its shard meanwhile.
+// begun: the pull has begun, so a pause does not stop it.
 func (l *limiter) wait(ctx context.Context, begun bool) (bytes int, err error) {
 	for ctx.Err() == nil {
 		bytes, changed := l.inTurn(ctx, begun)

@@ -154,8 +154,8 @@ func (r *running) due(t migrate.Task, held time.Duration, now time.Time) time.Du
 	return left
 }
 
-// keeps says whether a pull that waits for its next try keeps its place: nobody serves
-// its shard, and one that begins instead may be long. But only the first time, since
+// keeps says whether a pull that waits for its next try keeps its place: its shard may
+// be frozen, and one that begins instead may be long. But only the first time, since
 // others could wait for ever.
 func (r *running) keeps(t migrate.Task) bool {
 	return t.Kind == migrate.Pull && t.Cursor.Begun() && r.retry[keyOf(t)].pause == firstPause

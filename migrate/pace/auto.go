@@ -34,7 +34,7 @@ const (
 	badly, badlyPlus = 1.5, 400 * time.Microsecond
 
 	// The base is measured once nothing has come for settleFor: by then the shards under
-	// way, which nobody serves, are here. But no pause is longer than pauseMost: a large
+	// way, which may be frozen, are here. But no pause is longer than pauseMost: a large
 	// shard may be under way for a minute, in which no other move could begin.
 	settleFor = 250 * time.Millisecond
 	pauseMost = 5 * time.Second
@@ -84,7 +84,7 @@ func (a *Auto) Begin() {
 func (a *Auto) Rate() int64 { return max(int64(a.rate), Least) }
 
 // Paused says whether no pull may begin now. Those that have begun go on: their shards
-// are served by nobody meanwhile, the others by their donors.
+// may be frozen, while the others are served by their donors.
 func (a *Auto) Paused() bool { return a.phase == settling || a.phase == quiet }
 
 // Step takes what happened since the last one: the time that passed, what

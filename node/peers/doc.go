@@ -10,9 +10,9 @@
 //	calls      finding the leader or the local replica, for all of these
 //	host, rpc  what this node holds; the protocol
 //
-// Each node asks every other one for a Report once a second, at once when woken,
-// and every 100 ms while a group has no leader. A node whose replica has begun to
-// lead, or whose ctrler replica has applied a config, tells the others without
+// Each node asks every other one for a Report once a second and at once when woken, and
+// the nodes of a group every 100 ms while that has no leader. A node whose replica
+// has begun to lead, or whose ctrler replica has applied a config, tells the others without
 // being asked (Hint). All of it is a hint except what Newest, Change, Execute,
 // Read, Point, Walk and Assent answer, which the leader itself vouches for.
 //

@@ -41,8 +41,8 @@ type Conn interface {
 	// waits for all earlier ones, and all later ones wait for it. cmds itself is
 	// valid until Do returns; the bytes of its arguments are never written again
 	// and may be kept. The replies are valid until the next Do. Do returns by
-	// itself within the client timeout; ctx ends when the client hangs up, or
-	// the server is closed by force.
+	// itself once it has made no progress for the client timeout; ctx ends when the
+	// client hangs up, or the server is closed by force.
 	Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply
 
 	// Start is never called and may return false.

@@ -6,6 +6,8 @@
 //   - execute: a connection's pipeline, transactions, scripts and subscriptions
 //   - introspect: INFO, CLUSTER, CLIENT and the like, and statistics
 //   - clients: what those two share of a connection
+//   - tracking: the keys that clients may have cached, and their invalidations
+//   - reply: replies that several of these build
 //
 // A protocol error is answered once and ends its connection, never another one.
 //

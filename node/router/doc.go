@@ -22,8 +22,11 @@
 //     them; a command over several shards waits for all earlier ones and all
 //     later ones wait for it.
 //   - From cluster version 2 on such a command is a transaction, and so is one that
-//     meets a lock; locked.go also retries what a log entry defers. One that may
-//     wake a blocked client waits for the pipeline's earlier writes (pipeline.go).
+//     is too large for a log entry or meets a lock; locked.go also retries what an entry
+//     defers. One that may wake a blocked client waits for the pipeline's earlier writes
+//     (pipeline.go).
+//   - From cluster version 3 on, a read whose reply fits no message is executed again, in
+//     pages or as a transaction, before the later commands of its shard (reread.go).
 //   - Reads are linearizable, executed by the leader or by a replica that has
 //     come as far as the leader was after the read arrived. Only a connection
 //     that sent READONLY reads older states, of this node's replica, by

@@ -10,7 +10,7 @@ const (
 	DefaultLanes = 16
 	// DefaultTimeout is how long a command is tried.
 	DefaultTimeout = 5 * time.Second
-	// DefaultMaxStaleness is what a Config.MaxStaleness of 0 used to stand for.
+	// DefaultMaxStaleness has no effect.
 	//
 	// Deprecated: reads are stale only if Config.MaxStaleness names a bound.
 	DefaultMaxStaleness = time.Second

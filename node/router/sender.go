@@ -26,7 +26,7 @@ type Sender interface {
 
 	// Read executes reads, linearizable and in order, on the group's leader. It
 	// may answer only the first ones (at least one): whoever answers stops once
-	// its replies reach some MiB, and the rest is asked for again.
+	// its replies reach group.MaxReadBytes, and the rest is asked for again.
 	Read(ctx context.Context, node string, gid shard.GID, reads []group.Read) ([]group.ReadReply, error)
 
 	// ReadReplica does the same on any replica of the group, which has the leader

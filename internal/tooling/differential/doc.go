@@ -2,7 +2,7 @@
 // RESP2 and RESP3, and compares the replies and the keyspace events. Its tests need the build
 // tag redis and the server that SHARDKV_REDIS_SERVER names. SHARDKV_SEED chooses other sequences.
 //
-// Each file in testdata is a grammar, which also has the words of words.def:
+// Each .txt file in testdata is a grammar, which also has the words of words.def:
 //
 //	$name = a b "c d" x*200   words to choose from; x*200 repeats x
 //	SET k%100 v               %100 is a random number below 100
@@ -13,5 +13,6 @@
 //	5x SET $key v             chosen five times as often
 //	@ SET $key v              sent on a second connection, to another node
 //
-// The grammars in testdata/cluster need more than the state machine.
+// The grammars in testdata/cluster need more than the state machine. A .dialogue file is a
+// fixed script of blocking commands on several connections.
 package differential

@@ -12,6 +12,7 @@
 // which states were reached; TestMutants says how many seeds catch each mutant;
 // TestTraces and TestScripts play the traces of those that seeds seldom meet;
 // TestSeed with SHARDKV_SIM_SEED=N shows what happened in one world that failed.
+// Mutants that are patches of the source (TestPatch*) need the build tag mutants.
 //
 // The tests are the purpose; the code outside of them is what other packages'
 // tests may use too (Rows). It must not be imported by the product.

@@ -3,8 +3,8 @@
 // A client waits at the node that it is connected to, in Waiters. That node registers a
 // ticket for each key in the Registry of the key's leader. The registry queues tickets by
 // age, evaluates their condition when they arrive and after each write to the key, and
-// wakes the oldest. The woken client then runs its command in the ordinary way. A new client
-// first yields to those who wait.
+// wakes the oldest, or many at once for a burst of data. The woken client then runs its command
+// in the ordinary way. From cluster version 3 on, a new client first yields to those who wait.
 //
 // Safety does not depend on this package: a wake-up is a hint, and nothing here is logged.
 // These rules keep clients from waiting beside an element:

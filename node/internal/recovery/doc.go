@@ -4,7 +4,7 @@
 //
 //  1. It surveys all nodes, and refuses if the group has a leader or could elect one.
 //  2. It saves a plan beside the replica: the entries to drop and to append. For the
-//     ctrler these restore the configs that others hold (placement.State.Rescue).
+//     ctrler these restore the configs and the layout that others hold (placement.State.Rescue).
 //  3. It adds the recovery to the node's datadir.Recoveries. This is the commit
 //     point: the rest follows by itself, also after a crash.
 //  4. The supervisor reopens the replica with consensus.Force, as the only voter.

@@ -1,4 +1,5 @@
-// Package upgrade decides when a cluster moves to the next cluster version.
+// Package upgrade decides when a cluster moves to the latest cluster version. A new
+// cluster starts at the highest that all its nodes support (Bootstrap).
 //
 // Finalize asks every member which versions it supports, and raises this node
 // only if all support the latest. The rest follows from state, so it survives
