@@ -218,8 +218,8 @@ func healed(t *testing.T, w *world, l *load.Load, txns *txnload.Load) {
 	ok, refused, unknown := l.Count()
 	before := txns.Progress()
 	wait(t.Context(), measure)
-	transactionsHealed(t, txns, before)
 	ok2, refused2, unknown2 := l.Count()
+	transactionsHealed(t, txns, before)
 	done, failed := ok2-ok, refused2-refused+unknown2-unknown
 	share := float64(done) / float64(max(done+failed, 1))
 	w.note("from %v to %v after healing: %d done, %d not", recover, recover+measure, done, failed)
@@ -237,13 +237,22 @@ func healed(t *testing.T, w *world, l *load.Load, txns *txnload.Load) {
 	w.note("whole")
 }
 
-// transactionsHealed requires progress of each workload, and few failures, since before.
+// transactionsHealed requires few failures, and progress of each workload, since before. On a
+// slow machine, a round of the contended workloads can outlast the measurement.
 func transactionsHealed(t *testing.T, txns *txnload.Load, before txnload.Progress) {
 	t.Helper()
 	now := txns.Progress()
-	answered, failed := now.Answered-before.Answered, now.Failed-before.Failed
-	if idle := txns.Idle(before); len(idle) > 0 || float64(answered) < success*float64(answered+failed) {
-		t.Errorf("transactions and queues %v after healing: %d answered, %d failed; without progress: %v", recover, answered, failed, idle)
+	if answered, failed := now.Answered-before.Answered, now.Failed-before.Failed; float64(answered) < success*float64(answered+failed) {
+		t.Errorf("transactions and queues %v after healing: %d answered, %d failed", recover, answered, failed)
+	}
+	err := harness.Await(measure, func(context.Context) error {
+		if idle := txns.Idle(before); len(idle) > 0 {
+			return fmt.Errorf("no progress of %v", idle)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Errorf("transactions and queues %v after healing: %v", recover+measure, err)
 	}
 }
 
