@@ -7,6 +7,7 @@
 //	go run ./internal/tooling/bench/data grow    speed, boot and memory with little data and with much
 //	go run ./internal/tooling/bench/data stale   how old reads after READONLY are
 //	go run ./internal/tooling/bench/data idle    what a node without clients takes of a core
+//	go run ./internal/tooling/bench/data churn   whether memory, disk and latency level off under a job queue
 //
 // It prints a line a step; docs/benchmarks.md lists the scenes. It uses the load
 // generator of internal/tooling/bench, in this process, and starts the nodes by harness.
@@ -42,6 +43,7 @@ const (
 type scene struct {
 	*harness.Cluster
 	mib, value, keys, clients int
+	rate, minutes             int
 	heavy                     bool // clients write the values that move
 	measure                   time.Duration
 	dir                       string // in which clusters have their folders
@@ -58,6 +60,7 @@ var scenes = map[string]struct {
 	"grow":  {[]int{1, 2, 3}, grow},
 	"stale": {[]int{1}, stale},
 	"idle":  {[]int{1, 2, 3}, idle},
+	"churn": {[]int{1, 2, 3}, churn},
 }
 
 func main() {
@@ -74,13 +77,15 @@ func run(ctx context.Context, args []string) error {
 	s := scene{}
 	f := flag.NewFlagSet("data", flag.ContinueOnError)
 	f.Usage = func() {
-		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle\n\nMeasures a cluster of three nodes; docs/benchmarks.md explains the scenes.")
+		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle|churn\n\nMeasures a cluster of three nodes; docs/benchmarks.md explains the scenes.")
 		f.PrintDefaults()
 	}
 	f.IntVar(&s.mib, "mib", 1024, "`MiB` of values to move or to copy")
-	f.IntVar(&s.value, "value", 4096, "`bytes` of a value, to move or to copy")
+	f.IntVar(&s.value, "value", 4096, "`bytes` of a value to move or to copy, or of a job")
 	f.IntVar(&s.keys, "keys", 5_000_000, "`number` of keys of 256 bytes in the larger cluster of grow; the other has a hundredth")
 	f.IntVar(&s.clients, "clients", 64, "`number` of clients")
+	f.IntVar(&s.rate, "rate", 25, "`number` of jobs a second in churn")
+	f.IntVar(&s.minutes, "minutes", 30, "`number` of minutes that churn runs")
 	f.BoolVar(&s.heavy, "heavy", false, "clients overwrite the values that are moved or copied, not 100,000 others of 256 bytes")
 	f.DurationVar(&s.measure, "duration", 10*time.Second, "measured `time` of each load")
 	f.StringVar(&s.dir, "dir", "/var/tmp", "`folder` for the nodes' data; on a real disk, not in memory")
@@ -88,8 +93,8 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	chosen, ok := scenes[f.Arg(0)]
-	if !ok || f.NArg() != 1 || min(s.mib, s.value, s.keys/100, s.clients, int(s.measure)) < 1 {
-		return errors.New("want flags first, with numbers above 0, then one of move, kill, wipe, grow, stale and idle (-h explains them)")
+	if !ok || f.NArg() != 1 || min(s.mib, s.value, s.keys/100, s.clients, s.rate, s.minutes, int(s.measure)) < 1 {
+		return errors.New("want flags first, with numbers above 0, then one of move, kill, wipe, grow, stale, idle and churn (-h explains them)")
 	}
 	s.groups = chosen.groups
 	return s.play(ctx, chosen.run)

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"shardkv/internal/shard"
@@ -87,15 +85,7 @@ func (s *scene) group(ctx context.Context, verb string) error {
 // disk returns the bytes that the files of a group take on all nodes.
 func (s *scene) disk(gid int) (size int64) {
 	for _, n := range s.Nodes {
-		_ = filepath.WalkDir(filepath.Join(n.Dir, "groups", fmt.Sprint(gid), "rows"), func(_ string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return nil // a file that vanished meanwhile takes nothing
-			}
-			if info, err := d.Info(); err == nil {
-				size += info.Sys().(*syscall.Stat_t).Blocks * 512
-			}
-			return nil
-		})
+		walkFiles(filepath.Join(n.Dir, "groups", fmt.Sprint(gid), "rows"), func(_ string, bytes int64) { size += bytes })
 	}
 	return size
 }
