@@ -49,6 +49,8 @@ type copier struct {
 	limited    client // to the source, for pages of at most maxPageBytes
 	noDatabase error  // the destination's refusal of SELECT
 	once       bool   // a key that changes while it is copied gets no further attempt
+
+	skipEntries bool // a comparison takes the entries of streams to be equal
 }
 
 func newCopier(ctx context.Context, src, dst *server, db int) copier {

@@ -234,6 +234,9 @@ func (streams) compare(c copier, ctx context.Context, k *key) (err error) {
 			return err
 		}
 	}
+	if c.skipEntries {
+		return nil
+	}
 	return c.samePages(ctx, k, func(_ int, last any, count int) command {
 		return command{"xrange", k.name, after(last), "+", "count", count}
 	}, whole)

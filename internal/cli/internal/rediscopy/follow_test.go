@@ -219,6 +219,29 @@ func TestFollowClusterAgainstRedis(t *testing.T) {
 	wantNoDifference(t, from, to)
 }
 
+// A consumer that polls must not make each round read all entries, or scan all keys.
+func TestFollowIdleStreamAgainstRedis(t *testing.T) {
+	t.Parallel()
+	from := startRedis(t)
+	_, to := startShardkv(t, false)
+	src, name := dialNode(t, from), strings.Repeat("s", 300)
+	run(t, src, append(numbered(10, "xadd "+name+" %d-1 f v"), "xgroup create "+name+" g 0")...)
+	f := startFollow(t, URL{from, allDatabases}, to, filepath.Join(t.TempDir(), "state"))
+	f.awaitRound()
+	before, err := readPrimary(t.Context(), src)
+	check(t, err)
+	run(t, src, "xack "+name+" g 1-1")
+	f.awaitRound()
+	after, err := readPrimary(t.Context(), src)
+	check(t, err)
+	if after.ran(before, "xrange", "scan") || !after.ran(before, "xinfo") {
+		t.Errorf("the source ran %q", after.commandsSince(before))
+	}
+	run(t, src, "xreadgroup group g c count 2 streams "+name+" >")
+	f.finish()
+	wantEqual(t, src, dial(t, to, 0), name)
+}
+
 func TestFollowNeedsTrackingAgainstRedis(t *testing.T) {
 	t.Parallel()
 	from := startRedis(t)

@@ -7,11 +7,8 @@ import (
 	"slices"
 )
 
-// Beyond these, the streams are found by a scan.
-const (
-	maxStreams    = 100_000
-	maxRemembered = 256 // bytes of a name
-)
+// maxStreamBytes bounds the remembered names of streams. Further ones are found by a scan.
+const maxStreamBytes = 32 << 20
 
 // groupCommands change a stream's consumer groups without an invalidation.
 var groupCommands = []string{"xreadgroup", "xack", "xackdel", "xclaim", "xautoclaim", "xgroup", "xsetid"}
@@ -27,6 +24,7 @@ type session struct {
 
 	databases   map[int]bool // that have had keys on either side: an invalidation names none
 	streams     map[dbKey]bool
+	streamBytes int
 	moreStreams bool
 	skipped     map[uint64]bool // hashes of the keys that cannot be copied as they are
 	moreSkipped int64
@@ -108,22 +106,44 @@ func (s *session) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	slices.Sort(names)
 	for db := range s.databases {
-		todo := slices.Clone(names)
-		for k := range s.streams {
-			if groups && k.db == db {
-				todo = append(todo, k.name)
-			}
-		}
-		slices.Sort(todo)
-		for batch := range slices.Chunk(slices.Compact(todo), scanCount) {
+		for batch := range slices.Chunk(names, scanCount) {
 			if err := s.reconcile(ctx, s.link.copier(ctx, db), batch); err != nil {
 				return err
 			}
 		}
 	}
-	if groups && s.moreStreams {
-		return s.link.scanRedis(ctx, s.last, "stream", func(c copier, names []string) error { return s.reconcile(ctx, c, names) })
+	if groups {
+		return s.followGroups(ctx, names)
+	}
+	return nil
+}
+
+// followGroups copies the streams whose consumer groups differ, except those in the sorted
+// names, which have just been compared. It reads no entries of the others, since a change of
+// those would have come with an invalidation.
+func (s *session) followGroups(ctx context.Context, compared []string) error {
+	visit := func(c copier, names []string) error {
+		c.skipEntries = true
+		return s.reconcile(ctx, c, slices.DeleteFunc(names, func(name string) bool {
+			_, found := slices.BinarySearch(compared, name)
+			return found
+		}))
+	}
+	if s.moreStreams {
+		return s.link.scanRedis(ctx, s.last, "stream", visit)
+	}
+	streams := map[int][]string{}
+	for k := range s.streams {
+		streams[k.db] = append(streams[k.db], k.name)
+	}
+	for db, names := range streams {
+		for batch := range slices.Chunk(names, scanCount) {
+			if err := visit(s.link.copier(ctx, db), batch); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -198,12 +218,14 @@ func (s *session) delete(ctx context.Context, c copier, keys []*key) error {
 // note remembers whether a key is a stream, and reports it once if it is skipped.
 func (s *session) note(c copier, k *key, skipped error) {
 	id := dbKey{c.db, k.name}
-	switch {
-	case k.kind != "stream":
-		delete(s.streams, id)
+	switch size := len(k.name) + nameOverhead; {
+	case s.streams[id] == (k.kind == "stream"):
 	case s.streams[id]:
-	case len(s.streams) < maxStreams && len(k.name) <= maxRemembered:
+		delete(s.streams, id)
+		s.streamBytes -= size
+	case s.streamBytes+size <= maxStreamBytes:
 		s.streams[id] = true
+		s.streamBytes += size
 	default:
 		s.moreStreams = true
 	}
