@@ -46,6 +46,7 @@ bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nod
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench 'Jobs|Bulk' -benchtime 2x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Pipeline -benchtime 20x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Listener -benchtime 4x ./internal/tooling/apps -rtt $(RTT)
+	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Cutover -benchtime 1x ./internal/tooling/apps -rtt $(RTT)
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root

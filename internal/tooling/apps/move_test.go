@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"shardkv/internal/tooling/harness"
 )
@@ -62,7 +63,7 @@ func TestSidekiqInAndOut(t *testing.T) {
 	}
 	ruby(first, `Sidekiq::Client.push("class" => "Record", "args" => ["later"], "at" => Time.now.to_f + 3600)`)
 	var finish func()
-	serve(first, func() { finish = startFollowing(t, node, steps[0]) })
+	serve(first, func() { finish = startFollowing(t, adminCommand(t, node, steps[0]...)) })
 	finish()
 	admin(t, node, steps[1]...)
 	serve(node.Client, func() {})
@@ -78,17 +79,24 @@ func TestSidekiqInAndOut(t *testing.T) {
 	}
 }
 
-// startFollowing returns once the command shows its lag. finish interrupts it.
-func startFollowing(t *testing.T, n *harness.Node, args []string) (finish func()) {
+// adminCommand is a command of the command line, which may take as long as the test.
+func adminCommand(t testing.TB, n *harness.Node, args ...string) *exec.Cmd {
 	bin, err := harness.Binary()
 	must(t, err)
-	cmd := exec.CommandContext(t.Context(), bin, append(args, "--addr", n.HTTP)...)
+	return exec.CommandContext(t.Context(), bin, append(args, "--addr", n.HTTP)...)
+}
+
+// startFollowing returns once the command shows a lag below a second, or has shown a
+// higher one for as long as bound. finish interrupts it.
+func startFollowing(t testing.TB, cmd *exec.Cmd) (finish func()) {
 	output, err := cmd.StderrPipe()
 	must(t, err)
 	must(t, cmd.Start())
 	lines := bufio.NewScanner(output)
-	for lines.Scan() && !strings.HasPrefix(lines.Text(), "following, lag") {
-		t.Log(lines.Text())
+	for scanned := time.Now(); time.Since(scanned) < bound && lines.Scan() && !strings.HasPrefix(lines.Text(), "following, lag 0."); {
+		if t.Log(lines.Text()); !strings.HasPrefix(lines.Text(), "following") {
+			scanned = time.Now()
+		}
 	}
 	return func() {
 		must(t, cmd.Process.Signal(os.Interrupt))
