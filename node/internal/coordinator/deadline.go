@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -10,11 +11,12 @@ import (
 // makes progress, so that the timeout counts from the last progress.
 type Deadline struct {
 	context.Context
-	cancel  context.CancelCauseFunc
-	timer   *time.Timer
-	timeout time.Duration
-	first   time.Time
-	moved   atomic.Pointer[time.Time]
+	cancel    context.CancelCauseFunc
+	timer     *time.Timer
+	timeout   time.Duration
+	first     time.Time
+	extending sync.Mutex
+	moved     atomic.Pointer[time.Time]
 }
 
 // WithDeadline returns a context that ends at first, or timeout after the last progress. Stop must follow.
@@ -39,14 +41,18 @@ func (d *Deadline) Moved() bool { return d.moved.Load() != nil }
 
 // Deadline returns the present deadline.
 func (d *Deadline) Deadline() (time.Time, bool) {
-	at := d.first
-	if moved := d.moved.Load(); moved != nil {
-		at = *moved
-	}
+	at := d.own()
 	if outer, ok := d.Context.Deadline(); ok && outer.Before(at) {
 		return outer, true
 	}
 	return at, true
+}
+
+func (d *Deadline) own() time.Time {
+	if moved := d.moved.Load(); moved != nil {
+		return *moved
+	}
+	return d.first
 }
 
 // Err implements context.Context.
@@ -58,11 +64,17 @@ func (d *Deadline) Err() error {
 	return err
 }
 
-// extend lets a Deadline end after so many timeouts from now. It leaves other contexts alone.
+// extend lets a Deadline last at least so many timeouts from now. It leaves other contexts alone.
 func extend(ctx context.Context, timeouts int) {
-	if d, ok := ctx.(*Deadline); ok && d.Err() == nil {
-		left := time.Duration(timeouts) * d.timeout
-		d.moved.Store(new(time.Now().Add(left)))
+	d, ok := ctx.(*Deadline)
+	if !ok || d.Err() != nil {
+		return
+	}
+	d.extending.Lock()
+	defer d.extending.Unlock()
+	left := time.Duration(timeouts) * d.timeout
+	if at := time.Now().Add(left); !at.Before(d.own()) {
+		d.moved.Store(&at)
 		d.timer.Reset(left)
 	}
 }
