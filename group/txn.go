@@ -30,13 +30,20 @@ func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Qu
 			return nil, err
 		}
 	}
-	if len(queries) == 1 && queries[0].Lease > 0 {
+	switch {
+	case len(queries) != 1 || !queries[0].Waits() || g.behindParts(&queries[0]):
+	case queries[0].Lease > 0:
 		return g.reserveAndQuery(ctx, w, queries)
-	}
-	if len(queries) == 1 && queries[0].Queue && !g.reservedByOther(queries[0].Ops, queries[0].Owner) {
+	case !g.reservedByOther(queries[0].Ops, queries[0].Owner):
 		g.awaitKeys(ctx, queries[0].Ops, queries[0].Exclusive)
 	}
 	return g.query(ctx, w, queries)
+}
+
+// behindParts says whether a query is answered as txn.Behind. It must not queue, nor be refused for
+// those who do, or its sender would never learn that the lock's holder makes progress.
+func (g *Group) behindParts(q *txn.Query) bool {
+	return g.published.Load().View.Transactions().Behind(q, g.clock.Stamp(g.replica.Term())) > 0
 }
 
 func (g *Group) query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
@@ -61,7 +68,7 @@ func (g *Group) queryPublished(queries []txn.Query) ([]txn.Answer, error) {
 		switch {
 		case q.Kind == txn.Release:
 			g.reserved.Release(q.Owner)
-		case q.Exclusive && g.reservedByOther(q.Ops, q.Owner):
+		case q.Exclusive && g.reservedByOther(q.Ops, q.Owner) && p.View.Transactions().Behind(&q, now) == 0:
 			a.Verdict = txn.Busy
 		default:
 			a = p.View.Query(v, &q, now)

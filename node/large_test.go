@@ -52,6 +52,7 @@ func TestLargeCommands(t *testing.T) {
 		run  func(largeClient)
 	}{
 		{"many keys", largeClient.manyKeys}, {"due jobs", largeClient.dueJobs}, {"whole keys", largeClient.wholeKeys},
+		{"changed copies", largeClient.changedCopies},
 		{"long strings", largeClient.longStrings}, {"many queues", largeClient.manyQueues}, {"refusals", largeClient.refusals},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -122,13 +123,37 @@ func (c largeClient) wholeKeys() {
 	c.want(fmt.Sprintf("%0100000d", elements-1), "LINDEX", "elsewhere", elements-1)
 }
 
+// changedCopies renames a sorted set with an index and discarded rows, between writes of the same transaction.
+func (c largeClient) changedCopies() {
+	c.want(12_000, numbered("ZADD built", 12_000, "%d", "m%d")...)
+	c.want(1, "EXPIRE", "built", 1000)
+	multi := c.TxPipeline()
+	for _, line := range []string{
+		"ZREMRANGEBYRANK built 0 2999", "ZADD built 5 early", "RENAME built live", "ZADD built 1 other",
+		"ZREM live m3000", "COPY live second", "ZADD live 20000 late", "MOVE second 1", "ZRANK live m7000",
+	} {
+		multi.Do(c.t.Context(), numbered(line, 0)...)
+	}
+	if cmds, err := multi.Exec(c.t.Context()); err != nil || cmds[8].(*goredis.Cmd).Val() != int64(4000) {
+		c.t.Fatal(cmds, err)
+	}
+	kept := append([]any{"early"}, numbered("", 12_000, "m%d")[3001:]...)
+	c.want(append(slices.Clip(kept), "late"), "ZRANGE", "live", 0, -1)
+	c.want("[other]", "ZRANGE", "built", 0, -1)
+	c.want(4000, "ZRANK", "live", "m7000")
+	c.want(nil, "ZSCORE", "live", "m10")
+	c.want(1, "PERSIST", "live")
+	c.want(kept, "EVAL", "redis.call('SELECT', 1) return redis.call('ZRANGE', 'second', 0, -1)", 0)
+}
+
 // longStrings has one that a message holds and one that it does not.
 func (c largeClient) longStrings() {
 	for _, size := range []int{3_000_000, 7_000_000} {
 		value := strings.Repeat("0123456789", size/10)
 		c.want("OK", "SET", "page", value, "EX", 1000)
 		c.want(size+1, "APPEND", "page", "!")
-		c.want([]any{value + "!", nil}, "MGET", "page", "none")
+		c.want(1, "COPY", "page", "copy", "REPLACE")
+		c.want([]any{value + "!", nil}, "MGET", "copy", "none")
 		p := c.Pipeline()
 		before, _, both, taken, after := p.Get(c.t.Context(), "page"), p.SetRange(c.t.Context(), "page", 0, "x"),
 			p.MGet(c.t.Context(), "page", "page"), p.GetSet(c.t.Context(), "page", "short"), p.Append(c.t.Context(), "page", "er")

@@ -36,10 +36,8 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			return txn.Answer{Verdict: txn.Conflict}
 		case q.Kind == txn.Scan:
 			a.Elements, a.More = page(keys, op.Key, state.Value, q.Range)
-		case locked && a.Now-holder.Time >= txn.StuckAfter:
-			return txn.Answer{Verdict: txn.Stuck}
 		case locked:
-			return txn.Answer{Verdict: txn.Busy}
+			return v.refuse(q, holder, a.Now)
 		case q.Kind == txn.Load:
 			v.upkeep.report(v.version, op.Key.DB, []byte(op.Key.Name), state.Value)
 			budget -= fit(keys, op.Key, &state, q.Full, budget)
@@ -50,6 +48,16 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 		a.Verdict = txn.Conflict
 	}
 	return a
+}
+
+// refuse answers a query that has met a lock.
+func (v *View) refuse(q *txn.Query, holder *txn.Record, now int64) txn.Answer {
+	if records := v.txns.Behind(q, now); records > 0 {
+		return txn.Answer{Verdict: txn.Behind, Records: records}
+	} else if now-holder.Time >= txn.StuckAfter {
+		return txn.Answer{Verdict: txn.Stuck}
+	}
+	return txn.Answer{Verdict: txn.Busy}
 }
 
 // lookUp returns a key as the query sees it, a view of its elements, and the intent that

@@ -136,23 +136,6 @@ func (c *Collection) Clear() {
 	c.Value, c.present, c.dirty = Value{Type: c.Type}, false, true
 }
 
-// CopyFrom makes c a copy of another key, with its expiry.
-func (c *Collection) CopyFrom(source *Collection) {
-	c.Clear()
-	c.Type, c.Len, c.ExpireAt = source.Type, source.Len, source.ExpireAt
-	c.SetData(source.Data)
-	if source.Layout != nil {
-		c.SetIndex(source.Layout.Index, source.Layout.Partial)
-	}
-	if most := c.Stage.Limits.Write; source.Bytes > int64(most.Bytes) && !source.HasDiscarded() {
-		c.Stage.Fail(most.Text)
-	}
-	source.Scan(Range{Hint: int(source.Len)}, func(sub, value []byte) bool {
-		c.Insert(bytes.Clone(sub), bytes.Clone(value))
-		return true
-	})
-}
-
 // LengthOf is the handler of HLEN and its like.
 func LengthOf(t Type) func(*Stage) Reply {
 	return func(s *Stage) Reply { return IntReply(s.Open(s.Args[0], t).Len) }

@@ -37,6 +37,7 @@ func (o *Overlay) Apply(writes []Write) {
 		}
 		if w.Value.ID == 0 {
 			p.DropElements()
+			p.source = w.Source
 		}
 		p.Value, p.deleted, p.events = w.Value, w.Delete, appendEvents(p.events, w.Events...)
 		if p.Type != String {
@@ -108,7 +109,8 @@ type pending struct {
 	db      uint8
 	Key     []byte
 	deleted bool
-	stored  Value // has the ID and Revision in the View; ID 0 = none of its elements count
+	stored  Value   // has the ID and Revision in the View; ID 0 = none of its elements count
+	source  *Source // in the place of stored
 	changes *btree.BTreeG[Element]
 	changed int // bytes in changes
 	events  []Event
@@ -120,7 +122,7 @@ func (p *pending) size() int {
 }
 
 // DropElements discards all rows and keeps the header.
-func (p *pending) DropElements() { p.stored, p.changes, p.changed = Value{}, nil, 0 }
+func (p *pending) DropElements() { p.stored, p.source, p.changes, p.changed = Value{}, nil, nil, 0 }
 
 func (p *pending) change(e Element) {
 	if p.changes == nil {
@@ -129,7 +131,7 @@ func (p *pending) change(e Element) {
 	}
 	var old Element
 	var had bool
-	if e.Delete && p.stored.ID == 0 {
+	if e.Delete && p.stored.ID == 0 && p.source == nil {
 		old, had = p.changes.Delete(e)
 	} else {
 		old, had = p.changes.Set(e)
@@ -144,7 +146,7 @@ func (p *pending) write() Write {
 	if p.deleted {
 		return Write{DB: p.db, Key: p.Key, Delete: true, Events: p.events, Origin: p.origin}
 	}
-	w := Write{DB: p.db, Key: p.Key, Value: p.Value, Events: p.events, Origin: p.origin}
+	w := Write{DB: p.db, Key: p.Key, Value: p.Value, Source: p.source, Events: p.events, Origin: p.origin}
 	w.Value.ID = p.stored.ID
 	if w.Value.ID != 0 {
 		w.Value.Revision = p.stored.Revision
@@ -165,10 +167,10 @@ func (p *pending) element(base View, sub []byte) ([]byte, bool) {
 			return e.Value, !e.Delete
 		}
 	}
-	if p.stored.ID == 0 {
-		return nil, false
+	if base, from := p.beneath(base); from.Header.ID != 0 {
+		return base.Element(from.DB, from.Key, from.Header, sub)
 	}
-	return base.Element(p.db, p.Key, p.stored, sub)
+	return nil, false
 }
 
 // elements merges the changes into a scan of base. fn may change the row that it is
@@ -179,8 +181,8 @@ func (p *pending) elements(base View, r Range, fn func(sub, value []byte) bool) 
 		more = next.Delete || fn(next.Sub, next.Value)
 		next = p.first(r.After(next.Sub))
 	}
-	if p.stored.ID != 0 {
-		base.Elements(p.db, p.Key, p.stored, r, func(sub, value []byte) bool {
+	if base, from := p.beneath(base); from.Header.ID != 0 {
+		base.Elements(from.DB, from.Key, from.Header, r, func(sub, value []byte) bool {
 			for more && next.Sub != nil {
 				order := bytes.Compare(next.Sub, sub)
 				if order != 0 && (order > 0) != r.Reverse {

@@ -79,6 +79,7 @@ const (
 	FlagWakes       // may give a blocked client something to take
 	FlagPages       // a read whose reply can be had in Pages
 	FlagIdleTimes   // needs Command.Ahead, since the log time stands while nothing is written
+	FlagKeepsSource // a write that only reads its first key
 )
 
 var flagNames = []string{

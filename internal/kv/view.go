@@ -75,7 +75,8 @@ type Write struct {
 	Key      []byte
 	Value    Value
 	Delete   bool
-	Upkeep   bool // no client can see a change; it is not encoded
+	Upkeep   bool    // no client can see a change; it is not encoded
+	Source   *Source // of a new collection, whose Elements change the rows of that; it is not encoded
 	Elements []Element
 	Events   []Event // in order; the list may be shared
 	Origin   uint64  // of the commands that made it, if they all have the same

@@ -32,6 +32,9 @@ type Plan struct {
 	Faults    int  // attempts that found a shard unavailable
 	Loads     int  // rounds of Load; an attempt counts on from here
 
+	// Shared are keys that the bodies only read. Unless the attempt reserves, it waits for their writers only.
+	Shared []kv.Key
+
 	PartWeight int                // in the place of partWeight, so that a simulator's small transactions have parts
 	Memory     Memory             // optional
 	Progress   func(timeouts int) // optional; a large attempt gets on, and needs so much time for its next step
@@ -53,7 +56,7 @@ func (p Plan) After(err error, took int) Plan {
 	switch {
 	case errors.Is(err, ErrConflict):
 		p.Conflicts++
-	case errors.Is(err, ErrStuck):
+	case errors.Is(err, ErrStuck), errors.Is(err, ErrBehind):
 		return Plan{ReadOnly: p.ReadOnly}
 	case !errors.Is(err, ErrBusy):
 		p.Lease, p.Faults = 0, p.Faults+1
@@ -86,6 +89,7 @@ type Attempt struct {
 	used      []*key
 	leaders   map[shard.GID]leaderState
 	guard     func(kv.Command) error // of the body at hand
+	ahead     int                    // see Ahead
 	level     Level                  // of the command at hand
 	keyBytes  int
 	read      int     // bytes
@@ -93,6 +97,7 @@ type Attempt struct {
 	spare     int     // bytes taken for commands' copies of what they read, which their writes may use
 	work      int     // weight of the data so far
 	atomic    bool    // all keys were read at one linearizable point
+	lent      int     // weight of the collections that copies refer to
 	room      kv.Room // for which memory was taken
 
 	overlay *kv.Overlay // the writes of finished bodies
@@ -115,13 +120,16 @@ func Begin(c Cluster, owner Owner, plan Plan, keys []kv.Key) *Attempt {
 // Err returns the error that has ended the attempt, if any.
 func (a *Attempt) Err() error { return a.err }
 
+// Ahead returns, after ErrBehind, a number that changes while the holders of the keys make progress.
+func (a *Attempt) Ahead() int { return a.ahead }
+
 func (a *Attempt) fail(err error) { a.err = cmp.Or(a.err, err) }
 
-// Size returns about how many bytes the attempt holds.
-func (a *Attempt) Size() int { return a.keyBytes + a.read + a.overlay.Size() }
+// Size returns about how many bytes the attempt holds or will copy.
+func (a *Attempt) Size() int { return a.read + a.Written() }
 
 // Written returns about how many bytes of keys and writes a Commit sends.
-func (a *Attempt) Written() int { return a.keyBytes + a.overlay.Size() }
+func (a *Attempt) Written() int { return a.keyBytes + a.overlay.Size() + a.lent }
 
 // Used returns the keys that the bodies have asked for, which a retry should read ahead.
 func (a *Attempt) Used() []kv.Key {

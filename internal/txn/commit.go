@@ -3,6 +3,7 @@ package txn
 import (
 	"cmp"
 	"errors"
+	"iter"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -66,22 +67,25 @@ func (a *Attempt) Commit(id ID) error {
 	if len(prepares) == 0 {
 		return a.sendCommit(&commit)
 	}
-	return a.commitInPhases(&commit, prepares)
+	return a.commitInPhases(&commit, slices.Values([][]Step{prepares}))
 }
 
-// commitInPhases sends rounds of Prepares, and then the Commit.
-func (a *Attempt) commitInPhases(commit *Step, rounds ...[]Step) error {
+// commitInPhases sends rounds of Prepares, and then the Commit unless the attempt has failed meanwhile.
+func (a *Attempt) commitInPhases(commit *Step, rounds iter.Seq[[]Step]) error {
 	id := commit.ID
 	a.cleanup = func(c Cluster) error { return resolve(c, Rollback, id, commit.Participants...) }
-	for _, prepares := range rounds {
+	for prepares := range rounds {
 		if err := send(a.cluster, prepares...); errors.Is(err, ErrInDoubt) {
 			return ErrUnprepared
 		} else if err != nil {
 			return err
 		}
-		if len(rounds) > 1 {
+		if prepares[0].Part > 0 {
 			a.progress(1)
 		}
+	}
+	if a.err != nil {
+		return a.err
 	}
 	err := a.sendCommit(commit)
 	if err == nil {

@@ -114,12 +114,16 @@ func (a remote) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(
 	}
 }
 
+// scanQuery asks for rows of the revision that the attempt has seen.
+func (k *key) scanQuery(r kv.Range) Query {
+	return Query{Kind: Scan, Ops: []Op{{Key: k.op.Key, Level: Content, Exists: true, Digest: k.op.Digest}}, Range: r}
+}
+
 // scan reads the first page of a range, or interrupts the command.
 func (a *Attempt) scan(k *key, r kv.Range) span {
 	r.From, r.To = bytes.Clone(r.From), bytes.Clone(r.To)
-	header := Op{Key: k.op.Key, Level: Content, Exists: true, Digest: k.op.Digest}
 	a.awaitScan(k.state.Value, r.Hint)
-	answers := a.query([]Query{{Kind: Scan, Ops: []Op{header}, Range: r}})
+	answers := a.query([]Query{k.scanQuery(r)})
 	if answers == nil {
 		panic(interrupt{})
 	}

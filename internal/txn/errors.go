@@ -30,6 +30,7 @@ const (
 	ErrTooLarge     Refusal = "ERR transaction has more than 288 MiB of keys and writes: split it"
 	ErrKeysTooLong  Refusal = "ERR the keys of the transaction exceed 32 MiB, each counting 96 bytes extra: split it"
 	ErrReadTooLarge Refusal = "ERR transaction reads more than 288 MiB: split it"
+	ErrCopyTooLarge Refusal = "ERR transaction copies or renames more than 16 GiB, each element counting 256 bytes extra: move the elements in batches"
 	ErrTooLargeV2   Refusal = "ERR transaction has more than 4.5 MiB of keys and writes, which needs cluster version 3: split it, or finish the upgrade"
 )
 
@@ -39,6 +40,7 @@ var (
 	ErrConflict   = errors.New("TRYAGAIN the transaction's keys kept changing until the client timeout")
 	ErrBusy       = errors.New("TRYAGAIN other transactions held a key until the client timeout")
 	ErrStuck      = errors.New("TRYAGAIN a key is locked by an unfinished transaction: see shardkv status")
+	ErrBehind     = errors.New("TRYAGAIN overloaded: large transactions held a key until the client timeout")
 	ErrUnprepared = errors.New("TRYAGAIN a group did not answer the transaction within the client timeout")
 	ErrInDoubt    = errors.New("TIMEOUT no outcome within the client timeout; the write may or may not have been executed")
 )
@@ -51,6 +53,7 @@ const (
 	Conflict                // something that was read has changed, or the transaction was aborted
 	Busy                    // a key is locked or reserved
 	Stuck                   // a key has been locked for StuckAfter
+	Behind                  // a transaction in parts has locked a key for StuckAfter; since cluster version 3
 	verdicts
 )
 
@@ -62,5 +65,5 @@ func (v Verdict) Err() error {
 	if v >= verdicts {
 		return ErrInDoubt
 	}
-	return [verdicts]error{nil, ErrConflict, ErrBusy, ErrStuck}[v]
+	return [verdicts]error{nil, ErrConflict, ErrBusy, ErrStuck, ErrBehind}[v]
 }

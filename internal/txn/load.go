@@ -113,7 +113,7 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 	if a.plan.loadsByShard() {
 		groups = groupBy(keys, func(k *key) shard.ID { return k.shard })
 	}
-	groups = limited(groups)
+	groups = limited(a.sharedApart(groups))
 	a.atomic = first && a.plan.ReadOnly && len(groups) == 1
 	queue := first && a.plan.Lease > 0
 	queries, gids := make([]Query, len(groups)), make([]shard.GID, len(groups))
@@ -122,7 +122,7 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 		_, known := a.leaders[gids[i]]
 		queries[i] = Query{
 			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full, Retry: a.plan.loadsByShard(),
-			Exclusive: !a.plan.ReadOnly, Lease: a.plan.Lease, Queue: queue, Drain: queue && a.plan.Conflicts > 0,
+			Exclusive: !a.plan.ReadOnly && !a.shares(keys[0]), Lease: a.plan.Lease, Queue: queue, Drain: queue && a.plan.Conflicts > 0,
 			Local: known && a.plan.loadsLocally(),
 		}
 		if a.plan.Lease > 0 {
@@ -140,6 +140,26 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 			done++
 		}
 	}
+}
+
+func (a *Attempt) shares(k *key) bool {
+	return a.plan.Lease == 0 && slices.Contains(a.plan.Shared, k.op.Key)
+}
+
+// sharedApart divides groups of keys, since a Load is exclusive for all its keys or for none.
+func (a *Attempt) sharedApart(groups [][]*key) (divided [][]*key) {
+	if len(a.plan.Shared) == 0 {
+		return groups
+	}
+	for _, keys := range groups {
+		divided = append(divided, groupBy(keys, func(k *key) int {
+			if a.shares(k) {
+				return 1
+			}
+			return 0
+		})...)
+	}
+	return divided
 }
 
 // acceptAll stores the answer to a Load.
@@ -174,7 +194,7 @@ func (a *Attempt) query(queries []Query) []Answer {
 	}
 	worst := OK
 	for i := range answers {
-		worst = max(worst, answers[i].Verdict)
+		worst, a.ahead = max(worst, answers[i].Verdict), a.ahead+answers[i].Records
 	}
 	if a.err = cmp.Or(err, worst.Err()); a.err != nil {
 		return nil

@@ -31,13 +31,20 @@ func (o *Op) weight() int {
 	return rowWeight*(1+len(o.Write.Elements)) + o.Write.Size()
 }
 
-// needsParts says whether the keys outweigh two parts.
+// further returns an op that adds elements to the collection that o leaves.
+func (o Op) further(elements []kv.Element) Op {
+	w := *o.Write
+	w.Value.ID, w.Events, w.Elements = max(w.Value.ID, 1), nil, elements
+	return Op{Key: o.Key, Write: &w}
+}
+
+// needsParts says whether the keys outweigh two parts, as any copy with a kv.Source does.
 func (a *Attempt) needsParts(keys []*key) bool {
 	weight := 0
 	for _, k := range keys {
 		weight += k.op.weight()
 	}
-	return a.version >= version.V3 && weight > 2*a.plan.partWeight()
+	return a.version >= version.V3 && weight > 2*a.plan.partWeight() || slices.ContainsFunc(keys, (*key).streamed)
 }
 
 // split cuts an op between its elements, so that each slice weighs about limit. The first
@@ -46,16 +53,19 @@ func (o Op) split(limit int) (ops []Op) {
 	if o.Write == nil {
 		return []Op{o}
 	}
-	w, watch := *o.Write, o.Watch
-	for rest := w.Elements; len(ops) == 0 || len(rest) > 0; {
+	first, watch := *o.Write, o.Watch
+	rest := first.Elements
+	next := func() (elements []kv.Element) {
 		n := 0
 		for weight := 0; n < len(rest) && weight < limit; n++ {
 			weight += elementWeight(rest[n])
 		}
-		w.Elements, rest = rest[:n], rest[n:]
-		o.Write, o.Watch = new(w), Token{}
-		ops = append(ops, o)
-		o, w.Value.ID, w.Events = Op{Key: o.Key}, max(w.Value.ID, 1), nil
+		elements, rest = rest[:n], rest[n:]
+		return elements
+	}
+	first.Elements, o.Write, o.Watch = next(), &first, Token{}
+	for ops = []Op{o}; len(rest) > 0; {
+		ops = append(ops, o.further(next()))
 	}
 	ops[len(ops)-1].Watch = watch
 	return ops
@@ -64,7 +74,8 @@ func (o Op) split(limit int) (ops []Op) {
 // schedule is the Prepares of one group, by round.
 type schedule struct {
 	rounds [][]Step
-	weight int // of the last round
+	weight int                // of the last round
+	last   map[shard.ID]*Step // each shard's last Prepare, without Ops
 }
 
 // add appends an op of a shard. part is the shard's last Prepare, without Ops.
@@ -88,11 +99,12 @@ func (a *Attempt) schedules(id ID, keys []*key) (all []*schedule, commit Step) {
 	for _, keys := range groupBy(keys, func(k *key) shard.ID { return k.shard }) {
 		part, gid := a.prepare(id, keys), a.cluster.Group(keys[0].shard)
 		if byGroup[gid] == nil {
-			byGroup[gid] = new(schedule)
+			byGroup[gid] = &schedule{last: map[shard.ID]*Step{}}
 			all = append(all, byGroup[gid])
 		}
+		byGroup[gid].last[part.Shard] = &part
 		for _, k := range keys {
-			for _, op := range k.op.split(limit) {
+			for _, op := range k.scheduled().split(limit) {
 				byGroup[gid].add(&part, op, limit)
 			}
 		}
@@ -118,7 +130,22 @@ func (a *Attempt) commitInParts(id ID, keys []*key) error {
 			}
 		}
 	}
-	if err := a.commitInPhases(&commit, rounds...); err != nil {
+	if err := a.admitCopies(keys); err != nil {
+		return err
+	}
+	all := func(yield func([]Step) bool) {
+		for _, round := range rounds {
+			if !yield(round) {
+				return
+			}
+		}
+		for op := range a.copiedSlices(keys) {
+			if round := a.copyRound(groups, op, commit.Shard); round == nil || !yield(round) {
+				return
+			}
+		}
+	}
+	if err := a.commitInPhases(&commit, all); err != nil {
 		return err
 	}
 	a.applyParts(groups)

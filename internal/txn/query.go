@@ -79,6 +79,7 @@ type Answer struct {
 	States   []State      // of Load
 	Elements []kv.Element // of Scan
 	More     bool         // the range has further elements
+	Records  int          // with Behind, of that transaction; their number changes while it makes progress
 }
 
 // Size returns the bytes that Append adds, or some more.
@@ -139,7 +140,10 @@ func (a *Answer) Append(b []byte) []byte {
 		b = appendElements(wire.AppendBool(wire.AppendBool(wire.AppendBytes(b, value), s.Exists), s.Partial), s.Elements)
 		b = binary.AppendVarint(s.Token.Append(b), s.TokenExpiry)
 	}
-	return wire.AppendBool(appendElements(b, a.Elements), a.More)
+	if b = wire.AppendBool(appendElements(b, a.Elements), a.More); a.Verdict == Behind {
+		b = binary.AppendUvarint(b, uint64(a.Records))
+	}
+	return b
 }
 
 // ReadAnswer reads what Append wrote. The result aliases the input.
@@ -156,7 +160,9 @@ func ReadAnswer(r *wire.Reader) Answer {
 		}
 		a.States[i] = State{r.Bool(), value, r.Bool(), readElements(r), ReadToken(r), r.Varint()}
 	}
-	a.Elements, a.More = readElements(r), r.Bool()
+	if a.Elements, a.More = readElements(r), r.Bool(); a.Verdict == Behind {
+		a.Records = r.Int(math.MaxInt32)
+	}
 	return a
 }
 

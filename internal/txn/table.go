@@ -107,6 +107,19 @@ func (t *Table) LockedByOtherPart(s *Step, key kv.Key) bool {
 	return false
 }
 
+// Behind returns how many records a transaction in parts has that has kept a query from a key for
+// StuckAfter, or 0 if there is none.
+func (t *Table) Behind(q *Query, now int64) (records int) {
+	for i := range q.Ops {
+		for holder, op := range t.Holders(q.Ops[i].Key) {
+			if holder.Part > 0 && now-holder.Time >= StuckAfter && (q.Exclusive || holder.Ops[op].Exclusive()) {
+				return len(slices.DeleteFunc(t.All(), func(rec *Record) bool { return rec.ID != holder.ID }))
+			}
+		}
+	}
+	return 0
+}
+
 // Blocks says whether a lock keeps others from reading a key, or from writing it.
 func (t *Table) Blocks(key kv.Key, write bool) bool {
 	_, blocked := t.BlockedSince(key, write)

@@ -184,6 +184,9 @@ func (c *Conn) runBody(cmds []kv.Command, body func(execFunc) error) error {
 	for _, cmd := range cmds {
 		req.Keys, req.Bytes = append(req.Keys, cmd.AllKeys()...), req.Bytes+cmd.Size()
 	}
+	if len(cmds) == 1 && cmds[0].Has(kv.FlagKeepsSource) {
+		req.Shared, req.Keys = req.Keys[:1], req.Keys[1:]
+	}
 	req.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		return kv.Reply{}, body(func(cmd kv.Command) (reply kv.Reply, err error) {
 			if reply, err = tx.Exec(cmd); err == nil {

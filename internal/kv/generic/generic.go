@@ -15,7 +15,7 @@ var Commands = []kv.Spec{
 	{Op: 51, Version: version.V2, Name: "renamenx", Arity: 3, Flags: kv.FlagWrite | kv.FlagFast | kv.FlagWakes, Keys: kv.TwoKeys,
 		Run: renameNX, Weight: kv.WeighCopy,
 		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key newkey", Summary: "Like RENAME, if the new name is free."}},
-	{Op: 52, Version: version.V2, Name: "copy", Arity: -3, Flags: kv.FlagsGrow | kv.FlagWakes, Keys: kv.TwoKeys, Run: copyKey, Weight: kv.WeighCopy,
+	{Op: 52, Version: version.V2, Name: "copy", Arity: -3, Flags: kv.FlagsGrow | kv.FlagWakes | kv.FlagKeepsSource, Keys: kv.TwoKeys, Run: copyKey, Weight: kv.WeighCopy,
 		OtherDB: func(s *kv.Stage) uint8 { db, _ := copyOptions(s); return db }, Event: kv.EventCopyTo,
 		Doc: kv.Doc{Group: "generic", Since: "6.2.0", Syntax: "source destination [DB n] [REPLACE]", Summary: "Duplicates a key with its expiry."}},
 	{Op: 53, Version: version.V2, Name: "move", Arity: 3, Flags: kv.FlagWrite | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey,

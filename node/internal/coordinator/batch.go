@@ -32,6 +32,7 @@ type batch struct {
 	memory        memory    // of the present attempt
 	largeFailures int       // attempts that made progress in vain
 	failedAt      time.Time // the last of those
+	ahead         ahead
 }
 
 func (c *Coordinator) newBatch(jobs ...*job) *batch {
@@ -91,13 +92,20 @@ func (b *batch) attempt(ctx context.Context) error {
 		c.advances.Add(1)
 		b.extend(timed, timeouts)
 	}
-	if len(b.jobs) == 1 && b.jobs[0].large && b.largeFailures < largeAttempts {
-		ctx = budget.WithPatience(ctx, c.whileOthersAdvance(timed, b.jobs[0].ctx))
+	if b.jobs[0].large {
+		ctx = b.patiently(timed)
 	}
 	b.memory = memory{ctx: ctx, lease: budget.From(b.jobs[0].ctx), shared: len(b.jobs) > 1}
 	a := txn.Begin(c.cluster(ctx), txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}, b.plan, keys)
 	took := b.runBodies(ctx, a)
+	if a.Copies() {
+		ctx = b.patiently(timed)
+		b.memory.ctx = ctx
+	}
 	err := c.commit(ctx, a)
+	if errors.Is(err, txn.ErrBehind) {
+		err = b.follow(timed, a.Ahead())
+	}
 	for _, task := range a.Finish() {
 		c.background(func(cluster txn.Cluster) { _ = task(laterForgets{cluster, c}) }) // see Recover
 	}
@@ -128,10 +136,11 @@ func (b *batch) keys() (keys []kv.Key) {
 		}
 		return j.state != pending
 	})
+	b.plan.Shared = nil
 	for _, j := range b.jobs {
-		keys = append(keys, j.keys...)
+		keys, b.plan.Shared = append(keys, j.keys...), append(b.plan.Shared, j.shared...)
 	}
-	return append(keys, b.used...)
+	return append(append(keys, b.plan.Shared...), b.used...)
 }
 
 // runBodies returns the time of the bodies that succeeded. An endless one must not

@@ -96,6 +96,7 @@ func (s stepwise) Send(steps []txn.Step) []error { return s.c.forCleanup().Send(
 type job struct {
 	ctx      context.Context
 	keys     []kv.Key
+	shared   []kv.Key
 	readOnly bool
 	noRetry  bool
 	large    bool // its request is, so few of its kind can wait at once
@@ -104,6 +105,7 @@ type job struct {
 
 	result txn.Result
 	kept   int64 // bytes that the body took for its result in the present attempt
+	behind bool  // it has waited for a large transaction
 	state  jobState
 	turn   chan []*job // a batch to run, or nil once another goroutine is done with the job
 }
@@ -136,7 +138,7 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 		return r.Body(ctx, tx)
 	}
 	large := r.Bytes+len(keys)*keyWeight >= largeRequest
-	return c.run(&job{ctx: ctx, keys: keys, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large, watches: r.Watches, body: body})
+	return c.run(&job{ctx: ctx, keys: keys, shared: r.Shared, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large, watches: r.Watches, body: body})
 }
 
 // Watch begins to watch keys; see Session.
@@ -156,7 +158,7 @@ func (c *Coordinator) Watch(ctx context.Context, keys []kv.Key) ([]txn.Watch, er
 
 func (c *Coordinator) run(j *job) (kv.Reply, error) {
 	j.keys, j.result.Err = distinct(j.keys), errLate
-	if err := txn.CheckKeys(j.keys); err != nil {
+	if err := txn.CheckKeys(append(slices.Clip(j.keys), j.shared...)); err != nil {
 		j.result.Err, j.state = err, finished
 	}
 	if j.state == pending && j.readOnly { // readers do not conflict, so they queue only after a failure
@@ -167,6 +169,9 @@ func (c *Coordinator) run(j *job) (kv.Reply, error) {
 	}
 	if j.state != finished {
 		c.runAlone(j)
+	}
+	if j.behind && errors.Is(j.result.Err, txn.ErrBusy) { // the next of them had just taken the lock
+		j.result.Err = txn.ErrBehind
 	}
 	c.countOutcome(j.result.Err)
 	if c.lookedUp != nil {

@@ -59,7 +59,7 @@ func (m *metrics) countAttempt(a *txn.Attempt, err error) {
 	switch {
 	case errors.Is(err, txn.ErrConflict):
 		result = "conflict"
-	case errors.Is(err, txn.ErrBusy):
+	case errors.Is(err, txn.ErrBusy), errors.Is(err, txn.ErrBehind):
 		result = "busy"
 	case err != nil:
 		result = "failed"

@@ -4,6 +4,9 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"shardkv/internal/txn"
+	"shardkv/node/internal/budget"
 )
 
 const (
@@ -17,6 +20,9 @@ const (
 	largeRequest = 8 << 20
 	keyWeight    = 512
 	largeWaits   = 24
+
+	// followMost is how long a transaction gets more time because those that hold its keys make progress.
+	followMost = time.Minute
 )
 
 // extend gives the batch so many timeouts from now.
@@ -36,6 +42,39 @@ func (b *batch) countLargeFailure() {
 	if time.Since(b.failedAt) >= failureGap {
 		b.largeFailures, b.failedAt = b.largeFailures+1, time.Now()
 	}
+}
+
+// ahead is what a batch has seen of the large transactions that hold its keys.
+type ahead struct {
+	mark         int // txn.Attempt.Ahead
+	since, moved time.Time
+}
+
+// follow gives the batch more time if the holders of its keys have made progress. It returns the
+// error that describes them.
+func (b *batch) follow(ctx context.Context, mark int) error {
+	switch now, seen := time.Now(), &b.ahead; {
+	case seen.since.IsZero():
+		*seen = ahead{mark, now, now}
+	case mark != seen.mark:
+		if seen.mark, seen.moved = mark, now; now.Sub(seen.since) < followMost {
+			b.extend(ctx, 1)
+		}
+	case now.Sub(seen.moved) >= recoverAfter:
+		return txn.ErrStuck
+	}
+	for _, j := range b.jobs {
+		j.behind = true
+	}
+	return txn.ErrBehind
+}
+
+// patiently returns the context of a large transaction's waits for memory and for its turn.
+func (b *batch) patiently(ctx context.Context) context.Context {
+	if len(b.jobs) > 1 || b.largeFailures >= largeAttempts {
+		return ctx
+	}
+	return budget.WithPatience(ctx, b.c.whileOthersAdvance(ctx, b.jobs[0].ctx))
 }
 
 // whileOthersAdvance returns the budget.WithPatience of a large request. It goes on waiting unless

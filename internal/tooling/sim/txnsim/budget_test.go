@@ -16,7 +16,7 @@ import (
 // as a transaction, as a router has it, and a throttled Apply must keep its locks.
 func TestEntryBudget(t *testing.T) {
 	reached := map[string]int{}
-	for seed := range uint64(2) {
+	for seed := uint64(0); seed < 2 || seed < 20 && reached["apply throttled"] == 0; seed++ {
 		w := newWorld(t, seed, reached)
 		for _, g := range w.groups {
 			g.commit(machine.EncodeUpgrade(0, version.V3))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"shardkv/group/machine"
@@ -52,6 +53,7 @@ func (w *world) randomWrite() kv.Command {
 	return command(pick(w, [][]any{
 		{"INCR", a}, {"INCR", a}, {"DECR", a}, {"SET", a, n % 2}, {"MSET", a, n, b, n}, {"DEL", a, b}, {"PERSIST", a}, {"1:INCR a"},
 		{"LMOVE", from, to, "RIGHT LEFT"}, {"RPOP", from, n}, {"RENAME", from, to}, {"HDEL hash", n},
+		{"COPY", from, lists[1-slices.Index(lists, from)], "REPLACE"},
 	}...)...)
 }
 

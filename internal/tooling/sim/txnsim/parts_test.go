@@ -20,7 +20,9 @@ func (g *group) noteParts(b machine.Batch, reply machine.BatchReply) {
 	case part == nil:
 	case b.Step.Kind == txn.Commit:
 		g.w.reached["home has parts"]++
-	case b.Step.Kind == txn.Apply && slices.Contains(collections, part.Ops[0].Key.Name):
+	case b.Step.Part > 0 && len(b.Step.Ops) == 0:
+		g.w.reached["copy awaited in another group"]++
+	case b.Step.Kind == txn.Apply && len(part.Ops) > 0 && slices.Contains(collections, part.Ops[0].Key.Name):
 		g.w.reached["collection half applied"]++
 		g.w.checkCut()
 	}

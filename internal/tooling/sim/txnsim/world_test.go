@@ -40,6 +40,7 @@ func TestSeeds(t *testing.T) {
 		"local load", "load awaits a lock", "commit fenced",
 		"query reads through 0", "query reads through 1", "query reads through 2",
 		"coordinator lost between parts", "part moved", "collection half applied", "home has parts",
+		"copy awaited in another group",
 	}
 	for kind := range txn.Forget + 1 {
 		want = append(want, fmt.Sprint("coordinator lost at step ", kind), fmt.Sprint("leader lost at step ", kind))

@@ -1,0 +1,133 @@
+package txn
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+)
+
+// A copy of a large collection refers to its source until the commit. That locks all keys, and
+// then turns the source's rows into further parts, one at a time.
+
+const (
+	maxCopyWeight = 16 << 30
+
+	// copyMemory holds a page and a slice, each of which may pass partWeight by a row.
+	copyMemory = 2 * partWeight * (2 + writeCopies)
+)
+
+// Lend implements kv.Lender.
+func (a remote) Lend(db uint8, name []byte) (*kv.Source, []kv.Element) {
+	header := a.use(kv.Key{DB: db, Name: string(name)}).state.Value
+	weight := int(header.Bytes + header.Len*rowWeight)
+	if a.version < version.V3 || weight <= 2*a.plan.partWeight() {
+		return nil, nil
+	}
+	a.lent += weight
+	return &kv.Source{DB: db, Key: name, Header: header}, nil
+}
+
+// Copies says whether a body has copied a large collection, which Commit has yet to read.
+func (a *Attempt) Copies() bool { return a.lent > 0 }
+
+func (k *key) streamed() bool { return k.op.Write != nil && k.op.Write.Source != nil }
+
+// scheduled returns what is known of a key's op before any source is read. Of a copy that is
+// the first slice, which has no elements.
+func (k *key) scheduled() Op {
+	op := k.op
+	if k.streamed() {
+		w := *op.Write
+		w.Source, w.Elements = nil, nil
+		op.Write, op.Watch = &w, Token{}
+	}
+	return op
+}
+
+// admitCopies takes the memory of the copies, before anything is locked.
+func (a *Attempt) admitCopies(keys []*key) error {
+	if a.lent > maxCopyWeight {
+		return ErrCopyTooLarge
+	} else if slices.ContainsFunc(keys, (*key).streamed) {
+		a.take(copyMemory)
+	}
+	return a.err
+}
+
+// copiedSlices yields the further slices of all copies. It ends early if the attempt fails.
+func (a *Attempt) copiedSlices(keys []*key) iter.Seq[Op] {
+	return func(yield func(Op) bool) {
+		for _, k := range keys {
+			if k.streamed() && !a.sliceCopy(k, yield) {
+				return
+			}
+		}
+	}
+}
+
+// sliceCopy merges the rows of a source with the changes to its copy, and says whether all were taken.
+func (a *Attempt) sliceCopy(k *key, yield func(Op) bool) bool {
+	w, first, rows := k.op.Write, k.scheduled(), kv.NewOverlay(uncached{remote{a}})
+	rows.Apply([]kv.Write{*w})
+	var elements []kv.Element
+	weight, more := 0, true
+	rows.Elements(w.DB, w.Key, w.Value, kv.Range{}, func(sub, value []byte) bool {
+		if weight >= a.plan.partWeight() {
+			more = a.err == nil && yield(first.further(elements))
+			elements, weight = make([]kv.Element, 0, len(elements)), 0
+		}
+		e := kv.Element{Sub: sub, Value: value} // neither view reuses them
+		elements, weight = append(elements, e), weight+elementWeight(e)
+		return more
+	})
+	last := first.further(elements)
+	last.Watch = k.op.Watch
+	return more && a.err == nil && yield(last)
+}
+
+// copyRound returns the Prepares of one slice, or nil. The other groups get empty parts, or they
+// would see the transaction idle and have it recovered. The schedules keep them without Ops.
+func (a *Attempt) copyRound(groups []*schedule, op Op, home shard.ID) (round []Step) {
+	for _, g := range groups {
+		part, ops := g.last[op.Shard(a.cluster.Shards())], []Op{op}
+		if part == nil {
+			part, ops = g.last[g.rounds[0][0].Shard], nil
+		}
+		if part.Part++; part.Part > math.MaxUint16 {
+			a.fail(ErrCopyTooLarge)
+			return nil
+		}
+		step := *part
+		g.rounds = append(g.rounds, []Step{step})
+		step.Home, step.Ops, step.Grows = home, ops, ops != nil // even RENAME stores the rows twice for a while
+		round = append(round, step)
+	}
+	return round
+}
+
+// uncached reads a collection in ascending order, and keeps nothing.
+type uncached struct{ remote }
+
+func (a uncached) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
+	k := a.keys[kv.Key{DB: db, Name: string(name)}]
+	for r.Hint = max(a.plan.partWeight()/rowWeight, 1); ; {
+		q := k.scanQuery(r)
+		q.Retry = true // an election must not undo the parts so far
+		answers, err := a.cluster.Query([]Query{q})
+		if err == nil {
+			err = answers[0].Verdict.Err()
+		}
+		if a.fail(err); err != nil {
+			return
+		}
+		page := answers[0].Elements
+		if slices.ContainsFunc(page, func(e kv.Element) bool { return !fn(e.Sub, e.Value) }) || !answers[0].More {
+			return
+		}
+		r = r.After(page[len(page)-1].Sub)
+	}
+}
