@@ -79,7 +79,7 @@ func TestCopiesShareTheirSource(t *testing.T) {
 					t.Errorf("%+v: %s after %d s", test, got, at)
 				}
 			})
-			time.Sleep(1100 * time.Millisecond)
+			<-time.After(1100 * time.Millisecond)
 		}
 		if used := pool.Stats().Used; used > 2*15<<20 {
 			t.Errorf("two copies hold %d bytes", used)
@@ -95,7 +95,7 @@ func TestStoppedHolderIsStuck(t *testing.T) {
 		var copier sync.WaitGroup
 		defer copier.Wait()
 		copier.Go(func() { runLine(t.Context(), c, "COPY source a") })
-		time.Sleep(1100 * time.Millisecond)
+		<-time.After(1100 * time.Millisecond)
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second) // before the copy gives up
 		defer cancel()
 		if got := runLine(ctx, c, "LLEN a"); got != txn.ErrStuck.Error() {
