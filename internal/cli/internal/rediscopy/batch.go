@@ -47,6 +47,7 @@ type copier struct {
 	db         int
 	src, dst   client
 	limited    client // to the source, for pages of at most maxPageBytes
+	limitedDst client // likewise, to the destination
 	noDatabase error  // the destination's refusal of SELECT
 	once       bool   // a key that changes while it is copied gets no further attempt
 
@@ -54,7 +55,7 @@ type copier struct {
 }
 
 func newCopier(ctx context.Context, src, dst *server, db int) copier {
-	c := copier{db: db, src: src.open(db, noLimit), dst: dst.open(db, noLimit), limited: src.open(db, maxPageBytes)}
+	c := copier{db: db, src: src.open(db, noLimit), dst: dst.open(db, noLimit), limited: src.open(db, maxPageBytes), limitedDst: dst.open(db, maxPageBytes)}
 	if err := c.dst.do(ctx, "ping").Err(); refused(err) {
 		c.noDatabase = err
 	}
@@ -65,6 +66,7 @@ func (c copier) close() {
 	c.src.Close()
 	c.dst.Close()
 	c.limited.Close()
+	c.limitedDst.Close()
 }
 
 // copyBatch returns the keys with their outcomes, in the order of names.
@@ -82,7 +84,7 @@ func (c copier) copyBatch(ctx context.Context, names []string) []*key {
 		for _, piece := range splitBySize(strs, (*key).bytes) {
 			c.copyStrings(ctx, piece)
 		}
-		c.eachCollection(ctx, collections, func(k *key) error { return c.copyCollection(ctx, k) })
+		c.eachCollection(ctx, c.eachSmall(ctx, collections, c.copySmall), func(k *key) error { return c.copyCollection(ctx, k) })
 		if todo = slices.DeleteFunc(todo, func(k *key) bool { return final(k.err) || c.once && changed(k.err) }); len(todo) > 0 {
 			return todo[0].err
 		}
@@ -199,9 +201,6 @@ func expiry(r *redis.Cmd) (int64, error) {
 // eachCollection runs fn on several keys at once. It starts no further key once a server fails, so that a dead one
 // costs one timeout and not one for each key.
 func (c copier) eachCollection(ctx context.Context, keys []*key, fn func(*key) error) {
-	for i, r := range c.src.pipeline(ctx, forEach(keys, "memory", "usage")) {
-		keys[i].size, _ = r.Int64() // only a hint: a server may forbid MEMORY
-	}
 	group, healthy := errgroup.WithContext(ctx)
 	memory := semaphore.NewWeighted(parallelBytes)
 	for _, k := range keys {

@@ -25,6 +25,7 @@ func (c copier) compareBatch(ctx context.Context, names []string) (keys []*key, 
 		keys = newKeys(names)
 		strs, collections := c.compareHeaders(ctx, keys)
 		c.compareStrings(ctx, strs)
+		collections = c.eachSmall(ctx, collections, c.compareSmall)
 		c.eachCollection(ctx, collections, func(k *key) error { return collectionTypes[k.kind].compare(c, ctx, k) })
 		for _, k := range keys {
 			switch {
