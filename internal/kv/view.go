@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"shardkv/internal/wire"
 )
@@ -151,7 +152,8 @@ func ReadWrite(r *wire.Reader) Write {
 	if w.DB > FunctionDB || len(w.Key) > MaxKey || len(w.Value.Data) > MaxValue {
 		r.Fail("write of %d and %d bytes in database %d", len(w.Key), len(w.Value.Data), w.DB)
 	}
-	for n := r.Count(4); n > 0 && r.Err() == nil; n-- {
+	n := r.Count(4)
+	for w.Elements = slices.Grow(w.Elements, n); n > 0 && r.Err() == nil; n-- {
 		e := Element{r.Bytes(), r.Bytes(), r.Bool()}
 		if len(e.Sub) == 0 || len(e.Sub) > MaxSub || len(e.Value) > MaxElement {
 			r.Fail("element of %d and %d bytes", len(e.Sub), len(e.Value))

@@ -3,6 +3,7 @@ package txn
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -175,7 +176,9 @@ func appendElements(b []byte, elements []kv.Element) []byte {
 }
 
 func readElements(r *wire.Reader) (elements []kv.Element) {
-	for range r.Count(3) {
+	n := r.Count(3)
+	elements = slices.Grow(elements, n)
+	for range n {
 		elements = append(elements, kv.Element{Sub: r.Bytes(), Value: r.Bytes()})
 	}
 	return elements
