@@ -16,6 +16,10 @@ import (
 const (
 	maxCopyWeight = 16 << 30
 
+	// CopyTimeouts is the time for a round of a copy. A store may stall while it compacts the
+	// parts, and a client that gives up before recovery does loses them all.
+	CopyTimeouts = 2
+
 	// copyMemory holds a page and a slice, each of which may pass partWeight by a row.
 	copyMemory = 2 * partWeight * (2 + writeCopies)
 )
@@ -92,6 +96,7 @@ func (a *Attempt) sliceCopy(k *key, yield func(Op) bool) bool {
 // copyRound returns the Prepares of one slice, or nil. The other groups get empty parts, or they
 // would see the transaction idle and have it recovered. The schedules keep them without Ops.
 func (a *Attempt) copyRound(groups []*schedule, op Op, home shard.ID) (round []Step) {
+	a.progress(CopyTimeouts)
 	for _, g := range groups {
 		part, ops := g.last[op.Shard(a.cluster.Shards())], []Op{op}
 		if part == nil {

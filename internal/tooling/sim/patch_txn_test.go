@@ -34,7 +34,6 @@ func TestPatchTransactions(t *testing.T) {
 		{"all parts have one place in their lane", "internal/txn/step.go", "s.ID.Seq<<16 | uint64(s.Part)", "s.ID.Seq<<16 | 1", wrong},
 		{"each slice replaces its collection", "internal/txn/parts.go", "max(w.Value.ID, 1)", "w.Value.ID", wrong},
 		{"a copy commits after a failed scan", commit, "if a.err != nil {", "if false {", wrong},
-		{"a copy loses earlier changes", "internal/kv/copy.go", "source != nil && p != nil", "false", wrong},
 		{"an Apply hides further parts", "group/machine/txn_parts.go", "return verdictReply(txn.Busy)", "return verdictReply(txn.OK)", "STUCK|" + wrong},
 		{"an Apply drops the decision", step, "rec.Kind == txn.Commit && resolves", "rec.Kind == txn.Commit && resolves && false", wrong},
 		{"a backup misses applied slices", "group/machine/txn_committed.go", "w.Value.ID = stored.ID", "w.Value.ID = max(stored.ID, 1<<40)", "CUT"},

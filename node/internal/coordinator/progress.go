@@ -58,7 +58,7 @@ func (b *batch) follow(ctx context.Context, mark int) error {
 		*seen = ahead{mark, now, now}
 	case mark != seen.mark:
 		if seen.mark, seen.moved = mark, now; now.Sub(seen.since) < followMost {
-			b.extend(ctx, 1)
+			b.extend(ctx, txn.CopyTimeouts) // as long as the holder may have
 		}
 	case now.Sub(seen.moved) >= recoverAfter:
 		return txn.ErrStuck
