@@ -24,10 +24,12 @@ const (
 	copyMemory = 2 * partWeight * (2 + writeCopies)
 )
 
+func collectionWeight(header kv.Value) int { return int(header.Bytes + header.Len*rowWeight) }
+
 // Lend implements kv.Lender.
 func (a remote) Lend(db uint8, name []byte) (*kv.Source, []kv.Element) {
 	header := a.use(kv.Key{DB: db, Name: string(name)}).state.Value
-	weight := int(header.Bytes + header.Len*rowWeight)
+	weight := collectionWeight(header)
 	if a.version < version.V3 || weight <= 2*a.plan.partWeight() {
 		return nil, nil
 	}
@@ -54,9 +56,15 @@ func (k *key) scheduled() Op {
 
 // admitCopies takes the memory of the copies, before anything is locked.
 func (a *Attempt) admitCopies(keys []*key) error {
-	if a.lent > maxCopyWeight {
+	weight := 0
+	for _, k := range keys {
+		if k.streamed() {
+			weight += collectionWeight(k.op.Write.Source.Header)
+		}
+	}
+	if weight > maxCopyWeight {
 		return ErrCopyTooLarge
-	} else if slices.ContainsFunc(keys, (*key).streamed) {
+	} else if weight > 0 {
 		a.take(copyMemory)
 	}
 	return a.err

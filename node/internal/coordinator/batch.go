@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
@@ -20,6 +21,8 @@ const (
 	interruptAfter = 250 * time.Millisecond
 
 	longestPause = 50 * time.Millisecond
+
+	errCopyTooSlow txn.Refusal = "ERR the key could not be copied or renamed within ten minutes: move its elements in batches"
 )
 
 // batch is jobs that run in one attempt, each on the writes of those before.
@@ -105,6 +108,8 @@ func (b *batch) attempt(ctx context.Context) error {
 	err := c.commit(ctx, a)
 	if errors.Is(err, txn.ErrBehind) {
 		err = b.follow(timed, a.Ahead())
+	} else if a.Copies() && contended(err) && time.Since(start) >= shard.LaneTTL*time.Millisecond {
+		err = errCopyTooSlow // its stamps have expired, as those of a retry would
 	}
 	for _, task := range a.Finish() {
 		c.background(func(cluster txn.Cluster) { _ = task(laterForgets{cluster, c}) }) // see Recover

@@ -20,6 +20,7 @@ const (
 	recoverAfter = 2 * time.Second
 	// A transaction in parts has more to lose. It gets a second more for each bytesPerSecond of its records.
 	bytesPerSecond   = 8 << 20
+	emptyPartBytes   = 1 << 20 // it stands for a copy's slice in another group
 	recoverAfterMost = 8 * time.Second
 	maxProblems      = 3
 )
@@ -52,7 +53,11 @@ func (c *Coordinator) recoverOld(records []*txn.Record) {
 	counts, grace := map[txn.ID]int{}, map[txn.ID]time.Duration{}
 	for _, rec := range records {
 		if counts[rec.ID]++; rec.Part > 0 {
-			grace[rec.ID] += time.Duration(rec.Bytes) * time.Second / bytesPerSecond
+			bytes := rec.Bytes
+			if len(rec.Ops) == 0 {
+				bytes = emptyPartBytes
+			}
+			grace[rec.ID] += time.Duration(bytes) * time.Second / bytesPerSecond
 		}
 	}
 	for i, rec := range records {
