@@ -27,16 +27,33 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	var begun bool
 	err := c.fenceAll(ctx)
 	if err == nil && c.r.txnVersion() >= version.V3 {
-		begun, err = c.flushInLog(ctx, kv.FlushCommand(db, all))
+		begun, err = c.flushTogether(ctx, kv.FlushCommand(db, all))
 	} else if err == nil {
 		begun, err = c.flushByWalking(ctx, db, all)
 	}
 	c.floor = time.Now()
 	if err != nil && begun {
-		err = fmt.Errorf("TIMEOUT some keys may remain; send the command again: %s", strings.TrimPrefix(err.Error(), "TIMEOUT "))
+		cause := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "TIMEOUT "), "TRYAGAIN ")
+		err = fmt.Errorf("TIMEOUT some keys may remain; send the command again (for one shard: %s)", cause)
 	}
 	c.failed = c.failed || err != nil
 	return err
+}
+
+// flushTogether lets the node's clients share a flush, which costs a write in every shard. The first
+// one that a client joins may have begun before its request, so only the second counts.
+func (c *Conn) flushTogether(ctx context.Context, cmd kv.Command) (begun bool, err error) {
+	for joined, own := 0, false; joined < 2; joined++ {
+		_, shared, _ := c.r.flushes.Do(fmt.Sprint(cmd.Op, cmd.DB), func() (any, error) {
+			own = true
+			begun, err = c.flushInLog(ctx, cmd)
+			return nil, err
+		})
+		if own || joined == 1 && shared == nil {
+			return begun, err
+		}
+	}
+	return c.flushInLog(ctx, cmd)
 }
 
 // flushInLog has every shard execute a kv.FlushCommand. begun says whether one has.

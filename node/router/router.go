@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -128,6 +130,7 @@ type Router struct {
 	pipelines wake.Timeouts // the time that each may take
 
 	outboxes sync.Map // shard.GID -> *outbox
+	flushes  singleflight.Group
 
 	ctx context.Context // ends with Close
 }
