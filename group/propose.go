@@ -11,6 +11,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 )
 
 const (
@@ -158,8 +159,9 @@ func (g *Group) submit(ctx context.Context, batches []machine.EncodedBatch) ([]m
 // logBatches is the proposal.LogFunc of the group.
 func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
 	raw, shards, bytes := make([][]byte, len(batches)), make([]shard.ID, 0, len(batches)), 0
+	intents := g.published.Load().View.Transactions()
 	for i, b := range batches {
-		raw[i], shards, bytes = b.Data, g.appendShards(shards, b), bytes+len(b.Data)
+		raw[i], shards, bytes = b.Data, g.appendShards(shards, b), bytes+storedBytes(intents, b)
 	}
 	defer g.counts.Mark(shards) // whether or not anybody still waits
 	g.pace(g.ctx, bytes)
@@ -176,6 +178,16 @@ func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply
 		g.cfg.Retried(res.Retried, res.Moved)
 	}
 	return res.Replies, nil
+}
+
+// storedBytes estimates what a batch adds to the store. An Apply is tiny, but writes a whole part.
+func storedBytes(intents *txn.Table, b machine.EncodedBatch) int {
+	if b.Step != nil && b.Step.Kind == txn.Apply {
+		if part := intents.FirstPart(b.Shard, b.Step.ID); part != nil {
+			return len(b.Data) + part.Bytes
+		}
+	}
+	return len(b.Data)
 }
 
 // pace slows down who writes so many bytes when the store cannot keep up, before it has

@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
@@ -49,5 +50,17 @@ func TestLeaderLogsOnlyWhatReplicasUnderstand(t *testing.T) {
 	replies, err = g.Execute(t.Context(), batches)
 	if err != nil || replies[0].Code != machine.OK || replies[0].Replies[0].Int != 2 {
 		t.Fatalf("at version 2: %+v, %v", replies, err)
+	}
+}
+
+// If this fails, a large transaction fills the memtable at full speed, and every client stalls.
+func TestApplyIsPacedByItsPart(t *testing.T) {
+	var intents txn.Table
+	intents.Add(&txn.Record{Step: txn.Step{Kind: txn.Prepare, ID: txn.ID{Seq: 1}, Part: 7}, Bytes: 1 << 20})
+	for seq, want := range map[uint64]int{1: 1<<20 + 40, 2: 40} {
+		apply := machine.EncodedBatch{Data: make([]byte, 40), Step: &txn.Step{Kind: txn.Apply, ID: txn.ID{Seq: seq}}}
+		if got := storedBytes(&intents, apply); got != want {
+			t.Errorf("transaction %d: %d bytes, want %d", seq, got, want)
+		}
 	}
 }
