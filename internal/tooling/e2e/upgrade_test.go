@@ -27,6 +27,7 @@ const thisRelease = ""
 
 func firstRelease(t *testing.T) string  { return releasedBinary(t, harness.FirstRelease) }
 func secondRelease(t *testing.T) string { return releasedBinary(t, harness.SecondRelease) }
+func thirdRelease(t *testing.T) string  { return releasedBinary(t, harness.ThirdRelease) }
 
 func releasedBinary(t *testing.T, commit string) string {
 	t.Helper()
@@ -272,6 +273,7 @@ func TestUpgradeSnapshots(t *testing.T) {
 	t.Parallel()
 	for _, bins := range [][2]string{
 		{firstRelease(t), thisRelease}, {thisRelease, firstRelease(t)}, {secondRelease(t), thisRelease}, {thisRelease, secondRelease(t)},
+		{thirdRelease(t), thisRelease}, {thisRelease, thirdRelease(t)},
 	} {
 		c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
 		a, last := c.Nodes[0], c.Nodes[2]

@@ -11,8 +11,9 @@ import (
 
 // The commits of the releases.
 const (
-	FirstRelease  = "67220ef" // 0.1.0, cluster version 1
-	SecondRelease = "7d237d4" // 0.2.0, cluster version 2
+	FirstRelease  = "67220ef"  // 0.1.0, cluster version 1
+	SecondRelease = "7d237d4"  // 0.2.0, cluster version 2
+	ThirdRelease  = "47cb7420" // 0.3.0, cluster version 3
 )
 
 var extracting sync.Mutex
