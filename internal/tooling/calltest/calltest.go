@@ -1,4 +1,5 @@
-// Package calltest carries peer calls in memory and injects faults, for tests.
+// Package calltest tests calls between nodes. It carries them in memory, injects faults,
+// and holds their messages to what the releases sent.
 package calltest
 
 import (

@@ -1,0 +1,174 @@
+package calltest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/gob"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var record = flag.Bool("record", false, "record the messages that have no file in testdata yet")
+
+// Recorded checks that T still reads and writes a message that a release sent. The file in
+// testdata has the message's bytes, as .json or .gob, with every field set. The file beside it,
+// with the suffix .fields, lists the name, type and value of each field. So renaming, retyping
+// or dropping a field fails, and adding one does not.
+//
+// To record a new release's messages, name new files and run its tests with -record.
+func Recorded[T any](t *testing.T, file string) {
+	t.Helper()
+	path := filepath.Join("testdata", file)
+	f := format(filepath.Ext(file))
+	if _, err := os.Stat(path); err != nil && *record {
+		if err := save[T](f, path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := compare[T](f, path); err != nil {
+		t.Errorf("%s: %v", path, err)
+	}
+}
+
+func save[T any](f format, path string) error {
+	var v T
+	fill(reflect.ValueOf(&v).Elem(), new(int))
+	message, err := f.encode(v)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	if err := os.WriteFile(path, message, 0o644); err != nil {
+		return err
+	}
+	fields := f.fields("", reflect.ValueOf(v))
+	return os.WriteFile(path+".fields", []byte(strings.Join(fields, "")), 0o644)
+}
+
+func compare[T any](f format, path string) error {
+	message, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	want, err := os.ReadFile(path + ".fields")
+	if err != nil {
+		return err
+	}
+	for _, step := range []string{"read", "written"} {
+		var v T
+		if err := f.decode(message, &v); err != nil {
+			return err
+		}
+		got := f.fields("", reflect.ValueOf(v))
+		for field := range strings.Lines(string(want)) {
+			if !slices.Contains(got, field) {
+				return fmt.Errorf("a released field is no longer %s: %s", step, field)
+			}
+		}
+		message, err = f.encode(v)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// format is the extension of a recorded message.
+type format string
+
+const jsonFormat format = ".json"
+
+func (f format) encode(v any) ([]byte, error) {
+	if f == jsonFormat {
+		return json.Marshal(v)
+	}
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(v)
+	return b.Bytes(), err
+}
+
+func (f format) decode(b []byte, v any) error {
+	if f == jsonFormat {
+		return json.Unmarshal(b, v)
+	}
+	return gob.NewDecoder(bytes.NewReader(b)).Decode(v)
+}
+
+// fields returns a line for each number, string and boolean in v, under its name on the wire.
+func (f format) fields(path string, v reflect.Value) (lines []string) {
+	switch v.Kind() {
+	case reflect.Invalid: // behind a nil pointer
+	case reflect.Pointer:
+		return f.fields(path, v.Elem())
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			name := field.Name
+			if f == jsonFormat {
+				tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+				name = cmp.Or(tag, name)
+			}
+			if field.Anonymous && f == jsonFormat {
+				lines = append(lines, f.fields(path, value)...)
+			} else if field.IsExported() && name != "-" {
+				lines = append(lines, f.fields(path+"."+name, value)...)
+			}
+		}
+	case reflect.Slice, reflect.Array:
+		for i := range v.Len() {
+			lines = append(lines, f.fields(fmt.Sprintf("%s[%d]", path, i), v.Index(i))...)
+		}
+	case reflect.Map:
+		for key, value := range v.Seq2() {
+			lines = append(lines, f.fields(fmt.Sprintf("%s[%s %#v]", path, key.Kind(), key), value)...)
+		}
+	default:
+		return []string{fmt.Sprintf("%s %s %#v\n", path, v.Kind(), v)}
+	}
+	return lines
+}
+
+// fill sets every exported field of v, and gives each slice and map one element.
+func fill(v reflect.Value, count *int) {
+	*count++
+	n := *count%127 + 1 // It fits every type of number.
+	switch v.Kind() {
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), count)
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if field.IsExported() || field.Anonymous {
+				fill(value, count)
+			}
+		}
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0), count)
+	case reflect.Array:
+		for i := range v.Len() {
+			fill(v.Index(i), count)
+		}
+	case reflect.Map:
+		key := reflect.New(v.Type().Key()).Elem()
+		value := reflect.New(v.Type().Elem()).Elem()
+		fill(key, count)
+		fill(value, count)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, value)
+	case reflect.String:
+		v.SetString(fmt.Sprint("s", n))
+	case reflect.Bool:
+		v.SetBool(true)
+	default:
+		v.Set(reflect.ValueOf(float64(n) + 0.5).Convert(v.Type()))
+	}
+}

@@ -1,0 +1,11 @@
+package traffic
+
+import (
+	"testing"
+
+	"shardkv/internal/tooling/calltest"
+)
+
+func TestReleasedMessages(t *testing.T) {
+	calltest.Recorded[report](t, "0.3.0/report.gob")
+}
