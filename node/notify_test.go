@@ -54,7 +54,7 @@ func (l listener) want(byKey map[string]string) {
 	for range n {
 		received, err := l.ReceiveTimeout(l.t.Context(), 30*time.Second)
 		if err != nil && l.hadGap() {
-			l.t.Skip("the change stream had a gap, as on a host that stalls for seconds")
+			l.t.Fatal("the change stream had a gap")
 		} else if err != nil {
 			l.t.Errorf("waiting for an event: %v", err)
 			break
@@ -114,7 +114,7 @@ func TestNotifications(t *testing.T) {
 		for i, reply := range pipeline(t, n, 20, "RPUSH k# e;LPOP k#") {
 			if strings.HasPrefix(reply, "-") {
 				moves.Wait()
-				t.Skipf("the events of a write that got %s are unknown", reply)
+				t.Fatalf("a write got %s while shards moved", reply)
 			}
 			want[fmt.Sprint("k", i/2)] += []string{"rpush ", "lpop del "}[i%2]
 		}

@@ -54,7 +54,7 @@ func listen(t *testing.T, network, addr string) eventSource {
 	}
 }
 
-// listenAt is listen at a node. A host that stalls for seconds may cost events, which the node then reports.
+// listenAt is listen at a node. If events are missing, it says whether the node has reported a gap.
 func listenAt(t *testing.T, n *harness.Node) eventSource {
 	const metric = "shardkv_change_stream_gaps_total"
 	source := listen(t, "tcp", n.Client)
@@ -63,7 +63,7 @@ func listenAt(t *testing.T, n *harness.Node) eventSource {
 		events := source(atLeast)
 		if len(events) < atLeast {
 			if gaps, _ := n.Metric(t.Context(), metric); gaps > before {
-				t.Skip("the change stream had a gap")
+				t.Fatal("the change stream had a gap")
 			}
 		}
 		return events
