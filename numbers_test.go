@@ -44,6 +44,16 @@ var formats = []struct{ label, dir, pattern string }{
 	{"pubsub", "node/internal/pubsub", `^Kind\.`},
 	{"peers", "node/peers/internal/control", `^Verb\.`},
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
+
+	// Thresholds that decide which rows an entry writes.
+	{"kv", "internal/kv", `\.(PageBytes|MaxElement|MaxValue|RowOverhead|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
+	{"dict", "internal/kv/dict", `\.(maxInline|pickWindow)$`},
+	{"hll", "internal/kv/hll", `\.maxSparseSize$`},
+	{"list", "internal/kv/list", `\.(manyRemovals|maxDenseLeaves)$`},
+	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes)$`},
+	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes)$`},
+	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey)$`},
+	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait|countLease|upkeepReminder|(inline|renew)\w+|Max\w+PerTick|exactHint|recordPiece|lockedRecheck)$`},
 }
 
 // notFormats are the constants that count the others, and those that never leave a node.
@@ -51,8 +61,8 @@ var notFormats = regexp.MustCompile(`\.(kinds|codes|verdicts|phases|orderKinds|S
 
 // The first lines of the golden file are those of releases, which nothing may change.
 const (
-	releasedNumbers = 391
-	releasedSum     = "017a3de16949d3ea71573df2a4da51eb6f5d1e64779a285a8aa9df592fe9e461"
+	releasedNumbers = 567
+	releasedSum     = "c3a79bd6ede6a8310399923386b86ab049a2c90c74dd35985c6fa5a5d69d5884"
 )
 
 // TestNumbers compares the numbers that logs, disks and peers depend on with

@@ -22,7 +22,8 @@ const (
 	// V2 is the version of release 0.2.0. It records the version itself, and adds
 	// collections, databases, transactions, live moves, backups and recovery.
 	V2 Cluster = 2
-	// V3 is not released yet: every format that 0.2.0 cannot read belongs to it.
+	// V3 is the version of release 0.3.0. It adds automatic roles, the change stream,
+	// long values, rank trees, entry budgets, flushes and transactions in parts.
 	V3 Cluster = 3
 
 	// Latest is the highest version that this program supports.
