@@ -55,12 +55,12 @@ var limitsV3 = func() Limits {
 	return l
 }()
 
-var limitsOf = [version.Latest + 1]*Limits{version.V1: &limitsV2, version.V2: &limitsV2, version.V3: &limitsV3}
+var limitsOf = [version.Latest + 1]*Limits{version.V1: &limitsV2, version.V2: &limitsV2, version.V3: &limitsV3, version.V4: &limitsV3}
 
 var latest = limitsOf[version.Latest]
 
 // txLimitsOf is limitsOf for a command in a transaction.
-var txLimitsOf = [version.Latest + 1]*Limits{version.V1: widen(limitsV2), version.V2: widen(limitsV2), version.V3: widen(limitsV3)}
+var txLimitsOf = [version.Latest + 1]*Limits{version.V1: widen(limitsV2), version.V2: widen(limitsV2), version.V3: widen(limitsV3), version.V4: widen(limitsV3)}
 
 func widen(l Limits) *Limits {
 	l.Reply = Limit{MaxTxReply, TextTxReplySize}

@@ -25,9 +25,11 @@ const (
 	// V3 is the version of release 0.3.0. It adds automatic roles, the change stream,
 	// long values, rank trees, entry budgets, flushes and transactions in parts.
 	V3 Cluster = 3
+	// V4 is not released yet: every format that 0.3.0 cannot read belongs to it.
+	V4 Cluster = 4
 
 	// Latest is the highest version that this program supports.
-	Latest = V3
+	Latest = V4
 )
 
 // ErrUnknown marks data that matches its checksum but has a version, kind or
