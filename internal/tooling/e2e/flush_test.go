@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/version"
 )
 
 // TestFlushAfterUpgrade counts and flushes keys of release 0.2.0. A node dies and shards move
@@ -37,7 +38,7 @@ func TestFlushAfterUpgrade(t *testing.T) {
 		restartWith(t, n, thisRelease)
 	}
 	cli(t, a, 0, "upgrade", "finalize")
-	wantVersion(t, 3, c.Nodes...)
+	wantVersion(t, version.Latest, c.Nodes...)
 	want(a, "DBSIZE", int64(keys+typed)) // the shards begin to count
 	want(a, "DEL key0 key1 key2", int64(3))
 	want(b, "DBSIZE", int64(keys+typed-3))

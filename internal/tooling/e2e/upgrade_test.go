@@ -19,6 +19,7 @@ import (
 	"shardkv/internal/tooling/chaos/history"
 	workload "shardkv/internal/tooling/chaos/load"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/version"
 	"shardkv/node/api"
 )
 
@@ -81,10 +82,10 @@ func clientTargets(c *harness.Cluster) (list []workload.Target) {
 	return list
 }
 
-func wantVersion(t *testing.T, want int, nodes ...*harness.Node) {
+func wantVersion(t *testing.T, want version.Cluster, nodes ...*harness.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		if got := cliJSON[api.Status](t, n, "status").Cluster.Version; got != want {
+		if got := cliJSON[api.Status](t, n, "status").Cluster.Version; got != int(want) {
 			t.Fatalf("%s shows cluster version %d, want %d", n.Name, got, want)
 		}
 	}
@@ -97,7 +98,7 @@ func finalizeRefused(t *testing.T, n *harness.Node, words string, flags ...strin
 	if status != 1 || !strings.Contains(errs, words) || strings.Count(errs, "\n") != 1 {
 		t.Fatalf("finalize: exit status %d and %q, want 1 and one line with %q", status, errs, words)
 	}
-	wantVersion(t, before, n)
+	wantVersion(t, version.Cluster(before), n)
 }
 
 // fileDigests returns the hash of every file below dir whose name matches pattern.
@@ -139,7 +140,7 @@ func wantRefusedBy(t *testing.T, c *harness.Cluster, old string) {
 		before := fileDigests(t, n.Dir, "*")
 		n.Bin = old
 		must(t, n.Start())
-		if status, err := n.ExitCode(); err != nil || status != 1 || !strings.Contains(n.LogTail(1), "format version 3") {
+		if status, err := n.ExitCode(); err != nil || status != 1 || !strings.Contains(n.LogTail(1), fmt.Sprint("format version ", version.Latest)) {
 			t.Errorf("the old binary on %s: exit status %d, %v: %s", n.Name, status, err, n.LogTail(1))
 		}
 		if !maps.Equal(before, fileDigests(t, n.Dir, "*")) {
@@ -192,7 +193,7 @@ func TestUpgradeRolling(t *testing.T) {
 
 	startMove()
 	cli(t, a, 0, "upgrade", "finalize")
-	wantVersion(t, 3, c.Nodes...)
+	wantVersion(t, version.Latest, c.Nodes...)
 	for _, n := range c.Nodes {
 		must(t, dial(t, n).SetBit(t.Context(), "bits", 7, 1).Err())
 	}
@@ -208,7 +209,7 @@ func TestUpgradeRolling(t *testing.T) {
 
 	wantRefusedBy(t, c, firstRelease(t))
 	if got, err := dial(t, a).Get(t.Context(), "bits").Result(); got != "\x01" {
-		t.Errorf("after a restart at version 3: %q, %v", got, err)
+		t.Errorf("after a restart at the latest version: %q, %v", got, err)
 	}
 	kept()
 }
@@ -309,7 +310,7 @@ func TestUpgradeWithout(t *testing.T) {
 	for _, m := range cliJSON[api.UpgradeStatus](t, a, "upgrade", "status").Members {
 		supports = append(supports, m.Supports)
 	}
-	if !slices.Equal(supports, []int{3, 3, 1, 2}) {
+	if !slices.Equal(supports, []int{int(version.Latest), int(version.Latest), 1, 2}) {
 		t.Errorf("the members support versions %v", supports)
 	}
 	finalizeRefused(t, a, "an old release runs on c, gateway", "--without", "c")
@@ -329,7 +330,7 @@ func TestUpgradeWithout(t *testing.T) {
 		t.Errorf("a read at the old node: %v", err)
 	}
 	restartWith(t, voter, thisRelease)
-	wantVersion(t, 3, c.Nodes...)
+	wantVersion(t, version.Latest, c.Nodes...)
 	replicasEqual(t, a)
 	kept()
 }
@@ -340,6 +341,6 @@ func TestUpgradeNewClusterIsAtLatest(t *testing.T) {
 	late, err := c.Add(harness.Spec{Name: "late"})
 	must(t, err)
 	restartWith(t, late, thisRelease)
-	wantVersion(t, 3, c.Nodes...)
+	wantVersion(t, version.Latest, c.Nodes...)
 	must(t, dial(t, late).SetBit(t.Context(), "bits", 7, 1).Err())
 }

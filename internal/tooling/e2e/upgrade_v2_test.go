@@ -19,18 +19,29 @@ import (
 // secondCluster starts three nodes of release 0.2.0 that hold every type in every database.
 // unchanged checks that a node still reads the same.
 func secondCluster(t *testing.T, groups ...int) (c *harness.Cluster, unchanged func(*harness.Node)) {
-	specs := harness.Three(groups...)
-	for i := range specs {
-		specs[i].Bin = secondRelease(t)
-	}
-	c = newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
-	must(t, c.Start())
-	awaitCheck(t, c.Nodes[0])
+	c = clusterOf(t, secondRelease(t), groups...)
 	wantVersion(t, 2, c.Nodes...)
 	reads := writeAllTypes(t, c.Nodes[0])
 	reads = reads[:len(reads)-1] // DBSIZE would count the keys of clients
-	want := repliesTo(t, c.Nodes[0], reads...)
-	return c, func(n *harness.Node) {
+	return c, keepsReplies(t, c.Nodes[0], reads)
+}
+
+// clusterOf starts three nodes with one binary.
+func clusterOf(t *testing.T, bin string, groups ...int) *harness.Cluster {
+	specs := harness.Three(groups...)
+	for i := range specs {
+		specs[i].Bin = bin
+	}
+	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
+	must(t, c.Start())
+	awaitCheck(t, c.Nodes[0])
+	return c
+}
+
+// keepsReplies returns a check that a node answers reads as source does now.
+func keepsReplies(t *testing.T, source *harness.Node, reads []string) func(*harness.Node) {
+	want := repliesTo(t, source, reads...)
+	return func(n *harness.Node) {
 		t.Helper()
 		for i, got := range repliesTo(t, n, reads...) {
 			if !reflect.DeepEqual(got, want[i]) {
@@ -40,11 +51,17 @@ func secondCluster(t *testing.T, groups ...int) (c *harness.Cluster, unchanged f
 	}
 }
 
-// TestUpgradeRollingFromVersion2 upgrades, rolls back and upgrades again under transactions,
-// scripts and queues, with a move in each round. Backups of both releases restore in the other.
 func TestUpgradeRollingFromVersion2(t *testing.T) {
 	t.Parallel()
 	c, unchanged := secondCluster(t, 1, 2, 3)
+	rollAndFinalize(t, c, version.V2, unchanged)
+}
+
+// rollAndFinalize upgrades a cluster of three groups, rolls back and upgrades again under
+// transactions, scripts and queues, with a move in each round. Backups of both releases
+// restore in the other.
+func rollAndFinalize(t *testing.T, c *harness.Cluster, from version.Cluster, unchanged func(*harness.Node)) {
+	old := c.Nodes[0].Bin
 	a, kept := c.Nodes[0], keepsReplicas(t, c)
 	restoresIn := func(bin string) {
 		dir, spec := filepath.Join(t.TempDir(), "backup"), harness.Three(1)[0]
@@ -56,12 +73,12 @@ func TestUpgradeRollingFromVersion2(t *testing.T) {
 		must(t, empty.Close())
 	}
 	restoresIn(thisRelease)
-	l, err := txnload.Start("upgrade", version.V2, 1, t.ArtifactDir(), func() []workload.Target { return clientTargets(c) })
+	l, err := txnload.Start("upgrade", from, 1, t.ArtifactDir(), func() []workload.Target { return clientTargets(c) })
 	must(t, err)
 	stop := sync.OnceFunc(l.Stop)
 	defer stop()
 
-	for round, bin := range []string{thisRelease, secondRelease(t), thisRelease} {
+	for round, bin := range []string{thisRelease, old, thisRelease} {
 		before := l.Progress()
 		cli(t, a, 0, "group", []string{"leave", "join"}[round%2], "3")
 		for i, n := range c.Nodes {
@@ -71,7 +88,7 @@ func TestUpgradeRollingFromVersion2(t *testing.T) {
 			restartWith(t, n, bin)
 			if round == 0 && i == 0 {
 				finalizeRefused(t, a, "an old release runs on b, c")
-				restoresIn(secondRelease(t))
+				restoresIn(old)
 			}
 			if i == 1 { // Both releases have applied the same entries.
 				replicasEqual(t, n)
@@ -82,17 +99,17 @@ func TestUpgradeRollingFromVersion2(t *testing.T) {
 			t.Errorf("round %d: no progress of %v", round, idle)
 		}
 	}
-	wantVersion(t, 2, c.Nodes...)
+	wantVersion(t, from, c.Nodes...)
 	cli(t, a, 0, "group", "join", "3")
 	cli(t, a, 0, "upgrade", "finalize")
-	wantVersion(t, 3, c.Nodes...)
+	wantVersion(t, version.Latest, c.Nodes...)
 	awaitCheck(t, a)
 	stop()
 	if _, faults := l.Judge(); len(faults) > 0 {
 		t.Errorf("%q", faults)
 	}
 	replicasEqual(t, a)
-	wantRefusedBy(t, c, secondRelease(t))
+	wantRefusedBy(t, c, old)
 	unchanged(a)
 	kept()
 }
