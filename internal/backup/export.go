@@ -25,9 +25,12 @@ type Cursor struct {
 // Done says whether the cursor is at the end of a source.
 func (c Cursor) Done(src Source) bool { return c.Shards >= uint(len(src.Shards)) }
 
+// maxTorn is the number of torn keys that ends a page.
+const maxTorn = 100
+
 // Export returns records of a source from a cursor on, until they have limit bytes.
 // The view and rows are those of the source's pin. Expired keys are left out.
-func Export(v *machine.View, rows machine.Reader, src Source, from Cursor, limit int) (records []byte, next Cursor) {
+func Export(v *machine.View, rows machine.Reader, src Source, from Cursor, limit int) Page {
 	e := exporter{view: v, rows: rows, at: from, limit: limit, out: make([]byte, 0, limit+limit/8)}
 	committed := func(id txn.ID) bool { return slices.Contains(src.Committed, id.String()) }
 	for !e.at.Done(src) {
@@ -37,7 +40,7 @@ func Export(v *machine.View, rows machine.Reader, src Source, from Cursor, limit
 		}
 		e.at = Cursor{Shards: e.at.Shards + 1}
 	}
-	return e.out, e.at
+	return Page{e.at, e.torn, e.out}
 }
 
 type exporter struct {
@@ -46,6 +49,7 @@ type exporter struct {
 	at    Cursor
 	limit int
 	out   []byte
+	torn  []string
 	rec   Record // reused
 }
 
@@ -76,9 +80,13 @@ func (e *exporter) key(keys kv.View, db uint8, key []byte, val kv.Value) bool {
 	if kv.Expired(val, e.view.Clock()) {
 		return true
 	}
-	for len(e.out) < e.limit {
+	for len(e.out) < e.limit && len(e.torn) < maxTorn {
 		e.rec = Record{DB: db, Key: key, Type: val.Type, ExpireAt: val.ExpireAt, Offset: e.at.Offset, Items: e.rec.Items[:0]}
-		e.at.Items = kv.DumpFrom(keys, db, key, val, e.at.Items, e.rec.Add)
+		var torn bool
+		e.at.Items, torn = kv.DumpFrom(keys, db, key, val, e.at.Items, e.rec.Add)
+		if torn {
+			e.torn = append(e.torn, kv.Key{DB: db, Name: string(key)}.Quoted())
+		}
 		if e.rec.Count > 0 {
 			e.out = e.rec.Append(e.out)
 		}

@@ -59,12 +59,12 @@ func (r *replica) do(db uint8, lines ...string) {
 
 func (r *replica) export(src Source, limit int) (all []byte) {
 	for at := (Cursor{}); !at.Done(src); {
-		records, next := Export(r.m.Publish(), &r.rows, src, at, limit)
-		var err error
-		if at, records, err = ReadPage(AppendPage(nil, next, records)); err != nil {
-			r.t.Fatal(err)
+		page, err := ReadPage(Export(r.m.Publish(), &r.rows, src, at, limit).Append(nil))
+		if err != nil || len(page.Torn) > 0 {
+			r.t.Fatal(err, page.Torn)
 		}
-		all = append(all, records...)
+		at = page.Cursor
+		all = append(all, page.Records...)
 	}
 	return all
 }
@@ -197,4 +197,16 @@ func TestExportDuringParts(t *testing.T) {
 			t.Errorf("export %d has %d bytes, and other keys than the %d at the end", i, len(got), len(want))
 		}
 	}
+}
+
+func TestExportNamesTornKeys(t *testing.T) {
+	r := newReplica(t)
+	r.do(0, "SET whole x")
+	r.do(3, "SADD a\nb 1 2")
+	r.rows.DeletePrefix([]byte("e"))
+	page, err := ReadPage(Export(r.m.Publish(), &r.rows, onlyShard, Cursor{}, PageBytes).Append(nil))
+	if err != nil || !page.Done(onlyShard) || fmt.Sprint(page.Torn) != `["a\nb" in database 3]` {
+		t.Errorf("%+v, %v", page, err)
+	}
+	newReplica(t).load(page.Records)
 }

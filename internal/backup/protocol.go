@@ -13,7 +13,7 @@ const (
 	PathCut     = "/v1/backup/cut"     // CutRequest -> Cut
 	PathRenew   = "/v1/backup/renew"   // Cut: keeps its pins
 	PathRelease = "/v1/backup/release" // Cut: closes its pins
-	PathPage    = "/v1/backup/page"    // PageRequest -> see AppendPage
+	PathPage    = "/v1/backup/page"    // PageRequest -> Page
 	PathMarker  = "/v1/restore/marker" // MarkerRequest -> Marker
 	PathLoad    = "/v1/restore/load"   // records: stores them
 	PathLookup  = "/v1/restore/lookup" // records -> Presence, for the command line of release 0.2
@@ -58,17 +58,25 @@ type PageRequest struct {
 	Cursor Cursor `json:"cursor"`
 }
 
-// AppendPage appends a page: the next cursor, then records.
-func AppendPage(b []byte, next Cursor, records []byte) []byte {
-	head, _ := json.Marshal(next) // it has only numbers and bytes
-	return append(wire.AppendBytes(b, head), records...)
+// Page is the answer to a PageRequest.
+type Page struct {
+	Cursor           // of the next page
+	Torn    []string `json:"torn,omitempty"` // quoted keys that end here, and disagree with their header
+	Records []byte   `json:"-"`
 }
 
-// ReadPage reads what AppendPage wrote. The records alias b.
-func ReadPage(b []byte) (next Cursor, records []byte, err error) {
+// Append appends the encoding of p: its JSON, then the records.
+func (p Page) Append(b []byte) []byte {
+	head, _ := json.Marshal(p) // it has only numbers, strings and bytes
+	return append(wire.AppendBytes(b, head), p.Records...)
+}
+
+// ReadPage reads what Append wrote. The records alias b.
+func ReadPage(b []byte) (p Page, err error) {
 	r := wire.NewReader(b)
-	err = json.Unmarshal(r.Bytes(), &next)
-	return next, r.Rest(), err
+	err = json.Unmarshal(r.Bytes(), &p)
+	p.Records = r.Rest()
+	return p, err
 }
 
 // MarkerOp is an operation on a Marker.

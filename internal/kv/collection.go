@@ -6,12 +6,13 @@ import "bytes"
 // each type defines. The type also keeps Len. Only a stream exists with Len 0.
 type Collection struct {
 	pending
-	Stage    *Stage
-	Cache    Cache // optional
-	found    bool  // the key existed before the command
-	present  bool  // it was found or written, and not cleared since
-	dirty    bool
-	replaced bool // see Stage.Replace
+	Stage     *Stage
+	Cache     Cache // optional
+	found     bool  // the key existed before the command
+	present   bool  // it was found or written, and not cleared since
+	dirty     bool
+	replaced  bool // see Stage.Replace
+	malformed bool // see Malformed
 }
 
 // Cache holds changes to a collection, and makes them when the command ends.

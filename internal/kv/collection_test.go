@@ -128,7 +128,7 @@ func reload(t *testing.T, from *Overlay, key string) *Overlay {
 	to := NewOverlay(nil)
 	v, _ := from.Get(0, []byte(key))
 	for cursor := []byte{}; cursor != nil; {
-		cursor = DumpFrom(from, 0, []byte(key), v, cursor, func(item [][]byte) bool {
+		cursor, _ = DumpFrom(from, 0, []byte(key), v, cursor, func(item [][]byte) bool {
 			c := LoadCommand(0, []byte(key), v.Type, v.ExpireAt, len(cursor) == 0, [][][]byte{item})
 			if reply := runCommand(t, to, c); reply.Kind == Error {
 				t.Fatalf("%.40q: %v", item, reply)

@@ -28,6 +28,10 @@ func (c *Collection) joinPieces(sub, first []byte) []byte {
 	pieces := [][]byte{first}
 	for len(pieces[len(pieces)-1]) == MaxElement && !c.Stage.Failed() {
 		next, _ := c.lookUp(pieceSub(sub, len(pieces)*MaxElement))
+		if len(pieces)*MaxElement+len(next) > MaxLongRow {
+			c.Stage.Fail(TextTorn)
+			break
+		}
 		pieces = append(pieces, next)
 	}
 	return bytes.Join(pieces, nil)

@@ -15,6 +15,7 @@
 //
 // Invariants: Exec is total, deterministic and never half-done: a command that
 // is refused gives no writes. Its outcome at a released cluster version never changes.
+// It also ends, without a panic, if the rows of a key disagree with its header (torn.go).
 // A key exists until now (the log clock of its group)
 // reaches its expiry; no other clock decides that. What Parse accepts,
 // ReadCommand reads back from what Append wrote. Decoders never panic and never

@@ -14,6 +14,8 @@ type ItemCodec struct {
 	Header func(c *Collection) [][]byte
 	// Dump returns the item of a row, or nil if it has none of its own.
 	Dump func(c *Collection, sub, value []byte) [][]byte
+	// IsElement, if set, says whether Len counts the item of a row. Otherwise it counts all.
+	IsElement func(sub []byte) bool
 	// Load adds an item and says whether it is well-formed.
 	Load func(c *Collection, item [][]byte) bool
 }
@@ -34,25 +36,67 @@ func Dump(v View, db uint8, key []byte, header Value, fn func(item [][]byte) boo
 }
 
 // DumpFrom is Dump from a cursor on, which is empty at first. It returns the cursor
-// behind the item at which fn returned false, and otherwise nil.
-func DumpFrom(v View, db uint8, key []byte, header Value, cursor []byte, fn func(item [][]byte) bool) (next []byte) {
-	c := &Collection{Stage: &Stage{call: call{view: v, Limits: latest}}, pending: pending{Value: header, stored: header, db: db, Key: key}, present: true}
-	return c.Items(cursor, fn)
+// behind the item at which fn returned false. At the end of the key it returns nil, and says
+// whether the items have shown the key to be torn. They can be loaded all the same.
+func DumpFrom(v View, db uint8, key []byte, header Value, cursor []byte, fn func(item [][]byte) bool) (next []byte, torn bool) {
+	c := openStored(v, db, key, header)
+	var at dumpCursor
+	if len(cursor) > 0 {
+		r := wire.NewReader(cursor)
+		c.malformed = r.Bool()
+		at = dumpCursor{int64(r.Uvarint()), int64(r.Uvarint()), r.Rest()}
+	}
+	if !c.dump(&at, fn) {
+		next = wire.AppendUvarints(wire.AppendBool(nil, c.malformed), uint64(at.elements), uint64(at.bytes))
+		return append(next, at.from...), false
+	}
+	return nil, c.malformed || c.Stage.Failed() || at.elements != c.Len || at.bytes != c.Bytes && !c.HasDiscarded()
 }
 
-// Items is DumpFrom for an open key.
-func (c *Collection) Items(cursor []byte, fn func(item [][]byte) bool) (next []byte) {
+// dumpCursor is a position in the rows of a key, with a count of what precedes it.
+type dumpCursor struct {
+	elements, bytes int64
+	from            []byte
+}
+
+// openStored opens a key for reading outside a command.
+func openStored(v View, db uint8, key []byte, header Value) *Collection {
+	return &Collection{Stage: &Stage{call: call{view: v, Limits: latest}}, pending: pending{Value: header, stored: header, db: db, Key: key}, present: true}
+}
+
+// Items is Dump for an open key.
+func (c *Collection) Items(fn func(item [][]byte) bool) { c.dump(new(dumpCursor), fn) }
+
+// dump advances a cursor until fn returns false, and says whether it has reached the end.
+func (c *Collection) dump(at *dumpCursor, fn func(item [][]byte) bool) bool {
 	codec := itemCodecs[c.Type]
-	if len(cursor) == 0 && codec.Header != nil && !fn(codec.Header(c)) {
-		return []byte{0}
+	if len(at.from) == 0 && codec.Header != nil && !fn(codec.Header(c)) {
+		at.from = []byte{0}
+		return false
 	}
-	c.Scan(Range{From: cursor}, func(sub, value []byte) bool {
-		if item := codec.Dump(c, sub, value); item != nil && !fn(item) {
-			next = Range{}.After(sub).From
+	more := true
+	c.Scan(Range{From: at.from}, func(sub, value []byte) bool {
+		at.bytes += int64(len(sub) + len(value))
+		item := codec.Dump(c, sub, value)
+		if item == nil {
+			return true
 		}
-		return next == nil
+		if codec.IsElement == nil || codec.IsElement(sub) {
+			at.elements++
+		}
+		more = fn(item)
+		if !more {
+			at.from = Range{}.After(sub).From
+		}
+		return more
 	})
-	return next
+	return more
+}
+
+// Malformed is what ItemCodec.Dump returns for a row of a torn key that makes no item that would load.
+func (c *Collection) Malformed() [][]byte {
+	c.malformed = true
+	return nil
 }
 
 // LoadCommand returns the write that stores items of Dump, which it copies. The

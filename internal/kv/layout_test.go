@@ -55,6 +55,9 @@ func (k *keyspace) stored() (rows int) {
 	if !found {
 		return 0
 	}
+	if isTorn(k.rows, 0, "k") {
+		k.t.Fatal("the key counts as torn")
+	}
 	size, nodes := int64(0), 0
 	k.rows.Elements(0, []byte("k"), header, Range{}, func(sub, value []byte) bool {
 		if size += int64(len(bytes.TrimPrefix(sub, []byte{shadowPrefix})) + len(value)); sub[0] == 'i' {

@@ -25,8 +25,10 @@ func (v Value) StringSize() int64 {
 		return int64(len(v.Data))
 	}
 	size, _ := binary.Uvarint(v.Data)
-	return int64(size)
+	return int64(min(size, MaxString))
 }
+
+const pageSubLen = 4
 
 func pageSub(page int64) []byte { return binary.BigEndian.AppendUint32(nil, uint32(page)) }
 
@@ -57,6 +59,9 @@ func (c *Collection) ReadAt(from, to int64) []byte {
 	}
 	data, first, end := make([]byte, size), from/PageBytes, (to-1)/PageBytes+1
 	c.Scan(Range{From: pageSub(first), To: pageSub(end), Hint: int(end - first)}, func(sub, page []byte) bool {
+		if c.TooShort(sub, pageSubLen) {
+			return false
+		}
 		at := pageOffset(sub) - from
 		copy(data[max(at, 0):], page[min(max(-at, 0), int64(len(page))):])
 		return true
@@ -200,7 +205,12 @@ func (c Command) PassesRow() bool {
 
 // pagedItems is the ItemCodec of Paged. An item is an offset in decimal, and the bytes there.
 var pagedItems = ItemCodec{
-	Dump: func(_ *Collection, sub, page []byte) [][]byte { return [][]byte{IntText(pageOffset(sub)), page} },
+	Dump: func(c *Collection, sub, page []byte) [][]byte {
+		if !c.isPage(sub, page) {
+			return c.Malformed()
+		}
+		return [][]byte{IntText(pageOffset(sub)), page}
+	},
 	Load: func(c *Collection, item [][]byte) bool {
 		offset, ok := ParseInt(item[0])
 		if ok = ok && len(item) == 2 && len(item[1]) > 0 && offset >= 0 && offset < MaxString; ok {

@@ -52,6 +52,9 @@ func checkEffects(t *testing.T, o *Overlay, c Command) {
 		if reply.Kind == Error || !c.IsWrite() || !slices.Contains(c.AllKeys(), Key{w.DB, string(w.Key)}) {
 			t.Fatalf("%s %q answers %v and writes %q", c.Name(), c.Args, reply, w.Key)
 		}
+		if !w.Delete && isTorn(o, w.DB, string(w.Key)) {
+			t.Fatalf("%s %q tears %q", c.Name(), c.Args, w.Key)
+		}
 		size := 0
 		o.Elements(w.DB, w.Key, w.Value, Range{}, func(sub, value []byte) bool { size += len(sub) + len(value); return true })
 		if int64(size) != w.Value.Bytes {

@@ -70,11 +70,13 @@ func (s *Stage) upkeep() Reply {
 		return IntReply(UpkeepDone)
 	case !s.inLog:
 		return IntReply(UpkeepBusy)
-	case c.needsIndex():
+	case c.needsIndex() && upkeepOf[c.Type].Index != nil:
 		for upkeepOf[c.Type].Index(c) && s.mayGoOn() {
 		}
-	default:
+	case c.HasDiscarded():
 		c.purgeNext()
+	default:
+		return s.Fail(TextTorn)
 	}
 	return IntReply(UpkeepMore)
 }

@@ -29,6 +29,12 @@ func init() {
 	kv.RegisterItems(kv.ZSet, zset.Items)
 	kv.RegisterItems(kv.Stream, stream.Items)
 
+	kv.RegisterCheck(kv.Hash, dict.Check)
+	kv.RegisterCheck(kv.List, list.Check)
+	kv.RegisterCheck(kv.Set, dict.Check)
+	kv.RegisterCheck(kv.ZSet, zset.Check)
+	kv.RegisterCheck(kv.Stream, stream.Check)
+
 	kv.RegisterUpkeep(kv.List, list.Upkeep)
 	kv.RegisterUpkeep(kv.ZSet, zset.Upkeep)
 }

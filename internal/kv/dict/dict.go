@@ -59,6 +59,9 @@ func longNameSub(sub []byte) []byte {
 }
 
 func (d Dict) nameOf(sub []byte) []byte {
+	if d.TooShort(sub, nameOffset) {
+		return nil
+	}
 	if len(sub) <= nameOffset+maxInline {
 		return sub[nameOffset:]
 	}
@@ -75,7 +78,7 @@ func (d Dict) StoredEntry(sub, value []byte) (e Entry, ok bool) {
 	case sub[0] == entryRow && len(sub) > nameOffset+maxInline:
 		e.Value = value
 		e.Name, ok = d.GetStored(longNameSub(sub))
-	case sub[0] == entryRow:
+	case sub[0] == entryRow && len(sub) >= nameOffset:
 		return Entry{sub[nameOffset:], value}, true
 	}
 	return e, ok
@@ -155,22 +158,25 @@ func (d Dict) all() (entries []Entry) {
 	return entries
 }
 
-// pick returns a random entry of a dict that is not empty.
-func (d Dict) pick() (picked Entry) {
+// pick returns a random entry of a dict that is not empty. In a torn one it may find none,
+// and hasRows is false if no pick ever will.
+func (d Dict) pick() (picked Entry, hasRows bool) {
 	window := min(d.Len, pickWindow)
 	skip := int64(d.Stage.Rand(uint64(window)))
 	for _, position := range []uint64{d.Stage.Rand(1 << 48), 0} { // wraps around once
 		d.Scan(entriesFrom(position, skip+1), func(sub, value []byte) bool {
+			hasRows = true
 			if skip--; skip < 0 {
 				picked = d.keep(d.nameOf(sub), value)
 			}
 			return skip >= 0
 		})
 		if skip < 0 {
-			break
+			return picked, true
 		}
 	}
-	return picked
+	d.Stage.RowsMissing()
+	return picked, hasRows
 }
 
 // Sample returns up to count distinct entries, or for a negative count exactly so
@@ -180,16 +186,9 @@ func (d Dict) Sample(count int64) (entries []Entry) {
 	switch {
 	case d.Len == 0:
 	case count >= d.Len:
-		return d.all()
+		entries = d.all()
 	case count > d.Len/pickWindow && count > 1: // one pass costs less than so many picks
-		left := uint64(d.Len)
-		d.Each(func(name, value []byte) bool {
-			if s.Rand(left) < uint64(count)-uint64(len(entries)) {
-				entries = append(entries, d.keep(name, value))
-			}
-			left--
-			return int64(len(entries)) < count
-		})
+		entries = d.sampleInOnePass(count)
 	case count < -kv.MaxReply/kv.ReplyOverhead:
 		s.Fail(kv.TextReplySize)
 	case -count/pickWindow > d.Len: // one pass again; only reads repeat entries, so no log depends on it
@@ -199,11 +198,42 @@ func (d Dict) Sample(count int64) (entries []Entry) {
 			entries = append(entries, d.keep(e.Name, e.Value))
 		}
 	default:
-		seen := map[string]bool{}
-		for int64(len(entries)) < max(count, -count) && !s.Failed() {
-			if e := d.pick(); !seen[string(e.Name)] {
-				entries, seen[string(e.Name)] = append(entries, e), count > 0
-			}
+		entries = d.sampleByPicks(count)
+	}
+	if len(entries) == 0 && count != 0 && d.Len > 0 {
+		s.RowsMissing()
+	}
+	return entries
+}
+
+func (d Dict) sampleInOnePass(count int64) (entries []Entry) {
+	left := uint64(d.Len)
+	d.Each(func(name, value []byte) bool {
+		if d.Stage.Rand(left) < uint64(count)-uint64(len(entries)) {
+			entries = append(entries, d.keep(name, value))
+		}
+		left--
+		return int64(len(entries)) < count
+	})
+	return entries
+}
+
+// sampleByPicks needs few picks more than count, unless rows are missing. Where it has to go on
+// all the same, the limits of a logged command end it, provided that picks read anything.
+func (d Dict) sampleByPicks(count int64) (entries []Entry) {
+	s := d.Stage
+	seen := map[string]bool{}
+	for picks := int64(0); int64(len(entries)) < max(count, -count) && !s.Failed(); picks++ {
+		if picks > 2*int64(len(entries))+pickWindow && !s.ToleratesTorn() {
+			return d.sampleInOnePass(count)
+		}
+		e, hasRows := d.pick()
+		if !hasRows && count > 1 {
+			s.Fail(kv.TextTorn)
+		}
+		if !seen[string(e.Name)] {
+			entries = append(entries, e)
+			seen[string(e.Name)] = count > 0
 		}
 	}
 	return entries

@@ -2,6 +2,7 @@ package dict
 
 import (
 	"encoding/binary"
+	"math"
 
 	"shardkv/internal/kv"
 )
@@ -13,7 +14,10 @@ func dumpEntry(c *kv.Collection, sub, value []byte) [][]byte {
 	if sub[0] != entryRow {
 		return nil
 	}
-	name, number := Dict{c}.nameOf(sub), kv.IntText(int64(sequence(value)))
+	if len(sub) < nameOffset {
+		return c.Malformed()
+	}
+	name, number := Dict{c}.nameOf(sub), kv.IntText(int64(min(sequence(value), math.MaxInt64)))
 	if c.Type == kv.Set {
 		return [][]byte{name, number}
 	}

@@ -74,6 +74,9 @@ func (d Dict) page(cursor uint64, pattern []byte, count int64) (entries []Entry,
 	}
 	size, last := 0, cursor
 	d.Scan(entriesFrom(cursor, min(count, d.Len)+1), func(sub, value []byte) bool {
+		if d.TooShort(sub, nameOffset) {
+			return false
+		}
 		position := positionOf(sub)
 		if (count <= 0 || size > maxPageBytes) && position != last {
 			next = position

@@ -115,7 +115,7 @@ func sorted(c *kv.Collection, o sortOptions) (elements []sortElement) {
 		wanted = min(max(o.offset, 0), c.Len) + min(o.count, c.Len)
 	}
 	position := 0.0
-	c.Items(nil, func(item [][]byte) bool {
+	c.Items(func(item [][]byte) bool {
 		e, ok := sortElement{text: s.Keep(item[0])}, true
 		if position++; o.unsorted && c.Type != kv.Set {
 			e.number = position

@@ -17,6 +17,8 @@ type List struct{ *kv.Collection }
 
 func openList(s *kv.Stage, key []byte) List { return List{s.Open(key, kv.List)} }
 
+const subLen = 8
+
 func listSub(position int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(position)^1<<63)
 }
@@ -86,6 +88,9 @@ func (l List) walk(from kv.Side, skip, count int64, fn func(position int64, valu
 	l.Scan(r, func(sub, value []byte) bool {
 		if skip--; skip >= 0 {
 			return true
+		}
+		if l.TooShort(sub, subLen) {
+			return false
 		}
 		count--
 		return fn(int64(binary.BigEndian.Uint64(sub)^1<<63), value) && count > 0
@@ -174,6 +179,9 @@ func (l List) pop(from kv.Side, count int64) (items []kv.Reply) {
 		items = append(items, l.Stage.Bulk(value))
 		return true
 	})
+	if len(items) == 0 && min(count, l.Len) > 0 {
+		l.Stage.RowsMissing()
+	}
 	return items
 }
 

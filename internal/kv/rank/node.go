@@ -26,37 +26,54 @@ type node struct {
 	stored []byte // nil = new
 }
 
-// entryAt decodes the entry at an offset, and returns the offset behind it.
-func (n *node) entryAt(at int) (e entry, end int) {
+// entryAt decodes the entry at an offset, and returns the offset behind it. A malformed one fails
+// the command, and reads as an empty leaf that ends the node.
+func (t *Tree) entryAt(n *node, at int) (e entry, end int) {
+	valid := true
 	number := func() uint64 {
 		v, size := binary.Uvarint(n.data[at:])
-		at += size
+		valid = valid && size > 0
+		at += max(size, 0)
 		return v
 	}
-	size := int(number())
-	e.from, at = n.data[at:at+size:at+size], at+size
+	size := number()
+	end = at + int(min(size, uint64(len(n.data)-at)))
+	e.from, at = n.data[at:end:end], end
 	e.count = int64(number())
 	e.child = number()
+	if !valid {
+		t.c.Stage.Fail(kv.TextTorn)
+		return entry{}, len(n.data)
+	}
 	return e, at
 }
 
+func (t *Tree) entries(n *node) (all []entry) {
+	for at := 0; at < len(n.data); {
+		var e entry
+		e, at = t.entryAt(n, at)
+		all = append(all, e)
+	}
+	return all
+}
+
 // single says whether the node has one entry at most.
-func (n *node) single() bool {
+func (t *Tree) single(n *node) bool {
 	if len(n.data) == 0 {
 		return true
 	}
-	_, end := n.entryAt(0)
+	_, end := t.entryAt(n, 0)
 	return end == len(n.data)
 }
 
 // overfull says whether the node must be split.
-func (n *node) overfull() bool {
+func (t *Tree) overfull(n *node) bool {
 	if len(n.data) <= maxNodeBytes {
 		return false
 	}
 	entries := 0
 	for at := 0; at < len(n.data) && entries < 2*minFanout; entries++ {
-		_, at = n.entryAt(at)
+		_, at = t.entryAt(n, at)
 	}
 	return entries == 2*minFanout
 }
@@ -64,12 +81,7 @@ func (n *node) overfull() bool {
 // split moves the later half of a node's entries to a new one. It returns the parent's entries for both.
 func (t *Tree) split(parent entry) []entry {
 	n := t.node(parent.child)
-	var entries []entry
-	for at := 0; at < len(n.data); {
-		var e entry
-		e, at = n.entryAt(at)
-		entries = append(entries, e)
-	}
+	entries := t.entries(n)
 	half := len(entries) / 2
 	later := entry{from: entries[half].from, child: t.newNode(encode(entries[half:]))}
 	for _, e := range entries[half:] {
@@ -97,11 +109,18 @@ func (t *Tree) newNode(data []byte) uint64 {
 func (t *Tree) node(id uint64) *node {
 	n := t.nodes[id]
 	if n == nil {
-		data, _ := t.c.Get(nodeSub(id)) // missing only if the command has failed
-		n = &node{data, data}
+		n = t.readNode(id)
 		t.nodes[id] = n
 	}
 	return n
+}
+
+func (t *Tree) readNode(id uint64) *node {
+	data, found := t.c.Get(nodeSub(id))
+	if !found {
+		t.c.Stage.RowsMissing()
+	}
+	return &node{data, data}
 }
 
 // Flush implements kv.Cache.
@@ -110,8 +129,8 @@ func (t *Tree) Flush() {
 		return
 	}
 	t.partial = t.partial && t.last().Count > MaxLeaf
-	for len(t.root.data) > 0 && t.root.single() {
-		only, _ := t.root.entryAt(0)
+	for len(t.root.data) > 0 && t.single(&t.root) {
+		only, _ := t.entryAt(&t.root, 0)
 		if t.root.data = nil; only.child != 0 {
 			child := t.node(only.child)
 			t.root.data, child.data = child.data, nil

@@ -57,7 +57,7 @@ func Of(c *kv.Collection, rows Rows) *Tree {
 	t := &Tree{c: c, rows: rows, nodes: map[uint64]*node{}}
 	if root := c.Index(); len(root) > 0 {
 		id, size := binary.Uvarint(root)
-		t.lastID, t.root.data, t.partial = id, root[size:], c.Layout.Partial
+		t.lastID, t.root.data, t.partial = id, root[max(size, 0):], c.Layout.Partial
 	} else {
 		t.root.data, t.partial = entry{count: c.Len}.append(nil), true
 	}
@@ -85,8 +85,8 @@ func (t *Tree) descend(reached func(from []byte, before int64) bool) Leaf {
 	l := Leaf{path: make([]step, 0, 4)}
 	for n := &t.root; len(n.data) > 0; {
 		s := step{node: n}
-		for s.entry, s.end = n.entryAt(0); s.end < len(n.data); {
-			next, end := n.entryAt(s.end)
+		for s.entry, s.end = t.entryAt(n, 0); s.end < len(n.data); {
+			next, end := t.entryAt(n, s.end)
 			if !reached(next.from, l.Before+s.count) {
 				l.To = next.from
 				break
@@ -98,6 +98,10 @@ func (t *Tree) descend(reached func(from []byte, before int64) bool) Leaf {
 			break
 		}
 		n = t.node(s.child)
+		if slices.ContainsFunc(l.path, func(above step) bool { return above.node == n }) {
+			t.c.Stage.Fail(kv.TextTorn)
+			break
+		}
 	}
 	return l
 }
@@ -169,6 +173,9 @@ func (t *Tree) RemovedRun(rank, n int64) {
 		l := t.At(rank)
 		gone := max(min(n, l.Before+l.Count-rank), 1)
 		t.setCount(l, l.Count-gone)
+		if len(l.path) == 0 { // the tree has counted fewer rows than the header
+			return
+		}
 		n -= gone
 	}
 }
@@ -196,7 +203,7 @@ func (t *Tree) splitLeaf(l Leaf) {
 			return true
 		}
 		same := 0
-		for same < len(previous) && previous[same] == sub[same] {
+		for same < min(len(previous), len(sub)-1) && previous[same] == sub[same] {
 			same++
 		}
 		bound = bytes.Clone(sub[:same+1])
@@ -246,13 +253,13 @@ func (t *Tree) replace(l Leaf, with ...entry) {
 		switch room[0].count += change; {
 		case len(s.node.data) == 0:
 			with = nil
-		case s.node.overfull():
+		case t.overfull(s.node):
 			with = t.split(room[0])
 		default:
 			with = room[:]
 		}
 	}
-	if t.root.overfull() {
+	if t.overfull(&t.root) {
 		all := t.last()
 		t.root.data = encode(t.split(entry{count: all.Before + all.Count, child: t.newNode(t.root.data)}))
 	}

@@ -1,7 +1,6 @@
 package stream
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -14,7 +13,9 @@ import (
 //	group     name last-delivered-id entries-read
 //	consumer  group name seen-time active-time
 //	pending   group id consumer delivery-time delivery-count
-var Items = kv.ItemCodec{Header: dumpStreamHeader, Dump: dumpStreamRow, Load: loadStreamItem}
+var Items = kv.ItemCodec{Header: dumpStreamHeader, Dump: dumpStreamRow, IsElement: isEntry, Load: loadStreamItem}
+
+func isEntry(sub []byte) bool { return sub[0] == streamEntryRow }
 
 func streamItem(word string, parts ...[]byte) [][]byte { return slices.Insert(parts, 0, []byte(word)) }
 
@@ -24,9 +25,15 @@ func dumpStreamHeader(c *kv.Collection) [][]byte {
 }
 
 func dumpStreamRow(c *kv.Collection, sub, value []byte) [][]byte {
+	if !validSub(sub) {
+		return c.Malformed()
+	}
 	switch sub[0] {
 	case streamEntryRow:
-		fields, _ := kv.ReadItem(value)
+		fields := streamOf(c).validFields(sub, value)
+		if fields == nil {
+			return c.Malformed()
+		}
 		return append(streamItem("entry", idOf(sub).text()), fields...)
 	case groupRow:
 		g := streamOf(c).decodeGroup(sub[1:], value)
@@ -34,15 +41,21 @@ func dumpStreamRow(c *kv.Collection, sub, value []byte) [][]byte {
 	}
 	var group []byte
 	streamOf(c).eachGroup(func(g *consumerGroup) {
-		if g.serial == binary.BigEndian.Uint64(sub[1:]) {
+		if g.serial == serialOf(sub) {
 			group = g.name
 		}
 	})
+	if group == nil || len(group) > maxStreamName {
+		return c.Malformed()
+	}
 	if sub[0] == consumerRow {
 		m := decodeConsumer(sub[serialPrefixLen:], value)
 		return streamItem("consumer", group, m.name, kv.IntText(m.seen), kv.IntText(m.active))
 	}
 	d := decodeDelivery(idOf(sub), value)
+	if len(d.consumer) > maxStreamName {
+		return c.Malformed()
+	}
 	return streamItem("pending", group, d.id.text(), d.consumer, kv.IntText(d.time), kv.IntText(d.count))
 }
 

@@ -137,6 +137,8 @@ func serialPrefix(kind byte, serial uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, serial)
 }
 
+func serialOf(sub []byte) uint64 { return binary.BigEndian.Uint64(sub[1:]) }
+
 func (g *consumerGroup) rows(kind byte) kv.Range {
 	return kv.Range{From: serialPrefix(kind, g.serial), To: serialPrefix(kind, g.serial+1)}
 }
@@ -181,6 +183,9 @@ func decodeConsumer(name, value []byte) *consumer {
 
 func (g *consumerGroup) eachConsumer(fn func(*consumer)) {
 	g.stream.Scan(g.rows(consumerRow), func(sub, value []byte) bool {
+		if g.stream.TooShort(sub, serialPrefixLen) {
+			return false
+		}
 		g.stream.Stage.Hold(len(sub))
 		fn(decodeConsumer(sub[serialPrefixLen:], value))
 		return true

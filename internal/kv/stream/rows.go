@@ -57,8 +57,14 @@ func (id streamID) sub(prefix ...byte) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.ms), id.seq)
 }
 
+const idLen = 16
+
+// idOf returns the ID that ends a subkey, or minID if a torn key has too short a one.
 func idOf(sub []byte) streamID {
-	return streamID{binary.BigEndian.Uint64(sub[len(sub)-16:]), binary.BigEndian.Uint64(sub[len(sub)-8:])}
+	if len(sub) < idLen {
+		return minID
+	}
+	return streamID{binary.BigEndian.Uint64(sub[len(sub)-idLen:]), binary.BigEndian.Uint64(sub[len(sub)-8:])}
 }
 
 func idRange(first, last streamID, prefix ...byte) kv.Range {

@@ -28,6 +28,8 @@ type gap struct{ from, to []byte } // to is excluded
 
 func (g gap) empty() bool { return bytes.Compare(g.from, g.to) >= 0 }
 
+func (g gap) contains(sub []byte) bool { return kv.Range{From: g.from, To: g.to}.Contains(sub) }
+
 // width is the distance between the score codes of the ends.
 func (g gap) width() uint64 { return readCode(g.to[1:]) - readCode(g.from[1:]) }
 
@@ -38,7 +40,11 @@ func (z zset) gaps(room []gap) (removals uint64, gaps []gap) {
 	}
 	r := wire.NewReader(z.Data)
 	for removals = r.Uvarint(); r.Len() > 0 && r.Err() == nil; {
-		room = append(room, gap{r.Bytes(), r.Bytes()})
+		g := gap{r.Bytes(), r.Bytes()}
+		if z.TooShort(g.from, 1) || z.TooShort(g.to, 1) {
+			break
+		}
+		room = append(room, g)
 	}
 	return removals, room
 }
@@ -76,7 +82,7 @@ func (z zset) scanIndex(r kv.Range, fn func(sub, value []byte) bool) {
 func (z zset) noteInserted(sub []byte) {
 	removals, gaps := z.gaps(make([]gap, 0, maxGaps+1))
 	for i, g := range gaps {
-		if (kv.Range{From: g.from, To: g.to}).Contains(sub) {
+		if g.contains(sub) {
 			n := max(gapKeyLen(sub, g.from), gapKeyLen(sub, g.to))
 			gaps = slices.Replace(gaps, i, i+1, gap{g.from, sub[:min(n, len(sub))]}, gap{keyAbove(sub, n), g.to})
 			z.setGaps(removals, evictGap(slices.DeleteFunc(gaps, gap.empty), -1))

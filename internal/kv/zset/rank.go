@@ -152,6 +152,9 @@ func isStale(c *kv.Collection, sub, value []byte) bool {
 }
 
 func purgeEntry(c *kv.Collection, sub, value []byte) {
+	if c.TooShort(sub, memberOffset) {
+		return
+	}
 	dict.Dict{Collection: c}.Drop(scoredOf(rowSortKey(sub, value)).member, sub[1:memberOffset])
 	c.Len++ // it was counted out when it was discarded
 }

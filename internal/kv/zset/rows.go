@@ -145,7 +145,7 @@ func (z zset) walk(r kv.Range, fn func(scored) bool) {
 		case len(sub) > tieLen:
 			tied.add(sub, value)
 		case r.Contains(sub):
-			more = fn(scoredOf(sub))
+			more = !z.TooShort(sub, memberOffset) && fn(scoredOf(sub))
 		}
 		return more
 	})
@@ -210,9 +210,12 @@ func prefixEnd(prefix []byte) []byte {
 	return append(prefix[:last:last], prefix[last]+1)
 }
 
-func dumpScored(_ *kv.Collection, sub, value []byte) [][]byte {
+func dumpScored(c *kv.Collection, sub, value []byte) [][]byte {
 	if sub[0] != scoreRow {
 		return nil
+	}
+	if !hasScore(sub) {
+		return c.Malformed()
 	}
 	e := scoredOf(rowSortKey(sub, value))
 	return [][]byte{e.member, scoreText(e.score)}

@@ -236,6 +236,9 @@ func zmscore(s *kv.Stage) kv.Reply {
 // pop removes members from one end and returns them and their scores, in turns.
 func (z zset) pop(from kv.Side, count int64) []kv.Reply {
 	members := z.members(fromEnd(from == kv.Right, count))
+	if len(members) == 0 && min(count, z.Len) > 0 {
+		z.Stage.RowsMissing()
+	}
 	z.removeRun(members...)
 	return scoredReply(members, true).Items
 }

@@ -161,9 +161,9 @@ func (b *backupRun) restore(p *backupPart, src backup.Source) kv.View {
 		return err
 	}
 	for at := (backup.Cursor{}); !at.Done(src); {
-		var records []byte
-		records, at = backup.Export(p.view, p.rows, src, at, 100)
-		if err := backup.EachRecord(records, load); err != nil {
+		page := backup.Export(p.view, p.rows, src, at, 100)
+		at = page.Cursor
+		if err := backup.EachRecord(page.Records, load); err != nil {
 			b.w.fail("CUT", "%v", err)
 		}
 	}

@@ -55,8 +55,7 @@ func (s *Service) export(req backup.PageRequest) (page []byte, err error) {
 		}
 	}
 	err = p.rows.Read(func(rows machine.Reader) {
-		records, next := backup.Export(p.view, rows, req.Source, req.Cursor, backup.PageBytes)
-		page = backup.AppendPage(nil, next, records)
+		page = backup.Export(p.view, rows, req.Source, req.Cursor, backup.PageBytes).Append(nil)
 	})
 	return page, err
 }

@@ -91,13 +91,17 @@ func (o Options) save(ctx context.Context, cut backup.Cut, m *manifest) error {
 	}
 	for _, src := range cut.Sources {
 		pages := 0
-		take := func(records []byte, shards uint) error {
+		take := func(page backup.Page, shards uint) error {
+			records := page.Records
 			if pages++; len(records) > 0 {
 				name := fmt.Sprintf("%s-g%d-%07d.zst", m.ID, src.GID, pages)
 				writers.Go(func() error { return write(name, records) })
 			}
 			mu.Lock()
 			defer mu.Unlock()
+			for _, key := range page.Torn {
+				o.Warn(fmt.Sprintf("the key %s is torn, and the backup has only what is left of it: see shardkv verify", key))
+			}
 			at.Done, at.Bytes = at.Done+int64(shards), at.Bytes+int64(len(records))
 			o.Progress(at)
 			return nil

@@ -37,20 +37,20 @@ func (o Options) withCut(ctx context.Context, fn func(backup.Cut) error) error {
 }
 
 // eachPage calls fn with each page of a source and the number of shards that end in it.
-func (o Options) eachPage(ctx context.Context, cut backup.Cut, src backup.Source, fn func(records []byte, shards uint) error) error {
+func (o Options) eachPage(ctx context.Context, cut backup.Cut, src backup.Source, fn func(page backup.Page, shards uint) error) error {
 	for req := (backup.PageRequest{ID: cut.ID, Source: src}); !req.Cursor.Done(src); {
-		var page []byte
-		if err := o.retry(ctx, pagePatience, backup.PathPage, req, &page); err != nil {
+		var body []byte
+		if err := o.retry(ctx, pagePatience, backup.PathPage, req, &body); err != nil {
 			return err
 		}
-		next, records, err := backup.ReadPage(page)
+		page, err := backup.ReadPage(body)
 		if err != nil {
 			return err
 		}
-		if err := fn(records, next.Shards-req.Cursor.Shards); err != nil {
+		if err := fn(page, page.Shards-req.Cursor.Shards); err != nil {
 			return err
 		}
-		req.Cursor = next
+		req.Cursor = page.Cursor
 	}
 	return nil
 }

@@ -154,7 +154,7 @@ func (r restore) requireAtMost(ctx context.Context, keys int64) error {
 
 func (r restore) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.Record) error) error {
 	for _, src := range cut.Sources {
-		if err := r.eachPage(ctx, cut, src, func(records []byte, _ uint) error { return backup.EachRecord(records, fn) }); err != nil {
+		if err := r.eachPage(ctx, cut, src, func(page backup.Page, _ uint) error { return backup.EachRecord(page.Records, fn) }); err != nil {
 			return err
 		}
 	}
