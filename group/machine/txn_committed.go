@@ -41,7 +41,8 @@ type heldOp struct {
 
 // CommittedKeys lays the intents that have committed over the Keyspace of a shard.
 func (v *View) CommittedKeys(r Reader, s shard.ID, committed func(txn.ID) bool) *CommittedKeys {
-	return &CommittedKeys{view: v, rows: r, shard: s, stored: v.Keyspace(r, s), committed: committed}
+	applied := func(id txn.ID) bool { return v.txns.MustApply(s, id, committed(id)) }
+	return &CommittedKeys{view: v, rows: r, shard: s, stored: v.Keyspace(r, s), committed: applied}
 }
 
 // Locked returns the keys that the intents may write, each once and always in the same order.

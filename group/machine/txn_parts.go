@@ -4,10 +4,10 @@ import (
 	"shardkv/internal/txn"
 )
 
-// finishPart rolls all parts of a shard back, or applies the first. Busy says that more are left.
+// finishPart rolls all parts of a shard back, or applies the first. Busy says that more are left to apply.
 func (m *Machine) finishPart(tx Tx, kind txn.StepKind, part *txn.Record) BatchReply {
 	s, id := part.Shard, part.ID
-	if kind == txn.Rollback {
+	if !m.txns.MustApply(s, id, kind == txn.Apply) {
 		for ; part != nil; part = m.txns.FirstPart(s, id) {
 			m.deleteRecord(tx, part)
 		}

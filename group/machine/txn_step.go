@@ -83,7 +83,7 @@ func (m *Machine) announce(tx Tx, s *txn.Step) uint64 {
 func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	shards := len(m.state.Shards)
 	unknown := func(s shard.ID) bool { return int(s) >= shards }
-	if unknown(step.Home) || slices.ContainsFunc(step.Participants, unknown) {
+	if unknown(step.Home) || slices.ContainsFunc(step.Participants, unknown) || m.txns.LeavesGap(step) {
 		return txn.Conflict
 	}
 	if m.yieldsToFlush(step) {

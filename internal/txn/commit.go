@@ -208,7 +208,8 @@ func complete(c Cluster, commit *Step) error {
 	return send(c, Step{Kind: Forget, ID: commit.ID, Shard: commit.Shard})
 }
 
-// resolve repeats an Apply while its shard has further parts.
+// resolve repeats a step while a shard has parts left to apply. That may also be the
+// answer to a Rollback; see Table.MustApply.
 func resolve(c Cluster, kind StepKind, id ID, participants ...shard.ID) error {
 	steps := make([]Step, len(participants))
 	for i, s := range participants {
@@ -218,7 +219,7 @@ func resolve(c Cluster, kind StepKind, id ID, participants ...shard.ID) error {
 	for len(steps) > 0 {
 		var again []Step
 		for i, err := range c.Send(steps) {
-			if kind == Apply && errors.Is(err, ErrBusy) {
+			if errors.Is(err, ErrBusy) {
 				again = append(again, steps[i])
 			} else {
 				failed = cmp.Or(failed, err)

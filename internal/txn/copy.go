@@ -70,11 +70,14 @@ func (a *Attempt) admitCopies(keys []*key) error {
 	return a.err
 }
 
-// copiedSlices yields the further slices of all copies. It ends early if the attempt fails.
-func (a *Attempt) copiedSlices(keys []*key) iter.Seq[Op] {
-	return func(yield func(Op) bool) {
-		for _, k := range keys {
-			if k.streamed() && !a.sliceCopy(k, yield) {
+// copiedSlices yields the further slices of all copies, and whether each is the last of its shard.
+// It ends early if the attempt fails.
+func (a *Attempt) copiedSlices(keys []*key) iter.Seq2[Op, bool] {
+	copies := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return !k.streamed() })
+	return func(yield func(Op, bool) bool) {
+		for i, k := range copies {
+			endsShard := !slices.ContainsFunc(copies[i+1:], func(later *key) bool { return later.shard == k.shard })
+			if !a.sliceCopy(k, endsShard, yield) {
 				return
 			}
 		}
@@ -82,14 +85,14 @@ func (a *Attempt) copiedSlices(keys []*key) iter.Seq[Op] {
 }
 
 // sliceCopy merges the rows of a source with the changes to its copy, and says whether all were taken.
-func (a *Attempt) sliceCopy(k *key, yield func(Op) bool) bool {
+func (a *Attempt) sliceCopy(k *key, endsShard bool, yield func(Op, bool) bool) bool {
 	w, first, rows := k.op.Write, k.scheduled(), kv.NewOverlay(uncached{remote{a}})
 	rows.Apply([]kv.Write{*w})
 	var elements []kv.Element
 	weight, more := 0, true
 	rows.Elements(w.DB, w.Key, w.Value, kv.Range{}, func(sub, value []byte) bool {
 		if weight >= a.plan.partWeight() {
-			more = a.err == nil && yield(first.further(elements))
+			more = a.err == nil && yield(first.further(elements), false)
 			elements, weight = make([]kv.Element, 0, len(elements)), 0
 		}
 		e := kv.Element{Sub: sub, Value: value} // neither view reuses them
@@ -98,17 +101,19 @@ func (a *Attempt) sliceCopy(k *key, yield func(Op) bool) bool {
 	})
 	last := first.further(elements)
 	last.Watch = k.op.Watch
-	return more && a.err == nil && yield(last)
+	return more && a.err == nil && yield(last, endsShard)
 }
 
 // copyRound returns the Prepares of one slice, or nil. The other groups get empty parts, or they
 // would see the transaction idle and have it recovered. The schedules keep them without Ops.
-func (a *Attempt) copyRound(groups []*schedule, op Op, home shard.ID) (round []Step) {
+func (a *Attempt) copyRound(groups []*schedule, op Op, last bool, home shard.ID) (round []Step) {
 	a.progress(CopyTimeouts)
 	for _, g := range groups {
 		part, ops := g.last[op.Shard(a.cluster.Shards())], []Op{op}
 		if part == nil {
 			part, ops = g.last[g.rounds[0][0].Shard], nil
+		} else if last {
+			part.complete()
 		}
 		if part.Part++; part.Part > math.MaxUint16 {
 			a.fail(ErrCopyTooLarge)

@@ -92,6 +92,19 @@ func (s *schedule) add(part *Step, op Op, limit int) {
 	last.Ops = append(last.Ops, op)
 }
 
+// complete marks the Prepare that was added last as the end of its shard's writes.
+func (s *schedule) complete(part *Step) {
+	part.complete()
+	round := s.rounds[len(s.rounds)-1]
+	round[len(round)-1].Link = part.Link
+}
+
+func (s *Step) complete() {
+	if s.Link == Continued {
+		s.Link = Complete
+	}
+}
+
 // schedules divides the keys into parts. The group with the most rounds comes first, and has the home.
 func (a *Attempt) schedules(id ID, keys []*key) (all []*schedule, commit Step) {
 	byGroup, limit := map[shard.GID]*schedule{}, a.plan.partWeight()
@@ -103,10 +116,16 @@ func (a *Attempt) schedules(id ID, keys []*key) (all []*schedule, commit Step) {
 			all = append(all, byGroup[gid])
 		}
 		byGroup[gid].last[part.Shard] = &part
+		if a.version >= version.V4 {
+			part.Link = Continued
+		}
 		for _, k := range keys {
 			for _, op := range k.scheduled().split(limit) {
 				byGroup[gid].add(&part, op, limit)
 			}
+		}
+		if !slices.ContainsFunc(keys, (*key).streamed) {
+			byGroup[gid].complete(&part)
 		}
 		commit.Participants = append(commit.Participants, part.Shard)
 	}
@@ -139,8 +158,8 @@ func (a *Attempt) commitInParts(id ID, keys []*key) error {
 				return
 			}
 		}
-		for op := range a.copiedSlices(keys) {
-			if round := a.copyRound(groups, op, commit.Shard); round == nil || !yield(round) {
+		for op, last := range a.copiedSlices(keys) {
+			if round := a.copyRound(groups, op, last, commit.Shard); round == nil || !yield(round) {
 				return
 			}
 		}

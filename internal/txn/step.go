@@ -51,6 +51,18 @@ const (
 // preparePart stands for Prepare in the encoding of a Step with a Part, since cluster version 3.
 const preparePart = Forget + 1
 
+// prepareLinked stands for Prepare in the encoding of a Step with a Link, since cluster version 4.
+const prepareLinked = preparePart + 1
+
+// Link tells a shard whether it has all parts of a transaction. Its numbers are stored.
+type Link uint8
+
+const (
+	Unlinked  Link = iota // no part, or one from before cluster version 4
+	Continued             // further writes to the shard follow
+	Complete              // only empty parts may follow
+)
+
 // Step is a logged message to one shard.
 type Step struct {
 	Kind  StepKind
@@ -65,6 +77,7 @@ type Step struct {
 	Participants []shard.ID // of a Commit
 	Ops          []Op       // those of a Commit may be in any shards of the group
 	Part         int        // from 1, if the Prepare is one of several for its shard; see parts.go
+	Link         Link       // of a part
 }
 
 // Place returns where the dedup table records the step. Parts have a lane of their own, since
@@ -94,10 +107,13 @@ func (s *Step) ElementWrites() (n int) {
 
 // Append appends the encoding of s.
 func (s *Step) Append(b []byte) []byte {
-	if s.Part == 0 {
+	switch {
+	case s.Part == 0:
 		b = append(b, byte(s.Kind))
-	} else {
+	case s.Link == Unlinked:
 		b = binary.AppendUvarint(append(b, byte(preparePart)), uint64(s.Part-1))
+	default:
+		b = binary.AppendUvarint(append(b, byte(prepareLinked), byte(s.Link)), uint64(s.Part-1))
 	}
 	b = binary.AppendUvarint(s.ID.Append(b), uint64(s.Shard))
 	if !s.Validates() {
@@ -113,8 +129,11 @@ func (s *Step) Append(b []byte) []byte {
 
 // ReadStep reads what Append wrote. Its writes alias the input.
 func ReadStep(r *wire.Reader) Step {
-	s := Step{Kind: StepKind(r.Int(int(preparePart)))}
-	if s.Kind == preparePart {
+	s := Step{Kind: StepKind(r.Int(int(prepareLinked)))}
+	if s.Kind == prepareLinked {
+		s.Link = Link(r.Int(int(Complete)))
+	}
+	if s.Kind >= preparePart {
 		s.Kind, s.Part = Prepare, 1+r.Int(math.MaxUint16-1)
 	}
 	if s.ID, s.Shard = ReadID(r), shard.ReadID(r); !s.Validates() {

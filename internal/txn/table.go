@@ -3,6 +3,7 @@ package txn
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -92,6 +93,39 @@ func (t *Table) FirstPart(s shard.ID, id ID) (first *Record) {
 		return false
 	})
 	return first
+}
+
+func (t *Table) lastPart(s shard.ID, id ID) (last *Record) {
+	if t.Empty() {
+		return nil
+	}
+	t.records.Descend(&Record{Step: Step{Shard: s, ID: id, Part: math.MaxInt}}, func(rec *Record) bool {
+		if rec.Shard == s && rec.ID == id && rec.Part > 0 {
+			last = rec
+		}
+		return false
+	})
+	return last
+}
+
+// LeavesGap says whether a step is a linked part whose shard lacks the one before.
+func (t *Table) LeavesGap(s *Step) bool {
+	if s.Link == Unlinked || s.Part == 1 {
+		return false
+	}
+	last := t.lastPart(s.Shard, s.ID)
+	return last == nil || last.Part != s.Part-1
+}
+
+// MustApply says whether a shard applies its intents of a transaction, given whether the home has
+// a decision. The two differ only after a group has lost data, and then keep each key whole: a
+// shard that has applied a part applies the rest, and one that lacks a part applies none.
+func (t *Table) MustApply(s shard.ID, id ID, decided bool) bool {
+	first := t.FirstPart(s, id)
+	if first == nil || first.Link == Unlinked {
+		return decided
+	}
+	return first.Part > 1 || decided && t.lastPart(s, id).Link == Complete
 }
 
 // LockedByOtherPart says whether another part of the step's transaction locks a key.

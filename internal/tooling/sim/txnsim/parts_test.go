@@ -12,7 +12,7 @@ import (
 // noteParts counts the states of a transaction in parts that a step has reached, and
 // checks a backup of the rarest.
 func (g *group) noteParts(b machine.Batch, reply machine.BatchReply) {
-	if b.Step == nil || reply.Code != machine.OK {
+	if b.Step == nil || reply.Code != machine.OK || g.w.lossy {
 		return
 	}
 	part := g.leader.Publish().Transactions().FirstPart(b.Shard, b.Step.ID)

@@ -61,6 +61,7 @@ type world struct {
 	faults  int  // percent of messages
 	crowded bool // see crowd
 	flushes bool // see TestFlushes
+	lossy   bool // groups lose data, so the oracle does not apply
 	jumps   int  // of the clocks, beyond the life of a lane
 
 	groups    []*group // by gid - 1
@@ -71,7 +72,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64, reached map[string]int) *world {
-	return newWorldAt(t, seed, reached, version.V2, version.V3, version.V3, version.V3)
+	return newWorldAt(t, seed, reached, version.V2, version.V3, version.V4, version.V4)
 }
 
 func newWorldAt(t *testing.T, seed uint64, reached map[string]int, versions ...version.Cluster) *world {
@@ -166,21 +167,30 @@ func (w *world) settle() {
 	for _, deliver := range w.late {
 		deliver()
 	}
+	w.recoverAll()
+	w.checkNoRowsLeft()
+	w.checkCut()
+}
+
+// recoverAll recovers each record once, which must leave none.
+func (w *world) recoverAll() {
 	for _, g := range w.groups {
 		for _, rec := range g.leader.Publish().Transactions().All() {
 			w.recover(rec)
 		}
 	}
-	for len(w.processes) > 0 {
-		w.resume(pick(w, w.processes...))
-	}
+	w.finishProcesses()
 	for _, g := range w.groups {
 		if g.elect(); !g.leader.Publish().Transactions().Empty() {
 			w.fail("STUCK", "group %d keeps records", g.gid)
 		}
 	}
-	w.checkNoRowsLeft()
-	w.checkCut()
+}
+
+func (w *world) finishProcesses() {
+	for len(w.processes) > 0 {
+		w.resume(pick(w, w.processes...))
+	}
 }
 
 // process is a coroutine that pauses at each message.
