@@ -1,12 +1,14 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"time"
 
 	"shardkv/group/internal/consistency"
 	"shardkv/group/machine"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )
@@ -81,6 +83,21 @@ func (g *Group) hashes(ctx context.Context, pin string, index uint64, span Span,
 		list = append(list, ShardHash{sum.Shard, sum.Status, hex.EncodeToString(sum.Hash[:]), sum.Keys, sum.Lanes})
 	}
 	return list, err
+}
+
+// TornKeys calls found for each key of a shard whose header disagrees with its rows on this
+// replica. After an error the findings do not count.
+func (g *Group) TornKeys(ctx context.Context, s shard.ID, found func(kv.Key, kv.Type)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(g.ctx, cancel)() // Close waits for open views
+	rows, p, err := g.view()
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	err = consistency.TornKeys(ctx, p.View, rows, s, found)
+	return cmp.Or(g.answer(rows.Err()), err)
 }
 
 // reach waits until index is applied here; while this replica leads and its log

@@ -209,7 +209,8 @@ func (n *Node) openPeers(context.Context) (err error) {
 
 func (n *Node) openAdmin(context.Context) error {
 	warnings := admin.NewWarnings(n.dir.Node(), n.trans, func() []string { return n.reloaded.Load().warnings(n.cfg.Name) })
-	n.admin = admin.New(n.cfg, n.dir, n.peers, n.trans.Version, n.recovery.LoggedNames, warnings, n.rebalance)
+	keys := admin.NewKeyChecker(n.dir.Node(), n.trans, n.replicas.Group)
+	n.admin = admin.New(n.cfg, n.dir, n.peers, n.trans.Version, n.recovery.LoggedNames, warnings, keys, n.rebalance)
 	return n.metrics.Registry.Register(metrics.Gauges{
 		Self: n.dir.Node(), Roles: n.replicas.Roles, Group: n.replicas.Group, Ctrler: n.replicas.Ctrler, Table: n.peers.Table, Disk: n.disk,
 		TLS: n.credentials.Load, ReloadFailed: func() bool { return n.reloaded.Load().failure != nil },

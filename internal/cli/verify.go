@@ -2,12 +2,15 @@ package cli
 
 import (
 	"cmp"
+	"encoding/base64"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"shardkv/internal/adminapi"
+	"shardkv/internal/kv"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v2"
@@ -18,6 +21,7 @@ func (c *command) verify() *ucli.Command {
 		Name:  "verify",
 		Usage: "compare every shard's content across its replicas at one log index; exit status 1 where two differ",
 		Description: "The verdict is the first line, and shards that differ come first.\n" +
+			"A torn key, whose header disagrees with its elements, is named and also gives exit status 1.\n" +
 			"LANES counts the entries of a shard's dedup table, by which a retry takes effect once.",
 		Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "how long to wait for replicas", Value: time.Minute}},
 		Before: arity(0, 0),
@@ -59,8 +63,10 @@ func judge(v api.Verification) error {
 		}
 	}
 	switch n := len(bad); {
+	case n == 0 && v.Torn.Count > 0:
+		return fmt.Errorf("found %s: %s", plural(int(v.Torn.Count), "torn key"), tornAdvice)
 	case n == 0:
-		return fmt.Errorf("not everything could be compared: %s", cmp.Or(strings.Join(v.Unanswered, "; "), "-"))
+		return fmt.Errorf("not everything could be compared: %s", cmp.Or(strings.Join(slices.Concat(v.Unanswered, v.Torn.Unchecked), "; "), "-"))
 	case n > 3:
 		return fmt.Errorf("the replicas of %d shards differ or do not answer: %s and others", n, strings.Join(bad[:3], ", "))
 	default:
@@ -81,6 +87,10 @@ func verificationText(v api.Verification) string {
 		}
 	}
 	switch {
+	case bad+unknown == 0 && v.Torn.Count > 0:
+		fmt.Fprintf(&b, "%s TORN\n", plural(int(v.Torn.Count), "key"))
+	case bad+unknown == 0 && !v.OK && len(v.Torn.Unchecked) > 0:
+		b.WriteString("NOT all keys were checked\n")
 	case bad == 0 && v.OK && len(v.Unanswered) > 0:
 		fmt.Fprintf(&b, "the replicas of %s that answered are equal\n", plural(len(v.Shards), "shard"))
 	case bad == 0 && v.OK:
@@ -95,7 +105,7 @@ func verificationText(v api.Verification) string {
 	for _, line := range v.Unanswered {
 		b.WriteString("  ! no answer: " + oneLine(line) + "\n")
 	}
-	b.WriteString("\n")
+	b.WriteString(tornText(v.Torn) + "\n")
 	t := newTable(">SHARD", ">GROUP", ">INDEX", ">KEYS", ">LANES", "RESULT", "REPLICAS")
 	var keys int64
 	shards := slices.Clone(v.Shards)
@@ -120,6 +130,29 @@ func verificationText(v api.Verification) string {
 	}
 	t.total("total", "", "", number(keys), "", "", "")
 	return b.String() + t.String()
+}
+
+const tornAdvice = "remove each with DEL, then write it again or take it from a backup"
+
+func tornText(torn adminapi.Torn) string {
+	var b strings.Builder
+	for _, k := range torn.Keys {
+		key, remedy := kv.Key{DB: k.DB, Name: k.Key}, "DEL"
+		if name, _ := base64.StdEncoding.DecodeString(k.KeyBase64); len(name) > 0 {
+			key.Name = string(name)
+		}
+		if key.DB == kv.FunctionDB {
+			remedy = "FUNCTION FLUSH"
+		}
+		fmt.Fprintf(&b, "  ! torn: the %s %s (shard %d) disagrees with its header; %s removes it\n", k.Type, key.Quoted(), k.Shard, remedy)
+	}
+	if more := int(torn.Count) - len(torn.Keys); more > 0 {
+		fmt.Fprintf(&b, "  ! torn: %s not shown; up to %d are, if the user may read them\n", plural(more, "key"), adminapi.MaxTornKeys)
+	}
+	for _, line := range torn.Unchecked {
+		b.WriteString("  ! not checked for torn keys: " + oneLine(line) + "\n")
+	}
+	return b.String()
 }
 
 // order puts what differs first.

@@ -104,3 +104,6 @@ const (
 	KindMembership   Kind = 206
 	KindPlannerOrder Kind = 215
 )
+
+// KindTornKeys checks the keys of a replica, from package admin. Its caller does without a node that refuses it.
+const KindTornKeys Kind = 184

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"time"
+
+	"shardkv/internal/adminapi"
 )
 
 // Cluster is what the API asks of a node. Implementations are safe for
@@ -155,9 +157,10 @@ type Location struct {
 
 // Verification is the outcome of comparing replicas.
 type Verification struct {
-	OK         bool            `json:"ok"` // no two replicas differ, and every shard has an answer
+	OK         bool            `json:"ok"` // no two replicas differ, every shard has an answer, and no key is torn
 	Shards     []VerifiedShard `json:"shards"`
 	Unanswered []string        `json:"unanswered"` // one line each: which node's replica of what did not answer
+	Torn       adminapi.Torn   `json:"torn,omitzero"`
 }
 
 // VerifiedShard is one shard of a Verification.

@@ -13,6 +13,9 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"shardkv/internal/acl"
+	"shardkv/internal/adminapi"
 )
 
 const (
@@ -113,7 +116,21 @@ func (s service) verify(r *http.Request, _ url.Values) (any, error) {
 	for i := range v.Shards {
 		v.Shards[i].Replicas = list(v.Shards[i].Replicas)
 	}
+	v.Torn.Keys = shownKeys(userOf(r.Context()), v.Torn.Keys)
 	return v, nil
+}
+
+// shownKeys returns the keys that a user may read, with names that survive JSON.
+func shownKeys(u *acl.User, keys []adminapi.TornKey) (shown []adminapi.TornKey) {
+	for _, k := range keys {
+		if !utf8.ValidString(k.Key) {
+			k.KeyBase64 = base64.StdEncoding.EncodeToString([]byte(k.Key))
+		}
+		if u.CanRead([]byte(k.Key)) {
+			shown = append(shown, k)
+		}
+	}
+	return shown
 }
 
 func (s service) leave(r *http.Request, _ url.Values) (any, error) {

@@ -6,5 +6,7 @@
 // is quarantined, one replica at a time. Each replica keeps its Pins, a History
 // against which it checks such evidence, and shares a Throttle with its node.
 //
+// TornKeys finds a fault that all replicas share: a key that disagrees with itself.
+//
 // The package does not know how rows are hashed or how replicas are reached.
 package consistency

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"
@@ -29,12 +30,13 @@ type Service struct {
 
 	loggedNames func(context.Context) map[string]string // by node id; reads the ctrler's log
 	warnings    Warnings
+	checkKeys   func(ctx context.Context, node string, part share) (adminapi.Torn, error)
 	planner     Planner
 }
 
 // New returns the Service of a node.
-func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, planner Planner) *Service {
-	return &Service{c, id, p, clusterVersion, loggedNames, w, planner}
+func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, keys KeyChecker, planner Planner) *Service {
+	return &Service{c, id, p, clusterVersion, loggedNames, w, keys.check, planner}
 }
 
 // Self describes this node.

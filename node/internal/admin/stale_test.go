@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shardkv/group"
+	"shardkv/internal/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/peertest"
 	"shardkv/internal/version"
@@ -25,6 +26,7 @@ func (id identity) Cluster() datadir.Cluster { return datadir.Cluster{ID: "id"} 
 func beforeReports(t *testing.T, f func(*testing.T, *peertest.Cluster, *Service)) {
 	peertest.Run(t, func(t *testing.T, c *peertest.Cluster) {
 		a := &Service{id: identity("04"), peers: c.Nodes["04"].Peers, version: func() version.Cluster { return version.Latest }}
+		a.checkKeys = func(context.Context, string, share) (adminapi.Torn, error) { return adminapi.Torn{}, nil }
 		a.warnings = NewWarnings("04", c.Nodes["04"].Net, func() []string { return nil })
 		a.cfg.Name, a.cfg.Cluster.Shards, a.cfg.Roles.Groups = "host-04", peertest.Shards, []shard.GID{1}
 		if table := a.peers.Table(); len(table.Holders[3]) > 0 || table.Config.Num > 0 {

@@ -22,7 +22,7 @@ type pinned struct {
 	err   error
 }
 
-// Verify compares the replicas of every group, each group at one log index.
+// Verify compares the replicas of every group, each group at one log index, and looks for torn keys.
 func (a *Service) Verify(ctx context.Context) (api.Verification, error) {
 	asking, cancel := firstPart(ctx, 0.25)
 	v := view{Service: a, reports: a.gather(asking)}
@@ -43,8 +43,12 @@ func (a *Service) Verify(ctx context.Context) (api.Verification, error) {
 			if _, in := config.Groups[gid]; in && len(replicas) == 0 {
 				silent = append(silent, api.GroupName(gid)+": none of its nodes is known here")
 			}
+			torn := v.tornKeys(ctx, gid, replicas)
 			mu.Lock()
 			defer mu.Unlock()
+			addTorn(&out.Torn, torn)
+			late := len(torn.Unchecked) > 0 && ctx.Err() != nil
+			out.OK = out.OK && torn.Count == 0 && !late
 			out.Shards = append(out.Shards, shards...)
 			out.Unanswered = append(out.Unanswered, silent...)
 			for _, r := range replicas {
@@ -120,9 +124,11 @@ func (v view) verify(ctx context.Context, gid shard.GID, replicas []*pinned) (sh
 	if !alike {
 		high = group.Comparable(high)
 	}
+	hashing, cancel := firstPart(ctx, 0.9) // a silent replica must leave time to look for torn keys
+	defer cancel()
 	v.each(replicas, func(r *pinned) {
 		if r.err == nil {
-			r.list, r.err = v.peers.Hashes(ctx, r.node, gid, r.pin, high)
+			r.list, r.err = v.peers.Hashes(hashing, r.node, gid, r.pin, high)
 		}
 	})
 	rows := map[shard.ID]*api.VerifiedShard{}

@@ -1,0 +1,17 @@
+package api
+
+import (
+	"slices"
+	"testing"
+
+	"shardkv/internal/acl"
+	"shardkv/internal/adminapi"
+)
+
+func TestUsersSeeOnlyTheirTornKeys(t *testing.T) {
+	u := &acl.User{Access: acl.Read, Keys: []string{"a*"}}
+	got := shownKeys(u, []adminapi.TornKey{{Key: "a\xff"}, {Key: "b"}})
+	if !slices.Equal(got, []adminapi.TornKey{{Key: "a\xff", KeyBase64: "Yf8="}}) {
+		t.Errorf("the user sees %+v", got)
+	}
+}
