@@ -5,7 +5,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
+
+	"shardkv/internal/adminapi"
 )
 
 // RecoverBudget bounds the answer to a request to recover or abandon.
@@ -50,7 +53,13 @@ func handleRecover(mux *http.ServeMux, rec Recoverer) {
 			if !valid(body) {
 				return nil, Invalid("want a body such as %s; groups start at 1", want)
 			}
-			return do(r.Context(), body)
+			done, err := do(r.Context(), body)
+			if !userOf(r.Context()).AllKeys() {
+				for i, line := range done.MayLose {
+					done.MayLose[i], _, _ = strings.Cut(line, adminapi.KeysClause)
+				}
+			}
+			return done, err
 		}})
 	}
 	handle("/v1/groups/recover", `{"gid": 1, "from": "NODE"}`,

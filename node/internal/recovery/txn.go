@@ -3,8 +3,10 @@ package recovery
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"shardkv/group/machine"
+	"shardkv/internal/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 )
@@ -18,7 +20,35 @@ type transactions struct {
 
 type intents struct {
 	Home   shard.ID
-	Shards []shard.ID
+	Shards []shard.ID // release 0.3.0 repeats a shard for each part
+
+	Partial []shard.ID `json:",omitempty"` // those that may lack parts
+	Keys    []string   `json:",omitempty"` // that they write, quoted; up to maxNamedKeys and one more
+}
+
+// maxNamedKeys is how many keys of a transaction a warning names.
+const maxNamedKeys = 10
+
+// with adds the next record of a table.
+func (in intents) with(table *txn.Table, rec *txn.Record) intents {
+	in.Home = rec.Home
+	if !slices.Contains(in.Shards, rec.Shard) {
+		in.Shards = append(in.Shards, rec.Shard)
+		if rec.Part > 0 && (rec.Link == txn.Unlinked || !table.MustApply(rec.Shard, rec.ID, true)) {
+			in.Partial = append(in.Partial, rec.Shard)
+		}
+	}
+	for _, op := range rec.Ops {
+		if op.Exclusive() && len(in.Keys) <= maxNamedKeys && !slices.Contains(in.Keys, op.Key.Quoted()) {
+			in.Keys = append(in.Keys, op.Key.Quoted())
+		}
+	}
+	return in
+}
+
+// hasAll says whether a shard certainly has all its writes.
+func (in intents) hasAll(s shard.ID) bool {
+	return slices.Contains(in.Shards, s) && !slices.Contains(in.Partial, s)
 }
 
 func transactionsOf(view *machine.View) transactions {
@@ -32,7 +62,7 @@ func transactionsOf(view *machine.View) transactions {
 		if id := rec.ID.String(); rec.Kind == txn.Commit {
 			t.Decisions[id] = rec.Participants
 		} else {
-			t.Intents[id] = intents{rec.Home, append(t.Intents[id].Shards, rec.Shard)}
+			t.Intents[id] = t.Intents[id].with(view.Transactions(), rec)
 		}
 	}
 	return t
@@ -56,19 +86,42 @@ func (v survey) halfApplied(gid shard.GID, survivor transactions) (lines []strin
 	for _, t := range kept {
 		for id, participants := range t.Decisions {
 			decided[id] = true
-			safe := func(s shard.ID) bool { return healthy[s] || slices.Contains(survivor.Intents[id].Shards, s) }
+			safe := func(s shard.ID) bool { return healthy[s] || survivor.Intents[id].hasAll(s) }
 			if lost := slices.DeleteFunc(slices.Clone(participants), safe); len(lost) > 0 {
-				lines = append(lines, fmt.Sprintf("transaction %s: it has committed, but its writes to shards %v may be missing", id, lost))
+				lines = append(lines, fmt.Sprintf("transaction %s: it has committed, but its writes to shards %v may be missing", id, lost)+keysClause(kept, id))
 			}
 		}
 	}
+	undecided := map[string]intents{}
 	for holder, t := range kept {
 		for id, in := range t.Intents {
 			if !decided[id] && (holder == gid || !healthy[in.Home]) {
-				lines = append(lines, fmt.Sprintf("transaction %s: its decision in shard %d is missing, so its writes to shards %v may be rolled back while others stay", id, in.Home, in.Shards))
+				undecided[id] = intents{Home: in.Home, Shards: append(undecided[id].Shards, in.Shards...)}
 			}
 		}
 	}
+	for id, in := range undecided {
+		slices.Sort(in.Shards)
+		lines = append(lines, fmt.Sprintf("transaction %s: its decision in shard %d is missing, so its writes to shards %v may be rolled back while others stay",
+			id, in.Home, slices.Compact(in.Shards))+keysClause(kept, id))
+	}
 	slices.Sort(lines)
 	return lines
+}
+
+// keysClause names the keys that the remaining intents of a transaction write. No other record has names.
+func keysClause(kept map[shard.GID]transactions, id string) string {
+	var keys []string
+	for _, t := range kept {
+		keys = append(keys, t.Intents[id].Keys...)
+	}
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	switch {
+	case len(keys) == 0:
+		return ""
+	case len(keys) > maxNamedKeys:
+		return adminapi.KeysClause + strings.Join(keys[:maxNamedKeys], ", ") + " and more"
+	}
+	return adminapi.KeysClause + strings.Join(keys, ", ")
 }
