@@ -96,7 +96,7 @@ func (g *Group) TornKeys(ctx context.Context, s shard.ID, found func(kv.Key, kv.
 		return err
 	}
 	defer rows.Close()
-	err = consistency.TornKeys(ctx, p.View, rows, s, found)
+	err = consistency.TornKeys(ctx, p.View, &consistency.ReadAhead{View: rows}, s, found)
 	return cmp.Or(g.answer(rows.Err()), err)
 }
 
