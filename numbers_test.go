@@ -35,7 +35,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"zset", "internal/kv/zset", `Row$`},
 	{"transport", "internal/transport", `^(Kind|status|streamType)\.`},
 	{"changes", "internal/changes", `^Kind\.`},
-	{"txn", "internal/txn", `^(Level|QueryKind|StepKind|Verdict)\.`},
+	{"txn", "internal/txn", `^(Level|Link|QueryKind|StepKind|Verdict)\.`},
 	{"version", "internal/version", `\.V\d`},
 	{"membership", "membership", `\.flag[A-Z]`},
 	{"migrate", "migrate", `^(OrderKind|Phase|Status|Outcome)\.`},
