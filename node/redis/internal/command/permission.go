@@ -61,6 +61,9 @@ func (m *Command) Authorize(u *acl.User, args [][]byte) error {
 	if u.Access < p.level || p.allKeys && !u.AllKeys() {
 		return u.Deny(m.FullName)
 	}
+	if m.Publishes() {
+		return u.CheckPublish(args[1], args[2])
+	}
 	keys := m.Keys
 	if keys.First == 0 || m.Flags.Has(kv.FlagPubSub) { // channels are not keys
 		return nil
