@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"slices"
 
 	"shardkv/internal/version"
@@ -28,7 +26,8 @@ func (n *Node) clientReady() error {
 func (n *Node) openSentinel(context.Context) error {
 	n.sentinel = sentinel.New(sentinel.Config{
 		Self: sentinel.Node{ID: n.dir.Node(), Name: n.cfg.Name, Addr: n.cfg.Advertise.Client},
-		Net:  n.trans, Others: n.otherSentinels, Switched: n.announceSwitch,
+		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch,
+		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent,
 		Serves: func() bool { return n.clientReady() == nil && reach.AnyGroup(n.peers.Table()) },
 		Evict:  func() { n.redis.CloseClients() },
 	})
@@ -45,13 +44,10 @@ func (n *Node) otherSentinels() (others []sentinel.Node) {
 	return others
 }
 
-// announceSwitch tells this node's subscribers. Every other node tells its own.
-func (n *Node) announceSwitch(from, to sentinel.Node) {
+func (n *Node) logSwitch(from, to sentinel.Node) {
 	n.log.Info("Sentinel clients are sent to another node", "from", from.Name, "to", to.Name)
-	oldHost, oldPort, _ := net.SplitHostPort(from.Addr)
-	newHost, newPort, _ := net.SplitHostPort(to.Addr)
-	for _, name := range n.cfg.SentinelNames {
-		text := fmt.Appendf(nil, "%s %s %s %s %s", name, oldHost, oldPort, newHost, newPort)
-		n.broker.PublishHere(pubsub.Message{Kind: pubsub.Channel, Channel: []byte("+switch-master"), Payload: text})
-	}
+}
+
+func (n *Node) publishSentinelEvent(channel, payload string) {
+	n.broker.PublishHere(pubsub.Message{Kind: pubsub.Channel, Channel: []byte(channel), Payload: []byte(payload)})
 }

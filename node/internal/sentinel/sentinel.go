@@ -44,9 +44,12 @@ type Master struct {
 // Config connects a Service to its node. No function may block.
 type Config struct {
 	Self   Node
+	Names  []string // by which clients know the master
 	Net    Network
 	Others func() []Node // those that answer and know this protocol, by name
 	Serves func() bool   // whether this node is of use to clients
+	// Publish sends an event to this node's subscribers. Every other node tells its own.
+	Publish func(channel, payload string)
 	// Switched is told of each change of the master's address, in order.
 	Switched func(from, to Node)
 	// Evict closes the connections of clients. It is called again and again while a node
@@ -64,6 +67,7 @@ type Service struct {
 	heard     time.Time // when the master last told this node that it serves
 	missedAt  time.Time // when it is missed unless it does so again
 	wasMaster bool
+	events    events
 }
 
 // message is both request and answer.
@@ -76,7 +80,7 @@ type message struct {
 
 // New returns a Service that answers other nodes. Run does the rest.
 func New(c Config) *Service {
-	s := &Service{cfg: c}
+	s := &Service{cfg: c, events: events{names: c.Names, publish: c.Publish}}
 	c.Net.Handle(transport.KindSentinel, func(_ context.Context, _ string, req []byte) ([]byte, error) {
 		if _, err := s.receive(req); err != nil {
 			return nil, err
@@ -88,6 +92,9 @@ func New(c Config) *Service {
 
 // Others returns the nodes that clients may ask too.
 func (s *Service) Others() []Node { return s.cfg.Others() }
+
+// Serves reports whether this node is of use to clients.
+func (s *Service) Serves() bool { return s.cfg.Serves() }
 
 // Master returns the node that clients are to use. ok is false if they should ask
 // another node. The first call in a cluster makes the choice, which may take two seconds.
@@ -116,7 +123,25 @@ func (s *Service) Run(ctx context.Context) {
 			evictAt = time.Now().Add(evictEvery)
 		}
 		s.probe(ctx, turn)
+		s.announce()
 	}
+}
+
+// announce publishes the events that are due. A node that is cut off would not learn of a
+// switch, so it calls the master down. Its subscribers then ask again, and move to another node.
+func (s *Service) announce() {
+	serves := s.cfg.Serves()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.master.Epoch == 0:
+		return
+	case time.Since(s.heard) < vouchFor:
+		s.events.setDown(s.master.Node, false)
+	case !serves && time.Now().After(s.missedAt):
+		s.events.setDown(s.master.Node, true)
+	}
+	s.events.remind(s.master.Node)
 }
 
 func (s *Service) probe(ctx context.Context, turn int) {
@@ -231,6 +256,7 @@ func (s *Service) adopt(m Master) {
 	s.wasMaster = s.wasMaster || m.ID == s.cfg.Self.ID
 	if old.Epoch > 0 && old.Addr != m.Addr {
 		s.cfg.Switched(old.Node, m.Node)
+		s.events.switched(old.Node, m.Node)
 	}
 }
 

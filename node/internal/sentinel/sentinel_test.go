@@ -35,6 +35,7 @@ type host struct {
 
 	closing           bool
 	switches, evicted int
+	published         []string
 }
 
 func simulate(t *testing.T, size int, run func(w *world)) {
@@ -57,6 +58,10 @@ func (h *host) start() {
 	count := func(n *int) { h.w.locked(func() { *n++ }) }
 	h.Service = New(Config{
 		Self: h.node, Net: h, Others: h.others, Switched: func(_, _ Node) { count(&h.switches) }, Evict: func() { count(&h.evicted) },
+		Names: []string{"mymaster"},
+		Publish: func(channel, payload string) {
+			h.w.locked(func() { h.published = append(h.published, channel+" "+payload) })
+		},
 		Serves: func() (serves bool) {
 			h.w.locked(func() { serves = !h.closing })
 			return serves && len(h.others())+1 > len(h.w.hosts)/2
