@@ -4,7 +4,9 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -92,9 +94,11 @@ func TestSentinelFailover(t *testing.T) {
 		}
 	}
 	awaitClientScope(t, second, http.StatusServiceUnavailable)
-	cutOff := redis.NewSentinelClient(&redis.Options{Addr: second.Client, Password: c.Password})
+	cutOff := redis.NewClient(&redis.Options{Addr: second.Client, Password: c.Password})
 	defer cutOff.Close()
-	if addr, err := cutOff.GetMasterAddrByName(t.Context(), "mymaster").Result(); err != redis.Nil {
-		t.Errorf("a node that is cut off names %v, %v", addr, err)
+	for _, args := range [][]any{{"ROLE"}, {"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"}} {
+		if got, err := cutOff.Do(t.Context(), args...).Result(); !errors.Is(err, io.EOF) {
+			t.Errorf("a node that is cut off answers %v with %v, %v", args, got, err)
+		}
 	}
 }

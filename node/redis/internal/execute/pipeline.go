@@ -79,6 +79,8 @@ func (p *pipeline) admit(q *resp.Request) {
 	switch {
 	case err != nil:
 		p.reject(cmd, err)
+	case p.mustDisconnect(cmd, q.Args):
+		c.quit = true
 	case c.multi.open && !cmd.Flags.Has(kv.FlagEndsMulti):
 		if err := c.multi.enqueue(c.gate, cmd, q.Args); err != nil {
 			p.reject(cmd, err)

@@ -4,19 +4,43 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/sentinel"
+	"shardkv/node/redis/internal/command"
 	"shardkv/node/redis/internal/reply"
 )
 
 // Sentinel is what SENTINEL asks of a *sentinel.Service.
 type Sentinel interface {
+	Serves() bool
 	Master() (m sentinel.Master, ok bool)
 	Others() []sentinel.Node
 }
 
 var noSuchMaster = kv.ErrorReply("ERR No such master with that name")
+
+// IsDiscovery says whether clients use a command to find or confirm the master.
+func IsDiscovery(cmd *command.Command) bool {
+	return cmd.FullName == "role" || strings.HasPrefix(cmd.FullName, "sentinel")
+}
+
+// AnswersDiscovery says whether this node can answer such a command. If not, the connection must
+// be closed: Predis and node-redis try the next node only after a connection error.
+func (n *Node) AnswersDiscovery(cmd *command.Command, args [][]byte) bool {
+	switch s := n.config.Sentinel; {
+	case s == nil:
+		return true
+	case !s.Serves():
+		return false
+	case cmd.FullName == "sentinel|masters" && len(n.config.SentinelNames) > 0,
+		len(args) > 2 && slices.Contains(n.config.SentinelNames, string(args[2])):
+		_, ok := s.Master()
+		return ok
+	}
+	return true
+}
 
 // role is the same on every node, since each takes writes.
 func (r request) role() kv.Reply { return kv.ArrayOf(reply.Text("master"), reply.Int(0), kv.ArrayOf()) }
@@ -25,7 +49,7 @@ func (r request) namesMaster() bool {
 	return slices.Contains(r.config.SentinelNames, string(r.args[2]))
 }
 
-// sentinelMasterAddr answers nil if no node is known to serve. Clients then ask the next sentinel.
+// sentinelMasterAddr answers nil for an unknown name, or if the master was lost since AnswersDiscovery.
 func (r request) sentinelMasterAddr() kv.Reply {
 	if r.namesMaster() {
 		if m, ok := r.config.Sentinel.Master(); ok {
