@@ -21,8 +21,11 @@ import (
 )
 
 var (
-	ioredis = queue{name: "ioredis", worker: "node ioredis_queue.js work", client: "node ioredis_queue.js"}
-	redisPy = queue{name: "redis-py", worker: "python redis_py_queue.py work", client: "python redis_py_queue.py"}
+	ioredis     = queue{name: "ioredis", worker: "node ioredis_queue.js work", client: "node ioredis_queue.js"}
+	redisPy     = queue{name: "redis-py", worker: "python redis_py_queue.py work", client: "python redis_py_queue.py"}
+	predis      = queue{name: "Predis", worker: "php predis_queue.php work", client: "php predis_queue.php"}
+	redisClient = queue{name: "redis-client", worker: "ruby redis_client_queue.rb work", client: "ruby redis_client_queue.rb"}
+	nodeRedis   = queue{name: "node-redis", worker: "node node_redis_queue.js work", client: "node node_redis_queue.js"}
 )
 
 // hosts is a cluster whose nodes have a network namespace each.
@@ -111,7 +114,7 @@ func TestSentinelClientsOutliveTheirNode(t *testing.T) {
 	h := startHosts(t)
 	t.Setenv("SENTINELS", h.Nodes[0].Client+","+h.Nodes[1].Client+","+h.Nodes[2].Client)
 	running := map[string]*deployment{}
-	for _, q := range []queue{ioredis, redisPy, celery, sidekiq} {
+	for _, q := range []queue{ioredis, nodeRedis, predis, redisClient, redisPy, celery, sidekiq} {
 		running[q.name] = q.deploy(t, 1, "mymaster", "mymaster")
 	}
 	master := func() int {

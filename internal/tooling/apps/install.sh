@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Usage: install.sh DIR
 # Installs the programs that the tests run into DIR and prints their versions.
-# Sidekiq and HAProxy are Debian packages, so they are installed on the system.
+# Sidekiq, HAProxy and PHP are Debian packages, so they are installed on the system.
 set -euo pipefail
 sources=$(cd "$(dirname "$0")/testdata" && pwd)
 mkdir -p "${1:?usage: install.sh DIR}"
@@ -12,10 +12,36 @@ fail() {
   exit 1
 }
 
-if ! hash sidekiq haproxy 2>/dev/null; then
-  [ "$(id -u)" = 0 ] || fail "Sidekiq or HAProxy is missing; run: sudo apt-get install ruby-sidekiq haproxy"
+if ! hash sidekiq haproxy php 2>/dev/null; then
+  [ "$(id -u)" = 0 ] || fail "Sidekiq, HAProxy or PHP is missing; run: sudo apt-get install ruby-sidekiq haproxy php-cli"
   apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends ruby-sidekiq haproxy >/dev/null
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends ruby-sidekiq haproxy php-cli >/dev/null
+fi
+
+# Debian 12 lacks redis-client and has only Predis 1, so both then come from Debian 13 at the same
+# mirror. They have no compiled code and are only unpacked, which leaves the system as it is.
+if [ ! -d debian ]; then
+  rm -rf download
+  mkdir -p download/lists/partial
+  (
+    cd download
+    options=(-qq)
+    if ! apt-cache show ruby-redis-client 2>/dev/null | grep '^Version:' >/dev/null; then
+      mirror=$(apt-get indextargets --format "\$(REPO_URI)" "Label: Debian" | sed -n 1p)
+      [ -n "$mirror" ] || fail "apt knows neither ruby-redis-client nor a Debian mirror; run: sudo apt-get update"
+      echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg target=Packages] $mirror trixie main" >sources.list
+      options+=(-o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=-)
+      options+=(-o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
+      apt-get "${options[@]}" update
+    fi
+    apt-get "${options[@]}" download php-predis ruby-redis-client
+    for package in *.deb; do
+      dpkg-deb --extract "$package" files
+      dpkg-deb --show "$package" >>files/versions.txt
+    done
+  )
+  mv download/files debian
+  rm -rf download
 fi
 
 # Each list is copied after its installation, so an interrupted one is repeated.
@@ -36,6 +62,7 @@ go build -C "$sources/redsync" -o "$PWD/conda/bin/redsync"
 go build -C "$sources/rueidis" -o "$PWD/conda/bin/rueidis"
 
 tr '=' ' ' <installed-conda.txt
+tr '\t' ' ' <debian/versions.txt
 sidekiq --version
 node -e 'for (const entry of Object.entries(require("./package.json").dependencies)) console.log(...entry)'
 go -C "$sources/redsync" list -m github.com/go-redsync/redsync/v4

@@ -16,6 +16,8 @@ var scenarios = []struct {
 	run  scenario
 }{
 	{"redis-py", script("python", "redis_py.py")},
+	{"node-redis", script("node", "node_redis.js")},
+	{"Predis", script("php", "predis.php")},
 	{"Django", script("python", "django_cache.py")},
 	{"redsync", script("redsync")},
 	{"rueidis", script("rueidis")},
