@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/acl"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
@@ -188,7 +189,12 @@ func (b *Broker) servePublish(_ context.Context, from string, req []byte) (count
 	}
 	s.epoch, s.seq = epoch, seq
 	for _, m := range messages {
-		counts = wire.AppendUvarints(counts, uint64(b.index.deliver(m)))
+		receivers := 0
+		// Nodes never send each other Sentinel's events, but older releases relay those of clients.
+		if !acl.IsSentinelChannel(m.Channel) {
+			receivers = b.index.deliver(m)
+		}
+		counts = wire.AppendUvarints(counts, uint64(receivers))
 	}
 	return counts, nil
 }
