@@ -63,10 +63,11 @@ func (h hosts) eachFault(t *testing.T, victim func() int, check func(fault strin
 		name         string
 		inject, heal func(i int) error
 	}{
-		{"killed", func(i int) error { return h.Nodes[i].Kill() }, func(i int) error { return h.Nodes[i].StartUnder(h.links[i].Wrap()...) }},
+		// This comes first, while the master is also the sentinel that clients ask first.
 		{"cut off", func(i int) error {
 			return h.net.Part(h.links[i:i+1], slices.Delete(slices.Clone(h.links), i, i+1))
 		}, func(int) error { return h.net.Heal() }},
+		{"killed", func(i int) error { return h.Nodes[i].Kill() }, func(i int) error { return h.Nodes[i].StartUnder(h.links[i].Wrap()...) }},
 		// This comes last, since a Celery worker may not recover from it.
 		{"frozen", func(i int) error { return h.Nodes[i].Pause() }, func(i int) error { return h.Nodes[i].Resume() }},
 	} {
