@@ -141,6 +141,9 @@ func TestSentinelClientsOutliveTheirNode(t *testing.T) {
 			})
 		}
 		awaitNewJobs(t, fault, expected)
+		if fault == "cut off" { // Clients that start only now must get past that node too.
+			awaitNewJobs(t, "still cut off", expected)
+		}
 	})
 }
 
