@@ -3,6 +3,6 @@
 // client reads.
 //
 // A pin lasts while the client's node renews it, however slow the client is. A node holds a limited
-// number, and further reads wait. A pin that is lost after the reply has begun cannot be
-// replaced, so the client's connection is closed.
+// number, and further reads wait, or take the place of a client that has stopped reading. A pin that is
+// lost after the reply has begun cannot be replaced, so the client's connection is closed.
 package paging

@@ -91,3 +91,19 @@ func TestPinsAreBoundedAndExpire(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, a few clients that never read keep everybody from large replies.
+func TestStalledPinGivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New("self", 2, new(lossy), nil)
+		reader, read := pinned(t, s, 10)
+		_, stalled := pinned(t, s, 10)
+		wake.Sleep(t.Context(), pinStall)
+		s.pins.page(reader.id, 1)
+		pinned(t, s, 10)
+		retried, _ := pinned(t, s, 10)
+		if retried.id == 0 || !stalled.closed.Load() || read.closed.Load() {
+			t.Errorf("pin %d; closed: the stalled one %v, the other %v", retried.id, stalled.closed.Load(), read.closed.Load())
+		}
+	})
+}

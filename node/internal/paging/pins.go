@@ -16,6 +16,7 @@ const (
 	PinMemory = 16 << 20
 
 	pinIdle    = 20 * time.Second // after which a pin's holder is taken for dead
+	pinStall   = 10 * time.Second // without a new page, after which another read may take a pin's place
 	renewEvery = 2 * time.Second
 	pinWait    = time.Second // of one request for a free pin; below the time that makes a leader seem silent
 	builders   = 2           // pages that are built at once, so that other work keeps its share of the processors
@@ -30,6 +31,7 @@ type source interface {
 type pin struct {
 	source source
 	idle   *time.Timer
+	used   time.Time // when a page was last asked for; pins.mu guards it
 
 	mu    sync.Mutex
 	built uint64  // pages
@@ -57,6 +59,7 @@ func (p *pins) add(ctx context.Context, open func() source) (id uint64, full boo
 	select {
 	case p.places <- struct{}{}:
 	case <-ctx.Done():
+		p.remove(p.longestStalled()) // for the next attempt
 		return 0, true
 	}
 	s := open()
@@ -67,8 +70,21 @@ func (p *pins) add(ctx context.Context, open func() source) (id uint64, full boo
 	id = rand.Uint64() | 1 // so that none is mistaken for one from before a restart
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.byID[id] = &pin{source: s, idle: time.AfterFunc(pinIdle, func() { p.remove(id) })}
+	p.byID[id] = &pin{source: s, used: time.Now(), idle: time.AfterFunc(pinIdle, func() { p.remove(id) })}
 	return id, false
+}
+
+// longestStalled returns the pin whose client stopped reading first, or 0 if all are in use.
+func (p *pins) longestStalled() (id uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	oldest := time.Now().Add(-pinStall)
+	for candidate, held := range p.byID {
+		if held.used.Before(oldest) {
+			id, oldest = candidate, held.used
+		}
+	}
+	return id
 }
 
 // renew returns a pin, or nil.
@@ -88,6 +104,9 @@ func (p *pins) page(id, number uint64) (page kv.Page, ok bool) {
 	if found == nil {
 		return page, false
 	}
+	p.mu.Lock()
+	found.used = time.Now()
+	p.mu.Unlock()
 	found.mu.Lock()
 	defer found.mu.Unlock()
 	if number == found.built+1 {
