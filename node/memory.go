@@ -77,9 +77,9 @@ func workOf(c config.Config) int64 { return cmp.Or(c.Memory.Work, budget.Default
 func pinsOf(c config.Config) int { return int(min(workOf(c)/workPerPin, paging.MaxPins)) }
 
 // largestRequest is what one client may overdraw: its commands with the slack of their buffers, the
-// buffer that a long argument has outgrown, and the replies to its queued commands.
+// buffer that a long argument has outgrown, and its unread replies.
 func largestRequest(c config.Config) int64 {
-	return min(budget.MaxRequest, budget.LargestWork(workOf(c)))/8*9 + resp.MaxArg/2
+	return min(budget.MaxRequest, budget.LargestWork(workOf(c)))/8*9 + resp.MaxArg/2 + budget.LargeShare(c.Memory.ClientOutput)
 }
 
 // Memory is what a node with this configuration may take at most, part by part:

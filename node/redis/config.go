@@ -27,8 +27,8 @@ import (
 // Limits of the client port.
 const (
 	MaxConns      = 10_000               // connections at once, unless configured (Redis's maxclients)
-	OutputLimit   = 16 << 20             // bytes that wait for one client to read them
-	WriteTimeout  = 10 * time.Second     // for a client to take 64 KiB or to send; then it is cut off
+	OutputLimit   = 16 << 20             // bytes that wait for one client, unless it must send before it reads
+	WriteTimeout  = 10 * time.Second     // for a client to take 64 KiB while there is no memory for its replies
 	DrainTimeout  = 3 * time.Second      // Close waits so long for replies in flight
 	MaxScanCount  = execute.MaxScanCount // keys that one SCAN asks of the Backend; a larger COUNT means this
 	MaxPattern    = execute.MaxPattern   // bytes of a pattern, of which each may be compared with each of a key

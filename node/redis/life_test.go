@@ -121,13 +121,13 @@ func TestConnectionLimit(t *testing.T) {
 	})
 }
 
-// A client that writes without reading is held to the output limit and cut off
+// A client that writes without reading is held to the memory of the pool and cut off
 // after the write timeout; others don't notice.
 func TestSlowReaderIsCutOff(t *testing.T) {
 	f := newFake()
 	f.data["big"] = kv.Value{Data: make([]byte, 100_000)}
 	reg := prometheus.NewRegistry()
-	s := serve(t, f, func(c *Config) { c.OutputLimit, c.WriteTimeout, c.Registerer = 1<<20, 200*time.Millisecond, reg })
+	s := serve(t, f, func(c *Config) { c.OutputTotal, c.WriteTimeout, c.Registerer = 2<<20, 200*time.Millisecond, reg })
 	k := dial(t, s)
 	other := dial(t, s)
 	var peak uint64
@@ -168,10 +168,11 @@ func TestLargeRepliesWaitForTheirReader(t *testing.T) {
 	f.data["big"] = kv.Value{Data: make([]byte, 1_000_000)}
 	made := 0 // by the one goroutine of the connection
 	f.before = func(context.Context) { made++ }
-	s := serve(t, f, func(c *Config) { c.WriteTimeout = 200 * time.Millisecond })
+	s := serve(t, f, func(c *Config) { c.DrainTimeout = time.Millisecond })
 	start := time.Now()
 	dial(t, s).send(strings.Repeat(frame("GET", "big"), 64))
-	eventually(t, "the connection has come and gone", func() bool { return s.clients.Admitted.Load() == 1 && len(s.clients.All()) == 0 })
+	eventually(t, "replies are unread", func() bool { return s.pool.Used() > 3_000_000 })
+	s.Close()
 	// The first, one that the sockets had room for, one under way, and four a second ahead of the reader.
 	if took := time.Since(start); f.largest != 1 || made > 3+int(4*took.Seconds()) {
 		t.Errorf("replies of 1 MB were made in %d batches of up to %d in %v", made, f.largest, took)

@@ -51,7 +51,7 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	s := serve(t, newFake(), func(c *Config) { withWaiters(c); c.OutputLimit = 1 << 20 })
 	slow, publisher, payload := dial(t, s), dial(t, s), strings.Repeat("x", 1<<20)
 	slow.ask("SUBSCRIBE", "c")
-	for range 32 {
+	for range 40 {
 		publisher.ask("PUBLISH", "c", payload)
 	}
 	expectPart(t, publisher.ask("PING"), "PONG")

@@ -28,7 +28,7 @@ const (
 	throwers    = 8                // hostile inputs at once
 	hostileWait = 20 * time.Second // for one of them, the largest are 32 MiB
 	sampleEvery = 100 * time.Millisecond
-	cutBound    = 90 * time.Second // the node cuts off who takes nothing for 10 s
+	cutBound    = 90 * time.Second // with its pool full, the node cuts off who takes nothing for 10 s
 )
 
 // hostile holds connections to one node that do it no good.

@@ -15,6 +15,9 @@ const MaxRequest = 352 << 20
 // LargestWork returns what one request may take of a Work pool of some size.
 func LargestWork(size int64) int64 { return 2 * size }
 
+// LargeShare returns what large leases may hold together of a pool of some size.
+func LargeShare(size int64) int64 { return size / 8 * 5 }
+
 // Limits are the sizes of the pools, in bytes.
 type Limits struct{ Clients, Work, Commands, Reads int64 }
 

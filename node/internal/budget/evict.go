@@ -9,6 +9,8 @@ import (
 const (
 	// stallAfter is how long a client may keep memory unused that others wait for.
 	stallAfter = 2 * time.Second
+	// longStall is the same if others only lack room for replies that they have not read.
+	longStall  = 10 * time.Second
 	sweepEvery = 250 * time.Millisecond
 )
 
@@ -46,18 +48,29 @@ func (p *Pool) evictLargest() (victims []*Lease) {
 	}
 }
 
+func (p *Pool) startSweeper() {
+	if p.sweeper == nil {
+		p.sweeper = time.AfterFunc(sweepEvery, func() { p.change(p.sweep) })
+	}
+}
+
 // sweep evicts stalled clients, the largest first, while they are the reason that others
 // wait. A few idle holders, such as subscribers, are no such reason.
 func (p *Pool) sweep() (victims []*Lease) {
-	if len(p.waiters) == 0 {
+	if len(p.waiters) == 0 && !p.short {
 		p.sweeper = nil
 		return nil
 	}
 	p.sweeper.Reset(sweepEvery)
+	p.short = false
+	tolerated := stallAfter
+	if len(p.waiters) == 0 {
+		tolerated = longStall
+	}
 	var stalled []*Lease
 	var idle int64
 	for l := range p.holders {
-		if l.client.Stalled() >= stallAfter {
+		if l.client.Stalled() >= tolerated {
 			stalled, idle = append(stalled, l), idle+l.counted
 		}
 	}

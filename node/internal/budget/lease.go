@@ -113,24 +113,33 @@ func (l *Lease) Grow(ctx context.Context, n int64) error {
 }
 
 // TryGrow is Grow if that need neither wait nor overdraw anew.
-func (l *Lease) TryGrow(n int64) bool { return l.try(n, true) }
-
-// TryKeep is TryGrow for bytes that outlast the request. They get no part of its overdraft,
-// since they would overfill the pool when that ends.
-func (l *Lease) TryKeep(n int64) bool { return l.try(n, false) }
-
-func (l *Lease) try(n int64, overdraft bool) bool {
+func (l *Lease) TryGrow(n int64) bool {
 	if l.withinAllowance(n) {
 		return true
 	}
 	p := l.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	ok := !p.tooLarge(l, n) && p.admits(l, n) && (overdraft || l != p.overdrawn || p.used+n <= p.largeLimit())
-	if ok {
-		p.add(l, n)
+	return p.tryAdd(l, n)
+}
+
+// TryKeep is TryGrow for bytes that outlast the request, of which the lease has kept so many
+// already. They get no part of its overdraft, since they would overfill the pool when that ends.
+// A failure has the pool evict clients that stalled long ago, so a later call may succeed.
+func (l *Lease) TryKeep(n, kept int64) bool {
+	if l.withinAllowance(n) {
+		return true
 	}
-	return ok
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	fits := l != p.overdrawn || p.shared()+kept+n <= p.largeLimit()
+	if fits && p.tryAdd(l, n) {
+		return true
+	}
+	p.short = true
+	p.startSweeper()
+	return false
 }
 
 // Charge counts n bytes that are in use already. If they fill the pool, the clients that

@@ -28,7 +28,8 @@ type Pool struct {
 	overdrawn *Lease              // grows outside the limit
 	tickets   uint64
 	waiters   []*waiter   // oldest lease first
-	sweeper   *time.Timer // runs while there are waiters
+	short     bool        // a TryKeep has failed since the last sweep
+	sweeper   *time.Timer // runs while there are waiters, or the pool is short
 	waits     int64
 	refusals  int64
 }
@@ -88,10 +89,18 @@ func (p *Pool) request(l *Lease, n int64, patient bool) (*waiter, error) {
 	if p.serve(); w.granted {
 		return nil, nil
 	}
-	if p.waits++; p.sweeper == nil {
-		p.sweeper = time.AfterFunc(sweepEvery, func() { p.change(p.sweep) })
-	}
+	p.waits++
+	p.startSweeper()
 	return w, nil
+}
+
+// tryAdd grants n bytes if that needs no place in the queue.
+func (p *Pool) tryAdd(l *Lease, n int64) bool {
+	if p.tooLarge(l, n) || !p.admits(l, n) {
+		return false
+	}
+	p.add(l, n)
+	return true
 }
 
 // withdraw ends a wait, and returns nil if it was granted.
@@ -118,7 +127,7 @@ func (p *Pool) shared() int64 {
 	return p.used - p.overdrawn.counted
 }
 
-func (p *Pool) largeLimit() int64 { return p.limit / 8 * 5 }
+func (p *Pool) largeLimit() int64 { return LargeShare(p.limit) }
 
 // admits says whether a lease may grow without joining the queue.
 func (p *Pool) admits(l *Lease, n int64) bool {

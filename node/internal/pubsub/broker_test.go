@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,7 +24,13 @@ func startOn(t *testing.T, net port, peers ...string) *Broker {
 }
 
 func subscriber(t *testing.T, b *Broker) *Subscriber {
-	return b.NewSubscriber(func(int64) {}, func() { t.Error("cut off") })
+	c := new(conn)
+	t.Cleanup(func() {
+		if c.cuts.Load() > 0 {
+			t.Error("cut off")
+		}
+	})
+	return b.NewSubscriber(c)
 }
 
 func listen(t *testing.T, b *Broker) *Subscriber {
@@ -145,20 +150,4 @@ func TestFirstSubscriberWaitsUntilItsNodeIsKnown(t *testing.T) {
 			t.Error("the message was lost")
 		}
 	})
-}
-
-func TestSlowSubscriberIsCutOffWithoutAGap(t *testing.T) {
-	var held, cuts atomic.Int64
-	b := NewLocal()
-	s := b.NewSubscriber(func(n int64) { held.Add(n) }, func() { cuts.Add(1) })
-	s.Subscribe(Pattern, "n*")
-	for range 5 {
-		b.Publish(Message{Channel: []byte("n"), Payload: make([]byte, MaxUnread/4)})
-	}
-	before := len(received(s))
-	b.Publish(numbered(1))
-	s.UnsubscribeAll()
-	if after := len(received(s)); before != 3 || after != 0 || cuts.Load() != 1 || held.Load() != 0 || b.Topics(Pattern) != 0 {
-		t.Errorf("%d messages, then %d; cut off %d times; %d bytes held", before, after, cuts.Load(), held.Load())
-	}
 }

@@ -63,6 +63,9 @@ func (x *index) report(k Kind, name string, change int) {
 
 // deliver hands a message to the matching subscriptions and counts them.
 func (x *index) deliver(m *Message) (receivers int) {
+	if len(m.Payload) >= sharedBytes {
+		m.holders = &holders{count: map[*Subscriber]int{}}
+	}
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	if t := x.topics[m.Kind][string(m.Channel)]; t != nil {

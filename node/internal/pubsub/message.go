@@ -17,6 +17,8 @@ type Message struct {
 
 	// Key is not nil in a keyspace notification, which only those who may read that key get.
 	Key []byte
+
+	holders *holders // not nil if it is Shared
 }
 
 func (m *Message) size() int64 { return int64(len(m.Channel) + len(m.Payload) + messageOverhead) }

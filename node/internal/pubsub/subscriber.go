@@ -5,16 +5,33 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"shardkv/internal/wake"
 )
 
+// The limits on what a subscriber leaves unread are the defaults of Redis.
 const (
-	// MaxUnread limits the bytes of messages in a subscriber's mailbox.
-	MaxUnread = 16 << 20
-
-	subscriptionOverhead = 256 // bytes of memory beside the name
+	hardLimit = 32 << 20 // bytes beside the largest message, so that one of any size can be read
+	softLimit = 8 << 20  // bytes, for softTime
+	softTime  = time.Minute
+	softPoll  = time.Second
 )
+
+const (
+	subscriptionOverhead = 256 // bytes of memory beside the name
+	pushOverhead         = 30  // bytes of RESP around a message
+)
+
+// Conn is the connection of a Subscriber. No method may block.
+type Conn interface {
+	// Charge accounts for memory that has grown by so many bytes, or shrunk.
+	Charge(bytes int64)
+	// Backlog returns the bytes that were written and wait for the client.
+	Backlog() int64
+	// CutOff disconnects a client that has left too much unread.
+	CutOff()
+}
 
 // Delivery is a message for one subscription.
 type Delivery struct {
@@ -23,29 +40,33 @@ type Delivery struct {
 	Pattern string // if Via is Pattern
 }
 
+// pushSize is about what the client has to read.
+func (d Delivery) pushSize() int64 {
+	return int64(len(d.Pattern) + len(d.Channel) + len(d.Payload) + pushOverhead)
+}
+
 // Subscriber is a client's subscriptions and mailbox. One goroutine changes the
 // subscriptions, one at a time calls Drain, and any may call Count.
 type Subscriber struct {
-	broker   *Broker
-	charge   func(bytes int64)
-	overflow func()
-	names    [kinds]map[string]bool
-	counts   [kinds]atomic.Int64
-	ready    chan struct{} // capacity 1
+	broker *Broker
+	conn   Conn
+	names  [kinds]map[string]bool
+	counts [kinds]atomic.Int64
+	ready  chan struct{} // capacity 1
 
-	mu      sync.Mutex
-	mailbox []Delivery
-	unread  atomic.Int64 // bytes, with those that Drain is writing
-	cutOff  bool
+	mu       sync.Mutex
+	mailbox  []Delivery
+	unread   atomic.Int64 // bytes, with those that Drain is writing
+	largest  int64        // no unread message is larger
+	overSoft time.Time    // since when softLimit is exceeded; zero if it is not
+	cutOff   bool
 }
 
-// NewSubscriber returns a subscriber without subscriptions. charge is told when its memory
-// grows or shrinks. overflow is called once if it passes MaxUnread, and must disconnect the
-// client, which gets no further message. Neither may block.
-func (b *Broker) NewSubscriber(charge func(bytes int64), overflow func()) *Subscriber {
+// NewSubscriber returns a subscriber without subscriptions.
+func (b *Broker) NewSubscriber(conn Conn) *Subscriber {
 	b.announced.Do(b.announce)
 	return &Subscriber{
-		broker: b, charge: charge, overflow: overflow, ready: make(chan struct{}, 1), names: [kinds]map[string]bool{{}, {}, {}},
+		broker: b, conn: conn, ready: make(chan struct{}, 1), names: [kinds]map[string]bool{{}, {}, {}},
 	}
 }
 
@@ -55,7 +76,7 @@ func (s *Subscriber) Subscribe(k Kind, name string) {
 	if !s.names[k][name] {
 		s.names[k][name] = true
 		s.counts[k].Add(1)
-		s.charge(int64(len(name) + subscriptionOverhead))
+		s.conn.Charge(int64(len(name) + subscriptionOverhead))
 		s.broker.subscribe(k, name, s)
 	}
 }
@@ -65,7 +86,7 @@ func (s *Subscriber) Unsubscribe(k Kind, name string) {
 	if s.names[k][name] {
 		delete(s.names[k], name)
 		s.counts[k].Add(-1)
-		s.charge(-int64(len(name) + subscriptionOverhead))
+		s.conn.Charge(-int64(len(name) + subscriptionOverhead))
 		s.broker.index.remove(k, name, s)
 	}
 }
@@ -96,23 +117,61 @@ func (s *Subscriber) Drain(write func(Delivery)) {
 	s.mu.Unlock()
 	for i, d := range taken {
 		taken[i] = Delivery{}
-		s.unread.Add(-d.size())
-		s.charge(-d.size())
 		write(d)
+		s.unread.Add(-d.pushSize())
+		d.release(s)
 	}
 }
 
 func (s *Subscriber) put(d Delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.cutOff:
-	case s.unread.Add(d.size()) > MaxUnread:
-		s.cutOff = true
-		s.overflow()
-	default:
-		s.mailbox = append(s.mailbox, d)
-		s.charge(d.size())
-		wake.Poke(s.ready)
+	if s.cutOff {
+		return
 	}
+	before, size := s.unreadBytes(), d.pushSize()
+	s.largest = max(min(s.largest, before), size)
+	if before+size-s.largest > hardLimit {
+		s.disconnect()
+		return
+	}
+	if before+size > softLimit {
+		s.noteOverSoft(before <= softLimit)
+	}
+	s.unread.Add(size)
+	s.mailbox = append(s.mailbox, d)
+	d.retain(s)
+	wake.Poke(s.ready)
+}
+
+func (s *Subscriber) unreadBytes() int64 { return s.unread.Load() + s.conn.Backlog() }
+
+// noteOverSoft has the soft limit watched. anew says that the client was below it just now.
+func (s *Subscriber) noteOverSoft(anew bool) {
+	watched := !s.overSoft.IsZero()
+	if !watched {
+		time.AfterFunc(softPoll, s.checkSoft)
+	}
+	if anew || !watched {
+		s.overSoft = time.Now()
+	}
+}
+
+func (s *Subscriber) checkSoft() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.cutOff || s.unreadBytes() <= softLimit:
+		s.overSoft = time.Time{}
+	case time.Since(s.overSoft) > softTime:
+		s.disconnect()
+	default:
+		time.AfterFunc(softPoll, s.checkSoft)
+	}
+}
+
+// disconnect also drops all later messages, so that the client sees no gap.
+func (s *Subscriber) disconnect() {
+	s.cutOff = true
+	s.conn.CutOff()
 }

@@ -136,6 +136,15 @@ func (a *Account) endOutput() {
 	a.writing.Store(0)
 }
 
+// notReading returns how long a part of the backlog has waited for the client.
+func (a *Account) notReading() time.Duration {
+	since := a.writing.Load()
+	if since == 0 {
+		return 0
+	}
+	return time.Duration(a.conn.pool.now() - since)
+}
+
 // Stalled implements budget.Client.
 func (a *Account) Stalled() time.Duration {
 	since := a.writing.Load()

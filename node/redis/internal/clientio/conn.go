@@ -10,7 +10,7 @@ import (
 )
 
 // Conn is the socket of one client. One goroutine reads and writes at a time; any may call
-// Interrupt, Abort, CutOff and the methods for addresses.
+// Interrupt, Abort, CutOff, Backlog and the methods for addresses.
 type Conn struct {
 	Writer  *resp.Writer
 	Account Account
@@ -22,9 +22,10 @@ type Conn struct {
 	output output
 	ended  func()
 
-	gathering   bool  // it holds a token of Pool.gathering
-	counted     int64 // of the writer's bytes, in the metrics
-	interrupted atomic.Bool
+	gathering       bool  // it holds a token of Pool.gathering
+	counted         int64 // of the writer's bytes, in the metrics
+	interrupted     atomic.Bool
+	unauthenticated atomic.Bool
 }
 
 // NewConn takes over a socket. ended is called when the connection is interrupted or
@@ -47,7 +48,10 @@ func (c *Conn) RemoteAddr() net.Addr { return c.net.RemoteAddr() }
 func (c *Conn) LocalAddr() net.Addr { return c.net.LocalAddr() }
 
 // Unauthenticated switches the limits that hold before authentication.
-func (c *Conn) Unauthenticated(on bool) { c.reader.Unauthenticated(on) }
+func (c *Conn) Unauthenticated(on bool) {
+	c.unauthenticated.Store(on)
+	c.reader.Unauthenticated(on)
+}
 
 // Limit has a command refused that would take more than so much memory; see resp.Reader.Limit.
 func (c *Conn) Limit(bytes int64, refusal string) { c.reader.Limit(bytes, refusal) }
@@ -96,6 +100,17 @@ func (c *Conn) Poll() {
 	}
 	c.reader.Poll()
 }
+
+// WriteShared writes a large bulk string that many connections send. It waits for the client
+// rather than copy the string to the backlog.
+func (c *Conn) WriteShared(p []byte) {
+	c.output.shared.Store(true)
+	defer c.output.shared.Store(false)
+	c.Writer.Bulk(p)
+}
+
+// Backlog returns the bytes that wait for room in the socket.
+func (c *Conn) Backlog() int64 { return int64(c.output.unread()) }
 
 // Flush sends what was written, and counts it.
 func (c *Conn) Flush() error {

@@ -2,8 +2,8 @@
 // unread replies, and the memory that connections hold.
 //
 // Invariants: nothing that a client announces takes memory before its bytes are there;
-// large replies are made as their client reads them; a client that neither reads nor sends
-// is cut off at the write timeout; all connections together stay within the budget; an
+// large replies are made as their client reads them; a client may read as late as it likes
+// while there is memory for its replies; all connections together stay within the budget; an
 // idle connection holds no buffer.
 //
 // It must not know what a command means.

@@ -16,7 +16,8 @@ const (
 	unreadLarge  = 256 << 10              // of large replies that a client may leave before the next are held back
 	aheadGrace   = 50 * time.Millisecond  // for a client that reads, before that
 	aheadRate    = 4 << 20                // bytes a second of large replies that are made all the same, for all clients
-	aheadMost    = 5 * time.Second        // that a client waits for its part of that: half the write timeout
+	aheadMost    = 5 * time.Second        // that a client waits for its part of that
+	stuckAfter   = 250 * time.Millisecond // without reading, from which a client may be stuck in sending
 	maxGathering = 16                     // connections at once that read ahead: see Conn.Next
 	lingerBytes  = 64 << 20               // read and dropped after a last reply, so that the reply arrives
 	lingerTime   = time.Second            // the same in time

@@ -2,7 +2,6 @@ package clientio
 
 import (
 	"crypto/tls"
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -10,21 +9,17 @@ import (
 	"time"
 )
 
-// errSlow is why a client that does not read was cut off.
-var errSlow = errors.New("client does not read its replies")
-
 // output is the way to a client. As long as the client reads, Write is one
-// system call. When the socket is full the rest goes to a
-// backlog of at most limit bytes, drained by a goroutine that lives only so
-// long: the connection reads and executes on meanwhile, since many clients
-// write a whole pipeline before they read its first reply. With TLS the
-// backlog holds encrypted records: see tlsSocket.
+// system call. When the socket is full the rest goes to a backlog, drained by a
+// goroutine that lives only so long: the connection reads and executes on meanwhile,
+// since many clients write a whole pipeline before they read its first reply. With TLS
+// the backlog holds encrypted records: see tlsSocket.
 type output struct {
 	conn    net.Conn
 	secure  *tls.Conn       // over conn; nil without TLS
 	raw     syscall.RawConn // nil where conn has no descriptor
 	try     func(fd uintptr) bool
-	limit   int
+	limit   int // of the backlog, unless the client is stuck in sending
 	timeout time.Duration
 	slow    func() // called when a client is cut off
 	account *Account
@@ -32,12 +27,13 @@ type output struct {
 	now  []byte // what try writes
 	fail error  // what it met
 
+	shared  atomic.Bool // see Conn.WriteShared
 	busy    atomic.Bool // the backlog is being drained
 	mu      sync.Mutex
 	changed sync.Cond // of the fields below
 	backlog [][]byte  // in pieces of up to writeChunk: one that grew would be copied again and again
 	pending int       // bytes of the backlog and of what is being drained
-	kept    int64     // how often something was added to it
+	closing bool      // no further input will be read
 	err     error
 }
 
@@ -56,8 +52,7 @@ func (o *output) init(conn net.Conn, limit int, timeout time.Duration, slow func
 	}
 }
 
-// Write implements io.Writer; it does not keep p. It blocks only while the
-// backlog is at its limit, and then no longer than the write timeout allows.
+// Write implements io.Writer; it does not keep p. It blocks while the backlog may not grow.
 func (o *output) Write(p []byte) (int, error) {
 	if o.secure != nil {
 		return o.secure.Write(p)
@@ -84,26 +79,14 @@ func (o *output) send(p []byte) (int, error) {
 	return size, nil
 }
 
-// queue adds a piece to the backlog. At the limit, or while memory is short, it waits for the
-// client to read instead, at most until the backlog is empty.
+// queue adds a piece to the backlog.
 func (o *output) queue(p []byte) error {
-	size := int64(len(p))
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.err == nil {
-		if o.pending+len(p) <= o.limit && o.account.buffers.TryKeep(size) {
-			break
-		} else if int64(o.pending) <= min(o.account.queued.Load()/queueShare, int64(o.limit)) {
-			o.account.Charge(size)
-			break
-		}
-		o.changed.Wait()
-	}
-	if o.err != nil {
-		return o.err
+	if err := o.reserve(len(p)); err != nil {
+		return err
 	}
 	o.keep(p)
-	o.kept++
 	o.pending += len(p)
 	if !o.busy.Load() {
 		o.busy.Store(true)
@@ -172,24 +155,20 @@ func (o *output) drain() {
 	o.changed.Broadcast()
 }
 
-// writePart writes within the timeout or ends the connection. The timeout starts
-// again while the client still sends, since many read only after that.
-// The caller holds o.mu, which is released during the write.
+// writePart waits for the client to take a part. The caller holds o.mu, which is released
+// during the write.
 func (o *output) writePart(part []byte) {
-	kept, done := o.kept, false
+	done := false
 	var timer *time.Timer
 	timer = time.AfterFunc(o.timeout, func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		switch {
 		case done:
-		case o.kept > kept:
-			kept = o.kept
-			timer.Reset(o.timeout)
+		case o.restricted(), o.closing && o.stuckSending():
+			o.cutOff()
 		default:
-			o.err = errSlow
-			o.slow()
-			Abort(o.conn)
+			timer.Reset(o.timeout)
 		}
 	})
 	o.mu.Unlock()
@@ -214,31 +193,21 @@ func Abort(conn net.Conn) {
 	conn.Close()
 }
 
-// awaitRead waits until no more than so many bytes are left for the client, for a
-// while, and says whether that is so; err if it was cut off.
-func (o *output) awaitRead(most int, patience time.Duration) (read bool, err error) {
+// unread returns the bytes of the backlog.
+func (o *output) unread() int {
+	if !o.busy.Load() {
+		return 0
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.pending > most && o.err == nil {
-		over := false
-		timer := time.AfterFunc(patience, func() {
-			o.mu.Lock()
-			defer o.mu.Unlock()
-			over = true
-			o.changed.Broadcast()
-		})
-		defer timer.Stop()
-		for o.pending > most && o.err == nil && !over {
-			o.changed.Wait()
-		}
-	}
-	return o.pending <= most, o.err
+	return o.pending
 }
 
-// wait returns once everything is written or given up.
+// wait returns once everything is written or given up. No command is read after it.
 func (o *output) wait() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.closing = true
 	for o.busy.Load() {
 		o.changed.Wait()
 	}

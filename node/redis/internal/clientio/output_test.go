@@ -55,13 +55,13 @@ func TestBacklogInPieces(t *testing.T) {
 }
 
 // The output's rules, under synctest: nothing is lost or reordered when the
-// peer reads late, and a peer that never reads is cut at limit and timeout.
+// peer reads late, and a peer that never reads is cut off once memory is short.
 func TestOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		slow := 0
 		var o output
-		o.init(near, 1000, time.Second, func() { slow++ }, &NewPool(Config{Total: 1 << 30, Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil).Account)
+		o.init(near, 1000, time.Second, func() { slow++ }, &NewPool(Config{Total: 1 << 20, Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil).Account)
 		for i := range 100 {
 			if i == 50 { // 50 × 10 bytes wait by now
 				go func() {
@@ -88,7 +88,7 @@ func TestOutput(t *testing.T) {
 				t.Fatalf("%d, %v", n, err)
 			}
 		}
-		o.wait()
+		synctest.Wait()
 		var wg sync.WaitGroup
 		start := time.Now()
 		wg.Go(func() {
@@ -100,7 +100,7 @@ func TestOutput(t *testing.T) {
 		})
 		wg.Wait()
 		o.wait()
-		if took := time.Since(start); took != time.Second || slow != 1 {
+		if took := time.Since(start); took != stuckAfter+time.Second || slow != 1 {
 			t.Errorf("cut off after %v, %d times", took, slow)
 		}
 	})

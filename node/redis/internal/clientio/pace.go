@@ -34,16 +34,16 @@ func (p *Pace) Record(commands, values int, bytes int64) {
 }
 
 // Hold keeps commands back while their client leaves large replies unread: to make
-// more, and to have them come from other nodes, is what others would wait for. Many
-// clients write a whole pipeline before they read, so it goes on all the same, but
-// slowly. An error says that the client is gone.
+// more, and to have them come from other nodes, is what others would wait for. It goes on
+// all the same, but slowly, and at full speed for a client that must finish sending its
+// pipeline before it reads. An error says that the client is gone.
 func (p *Pace) Hold() error {
 	c := p.conn
 	if err := c.Writer.Flush(); err != nil {
 		return err
 	}
-	read, err := c.output.awaitRead(unreadLarge, aheadGrace)
-	if !read && err == nil {
+	ready, err := c.output.awaitRead(unreadLarge, aheadGrace)
+	if !ready && err == nil {
 		_, err = c.output.awaitRead(unreadLarge, c.pool.ahead.take(p.large))
 	}
 	return err
@@ -55,8 +55,7 @@ type turns struct {
 	free time.Time // when the next one may begin
 }
 
-// take returns how long the caller waits for its turn, for so many bytes: never as
-// long as would cut its client off.
+// take returns how long the caller waits for its turn, for so many bytes.
 func (t *turns) take(bytes int64) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

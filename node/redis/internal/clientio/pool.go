@@ -14,8 +14,8 @@ import (
 type Config struct {
 	Budget       budget.Budget // of the node
 	Total        int64         // without one: bytes that all connections together may hold
-	OutputLimit  int           // bytes that wait for one client to read them
-	WriteTimeout time.Duration // for a client to read or send; then it is cut off
+	OutputLimit  int           // bytes that wait for one client, unless it must send before it reads
+	WriteTimeout time.Duration // for a client to read while there is no memory for its replies
 
 	Slow, Evicted, Sent prometheus.Counter
 }

@@ -16,7 +16,7 @@ const (
 // Wake implements tracking.Conn.
 func (p *pushes) Wake() { p.others.Go(p.deliver) }
 
-// Charge implements tracking.Conn.
+// Charge implements tracking.Conn and pubsub.Conn.
 func (p *pushes) Charge(bytes int64) { p.client.IO.Account.Change(bytes) }
 
 // CanRead implements tracking.Conn.

@@ -37,13 +37,19 @@ type pushes struct {
 // start returns the connection's subscriber. Pushes are paused, as during any command.
 func (p *pushes) start() *pubsub.Subscriber {
 	if p.subscriber == nil {
-		p.subscriber = p.broker.NewSubscriber(p.client.IO.Account.Change, p.client.IO.CutOff)
+		p.subscriber = p.broker.NewSubscriber(p)
 		p.quit, p.done = make(chan struct{}), make(chan struct{})
 		p.client.Subscriber.Store(p.subscriber)
 		go p.run()
 	}
 	return p.subscriber
 }
+
+// Backlog implements pubsub.Conn.
+func (p *pushes) Backlog() int64 { return p.client.IO.Backlog() }
+
+// CutOff implements pubsub.Conn.
+func (p *pushes) CutOff() { p.client.IO.CutOff() }
 
 func (p *pushes) run() {
 	defer close(p.done)
@@ -114,7 +120,11 @@ func (p *pushes) write(d pubsub.Delivery) {
 		w.BulkString(subscriptionKinds[d.Via].prefix + "message")
 	}
 	w.Bulk(d.Channel)
-	w.Bulk(d.Payload)
+	if d.Shared() {
+		p.client.IO.WriteShared(d.Payload)
+	} else {
+		w.Bulk(d.Payload)
+	}
 }
 
 // confirmEach changes a subscription for each name, of which there is at least one. It writes
