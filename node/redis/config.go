@@ -63,7 +63,7 @@ type Config struct {
 	// block for a second or two. Optional.
 	UnservedSlots func() int
 	// Keyspace asks the cluster for the figures of INFO keyspace, by database. Optional:
-	// without it, or after an error, the section shows Info.Keys alone.
+	// without it, or after an error, the section is empty.
 	Keyspace func() ([]DBStats, error)
 	// Followers is peers.Peers.Followers, for WAIT. Optional: nil means that there are none.
 	Followers func(ctx context.Context, want int) int

@@ -28,6 +28,7 @@ func TestLocalCommands(t *testing.T) {
 					if d.HasArg("password") {
 						c.Password = "secret"
 					}
+					c.Keyspace = func() ([]DBStats, error) { return []DBStats{{Keys: 7, Expiring: 2, MeanTTL: 900}}, nil }
 					c.Info = func() Info {
 						return Info{Version: "1.0", Node: "host-a", Cluster: "prod", Keys: 7, Sections: []Section{{Name: "Shards", Fields: []Field{{Name: "serving", Value: "3"}}}}}
 					}
@@ -95,8 +96,13 @@ func TestScenariosNameEveryCommand(t *testing.T) {
 }
 
 func TestInfoLeavesOutAnUnknownKeyCount(t *testing.T) {
-	s := serve(t, newFake(), func(c *Config) { c.Info = func() Info { return Info{Keys: -1} } })
-	if got := dial(t, s).ask("INFO", "keyspace"); got != "# Keyspace\r\n" {
-		t.Error(got)
+	for keys, err := range map[int64]error{-1: nil, 7: ErrClosed} {
+		s := serve(t, newFake(), func(c *Config) {
+			c.Info = func() Info { return Info{Keys: keys} }
+			c.Keyspace = func() ([]DBStats, error) { return []DBStats{{Keys: 3}}, err }
+		})
+		if got := dial(t, s).ask("INFO", "keyspace"); got != "# Keyspace\r\n" {
+			t.Error(got)
+		}
 	}
 }

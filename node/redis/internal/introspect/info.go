@@ -108,20 +108,20 @@ func (n *Node) sections(withKeyspace bool) []Section {
 	sections = append(sections, in.Sections...)
 	keyspace := Section{Name: "Keyspace"}
 	if withKeyspace && in.Keys >= 0 {
-		keyspace.Fields = n.keyspace(in)
+		keyspace.Fields = n.keyspace()
 	}
 	return append(sections, keyspace)
 }
 
-// keyspace has a line for database 0 and for each other one with keys.
-func (n *Node) keyspace(in Info) (lines []Field) {
-	fallback := []Field{{"db0", "keys=" + number(in.Keys)}}
+// keyspace has a line for database 0 and for each other one with keys. It has none while a figure
+// is unknown, since monitoring agents fail on a line that lacks a field.
+func (n *Node) keyspace() (lines []Field) {
 	if n.config.Keyspace == nil {
-		return fallback
+		return nil
 	}
 	dbs, err := n.config.Keyspace()
 	if err != nil {
-		return fallback
+		return nil
 	}
 	for i, db := range dbs {
 		if i == 0 || db.Keys > 0 {
