@@ -74,6 +74,8 @@ func (n *Node) openBudget(context.Context) error {
 
 func workOf(c config.Config) int64 { return cmp.Or(c.Memory.Work, budget.DefaultWork) }
 
+func maxClientsOf(c config.Config) int { return cmp.Or(c.Client.MaxClients, redis.MaxConns) }
+
 func pinsOf(c config.Config) int { return int(min(workOf(c)/workPerPin, paging.MaxPins)) }
 
 // largestRequest is what one client may overdraw: its commands with the slack of their buffers, the
@@ -94,7 +96,7 @@ func Memory(c config.Config) []Share {
 	others := max(c.Cluster.CtrlerReplicas, c.Cluster.GroupReplicas) - 1
 	return []Share{
 		{"program", process, 1},
-		{"client connections", connection, redis.MaxConns},
+		{"client connections", connection, maxClientsOf(c)},
 		{"clients: requests, subscriptions, unread replies and messages", c.Memory.ClientOutput + largestRequest(c), 1},
 		{"transactions, scripts, replies being written", workOf(c) + budget.LargestWork(workOf(c)), 1},
 		{"writes that wait for their outcome", c.Memory.Commands + kv.MaxCommand + resp.BatchBytes, 1},

@@ -16,6 +16,7 @@ func TestMemory(t *testing.T) {
 		"memtable":       func(c *config.Config) { c.Memory.Memtable *= 2 },
 		"log cache":      func(c *config.Config) { c.Memory.LogCache *= 2 },
 		"client output":  func(c *config.Config) { c.Memory.ClientOutput *= 2 },
+		"clients":        func(c *config.Config) { c.Client.MaxClients *= 2 },
 		"commands":       func(c *config.Config) { c.Memory.Commands *= 2 },
 		"work":           func(c *config.Config) { c.Memory.Work *= 2 },
 		"batches":        func(c *config.Config) { c.Memory.Batches *= 2 },

@@ -60,6 +60,7 @@ type Node struct {
 	router    *router.Router
 	upkeep    *upkeep.Queue
 	redis     *redis.Server
+	limiter   *fdlimit.Limiter
 	http      *api.Endpoint
 	admin     *admin.Service
 	recovery  *recovery.Service
@@ -120,6 +121,10 @@ func Serve(ctx context.Context, c config.Config, log *slog.Logger, r Reload) err
 		case <-ctx.Done():
 		case <-r.Signal:
 			n.reload(r)
+			if clients := n.reloaded.Load().applied.Client.MaxClients; clients != c.Client.MaxClients {
+				c.Client.MaxClients = clients
+				limitMemory(c, 1, log)
+			}
 		case err = <-n.Failed():
 		}
 	}
@@ -160,7 +165,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	}
 	n.disk = datadir.NewDisk(c.DataDir, c.Storage.MinFree, n.log)
 	n.disk.Poll()
-	n.fds = fdlimit.Plan(redis.MaxConns, mostGroups(c.Roles), nodes)
+	n.fds = fdlimit.Plan(maxClientsOf(c), mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openBudget, n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
 		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openBackups, n.openAPI, n.openRedis,
@@ -270,6 +275,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Waiters: n.waiters, Broker: n.broker, Changes: n.changes, Users: n.users,
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Budget: n.budget, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
+		IdleTimeout: n.cfg.Client.IdleTimeout, Standalone: n.cfg.Client.Standalone,
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.trans, Peers: n.livePeers, Notifications: n.notify,
 		Keyspace: n.keyspace, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
@@ -281,6 +287,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 
 // start begins the work that goes on until Close.
 func (n *Node) start() {
+	n.limiter = fdlimit.NewLimiter(n.fds, n.redis, n.log)
 	n.started.Store(true)
 	n.wg.Go(func() { n.sentinel.Run(n.ctx) })
 	n.wg.Go(func() { n.replicas.Run(n.ctx, n.peers, n.rebalance) })
@@ -290,7 +297,7 @@ func (n *Node) start() {
 	n.wg.Go(n.runUpkeep)
 	n.wg.Go(func() { n.notify.Run(n.ctx) })
 	n.wg.Go(func() { n.disk.Watch(n.ctx) })
-	n.wg.Go(func() { n.fds.Watch(n.ctx, n.redis, n.log) })
+	n.wg.Go(func() { n.limiter.Watch(n.ctx) })
 	n.wg.Go(func() { n.tracker.Run(n.ctx) })
 	n.wg.Go(func() { giveBack(n.ctx) })
 }

@@ -78,8 +78,11 @@ func (s *reloadState) warnings(node string) (lines []string) {
 	return lines
 }
 
-// apply takes over certificates, the peer mode, gossip keys and users.
+// apply takes over certificates, the peer mode, gossip keys, users and the settings of connections.
 func (n *Node) apply(next config.Config) error {
+	if next.Client.Standalone && n.cfg.Client.Redirect {
+		return errors.New("client.standalone needs client.redirect to be off, which takes a restart")
+	}
 	files := next.TLS
 	files.Client, files.HTTP = files.Client || n.cfg.TLS.Client, files.HTTP || n.cfg.TLS.HTTP
 	if files.Enabled() && (files.Cert == "" || files.Key == "") {
@@ -97,12 +100,18 @@ func (n *Node) apply(next config.Config) error {
 	n.trans.SetTLS(creds.Peer)
 	n.users.Replace(security.Accounts(next))
 	n.redis.CloseRevoked()
+	n.redis.SetIdleTimeout(next.Client.IdleTimeout)
+	n.redis.SetStandalone(next.Client.Standalone)
+	n.limiter.SetClients(maxClientsOf(next))
 	return nil
 }
 
 // needRestart names the keys and tables that differ in a way that a reload does not apply.
 func needRestart(running, next config.Config) (keys []string) {
 	next.Client.Password, next.Migration.PullRate = running.Client.Password, running.Migration.PullRate
+	next.Client.MaxClients = running.Client.MaxClients
+	next.Client.IdleTimeout = running.Client.IdleTimeout
+	next.Client.Standalone = running.Client.Standalone
 	fixed := func(c config.Config) map[string]any {
 		return map[string]any{
 			"name": c.Name, "zone": c.Zone, "weight": c.Weight, "data_dir": c.DataDir, "gossip.join": c.Gossip.Join, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,

@@ -36,6 +36,7 @@ type meter struct {
 
 func (m *meter) Grow(bytes int64, _ bool) bool { m.Change(bytes); return true }
 func (m *meter) Change(bytes int64)            { m.held += bytes; m.peak = max(m.peak, m.held) }
+func (m *meter) Arrived()                      {}
 func (m *meter) Progress()                     { m.reports++ }
 
 // If this fails, a large command is garbled, takes much more memory than it has bytes, is not

@@ -9,6 +9,8 @@ type Memory interface {
 	Grow(bytes int64, wait bool) bool
 	// Change counts bytes that are in use already, or gives them back if negative.
 	Change(bytes int64)
+	// Arrived notes that Next has read from the connection.
+	Arrived()
 	// Progress notes that a large command is still arriving.
 	Progress()
 }
@@ -48,6 +50,9 @@ func (r *Reader) needs(capacity int) int64 {
 
 // noteArrival reports progress after a read.
 func (r *Reader) noteArrival() {
+	if r.memory != nil {
+		r.memory.Arrived()
+	}
 	if r.arrived += r.n; r.arrived < progressBytes {
 		return
 	}

@@ -67,6 +67,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.check("client.max_staleness", c.Client.MaxStaleness <= MaxStaleness, "%v is too long: want %v or less", c.Client.MaxStaleness, MaxStaleness)
 	j.check("client.balance", slices.Contains([]string{BalanceLeader, BalanceRoundRobin, BalanceLeastOutstanding}, c.Client.Balance),
 		"%q is no way to balance reads: want %q, %q or %q", clip(c.Client.Balance), BalanceLeader, BalanceRoundRobin, BalanceLeastOutstanding)
+	j.connections(c.Client)
 	j.sentinelNames(c.SentinelNames)
 	free := c.Storage.MinFree
 	j.check("storage.min_free", free.Percent >= 0 && free.Bytes >= 0, "want a share of the disk or bytes, 0 or more")
@@ -158,6 +159,14 @@ func (j *judge) name(key, name string) {
 	bad := func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }
 	j.check(key, strings.IndexFunc(name, bad) < 0, "%q holds an unprintable character", clip(name))
 	j.check(key, strings.TrimSpace(name) == name, "%q begins or ends with a space", clip(name))
+}
+
+func (j *judge) connections(c Client) {
+	if c.MaxClients != 0 {
+		j.within("client.max_clients", c.MaxClients, mostClients)
+	}
+	j.check("client.idle_timeout", c.IdleTimeout >= 0, `%v is negative: want a duration such as "5m", or "0s" for never`, c.IdleTimeout)
+	j.check("client.standalone", !c.Standalone || !c.Redirect, "clients need CLUSTER to follow client.redirect: set one of the two to false")
 }
 
 func (j *judge) sentinelNames(names []string) {

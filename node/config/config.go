@@ -36,6 +36,7 @@ const (
 	MinStaleness = 10 * time.Millisecond
 	MaxStaleness = time.Hour
 
+	mostClients      = 1_000_000
 	maxSentinelNames = 64
 	maxFile          = 64 << 10 // bytes of a configuration file
 )
@@ -156,6 +157,10 @@ type Client struct {
 	SpreadHotKeys bool          // followers answer reads of hot keys, linearizable
 	FollowerReads bool          // a replica that does not lead answers reads too, linearizable
 	Balance       string        // BalanceLeader, BalanceRoundRobin or BalanceLeastOutstanding
+
+	MaxClients  int           // connections at once; 0 = 10,000
+	IdleTimeout time.Duration // after which a silent connection is closed; 0 = never
+	Standalone  bool          // refuse CLUSTER, as a single Redis does
 }
 
 // The values of Client.Balance: where reads are forwarded to.
@@ -216,7 +221,7 @@ func Default() Config {
 		SentinelNames: []string{"mymaster"},
 		Gossip:        Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:        Groups{AutoJoin: true, CompareInterval: time.Hour},
-		Client:        Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true},
+		Client:        Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true, MaxClients: 10_000},
 		TLS:           TLS{Peer: PeerOff},
 		Storage:       Storage{MinFree: Space{Percent: 5}},
 		Migration:     Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},

@@ -184,6 +184,9 @@ var keys = map[string]func(*Config, any) string{
 	"client.follower_reads":  boolean(func(c *Config) *bool { return &c.Client.FollowerReads }),
 	"client.spread_hot_keys": boolean(func(c *Config) *bool { return &c.Client.SpreadHotKeys }),
 	"client.balance":         text(func(c *Config) *string { return &c.Client.Balance }),
+	"client.max_clients":     maxClients,
+	"client.idle_timeout":    duration(func(c *Config) *time.Duration { return &c.Client.IdleTimeout }),
+	"client.standalone":      boolean(func(c *Config) *bool { return &c.Client.Standalone }),
 	"client.sentinel_names":  texts("names", "mymaster", func(c *Config) *[]string { return &c.SentinelNames }),
 
 	"http.allowed_hosts": texts("host names", "kv.example.com", func(c *Config) *[]string { return &c.HTTP.AllowedHosts }),
@@ -324,6 +327,14 @@ func rebalanceAfter(c *Config, v any) string {
 	}
 	c.Cluster.RebalanceAfter = d
 	return ""
+}
+
+// maxClients refuses the 0 that stands for the default in a Config.
+func maxClients(c *Config, v any) string {
+	if v == int64(0) {
+		return "0 is too few: want 1 or more"
+	}
+	return count(func(c *Config) *int { return &c.Client.MaxClients })(c, v)
 }
 
 // want says which type was wanted and which was found, never the value: it may

@@ -48,6 +48,9 @@ type Config struct {
 	Redirect bool    // answer MOVED for keys led elsewhere
 	MaxConns int     // 0 = MaxConns
 
+	IdleTimeout time.Duration // see Server.SetIdleTimeout
+	Standalone  bool          // see Server.SetStandalone
+
 	// OutputTotal bounds the unread replies and half-sent commands that are held for
 	// all clients together, in bytes; beyond, large commands wait. Required.
 	OutputTotal int64
@@ -122,7 +125,7 @@ func (c Config) validate() (Config, error) {
 	if c.OutputTotal <= 0 {
 		faults = append(faults, errors.New("no limit on the replies of all clients together"))
 	}
-	if c.MaxConns < 0 || c.OutputLimit < 0 || c.WriteTimeout < 0 || c.DrainTimeout < 0 {
+	if c.MaxConns < 0 || c.IdleTimeout < 0 || c.OutputLimit < 0 || c.WriteTimeout < 0 || c.DrainTimeout < 0 {
 		faults = append(faults, errors.New("a negative limit"))
 	}
 	if len(c.Password) > resp.UnauthBulk {

@@ -59,6 +59,8 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	s.assemble()
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.SetMaxConns(config.MaxConns)
+	s.SetIdleTimeout(config.IdleTimeout)
+	s.SetStandalone(config.Standalone)
 	s.running.Go(s.accept)
 	return s, nil
 }
@@ -124,6 +126,13 @@ func (s *Server) SetMaxConns(n int) {
 	}
 }
 
+// SetIdleTimeout has connections closed that neither send nor read for so long; 0 = never.
+// Subscribers, monitors and blocked clients are spared.
+func (s *Server) SetIdleTimeout(timeout time.Duration) { s.clients.SetIdleTimeout(timeout) }
+
+// SetStandalone says whether CLUSTER is refused, as by a single Redis.
+func (s *Server) SetStandalone(on bool) { s.shared.Node.Standalone.Store(on) }
+
 // Close stops accepting, lets every connection deliver the replies of the
 // commands it is executing, and closes them. After DrainTimeout the Backend is
 // told to end what it is doing, and a little later they are closed by force.
@@ -132,6 +141,7 @@ func (s *Server) Close() error {
 	s.once.Do(func() {
 		s.closing.Store(true)
 		err = s.listener.Close()
+		s.SetIdleTimeout(0)
 		s.CloseClients()
 		hurry := time.AfterFunc(s.config.DrainTimeout, func() { s.cancel(ErrClosed) })
 		force := time.AfterFunc(s.config.DrainTimeout+hurryTime, func() {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -22,7 +23,9 @@ const (
 type Budget struct {
 	Clients, HTTP int // connections at once
 
-	warn     bool // a server admits fewer clients than wanted
+	alone    bool // the process has no other node
+	wanted   int  // clients
+	room     int  // for clients
 	limit    int  // of the process
 	headroom int  // what clients must leave unused in the process
 }
@@ -42,10 +45,13 @@ func divide(limit, clients, groups, nodes int) Budget {
 	share := limit / nodes
 	reserve := min(nodeReserve+raftReserve*(groups+1), share/4*3) // one more for the ctrler
 	http := min(max((share-reserve)/8, minConns), maxHTTP)
-	return Budget{
-		Clients: min(max(share-reserve-http, minConns), clients), HTTP: http,
-		warn: nodes == 1 && share-reserve-http < clients, limit: limit, headroom: (reserve/3 + http) * nodes,
-	}
+	b := Budget{HTTP: http, alone: nodes == 1, room: max(share-reserve-http, minConns), limit: limit, headroom: (reserve/3 + http) * nodes}
+	return b.wanting(clients)
+}
+
+func (b Budget) wanting(clients int) Budget {
+	b.wanted, b.Clients = clients, min(b.room, clients)
+	return b
 }
 
 // Port is the client port.
@@ -54,32 +60,68 @@ type Port interface {
 	SetMaxConns(n int)
 }
 
-// Watch logs the budget and keeps the port's limit within what storage and peers
-// leave, until ctx ends.
-func (b Budget) Watch(ctx context.Context, port Port, log *slog.Logger) {
-	level, text := slog.LevelInfo, "client limit"
-	if b.warn {
-		level, text = slog.LevelWarn, "client limit lowered to fit the limit on open files: raise ulimit -n or LimitNOFILE to admit more"
+// Limiter keeps a port's limit within a budget, and within what storage and peers leave.
+type Limiter struct {
+	port Port
+	log  *slog.Logger
+
+	mu      sync.Mutex
+	budget  Budget
+	lowered bool // the port admits fewer clients than the budget
+}
+
+// NewLimiter logs the budget of a port that has its limit already.
+func NewLimiter(b Budget, port Port, log *slog.Logger) *Limiter {
+	b.report(log)
+	return &Limiter{port: port, log: log, budget: b}
+}
+
+// SetClients changes how many clients the node wants to admit.
+func (l *Limiter) SetClients(wanted int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := l.budget.wanting(wanted)
+	if next != l.budget {
+		l.budget = next
+		next.report(l.log)
+		l.adjust()
 	}
-	log.Log(ctx, level, text, "maxclients", b.Clients, "http_connections", b.HTTP, "open_files", b.limit)
+}
+
+// Watch follows the number of open files until ctx ends.
+func (l *Limiter) Watch(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
-	for last := b.Clients; ; {
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		conns := port.Conns()
-		open := b.countOpen()
-		now := b.fit(open - max(conns, port.Conns())) // clients come and go during the count
-		if now < last && last == b.Clients {
-			log.Warn("client limit lowered because storage and peers need more open files: raise ulimit -n or LimitNOFILE",
-				"maxclients", now, "open_files", b.limit)
-		}
-		port.SetMaxConns(now)
-		last = now
+		l.mu.Lock()
+		l.adjust()
+		l.mu.Unlock()
 	}
+}
+
+func (l *Limiter) adjust() {
+	b, conns := l.budget, l.port.Conns()
+	open := b.countOpen()
+	now := b.fit(open - max(conns, l.port.Conns())) // clients come and go during the count
+	if now < b.Clients && !l.lowered {
+		l.log.Warn("client limit lowered because storage and peers need more open files: raise ulimit -n or LimitNOFILE",
+			"maxclients", now, "open_files", b.limit)
+	}
+	l.port.SetMaxConns(now)
+	l.lowered = now < b.Clients
+}
+
+func (b Budget) report(log *slog.Logger) {
+	level, text := slog.LevelInfo, "client limit"
+	if b.alone && b.Clients < b.wanted {
+		level, text = slog.LevelWarn, "client limit lowered to fit the limit on open files: raise ulimit -n or LimitNOFILE to admit more"
+	}
+	log.Log(context.Background(), level, text, "maxclients", b.Clients, "http_connections", b.HTTP, "open_files", b.limit)
 }
 
 // fit returns the client limit while the rest of the process has so many descriptors.

@@ -32,7 +32,7 @@ func (l limits) SetMaxConns(n int) { l <- n }
 func TestClientsYieldToStorage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, port := divide(1024, 10_000, 3, 1), make(limits)
-		go b.Watch(t.Context(), port, slog.New(slog.DiscardHandler))
+		go NewLimiter(b, port, slog.New(slog.DiscardHandler)).Watch(t.Context())
 		if got := <-port; got != b.Clients {
 			t.Errorf("the limit is %d at first, want %d", got, b.Clients)
 		}
@@ -53,4 +53,15 @@ func TestClientsYieldToStorage(t *testing.T) {
 			t.Errorf("the limit is %d at last, want %d", got, b.Clients)
 		}
 	})
+}
+
+func TestNewLimitStaysWithinTheOpenFiles(t *testing.T) {
+	port := make(limits, 1)
+	l := NewLimiter(divide(1024, 100, 3, 1), port, slog.New(slog.DiscardHandler))
+	for wanted, want := range map[int]int{1: 1, 200: 200, 50_000: 448} {
+		l.SetClients(wanted)
+		if got := <-port; got != want {
+			t.Errorf("%d clients: the limit is %d, want %d", wanted, got, want)
+		}
+	}
 }

@@ -39,6 +39,7 @@ type Account struct {
 	progress atomic.Int64 // of the input
 	reading  atomic.Bool  // the connection waits for input
 	writing  atomic.Int64 // since when it waits for the client to read; 0 if it does not
+	active   atomic.Int64 // when bytes last moved in either direction, or a wait for the client began
 }
 
 func (a *Account) init(c *Conn) {
@@ -60,11 +61,15 @@ func (a *Account) Grow(n int64, wait bool) bool {
 	if !ok {
 		reading := a.reading.Swap(false) // this wait is not the client's fault
 		ok = a.buffers.Grow(a.ctx, n) == nil
+		a.active.Store(a.conn.pool.now())
 		defer a.reading.Store(reading)
 	}
 	a.progress.Store(a.conn.pool.now())
 	return ok
 }
+
+// Arrived implements resp.Memory.
+func (a *Account) Arrived() { a.active.Store(a.conn.pool.now()) }
 
 // Progress implements resp.Memory.
 func (a *Account) Progress() { a.progress.Store(a.conn.pool.now()) }
@@ -111,14 +116,15 @@ func (a *Account) Held() int64 { return a.buffers.Held() + a.work.Held() }
 
 // beginInput notes that the commands so far are executed, and that the next are awaited.
 func (a *Account) beginInput() {
-	queued := a.queued.Load()
+	now, queued := a.conn.pool.now(), a.queued.Load()
 	if queued == 0 {
 		a.buffers.Yield()
 	}
 	if queued == 0 || queued >= a.marked+queueProgress || a.marked == 0 {
 		a.marked = queued
-		a.progress.Store(a.conn.pool.now())
+		a.progress.Store(now)
 	}
+	a.active.Store(now)
 	a.reading.Store(true)
 }
 
@@ -128,8 +134,13 @@ func (a *Account) awaitInput() {
 	a.reading.Store(true)
 }
 
-func (a *Account) endInput()    { a.reading.Store(false) }
-func (a *Account) beginOutput() { a.writing.Store(a.conn.pool.now()) }
+func (a *Account) endInput() { a.reading.Store(false) }
+
+func (a *Account) beginOutput() {
+	now := a.conn.pool.now()
+	a.active.Store(now)
+	a.writing.Store(now)
+}
 
 func (a *Account) endOutput() {
 	a.progress.Store(a.conn.pool.now())

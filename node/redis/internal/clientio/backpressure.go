@@ -79,6 +79,8 @@ func (o *output) awaitChange(limit time.Duration) {
 		o.changed.Broadcast()
 	})
 	defer timer.Stop()
+	o.waiting.Store(true)
+	defer o.waiting.Store(false)
 	o.changed.Wait()
 }
 

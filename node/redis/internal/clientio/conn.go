@@ -10,7 +10,7 @@ import (
 )
 
 // Conn is the socket of one client. One goroutine reads and writes at a time; any may call
-// Interrupt, Abort, CutOff, Backlog and the methods for addresses.
+// Interrupt, Abort, CutOff, Backlog, Silence and the methods for addresses.
 type Conn struct {
 	Writer  *resp.Writer
 	Account Account
@@ -26,6 +26,7 @@ type Conn struct {
 	counted         int64 // of the writer's bytes, in the metrics
 	interrupted     atomic.Bool
 	unauthenticated atomic.Bool
+	inNext          atomic.Bool
 }
 
 // NewConn takes over a socket. ended is called when the connection is interrupted or
@@ -62,7 +63,9 @@ func (c *Conn) Limit(bytes int64, refusal string) { c.reader.Limit(bytes, refusa
 func (c *Conn) Next(dst []resp.Request) ([]resp.Request, error) {
 	c.reader.Settle() // before an overdraft ends, or it would fill the pool
 	c.Account.beginInput()
+	c.inNext.Store(true)
 	dst, err := c.reader.Next(dst)
+	c.inNext.Store(false)
 	c.Account.endInput()
 	if err == nil && c.reader.Behind() {
 		select {
@@ -111,6 +114,16 @@ func (c *Conn) WriteShared(p []byte) {
 
 // Backlog returns the bytes that wait for room in the socket.
 func (c *Conn) Backlog() int64 { return int64(c.output.unread()) }
+
+// Silence returns how long the node has waited for the client to send or read anything. It is
+// zero while a command runs, is blocked or waits for memory.
+func (c *Conn) Silence() time.Duration {
+	awaitsCommand := c.inNext.Load() && c.Account.reading.Load()
+	if !awaitsCommand && !c.output.waiting.Load() {
+		return 0
+	}
+	return time.Duration(c.pool.now() - c.Account.active.Load())
+}
 
 // Flush sends what was written, and counts it.
 func (c *Conn) Flush() error {

@@ -28,6 +28,7 @@ type output struct {
 	fail error  // what it met
 
 	shared  atomic.Bool // see Conn.WriteShared
+	waiting atomic.Bool // the writer waits for the client
 	busy    atomic.Bool // the backlog is being drained
 	mu      sync.Mutex
 	changed sync.Cond // of the fields below
@@ -208,6 +209,7 @@ func (o *output) wait() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.closing = true
+	o.waiting.Store(true)
 	for o.busy.Load() {
 		o.changed.Wait()
 	}

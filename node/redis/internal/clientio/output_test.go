@@ -126,3 +126,20 @@ func TestRepliesToALargeQueueAreKept(t *testing.T) {
 		o.wait()
 	})
 }
+
+// If this fails, the idle timeout closes a client that sends a command slowly.
+func TestEveryByteEndsASilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		c := NewPool(Config{Total: 1 << 20, Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil)
+		go c.Next(nil)
+		for range 3 {
+			far.Write([]byte("x"))
+			<-time.After(time.Second)
+			if got := c.Silence(); got != time.Second {
+				t.Errorf("silent for %v", got)
+			}
+		}
+	})
+}

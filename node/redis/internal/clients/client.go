@@ -41,6 +41,7 @@ type Client struct {
 
 	Login      atomic.Pointer[acl.Login] // nil before AUTH
 	Last       atomic.Pointer[string]    // name of the last command
+	Monitoring atomic.Bool
 	RESP3      atomic.Bool
 	Blocked    atomic.Pointer[context.CancelCauseFunc] // ends the wait
 	Subscriber atomic.Pointer[pubsub.Subscriber]
@@ -133,6 +134,8 @@ type Registry struct {
 	Limit    atomic.Int64 // of clients at once
 	Admitted atomic.Int64 // so far
 	Blocked  atomic.Int64 // clients that wait for data
+
+	idle idleCheck
 
 	mu   sync.Mutex
 	base int64 // of the IDs

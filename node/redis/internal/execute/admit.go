@@ -43,7 +43,7 @@ func (g gate) find(args [][]byte, inMulti bool) (cmd *command.Command, err error
 		return cmd, errNoAuth
 	case cmd == nil || cmd.Subs != nil || cmd.Subcommands != nil:
 		if text := command.Unsupported(args); text != "" {
-			return nil, errors.New(text)
+			return nil, errors.New(cmp.Or(g.config.Node.Disabled(args[0]), text))
 		}
 	}
 	if cmd == nil {

@@ -17,6 +17,7 @@ func (c *conn) monitor([][]byte) kv.Reply {
 	feeds, cmd := c.config.Node.Monitor(ctx), command.Lookup([]byte("monitor"))
 	c.pushes.start()
 	c.endMonitor = cancel
+	c.client.Monitoring.Store(true)
 	c.pushes.others.Go(func() {
 		for lines, ok := feeds.Next(ctx); ok; lines, ok = feeds.Next(ctx) {
 			c.pushes.pause()
@@ -42,5 +43,6 @@ func (c *conn) stopMonitor() {
 	if c.endMonitor != nil {
 		c.endMonitor()
 		c.endMonitor = nil
+		c.client.Monitoring.Store(false)
 	}
 }

@@ -22,6 +22,7 @@ const eventsSetting = "notify-keyspace-events"
 // settings are what CONFIG GET knows: what clients and benchmarks ask for.
 func (n *Node) settings() []Field {
 	_, slowEntries := n.Stats.slow.Size()
+	idleSeconds := int64(math.Ceil(n.config.Clients.IdleTimeout().Seconds()))
 	enabled := "no"
 	if n.config.Redirect {
 		enabled = "yes"
@@ -31,7 +32,7 @@ func (n *Node) settings() []Field {
 		{"maxclients", number(n.config.Clients.Limit.Load())}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
 		{eventsSetting, n.events()}, {"port", n.config.Port}, {"proto-max-bulk-len", strconv.Itoa(resp.MaxArg)},
 		{"save", ""}, {"slowlog-log-slower-than", number(n.Stats.slow.Threshold())}, {"slowlog-max-len", strconv.Itoa(slowEntries)},
-		{"tcp-keepalive", strconv.Itoa(int(clientio.KeepAliveIdle.Seconds()))}, {"timeout", "0"},
+		{"tcp-keepalive", strconv.Itoa(int(clientio.KeepAliveIdle.Seconds()))}, {"timeout", number(idleSeconds)},
 	}
 }
 

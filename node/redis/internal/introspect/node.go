@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -54,7 +55,8 @@ type Config struct {
 
 // Node is what one client port shows of itself. Any goroutine may use it.
 type Node struct {
-	Stats *Stats
+	Stats      *Stats
+	Standalone atomic.Bool // CLUSTER is refused
 
 	config   Config
 	started  time.Time
@@ -84,6 +86,15 @@ func (n *Node) Mode() string {
 		return "cluster"
 	}
 	return "standalone"
+}
+
+// Disabled returns the error for a command that the settings turn off, or "". Clients
+// recognize a single Redis by its words.
+func (n *Node) Disabled(name []byte) string {
+	if n.Standalone.Load() && kv.IsWord(name, "CLUSTER") {
+		return "ERR This instance has cluster support disabled"
+	}
+	return ""
 }
 
 // request is one command of a client. Its number of arguments is right.
@@ -141,6 +152,9 @@ func Handles(cmd *command.Command) bool { return cmd.IsHelp() || handlers[cmd.Fu
 
 // Run answers a command that its client may run.
 func (n *Node) Run(c *clients.Client, cmd *command.Command, args [][]byte) kv.Reply {
+	if text := n.Disabled(args[0]); text != "" {
+		return kv.ErrorReply(text)
+	}
 	if cmd.IsHelp() {
 		return help(command.Lookup(args[0]))
 	}
