@@ -14,6 +14,6 @@ func (n *Node) openScripts(context.Context) error {
 			}
 		}
 		return ids
-	})
+	}, n.trans.Version)
 	return nil
 }

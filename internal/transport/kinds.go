@@ -88,6 +88,9 @@ const (
 	KindConfigured Kind = 244 // notify
 )
 
+// KindScriptFind is KindScriptFetch, and also tells whether SCRIPT LOAD gave the script. It needs cluster version 4.
+const KindScriptFind Kind = 123
+
 // KindPages fetches a reply of any size, from package paging. It needs cluster version 3.
 const KindPages Kind = 225
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
+	"shardkv/internal/wire"
 )
 
 const peerTimeout = time.Second
@@ -19,16 +21,22 @@ type Network interface {
 }
 
 // NewCache returns a cache that shares its scripts with the other live nodes.
-func NewCache(net Network, peers func() []string) *Cache {
-	c := &Cache{net: net, peers: peers}
+func NewCache(net Network, peers func() []string, clusterVersion func() version.Cluster) *Cache {
+	c := &Cache{net: net, peers: peers, version: clusterVersion}
 	net.Handle(transport.KindScriptFetch, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
-		if s := c.get(string(sha)); s != nil {
+		if s, _ := c.lookup(string(sha)); s != nil {
 			return []byte(s.source), nil
 		}
 		return nil, nil
 	})
+	net.Handle(transport.KindScriptFind, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
+		if s, loaded := c.lookup(string(sha)); s != nil {
+			return wire.AppendBytes(wire.AppendBool(nil, loaded), []byte(s.source)), nil
+		}
+		return nil, nil
+	})
 	net.Handle(transport.KindScriptLoad, func(_ context.Context, _ string, source []byte) ([]byte, error) {
-		_, err := c.Compile(source)
+		_, err := c.loadHere(source)
 		return nil, err
 	})
 	net.Handle(transport.KindScriptFlush, func(context.Context, string, []byte) ([]byte, error) {
@@ -38,9 +46,9 @@ func NewCache(net Network, peers func() []string) *Cache {
 	return c
 }
 
-// Load is Compile on every node, so that the script outlives this one.
+// Load keeps a script on every node, so that it outlives this one.
 func (c *Cache) Load(ctx context.Context, source []byte) (*Script, error) {
-	s, err := c.Compile(source)
+	s, err := c.loadHere(source)
 	if err == nil {
 		c.broadcast(ctx, transport.KindScriptLoad, source, nil)
 	}
@@ -50,17 +58,32 @@ func (c *Cache) Load(ctx context.Context, source []byte) (*Script, error) {
 // Find returns a script from this node or any other; nil if none has it.
 func (c *Cache) Find(ctx context.Context, sha string) *Script {
 	sha = strings.ToLower(sha)
-	if s := c.get(sha); s != nil || len(sha) != 2*sha1.Size {
+	if s := c.findHere(sha); s != nil || len(sha) != 2*sha1.Size || c.net == nil {
 		return s
 	}
-	c.broadcast(ctx, transport.KindScriptFetch, []byte(sha), func(source []byte) bool {
-		if digest(source) != sha {
-			return false
-		}
-		_, err := c.Compile(source)
-		return err == nil
-	})
-	return c.get(sha)
+	if c.version() < version.V4 {
+		c.broadcast(ctx, transport.KindScriptFetch, []byte(sha), func(source []byte) bool { return c.adopt(sha, source, false) })
+	} else {
+		c.broadcast(ctx, transport.KindScriptFind, []byte(sha), func(answer []byte) bool {
+			r := wire.NewReader(answer)
+			loaded, source := r.Bool(), r.Bytes()
+			return r.Close() == nil && c.adopt(sha, source, loaded)
+		})
+	}
+	return c.findHere(sha)
+}
+
+// adopt keeps a script as a peer does, and reports whether it is the one that was asked for.
+func (c *Cache) adopt(sha string, source []byte, loaded bool) bool {
+	if digest(source) != sha {
+		return false
+	}
+	keep := c.Compile
+	if loaded {
+		keep = c.loadHere
+	}
+	_, err := keep(source)
+	return err == nil
 }
 
 // Flush empties the cache of every node that answers.
