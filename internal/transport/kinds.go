@@ -91,6 +91,9 @@ const (
 // KindScriptFind is KindScriptFetch, and also tells whether SCRIPT LOAD gave the script. It needs cluster version 4.
 const KindScriptFind Kind = 123
 
+// KindPublishPart carries a part of a large message of package pubsub. It needs cluster version 4.
+const KindPublishPart Kind = 162
+
 // KindPages fetches a reply of any size, from package paging. It needs cluster version 3.
 const KindPages Kind = 225
 

@@ -61,7 +61,7 @@ func TestCommandPassesAnUnreadMessage(t *testing.T) {
 	s := serve(t, newFake(), withWaiters)
 	slow, publisher := dial(t, s), dial(t, s)
 	slow.ask("SUBSCRIBE", "c")
-	publisher.ask("PUBLISH", "c", strings.Repeat("x", 4_000_000))
+	expectPart(t, publisher.ask("PUBLISH", "c", strings.Repeat("x", 8_000_000)), ":1")
 	slow.send(frame("UNSUBSCRIBE"))
 	eventually(t, "it is executed", func() bool { return publisher.ask("PUBSUB", "CHANNELS") == "[]" })
 }

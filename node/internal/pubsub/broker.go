@@ -18,6 +18,9 @@ import (
 // countTimeout is how long a publisher waits for a peer that is not yet lagging.
 const countTimeout = 250 * time.Millisecond
 
+// slowestPeer is the rate, in bytes a second, at which what is queued lengthens that wait.
+const slowestPeer = 8 << 20
+
 // Network is the part of *transport.Transport that a Broker uses.
 type Network interface {
 	Handle(k transport.Kind, h transport.Handler)
@@ -35,6 +38,8 @@ type Broker struct {
 	sources   sync.Map      // of *source, by node id
 	dropped   atomic.Int64
 	backlog   *budget.Lease // of what is queued for lagging peers
+	arriving  *budget.Lease // of the messages whose parts are arriving
+	room      int64         // bytes that those may take together
 	announced sync.Once
 	started   time.Time
 	leases    leases
@@ -50,22 +55,27 @@ type Broker struct {
 
 // NewLocal returns a broker without peers.
 func NewLocal() *Broker {
-	b := &Broker{peers: func() []string { return nil }, epoch: rand.Uint64(), started: time.Now(), outboxes: map[string]*outbox{}}
+	b := &Broker{peers: func() []string { return nil }, epoch: rand.Uint64(), started: time.Now(), room: maxPayload, outboxes: map[string]*outbox{}}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
 
 // New returns a broker that answers other nodes. peers lists the ids of the other live nodes.
-// The backlogs of lagging peers draw from memory, which may be nil.
+// The backlogs of lagging peers and the parts of large messages draw from memory, which may be nil.
 func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 	b := NewLocal()
 	b.net, b.peers, b.backlog = net, peers, memory.Lease(nil)
+	if memory != nil {
+		b.arriving = memory.Lease(nil)
+		b.room = memory.Stats().Limit / 2
+	}
 	if net.Version() >= version.V3 {
 		b.grants.core = interest.Restarted(b.now())
 	}
 	net.Handle(transport.KindLease, b.serveLease)
 	net.Handle(transport.KindRevoke, b.serveRevoke)
 	net.Handle(transport.KindPublish, b.servePublish)
+	net.Handle(transport.KindPublishPart, b.servePart)
 	net.Handle(transport.KindChannels, b.serveQuery)
 	net.Handle(transport.KindAnnounce, b.serveAnnounce)
 	return b
@@ -84,6 +94,7 @@ func (b *Broker) Dropped() int64 { return b.dropped.Load() }
 type publication struct {
 	receivers []int           // by message
 	awaited   map[*outbox]int // how many counts each owes
+	queued    int64           // bytes in the fullest of those outboxes, when it was added
 	done      chan struct{}   // closed when awaited becomes empty
 }
 
@@ -110,7 +121,7 @@ func (b *Broker) Publish(messages ...Message) []int {
 	}
 	select {
 	case <-p.done:
-	case <-time.After(countTimeout):
+	case <-time.After(countTimeout + time.Duration(p.queued)*time.Second/slowestPeer):
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		for o := range p.awaited {
@@ -157,6 +168,7 @@ func (b *Broker) enqueue(p *publication, items []item) bool {
 		}
 		if o.add(wanted[i]); !o.lagging {
 			p.awaited[o] = len(wanted[i])
+			p.queued = max(p.queued, o.bytes)
 		}
 	}
 	return len(p.awaited) > 0
@@ -166,6 +178,12 @@ func (b *Broker) enqueue(p *publication, items []item) bool {
 type source struct {
 	mu         sync.Mutex
 	epoch, seq uint64
+	partial    *partial // nil unless a message is arriving in parts
+}
+
+func (b *Broker) sourceOf(node string) *source {
+	entry, _ := b.sources.LoadOrStore(node, new(source))
+	return entry.(*source)
 }
 
 // servePublish delivers a batch and answers with a count for each message. A repeated or
@@ -180,8 +198,7 @@ func (b *Broker) servePublish(_ context.Context, from string, req []byte) (count
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
-	entry, _ := b.sources.LoadOrStore(from, new(source))
-	s := entry.(*source)
+	s := b.sourceOf(from)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if epoch == s.epoch && seq <= s.seq {

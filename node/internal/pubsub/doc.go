@@ -5,9 +5,10 @@
 // (package interest). An idle cluster sends nothing.
 //
 // A node has one numbered batch in flight to each peer, and the peer ignores numbers that
-// it has passed. That gives order and at most one delivery. Nothing is stored.
+// it has passed. That gives order and at most one delivery. Nothing is stored. From cluster
+// version 4 on, a large message is a batch of several calls.
 //
 // A publisher waits for the peers' counts of receivers, which also slows it to their pace.
-// A peer that fails or takes longer than countTimeout is lagging: it is still sent what fits
+// A peer that fails or takes too long for what it was sent is lagging: it is still sent what fits
 // its queue, but nobody waits for it until it has caught up.
 package pubsub

@@ -27,8 +27,11 @@ type port struct {
 func (p port) Version() version.Cluster { return p.version }
 
 func (p port) Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error) {
-	if p.version < version.V3 && (k == transport.KindLease || k == transport.KindRevoke) {
+	if p.version < version.V3 && (k == transport.KindLease || k == transport.KindRevoke) || p.version < version.V4 && k == transport.KindPublishPart {
 		panic("a call that an older release does not know")
+	}
+	if len(req) > transport.MaxMessage {
+		return nil, transport.ErrNotSent
 	}
 	if node == p.paused {
 		wake.Sleep(ctx, 180*time.Millisecond)

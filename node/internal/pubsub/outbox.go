@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 )
@@ -91,6 +92,9 @@ func (o *outbox) nextBatch() (batch []item, all bool) {
 	defer o.broker.mu.Unlock()
 	n := 0
 	for size := int64(0); n < len(o.queue) && size < batchBytes; n++ {
+		if n > 0 && o.queue[n].large() {
+			break
+		}
 		size += o.queue[n].size()
 	}
 	o.sending = n
@@ -99,14 +103,23 @@ func (o *outbox) nextBatch() (batch []item, all bool) {
 
 func (o *outbox) send(batch []item) (counts []byte, err error) {
 	b := o.broker
+	if len(batch) == 1 && batch[0].large() && b.net.Version() >= version.V4 {
+		return o.sendParts(batch[0].Message)
+	}
 	req := wire.AppendUvarints(nil, b.epoch, b.seq.Add(1))
 	for _, it := range batch {
 		req = it.append(req)
 	}
+	return o.call(transport.KindPublish, req)
+}
+
+// call tries a request a few times. The peer is lagging from the first failure on.
+func (o *outbox) call(kind transport.Kind, req []byte) (counts []byte, err error) {
+	b := o.broker
 	ctx, cancel := context.WithTimeout(b.ctx, sendTimeout)
 	defer cancel()
 	for try := 1; ; try++ {
-		if counts, err = b.net.Ask(ctx, o.node, transport.KindPublish, req); err == nil {
+		if counts, err = b.net.Ask(ctx, o.node, kind, req); err == nil {
 			return counts, nil
 		}
 		b.mu.Lock()

@@ -23,7 +23,7 @@ var (
 	errHTTP   = errors.New("ERR this port speaks the Redis protocol, not HTTP")
 )
 
-// maxWord bounds the words of a command that are no data, such as a script or a message.
+// maxWord bounds the words of a command that are no data, such as a script. Messages have their own limit.
 const maxWord = 4 << 20
 
 // gate refuses what a client may not send, or the cluster's version does not have yet.
@@ -56,7 +56,11 @@ func (g gate) find(args [][]byte, inMulti bool) (cmd *command.Command, err error
 	}
 	g.client.Touch()
 	for i, word := range args {
-		if len(word) > maxWord && !cmd.OnData && (!cmd.IsEval() || i == 1) {
+		if i == 2 && cmd.Publishes() {
+			if err := g.config.Broker.CheckSize(word); err != nil {
+				return cmd, err
+			}
+		} else if len(word) > maxWord && !cmd.OnData && (!cmd.IsEval() || i == 1) {
 			return cmd, fmt.Errorf("ERR argument larger than %d bytes", maxWord)
 		}
 	}

@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -17,9 +16,6 @@ func publication(args [][]byte) (outcome, error) {
 	m := pubsub.Message{Channel: args[1], Payload: args[2]}
 	if len(args[0]) == len("spublish") {
 		m.Kind = pubsub.ShardChannel
-	}
-	if len(m.Channel)+len(m.Payload) > maxWord {
-		return outcome{}, fmt.Errorf("ERR a message may have %d MiB: send a smaller one", maxWord>>20)
 	}
 	if err := checkNames(m.Kind, m.Channel); err != nil {
 		return outcome{}, err
@@ -90,6 +86,9 @@ func (s *scope) publish(args [][]byte) kv.Reply {
 		return s.fail(err)
 	}
 	m := o.messages[0]
+	if err := s.conn.config.Broker.CheckSize(m.Payload); err != nil {
+		return s.fail(err)
+	}
 	s.hold(argsSize(args), argsSize(args))
 	s.effects.messages = append(s.effects.messages, m)
 	if s.receivers == nil {
