@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"shardkv/internal/acl"
 )
 
 func TestStandaloneRefusesCluster(t *testing.T) {
@@ -42,5 +44,17 @@ func TestIdleTimeoutSparesThoseWhoWaitForTheNode(t *testing.T) {
 		if c.ID > 4 || c.IO.Interrupted() {
 			t.Errorf("client %d is left; interrupted: %v", c.ID, c.IO.Interrupted())
 		}
+	}
+}
+
+func TestEveryUserReadsThePublicSettings(t *testing.T) {
+	users := acl.NewTable([]acl.Account{testAccount("viewer", acl.Read, "app:*")})
+	k := dial(t, serve(t, newFake(), func(c *Config) { c.Users = users }))
+	k.matches("CONFIG GET timeout", "-NOAUTH")
+	k.matches("AUTH viewer pw-viewer", "OK")
+	k.matches("CONFIG GET *", `\[databases 1 maxmemory 0 maxmemory-policy noeviction notify-keyspace-events  timeout 0]$`)
+	k.matches("CONFIG GET port TIMEOUT max*", `\[maxmemory 0 maxmemory-policy noeviction TIMEOUT 0]$`)
+	for _, line := range []string{"CONFIG GET maxclients", "CONFIG GET slowlog*", "CONFIG SET timeout 1", "CONFIG RESETSTAT"} {
+		k.matches(line, "-NOPERM")
 	}
 }

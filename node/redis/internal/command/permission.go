@@ -29,7 +29,7 @@ var permissions = map[string]permission{
 	"client|no-evict": {level: acl.Admin},
 	"client|list":     {level: acl.Admin}, // monitoring polls these, so they are not logged
 	"monitor":         {level: acl.Admin, allKeys: true, audited: true},
-	"config|get":      {level: acl.Admin},
+	"config|get":      {level: acl.Read}, // filters its reply
 	"slowlog|len":     {level: acl.Admin},
 	"slowlog|get":     {level: acl.Admin, allKeys: true},
 }

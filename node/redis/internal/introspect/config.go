@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"shardkv/internal/acl"
 	"shardkv/internal/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
@@ -18,6 +19,9 @@ import (
 )
 
 const eventsSetting = "notify-keyspace-events"
+
+// publicSettings are those that every user may read. Libraries check them when they connect.
+var publicSettings = []string{"databases", "maxmemory", "maxmemory-policy", eventsSetting, "timeout"}
 
 // settings are what CONFIG GET knows: what clients and benchmarks ask for.
 func (n *Node) settings() []Field {
@@ -37,10 +41,15 @@ func (n *Node) settings() []Field {
 }
 
 // configGet is CONFIG GET pattern …; each setting once, and as the client spelled
-// it if that was its whole name.
+// it if that was its whole name. A user who is no admin must ask for some public setting.
 func (r request) configGet() kv.Reply {
 	found := reply.Map()
+	user := r.client.User()
+	admin := user.Access >= acl.Admin
 	for _, f := range r.settings() {
+		if !admin && !slices.Contains(publicSettings, f.Name) {
+			continue
+		}
 		for _, pattern := range r.args[2:] {
 			if glob.Match(pattern, []byte(f.Name), true) {
 				if strings.EqualFold(string(pattern), f.Name) {
@@ -50,6 +59,9 @@ func (r request) configGet() kv.Reply {
 				break
 			}
 		}
+	}
+	if !admin && len(found.Items) == 0 {
+		return reply.Error(user.Deny("config|get"))
 	}
 	return found
 }
