@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,12 +13,15 @@ import (
 	"shardkv/node/internal/script"
 )
 
-// echo is a host without keys, on which every command but GET is ECHO.
+// echo is a host without keys, on which every command but GET and MGET is ECHO.
 type echo struct{}
 
 func (echo) Call(args [][]byte) (kv.Reply, error) {
-	if string(args[0]) == "get" {
+	switch string(args[0]) {
+	case "get":
 		return kv.Reply{Kind: kv.Nil}, nil
+	case "mget":
+		return kv.Reply{Kind: kv.Array, Items: slices.Repeat([]kv.Reply{{Kind: kv.Nil}}, len(args)-1)}, nil
 	}
 	return kv.BulkReply(args[1]), nil
 }
