@@ -81,7 +81,7 @@ func unpackValues(t *lua.Thread, limit, offset int) (n int) {
 	if offset < 0 || offset > len(input) || limit < 0 {
 		t.Errorf("Invalid request to unpack with offset of %d and limit of %d.", offset, limit)
 	}
-	u, all := &unpacker{t, t.Append(nil, input[offset:])}, limit == 0 && offset == 0
+	u, all := &unpacker{t: t, rest: input[offset:]}, limit == 0 && offset == 0
 	for t.Return(lua.Number(-1)); len(u.rest) > 0 && (all || n < limit); n++ {
 		t.Push(u.value(0))
 	}
@@ -95,8 +95,39 @@ func unpackValues(t *lua.Thread, limit, offset int) (n int) {
 }
 
 type unpacker struct {
-	t    *lua.Thread
-	rest []byte
+	t      *lua.Thread
+	rest   string
+	buffer [msgp.Int64Size]byte
+}
+
+// head returns enough of the input for any number or header. A copy of all of it would make a
+// loop over unpack_one quadratic.
+func (u *unpacker) head() []byte { return u.buffer[:copy(u.buffer[:], u.rest)] }
+
+func (u *unpacker) take(n int) string {
+	if n > len(u.rest) {
+		u.check(msgp.ErrShortBytes)
+	}
+	taken := u.rest[:n]
+	u.rest = u.rest[n:]
+	return taken
+}
+
+// text reads a string. The library cannot read its header alone.
+func (u *unpacker) text() lua.Value {
+	const fixstr, str8, str32 = 0xa0, 0xd9, 0xdb
+	length := 0
+	switch tag := u.take(1)[0]; {
+	case tag&0xe0 == fixstr:
+		length = int(tag - fixstr)
+	case tag >= str8 && tag <= str32:
+		for _, b := range []byte(u.take(1 << (tag - str8))) {
+			length = length<<8 | int(b)
+		}
+	default:
+		u.check(errFormat)
+	}
+	return u.t.NewString(u.take(length))
 }
 
 func (u *unpacker) check(err error) {
@@ -108,9 +139,10 @@ func (u *unpacker) check(err error) {
 }
 
 func read[T any](u *unpacker, decode func([]byte) (T, []byte, error)) T {
-	v, rest, err := decode(u.rest)
+	head := u.head()
+	v, rest, err := decode(head)
 	u.check(err)
-	u.rest = rest
+	u.take(len(head) - len(rest))
 	return v
 }
 
@@ -119,7 +151,7 @@ func (u *unpacker) value(depth int) lua.Value {
 	if u.t.Step(1); depth > maxUnpackDepth {
 		u.check(errFormat)
 	}
-	switch msgp.NextType(u.rest) {
+	switch msgp.NextType(u.head()) {
 	case msgp.NilType:
 		u.rest = u.rest[1:]
 		return nil
@@ -146,5 +178,5 @@ func (u *unpacker) value(depth int) lua.Value {
 		}
 		return tab
 	}
-	return u.t.Finish(read(u, msgp.ReadStringZC))
+	return u.text()
 }
