@@ -68,13 +68,13 @@ func (in *interpreter) fromRESP3(t *lua.Thread, r kv.Reply) lua.Value {
 	case kv.Pairs:
 		return in.pairs(t, r.Items)
 	case kv.Map, kv.NestedMap:
-		tab := t.NewTable(0, len(r.Items)/2)
+		tab := t.NewGrownTable(0, len(r.Items)/2)
 		for pair := range slices.Chunk(r.Items, 2) {
 			t.Set(tab, in.toLua(t, pair[0]), in.toLua(t, pair[1]))
 		}
 		return tagged(t, "map", tab)
 	case kv.SetOf:
-		tab := t.NewTable(0, len(r.Items))
+		tab := t.NewGrownTable(0, len(r.Items))
 		for _, item := range r.Items {
 			t.Set(tab, in.toLua(t, item), lua.Bool(true))
 		}
@@ -84,7 +84,7 @@ func (in *interpreter) fromRESP3(t *lua.Thread, r kv.Reply) lua.Value {
 }
 
 func (in *interpreter) array(t *lua.Thread, items []kv.Reply) *lua.Table {
-	tab := t.NewTable(len(items), 0)
+	tab := t.NewGrownTable(len(items), 0)
 	for i, item := range items {
 		t.SetItem(tab, i+1, in.toLua(t, item))
 	}
@@ -92,7 +92,7 @@ func (in *interpreter) array(t *lua.Thread, items []kv.Reply) *lua.Table {
 }
 
 func (in *interpreter) pairs(t *lua.Thread, items []kv.Reply) *lua.Table {
-	tab := t.NewTable(len(items)/2, 0)
+	tab := t.NewGrownTable(len(items)/2, 0)
 	for i := range len(items) / 2 {
 		t.SetItem(tab, i+1, in.array(t, items[2*i:2*i+2]))
 	}

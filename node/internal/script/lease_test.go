@@ -35,6 +35,8 @@ func TestTheLeaseCoversWhatAScriptHolds(t *testing.T) {
 		fmt.Sprintf(keep, 1000, "coroutine.wrap(function() coroutine.yield() end) t[i]()"),
 		fmt.Sprintf(keep, 20, "coroutine.wrap(function() cjson.decode(('['):rep(999) .. (']'):rep(999)) coroutine.yield() end) t[i]()"),
 		"local t = {} for i = 1, 130000 do t[-i] = i end redis.call('x')",
+		"local t = {1} for i = 1, 131000 do t['k' .. i] = 'v' .. i end redis.call('x')",
+		fmt.Sprintf(keep, 60_000, "{} t[i].x = nil"),
 		fmt.Sprintf(recurse, "return 1 .. f(n - 1)", 6000),
 		fmt.Sprintf(recurse, "return {"+strings.Repeat("{", 200)+"f(n - 1)"+strings.Repeat("}", 200)+"}", 200),
 		fmt.Sprintf(recurse, "return f(n - 1)"+strings.Repeat(" == 1", 5000), 20),

@@ -113,7 +113,7 @@ func (in *interpreter) release() {
 }
 
 func stringList(t *lua.Thread, items [][]byte) *lua.Table {
-	tab := t.NewTable(len(items), 0)
+	tab := t.NewGrownTable(len(items), 0)
 	for i, item := range items {
 		t.ChargeData(len(item))
 		t.SetItem(tab, i+1, lua.String(item))

@@ -100,6 +100,22 @@ func TestGeneratedProgramsAgainstRedis(t *testing.T) {
 	t.Logf("%d programs, %d of which ran to their end; %d differ", compared, finished, different)
 }
 
+func TestLengthsAgainstRedis(t *testing.T) {
+	redis := startRedis(t)
+	// The collector marks deleted string keys as dead, at moments that depend on earlier scripts.
+	onRedis := func(seed uint64) any { return redis("collectgarbage('stop') " + lengthProgram(seed))[0] }
+	first, programs := setting(t, "SHARDKV_SEED", "0"), setting(t, "SHARDKV_LUA_PROGRAMS", "2000")
+	for seed := first; seed < first+programs; seed++ {
+		got, want := render(evaluate(t, lengthProgram(seed))), render(onRedis(seed))
+		if got != want {
+			t.Fatalf("SHARDKV_SEED=%d differs:\n%s\n%s", seed, lengthProgram(seed), firstDifference(got, want))
+		}
+	}
+	if got := sumOfPrograms(t, onRedis); got != lengthSum {
+		t.Errorf("Redis's sum is %s, want %s", got, lengthSum)
+	}
+}
+
 func firstDifference(got, want string) string {
 	i := 0
 	for i < min(len(got), len(want)) && got[i] == want[i] {

@@ -82,7 +82,7 @@ func (w tableWriter) change() string {
 	}
 	return w.pick("t[#t+1]="+w.value(), "t[#t]=nil", "table.insert(t,"+w.value()+")", "table.remove(t)",
 		"table.insert(t,"+w.index()+","+w.value()+")", "table.remove(t,"+w.index()+")",
-		"table.sort(t,function(a,b) return (a or 0)<(b or 0) end)")
+		"pcall(table.sort,t,function(a,b) return (a or 0)<(b or 0) end)")
 }
 
 // program calls the function see after each statement, and returns its results.
@@ -123,4 +123,21 @@ func sumOfPrograms(t *testing.T, run func(seed uint64) any) string {
 		fmt.Fprintln(sum, render(reply))
 	}
 	return fmt.Sprintf("%.8x", sum.Sum(nil))
+}
+
+// lengthProgram reports what depends on the length of a table.
+func lengthProgram(seed uint64) string {
+	const see = `local ok,text=pcall(table.concat,t) return {#t,table.getn(t),select('#',unpack(t)),ok and #text or -1,#cmsgpack.pack(t)}`
+	w := newTableWriter(seed)
+	return w.program(see, w.change)
+}
+
+// lengthSum comes from Redis: see TestLengthsAgainstRedis.
+const lengthSum = "e1f4ca9c44f04827"
+
+func TestLengthsOfTablesWithHoles(t *testing.T) {
+	got := sumOfPrograms(t, func(seed uint64) any { return evaluate(t, lengthProgram(seed)) })
+	if got != lengthSum {
+		t.Errorf("the sum is %s, want %s; TestLengthsAgainstRedis names the programs", got, lengthSum)
+	}
 }

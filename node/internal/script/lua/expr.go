@@ -309,10 +309,13 @@ func roundItems(n int) int {
 func (t *Thread) storeItems(tab *Table, stored, from int) int {
 	end := stored + len(t.stack) - from
 	if end > len(tab.array) {
+		if cap(tab.entries) > 0 {
+			t.layoutOf(tab).resize(t, tab, end, cap(tab.entries))
+		}
 		tab.resize(t, end, cap(tab.entries))
 	}
-	if end > stored {
-		copy(tab.array[stored:], t.stack[from:])
+	for i, v := range t.stack[from:] {
+		t.SetItem(tab, stored+i+1, v)
 	}
 	t.stack = t.stack[:from]
 	return end

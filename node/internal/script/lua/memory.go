@@ -8,6 +8,8 @@ const (
 	slotSize      = 32
 	cellSize      = slotSize
 	entrySize     = 2*slotSize + 8
+	nodeSize      = 16
+	layoutSize    = 64
 	tableSize     = 96
 	functionSize  = 64
 	nativeSize    = 320
@@ -78,7 +80,8 @@ func (t *Thread) renewAllowance(bytes int) {
 	for co := range t.started {
 		c.add(co)
 	}
-	if t.used = c.finish() + bytes; t.used > MaxMemory+t.data {
+	t.used = c.finish() + bytes
+	if t.used > MaxMemory+t.data+min(c.layouts, MaxMemory) {
 		t.Abort(errMemory)
 	}
 	t.allowance = t.used + min(max(t.used/2, firstAllowance), max(maxSlack, t.data/4))
@@ -106,6 +109,7 @@ func (t *Thread) collectCoroutines() {
 type census struct {
 	*VM
 	bytes   int
+	layouts int // further bytes, which come from the lease but do not lower what a program may hold
 	pending []Value
 	strings map[uintptr]bool // by the address of their bytes
 	sources map[*Program]bool
@@ -165,11 +169,14 @@ func (c *census) finish() int {
 			c.addThread(v)
 		}
 	}
-	return c.bytes
+	return c.bytes + c.layouts
 }
 
 func (c *census) addTable(tab *Table) {
 	c.bytes += tableSize + len(tab.array)*slotSize + cap(tab.entries)*entrySize
+	if tab.layout != nil {
+		c.layouts += layoutSize + len(tab.layout.nodes)*nodeSize
+	}
 	c.add(tab.Meta)
 	for _, v := range tab.array {
 		c.add(v)

@@ -69,6 +69,7 @@ func (t *Thread) setIndex(object, key, value Value, origin expr) {
 			tab.set(t, key, value)
 			return
 		}
+		tab.set(t, key, nil) // the reference implementation makes room for the key in any case
 		if _, ok := handler.(*Function); ok {
 			t.Call(handler, tab, key, value)
 			return
@@ -233,6 +234,9 @@ func (t *Thread) join(values []Value) Value {
 	for _, v := range values {
 		part, _ := ToString(v)
 		parts, size = append(parts, part), size+len(part)
+	}
+	if first, ok := values[0].(String); ok && len(first) == size {
+		return values[0] // appending nothing takes no copy
 	}
 	t.ChargeString(size)
 	return String(strings.Join(parts, ""))

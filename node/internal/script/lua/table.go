@@ -5,26 +5,29 @@ import (
 	"iter"
 	"math"
 	"math/bits"
-	"slices"
 )
 
 const (
 	textReadOnly = "Attempt to modify a readonly table"
-	smallHash    = 8 // entries that are searched without an index
+	smallHash    = 8  // entries that are searched without an index
+	smallTable   = 64 // positions up to which Next does not remember the empty ones
 )
 
 var hashSeed = maphash.MakeSeed()
 
-// Table is a Lua table. Keys move between its array and its hash by the rules of the reference
-// implementation, so that a sparse table is small and one with holes has the same length.
+// Table is a Lua table. Keys move between its array and its hash so that a sparse table is small.
+// The rules for that must not change: they decide the order of keys, on which stored data may depend.
 type Table struct {
 	Meta     *Table
 	ReadOnly bool
 
-	mark    uint32
-	array   []Value
-	entries []entry // in order of insertion; the capacity is zero or a power of two
-	index   []int32 // open addressing: 1 + a position in entries
+	firstHashBits uint8 // the bit length of the capacity that entries began with
+	mark          uint32
+	array         []Value
+	entries       []entry // in order of insertion; the capacity is zero or a power of two
+	index         []int32 // open addressing: 1 + a position in entries
+	layout        *layout // decides the length; nil while it can be derived
+	empty         *bitset // positions that Next has found empty; those of entries follow the array's
 }
 
 // entry keeps its key after a deletion, so that a traversal can go on from it.
@@ -34,8 +37,17 @@ type entry struct{ key, value Value }
 func (t *Thread) NewTable(items, fields int) *Table {
 	fields = powerOfTwo(fields)
 	t.Charge(tableSize + items*slotSize + fields*entrySize)
-	tab := &Table{array: make([]Value, items)}
+	tab := &Table{array: make([]Value, items), firstHashBits: uint8(bits.Len(uint(fields)))}
 	tab.resetHash(fields)
+	return tab
+}
+
+// NewGrownTable is NewTable for a table that Redis creates empty and then fills. That shows in
+// its length once it has holes.
+func (t *Thread) NewGrownTable(items, fields int) *Table {
+	t.Charge(layoutSize)
+	tab := t.NewTable(items, fields)
+	tab.layout = new(layout)
 	return tab
 }
 
@@ -88,21 +100,29 @@ func (tab *Table) find(key Value) int {
 	return -1
 }
 
-// slot returns where the value of key is kept, or nil if it has no place yet.
-func (tab *Table) slot(key Value) *Value {
+// position returns the place of key in the array followed by the entries, or -1 if it has none yet.
+func (tab *Table) position(key Value) int {
 	if i := arrayIndex(key); i > 0 && i <= len(tab.array) {
-		return &tab.array[i-1]
+		return i - 1
 	}
 	if i := tab.find(key); i >= 0 {
-		return &tab.entries[i].value
+		return len(tab.array) + i
 	}
-	return nil
+	return -1
+}
+
+// slot returns where the value of a position is kept.
+func (tab *Table) slot(position int) *Value {
+	if position < len(tab.array) {
+		return &tab.array[position]
+	}
+	return &tab.entries[position-len(tab.array)].value
 }
 
 // Get reads without metamethods.
 func (tab *Table) Get(key Value) Value {
-	if slot := tab.slot(key); slot != nil {
-		return *slot
+	if at := tab.position(key); at >= 0 {
+		return *tab.slot(at)
 	}
 	return nil
 }
@@ -112,11 +132,14 @@ func (tab *Table) Item(i int) Value {
 	if i > 0 && i <= len(tab.array) {
 		return tab.array[i-1]
 	}
+	if len(tab.entries) == 0 {
+		return nil
+	}
 	return tab.Get(Number(i))
 }
 
 // Define sets a field of a library: the table may be read-only, and nothing is charged.
-func (tab *Table) Define(name string, value Value) { tab.set(nil, String(name), value) }
+func (tab *Table) Define(name string, value Value) { tab.put(String(name), value) }
 
 // Writable raises an error if the program may not change the table.
 func (t *Thread) Writable(tab *Table) {
@@ -133,11 +156,15 @@ func (t *Thread) Set(tab *Table, key, value Value) {
 
 // SetItem is Set for an integer key.
 func (t *Thread) SetItem(tab *Table, i int, value Value) {
-	if i > 0 && i <= len(tab.array) && !tab.ReadOnly {
-		tab.array[i-1] = value
+	if i <= 0 || i > len(tab.array) || tab.ReadOnly {
+		t.Set(tab, Number(i), value)
 		return
 	}
-	t.Set(tab, Number(i), value)
+	if was := tab.array[i-1] != nil; !was || value == nil {
+		t.track(tab, Number(i), was, value != nil)
+		tab.empty.remove(i - 1)
+	}
+	tab.array[i-1] = value
 }
 
 func (t *Thread) checkKey(tab *Table, key Value) {
@@ -150,15 +177,28 @@ func (t *Thread) checkKey(tab *Table, key Value) {
 	}
 }
 
-// set charges growth to t, unless that is nil.
+// set is a store by the program.
 func (tab *Table) set(t *Thread, key, value Value) {
-	switch slot := tab.slot(key); {
-	case slot != nil:
-		*slot = value
+	at := tab.position(key)
+	if was := at >= 0 && *tab.slot(at) != nil; !was || value == nil {
+		t.track(tab, key, was, value != nil)
+	}
+	tab.putAt(t, at, key, value)
+}
+
+// put is a store that is neither charged nor tracked in the layout.
+func (tab *Table) put(key, value Value) { tab.putAt(nil, tab.position(key), key, value) }
+
+// putAt takes the position of key. It charges growth to t, unless that is nil.
+func (tab *Table) putAt(t *Thread, at int, key, value Value) {
+	switch {
+	case at >= 0:
+		*tab.slot(at) = value
+		tab.empty.remove(at)
 	case value == nil: // no rehash, which would upset a traversal
 	case len(tab.entries) == cap(tab.entries):
 		tab.rehash(t, key)
-		tab.set(t, key, value)
+		tab.putAt(t, tab.position(key), key, value)
 	default:
 		if tab.entries = append(tab.entries, entry{key, value}); tab.index != nil {
 			*tab.bucket(key) = int32(len(tab.entries))
@@ -178,38 +218,51 @@ func (tab *Table) rehash(t *Thread, key Value) {
 		tab.resize(t, len(tab.array), cap(tab.entries))
 		return
 	}
-	items, others := tab.bestArray(key)
+	keys := tab.countKeys()
+	keys.add(arrayIndex(key), 1)
+	items, others := keys.bestArray()
 	if t != nil {
 		t.Step(len(tab.array) / 8)
 	}
 	tab.resize(t, items, powerOfTwo(others+deleted))
 }
 
-// bestArray returns the largest power of two of which more than half would be in use as an
-// array after the insertion of key, and the number of keys outside it.
-func (tab *Table) bestArray(key Value) (size, others int) {
-	var upTo [32]int // the keys above one power of two, up to the next
-	total := 0
-	count := func(index int) {
-		if total++; index > 0 {
-			upTo[bits.Len(uint(index-1))]++
-		}
-	}
-	count(arrayIndex(key))
+func (tab *Table) countKeys() (keys keyCounts) {
 	for i, v := range tab.array {
 		if v != nil {
-			count(i + 1)
+			keys.add(i+1, 1)
 		}
 	}
 	for _, e := range tab.entries {
 		if e.value != nil {
-			count(arrayIndex(e.key))
+			keys.add(arrayIndex(e.key), 1)
 		}
 	}
-	others = total
-	for power, inside := 0, 0; 1<<power < 2*total; power++ {
-		if inside += upTo[power]; 2*inside > 1<<power {
-			size, others = 1<<power, total-inside
+	return keys
+}
+
+// keyCounts is a histogram of a table's keys.
+type keyCounts struct {
+	upTo  [32]int // the array indexes above one power of two, up to the next
+	total int
+}
+
+// add counts n keys at an array index, which is 0 for any other key.
+func (c *keyCounts) add(index, n int) {
+	c.total += n
+	if index > 0 {
+		c.upTo[bits.Len(uint(index-1))] += n
+	}
+}
+
+// bestArray returns the largest power of two of which more than half would be in use as an
+// array, and the number of keys outside it.
+func (c *keyCounts) bestArray() (size, others int) {
+	others = c.total
+	for power, inside := 0, 0; 1<<power < 2*c.total; power++ {
+		inside += c.upTo[power]
+		if 2*inside > 1<<power {
+			size, others = 1<<power, c.total-inside
 		}
 	}
 	return size, others
@@ -226,16 +279,20 @@ func (tab *Table) resize(t *Thread, items, fields int) {
 	if items != len(array) {
 		tab.array = make([]Value, items)
 		copy(tab.array, array)
+		tab.empty = nil
+	}
+	for i := range entries {
+		tab.empty.remove(items + i)
 	}
 	tab.resetHash(fields)
 	for i := items; i < len(array); i++ {
 		if array[i] != nil {
-			tab.set(nil, Number(i+1), array[i])
+			tab.put(Number(i+1), array[i])
 		}
 	}
 	for _, e := range entries {
 		if e.value != nil {
-			tab.set(nil, e.key, e.value)
+			tab.put(e.key, e.value)
 		}
 	}
 }
@@ -243,8 +300,11 @@ func (tab *Table) resize(t *Thread, items, fields int) {
 // Len is the operator #: an index whose value is not nil while that of the next one is.
 func (t *Thread) Len(tab *Table) int {
 	present, absent := 0, len(tab.array)
-	if absent == 0 || tab.array[absent-1] != nil {
-		for present, absent = absent, absent+1; len(tab.entries) > 0 && tab.Item(absent) != nil; {
+	if tab.layout != nil && !tab.layout.abandoned() {
+		absent = tab.layout.items
+	}
+	if absent == 0 || tab.Item(absent) != nil {
+		for present, absent = absent, absent+1; tab.Item(absent) != nil; {
 			if present, absent = absent, 2*absent; absent > math.MaxInt32 {
 				return t.firstHole(tab) - 1
 			}
@@ -270,23 +330,23 @@ func (t *Thread) firstHole(tab *Table) int {
 
 // Next is Lua's next. It visits the array, and then the other keys in order of insertion.
 func (t *Thread) Next(tab *Table, key Value) (Value, Value) {
-	from := arrayIndex(key)
-	if key != nil && (from == 0 || from > len(tab.array)) {
+	from, end := 0, len(tab.array)+len(tab.entries)
+	if key != nil {
 		t.Scan(key)
-		if from = len(tab.array) + tab.find(key) + 1; from == len(tab.array) {
+		from = tab.position(key) + 1
+		if from == 0 {
 			t.raiseAt(0, "invalid key to 'next'")
 		}
 	}
-	if from < len(tab.array) {
-		if i := slices.IndexFunc(tab.array[from:], func(v Value) bool { return v != nil }); i >= 0 {
-			t.Step(1 + i/8)
-			return Number(from + i + 1), tab.array[from+i]
-		}
-		t.Step((len(tab.array) - from) / 8)
-	}
-	for _, e := range tab.entries[max(0, from-len(tab.array)):] {
-		if t.Step(1); e.value != nil {
-			return e.key, e.value
+	for at := tab.empty.skip(from); at < end; at = tab.empty.skip(at + 1) {
+		t.Step(1)
+		switch value := *tab.slot(at); {
+		case value != nil && at < len(tab.array):
+			return Number(at + 1), value
+		case value != nil:
+			return tab.entries[at-len(tab.array)].key, value
+		case end > smallTable: // deleting the oldest keys leaves one long gap, which each call would cross
+			tab.empty = tab.empty.with(at)
 		}
 	}
 	return nil, nil

@@ -47,7 +47,9 @@ func (s sorter) sort(low, high int) {
 			return
 		}
 		middle := (low + high) / 2
-		if !s.arrange(low, middle) {
+		if s.less(s.tab.Item(middle), s.tab.Item(low)) {
+			s.swap(middle, low) // with holes, the order of the two stores shows in the length
+		} else {
 			s.arrange(middle, high)
 		}
 		if high-low == 2 {
