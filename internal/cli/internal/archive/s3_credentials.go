@@ -19,17 +19,34 @@ const (
 
 var errCredentials = errors.New("no S3 credentials")
 
-// s3Credentials chooses the first source that is set up, and contacts none. It returns
-// anonymous credentials and false if there is none.
-func s3Credentials(profile map[string]string, instanceRole bool, transport *http.Transport) (*credentials.Credentials, bool) {
+// s3Credentials chooses the first source that is set up. It returns anonymous credentials and
+// false if there is none.
+func s3Credentials(profile map[string]string, instanceRole bool, transport *http.Transport) (*credentials.Credentials, bool, error) {
+	if name := os.Getenv("AWS_PROFILE"); name != "" && !hasKeys(credentials.NewEnvAWS()) {
+		named, err := readNamedProfile(name)
+		if err != nil {
+			return nil, false, err
+		}
+		if named.providesKeys() {
+			creds := credentials.New(named)
+			_, err := creds.GetWithContext(nil)
+			return creds, true, err
+		}
+		profile = named.settings
+	}
 	static := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
-	if v, err := static.GetWithContext(nil); err == nil && !v.SignerType.IsAnonymous() {
-		return static, true
+	if hasKeys(static) {
+		return static, true, nil
 	}
 	if r := findRole(profile, instanceRole, transport); r != nil {
-		return credentials.New(r), true
+		return credentials.New(r), true, nil
 	}
-	return static, false
+	return static, false, nil
+}
+
+func hasKeys(creds *credentials.Credentials) bool {
+	v, err := creds.GetWithContext(nil)
+	return err == nil && !v.SignerType.IsAnonymous()
 }
 
 // role fetches temporary credentials, and again before they expire.

@@ -34,7 +34,10 @@ func s3Settings(instanceRole bool) (host string, o *minio.Options, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	creds, found := s3Credentials(profile, instanceRole, transport)
+	creds, found, err := s3Credentials(profile, instanceRole, transport)
+	if err != nil {
+		return "", nil, err
+	}
 	if !found && custom == "" { // a private server may accept anonymous requests
 		return "", nil, fmt.Errorf("%w: use %s", errCredentials, credentialSources)
 	}
@@ -47,8 +50,7 @@ func s3Region(profile map[string]string) string {
 
 // awsProfile returns the settings of the chosen profile in the AWS config file, if any.
 func awsProfile() (map[string]string, error) {
-	home, _ := os.UserHomeDir()
-	path := cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(cmp.Or(home, "/"), ".aws", "config"))
+	path := awsFile("AWS_CONFIG_FILE", "config")
 	file, err := ini.LoadSources(ini.LoadOptions{Loose: true, AllowNestedValues: true}, path)
 	if err != nil { // its text may quote a secret
 		return nil, fmt.Errorf("%s cannot be read as an AWS config file: repair it, or set AWS_CONFIG_FILE", path)
@@ -58,6 +60,12 @@ func awsProfile() (map[string]string, error) {
 		section = "profile " + section
 	}
 	return file.Section(section).KeysHash(), nil
+}
+
+// awsFile returns the path in an environment variable, or else that of a file in ~/.aws.
+func awsFile(variable, name string) string {
+	home, _ := os.UserHomeDir()
+	return cmp.Or(os.Getenv(variable), filepath.Join(cmp.Or(home, "/"), ".aws", name))
 }
 
 func readBundle(path string) (*x509.CertPool, error) {
