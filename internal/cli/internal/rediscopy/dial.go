@@ -57,6 +57,9 @@ func (s *server) requireSameProcess(ctx context.Context, conn *redis.Conn, addr 
 		return nil
 	}
 	text, err := conn.Info(ctx, "server").Result()
+	if declined(err) { // not every server knows the sections
+		text, err = conn.Info(ctx).Result()
+	}
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -76,6 +77,21 @@ func hasCode(err error, code string) bool {
 func refused(err error) bool {
 	_, own := errors.AsType[refusal](err)
 	return own || hasCode(err, "NOPERM") || hasCode(err, "ERR") && !redis.IsMaxClientsError(err)
+}
+
+// failureCodes start the error replies that describe the state of a server or a connection,
+// and say nothing about the command.
+var failureCodes = []string{"LOADING", "BUSY", "TRYAGAIN", "TIMEOUT", "CLUSTERDOWN", "MASTERDOWN", "OOM", "MISCONF", "WRONGPASS"}
+
+// declined reports whether a server will not run a command that the keys can be copied without.
+// Proxies and hosted services say so in words of their own, so any reply but a known failure counts.
+func declined(err error) bool {
+	reply, ok := errors.AsType[redis.Error](err)
+	if !ok || redis.IsMaxClientsError(err) {
+		return false
+	}
+	code, _, _ := strings.Cut(reply.Error(), " ")
+	return !slices.Contains(failureCodes, code)
 }
 
 func changed(err error) bool { return errors.Is(err, errChanged) || hasCode(err, "WRONGTYPE") }

@@ -2,6 +2,7 @@ package rediscopy
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 )
@@ -36,22 +37,58 @@ func (s *server) eachHolder(ctx context.Context, fn func(client) error) error {
 	return err
 }
 
-// libraries finds none on a server without functions, such as shardkv before cluster version 3.
-func (c client) libraries(ctx context.Context) (found libraries, err error) {
-	err = retry(ctx, func() error {
-		list, err := c.do(ctx, "function", "list", "withcode").Slice()
-		found = libraries{}
-		for _, item := range list {
-			fields := pairs(item)
-			name, _ := fields["library_name"].(string)
-			found[name], _ = fields["library_code"].(string)
+// function runs a subcommand of FUNCTION. It tells a refusal, which concerns only the
+// libraries, from a failure.
+func (c client) function(ctx context.Context, args ...any) (reply any, denial, err error) {
+	err = retry(ctx, func() (err error) {
+		reply, err = c.do(ctx, append(command{"function"}, args...)...).Result()
+		if refused(err) || declined(err) && !c.server.isShardkv() {
+			denial = err
+			return nil
 		}
 		return err
 	})
-	if hasCode(err, "ERR unknown") || hasCode(err, "ERR FUNCTION needs") {
-		return found, nil
+	return reply, denial, err
+}
+
+// hiddenLibraries is a refusal of FUNCTION LIST by a server that may have libraries, as a warning.
+type hiddenLibraries string
+
+func (h hiddenLibraries) Error() string { return string(h) }
+
+// libraries finds none on a server without functions, such as shardkv before cluster version 3.
+func (c client) libraries(ctx context.Context) (libraries, error) {
+	reply, denial, err := c.function(ctx, "list", "withcode")
+	switch {
+	case err != nil:
+		return nil, err
+	case denial != nil:
+		return nil, c.server.explainDenial(denial)
 	}
-	return found, err
+	list, ok := reply.([]any)
+	if !ok {
+		return nil, c.server.explainDenial(c.server.wrap(errors.New("the reply is not a list")))
+	}
+	found := libraries{}
+	for _, item := range list {
+		fields := pairs(item)
+		name, _ := fields["library_name"].(string)
+		found[name], _ = fields["library_code"].(string)
+	}
+	return found, nil
+}
+
+// explainDenial returns nil if the server refuses FUNCTION LIST because it has no functions.
+func (s *server) explainDenial(denial error) error {
+	switch {
+	case hasCode(denial, "ERR unknown") && s.info.int("number_of_libraries") == 0, hasCode(denial, "ERR FUNCTION needs"):
+		return nil
+	case hasCode(denial, "NOPERM"):
+		return hiddenLibraries(warnLibraries)
+	case s.isShardkv():
+		return denial
+	}
+	return hiddenLibraries("FUNCTION LIST was refused, so libraries of functions are left out: " + denial.Error())
 }
 
 // libraries returns those of all nodes together.
@@ -70,14 +107,15 @@ type libraryCopy struct {
 	keep        bool              // no library of the destination is replaced
 	source      libraries         // as of the last run
 	refused     map[string]string // the reasons of the last run, by name
-	hidden      bool              // the source's user may not list them
+	hidden      hiddenLibraries   // empty if the source listed them in the last run
 }
 
 // run makes the destination have the source's libraries. It deletes only those that an
 // earlier run has seen at the source.
 func (c *libraryCopy) run(ctx context.Context, l *link) error {
 	source, err := l.src.libraries(ctx)
-	if c.hidden = hasCode(err, "NOPERM"); c.hidden || err == nil && len(source)+len(c.source) == 0 {
+	c.hidden, _ = errors.AsType[hiddenLibraries](err)
+	if c.hidden != "" || err == nil && len(source)+len(c.source) == 0 {
 		return nil
 	} else if err != nil {
 		return err
@@ -97,21 +135,25 @@ func (c *libraryCopy) run(ctx context.Context, l *link) error {
 
 func (c *libraryCopy) update(ctx context.Context, node client, source libraries, reasons map[string]string) error {
 	present, err := node.libraries(ctx)
-	if !final(err) {
+	if err != nil && !errors.As(err, new(hiddenLibraries)) {
 		return err
+	}
+	load := command{"load", "replace"}
+	if c.keep { // the destination may have hidden a library of the same name
+		load = command{"load"}
 	}
 	var commands []command
 	var names []string
 	for name := range c.source {
 		if source[name] == "" && present[name] != "" {
-			names, commands = append(names, name), append(commands, command{"function", "delete", name})
+			names, commands = append(names, name), append(commands, command{"delete", name})
 		}
 	}
 	for name, code := range source {
 		if c.keep && present[name] != "" && present[name] != code {
 			reasons[name] = "the destination has another library of that name: give --replace"
 		} else if present[name] != code {
-			names, commands = append(names, name), append(commands, command{"function", "load", "replace", code})
+			names, commands = append(names, name), append(commands, append(slices.Clone(load), code))
 		}
 	}
 	if len(commands) > 0 && c.beforeWrite != nil {
@@ -125,11 +167,13 @@ func (c *libraryCopy) update(ctx context.Context, node client, source libraries,
 			if done[i] {
 				continue
 			}
-			err := retry(ctx, func() error { return node.do(ctx, commands[i]...).Err() })
-			if done[i] = err == nil; !final(err) {
+			_, denial, err := node.function(ctx, commands[i]...)
+			if err != nil {
 				return err
-			} else if err != nil && pass > 0 {
-				reasons[names[i]] = err.Error()
+			}
+			done[i] = denial == nil
+			if denial != nil && pass > 0 {
+				reasons[names[i]] = denial.Error()
 			}
 		}
 	}
@@ -148,8 +192,8 @@ func (s *session) followLibraries(ctx context.Context) error {
 // count adds the outcome of the last run to a result.
 func (c *libraryCopy) count(r *Result) {
 	r.Libraries, r.SkippedLibraries = max(len(c.source)-len(c.refused), 0), len(c.refused)
-	if c.hidden {
-		r.Warnings = append(r.Warnings, warnLibraries)
+	if c.hidden != "" {
+		r.Warnings = append(r.Warnings, c.hidden.Error())
 	}
 }
 
@@ -160,8 +204,8 @@ func (l *link) compareLibraries(ctx context.Context, r *Comparison) error {
 	if err == nil {
 		copied, err = l.dst.libraries(ctx)
 	}
-	if hasCode(err, "NOPERM") {
-		r.Warnings = append(r.Warnings, warnLibraries)
+	if hidden, ok := errors.AsType[hiddenLibraries](err); ok {
+		r.Warnings = append(r.Warnings, hidden.Error())
 		return nil
 	} else if err != nil {
 		return err

@@ -75,7 +75,7 @@ func readPrimary(ctx context.Context, node client) (primary, error) {
 	replies := node.pipeline(ctx, commands)
 	info, err := replies[0].Text()
 	stats, statsErr := replies[1].Text()
-	if refused(statsErr) { // not every server that speaks the protocol has them
+	if declined(statsErr) { // not every server that speaks the protocol has them
 		statsErr = nil
 	}
 	p := primary{client: node, info: splitFields(info+"\r\n"+stats, "\r\n", ":")}
@@ -88,7 +88,7 @@ func readPrimary(ctx context.Context, node client) (primary, error) {
 			p.slots = strings.Join(f[8:], " ")
 		}
 	}
-	if refused(err) {
+	if declined(err) {
 		p.slotsHidden, err = true, nil
 	}
 	return p, err
