@@ -225,7 +225,7 @@ func (streams) compare(c copier, ctx context.Context, k *key) (err error) {
 	groups, _ := reply.([]any)
 	for _, g := range groups {
 		name := pairs(g)["name"]
-		if _, err := c.same(ctx, command{"xinfo", "consumers", k.name, name}, pickEach("name")); err != nil {
+		if _, err := c.same(ctx, command{"xinfo", "consumers", k.name, name}, consumerNames); err != nil {
 			return err
 		}
 		err := c.samePages(ctx, k, func(_ int, last any, count int) command {
@@ -272,6 +272,20 @@ func pickEach(names ...string) func(any) any {
 		}
 		return picked
 	}
+}
+
+// consumerNames leaves out the nameless consumer that holds a copy's released entries. After XNACK
+// they have no owner in Redis, and XPENDING shows the same on both sides.
+func consumerNames(reply any) any {
+	rows, _ := reply.([]any)
+	names := map[string]bool{}
+	for _, row := range rows {
+		consumer := pairs(row)
+		if consumer["name"] != "" || consumer["pending"] == int64(0) {
+			names[fmt.Sprint(consumer["name"])] = true
+		}
+	}
+	return names
 }
 
 func withoutIdleTimes(page any) any {

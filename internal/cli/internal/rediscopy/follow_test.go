@@ -242,6 +242,48 @@ func TestFollowIdleStreamAgainstRedis(t *testing.T) {
 	wantEqual(t, src, dial(t, to, 0), name)
 }
 
+func TestFollowRedis8StreamsAgainstRedis(t *testing.T) {
+	t.Parallel()
+	from := redis8Server.start(t)
+	src := dialNode(t, from)
+	if hasCode(src.do(t.Context(), "xnack").Err(), "ERR unknown") {
+		t.Fatal("set SHARDKV_REDIS8_SERVER to the path of a redis-server 8.8")
+	}
+	_, to := startShardkv(t, false)
+	run(t, src, append(numbered(6, "xadd s %d-1 f v"), "xgroup create s g 0", "xreadgroup group g c streams s >", "xdel s 4-1")...)
+	f := startFollow(t, URL{from, allDatabases}, to, filepath.Join(t.TempDir(), "state"))
+	f.awaitRound()
+	for _, line := range []string{"xdelex s delref ids 1 4-1", "xdelex s keepref ids 1 5-1", "xnack s g fail ids 1 1-1", "xnack s g silent ids 1 2-1"} {
+		run(t, src, line)
+		f.awaitRound()
+		wantNoDifference(t, from, to)
+	}
+	run(t, src, "xnack s g fatal ids 1 3-1")
+	f.finish()
+	wantNoDifference(t, from, to)
+	const claim = "xclaim s g next 3600000 1-1 2-1 3-1 6-1 justid"
+	for _, c := range []client{src, dial(t, to, 0)} {
+		if got := fmt.Sprint(run(t, c, claim)); got != "[1-1 2-1 3-1]" {
+			t.Errorf("the released entries are %s", got)
+		}
+	}
+}
+
+func TestFollowComparesGroupsAtTheEndAgainstRedis(t *testing.T) {
+	t.Parallel()
+	from := startRedis(t)
+	_, to := startShardkv(t, false)
+	src := dialNode(t, from)
+	run(t, src, "xadd s 1-1 f v", "xgroup create s g 0", "xreadgroup group g c streams s >")
+	const stats = "cmdstat_info:calls=1" // no other command ever shows
+	proxy := startProxy(t, from, fmt.Sprintf("$%d\r\n%s", len(stats), stats), "info commandstats")
+	f := startFollow(t, URL{proxy, allDatabases}, to, filepath.Join(t.TempDir(), "state"))
+	f.awaitRound()
+	run(t, src, "xack s g 1-1")
+	f.finish()
+	wantNoDifference(t, from, to)
+}
+
 func TestFollowNeedsTrackingAgainstRedis(t *testing.T) {
 	t.Parallel()
 	from := startRedis(t)

@@ -37,6 +37,7 @@ type program string
 
 var (
 	redisServer  = program(cmp.Or(os.Getenv("SHARDKV_REDIS_SERVER"), "redis-server"))
+	redis8Server = program(cmp.Or(os.Getenv("SHARDKV_REDIS8_SERVER"), "redis-server"))
 	valkeyServer = program(cmp.Or(os.Getenv("SHARDKV_VALKEY_SERVER"), "valkey-server"))
 )
 

@@ -5,13 +5,22 @@ import (
 	"errors"
 	"hash/maphash"
 	"slices"
+	"strings"
 )
 
 // maxStreamBytes bounds the remembered names of streams. Further ones are found by a scan.
 const maxStreamBytes = 32 << 20
 
-// groupCommands change a stream's consumer groups without an invalidation.
-var groupCommands = []string{"xreadgroup", "xack", "xackdel", "xclaim", "xautoclaim", "xgroup", "xsetid"}
+// mayChangeGroups reports whether a command may change a stream without an invalidation. It only
+// keeps the lag short: after the stop, all streams are compared whatever has run.
+func mayChangeGroups(name string) bool {
+	parent, _, _ := strings.Cut(name, "|")
+	switch parent {
+	case "xadd", "xdel", "xtrim", "xlen", "xrange", "xrevrange", "xread", "xinfo", "xpending":
+		return false
+	}
+	return strings.HasPrefix(name, "x")
+}
 
 var nameSeed = maphash.MakeSeed()
 
@@ -44,7 +53,7 @@ func (s *session) resurvey(ctx context.Context) (groups bool, err error) {
 		s.databases[db] = true
 	}
 	for addr, p := range now {
-		groups = groups || p.ran(s.last[addr], groupCommands...) || p.calls("info") == 0 // no statistics
+		groups = groups || slices.ContainsFunc(p.commandsSince(s.last[addr]), mayChangeGroups) || p.calls("info") == 0 // no statistics
 		s.librariesCopied = s.librariesCopied && !p.ran(s.last[addr], libraryCommands...) && p.calls("info") > 0
 	}
 	s.last = now
@@ -114,7 +123,7 @@ func (s *session) round(ctx context.Context) error {
 			}
 		}
 	}
-	if groups {
+	if groups || s.stop.Err() != nil {
 		return s.followGroups(ctx, names)
 	}
 	return nil

@@ -181,8 +181,12 @@ func (s *stream) copyGroup(ctx context.Context, group map[string]any) error {
 		}
 	}
 	return s.eachPending(ctx, group, func(p redis.XPendingExt) error {
+		delivered := time.Now().Add(-p.Idle).UnixMilli()
+		if p.Consumer == "" && p.Idle < 0 { // released by XNACK, so anyone may claim it at once
+			delivered = 0
+		}
 		return s.queue(ctx, command{"xclaim", s.name, name, p.Consumer, 0, p.ID,
-			"time", time.Now().Add(-p.Idle).UnixMilli(), "retrycount", p.RetryCount, "force", "justid"})
+			"time", delivered, "retrycount", p.RetryCount, "force", "justid"})
 	})
 }
 
