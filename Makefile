@@ -23,7 +23,7 @@ test-root: ## the tests that mount a small file system; needs root
 test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/internal/script/conformance
 	go test -tags redis -count=1 ./internal/tooling/differential
-test-import: ## import and export with Redis 7 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_VALKEY_SERVER or PATH
+test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER or PATH
 	go test -tags redis -count=1 ./internal/cli/internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
 	go test -tags s3 -count=1 ./internal/cli/internal/archive
