@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
 // namedGroup opens the group that the first two arguments name, or fails and returns nil.
@@ -104,7 +105,7 @@ func (c *claim) take(g *consumerGroup, to *consumer, d delivery) bool {
 	}
 	item, count := d.id.reply(), d.count
 	if exists && !c.justID {
-		item, count = x.entryReply(d.id, value), count+1
+		item, count = x.entryReply(d.id, value), d.nextCount(x.Stage)
 	}
 	if c.retries >= 0 {
 		count = c.retries
@@ -204,4 +205,13 @@ func xautoclaim(s *kv.Stage) kv.Reply {
 	})
 	g.save()
 	return kv.ArrayOf(next.reply(), kv.ArrayOf(c.claimed...), kv.ArrayOf(c.deleted...))
+}
+
+// nextCount counts one more delivery. From version 4 on the largest count stays, since it marks
+// an imported entry that Redis's XNACK FATAL gave up.
+func (d delivery) nextCount(s *kv.Stage) int64 {
+	if d.count == math.MaxInt64 && s.Version >= version.V4 {
+		return d.count
+	}
+	return d.count + 1
 }

@@ -199,7 +199,7 @@ func (g *consumerGroup) redeliver(c *consumer, after streamID, count int64, room
 			return false
 		}
 		if items = append(items, item); exists {
-			g.assign(d, c, x.Stage.Now, d.count+1)
+			g.assign(d, c, x.Stage.Now, d.nextCount(x.Stage))
 		}
 		return int64(len(items)) < count
 	})
