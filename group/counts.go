@@ -59,13 +59,3 @@ func (g *Group) States() (n [migrate.Statuses]int) {
 	}
 	return n
 }
-
-// sleep waits for d; false if ctx ended before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

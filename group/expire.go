@@ -3,13 +3,13 @@ package group
 import (
 	"context"
 
-	"shardkv/group/internal/expiry"
+	"shardkv/group/internal/leader"
 	"shardkv/group/machine"
 )
 
 // pacer returns what proposes the Ticks of a term.
-func (g *Group) pacer(term uint64) expiry.Pacer {
-	return expiry.Pacer{
+func (g *Group) pacer(term uint64) leader.Pacer {
+	return leader.Pacer{
 		Published: &g.published, Tick: g.expire, Advance: g.advanceClock,
 		Stamp: func() int64 { return g.clock.Stamp(term) }, Short: func() bool { return g.Shortage() != "" },
 	}

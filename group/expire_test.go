@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/group/internal/expiry"
+	"shardkv/group/internal/leader"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -115,7 +115,7 @@ func TestExpiryCatchesUpUnderLoad(t *testing.T) {
 func TestKeysVanishOnTimeBehindABacklog(t *testing.T) {
 	withBacklog(t, func(t *testing.T, g *slowTicks) {
 		for <-time.After(2 * tickCost); g.overdue() >= 0; <-time.After(time.Millisecond) {
-			if lag := time.Since(time.UnixMilli(g.published.Load().View.Clock())); lag > tickCost+2*expiry.TickPause {
+			if lag := time.Since(time.UnixMilli(g.published.Load().View.Clock())); lag > tickCost+2*leader.TickPause {
 				t.Fatalf("the log clock is %v behind", lag)
 			}
 		}

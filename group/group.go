@@ -15,13 +15,12 @@ import (
 	"shardkv/group/internal/admission"
 	"shardkv/group/internal/backlog"
 	"shardkv/group/internal/consistency"
+	"shardkv/group/internal/leader"
 	"shardkv/group/internal/proposal"
 	"shardkv/group/internal/publish"
 	"shardkv/group/internal/reserve"
-	"shardkv/group/internal/stamp"
 	"shardkv/group/internal/stats"
 	"shardkv/group/internal/sweep"
-	"shardkv/group/internal/vitals"
 	"shardkv/group/machine"
 	"shardkv/internal/changes"
 	"shardkv/internal/consensus"
@@ -121,7 +120,7 @@ type Group struct {
 	cfg       Config
 	store     *store.Store
 	replica   *consensus.Replica
-	clock     stamp.Clock
+	clock     leader.Clock
 	disks     admission.Disks
 	large     admission.Gate
 	proposer  *proposal.Proposer
@@ -129,7 +128,7 @@ type Group struct {
 	findings  consistency.Findings
 	counts    stats.Counts
 	latencies stats.Latencies
-	voters    vitals.Monitor
+	voters    leader.Monitor
 	sweeper   sweep.Sweeper
 	backlogs  backlog.Throttle
 	reserved  reserve.Table

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"shardkv/group/internal/admission"
-	"shardkv/group/internal/vitals"
+	"shardkv/group/internal/leader"
 )
 
 // lead runs the leader's loops for a term; the function it returns ends them
@@ -32,8 +32,8 @@ type Vitals struct {
 }
 
 // monitor returns what watches the voters' clocks and disks.
-func (g *Group) monitor() vitals.Monitor {
-	return vitals.Monitor{
+func (g *Group) monitor() leader.Monitor {
+	return leader.Monitor{
 		Self: g.cfg.ServerID, Replica: g.replica, Clock: &g.clock, Disks: &g.disks, Log: g.cfg.Log.With("group", g.GID()),
 		Ask: func(ctx context.Context, server string) (int64, admission.Disk, error) {
 			v, err := g.cfg.Peers.Vitals(ctx, server)

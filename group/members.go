@@ -3,14 +3,14 @@ package group
 import (
 	"context"
 
-	"shardkv/group/internal/members"
+	"shardkv/group/internal/leader"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/version"
 )
 
 // reconciler returns what changes the membership during one term.
-func (g *Group) reconciler() *members.Reconciler {
-	return &members.Reconciler{
+func (g *Group) reconciler() *leader.Reconciler {
+	return &leader.Reconciler{
 		GID: g.GID(), Self: g.cfg.ServerID, Replica: g.replica, Peers: g.cfg.Peers, Log: g.cfg.Log.With("group", g.GID()),
 		Goal: func() reconcile.Goal {
 			if g.cfg.Goal != nil && g.published.Load().View.Version() >= version.V2 {

@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/internal/wake"
 )
 
 const (
@@ -194,7 +195,7 @@ func storedBytes(intents *txn.Table, b machine.EncodedBatch) int {
 // to stop everybody.
 func (g *Group) pace(ctx context.Context, bytes int) {
 	if d := g.store.Pace(int64(bytes)); d > 0 {
-		sleep(ctx, d)
+		wake.Sleep(ctx, d)
 	}
 }
 

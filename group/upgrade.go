@@ -19,7 +19,7 @@ const versionEvery = 250 * time.Millisecond
 func (g *Group) followVersion(ctx context.Context) {
 	for g.cfg.Version != nil && g.published.Load().View.Version() < version.Latest {
 		_ = g.raiseVersion(ctx) // the next round tries again
-		if !sleep(ctx, wake.Together(versionEvery)) {
+		if !wake.Sleep(ctx, wake.Together(versionEvery)) {
 			return
 		}
 	}

@@ -1,6 +1,4 @@
-// Package vitals has a leader compare clocks and disks with its voters, and hand over if
-// its own are unfit.
-package vitals
+package leader
 
 import (
 	"context"
@@ -8,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/group/internal/admission"
-	"shardkv/group/internal/stamp"
 	"shardkv/internal/consensus"
 	"shardkv/internal/wake"
 )
@@ -26,7 +23,7 @@ const (
 type Monitor struct {
 	Self    string // this replica's server id
 	Replica *consensus.Replica
-	Clock   *stamp.Clock
+	Clock   *Clock
 	Disks   *admission.Disks
 	// Ask asks a voter for its wall clock, in ms since the Unix epoch, and its disk.
 	Ask func(ctx context.Context, server string) (wall int64, disk admission.Disk, err error)

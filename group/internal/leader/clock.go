@@ -1,5 +1,4 @@
-// Package stamp gives a leader the times that it puts on log entries.
-package stamp
+package leader
 
 import (
 	"slices"

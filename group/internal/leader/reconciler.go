@@ -1,5 +1,4 @@
-// Package members brings the servers and voters of a Raft group to what is wanted.
-package members
+package leader
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package expiry
+package leader
 
 import (
 	"math"
@@ -6,8 +6,6 @@ import (
 	"time"
 )
 
-// If this fails, a key that expires in centuries makes its idle group write an entry
-// every 20 ms.
 func TestFarExpiry(t *testing.T) {
 	for _, ms := range []int64{12e12, math.MaxInt64 - 1e12, math.MaxInt64} {
 		if d := lookAhead(ms); d != time.Hour {

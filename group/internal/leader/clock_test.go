@@ -1,4 +1,4 @@
-package stamp
+package leader
 
 import (
 	"testing"
@@ -36,8 +36,6 @@ func TestStampClock(t *testing.T) {
 	})
 }
 
-// The lower median of two is the clock behind: with the upper one, two voters
-// of which one runs ahead would push log time into the future.
 func TestLowerMedianOfTwo(t *testing.T) {
 	c := &Clock{Wall: func() int64 { return 60_000 }}
 	if c.Exchanged(1, []int64{20_000}, 3) {
@@ -49,7 +47,6 @@ func TestLowerMedianOfTwo(t *testing.T) {
 	}
 }
 
-// Without a majority nothing is learned and nobody is told to hand over.
 func TestNoMajorityNoVerdict(t *testing.T) {
 	c := &Clock{Wall: func() int64 { return 1 }}
 	if !c.Exchanged(1, nil, 3) || c.Stamp(1) != 0 {

@@ -1,5 +1,4 @@
-// Package expiry decides when a leader has expired keys deleted.
-package expiry
+package leader
 
 import (
 	"context"
