@@ -5,6 +5,7 @@ import (
 
 	"shardkv/group/internal/leader"
 	"shardkv/group/machine"
+	"shardkv/internal/kv"
 )
 
 // pacer returns what proposes the Ticks of a term.
@@ -13,6 +14,12 @@ func (g *Group) pacer(term uint64) leader.Pacer {
 		Published: &g.published, Tick: g.expire, Advance: g.advanceClock,
 		Stamp: func() int64 { return g.clock.Stamp(term) }, Short: func() bool { return g.Shortage() != "" },
 	}
+}
+
+// clocks returns the log time of an entry that is proposed now, and this host's clock.
+func (g *Group) clocks() kv.Clocks {
+	logTime := max(g.published.Load().View.Clock(), g.clock.Stamp(g.replica.Term()))
+	return kv.Clocks{Log: logTime, Wall: g.clock.Earliest()}
 }
 
 // expire commits a Tick, which deletes what is due.

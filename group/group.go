@@ -96,6 +96,8 @@ type Config struct {
 	// Version returns this node's cluster version, which a leader records in the log.
 	// Nil: version 1.
 	Version func() version.Cluster
+	// HostClock is set if Wall ignores short jumps of the host's clock. Optional.
+	HostClock leader.HostClock
 }
 
 // Peers is what the leader asks about other nodes.

@@ -169,6 +169,7 @@ func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply
 	if err := g.awaitClock(); err != nil {
 		return nil, err
 	}
+	refused := admission.RefuseExpiries(g.clocks(), raw)
 	res, err := g.entry(g.ctx, func(stamp int64) []byte { return machine.EncodeBatches(stamp, raw) })
 	switch {
 	case err != nil:
@@ -178,6 +179,7 @@ func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply
 	case res.Retried > 0:
 		g.cfg.Retried(res.Retried, res.Moved)
 	}
+	refused.Explain(res.Replies)
 	return res.Replies, nil
 }
 

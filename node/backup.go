@@ -10,7 +10,7 @@ import (
 func (n *Node) openBackups(context.Context) error {
 	n.backups = backups.New(backups.Config{
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Net: n.trans, Peers: n.peers, Router: n.router,
-		Group: n.replicas.Group, Wall: n.clock.Now, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
+		Group: n.replicas.Group, Wall: n.steady.Earliest, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
 	})
 	return n.metrics.Registry.Register(n.backups)
 }

@@ -1,11 +1,16 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
 	"sync"
 	"time"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/node/internal/local/clock"
 )
 
 const (
@@ -68,4 +73,33 @@ func (c *wallClock) Now() int64 {
 		_ = c.reread()
 	}
 	return now.Add(c.offset).UnixMilli()
+}
+
+func (n *Node) openClock(context.Context) error {
+	n.clocks = &clock.Service{Steady: n.steady, Self: n.dir.Node(), Net: n.trans, Peers: n.peers, Gossip: n.list}
+	n.steady.Serve(n.trans)
+	return nil
+}
+
+// logTimeProblems names the groups led here whose log time is far ahead.
+func (n *Node) logTimeProblems() (lines []string) {
+	for _, gid := range n.replicas.Roles().Groups {
+		if g := n.replicas.Group(gid); g != nil && g.Raft().Ready {
+			_, view, _ := g.Published()
+			lines = append(lines, n.clocks.Problems(gid, view.Clock())...)
+		}
+	}
+	return lines
+}
+
+// clockedQuerier adds this node's clock to the answers that its transactions get.
+type clockedQuerier struct{ n *Node }
+
+func (q clockedQuerier) Query(ctx context.Context, node string, gid shard.GID, queries []txn.Query) ([]txn.Answer, error) {
+	answers, err := q.n.peers.Query(ctx, node, gid, queries)
+	wall := q.n.steady.Earliest()
+	for i := range answers {
+		answers[i].Wall = wall
+	}
+	return answers, err
 }

@@ -127,6 +127,11 @@ func (n *Node) differs() string {
 	return ""
 }
 
+// warnings tells what this node finds doubtful about itself, one line each.
+func (n *Node) warnings() []string {
+	return append(n.steady.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name)...)
+}
+
 // problems tells what this node finds wrong with itself, one line each.
 func (n *Node) problems() (lines []string) {
 	lines = n.replicas.Problems()
@@ -140,6 +145,9 @@ func (n *Node) problems() (lines []string) {
 	if n.listed.Load() && n.dir.Cluster().ID != "" && n.list.Alone() { // the others see that it answers, and would call all well
 		lines = append(lines, fmt.Sprintf("%s hears no other node by gossip, so it can call none: if they run, correct gossip.key or gossip.join there",
 			n.cfg.Name))
+	}
+	if n.started.Load() {
+		lines = append(lines, n.logTimeProblems()...)
 	}
 	if text := n.disk.Problem(n.cfg.Name); text != "" {
 		lines = append(lines, text)

@@ -24,6 +24,7 @@ import (
 	"shardkv/node/internal/changefeed"
 	"shardkv/node/internal/datadir"
 	"shardkv/node/internal/fdlimit"
+	"shardkv/node/internal/local/clock"
 	"shardkv/node/internal/metrics"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/paging"
@@ -50,6 +51,8 @@ type Node struct {
 	budget  budget.Budget
 	fds     fdlimit.Budget
 	clock   *wallClock
+	steady  *clock.Steady
+	clocks  *clock.Service
 	disk    *datadir.Disk
 
 	dir       *datadir.Dir
@@ -153,6 +156,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	if n.clock, err = newWallClock(os.Getenv(offsetEnv)); err != nil {
 		return nil, err
 	}
+	n.steady = clock.NewSteady(n.clock.Now)
 	creds, err := security.Load(c.Name, c.TLS)
 	if err != nil {
 		return nil, err
@@ -168,7 +172,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.fds = fdlimit.Plan(maxClientsOf(c), mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openBudget, n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
-		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openBackups, n.openAPI, n.openRedis,
+		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openClock, n.openBackups, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -206,14 +210,14 @@ func (n *Node) resolve(node string) (string, error) {
 func (n *Node) openPeers(context.Context) (err error) {
 	n.peers, err = peers.Open(peers.Config{
 		Self: n.dir.Node(), Name: n.cfg.Name, Shards: n.cfg.Cluster.Shards, Net: n.trans,
-		Members: n.members, Local: local{n}, AutoJoin: n.cfg.Groups.AutoJoin, Protected: n.users.Protected,
+		Members: n.members, Local: local{n}, Steady: n.steady.Now, AutoJoin: n.cfg.Groups.AutoJoin, Protected: n.users.Protected,
 		ConfigFile: n.dir.Path(datadir.ConfigFile), Log: n.log, Counts: n.counts, Host: n.host, LargeReads: n.budget.Reads, Version: n.trans.Version,
 	})
 	return err
 }
 
 func (n *Node) openAdmin(context.Context) error {
-	warnings := admin.NewWarnings(n.dir.Node(), n.trans, func() []string { return n.reloaded.Load().warnings(n.cfg.Name) })
+	warnings := admin.NewWarnings(n.dir.Node(), n.trans, n.warnings)
 	keys := admin.NewKeyChecker(n.dir.Node(), n.trans, n.replicas.Group)
 	n.admin = admin.New(n.cfg, n.dir, n.peers, n.trans.Version, n.recovery.LoggedNames, warnings, keys, n.rebalance)
 	return n.metrics.Registry.Register(metrics.Gauges{
@@ -254,7 +258,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
 		Traffic: n.tracker, ClusterVersion: n.trans.Version,
 		Pages:   paging.New(n.dir.Node(), pinsOf(n.cfg), n.trans, n.replicas.Group),
-		Querier: n.peers, LookedUp: n.metrics.Keyspace.LookedUp,
+		Querier: clockedQuerier{n}, LookedUp: n.metrics.Keyspace.LookedUp,
 	})
 	if err != nil {
 		return err
@@ -294,6 +298,7 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.rebalance.Run(n.ctx) })
 	n.wg.Go(func() { n.watch(n.ctx) })
 	n.wg.Go(func() { n.router.Coordinator().Recover(n.ctx, n.ledRecords) })
+	n.wg.Go(func() { n.clocks.Run(n.ctx, n.anyLed) })
 	n.wg.Go(n.runUpkeep)
 	n.wg.Go(func() { n.notify.Run(n.ctx) })
 	n.wg.Go(func() { n.disk.Watch(n.ctx) })

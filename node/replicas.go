@@ -42,7 +42,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 			Streams: n.trans.Raft(uint32(gid), id.StreamEpoch(), id.ServerID), Terms: n.terms(gid), Force: force,
 			Bounds: consensus.Bounds{CacheBytes: n.cfg.Memory.LogCache},
 		},
-		Wall: n.clock.Now, Disk: n.disk.State, Version: n.trans.Version, QueueBytes: n.cfg.Memory.Batches, Log: n.logOf(gid),
+		Wall: n.steady.Now, HostClock: n.clocks, Disk: n.disk.State, Version: n.trans.Version, QueueBytes: n.cfg.Memory.Batches, Log: n.logOf(gid),
 		Store:   store.Config{ReserveBytes: datadir.StoreReserve, MemTableBytes: n.cfg.Memory.Memtable},
 		Compare: group.Compare{Every: n.cfg.Groups.CompareInterval, Throttle: &n.compareReads},
 		Peers:   n.peers, Configs: n.peers, Donors: n.peers, Latencies: n.peers.Latencies,

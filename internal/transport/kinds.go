@@ -94,6 +94,9 @@ const KindScriptFind Kind = 123
 // KindPublishPart carries a part of a large message of package pubsub. It needs cluster version 4.
 const KindPublishPart Kind = 162
 
+// KindClock asks for a node's steady clock, from package clock. It needs cluster version 4.
+const KindClock Kind = 185
+
 // KindPages fetches a reply of any size, from package paging. It needs cluster version 3.
 const KindPages Kind = 225
 

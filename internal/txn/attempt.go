@@ -91,6 +91,7 @@ type Attempt struct {
 	guard     func(kv.Command) error // of the body at hand
 	ahead     int                    // see Ahead
 	level     Level                  // of the command at hand
+	wall      int64                  // Answer.Wall of the latest load
 	keyBytes  int
 	read      int     // bytes
 	assembled int     // bytes of the longest string that was put together from pages
@@ -217,7 +218,10 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	keys := cmd.AllKeys()
 	a.load(keys, cmd.ValuePerKey())
 	for _, name := range keys {
-		a.use(name)
+		clocks := kv.Clocks{Log: a.use(name).now, Wall: a.wall}
+		if clocks.Refuses(cmd) {
+			return clocks.Refusal(), a.err
+		}
 	}
 	a.level = Content
 	if cmd.Splittable() && !cmd.ValuePerKey() { // these only count keys

@@ -231,6 +231,7 @@ func (a *Attempt) awaitLocks(queries []Query, answers []Answer) error {
 func (a *Attempt) accept(k *key, from *Answer, s State) {
 	if !k.loaded {
 		k.token, k.clock, k.now = s.Token, from.Clock, from.Now
+		a.wall = from.Wall
 		if s.Value.ExpireAt != 0 { // it exists until the log time says otherwise
 			k.now = min(k.now, s.Value.ExpireAt-1)
 		}

@@ -76,6 +76,7 @@ type Answer struct {
 	Verdict  Verdict
 	Clock    int64 // the log time, which decides whether a key exists
 	Now      int64 // the leader's running clock, from which a new expiry counts
+	Wall     int64 // the asking node's clock when the answer came, or 0; it is not encoded
 	Position Position
 	States   []State      // of Load
 	Elements []kv.Element // of Scan

@@ -40,6 +40,7 @@ type Config struct {
 	Host        func() (hostinfo.Host, []shard.GID) // for Report.Host and Withdrawn; nil or zero below cluster version 3
 	Version     func() version.Cluster              // of the cluster; nil: 1
 	LargeReads  *budget.Pool                        // bounds the large replies that are being built; optional
+	Steady      func() int64                        // Local.Wall without its short jumps; optional
 	ConfigFile  string                              // the newest config known; "": not kept
 	Log         *slog.Logger                        // nil: none
 }
@@ -85,6 +86,9 @@ func Open(c Config) (*Peers, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("peers: %w", err)
 	}
+	if c.Steady == nil {
+		c.Steady = c.Local.Wall
+	}
 	p := &Peers{directory: topology.NewDirectory(c.Self, c.Members), version: c.Version, largeReads: c.LargeReads}
 	p.calls = &calls.Caller{Endpoint: rpc.Endpoint{Self: c.Self, Net: c.Net}, Host: host.Host{Local: c.Local}, Directory: p.directory, Tasks: host.NewTasks()}
 	p.registry = catalog.NewRegistryCache(p.calls)
@@ -95,7 +99,7 @@ func Open(c Config) (*Peers, error) {
 	}
 	p.reader = &readindex.Reader{Calls: p.calls, Version: c.Version}
 	p.control = &control.Service{Calls: p.calls, AutoJoin: c.AutoJoin, Name: p.Name}
-	p.inspect = &inspect.Service{Calls: p.calls, Protected: func() bool { return c.HasPassword || c.Protected != nil && c.Protected() }}
+	p.inspect = &inspect.Service{Calls: p.calls, Steady: c.Steady, Protected: func() bool { return c.HasPassword || c.Protected != nil && c.Protected() }}
 	p.transfer = &transfer.Service{Calls: p.calls, Name: p.Name}
 	if c.ConfigFile != "" {
 		p.configs.Persist(c.ConfigFile)

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -22,6 +23,7 @@ const maxSkew = 10_000
 // exchange.
 type Clock struct {
 	Wall func() int64 // milliseconds
+	Host HostClock    // optional
 	good wake.Signal  // an exchange was good
 
 	mu     sync.Mutex
@@ -69,8 +71,26 @@ func (c *Clock) Exchanged(term uint64, others []int64, voters int) (near bool) {
 	return true
 }
 
+// Earliest returns the latest time that is certainly past on this host.
+func (c *Clock) Earliest() int64 {
+	if c.Host == nil {
+		return c.Wall()
+	}
+	return c.Host.Earliest()
+}
+
 // Compared says whether there was a good exchange in the term.
 func (c *Clock) Compared(term uint64) bool { return c.Stamp(term) != 0 }
 
 // Good returns a channel that is closed at the next good exchange.
 func (c *Clock) Good() <-chan struct{} { return c.good.Next() }
+
+// HostClock describes a host whose Clock.Wall ignores short jumps.
+type HostClock interface {
+	// Sync gives a node that has just started the time of those that run.
+	Sync(ctx context.Context)
+	// Earliest returns the lesser of Clock.Wall and the host's own clock.
+	Earliest() int64
+	// JumpSkew returns how far a jump has put the host's own clock from the median of some nodes, in ms.
+	JumpSkew(nodes []string) int64
+}

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/group/internal/admission"
 	"shardkv/internal/consensus"
+	"shardkv/internal/shard"
 	"shardkv/internal/wake"
 )
 
@@ -36,6 +37,9 @@ type Monitor struct {
 // the second follows at once and hears everybody's disk.
 func (m *Monitor) Exchange(ctx context.Context, term uint64) {
 	defer m.Disks.Forget()
+	if m.Clock.Host != nil {
+		m.Clock.Host.Sync(ctx)
+	}
 	for {
 		first := !m.Clock.Compared(term)
 		heard, voters := m.ask(ctx, first)
@@ -49,10 +53,9 @@ func (m *Monitor) Exchange(ctx context.Context, term uint64) {
 			m.Log.Warn("commands that add data are refused", "reason", why)
 		}
 		if !m.Clock.Exchanged(term, others, voters) {
-			m.Log.Warn("clock too far from the other voters', handing over", "skew_ms", m.Clock.Skew())
-			if err := m.Replica.Transfer(ctx); err != nil {
-				m.Log.Warn("leadership stays", "reason", err)
-			}
+			m.handOver(ctx, m.Clock.Skew())
+		} else if skew := m.jumpSkew(heard); max(skew, -skew) > maxSkew {
+			m.handOver(ctx, skew)
 		}
 		if first && m.Clock.Compared(term) && ctx.Err() == nil {
 			continue
@@ -60,6 +63,26 @@ func (m *Monitor) Exchange(ctx context.Context, term uint64) {
 		if !wake.Sleep(ctx, exchangeEvery) {
 			return
 		}
+	}
+}
+
+// jumpSkew compares the host's own clock with those of the voters. A jump does not reach the
+// stamps, but a leader whose clock is behind would refuse expiry times that have passed.
+func (m *Monitor) jumpSkew(heard []answer) int64 {
+	if m.Clock.Host == nil {
+		return 0
+	}
+	nodes := make([]string, len(heard))
+	for i, a := range heard {
+		nodes[i] = shard.NodeOf(a.server)
+	}
+	return m.Clock.Host.JumpSkew(nodes)
+}
+
+func (m *Monitor) handOver(ctx context.Context, skew int64) {
+	m.Log.Warn("clock too far from the other voters', handing over", "skew_ms", skew)
+	if err := m.Replica.Transfer(ctx); err != nil {
+		m.Log.Warn("leadership stays", "reason", err)
 	}
 }
 

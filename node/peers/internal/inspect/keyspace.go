@@ -86,7 +86,7 @@ func (x *Service) keyspaceHere(ctx context.Context, r *wire.Reader) ([]byte, err
 	defer cancel()
 	g.Recount(ctx)
 	_, view, _ := g.Published()
-	sum, now := keyspace{}, x.Calls.Host.Wall()
+	sum, now := keyspace{}, x.Steady()
 	for s := range shard.ID(view.Shards()) {
 		if view.Shard(s).Status.Serves() {
 			for db, n := range g.Count(s).Databases() {

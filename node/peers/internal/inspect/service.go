@@ -11,7 +11,8 @@ import (
 // Service makes and answers these calls.
 type Service struct {
 	Calls     *calls.Caller
-	Protected func() bool // clients of this node must authenticate
+	Steady    func() int64 // the clock that log time follows
+	Protected func() bool  // clients of this node must authenticate
 }
 
 // Serve answers the other nodes.

@@ -20,7 +20,7 @@ func (x *Service) Vitals(ctx context.Context, serverID string) (group.Vitals, er
 }
 
 func (x *Service) vitalsHere(_ context.Context, r *wire.Reader) ([]byte, error) {
-	return rpc.AppendVitals(nil, group.Vitals{Wall: x.Calls.Host.Wall(), Disk: x.Calls.Host.Disk()}), r.Close()
+	return rpc.AppendVitals(nil, group.Vitals{Wall: x.Steady(), Disk: x.Calls.Host.Disk()}), r.Close()
 }
 
 // Term asks a server of a group (0: the ctrler) for its current term; see
