@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"shardkv/internal/wake"
 )
 
 // A process ends itself over a conflict only if it is the newcomer: it is not
@@ -55,6 +57,10 @@ func copied(node, at string) string {
 
 // judge decides whether a live node is a member, and notes conflicts. l.mu is held.
 func (l *List) judge(r record) error {
+	if err := l.checkCluster(r); err != nil {
+		l.noteReplacement(r)
+		return err
+	}
 	if r.Name == l.self.Name {
 		// About ourselves, perhaps from before a restart or a wiped disk: the
 		// library refutes it, or reports the conflict if the address differs.
@@ -65,11 +71,6 @@ func (l *List) judge(r record) error {
 			l.suspect(candidate{conflictNode, r})
 		}
 		return fmt.Errorf("node id %s is our own", r.Node)
-	}
-	if r.Cluster != "" && l.self.Cluster != "" && r.Cluster != l.self.Cluster {
-		l.mismatch = true
-		l.suspect(candidate{conflictCluster, r})
-		return fmt.Errorf("cluster id is %s, ours is %s", r.Cluster, l.self.Cluster)
 	}
 	if r.Shards != l.self.Shards || r.Placement != l.self.Placement {
 		switch {
@@ -89,6 +90,42 @@ func (l *List) judge(r record) error {
 		}
 	}
 	return nil
+}
+
+// checkCluster refuses a node that is not known to belong with this one. Gossip goes on to an
+// address for a while after its member has gone, so hearing of a node proves nothing. A node without a
+// cluster takes one only from a join or from its own members, and the cluster admits it after that.
+// l.mu is held.
+func (l *List) checkCluster(r record) error {
+	old := l.others[r.Name]
+	member := old != nil && old.Node == r.Node
+	switch {
+	case r.Cluster == l.self.Cluster, r.Node == l.self.Node:
+		return nil
+	case r.Cluster == "" && (member || r.Name == l.self.Name):
+		return nil
+	case l.self.Cluster == "" && (member || l.offered[r.Cluster]):
+		l.offer(r.Cluster)
+		return nil
+	}
+	return fmt.Errorf("cluster id is %q, ours is %q", r.Cluster, l.self.Cluster)
+}
+
+// offer lets a node without a cluster admit the members of one. l.mu is held.
+func (l *List) offer(cluster string) {
+	if l.self.Cluster == "" && len(l.offered) < maxMembers {
+		l.offered[cluster] = true
+	}
+}
+
+// noteReplacement has a member looked for if a refused node has its name and address. After a
+// quick wipe the library never finds that member dead. l.mu is held.
+func (l *List) noteReplacement(r record) {
+	old := l.others[r.Name]
+	if old != nil && !old.replaced && old.addr == r.addr && old.Node != r.Node {
+		old.replaced = true
+		wake.Poke(l.rejoin)
+	}
 }
 
 // suspect hands a candidate over, unless the queue is full: it comes again. l.mu is held.

@@ -33,6 +33,16 @@ func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }
 func (delegate) MergeRemoteState([]byte, bool)   {}
 
+// NotifyMerge hears the members of a node that this one joins or is joined by.
+func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
+	d.l.mu.Lock()
+	defer d.l.mu.Unlock()
+	for _, r := range recordsOf(nodes) {
+		d.l.offer(r.Cluster)
+	}
+	return nil
+}
+
 // NotifyAlive refuses nodes whose identity is in conflict with ours.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	r, err := recordOf(n)
@@ -90,6 +100,7 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	}
 	if r.leaving {
 		delete(l.others, n.Name)
+		l.dropStored(r.addr)
 	} else {
 		dead := *r
 		dead.Alive, dead.since = false, time.Now()
@@ -123,6 +134,16 @@ func (l *List) forgetDead() {
 	if dead > maxDead {
 		delete(l.others, oldest)
 	}
+}
+
+// recordsOf leaves out the nodes whose metadata cannot be read.
+func recordsOf(nodes []*memberlist.Node) (records []record) {
+	for _, n := range nodes {
+		if r, err := recordOf(n); err == nil {
+			records = append(records, r)
+		}
+	}
+	return records
 }
 
 // recordOf copies what the library says of a node.

@@ -13,6 +13,8 @@
 //     calls the library back, for it runs under the library's lock;
 //   - metadata never exceeds the library's limit: what could is refused by Open,
 //     and an Update that would is not sent;
+//   - a node's own seeds decide which cluster it joins; a cluster fetches only a
+//     wiped seed of its own, and only while no other seed is up (join.go);
 //   - only a newcomer ends itself over a conflict (conflict.go), members stay.
 //
 // Gossip is a hint. Alive means "answered some member lately", and a node called

@@ -67,6 +67,8 @@ type Config struct {
 	PeersFile   string       // last known peers; empty: not kept
 	Log         *slog.Logger // nil: none
 	MaxGroups   int          // that Update may put into Self.Groups; Open checks that they fit
+
+	Removed func() map[string]bool // ids of the nodes that were removed for good; optional
 }
 
 // List is the live view of the cluster's members.
@@ -74,6 +76,7 @@ type List struct {
 	config  Config
 	log     *slog.Logger
 	gossip  *memberlist.Memberlist
+	library memberlist.Config   // of gossip
 	keyring *memberlist.Keyring // nil without keys
 	own     netip.AddrPort      // advertised
 	bound   netip.AddrPort
@@ -88,7 +91,10 @@ type List struct {
 	self     record
 	others   map[string]*record // by name
 	ready    bool
-	mismatch bool                        // a node of another cluster was met
+	mismatch bool                        // the seeds belong to another cluster
+	offered  map[string]bool             // clusters that this node may adopt; see checkCluster
+	adopted  bool                        // it has adopted one since the last round of joins
+	stored   []netip.AddrPort            // last known peers at the start
 	moved    time.Time                   // until then some member may know us at an earlier address
 	resolved map[string][]netip.AddrPort // addresses of Join, as last looked up
 	aliases  map[netip.AddrPort]string   // addresses that a member answers at without advertising them: its name
@@ -107,11 +113,13 @@ type signals struct {
 // record is a member and what only this package needs of it.
 type record struct {
 	Member
-	started int64 // Unix ms; newer loses a conflict
-	settled bool
-	leaving bool      // says goodbye for good
-	since   time.Time // of the last change between alive and dead
-	addr    netip.AddrPort
+	started  int64 // Unix ms; newer loses a conflict
+	settled  bool
+	leaving  bool      // says goodbye for good
+	removed  bool      // from the cluster, for good
+	replaced bool      // another node answers the pings for it
+	since    time.Time // of the last change between alive and dead
+	addr     netip.AddrPort
 }
 
 // Open starts gossip. It returns at once; finding the others goes on in the
@@ -124,13 +132,15 @@ func Open(ctx context.Context, c Config) (*List, error) {
 			conflict: make(chan error, 1), candidates: make(chan candidate, maxCandidates), echoes: make(chan string, 1),
 		},
 		others: make(map[string]*record), resolved: make(map[string][]netip.AddrPort),
-		aliases: make(map[netip.AddrPort]string),
+		aliases: make(map[netip.AddrPort]string), offered: make(map[string]bool),
 	}
 	l.log = cmp.Or(l.log, slog.New(slog.DiscardHandler))
 	conf, err := l.gossipConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("membership: %w", err)
 	}
+	l.library = *conf
+	l.stored = readPeers(c.PeersFile, l.log)
 	l.self = record{Member: c.Self.clone(), started: time.Now().UnixMilli()}
 	l.self.Alive = true
 	largest := l.self // flags have a fixed size, but the cluster id may still come
@@ -191,6 +201,10 @@ func (l *List) Update(edit func(*Member)) error {
 	if n := len(appendMeta(nil, next)); n > memberlist.MetaMaxSize {
 		l.mu.Unlock()
 		return fmt.Errorf("membership: metadata of %d bytes, limit %d", n, memberlist.MetaMaxSize)
+	}
+	if next.Cluster != l.self.Cluster {
+		l.adopted = true
+		wake.Poke(l.rejoin)
 	}
 	l.self = next
 	l.mu.Unlock()
@@ -323,6 +337,7 @@ func (l *List) gossipConfig(ctx context.Context) (*memberlist.Config, error) {
 	conf.TCPTimeout = 2 * time.Second
 	conf.DeadNodeReclaimTime = 100 * time.Millisecond // a node may come back at another address
 	conf.Delegate, conf.Events, conf.Conflict, conf.Alive = delegate{l}, delegate{l}, delegate{l}, delegate{l}
+	conf.Merge = delegate{l}
 	conf.Logger = libraryLogger(l.log)
 	return conf, errors.Join(faults...)
 }

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"shardkv/internal/wake"
@@ -26,12 +25,15 @@ const (
 
 // rejoinLoop looks for members that are not there, for ever.
 func (l *List) rejoinLoop(ctx context.Context) {
-	stored := readPeers(l.config.PeersFile, l.log)
-	written := slices.Clone(stored)
+	var written []netip.AddrPort
 	for {
 		l.resolve(ctx)
-		joined := l.joinMissing(ctx, stored)
-		if known := l.known(stored); !slices.Equal(known, written) && l.config.PeersFile != "" {
+		l.noteRemovals()
+		joined := l.joinMissing(ctx)
+		l.mu.Lock()
+		known := l.known()
+		l.mu.Unlock()
+		if !slices.Equal(known, written) && l.config.PeersFile != "" {
 			if err := writePeers(l.config.PeersFile, known); err != nil {
 				l.log.Warn("cannot keep the last known peers", "reason", err)
 			} else {
@@ -77,19 +79,18 @@ func (l *List) resolve(ctx context.Context) {
 	wg.Wait()
 }
 
-// joinMissing contacts the addresses at which no live member is known, and returns how many
-// answered. It stops once maxDials have: each tells of all the members that it knows.
-func (l *List) joinMissing(ctx context.Context, stored []netip.AddrPort) int {
+// missing returns the addresses to contact in this round, in random order.
+func (l *List) missing() []netip.AddrPort {
 	l.mu.Lock()
-	var targets []netip.AddrPort
-	for _, addrs := range l.resolved {
-		targets = append(targets, addrs...)
-	}
-	targets = append(targets, stored...)
+	targets := append(l.seedAddrs(), l.stored...)
 	for _, r := range l.others {
 		targets = append(targets, r.addr)
 	}
 	targets = slices.DeleteFunc(targets, func(a netip.AddrPort) bool { return l.heard(a) })
+	if l.adopted { // Members ignored this node while it had no cluster, and it may have ignored some.
+		targets = append(targets, slices.DeleteFunc(l.seedAddrs(), l.isOwn)...)
+		l.adopted = false
+	}
 	if time.Now().Before(l.moved) { // who takes our earlier address for dead by now will take the new one
 		for _, r := range l.others {
 			if r.Alive && len(targets) < maxJoin {
@@ -101,30 +102,28 @@ func (l *List) joinMissing(ctx context.Context, stored []netip.AddrPort) int {
 	slices.SortFunc(targets, netip.AddrPort.Compare)
 	targets = slices.Compact(targets)
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
-	if len(targets) > maxJoin {
-		targets = targets[:maxJoin]
+	return targets[:min(len(targets), maxJoin)]
+}
+
+// noteRemovals marks the members that the cluster has removed for good.
+func (l *List) noteRemovals() {
+	if l.config.Removed == nil {
+		return
 	}
-	var joined atomic.Int64
-	slots := make(chan struct{}, maxDials)
-	var wg sync.WaitGroup
-	for _, addr := range targets {
-		select {
-		case slots <- struct{}{}:
-		case <-ctx.Done():
+	removed := l.config.Removed()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range l.others {
+		if removed[r.Node] {
+			r.removed = true
+			l.dropStored(r.addr)
 		}
-		if ctx.Err() != nil || joined.Load() >= maxDials {
-			break
-		}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if n, _ := l.gossip.Join([]string{addr.String()}); n > 0 {
-				joined.Add(1)
-				l.learnAlias(addr)
-			}
-		})
 	}
-	wg.Wait()
-	return int(joined.Load())
+}
+
+// dropStored forgets the address of a member that is gone for good. l.mu is held.
+func (l *List) dropStored(addr netip.AddrPort) {
+	l.stored = slices.DeleteFunc(l.stored, func(a netip.AddrPort) bool { return a == addr })
 }
 
 // learnAlias finds out who answers at an address that nobody advertises, such as
@@ -174,7 +173,7 @@ func (l *List) heard(addr netip.AddrPort) bool {
 		return true
 	}
 	for _, r := range l.others {
-		if r.Alive && r.addr == addr {
+		if r.Alive && !r.replaced && r.addr == addr {
 			return true
 		}
 	}
@@ -229,17 +228,19 @@ func (l *List) Alone() bool {
 	return unheard && l.self.settled && len(l.others) == 0
 }
 
-// known returns the addresses to try after a restart: of all members, or the
-// stored ones while there are none.
-func (l *List) known(stored []netip.AddrPort) []netip.AddrPort {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// known returns the addresses to try after a restart: those of all members and the stored ones
+// of seeds, or all stored ones while there are no members. l.mu is held.
+func (l *List) known() []netip.AddrPort {
+	known := slices.Clone(l.stored)
 	if len(l.others) == 0 {
-		return stored
+		return known
 	}
-	var known []netip.AddrPort
+	seeds := l.seedAddrs()
+	known = slices.DeleteFunc(known, func(a netip.AddrPort) bool { return !slices.Contains(seeds, a) })
 	for _, r := range l.others {
-		known = append(known, r.addr)
+		if !r.removed {
+			known = append(known, r.addr)
+		}
 	}
 	slices.SortFunc(known, netip.AddrPort.Compare)
 	return slices.Compact(known)

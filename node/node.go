@@ -246,6 +246,7 @@ func (n *Node) openMembership(ctx context.Context) (err error) {
 		ClusterName: n.cfg.Cluster.Name, Bind: n.cfg.Listen.Gossip, Advertise: n.cfg.Advertise.Gossip,
 		Join: n.cfg.Gossip.Join, Key: []byte(n.cfg.Gossip.Key), AcceptKeys: acceptKeys(n.cfg.Gossip),
 		PeersFile: n.dir.Path(datadir.PeersFile), MaxGroups: mostGroups(n.cfg.Roles), Log: n.log,
+		Removed: func() map[string]bool { return n.peers.Registry().Hosts.Removed },
 	})
 	n.listed.Store(err == nil)
 	return listening(ctx, "gossip", n.cfg.Listen.Gossip, err)
