@@ -86,7 +86,8 @@ func (c *Clock) Compared(term uint64) bool { return c.Stamp(term) != 0 }
 func (c *Clock) Good() <-chan struct{} { return c.good.Next() }
 
 // HostClock describes a host whose Clock.Wall ignores short jumps.
-type HostClock interface {
+// It is an alias, so that group.Config exposes no internal type.
+type HostClock = interface {
 	// Sync gives a node that has just started the time of those that run.
 	Sync(ctx context.Context)
 	// Earliest returns the lesser of Clock.Wall and the host's own clock.
