@@ -49,9 +49,13 @@ func (q *queue) handBackRest(replies []kv.Reply) next {
 			o.seg.locked.Store(true)
 		}
 	}
-	for len(q.waiting) > 0 && q.waiting[0].seg.locked.Load() {
-		q.batch, q.waiting, replies = append(q.batch, q.waiting[0]), q.waiting[1:], append(slices.Clip(replies), lockedReply)
+	n := 0
+	for n < len(q.waiting) && q.waiting[n].seg.locked.Load() {
+		n++
 	}
+	replies = slices.Concat(replies, slices.Repeat([]kv.Reply{lockedReply}, n))
+	q.batch = append(q.batch, q.waiting[:n]...)
+	q.waiting = slices.Delete(q.waiting, 0, n)
 	for i, o := range q.batch {
 		q.finish(o, replies[i])
 	}

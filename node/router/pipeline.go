@@ -26,6 +26,7 @@ type pipeline struct {
 func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
 	c.caller.set(ctx, c.notify)
 	c.startTimeout()
+	clear(c.replies)
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
 	c.shards = c.shards[:0]
 	p := pipeline{c: c, cmds: cmds, opt: opt}

@@ -165,7 +165,7 @@ func (q *queue) form(clock int64, m *writeMessage) bool {
 		}
 	}
 	q.batch = append(q.batch[:0], q.waiting[:n]...)
-	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
+	q.waiting = slices.Delete(q.waiting, 0, n) // clears the rest: an op keeps its whole pipeline alive
 	q.commands = q.commands[:0]
 	for _, o := range q.batch {
 		o.state = flying

@@ -86,13 +86,16 @@ func (o *outbox) sendReads(k kind, until time.Time) bool {
 	line, loop := o.line(k), until.IsZero()
 	m.until = until
 	for len(m.reads) == 0 {
-		if m.segs = line.Take(m.segs[:0], MaxBatchCommands); len(m.segs) == 0 {
+		clear(m.segs)
+		m.segs = line.Take(m.segs[:0], MaxBatchCommands)
+		if len(m.segs) == 0 {
 			return false
 		}
 		m.segs = o.r.skipLate(m.segs, line.Cutoff(o.r.cfg.Timeout))
 		if rest := m.fill(); len(rest) > 0 || len(m.reads) == MaxBatchCommands {
 			line.PutBack(rest)
-			o.kick(k) // what had no room does not wait for the answer
+			clear(rest) // recycle does not reach it
+			o.kick(k)   // what had no room does not wait for the answer
 		}
 	}
 	flight := line.Depart(m.bytes)

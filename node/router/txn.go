@@ -87,7 +87,10 @@ func (c *Conn) PipelineErr() error {
 }
 
 // EndPipeline implements coordinator.Session.
-func (c *Conn) EndPipeline() { c.failed = false }
+func (c *Conn) EndPipeline() {
+	c.failed = false
+	clear(c.replies) // no pool counts what an idle connection holds
+}
 
 // failsPipeline says whether a write's reply stops the commands that wait for it.
 func failsPipeline(p kv.Reply) bool {

@@ -57,10 +57,10 @@ func newWork(n int, notify chan struct{}) *work {
 
 // recycle ends the use of a work whose segments are all finished.
 func (w *work) recycle() {
+	clear(w.ops) // a message that is still being handed out may point here
 	if len(w.ops) > maxPooledOps {
 		return
 	}
-	clear(w.ops)
 	clear(w.segs)
 	clear(w.last)
 	clear(w.ready)

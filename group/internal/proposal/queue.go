@@ -165,7 +165,7 @@ func (q *queue) remove(s *submission) bool {
 	defer q.mu.Unlock()
 	for i, t := range q.list {
 		if t == s {
-			q.list = append(q.list[:i], q.list[i+1:]...)
+			q.list = slices.Delete(q.list, i, i+1)
 			q.count(s, -1)
 			return true
 		}
