@@ -13,6 +13,9 @@ const (
 	FlushDone   = iota
 	FlushLocked // a transaction holds one of the keys
 	FlushBehind // it has deleted rows of earlier flushes, of which there are too many
+	// FlushParts is FlushLocked for transactions in parts, from cluster version 4 on. The number of
+	// their records is added to it, so the reply changes while they make progress.
+	FlushParts
 )
 
 // FlushCommand returns the command that empties one database, or all, in the shard that it is

@@ -1,38 +1,40 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/scan"
 )
 
 // flushShards is how many shards are flushed at a time.
 const flushShards = 256
 
-// Flush deletes the keys of one database or of all, shard by shard.
+var errOtherFlush = errors.New("TRYAGAIN another client's flush took until the client timeout: see shardkv status")
+
+// Flush deletes the keys of one database or of all, shard by shard. Its time counts from this
+// call, and nothing is sent for it once it has returned.
 func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
-	var begun bool
+	c.caller.set(ctx, c.notify)
+	c.startTimeout()
+	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now()}
 	err := c.fenceAll(ctx)
 	if err == nil && c.r.txnVersion() >= version.V3 {
-		begun, err = c.flushTogether(ctx, kv.FlushCommand(db, all))
+		err = f.run()
 	} else if err == nil {
-		begun, err = c.flushByWalking(ctx, db, all)
+		f.begun, err = c.flushByWalking(ctx, db, all)
 	}
 	c.floor = time.Now()
-	if err != nil && begun {
+	if err != nil && f.begun {
 		cause := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "TIMEOUT "), "TRYAGAIN ")
 		err = fmt.Errorf("TIMEOUT some keys may remain; send the command again (for one shard: %s)", cause)
 	}
@@ -40,96 +42,131 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	return err
 }
 
-// flushTogether lets the node's clients share a flush, which costs a write in every shard. The first
-// one that a client joins may have begun before its request, so only the second counts.
-func (c *Conn) flushTogether(ctx context.Context, cmd kv.Command) (begun bool, err error) {
-	for joined, own := 0, false; joined < 2; joined++ {
-		_, shared, _ := c.r.flushes.Do(fmt.Sprint(cmd.Op, cmd.DB), func() (any, error) {
-			own = true
-			begun, err = c.flushInLog(ctx, cmd)
-			return nil, err
-		})
-		if own || joined == 1 && shared == nil {
-			return begun, err
-		}
-	}
-	return c.flushInLog(ctx, cmd)
+// flush is one client's request for a kv.FlushCommand in every shard.
+type flush struct {
+	c       *Conn
+	cmd     kv.Command
+	arrived time.Time
+	begun   bool // a shard may have been emptied
 }
 
-// flushInLog has every shard execute a kv.FlushCommand. begun says whether one has.
-func (c *Conn) flushInLog(ctx context.Context, cmd kv.Command) (begun bool, err error) {
+// flushPass is one pass over the shards. It costs a write in each, so the node's clients share it.
+// One of them sends it, within that client's own time.
+type flushPass struct {
+	advanced wake.Signal
+	done     chan struct{}
+	err      error
+}
+
+// flushTarget tells apart the flushes that cannot share a pass.
+type flushTarget struct {
+	op kv.Op
+	db uint8
+}
+
+// run sends a pass, or waits for that of another client. The first one that it finds may have
+// begun before the request, so only a later one counts.
+func (f *flush) run() error {
+	passes := &f.c.r.flushes
+	target := flushTarget{f.cmd.Op, f.cmd.DB}
+	own := &flushPass{done: make(chan struct{})}
+	for counts := false; ; counts = true {
+		other, running := passes.LoadOrStore(target, own)
+		if !running {
+			own.err = f.send(own)
+			passes.Delete(target)
+			close(own.done)
+			return own.err
+		}
+		f.begun = true
+		err := f.await(other.(*flushPass))
+		if err == nil && counts {
+			return nil
+		}
+		if f.c.timeIsUp() {
+			return cmp.Or(err, errOtherFlush)
+		}
+	}
+}
+
+// await returns the outcome of another client's pass, unless this client's time is up first.
+func (f *flush) await(pass *flushPass) error {
+	for !f.c.timeIsUp() {
+		select {
+		case <-pass.done:
+			return pass.err
+		case <-pass.advanced.Next():
+			f.extend()
+		case <-f.c.notify:
+		}
+	}
+	return errOtherFlush
+}
+
+func (f *flush) extend() {
+	if !f.c.timeIsUp() && time.Since(f.arrived) < (largeTimeouts-1)*f.c.r.cfg.Timeout {
+		f.c.startTimeout()
+	}
+}
+
+// send has every shard execute the command. Only work that may outlast a timeout in a healthy
+// cluster gives it more time: further shards, and what flushAdvanced names.
+func (f *flush) send(pass *flushPass) error {
+	c := f.c
 	left := make([]shard.ID, c.r.cfg.Shards)
 	for i := range left {
 		left[i] = shard.ID(i)
 	}
-	c.caller.set(ctx, c.notify)
-	c.startTimeout()
-	for pause := delivery.FirstPause; len(left) > 0; {
+	last := make([]int64, len(left)) // each shard's last answer
+	for pause := delivery.FirstPause; ; {
 		shards := left[:min(len(left), flushShards)]
-		replies := make([]kv.Reply, len(shards))
-		w := c.begin(slices.Repeat([]kv.Command{cmd}, len(shards)), shards, mode{parts: true})
-		c.end(w, len(w.segs) == 0 || c.await(w, true), replies)
 		left = left[len(shards):]
-		advanced := false
-		for i, reply := range replies {
-			switch {
-			case reply.Kind == kv.Int && reply.Int == kv.FlushDone:
-				begun, advanced = true, true
-			case reply.Kind == kv.Int || handedBack(reply):
-				left, advanced = append(left, shards[i]), advanced || reply.Int == kv.FlushBehind
-			case err == nil || reply.Code() == kv.InDoubt:
-				err = errors.New(string(reply.Data))
-			}
-		}
+		replies, err := f.sendTo(shards)
 		if err != nil {
-			return begun, err
-		} else if advanced {
-			c.startTimeout()
-			continue
+			return err
 		}
-		if wake.Sleep(c.until, pause); c.timeIsUp() {
-			return begun, errors.New(string(lockedReply.Data))
-		}
-		pause = min(2*pause, longestRetryPause)
-	}
-	return begun, nil
-}
-
-// flushByWalking is the way of cluster version 2: ordinary DELs, a page at a time.
-func (c *Conn) flushByWalking(ctx context.Context, db uint8, all bool) (bool, error) {
-	var begun atomic.Bool
-	var mu sync.Mutex
-	err := c.r.scanner.EachShard(ctx, func(ctx context.Context, id shard.ID) error {
-		conn := c.r.Conn()
-		defer conn.Close()
-		err := conn.flushShard(ctx, group.Walk{Shard: id, DB: db, Limit: scan.PageKeys, ListDBs: all}, &begun)
-		mu.Lock()
-		defer mu.Unlock()
-		c.doubts = append(c.doubts, conn.doubts...)
-		return err
-	})
-	return begun.Load(), err
-}
-
-func (c *Conn) flushShard(ctx context.Context, w group.Walk, begun *atomic.Bool) error {
-	var others []byte
-	deletePage := func(p group.Page) error {
-		if w.ListDBs {
-			others = p.DBs
-		}
-		for keys := range slices.Chunk(p.Keys, scan.PageKeys) {
-			begun.Store(true)
-			if reply := c.Do(ctx, []kv.Command{{Op: kv.OpDel, DB: w.DB, Args: keys}}, Options{})[0]; reply.Kind == kv.Error {
-				return errors.New(string(reply.Data))
+		advanced := len(left) > 0 && slices.ContainsFunc(replies, flushed)
+		for i, id := range shards {
+			if !flushed(replies[i]) {
+				left = append(left, id)
+				advanced = advanced || flushAdvanced(last[id], replies[i].Int)
+				last[id] = replies[i].Int
 			}
 		}
-		return nil
-	}
-	first, err := w.DB, c.r.scanner.EachPage(ctx, w, deletePage)
-	for _, db := range others {
-		if w.DB, w.ListDBs = db, false; err == nil && db != first {
-			err = c.r.scanner.EachPage(ctx, w, deletePage)
+		if len(left) == 0 {
+			return nil
+		}
+		if advanced {
+			f.extend()
+			pass.advanced.Wake()
+		} else {
+			wake.Sleep(c.until, pause)
+			pause = min(2*pause, longestRetryPause)
+		}
+		if c.timeIsUp() {
+			return errors.New(string(lockedReply.Data))
 		}
 	}
-	return err
+}
+
+// sendTo returns the replies of some shards, and an error if one of them ends the flush.
+func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
+	replies = make([]kv.Reply, len(shards))
+	w := f.c.begin(slices.Repeat([]kv.Command{f.cmd}, len(shards)), shards, mode{parts: true})
+	f.c.end(w, len(w.segs) == 0 || f.c.await(w, true), replies)
+	for _, reply := range replies {
+		f.begun = f.begun || flushed(reply)
+		if reply.Kind != kv.Int && !handedBack(reply) && (err == nil || reply.Code() == kv.InDoubt) {
+			err = errors.New(string(reply.Data))
+		}
+	}
+	return replies, err
+}
+
+func flushed(p kv.Reply) bool { return p.Kind == kv.Int && p.Int == kv.FlushDone }
+
+// flushAdvanced says whether two answers of a shard show progress of what the flush waits for:
+// the deletion of earlier flushes' rows, or a transaction in parts.
+func flushAdvanced(before, now int64) bool {
+	return now == kv.FlushBehind || before >= kv.FlushParts && now != before
 }

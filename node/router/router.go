@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/singleflight"
-
 	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -130,7 +128,7 @@ type Router struct {
 	pipelines wake.Timeouts // the time that each may take
 
 	outboxes sync.Map // shard.GID -> *outbox
-	flushes  singleflight.Group
+	flushes  sync.Map // flushTarget -> *flushPass
 
 	ctx context.Context // ends with Close
 }

@@ -80,6 +80,12 @@ func (s *session) run(r coordinator.Request) (kv.Reply, error) {
 	return s.open().Run(s.ctx, r, s.config.Redirect)
 }
 
+// flush empties databases. It stops at a hang-up, or it would delete what the client writes next.
+func (s *session) flush(ctx context.Context, db uint8, all bool) error {
+	defer s.io.WatchHangUp(s.hangUp).Stop()
+	return s.open().Flush(ctx, db, all)
+}
+
 // pipelineErr returns an error if an earlier write of the pipeline has failed.
 func (s *session) pipelineErr() error {
 	if s.backend == nil {
