@@ -143,6 +143,7 @@ func (m *Merger) release(gid shard.GID, s *stream) {
 			m.out.Records = append(m.out.Records, *r)
 		}
 	}
+	s.held = nil // an empty slice would keep the records alive
 	s.held = nil
 }
 

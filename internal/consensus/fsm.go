@@ -122,6 +122,7 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 	}
 	if len(a.entries) > 0 {
 		a.apply(results[skipped:], bytes)
+		clear(a.entries) // or the longest batch would keep its data alive
 	}
 	if fault != nil {
 		a.fail(fault)
