@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/internal/version"
 )
 
 // These are part of the log's format.
@@ -17,6 +18,9 @@ const (
 	// flushWait is how long, in ms, a flush that has met a lock keeps new ones away. Otherwise
 	// it would never get between the transactions of a busy queue.
 	flushWait = 250
+	// flushWaitV4 takes its place from cluster version 4 on. Beside large transactions a flush
+	// needs longer to come again.
+	flushWaitV4 = 1000
 )
 
 // flush empties databases of a shard, all or none, and returns the reply to a kv.FlushCommand.
@@ -28,7 +32,7 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 		dbs = databases.All
 	}
 	if m.awaitLocks(s, t, dbs) {
-		return kv.FlushLocked
+		return m.lockedAnswer(s, dbs)
 	}
 	var used []uint8
 	for db := range uint8(kv.Databases) {
@@ -72,20 +76,51 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	return kv.FlushDone
 }
 
-// awaitLocks says whether intents lock keys in some databases of a shard. If they will end soon,
-// it keeps new ones away.
+// awaitLocks says whether intents lock keys in some databases of a shard, and keeps new ones
+// away. Before cluster version 4 it does so only if they will end soon.
 func (m *Machine) awaitLocks(s shard.ID, t *databases.Table, dbs databases.Set) bool {
-	intents := slices.DeleteFunc(m.txns.OfShard(s), func(rec *txn.Record) bool { return !usesAny(rec.Ops, dbs) })
-	lasting := func(rec *txn.Record) bool { return rec.Part > 0 || m.clock-rec.Time >= txn.StuckAfter }
-	if len(intents) > 0 && !slices.ContainsFunc(intents, lasting) {
-		if m.clock >= t.WaitUntil {
-			t.Waiting = 0
-		}
-		t.Waiting, t.WaitUntil = t.Waiting|dbs, m.clock+flushWait
-		m.tableChanged(s)
+	intents := m.intentsIn(s, dbs)
+	lasting := func(rec *txn.Record) bool { return isPart(rec) || m.clock-rec.Time >= txn.StuckAfter }
+	switch {
+	case len(intents) == 0:
+	case m.version >= version.V4:
+		m.holdBackLocks(s, t, dbs, flushWaitV4)
+	case !slices.ContainsFunc(intents, lasting):
+		m.holdBackLocks(s, t, dbs, flushWait)
 	}
 	return len(intents) > 0
 }
+
+func (m *Machine) holdBackLocks(s shard.ID, t *databases.Table, dbs databases.Set, ms int64) {
+	if m.clock >= t.WaitUntil {
+		t.Waiting = 0
+	}
+	t.Waiting, t.WaitUntil = t.Waiting|dbs, m.clock+ms
+	m.tableChanged(s)
+}
+
+// lockedAnswer returns the reply to a flush that has met a lock. A transaction in parts may be at
+// work in another shard, so its records are counted in the whole group.
+func (m *Machine) lockedAnswer(s shard.ID, dbs databases.Set) int64 {
+	large := map[txn.ID]bool{}
+	for _, rec := range m.intentsIn(s, dbs) {
+		if isPart(rec) {
+			large[rec.ID] = true
+		}
+	}
+	if m.version < version.V4 || len(large) == 0 {
+		return kv.FlushLocked
+	}
+	records := slices.DeleteFunc(m.txns.All(), func(rec *txn.Record) bool { return !large[rec.ID] })
+	return kv.FlushParts + int64(len(records))
+}
+
+// intentsIn returns the intents that lock keys in some databases of a shard.
+func (m *Machine) intentsIn(s shard.ID, dbs databases.Set) []*txn.Record {
+	return slices.DeleteFunc(m.txns.OfShard(s), func(rec *txn.Record) bool { return !usesAny(rec.Ops, dbs) })
+}
+
+func isPart(rec *txn.Record) bool { return rec.Part > 0 }
 
 func usesAny(ops []txn.Op, dbs databases.Set) bool {
 	return slices.ContainsFunc(ops, func(op txn.Op) bool { return dbs.Has(op.Key.DB) })
@@ -94,7 +129,11 @@ func usesAny(ops []txn.Op, dbs databases.Set) bool {
 // yieldsToFlush says whether a step would take its first locks where a flush is waiting.
 func (m *Machine) yieldsToFlush(step *txn.Step) bool {
 	t := m.tables[step.Shard]
-	return t != nil && m.clock < t.WaitUntil && step.Kind == txn.Prepare && step.Part <= 1 && usesAny(step.Ops, t.Waiting)
+	if t == nil || m.clock >= t.WaitUntil || step.Kind != txn.Prepare || step.Part > 1 || !usesAny(step.Ops, t.Waiting) {
+		return false
+	}
+	// Small transactions go on while the flush waits for a large one anyway.
+	return m.version < version.V4 || step.Part == 1 || !slices.ContainsFunc(m.intentsIn(step.Shard, t.Waiting), isPart)
 }
 
 // continueTable does a Tick's share of the work of a table, and returns what is left of a budget of rows.

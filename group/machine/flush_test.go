@@ -189,6 +189,41 @@ func TestFlushHoldsBackNewLocks(t *testing.T) {
 	}
 }
 
+// If this fails, large copies that overlap keep a flush out for ever, or a version 3 log replays differently.
+func TestFlushHoldsBackLargeTransactions(t *testing.T) {
+	for v, want := range map[version.Cluster][]any{
+		version.V3: {kv.FlushLocked, txn.OK, txn.OK, txn.OK, kv.FlushLocked, txn.OK, kv.FlushLocked},
+		version.V4: {kv.FlushParts + 1, txn.Busy, txn.OK, txn.OK, kv.FlushParts + 2, txn.Busy, kv.FlushDone},
+	} {
+		s := newCountedShard(t)
+		s.groups[0].step(machine.EncodeUpgrade(s.clock, v))
+		send := func(origin uint64, step txn.Step) txn.Verdict {
+			step.ID, step.Stamp = txn.ID{Lane: shard.Lane{Origin: origin}, Seq: 1}, s.clock
+			if step.Kind == txn.Prepare {
+				step.Ops = []txn.Op{{Key: kv.Key{Name: "source"}}}
+			}
+			entry := machine.EncodeBatches(s.clock, [][]byte{machine.StepBatch(&step, false).Append(nil)})
+			return txn.Verdict(s.groups[0].step(entry).Replies[0].Replies[0].Int)
+		}
+		const large, nextLarge, small, nextSmall = 11, 12, 13, 14
+		send(large, txn.Step{Kind: txn.Prepare, Part: 1})
+		got := []any{
+			s.flush(0),
+			send(nextLarge, txn.Step{Kind: txn.Prepare, Part: 1}),
+			send(small, txn.Step{Kind: txn.Prepare}),
+			send(large, txn.Step{Kind: txn.Prepare, Part: 2}),
+			s.flush(0),
+		}
+		send(large, txn.Step{Kind: txn.Rollback})
+		send(small, txn.Step{Kind: txn.Rollback})
+		s.clock += 500
+		got = append(got, send(nextSmall, txn.Step{Kind: txn.Prepare}), s.flush(0))
+		if fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("version %d: got %v, want %v", v, got, want)
+		}
+	}
+}
+
 // BenchmarkCounters applies SETs to a store whose tables hold 200,000 keys, in shards that
 // count and in others. An op is one SET.
 func BenchmarkCounters(b *testing.B) {

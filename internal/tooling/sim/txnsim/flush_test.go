@@ -21,6 +21,7 @@ func TestFlushes(t *testing.T) {
 	for seed := range uint64(seeds(t) / 5) {
 		w := newWorldAt(t, seed, reached, version.V2)
 		w.flushes = true
+		target := []version.Cluster{version.V3, version.V4}[seed%2]
 		w.spawn(func(p *process) {
 			p.fill("queue", pick(w, 50, 500))
 			for i := range pick(w, 0, 0, 8) { // more than one entry counts or deletes
@@ -35,9 +36,9 @@ func TestFlushes(t *testing.T) {
 				w.spawn(pick(w, (*process).flusher, (*process).client, (*process).client))
 			}
 			if g := i / 100; i%100 == 50 && g < groups {
-				w.groups[g].commit(machine.EncodeUpgrade(0, version.V3))
+				w.groups[g].commit(machine.EncodeUpgrade(0, target))
 			} else if g == groups {
-				w.version = version.V3
+				w.version = target
 			}
 			if w.step(); w.chance(3) {
 				pick(w, w.groups...).commit(machine.EncodeCount(0, shard.ID(w.rng.IntN(shards))))
@@ -71,7 +72,7 @@ func (p *process) flusher() {
 			p.fill(tag, pick(w, 5, 50))
 		}
 		cmd, s := kv.FlushCommand(uint8(w.rng.IntN(2)), w.chance(50)), shard.Of([]byte(tag), shards)
-		for w.version == version.V3 && w.chance(90) {
+		for w.version >= version.V3 && w.chance(90) {
 			p.id.Seq++
 			w.oracle.byID[p.id] = new(operation)
 			b := machine.Batch{Lane: p.id.Lane, Seq: p.id.Seq, Shard: s, Stamp: w.route(s).leader.Clock(), Commands: []kv.Command{cmd}}
@@ -135,7 +136,7 @@ func (w *world) checkCounts(s shard.ID) {
 			w.fail("WALK", "shard %d shows %d keys in database %d, not %d", s, walked, db, want[db])
 		}
 		switch n, ok := view.KeyCount(&r.rows, s, db); {
-		case !ok && walked > 0 && view.Version() == version.V3:
+		case !ok && walked > 0 && view.Version() >= version.V3:
 			w.reached["keys not counted"]++
 		case !ok:
 		case n < walked || n > stored[db]: // a key that expired under a lock may still count
