@@ -1,0 +1,156 @@
+package router
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"shardkv/group"
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+	"shardkv/node/internal/coordinator"
+)
+
+// scenario answers each attempt with its next outcome, after a second, and notes the attempt's way.
+// An outcome with "!" comes at once, and the last one repeats.
+// It is the txn.Cluster of the router's transactions.
+type scenario struct {
+	mu       sync.Mutex
+	outcomes []string
+	ways     []string
+}
+
+func (s *scenario) next(way string, commands int) string {
+	s.mu.Lock()
+	outcome := s.outcomes[min(len(s.ways), len(s.outcomes)-1)]
+	if commands > 1 {
+		way += strconv.Itoa(commands)
+	}
+	s.ways = append(s.ways, way)
+	s.mu.Unlock()
+	if !strings.HasSuffix(outcome, "!") {
+		<-time.After(time.Second)
+	}
+	return strings.TrimSuffix(outcome, "!")
+}
+
+func (s *scenario) write(_ int, a attempt) fate {
+	cmds, way := a.batches[0].Commands, "batch"
+	if cmds[0].Large {
+		way = "alone"
+	}
+	reply := machine.BatchReply{Replies: slices.Repeat([]kv.Reply{kv.SkippedReply}, len(cmds))}
+	switch s.next(way, len(cmds)) {
+	case "ok":
+		return fate{}
+	case "locked":
+		reply = machine.BatchReply{Code: machine.Locked}
+	case "deferred":
+		reply.Replies[0] = kv.DeferredReply
+	case "limit":
+		reply.Replies[0] = kv.ErrorReply(kv.TextReplySize)
+	}
+	return fate{reply: []machine.BatchReply{reply}}
+}
+
+func (s *scenario) read(_ int, reads []group.Read) ([]group.ReadReply, error, bool) {
+	switch s.next("batch", len(reads)) {
+	case "locked":
+		return []group.ReadReply{{Code: machine.Locked}}, nil, true
+	case "limit":
+		return []group.ReadReply{{Reply: kv.ErrorReply(kv.TextReplySize)}}, nil, true
+	}
+	return nil, nil, false
+}
+
+func (*scenario) Version() version.Cluster      { return version.V3 }
+func (*scenario) Shards() int                   { return testShards }
+func (*scenario) Group(shard.ID) shard.GID      { return 1 }
+func (*scenario) Send(steps []txn.Step) []error { return make([]error, len(steps)) }
+
+func (s *scenario) Query(queries []txn.Query) ([]txn.Answer, error) {
+	keys := len(queries[0].Ops)
+	answers := []txn.Answer{{States: make([]txn.State, keys)}}
+	if queries[0].Kind != txn.Load {
+		return answers, nil
+	}
+	errs := map[string]error{"large": txn.ErrTooLarge, "oom": txn.Refusal("OOM no room"), "stuck": txn.ErrStuck}
+	return answers, errs[s.next("txn", keys)]
+}
+
+// Each row is a pipeline on one shard, the outcomes of its attempts, and the ways that they took.
+// A number counts the commands of a batch, or the keys of a transaction.
+func TestFallbacks(t *testing.T) {
+	const v1, v2, v3 = version.V1, version.V2, version.V3
+	for _, tc := range []struct {
+		version                           version.Cluster
+		pipeline, outcomes, ways, replies string
+		timeouts                          time.Duration // after which it is given up; repeated ways are then named once
+	}{
+		{v3, "INCR a", "ok", "batch", "1", 0},
+		{v3, "INCR a", "locked ok", "batch txn", "1", 0},
+		{v3, "GET a", "locked ok", "batch txn", "nil", 0},
+		{v3, "INCR a;GET b", "locked ok", "batch txn2", "1,nil", 0},
+		{v3, "INCR a;INCR b", "locked oom ok", "batch2 txn2 txn txn", "1,1", 0},
+		{v3, "INCR a", "locked oom", "batch txn", "-OOM", 0},
+		{v3, "INCR a", "locked large locked ok", "batch txn alone alone", "1", 0},
+		{v2, "INCR a", "locked large ok", "batch txn batch", "1", 0},
+		{v3, "INCR a", "locked stuck!", "batch txn", "-TRYAGAIN", 1},
+		{v3, "INCR a", "locked large locked!", "batch txn alone", "-TRYAGAIN", 1},
+
+		{v3, "INCR a", "deferred ok", "batch batch", "1", 0},
+		{v3, "INCR a", "deferred locked ok", "batch batch txn", "1", 0},
+		{v3, "INCR a", "deferred skipped deferred ok", "batch batch batch alone", "1", 0},
+		{v3, "INCR a", "skipped deferred deferred ok", "batch batch batch alone", "1", 0},
+		{v3, "INCR a", "deferred deferred limit ok", "batch batch alone txn", "1", 0},
+		{v3, "INCR a", "deferred deferred limit large", "batch batch alone txn", "-ERR", 0},
+		{v3, "INCR a;INCR b", "deferred deferred limit ok", "batch2 batch2 alone txn batch", "1,1", 0},
+		{v3, "INCR a;INCR a;INCR a", "deferred deferred ok", "batch3 batch3 alone batch2", "1,2,3", 0},
+		{v3, "INCR a;INCR a;INCR a;INCR a", "deferred deferred ok", "batch4 batch4 txn", "1,2,3,4", 0},
+		{v3, "INCR a;INCR a;INCR a;INCR a", "deferred deferred oom ok", "batch4 batch4 txn alone alone alone alone", "1,2,3,4", 0},
+		{v3, "INCR a", "deferred! deferred! locked!", "batch alone", "-TRYAGAIN", 12},
+
+		{v3, "GET a", "limit ok", "batch txn", "nil", 0},
+		{v2, "GET a", "limit", "batch", "-ERR", 0},
+		{v3, "INCR a", "limit", "batch", "-ERR", 0},
+		{v3, "GET a;GET b", "limit ok", "batch2 txn batch", "nil,nil", 0},
+		{v3, "GET a", "locked oom ok", "batch txn txn", "nil", 0},
+		{v2, "GET a", "locked oom", "batch txn", "-OOM", 0},
+		{v2, "MGET a b", "limit ok", "batch txn2", "[nil nil]", 0},
+		{v1, "MGET a b", "limit ok", "batch batch batch", "[nil nil]", 0},
+		{v1, "MGET a", "limit", "batch", "-ERR", 0},
+	} {
+		t.Run(fmt.Sprint(tc.version, " ", tc.pipeline, " ", tc.outcomes), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, s := newFake(), &scenario{outcomes: strings.Fields(tc.outcomes)}
+				f.fate, f.onRead = s.write, s.read
+				r := open(t, f, func(c *Config) {
+					c.Querier, c.ClusterVersion = noQueries{}, func() version.Cluster { return tc.version }
+				})
+				defer end(t, r)
+				r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)
+				start := time.Now()
+				lines := strings.Split(strings.ReplaceAll(tc.pipeline, " ", " {tag}"), ";")
+				expect(t, do(t, r.Conn(), lines...), strings.Split(tc.replies, ",")...)
+				if tc.timeouts > 0 {
+					s.ways = slices.Compact(s.ways)
+					if took := time.Since(start); (took - tc.timeouts*DefaultTimeout).Abs() > DefaultTimeout/7 {
+						t.Errorf("given up after %v, want %d timeouts", took, tc.timeouts)
+					}
+				}
+				if got := strings.Join(s.ways, " "); got != tc.ways {
+					t.Errorf("ways %q, want %q", got, tc.ways)
+				}
+			})
+		})
+	}
+}
