@@ -191,7 +191,7 @@ func (c *Conn) refuse(o *op, id shard.ID, opt mode) (kv.Reply, bool) {
 	}
 	r := c.r
 	if opt.Redirect {
-		replica := opt.ReadOnly && !o.cmd.IsWrite() && r.cfg.Table.Hosts(r.locator.Owner(id))
+		replica := opt.ReadOnly && !o.cmd.IsWrite() && r.cfg.Table.Hosts(r.dispatcher.Owner(id))
 		if client := r.ledElsewhere(id); client != "" && !replica && len(o.cmd.Keys()) > 0 {
 			return movedReply(o.cmd.Keys()[0], client), true
 		}

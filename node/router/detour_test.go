@@ -8,7 +8,6 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/locate"
 )
 
 // While a shard's new owner waits for it the old one serves it: commands go there,
@@ -24,7 +23,7 @@ func TestDetour(t *testing.T) {
 		for i := range 100 {
 			n := strconv.Itoa(i + 1)
 			expect(t, do(t, c, "APPEND "+k+" a", "STRLEN "+k), n, n)
-			<-time.After(locate.DetourFor / 10)
+			<-time.After(delivery.DetourFor / 10)
 		}
 		if n := f.sentTo(1); n != 1 {
 			t.Errorf("the owner that does not serve yet was sent %d batches of 100", n)

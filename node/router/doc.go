@@ -36,7 +36,7 @@
 //   - Everything that waits is bounded. Large writes and replies wait for the node's
 //     memory budget and are refused beyond, and small ones pass them (memory.go).
 //
-// Below internal, locate finds a shard's group, delivery is the loop that reaches its
+// Below internal, delivery finds a shard's group and reaches its
 // leader, txnclient carries transactions, and scan walks the keyspace.
 //
 // It must not know how nodes find each other, what travels on the wire, or what

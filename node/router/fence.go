@@ -94,7 +94,7 @@ func (c *Conn) fence(ctx context.Context) {
 		graces[i] = c.startFence(d).Add(min(fenceGrace, c.r.cfg.Timeout/4))
 	}
 	for i, d := range c.doubts {
-		if node, _ := c.r.cfg.Table.Leader(c.r.locator.Serving(d.shards[0])); node != "" && time.Now().Before(graces[i]) {
+		if node, _ := c.r.cfg.Table.Leader(c.r.dispatcher.Serving(d.shards[0])); node != "" && time.Now().Before(graces[i]) {
 			ctx, cancel := context.WithDeadline(ctx, graces[i])
 			_ = c.awaitFence(ctx, d)
 			cancel()

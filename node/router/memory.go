@@ -53,7 +53,7 @@ func (c *Conn) admitWrites(w *work, cmds []kv.Command, shards []shard.ID, opt mo
 		if large == nil {
 			large = map[shard.GID]int{}
 		}
-		large[c.r.locator.Serving(shards[i])] += size
+		large[c.r.dispatcher.Serving(shards[i])] += size
 	}
 	if large != nil {
 		if err := c.enterWindows(w, large); err != nil {
@@ -166,7 +166,7 @@ func (s *segment) reserve() int64 {
 }
 
 func (c *Conn) sendAlone(m *readMessage, s *segment) {
-	cfg, gid := &c.r.cfg, c.r.locator.Serving(s.shard)
+	cfg, gid := &c.r.cfg, c.r.dispatcher.Serving(s.shard)
 	if gid == 0 {
 		c.r.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
 		return

@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
 	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/locate"
 )
 
 // outbox is what goes to one group: queues that have a batch to send, and reads.
@@ -17,12 +16,12 @@ type outbox struct {
 	r      *Router
 	gid    shard.GID
 	clock  atomic.Int64 // the group's log time as last told to this node, ms
-	writes delivery.Line[*queue]
-	reads  delivery.Line[*segment]
-	near   delivery.Line[*segment] // reads for this node's replica, which does not lead
-	hot    delivery.Line[*segment] // reads of hot keys, for any replica
-	turns  wake.Timeouts           // of what replicas read that do not lead
-	others locate.Targets
+	writes delivery.SendQueue[*queue]
+	reads  delivery.SendQueue[*segment]
+	near   delivery.SendQueue[*segment] // reads for this node's replica, which does not lead
+	hot    delivery.SendQueue[*segment] // reads of hot keys, for any replica
+	turns  wake.Timeouts                // of what replicas read that do not lead
+	others delivery.Targets
 	large  budget.Window // of writes with a large argument
 }
 
@@ -81,7 +80,7 @@ func fillMessage(segs []*segment) bool {
 }
 
 // line is where reads of a kind wait.
-func (o *outbox) line(k kind) *delivery.Line[*segment] {
+func (o *outbox) line(k kind) *delivery.SendQueue[*segment] {
 	switch k {
 	case readingNear:
 		return &o.near

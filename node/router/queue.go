@@ -67,7 +67,7 @@ func (q *queue) submit(s *segment) *outbox {
 // routeWrite puts a queue into the outbox of the group that serves its shard now;
 // nil if there is none, then it is looked at again later.
 func (r *Router) routeWrite(q *queue) *outbox {
-	gid := r.locator.Serving(q.shard)
+	gid := r.dispatcher.Serving(q.shard)
 	if gid == 0 {
 		if q.noOwner() {
 			r.pause(q)

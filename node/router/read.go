@@ -41,7 +41,7 @@ func (r *Router) routeRead(s *segment) touch {
 		s.call.handBack(s)
 		return touch{}
 	}
-	gid := r.locator.Serving(s.shard)
+	gid := r.dispatcher.Serving(s.shard)
 	if gid == 0 {
 		r.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
 		return touch{}
@@ -218,14 +218,14 @@ func (o *outbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kin
 	}
 	for i, p := range replies {
 		if p.Code == machine.OK {
-			o.r.locator.Learn(m.reads[i].Shard, p.Code, o.gid, 0)
+			o.r.dispatcher.Learn(m.reads[i].Shard, p.Code, o.gid, 0)
 		}
 	}
 	for i, s := range m.segs {
 		refusal, over := s.answered(m, m.part(i, replies))
 		if !over {
 			if refusal.Code != machine.OK {
-				o.r.locator.Learn(s.shard, refusal.Code, o.gid, refusal.Ask)
+				o.r.dispatcher.Learn(s.shard, refusal.Code, o.gid, refusal.Ask)
 			}
 			o.goOnReading(s, refusal.Code, mine)
 		}

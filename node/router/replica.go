@@ -85,9 +85,9 @@ func (o *outbox) askReplica(node string, m *readMessage) ([]group.ReadReply, err
 // segments that it has not answered whole, and puts segs in another order.
 func (r *Router) readStale(segs []*segment, floor time.Time) (left []*segment) {
 	for rest := segs; len(rest) > 0; {
-		gid, n := r.locator.Serving(rest[0].shard), 1
+		gid, n := r.dispatcher.Serving(rest[0].shard), 1
 		for i, s := range rest[1:] {
-			if r.locator.Serving(s.shard) == gid {
+			if r.dispatcher.Serving(s.shard) == gid {
 				rest[n], rest[i+1] = s, rest[n]
 				n++
 			}

@@ -13,7 +13,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/locate"
+	"shardkv/node/router/internal/delivery"
 )
 
 // ways counts what a router tells of its reads.
@@ -150,7 +150,7 @@ func TestFollowerReads(t *testing.T) {
 		}
 		fault, tries := error(peers.ErrBehind), 0
 		f.onReplica = func(context.Context, string, []group.Read) error { tries++; return fault }
-		for _, pause := range []time.Duration{locate.BehindPause, locate.FailedPause} {
+		for _, pause := range []time.Duration{delivery.BehindPause, delivery.FailedPause} {
 			w.reads, tries = [Ways]int{}, 0
 			begin := time.Now()
 			for time.Since(begin) < pause {
@@ -227,7 +227,7 @@ func TestRoundRobin(t *testing.T) {
 			t.Fatalf("with one that refuses: reads %v", got)
 		}
 		f.onReplica = nil
-		<-time.After(locate.FailedPause)
+		<-time.After(delivery.FailedPause)
 		if got := reads(30); got["n3"] != 10 {
 			t.Fatalf("once it is well again: reads %v", got)
 		}

@@ -93,7 +93,7 @@ func (c *Conn) readPages(read group.Read, sink paging.Sink, earlier []kv.Reply) 
 	case begun:
 		sink.Abort()
 	}
-	return delivery.Reason{Cause: delivery.Unreachable, Group: c.r.locator.Serving(read.Shard)}.Reply(), !begun
+	return delivery.Reason{Cause: delivery.Unreachable, Group: c.r.dispatcher.Serving(read.Shard)}.Reply(), !begun
 }
 
 // pinProtocol is the delivery.Protocol that begins paged reads, each of which travels alone.

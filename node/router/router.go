@@ -20,7 +20,6 @@ import (
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/locate"
 	"shardkv/node/router/internal/scan"
 	"shardkv/node/router/internal/txnclient"
 )
@@ -117,7 +116,6 @@ type Router struct {
 	cfg        Config
 	lanes      []*lane
 	next       atomic.Uint32 // lane of the next connection
-	locator    *locate.Locator
 	dispatcher *delivery.Dispatcher
 	scanner    *scan.Scanner
 	pins       *delivery.Service[group.Read, paging.Opened]
@@ -138,8 +136,8 @@ func Open(c Config) (*Router, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("router: %w", err)
 	}
-	r := &Router{cfg: c, locator: locate.New(c.Table, c.Shards)}
-	r.dispatcher = delivery.Open(r.locator, c.Table, c.Self, c.Timeout)
+	r := &Router{cfg: c}
+	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout)
 	r.ctx = r.dispatcher.Context()
 	for i := range c.Lanes {
 		r.lanes = append(r.lanes, newLane(r, shard.Lane{Origin: c.Origin, Num: uint32(i)}))

@@ -121,7 +121,7 @@ func oneSlot(keys []kv.Key) bool {
 
 // ledElsewhere returns the client address of a shard's leader, if that is another node.
 func (r *Router) ledElsewhere(id shard.ID) string {
-	gid := r.locator.Owner(id)
+	gid := r.dispatcher.Owner(id)
 	if node, client := r.cfg.Table.Leader(gid); gid != 0 && node != "" && node != r.cfg.Self {
 		return client
 	}

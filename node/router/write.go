@@ -23,7 +23,7 @@ type writeMessage struct {
 	batches  []machine.Batch
 	commands int
 	weight   int
-	cutoff   time.Time // see delivery.Line.Cutoff
+	cutoff   time.Time // see delivery.SendQueue.Cutoff
 }
 
 var writeMessages = sync.Pool{New: func() any { return new(writeMessage) }}
@@ -94,7 +94,7 @@ func (o *outbox) execute(m *writeMessage, until time.Time) {
 		switch q := s.queue; {
 		case i < len(replies):
 			o.told(replies[i].Clock)
-			r.locator.Learn(q.shard, replies[i].Code, o.gid, replies[i].Ask)
+			r.dispatcher.Learn(q.shard, replies[i].Code, o.gid, replies[i].Ask)
 			o.goOn(q, q.answered(s.flight, o.gid, replies[i]), loop)
 		case failure != nil && !failure.InDoubt:
 			o.goOn(q, q.refused(s.flight, failure.Why), loop)

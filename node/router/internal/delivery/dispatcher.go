@@ -1,8 +1,8 @@
 // Package delivery is the one loop by which writes, reads, the messages of transactions and
 // walks reach a group's leader:
 //
-//  1. An Item is routed into a Line of the group that serves its shard.
-//  2. A sender takes a message from the line, and Call finds the leader, sends the message
+//  1. An Item is routed into a SendQueue of the group that serves its shard, as the Locator tells.
+//  2. A sender takes a message from the queue, and Call finds the leader, sends the message
 //     and classifies the outcome: answered, refused, or in doubt.
 //  3. What has no final answer goes to Retry, which routes it again after a pause.
 //  4. Whoever waits for an item gives up at its own deadline, and Explain says why.
@@ -11,7 +11,7 @@
 // which have their own rules of order.
 //
 // A message is never sent again because it is slow. It ends early only if another node leads
-// the group, or its leader has fallen silent (tenure.go).
+// the group, or its leader has fallen silent (session.go).
 package delivery
 
 import (
@@ -25,11 +25,11 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/workers"
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/locate"
 )
 
-// Table is the part of router.Table that tells who leads.
+// Table is the part of router.Table that tells where shards are and who leads.
 type Table interface {
+	Owners
 	Leader(gid shard.GID) (node, client string)
 	Replicas(gid shard.GID) []string
 	NotLeader(gid shard.GID, node, hint string)
@@ -38,13 +38,13 @@ type Table interface {
 
 // Dispatcher holds what the deliveries of a node share.
 type Dispatcher struct {
-	*locate.Locator
-	table   Table
-	self    string
-	timeout time.Duration
-	pacer   pacer
-	senders *workers.Pool[func()]
-	tenures sync.Map // shard.GID -> *tenure
+	*Locator
+	table    Table
+	self     string
+	timeout  time.Duration
+	pacer    pacer
+	senders  *workers.Pool[func()]
+	sessions sync.Map // shard.GID -> *leaderSession
 
 	mu     sync.Mutex
 	closed bool
@@ -54,8 +54,8 @@ type Dispatcher struct {
 }
 
 // Open starts the Dispatcher of the node self, whose clients wait for timeout.
-func Open(l *locate.Locator, table Table, self string, timeout time.Duration) *Dispatcher {
-	d := &Dispatcher{Locator: l, table: table, self: self, timeout: timeout, pacer: pacer{kick: make(chan struct{}, 1)}}
+func Open(table Table, shards int, self string, timeout time.Duration) *Dispatcher {
+	d := &Dispatcher{Locator: newLocator(table, shards), table: table, self: self, timeout: timeout, pacer: pacer{kick: make(chan struct{}, 1)}}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.senders = workers.New(func(f func()) { f() }, d.Start, d.ctx.Done())
 	d.wg.Go(d.pace)
@@ -120,15 +120,15 @@ func Call[A any](d *Dispatcher, m Message, shardOf func(int) shard.ID, send func
 		}
 		return nil, &Failure{Why: Reason{Cause: NoLeader, Group: m.Group}}
 	}
-	t := d.tenureOf(m.Group, node)
-	ctx := t.begin(m.Until)
+	s := d.sessionOf(m.Group, node)
+	ctx := s.begin(m.Until)
 	answers, err := send(ctx, node)
 	if err == nil {
 		err = CheckCount(len(answers), m.Len)
 	}
-	t.end(err == nil)
+	s.end(err == nil)
 	if err != nil {
-		return nil, &Failure{Reason{Cause: t.classify(ctx, err), Group: m.Group}, !errors.Is(err, peers.ErrRefused)}
+		return nil, &Failure{Reason{Cause: s.classify(ctx, err), Group: m.Group}, !errors.Is(err, peers.ErrRefused)}
 	}
 	return answers, nil
 }
@@ -148,22 +148,22 @@ func CheckCount(answers, requests int) error {
 
 // classify is the one place that reads the error of a call. It tells the table what the error
 // says of the leader. Slowness says nothing.
-func (t *tenure) classify(ctx context.Context, err error) Cause {
+func (s *leaderSession) classify(ctx context.Context, err error) Cause {
 	var other *peers.NotLeaderError
 	switch {
 	case errors.As(err, &other):
-		t.d.table.NotLeader(t.gid, t.node, other.Leader)
+		s.d.table.NotLeader(s.gid, s.node, other.Leader)
 		return NoLeader
 	case errors.Is(err, peers.ErrOverloaded), errors.Is(err, transport.ErrFull):
 		return Overloaded
-	case t.d.ctx.Err() != nil:
+	case s.d.ctx.Err() != nil:
 		return Closing
-	case t.ctx.Err() != nil: // the table knows
+	case s.ctx.Err() != nil: // the table knows
 		return Unreachable
 	case ctx.Err() != nil, errors.Is(err, errAbandoned):
 		return Late
 	}
-	t.d.table.NotLeader(t.gid, t.node, "")
+	s.d.table.NotLeader(s.gid, s.node, "")
 	return Unreachable
 }
 
@@ -177,12 +177,12 @@ func (d *Dispatcher) Explain(why Reason, s shard.ID) Reason {
 	}
 	gid := d.Serving(s)
 	node, _ := d.table.Leader(gid)
-	t := d.tenure(gid)
-	if t == nil || t.node != node {
+	session := d.session(gid)
+	if session == nil || session.node != node {
 		return why
 	}
 	alive := why.Cause == Late && d.timeout > 2*SilentAfter && slices.Contains(d.table.Replicas(gid), node)
-	if alive || t.answeredWithin(d.timeout/2) {
+	if alive || session.answeredWithin(d.timeout/2) {
 		return Reason{Overloaded, gid, s}
 	}
 	return why

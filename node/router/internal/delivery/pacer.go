@@ -15,12 +15,12 @@ const (
 
 // Item is something to deliver.
 type Item interface {
-	// Route puts it into the line of the group that serves its shard now, and returns that
-	// line. It returns nil if the item is over, or has been left to Retry again.
+	// Route puts it into the queue of the group that serves its shard now, and returns that
+	// queue. It returns nil if the item is over, or has been left to Retry again.
 	Route() Kicker
 }
 
-// Kicker is a line that has been given work. Its values are comparable.
+// Kicker is a queue that has been given work. Its values are comparable.
 type Kicker interface {
 	// Kick starts a sender if one is needed.
 	Kick()
@@ -101,15 +101,15 @@ func (d *Dispatcher) pace() {
 	}
 }
 
-// reroute fills the lines first, so that the items for one group share a message.
+// reroute fills the queues first, so that the items for one group share a message.
 func reroute(due []parked) {
-	lines := make(map[Kicker]struct{})
+	queues := make(map[Kicker]struct{})
 	for _, x := range due {
-		if line := x.item.Route(); line != nil {
-			lines[line] = struct{}{}
+		if queue := x.item.Route(); queue != nil {
+			queues[queue] = struct{}{}
 		}
 	}
-	for line := range lines {
-		line.Kick()
+	for queue := range queues {
+		queue.Kick()
 	}
 }

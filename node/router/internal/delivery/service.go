@@ -45,7 +45,7 @@ type Protocol[Q, A any] interface {
 type Service[Q, A any] struct {
 	d        *Dispatcher
 	protocol Protocol[Q, A]
-	lines    sync.Map // shard.GID -> *serviceLine[Q, A]
+	queues   sync.Map // shard.GID -> *serviceQueue[Q, A]
 }
 
 // NewService returns a Service that works until d is closed.
@@ -57,15 +57,15 @@ func NewService[Q, A any](d *Dispatcher, p Protocol[Q, A]) *Service[Q, A] {
 // after that.
 func (s *Service[Q, A]) Deliver(ctx context.Context, requests ...Request[Q]) []Outcome[A] {
 	list := make([]pending[Q, A], len(requests))
-	var lines []Kicker
+	var queues []Kicker
 	for i := range list {
 		list[i] = pending[Q, A]{s: s, ctx: ctx, request: requests[i], done: make(chan struct{})}
-		if line := list[i].Route(); line != nil && !slices.Contains(lines, line) {
-			lines = append(lines, line)
+		if queue := list[i].Route(); queue != nil && !slices.Contains(queues, queue) {
+			queues = append(queues, queue)
 		}
 	}
-	for _, line := range lines {
-		line.Kick()
+	for _, queue := range queues {
+		queue.Kick()
 	}
 	outcomes := make([]Outcome[A], len(list))
 	for i := range list {
@@ -97,13 +97,13 @@ func (p *pending[Q, A]) Route() Kicker {
 	case p.request.Alone:
 		s.d.senders.Go(func() { s.send(gid, []*pending[Q, A]{p}) })
 	default:
-		v, ok := s.lines.Load(gid)
+		v, ok := s.queues.Load(gid)
 		if !ok {
-			v, _ = s.lines.LoadOrStore(gid, &serviceLine[Q, A]{s: s, gid: gid})
+			v, _ = s.queues.LoadOrStore(gid, &serviceQueue[Q, A]{s: s, gid: gid})
 		}
-		line := v.(*serviceLine[Q, A])
-		line.Put(p)
-		return line
+		queue := v.(*serviceQueue[Q, A])
+		queue.Put(p)
+		return queue
 	}
 	return nil
 }
@@ -129,7 +129,8 @@ func (p *pending[Q, A]) land(out Outcome[A]) {
 
 // settle ends the request, or has it tried again.
 func (p *pending[Q, A]) settle(out Outcome[A]) {
-	if p.land(out); out.Final || p.request.Once {
+	p.land(out)
+	if out.Final || p.request.Once {
 		close(p.done)
 		return
 	}
@@ -161,7 +162,8 @@ func (p *pending[Q, A]) wait() Outcome[A] {
 // send sends one message, and again what the answer had no room for.
 func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A]) {
 	for {
-		if list = slices.DeleteFunc(list, func(p *pending[Q, A]) bool { return !p.depart() }); len(list) == 0 {
+		list = slices.DeleteFunc(list, func(p *pending[Q, A]) bool { return !p.depart() })
+		if len(list) == 0 {
 			return
 		}
 		answers, failure := s.call(gid, list)
@@ -204,29 +206,29 @@ func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A]) ([]A, *Failur
 		})
 }
 
-// serviceLine is the line of a Service to one group.
-type serviceLine[Q, A any] struct {
-	Line[*pending[Q, A]]
+// serviceQueue is the queue of a Service to one group.
+type serviceQueue[Q, A any] struct {
+	SendQueue[*pending[Q, A]]
 	s   *Service[Q, A]
 	gid shard.GID
 }
 
 // Kick implements Kicker.
-func (l *serviceLine[Q, A]) Kick() {
-	d, limit := l.s.d, RemoteFlights
-	if d.Leads(l.gid) {
+func (q *serviceQueue[Q, A]) Kick() {
+	d, limit := q.s.d, RemoteFlights
+	if d.Leads(q.gid) {
 		limit = LocalFlights
 	}
-	if l.Claim(limit, nil) {
-		d.senders.Go(l.drain)
+	if q.Claim(limit, nil) {
+		d.senders.Go(q.drain)
 	}
 }
 
-// drain sends messages until the line is empty.
-func (l *serviceLine[Q, A]) drain() {
+// drain sends messages until the queue is empty.
+func (q *serviceQueue[Q, A]) drain() {
 	for {
 		runtime.Gosched() // requests that are about to be made then cost no message of their own
-		list := l.Take(nil, messageRequests)
+		list := q.Take(nil, messageRequests)
 		if len(list) == 0 {
 			return
 		}
@@ -234,10 +236,10 @@ func (l *serviceLine[Q, A]) drain() {
 		for ; n < len(list) && size+list[n].request.Size <= messageBytes; n++ {
 			size += list[n].request.Size
 		}
-		l.PutBack(list[n:])
-		flight := l.Depart(size)
-		l.Kick() // what had no room does not wait for the answer
-		l.s.send(l.gid, list[:n])
-		l.Arrive(flight, false)
+		q.PutBack(list[n:])
+		flight := q.Depart(size)
+		q.Kick() // what had no room does not wait for the answer
+		q.s.send(q.gid, list[:n])
+		q.Arrive(flight, false)
 	}
 }

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// The limits of a line.
+// The limits of a queue.
 const (
 	RemoteFlights = 8    // messages on their way to a replica on another node
 	LocalFlights  = 1024 // and to one on this node, which coalesces by itself
 	// windowBytes bounds the messages on their way, apart from the last. What is beyond waits
-	// in the line, where it can still be refused for certain.
+	// in the queue, where it can still be refused for certain.
 	windowBytes = 8 << 20
 )
 
-// Line is a queue with a few senders: while their messages are on the way the next one fills.
+// SendQueue is a queue with a few senders: while their messages are on the way the next one fills.
 // A sender is a goroutine that holds a flight. The zero value is empty.
-type Line[T any] struct {
+type SendQueue[T any] struct {
 	mu      sync.Mutex
 	list    []T
 	flights int
@@ -29,61 +29,61 @@ type Line[T any] struct {
 }
 
 // Put appends an item.
-func (l *Line[T]) Put(item T) {
-	l.mu.Lock()
-	l.list = append(l.list, item)
-	l.mu.Unlock()
+func (q *SendQueue[T]) Put(item T) {
+	q.mu.Lock()
+	q.list = append(q.list, item)
+	q.mu.Unlock()
 }
 
 // Claim makes the caller a sender, if there is work for one more: beside others
 // only if what waits is enough (nil = always), or had no room in a message.
-func (l *Line[T]) Claim(limit int, enough func([]T) bool) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.list) == 0 || l.claimed || l.flights >= limit || l.bytes >= windowBytes ||
-		l.flights > 0 && !l.rest && enough != nil && !enough(l.list) {
+func (q *SendQueue[T]) Claim(limit int, enough func([]T) bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.list) == 0 || q.claimed || q.flights >= limit || q.bytes >= windowBytes ||
+		q.flights > 0 && !q.rest && enough != nil && !enough(q.list) {
 		return false
 	}
-	l.flights++
-	l.claimed = true
+	q.flights++
+	q.claimed = true
 	return true
 }
 
 // Take moves up to n items to the end of to. If it moves none the caller is no sender any more:
 // whoever puts the next item, or opens the window, finds one flight less.
-func (l *Line[T]) Take(to []T, n int) []T {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.bytes >= windowBytes {
+func (q *SendQueue[T]) Take(to []T, n int) []T {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.bytes >= windowBytes {
 		n = 0
 	}
-	l.claimed, l.rest = false, len(l.list) > n
-	n = min(n, len(l.list))
+	q.claimed, q.rest = false, len(q.list) > n
+	n = min(n, len(q.list))
 	if n == 0 {
-		l.flights--
+		q.flights--
 		return to
 	}
-	to = append(to, l.list[:n]...)
-	l.list = slices.Delete(l.list, 0, n)
+	to = append(to, q.list[:n]...)
+	q.list = slices.Delete(q.list, 0, n)
 	return to
 }
 
 // PutBack returns items that a message had no room for, to the front.
-func (l *Line[T]) PutBack(items []T) {
+func (q *SendQueue[T]) PutBack(items []T) {
 	if len(items) == 0 {
 		return
 	}
-	l.mu.Lock()
-	l.list = slices.Insert(l.list, 0, items...)
-	l.rest = true
-	l.mu.Unlock()
+	q.mu.Lock()
+	q.list = slices.Insert(q.list, 0, items...)
+	q.rest = true
+	q.mu.Unlock()
 }
 
 // Leave ends the caller's time as a sender.
-func (l *Line[T]) Leave() {
-	l.mu.Lock()
-	l.flights--
-	l.mu.Unlock()
+func (q *SendQueue[T]) Leave() {
+	q.mu.Lock()
+	q.flights--
+	q.mu.Unlock()
 }
 
 // Flight is a message on its way.
@@ -93,31 +93,32 @@ type Flight struct {
 }
 
 // Depart notes that a message of so many bytes leaves. Arrive must follow.
-func (l *Line[T]) Depart(bytes int) Flight {
-	l.mu.Lock()
-	l.messages, l.bytes = l.messages+1, l.bytes+bytes
-	l.mu.Unlock()
+func (q *SendQueue[T]) Depart(bytes int) Flight {
+	q.mu.Lock()
+	q.messages, q.bytes = q.messages+1, q.bytes+bytes
+	q.mu.Unlock()
 	return Flight{bytes, time.Now()}
 }
 
 // Arrive notes that a message is over.
-func (l *Line[T]) Arrive(f Flight, answered bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.messages, l.bytes = l.messages-1, l.bytes-f.bytes; answered {
-		l.took = time.Since(f.start)
+func (q *SendQueue[T]) Arrive(f Flight, answered bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.messages, q.bytes = q.messages-1, q.bytes-f.bytes
+	if answered {
+		q.took = time.Since(f.start)
 	}
 }
 
 // Cutoff returns the earliest deadline that is worth a message now. Under overload every item
 // reaches the front just before its deadline, so in strict order the leader would work all the
-// time and finish nothing. An idle line sends everything, and so does any line in the first
+// time and finish nothing. An idle queue sends everything, and so does any queue in the first
 // half of the client's timeout.
-func (l *Line[T]) Cutoff(timeout time.Duration) time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.messages == 0 {
+func (q *SendQueue[T]) Cutoff(timeout time.Duration) time.Time {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.messages == 0 {
 		return time.Time{}
 	}
-	return time.Now().Add(min(2*l.took, timeout/2))
+	return time.Now().Add(min(2*q.took, timeout/2))
 }

@@ -1,7 +1,4 @@
-// Package locate says which group serves a shard, from the node's table and from what
-// groups have answered, and which replica a read should go to. All of it is a hint that the
-// group checks. It sends nothing.
-package locate
+package delivery
 
 import (
 	"slices"
@@ -16,21 +13,22 @@ import (
 // unless that group serves the shard.
 const DetourFor = 500 * time.Millisecond
 
-// Table is the part of router.Table that tells where shards are.
-type Table interface {
+// Owners is the part of router.Table that tells where shards are.
+type Owners interface {
 	Config() shard.Config
 	Donors() []shard.GID
 	Stale(gid shard.GID)
 }
 
-// Locator finds the groups of shards.
+// Locator says which group serves a shard, from the node's table and from what groups have
+// answered. That is a hint, which the group checks.
 type Locator struct {
-	table   Table
+	table   Owners
 	detours []atomic.Pointer[detour] // by shard
 }
 
-// New returns the Locator of a cluster with so many shards.
-func New(table Table, shards int) *Locator {
+// newLocator returns the Locator of a cluster with so many shards.
+func newLocator(table Owners, shards int) *Locator {
 	return &Locator{table: table, detours: make([]atomic.Pointer[detour], shards)}
 }
 
