@@ -1,10 +1,6 @@
 package txn
 
-import (
-	"errors"
-
-	"shardkv/internal/kv"
-)
+import "shardkv/internal/kv"
 
 // Limits of a transaction.
 const (
@@ -37,12 +33,12 @@ const (
 // Why an attempt failed. Each text is the reply if no time is left for another attempt.
 // Only ErrInDoubt leaves open whether the attempt took effect.
 var (
-	ErrConflict   = errors.New("TRYAGAIN the transaction's keys kept changing until the client timeout")
-	ErrBusy       = errors.New("TRYAGAIN other transactions held a key until the client timeout")
-	ErrStuck      = errors.New("TRYAGAIN a key is locked by an unfinished transaction: see shardkv status")
-	ErrBehind     = errors.New("TRYAGAIN overloaded: large transactions held a key until the client timeout")
-	ErrUnprepared = errors.New("TRYAGAIN a group did not answer the transaction within the client timeout")
-	ErrInDoubt    = errors.New("TIMEOUT no outcome within the client timeout; the write may or may not have been executed")
+	ErrConflict   = kv.NewError(kv.Unavailable, "TRYAGAIN the transaction's keys kept changing until the client timeout")
+	ErrBusy       = kv.NewError(kv.Unavailable, "TRYAGAIN other transactions held a key until the client timeout")
+	ErrStuck      = kv.NewError(kv.Unavailable, "TRYAGAIN a key is locked by an unfinished transaction: see shardkv status")
+	ErrBehind     = kv.NewError(kv.Unavailable, "TRYAGAIN overloaded: large transactions held a key until the client timeout")
+	ErrUnprepared = kv.NewError(kv.Unavailable, "TRYAGAIN a group did not answer the transaction within the client timeout")
+	ErrInDoubt    = kv.NewError(kv.InDoubt, "TIMEOUT no outcome within the client timeout; the write may or may not have been executed")
 )
 
 // Verdict is a group's answer to a step or a query. Its numbers are stored.

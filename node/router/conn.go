@@ -123,7 +123,7 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt mode) *work {
 		o := &w.ops[i]
 		o.cmd = cmds[i]
 		if overload != nil && o.cmd.IsWrite() {
-			o.reply = kv.ErrorReply(overload.Error())
+			o.reply = kv.ErrorOf(overload).Reply()
 			continue
 		}
 		if refusal, ok := c.refuse(o, shards[i], opt); ok {
@@ -286,7 +286,7 @@ func (c *Conn) expire(w *work) {
 func (c *Conn) refuseAll(s *segment) {
 	reply := delivery.Reason{}.Reply()
 	if c.unfenced(s.shard) {
-		reply = kv.ErrorReply(errUnfenced.Error())
+		reply = kv.ErrorOf(errUnfenced).Reply()
 	}
 	for _, o := range s.ops {
 		o.reply = reply

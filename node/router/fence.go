@@ -23,7 +23,7 @@ import (
 
 const fenceGrace = time.Second
 
-var errUnfenced = errors.New("TRYAGAIN not executed, because an earlier write of this connection that got -TIMEOUT may still reach the shard")
+var errUnfenced = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write of this connection that got -TIMEOUT may still reach the shard")
 
 // doubt is a write of a connection that may yet take effect.
 type doubt struct {

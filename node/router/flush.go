@@ -3,8 +3,6 @@ package router
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +17,7 @@ import (
 // flushShards is how many shards are flushed at a time.
 const flushShards = 256
 
-var errOtherFlush = errors.New("TRYAGAIN another client's flush took until the client timeout: see shardkv status")
+var errOtherFlush = kv.NewError(kv.Unavailable, "TRYAGAIN another client's flush took until the client timeout: see shardkv status")
 
 // Flush deletes the keys of one database or of all, shard by shard. Its time counts from this
 // call, and nothing is sent for it once it has returned.
@@ -36,7 +34,7 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	c.floor = time.Now()
 	if err != nil && f.begun {
 		cause := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "TIMEOUT "), "TRYAGAIN ")
-		err = fmt.Errorf("TIMEOUT some keys may remain; send the command again (for one shard: %s)", cause)
+		err = kv.NewError(kv.InDoubt, "TIMEOUT some keys may remain; send the command again (for one shard: "+cause+")")
 	}
 	c.failed = c.failed || err != nil
 	return err
@@ -144,7 +142,7 @@ func (f *flush) send(pass *flushPass) error {
 			pause = min(2*pause, longestRetryPause)
 		}
 		if c.timeIsUp() {
-			return errors.New(string(lockedReply.Data))
+			return lockedReply.Err()
 		}
 	}
 }
@@ -157,7 +155,7 @@ func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 	for _, reply := range replies {
 		f.begun = f.begun || flushed(reply)
 		if reply.Kind != kv.Int && !handedBack(reply) && (err == nil || reply.Code() == kv.InDoubt) {
-			err = errors.New(string(reply.Data))
+			err = reply.Err()
 		}
 	}
 	return replies, err

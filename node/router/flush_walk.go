@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,7 +37,7 @@ func (c *Conn) flushShard(ctx context.Context, w group.Walk, begun *atomic.Bool)
 		for keys := range slices.Chunk(p.Keys, scan.PageKeys) {
 			begun.Store(true)
 			if reply := c.Do(ctx, []kv.Command{{Op: kv.OpDel, DB: w.DB, Args: keys}}, Options{})[0]; reply.Kind == kv.Error {
-				return errors.New(string(reply.Data))
+				return reply.Err()
 			}
 		}
 		return nil

@@ -91,7 +91,7 @@ type retrier struct {
 func (c *Conn) retryLocked(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) {
 	r, failed := retrier{c: c}, false
 	for i := range cmds {
-		if i > 0 && !failed && failsPipeline(replies[i-1]) && cmds[i-1].IsWrite() {
+		if i > 0 && !failed && failsPipeline(replies[i-1].Code()) && cmds[i-1].IsWrite() {
 			failed = true
 			refuseWaking(cmds[i:], replies[i:])
 		}
@@ -130,7 +130,7 @@ func (r *retrier) retryFirst(cmds []kv.Command, shards []shard.ID, replies []kv.
 func refuseWaking(cmds []kv.Command, replies []kv.Reply) {
 	for i := range cmds {
 		if handedBack(replies[i]) && wakes(cmds[i]) {
-			replies[i] = kv.ErrorReply(errPipeline.Error())
+			replies[i] = kv.ErrorOf(errPipeline).Reply()
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (r *retrier) try(cmds []kv.Command, id shard.ID) []kv.Reply {
 		return replies
 	}
 	_, refused := errors.AsType[txn.Refusal](err)
-	switch failure := kv.ErrorReply(err.Error()); {
+	switch failure := kv.ErrorOf(err).Reply(); {
 	case refused && len(cmds) == 1 && cmds[0].Has(kv.FlagPages) && r.c.r.txnVersion() >= version.V3 && (kv.IsLimit(failure) || failure.Code() == kv.NoSpace):
 		return []kv.Reply{kv.ErrorReply(kv.TextReplySize)} // it is reread in pages, which take little memory
 	case r.deferred && (refused || failure.Code().Retryable()): // it may just have been too slow

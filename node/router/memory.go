@@ -3,7 +3,6 @@ package router
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -75,7 +74,7 @@ func (c *Conn) enterWindows(w *work, large map[shard.GID]int) error {
 			continue
 		}
 		if !c.r.outbox(gid).large.Enter(ctx, large[gid]) {
-			return errors.New(delivery.Reason{Cause: delivery.Overloaded, Group: gid}.Text())
+			return delivery.Reason{Cause: delivery.Overloaded, Group: gid}.Err()
 		}
 		w.windows[gid] = large[gid]
 	}
@@ -143,7 +142,7 @@ func (c *Conn) readLarge(w *work) {
 		}
 		if more := s.reserve() - w.spare; more > 0 {
 			if err := c.grow(w.call.replies, more); err != nil {
-				c.r.refuseRead(s, kv.ErrorReply(err.Error()))
+				c.r.refuseRead(s, kv.ErrorOf(err).Reply())
 				continue
 			}
 			w.spare += more

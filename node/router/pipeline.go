@@ -54,7 +54,7 @@ func (p *pipeline) add(i int) {
 	}
 	switch {
 	case waits && c.failed:
-		p.answer(i, kv.ErrorReply(errPipeline.Error()))
+		p.answer(i, kv.ErrorOf(errPipeline).Reply())
 	case p.opt.Redirect && crossesSlots(cmd):
 		p.answer(i, kv.ErrorReply(textCrossSlot))
 	case !one:
@@ -97,7 +97,7 @@ func (p *pipeline) answer(i int, reply kv.Reply) {
 // passTo notes failed writes before end, and begins a new stretch there.
 func (p *pipeline) passTo(end int) {
 	for i := p.from; i < end; i++ {
-		p.c.failed = p.c.failed || failsPipeline(p.c.replies[i]) && p.cmds[i].IsWrite()
+		p.c.failed = p.c.failed || failsPipeline(p.c.replies[i].Code()) && p.cmds[i].IsWrite()
 	}
 	*p = pipeline{c: p.c, cmds: p.cmds, opt: p.opt, from: end}
 }

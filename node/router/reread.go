@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"shardkv/group"
@@ -69,7 +68,7 @@ func (c *Conn) readPages(read group.Read, sink paging.Sink, earlier []kv.Reply) 
 	defer cancel()
 	out := c.r.pins.Deliver(opening, delivery.Request[group.Read]{Body: read, Shard: read.Shard, Alone: true})[0]
 	if !out.Final || out.Answer.Reader == nil {
-		return kv.ErrorReply(out.Why.Text()), out.Why.Cause == delivery.Overloaded
+		return out.Why.Err().Reply(), out.Why.Cause == delivery.Overloaded
 	}
 	reply, begun := pagedReply, false
 	err := out.Answer.Reader.Each(c.caller.Context, timeout, func(page kv.Page) error {
@@ -83,7 +82,7 @@ func (c *Conn) readPages(read group.Read, sink paging.Sink, earlier []kv.Reply) 
 			begun = true
 			sink.Begin(earlier)
 		case page.Head != nil:
-			return errors.New(string(page.Head.Data))
+			return page.Head.Err()
 		}
 		return sink.Write(page)
 	})

@@ -24,4 +24,4 @@ func movedReply(key []byte, client string) kv.Reply {
 }
 
 // doubtReply is a value, not a copy: nobody changes a reply's bytes.
-var doubtReply = kv.ErrorReply(textInDoubt)
+var doubtReply = kv.CodedError(kv.InDoubt, textInDoubt)

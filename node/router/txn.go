@@ -3,7 +3,6 @@ package router
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,7 +17,7 @@ import (
 
 var _ coordinator.Session = (*Conn)(nil)
 
-var errPipeline = errors.New("TRYAGAIN not executed, because an earlier write of the pipeline failed")
+var errPipeline = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write of the pipeline failed")
 
 // Coordinator returns what runs the transactions of this router's connections.
 func (r *Router) Coordinator() *coordinator.Coordinator { return r.txns }
@@ -75,7 +74,7 @@ func (c *Conn) Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.W
 
 // noteWrite records the outcome of a write for PipelineErr.
 func (c *Conn) noteWrite(err error) {
-	c.failed = c.failed || err != nil && failsPipeline(kv.ErrorReply(err.Error()))
+	c.failed = c.failed || err != nil && failsPipeline(kv.ErrorOf(err).Code)
 }
 
 // PipelineErr implements coordinator.Session.
@@ -93,8 +92,7 @@ func (c *Conn) EndPipeline() {
 }
 
 // failsPipeline says whether a write's reply stops the commands that wait for it.
-func failsPipeline(p kv.Reply) bool {
-	code := p.Code()
+func failsPipeline(code kv.ErrorCode) bool {
 	return code.Retryable() || code == kv.InDoubt || code == kv.NoSpace
 }
 
@@ -142,7 +140,7 @@ func (c *Conn) acrossShards(cmd kv.Command, opt Options) kv.Reply {
 	case refusal != "" && old:
 		return kv.ErrorReply(refusal)
 	case refusal != "" && keyBytes(cmd) > txn.MaxKeyBytes: // before they are copied
-		return kv.ErrorReply(txn.ErrKeysTooLong.Error())
+		return kv.ErrorOf(txn.ErrKeysTooLong).Reply()
 	case refusal != "" && (one || cmd.Splittable()):
 	case opt.Redirect || old:
 		return c.spread(cmd, opt)
@@ -162,7 +160,7 @@ func keyBytes(cmd kv.Command) (n int) {
 func (c *Conn) atomically(cmd kv.Command) kv.Reply {
 	replies, err := c.transact(cmd)
 	if err != nil {
-		return kv.ErrorReply(err.Error())
+		return kv.ErrorOf(err).Reply()
 	}
 	return replies[0]
 }

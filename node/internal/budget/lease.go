@@ -13,12 +13,6 @@ const (
 	WriteAllowance = 2 << 10 // in the Commands pool, which is smaller
 )
 
-// Refusal says that memory was not granted. Its text is a whole error reply, which is
-// true only if the request has had no effect.
-type Refusal string
-
-func (r Refusal) Error() string { return string(r) }
-
 // Client is the connection behind a lease.
 type Client interface {
 	// Stalled returns how long the node has been waiting for it in vain. It must not block.

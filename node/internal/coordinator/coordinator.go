@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	errLate   = errors.New("TRYAGAIN not executed within the client timeout: the request is too slow, or the node is overloaded")
-	errQueued = errors.New("TRYAGAIN overloaded: earlier transactions on the same keys took until the client timeout")
+	errLate   = kv.NewError(kv.Unavailable, "TRYAGAIN not executed within the client timeout: the request is too slow, or the node is overloaded")
+	errQueued = kv.NewError(kv.Unavailable, "TRYAGAIN overloaded: earlier transactions on the same keys took until the client timeout")
 )
 
 // Coordinator runs transactions. It is also a prometheus.Collector.

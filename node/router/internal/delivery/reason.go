@@ -83,10 +83,19 @@ func (w Reason) Text() string {
 	}
 }
 
-// Reply returns Text as an error reply.
+// Err returns the error of a request that is given up for this reason.
+func (w Reason) Err() kv.ReplyError {
+	if w.Cause == Misrouted {
+		return kv.ReplyError{Code: kv.Final, Text: w.Text()}
+	}
+	return kv.ReplyError{Code: kv.Unavailable, Text: w.Text()}
+}
+
+// Reply returns Err as the reply to a plain command. A lock has a code of its own there, since
+// the command can still go another way.
 func (w Reason) Reply() kv.Reply {
 	if w.Cause == Locked {
 		return kv.CodedError(kv.Locked, w.Text())
 	}
-	return kv.ErrorReply(w.Text())
+	return w.Err().Reply()
 }

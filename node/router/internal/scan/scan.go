@@ -9,6 +9,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/group/machine"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
@@ -29,7 +30,7 @@ const (
 
 var (
 	errCursor     = errors.New("ERR invalid cursor")
-	errOverloaded = errors.New("TRYAGAIN this node is overloaded by commands that walk the keys")
+	errOverloaded = kv.NewError(kv.Unavailable, "TRYAGAIN this node is overloaded by commands that walk the keys")
 )
 
 // WalkFunc is router.Sender.Walk.
@@ -115,7 +116,7 @@ func (s *Scanner) walk(ctx context.Context, w group.Walk) (group.Page, error) {
 	}
 	out := s.pages.Deliver(ctx, delivery.Request[group.Walk]{Body: w, Shard: w.Shard, Alone: true})[0]
 	if !out.Final || out.Answer.Code != machine.OK {
-		return group.Page{}, errors.New(out.Why.Text())
+		return group.Page{}, out.Why.Err()
 	}
 	return out.Answer, nil
 }

@@ -4,7 +4,6 @@ package txnclient
 
 import (
 	"context"
-	"errors"
 
 	"shardkv/group"
 	"shardkv/group/machine"
@@ -113,5 +112,5 @@ func failure(why delivery.Reason) error {
 	if why.Cause == delivery.Closing {
 		return txn.Refusal(why.Text())
 	}
-	return errors.New(why.Text())
+	return why.Err()
 }
