@@ -1,7 +1,6 @@
 package router
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,34 +102,4 @@ func (c *call) take(ready []*segment) ([]*segment, int) {
 	ready = append(ready, c.ready...)
 	c.ready = c.ready[:0]
 	return ready, c.left
-}
-
-// within returns the context of what begins now: a timer for each pipeline would cost more
-// than the rest of the router. It ends with parent, within the timeout, and not before seven
-// eighths of it.
-func within(parent context.Context, l *wake.Timeouts, timeout time.Duration) context.Context {
-	return l.Context(parent, timeout-timeout/8, timeout)
-}
-
-// alarm is a context whose end notifies a connection. A connection has the same ones for many
-// commands, and so waits for one channel of its own, not for three of which two are everybody's.
-type alarm struct {
-	context.Context
-	stop func() bool
-}
-
-// set makes ctx the alarm's context.
-func (a *alarm) set(ctx context.Context, notify chan struct{}) {
-	if a.Context != ctx {
-		a.clear()
-		a.Context, a.stop = ctx, context.AfterFunc(ctx, func() { wake.Poke(notify) })
-	}
-}
-
-// clear leaves it without one.
-func (a *alarm) clear() {
-	if a.stop != nil {
-		a.stop()
-	}
-	*a = alarm{}
 }

@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
 )
 
@@ -28,31 +29,28 @@ type mode struct {
 // Conn executes the commands of one client connection, in the order that
 // doc.go gives them. It is used by one goroutine at a time.
 type Conn struct {
-	r       *Router
-	lane    *lane         // for when none is idle
-	pinned  *queue        // takes all writes, of a Conn that only fences
-	doubts  []*doubt      // writes that got -TIMEOUT; see fence.go
-	notify  chan struct{} // capacity 1: a segment is finished, or a context has ended
-	caller  alarm         // of the context that Do was given
-	until   alarm         // ends when the time of the pipeline is up, or with the router
-	writes  *budget.Lease // of the present stretch
-	replies []kv.Reply
-	from    int // the index in replies at which the present stretch begins
-	shards  []shard.ID
-	started atomic.Pointer[kv.Reply] // by Start, until Finish
-	floor   time.Time                // this connection's writes were all acknowledged by then
-	failed  bool                     // a write of the present pipeline has failed
+	r        *Router
+	lane     *lane              // for when none is idle
+	pinned   *queue             // takes all writes, of a Conn that only fences
+	doubts   []*doubt           // writes that got -TIMEOUT; see fence.go
+	deadline *deadline.Deadline // of the present request
+	writes   *budget.Lease      // of the present stretch
+	replies  []kv.Reply
+	from     int // the index in replies at which the present stretch begins
+	shards   []shard.ID
+	started  atomic.Pointer[kv.Reply] // by Start, until Finish
+	floor    time.Time                // this connection's writes were all acknowledged by then
+	failed   bool                     // a write of the present pipeline has failed
 }
 
 // Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
-	return &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], notify: make(chan struct{}, 1), writes: r.cfg.Pending.Lease(nil)}
+	return &Conn{r: r, lane: r.lanes[int(r.next.Add(1))%len(r.lanes)], deadline: deadline.New(r.timers), writes: r.cfg.Pending.Lease(nil)}
 }
 
 // Close ends the use of the Conn.
 func (c *Conn) Close() {
-	c.caller.clear()
-	c.until.clear()
+	c.deadline.Stop()
 	c.replies = nil
 }
 
@@ -65,8 +63,6 @@ func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Repl
 	defer c.r.observe(len(cmds), time.Now())
 	return c.do(ctx, cmds, mode{Options: opt})
 }
-
-func (c *Conn) timeIsUp() bool { return c.until.Err() != nil || c.caller.Err() != nil }
 
 // spread executes a command over several shards: all of them beside each other, but
 // an MGET in turns, so that one whose values are too many ends before all are here.
@@ -106,7 +102,7 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 	if len(cmds) == 0 {
 		return
 	}
-	c.fence(c.caller.Context)
+	c.fence(c.deadline.Caller())
 	w := c.begin(cmds, shards, opt)
 	c.end(w, len(w.segs) == 0 || c.await(w, opt.async), replies)
 	c.retryLocked(cmds, shards, replies, opt.Options)
@@ -114,10 +110,10 @@ func (c *Conn) stretch(cmds []kv.Command, shards []shard.ID, replies []kv.Reply,
 
 // begin makes the segments of a stretch.
 func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt mode) *work {
-	w := newWork(len(cmds), c.notify)
+	w := newWork(len(cmds), c.deadline.Notify())
 	w.call.r = c.r
-	w.call.until, _ = c.until.Deadline()
-	w.call.replies = budget.From(c.caller.Context)
+	w.call.until = c.deadline.At()
+	w.call.replies = budget.From(c.deadline.Caller())
 	overload := c.admitWrites(w, cmds, shards, opt)
 	for i := range cmds {
 		o := &w.ops[i]
@@ -203,7 +199,7 @@ func (c *Conn) refuse(o *op, id shard.ID, opt mode) (kv.Reply, bool) {
 // the time is up before.
 func (c *Conn) await(w *work, async bool) bool {
 	left := 1
-	for !c.timeIsUp() {
+	for !c.deadline.Expired() {
 		c.submit(w)
 		inline := c.send(w, async)
 		c.readLarge(w)
@@ -213,7 +209,7 @@ func (c *Conn) await(w *work, async bool) bool {
 		if inline || len(w.ready) > 0 {
 			continue
 		}
-		<-c.notify
+		<-c.deadline.Notify()
 		w.ready, left = w.call.take(w.ready[:0])
 		if left == 0 {
 			return true

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/node/internal/deadline"
 )
 
 // noQueries is the Querier of a router that may send Large commands, but runs no transaction.
@@ -85,7 +86,7 @@ func TestDeferredGivesUp(t *testing.T) {
 		defer end(t, r)
 		k, begin := key(1, "k"), time.Now()
 		expect(t, do(t, r.Conn(), "SET "+k+" 5", "INCR "+k, "APPEND "+k+" 0"), "OK", "-TRYAGAIN", "-TRYAGAIN")
-		if d := time.Since(begin); f.value(k) != "5" || d > largeTimeouts*r.cfg.Timeout {
+		if d := time.Since(begin); f.value(k) != "5" || d > deadline.MaxTimeouts*r.cfg.Timeout {
 			t.Errorf("value %q after %v", f.value(k), d)
 		}
 	})

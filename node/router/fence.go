@@ -54,8 +54,7 @@ func (c *Conn) doubtBatch(q *queue) {
 		conn := r.Conn()
 		defer conn.Close()
 		conn.pinned = q
-		conn.caller.set(ctx, conn.notify)
-		conn.startTimeout()
+		conn.deadline.Start(ctx)
 		var reply [1]kv.Reply
 		w := conn.begin([]kv.Command{emptyWrite(q.shard, r.cfg.Shards)}, []shard.ID{q.shard}, mode{parts: true})
 		conn.end(w, conn.await(w, true), reply[:])
@@ -134,7 +133,7 @@ func (c *Conn) awaitFence(ctx context.Context, d *doubt) error {
 func (c *Conn) startFence(d *doubt) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now, r, notify := time.Now(), c.r, c.notify
+	now, r, notify := time.Now(), c.r, c.deadline.Notify()
 	if d.wanted = now.Add(r.cfg.Timeout); !d.running {
 		d.running, d.began = true, now
 		r.dispatcher.Start(func() { d.run(r, notify) })

@@ -22,8 +22,7 @@ var errOtherFlush = kv.NewError(kv.Unavailable, "TRYAGAIN another client's flush
 // Flush deletes the keys of one database or of all, shard by shard. Its time counts from this
 // call, and nothing is sent for it once it has returned.
 func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
-	c.caller.set(ctx, c.notify)
-	c.startTimeout()
+	c.deadline.Start(ctx)
 	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now()}
 	err := c.fenceAll(ctx)
 	if err == nil && c.r.txnVersion() >= version.V3 {
@@ -81,7 +80,7 @@ func (f *flush) run() error {
 		if err == nil && counts {
 			return nil
 		}
-		if f.c.timeIsUp() {
+		if f.c.deadline.Expired() {
 			return cmp.Or(err, errOtherFlush)
 		}
 	}
@@ -89,22 +88,16 @@ func (f *flush) run() error {
 
 // await returns the outcome of another client's pass, unless this client's time is up first.
 func (f *flush) await(pass *flushPass) error {
-	for !f.c.timeIsUp() {
+	for !f.c.deadline.Expired() {
 		select {
 		case <-pass.done:
 			return pass.err
 		case <-pass.advanced.Next():
-			f.extend()
-		case <-f.c.notify:
+			f.c.deadline.Waiting(f.arrived)
+		case <-f.c.deadline.Notify():
 		}
 	}
 	return errOtherFlush
-}
-
-func (f *flush) extend() {
-	if !f.c.timeIsUp() && time.Since(f.arrived) < (largeTimeouts-1)*f.c.r.cfg.Timeout {
-		f.c.startTimeout()
-	}
 }
 
 // send has every shard execute the command. Only work that may outlast a timeout in a healthy
@@ -135,13 +128,13 @@ func (f *flush) send(pass *flushPass) error {
 			return nil
 		}
 		if advanced {
-			f.extend()
+			f.c.deadline.Waiting(f.arrived)
 			pass.advanced.Wake()
 		} else {
-			wake.Sleep(c.until, pause)
+			c.deadline.Sleep(pause)
 			pause = min(2*pause, longestRetryPause)
 		}
-		if c.timeIsUp() {
+		if c.deadline.Expired() {
 			return lockedReply.Err()
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/router/internal/delivery"
 )
 
@@ -23,8 +22,6 @@ const (
 	// A transaction reads a collection several times slower than an entry does, but only once.
 	// So it pays for this many deferred commands on one key.
 	sharedScans = 4
-	// A Large command waits for its turn for up to so many timeouts, while the leader answers.
-	largeTimeouts = 12
 )
 
 var lockedReply = delivery.Reason{Cause: delivery.Locked}.Reply()
@@ -95,7 +92,7 @@ func (c *Conn) retryLocked(cmds []kv.Command, shards []shard.ID, replies []kv.Re
 			failed = true
 			refuseWaking(cmds[i:], replies[i:])
 		}
-		if handedBack(replies[i]) && !c.timeIsUp() {
+		if handedBack(replies[i]) && !c.deadline.Expired() {
 			r.retryFirst(cmds[i:], shards[i:], replies[i:])
 		}
 		if replies[i].Kind == kv.Error {
@@ -106,7 +103,7 @@ func (c *Conn) retryLocked(cmds []kv.Command, shards []shard.ID, replies []kv.Re
 
 // retryFirst tries the first command until it has an outcome, and with it the later ones of its shard.
 func (r *retrier) retryFirst(cmds []kv.Command, shards []shard.ID, replies []kv.Reply) {
-	for r.begin(cmds[0], replies[0]); handedBack(replies[0]) && !r.c.timeIsUp(); {
+	for r.begin(cmds[0], replies[0]); handedBack(replies[0]) && !r.c.deadline.Expired(); {
 		var at []int
 		var list []kv.Command
 		for i := 0; i < len(cmds) && len(at) < MaxBatchCommands; i++ {
@@ -121,8 +118,8 @@ func (r *retrier) retryFirst(cmds []kv.Command, shards []shard.ID, replies []kv.
 			replies[at[i]] = reply
 		}
 	}
-	if r.deferred && !r.c.timeIsUp() {
-		r.c.startTimeout()
+	if r.deferred {
+		r.c.deadline.Progress()
 	}
 }
 
@@ -141,7 +138,7 @@ func (r *retrier) begin(cmd kv.Command, why kv.Reply) {
 	if !r.deferred {
 		return
 	}
-	r.c.startTimeout() // a long pipeline that advances is no fault
+	r.c.deadline.Progress()
 	if r.way = resend; cmd.Op == r.tooLarge.Op && sameKeys(cmd, r.tooLarge) {
 		r.way = byItself
 	}
@@ -169,7 +166,7 @@ func (r *retrier) try(cmds []kv.Command, id shard.ID) []kv.Reply {
 	case refused && len(cmds) == 1 && cmds[0].Has(kv.FlagPages) && r.c.r.txnVersion() >= version.V3 && (kv.IsLimit(failure) || failure.Code() == kv.NoSpace):
 		return []kv.Reply{kv.ErrorReply(kv.TextReplySize)} // it is reread in pages, which take little memory
 	case r.deferred && (refused || failure.Code().Retryable()): // it may just have been too slow
-		r.c.startTimeout()
+		r.c.deadline.Restart()
 		r.way, r.tooLarge = byItself, cmds[0]
 	case refused && len(cmds) > 1:
 		r.single = true
@@ -200,20 +197,20 @@ func (r *retrier) resend(cmds []kv.Command, id shard.ID) []kv.Reply {
 
 // sendLarge returns no reply if the leader has no turn for the command yet, or no entry can hold it.
 func (r *retrier) sendLarge(cmd kv.Command, id shard.ID) []kv.Reply {
-	wake.Sleep(r.c.until, r.pause)
+	r.c.deadline.Sleep(r.pause)
 	r.pause = min(2*r.pause, longestRetryPause)
 	cmd.Large = cmd.IsWrite() && r.c.r.txnVersion() >= version.V3
 	replies := r.send([]kv.Command{cmd}, id)
 	if cmd.Large && kv.NeedsTransaction(replies[0]) {
-		r.c.startTimeout()
+		r.c.deadline.Restart()
 		r.way, r.deferred, r.wide = inTransaction, false, true
 		return nil
 	}
 	if !handedBack(replies[0]) {
 		return replies
 	}
-	if r.deferred && !r.c.timeIsUp() && time.Since(r.began) < (largeTimeouts-1)*r.c.r.cfg.Timeout {
-		r.c.startTimeout()
+	if r.deferred {
+		r.c.deadline.Waiting(r.began)
 	}
 	return nil
 }
@@ -232,19 +229,19 @@ func (r *retrier) transact(cmds []kv.Command) (replies []kv.Reply, err error) {
 	if !r.deferred {
 		return r.c.transact(cmds...)
 	}
-	deadline, _ := r.c.until.Deadline()
+	until := r.c.deadline.At()
 	attempts := 0
 	err = r.c.runBody(cmds, func(exec execFunc) error {
 		if attempts++; attempts > 1 {
 			return errContended
 		}
-		for stop := deadline; len(replies) == 0 || len(replies) < len(cmds) && time.Now().Before(stop); {
+		for stop := until; len(replies) == 0 || len(replies) < len(cmds) && time.Now().Before(stop); {
 			reply, err := exec(cmds[len(replies)])
 			if err != nil {
 				return err
 			}
 			if replies = append(replies, reply); len(replies) == 1 {
-				stop = time.Now().Add(time.Until(deadline) / 4)
+				stop = time.Now().Add(time.Until(until) / 4)
 			}
 		}
 		return nil

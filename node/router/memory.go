@@ -2,7 +2,6 @@ package router
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -31,9 +30,8 @@ func (c *Conn) grow(l *budget.Lease, bytes int64) error {
 	if l.TryGrow(bytes) {
 		return nil
 	}
-	deadline, _ := c.until.Deadline()
-	ctx, cancel := context.WithDeadline(c.caller.Context, deadline)
-	defer cancel()
+	ctx := c.deadline.Context()
+	defer c.deadline.Resume(ctx)
 	return l.Grow(ctx, bytes)
 }
 
@@ -65,9 +63,8 @@ func (c *Conn) admitWrites(w *work, cmds []kv.Command, shards []shard.ID, opt mo
 // enterWindows goes by the groups' numbers, so that two stretches do not wait for each other.
 // A group without a leader has no turns: its writes fail for that reason.
 func (c *Conn) enterWindows(w *work, large map[shard.GID]int) error {
-	deadline, _ := c.until.Deadline()
-	ctx, cancel := context.WithDeadline(c.caller.Context, deadline)
-	defer cancel()
+	ctx := c.deadline.Context()
+	defer c.deadline.Resume(ctx)
 	w.windows = map[shard.GID]int{}
 	for _, gid := range slices.Sorted(maps.Keys(large)) {
 		if leader, _ := c.r.cfg.Table.Leader(gid); gid == 0 || leader == "" {
@@ -132,7 +129,7 @@ func (c *Conn) readLarge(w *work) {
 		c.writes.Release() // the holder of a later pool must not wait for an earlier one
 	}
 	for _, s := range w.large {
-		if c.timeIsUp() {
+		if c.deadline.Expired() {
 			break
 		}
 		if s.at > 0 && time.Until(w.call.until) < c.r.cfg.Timeout/2 { // they advance, so they get a new timeout

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
 	"shardkv/node/router/internal/delivery"
 )
@@ -20,7 +19,6 @@ type outbox struct {
 	reads  delivery.SendQueue[*segment]
 	near   delivery.SendQueue[*segment] // reads for this node's replica, which does not lead
 	hot    delivery.SendQueue[*segment] // reads of hot keys, for any replica
-	turns  wake.Timeouts                // of what replicas read that do not lead
 	others delivery.Targets
 	large  budget.Window // of writes with a large argument
 }

@@ -24,8 +24,7 @@ type pipeline struct {
 }
 
 func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
-	c.caller.set(ctx, c.notify)
-	c.startTimeout()
+	c.deadline.Start(ctx)
 	clear(c.replies)
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
 	c.shards = c.shards[:0]
@@ -37,10 +36,6 @@ func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
 	return c.replies
 }
 
-func (c *Conn) startTimeout() {
-	c.until.set(within(c.r.ctx, &c.r.pipelines, c.r.cfg.Timeout), c.notify)
-}
-
 func (p *pipeline) add(i int) {
 	c, cmd := p.c, p.cmds[i]
 	id, one := cmd.Shard(c.r.cfg.Shards)
@@ -48,8 +43,8 @@ func (p *pipeline) add(i int) {
 	write, waits := cmd.IsWrite(), wakes(cmd)
 	if !one || write && p.large || waits && p.writesBeside(id) {
 		p.flush(i)
-		if c.r.txnVersion() >= version.V2 && !c.timeIsUp() { // a long pipeline that advances is no fault
-			c.startTimeout()
+		if c.r.txnVersion() >= version.V2 {
+			c.deadline.Progress()
 		}
 	}
 	switch {

@@ -69,7 +69,7 @@ func (o *outbox) readBalanced(m *readMessage, how Balance, leader string, loop b
 }
 
 func (o *outbox) askReplica(node string, m *readMessage) ([]group.ReadReply, error) {
-	ctx := within(o.r.ctx, &o.turns, min(replicaTimeout, o.r.cfg.Timeout/2))
+	ctx := o.r.replicaTimers.Next()
 	replies, err := o.r.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
 	if err == nil {
 		err = delivery.CheckCount(len(replies), len(m.reads))

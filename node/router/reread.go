@@ -40,19 +40,19 @@ func (c *Conn) reread(index int, cmd kv.Command, id shard.ID, refusal kv.Reply, 
 	} else if !c.r.rereads(cmd, refusal) {
 		return refusal
 	}
-	c.startTimeout() // a long pipeline that advances is no fault
-	defer c.startTimeout()
-	sink := paging.From(c.caller.Context)
+	c.deadline.Restart() // a long pipeline that advances is no fault
+	defer c.deadline.Restart()
+	sink := paging.From(c.deadline.Caller())
 	if sink == nil || c.r.cfg.Pages == nil || !cmd.Has(kv.FlagPages) {
 		return c.atomically(cmd)
 	}
 	for began := time.Now(); ; {
 		reply, again := c.readPages(group.Read{Shard: id, Command: cmd}, sink, c.replies[:c.from+index])
-		if !again || c.caller.Err() != nil || time.Since(began) >= (largeTimeouts-1)*c.r.cfg.Timeout {
+		if !again || !c.deadline.MayWait(began) {
 			return reply
 		}
 		if cmd.Op == kv.OpGet { // slow readers may keep the pins, and a string may fit a transaction
-			c.startTimeout()
+			c.deadline.Restart()
 			if whole := c.atomically(cmd); whole.Kind != kv.Error {
 				return whole
 			}
@@ -64,14 +64,14 @@ func (c *Conn) reread(index int, cmd kv.Command, id shard.ID, refusal kv.Reply, 
 // whether another attempt may succeed: the leader had no pin to spare, or has lost it.
 func (c *Conn) readPages(read group.Read, sink paging.Sink, earlier []kv.Reply) (reply kv.Reply, again bool) {
 	timeout := c.r.cfg.Timeout
-	opening, cancel := context.WithTimeout(c.caller.Context, timeout)
+	opening, cancel := context.WithTimeout(c.deadline.Caller(), timeout)
 	defer cancel()
 	out := c.r.pins.Deliver(opening, delivery.Request[group.Read]{Body: read, Shard: read.Shard, Alone: true})[0]
 	if !out.Final || out.Answer.Reader == nil {
 		return out.Why.Err().Reply(), out.Why.Cause == delivery.Overloaded
 	}
 	reply, begun := pagedReply, false
-	err := out.Answer.Reader.Each(c.caller.Context, timeout, func(page kv.Page) error {
+	err := out.Answer.Reader.Each(c.deadline.Caller(), timeout, func(page kv.Page) error {
 		switch {
 		case !begun && page.Head == nil:
 			return nil

@@ -14,10 +14,10 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/internal/workers"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/deadline"
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
 	"shardkv/node/router/internal/scan"
@@ -123,7 +123,8 @@ type Router struct {
 	cluster    func(context.Context) txn.Cluster
 	senders    *workers.Pool[touch]
 
-	pipelines wake.Timeouts // the time that each may take
+	timers        *deadline.Timers
+	replicaTimers *deadline.Timers
 
 	outboxes sync.Map // shard.GID -> *outbox
 	flushes  sync.Map // flushTarget -> *flushPass
@@ -139,6 +140,8 @@ func Open(c Config) (*Router, error) {
 	r := &Router{cfg: c}
 	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout)
 	r.ctx = r.dispatcher.Context()
+	r.timers = deadline.NewTimers(r.ctx, c.Timeout)
+	r.replicaTimers = deadline.NewTimers(r.ctx, min(replicaTimeout, c.Timeout/2))
 	for i := range c.Lanes {
 		r.lanes = append(r.lanes, newLane(r, shard.Lane{Origin: c.Origin, Num: uint32(i)}))
 	}

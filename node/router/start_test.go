@@ -97,7 +97,7 @@ func TestFinishTooEarly(t *testing.T) {
 		if _, ok := c.Finish(); ok {
 			t.Error("finished before the reply")
 		}
-		c.notify <- struct{}{}
+		c.deadline.Notify() <- struct{}{}
 		expect(t, finish(), "1")
 	})
 }

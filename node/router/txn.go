@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/deadline"
 )
 
 var _ coordinator.Session = (*Conn)(nil)
@@ -33,7 +34,7 @@ func (r *Router) txnVersion() version.Cluster {
 // Run implements coordinator.Session.
 func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) (reply kv.Reply, err error) {
 	defer c.r.observe(1, time.Now())
-	timed := c.r.withTimeout(ctx)
+	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
 	defer timed.Stop()
 	if err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr()); err == nil {
 		c.r.recordKeys(req.Keys, !req.ReadOnly)
@@ -44,10 +45,6 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 		c.noteWrite(err)
 	}
 	return reply, err
-}
-
-func (r *Router) withTimeout(ctx context.Context) *coordinator.Deadline {
-	return coordinator.WithDeadline(ctx, time.Now().Add(r.cfg.Timeout), r.cfg.Timeout)
 }
 
 // run runs a transaction behind the connection's writes in doubt.
@@ -64,7 +61,7 @@ func (c *Conn) Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.W
 	if err := c.r.admit(keys, redirect); err != nil {
 		return nil, err
 	}
-	timed := c.r.withTimeout(ctx)
+	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
 	defer timed.Stop()
 	c.fence(timed)
 	watches, err := c.r.txns.Watch(timed, keys)
@@ -196,13 +193,9 @@ func (c *Conn) runBody(cmds []kv.Command, body func(execFunc) error) error {
 			return reply, err
 		})
 	}
-	deadline, _ := c.until.Deadline()
-	ctx := coordinator.WithDeadline(c.caller.Context, deadline, c.r.cfg.Timeout)
-	defer ctx.Stop()
+	ctx := c.deadline.Context()
+	defer c.deadline.Resume(ctx)
 	_, err := c.run(ctx, req)
-	if ctx.Moved() && ctx.Err() == nil {
-		c.startTimeout()
-	}
 	if !req.ReadOnly {
 		c.floor = time.Now()
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"shardkv/node/internal/deadline"
 )
 
 const mib = 1 << 20
@@ -151,7 +153,7 @@ func TestChargeEvictsTheLargest(t *testing.T) {
 // If this fails, an ordinary transaction is refused while the largest requests take turns.
 func TestMediumLeasesPassPatientOnes(t *testing.T) {
 	p := NewPool("work", 64<<20)
-	patient := WithPatience(t.Context(), func() bool { return true })
+	patient := deadline.WithPatience(t.Context(), t.Context(), new(atomic.Uint64))
 	for range 2 { // the second overdraws
 		if err := p.Lease(nil).Grow(patient, 40<<20); err != nil {
 			t.Fatal(err)

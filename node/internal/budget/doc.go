@@ -11,7 +11,7 @@
 //     released. So holders that all need more cannot deadlock, and a pool takes at
 //     most its limit plus one lease.
 //   - A wait takes at most half of the time that its request has left. Under lasting
-//     overload, a request that is admitted thus still has time to finish. WithPatience
+//     overload, a request that is admitted thus still has time to finish. deadline.WithPatience
 //     makes an exception.
 //   - Clients that hold memory and have stalled are evicted when others wait for it. The
 //     largest one is evicted at once if memory that cannot wait fills the pool.

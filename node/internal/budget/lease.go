@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"shardkv/node/internal/deadline"
 )
 
 // What each lease holds without being counted, in bytes.
@@ -32,7 +34,7 @@ type Lease struct {
 	counted int64  // in pool.used
 	ticket  uint64 // orders leases by age; 0 while nothing is counted or awaited
 	evicted bool
-	patient bool // see WithPatience
+	patient bool // see deadline.WithPatience
 }
 
 // Lease returns an empty lease. Without a client it is never evicted.
@@ -87,17 +89,17 @@ func (l *Lease) withinAllowance(n int64) bool {
 }
 
 // Grow takes n more bytes, and waits for them if it must: until ctx ends, or for half of
-// the time to its deadline, but see WithPatience. Any error is a Refusal.
+// the time to its deadline, but see deadline.WithPatience. Any error is a Refusal.
 func (l *Lease) Grow(ctx context.Context, n int64) error {
 	if l.withinAllowance(n) {
 		return nil
 	}
 	p := l.pool
-	w, err := p.request(l, n, ctx.Value(patienceKey{}) != nil)
+	w, err := p.request(l, n, deadline.IsPatient(ctx))
 	if w == nil {
 		return err
 	}
-	waiting, stop := patience(ctx)
+	waiting, stop := deadline.ForWait(ctx)
 	defer stop()
 	select {
 	case <-w.done:

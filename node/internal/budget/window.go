@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/semaphore"
+
+	"shardkv/node/internal/deadline"
 )
 
 const windowBytes = 12 << 20
@@ -19,7 +21,7 @@ type Window struct {
 // Enter waits as long as Lease.Grow does. Leave must follow if it returns true.
 func (w *Window) Enter(ctx context.Context, bytes int) bool {
 	w.once.Do(func() { w.bytes = semaphore.NewWeighted(windowBytes) })
-	ctx, stop := patience(ctx)
+	ctx, stop := deadline.ForWait(ctx)
 	defer stop()
 	return w.bytes.Acquire(ctx, int64(min(bytes, windowBytes))) == nil
 }

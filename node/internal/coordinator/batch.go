@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 )
 
 const (
@@ -49,12 +50,8 @@ func contended(err error) bool { return errors.Is(err, txn.ErrConflict) || error
 // one job, so each then goes on alone. Jobs that had no room stay pending.
 func (c *Coordinator) runShared(jobs []*job) {
 	ctx := jobs[len(jobs)-1].ctx
-	if deadline, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
-		timeout := time.Until(deadline)
-		if own, ok := ctx.(*Deadline); ok {
-			timeout = own.timeout
-		}
-		shared := WithDeadline(c.ctx, deadline, timeout)
+	if _, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
+		shared := deadline.Like(c.ctx, ctx)
 		defer shared.Stop()
 		ctx = shared
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	cleanupBound = 2 * time.Second // of one step that releases locks
-	closeGrace   = 500 * time.Millisecond
+	cleanupTimeout = 2 * time.Second // of one step that releases locks
+	closeGrace     = 500 * time.Millisecond
 )
 
 var (
@@ -81,7 +81,7 @@ func (c *Coordinator) background(task func(txn.Cluster)) {
 }
 
 func (c *Coordinator) forCleanup() txn.Cluster {
-	return c.cluster(c.cleanups.Context(c.ctx, cleanupBound*7/8, cleanupBound))
+	return c.cluster(c.cleanups.Context(c.ctx, cleanupTimeout*7/8, cleanupTimeout))
 }
 
 // stepwise gives each Send its own time, since a transaction in parts takes any number of them.

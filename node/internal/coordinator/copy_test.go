@@ -15,6 +15,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 )
 
 // agedLocks is a slowGroup whose locks are all older than txn.StuckAfter.
@@ -51,7 +52,7 @@ func runLine(ctx context.Context, c *Coordinator, line string) string {
 	if cmd.Has(kv.FlagKeepsSource) {
 		r.Shared, r.Keys = r.Keys[:1], r.Keys[1:]
 	}
-	d := WithDeadline(ctx, time.Now().Add(5*time.Second), 5*time.Second)
+	d := deadline.WithTimeout(ctx, 5*time.Second)
 	defer d.Stop()
 	reply, err := c.Run(d, r)
 	if err != nil {
@@ -100,20 +101,6 @@ func TestStoppedHolderIsStuck(t *testing.T) {
 		defer cancel()
 		if got := runLine(ctx, c, "LLEN a"); got != txn.ErrStuck.Error() {
 			t.Error(got)
-		}
-	})
-}
-
-func TestExtendNeverShortens(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		start := time.Now()
-		d := WithDeadline(t.Context(), start.Add(time.Second), time.Second)
-		defer d.Stop()
-		extend(d, 3)
-		extend(d, 1)
-		<-d.Done()
-		if at, _ := d.Deadline(); time.Since(start) != 3*time.Second || !at.Equal(time.Now()) {
-			t.Errorf("ended after %v, with a deadline after %v", time.Since(start), at.Sub(start))
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 )
 
 // slowGroup is a group at cluster version 3 that takes a second for each part, until it hangs.
@@ -44,7 +45,7 @@ func (g *oneGroup) records() []*txn.Record {
 }
 
 func runTwentyParts(ctx context.Context, c *Coordinator, prefix string) error {
-	d := WithDeadline(ctx, time.Now().Add(5*time.Second), 5*time.Second)
+	d := deadline.WithTimeout(ctx, 5*time.Second)
 	defer d.Stop()
 	_, err := c.Run(d, Request{Bytes: 20 * 600_000, Body: func(_ context.Context, tx Tx) (reply kv.Reply, err error) {
 		for i := range 20 {

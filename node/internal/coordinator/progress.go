@@ -2,11 +2,10 @@ package coordinator
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"shardkv/internal/txn"
-	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 )
 
 const (
@@ -16,13 +15,9 @@ const (
 	failureGap    = time.Second
 
 	// A request of largeRequest bytes, each key counting keyWeight, is costly to send again. It
-	// waits for memory or its turn up to largeWaits times in an attempt, each for half a timeout.
+	// waits for memory or its turn with deadline.WithPatience.
 	largeRequest = 8 << 20
 	keyWeight    = 512
-	largeWaits   = 24
-
-	// followMost is how long a transaction gets more time because those that hold its keys make progress.
-	followMost = time.Minute
 )
 
 // extend gives the batch so many timeouts from now.
@@ -30,10 +25,10 @@ func (b *batch) extend(ctx context.Context, timeouts int) {
 	if b.largeFailures >= largeAttempts {
 		return
 	}
-	extend(ctx, timeouts)
+	deadline.Progress(ctx, timeouts)
 	for _, j := range b.jobs {
 		if j.state == pending || j.state == executed {
-			extend(j.ctx, timeouts)
+			deadline.Progress(j.ctx, timeouts)
 		}
 	}
 }
@@ -57,7 +52,8 @@ func (b *batch) follow(ctx context.Context, mark int) error {
 	case seen.since.IsZero():
 		*seen = ahead{mark, now, now}
 	case mark != seen.mark:
-		if seen.mark, seen.moved = mark, now; now.Sub(seen.since) < followMost {
+		seen.mark, seen.moved = mark, now
+		if now.Sub(seen.since) < deadline.MaxBehind {
 			b.extend(ctx, txn.CopyTimeouts) // as long as the holder may have
 		}
 	case now.Sub(seen.moved) >= recoverAfter:
@@ -74,28 +70,5 @@ func (b *batch) patiently(ctx context.Context) context.Context {
 	if len(b.jobs) > 1 || b.largeFailures >= largeAttempts {
 		return ctx
 	}
-	return budget.WithPatience(ctx, b.c.whileOthersAdvance(ctx, b.jobs[0].ctx))
-}
-
-// whileOthersAdvance returns the budget.WithPatience of a large request. It goes on waiting unless
-// two waits in a row saw no progress of the node's large transactions.
-func (c *Coordinator) whileOthersAdvance(deadlines ...context.Context) func() bool {
-	var mu sync.Mutex
-	seen, waits, idle := c.advances.Load(), 0, 0
-	return func() bool {
-		mu.Lock()
-		defer mu.Unlock()
-		if now := c.advances.Load(); now != seen {
-			seen, idle = now, 0
-		} else {
-			idle++
-		}
-		if waits++; waits >= largeWaits || idle >= 2 {
-			return false
-		}
-		for _, ctx := range deadlines {
-			extend(ctx, 1)
-		}
-		return true
-	}
+	return deadline.WithPatience(ctx, b.jobs[0].ctx, &b.c.advances)
 }

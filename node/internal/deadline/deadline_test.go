@@ -1,0 +1,50 @@
+package deadline
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWhenARequestExpires(t *testing.T) {
+	const timeout = 8 * time.Second
+	for name, tc := range map[string]struct {
+		eachSecond func(d *Deadline, start time.Time)
+		want       time.Duration
+	}{
+		"no progress":                       {func(*Deadline, time.Time) {}, timeout},
+		"waiting":                           {(*Deadline).Waiting, MaxTimeouts*timeout - time.Second},
+		"progress, until the caller leaves": {func(d *Deadline, _ time.Time) { d.Progress() }, 5 * time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			caller, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer cancel()
+			d, start := New(NewTimers(t.Context(), timeout)), time.Now()
+			defer d.Stop()
+			for d.Start(caller); !d.Expired(); synctest.Wait() {
+				tc.eachSecond(d, start)
+				d.Sleep(time.Second)
+			}
+			<-d.Notify()
+			d.Progress()
+			if took := time.Since(start); took != tc.want || !d.Expired() {
+				t.Errorf("%s: expired %v after %v, want %v", name, d.Expired(), took, tc.want)
+			}
+		})
+	}
+}
+
+func TestProgressNeverShortens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		d := WithTimeout(t.Context(), time.Second)
+		defer d.Stop()
+		Progress(d, 3)
+		Progress(d, 1)
+		<-d.Done()
+		if at, _ := d.Deadline(); time.Since(start) != 3*time.Second || !at.Equal(time.Now()) {
+			t.Errorf("ended after %v, with a deadline after %v", time.Since(start), at.Sub(start))
+		}
+	})
+}
