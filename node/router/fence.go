@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -12,7 +11,9 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/wake"
+	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/lanes"
 )
 
 // A write that was answered -TIMEOUT may still be on its way. Its connection fences it before
@@ -22,8 +23,6 @@ import (
 // not at all for a group without a leader, since a whole program may share the connection.
 
 const fenceGrace = time.Second
-
-var errUnfenced = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write of this connection that got -TIMEOUT may still reach the shard")
 
 // doubt is a write of a connection that may yet take effect.
 type doubt struct {
@@ -46,30 +45,15 @@ func (d *doubt) isFenced() bool {
 	}
 }
 
-// doubtBatch notes writes that were given up in a batch of a queue. Any later batch of that
-// queue fences them, so it is given a write that changes nothing.
-func (c *Conn) doubtBatch(q *queue) {
-	r := c.r
-	c.doubts = append(c.doubts, &doubt{shards: []shard.ID{q.shard}, fenced: make(chan struct{}), fence: func(ctx context.Context) bool {
-		conn := r.Conn()
-		defer conn.Close()
-		conn.pinned = q
-		conn.deadline.Start(ctx)
-		var reply [1]kv.Reply
-		w := conn.begin([]kv.Command{emptyWrite(q.shard, r.cfg.Shards)}, []shard.ID{q.shard}, mode{parts: true})
-		conn.end(w, conn.await(w, true), reply[:])
-		return reply[0].Kind == kv.Int
+// doubtBatch notes writes that were given up in a batch.
+func (c *Conn) doubtBatch(batch lanes.Doubt) {
+	timers := c.r.timers
+	c.doubts = append(c.doubts, &doubt{shards: []shard.ID{batch.Shard()}, fenced: make(chan struct{}), fence: func(ctx context.Context) bool {
+		until := deadline.New(timers)
+		until.Start(ctx)
+		defer until.Stop()
+		return batch.Fence(until)
 	}})
-}
-
-// emptyWrite returns a write to a shard that changes no key. Unlike a batch without commands,
-// it tells by its reply whether a leader with a full disk has logged it.
-func emptyWrite(s shard.ID, shards int) kv.Command {
-	for i := 0; ; i++ {
-		if key := strconv.AppendInt([]byte("shardkv:fence:"), int64(i), 10); shard.Of(key, shards) == s {
-			return kv.Command{Op: kv.OpPExpireAt, Args: [][]byte{key, []byte("1"), []byte("GT")}}
-		}
-	}
 }
 
 // doubtCommit notes the error of a transaction, if its commit is in doubt.
@@ -125,7 +109,7 @@ func (c *Conn) awaitFence(ctx context.Context, d *doubt) error {
 	case <-ctx.Done():
 	case <-c.r.ctx.Done():
 	}
-	return errUnfenced
+	return lanes.ErrUnfenced
 }
 
 // startFence has a doubt tried for as long as a command that arrives now may wait. It returns
@@ -134,7 +118,8 @@ func (c *Conn) startFence(d *doubt) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now, r, notify := time.Now(), c.r, c.deadline.Notify()
-	if d.wanted = now.Add(r.cfg.Timeout); !d.running {
+	d.wanted = now.Add(r.cfg.Timeout)
+	if !d.running {
 		d.running, d.began = true, now
 		r.dispatcher.Start(func() { d.run(r, notify) })
 	}
@@ -145,7 +130,8 @@ func (d *doubt) run(r *Router, notify chan struct{}) {
 	for d.isWanted() {
 		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeout)
 		done := d.fence(ctx)
-		if cancel(); done {
+		cancel()
+		if done {
 			close(d.fenced)
 			wake.Poke(notify)
 			return
@@ -176,7 +162,7 @@ func (c *Conn) guard() func(kv.Command) error {
 	return func(cmd kv.Command) error {
 		for _, key := range cmd.AllKeys() {
 			if c.unfenced(shard.Of([]byte(key.Name), c.r.cfg.Shards)) {
-				return errUnfenced
+				return lanes.ErrUnfenced
 			}
 		}
 		return nil

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/node/router/internal/lanes"
 )
 
 const lateCopy = 20 * time.Second
@@ -75,7 +76,7 @@ func TestFenceOfADeadGroup(t *testing.T) {
 			if took := time.Since(start); took != grace {
 				t.Errorf("another group's commands took %v", took)
 			}
-			expect(t, do(t, c, "GET "+k, "GET "+other), "-"+errUnfenced.Error(), "v")
+			expect(t, do(t, c, "GET "+k, "GET "+other), "-"+lanes.ErrUnfenced.Error(), "v")
 			f.change(func() { f.leaders[2] = "n2" })
 			expect(t, do(t, c, "GET "+k), "nil") // the group is back within its time
 			<-time.After(2 * lateCopy)

@@ -133,8 +133,11 @@ func TestStampInDoubt(t *testing.T) {
 				t.Fatalf("stamps %v, now %d", stamps, f.clock)
 			}
 		}
-		if len(stamps) < 10 || r.outbox(2).clock.Load() != f.clock {
-			t.Fatalf("%d retries, told %d", len(stamps), r.outbox(2).clock.Load())
+		expect(t, do(t, r.Conn(), "SET "+key(1, "k")+" v"), "OK")
+		calls := f.calls()
+		told := calls[len(calls)-1].batches[0].Stamp
+		if len(stamps) < 10 || told != f.clock {
+			t.Fatalf("%d retries, told %d", len(stamps), told)
 		}
 	})
 }

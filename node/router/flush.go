@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/lanes"
 )
 
 // flushShards is how many shards are flushed at a time.
@@ -30,7 +31,7 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	} else if err == nil {
 		f.begun, err = c.flushByWalking(ctx, db, all)
 	}
-	c.floor = time.Now()
+	c.lanes.Wrote()
 	if err != nil && f.begun {
 		cause := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "TIMEOUT "), "TRYAGAIN ")
 		err = kv.NewError(kv.InDoubt, "TIMEOUT some keys may remain; send the command again (for one shard: "+cause+")")
@@ -135,7 +136,7 @@ func (f *flush) send(pass *flushPass) error {
 			pause = min(2*pause, longestRetryPause)
 		}
 		if c.deadline.Expired() {
-			return lockedReply.Err()
+			return delivery.Reason{Cause: delivery.Locked}.Err()
 		}
 	}
 }
@@ -143,11 +144,10 @@ func (f *flush) send(pass *flushPass) error {
 // sendTo returns the replies of some shards, and an error if one of them ends the flush.
 func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 	replies = make([]kv.Reply, len(shards))
-	w := f.c.begin(slices.Repeat([]kv.Command{f.cmd}, len(shards)), shards, mode{parts: true})
-	f.c.end(w, len(w.segs) == 0 || f.c.await(w, true), replies)
+	f.c.send(slices.Repeat([]kv.Command{f.cmd}, len(shards)), shards, replies, lanes.Options{Admitted: true, Async: true})
 	for _, reply := range replies {
 		f.begun = f.begun || flushed(reply)
-		if reply.Kind != kv.Int && !handedBack(reply) && (err == nil || reply.Code() == kv.InDoubt) {
+		if reply.Kind != kv.Int && !lanes.HandedBack(reply) && (err == nil || reply.Code() == kv.InDoubt) {
 			err = reply.Err()
 		}
 	}

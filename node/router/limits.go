@@ -1,6 +1,10 @@
 package router
 
-import "time"
+import (
+	"time"
+
+	"shardkv/node/router/internal/lanes"
+)
 
 // The limits of this package.
 const (
@@ -18,13 +22,10 @@ const (
 	DefaultMaxPending = 64 << 20
 	// MaxBatchCommands and MaxBatchBytes bound a batch, and a message of several
 	// batches, by its commands and their weight; one larger command travels alone.
-	MaxBatchCommands = 256
-	MaxBatchBytes    = 1 << 20
+	MaxBatchCommands = lanes.MaxBatchCommands
+	MaxBatchBytes    = lanes.MaxBatchBytes
 	// MaxMerged bounds the values of an MGET over several shards, in bytes.
 	MaxMerged = 64 << 20
 
-	mgetTurn        = 128                    // keys of such an MGET that are read together: twice MaxMerged at most
-	commandOverhead = 256                    // what a waiting command costs beside its bytes
-	fillReads       = 16                     // reads that justify a second message to a leader
-	replicaTimeout  = 500 * time.Millisecond // a replica that is not the leader answers reads within that
+	mgetTurn = 128 // keys of such an MGET that are read together: twice MaxMerged at most
 )

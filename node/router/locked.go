@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/lanes"
 )
 
 // A command that meets a lock, or that its log entry has no budget for, goes back to its
@@ -24,40 +25,9 @@ const (
 	sharedScans = 4
 )
 
-var lockedReply = delivery.Reason{Cause: delivery.Locked}.Reply()
-
 // errContended ends the transaction of deferred commands at its second attempt. Reserving
 // a busy key for a long scan would hold up its other writers longer than a log entry does.
 const errContended txn.Refusal = "TRYAGAIN the key changed during a large command"
-
-func isDeferred(p kv.Reply) bool { return p.Code() == kv.Deferred || p.Code() == kv.Skipped }
-
-func handedBack(p kv.Reply) bool { return p.Code() == kv.Locked || isDeferred(p) }
-
-// handBack ends a batch that was refused as machine.Locked, and the rest of its segments.
-func (q *queue) handBack() next {
-	return q.handBackRest(slices.Repeat([]kv.Reply{lockedReply}, len(q.batch)))
-}
-
-// handBackRest ends a batch whose last commands were not executed, and the rest of their segments.
-func (q *queue) handBackRest(replies []kv.Reply) next {
-	for i, o := range q.batch {
-		if handedBack(replies[i]) {
-			o.seg.locked.Store(true)
-		}
-	}
-	n := 0
-	for n < len(q.waiting) && q.waiting[n].seg.locked.Load() {
-		n++
-	}
-	replies = slices.Concat(replies, slices.Repeat([]kv.Reply{lockedReply}, n))
-	q.batch = append(q.batch, q.waiting[:n]...)
-	q.waiting = slices.Delete(q.waiting, 0, n)
-	for i, o := range q.batch {
-		q.finish(o, replies[i])
-	}
-	return q.goOn()
-}
 
 // retryWay is how commands that were handed back are tried next.
 type retryWay uint8
@@ -68,7 +38,7 @@ const (
 	byItself                      // the first one, as a Large command
 )
 
-// retrier executes the commands of a stretch that were handed back.
+// retrier executes the commands of a round that were handed back.
 type retrier struct {
 	c        *Conn
 	single   bool       // a transaction of several commands was refused
@@ -83,16 +53,16 @@ type retrier struct {
 	pause    time.Duration
 }
 
-// retryLocked executes the commands of a stretch that were handed back, shard by shard, and
+// retryLocked executes the commands of a round that were handed back, shard by shard, and
 // the reads whose replies were too large. It goes in order, so that earlier replies are final.
-func (c *Conn) retryLocked(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) {
+func (c *Conn) retryLocked(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
 	r, failed := retrier{c: c}, false
 	for i := range cmds {
 		if i > 0 && !failed && failsPipeline(replies[i-1].Code()) && cmds[i-1].IsWrite() {
 			failed = true
 			refuseWaking(cmds[i:], replies[i:])
 		}
-		if handedBack(replies[i]) && !c.deadline.Expired() {
+		if lanes.HandedBack(replies[i]) && !c.deadline.Expired() {
 			r.retryFirst(cmds[i:], shards[i:], replies[i:])
 		}
 		if replies[i].Kind == kv.Error {
@@ -103,14 +73,15 @@ func (c *Conn) retryLocked(cmds []kv.Command, shards []shard.ID, replies []kv.Re
 
 // retryFirst tries the first command until it has an outcome, and with it the later ones of its shard.
 func (r *retrier) retryFirst(cmds []kv.Command, shards []shard.ID, replies []kv.Reply) {
-	for r.begin(cmds[0], replies[0]); handedBack(replies[0]) && !r.c.deadline.Expired(); {
+	for r.begin(cmds[0], replies[0]); lanes.HandedBack(replies[0]) && !r.c.deadline.Expired(); {
 		var at []int
 		var list []kv.Command
 		for i := 0; i < len(cmds) && len(at) < MaxBatchCommands; i++ {
-			if shards[i] != shards[0] || !handedBack(replies[i]) {
+			if shards[i] != shards[0] || !lanes.HandedBack(replies[i]) {
 				continue
 			}
-			if at, list = append(at, i), append(list, cmds[i]); r.deferred {
+			at, list = append(at, i), append(list, cmds[i])
+			if r.deferred {
 				replies[i] = kv.SkippedReply
 			}
 		}
@@ -126,20 +97,21 @@ func (r *retrier) retryFirst(cmds []kv.Command, shards []shard.ID, replies []kv.
 // refuseWaking answers the commands that were handed back and must not follow a failed write.
 func refuseWaking(cmds []kv.Command, replies []kv.Reply) {
 	for i := range cmds {
-		if handedBack(replies[i]) && wakes(cmds[i]) {
+		if lanes.HandedBack(replies[i]) && wakes(cmds[i]) {
 			replies[i] = kv.ErrorOf(errPipeline).Reply()
 		}
 	}
 }
 
 func (r *retrier) begin(cmd kv.Command, why kv.Reply) {
-	r.deferred, r.passed, r.wide = isDeferred(why), why.Code() == kv.Deferred, false
+	r.deferred, r.passed, r.wide = why.Code() != kv.Locked, why.Code() == kv.Deferred, false
 	r.way, r.began, r.pause = inTransaction, time.Now(), delivery.FirstPause
 	if !r.deferred {
 		return
 	}
 	r.c.deadline.Progress()
-	if r.way = resend; cmd.Op == r.tooLarge.Op && sameKeys(cmd, r.tooLarge) {
+	r.way = resend
+	if cmd.Op == r.tooLarge.Op && sameKeys(cmd, r.tooLarge) {
 		r.way = byItself
 	}
 }
@@ -206,7 +178,7 @@ func (r *retrier) sendLarge(cmd kv.Command, id shard.ID) []kv.Reply {
 		r.way, r.deferred, r.wide = inTransaction, false, true
 		return nil
 	}
-	if !handedBack(replies[0]) {
+	if !lanes.HandedBack(replies[0]) {
 		return replies
 	}
 	if r.deferred {
@@ -218,8 +190,7 @@ func (r *retrier) sendLarge(cmd kv.Command, id shard.ID) []kv.Reply {
 // send executes commands of one shard as plain ones, which may be handed back again.
 func (r *retrier) send(cmds []kv.Command, id shard.ID) []kv.Reply {
 	replies := make([]kv.Reply, len(cmds))
-	w := r.c.begin(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), mode{parts: true})
-	r.c.end(w, len(w.segs) == 0 || r.c.await(w, false), replies)
+	r.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{Admitted: true})
 	return replies
 }
 
@@ -232,7 +203,8 @@ func (r *retrier) transact(cmds []kv.Command) (replies []kv.Reply, err error) {
 	until := r.c.deadline.At()
 	attempts := 0
 	err = r.c.runBody(cmds, func(exec execFunc) error {
-		if attempts++; attempts > 1 {
+		attempts++
+		if attempts > 1 {
 			return errContended
 		}
 		for stop := until; len(replies) == 0 || len(replies) < len(cmds) && time.Now().Before(stop); {
@@ -240,7 +212,8 @@ func (r *retrier) transact(cmds []kv.Command) (replies []kv.Reply, err error) {
 			if err != nil {
 				return err
 			}
-			if replies = append(replies, reply); len(replies) == 1 {
+			replies = append(replies, reply)
+			if len(replies) == 1 {
 				stop = time.Now().Add(time.Until(until) / 4)
 			}
 		}

@@ -6,16 +6,17 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
+	"shardkv/node/router/internal/lanes"
 )
 
-// pipeline cuts the commands of one Do into stretches, wherever a command must wait
+// pipeline cuts the commands of one Do into rounds, wherever a command must wait
 // for the earlier ones.
 type pipeline struct {
 	c    *Conn
 	cmds []kv.Command
-	opt  mode
+	opt  lanes.Options
 
-	// Of the stretch that is being gathered.
+	// Of the round that is being gathered.
 	from      int
 	large     bool // an MGET may be read again afterwards, and would show later writes
 	writes    bool
@@ -23,7 +24,7 @@ type pipeline struct {
 	scattered bool // its writes go to several shards
 }
 
-func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt mode) []kv.Reply {
+func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []kv.Reply {
 	c.deadline.Start(ctx)
 	clear(c.replies)
 	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
@@ -53,7 +54,7 @@ func (p *pipeline) add(i int) {
 	case p.opt.Redirect && crossesSlots(cmd):
 		p.answer(i, kv.ErrorReply(textCrossSlot))
 	case !one:
-		p.answer(i, c.acrossShards(cmd, p.opt.Options))
+		p.answer(i, c.acrossShards(cmd, p.opt))
 	case write:
 		p.scattered, p.writes, p.lastWrite = p.writesBeside(id), true, id
 	default:
@@ -64,32 +65,27 @@ func (p *pipeline) add(i int) {
 // wakes says whether a command may wake a blocked client, and so waits for earlier writes.
 func wakes(cmd kv.Command) bool { return cmd.Has(kv.FlagWakes) && cmd.Op != kv.OpLoad }
 
-// writesBeside says whether the stretch writes to another shard.
+// writesBeside says whether the round writes to another shard.
 func (p *pipeline) writesBeside(id shard.ID) bool {
 	return p.scattered || p.writes && p.lastWrite != id
-}
-
-// crossesSlots applies the rule of Redis Cluster to the commands since version 2.
-func crossesSlots(cmd kv.Command) bool {
-	return kv.Command{Op: cmd.Op}.Version() > version.V1 && len(cmd.Keys()) > 1 && !oneSlot(cmd.AllKeys())
 }
 
 // flush executes the gathered commands before end.
 func (p *pipeline) flush(end int) {
 	c := p.c
 	c.from = p.from
-	c.stretch(p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end], p.opt)
+	c.round(p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end], p.opt)
 	p.passTo(end)
 }
 
-// answer gives a reply to a command that is part of no stretch.
+// answer gives a reply to a command that is part of no round.
 func (p *pipeline) answer(i int, reply kv.Reply) {
 	p.flush(i)
 	p.c.replies[i] = reply
 	p.passTo(i + 1)
 }
 
-// passTo notes failed writes before end, and begins a new stretch there.
+// passTo notes failed writes before end, and begins a new round there.
 func (p *pipeline) passTo(end int) {
 	for i := p.from; i < end; i++ {
 		p.c.failed = p.c.failed || failsPipeline(p.c.replies[i].Code()) && p.cmds[i].IsWrite()

@@ -14,6 +14,7 @@ import (
 	"shardkv/group"
 	"shardkv/node/peers"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/lanes"
 )
 
 // ways counts what a router tells of its reads.
@@ -180,7 +181,7 @@ func TestFollowerHangs(t *testing.T) {
 		defer end(t, r)
 		begin := time.Now()
 		expect(t, do(t, r.Conn(), "GET "+key(1, "k")), "nil")
-		if d := time.Since(begin); d > replicaTimeout {
+		if d := time.Since(begin); d > lanes.ReplicaTimeout {
 			t.Fatalf("took %v", d)
 		}
 	})
@@ -272,8 +273,12 @@ func TestLeastOutstanding(t *testing.T) {
 		for _, wait := range waits {
 			wait()
 		}
-		if n := r.outbox(2).others.Outstanding(); n != 0 {
-			t.Errorf("%d reads still counted", n)
+		f.asked = nil
+		for range 3 { // no read is still counted, so each replica gets its turn
+			expect(t, do(t, r.Conn(), "GET "+k), "nil")
+		}
+		if len(f.asked) != 2 || f.asked[0] == f.asked[1] {
+			t.Errorf("asked the followers %v", f.asked)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/lanes"
 )
 
 // A read whose reply does not fit a message is executed again by its connection, before the
@@ -24,17 +25,8 @@ func (r *Router) rereads(cmd kv.Command, p kv.Reply) bool {
 	return kv.IsTooLarge(p) && !cmd.IsWrite() && r.txnVersion() >= version.V3
 }
 
-// skipRest hands the unanswered reads of a segment back, and the later segments of its shard.
-// The caller holds call.mu.
-func (s *segment) skipRest() {
-	s.locked.Store(true)
-	for ; s.at < len(s.ops); s.at++ {
-		s.ops[s.at].reply = kv.SkippedReply
-	}
-}
-
-// reread returns the final reply to the command at an index of the stretch, which got an error.
-func (c *Conn) reread(index int, cmd kv.Command, id shard.ID, refusal kv.Reply, opt Options) kv.Reply {
+// reread returns the final reply to the command at an index of the round, which got an error.
+func (c *Conn) reread(index int, cmd kv.Command, id shard.ID, refusal kv.Reply, opt lanes.Options) kv.Reply {
 	if cmd.ValuePerKey() && kv.IsTooLarge(refusal) {
 		return c.halve(cmd, id, refusal, opt)
 	} else if !c.r.rereads(cmd, refusal) {

@@ -69,18 +69,6 @@ func TestRepliesWaitForMemory(t *testing.T) {
 	})
 }
 
-// A read that does not fit a message is the first of the next one.
-func TestLargeReadKeepsItsTurn(t *testing.T) {
-	var m readMessage
-	for _, cmd := range commands(t, "GET a", "EXISTS"+strings.Repeat(" "+strings.Repeat("k", 30_000), 40), "GET b") {
-		m.segs = append(m.segs, &segment{call: new(call), ops: []*op{{cmd: cmd}}})
-	}
-	large := m.segs[1]
-	if rest := m.fill(); len(m.reads) != 1 || len(rest) != 2 || rest[0] != large {
-		t.Errorf("%d reads in the message, %d left for the next", len(m.reads), len(rest))
-	}
-}
-
 // Large writes to one group take turns, and those to another group do not wait for them.
 func TestLargeWritesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"shardkv/group"
@@ -14,12 +13,12 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/internal/workers"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/lanes"
 	"shardkv/node/router/internal/scan"
 	"shardkv/node/router/internal/txnclient"
 )
@@ -55,17 +54,24 @@ type Metrics struct {
 }
 
 // Way is how reads were executed.
-type Way uint8
+type Way = lanes.Way
 
 const (
-	AtLeader   Way = iota // by the leader, on this node
-	Forwarded             // by another node
-	AtFollower            // on this node's replica, at a point that the leader gave
-	Stale                 // on this node's replica, within the bound of READONLY
-	Ways                  // their number
+	AtLeader   = lanes.AtLeader   // by the leader, on this node
+	Forwarded  = lanes.Forwarded  // by another node
+	AtFollower = lanes.AtFollower // on this node's replica, at a point that the leader gave
+	Stale      = lanes.Stale      // on this node's replica, within the bound of READONLY
+	Ways       = lanes.Ways       // their number
 )
 
-func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follower", "stale"}[w] }
+// Balance says where reads go that are forwarded to another node.
+type Balance = lanes.Balance
+
+const (
+	ToLeader         = lanes.ToLeader         // to the group's leader
+	RoundRobin       = lanes.RoundRobin       // to its replicas in turn
+	LeastOutstanding = lanes.LeastOutstanding // to the replica with the fewest reads from here on their way; ties in turn
+)
 
 func (c *Config) check() error {
 	var errs []error
@@ -114,20 +120,14 @@ func (c *Config) check() error {
 // Router is the client side of a node.
 type Router struct {
 	cfg        Config
-	lanes      []*lane
-	next       atomic.Uint32 // lane of the next connection
+	lanes      *lanes.Set
 	dispatcher *delivery.Dispatcher
 	scanner    *scan.Scanner
 	pins       *delivery.Service[group.Read, paging.Opened]
 	txns       *coordinator.Coordinator
 	cluster    func(context.Context) txn.Cluster
-	senders    *workers.Pool[touch]
-
-	timers        *deadline.Timers
-	replicaTimers *deadline.Timers
-
-	outboxes sync.Map // shard.GID -> *outbox
-	flushes  sync.Map // flushTarget -> *flushPass
+	timers     *deadline.Timers
+	flushes    sync.Map // flushTarget -> *flushPass
 
 	ctx context.Context // ends with Close
 }
@@ -141,11 +141,12 @@ func Open(c Config) (*Router, error) {
 	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout)
 	r.ctx = r.dispatcher.Context()
 	r.timers = deadline.NewTimers(r.ctx, c.Timeout)
-	r.replicaTimers = deadline.NewTimers(r.ctx, min(replicaTimeout, c.Timeout/2))
-	for i := range c.Lanes {
-		r.lanes = append(r.lanes, newLane(r, shard.Lane{Origin: c.Origin, Num: uint32(i)}))
-	}
-	r.senders = workers.New(send, r.dispatcher.Start, r.ctx.Done())
+	r.lanes = lanes.New(r.dispatcher, lanes.Config{
+		Self: c.Self, Shards: c.Shards, Timeout: c.Timeout, Lanes: c.Lanes, Origin: c.Origin,
+		Table: c.Table, Sender: c.Sender, Pending: c.Pending, Metrics: lanes.Metrics(c.Metrics),
+		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance,
+		Redirect: r.redirect, Record: r.record, Rereads: r.rereads,
+	})
 	r.scanner = scan.New(r.dispatcher, c.Sender.Walk, c.ClusterVersion)
 	r.pins = delivery.NewService(r.dispatcher, pinProtocol{r})
 	r.cluster = txnclient.New(r.dispatcher, c.Sender, c.Querier, c.Table.Hosts, r.txnVersion).Cluster
@@ -159,12 +160,4 @@ func (r *Router) Close() error {
 	r.txns.Close()
 	r.dispatcher.Close()
 	return nil
-}
-
-func (r *Router) outbox(gid shard.GID) *outbox {
-	if o, ok := r.outboxes.Load(gid); ok {
-		return o.(*outbox)
-	}
-	o, _ := r.outboxes.LoadOrStore(gid, newOutbox(r, gid))
-	return o.(*outbox)
 }

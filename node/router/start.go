@@ -15,8 +15,10 @@ func (c *Conn) Start(ctx context.Context, cmd kv.Command, opt Options, ready fun
 	if _, one := cmd.Shard(c.r.cfg.Shards); !one || cmd.ValuePerKey() {
 		return false
 	}
+	async := opt.forLanes()
+	async.Async = true
 	go func() {
-		c.started.Store(&c.do(ctx, []kv.Command{cmd}, mode{Options: opt, async: true})[0])
+		c.started.Store(&c.do(ctx, []kv.Command{cmd}, async)[0])
 		ready()
 	}()
 	return true

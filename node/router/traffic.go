@@ -34,16 +34,3 @@ func (r *Router) record(cmd kv.Command, id shard.ID) (hot bool) {
 func (r *Router) observe(commands int, start time.Time) {
 	r.cfg.Traffic.Observe(commands, time.Since(start))
 }
-
-// readKind chooses the line for a segment of reads. The leader's node answers hot
-// reads itself, since forwarding them would cost it more.
-func (o *outbox) readKind(s *segment) kind {
-	cfg := &o.r.cfg
-	switch {
-	case (cfg.FollowerReads || s.readOnly || s.hot) && o.nearby():
-		return readingNear
-	case s.hot && cfg.Balance == ToLeader && !cfg.Table.Hosts(o.gid):
-		return readingHot
-	}
-	return reading
-}

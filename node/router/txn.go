@@ -14,6 +14,7 @@ import (
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/deadline"
+	"shardkv/node/router/internal/lanes"
 )
 
 var _ coordinator.Session = (*Conn)(nil)
@@ -39,7 +40,7 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 	if err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr()); err == nil {
 		c.r.recordKeys(req.Keys, !req.ReadOnly)
 		reply, err = c.run(timed, req)
-		c.floor = time.Now()
+		c.lanes.Wrote()
 	}
 	if !req.ReadOnly {
 		c.noteWrite(err)
@@ -110,19 +111,6 @@ func (r *Router) admit(keys []kv.Key, redirect bool) error {
 	return nil
 }
 
-func oneSlot(keys []kv.Key) bool {
-	return !slices.ContainsFunc(keys, func(k kv.Key) bool { return shard.Slot([]byte(k.Name)) != shard.Slot([]byte(keys[0].Name)) })
-}
-
-// ledElsewhere returns the client address of a shard's leader, if that is another node.
-func (r *Router) ledElsewhere(id shard.ID) string {
-	gid := r.dispatcher.Owner(id)
-	if node, client := r.cfg.Table.Leader(gid); gid != 0 && node != "" && node != r.cfg.Self {
-		return client
-	}
-	return ""
-}
-
 func (r *Router) recordKeys(keys []kv.Key, write bool) {
 	for _, key := range keys {
 		name := []byte(key.Name)
@@ -131,7 +119,7 @@ func (r *Router) recordKeys(keys []kv.Key, write bool) {
 }
 
 // acrossShards executes a command whose keys lie in several shards, or that is oversized.
-func (c *Conn) acrossShards(cmd kv.Command, opt Options) kv.Reply {
+func (c *Conn) acrossShards(cmd kv.Command, opt lanes.Options) kv.Reply {
 	_, one := cmd.Shard(c.r.cfg.Shards)
 	switch refusal, old := cmd.Oversized(), c.r.txnVersion() < version.V2; {
 	case refusal != "" && old:
@@ -197,7 +185,7 @@ func (c *Conn) runBody(cmds []kv.Command, body func(execFunc) error) error {
 	defer c.deadline.Resume(ctx)
 	_, err := c.run(ctx, req)
 	if !req.ReadOnly {
-		c.floor = time.Now()
+		c.lanes.Wrote()
 	}
 	return err
 }

@@ -101,13 +101,3 @@ func (t *Targets) PassOver(node string, why error) {
 	defer t.mu.Unlock()
 	t.of(node).rest = time.Now().Add(pause)
 }
-
-// Outstanding returns how many reads are on their way.
-func (t *Targets) Outstanding() (reads int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, x := range t.by {
-		reads += x.reads
-	}
-	return reads
-}

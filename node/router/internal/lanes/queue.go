@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"slices"
@@ -22,7 +22,7 @@ const (
 
 // queue is what a lane has to do on one shard: one batch on its way at a time.
 type queue struct {
-	r     *Router
+	set   *Set
 	lane  shard.Lane
 	shard shard.ID
 
@@ -61,20 +61,20 @@ func (q *queue) submit(s *segment) *outbox {
 	if !start {
 		return nil
 	}
-	return q.r.routeWrite(q)
+	return q.set.routeWrite(q)
 }
 
 // routeWrite puts a queue into the outbox of the group that serves its shard now;
 // nil if there is none, then it is looked at again later.
-func (r *Router) routeWrite(q *queue) *outbox {
-	gid := r.dispatcher.Serving(q.shard)
+func (set *Set) routeWrite(q *queue) *outbox {
+	gid := set.dispatcher.Serving(q.shard)
 	if gid == 0 {
 		if q.noOwner() {
-			r.pause(q)
+			set.pause(q)
 		}
 		return nil
 	}
-	o := r.outbox(gid)
+	o := set.outbox(gid)
 	o.writes.Put(q)
 	return o
 }
@@ -93,15 +93,15 @@ func (q *queue) noOwner() bool {
 }
 
 // pause has a queue that is routed looked at again later.
-func (r *Router) pause(q *queue) {
+func (set *Set) pause(q *queue) {
 	q.mu.Lock()
 	attempts := q.attempts
 	q.mu.Unlock()
-	r.dispatcher.Retry(q, attempts)
+	set.dispatcher.Retry(q, attempts)
 }
 
 // Route implements delivery.Item.
-func (q *queue) Route() delivery.Kicker { return touch{q.r.routeWrite(q), writing}.kicker() }
+func (q *queue) Route() delivery.Kicker { return sendTarget{q.set.routeWrite(q), writing}.kicker() }
 
 // attempt makes the batch of the next attempt for a message with some room
 // left. full: it does not fit there.
@@ -121,7 +121,7 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 		return false
 	case !q.skipLate(m.cutoff):
 		q.attempts++
-		q.r.dispatcher.Retry(q, q.attempts)
+		q.set.dispatcher.Retry(q, q.attempts)
 		return false
 	case !q.form(clock, m):
 		return true

@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"sync/atomic"
@@ -8,20 +8,20 @@ import (
 
 // lane is a client id; it has a queue per shard that it was used for.
 type lane struct {
-	r      *Router
+	set    *Set
 	id     shard.Lane
 	queues []atomic.Pointer[queue] // by shard
 }
 
-func newLane(r *Router, id shard.Lane) *lane {
-	return &lane{r: r, id: id, queues: make([]atomic.Pointer[queue], r.cfg.Shards)}
+func newLane(set *Set, id shard.Lane) *lane {
+	return &lane{set: set, id: id, queues: make([]atomic.Pointer[queue], set.cfg.Shards)}
 }
 
 func (l *lane) queue(s shard.ID) *queue {
 	if q := l.queues[s].Load(); q != nil {
 		return q
 	}
-	l.queues[s].CompareAndSwap(nil, &queue{r: l.r, lane: l.id, shard: s, seq: 1})
+	l.queues[s].CompareAndSwap(nil, &queue{set: l.set, lane: l.id, shard: s, seq: 1})
 	return l.queues[s].Load()
 }
 
@@ -32,7 +32,7 @@ func (c *Conn) queue(s shard.ID) *queue {
 	if c.pinned != nil {
 		return c.pinned
 	}
-	for _, l := range c.r.lanes {
+	for _, l := range c.set.lanes {
 		if q := l.queue(s); q.isIdle() {
 			return q
 		}

@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"context"
@@ -36,24 +36,24 @@ func (m *readMessage) recycle() {
 
 // routeRead puts reads into the outbox of the group that serves their shard now,
 // and says where; nowhere if there is none, then they are looked at again later.
-func (r *Router) routeRead(s *segment) touch {
+func (set *Set) routeRead(s *segment) sendTarget {
 	if s.room != 0 {
 		s.call.handBack(s)
-		return touch{}
+		return sendTarget{}
 	}
-	gid := r.dispatcher.Serving(s.shard)
+	gid := set.dispatcher.Serving(s.shard)
 	if gid == 0 {
-		r.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
-		return touch{}
+		set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
+		return sendTarget{}
 	}
-	o := r.outbox(gid)
-	t := touch{o, o.readKind(s)}
-	t.outbox.line(t.kind).Put(s)
+	o := set.outbox(gid)
+	t := sendTarget{o, o.readKind(s)}
+	t.outbox.readQueue(t.kind).Put(s)
 	return t
 }
 
 // pauseRead has reads tried again later.
-func (r *Router) pauseRead(s *segment, why delivery.Reason) {
+func (set *Set) pauseRead(s *segment, why delivery.Reason) {
 	s.call.mu.Lock()
 	s.attempts++
 	s.reason = why
@@ -62,17 +62,17 @@ func (r *Router) pauseRead(s *segment, why delivery.Reason) {
 	if gone {
 		return
 	}
-	r.dispatcher.Retry(s, attempts)
+	set.dispatcher.Retry(s, attempts)
 }
 
 // Route implements delivery.Item.
-func (s *segment) Route() delivery.Kicker { return s.call.r.routeRead(s).kicker() }
+func (s *segment) Route() delivery.Kicker { return s.call.set.routeRead(s).kicker() }
 
 // dropRead answers the reads whose time is up.
-func (r *Router) dropRead(s *segment) {
+func (set *Set) dropRead(s *segment) {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
-	reply := r.dispatcher.Explain(s.reason, s.shard).Reply()
+	reply := set.dispatcher.Explain(s.reason, s.shard).Reply()
 	for _, o := range s.ops[s.at:] {
 		o.reply = reply
 	}
@@ -83,23 +83,23 @@ func (r *Router) dropRead(s *segment) {
 func (o *outbox) sendReads(k kind, until time.Time) bool {
 	m := readMessages.Get().(*readMessage)
 	defer m.recycle()
-	line, loop := o.line(k), until.IsZero()
+	reads, loop := o.readQueue(k), until.IsZero()
 	m.until = until
 	for len(m.reads) == 0 {
 		clear(m.segs)
-		m.segs = line.Take(m.segs[:0], MaxBatchCommands)
+		m.segs = reads.Take(m.segs[:0], MaxBatchCommands)
 		if len(m.segs) == 0 {
 			return false
 		}
-		m.segs = o.r.skipLate(m.segs, line.Cutoff(o.r.cfg.Timeout))
+		m.segs = o.set.skipLate(m.segs, reads.Cutoff(o.set.cfg.Timeout))
 		if rest := m.fill(); len(rest) > 0 || len(m.reads) == MaxBatchCommands {
-			line.PutBack(rest)
+			reads.PutBack(rest)
 			clear(rest) // recycle does not reach it
 			o.kick(k)   // what had no room does not wait for the answer
 		}
 	}
-	flight := line.Depart(m.bytes)
-	defer func() { line.Arrive(flight, m.answered) }()
+	flight := reads.Depart(m.bytes)
+	defer func() { reads.Arrive(flight, m.answered) }()
 	o.sendMessage(m, k, loop)
 	return true
 }
@@ -109,18 +109,18 @@ func (o *outbox) sendMessage(m *readMessage, k kind, loop bool) {
 	case readingNear:
 		o.readNear(m, loop)
 	case readingHot:
-		o.read(m, LeastOutstanding, false) // This sender will not empty the plain line.
+		o.read(m, LeastOutstanding, false) // This sender will not empty the plain send queue.
 	default:
-		o.read(m, o.r.cfg.Balance, loop)
+		o.read(m, o.set.cfg.Balance, loop)
 	}
 }
 
 // skipLate leaves out the segments whose deadline is before cutoff, and has them tried later.
-func (r *Router) skipLate(segs []*segment, cutoff time.Time) []*segment {
+func (set *Set) skipLate(segs []*segment, cutoff time.Time) []*segment {
 	return slices.DeleteFunc(segs, func(s *segment) bool {
 		late := s.call.until.Before(cutoff)
 		if late {
-			r.pauseRead(s, delivery.Reason{})
+			set.pauseRead(s, delivery.Reason{})
 		}
 		return late
 	})
@@ -181,21 +181,21 @@ func executed(replies []group.ReadReply) (n int) {
 }
 
 func (o *outbox) read(m *readMessage, how Balance, loop bool) {
-	if node, _ := o.r.cfg.Table.Leader(o.gid); node == "" || !o.readBalanced(m, how, node, loop) {
+	if node, _ := o.set.cfg.Table.Leader(o.gid); node == "" || !o.readBalanced(m, how, node, loop) {
 		o.readLeader(m, loop)
 	}
 }
 
 // readLeader has the group's leader execute a message.
 func (o *outbox) readLeader(m *readMessage, loop bool) {
-	r, way := o.r, Forwarded
-	replies, failure := delivery.Call(r.dispatcher, delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.until},
+	set, way := o.set, Forwarded
+	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.until},
 		func(i int) shard.ID { return m.reads[i].Shard },
 		func(ctx context.Context, node string) ([]group.ReadReply, error) {
-			if node == r.cfg.Self {
+			if node == set.cfg.Self {
 				way = AtLeader
 			}
-			return r.cfg.Sender.Read(ctx, node, o.gid, m.reads)
+			return set.cfg.Sender.Read(ctx, node, o.gid, m.reads)
 		})
 	if failure == nil {
 		o.taken(m, replies, way, reading, loop)
@@ -203,29 +203,29 @@ func (o *outbox) readLeader(m *readMessage, loop bool) {
 	}
 	for _, s := range m.segs {
 		s.room = m.reserved // a large read does not start over among the small ones
-		r.pauseRead(s, failure.Why)
+		set.pauseRead(s, failure.Why)
 	}
 }
 
 // taken hands the replies of a message out. loop: the caller will call again for
 // that kind.
 func (o *outbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kind, loop bool) {
-	o.r.cfg.Metrics.Read(way, executed(replies))
+	o.set.cfg.Metrics.Read(way, executed(replies))
 	m.answered = true
-	mine := touch{}
+	mine := sendTarget{}
 	if loop {
-		mine = touch{o, k}
+		mine = sendTarget{o, k}
 	}
 	for i, p := range replies {
 		if p.Code == machine.OK {
-			o.r.dispatcher.Learn(m.reads[i].Shard, p.Code, o.gid, 0)
+			o.set.dispatcher.Learn(m.reads[i].Shard, p.Code, o.gid, 0)
 		}
 	}
 	for i, s := range m.segs {
 		refusal, over := s.answered(m, m.part(i, replies))
 		if !over {
 			if refusal.Code != machine.OK {
-				o.r.dispatcher.Learn(s.shard, refusal.Code, o.gid, refusal.Ask)
+				o.set.dispatcher.Learn(s.shard, refusal.Code, o.gid, refusal.Ask)
 			}
 			o.goOnReading(s, refusal.Code, mine)
 		}
@@ -250,7 +250,7 @@ func (s *segment) answered(m *readMessage, replies []group.ReadReply) (refusal g
 		s.ops[s.at].reply = p.Reply
 		s.at++
 		s.attempts = 0
-		if s.call.r.rereads(s.ops[s.at-1].cmd, p.Reply) {
+		if s.call.set.cfg.Rereads(s.ops[s.at-1].cmd, p.Reply) {
 			s.skipRest()
 			break
 		}
@@ -274,23 +274,23 @@ func (s *segment) over() bool {
 // the code of the one that was refused: they are tried again later, get a final reply, or
 // go into an outbox at once. mine is the outbox that the caller is about to empty anyway:
 // for any other one a sender is woken.
-func (o *outbox) goOnReading(s *segment, code machine.Code, mine touch) {
+func (o *outbox) goOnReading(s *segment, code machine.Code, mine sendTarget) {
 	if code != machine.OK {
 		if why := delivery.ReasonOf(code, o.gid, s.shard); why.Cause == delivery.Misrouted || why.Cause == delivery.Locked {
 			s.locked.Store(why.Cause == delivery.Locked)
-			o.r.refuseRead(s, why.Reply())
+			o.set.refuseRead(s, why.Reply())
 		} else {
-			o.r.pauseRead(s, why)
+			o.set.pauseRead(s, why)
 		}
 		return
 	}
-	if to := o.r.routeRead(s); to.outbox != nil && to != mine {
+	if to := o.set.routeRead(s); to.outbox != nil && to != mine {
 		to.outbox.kick(to.kind)
 	}
 }
 
 // refuseRead gives the rest of a segment's reads a final reply: they would never succeed.
-func (r *Router) refuseRead(s *segment, p kv.Reply) {
+func (set *Set) refuseRead(s *segment, p kv.Reply) {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
 	if s.gone {

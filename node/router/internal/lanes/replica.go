@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"slices"
@@ -19,20 +19,33 @@ const (
 	LeastOutstanding                // to the replica with the fewest reads from here on their way; ties in turn
 )
 
+// Way is how reads were executed.
+type Way uint8
+
+const (
+	AtLeader   Way = iota // by the leader, on this node
+	Forwarded             // by another node
+	AtFollower            // on this node's replica, at a point that the leader gave
+	Stale                 // on this node's replica, within the bound of READONLY
+	Ways                  // their number
+)
+
+func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follower", "stale"}[w] }
+
 // Reads that are not executed by the group's leader. A replica that cannot
 // answer passes its reads on to the leader, and is passed over for a while.
 
 // nearby says whether this node's replica of the group, which does not lead, is
 // fit for reads.
 func (o *outbox) nearby() bool {
-	r := o.r
-	node, _ := r.cfg.Table.Leader(o.gid)
-	return node != r.cfg.Self && r.cfg.Table.Hosts(o.gid) && !o.others.Rests(r.cfg.Self)
+	set := o.set
+	node, _ := set.cfg.Table.Leader(o.gid)
+	return node != set.cfg.Self && set.cfg.Table.Hosts(o.gid) && !o.others.Rests(set.cfg.Self)
 }
 
 // readNear has this node's replica execute a message.
 func (o *outbox) readNear(m *readMessage, loop bool) {
-	replies, err := o.askReplica(o.r.cfg.Self, m)
+	replies, err := o.askReplica(o.set.cfg.Self, m)
 	if err == nil {
 		o.taken(m, replies, AtFollower, readingNear, loop)
 		return
@@ -46,12 +59,12 @@ func (o *outbox) readNear(m *readMessage, loop bool) {
 // readBalanced has one of the group's replicas on other nodes execute a message;
 // false if it is for the leader to do so.
 func (o *outbox) readBalanced(m *readMessage, how Balance, leader string, loop bool) bool {
-	r := o.r
-	if how == ToLeader || leader == r.cfg.Self {
+	set := o.set
+	if how == ToLeader || leader == set.cfg.Self {
 		return false
 	}
 	n := len(m.reads)
-	node := o.others.Choose(how == LeastOutstanding, r.cfg.Table.Replicas(o.gid), r.cfg.Self, n)
+	node := o.others.Choose(how == LeastOutstanding, set.cfg.Table.Replicas(o.gid), set.cfg.Self, n)
 	if node == "" {
 		return false
 	}
@@ -69,12 +82,12 @@ func (o *outbox) readBalanced(m *readMessage, how Balance, leader string, loop b
 }
 
 func (o *outbox) askReplica(node string, m *readMessage) ([]group.ReadReply, error) {
-	ctx := o.r.replicaTimers.Next()
-	replies, err := o.r.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
+	ctx := o.set.replicaTimers.Next()
+	replies, err := o.set.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
 	if err == nil {
 		err = delivery.CheckCount(len(replies), len(m.reads))
 	}
-	if err != nil && o.r.ctx.Err() == nil {
+	if err != nil && o.set.dispatcher.Context().Err() == nil {
 		o.others.PassOver(node, err)
 	}
 	return replies, err
@@ -83,40 +96,41 @@ func (o *outbox) askReplica(node string, m *readMessage) ([]group.ReadReply, err
 // readStale answers reads from this node's replicas as they stand, if those are
 // fresh enough and show what was acknowledged before floor. It returns the
 // segments that it has not answered whole, and puts segs in another order.
-func (r *Router) readStale(segs []*segment, floor time.Time) (left []*segment) {
+func (set *Set) readStale(segs []*segment, floor time.Time) (left []*segment) {
 	for rest := segs; len(rest) > 0; {
-		gid, n := r.dispatcher.Serving(rest[0].shard), 1
+		gid, n := set.dispatcher.Serving(rest[0].shard), 1
 		for i, s := range rest[1:] {
-			if r.dispatcher.Serving(s.shard) == gid {
+			if set.dispatcher.Serving(s.shard) == gid {
 				rest[n], rest[i+1] = s, rest[n]
 				n++
 			}
 		}
-		if gid != 0 && r.cfg.Table.Hosts(gid) {
-			r.readStaleOf(gid, rest[:n], floor)
+		if gid != 0 && set.cfg.Table.Hosts(gid) {
+			set.readStaleOf(gid, rest[:n], floor)
 		}
 		rest = rest[n:]
 	}
 	return slices.DeleteFunc(segs, (*segment).over)
 }
 
-func (r *Router) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
+func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
 	m := readMessages.Get().(*readMessage)
 	kept := m.segs
 	defer func() { m.segs = kept; m.recycle() }()
 	for len(segs) > 0 {
 		m.segs = segs
 		m.fill()
-		replies, age, ok := r.cfg.Sender.ReadStale(gid, m.reads, r.cfg.MaxStaleness, floor)
+		replies, age, ok := set.cfg.Sender.ReadStale(gid, m.reads, set.cfg.MaxStaleness, floor)
 		if !ok || delivery.CheckCount(len(replies), len(m.reads)) != nil {
 			return
 		}
-		r.cfg.Metrics.Stale(age)
-		r.cfg.Metrics.Read(Stale, executed(replies))
+		set.cfg.Metrics.Stale(age)
+		set.cfg.Metrics.Read(Stale, executed(replies))
 		done := 0
 		for i, s := range m.segs {
 			refusal, over := s.answered(m, m.part(i, replies))
-			if done = i + 1; !over && refusal.Code == machine.OK && s.room == 0 && done == len(m.segs) {
+			done = i + 1
+			if !over && refusal.Code == machine.OK && s.room == 0 && done == len(m.segs) {
 				done-- // there was no room for all of it
 			}
 		}

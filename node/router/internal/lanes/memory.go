@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"cmp"
@@ -35,54 +35,55 @@ func (c *Conn) grow(l *budget.Lease, bytes int64) error {
 	return l.Grow(ctx, bytes)
 }
 
-// admitWrites takes memory for the writes of a stretch, and a turn for the large ones, until its end.
-func (c *Conn) admitWrites(w *work, cmds []kv.Command, shards []shard.ID, opt mode) error {
+// admitWrites takes memory for the writes of a round, and a turn for the large ones, until its end.
+func (c *Conn) admitWrites(r *roundState, cmds []kv.Command, shards []shard.ID, opt Options) error {
 	bytes := 0
 	var large map[shard.GID]int
 	for i := range cmds {
-		if !cmds[i].IsWrite() || opt.parts {
+		if !cmds[i].IsWrite() || opt.Admitted {
 			continue
 		}
 		size := cmds[i].Size()
-		if bytes += size + commandOverhead; size < largeWrite {
+		bytes += size + commandOverhead
+		if size < largeWrite {
 			continue
 		}
 		if large == nil {
 			large = map[shard.GID]int{}
 		}
-		large[c.r.dispatcher.Serving(shards[i])] += size
+		large[c.set.dispatcher.Serving(shards[i])] += size
 	}
 	if large != nil {
-		if err := c.enterWindows(w, large); err != nil {
+		if err := c.enterWindows(r, large); err != nil {
 			return err
 		}
 	}
 	return c.grow(c.writes, int64(bytes))
 }
 
-// enterWindows goes by the groups' numbers, so that two stretches do not wait for each other.
+// enterWindows goes by the groups' numbers, so that two rounds do not wait for each other.
 // A group without a leader has no turns: its writes fail for that reason.
-func (c *Conn) enterWindows(w *work, large map[shard.GID]int) error {
+func (c *Conn) enterWindows(r *roundState, large map[shard.GID]int) error {
 	ctx := c.deadline.Context()
 	defer c.deadline.Resume(ctx)
-	w.windows = map[shard.GID]int{}
+	r.windows = map[shard.GID]int{}
 	for _, gid := range slices.Sorted(maps.Keys(large)) {
-		if leader, _ := c.r.cfg.Table.Leader(gid); gid == 0 || leader == "" {
+		if leader, _ := c.set.cfg.Table.Leader(gid); gid == 0 || leader == "" {
 			continue
 		}
-		if !c.r.outbox(gid).large.Enter(ctx, large[gid]) {
+		if !c.set.outbox(gid).large.Enter(ctx, large[gid]) {
 			return delivery.Reason{Cause: delivery.Overloaded, Group: gid}.Err()
 		}
-		w.windows[gid] = large[gid]
+		r.windows[gid] = large[gid]
 	}
 	return nil
 }
 
-func (c *Conn) leaveWindows(w *work) {
-	for gid, bytes := range w.windows {
-		c.r.outbox(gid).large.Leave(bytes)
+func (c *Conn) leaveWindows(r *roundState) {
+	for gid, bytes := range r.windows {
+		c.set.outbox(gid).large.Leave(bytes)
 	}
-	w.windows = nil
+	r.windows = nil
 }
 
 // keep counts the reply to a write, which can neither wait nor be made again.
@@ -123,34 +124,34 @@ func (c *call) handBack(s *segment) {
 }
 
 // readLarge sends the large reads that were handed back, one at a time. What is set aside
-// lasts until the stretch ends, so a read that needs yet more room keeps its age.
-func (c *Conn) readLarge(w *work) {
-	if len(w.large) > 0 {
+// lasts until the round ends, so a read that needs yet more room keeps its age.
+func (c *Conn) readLarge(r *roundState) {
+	if len(r.large) > 0 {
 		c.writes.Release() // the holder of a later pool must not wait for an earlier one
 	}
-	for _, s := range w.large {
+	for _, s := range r.large {
 		if c.deadline.Expired() {
 			break
 		}
-		if s.at > 0 && time.Until(w.call.until) < c.r.cfg.Timeout/2 { // they advance, so they get a new timeout
+		if s.at > 0 && time.Until(r.call.until) < c.set.cfg.Timeout/2 { // they advance, so they get a new timeout
 			s.locked.Store(true)
-			c.r.refuseRead(s, kv.SkippedReply)
+			c.set.refuseRead(s, kv.SkippedReply)
 			continue
 		}
-		if more := s.reserve() - w.spare; more > 0 {
-			if err := c.grow(w.call.replies, more); err != nil {
-				c.r.refuseRead(s, kv.ErrorOf(err).Reply())
+		if more := s.reserve() - r.spare; more > 0 {
+			if err := c.grow(r.call.replies, more); err != nil {
+				c.set.refuseRead(s, kv.ErrorOf(err).Reply())
 				continue
 			}
-			w.spare += more
+			r.spare += more
 		}
-		m := &readMessage{segs: []*segment{s}, until: w.call.until, reserved: s.room}
+		m := &readMessage{segs: []*segment{s}, until: r.call.until, reserved: s.room}
 		s.room = 0
 		m.fill()
 		c.sendAlone(m, s)
-		w.spare -= m.used
+		r.spare -= m.used
 	}
-	w.large = nil
+	r.large = nil
 }
 
 // reserve returns the bytes to set aside for the segment's next read.
@@ -162,12 +163,12 @@ func (s *segment) reserve() int64 {
 }
 
 func (c *Conn) sendAlone(m *readMessage, s *segment) {
-	cfg, gid := &c.r.cfg, c.r.dispatcher.Serving(s.shard)
+	cfg, gid := &c.set.cfg, c.set.dispatcher.Serving(s.shard)
 	if gid == 0 {
-		c.r.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
+		c.set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
 		return
 	}
-	o := c.r.outbox(gid)
+	o := c.set.outbox(gid)
 	if s.readOnly && cfg.MaxStaleness > 0 && cfg.Table.Hosts(gid) {
 		if replies, age, ok := cfg.Sender.ReadStale(gid, m.reads, cfg.MaxStaleness, c.floor); ok && len(replies) == 1 {
 			cfg.Metrics.Stale(age)

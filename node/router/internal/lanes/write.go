@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"context"
@@ -57,7 +57,8 @@ func (o *outbox) sendWrites(until time.Time) bool {
 	m := writeMessages.Get().(*writeMessage)
 	defer m.recycle()
 	for len(m.batches) == 0 {
-		if m.queues = o.writes.Take(m.queues[:0], MaxBatchCommands); len(m.queues) == 0 {
+		m.queues = o.writes.Take(m.queues[:0], MaxBatchCommands)
+		if len(m.queues) == 0 {
 			return false
 		}
 		o.fill(m)
@@ -68,7 +69,7 @@ func (o *outbox) sendWrites(until time.Time) bool {
 
 func (o *outbox) fill(m *writeMessage) {
 	clock := o.clock.Load()
-	m.cutoff = o.writes.Cutoff(o.r.cfg.Timeout)
+	m.cutoff = o.writes.Cutoff(o.set.cfg.Timeout)
 	for i, q := range m.queues {
 		if full := q.attempt(clock, m); full {
 			o.writes.PutBack(m.queues[i:])
@@ -82,19 +83,19 @@ func (o *outbox) fill(m *writeMessage) {
 }
 
 func (o *outbox) execute(m *writeMessage, until time.Time) {
-	r, loop := o.r, until.IsZero()
+	set, loop := o.set, until.IsZero()
 	flight := o.writes.Depart(m.weight)
-	replies, failure := delivery.Call(r.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: until},
+	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: until},
 		func(i int) shard.ID { return m.batches[i].Shard },
 		func(ctx context.Context, node string) ([]machine.BatchReply, error) {
-			return r.cfg.Sender.Execute(ctx, node, o.gid, m.batches)
+			return set.cfg.Sender.Execute(ctx, node, o.gid, m.batches)
 		})
 	o.writes.Arrive(flight, failure == nil)
 	for i, s := range m.sent {
 		switch q := s.queue; {
 		case i < len(replies):
 			o.told(replies[i].Clock)
-			r.dispatcher.Learn(q.shard, replies[i].Code, o.gid, replies[i].Ask)
+			set.dispatcher.Learn(q.shard, replies[i].Code, o.gid, replies[i].Ask)
 			o.goOn(q, q.answered(s.flight, o.gid, replies[i]), loop)
 		case failure != nil && !failure.InDoubt:
 			o.goOn(q, q.refused(s.flight, failure.Why), loop)
@@ -108,11 +109,11 @@ func (o *outbox) execute(m *writeMessage, until time.Time) {
 func (o *outbox) goOn(q *queue, what next, loop bool) {
 	switch what {
 	case again:
-		to := o.r.routeWrite(q)
+		to := o.set.routeWrite(q)
 		if to != nil && !(loop && to == o) {
 			to.kick(writing)
 		}
 	case pause:
-		o.r.pause(q)
+		o.set.pause(q)
 	}
 }

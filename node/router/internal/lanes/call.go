@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"sync"
@@ -43,7 +43,7 @@ type segment struct {
 
 	queue  *queue       // of a write that was submitted
 	left   atomic.Int32 // writes without an outcome
-	locked atomic.Bool  // it or an earlier segment of its shard met a lock; see locked.go
+	locked atomic.Bool  // it or an earlier segment of its shard met a lock; see handback.go
 
 	// Of reads, guarded by call.mu.
 	at        int // reads answered
@@ -65,9 +65,9 @@ func (s *segment) add(o *op) {
 	o.seg = s
 }
 
-// call is one stretch of a pipeline on its way.
+// call is one round of a pipeline on its way.
 type call struct {
-	r       *Router
+	set     *Set
 	until   time.Time     // its deadline
 	replies *budget.Lease // of the connection
 

@@ -1,4 +1,4 @@
-package router
+package lanes
 
 // abandon answers the commands of a segment whose time is up. Those that are in no batch
 // yet are taken out: they were certainly not executed. Of the others nobody knows. A batch
@@ -10,7 +10,7 @@ func (q *queue) abandon(s *segment) (unknown bool) {
 	for _, o := range s.ops {
 		switch o.state {
 		case waiting:
-			o.state, o.reply, out = done, q.r.dispatcher.Explain(q.reason, q.shard).Reply(), true
+			o.state, o.reply, out = done, q.set.dispatcher.Explain(q.reason, q.shard).Reply(), true
 		case flying:
 			o.state, o.reply, unknown = abandoned, doubtReply, true
 		}
@@ -21,7 +21,7 @@ func (q *queue) abandon(s *segment) (unknown bool) {
 	next := q.giveUp()
 	q.mu.Unlock()
 	if next == again {
-		if o := q.r.routeWrite(q); o != nil {
+		if o := q.set.routeWrite(q); o != nil {
 			o.kick(writing)
 		}
 	}

@@ -1,4 +1,4 @@
-package router
+package lanes
 
 import (
 	"runtime"
@@ -12,7 +12,7 @@ import (
 
 // outbox is what goes to one group: queues that have a batch to send, and reads.
 type outbox struct {
-	r      *Router
+	set    *Set
 	gid    shard.GID
 	clock  atomic.Int64 // the group's log time as last told to this node, ms
 	writes delivery.SendQueue[*queue]
@@ -23,7 +23,7 @@ type outbox struct {
 	large  budget.Window // of writes with a large argument
 }
 
-// kind tells the lines of an outbox apart.
+// kind tells the send queues of an outbox apart.
 type kind uint8
 
 const (
@@ -33,7 +33,7 @@ const (
 	readingHot
 )
 
-func newOutbox(r *Router, gid shard.GID) *outbox { return &outbox{r: r, gid: gid} }
+func newOutbox(set *Set, gid shard.GID) *outbox { return &outbox{set: set, gid: gid} }
 
 // told takes note of the group's log time.
 func (o *outbox) told(clock int64) {
@@ -47,38 +47,39 @@ func (o *outbox) told(clock int64) {
 
 // claim makes the caller a sender of a kind, if one is needed.
 func (o *outbox) claim(k kind) bool {
-	node, _ := o.r.cfg.Table.Leader(o.gid)
-	local := node == o.r.cfg.Self
+	node, _ := o.set.cfg.Table.Leader(o.gid)
+	local := node == o.set.cfg.Self
 	switch {
 	case k == readingNear:
 		return o.near.Claim(delivery.LocalFlights, fillMessage)
 	case k == readingHot:
-		return o.hot.Claim(max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
+		return o.hot.Claim(max(1, len(o.set.cfg.Table.Replicas(o.gid))), nil)
 	case k == writing && local:
 		return o.writes.Claim(delivery.LocalFlights, nil)
 	case k == writing:
 		return o.writes.Claim(delivery.RemoteFlights, nil)
 	case local:
 		return o.reads.Claim(delivery.LocalFlights, fillMessage)
-	case o.r.cfg.Balance != ToLeader: // they go to several nodes
-		return o.reads.Claim(delivery.RemoteFlights*max(1, len(o.r.cfg.Table.Replicas(o.gid))), nil)
+	case o.set.cfg.Balance != ToLeader: // they go to several nodes
+		return o.reads.Claim(delivery.RemoteFlights*max(1, len(o.set.cfg.Table.Replicas(o.gid))), nil)
 	}
 	return o.reads.Claim(delivery.RemoteFlights, fillMessage)
 }
 
-// fillMessage says whether segments hold fillReads reads.
+// fillMessage says whether segments hold FillReads reads.
 func fillMessage(segs []*segment) bool {
 	reads := 0
 	for _, s := range segs {
-		if reads += len(s.ops); reads >= fillReads {
+		reads += len(s.ops)
+		if reads >= FillReads {
 			return true
 		}
 	}
 	return false
 }
 
-// line is where reads of a kind wait.
-func (o *outbox) line(k kind) *delivery.SendQueue[*segment] {
+// readQueue is where reads of a kind wait.
+func (o *outbox) readQueue(k kind) *delivery.SendQueue[*segment] {
 	switch k {
 	case readingNear:
 		return &o.near
@@ -103,12 +104,12 @@ func (o *outbox) once(k kind, until time.Time) bool {
 // kick starts a sender if one is needed.
 func (o *outbox) kick(k kind) {
 	if o.claim(k) {
-		o.r.senders.Go(touch{o, k})
+		o.set.senders.Go(sendTarget{o, k})
 	}
 }
 
-// send empties a line that was claimed.
-func send(t touch) {
+// send empties a send queue that was claimed.
+func send(t sendTarget) {
 	for t.outbox.once(t.kind, time.Time{}) {
 	}
 }
@@ -125,8 +126,21 @@ func (o *outbox) runOnce(k kind, until time.Time) bool {
 	if k == writing {
 		o.writes.Leave()
 	} else {
-		o.line(k).Leave()
+		o.readQueue(k).Leave()
 	}
 	o.kick(k)
 	return true
+}
+
+// readKind chooses the send queue for a segment of reads. The leader's node answers hot
+// reads itself, since forwarding them would cost it more.
+func (o *outbox) readKind(s *segment) kind {
+	cfg := &o.set.cfg
+	switch {
+	case (cfg.FollowerReads || s.readOnly || s.hot) && o.nearby():
+		return readingNear
+	case s.hot && cfg.Balance == ToLeader && !cfg.Table.Hosts(o.gid):
+		return readingHot
+	}
+	return reading
 }

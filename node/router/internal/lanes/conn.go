@@ -1,0 +1,193 @@
+package lanes
+
+import (
+	"slices"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
+	"shardkv/node/router/internal/delivery"
+)
+
+// Options says how a round is executed.
+type Options struct {
+	Redirect bool // Config.Redirect may answer its commands
+	ReadOnly bool // this node's replicas answer reads; see Config.MaxStaleness
+	Admitted bool // its commands stem from an admitted request, so they are neither redirected nor wait for memory
+	Async    bool // the caller sends nothing itself, and so notices the end of its context at once
+}
+
+// Conn runs the rounds of one client connection. It is used by one goroutine at a time.
+type Conn struct {
+	set      *Set
+	deadline *deadline.Deadline
+	unfenced func(shard.ID) bool
+	lane     *lane         // for when none is idle
+	pinned   *queue        // takes all writes, of a Conn that only fences
+	writes   *budget.Lease // of the present round
+	floor    time.Time     // this connection's writes were all acknowledged by then
+}
+
+// Conn returns a Conn whose rounds end at d. Commands wait while their shard is unfenced, and
+// whoever fences it pokes d.Notify.
+func (set *Set) Conn(d *deadline.Deadline, unfenced func(shard.ID) bool) *Conn {
+	lane := set.lanes[int(set.next.Add(1))%len(set.lanes)]
+	return &Conn{set: set, deadline: d, unfenced: unfenced, lane: lane, writes: set.cfg.Pending.Lease(nil)}
+}
+
+// Wrote notes a write that went another way, which stale reads must show too.
+func (c *Conn) Wrote() { c.floor = time.Now() }
+
+// Run executes a round: cmds[i] on shards[i], those of one shard in their order, and different
+// shards side by side. It fills in every reply by the deadline, and returns the batches in doubt.
+func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) (doubts []Doubt) {
+	r := c.begin(cmds, shards, opt)
+	finished := len(r.segs) == 0 || c.await(r, opt.Async)
+	if !finished {
+		doubts = c.expire(r)
+	}
+	c.end(r, replies)
+	if finished {
+		r.recycle() // else a batch may still hold some of it
+	}
+	return doubts
+}
+
+// begin makes the segments of a round.
+func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
+	r := newRoundState(len(cmds), c.deadline.Notify())
+	r.call.set = c.set
+	r.call.until = c.deadline.At()
+	r.call.replies = budget.From(c.deadline.Caller())
+	overload := c.admitWrites(r, cmds, shards, opt)
+	for i := range cmds {
+		o := &r.ops[i]
+		o.cmd = cmds[i]
+		if overload != nil && o.cmd.IsWrite() {
+			o.reply = kv.ErrorOf(overload).Reply()
+			continue
+		}
+		if opt.Redirect && !opt.Admitted {
+			if moved, ok := c.set.cfg.Redirect(o.cmd, shards[i], opt.ReadOnly); ok {
+				o.reply = moved
+				continue
+			}
+		}
+		o.hot = c.set.cfg.Record(o.cmd, shards[i])
+		r.link(o, shards[i], len(cmds) == 1, opt.ReadOnly)
+	}
+	r.call.left = len(r.segs)
+	return r
+}
+
+// await submits the segments in their turn until all are finished; false if
+// the time is up before.
+func (c *Conn) await(r *roundState, async bool) bool {
+	left := 1
+	for !c.deadline.Expired() {
+		c.submit(r)
+		inline := c.send(r, async)
+		c.readLarge(r)
+		r.ready, left = r.call.take(r.ready[:0])
+		if left == 0 {
+			return true
+		}
+		if inline || len(r.ready) > 0 {
+			continue
+		}
+		<-c.deadline.Notify()
+		r.ready, left = r.call.take(r.ready[:0])
+		if left == 0 {
+			return true
+		}
+	}
+	_, left = r.call.take(nil)
+	return left == 0
+}
+
+// submit puts the segments whose turn has come into their outboxes.
+func (c *Conn) submit(r *roundState) {
+	r.targets = r.targets[:0]
+	r.ready, r.held = append(r.ready, r.held...), nil
+	for _, s := range r.ready {
+		if c.unfenced(s.shard) {
+			r.held = append(r.held, s)
+			continue
+		}
+		if s.locked.Load() {
+			c.set.refuseRead(s, lockedReply) // writes too: none has left
+			continue
+		}
+		s.submitted = true
+		switch {
+		case s.write:
+			r.addTarget(sendTarget{c.queue(s.shard).submit(s), writing})
+		case s.room != 0:
+			r.large = append(r.large, s)
+		case s.readOnly && c.set.cfg.MaxStaleness > 0:
+			r.stale = append(r.stale, s)
+		default:
+			r.addTarget(c.set.routeRead(s))
+		}
+	}
+	for _, s := range c.set.readStale(r.stale, c.floor) {
+		r.addTarget(c.set.routeRead(s))
+	}
+	r.stale = r.stale[:0]
+}
+
+// send has them sent. If they all go to one group, and there is time for it, this goroutine,
+// which would wait anyway, does that itself (inline): it costs no hand-over. That message
+// ends with the pipeline's time, which must be enough for the other clients' commands in it.
+func (c *Conn) send(r *roundState, async bool) (inline bool) {
+	if len(r.targets) == 1 && !async && time.Until(r.call.until) >= c.set.cfg.Timeout*3/4 {
+		return r.targets[0].outbox.runOnce(r.targets[0].kind, r.call.until)
+	}
+	r.kick()
+	return false
+}
+
+// expire answers everything that has no outcome.
+func (c *Conn) expire(r *roundState) (doubts []Doubt) {
+	for i := range r.segs {
+		s := &r.segs[i]
+		switch {
+		case !s.submitted:
+			c.refuseAll(s, doubts)
+		case s.write:
+			if unknown := s.queue.abandon(s); unknown {
+				doubts = append(doubts, Doubt{s.queue})
+			}
+		default:
+			c.set.dropRead(s)
+		}
+	}
+	return doubts
+}
+
+// refuseAll answers commands whose turn did not come.
+func (c *Conn) refuseAll(s *segment, doubts []Doubt) {
+	reply := delivery.Reason{}.Reply()
+	if c.unfenced(s.shard) || slices.ContainsFunc(doubts, func(d Doubt) bool { return d.Shard() == s.shard }) {
+		reply = kv.ErrorOf(ErrUnfenced).Reply()
+	}
+	for _, o := range s.ops {
+		o.reply = reply
+	}
+}
+
+// end gives each command of a round its reply, also if its segments are not finished.
+func (c *Conn) end(r *roundState, replies []kv.Reply) {
+	c.writes.Release()
+	c.leaveWindows(r)
+	r.call.replies.Shrink(r.spare)
+	r.spare = 0
+	for i := range replies {
+		replies[i] = r.ops[i].reply
+	}
+	if r.wrote {
+		c.Wrote()
+	}
+}

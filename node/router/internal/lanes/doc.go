@@ -1,0 +1,32 @@
+// Package lanes sends plain commands, each of which has its keys in one shard. It has one
+// operation, Conn.Run: execute a round of commands until a deadline, and return their replies and
+// the batches in doubt. A write is executed once at most, whatever is lost on the way. Its sequence
+// number is made here, and checked against the dedup table of group/machine.
+//
+// Words: a lane is a client id of this process, drawn anew at each start; writes
+// take one that is idle (lane.go). A queue is one lane's commands for one shard; it
+// has one batch on its way at a time. An attempt is one delivery of a batch. It
+// ends answered, refused (certainly not executed) or in doubt.
+//
+// Invariants:
+//   - A batch is made anew for each attempt until one is in doubt. From then on
+//     it is repeated unchanged, under its number and its first stamp, and each
+//     of its commands ends with its result or -TIMEOUT, never with a refusal.
+//   - A command whose time is up leaves a batch that is not in doubt, and only
+//     then is it answered as certainly not executed.
+//   - A batch that nobody waits for any more is given up by numbering the next
+//     one higher, which fences it (doubt.go).
+//   - Commands of one round on one shard run in their order, reads among them. If one is
+//     handed back, so are the later ones (handback.go).
+//   - Reads are linearizable, executed by the leader or by a replica that has
+//     come as far as the leader was after the read arrived. Only a connection
+//     that sent READONLY reads older states, of this node's replica, by
+//     MaxStaleness (0 by default) at most and never from before its own writes.
+//   - A replica that cannot answer leaves its reads to the leader, and is passed
+//     over for a while.
+//   - Everything that waits is bounded. Large writes and replies wait for the node's
+//     memory budget and are refused beyond, and small ones pass them (memory.go).
+//
+// It knows neither transactions nor pages, and never extends a deadline. The router decides
+// what becomes of a command that is handed back.
+package lanes

@@ -1,0 +1,116 @@
+package lanes
+
+import (
+	"slices"
+	"sync"
+
+	"shardkv/internal/shard"
+	"shardkv/node/router/internal/delivery"
+)
+
+// roundState is the memory of a round, used again unless some of it was left behind
+// in a batch.
+type roundState struct {
+	call    call
+	ops     []op
+	segs    []segment
+	last    map[shard.ID]*segment
+	ready   []*segment
+	held    []*segment // until their shard is fenced
+	targets []sendTarget
+	stale   []*segment // reads that this node's replicas may answer as they stand
+	large   []*segment // reads that the connection must send alone
+	spare   int64      // bytes set aside for them and not used
+	wrote   bool
+
+	windows map[shard.GID]int // bytes that its large writes take of each group's window
+}
+
+// sendTarget is an outbox that was given something of a kind.
+type sendTarget struct {
+	outbox *outbox
+	kind   kind
+}
+
+// Kick implements delivery.Kicker.
+func (t sendTarget) Kick() { t.outbox.kick(t.kind) }
+
+// kicker returns nil if there is no outbox.
+func (t sendTarget) kicker() delivery.Kicker {
+	if t.outbox == nil {
+		return nil
+	}
+	return t
+}
+
+// maxPooledOps is the length of the round whose memory is used again.
+const maxPooledOps = 64
+
+var roundStates = sync.Pool{New: func() any { return new(roundState) }}
+
+// newRoundState has n empty commands.
+func newRoundState(n int, notify chan struct{}) *roundState {
+	r := roundStates.Get().(*roundState)
+	r.call.notify, r.ops, r.segs = notify, slices.Grow(r.ops, n)[:n], slices.Grow(r.segs, n)
+	return r
+}
+
+// recycle ends the use of a roundState whose segments are all finished.
+func (r *roundState) recycle() {
+	clear(r.ops) // a message that is still being handed out may point here
+	if len(r.ops) > maxPooledOps {
+		return
+	}
+	clear(r.segs)
+	clear(r.last)
+	clear(r.ready)
+	clear(r.targets)
+	clear(r.stale)
+	r.ops, r.segs, r.ready, r.targets, r.stale = r.ops[:0], r.segs[:0], r.ready[:0], r.targets[:0], r.stale[:0]
+	r.call.notify, r.call.replies, r.wrote = nil, nil, false
+	roundStates.Put(r)
+}
+
+// link puts a command behind the earlier ones of its shard.
+func (r *roundState) link(o *op, id shard.ID, single, readOnly bool) {
+	write := o.cmd.IsWrite()
+	r.wrote = r.wrote || write
+	var last *segment
+	if !single {
+		if r.last == nil {
+			r.last = make(map[shard.ID]*segment)
+		}
+		last = r.last[id]
+	}
+	if last != nil && last.write == write {
+		last.add(o)
+		return
+	}
+	r.segs = r.segs[:len(r.segs)+1] // within its capacity: others point into it
+	s := &r.segs[len(r.segs)-1]
+	s.call, s.shard, s.write = &r.call, id, write
+	s.readOnly = readOnly && !write && last == nil // behind a write it would not show it
+	s.hot = o.hot && last == nil
+	s.add(o)
+	if last != nil {
+		last.next = s
+	} else {
+		r.ready = append(r.ready, s)
+	}
+	if !single {
+		r.last[id] = s
+	}
+}
+
+func (r *roundState) addTarget(t sendTarget) {
+	if t.outbox != nil && !slices.Contains(r.targets, t) {
+		r.targets = append(r.targets, t)
+	}
+}
+
+// kick starts senders for the outboxes that were given something.
+func (r *roundState) kick() {
+	for _, t := range r.targets {
+		t.outbox.kick(t.kind)
+	}
+}

@@ -1,0 +1,108 @@
+package lanes
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"shardkv/group"
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/workers"
+	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
+	"shardkv/node/router/internal/delivery"
+)
+
+const (
+	// MaxBatchCommands and MaxBatchBytes bound a batch, and a message of several
+	// batches, by its commands and their weight; one larger command travels alone.
+	MaxBatchCommands = 256
+	MaxBatchBytes    = 1 << 20
+	// FillReads is how many reads justify a second message to a leader.
+	FillReads = 16
+	// ReplicaTimeout is how long a replica that is not the leader may take for reads.
+	ReplicaTimeout = 500 * time.Millisecond
+
+	commandOverhead = 256 // what a waiting command costs beside its bytes
+)
+
+// Table is the part of router.Table that tells where replicas are.
+type Table interface {
+	Leader(gid shard.GID) (node, client string)
+	Hosts(gid shard.GID) bool
+	Replicas(gid shard.GID) []string
+}
+
+// Sender is the part of router.Sender that carries plain commands.
+type Sender interface {
+	Execute(ctx context.Context, node string, gid shard.GID, batches []machine.Batch) ([]machine.BatchReply, error)
+	Read(ctx context.Context, node string, gid shard.GID, reads []group.Read) ([]group.ReadReply, error)
+	ReadReplica(ctx context.Context, node string, gid shard.GID, reads []group.Read) ([]group.ReadReply, error)
+	ReadStale(gid shard.GID, reads []group.Read, within time.Duration, since time.Time) (replies []group.ReadReply, age time.Duration, ok bool)
+}
+
+// Config of a Set. It has no defaults. Fields without a comment are those of router.Config.
+type Config struct {
+	Self          string
+	Shards        int
+	Timeout       time.Duration
+	Lanes         int
+	Origin        uint64
+	Table         Table
+	Sender        Sender
+	Pending       *budget.Pool
+	FollowerReads bool
+	MaxStaleness  time.Duration
+	Balance       Balance
+	Metrics       Metrics
+
+	// Redirect returns the reply to a command that its client must send to another node.
+	Redirect func(cmd kv.Command, id shard.ID, readOnly bool) (kv.Reply, bool)
+	// Record counts a command, and says whether it reads a hot key.
+	Record func(kv.Command, shard.ID) (hot bool)
+	// Rereads says whether the caller repeats a read after a reply. The later commands of its
+	// shard are then handed back.
+	Rereads func(kv.Command, kv.Reply) bool
+}
+
+// Metrics is router.Metrics.
+type Metrics struct {
+	Read  func(way Way, reads int)
+	Stale func(age time.Duration)
+}
+
+// Set is the lanes and outboxes of a node.
+type Set struct {
+	cfg           Config
+	dispatcher    *delivery.Dispatcher
+	lanes         []*lane
+	next          atomic.Uint32 // lane of the next connection
+	outboxes      sync.Map      // shard.GID -> *outbox
+	senders       *workers.Pool[sendTarget]
+	replicaTimers *deadline.Timers
+}
+
+// New returns a Set that sends until d is closed.
+func New(d *delivery.Dispatcher, c Config) *Set {
+	set := &Set{
+		cfg:           c,
+		dispatcher:    d,
+		senders:       workers.New(send, d.Start, d.Context().Done()),
+		replicaTimers: deadline.NewTimers(d.Context(), min(ReplicaTimeout, c.Timeout/2)),
+	}
+	for i := range c.Lanes {
+		set.lanes = append(set.lanes, newLane(set, shard.Lane{Origin: c.Origin, Num: uint32(i)}))
+	}
+	return set
+}
+
+func (set *Set) outbox(gid shard.GID) *outbox {
+	if o, ok := set.outboxes.Load(gid); ok {
+		return o.(*outbox)
+	}
+	o, _ := set.outboxes.LoadOrStore(gid, newOutbox(set, gid))
+	return o.(*outbox)
+}
