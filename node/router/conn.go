@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/lanes"
 )
@@ -59,38 +58,6 @@ func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Repl
 	return c.do(ctx, cmds, opt.forLanes())
 }
 
-// spread executes a command over several shards: all of them beside each other, but
-// an MGET in turns, so that one whose values are too many ends before all are here.
-func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
-	if !cmd.Splittable() {
-		return kv.ErrorReply(textCrossSlot)
-	}
-	parts := cmd.Split(c.r.cfg.Shards)
-	cmds, shards, replies := make([]kv.Command, len(parts)), make([]shard.ID, len(parts)), make([]kv.Reply, len(parts))
-	for i, p := range parts {
-		cmds[i], shards[i] = p.Command, p.Shard
-	}
-	most := len(cmd.Args)
-	if cmd.ValuePerKey() {
-		most = mgetTurn
-	}
-	size, failed := 0, false
-	for from, to := 0, 0; from < len(cmds) && !failed; from = to {
-		for keys := 0; to < len(cmds) && (to == from || keys+len(cmds[to].Args) <= most); to++ {
-			keys += len(cmds[to].Args)
-		}
-		c.round(cmds[from:to], shards[from:to], replies[from:to], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
-		for _, p := range replies[from:to] {
-			size += p.Size()
-			failed = failed || p.Kind == kv.Error
-		}
-		if size > MaxMerged {
-			return kv.ErrorReply(textMerged)
-		}
-	}
-	return kv.Merge(cmd, parts, replies)
-}
-
 // round executes commands of one shard each: those of one shard in their
 // order, different shards beside each other.
 func (c *Conn) round(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
@@ -99,34 +66,7 @@ func (c *Conn) round(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, o
 	}
 	c.fence(c.deadline.Caller())
 	c.send(cmds, shards, replies, opt)
-	c.retryLocked(cmds, shards, replies, opt)
-}
-
-// halve reads an MGET whose values are too many for one reply: as a transaction, or
-// before cluster version 2 in two pieces.
-func (c *Conn) halve(cmd kv.Command, id shard.ID, refusal kv.Reply, opt lanes.Options) kv.Reply {
-	if c.r.txnVersion() >= version.V2 {
-		return c.atomically(cmd)
-	}
-	n := len(cmd.Args) / 2
-	if n == 0 {
-		return refusal
-	}
-	whole := kv.Reply{Kind: kv.Array}
-	size := 0
-	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
-		var reply [1]kv.Reply
-		c.round([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
-		size += reply[0].Size()
-		switch {
-		case reply[0].Kind == kv.Error:
-			return reply[0]
-		case size > MaxMerged:
-			return kv.ErrorReply(textMerged)
-		}
-		whole.Items = append(whole.Items, reply[0].Items...)
-	}
-	return whole
+	c.fallBack(cmds, shards, replies, opt)
 }
 
 // send runs commands on the lanes, which may hand them back, and notes the batches in doubt.

@@ -54,7 +54,7 @@ func (p *pipeline) add(i int) {
 	case p.opt.Redirect && crossesSlots(cmd):
 		p.answer(i, kv.ErrorReply(textCrossSlot))
 	case !one:
-		p.answer(i, c.acrossShards(cmd, p.opt))
+		p.answer(i, c.unbatched(cmd, p.opt))
 	case write:
 		p.scattered, p.writes, p.lastWrite = p.writesBeside(id), true, id
 	default:

@@ -14,7 +14,6 @@ import (
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/deadline"
-	"shardkv/node/router/internal/lanes"
 )
 
 var _ coordinator.Session = (*Conn)(nil)
@@ -116,29 +115,6 @@ func (r *Router) recordKeys(keys []kv.Key, write bool) {
 		name := []byte(key.Name)
 		r.cfg.Traffic.Record(shard.Of(name, r.cfg.Shards), key.DB, name, write)
 	}
-}
-
-// acrossShards executes a command whose keys lie in several shards, or that is oversized.
-func (c *Conn) acrossShards(cmd kv.Command, opt lanes.Options) kv.Reply {
-	_, one := cmd.Shard(c.r.cfg.Shards)
-	switch refusal, old := cmd.Oversized(), c.r.txnVersion() < version.V2; {
-	case refusal != "" && old:
-		return kv.ErrorReply(refusal)
-	case refusal != "" && keyBytes(cmd) > txn.MaxKeyBytes: // before they are copied
-		return kv.ErrorOf(txn.ErrKeysTooLong).Reply()
-	case refusal != "" && (one || cmd.Splittable()):
-	case opt.Redirect || old:
-		return c.spread(cmd, opt)
-	}
-	c.r.recordKeys(cmd.AllKeys(), cmd.IsWrite())
-	return c.atomically(cmd)
-}
-
-func keyBytes(cmd kv.Command) (n int) {
-	for _, key := range cmd.Keys() {
-		n += len(key)
-	}
-	return n
 }
 
 // atomically executes one command as a transaction.

@@ -8,38 +8,19 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
 )
-
-// A read whose reply does not fit a message is executed again by its connection, before the
-// later commands of its shard: in pages if it can be, and otherwise as a transaction.
 
 // pagedReply stands in for a reply that a paging.Sink has written.
 var pagedReply = kv.Reply{Kind: kv.Array}
 
-// rereads says whether a read is executed again after a reply.
-func (r *Router) rereads(cmd kv.Command, p kv.Reply) bool {
-	return kv.IsTooLarge(p) && !cmd.IsWrite() && r.txnVersion() >= version.V3
-}
-
-// reread returns the final reply to the command at an index of the round, which got an error.
-func (c *Conn) reread(index int, cmd kv.Command, id shard.ID, refusal kv.Reply, opt lanes.Options) kv.Reply {
-	if cmd.ValuePerKey() && kv.IsTooLarge(refusal) {
-		return c.halve(cmd, id, refusal, opt)
-	} else if !c.r.rereads(cmd, refusal) {
-		return refusal
-	}
-	c.deadline.Restart() // a long pipeline that advances is no fault
-	defer c.deadline.Restart()
-	sink := paging.From(c.deadline.Caller())
-	if sink == nil || c.r.cfg.Pages == nil || !cmd.Has(kv.FlagPages) {
-		return c.atomically(cmd)
-	}
+// readInPages writes a reply to the caller's paging.Sink, behind earlier ones. It waits for a pin
+// for up to deadline.MaxTimeouts.
+func (c *Conn) readInPages(read group.Read, earlier []kv.Reply) kv.Reply {
+	cmd, sink := read.Command, paging.From(c.deadline.Caller())
 	for began := time.Now(); ; {
-		reply, again := c.readPages(group.Read{Shard: id, Command: cmd}, sink, c.replies[:c.from+index])
+		reply, again := c.readPages(read, sink, earlier)
 		if !again || !c.deadline.MayWait(began) {
 			return reply
 		}

@@ -1,0 +1,249 @@
+package router
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"shardkv/group"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/node/internal/deadline"
+	"shardkv/node/internal/paging"
+	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/lanes"
+)
+
+const longestRetryPause = 50 * time.Millisecond
+
+// errContended ends the transaction of deferred commands at its second attempt. Reserving
+// a busy key for a long scan would hold up its other writers longer than a log entry does.
+const errContended txn.Refusal = "TRYAGAIN the key changed during a large command"
+
+// fallback takes the commands of a round along the ways that fallback.go chooses.
+type fallback struct {
+	c       *Conn
+	opt     lanes.Options
+	cmds    []kv.Command
+	shards  []shard.ID
+	replies []kv.Reply
+
+	perTransaction int           // commands at most; 1 once a transaction of several has failed
+	costly         kv.Command    // the last deferred one that did not fit a transaction
+	pause          time.Duration // before the present command is next sent alone
+}
+
+// fallBack gives each command of a round its final reply, in order.
+func (c *Conn) fallBack(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
+	f := fallback{c: c, opt: opt, cmds: cmds, shards: shards, replies: replies, perTransaction: MaxBatchCommands}
+	failed := false
+	for i := range cmds {
+		if replies[i].Kind != kv.Error {
+			continue
+		}
+		f.settle(i)
+		if !failed && failsPipeline(replies[i].Code()) && cmds[i].IsWrite() {
+			failed = true
+			refuseWaking(cmds[i+1:], replies[i+1:])
+		}
+	}
+}
+
+// refuseWaking answers the commands that were handed back and must not follow a failed write.
+func refuseWaking(cmds []kv.Command, replies []kv.Reply) {
+	for i := range cmds {
+		if lanes.HandedBack(replies[i]) && wakes(cmds[i]) {
+			replies[i] = kv.ErrorOf(errPipeline).Reply()
+		}
+	}
+}
+
+// settle tries a command until it has a reply or its time is up. The later ones of its shard go
+// with it where they can.
+func (f *fallback) settle(i int) {
+	s, began := f.subject(i), time.Now()
+	last, out := step{way: inBatch}, outcome{reply: f.replies[i]}
+	f.pause = delivery.FirstPause
+	for {
+		next := nextStep(s, last, out)
+		next.timing.apply(f.c.deadline, began)
+		if out.err != nil {
+			f.noteFailure(i, out, next)
+		}
+		if next.way == answer || next.why.handedBack() && f.c.deadline.Expired() {
+			return
+		}
+		last, out = next, f.try(i, s, next)
+	}
+}
+
+func (f *fallback) subject(i int) subject {
+	c, cmd := f.c, f.cmds[i]
+	takesPages := c.r.cfg.Pages != nil && paging.From(c.deadline.Caller()) != nil
+	return subject{cmd: cmd, version: c.r.txnVersion(), takesPages: takesPages, costly: alike(cmd, f.costly)}
+}
+
+func alike(a, b kv.Command) bool {
+	return a.Op == b.Op && slices.EqualFunc(a.Keys(), b.Keys(), bytes.Equal)
+}
+
+func (t timing) apply(d *deadline.Deadline, began time.Time) {
+	switch t {
+	case progress:
+		d.Progress()
+	case waiting:
+		d.Waiting(began)
+	case restart:
+		d.Restart()
+	}
+}
+
+// noteFailure answers all commands of a failed transaction, or keeps later ones from failing alike.
+func (f *fallback) noteFailure(i int, out outcome, next step) {
+	switch {
+	case !next.why.handedBack():
+		at, _ := f.unanswered(i)
+		for _, j := range at[:out.commands] {
+			f.replies[j] = out.reply
+		}
+	case next.why == overBudget:
+		f.costly = f.cmds[i]
+	case out.commands > 1:
+		f.perTransaction = 1
+	}
+}
+
+// unanswered returns a command and the later ones of its shard that were handed back, with their indexes.
+func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
+	for j := i; j < len(f.cmds) && len(at) < MaxBatchCommands; j++ {
+		if f.shards[j] == f.shards[i] && lanes.HandedBack(f.replies[j]) {
+			at = append(at, j)
+			cmds = append(cmds, f.cmds[j])
+		}
+	}
+	return at, cmds
+}
+
+// try takes one step, and stores the replies that it yields.
+func (f *fallback) try(i int, s subject, a step) outcome {
+	if !a.why.handedBack() {
+		f.replies[i] = f.readAgain(i, a.way)
+		return outcome{reply: f.replies[i]}
+	}
+	at, cmds := f.unanswered(i)
+	var out outcome
+	for _, j := range at {
+		if a.why.deferred() {
+			f.replies[j] = kv.SkippedReply // it has met no lock, if this step leaves it out
+		}
+		if alike(f.cmds[j], s.cmd) {
+			out.alike++
+		}
+	}
+	var replies []kv.Reply
+	switch a.way {
+	case alone:
+		return outcome{reply: f.sendAlone(i, s)}
+	case inBatch:
+		replies = f.send(cmds, f.shards[i])
+	case inTransaction:
+		replies, out.commands, out.err = f.transact(cmds, a.why)
+	}
+	if out.err != nil {
+		out.reply = kv.ErrorOf(out.err).Reply()
+		return out
+	}
+	for n, reply := range replies {
+		f.replies[at[n]] = reply
+	}
+	out.reply = replies[0]
+	return out
+}
+
+func (f *fallback) readAgain(i int, w way) kv.Reply {
+	c, cmd := f.c, f.cmds[i]
+	switch w {
+	case inPages:
+		return c.readInPages(group.Read{Shard: f.shards[i], Command: cmd}, c.replies[:c.from+i])
+	case inPieces:
+		return c.halve(cmd, f.shards[i], f.opt)
+	}
+	return c.atomically(cmd)
+}
+
+func (f *fallback) send(cmds []kv.Command, id shard.ID) []kv.Reply {
+	replies := make([]kv.Reply, len(cmds))
+	f.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{Admitted: true})
+	return replies
+}
+
+// sendAlone stores only a final reply, so that a command whose time runs out names its first obstacle.
+func (f *fallback) sendAlone(i int, s subject) kv.Reply {
+	f.c.deadline.Sleep(f.pause)
+	f.pause = min(2*f.pause, longestRetryPause)
+	cmd := s.cmd
+	cmd.Large = s.large()
+	reply := f.send([]kv.Command{cmd}, f.shards[i])[0]
+	if !lanes.HandedBack(reply) && !(cmd.Large && kv.NeedsTransaction(reply)) {
+		f.replies[i] = reply
+	}
+	return reply
+}
+
+// transact gives the first n commands to a transaction, which answers at least one or fails.
+func (f *fallback) transact(cmds []kv.Command, why obstacle) (replies []kv.Reply, n int, err error) {
+	n = min(len(cmds), f.perTransaction)
+	if why == overLimit {
+		n = 1
+	}
+	if why == overBudget {
+		replies, err = f.c.transactDeferred(cmds[:n])
+	} else {
+		replies, err = f.c.transact(cmds[:n]...)
+	}
+	return replies, n, err
+}
+
+// transactDeferred executes the first command, and as many more as take a quarter of the time
+// that is then left.
+func (c *Conn) transactDeferred(cmds []kv.Command) (replies []kv.Reply, err error) {
+	until, attempts := c.deadline.At(), 0
+	err = c.runBody(cmds, func(exec execFunc) error {
+		attempts++
+		if attempts > 1 {
+			return errContended
+		}
+		for stop := until; len(replies) == 0 || len(replies) < len(cmds) && time.Now().Before(stop); {
+			reply, err := exec(cmds[len(replies)])
+			if err != nil {
+				return err
+			}
+			replies = append(replies, reply)
+			if len(replies) == 1 {
+				stop = time.Now().Add(time.Until(until) / 4)
+			}
+		}
+		return nil
+	})
+	return replies, err
+}
+
+// unbatched executes a command whose keys lie in several shards, or that is oversized.
+func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
+	_, oneShard := cmd.Shard(c.r.cfg.Shards)
+	way, refusal := unbatchedWay(subject{cmd: cmd, version: c.r.txnVersion()}, oneShard, opt.Redirect)
+	switch way {
+	case inTransaction:
+		c.r.recordKeys(cmd.AllKeys(), cmd.IsWrite())
+		return c.atomically(cmd)
+	case inPieces:
+		return c.spread(cmd, opt)
+	}
+	return kv.ErrorReply(refusal)
+}
+
+// rereads is lanes.Config.Rereads.
+func (r *Router) rereads(cmd kv.Command, reply kv.Reply) bool {
+	return reply.Kind == kv.Error && subject{cmd: cmd, version: r.txnVersion()}.rereads(reply)
+}

@@ -1,0 +1,56 @@
+package router
+
+import (
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/node/router/internal/lanes"
+)
+
+// spread executes a command over several shards: all of them beside each other, but
+// an MGET in turns, so that one whose values are too many ends before all are here.
+func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
+	parts := cmd.Split(c.r.cfg.Shards)
+	cmds, shards, replies := make([]kv.Command, len(parts)), make([]shard.ID, len(parts)), make([]kv.Reply, len(parts))
+	for i, p := range parts {
+		cmds[i], shards[i] = p.Command, p.Shard
+	}
+	most := len(cmd.Args)
+	if cmd.ValuePerKey() {
+		most = mgetTurn
+	}
+	size, failed := 0, false
+	for from, to := 0, 0; from < len(cmds) && !failed; from = to {
+		for keys := 0; to < len(cmds) && (to == from || keys+len(cmds[to].Args) <= most); to++ {
+			keys += len(cmds[to].Args)
+		}
+		c.round(cmds[from:to], shards[from:to], replies[from:to], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
+		for _, p := range replies[from:to] {
+			size += p.Size()
+			failed = failed || p.Kind == kv.Error
+		}
+		if size > MaxMerged {
+			return kv.ErrorReply(textMerged)
+		}
+	}
+	return kv.Merge(cmd, parts, replies)
+}
+
+// halve reads an MGET whose values are too many for one reply in two pieces.
+func (c *Conn) halve(cmd kv.Command, id shard.ID, opt lanes.Options) kv.Reply {
+	n := len(cmd.Args) / 2
+	whole := kv.Reply{Kind: kv.Array}
+	size := 0
+	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
+		var reply [1]kv.Reply
+		c.round([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
+		size += reply[0].Size()
+		switch {
+		case reply[0].Kind == kv.Error:
+			return reply[0]
+		case size > MaxMerged:
+			return kv.ErrorReply(textMerged)
+		}
+		whole.Items = append(whole.Items, reply[0].Items...)
+	}
+	return whole
+}
