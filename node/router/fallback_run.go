@@ -53,7 +53,7 @@ func (c *Conn) fallBack(cmds []kv.Command, shards []shard.ID, replies []kv.Reply
 // refuseWaking answers the commands that were handed back and must not follow a failed write.
 func refuseWaking(cmds []kv.Command, replies []kv.Reply) {
 	for i := range cmds {
-		if lanes.HandedBack(replies[i]) && wakes(cmds[i]) {
+		if lanes.HandedBack(replies[i]) && cmds[i].Wakes() {
 			replies[i] = kv.ErrorOf(errPipeline).Reply()
 		}
 	}

@@ -17,11 +17,9 @@ type pipeline struct {
 	opt  lanes.Options
 
 	// Of the round that is being gathered.
-	from      int
-	large     bool // an MGET may be read again afterwards, and would show later writes
-	writes    bool
-	lastWrite shard.ID
-	scattered bool // its writes go to several shards
+	from   int
+	large  bool // an MGET may be read again afterwards, and would show later writes
+	writes kv.PendingWrites[shard.ID]
 }
 
 func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []kv.Reply {
@@ -40,34 +38,27 @@ func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []k
 func (p *pipeline) add(i int) {
 	c, cmd := p.c, p.cmds[i]
 	id, one := cmd.Shard(c.r.cfg.Shards)
-	c.shards, one = append(c.shards, id), one && cmd.Oversized() == ""
-	write, waits := cmd.IsWrite(), wakes(cmd)
-	if !one || write && p.large || waits && p.writesBeside(id) {
+	c.shards = append(c.shards, id)
+	one = one && cmd.Oversized() == ""
+	write := cmd.IsWrite()
+	if !one || write && p.large || p.writes.Delay(cmd, id) {
 		p.flush(i)
 		if c.r.txnVersion() >= version.V2 {
 			c.deadline.Progress()
 		}
 	}
 	switch {
-	case waits && c.failed:
+	case c.failed && cmd.Wakes():
 		p.answer(i, kv.ErrorOf(errPipeline).Reply())
 	case p.opt.Redirect && crossesSlots(cmd):
 		p.answer(i, kv.ErrorReply(textCrossSlot))
 	case !one:
 		p.answer(i, c.unbatched(cmd, p.opt))
 	case write:
-		p.scattered, p.writes, p.lastWrite = p.writesBeside(id), true, id
+		p.writes.Add(id)
 	default:
 		p.large = p.large || cmd.ValuePerKey() && len(cmd.Args)*kv.MaxValue > kv.MaxReply
 	}
-}
-
-// wakes says whether a command may wake a blocked client, and so waits for earlier writes.
-func wakes(cmd kv.Command) bool { return cmd.Has(kv.FlagWakes) && cmd.Op != kv.OpLoad }
-
-// writesBeside says whether the round writes to another shard.
-func (p *pipeline) writesBeside(id shard.ID) bool {
-	return p.scattered || p.writes && p.lastWrite != id
 }
 
 // flush executes the gathered commands before end.

@@ -46,10 +46,8 @@ var errUnchain = errors.New("ERR the commands must run one by one")
 // costs estimates how long steps wait for earlier ones, by the rules of the router. It takes
 // keys of different slots to be in different shards.
 type costs struct {
-	pending   bool // commands on data precede, since the last wait
-	wrote     bool
-	slot      uint16 // of the last write
-	scattered bool   // the writes have several slots
+	pending bool                     // commands on data precede, since the last wait
+	writes  kv.PendingWrites[uint16] // by slot
 }
 
 func (w *costs) add(s step) (cost int) {
@@ -71,15 +69,16 @@ func (w *costs) addData(cmd kv.Command) (cost int) {
 		*w = costs{}
 		return transactionCost
 	}
-	if w.pending = true; len(keys) == 0 || !cmd.IsWrite() {
+	w.pending = true
+	if len(keys) == 0 || !cmd.IsWrite() {
 		return 0
 	}
 	slot := shard.Slot(keys[0])
-	beside := w.scattered || w.wrote && w.slot != slot
-	if cmd.Has(kv.FlagWakes) && beside || cmd.Alone() && w.wrote && w.slot == slot {
-		cost, beside = waitCost, false
+	if w.writes.Delay(cmd, slot) || cmd.Alone() && w.writes.EndIn(slot) {
+		cost = waitCost
+		*w = costs{pending: true}
 	}
-	w.wrote, w.slot, w.scattered = true, slot, beside
+	w.writes.Add(slot)
 	return cost
 }
 
