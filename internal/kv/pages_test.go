@@ -142,3 +142,36 @@ func TestLongStringComesInPieces(t *testing.T) {
 		}
 	}
 }
+
+// A dict is listed whole up to some size, and in pages beyond. No size may lie between the two.
+func TestDictsNearTheReplyLimitAreListed(t *testing.T) {
+	const long = 6
+	o := NewOverlay(nil)
+	for i := range long {
+		runLine(t, o, "SADD s %c*1000000", 'a'+i)
+		runLine(t, o, "HSET h %d x*1000000", i)
+	}
+	for n := long + 1; n <= 5700; n++ {
+		runLine(t, o, "SADD s %040d", n)
+		runLine(t, o, "HSET h %014d %014d", n, n)
+		// The estimates of a size differ by a byte for each entry, so these steps meet any gap.
+		if n < 5200 || n%50 != 0 {
+			continue
+		}
+		for line, want := range map[string]int{"SMEMBERS s": n, "HGETALL h": 2 * n, "HVALS h": n} {
+			got := 0
+			for page := range Pages(o, parseLine(t, line), 1000) {
+				got += len(page.Items)
+				if page.Head != nil {
+					got += len(page.Head.Items)
+				}
+			}
+			if got != want {
+				t.Errorf("%s gives %d items, want %d", line, got, want)
+			}
+		}
+	}
+	if !IsTooLarge(runLine(t, o, "SMEMBERS s")) || !IsTooLarge(runLine(t, o, "HGETALL h")) {
+		t.Error("the dicts have not passed the limit")
+	}
+}

@@ -82,7 +82,9 @@ func smismember(s *kv.Stage) kv.Reply {
 
 func smembers(s *kv.Stage) kv.Reply {
 	set := openSet(s, s.Args[0])
-	if set.large() {
+	// Sorting holds each member with its sequence number, which may pass the limit before the reply does.
+	sortedBytes := set.Bytes + set.Len*(kv.ReplyOverhead-nameOffset)
+	if set.large() || s.Paged() && sortedBytes > kv.MaxReply {
 		return set.ListSample(kv.SetOf, set.Len, NameColumn)
 	}
 	return kv.Reply{Kind: kv.SetOf, Items: orderedMembers(set.all())}
