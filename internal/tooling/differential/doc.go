@@ -14,5 +14,6 @@
 //	@ SET $key v              sent on a second connection, to another node
 //
 // The grammars in testdata/cluster need more than the state machine. A .dialogue file is a
-// fixed script of blocking commands on several connections.
+// fixed script of blocking commands on several connections. testdata/tiny is for TestTiny, which
+// runs the program of package tiny.
 package differential
