@@ -22,7 +22,9 @@ test-root: ## the tests that mount a small file system; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
 	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/internal/script/conformance
-	go test -tags redis -count=1 ./internal/tooling/differential
+	go test -tags redis -count=1 -skip TestTiny ./internal/tooling/differential
+test-tiny: ## the same with tiny thresholds, through moves, backups and faults; SHARDKV_TINY_ROUNDS runs longer
+	go test -tags redis -count=1 -timeout 12h -run TestTiny ./internal/tooling/differential
 test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER or PATH
 	go test -tags redis -count=1 ./internal/cli/internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
@@ -72,4 +74,4 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dist test-dist test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+.PHONY: help build dist test-dist test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci
