@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -261,13 +262,13 @@ func (s *memStreams) Dial(to string, timeout time.Duration) (net.Conn, error) {
 	here, there := net.Pipe()
 	link := [2]string{s.id, to}
 	if !s.add(here, link) || !peer.add(there, link) {
-		return nil, errors.New("cut off")
+		return nil, syscall.ECONNREFUSED
 	}
 	select {
 	case peer.accept <- there:
 		return here, nil
 	case <-peer.closed:
-		return nil, errors.New("refused")
+		return nil, syscall.ECONNREFUSED
 	case <-time.After(timeout):
 		return nil, errors.New("timeout")
 	}

@@ -205,7 +205,7 @@ func (r *Replica) launch() (err error) {
 	r.trans = raftnet.New(raftnet.Config{
 		ID: r.c.ID, Streams: r.c.Streams, Logger: newLogger(r.c.Log), Timeout: t.RPC, Election: t.Election, Commit: t.Commit,
 		Leads: r.leads, Follows: r.follows, Left: r.left, Leaderless: r.leaderless, Voters: r.voterIDs, Down: r.life.down,
-		Admit: r.admit, Room: r.snaps.Room, WaitDurable: r.log.WaitDurable,
+		LastEntry: r.lastEntry, Admit: r.admit, Room: r.snaps.Room, WaitDurable: r.log.WaitDurable,
 	})
 	r.log.Hooks = raftlog.Hooks{
 		CompactLimit: r.compactLimit, Overlap: r.mayOverlap, Appended: r.trans.Appended,
@@ -217,6 +217,16 @@ func (r *Replica) launch() (err error) {
 	}
 	r.raft, r.shutdown = rf, sync.OnceValue(rf.Shutdown) // only its first future waits for the library's goroutines
 	return nil
+}
+
+// lastEntry returns zeros if the log has no entry that can be read.
+func (r *Replica) lastEntry() (index, term uint64) {
+	var l raft.Log
+	last, err := r.log.LastIndex()
+	if err != nil || r.log.GetLog(last, &l) != nil {
+		return 0, 0
+	}
+	return l.Index, l.Term
 }
 
 // start runs the loops of the replica itself.

@@ -32,6 +32,7 @@ type Endpoint struct {
 	requests chan raft.RPC
 	beats    chan *raft.AppendEntriesRequest // answered, and not yet passed to the library
 	closed   chan struct{}
+	watch    leaderWatch
 	once     sync.Once
 	loops    sync.WaitGroup
 
@@ -43,6 +44,7 @@ func newEndpoint(c Config) *Endpoint {
 	n := &Endpoint{
 		Config: c, requests: make(chan raft.RPC), beats: make(chan *raft.AppendEntriesRequest, 1),
 		closed: make(chan struct{}), idle: map[raft.ServerAddress][]*peerConn{},
+		watch: leaderWatch{lost: make(chan struct{}, 1)},
 	}
 	n.loops.Go(n.accept)
 	n.loops.Go(n.deliverHeartbeats)

@@ -43,7 +43,8 @@ type Config struct {
 	Voters     func() []raft.ServerID // of its newest configuration
 	Down       <-chan struct{}        // closed when the replica stops
 
-	Admit       func(request any) bool   // waits until the library may see a request; false drops it
-	Room        func(bytes int64) error  // fails if a snapshot may not take so much disk
-	WaitDurable func(index uint64) error // waits until the local log has synced an entry
+	LastEntry   func() (index, term uint64) // of the local log; zeros if it is empty
+	Admit       func(request any) bool      // waits until the library may see a request; false drops it
+	Room        func(bytes int64) error     // fails if a snapshot may not take so much disk
+	WaitDurable func(index uint64) error    // waits until the local log has synced an entry
 }

@@ -38,6 +38,8 @@ func (n *Endpoint) serve(c net.Conn) {
 	defer c.Close()
 	in := bufio.NewReaderSize(c, connBuffer)
 	var out []byte
+	var term uint64 // of the newest append
+	defer func() { n.watch.closed(term) }()
 	for {
 		q, err := readRequest(in)
 		if errors.Is(err, wire.ErrMalformed) {
@@ -46,6 +48,10 @@ func (n *Endpoint) serve(c net.Conn) {
 		}
 		if err != nil {
 			return
+		}
+		if q, ok := q.(*raft.AppendEntriesRequest); ok && q.Term > term {
+			term = q.Term
+			n.watch.opened(q)
 		}
 		answer := make(chan raft.RPCResponse, 1)
 		rpc := raft.RPC{Command: q, RespChan: answer}
@@ -66,6 +72,8 @@ func (n *Endpoint) serve(c net.Conn) {
 			out = appendAnswer(out[:0], a)
 			if vote, ok := a.Response.(*raft.RequestPreVoteResponse); ok && !vote.Granted {
 				n.campaignAsNonvoter()
+			} else if ok {
+				n.watch.granted(string(q.(*raft.RequestPreVoteRequest).Addr))
 			}
 		case <-n.closed:
 			return

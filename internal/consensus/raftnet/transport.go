@@ -41,13 +41,15 @@ const (
 
 // New returns a transport that serves c.Streams until Close.
 func New(c Config) *Transport {
-	return &Transport{
+	t := &Transport{
 		Endpoint: newEndpoint(c),
 		quiet:    min(quietCommits*c.Commit, c.Election/quietPart),
 		peers:    map[raft.ServerID]progress{},
 		stalls:   map[raft.ServerID]stall{},
 		beats:    map[raft.ServerID]*time.Timer{},
 	}
+	t.loops.Go(t.watchLeader)
+	return t
 }
 
 // errTermLeft ends an append that the library began to read from the log when this
