@@ -26,9 +26,9 @@ test-redis: ## compare replies with Redis 7.2, from SHARDKV_REDIS_SERVER or PATH
 test-tiny: ## the same with tiny thresholds, through moves, backups and faults; SHARDKV_TINY_ROUNDS runs longer
 	go test -tags redis -count=1 -timeout 12h -run TestTiny ./internal/tooling/differential
 test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER or PATH
-	go test -tags redis -count=1 ./internal/cli/internal/rediscopy
+	go test -tags redis -count=1 ./internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
-	go test -tags s3 -count=1 ./internal/cli/internal/archive
+	go test -tags s3 -count=1 ./internal/backup/archive
 test-dist: ## the .deb, the container files and go install each run a cluster; needs root
 	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
 test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-redis-exporter

@@ -34,10 +34,10 @@ var libraries = map[string][]string{
 	"github.com/urfave/cli/v2":              {"internal/cli"},
 	"github.com/KimMachineGun/automemlimit": {"node"},
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
-	"github.com/redis/go-redis/v9":          {"internal/cli/internal/rediscopy"},
-	"github.com/minio/minio-go/v7":          {"internal/cli/internal/archive"},
-	"github.com/klauspost/compress":         {"internal/cli/internal/archive"},
-	"gopkg.in/ini.v1":                       {"internal/cli/internal/archive"},
+	"github.com/redis/go-redis/v9":          {"internal/rediscopy"},
+	"github.com/minio/minio-go/v7":          {"internal/backup/archive"},
+	"github.com/klauspost/compress":         {"internal/backup/archive"},
+	"gopkg.in/ini.v1":                       {"internal/backup/archive"},
 	"golang.org/x/term":                     {"internal/cli"},
 	"golang.org/x/net":                      {"node/api"},
 	"golang.org/x/sync":                     {""},
@@ -129,7 +129,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/machine/internal/databases", "internal/reconcile", "internal/layout", "internal/settings", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest"}
+	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/reconcile", "internal/layout", "internal/settings", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest"}
 	for pkg := range graph {
 		if strings.HasPrefix(pkg, module+"internal/kv/") {
 			pure = append(pure, strings.TrimPrefix(pkg, module))

@@ -39,7 +39,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"version", "internal/version", `\.V\d`},
 	{"membership", "membership", `\.flag[A-Z]`},
 	{"migrate", "migrate", `^(OrderKind|Phase|Status|Outcome)\.`},
-	{"backups", "node/internal/backups", `^op\.`},
+	{"backups", "node/internal/ops/backups", `^op\.`},
 	{"paging", "node/internal/paging", `^(op|status)\.`},
 	{"pubsub", "node/internal/pubsub", `^Kind\.`},
 	{"peers", "node/peers/internal/control", `^Verb\.`},

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/config"
 	"shardkv/node/internal/hostinfo"
-	"shardkv/node/internal/rebalance"
+	"shardkv/node/internal/ops/rebalance"
 )
 
 func (n *Node) openRebalance(context.Context) error {

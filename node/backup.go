@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"shardkv/node/api"
-	"shardkv/node/internal/backups"
+	"shardkv/node/internal/ops/backups"
 )
 
 func (n *Node) openBackups(context.Context) error {

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"shardkv/internal/version"
+	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/pubsub"
-	"shardkv/node/internal/reach"
 	"shardkv/node/internal/sentinel"
 )
 

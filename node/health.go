@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"shardkv/node/api"
-	"shardkv/node/internal/admin"
+	"shardkv/node/internal/ops/admin"
 )
 
 // cluster is a node's api.Cluster: package admin, plus readiness and leaving.

@@ -16,7 +16,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/internal/admin"
+	"shardkv/node/internal/ops/admin"
 )
 
 // loneNode starts one node of a cluster of three.

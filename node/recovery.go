@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"shardkv/node/internal/recovery"
+	"shardkv/node/internal/ops/recovery"
 )
 
 func (n *Node) openRecovery(context.Context) error {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"shardkv/node/config"
-	"shardkv/node/internal/security"
+	"shardkv/node/internal/local/security"
 )
 
 // Reload says when and how a running node reads its configuration again. With

@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/migrate/driver"
-	"shardkv/node/internal/datadir"
-	"shardkv/node/internal/supervisor"
+	"shardkv/node/internal/local/datadir"
+	"shardkv/node/internal/local/supervisor"
 	"shardkv/store"
 )
 

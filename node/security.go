@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"shardkv/node/config"
-	"shardkv/node/internal/security"
+	"shardkv/node/internal/local/security"
 )
 
 // CheckSecurity reads the certificate files of a configuration. It returns why a

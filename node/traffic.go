@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"shardkv/internal/shard"
-	"shardkv/node/internal/traffic"
+	"shardkv/node/internal/ops/traffic"
 )
 
 func (n *Node) openTraffic(context.Context) error {

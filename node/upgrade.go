@@ -8,7 +8,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"
-	"shardkv/node/internal/upgrade"
+	"shardkv/node/internal/ops/upgrade"
 )
 
 func (n *Node) openUpgrade(context.Context) error {

@@ -9,7 +9,7 @@ import (
 
 	"shardkv/internal/wake"
 	"shardkv/membership"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 )
 
 // watchEvery is how often a node looks at itself without being woken.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"shardkv/group/machine/internal/databases"
+	"shardkv/group/internal/databases"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"

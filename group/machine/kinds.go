@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"shardkv/group/machine/internal/databases"
+	"shardkv/group/internal/databases"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

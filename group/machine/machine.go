@@ -1,7 +1,7 @@
 package machine
 
 import (
-	"shardkv/group/machine/internal/databases"
+	"shardkv/group/internal/databases"
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"

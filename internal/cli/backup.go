@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"shardkv/internal/cli/internal/archive"
+	"shardkv/internal/backup/archive"
 	"shardkv/node/api"
 
 	"github.com/schollz/progressbar/v3"

@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"shardkv/internal/cli/internal/rediscopy"
+	"shardkv/internal/rediscopy"
 	"shardkv/node/api"
 
 	"github.com/schollz/progressbar/v3"

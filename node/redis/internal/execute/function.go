@@ -11,8 +11,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/function"
 	"shardkv/node/internal/script"
+	"shardkv/node/internal/script/function"
 	"shardkv/node/redis/internal/command"
 	"shardkv/node/redis/internal/reply"
 )

@@ -8,8 +8,8 @@ import (
 	"shardkv/internal/kv/generic"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/function"
 	"shardkv/node/internal/pubsub"
+	"shardkv/node/internal/script/function"
 	"shardkv/node/redis/internal/command"
 	"shardkv/node/redis/internal/reply"
 )

@@ -13,9 +13,9 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
 	"shardkv/node/internal/notify"
-	"shardkv/node/internal/slowlog"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/reply"
+	"shardkv/node/redis/internal/slowlog"
 )
 
 const eventsSetting = "notify-keyspace-events"

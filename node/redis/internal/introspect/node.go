@@ -20,10 +20,10 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/pubsub"
-	"shardkv/node/internal/slowlog"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/command"
 	"shardkv/node/redis/internal/reply"
+	"shardkv/node/redis/internal/slowlog"
 	"shardkv/node/redis/internal/tracking"
 )
 

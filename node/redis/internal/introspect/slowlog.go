@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
-	"shardkv/node/internal/slowlog"
 	"shardkv/node/redis/internal/command"
 	"shardkv/node/redis/internal/reply"
+	"shardkv/node/redis/internal/slowlog"
 )
 
 // redact hides the arguments that may be passwords.

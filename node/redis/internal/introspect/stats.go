@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/node/internal/slowlog"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/command"
+	"shardkv/node/redis/internal/slowlog"
 )
 
 // commandStats is a line of INFO commandstats.

@@ -17,7 +17,7 @@ import (
 	"shardkv/internal/layout"
 	"shardkv/internal/shard"
 	"shardkv/node/config"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 )
 
 // cluster plays the ctrler and the leaders for a node with automatic roles. No group

@@ -18,7 +18,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/node/api"
-	"shardkv/node/internal/supervisor"
+	"shardkv/node/internal/local/supervisor"
 	"shardkv/node/peers"
 )
 

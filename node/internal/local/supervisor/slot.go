@@ -14,7 +14,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 )
 
 // retryEvery is how often whatever waits is looked at again.

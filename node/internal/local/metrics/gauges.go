@@ -9,8 +9,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/config"
-	"shardkv/node/internal/datadir"
-	"shardkv/node/internal/security"
+	"shardkv/node/internal/local/datadir"
+	"shardkv/node/internal/local/security"
 	"shardkv/node/peers"
 )
 

@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
-	"shardkv/node/internal/datadir"
-	"shardkv/node/internal/supervisor"
+	"shardkv/node/internal/local/datadir"
+	"shardkv/node/internal/local/supervisor"
 )
 
 var _ supervisor.Assignments = (*Service)(nil)

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/config"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/config"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/node/peers"
 	"shardkv/store"
 )

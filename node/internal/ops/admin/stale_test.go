@@ -13,7 +13,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/node/peers"
 )
 

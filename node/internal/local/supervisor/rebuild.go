@@ -9,7 +9,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/durable"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/node/peers"
 )
 

@@ -10,7 +10,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 )
 
 // No report shows the group's leader yet. It must neither be recovered nor abandoned.

@@ -16,8 +16,8 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/node/api"
-	"shardkv/node/internal/datadir"
-	"shardkv/node/internal/supervisor"
+	"shardkv/node/internal/local/datadir"
+	"shardkv/node/internal/local/supervisor"
 	"shardkv/node/peers"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 )
 
 var errRecovery = consensus.ErrRecovering

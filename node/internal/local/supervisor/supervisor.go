@@ -17,7 +17,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/node/config"
-	"shardkv/node/internal/datadir"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/node/peers"
 )
 
