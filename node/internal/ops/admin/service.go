@@ -2,8 +2,9 @@ package admin
 
 import (
 	"context"
+	"maps"
 	"os"
-	"sync"
+	"slices"
 	"time"
 
 	"shardkv/internal/adminapi"
@@ -12,6 +13,7 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/config"
 	"shardkv/node/internal/local/datadir"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 )
 
@@ -79,20 +81,7 @@ func (a *Service) gather(ctx context.Context) map[string]peers.Report {
 
 // askNodes asks every known node in parallel and returns the answers by node id.
 func askNodes[T any](ctx context.Context, t *peers.Table, ask func(context.Context, string) (T, error)) map[string]T {
-	answers := map[string]T{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for node := range t.Nodes {
-		wg.Go(func() {
-			if answer, err := ask(ctx, node); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[node] = answer
-			}
-		})
-	}
-	wg.Wait()
-	return answers
+	return peercall.Gather(ctx, slices.Collect(maps.Keys(t.Nodes)), ask)
 }
 
 // gatherShare is the part of the time there is in which all nodes are asked: the newest

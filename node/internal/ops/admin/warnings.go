@@ -6,39 +6,28 @@ import (
 
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 )
 
 // maxWarnings bounds the lines that status takes from one node.
 const maxWarnings = 32
 
+var warningsCall = peercall.New(transport.KindWarnings, peercall.Empty, peercall.Wire(wire.AppendStrings, (*wire.Reader).Strings))
+
 // Warnings exchanges the nodes' own warnings. They have a call of their own, since
 // release 0.2.0 rejects a report with a further field.
-type Warnings struct {
-	self string
-	net  *transport.Transport
-	own  func() []string
-}
+type Warnings struct{ net peercall.Network }
 
 // NewWarnings has the node with the id self answer the others with own.
-func NewWarnings(self string, net *transport.Transport, own func() []string) Warnings {
-	net.Handle(transport.KindWarnings, func(context.Context, string, []byte) ([]byte, error) {
-		return wire.AppendStrings(nil, own()), nil
-	})
-	return Warnings{self, net, own}
+func NewWarnings(self string, net peercall.Network, own func() []string) Warnings {
+	net = peercall.WithLoopback(self, net)
+	warningsCall.Handle(net, func(context.Context, string, peercall.None) ([]string, error) { return own(), nil })
+	return Warnings{net}
 }
 
 // of returns a node's warnings. It fails for a node that is too old to have any.
 func (w Warnings) of(ctx context.Context, node string) ([]string, error) {
-	if node == w.self {
-		return w.own(), nil
-	}
-	answer, err := w.net.Ask(ctx, node, transport.KindWarnings, nil)
-	if err != nil {
-		return nil, err
-	}
-	r := wire.NewReader(answer)
-	lines := r.Strings()
-	return lines, r.Close()
+	return warningsCall.Ask(ctx, w.net, node, peercall.None{})
 }
 
 // gatherWarnings returns the warnings of all nodes that answer, sorted.
