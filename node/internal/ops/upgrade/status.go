@@ -2,26 +2,26 @@ package upgrade
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/membership"
 	"shardkv/node/api"
+	"shardkv/node/internal/peercall"
 )
 
 const probeTimeout = 1500 * time.Millisecond
 
+var probeCall = peercall.New(transport.KindProbe, peercall.Empty, peercall.JSON[probe]())
+
 // Network is the part of *transport.Transport that an upgrade uses.
 type Network interface {
-	Handle(k transport.Kind, h transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
+	peercall.Network
 	Version() version.Cluster
 	Raise(to version.Cluster) error
 }
@@ -48,7 +48,7 @@ type Service struct{ cfg Config }
 // New returns the service and has it answer the other nodes' probes.
 func New(c Config) *Service {
 	s := &Service{c}
-	c.Net.Handle(transport.KindProbe, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(s.self()) })
+	probeCall.Handle(c.Net, func(context.Context, string, peercall.None) (probe, error) { return s.self(), nil })
 	return s
 }
 
@@ -89,23 +89,14 @@ func overlooked(members []api.UpgradeMember, probes map[string]probe) (more []ap
 func (s *Service) probeAll(ctx context.Context, members []api.UpgradeMember) map[string]probe {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	probes := map[string]probe{s.cfg.Self: s.self()}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
+	var others []string
 	for _, m := range members {
-		if m.ID == s.cfg.Self || m.ID == "" {
-			continue
+		if m.ID != s.cfg.Self && m.ID != "" {
+			others = append(others, m.ID)
 		}
-		wg.Go(func() {
-			var p probe
-			if b, err := s.cfg.Net.Ask(ctx, m.ID, transport.KindProbe, nil); err == nil && json.Unmarshal(b, &p) == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				probes[m.ID] = p
-			}
-		})
 	}
-	wg.Wait()
+	probes := probeCall.AskAll(ctx, s.cfg.Net, others, peercall.None{})
+	probes[s.cfg.Self] = s.self()
 	return probes
 }
 
