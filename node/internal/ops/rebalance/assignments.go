@@ -2,15 +2,11 @@ package rebalance
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/layout"
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
-	"shardkv/internal/wire"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/supervisor"
 )
@@ -27,8 +23,12 @@ func (s *Service) Assigned() (gids []shard.GID, known bool) {
 func (s *Service) Dispose(ctx context.Context, gid shard.GID, id datadir.ReplicaID, closed bool) layout.Disposal {
 	var m *layout.Membership
 	if l := s.cfg.Peers.Registry().Layout; !l.IsRetired(gid) {
-		req := binary.AppendUvarint(nil, uint64(gid))
-		if id.ServerID == "" || !l.Unassigned(s.cfg.Name, gid) || s.askLeader(ctx, gid, transport.KindMembership, req, s.serveMembership, &m) != nil {
+		if id.ServerID == "" || !l.Unassigned(s.cfg.Name, gid) {
+			return layout.Keep
+		}
+		var err error
+		m, err = askLeader(ctx, s, gid, membershipCall, gid)
+		if err != nil {
 			return layout.Keep
 		}
 	}
@@ -37,12 +37,7 @@ func (s *Service) Dispose(ctx context.Context, gid shard.GID, id datadir.Replica
 }
 
 // serveMembership answers for a Raft group that this node leads.
-func (s *Service) serveMembership(ctx context.Context, _ string, req []byte) ([]byte, error) {
-	r := wire.NewReader(req)
-	gid := shard.ReadGID(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
+func (s *Service) serveMembership(ctx context.Context, _ string, gid shard.GID) (*layout.Membership, error) {
 	id := s.cfg.Replicas.ReplicaID(gid)
 	st, err := s.statusAfterBarrier(ctx, gid)
 	if err != nil {
@@ -56,7 +51,7 @@ func (s *Service) serveMembership(ctx context.Context, _ string, req []byte) ([]
 	for _, server := range st.Servers {
 		m.Servers = append(m.Servers, layout.Server{ID: server.ID, Host: s.cfg.Peers.Name(shard.NodeOf(server.ID)), Voter: server.Voter})
 	}
-	return json.Marshal(m)
+	return &m, nil
 }
 
 func (s *Service) statusAfterBarrier(ctx context.Context, gid shard.GID) (consensus.Status, error) {

@@ -2,7 +2,6 @@ package rebalance
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/layout"
 	"shardkv/internal/planner"
-	"shardkv/internal/transport"
 	"shardkv/internal/wake"
 	"shardkv/node/api"
 )
@@ -42,13 +40,9 @@ func (s *Service) Pause(ctx context.Context, paused bool) error {
 }
 
 func (s *Service) send(ctx context.Context, o order) ([]planner.Step, error) {
-	req, err := json.Marshal(o)
-	if err != nil {
-		return nil, err
-	}
 	for sent := false; ; {
-		var out outcome
-		switch err := s.askLeader(ctx, 0, transport.KindPlannerOrder, req, s.serveOrder, &out); {
+		out, err := askLeader(ctx, s, 0, orderCall, o)
+		switch {
 		case err == nil && out.Refusal != "":
 			return nil, api.Refused("%s", out.Refusal)
 		case err == nil:
@@ -66,19 +60,15 @@ func (s *Service) send(ctx context.Context, o order) ([]planner.Step, error) {
 	}
 }
 
-func (s *Service) serveOrder(ctx context.Context, _ string, req []byte) ([]byte, error) {
-	var o order
-	if err := json.Unmarshal(req, &o); err != nil {
-		return nil, err
-	}
+func (s *Service) serveOrder(ctx context.Context, _ string, o order) (outcome, error) {
 	for {
 		c, r := s.leading()
 		if c == nil {
-			return nil, errNoLeader
+			return outcome{}, errNoLeader
 		}
 		steps, d, err := s.simulate(ctx, c, r, o)
 		if err != nil {
-			return json.Marshal(outcome{Refusal: err.Error()})
+			return outcome{Refusal: err.Error()}, nil
 		}
 		if !o.DryRun {
 			err = c.Decide(ctx, d)
@@ -86,9 +76,9 @@ func (s *Service) serveOrder(ctx context.Context, _ string, req []byte) ([]byte,
 		if _, refused := errors.AsType[*placement.Refusal](err); refused && c.State().Layout().Num >= d.Layout.Num {
 			continue // The planner has decided something meanwhile.
 		} else if err != nil {
-			return nil, err
+			return outcome{}, err
 		}
-		return json.Marshal(outcome{Steps: steps})
+		return outcome{Steps: steps}, nil
 	}
 }
 

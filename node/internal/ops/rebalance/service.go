@@ -2,7 +2,7 @@ package rebalance
 
 import (
 	"context"
-	"encoding/json"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,6 +19,7 @@ import (
 	"shardkv/internal/wake"
 	"shardkv/node/api"
 	"shardkv/node/internal/local/supervisor"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 )
 
@@ -30,11 +31,19 @@ const (
 
 var errNoLeader = errors.New("no leader is known")
 
+var (
+	inputCall      = peercall.New(transport.KindPlannerInput, peercall.Empty, peercall.JSON[planner.Input]())
+	orderCall      = peercall.New(transport.KindPlannerOrder, peercall.JSON[order](), peercall.JSON[outcome]())
+	membershipCall = peercall.New(transport.KindMembership, peercall.Wire(appendGID, shard.ReadGID), peercall.JSON[*layout.Membership]())
+)
+
+func appendGID(b []byte, gid shard.GID) []byte { return binary.AppendUvarint(b, uint64(gid)) }
+
 // Config is what a Service needs.
 type Config struct {
 	Self, Name string // id and name of this node
 	Timing     planner.Timing
-	Net        *transport.Transport
+	Net        peercall.Network
 	Peers      *peers.Peers
 	Replicas   *supervisor.Supervisor
 	Traffic    func(ctx context.Context, history bool) api.Traffic
@@ -59,10 +68,11 @@ type round struct {
 
 // New returns the service and has it answer the other nodes.
 func New(c Config) *Service {
+	c.Net = peercall.WithLoopback(c.Self, c.Net)
 	s := &Service{cfg: c}
-	c.Net.Handle(transport.KindPlannerInput, s.serveInput)
-	c.Net.Handle(transport.KindPlannerOrder, s.serveOrder)
-	c.Net.Handle(transport.KindMembership, s.serveMembership)
+	inputCall.Handle(c.Net, s.serveInput)
+	orderCall.Handle(c.Net, s.serveOrder)
+	membershipCall.Handle(c.Net, s.serveMembership)
 	return s
 }
 
@@ -129,32 +139,27 @@ func (s *Service) decide(ctx context.Context, c *ctrler.Replica, d layout.Decisi
 }
 
 // Input returns what the planner at the ctrler's leader would be given now.
-func (s *Service) Input(ctx context.Context) (in planner.Input, err error) {
-	err = s.askLeader(ctx, 0, transport.KindPlannerInput, nil, s.serveInput, &in)
-	return in, err
+func (s *Service) Input(ctx context.Context) (planner.Input, error) {
+	return askLeader(ctx, s, 0, inputCall, peercall.None{})
 }
 
-func (s *Service) serveInput(context.Context, string, []byte) ([]byte, error) {
+func (s *Service) serveInput(context.Context, string, peercall.None) (planner.Input, error) {
 	c, r := s.leading()
 	if c == nil {
-		return nil, errNoLeader
+		return planner.Input{}, errNoLeader
 	}
-	return json.Marshal(s.input(c, r))
+	return s.input(c, r), nil
 }
 
-// askLeader calls the leader of a Raft group once. here answers if that is this node.
-func (s *Service) askLeader(ctx context.Context, gid shard.GID, k transport.Kind, req []byte, here transport.Handler, answer any) (err error) {
-	var b []byte
-	switch leader := s.cfg.Peers.Table().Leaders[gid]; leader {
-	case "":
+// askLeader calls the leader of a Raft group once.
+func askLeader[Q, A any](ctx context.Context, s *Service, gid shard.GID, m peercall.Method[Q, A], request Q) (answer A, err error) {
+	if leader := s.cfg.Peers.Table().Leaders[gid]; leader == "" {
 		err = errNoLeader
-	case s.cfg.Self:
-		b, err = here(ctx, leader, req)
-	default:
-		b, err = s.cfg.Net.Ask(ctx, leader, k, req)
+	} else {
+		answer, err = m.Ask(ctx, s.cfg.Net, leader, request)
 	}
 	if err != nil {
-		return fmt.Errorf("asking the leader of %s: %w", api.GroupName(gid), err)
+		return answer, fmt.Errorf("asking the leader of %s: %w", api.GroupName(gid), err)
 	}
-	return json.Unmarshal(b, answer)
+	return answer, nil
 }
