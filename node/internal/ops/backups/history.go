@@ -12,8 +12,8 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/durable"
-	"shardkv/internal/transport"
 	"shardkv/internal/version"
+	"shardkv/node/internal/peercall"
 )
 
 const (
@@ -79,21 +79,18 @@ func (s *Service) announce(ctx context.Context, news history) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
-	var wg sync.WaitGroup
+	var others []string
 	for node := range s.cfg.Peers.Table().Nodes {
 		if node != s.cfg.Self {
-			wg.Go(func() { _, _ = s.cfg.Net.Ask(ctx, node, transport.KindBackupHistory, encode(news)) })
+			others = append(others, node)
 		}
 	}
-	wg.Wait()
+	historyCall.AskAll(ctx, s.calls, others, news)
 }
 
-func (s *Service) serveHistory(_ context.Context, _ string, b []byte) ([]byte, error) {
-	news, err := decode[history](b)
-	if err == nil {
-		s.learn(news)
-	}
-	return nil, err
+func (s *Service) serveHistory(_ context.Context, _ string, news history) (peercall.None, error) {
+	s.learn(news)
+	return peercall.None{}, nil
 }
 
 // Warnings names an unfinished restore. Its marker decides, since FLUSHALL removes it too.

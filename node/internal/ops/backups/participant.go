@@ -10,8 +10,8 @@ import (
 	"shardkv/internal/backup"
 )
 
-// control takes a step on this node's replica.
-func (s *Service) control(ctx context.Context, req request) (_ backup.State, err error) {
+// serveControl takes a step on this node's replica.
+func (s *Service) serveControl(ctx context.Context, _ string, req request) (_ backup.State, err error) {
 	var view *machine.View
 	switch g := s.cfg.Group(req.Pin.GID); {
 	case req.Op == renew:

@@ -4,9 +4,7 @@
 package backups
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,6 +17,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/api"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 	"shardkv/node/router"
 )
@@ -26,6 +25,14 @@ import (
 const (
 	frameBytes  = 256 << 10
 	pageTimeout = 30 * time.Second
+)
+
+var (
+	controlCall = peercall.New(transport.KindBackup, peercall.Gob[request](), peercall.Gob[backup.State]())
+	historyCall = peercall.New(transport.KindBackupHistory, peercall.Gob[history](), peercall.Empty)
+
+	// A page is too large for a call, so it comes in a bulk transfer.
+	pageRequestCodec = peercall.Gob[backup.PageRequest]()
 )
 
 // Config is what the service uses of its node.
@@ -45,16 +52,17 @@ type Config struct {
 // Service implements api.Backups.
 type Service struct {
 	cfg     Config
+	calls   peercall.Network
 	pins    pins
 	history historyFile
 }
 
 // New returns the service and has it answer the other nodes.
 func New(c Config) *Service {
-	s := &Service{cfg: c}
+	s := &Service{cfg: c, calls: peercall.WithLoopback(c.Self, c.Net)}
 	s.loadHistory()
-	c.Net.Handle(transport.KindBackupHistory, s.serveHistory)
-	c.Net.Handle(transport.KindBackup, s.serveControl)
+	historyCall.Handle(s.calls, s.serveHistory)
+	controlCall.Handle(s.calls, s.serveControl)
 	c.Net.HandleBulk(transport.KindBackupPage, s.servePage)
 	return s
 }
@@ -93,26 +101,10 @@ func (s *Service) broadcast(ctx context.Context, o op, id uint64, sources []back
 }
 
 func (s *Service) ask(ctx context.Context, node string, req request) (backup.State, error) {
-	switch node {
-	case "":
+	if node == "" {
 		return backup.State{}, errors.New("no leader is known")
-	case s.cfg.Self:
-		return s.control(ctx, req)
 	}
-	b, err := s.cfg.Net.Ask(ctx, node, transport.KindBackup, encode(req))
-	if err != nil {
-		return backup.State{}, err
-	}
-	return decode[backup.State](b)
-}
-
-func (s *Service) serveControl(ctx context.Context, _ string, b []byte) ([]byte, error) {
-	req, err := decode[request](b)
-	if err != nil {
-		return nil, err
-	}
-	state, err := s.control(ctx, req)
-	return encode(state), err
+	return controlCall.Ask(ctx, s.calls, node, req)
 }
 
 // Renew keeps the pins of a cut from expiring. Page reports one that is lost.
@@ -143,13 +135,7 @@ func (s *Service) Page(ctx context.Context, req backup.PageRequest) (page []byte
 	if req.Source.Node == s.cfg.Self {
 		page, err = s.export(req)
 	} else {
-		page = make([]byte, 0, backup.PageBytes+frameBytes)
-		err = s.cfg.Net.Bulk(ctx, req.Source.Node, transport.KindBackupPage, encode(req), func(frame []byte) error {
-			if page = append(page, frame...); len(page) > backup.MaxPage {
-				return errors.New("the page is too large")
-			}
-			return nil
-		})
+		page, err = s.fetchPage(ctx, req)
 	}
 	if err != nil {
 		return nil, api.Unavailable("group %d cannot be read on node %.64s: %.300v", req.Source.GID, s.cfg.Peers.Name(req.Source.Node), err)
@@ -157,8 +143,24 @@ func (s *Service) Page(ctx context.Context, req backup.PageRequest) (page []byte
 	return page, nil
 }
 
+func (s *Service) fetchPage(ctx context.Context, req backup.PageRequest) ([]byte, error) {
+	body, err := pageRequestCodec.Encode(req)
+	if err != nil {
+		return nil, err
+	}
+	page := make([]byte, 0, backup.PageBytes+frameBytes)
+	err = s.cfg.Net.Bulk(ctx, req.Source.Node, transport.KindBackupPage, body, func(frame []byte) error {
+		page = append(page, frame...)
+		if len(page) > backup.MaxPage {
+			return errors.New("the page is too large")
+		}
+		return nil
+	})
+	return page, err
+}
+
 func (s *Service) servePage(_ context.Context, _ string, b []byte, send func([]byte) error) error {
-	req, err := decode[backup.PageRequest](b)
+	req, err := pageRequestCodec.Decode(b)
 	if err != nil {
 		return err
 	}
@@ -172,17 +174,4 @@ func (s *Service) servePage(_ context.Context, _ string, b []byte, send func([]b
 		}
 	}
 	return nil
-}
-
-func encode(v any) []byte {
-	var b bytes.Buffer
-	if err := gob.NewEncoder(&b).Encode(v); err != nil {
-		panic(err) // only a type that gob cannot encode fails
-	}
-	return b.Bytes()
-}
-
-func decode[T any](b []byte) (v T, err error) {
-	err = gob.NewDecoder(bytes.NewReader(b)).Decode(&v)
-	return v, err
 }

@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/peertest"
-	"shardkv/internal/transport"
 	"shardkv/internal/version"
 )
 
@@ -22,8 +21,8 @@ func TestCutBeforeReports(t *testing.T) {
 					t.Fatal(err)
 				}
 				if n.GID != 0 && n.Leads() {
-					n.Net.Handle(transport.KindBackup, func(context.Context, string, []byte) ([]byte, error) {
-						return encode(backup.StateOf(n.View())), nil
+					controlCall.Handle(n.Net, func(context.Context, string, request) (backup.State, error) {
+						return backup.StateOf(n.View()), nil
 					})
 				}
 			}
