@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 )
 
@@ -36,24 +37,19 @@ const (
 
 var errLost = errors.New("the pinned view is gone")
 
-// Network is a *transport.Transport.
-type Network interface {
-	Handle(transport.Kind, transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
-}
+var pagesCall = peercall.New(transport.KindPages, peercall.Bytes, peercall.Bytes)
 
 // Service holds the pins of this node, and reads from those of any.
 type Service struct {
-	self  string
-	net   Network
+	net   peercall.Network
 	group func(shard.GID) *group.Group
 	pins  *pins
 }
 
 // New starts to serve other nodes, with so many pins at once. A pin is released with its replica at the latest.
-func New(self string, pins int, net Network, group func(shard.GID) *group.Group) *Service {
-	s := &Service{self, net, group, newPins(pins)}
-	net.Handle(transport.KindPages, s.serve)
+func New(self string, pins int, net peercall.Network, group func(shard.GID) *group.Group) *Service {
+	s := &Service{peercall.WithLoopback(self, net), group, newPins(pins)}
+	pagesCall.Handle(s.net, s.serve)
 	return s
 }
 
@@ -78,12 +74,7 @@ func (s *Service) Open(ctx context.Context, node string, gid shard.GID, read gro
 }
 
 func (s *Service) ask(ctx context.Context, node string, request []byte) (r *wire.Reader, err error) {
-	var answer []byte
-	if node == s.self {
-		answer, err = s.serve(ctx, node, request)
-	} else {
-		answer, err = s.net.Ask(ctx, node, transport.KindPages, request)
-	}
+	answer, err := pagesCall.Ask(ctx, s.net, node, request)
 	if err != nil {
 		return nil, err
 	}
