@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
 	"shardkv/internal/wake"
 )
 
@@ -71,7 +70,7 @@ func (l *link) send(synced bool) bool {
 	}
 	ctx, cancel := context.WithTimeout(l.ws.ctx, callTimeout)
 	defer cancel()
-	_, err := l.ws.net.Ask(ctx, node, transport.KindWaitUpdate, req)
+	_, err := updateCall.Ask(ctx, l.ws.net, node, req)
 	return err == nil
 }
 

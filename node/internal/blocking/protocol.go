@@ -1,7 +1,6 @@
 package blocking
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 )
 
 const (
@@ -28,11 +28,12 @@ const (
 
 var errOutOfSync = errors.New("the tickets of blocked clients are out of sync")
 
-// Network carries calls between nodes, and from a node to itself.
-type Network interface {
-	Handle(k transport.Kind, h transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
-}
+// A node makes these calls to itself too, so its network needs peercall.WithLoopback.
+var (
+	updateCall = peercall.New(transport.KindWaitUpdate, peercall.Bytes, peercall.Empty)
+	notifyCall = peercall.New(transport.KindWaitNotify, peercall.Bytes, peercall.Empty)
+	yieldCall  = peercall.New(transport.KindWaitYield, peercall.Bytes, peercall.Bytes)
+)
 
 // update changes the tickets that one node has at one group.
 type update struct {

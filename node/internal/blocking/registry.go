@@ -8,8 +8,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
 	"shardkv/internal/wake"
+	"shardkv/node/internal/peercall"
 )
 
 // Evaluator is group.Group.Available for this node's replica of a group.
@@ -17,7 +17,7 @@ type Evaluator func(shard.GID, condition.Condition) (clients int, ask shard.GID,
 
 // Registry queues the clients of all nodes that wait for keys of this node's replicas.
 type Registry struct {
-	net      Network
+	net      peercall.Network
 	evaluate Evaluator
 	work     chan struct{} // capacity 1: dirty has grown
 
@@ -41,13 +41,13 @@ type session struct {
 }
 
 // NewRegistry returns a registry that accepts tickets. Run wakes them.
-func NewRegistry(net Network, evaluate Evaluator) *Registry {
+func NewRegistry(net peercall.Network, evaluate Evaluator) *Registry {
 	r := &Registry{
 		net: net, evaluate: evaluate, work: make(chan struct{}, 1),
 		sessions: map[sessionKey]*session{}, queues: map[keyHash]map[condition.Condition]*queue{}, dirty: map[*queue]bool{},
 	}
-	net.Handle(transport.KindWaitUpdate, r.serveUpdate)
-	net.Handle(transport.KindWaitYield, r.serveYield)
+	updateCall.Handle(net, r.serveUpdate)
+	yieldCall.Handle(net, r.serveYield)
 	return r
 }
 
@@ -87,10 +87,10 @@ func (r *Registry) mark(q *queue) {
 	wake.Poke(r.work)
 }
 
-func (r *Registry) serveUpdate(_ context.Context, from string, req []byte) ([]byte, error) {
+func (r *Registry) serveUpdate(_ context.Context, from string, req []byte) (peercall.None, error) {
 	u, err := readUpdate(req)
 	if err != nil {
-		return nil, err
+		return peercall.None{}, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,7 +101,7 @@ func (r *Registry) serveUpdate(_ context.Context, from string, req []byte) ([]by
 		s = &session{sessionKey: key, entries: map[uint64]*entry{}}
 		r.sessions[key] = s
 	} else if s == nil || u.seq != s.seq+1 {
-		return nil, errOutOfSync
+		return peercall.None{}, errOutOfSync
 	}
 	s.seq, s.renewed = u.seq, time.Now()
 	for _, c := range u.changes {
@@ -115,7 +115,7 @@ func (r *Registry) serveUpdate(_ context.Context, from string, req []byte) ([]by
 			r.add(s, c)
 		}
 	}
-	return nil, nil
+	return peercall.None{}, nil
 }
 
 func (r *Registry) add(s *session, c change) {
@@ -206,7 +206,7 @@ func (r *Registry) evaluateDirty() map[*session][]notice {
 func (r *Registry) notify(ctx context.Context, s *session, notices []notice) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if _, err := r.net.Ask(ctx, s.node, transport.KindWaitNotify, encodeNotices(s.gid, notices)); err != nil {
+	if _, err := notifyCall.Ask(ctx, r.net, s.node, encodeNotices(s.gid, notices)); err != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.drop(s)

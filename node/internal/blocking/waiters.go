@@ -9,8 +9,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
 	"shardkv/internal/wake"
+	"shardkv/node/internal/peercall"
 )
 
 // Routes is what this node believes of the cluster; see router.Table.
@@ -23,7 +23,7 @@ type Routes interface {
 // Waiters holds the blocked clients of this node.
 type Waiters struct {
 	ctx     context.Context
-	net     Network
+	net     peercall.Network
 	routes  Routes
 	running sync.WaitGroup // links
 	yields  chan struct{}  // a token for each call in flight
@@ -50,10 +50,10 @@ type ticket struct {
 }
 
 // NewWaiters returns a Waiters that works until ctx ends. The caller must call Run.
-func NewWaiters(ctx context.Context, net Network, routes Routes) *Waiters {
+func NewWaiters(ctx context.Context, net peercall.Network, routes Routes) *Waiters {
 	ws := &Waiters{ctx: ctx, net: net, routes: routes, tickets: map[uint64]*ticket{}, links: map[shard.GID]*link{}}
 	ws.yields = make(chan struct{}, maxYields)
-	net.Handle(transport.KindWaitNotify, ws.serveNotices)
+	notifyCall.Handle(net, ws.serveNotices)
 	return ws
 }
 
@@ -145,16 +145,16 @@ func (ws *Waiters) remove(w *waiter) {
 	}
 }
 
-func (ws *Waiters) serveNotices(_ context.Context, from string, req []byte) ([]byte, error) {
+func (ws *Waiters) serveNotices(_ context.Context, from string, req []byte) (peercall.None, error) {
 	gid, notices, err := readNotices(req)
 	if err != nil {
-		return nil, err
+		return peercall.None{}, err
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	l := ws.links[gid]
 	if l == nil || l.node != from {
-		return nil, errOutOfSync
+		return peercall.None{}, errOutOfSync
 	}
 	for _, n := range notices {
 		switch t := l.tickets[n.id]; {
@@ -165,5 +165,5 @@ func (ws *Waiters) serveNotices(_ context.Context, from string, req []byte) ([]b
 			wake.Poke(t.waiter.woken)
 		}
 	}
-	return nil, nil
+	return peercall.None{}, nil
 }

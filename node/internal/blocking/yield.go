@@ -67,7 +67,7 @@ func (ws *Waiters) askYield(ctx context.Context, gid shard.GID, conds []conditio
 			break
 		}
 	}
-	answer, err := ws.net.Ask(ctx, node, transport.KindWaitYield, req)
+	answer, err := yieldCall.Ask(ctx, ws.net, node, req)
 	if err != nil {
 		return nil
 	}
