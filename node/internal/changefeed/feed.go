@@ -15,22 +15,30 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
+	"shardkv/node/internal/peercall"
 )
 
 // Config of a Feed.
 type Config struct {
 	Shards  int
-	Net     Network
+	Net     peercall.Network // with a loopback
 	Routes  Routes
 	Version func() version.Cluster
 	// Serve answers a poll of this node's replica of a group.
 	Serve func(ctx context.Context, req changes.Request) (changes.Answer, error)
 }
 
-// Network carries calls between nodes, and from a node to itself.
-type Network interface {
-	Handle(k transport.Kind, h transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
+// pollCall returns the call that polls a group. An answer is checked against the number of shards.
+func pollCall(shards int) peercall.Method[changes.Request, changes.Answer] {
+	request := peercall.Codec[changes.Request]{
+		Encode: func(r changes.Request) ([]byte, error) { return r.Encode(), nil },
+		Decode: changes.DecodeRequest,
+	}
+	answer := peercall.Codec[changes.Answer]{
+		Encode: func(a changes.Answer) ([]byte, error) { return a.Encode(), nil },
+		Decode: func(b []byte) (changes.Answer, error) { return changes.DecodeAnswer(b, shards) },
+	}
+	return peercall.New(transport.KindChanges, request, answer)
 }
 
 // Routes is the routing table; see peers.Peers.
@@ -68,13 +76,8 @@ type Feed struct {
 
 // New returns a feed without listeners, and serves the polls of all nodes.
 func New(c Config) *Feed {
-	c.Net.Handle(transport.KindChanges, func(ctx context.Context, _ string, body []byte) ([]byte, error) {
-		req, err := changes.DecodeRequest(body)
-		if err != nil {
-			return nil, err
-		}
-		a, err := c.Serve(ctx, req)
-		return a.Encode(), err
+	pollCall(c.Shards).Handle(c.Net, func(ctx context.Context, _ string, req changes.Request) (changes.Answer, error) {
+		return c.Serve(ctx, req)
 	})
 	return &Feed{config: c, selected: make(chan struct{}, 1), Counter: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "shardkv_change_stream_gaps_total",

@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
 	"shardkv/internal/wake"
 )
 
@@ -104,11 +103,7 @@ func (p *poller) ask(c call) (changes.Answer, error) {
 	if c.node == "" {
 		return changes.Answer{}, errNoLeader
 	}
-	body, err := config.Net.Ask(c.ctx, c.node, transport.KindChanges, c.Encode())
-	if err != nil {
-		return changes.Answer{}, err
-	}
-	return changes.DecodeAnswer(body, config.Shards)
+	return pollCall(config.Shards).Ask(c.ctx, config.Net, c.node, c.Request)
 }
 
 func (p *poller) receive(c call, a changes.Answer) {
