@@ -18,8 +18,8 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
-	"shardkv/internal/wire"
 	"shardkv/node/internal/changefeed"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"
 )
 
@@ -36,6 +36,9 @@ type Ctrler interface {
 	// Settings returns them as this node knows them. Until ctx ends, it waits for a number of changes.
 	Settings(ctx context.Context, atLeast uint64) settings.Settings
 }
+
+// configuredCall tells a node the number of a change of the settings.
+var configuredCall = peercall.New(transport.KindConfigured, peercall.Uvarint, peercall.Empty)
 
 // Config is what a Service works with.
 type Config struct {
@@ -66,7 +69,7 @@ func New(c Config) *Service {
 	s.routes.Store(new(routes))
 	s.stream = c.Feed.Listen(s)
 	c.Broker.OnTopic(s.countTopic)
-	c.Network.Handle(transport.KindConfigured, s.serveConfigured)
+	configuredCall.Handle(c.Network, s.serveConfigured)
 	return s
 }
 
@@ -153,26 +156,18 @@ func (s *Service) Set(ctx context.Context, f Flags) error {
 	telling, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
-	for _, node := range s.config.Peers() {
-		calls.Go(func() { // a node that fails finds the change in the registry
-			s.config.Network.Ask(telling, node, transport.KindConfigured, wire.AppendUvarints(nil, now.Num))
-		})
-	}
+	// A node that fails finds the change in the registry.
+	calls.Go(func() { configuredCall.AskAll(telling, s.config.Network, s.config.Peers(), now.Num) })
 	s.apply(telling, now.Num)
 	calls.Wait()
 	return nil
 }
 
-func (s *Service) serveConfigured(ctx context.Context, _ string, req []byte) ([]byte, error) {
-	r := wire.NewReader(req)
-	num := r.Uvarint()
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
+func (s *Service) serveConfigured(ctx context.Context, _ string, num uint64) (peercall.None, error) {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
 	s.apply(ctx, num)
-	return nil, nil
+	return peercall.None{}, nil
 }
 
 // apply waits until a change of the settings is in force here.
