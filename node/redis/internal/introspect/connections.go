@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/command"
 	"shardkv/node/redis/internal/reply"
@@ -28,6 +28,9 @@ type Network interface {
 	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
 }
 
+// clientsCall carries the arguments of a command in onClients, and its reply.
+var clientsCall = peercall.New(transport.KindClients, peercall.Bytes, peercall.Bytes)
+
 // onClients has one node's part of the commands that cover all nodes. A request from another
 // node has no client.
 var onClients = map[string]func(request) kv.Reply{
@@ -44,18 +47,13 @@ func (r request) everywhere(here kv.Reply) (sum kv.Reply, silent bool) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
 	defer cancel()
-	req, peers := kv.AppendItem(nil, r.args), slices.Sorted(slices.Values(r.peers()))
-	replies := make([]kv.Reply, len(peers))
-	var calls sync.WaitGroup
-	for i, node := range peers {
-		calls.Go(func() {
-			if answer, err := r.config.Network.Ask(ctx, node, transport.KindClients, req); err == nil {
-				replies[i] = kv.ReadReply(wire.NewReader(answer))
-			}
-		})
-	}
-	calls.Wait()
-	for _, p := range replies {
+	peers := slices.Sorted(slices.Values(r.peers()))
+	answers := clientsCall.AskAll(ctx, r.config.Network, peers, kv.AppendItem(nil, r.args))
+	for _, node := range peers {
+		var p kv.Reply
+		if answer, ok := answers[node]; ok {
+			p = kv.ReadReply(wire.NewReader(answer))
+		}
 		if p.Kind == here.Kind {
 			here.Int, here.Data = here.Int+p.Int, append(here.Data, p.Data...)
 		} else {

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/command"
 )
@@ -122,14 +123,19 @@ func (f *feed) poll(from uint64) page {
 	return page{append([]string(nil), f.lines[len(f.lines)-int(kept):]...), wanted - kept, f.next}
 }
 
-func (n *Node) serveMonitor(_ context.Context, _ string, req []byte) ([]byte, error) {
-	r := wire.NewReader(req)
-	from := r.Uvarint()
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	p := n.feed.poll(from)
-	return wire.AppendStrings(wire.AppendUvarints(nil, p.lost, p.next), p.lines), nil
+// monitorCall asks for a node's lines from a position on.
+var monitorCall = peercall.New(transport.KindMonitor, peercall.Uvarint, peercall.Wire(appendPage, readPage))
+
+func appendPage(b []byte, p page) []byte {
+	return wire.AppendStrings(wire.AppendUvarints(b, p.lost, p.next), p.lines)
+}
+
+func readPage(r *wire.Reader) page {
+	return page{lost: r.Uvarint(), next: r.Uvarint(), lines: r.Strings()}
+}
+
+func (n *Node) serveMonitor(_ context.Context, _ string, from uint64) (page, error) {
+	return n.feed.poll(from), nil
 }
 
 // Monitor is one client's position in the feeds.
@@ -183,13 +189,8 @@ func (n *Node) pollNode(ctx context.Context, node string, from uint64) page {
 	if node == "" {
 		return n.feed.poll(from)
 	}
-	answer, err := n.config.Network.Ask(ctx, node, transport.KindMonitor, wire.AppendUvarints(nil, from))
-	r := wire.NewReader(answer)
-	p := page{lost: r.Uvarint(), next: r.Uvarint()}
-	for range r.Count(1) {
-		p.lines = append(p.lines, r.String())
-	}
-	if err != nil || r.Close() != nil {
+	p, err := monitorCall.Ask(ctx, n.config.Network, node, from)
+	if err != nil {
 		return page{next: from}
 	}
 	return p

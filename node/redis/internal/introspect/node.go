@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/pubsub"
@@ -73,8 +72,8 @@ func New(config Config) *Node {
 	stats := &Stats{commands: newCommandStats(), slow: slowlog.New(), metrics: config.Metrics, now: config.Now, log: config.Log}
 	n := &Node{Stats: stats, config: config, started: time.Now(), totals: totals{sampledAt: time.Now()}, runID: hex.EncodeToString(id[:])}
 	if config.Network != nil {
-		config.Network.Handle(transport.KindClients, n.serveClients)
-		config.Network.Handle(transport.KindMonitor, n.serveMonitor)
+		clientsCall.Handle(config.Network, n.serveClients)
+		monitorCall.Handle(config.Network, n.serveMonitor)
 	}
 	return n
 }
