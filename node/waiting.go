@@ -8,15 +8,15 @@ import (
 	"shardkv/group"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
 	"shardkv/internal/wake"
 	"shardkv/node/internal/blocking"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"
 )
 
 // openWaiting prepares blocking commands and pub/sub.
 func (n *Node) openWaiting(context.Context) error {
-	net := loopback{n.trans, n.dir.Node(), map[transport.Kind]transport.Handler{}}
+	net := peercall.WithLoopback(n.dir.Node(), n.trans)
 	n.tickets = blocking.NewRegistry(net, n.available)
 	n.waiters = blocking.NewWaiters(n.ctx, net, n.peers)
 	deadline := time.Now().Add(joinWait)
@@ -55,23 +55,4 @@ func (n *Node) livePeers() (ids []string) {
 		}
 	}
 	return ids
-}
-
-// loopback is a transport that serves a node's calls to itself directly.
-type loopback struct {
-	remote   *transport.Transport
-	self     string
-	handlers map[transport.Kind]transport.Handler
-}
-
-func (l loopback) Handle(k transport.Kind, h transport.Handler) {
-	l.handlers[k] = h
-	l.remote.Handle(k, h)
-}
-
-func (l loopback) Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error) {
-	if node == l.self {
-		return l.handlers[k](ctx, node, req)
-	}
-	return l.remote.Ask(ctx, node, k, req)
 }

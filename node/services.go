@@ -1,0 +1,128 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"shardkv/group"
+	"shardkv/internal/changes"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+	"shardkv/node/internal/changefeed"
+	"shardkv/node/internal/notify"
+	"shardkv/node/internal/ops/backups"
+	"shardkv/node/internal/ops/recovery"
+	"shardkv/node/internal/ops/traffic"
+	"shardkv/node/internal/ops/upgrade"
+	"shardkv/node/internal/peercall"
+	"shardkv/node/internal/script"
+)
+
+// This file connects the smaller services to the node, in the order in which they open.
+
+func (n *Node) openUpgrade(context.Context) error {
+	n.upgrade = upgrade.New(upgrade.Config{
+		Self: n.dir.Node(), Net: n.trans, Gossip: n.members, Led: n.ledVersions,
+		Status:    func(ctx context.Context) api.Status { return n.admin.Status(ctx) },
+		ConfigNum: func() uint64 { return n.peers.Config().Num },
+		Founders:  func(gid uint32) []string { return n.peers.Config().Groups[shard.GID(gid)].Members },
+		Names:     func() []string { return slices.Collect(maps.Values(n.peers.Registry().Names)) },
+	})
+	return nil
+}
+
+// ledVersions returns the cluster version in the log of each Raft group that this node leads.
+func (n *Node) ledVersions() map[uint32]version.Cluster {
+	led := map[uint32]version.Cluster{}
+	if c, ok := (local{n}).Ctrler(); ok && c.Status().Ready {
+		led[0] = c.State().Version()
+	}
+	for _, gid := range n.replicas.Roles().Groups {
+		if g, ok := (local{n}).Group(gid); ok && g.Raft().Ready {
+			_, view, _ := g.Published()
+			led[uint32(gid)] = view.Version()
+		}
+	}
+	return led
+}
+
+func (n *Node) openRecovery(context.Context) error {
+	n.recovery = &recovery.Service{Dir: n.dir, Net: n.trans, Peers: n.peers, Replicas: n.replicas, Log: n.log}
+	n.recovery.Start()
+	return nil
+}
+
+// learnRecoveries is called by the transport, which opens before what must be fenced.
+func (n *Node) learnRecoveries(encoded string) error {
+	if !n.listed.Load() {
+		return errors.New("this node is starting")
+	}
+	return n.dir.Recoveries.Merge(encoded)
+}
+
+func (n *Node) openTraffic(context.Context) error {
+	n.tracker = traffic.NewTracker(n.cfg.Cluster.Shards, n.cfg.Client.SpreadHotKeys, func() []shard.GID { return n.peers.Config().Owners })
+	n.traffic = traffic.NewService(n.dir.Node(), n.tracker, n.trans, n.peers.Table)
+	return nil
+}
+
+func (n *Node) openScripts(context.Context) error {
+	n.scripts = script.NewCache(n.trans, n.livePeers, n.trans.Version)
+	return nil
+}
+
+// openChanges prepares the change stream, which stays idle until a client needs it.
+func (n *Node) openChanges(context.Context) error {
+	n.changes = changefeed.New(changefeed.Config{
+		Shards: n.cfg.Cluster.Shards, Routes: n.peers, Version: n.trans.Version, Serve: n.serveChanges,
+		Net: peercall.WithLoopback(n.dir.Node(), n.trans),
+	})
+	n.wg.Go(func() { n.changes.Run(n.ctx) })
+	n.notify = notify.New(notify.Config{Ctrler: n.peers, Broker: n.broker, Network: n.trans, Peers: n.livePeers, Feed: n.changes})
+	return n.metrics.Registry.Register(n.changes)
+}
+
+func (n *Node) serveChanges(ctx context.Context, req changes.Request) (changes.Answer, error) {
+	if g := n.replicas.Group(req.GID); g != nil {
+		return g.Changes(ctx, req)
+	}
+	return changes.Answer{}, group.ErrClosed
+}
+
+func (n *Node) openBackups(context.Context) error {
+	n.backups = backups.New(backups.Config{
+		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Net: n.trans, Peers: n.peers, Router: n.router,
+		Group: n.replicas.Group, Wall: n.steady.Earliest, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
+	})
+	return n.metrics.Registry.Register(n.backups)
+}
+
+// Status adds an unfinished restore. Both parts may wait for a group that is down.
+func (c cluster) Status(ctx context.Context) api.Status {
+	warnings := make(chan []string, 1)
+	go func() { warnings <- c.n.backups.Warnings(ctx) }()
+	s := c.Service.Status(ctx)
+	s.Warnings = append(<-warnings, s.Warnings...)
+	return s
+}
+
+// ledRecords returns the intents and decisions of the shards that this node leads.
+func (n *Node) ledRecords() (records []*txn.Record) {
+	for _, gid := range n.replicas.Roles().Groups {
+		g := n.replicas.Group(gid)
+		if g == nil || !g.Raft().Ready {
+			continue
+		}
+		_, view, _ := g.Published()
+		for _, rec := range view.Transactions().All() {
+			if view.Shard(rec.Shard).Status.Serves() {
+				records = append(records, rec)
+			}
+		}
+	}
+	return records
+}
