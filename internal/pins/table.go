@@ -68,6 +68,17 @@ func (t *Table[K, V]) Renew(key K) (pin V, ok bool) {
 	return e.pin, ok
 }
 
+// All returns the present pins without renewing them.
+func (t *Table[K, V]) All() map[K]V {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := make(map[K]V, len(t.entries))
+	for key, e := range t.entries {
+		all[key] = e.pin
+	}
+	return all
+}
+
 // Take removes a pin and returns it. The caller must close it.
 func (t *Table[K, V]) Take(key K) (pin V, ok bool) {
 	t.mu.Lock()

@@ -4,9 +4,11 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/pins"
 )
 
 const (
@@ -30,36 +32,41 @@ type source interface {
 
 type pin struct {
 	source source
-	idle   *time.Timer
-	used   time.Time // when a page was last asked for; pins.mu guards it
+	places chan struct{}             // of its table
+	used   atomic.Pointer[time.Time] // when a page was last asked for
 
 	mu    sync.Mutex
 	built uint64  // pages
 	page  kv.Page // the newest, for a request that is repeated
 }
 
-// pins holds the pins of this node.
-type pins struct {
-	places   chan struct{} // a token for each pin
-	building chan struct{}
-
-	mu   sync.Mutex
-	byID map[uint64]*pin
+// Close frees the view and the place.
+func (p *pin) Close() {
+	p.source.Close()
+	<-p.places
 }
 
-func newPins(most int) *pins {
-	return &pins{places: make(chan struct{}, most), building: make(chan struct{}, builders), byID: map[uint64]*pin{}}
+// pinTable holds the pins of this node.
+type pinTable struct {
+	pins.Table[uint64, *pin]
+
+	places   chan struct{} // a token for each pin
+	building chan struct{}
+}
+
+func newPins(most int) *pinTable {
+	return &pinTable{places: make(chan struct{}, most), building: make(chan struct{}, builders)}
 }
 
 // add waits a while for a place, and pins what open returns, unless that is nil. The id is 0
 // without a pin, and full says whether that is for lack of a place.
-func (p *pins) add(ctx context.Context, open func() source) (id uint64, full bool) {
+func (p *pinTable) add(ctx context.Context, open func() source) (id uint64, full bool) {
 	ctx, cancel := context.WithTimeout(ctx, pinWait)
 	defer cancel()
 	select {
 	case p.places <- struct{}{}:
 	case <-ctx.Done():
-		p.remove(p.longestStalled()) // for the next attempt
+		p.Remove(p.longestStalled()) // for the next attempt
 		return 0, true
 	}
 	s := open()
@@ -68,67 +75,43 @@ func (p *pins) add(ctx context.Context, open func() source) (id uint64, full boo
 		return 0, false
 	}
 	id = rand.Uint64() | 1 // so that none is mistaken for one from before a restart
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.byID[id] = &pin{source: s, used: time.Now(), idle: time.AfterFunc(pinIdle, func() { p.remove(id) })}
+	added := &pin{source: s, places: p.places}
+	added.used.Store(new(time.Now()))
+	if !p.Add(id, added, pins.Limits[uint64]{Idle: pinIdle, Max: cap(p.places)}) {
+		return 0, true
+	}
 	return id, false
 }
 
 // longestStalled returns the pin whose client stopped reading first, or 0 if all are in use.
-func (p *pins) longestStalled() (id uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (p *pinTable) longestStalled() (id uint64) {
 	oldest := time.Now().Add(-pinStall)
-	for candidate, held := range p.byID {
-		if held.used.Before(oldest) {
-			id, oldest = candidate, held.used
+	for candidate, held := range p.All() {
+		if used := *held.used.Load(); used.Before(oldest) {
+			id, oldest = candidate, used
 		}
 	}
 	return id
 }
 
-// renew returns a pin, or nil.
-func (p *pins) renew(id uint64) *pin {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	found := p.byID[id]
-	if found != nil {
-		found.idle.Reset(pinIdle)
-	}
-	return found
-}
-
 // page returns the page with a number, counted from 1, which is the newest or the next.
-func (p *pins) page(id, number uint64) (page kv.Page, ok bool) {
-	found := p.renew(id)
-	if found == nil {
+func (p *pinTable) page(id, number uint64) (page kv.Page, ok bool) {
+	found, ok := p.Renew(id)
+	if !ok {
 		return page, false
 	}
-	p.mu.Lock()
-	found.used = time.Now()
-	p.mu.Unlock()
+	found.used.Store(new(time.Now()))
 	found.mu.Lock()
 	defer found.mu.Unlock()
 	if number == found.built+1 {
 		p.building <- struct{}{}
 		page, err := found.source.Next()
-		if <-p.building; err != nil {
-			p.remove(id)
+		<-p.building
+		if err != nil {
+			p.Remove(id)
 			return kv.Page{}, false
 		}
 		found.built, found.page = number, page
 	}
 	return found.page, number == found.built
-}
-
-func (p *pins) remove(id uint64) {
-	p.mu.Lock()
-	found := p.byID[id]
-	delete(p.byID, id)
-	p.mu.Unlock()
-	if found != nil {
-		found.idle.Stop()
-		found.source.Close()
-		<-p.places
-	}
 }

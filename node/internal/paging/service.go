@@ -43,7 +43,7 @@ var pagesCall = peercall.New(transport.KindPages, peercall.Bytes, peercall.Bytes
 type Service struct {
 	net   peercall.Network
 	group func(shard.GID) *group.Group
-	pins  *pins
+	pins  *pinTable
 }
 
 // New starts to serve other nodes, with so many pins at once. A pin is released with its replica at the latest.
@@ -108,9 +108,9 @@ func (s *Service) serve(ctx context.Context, _ string, request []byte) ([]byte, 
 		}
 		answer = page.Append(answer)
 	case opRenew:
-		s.pins.renew(id)
+		s.pins.Renew(id)
 	case opClose:
-		s.pins.remove(id)
+		s.pins.Remove(id)
 	default:
 		return nil, errors.New("unknown request for pages")
 	}

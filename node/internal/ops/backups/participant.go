@@ -15,9 +15,9 @@ func (s *Service) serveControl(ctx context.Context, _ string, req request) (_ ba
 	var view *machine.View
 	switch g := s.cfg.Group(req.Pin.GID); {
 	case req.Op == renew:
-		s.pins.use(req.Pin)
+		s.pins.Renew(req.Pin)
 	case req.Op == release:
-		s.pins.remove(req.Pin)
+		s.pins.Remove(req.Pin)
 	case g == nil:
 		err = errors.New("its replica is not open")
 	case req.Op == probe:
@@ -40,13 +40,13 @@ func (s *Service) pin(ctx context.Context, g *group.Group, id pinID) (*machine.V
 	if err != nil {
 		return nil, err
 	}
-	return p.View, s.pins.add(id, p.View, p)
+	return p.View, s.addPin(id, p.View, p)
 }
 
 // export reads one page of a pin on this node.
 func (s *Service) export(req backup.PageRequest) (page []byte, err error) {
-	p := s.pins.use(pinID{req.ID, req.Source.GID})
-	if p == nil {
+	p, ok := s.pins.Renew(pinID{req.ID, req.Source.GID})
+	if !ok {
 		return nil, errors.New("the pinned view has expired, or the node has restarted")
 	}
 	for _, id := range req.Source.Shards {

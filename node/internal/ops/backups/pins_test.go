@@ -16,16 +16,16 @@ func (r *countedRows) Close() { r.closed.Add(1) }
 
 func TestPinsAreLimitedAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p pins
+		var s Service
 		var rows countedRows
 		for cut := range uint64(maxPins + 1) {
-			if err := p.add(pinID{cut, 1}, nil, &rows); (err != nil) != (cut == maxPins) {
+			if err := s.addPin(pinID{cut, 1}, nil, &rows); (err != nil) != (cut == maxPins) {
 				t.Fatalf("pin %d: %v", cut, err)
 			}
 		}
 		for range 3 {
 			<-time.After(pinIdle - time.Second)
-			if p.use(pinID{0, 1}) == nil {
+			if _, ok := s.pins.Renew(pinID{0, 1}); !ok {
 				t.Fatal("a renewed pin has expired")
 			}
 		}

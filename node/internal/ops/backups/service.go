@@ -14,6 +14,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/backup"
+	"shardkv/internal/pins"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/api"
@@ -53,7 +54,7 @@ type Config struct {
 type Service struct {
 	cfg     Config
 	calls   peercall.Network
-	pins    pins
+	pins    pins.Table[pinID, pin]
 	history historyFile
 }
 
