@@ -30,7 +30,7 @@ func (s *Service) Recover(ctx context.Context, req api.RecoverRequest) (api.Reco
 	// The plan comes first, since the recovery closes the connection that would carry it.
 	dry := req
 	dry.AcceptDataLoss = false
-	plan, err := call(ctx, s, node, transport.KindRecover, dry, s.recoverHere)
+	plan, err := call(ctx, s, node, recoverCall, dry)
 	if err != nil || !req.AcceptDataLoss {
 		return plan, err
 	}
@@ -38,7 +38,7 @@ func (s *Service) Recover(ctx context.Context, req api.RecoverRequest) (api.Reco
 	if gid == 0 {
 		config = plan.ConfigNum
 	}
-	if _, err := call(ctx, s, node, transport.KindRecover, req, s.recoverHere); err != nil && !errors.Is(err, transport.ErrBroken) {
+	if _, err := call(ctx, s, node, recoverCall, req); err != nil && !errors.Is(err, transport.ErrBroken) {
 		return plan, err
 	}
 	for s.Dir.Recoveries.Get(gid) == before || !s.hasLeader(ctx, gid) {

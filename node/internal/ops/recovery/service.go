@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/supervisor"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 )
 
@@ -35,14 +35,16 @@ type Service struct {
 	Replicas *supervisor.Supervisor
 	Log      *slog.Logger
 
+	calls   peercall.Network
 	running sync.Mutex // one recovery at a time
 }
 
 // Start makes the service answer other nodes, and fence when the node learns of a recovery.
 func (s *Service) Start() {
 	s.Dir.Recoveries.Fence = s.fence
-	s.Net.Handle(transport.KindSurvey, handler(s.describe))
-	s.Net.Handle(transport.KindRecover, handler(s.recoverHere))
+	s.calls = peercall.WithLoopback(s.Dir.Node(), s.Net)
+	surveyCall.Handle(s.calls, handler(s.describe))
+	recoverCall.Handle(s.calls, handler(s.recoverHere))
 }
 
 func (s *Service) fence(gid shard.GID, old, next datadir.Recovery) error {
@@ -115,38 +117,30 @@ func (s *Service) names(ctx context.Context, ids []string) []string {
 	return slices.Compact(names)
 }
 
+var (
+	surveyCall  = peercall.New(transport.KindSurvey, peercall.JSON[question](), peercall.JSON[reply[answer]]())
+	recoverCall = peercall.New(transport.KindRecover, peercall.JSON[api.RecoverRequest](), peercall.JSON[reply[api.Recovered]]())
+)
+
+// reply carries an api.Error with its status, of which the transport would keep only the text.
 type reply[A any] struct {
 	Answer A
 	Error  *api.Error
 }
 
-func handler[Q, A any](serve func(context.Context, Q) (A, error)) transport.Handler {
-	return func(ctx context.Context, _ string, b []byte) (_ []byte, err error) {
-		var q Q
-		var r reply[A]
-		if err := json.Unmarshal(b, &q); err != nil {
-			return nil, err
+func handler[Q, A any](serve func(context.Context, Q) (A, error)) func(context.Context, string, Q) (reply[A], error) {
+	return func(ctx context.Context, _ string, q Q) (r reply[A], err error) {
+		r.Answer, err = serve(ctx, q)
+		if errors.As(err, &r.Error) {
+			return r, nil
 		}
-		if r.Answer, err = serve(ctx, q); err != nil && !errors.As(err, &r.Error) {
-			return nil, err
-		}
-		return json.Marshal(r)
+		return r, err
 	}
 }
 
-// call asks a node; here answers for this one.
-func call[Q, A any](ctx context.Context, s *Service, node string, k transport.Kind, q Q, here func(context.Context, Q) (A, error)) (A, error) {
-	if node == s.Dir.Node() {
-		return here(ctx, q)
-	}
-	var r reply[A]
-	b, err := json.Marshal(q)
-	if err == nil {
-		b, err = s.Net.Ask(ctx, node, k, b)
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &r)
-	}
+// call asks a node, and returns the error in its reply as its own.
+func call[Q, A any](ctx context.Context, s *Service, node string, m peercall.Method[Q, reply[A]], q Q) (A, error) {
+	r, err := m.Ask(ctx, s.calls, node, q)
 	if r.Error != nil {
 		err = r.Error
 	}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"shardkv/internal/tooling/peertest"
-	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/config"
@@ -20,7 +19,7 @@ func TestLiveGroupIsRefusedBeforeReports(t *testing.T) {
 			if err := n.Net.Raise(version.V2); err != nil {
 				t.Fatal(err)
 			}
-			n.Net.Handle(transport.KindSurvey, handler(func(context.Context, question) (answer, error) {
+			surveyCall.Handle(n.Net, handler(func(context.Context, question) (answer, error) {
 				return answer{Replicas: []replica{{GID: n.GID, Epoch: 1, Server: n.ID + ".1", Leader: n.Raft().LeaderID, Servers: n.Raft().Servers}}}, nil
 			}))
 		}
@@ -29,7 +28,7 @@ func TestLiveGroupIsRefusedBeforeReports(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer dir.Close()
-		s, req := &Service{Dir: dir, Net: c.Nodes["04"].Net, Peers: c.Nodes["04"].Peers}, api.RecoverRequest{GID: 3, AcceptDataLoss: true}
+		s, req := &Service{Dir: dir, Net: c.Nodes["04"].Net, calls: c.Nodes["04"].Net, Peers: c.Nodes["04"].Peers}, api.RecoverRequest{GID: 3, AcceptDataLoss: true}
 		_, recovering := s.recoverHere(c.Ctx, req)
 		_, abandoning := s.Abandon(c.Ctx, req)
 		for _, err := range []error{recovering, abandoning} {

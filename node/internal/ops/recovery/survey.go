@@ -5,15 +5,14 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/layout"
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
 	"shardkv/internal/wake"
+	"shardkv/node/internal/peercall"
 )
 
 const (
@@ -115,24 +114,13 @@ func (s *Service) survey(ctx context.Context) survey {
 func (s *Service) ask(ctx context.Context, nodes []string, q question, timeout time.Duration) survey {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answers := survey{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, node := range nodes {
-		wg.Go(func() {
-			a, err := call(ctx, s, node, transport.KindSurvey, q, s.describe)
-			if err != nil && wake.Sleep(ctx, pollInterval) { // Another recovery may just have closed the connection.
-				a, err = call(ctx, s, node, transport.KindSurvey, q, s.describe)
-			}
-			if err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[node] = a
-			}
-		})
-	}
-	wg.Wait()
-	return answers
+	return peercall.Gather(ctx, nodes, func(ctx context.Context, node string) (answer, error) {
+		a, err := call(ctx, s, node, surveyCall, q)
+		if err != nil && wake.Sleep(ctx, pollInterval) { // Another recovery may just have closed the connection.
+			return call(ctx, s, node, surveyCall, q)
+		}
+		return a, err
+	})
 }
 
 // of returns the replicas of a group's latest epoch, the most recent log first.
