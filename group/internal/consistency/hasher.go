@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/pins"
 	"shardkv/store"
 )
 
@@ -35,7 +36,7 @@ type Hasher struct {
 	Machine  machine.Config
 	Reported History // of the comparisons that may lead to a charge
 
-	pins Pins
+	pins pins.Table[string, pinnedView]
 }
 
 // Pace is told what a step of hashing took. It may wait, until swept is closed at most.
@@ -44,20 +45,21 @@ type Pace func(bytes int, took time.Duration, swept <-chan struct{})
 // Pin keeps everything from the applied index on readable, and returns a name for it and the index.
 func (h *Hasher) Pin(swept <-chan struct{}) (name string, index uint64, err error) {
 	v := h.Store.Hold()
-	if err = h.Replica.Answer(v.Err()); err == nil {
-		if name = rand.Text(); h.pins.Add(name, &Pin{View: v, Swept: swept}) {
-			return name, v.Index(), nil
-		}
-		err = errPinned
+	if err := h.Replica.Answer(v.Err()); err != nil {
+		v.Close()
+		return "", 0, err
 	}
-	v.Close()
-	return "", 0, err
+	name, index = rand.Text(), v.Index()
+	if !h.pins.Add(name, pinnedView{v, swept}, pinLimits) {
+		return "", 0, errPinned
+	}
+	return name, index, nil
 }
 
 // Hash waits until index is applied, and hashes what a span held then. The pin is let go.
 func (h *Hasher) Hash(ctx context.Context, pin string, index uint64, span Span, pace Pace) ([]machine.Sum, error) {
-	pinned := h.pins.Take(pin)
-	if pinned == nil {
+	pinned, ok := h.pins.Take(pin)
+	if !ok {
 		return nil, errNoPin
 	}
 	defer pinned.View.Close()
@@ -79,7 +81,7 @@ func (h *Hasher) Hash(ctx context.Context, pin string, index uint64, span Span, 
 	for done := false; !done; begun = time.Now() {
 		var n int
 		n, done = rows.Step(v, hashStep)
-		if pace(n, time.Since(begun), pinned.Swept); ctx.Err() != nil {
+		if pace(n, time.Since(begun), pinned.swept); ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}

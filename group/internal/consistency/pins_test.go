@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/pins"
 	"shardkv/store"
 )
 
@@ -21,16 +22,16 @@ func TestPinWaitsForAWhile(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		var p Pins
+		var p pins.Table[string, pinnedView]
 		defer p.Close()
 		for wait, want := range map[time.Duration]bool{PinWait + time.Second: true, 30 * time.Second: false} {
-			p.Add("pin", &Pin{View: s.Hold()})
+			p.Add("pin", pinnedView{View: s.Hold()}, pinLimits)
 			<-time.After(wait)
-			pinned := p.Take("pin")
-			if pinned != nil {
+			pinned, there := p.Take("pin")
+			if there {
 				pinned.View.Close()
 			}
-			if there := pinned != nil; there != want {
+			if there != want {
 				t.Errorf("there after %v: %v", wait, there)
 			}
 		}
