@@ -3,7 +3,7 @@ package sentinel
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +12,7 @@ import (
 
 	"shardkv/internal/transport"
 	"shardkv/internal/wake"
+	"shardkv/node/internal/peercall"
 )
 
 const (
@@ -22,11 +23,7 @@ const (
 	evictEvery = 2 * time.Second // see Config.Evict
 )
 
-// Network is the part of *transport.Transport that a Service uses.
-type Network interface {
-	Handle(k transport.Kind, h transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
-}
+var exchangeCall = peercall.New(transport.KindSentinel, peercall.JSON[message](), peercall.JSON[message]())
 
 // Node is a node as clients see it.
 type Node struct {
@@ -45,7 +42,7 @@ type Master struct {
 type Config struct {
 	Self   Node
 	Names  []string // by which clients know the master
-	Net    Network
+	Net    peercall.Network
 	Others func() []Node // those that answer and know this protocol, by name
 	Serves func() bool   // whether this node is of use to clients
 	// Publish sends an event to this node's subscribers. Every other node tells its own.
@@ -81,11 +78,9 @@ type message struct {
 // New returns a Service that answers other nodes. Run does the rest.
 func New(c Config) *Service {
 	s := &Service{cfg: c, events: events{names: c.Names, publish: c.Publish}}
-	c.Net.Handle(transport.KindSentinel, func(_ context.Context, _ string, req []byte) ([]byte, error) {
-		if _, err := s.receive(req); err != nil {
-			return nil, err
-		}
-		return json.Marshal(s.message())
+	exchangeCall.Handle(c.Net, func(_ context.Context, _ string, m message) (message, error) {
+		s.receive(m)
+		return s.message(), nil
 	})
 	return s
 }
@@ -190,27 +185,22 @@ func successor(old Master, all []message) (next Master, ok bool) {
 }
 
 // exchange sends this node's message to nodes, and takes in and returns the answers that come in time.
-func (s *Service) exchange(ctx context.Context, nodes []Node) (answers []message) {
+func (s *Service) exchange(ctx context.Context, nodes []Node) []message {
 	ctx, cancel := context.WithTimeout(ctx, callBound)
 	defer cancel()
-	req, _ := json.Marshal(s.message()) // It holds nothing that could fail.
-	var mu sync.Mutex
-	var wg sync.WaitGroup
+	var ids []string
 	for _, n := range nodes {
-		wg.Go(func() {
-			answer, err := s.cfg.Net.Ask(ctx, n.ID, transport.KindSentinel, req)
-			if err != nil {
-				return
-			}
-			if m, err := s.receive(answer); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers = append(answers, m)
-			}
-		})
+		ids = append(ids, n.ID)
 	}
-	wg.Wait()
-	return answers
+	own := s.message()
+	answers := peercall.Gather(ctx, ids, func(ctx context.Context, id string) (message, error) {
+		m, err := exchangeCall.Ask(ctx, s.cfg.Net, id, own)
+		if err == nil {
+			s.receive(m) // at once, since another node may be slow to answer
+		}
+		return m, err
+	})
+	return slices.Collect(maps.Values(answers))
 }
 
 func (s *Service) message() message {
@@ -222,15 +212,11 @@ func (s *Service) message() message {
 	return m
 }
 
-func (s *Service) receive(text []byte) (m message, err error) {
-	if err := json.Unmarshal(text, &m); err != nil {
-		return m, err
-	}
+func (s *Service) receive(m message) {
 	s.adopt(m.Master)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.observe(m)
-	return m, nil
 }
 
 // observe notes what the master says of itself. s.mu is held.
