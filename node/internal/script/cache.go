@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"shardkv/internal/version"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/script/lua"
 )
 
@@ -22,7 +23,7 @@ const CacheMemory = (1+compiledFactor)*cacheBytes + loadedBytes + lua.MaxProgram
 // where no EVAL displaces them, since their clients may not be able to send them again.
 // The zero value works without peers.
 type Cache struct {
-	net     Network
+	net     peercall.Network
 	peers   func() []string
 	version func() version.Cluster
 

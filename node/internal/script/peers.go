@@ -4,44 +4,45 @@ import (
 	"context"
 	"crypto/sha1"
 	"strings"
-	"sync"
 	"time"
 
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 )
 
 const peerTimeout = time.Second
 
-// Network is the part of *transport.Transport that a Cache uses.
-type Network interface {
-	Handle(k transport.Kind, h transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
-}
+var (
+	fetchCall = peercall.New(transport.KindScriptFetch, peercall.Bytes, peercall.Bytes) // a digest, and its source or nothing
+	findCall  = peercall.New(transport.KindScriptFind, peercall.Bytes, peercall.Bytes)  // the same, and whether SCRIPT LOAD gave it
+	loadCall  = peercall.New(transport.KindScriptLoad, peercall.Bytes, peercall.Empty)
+	flushCall = peercall.New(transport.KindScriptFlush, peercall.Empty, peercall.Empty)
+)
 
 // NewCache returns a cache that shares its scripts with the other live nodes.
-func NewCache(net Network, peers func() []string, clusterVersion func() version.Cluster) *Cache {
+func NewCache(net peercall.Network, peers func() []string, clusterVersion func() version.Cluster) *Cache {
 	c := &Cache{net: net, peers: peers, version: clusterVersion}
-	net.Handle(transport.KindScriptFetch, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
+	fetchCall.Handle(net, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
 		if s, _ := c.lookup(string(sha)); s != nil {
 			return []byte(s.source), nil
 		}
 		return nil, nil
 	})
-	net.Handle(transport.KindScriptFind, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
+	findCall.Handle(net, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
 		if s, loaded := c.lookup(string(sha)); s != nil {
 			return wire.AppendBytes(wire.AppendBool(nil, loaded), []byte(s.source)), nil
 		}
 		return nil, nil
 	})
-	net.Handle(transport.KindScriptLoad, func(_ context.Context, _ string, source []byte) ([]byte, error) {
+	loadCall.Handle(net, func(_ context.Context, _ string, source []byte) (peercall.None, error) {
 		_, err := c.loadHere(source)
-		return nil, err
+		return peercall.None{}, err
 	})
-	net.Handle(transport.KindScriptFlush, func(context.Context, string, []byte) ([]byte, error) {
+	flushCall.Handle(net, func(context.Context, string, peercall.None) (peercall.None, error) {
 		c.clear()
-		return nil, nil
+		return peercall.None{}, nil
 	})
 	return c
 }
@@ -50,7 +51,7 @@ func NewCache(net Network, peers func() []string, clusterVersion func() version.
 func (c *Cache) Load(ctx context.Context, source []byte) (*Script, error) {
 	s, err := c.loadHere(source)
 	if err == nil {
-		c.broadcast(ctx, transport.KindScriptLoad, source, nil)
+		broadcast(ctx, c, loadCall, source, nil)
 	}
 	return s, err
 }
@@ -62,9 +63,9 @@ func (c *Cache) Find(ctx context.Context, sha string) *Script {
 		return s
 	}
 	if c.version() < version.V4 {
-		c.broadcast(ctx, transport.KindScriptFetch, []byte(sha), func(source []byte) bool { return c.adopt(sha, source, false) })
+		broadcast(ctx, c, fetchCall, []byte(sha), func(source []byte) bool { return c.adopt(sha, source, false) })
 	} else {
-		c.broadcast(ctx, transport.KindScriptFind, []byte(sha), func(answer []byte) bool {
+		broadcast(ctx, c, findCall, []byte(sha), func(answer []byte) bool {
 			r := wire.NewReader(answer)
 			loaded, source := r.Bool(), r.Bytes()
 			return r.Close() == nil && c.adopt(sha, source, loaded)
@@ -88,25 +89,23 @@ func (c *Cache) adopt(sha string, source []byte, loaded bool) bool {
 
 // Flush empties the cache of every node that answers.
 func (c *Cache) Flush(ctx context.Context) {
-	c.broadcast(ctx, transport.KindScriptFlush, nil, nil)
+	broadcast(ctx, c, flushCall, peercall.None{}, nil)
 	c.clear()
 }
 
 // broadcast asks all peers, until a reply is enough. A peer that fails costs a client
 // at most a NOSCRIPT, after which it sends the source again.
-func (c *Cache) broadcast(ctx context.Context, kind transport.Kind, req []byte, enough func([]byte) bool) {
+func broadcast[Q, A any](ctx context.Context, c *Cache, m peercall.Method[Q, A], request Q, enough func(A) bool) {
 	if c.net == nil || ctx.Err() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	var calls sync.WaitGroup
-	for _, node := range c.peers() {
-		calls.Go(func() {
-			if reply, err := c.net.Ask(ctx, node, kind, req); err == nil && enough != nil && enough(reply) {
-				cancel()
-			}
-		})
-	}
-	calls.Wait()
+	peercall.Gather(ctx, c.peers(), func(ctx context.Context, node string) (A, error) {
+		reply, err := m.Ask(ctx, c.net, node, request)
+		if err == nil && enough != nil && enough(reply) {
+			cancel()
+		}
+		return reply, err
+	})
 }
