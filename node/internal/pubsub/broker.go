@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub/interest"
 )
 
@@ -21,10 +22,18 @@ const countTimeout = 250 * time.Millisecond
 // slowestPeer is the rate, in bytes a second, at which what is queued lengthens that wait.
 const slowestPeer = 8 << 20
 
+var (
+	publishCall  = peercall.New(transport.KindPublish, peercall.Bytes, peercall.Bytes)
+	partCall     = peercall.New(transport.KindPublishPart, peercall.Bytes, peercall.Bytes)
+	queryCall    = peercall.New(transport.KindChannels, peercall.Wire(appendQuery, readQuery), peercall.Bytes)
+	announceCall = peercall.New(transport.KindAnnounce, peercall.Empty, peercall.Bool)
+	leaseCall    = peercall.New(transport.KindLease, peercall.Empty, peercall.Bytes)
+	revokeCall   = peercall.New(transport.KindRevoke, peercall.Empty, peercall.Empty)
+)
+
 // Network is the part of *transport.Transport that a Broker uses.
 type Network interface {
-	Handle(k transport.Kind, h transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
+	peercall.Network
 	Version() version.Cluster
 }
 
@@ -72,12 +81,12 @@ func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 	if net.Version() >= version.V3 {
 		b.grants.core = interest.Restarted(b.now())
 	}
-	net.Handle(transport.KindLease, b.serveLease)
-	net.Handle(transport.KindRevoke, b.serveRevoke)
-	net.Handle(transport.KindPublish, b.servePublish)
-	net.Handle(transport.KindPublishPart, b.servePart)
-	net.Handle(transport.KindChannels, b.serveQuery)
-	net.Handle(transport.KindAnnounce, b.serveAnnounce)
+	leaseCall.Handle(net, b.serveLease)
+	revokeCall.Handle(net, b.serveRevoke)
+	publishCall.Handle(net, b.servePublish)
+	partCall.Handle(net, b.servePart)
+	queryCall.Handle(net, b.serveQuery)
+	announceCall.Handle(net, b.serveAnnounce)
 	return b
 }
 

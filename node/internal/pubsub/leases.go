@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub/interest"
 )
 
@@ -83,7 +83,7 @@ func (b *Broker) renewLeases() bool {
 func (b *Broker) askLease(req interest.Request) {
 	ctx, cancel := context.WithTimeout(b.ctx, milliseconds(interest.Term))
 	defer cancel()
-	answer, err := b.net.Ask(ctx, req.Node, transport.KindLease, nil)
+	answer, err := leaseCall.Ask(ctx, b.net, req.Node, peercall.None{})
 	r := wire.NewReader(answer)
 	filter := interest.ReadFilter(r)
 	b.leases.mu.Lock()
@@ -92,7 +92,7 @@ func (b *Broker) askLease(req interest.Request) {
 }
 
 // serveLease answers with this node's filter, or with nothing if it grants no lease.
-func (b *Broker) serveLease(_ context.Context, from string, _ []byte) ([]byte, error) {
+func (b *Broker) serveLease(_ context.Context, from string, _ peercall.None) ([]byte, error) {
 	b.grants.mu.Lock()
 	defer b.grants.mu.Unlock()
 	if filter, ok := b.index.filter(); ok && b.grants.core.Grant(from, b.now()) {
@@ -139,7 +139,7 @@ func (b *Broker) revoke(r interest.Revocation) {
 	ctx, cancel := context.WithDeadline(b.ctx, b.started.Add(milliseconds(r.Until)))
 	defer cancel()
 	for {
-		if _, err := b.net.Ask(ctx, r.Node, transport.KindRevoke, nil); err == nil {
+		if _, err := revokeCall.Ask(ctx, b.net, r.Node, peercall.None{}); err == nil {
 			break
 		}
 		if !wake.Sleep(ctx, retryPause) {
@@ -152,9 +152,9 @@ func (b *Broker) revoke(r interest.Revocation) {
 	b.grants.revoked.Wake()
 }
 
-func (b *Broker) serveRevoke(_ context.Context, from string, _ []byte) ([]byte, error) {
+func (b *Broker) serveRevoke(_ context.Context, from string, _ peercall.None) (peercall.None, error) {
 	b.leases.mu.Lock()
 	defer b.leases.mu.Unlock()
 	b.leases.core.Revoke(from)
-	return nil, nil
+	return peercall.None{}, nil
 }

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 )
 
 const (
@@ -110,16 +110,16 @@ func (o *outbox) send(batch []item) (counts []byte, err error) {
 	for _, it := range batch {
 		req = it.append(req)
 	}
-	return o.call(transport.KindPublish, req)
+	return o.call(publishCall, req)
 }
 
 // call tries a request a few times. The peer is lagging from the first failure on.
-func (o *outbox) call(kind transport.Kind, req []byte) (counts []byte, err error) {
+func (o *outbox) call(method peercall.Method[[]byte, []byte], req []byte) (counts []byte, err error) {
 	b := o.broker
 	ctx, cancel := context.WithTimeout(b.ctx, sendTimeout)
 	defer cancel()
 	for try := 1; ; try++ {
-		if counts, err = b.net.Ask(ctx, o.node, kind, req); err == nil {
+		if counts, err = method.Ask(ctx, b.net, o.node, req); err == nil {
 			return counts, nil
 		}
 		b.mu.Lock()

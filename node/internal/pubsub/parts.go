@@ -57,7 +57,7 @@ func (o *outbox) sendParts(m *Message) (counts []byte, err error) {
 	for payload := range slices.Chunk(m.Payload, batchBytes) {
 		part := Message{Kind: m.Kind, Channel: m.Channel, Payload: payload}
 		header := wire.AppendUvarints(nil, o.broker.epoch, seq, uint64(len(m.Payload)), uint64(offset))
-		counts, err = o.call(transport.KindPublishPart, part.append(header))
+		counts, err = o.call(partCall, part.append(header))
 		if err != nil {
 			return nil, err
 		}

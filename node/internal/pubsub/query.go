@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/peercall"
 )
 
 const queryTimeout = time.Second
@@ -24,6 +25,14 @@ type Query struct {
 	Pattern string
 }
 
+func appendQuery(b []byte, q Query) []byte {
+	b = wire.AppendUvarints(b, uint64(q.Kind))
+	b = wire.AppendStrings(b, q.Names)
+	return wire.AppendString(b, q.Pattern)
+}
+
+func readQuery(r *wire.Reader) Query { return Query{readKind(r), r.Strings(), r.String()} }
+
 // Topics returns the number of channels or patterns that have a subscriber at this node.
 func (b *Broker) Topics(k Kind) int {
 	b.index.mu.RLock()
@@ -35,10 +44,9 @@ func (b *Broker) Topics(k Kind) int {
 func (b *Broker) Subscribers(q Query) (counts map[string]int, err error) {
 	q.Names, counts = slices.Compact(slices.Sorted(slices.Values(q.Names))), map[string]int{}
 	b.index.each(q, func(name string, n int) { counts[name] = n })
-	req := wire.AppendString(wire.AppendStrings(wire.AppendUvarints(nil, uint64(q.Kind)), q.Names), q.Pattern)
 	var mu sync.Mutex
 	b.eachPeer(func(ctx context.Context, node string) {
-		answer, failure := b.net.Ask(ctx, node, transport.KindChannels, req)
+		answer, failure := queryCall.Ask(ctx, b.net, node, q)
 		mu.Lock()
 		defer mu.Unlock()
 		if _, refused := errors.AsType[*transport.RemoteError](failure); refused {
@@ -52,12 +60,7 @@ func (b *Broker) Subscribers(q Query) (counts map[string]int, err error) {
 	return counts, err
 }
 
-func (b *Broker) serveQuery(_ context.Context, _ string, req []byte) (answer []byte, err error) {
-	r := wire.NewReader(req)
-	q := Query{readKind(r), r.Strings(), r.String()}
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
+func (b *Broker) serveQuery(_ context.Context, _ string, q Query) (answer []byte, err error) {
 	b.index.each(q, func(name string, n int) {
 		if len(answer) <= transport.MaxMessage { // the transport refuses a longer one
 			answer = wire.AppendUvarints(wire.AppendString(answer, name), uint64(n))
@@ -82,18 +85,18 @@ func (b *Broker) eachPeer(call func(ctx context.Context, node string)) {
 func (b *Broker) announce() {
 	b.eachPeer(func(ctx context.Context, node string) {
 		for {
-			known, err := b.net.Ask(ctx, node, transport.KindAnnounce, nil)
-			if err != nil || wire.NewReader(known).Bool() || !wake.Sleep(ctx, retryPause) {
+			known, err := announceCall.Ask(ctx, b.net, node, peercall.None{})
+			if err != nil || known || !wake.Sleep(ctx, retryPause) {
 				return
 			}
 		}
 	})
 }
 
-func (b *Broker) serveAnnounce(_ context.Context, from string, _ []byte) ([]byte, error) {
+func (b *Broker) serveAnnounce(_ context.Context, from string, _ peercall.None) (bool, error) {
 	listed := slices.Contains(b.peers(), from)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	o := b.outboxes[from]
-	return wire.AppendBool(nil, listed && (o == nil || !o.lagging)), nil
+	return listed && (o == nil || !o.lagging), nil
 }
