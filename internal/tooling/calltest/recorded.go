@@ -1,10 +1,7 @@
 package calltest
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/gob"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -17,30 +14,36 @@ import (
 
 var record = flag.Bool("record", false, "record the messages that have no file in testdata yet")
 
-// Recorded checks that T still reads and writes a message that a release sent. The file in
+// Codec is the type underlying peercall.Codec, which this package may not import.
+type Codec[T any] = struct {
+	Encode func(T) ([]byte, error)
+	Decode func([]byte) (T, error)
+}
+
+// Recorded checks that c still reads and writes a message that a release sent. The file in
 // testdata has the message's bytes, as .json or .gob, with every field set. The file beside it,
 // with the suffix .fields, lists the name, type and value of each field. So renaming, retyping
 // or dropping a field fails, and adding one does not.
 //
 // To record a new release's messages, name new files and run its tests with -record.
-func Recorded[T any](t *testing.T, file string) {
+func Recorded[T any](t *testing.T, file string, c Codec[T]) {
 	t.Helper()
 	path := filepath.Join("testdata", file)
 	f := format(filepath.Ext(file))
 	if _, err := os.Stat(path); err != nil && *record {
-		if err := save[T](f, path); err != nil {
+		if err := save(f, path, c); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := compare[T](f, path); err != nil {
+	if err := compare(f, path, c); err != nil {
 		t.Errorf("%s: %v", path, err)
 	}
 }
 
-func save[T any](f format, path string) error {
+func save[T any](f format, path string, c Codec[T]) error {
 	var v T
 	fill(reflect.ValueOf(&v).Elem(), new(int))
-	message, err := f.encode(v)
+	message, err := c.Encode(v)
 	if err != nil {
 		return err
 	}
@@ -54,7 +57,7 @@ func save[T any](f format, path string) error {
 	return os.WriteFile(path+".fields", []byte(strings.Join(fields, "")), 0o644)
 }
 
-func compare[T any](f format, path string) error {
+func compare[T any](f format, path string, c Codec[T]) error {
 	message, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -64,8 +67,8 @@ func compare[T any](f format, path string) error {
 		return err
 	}
 	for _, step := range []string{"read", "written"} {
-		var v T
-		if err := f.decode(message, &v); err != nil {
+		v, err := c.Decode(message)
+		if err != nil {
 			return err
 		}
 		got := f.fields("", reflect.ValueOf(v))
@@ -74,7 +77,7 @@ func compare[T any](f format, path string) error {
 				return fmt.Errorf("a released field is no longer %s: %s", step, field)
 			}
 		}
-		message, err = f.encode(v)
+		message, err = c.Encode(v)
 		if err != nil {
 			return err
 		}
@@ -86,22 +89,6 @@ func compare[T any](f format, path string) error {
 type format string
 
 const jsonFormat format = ".json"
-
-func (f format) encode(v any) ([]byte, error) {
-	if f == jsonFormat {
-		return json.Marshal(v)
-	}
-	var b bytes.Buffer
-	err := gob.NewEncoder(&b).Encode(v)
-	return b.Bytes(), err
-}
-
-func (f format) decode(b []byte, v any) error {
-	if f == jsonFormat {
-		return json.Unmarshal(b, v)
-	}
-	return gob.NewDecoder(bytes.NewReader(b)).Decode(v)
-}
 
 // fields returns a line for each number, string and boolean in v, under its name on the wire.
 func (f format) fields(path string, v reflect.Value) (lines []string) {

@@ -7,5 +7,5 @@ import (
 )
 
 func TestReleasedMessages(t *testing.T) {
-	calltest.Recorded[message](t, "0.3.0/message.json")
+	calltest.Recorded(t, "0.3.0/message.json", exchangeCall.Request)
 }

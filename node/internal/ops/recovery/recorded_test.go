@@ -4,12 +4,11 @@ import (
 	"testing"
 
 	"shardkv/internal/tooling/calltest"
-	"shardkv/node/api"
 )
 
 func TestReleasedMessages(t *testing.T) {
-	calltest.Recorded[question](t, "0.3.0/survey_request.json")
-	calltest.Recorded[reply[answer]](t, "0.3.0/survey_answer.json")
-	calltest.Recorded[api.RecoverRequest](t, "0.3.0/recover_request.json")
-	calltest.Recorded[reply[api.Recovered]](t, "0.3.0/recover_answer.json")
+	calltest.Recorded(t, "0.3.0/survey_request.json", surveyCall.Request)
+	calltest.Recorded(t, "0.3.0/survey_answer.json", surveyCall.Answer)
+	calltest.Recorded(t, "0.3.0/recover_request.json", recoverCall.Request)
+	calltest.Recorded(t, "0.3.0/recover_answer.json", recoverCall.Answer)
 }

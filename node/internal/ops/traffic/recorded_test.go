@@ -7,5 +7,5 @@ import (
 )
 
 func TestReleasedMessages(t *testing.T) {
-	calltest.Recorded[report](t, "0.3.0/report.gob")
+	calltest.Recorded(t, "0.3.0/report.gob", reportCall.Answer)
 }

@@ -7,5 +7,5 @@ import (
 )
 
 func TestReleasedMessages(t *testing.T) {
-	calltest.Recorded[probe](t, "0.3.0/probe.json")
+	calltest.Recorded(t, "0.3.0/probe.json", probeCall.Answer)
 }
