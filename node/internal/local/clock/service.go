@@ -1,10 +1,10 @@
 package clock
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"shardkv/internal/transport"
@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/membership"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 )
 
@@ -32,11 +33,19 @@ type Service struct {
 	Gossip *membership.List
 }
 
+var clockCall = peercall.New(transport.KindClock, peercall.Empty, peercall.Wire(appendSample, readSample))
+
+func appendSample(b []byte, s sample) []byte {
+	return wire.AppendBool(binary.AppendVarint(b, s.time), s.confirmed)
+}
+
+func readSample(r *wire.Reader) sample { return sample{r.Varint(), r.Bool()} }
+
 // Serve answers the other nodes.
-func (s *Steady) Serve(net *transport.Transport) {
-	net.Handle(transport.KindClock, func(context.Context, string, []byte) ([]byte, error) {
+func (s *Steady) Serve(net peercall.Network) {
+	clockCall.Handle(net, func(context.Context, string, peercall.None) (sample, error) {
 		r := s.read()
-		return wire.AppendBool(binary.AppendVarint(nil, r.steady), r.confirmed), nil
+		return sample{r.steady, r.confirmed}, nil
 	})
 }
 
@@ -90,23 +99,14 @@ func (s *Service) askOthers(ctx context.Context) (samples []sample, asked int) {
 	defer cancel()
 	nodes := s.others()
 	start := time.Now()
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, node := range nodes {
-		wg.Go(func() {
-			answer, err := s.ask(ctx, node)
-			if err != nil || ctx.Err() != nil {
-				return
-			}
-			answer.time -= time.Since(start).Milliseconds()
-			mu.Lock()
-			defer mu.Unlock()
-			samples = append(samples, answer)
-		})
-	}
-	wg.Wait()
-	for i := range samples {
-		samples[i].time += time.Since(start).Milliseconds()
+	answers := peercall.Gather(ctx, nodes, func(ctx context.Context, node string) (sample, error) {
+		answer, err := s.ask(ctx, node)
+		answer.time -= time.Since(start).Milliseconds()
+		return answer, cmp.Or(err, ctx.Err())
+	})
+	for _, answer := range answers {
+		answer.time += time.Since(start).Milliseconds()
+		samples = append(samples, answer)
 	}
 	return samples, len(nodes)
 }
@@ -117,10 +117,5 @@ func (s *Service) ask(ctx context.Context, node string) (sample, error) {
 		vitals, err := s.Peers.Vitals(ctx, node)
 		return sample{vitals.Wall, s.read().confirmed}, err
 	}
-	answer, err := s.Net.Ask(ctx, node, transport.KindClock, nil)
-	if err != nil {
-		return sample{}, err
-	}
-	r := wire.NewReader(answer)
-	return sample{r.Varint(), r.Bool()}, r.Close()
+	return clockCall.Ask(ctx, s.Net, node, peercall.None{})
 }

@@ -17,27 +17,21 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
 	"shardkv/node/api"
+	"shardkv/node/internal/peercall"
 )
 
 // KeyChecker has a node look for torn keys in one of its replicas. Releases up to 0.3.0 refuse the call.
 type KeyChecker struct {
-	self    string
-	net     *transport.Transport
+	net     peercall.Network
 	replica func(shard.GID) *group.Group
 }
 
+var tornKeysCall = peercall.New(transport.KindTornKeys, peercall.Wire(appendShare, readShare), peercall.Wire(appendTorn, readTorn))
+
 // NewKeyChecker has the node with the id self check its replicas for the others.
-func NewKeyChecker(self string, net *transport.Transport, replica func(shard.GID) *group.Group) KeyChecker {
-	c := KeyChecker{self, net, replica}
-	net.Handle(transport.KindTornKeys, func(ctx context.Context, _ string, request []byte) ([]byte, error) {
-		r := wire.NewReader(request)
-		part := share{shard.ReadGID(r), r.Int(shard.MaxShards), r.Int(shard.MaxShards)}
-		if err := r.Close(); err != nil {
-			return nil, err
-		}
-		torn, err := c.checkHere(ctx, part)
-		return appendTorn(nil, torn), err
-	})
+func NewKeyChecker(self string, net peercall.Network, replica func(shard.GID) *group.Group) KeyChecker {
+	c := KeyChecker{peercall.WithLoopback(self, net), replica}
+	tornKeysCall.Handle(c.net, c.serve)
 	return c
 }
 
@@ -47,20 +41,19 @@ type share struct {
 	first, step int
 }
 
-func (c KeyChecker) check(ctx context.Context, node string, part share) (adminapi.Torn, error) {
-	if node == c.self {
-		return c.checkHere(ctx, part)
-	}
-	answer, err := c.net.Ask(ctx, node, transport.KindTornKeys, wire.AppendUvarints(nil, uint64(part.gid), uint64(part.first), uint64(part.step)))
-	if err != nil {
-		return adminapi.Torn{}, err
-	}
-	r := wire.NewReader(answer)
-	torn := readTorn(r)
-	return torn, r.Close()
+func appendShare(b []byte, part share) []byte {
+	return wire.AppendUvarints(b, uint64(part.gid), uint64(part.first), uint64(part.step))
 }
 
-func (c KeyChecker) checkHere(ctx context.Context, part share) (torn adminapi.Torn, err error) {
+func readShare(r *wire.Reader) share {
+	return share{shard.ReadGID(r), r.Int(shard.MaxShards), r.Int(shard.MaxShards)}
+}
+
+func (c KeyChecker) check(ctx context.Context, node string, part share) (adminapi.Torn, error) {
+	return tornKeysCall.Ask(ctx, c.net, node, part)
+}
+
+func (c KeyChecker) serve(ctx context.Context, _ string, part share) (torn adminapi.Torn, err error) {
 	g := c.replica(part.gid)
 	if g == nil {
 		return torn, errors.New("the replica is not open")
