@@ -49,7 +49,7 @@ func (c *Conn) Close() {
 }
 
 // Do executes a pipeline and returns one reply per command, valid until the
-// next Do or EndPipeline. It returns within the timeout, and gives nothing up before seven
+// next Do. It returns within the timeout, and gives nothing up before seven
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
 // its time were up. From cluster version 2 on, the time starts anew at each command that
 // waits for earlier ones.

@@ -79,3 +79,17 @@ func TestIdleConnectionHoldsNoReply(t *testing.T) {
 		}
 	})
 }
+
+func TestRepliesOutliveEndPipeline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, newFake(), nil)
+		defer end(t, r)
+		c := r.Conn()
+		defer c.Close()
+		replies := c.Do(t.Context(), commands(t, "SET k value", "GET k"), Options{})
+		c.EndPipeline()
+		if got := string(replies[1].Data); got != "value" {
+			t.Errorf("GET has the reply %q after EndPipeline, want it kept until the next Do", got)
+		}
+	})
+}

@@ -85,7 +85,9 @@ func (c *Conn) PipelineErr() error {
 // EndPipeline implements coordinator.Session.
 func (c *Conn) EndPipeline() {
 	c.failed = false
-	clear(c.replies) // no pool counts what an idle connection holds
+	// No pool counts what an idle connection holds. The replies are not cleared, since the
+	// caller of Do may still read them.
+	c.replies = nil
 }
 
 // failsPipeline says whether a write's reply stops the commands that wait for it.
