@@ -21,7 +21,7 @@ const flushShards = 256
 var errOtherFlush = kv.NewError(kv.Unavailable, "TRYAGAIN another client's flush took until the client timeout: see shardkv status")
 
 // Flush deletes the keys of one database or of all, shard by shard. Its time counts from this
-// call, and nothing is sent for it once it has returned.
+// call. Once it has returned, only a batch in doubt can still take effect: see fence.go.
 func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	c.deadline.Start(ctx)
 	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now()}
