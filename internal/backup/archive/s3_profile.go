@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
 )
 
 // namedProfile is the profile in AWS_PROFILE. The library's chain would drop its errors, and go on
@@ -26,7 +25,7 @@ func readNamedProfile(name string) (*namedProfile, error) {
 	config, shared := awsFile("AWS_CONFIG_FILE", "config"), awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
 	found := false
 	for _, source := range []struct{ path, section string }{{config, "profile " + name}, {shared, name}} {
-		file, err := ini.LooseLoad(source.path)
+		file, err := loadAWSFile(source.path)
 		if err != nil { // its text may quote a secret
 			return nil, p.errorf("%s cannot be read: check its permissions and syntax", source.path)
 		}

@@ -95,3 +95,13 @@ func TestFailedRenewalIsAnError(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// If this fails, a web identity's token goes to the endpoint of another service.
+func TestNestedSettingsAreNotTheProfiles(t *testing.T) {
+	mockProfile(t, "[profile p]\nregion = own\ndynamodb =\n  region = other\n  endpoint_url = other\n", "")
+	p, err := readNamedProfile("p")
+	must(t, err)
+	if p.settings["region"] != "own" || p.settings["endpoint_url"] != "" {
+		t.Errorf("got %v", p.settings)
+	}
+}

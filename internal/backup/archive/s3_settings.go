@@ -51,7 +51,7 @@ func s3Region(profile map[string]string) string {
 // awsProfile returns the settings of the chosen profile in the AWS config file, if any.
 func awsProfile() (map[string]string, error) {
 	path := awsFile("AWS_CONFIG_FILE", "config")
-	file, err := ini.LoadSources(ini.LoadOptions{Loose: true, AllowNestedValues: true}, path)
+	file, err := loadAWSFile(path)
 	if err != nil { // its text may quote a secret
 		return nil, fmt.Errorf("%s cannot be read as an AWS config file: repair it, or set AWS_CONFIG_FILE", path)
 	}
@@ -60,6 +60,12 @@ func awsProfile() (map[string]string, error) {
 		section = "profile " + section
 	}
 	return file.Section(section).KeysHash(), nil
+}
+
+// loadAWSFile takes a missing file for an empty one. It keeps the indented settings of a single
+// service apart from those of the profile.
+func loadAWSFile(path string) (*ini.File, error) {
+	return ini.LoadSources(ini.LoadOptions{Loose: true, AllowNestedValues: true}, path)
 }
 
 // awsFile returns the path in an environment variable, or else that of a file in ~/.aws.
