@@ -215,12 +215,16 @@ func (b *Broker) servePublish(_ context.Context, from string, req []byte) (count
 	}
 	s.epoch, s.seq = epoch, seq
 	for _, m := range messages {
-		receivers := 0
-		// Nodes never send each other Sentinel's events, but older releases relay those of clients.
-		if !acl.IsSentinelChannel(m.Channel) {
-			receivers = b.index.deliver(m)
-		}
-		counts = wire.AppendUvarints(counts, uint64(receivers))
+		counts = wire.AppendUvarints(counts, uint64(b.deliverRelayed(m)))
 	}
 	return counts, nil
+}
+
+// deliverRelayed delivers a peer's message, unless it is on a channel of Sentinel. Nodes never
+// send each other their own events, but older releases relay those of clients.
+func (b *Broker) deliverRelayed(m *Message) (receivers int) {
+	if acl.IsSentinelChannel(m.Channel) {
+		return 0
+	}
+	return b.index.deliver(m)
 }

@@ -103,7 +103,7 @@ func (b *Broker) servePart(_ context.Context, from string, req []byte) (counts [
 		return nil, nil
 	}
 	b.endPartial(s)
-	return wire.AppendUvarints(nil, uint64(b.index.deliver(p.Message))), nil
+	return wire.AppendUvarints(nil, uint64(b.deliverRelayed(p.Message))), nil
 }
 
 // beginPartial takes the memory for a message. It does not wait for it, since publishers

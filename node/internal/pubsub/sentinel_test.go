@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"shardkv/internal/tooling/calltest"
+	"shardkv/internal/version"
 )
 
 func TestPeersCannotRelaySentinelEvents(t *testing.T) {
@@ -21,6 +22,20 @@ func TestPeersCannotRelaySentinelEvents(t *testing.T) {
 		b.PublishHere(event)
 		if got := received(s); !slices.Equal(got, []int{1, 2, 9}) {
 			t.Errorf("received %v", got)
+		}
+	})
+}
+
+func TestPeersCannotRelaySentinelEventsInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := new(calltest.Network)
+		a := startOn(t, port{Port: net.Port("a"), version: version.V4}, "b")
+		b := startOn(t, port{Port: net.Port("b"), version: version.V4}, "a")
+		subscriber(t, b).Subscribe(Pattern, "*")
+		plain := sized(largePayload + 1)
+		event := Message{Channel: []byte("+switch-master"), Payload: plain.Payload}
+		if got := a.Publish(event, plain); !slices.Equal(got, []int{0, 1}) {
+			t.Errorf("receivers: %v", got)
 		}
 	})
 }
