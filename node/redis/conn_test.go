@@ -152,6 +152,18 @@ func TestRepliesToClientsThatAreGone(t *testing.T) {
 	})
 }
 
+func TestLowerAdmissionKeepsOpenConnections(t *testing.T) {
+	s := serve(t, newFake(), nil)
+	oldest, newest := dial(t, s), dial(t, s)
+	newest.ask("PING")
+	s.LimitConns(1, 2)
+	if got := dial(t, s).next(); got != "-ERR max number of clients reached" {
+		t.Errorf("another client got %q", got)
+	}
+	oldest.matches("CONFIG GET maxclients", `\[maxclients 1]`)
+	newest.matches("PING", "PONG")
+}
+
 func TestLowerLimitEndsTheNewest(t *testing.T) {
 	f := newFake()
 	entered, leave := holdFirst(f)

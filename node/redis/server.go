@@ -114,13 +114,17 @@ func (s *Server) CloseClients() {
 
 // SetMaxConns changes the limit on connections. The newest ones beyond it end
 // once the commands that they are executing have been answered.
-func (s *Server) SetMaxConns(n int) {
-	s.clients.Limit.Store(int64(n))
-	if s.Conns() <= n {
+func (s *Server) SetMaxConns(n int) { s.LimitConns(n, n) }
+
+// LimitConns is SetMaxConns with two limits: it refuses new connections beyond admit,
+// and ends open ones beyond keep.
+func (s *Server) LimitConns(admit, keep int) {
+	s.clients.Limit.Store(int64(admit))
+	if s.Conns() <= keep {
 		return
 	}
 	for i, c := range s.clients.All() {
-		if i >= n {
+		if i >= keep {
 			c.IO.Interrupt()
 		}
 	}

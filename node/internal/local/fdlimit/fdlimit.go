@@ -57,7 +57,8 @@ func (b Budget) wanting(clients int) Budget {
 // Port is the client port.
 type Port interface {
 	Conns() int
-	SetMaxConns(n int)
+	// LimitConns refuses new connections beyond admit, and ends open ones beyond keep.
+	LimitConns(admit, keep int)
 }
 
 // Limiter keeps a port's limit within a budget, and within what storage and peers leave.
@@ -76,7 +77,7 @@ func NewLimiter(b Budget, port Port, log *slog.Logger) *Limiter {
 	return &Limiter{port: port, log: log, budget: b}
 }
 
-// SetClients changes how many clients the node wants to admit.
+// SetClients changes how many clients the node wants to admit. Open connections stay, as in Redis.
 func (l *Limiter) SetClients(wanted int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,13 +108,14 @@ func (l *Limiter) Watch(ctx context.Context) {
 func (l *Limiter) adjust() {
 	b, conns := l.budget, l.port.Conns()
 	open := b.countOpen()
-	now := b.fit(open - max(conns, l.port.Conns())) // clients come and go during the count
-	if now < b.Clients && !l.lowered {
+	keep := b.fit(open - max(conns, l.port.Conns())) // clients come and go during the count
+	admit := min(keep, b.Clients)
+	if admit < b.Clients && !l.lowered {
 		l.log.Warn("client limit lowered because storage and peers need more open files: raise ulimit -n or LimitNOFILE",
-			"maxclients", now, "open_files", b.limit)
+			"maxclients", admit, "open_files", b.limit)
 	}
-	l.port.SetMaxConns(now)
-	l.lowered = now < b.Clients
+	l.port.LimitConns(admit, keep)
+	l.lowered = admit < b.Clients
 }
 
 func (b Budget) report(log *slog.Logger) {
@@ -124,9 +126,9 @@ func (b Budget) report(log *slog.Logger) {
 	log.Log(context.Background(), level, text, "maxclients", b.Clients, "http_connections", b.HTTP, "open_files", b.limit)
 }
 
-// fit returns the client limit while the rest of the process has so many descriptors.
+// fit returns how many clients there is room for while the rest of the process has so many descriptors.
 func (b Budget) fit(others int) int {
-	return min(max(b.limit-b.headroom-others, minConns), b.Clients)
+	return min(max(b.limit-b.headroom-others, minConns), b.room)
 }
 
 // countOpen counts the descriptors of the process; 0 if the system does not list them.

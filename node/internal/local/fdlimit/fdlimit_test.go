@@ -26,8 +26,8 @@ func TestDivide(t *testing.T) {
 // limits is a port without connections that reports each limit it is given.
 type limits chan int
 
-func (limits) Conns() int          { return 0 }
-func (l limits) SetMaxConns(n int) { l <- n }
+func (limits) Conns() int                { return 0 }
+func (l limits) LimitConns(admit, _ int) { l <- admit }
 
 func TestClientsYieldToStorage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -53,6 +53,20 @@ func TestClientsYieldToStorage(t *testing.T) {
 			t.Errorf("the limit is %d at last, want %d", got, b.Clients)
 		}
 	})
+}
+
+// lastLimits is a port without connections that remembers its limits.
+type lastLimits struct{ admit, keep int }
+
+func (*lastLimits) Conns() int                   { return 0 }
+func (l *lastLimits) LimitConns(admit, keep int) { *l = lastLimits{admit, keep} }
+
+func TestLowerLimitKeepsAllThatFit(t *testing.T) {
+	var port lastLimits
+	NewLimiter(divide(1024, 100, 3, 1), &port, slog.New(slog.DiscardHandler)).SetClients(1)
+	if port != (lastLimits{admit: 1, keep: 448}) {
+		t.Errorf("got %+v", port)
+	}
 }
 
 func TestNewLimitStaysWithinTheOpenFiles(t *testing.T) {
