@@ -90,7 +90,7 @@ func (c *Clock) Good() <-chan struct{} { return c.good.Next() }
 type HostClock = interface {
 	// Sync gives a node that has just started the time of those that run.
 	Sync(ctx context.Context)
-	// Earliest returns the lesser of Clock.Wall and the host's own clock.
+	// Earliest returns a time that is past by both Clock.Wall and the hosts' clocks.
 	Earliest() int64
 	// JumpSkew returns how far a jump has put the host's own clock from the median of some nodes, in ms.
 	JumpSkew(nodes []string) int64

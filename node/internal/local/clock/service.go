@@ -62,6 +62,7 @@ func (s *Service) Run(ctx context.Context, serving func() bool) {
 		total := suspended()
 		s.resume(total - before)
 		before = total
+		s.noteLag(s.clusterOffset())
 		if r := s.read(); !r.confirmed || r.steady != r.wall {
 			s.compare(s.askOthers(ctx))
 		}

@@ -38,6 +38,11 @@ func (s *Service) medianOffset(nodes []string) int64 {
 	return lowerMedian(offsets)
 }
 
+// clusterOffset is the medianOffset of all nodes.
+func (s *Service) clusterOffset() int64 {
+	return s.medianOffset(slices.Collect(maps.Keys(s.Peers.Table().Nodes)))
+}
+
 // Warnings tells of a jump that the named node is ignoring.
 func (s *Steady) Warnings(name string) []string {
 	r := s.read()
@@ -58,8 +63,7 @@ func (s *Service) Problems(gid shard.GID, logTime int64) []string {
 	if ahead <= farAhead {
 		return nil
 	}
-	nodes := slices.Collect(maps.Keys(s.Peers.Table().Nodes))
-	if ahead-s.medianOffset(nodes) <= farAhead {
+	if ahead-s.clusterOffset() <= farAhead {
 		return nil // This host's clock is behind, which status reports by itself.
 	}
 	return []string{fmt.Sprintf("the log time of group %d is %v ahead of the clocks, so keys expire late and absolute expiry times before it are refused: "+

@@ -27,6 +27,7 @@ type Steady struct {
 	base      int64     // the steady time at started
 	jump      int64     // wall clock less steady time; 0 if they agree
 	jumped    time.Time // since when the jump has had about this size
+	lag       int64     // see noteLag
 	inUse     bool      // before the cluster serves, every jump is followed
 	confirmed bool      // the cluster has agreed with it
 }
@@ -47,10 +48,24 @@ type reading struct {
 func (s *Steady) Now() int64 { return s.read().steady }
 
 // Earliest returns the lesser of the steady time and the wall clock. During a jump either may
-// be right, so only what precedes both is certainly past.
+// be right, so only what precedes both is certainly past. It adds this host's lag.
 func (s *Steady) Earliest() int64 {
-	r := s.read()
-	return min(r.steady, r.wall)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.update()
+	return min(r.steady, r.wall) + s.lag
+}
+
+// noteLag takes how far this host's wall clock is behind most others. A host that lags must not
+// take log time to be ahead. A larger distance than a leader may have is ignored, since it may be
+// the others that are wrong.
+func (s *Steady) noteLag(lag int64) {
+	if lag < 0 || lag > farAhead {
+		lag = 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lag = lag
 }
 
 func (s *Steady) read() reading {
