@@ -144,7 +144,6 @@ func (m *Merger) release(gid shard.GID, s *stream) {
 		}
 	}
 	s.held = nil // an empty slice would keep the records alive
-	s.held = nil
 }
 
 func (m *Merger) depart(s *stream, r *Record) {
