@@ -185,20 +185,21 @@ func (v *View) WantsCount(r Reader, s shard.ID, keys int, now int64) bool {
 }
 
 // KeyCount returns the number of keys in a database of a served shard. If ok is false, only a walk
-// can tell: they are not counted, or many have expired and await their deletion. A key that
-// expired while it was locked may count for another second.
+// can tell: they are not counted, or many have expired or are about to.
 func (v *View) KeyCount(r Reader, s shard.ID, db uint8) (n int64, ok bool) {
 	t := v.table(r, s)
 	if t == nil || !t.Complete(db) {
 		return 0, false
 	}
-	if t.Keys[db] == 0 || v.due == 0 || v.due > v.clock {
+	// A key that expired while it was locked has had its hint postponed.
+	horizon := v.clock + lockedRecheck
+	if t.Keys[db] == 0 || v.due == 0 || v.due > horizon {
 		return t.Keys[db], true
 	}
 	keys, prefix := v.keyPrefix(s, db), prefixOf(hintRow, s, v.shards[s].birth)
 	due, hints := map[string]bool{}, 0
 	r.Scan(prefix, appendTime(slices.Clone(prefix), v.due), func(row, tag []byte) bool {
-		if !known(r, row, checkHint(row[prefixLen:], tag)) || timeOf(row[prefixLen:]) > v.clock {
+		if !known(r, row, checkHint(row[prefixLen:], tag)) || timeOf(row[prefixLen:]) > horizon {
 			return false
 		}
 		if target := appendTarget(nil, row, tag); bytes.HasPrefix(target, keys) && !due[string(target)] {

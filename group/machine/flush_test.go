@@ -279,3 +279,15 @@ func BenchmarkCounters(b *testing.B) {
 		}
 	}
 }
+
+func TestCountOmitsAKeyThatExpiredUnderALock(t *testing.T) {
+	for _, v := range []version.Cluster{version.V3, version.Latest} {
+		r := newReplay(t, v)
+		for _, line := range []string{"set stays v px 900", "set k v px 10", "count", "prepare persist k", "tick 20", "rollback"} {
+			r.do(line)
+		}
+		if n, ok := r.machine.Publish().KeyCount(r.rows, 0, 0); n != 1 || !ok || r.do("read exists k stays") != "1" {
+			t.Errorf("version %d counts %d keys (%t), want 1", v, n, ok)
+		}
+	}
+}

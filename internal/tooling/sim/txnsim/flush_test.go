@@ -139,7 +139,7 @@ func (w *world) checkCounts(s shard.ID) {
 		case !ok && walked > 0 && view.Version() >= version.V3:
 			w.reached["keys not counted"]++
 		case !ok:
-		case n < walked || n > stored[db]: // a key that expired under a lock may still count
+		case n != walked:
 			w.fail("COUNT", "shard %d counts %d keys in database %d, and has %d", s, n, db, walked)
 		case n < stored[db]:
 			w.reached["expired key not counted"]++
