@@ -253,5 +253,22 @@ func (tx *Tx) exec(cmd kv.Command) (reply kv.Reply, writes []kv.Write) {
 			panic(p)
 		}
 	}()
+	if tx.a.version < version.V3 && cmd.IsWrite() {
+		// The transaction must fit one log entry. Under the log's limits a large trim copies the
+		// few elements that remain, where the wider limits would have it delete all others.
+		reply, writes = kv.Env{Version: tx.a.version}.Exec(tx.overlay, cmd)
+		if !kv.IsLimit(reply) && tx.fits(writes) {
+			return reply, writes
+		}
+	}
 	return tx.execInRoom(cmd)
+}
+
+// fits says whether some writes alone stay within the size of a transaction.
+func (tx *Tx) fits(writes []kv.Write) bool {
+	size := 0
+	for _, w := range writes {
+		size += w.Size()
+	}
+	return tx.a.checkSize(size) == nil
 }

@@ -16,6 +16,10 @@ import (
 const (
 	maxCopyWeight = 16 << 30
 
+	// shortDiskBytes is how much a transaction may rename while a disk is short. The rows are
+	// stored three times for a while, and in the log, which must fit the store's margin.
+	shortDiskBytes = 32 << 20
+
 	// CopyTimeouts is the time for a round of a copy. A store may stall while it compacts the
 	// parts, and a client that gives up before recovery does loses them all.
 	CopyTimeouts = 2
@@ -54,14 +58,17 @@ func (k *key) scheduled() Op {
 	return op
 }
 
-// admitCopies takes the memory of the copies, before anything is locked.
+// admitCopies takes the memory of the copies, before anything is locked. Large ones count as added data.
 func (a *Attempt) admitCopies(keys []*key) error {
-	weight := 0
+	weight, stored := 0, int64(0)
 	for _, k := range keys {
 		if k.streamed() {
-			weight += collectionWeight(k.op.Write.Source.Header)
+			header := k.op.Write.Source.Header
+			weight += collectionWeight(header)
+			stored += header.Bytes + header.Len*kv.RowOverhead
 		}
 	}
+	a.grows = a.grows || stored > shortDiskBytes
 	if weight > maxCopyWeight {
 		return ErrCopyTooLarge
 	} else if weight > 0 {
@@ -121,7 +128,7 @@ func (a *Attempt) copyRound(groups []*schedule, op Op, last bool, home shard.ID)
 		}
 		step := *part
 		g.rounds = append(g.rounds, []Step{step})
-		step.Home, step.Ops, step.Grows = home, ops, ops != nil // even RENAME stores the rows twice for a while
+		step.Home, step.Ops, step.Grows = home, ops, ops != nil && a.grows
 		round = append(round, step)
 	}
 	return round

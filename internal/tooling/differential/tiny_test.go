@@ -164,10 +164,7 @@ func (c *comparison) refusedForSpace(step []command) bool {
 	}
 	addsData := func(cmd command) bool {
 		name := cmd.args[0]
-		switch name {
-		case "RENAME", "RENAMENX", "MOVE": // a streamed copy stores its rows twice for a while
-			return true
-		case "XGROUP":
+		if name == "XGROUP" {
 			name += "|" + cmd.args[1]
 		}
 		return strings.Contains(c.theirs(plain("COMMAND", "INFO", name))[0], "denyoom")
