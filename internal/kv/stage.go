@@ -114,6 +114,9 @@ func (s *Stage) Fail(text string) Reply {
 	return Reply{}
 }
 
+// InLog says whether the command is part of a log entry, whose outcome a release fixes.
+func (s *Stage) InLog() bool { return s.inLog }
+
 // Failed says whether an error is recorded.
 func (s *Stage) Failed() bool { return s.err != "" }
 

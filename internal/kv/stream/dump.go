@@ -75,7 +75,13 @@ func loadStreamItem(c *kv.Collection, item [][]byte) bool {
 		if id.less(x.first) || x.last.less(id) {
 			return false
 		}
-		x.add(id, parts[1:])
+		// The limit of add counts the key's name, which RENAME may have lengthened since.
+		// Released logs apply that limit, so a restore repeats the load as a transaction.
+		if s.InLog() {
+			x.add(id, parts[1:])
+		} else {
+			x.insertEntry(id, kv.AppendItem(nil, parts[1:]))
+		}
 	case "group":
 		if x.group(parts[0]) != nil {
 			return true

@@ -160,6 +160,10 @@ func (x *stream) add(id streamID, fields [][]byte) {
 	if most := x.Stage.Limits.Element; len(x.Key)+len(value)+len(fields)*kv.ReplyOverhead+entryFraming > most.Bytes {
 		x.Stage.Fail(most.Text)
 	}
+	x.insertEntry(id, value)
+}
+
+func (x *stream) insertEntry(id streamID, value []byte) {
 	x.Insert(id.sub(streamEntryRow), value)
 	if x.Len++; x.Len == 1 {
 		x.first = id

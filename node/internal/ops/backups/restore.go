@@ -3,7 +3,6 @@ package backups
 import (
 	"context"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -12,6 +11,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
 	"shardkv/node/api"
+	"shardkv/node/internal/coordinator"
 	"shardkv/node/router"
 )
 
@@ -133,14 +133,26 @@ func (s *Service) do(ctx context.Context, cmds ...kv.Command) ([]kv.Reply, error
 	defer conn.Close()
 	replies := conn.Do(ctx, cmds, router.Options{})
 	for i, reply := range replies {
+		if kv.IsLimit(reply) {
+			reply = transact(ctx, conn, cmds[i])
+		}
 		if reply.Kind != kv.Error {
 			continue
 		}
-		switch code, _, _ := strings.Cut(string(reply.Data), " "); code {
-		case "TRYAGAIN", "TIMEOUT", "CLUSTERDOWN", "OOM":
+		if code := reply.Code(); code.Retryable() || code == kv.InDoubt || code == kv.NoSpace {
 			return nil, api.Unavailable("%s", reply.Data)
 		}
 		return nil, api.Refused("key %.100q in database %d: %s", cmds[i].Args[0], cmds[i].DB, reply.Data)
 	}
 	return replies, nil
+}
+
+// transact runs a command as a transaction, whose limits admit whatever a cluster has stored.
+func transact(ctx context.Context, conn *router.Conn, cmd kv.Command) kv.Reply {
+	body := func(_ context.Context, tx coordinator.Tx) (kv.Reply, error) { return tx.Exec(cmd) }
+	reply, err := conn.Run(ctx, coordinator.Request{Keys: cmd.AllKeys(), Bytes: cmd.Size(), Body: body}, false)
+	if err != nil {
+		return kv.ErrorOf(err).Reply()
+	}
+	return reply
 }
