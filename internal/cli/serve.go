@@ -23,7 +23,7 @@ const closeWithin = 9 * time.Second
 func (c *command) serve() *ucli.Command {
 	return &ucli.Command{
 		Name:      "serve",
-		Usage:     "run one node until SIGTERM or SIGINT; SIGHUP reloads certificates, users, keys and the pull rate",
+		Usage:     "run one node until SIGTERM or SIGINT; SIGHUP reloads certificates, users, keys, connection settings and the pull rate",
 		ArgsUsage: "--config FILE",
 		Flags: append([]ucli.Flag{
 			&ucli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML); config.example.toml shows every key"},
