@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// assentBound is how long the leader of a group may take to answer.
-	assentBound = time.Second
+	// assentTimeout is how long the leader of a group may take to answer.
+	assentTimeout = time.Second
 	// maxAsked bounds the groups asked at once.
 	maxAsked = 64
 )
@@ -168,7 +168,7 @@ func (r *Replica) assents(ctx context.Context, gids []shard.GID) (list []Assent,
 	return list, silent
 }
 
-// each runs fn for 0 … n-1, at most maxAsked at once, each within assentBound.
+// each runs fn for 0 … n-1, at most maxAsked at once, each within assentTimeout.
 func each(ctx context.Context, n int, fn func(ctx context.Context, i int)) {
 	slots := make(chan struct{}, maxAsked)
 	var wg sync.WaitGroup
@@ -176,7 +176,7 @@ func each(ctx context.Context, n int, fn func(ctx context.Context, i int)) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			ctx, cancel := context.WithTimeout(ctx, assentBound)
+			ctx, cancel := context.WithTimeout(ctx, assentTimeout)
 			defer cancel()
 			fn(ctx, i)
 		})

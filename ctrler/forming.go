@@ -23,9 +23,9 @@ const (
 	// mailbox bounds the messages that wait to be taken in; more are dropped, they
 	// are sent again.
 	mailbox = 256
-	// maxSending bounds the messages under way, sendBound the time of each.
-	maxSending = 64
-	sendBound  = time.Second
+	// maxSending bounds the messages under way, sendTimeout the time of each.
+	maxSending  = 64
+	sendTimeout = time.Second
 )
 
 // forming runs the bootstrap promises of this node, and goes on answering the
@@ -183,7 +183,7 @@ func (r *Replica) send(m promise.Message) {
 	}
 	r.wg.Go(func() {
 		defer func() { <-r.forming.sending }()
-		ctx, cancel := context.WithTimeout(r.ctx, sendBound)
+		ctx, cancel := context.WithTimeout(r.ctx, sendTimeout)
 		defer cancel()
 		if err := r.cfg.World.Send(ctx, m.To, m.Append(nil)); err != nil {
 			r.log.Debug("bootstrap message lost", "kind", m.Kind, "to", m.To, "reason", err)

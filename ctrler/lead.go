@@ -18,8 +18,8 @@ import (
 const (
 	// dutyEvery is how often a leader looks for what it owes by itself.
 	dutyEvery = 250 * time.Millisecond
-	// dutyBound is how long one duty may take.
-	dutyBound = 5 * time.Second
+	// dutyTimeout is how long one duty may take.
+	dutyTimeout = 5 * time.Second
 )
 
 // lead starts the leader's loops; the function it returns ends them and waits.
@@ -51,7 +51,7 @@ type duties struct {
 func (d *duties) loop(ctx context.Context, do func(context.Context)) {
 	for {
 		state, world := d.r.changed.Next(), d.r.around.Next()
-		bounded, cancel := context.WithTimeout(ctx, dutyBound)
+		bounded, cancel := context.WithTimeout(ctx, dutyTimeout)
 		do(bounded)
 		cancel()
 		select {

@@ -98,8 +98,8 @@ func (g checked) Hash(ctx context.Context, server, pin string, index uint64, spa
 	return byShard(list), err
 }
 
-// quarantineBound is how long another replica may take to stop.
-const quarantineBound = 5 * time.Second
+// quarantineTimeout is how long another replica may take to stop.
+const quarantineTimeout = 5 * time.Second
 
 func (g checked) Quarantine(ctx context.Context, server string, e consistency.Evidence) error {
 	c := Charge{e.Term, [2]Claim{Claim(e.By[0]), Claim(e.By[1])}}
@@ -107,7 +107,7 @@ func (g checked) Quarantine(ctx context.Context, server string, e consistency.Ev
 		g.quarantine(c)
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, quarantineBound)
+	ctx, cancel := context.WithTimeout(ctx, quarantineTimeout)
 	defer cancel()
 	return g.cfg.Peers.Condemn(ctx, server, g.GID(), c)
 }

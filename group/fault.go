@@ -126,8 +126,8 @@ func (g *Group) verifyCharge(c Charge) error {
 	return g.hasher.Reported.Verify(consistency.Evidence{Term: c.Term, By: by}, g.replica.Term())
 }
 
-// transferBound is how long a quarantined leader tries to hand over.
-const transferBound = 2 * time.Second
+// transferTimeout is how long a quarantined leader tries to hand over.
+const transferTimeout = 2 * time.Second
 
 // quarantine stops the replica. Its owner is told before leadership is handed over,
 // because it must record the fault before a crash loses it. Close waits for both.
@@ -143,7 +143,7 @@ func (g *Group) quarantine(c Charge) {
 	g.handing.Lock()
 	defer g.handing.Unlock()
 	g.failed <- reason
-	ctx, cancel := context.WithTimeout(g.ctx, transferBound)
+	ctx, cancel := context.WithTimeout(g.ctx, transferTimeout)
 	defer cancel()
 	if g.replica.Status().Leading {
 		if err := g.replica.Transfer(ctx); err != nil {

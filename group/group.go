@@ -13,12 +13,10 @@ import (
 	"sync/atomic"
 
 	"shardkv/group/internal/admission"
-	"shardkv/group/internal/backlog"
 	"shardkv/group/internal/consistency"
 	"shardkv/group/internal/leader"
 	"shardkv/group/internal/proposal"
 	"shardkv/group/internal/publish"
-	"shardkv/group/internal/reserve"
 	"shardkv/group/internal/stats"
 	"shardkv/group/internal/sweep"
 	"shardkv/group/machine"
@@ -132,9 +130,9 @@ type Group struct {
 	latencies stats.Latencies
 	voters    leader.Monitor
 	sweeper   sweep.Sweeper
-	backlogs  backlog.Throttle
-	reserved  reserve.Table
-	committed reserve.Committed
+	backlogs  admission.Throttle
+	reserved  admission.Reservations
+	committed admission.Committed
 
 	install   sync.RWMutex // held for writing while the store's rows are replaced
 	mach      *machine.Machine

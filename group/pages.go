@@ -64,9 +64,9 @@ func (g *Group) holdUnlocked(ctx context.Context, keys []kv.Key) (release func()
 		return func() {}
 	}
 	owner := txn.Owner{Origin: rand.Uint64(), Num: 1}
-	queueing, cancel := context.WithTimeout(ctx, reserveBound)
+	queueing, cancel := context.WithTimeout(ctx, reserveTimeout)
 	defer cancel()
-	if g.reserved.Acquire(queueing, owner, keys, 2*lockBound, true) {
+	if g.reserved.Acquire(queueing, owner, keys, 2*lockTimeout, true) {
 		g.awaitUnlocked(ctx, func(t *txn.Table) bool {
 			g.proposer.Flush()
 			return locked(t)

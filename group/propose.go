@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// stampBound is how long batches may wait for a new leader's first exchange of
+	// stampTimeout is how long batches may wait for a new leader's first exchange of
 	// clocks, which takes a round trip.
-	stampBound = time.Second
+	stampTimeout = time.Second
 	// MaxReplyBytes is how large the replies to one call of Execute grow, and those
 	// to one batch more: a few dozen GETDEL of large values would fit no message.
 	MaxReplyBytes = 4 << 20
@@ -216,7 +216,7 @@ func (g *Group) awaitClock() error {
 			return consensus.ErrNotLeader
 		}
 		if timer == nil {
-			timer = time.NewTimer(stampBound)
+			timer = time.NewTimer(stampTimeout)
 			defer timer.Stop()
 		}
 		select {

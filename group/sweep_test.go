@@ -27,16 +27,16 @@ func sweepBesideMove(t *testing.T, restarted bool) {
 		if !restarted {
 			g.wg.Go(func() { g.sweeper.Run(g.ctx) })
 		}
-		<-time.After(2 * sweep.Most)
+		<-time.After(2 * sweep.MaxDelay)
 
 		g.lose(0)
 		if restarted {
 			g.wg.Go(func() { g.sweeper.Run(g.ctx) })
 		}
-		if <-time.After(sweep.More); !g.hasGarbage() {
+		if <-time.After(sweep.DepartureWait); !g.hasGarbage() {
 			t.Error("swept while the other shards are to follow")
 		}
-		if <-time.After(sweep.More); g.hasGarbage() {
+		if <-time.After(sweep.DepartureWait); g.hasGarbage() {
 			t.Error("not swept though none has followed")
 		}
 	})
@@ -55,10 +55,10 @@ func TestSweepRestsFirst(t *testing.T) {
 			t.Fatal("the move is not over")
 		}
 		g.wg.Go(func() { g.sweeper.Run(g.ctx) })
-		if <-time.After(sweep.Rest / 2); !g.hasGarbage() {
+		if <-time.After(sweep.MinDelay / 2); !g.hasGarbage() {
 			t.Error("swept at once")
 		}
-		if <-time.After(2 * sweep.Rest); g.hasGarbage() {
+		if <-time.After(2 * sweep.MinDelay); g.hasGarbage() {
 			t.Error("not swept")
 		}
 	})

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// reserveBound is how long a query queues for its keys. It is below the time after
+	// reserveTimeout is how long a query queues for its keys. It is below the time after
 	// which a sender of release 0.2 takes this node for unreachable.
-	reserveBound = 1250 * time.Millisecond
-	// lockBound is how long a reader waits for locks to end.
-	lockBound = 250 * time.Millisecond
+	reserveTimeout = 1250 * time.Millisecond
+	// lockTimeout is how long a reader waits for locks to end.
+	lockTimeout = 250 * time.Millisecond
 )
 
 // Query answers queries of transactions in order, and those beyond MaxReadBytes not at
@@ -88,7 +88,7 @@ func (g *Group) reserveAndQuery(ctx context.Context, w consensus.Witness, querie
 	for i := range keys {
 		keys[i] = q.Ops[i].Key
 	}
-	queueing, cancel := context.WithTimeout(ctx, reserveBound)
+	queueing, cancel := context.WithTimeout(ctx, reserveTimeout)
 	defer cancel()
 	if !g.reserved.Acquire(queueing, q.Owner, keys, time.Duration(q.Lease)*time.Millisecond, q.Queue) {
 		return []txn.Answer{{Verdict: txn.Busy}}, nil
@@ -144,7 +144,7 @@ func (g *Group) mayApplyLater(rec *txn.Record) bool {
 	}))
 }
 
-// awaitUnlocked waits up to lockBound until locked returns false, and says whether it did.
+// awaitUnlocked waits up to lockTimeout until locked returns false, and says whether it did.
 func (g *Group) awaitUnlocked(ctx context.Context, locked func(*txn.Table) bool) bool {
 	var timeout <-chan time.Time
 	for {
@@ -153,7 +153,7 @@ func (g *Group) awaitUnlocked(ctx context.Context, locked func(*txn.Table) bool)
 			return true
 		}
 		if timeout == nil {
-			timeout = time.After(lockBound)
+			timeout = time.After(lockTimeout)
 		}
 		select {
 		case <-next:

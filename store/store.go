@@ -46,7 +46,7 @@ type Store struct {
 	old     sync.WaitGroup           // replaced generations that are still read
 	busy    sync.RWMutex             // held for reading by what Close has to wait for
 	lock    *os.File                 // held while the directory is in use
-	grace   time.Duration            // closeBound; tests shorten it
+	grace   time.Duration            // closeTimeout; tests shorten it
 	stage   func(string)             // tests stop Install between its stages
 	once    sync.Once
 	turn    sync.Mutex // held while Install changes db, or Close takes it
@@ -67,7 +67,7 @@ func Open(c Config) (*Store, error) {
 	if err := durable.MkdirAll(conf.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("store: open: %w", err)
 	}
-	s := &Store{conf: conf, grace: closeBound}
+	s := &Store{conf: conf, grace: closeTimeout}
 	if s.lock, err = lock(conf.Dir); err != nil {
 		return nil, err
 	}
@@ -181,8 +181,8 @@ func (s *Store) Fault(err error) error {
 	return nil
 }
 
-// closeBound is how long Close waits for views and background work to end.
-const closeBound = 10 * time.Second
+// closeTimeout is how long Close waits for views and background work to end.
+const closeTimeout = 10 * time.Second
 
 // Close checkpoints and closes. Open views find nothing from then on; if one is
 // not closed within ten seconds, Close gives up with an error: the files stay open, and

@@ -63,7 +63,7 @@ func (b Batch) Size() int {
 }
 
 // ReadBatch reads what Append wrote; commands alias the input.
-func ReadBatch(r *wire.Reader) Batch { return new(room).readBatch(r, kv.ReadCommand) }
+func ReadBatch(r *wire.Reader) Batch { return new(arena).readBatch(r, kv.ReadCommand) }
 
 func readBatchHead(r *wire.Reader) (b Batch, commands int) {
 	if v := r.Byte(); v == stepVersion {

@@ -9,7 +9,7 @@ import (
 
 // execute runs the batches of one entry in order.
 func (m *Machine) execute(tx Tx, batches []Batch, res *Result) {
-	m.room.budget = kv.NewBudget(m.version)
+	m.arena.budget = kv.NewBudget(m.version)
 	commands := 0
 	for i := range batches {
 		commands += len(batches[i].Commands)
@@ -102,7 +102,7 @@ func within(c kv.Command, s shard.ID, shards int) bool {
 // so that none overtakes it.
 func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
 	m.reads = rows{tx, b.Shard, m.state.Shards[b.Shard].Birth, m.generations(b.Shard), m.reads.row}
-	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.room.write[:], Budget: &m.room.budget}
+	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.arena.write[:], Budget: &m.arena.budget}
 	for i, c := range b.Commands {
 		if c.Op.IsFlush() && m.version >= version.V3 {
 			replies[i] = kv.IntReply(m.flush(tx, b.Shard, c))

@@ -35,7 +35,7 @@ type Machine struct {
 	view    *View         // the published one; nil once something changed
 	held    []held        // the shards of views; nil once one changed
 	reads   rows          // what commands read through
-	room    room          // for the entry at hand
+	arena   arena         // for the entry at hand
 	slab    slab          // for the rows that it writes
 
 	tables  []*databases.Table // by shard; the rows 'f' in memory

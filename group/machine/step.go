@@ -38,7 +38,7 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		r.Fail("kind %d", kind)
 	}
 	d := m.decode(kind, r)
-	defer m.room.empty()
+	defer m.arena.empty()
 	if err := r.Close(); err != nil {
 		return res, fmt.Errorf("%v entry: %w: %w", kind, err, version.ErrUnknown)
 	}
@@ -114,17 +114,17 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 	switch kind {
 	case Batches:
 		n := r.Count(1)
-		m.room.batches = slices.Grow(m.room.batches, min(n, MaxBatch))
+		m.arena.batches = slices.Grow(m.arena.batches, min(n, MaxBatch))
 		for range n {
 			sub := wire.NewReader(r.Bytes())
-			b := m.room.readBatch(sub, kv.ReadLogged)
+			b := m.arena.readBatch(sub, kv.ReadLogged)
 			if err := sub.Close(); err != nil {
 				r.Fail("batch of lane %v: %v", b.Lane, err)
 				return d
 			}
-			m.room.batches = append(m.room.batches, b)
+			m.arena.batches = append(m.arena.batches, b)
 		}
-		d.batches = m.room.batches
+		d.batches = m.arena.batches
 	case Repair:
 		d.order = migrate.ReadOrder(r)
 	case Configs:

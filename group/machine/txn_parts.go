@@ -14,7 +14,7 @@ func (m *Machine) finishPart(tx Tx, kind txn.StepKind, part *txn.Record) BatchRe
 		return verdictReply(txn.OK)
 	}
 	whole := readPart(tx, m.state.Shards[s].Birth, part)
-	if !m.room.budget.Spend(whole.Bytes, len(whole.Ops)+whole.ElementWrites()) {
+	if !m.arena.budget.Spend(whole.Bytes, len(whole.Ops)+whole.ElementWrites()) {
 		return BatchReply{Code: Throttled}
 	}
 	m.applyOps(tx, whole)

@@ -140,7 +140,7 @@ func (m *Machine) finish(tx Tx, b *Batch) BatchReply {
 		return verdictReply(txn.OK)
 	} else if rec != nil {
 		if b.Step.Kind == txn.Apply {
-			if !m.room.budget.Spend(rec.Bytes, rec.ElementWrites()) {
+			if !m.arena.budget.Spend(rec.Bytes, rec.ElementWrites()) {
 				return BatchReply{Code: Throttled}
 			}
 			m.applyOps(tx, rec)

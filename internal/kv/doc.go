@@ -9,7 +9,7 @@
 // work on a Stage, which collects their writes and enforces the limits. They are
 // in the packages below this one, and package commands registers them.
 //
-// From cluster version 3 on, a long string is a collection of pages (paged.go) and a long
+// From cluster version 3 on, a long string is a collection of pages (long_string.go) and a long
 // element continues in further rows (continued.go). The commands of a log entry share a
 // Budget, and a read of any size can be delivered in Pages.
 //

@@ -186,6 +186,10 @@ func (s *Spec) CheckSubcommand(args [][]byte) (known, fits bool) {
 	return sub.Arity != 0, sub.Takes(len(args))
 }
 
+// OnCollections says whether the handler can work on collections, so that its cost and its
+// reply may be large however short the command is.
+func (s *Spec) OnCollections() bool { return s.Run != nil }
+
 // fits says whether a command on data may have n arguments.
 func (s *Spec) fits(n int) bool {
 	return s.Takes(n+1) && (s.Keys.Step <= 1 || n%s.Keys.Step == 0)

@@ -25,7 +25,7 @@ const (
 	Set
 	ZSet
 	Stream
-	Paged // a long string; see paged.go
+	Paged // a long string; see long_string.go
 	typeEnd
 )
 

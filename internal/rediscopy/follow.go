@@ -11,8 +11,8 @@ const (
 	// The copy has caught up once the source has not changed for quietTime.
 	quietTime = 500 * time.Millisecond
 	// After the stop, changes end Follow if they last for so long and so many rounds.
-	stopPatience = 3 * time.Second
-	stopRounds   = 3
+	stopTimeout = 3 * time.Second
+	stopRounds  = 3
 
 	rescanPause = time.Second
 	stopRescans = 3       // after the stop
@@ -134,7 +134,7 @@ func (s *session) followUntilStop(ctx context.Context) error {
 		s.Lag(lag, s.unread)
 		switch {
 		case s.changes > 0 && !stopped.IsZero():
-			if busyRounds++; busyRounds >= stopRounds && begun.Sub(stopped) > stopPatience {
+			if busyRounds++; busyRounds >= stopRounds && begun.Sub(stopped) > stopTimeout {
 				return errBehind
 			}
 			fallthrough

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	loadingPatience = 10 * time.Second
-	pollInterval    = 200 * time.Millisecond
+	loadingTimeout = 10 * time.Second
+	pollInterval   = 200 * time.Millisecond
 )
 
 // survey is the state of a Redis's primaries, by address. SCAN returns every key
@@ -39,7 +39,7 @@ type primary struct {
 func (c client) survey(ctx context.Context) (survey, error) {
 	for start := time.Now(); ; {
 		s, err := c.surveyOnce(ctx)
-		if !errors.Is(err, errLoading) && !hasCode(err, "LOADING") || time.Since(start) > loadingPatience || !wake.Sleep(ctx, pollInterval) {
+		if !errors.Is(err, errLoading) && !hasCode(err, "LOADING") || time.Since(start) > loadingTimeout || !wake.Sleep(ctx, pollInterval) {
 			return s, err
 		}
 	}

@@ -151,7 +151,7 @@ func (a *Attempt) awaitScan(header kv.Value, rows int) {
 // which serves the later reads too. Strings need none, since replies share their bytes.
 func (tx *Tx) execInRoom(cmd kv.Command) (kv.Reply, []kv.Write) {
 	env := kv.Env{Version: tx.a.version, InTx: true}
-	if tx.a.plan.Memory == nil || cmd.IsWrite() || cmd.Op.Spec().Run == nil {
+	if tx.a.plan.Memory == nil || cmd.IsWrite() || !cmd.Op.Spec().OnCollections() {
 		return tx.lookups.ExecIn(env, tx.overlay, cmd)
 	}
 	for before := tx.lookups; ; tx.lookups = before {

@@ -32,13 +32,13 @@ const (
 	// share a call and an entry; those that its answer has no room for are free to
 	// be pulled beside.
 	maxTogether = 64
-	// dropPatience is how long drops wait for pulls that are owed too: those give
+	// dropTimeout is how long drops wait for pulls that are owed too: those give
 	// clients their shards back, and many drops then go together.
-	dropPatience = 500 * time.Millisecond
-	// askBound is how long one call to a donor, or one proposal, may take; firstBound
+	dropTimeout = 500 * time.Millisecond
+	// askTimeout is how long one call to a donor, or one proposal, may take; firstTimeout
 	// the first call to a donor, since others wait for its place.
-	askBound   = 10 * time.Second
-	firstBound = 2 * time.Second
+	askTimeout   = 10 * time.Second
+	firstTimeout = 2 * time.Second
 	// firstPause and lastPause bound the pause after a task that failed; earlyPause
 	// the one while a donor has yet to take the config, since the next configs of both
 	// groups wait for that pull.
@@ -282,7 +282,7 @@ func (d *Driver) run(ctx context.Context, j *job) (err error) {
 }
 
 func (d *Driver) takeConfigs(ctx context.Context, t migrate.Task) error {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	configs, err := d.cfg.Configs.From(ctx, t.Num, machine.MaxConfigs)
 	if err != nil {
@@ -298,7 +298,7 @@ func (d *Driver) takeConfigs(ctx context.Context, t migrate.Task) error {
 }
 
 func (d *Driver) drop(ctx context.Context, j *job) error {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	lost := migrate.Lost{Num: j.first.Num, Epoch: j.first.Epoch}
 	for _, t := range j.tasks {

@@ -49,7 +49,7 @@ func TestDropsGoTogether(t *testing.T) {
 		first      int           // shards of the first call
 	}{
 		{10 * time.Millisecond, 40 * time.Millisecond, 100 * time.Millisecond, shards},
-		{400 * time.Millisecond, dropPatience, 400*time.Millisecond + dropPatience + 100*time.Millisecond, maxPerPeer},
+		{400 * time.Millisecond, dropTimeout, 400*time.Millisecond + dropTimeout + 100*time.Millisecond, maxPerPeer},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGroups(1, slices.Repeat([]shard.GID{2}, shards), slices.Repeat([]shard.GID{1}, shards))

@@ -35,7 +35,7 @@ func (d *Driver) pullFrozen(ctx context.Context, r *running, wg *sync.WaitGroup)
 		}
 		wg.Go(func() {
 			defer d.askingFrozen.Delete(gid)
-			asking, cancel := context.WithTimeout(ctx, firstBound)
+			asking, cancel := context.WithTimeout(ctx, firstTimeout)
 			defer cancel()
 			f := fetched{asked: time.Now()}
 			if f.raw, f.chunks, f.err = d.cfg.Donors.Chunks(asking, gid, tasks[0].Epoch, placesOf(tasks), FrozenOnly); f.err == nil {

@@ -126,9 +126,9 @@ func (d *Driver) fetch(ctx context.Context, donor migrate.Task, u urgency, place
 			return f
 		}
 	}
-	bound := askBound
+	bound := askTimeout
 	if _, asked := d.hasAnswered(donor.Peer); !asked {
-		bound = firstBound
+		bound = firstTimeout
 	}
 	asking, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
@@ -178,7 +178,7 @@ func (d *Driver) silent(gid shard.GID) bool {
 }
 
 func (d *Driver) take(ctx context.Context, raw []byte) (migrate.Outcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, askBound)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return d.cfg.Group.TakeChunks(ctx, raw)
 }

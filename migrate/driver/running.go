@@ -142,7 +142,7 @@ func (r *running) holdDrops(tasks []migrate.Task, now time.Time) time.Duration {
 	if !owed(migrate.Pull) {
 		return 0
 	}
-	return r.drops.Add(dropPatience).Sub(now)
+	return r.drops.Add(dropTimeout).Sub(now)
 }
 
 // due returns how long a task still has to wait by itself.

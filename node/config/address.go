@@ -40,13 +40,13 @@ func ThisHost() Host {
 	return h
 }
 
-// lookupBound is how long Lacks waits for a name server.
-const lookupBound = 2 * time.Second
+// lookupTimeout is how long Lacks waits for a name server.
+const lookupTimeout = 2 * time.Second
 
 // Lacks tries to listen on a host: more addresses than those of the interfaces may do.
 // A name server that does not answer proves nothing.
 func Lacks(host string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), lookupBound)
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	var conf net.ListenConfig
 	l, err := conf.Listen(ctx, "tcp", net.JoinHostPort(host, "0"))

@@ -73,8 +73,8 @@ func (p *Peers) majorities() map[shard.GID]int {
 	return counts
 }
 
-// reportBound keeps a silent node from holding up the others' news.
-const reportBound = 500 * time.Millisecond
+// reportTimeout keeps a silent node from holding up the others' news.
+const reportTimeout = 500 * time.Millisecond
 
 // countReached asks the nodes of some groups, and counts the replicas that have committed a point.
 func (p *Peers) countReached(ctx context.Context, points map[shard.GID]group.Point) map[shard.GID]int {
@@ -85,7 +85,7 @@ func (p *Peers) countReached(ctx context.Context, points map[shard.GID]group.Poi
 		}
 	}
 	// The client's timeout must not end a call, since a failed one makes the node a suspect.
-	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportBound)
+	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
 	var mu sync.Mutex

@@ -1,4 +1,3 @@
-// Package admission decides which commands a leader may propose while disks are short of space.
 package admission
 
 import (

@@ -14,10 +14,10 @@ import (
 const (
 	// exchangeEvery is how often the voters compare their clocks.
 	exchangeEvery = time.Second
-	// exchangeBound is how long one may take to answer.
-	exchangeBound = 500 * time.Millisecond
-	// transferBound is how long a leader with a full disk tries to hand over.
-	transferBound = 5 * time.Second
+	// exchangeTimeout is how long one may take to answer.
+	exchangeTimeout = 500 * time.Millisecond
+	// transferTimeout is how long a leader with a full disk tries to hand over.
+	transferTimeout = 5 * time.Second
 )
 
 // Monitor feeds a leader's clock and its knowledge of the disks.
@@ -98,7 +98,7 @@ type answer struct {
 // ask asks the other voters for their vitals. soon: the answers of a majority
 // are enough.
 func (m *Monitor) ask(ctx context.Context, soon bool) (heard []answer, voters int) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeBound)
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	answers, asked := make(chan answer), 0
 	for _, s := range m.Replica.Status().Servers {
@@ -175,7 +175,7 @@ func (m *Monitor) Relieve(ctx context.Context) {
 	if len(able) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, transferBound)
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	err := m.Replica.Transfer(ctx, able...)
 	m.Log.Warn("disk full, handing over", "to", able, "failed", err)

@@ -14,8 +14,8 @@ import (
 const (
 	// reconcileEvery is how often the membership is held against the wish.
 	reconcileEvery = 500 * time.Millisecond
-	// reconcileBound is how long one change may take.
-	reconcileBound = 5 * time.Second
+	// reconcileTimeout is how long one change may take.
+	reconcileTimeout = 5 * time.Second
 )
 
 // Peers is what a Reconciler asks about other nodes; see group.Peers.
@@ -76,7 +76,7 @@ func (r *Reconciler) nextChange() (c reconcile.Change, ready bool) {
 
 // bring makes the change, in bounded time.
 func (r *Reconciler) bring(ctx context.Context, c reconcile.Change) error {
-	ctx, cancel := context.WithTimeout(ctx, reconcileBound)
+	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()
 	return r.Replica.Change(ctx, c)
 }

@@ -15,8 +15,8 @@ import (
 // EntryMemory is what the entries under way may take, each as commands and encoded.
 const EntryMemory = 2 * proposers * entryBytes
 
-// holdBound is enough for a client to get a reply, and for its next transaction to come this far.
-const holdBound = 25 * time.Millisecond
+// holdTimeout is enough for a client to get a reply, and for its next transaction to come this far.
+const holdTimeout = 25 * time.Millisecond
 
 // ErrClosed refuses batches after Close.
 var ErrClosed = errors.New("proposer is closed")
@@ -57,11 +57,11 @@ func (p *Proposer) Submit(ctx context.Context, batches []machine.EncodedBatch) (
 }
 
 // SubmitLater is Submit for batches that nobody waits for. They share the entry of the next
-// submission, and get one of their own only after holdBound or Flush.
+// submission, and get one of their own only after holdTimeout or Flush.
 func (p *Proposer) SubmitLater(ctx context.Context, batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
 	s := newSubmission(batches)
 	s.held = true
-	defer time.AfterFunc(holdBound, p.Flush).Stop()
+	defer time.AfterFunc(holdTimeout, p.Flush).Stop()
 	return p.submit(ctx, s)
 }
 

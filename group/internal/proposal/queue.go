@@ -23,18 +23,18 @@ const (
 	// miss it and travel in the one after that: two groups of clients that take turns,
 	// each in entries of half the size. It waits for gatherPercent of them, since some go
 	// to other groups; gatherFactor times as long as the last entry took, so that a fast
-	// disk is not slowed down; and gatherBound at most.
+	// disk is not slowed down; and gatherTimeout at most.
 	gatherPercent = 80
 	gatherFactor  = 2
-	gatherBound   = 2 * time.Millisecond
+	gatherTimeout = 2 * time.Millisecond
 	// If a small entry took busyFactor times as long as the quickest one, processors or
 	// disks are busy, and fewer, larger entries are faster for everybody. Then the next one
-	// waits busyGather times as long, up to busyBound, and for as many commands as entries
+	// waits busyGather times as long, up to busyTimeout, and for as many commands as entries
 	// usually hold: with many groups few of the clients come back to this one, and by the
 	// last entry alone each small one would be followed by a smaller one.
-	busyFactor = 4
-	busyGather = 3
-	busyBound  = 16 * time.Millisecond
+	busyFactor  = 4
+	busyGather  = 3
+	busyTimeout = 16 * time.Millisecond
 	// usualOf is over about how many entries their usual size is averaged.
 	usualOf = 16
 	// The time of the quickest entry is forgotten slowly, since the network between the
@@ -231,9 +231,9 @@ func (q *queue) landed(clients int, took time.Duration, telling bool) {
 	if q.flying--; q.flying == 0 && q.commands < fillCommands {
 		q.joined = 0
 		q.want = ((clients+q.commands)*gatherPercent + 50) / 100 // rounded
-		wait := min(gatherFactor*took, gatherBound)
+		wait := min(gatherFactor*took, gatherTimeout)
 		if busy {
-			wait = min(busyGather*took, busyBound)
+			wait = min(busyGather*took, busyTimeout)
 			if q.want > 1 { // a lone client has nobody to wait for
 				q.want = max(q.want, int(q.usual))
 			}

@@ -41,11 +41,11 @@ func TestGather(t *testing.T) {
 		want    time.Duration // that the next one waits
 	}{
 		{"most are back", time.Millisecond, 10 * time.Millisecond, true, 3, 6, 0},
-		{"some stay away", 0, 10 * time.Millisecond, true, 3, 5, gatherBound},
+		{"some stay away", 0, 10 * time.Millisecond, true, 3, 5, gatherTimeout},
 		{"a busy machine", time.Millisecond, 5 * time.Millisecond, true, 3, 5, 15 * time.Millisecond},
-		{"a large entry", time.Millisecond, 10 * time.Millisecond, false, 3, 5, gatherBound},
-		{"a hanging one", time.Millisecond, time.Second, true, 3, 5, busyBound},
-		{"hosts far apart", 9 * time.Millisecond, 10 * time.Millisecond, true, 3, 5, gatherBound},
+		{"a large entry", time.Millisecond, 10 * time.Millisecond, false, 3, 5, gatherTimeout},
+		{"a hanging one", time.Millisecond, time.Second, true, 3, 5, busyTimeout},
+		{"hosts far apart", 9 * time.Millisecond, 10 * time.Millisecond, true, 3, 5, gatherTimeout},
 		{"a short way", 0, 600 * time.Microsecond, true, 3, 5, 1200 * time.Microsecond},
 		{"enough for an entry", time.Millisecond, 10 * time.Millisecond, true, fillCommands, 1, 0},
 	} {
@@ -97,7 +97,7 @@ func TestGatherTheUsual(t *testing.T) {
 		if waited := entry(5, slow); waited != 0 {
 			t.Errorf("on a quiet machine 5 commands after 5 waited %v", waited)
 		}
-		if waited := entry(5, slow); waited != busyBound {
+		if waited := entry(5, slow); waited != busyTimeout {
 			t.Errorf("on a busy one they waited %v, though 20 are usual", waited)
 		}
 		entry(1, slow)
@@ -195,7 +195,7 @@ func TestWakeOnlyForAnEntry(t *testing.T) {
 		step("one more", 0, func() { put(1) })
 		step("an entry is back", 0, func() { q.landed(fillCommands, time.Millisecond, true) })
 		step("the last one is back", 0, func() { q.landed(1, time.Millisecond, true) })
-		step("those who were waited for stay away", 1, func() { <-time.After(gatherBound) })
+		step("those who were waited for stay away", 1, func() { <-time.After(gatherTimeout) })
 		for _, want := range []int{1, fillCommands, 1} {
 			if n := <-taken; n != want {
 				t.Errorf("an entry of %d submissions, want %d", n, want)
@@ -275,7 +275,7 @@ func TestHeldBatchesShareTheNextEntry(t *testing.T) {
 			then    func()
 			batches int
 			wait    time.Duration
-		}{{p.Flush, 1, 0}, {func() { _, _ = p.Submit(t.Context(), one) }, 2, 0}, {func() {}, 1, holdBound}} {
+		}{{p.Flush, 1, 0}, {func() { _, _ = p.Submit(t.Context(), one) }, 2, 0}, {func() {}, 1, holdTimeout}} {
 			start := time.Now()
 			go func() { _, _ = p.SubmitLater(t.Context(), one) }()
 			synctest.Wait()

@@ -18,8 +18,8 @@ const (
 	sampleKeys = 400
 	// sampleMin is the smallest sample that is a better guess than an outdated count.
 	sampleMin = 16
-	// sampleBound is how long one caller waits for samples.
-	sampleBound = 500 * time.Millisecond
+	// sampleTimeout is how long one caller waits for samples.
+	sampleTimeout = 500 * time.Millisecond
 	// sampleBurst is how much time sampling may use at once. In the long run it gets
 	// the same share of a core as counting, however often status is polled.
 	sampleBurst = 2 * time.Second
@@ -60,7 +60,7 @@ func (c *Counts) Observe(b *store.Batch) machine.Tx { return observedTx{b, &c.sa
 // Recount updates the leader's outdated counts from samples, frozen shards first.
 // It takes about half a second at most; Count.Covers tells which it reached.
 func (c *Counts) Recount(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, sampleBound)
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	p := &c.sampler
 	p.mu.Lock()

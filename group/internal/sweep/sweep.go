@@ -21,17 +21,17 @@ const (
 	// the first took if that is more: on a busy machine a sweep is slow by itself.
 	sweepPause = 5 * time.Millisecond
 	sweepShare = 4
-	// Rest is the least time between a change and the look for such rows. Up
+	// MinDelay is the least time between a change and the look for such rows. Up
 	// to once more of it, by lot, keeps the replicas that saw it apart.
-	Rest = time.Second
-	// More is how long after the last departure the next one is waited for,
+	MinDelay = time.Second
+	// DepartureWait is how long after the last departure the next one is waited for,
 	// while another group still pulls shards from here.
-	More = time.Minute
-	// Most is how long a move may put it off: its bytes are on the disk twice
+	DepartureWait = time.Minute
+	// MaxDelay is how long a move may put it off: its bytes are on the disk twice
 	// if both groups have replicas here.
-	Most = 5 * time.Minute
+	MaxDelay = 5 * time.Minute
 	// sweepRetry is how soon a sweep that failed is tried again; twice as late each time, up to
-	// More, since every try makes a table.
+	// DepartureWait, since every try makes a table.
 	sweepRetry = 5 * time.Second
 	// reclaimEvery is how often it is looked whether clients have deleted enough, or enough has
 	// expired, to give the bytes back.
@@ -79,7 +79,7 @@ func (s *Sweeper) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			s.Log.Warn("rows that left or were deleted stay for now", "reason", s.Replica.Check(err))
 			wake.Sleep(ctx, retry)
-			retry = min(2*retry, More)
+			retry = min(2*retry, DepartureWait)
 			continue
 		}
 		retry = sweepRetry
@@ -94,7 +94,7 @@ func (s *Sweeper) reclaimUntil(ctx context.Context, moved <-chan struct{}) error
 		if err := s.Store.Reclaim(ctx, s.Replica.Short()); err != nil || s.departing() {
 			return err
 		}
-		if awaitChange(ctx, moved, reclaimEvery+rand.N(Rest)) {
+		if awaitChange(ctx, moved, reclaimEvery+rand.N(MinDelay)) {
 			return nil
 		}
 	}
@@ -104,9 +104,9 @@ func (s *Sweeper) reclaimUntil(ctx context.Context, moved <-chan struct{}) error
 // bounds. A sweep merges tables, however few rows have left: beside a move it would cost more
 // than the move.
 func (s *Sweeper) awaitDepartures(ctx context.Context) {
-	for begin := time.Now(); wake.Sleep(ctx, Rest+rand.N(Rest)); {
+	for begin := time.Now(); wake.Sleep(ctx, MinDelay+rand.N(MinDelay)); {
 		moved := s.Replica.Moved()
-		if left := Most - time.Since(begin); !s.departing() || left <= 0 || !awaitChange(ctx, moved, min(More, left)) {
+		if left := MaxDelay - time.Since(begin); !s.departing() || left <= 0 || !awaitChange(ctx, moved, min(DepartureWait, left)) {
 			return
 		}
 	}

@@ -12,7 +12,7 @@ import (
 const (
 	renewInterval  = 4 * time.Second // a fifth of the time after which nodes close a pin
 	releaseTimeout = 2 * time.Second
-	pagePatience   = 2 * time.Second
+	pageTimeout    = 2 * time.Second
 )
 
 // withCut has the cluster pinned while fn runs.
@@ -40,7 +40,7 @@ func (o Options) withCut(ctx context.Context, fn func(backup.Cut) error) error {
 func (o Options) eachPage(ctx context.Context, cut backup.Cut, src backup.Source, fn func(page backup.Page, shards uint) error) error {
 	for req := (backup.PageRequest{ID: cut.ID, Source: src}); !req.Cursor.Done(src); {
 		var body []byte
-		if err := o.retry(ctx, pagePatience, backup.PathPage, req, &body); err != nil {
+		if err := o.retry(ctx, pageTimeout, backup.PathPage, req, &body); err != nil {
 			return err
 		}
 		page, err := backup.ReadPage(body)

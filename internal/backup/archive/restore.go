@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	loadPatience       = 20 * time.Second // outlasts an election
+	loadTimeout        = 20 * time.Second // outlasts an election
 	checkpointInterval = time.Second
 )
 
@@ -171,7 +171,7 @@ func (r restore) load(ctx context.Context, from int) error {
 		if err != nil {
 			return err
 		}
-		return r.retry(ctx, loadPatience, backup.PathLoad, records, new(struct{}))
+		return r.retry(ctx, loadTimeout, backup.PathLoad, records, new(struct{}))
 	})
 	if err == nil {
 		err = r.checkpoint(ctx, len(r.manifest.Files))
@@ -192,6 +192,6 @@ func (r restore) checkpoint(ctx context.Context, files int) error {
 
 func (r restore) marker(ctx context.Context, op backup.MarkerOp, files int) (m backup.Marker, err error) {
 	req := backup.MarkerRequest{Op: op, Backup: r.manifest.ID, Files: files}
-	err = r.retry(ctx, loadPatience, backup.PathMarker, req, &m)
+	err = r.retry(ctx, loadTimeout, backup.PathMarker, req, &m)
 	return m, err
 }

@@ -23,7 +23,7 @@ import (
 
 const (
 	s3Timeout      = 5 * time.Minute  // for one attempt, which includes the library's retries of about 5 s
-	s3Patience     = time.Minute      // for further attempts after a failure
+	s3RetryTimeout = time.Minute      // for further attempts after a failure
 	s3StallTimeout = 30 * time.Second // for the next bytes of a body
 )
 
@@ -52,7 +52,7 @@ func openBucket(place string, instanceRole bool) (Storage, error) {
 		return nil, err
 	}
 	client, err := minio.New(host, options)
-	return &bucket{client: client, name: name, prefix: prefix, region: options.Region, patience: s3Patience, stallTimeout: s3StallTimeout}, err
+	return &bucket{client: client, name: name, prefix: prefix, region: options.Region, patience: s3RetryTimeout, stallTimeout: s3StallTimeout}, err
 }
 
 func (b *bucket) path(name string) string { return "s3://" + b.name + "/" + b.prefix + name }

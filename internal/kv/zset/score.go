@@ -96,11 +96,3 @@ func scoreText(f float64) []byte {
 }
 
 func scoreReply(f float64) kv.Reply { return kv.Reply{Kind: kv.Double, Data: scoreText(f)} }
-
-// FormatDouble prints any number as Redis prints a score.
-func FormatDouble(f float64) []byte {
-	if math.IsNaN(f) {
-		return []byte("nan")
-	}
-	return scoreText(f)
-}

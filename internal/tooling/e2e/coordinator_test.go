@@ -13,8 +13,8 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// lockBound is how long the locks of a dead coordinator may last.
-const lockBound = 10 * time.Second
+// lockTimeout is how long the locks of a dead coordinator may last.
+const lockTimeout = 10 * time.Second
 
 // TestCoordinatorKilled kills a gateway at each step of a transaction over all groups.
 // The gateway stays down, so the groups must finish the transaction by themselves.
@@ -45,15 +45,15 @@ func TestCoordinatorKilled(t *testing.T) {
 			survivor := harness.Client{Addr: c.Nodes[0].Client}
 			defer survivor.Close()
 			for _, incr := range increments {
-				if got, _, err := survivor.Retry(lockBound, incr...); got != step.want+1 {
+				if got, _, err := survivor.Retry(lockTimeout, incr...); got != step.want+1 {
 					t.Fatalf("%s: %v, %v; want %d", incr, got, err, step.want+1)
 				}
 			}
 			took := time.Since(start)
-			if t.Logf("all keys were written after %v", took); took > lockBound {
-				t.Errorf("the locks lasted longer than %v", lockBound)
+			if t.Logf("all keys were written after %v", took); took > lockTimeout {
+				t.Errorf("the locks lasted longer than %v", lockTimeout)
 			}
-			must(t, harness.Await(lockBound, func(ctx context.Context) error {
+			must(t, harness.Await(lockTimeout, func(ctx context.Context) error {
 				if after, err := recoveredRecords(ctx, c); after <= before {
 					return fmt.Errorf("no record was recovered: %v", err)
 				}

@@ -146,11 +146,11 @@ func TestUpgradeFinishesOpenIntents(t *testing.T) {
 		conn := harness.Client{Addr: hosts[0].Client}
 		defer conn.Close()
 		for _, push := range pushes {
-			if got, _, err := conn.Retry(leaderBound+lockBound, "LLEN", push[1]); got != step.want {
+			if got, _, err := conn.Retry(leaderBound+lockTimeout, "LLEN", push[1]); got != step.want {
 				t.Fatalf("LLEN %s: %v, %v; want %d", push[1], got, err, step.want)
 			}
 		}
-		must(t, harness.Await(lockBound, func(ctx context.Context) error {
+		must(t, harness.Await(lockTimeout, func(ctx context.Context) error {
 			if n, err := recoveredRecords(ctx, c); n == 0 {
 				return fmt.Errorf("no record was open after the restart: %v", err)
 			}

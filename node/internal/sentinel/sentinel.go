@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	probeEvery = 500 * time.Millisecond
-	callBound  = time.Second
-	vouchFor   = time.Second     // a node that heard the master so recently prevents a switch
-	downAfter  = 2 * time.Second // without an answer, the master is missed
-	evictEvery = 2 * time.Second // see Config.Evict
+	probeEvery  = 500 * time.Millisecond
+	callTimeout = time.Second
+	vouchFor    = time.Second     // a node that heard the master so recently prevents a switch
+	downAfter   = 2 * time.Second // without an answer, the master is missed
+	evictEvery  = 2 * time.Second // see Config.Evict
 )
 
 var exchangeCall = peercall.New(transport.KindSentinel, peercall.JSON[message](), peercall.JSON[message]())
@@ -186,7 +186,7 @@ func successor(old Master, all []message) (next Master, ok bool) {
 
 // exchange sends this node's message to nodes, and takes in and returns the answers that come in time.
 func (s *Service) exchange(ctx context.Context, nodes []Node) []message {
-	ctx, cancel := context.WithTimeout(ctx, callBound)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var ids []string
 	for _, n := range nodes {

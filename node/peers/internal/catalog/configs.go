@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	fetchBound     = 2 * time.Second // of one try to get a config or the registry
+	fetchTimeout   = 2 * time.Second // of one try to get a config or the registry
 	maxConfigs     = 64              // of one answer
 	maxConfigBytes = 4 << 20         // of one answer; one config always fits
 )
@@ -86,7 +86,7 @@ func (h *Configs) Heard(node string, num uint64) {
 	}
 	h.calls.Tasks.Go(func() {
 		defer h.fetching.Store(false)
-		ctx, cancel := context.WithTimeout(h.calls.Tasks.Ctx, fetchBound)
+		ctx, cancel := context.WithTimeout(h.calls.Tasks.Ctx, fetchTimeout)
 		defer cancel()
 		adopt := h.Adopter()
 		if configs, err := h.configsOf(ctx, node, 0, 1); err != nil {
@@ -177,7 +177,7 @@ func (h *Configs) Of(ctx context.Context, num uint64) (shard.Config, error) {
 func (h *Configs) history(ctx context.Context, num uint64, most int) ([]shard.Config, error) {
 	var errs []error
 	for _, node := range h.keepers(num) {
-		asking, cancel := context.WithTimeout(ctx, fetchBound) // others have it too
+		asking, cancel := context.WithTimeout(ctx, fetchTimeout) // others have it too
 		store := h.unlessRewound()
 		list, err := h.configsOf(asking, node, num, most)
 		cancel()

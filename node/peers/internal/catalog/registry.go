@@ -145,7 +145,7 @@ func (c *RegistryCache) refresh() {
 	}
 	c.asked = time.Now()
 	c.refreshing = c.calls.Tasks.Go(func() {
-		ctx, cancel := context.WithTimeout(c.calls.Tasks.Ctx, fetchBound)
+		ctx, cancel := context.WithTimeout(c.calls.Tasks.Ctx, fetchTimeout)
 		defer cancel()
 		_, err := c.Fetch(ctx)
 		c.mu.Lock()

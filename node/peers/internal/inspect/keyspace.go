@@ -19,13 +19,13 @@ import (
 // Some clients send INFO on every new connection, so these bounds are short.
 const (
 	keyspaceSampling = 50 * time.Millisecond
-	keyspaceBound    = 500 * time.Millisecond
+	keyspaceTimeout  = 500 * time.Millisecond
 )
 
 // Keyspace estimates the keys of each database.
 // It fails unless every owner's leader can tell.
 func (x *Service) Keyspace(ctx context.Context) ([]DBStats, error) {
-	ctx, cancel := context.WithTimeout(ctx, keyspaceBound)
+	ctx, cancel := context.WithTimeout(ctx, keyspaceTimeout)
 	defer cancel()
 	t := x.Calls.Table()
 	gids := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Config.Owners, topology.Donors(t)))))

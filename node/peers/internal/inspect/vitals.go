@@ -52,8 +52,8 @@ func (x *Service) termHere(gid shard.GID, serverID string) (uint64, error) {
 	return 0, rpc.ErrNoReplica
 }
 
-// latenciesBound is how long a node may take to answer: it is asked again soon.
-const latenciesBound = 200 * time.Millisecond
+// latenciesTimeout is how long a node may take to answer: it is asked again soon.
+const latenciesTimeout = 200 * time.Millisecond
 
 // Latencies returns, by node, how long client commands took in the groups led there,
 // from every node that holds a replica of one of these groups and answers.
@@ -64,7 +64,7 @@ func (x *Service) Latencies(ctx context.Context, gids []shard.GID) map[string]pa
 			nodes[h.Node] = true
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, latenciesBound)
+	ctx, cancel := context.WithTimeout(ctx, latenciesTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	pointBound = 500 * time.Millisecond // a leader's answer to how far the log is
+	pointTimeout = 500 * time.Millisecond // a leader's answer to how far the log is
 	// CatchUp is how long a read waits for its replica, which rests for 4 ms while it is read.
-	CatchUp    = 15 * time.Millisecond
-	renewBound = 2 * time.Second // the same in the background
+	CatchUp      = 15 * time.Millisecond
+	renewTimeout = 2 * time.Second // the same in the background
 )
 
 // Reader reads from this node's replicas, and gives points to those of other nodes.
@@ -115,7 +115,7 @@ func (f *follower) ask() {
 // Point asks a group's leader for a point, and once more the one that it names
 // instead. Whoever waits goes elsewhere soon: it is not looked for any longer.
 func (x *Reader) Point(gid shard.GID) (point group.Point, err error) {
-	ctx, cancel := context.WithTimeout(x.Calls.Tasks.Ctx, pointBound)
+	ctx, cancel := context.WithTimeout(x.Calls.Tasks.Ctx, pointTimeout)
 	defer cancel()
 	asked := time.Now() // before the witness speaks
 	kind, req, here := transport.KindPoint, rpc.GroupRequest(gid), x.pointHere
@@ -196,7 +196,7 @@ func (f *follower) renew(g host.Replica) {
 	}
 	started := f.reader.Calls.Tasks.Go(func() {
 		defer f.renewing.Store(false)
-		ctx, cancel := context.WithTimeout(f.reader.Calls.Tasks.Ctx, renewBound)
+		ctx, cancel := context.WithTimeout(f.reader.Calls.Tasks.Ctx, renewTimeout)
 		defer cancel()
 		if point, err := f.point(ctx); err == nil && g.Reach(ctx, point) == nil {
 			f.took(point)

@@ -48,7 +48,7 @@ func (p *Poller) spread(h Hint) {
 			continue
 		}
 		p.Tasks.Go(func() {
-			ctx, cancel := context.WithTimeout(p.Tasks.Ctx, hintBound)
+			ctx, cancel := context.WithTimeout(p.Tasks.Ctx, hintTimeout)
 			defer cancel()
 			_, _ = p.Endpoint.Net.Ask(ctx, id, transport.KindHint, req)
 		})

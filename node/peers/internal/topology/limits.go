@@ -4,14 +4,14 @@ import "time"
 
 const (
 	pollEvery   = time.Second
-	pollBound   = 900 * time.Millisecond  // one report
+	pollTimeout = 900 * time.Millisecond  // one report
 	localEvery  = 250 * time.Millisecond  // between two looks at the own replicas while nothing happens
 	localAgain  = 50 * time.Millisecond   // from a look that had a cause to the next
 	hurryEvery  = 100 * time.Millisecond  // between polls while a group has no leader
 	wakeApart   = 20 * time.Millisecond   // between polls that were asked for
 	silentAfter = 2500 * time.Millisecond // without a report a node does not answer
 	ownAge      = 100 * time.Millisecond  // of the own report that is handed out
-	hintBound   = time.Second
+	hintTimeout = time.Second
 
 	maxMesh      = 8                       // up to so many nodes all poll each other
 	relayAge     = 1500 * time.Millisecond // of the oldest report that is relayed

@@ -103,7 +103,7 @@ func (p *Poller) pollLoop() {
 }
 
 func (p *Poller) pollOne(node string) {
-	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, pollBound)
+	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, pollTimeout)
 	defer cancel()
 	asked, start := p.Own.Host.Wall(), time.Now()
 	r, err := p.askReport(ctx, node)

@@ -103,7 +103,7 @@ func (p *Poller) askRelay(relay string) []relayedReport {
 		known, req = append(known, s.report), binary.AppendUvarint(req, s.fingerprint)
 	}
 	p.mu.Unlock()
-	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, pollBound)
+	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, pollTimeout)
 	defer cancel()
 	r, err := rpc.Unwrap(p.Endpoint.Net.Ask(ctx, relay, transport.KindRelay, req))
 	list, err := rpc.Decode(r, err, func(r *wire.Reader) []relayedReport { return readRelayed(r, known) })

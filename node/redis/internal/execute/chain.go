@@ -110,7 +110,7 @@ func nextGroup(steps []step, limit int) (n int, chained bool) {
 		}
 		if total += cost; cost > 0 {
 			gap, end = 0, n+1
-		} else if s.onData() && s.data.Op.Spec().Run != nil {
+		} else if s.onData() && s.data.Op.Spec().OnCollections() {
 			gap += collectionGap
 		} else if s.onData() {
 			gap++

@@ -63,7 +63,7 @@ func (s *session) do(ctx context.Context, cmds []kv.Command, opt Options) []kv.R
 
 // mayTakeLong says whether a command is worth a watch for a hang-up.
 func mayTakeLong(c kv.Command) bool {
-	return c.Op.Spec().Run != nil && !c.Has(kv.FlagFast) || c.Oversized() != ""
+	return c.Op.Spec().OnCollections() && !c.Has(kv.FlagFast) || c.Oversized() != ""
 }
 
 // endWatch must precede any writing during do, since the watch may write too.

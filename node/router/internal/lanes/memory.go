@@ -156,7 +156,7 @@ func (c *Conn) readLarge(r *roundState) {
 
 // reserve returns the bytes to set aside for the segment's next read.
 func (s *segment) reserve() int64 {
-	if s.ops[s.at].cmd.Op.Spec().Run == nil { // strings
+	if !s.ops[s.at].cmd.Op.Spec().OnCollections() { // strings
 		return int64(s.room)
 	}
 	return int64(s.room.Reserve())

@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/txn"
 )
 
-// catchUpBound is how long a transaction waits for this node's replica of a group.
-const catchUpBound = 100 * time.Millisecond
+// catchUpTimeout is how long a transaction waits for this node's replica of a group.
+const catchUpTimeout = 100 * time.Millisecond
 
 // queryLocally asks this node's replica, if the query allows it. Anything but success is left
 // to the leader.
@@ -42,7 +42,7 @@ func (c *cluster) catchUp(gid shard.GID, s shard.ID, key kv.Key) {
 	if c.dispatcher.Leads(gid) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, catchUpBound)
+	ctx, cancel := context.WithTimeout(c.ctx, catchUpTimeout)
 	defer cancel()
 	exists := kv.Command{Op: kv.OpExists, DB: key.DB, Args: [][]byte{[]byte(key.Name)}}
 	_, _ = c.sender.ReadReplica(ctx, c.dispatcher.Self(), gid, []group.Read{{Shard: s, Command: exists}})

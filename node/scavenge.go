@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// calmEvery is how often a node looks whether it may give memory back.
-	calmEvery = 10 * time.Second
-	// calmAllocs: a node that has allocated fewer bytes since the last look has
+	// scavengeInterval is how often a node looks whether it may give memory back.
+	scavengeInterval = 10 * time.Second
+	// idleAllocs: a node that has allocated fewer bytes since the last look has
 	// little to do.
-	calmAllocs = 16 << 20
-	// calmSlack: fewer bytes are not worth a collection.
-	calmSlack = 64 << 20
+	idleAllocs = 16 << 20
+	// minSlack: fewer bytes are not worth a collection.
+	minSlack = 64 << 20
 )
 
 // heap is what the runtime says of itself, in bytes.
@@ -35,18 +35,18 @@ func readHeap() heap {
 	return heap{s[0].Value.Uint64(), held - min(live, held)}
 }
 
-// calm says whether little has happened since before, and much is held all the same.
-func (h heap) calm(before heap) bool {
-	return h.allocated-before.allocated < calmAllocs && h.slack > calmSlack
+// shouldScavenge says whether little has happened since before, and much is held all the same.
+func (h heap) shouldScavenge(before heap) bool {
+	return h.allocated-before.allocated < idleAllocs && h.slack > minSlack
 }
 
 // giveBack returns the memory of a burst to the system soon after it. The
 // collector by itself leaves the heap at twice what is in use until more is
 // allocated, or for two minutes.
 func giveBack(ctx context.Context) {
-	for before := readHeap(); wake.Sleep(ctx, calmEvery); {
+	for before := readHeap(); wake.Sleep(ctx, scavengeInterval); {
 		now := readHeap()
-		if now.calm(before) {
+		if now.shouldScavenge(before) {
 			debug.FreeOSMemory()
 		}
 		before = now

@@ -1,4 +1,4 @@
-package reserve
+package admission
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var table Table
+		var table Reservations
 		a, b, granted := kv.Key{Name: "a"}, kv.Key{Name: "b"}, make(chan uint64, 9)
 		ask := func(ctx context.Context, num uint64, keys ...kv.Key) {
 			go func() {

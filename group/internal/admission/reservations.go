@@ -1,8 +1,4 @@
-// Package reserve queues transactions for their keys at a group's leader.
-//
-// Reservations are advisory and live in memory. They give contended transactions their
-// turns in the order of arrival; validation alone keeps them safe.
-package reserve
+package admission
 
 import (
 	"context"
@@ -15,8 +11,8 @@ import (
 	"shardkv/internal/txn"
 )
 
-// Table holds the reservations of a group. The zero value is empty.
-type Table struct {
+// Reservations holds the reservations of a group. The zero value is empty.
+type Reservations struct {
 	mu     sync.Mutex
 	queues map[kv.Key][]*request // in the order of arrival
 	owners map[txn.Owner][]*request
@@ -34,10 +30,10 @@ type request struct {
 }
 
 // Empty says whether nothing is reserved. It takes no lock.
-func (t *Table) Empty() bool { return t.size.Load() == 0 }
+func (t *Reservations) Empty() bool { return t.size.Load() == 0 }
 
 // Taken says whether somebody other than owner holds a key or is next for it.
-func (t *Table) Taken(key kv.Key, owner txn.Owner) bool {
+func (t *Reservations) Taken(key kv.Key, owner txn.Owner) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	queue := t.queues[key]
@@ -46,7 +42,7 @@ func (t *Table) Taken(key kv.Key, owner txn.Owner) bool {
 
 // Acquire reserves keys for the time of a lease. If it may not wait, or ctx ends first,
 // it releases all that the owner holds and returns false.
-func (t *Table) Acquire(ctx context.Context, owner txn.Owner, keys []kv.Key, lease time.Duration, wait bool) bool {
+func (t *Reservations) Acquire(ctx context.Context, owner txn.Owner, keys []kv.Key, lease time.Duration, wait bool) bool {
 	r := &request{owner: owner, lease: lease, granted: make(chan struct{})}
 	if t.enqueue(r, keys) {
 		return true
@@ -62,7 +58,7 @@ func (t *Table) Acquire(ctx context.Context, owner txn.Owner, keys []kv.Key, lea
 	return false
 }
 
-func (t *Table) enqueue(r *request, keys []kv.Key) (granted bool) {
+func (t *Reservations) enqueue(r *request, keys []kv.Key) (granted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.queues == nil {
@@ -86,13 +82,13 @@ func (t *Table) enqueue(r *request, keys []kv.Key) (granted bool) {
 	return r.behind == 0
 }
 
-func (t *Table) grant(r *request) {
+func (t *Reservations) grant(r *request) {
 	r.expiry = time.AfterFunc(r.lease, func() { t.Release(r.owner) })
 	close(r.granted)
 }
 
 // Release ends the reservations of an owner.
-func (t *Table) Release(owner txn.Owner) {
+func (t *Reservations) Release(owner txn.Owner) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.owners[owner] {
@@ -107,7 +103,7 @@ func (t *Table) Release(owner txn.Owner) {
 	t.size.Store(int64(len(t.owners)))
 }
 
-func (t *Table) dequeue(r *request, key kv.Key) {
+func (t *Reservations) dequeue(r *request, key kv.Key) {
 	at := slices.Index(t.queues[key], r)
 	queue := slices.Delete(t.queues[key], at, at+1)
 	if len(queue) == 0 {

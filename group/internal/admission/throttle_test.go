@@ -1,4 +1,4 @@
-package backlog
+package admission
 
 import (
 	"testing"

@@ -14,11 +14,11 @@ func TestGiveBack(t *testing.T) {
 		allocated, slack uint64
 		want             bool
 	}{
-		{calmAllocs - 1, calmSlack + 1, true},
-		{calmAllocs, calmSlack + 1, false},
-		{0, calmSlack, false},
+		{idleAllocs - 1, minSlack + 1, true},
+		{idleAllocs, minSlack + 1, false},
+		{0, minSlack, false},
 	} {
-		if before := (heap{allocated: 1 << 40}); (heap{before.allocated + c.allocated, c.slack}).calm(before) != c.want {
+		if before := (heap{allocated: 1 << 40}); (heap{before.allocated + c.allocated, c.slack}).shouldScavenge(before) != c.want {
 			t.Errorf("%+v: calm %v", c, !c.want)
 		}
 	}
@@ -35,11 +35,11 @@ func TestGiveBack(t *testing.T) {
 		t.Fatalf("slack %d MiB, before 256 MiB were let go %d", got.slack>>20, full.slack>>20)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*calmEvery)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*scavengeInterval)
 		defer cancel()
 		giveBack(ctx)
 	})
-	if got := readHeap(); got.slack > calmSlack {
+	if got := readHeap(); got.slack > minSlack {
 		t.Errorf("%d MiB are held after a while of calm", got.slack>>20)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"shardkv/internal/wire"
 )
 
-// room is memory for the batches of an entry, which the next one uses again.
-type room struct {
+// arena is memory for the batches of an entry, which the next one uses again.
+type arena struct {
 	batches  []Batch
 	commands []kv.Command
 	args     [][]byte
@@ -16,10 +16,10 @@ type room struct {
 	budget   kv.Budget   // of the entry at hand
 }
 
-// maxRoom is how many arguments are kept room for; large entries are rare.
-const maxRoom = 8 * MaxBatch
+// maxArenaArgs is how many arguments are kept room for; large entries are rare.
+const maxArenaArgs = 8 * MaxBatch
 
-func (m *room) readBatch(r *wire.Reader, read func([][]byte, *wire.Reader) (kv.Command, [][]byte)) Batch {
+func (m *arena) readBatch(r *wire.Reader, read func([][]byte, *wire.Reader) (kv.Command, [][]byte)) Batch {
 	b, n := readBatchHead(r)
 	first := len(m.commands)
 	m.commands = slices.Grow(m.commands, n)
@@ -33,15 +33,15 @@ func (m *room) readBatch(r *wire.Reader, read func([][]byte, *wire.Reader) (kv.C
 }
 
 // empty lets go of the entry.
-func (m *room) empty() {
-	if max(cap(m.args), cap(m.commands)) > maxRoom {
-		*m = room{}
+func (m *arena) empty() {
+	if max(cap(m.args), cap(m.commands)) > maxArenaArgs {
+		*m = arena{}
 		return
 	}
 	clear(m.batches)
 	clear(m.commands)
 	clear(m.args)
-	*m = room{batches: m.batches[:0], commands: m.commands[:0], args: m.args[:0]}
+	*m = arena{batches: m.batches[:0], commands: m.commands[:0], args: m.args[:0]}
 }
 
 const (
