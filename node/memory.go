@@ -120,6 +120,7 @@ func Memory(c config.Config) []Share {
 // together, or what the container or the host has if that is less, unless the environment
 // says it already: it then collects in time rather than at twice what is in use.
 func limitMemory(c config.Config, nodes int, log *slog.Logger) {
+	keepHeadroom()
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
