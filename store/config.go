@@ -9,6 +9,7 @@ import (
 
 	"shardkv/store/internal/badgerx"
 	"shardkv/store/internal/lsm"
+	"shardkv/store/internal/sstable"
 )
 
 // Limits of rows and batches. A row of more is a programming error: the packages
@@ -45,7 +46,16 @@ type Config struct {
 	Log           *slog.Logger // default: discard
 
 	Spilled func(took time.Duration) // is called after each flush of a memtable; optional
+
+	Cache    *Cache      // of decompressed blocks; nil: every read decompresses its block
+	Compress func() bool // says whether the next table is compressed; default: none is
 }
+
+// Cache keeps decompressed blocks on the Go heap, for any number of stores.
+type Cache = sstable.Cache
+
+// NewCache returns a Cache that grows to so many bytes.
+func NewCache(bytes int64) *Cache { return sstable.NewCache(bytes) }
 
 // withDefaults returns c filled in, or all that is wrong with it.
 func (c Config) withDefaults() (Config, error) {
@@ -63,6 +73,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Spilled == nil {
 		c.Spilled = func(time.Duration) {}
+	}
+	if c.Compress == nil {
+		c.Compress = func() bool { return false }
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if err := errors.Join(errs...); err != nil {
