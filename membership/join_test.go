@@ -124,3 +124,18 @@ func TestSeedOfAnotherCluster(t *testing.T) {
 		t.Error("the first node to restart takes its seeds for another cluster")
 	}
 }
+
+func TestSetJoinReplacesTheSeeds(t *testing.T) {
+	t.Parallel()
+	seed := conf(t, 1)
+	open(t, seed)
+	l := open(t, conf(t, 2, freeAddr(t)))
+	l.SetJoin([]string{seed.Bind})
+	until(t, "the new seed is joined", sees(l, "n1", "n2"))
+	if !l.Seeds()[seed.Self.Node] || len(l.Unheard()) > 0 {
+		t.Errorf("seeds %v, unheard %v", l.Seeds(), l.Unheard())
+	}
+	if dialled := l.missing(); len(dialled) > 0 {
+		t.Errorf("it still dials %v", dialled)
+	}
+}

@@ -73,7 +73,7 @@ type Config struct {
 
 // List is the live view of the cluster's members.
 type List struct {
-	config  Config
+	config  Config // mu guards its Join
 	log     *slog.Logger
 	gossip  *memberlist.Memberlist
 	library memberlist.Config   // of gossip

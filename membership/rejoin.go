@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -59,10 +60,23 @@ func (l *List) rejoinLoop(ctx context.Context) {
 	}
 }
 
+// SetJoin replaces Config.Join, and looks for members at the new addresses.
+func (l *List) SetJoin(join []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.config.Join = slices.Clone(join)
+	maps.DeleteFunc(l.resolved, func(hostport string, _ []netip.AddrPort) bool { return !slices.Contains(join, hostport) })
+	wake.Poke(l.rejoin)
+	wake.Poke(l.changed)
+}
+
 // resolve looks the configured names up anew.
 func (l *List) resolve(ctx context.Context) {
+	l.mu.Lock()
+	join := l.config.Join
+	l.mu.Unlock()
 	var wg sync.WaitGroup
-	for _, hostport := range l.config.Join {
+	for _, hostport := range join {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 			defer cancel()
@@ -72,8 +86,10 @@ func (l *List) resolve(ctx context.Context) {
 				return // what was found before still counts
 			}
 			l.mu.Lock()
-			l.resolved[hostport] = addrs
-			l.mu.Unlock()
+			defer l.mu.Unlock()
+			if slices.Contains(l.config.Join, hostport) { // SetJoin may have dropped it meanwhile.
+				l.resolved[hostport] = addrs
+			}
 		})
 	}
 	wg.Wait()

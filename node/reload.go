@@ -78,7 +78,7 @@ func (s *reloadState) warnings(node string) (lines []string) {
 	return lines
 }
 
-// apply takes over certificates, the peer mode, gossip keys, users and the settings of connections.
+// apply takes over certificates, the peer mode, gossip keys and seeds, users and the settings of connections.
 func (n *Node) apply(next config.Config) error {
 	if next.Client.Standalone && n.cfg.Client.Redirect {
 		return errors.New("client.standalone needs client.redirect to be off, which takes a restart")
@@ -96,6 +96,7 @@ func (n *Node) apply(next config.Config) error {
 	if err := n.list.SetKeys([]byte(next.Gossip.Key), acceptKeys(next.Gossip)); err != nil {
 		return fmt.Errorf("gossip.key: %w", err)
 	}
+	n.list.SetJoin(next.Gossip.Join)
 	n.credentials.Store(creds)
 	n.trans.SetTLS(creds.Peer)
 	n.users.Replace(security.Accounts(next))
@@ -114,7 +115,7 @@ func needRestart(running, next config.Config) (keys []string) {
 	next.Client.Standalone = running.Client.Standalone
 	fixed := func(c config.Config) map[string]any {
 		return map[string]any{
-			"name": c.Name, "zone": c.Zone, "weight": c.Weight, "data_dir": c.DataDir, "gossip.join": c.Gossip.Join, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,
+			"name": c.Name, "zone": c.Zone, "weight": c.Weight, "data_dir": c.DataDir, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,
 			"client.sentinel_names": c.SentinelNames,
 			"[cluster]":             c.Cluster, "[roles]": c.Roles, "[listen]": c.Listen, "[advertise]": c.Advertise, "[groups]": c.Groups,
 			"[client]": c.Client, "[http]": c.HTTP, "[storage]": c.Storage, "[migration]": c.Migration, "[memory]": c.Memory,

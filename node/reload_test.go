@@ -2,11 +2,13 @@ package node
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"shardkv/internal/tooling/harness"
 	"shardkv/node/config"
 )
 
@@ -31,5 +33,20 @@ func TestReloadAppliesTheSettingsOfConnections(t *testing.T) {
 	}
 	if err := client.ClusterNodes(t.Context()).Err(); !goredis.HasErrorPrefix(err, "This instance has cluster support disabled") {
 		t.Errorf("CLUSTER NODES: %v", err)
+	}
+}
+
+func TestReloadAppliesTheSeeds(t *testing.T) {
+	t.Parallel()
+	n := loneNode(t)
+	silent, err := harness.FreeAddrs("127.0.0.1", 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := n.cfg
+	next.Gossip.Join = silent
+	n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }})
+	if restart := n.reloaded.Load().restart; len(restart) > 0 || !slices.Equal(n.list.Unheard(), silent) {
+		t.Errorf("a restart for %v; it looks for %v, want %v", restart, n.list.Unheard(), silent)
 	}
 }
