@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/node/api"
+	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/ops/admin"
 )
 
@@ -36,6 +37,16 @@ func (c cluster) NodeReady() error {
 
 // ClientReady returns nil unless this node is cut off or shutting down.
 func (c cluster) ClientReady() error { return c.n.clientReady() }
+
+// VoterReady returns nil if this node serves clients and no Raft group misses its vote.
+func (c cluster) VoterReady() error {
+	n := c.n
+	if !n.started.Load() {
+		return errors.New("this node is starting")
+	}
+	view := reach.View{ID: n.dir.Node(), Name: n.cfg.Name, Table: n.peers.Table(), Registry: n.peers.Registry()}
+	return cmp.Or(n.clientReady(), n.votes.Check(view))
+}
 
 // Ready returns nil once this node can serve clients. After that, a group without a leader
 // is no reason while another one has one: every node would give it, and a load balancer

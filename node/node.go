@@ -24,6 +24,7 @@ import (
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/fdlimit"
 	"shardkv/node/internal/local/metrics"
+	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/local/security"
 	"shardkv/node/internal/local/supervisor"
 	"shardkv/node/internal/notify"
@@ -84,6 +85,7 @@ type Node struct {
 	reloaded    atomic.Pointer[reloadState]          // likewise
 	users       *acl.Table
 
+	votes        reach.Votes
 	compareReads group.Throttle // shared by the comparisons of all groups
 	world        chan struct{}  // capacity 1: what the ctrler knows of the others may have changed
 	warned       sync.Once      // of replica counts that differ from the cluster's

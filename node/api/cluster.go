@@ -61,6 +61,12 @@ type clientChecker interface {
 	ClientReady() error
 }
 
+// voterChecker is a Cluster that answers /readyz?scope=voter. For any other, Ready does.
+type voterChecker interface {
+	// VoterReady returns nil if the node serves clients and no Raft group misses its vote.
+	VoterReady() error
+}
+
 // Verbs of a Change.
 const (
 	Join  = "join"

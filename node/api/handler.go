@@ -61,8 +61,12 @@ func (s service) ready(w http.ResponseWriter, r *http.Request) {
 		if c, ok := s.cluster.(clientChecker); ok {
 			check = c.ClientReady
 		}
+	case "voter":
+		if c, ok := s.cluster.(voterChecker); ok {
+			check = c.VoterReady
+		}
 	default:
-		fail(w, Invalid("%.40q is not a scope: want scope=node, scope=client, or none", scope))
+		fail(w, Invalid("%.40q is not a scope: want scope=node, scope=client, scope=voter, or none", scope))
 		return
 	}
 	if err := check(); err != nil {

@@ -1,6 +1,7 @@
-// Package reach tells a node that is cut off from one whose cluster has lost a group.
+// Package reach tells a node that is cut off from one whose cluster has lost a group,
+// and whether its Raft groups have its votes.
 //
-// It counts voters that answer and not leaders, so an election changes nothing. A node
+// CutOff counts voters that answer and not leaders, so an election changes nothing. A node
 // cannot know whether those it misses are dead or apart, so it judges by how much is missing.
 package reach
 
