@@ -7,6 +7,7 @@ import (
 
 	"shardkv/group/internal/publish"
 	"shardkv/group/machine"
+	"shardkv/internal/changes"
 	"shardkv/internal/consensus"
 	"shardkv/internal/failpoint"
 	"shardkv/store"
@@ -53,6 +54,7 @@ func (g *Group) apply(entries []consensus.Entry, results []any) int {
 		first, owed = end, false
 		return true
 	}
+	g.published.Ring.SetLimit(int(g.cfg.Shared.Rings.Limit(changes.RingBytes)))
 	for i, e := range entries {
 		if b.Full() || i > first && Comparable(meta.Index) < e.Index {
 			if !commit(i) {

@@ -22,6 +22,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/changes"
 	"shardkv/internal/consensus"
+	"shardkv/internal/fairshare"
 	"shardkv/internal/kv"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
@@ -66,6 +67,8 @@ type Config struct {
 	// QueueBytes bounds the batches that wait for an entry; beyond, they are refused with
 	// consensus.ErrOverloaded. 0: DefaultQueueBytes.
 	QueueBytes int64
+	// Shared is the memory that this replica shares with the others of its node. Optional.
+	Shared fairshare.Pools
 	// Latencies returns, by node, how long client commands took that leaders executed
 	// where one of these groups has a replica. Optional; see driver.Config.Foreground.
 	Latencies func(ctx context.Context, gids []shard.GID) map[string]pace.Latencies
@@ -169,6 +172,7 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 		c.Copied = func(int, int) {}
 	}
 	g := newGroup(c)
+	c.Shared.Join()
 	c.Log = g.cfg.Log
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	defer func() {
@@ -188,6 +192,7 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 	}
 	c.Consensus.ID, c.Consensus.Dir = c.ServerID, filepath.Join(c.Dir, RaftDir)
 	c.Consensus.Machine, c.Consensus.Log = applier{g}, c.Log
+	c.Consensus.Shared = c.Shared
 	if g.replica, err = consensus.Open(ctx, c.Consensus); err != nil {
 		return nil, err
 	}
@@ -250,6 +255,7 @@ func (g *Group) Close() error {
 }
 
 func (g *Group) close() error {
+	defer g.cfg.Shared.Leave()
 	g.handing.Lock()
 	g.cancel()
 	g.handing.Unlock()

@@ -16,7 +16,7 @@ import (
 // newGroup connects the parts of a replica. It has no store yet and runs nothing.
 func newGroup(c Config) *Group {
 	g := &Group{cfg: c, failed: make(chan error, 1)}
-	g.proposer = proposal.New(cmp.Or(c.QueueBytes, DefaultQueueBytes), g.logBatches)
+	g.proposer = proposal.New(cmp.Or(c.QueueBytes, DefaultQueueBytes), c.Shared.Queues, g.logBatches)
 	g.cfg.Log = slog.New(quietHandler{cmp.Or(c.Log, slog.New(slog.DiscardHandler)).Handler(), g})
 	g.clock.Wall, g.clock.Host = c.Wall, c.HostClock
 	g.disks = admission.Disks{Self: c.ServerID, Own: func() admission.Disk { return admission.Disk(c.Disk()) }, Name: g.nameOf}

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// RingBytes is what a replica keeps: about 100,000 records of short keys.
+	// RingBytes is what a replica keeps at most: about 100,000 records of short keys.
 	RingBytes = 4 << 20
 	// segments is in how many pieces a ring grows and is trimmed.
 	segments = 128
@@ -38,6 +38,9 @@ type segment struct {
 
 // NewRing returns a ring of about limit bytes for the entries after an index.
 func NewRing(index uint64, limit int) *Ring { return &Ring{window: Window{floor: index}, limit: limit} }
+
+// SetLimit changes the size of the ring. It shrinks when it opens its next segment.
+func (r *Ring) SetLimit(limit int) { r.limit = limit }
 
 // Add appends a record to the entry at hand.
 func (r *Ring) Add(rec Record) { r.pending = rec.append(r.pending) }

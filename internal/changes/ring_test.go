@@ -68,3 +68,19 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestRingShrinksToANewLimit(t *testing.T) {
+	r := NewRing(0, RingBytes)
+	index := uint64(0)
+	for _, limit := range []int{1 << 20, 64 << 10} {
+		r.SetLimit(limit)
+		for range 20_000 {
+			index++
+			r.Add(Record{Key: make([]byte, 100)})
+			r.EndEntry(index)
+		}
+		if r.size > limit || r.size < limit*9/10 {
+			t.Errorf("%d bytes with a limit of %d", r.size, limit)
+		}
+	}
+}

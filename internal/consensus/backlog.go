@@ -26,11 +26,12 @@ func (r *Replica) admit(request any) bool {
 // awaitMachine waits until the backlog allows another append; false if that takes as long
 // as its sender waits, or the replica is down.
 func (r *Replica) awaitMachine() bool {
-	if r.backlog() <= maxBacklog {
+	limit := r.c.Shared.Backlogs.Limit(maxBacklog)
+	if r.backlog() <= limit {
 		return true
 	}
 	late := time.After(r.c.Timing.RPC)
-	for moved := r.fsm.moved.Next(); r.backlog() > maxBacklog; moved = r.fsm.moved.Next() {
+	for moved := r.fsm.moved.Next(); r.backlog() > limit; moved = r.fsm.moved.Next() {
 		select {
 		case <-moved:
 		case <-late:

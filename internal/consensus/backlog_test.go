@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/internal/consensus/raftnet"
+	"shardkv/internal/fairshare"
 )
 
 // gatedMachine applies no command until its gate is closed.
@@ -27,6 +28,16 @@ func (m gatedMachine) Apply(entries []Entry) []any {
 // memory, or disturbs its group, or does not catch up afterwards.
 func TestBacklogIsBounded(t *testing.T) {
 	t.Parallel()
+	testBacklog(t, fairshare.Pools{}, maxBacklog)
+}
+
+func TestBacklogKeepsToItsShare(t *testing.T) {
+	t.Parallel()
+	const share = 8 << 20
+	testBacklog(t, fairshare.New(fairshare.Sizes{Backlogs: share}), share)
+}
+
+func testBacklog(t *testing.T, shared fairshare.Pools, limit int64) {
 	synctest.Test(t, func(t *testing.T) {
 		w, gate := newWorld(t), make(chan struct{})
 		release := sync.OnceFunc(func() { close(gate) })
@@ -35,14 +46,18 @@ func TestBacklogIsBounded(t *testing.T) {
 		l := w.form("a", "b", "c")
 		id, term := w.others(l)[0], l.Term()
 		w.stop(id)
-		w.tune = func(c *Config) { c.Machine, c.Bounds.SnapshotBytes = gatedMachine{c.Machine, gate}, 1<<40 }
+		w.tune = func(c *Config) {
+			c.Machine = gatedMachine{c.Machine, gate}
+			c.Bounds.SnapshotBytes = 1 << 40
+			c.Shared = shared
+		}
 		slow := w.start(id)
 		const entry = 1 << 20
-		for range maxBacklog / entry * 3 / 2 {
+		for range (limit + 4*raftnet.MaxAppendBytes) / entry {
 			w.propose(l, strings.Repeat("x", entry))
 		}
 		pass(3 * l.c.Timing.RPC)
-		if took := slow.log.Sizes().Total(); took < maxBacklog || took > maxBacklog+2*raftnet.MaxAppendBytes {
+		if took := slow.log.Sizes().Total(); took < limit || took > limit+2*raftnet.MaxAppendBytes {
 			t.Errorf("the follower took %d MiB", took>>20)
 		}
 		release()

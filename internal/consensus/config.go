@@ -11,6 +11,7 @@ import (
 
 	"shardkv/internal/consensus/raftnet"
 	"shardkv/internal/failpoint"
+	"shardkv/internal/fairshare"
 )
 
 const (
@@ -48,6 +49,7 @@ type Config struct {
 
 	Timing  Timing
 	Bounds  Bounds
+	Shared  fairshare.Pools // may lower the bounds of the log cache and the backlog
 	Metrics Metrics
 	Force   *Force // nil unless the group is recovered from this replica
 

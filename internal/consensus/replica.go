@@ -95,7 +95,8 @@ func (r *Replica) open(ctx context.Context) error {
 	c := r.c
 	r.log, err = raftlog.Open(raftlog.Config{
 		Dir: c.Dir, SegmentBytes: c.Bounds.SegmentBytes, CacheEntries: c.Bounds.CacheEntries, CacheBytes: c.Bounds.CacheBytes,
-		Stall: c.Timing.StoreStall, Fail: r.fail, Stored: c.Metrics.Stored, Logger: newLogger(c.Log),
+		CachePool: c.Shared.LogCaches,
+		Stall:     c.Timing.StoreStall, Fail: r.fail, Stored: c.Metrics.Stored, Logger: newLogger(c.Log),
 		WrapStore: c.hooks.store, BeforeSync: c.hooks.sync,
 	})
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/fairshare"
 )
 
 // EntryMemory is what the entries under way may take, each as commands and encoded.
@@ -30,9 +31,10 @@ type Proposer struct {
 	log   LogFunc
 }
 
-// New returns a Proposer that refuses batches while queueBytes are waiting.
-func New(queueBytes int64, log LogFunc) *Proposer {
-	return &Proposer{queue: queue{most: queueBytes}, log: log}
+// New returns a Proposer that refuses batches while queueBytes are waiting, and large ones
+// while its share of the pool is.
+func New(queueBytes int64, pool fairshare.Pool, log LogFunc) *Proposer {
+	return &Proposer{queue: queue{most: queueBytes, pool: pool}, log: log}
 }
 
 // Run makes entries until Close.

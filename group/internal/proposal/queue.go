@@ -7,6 +7,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/fairshare"
 	"shardkv/internal/txn"
 )
 
@@ -49,6 +50,8 @@ const (
 	// entries do not hold steps back. Never to wait would make the entries of many clients small.
 	fruitful    = 2
 	skipEntries = 32
+	// smallBytes is the size up to which a submission needs no room in the shared pool.
+	smallBytes = 4 << 10
 )
 
 // submission is a set of batches that arrived together; they share one entry.
@@ -91,18 +94,19 @@ type queue struct {
 	mu       sync.Mutex
 	ready    sync.Cond
 	list     []*submission
-	commands int           // in list
-	steps    int           // in list
-	bytes    int           // in list
-	held     int           // submissions in list
-	most     int64         // bytes at which put refuses
-	flying   int           // entries under way
-	want     int           // commands worth waiting for; 0 = leave at once
-	timer    *time.Timer   // ends the wait for them
-	joined   int           // submissions that came while others waited
-	skip     int           // entries for which steps do not wait
-	least    time.Duration // how long the quickest entry took lately
-	usual    float64       // commands of an entry, lately
+	commands int            // in list
+	steps    int            // in list
+	bytes    int            // in list
+	held     int            // submissions in list
+	most     int64          // bytes at which put refuses
+	pool     fairshare.Pool // may lower that for large submissions
+	flying   int            // entries under way
+	want     int            // commands worth waiting for; 0 = leave at once
+	timer    *time.Timer    // ends the wait for them
+	joined   int            // submissions that came while others waited
+	skip     int            // entries for which steps do not wait
+	least    time.Duration  // how long the quickest entry took lately
+	usual    float64        // commands of an entry, lately
 	closed   bool
 }
 
@@ -114,7 +118,7 @@ func (q *queue) put(s *submission) error {
 	switch {
 	case q.closed:
 		return ErrClosed
-	case int64(q.bytes) >= q.most:
+	case int64(q.bytes) >= q.limit(s):
 		return consensus.ErrOverloaded
 	}
 	was := q.due()
@@ -127,6 +131,15 @@ func (q *queue) put(s *submission) error {
 		q.cond().Signal()
 	}
 	return nil
+}
+
+// limit returns the bytes at which the queue is full for a submission. A few large ones can
+// fill a share of the pool, and must not keep small commands out.
+func (q *queue) limit(s *submission) int64 {
+	if s.bytes <= smallBytes {
+		return q.most
+	}
+	return q.pool.Limit(q.most)
 }
 
 // count adds a submission to the sums of the list, or with -1 takes it out.

@@ -10,6 +10,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/fairshare"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 )
@@ -149,6 +150,15 @@ func TestQueueIsBounded(t *testing.T) {
 	}
 }
 
+func TestFullShareRefusesOnlyLargeSubmissions(t *testing.T) {
+	q := queue{most: roomy, pool: fairshare.New(fairshare.Sizes{Queues: 1 << 20}).Queues}
+	must(t, q.put(&submission{bytes: 4 << 20}))
+	must(t, q.put(&submission{bytes: smallBytes}))
+	if err := q.put(&submission{bytes: smallBytes + 1}); !errors.Is(err, consensus.ErrOverloaded) {
+		t.Errorf("a large submission beyond the share: %v", err)
+	}
+}
+
 // wakes counts how often a waiter of a condition goes on.
 type wakes struct {
 	sync.Locker
@@ -216,7 +226,7 @@ func steps(kind txn.StepKind, seq uint64, n int) (batches []machine.EncodedBatch
 // If this fails, a lone client's transactions wait for clients that do not exist.
 func TestLoneTransactionsDoNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := New(roomy, func(batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
+		p := New(roomy, fairshare.Pool{}, func(batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
 			<-time.After(time.Millisecond)
 			return make([]machine.BatchReply, len(batches)), nil
 		})
@@ -265,7 +275,7 @@ func TestHeldBatchesShareTheNextEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one := []machine.EncodedBatch{{Commands: 1}}
 		entries := make(chan int, 4)
-		p := New(roomy, func(batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
+		p := New(roomy, fairshare.Pool{}, func(batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
 			entries <- len(batches)
 			return make([]machine.BatchReply, len(batches)), nil
 		})

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/fairshare"
 )
 
 // cache keeps the newest entries in memory, so that replication reads no file. raft.LogCache
@@ -15,6 +17,7 @@ type cache struct {
 	bytes      int64
 	maxEntries int
 	maxBytes   int64
+	pool       fairshare.Pool
 }
 
 // entryOverhead is charged for an entry beside its data.
@@ -42,8 +45,9 @@ func (c *cache) add(logs []*raft.Log) {
 		c.logs = append(c.logs, l)
 		c.bytes += EntrySize(l)
 	}
+	maxBytes := c.pool.Limit(c.maxBytes)
 	drop := 0
-	for len(c.logs)-drop > c.maxEntries || (c.bytes > c.maxBytes && drop < len(c.logs)) {
+	for len(c.logs)-drop > c.maxEntries || (c.bytes > maxBytes && drop < len(c.logs)) {
 		c.bytes -= EntrySize(c.logs[drop])
 		c.logs[drop] = nil
 		drop++

@@ -63,7 +63,7 @@ func newLog(store raft.LogStore, g *guard, c Config, size int64) (*Log, error) {
 	}
 	return &Log{
 		store: store, guard: g, stored: c.Stored, syncer: new(syncer),
-		cache: cache{maxEntries: c.CacheEntries, maxBytes: c.CacheBytes},
+		cache: cache{maxEntries: c.CacheEntries, maxBytes: c.CacheBytes, pool: c.CachePool},
 		sizes: newSizes(first, last, size),
 	}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 
 	"shardkv/internal/durable"
+	"shardkv/internal/fairshare"
 )
 
 const logDir = "log"
@@ -25,6 +26,7 @@ type Config struct {
 	SegmentBytes int
 	CacheEntries int
 	CacheBytes   int64
+	CachePool    fairshare.Pool                               // may lower CacheBytes
 	Stall        time.Duration                                // a write that takes longer fails the replica
 	Fail         func(error)                                  // fails the replica; it must not block
 	Stored       func(took time.Duration, entries, bytes int) // called for each durable append; may be nil
