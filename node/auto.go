@@ -18,7 +18,8 @@ func (n *Node) openRebalance(context.Context) error {
 	k := n.cfg.Cluster
 	n.rebalance = rebalance.New(rebalance.Config{
 		Self: n.dir.Node(), Name: n.cfg.Name, Net: n.trans, Peers: n.peers, Replicas: n.replicas, Traffic: n.traffic.Traffic, Log: n.log,
-		Timing: planner.Timing{ReplaceAfter: k.ReplaceAfter.Milliseconds(), Settle: k.RebalanceAfter.Milliseconds()},
+		MinGroups: k.MinGroups,
+		Timing:    planner.Timing{ReplaceAfter: k.ReplaceAfter.Milliseconds(), Settle: k.RebalanceAfter.Milliseconds()},
 	})
 	return n.metrics.Registry.Register(n.rebalance)
 }
@@ -45,6 +46,10 @@ func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	}
 	if h.Auto {
 		h.MaxReplicas = mostGroups(n.cfg.Roles)
+	}
+	if n.trans.Version() >= version.V4 {
+		h.MinGroups = max(n.cfg.Cluster.MinGroups, 1)
+		h.MinFree = n.disk.Threshold()
 	}
 	return h, n.replicas.Withdrawn()
 }

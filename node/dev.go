@@ -79,6 +79,7 @@ func (o DevOptions) node(i int, dir string) config.Config {
 	if o.Grow > 0 {
 		c.Roles, c.Zone = config.Roles{Auto: true}, fmt.Sprintf("zone-%d", i%3)
 		c.Cluster.RebalanceAfter = time.Second
+		c.Cluster.MinGroups = 3 // to show sharding from the start
 	}
 	c.Listen = config.Addresses{Client: o.addr(i, 0), Peer: o.addr(i, 1), Gossip: o.addr(i, 2), HTTP: o.addr(i, 3)}
 	c.Advertise = c.Listen

@@ -127,7 +127,7 @@ func (b *balance) evacuate() (moves []shardMove) {
 		}
 	}
 	slices.SortStableFunc(moves, func(x, y shardMove) int { return compare(b.score[y.id], b.score[x.id]) })
-	moves = moves[:min(len(moves), b.c.batch())]
+	moves = moves[:min(len(moves), b.c.batch)]
 	for k, m := range moves {
 		best, least := -1, math.Inf(1)
 		for i := range b.groups {
@@ -153,8 +153,11 @@ func (b *balance) level(reason string, rest bool) (moves []shardMove) {
 		b.shards[i] = filter(b.shards[i], func(id int) bool { _, moved := b.c.memory.Moved[shard.ID(id)]; return !moved || !rest })
 		slices.SortStableFunc(b.shards[i], func(x, y int) int { return cmp.Compare(b.score[x], b.score[y]) })
 	}
-	for len(moves) < b.c.batch() && b.uneven() {
-		from, to, k := b.bestMove()
+	for len(moves) < b.c.batch && b.uneven() {
+		from, to, k := b.bestMove(false)
+		if k < 0 {
+			from, to, k = b.bestMove(true)
+		}
 		if k < 0 {
 			break
 		}
@@ -167,14 +170,16 @@ func (b *balance) level(reason string, rest bool) (moves []shardMove) {
 	return moves
 }
 
-// bestMove returns two groups and a position in the shards of the first, or -1.
-func (b *balance) bestMove() (from, to, k int) {
+// bestMove returns two groups and a position in the shards of the first, or -1. Without
+// overfill, no group takes a shard that it would have to pass on to one that is still filling.
+func (b *balance) bestMove(overfill bool) (from, to, k int) {
 	most, small := 0.0, b.mean*1e-6
 	typical := sum(b.score) / float64(len(b.score)) // Even an empty shard pauses its commands to move.
 	slopes := make([]float64, len(b.groups))
 	for i := range slopes {
 		slopes[i] = b.rise(i, small, nil) / small * b.mean
 	}
+	filling := slices.ContainsFunc(b.gauges, func(g []*gauge) bool { return g[0].score < g[0].low-g[0].unit })
 	k = -1
 	for i, giver := range b.groups {
 		for j, taker := range b.groups {
@@ -184,6 +189,9 @@ func (b *balance) bestMove() (from, to, k int) {
 			}
 			if !slices.ContainsFunc(giver.target, isAuto) && !slices.ContainsFunc(taker.target, isAuto) {
 				continue // Between pinned groups, the operator moves shards.
+			}
+			if own := b.gauges[j][0]; filling && !overfill && own.score >= own.high {
+				continue
 			}
 			gain := func(s float64) float64 {
 				return -b.rise(i, -s, b.gauges[j]) - b.rise(j, s, b.gauges[i]) - minGain*max(s, typical)/b.mean

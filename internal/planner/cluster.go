@@ -18,6 +18,7 @@ type cluster struct {
 	groups []*group // ascending, the ctrler first
 
 	extra    int      // groups to create beyond those that the hosts want
+	batch    int      // how many shards one config moves
 	changes  []change // what turns the layout into the target, by priority
 	warnings []string
 }
@@ -50,7 +51,7 @@ type group struct {
 
 func newCluster(in Input) *cluster {
 	in.Timing = in.Timing.withDefaults()
-	c := &cluster{in: in, byName: map[string]*host{}}
+	c := &cluster{in: in, byName: map[string]*host{}, batch: max(8, len(in.Config.Owners)/64)}
 	for name, h := range in.Layout.Hosts {
 		c.byName[name] = &host{Host: Host{Name: name, Host: h}, removed: in.Removed[h.ID]}
 	}

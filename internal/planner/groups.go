@@ -2,39 +2,11 @@ package planner
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"shardkv/internal/layout"
 	"shardkv/internal/shard"
 )
-
-const (
-	replicasPerHost = 3
-	shardsPerGroup  = 4 // with fewer, one shard is too coarse a step to even out hosts
-)
-
-// wantedGroups returns how many groups of their own these automatic hosts should have.
-func (c *cluster) wantedGroups(hosts []*host) int {
-	n, voters := len(hosts), c.in.Replicas
-	if voters < 1 || n < voters {
-		return 0
-	}
-	pinned, lent := 0, 0 // groups that are not the planner's, and its hosts' replicas in them
-	for _, g := range c.groups {
-		if g.stays() && !c.free(g) && (g.formed || g.known) {
-			pinned++
-			lent += len(filter(g.hosts, isAuto))
-		}
-	}
-	shards := len(c.in.Config.Owners)
-	allowed := max(shards/shardsPerGroup, min(shards, (n+voters-1)/voters))
-	want := min(max(n, n*replicasPerHost/voters)-(lent+voters-1)/voters, allowed-pinned)
-	for want > 1 && !fits(hosts, want, voters) {
-		want--
-	}
-	return max(want, 0)
-}
 
 func (c *cluster) freeGroups() []*group {
 	return filter(c.groups, func(g *group) bool { return g.stays() && c.free(g) })
@@ -52,12 +24,14 @@ func (c *cluster) retireSurplus() {
 		}
 	}
 	hosts, groups := c.autoHosts(), c.freeGroups()
-	want := c.wantedGroups(hosts)
+	want := c.keptGroups(hosts)
+	failure := slices.ContainsFunc(c.hosts, func(h *host) bool { return h.gone && c.uses(h) })
+	tooMany := failure && len(groups) > 2*want
 	draining := slices.ContainsFunc(c.hosts, func(h *host) bool { return h.draining && c.uses(h) })
 	switch {
 	case len(hosts) < c.in.Replicas && !draining:
 		return
-	case !draining && len(groups) <= 2*want && fits(hosts, len(groups), c.in.Replicas):
+	case !draining && !tooMany && fits(hosts, len(groups), c.in.Replicas):
 		return
 	case want == 0 && !slices.ContainsFunc(c.groups, func(g *group) bool { return g.stays() && g.joined && !c.free(g) }):
 		return // No other group could take the shards.
@@ -85,10 +59,12 @@ func (c *cluster) create() {
 	}
 	hosts := c.autoHosts()
 	live := filter(hosts, func(h *host) bool { return h.live })
-	want := min(c.wantedGroups(hosts), c.wantedGroups(live))
+	wanted := c.wantedGroups(live)
+	want := min(c.wantedGroups(hosts).groups, wanted.groups)
 	have := len(c.freeGroups())
 	if more := max(want, have) + c.extra; c.extra > 0 && more <= min(2*want, len(c.in.Config.Owners)/shardsPerGroup) && fits(hosts, more, c.in.Replicas) {
 		want = more
+		wanted.reason = wanting(live, want)
 	}
 	for range want - have {
 		g := &group{Group: Group{GID: c.unusedGID(), Voters: c.in.Replicas}}
@@ -105,12 +81,8 @@ func (c *cluster) create() {
 			return
 		}
 		c.groups = append(c.groups, g)
-		c.changes = append(c.changes, change{kind: CreateGroup, urgency: settled, group: g, reason: wanting(live, want)})
+		c.changes = append(c.changes, change{kind: CreateGroup, urgency: settled, group: g, reason: wanted.reason})
 	}
-}
-
-func wanting(hosts []*host, groups int) string {
-	return fmt.Sprintf("%s should run %s", count(len(hosts), "automatic host"), count(groups, "group"))
 }
 
 func (c *cluster) unusedGID() shard.GID {

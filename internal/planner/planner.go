@@ -7,6 +7,7 @@ package planner
 
 import (
 	"cmp"
+	"slices"
 
 	"shardkv/internal/layout"
 	"shardkv/internal/shard"
@@ -19,12 +20,13 @@ type Input struct {
 	Memory Memory // of the last Plan in this term; zero at first
 	Timing Timing
 
-	Version  version.Cluster // of the ctrler's log
-	Layout   layout.Layout
-	Config   shard.Config    // the newest
-	Ring     bool            // shards are placed by the ring
-	Replicas int             // voters of a new group
-	Removed  map[string]bool // ids of the nodes that are gone for good
+	Version   version.Cluster // of the ctrler's log
+	Layout    layout.Layout
+	Config    shard.Config    // the newest
+	Ring      bool            // shards are placed by the ring
+	Replicas  int             // voters of a new group
+	MinGroups int             // the planner's own groups are at least so many, if they fit
+	Removed   map[string]bool // ids of the nodes that are gone for good
 
 	Hosts  []Host  // those that answer; the planner times the others' silence
 	Groups []Group // the ctrler as group 0, and every group of the registry
@@ -47,9 +49,10 @@ func (t Timing) withDefaults() Timing {
 type Host struct {
 	Name string
 	layout.Host
-	Free  int64       // bytes that its disk can still take
-	Short bool        // its disk is nearly full
-	Holds []shard.GID // the replicas on its disk, open or not; 0 is the ctrler
+	Free    int64       // bytes that its disk can still take
+	MinFree int64       // with fewer it is short; 0 if the host does not say
+	Short   bool        // its disk is nearly full
+	Holds   []shard.GID // the replicas on its disk, open or not; 0 is the ctrler
 }
 
 // Group is a Raft group that has formed.
@@ -101,6 +104,7 @@ type Step struct {
 	Kind     Kind
 	GID      shard.GID // the group that changes; for MoveShards the receiver, if there is one
 	From, To string    // hosts
+	Bytes    int64     // what it copies, each shard once
 	Action   string    // "move group 1002 from a to d"
 	Reason   string    // "a is draining"
 	Waiting  string    // why it has not started; "" if it has, or does with this Decision
@@ -122,4 +126,28 @@ func Next(in Input) Plan {
 	}
 	c.aim()
 	return c.refine().schedule()
+}
+
+// BytesLeft estimates what the whole plan has yet to copy. Each shard counts once, and not at
+// all once a config has moved it. A replica counts in full until it votes.
+func BytesLeft(in Input) (total int64) {
+	c := newCluster(in)
+	if in.Version < version.V3 || !c.automatic() {
+		return 0
+	}
+	c.aim()
+	c = c.refine()
+	c.batch = len(in.Config.Owners)
+	for _, m := range c.planShards() {
+		bytes := c.load(int(m.id)).Bytes
+		total += bytes
+		if slices.ContainsFunc(c.changes, func(ch change) bool { return ch.group == m.from && ch.urgency == evenOut }) {
+			m.from.bytes -= bytes // Its replica moves after the shards.
+		}
+	}
+	for _, g := range filter(c.groups, func(g *group) bool { return g.Led }) {
+		newcomers := filter(g.target, func(h *host) bool { return !g.has(h, voter) })
+		total += g.bytes * int64(len(newcomers))
+	}
+	return total
 }

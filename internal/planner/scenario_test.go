@@ -22,6 +22,7 @@ import (
 //	down NAME..., up NAME..., remove NAME..., leave gid=, pause, resume, new-leader
 //	break NAME             its groups' replicas do not run
 //	voters n=              the wanted count of all groups
+//	min-groups n=, finalize
 //	load [MiB=] [traffic=] [gid=] [first=]   of each shard, or the first few of one group
 //	wait s=                let time pass, and show the plans that are logged
 //	plan                   show the plan
@@ -89,6 +90,10 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 		m.decide(m.in.Layout.Pause(d.Cmd == "pause"))
 	case "voters":
 		m.in.Replicas = number(t, d, "n", 0)
+	case "min-groups":
+		m.in.MinGroups = number(t, d, "n", 0)
+	case "finalize":
+		m.in.Version = version.V4
 	case "load":
 		left := number(t, d, "first", len(m.in.Shards))
 		for id, l := range m.in.Shards {

@@ -23,9 +23,6 @@ type shardMove struct {
 	reason   string
 }
 
-// batch is how many shards one config moves.
-func (c *cluster) batch() int { return max(8, len(c.in.Config.Owners)/64) }
-
 // planShards returns the next moves: out of leaving groups, else to fill groups after
 // the hosts have changed, else for load that has stayed uneven.
 func (c *cluster) planShards() []shardMove {
@@ -87,7 +84,11 @@ func (s *scheduler) moveShards(moves []shardMove) (filling string) {
 		same := func(o shardMove) bool { return o.from == m.from && o.to == m.to }
 		step := Step{Kind: MoveShards, GID: m.to.GID, Reason: m.reason, Waiting: cmp.Or(wait, s.shardObstacle(m))}
 		step.Action = fmt.Sprintf("move %s from %s to %s", count(len(filter(moves, same)), "shard"), m.from.name(), m.to.name())
-		if s.steps = append(s.steps, step); step.Waiting == "" {
+		for _, m := range filter(moves, same) {
+			step.Bytes += s.load(int(m.id)).Bytes
+		}
+		s.steps = append(s.steps, step)
+		if step.Waiting == "" {
 			d.Moves = append(d.Moves, apply(filter(moves, same), func(m shardMove) layout.Move { return layout.Move{Shard: m.id, To: m.to.GID} })...)
 			d.Layout.ByTraffic = d.Layout.ByTraffic || s.memory.Leveling
 		}

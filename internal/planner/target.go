@@ -43,7 +43,7 @@ func (c *cluster) aim() {
 
 // apportion gives each automatic host its share, and counts what it has.
 func (c *cluster) apportion() {
-	hosts, groups := c.autoHosts(), max(1, len(filter(c.groups, (*group).stays)), c.wantedGroups(c.autoHosts()))+c.extra
+	hosts, groups := c.autoHosts(), max(1, len(filter(c.groups, (*group).stays)), c.wantedGroups(c.autoHosts()).groups)+c.extra
 	most := func(h *host) float64 { return min(1, float64(h.MaxReplicas)/float64(groups)) }
 	for h, share := range shares(hosts, c.in.Replicas, zoneLimit(hosts, c.in.Replicas), most) {
 		h.share = share

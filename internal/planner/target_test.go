@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"shardkv/internal/layout"
+	"shardkv/internal/version"
 )
 
 // A fleet says what its nth host is like.
@@ -75,6 +76,35 @@ func TestSmallClustersMeetTheTargets(t *testing.T) {
 	for _, f := range fleets[:4] {
 		if deviation, worst, _ := f.grow(t, 6); deviation > 0.15 || worst > 2 {
 			t.Errorf("%s: a host is %.0f%% off its share, or %.2f times its bytes were copied", f.name, 100*deviation, worst)
+		}
+	}
+}
+
+// Splitting the only group moves no shard twice, and no replica after its shards.
+func TestGrowthFromOneGroup(t *testing.T) {
+	for _, f := range fleets[:2] {
+		for _, hosts := range []int{4, 5, 6, 9} {
+			m := newModel(t, f.shards, f.replicas)
+			m.in.Version = version.V4
+			for range f.replicas {
+				f.add(m)
+			}
+			m.settle()
+			m.fill()
+			data := m.bytes(layout.FirstGID)
+			for range hosts - f.replicas {
+				f.add(m)
+			}
+			announced := BytesLeft(m.input())
+			m.settle()
+			moved := data - m.bytes(layout.FirstGID)
+			if left := BytesLeft(m.input()); max(announced-moved, moved-announced) > moved/50 || left != 0 {
+				t.Errorf("%s were announced, %s moved, and %s are left", size(announced), size(moved), size(left))
+			}
+			t.Logf("%s, %d hosts: %.2f times the data was copied", f.name, hosts, float64(m.copied)/float64(data))
+			if m.copied != moved*int64(f.replicas) || m.deviation() > 0.15 {
+				t.Errorf("%s left the group and %s were copied; a host is %.2f off", size(moved), size(m.copied), m.deviation())
+			}
 		}
 	}
 }

@@ -17,6 +17,9 @@ func (c *cluster) warn() {
 		say("no group is left for %s: the number of shards, a small zone, roles.max_replicas or disk space limits the groups", names(idle))
 	}
 	if len(hosts) >= voters {
+		if most := max(c.groupsForSetting(hosts), len(c.freeGroups()), 1); most < c.in.MinGroups {
+			say("cluster.min_groups is %d, but the number of shards or roles.max_replicas allows only %s", c.in.MinGroups, count(most, "group"))
+		}
 		spread, anywhere := shares(hosts, voters, zoneLimit(hosts, voters), whole), shares(hosts, voters, voters, whole)
 		for _, zone := range byZone(hosts) {
 			if h := zone[0]; h.Zone != "" && spread[h] > 1.25*anywhere[h] {

@@ -51,6 +51,7 @@ func (ch change) step() Step {
 	}
 	if ch.to != nil {
 		s.To = ch.to.Name
+		s.Bytes = g.bytes
 	}
 	switch {
 	case ch.kind == CreateGroup:

@@ -143,6 +143,7 @@ var keys = map[string]func(*Config, any) string{
 	"cluster.placement":       text(func(c *Config) *string { return &c.Cluster.Placement }),
 	"cluster.ctrler_replicas": count(func(c *Config) *int { return &c.Cluster.CtrlerReplicas }),
 	"cluster.group_replicas":  count(func(c *Config) *int { return &c.Cluster.GroupReplicas }),
+	"cluster.min_groups":      minGroups,
 	"cluster.replace_after":   replaceAfter,
 	"cluster.rebalance_after": rebalanceAfter,
 

@@ -77,6 +77,14 @@ func maxReplicas(c *Config, v any) string {
 	return count(func(c *Config) *int { return &c.Roles.MaxReplicas })(c, v)
 }
 
+// minGroups refuses 0, which in a Config stands for the default.
+func minGroups(c *Config, v any) string {
+	if v == int64(0) {
+		return "0 is too few: want 1 or more"
+	}
+	return count(func(c *Config) *int { return &c.Cluster.MinGroups })(c, v)
+}
+
 func weight(c *Config, v any) string {
 	if n, ok := v.(int64); ok {
 		v = float64(n)

@@ -166,7 +166,7 @@ func TestClusterThatHasNotFormed(t *testing.T) {
 func TestPlan(t *testing.T) {
 	specs := harness.Automatic(4)
 	specs[3].Name, specs[3].Zone = "<b>d", markupKey
-	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
+	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3, MinGroups: 3}, specs...)
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
 	rebalance := func(verb string) {

@@ -26,6 +26,7 @@ func beginAuto(t *testing.T, seed uint64, hosts, first int, replaceAfter string)
 	t.Helper()
 	w := newWorld(t, harness.Automatic(hosts))
 	w.cluster.ReplaceAfter, w.cluster.RebalanceAfter = replaceAfter, "5s"
+	w.cluster.MinGroups = 3
 	for _, m := range w.members[:first] {
 		must(t, m.up())
 	}

@@ -29,6 +29,7 @@ type Settings struct {
 	Redirect                      bool     // client.redirect
 	ReplaceAfter                  string   // cluster.replace_after
 	RebalanceAfter                string   // cluster.rebalance_after
+	MinGroups                     int      // cluster.min_groups
 	TLS                           bool     // on the peer, Redis and HTTP ports; the harness uses it too
 	AcceptKeys                    []string // gossip.accept_keys
 

@@ -54,6 +54,9 @@ func (n *Node) config() string {
 	if c.RebalanceAfter != "" {
 		fmt.Fprintf(&b, "rebalance_after = %q\n", c.RebalanceAfter)
 	}
+	if c.MinGroups > 0 {
+		fmt.Fprintf(&b, "min_groups = %d\n", c.MinGroups)
+	}
 	if c.Placement != "" {
 		fmt.Fprintf(&b, "placement = %q\n", c.Placement)
 	}

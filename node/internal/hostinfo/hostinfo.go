@@ -17,6 +17,10 @@ type Host struct {
 	Seed        bool  // its own gossip.join names it
 	Free        int64 // bytes of its disk, rounded down so that the report seldom changes
 	Short       bool  // its disk should take no more data
+
+	// These are sent from cluster version 4 on.
+	MinGroups int   // cluster.min_groups; 0 in an earlier version
+	MinFree   int64 // bytes below which its disk is short
 }
 
 // Append appends the encoding that Read reads.
@@ -36,4 +40,21 @@ func Read(r *wire.Reader) Host {
 		r.Fail("weight %v", h.Weight)
 	}
 	return h
+}
+
+// AppendV4 appends the fields of version 4 if they are set. They end a report.
+func (h Host) AppendV4(b []byte) []byte {
+	if h.MinGroups == 0 {
+		return b
+	}
+	return wire.AppendUvarints(b, uint64(h.MinGroups), uint64(h.MinFree))
+}
+
+// ReadV4 reads what AppendV4 wrote.
+func (h *Host) ReadV4(r *wire.Reader) {
+	h.MinGroups = r.Int(math.MaxInt32)
+	h.MinFree = int64(r.Uvarint())
+	if h.MinGroups == 0 {
+		r.Fail("min_groups 0")
+	}
 }

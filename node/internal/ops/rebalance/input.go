@@ -21,12 +21,13 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 	in := planner.Input{
 		Now: wake.Monotonic(), Memory: r.memory, Timing: s.cfg.Timing, Shards: r.loads.shards,
 		Version: state.Version(), Layout: state.Layout(), Config: state.Newest(), Removed: state.Hosts().Removed,
-		Ring: cluster.Placement == config.Ring,
+		Ring: cluster.Placement == config.Ring, MinGroups: s.cfg.MinGroups,
 	}
 	var counts []reconcile.Count
 	for id, n := range t.Nodes {
 		if h := n.Report.Host; n.Answers && h.Weight > 0 && !in.Removed[id] { // A report from before the upgrade has no weight.
 			in.Hosts = append(in.Hosts, hostOf(n.Report))
+			in.MinGroups = max(in.MinGroups, h.MinGroups)
 			if h.Auto {
 				counts = append(counts, n.Report.Counts.Group)
 			}
@@ -56,7 +57,7 @@ func anyAutomatic(t *peers.Table) bool {
 
 func hostOf(r peers.Report) planner.Host {
 	h := planner.Host{
-		Name: r.Name, Free: r.Host.Free, Short: r.Host.Short, Holds: slices.Clone(r.Withdrawn),
+		Name: r.Name, Free: r.Host.Free, MinFree: r.Host.MinFree, Short: r.Host.Short, Holds: slices.Clone(r.Withdrawn),
 		Host: layout.Host{ID: r.Node, Zone: r.Host.Zone, Weight: r.Host.Weight, Auto: r.Host.Auto, MaxReplicas: r.Host.MaxReplicas, Seed: r.Host.Seed},
 	}
 	for _, replica := range r.Replicas {

@@ -42,6 +42,7 @@ func appendGID(b []byte, gid shard.GID) []byte { return binary.AppendUvarint(b, 
 // Config is what a Service needs.
 type Config struct {
 	Self, Name string // id and name of this node
+	MinGroups  int    // this node's setting; the others report theirs from version 4 on
 	Timing     planner.Timing
 	Net        peercall.Network
 	Peers      *peers.Peers

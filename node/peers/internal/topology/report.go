@@ -73,7 +73,7 @@ func (p Report) Append(b []byte) []byte {
 	if p.Host == (hostinfo.Host{}) {
 		return b
 	}
-	return shard.AppendGIDs(p.Host.Append(b), p.Withdrawn)
+	return p.Host.AppendV4(shard.AppendGIDs(p.Host.Append(b), p.Withdrawn))
 }
 
 // ReadReport reads what Append wrote.
@@ -91,6 +91,9 @@ func ReadReport(r *wire.Reader) Report {
 	}
 	if r.Len() > 0 {
 		p.Host, p.Withdrawn = hostinfo.Read(r), shard.ReadGIDs(r)
+	}
+	if r.Len() > 0 {
+		p.Host.ReadV4(r)
 	}
 	return p
 }

@@ -20,6 +20,10 @@ func TestHostFollowsTheReleasedFields(t *testing.T) {
 	if got := old.Append(nil); !bytes.Equal(got, released) {
 		t.Errorf("without a host: %q", got)
 	}
+	if got := full.Append(nil); !bytes.HasSuffix(got, shard.AppendGIDs(nil, full.Withdrawn)) {
+		t.Errorf("at version 3: %q", got)
+	}
+	full.Host.MinGroups, full.Host.MinFree = 3, 1<<30
 	r := wire.NewReader(full.Append(nil))
 	if got := ReadReport(r); r.Close() != nil || !reflect.DeepEqual(got, full) {
 		t.Errorf("got %+v, %v", got, r.Err())
