@@ -26,7 +26,7 @@ func (n *Node) clientReady() error {
 func (n *Node) openSentinel(context.Context) error {
 	n.sentinel = sentinel.New(sentinel.Config{
 		Self: sentinel.Node{ID: n.dir.Node(), Name: n.cfg.Name, Addr: n.cfg.Advertise.Client},
-		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch,
+		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent,
 		Serves: func() bool { return n.clientReady() == nil && reach.AnyGroup(n.peers.Table()) },
 		Evict:  func() { n.redis.CloseClients() },
@@ -42,6 +42,21 @@ func (n *Node) otherSentinels() (others []sentinel.Node) {
 	}
 	slices.SortFunc(others, func(a, b sentinel.Node) int { return cmp.Compare(a.Name, b.Name) })
 	return others
+}
+
+// onlyLeader returns the node that leads the cluster's only group, or "". Nodes of earlier
+// releases choose the master by name, so beside them no leader is preferred.
+func (n *Node) onlyLeader() string {
+	t := n.peers.Table()
+	if len(t.Config.Groups) != 1 {
+		return ""
+	}
+	for _, peer := range t.Nodes {
+		if peer.Answers && peer.Supports < version.V4 {
+			return ""
+		}
+	}
+	return t.Leaders[t.Config.GIDs()[0]]
 }
 
 func (n *Node) logSwitch(from, to sentinel.Node) {

@@ -21,6 +21,7 @@ func (n *Node) openSupervisor(context.Context) (err error) {
 	n.replicas, err = supervisor.New(supervisor.Config{
 		Name: n.cfg.Name, Shards: n.cfg.Cluster.Shards, Roles: n.cfg.Roles, Dir: n.dir, Disk: n.disk, Log: n.log,
 		OpenGroup: n.openGroup, OpenCtrler: n.openCtrler, CtrlerChanged: n.followCtrler,
+		Master: func() string { return n.sentinel.Serving() },
 	})
 	return err
 }

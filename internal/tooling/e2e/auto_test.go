@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -48,7 +49,7 @@ func TestAutoGrowAndDrain(t *testing.T) {
 	for i := range specs {
 		specs[i].Zone = ""
 	}
-	c := newCluster(t, harness.Settings{Shards: 32, CtrlerReplicas: 3, GroupReplicas: 3, RebalanceAfter: "2s"}, specs...)
+	c := newCluster(t, harness.Settings{Shards: 32, CtrlerReplicas: 3, GroupReplicas: 3, MinGroups: 3, RebalanceAfter: "2s"}, specs...)
 	a, b, d := c.Nodes[0], c.Nodes[1], c.Nodes[3]
 	must(t, c.Start(c.Nodes[:3]...))
 	awaitRest(t, c)
@@ -90,6 +91,67 @@ func TestAutoGrowAndDrain(t *testing.T) {
 	}))
 }
 
+// Three hosts get one group, whose leadership returns to the Sentinel master. Three more split it.
+func TestAutoGrowsFromOneGroup(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, harness.Settings{Shards: 24, CtrlerReplicas: 3, GroupReplicas: 3, RebalanceAfter: "2s"}, harness.Automatic(6)...)
+	first := c.Nodes[:3]
+	must(t, c.Start(first...))
+	if groups := awaitRest(t, c).Groups; len(groups) != 1 {
+		t.Fatalf("three hosts have %d groups", len(groups))
+	}
+	targets := func() []workload.Target { return clientTargets(c)[:3] }
+	must(t, workload.Fill(targets(), 50))
+	l := workload.Start(2, 1, targets)
+	stop := sync.OnceFunc(l.Stop)
+	defer stop()
+
+	master := awaitMasterLeads(t, c, first)
+	must(t, master.Pause())
+	must(t, harness.Await(leaderBound, func(ctx context.Context) error {
+		for _, n := range first {
+			if n == master {
+				continue
+			}
+			if m, _ := n.Metrics(ctx); m[`shardkv_raft_leader{group="1001"}`] > 0 {
+				return nil
+			}
+		}
+		return errors.New("no other node leads")
+	}))
+	must(t, master.Resume())
+	t.Logf("the master was %s and is %s", master.Name, awaitMasterLeads(t, c, first).Name)
+
+	must(t, c.Start(c.Nodes[3:]...))
+	groups := awaitRest(t, c).Groups
+	if len(groups) != 6 {
+		t.Errorf("six hosts have %d groups", len(groups))
+	}
+	t.Logf("the first group keeps %d of %d shards", groups[0].Shards, c.Shards)
+	stop()
+	wantLegal(t, l)
+	if faults := workload.Filled(clientTargets(c), 50); len(faults) > 0 {
+		t.Errorf("%q", faults)
+	}
+	replicasEqual(t, master)
+}
+
+// awaitMasterLeads waits until the nodes agree that the Sentinel master leads the first group.
+func awaitMasterLeads(t *testing.T, c *harness.Cluster, nodes []*harness.Node) (master *harness.Node) {
+	t.Helper()
+	must(t, harness.Await(restBound, func(ctx context.Context) error {
+		master = awaitMaster(t, c, nil, nodes...)
+		for _, n := range nodes {
+			s, err := n.Status(ctx)
+			if err != nil || len(s.Groups) == 0 || s.Groups[0].Leader != master.Name {
+				return fmt.Errorf("the master is %s, and %s sees %+v, %v", master.Name, n.Name, s.Groups, err)
+			}
+		}
+		return nil
+	}))
+	return master
+}
+
 // However many hosts gossip.join names, those that start at once form one cluster.
 func TestAutoFormsOnce(t *testing.T) {
 	for _, seeds := range []int{1, 3, 6} {
@@ -121,7 +183,7 @@ func TestAutoFormsOnce(t *testing.T) {
 // Two of three hosts are lost for good, and two new ones take their place.
 func TestAutoRecoversFromOneHost(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3, RebalanceAfter: "2s"}, harness.Automatic(5)...)
+	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3, MinGroups: 3, RebalanceAfter: "2s"}, harness.Automatic(5)...)
 	a := c.Nodes[0]
 	must(t, c.Start(c.Nodes[:3]...))
 	groups := awaitRest(t, c).Groups

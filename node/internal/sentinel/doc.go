@@ -10,4 +10,6 @@
 //     of them answer, and none hears the master. So neither one broken link nor a node that is
 //     being cut off causes a switch, and a former master that returns does not take over again.
 //   - The successor is the serving node whose name sorts first, so simultaneous choices agree.
+//   - In a cluster of one group, its leader is preferred. Later leaders hand over to the master.
+//     If none does, as when the master's disk is slow, the master names the leader instead.
 package sentinel

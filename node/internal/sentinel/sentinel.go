@@ -21,6 +21,9 @@ const (
 	vouchFor    = time.Second     // a node that heard the master so recently prevents a switch
 	downAfter   = 2 * time.Second // without an answer, the master is missed
 	evictEvery  = 2 * time.Second // see Config.Evict
+
+	// followAfter is ample time for a leader to hand over to a master that is fit to lead.
+	followAfter = 10 * time.Second
 )
 
 var exchangeCall = peercall.New(transport.KindSentinel, peercall.JSON[message](), peercall.JSON[message]())
@@ -45,6 +48,8 @@ type Config struct {
 	Net    peercall.Network
 	Others func() []Node // those that answer and know this protocol, by name
 	Serves func() bool   // whether this node is of use to clients
+	// Leader returns the id of the node that leads the cluster's only group; otherwise "".
+	Leader func() string
 	// Publish sends an event to this node's subscribers. Every other node tells its own.
 	Publish func(channel, payload string)
 	// Switched is told of each change of the master's address, in order.
@@ -58,6 +63,8 @@ type Config struct {
 type Service struct {
 	cfg      Config
 	electing singleflight.Group
+
+	ledElsewhere time.Time // since when this node is the master and another leads; only Run uses it
 
 	mu        sync.Mutex
 	master    Master
@@ -101,6 +108,14 @@ func (s *Service) Master() (m Master, ok bool) {
 	return own.Master, own.Master.Epoch > 0 && (own.Serves || own.Vouches)
 }
 
+// Serving returns the id of the master if it is heard to serve; otherwise "". It makes no choice.
+func (s *Service) Serving() string {
+	if own := s.message(); own.Vouches {
+		return own.Master.ID
+	}
+	return ""
+}
+
 // Run watches the master until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	var served bool
@@ -118,6 +133,7 @@ func (s *Service) Run(ctx context.Context) {
 			evictAt = time.Now().Add(evictEvery)
 		}
 		s.probe(ctx, turn)
+		s.followLeader(ctx)
 		s.announce()
 	}
 }
@@ -155,6 +171,29 @@ func (s *Service) probe(ctx context.Context, turn int) {
 	}
 }
 
+// followLeader has a master that does not get the leadership name the leader as its successor.
+func (s *Service) followLeader(ctx context.Context) {
+	old := s.message().Master
+	if old.ID != s.cfg.Self.ID {
+		s.ledElsewhere = time.Time{}
+		return
+	}
+	switch leader := s.cfg.Leader(); {
+	case leader == "" || leader == old.ID:
+		s.ledElsewhere = time.Time{}
+	case s.ledElsewhere.IsZero():
+		s.ledElsewhere = time.Now()
+	case time.Since(s.ledElsewhere) >= followAfter:
+		answers := s.exchange(ctx, []Node{{ID: leader}})
+		if len(answers) == 0 {
+			s.ledElsewhere = time.Time{} // A broken link says nothing against this node.
+		} else if m := answers[0]; m.Serves && m.Master == old {
+			s.adopt(Master{m.From, old.Epoch + 1})
+			s.exchange(ctx, s.cfg.Others())
+		}
+	}
+}
+
 // elect chooses a successor for old, unless the other nodes know better.
 func (s *Service) elect(ctx context.Context, old Master) {
 	s.electing.Do("", func() (any, error) {
@@ -163,7 +202,7 @@ func (s *Service) elect(ctx context.Context, old Master) {
 		if len(others) > 0 && len(answers) <= len(others)/2 {
 			return nil, nil
 		}
-		if next, ok := successor(old, append(answers, s.message())); ok {
+		if next, ok := successor(old, s.cfg.Leader(), append(answers, s.message())); ok {
 			s.adopt(next)
 			s.exchange(ctx, others)
 		}
@@ -172,12 +211,13 @@ func (s *Service) elect(ctx context.Context, old Master) {
 }
 
 // successor returns the master after old, given what the nodes say. ok is false if old is to stay.
-func successor(old Master, all []message) (next Master, ok bool) {
+func successor(old Master, leader string, all []message) (next Master, ok bool) {
 	for _, m := range all {
 		if m.Master != old || m.Serves && m.Vouches {
 			return Master{}, false
 		}
-		if m.Serves && (!ok || m.From.Name < next.Name) {
+		better := !ok || m.From.ID == leader || next.ID != leader && m.From.Name < next.Name
+		if m.Serves && better {
 			next, ok = Master{m.From, old.Epoch + 1}, true
 		}
 	}

@@ -23,6 +23,7 @@ type world struct {
 	hosts  []*host
 	broken map[[2]int]time.Time // since when
 	calls  int
+	leader string
 }
 
 type host struct {
@@ -61,6 +62,10 @@ func (h *host) start() {
 		Names: []string{"mymaster"},
 		Publish: func(channel, payload string) {
 			h.w.locked(func() { h.published = append(h.published, channel+" "+payload) })
+		},
+		Leader: func() (id string) {
+			h.w.locked(func() { id = h.w.leader })
+			return id
 		},
 		Serves: func() (serves bool) {
 			h.w.locked(func() { serves = !h.closing })
@@ -251,4 +256,31 @@ func TestRandomFaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMasterFollowsALeaderThatStays(t *testing.T) {
+	simulate(t, 3, func(w *world) {
+		lead := func(host int, d time.Duration) {
+			w.locked(func() { w.leader = w.hosts[host].node.ID })
+			w.pass(d)
+		}
+		lead(1, time.Second)
+		w.expect("111")
+		for range 3 { // The leadership comes back in time.
+			lead(2, followAfter/2)
+			lead(1, time.Second)
+		}
+		w.expect("111")
+		w.cut(1, 2)
+		lead(2, time.Minute)
+		w.expect("111")
+		w.heal()
+		w.pass(time.Minute)
+		w.expect("222")
+		for _, h := range w.hosts {
+			if h.switches != 1 || h.evicted != 0 || h.Serving() != "id-n2" {
+				t.Errorf("%s: %d switches, %d evictions, and %q serves", h.node.Name, h.switches, h.evicted, h.Serving())
+			}
+		}
+	})
 }

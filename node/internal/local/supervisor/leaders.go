@@ -19,6 +19,7 @@ const (
 	balanceEvery    = 20 * time.Second
 	balanceTimeout  = 5 * time.Second
 	stepDownTimeout = 3 * time.Second
+	masterEvery     = time.Second
 )
 
 // StepDown transfers every leadership of this node to another voter.
@@ -45,18 +46,65 @@ func (s *Supervisor) StepDown() {
 func (s *Supervisor) balanceLeaders(ctx context.Context) {
 	for wake.Sleep(ctx, balanceEvery) {
 		gid, targets := uneven(s.cfg.Dir.Node(), s.peers.Table().Leaders, s.liveVoters)
-		g := s.Group(gid)
-		if g == nil {
+		if len(targets) == 0 {
 			continue
 		}
 		s.cfg.Log.Info("hands a group over: this node leads more than others", "group", gid, "to", targets)
-		ctx, cancel := context.WithTimeout(ctx, balanceTimeout)
-		err := g.HandOver(ctx, func(server string) bool { return slices.Contains(targets, shard.NodeOf(server)) })
-		cancel()
-		if err != nil {
-			s.cfg.Log.Warn("leadership stays", "group", gid, "reason", err)
+		s.handOver(ctx, gid, targets...)
+	}
+}
+
+// followMaster transfers a cluster's only group to the node that has the Sentinel clients.
+func (s *Supervisor) followMaster(ctx context.Context) {
+	var last string
+	for wake.Sleep(ctx, wake.Together(masterEvery)) {
+		gid, master := s.awayFromMaster()
+		// A master that has stepped down to stop is no longer named in the next round.
+		confirmed := master != "" && master == last
+		last = master
+		if confirmed && s.handOver(ctx, gid, master) {
+			// A master that loses the lead again meanwhile follows the leader instead.
+			wake.Sleep(ctx, balanceEvery)
+			last = ""
 		}
 	}
+}
+
+// awayFromMaster returns the cluster's only group and the Sentinel master, if this node leads
+// the group and the master is another voter that is to stay.
+func (s *Supervisor) awayFromMaster() (gid shard.GID, master string) {
+	t, self := s.peers.Table(), s.cfg.Dir.Node()
+	if len(t.Config.Groups) != 1 {
+		return 0, ""
+	}
+	gid = t.Config.GIDs()[0]
+	master = s.cfg.Master()
+	if t.Leaders[gid] != self || master == self || !slices.Contains(s.liveVoters(gid), master) {
+		return 0, ""
+	}
+	if s.peers.Registry().Layout.Unassigned(t.Nodes[master].Name, gid) {
+		return 0, ""
+	}
+	return gid, master
+}
+
+// handOver transfers a group to one of these nodes. tried is false if none is fit to lead.
+func (s *Supervisor) handOver(ctx context.Context, gid shard.GID, nodes ...string) (tried bool) {
+	g := s.Group(gid)
+	if g == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, balanceTimeout)
+	defer cancel()
+	err := g.HandOver(ctx, func(server string) bool {
+		wanted := slices.Contains(nodes, shard.NodeOf(server))
+		tried = tried || wanted
+		return wanted
+	})
+	if err != nil {
+		s.cfg.Log.Warn("leadership stays", "group", gid, "reason", err)
+	}
+	return tried
 }
 
 func (s *Supervisor) liveVoters(gid shard.GID) (nodes []string) {

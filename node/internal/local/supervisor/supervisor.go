@@ -33,6 +33,7 @@ type Config struct {
 	OpenGroup     func(context.Context, *datadir.Replica) (*group.Group, error)
 	OpenCtrler    func(context.Context, *datadir.Replica) (*ctrler.Replica, error)
 	CtrlerChanged func(*ctrler.Replica) // called once it is open and after each change of its state
+	Master        func() string         // optional: the id of the node that Sentinel clients use, or ""
 }
 
 // Disk is the disk under the replicas; *datadir.Disk.
@@ -134,6 +135,9 @@ func (s *Supervisor) Run(ctx context.Context, p Peers, a Assignments) {
 		s.start(ctx, sl)
 	}
 	s.running.Go(func() { s.balanceLeaders(ctx) })
+	if s.cfg.Master != nil {
+		s.running.Go(func() { s.followMaster(ctx) })
+	}
 	if s.cfg.Roles.Auto {
 		s.followAssignments(ctx)
 	}
