@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/wire"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/lsm"
 	"shardkv/store/internal/memtable"
@@ -25,6 +27,10 @@ type database struct {
 	conf  Config
 	latch *fault.Latch
 	tree  *lsm.Tree
+
+	gaps     memtable.Gaps
+	crossed  atomic.Int64 // tombstones in long runs that scans have stepped over
+	replayTo uint64       // the highest index in the tables when they were opened
 
 	writing       sync.Mutex // serializes writes to the active memtable and its rotation
 	flushing      sync.Mutex
@@ -56,16 +62,28 @@ func openDatabase(dir string, conf Config, m Meta) (db *database, err error) {
 	if err == nil && m.Index > 0 && !bytes.Equal(mark, m.mark()) {
 		err = fault.BadFile(dir, fmt.Errorf("the rows are not those of the checkpoint at index %d", m.Index))
 	}
+	if err == nil {
+		db.replayTo, err = db.flushedIndex()
+	}
 	if err != nil {
 		return nil, errors.Join(err, db.close())
 	}
 	return db, nil
 }
 
+// flushedIndex returns the highest index that a table holds.
+func (db *database) flushedIndex() (uint64, error) {
+	mark, _, err := db.tree.Get(metaKey, math.MaxUint64)
+	r := wire.NewReader(mark)
+	r.Version(metaVersion, "meta row")
+	return r.Uvarint(), err
+}
+
 // add puts the writes of a batch into the active memtable and publishes them.
 func (db *database) add(m Meta, writes []memtable.Write) {
 	db.writing.Lock()
 	defer db.writing.Unlock()
+	db.gaps.Split(writes)
 	db.active().Add(m.Index, writes)
 	db.publish(m)
 }

@@ -57,26 +57,42 @@ func (r *reading) scan(b memtable.Bounds, fn visit) error {
 	if b.Lo = max(b.Lo, string(rune(ownRows+1))); b.Empty() {
 		return r.db.latch.Err()
 	}
-	return r.db.tree.Scan(r.index, b, func(disk *lsm.Iterator) error {
-		return r.merge(b, memtable.NewIterator(r.sorted, r.memtables, r.index, b), disk, fn)
-	})
+	run := tombstoneRun{db: r.db, index: r.index, own: r.sorted, bounds: b}
+	for seek := true; seek && !run.bounds.Empty(); {
+		err := r.db.tree.Scan(r.index, run.bounds, func(disk *lsm.Iterator) (err error) {
+			seek, err = r.merge(&run, memtable.NewIterator(run.own, r.memtables, r.index, run.bounds), disk, fn)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	run.end()
+	return nil
 }
 
-// merge visits the rows of both iterators. A row in memory hides that on disk.
-func (r *reading) merge(b memtable.Bounds, mem *memtable.Iterator, disk *lsm.Iterator, fn visit) error {
+// merge visits the rows of both iterators, until the end or a gap to seek past. A row in
+// memory hides that on disk.
+func (r *reading) merge(run *tombstoneRun, mem *memtable.Iterator, disk *lsm.Iterator, fn visit) (seek bool, err error) {
+	b := run.bounds
 	for {
 		newer := mem.Current()
 		w, err := disk.Current()
 		if err = cmp.Or(err, r.db.latch.Err()); err != nil || w.Row == nil && newer.Row == nil {
-			return err
+			return false, err
 		}
 		inMemory, onDisk := !b.Before(w.Row, newer.Row), !b.Before(newer.Row, w.Row)
 		if inMemory {
 			w = newer
 		}
+		if !w.Delete {
+			run.end()
+		} else if run.step(w.Row) {
+			return true, nil
+		}
 		to, more := call(fn, w)
 		if !more {
-			return nil
+			return false, nil
 		}
 		if to != nil {
 			mem.SeekGE(to)

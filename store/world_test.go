@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io"
 	"maps"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,7 +18,6 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
-	"shardkv/internal/wire"
 	"shardkv/store/internal/memtable"
 	"shardkv/store/internal/storetest"
 )
@@ -283,9 +281,7 @@ func flush(t testing.TB, s *Store) {
 
 // flushedIndex returns the highest index that a table holds.
 func flushedIndex(t testing.TB, s *Store) uint64 {
-	mark, _, err := s.db.Load().tree.Get(metaKey, math.MaxUint64)
+	index, err := s.db.Load().flushedIndex()
 	check(t, err)
-	r := wire.NewReader(mark)
-	r.Version(metaVersion, "meta row")
-	return r.Uvarint()
+	return index
 }

@@ -61,8 +61,15 @@ type Table struct {
 	partitions map[Partition]*partition         // the same, for scans
 	ordered    btree.Map[Partition, *partition] // the same partitions
 	bytes      int64
-	pending    [][]rowVersion // batches that the maps still lack
-	numPending int            // versions in them
+	batches    []batch // oldest first
+	inserted   int     // so many of them are in the maps
+	numPending int     // versions in the others
+}
+
+// batch has the rows that were written at an index. Once it is inserted, it may hold other versions of them.
+type batch struct {
+	index    uint64
+	versions []rowVersion
 }
 
 // New returns a table sized for so many rows. Growing a map doubles its cost.
@@ -72,6 +79,9 @@ func New(base uint64, rows int) *Table {
 
 // Add adds a batch, in which the last write of a row wins.
 func (t *Table) Add(index uint64, writes []Write) {
+	if len(writes) == 0 {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	versions := make([]rowVersion, len(writes))
@@ -79,19 +89,19 @@ func (t *Table) Add(index uint64, writes []Write) {
 		versions[i] = rowVersion{Write: w, index: index}
 		t.bytes += int64(len(w.Row) + len(w.Value) + RowOverhead)
 	}
-	t.pending = append(t.pending, versions)
+	t.batches = append(t.batches, batch{index, versions})
 	if t.numPending += len(versions); t.numPending >= maxPending {
 		t.insertPending()
 	}
 }
 
 func (t *Table) insertPending() {
-	for _, versions := range t.pending {
-		for i := range versions {
-			t.insert(&versions[i])
+	for _, b := range t.batches[t.inserted:] {
+		for i := range b.versions {
+			t.insert(&b.versions[i])
 		}
 	}
-	t.pending, t.numPending = t.pending[:0], 0
+	t.inserted, t.numPending = len(t.batches), 0
 }
 
 func (t *Table) insert(v *rowVersion) {
