@@ -180,7 +180,7 @@ func (b *Batch) Commit(m Meta) error {
 		if err := db.admit(b.bytes); err != nil {
 			return err
 		}
-		if db.active().Size() < db.conf.MemTableBytes {
+		if db.active().Size() < db.conf.memtableLimit() {
 			break
 		}
 		_, err := db.flush()

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"shardkv/internal/fairshare"
 	"shardkv/store/internal/badgerx"
 	"shardkv/store/internal/lsm"
 	"shardkv/store/internal/sstable"
@@ -44,6 +45,9 @@ type Config struct {
 	MemTableBytes int64        // what a memtable holds before the writer has to wait until it is a table; default DefaultMemTable, minimum MinMemTable
 	ReserveBytes  int64        // free bytes of the file system below which no batch is begun; default DefaultReserve
 	Log           *slog.Logger // default: discard
+
+	// MemTables is shared with the other stores of a node, and may lower MemTableBytes. Optional.
+	MemTables fairshare.Pool
 
 	Spilled func(took time.Duration) // is called after each flush of a memtable; optional
 
@@ -83,6 +87,10 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	return c, nil
 }
+
+// memtableLimit returns the size at which the active memtable is full. The other half of the
+// store's share is for the one being flushed.
+func (c *Config) memtableLimit() int64 { return c.MemTables.Limit(2*c.MemTableBytes) / 2 }
 
 // Memory returns the bytes of Go heap that a store of this configuration may
 // take. Tables and their indexes are mapped and do not count.

@@ -63,11 +63,11 @@ func (db *database) writeTable(mem *memtable.Table, m Meta) error {
 // Pauses shrink as the next memtable fills, and end long before Pace sets in.
 func (db *database) flushThrottle(bytes int64) func(worked time.Duration) error {
 	last := db.lastFlush
-	if db.lastFlush = time.Now(); db.lastFlush.Sub(last) >= rareFlush || bytes >= db.conf.MemTableBytes {
+	if db.lastFlush = time.Now(); db.lastFlush.Sub(last) >= rareFlush || bytes >= db.conf.memtableLimit() {
 		return nil
 	}
 	pause := db.tree.Throttle(func() float64 {
-		return flushPause * max(0, 1-4*float64(db.active().Size())/float64(db.conf.MemTableBytes))
+		return flushPause * max(0, 1-4*float64(db.active().Size())/float64(db.conf.memtableLimit()))
 	})
 	return func(worked time.Duration) error { pause(worked); return nil }
 }
@@ -77,8 +77,8 @@ func (db *database) flushThrottle(bytes int64) func(worked time.Duration) error 
 // compaction. Once the memtable is full, Commit stalls, and all clients with it.
 func (s *Store) Pace(bytes int64) time.Duration {
 	db := s.db.Load()
-	left := db.conf.MemTableBytes - db.active().Size()
-	if left > db.conf.MemTableBytes/2 || !db.flushPending() && !db.tree.L0Full() {
+	left := db.conf.memtableLimit() - db.active().Size()
+	if left > db.conf.memtableLimit()/2 || !db.flushPending() && !db.tree.L0Full() {
 		return 0
 	}
 	return min(longestPace, stallTime*time.Duration(bytes)/time.Duration(max(left, 1)))
