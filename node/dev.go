@@ -104,7 +104,7 @@ func Dev(ctx context.Context, o DevOptions, out io.Writer) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}
-	limitMemory(o.node(0, dir), o.Nodes, o.Log)
+	limitMemory(planMemory(o.node(0, dir), o.Nodes), o.Nodes, o.Log)
 	nodes := make([]*Node, 0, o.Nodes)
 	defer func() { err = errors.Join(err, closeAll(nodes)) }()
 	type end struct {

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/acl"
+	"shardkv/internal/fairshare"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/membership"
@@ -23,6 +24,7 @@ import (
 	"shardkv/node/internal/local/clock"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/fdlimit"
+	"shardkv/node/internal/local/memplan"
 	"shardkv/node/internal/local/metrics"
 	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/local/security"
@@ -42,6 +44,7 @@ import (
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
+	"shardkv/store"
 )
 
 // Node is one process's part of a cluster.
@@ -49,7 +52,10 @@ type Node struct {
 	cfg     config.Config
 	log     *slog.Logger
 	metrics *metrics.Set
+	memory  memplan.Plan
 	budget  budget.Budget
+	shared  fairshare.Pools
+	blocks  *store.Cache
 	fds     fdlimit.Budget
 	clock   *wallClock
 	steady  *clock.Steady
@@ -112,14 +118,10 @@ func Run(ctx context.Context, c config.Config, log *slog.Logger) error {
 
 // Serve is Run for a node that reloads its configuration.
 func Serve(ctx context.Context, c config.Config, log *slog.Logger, r Reload) error {
-	limitMemory(c, 1, log)
+	limitMemory(PlanMemory(c), 1, log)
 	n, err := Open(ctx, c, log)
 	if err != nil {
 		return err
-	}
-	if held := len(n.replicas.Roles().Groups); held > mostGroups(c.Roles) { // A converted host may have more than it would be given.
-		c.Roles.MaxReplicas = held
-		limitMemory(c, 1, log)
 	}
 	for err == nil && ctx.Err() == nil {
 		select {
@@ -128,7 +130,7 @@ func Serve(ctx context.Context, c config.Config, log *slog.Logger, r Reload) err
 			n.reload(r)
 			if clients := n.reloaded.Load().applied.Client.MaxClients; clients != c.Client.MaxClients {
 				c.Client.MaxClients = clients
-				limitMemory(c, 1, log)
+				limitMemory(n.memory.WithClients(clients), 1, log)
 			}
 		case err = <-n.Failed():
 		}
@@ -171,7 +173,8 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	}
 	n.disk = datadir.NewDisk(c.DataDir, c.Storage.MinFree, n.log)
 	n.disk.Poll()
-	n.fds = fdlimit.Plan(maxClientsOf(c), mostGroups(c.Roles), nodes)
+	n.memory = planMemory(c, nodes)
+	n.fds = fdlimit.Plan(n.memory.Clients, mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openBudget, n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
 		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openClock, n.openBackups, n.openAPI, n.openRedis,
@@ -260,7 +263,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Timeout: c.Timeout, Table: n.peers, Sender: n.peers, Pending: n.budget.Commands,
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
 		Traffic: n.tracker, ClusterVersion: n.trans.Version,
-		Pages:   paging.New(n.dir.Node(), pinsOf(n.cfg), n.trans, n.replicas.Group),
+		Pages:   paging.New(n.dir.Node(), n.memory.Pins, n.trans, n.replicas.Group),
 		Querier: clockedQuerier{n}, LookedUp: n.metrics.Keyspace.LookedUp,
 	})
 	if err != nil {
@@ -281,8 +284,8 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Waiters: n.waiters, Broker: n.broker, Changes: n.changes, Users: n.users,
-		Redirect: n.cfg.Client.Redirect, OutputTotal: n.cfg.Memory.ClientOutput, Budget: n.budget, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
-		IdleTimeout: n.cfg.Client.IdleTimeout, Standalone: n.cfg.Client.Standalone,
+		Redirect: n.cfg.Client.Redirect, OutputTotal: n.memory.Budget.Clients, Budget: n.budget, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
+		IdleTimeout: n.cfg.Client.IdleTimeout, Standalone: n.cfg.Client.Standalone, TrackingBytes: int(n.memory.Tracking),
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.trans, Peers: n.livePeers, Notifications: n.notify,
 		Keyspace: n.keyspace, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,

@@ -103,7 +103,7 @@ func (n *Node) apply(next config.Config) error {
 	n.redis.CloseRevoked()
 	n.redis.SetIdleTimeout(next.Client.IdleTimeout)
 	n.redis.SetStandalone(next.Client.Standalone)
-	n.limiter.SetClients(maxClientsOf(next))
+	n.limiter.SetClients(n.memory.WithClients(next.Client.MaxClients).Clients)
 	return nil
 }
 

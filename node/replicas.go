@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/migrate/driver"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/supervisor"
@@ -44,7 +45,11 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 			Bounds: consensus.Bounds{CacheBytes: n.cfg.Memory.LogCache},
 		},
 		Wall: n.steady.Now, HostClock: n.clocks, Disk: n.disk.State, Version: n.trans.Version, QueueBytes: n.cfg.Memory.Batches, Log: n.logOf(gid),
-		Store:   store.Config{ReserveBytes: datadir.StoreReserve, MemTableBytes: n.cfg.Memory.Memtable},
+		Store: store.Config{
+			ReserveBytes: datadir.StoreReserve, MemTableBytes: n.cfg.Memory.Memtable, MemTables: n.shared.Memtables, Cache: n.blocks,
+			Compress: func() bool { return n.cfg.Storage.Compression && n.trans.Version() >= version.V4 },
+		},
+		Shared:  n.shared,
 		Compare: group.Compare{Every: n.cfg.Groups.CompareInterval, Throttle: &n.compareReads},
 		Peers:   n.peers, Configs: n.peers, Donors: n.peers, Latencies: n.peers.Latencies,
 		Goal:     func() reconcile.Goal { return n.admin.Goal(gid) },

@@ -33,16 +33,19 @@ func (c *command) check() *ucli.Command {
 			if w := cfg.Warning(); w != "" {
 				warnings = append([]string{w}, warnings...)
 			}
+			memory := node.PlanMemory(cfg)
+			warnings = append(warnings, memory.Warnings()...)
 			for _, w := range warnings {
 				c.warn([]string{ctx.Args().First() + ": " + w})
 			}
 			if raw {
 				return c.printJSON(struct {
-					OK      bool   `json:"ok"`
-					Name    string `json:"name"`
-					Cluster string `json:"cluster"`
-					Memory  int64  `json:"memory_bytes"`
-				}{true, cfg.Name, cfg.Cluster.Name, node.Sum(node.Memory(cfg))})
+					OK      bool     `json:"ok"`
+					Name    string   `json:"name"`
+					Cluster string   `json:"cluster"`
+					Memory  int64    `json:"memory_bytes"`
+					Lowered []string `json:"lowered_limits,omitempty"`
+				}{true, cfg.Name, cfg.Cluster.Name, memory.Sum(), memory.Lowered()})
 			}
 			return c.print(fmt.Sprintf("%s is fine: node %s of cluster %s, %s\n", ctx.Args().First(), cfg.Name, cfg.Cluster.Name, rolesOf(cfg)) + memoryOf(cfg))
 		},
@@ -58,16 +61,20 @@ func loadConfig(path string, h config.Host) (config.Config, error) {
 	return cfg, err
 }
 
-// memoryOf is the table of what the node's memory may go to.
+// memoryOf is the table of what the node's memory may go to, and of the limits that this lowers.
 func memoryOf(cfg config.Config) string {
 	const mib = 1 << 20
-	shares := node.Memory(cfg)
+	plan := node.PlanMemory(cfg)
 	var b strings.Builder
-	fmt.Fprintf(&b, "memory: %d MiB at most, nine tenths of which are the default of GOMEMLIMIT\n", node.Sum(shares)/mib)
-	for _, s := range shares {
-		if s.Times > 0 {
-			fmt.Fprintf(&b, "%8.1f MiB  %s%s\n", float64(s.Bytes*int64(s.Times))/mib, s.What, times(s.Times))
-		}
+	fmt.Fprintf(&b, "memory: %d MiB at most, given %s\n", plan.Sum()/mib, plan.Source())
+	for _, part := range plan.Parts() {
+		fmt.Fprintf(&b, "%8.1f MiB  %s%s\n", float64(part.Bytes*int64(part.Times))/mib, part.What, times(part.Times))
+	}
+	if lowered := plan.Lowered(); len(lowered) > 0 {
+		fmt.Fprintf(&b, "limits lowered by memory.total:\n  %s\n", strings.Join(lowered, "\n  "))
+	}
+	if shortage := plan.Shortage(); shortage != "" {
+		fmt.Fprintln(&b, shortage)
 	}
 	return b.String()
 }

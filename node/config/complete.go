@@ -11,7 +11,6 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/migrate/driver"
-	"shardkv/node/internal/budget"
 )
 
 // Complete fills in what only the host knows (name, advertised addresses) and
@@ -77,12 +76,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 		j.check("migration.pull_rate", r >= MinRate, "%s is too slow: want %s or more", Rate(r), Rate(MinRate))
 		j.check("migration.pull_rate", r <= MaxRate, "%s is too fast: want \"unlimited\"", Rate(r))
 	}
-	j.size("memory.memtable", c.Memory.Memtable, MinMemtable, MaxMemtable)
-	j.size("memory.log_cache", c.Memory.LogCache, MinCache, MaxMemory)
-	j.size("memory.client_output", c.Memory.ClientOutput, MinCache, MaxMemory)
-	j.size("memory.commands", c.Memory.Commands, MinWaiting, MaxMemory)
-	j.size("memory.work", cmp.Or(c.Memory.Work, budget.DefaultWork), budget.MinWork, MaxMemory)
-	j.size("memory.batches", c.Memory.Batches, MinWaiting, MaxMemory)
+	j.memory(c.Memory)
 	j.within("migration.parallel_pulls", c.Migration.ParallelPulls, driver.MaxPulls)
 	return c, j.faults
 }

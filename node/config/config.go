@@ -122,26 +122,6 @@ type Migration struct {
 	ParallelPulls int   // pulls of a group at once, 1 … MaxPulls
 }
 
-// Memory bounds what the large parts of a node may take, in bytes. The sum of
-// all parts is node.Memory's.
-type Memory struct {
-	Memtable     int64 // of each group's store: its newest writes, until they are a table
-	LogCache     int64 // newest entries of each Raft log
-	ClientOutput int64 // unread replies and half-sent commands of all clients; beyond, large commands wait
-	Commands     int64 // writes of all clients that wait for their outcome; beyond, large ones wait, then get -OOM
-	Batches      int64 // that wait for an entry of each group's log; beyond, their senders try again
-	Work         int64 // running transactions and scripts, and replies until they are written; 0 = 256 MiB
-}
-
-// The bounds of Memory's fields.
-const (
-	MinMemtable = store.MinMemTable
-	MaxMemtable = 64 << 20
-	MinCache    = 1 << 20
-	MinWaiting  = 8 << 20 // of Commands and Batches: room for the largest command
-	MaxMemory   = 1 << 40
-)
-
 // The values of Migration.PullRate beside a rate.
 const (
 	AutoRate  = driver.Auto // as fast as clients do not feel it
@@ -159,7 +139,7 @@ type Client struct {
 	FollowerReads bool          // a replica that does not lead answers reads too, linearizable
 	Balance       string        // BalanceLeader, BalanceRoundRobin or BalanceLeastOutstanding
 
-	MaxClients  int           // connections at once; 0 = 10,000
+	MaxClients  int           // connections at once; 0 = 10,000, or as many as Memory.Total allows
 	IdleTimeout time.Duration // after which a silent connection is closed; 0 = never
 	Standalone  bool          // refuse CLUSTER, as a single Redis does
 }
@@ -184,6 +164,8 @@ type Storage struct {
 	// MinFree is the free space of the data directory's file system below which
 	// the groups that have a replica here refuse commands that add data.
 	MinFree Space
+	// Compression says whether new tables are compressed, from cluster version 4 on.
+	Compression bool
 }
 
 // Secret is a string that does not print itself: String, fmt, slog and JSON show
@@ -222,9 +204,9 @@ func Default() Config {
 		SentinelNames: []string{"mymaster"},
 		Gossip:        Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:        Groups{AutoJoin: true, CompareInterval: time.Hour},
-		Client:        Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true, MaxClients: 10_000},
+		Client:        Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true},
 		TLS:           TLS{Peer: PeerOff},
-		Storage:       Storage{MinFree: Space{Percent: 5}},
+		Storage:       Storage{MinFree: Space{Percent: 5}, Compression: true},
 		Migration:     Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},
 		Memory: Memory{
 			Memtable: store.DefaultMemTable, LogCache: consensus.DefaultCacheBytes, ClientOutput: 256 << 20,

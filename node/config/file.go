@@ -63,6 +63,7 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	c.peerOmitted = tls["peer"] == nil || tls["peer"] == ""
 	cluster, _ := tree["cluster"].(map[string]any)
 	c.Cluster.CtrlerReplicasOmitted, c.Cluster.GroupReplicasOmitted = cluster["ctrler_replicas"] == nil, cluster["group_replicas"] == nil
+	c.Memory.noteKeys(tree)
 	faults = append(faults, walk("", tree, &c)...)
 	roles, _ := tree["roles"].(map[string]any)
 	faults = append(faults, dropDefaultRoles(&c.Roles, roles)...)
@@ -192,8 +193,10 @@ var keys = map[string]func(*Config, any) string{
 
 	"http.allowed_hosts": texts("host names", "kv.example.com", func(c *Config) *[]string { return &c.HTTP.AllowedHosts }),
 
-	"storage.min_free": space(func(c *Config) *Space { return &c.Storage.MinFree }),
+	"storage.min_free":    space(func(c *Config) *Space { return &c.Storage.MinFree }),
+	"storage.compression": boolean(func(c *Config) *bool { return &c.Storage.Compression }),
 
+	"memory.total":         memoryTotal,
 	"memory.memtable":      size(func(c *Config) *int64 { return &c.Memory.Memtable }),
 	"memory.log_cache":     size(func(c *Config) *int64 { return &c.Memory.LogCache }),
 	"memory.client_output": size(func(c *Config) *int64 { return &c.Memory.ClientOutput }),

@@ -56,6 +56,8 @@ type Config struct {
 	OutputTotal int64
 	// Budget is the memory of the node, and takes the place of OutputTotal. Optional.
 	Budget budget.Budget
+	// TrackingBytes bounds the keys that all clients track; 0 = TrackingBytes.
+	TrackingBytes int
 
 	// Info gives the numbers and sections of INFO that this package does not
 	// know. Optional.
@@ -125,13 +127,14 @@ func (c Config) validate() (Config, error) {
 	if c.OutputTotal <= 0 {
 		faults = append(faults, errors.New("no limit on the replies of all clients together"))
 	}
-	if c.MaxConns < 0 || c.IdleTimeout < 0 || c.OutputLimit < 0 || c.WriteTimeout < 0 || c.DrainTimeout < 0 {
+	if c.MaxConns < 0 || c.TrackingBytes < 0 || c.IdleTimeout < 0 || c.OutputLimit < 0 || c.WriteTimeout < 0 || c.DrainTimeout < 0 {
 		faults = append(faults, errors.New("a negative limit"))
 	}
 	if len(c.Password) > resp.UnauthBulk {
 		faults = append(faults, errors.New("password longer than a client may send it"))
 	}
 	c.MaxConns = cmp.Or(c.MaxConns, MaxConns)
+	c.TrackingBytes = cmp.Or(c.TrackingBytes, TrackingBytes)
 	c.OutputLimit = cmp.Or(c.OutputLimit, OutputLimit)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, WriteTimeout)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, DrainTimeout)

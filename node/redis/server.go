@@ -72,7 +72,7 @@ func (s *Server) assemble() {
 	s.pool = clientio.NewPool(clientio.Config{
 		Budget: c.Budget, Total: c.OutputTotal, OutputLimit: c.OutputLimit, WriteTimeout: c.WriteTimeout, Slow: m.Slow, Evicted: m.Evicted, Sent: m.Sent,
 	})
-	tracked := tracking.NewTable(c.Changes, TrackingBytes)
+	tracked := tracking.NewTable(c.Changes, c.TrackingBytes)
 	node := introspect.New(introspect.Config{
 		Port: port, Redirect: c.Redirect, Clients: &s.clients, Metrics: m, Broker: c.Broker, Tracking: tracked, Topology: c.Backend.Topology, Info: c.Info,
 		ClusterVersion: c.ClusterVersion, UnservedSlots: c.UnservedSlots, Keyspace: c.Keyspace, Now: c.Now, Log: c.Log,

@@ -1,8 +1,12 @@
 package budget
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"cmp"
 
-// Sizes of the Work pool. The smallest holds the largest reply of one read.
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Sizes of the Work pool. The smallest that a file may state holds the largest reply of one read.
 const (
 	DefaultWork = 256 << 20
 	MinWork     = 64 << 20
@@ -19,7 +23,14 @@ func LargestWork(size int64) int64 { return 2 * size }
 func LargeShare(size int64) int64 { return size / 8 * 5 }
 
 // Limits are the sizes of the pools, in bytes.
-type Limits struct{ Clients, Work, Commands, Reads int64 }
+type Limits struct {
+	Clients, Work, Commands, Reads int64
+	// Request is what memory.total lets one request take of Work; 0 = LargestWork.
+	Request int64
+}
+
+// Largest returns what one request may take of the Work pool.
+func (l Limits) Largest() int64 { return cmp.Or(l.Request, LargestWork(l.Work)) }
 
 // Budget is the memory of one node, by stage. A nil pool has no limit, and so has the
 // zero Budget. It is a prometheus.Collector.
@@ -36,7 +47,10 @@ func New(l Limits) Budget {
 		Clients: NewPool("client_output", l.Clients), Work: NewPool("work", l.Work),
 		Commands: NewPool("commands", l.Commands), Reads: NewPool("reads", l.Reads),
 	}
-	b.Work.most = LargestWork(l.Work) // the other stages have limits of their own on one request
+	b.Work.most = l.Largest() // the other stages have limits of their own on one request
+	if l.Request != 0 {
+		b.Work.exceeded = exceedsTotal(l.Request)
+	}
 	b.Commands.allowance = WriteAllowance
 	return b
 }

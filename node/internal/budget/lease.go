@@ -183,3 +183,7 @@ func (p *Pool) overloaded() Refusal {
 func exceeds(name string, limit int64) Refusal {
 	return Refusal(fmt.Sprintf("OOM the request alone would overload this node and was not executed: split it, or raise memory.%s (%d MiB)", name, limit>>20))
 }
+
+func exceedsTotal(most int64) Refusal {
+	return Refusal(fmt.Sprintf("OOM the request alone would overload this node and was not executed: split it, or raise memory.total, which leaves one request %d MiB", most>>20))
+}

@@ -76,7 +76,7 @@ func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 	b.net, b.peers, b.backlog = net, peers, memory.Lease(nil)
 	if memory != nil {
 		b.arriving = memory.Lease(nil)
-		b.room = memory.Stats().Limit / 2
+		b.room = roomIn(memory.Stats().Limit)
 	}
 	if net.Version() >= version.V3 {
 		b.grants.core = interest.Restarted(b.now())

@@ -30,6 +30,12 @@ var (
 	errNoPartial = errors.New("the message is not being received")
 )
 
+// roomIn returns how much of the clients' pool large messages may take while they arrive.
+func roomIn(pool int64) int64 { return pool / 2 }
+
+// LargestPayload returns what CheckSize allows on a node whose clients have a pool of some size.
+func LargestPayload(pool int64) int64 { return min(max(roomIn(pool), largePayload), maxPayload) }
+
 // CheckSize returns the error reply for a payload that cannot be published.
 func (b *Broker) CheckSize(payload []byte) error {
 	switch size := int64(len(payload)); {
