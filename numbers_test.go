@@ -25,7 +25,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"placement", "internal/layout", `\.Tag[A-Z]`},
 	{"placement", "internal/settings", `\.Tag[A-Z]`},
 	{"promise", "ctrler/promise", `^Kind\.`},
-	{"machine", "group/machine", `^(Kind|Code)\.|\.(\w+Row|stepVersion|chunkWithOther)$`},
+	{"machine", "group/machine", `^(Kind|Code)\.|\.(\w+Row|stepVersion|wideVersion|chunkWithOther)$`},
 	{"consensus", "internal/consensus", `^Kind\.`},
 	{"raftnet", "internal/consensus/raftnet", `^rpcKind\.`},
 	{"kv", "internal/kv", `^(Kind|Type|Event)\.|\.(withEvents|selectDB|OpLoad|OpUpkeep|OpFlush\w+|layoutVersion|\w+Prefix|headerVersion)$`},
@@ -53,7 +53,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes)$`},
 	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes)$`},
 	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey)$`},
-	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait|countLease|upkeepReminder|(inline|renew)\w+|Max\w+PerTick|exactHint|recordPiece|lockedRecheck)$`},
+	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|recordPiece|lockedRecheck)$`},
 }
 
 // notFormats are the constants that count the others, and those that never leave a node.

@@ -179,6 +179,9 @@ func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply
 	case res.Retried > 0:
 		g.cfg.Retried(res.Retried, res.Moved)
 	}
+	if g.cfg.LookedUp != nil {
+		g.cfg.LookedUp(res.Lookups)
+	}
 	refused.Explain(res.Replies)
 	return res.Replies, nil
 }

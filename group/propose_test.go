@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
+	"shardkv/migrate"
 )
 
 // If this fails, a batch that comes just before a replica leads is executed with a
@@ -63,4 +64,47 @@ func TestApplyIsPacedByItsPart(t *testing.T) {
 			t.Errorf("transaction %d: %d bytes, want %d", seq, got, want)
 		}
 	}
+}
+
+// If this fails, a wide batch reaches replicas that cannot read it, or outruns the move of a shard
+// other than its first.
+func TestAdmissionOfWideBatches(t *testing.T) {
+	w := newWorld(t, "a")
+	w.openAll(1)
+	w.config(all(1)...)
+	w.do(1, 1, "SET", "k", "")
+	g, moving := w.leader(1), shard.Of([]byte("k"), testShards)
+	view := func() *machine.View { return g.published.Load().View }
+	batch := machine.Batch{Lane: shard.Lane{Origin: 5}, Shard: (moving + 1) % testShards, Stamp: view().Clock(), Wide: true}
+	batch.Commands = []kv.Command{command(t, "SET k v")}
+	send := func() machine.Code {
+		batch.Seq++
+		replies, err := g.Execute(t.Context(), []machine.Batch{batch})
+		must(t, err)
+		return replies[0].Code
+	}
+	log := func(entry []byte) {
+		_, err := g.entry(t.Context(), func(int64) []byte { return entry })
+		must(t, err)
+	}
+	log(machine.EncodeUpgrade(0, version.V3))
+	before := send()
+	log(machine.EncodeUpgrade(0, version.V4))
+	if after := send(); before != machine.Unsupported || after != machine.OK {
+		t.Fatalf("%v at version 3, and %v at version 4", before, after)
+	}
+
+	owners := all(1)
+	owners[moving] = 2
+	w.config(owners...)
+	w.await("the move", func() bool { return view().Shard(moving).Status == migrate.Leaving })
+	at := migrate.Place{Shard: moving, Cursor: migrate.Cursor{Num: view().Num(), Phase: migrate.CatchUp, Journal: 7}}
+	log(view().Prepare(nil, []migrate.Place{at}, 1, migrate.Journal{ID: 7, Limit: machine.JournalBytes})(0))
+	w.await("a throttled batch", func() bool {
+		g.backlogs.Sent(machine.Chunk{Shard: moving})
+		for offset := range uint64(30) { // each chunk halves the backlog that is allowed
+			g.backlogs.Sent(machine.Chunk{Shard: moving, Live: true, From: at.Cursor, Next: migrate.Cursor{Journal: 7, Offset: offset}})
+		}
+		return send() == machine.Throttled
+	})
 }

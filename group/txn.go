@@ -212,6 +212,9 @@ func (g *Group) appendShards(shards []shard.ID, b machine.EncodedBatch) []shard.
 			shards = append(shards, b.Step.Ops[i].Shard(len(g.cfg.Machine.Base.Owners)))
 		}
 	}
+	for _, key := range b.WideKeys {
+		shards = append(shards, shard.Of(key, len(g.cfg.Machine.Base.Owners)))
+	}
 	return append(shards, b.Shard)
 }
 
@@ -220,7 +223,7 @@ func (g *Group) appendShards(shards []shard.ID, b machine.EncodedBatch) []shard.
 func (g *Group) throttled(view *machine.View, b machine.EncodedBatch) bool {
 	holds := func(s shard.ID) bool { return g.backlogs.Holds(s, view.Journal(s)) }
 	if b.Step == nil {
-		return holds(b.Shard)
+		return holds(b.Shard) || slices.ContainsFunc(b.WideKeys, func(key []byte) bool { return holds(shard.Of(key, view.Shards())) })
 	}
 	return b.Step.Validates() && slices.ContainsFunc(g.appendShards(nil, b), holds)
 }

@@ -13,6 +13,7 @@ const (
 	batchVersion      = 1
 	batchReplyVersion = 2
 	stepVersion       = 't' // a batch with a Step, since cluster version 2
+	wideVersion       = 'w' // a Wide batch, since cluster version 4
 )
 
 // MaxBatch is the largest number of commands in a batch.
@@ -21,12 +22,16 @@ const MaxBatch = 1024
 // Batch is what one lane sends to one shard at a time: executed in order, in one
 // entry, or not at all. From cluster version 3 on its last commands may be answered
 // with kv.DeferredReply and kv.SkippedReply instead.
+//
+// A Wide batch may read and write keys of any shard, and Shard only holds its dedup record. All its
+// commands are executed, or it is refused as Locked.
 type Batch struct {
 	Lane     shard.Lane
 	Seq      uint64 // from 1, per lane and shard; a retry has the number of its first attempt
 	Shard    shard.ID
 	Stamp    int64 // the group's log time as its node knew it at the first attempt, ms
 	InDoubt  bool  // an earlier attempt may have been executed
+	Wide     bool  // since cluster version 4
 	Commands []kv.Command
 	Step     *txn.Step // instead of Commands; see StepBatch
 }
@@ -36,7 +41,11 @@ func (b Batch) Append(p []byte) []byte {
 	if b.Step != nil {
 		return b.Step.Append(wire.AppendBool(append(p, stepVersion), b.InDoubt))
 	}
-	p = append(p, batchVersion)
+	if b.Wide {
+		p = append(p, wideVersion)
+	} else {
+		p = append(p, batchVersion)
+	}
 	p = binary.BigEndian.AppendUint64(p, b.Lane.Origin)
 	p = binary.AppendUvarint(p, uint64(b.Lane.Num))
 	p = binary.AppendUvarint(p, b.Seq)
@@ -66,10 +75,11 @@ func (b Batch) Size() int {
 func ReadBatch(r *wire.Reader) Batch { return new(arena).readBatch(r, kv.ReadCommand) }
 
 func readBatchHead(r *wire.Reader) (b Batch, commands int) {
-	if v := r.Byte(); v == stepVersion {
+	v := r.Byte()
+	if v == stepVersion {
 		inDoubt := r.Bool()
 		return StepBatch(new(txn.ReadStep(r)), inDoubt), 0
-	} else if v != batchVersion {
+	} else if v != batchVersion && v != wideVersion {
 		r.Fail("batch has format version %d, this program knows %d", v, batchVersion)
 	}
 	b = Batch{
@@ -78,6 +88,7 @@ func readBatchHead(r *wire.Reader) (b Batch, commands int) {
 		Shard:   shard.ReadID(r),
 		Stamp:   r.Varint(),
 		InDoubt: r.Bool(),
+		Wide:    v == wideVersion,
 	}
 	return b, readCount(r, 2, MaxBatch)
 }
@@ -105,7 +116,7 @@ const (
 	Misrouted               // a key of the batch lies in another shard, or the shard does not exist
 	Unsupported             // a command needs a cluster version that the group's log has not reached yet
 	Throttled               // the shard's writers have outrun its live move, a write barrier is raised, or a large step must wait; since version 2
-	Locked                  // a transaction holds one of the keys; final for this batch number; since version 2
+	Locked                  // a transaction holds one of the keys, or a wide batch cannot run whole; final for this batch number; since version 2
 	codes
 )
 

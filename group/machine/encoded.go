@@ -26,6 +26,7 @@ type EncodedBatch struct {
 	Weight   int             // sum of kv.Command.Weight
 	Version  version.Cluster // the highest that a command needs
 	Step     *txn.Step       // if it carries one
+	WideKeys [][]byte        // the keys of a wide batch, or nil
 }
 
 // AppendBatches appends the encoding of a list of batches.
@@ -60,12 +61,18 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 	for i := range batches {
 		b, start := &batches[i], len(data)-r.Len()
 		head, commands := readBatchHead(r)
+		if head.Wide {
+			b.Version, b.WideKeys = version.V4, make([][]byte, 0, commands)
+		}
 		for range commands {
 			var c kv.Command
 			if c, args = kv.ReadCommand(args[:0], r); r.Err() != nil {
 				return nil, r.Err()
 			}
 			b.Weight, b.Version = b.Weight+c.Weight(), max(b.Version, c.Version())
+			if head.Wide {
+				b.WideKeys = append(b.WideKeys, c.Keys()...)
+			}
 		}
 		b.Data, b.Shard, b.Commands = data[start:len(data)-r.Len()], head.Shard, commands
 		if head.Step != nil {

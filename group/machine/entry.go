@@ -3,6 +3,7 @@ package machine
 import (
 	"encoding/binary"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
@@ -62,6 +63,7 @@ type Result struct {
 	More    bool            // Tick: the limit was reached, more is due at the same clock
 	Retried int             // Batches: commands executed before, answered from the dedup table
 	Moved   int             // those of them that another group had executed; a machine that was loaded since does not know
+	Lookups kv.Lookups      // Batches: of the reads in wide batches
 }
 
 func head(k Kind, stamp int64, size int) []byte {

@@ -57,25 +57,31 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 	if b.Step != nil {
 		return m.recordVerdict(tx, b, rec, m.prepareOrCommit(tx, b.Step))
 	}
-	if m.meetsLock(b) {
+	executed := !m.meetsLock(b)
+	if executed && b.Wide {
+		executed = m.runWide(tx, b, replies, res)
+	} else if executed {
+		m.run(tx, b, replies)
+	}
+	if !executed {
 		m.record(tx, b, rec, lockedReplies) // its commands go another way, so no late copy may run
 		return BatchReply{Code: Locked}
 	}
-	m.run(tx, b, replies)
 	m.record(tx, b, rec, replies)
 	return BatchReply{Code: OK, Replies: replies}
 }
 
 // accepts checks ownership again: what was true when the leader proposed may
 // have changed before the entry's place in the log. A batch whose keys lie
-// elsewhere would write rows that no reader of their shard finds.
+// elsewhere would write rows that no reader of their shard finds. The other shards of a
+// wide batch are checked after the dedup table, since they may have left after its execution.
 func (m *Machine) accepts(b *Batch) Code {
 	if int(b.Shard) >= len(m.state.Shards) {
 		return Misrouted
 	}
 	shards := len(m.state.Shards)
 	for _, c := range b.Commands {
-		if !within(c, b.Shard, shards) {
+		if !b.Wide && !within(c, b.Shard, shards) {
 			return Misrouted
 		}
 	}

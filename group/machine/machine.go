@@ -37,6 +37,7 @@ type Machine struct {
 	reads   rows          // what commands read through
 	arena   arena         // for the entry at hand
 	slab    slab          // for the rows that it writes
+	staging *staging      // for wide batches; nil until the first
 
 	tables  []*databases.Table // by shard; the rows 'f' in memory
 	unsaved []shard.ID         // the shards whose tables the entry at hand has changed

@@ -1,6 +1,8 @@
 package admission
 
 import (
+	"slices"
+
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 )
@@ -12,6 +14,8 @@ import (
 // its outcome is lost it comes back whole and in doubt, and the dedup table's
 // answer has fewer replies than it has commands: its sender then knows that it
 // cannot tell, which is true.
+//
+// A wide batch is never cut. It is refused as Locked, and its commands come again in other ways.
 func Refuse(view *machine.View, batches []machine.Batch, why string, all bool, execute func([]machine.Batch) ([]machine.BatchReply, error)) (_ []machine.BatchReply, refused int, _ error) {
 	what := "commands that add data are refused"
 	if all {
@@ -51,6 +55,7 @@ type sifted struct {
 	batch   machine.Batch // with what passes
 	refused []bool        // by command of the whole batch
 	count   int           // refused
+	locked  bool          // it is a wide batch, and refused whole
 }
 
 func (s sifted) passes() bool { return len(s.batch.Commands) > 0 || s.batch.Step != nil }
@@ -68,6 +73,12 @@ func sift(b machine.Batch, all bool) sifted {
 		}
 		return s
 	}
+	if b.Wide {
+		if all || slices.ContainsFunc(b.Commands, kv.Command.Grows) {
+			return sifted{locked: true}
+		}
+		return s
+	}
 	s.refused = make([]bool, len(b.Commands))
 	s.batch.Commands = make([]kv.Command, 0, len(b.Commands))
 	for i, c := range b.Commands {
@@ -82,6 +93,9 @@ func sift(b machine.Batch, all bool) sifted {
 
 // reply puts the refusals back between the replies of what was executed.
 func (s sifted) reply(p machine.BatchReply, refusal kv.Reply) machine.BatchReply {
+	if s.locked && p.Code == machine.OK {
+		p.Code = machine.Locked
+	}
 	if s.count == 0 || p.Code != machine.OK {
 		return p
 	}

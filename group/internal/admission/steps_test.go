@@ -26,3 +26,25 @@ func TestStepsOnAShortDisk(t *testing.T) {
 		}
 	}
 }
+
+// If this fails, a short disk executes a part of an EXEC.
+func TestWideBatchesOnAShortDisk(t *testing.T) {
+	set, del := kv.Command{Op: kv.OpSet}, kv.Command{Op: kv.OpDel}
+	for name, c := range map[string]struct {
+		second        kv.Command
+		inDoubt, full bool
+		passed        int
+		code          machine.Code
+	}{
+		"a write":            {second: set, code: machine.Locked},
+		"a write in doubt":   {second: set, inDoubt: true, passed: 2},
+		"deletes":            {second: del, passed: 2},
+		"deletes, disk full": {second: del, full: true, code: machine.Locked},
+	} {
+		s := sift(machine.Batch{Wide: true, InDoubt: c.inDoubt, Commands: []kv.Command{del, c.second}}, c.full)
+		code := s.reply(machine.BatchReply{}, kv.ErrorReply("OOM")).Code
+		if len(s.batch.Commands) != c.passed || code != c.code {
+			t.Errorf("%s: %d commands pass, with code %v", name, len(s.batch.Commands), code)
+		}
+	}
+}

@@ -51,3 +51,25 @@ func TestPatchFlushes(t *testing.T) {
 		{"a write above the watermark counts", count, "placeHash(place)) < t.Counted", "placeHash(place)) < databases.AllCounted && t.CountUntil != 0", "COUNT"},
 	})
 }
+
+func TestPatchWideBatches(t *testing.T) {
+	const wide, execute = "group/machine/wide.go", "group/machine/execute.go"
+	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME"
+	t.Setenv("SHARDKV_SIM_SEEDS", "3000")
+	killPatchesIn(t, "./txnsim", "TestWideBatches", []patch{
+		{"only the first shard must be served", wide, "!st.m.state.Shards[st.m.shardOf(key)].Status.Serves()", "false", wrong},
+		{"all writes go to the first shard", wide, "s := m.shardOf(w.Key)", "s := b.Shard", wrong},
+		{"a command misses an earlier write", wide, "overlay.Apply(writes[j : j+1])", "", wrong},
+		{"locks are ignored", execute, "!m.meetsLock(b)", "b.Wide || !m.meetsLock(b)", wrong},
+		{"a refusal is not recorded", execute, "m.record(tx, b, rec, lockedReplies)", "if !b.Wide { m.record(tx, b, rec, lockedReplies) }", "OUTCOME"},
+		{"an execution is not recorded", execute, "m.record(tx, b, rec, replies)", "if !b.Wide { m.record(tx, b, rec, replies) }", wrong},
+		{"a retry is refused since a shard has left", execute, "for _, c := range b.Commands {",
+			"for _, c := range b.Commands { if b.Wide && !m.state.Shards[m.shardOf(c.Args[0])].Status.Serves() { return Locked }", "OUTCOME"},
+	})
+	killPatchesIn(t, "./txnsim", "TestWideBatchLimits", []patch{
+		{"the budget cuts a batch", wide, "reply.Code() == kv.Deferred || ", "", wrong},
+		{"replies exceed the dedup row", wide, " || replyBytes < 0", "", "OUTCOME"},
+		{"a refusal keeps the first writes", wide, "st.writes = append(st.writes, writes...)",
+			"for _, w := range writes { m.write(st.rows.r.(Tx), m.shardOf(w.Key), w, 0) }; writes = nil", wrong},
+	})
+}

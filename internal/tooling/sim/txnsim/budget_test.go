@@ -21,10 +21,8 @@ func TestEntryBudget(t *testing.T) {
 		for _, g := range w.groups {
 			g.commit(machine.EncodeUpgrade(0, version.V3))
 		}
-		w.crowded, w.version = true, version.V3
-		for range 5 {
-			w.serving(ballastShard).commit(machine.EncodeBatches(0, [][]byte{w.ballast("RPUSH {queue}ballast " + strings.Repeat("x", 900_000))}))
-		}
+		w.version = version.V3
+		w.addBallast()
 		for range steps {
 			if len(w.processes) < 3 {
 				w.spawn(pick(w, (*process).heavyWrites, (*process).heavyWrites, (*process).client))
@@ -42,6 +40,14 @@ func TestEntryBudget(t *testing.T) {
 }
 
 var ballastShard = shard.Of([]byte("queue"), shards)
+
+// addBallast stores the list with which crowd uses up budgets.
+func (w *world) addBallast() {
+	w.crowded = true
+	for range 5 {
+		w.serving(ballastShard).commit(machine.EncodeBatches(0, [][]byte{w.ballast("RPUSH {queue}ballast " + strings.Repeat("x", 900_000))}))
+	}
+}
 
 // ballast returns a batch on keys that no client uses.
 func (w *world) ballast(line string) []byte {

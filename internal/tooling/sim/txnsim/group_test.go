@@ -80,8 +80,11 @@ func (g *group) passTime() {
 	if w.jumps < 2 && w.chance(2) {
 		w.jumps, now = w.jumps+1, now+shard.LaneTTL+1
 	}
-	if g.commit(pick(w, machine.EncodeTick(now), machine.EncodeBatches(now, nil))).More && !w.flushes {
-		w.fail("SPIN", "a Tick of group %d asks for another", g.gid)
+	entry := pick(w, machine.EncodeTick(now), machine.EncodeBatches(now, nil))
+	for ticks := 1; g.commit(entry).More && !w.flushes; ticks++ {
+		if ticks == 20 { // enough for the rows of all collections that were dropped
+			w.fail("SPIN", "each Tick of group %d asks for another", g.gid)
+		}
 	}
 	w.changed()
 }

@@ -98,7 +98,7 @@ func (w *world) executed(b machine.Batch, reply machine.BatchReply) {
 	case b.Step == nil && reply.Replies[0].Code() == kv.Deferred:
 		return
 	case b.Step == nil:
-		op.replies, now = reply.Replies[0].Append(nil), reply.Clock
+		op.replies, now = encodeReplies(reply.Replies), reply.Clock
 	case b.Step.Kind != txn.Commit || txn.Verdict(reply.Replies[0].Int) != txn.OK:
 		return
 	case len(b.Step.Participants) == 0:

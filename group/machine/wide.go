@@ -1,0 +1,122 @@
+package machine
+
+import (
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// These limits decide which wide batches are executed, so they are part of the log's format.
+const (
+	// The replies of a wide batch may take so many bytes for each of its commands. That bounds
+	// the dedup rows of an entry, although any number of its commands may return a large value.
+	wideReplyBytes = 16 << 10
+	// A read in a wide batch is given up once it has gathered so many bytes.
+	wideReadBytes = 256 << 10
+)
+
+// staging holds the writes of a wide batch until all its commands have succeeded. It is the kv.View
+// of the stored keys of all shards. The next batch uses its memory again.
+type staging struct {
+	m       *Machine
+	rows    rows
+	lastUse map[uint64]int // by the hash of a key: the last command that names it
+	writes  []kv.Write
+	lookups kv.Lookups
+}
+
+// runWide executes all commands of a wide batch, or none and returns false.
+func (m *Machine) runWide(tx Tx, b *Batch, replies []kv.Reply, res *Result) bool {
+	if m.staging == nil {
+		m.staging = &staging{m: m, lastUse: map[uint64]int{}}
+	}
+	st := m.staging
+	st.rows.r = tx
+	defer st.reset()
+	if !st.locate(b.Commands) || !st.execute(b, replies) {
+		return false
+	}
+	for i := range st.writes {
+		w := &st.writes[i]
+		s := m.shardOf(w.Key)
+		m.emitEvents(tx, s, w, m.clock)
+		m.write(tx, s, *w, 0)
+	}
+	res.Lookups.Add(st.lookups)
+	return true
+}
+
+func (m *Machine) shardOf(key []byte) shard.ID { return shard.Of(key, len(m.state.Shards)) }
+
+// locate notes the keys of the commands, and says whether the group serves them all.
+func (st *staging) locate(cmds []kv.Command) bool {
+	for i, c := range cmds {
+		for _, key := range c.Keys() {
+			if !st.m.state.Shards[st.m.shardOf(key)].Status.Serves() {
+				return false
+			}
+			st.lastUse[hash48(key)] = i
+		}
+	}
+	return true
+}
+
+// execute stages the writes of a batch. It returns false if a command passes the entry's budget or
+// a limit, or if the dedup table could not answer a retry. Any other error is that command's reply.
+func (st *staging) execute(b *Batch, replies []kv.Reply) bool {
+	m := st.m
+	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.arena.write[:], Budget: &m.arena.budget}
+	replyBytes := min(len(b.Commands)*wideReplyBytes, kv.MaxWriteReply)
+	var view kv.View = st
+	var overlay *kv.Overlay // has only the writes that a later command may read, so most batches need none
+	for i, c := range b.Commands {
+		if !c.IsWrite() {
+			c.Room = wideReadBytes
+		}
+		reply, writes := st.lookups.ExecIn(env, view, c)
+		replyBytes -= reply.Size()
+		if reply.Code() == kv.Deferred || kv.IsLimit(reply) || reply.Exceeds(c.Room) || replyBytes < 0 {
+			return false
+		}
+		replies[i] = reply
+		st.writes = append(st.writes, writes...)
+		for j := range writes {
+			if st.lastUse[hash48(writes[j].Key)] == i {
+				continue
+			}
+			if overlay == nil {
+				overlay = kv.NewOverlay(st)
+				view = overlay
+			}
+			overlay.Apply(writes[j : j+1])
+		}
+	}
+	return true
+}
+
+// reset lets go of the entry, and of the memory of a batch with unusually many keys.
+func (st *staging) reset() {
+	if max(len(st.lastUse), len(st.writes)) > MaxBatch {
+		st.m.staging = nil
+		return
+	}
+	clear(st.lastUse)
+	clear(st.writes)
+	st.writes, st.rows.r, st.lookups = st.writes[:0], nil, kv.Lookups{}
+}
+
+// shardRows returns the view of a key's shard, which is valid until the next call.
+func (st *staging) shardRows(key []byte) *rows {
+	s := st.m.shardOf(key)
+	st.rows = rows{st.rows.r, s, st.m.state.Shards[s].Birth, st.m.generations(s), st.rows.row}
+	return &st.rows
+}
+
+func (st *staging) Get(db uint8, key []byte) (kv.Value, bool) { return st.shardRows(key).Get(db, key) }
+
+func (st *staging) Element(db uint8, key []byte, header kv.Value, sub []byte) ([]byte, bool) {
+	return st.shardRows(key).Element(db, key, header, sub)
+}
+
+func (st *staging) Elements(db uint8, key []byte, header kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
+	st.shardRows(key).Elements(db, key, header, r, fn)
+}
