@@ -85,14 +85,18 @@ type (
 type completeConn struct {
 	Conn
 	coordinator.Session
+	coordinator.WideSession
 	execute.Keyspace
 }
 
 // complete adapts a Conn once. What it cannot do is refused.
 func complete(c Conn) execute.Backend {
-	all := completeConn{c, unsupported{}, unsupported{}}
+	all := completeConn{c, unsupported{}, unsupported{}, unsupported{}}
 	if session, ok := c.(coordinator.Session); ok {
 		all.Session = session
+	}
+	if wide, ok := c.(coordinator.WideSession); ok {
+		all.WideSession = wide
 	}
 	if keyspace, ok := c.(execute.Keyspace); ok {
 		all.Keyspace = keyspace
@@ -106,6 +110,10 @@ type unsupported struct{}
 
 func (unsupported) Run(context.Context, coordinator.Request, bool) (kv.Reply, error) {
 	return kv.Reply{}, errUnsupported
+}
+
+func (unsupported) RunWide(context.Context, coordinator.WideBatch, bool) ([]kv.Reply, error) {
+	return nil, coordinator.ErrNotWide
 }
 
 func (unsupported) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {

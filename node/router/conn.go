@@ -72,6 +72,6 @@ func (c *Conn) round(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, o
 // send runs commands on the lanes, which may hand them back, and notes the batches in doubt.
 func (c *Conn) send(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
 	for _, batch := range c.lanes.Run(cmds, shards, replies, opt) {
-		c.doubtBatch(batch)
+		c.doubtBatch(batch, []shard.ID{batch.Shard()})
 	}
 }

@@ -18,6 +18,7 @@ type way uint8
 const (
 	answer        way = iota // not again: the last outcome is its reply
 	inBatch                  // on a lane, with other commands
+	inWideBatch              // on a lane, atomically with commands on other shards of its group
 	alone                    // on a lane, after a pause, as a Large command that may exceed its entry's budget
 	inTransaction            // by the coordinator, which queues for locks and has wider limits
 	inPages                  // from a view that the leader pins
@@ -81,9 +82,14 @@ type subject struct {
 // So it pays for this many deferred commands on one key.
 const sharedScans = 4
 
-// nextStep is the fallback table. Every command on one shard begins with step{way: inBatch}.
+// nextStep is the fallback table. Every command on one shard begins with step{way: inBatch},
+// unless atomicWay has chosen a wide batch.
 func nextStep(s subject, last step, out outcome) step {
 	switch {
+	case last.way == inWideBatch && lanes.HandedBack(out.reply): // for a lock, a move, a limit or a short disk
+		return step{inTransaction, locked, restart}
+	case last.way == inWideBatch:
+		return step{way: answer}
 	case last.why == largeReply:
 		return step{way: answer, timing: restart} // for the rest of the pipeline
 	case last.why == manyValues:
@@ -178,6 +184,15 @@ func (s subject) large() bool { return s.cmd.IsWrite() && s.version >= version.V
 
 func exceedsTransaction(err error) bool {
 	return errors.Is(err, txn.ErrTooLarge) || errors.Is(err, txn.ErrTooLargeV2) || errors.Is(err, txn.ErrReadTooLarge)
+}
+
+// atomicWay is the first way of commands that run as one. hindered says that they may be redirected,
+// or follow a write that has failed or is not fenced. The other ways deal with that command by command.
+func atomicWay(s subject, oneGroup, hindered bool) way {
+	if s.version >= version.V4 && oneGroup && !hindered {
+		return inWideBatch
+	}
+	return inTransaction
 }
 
 // unbatchedWay is the only way of a command that fits no batch: its keys lie in several shards, or

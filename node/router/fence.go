@@ -45,10 +45,10 @@ func (d *doubt) isFenced() bool {
 	}
 }
 
-// doubtBatch notes writes that were given up in a batch.
-func (c *Conn) doubtBatch(batch lanes.Doubt) {
+// doubtBatch notes writes that were given up in a batch. The first shard is that of its lane.
+func (c *Conn) doubtBatch(batch lanes.Doubt, shards []shard.ID) {
 	timers := c.r.timers
-	c.doubts = append(c.doubts, &doubt{shards: []shard.ID{batch.Shard()}, fenced: make(chan struct{}), fence: func(ctx context.Context) bool {
+	c.doubts = append(c.doubts, &doubt{shards: shards, fenced: make(chan struct{}), fence: func(ctx context.Context) bool {
 		until := deadline.New(timers)
 		until.Start(ctx)
 		defer until.Stop()

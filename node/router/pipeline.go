@@ -22,10 +22,15 @@ type pipeline struct {
 	writes kv.PendingWrites[shard.ID]
 }
 
-func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []kv.Reply {
+// begin starts the time of a request, and makes room for its replies.
+func (c *Conn) begin(ctx context.Context, commands int) {
 	c.deadline.Start(ctx)
 	clear(c.replies)
-	c.replies = append(c.replies[:0], make([]kv.Reply, len(cmds))...)
+	c.replies = append(c.replies[:0], make([]kv.Reply, commands)...)
+}
+
+func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []kv.Reply {
+	c.begin(ctx, len(cmds))
 	c.shards = c.shards[:0]
 	p := pipeline{c: c, cmds: cmds, opt: opt}
 	for i := range cmds {

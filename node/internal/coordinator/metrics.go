@@ -9,9 +9,9 @@ import (
 )
 
 type metrics struct {
-	outcomes, results *prometheus.CounterVec
-	recovered         prometheus.Counter
-	stuck             prometheus.Gauge
+	outcomes, results, wide *prometheus.CounterVec
+	recovered               prometheus.Counter
+	stuck                   prometheus.Gauge
 }
 
 func newMetrics() *metrics {
@@ -21,13 +21,14 @@ func newMetrics() *metrics {
 	return &metrics{
 		outcomes:  prometheus.NewCounterVec(opts("transactions_total", "Transactions of this node's clients: ok, refused or unknown."), []string{"outcome"}),
 		results:   prometheus.NewCounterVec(opts("transaction_attempts_total", "Attempts, each of one or more transactions: read_only, one_phase, two_phase, conflict, busy or failed."), []string{"result"}),
+		wide:      prometheus.NewCounterVec(opts("wide_batches_total", "EXECs and runs of commands that this node sent as one batch over a group's shards: ok, refused or unknown."), []string{"outcome"}),
 		recovered: prometheus.NewCounter(opts("transaction_recovered_records_total", "Intents and decisions that this node finished for their coordinator.")),
 		stuck:     prometheus.NewGauge(prometheus.GaugeOpts(opts("transaction_stuck_records", "Intents and decisions that this node has tried and failed to finish."))),
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
-	return []prometheus.Collector{m.outcomes, m.results, m.recovered, m.stuck}
+	return []prometheus.Collector{m.outcomes, m.results, m.wide, m.recovered, m.stuck}
 }
 
 // Describe implements prometheus.Collector.
@@ -45,13 +46,17 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (m *metrics) countOutcome(err error) {
-	outcome := "refused"
-	if err == nil {
-		outcome = "ok"
-	} else if errors.Is(err, txn.ErrInDoubt) {
-		outcome = "unknown"
+	m.outcomes.WithLabelValues(outcomeLabel(err)).Inc()
+}
+
+func outcomeLabel(err error) string {
+	switch {
+	case err == nil:
+		return "ok"
+	case errors.Is(err, txn.ErrInDoubt):
+		return "unknown"
 	}
-	m.outcomes.WithLabelValues(outcome).Inc()
+	return "refused"
 }
 
 func (m *metrics) countAttempt(a *txn.Attempt, err error) {

@@ -194,26 +194,26 @@ func (ch *chain) run(s *scope) {
 	}
 }
 
-// answer answers the steps that ran. doubt is nil if they have committed.
-func (ch *chain) answer(doubt error, took time.Duration) {
+// answer answers the steps that ran. err is nil if they have committed.
+func (ch *chain) answer(err error, took time.Duration) {
 	c := ch.conn
 	weight, before := 0, c.io.Writer.Sent()
 	for i, s := range ch.steps[:ch.ran] {
 		switch {
 		case s.onData():
-			if weight += weigh(s.data); doubt != nil {
-				ch.replies[i] = reply.Error(doubt)
+			if weight += weigh(s.data); err != nil {
+				ch.replies[i] = reply.Error(err)
 			}
 			c.stats.RanData(c.client, []kv.Command{s.data}, ch.replies[i:], took)
 			c.answer(ch.replies[i])
 		case s.call.cmd == nil:
 			c.answer(s.call.reply)
-		case doubt == nil:
+		case err == nil:
 			c.deliver(s.call, took)
 		case s.publishes():
-			c.finish(s.call, reply.Error(cmp.Or(c.session.pipelineErr(), doubt)), took)
+			c.finish(s.call, reply.Error(cmp.Or(c.session.pipelineErr(), err)), took)
 		default:
-			c.finish(s.call, reply.Error(doubt), took)
+			c.finish(s.call, reply.Error(err), took)
 		}
 	}
 	c.io.Pace.Record(ch.ran, weight, c.io.Writer.Sent()-before)

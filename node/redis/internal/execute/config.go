@@ -50,6 +50,7 @@ type Backend interface {
 	Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply
 	Close()
 	coordinator.Session
+	coordinator.WideSession
 	Keyspace
 }
 

@@ -21,7 +21,8 @@ type pipeline struct {
 	cmds   []kv.Command // memory for a call of the Backend
 	pages  *pageWriter
 
-	chainLimit int // of steps; it shrinks when a chain fails or is cut short
+	chainLimit int  // of steps; it shrinks when a chain fails or is cut short
+	notWide    bool // a wide batch of the present steps was refused, as further ones probably would be
 }
 
 // step is a command that was admitted and is not answered yet.
@@ -208,6 +209,7 @@ func (p *pipeline) flush() bool {
 	}
 	clear(p.steps)
 	p.steps, p.weight = p.steps[:0], 0
+	p.notWide = false
 	p.conn.functions.expire()
 	return !p.conn.ended()
 }
@@ -216,6 +218,11 @@ func (p *pipeline) flush() bool {
 func (p *pipeline) runNext(steps []step) int {
 	c := p.conn
 	n, chained := nextGroup(steps, p.chainLimit)
+	if !p.notWide {
+		if ran := p.runWide(steps, n); ran > 0 {
+			return ran
+		}
+	}
 	if !chained || c.session.pipelineErr() != nil || c.config.ClusterVersion() < version.V2 {
 		p.runInTurn(steps[:n])
 		return n
@@ -250,7 +257,9 @@ func (p *pipeline) runInTurn(steps []step) {
 			n = leading(steps, step.publishes)
 			c.runPublish(steps[:n])
 		case s.call.tx != nil:
-			c.runTransaction(s.call)
+			if p.runWide(steps[:1], 1) == 0 {
+				c.runTransaction(s.call)
+			}
 		default:
 			c.answer(s.call.reply)
 		}

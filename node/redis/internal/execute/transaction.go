@@ -21,6 +21,7 @@ type transaction struct {
 	refusal   error         // it fails with this in its turn, and so stops what waits for it
 	tracked   tracked
 	alone     bool // it has watches, or may change the state of the connection
+	notWide   bool // it was refused as a wide batch of its own
 }
 
 // run executes a transaction's commands, and leaves their outcomes in the call.

@@ -24,7 +24,7 @@ type Conn struct {
 	set      *Set
 	deadline *deadline.Deadline
 	unfenced func(shard.ID) bool
-	lane     *lane         // for when none is idle
+	lane     int           // for when none is idle
 	pinned   *queue        // takes all writes, of a Conn that only fences
 	writes   *budget.Lease // of the present round
 	floor    time.Time     // this connection's writes were all acknowledged by then
@@ -33,7 +33,7 @@ type Conn struct {
 // Conn returns a Conn whose rounds end at d. Commands wait while their shard is unfenced, and
 // whoever fences it pokes d.Notify.
 func (set *Set) Conn(d *deadline.Deadline, unfenced func(shard.ID) bool) *Conn {
-	lane := set.lanes[int(set.next.Add(1))%len(set.lanes)]
+	lane := int(set.next.Add(1)) % len(set.lanes)
 	return &Conn{set: set, deadline: d, unfenced: unfenced, lane: lane, writes: set.cfg.Pending.Lease(nil)}
 }
 
@@ -42,9 +42,14 @@ func (c *Conn) Wrote() { c.floor = time.Now() }
 
 // Run executes a round: cmds[i] on shards[i], those of one shard in their order, and different
 // shards side by side. It fills in every reply by the deadline, and returns the batches in doubt.
-func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) (doubts []Doubt) {
-	r := c.begin(cmds, shards, opt)
-	finished := len(r.segs) == 0 || c.await(r, opt.Async)
+func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) []Doubt {
+	return c.complete(c.begin(cmds, shards, opt), replies, opt.Async)
+}
+
+// complete executes the segments of a round, and ends it.
+func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts []Doubt) {
+	r.call.left = len(r.segs)
+	finished := len(r.segs) == 0 || c.await(r, async)
 	if !finished {
 		doubts = c.expire(r)
 	}
@@ -55,12 +60,17 @@ func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt
 	return doubts
 }
 
-// begin makes the segments of a round.
-func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
-	r := newRoundState(len(cmds), c.deadline.Notify())
+func (c *Conn) newRound(commands int) *roundState {
+	r := newRoundState(commands, c.deadline.Notify())
 	r.call.set = c.set
 	r.call.until = c.deadline.At()
 	r.call.replies = budget.From(c.deadline.Caller())
+	return r
+}
+
+// begin makes the segments of a round.
+func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
+	r := c.newRound(len(cmds))
 	overload := c.admitWrites(r, cmds, shards, opt)
 	for i := range cmds {
 		o := &r.ops[i]
@@ -78,7 +88,6 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundSt
 		o.hot = c.set.cfg.Record(o.cmd, shards[i])
 		r.link(o, shards[i], len(cmds) == 1, opt.ReadOnly)
 	}
-	r.call.left = len(r.segs)
 	return r
 }
 
@@ -123,7 +132,7 @@ func (c *Conn) submit(r *roundState) {
 		s.submitted = true
 		switch {
 		case s.write:
-			r.addTarget(sendTarget{c.queue(s.shard).submit(s), writing})
+			r.addTarget(sendTarget{c.queue(s).submit(s), writing})
 		case s.room != 0:
 			r.large = append(r.large, s)
 		case s.readOnly && c.set.cfg.MaxStaleness > 0:

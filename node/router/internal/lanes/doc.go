@@ -1,6 +1,7 @@
-// Package lanes sends plain commands, each of which has its keys in one shard. It has one
-// operation, Conn.Run: execute a round of commands until a deadline, and return their replies and
-// the batches in doubt. A write is executed once at most, whatever is lost on the way. Its sequence
+// Package lanes sends plain commands, each of which has its keys in one shard. Conn.Run
+// executes a round of them until a deadline, and returns their replies and the batches in doubt.
+// Conn.RunWide does so for commands that run atomically on several shards of a group.
+// A write is executed once at most, whatever is lost on the way. Its sequence
 // number is made here, and checked against the dedup table of group/machine.
 //
 // Words: a lane is a client id of this process, drawn anew at each start; writes
@@ -18,6 +19,7 @@
 //     one higher, which fences it (doubt.go).
 //   - Commands of one round on one shard run in their order, reads among them. If one is
 //     handed back, so are the later ones (handback.go).
+//   - The commands of one RunWide are never parted. Those of several may share a batch.
 //   - Reads are linearizable, executed by the leader or by a replica that has
 //     come as far as the leader was after the read arrived. Only a connection
 //     that sent READONLY reads older states, of this node's replica, by

@@ -25,6 +25,7 @@ type queue struct {
 	set   *Set
 	lane  shard.Lane
 	shard shard.ID
+	wide  bool
 
 	mu       sync.Mutex
 	state    queueState
@@ -129,7 +130,7 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 	q.state = onTheWay
 	q.flight++
 	m.add(q, machine.Batch{
-		Lane: q.lane, Seq: q.seq, Shard: q.shard, Stamp: q.stamp, InDoubt: q.inDoubt, Commands: q.commands,
+		Lane: q.lane, Seq: q.seq, Shard: q.shard, Stamp: q.stamp, InDoubt: q.inDoubt, Wide: q.wide, Commands: q.commands,
 	})
 	return false
 }
@@ -148,18 +149,18 @@ func (q *queue) skipLate(cutoff time.Time) bool {
 // what this one has no room for would wait for its answer.
 func (q *queue) form(clock int64, m *writeMessage) bool {
 	n, weight := 0, 0
-	for _, o := range q.waiting {
-		more, alone := o.cmd.Weight(), o.cmd.Alone()
+	for n < len(q.waiting) {
+		commands, more, alone := q.unit(n)
 		if alone && n > 0 {
 			break
 		}
-		if !m.fits(n+1, weight+more) {
+		if !m.fits(n+commands, weight+more) {
 			if m.commands > 0 {
 				return false
 			}
 			break
 		}
-		n, weight = n+1, weight+more
+		n, weight = n+commands, weight+more
 		if alone {
 			break
 		}

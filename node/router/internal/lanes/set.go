@@ -79,6 +79,7 @@ type Set struct {
 	cfg           Config
 	dispatcher    *delivery.Dispatcher
 	lanes         []*lane
+	wideLanes     []*lane       // apart, so that plain writes neither wait for wide batches nor share their refusals
 	next          atomic.Uint32 // lane of the next connection
 	outboxes      sync.Map      // shard.GID -> *outbox
 	senders       *workers.Pool[sendTarget]
@@ -94,7 +95,8 @@ func New(d *delivery.Dispatcher, c Config) *Set {
 		replicaTimers: deadline.NewTimers(d.Context(), min(ReplicaTimeout, c.Timeout/2)),
 	}
 	for i := range c.Lanes {
-		set.lanes = append(set.lanes, newLane(set, shard.Lane{Origin: c.Origin, Num: uint32(i)}))
+		set.lanes = append(set.lanes, newLane(set, i, false))
+		set.wideLanes = append(set.wideLanes, newLane(set, c.Lanes+i, true))
 	}
 	return set
 }

@@ -1,0 +1,45 @@
+package lanes
+
+import (
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// RunWide executes commands, reads among them, in one wide batch that is deduplicated at home. They
+// must fit a batch. Either each gets its own reply, or all get the same: one that is HandedBack, a
+// refusal or -TIMEOUT. The connection must have no unfenced writes.
+func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []Doubt {
+	r := c.newRound(len(cmds))
+	overload := c.admitWrites(r, cmds, slices.Repeat([]shard.ID{home}, len(cmds)), Options{})
+	if overload != nil {
+		for i := range r.ops {
+			r.ops[i].reply = kv.ErrorOf(overload).Reply()
+		}
+		return c.complete(r, replies, false)
+	}
+	r.segs = r.segs[:1]
+	s := &r.segs[0]
+	*s = segment{call: &r.call, shard: home, write: true, wide: true, ops: make([]*op, 0, len(cmds))}
+	for i := range cmds {
+		r.ops[i].cmd = cmds[i]
+		s.add(&r.ops[i])
+	}
+	r.ready = append(r.ready, s)
+	r.wrote = true
+	return c.complete(r, replies, false)
+}
+
+// unit returns the number and weight of the waiting commands, from an index on, that no batch may
+// part: one command, or a whole wide segment. alone says that they share their batch with no others.
+func (q *queue) unit(at int) (commands, weight int, alone bool) {
+	first := q.waiting[at]
+	if !q.wide {
+		return 1, first.cmd.Weight(), first.cmd.Alone()
+	}
+	for _, o := range first.seg.ops {
+		weight += o.cmd.Weight()
+	}
+	return len(first.seg.ops), weight, false
+}
