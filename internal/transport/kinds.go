@@ -61,6 +61,7 @@ const (
 	KindChannels    Kind = 128 // pubsub
 	KindAnnounce    Kind = 129 // pubsub
 	KindWalkDB      Kind = 135 // KindWalk with a database and a type; needs cluster version 2
+	KindWalkShards  Kind = 136 // KindWalkDB over several shards; needs cluster version 4
 	KindRelay       Kind = 140 // if it is refused, the caller polls each node
 )
 

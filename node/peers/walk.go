@@ -26,12 +26,15 @@ func (p *Peers) Walk(ctx context.Context, node string, gid shard.GID, w group.Wa
 	return page, calls.Local(g, err)
 }
 
-// askWalk uses the call of cluster version 1 wherever that can express the walk.
+// askWalk uses the oldest call that can express the walk.
 func (p *Peers) askWalk(ctx context.Context, node string, gid shard.GID, w group.Walk) (group.Page, error) {
 	req := wire.AppendUvarints(rpc.GroupRequest(gid), uint64(w.Shard), w.Position, uint64(max(0, w.Limit)))
 	kind, req := transport.KindWalk, wire.AppendBool(req, w.CountOnly)
-	if w.DB != 0 || w.Type != "" || w.ListDBs {
+	if w.DB != 0 || w.Type != "" || w.ListDBs || w.Shards > 0 {
 		kind, req = transport.KindWalkDB, wire.AppendBool(wire.AppendBytes(append(req, w.DB), []byte(w.Type)), w.ListDBs)
+	}
+	if w.Shards > 0 {
+		kind, req = transport.KindWalkShards, wire.AppendUvarints(req, uint64(w.Shards))
 	}
 	r, err := rpc.Unwrap(p.calls.Net.Ask(ctx, node, kind, req))
 	return rpc.Decode(r, err, func(r *wire.Reader) group.Page {
@@ -39,15 +42,21 @@ func (p *Peers) askWalk(ctx context.Context, node string, gid shard.GID, w group
 		if w.ListDBs {
 			page.DBs = r.Bytes()
 		}
+		if w.Shards > 0 {
+			page.Runs = readRuns(r, w)
+		}
 		return page
 	})
 }
 
-func (p *Peers) serveWalk(withDB bool) rpc.Handler {
+func (p *Peers) serveWalk(kind transport.Kind) rpc.Handler {
 	return func(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
 		gid, w := shard.ReadGID(r), group.Walk{Shard: shard.ReadID(r), Position: r.Uvarint(), Limit: r.Int(rpc.MaxKeys), CountOnly: r.Bool()}
-		if withDB {
+		if kind != transport.KindWalk {
 			w.DB, w.Type, w.ListDBs = uint8(r.Int(kv.Databases-1)), string(r.Bytes()), r.Bool()
+		}
+		if kind == transport.KindWalkShards {
+			w.Shards = r.Int(shard.MaxShards)
 		}
 		g, err := p.calls.Target(r, gid)
 		if err != nil {
@@ -63,6 +72,31 @@ func (p *Peers) serveWalk(withDB bool) rpc.Handler {
 		if b = rpc.AppendPage(b, page); w.ListDBs {
 			b = wire.AppendBytes(b, page.DBs)
 		}
+		if w.Shards > 0 {
+			b = appendRuns(b, page.Runs)
+		}
 		return b, nil
 	}
+}
+
+func appendRuns(b []byte, runs []group.Page) []byte {
+	b = wire.AppendUvarints(b, uint64(len(runs)))
+	for _, run := range runs {
+		b = rpc.AppendPage(b, run)
+		b = wire.AppendUvarints(b, uint64(run.First), uint64(run.Last))
+	}
+	return b
+}
+
+func readRuns(r *wire.Reader, w group.Walk) []group.Page {
+	runs := make([]group.Page, r.Int(w.Shards))
+	for i := range runs {
+		run := rpc.ReadPage(r)
+		run.First, run.Last = shard.ReadID(r), shard.ReadID(r)
+		if run.First < w.Shard || run.Last < run.First || int(run.Last-w.Shard) >= w.Shards {
+			r.Fail("run over shards %d to %d", run.First, run.Last)
+		}
+		runs[i] = run
+	}
+	return runs
 }

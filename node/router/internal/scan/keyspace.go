@@ -17,11 +17,16 @@ var errStopped = errors.New("the caller has seen enough keys")
 // Count counts the keys of a database.
 func (s *Scanner) Count(ctx context.Context, db uint8) (int64, error) {
 	var sum atomic.Int64
-	err := s.EachShard(ctx, func(ctx context.Context, id shard.ID) error {
-		return s.EachPage(ctx, group.Walk{Shard: id, DB: db, Limit: countPageKeys, CountOnly: true}, func(p group.Page) error {
-			sum.Add(int64(p.Num))
-			return nil
-		})
+	add := func(p group.Page) error {
+		sum.Add(int64(p.Num))
+		return nil
+	}
+	reached, err := s.survey(ctx, group.Walk{DB: db, Limit: surveyCount, CountOnly: true}, add)
+	if err != nil {
+		return 0, err
+	}
+	err = inParallel(ctx, unfinished(reached), func(ctx context.Context, id shard.ID) error {
+		return s.EachPage(ctx, group.Walk{Shard: id, Position: reached[id].next, DB: db, Limit: countPageKeys, CountOnly: true}, add)
 	})
 	if err != nil {
 		return 0, err
@@ -34,16 +39,20 @@ func (s *Scanner) Count(ctx context.Context, db uint8) (int64, error) {
 func (s *Scanner) EachKey(ctx context.Context, db uint8, fn func(keys [][]byte) bool) error {
 	var mu sync.Mutex
 	stopped := false
-	err := s.EachShard(ctx, func(ctx context.Context, id shard.ID) error {
-		return s.EachPage(ctx, group.Walk{Shard: id, DB: db, Limit: PageKeys}, func(p group.Page) error {
-			mu.Lock()
-			defer mu.Unlock()
-			if stopped = stopped || !fn(p.Keys); stopped {
-				return errStopped
-			}
-			return nil
+	pass := func(p group.Page) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if stopped = stopped || !fn(p.Keys); stopped {
+			return errStopped
+		}
+		return nil
+	}
+	reached, err := s.survey(ctx, group.Walk{DB: db, Limit: aheadKeys}, pass)
+	if err == nil {
+		err = inParallel(ctx, unfinished(reached), func(ctx context.Context, id shard.ID) error {
+			return s.EachPage(ctx, group.Walk{Shard: id, Position: reached[id].next, DB: db, Limit: PageKeys}, pass)
 		})
-	})
+	}
 	if stopped {
 		return nil
 	}
@@ -59,16 +68,33 @@ func (s *Scanner) SampleKeys(ctx context.Context, db uint8) ([][]byte, error) {
 
 // EachShard calls fn for several shards at a time, from a random one on, until one fails.
 func (s *Scanner) EachShard(ctx context.Context, fn func(context.Context, shard.ID) error) error {
+	return inParallel(ctx, unfinished(make([]shardProgress, s.shards)), fn)
+}
+
+func unfinished(shards []shardProgress) (ids []shard.ID) {
+	for id, s := range shards {
+		if !s.done {
+			ids = append(ids, shard.ID(id))
+		}
+	}
+	return ids
+}
+
+// inParallel is EachShard for some shards.
+func inParallel(ctx context.Context, ids []shard.ID, fn func(context.Context, shard.ID) error) error {
+	if len(ids) == 0 {
+		return context.Cause(ctx)
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	shards := int64(s.shards)
+	shards := int64(len(ids))
 	first := rand.N(shards)
 	for range min(walkers, shards) {
 		wg.Go(func() {
 			for i := next.Add(1); i <= shards && ctx.Err() == nil; i = next.Add(1) {
-				if err := fn(ctx, shard.ID((first+i)%shards)); err != nil {
+				if err := fn(ctx, ids[(first+i)%shards]); err != nil {
 					cancel(err)
 				}
 			}
@@ -83,10 +109,7 @@ func (s *Scanner) EachPage(ctx context.Context, w group.Walk, fn func(group.Page
 	for ctx.Err() == nil {
 		p, err := s.walk(ctx, w)
 		if err == nil {
-			lease, size := budget.From(ctx), keyBytes(p.Keys)
-			lease.Charge(size)
-			err = fn(p)
-			lease.Shrink(size)
+			err = deliver(ctx, p, fn)
 		}
 		if err != nil || p.Done {
 			return err
@@ -94,4 +117,12 @@ func (s *Scanner) EachPage(ctx context.Context, w group.Walk, fn func(group.Page
 		w.Position = p.Next
 	}
 	return context.Cause(ctx)
+}
+
+// deliver counts a page as memory of the request while fn has it.
+func deliver(ctx context.Context, p group.Page, fn func(group.Page) error) error {
+	lease, size := budget.From(ctx), keyBytes(p.Keys)
+	lease.Charge(size)
+	defer lease.Shrink(size)
+	return fn(p)
 }

@@ -21,7 +21,9 @@ const (
 	PageKeys = 128
 
 	scanBytes     = 4 << 20 // bytes of keys that one SCAN step returns
-	scanPages     = 256     // pages that one SCAN step looks at
+	scanCalls     = 256     // that one SCAN step makes
+	aheadKeys     = 10_000  // asked for at a time from a leader that bounds their bytes
+	surveyCount   = 1 << 17 // keys that the first call of a count walks
 	countPageKeys = 10_000  // keys counted at a time
 	walkers       = 16      // shards that are walked at a time
 	sampleKeys    = 16
@@ -38,16 +40,17 @@ type WalkFunc func(ctx context.Context, node string, gid shard.GID, w group.Walk
 
 // Scanner walks the keyspace of a cluster.
 type Scanner struct {
-	shards  int
-	timeout time.Duration
-	version func() version.Cluster
-	pages   *delivery.Service[group.Walk, group.Page]
-	walks   chan struct{} // a token for each page on its way
+	dispatcher *delivery.Dispatcher
+	shards     int
+	timeout    time.Duration
+	version    func() version.Cluster
+	pages      *delivery.Service[group.Walk, group.Page]
+	walks      chan struct{} // a token for each page on its way
 }
 
 // New returns a Scanner. The cluster version decides the form of cursors.
 func New(d *delivery.Dispatcher, walk WalkFunc, version func() version.Cluster) *Scanner {
-	return &Scanner{d.Shards(), d.Timeout(), version, delivery.NewService(d, walkProtocol{d, walk}), make(chan struct{}, maxWalks)}
+	return &Scanner{d, d.Shards(), d.Timeout(), version, delivery.NewService(d, walkProtocol{d, walk}), make(chan struct{}, maxWalks)}
 }
 
 // Scan is router.Router.ScanDB.
@@ -61,38 +64,69 @@ func (s *Scanner) Scan(ctx context.Context, db uint8, keyType string, cursor uin
 	at, bytes, short := from, int64(0), false
 	lease := budget.From(ctx)
 	defer func() { lease.Shrink(bytes) }()
-	for pages := 0; ; pages++ {
+	// The runs that leaders have sent, by their start. Later steps ask again, to see later writes.
+	fetched := map[offset]group.Page{}
+	count = max(count, 1)
+	for calls := 0; at < s.endOffset(); {
+		if run, ok := fetched[at]; ok {
+			delete(fetched, at)
+			keys = append(keys, run.Keys...)
+			at = offsetBehind(run)
+			continue
+		}
 		advanced := at.floor() > from
-		if advanced && (short || len(keys) >= count || bytes >= scanBytes || pages >= scanPages) {
+		if advanced && (short || len(keys) >= count || bytes >= scanBytes || calls >= scanCalls) {
 			break
 		}
-		limit := min(max(count-len(keys), 1), PageKeys)
-		p, err := s.walk(ctx, group.Walk{Shard: at.shard(), Position: at.position(), Limit: limit, DB: db, Type: keyType})
+		w := group.Walk{Shard: at.shard(), Position: at.position(), Limit: min(max(count-len(keys), 1), aheadKeys), DB: db, Type: keyType}
+		if keyType != "" && calls > 0 { // the type may be rare
+			w.Limit = max(w.Limit, PageKeys)
+		}
+		calls++
+		runs, err := s.walkAhead(ctx, w)
 		if err != nil {
 			if !advanced || len(keys) == 0 {
 				return 0, nil, err
 			}
 			break // what was found is worth more; the next step meets the fault again
 		}
-		size := keyBytes(p.Keys)
+		var size int64
+		for _, run := range runs {
+			fetched[max(offsetAt(run.First, 0), at)] = run
+			size += keyBytes(run.Keys)
+		}
 		if short = !lease.TryGrow(size); short { // a step may end early, so it need not wait
 			lease.Charge(size)
 		}
 		bytes += size
-		keys = append(keys, p.Keys...)
-		if p.Done {
-			at = offsetAt(at.shard()+1, 0)
-		} else {
-			at = offsetAt(at.shard(), p.Next)
-		}
-		if at == s.endOffset() {
-			return 0, keys, nil
+	}
+	next, keys = s.endStep(from, at, keys, count)
+	return next, keys, nil
+}
+
+// endStep returns the cursor and the keys of a step that has found keys between two offsets.
+func (s *Scanner) endStep(from, to offset, keys [][]byte, count int) (uint64, [][]byte) {
+	for _, surplus := range keys[min(count, len(keys)):] {
+		if at := s.keyOffset(surplus); at.floor() > from {
+			to = at
+			break
 		}
 	}
-	for len(keys) > 0 && s.keyOffset(keys[len(keys)-1]) >= at.floor() {
+	if to == s.endOffset() {
+		return 0, keys
+	}
+	for len(keys) > 0 && s.keyOffset(keys[len(keys)-1]) >= to.floor() {
 		keys = keys[:len(keys)-1] // the next step returns it
 	}
-	return s.encodeCursor(at.floor()), keys, nil
+	return s.encodeCursor(to.floor()), keys
+}
+
+// offsetBehind returns where a scan goes on after a run.
+func offsetBehind(run group.Page) offset {
+	if run.Done {
+		return offsetAt(run.Last+1, 0)
+	}
+	return offsetAt(run.Last, run.Next)
 }
 
 // keyBytes returns the memory of keys.

@@ -1,0 +1,103 @@
+package group
+
+import (
+	"context"
+
+	"shardkv/group/machine"
+	"shardkv/internal/consensus"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+)
+
+// Walk asks for a part of a shard's keys in the order of SCAN.
+type Walk struct {
+	Shard     shard.ID
+	Position  uint64 // 48 bits
+	Limit     int    // keys to look at; all those of the last one's hash come on top
+	CountOnly bool   // no keys, their number only; a shard that knows it answers with one page
+
+	// The rest needs cluster version 2.
+	DB      uint8
+	Type    string // only keys of this type; "" = all
+	ListDBs bool   // fill Page.DBs
+
+	// Shards, if not 0, extends the walk to so many shards from Shard on, as far as the group serves
+	// them and Limit allows. The answer is then in Page.Runs. It needs cluster version 4.
+	Shards int
+}
+
+// Page is the answer to a Walk; if Code is not machine.OK, the shard is not
+// served here and the rest is empty.
+type Page struct {
+	Code machine.Code
+	Ask  shard.GID // see machine.View.Ask
+	Keys [][]byte  // nil where only the count was asked for
+	Num  int       // keys seen
+	Next uint64    // position to go on at
+	Done bool      // no more keys
+	DBs  []uint8   // the databases that may have keys in the shard
+
+	// Runs answer a Walk with Shards, in ascending order. Each is a page over the consecutive shards
+	// from First to Last, whose Next and Done refer to Last. Only a count may have no run for Walk.Shard.
+	Runs        []Page
+	First, Last shard.ID
+}
+
+// take adds a key if the walk asks for it, and returns the bytes that this has added.
+func (p *Page) take(w Walk, key []byte, val kv.Value) int {
+	if w.Type != "" && val.Type.String() != w.Type {
+		return 0
+	}
+	p.Num++
+	if w.CountOnly {
+		return 0
+	}
+	p.Keys = append(p.Keys, append([]byte(nil), key...))
+	return len(key)
+}
+
+// Walk looks at keys of a shard at one linearizable point.
+func (g *Group) Walk(ctx context.Context, w Walk) (Page, error) {
+	view, err := linearize(ctx, g.replica, consensus.Witness{}, func() (*machine.View, error) { return g.published.Load().View, nil })
+	if err != nil {
+		return Page{}, err
+	}
+	if code := view.Accepts(w.Shard); code != machine.OK {
+		return Page{Code: code, Ask: view.Ask(w.Shard)}, nil
+	}
+	if !g.awaitIntents(ctx, w.Shard, view.Transactions().OfShard(w.Shard)) {
+		return Page{Code: machine.Locked}, nil
+	}
+	if w.CountOnly && w.Shards == 0 && w.Type == "" && !w.ListDBs && view.Version() >= version.V3 {
+		return g.countKeys(ctx, w)
+	}
+	return g.walk(w)
+}
+
+func (g *Group) walk(w Walk) (Page, error) {
+	v, p, err := g.view()
+	if err != nil {
+		return Page{}, err
+	}
+	defer v.Close()
+	if w.Shards == 0 || p.View.Accepts(w.Shard) != machine.OK {
+		return walkAt(v, p.View, w), g.answer(v.Err())
+	}
+	walker := shardWalker{rows: v, view: p.View, walk: w, now: g.clock.Stamp(g.replica.Term())}
+	return Page{Runs: walker.collect()}, g.answer(v.Err())
+}
+
+func walkAt(rows machine.Reader, view *machine.View, w Walk) Page {
+	page := Page{Code: view.Accepts(w.Shard), Ask: view.Ask(w.Shard)}
+	if page.Code != machine.OK {
+		return page
+	}
+	if w.ListDBs {
+		page.DBs = view.Databases(rows, w.Shard)
+	}
+	page.Next, page.Done = view.WalkDB(rows, w.Shard, w.DB, w.Position, w.Limit, func(key []byte, val kv.Value) {
+		page.take(w, key, val)
+	})
+	return page
+}

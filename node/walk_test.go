@@ -1,0 +1,141 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"shardkv/group"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/node/config"
+	"shardkv/node/peers"
+	"shardkv/node/router"
+)
+
+// walkRig is a further router of a node, whose walks are counted.
+type walkRig struct {
+	*peers.Peers
+	t      *testing.T
+	router *router.Router
+	client *txnClient
+	walks  atomic.Int64
+}
+
+func newWalkRig(t *testing.T, n *Node) *walkRig {
+	w := &walkRig{Peers: n.peers, t: t}
+	r, err := router.Open(router.Config{Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Timeout: time.Minute, Table: w, Sender: w, Querier: w})
+	w.check(err)
+	t.Cleanup(func() { r.Close() })
+	w.router, w.client = r, &txnClient{Conn: r.Conn(), t: t}
+	return w
+}
+
+func (w *walkRig) Walk(ctx context.Context, node string, gid shard.GID, walk group.Walk) (group.Page, error) {
+	w.walks.Add(1)
+	return w.Peers.Walk(ctx, node, gid, walk)
+}
+
+func (w *walkRig) check(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// fill stores n strings and returns their keys.
+func (w *walkRig) fill(db uint8, prefix string, n int) (keys []string) {
+	cmds := make([]kv.Command, n)
+	for i := range cmds {
+		keys = append(keys, fmt.Sprint(prefix, i))
+		cmds[i] = parseLine("SET " + keys[i] + " v")
+		cmds[i].DB = db
+	}
+	w.client.Do(w.t.Context(), cmds, router.Options{})
+	return keys
+}
+
+func (w *walkRig) scan(db uint8, keyType string, count int) (all [][]byte) {
+	for cursor := uint64(0); ; {
+		next, keys, err := w.router.ScanDB(w.t.Context(), db, keyType, cursor, count)
+		w.check(err)
+		all, cursor = append(all, keys...), next
+		if cursor == 0 {
+			return all
+		}
+	}
+}
+
+// wantKeys checks a whole SCAN, KEYS and DBSIZE, and returns how many calls they took together.
+func (w *walkRig) wantKeys(db uint8, count int, want []string) int64 {
+	w.t.Helper()
+	w.walks.Store(0)
+	var listed [][]byte
+	w.check(w.client.EachKey(w.t.Context(), db, func(keys [][]byte) bool {
+		listed = append(listed, keys...)
+		return true
+	}))
+	slices.Sort(want)
+	for name, got := range map[string][][]byte{"KEYS": listed, "SCAN": w.scan(db, "", count)} {
+		slices.SortFunc(got, slices.Compare)
+		if !slices.EqualFunc(got, want, func(a []byte, b string) bool { return string(a) == b }) {
+			w.t.Fatalf("%s gives %d keys, which are not the %d of database %d", name, len(got), len(want), db)
+		}
+	}
+	n, err := w.client.CountKeys(w.t.Context(), db)
+	if err != nil || n != int64(len(want)) {
+		w.t.Fatalf("DBSIZE is %d, want %d: %v", n, len(want), err)
+	}
+	return w.walks.Load()
+}
+
+// If this fails, walks of a small database take a call for each shard.
+func TestWalksTakeACallForEachGroup(t *testing.T) {
+	t.Parallel()
+	other := gateway(t, twoGroups(t), func(*config.Config) {}, slog.New(slog.DiscardHandler))
+	await(t, "gateway", func() bool { return len(other.peers.Config().Groups) == 2 && other.allServing(t.Context()) })
+	w := newWalkRig(t, other)
+	for _, db := range []uint8{0, 3, 0} { // a flush changes where the keys of database 0 are stored
+		// A leader that is stalled answers for fewer shards, so each count has several tries.
+		await(t, "6 calls without keys", func() bool { return w.wantKeys(db, 10, nil) <= 6 })
+		keys := w.fill(db, "few", 14)
+		await(t, "10 calls for 14 keys", func() bool { return w.wantKeys(db, 10, keys) <= 10 })
+		w.wantKeys(db, 1, keys)
+		w.check(w.client.Flush(t.Context(), db, false))
+	}
+
+	keys := slices.Concat(w.fill(0, "many", 2000), w.fill(0, "{counted}", 700), w.fill(0, strings.Repeat("long", 2000), 100))
+	w.client.want("1", "SADD rare member")
+	for _, count := range []int{70, 10_000} {
+		w.wantKeys(0, count, slices.Concat(keys, []string{"rare"}))
+	}
+	await(t, "60 calls for a rare type", func() bool {
+		w.walks.Store(0)
+		return len(w.scan(0, "set", 10)) == 1 && w.walks.Load() <= 60
+	})
+
+	for i := range 20 { // a participant applies a transaction after its reply
+		pair := []string{keyOfGroup(other, 1, fmt.Sprint("a", i)), keyOfGroup(other, 2, fmt.Sprint("b", i))}
+		w.check(w.client.Flush(t.Context(), 0, false))
+		w.client.want("OK", "MSET %s 1 %s 2", pair[0], pair[1])
+		w.wantKeys(0, 10, pair)
+	}
+}
+
+func TestWalksShowEachKeyOnceWhileShardsMove(t *testing.T) {
+	t.Parallel()
+	n := twoGroups(t)
+	w := newWalkRig(t, n)
+	keys := w.fill(0, "key", 300)
+	other := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
+	await(t, "the end of the moves", func() bool {
+		done := len(other.peers.Config().Groups) == 3 && other.allServing(t.Context())
+		w.wantKeys(0, 25, keys)
+		return done
+	})
+}
