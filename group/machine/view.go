@@ -131,6 +131,9 @@ func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups
 	c.Pageable = v.version >= version.V3
 	reply, _ := keys.lookups.Exec(keys, c, v.clock)
 	total.Add(keys.lookups)
+	if v.upkeep != nil && v.version >= version.V4 && c.WantsPages(keys, reply) {
+		v.upkeep(c.DB, c.Args[0])
+	}
 	return OK, reply
 }
 

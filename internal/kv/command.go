@@ -3,7 +3,6 @@ package kv
 import (
 	"encoding/binary"
 	"slices"
-	"strconv"
 
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
@@ -192,15 +191,6 @@ func WeighRewrite(Command) int { return rewritten }
 
 // WeighCopy weighs a command that may write MaxWrite bytes, so that few share an entry.
 func WeighCopy(Command) int { return MaxWrite / 64 }
-
-// padsTo weighs a command that extends a value to the offset behind its key, of
-// which perByte units make a byte.
-func padsTo(perByte int) func(Command) int {
-	return func(c Command) int {
-		offset, _ := strconv.Atoi(string(c.Args[1])) // any, if nothing is written
-		return min(max(offset/perByte, rewritten), MaxValue)
-	}
-}
 
 // Append appends the encoding of c. The version byte is that of the message
 // that carries it.

@@ -92,8 +92,8 @@ func BenchmarkSet(b *testing.B) {
 func TestWeight(t *testing.T) {
 	for line, more := range map[string]int{
 		"SET k v": 0, "DEL k": 0, "INCR k": 0,
-		"EXPIRE k 60": rewritten, "APPEND k v": rewritten, "SETRANGE k 5 v": rewritten, "SETRANGE k 999999 v": 999_999,
-		"SETRANGE k 9223372036854775807 ": MaxValue, "SETBIT k 800000 1": 100_000,
+		"EXPIRE k 60": rewritten, "APPEND k v": rewritten, "SETRANGE k 5 v": rewritten, "SETRANGE k 999999 v": rewritten,
+		"SETBIT k 80000000 1": rewritten,
 	} {
 		var args [][]byte
 		for _, a := range strings.Split(line, " ") {

@@ -1,6 +1,9 @@
 package kv
 
-import "math/bits"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 const (
 	textBitOffset = "ERR bit offset is not an integer or out of range"
@@ -50,7 +53,7 @@ func (x call) byteAt(v Value, at int64) Reply {
 // eachWindow calls fn for the bytes of a range of the command's string until it returns false.
 // The result is an Error if they cannot be read.
 func (x call) eachWindow(v Value, r bitRange, fn func(offset int64, data []byte) bool) Reply {
-	if v.Type == Paged && x.allowed.limits() && (r.last-r.first)/8 > int64(x.allowed) { // it takes its turn like a large scan
+	if v.StringSize() > MaxValue && x.allowed.limits() && (r.last-r.first)/8 > int64(x.allowed) { // it takes its turn like a large scan
 		return ErrorReply(textNoRoom)
 	}
 	x.allowed = 0
@@ -134,6 +137,20 @@ func (r bitRange) mask(i int64) byte {
 	return (0xff >> max(r.first-8*i, 0)) & (0xff << max(8*i+7-r.last, 0))
 }
 
+// countOnes counts the 1 bits of the range in some of its bytes, which begin at an offset.
+func (r bitRange) countOnes(offset int64, data []byte) int {
+	// Only the first and the last byte can lie partly outside the range.
+	n := bits.OnesCount8(data[0] & r.mask(offset))
+	i := 1
+	for ; i+8 < len(data); i += 8 {
+		n += bits.OnesCount64(binary.LittleEndian.Uint64(data[i:]))
+	}
+	for ; i < len(data); i++ {
+		n += bits.OnesCount8(data[i] & r.mask(offset+int64(i)))
+	}
+	return n
+}
+
 // bitCount, like bitPos and as in Redis 7.2, judges the range only if the key exists.
 func (x call) bitCount() Reply {
 	v, found := x.lookup(x.Args[0])
@@ -161,9 +178,7 @@ func (x call) bitCount() Reply {
 	}
 	n := 0
 	if p := x.eachWindow(v, r, func(offset int64, data []byte) bool {
-		for i, b := range data {
-			n += bits.OnesCount8(b & r.mask(offset+int64(i)))
-		}
+		n += r.countOnes(offset, data)
 		return true
 	}); p.Kind == Error {
 		return p
@@ -193,6 +208,9 @@ func (x call) bitPos() Reply {
 	invert := byte(bit - 1) // 0xff in the search for a 0
 	position := int64(-1)
 	if p := x.eachWindow(v, r, func(offset int64, data []byte) bool {
+		for len(data) >= 8 && binary.LittleEndian.Uint64(data) == uint64(bit-1) {
+			offset, data = offset+8, data[8:]
+		}
 		for i, b := range data {
 			if b = (b ^ invert) & r.mask(offset+int64(i)); b != 0 {
 				position = 8*(offset+int64(i)) + int64(bits.LeadingZeros8(b))

@@ -9,11 +9,23 @@ import (
 // From cluster version 3 on, a string beyond MaxValue is a collection of type Paged. Its header
 // has its size, and a row has a page under its number. Missing bytes are zeros, but the last
 // byte is always stored.
+//
+// From version 4 on, new pages are smaller, which the header says in a byte behind the size. A
+// string beyond maxUnpaged also becomes Paged once a part of it is written, or often read. One that
+// is only used whole stays in its row, which is faster to read and to replace.
 const (
 	MaxString = 64 << 20
-	PageBytes = 16 << 10 // part of the format
+
+	// These are part of the format.
+	PageBytes      = 16 << 10
+	smallPageBytes = PageBytes / 4
+	smallPagesMark = 1
+	maxUnpaged     = 20 << 10 // more than any HyperLogLog or number
 
 	bitWindow = 16 * PageBytes // that BITCOUNT and BITPOS hold at once
+
+	// One in so many reads of a part asks for pages, so that a single look rarely rewrites a string.
+	readsPerPaging = 32
 )
 
 // IsString says whether clients see the value as a string.
@@ -32,7 +44,62 @@ const pageSubLen = 4
 
 func pageSub(page int64) []byte { return binary.BigEndian.AppendUint32(nil, uint32(page)) }
 
-func pageOffset(sub []byte) int64 { return int64(binary.BigEndian.Uint32(sub)) * PageBytes }
+// PageSize returns the bytes in a full page of a Paged string.
+func (v Value) PageSize() int64 {
+	if _, n := binary.Uvarint(v.Data); n > 0 && n < len(v.Data) {
+		return smallPageBytes
+	}
+	return PageBytes
+}
+
+func (v Value) pageOffset(sub []byte) int64 {
+	return int64(binary.BigEndian.Uint32(sub)) * v.PageSize()
+}
+
+// setSize writes the header of a Paged string. The first one decides the size of its pages.
+func (c *Collection) setSize(size int64) {
+	header := binary.AppendUvarint(nil, uint64(size))
+	if c.PageSize() == smallPageBytes || len(c.Data) == 0 && c.Stage.Version >= version.V4 {
+		header = append(header, smallPagesMark)
+	}
+	c.SetData(header)
+}
+
+// staysInRow says whether a string is one row after a write of n bytes at an offset.
+func (x call) staysInRow(old Value, offset int64, n int) bool {
+	size := max(old.StringSize(), offset+int64(n))
+	if old.Type != String || size > MaxValue {
+		return false
+	}
+	return x.Version < version.V4 || size <= maxUnpaged || size == int64(n)
+}
+
+// UsesWhole says whether a command that uses so many places of a string, and makes it at least
+// size bytes long, should read and write it once as a whole.
+func (c *Collection) UsesWhole(places int, size int64) bool {
+	size = max(size, c.StringSize())
+	if c.Stage.Version >= version.V4 && size <= min(int64(places)*smallPageBytes, MaxValue) {
+		return true
+	}
+	return c.Stage.staysInRow(c.Value, size, 0)
+}
+
+// isLongRow says whether v is a string in one row that upkeep would divide into pages.
+func (v Value) isLongRow() bool { return v.Type == String && len(v.Data) > maxUnpaged }
+
+// WantsPages says whether a read that gave a reply should be followed by an UpkeepCommand, because
+// it had to fetch a long row for a small part of it. That needs cluster version 4.
+func (c Command) WantsPages(view View, reply Reply) bool {
+	if c.Seed%readsPerPaging != 0 || reply.Kind == Error || len(reply.Data) > smallPageBytes {
+		return false
+	}
+	switch c.Name() {
+	case "getbit", "getrange", "substr", "strlen", "bitfield_ro":
+		v, _ := view.Get(c.DB, c.Args[0])
+		return v.isLongRow()
+	}
+	return false
+}
 
 // OpenString is Open for a string of any size, which ReadAt and WriteAt reach.
 func (s *Stage) OpenString(key []byte) *Collection {
@@ -51,24 +118,39 @@ func (c *Collection) ReadAt(from, to int64) []byte {
 	} else if c.Type == String {
 		return c.Data[from:to]
 	}
-	s, size := c.Stage, int(to-from)
+	s, size, pageSize := c.Stage, int(to-from), c.PageSize()
+	first, end := from/pageSize, (to-1)/pageSize+1
+	if end == first+1 && s.Version >= version.V4 { // a Budget counts a lookup differently
+		return c.readPage(first, int(from%pageSize), size)
+	}
 	s.scanned += size // missing pages take memory too
 	c.CountRead(nil, nil)
 	if s.scanned -= size; s.Failed() {
 		return nil
 	}
-	data, first, end := make([]byte, size), from/PageBytes, (to-1)/PageBytes+1
+	data := make([]byte, size)
 	c.Scan(Range{From: pageSub(first), To: pageSub(end), Hint: int(end - first)}, func(sub, page []byte) bool {
 		if c.TooShort(sub, pageSubLen) {
 			return false
 		}
-		at := pageOffset(sub) - from
+		at := c.pageOffset(sub) - from
 		copy(data[max(at, 0):], page[min(max(-at, 0), int64(len(page))):])
 		return true
 	})
 	if s.Failed() {
 		return nil
 	}
+	return data
+}
+
+// readPage is ReadAt within one page. Unlike a scan, a lookup skips most tables of the store.
+func (c *Collection) readPage(number int64, offset, size int) []byte {
+	page, _ := c.Get(pageSub(number))
+	if c.Stage.Failed() {
+		return nil
+	}
+	data := make([]byte, size)
+	copy(data, page[min(offset, len(page)):])
 	return data
 }
 
@@ -79,23 +161,31 @@ func (c *Collection) WriteAt(offset int64, data []byte) {
 		c.Stage.Fail(most.Text)
 		return
 	}
-	if c.Type == String && size <= MaxValue {
+	if c.Stage.staysInRow(c.Value, offset, len(data)) {
 		c.SetData(patched(c.Data, int(offset), data))
 		return
 	}
-	if old := c.Value; old.Type == String {
-		c.Clear()
-		c.Type, c.ExpireAt = Paged, old.ExpireAt
-		c.writePages(0, old.Data)
+	if c.Type == String {
+		c.divideIntoPages()
 	}
+	c.setSize(size)
 	c.writePages(offset, data)
-	c.SetData(binary.AppendUvarint(nil, uint64(size)))
+}
+
+// divideIntoPages turns a string in one row into a Paged one.
+func (c *Collection) divideIntoPages() {
+	old := c.Value
+	c.Clear()
+	c.Type, c.ExpireAt = Paged, old.ExpireAt
+	c.setSize(old.StringSize())
+	c.writePages(0, old.Data)
 }
 
 func (c *Collection) writePages(offset int64, data []byte) {
+	pageSize := c.PageSize()
 	for len(data) > 0 && !c.Stage.Failed() {
-		sub, at := pageSub(offset/PageBytes), int(offset%PageBytes)
-		n := min(len(data), PageBytes-at)
+		sub, at := pageSub(offset/pageSize), int(offset%pageSize)
+		n := min(len(data), int(pageSize)-at)
 		if old, found := c.Get(sub); found {
 			c.Update(sub, old, patched(old, at, data[:n]))
 		} else {
@@ -146,7 +236,7 @@ func (x call) whole(key []byte, v Value) Reply { return x.slice(key, v, 0, v.Str
 
 // patch writes bytes into a string, and answers with reply unless that fails.
 func (x call) patch(key []byte, old Value, offset int64, data []byte, reply Reply) (Reply, []Write) {
-	if old.Type == String && offset+int64(len(data)) <= MaxValue {
+	if x.staysInRow(old, offset, len(data)) {
 		return reply, x.put(key, patched(old.Data, int(offset), data), old.ExpireAt)
 	}
 	c := x.openString(key, old)
@@ -209,7 +299,7 @@ var pagedItems = ItemCodec{
 		if !c.isPage(sub, page) {
 			return c.Malformed()
 		}
-		return [][]byte{IntText(pageOffset(sub)), page}
+		return [][]byte{IntText(c.pageOffset(sub)), page}
 	},
 	Load: func(c *Collection, item [][]byte) bool {
 		offset, ok := ParseInt(item[0])

@@ -32,6 +32,12 @@ func (k *pagedKeys) Elements(db uint8, key []byte, v kv.Value, r kv.Range, fn fu
 	})
 }
 
+func (k *pagedKeys) Element(db uint8, key []byte, v kv.Value, sub []byte) ([]byte, bool) {
+	value, ok := k.Overlay.Element(db, key, v, sub)
+	k.touched += len(value)
+	return value, ok
+}
+
 func (k *pagedKeys) do(words ...any) kv.Reply {
 	k.t.Helper()
 	args := make([][]byte, len(words))
@@ -72,13 +78,20 @@ func (k *pagedKeys) want(want any, words ...any) {
 
 // If this fails, a long string differs from a slice that got the same changes.
 func TestPagedStringsMatchASlice(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(6) {
 		k, rng, source := newPagedKeys(t), rand.New(rand.NewPCG(seed, 0)), rand.NewChaCha8([32]byte{byte(seed)})
 		random := func(n int) []byte { data := make([]byte, n); _, _ = source.Read(data); return data }
 		model := random(kv.MaxValue - 20_000 + 20_000*int(seed%3))
+		if seed >= 4 {
+			k.env.Version = version.V4
+			model = model[:15_000*(seed-3)]
+		}
 		grow := func(size int) { model = append(model, make([]byte, max(size-len(model), 0))...) }
 		k.want("OK", "SET", "k", slices.Clone(model), "PXAT", 9000)
-		for range 100 {
+		for step := range 100 {
+			if seed >= 2 && step == 50 {
+				k.env.Version = version.V4
+			}
 			at, data := rng.IntN(len(model)+50_000), random(1+rng.IntN(3*kv.PageBytes))
 			if rng.IntN(2) == 0 {
 				at = max(at/kv.PageBytes*kv.PageBytes-rng.IntN(2), 0)
@@ -150,11 +163,61 @@ func TestPagedStringsAreTouchedInPart(t *testing.T) {
 		{"BITFIELD", "k", "INCRBY", "u8", 80, 1}, {"SETBIT", "k", 8*kv.MaxString - 1, 1},
 	} {
 		k.touched = 0
-		if reply := k.do(words...); reply.Kind == kv.Error || k.touched > 3*kv.PageBytes {
+		if reply := k.do(words...); reply.Kind == kv.Error || k.touched > 5*kv.PageBytes {
 			t.Errorf("%v touched %d bytes: %s", words, k.touched, reply.Data)
 		}
 	}
 	k.want("ERR string exceeds maximum allowed size (67108864 bytes)", "APPEND", "k", "x")
+}
+
+// If this fails, the cost of a small change grows with its string.
+func TestSmallChangesTouchSmallPages(t *testing.T) {
+	for _, size := range []int{30_000, 875_000, 3 << 20} {
+		for _, made := range [][]any{{"SET", "k", make([]byte, size)}, {"SETBIT", "k", 8*size - 1, 1}} {
+			for _, change := range []func(n int) []any{
+				func(n int) []any { return []any{"SETBIT", "k", size + n, 1} },
+				func(n int) []any { return []any{"SETRANGE", "k", size / 2, n} },
+				func(n int) []any { return []any{"APPEND", "k", n} },
+				func(n int) []any { return []any{"BITFIELD", "k", "SET", "u8", size, n} },
+			} {
+				k := newPagedKeys(t)
+				k.env.Version = version.V4
+				k.do(made...)
+				k.do(change(1)...)
+				k.touched = 0
+				if reply := k.do(change(2)...); reply.Kind == kv.Error || k.touched > 13<<10 {
+					t.Errorf("%v after a %s of %d bytes touched %d: %s", change(2), made[0], size, k.touched, reply.Data)
+				}
+			}
+		}
+	}
+}
+
+func TestManyBitFieldsWriteEachPageOnce(t *testing.T) {
+	k := newPagedKeys(t)
+	k.env = kv.Env{Version: version.V4} // with the limits of a logged command
+	k.want(0, "SETBIT", "k", 800_000, 1)
+	words := []any{"BITFIELD", "k"}
+	for i := range 10_000 {
+		words = append(words, "SET", "u1", 79*i, 1)
+	}
+	k.do(words...)
+	k.want(10_001, "BITCOUNT", "k")
+}
+
+func TestUpkeepDividesAStringFromVersion4(t *testing.T) {
+	value := bytes.Repeat([]byte("abc"), 100_000)
+	for v, want := range map[version.Cluster]kv.Type{version.V3: kv.String, version.V4: kv.Paged} {
+		k := newPagedKeys(t)
+		k.env = kv.Env{Version: v, Budget: new(kv.NewBudget(v))}
+		k.want("OK", "SET", "k", value, "PXAT", 9000)
+		k.exec(kv.UpkeepCommand(kv.Key{Name: "k"}))
+		if header, _ := k.Get(0, []byte("k")); header.Type != want {
+			t.Errorf("the string is %s at version %v", header.Type.Name(), v)
+		}
+		k.want(value, "GET", "k")
+		k.want(9000, "PEXPIRETIME", "k")
+	}
 }
 
 // If this fails, an old entry replays differently, or an older node meets a Paged string.

@@ -99,11 +99,11 @@ func checkPages(c *Collection, rows Rows) bool {
 			return false
 		}
 		pages++
-		end = pageOffset(sub) + int64(len(page))
+		end = c.pageOffset(sub) + int64(len(page))
 	}
 	return pages == c.Len && end == c.StringSize()
 }
 
 func (c *Collection) isPage(sub, page []byte) bool {
-	return len(sub) == pageSubLen && len(page) > 0 && len(page) <= PageBytes && pageOffset(sub)+int64(len(page)) <= c.StringSize()
+	return len(sub) == pageSubLen && len(page) > 0 && int64(len(page)) <= c.PageSize() && c.pageOffset(sub)+int64(len(page)) <= c.StringSize()
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // Upkeep is the work on a collection that no client waits for and none can see: it deletes
-// discarded rows and builds the index of ranks. It is a logged command, which a node repeats
-// until nothing is left. So it obeys locks, moves and barriers as any other write.
+// discarded rows, builds the index of ranks and divides a string into pages. It is a logged command,
+// which a node repeats until nothing is left. So it obeys locks, moves and barriers as any other write.
 
 // OpUpkeep is the op of UpkeepCommand.
 const OpUpkeep Op = 40
@@ -66,6 +66,9 @@ var upkeepSpec = Spec{Op: OpUpkeep, Version: version.V3, Name: "upkeep", Arity: 
 func (s *Stage) upkeep() Reply {
 	c := s.OpenAny(s.DB, s.Args[0])
 	switch {
+	case c.isLongRow() && s.inLog && s.Version >= version.V4:
+		c.divideIntoPages()
+		return IntReply(UpkeepDone)
 	case !c.NeedsUpkeep():
 		return IntReply(UpkeepDone)
 	case !s.inLog:

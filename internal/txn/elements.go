@@ -14,7 +14,16 @@ const (
 	// collection of up to wholeBytes have cost as much as all of it, all of it is read.
 	missBytes  = 4 << 10
 	wholeBytes = 32 << 20
+	// The pages of a string are few rows for their size, so more of them are read in that time.
+	pageMissBytes = 128 << 10
 )
+
+func missCost(header kv.Value) int {
+	if header.Type == kv.Paged {
+		return pageMissBytes
+	}
+	return missBytes
+}
 
 // elementCache holds what an attempt has read of one revision of a collection.
 type elementCache struct {
@@ -73,7 +82,7 @@ func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]b
 		c.points[string(sub)] = rows
 		a.take(2*elementMemory + len(sub))
 		a.advance(missBytes)
-		if k.state.Value.Bytes <= int64(min((len(c.points)-1)*missBytes, wholeBytes)) {
+		if k.state.Value.Bytes <= int64(min((len(c.points)-1)*missCost(k.state.Value), wholeBytes)) {
 			a.Elements(db, name, header, kv.Range{Hint: maxPage}, func(_, _ []byte) bool { return true })
 		}
 	}
@@ -85,7 +94,7 @@ func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]b
 
 func (a remote) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
 	k := a.use(kv.Key{DB: db, Name: string(name)})
-	if size := min(r.Hint*kv.PageBytes, int(k.state.Value.StringSize())); k.state.Value.Type == kv.Paged && size > a.assembled {
+	if size := min(r.Hint*int(k.state.Value.PageSize()), int(k.state.Value.StringSize())); k.state.Value.Type == kv.Paged && size > a.assembled {
 		a.take(size - a.assembled)
 		a.assembled = size
 	}

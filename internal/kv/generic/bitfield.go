@@ -2,7 +2,9 @@ package generic
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/big"
+	"slices"
 	"strings"
 
 	"shardkv/internal/kv"
@@ -105,6 +107,9 @@ func (f bitField) apply(data []byte) (reply kv.Reply, changed bool) {
 	return kv.IntReply(n), n != old
 }
 
+// manyFields says whether the reply of a BITFIELD may be too long to share a dedup record.
+func manyFields(c kv.Command) bool { return len(c.Args) > 256 }
+
 func bitfield(s *kv.Stage) kv.Reply {
 	fields, size := readBitFields(s)
 	if size > 0 && !s.Spec().Flags.Has(kv.FlagWrite) {
@@ -116,21 +121,26 @@ func bitfield(s *kv.Stage) kv.Reply {
 	if s.Failed() {
 		return kv.Reply{}
 	}
-	existed, grown, paged := c.Exists(), size > c.StringSize(), c.Type == kv.Paged || size > kv.MaxValue
-	if size > 0 && !paged {
-		data := make([]byte, max(int(size), len(c.Data))) // the old bytes belong to the view
-		copy(data, c.Data)
-		c.SetData(data)
+	existed, grown := c.Exists(), size > c.StringSize()
+	var whole []byte
+	if c.UsesWhole(len(fields), size) {
+		whole = c.ReadAt(0, kv.MaxString)
+		if size > 0 { // those bytes belong to the view
+			whole = slices.Concat(whole, make([]byte, max(int(size)-len(whole), 0)))
+		}
 	}
 	items, changed := make([]kv.Reply, len(fields)), false
 	for i, f := range fields {
 		var changes bool
-		if paged {
+		if whole == nil {
 			items[i], changes = f.applyInPages(c)
 		} else {
-			items[i], changes = f.apply(c.Data)
+			items[i], changes = f.apply(whole)
 		}
 		changed = changed || changes || grown && f.verb != "GET" && items[i].Kind == kv.Int
+	}
+	if whole != nil && size > 0 {
+		c.WriteAt(0, whole)
 	}
 	if changed {
 		c.Notify(kv.EventSetBit)
@@ -152,11 +162,11 @@ func (f bitField) applyInPages(c *kv.Collection) (reply kv.Reply, changed bool) 
 	return reply, changed
 }
 
-var bitOperators = map[string]func(a, b byte) byte{
-	"and": func(a, b byte) byte { return a & b },
-	"or":  func(a, b byte) byte { return a | b },
-	"xor": func(a, b byte) byte { return a ^ b },
-	"not": func(_, b byte) byte { return ^b },
+var bitOperators = map[string]func(a, b uint64) uint64{
+	"and": func(a, b uint64) uint64 { return a & b },
+	"or":  func(a, b uint64) uint64 { return a | b },
+	"xor": func(a, b uint64) uint64 { return a ^ b },
+	"not": func(_, b uint64) uint64 { return ^b },
 }
 
 func bitop(s *kv.Stage) kv.Reply {
@@ -177,19 +187,30 @@ func bitop(s *kv.Stage) kv.Reply {
 		if source.CountRead(nil, result); s.Failed() {
 			break
 		}
-		for i := range result {
-			var b byte
-			if i < len(data) {
-				b = data[i]
-			}
-			if n > 0 || not {
-				b = operator(result[i], b)
-			}
-			result[i] = b
+		if n > 0 || not {
+			combine(result, data, operator)
+		} else {
+			copy(result, data)
 		}
 	}
 	if c := s.Replace(s.Args[1], kv.String); len(result) > 0 {
 		c.WriteAt(0, result)
 	}
 	return kv.IntReply(int64(len(result)))
+}
+
+// combine applies an operator to result and data, which counts as padded with zeros.
+func combine(result, data []byte, operator func(a, b uint64) uint64) {
+	order := binary.LittleEndian
+	for len(data) >= 8 {
+		order.PutUint64(result, operator(order.Uint64(result), order.Uint64(data)))
+		result, data = result[8:], data[8:]
+	}
+	for i := range result {
+		var b byte
+		if i < len(data) {
+			b = data[i]
+		}
+		result[i] = byte(operator(uint64(result[i]), uint64(b)))
+	}
 }

@@ -28,7 +28,7 @@ var Commands = []kv.Spec{
 	{Op: opSortRO, Version: version.V2, Name: "sort_ro", Arity: -2, Flags: kv.FlagReadOnly, Keys: kv.OneKey, FindKeys: sortKeys, Run: sort,
 		Doc: kv.Doc{Group: "generic", Since: "7.0.0", Syntax: "key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA]", Summary: "Like SORT, without STORE."}},
 	{Op: 56, Version: version.V2, Name: "bitfield", Arity: -2, Flags: kv.FlagsGrow, Keys: kv.OneKey,
-		Run: bitfield, Alone: kv.Command.IsWrite, Weight: kv.WeighRewrite,
+		Run: bitfield, Alone: manyFields, Weight: kv.WeighRewrite,
 		Doc: kv.Doc{Group: "bitmap", Since: "3.2.0", Syntax: "key [GET type offset | SET type offset n | INCRBY type offset n | OVERFLOW WRAP | SAT | FAIL ...]", Summary: "Reads and changes integers inside a value."}},
 	{Op: 57, Version: version.V2, Name: "bitfield_ro", Arity: -2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: bitfield,
 		Doc: kv.Doc{Group: "bitmap", Since: "6.0.0", Syntax: "key [GET type offset ...]", Summary: "Like BITFIELD, with GET only."}},

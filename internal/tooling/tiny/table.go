@@ -16,6 +16,7 @@ var thresholds = map[string]int{
 
 	// String pages and element pieces. MaxValue must still hold the header of a collection.
 	"kv.MaxValue":      500,
+	"kv.maxUnpaged":    500,
 	"kv.PageBytes":     64,
 	"kv.MaxElement":    100,
 	"kv.MaxLongRow":    25_000,    // the number of a piece is one byte
