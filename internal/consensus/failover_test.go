@@ -110,3 +110,66 @@ func TestLiveLeaderStays(t *testing.T) {
 		})
 	}
 }
+
+// lossyStreams drop what is written on the links in lost, and close nothing.
+type lossyStreams struct {
+	Streams
+	id   string
+	lost *sync.Map
+}
+
+func (s lossyStreams) Dial(to string, timeout time.Duration) (net.Conn, error) {
+	c, err := s.Streams.Dial(to, timeout)
+	return lossyConn{c, s, to}, err
+}
+
+type lossyConn struct {
+	net.Conn
+	from lossyStreams
+	to   string
+}
+
+func (c lossyConn) Write(b []byte) (int, error) {
+	if _, lost := c.from.lost.Load([2]string{c.from.id, c.to}); lost {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func (c lossyConn) Read(b []byte) (int, error) {
+	for {
+		n, err := c.Conn.Read(b)
+		if _, lost := c.from.lost.Load([2]string{c.to, c.from.id}); !lost || err != nil {
+			return n, err
+		}
+	}
+}
+
+// The follower's dials are refused too, as by a firewall, so it takes the leader for dead.
+func TestLeaderOutlastsOneWayPartition(t *testing.T) {
+	for _, direction := range []string{"to a follower", "from a follower"} {
+		t.Run(direction, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, lost, dials := newWorld(t), new(sync.Map), new(sync.Map)
+				w.tune = func(c *Config) { c.Streams = failingDials{lossyStreams{c.Streams, c.ID, lost}, c.ID, dials} }
+				l := w.form("a", "b", "c")
+				pass(time.Second)
+				term, follower := l.Term(), w.others(l)[0]
+				link := [2]string{follower, l.c.ID}
+				dials.Store(link, syscall.ECONNREFUSED)
+				if direction == "to a follower" {
+					slices.Reverse(link[:])
+				}
+				lost.Store(link, true)
+				pass(10 * time.Second) // its log is still complete, so it could win
+				w.propose(l, "x")
+				pass(10 * time.Second)
+				lost.Clear()
+				w.same("x")
+				if l.Term() != term || !l.Status().Ready {
+					t.Errorf("term %d became %d", term, l.Term())
+				}
+			})
+		})
+	}
+}

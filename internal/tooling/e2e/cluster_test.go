@@ -50,7 +50,7 @@ func newCluster(t testing.TB, s harness.Settings, specs ...harness.Spec) *harnes
 }
 
 // three starts nodes a, b, c with the groups on each and waits until they serve.
-func three(t *testing.T, groups ...int) *harness.Cluster {
+func three(t testing.TB, groups ...int) *harness.Cluster {
 	t.Helper()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(groups...)...)
 	must(t, c.Start())
@@ -76,7 +76,7 @@ func dial(t testing.TB, n *harness.Node) *redis.Client {
 
 // leader returns the node that leads a group (0: the ctrler), as all that run
 // agree: one that was just resumed may know of an old one.
-func leader(t *testing.T, c *harness.Cluster, gid uint32) *harness.Node {
+func leader(t testing.TB, c *harness.Cluster, gid uint32) *harness.Node {
 	t.Helper()
 	found, err := leaderOf(c, gid)
 	must(t, err)

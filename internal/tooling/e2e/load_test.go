@@ -201,7 +201,7 @@ func (l *load) verify(t *testing.T) {
 
 // replicasEqual runs `shardkv verify`, again while shards are on the move; what
 // differs once fails.
-func replicasEqual(t *testing.T, n *harness.Node) {
+func replicasEqual(t testing.TB, n *harness.Node) {
 	t.Helper()
 	var differs error
 	err := harness.Await(time.Minute, func(context.Context) error {
