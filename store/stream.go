@@ -2,12 +2,14 @@ package store
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 
+	"shardkv/internal/export"
 	"shardkv/internal/wire"
 )
 
@@ -25,10 +27,15 @@ const (
 
 	frameTarget = 256 << 10 // bytes after which a frame of rows is sent
 	maxFrame    = frameTarget + MaxRowKey + MaxRowValue + 64
+
+	// scanFrames is after how many frames an export starts a new scan. A scan keeps the tables
+	// that it began with on disk, also once compactions have replaced them.
+	scanFrames = 16
 )
 
 // Export writes the rows at the last committed index: a checksummed stream that
-// Install reads. It holds a view meanwhile, and one frame in memory.
+// Install reads. It holds a view meanwhile, and one frame in memory. If w is an
+// export.Writer, it is told first what will come.
 func (s *Store) Export(w io.Writer) (Meta, error) {
 	s.busy.RLock()
 	defer s.busy.RUnlock()
@@ -37,31 +44,55 @@ func (s *Store) Export(w io.Writer) (Meta, error) {
 		return Meta{}, fmt.Errorf("store: export: %w", err)
 	}
 	defer v.Close()
+	write := func(w io.Writer) error { return writeStream(w, v, m) }
+	if w, ok := w.(export.Writer); ok {
+		err = w.Begin(export.Header{
+			Index: m.Index, Term: m.Term, Membership: m.Membership, MembershipIndex: m.MembershipIndex,
+			DiskBytes: max(0, diskSize(v.db.dir)-v.db.tree.RecycledBytes()),
+		}, write)
+	}
+	if err == nil {
+		err = write(w)
+	}
+	if err != nil {
+		return Meta{}, fmt.Errorf("store: export: %w", err)
+	}
+	return m, nil
+}
+
+// writeStream writes the rows of a view. It writes the same bytes each time.
+func writeStream(w io.Writer, v *View, m Meta) error {
 	out := &frameWriter{w: w}
 	out.raw(append([]byte(streamMagic), streamVersion))
 	out.frame(frameMeta, m.append(nil))
 	var rows uint64
 	buf := make([]byte, 0, frameTarget)
-	v.Scan(nil, nil, func(row, value []byte) bool {
-		buf = wire.AppendBytes(wire.AppendBytes(buf, row), value)
-		rows++
-		if len(buf) >= frameTarget {
-			out.frame(frameRows, buf)
-			buf = buf[:0]
-		}
-		return out.err == nil
-	})
+	for next := []byte{}; next != nil; {
+		from, frames := next, 0
+		next = nil
+		v.Scan(nil, from, func(row, value []byte) bool {
+			if frames == scanFrames {
+				next = bytes.Clone(row)
+				return false
+			}
+			buf = wire.AppendBytes(wire.AppendBytes(buf, row), value)
+			rows++
+			if len(buf) >= frameTarget {
+				out.frame(frameRows, buf)
+				buf = buf[:0]
+				frames++
+			}
+			return out.err == nil
+		})
+	}
 	if len(buf) > 0 {
 		out.frame(frameRows, buf)
 	}
 	if err := errors.Join(v.Err(), out.err); err != nil {
-		return Meta{}, fmt.Errorf("store: export: %w", err) // without an end: nobody takes it for whole
+		return err // without an end: nobody takes it for whole
 	}
 	out.frame(frameEnd, binary.AppendUvarint(nil, rows))
-	if out.err != nil {
-		return Meta{}, fmt.Errorf("store: export: %w", out.err)
-	}
-	return m, nil
+	return out.err
 }
 
 // viewMeta pins the last committed index and returns its meta.

@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/consensus/raftnet"
 	"shardkv/internal/failpoint"
 	"shardkv/internal/fairshare"
+	"shardkv/internal/version"
 )
 
 const (
@@ -46,6 +47,8 @@ type Config struct {
 	// ends when ctx does; any number may run at once. Required.
 	Terms func(ctx context.Context, serverID string) (uint64, error)
 	Log   *slog.Logger // default: discards
+	// Version returns the cluster version of messages. Nil: version 1.
+	Version func() version.Cluster
 
 	Timing  Timing
 	Bounds  Bounds
@@ -111,6 +114,9 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Streams != nil, "streams are missing")
 	need(c.Terms != nil, "terms is missing")
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	if c.Version == nil {
+		c.Version = func() version.Cluster { return version.V1 }
+	}
 	t := &c.Timing
 	defaultTo(&t.Election, 400*time.Millisecond)
 	defaultTo(&t.Commit, 50*time.Millisecond)

@@ -13,8 +13,8 @@ import (
 	"shardkv/internal/consensus/raftlog"
 )
 
-// If this fails, a follower that is down has its leader write its whole state to a
-// file, again and again; or one that has come back waits for it.
+// If this fails, a follower that is down has its leader read its whole state
+// again and again; or one that has come back waits for it.
 func TestNoExportForAbsentFollower(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"shardkv/internal/consensus/raftlog"
 	"shardkv/internal/consensus/snapshot"
+	"shardkv/internal/export"
 	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
@@ -206,12 +207,12 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot.Checkpoint{}, nil
 }
 
-// Restore implements raft.FSM, for a snapshot just received.
-func (a *applier) Restore(from io.ReadCloser) error {
+// Restore implements raft.FSM, for the snapshot that is being received.
+func (a *applier) Restore(io.ReadCloser) error {
 	if a.failed() {
 		return ErrClosed
 	}
-	err := a.snaps.Restore(from)
+	err := a.snaps.Restore()
 	if errors.Is(err, version.ErrUnknown) {
 		a.fail(err)
 	}
@@ -224,7 +225,6 @@ type snapshotMachine struct{ a *applier }
 func (s snapshotMachine) Meta() snapshot.Meta       { return snapshot.Meta(s.a.machine.Meta()) }
 func (s snapshotMachine) Applied() snapshot.Meta    { return snapshot.Meta(s.a.meta()) }
 func (s snapshotMachine) Publish(m snapshot.Meta)   { s.a.settle(Meta(m)) }
-func (s snapshotMachine) Down() bool                { return s.a.failed() }
 func (s snapshotMachine) Install(r io.Reader) error { return s.a.machine.Install(r) }
 
 func (s snapshotMachine) Checkpoint() (snapshot.Meta, error) {
@@ -232,7 +232,7 @@ func (s snapshotMachine) Checkpoint() (snapshot.Meta, error) {
 	return snapshot.Meta(m), err
 }
 
-func (s snapshotMachine) Export(w io.Writer) (snapshot.Meta, error) {
-	m, err := s.a.machine.Export(w)
-	return snapshot.Meta(m), err
+func (s snapshotMachine) Export(w export.Writer) error {
+	_, err := s.a.machine.Export(w)
+	return err
 }

@@ -24,6 +24,7 @@ var ordinary = []string{
 	"heartbeat timeout reached, starting", "Election timeout reached", "no known peers", "new leader elected",
 	"rejecting vote request since", "rejecting pre-vote request since", "duplicate requestVote",
 	"failed to get previous log", "previous log term mis-match", "appendEntries rejected", "clearing log suffix", "skipping application of old log",
+	"failed to get log", // a snapshot follows; an entry that cannot be read fails the replica instead
 }
 
 // logger gives the library's lines to slog: its information becomes debug (the

@@ -59,7 +59,7 @@ func (m Meta) After(e Entry) Meta {
 
 // Machine is the replicated state, implemented by group and ctrler. Apply,
 // Install and Meta are called by one goroutine at a time; Checkpoint and
-// Export may run beside Apply, never beside Install.
+// Export may run beside Apply. Neither begins beside Install, but an Export may go on.
 //
 // Entries it was given are committed, an error cannot undo them. A machine that
 // cannot apply them all, for a fault of its own disk, returns with its Meta where
@@ -76,10 +76,12 @@ type Machine interface {
 	Meta() Meta
 	// Checkpoint makes everything applied durable and returns its meta.
 	Checkpoint() (Meta, error)
-	// Export writes the whole state at one index and returns its meta.
+	// Export writes the whole state at one index and returns its meta. It must call
+	// Begin first if w is an export.Writer.
 	Export(w io.Writer) (Meta, error)
 	// Install replaces everything by an exported state, atomically and
 	// durably. Meta is the stream's afterwards, or unchanged after an error.
+	// r may be a connection, so the format itself must show its end and any damage.
 	Install(r io.Reader) error
 }
 

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"shardkv/internal/export"
 )
 
 // disk is what of a machine outlives its process.
@@ -27,11 +29,12 @@ type machine struct {
 	now      content
 	installs int
 	exports  atomic.Int32
-	during   func()        // if not nil, called by Export once the state is read
-	refuse   error         // of Install
-	failed   error         // of Checkpoint
-	slow     time.Duration // Install takes so long
-	stuck    bool          // Apply applies the first entry only
+	during   func()                                // if not nil, called by Export once the state is read
+	send     func(w io.Writer, state []byte) error // if not nil, writes for Export
+	refuse   error                                 // of Install
+	failed   error                                 // of Checkpoint, and of Install once the state is on disk
+	slow     time.Duration                         // Install takes so long
+	stuck    bool                                  // Apply applies the first entry only
 }
 
 func openMachine(d *disk) *machine {
@@ -98,26 +101,41 @@ func (m *machine) Export(w io.Writer) (Meta, error) {
 	if m.during != nil {
 		m.during()
 	}
-	_, err := w.Write(b)
-	return meta, err
+	write := func(w io.Writer) error {
+		_, err := w.Write(b)
+		return err
+	}
+	h := export.Header{Index: meta.Index, Term: meta.Term, Membership: meta.Membership, MembershipIndex: meta.MembershipIndex}
+	h.DiskBytes = int64(len(b) / 4) // as if compressed
+	if err := w.(export.Writer).Begin(h, write); err != nil {
+		return meta, err
+	}
+	if m.send != nil {
+		return meta, m.send(w, b)
+	}
+	return meta, write(w)
 }
 
 func (m *machine) Install(r io.Reader) error {
-	pass(m.slow)
 	if m.refuse != nil {
 		return m.refuse
 	}
-	b, err := io.ReadAll(r)
-	if err != nil {
+	var b json.RawMessage
+	if err := json.NewDecoder(r).Decode(&b); err != nil {
 		return err
 	}
+	pass(m.slow)
 	var c content
 	if err := json.Unmarshal(b, &c); err != nil {
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.disk.saved, m.now = b, c
+	m.disk.saved = b
+	if m.failed != nil {
+		return m.failed
+	}
+	m.now = c
 	m.installs++
 	return nil
 }

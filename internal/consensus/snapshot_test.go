@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/raftlog"
+	"shardkv/internal/version"
 )
 
 // lag forms a group, leaves c behind by more than the log keeps, and returns
@@ -75,9 +77,8 @@ func TestSnapshotToLaggingFollower(t *testing.T) {
 	})
 }
 
-// If this fails, a snapshot that was received when the process died is
-// forgotten though the log was cut, or half of it is taken for the whole.
-func TestReceivedNotInstalledSurvives(t *testing.T) {
+// If this fails, a replica that dies right after its machine took a snapshot has to be rebuilt.
+func TestInterruptedInstallationIsFinished(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -87,11 +88,12 @@ func TestReceivedNotInstalledSurvives(t *testing.T) {
 		w.tune = func(c *Config) {
 			tune(c)
 			refusing = c.Machine.(*machine)
-			refusing.slow, refusing.refuse = time.Second, errors.New("killed before the installation")
+			refusing.failed = errors.New("killed before the floor was raised")
 		}
 		c := w.start("c")
 		note := filepath.Join(c.c.Dir, receivedMeta)
 		w.until(10*time.Second, "snapshot received", func() bool { _, err := os.Stat(note); return err == nil })
+		pass(time.Second)
 		if got := refusing.commands(); len(got) > 1 {
 			t.Fatalf("state before the installation: %v", got)
 		}
@@ -144,4 +146,37 @@ func TestLogThatASnapshotCannotReplace(t *testing.T) {
 		w.start("c")
 		w.same(append(all, "after")...)
 	})
+}
+
+// If this fails, a machine that skips deleted rows for seconds can never be copied, or part of a
+// snapshot is installed, or one whose export failed at the very end.
+func TestSnapshotFromUnsteadyMachine(t *testing.T) {
+	t.Parallel()
+	for _, v := range []version.Cluster{version.V3, version.V4} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.version = v
+			l, all := lag(w)
+			m := w.machine(l.c.ID)
+			m.send = func(to io.Writer, state []byte) error {
+				attempt := m.exports.Load()
+				to.Write(state[:len(state)/2])
+				if attempt == 1 {
+					return errors.New("failed halfway")
+				}
+				pass(3 * l.c.Timing.RPC)
+				_, err := to.Write(state[len(state)/2:])
+				if attempt == 2 {
+					return errors.New("failed at the end")
+				}
+				return err
+			}
+			w.start("c")
+			pass(20 * time.Second)
+			w.same(all...)
+			if exports, installs := m.exports.Load(), w.machine("c").installs; exports != 3 || installs != 1 {
+				t.Errorf("version %d: %d exports, %d installations", v, exports, installs)
+			}
+		})
+	}
 }

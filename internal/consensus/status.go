@@ -26,6 +26,7 @@ type Status struct {
 	MembershipIndex uint64   // of the newest configuration applied
 	Failed          error    // why the replica failed; nil while it works
 	NoRoom          bool     // the last snapshot did not fit on this disk
+	Shortfall       int64    // by so many bytes
 
 	applied []byte // the configuration at MembershipIndex
 }
@@ -102,12 +103,13 @@ func (r *Replica) Status() Status {
 			servers[i].StandsStill = r.trans.StalledFor(servers[i].ID, s.term)
 		}
 	}
+	shortfall := r.snaps.Shortfall()
 	return Status{
 		LeaderID: s.leader, Term: s.term, Leading: s.leading, Ready: s.ready,
 		Commit: r.raft.CommitIndex(), Applied: m.Index,
 		FirstLog: first, LastLog: last, LogBytes: r.log.Sizes().Total(),
 		Servers: servers, MembershipIndex: m.MembershipIndex, applied: m.Membership,
-		Failed: r.life.why(), NoRoom: r.snaps.NoRoom(),
+		Failed: r.life.why(), NoRoom: shortfall > 0, Shortfall: shortfall,
 	}
 }
 

@@ -161,10 +161,7 @@ func TestUnknownSnapshot(t *testing.T) {
 		_, all := lag(w)
 		w.tune = func(c *Config) { c.Machine.(*machine).refuse = version.Unknown("stream") }
 		wantUnknown(t, w.failure(w.start("c")))
-		for _, id := range []string{"c", "a", "b"} {
-			w.stop(id)
-		}
-		refusesToOpen(t, w, "c")
+		w.stop("c")
 		w.tune = nil
 		w.start("c")
 		w.same(all...)

@@ -37,9 +37,7 @@ var Points = []Point{
 	{"consensus.checkpoint.before", Load},
 	{"consensus.floor.before", Load},
 	{"consensus.floor.after", Load},
-	{"consensus.received.before", Rebuild}, // its data are not synced
-	{"consensus.received.synced", Rebuild}, // the note that makes them count is not written
-	{"consensus.received.after", Rebuild},
+	{"consensus.received.before", Rebuild}, // the intent to install is not written
 	{"consensus.install.before", Rebuild},
 	{"consensus.install.after", Rebuild},
 	{"consensus.forget.before", Rebuild},

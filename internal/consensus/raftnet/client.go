@@ -2,8 +2,6 @@ package raftnet
 
 import (
 	"bufio"
-	"fmt"
-	"io"
 	"net"
 	"sync"
 	"time"
@@ -18,14 +16,9 @@ const (
 	// connBuffer is what a connection gathers before it writes, or reads at once:
 	// more than most calls take.
 	connBuffer = 32 << 10
-	// snapshotScale is how many bytes of a snapshot may take as long as a call.
-	snapshotScale = 256 << 10
-	// installCalls is how many calls long a follower may take to install one, however
-	// small: it makes new files, on a disk that may be busy.
-	installCalls = 15
 )
 
-// Endpoint is a plain raft.Transport over Streams, with one call at a time on each connection.
+// Endpoint makes and serves the calls of a raft.Transport over Streams, with one call at a time on each connection.
 type Endpoint struct {
 	Config
 
@@ -98,29 +91,6 @@ func (n *Endpoint) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, q *raf
 // TimeoutNow implements raft.Transport.
 func (n *Endpoint) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
 	return n.call(to, q, a)
-}
-
-// InstallSnapshot implements raft.Transport. It has a connection of its own.
-func (n *Endpoint) InstallSnapshot(_ raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
-	c, err := n.dial(to)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(n.Timeout * time.Duration(installCalls+q.Size/snapshotScale))); err != nil {
-		return err
-	}
-	if err := c.send(q); err != nil {
-		return err
-	}
-	size, err := io.Copy(c, data)
-	if err != nil {
-		return err
-	}
-	if size != q.Size { // the follower would wait for the rest, or read on
-		return fmt.Errorf("%d bytes of a snapshot of %d", size, q.Size)
-	}
-	return c.receive(a)
 }
 
 // call sends q and waits for a. A connection that has failed is not used again.

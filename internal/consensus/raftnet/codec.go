@@ -3,6 +3,7 @@ package raftnet
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -28,7 +29,10 @@ const (
 	rpcTimeoutNow
 	rpcSnapshot // the data of the snapshot follows the message
 	rpcRefusal  // why there is no answer, as text
+	rpcStream   // a streamRequest, which is answered like rpcSnapshot
 )
+
+var errRefused = errors.New("the peer refuses")
 
 const (
 	// maxRequest bounds what is read of a request: an append as trim leaves it,
@@ -87,12 +91,19 @@ func appendRequest(b []byte, q raft.WithRPCHeader) []byte {
 		kind = rpcTimeoutNow
 	case *raft.InstallSnapshotRequest:
 		kind = rpcSnapshot
-		b = wire.AppendUvarints(b, uint64(q.SnapshotVersion), q.Term, q.LastLogIndex, q.LastLogTerm, q.ConfigurationIndex, uint64(q.Size))
-		b = wire.AppendBytes(b, q.Configuration)
+		b = appendSnapshot(b, q)
+	case streamRequest:
+		kind = rpcStream
+		b = appendSnapshot(b, q.InstallSnapshotRequest)
 	default:
 		panic(fmt.Sprintf("consensus: no raft request: %T", q))
 	}
 	return endMessage(b, start, kind, data)
+}
+
+func appendSnapshot(b []byte, q *raft.InstallSnapshotRequest) []byte {
+	b = wire.AppendUvarints(b, uint64(q.SnapshotVersion), q.Term, q.LastLogIndex, q.LastLogTerm, q.ConfigurationIndex, uint64(q.Size))
+	return wire.AppendBytes(b, q.Configuration)
 }
 
 // decodeRequest returns what appendRequest was given. It aliases body.
@@ -116,13 +127,16 @@ func decodeRequest(kind rpcKind, body []byte) (raft.WithRPCHeader, error) {
 			LastLogIndex: r.Uvarint(), LastLogTerm: r.Uvarint()}
 	case rpcTimeoutNow:
 		q = &raft.TimeoutNowRequest{RPCHeader: readSender(r)}
-	case rpcSnapshot:
+	case rpcSnapshot, rpcStream:
 		s := &raft.InstallSnapshotRequest{RPCHeader: readSender(r), SnapshotVersion: raft.SnapshotVersion(r.Uvarint()), Term: r.Uvarint(),
 			LastLogIndex: r.Uvarint(), LastLogTerm: r.Uvarint(), ConfigurationIndex: r.Uvarint(), Size: int64(r.Uvarint()), Configuration: r.Bytes()}
 		if s.Size < 0 {
 			r.Fail("a snapshot of more than %d bytes", math.MaxInt64)
 		}
 		q = s
+		if kind == rpcStream {
+			q = streamRequest{s}
+		}
 	default:
 		r.Fail("unknown kind %d of a raft request", kind)
 	}
@@ -224,7 +238,7 @@ func appendAnswer(b []byte, a raft.RPCResponse) []byte {
 // decodeAnswer fills a, which says what was asked for. Nothing aliases body.
 func decodeAnswer(kind rpcKind, body []byte, a any) error {
 	if kind == rpcRefusal {
-		return fmt.Errorf("the peer refuses: %s", body)
+		return fmt.Errorf("%w: %s", errRefused, body)
 	}
 	r := wire.NewReader(body)
 	var want rpcKind

@@ -1,11 +1,14 @@
 package raftnet
 
 import (
+	"io"
 	"net"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/version"
 )
 
 // MaxAppendEntries bounds the entries of one AppendEntries call, one local append and one
@@ -45,6 +48,9 @@ type Config struct {
 
 	LastEntry   func() (index, term uint64) // of the local log; zeros if it is empty
 	Admit       func(request any) bool      // waits until the library may see a request; false drops it
-	Room        func(bytes int64) error     // fails if a snapshot may not take so much disk
 	WaitDurable func(index uint64) error    // waits until the local log has synced an entry
+
+	Version func() version.Cluster
+	// Receive is snapshot.Store.Receive.
+	Receive func(q *raft.InstallSnapshotRequest, data io.Reader) (done func(), err error)
 }

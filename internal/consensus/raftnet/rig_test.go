@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/version"
 )
 
 // pass lets the time of the bubble pass.
@@ -63,7 +65,7 @@ func testConfig(id string, s Streams) Config {
 		Leads: never, Left: never, Follows: func(term uint64) bool { return term == 1 },
 		Voters:      func() []raft.ServerID { return nil },
 		Admit:       func(any) bool { return true },
-		Room:        func(int64) error { return nil },
+		Version:     func() version.Cluster { return version.Latest },
 		WaitDurable: func(uint64) error { return nil },
 	}
 }

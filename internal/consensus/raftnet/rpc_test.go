@@ -32,6 +32,7 @@ func everyRequest() []raft.WithRPCHeader {
 		&raft.RequestVoteRequest{RPCHeader: sender, Term: 7, LastLogIndex: 9, LastLogTerm: 6, LeadershipTransfer: true},
 		&raft.RequestPreVoteRequest{RPCHeader: sender, Term: 7, LastLogIndex: 9, LastLogTerm: 6},
 		&raft.TimeoutNowRequest{RPCHeader: sender},
+		streamRequest{&raft.InstallSnapshotRequest{RPCHeader: sender, Term: 7, Size: 9, Configuration: []byte("c")}},
 		&raft.InstallSnapshotRequest{RPCHeader: sender, SnapshotVersion: 1, Term: 7, LastLogIndex: 9, LastLogTerm: 6,
 			Configuration: []byte("c"), ConfigurationIndex: 3, Size: 1 << 40},
 	}
@@ -235,11 +236,16 @@ func TestSnapshotThatStops(t *testing.T) {
 		leader, follower := pairOfEndpoints(t)
 		data, more := io.Pipe()
 		defer more.Close()
-		go leader.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{RPCHeader: sender, Term: 1, Size: 100}, new(raft.InstallSnapshotResponse), data)
+		received := make(chan io.Reader)
+		follower.Receive = func(_ *raft.InstallSnapshotRequest, data io.Reader) (func(), error) {
+			received <- data
+			return func() {}, nil
+		}
+		go leader.sendSnapshot("b", &raft.InstallSnapshotRequest{RPCHeader: sender, Term: 1, Size: 100}, new(raft.InstallSnapshotResponse), data)
 		go more.Write(make([]byte, 10))
-		rpc, start := <-follower.Consumer(), time.Now()
-		n, err := io.Copy(io.Discard, rpc.Reader)
-		io.Copy(io.Discard, rpc.Reader) // as the library does
+		stream, start := <-received, time.Now()
+		<-follower.Consumer()
+		n, err := io.Copy(io.Discard, stream)
 		if took := time.Since(start); err == nil || n != 10 || took != follower.Timeout {
 			t.Errorf("%d bytes, %v after %v", n, err, took)
 		}

@@ -49,22 +49,21 @@ func (n *Endpoint) serve(c net.Conn) {
 		if err != nil {
 			return
 		}
-		if q, ok := q.(*raft.AppendEntriesRequest); ok && q.Term > term {
-			term = q.Term
-			n.watch.opened(q)
+		switch q := q.(type) {
+		case *raft.AppendEntriesRequest:
+			if q.Term > term {
+				term = q.Term
+				n.watch.opened(q)
+			}
+		case *raft.InstallSnapshotRequest:
+			n.serveSnapshot(c, q, io.LimitReader(&timeoutReader{conn: c, in: in, wait: n.Timeout}, q.Size))
+			return
+		case streamRequest:
+			n.serveSnapshot(c, q.InstallSnapshotRequest, &timeoutReader{conn: c, in: in, wait: n.Timeout})
+			return
 		}
 		answer := make(chan raft.RPCResponse, 1)
-		rpc := raft.RPC{Command: q, RespChan: answer}
-		install, isSnapshot := q.(*raft.InstallSnapshotRequest)
-		if isSnapshot {
-			// Twice its size: the machine makes its new state beside the file.
-			if err := n.Room(2 * install.Size); err != nil {
-				n.Logger.Warn("a snapshot is refused", "from", c.RemoteAddr(), "reason", err)
-				return
-			}
-			rpc.Reader = io.LimitReader(&timeoutReader{conn: c, in: in, wait: n.Timeout}, install.Size)
-		}
-		if !n.dispatch(rpc) {
+		if !n.dispatch(raft.RPC{Command: q, RespChan: answer}) {
 			return
 		}
 		select {
@@ -78,7 +77,7 @@ func (n *Endpoint) serve(c net.Conn) {
 		case <-n.closed:
 			return
 		}
-		if _, err := c.Write(out); err != nil || isSnapshot {
+		if _, err := c.Write(out); err != nil {
 			return
 		}
 	}

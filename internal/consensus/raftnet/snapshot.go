@@ -1,17 +1,14 @@
 package raftnet
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
 	"io"
-	"net"
-	"os"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/snapshot"
+	"shardkv/internal/version"
 )
 
 // InstallSnapshot implements raft.Transport. The time that it takes does not count as a stall.
@@ -34,23 +31,26 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 	return err
 }
 
-// install sends a snapshot, which is written first unless the follower is away, is
-// busy, or needs none.
+// install sends a snapshot unless the follower is away, is busy, or needs none.
 func (t *Transport) install(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, own *throttledReader) error {
+	exact := t.Version() < version.V4
 	if e, ok := own.Reader.(*snapshot.Export); ok {
 		needed, err := t.needsSnapshot(id, to, q, a, e)
 		if err != nil {
-			t.awaitReachable(id, q.Term) // not after a copy that broke off, which keeps its file and the log
+			t.awaitReachable(id, q.Term) // not after a copy that broke off, which keeps its view and the log
 		}
 		if !needed {
 			return err
 		}
-		if err := e.Prepare(q, own.check); err != nil {
+		if err := e.Prepare(q, exact, own.check); err != nil {
 			own.failed = true
 			return fmt.Errorf("export snapshot: %w", err)
 		}
 	}
-	return t.Endpoint.InstallSnapshot(id, to, q, a, own)
+	if exact {
+		return t.sendSnapshot(to, q, a, own)
+	}
+	return t.sendSnapshot(to, streamRequest{q}, a, own)
 }
 
 // needsSnapshot asks the follower for the entry that q names, and then tries the follower's own
@@ -113,30 +113,4 @@ func (s *throttledReader) Read(p []byte) (n int, err error) {
 		}
 	}
 	return n, err
-}
-
-// timeoutReader reads a snapshot from a peer and fails if no data arrives in time. The
-// library's main goroutine reads it and cannot vote meanwhile, so it must not wait for a paused
-// leader.
-type timeoutReader struct {
-	conn net.Conn
-	in   *bufio.Reader
-	wait time.Duration
-	err  error // stays: the library reads on after it
-}
-
-func (s *timeoutReader) Read(p []byte) (n int, err error) {
-	for s.err == nil {
-		deadline := time.Now().Add(s.wait)
-		if s.err = s.conn.SetReadDeadline(deadline); s.err != nil {
-			break
-		}
-		n, err = s.in.Read(p)
-		// A timeout that is noticed late means that this process was paused, not the sender.
-		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(deadline) < s.wait/4 {
-			s.err = err
-			break
-		}
-	}
-	return n, s.err
 }

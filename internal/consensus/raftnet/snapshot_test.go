@@ -103,3 +103,16 @@ func TestFailedCopyAndRetry(t *testing.T) {
 		want("an append hung while its follower was away", hung-time.Minute)
 	})
 }
+
+// If this fails, a leader logs a broken pipe instead of why its snapshot is refused.
+func TestSenderLearnsOfRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, follower := pairOfEndpoints(t)
+		follower.Receive = func(*raft.InstallSnapshotRequest, io.Reader) (func(), error) { return nil, errors.New("no room") }
+		endless := readerFunc(func(p []byte) (int, error) { return len(p), nil })
+		err := leader.sendSnapshot("b", streamRequest{&raft.InstallSnapshotRequest{RPCHeader: sender}}, new(raft.InstallSnapshotResponse), endless)
+		if !errors.Is(err, errRefused) || !strings.HasSuffix(err.Error(), "no room") {
+			t.Error(err)
+		}
+	})
+}

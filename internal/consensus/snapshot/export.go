@@ -1,7 +1,8 @@
 package snapshot
 
 import (
-	"errors"
+	"bytes"
+	"cmp"
 	"io"
 	"os"
 	"sync/atomic"
@@ -9,39 +10,54 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/export"
 )
 
-// Export is a snapshot for a follower. The library opens one before it knows whether the
-// follower is reachable, so it stays empty until the transport calls Prepare.
+// A receiver gives up on a silent sender, but a machine may yield nothing for long while it skips
+// deleted rows. So holdBack bytes are kept in hand, and one is sent after each keepAlive of silence.
+// This also keeps the end of the stream from the receiver until the export has succeeded.
+const (
+	holdBack  = 16 << 10
+	keepAlive = 250 * time.Millisecond
+)
+
+// Export is a snapshot for a follower, read from the machine while it is sent. The library opens
+// one before it knows whether the follower is reachable, so it stays empty until Prepare.
 type Export struct {
-	*os.File // nil until then; its name is removed at once
-	from     *Store
-	meta     *raft.SnapshotMeta // the library looks at it again when the follower has the snapshot
-	check    func() error       // ends the writing
+	from *Store
+	meta *raft.SnapshotMeta // the library looks at it again when the follower has the snapshot
+
+	pipe   *pipe // nil until Prepare
+	unsent bytes.Buffer
+	end    error // why no more will come; io.EOF after the whole state
+	read   int64
 
 	index uint64       // the log is kept from here on
-	size  atomic.Int64 // written so far
+	size  atomic.Int64 // the larger of what was announced and what was read
 	began time.Time
 }
 
-// Prepare writes the machine's current state to a file and describes it in q. It stops when
-// check fails.
-func (e *Export) Prepare(q *raft.InstallSnapshotRequest, check func() error) error {
-	f, err := os.CreateTemp(e.from.c.Dir, "export-*")
+// Prepare pins the machine's current state and describes it in q. With exact, q.Size is the length
+// of the stream, which takes a pass over the state; otherwise it is the state's size on disk. The
+// export stops when check fails.
+func (e *Export) Prepare(q *raft.InstallSnapshotRequest, exact bool, check func() error) error {
+	e.from.install.RLock()
+	defer e.from.install.RUnlock()
+	e.from.transfers.start(e)
+	e.pipe = &pipe{exact: exact, check: check, size: &e.size, chunks: make(chan []byte), closed: make(chan struct{})}
+	go e.pipe.run(e.from.c.Machine)
+	e.fill(nil)
+	if e.end != nil && e.end != io.EOF {
+		return e.end
+	}
+	meta, err := snapshotMeta(stateID, e.pipe.meta)
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(f.Name()); err != nil {
-		return errors.Join(err, f.Close())
-	}
-	e.File, e.check = f, check
-	e.from.transfers.start(e)
-	if err := e.fill(); err != nil {
-		return err
-	}
-	q.Size, q.LastLogIndex, q.LastLogTerm = e.meta.Size, e.meta.Index, e.meta.Term
-	q.Configuration, q.ConfigurationIndex = raft.EncodeConfiguration(e.meta.Configuration), e.meta.ConfigurationIndex
+	meta.Size = e.size.Load()
+	*e.meta = *meta
+	q.Size, q.LastLogIndex, q.LastLogTerm = meta.Size, meta.Index, meta.Term
+	q.Configuration, q.ConfigurationIndex = raft.EncodeConfiguration(meta.Configuration), meta.ConfigurationIndex
 	return nil
 }
 
@@ -55,49 +71,93 @@ func (e *Export) Rewind(q *raft.InstallSnapshotRequest, index uint64) bool {
 	return true
 }
 
-func (e *Export) fill() error {
-	e.from.install.RLock()
-	defer e.from.install.RUnlock()
-	// Nobody needs this file after a crash. But what the kernel is left to write it writes all
-	// at once, and the logs beside it stand still for seconds.
-	w := durable.NewWriter(e.File, e.afterStep)
-	m, err := e.from.c.Machine.Export(w)
-	if err != nil {
-		return err
-	}
-	if err := w.Sync(); err != nil {
-		return err
-	}
-	meta, err := snapshotMeta(stateID, m)
-	if err != nil {
-		return err
-	}
-	meta.Size = e.size.Load()
-	*e.meta = *meta
-	_, err = e.Seek(0, io.SeekStart)
-	return err
-}
-
-// afterStep records the size, throttles, and checks that the export may continue.
-func (e *Export) afterStep(worked time.Duration) error {
-	size, err := e.Seek(0, io.SeekCurrent)
-	e.size.Store(size)
-	e.throttle(worked)
-	return errors.Join(err, e.check(), e.from.Room(durable.Step))
-}
-
-// throttle leaves the disk to clients for as long as the export used it, unless it is late.
-func (e *Export) throttle(worked time.Duration) {
-	if !e.Late() {
-		time.Sleep(worked)
+// fill waits for more than holdBack bytes, the end, or the timeout.
+func (e *Export) fill(timeout <-chan time.Time) {
+	for e.end == nil && e.unsent.Len() <= holdBack {
+		select {
+		case chunk, ok := <-e.pipe.chunks:
+			e.unsent.Write(chunk)
+			if !ok {
+				e.end = cmp.Or(e.pipe.err, io.EOF)
+			}
+		case <-timeout:
+			return
+		}
 	}
 }
 
-// Close implements io.Closer.
+// Read implements io.Reader.
+func (e *Export) Read(p []byte) (int, error) {
+	e.fill(time.After(keepAlive))
+	switch {
+	case e.end == io.EOF:
+	case e.end != nil:
+		return 0, e.end
+	case e.unsent.Len() == 1:
+		return 0, os.ErrDeadlineExceeded // the machine has been silent for over an hour
+	default:
+		p = p[:min(len(p), max(1, e.unsent.Len()-holdBack))]
+	}
+	n, err := e.unsent.Read(p)
+	e.read += int64(n)
+	e.size.Store(max(e.meta.Size, e.read))
+	return n, err
+}
+
+// Close returns once the machine has let go of its state.
 func (e *Export) Close() error {
-	if e.File == nil {
+	if e.pipe == nil {
 		return nil
 	}
-	defer e.from.transfers.end(e)
-	return durable.Free(e.File, e.throttle)
+	close(e.pipe.closed)
+	for range e.pipe.chunks {
+	}
+	e.from.transfers.end(e)
+	return nil
+}
+
+// pipe is the export.Writer that carries a machine's writes to an Export, one at a time.
+type pipe struct {
+	exact  bool
+	check  func() error
+	size   *atomic.Int64
+	chunks chan []byte
+	closed chan struct{} // the Export reads no more
+
+	meta Meta  // set before the first chunk
+	err  error // set before chunks is closed
+}
+
+func (p *pipe) run(m Machine) {
+	defer close(p.chunks)
+	p.err = m.Export(p)
+}
+
+func (p *pipe) Begin(h export.Header, preview func(io.Writer) error) error {
+	p.meta = Meta{h.Index, h.Term, h.Membership, h.MembershipIndex}
+	if p.exact {
+		return preview(counter{p.size, p.check})
+	}
+	p.size.Store(h.DiskBytes)
+	return nil
+}
+
+func (p *pipe) Write(b []byte) (int, error) {
+	select {
+	case p.chunks <- bytes.Clone(b):
+		return len(b), nil
+	case <-p.closed:
+		return 0, io.ErrClosedPipe
+	}
+}
+
+// counter adds up the length of what is written, until check fails.
+type counter struct {
+	bytes *atomic.Int64
+	check func() error
+}
+
+func (c counter) Write(b []byte) (int, error) {
+	c.bytes.Add(int64(len(b)))
+	return len(b), c.check()
 }

@@ -1,13 +1,8 @@
 package snapshot
 
 import (
-	"bufio"
-	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -15,34 +10,54 @@ import (
 	"shardkv/internal/consensus/raftlog"
 	"shardkv/internal/durable"
 	"shardkv/internal/failpoint"
-	"shardkv/internal/version"
 )
 
-// Restore installs the received snapshot that Open returned last.
-func (s *Store) Restore(from io.Reader) error {
-	rec := s.waiting.Swap(nil)
-	if rec == nil {
-		return errors.New("restore of a snapshot that was not received")
-	}
-	return s.installReceived(*rec, from)
-}
+var errNotReceived = errors.New("no snapshot is being received")
 
-// installReceived installs a snapshot unless the machine has it, and removes its files. After a
-// crash at any point, Open runs it again.
-func (s *Store) installReceived(rec record, from io.Reader) error {
+// Restore installs the snapshot that is being received, unless the machine has it.
+//
+// It first records the intent. Without that, a machine that is beyond both log and floor after a
+// crash would look like a log that has lost entries. The record stays after an error, since a
+// machine that has failed may turn out to have the new state.
+func (s *Store) Restore() error {
+	in := s.incoming.Load()
+	if in == nil {
+		return errNotReceived
+	}
 	s.install.Lock()
 	defer s.install.Unlock()
-	start := time.Now()
-	if s.c.Machine.Meta().Index < rec.index {
-		failpoint.Hit("consensus.install.before")
-		if err := s.c.Machine.Install(bufio.NewReaderSize(from, installBuffer)); err != nil {
-			if !errors.Is(err, version.ErrUnknown) { // else it stays for a newer release
-				err = errors.Join(err, s.reject(rec))
-			}
-			return fmt.Errorf("install snapshot at %d: %w", rec.index, err)
-		}
-		failpoint.Hit("consensus.install.after")
+	rec := record{index: in.meta.Index, term: in.meta.Term}
+	failpoint.Hit("consensus.received.before")
+	if err := writeRecord(s.path(receivedMeta), rec); err != nil {
+		return err
 	}
+	failpoint.Hit("consensus.install.before")
+	if err := s.makeDurable(in); err != nil {
+		return fmt.Errorf("install snapshot at %d: %w", rec.index, err)
+	}
+	failpoint.Hit("consensus.install.after")
+	if err := s.finish(rec); err != nil {
+		return err
+	}
+	took := time.Since(in.began)
+	if s.c.Installed != nil {
+		s.c.Installed(took, in.read)
+	}
+	s.c.Logger.Info("snapshot installed", "index", rec.index, "bytes", in.read, "took", took)
+	return nil
+}
+
+// makeDurable brings the machine's durable state up to the snapshot.
+func (s *Store) makeDurable(in *incoming) error {
+	if s.c.Machine.Meta().Index < in.meta.Index {
+		return s.c.Machine.Install(in)
+	}
+	_, err := s.c.Machine.Checkpoint()
+	return err
+}
+
+// finish raises the floor to a snapshot that the machine has, and removes the intent.
+func (s *Store) finish(rec record) error {
 	m := s.c.Machine.Meta()
 	if m.Index < rec.index {
 		return fmt.Errorf("%w: machine stands at %d after the snapshot at %d was installed", raftlog.ErrDataLoss, m.Index, rec.index)
@@ -53,96 +68,35 @@ func (s *Store) installReceived(rec record, from io.Reader) error {
 	s.c.Log.SetInstalled(rec.index, rec.term)
 	s.c.Machine.Publish(m)
 	failpoint.Hit("consensus.forget.before")
-	if err := s.removeReceived(); err != nil {
+	if err := s.removeLeftovers(); err != nil {
 		return err
 	}
 	failpoint.Hit("consensus.forget.after")
-	if s.c.Installed != nil {
-		s.c.Installed(time.Since(start), rec.size)
-	}
-	s.c.Logger.LogAttrs(context.Background(), slog.LevelInfo, "snapshot installed",
-		slog.Uint64("index", rec.index), slog.Int64("bytes", rec.size), slog.Duration("took", time.Since(start)))
 	return nil
 }
 
-// reject removes a snapshot that the machine refused, which would otherwise fail every start.
-// It stays if the replica is stopping or the machine has failed: the machine may turn out to
-// have installed it, and then the floor still has to be raised.
-func (s *Store) reject(rec record) error {
-	if full := s.Room(rec.size); full != nil { // all groups of the node are short
-		return errors.Join(full, s.removeReceived())
-	}
-	if s.c.Machine.Down() {
-		return nil
-	}
-	if m, err := s.c.Machine.Checkpoint(); err != nil || m.Index >= rec.index {
-		return err
-	}
-	return s.removeReceived()
-}
-
-// removeReceived removes a received snapshot. The meta file goes first, as it marks the data
-// valid.
-func (s *Store) removeReceived() error {
-	for _, name := range []string{receivedMeta, receivedData} {
-		if err := durable.Remove(s.path(name), time.Sleep); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		if err := durable.Sync(s.c.Dir); err != nil {
+// removeLeftovers removes the intent, and the files in which releases up to 0.3.0 kept snapshots.
+func (s *Store) removeLeftovers() error {
+	exports, _ := filepath.Glob(s.path("export-*"))
+	for _, path := range append(exports, s.path(receivedMeta), s.path(receivedData)) {
+		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
-	return nil
+	return durable.Sync(s.c.Dir)
 }
 
-// resume, before the library starts, finishes an installation that a crash cut
-// off and removes leftovers. A received file that is damaged is dropped: no
-// reply was sent for it, the leader sends another.
+// resume finishes an installation that a crash cut off, if the machine has the new state.
+// Otherwise the snapshot was never acknowledged, and the leader sends another.
 func (s *Store) resume() error {
-	leftovers, _ := filepath.Glob(s.path("export-*"))
-	for _, name := range leftovers {
-		if err := os.Remove(name); err != nil {
-			return err
-		}
-	}
 	rec, err := readRecord(s.path(receivedMeta))
-	if err == nil && rec.index == 0 {
-		return s.removeReceived()
-	}
-	if err == nil {
-		err = s.checkReceived(rec)
-	}
-	if errors.Is(err, raftlog.ErrDamaged) || errors.Is(err, os.ErrNotExist) {
-		s.c.Logger.Warn("received snapshot is damaged, dropped", "reason", err)
-		return s.removeReceived()
-	}
-	if err != nil {
+	switch {
+	case errors.Is(err, raftlog.ErrDamaged):
+		s.c.Logger.Warn("the record of a received snapshot is damaged, dropped", "reason", err)
+	case err != nil:
 		return err
+	case rec.index > 0 && s.c.Machine.Meta().Index >= rec.index:
+		return s.finish(rec)
 	}
-	f, err := os.Open(s.path(receivedData))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return s.installReceived(rec, f)
-}
-
-func (s *Store) checkReceived(rec record) error {
-	if _, err := DecodeMembership(rec.membership); errors.Is(err, version.ErrUnknown) {
-		return err
-	}
-	f, err := os.Open(s.path(receivedData))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	sum := crc32.New(castagnoli)
-	n, err := io.Copy(sum, f)
-	if err != nil {
-		return err
-	}
-	if n != rec.size || sum.Sum32() != rec.sum {
-		return fmt.Errorf("%w: received snapshot does not match its checksum", raftlog.ErrDamaged)
-	}
-	return nil
+	return s.removeLeftovers()
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -23,9 +22,11 @@ const (
 	recordVersion = 1
 )
 
-// record is the content of the floor file and of a received snapshot's meta file.
+// record is the content of the floor file and of the intent to install a snapshot.
 type record struct {
-	index, term     uint64
+	index, term uint64
+
+	// Only releases up to 0.3.0 set these.
 	membership      []byte
 	membershipIndex uint64
 	size            int64  // of the data file beside it
@@ -78,8 +79,6 @@ func writeRecord(path string, rec record) error {
 	}
 	return nil
 }
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Untouched reports whether a replica's directory never had a checkpoint or a snapshot.
 func Untouched(dir string) (bool, error) {

@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"shardkv/internal/diskspace"
 )
 
 const (
@@ -16,25 +18,25 @@ const (
 
 // transfers tracks the snapshots that are being sent or whose receivers are catching up.
 type transfers struct {
-	mu    sync.Mutex
-	files map[*Export]time.Time // until when; zero: still being sent
+	mu      sync.Mutex
+	exports map[*Export]time.Time // until when; zero: still being sent
 }
 
 func (s *transfers) start(e *Export) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.files == nil {
-		s.files = map[*Export]time.Time{}
+	if s.exports == nil {
+		s.exports = map[*Export]time.Time{}
 	}
 	e.index, e.began = e.from.c.Machine.Applied().Index, time.Now()
-	s.files[e] = time.Time{}
+	s.exports[e] = time.Time{}
 }
 
 // end gives the receiver as long to catch up as the transfer took.
 func (s *transfers) end(e *Export) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.files[e] = time.Now().Add(max(catchUpGrace, time.Since(e.began)))
+	s.exports[e] = time.Now().Add(max(catchUpGrace, time.Since(e.began)))
 }
 
 // oldest returns the lowest index being sent, math.MaxUint64 if none is, and the largest size.
@@ -42,9 +44,9 @@ func (s *transfers) oldest(now time.Time) (index uint64, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	index = math.MaxUint64
-	for e, until := range s.files {
+	for e, until := range s.exports {
 		if !until.IsZero() && now.After(until) {
-			delete(s.files, e)
+			delete(s.exports, e)
 			continue
 		}
 		index, size = min(index, e.index), max(size, e.size.Load())
@@ -57,7 +59,7 @@ func (s *transfers) oldest(now time.Time) (index uint64, size int64) {
 // need next. Otherwise they would need another snapshot.
 func (s *Store) CompactLimit(hi, last uint64) uint64 {
 	index, size := s.transfers.oldest(time.Now())
-	if index = min(index, s.c.Slowest()); index > hi || s.Room(0) != nil {
+	if index = min(index, s.c.Slowest()); index > hi || !s.hasFree(diskspace.Reserve) {
 		return hi
 	}
 	most := s.c.Log.Sizes().Trailing(last, s.retained(size))

@@ -10,12 +10,12 @@ import (
 	"shardkv/internal/consensus/raftlog"
 )
 
-// export returns a snapshot that is written and not sent yet.
+// export returns a snapshot that is prepared and not sent yet.
 func (r *rig) export() *Export {
 	_, file, err := r.Open(stateID)
 	r.must(err)
 	e := file.(*Export)
-	r.must(e.Prepare(new(raft.InstallSnapshotRequest), func() error { return nil }))
+	r.must(e.Prepare(new(raft.InstallSnapshotRequest), false, func() error { return nil }))
 	return e
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -15,13 +14,13 @@ import (
 
 	"shardkv/internal/consensus/raftlog"
 	"shardkv/internal/durable"
+	"shardkv/internal/export"
 	"shardkv/internal/failpoint"
 )
 
 const (
-	stateID       = "state"    // the machine itself
-	receivedID    = "received" // the file received last
-	installBuffer = 256 << 10
+	stateID    = "state"    // the machine itself
+	receivedID = "received" // the one that is being received
 )
 
 var errOlder = errors.New("older than what is here")
@@ -37,12 +36,11 @@ type Meta struct {
 type Machine interface {
 	Meta() Meta
 	Checkpoint() (Meta, error)
-	Export(io.Writer) (Meta, error)
+	Export(export.Writer) error
 	Install(io.Reader) error
 
 	Applied() Meta // the published Meta, which any goroutine may read
 	Publish(Meta)  // publishes the Meta after an installation
-	Down() bool    // the replica has failed or is closing
 }
 
 // Config describes a Store.
@@ -64,13 +62,13 @@ type Config struct {
 type Store struct {
 	c         Config
 	transfers transfers
-	noRoom    atomic.Bool // see NoRoom
+	shortage  atomic.Pointer[shortage] // nil if the last snapshot fitted
 
 	mu    sync.Mutex // guards floor and its file
 	floor record
 
-	install sync.RWMutex           // keeps Checkpoint and Export out while the state is replaced
-	waiting atomic.Pointer[record] // the received snapshot that Open returned last
+	install  sync.RWMutex             // keeps Checkpoint and the start of an Export out while the state is replaced
+	incoming atomic.Pointer[incoming] // nil unless one is being received
 }
 
 // Open reads the floor and finishes an installation that a crash interrupted.
@@ -144,24 +142,11 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		}
 		return meta, &Export{from: s, meta: meta}, nil
 	}
-	rec, err := readRecord(s.path(receivedMeta))
-	if err != nil {
-		return nil, nil, err
+	in := s.incoming.Load()
+	if in == nil {
+		return nil, nil, errNotReceived
 	}
-	if rec.index == 0 {
-		return nil, nil, fmt.Errorf("open snapshot %s: %w", id, os.ErrNotExist)
-	}
-	meta, err := snapshotMeta(receivedID, Meta{rec.index, rec.term, rec.membership, rec.membershipIndex})
-	if err != nil {
-		return nil, nil, err
-	}
-	f, err := os.Open(s.path(receivedData))
-	if err != nil {
-		return nil, nil, err
-	}
-	meta.Size = rec.size
-	s.waiting.Store(&rec)
-	return meta, f, nil
+	return &in.meta, io.NopCloser(in), nil
 }
 
 // checkpoint makes the machine durable so that the log may be cut at index.

@@ -1,19 +1,22 @@
 package snapshot
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"log/slog"
 	"math"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/durable"
+	"shardkv/internal/diskspace"
+	"shardkv/internal/export"
 )
 
 // rig is a Store over a real log. It is its own machine, whose state is an index in term 1.
@@ -26,12 +29,18 @@ type rig struct {
 func (r *rig) Meta() Meta {
 	return Meta{Index: r.applied, Term: 1, Membership: EncodeMembership(raft.Configuration{})}
 }
-func (r *rig) Applied() Meta                  { return r.Meta() }
-func (r *rig) Checkpoint() (Meta, error)      { return r.Meta(), nil }
-func (r *rig) Export(io.Writer) (Meta, error) { return r.Meta(), nil }
-func (r *rig) Install(io.Reader) error        { return errors.New("unexpected installation") }
-func (r *rig) Publish(Meta)                   {}
-func (r *rig) Down() bool                     { return false }
+func (r *rig) Applied() Meta             { return r.Meta() }
+func (r *rig) Checkpoint() (Meta, error) { return r.Meta(), nil }
+func (r *rig) Publish(Meta)              {}
+
+func (r *rig) Export(w export.Writer) error {
+	return w.Begin(export.Header{Index: r.applied, Term: 1, Membership: r.Meta().Membership}, nil)
+}
+
+func (r *rig) Install(from io.Reader) error {
+	_, err := io.Copy(io.Discard, from)
+	return err
+}
 
 func newRig(t *testing.T, trailingBytes int64) *rig {
 	r, dir := &rig{t: t}, t.TempDir()
@@ -64,22 +73,16 @@ func (r *rig) apply(n, size int) {
 	r.must(r.c.Log.StoreLogs(logs))
 }
 
-// receive begins to receive a snapshot.
-func (r *rig) receive(index, term uint64, size int) (raft.SnapshotSink, error) {
-	k, err := r.Create(1, index, term, raft.Configuration{}, 1, nil)
-	r.must(err)
-	r.t.Cleanup(func() { k.Cancel() })
-	_, err = k.Write(make([]byte, size))
-	return k, err
-}
-
-// If this fails, a torn received file is installed, or keeps a replica down.
-func TestReceivedDamagedIsDropped(t *testing.T) {
+// If this fails, a file that release 0.3.0 received stays, or keeps a replica down.
+func TestSnapshotThatWasNotInstalledIsDropped(t *testing.T) {
 	r := newRig(t, 1)
 	r.must(os.WriteFile(r.path(receivedData), []byte("torn"), 0o600))
 	r.must(writeRecord(r.path(receivedMeta), record{index: 99, term: 9, size: 4, sum: 1}))
 	_, err := Open(r.c)
 	r.must(err)
+	if _, err := os.Stat(r.path(receivedData)); err == nil {
+		t.Error("its data is still there")
+	}
 	if untouched, err := Untouched(r.c.Dir); !untouched {
 		t.Errorf("the snapshot is still there: %v", err)
 	}
@@ -90,7 +93,9 @@ func TestReceivedDamagedIsDropped(t *testing.T) {
 func TestOlderNeverReplacesNewer(t *testing.T) {
 	r := newRig(t, 1)
 	expect := func(what string, index, term uint64, want error) {
-		if _, err := r.receive(index, term, 5); !errors.Is(err, want) {
+		k, err := r.Create(1, index, term, raft.Configuration{}, 1, nil)
+		r.must(err)
+		if err := k.Close(); !errors.Is(err, want) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -113,30 +118,37 @@ func TestCheckpointEndsAtTheMachine(t *testing.T) {
 	}
 }
 
-// If this fails, the library's second Close of a sink fails every checkpoint.
-func TestSinkCloseTwice(t *testing.T) {
+// If this fails, the data of one snapshot is installed for the request of another.
+func TestOneSnapshotAtATime(t *testing.T) {
 	r := newRig(t, 1)
-	k, err := r.receive(r.applied+5, 1, 5)
-	r.must(errors.Join(err, k.Close(), k.Close(), k.Cancel()))
-	meta, f, err := r.Open(receivedID)
+	done, err := r.Receive(&raft.InstallSnapshotRequest{LastLogIndex: 98}, nil)
 	r.must(err)
-	defer f.Close()
-	if k.ID() != receivedID || meta.Size != 5 {
-		t.Errorf("id %q, size %d", k.ID(), meta.Size)
+	defer done()
+	if _, err := r.Receive(&raft.InstallSnapshotRequest{LastLogIndex: 99}, nil); !errors.Is(err, errBusy) {
+		t.Error(err)
 	}
 }
 
-// If this fails, a snapshot is synced in one go while other groups wait, or goes on
-// after others have taken the space.
-func TestSnapshotIsReceivedInSteps(t *testing.T) {
-	r, steps, free := newRig(t, 1), 0, int64(1<<40)
-	r.c.Space = func(string) (int64, int64, error) { steps++; return free, free, nil }
-	k, err := r.receive(r.applied+5, 1, 3*durable.Step)
-	if err != nil || steps != 3 {
-		t.Errorf("with room: %d steps, %v", steps, err)
-	}
-	free = Reserve
-	if _, err := k.Write(make([]byte, 3*durable.Step)); !errors.Is(err, ErrNoRoom) {
-		t.Errorf("without room: %v", err)
-	}
+// If this fails, a snapshot that is larger than announced fills the disk, again and again.
+func TestSnapshotRunsOutOfSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, 1)
+		data := bytes.NewReader(make([]byte, 8<<20))
+		r.c.Space = func(string) (int64, int64, error) { return diskspace.Reserve + int64(data.Len()) - 4<<20, 0, nil }
+		q := &raft.InstallSnapshotRequest{LastLogIndex: 99, Size: 1 << 20}
+		done, err := r.Receive(q, data)
+		r.must(err)
+		<-time.After(time.Second)
+		if err := r.Restore(); !errors.Is(err, ErrNoRoom) || data.Len() < 3<<20 || r.Shortfall() == 0 {
+			t.Errorf("%v with %d bytes unread", err, data.Len())
+		}
+		done()
+		data.Seek(0, io.SeekStart)
+		if _, err := r.Receive(q, data); !errors.Is(err, ErrNoRoom) {
+			t.Errorf("at once: %v", err)
+		}
+		<-time.After(retryFactor * time.Second)
+		_, err = r.Receive(q, data)
+		r.must(err)
+	})
 }

@@ -150,12 +150,9 @@ func (s *small) needsCopy(m *member, b ballast, wiped bool) (at uint64) {
 // returns how much; 0 if it has caught up.
 func (s *small) received(m *member, want int64, at uint64) (got int64) {
 	s.t.Helper()
-	path := filepath.Join(m.Dir, "groups", "1", "raft", "received.data")
 	must(s.t, harness.Await(copyBound, func(ctx context.Context) error {
-		got = 0
-		if info, err := os.Stat(path); err == nil {
-			got = info.Size()
-		} else if s.caught(ctx, m, at) == nil {
+		got = incomingBytes(m)
+		if got == 0 && s.caught(ctx, m, at) == nil {
 			return nil
 		}
 		if got < want {
@@ -164,6 +161,20 @@ func (s *small) received(m *member, want int64, at uint64) (got int64) {
 		return nil
 	}))
 	return got
+}
+
+// incomingBytes returns the size of the tables of group 1 that are newer than the rows in use.
+func incomingBytes(m *member) (bytes int64) {
+	rows := filepath.Join(m.Dir, "groups", "1", "rows")
+	current, _ := os.ReadFile(filepath.Join(rows, "CURRENT"))
+	tables, _ := filepath.Glob(filepath.Join(rows, "*", "*.sst"))
+	for _, table := range tables {
+		info, err := os.Stat(table)
+		if err == nil && filepath.Base(filepath.Dir(table)) > strings.TrimSpace(string(current)) {
+			bytes += info.Size()
+		}
+	}
+	return bytes
 }
 
 // caught returns nil if the node's replica of group 1 is a live voter that has

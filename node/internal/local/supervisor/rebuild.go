@@ -20,6 +20,9 @@ const barrierTimeout = 3 * time.Second
 // operator can say that its bootstrap promise no longer matters.
 var errUnformed = errors.New("the cluster has not formed, and what this node promised may be lost: start it with an empty data directory, unless another ctrler node's was emptied too")
 
+// errNoRoom closes a replica that can catch up only if its old data is deleted first.
+var errNoRoom = errors.New("lags and has no room for a snapshot beside its old data")
+
 func isDamage(err error) bool {
 	return errors.Is(err, durable.ErrDamaged) || errors.Is(err, store.ErrDamaged) ||
 		errors.Is(err, consensus.ErrDamaged) || errors.Is(err, consensus.ErrDataLoss)
@@ -31,7 +34,37 @@ func (sl *slot) rebuildReason(fault error) string {
 	if why == "" && isDamage(fault) && !errors.Is(fault, errUnformed) {
 		return fmt.Sprintf("is damaged (%v)", fault)
 	}
+	if why == "" && errors.Is(fault, errNoRoom) {
+		return errNoRoom.Error()
+	}
 	return why
+}
+
+// blocksItsSnapshot says whether a snapshot would fit without the replica's old data, and a
+// majority seems to work without the replica. rebuild makes sure of that once it is closed.
+func (s *Supervisor) blocksItsSnapshot(sl *slot, r replica) bool {
+	shortfall := r.Raft().Shortfall
+	data, ok := r.(interface{ Size() int64 })
+	if shortfall == 0 || !ok || shortfall > data.Size() || sl.rebuilding.Load() != nil {
+		return false
+	}
+	others, live := s.otherVoters(r), 0
+	for _, node := range others {
+		if s.peers.Table().Nodes[node].Answers {
+			live++
+		}
+	}
+	return 2*live > len(others)+1
+}
+
+// otherVoters returns the other nodes that vote in a replica's Raft group.
+func (s *Supervisor) otherVoters(r replica) (nodes []string) {
+	for _, m := range r.Raft().Servers {
+		if node := shard.NodeOf(m.ID); m.Voter && node != s.cfg.Dir.Node() {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // hasQuorum says whether a majority of the voters answered after the call began.
@@ -83,7 +116,7 @@ func (s *Supervisor) finishRebuild(ctx context.Context, sl *slot) {
 		if !done {
 			why = "disk space is short"
 		}
-		// A snapshot needs twice its size, which may be far more than a short disk has.
+		// A snapshot needs its own size, which may be far more than a short disk has.
 		needed := s.cfg.Disk.State().Short || st.replica != nil && st.replica.Raft().NoRoom
 		if !done && !needed || !sl.hasQuorum(ctx) {
 			return

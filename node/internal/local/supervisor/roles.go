@@ -50,6 +50,9 @@ func (s *Supervisor) groupSlot(gid shard.GID) *slot {
 				if s.peers.Registry().Groups[gid].Epoch > sl.dir.ID().Epoch {
 					return errOldEpoch
 				}
+				if s.blocksItsSnapshot(sl, r) {
+					return errNoRoom
+				}
 			}
 		}
 	}

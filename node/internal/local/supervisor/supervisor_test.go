@@ -43,6 +43,7 @@ type rig struct {
 	servers                  atomic.Pointer[[]consensus.Server]
 	opens, probes            atomic.Int32
 	open, short, full, alone atomic.Bool
+	shortfall                atomic.Int64
 	noRoom                   atomic.Bool
 }
 
@@ -51,16 +52,18 @@ func (r *rig) Close() error             { r.onClose(); r.open.Store(false); retu
 func (r *rig) State() group.Disk        { return group.Disk{Short: r.short.Load()} }
 func (r *rig) Has(int64) bool           { return !r.full.Load() }
 func (r *rig) Probe(func())             { r.probes.Add(1) }
+func (r *rig) Size() int64              { return 100 }
 func (r *rig) Wake()                    {}
 func (r *rig) Registry() peers.Registry { return peers.Registry{} }
 
 func (r *rig) Raft() consensus.Status {
-	return consensus.Status{Servers: *r.servers.Load(), NoRoom: r.noRoom.Load()}
+	return consensus.Status{Servers: *r.servers.Load(), NoRoom: r.noRoom.Load(), Shortfall: r.shortfall.Load()}
 }
 
 // Table names a leader whether or not there still is one.
 func (r *rig) Table() *peers.Table {
-	return &peers.Table{Leaders: map[shard.GID]string{0: "b", 7: "b"}}
+	nodes := map[string]peers.Node{"b": {Answers: true}, "c": {Answers: !r.alone.Load()}}
+	return &peers.Table{Nodes: nodes, Leaders: map[shard.GID]string{0: "b", 7: "b"}}
 }
 
 func (r *rig) Newest(context.Context) (_ shard.Config, err error) {
@@ -101,7 +104,9 @@ func (r *rig) start() {
 	s, err := New(r.cfg)
 	must(r.t, err)
 	r.s, r.sl = s, s.all()[0]
-	r.sl.watch = s.groupSlot(7).watch
+	if r.sl.dir.GID == 0 {
+		r.sl.watch = s.groupSlot(7).watch
+	}
 	r.sl.open = func(context.Context) (replica, error) {
 		r.opens.Add(1)
 		r.open.Store(true)
@@ -337,5 +342,20 @@ func TestRecoveryLogsNoError(t *testing.T) {
 		if log := r.log.String(); r.opens.Load() != 2 || strings.Contains(log, "ERROR") {
 			t.Errorf("%d opens:\n%s", r.opens.Load(), log)
 		}
+	})
+}
+
+func TestOldDataMakesWayForSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, roles["group"])
+		r.servers.Store(&[]consensus.Server{{ID: r.onDisk().ServerID, Voter: true}, {ID: "b.1", Voter: true}, {ID: "c.1", Voter: true}})
+		r.shortfall.Store(r.Size() + 1)
+		r.want(1, 0, "") // it would not fit anyway
+		r.alone.Store(true)
+		r.shortfall.Store(r.Size())
+		r.want(1, 0, "") // its vote is needed
+		r.noRoom.Store(true)
+		r.alone.Store(false)
+		r.want(2, 0, "beside its old data: rebuilding")
 	})
 }

@@ -1,0 +1,60 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"testing"
+
+	"shardkv/internal/export"
+)
+
+// previewed is an export.Writer that calls between after the preview.
+type previewed struct {
+	bytes.Buffer
+	header  export.Header
+	preview bytes.Buffer
+	between func()
+}
+
+func (p *previewed) Begin(h export.Header, preview func(io.Writer) error) error {
+	defer p.between()
+	p.header = h
+	return preview(&p.preview)
+}
+
+// If this fails, a snapshot is not what was announced, or loses a row between two scans.
+func TestExportIsWhatItAnnounces(t *testing.T) {
+	from, to := open(t, t.TempDir()), open(t, t.TempDir())
+	const rows = 2*scanFrames + 1
+	writeAll := func() {
+		for i := range rows {
+			index := from.Meta().Index + 1
+			b := from.Begin()
+			b.Put(fmt.Append(nil, "row", i), bytes.Repeat([]byte{byte(index)}, frameTarget))
+			if err := b.Commit(testMeta(index)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		flush(t, from)
+	}
+	writeAll()
+	want := from.View()
+	defer want.Close()
+	w := &previewed{between: writeAll}
+	if _, err := from.Export(w); err != nil {
+		t.Fatal(err)
+	}
+	if w.header.Index != rows || w.header.DiskBytes == 0 || !bytes.Equal(w.Bytes(), w.preview.Bytes()) {
+		t.Errorf("%+v: %d bytes after a preview of %d", w.header, w.Len(), w.preview.Len())
+	}
+	if err := to.Install(w); err != nil {
+		t.Fatal(err)
+	}
+	got := to.View()
+	defer got.Close()
+	if !maps.Equal(rowsOf(t, got), rowsOf(t, want)) {
+		t.Error("the rows differ")
+	}
+}
