@@ -36,7 +36,7 @@ var libraries = map[string][]string{
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
 	"github.com/redis/go-redis/v9":          {"internal/rediscopy"},
 	"github.com/minio/minio-go/v7":          {"internal/backup/archive"},
-	"github.com/klauspost/compress":         {"internal/backup/archive"},
+	"github.com/klauspost/compress":         {"internal/backup/archive", "store/internal/sstable"},
 	"gopkg.in/ini.v1":                       {"internal/backup/archive"},
 	"golang.org/x/term":                     {"internal/cli"},
 	"golang.org/x/net":                      {"node/api"},

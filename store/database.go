@@ -54,7 +54,10 @@ func openDatabase(dir string, conf Config, m Meta) (db *database, err error) {
 		db.owed.Store(worthwhile)
 	}
 	db.recallErased()
-	db.tree, err = lsm.Open(lsm.Config{Dir: dir, Log: conf.Log, Latch: db.latch, Discard: db.advanceDiscard, Dropped: db.takeErased})
+	db.tree, err = lsm.Open(lsm.Config{
+		Dir: dir, Log: conf.Log, Latch: db.latch, Discard: db.advanceDiscard, Dropped: db.takeErased,
+		Cache: conf.Cache, Compress: conf.Compress,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("store: open %s: %w", dir, err)
 	}

@@ -127,7 +127,8 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 		share = shortShare
 		db.tree.PurgeRecycled()
 	}
-	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= (s.Size()-db.tree.RecycledBytes())/share {
+	_, data := db.tree.Bytes()
+	if bytes := db.erased.Load(); bytes >= worthwhile && bytes >= data/share {
 		db.takeErased(bytes)
 		db.owe(bytes)
 	}

@@ -102,7 +102,7 @@ func TestUnknownFormatChangesNothing(t *testing.T) {
 		"manifest operation":        addChange(2, 7),
 		"level":                     addChange(3, 9),
 		"encryption":                addChange(4, 1),
-		"compression":               addChange(6, 1),
+		"compression":               addChange(6, 3),
 		"meta row version":          addRow(metaKey, y.ValueStruct{Value: []byte{metaVersion + 1}}),
 		"reserved row":              addRow([]byte{ownRows, 'x'}, y.ValueStruct{Value: []byte{metaVersion}}),
 		"checksum algorithm": func(t *testing.T, rows string) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
 )
 
@@ -27,7 +28,7 @@ func oneTable(t *testing.T) (s *Store, path string, ends []int64) {
 	path = glob(t, s.db.Load().dir, "*.sst")
 	data, err := os.ReadFile(path)
 	check(t, err)
-	opened, err := table.OpenInMemoryTable(data, 1, &table.Options{})
+	opened, err := table.OpenInMemoryTable(data, 1, &table.Options{Compression: options.Snappy})
 	check(t, err)
 	index := fb.GetRootAsTableIndex(data[int(opened.OnDiskSize())-opened.IndexSize():], 0)
 	for i := range index.OffsetsLength() {

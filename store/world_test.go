@@ -137,7 +137,7 @@ func expect(t testing.TB, s *Store, index uint64) {
 }
 
 func config(dir string) Config {
-	return Config{Dir: dir, MemTableBytes: MinMemTable, ReserveBytes: minReserve}
+	return Config{Dir: dir, MemTableBytes: MinMemTable, ReserveBytes: minReserve, Cache: NewCache(1 << 20), Compress: func() bool { return true }}
 }
 
 func open(t testing.TB, dir string) *Store {

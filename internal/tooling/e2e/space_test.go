@@ -4,10 +4,10 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -42,8 +42,10 @@ func TestDeletedKeysFreeTheDisk(t *testing.T) {
 			return err
 		}))
 	}
+	value := make([]byte, size)
+	rand.Read(value) // so that it does not compress
 	for i := range keys {
-		do("SET", fmt.Sprint("k", i), strings.Repeat("v", size))
+		do("SET", fmt.Sprint("k", i), string(value))
 	}
 	before := tableBytes(c)
 	if before < keys*size {

@@ -27,7 +27,7 @@ func Options(dir string) badger.Options {
 		WithNumLevelZeroTablesStall(math.MaxInt).
 		WithNumCompactors(0).
 		WithCompactL0OnClose(false).
-		WithCompression(options.None). // blocks are read in place, from the mapping
+		WithCompression(options.None). // for tables that Badger would write; the MANIFEST has the codec of ours
 		WithBlockCacheSize(0).
 		WithIndexCacheSize(0).
 		WithValueThreshold(MemtableBytes / 10). // Badger wants it to fit the memtable

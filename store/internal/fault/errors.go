@@ -19,6 +19,9 @@ var (
 	ErrClosed   = errors.New("store: closed")
 )
 
+// ErrIO says that a read has failed. It is not damage: the disk may be back soon.
+var ErrIO = errors.New("the disk does not deliver a page of a table")
+
 // BadFile names the file of a failed check, which counts as damage unless the
 // format is unknown. It returns nil for nil.
 func BadFile(path string, err error) error {

@@ -57,14 +57,14 @@ func (l *Latch) Guard(read func() error) (err error) {
 			return
 		case callerPanic:
 			panic(r.value)
-		case pageFault: // not damage: the disk may be back soon
-			l.Set(fmt.Errorf("store: %s: the disk does not deliver a page of a table", l.dir))
+		case pageFault:
+			l.Set(fmt.Errorf("store: %s: %w", l.dir, ErrIO))
 		default: // an index has changed since it was checked
 			l.Set(BadFile(l.dir, fmt.Errorf("panic while reading: %v", r)))
 		}
 		err = l.Err()
 	}()
-	if err = read(); Unreadable(err) {
+	if err = read(); Unreadable(err) || errors.Is(err, ErrIO) {
 		l.Set(err)
 	}
 	return err

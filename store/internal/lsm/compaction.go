@@ -44,6 +44,15 @@ func (c *compaction) grandparents() []*table.Table {
 	return nil
 }
 
+// codec returns that of the outputs. Zstd is smaller but slower, so it is for a
+// bottom level that not every compaction of level 0 rewrites.
+func (c *compaction) codec() sstable.Codec {
+	if c.from > 0 && c.to == c.tree.bottom() {
+		return c.tree.codec(sstable.Zstd)
+	}
+	return c.tree.codec(sstable.Snappy)
+}
+
 func (c *compaction) throttle() func(worked time.Duration) {
 	if c.routine {
 		return c.tree.compactionThrottle(routinePause, c.upper)
@@ -53,7 +62,7 @@ func (c *compaction) throttle() func(worked time.Duration) {
 
 func (c *compaction) run() error {
 	t := c.tree
-	out := &output{tree: t, throttle: c.throttle(), splitter: splitter{grandparents: c.grandparents(), inputs: c.inputs()}}
+	out := &output{tree: t, codec: c.codec(), throttle: c.throttle(), splitter: splitter{grandparents: c.grandparents(), inputs: c.inputs()}}
 	if err := t.conf.Latch.Guard(func() error { return c.merge(out) }); err != nil {
 		if err = errors.Join(err, out.abort()); errors.Is(err, fault.ErrFull) {
 			return err
@@ -159,7 +168,9 @@ func (c *compaction) record(outputs []*table.Table) error {
 		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})
 	}
 	for _, t := range outputs {
-		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(c.to)})
+		changes = append(changes, &pb.ManifestChange{
+			Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(c.to), Compression: uint32(t.CompressionType()),
+		})
 	}
 	return c.tree.editManifest(func() error { return badgerx.AppendManifest(c.tree.db, changes) })
 }
@@ -180,7 +191,7 @@ func (t *Tree) trivialMoves() error {
 	for to := 2; to <= t.bottom(); to++ {
 		c, below := &compaction{tree: t, from: to - 1, to: to}, t.tables(to)
 		c.upper = slices.DeleteFunc(t.tables(c.from), func(u *table.Table) bool {
-			return u.Size() < smallTable || len(overlapping(below, u)) > 0
+			return sstable.DataBytes(u) < smallTable || len(overlapping(below, u)) > 0
 		})
 		if len(c.upper) == 0 {
 			continue

@@ -2,6 +2,7 @@ package lsm
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -30,7 +31,7 @@ func (t *Tree) WaitForL0() error {
 	defer stalled.Add(-1)
 	for t.L0Full() && !t.closing.Load() {
 		if t.scheduler.diskFull.Load() {
-			if err := fault.CheckSpace(t.conf.Dir, withMargin(sizeOf(t.pick(0).inputs()))); err != nil {
+			if err := fault.CheckSpace(t.conf.Dir, t.pick(0).space()); err != nil {
 				return fmt.Errorf("tables wait for compaction: %w", err)
 			}
 		}
@@ -47,7 +48,7 @@ func (t *Tree) WaitForL0() error {
 // mem to a level 0 table, all at index. The table is then durable and visible.
 // throttle may be nil. The caller calls Wake when compaction may follow.
 func (t *Tree) Flush(index uint64, first memtable.Write, mem *memtable.Table, throttle func(worked time.Duration) error) error {
-	b := t.files.NewBuilder(mem.Size(), throttle)
+	b := t.files.NewBuilder(t.codec(sstable.Snappy), t.flushBytes(mem.Size()), throttle)
 	var key []byte
 	var err error
 	add := func(w memtable.Write) bool {
@@ -64,11 +65,17 @@ func (t *Tree) Flush(index uint64, first memtable.Write, mem *memtable.Table, th
 	return t.writeFailed(t.addToL0(b))
 }
 
+// flushBytes estimates the file size for a memtable from the previous flush.
+func (t *Tree) flushBytes(data int64) int64 {
+	return int64(float64(data) * cmp.Or(t.flushRatio, 1))
+}
+
 func (t *Tree) addToL0(b *sstable.Builder) error {
 	built, err := b.Finish()
 	if err != nil {
 		return err
 	}
+	t.flushRatio = float64(built.Size()) / float64(sstable.DataBytes(built))
 	if err = durable.Sync(t.conf.Dir); err == nil {
 		err = t.editManifest(func() error { return badgerx.AddToL0(t.db, built) })
 	}
@@ -81,7 +88,7 @@ func (t *Tree) addToL0(b *sstable.Builder) error {
 // Ingest fills an empty tree with what rows puts, in ascending order, at index.
 // The rows go straight to the bottom level. After an error, discard the tree.
 func (t *Tree) Ingest(index uint64, rows func(put func(row, value []byte) error) error) error {
-	out := &output{tree: t, throttle: func(worked time.Duration) { time.Sleep(ingestPause * worked) }}
+	out := &output{tree: t, codec: t.codec(sstable.Zstd), throttle: func(worked time.Duration) { time.Sleep(ingestPause * worked) }}
 	var key []byte
 	err := rows(func(row, value []byte) error {
 		if index == 0 {

@@ -17,6 +17,7 @@ import (
 // output writes entries, in key order, to a series of new tables.
 type output struct {
 	tree     *Tree
+	codec    sstable.Codec
 	throttle func(worked time.Duration)
 	splitter splitter
 	builder  *sstable.Builder // nil between two tables
@@ -33,7 +34,7 @@ func (o *output) add(e sstable.Entry, stale bool) error {
 		}
 	}
 	if o.builder == nil {
-		o.builder = o.tree.files.NewBuilder(cmp.Or(o.expect, TableBytes/2), o.afterStep)
+		o.builder = o.tree.files.NewBuilder(o.codec, cmp.Or(o.expect, TableBytes/2), o.afterStep)
 	}
 	o.last = append(o.last[:0], e.Row()...)
 	return markTransient(o.builder.Add(e, stale))
@@ -54,7 +55,8 @@ func (o *output) finishTable() error {
 	if o.builder = nil; err != nil {
 		return markTransient(err)
 	}
-	if o.tables = append(o.tables, t); t.Size() >= smallTable {
+	o.tables = append(o.tables, t)
+	if sstable.DataBytes(t) >= smallTable {
 		o.expect = t.Size()
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
@@ -25,32 +24,25 @@ const (
 // that a shrunken tree no longer needs; then the bottom, if stale entries can go.
 // Level 0 is too large from trigger tables on.
 func (t *Tree) dueLevels(trigger int) (due []int) {
-	all := t.db.Levels()
-	for _, l := range all {
-		if l.Level == 0 && l.NumTables >= trigger || l.Level > 0 && l.Score >= 1 {
-			due = append(due, l.Level)
+	s := t.shape()
+	if s.l0Tables >= trigger {
+		due = append(due, 0)
+	}
+	for level := 1; level < s.bottom(); level++ {
+		if s.score(level) >= 1 {
+			due = append(due, level)
 		}
 	}
-	slices.SortFunc(due, func(a, b int) int { return cmp.Compare(urgency(all[b]), urgency(all[a])) })
-	for i := 1; i < len(all)-2; i++ {
-		if all[i].NumTables > 0 && all[i+1].TargetSize <= baseLevelBytes {
-			due = append(due, i)
+	slices.SortFunc(due, func(a, b int) int { return cmp.Compare(s.urgency(b), s.urgency(a)) })
+	for level := 1; level < s.bottom()-1; level++ {
+		if s.bytes[level] > 0 && !s.needed(level) {
+			due = append(due, level)
 		}
 	}
 	if stale, _ := t.staleTables(); len(stale) > 0 {
 		due = append(due, t.bottom())
 	}
 	return due
-}
-
-func urgency(l badger.LevelInfo) float64 {
-	switch {
-	case l.Level > 0:
-		return l.Score
-	case l.NumTables > l0Urgent:
-		return maxBacklog
-	}
-	return l.Adjusted // falls as the next level grows; 0 below l0Trigger tables
 }
 
 // pick chooses the compaction of a level: the oldest tables of level 0, the
@@ -66,15 +58,15 @@ func (t *Tree) pick(from int) *compaction {
 		}
 		return &compaction{tree: t, from: from, to: from, lower: stale, bottommost: true}
 	case from == 0:
-		for info := t.db.Levels(); !info[to].IsBaseLevel; {
-			to++
-		}
-		for len(upper) > 1 && sizeOf(upper) > baseLevelBytes {
+		to = t.shape().base()
+		for len(upper) > 1 && dataBytes(upper) > baseLevelBytes {
 			upper = upper[:len(upper)-1]
 		}
 	case len(upper) > 1:
 		below := t.tables(to)
-		ratio := func(u *table.Table) float64 { return float64(sizeOf(overlapping(below, u))) / float64(u.Size()) }
+		ratio := func(u *table.Table) float64 {
+			return float64(dataBytes(overlapping(below, u))) / float64(sstable.DataBytes(u))
+		}
 		upper = []*table.Table{slices.MinFunc(upper, func(a, b *table.Table) int { return cmp.Compare(ratio(a), ratio(b)) })}
 	}
 	return t.newCompaction(from, to, upper...)
@@ -109,9 +101,9 @@ func (t *Tree) staleTables() (now []*table.Table, pending bool) {
 	}
 	discard := t.conf.Discard()
 	for _, u := range t.tables(t.bottom()) {
-		worth := int64(u.StaleDataSize()) > u.Size()/staleShare
+		worth := int64(u.StaleDataSize()) > sstable.DataBytes(u)/staleShare
 		pending = pending || worth
-		if worth && u.MaxVersion() <= discard && sizeOf(now) < baseLevelBytes {
+		if worth && u.MaxVersion() <= discard && dataBytes(now) < baseLevelBytes {
 			now = append(now, u)
 		} else if len(now) > 0 {
 			break
@@ -132,10 +124,3 @@ func overlapping(level []*table.Table, others ...*table.Table) []*table.Table {
 
 func firstRow(t *table.Table) []byte { return y.ParseKey(t.Smallest()) }
 func lastRow(t *table.Table) []byte  { return y.ParseKey(t.Biggest()) }
-
-func sizeOf(tables []*table.Table) (bytes int64) {
-	for _, t := range tables {
-		bytes += t.Size()
-	}
-	return bytes
-}

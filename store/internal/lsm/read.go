@@ -14,10 +14,20 @@ func (t *Tree) Get(row []byte, index uint64) (value []byte, ok bool, err error) 
 	t.catalogMu.RLock() // before Guard checks the latch, which is set if the catalog is nil
 	defer t.catalogMu.RUnlock()
 	err = t.conf.Latch.Guard(func() (err error) {
-		value, ok, err = t.catalog.Get(row, index)
+		value, ok, err = t.catalog.Get(t.conf.Cache, row, index)
 		return err
 	})
 	return value, ok, err
+}
+
+// Prefetch starts the disk read for a later Get, which reports any error.
+func (t *Tree) Prefetch(row []byte, index uint64) {
+	t.catalogMu.RLock()
+	defer t.catalogMu.RUnlock()
+	_ = t.conf.Latch.Guard(func() error {
+		t.catalog.Prefetch(row, index)
+		return nil
+	})
 }
 
 // rebuildCatalog shows lookups the current tables. It must follow every change
@@ -30,9 +40,11 @@ func (t *Tree) rebuildCatalog() error {
 		next = t.catalog.Rebuild(t.allTables())
 		return nil
 	})
+	old := t.catalog
 	t.catalogMu.Lock()
-	defer t.catalogMu.Unlock()
 	t.catalog = next
+	t.catalogMu.Unlock()
+	old.Evict(t.conf.Cache, next)
 	return err
 }
 
@@ -43,7 +55,7 @@ type Iterator = sstable.Rows
 // within b, whose Lo is not empty.
 func (t *Tree) Scan(index uint64, b memtable.Bounds, fn func(*Iterator) error) error {
 	return t.conf.Latch.Guard(func() error {
-		it := &Iterator{Bounds: b, Index: index}
+		it := &Iterator{Bounds: b, Index: index, Cache: t.conf.Cache}
 		defer func() { t.warnUnremoved(it.Close()) }()
 		t.levels[0].WithTables(func(tables []*table.Table) {
 			for i := range slices.Backward(tables) {

@@ -13,6 +13,7 @@ import (
 
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/memtable"
+	"shardkv/store/internal/storetest"
 )
 
 // Lookups and scans find the same versions as Badger's, with rows and values of
@@ -29,7 +30,7 @@ func TestReadsAgainstBadger(t *testing.T) {
 		writes := make([]memtable.Write, rows/3)
 		for i := range writes {
 			if writes[i] = (memtable.Write{Row: row(r.IntN(rows)), Delete: r.IntN(4) == 0}); !writes[i].Delete {
-				writes[i].Value = noise(f.index, r.IntN(1<<r.IntN(14)))
+				writes[i].Value = storetest.Text(f.index, r.IntN(1<<r.IntN(14)))
 			}
 		}
 		f.flush(writes...)

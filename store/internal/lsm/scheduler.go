@@ -119,7 +119,7 @@ func (s *scheduler) run(pick func() *compaction) error {
 	if len(c.inputs()) == 0 {
 		return nil
 	}
-	bytes := withMargin(sizeOf(c.inputs()))
+	bytes := c.space()
 	if err := reserve(t.conf.Dir, bytes); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"shardkv/internal/durable"
 	"shardkv/store/internal/fault"
+	"shardkv/store/internal/sstable"
 )
 
 const (
@@ -21,6 +22,26 @@ const (
 var reserved atomic.Int64
 
 func withMargin(bytes int64) int64 { return bytes + bytes/8 + SpaceMargin }
+
+// space returns the free bytes that a compaction needs to start.
+func (c *compaction) space() int64 { return withMargin(c.outputBytes()) }
+
+// outputBytes estimates the size of the outputs, which exceeds that of the inputs
+// with a weaker codec. A compaction that needs more than is free ends with ErrFull.
+func (c *compaction) outputBytes() (bytes int64) {
+	codec := c.codec()
+	for _, t := range c.inputs() {
+		switch {
+		case codec == sstable.Plain:
+			bytes += sstable.DataBytes(t)
+		case codec == sstable.Snappy && t.CompressionType() == sstable.Zstd:
+			bytes += min(2*t.Size(), sstable.DataBytes(t))
+		default:
+			bytes += t.Size()
+		}
+	}
+	return bytes
+}
 
 // reserve adds to reserved. If the bytes do not fit it returns ErrFull, or
 // errYield if they may once other compactions have ended.
@@ -45,7 +66,8 @@ func (t *Tree) SpaceNeeded(flush int64) int64 {
 		return 0
 	}
 	c := t.pick(0)
-	return flush + withMargin(sizeOf(c.upper)+sizeOf(t.tables(c.to))+flush) // the new rows may overlap the whole level
+	c.lower = t.tables(c.to) // the new rows may overlap the whole level
+	return flush + withMargin(c.outputBytes()+flush)
 }
 
 // RecycledBytes returns the size of the obsolete files that wait for reuse.

@@ -29,7 +29,7 @@ type splitter struct {
 func (s *splitter) shouldSplit(last, row []byte, written uint32) bool {
 	passed, wasInside := false, s.inside
 	for len(s.grandparents) > 0 && bytes.Compare(lastRow(s.grandparents[0]), row) < 0 {
-		s.overlap += s.grandparents[0].Size()
+		s.overlap += sstable.DataBytes(s.grandparents[0])
 		s.grandparents, passed = s.grandparents[1:], true
 	}
 	s.inside = len(s.grandparents) > 0 && bytes.Compare(firstRow(s.grandparents[0]), row) <= 0

@@ -27,6 +27,7 @@ import (
 	"shardkv/store/internal/sstable"
 )
 
+// Sizes before compression.
 const (
 	// TableBytes is the target size of the tables that a compaction writes.
 	TableBytes = 16 << 20
@@ -45,11 +46,14 @@ const (
 	L0Stall   = 28 // flushes wait for it
 )
 
-// Config connects a Tree to its owner. All fields are required.
+// Config connects a Tree to its owner. All fields but Cache are required.
 type Config struct {
 	Dir   string
 	Log   *slog.Logger
 	Latch *fault.Latch
+	Cache *sstable.Cache
+	// Compress says whether new tables are compressed.
+	Compress func() bool
 	// Discard returns the index up to which only a row's newest version is needed.
 	Discard func() uint64
 	// Dropped is told the bytes of deleted rows that a compaction has dropped.
@@ -66,6 +70,8 @@ type Tree struct {
 	scheduler scheduler
 	closing   atomic.Bool
 
+	flushRatio float64 // file bytes per uncompressed byte in the last flush
+
 	manifestMu sync.Mutex      // serializes appends to the MANIFEST
 	rebuildMu  sync.Mutex      // keeps an older catalog from replacing a newer one
 	catalogMu  sync.RWMutex    // held by lookups, so that their tables stay mapped
@@ -78,8 +84,7 @@ func Open(c Config) (*Tree, error) {
 	if err := prepare(c.Dir); err != nil {
 		return nil, err
 	}
-	o := badgerx.Options(c.Dir).WithBaseLevelSize(baseLevelBytes).WithNumLevelZeroTables(l0Trigger)
-	db, err := badgerx.Open(o, c.Log)
+	db, err := badgerx.Open(badgerx.Options(c.Dir), c.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -121,6 +126,14 @@ func (t *Tree) Close() error {
 	t.scheduler.stop()
 	_ = t.rebuildCatalog() // drops the catalog, since the latch is set
 	return t.db.Close()
+}
+
+// codec returns wanted, unless compression is off.
+func (t *Tree) codec(wanted sstable.Codec) sstable.Codec {
+	if t.conf.Compress() {
+		return wanted
+	}
+	return sstable.Plain
 }
 
 // writeFailed sets the latch unless err is nil.

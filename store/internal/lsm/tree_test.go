@@ -19,10 +19,13 @@ import (
 	"shardkv/store/internal/badgerx"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/memtable"
+	"shardkv/store/internal/sstable"
 	"shardkv/store/internal/storetest"
 )
 
 var check, noise = storetest.Check, storetest.Noise
+
+const cacheBytes = 1 << 20
 
 // fixture is a tree and the rows that it should hold.
 type fixture struct {
@@ -31,7 +34,8 @@ type fixture struct {
 	index   uint64
 	rows    map[string][]byte
 	discard atomic.Uint64
-	keepAll bool // discard stays 0
+	plain   atomic.Bool // compression is off
+	keepAll bool        // discard stays 0
 }
 
 func open(t testing.TB, dir string) *fixture {
@@ -43,7 +47,10 @@ func open(t testing.TB, dir string) *fixture {
 
 func (f *fixture) openIn(dir string) {
 	log := slog.New(slog.DiscardHandler)
-	tree, err := Open(Config{Dir: dir, Log: log, Latch: fault.NewLatch(dir, log), Discard: f.discard.Load, Dropped: func(int64) {}})
+	tree, err := Open(Config{
+		Dir: dir, Log: log, Latch: fault.NewLatch(dir, log), Discard: f.discard.Load, Dropped: func(int64) {},
+		Cache: sstable.NewCache(cacheBytes), Compress: func() bool { return !f.plain.Load() },
+	})
 	check(f.t, err)
 	f.Tree = tree
 }

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
 
 	"shardkv/internal/version"
@@ -41,13 +40,13 @@ func Verify(dir string, want ManifestSum, checkRow func(row, value []byte) error
 	if err := want.check(b); err != nil {
 		return fault.BadFile(path, err)
 	}
-	ids, err := replayManifest(f, badgerx.Options(dir))
+	tables, err := replayManifest(f, badgerx.Options(dir))
 	if err != nil {
 		return fault.BadFile(path, err)
 	}
 	var damage error // reported last: it must not get a table of unknown format deleted
-	for _, id := range ids {
-		err := sstable.VerifyEnds(table.NewFilename(id, dir), checkRow)
+	for _, id := range slices.Sorted(maps.Keys(tables)) {
+		err := sstable.VerifyEnds(table.NewFilename(id, dir), tables[id].Compression, checkRow)
 		if err != nil && !errors.Is(err, fault.ErrDamaged) {
 			return err
 		}
@@ -56,18 +55,18 @@ func Verify(dir string, want ManifestSum, checkRow func(row, value []byte) error
 	return damage
 }
 
-// replayManifest returns the ids of the live tables.
-func replayManifest(f *os.File, o badger.Options) ([]uint64, error) {
+// replayManifest returns the live tables by id.
+func replayManifest(f *os.File, o badger.Options) (map[uint64]badger.TableManifest, error) {
 	manifest, _, err := badger.ReplayManifestFile(f, 0, o)
 	if err != nil && strings.Contains(err.Error(), "invalid manifestChange op") { // Badger has no sentinel for it
 		return nil, version.Unknown("unknown kind of change")
 	}
 	for id, t := range manifest.Tables {
-		if t.Compression != options.None || t.KeyID != 0 || int(t.Level) >= o.MaxLevels {
+		if t.Compression > sstable.Zstd || t.KeyID != 0 || int(t.Level) >= o.MaxLevels {
 			return nil, version.Unknown("table %d has options %+v", id, t)
 		}
 	}
-	return slices.Sorted(maps.Keys(manifest.Tables)), err
+	return manifest.Tables, err
 }
 
 // Scrub checks every block of every table, at no more than bytesPerSecond, and
@@ -88,7 +87,7 @@ func (t *Tree) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	}
 	for _, l := range t.levels {
 		for _, u := range l.Tables() {
-			err := sstable.Verify(table.NewFilename(u.ID(), t.conf.Dir), pace)
+			err := sstable.Verify(table.NewFilename(u.ID(), t.conf.Dir), u.CompressionType(), pace)
 			if fault.Unreadable(err) {
 				latch.Set(err)
 			}

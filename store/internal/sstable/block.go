@@ -106,9 +106,9 @@ type blockBuilder struct {
 	first            []byte // key
 }
 
-// fits reports whether the block has room for an entry.
-func (b *blockBuilder) fits(e Entry) bool {
-	return len(b.entries) == 0 || len(b.entries)+keyHead+len(e.Key)+valueHead+len(e.Value) <= blockBytes
+// fits reports whether a block of limit bytes has room for an entry.
+func (b *blockBuilder) fits(e Entry, limit int) bool {
+	return len(b.entries) == 0 || len(b.entries)+keyHead+len(e.Key)+valueHead+len(e.Value) <= limit
 }
 
 // add adds an entry and returns the bytes that it takes.

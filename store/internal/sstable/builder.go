@@ -20,9 +20,11 @@ const bloomBits = 12
 // Builder streams a table to its file and keeps only the index in memory.
 // Badger's builder holds the whole table, and twice at the end.
 type Builder struct {
-	out     fileWriter
-	block   blockBuilder
-	written uint32 // bytes of the finished blocks
+	out        fileWriter
+	block      blockBuilder
+	compressor compressor
+	written    uint32 // bytes of the finished blocks
+	data       uint32 // the same before compression
 
 	index      *flatbuffers.Builder
 	blocks     []flatbuffers.UOffsetT // their handles in index
@@ -33,22 +35,26 @@ type Builder struct {
 
 // NewBuilder starts a table of about so many bytes; throttle is passed to
 // durable.NewWriter. Finish or Abort must follow.
-func (d *Dir) NewBuilder(bytes int64, throttle func(worked time.Duration) error) *Builder {
-	return &Builder{out: fileWriter{dir: d, expect: bytes, throttle: throttle}, index: flatbuffers.NewBuilder(0)}
+func (d *Dir) NewBuilder(codec Codec, bytes int64, throttle func(worked time.Duration) error) *Builder {
+	return &Builder{
+		out:        fileWriter{dir: d, expect: bytes, throttle: throttle},
+		compressor: newCompressor(codec),
+		index:      flatbuffers.NewBuilder(0),
+	}
 }
 
-// Size returns the bytes of the finished blocks; 0 for a nil Builder.
+// Size returns the uncompressed bytes of the finished blocks; 0 for a nil Builder.
 func (b *Builder) Size() uint32 {
 	if b == nil {
 		return 0
 	}
-	return b.written
+	return b.data
 }
 
 // Add copies the next entry, in key order. A stale entry is one that a later
 // compaction into the bottom level may drop.
 func (b *Builder) Add(e Entry, stale bool) error {
-	if !b.block.fits(e) {
+	if !b.block.fits(e, b.compressor.blockLimit()) {
 		if err := b.writeBlock(); err != nil {
 			return err
 		}
@@ -68,7 +74,7 @@ func (b *Builder) Finish() (*table.Table, error) {
 	if err != nil {
 		return nil, errors.Join(err, b.Abort())
 	}
-	t, err := table.OpenTable(mapped, table.Options{ChkMode: options.OnBlockRead})
+	t, err := table.OpenTable(mapped, table.Options{ChkMode: options.OnBlockRead, Compression: b.compressor.codec, BlockSize: blockBytes})
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(b.out.file.Name()))
 	}
@@ -87,7 +93,12 @@ func (b *Builder) Abort() error {
 func (b *Builder) writeBlock() error {
 	first := b.index.CreateByteVector(b.block.first)
 	data := b.block.finish()
-	fb.BlockOffsetStart(b.index)
+	b.data += uint32(len(data))
+	data = b.compressor.compress(data)
+	b.index.StartObject(storedSumSlot + 1)
+	if b.compressor.codec != Plain {
+		b.index.PrependUint32Slot(storedSumSlot, storedSum(data), 0)
+	}
 	fb.BlockOffsetAddOffset(b.index, b.written)
 	fb.BlockOffsetAddLen(b.index, uint32(len(data)))
 	fb.BlockOffsetAddKey(b.index, first)
@@ -105,7 +116,7 @@ func (b *Builder) finishIndex() []byte {
 	fb.TableIndexAddMaxVersion(x, b.maxVersion)
 	fb.TableIndexAddKeyCount(x, uint32(len(b.hashes)))
 	fb.TableIndexAddStaleDataSize(x, b.stale)
-	fb.TableIndexAddUncompressedSize(x, b.written)
+	fb.TableIndexAddUncompressedSize(x, b.data)
 	fb.TableIndexAddOnDiskSize(x, b.written) // and the index itself, once its length is known
 	fb.TableIndexAddBloomFilter(x, filter)
 	fb.TableIndexAddOffsets(x, blocks)

@@ -3,7 +3,9 @@ package sstable
 import (
 	"encoding/binary"
 	"errors"
+	"hash/crc32"
 
+	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/y"
 
@@ -46,6 +48,23 @@ func checkSum(data, message []byte) error {
 		return errors.New("wrong checksum")
 	case a != pb.Checksum_CRC32C:
 		return version.Unknown("checksum algorithm %v", a)
+	}
+	return nil
+}
+
+// storedSumSlot is a field that we add to fb.BlockOffset, and that Badger ignores:
+// the CRC32C of a compressed block as it is stored. Badger's checksum is inside the
+// compression, and misses a flipped bit that happens to decode to the same bytes.
+const storedSumSlot = 3
+
+func storedSum(stored []byte) uint32 { return crc32.Checksum(stored, y.CastagnoliCrcTable) }
+
+// checkStoredSum compares a block with its handle's checksum, if that has one.
+func checkStoredSum(h *fb.BlockOffset, stored []byte) error {
+	const field = 4 + 2*storedSumSlot
+	handle := h.Table()
+	if want := handle.GetUint32Slot(field, 0); want != 0 && want != storedSum(stored) {
+		return errors.New("wrong checksum")
 	}
 	return nil
 }

@@ -12,9 +12,10 @@ import (
 // Iterator merges sorted runs of tables in key order. Of equal keys, that of the
 // run added first comes first. Add the runs to the zero value, then call SeekGE.
 type Iterator struct {
-	runs runHeap // those that have not ended
-	held []*table.Table
-	err  error
+	cache *Cache
+	runs  runHeap // those that have not ended
+	held  []*table.Table
+	err   error
 }
 
 // AddRun adds tables that ascend without overlap, and keeps them mapped until
@@ -27,7 +28,7 @@ func (it *Iterator) AddRun(tables ...*table.Table) {
 		t.IncrRef()
 	}
 	it.held = append(it.held, tables...)
-	it.runs = append(it.runs, &run{tables: it.held[len(it.held)-len(tables):], age: len(it.runs)})
+	it.runs = append(it.runs, &run{tables: it.held[len(it.held)-len(tables):], age: len(it.runs), loader: loader{cache: it.cache}})
 }
 
 // SeekGE moves forward to the newest entry of the first row not below row,
@@ -47,6 +48,9 @@ func (it *Iterator) moveAll(move func(*run) error) {
 		if it.err = move(r); it.err != nil {
 			it.runs = nil
 			return
+		}
+		if r.ended {
+			r.loader.release()
 		}
 	}
 	it.runs = slices.DeleteFunc(it.runs, func(r *run) bool { return r.ended })
@@ -71,6 +75,7 @@ func (it *Iterator) moved(err error) {
 	case it.err != nil:
 		it.runs = nil
 	case it.runs[0].ended:
+		it.runs[0].loader.release()
 		heap.Pop(&it.runs)
 	default:
 		heap.Fix(&it.runs, 0)
@@ -79,6 +84,9 @@ func (it *Iterator) moved(err error) {
 
 // Close releases the tables, which deletes those that were compacted meanwhile.
 func (it *Iterator) Close() (err error) {
+	for _, r := range it.runs {
+		r.loader.release()
+	}
 	for _, t := range it.held {
 		err = errors.Join(err, t.DecrRef())
 	}

@@ -1,7 +1,6 @@
 package sstable
 
 import (
-	"fmt"
 	"sort"
 
 	"github.com/dgraph-io/badger/v4/fb"
@@ -20,6 +19,9 @@ type reader struct {
 	index   flatbuffers.Table
 	handles flatbuffers.UOffsetT // where index has the vector of fb.BlockOffset
 	count   int
+
+	codec      Codec
+	compressed bool // enough blocks are no literals that the cache is worth asking
 }
 
 // indexOf returns the index of a table, which aliases its mapping. Without a
@@ -36,7 +38,10 @@ func newReader(t *table.Table) reader {
 	if field == 0 {
 		return reader{table: t}
 	}
-	return reader{table: t, data: t.Data, index: index, handles: index.Vector(field), count: index.VectorLen(field)}
+	return reader{
+		table: t, data: t.Data, index: index, handles: index.Vector(field), count: index.VectorLen(field),
+		codec: t.CompressionType(), compressed: DataBytes(t) > t.Size(),
+	}
 }
 
 // handle returns the position and first key of block i.
@@ -60,22 +65,24 @@ func (r *reader) raw(i int) []byte {
 	return r.data[h.Offset():][:h.Len()]
 }
 
-// block checks and returns block i, which aliases the mapping.
-func (r *reader) block(i int) (block, error) {
-	b, err := openBlock(r.raw(i))
-	if err != nil {
-		err = r.bad(fmt.Errorf("block %d: %w", i, err))
-	}
-	return b, err
+// offset returns where the file has block i.
+func (r *reader) offset(i int) int {
+	h := r.handle(i)
+	return int(h.Offset())
 }
 
 func (r *reader) bad(err error) error { return fault.BadFile(r.table.Filename(), err) }
 
-// ApproximateOffset returns the file offset of the block where row would be.
+// DataBytes returns about the size that a table would have without compression.
+// It does not read the mapping.
+func DataBytes(t *table.Table) int64 {
+	return max(t.Size(), int64(t.UncompressedSize())+int64(t.IndexSize()))
+}
+
+// ApproximateOffset returns how many of a table's DataBytes lie before row.
 func ApproximateOffset(t *table.Table, row []byte) int64 {
 	r := newReader(t)
-	h := r.handle(r.find(FirstKey(row), 0, r.count))
-	return int64(h.Offset())
+	return int64(r.offset(r.find(FirstKey(row), 0, r.count))) * DataBytes(t) / t.Size()
 }
 
 // From drops the leading tables of a sorted run that end below key.

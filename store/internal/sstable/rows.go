@@ -15,6 +15,7 @@ import (
 type Rows struct {
 	Bounds memtable.Bounds // Lo is not empty
 	Index  uint64
+	Cache  *Cache
 
 	merged   Iterator
 	row, key []byte // buffers
@@ -27,6 +28,7 @@ func (it *Rows) AddRun(tables []*table.Table) {
 	end := sort.Search(len(tables), func(i int) bool {
 		return it.Bounds.Hi != "" && string(y.ParseKey(tables[i].Smallest())) >= it.Bounds.Hi
 	})
+	it.merged.cache = it.Cache
 	it.merged.AddRun(tables[:end]...)
 }
 

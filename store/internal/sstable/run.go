@@ -15,6 +15,8 @@ type run struct {
 	ended    bool
 	tableNum int
 	reader   reader
+	loader   loader
+	ahead    readAhead
 	block    block
 	blockNum int
 	entry    Entry
@@ -41,7 +43,11 @@ func (r *run) seekLT(key []byte) error {
 // locate moves to where key would be inserted, which may be the end of a block.
 func (r *run) locate(key []byte) error {
 	r.openTable(len(r.tables) - max(1, len(From(r.tables, key))))
-	if err := r.openBlock(r.reader.find(key, 0, r.reader.count)); err != nil {
+	n := r.reader.find(key, 0, r.reader.count)
+	if r.blockNum < 0 || n < r.blockNum-1 || n > r.blockNum+1 {
+		r.ahead = readAhead{}
+	}
+	if err := r.openBlock(n); err != nil {
 		return err
 	}
 	r.entryNum = r.block.search(key)
@@ -103,13 +109,15 @@ func (r *run) checkEnd() error {
 func (r *run) openTable(n int) {
 	if r.reader.table != r.tables[n] {
 		r.tableNum, r.reader, r.blockNum = n, newReader(r.tables[n]), -1
+		r.ahead.fetched = 0
 	}
 }
 
 func (r *run) openBlock(n int) (err error) {
 	if n != r.blockNum {
 		r.blockNum = n
-		r.block, err = r.reader.block(n)
+		r.ahead.step(&r.reader, n, r.reverse)
+		r.block, err = r.loader.load(&r.reader, n, r.ahead.blocks <= cachedBlocks)
 	}
 	return err
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // sample returns a table of several blocks. Its mapping is writable.
-func sample(t testing.TB) *table.Table {
-	b := NewDir(t.TempDir(), 0).NewBuilder(0, nil)
+func sample(t testing.TB, codec Codec) *table.Table {
+	b := NewDir(t.TempDir(), 0).NewBuilder(codec, 0, nil)
 	for n := range 200 {
 		storetest.Check(t, b.Add(Entry{Key: AppendKey(nil, fmt.Appendf(nil, "r%03d", n), 1), Value: make([]byte, 100)}, false))
 	}
@@ -30,9 +30,9 @@ func sample(t testing.TB) *table.Table {
 
 // Badger panics over some of these bits when it opens the table.
 func TestVerifyEndsCoversTheLastBlock(t *testing.T) {
-	r := newReader(sample(t))
+	r := newReader(sample(t, Plain))
 	last := r.raw(r.count - 1)
-	verify := func() error { return VerifyEnds(r.table.Filename(), func(_, _ []byte) error { return nil }) }
+	verify := func() error { return VerifyEnds(r.table.Filename(), Plain, func(_, _ []byte) error { return nil }) }
 	for bit := range 8 * 24 { // the count of entries, the checksum and its length
 		last[len(last)-1-bit/8] ^= 1 << (bit % 8)
 		if err := verify(); !errors.Is(err, fault.ErrDamaged) {
@@ -45,7 +45,7 @@ func TestVerifyEndsCoversTheLastBlock(t *testing.T) {
 
 // An index that is damaged after it was checked must not shorten a scan.
 func TestIndexThatLostBlocks(t *testing.T) {
-	r := newReader(sample(t))
+	r := newReader(sample(t, Plain))
 	r.index.MutateUint32(r.handles-4, 1) // a vector follows its length
 	var it Iterator
 	defer it.Close()
@@ -93,15 +93,21 @@ func TestIteratorOverTablesOfBadger(t *testing.T) {
 }
 
 func FuzzTable(f *testing.F) {
-	b := bytes.Clone(sample(f).Data)
-	f.Add(b)
-	f.Add(b[:len(b)/2])
+	for _, codec := range codecs {
+		b := bytes.Clone(sample(f, codec).Data)
+		f.Add(b)
+		f.Add(b[:len(b)/2])
+	}
 	f.Add(make([]byte, 16))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		path := filepath.Join(t.TempDir(), "t")
 		storetest.Check(t, os.WriteFile(path, b, 0o644))
-		_ = Verify(path, func(int) error { return nil })
-		_ = VerifyEnds(path, func(_, _ []byte) error { return nil })
+		for _, codec := range codecs {
+			_ = Verify(path, codec, func(int) error { return nil })
+			_ = VerifyEnds(path, codec, func(_, _ []byte) error { return nil })
+			_, _ = literal(codec, b)
+			_, _ = decompress(codec, nil, b)
+		}
 		_, _ = openBlock(b)
 	})
 }

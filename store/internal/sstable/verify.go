@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 
 	"github.com/dgraph-io/badger/v4/fb"
 
@@ -21,13 +20,13 @@ const maxIndexBytes = 256 << 20
 // VerifyEnds checks the index and the last block of a table file, which Badger
 // reads when it opens and may panic over. It passes the entries of the first
 // block to check, unless that block is damaged, which a later read reports.
-func VerifyEnds(path string, check func(row, value []byte) error) error {
+func VerifyEnds(path string, codec Codec, check func(row, value []byte) error) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return fault.OpenFailed(path, err)
 	}
 	defer f.Close()
-	r, err := newFileReader(f)
+	r, err := newFileReader(f, codec)
 	if err != nil {
 		return fault.BadFile(path, err)
 	}
@@ -40,18 +39,19 @@ func VerifyEnds(path string, check func(row, value []byte) error) error {
 	return fault.BadFile(path, err)
 }
 
-// Verify checks every block of a table file and calls pace after each. It returns
-// fs.ErrNotExist if a compaction deletes or recycles the file meanwhile.
-func Verify(path string, pace func(bytes int) error) error {
+// Verify checks every block of a table file and calls pace with its uncompressed
+// size. It returns fs.ErrNotExist if a compaction deletes or recycles the file meanwhile.
+func Verify(path string, codec Codec, pace func(bytes int) error) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	r, bad := newFileReader(f)
+	r, bad := newFileReader(f, codec)
 	for i := 0; bad == nil && i < r.index.OffsetsLength(); i++ {
-		if _, bad = r.block(i); bad == nil {
-			if err := pace(len(r.buf)); err != nil {
+		var b block
+		if b, bad = r.block(i); bad == nil {
+			if err := pace(max(len(r.buf.stored), len(b.entries))); err != nil {
 				return err
 			}
 		}
@@ -68,16 +68,17 @@ type fileReader struct {
 	file  *os.File
 	end   int64 // of the part that readBack has not consumed
 	index *fb.TableIndex
-	buf   []byte
+	codec Codec
+	buf   buffers
 }
 
 // newFileReader reads and checks the index.
-func newFileReader(f *os.File) (*fileReader, error) {
+func newFileReader(f *os.File, codec Codec) (*fileReader, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
-	r := &fileReader{file: f, end: info.Size()}
+	r := &fileReader{file: f, codec: codec, end: info.Size()}
 	sum, sumErr := r.readBack()
 	index, err := r.readBack()
 	if err = cmp.Or(sumErr, err, checkSum(index, sum)); err != nil {
@@ -115,11 +116,11 @@ func (r *fileReader) block(i int) (b block, err error) {
 	if i < 0 || i >= r.index.OffsetsLength() || !r.index.Offsets(&h, i) || int64(h.Offset())+int64(h.Len()) > r.end {
 		return b, fmt.Errorf("block %d is not in the file", i)
 	}
-	r.buf = slices.Grow(r.buf[:0], int(h.Len()))[:h.Len()]
-	if _, err = r.file.ReadAt(r.buf, int64(h.Offset())); err != nil {
+	r.buf.stored = resize(r.buf.stored, int(h.Len()))
+	if _, err = r.file.ReadAt(r.buf.stored, int64(h.Offset())); err != nil {
 		return b, err
 	}
-	if b, err = openBlock(r.buf); err != nil {
+	if b, _, err = r.buf.open(r.codec, h, r.buf.stored); err != nil {
 		err = fmt.Errorf("block %d: %w", i, err)
 	}
 	return b, err

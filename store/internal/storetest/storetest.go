@@ -28,6 +28,15 @@ func Noise(seed uint64, n int) []byte {
 	return b[:n]
 }
 
+// Text returns n bytes that compress about as well as JSON records, and depend only on the seed.
+func Text(seed uint64, n int) []byte {
+	b, r := make([]byte, 0, n+64), rand.New(rand.NewPCG(seed, 4))
+	for len(b) < n {
+		b = fmt.Appendf(b, `{"account":%d,"status":"active","region":"north"}`, r.Uint32())
+	}
+	return b[:n]
+}
+
 // Tmpfs mounts a file system of that size for the test, which needs the build tag root.
 func Tmpfs(t *testing.T, size int64) (dir string) {
 	t.Helper()

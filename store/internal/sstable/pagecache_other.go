@@ -1,0 +1,7 @@
+//go:build !linux
+
+package sstable
+
+import "os"
+
+func adviseRandomFile(*os.File) {}
