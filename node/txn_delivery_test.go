@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -12,25 +11,22 @@ import (
 	"testing"
 	"time"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/migrate"
 	"shardkv/node/peers"
-	"shardkv/node/redis"
 	"shardkv/node/router"
 )
 
 // tappedPeers counts the queries of a router, and can hold its writes back.
 type tappedPeers struct {
 	*peers.Peers
-	self   string
-	remote atomic.Int64 // queries, and reads that make a follower ask its leader
-	hold   atomic.Bool
+	self     string
+	remote   atomic.Int64 // queries
+	catchUps atomic.Int64 // reads that make a follower ask its leader
+	hold     atomic.Bool
 
 	mu   sync.Mutex
 	held []func()
@@ -55,7 +51,7 @@ func (p *tappedPeers) Query(ctx context.Context, node string, gid shard.GID, que
 }
 
 func (p *tappedPeers) ReadReplica(ctx context.Context, node string, gid shard.GID, reads []group.Read) ([]group.ReadReply, error) {
-	p.remote.Add(1)
+	p.catchUps.Add(1)
 	return p.Peers.ReadReplica(ctx, node, gid, reads)
 }
 
@@ -118,69 +114,5 @@ func TestTimedOutWritesAreFenced(t *testing.T) {
 		test.later(k)
 		p.release()
 		c.want("nil", "GET %s", k)
-	}
-}
-
-// tappedBackend serves one client through a tap.
-type tappedBackend struct {
-	backend
-	tapped *router.Conn
-}
-
-func (b tappedBackend) Conn() redis.Conn { return conn{b.tapped} }
-
-// If this fails, a script that reads many undeclared keys makes a round trip for each.
-func TestUndeclaredKeysAreReadLocally(t *testing.T) {
-	t.Parallel()
-	const keys = 5000
-	o, dir := DevOptions{Nodes: 3, Groups: 2, Replicas: 3, Shards: 16, ClientPort: devPort(t)}, t.TempDir()
-	var nodes []*Node
-	t.Cleanup(func() { closeAll(nodes) })
-	for i := range o.Nodes {
-		n, err := Open(t.Context(), o.node(i, dir), slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes = append(nodes, n)
-	}
-	var follower *Node
-	await(t, "a node that follows both groups", func() bool {
-		for _, n := range nodes {
-			one, two := n.replicas.Group(1), n.replicas.Group(2)
-			settled := func(g *group.Group) bool {
-				return g != nil && !g.Raft().Leading && g.States()[migrate.Serving] == o.Shards/2
-			}
-			if follower = n; settled(one) && settled(two) && n.allServing(t.Context()) {
-				return true
-			}
-		}
-		return false
-	})
-	c, p := tap(t, follower, time.Minute)
-	server, err := redis.Open(t.Context(), redis.Config{Listen: "127.0.0.1:0", Backend: tappedBackend{backend{follower}, c.Conn},
-		ScriptTimeout: time.Minute, ClusterVersion: follower.trans.Version, OutputTotal: 1 << 20, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer server.Close()
-	client := goredis.NewClient(&goredis.Options{Addr: server.Addr().String(), MaxRetries: -1, ReadTimeout: -1})
-	defer client.Close()
-	const script = `local fresh = 0
-		for i = 0, ARGV[1] - 1 do
-			if redis.call('GET', 'k' .. i) == ARGV[2] then fresh = fresh + 1 end
-		end
-		redis.call(unpack(ARGV, 3))
-		return fresh`
-	for _, last := range [][]any{{"GET", "result"}, {"SET", "result", 1}} {
-		var incrs []string
-		for i := range keys {
-			incrs = append(incrs, fmt.Sprint("INCR k", i))
-		}
-		each, _, _ := strings.Cut(c.do("%s", strings.Join(incrs, ";")), " ")
-		p.remote.Store(0)
-		got, err := client.Eval(t.Context(), script, nil, append([]any{keys, each}, last...)...).Int()
-		if t.Logf("%s: %d remote queries", last[0], p.remote.Load()); got != keys || p.remote.Load() > 50 {
-			t.Errorf("%s: %d current values, %v", last[0], got, err)
-		}
 	}
 }

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"bytes"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -104,6 +105,13 @@ func fit(v kv.View, key kv.Key, s *txn.State, full bool, budget int) int {
 
 // page returns the first elements of a range: r.Hint at most, and one at least.
 func page(v kv.View, key kv.Key, header kv.Value, r kv.Range) (page []kv.Element, more bool) {
+	if isLookup(r) { // unlike a scan, a lookup skips tables by their filters
+		value, ok := v.Element(key.DB, []byte(key.Name), header, r.From)
+		if !ok {
+			return nil, false
+		}
+		return []kv.Element{{Sub: slices.Clone(r.From), Value: append([]byte{}, value...)}}, false
+	}
 	size := 0
 	v.Elements(key.DB, []byte(key.Name), header, r, func(sub, value []byte) bool {
 		if more = len(page) >= max(r.Hint, 1) || size >= answerBytes; more {
@@ -115,6 +123,12 @@ func page(v kv.View, key kv.Key, header kv.Value, r kv.Range) (page []kv.Element
 		return true
 	})
 	return page, more
+}
+
+// isLookup says whether r.From is the only element that a range can hold.
+func isLookup(r kv.Range) bool {
+	rest, ok := bytes.CutPrefix(r.To, r.From)
+	return ok && string(rest) == "\x00"
 }
 
 // readMeetsLock says whether a read must wait for a transaction. A shared lock matters

@@ -6,6 +6,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn/series"
 	"shardkv/internal/version"
 )
 
@@ -46,8 +47,8 @@ const (
 	// validates by logged locks, which need no History.
 	lockReadsAfter = 3
 	// localAfter is the number of round trips after which an attempt loads from local replicas.
-	// They may lag, which would cost the many attempts with a few undeclared keys a retry.
-	localAfter = 8
+	// Those must catch up first, which takes about as long as so many round trips.
+	localAfter = 128
 )
 
 // After returns the plan that follows a failed attempt, whose bodies took so many ms.
@@ -88,6 +89,7 @@ type Attempt struct {
 	keys      map[kv.Key]*key
 	used      []*key
 	leaders   map[shard.GID]leaderState
+	readAhead readAhead
 	guard     func(kv.Command) error // of the body at hand
 	ahead     int                    // see Ahead
 	level     Level                  // of the command at hand
@@ -180,6 +182,7 @@ type Tx struct {
 	overlay *kv.Overlay
 	grows   bool
 	lookups kv.Lookups
+	series  series.Finder
 	err     error
 	args    int // of its longest command
 	rows    int // that its commands have written
@@ -216,6 +219,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	}
 	a.advance(commandWeight)
 	keys := cmd.AllKeys()
+	tx.readAhead(keys)
 	a.load(keys, cmd.ValuePerKey())
 	for _, name := range keys {
 		clocks := kv.Clocks{Log: a.use(name).now, Wall: a.wall}
@@ -230,6 +234,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	a.seed++
 	cmd.Seed = a.seed
 	reply, writes := tx.exec(cmd)
+	tx.Expect(reply)
 	if kv.IsLimit(reply) {
 		tx.err = Refusal(reply.Data)
 	}

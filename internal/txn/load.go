@@ -10,6 +10,9 @@ import (
 	"shardkv/internal/version"
 )
 
+// loadsPerProgress is how many round trips count as progress, however little they read.
+const loadsPerProgress = 256
+
 // key is what an attempt knows of one key.
 type key struct {
 	op    Op
@@ -64,6 +67,11 @@ func (a *Attempt) checkSize(bytes int) error {
 	return nil
 }
 
+func (a *Attempt) newKey(name kv.Key) *key {
+	op := Op{Key: name}
+	return &key{op: op, shard: op.Shard(a.cluster.Shards())}
+}
+
 // use returns a key that a body needs, loaded unless the attempt has failed.
 func (a *Attempt) use(name kv.Key) *key {
 	if a.keys[name] == nil {
@@ -86,8 +94,8 @@ func (a *Attempt) load(names []kv.Key, full bool) {
 	for _, name := range names {
 		k := a.keys[name]
 		if k == nil {
-			k = &key{op: Op{Key: name}}
-			k.shard, a.keys[name] = k.op.Shard(a.cluster.Shards()), k
+			k = a.newKey(name)
+			a.keys[name] = k
 			added += keyMemory + len(name.Name)
 		}
 		if !k.requested && (!k.loaded || full && k.state.Partial) {
@@ -130,6 +138,9 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 		}
 	}
 	a.plan.Loads++
+	if a.plan.Loads%loadsPerProgress == 0 {
+		a.allowForWork()
+	}
 	together, done := waveKeys, 0
 	if queue {
 		together = 1

@@ -21,6 +21,8 @@ type directSession struct{ Conn }
 
 func (directSession) PipelineErr() error { return nil }
 func (directSession) EndPipeline()       {}
+func (directSession) Expect(kv.Reply)    {}
+func (directSession) KeysUsed() int      { return 0 }
 
 func (directSession) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {
 	return nil, errors.New("TRYAGAIN no leader")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shardkv/internal/kv"
@@ -149,5 +150,25 @@ func TestLongFirstLineIsRefusedCheaply(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if used := after.TotalAlloc - before.TotalAlloc; scriptErr == nil || libraryErr == nil || used > 32<<20 {
 		t.Errorf("%d bytes allocated: %v, %v", used, scriptErr, libraryErr)
+	}
+}
+
+func TestFetchingKeysIsNotTheScriptsTime(t *testing.T) {
+	s, err := compile("", "for i = 1, 5000 do redis.call('GET', i) end")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for newKeys, want := range []error{lua.ErrTime, nil} {
+		synctest.Test(t, func(t *testing.T) {
+			keys := 0
+			roundTrip := hostFunc(func() {
+				keys += newKeys
+				<-time.After(time.Millisecond)
+			})
+			_, err := s.Run(t.Context(), Input{Host: roundTrip, Timeout: time.Second, KeysUsed: func() int { return keys }})
+			if !errors.Is(err, want) {
+				t.Errorf("%d new keys a command: %v, want %v", newKeys, err, want)
+			}
+		})
 	}
 }

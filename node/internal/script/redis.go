@@ -96,15 +96,23 @@ func (in *interpreter) execute(t *lua.Thread) kv.Reply {
 		t.Recurse(commandLevels)
 	}
 	start := time.Now()
+	keys := in.keysUsed()
 	reply, err := in.Host.Call(args)
 	if err != nil {
 		t.Abort(err)
 	}
-	if took := time.Since(start); took > stall {
+	if took := time.Since(start); took > stall || in.keysUsed() > keys {
 		t.Extend(took)
 	}
 	t.Step(commandSteps)
 	return reply
+}
+
+func (in *interpreter) keysUsed() int {
+	if in.KeysUsed == nil {
+		return 0
+	}
+	return in.KeysUsed()
 }
 
 func (in *interpreter) call(t *lua.Thread) int {

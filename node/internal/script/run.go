@@ -29,6 +29,10 @@ type Input struct {
 	Keys, Args [][]byte
 	Timeout    time.Duration
 	Log        *slog.Logger
+
+	// KeysUsed, if set, counts the keys that the Host has used. A command that uses a new one
+	// may wait for the network, so its time is not the script's. The Host limits their number.
+	KeysUsed func() int
 }
 
 // interpreter is a VM with Redis's libraries.

@@ -64,10 +64,19 @@ func (p *process) client() {
 			p.plainWrite()
 		case n < 6:
 			p.transact(p.watch(kv.Key{Name: pick(p.w, counters...)}))
+		case n == 6 && p.w.chance(50):
+			p.writeAndFollow()
 		default:
 			p.transact(nil)
 		}
 	}
+}
+
+// writeAndFollow writes two large collections and reads them at once, so that a Scan meets an intent.
+func (p *process) writeAndFollow() {
+	large := strings.Repeat(padding, 30)
+	_ = p.together([]kv.Command{command("HSET hash 0", large), command("RPUSH queue", large), command("RPUSH done", large)}, false)
+	_ = p.together([]kv.Command{command("HDEL hash 0"), command("RPOP queue"), command("RPOP done")}, false)
 }
 
 // slowClient writes two keys at once, or reads them so slowly that a whole transaction fits
@@ -124,7 +133,7 @@ func (p *process) watch(key kv.Key) *watch {
 // transact runs a batch of one or two bodies, of which the first may have a watch.
 func (p *process) transact(watched *watch) {
 	w, op := p.w, &operation{watch: watched, bodies: make([][]kv.Command, pick(p.w, 1, 1, 2))}
-	plan := txn.Plan{ReadOnly: w.chance(30), Conflicts: pick(w, 0, 0, 0, 9), Faults: pick(w, 0, 0, 1), Loads: pick(w, 0, 100)}
+	plan := txn.Plan{ReadOnly: w.chance(30), Conflicts: pick(w, 0, 0, 0, 9), Faults: pick(w, 0, 0, 1), Loads: pick(w, 0, 1000)}
 	var declared []kv.Key
 	declares := pick(w, 70, 70, 0)
 	for i := range op.bodies {
@@ -148,6 +157,9 @@ func (p *process) transact(watched *watch) {
 			watches = append(watches, watched.Watch)
 		}
 		result := a.Run(watches, func(tx *txn.Tx) (_ kv.Reply, err error) {
+			if plan.Loads > 0 && len(declared)%2 == 1 {
+				tx.Expect(likelyKeys())
+			}
 			for _, cmd := range body {
 				var reply kv.Reply
 				reply, err = tx.Exec(cmd)
@@ -166,6 +178,14 @@ func (p *process) transact(watched *watch) {
 	default:
 		w.acknowledge(op, err == nil)
 	}
+}
+
+// likelyKeys returns a list that makes an attempt read keys ahead, also some that it never uses.
+func likelyKeys() (list kv.Reply) {
+	for _, name := range slices.Concat(counters, collections, strings.Fields("s t u v w x y z")) {
+		list.Items = append(list.Items, kv.BulkReply([]byte(name)))
+	}
+	return list
 }
 
 // fence sometimes fences a commit in doubt, which must not take effect afterwards.

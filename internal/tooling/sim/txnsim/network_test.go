@@ -47,6 +47,9 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 			w.reached["local load"]++
 			r = g.follower
 		}
+		if q.Ops[len(q.Ops)-1].Key.Name >= "s" { // only likelyKeys has those
+			w.reached["read ahead"]++
+		}
 		if q.Queue {
 			w.reached["load awaits a lock"]++
 		}

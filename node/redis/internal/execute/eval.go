@@ -88,7 +88,10 @@ func (s *scope) eval(cmd *command.Command, args [][]byte) kv.Reply {
 func (e *evalCall) run(s *scope) kv.Reply {
 	config, db := s.conn.config, s.db
 	host := &scriptHost{scope: s, eval: e, slot: -1}
-	p, err := e.code(s.ctx, script.Input{Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log})
+	s.tx.Expect(reply.List(e.args[:min(len(e.args), kv.MaxTxKeys)], kv.BulkReply))
+	p, err := e.code(s.ctx, script.Input{
+		Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log, KeysUsed: s.tx.KeysUsed,
+	})
 	s.db = db // a SELECT ends with its script
 	if err != nil {
 		return s.fail(err)

@@ -78,7 +78,9 @@ func (h *scriptHost) callServer(cmd *command.Command, args [][]byte) kv.Reply {
 	case scoped != nil && h.chained && cmd.FullName != "select": // a walk of the shards would miss earlier members' writes
 		return h.fail(errUnchain)
 	case scoped != nil:
-		return scoped(h.scope, args)
+		p := scoped(h.scope, args)
+		h.tx.Expect(p)
+		return p
 	case cmd.Publishes():
 		return h.publish(args)
 	case cmd.FullName == "readonly", cmd.FullName == "readwrite": // the connection stays as it is
