@@ -193,7 +193,10 @@ func (n *Node) openTransport(ctx context.Context) (err error) {
 		Version: n.dir.Version(), SaveVersion: n.dir.SaveVersion, Learn: n.learnRecoveries,
 		TLS: n.credentials.Load().Peer, NameOf: n.certifiedName,
 	})
-	return listening(ctx, "peer", n.cfg.Listen.Peer, err)
+	if err != nil {
+		return listening(ctx, "peer", n.cfg.Listen.Peer, err)
+	}
+	return n.metrics.Registry.Register(n.trans.Metrics())
 }
 
 // identity is what this node tells whoever it is connected to.

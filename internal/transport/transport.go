@@ -98,6 +98,7 @@ type Transport struct {
 	incoming *queueListener // connections handed to the gRPC server
 	warnings *warnings
 	fence    fence
+	calls    callCounts
 	tls      atomic.Pointer[TLS]
 
 	ctx    context.Context // ends with Close

@@ -33,11 +33,15 @@ func startRedis(t testing.TB, options ...string) string {
 	must(t, err)
 	host, port, _ := net.SplitHostPort(addrs[0])
 	start(t, addrs[0], nil, append([]string{"redis-server", "--bind", host, "--port", port, "--save", ""}, options...)...)
-	client := &harness.Client{Addr: addrs[0]}
-	defer client.Close()
-	_, _, err = client.Retry(bound, "PING")
-	must(t, err)
+	awaitPong(t, addrs[0])
 	return addrs[0]
+}
+
+func awaitPong(t testing.TB, addr string) {
+	client := &harness.Client{Addr: addr}
+	defer client.Close()
+	_, _, err := client.Retry(bound, "PING")
+	must(t, err)
 }
 
 // startCluster runs three nodes with three groups, and any extra nodes, until the test ends.
@@ -50,8 +54,12 @@ func startCluster(t testing.TB, extra ...harness.Spec) *harness.Cluster {
 
 // newCluster is startCluster without the start.
 func newCluster(t testing.TB, extra ...harness.Spec) *harness.Cluster {
+	return clusterOf(t, append(harness.Three(groups...), extra...))
+}
+
+func clusterOf(t testing.TB, specs []harness.Spec) *harness.Cluster {
 	settings := harness.Settings{Shards: 256, CtrlerReplicas: 3, GroupReplicas: 3, RoundTrip: *roundTrip}
-	c, err := harness.New(t.TempDir(), settings, append(harness.Three(groups...), extra...)...)
+	c, err := harness.New(t.TempDir(), settings, specs...)
 	must(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -91,12 +91,13 @@ var storesOf = map[string][]string{
 }
 
 // groupCases are the workloads that compare numbers of groups.
-var groupCases = []string{"set-256", "get-256"}
+var groupCases = []string{"set-64", "get-64", "set-256", "get-256"}
 
 // ratios are the comparisons: first through second.
 var ratios = [][2]string{
 	{"shardkv", "baseline"},
 	{"shardkv", "etcd"},
+	{"shardkv-1group", "etcd"},
 	{"shardkv", "nats"},
 	{"shardkv-aware", "etcd"},
 	{"shardkv-aware", "redis"},

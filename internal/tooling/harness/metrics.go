@@ -65,7 +65,7 @@ func (c *Cluster) LogEntries(ctx context.Context) (uint64, error) {
 		if err != nil {
 			return 0, err
 		}
-		for _, gid := range n.Groups {
+		for _, gid := range n.heldGroups() {
 			series := fmt.Sprintf(`shardkv_raft_applied_index{group="%d"}`, gid)
 			applied, shown := all[series]
 			if !shown {
@@ -79,4 +79,17 @@ func (c *Cluster) LogEntries(ctx context.Context) (uint64, error) {
 		sum += applied
 	}
 	return sum, nil
+}
+
+// heldGroups returns the groups in the node's file, or with automatic roles those on its disk.
+func (n *Node) heldGroups() (gids []int) {
+	if !n.Auto {
+		return n.Groups
+	}
+	for _, dir := range n.ReplicaDirs() {
+		if gid, err := strconv.Atoi(strings.TrimPrefix(dir, "groups/")); err == nil {
+			gids = append(gids, gid)
+		}
+	}
+	return gids
 }

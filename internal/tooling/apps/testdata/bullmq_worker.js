@@ -18,7 +18,8 @@ const handlers = {
 };
 
 const connection = { url: process.env.REDIS_URL };
-const worker = new Worker("jobs", async (job) => handlers[job.name](job), { connection });
+const prefix = process.env.BULLMQ_PREFIX ?? "bull";
+const worker = new Worker("jobs", async (job) => handlers[job.name](job), { connection, prefix });
 worker.on("error", console.error);
 process.on("SIGTERM", () => worker.close());
 await worker.waitUntilReady();
