@@ -117,3 +117,6 @@ const (
 
 // KindTornKeys checks the keys of a replica, from package admin. Its caller does without a node that refuses it.
 const KindTornKeys Kind = 184
+
+// KindSyncTime compares the speed of two disks, from package slowdisk. It needs cluster version 4.
+const KindSyncTime Kind = 197
