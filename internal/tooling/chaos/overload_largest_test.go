@@ -27,8 +27,16 @@ func TestLargestRequests(t *testing.T) {
 	readString := overload{name: "GET", enough: 20, send: same([]string{"GET", "long"})}
 	manyValues := overload{name: "MULTI", writes: true, send: inMulti(each(268, "SET", value1MB))}
 	oneCommand := overload{name: "MSET", writes: true, send: joined("MSET", 4, value64MiB)}
-	run := func(t *testing.T, settings string, kinds ...overload) {
-		c := startForOverload(t, settings)
+	manyKeys := overload{name: "keys", writes: true, send: inMulti(each(1<<17, "SET", value1MB[:2000]))}
+	manyWords := overload{name: "words", writes: true, send: func(c int) [][]string {
+		return [][]string{append([]string{"SADD", fmt.Sprint("set", c)}, numberedKeys(0, 1<<20-2)...)}
+	}}
+	copyList := overload{name: "COPY", writes: true, send: func(c int) [][]string { return [][]string{{"COPY", "list", fmt.Sprint("copy", c), "REPLACE"}} }}
+	readTwo := overload{name: "MGET", send: same([]string{"MGET", "long", "long"})}
+	readList := overload{name: "LRANGE", enough: 20, send: same([]string{"LRANGE", "list", "0", "-1"})}
+	neverRead := overload{name: "never read", deaf: true, send: same(multi([]string{"LRANGE", "list", "0", "-1"})...)}
+	run := func(t *testing.T, specs []harness.Spec, kinds ...overload) {
+		c := startForOverload(t, specs)
 		client := &harness.Client{Addr: c.Nodes[0].Client}
 		defer client.Close()
 		for _, args := range append(times(100, "RPUSH", "list", value1MB), times(67, "APPEND", "long", value1MB)...) {
@@ -41,22 +49,24 @@ func TestLargestRequests(t *testing.T) {
 		}
 	}
 	t.Run("defaults", func(t *testing.T) {
-		run(t, "", longString, readString, manyValues, oneCommand,
-			overload{name: "keys", writes: true, send: inMulti(each(1<<17, "SET", value1MB[:2000]))},
-			overload{name: "words", writes: true, send: func(c int) [][]string {
-				return [][]string{append([]string{"SADD", fmt.Sprint("set", c)}, numberedKeys(0, 1<<20-2)...)}
-			}},
-			overload{name: "COPY", writes: true, send: func(c int) [][]string { return [][]string{{"COPY", "list", fmt.Sprint("copy", c), "REPLACE"}} }},
-			overload{name: "MGET", send: same([]string{"MGET", "long", "long"})},
-			overload{name: "LRANGE", enough: 20, send: same([]string{"LRANGE", "list", "0", "-1"})},
-			overload{name: "never read", deaf: true, send: same(multi([]string{"LRANGE", "list", "0", "-1"})...)},
-		)
+		run(t, threeWith("", 1), longString, readString, manyValues, oneCommand, manyKeys, manyWords, copyList, readTwo, readList, neverRead)
 	})
 	t.Run("small host", func(t *testing.T) {
-		const tooLarge = "-OOM the request alone would overload this node and was not executed: split it, or raise memory.work (64 MiB)"
-		manyValues.refusal, oneCommand.refusal = tooLarge, tooLarge
-		run(t, smallHost, longString, readString, manyValues, oneCommand)
+		const remedy = "memory.work (64 MiB)"
+		run(t, threeWith(smallHost, 1), longString, readString, tooLarge(manyValues, remedy), tooLarge(oneCommand, remedy))
 	})
+	t.Run("1GiB", func(t *testing.T) {
+		const remedy = "memory.total, which leaves one request 160 MiB"
+		fitting := overload{name: "fitting", writes: true, send: inMulti(each(128, "SET", value1MB))}
+		run(t, threeWith(oneGiB, 1), longString, readString, fitting, tooLarge(manyValues, remedy), tooLarge(oneCommand, remedy), copyList, readTwo, readList, neverRead)
+	})
+	t.Run("least total", func(t *testing.T) { run(t, threeWith(leastTotal, 1), longString, readString) })
+}
+
+// tooLarge expects a request to be refused for its size.
+func tooLarge(o overload, remedy string) overload {
+	o.refusal = "-OOM the request alone would overload this node and was not executed: split it, or raise " + remedy
+	return o
 }
 
 func numberedKeys(client, n int) []string {

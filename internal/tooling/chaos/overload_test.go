@@ -29,18 +29,27 @@ const (
 // stay within the memory that `shardkv check` prints, the requests succeed or are refused in
 // words that name overload, and a bystander's commands all succeed.
 func TestOverload(t *testing.T) {
-	c := startForOverload(t, "")
-	fillForOverload(t, c.Nodes[0])
-	for _, o := range overloads() {
-		t.Run(o.name, func(t *testing.T) { o.run(t, c) })
+	run := func(t *testing.T, specs []harness.Spec) {
+		c := startForOverload(t, specs)
+		fillForOverload(t, c.Nodes[0])
+		for _, o := range overloads() {
+			t.Run(o.name, func(t *testing.T) { o.run(t, c) })
+		}
 	}
+	t.Run("defaults", func(t *testing.T) { run(t, threeWith("", 1)) })
+	t.Run("1GiB", func(t *testing.T) { run(t, threeWith(oneGiB, 1)) })
 }
 
-func startForOverload(t *testing.T, settings string) *harness.Cluster {
-	specs := harness.Three(1)
+// threeWith describes three nodes with the same settings and groups.
+func threeWith(settings string, groups ...int) []harness.Spec {
+	specs := harness.Three(groups...)
 	for i := range specs {
 		specs[i].Extra = settings
 	}
+	return specs
+}
+
+func startForOverload(t *testing.T, specs []harness.Spec) *harness.Cluster {
 	c, err := harness.New(t.TempDir(), harness.Settings{Name: "overload", Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	must(t, err)
 	t.Cleanup(func() {
