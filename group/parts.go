@@ -45,6 +45,9 @@ func (s source) Reach(ctx context.Context, index uint64) error { return s.g.reac
 
 func (s source) Read(fn func(*machine.View, *store.View)) error {
 	v, p, err := s.g.view()
+	if err == errInstalling {
+		return store.ErrReplaced
+	}
 	if err != nil {
 		return err
 	}

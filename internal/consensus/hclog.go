@@ -24,8 +24,15 @@ var ordinary = []string{
 	"heartbeat timeout reached, starting", "Election timeout reached", "no known peers", "new leader elected",
 	"rejecting vote request since", "rejecting pre-vote request since", "duplicate requestVote",
 	"failed to get previous log", "previous log term mis-match", "appendEntries rejected", "clearing log suffix", "skipping application of old log",
+	"peer has newer term", "not part of stable configuration", "heartbeat timeout reached, not part of",
 	"failed to get log", // a snapshot follows; an entry that cannot be read fails the replica instead
 }
+
+// transient lists the warnings of single calls that failed. That also happens at a handover, or
+// when a new replica opens a moment late, so they count only once they have gone on for persistFor.
+var transient = []string{"failed to appendEntries to", "failed to heartbeat to", "failed to make requestVote RPC", "failed to contact"}
+
+const persistFor = 5 * time.Second
 
 // logger gives the library's lines to slog: its information becomes debug (the
 // replica logs its own transitions), and so does what is ordinary; its other
@@ -42,10 +49,27 @@ type logger struct {
 type seen struct {
 	mu   sync.Mutex
 	last map[string]time.Time
+	runs map[string]repeats // of transient texts
 }
 
+// repeats is a series of one text without a pause of persistFor.
+type repeats struct{ first, last time.Time }
+
 func newLogger(to *slog.Logger) hclog.Logger {
-	return &logger{Logger: hclog.NewNullLogger(), to: to, seen: &seen{last: map[string]time.Time{}}}
+	return &logger{Logger: hclog.NewNullLogger(), to: to, seen: &seen{last: map[string]time.Time{}, runs: map[string]repeats{}}}
+}
+
+// persists notes a transient text, and reports whether it has gone on for persistFor.
+func (s *seen) persists(text string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	run, now := s.runs[text], time.Now()
+	if now.Sub(run.last) >= persistFor {
+		run.first = now
+	}
+	run.last = now
+	s.runs[text] = run
+	return now.Sub(run.first) >= persistFor
 }
 
 func (s *seen) recently(text string) bool {
@@ -64,6 +88,9 @@ func (s *seen) recently(text string) bool {
 func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	usual := slices.ContainsFunc(ordinary, func(text string) bool { return strings.HasPrefix(msg, text) })
+	if slices.Contains(transient, msg) {
+		usual = !l.seen.persists(msg)
+	}
 	if level >= hclog.Warn && !usual && l.to.Enabled(context.Background(), slog.LevelWarn) && !l.seen.recently(msg) {
 		to = slog.LevelWarn
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -50,7 +51,7 @@ func (t *Transport) welcome(conn net.Conn) {
 		t.mu.Unlock()
 		if err != nil {
 			conn.Close()
-			if !errors.Is(err, io.EOF) && !errors.Is(err, errRaised) { // a port check, or a peer that will dial again
+			if !errors.Is(err, io.EOF) && !errors.Is(err, errRaised) && !lacksReplica(err) { // a port check, or a peer that will dial again
 				t.warnings.warn("accept "+err.Error(), "peer connection refused", fmt.Errorf("from %v: %w", conn.RemoteAddr(), err))
 			}
 		}
@@ -141,6 +142,10 @@ func (t *Transport) receiver(p preface) (func(net.Conn) error, error) {
 	return s.take, s.ready()
 }
 
+// lacksReplica recognizes receiver's refusal, of which only the text crosses the wire. It is normal
+// while replicas open or move, and Raft warns if it lasts.
+func lacksReplica(err error) bool { return strings.Contains(err.Error(), "no replica ") }
+
 // dial connects to a node, says the preface and checks the answer.
 func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 	addr, err := t.config.Resolve(p.Target)
@@ -165,7 +170,7 @@ func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 	if err != nil {
 		stop()
 		conn.Close()
-		if errors.Is(err, ErrRefused) {
+		if errors.Is(err, ErrRefused) && !lacksReplica(err) {
 			t.warnings.warn("dial "+p.Target+" "+err.Error(), "peer connection refused", fmt.Errorf("node %s at %s: %w", p.Target, addr, err))
 		}
 		return nil, fmt.Errorf("node %s at %s: %w", p.Target, addr, err)

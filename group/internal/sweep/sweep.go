@@ -3,6 +3,7 @@ package sweep
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"time"
@@ -42,7 +43,8 @@ const (
 type Replica interface {
 	// View returns the published state.
 	View() *machine.View
-	// Read calls fn with the published state and its rows.
+	// Read calls fn with the published state and its rows. It returns store.ErrReplaced while a
+	// snapshot is being installed.
 	Read(fn func(*machine.View, *store.View)) error
 	// Moved returns a channel that is closed when a shard next changes its state.
 	Moved() <-chan struct{}
@@ -75,6 +77,10 @@ func (s *Sweeper) Run(ctx context.Context) {
 		err := s.Once(ctx)
 		if err == nil {
 			err = s.reclaimUntil(ctx, moved)
+		}
+		if errors.Is(err, store.ErrReplaced) {
+			wake.Sleep(ctx, sweepRetry)
+			continue
 		}
 		if err != nil && ctx.Err() == nil {
 			s.Log.Warn("rows that left or were deleted stay for now", "reason", s.Replica.Check(err))
