@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -140,7 +141,7 @@ func (n *Node) differs() string {
 
 // warnings tells what this node finds doubtful about itself, one line each.
 func (n *Node) warnings() []string {
-	return append(n.steady.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name)...)
+	return slices.Concat(n.steady.Warnings(n.cfg.Name), n.slowDisk.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name))
 }
 
 // problems tells what this node finds wrong with itself, one line each.

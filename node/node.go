@@ -28,6 +28,7 @@ import (
 	"shardkv/node/internal/local/metrics"
 	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/local/security"
+	"shardkv/node/internal/local/slowdisk"
 	"shardkv/node/internal/local/supervisor"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/ops/admin"
@@ -86,6 +87,7 @@ type Node struct {
 	changes   *changefeed.Feed
 	notify    *notify.Service
 	sentinel  *sentinel.Service
+	slowDisk  *slowdisk.Monitor
 
 	credentials atomic.Pointer[security.Credentials] // replaced by a reload
 	reloaded    atomic.Pointer[reloadState]          // likewise
@@ -176,7 +178,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.memory = planMemory(c, nodes)
 	n.fds = fdlimit.Plan(n.memory.Clients, mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openBudget, n.openSupervisor, n.openTransport, n.openUpgrade, n.openPeers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
+		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
 		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openClock, n.openBackups, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {

@@ -21,6 +21,7 @@ import (
 func (n *Node) openSupervisor(context.Context) (err error) {
 	n.replicas, err = supervisor.New(supervisor.Config{
 		Name: n.cfg.Name, Shards: n.cfg.Cluster.Shards, Roles: n.cfg.Roles, Dir: n.dir, Disk: n.disk, Log: n.log,
+		SlowDisk:  func(node string) bool { return n.slowDisk.Slow(node) },
 		OpenGroup: n.openGroup, OpenCtrler: n.openCtrler, CtrlerChanged: n.followCtrler,
 		Master: func() string { return n.sentinel.Serving() },
 	})
@@ -61,6 +62,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 	c.Upkeep = n.upkeep.Add
 	c.NewKeys = n.notify.NewKeys
 	n.metrics.Group(&c, n.peers.Wake)
+	n.timeAppends(&c.Consensus.Metrics)
 	return group.Open(ctx, c)
 }
 
@@ -80,6 +82,7 @@ func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Re
 		Goal: func() reconcile.Goal { return n.admin.Goal(0) }, NewCounts: n.admin.NewCounts,
 	}
 	n.metrics.Ctrler(&c, n.peers.Wake)
+	n.timeAppends(&c.Metrics)
 	return ctrler.Open(ctx, c)
 }
 

@@ -135,6 +135,14 @@ groups:
           summary: "Log writes on {{ $labels.instance }} take over 250 ms"
           description: Check the disk and what else uses it.
 
+      - alert: ShardkvDiskSlowerThanPeers
+        expr: shardkv_disk_slow == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gives up leading because its disk is slow"
+          description: Check the disk and what else uses it. Writes will wait for it if another voter fails.
+
       - alert: ShardkvClockSkew
         expr: max by (job) (abs(shardkv_clock_offset_seconds)) > 1
         for: 5m

@@ -27,6 +27,8 @@ tests:
         values: 2+0x20 2+0x60
       - series: shardkv_disk_free_bytes{job="shardkv",instance="a"}
         values: 900+0x20 150+0x60
+      - series: shardkv_disk_slow{job="shardkv",instance="a"}
+        values: 0+0x20 1+0x60
       - series: shardkv_disk_threshold_bytes{job="shardkv",instance="a"}
         values: 100+0x20 100+0x60
       - series: shardkv_raft_store_seconds_bucket{job="shardkv",instance="a",le="0.1"}
@@ -63,6 +65,7 @@ tests:
           - {labels: '{alertname="ShardkvMoveStalled"}', value: 1}
           - {labels: '{alertname="ShardkvDiskLow"}', value: 1}
           - {labels: '{alertname="ShardkvDiskSlow"}', value: 1}
+          - {labels: '{alertname="ShardkvDiskSlowerThanPeers"}', value: 1}
           - {labels: '{alertname="ShardkvClockSkew"}', value: 1}
           - {labels: '{alertname="ShardkvClientsRejected"}', value: 1}
           - {labels: '{alertname="ShardkvCertificateExpires"}', value: 1}

@@ -107,10 +107,11 @@ func (s *Supervisor) handOver(ctx context.Context, gid shard.GID, nodes ...strin
 	return tried
 }
 
+// liveVoters returns the nodes of the voters that answer and whose disks are not slow.
 func (s *Supervisor) liveVoters(gid shard.GID) (nodes []string) {
 	if g := s.Group(gid); g != nil {
 		for _, m := range g.Raft().Servers {
-			if node := shard.NodeOf(m.ID); m.Voter && s.peers.Table().Nodes[node].Answers {
+			if node := shard.NodeOf(m.ID); m.Voter && s.peers.Table().Nodes[node].Answers && !s.cfg.SlowDisk(node) {
 				nodes = append(nodes, node)
 			}
 		}

@@ -32,8 +32,9 @@ type Config struct {
 
 	OpenGroup     func(context.Context, *datadir.Replica) (*group.Group, error)
 	OpenCtrler    func(context.Context, *datadir.Replica) (*ctrler.Replica, error)
-	CtrlerChanged func(*ctrler.Replica) // called once it is open and after each change of its state
-	Master        func() string         // optional: the id of the node that Sentinel clients use, or ""
+	SlowDisk      func(node string) bool // such a node is given no leadership
+	CtrlerChanged func(*ctrler.Replica)  // called once it is open and after each change of its state
+	Master        func() string          // optional: the id of the node that Sentinel clients use, or ""
 }
 
 // Disk is the disk under the replicas; *datadir.Disk.

@@ -1,0 +1,50 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"shardkv/group"
+	"shardkv/internal/consensus"
+	"shardkv/internal/shard"
+)
+
+// OtherVoters returns the other nodes that vote in the Raft groups of this node's open replicas.
+func (s *Supervisor) OtherVoters() (nodes []string) {
+	for _, sl := range s.all() {
+		if r := sl.state.Load().replica; r != nil {
+			nodes = append(nodes, s.otherVoters(r)...)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// HandOver gives away each leadership of a Raft group in which one of the nodes votes. The ctrler
+// chooses its next leader itself, so it stays if another of its voters is slow too.
+func (s *Supervisor) HandOver(ctx context.Context, nodes []string) {
+	ctx, cancel := context.WithTimeout(ctx, stepDownTimeout)
+	defer cancel()
+	wanted := func(node string) bool { return slices.Contains(nodes, node) }
+	var wg sync.WaitGroup
+	for _, sl := range s.all() {
+		r := sl.state.Load().replica
+		if r == nil || !r.Raft().Leading || !slices.ContainsFunc(s.otherVoters(r), wanted) {
+			continue
+		}
+		wg.Go(func() {
+			var err error
+			if g, ok := r.(*group.Group); ok {
+				err = g.HandOver(ctx, func(server string) bool { return wanted(shard.NodeOf(server)) })
+			} else if !slices.ContainsFunc(s.otherVoters(r), s.cfg.SlowDisk) {
+				err = r.Transfer(ctx)
+			}
+			if err != nil && !errors.Is(err, consensus.ErrNotLeader) {
+				s.cfg.Log.Warn("leadership not handed over", "of", sl.title, "reason", err)
+			}
+		})
+	}
+	wg.Wait()
+}
