@@ -29,7 +29,7 @@ const (
 
 	// The time for a case in a setting, for each sample that is wanted. The worst ones get more.
 	sampleTime  = 10 * time.Millisecond
-	confirmTime = 50 * time.Millisecond
+	confirmTime = 20 * time.Millisecond
 )
 
 type options struct {
@@ -112,7 +112,7 @@ func (s *stores) compare(ctx context.Context, cases []benchCase, o options) erro
 		}
 		// A second pass over the worst removes those that only met a stall.
 		suspects, firstErr := s.worst(ctx, results, 2*o.worst, o.samples, sampleTime)
-		worst, secondErr := s.worst(ctx, suspects, o.worst, o.samples, confirmTime)
+		worst, secondErr := s.worst(ctx, suspects, o.worst, 2*o.samples, confirmTime)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -30,6 +30,9 @@ func (s *stores) startCluster(dir string, groups, shards int) (err error) {
 		gids[i] = i + 1
 	}
 	specs := append(harness.Three(gids...), harness.Spec{Name: "gateway"})
+	for i := range specs {
+		specs[i].Extra = "[client]\ntimeout = \"1m\"\n" // a slow case is a result
+	}
 	s.cluster, err = harness.New(dir, harness.Settings{Name: "commands", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	if err != nil {
 		return err
