@@ -59,7 +59,12 @@ func (p *Page) take(w Walk, key []byte, val kv.Value) int {
 
 // Walk looks at keys of a shard at one linearizable point.
 func (g *Group) Walk(ctx context.Context, w Walk) (Page, error) {
-	view, err := linearize(ctx, g.replica, consensus.Witness{}, func() (*machine.View, error) { return g.published.Load().View, nil })
+	return g.WalkFor(ctx, consensus.Witness{}, w)
+}
+
+// WalkFor is Walk for another node; see ReadFor.
+func (g *Group) WalkFor(ctx context.Context, witness consensus.Witness, w Walk) (Page, error) {
+	view, err := linearize(ctx, g.replica, witness, func() (*machine.View, error) { return g.published.Load().View, nil })
 	if err != nil {
 		return Page{}, err
 	}

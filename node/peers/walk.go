@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"shardkv/group"
+	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
@@ -35,6 +36,7 @@ func (p *Peers) askWalk(ctx context.Context, node string, gid shard.GID, w group
 	}
 	if w.Shards > 0 {
 		kind, req = transport.KindWalkShards, wire.AppendUvarints(req, uint64(w.Shards))
+		req = rpc.AppendWitness(req, p.calls.Witness(gid))
 	}
 	r, err := rpc.Unwrap(p.calls.Net.Ask(ctx, node, kind, req))
 	return rpc.Decode(r, err, func(r *wire.Reader) group.Page {
@@ -55,14 +57,16 @@ func (p *Peers) serveWalk(kind transport.Kind) rpc.Handler {
 		if kind != transport.KindWalk {
 			w.DB, w.Type, w.ListDBs = uint8(r.Int(kv.Databases-1)), string(r.Bytes()), r.Bool()
 		}
+		var witness consensus.Witness
 		if kind == transport.KindWalkShards {
 			w.Shards = r.Int(shard.MaxShards)
+			witness = rpc.ReadWitness(r)
 		}
 		g, err := p.calls.Target(r, gid)
 		if err != nil {
 			return nil, err
 		}
-		page, err := g.Walk(ctx, w)
+		page, err := g.WalkFor(ctx, witness, w)
 		if err != nil {
 			return nil, calls.Hinted(g, err)
 		}

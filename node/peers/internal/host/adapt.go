@@ -23,6 +23,7 @@ type Replica interface {
 	Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error)
 	Recount(ctx context.Context)
 	Repair(ctx context.Context, o migrate.Order) (migrate.Inventory, error)
+	WalkFor(ctx context.Context, w consensus.Witness, walk group.Walk) (group.Page, error)
 }
 
 // CtrlerReplica is the same for a Ctrler.
@@ -85,6 +86,10 @@ func (g basicGroup) PointFor(ctx context.Context, w consensus.Witness) (group.Po
 		return own.PointFor(ctx, w)
 	}
 	return g.Point(ctx)
+}
+
+func (g basicGroup) WalkFor(ctx context.Context, _ consensus.Witness, walk group.Walk) (group.Page, error) {
+	return g.Walk(ctx, walk)
 }
 
 func (g basicGroup) Recount(ctx context.Context) {
