@@ -127,6 +127,20 @@ func TestWalksTakeACallForEachGroup(t *testing.T) {
 	}
 }
 
+// If this fails, each DBSIZE walks a whole database of up to hundreds of keys per shard.
+func TestDBSizeHasSmallShardsCounted(t *testing.T) {
+	t.Parallel()
+	n := twoGroups(t)
+	w := newWalkRig(t, n)
+	keys := w.fill(0, "{tag}", 20)
+	id := shard.Of([]byte(keys[0]), n.cfg.Cluster.Shards)
+	await(t, "a count that walks no keys", func() bool {
+		w.wantKeys(0, 10, keys)
+		page, err := w.Walk(t.Context(), n.dir.Node(), n.peers.Config().Owners[id], group.Walk{Shard: id, Shards: 1, Limit: 1, CountOnly: true})
+		return err == nil && len(page.Runs) == 1 && page.Runs[0].Num == len(keys)
+	})
+}
+
 func TestWalksShowEachKeyOnceWhileShardsMove(t *testing.T) {
 	t.Parallel()
 	n := twoGroups(t)

@@ -17,8 +17,8 @@ const (
 	// countLease is how long, in ms, a Count entry keeps a shard counting. That costs a SET a
 	// lookup, which takes as long as the rest of its apply. It is part of the log's format.
 	countLease = 10 * 60 * 1000
-	// minCounted is the number of keys below which a walk costs little more than its request.
-	minCounted = 512
+	// minCounted is the number of keys below which a walk costs little more than reading the counters.
+	minCounted = 16
 	// maxDueHints is how many hints KeyCount follows to find keys that have expired.
 	maxDueHints = 2 * MaxHintsPerTick
 )
