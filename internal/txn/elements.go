@@ -10,25 +10,31 @@ import (
 const (
 	minPage = 16      // rows of a collection's first Scan; each further one doubles
 	maxPage = 1 << 16 // rows
-	// A round trip costs about as much as reading missBytes. Once the lookups in a
+	// A round trip costs about as much as reading missBytes. Once the lookups or scans in a
 	// collection of up to wholeBytes have cost as much as all of it, all of it is read.
 	missBytes  = 4 << 10
 	wholeBytes = 32 << 20
 	// The pages of a string are few rows for their size, so more of them are read in that time.
 	pageMissBytes = 128 << 10
+
+	minScans        = 32 // so many ranges are read by themselves, whatever the size
+	lookupsPerRound = 64 // fewer if the rows are large
 )
 
-func missCost(header kv.Value) int {
+// worthWhole says whether so many round trips cost as much as reading all of a collection.
+func worthWhole(header kv.Value, misses int) bool {
+	cost := int64(missBytes)
 	if header.Type == kv.Paged {
-		return pageMissBytes
+		cost = pageMissBytes
 	}
-	return missBytes
+	return header.Bytes <= min(int64(misses)*cost, wholeBytes)
 }
 
 // elementCache holds what an attempt has read of one revision of a collection.
 type elementCache struct {
 	points map[string][]kv.Element // results of lookups: one element or none
 	spans  []span
+	whole  bool // all rows have been read, or are being read
 }
 
 // span is all rows within bounds, ascending.
@@ -68,23 +74,26 @@ func (c *elementCache) find(r kv.Range) (span, bool) {
 	return span{}, false
 }
 
+func pointRange(sub []byte) kv.Range {
+	return kv.Range{From: sub, To: append(slices.Clip(sub), 0), Hint: 1}
+}
+
+// lookUp returns the row with a subkey or none, and whether that is known.
+func (c *elementCache) lookUp(sub []byte) (rows []kv.Element, known bool) {
+	r := pointRange(sub)
+	if s, ok := c.find(r); ok {
+		return s.within(r), true
+	}
+	rows, known = c.points[string(sub)]
+	return rows, known
+}
+
 func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]byte, bool) {
 	k := a.use(kv.Key{DB: db, Name: string(name)})
-	c, r := &k.elements, kv.Range{From: sub, To: append(slices.Clip(sub), 0), Hint: 1}
-	rows, known := c.points[string(sub)]
-	if s, ok := c.find(r); ok {
-		rows = s.within(r)
-	} else if !known {
-		if c.points == nil {
-			c.points = map[string][]kv.Element{}
-		}
-		rows = a.scan(k, r).rows
-		c.points[string(sub)] = rows
-		a.take(2*elementMemory + len(sub))
-		a.advance(missBytes)
-		if k.state.Value.Bytes <= int64(min((len(c.points)-1)*missCost(k.state.Value), wholeBytes)) {
-			a.Elements(db, name, header, kv.Range{Hint: maxPage}, func(_, _ []byte) bool { return true })
-		}
+	rows, known := k.elements.lookUp(sub)
+	if !known {
+		a.Prefetch(db, name, header, [][]byte{sub})
+		rows, _ = k.elements.lookUp(sub)
 	}
 	if len(rows) == 0 {
 		return nil, false
@@ -92,11 +101,59 @@ func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]b
 	return rows[0].Value, true
 }
 
+// Prefetch implements kv.Prefetcher. Afterwards the cache knows all those rows.
+func (a remote) Prefetch(db uint8, name []byte, _ kv.Value, subs [][]byte) {
+	k := a.use(kv.Key{DB: db, Name: string(name)})
+	c, stored := &k.elements, k.state.Value
+	subs = slices.DeleteFunc(subs, func(sub []byte) bool {
+		_, known := c.lookUp(sub)
+		return known
+	})
+	if len(subs) == 0 {
+		return
+	}
+	if worthWhole(stored, len(c.points)+len(subs)-1) {
+		a.readWhole(k)
+		return
+	}
+	rowBytes := stored.Bytes/max(stored.Len, 1) + 1
+	for round := range slices.Chunk(subs, int(min(int64(kv.SmallRoom)/rowBytes+1, lookupsPerRound))) {
+		a.fetchPoints(k, round)
+	}
+}
+
+// readWhole brings all rows of a key into its cache.
+func (a remote) readWhole(k *key) {
+	k.elements.whole = true
+	a.Elements(k.op.Key.DB, []byte(k.op.Key.Name), k.state.Value, kv.Range{Hint: maxPage}, func(_, _ []byte) bool { return true })
+}
+
+// fetchPoints looks up rows in one round trip, or interrupts the command.
+func (a *Attempt) fetchPoints(k *key, subs [][]byte) {
+	queries := make([]Query, len(subs))
+	for i, sub := range subs {
+		queries[i] = k.scanQuery(pointRange(bytes.Clone(sub)))
+	}
+	if k.elements.points == nil {
+		k.elements.points = map[string][]kv.Element{}
+	}
+	a.awaitScan(k.state.Value, 1)
+	for i, answer := range a.fetch(k, queries) {
+		k.elements.points[string(subs[i])] = answer.Elements
+		a.take(2*elementMemory + len(subs[i]))
+		a.advance(missBytes)
+	}
+}
+
 func (a remote) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
 	k := a.use(kv.Key{DB: db, Name: string(name)})
 	if size := min(r.Hint*int(k.state.Value.PageSize()), int(k.state.Value.StringSize())); k.state.Value.Type == kv.Paged && size > a.assembled {
 		a.take(size - a.assembled)
 		a.assembled = size
+	}
+	scans := len(k.elements.spans)
+	if scans >= minScans && !k.elements.whole && worthWhole(k.state.Value, scans) {
+		a.readWhole(k)
 	}
 	for below(r.From, r.To) {
 		s, ok := k.elements.find(r)
@@ -132,19 +189,8 @@ func (k *key) scanQuery(r kv.Range) Query {
 func (a *Attempt) scan(k *key, r kv.Range) span {
 	r.From, r.To = bytes.Clone(r.From), bytes.Clone(r.To)
 	a.awaitScan(k.state.Value, r.Hint)
-	answers := a.query([]Query{k.scanQuery(r)})
-	if answers == nil {
-		panic(interrupt{})
-	}
+	answers := a.fetch(k, []Query{k.scanQuery(r)})
 	s := span{r, answers[0].Elements}
-	if a.countRead(ElementBytes(s.rows...)); a.read > kv.MaxReply && k.state.Value.Type != kv.Paged { // beyond any room, for the command's copy
-		size := footprint(answers)
-		a.take(size)
-		a.spare += size
-	}
-	if a.advance(len(s.rows) * rowWeight); a.err != nil {
-		panic(interrupt{})
-	}
 	if r.Reverse {
 		slices.Reverse(s.rows)
 	}
@@ -155,4 +201,22 @@ func (a *Attempt) scan(k *key, r kv.Range) span {
 		s.bounds.To = r.After(s.rows[len(s.rows)-1].Sub).From
 	}
 	return s
+}
+
+// fetch returns the answers to scans of a key and counts their rows, or interrupts the command.
+func (a *Attempt) fetch(k *key, scans []Query) []Answer {
+	answers := a.query(scans)
+	for i := range answers {
+		a.countRead(ElementBytes(answers[i].Elements...))
+		a.advance(len(answers[i].Elements) * rowWeight)
+	}
+	if a.read > kv.MaxReply && k.state.Value.Type != kv.Paged { // beyond any room, for the command's copy
+		size := footprint(answers)
+		a.take(size)
+		a.spare += size
+	}
+	if a.err != nil {
+		panic(interrupt{})
+	}
+	return answers
 }

@@ -126,6 +126,7 @@ func (d Dict) Drop(name, old []byte) {
 
 // delete removes names and counts those that existed.
 func (d Dict) delete(names ...[]byte) (n int64) {
+	d.PrefetchNames(names)
 	for _, name := range names {
 		if old, ok := d.Find(name); ok {
 			d.Drop(name, old)

@@ -71,6 +71,7 @@ func hset(s *kv.Stage) kv.Reply {
 	}
 	h := openHash(s)
 	before := h.Len
+	h.Prefetch(len(s.Args)/2, func(i int) []byte { return EntrySub(s.Args[1+2*i]) })
 	for i := 1; i < len(s.Args); i += 2 {
 		h.setField(s.Args[i], s.Args[i+1])
 	}
@@ -95,6 +96,7 @@ func hstrlen(s *kv.Stage) kv.Reply { return kv.IntReply(int64(len(hget(s).Data))
 
 func hmget(s *kv.Stage) kv.Reply {
 	h, names := openHash(s), s.Args[1:]
+	h.PrefetchNames(names)
 	n := int64(len(names))
 	return h.List(kv.Listing{Kind: kv.Array, Most: n, Len: func() int64 { return n }, Fill: func(add func(kv.Reply)) {
 		for _, name := range names {

@@ -128,8 +128,21 @@ func (c *combination) union() (members []scored) {
 	return members
 }
 
+// prefetch announces the lookups of the first input's members, unless a LIMIT may spare most.
+func (c *combination) prefetch(others []weightedSet, intersection bool) {
+	if c.limit > 0 {
+		return
+	}
+	dicts := make([]dict.Dict, len(others))
+	for i, in := range others {
+		dicts[i] = in.Dict
+	}
+	c.inputs[0].PrefetchIn(dicts, intersection)
+}
+
 func (c *combination) eachCommon(fn func(scored) bool) {
 	c.smallestFirst()
+	c.prefetch(c.inputs[1:], true)
 	c.inputs[0].eachWeighted(func(e scored) bool {
 		for _, in := range c.inputs[1:] {
 			score, ok := in.scoreOf(e.member)
@@ -152,6 +165,7 @@ func (c *combination) intersection() (members []scored) {
 
 func (c *combination) difference() (members []scored) {
 	others := slices.DeleteFunc(c.inputs[1:], func(in weightedSet) bool { return in.Len == 0 })
+	c.prefetch(others, false)
 	c.inputs[0].eachWeighted(func(e scored) bool {
 		if !slices.ContainsFunc(others, func(in weightedSet) bool { return in.Has(e.member) }) {
 			members = append(members, scored{c.stage.Keep(e.member), e.score})
