@@ -31,6 +31,8 @@ test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
 	go test -tags s3 -count=1 ./internal/backup/archive
 test-dist: ## the .deb, the container files and go install each run a cluster; needs root
 	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
+test-kubernetes: ## the manifest under the real controllers; needs root, kubectl, the Kubernetes servers and etcd
+	go test -tags kubernetes -count=1 -timeout 30m ./internal/tooling/dist
 test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-redis-exporter
 	go test -tags monitoring -count=1 ./internal/tooling/monitoring
 test-browser: ## the web page in Chromium
@@ -74,4 +76,4 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dist test-dist test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+.PHONY: help build dist test-dist test-kubernetes test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci

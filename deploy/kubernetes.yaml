@@ -7,7 +7,10 @@ spec:
   replicas: 3
   serviceName: shardkv-peers
   podManagementPolicy: Parallel # no pod is ready before a majority runs
-  minReadySeconds: 30 # lets a restarted pod catch up before a rolling update stops the next
+  # RollingUpdate ignores the disruption budget, and would stop a pod while another is down.
+  # After a change of the template, run kubernetes-update.sh.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  minReadySeconds: 30 # an update goes on once the new pod has stayed ready for so long
   selector:
     matchLabels: {app.kubernetes.io/name: shardkv}
   template:
@@ -50,6 +53,7 @@ spec:
             - name: SHARDKV_CLIENT_PASSWORD
               valueFrom: {secretKeyRef: {name: shardkv, key: password}}
             - {name: SHARDKV_PASSWORD, value: $(SHARDKV_CLIENT_PASSWORD)} # for kubectl exec
+            - {name: TMPDIR, value: /data} # for a resumed restore; an emptyDir would hinder kubectl drain
             - {name: SHARDKV_ROLES_AUTO, value: "true"}
             - {name: SHARDKV_CLUSTER_CTRLER_REPLICAS, value: "3"}
             - {name: SHARDKV_CLUSTER_GROUP_REPLICAS, value: "3"}
@@ -75,7 +79,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: "/readyz?scope=client", port: http}
+            httpGet: {path: "/readyz?scope=voter", port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2

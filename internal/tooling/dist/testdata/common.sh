@@ -3,9 +3,10 @@ set -eEuo pipefail
 trap 'echo "failed: $BASH_COMMAND"; tail -n 20 ./*.log' ERR
 ip link set lo up
 
-# await COMMAND...: repeats it until it succeeds, for up to a minute.
+# await COMMAND...: repeats it until it succeeds, for up to $patience seconds.
+patience=60
 await() {
-  local end=$((SECONDS + 60))
+  local end=$((SECONDS + patience))
   until "$@" >await.log 2>&1; do
     ((SECONDS < end))
     sleep 0.2
