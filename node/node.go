@@ -229,7 +229,8 @@ func (n *Node) openPeers(context.Context) (err error) {
 func (n *Node) openAdmin(context.Context) error {
 	warnings := admin.NewWarnings(n.dir.Node(), n.trans, n.warnings)
 	keys := admin.NewKeyChecker(n.dir.Node(), n.trans, n.replicas.Group)
-	n.admin = admin.New(n.cfg, n.dir, n.peers, n.trans.Version, n.recovery.LoggedNames, warnings, keys, n.rebalance)
+	usage := admin.NewUsage(n.dir, n.trans, n.peers.Table)
+	n.admin = admin.New(n.cfg, n.dir, n.peers, n.trans.Version, n.recovery.LoggedNames, warnings, keys, n.rebalance, usage)
 	return n.metrics.Registry.Register(metrics.Gauges{
 		Self: n.dir.Node(), Roles: n.replicas.Roles, Group: n.replicas.Group, Ctrler: n.replicas.Ctrler, Table: n.peers.Table, Disk: n.disk,
 		TLS: n.credentials.Load, ReloadFailed: func() bool { return n.reloaded.Load().failure != nil },
@@ -307,6 +308,7 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.sentinel.Run(n.ctx) })
 	n.wg.Go(func() { n.replicas.Run(n.ctx, n.peers, n.rebalance) })
 	n.wg.Go(func() { n.rebalance.Run(n.ctx) })
+	n.wg.Go(func() { n.admin.Run(n.ctx) })
 	n.wg.Go(func() { n.watch(n.ctx) })
 	n.wg.Go(func() { n.router.Coordinator().Recover(n.ctx, n.ledRecords) })
 	n.wg.Go(func() { n.clocks.Run(n.ctx, n.anyLed) })

@@ -164,7 +164,7 @@ func TestSettled(t *testing.T) {
 		}
 		c.edit(groups)
 		st := api.Status{Cluster: api.ClusterInfo{Shards: 16}, Groups: groups}
-		if _, got := settled(st, 5, []string{"1", "2"}); got != c.want {
+		if got := unsettled(st, 5, []string{"1", "2"}); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}

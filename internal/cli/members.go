@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"shardkv/node/api"
 
@@ -11,11 +12,11 @@ import (
 )
 
 func (c *command) members() *ucli.Command {
-	return listing(c, "members", "the nodes: state, roles, addresses", "/v1/members", membersText)
+	return listing(c, "members", "the nodes: state, roles, addresses, disks", "/v1/members", membersText)
 }
 
 func membersText(members []api.Member) string {
-	t := newTable("NODE", "STATE", "ZONE", ">WEIGHT", "ROLES", "CLIENT", "PEER", "GOSSIP", "HTTP", "VERSION")
+	t := newTable("NODE", "STATE", "ZONE", ">WEIGHT", "ROLES", "CLIENT", "PEER", "GOSSIP", "HTTP", "VERSION", ">DISK USED", ">DISK FREE")
 	up, placed := 0, false
 	for _, m := range members {
 		if m.Alive {
@@ -25,10 +26,15 @@ func membersText(members []api.Member) string {
 		if m.Draining {
 			state += ", draining"
 		}
+		if m.ReplaceIn > 0 {
+			state += ", replaced in " + age(time.Duration(m.ReplaceIn)*time.Second)
+		}
+		noDisk := m.DiskUsed+m.DiskFree == 0
 		placed = placed || m.Zone != "" || weight != 1
-		t.row(m.Node, state, cmp.Or(m.Zone, "-"), fmt.Sprint(weight), roles(m), cmp.Or(m.Client, "?"), cmp.Or(m.Peer, "?"), cmp.Or(m.Gossip, "?"), cmp.Or(m.HTTP, "?"), cmp.Or(m.Version, "?"))
+		t.row(m.Node, state, cmp.Or(m.Zone, "-"), fmt.Sprint(weight), roles(m), cmp.Or(m.Client, "?"), cmp.Or(m.Peer, "?"), cmp.Or(m.Gossip, "?"), cmp.Or(m.HTTP, "?"), cmp.Or(m.Version, "?"),
+			orUnknown(size(m.DiskUsed), noDisk), orUnknown(size(m.DiskFree), noDisk))
 	}
-	t.total("total", fmt.Sprintf("%d of %d up", up, len(members)), "", "", "", "", "", "", "", "")
+	t.total("total", fmt.Sprintf("%d of %d up", up, len(members)), "", "", "", "", "", "", "", "", "", "")
 	if !placed {
 		t.dropColumns(2, 4)
 	}

@@ -15,7 +15,7 @@ func (c *command) migrations() *ucli.Command {
 		if len(m) == 0 {
 			return "no shard is on the move\n"
 		}
-		return migrationsText(m, c.now())
+		return migrationsText(m, c.now(), false)
 	})
 	cmd.ArgsUsage, cmd.Before = "[cancel]", func(ctx *ucli.Context) error {
 		if ctx.Args().First() == "cancel" {
@@ -49,7 +49,9 @@ func cancelledText(done api.Changed) string {
 	return text + "\n" + t.String()
 }
 
-func migrationsText(migrations []api.Migration, now time.Time) string {
+// migrationsText lists moves. If they are part of a plan, their total has no percentage or time,
+// which would be taken for the plan's.
+func migrationsText(migrations []api.Migration, now time.Time, partOfPlan bool) string {
 	t := newTable(">SHARD", ">FROM", ">TO", ">CONFIG", "STATE", ">MOVED", ">OF", ">DONE", "PHASE", ">RATE", ">LEFT", ">AGE", ">IDLE", "WAITS FOR")
 	sum := api.Migration{State: "gcing"}
 	for _, m := range migrations {
@@ -69,6 +71,9 @@ func migrationsText(migrations []api.Migration, now time.Time) string {
 		sum.SecondsLeft = (sum.BytesTotal - sum.Bytes + sum.BytesPerSecond - 1) / sum.BytesPerSecond
 	}
 	rate, left := rateCells(sum)
+	if partOfPlan {
+		done, left = "", ""
+	}
 	t.total("total", "", "", "", plural(len(migrations), "shard"), moved, of, done, "", rate, left, "", "", "")
 	return t.String()
 }

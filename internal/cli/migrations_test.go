@@ -9,7 +9,7 @@ import (
 )
 
 func TestUnknownAgeOfMove(t *testing.T) {
-	text := migrationsText([]api.Migration{{AgeUnknown: true, WaitsFor: "a leader"}}, time.Time{})
+	text := migrationsText([]api.Migration{{AgeUnknown: true, WaitsFor: "a leader"}}, time.Time{}, false)
 	if !regexp.MustCompile(`\? +\? +a leader`).MatchString(text) {
 		t.Error(text)
 	}

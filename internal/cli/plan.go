@@ -86,7 +86,7 @@ func (c *command) drain(ctx *ucli.Context) error {
 		return err
 	}
 	start := c.now()
-	if err := w.wait(ctx.Context, timeout); err != nil {
+	if err := w.wait(ctx.Context, timeout, c.newWaitProgress(0)); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.stderr, "%s was drained in %.1f s, and has left the cluster for good\n", request.Node, c.now().Sub(start).Seconds())
@@ -101,9 +101,10 @@ type drainWatch struct {
 	others  []string // http addresses to turn to
 }
 
-func (w *drainWatch) wait(ctx context.Context, timeout time.Duration) error {
+func (w *drainWatch) wait(ctx context.Context, timeout time.Duration, progress *waitProgress) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	defer progress.clear()
 	left := "no node answered since"
 	for {
 		st, err := w.status(ctx)
@@ -118,6 +119,7 @@ func (w *drainWatch) wait(ctx context.Context, timeout time.Duration) error {
 		case err != nil:
 		case step >= 0:
 			left = pendingText(st.Plan, step)
+			progress.show(st, left)
 		case member < 0:
 			return nil
 		case !st.Members[member].Draining:

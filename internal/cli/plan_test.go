@@ -22,6 +22,7 @@ func TestDrainWait(t *testing.T) {
 	}{
 		"done":          {api.Status{Cluster: cluster}, 0, "d was drained in"},
 		"slow":          {api.Status{Cluster: cluster, Plan: moving}, 1, "the drain goes on: the next step is to move group 1001 from d to a, but a is receiving"},
+		"progress":      {api.Status{Cluster: cluster, Plan: moving, PlanBytesLeft: 1 << 30, PlanSecondsLeft: 9}, 1, "1.0 GiB left to copy, about 9s; the next step"},
 		"undone":        {api.Status{Cluster: cluster, Members: []api.Member{{Node: "d"}}}, 1, "no longer being drained"},
 		"no ctrler":     {api.Status{Cluster: cluster, Plan: []adminapi.Step{{Kind: adminapi.Unknown}}}, 1, "is not drained within"},
 		"other cluster": {api.Status{Cluster: api.ClusterInfo{ID: "theirs"}}, 1, "is not drained within"},

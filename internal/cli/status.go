@@ -109,7 +109,7 @@ func statusText(s api.Status, now time.Time) string {
 		b.WriteString("\nPLAN\n" + planText(s.Plan))
 	}
 	if len(s.Migrations) > 0 {
-		b.WriteString("\nMIGRATIONS\n" + migrationsText(s.Migrations, now))
+		b.WriteString("\nMIGRATIONS\n" + migrationsText(s.Migrations, now, len(s.Plan) > 0))
 	}
 	return b.String()
 }
@@ -129,6 +129,9 @@ func headline(s api.Status) string {
 	}
 	if n := len(s.Migrations); n > 0 {
 		line += ", " + plural(n, "shard") + " on the move"
+	}
+	if s.PlanBytesLeft > 0 {
+		line += ", " + leftText(s)
 	}
 	return line
 }

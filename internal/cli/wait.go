@@ -4,19 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"time"
 
 	"shardkv/node/api"
-
-	"github.com/schollz/progressbar/v3"
-	"golang.org/x/term"
 )
 
 const pollEvery = 200 * time.Millisecond
@@ -46,13 +41,13 @@ func (c *command) wait(ctx context.Context, cl *client, verb string, body api.Ch
 	if verb == api.Leave {
 		w.leaving = body.GIDs
 	}
-	bar := newProgress(c.stderr)
-	defer bar.end()
+	progress := c.newWaitProgress(changeQuiet)
+	defer progress.clear()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	left := "no node answered since"
 	for {
-		serving, shards, what, err := w.poll(ctx)
+		st, what, err := w.poll(ctx)
 		var no *refusal
 		switch {
 		case errors.Is(err, errTakenIn):
@@ -62,18 +57,16 @@ func (c *command) wait(ctx context.Context, cl *client, verb string, body api.Ch
 		case err != nil && ctx.Err() == nil: // a node that restarts comes back
 			left = err.Error()
 		case err == nil && what == "":
-			bar.show(shards, shards)
-			bar.end()
+			progress.clear()
 			c.warn(w.forgetUndone(ctx))
 			fmt.Fprintln(c.stderr, outcome(w.moves, c.now().Sub(start), verb == api.Leave && !w.automatic))
 			return nil
 		case err == nil:
 			left = what
-			bar.show(serving, shards)
+			progress.show(st, what)
 		}
 		select {
 		case <-ctx.Done():
-			bar.end()
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return fmt.Errorf("interrupted: config %d is made and its shards go on moving; so far %s", num, left)
 			}
@@ -83,26 +76,24 @@ func (c *command) wait(ctx context.Context, cl *client, verb string, body api.Ch
 	}
 }
 
-// poll says how many shards serve, and what is left to do ("" = nothing).
-func (w *waiting) poll(ctx context.Context) (serving, shards int, left string, err error) {
+// poll returns the status, and what is left to do ("" = nothing).
+func (w *waiting) poll(ctx context.Context) (st api.Status, left string, err error) {
 	if w.involved == nil {
 		if err = w.learn(ctx); err != nil {
-			return 0, 0, "", err
+			return st, "", err
 		}
 	}
-	var st api.Status
 	if _, err = w.client.get(ctx, "/v1/status", nil, answerTimeout, &st); err != nil {
-		return 0, 0, "", err
+		return st, "", err
 	}
 	for w.seen < st.Config.Num {
 		if err := w.checkLater(ctx, w.seen+1); err != nil {
-			return 0, 0, "", err
+			return st, "", err
 		}
 		w.seen++
 	}
 	w.automatic = slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.Auto })
-	serving, left = settled(st, w.num, w.involved)
-	return serving, st.Cluster.Shards, left, nil
+	return st, unsettled(st, w.num, w.involved), nil
 }
 
 // learn reads the config of the change and the one before: what moves between
@@ -205,11 +196,11 @@ func (w *waiting) config(ctx context.Context, num uint64) (cfg api.Config, err e
 	return cfg, err
 }
 
-// settled counts the shards that serve and says what is left until config num
-// is carried out. Only what a group's leader says counts.
-func settled(st api.Status, num uint64, involved []string) (serving int, left string) {
+// unsettled says what is left until config num is carried out.
+// Only what a group's leader says counts.
+func unsettled(st api.Status, num uint64, involved []string) string {
 	known := map[string]api.Group{}
-	moving := 0
+	var serving, moving int
 	for _, g := range st.Groups {
 		known[strconv.FormatUint(uint64(g.GID), 10)] = g
 		if g.ConfigNum >= num {
@@ -222,52 +213,18 @@ func settled(st api.Status, num uint64, involved []string) (serving int, left st
 		switch {
 		case slices.Contains(st.Retired, uint32(numberOf(gid))):
 		case !ok || g.Leader == "":
-			return serving, "group " + gid + " has no leader that answers"
+			return "group " + gid + " has no leader that answers"
 		case g.ConfigNum < num:
-			return serving, fmt.Sprintf("group %s is at config %d", gid, g.ConfigNum)
+			return fmt.Sprintf("group %s is at config %d", gid, g.ConfigNum)
 		case g.States.BePulling > 0:
-			return serving, fmt.Sprintf("group %s still holds %s for others", gid, plural(g.States.BePulling, "shard"))
+			return fmt.Sprintf("group %s still holds %s for others", gid, plural(g.States.BePulling, "shard"))
 		}
 	}
 	switch {
 	case moving > 0:
-		return serving, plural(moving, "shard") + " on the move"
+		return plural(moving, "shard") + " on the move"
 	case serving < st.Cluster.Shards:
-		return serving, fmt.Sprintf("%s not serving", plural(st.Cluster.Shards-serving, "shard"))
+		return fmt.Sprintf("%s not serving", plural(st.Cluster.Shards-serving, "shard"))
 	}
-	return serving, ""
-}
-
-// progress is a bar on a terminal and nothing elsewhere.
-type progress struct {
-	w   io.Writer
-	bar *progressbar.ProgressBar
-}
-
-func newProgress(w io.Writer) *progress {
-	if f, ok := w.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-		return &progress{}
-	}
-	return &progress{w: w}
-}
-
-func (p *progress) show(serving, shards int) {
-	if p.w == nil || shards == 0 {
-		return
-	}
-	if p.bar == nil {
-		p.bar = progressbar.NewOptions(shards, progressbar.OptionSetWriter(p.w), progressbar.OptionSetDescription("shards serving"),
-			progressbar.OptionShowCount(), progressbar.OptionSetWidth(30), progressbar.OptionSetElapsedTime(true), progressbar.OptionSetPredictTime(false))
-	}
-	// A bar that cannot be drawn is no reason to stop waiting.
-	_ = p.bar.Set(serving)
-}
-
-// end leaves the bar's line, once.
-func (p *progress) end() {
-	if p.bar != nil {
-		_ = p.bar.Exit()
-		fmt.Fprintln(p.w)
-		p.bar = nil
-	}
+	return ""
 }

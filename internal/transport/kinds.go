@@ -98,6 +98,9 @@ const KindPublishPart Kind = 162
 // KindClock asks for a node's steady clock, from package clock. It needs cluster version 4.
 const KindClock Kind = 185
 
+// KindUsage asks how full a node's disk is, from package admin. Its caller does without a node that refuses it.
+const KindUsage Kind = 188
+
 // KindPages fetches a reply of any size, from package paging. It needs cluster version 3.
 const KindPages Kind = 225
 

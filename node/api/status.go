@@ -21,6 +21,9 @@ type Status struct {
 	Plan            []adminapi.Step `json:"plan"` // the planner's steps, those under way first; empty at rest
 	RebalancePaused bool            `json:"rebalance_paused,omitempty"`
 	Retired         []uint32        `json:"retired_groups,omitempty"` // automatic groups that have ended for good
+
+	PlanBytesLeft   int64 `json:"plan_bytes_left"`             // an estimate of all that Plan and Migrations will still copy
+	PlanSecondsLeft int64 `json:"plan_seconds_left,omitempty"` // at the last minute's rate; 0 = unknown
 }
 
 // ClusterInfo is what the nodes agree on.
@@ -111,6 +114,11 @@ type Member struct {
 	Weight   float64 `json:"weight"`
 	Auto     bool    `json:"auto,omitempty"` // roles.auto: Ctrler and Groups are what it holds at present
 	Draining bool    `json:"draining,omitempty"`
+
+	DiskUsed int64 `json:"disk_used_bytes"` // of the file system of its data directory
+	DiskFree int64 `json:"disk_free_bytes"` // both are 0 if it does not answer, or is too old to tell
+
+	ReplaceIn int64 `json:"replace_in_seconds,omitempty"` // until other hosts get its replicas; 0 = not pending
 }
 
 // Migration is one shard on the move.

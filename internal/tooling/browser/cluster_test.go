@@ -85,6 +85,7 @@ func TestRealCluster(t *testing.T) {
 	must(t, c.Nodes[2].Kill())
 	p.see("problems", "shardkv node remove host-c")
 	p.see("hosts", `^host-c\s+down`)
+	p.see("hosts", `iB used, [\d.]+ .iB free`)
 	p.shot("degraded")
 	client.Close()
 	must(t, c.Nodes[1].Kill())

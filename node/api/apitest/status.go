@@ -31,7 +31,7 @@ func (c *Cluster) Status(context.Context) api.Status {
 		st.Members = append(st.Members, api.Member{
 			Node: host, ID: id(string(rune('a' + i))), Alive: true,
 			Client: "10.0.0." + n + ":7379", Peer: "10.0.0." + n + ":7380", Gossip: "10.0.0." + n + ":7381", HTTP: "10.0.0." + n + ":7382",
-			Ctrler: true, Groups: []uint32{1, 2, 3}, Version: "0.1.0",
+			Ctrler: true, Groups: []uint32{1, 2, 3}, Version: "0.1.0", DiskUsed: 12 << 30, DiskFree: 88 << 30,
 		})
 	}
 	for _, m := range moves(old, cfg) {

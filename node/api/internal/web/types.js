@@ -14,13 +14,14 @@
  * @typedef {Raft & {gid: number, in_config: boolean, formed: boolean, shards: number, keys: number,
  *   bytes: number, size_unknown?: boolean}} Group
  * @typedef {{node: string, alive: boolean, client: string, http: string, ctrler: boolean,
- *   groups: number[], version: string, zone: string, weight: number, auto?: boolean, draining?: boolean}} Member
+ *   groups: number[], version: string, zone: string, weight: number, auto?: boolean, draining?: boolean,
+ *   disk_used_bytes: number, disk_free_bytes: number, replace_in_seconds?: number}} Member
  * @typedef {{action: string, reason: string, waits_for: string}} Step
  * @typedef {{shard: number, from: number, to: number, state: string, phase?: string, bytes: number,
  *   bytes_total: number, bytes_per_second?: number, seconds_left?: number, waits_for: string}} Move
  * @typedef {{cluster: {name: string}, config: {num: number}, ctrler: Raft, groups: Group[],
  *   members: Member[], migrations: Move[], problems: string[], warnings: string[], plan: Step[],
- *   rebalance_paused?: boolean}} Status
+ *   rebalance_paused?: boolean, plan_bytes_left: number, plan_seconds_left?: number}} Status
  *
  * @typedef {Record<"gid" | "keys" | "bytes" | "reads" | "writes" | "unserved", number[]>} Shards
  * @typedef {{node: {node: string, version: string}, status: Status, traffic: Traffic,

@@ -64,10 +64,11 @@ func planSteps(steps []planner.Step) (list []adminapi.Step) {
 
 // planning is the planner's state as far as a status could learn it.
 type planning struct {
-	layout   layout.Layout
-	removed  map[string]bool
-	steps    []adminapi.Step
-	warnings []string
+	layout    layout.Layout
+	input     planner.Input
+	steps     []adminapi.Step
+	warnings  []string
+	replaceIn map[string]int64 // seconds, by host
 }
 
 // fetchPlan plans as the ctrler's leader does, on its input.
@@ -89,13 +90,13 @@ func (a *Service) fetchPlan(ctx context.Context) planning {
 	if slices.ContainsFunc(in.Hosts, func(h planner.Host) bool { return h.Auto }) && !slices.ContainsFunc(in.Hosts, func(h planner.Host) bool { return h.Seed }) {
 		plan.Warnings = append(plan.Warnings, "no node that gossip.join names is up, so new hosts cannot join, and empty ones at those addresses would form a second cluster: list running nodes there, in every file")
 	}
-	return planning{in.Layout, in.Removed, planSteps(plan.Steps), plan.Warnings}
+	return planning{in.Layout, in, planSteps(plan.Steps), plan.Warnings, replacements(in, plan.Memory)}
 }
 
 // addPlan puts the plan, and what the layout says of hosts and groups, into a status.
 func (v view) addPlan(s *api.Status, p planning) {
 	s.Plan, s.RebalancePaused, s.Warnings = p.steps, p.layout.Paused, append(s.Warnings, p.warnings...)
-	s.Members = slices.DeleteFunc(s.Members, func(m api.Member) bool { return p.removed[m.ID] })
+	s.Members = slices.DeleteFunc(s.Members, func(m api.Member) bool { return p.input.Removed[m.ID] })
 	s.Groups = slices.DeleteFunc(s.Groups, func(g api.Group) bool { return p.layout.IsRetired(shard.GID(g.GID)) })
 	for _, gid := range p.layout.Retired {
 		s.Retired = append(s.Retired, uint32(gid))
@@ -109,6 +110,9 @@ func (v view) addPlan(s *api.Status, p planning) {
 		m := &s.Members[i]
 		h := v.host(m.ID, p.layout.Hosts[m.Node])
 		m.Zone, m.Weight, m.Auto, m.Draining = h.Zone, cmp.Or(h.Weight, 1), h.Auto, slices.Contains(p.layout.Draining, m.Node)
+		if !m.Alive {
+			m.ReplaceIn = p.replaceIn[m.Node]
+		}
 		if m.Auto && !m.Alive {
 			forgetReplaced(m, raftGroups(*s))
 		}

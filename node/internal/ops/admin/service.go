@@ -34,11 +34,12 @@ type Service struct {
 	warnings    Warnings
 	checkKeys   func(ctx context.Context, node string, part share) (adminapi.Torn, error)
 	planner     Planner
+	usage       Usage
 }
 
 // New returns the Service of a node.
-func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, keys KeyChecker, planner Planner) *Service {
-	return &Service{c, id, p, clusterVersion, loggedNames, w, keys.check, planner}
+func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, keys KeyChecker, planner Planner, u Usage) *Service {
+	return &Service{c, id, p, clusterVersion, loggedNames, w, keys.check, planner, u}
 }
 
 // Self describes this node.

@@ -17,15 +17,13 @@ import (
 func (a *Service) Status(ctx context.Context) api.Status {
 	asking, cancel := firstPart(ctx, gatherShare)
 	defer cancel()
-	var shards holdings
+	var w work
 	var passwords map[string]bool
 	var warnings []string
-	var plan planning
 	var wg sync.WaitGroup
-	wg.Go(func() { shards = a.gatherShards(asking) })
+	wg.Go(func() { w = a.gatherWork(asking) })
 	wg.Go(func() { passwords = askNodes(asking, a.peers.Table(), a.peers.HasPassword) })
 	wg.Go(func() { warnings = a.gatherWarnings(asking) })
-	wg.Go(func() { plan = a.fetchPlan(asking) })
 	reports := a.gather(asking)
 	wg.Wait()
 	k := a.id.Cluster()
@@ -40,7 +38,7 @@ func (a *Service) Status(ctx context.Context) api.Status {
 	}
 	slices.Sort(s.Problems)
 	s.Problems = slices.Compact(s.Problems)
-	newest := a.newest(ctx, max(s.Config.Num, shards.configNum()))
+	newest := a.newest(ctx, max(s.Config.Num, w.held.configNum()))
 	s.Config.Num = max(s.Config.Num, newest.Num)
 	v := view{Service: a, reports: reports}
 	if _, leader := best(v.replicas(0)); leader == "" && slices.ContainsFunc(v.members(), func(m api.Member) bool { return m.Node == m.ID }) {
@@ -48,11 +46,11 @@ func (a *Service) Status(ctx context.Context) api.Status {
 	}
 	s.Ctrler.Leader, s.Ctrler.Servers = v.raft(0)
 	unserved := map[shard.GID]int{}
-	for _, gid := range shards.outages(ctx, newest, a.peers.ConfigOf) {
+	for _, gid := range w.held.outages(ctx, newest, a.peers.ConfigOf) {
 		unserved[gid]++
 	}
 	for _, gid := range v.groups() {
-		s.Groups = append(s.Groups, v.group(gid, newest, shards, unserved[gid]))
+		s.Groups = append(s.Groups, v.group(gid, newest, w.held, unserved[gid]))
 		delete(unserved, gid)
 	}
 	if len(unserved) > 0 {
@@ -60,12 +58,17 @@ func (a *Service) Status(ctx context.Context) api.Status {
 	}
 	s.Members = v.members()
 	for i, m := range s.Members {
+		s.Members[i].DiskUsed = w.usage[m.ID].Used
+		s.Members[i].DiskFree = w.usage[m.ID].Free
 		if has, told := passwords[m.ID]; told {
 			s.Members[i].HasPassword = &has
 		}
 	}
-	s.Migrations = a.migrations(shards)
-	v.addPlan(&s, plan)
+	s.Migrations = w.moves
+	left := w.bytesLeft(newest, a.peers.Name)
+	s.PlanBytesLeft = left.total()
+	s.PlanSecondsLeft = w.secondsLeft(left)
+	v.addPlan(&s, w.plan)
 	a.forgetRemoved(&s)
 	a.addCounts(&s)
 	return s

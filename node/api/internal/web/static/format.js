@@ -1,6 +1,6 @@
 // Numbers and keys as text.
 
-/** @import {HotKey, Rates} from "../types.js" */
+/** @import {HotKey, Rates, Status} from "../types.js" */
 
 const MAX_KEY_LENGTH = 300;
 
@@ -23,7 +23,14 @@ export function size(bytes) {
 /** @param {number} seconds */
 export function duration(seconds) {
   if (seconds < 1) return `${twoDigits(seconds * 1000)} ms`;
+  if (seconds >= 3600) return `${twoDigits(seconds / 3600)} h`;
   return seconds < 60 ? `${twoDigits(seconds)} s` : `${twoDigits(seconds / 60)} min`;
+}
+
+/** Gives the bytes and the time that the whole plan has left, or "". @param {Status} status */
+export function workLeft({ plan_bytes_left: bytes, plan_seconds_left: seconds }) {
+  if (bytes === 0) return "";
+  return `${size(bytes)} left to copy${seconds ? `, about ${duration(seconds)}` : ""}`;
 }
 
 /** Escapes what is invisible, reorders text, or is not UTF-8. @param {HotKey} hot */

@@ -2,7 +2,7 @@
 
 /** @import {Group, Member, Overview, Raft, Rates, Status} from "../types.js" */
 import { bar, el, error, fill, note, span, swatch, table } from "./dom.js";
-import { compact, count, load, size } from "./format.js";
+import { compact, count, duration, load, size } from "./format.js";
 import { NEUTRAL, groupColour } from "./theme.js";
 
 /** @param {Overview} overview */
@@ -60,6 +60,7 @@ function hostTile(member, status, rates) {
   if (member.ctrler) roles.push(span(`ctrler${star(status.ctrler)}`));
   const state = member.alive ? note(rates ? `${compact(load(rates))}/s` : "up") : error("down");
   const facts = [member.zone && `zone ${member.zone}`, member.weight !== 1 && `weight ${member.weight}`, member.draining && "draining"];
+  if (member.replace_in_seconds) facts.push(`replaced in ${duration(member.replace_in_seconds)}`);
   const placement = facts.filter(Boolean).join(" · ");
   return el(
     "li",
@@ -67,5 +68,12 @@ function hostTile(member, status, rates) {
     el("header", {}, el("strong", {}, member.node), state),
     placement !== "" && note(placement),
     el("div", { class: "legend" }, span(member.client), ...roles, roles.length === 0 && span(member.auto ? "no replica" : "gateway")),
+    disk(member),
   );
+}
+
+/** @param {Member} member */
+function disk({ disk_used_bytes: used, disk_free_bytes: free }) {
+  if (used + free === 0) return false;
+  return el("div", { class: "disk" }, note(`${size(used)} used, ${size(free)} free`), bar(used / (used + free), "var(--muted)"));
 }

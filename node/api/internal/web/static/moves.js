@@ -2,7 +2,7 @@
 
 /** @import {Move, Overview} from "../types.js" */
 import { bar, byId, el, fill, note, span, swatch, table } from "./dom.js";
-import { count, duration, plural, size } from "./format.js";
+import { count, duration, plural, size, workLeft } from "./format.js";
 import { groupColour } from "./theme.js";
 
 const MAX_LISTED = 5;
@@ -21,12 +21,14 @@ export function listed(moves) {
 }
 
 /** @param {Overview} overview */
-export function showMoves({ status: { migrations } }) {
+export function showMoves({ status }) {
+  const { migrations } = status;
   const rows = listed(migrations).map(row);
   byId("moves").hidden = rows.length === 0;
   fill(
     "moves",
     el("h3", {}, `${plural(migrations.length, "shard")} moving`),
+    status.plan.length === 0 && note(workLeft(status)),
     el("div", { class: "scroll" }, table(["Shard", "Groups", "Progress", ">", "Phase"], rows)),
     migrations.length > rows.length && note(`and ${count(migrations.length - rows.length)} more`),
   );
