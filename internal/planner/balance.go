@@ -36,17 +36,27 @@ func (g *gauge) cost(added float64) float64 {
 
 // balance chooses shard moves that lower the summed cost of all gauges.
 type balance struct {
-	c      *cluster
-	groups []*group        // those that stay
-	score  []float64       // by shard
-	mean   float64         // of the groups
-	shards [][]int         // by group
-	gauges [][]*gauge      // by group: its own and its hosts'
-	added  map[*host]int64 // bytes that the moves so far copy to each host
+	c         *cluster
+	groups    []*group        // those that stay
+	score     []float64       // by shard
+	mean      float64         // of the groups
+	shards    [][]int         // by group
+	gauges    [][]*gauge      // by group: its own and its hosts'
+	added     map[*host]int64 // bytes that the moves so far copy to each host
+	logged    map[*host]int64 // and those that they add to its logs
+	unflushed int64           // bytes of earlier moves that may not show on the disks yet
+	ratio     float64         // see diskRatio
+	full      *host           // the last one that had no room for a shard
 }
 
 func (c *cluster) newBalance(traffic bool, t tolerance) *balance {
-	b := &balance{c: c, added: map[*host]int64{}}
+	b := &balance{c: c, added: map[*host]int64{}, logged: map[*host]int64{}, ratio: c.diskRatio()}
+	b.unflushed = min(c.reclaiming(), unflushedBytes)
+	for _, g := range filter(c.groups, func(g *group) bool { return g.Led }) {
+		for _, h := range g.arriving() {
+			b.added[h] += g.diskBytes()
+		}
+	}
 	f := c.fit()
 	b.groups = f.groups
 	b.score = c.scores(traffic, len(b.groups))
@@ -127,21 +137,24 @@ func (b *balance) evacuate() (moves []shardMove) {
 		}
 	}
 	slices.SortStableFunc(moves, func(x, y shardMove) int { return compare(b.score[y.id], b.score[x.id]) })
-	moves = moves[:min(len(moves), b.c.batch)]
+	moves = moves[:min(len(moves), b.c.batch())]
 	for k, m := range moves {
 		best, least := -1, math.Inf(1)
 		for i := range b.groups {
 			// A group that is not yet logged may be waiting for the room that the leaving one takes.
-			if cost := b.rise(i, b.score[m.id], nil); cost < least && (b.groups[i].known || b.groups[i].formed) && b.hasRoom(i, int(m.id)) {
+			if cost := b.rise(i, b.score[m.id], nil); cost < least && (b.groups[i].known || b.groups[i].formed) && b.hasRoom(m.from, b.groups[i], int(m.id)) {
 				best, least = i, cost
 			}
 		}
 		if best < 0 {
-			b.c.warnings = append(b.c.warnings, "no group has the disk space for the shards of "+m.from.name()+": make room or add a host")
+			if k == 0 {
+				b.c.noRoom = b.full
+				b.c.warnings = append(b.c.warnings, "no group has the disk space for the shards of "+m.from.name()+": make room or add a host")
+			}
 			return moves[:k]
 		}
 		moves[k].to = b.groups[best]
-		b.add(best, int(m.id))
+		b.add(m.from, best, int(m.id))
 	}
 	return moves
 }
@@ -153,7 +166,7 @@ func (b *balance) level(reason string, rest bool) (moves []shardMove) {
 		b.shards[i] = filter(b.shards[i], func(id int) bool { _, moved := b.c.memory.Moved[shard.ID(id)]; return !moved || !rest })
 		slices.SortStableFunc(b.shards[i], func(x, y int) int { return cmp.Compare(b.score[x], b.score[y]) })
 	}
-	for len(moves) < b.c.batch && b.uneven() {
+	for len(moves) < b.c.batch() && b.uneven() {
 		from, to, k := b.bestMove(false)
 		if k < 0 {
 			from, to, k = b.bestMove(true)
@@ -164,8 +177,11 @@ func (b *balance) level(reason string, rest bool) (moves []shardMove) {
 		id := b.shards[from][k]
 		b.shards[from] = slices.Delete(b.shards[from], k, k+1)
 		b.shift(from, -b.score[id])
-		b.add(to, id)
+		b.add(b.groups[from], to, id)
 		moves = append(moves, shardMove{shard.ID(id), b.groups[from], b.groups[to], reason})
+	}
+	if len(moves) == 0 {
+		b.c.noRoom = b.full
 	}
 	return moves
 }
@@ -199,7 +215,7 @@ func (b *balance) bestMove(overfill bool) (from, to, k int) {
 			// The gain is concave in the score, so the best shard is on either side of its peak.
 			peak := sort.Search(len(shards), func(at int) bool { s := b.score[shards[at]]; return gain(s+small) < gain(s) })
 			for at := max(peak-1, 0); at <= peak && at < len(shards); at++ {
-				if g := gain(b.score[shards[at]]); compare(g, most) > 0 && b.hasRoom(j, shards[at]) {
+				if g := gain(b.score[shards[at]]); compare(g, most) > 0 && b.hasRoom(giver, taker, shards[at]) {
 					from, to, k, most = i, j, at, g
 				}
 			}
@@ -208,16 +224,50 @@ func (b *balance) bestMove(overfill bool) (from, to, k int) {
 	return from, to, k
 }
 
-func (b *balance) hasRoom(group, id int) bool {
-	g := b.groups[group]
-	full := func(h *host) bool { return h.live && (h.Short || h.Auto && h.Free-b.added[h] < 2*b.c.load(id).Bytes) }
-	return !slices.ContainsFunc(g.hosts, full) && !slices.ContainsFunc(g.target, full)
+// hasRoom says whether all hosts of a group can take a shard.
+func (b *balance) hasRoom(from, to *group, id int) bool {
+	for _, h := range slices.Concat(to.hosts, to.target) {
+		if h.live && (h.Short || h.Auto && !b.fits(h, from, id)) {
+			b.full = h
+			return false
+		}
+	}
+	return true
 }
 
-func (b *balance) add(group, id int) {
-	b.shift(group, b.score[id])
-	for _, h := range b.groups[group].target {
-		b.added[h] += b.c.load(id).Bytes
+// fits says whether a host's disk can take a shard, which passes through the log into the tables.
+func (b *balance) fits(h *host, from *group, id int) bool {
+	stored := b.added[h] + b.diskBytes(id)
+	peak := stored + b.logged[h] + b.c.load(id).Bytes + b.unflushed
+	switch {
+	case b.c.load(id).Bytes == 0:
+		return true
+	case from.leaving:
+		return h.headroom(peak) >= 1
+	}
+	// The replicas that the target adds must still fit, or the next plan would undo this move.
+	stored += h.incoming
+	if h.incoming > 0 && h.Free < b.c.spaceForCopy(h, stored) || h.headroom(peak) < moveHeadroom {
+		return false
+	}
+	if slices.Contains(from.target, h) { // It gets the space back, by a compaction that takes some first.
+		return h.headroom(peak+min(from.diskBytes()/2, compactionBytes)) >= 1
+	}
+	return b.c.canSpare(h, stored)
+}
+
+func (b *balance) diskBytes(id int) int64 { return int64(b.ratio * float64(b.c.load(id).Bytes)) }
+
+func (b *balance) add(from *group, to, id int) {
+	b.shift(to, b.score[id])
+	for _, h := range b.groups[to].target {
+		// Over many batches, logs are trimmed and a host of the donor reclaims what it copies.
+		if !b.c.forecast {
+			b.logged[h] += b.c.load(id).Bytes
+		}
+		if !b.c.forecast || !slices.Contains(from.target, h) {
+			b.added[h] += b.diskBytes(id)
+		}
 	}
 }
 

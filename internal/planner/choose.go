@@ -15,12 +15,17 @@ func (c *cluster) pick(g *group, from *host) *host {
 	}
 	limit := c.zoneLimit(g)
 	crowding := func(h *host) int { return max(0, g.inZone(h, from)+1-limit) }
+	roomy := func(h *host) bool { return h.headroom(h.added(g)) >= lowHeadroom }
 	return slices.MinFunc(hosts, func(a, b *host) int {
 		return cmp.Or(
 			first(!a.Auto, !b.Auto),
+			first(!a.Short, !b.Short),
+			first(!a.stalled, !b.stalled),
+			first(g.GID == 0 || roomy(a), g.GID == 0 || roomy(b)),
 			cmp.Compare(crowding(a), crowding(b)),
 			first(g.GID == 0 && a.Seed, g.GID == 0 && b.Seed),
 			first(g.has(a, running), g.has(b, running)),
+			first(c.suits(a, g), c.suits(b, g)),
 			compare(a.price(a.replicas+1), b.price(b.replicas+1)),
 			compare(b.share, a.share),
 			cmp.Compare(c.overlap(g, a, from), c.overlap(g, b, from)))
@@ -35,6 +40,7 @@ func (c *cluster) worst(g *group, hosts []*host) *host {
 			first(a.draining, b.draining),
 			first(a.Auto, b.Auto),
 			first(!g.has(a, liveVoter), !g.has(b, liveVoter)),
+			first(a.low(), b.low()),
 			cmp.Compare(g.inZone(b, nil), g.inZone(a, nil)),
 			first(g.GID == 0 && !a.Seed, g.GID == 0 && !b.Seed),
 			compare(b.price(b.replicas), a.price(a.replicas)),
@@ -52,7 +58,12 @@ func (h *host) price(n int) float64 {
 }
 
 func (c *cluster) accepts(h *host, g *group) bool {
-	return h.live && h.present() && (h.Auto || h.pinnedTo(g)) && !slices.Contains(g.target, h) && h.objection(g) == noObjection
+	return h.live && h.present() && (h.Auto || h.pinnedTo(g)) && !slices.Contains(g.target, h) && c.objection(h, g) == noObjection
+}
+
+// suits says whether a host that accepts a replica should get it even though it need not move.
+func (c *cluster) suits(h *host, g *group) bool {
+	return !h.stalled && c.canSpare(h, h.added(g))
 }
 
 // objection is why a host that answers cannot take a replica.
@@ -65,7 +76,7 @@ const (
 	tooLittleDisk
 )
 
-func (h *host) objection(g *group) objection {
+func (c *cluster) objection(h *host, g *group) objection {
 	switch {
 	case h.broken:
 		return brokenReplica
@@ -73,15 +84,11 @@ func (h *host) objection(g *group) objection {
 		return noObjection
 	case h.replicas >= h.MaxReplicas:
 		return tooManyReplicas
-	case !g.has(h, voter) && !h.hasRoom(g.bytes):
+	case !g.has(h, voter) && !c.hasRoom(h, g):
 		return tooLittleDisk
 	}
 	return noObjection
 }
-
-// hasRoom says whether a host can take a copy. A snapshot needs twice its size, and
-// one voter with a full disk stops its group's growth.
-func (h *host) hasRoom(bytes int64) bool { return !h.Short && h.Free-h.incoming >= 2*bytes }
 
 // noHost says why pick has found no host.
 func (c *cluster) noHost(g *group) string {
@@ -89,13 +96,13 @@ func (c *cluster) noHost(g *group) string {
 		if slices.Contains(g.target, h) || !h.live {
 			continue
 		}
-		switch h.objection(g) {
+		switch c.objection(h, g) {
 		case brokenReplica:
 			return "no host can take it: a replica on " + h.Name + " does not open; see its log"
 		case tooManyReplicas:
 			return fmt.Sprintf("no host can take it: %s is at its roles.max_replicas of %d; raise that or add a host", h.Name, h.MaxReplicas)
 		case tooLittleDisk:
-			return fmt.Sprintf("no host can take it: %s needs %s of free disk; make room or add a host", h.Name, size(max(2*g.bytes, 1<<20)))
+			return fmt.Sprintf("no host can take it: %s needs %s of free disk; make room or add a host", h.Name, size(h.incoming+c.spaceForCopy(h, g.diskBytes())))
 		}
 	}
 	return fmt.Sprintf("it wants %s, and no spare automatic host is up; add a host", count(g.Voters, "voter"))

@@ -18,9 +18,10 @@ type cluster struct {
 	groups []*group // ascending, the ctrler first
 
 	extra    int      // groups to create beyond those that the hosts want
-	batch    int      // how many shards one config moves
+	forecast bool     // all shard moves are planned at once, and none is made
 	changes  []change // what turns the layout into the target, by priority
 	warnings []string
+	noRoom   *host // its disk keeps a shard from moving
 }
 
 type host struct {
@@ -30,6 +31,7 @@ type host struct {
 	removed  bool
 	draining bool
 	broken   bool // it answers, but of late one of its replicas was down for replace_after
+	stalled  bool // of late a copy to it made no progress
 
 	share    float64 // the part of all data that it should hold
 	replicas int     // in the target, of groups that stay
@@ -51,7 +53,7 @@ type group struct {
 
 func newCluster(in Input) *cluster {
 	in.Timing = in.Timing.withDefaults()
-	c := &cluster{in: in, byName: map[string]*host{}, batch: max(8, len(in.Config.Owners)/64)}
+	c := &cluster{in: in, byName: map[string]*host{}}
 	for name, h := range in.Layout.Hosts {
 		c.byName[name] = &host{Host: Host{Name: name, Host: h}, removed: in.Removed[h.ID]}
 	}

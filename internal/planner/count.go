@@ -27,6 +27,7 @@ type demand struct {
 
 // wantedGroups returns how many groups of their own these automatic hosts should have.
 func (c *cluster) wantedGroups(hosts []*host) demand {
+	hosts = c.preferred(hosts, func(h *host) bool { return !h.live || !h.low() || c.holdsShards(h) })
 	n := c.groupsForHosts(hosts)
 	pinned, _ := c.pinnedGroups()
 	// Each of these hosts stores everything, so more groups would only divide batches and add
@@ -38,7 +39,8 @@ func (c *cluster) wantedGroups(hosts []*host) demand {
 	if least := c.groupsForSetting(hosts); least > want.groups {
 		want = demand{least, fmt.Sprintf("cluster.min_groups is %d", c.in.MinGroups)}
 	}
-	if c.in.Layout.Filling || c.unsettled() != "" {
+	repairing := slices.ContainsFunc(c.hosts, func(h *host) bool { return !h.live && c.holdsShards(h) })
+	if repairing || c.in.Layout.Filling || c.unsettled() != "" {
 		return want // Moves take disk space for a while, which must not cause further groups.
 	}
 	if bySize := c.groupsForSize(hosts); bySize.groups > want.groups {
@@ -75,7 +77,8 @@ func (c *cluster) groupsForSize(hosts []*host) demand {
 	if c.in.Version < version.V4 || fullest == nil {
 		return demand{}
 	}
-	free := float64(max(fullest.Free, fullest.minFree()))
+	passing := 2 * c.reclaiming()                                                 // A shard that has just moved is also at its donor and in a log.
+	free := float64(max(fullest.Free+passing, fullest.minFree())) / c.diskRatio() // in bytes of shards
 	groups := c.freeGroups()
 	var total, largest float64
 	for _, g := range groups {
@@ -110,14 +113,23 @@ func (c *cluster) divisibleBytes(g *group, limit int64) (total int64) {
 // no copies, so it only counts if the others are too few for a group.
 func (c *cluster) fullest(hosts []*host) *host {
 	hosts = filter(hosts, func(h *host) bool { return h.live })
-	roomy := filter(hosts, func(h *host) bool { return !h.Short && h.Free >= h.lowWatermark() })
-	if len(roomy) >= c.in.Replicas {
-		hosts = roomy
-	}
+	hosts = c.preferred(hosts, func(h *host) bool { return !h.low() })
 	if len(hosts) == 0 {
 		return nil
 	}
 	return slices.MinFunc(hosts, func(a, b *host) int { return cmp.Compare(a.Free, b.Free) })
+}
+
+// preferred returns the hosts that pass a test, or all if those are too few for a group.
+func (c *cluster) preferred(hosts []*host, test func(*host) bool) []*host {
+	if passed := filter(hosts, test); len(passed) >= c.in.Replicas {
+		return passed
+	}
+	return hosts
+}
+
+func (c *cluster) holdsShards(h *host) bool {
+	return slices.ContainsFunc(c.groups, func(g *group) bool { return g.shards > 0 && slices.Contains(g.hosts, h) })
 }
 
 // possibleGroups lowers a number of groups to what the hosts may hold, and to allowed

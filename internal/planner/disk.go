@@ -1,10 +1,151 @@
 package planner
 
-// leastMinFree is the lowest storage.min_free that a node applies. It is also what the
-// receiver of a snapshot keeps free.
-const leastMinFree = 448 << 20
+import (
+	"cmp"
+	"slices"
 
-func (h *host) minFree() int64 { return max(h.MinFree, leastMinFree) }
+	"shardkv/internal/diskspace"
+	"shardkv/internal/version"
+)
 
-// lowWatermark is the free space below which a disk is about to be short.
-func (h *host) lowWatermark() int64 { return h.minFree() * 3 / 2 }
+// A disk's headroom is its free space as a multiple of storage.min_free, so it is short below 1.
+// The gaps between these limits keep a replica from going back and forth.
+const (
+	// Below lowHeadroom, replicas leave for hosts that are left with reliefRatio times as much.
+	lowHeadroom, reliefRatio = 1.5, 1.5
+	// Evening out leaves a host ampleHeadroom, or at least peerRatio of the emptiest other host's.
+	ampleHeadroom, peerRatio = 2, 0.75
+	// moveHeadroom is kept for clients' writes while a shard is on a disk twice.
+	moveHeadroom = 1.125
+)
+
+const (
+	// unflushedBytes is about how much of a group may be in memory and in no table yet.
+	unflushedBytes = 64 << 20
+	// compactionBytes is about how much a store writes before it deletes the tables that it merges.
+	compactionBytes = 128 << 20
+	// reclaimTime is how long a shard that has moved may still take space at its donor, in ms.
+	reclaimTime = 120_000
+)
+
+func (h *host) minFree() int64 { return max(h.MinFree, diskspace.Reserve) }
+
+// headroom returns what a host is left with after taking so many bytes.
+func (h *host) headroom(bytes int64) float64 {
+	free := h.Free
+	if h.Short {
+		free = min(free, h.minFree())
+	}
+	return float64(free-bytes) / float64(h.minFree())
+}
+
+func (h *host) low() bool { return h.headroom(0) < lowHeadroom }
+
+// diskBytes returns the size of one replica.
+func (g *group) diskBytes() int64 {
+	if g.Stored == 0 {
+		return g.bytes
+	}
+	return max(g.Stored, min(g.bytes, unflushedBytes))
+}
+
+// diskRatio returns the bytes on disk for each byte of a shard. The lowest ratio of any
+// group counts, since the others may hold rows that are not yet reclaimed.
+func (c *cluster) diskRatio() float64 {
+	ratio := 2.0
+	for _, g := range c.groups {
+		if g.bytes > 0 {
+			ratio = min(ratio, float64(g.diskBytes())/float64(g.bytes))
+		}
+	}
+	return ratio
+}
+
+// added returns what the target copies to a host if it also gets a replica of g.
+func (h *host) added(g *group) int64 {
+	if g.has(h, voter) {
+		return h.incoming
+	}
+	return h.incoming + g.diskBytes()
+}
+
+// spaceForCopy returns the free bytes with which a host accepts a copy and does not run short.
+func (c *cluster) spaceForCopy(h *host, bytes int64) int64 {
+	need := diskspace.ForCopy(bytes)
+	if c.in.Version < version.V4 {
+		need = diskspace.Reserve + 2*bytes // An older receiver stores the snapshot first.
+	}
+	return need + h.minFree() - diskspace.Reserve
+}
+
+// hasRoom says whether a host can take a copy.
+func (c *cluster) hasRoom(h *host, g *group) bool {
+	return !h.Short && (g.diskBytes() == 0 || h.Free-h.incoming >= c.spaceForCopy(h, g.diskBytes()))
+}
+
+// canSpare says whether a host should take so many bytes that could also stay where they are.
+func (c *cluster) canSpare(h *host, bytes int64) bool {
+	left := h.headroom(bytes)
+	return left >= ampleHeadroom || !h.Short && !slices.ContainsFunc(c.autoHosts(), func(other *host) bool {
+		return other != h && other.live && left < peerRatio*other.headroom(0)
+	})
+}
+
+// reclaiming returns the bytes of the shards that have just moved.
+func (c *cluster) reclaiming() (bytes int64) {
+	for id, at := range c.memory.Moved {
+		if c.in.Now-at < reclaimTime {
+			bytes += c.load(int(id)).Bytes
+		}
+	}
+	return int64(float64(bytes) * c.diskRatio())
+}
+
+// expectedHeadroom returns a host's headroom once it has deleted what it is giving up.
+func (c *cluster) expectedHeadroom(h *host) float64 {
+	var freed int64
+	if !h.Short { // A short disk refuses writes, so it does not wait for what may never come.
+		freed = c.reclaiming()
+	}
+	for _, g := range c.groups {
+		if slices.Contains(h.Holds, g.GID) && !slices.Contains(g.target, h) {
+			freed += g.diskBytes()
+		}
+	}
+	return h.headroom(-freed)
+}
+
+// relieve moves a replica off the fullest of a group's disks, until that disk is no longer low.
+func (c *cluster) relieve(g *group) {
+	full := filter(g.target, func(h *host) bool {
+		return h.live && h.Auto && !h.draining && h.low() && slices.Contains(g.hosts, h) &&
+			c.lost(g, h) == "" && c.expectedHeadroom(h) < lowHeadroom
+	})
+	if g.leaving || len(full) == 0 {
+		return
+	}
+	from := slices.MinFunc(full, func(a, b *host) int { return cmp.Compare(c.expectedHeadroom(a), c.expectedHeadroom(b)) })
+	to := c.pick(g, from)
+	switch {
+	case g.GID == 0: // It frees no space, but would stop on a disk that something else fills.
+		if from.Short && from.replicas == 0 && to != nil && !to.Short {
+			c.move(g, from, to, prompt, from.diskTrouble())
+		}
+	case to != nil && to.Short: // That is the host which the replica is leaving.
+	case from.Short && (to != nil || c.expectedHeadroom(from) <= moveHeadroom):
+		c.relocate(g, from, repair, from.diskTrouble())
+	case to != nil && !to.stalled && to.headroom(to.added(g)) >= reliefRatio*c.expectedHeadroom(from) && !g.has(to, voter):
+		c.move(g, from, to, prompt, from.diskTrouble())
+	}
+}
+
+// diskTrouble says why replicas leave a host's disk; "" if they do not.
+func (h *host) diskTrouble() string {
+	switch {
+	case !h.live || !h.low():
+		return ""
+	case h.Short:
+		return "the disk of " + h.Name + " is nearly full"
+	}
+	return "the disk of " + h.Name + " is filling up"
+}

@@ -95,8 +95,9 @@ func (c *cluster) overfull() string {
 				later += total / int64(len(staying))
 			}
 		}
-		if h.live && later > 0 && (h.Short || later-held > h.Free) {
-			return fmt.Sprintf("%s would need %s of free disk: make room or add a host", h.Name, size(max(later-held, 1<<20)))
+		need := int64(c.diskRatio()*float64(max(later-held, 0))) + h.minFree()
+		if h.live && later > 0 && (h.Short || later > held && need > h.Free) {
+			return fmt.Sprintf("%s would need %s of free disk: make room or add a host", h.Name, size(need))
 		}
 	}
 	return ""

@@ -69,8 +69,14 @@ const (
 // refine returns c, or the same cluster with further groups if only they can bring the
 // hosts to their shares, as when two hosts of different weights hold the same groups.
 func (c *cluster) refine() *cluster {
+	var largest int64 // Further groups do not help a host that its disk keeps below its share.
+	for _, g := range c.groups {
+		largest = max(largest, g.diskBytes())
+	}
 	if c.in.Ring || slices.ContainsFunc(c.groups, func(g *group) bool { return g.leaving || g.stays() && !c.free(g) && (g.known || g.formed) }) ||
-		slices.ContainsFunc(c.hosts, func(h *host) bool { return h.draining || h.broken || !h.live && c.uses(h) }) {
+		slices.ContainsFunc(c.hosts, func(h *host) bool {
+			return h.draining || h.broken || h.stalled || !h.live && c.uses(h) || h.live && h.Auto && !c.canSpare(h, largest)
+		}) {
 		return c
 	}
 	best, misfit := c, c.fit().misfit()

@@ -11,9 +11,10 @@ import (
 
 // Memory holds what one leader has timed. Losing it only delays decisions.
 type Memory struct {
-	Silent map[string]int64 // since when each host does not answer
-	Down   map[string]int64 // since when a wanted replica does not run, by "gid/host"
-	Broken map[string]int64 // when a replica was last overdue on each host that answers
+	Silent  map[string]int64 // since when each host does not answer
+	Down    map[string]int64 // since when a wanted replica does not run, by "gid/host"
+	Broken  map[string]int64 // when a replica was last overdue on each host that answers
+	Stalled map[string]int64 // when a copy last made no progress on each host
 
 	Hosts      string // the hosts that can take replicas
 	HostsSince int64
@@ -31,6 +32,10 @@ const (
 	// waiting for further hosts only pays if it saves copying.
 	quickSettle  = 5000
 	smallCluster = 256 << 20
+
+	// A copy that makes no progress for stallTimeout goes to another host. For Timing.Uneven,
+	// its receiver then gets only those copies that are needed and fit nowhere else.
+	stallTimeout = 30_000
 )
 
 // remember brings the memory up to date, and marks who has been away for too long.
@@ -78,7 +83,42 @@ func (c *cluster) remember() {
 			m.Moved[shard.ID(id)] = now
 		}
 	}
+	m.Stalled = c.rememberStalls()
 	c.memory = m
+}
+
+func (c *cluster) rememberStalls() map[string]int64 {
+	stalls := map[string]int64{}
+	for _, h := range c.hosts {
+		at, known := c.in.Memory.Stalled[h.Name]
+		if slices.ContainsFunc(c.groups, func(g *group) bool { return g.has(h, stalledCopy) }) {
+			at, known = c.in.Now, true
+		}
+		if known && h.live && c.in.Now-at < c.in.Timing.Uneven {
+			stalls[h.Name] = at
+			h.stalled = true
+		}
+	}
+	return stalls
+}
+
+func stalledCopy(m Member) bool { return !m.Voter && m.Live && m.Stalled >= stallTimeout }
+
+// stall says why a copy of a group to a host makes no progress; "" if it does.
+func (c *cluster) stall(g *group, h *host) string {
+	switch {
+	case !h.live:
+		return h.Name + " does not answer"
+	case h.Short && g.GID != 0:
+		return h.diskTrouble()
+	case c.failed(g, h):
+		return "the replica on " + h.Name + " does not open"
+	case !g.has(h, stalledCopy):
+		return ""
+	case h.Free < c.spaceForCopy(h, g.diskBytes()):
+		return fmt.Sprintf("%s has %s of free disk, and the copy needs %s", h.Name, size(h.Free), size(c.spaceForCopy(h, g.diskBytes())))
+	}
+	return fmt.Sprintf("the copy to %s has made no progress for %s", h.Name, duration(stallTimeout))
 }
 
 func replicaKey(g *group, h *host) string { return fmt.Sprint(g.GID, "/", h.Name) }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/diskspace"
 	"shardkv/internal/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
@@ -18,19 +20,23 @@ import (
 // model is a cluster that carries out every decision within a second. The simulator
 // in internal/tooling/sim/placesim has the delays and the faults.
 type model struct {
-	tb     testing.TB
-	in     Input // without Hosts and Groups
-	hosts  map[string]*Host
-	down   map[string]bool
-	voters map[shard.GID][]string // of the groups that have formed
-	left   map[shard.GID]bool
-	broken string // a host that answers and opens no replica of a group
-	copied int64  // bytes, to all replicas
+	tb      testing.TB
+	in      Input // without Hosts and Groups
+	hosts   map[string]*Host
+	down    map[string]bool
+	voters  map[shard.GID][]string // of the groups that have formed
+	left    map[shard.GID]bool
+	broken  string           // a host that answers and opens no replica of a group
+	stalled string           // a host whose copies make no progress
+	disks   map[string]int64 // the space for replicas of some hosts; Free and Short follow from it
+	ratio   float64          // bytes on disk for each byte of a shard; 0: not reported
+	copied  int64            // bytes, to all replicas
 }
 
 func newModel(tb testing.TB, shards, replicas int) *model {
 	return &model{
 		tb: tb, hosts: map[string]*Host{}, down: map[string]bool{}, voters: map[shard.GID][]string{}, left: map[shard.GID]bool{},
+		disks: map[string]int64{},
 		in: Input{
 			Version: version.V3, Config: shard.Empty(shards), Replicas: replicas, Shards: make([]Load, shards),
 			Timing: Timing{ReplaceAfter: 300_000}, Removed: map[string]bool{},
@@ -58,6 +64,10 @@ func (m *model) input() Input {
 	for _, name := range filter(slices.Sorted(maps.Keys(m.hosts)), m.up) {
 		h := *m.hosts[name]
 		h.Holds = layout.Layout{Groups: m.voters}.Assigned(name)
+		if space, ok := m.disks[name]; ok {
+			h.Free = space - int64(cmp.Or(m.ratio, 1)*float64(m.held(name)))
+			h.Short = h.Free < max(h.MinFree, diskspace.Reserve)
+		}
 		in.Hosts = append(in.Hosts, h)
 	}
 	for _, gid := range slices.Sorted(maps.Keys(m.voters)) {
@@ -66,7 +76,13 @@ func (m *model) input() Input {
 			g.Voters = min(3, in.Replicas)
 		}
 		for _, name := range filter(m.voters[gid], func(string) bool { return g.Led }) {
-			g.Members = append(g.Members, Member{name, true, m.up(name) && (name != m.broken || gid == 0)})
+			g.Members = append(g.Members, Member{Host: name, Voter: true, Live: m.up(name) && (name != m.broken || gid == 0)})
+		}
+		if slices.Contains(in.Layout.Groups[gid], m.stalled) && !slices.Contains(m.voters[gid], m.stalled) {
+			g.Members = append(g.Members, Member{Host: m.stalled, Live: true, Stalled: stallTimeout})
+		}
+		if m.ratio > 0 {
+			g.Stored = int64(m.ratio * float64(m.bytes(gid)))
 		}
 		in.Groups = append(in.Groups, g)
 	}
@@ -152,6 +168,9 @@ func (m *model) follow() {
 	for gid, wanted := range l.Groups {
 		old, formed := m.voters[gid]
 		arriving := filter(wanted, func(name string) bool { return !slices.Contains(old, name) })
+		if slices.Contains(arriving, m.stalled) {
+			continue
+		}
 		if (m.led(gid) || !formed) && len(filter(arriving, m.up)) == len(arriving) && !slices.Contains(arriving, m.broken) {
 			m.voters[gid] = wanted
 			m.copied += int64(len(arriving)) * m.bytes(gid)

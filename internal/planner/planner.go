@@ -63,14 +63,16 @@ type Group struct {
 	Left    bool // it was told to leave, or abandoned
 	Led     bool // it has a leader, who has reported the rest
 	Members []Member
-	Settled bool // it has applied the newest config, and none of its shards is moving
+	Stored  int64 // bytes of the leader's replica on disk; 0 if unknown
+	Settled bool  // it has applied the newest config, and none of its shards is moving
 }
 
 // Member is a server of a Raft group.
 type Member struct {
-	Host  string
-	Voter bool
-	Live  bool // this very server runs and answers
+	Host    string
+	Voter   bool
+	Live    bool  // this very server runs and answers
+	Stalled int64 // for how long it has taken nothing of what it lacks
 }
 
 // Load is what a shard holds and serves.
@@ -107,7 +109,7 @@ type Step struct {
 	Bytes    int64     // what it copies, each shard once
 	Action   string    // "move group 1002 from a to d"
 	Reason   string    // "a is draining"
-	Waiting  string    // why it has not started; "" if it has, or does with this Decision
+	Waiting  string    // why it makes no progress; "" if it does, or starts with this Decision
 }
 
 // String returns the step as one line.
@@ -137,7 +139,7 @@ func BytesLeft(in Input) (total int64) {
 	}
 	c.aim()
 	c = c.refine()
-	c.batch = len(in.Config.Owners)
+	c.forecast = true
 	for _, m := range c.planShards() {
 		bytes := c.load(int(m.id)).Bytes
 		total += bytes

@@ -21,6 +21,9 @@ import (
 //	pinned NAME... gid=    a group that has formed on hosts with its role
 //	down NAME..., up NAME..., remove NAME..., leave gid=, pause, resume, new-leader
 //	break NAME             its groups' replicas do not run
+//	disk NAME... MiB= [min-free=MiB]   the space for its replicas
+//	stall NAME             copies to it make no progress
+//	stored percent=        what shards take on disk
 //	voters n=              the wanted count of all groups
 //	min-groups n=, finalize
 //	load [MiB=] [traffic=] [gid=] [first=]   of each shard, or the first few of one group
@@ -78,6 +81,15 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 		}
 	case "break":
 		m.broken = names[0]
+	case "disk":
+		for _, name := range names {
+			m.disks[name] = int64(number(t, d, "MiB", 0)) << 20
+			m.hosts[name].MinFree = int64(number(t, d, "min-free", 0)) << 20
+		}
+	case "stall":
+		m.stalled = names[0]
+	case "stored":
+		m.ratio = float64(number(t, d, "percent", 0)) / 100
 	case "new-leader":
 		m.in.Memory = Memory{}
 	case "remove":

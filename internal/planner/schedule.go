@@ -28,11 +28,11 @@ func (c *cluster) schedule() Plan {
 		cluster: c, decision: layout.Decision{Layout: c.in.Layout.Next(), Config: c.in.Config.Num},
 		next: map[*group][]*host{}, taken: map[*group]bool{}, receiving: map[*host]*group{},
 	}
+	moves := c.planShards()
 	for _, g := range c.groups {
 		s.next[g] = g.hosts
 		s.underWay(g)
 	}
-	moves := c.planShards()
 	later := slices.IndexFunc(c.changes, func(ch change) bool { return ch.urgency == evenOut })
 	if later < 0 {
 		later = len(c.changes)
@@ -59,9 +59,7 @@ func (c *cluster) schedule() Plan {
 func (s *scheduler) underWay(g *group) {
 	add := func(ch change) {
 		step := ch.step()
-		if g.formed && !g.Led {
-			step.Waiting = g.name() + " has no leader"
-		}
+		step.Waiting = s.holdup(ch)
 		s.steps = append(s.steps, step)
 	}
 	switch {
@@ -90,12 +88,27 @@ func (s *scheduler) underWay(g *group) {
 	}
 }
 
+// holdup says why a logged change makes no progress; "" if it does.
+func (s *scheduler) holdup(ch change) string {
+	switch g := ch.group; {
+	case g.formed && !g.Led:
+		return g.name() + " has no leader"
+	case ch.to != nil:
+		return s.stall(g, ch.to)
+	case ch.kind == CreateGroup:
+		return cmp.Or(apply(g.hosts, func(h *host) string { return s.stall(g, h) })...)
+	case ch.kind == RetireGroup && g.shards > 0 && s.noRoom != nil:
+		return s.noRoom.lacksRoom()
+	}
+	return ""
+}
+
 // whyOff says why a logged change takes a replica off a host, as far as that still shows.
 func (s *scheduler) whyOff(g *group, h *host) string {
 	if h.draining {
 		return h.Name + " is draining"
 	}
-	return cmp.Or(s.lost(g, h), "it evens out hosts and zones")
+	return cmp.Or(s.lost(g, h), h.diskTrouble(), "it evens out hosts and zones")
 }
 
 // start puts a change into the decision, unless it has to wait.

@@ -23,6 +23,14 @@ type shardMove struct {
 	reason   string
 }
 
+// batch is how many shards one config moves.
+func (c *cluster) batch() int {
+	if c.forecast {
+		return len(c.in.Config.Owners)
+	}
+	return max(8, len(c.in.Config.Owners)/64)
+}
+
 // planShards returns the next moves: out of leaving groups, else to fill groups after
 // the hosts have changed, else for load that has stayed uneven.
 func (c *cluster) planShards() []shardMove {
@@ -110,6 +118,10 @@ func (s *scheduler) moveShards(moves []shardMove) (filling string) {
 	}
 	if !s.in.Layout.Filling {
 		return filling
+	}
+	// A host that has enough space left simply stays below its share.
+	if h := s.noRoom; h != nil && (h.low() || s.reclaiming() > 0) {
+		wait = cmp.Or(wait, h.lacksRoom())
 	}
 	switch {
 	case s.in.Ring || len(s.steps) == 0 && wait == "" && (s.measured() || len(takers) == 0):

@@ -31,7 +31,7 @@ func (c *cluster) aim() {
 	c.retireSurplus()
 	c.apportion()
 	groups := filter(c.groups, func(g *group) bool { return g.known })
-	for _, pass := range []func(*group){c.replace, c.resize, c.drain, c.spread} {
+	for _, pass := range []func(*group){c.replace, c.resize, c.drain, c.relieve, c.spread} {
 		for _, g := range groups {
 			pass(g)
 		}
@@ -76,7 +76,7 @@ func (g *group) reseat(from, to *host) {
 	}
 	if to != nil {
 		to.replicas += g.counts()
-		to.incoming += g.bytes
+		to.incoming = to.added(g)
 	}
 }
 
@@ -108,11 +108,22 @@ func (c *cluster) replace(g *group) {
 	for _, h := range g.hosts {
 		switch reason := c.lost(g, h); {
 		case reason == "":
+			c.redirect(g, h)
 		case h.removed && c.pick(g, h) == nil && len(g.target) > 1:
 			c.move(g, h, nil, repair, reason)
 		default:
 			c.relocate(g, h, repair, reason)
 		}
+	}
+}
+
+// redirect sends a copy that makes no progress to another host, if there is a better one.
+func (c *cluster) redirect(g *group, h *host) {
+	if !h.Auto || !g.has(h, stalledCopy) {
+		return
+	}
+	if to := c.pick(g, h); to != nil && !to.stalled && !to.Short {
+		c.move(g, h, to, repair, c.stall(g, h))
 	}
 }
 
@@ -132,7 +143,7 @@ func (c *cluster) lost(g *group, h *host) string {
 	case c.failed(g, h):
 		return "the replica on " + h.Name + " has been down for over " + duration(c.in.Timing.ReplaceAfter)
 	case h.Auto && h.Short && g.Led && g.GID != 0 && !g.has(h, voter):
-		return "the disk of " + h.Name + " is nearly full"
+		return h.diskTrouble()
 	}
 	return ""
 }
@@ -187,7 +198,7 @@ func (c *cluster) spread(g *group) {
 			break
 		}
 		from := c.worst(g, crowded)
-		if to := c.pick(g, from); to != nil && g.inZone(to, from) < limit {
+		if to := c.pick(g, from); to != nil && c.suits(to, g) && g.inZone(to, from) < limit {
 			c.move(g, from, to, settled, fmt.Sprintf("zone %s has %d of its %d voters", from.Zone, g.inZone(from, nil), len(g.target)))
 		}
 	}
@@ -195,7 +206,7 @@ func (c *cluster) spread(g *group) {
 		if g.GID != 0 || !from.Auto || from.Seed {
 			continue
 		}
-		if to := c.pick(g, from); to != nil && to.Seed && g.inZone(to, from) < limit {
+		if to := c.pick(g, from); to != nil && to.Seed && c.suits(to, g) && g.inZone(to, from) < limit {
 			c.move(g, from, to, settled, "gossip.join names "+to.Name)
 		}
 	}
@@ -234,7 +245,7 @@ func (c *cluster) evenOnce(hosts []*host) bool {
 // movable returns the group whose replica is best moved between two hosts, or nil.
 func (c *cluster) movable(from, to *host) *group {
 	groups := filter(c.groups, func(g *group) bool {
-		return g.counts() > 0 && (g.known || !g.formed) && slices.Contains(g.target, from) && c.accepts(to, g) &&
+		return g.counts() > 0 && (g.known || !g.formed) && slices.Contains(g.target, from) && c.accepts(to, g) && c.suits(to, g) &&
 			!slices.ContainsFunc(g.target, func(h *host) bool { return !h.live }) &&
 			(to.zone() == from.zone() || g.inZone(to, from) < c.zoneLimit(g))
 	})

@@ -32,8 +32,15 @@ func (c *cluster) warn() {
 		if h.broken && h.Auto {
 			say("a replica did not open on %s, so it gets none for %s: see its log, then restart it", h.Name, duration(c.in.Timing.Rest))
 		}
-		if h.live && h.Auto && h.Short {
+		if h.stalled && h.Auto {
+			say("a copy to %s made no progress, so other hosts are preferred for %s: see its log", h.Name, duration(c.in.Timing.Uneven))
+		}
+		switch {
+		case !h.live || !h.Auto:
+		case h.Short:
 			say("the disk of %s is nearly full, so it takes no replicas or shards: make room or add a host", h.Name)
+		case h.low():
+			say("%s, and writes are refused below %s: make room or add a host", h.lacksRoom(), size(h.minFree()))
 		}
 		for _, gid := range filter(h.Roles, c.in.Layout.IsRetired) {
 			say("%s has the role of group %d, which is retired: choose another number in roles.groups", h.Name, gid)

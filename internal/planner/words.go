@@ -69,3 +69,7 @@ func (ch change) step() Step {
 	}
 	return s
 }
+
+func (h *host) lacksRoom() string {
+	return fmt.Sprintf("%s has only %s of free disk", h.Name, size(h.Free))
+}

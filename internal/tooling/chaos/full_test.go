@@ -29,7 +29,7 @@ const (
 	fullClients = 8
 )
 
-// disks is a cluster of three nodes, each with a small disk of its own.
+// disks is a cluster of nodes, each with a small disk of its own.
 type disks struct {
 	t       *testing.T
 	cluster *harness.Cluster
@@ -40,22 +40,29 @@ type disks struct {
 // newDisks starts the cluster; group 1 is on all nodes, the ctrler too.
 func newDisks(t *testing.T) *disks {
 	t.Helper()
-	root, err := os.MkdirTemp("", "shardkv-full-")
-	must(t, err)
-	d := &disks{t: t, start: time.Now()}
 	specs := harness.Three(1)
 	for i := range specs {
 		specs[i].Extra = "[client]\ntimeout = \"1s\"\n" // so that a prober in doubt asks again while the disk is full
 	}
-	d.cluster, err = harness.New(root, harness.Settings{Name: "full", Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
+	d := mountDisks(t, fullSize, harness.Settings{Name: "full", Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs)
+	must(t, d.cluster.Start())
+	must(t, d.cluster.AwaitServing(formBound))
+	return d
+}
+
+// mountDisks gives each node a disk of that size, and starts none.
+func mountDisks(t *testing.T, size string, settings harness.Settings, specs []harness.Spec) *disks {
+	t.Helper()
+	root, err := os.MkdirTemp("", "shardkv-full-")
+	must(t, err)
+	d := &disks{t: t, start: time.Now()}
+	d.cluster, err = harness.New(root, settings, specs...)
 	must(t, err)
 	for _, n := range d.cluster.Nodes {
 		must(t, os.MkdirAll(n.Dir, 0o755))
-		must(t, syscall.Mount("full", n.Dir, "tmpfs", 0, "size="+fullSize))
+		must(t, syscall.Mount("full", n.Dir, "tmpfs", 0, "size="+size))
 	}
 	t.Cleanup(func() { d.close(root) })
-	must(t, d.cluster.Start())
-	must(t, d.cluster.AwaitServing(formBound))
 	return d
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/diskspace"
 	"shardkv/internal/layout"
 	"shardkv/internal/planner"
 	"shardkv/internal/shard"
@@ -124,7 +125,7 @@ func (w *world) input(leader *host) planner.Input {
 	}
 	for _, h := range w.hosts {
 		if h.reaches(leader) {
-			in.Hosts = append(in.Hosts, planner.Host{Name: h.name, Host: h.Host, Free: 1 << 40, Short: h.short, Holds: slices.Collect(maps.Keys(h.replicas))})
+			in.Hosts = append(in.Hosts, planner.Host{Name: h.name, Host: h.Host, Free: w.free(h), Short: w.short(h), Holds: slices.Collect(maps.Keys(h.replicas))})
 		}
 	}
 	for gid, g := range w.groups {
@@ -132,7 +133,7 @@ func (w *world) input(leader *host) planner.Input {
 		if seen.Led {
 			seen.Settled = g.config == in.Config.Num && len(g.pulling)+len(g.giving) == 0
 			for _, s := range g.servers {
-				seen.Members = append(seen.Members, planner.Member{Host: s.host.name, Voter: s.voter, Live: g.reaches(s)})
+				seen.Members = append(seen.Members, planner.Member{Host: s.host.name, Voter: s.voter, Live: g.reaches(s), Stalled: 1000 * s.stalled})
 			}
 		}
 		in.Groups = append(in.Groups, seen)
@@ -192,9 +193,12 @@ func (w *world) judgeHost(h *host, before, after layout.Layout) {
 		}
 		if added++; g != nil {
 			snapshots++
+			if owned := w.bytesOf(gid, w.state.Newest().Owners); w.free(h) < diskspace.ForCopy(owned) {
+				w.fail("LIMIT: %s would refuse the %d bytes of group %d", h.name, owned, gid)
+			}
 		}
 	}
-	if added > 0 && (!h.up || h.short || assigned > h.MaxReplicas || snapshots > 1 || slices.Contains(before.Draining, h.name)) {
-		w.fail("LIMIT: %s (up %t, short %t) gets %d more replicas, %d by snapshot, and has %d", h.name, h.up, h.short, added, snapshots, assigned)
+	if added > 0 && (!h.up || w.short(h) || assigned > h.MaxReplicas || snapshots > 1 || slices.Contains(before.Draining, h.name)) {
+		w.fail("LIMIT: %s (up %t, short %t) gets %d more replicas, %d by snapshot, and has %d", h.name, h.up, w.short(h), added, snapshots, assigned)
 	}
 }

@@ -18,10 +18,11 @@ type group struct {
 }
 
 type server struct {
-	id    string
-	host  *host
-	voter bool
-	lag   int // ticks until it has caught up
+	id      string
+	host    *host
+	voter   bool
+	lag     int   // ticks until it has caught up
+	stalled int64 // ticks for which it has refused its snapshot
 }
 
 func (s *server) replica(g *group) *replica {
@@ -61,6 +62,7 @@ func (w *world) found(gid shard.GID, hosts []*host) {
 	g := &group{gid: gid, config: w.state.Newest().Num, pulling: map[int]shard.GID{}, giving: map[int]bool{}}
 	for _, h := range hosts {
 		g.servers = append(g.servers, &server{id: h.replicas[gid].server, host: h, voter: true})
+		h.replicas[gid].filled = true
 	}
 	w.groups[gid] = g
 }
@@ -98,7 +100,7 @@ func (w *world) runGroup(g *group) {
 	var servers []reconcile.Server
 	for _, s := range g.servers {
 		if g.reaches(s) {
-			s.lag, s.replica(g).epoch = max(0, s.lag-1), 1
+			w.replicate(g, s)
 		}
 		servers = append(servers, reconcile.Server{ID: s.id, Name: s.host.name, Voter: s.voter, Reachable: g.reaches(s), CaughtUp: s.lag == 0})
 	}
@@ -189,10 +191,16 @@ func (w *world) moveShards() {
 				}
 			}
 		}
+		if len(g.pulling) == 0 || w.refusesData(g) {
+			continue
+		}
 		for id := range w.holder {
 			from, pulls := g.pulling[id]
 			if donor := w.groups[from]; pulls && donor.giving[id] && donor.config == g.config && g.leader.reaches(donor.leader) && (w.quiet || w.chance(70)) {
 				w.holder[id], w.changed = gid, w.now
+				for _, s := range donor.servers {
+					s.host.disk.garbage += w.loads[id].Bytes
+				}
 				delete(g.pulling, id)
 				delete(donor.giving, id)
 			}

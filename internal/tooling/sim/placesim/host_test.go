@@ -14,7 +14,7 @@ type host struct {
 	layout.Host
 	up, dead bool
 	side     int // of a partition
-	short    bool
+	disk     disk
 	slow     int // ticks, at most, for which it acts on old news
 
 	replicas map[shard.GID]*replica
@@ -27,6 +27,7 @@ type replica struct {
 	server string
 	epoch  uint64
 	closed bool
+	filled bool // it has its group's data
 
 	answer *layout.Membership // on its way from the leader
 	due    int64
@@ -40,6 +41,7 @@ func (w *world) newID() string {
 func (w *world) join() *host {
 	h := &host{name: fmt.Sprintf("h%02d", len(w.hosts)), up: true, slow: []int{1, 3, 30}[w.rng.IntN(3)], replicas: map[shard.GID]*replica{}}
 	h.Host = layout.Host{ID: w.newID(), Auto: true, Weight: []float64{1, 1, 1, 2}[w.rng.IntN(4)], MaxReplicas: w.maxReplicas}
+	h.disk = w.newDisk()
 	if w.zones > 0 {
 		h.Zone = fmt.Sprint("z", (len(w.hosts)+w.rng.IntN(4)/3)%w.zones)
 	}
@@ -78,6 +80,9 @@ func (w *world) delay(h *host) int64 {
 }
 
 func (w *world) runHost(h *host) {
+	if w.now%5 == 0 {
+		h.disk.garbage = 0
+	}
 	if w.now >= h.fetchAt && h.reaches(w.groups[0].leader) {
 		h.layout, h.fetchAt = w.state.Layout(), w.delay(h)
 	}

@@ -79,13 +79,14 @@ func TestSeeds(t *testing.T) {
 		"join", "crash", "death", "wipe", "partition", "zone outage", "conversion", "count change", "pause",
 		"drain", "drain refused", "drained", "group created", "group retired", "shards moved", "moved for load",
 		"swap", "swap interrupted", "handover", "replica deleted", "replica reopened",
+		"disk filled", "snapshot refused", "rest with a full disk",
 	}, func(r *trial) { newWorld(r).run() })
 }
 
 type world struct {
 	*trial
 	zones, voters, maxReplicas int
-	quiet                      bool
+	quiet, smallDisks          bool
 
 	hosts  []*host
 	groups map[shard.GID]*group
@@ -115,6 +116,10 @@ func newWorld(r *trial) *world {
 	}
 	w.apply(placement.CreateCluster{Cluster: placement.Cluster{ID: "c", Shards: shards, Placement: rule, CtrlerReplicas: 3, GroupReplicas: w.voters}})
 	w.apply(placement.Upgrade{To: version.V3})
+	if r.chance(70) {
+		w.apply(placement.Upgrade{To: version.V4})
+		w.smallDisks = r.chance(60)
+	}
 	pinned := r.chance(30)
 	var founders []*host
 	for i := range max(3, w.voters) {
@@ -137,11 +142,7 @@ func (w *world) run() {
 		w.tick()
 	}
 	w.heal()
-	for w.now-w.changed < restTicks || len(w.plan.Steps) > 0 {
-		if w.tick(); w.now > faultTicks+quietTicks {
-			w.fail("CONVERGE: last change at %d, plan %q", w.changed, w.plan.Steps)
-		}
-	}
+	w.converge()
 	w.checkRest()
 	for rested := w.changed; w.now < rested+3*restTicks; {
 		if w.groups[0].depose(); w.changed != rested { // A new leader has no memory.
@@ -149,6 +150,18 @@ func (w *world) run() {
 		}
 		for range restTicks / 2 {
 			w.tick()
+		}
+	}
+	w.fillOneDisk()
+}
+
+// converge runs until the cluster is at rest.
+func (w *world) converge() {
+	deadline := w.now + quietTicks
+	for w.now-w.changed < restTicks || len(w.plan.Steps) > 0 {
+		w.tick()
+		if w.now > deadline {
+			w.fail("CONVERGE: last change at %d, plan %q", w.changed, w.plan.Steps)
 		}
 	}
 }
@@ -201,8 +214,9 @@ func (w *world) disturb() {
 		}
 	case n < 70:
 		for _, h := range w.hosts {
-			h.side, h.short = 0, false
+			h.side = 0
 		}
+		h.disk.foreign, h.disk.refuses = 0, false
 	case n < 75:
 		w.drain(h)
 	case n < 85 && !h.Auto:
@@ -214,8 +228,10 @@ func (w *world) disturb() {
 		w.apply(w.state.Layout().Pause(true))
 	case n > 85 && n < 100 && w.state.Layout().Paused:
 		w.apply(w.state.Layout().Pause(false))
-	case n == 100:
-		h.short = true
+	case n == 100 || n == 105:
+		w.fillDisk(h)
+	case n == 106:
+		h.disk.refuses = true
 	case n == 101 && w.voters > 1 && w.chance(50):
 		w.voters = 8 - w.voters
 		w.note("count change", w.voters)
@@ -239,7 +255,8 @@ func (w *world) heal() {
 	w.quiet, w.changed = true, w.now
 	usable := 0
 	for _, h := range w.hosts {
-		h.up, h.side, h.short = !h.dead, 0, false
+		h.up, h.side = !h.dead, 0
+		h.disk.foreign, h.disk.refuses = 0, false
 		if h.up && h.Auto && !slices.Contains(w.state.Layout().Draining, h.name) {
 			usable++
 		}

@@ -1,0 +1,231 @@
+//go:build chaos
+
+package chaos
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"shardkv/internal/durable"
+	"shardkv/internal/tooling/chaos/history"
+	"shardkv/internal/tooling/chaos/load"
+	"shardkv/internal/tooling/harness"
+	"shardkv/node/api"
+)
+
+// These are in MiB. Disks of this size are short below 448 MiB.
+const (
+	autoDiskSize = 3500
+	shortFree    = 400
+	lowFree      = 585
+)
+
+// autoDisks is a cluster of automatic hosts with small disks, under checked clients.
+type autoDisks struct {
+	*disks
+	load *load.Load
+	stop func()
+}
+
+// newAutoDisks forms a cluster from the first of so many hosts. The first host has the clients.
+func newAutoDisks(t *testing.T, hosts, first, dataMiB int) *autoDisks {
+	specs := harness.Automatic(hosts)
+	for i := range specs {
+		specs[i].Zone = ""
+	}
+	settings := harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3, RebalanceAfter: "3s", ReplaceAfter: "20s"}
+	d := &autoDisks{disks: mountDisks(t, fmt.Sprint(autoDiskSize, "m"), settings, specs)}
+	must(t, d.cluster.Start(d.cluster.Nodes[:first]...))
+	d.awaitEven("formed")
+	d.write("bulk", 16*dataMiB, 64<<10)
+	must(t, load.Fill(d.targets()[:1], 50))
+	d.load = load.Start(1, 1, func() []load.Target { return d.targets()[:1] })
+	d.stop = sync.OnceFunc(d.load.Stop)
+	t.Cleanup(d.stop)
+	return d
+}
+
+// write sets keys to values that do not compress.
+func (d *autoDisks) write(prefix string, keys, size int) {
+	d.t.Helper()
+	c := &harness.Client{Addr: d.cluster.Nodes[0].Client}
+	defer c.Close()
+	value := make([]byte, size)
+	for i := range keys {
+		rand.Read(value)
+		must(d.t, harness.Await(fullRecover, func(context.Context) error {
+			_, _, err := c.Do("SET", fmt.Sprint(prefix, i), string(value))
+			return err
+		}))
+	}
+}
+
+// leaveFree resizes the disk of each named host so that so many MiB are free. To a node this
+// is like the files of another program, and it takes no memory.
+func (d *autoDisks) leaveFree(names string, mib int64) {
+	d.t.Helper()
+	for _, name := range names {
+		dir := d.cluster.Node(string(name)).Dir
+		free, total, err := durable.Space(dir)
+		must(d.t, err)
+		must(d.t, syscall.Mount("full", dir, "tmpfs", syscall.MS_REMOUNT, fmt.Sprint("size=", total-free+mib<<20)))
+	}
+}
+
+// await waits for a status that passes a test, and logs the disks.
+func (d *autoDisks) await(what string, test func(context.Context, api.Status) bool) (s api.Status) {
+	d.t.Helper()
+	var last api.Status
+	err := harness.Await(restBound, func(ctx context.Context) (err error) {
+		wait(ctx, time.Second)
+		s, err = d.cluster.Nodes[0].Status(ctx)
+		if err == nil {
+			last = s
+		}
+		if err != nil || !test(ctx, s) {
+			return fmt.Errorf("%s: plan %+v, problems %q, warnings %q, %v", what, last.Plan, last.Problems, last.Warnings, err)
+		}
+		return nil
+	})
+	for _, m := range last.Members {
+		free, _, _ := durable.Space(d.cluster.Node(m.Node).Dir)
+		what += fmt.Sprintf("; %s %v %d MiB", m.Node, m.Groups, free>>20)
+	}
+	d.note("%s", what)
+	must(d.t, err)
+	return s
+}
+
+// awaitEven waits until the plan is done and every running host has a part of the data.
+func (d *autoDisks) awaitEven(what string) api.Status {
+	d.t.Helper()
+	return d.await(what, func(ctx context.Context, _ api.Status) bool {
+		_, err := d.cluster.AtRest(ctx)
+		return err == nil
+	})
+}
+
+// awaitAtMost waits until the plan is done and a host is in at most so many groups.
+func (d *autoDisks) awaitAtMost(what, name string, most int) api.Status {
+	d.t.Helper()
+	return d.await(what, func(_ context.Context, s api.Status) bool {
+		groups, _ := heldBy(s, name)
+		return len(s.Plan) == 0 && len(s.Groups) > 0 && groups <= most
+	})
+}
+
+func heldBy(s api.Status, name string) (groups, shards int) {
+	for _, g := range s.Groups {
+		if slices.ContainsFunc(g.Servers, func(r api.Server) bool { return r.Node == name }) {
+			groups++
+			shards += g.Shards
+		}
+	}
+	return groups, shards
+}
+
+func (d *autoDisks) expectCLI(status int, text string, args ...string) {
+	d.t.Helper()
+	out, errs, got := d.cluster.Nodes[0].CLI(restBound, args...)
+	if got != status || !strings.Contains(out+errs, text) {
+		d.t.Fatalf("%q: exit status %d\n%s%s", args, got, out, errs)
+	}
+}
+
+func (d *autoDisks) judge() {
+	d.t.Helper()
+	d.write("end", 100, 8)
+	d.stop()
+	j := d.load.Judge(d.t.Context(), history.Options{Dir: d.t.ArtifactDir()})
+	faults := append(j.Faults, load.Filled(d.targets()[:1], 50)...)
+	if len(faults) > 0 || j.Report.Verdict() != history.Legal {
+		d.t.Errorf("the history is %v; %q", j.Report.Verdict(), faults)
+	}
+	d.expectCLI(0, "", "verify")
+}
+
+// Replicas leave a disk that fills up, and a repair avoids it.
+func TestAutoDiskFills(t *testing.T) {
+	d := newAutoDisks(t, 5, 5, 50)
+	d.leaveFree("b", lowFree)
+	d.awaitAtMost("b is low", "b", 2)
+	d.leaveFree("b", 100)
+	d.awaitAtMost("b is full", "b", 0)
+	d.write("full", 100, 8)
+
+	d.leaveFree("b", lowFree)
+	must(t, d.cluster.Node("e").Kill())
+	if groups, _ := heldBy(d.awaitAtMost("e is replaced", "e", 0), "b"); groups > 0 {
+		t.Errorf("%d repairs went to the fullest host", groups)
+	}
+	d.expectCLI(0, "", "node", "remove", "e")
+
+	// With two of four disks short, a step has no host and counts for the alert.
+	d.leaveFree("bd", shortFree)
+	d.await("no host has room", func(ctx context.Context, s api.Status) bool {
+		leader := d.cluster.Node(s.Ctrler.Leader)
+		if leader == nil {
+			return false
+		}
+		m, _ := leader.Metrics(ctx)
+		return m[`shardkv_plan_steps{state="running"}`] == 0 && m[`shardkv_plan_steps{state="waiting"}`] > 0 &&
+			strings.Contains(fmt.Sprint(s.Plan), "of free disk")
+	})
+	d.expectCLI(1, "of free disk", "node", "drain", "c")
+
+	d.leaveFree("bd", autoDiskSize)
+	d.awaitEven("room again")
+	d.judge()
+}
+
+// With 30 % of each disk free, groups are split, a fourth host takes its share, a group is
+// retired and a host is drained. No disk runs short meanwhile.
+func TestAutoDisksMostlyFull(t *testing.T) {
+	d := newAutoDisks(t, 4, 3, 300)
+	d.leaveFree("abc", autoDiskSize*3/10)
+	d.await("split", func(_ context.Context, s api.Status) bool { return len(s.Groups) > 1 })
+
+	must(t, d.cluster.Node("d").Start())
+	d.leaveFree("d", autoDiskSize/2)
+	s := d.awaitEven("d has joined")
+	if _, shards := heldBy(s, "d"); shards < d.cluster.Shards/2 || len(s.Groups) > 5 {
+		t.Errorf("d holds %d shards, and there are %d groups", shards, len(s.Groups))
+	}
+	d.expectCLI(0, "", "node", "drain", "c", "--wait")
+	_, err := d.cluster.Node("c").ExitCode()
+	must(t, err)
+	d.awaitEven("c is drained")
+	for _, n := range d.cluster.Nodes {
+		if strings.Contains(n.LogTail(1<<20), "disk space is short") {
+			t.Errorf("%s has logged a short disk", n.Name)
+		}
+	}
+	d.judge()
+}
+
+// A snapshot needs no room at its sender, and little more than its size at its receiver.
+func TestAutoDiskShortSenders(t *testing.T) {
+	const dataMiB = 250
+	d := newAutoDisks(t, 4, 3, dataMiB)
+	d.leaveFree("abc", shortFree)
+	d.leaveFree("d", lowFree)
+	d.await("the disks are short", func(_ context.Context, s api.Status) bool { return len(s.Plan) > 0 })
+	must(t, d.cluster.Node("d").Start())
+	d.await("d has no room", func(_ context.Context, s api.Status) bool {
+		return strings.Contains(fmt.Sprint(s.Plan), "d needs")
+	})
+	d.leaveFree("d", lowFree+dataMiB*5/4)
+	d.await("d votes", func(_ context.Context, s api.Status) bool {
+		return len(s.Groups) > 0 && slices.ContainsFunc(s.Groups[0].Servers, func(r api.Server) bool { return r.Node == "d" && r.Voter })
+	})
+	d.expectCLI(0, "", "rebalance", "pause")
+	d.leaveFree("abcd", autoDiskSize)
+	d.judge()
+}
