@@ -123,3 +123,6 @@ const KindTornKeys Kind = 184
 
 // KindSyncTime compares the speed of two disks, from package slowdisk. It needs cluster version 4.
 const KindSyncTime Kind = 197
+
+// KindStoredBytes asks for a replica's size on disk, from package rebalance. It needs cluster version 4.
+const KindStoredBytes Kind = 207

@@ -37,6 +37,7 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 	add := func(gid shard.GID, left bool) {
 		g := s.groupOf(t, gid, in.Config.Num)
 		g.Voters, g.Shrink, g.Left = state.Hosts().Wanted(cluster, gid), state.Hosts().Voters[gid] > 0, left
+		g.Stored = r.loads.storedBy(gid, in.Config.Owners)
 		in.Groups = append(in.Groups, g)
 	}
 	add(0, false)
@@ -81,7 +82,9 @@ func (s *Service) groupOf(t *peers.Table, gid shard.GID, newest uint64) planner.
 	g.Led, g.Settled = true, gid == 0 || leader.Config == newest && moving == 0
 	for _, server := range leader.Servers {
 		live := slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool { return h.Server == server.ID && h.Fault == "" })
-		g.Members = append(g.Members, planner.Member{Host: s.cfg.Peers.Name(shard.NodeOf(server.ID)), Voter: server.Voter, Live: live})
+		g.Members = append(g.Members, planner.Member{
+			Host: s.cfg.Peers.Name(shard.NodeOf(server.ID)), Voter: server.Voter, Live: live, Stalled: server.StandsStill.Milliseconds(),
+		})
 	}
 	return g
 }

@@ -87,6 +87,6 @@ func (s *Service) simulate(ctx context.Context, c *ctrler.Replica, r round, o or
 	if o.Drain == "" {
 		return nil, c.State().Layout().Pause(o.Paused), nil
 	}
-	r.loads = s.measure(ctx, r.loads)
+	r.loads = s.measure(ctx, r.loads, c.State().Version())
 	return planner.Drain(s.input(c, r), o.Drain)
 }

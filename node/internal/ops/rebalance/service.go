@@ -34,6 +34,7 @@ var errNoLeader = errors.New("no leader is known")
 var (
 	inputCall      = peercall.New(transport.KindPlannerInput, peercall.Empty, peercall.JSON[planner.Input]())
 	orderCall      = peercall.New(transport.KindPlannerOrder, peercall.JSON[order](), peercall.JSON[outcome]())
+	storedCall     = peercall.New(transport.KindStoredBytes, peercall.Wire(appendGID, shard.ReadGID), peercall.JSON[int64]())
 	membershipCall = peercall.New(transport.KindMembership, peercall.Wire(appendGID, shard.ReadGID), peercall.JSON[*layout.Membership]())
 )
 
@@ -74,6 +75,7 @@ func New(c Config) *Service {
 	inputCall.Handle(c.Net, s.serveInput)
 	orderCall.Handle(c.Net, s.serveOrder)
 	membershipCall.Handle(c.Net, s.serveMembership)
+	storedCall.Handle(c.Net, s.serveStored)
 	return s
 }
 
@@ -110,7 +112,7 @@ func (s *Service) plan(ctx context.Context) (busy bool) {
 	if c == nil || c.State().Version() < version.V3 || c.State().Layout().Num == 0 && !anyAutomatic(s.cfg.Peers.Table()) {
 		return false
 	}
-	r.loads = s.measure(ctx, r.loads)
+	r.loads = s.measure(ctx, r.loads, c.State().Version())
 	plan := planner.Next(s.input(c, r))
 	begun := slices.DeleteFunc(plan.Steps, func(step planner.Step) bool { return step.Waiting != "" })
 	if plan.Decision == nil || s.decide(ctx, c, *plan.Decision, begun, r.begun) {
