@@ -58,8 +58,9 @@ const (
 type submission struct {
 	batches  []machine.EncodedBatch
 	commands int
-	steps    int // of transactions, among the commands
+	steps    int // of transactions, and wide batches
 	clients  int // commands that are likely to be followed by another
+	surplus  int // commands of wide batches, other than their first
 	bytes    int
 	weight   int  // bytes, and what the commands write beside them
 	held     bool // it leaves only with another one, or after a flush
@@ -73,6 +74,12 @@ func newSubmission(batches []machine.EncodedBatch) *submission {
 	var last txn.ID
 	for _, b := range batches {
 		s.commands, s.bytes, s.weight = s.commands+b.Commands, s.bytes+len(b.Data), s.weight+b.Weight
+		if b.WideKeys != nil { // it stands for a transaction, whose client may send one command next
+			s.steps++
+			s.clients++
+			s.surplus += max(b.Commands-1, 0)
+			continue
+		}
 		if b.Step == nil {
 			s.clients += b.Commands
 			continue
@@ -97,6 +104,7 @@ type queue struct {
 	commands int            // in list
 	steps    int            // in list
 	bytes    int            // in list
+	surplus  int            // in list
 	held     int            // submissions in list
 	most     int64          // bytes at which put refuses
 	pool     fairshare.Pool // may lower that for large submissions
@@ -145,6 +153,7 @@ func (q *queue) limit(s *submission) int64 {
 // count adds a submission to the sums of the list, or with -1 takes it out.
 func (q *queue) count(s *submission, sign int) {
 	q.commands, q.steps, q.bytes = q.commands+sign*s.commands, q.steps+sign*s.steps, q.bytes+sign*s.bytes
+	q.surplus += sign * s.surplus
 	if s.held {
 		q.held += sign
 	}
@@ -195,8 +204,11 @@ func (q *queue) idle() bool {
 
 // due says whether an entry should leave now.
 func (q *queue) due() bool {
-	return len(q.list) > q.held && (q.full() || q.flying == 0 && (q.commands >= q.want || q.steps > 0 && q.skip > 0))
+	return len(q.list) > q.held && (q.full() || q.flying == 0 && (q.arrived() >= q.want || q.steps > 0 && q.skip > 0))
 }
+
+// arrived returns the commands that wait, with a wide batch counting as one.
+func (q *queue) arrived() int { return q.commands - q.surplus }
 
 // full says whether what waits is worth an entry beside those under way.
 func (q *queue) full() bool { return q.commands >= fillCommands || q.bytes >= fillBytes }
@@ -243,7 +255,7 @@ func (q *queue) landed(clients int, took time.Duration, telling bool) {
 	q.usual += (float64(min(clients, fillCommands)) - q.usual) / usualOf
 	if q.flying--; q.flying == 0 && q.commands < fillCommands {
 		q.joined = 0
-		q.want = ((clients+q.commands)*gatherPercent + 50) / 100 // rounded
+		q.want = ((clients+q.arrived())*gatherPercent + 50) / 100 // rounded
 		wait := min(gatherFactor*took, gatherTimeout)
 		if busy {
 			wait = min(busyGather*took, busyTimeout)
@@ -280,5 +292,6 @@ func (q *queue) close() {
 		s.finish(nil, ErrClosed)
 	}
 	q.list, q.commands, q.steps, q.bytes, q.held = nil, 0, 0, 0, 0
+	q.surplus = 0
 	q.cond().Broadcast()
 }

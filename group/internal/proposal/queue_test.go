@@ -297,3 +297,18 @@ func TestHeldBatchesShareTheNextEntry(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, the command after a lone client's EXEC waits for others that never come.
+func TestWideBatchIsOneClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := queue{most: roomy}
+		must(t, q.put(newSubmission([]machine.EncodedBatch{{Commands: 5, WideKeys: make([][]byte, 5)}})))
+		q.landed(q.take()[0].clients, time.Millisecond, true)
+		must(t, q.put(commands(1)))
+		start := time.Now()
+		q.take()
+		if waited := time.Since(start); waited != 0 {
+			t.Errorf("the next entry waited %v", waited)
+		}
+	})
+}
