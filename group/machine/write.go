@@ -68,11 +68,16 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	m.upkeep.report(m.version, w.DB, w.Key, v)
 }
 
-// elementPrefix returns the prefix of a collection, given the row of its key.
+// elementPrefix returns the prefix of a collection, given the row of its key. It is short enough to be
+// inlined, which keeps the prefix off the heap.
 func elementPrefix(keyRow []byte, id uint64) []byte {
+	return appendCollectionPrefix(make([]byte, 0, elementPrefixLen), keyRow, id)
+}
+
+func appendCollectionPrefix(b, keyRow []byte, id uint64) []byte {
 	s, birth := copyOf(keyRow)
 	_, place := splitKeyRow(keyRow)
-	return appendElementPrefix(make([]byte, 0, elementPrefixLen), s, birth, placeHash(place), id)
+	return appendElementPrefix(b, s, birth, placeHash(place), id)
 }
 
 // writeElements applies changes to a collection and returns its header.
