@@ -16,6 +16,7 @@ type wideBatch struct {
 	coordinator.WideBatch
 	steps  int
 	weight int
+	keys   int
 	costs  costs
 	cost   int  // of the steps one by one
 	reads  int  // steps that only read
@@ -23,7 +24,7 @@ type wideBatch struct {
 	full   bool // it had no room for the next step
 }
 
-// add takes the next step, or returns false.
+// add takes the next step, or returns false, after which it must not be called again.
 func (b *wideBatch) add(c *conn, s step) bool {
 	cmds, ok := c.appendCommands(b.Commands, s)
 	added := cmds[len(b.Commands):]
@@ -38,7 +39,8 @@ func (b *wideBatch) add(c *conn, s step) bool {
 		b.reads++
 	}
 	ok = ok && b.writes >= max(b.reads, 1) // reads are cheaper outside the log
-	b.full = ok && (len(cmds) > coordinator.MaxWideCommands || weight > coordinator.MaxWideWeight)
+	b.keys += s.keyCount()
+	b.full = ok && (len(cmds) > coordinator.MaxWideCommands || weight > coordinator.MaxWideWeight || b.keys > maxChainKeys)
 	if !ok || b.full {
 		clear(added)
 		b.Commands = cmds[:len(b.Commands)]
