@@ -108,8 +108,23 @@ func mixed(t *testing.T, seed uint64, shape plan.Shape) map[string]int {
 	}
 	r.x.faultsOver()
 	r.end(n)
+	wantWideBatches(t, r.w)
 	report(t, n, r, shape)
 	return r.x.changes
+}
+
+// wantWideBatches fails a run whose workloads never took that way.
+func wantWideBatches(t *testing.T, w *world) {
+	var executed, refused float64
+	for _, m := range w.members {
+		series, _ := m.Metrics(t.Context()) // a node that is down counts nothing
+		executed += series[`shardkv_wide_batches_total{outcome="ok"}`]
+		refused += series[`shardkv_wide_batches_total{outcome="refused"}`]
+	}
+	w.note("wide batches since the nodes last started: %v executed, %v refused", executed, refused)
+	if executed == 0 {
+		t.Error("no wide batch was executed")
+	}
 }
 
 // run is a cluster with clients at work.

@@ -32,15 +32,7 @@ func TestCluster(t *testing.T) {
 		t.Run(run.name, func(t *testing.T) {
 			t.Parallel()
 			nodes := startCluster(t)
-			compare(t, run.pattern, run.draws, run.depth, run.draw, func(t *testing.T, protocol int) (server, eventSource) {
-				ask := connect(t, protocol, "tcp", nodes[0].Client, nodes[1].Client)
-				for _, args := range [][]string{{"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}} {
-					if reply := ask(command{args: args})[0]; reply != "+OK" {
-						t.Fatalf("%s: %s", args, reply)
-					}
-				}
-				return ask, listenAt(t, nodes[2])
-			})
+			compare(t, run.pattern, run.draws, run.depth, run.draw, emptied(nodes))
 			if n, err := nodes[0].Metric(t.Context(), `shardkv_transaction_attempts_total{result="two_phase"}`); n == 0 {
 				t.Errorf("no transaction spanned groups: %v", err)
 			}
@@ -48,7 +40,35 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-func startCluster(t *testing.T) []*harness.Node {
+// TestWideBatches runs the grammars against one group, where EXECs and pipelines need no transaction.
+func TestWideBatches(t *testing.T) {
+	t.Parallel()
+	nodes := startGroups(t, []int{1}, nil, nil)
+	compare(t, "testdata/*.txt", 400, 8, grammar.withoutScripts, emptied(nodes))
+	n, err := nodes[0].Metric(t.Context(), `shardkv_wide_batches_total{outcome="ok"}`)
+	t.Logf("%v wide batches at one node", n)
+	if n == 0 {
+		t.Errorf("no wide batch was executed: %v", err)
+	}
+}
+
+// emptied returns a function that empties a cluster and connects to it.
+func emptied(nodes []*harness.Node) func(*testing.T, int) (server, eventSource) {
+	return func(t *testing.T, protocol int) (server, eventSource) {
+		ask := connect(t, protocol, "tcp", nodes[0].Client, nodes[1].Client)
+		for _, args := range [][]string{{"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}} {
+			if reply := ask(command{args: args})[0]; reply != "+OK" {
+				t.Fatalf("%s: %s", args, reply)
+			}
+		}
+		return ask, listenAt(t, nodes[2])
+	}
+}
+
+func startCluster(t *testing.T) []*harness.Node { return startGroups(t, []int{1}, []int{2}, []int{3}) }
+
+// startGroups starts three nodes, each with the only replica of some groups.
+func startGroups(t *testing.T, ofA, ofB, ofC []int) []*harness.Node {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -56,7 +76,7 @@ func startCluster(t *testing.T) []*harness.Node {
 		}
 	}
 	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
-		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}}, harness.Spec{Name: "c", Groups: []int{3}})
+		harness.Spec{Name: "a", Ctrler: true, Groups: ofA}, harness.Spec{Name: "b", Groups: ofB}, harness.Spec{Name: "c", Groups: ofC})
 	must(err)
 	t.Cleanup(func() {
 		must(c.Close())
@@ -65,7 +85,7 @@ func startCluster(t *testing.T) []*harness.Node {
 	must(c.Start())
 	must(harness.Await(time.Minute, func(ctx context.Context) error {
 		var config struct{ Groups map[string]any }
-		if err := c.Nodes[0].Get(ctx, "/v1/config", &config); len(config.Groups) < len(c.Nodes) {
+		if err := c.Nodes[0].Get(ctx, "/v1/config", &config); len(config.Groups) < len(ofA)+len(ofB)+len(ofC) {
 			return fmt.Errorf("%d groups have joined: %v", len(config.Groups), err)
 		}
 		return nil
@@ -86,8 +106,22 @@ func (g grammar) inAnyForm(random *rand.Rand) []command {
 	return []func(*rand.Rand) []command{g.next, g.next, g.next, g.next, g.inMulti, g.inScript}[random.IntN(6)](random)
 }
 
+// withoutScripts draws short EXECs too, since one slow read keeps a long one out of a wide batch.
+func (g grammar) withoutScripts(random *rand.Rand) []command {
+	switch random.IntN(4) {
+	case 0:
+		return g.next(random)
+	case 1:
+		return g.inMulti(random)
+	}
+	return multi(append(g.next(random), g.next(random)...))
+}
+
 func (g grammar) inMulti(random *rand.Rand) []command {
-	inner := g.several(random)
+	return multi(g.several(random))
+}
+
+func multi(inner []command) []command {
 	return slices.Concat([]command{{args: []string{"MULTI"}}}, inner, []command{{args: []string{"EXEC"}, inner: inner}})
 }
 

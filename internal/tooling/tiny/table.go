@@ -56,6 +56,10 @@ var thresholds = map[string]int{
 	"kv.freePerByte": 1,
 	"kv.freePerArg":  128,
 
+	// Wide batches.
+	"coordinator.MaxWideCommands": 5,
+	"machine.wideReplyBytes":      128,
+
 	// Flushes, key counts, moves and backups.
 	"machine.flushRows":     2,
 	"machine.minCounted":    2,
@@ -97,6 +101,8 @@ var paths = []struct{ name, function, condition string }{
 	{"upkeep of a rank tree", "rank.Tree.Extend", "true"},
 	{"a deletion in the background", "machine.Machine.cleanUp", "true"},
 	{"a command beyond its entry's budget", "kv.Budget.run", "c.Large"},
+	{"a wide batch of several commands", "coordinator.Coordinator.CountWide", "err == nil && len(b.Commands) > 1"},
+	{"a wide batch that is refused", "coordinator.Coordinator.CountWide", "err == ErrNotWide"},
 	{"a flush in the background", "machine.Machine.purgeFlushed", "len(t.Flushed) > 0"},
 	{"a shard that counts its keys", "machine.Machine.startCounting", "true"},
 	{"a move in several chunks", "machine.Machine.cutover", "true"},

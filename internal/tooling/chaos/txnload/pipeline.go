@@ -47,12 +47,16 @@ func pipelineWorkload(prefix string) workload {
 func (p *pipelines) send(c *client) bool {
 	pushes := make([]push, 2+c.random.IntN(8))
 	commands, last := [][]string{}, make([]int, len(pushes))
+	lists, forms := p.keys, 4
+	if c.random.IntN(2) == 0 { // two lists and no script: a wide batch, whenever one group has both
+		lists, forms = c.expand("$a $b", p.keys), 3
+	}
 	for i := range pushes {
-		keys, token := c.expand("$a $b", p.keys), c.token()
-		switch c.random.IntN(4) {
+		keys, token := c.expand("$a $b", lists), c.token()
+		switch c.random.IntN(forms) {
 		case 0:
 			commands = append(commands, command("MULTI"), command("RPUSH", keys[0], token), command("RPUSH", keys[1], token), command("EXEC"))
-		case 1:
+		case 3:
 			commands = append(commands, command("EVAL", pushToBoth, "2", keys[0], keys[1], token))
 		default:
 			keys, commands = keys[:1], append(commands, command("RPUSH", keys[0], token))
