@@ -166,7 +166,7 @@ func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply
 	}
 	defer g.counts.Mark(shards) // whether or not anybody still waits
 	g.pace(g.ctx, bytes)
-	if err := g.awaitClock(); err != nil {
+	if err := g.awaitClock(context.Background()); err != nil {
 		return nil, err
 	}
 	refused := admission.RefuseExpiries(g.clocks(), raw)
@@ -207,7 +207,7 @@ func (g *Group) pace(ctx context.Context, bytes int) {
 // awaitClock waits for the first good exchange of clocks of this term. A replica
 // that does not lead is refused here: it may lead a moment later, with a clock
 // that stands.
-func (g *Group) awaitClock() error {
+func (g *Group) awaitClock(ctx context.Context) error {
 	var timer *time.Timer
 	for {
 		good := g.clock.Good()
@@ -224,6 +224,8 @@ func (g *Group) awaitClock() error {
 		}
 		select {
 		case <-good:
+		case <-ctx.Done():
+			return consensus.ErrOverloaded
 		case <-g.ctx.Done():
 			return ErrClosed
 		case <-timer.C:

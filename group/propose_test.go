@@ -19,7 +19,7 @@ import (
 func TestNoBatchBeforeLeading(t *testing.T) {
 	w := newWorld(t, "a", "b", "c")
 	alone := w.open(1, w.nodes[0]) // it never leads
-	if err := alone.awaitClock(); !errors.Is(err, consensus.ErrNotLeader) {
+	if err := alone.awaitClock(t.Context()); !errors.Is(err, consensus.ErrNotLeader) {
 		t.Errorf("a replica that does not lead proposes: %v", err)
 	}
 }

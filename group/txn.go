@@ -26,7 +26,7 @@ const (
 // or a Local query. w is as for ReadFor. Any error means: ask again.
 func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
 	if slices.ContainsFunc(queries, func(q txn.Query) bool { return q.Kind == txn.Load && !q.Local }) {
-		if err := g.awaitClock(); err != nil {
+		if err := g.awaitClock(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -49,6 +49,18 @@ func (q *SendQueue[T]) Claim(limit int, enough func([]T) bool) bool {
 	return true
 }
 
+// Bypass makes the caller the sender of an item that is not in the queue, unless that would overtake
+// others or pass the limits. Leave must follow.
+func (q *SendQueue[T]) Bypass(limit int) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.list) > 0 || q.flights >= limit || q.bytes >= windowBytes {
+		return false
+	}
+	q.flights++
+	return true
+}
+
 // Take moves up to n items to the end of to. If it moves none the caller is no sender any more:
 // whoever puts the next item, or opens the window, finds one flight less.
 func (q *SendQueue[T]) Take(to []T, n int) []T {

@@ -60,6 +60,9 @@ func (s *Service[Q, A]) Deliver(ctx context.Context, requests ...Request[Q]) []O
 	var queues []Kicker
 	for i := range list {
 		list[i] = pending[Q, A]{s: s, ctx: ctx, request: requests[i], done: make(chan struct{})}
+		if len(list) == 1 && s.sendLocally(&list[i]) {
+			break
+		}
 		if queue := list[i].Route(); queue != nil && !slices.Contains(queues, queue) {
 			queues = append(queues, queue)
 		}
@@ -72,6 +75,33 @@ func (s *Service[Q, A]) Deliver(ctx context.Context, requests ...Request[Q]) []O
 		outcomes[i] = list[i].wait()
 	}
 	return outcomes
+}
+
+// sendLocally makes a request's first attempt in the caller's goroutine, if this node leads its group.
+// There is no message to share then, so a sender would only add two hand-overs.
+func (s *Service[Q, A]) sendLocally(p *pending[Q, A]) bool {
+	gid := s.d.Serving(p.request.Shard)
+	if gid == 0 || p.request.Alone || !s.d.Leads(gid) {
+		return false
+	}
+	q := s.queue(gid)
+	if !q.Bypass(LocalFlights) {
+		return false
+	}
+	flight := q.Depart(p.request.Size)
+	s.send(gid, []*pending[Q, A]{p}, true)
+	q.Arrive(flight, false)
+	q.Leave()
+	q.Kick() // others may have waited for the window
+	return true
+}
+
+func (s *Service[Q, A]) queue(gid shard.GID) *serviceQueue[Q, A] {
+	v, ok := s.queues.Load(gid)
+	if !ok {
+		v, _ = s.queues.LoadOrStore(gid, &serviceQueue[Q, A]{s: s, gid: gid})
+	}
+	return v.(*serviceQueue[Q, A])
 }
 
 // pending is a request on its way.
@@ -95,13 +125,9 @@ func (p *pending[Q, A]) Route() Kicker {
 	case gid == 0:
 		p.settle(Outcome[A]{Why: Reason{Cause: NoOwner, Shard: p.request.Shard}})
 	case p.request.Alone:
-		s.d.senders.Go(func() { s.send(gid, []*pending[Q, A]{p}) })
+		s.d.senders.Go(func() { s.send(gid, []*pending[Q, A]{p}, true) })
 	default:
-		v, ok := s.queues.Load(gid)
-		if !ok {
-			v, _ = s.queues.LoadOrStore(gid, &serviceQueue[Q, A]{s: s, gid: gid})
-		}
-		queue := v.(*serviceQueue[Q, A])
+		queue := s.queue(gid)
 		queue.Put(p)
 		return queue
 	}
@@ -159,14 +185,15 @@ func (p *pending[Q, A]) wait() Outcome[A] {
 	return out
 }
 
-// send sends one message, and again what the answer had no room for.
-func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A]) {
+// send sends one message, and again what the answer had no room for. With alone, it has one request
+// and ends with that request's context.
+func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A], alone bool) {
 	for {
 		list = slices.DeleteFunc(list, func(p *pending[Q, A]) bool { return !p.depart() })
 		if len(list) == 0 {
 			return
 		}
-		answers, failure := s.call(gid, list)
+		answers, failure := s.call(gid, list, alone)
 		for i, p := range list {
 			switch {
 			case failure != nil:
@@ -185,14 +212,14 @@ func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A]) {
 	}
 }
 
-func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A]) ([]A, *Failure) {
+func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A], alone bool) ([]A, *Failure) {
 	requests := make([]Request[Q], len(list))
 	for i, p := range list {
 		requests[i] = p.request
 	}
 	return Call(s.d, Message{Group: gid, Len: len(list)}, func(i int) shard.ID { return requests[i].Shard },
 		func(ctx context.Context, node string) ([]A, error) {
-			if !requests[0].Alone {
+			if !alone {
 				return s.protocol.Send(ctx, node, gid, requests)
 			}
 			ctx, cancel := context.WithCancel(ctx)
@@ -239,7 +266,7 @@ func (q *serviceQueue[Q, A]) drain() {
 		q.PutBack(list[n:])
 		flight := q.Depart(size)
 		q.Kick() // what had no room does not wait for the answer
-		q.s.send(q.gid, list[:n])
+		q.s.send(q.gid, list[:n], false)
 		q.Arrive(flight, false)
 	}
 }
