@@ -138,15 +138,20 @@ func (m *Machine) findNext() {
 	}
 }
 
-// expireKeys follows up to limit due hints of a shard. budget is that of cleanUp.
-func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int, budget *int) (gone, used int) {
-	birth := m.state.Shards[s].Birth
-	prefix := prefixOf(hintRow, s, birth)
-	var hints, targets [][]byte
-	from := appendTime(slices.Clone(prefix), m.due[s]) // behind all that were deleted before
+// firstHint returns the prefix of a shard's hints, and where a scan of them starts.
+func (m *Machine) firstHint(s shard.ID) (prefix, from []byte) {
+	prefix = prefixOf(hintRow, s, m.state.Shards[s].Birth)
+	from = appendTime(slices.Clone(prefix), m.due[s]) // behind all that were deleted before
 	if bytes.HasPrefix(m.resume, from) {
 		from = m.resume // or each Tick would pass the tombstones of all hints of the same time
 	}
+	return prefix, from
+}
+
+// expireKeys follows up to limit due hints of a shard. budget is that of cleanUp.
+func (m *Machine) expireKeys(tx Tx, s shard.ID, limit int, budget *int) (gone, used int) {
+	prefix, from := m.firstHint(s)
+	var hints, targets [][]byte
 	m.due[s] = 0
 	tx.Scan(prefix, from, func(row, value []byte) bool {
 		if !known(tx, row, checkHint(row[prefixLen:], value)) {

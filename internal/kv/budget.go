@@ -34,6 +34,9 @@ func NewBudget(v version.Cluster) Budget {
 	return Budget{limited: v >= version.V3, read: entryRead, write: entryWrite}
 }
 
+// MinimalBudget returns a budget that allows each command only its free share.
+func MinimalBudget() *Budget { return &Budget{limited: true, passed: true} }
+
 // DeferredReply answers a command that its entry had no budget for, and SkippedReply the
 // later commands of its batch. They have had no effect.
 var (

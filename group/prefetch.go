@@ -1,0 +1,57 @@
+package group
+
+import (
+	"sync"
+
+	"shardkv/group/machine"
+	"shardkv/internal/consensus"
+	"shardkv/store"
+)
+
+// maxDryRuns bounds the dry runs of a replica that wait for the disk at once.
+const maxDryRuns = 16
+
+// prefetchEntries has the disk read in parallel what the entries would read one by
+// one. It ignores errors, which applying them meets again.
+func (g *Group) prefetchEntries(entries []consensus.Entry) {
+	if !g.store.Cold() {
+		return
+	}
+	var commands [][]byte
+	for _, e := range entries {
+		if e.Kind == consensus.Command {
+			commands = append(commands, e.Data)
+		}
+	}
+	rows := g.store.View()
+	defer rows.Close()
+	if runs := g.mach.Prefetch(rows, commands); len(runs) > 1 {
+		g.dryRun(runs)
+	}
+}
+
+func (g *Group) dryRun(runs []func(machine.Reader)) {
+	var wg sync.WaitGroup
+	for first := range min(len(runs), maxDryRuns) {
+		wg.Go(func() {
+			rows := g.store.View()
+			defer rows.Close()
+			for i := first; i < len(runs); i += maxDryRuns {
+				runs[i](rows)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// prefetchReads starts the disk reads for the keys of one call.
+func (g *Group) prefetchReads(rows *store.View, view *machine.View, reads []Read) {
+	if !g.store.Cold() {
+		return
+	}
+	for _, r := range reads {
+		for _, key := range r.Command.Keys() {
+			view.Prefetch(rows, r.Command.DB, key)
+		}
+	}
+}
