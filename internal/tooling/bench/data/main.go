@@ -8,12 +8,14 @@
 //	go run ./internal/tooling/bench/data stale   how old reads after READONLY are
 //	go run ./internal/tooling/bench/data idle    what a node without clients takes of a core
 //	go run ./internal/tooling/bench/data churn   whether memory, disk and latency level off under a job queue
+//	go run ./internal/tooling/bench/data cold    size of JSON records, reads from evicted files, restart and rebuild
 //
 // It prints a line a step; docs/benchmarks.md lists the scenes. It uses the load
 // generator of internal/tooling/bench, in this process, and starts the nodes by harness.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -48,6 +50,8 @@ type scene struct {
 	measure                   time.Duration
 	dir                       string // in which clusters have their folders
 	groups                    []int
+	program                   string // of the nodes; "": built from this tree
+	kvrocks, older            string // programs that cold compares with
 }
 
 var scenes = map[string]struct {
@@ -61,6 +65,7 @@ var scenes = map[string]struct {
 	"stale": {[]int{1}, stale},
 	"idle":  {[]int{1, 2, 3}, idle},
 	"churn": {[]int{1, 2, 3}, churn},
+	"cold":  {[]int{1, 2, 3}, cold},
 }
 
 func main() {
@@ -77,10 +82,10 @@ func run(ctx context.Context, args []string) error {
 	s := scene{}
 	f := flag.NewFlagSet("data", flag.ContinueOnError)
 	f.Usage = func() {
-		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle|churn\n\nMeasures a cluster of three nodes; docs/benchmarks.md explains the scenes.")
+		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle|churn|cold\n\nMeasures a cluster of three nodes; docs/benchmarks.md explains the scenes.")
 		f.PrintDefaults()
 	}
-	f.IntVar(&s.mib, "mib", 1024, "`MiB` of values to move or to copy")
+	f.IntVar(&s.mib, "mib", 0, "`MiB` of values to move or to copy (default 1024), or of records in cold (default 128)")
 	f.IntVar(&s.value, "value", 4096, "`bytes` of a value to move or to copy, or of a job")
 	f.IntVar(&s.keys, "keys", 5_000_000, "`number` of keys of 256 bytes in the larger cluster of grow; the other has a hundredth")
 	f.IntVar(&s.clients, "clients", 64, "`number` of clients")
@@ -89,12 +94,18 @@ func run(ctx context.Context, args []string) error {
 	f.BoolVar(&s.heavy, "heavy", false, "clients overwrite the values that are moved or copied, not 100,000 others of 256 bytes")
 	f.DurationVar(&s.measure, "duration", 10*time.Second, "measured `time` of each load")
 	f.StringVar(&s.dir, "dir", "/var/tmp", "`folder` for the nodes' data; on a real disk, not in memory")
+	f.StringVar(&s.kvrocks, "kvrocks", "", "Kvrocks `program` that cold compares with")
+	f.StringVar(&s.older, "baseline", "", "older shardkv `program` that cold compares with")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
+	if f.Arg(0) == "cold" {
+		s.mib = cmp.Or(s.mib, 128)
+	}
+	s.mib = cmp.Or(s.mib, 1024)
 	chosen, ok := scenes[f.Arg(0)]
 	if !ok || f.NArg() != 1 || min(s.mib, s.value, s.keys/100, s.clients, s.rate, s.minutes, int(s.measure)) < 1 {
-		return errors.New("want flags first, with numbers above 0, then one of move, kill, wipe, grow, stale, idle and churn (-h explains them)")
+		return errors.New("want flags first, with numbers above 0, then one of move, kill, wipe, grow, stale, idle, churn and cold (-h explains them)")
 	}
 	s.groups = chosen.groups
 	return s.play(ctx, chosen.run)
@@ -109,6 +120,7 @@ func (s scene) play(ctx context.Context, run func(context.Context, *scene) error
 	defer func() { err = errors.Join(err, os.RemoveAll(root)) }()
 	specs := harness.Three(s.groups...)
 	for i := range specs {
+		specs[i].Bin = s.program
 		specs[i].Extra = "[client]\nmax_staleness = \"1s\"\n" // only the scene stale sends READONLY
 	}
 	s.Cluster, err = harness.New(root, harness.Settings{Name: "data", Shards: shards, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)

@@ -150,14 +150,23 @@ const settled = 5 * time.Second
 
 // settle waits until the nodes have merged their tables.
 func (s *scene) settle(ctx context.Context) error {
+	var patterns []string
+	for _, n := range s.Nodes {
+		patterns = append(patterns, filepath.Join(n.Dir, "groups", "*", "rows", "*", "*.sst"))
+	}
+	return settle(ctx, patterns...)
+}
+
+// settle waits until the same files keep matching the patterns.
+func settle(ctx context.Context, patterns ...string) error {
 	start, since, before := time.Now(), time.Now(), ""
 	for time.Since(since) < settled {
 		if err := pause(ctx, settled/10); err != nil {
 			return err
 		}
 		names := ""
-		for _, n := range s.Nodes {
-			tables, err := filepath.Glob(filepath.Join(n.Dir, "groups", "*", "rows", "*", "*.sst"))
+		for _, pattern := range patterns {
+			tables, err := filepath.Glob(pattern)
 			if err != nil {
 				return err
 			}
