@@ -42,6 +42,7 @@ func (l *loader) load(r *reader, i int, keep bool) (block, error) {
 	id := blockID{r.table, i}
 	if r.compressed {
 		if b, ok := l.cache.get(id); ok {
+			touch(b.entries)
 			return b, nil
 		}
 	}
