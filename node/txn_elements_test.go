@@ -60,10 +60,15 @@ func TestElementsAreFetchedTogether(t *testing.T) {
 		calls int64
 		lines []string
 	}{
+		{"50", 8, []string{"SINTERCARD 2 set few"}},
+		{"50", 8, []string{"SDIFFSTORE result few set"}},
 		{"50", 8, []string{"ZINTERCARD 3 zset set few"}},
 		{"50", 8, []string{"ZDIFFSTORE result 2 few zset"}},
+		{alternating("1 0"), 4, []string{"SMISMEMBER set " + members}},
 		{alternating("v nil"), 4, []string{"HMGET hash " + members}},
+		{alternating("1 nil"), 4, []string{"ZMSCORE zset " + members}},
 		{"100", 4, []string{"HSET hash " + some("%0100d w"), "HDEL hash " + members}},
+		{"100", 4, []string{"SADD set " + members, "SREM set " + members}},
 		{"9980", 80, formatEach("ZRANGEBYSCORE ranks %d %[1]d", 500, 20)},
 	} {
 		counter.calls.Store(0)

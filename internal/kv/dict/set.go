@@ -61,6 +61,7 @@ func openSets(s *kv.Stage, keys [][]byte) []Dict {
 }
 
 func (d Dict) addMembers(members ...[]byte) (added int64) {
+	d.PrefetchNames(members)
 	for _, m := range members {
 		if !d.Has(m) {
 			d.addLast(m, nil)
@@ -74,6 +75,7 @@ func sadd(s *kv.Stage) kv.Reply { return kv.IntReply(openSet(s, s.Args[0]).addMe
 
 func smismember(s *kv.Stage) kv.Reply {
 	set, items := openSet(s, s.Args[0]), make([]kv.Reply, len(s.Args)-1)
+	set.PrefetchNames(s.Args[1:])
 	for i, m := range s.Args[1:] {
 		items[i] = kv.FlagReply(set.Has(m))
 	}
@@ -160,8 +162,14 @@ func setUnion(sets []Dict, fn func(name, value []byte) bool) {
 	}
 }
 
-func setIntersection(sets []Dict, fn func(name, value []byte) bool) {
+func setIntersection(sets []Dict, fn func(name, value []byte) bool) { intersect(sets, 0, fn) }
+
+// intersect is setIntersection for an fn that stops after limit members, unless that is 0.
+func intersect(sets []Dict, limit int64, fn func(name, value []byte) bool) {
 	slices.SortStableFunc(sets, func(a, b Dict) int { return cmp.Compare(a.Len, b.Len) })
+	if limit == 0 {
+		sets[0].PrefetchIn(sets[1:], true)
+	}
 	sets[0].Each(func(name, value []byte) bool {
 		return slices.ContainsFunc(sets[1:], func(d Dict) bool { return !d.Has(name) }) || fn(name, value)
 	})
@@ -169,6 +177,7 @@ func setIntersection(sets []Dict, fn func(name, value []byte) bool) {
 
 func setDifference(sets []Dict, fn func(name, value []byte) bool) {
 	others := slices.DeleteFunc(sets[1:], func(d Dict) bool { return d.Len == 0 })
+	sets[0].PrefetchIn(others, false)
 	sets[0].Each(func(name, value []byte) bool {
 		return slices.ContainsFunc(others, func(d Dict) bool { return d.Has(name) }) || fn(name, value)
 	})
@@ -210,7 +219,7 @@ func sintercard(s *kv.Stage) kv.Reply {
 		}
 		limit = s.IntFrom(rest[1], 0, "ERR LIMIT can't be negative")
 	}
-	setIntersection(openSets(s, s.Args[1:1+keys]), func(_, _ []byte) bool {
+	intersect(openSets(s, s.Args[1:1+keys]), limit, func(_, _ []byte) bool {
 		n++
 		return n != limit
 	})

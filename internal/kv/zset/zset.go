@@ -161,6 +161,7 @@ func (o zaddOptions) run(s *kv.Stage) kv.Reply {
 	if s.Failed() {
 		return kv.Reply{}
 	}
+	z.Prefetch(len(members), func(i int) []byte { return dict.EntrySub(members[i].member) })
 	var n int64
 	for _, e := range members {
 		switch score, outcome := z.upsert(e, o); {
@@ -213,6 +214,7 @@ func (z zset) upsert(e scored, o zaddOptions) (float64, upsertOutcome) {
 func zrem(s *kv.Stage) kv.Reply {
 	z := openZSet(s, s.Args[0])
 	before := z.Len
+	z.PrefetchNames(s.Args[1:])
 	for _, member := range s.Args[1:] {
 		if score, ok := z.scoreOf(member); ok {
 			z.removeRun(scored{member, score})
@@ -225,6 +227,7 @@ func zscore(s *kv.Stage) kv.Reply { return zmscore(s).Items[0] }
 
 func zmscore(s *kv.Stage) kv.Reply {
 	z, items := openZSet(s, s.Args[0]), make([]kv.Reply, len(s.Args)-1)
+	z.PrefetchNames(s.Args[1:])
 	for i, member := range s.Args[1:] {
 		if score, ok := z.scoreOf(member); ok {
 			items[i] = scoreReply(score)
