@@ -31,7 +31,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"kv", "internal/kv", `^(Kind|Type|Event)\.|\.(withEvents|selectDB|OpLoad|OpUpkeep|OpFlush\w+|layoutVersion|\w+Prefix|headerVersion)$`},
 	{"dict", "internal/kv/dict", `Row$`},
 	{"rank", "internal/kv/rank", `Row$`},
-	{"stream", "internal/kv/stream", `Row$`},
+	{"stream", "internal/kv/stream", `Row$|\.op\w+Probe$`},
 	{"zset", "internal/kv/zset", `Row$`},
 	{"transport", "internal/transport", `^(Kind|status|streamType)\.`},
 	{"changes", "internal/changes", `^Kind\.`},

@@ -8,7 +8,7 @@ import (
 
 // Available evaluates the condition of a blocked client on the published state, which
 // may be stale. For a shard that is not served here it returns the group to ask, if any.
-func (g *Group) Available(c condition.Condition) (clients int, ask shard.GID, err error) {
+func (g *Group) Available(c condition.Condition) (elements int, ask shard.GID, err error) {
 	v, p, err := g.view()
 	if err != nil {
 		return 0, 0, err
@@ -18,6 +18,6 @@ func (g *Group) Available(c condition.Condition) (clients int, ask shard.GID, er
 	if p.View.Accepts(s) != machine.OK {
 		return 0, p.View.Ask(s), nil
 	}
-	clients = c.Available(p.View.Keyspace(v, s), p.View.Clock())
-	return clients, 0, g.answer(v.Err())
+	elements = c.Available(p.View.Keyspace(v, s), p.View.Clock())
+	return elements, 0, g.answer(v.Err())
 }

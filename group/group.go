@@ -124,6 +124,7 @@ type Group struct {
 	store     *store.Store
 	replica   *consensus.Replica
 	clock     leader.Clock
+	polls     leader.Polls
 	disks     admission.Disks
 	large     admission.Gate
 	proposer  *proposal.Proposer

@@ -42,7 +42,8 @@ func (g *Group) ReadPaged(ctx context.Context, r Read) (pageSource, ReadReply, e
 	if err != nil {
 		return nil, ReadReply{}, err
 	}
-	r.Command.Seed, r.Command.Ahead = rand.Uint32(), max(0, g.clock.Stamp(g.replica.Term())-p.View.Clock())
+	r.Command.Seed = rand.Uint32()
+	r.Command.Leader = &kv.Leader{Ahead: max(0, g.clock.Stamp(g.replica.Term())-p.View.Clock())}
 	code, pages := p.View.ReadPages(rows, r.Shard, r.Command)
 	if code != machine.OK {
 		defer rows.Close()

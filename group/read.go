@@ -103,7 +103,7 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 			}
 			r.Command.Room /= crowdedShare
 		}
-		reply := readOne(v, p.View, r, now, &lookups)
+		reply := g.readOne(v, p.View, r, now, &lookups)
 		if replies = append(replies, reply); reply.Code == machine.Throttled {
 			large = &reads[i].Command
 		}
@@ -120,11 +120,11 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 // readOne executes one read. The remaining time of a key counts down by the
 // leader's clock, which runs on while the log stands, but only the log clock
 // says that it is over.
-func readOne(rows machine.Reader, view *machine.View, r Read, now func() int64, lookups *kv.Lookups) ReadReply {
+func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, now func() int64, lookups *kv.Lookups) ReadReply {
 	cmd := r.Command
 	cmd.Seed = rand.Uint32()
 	if cmd.Has(kv.FlagIdleTimes) {
-		cmd.Ahead = max(0, now()-view.Clock())
+		cmd.Leader = &kv.Leader{Ahead: max(0, now()-view.Clock()), Polls: &g.polls}
 	}
 	if cmd.Op == kv.OpTTL {
 		cmd.Op = kv.OpPTTL

@@ -45,7 +45,7 @@ type Command struct {
 	Event    Event    // in a transaction, it replaces the events of the writes; it is not encoded
 	Seed     uint32   // varies random picks outside the log; it is not encoded
 	Room     Room     // limits what a read may build; it is not encoded
-	Ahead    int64    // ms by which the leader's clock is ahead of the log time; it is not encoded
+	Leader   *Leader  // optional, for a read with FlagIdleTimes; it is not encoded
 	Origin   uint64   // names its client in the change stream, if not 0; since cluster version 3
 	Args     [][]byte // as the client sent them, without the name
 }

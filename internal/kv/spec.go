@@ -34,13 +34,14 @@ type Spec struct {
 	FindKeys func(Command) [][]byte      // finds all keys, where Keys cannot describe them
 	OtherDB  func(*Stage) uint8          // a second database of the last key
 	Timeout  func(Command) (int64, bool) // see Command.Timeout
-	Waits    Wait                        // of a command with a Timeout
+	Waits    Wait                        // of a pop, and of a command with a Timeout
 }
 
-// Wait says what a blocking command waits for.
+// Wait says what a command waits or polls for.
 type Wait struct {
 	Type    Type // of the collections that can give it a reply
 	Sources int  // how many of its first keys those are; 0 = all
+	Counted bool // its arguments may end with COUNT n
 }
 
 // Doc is what COMMAND and the reference say of a command. It decides nothing.
@@ -78,8 +79,9 @@ const (
 	FlagValuePerKey // see Command.ValuePerKey
 	FlagWakes       // may give a blocked client something to take
 	FlagPages       // a read whose reply can be had in Pages
-	FlagIdleTimes   // needs Command.Ahead, since the log time stands while nothing is written
+	FlagIdleTimes   // needs Command.Leader, since the log time stands while nothing is written
 	FlagKeepsSource // a write that only reads its first key
+	FlagInternal    // clients cannot send it
 )
 
 var flagNames = []string{
@@ -117,7 +119,9 @@ func init() {
 func Register(rows []Spec) {
 	for _, s := range rows {
 		register(s)
-		byName[s.Name] = s.Op
+		if !s.Flags.Has(FlagInternal) {
+			byName[s.Name] = s.Op
+		}
 	}
 }
 
@@ -127,8 +131,8 @@ func register(s Spec) {
 		panic("kv: " + s.Name + " needs an op and a cluster version")
 	case specs[s.Op].Name != "":
 		panic("kv: " + s.Name + " has the op of " + specs[s.Op].Name)
-	case (s.Timeout == nil) != (s.Waits == Wait{}):
-		panic("kv: " + s.Name + " needs both Timeout and Waits, or neither")
+	case s.Timeout != nil && s.Waits == Wait{}:
+		panic("kv: " + s.Name + " has a Timeout and needs Waits")
 	}
 	if s.FindKeys != nil {
 		s.Flags |= FlagMovableKeys
@@ -143,7 +147,7 @@ func register(s Spec) {
 func Specs() iter.Seq[Spec] {
 	return func(yield func(Spec) bool) {
 		for op := range OpLoad {
-			if specs[op].Name != "" && op != OpUpkeep && !op.IsFlush() && !yield(specs[op]) {
+			if _, named := byName[specs[op].Name]; named && !yield(specs[op]) {
 				return
 			}
 		}

@@ -32,7 +32,7 @@ type Stage struct {
 	pageable bool // see Command.Pageable
 	pager    *pager
 	random   uint64
-	Ahead    int64 // see Command.Ahead
+	Leader   Leader // see Command.Leader
 }
 
 // RowOverhead is what a row counts towards the limits beside its bytes.
@@ -42,7 +42,11 @@ const RowOverhead = 48
 const needsData = "needs data"
 
 func (x call) stage(c Command) *Stage {
-	return &Stage{call: x, logged: c.IsWrite(), random: uint64(x.Now) ^ uint64(c.Seed)<<32, Ahead: c.Ahead, pageable: c.Pageable}
+	s := &Stage{call: x, logged: c.IsWrite(), random: uint64(x.Now) ^ uint64(c.Seed)<<32, pageable: c.Pageable}
+	if c.Leader != nil {
+		s.Leader = *c.Leader
+	}
+	return s
 }
 
 // run executes a staged handler.

@@ -128,7 +128,11 @@ func TestRowsThatDisagreeAreFound(t *testing.T) {
 			w.Elements = slices.Clone(w.Elements)
 			row := &w.Elements[slices.IndexFunc(w.Elements, func(e Element) bool { return e.Sub[0] == tag })]
 			row.Value = bytes.Clone(row.Value)
-			row.Value[len(row.Value)-1] ^= 1
+			at := len(row.Value) - 1
+			if s.name == "stream" && tag == 'm' {
+				at -= 2 // a short ID follows the count of its pending entries
+			}
+			row.Value[at] ^= 1
 			if !isTorn(storeKey(w), 0, "k") {
 				t.Errorf("a %s with a changed row %q counts as whole", s.name, tag)
 			}

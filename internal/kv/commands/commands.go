@@ -20,6 +20,7 @@ func init() {
 	kv.Register(dict.SetCommands)
 	kv.Register(zset.Commands)
 	kv.Register(stream.Commands)
+	kv.Register(stream.Probes)
 	kv.Register(hll.Commands)
 	kv.Register(geo.Commands)
 

@@ -9,8 +9,14 @@ import (
 	"shardkv/internal/wire"
 )
 
-// Everyone is the result of Available when all waiting clients have a reply.
-const Everyone = math.MaxInt
+const (
+	// Everyone is the result of Available when all waiting clients have a reply.
+	Everyone = math.MaxInt
+	// WrongType is its result for a key that waiting clients ignore, and that fails a new command.
+	WrongType = -1
+	// MaxTakes bounds the result of Takes.
+	MaxTakes = 1 << 13
+)
 
 // Condition is what a blocked command waits for on one key. Clients that compete for
 // the same elements have equal conditions.
@@ -23,10 +29,7 @@ type Condition struct {
 // Of returns what a blocking command waits for; any one is enough. The caller must have
 // replaced each $ of XREAD with an ID.
 func Of(c kv.Command) []Condition {
-	waits, keys := c.Op.Spec().Waits, c.Keys()
-	if waits.Sources > 0 {
-		keys = keys[:waits.Sources]
-	}
+	waits, keys := c.Op.Spec().Waits, Sources(c)
 	cursors := make([]stream.Cursor, len(keys))
 	if waits.Type == kv.Stream {
 		cursors = stream.Cursors(c)
@@ -38,19 +41,49 @@ func Of(c kv.Command) []Condition {
 	return all
 }
 
-// Available returns for how many waiting clients there may be a reply at log time now.
+// Sources returns the keys that a command takes elements from.
+func Sources(c kv.Command) [][]byte {
+	if n := c.Op.Spec().Waits.Sources; n > 0 {
+		return c.Keys()[:n]
+	}
+	return c.Keys()
+}
+
+// Takes returns how many elements of one key a blocking command takes at most.
+func Takes(c kv.Command) int {
+	n := int64(1)
+	switch waits, end := c.Op.Spec().Waits, c.Args[len(c.Args)-2:]; {
+	case waits.Type == kv.Stream:
+		n = stream.Count(c)
+	case waits.Counted && kv.IsWord(end[0], "COUNT"):
+		n, _ = kv.ParseInt(end[1])
+	}
+	return int(min(max(n, 1), MaxTakes))
+}
+
+// DefaultTakes is Takes for a command without COUNT.
+func (c Condition) DefaultTakes() int {
+	if c.typ == kv.Stream {
+		return MaxTakes
+	}
+	return 1
+}
+
+// Available returns about how many elements there are for the waiting clients at log time now.
 func (c Condition) Available(view kv.View, now int64) int {
 	s, key := kv.Inspect(view, c.Key.DB, now), []byte(c.Key.Name)
 	if c.typ != kv.Stream {
-		return int(s.Open(key, c.typ).Len)
+		n := s.Open(key, c.typ).Len
+		if s.Failed() {
+			return WrongType
+		}
+		return int(n)
 	}
-	switch unread, valid := c.cursor.Unread(s, key); {
-	case unread && c.cursor.Grouped:
-		return 1 // who may take all entries
-	case unread || !valid:
+	unread, valid := c.cursor.Unread(s, key)
+	if !valid || unread > 0 && !c.cursor.Grouped {
 		return Everyone
 	}
-	return 0
+	return int(unread)
 }
 
 // Append encodes the condition.

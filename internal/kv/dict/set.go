@@ -24,6 +24,7 @@ var SetCommands = []kv.Spec{
 		Doc: kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key", Summary: "Lists the members."}},
 	{Op: 136, Version: version.V2, Name: "spop", Arity: -2, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: spop, Alone: kv.Command.IsWrite,
 		Event: kv.EventSPop,
+		Waits: kv.Wait{Type: kv.Set},
 		Doc:   kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key [count]", Summary: "Takes out members at random."}},
 	{Op: 137, Version: version.V2, Name: "srandmember", Arity: -2, Flags: kv.FlagReadOnly | kv.FlagPages, Keys: kv.OneKey, Run: srandmember,
 		Doc: kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key [count]", Summary: "Picks members at random. A negative count allows repeats."}},

@@ -136,28 +136,35 @@ func xinfo(s *kv.Stage) kv.Reply {
 	case x.group(s.Args[2]) == nil:
 		return s.Fail(noGroup(x.Key, s.Args[2]))
 	default:
-		x.group(s.Args[2]).eachConsumer(func(c *consumer) {
+		g := x.group(s.Args[2])
+		g.eachConsumer(func(c *consumer) {
 			inactive := c.active
 			if inactive >= 0 {
 				inactive = since(s, c.active)
 			}
 			s.Hold(8 * kv.ReplyOverhead)
-			items = append(items, with(with(with(named(c.name), "pending", kv.IntReply(c.pending)), "idle", kv.IntReply(since(s, c.seen))), "inactive", kv.IntReply(inactive)))
+			items = append(items, with(with(with(named(c.name), "pending", kv.IntReply(c.pending)), "idle", kv.IntReply(since(s, g.lastSeen(c)))), "inactive", kv.IntReply(inactive)))
 		})
 	}
 	return kv.ArrayOf(items...)
 }
 
-func (g *consumerGroup) withProgress(p kv.Reply) kv.Reply {
-	x, position := g.stream, g.read
-	x.Stage.Hold(len(g.name) + 12*kv.ReplyOverhead)
-	if x.Len == 0 {
-		position = x.added
-	} else if g.last.less(x.first) && x.maxDeleted.less(x.first) {
-		position = x.added - x.Len
-	} else if g.read == unknownCount || x.hasGapsFrom(g.last) {
-		position = x.addedUpTo(g.last)
+// position counts the entries ever added that the group will not read any more, or is unknownCount.
+func (g *consumerGroup) position() int64 {
+	switch x := g.stream; {
+	case x.Len == 0:
+		return x.added
+	case g.last.less(x.first) && x.maxDeleted.less(x.first):
+		return x.added - x.Len
+	case g.read == unknownCount || x.hasGapsFrom(g.last):
+		return x.addedUpTo(g.last)
 	}
+	return g.read
+}
+
+func (g *consumerGroup) withProgress(p kv.Reply) kv.Reply {
+	x, position := g.stream, g.position()
+	x.Stage.Hold(len(g.name) + 12*kv.ReplyOverhead)
 	var read, lag kv.Reply
 	if g.read != unknownCount {
 		read = kv.IntReply(g.read)
@@ -205,7 +212,7 @@ func (g *consumerGroup) fullInfo(count int64) kv.Reply {
 	var consumers []kv.Reply
 	g.eachConsumer(func(c *consumer) {
 		s.Hold(10 * kv.ReplyOverhead)
-		consumers = append(consumers, with(with(with(with(named(c.name), "seen-time", kv.IntReply(c.seen)), "active-time", kv.IntReply(c.active)), "pel-count", kv.IntReply(c.pending)), "pending", pending(c)))
+		consumers = append(consumers, with(with(with(with(named(c.name), "seen-time", kv.IntReply(g.lastSeen(c))), "active-time", kv.IntReply(c.active)), "pel-count", kv.IntReply(c.pending)), "pending", pending(c)))
 	})
 	return with(with(with(g.withProgress(named(g.name)), "pel-count", kv.IntReply(g.pending)), "pending", pending(nil)), "consumers", kv.ArrayOf(consumers...))
 }

@@ -24,16 +24,42 @@ func Cursors(c kv.Command) (all []Cursor) {
 	return all
 }
 
-// Unread says whether entries follow the cursor. It is not valid if its group is gone.
-func (c Cursor) Unread(s *kv.Stage, key []byte) (unread, valid bool) {
+// Count returns how many entries XREAD or XREADGROUP takes from a stream at most.
+func Count(c kv.Command) int64 { return streamOptions(c).count }
+
+// Unread estimates how many entries follow the cursor. It is 0 only if none does.
+// The cursor is not valid if its group is gone.
+func (c Cursor) Unread(s *kv.Stage, key []byte) (entries int64, valid bool) {
 	x := openStream(s, key)
-	after, _ := parseID([]byte(c.Name), 0)
 	if c.Grouped {
 		g := x.group([]byte(c.Name))
 		if g == nil {
-			return false, false
+			return 0, false
 		}
-		after = g.last
+		return g.unread(), true
 	}
-	return x.hasAfter(after), true
+	if after, _ := parseID([]byte(c.Name), 0); x.hasAfter(after) {
+		return x.Len, true
+	}
+	return 0, true
+}
+
+// countedBytes bounds the entries that are read in order to count them.
+const countedBytes = 64 << 10
+
+func (g *consumerGroup) unread() (n int64) {
+	x := g.stream
+	if !x.hasAfter(g.last) {
+		return 0
+	}
+	if position := g.position(); position != unknownCount && position < x.added {
+		return min(x.added-position, x.Len)
+	}
+	size := 0
+	x.entries(g.last.next(), maxID, kv.Left, x.Len, func(_ streamID, value []byte) bool {
+		n++
+		size += len(value) + kv.RowOverhead
+		return size < countedBytes
+	})
+	return n
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -34,6 +35,7 @@ type consumer struct {
 	name, stored []byte
 	seen, active int64 // log times of its last attempt and success; active is -1 before any
 	pending      int64
+	oldest       streamID // none of its pending entries lies below; stored from cluster version 4 on
 }
 
 // delivery is a pending entry.
@@ -103,7 +105,7 @@ func (g *consumerGroup) save() {
 		g.deliveries(minID, maxID, nil, func(d delivery) bool { g.oldest = d.id; return false })
 	}
 	for _, c := range g.openOrder {
-		x.put(g.consumerSub(c.name), c.stored, wire.AppendUvarints(nil, uint64(c.seen), uint64(c.active), uint64(c.pending)))
+		x.put(g.consumerSub(c.name), c.stored, c.encode(x.Stage.Version))
 	}
 	x.put(x.namedSub(g.name, groupRow), g.stored, wire.AppendUvarints(nil,
 		g.serial, g.last.ms, g.last.seq, g.oldest.ms, g.oldest.seq, uint64(g.read), uint64(g.pending), uint64(g.consumers)))
@@ -176,9 +178,21 @@ func (g *consumerGroup) visit(name []byte) *consumer {
 	return c
 }
 
+func (c *consumer) encode(v version.Cluster) []byte {
+	b := wire.AppendUvarints(nil, uint64(c.seen), uint64(c.active), uint64(c.pending))
+	if v >= version.V4 && c.pending > 0 {
+		b = wire.AppendUvarints(b, c.oldest.ms, c.oldest.seq)
+	}
+	return b
+}
+
 func decodeConsumer(name, value []byte) *consumer {
 	r := wire.NewReader(value)
-	return &consumer{bytes.Clone(name), value, int64(r.Uvarint()), int64(r.Uvarint()), int64(r.Uvarint())}
+	c := &consumer{name: bytes.Clone(name), stored: value, seen: int64(r.Uvarint()), active: int64(r.Uvarint()), pending: int64(r.Uvarint())}
+	if r.Len() > 0 {
+		c.oldest = readID(r)
+	}
+	return c
 }
 
 func (g *consumerGroup) eachConsumer(fn func(*consumer)) {
@@ -247,7 +261,7 @@ func decodeDelivery(id streamID, value []byte) delivery {
 func (g *consumerGroup) deliveries(first, last streamID, of *consumer, fn func(delivery) bool) {
 	remaining := g.pending
 	if of != nil {
-		remaining = of.pending
+		remaining, first = of.pending, laterID(first, of.oldest)
 	}
 	if remaining == 0 {
 		return
@@ -270,6 +284,9 @@ func (g *consumerGroup) assign(d delivery, to *consumer, time, count int64) {
 		g.oldest = d.id
 	}
 	to.pending++
+	if to.pending == 1 || d.id.less(to.oldest) {
+		to.oldest = d.id
+	}
 	g.stream.put(g.deliverySub(d.id), d.stored, append(wire.AppendUvarints(nil, uint64(time), uint64(count)), to.name...))
 }
 

@@ -31,7 +31,7 @@ func xack(s *kv.Stage) kv.Reply {
 }
 
 // since returns how long ago a log time was.
-func since(s *kv.Stage, time int64) int64 { return max(0, s.Now+s.Ahead-time) }
+func since(s *kv.Stage, time int64) int64 { return max(0, s.Now+s.Leader.Ahead-time) }
 
 func xpending(s *kv.Stage) kv.Reply {
 	rest, minIdle := s.Args[2:], int64(0)
@@ -175,7 +175,14 @@ func claimOptions(s *kv.Stage, rest [][]byte) (c claim, last streamID) {
 	return c, last
 }
 
-func xautoclaim(s *kv.Stage) kv.Reply {
+// autoClaim is a run of XAUTOCLAIM.
+type autoClaim struct {
+	claim
+	first streamID
+	count int64
+}
+
+func parseAutoClaim(s *kv.Stage) *autoClaim {
 	const textCount = "ERR COUNT must be > 0"
 	c := claim{time: s.Now, retries: -1, room: &replyRoom{left: s.Limits.WriteReply.Bytes - entryFraming}}
 	c.minIdle = s.IntFrom(s.Args[3], math.MinInt64, "ERR Invalid min-idle-time argument for XAUTOCLAIM")
@@ -189,21 +196,34 @@ func xautoclaim(s *kv.Stage) kv.Reply {
 		case kv.IsWord(rest[0], "JUSTID"):
 			c.justID, rest = true, rest[1:]
 		default:
-			return s.Fail(kv.TextSyntax)
+			s.Fail(kv.TextSyntax)
+			rest = nil
 		}
 	}
+	return &autoClaim{c, first, count}
+}
+
+func xautoclaim(s *kv.Stage) kv.Reply {
+	c := parseAutoClaim(s)
 	g := namedGroup(s)
 	if g == nil {
 		return kv.Reply{}
 	}
-	to, attempts, next := g.visit(s.Args[2]), 10*count, minID
-	g.deliveries(first, maxID, nil, func(d delivery) bool {
-		if attempts--; attempts < 0 || int64(len(c.claimed)+len(c.deleted)) == count || !c.take(g, to, d) {
+	defer g.save()
+	to := g.visit(s.Args[2])
+	return c.scan(g, func(d delivery) bool { return c.take(g, to, d) })
+}
+
+// scan offers pending entries to take until it returns false or a limit is reached, and returns the reply.
+func (c *autoClaim) scan(g *consumerGroup, take func(delivery) bool) kv.Reply {
+	attempts, next := 10*c.count, minID
+	g.deliveries(c.first, maxID, nil, func(d delivery) bool {
+		attempts--
+		if attempts < 0 || int64(len(c.claimed)+len(c.deleted)) == c.count || !take(d) {
 			next = d.id
 		}
 		return next == minID
 	})
-	g.save()
 	return kv.ArrayOf(next.reply(), kv.ArrayOf(c.claimed...), kv.ArrayOf(c.deleted...))
 }
 

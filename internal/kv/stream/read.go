@@ -29,7 +29,7 @@ func streamTimeout(c kv.Command) (int64, bool) {
 
 func parseRead(s *kv.Stage) (o readOptions) {
 	spec, newest := s.Spec(), "$"
-	writes := spec.Flags.Has(kv.FlagWrite)
+	writes := spec.Flags.Has(kv.FlagWrite) || s.Op == opReadProbe
 	if writes {
 		newest = ">"
 	}
@@ -103,6 +103,11 @@ func xread(s *kv.Stage) kv.Reply {
 			items = append(items, kv.BulkReply(key), kv.ArrayOf(entries...))
 		}
 	}
+	return streamsReply(items)
+}
+
+// streamsReply makes a reply of keys, each followed by its entries.
+func streamsReply(items []kv.Reply) kv.Reply {
 	if items == nil {
 		return kv.Reply{Kind: kv.NilArray}
 	}
@@ -159,6 +164,18 @@ func (x *stream) readAfter(after streamID, count int64, room *replyRoom, taken f
 const textDollarInGroup = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of " +
 	"this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
 
+// historyStart reads an ID of XREADGROUP, and says whether it asks for pending entries.
+func historyStart(s *kv.Stage, arg []byte) (after streamID, history bool) {
+	if kv.IsWord(arg, "$") {
+		s.Fail(textDollarInGroup)
+		return maxID, false
+	} else if kv.IsWord(arg, ">") {
+		return maxID, false
+	}
+	after = idArg(s, arg)
+	return after, after != maxID
+}
+
 // readGroup returns nil if the client asks for new entries and there are none.
 func (x *stream) readGroup(o readOptions, arg []byte, room *replyRoom) []kv.Reply {
 	s, g := x.Stage, x.group(o.group)
@@ -168,10 +185,8 @@ func (x *stream) readGroup(o readOptions, arg []byte, room *replyRoom) []kv.Repl
 	}
 	defer g.save()
 	c := g.visit(o.consumer)
-	if kv.IsWord(arg, "$") {
-		s.Fail(textDollarInGroup)
-	} else if !kv.IsWord(arg, ">") && idArg(s, arg) != maxID {
-		return g.redeliver(c, idArg(s, arg), o.count, room)
+	if after, history := historyStart(s, arg); history {
+		return g.redeliver(c, after, o.count, room)
 	}
 	return x.readAfter(g.last, o.count, room, func(id streamID) {
 		if g.read != unknownCount && !g.last.less(x.first) && !x.hasGapsFrom(g.last) {
@@ -190,6 +205,9 @@ func (x *stream) readGroup(o readOptions, arg []byte, room *replyRoom) []kv.Repl
 func (g *consumerGroup) redeliver(c *consumer, after streamID, count int64, room *replyRoom) []kv.Reply {
 	x, items := g.stream, []kv.Reply{}
 	g.deliveries(after.next(), maxID, c, func(d delivery) bool {
+		if len(items) == 0 && (after == minID || after.less(c.oldest)) { // this is its first pending entry
+			c.oldest = d.id
+		}
 		value, exists := x.Get(d.id.sub(streamEntryRow))
 		item := kv.ArrayOf(d.id.reply(), kv.Reply{Kind: kv.NilArray})
 		if exists {

@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
+	"shardkv/internal/version"
 )
 
 // prompt is less than any timer that could stand in for a wake-up.
@@ -44,20 +45,25 @@ type noOwners struct{ Routes }
 func (noOwners) Config() shard.Config { return shard.Config{} }
 
 func TestWideCommandsLeaveRoomForOthers(t *testing.T) {
-	ws := &Waiters{routes: noOwners{}, tickets: map[uint64]*ticket{}}
-	add := func(keys int) bool { return ws.add(make([]condition.Condition, keys), time.Time{}) != nil }
+	ws := &Waiters{routes: noOwners{}, tickets: map[uint64]*ticket{}, waiting: map[kv.Key]int{}}
+	add := func(keys int) bool { return ws.add(make([]condition.Condition, keys), time.Time{}, 1) != nil }
 	if !add(kv.MaxTxKeys) || add(MaxKeys-kv.MaxTxKeys) || !add(maxWideKeys-kv.MaxTxKeys) || !add(kv.MaxKeys) {
 		t.Errorf("the node has %d tickets", len(ws.tickets))
 	}
 }
 
 func TestNewClientDoesNotOvertake(t *testing.T) {
+	newClientDoesNotOvertake(t, version.V3)
+	newClientDoesNotOvertake(t, version.Latest)
+}
+
+func newClientDoesNotOvertake(t *testing.T, v version.Cluster) {
 	for _, c := range []struct{ wait, add string }{
 		{"BLPOP q 0", "RPUSH q %d"}, {"BLMOVE q r LEFT LEFT 0", "RPUSH q %d"}, {"BLMPOP 0 2 p q LEFT", "RPUSH q %d"},
 		{"BZPOPMIN q 0", "ZADD q %d m%[1]d"}, {"XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS s >", "XADD s * f %d"},
 	} {
 		for elements := 1; elements <= 4; elements++ {
-			simulate(t, func(w *world) {
+			simulateAt(t, v, func(w *world) {
 				w.do("XGROUP CREATE s g $ MKSTREAM")
 				clients := []client{w.block("b", c.wait), w.block("c", c.wait)}
 				for i := range elements {
@@ -89,7 +95,7 @@ func TestShortTimeoutAndWrongTypeBesideAWaiter(t *testing.T) {
 
 func TestBacklogIsPoppedInParallelOnceTheWaitersAreServed(t *testing.T) {
 	simulate(t, func(w *world) {
-		r := Request{Command: w.parse("BLPOP q 0"), Yield: true, Exec: w.attempt, Blocked: func() {}}
+		r := Request{Command: w.parse("BLPOP q 0"), Yield: true, Version: w.version, Exec: w.attempt, Blocked: func() {}}
 		for i := range burst - 1 { // so few are woken one at a time
 			go func() {
 				for w.waiters[nodes[i%3]].Do(w.t.Context(), r).Kind == kv.Array {
@@ -124,12 +130,12 @@ func TestStreamReaders(t *testing.T) {
 		w.do("XGROUP CREATE s g $")
 		served := []client{w.block("a", grouped), w.block("b", "XREAD BLOCK 0 STREAMS none s $ $"), w.block("c", "XREAD BLOCK 0 STREAMS s $")}
 		last := w.block("b", grouped)
-		w.expectLogged(2)
+		w.expectLogged(1)
 		w.do("XADD s * f new")
 		for _, c := range served {
 			w.expect(c, prompt, "new")
 		}
-		w.expectLogged(3)
+		w.expectLogged(2)
 		w.do("PEXPIRE s 100")
 		w.expect(last, 2*sweepEvery, "NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option")
 	})
@@ -181,8 +187,8 @@ func TestNobodyWaitsBesideAnElementAfterFaults(t *testing.T) {
 				return calltest.Fault(faults.IntN(2) * faults.IntN(int(calltest.Faults)))
 			})
 			var clients []client
-			for i := range 40 {
-				if i < 20 {
+			for i := range 60 {
+				if i < 30 {
 					clients = append(clients, w.block(nodes[random.IntN(3)], "BRPOP p q 0"))
 				} else {
 					w.do(fmt.Sprintf("LPUSH %c x", 'p'+random.IntN(2)))
@@ -206,7 +212,7 @@ func (w *world) expectNoState() {
 		r, ws := w.registries[node], w.waiters[node]
 		r.mu.Lock()
 		ws.mu.Lock()
-		if len(r.sessions)+len(r.queues)+len(ws.tickets)+len(ws.links) > 0 {
+		if len(r.sessions)+len(r.queues)+len(ws.tickets)+len(ws.waiting)+len(ws.links) > 0 {
 			w.t.Errorf("%s keeps %v %v %v %v", node, r.sessions, r.queues, ws.tickets, ws.links)
 		}
 		ws.mu.Unlock()

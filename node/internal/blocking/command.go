@@ -11,6 +11,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
 
@@ -27,9 +28,9 @@ type Request struct {
 	// workers that poll an empty queue write nothing to the log.
 	Idle bool
 	// Yield lets the clients that already wait pop first. It needs cluster version 3.
-	Yield bool
-	// Exec runs a command without waiting for data.
-	Exec func(kv.Command) kv.Reply
+	Yield   bool
+	Version version.Cluster
+	Exec    Exec
 	// Blocked is called once, when the client begins to wait for data or for the end of an outage.
 	Blocked func()
 }
@@ -38,20 +39,20 @@ type Request struct {
 // is a NilArray. An attempt in progress is always awaited, so that reply proves that
 // nothing was taken.
 func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
-	since, connected := time.Now(), ctx
+	c, connected := &call{Request: r, ws: ws, since: time.Now()}, ctx
 	if ms, _ := r.Command.Timeout(); ms > 0 && ms < int64(math.MaxInt64/time.Millisecond) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(ms)*time.Millisecond)
 		defer cancel()
 	}
 	blocked := sync.OnceFunc(r.Blocked)
-	reply := ws.firstAttempt(connected, &r)
+	reply := c.firstAttempt(connected)
 	for Retryable(reply) {
 		blocked() // An outage may last as long as an empty queue.
 		if !wake.Sleep(ctx, retryPause) {
 			break
 		}
-		reply = ws.firstAttempt(connected, &r)
+		reply = c.firstAttempt(connected)
 	}
 	if Retryable(reply) && connected.Err() != nil {
 		return timedOut
@@ -59,12 +60,29 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 	if !empty(reply) {
 		return reply
 	}
-	w := ws.add(condition.Of(r.Command), since)
+	w := ws.add(c.conds, c.since, r.takes())
 	if w == nil {
 		return kv.ErrorReply(fmt.Sprintf("OOM the clients of a node may wait for %d keys, or %d with so many in one command: use fewer keys or more nodes", MaxKeys, maxWideKeys))
 	}
-	defer ws.remove(w)
 	blocked()
+	reply = c.await(ctx, w)
+	ws.remove(w)
+	if empty(reply) {
+		return c.lastAttempt(connected)
+	}
+	return reply
+}
+
+// takes is condition.Takes, or 0 if the leaders cannot be told.
+func (r *Request) takes() int {
+	if r.Version < version.V4 {
+		return 0
+	}
+	return condition.Takes(r.Command)
+}
+
+// await runs the command whenever its client is woken, until it has a reply or ctx ends.
+func (c *call) await(ctx context.Context, w *waiter) kv.Reply {
 	for pause := time.Duration(0); ; pause = missPause {
 		select {
 		case <-ctx.Done():
@@ -73,11 +91,11 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 		if ctx.Err() != nil {
 			return timedOut
 		}
-		if reply := r.Exec(r.Command); !empty(reply) && !Retryable(reply) {
+		if reply := c.attempt(); !empty(reply) && !Retryable(reply) {
 			return reply
 		}
 		wake.Sleep(ctx, pause)
-		ws.rearm(w)
+		c.ws.rearm(w)
 	}
 }
 
@@ -85,47 +103,6 @@ func empty(p kv.Reply) bool { return p.Kind == kv.Nil || p.Kind == kv.NilArray }
 
 // Retryable says whether Do goes on after this error, which means that nothing was executed.
 func Retryable(p kv.Reply) bool { return p.Code().Retryable() }
-
-// firstAttempt is not cut short by the command's timeout, or a short one would overtake.
-func (ws *Waiters) firstAttempt(ctx context.Context, r *Request) kv.Reply {
-	if r.Command.Name() == "xread" { // takes nothing from others
-		if reply := r.resolveLastIDs(); reply.Kind == kv.Error {
-			return reply
-		}
-		return r.Exec(r.Command)
-	}
-	conds, pops, idle := condition.Of(r.Command), r.Command.Name() != "xreadgroup", r.Idle
-	for round := 0; r.Yield && round < yieldRounds; round++ {
-		contested := ws.yield(ctx, conds)
-		if ctx.Err() != nil {
-			return timedOut
-		} else if len(contested) == 0 || !pops {
-			break
-		}
-		reply := r.read("exists", contested...)
-		if Retryable(reply) {
-			return reply
-		} else if reply.Kind == kv.Int && reply.Int > 0 { // it has just arrived, for those who wait
-			continue
-		} else if reply.Kind == kv.Int && len(contested) == len(conds) {
-			return kv.Reply{}
-		}
-		idle = true
-		break
-	}
-	if idle && pops {
-		var keys [][]byte
-		for _, c := range conds {
-			keys = append(keys, []byte(c.Key.Name))
-		}
-		if reply := r.read("exists", keys...); Retryable(reply) {
-			return reply
-		} else if reply.Kind == kv.Int && reply.Int == 0 {
-			return kv.Reply{}
-		}
-	}
-	return r.Exec(r.Command)
-}
 
 // resolveLastIDs replaces each $ of XREAD with its stream's last ID, or returns an error.
 func (r *Request) resolveLastIDs() kv.Reply {
@@ -156,5 +133,5 @@ func (r *Request) read(name string, args ...[]byte) kv.Reply {
 		return kv.ErrorReply(err.Error())
 	}
 	cmd.DB = r.Command.DB
-	return r.Exec(cmd)
+	return r.Exec(cmd)[0]
 }

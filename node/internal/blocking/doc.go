@@ -6,6 +6,9 @@
 // wakes the oldest, or many at once for a burst of data. The woken client then runs its command
 // in the ordinary way. From cluster version 3 on, a new client first yields to those who wait.
 //
+// A client that probably has nothing to take sends a read, its probe, in the place of its command.
+// If its keys span slots and others wait before it, even that is put off until its timeout.
+//
 // Safety does not depend on this package: a wake-up is a hint, and nothing here is logged.
 // These rules keep clients from waiting beside an element:
 //

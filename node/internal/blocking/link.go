@@ -96,8 +96,8 @@ func (l *link) nextUpdate(node string, synced bool) []byte {
 			break
 		}
 		c := change{id: id, removed: true}
-		if t := l.tickets[id]; t != nil {
-			c = change{id: id, age: now.Sub(t.waiter.since), cond: t.cond}
+		if t := l.tickets[id]; t != nil && !t.withdrawn {
+			c = change{id: id, age: now.Sub(t.waiter.since), cond: t.cond, takes: t.waiter.takes}
 		}
 		b = c.append(b)
 		delete(l.dirty, id)

@@ -49,7 +49,15 @@ type change struct {
 	removed bool
 	age     time.Duration // not a time, since the nodes' clocks differ
 	cond    condition.Condition
+	takes   int // see condition.Takes; 0 before cluster version 4
 }
+
+// The kinds of changes.
+const (
+	changeRegister        = 0
+	changeRemove          = 1
+	changeRegisterCounted = 2 // since cluster version 4
+)
 
 // appendHeader encodes all but the changes, which follow it.
 func (u update) appendHeader(b []byte) []byte {
@@ -57,8 +65,13 @@ func (u update) appendHeader(b []byte) []byte {
 }
 
 func (c change) append(b []byte) []byte {
-	if b = wire.AppendBool(wire.AppendUvarints(b, c.id), c.removed); c.removed {
-		return b
+	switch {
+	case c.removed:
+		return wire.AppendUvarints(b, c.id, changeRemove)
+	case c.takes == 0:
+		b = wire.AppendUvarints(b, c.id, changeRegister)
+	default:
+		b = wire.AppendUvarints(b, c.id, changeRegisterCounted, uint64(c.takes))
 	}
 	return c.cond.Append(wire.AppendUvarints(b, uint64(c.age)))
 }
@@ -67,7 +80,11 @@ func readUpdate(b []byte) (update, error) {
 	r := wire.NewReader(b)
 	u := update{gid: shard.GID(r.Uvarint()), seq: r.Uvarint(), reset: r.Bool()}
 	for r.Err() == nil && r.Len() > 0 {
-		c := change{id: r.Uvarint(), removed: r.Bool()}
+		id, kind := r.Uvarint(), r.Int(changeRegisterCounted)
+		c := change{id: id, removed: kind == changeRemove}
+		if kind == changeRegisterCounted {
+			c.takes = r.Int(condition.MaxTakes)
+		}
 		if !c.removed {
 			c.age, c.cond = time.Duration(r.Uvarint()), condition.Read(r)
 		}

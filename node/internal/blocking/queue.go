@@ -19,7 +19,7 @@ type queue struct {
 	key     keyHash
 	cond    condition.Condition
 	entries []*entry
-	woken   int // entries whose turn it is
+	woken   int // elements that the entries whose turn it is may take
 
 	turnEnded wake.Signal
 }
@@ -36,6 +36,7 @@ type entry struct {
 	session *session
 	queue   *queue
 	since   time.Time
+	takes   int       // see condition.Takes
 	wokenAt time.Time // zero while it waits
 	asked   shard.GID // the last group that it was sent on to
 }
@@ -55,14 +56,14 @@ func (q *queue) endTurn(e *entry) {
 	q.turnEnded.Wake()
 	if !e.wokenAt.IsZero() {
 		e.wokenAt = time.Time{}
-		q.woken--
+		q.woken -= e.takes
 	}
 }
 
 // wake gives the oldest entries their turn. busy is q.woken from before available was
 // read: those entries may have taken their elements since.
 func (q *queue) wake(available, busy int, out map[*session][]notice) {
-	if available != condition.Everyone && min(available, len(q.entries)) < burst {
+	if available != condition.Everyone && !q.servesBurst(available) {
 		available = min(available, 1)
 	}
 	for _, e := range q.entries {
@@ -70,10 +71,21 @@ func (q *queue) wake(available, busy int, out map[*session][]notice) {
 			return
 		}
 		if e.wokenAt.IsZero() {
-			e.wokenAt, q.woken, busy = time.Now(), q.woken+1, busy+1
+			e.wokenAt, q.woken, busy = time.Now(), q.woken+e.takes, busy+e.takes
 			out[e.session] = append(out[e.session], notice{id: e.id})
 		}
 	}
+}
+
+// servesBurst says whether so many elements give something to the first burst entries.
+func (q *queue) servesBurst(available int) bool {
+	if len(q.entries) < burst {
+		return false
+	}
+	for _, e := range q.entries[:burst-1] {
+		available -= e.takes
+	}
+	return available > 0
 }
 
 // redirect tells each entry once which group to ask.

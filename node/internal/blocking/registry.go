@@ -1,6 +1,7 @@
 package blocking
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -8,17 +9,19 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 	"shardkv/node/internal/peercall"
 )
 
 // Evaluator is group.Group.Available for this node's replica of a group.
-type Evaluator func(shard.GID, condition.Condition) (clients int, ask shard.GID, err error)
+type Evaluator func(shard.GID, condition.Condition) (elements int, ask shard.GID, err error)
 
 // Registry queues the clients of all nodes that wait for keys of this node's replicas.
 type Registry struct {
 	net      peercall.Network
 	evaluate Evaluator
+	version  func() version.Cluster
 	work     chan struct{} // capacity 1: dirty has grown
 
 	mu       sync.Mutex // never held during I/O, since replicas take it while they apply
@@ -41,9 +44,9 @@ type session struct {
 }
 
 // NewRegistry returns a registry that accepts tickets. Run wakes them.
-func NewRegistry(net peercall.Network, evaluate Evaluator) *Registry {
+func NewRegistry(net peercall.Network, evaluate Evaluator, clusterVersion func() version.Cluster) *Registry {
 	r := &Registry{
-		net: net, evaluate: evaluate, work: make(chan struct{}, 1),
+		net: net, evaluate: evaluate, version: clusterVersion, work: make(chan struct{}, 1),
 		sessions: map[sessionKey]*session{}, queues: map[keyHash]map[condition.Condition]*queue{}, dirty: map[*queue]bool{},
 	}
 	updateCall.Handle(net, r.serveUpdate)
@@ -128,7 +131,7 @@ func (r *Registry) add(s *session, c change) {
 		q = &queue{key: key, cond: c.cond}
 		r.queues[key][c.cond] = q
 	}
-	s.entries[c.id] = &entry{id: c.id, session: s, queue: q, since: s.renewed.Add(-c.age)}
+	s.entries[c.id] = &entry{id: c.id, session: s, queue: q, since: s.renewed.Add(-c.age), takes: cmp.Or(c.takes, c.cond.DefaultTakes())}
 	q.insert(s.entries[c.id])
 	r.mark(q)
 }

@@ -20,6 +20,10 @@ type Routes interface {
 	Changed() <-chan struct{}
 }
 
+// manyWaiters is the number of a node's clients for one key from which a woken client gives up
+// its turn there; see wakeFor. Fewer are served strictly one after the other.
+const manyWaiters = burst / 2
+
 // Waiters holds the blocked clients of this node.
 type Waiters struct {
 	ctx     context.Context
@@ -27,10 +31,12 @@ type Waiters struct {
 	routes  Routes
 	running sync.WaitGroup // links
 	yields  chan struct{}  // a token for each call in flight
+	checks  emptyChecks
 
 	mu      sync.Mutex
 	lastID  uint64
 	tickets map[uint64]*ticket
+	waiting map[kv.Key]int // tickets
 	links   map[shard.GID]*link
 }
 
@@ -39,6 +45,8 @@ type waiter struct {
 	since   time.Time
 	woken   chan struct{} // capacity 1
 	tickets []*ticket
+	takes   int  // see change
+	popping bool // it was woken, and has not registered again
 }
 
 // ticket is a waiter's place in the queue of one key.
@@ -47,11 +55,21 @@ type ticket struct {
 	waiter *waiter
 	cond   condition.Condition
 	links  []*link
+
+	withdrawn bool // from the registries, while its waiter pops
+}
+
+// update has the ticket's present state sent to its registries.
+func (t *ticket) update() {
+	for _, l := range t.links {
+		l.mark(t.id)
+	}
 }
 
 // NewWaiters returns a Waiters that works until ctx ends. The caller must call Run.
 func NewWaiters(ctx context.Context, net peercall.Network, routes Routes) *Waiters {
 	ws := &Waiters{ctx: ctx, net: net, routes: routes, tickets: map[uint64]*ticket{}, links: map[shard.GID]*link{}}
+	ws.waiting = map[kv.Key]int{}
 	ws.yields = make(chan struct{}, maxYields)
 	notifyCall.Handle(net, ws.serveNotices)
 	return ws
@@ -87,15 +105,16 @@ func (ws *Waiters) owner(c condition.Condition) shard.GID {
 }
 
 // add registers a client. It returns nil if that would pass MaxKeys or maxWideKeys.
-func (ws *Waiters) add(conds []condition.Condition, since time.Time) *waiter {
+func (ws *Waiters) add(conds []condition.Condition, since time.Time, takes int) *waiter {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if total := len(ws.tickets) + len(conds); total > MaxKeys || total > maxWideKeys && len(conds) > kv.MaxKeys {
 		return nil
 	}
-	w := &waiter{since: since, woken: make(chan struct{}, 1)}
+	w := &waiter{since: since, takes: takes, woken: make(chan struct{}, 1)}
 	for _, cond := range conds {
 		ws.lastID++
+		ws.waiting[cond.Key]++
 		t := &ticket{id: ws.lastID, waiter: w, cond: cond}
 		ws.tickets[t.id], w.tickets = t, append(w.tickets, t)
 		ws.attach(t, ws.owner(t.cond))
@@ -122,14 +141,10 @@ func (ws *Waiters) attach(t *ticket, gid shard.GID) {
 func (ws *Waiters) rearm(w *waiter) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	select {
-	case <-w.woken: // the registry repeats it if it still holds
-	default:
-	}
+	w.popping = false
 	for _, t := range w.tickets {
-		for _, l := range t.links {
-			l.mark(t.id)
-		}
+		t.withdrawn = false
+		t.update()
 	}
 }
 
@@ -140,7 +155,13 @@ func (ws *Waiters) remove(w *waiter) {
 		delete(ws.tickets, t.id)
 		for _, l := range t.links {
 			delete(l.tickets, t.id)
-			l.mark(t.id)
+		}
+		if !t.withdrawn {
+			t.update()
+		}
+		ws.waiting[t.cond.Key]--
+		if ws.waiting[t.cond.Key] == 0 {
+			delete(ws.waiting, t.cond.Key)
 		}
 	}
 }
@@ -162,8 +183,25 @@ func (ws *Waiters) serveNotices(_ context.Context, from string, req []byte) (pee
 		case n.ask != 0:
 			ws.attach(t, n.ask)
 		default:
-			wake.Poke(t.waiter.woken)
+			ws.wakeFor(t)
 		}
 	}
 	return peercall.None{}, nil
+}
+
+// wakeFor wakes the waiter of a ticket, and withdraws its other tickets. The oldest worker of many
+// queues is the first in all of them, so they would otherwise wait for one pop after the other.
+func (ws *Waiters) wakeFor(woken *ticket) {
+	w := woken.waiter
+	if w.popping {
+		return
+	}
+	w.popping = true
+	wake.Poke(w.woken)
+	for _, t := range w.tickets {
+		if t != woken && ws.waiting[t.cond.Key] >= manyWaiters {
+			t.withdrawn = true
+			t.update()
+		}
+	}
 }

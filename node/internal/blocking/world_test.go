@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
+	"shardkv/internal/version"
 	"shardkv/internal/wake"
 )
 
@@ -21,18 +22,22 @@ var nodes = []string{"a", "b", "c"}
 // world is a cluster with one shard, in fake time. Only the leader sees writes.
 type world struct {
 	t          *testing.T
+	version    version.Cluster
 	net        calltest.Network
 	waiters    map[string]*Waiters
 	registries map[string]*Registry
 	changed    wake.Signal
 
-	mu            sync.Mutex
-	data          *kv.Overlay
-	leader        string    // of every group
-	owner, server shard.GID // they differ during a move
-	failure       string    // of the attempts of waiters
-	commit        time.Duration
-	logged        int // attempts that write a log entry
+	mu                   sync.Mutex
+	data                 *kv.Overlay
+	leader               string    // of every group
+	owner, server        shard.GID // they differ during a move
+	failure              string    // of the attempts of waiters
+	commit               time.Duration
+	stale                bool // the registries see no data
+	logged               int  // attempts that write a log entry
+	wideReads            int  // reads of several keys
+	popping, mostPopping int  // writes in flight
 }
 
 type noKeys struct{}
@@ -41,14 +46,16 @@ func (noKeys) Get(uint8, []byte) (kv.Value, bool)                               
 func (noKeys) Element(uint8, []byte, kv.Value, []byte) ([]byte, bool)             { return nil, false }
 func (noKeys) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) {}
 
-func simulate(t *testing.T, test func(w *world)) {
+func simulate(t *testing.T, test func(w *world)) { simulateAt(t, version.Latest, test) }
+
+func simulateAt(t *testing.T, v version.Cluster, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			t: t, waiters: map[string]*Waiters{}, registries: map[string]*Registry{},
+			t: t, version: v, waiters: map[string]*Waiters{}, registries: map[string]*Registry{},
 			data: kv.NewOverlay(noKeys{}), leader: "a", owner: 1, server: 1, commit: 2 * time.Millisecond,
 		}
 		for _, node := range nodes {
-			w.registries[node] = NewRegistry(w.net.Port(node), w.evaluator(node))
+			w.registries[node] = NewRegistry(w.net.Port(node), w.evaluator(node), func() version.Cluster { return v })
 			w.waiters[node] = NewWaiters(t.Context(), w.net.Port(node), w)
 			go w.registries[node].Run(t.Context())
 			go w.waiters[node].Run()
@@ -75,7 +82,7 @@ func (w *world) evaluator(node string) Evaluator {
 	return func(gid shard.GID, c condition.Condition) (int, shard.GID, error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if node != w.leader {
+		if node != w.leader || w.stale {
 			return 0, 0, nil
 		} else if gid != w.server {
 			return 0, w.server, nil
@@ -113,17 +120,42 @@ func (w *world) exec(cmd kv.Command) kv.Reply {
 	return reply
 }
 
-func (w *world) attempt(cmd kv.Command) kv.Reply {
+func (w *world) attempt(cmds ...kv.Command) (replies []kv.Reply) {
+	writes := 0
 	w.mu.Lock()
 	failure, commit := w.failure, w.commit
-	if cmd.IsWrite() {
-		w.logged++
+	for _, cmd := range cmds {
+		if cmd.Version() > w.version {
+			w.t.Errorf("%s is sent at version %d", cmd.Name(), w.version)
+		} else if cmd.IsWrite() {
+			writes++
+		} else if len(cmd.Keys()) > 1 {
+			w.wideReads++
+		}
 	}
+	w.logged += writes
+	w.popping += writes
+	w.mostPopping = max(w.mostPopping, w.popping)
 	w.mu.Unlock()
-	if <-time.After(commit); failure != "" {
-		return kv.ErrorReply(failure)
+	<-time.After(commit)
+	for _, cmd := range cmds {
+		if failure != "" {
+			replies = append(replies, kv.ErrorReply(failure))
+		} else {
+			replies = append(replies, w.exec(cmd))
+		}
 	}
-	return w.exec(cmd)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.popping -= writes
+	return replies
+}
+
+// count reads one of the counters.
+func (w *world) count(counter *int) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return *counter
 }
 
 type client struct {
@@ -133,7 +165,7 @@ type client struct {
 
 func (w *world) block(node, line string) client {
 	ctx, cancel := context.WithCancel(w.t.Context())
-	c, r := client{make(chan kv.Reply, 1), cancel}, Request{Command: w.parse(line), Idle: true, Yield: true, Exec: w.attempt, Blocked: func() {}}
+	c, r := client{make(chan kv.Reply, 1), cancel}, Request{Command: w.parse(line), Idle: true, Yield: true, Version: w.version, Exec: w.attempt, Blocked: func() {}}
 	go func() { c.reply <- w.waiters[node].Do(ctx, r) }()
 	<-time.After(10 * time.Millisecond)
 	return c

@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -25,9 +26,15 @@ const (
 	maxYields = transport.MaxInFlight / 4
 )
 
-// yield lets earlier clients pop, and returns the keys for which some still wait. A leader
-// that does not answer has none.
-func (ws *Waiters) yield(ctx context.Context, conds []condition.Condition) (contested [][]byte) {
+// keyStates is what leaders tell of a command's keys. It may be stale.
+type keyStates struct {
+	contested int  // keys for which clients still wait
+	drained   bool // no key has a reply for a new client; told from cluster version 4 on
+}
+
+// yield lets earlier clients pop. A leader that does not answer has none.
+func (ws *Waiters) yield(ctx context.Context, conds []condition.Condition) keyStates {
+	all := keyStates{drained: true}
 	byGroup := map[shard.GID][]condition.Condition{}
 	for _, c := range conds {
 		gid := ws.owner(c)
@@ -42,70 +49,89 @@ func (ws *Waiters) yield(ctx context.Context, conds []condition.Condition) (cont
 			keys := ws.askYield(ctx, gid, conds)
 			mu.Lock()
 			defer mu.Unlock()
-			contested = append(contested, keys...)
+			all = keyStates{all.contested + keys.contested, all.drained && keys.drained}
 		})
 	}
 	calls.Wait()
-	return contested
+	return all
 }
 
-func (ws *Waiters) askYield(ctx context.Context, gid shard.GID, conds []condition.Condition) (contested [][]byte) {
+func (ws *Waiters) askYield(ctx context.Context, gid shard.GID, conds []condition.Condition) (keys keyStates) {
 	node, _ := ws.routes.Leader(gid)
 	if node == "" {
-		return nil
+		return keyStates{}
 	}
 	select {
 	case ws.yields <- struct{}{}:
 		defer func() { <-ws.yields }()
 	case <-ctx.Done():
-		return nil
+		return keyStates{}
 	}
 	req := wire.AppendUvarints(nil, uint64(gid))
+	asked := len(conds)
 	for i, c := range conds {
 		if req = c.Append(req); len(req) > updateBytes { // the other keys count as uncontested
-			conds = conds[:i+1]
+			asked = i + 1
 			break
 		}
 	}
 	answer, err := yieldCall.Ask(ctx, ws.net, node, req)
 	if err != nil {
-		return nil
+		return keyStates{}
 	}
 	r := wire.NewReader(answer)
-	for _, c := range conds {
+	for range asked {
 		if r.Bool() {
-			contested = append(contested, []byte(c.Key.Name))
+			keys.contested++
 		}
 	}
-	return contested
+	keys.drained = asked == len(conds) && r.Len() > 0 && r.Bool()
+	return keys
 }
 
 func (r *Registry) serveYield(ctx context.Context, _ string, req []byte) (answer []byte, err error) {
 	in, deadline := wire.NewReader(req), time.Now().Add(yieldTimeout)
 	gid := shard.GID(in.Uvarint())
+	drained := r.version() >= version.V4
 	for in.Err() == nil && in.Len() > 0 {
-		answer = wire.AppendBool(answer, r.awaitServed(ctx, gid, condition.Read(in), deadline))
+		c := condition.Read(in)
+		contested, empty := r.awaitServed(ctx, gid, c, deadline)
+		if !contested && drained {
+			available, ok := r.available(gid, c)
+			empty = ok && available == 0
+		}
+		answer = wire.AppendBool(answer, contested)
+		drained = drained && empty
+	}
+	if drained {
+		answer = wire.AppendBool(answer, true)
 	}
 	return answer, in.Close()
 }
 
+// available evaluates a condition, unless its key is not served here.
+func (r *Registry) available(gid shard.GID, c condition.Condition) (elements int, ok bool) {
+	elements, ask, err := r.evaluate(gid, c)
+	return elements, ask == 0 && err == nil
+}
+
 // awaitServed waits while a queue has clients and something for them. It says whether
-// clients remain.
-func (r *Registry) awaitServed(ctx context.Context, gid shard.GID, c condition.Condition, deadline time.Time) bool {
+// clients remain, and if so, whether the key has nothing beside their elements.
+func (r *Registry) awaitServed(ctx context.Context, gid shard.GID, c condition.Condition, deadline time.Time) (contested, empty bool) {
 	for {
 		turnEnded := r.nextTurn(gid, c)
 		if turnEnded == nil {
-			return false
+			return false, false
 		}
-		if available, ask, err := r.evaluate(gid, c); available == 0 || ask != 0 || err != nil {
-			return true
+		if available, ok := r.available(gid, c); !ok || available <= 0 {
+			return true, ok && available == 0
 		}
 		select {
 		case <-turnEnded:
 		case <-ctx.Done():
-			return true
+			return true, true
 		case <-time.After(time.Until(deadline)):
-			return true
+			return true, true
 		}
 	}
 }

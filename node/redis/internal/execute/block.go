@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/blocking"
+	"shardkv/node/internal/coordinator"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/clients"
 )
@@ -20,6 +20,7 @@ const watchAfter = 50 * time.Millisecond
 // blockedCall is a blocking command in progress.
 type blockedCall struct {
 	conn    *conn
+	cmd     kv.Command
 	options Options
 	alive   context.Context         // ends with a disconnect, which stops the retries of a pop
 	unblock context.CancelCauseFunc // ends the wait, and lets a pop finish
@@ -37,14 +38,14 @@ func (c *conn) block(cmd kv.Command) {
 	alive, disconnect := context.WithCancelCause(c.session.ctx)
 	defer disconnect(nil)
 	waiting, unblock := context.WithCancelCause(alive)
-	b := &blockedCall{conn: c, alive: alive, unblock: unblock}
+	b := &blockedCall{conn: c, cmd: cmd, alive: alive, unblock: unblock}
 	b.options = c.options()
 	b.options.ReadOnly = b.options.ReadOnly && !cmd.IsWrite()
 	tracked := c.tracks()
 	b.watch = c.io.WatchInput(watchAfter, func() { disconnect(clients.ErrEnded) })
-	refused := b.options.Redirect && spansSlots(cmd.Keys()) // which a read of the keys would not show
+	refused := b.options.Redirect && blocking.SpansSlots(cmd.Keys()) // which a read of the keys would not show
 	p := c.config.Waiters.Do(waiting, blocking.Request{
-		Command: cmd, Exec: b.exec, Blocked: b.begin,
+		Command: cmd, Exec: b.exec, Blocked: b.begin, Version: c.config.ClusterVersion(),
 		Idle: c.timedOut && !refused, Yield: !refused && c.config.ClusterVersion() >= version.V3,
 	})
 	b.end()
@@ -64,22 +65,34 @@ func (c *conn) block(cmd kv.Command) {
 	c.answer(p)
 }
 
-func spansSlots(keys [][]byte) bool {
-	return slices.ContainsFunc(keys, func(key []byte) bool { return shard.Slot(key) != shard.Slot(keys[0]) })
-}
-
-func (b *blockedCall) exec(cmd kv.Command) kv.Reply {
+func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
 	c := b.conn
-	if err := c.client.User().Check(cmd); err != nil { // a reload may have changed the rights
-		return kv.ErrorReply(err.Error())
+	if err := c.client.User().Check(b.cmd); err != nil { // a reload may have changed the rights
+		return slices.Repeat([]kv.Reply{kv.ErrorReply(err.Error())}, len(cmds))
 	}
 	start, failedBefore := time.Now(), c.session.pipelineErr() != nil
-	p := c.session.open().Do(b.alive, []kv.Command{cmd}, b.options)[0]
+	replies := b.send(cmds)
 	b.took = time.Since(start)
-	if !failedBefore && blocking.Retryable(p) {
+	if !failedBefore && blocking.Retryable(replies[0]) {
 		c.session.open().EndPipeline() // or this refusal would bar the next attempt
 	}
-	return p
+	return replies
+}
+
+// send logs a pop over several slots as a wide batch where it can. Unlike a transaction, that
+// has no conflicts with pushes.
+func (b *blockedCall) send(cmds []kv.Command) []kv.Reply {
+	backend, cmd := b.conn.session.open(), cmds[0]
+	if cmd.IsWrite() && blocking.SpansSlots(cmd.Keys()) && coordinator.FitsWide(cmd) && cmd.Weight() <= coordinator.MaxWideWeight {
+		replies, err := backend.RunWide(b.alive, coordinator.WideBatch{Commands: cmds}, b.options.Redirect)
+		if err == nil {
+			return replies
+		}
+		if err != coordinator.ErrNotWide {
+			return []kv.Reply{kv.ErrorOf(err).Reply()}
+		}
+	}
+	return backend.Do(b.alive, cmds, b.options)
 }
 
 // begin sends the earlier replies and gives up what others need while the client waits.

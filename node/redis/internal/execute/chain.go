@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/redis/internal/reply"
 )
@@ -65,7 +66,7 @@ func (w *costs) add(s step) (cost int) {
 
 func (w *costs) addData(cmd kv.Command) (cost int) {
 	keys := cmd.Keys()
-	if len(keys) > 1 && spansSlots(keys) {
+	if len(keys) > 1 && blocking.SpansSlots(keys) {
 		*w = costs{}
 		return transactionCost
 	}
@@ -205,6 +206,7 @@ func (ch *chain) answer(err error, took time.Duration) {
 				ch.replies[i] = reply.Error(err)
 			}
 			c.stats.RanData(c.client, []kv.Command{s.data}, ch.replies[i:], took)
+			c.poller.Observe([]kv.Command{s.data}, ch.replies[i:i+1])
 			c.answer(ch.replies[i])
 		case s.call.cmd == nil:
 			c.answer(s.call.reply)

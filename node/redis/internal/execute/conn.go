@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
+	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/clients"
@@ -37,6 +38,7 @@ type conn struct {
 	readOnly bool // READONLY was sent
 	caching  bool // CLIENT CACHING applies to the next command
 	timedOut bool // the last blocking command found nothing
+	poller   blocking.Poller
 	quit     bool // close after the replies so far
 }
 

@@ -217,6 +217,9 @@ func (p *pipeline) flush() bool {
 // runNext executes the first of some steps, and returns how many.
 func (p *pipeline) runNext(steps []step) int {
 	c := p.conn
+	if len(steps) == len(p.steps) && p.runProbes(steps) {
+		return len(steps)
+	}
 	n, chained := nextGroup(steps, p.chainLimit)
 	if !p.notWide {
 		if ran := p.runWide(steps, n); ran > 0 {
@@ -287,6 +290,7 @@ func (p *pipeline) runData(steps []step) {
 	p.pages.answered = 0
 	replies := c.session.do(p.pages.ctx, cmds, c.options())
 	n := min(len(cmds), len(replies))
+	c.poller.Observe(cmds, replies[:n])
 	c.invalidate(cmds[:n], replies)
 	c.stats.RanData(c.client, cmds[:n], replies, time.Since(start))
 	c.answer(replies[p.pages.answered:n]...)

@@ -1,0 +1,37 @@
+package execute
+
+import (
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/node/internal/blocking"
+)
+
+// runProbes answers steps by reads if they all poll queues that are still empty, and says whether it did.
+func (p *pipeline) runProbes(steps []step) bool {
+	c := p.conn
+	if !c.poller.Idle() || c.session.pipelineErr() != nil {
+		return false
+	}
+	options := Options{Redirect: c.options().Redirect}
+	var cmds []kv.Command
+	for _, s := range steps {
+		if !s.onData() || !blocking.Polls(s.data) {
+			return false
+		}
+		if options.Redirect && blocking.SpansSlots(s.data.Keys()) { // it is refused, unlike its probe
+			return false
+		}
+		cmds = append(cmds, s.data)
+	}
+	start := c.client.Touch()
+	replies, _ := blocking.Probe(cmds, c.config.ClusterVersion(), func(probes ...kv.Command) []kv.Reply {
+		return c.session.do(c.session.ctx, probes, options)
+	})
+	if replies == nil {
+		return false
+	}
+	c.stats.RanData(c.client, cmds, replies, time.Since(start))
+	c.answer(replies...)
+	return true
+}
