@@ -13,7 +13,8 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// withKvrocks calls run with one Kvrocks that compresses every level with Snappy and syncs its writes.
+// withKvrocks calls run with one Kvrocks that compresses every level with Snappy. It syncs its
+// writes from its restart on; a sync for each record would make filling it take hours.
 func (s *scene) withKvrocks(ctx context.Context, run func(subject) error) (err error) {
 	dir, err := os.MkdirTemp(s.dir, "shardkv-kvrocks-")
 	if err != nil {
@@ -24,11 +25,12 @@ func (s *scene) withKvrocks(ctx context.Context, run func(subject) error) (err e
 	if err != nil {
 		return err
 	}
-	k := &kvrocks{program: s.kvrocks, dir: dir, addr: addrs[0]}
+	k := &kvrocks{program: s.kvrocks, dir: dir, addr: addrs[0], sync: "no"}
 	defer func() { err = errors.Join(err, k.stop()) }()
 	if err := k.start(); err != nil {
 		return fmt.Errorf("start Kvrocks: %w", err)
 	}
+	k.sync = "yes"
 	return run(subject{
 		name: "Kvrocks", addrs: addrs, dirs: []string{dir}, start: k.start, stop: k.stop,
 		pids:  func() []int { return []int{k.process.Process.Pid} },
@@ -38,6 +40,7 @@ func (s *scene) withKvrocks(ctx context.Context, run func(subject) error) (err e
 
 type kvrocks struct {
 	program, dir, addr string
+	sync               string    // for the next start
 	process            *exec.Cmd // nil while stopped
 }
 
@@ -47,7 +50,7 @@ func (k *kvrocks) start() error {
 		return err
 	}
 	cmd := exec.Command(k.program, "--bind", host, "--port", port, "--dir", k.dir,
-		"--rocksdb.compression", "snappy", "--rocksdb.compression_start_level", "0", "--rocksdb.write_options.sync", "yes")
+		"--rocksdb.compression", "snappy", "--rocksdb.compression_start_level", "0", "--rocksdb.write_options.sync", k.sync)
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return err
