@@ -5,6 +5,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/txn"
 	"shardkv/store"
 )
 
@@ -52,6 +53,21 @@ func (g *Group) prefetchReads(rows *store.View, view *machine.View, reads []Read
 	for _, r := range reads {
 		for _, key := range r.Command.Keys() {
 			view.Prefetch(rows, r.Command.DB, key)
+		}
+	}
+}
+
+// prefetchLoads does so for the keys that transactions load.
+func (g *Group) prefetchLoads(rows *store.View, view *machine.View, queries []txn.Query) {
+	if !g.store.Cold() {
+		return
+	}
+	for _, q := range queries {
+		if q.Kind != txn.Load {
+			continue
+		}
+		for _, op := range q.Ops {
+			view.Prefetch(rows, op.Key.DB, []byte(op.Key.Name))
 		}
 	}
 }
