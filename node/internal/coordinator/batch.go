@@ -226,10 +226,8 @@ func (b *batch) settle(j *job, err error) {
 
 // Commits of largeCommit bytes or more take turns. If all began at once, each would hold its
 // locks behind the others' Prepares until recovery aborts it. One with many keys counts twice,
-// which keeps the locks of a node's large commits within LockMemory in each replica.
+// which bounds the memory that the locks of a node's large commits take in each replica.
 const (
-	LockMemory = txn.MaxLockMemory/3*4 + 32<<20 // of the two windows
-
 	largeCommit                 = 256 << 10
 	commitUnderWay              = 4 << 20 // a larger one goes in parts
 	errLargeCommits txn.Refusal = "TRYAGAIN overloaded: too many large transactions wait on this node"

@@ -6,7 +6,6 @@ import (
 
 	"shardkv/internal/version"
 	"shardkv/node/internal/peercall"
-	"shardkv/node/internal/script/lua"
 )
 
 const (
@@ -15,9 +14,6 @@ const (
 	entryBytes     = 1 << 10
 	compiledFactor = 8 // so many bytes of a parsed script count as one of source, if that is more
 )
-
-// CacheMemory is the most that scripts take outside their runs: the cache, and one long source being parsed.
-const CacheMemory = (1+compiledFactor)*cacheBytes + loadedBytes + lua.MaxProgram
 
 // Cache holds a node's most recently used scripts. It keeps the sources from SCRIPT LOAD apart,
 // where no EVAL displaces them, since their clients may not be able to send them again.
