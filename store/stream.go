@@ -60,7 +60,8 @@ func (s *Store) Export(w io.Writer) (Meta, error) {
 	return m, nil
 }
 
-// writeStream writes the rows of a view. It writes the same bytes each time.
+// writeStream writes the rows of a view. It writes the same bytes each time, unless
+// DeletePrefixes has removed dead rows at the index of the view.
 func writeStream(w io.Writer, v *View, m Meta) error {
 	out := &frameWriter{w: w}
 	out.raw(append([]byte(streamMagic), streamVersion))
