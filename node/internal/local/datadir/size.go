@@ -3,6 +3,7 @@ package datadir
 import (
 	"io/fs"
 	"path/filepath"
+	"syscall"
 
 	"shardkv/group"
 )
@@ -15,9 +16,17 @@ func (r *Replica) StoredBytes() (total int64) {
 			return fs.SkipDir
 		}
 		if info, err := entry.Info(); err == nil && !info.IsDir() {
-			total += info.Size()
+			total += allocatedBytes(info)
 		}
 		return nil
 	})
 	return total
+}
+
+// allocatedBytes leaves out the holes of sparse files, such as Badger's logs.
+func allocatedBytes(info fs.FileInfo) int64 {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return st.Blocks * 512
+	}
+	return info.Size()
 }
