@@ -46,7 +46,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
 
 	// Thresholds that decide which rows an entry writes.
-	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|maxUnpaged|MaxElement|MaxValue|RowOverhead|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
+	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|maxUnpaged|MaxElement|MaxValue|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
 	{"dict", "internal/kv/dict", `\.(maxInline|pickWindow)$`},
 	{"hll", "internal/kv/hll", `\.maxSparseSize$`},
 	{"list", "internal/kv/list", `\.(manyRemovals|maxDenseLeaves)$`},

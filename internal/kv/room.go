@@ -12,7 +12,8 @@ const (
 	FullRoom   Room = 40 << 20  // holds any reply within MaxReply, and does not limit the scan
 )
 
-// itemMemory is the size of a Reply, with the rounding of its text's allocation.
+// itemMemory is the size of a Reply, with the rounding of its text's allocation. It decides which
+// reads fit a wide batch, so it is part of the log's format from cluster version 4 on.
 const itemMemory = 72
 
 const textNoRoom = "TRYAGAIN the read needs more room"
