@@ -154,7 +154,7 @@ type Result struct {
 // Run runs a body on top of the earlier ones. If a watch has changed, the reply is a
 // NilArray instead.
 func (a *Attempt) Run(watches []Watch, body func(*Tx) (kv.Reply, error)) Result {
-	tx := &Tx{a: a, overlay: kv.NewOverlay(a.overlay)}
+	tx := &Tx{a: a, overlay: kv.NewOverlay(a.overlay), firstLoad: a.plan.Loads}
 	for _, w := range watches {
 		if tx.watched(w.Key) != w {
 			return Result{Reply: kv.Reply{Kind: kv.NilArray}}
@@ -182,11 +182,13 @@ type Tx struct {
 	overlay *kv.Overlay
 	grows   bool
 	lookups kv.Lookups
-	series  series.Finder
 	err     error
 	args    int // of its longest command
 	rows    int // that its commands have written
 	memory  int // taken for the writes
+
+	series    series.Finder
+	firstLoad int // Plan.Loads when the body began
 }
 
 // Guard has check called before each further command of the body. A Refusal ends the body,

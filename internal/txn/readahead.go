@@ -8,8 +8,10 @@ import (
 )
 
 const (
-	// readAheadAfter is the number of round trips after which an attempt predicts its next keys.
-	readAheadAfter = 8
+	// A body predicts its next keys after so many round trips of its own, or of its whole attempt.
+	// A batch of short scripts, as job queues send them, would read more keys in vain than it uses.
+	readAheadAfter        = 8
+	readAheadAfterInBatch = 64
 	// The window is how many predicted names are considered. It doubles each time.
 	minWindow = 8
 	maxWindow = 8192
@@ -43,7 +45,8 @@ func (tx *Tx) KeysUsed() int { return len(tx.a.used) }
 // Such keys are not reserved, so an attempt that keeps failing does without.
 func (tx *Tx) readAhead(keys []kv.Key) {
 	a := tx.a
-	if a.err != nil || a.plan.Loads < readAheadAfter || a.plan.Conflicts > lockReadsAfter {
+	due := a.plan.Loads-tx.firstLoad >= readAheadAfter || a.plan.Loads >= readAheadAfterInBatch
+	if !due || a.err != nil || a.plan.Conflicts > lockReadsAfter {
 		return
 	}
 	at := slices.IndexFunc(keys, func(name kv.Key) bool { return a.keys[name] == nil })
@@ -60,7 +63,7 @@ func (tx *Tx) readAhead(keys []kv.Key) {
 		k := a.keys[kv.Key{DB: name.DB, Name: other}]
 		return k != nil && k.used
 	})
-	window := min(max(2*pace.window, minWindow), maxWindow)
+	window := max(min(2*pace.window, 2*len(a.used), maxWindow), minWindow)
 	wasteful := len(a.keys) > 4*len(a.used)+maxWindow
 	if names != nil && !wasteful && a.tryLoad(a.unknownInGroup(name, names, window)) {
 		*pace = readAhead{window: window}
