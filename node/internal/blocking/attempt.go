@@ -44,10 +44,11 @@ func (c *call) firstAttempt(ctx context.Context) kv.Reply {
 
 // lastAttempt returns the reply of a command whose timeout has passed.
 func (c *call) lastAttempt(ctx context.Context) kv.Reply {
-	if !c.unchecked || ctx.Err() != nil || c.ws.checks.after(keySetOf(c.conds), c.since) {
+	if !c.unchecked {
 		return timedOut
 	}
-	reply := c.attemptInTurn(ctx, false)
+	reply := timedOut
+	c.ws.checks.ensure(ctx, keySetOf(c.conds), c.since, func() { reply = c.attemptInTurn(ctx, false) })
 	if empty(reply) || Retryable(reply) && ctx.Err() != nil {
 		return timedOut
 	}

@@ -21,7 +21,7 @@ type queue struct {
 	entries []*entry
 	woken   int // elements that the entries whose turn it is may take
 
-	turnEnded wake.Signal
+	served wake.Signal // nothing is left for the entries, or no entry is left
 }
 
 // keyHash names a key as Registry.Signal does. A collision costs one evaluation.
@@ -53,7 +53,6 @@ func (q *queue) remove(e *entry) {
 }
 
 func (q *queue) endTurn(e *entry) {
-	q.turnEnded.Wake()
 	if !e.wokenAt.IsZero() {
 		e.wokenAt = time.Time{}
 		q.woken -= e.takes

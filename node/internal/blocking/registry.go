@@ -143,6 +143,7 @@ func (r *Registry) remove(e *entry) {
 		r.mark(q)
 		return
 	}
+	q.served.Wake()
 	delete(r.dirty, q)
 	if delete(r.queues[q.key], q.cond); len(r.queues[q.key]) == 0 {
 		delete(r.queues, q.key)
@@ -195,6 +196,9 @@ func (r *Registry) evaluateDirty() map[*session][]notice {
 		r.mu.Unlock()
 		available, ask, err := r.evaluate(q.key.gid, q.cond)
 		r.mu.Lock()
+		if available <= 0 || ask != 0 || err != nil {
+			q.served.Wake()
+		}
 		switch {
 		case err != nil: // the replica is down: its tickets go to the next leader
 		case ask != 0:

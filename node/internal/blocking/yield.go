@@ -119,15 +119,15 @@ func (r *Registry) available(gid shard.GID, c condition.Condition) (elements int
 // clients remain, and if so, whether the key has nothing beside their elements.
 func (r *Registry) awaitServed(ctx context.Context, gid shard.GID, c condition.Condition, deadline time.Time) (contested, empty bool) {
 	for {
-		turnEnded := r.nextTurn(gid, c)
-		if turnEnded == nil {
+		served := r.nextServed(gid, c)
+		if served == nil {
 			return false, false
 		}
 		if available, ok := r.available(gid, c); !ok || available <= 0 {
 			return true, ok && available == 0
 		}
 		select {
-		case <-turnEnded:
+		case <-served:
 		case <-ctx.Done():
 			return true, true
 		case <-time.After(time.Until(deadline)):
@@ -136,12 +136,12 @@ func (r *Registry) awaitServed(ctx context.Context, gid shard.GID, c condition.C
 	}
 }
 
-// nextTurn returns a channel that closes when a turn ends or a client leaves; nil if nobody waits.
-func (r *Registry) nextTurn(gid shard.GID, c condition.Condition) <-chan struct{} {
+// nextServed returns a channel that closes when a queue is next found served; nil if nobody waits.
+func (r *Registry) nextServed(gid shard.GID, c condition.Condition) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if q := r.queues[keyHash{gid, kv.Hash48([]byte(c.Key.Name))}][c]; q != nil {
-		return q.turnEnded.Next()
+		return q.served.Next()
 	}
 	return nil
 }
