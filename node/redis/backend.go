@@ -120,6 +120,7 @@ func (unsupported) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {
 	return nil, errUnsupported
 }
 func (unsupported) PipelineErr() error { return nil }
+func (unsupported) FailPipeline()      {}
 func (unsupported) EndPipeline()       {}
 
 func (unsupported) EachKey(context.Context, uint8, func([][]byte) bool) error { return errUnsupported }

@@ -20,6 +20,7 @@ func (b directBackend) Conn() Conn { return directSession{b.fake.Conn()} }
 type directSession struct{ Conn }
 
 func (directSession) PipelineErr() error { return nil }
+func (directSession) FailPipeline()      {}
 func (directSession) EndPipeline()       {}
 func (directSession) Expect(kv.Reply)    {}
 func (directSession) KeysUsed() int      { return 0 }

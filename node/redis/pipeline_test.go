@@ -254,3 +254,31 @@ func TestBlockedClientIsKnownDuringAnOutage(t *testing.T) {
 	s.CloseClients()
 	k.closed()
 }
+
+// emptyQueues has nothing to pop, and fails the reads that stand in for pops of the key "down".
+type emptyQueues struct{ *faultySession }
+
+func (s emptyQueues) FailPipeline() { s.err = errEarlier }
+
+func (s emptyQueues) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Reply {
+	replies := make([]kv.Reply, len(cmds))
+	for i, cmd := range cmds {
+		if !cmd.IsWrite() && string(cmd.Keys()[0]) == "down" {
+			replies[i] = kv.ErrorReply("CLUSTERDOWN down")
+		}
+	}
+	return replies
+}
+
+type emptyQueuesBackend struct{ faultyBackend }
+
+func (b emptyQueuesBackend) Conn() Conn { return emptyQueues{b.faultyBackend.Conn().(*faultySession)} }
+
+func TestFailedIdlePollStopsThePipeline(t *testing.T) {
+	b := faultyBackend{fake: newFake()}
+	k := dial(t, serveFaulty(t, b, func(c *Config) { c.Backend = emptyQueuesBackend{b} }))
+	k.ask("RPOP", "jobs")
+	k.ask("RPOP", "jobs")
+	k.pipe("RPOP down;PING;PUBLISH c m")
+	k.replies("-CLUSTERDOWN", "+PONG", "-TRYAGAIN")
+}

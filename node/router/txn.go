@@ -82,6 +82,9 @@ func (c *Conn) PipelineErr() error {
 	return nil
 }
 
+// FailPipeline implements coordinator.Session.
+func (c *Conn) FailPipeline() { c.failed = true }
+
 // EndPipeline implements coordinator.Session.
 func (c *Conn) EndPipeline() {
 	c.failed = false

@@ -50,6 +50,8 @@ type Session interface {
 	Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.Watch, error)
 	// PipelineErr returns an error if a write has failed since EndPipeline. Run checks it.
 	PipelineErr() error
+	// FailPipeline notes a failed write that the Session did not see as one.
+	FailPipeline()
 	// EndPipeline notes that every command received so far has been answered.
 	EndPipeline()
 }

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"slices"
 	"time"
 
 	"shardkv/internal/kv"
@@ -30,6 +31,9 @@ func (p *pipeline) runProbes(steps []step) bool {
 	})
 	if replies == nil {
 		return false
+	}
+	if slices.ContainsFunc(replies, blocking.Retryable) {
+		c.session.open().FailPipeline()
 	}
 	c.stats.RanData(c.client, cmds, replies, time.Since(start))
 	c.answer(replies...)
