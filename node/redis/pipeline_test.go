@@ -280,5 +280,5 @@ func TestFailedIdlePollStopsThePipeline(t *testing.T) {
 	k.ask("RPOP", "jobs")
 	k.ask("RPOP", "jobs")
 	k.pipe("RPOP down;PING;PUBLISH c m")
-	k.replies("-CLUSTERDOWN", "+PONG", "-TRYAGAIN")
+	k.replies("-CLUSTERDOWN", "PONG", "-TRYAGAIN")
 }
