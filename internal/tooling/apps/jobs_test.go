@@ -65,6 +65,7 @@ func threeGroups(name, binary string) setup {
 }
 
 var kvrocks = setup{"Kvrocks", func(t testing.TB) (*harness.Cluster, string) {
+	t.Setenv("BULLMQ_OPTIONS", `{"skipVersionCheck": true}`) // Kvrocks calls itself Redis 4.0.
 	addrs, err := harness.FreeAddrs("127.0.0.1", 1)
 	must(t, err)
 	host, port, _ := net.SplitHostPort(addrs[0])
@@ -75,7 +76,7 @@ var kvrocks = setup{"Kvrocks", func(t testing.TB) (*harness.Cluster, string) {
 
 // BenchmarkJobs has four producers enqueue one job at a time while four workers run them.
 func BenchmarkJobs(b *testing.B) {
-	setups := []setup{automatic(3), automatic(6), threeGroups("3groups", ""), kvrocks}
+	setups := []setup{automatic(3), automatic(4), automatic(6), threeGroups("3groups", ""), kvrocks}
 	if *baseline != "" {
 		setups = append(setups, threeGroups("baseline", *baseline))
 	}
@@ -83,8 +84,8 @@ func BenchmarkJobs(b *testing.B) {
 		b.Run(q.name, func(b *testing.B) { q.benchmark(b, setups) })
 	}
 	b.Run("TaggedBullMQ", func(b *testing.B) {
-		b.Setenv("BULLMQ_PREFIX", "{bull}")
-		bullMQ.benchmark(b, setups[:3])
+		b.Setenv("BULLMQ_OPTIONS", `{"prefix": "{bull}"}`)
+		bullMQ.benchmark(b, setups[:4])
 	})
 }
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { FlowProducer, Queue, QueueEvents } from "bullmq";
 
-const options = { connection: { url: process.env.REDIS_URL }, prefix: process.env.BULLMQ_PREFIX ?? "bull" };
+const options = { connection: { url: process.env.REDIS_URL }, ...JSON.parse(process.env.BULLMQ_OPTIONS ?? "{}") };
 const queue = new Queue("jobs", options);
 
 async function produce() {

@@ -18,8 +18,8 @@ const handlers = {
 };
 
 const connection = { url: process.env.REDIS_URL };
-const prefix = process.env.BULLMQ_PREFIX ?? "bull";
-const worker = new Worker("jobs", async (job) => handlers[job.name](job), { connection, prefix });
+const options = JSON.parse(process.env.BULLMQ_OPTIONS ?? "{}");
+const worker = new Worker("jobs", async (job) => handlers[job.name](job), { connection, ...options });
 worker.on("error", console.error);
 process.on("SIGTERM", () => worker.close());
 await worker.waitUntilReady();
