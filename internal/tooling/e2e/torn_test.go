@@ -29,6 +29,8 @@ func prepareRename(t *testing.T, c *harness.Cluster, round int) (r largeRename) 
 	must(t, err)
 	a := c.Nodes[0]
 	awaitCheck(t, a)
+	// The order in which the groups have joined decides which of them has the low shards.
+	cli(t, a, 0, "group", "move", "0", "2", "--wait")
 	for i := 0; ; i++ {
 		var from, to api.Location
 		r.from, r.to = fmt.Sprint("from", i), fmt.Sprint("to", i*i)
