@@ -56,3 +56,10 @@ func TestPoolSurvivesATransaction(t *testing.T) {
 		t.Errorf("afterwards: %d, %v", n, err)
 	}
 }
+
+// If this fails, a node that has just been wiped tells its clients to upgrade the cluster.
+func TestVersionIsUnknownBeforeJoining(t *testing.T) {
+	k := dial(t, serve(t, newFake(), func(c *Config) { c.Joined = func() bool { return false } }))
+	k.pipe("XADD s * f v;SELECT 1;PING;MULTI;INCR a")
+	k.replies("-TRYAGAIN", "-TRYAGAIN", "PONG", "OK", "-TRYAGAIN")
+}

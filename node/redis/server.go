@@ -83,7 +83,7 @@ func (s *Server) assemble() {
 	}
 	s.shared = execute.Config{
 		Backend: func() execute.Backend { return complete(c.Backend.Conn()) }, Scan: c.Backend.Scan, DBSize: c.Backend.DBSize,
-		Node: node, Clients: &s.clients, Closing: &s.closing, Redirect: c.Redirect, ClusterVersion: c.ClusterVersion,
+		Node: node, Clients: &s.clients, Closing: &s.closing, Redirect: c.Redirect, ClusterVersion: c.ClusterVersion, Joined: c.Joined,
 		Users: c.Users, Waiters: c.Waiters, Broker: c.Broker, Tracking: tracked, Scripts: c.Scripts, ScriptTimeout: c.ScriptTimeout, Followers: c.Followers, Log: c.Log,
 		Notifications: c.Notifications,
 	}

@@ -203,7 +203,13 @@ func (g gate) available(cmd *command.Command) error {
 	return g.require(strings.ToUpper(cmd.Name), cmd.Version)
 }
 
+var errNotJoined = kv.NewError(kv.Unavailable, "TRYAGAIN this node has not joined its cluster yet: see shardkv status")
+
 func (g gate) require(what string, need version.Cluster) error {
+	// A new or wiped node is at version 1 until it has met its cluster.
+	if g.config.ClusterVersion() < need && g.config.Joined != nil && !g.config.Joined() {
+		return errNotJoined
+	}
 	if err := version.Require(what, need, g.config.ClusterVersion()); err != nil {
 		return fmt.Errorf("ERR %w", err)
 	}

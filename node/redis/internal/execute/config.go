@@ -34,6 +34,7 @@ type Config struct {
 
 	Redirect       bool
 	ClusterVersion func() version.Cluster
+	Joined         func() bool // optional
 	Users          *acl.Table
 	Waiters        *blocking.Waiters // optional
 	Broker         *pubsub.Broker
