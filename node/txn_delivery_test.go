@@ -23,6 +23,7 @@ import (
 // tappedPeers counts the queries of a router, and can hold its writes back.
 type tappedPeers struct {
 	*peers.Peers
+	router   *router.Router
 	self     string
 	remote   atomic.Int64 // queries
 	catchUps atomic.Int64 // reads that make a follower ask its leader
@@ -40,6 +41,7 @@ func tap(t *testing.T, n *Node, timeout time.Duration) (*txnClient, *tappedPeers
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Close() })
+	p.router = r
 	return &txnClient{Conn: r.Conn(), t: t}, p
 }
 

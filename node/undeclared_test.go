@@ -14,13 +14,13 @@ import (
 	"shardkv/node/router"
 )
 
-// tappedBackend serves one client through a tap.
+// tappedBackend serves clients through a tap.
 type tappedBackend struct {
 	backend
-	tapped *router.Conn
+	tapped *router.Router
 }
 
-func (b tappedBackend) Conn() redis.Conn { return conn{b.tapped} }
+func (b tappedBackend) Conn() redis.Conn { return conn{b.tapped.Conn()} }
 
 // tapFollower returns a client of a node that follows both groups of a cluster.
 func tapFollower(t *testing.T) (*goredis.Client, *tappedPeers) {
@@ -47,8 +47,8 @@ func tapFollower(t *testing.T) (*goredis.Client, *tappedPeers) {
 		}
 		return false
 	})
-	c, p := tap(t, follower, time.Minute)
-	server, err := redis.Open(t.Context(), redis.Config{Listen: "127.0.0.1:0", Backend: tappedBackend{backend{follower}, c.Conn},
+	_, p := tap(t, follower, time.Minute)
+	server, err := redis.Open(t.Context(), redis.Config{Listen: "127.0.0.1:0", Backend: tappedBackend{backend{follower}, p.router},
 		ScriptTimeout: time.Minute, ClusterVersion: follower.trans.Version, OutputTotal: 1 << 20, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
