@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
@@ -43,7 +44,8 @@ func numbered(first string, n int, formats ...string) (args []any) {
 func TestLargeCommands(t *testing.T) {
 	t.Parallel()
 	n := twoGroups(t)
-	other := gateway(t, n, func(*config.Config) {}, slog.New(slog.DiscardHandler))
+	// This tests sizes. Under the race detector, a script of 0.2 s takes about the default time limit.
+	other := gateway(t, n, func(c *config.Config) { c.Client.Timeout = time.Minute }, slog.New(slog.DiscardHandler))
 	await(t, "gateway", func() bool { return len(other.peers.Config().Groups) == 2 && other.allServing(t.Context()) })
 	client := goredis.NewClient(&goredis.Options{Addr: other.redis.Addr().String(), Protocol: 2, MaxRetries: -1, ReadTimeout: -1})
 	defer client.Close()
