@@ -56,6 +56,7 @@ func (l *List) joinMissing(ctx context.Context) int {
 	strangers := views{}
 	each(l.missing(), func(addr netip.AddrPort) {
 		switch view := l.peek(addr); {
+		case isLeaving(addr, view): // Its address may pass to a stranger before the join.
 		case l.isOurs(view):
 			join(addr)
 		case len(view) > 0:
@@ -66,6 +67,13 @@ func (l *List) joinMissing(ctx context.Context) int {
 	})
 	each(l.choose(strangers), join)
 	return int(joined.Load())
+}
+
+// isLeaving says whether a view knows only members at an address that are leaving for good.
+func isLeaving(addr netip.AddrPort, view []record) bool {
+	leaves := func(r record) bool { return r.addr == addr && r.leaving }
+	stays := func(r record) bool { return r.addr == addr && !r.leaving }
+	return slices.ContainsFunc(view, leaves) && !slices.ContainsFunc(view, stays)
 }
 
 // isOurs says whether a view has a member of this node's cluster.
