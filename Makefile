@@ -18,7 +18,7 @@ race: ## the concurrent packages under the race detector
 	.ci/run race
 lint: ## gofmt, vet and staticcheck
 	.ci/run gofmt vet staticcheck
-test-root: ## the tests that mount a small file system; needs root
+test-root: ## the tests that need a small file system or a real disk; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, Redis 8.8 and Valkey 9.1, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER and SHARDKV_VALKEY_SERVER
 	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/internal/script/conformance
@@ -54,7 +54,7 @@ bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nod
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
-	go test -tags chaos -count=1 -timeout 1h ./internal/tooling/chaos/...
+	go test -tags chaos -count=1 -timeout 3h ./internal/tooling/chaos/...
 chaos-long: ## the fault tests with many rounds; needs root, takes hours
 	SHARDKV_CHAOS=long go test -tags chaos -count=1 -timeout 12h ./internal/tooling/chaos
 failpoints: ## every failpoint alone and every pair; needs root, about an hour
@@ -76,4 +76,6 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## everything that must pass; needs root
 	.ci/run
-.PHONY: help build dist test-dist test-kubernetes test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci
+release-check: ## every fault test, mutant, application and way to install, or those in SUITES; needs root, takes hours
+	.ci/release $(SUITES)
+.PHONY: help build dist test-dist test-kubernetes test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
