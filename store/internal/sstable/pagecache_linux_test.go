@@ -1,3 +1,5 @@
+//go:build root
+
 package sstable
 
 import (
@@ -56,7 +58,7 @@ func dirOnDisk(t *testing.T) string {
 			return dir
 		}
 	}
-	t.Skip("this system has no directory whose disk reads are counted")
+	t.Fatal("no directory counts its disk reads; set TMPDIR to one on a disk")
 	return ""
 }
 
