@@ -118,7 +118,13 @@ func TestAutoLifeCycle(t *testing.T) {
 	for _, m := range w.named("adg") {
 		must(t, m.down())
 	}
+	if _, errs, status := c.CLI(time.Minute, "set", "during", "the outage"); status != 0 {
+		t.Errorf("set without a zone: %s", errs)
+	}
 	wait(t.Context(), recover)
+	if _, errs, status := c.CLI(time.Minute, "del", "during"); status != 0 {
+		t.Errorf("del without a zone: %s", errs)
+	}
 	before := r.txns.Progress()
 	must(t, harness.Await(votersBound, func(context.Context) error {
 		if idle := r.txns.Idle(before); len(idle) > 0 {

@@ -162,16 +162,10 @@ func TestAutoFormsOnce(t *testing.T) {
 			}
 			c := newCluster(t, harness.Settings{Shards: 8, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 			must(t, c.Start())
+			must(t, c.AwaitServing(restBound))
 			var ids []string
 			for _, n := range c.Nodes {
-				must(t, harness.Await(leaderBound, func(ctx context.Context) error {
-					s, err := n.Status(ctx)
-					if s.Cluster.ID == "" {
-						return fmt.Errorf("%s is of no cluster: %q, %v", n.Name, s.Problems, err)
-					}
-					ids = append(ids, s.Cluster.ID)
-					return nil
-				}))
+				ids = append(ids, cliJSON[api.Status](t, n, "status").Cluster.ID)
 			}
 			if len(slices.Compact(ids)) != 1 {
 				t.Errorf("the nodes are of the clusters %q", ids)
