@@ -12,8 +12,14 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// One record in coldShare is read, so that few reads find a block that another has fetched.
-const coldShare = 250
+const (
+	// One record in coldShare is read, so that few reads find a block that another has fetched.
+	coldShare = 250
+	// A warm-up reads each key so many times on average, since it draws them at random.
+	warmupReads = 20
+	// The stores take turns for so many rounds, because a machine's speed drifts.
+	coldRounds, warmRounds = 3, 5
+)
 
 // subject is a running store that the scene cold measures.
 type subject struct {
@@ -26,43 +32,33 @@ type subject struct {
 	start func() error // returns once it serves
 }
 
-// coldResult has bytes of one copy, and requests or keys a second.
-type coldResult struct{ tables, coldGet, coldScan, warmGet, warmSet float64 }
-
 // cold measures the size of JSON records on disk, and reading them from there.
 func cold(ctx context.Context, s *scene) error {
-	ours, err := s.measureCold(ctx, s.subject(ctx, "shardkv"))
+	ours := s.subject(ctx, "shardkv")
+	err := s.withPeers(ctx, func(peers ...subject) error {
+		return s.compare(ctx, append([]subject{ours}, peers...))
+	})
 	if err != nil {
 		return err
 	}
-	if err := s.rebuild(); err != nil {
-		return err
-	}
-	for _, n := range s.Nodes { // the others get the whole machine and disk
-		if err := errors.Join(n.Kill(), n.Wipe()); err != nil {
-			return err
+	return s.rebuild()
+}
+
+// withPeers calls run while the stores that the flags name are running.
+func (s *scene) withPeers(ctx context.Context, run func(peers ...subject) error) error {
+	withBaseline := func(peers ...subject) error {
+		if s.older == "" {
+			return run(peers...)
 		}
+		s.program = s.older
+		return s.play(ctx, func(ctx context.Context, old *scene) error {
+			return run(append(peers, old.subject(ctx, "the baseline"))...)
+		})
 	}
-	compare := func(other subject) error {
-		theirs, err := s.measureCold(ctx, other)
-		if err != nil {
-			return err
-		}
-		fmt.Printf("           shardkv against %s: tables %.2f, cold GET %.2f, cold SCAN %.2f, warm GET %.2f, warm SET %.2f\n", other.name,
-			ours.tables/theirs.tables, ours.coldGet/theirs.coldGet, ours.coldScan/theirs.coldScan,
-			ours.warmGet/theirs.warmGet, ours.warmSet/theirs.warmSet)
-		return nil
+	if s.kvrocks == "" {
+		return withBaseline()
 	}
-	if s.kvrocks != "" {
-		if err := s.withKvrocks(ctx, compare); err != nil {
-			return err
-		}
-	}
-	if s.older == "" {
-		return nil
-	}
-	s.program = s.older
-	return s.play(ctx, func(ctx context.Context, old *scene) error { return compare(old.subject(ctx, "the baseline")) })
+	return s.withKvrocks(ctx, func(kvrocks subject) error { return withBaseline(kvrocks) })
 }
 
 func (s *scene) subject(ctx context.Context, name string) subject {
@@ -94,54 +90,65 @@ func (s *scene) subject(ctx context.Context, name string) subject {
 	return sub
 }
 
-func (s *scene) measureCold(ctx context.Context, sub subject) (res coldResult, err error) {
-	sp := s.spec(load.Fill, recordBytes, s.mib<<20/recordBytes)
-	sp.Addrs = sub.addrs
-	if err := sub.fill(ctx, sp); err != nil {
-		return res, err
+// compare fills the stores and measures them.
+func (s *scene) compare(ctx context.Context, subjects []subject) error {
+	all := s.spec(load.Fill, recordBytes, s.mib<<20/recordBytes)
+	hot := all
+	hot.Keys = min(all.Keys, usualKeys)
+	hot.Duration /= warmRounds
+	steps := []step{
+		{"records written a second", 1, func(sub subject) (float64, error) { return sub.fill(ctx, all) }},
+		{"bytes of tables", 1, subject.evict},
+		{"cold GETs a second", coldRounds, func(sub subject) (float64, error) { return sub.readCold(ctx, all) }},
+		{"keys of a cold SCAN a second", coldRounds, func(sub subject) (float64, error) { return sub.scanCold(s.measure / coldRounds) }},
+		{"pipelined GETs a second while warming up", 1, func(sub subject) (float64, error) { return sub.warmUp(ctx, hot) }},
+		{"warm GETs a second", warmRounds, func(sub subject) (float64, error) { return sub.rate(ctx, hot, load.Get) }},
+		{"warm SETs a second", warmRounds, func(sub subject) (float64, error) { return sub.rate(ctx, hot, load.Set) }},
 	}
-	if res.tables, err = sub.restart(); err != nil {
-		return res, err
+	for _, step := range steps {
+		if err := step.takeTurns(subjects); err != nil {
+			return err
+		}
 	}
-	if res.coldGet, err = sub.readCold(ctx, sp); err != nil {
-		return res, err
-	}
-	if res.coldScan, err = sub.scanCold(s.measure); err != nil {
-		return res, err
-	}
-	sp.Keys, sp.Warmup = min(sp.Keys, usualKeys), s.measure
-	if res.warmGet, err = sub.rate(ctx, sp, load.Get); err != nil {
-		return res, err
-	}
-	sp.Warmup = 0
-	res.warmSet, err = sub.rate(ctx, sp, load.Set)
-	return res, err
+	return nil
 }
 
-func (sub subject) fill(ctx context.Context, sp load.Spec) error {
+// run sends a load of records to the store.
+func (sub subject) run(ctx context.Context, sp load.Spec, readAmong int) (load.Result, error) {
+	sp.Addrs = sub.addrs
+	return load.Run(ctx, sp, records{Store: &load.RESP{Spec: sp}, readAmong: readAmong})
+}
+
+// fill returns the records written a second, once the tables are at rest.
+func (sub subject) fill(ctx context.Context, sp load.Spec) (float64, error) {
 	sp.Clients, sp.Pipeline = fillClients, fillBatch
 	start := time.Now()
-	if _, err := load.Run(ctx, sp, records{Store: &load.RESP{Spec: sp}}); err != nil {
-		return err
+	if _, err := sub.run(ctx, sp, 0); err != nil {
+		return 0, err
 	}
+	rate := float64(sp.Keys) / time.Since(start).Seconds()
 	say(start, "%s: %d JSON records of about %d bytes written", sub.name, sp.Keys, recordBytes)
-	return sub.flush()
+	if err := sub.flush(); err != nil {
+		return 0, err
+	}
+	return rate, sub.restart() // A stop writes the memtables.
 }
 
-// restart starts the store again from evicted files, and returns the size of one copy's tables.
-func (sub subject) restart() (tables float64, err error) {
+// restart starts the store again from evicted files. That also empties its own caches.
+func (sub subject) restart() error {
 	if err := sub.stop(); err != nil {
-		return 0, err
+		return err
 	}
-	if tables, err = sub.evict(); err != nil {
-		return 0, err
+	if _, err := sub.evict(); err != nil {
+		return err
 	}
 	start := time.Now()
 	if err := sub.start(); err != nil {
-		return 0, err
+		return err
 	}
-	say(start, "%s: restarted from evicted files; a copy has %.1f MiB of tables", sub.name, tables/(1<<20))
-	return tables, nil
+	say(start, "%s: restarted from evicted files", sub.name)
+	_, err := sub.evict()
+	return err
 }
 
 // evict drops the store's files from the page cache, and returns the size of one copy's tables.
@@ -168,7 +175,7 @@ func (sub subject) evict() (tables float64, err error) {
 func (sub subject) readCold(ctx context.Context, sp load.Spec) (float64, error) {
 	keys := sp.Keys
 	sp.Keys = keys / coldShare
-	if _, err := sub.evict(); err != nil {
+	if err := sub.restart(); err != nil {
 		return 0, err
 	}
 	before, err := diskReads(sub.pids())
@@ -176,7 +183,7 @@ func (sub subject) readCold(ctx context.Context, sp load.Spec) (float64, error) 
 		return 0, err
 	}
 	start := time.Now()
-	if _, err := load.Run(ctx, sp, records{Store: &load.RESP{Spec: sp}, readAmong: keys}); err != nil {
+	if _, err := sub.run(ctx, sp, keys); err != nil {
 		return 0, err
 	}
 	rate := float64(sp.Keys) / time.Since(start).Seconds()
@@ -191,7 +198,7 @@ func (sub subject) readCold(ctx context.Context, sp load.Spec) (float64, error) 
 
 // scanCold returns the keys a second that one client's SCAN gets from evicted files.
 func (sub subject) scanCold(longest time.Duration) (float64, error) {
-	if _, err := sub.evict(); err != nil {
+	if err := sub.restart(); err != nil {
 		return 0, err
 	}
 	client := &harness.Client{Addr: sub.addrs[0]}
@@ -210,20 +217,29 @@ func (sub subject) scanCold(longest time.Duration) (float64, error) {
 			break
 		}
 	}
-	rate := float64(keys) / time.Since(start).Seconds()
-	say(start, "%s: a cold SCAN of %d keys, %.0f a second", sub.name, keys, rate)
-	return rate, nil
+	return float64(keys) / time.Since(start).Seconds(), nil
+}
+
+// warmUp brings the keys into the caches, and returns its GETs a second.
+func (sub subject) warmUp(ctx context.Context, sp load.Spec) (float64, error) {
+	keys := sp.Keys
+	sp.Keys *= warmupReads
+	sp.Pipeline = fillBatch
+	start := time.Now()
+	_, err := sub.run(ctx, sp, keys)
+	return float64(sp.Keys) / time.Since(start).Seconds(), err
 }
 
 // rate returns the requests a second of one op.
 func (sub subject) rate(ctx context.Context, sp load.Spec, op string) (float64, error) {
 	sp.Op = op
-	start := time.Now()
-	res, err := load.Run(ctx, sp, records{Store: &load.RESP{Spec: sp}})
+	res, err := sub.run(ctx, sp, 0)
 	if err != nil {
 		return 0, err
 	}
-	say(start, "%s: %.0f warm %ss a second on %d keys, %d errors", sub.name, res.PerSecond, op, sp.Keys, res.Errors)
+	if res.Errors > 0 {
+		return 0, fmt.Errorf("%d requests have failed", res.Errors)
+	}
 	return res.PerSecond, nil
 }
 
