@@ -25,7 +25,7 @@ func (t *Tree) Prefetch(row []byte, index uint64) {
 	t.catalogMu.RLock()
 	defer t.catalogMu.RUnlock()
 	_ = t.conf.Latch.Guard(func() error {
-		t.catalog.Prefetch(row, index)
+		t.catalog.Prefetch(t.conf.Cache, row, index)
 		return nil
 	})
 }

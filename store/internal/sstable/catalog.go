@@ -94,7 +94,7 @@ func (c Catalog) Get(cache *Cache, row []byte, index uint64) (value []byte, ok b
 }
 
 // Prefetch starts the disk read that Get of the same row most likely waits for.
-func (c Catalog) Prefetch(row []byte, index uint64) {
+func (c Catalog) Prefetch(cache *Cache, row []byte, index uint64) {
 	key, hash, f := AppendKey(make([]byte, 0, stackKey), row, index), y.Hash(row), fenceOf(row)
 	for level := range c {
 		tables := c.candidates(level, key, &f)
@@ -105,7 +105,9 @@ func (c Catalog) Prefetch(row []byte, index uint64) {
 				if x.startsWith(first+1, key) {
 					last++
 				}
-				x.fetch(x.offset(first), x.offset(last)+len(x.raw(last)))
+				if _, cached := cache.get(blockID{x.table, last}); !cached {
+					x.fetch(x.offset(first), x.offset(last)+len(x.raw(last)))
+				}
 				return
 			}
 		}

@@ -59,11 +59,16 @@ const storedSumSlot = 3
 
 func storedSum(stored []byte) uint32 { return crc32.Checksum(stored, y.CastagnoliCrcTable) }
 
-// checkStoredSum compares a block with its handle's checksum, if that has one.
-func checkStoredSum(h *fb.BlockOffset, stored []byte) error {
+// handleSum returns a handle's storedSum, or 0 if it has none.
+func handleSum(h *fb.BlockOffset) uint32 {
 	const field = 4 + 2*storedSumSlot
 	handle := h.Table()
-	if want := handle.GetUint32Slot(field, 0); want != 0 && want != storedSum(stored) {
+	return handle.GetUint32Slot(field, 0)
+}
+
+// checkStoredSum compares a block with its handle's checksum, if that has one.
+func checkStoredSum(h *fb.BlockOffset, stored []byte) error {
+	if want := handleSum(h); want != 0 && want != storedSum(stored) {
 		return errors.New("wrong checksum")
 	}
 	return nil

@@ -146,7 +146,7 @@ func (c coldTable) expectSmallReads(name string, read func(row int)) {
 func (c coldTable) expectPrefetch() {
 	c.evict()
 	for n := 0; n < coldRows; n += 499 {
-		c.catalog.Prefetch(coldRow(n), 1)
+		c.catalog.Prefetch(nil, coldRow(n), 1)
 		if bytes := diskBytes(c.t, func() { c.get(n) }); bytes > 0 {
 			c.t.Errorf("row %d: a lookup reads %d bytes after its prefetch", n, bytes)
 		}
@@ -181,5 +181,21 @@ func (c coldTable) expectDetection() {
 	}
 	if !Cold() {
 		c.t.Error("reads from the disk count as warm")
+	}
+}
+
+func TestCachedBlockIsNotPrefetched(t *testing.T) {
+	c := newColdTable(t, Zstd)
+	cache := NewCache(16 << 20)
+	row := coldRow(coldRows / 2)
+	get := func() {
+		_, _, err := c.catalog.Get(cache, row, 1)
+		storetest.Check(t, err)
+	}
+	get()
+	c.evict()
+	get() // brings back the index and the filter
+	if bytes := diskBytes(t, func() { c.catalog.Prefetch(cache, row, 1) }); bytes > 0 {
+		t.Errorf("the prefetch reads %d bytes", bytes)
 	}
 }

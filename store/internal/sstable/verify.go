@@ -39,7 +39,7 @@ func VerifyEnds(path string, codec Codec, check func(row, value []byte) error) e
 	return fault.BadFile(path, err)
 }
 
-// Verify checks every block of a table file and calls pace with its uncompressed
+// Verify checks every block of a table file and calls pace with its stored
 // size. It returns fs.ErrNotExist if a compaction deletes or recycles the file meanwhile.
 func Verify(path string, codec Codec, pace func(bytes int) error) error {
 	f, err := os.Open(path)
@@ -49,9 +49,8 @@ func Verify(path string, codec Codec, pace func(bytes int) error) error {
 	defer f.Close()
 	r, bad := newFileReader(f, codec)
 	for i := 0; bad == nil && i < r.index.OffsetsLength(); i++ {
-		var b block
-		if b, bad = r.block(i); bad == nil {
-			if err := pace(max(len(r.buf.stored), len(b.entries))); err != nil {
+		if bad = r.check(i); bad == nil {
+			if err := pace(len(r.buf.stored)); err != nil {
 				return err
 			}
 		}
@@ -110,14 +109,37 @@ func (r *fileReader) readBack() ([]byte, error) {
 	return p, err
 }
 
-// block checks and returns block i, which is valid until the next call.
-func (r *fileReader) block(i int) (b block, err error) {
-	var h fb.BlockOffset
+// read puts block i, as it is stored, into the buffer and returns its handle.
+func (r *fileReader) read(i int) (h fb.BlockOffset, err error) {
 	if i < 0 || i >= r.index.OffsetsLength() || !r.index.Offsets(&h, i) || int64(h.Offset())+int64(h.Len()) > r.end {
-		return b, fmt.Errorf("block %d is not in the file", i)
+		return h, fmt.Errorf("block %d is not in the file", i)
 	}
 	r.buf.stored = resize(r.buf.stored, int(h.Len()))
-	if _, err = r.file.ReadAt(r.buf.stored, int64(h.Offset())); err != nil {
+	_, err = r.file.ReadAt(r.buf.stored, int64(h.Offset()))
+	return h, err
+}
+
+// check verifies block i. It need not decompress a block whose stored bytes have a checksum.
+func (r *fileReader) check(i int) error {
+	h, err := r.read(i)
+	if err != nil {
+		return err
+	}
+	if handleSum(&h) != 0 {
+		err = checkStoredSum(&h, r.buf.stored)
+	} else {
+		_, _, err = r.buf.open(r.codec, h, r.buf.stored)
+	}
+	if err != nil {
+		return fmt.Errorf("block %d: %w", i, err)
+	}
+	return nil
+}
+
+// block checks and returns block i, which is valid until the next call.
+func (r *fileReader) block(i int) (b block, err error) {
+	h, err := r.read(i)
+	if err != nil {
 		return b, err
 	}
 	if b, _, err = r.buf.open(r.codec, h, r.buf.stored); err != nil {
