@@ -31,6 +31,8 @@ test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
 	go test -tags s3 -count=1 ./internal/backup/archive
 test-dist: ## the .deb, the container files and go install each run a cluster; needs root
 	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
+test-vm: ## the .deb under systemd, in a virtual machine that is killed ten times; needs root, debootstrap, qemu and ssh
+	go test -tags vm -count=1 -timeout 1h ./internal/tooling/vm
 test-kubernetes: ## the manifest under the real controllers; needs root, kubectl, the Kubernetes servers and etcd
 	go test -tags kubernetes -count=1 -timeout 30m ./internal/tooling/dist
 test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-redis-exporter
@@ -78,4 +80,4 @@ ci: ## everything that must pass; needs root
 	.ci/run
 release-check: ## every fault test, mutant, application and way to install, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-kubernetes test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
