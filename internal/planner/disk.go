@@ -147,14 +147,23 @@ func (c *cluster) relieve(g *group) {
 	from := slices.MinFunc(full, func(a, b *host) int { return cmp.Compare(c.expectedHeadroom(a), c.expectedHeadroom(b)) })
 	to := c.pick(g, from)
 	switch {
-	case g.GID == 0: // It frees no space, but would stop on a disk that something else fills.
-		if from.Short && from.replicas == 0 && to != nil && !to.Short {
-			c.move(g, from, to, prompt, from.diskTrouble())
-		}
+	case g.GID == 0:
+		c.relieveCtrler(g, from, to)
 	case to != nil && to.Short: // That is the host which the replica is leaving.
 	case from.Short && (to != nil || c.expectedHeadroom(from) <= moveHeadroom):
 		c.relocate(g, from, repair, from.diskTrouble())
 	case to != nil && !to.stalled && to.headroom(to.added(g)) >= reliefRatio*c.expectedHeadroom(from) && !g.has(to, voter):
+		c.move(g, from, to, prompt, from.diskTrouble())
+	}
+}
+
+// relieveCtrler moves the ctrler's replica last, since that frees no space, unless the disk has stopped it.
+func (c *cluster) relieveCtrler(g *group, from, to *host) {
+	switch {
+	case !from.Short || to == nil || to.Short:
+	case g.Led && !g.has(from, running):
+		c.move(g, from, to, repair, from.diskTrouble())
+	case from.replicas == 0:
 		c.move(g, from, to, prompt, from.diskTrouble())
 	}
 }

@@ -72,6 +72,9 @@ func (c *cluster) remember() {
 	}
 	for _, g := range c.groups {
 		for _, h := range g.hosts {
+			if h.Auto && h.Short {
+				continue // A full disk stops replicas. They leave for that reason, and may return with the space.
+			}
 			if key := replicaKey(g, h); h.live && g.Led && !g.has(h, running) {
 				if m.Down[key] = since(old.Down, key); c.overdue(m.Down[key]) {
 					m.Broken[h.Name], h.broken = now, true

@@ -76,7 +76,7 @@ func (m *model) input() Input {
 			g.Voters = min(3, in.Replicas)
 		}
 		for _, name := range filter(m.voters[gid], func(string) bool { return g.Led }) {
-			g.Members = append(g.Members, Member{Host: name, Voter: true, Live: m.up(name) && (name != m.broken || gid == 0)})
+			g.Members = append(g.Members, Member{Host: name, Voter: true, Live: m.runs(name, gid)})
 		}
 		if slices.Contains(in.Layout.Groups[gid], m.stalled) && !slices.Contains(m.voters[gid], m.stalled) {
 			g.Members = append(g.Members, Member{Host: m.stalled, Live: true, Stalled: stallTimeout})
@@ -244,4 +244,15 @@ func (m *model) deviation() (worst float64) {
 		worst = max(worst, math.Abs(float64(m.held(h.Name))/(share*float64(total))-1))
 	}
 	return worst
+}
+
+// runs says whether a replica is open. A disk without any space stops the ctrler's.
+func (m *model) runs(name string, gid shard.GID) bool {
+	if !m.up(name) {
+		return false
+	}
+	if gid == 0 {
+		return m.hosts[name].Free > 0
+	}
+	return name != m.broken
 }
