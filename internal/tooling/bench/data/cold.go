@@ -19,6 +19,8 @@ const (
 	warmupReads = 20
 	// The stores take turns for so many rounds, because a machine's speed drifts.
 	coldRounds, warmRounds = 3, 5
+	// Filling and warming up use long pipelines, to take less time.
+	bulkClients, bulkPipeline = 24, 1000
 )
 
 // subject is a running store that the scene cold measures.
@@ -121,7 +123,7 @@ func (sub subject) run(ctx context.Context, sp load.Spec, readAmong int) (load.R
 
 // fill returns the records written a second, once the tables are at rest.
 func (sub subject) fill(ctx context.Context, sp load.Spec) (float64, error) {
-	sp.Clients, sp.Pipeline = fillClients, fillBatch
+	sp.Clients, sp.Pipeline = bulkClients, bulkPipeline
 	start := time.Now()
 	if _, err := sub.run(ctx, sp, 0); err != nil {
 		return 0, err
@@ -224,7 +226,7 @@ func (sub subject) scanCold(longest time.Duration) (float64, error) {
 func (sub subject) warmUp(ctx context.Context, sp load.Spec) (float64, error) {
 	keys := sp.Keys
 	sp.Keys *= warmupReads
-	sp.Pipeline = fillBatch
+	sp.Clients, sp.Pipeline = bulkClients, bulkPipeline
 	start := time.Now()
 	_, err := sub.run(ctx, sp, keys)
 	return float64(sp.Keys) / time.Since(start).Seconds(), err
