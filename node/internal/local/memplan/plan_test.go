@@ -1,6 +1,7 @@
 package memplan
 
 import (
+	"strings"
 	"testing"
 
 	"shardkv/node/config"
@@ -72,5 +73,12 @@ func TestClientsReturnToTheirDefault(t *testing.T) {
 	p := planOf(config.Memory{Total: gib}, 1)
 	if got := p.WithClients(5).WithClients(0); got != p {
 		t.Errorf("got %+v, want %+v", got, p)
+	}
+}
+
+func TestTotalBeyondTheHost(t *testing.T) {
+	p := New(Node{Stated: config.Memory{Total: gib}, Replicas: 1, Available: 973 * mib})
+	if !strings.HasSuffix(p.Shortage(), "has 973 MiB: lower memory.total") {
+		t.Errorf("shortage %q", p.Shortage())
 	}
 }

@@ -114,6 +114,10 @@ func (p Plan) Shortage() string {
 	if p.Sum() <= p.node.Available {
 		return ""
 	}
-	return fmt.Sprintf("under overload the node may take %d MiB, but this host or container has %d MiB: "+
-		"set memory.total to what the node may use", p.Sum()/mib, p.node.Available/mib)
+	advice := "set memory.total to what the node may use"
+	if p.node.Stated.Total > p.node.Available {
+		advice = "lower memory.total"
+	}
+	return fmt.Sprintf("under overload the node may take %d MiB, but this host or container has %d MiB: %s",
+		p.Sum()/mib, p.node.Available/mib, advice)
 }
