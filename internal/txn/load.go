@@ -256,6 +256,9 @@ func (a *Attempt) accept(k *key, from *Answer, s State) {
 	if len(s.Elements) > 0 {
 		k.elements.spans = []span{{rows: s.Elements}}
 	}
+	if s.Value.Type == kv.String {
+		a.strings += len(s.Value.Data)
+	}
 	a.countRead(len(s.Value.Data) + ElementBytes(s.Elements...))
 }
 

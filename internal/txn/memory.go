@@ -13,6 +13,8 @@ type Memory interface {
 	Take(bytes int) error
 	// TryTake does not wait.
 	TryTake(bytes int) bool
+	// Transfer passes memory that was taken to the running body, whose result outlasts the attempt.
+	Transfer(bytes int)
 }
 
 // Estimates of memory, in bytes.
@@ -84,6 +86,29 @@ func (tx *Tx) takeForWrites(writes []kv.Write) {
 	size := tx.overlay.Size()
 	rows := min(tx.rows, size/ElementBytes(kv.Element{})) // many may have been written again
 	tx.takeUpTo(writeMemory(size, rows))
+}
+
+// KeepReply returns how much memory the body has yet to take to keep the reply of its last command.
+// A reply mostly consists of bytes that the attempt has counted already, and it takes those over.
+func (tx *Tx) KeepReply(reply kv.Reply) (bytes int) {
+	a := tx.a
+	bytes = reply.Footprint()
+	if a.plan.Memory == nil || a.err != nil || reply.Kind == kv.Error {
+		return bytes
+	}
+	takeOver := func(counted *int) {
+		n := min(bytes, *counted)
+		a.plan.Memory.Transfer(n)
+		*counted -= n
+		bytes -= n
+	}
+	if tx.onCollections {
+		takeOver(&a.spare)
+	} else {
+		takeOver(&a.assembled)
+		takeOver(&a.strings)
+	}
+	return bytes
 }
 
 // ask sends queries. A transaction that overwrites many keys has no use for their values.

@@ -25,6 +25,8 @@ func (directSession) EndPipeline()       {}
 func (directSession) Expect(kv.Reply)    {}
 func (directSession) KeysUsed() int      { return 0 }
 
+func (directSession) KeepReply(p kv.Reply) int { return p.Footprint() }
+
 func (directSession) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {
 	return nil, errors.New("TRYAGAIN no leader")
 }

@@ -158,7 +158,7 @@ func (c *Conn) runBody(cmds []kv.Command, body func(execFunc) error) error {
 	req.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		return kv.Reply{}, body(func(cmd kv.Command) (reply kv.Reply, err error) {
 			if reply, err = tx.Exec(cmd); err == nil {
-				err = budget.From(ctx).Grow(ctx, int64(reply.Footprint()))
+				err = budget.From(ctx).Grow(ctx, int64(tx.KeepReply(reply)))
 			}
 			return reply, err
 		})

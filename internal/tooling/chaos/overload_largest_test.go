@@ -35,11 +35,16 @@ func TestLargestRequests(t *testing.T) {
 	readTwo := overload{name: "MGET", send: same([]string{"MGET", "long", "long"})}
 	readList := overload{name: "LRANGE", enough: 20, send: same([]string{"LRANGE", "list", "0", "-1"})}
 	neverRead := overload{name: "never read", deaf: true, send: same(multi([]string{"LRANGE", "list", "0", "-1"})...)}
+	valueKeys := numberedKeys(-1, 120)
 	run := func(t *testing.T, specs []harness.Spec, kinds ...overload) {
 		c := startForOverload(t, specs)
 		client := &harness.Client{Addr: c.Nodes[0].Client}
 		defer client.Close()
-		for _, args := range append(times(100, "RPUSH", "list", value1MB), times(67, "APPEND", "long", value1MB)...) {
+		fill := append(times(100, "RPUSH", "list", value1MB), times(67, "APPEND", "long", value1MB)...)
+		for _, key := range valueKeys {
+			fill = append(fill, []string{"SET", key, value1MB})
+		}
+		for _, args := range fill {
 			_, _, err := client.Retry(formBound, args...)
 			must(t, err)
 		}
@@ -60,7 +65,8 @@ func TestLargestRequests(t *testing.T) {
 		fitting := overload{name: "fitting", writes: true, send: inMulti(each(128, "SET", value1MB))}
 		// An MGET holds the pages that it has loaded beside its reply: 128 MiB here, and 192 for readTwo.
 		readOne := overload{name: "fitting MGET", send: same([]string{"MGET", "long", "none"})}
-		run(t, threeWith(oneGiB, 1), longString, readString, fitting, readOne, copyList, readList, neverRead,
+		readMany := overload{name: "fitting values", send: same(append([]string{"MGET"}, valueKeys...))}
+		run(t, threeWith(oneGiB, 1), longString, readString, fitting, readOne, readMany, copyList, readList, neverRead,
 			tooLarge(manyValues, remedy), tooLarge(oneCommand, remedy), tooLarge(readTwo, remedy))
 	})
 	t.Run("least total", func(t *testing.T) { run(t, threeWith(leastTotal, 1), longString, readString) })

@@ -43,6 +43,8 @@ func (m *memory) Take(bytes int) error {
 	return err
 }
 
+func (m *memory) Transfer(bytes int) { m.taken -= int64(bytes) }
+
 // impatient says whether a body was refused memory that it might get if it ran alone.
 func (m *memory) impatient(err error) bool {
 	_, refused := errors.AsType[budget.Refusal](err)

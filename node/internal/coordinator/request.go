@@ -13,6 +13,8 @@ type Tx interface {
 	// command is an Error reply. After an error the body must return at once.
 	// The command's arguments must never change afterwards.
 	Exec(kv.Command) (kv.Reply, error)
+	// KeepReply returns how much memory the body has yet to take to keep the last command's reply.
+	KeepReply(kv.Reply) int
 	// Expect hints that the body may build the names of keys from the items of a list.
 	Expect(list kv.Reply)
 	// KeysUsed returns a count that grows whenever a command uses a key for the first time.

@@ -188,7 +188,7 @@ func (ch *chain) run(s *scope) {
 		case ch.ran > 0 && (time.Since(start) > limit/chainTimeShare || s.held+s.sent > chainBytes):
 			return
 		case member.onData():
-			ch.replies[ch.ran] = s.finish(s.exec(member.data)).reply
+			ch.replies[ch.ran] = s.keep(s.exec(member.data))
 		default:
 			member.call.run(s)
 		}

@@ -167,7 +167,7 @@ func (s *scope) runQueue(queue []call) {
 	for i := 0; i < len(queue) && s.alive(); i++ {
 		switch item := &queue[i]; {
 		case item.cmd.OnData:
-			item.outcome = s.finish(s.call(item.cmd, item.args))
+			item.outcome = outcome{reply: s.keep(s.call(item.cmd, item.args))}
 		case item.cmd.IsFCall():
 			item.outcome = s.finish(s.fcall(item.cmd, item.args))
 		case item.cmd.IsEval():

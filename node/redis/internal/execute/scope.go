@@ -155,7 +155,13 @@ type outcome struct {
 	counts bool // the reply is the number of receivers of its one message
 }
 
-// finish closes a command's part in the transaction.
+// keep accounts for the reply of a command on data, and returns it.
+func (s *scope) keep(p kv.Reply) kv.Reply {
+	s.hold(p.Size(), s.tx.KeepReply(p))
+	return p
+}
+
+// finish closes any other command's part in the transaction.
 func (s *scope) finish(p kv.Reply) outcome {
 	s.hold(p.Size(), p.Footprint())
 	o := outcome{reply: p, effects: s.effects}

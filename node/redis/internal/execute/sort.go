@@ -24,7 +24,7 @@ func (c *conn) runAsTransaction(cmd kv.Command) {
 	var p kv.Reply
 	start, before := c.client.Touch(), c.io.Writer.Sent()
 	request := coordinator.Request{Keys: cmd.AllKeys(), ReadOnly: !cmd.IsWrite()}
-	if _, err := c.transact(request, func(s *scope) { p = s.finish(s.exec(cmd)).reply }); err != nil {
+	if _, err := c.transact(request, func(s *scope) { p = s.keep(s.exec(cmd)) }); err != nil {
 		p = reply.Error(err)
 	}
 	c.stats.RanData(c.client, []kv.Command{cmd}, []kv.Reply{p}, time.Since(start))
