@@ -92,12 +92,25 @@ func TestMeter(t *testing.T) {
 		{"it slows down", 50, 3700, 30},
 		{"a stall", 65, 3700, 0},
 		{"the end", 100, 0, 0},
-		{"the next plan", 105, 10, 0},
+		{"the next plan", 105, 1000, 0},
+		{"it waits", 120, 1000, 0},
+		{"noise", 122, 990, 0},
+		{"it has begun", 124, 800, 50},
 	} {
 		now := time.Unix(c.second, 0)
 		m.add(now, c.left)
 		if got := m.rate(now); got != c.rate {
 			t.Errorf("%s: %d bytes a second, want %d", c.name, got, c.rate)
 		}
+	}
+}
+
+func TestMovesBetweenReportsAreMeasured(t *testing.T) {
+	idle := &peers.Table{}
+	if !copying(idle, layout.Layout{Filling: true}) || !copying(idle, layout.Layout{Draining: []string{"a"}}) {
+		t.Error("a join or a drain is not measured")
+	}
+	if copying(idle, layout.Layout{}) || copying(idle, layout.Layout{Filling: true, Paused: true}) {
+		t.Error("a cluster at rest is measured")
 	}
 }

@@ -1,25 +1,30 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
+	"shardkv/internal/layout"
 	"shardkv/internal/wake"
 	"shardkv/migrate"
 	"shardkv/node/api"
+	"shardkv/node/peers"
 )
 
 const (
 	sampleEvery = 2 * time.Second
 	// sampleRest times the duration of a sample passes before the next, which spares a large cluster.
 	sampleRest = 10
+	// maxRest keeps several samples in the window even if one of them was slow.
+	maxRest = 6 * time.Second
 	// rateWindow spans several batches of shards, so that the pauses between them count.
 	rateWindow = time.Minute
 	// stallAfter is how long the bytes left may stay the same before the rate is unknown.
 	stallAfter = 10 * time.Second
+	// Sizes are estimates, so an early drop by less than one part in noisePart is no progress yet.
+	noisePart = 20
 )
 
 // Run measures how fast the plan shrinks while this node leads the ctrler, until ctx ends.
@@ -28,20 +33,23 @@ func (a *Service) Run(ctx context.Context) {
 	var rest time.Duration
 	for wake.Sleep(ctx, rest+wake.Together(sampleEvery)) {
 		start := time.Now()
-		if a.peers.Table().Leaders[0] == a.id.Node() && (a.copying() || a.usage.rate(start).total() > 0) {
+		t := a.peers.Table()
+		if t.Leaders[0] == a.id.Node() && (copying(t, a.peers.Registry().Layout) || a.usage.rate(start).total() > 0) {
 			a.sample(ctx)
 		}
-		rest = sampleRest * time.Since(start)
+		rest = min(sampleRest*time.Since(start), maxRest)
 	}
 }
 
-// copying says whether a shard is moving, or the planner is adding a replica.
-func (a *Service) copying() bool {
-	t := a.peers.Table()
-	planned := a.peers.Registry().Layout.Groups
+// copying says whether data is being copied. It also asks the layout, since small shards move
+// so quickly that no report may show them.
+func copying(t *peers.Table, l layout.Layout) bool {
+	if !l.Paused && (l.Filling || len(l.Leaving) > 0 || len(l.Draining) > 0) {
+		return true
+	}
 	for gid := range t.Holders {
 		leader, led := leaderOf(t, gid)
-		if led && (leader.States[migrate.Pulling] > 0 || planned[gid] != nil && hasNonVoter(leader.Servers)) {
+		if led && (leader.States[migrate.Pulling] > 0 || l.Groups[gid] != nil && hasNonVoter(leader.Servers)) {
 			return true
 		}
 	}
@@ -86,10 +94,18 @@ func (m *meter) rate(now time.Time) int64 {
 	if len(m.samples) == 0 {
 		return 0
 	}
-	peak := slices.MaxFunc(m.samples, func(a, b sample) int { return cmp.Compare(a.left, b.left) })
+	var peak sample
+	for _, s := range m.samples {
+		if s.left >= peak.left { // The wait before the first copy does not count.
+			peak = s
+		}
+	}
 	last := m.samples[len(m.samples)-1]
 	same := slices.IndexFunc(m.samples, func(s sample) bool { return s.left == last.left })
 	if !last.at.After(peak.at) || last.at.Sub(m.samples[same].at) > stallAfter {
+		return 0
+	}
+	if peak.left-last.left < peak.left/noisePart && last.at.Sub(peak.at) < stallAfter {
 		return 0
 	}
 	// Moves start fast and then yield to clients, so the later half counts alone if it is slower.
