@@ -54,7 +54,7 @@ func (n *Node) reload(r Reload) {
 	if len(state.restart) > 0 {
 		n.log.Warn("some changes take effect only after a restart", "in", strings.Join(state.restart, ", "))
 	}
-	n.log.Info("configuration reloaded", "tls.peer", next.TLS.Peer, "users", len(next.Users), "log_level", next.LogLevel)
+	n.log.Info("configuration reloaded", "tls.peer", next.TLS.Peer, "users", len(next.Users), "log_level", next.LogLevel, "gossip.join", next.Gossip.Join)
 	r.Level.Set(next.LogLevel)
 }
 

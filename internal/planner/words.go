@@ -71,7 +71,7 @@ func (ch change) step() Step {
 }
 
 func (h *host) lacksRoom() string {
-	return fmt.Sprintf("%s has only %s of free disk", h.Name, size(h.Free))
+	return fmt.Sprintf("%s has only about %s of free disk", h.Name, size(h.Free))
 }
 
 func (s shortfall) String() string {

@@ -167,6 +167,6 @@ func (d *Disk) Problem(name string) string {
 	case !s.Short:
 		return ""
 	}
-	return fmt.Sprintf("disk space is short on %s: %d of %d MiB are free: its groups refuse commands that add data (-OOM) and take no shards until %d MiB are: make room, or delete keys",
+	return fmt.Sprintf("disk space is short on %s: %d of %d MiB are free: its groups, if it has any, refuse commands that add data (-OOM) and take no shards until %d MiB are: make room, or delete keys",
 		name, s.Free>>20, s.total>>20, (s.threshold+s.threshold/hysteresis)>>20)
 }
