@@ -96,7 +96,6 @@ type Attempt struct {
 	wall      int64                  // Answer.Wall of the latest load
 	keyBytes  int
 	read      int     // bytes
-	strings   int     // bytes of the loaded strings, which replies may share
 	assembled int     // bytes of the longest string that was put together from pages
 	spare     int     // bytes taken for commands' copies of what they read, which their writes or replies may use
 	work      int     // weight of the data so far
@@ -188,7 +187,8 @@ type Tx struct {
 	rows    int // that its commands have written
 	memory  int // taken for the writes
 
-	onCollections bool // whether its last command works on collections
+	lastOp   kv.Op    // of its last command
+	lastKeys []kv.Key // likewise
 
 	series    series.Finder
 	firstLoad int // Plan.Loads when the body began
@@ -240,7 +240,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	a.seed++
 	cmd.Seed = a.seed
 	reply, writes := tx.exec(cmd)
-	tx.onCollections = cmd.Op.Spec().OnCollections()
+	tx.lastOp, tx.lastKeys = cmd.Op, keys
 	tx.Expect(reply)
 	if kv.IsLimit(reply) {
 		tx.err = Refusal(reply.Data)

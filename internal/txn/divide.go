@@ -11,7 +11,6 @@ const (
 	queryKeys  = 1024
 	queryBytes = 512 << 10     // of their names
 	waveKeys   = 8 * queryKeys // of the queries that are under way together
-	minRound   = 16            // keys whose large values are asked for together
 )
 
 // groupBy divides keys by a property, in ascending order of it.

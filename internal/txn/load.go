@@ -28,6 +28,8 @@ type key struct {
 	position  Position
 	local     bool // a follower may have told the state, and position is that of an earlier answer
 	elements  elementCache
+
+	valueMemory int // bytes taken for its string, until a reply takes them over
 }
 
 // leaderState is what a group's leader last told an attempt, and a follower cannot.
@@ -103,13 +105,18 @@ func (a *Attempt) load(names []kv.Key, full bool) {
 		}
 	}
 	a.take(added)
-	// An answer has room for few large values, so a round asks for twice as many as the last got.
+	// An answer has room for few large values, and the replica reads the others in vain.
+	// So a round asks for about as many as the last one got, or twice as many if it got all.
 	for n := len(missing); len(missing) > 0 && a.err == nil; first = false {
 		asked := missing[:min(n, len(missing))]
 		a.request(asked, full, first)
 		again := slices.DeleteFunc(slices.Clone(asked), func(k *key) bool { return !full || !k.state.Partial })
 		got := len(asked) - len(again)
-		missing, n = missing[got:], max(2*got, minRound)
+		n = got + 1
+		if len(again) == 0 {
+			n = 2 * got
+		}
+		missing = missing[got:]
 		copy(missing, again)
 	}
 }
@@ -257,7 +264,7 @@ func (a *Attempt) accept(k *key, from *Answer, s State) {
 		k.elements.spans = []span{{rows: s.Elements}}
 	}
 	if s.Value.Type == kv.String {
-		a.strings += len(s.Value.Data)
+		k.valueMemory = len(s.Value.Data)
 	}
 	a.countRead(len(s.Value.Data) + ElementBytes(s.Elements...))
 }

@@ -93,7 +93,7 @@ func (tx *Tx) takeForWrites(writes []kv.Write) {
 func (tx *Tx) KeepReply(reply kv.Reply) (bytes int) {
 	a := tx.a
 	bytes = reply.Footprint()
-	if a.plan.Memory == nil || a.err != nil || reply.Kind == kv.Error {
+	if a.plan.Memory == nil || a.err != nil || len(tx.lastKeys) == 0 || reply.Kind == kv.Error {
 		return bytes
 	}
 	takeOver := func(counted *int) {
@@ -102,11 +102,13 @@ func (tx *Tx) KeepReply(reply kv.Reply) (bytes int) {
 		*counted -= n
 		bytes -= n
 	}
-	if tx.onCollections {
+	if tx.lastOp.Spec().OnCollections() {
 		takeOver(&a.spare)
-	} else {
-		takeOver(&a.assembled)
-		takeOver(&a.strings)
+		return bytes
+	}
+	takeOver(&a.assembled)
+	for _, name := range tx.lastKeys {
+		takeOver(&a.keys[name].valueMemory)
 	}
 	return bytes
 }
