@@ -160,10 +160,10 @@ func (c *cluster) relieve(g *group) {
 // relieveCtrler moves the ctrler's replica last, since that frees no space, unless the disk has stopped it.
 func (c *cluster) relieveCtrler(g *group, from, to *host) {
 	switch {
-	case !from.Short || to == nil || to.Short:
-	case g.Led && !g.has(from, running):
+	case !from.Short || to == nil:
+	case g.Led && !g.has(from, running) && from.Free < diskspace.Reserve && to.Free >= diskspace.Reserve:
 		c.move(g, from, to, repair, from.diskTrouble())
-	case from.replicas == 0:
+	case from.replicas == 0 && !to.Short:
 		c.move(g, from, to, prompt, from.diskTrouble())
 	}
 }

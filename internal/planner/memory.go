@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"shardkv/internal/diskspace"
 	"shardkv/internal/shard"
 )
 
@@ -72,7 +73,7 @@ func (c *cluster) remember() {
 	}
 	for _, g := range c.groups {
 		for _, h := range g.hosts {
-			if h.Auto && h.Short {
+			if h.Auto && h.Short && h.Free < diskspace.Reserve {
 				continue // A full disk stops replicas. They leave for that reason, and may return with the space.
 			}
 			if key := replicaKey(g, h); h.live && g.Led && !g.has(h, running) {
