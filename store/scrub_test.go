@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -14,7 +15,9 @@ func TestScrubPaced(t *testing.T) {
 	s := open(t, t.TempDir())
 	for i := range uint64(8) {
 		b := s.Begin()
-		b.Put(fmt.Appendf(nil, "r%d", i), make([]byte, 600<<10))
+		value := make([]byte, 600<<10)
+		rand.Read(value) // the pace counts compressed bytes
+		b.Put(fmt.Appendf(nil, "r%d", i), value)
 		if err := b.Commit(testMeta(i + 1)); err != nil {
 			t.Fatal(err)
 		}
