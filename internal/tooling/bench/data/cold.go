@@ -99,7 +99,7 @@ func (s *scene) compare(ctx context.Context, subjects []subject) error {
 	hot.Keys = min(all.Keys, usualKeys)
 	hot.Duration /= warmRounds
 	steps := []step{
-		{"records written a second", 1, func(sub subject) (float64, error) { return sub.fill(ctx, all) }},
+		{"records written a second, by Kvrocks without syncs", 1, func(sub subject) (float64, error) { return sub.fill(ctx, all) }},
 		{"bytes of tables", 1, subject.evict},
 		{"cold GETs a second", coldRounds, func(sub subject) (float64, error) { return sub.readCold(ctx, all) }},
 		{"keys of a cold SCAN a second", coldRounds, func(sub subject) (float64, error) { return sub.scanCold(s.measure / coldRounds) }},
