@@ -11,6 +11,9 @@ const (
 	readRate = 2 << 20
 	// idleFactor limits hashing to 1/(1+idleFactor) of a core.
 	idleFactor = 199
+	// maxIdle bounds that wait. A step's time includes waiting for a core or the disk, so
+	// without a bound every comparison on a busy host would reach hashTimeout.
+	maxIdle = 5 * time.Second
 	// Waits add up until they reach minWait, because a sleep costs as much as
 	// hashing an empty shard.
 	minWait = 50 * time.Millisecond
@@ -44,7 +47,8 @@ func (t *Throttle) release() { <-t.turn }
 // Wait accounts for a step of hashing and blocks until the node is within its limits.
 // If ctx ends or hurry is closed first, the rest of the wait is refunded.
 func (t *Throttle) Wait(ctx context.Context, bytes int, took time.Duration, hurry <-chan struct{}) {
-	cost := max(time.Duration(bytes)*time.Second/readRate, took*idleFactor)
+	idle := min(took*idleFactor, maxIdle)
+	cost := max(time.Duration(bytes)*time.Second/readRate, idle)
 	t.mu.Lock()
 	if now := time.Now(); t.free.Before(now) {
 		t.free = now

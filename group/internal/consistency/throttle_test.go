@@ -3,6 +3,7 @@ package consistency
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -47,4 +48,19 @@ func TestThrottleTakesTurns(t *testing.T) {
 	if !a.acquire(t.Context()) {
 		t.Fatal("the turn did not come back")
 	}
+}
+
+// A busy host or a slow disk must not keep replicas from ever being compared.
+func TestSlowStepsEndBeforeTheTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const groups, stepsOfASpan = 3, 5
+		var a Throttle
+		begun := time.Now()
+		for range groups * stepsOfASpan {
+			a.Wait(t.Context(), hashStep, time.Second, nil)
+		}
+		if took := time.Since(begun); took >= hashTimeout {
+			t.Errorf("the waits took %v, and a comparison is given up after %v", took, hashTimeout)
+		}
+	})
 }
