@@ -20,6 +20,7 @@ func (c *cluster) pick(g *group, from *host) *host {
 		return cmp.Or(
 			first(!a.Auto, !b.Auto),
 			first(!a.Short, !b.Short),
+			first(!a.full(), !b.full()),
 			first(!a.stalled, !b.stalled),
 			first(g.GID == 0 || roomy(a), g.GID == 0 || roomy(b)),
 			cmp.Compare(crowding(a), crowding(b)),

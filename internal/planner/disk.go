@@ -32,6 +32,9 @@ const (
 
 func (h *host) minFree() int64 { return max(h.MinFree, diskspace.Reserve) }
 
+// full says whether a host's disk is so short that replicas on it may stop.
+func (h *host) full() bool { return h.Short && h.Free < diskspace.Reserve }
+
 // headroom returns what a host is left with after taking so many bytes.
 func (h *host) headroom(bytes int64) float64 {
 	free := h.Free
@@ -137,14 +140,18 @@ func (c *cluster) expectedHeadroom(h *host) float64 {
 
 // relieve moves a replica off the fullest of a group's disks, until that disk is no longer low.
 func (c *cluster) relieve(g *group) {
-	full := filter(g.target, func(h *host) bool {
+	low := filter(g.target, func(h *host) bool {
 		return h.live && h.Auto && !h.draining && h.low() && slices.Contains(g.hosts, h) &&
 			c.lost(g, h) == "" && c.expectedHeadroom(h) < lowHeadroom
 	})
-	if g.leaving || len(full) == 0 {
+	if g.leaving || len(low) == 0 {
 		return
 	}
-	from := slices.MinFunc(full, func(a, b *host) int { return cmp.Compare(c.expectedHeadroom(a), c.expectedHeadroom(b)) })
+	from := slices.MinFunc(low, func(a, b *host) int {
+		return cmp.Or(
+			first(g.stoppedByDisk(a), g.stoppedByDisk(b)),
+			cmp.Compare(c.expectedHeadroom(a), c.expectedHeadroom(b)))
+	})
 	to := c.pick(g, from)
 	switch {
 	case g.GID == 0:
@@ -161,12 +168,14 @@ func (c *cluster) relieve(g *group) {
 func (c *cluster) relieveCtrler(g *group, from, to *host) {
 	switch {
 	case !from.Short || to == nil:
-	case g.Led && !g.has(from, running) && from.Free < diskspace.Reserve && to.Free >= diskspace.Reserve:
+	case g.stoppedByDisk(from) && !to.full():
 		c.move(g, from, to, repair, from.diskTrouble())
 	case from.replicas == 0 && !to.Short:
 		c.move(g, from, to, prompt, from.diskTrouble())
 	}
 }
+
+func (g *group) stoppedByDisk(h *host) bool { return g.Led && h.full() && !g.has(h, running) }
 
 // diskTrouble says why replicas leave a host's disk; "" if they do not.
 func (h *host) diskTrouble() string {

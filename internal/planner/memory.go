@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/diskspace"
 	"shardkv/internal/shard"
 )
 
@@ -73,8 +72,8 @@ func (c *cluster) remember() {
 	}
 	for _, g := range c.groups {
 		for _, h := range g.hosts {
-			if h.Auto && h.Short && h.Free < diskspace.Reserve {
-				continue // A full disk stops replicas. They leave for that reason, and may return with the space.
+			if h.Auto && h.full() {
+				continue // A full disk stops replicas. They leave for that reason, and may return once it has space.
 			}
 			if key := replicaKey(g, h); h.live && g.Led && !g.has(h, running) {
 				if m.Down[key] = since(old.Down, key); c.overdue(m.Down[key]) {

@@ -252,7 +252,7 @@ func (m *model) runs(name string, gid shard.GID) bool {
 		return false
 	}
 	if gid == 0 {
-		return m.hosts[name].Free > 0
+		return m.hosts[name].Free > 16<<20
 	}
 	return name != m.broken
 }

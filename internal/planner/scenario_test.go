@@ -149,6 +149,7 @@ func (m *model) configure(t *testing.T, d *datadriven.TestData, name string) {
 	d.MaybeScanArgs(t, "short", &h.Short)
 	d.MaybeScanArgs(t, "seed", &h.Seed)
 	h.Free = int64(number(t, d, "free", int(h.Free>>20))) << 20
+	h.MinFree = int64(number(t, d, "min-free", int(h.MinFree>>20))) << 20
 	if roles, ok := d.Arg("roles"); ok {
 		h.Auto, h.Roles = false, apply(roles.Vals, func(s string) shard.GID { n, _ := strconv.Atoi(s); return shard.GID(n) })
 	}
