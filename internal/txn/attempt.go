@@ -96,7 +96,7 @@ type Attempt struct {
 	wall      int64                  // Answer.Wall of the latest load
 	keyBytes  int
 	read      int     // bytes
-	assembled int     // bytes of the longest string that was put together from pages
+	assembled int     // bytes of the longest string put together from pages, until a reply takes them over
 	spare     int     // bytes taken for commands' copies of what they read, which their writes or replies may use
 	work      int     // weight of the data so far
 	atomic    bool    // all keys were read at one linearizable point

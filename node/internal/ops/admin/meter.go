@@ -15,7 +15,7 @@ import (
 
 const (
 	sampleEvery = 2 * time.Second
-	// sampleRest times the duration of a sample passes before the next, which spares a large cluster.
+	// After a sample, Run waits sampleRest times as long as it took, to spare a large cluster.
 	sampleRest = 10
 	// maxRest keeps several samples in the window even if one of them was slow.
 	maxRest = 6 * time.Second
