@@ -25,7 +25,8 @@ const (
 	// V3 is the version of release 0.3.0. It adds automatic roles, the change stream,
 	// long values, rank trees, entry budgets, flushes and transactions in parts.
 	V3 Cluster = 3
-	// V4 is not released yet: every format that 0.3.0 cannot read belongs to it.
+	// V4 is the version of release 0.4.0. It adds compressed tables, restore points
+	// and expiring hash fields, among others.
 	V4 Cluster = 4
 
 	// Latest is the highest version that this program supports.
