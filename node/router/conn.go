@@ -29,7 +29,6 @@ type Conn struct {
 	doubts   []*doubt           // writes that got -TIMEOUT; see fence.go
 	deadline *deadline.Deadline // of the present request
 	replies  []kv.Reply
-	from     int // the index in replies at which the present round begins
 	shards   []shard.ID
 	started  atomic.Pointer[kv.Reply] // by Start, until Finish
 	failed   bool                     // a write of the present pipeline has failed
@@ -58,15 +57,18 @@ func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Repl
 	return c.do(ctx, cmds, opt.forLanes())
 }
 
+// ofPieces is the position of a round whose commands are the pieces of one command.
+const ofPieces = -1
+
 // round executes commands of one shard each: those of one shard in their
-// order, different shards beside each other.
-func (c *Conn) round(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
+// order, different shards beside each other. from is their position in the pipeline.
+func (c *Conn) round(from int, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
 	if len(cmds) == 0 {
 		return
 	}
 	c.fence(c.deadline.Caller())
 	c.send(cmds, shards, replies, opt)
-	c.fallBack(cmds, shards, replies, opt)
+	c.fallBack(from, cmds, shards, replies, opt)
 }
 
 // send runs commands on the lanes, which may hand them back, and notes the batches in doubt.

@@ -26,6 +26,7 @@ const errContended txn.Refusal = "TRYAGAIN the key changed during a large comman
 type fallback struct {
 	c       *Conn
 	opt     lanes.Options
+	from    int // see Conn.round
 	cmds    []kv.Command
 	shards  []shard.ID
 	replies []kv.Reply
@@ -36,8 +37,8 @@ type fallback struct {
 }
 
 // fallBack gives each command of a round its final reply, in order.
-func (c *Conn) fallBack(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
-	f := fallback{c: c, opt: opt, cmds: cmds, shards: shards, replies: replies, perTransaction: MaxBatchCommands}
+func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
+	f := fallback{c: c, opt: opt, from: from, cmds: cmds, shards: shards, replies: replies, perTransaction: MaxBatchCommands}
 	failed := false
 	for i := range cmds {
 		if replies[i].Kind != kv.Error {
@@ -128,6 +129,9 @@ func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
 
 // try takes one step, and stores the replies that it yields.
 func (f *fallback) try(i int, s subject, a step) outcome {
+	if a.way == inTransaction && f.from != ofPieces {
+		f.c.writeEarlier(f.from + i)
+	}
 	if !a.why.handedBack() {
 		f.replies[i] = f.readAgain(i, a.way)
 		return outcome{reply: f.replies[i]}
@@ -166,7 +170,7 @@ func (f *fallback) readAgain(i int, w way) kv.Reply {
 	c, cmd := f.c, f.cmds[i]
 	switch w {
 	case inPages:
-		return c.readInPages(group.Read{Shard: f.shards[i], Command: cmd}, c.replies[:c.from+i])
+		return c.readInPages(group.Read{Shard: f.shards[i], Command: cmd}, c.replies[:f.from+i])
 	case inPieces:
 		return c.halve(cmd, f.shards[i], f.opt)
 	}

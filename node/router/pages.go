@@ -8,12 +8,29 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/node/internal/budget"
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
 )
 
 // pagedReply stands in for a reply that a paging.Sink has written.
 var pagedReply = kv.Reply{Kind: kv.Array}
+
+// heldReplies is how many bytes of a pipeline's replies may wait for a later transaction.
+const heldReplies = 1 << 20
+
+// writeEarlier writes the first n replies of the pipeline if they are large. They count as memory of
+// the request, so a transaction behind them could be refused although it fits alone.
+func (c *Conn) writeEarlier(n int) {
+	ctx := c.deadline.Caller()
+	sink := paging.From(ctx)
+	if sink == nil || budget.From(ctx).Held() <= heldReplies || c.deadline.Expired() {
+		return
+	}
+	if sink.Flush(c.replies[:n]) {
+		c.deadline.Restart() // The wait for a slow reader does not count.
+	}
+}
 
 // readInPages writes a reply to the caller's paging.Sink, behind earlier ones. It waits for a pin
 // for up to deadline.MaxTimeouts.

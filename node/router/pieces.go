@@ -23,7 +23,7 @@ func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
 		for keys := 0; to < len(cmds) && (to == from || keys+len(cmds[to].Args) <= most); to++ {
 			keys += len(cmds[to].Args)
 		}
-		c.round(cmds[from:to], shards[from:to], replies[from:to], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
+		c.round(ofPieces, cmds[from:to], shards[from:to], replies[from:to], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
 		for _, p := range replies[from:to] {
 			size += p.Size()
 			failed = failed || p.Kind == kv.Error
@@ -42,7 +42,7 @@ func (c *Conn) halve(cmd kv.Command, id shard.ID, opt lanes.Options) kv.Reply {
 	size := 0
 	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
 		var reply [1]kv.Reply
-		c.round([]kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
+		c.round(ofPieces, []kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
 		size += reply[0].Size()
 		switch {
 		case reply[0].Kind == kv.Error:

@@ -58,6 +58,7 @@ func (p *pipeline) add(i int) {
 	case p.opt.Redirect && crossesSlots(cmd):
 		p.answer(i, kv.ErrorReply(textCrossSlot))
 	case !one:
+		c.writeEarlier(i)
 		p.answer(i, c.unbatched(cmd, p.opt))
 	case write:
 		p.writes.Add(id)
@@ -69,8 +70,7 @@ func (p *pipeline) add(i int) {
 // flush executes the gathered commands before end.
 func (p *pipeline) flush(end int) {
 	c := p.c
-	c.from = p.from
-	c.round(p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end], p.opt)
+	c.round(p.from, p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end], p.opt)
 	p.passTo(end)
 }
 

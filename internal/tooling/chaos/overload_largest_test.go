@@ -36,6 +36,7 @@ func TestLargestRequests(t *testing.T) {
 	readList := overload{name: "LRANGE", enough: 20, send: same([]string{"LRANGE", "list", "0", "-1"})}
 	neverRead := overload{name: "never read", deaf: true, send: same(multi([]string{"LRANGE", "list", "0", "-1"})...)}
 	valueKeys := numberedKeys(-1, 120)
+	readMany := overload{name: "fitting values", send: same(append([]string{"MGET"}, valueKeys...))}
 	run := func(t *testing.T, specs []harness.Spec, kinds ...overload) {
 		c := startForOverload(t, specs)
 		client := &harness.Client{Addr: c.Nodes[0].Client}
@@ -65,9 +66,12 @@ func TestLargestRequests(t *testing.T) {
 		fitting := overload{name: "fitting", writes: true, send: inMulti(each(128, "SET", value1MB))}
 		// An MGET holds the pages that it has loaded beside its reply: 128 MiB here, and 192 for readTwo.
 		readOne := overload{name: "fitting MGET", send: same([]string{"MGET", "long", "none"})}
-		readMany := overload{name: "fitting values", send: same(append([]string{"MGET"}, valueKeys...))}
 		run(t, threeWith(oneGiB, 1), longString, readString, fitting, readOne, readMany, copyList, readList, neverRead,
 			tooLarge(manyValues, remedy), tooLarge(oneCommand, remedy), tooLarge(readTwo, remedy))
+	})
+	t.Run("1GiB gateway", func(t *testing.T) {
+		gateway := harness.Spec{Name: "gateway", Extra: oneGiB}
+		run(t, append([]harness.Spec{gateway}, threeWith(oneGiB, 1)...), readMany)
 	})
 	t.Run("least total", func(t *testing.T) { run(t, threeWith(leastTotal, 1), longString, readString) })
 }

@@ -15,8 +15,11 @@ const retryPause = 100 * time.Millisecond
 
 // Sink is a client's connection, while its commands are being executed.
 type Sink interface {
-	// Begin writes the replies to the commands before a paged one, unless it has written them.
-	// The next replies that it is given have one in the place of the paged one.
+	// Flush writes those of the replies so far that it has not written, and says whether there were any.
+	// It overwrites the large ones in the slice, to free their memory.
+	Flush(earlier []kv.Reply) bool
+	// Begin is Flush before a paged reply. The next replies that the Sink is given have one in
+	// the place of the paged one.
 	Begin(earlier []kv.Reply)
 	// Write writes a page, and waits while the client is behind. An error means that it is gone.
 	Write(kv.Page) error

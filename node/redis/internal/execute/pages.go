@@ -5,6 +5,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/paging"
+	"shardkv/node/redis/internal/clientio"
 )
 
 // pageWriter is the paging.Sink of a connection. It writes while the Backend is still executing
@@ -22,10 +23,26 @@ func newPageWriter(c *conn) *pageWriter {
 	return w
 }
 
+func (w *pageWriter) Flush(earlier []kv.Reply) bool {
+	if w.conn.session.watch != nil {
+		w.conn.session.endWatch()
+		defer w.conn.session.beginWatch()
+	}
+	unwritten := earlier[w.answered:]
+	w.conn.answer(unwritten...)
+	w.answered = len(earlier)
+	for i, p := range unwritten {
+		if p.Kind != kv.Error && p.Footprint() >= clientio.LargeReply {
+			unwritten[i] = kv.ReplyOK
+		}
+	}
+	return len(unwritten) > 0
+}
+
 func (w *pageWriter) Begin(earlier []kv.Reply) {
 	w.conn.session.endWatch() // From here on, a failed write shows a hang-up.
-	w.conn.answer(earlier[w.answered:]...)
-	w.answered = len(earlier) + 1
+	w.Flush(earlier)
+	w.answered++
 }
 
 func (w *pageWriter) Write(page kv.Page) error {

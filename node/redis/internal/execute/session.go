@@ -54,8 +54,7 @@ func (s *session) hangUp() {
 // do executes commands on data.
 func (s *session) do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
 	if slices.ContainsFunc(cmds, mayTakeLong) {
-		watch := s.io.WatchHangUp(s.hangUp)
-		s.watch = &watch
+		s.beginWatch()
 		defer s.endWatch()
 	}
 	return s.open().Do(ctx, cmds, opt)
@@ -64,6 +63,11 @@ func (s *session) do(ctx context.Context, cmds []kv.Command, opt Options) []kv.R
 // mayTakeLong says whether a command is worth a watch for a hang-up.
 func mayTakeLong(c kv.Command) bool {
 	return c.Op.Spec().OnCollections() && !c.Has(kv.FlagFast) || c.Oversized() != ""
+}
+
+func (s *session) beginWatch() {
+	watch := s.io.WatchHangUp(s.hangUp)
+	s.watch = &watch
 }
 
 // endWatch must precede any writing during do, since the watch may write too.
