@@ -3,7 +3,9 @@
 package e2e
 
 import (
+	"bufio"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +37,18 @@ func TestPipelineOfLargeReplies(t *testing.T) {
 		return mget
 	}
 	spread, tagged := fill("key"), fill("{tag}")
+	t.Run("behind a skipped reply", func(t *testing.T) {
+		conn, err := net.Dial("tcp", writer.Addr)
+		must(t, err)
+		defer conn.Close()
+		must(t, conn.SetDeadline(time.Now().Add(time.Minute)))
+		_, err = fmt.Fprintf(conn, "CLIENT REPLY SKIP\r\n%s\r\n%[1]s\r\n", strings.Join(spread, " "))
+		must(t, err)
+		line, err := bufio.NewReader(conn).ReadString('\n')
+		if line != fmt.Sprintf("*%d\r\n", values) {
+			t.Errorf("%q, %v", line, err)
+		}
+	})
 	for name, mgets := range map[string][][]string{
 		"many shards": {spread, spread, spread},
 		"one shard":   {tagged, tagged, tagged},

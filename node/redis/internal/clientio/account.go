@@ -193,3 +193,11 @@ func (c *Conn) Reply(replies ...kv.Reply) {
 	}
 	work.Shrink(size)
 }
+
+// Discard gives back the memory of replies that the client does not want.
+func (c *Conn) Discard(replies ...kv.Reply) {
+	work := c.Account.work
+	for i := range replies {
+		work.Shrink(min(int64(replies[i].Footprint()), work.Held()))
+	}
+}

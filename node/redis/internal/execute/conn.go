@@ -121,6 +121,8 @@ func (c *conn) answer(replies ...kv.Reply) {
 	}
 	if c.replies == replyOn || len(replies) == 1 && replies[0].Kind == kv.Push {
 		c.io.Reply(replies...)
+	} else {
+		c.io.Discard(replies...)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 type pageWriter struct {
 	conn     *conn
 	ctx      context.Context // carries it
+	cmds     []kv.Command    // of the call
 	answered int             // commands of the call whose replies it has written
 	kind     kv.Kind         // of the aggregate that the pages fill
 }
@@ -24,19 +25,33 @@ func newPageWriter(c *conn) *pageWriter {
 }
 
 func (w *pageWriter) Flush(earlier []kv.Reply) bool {
-	if w.conn.session.watch != nil {
-		w.conn.session.endWatch()
-		defer w.conn.session.beginWatch()
+	c, unwritten := w.conn, earlier[w.answered:]
+	if len(unwritten) == 0 {
+		return false
 	}
-	unwritten := earlier[w.answered:]
-	w.conn.answer(unwritten...)
+	if c.session.watch != nil {
+		c.session.endWatch()
+		defer c.session.beginWatch()
+	}
+	w.observe(earlier)
+	c.answer(unwritten...)
+	if c.io.Writer.Err() != nil {
+		c.session.hangUp()
+	}
 	w.answered = len(earlier)
 	for i, p := range unwritten {
 		if p.Kind != kv.Error && p.Footprint() >= clientio.LargeReply {
 			unwritten[i] = kv.ReplyOK
 		}
 	}
-	return len(unwritten) > 0
+	return true
+}
+
+// observe tells the poller and the clients' caches of the replies that are not written yet.
+func (w *pageWriter) observe(replies []kv.Reply) {
+	cmds, unwritten := w.cmds[w.answered:len(replies)], replies[w.answered:]
+	w.conn.poller.Observe(cmds, unwritten)
+	w.conn.invalidate(cmds, unwritten)
 }
 
 func (w *pageWriter) Begin(earlier []kv.Reply) {

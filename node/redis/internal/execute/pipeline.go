@@ -310,11 +310,12 @@ func (p *pipeline) runData(steps []step) {
 		cmds, weight = append(cmds, s.data), weight+weigh(s.data)
 	}
 	start, before := c.client.Touch(), c.io.Writer.Sent()
+	p.pages.cmds = cmds
 	p.pages.answered = 0
 	replies := c.session.do(p.pages.ctx, cmds, c.options())
 	n := min(len(cmds), len(replies))
-	c.poller.Observe(cmds, replies[:n])
-	c.invalidate(cmds[:n], replies)
+	p.pages.observe(replies[:n])
+	p.pages.cmds = nil
 	for i := range steps {
 		cmds[i] = steps[i].asSent()
 	}
