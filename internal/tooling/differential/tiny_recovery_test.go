@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"shardkv/internal/tooling/harness"
@@ -53,7 +54,22 @@ func (r tinyRound) recoverAfter(t *testing.T, lag int) {
 	}
 	r.awaitVoters(t)
 	r.checkKeys(t)
+	r.awaitLastWrites(t)
+	r.checkKeys(t)
 	check(t, r.run("verify"))
+}
+
+// awaitLastWrites waits until the gateway has ended the writers' connections. It goes on with a
+// command whose client has hung up, and that write must not arrive during the next comparison.
+func (r tinyRound) awaitLastWrites(t *testing.T) {
+	ask := r.connect(t, 2)
+	check(t, harness.Await(tinyTimeout, func(context.Context) error {
+		clients := ask(plain("CLIENT", "LIST"))[0]
+		if strings.HasPrefix(clients, "-") || strings.Contains(clients, "name="+writerName) {
+			return fmt.Errorf("writers may still be connected: %s", clients)
+		}
+		return nil
+	}))
 }
 
 // keepTransacting has several clients contend for the keys of a grammar, until ctx ends.

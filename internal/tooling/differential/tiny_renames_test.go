@@ -40,6 +40,8 @@ func (c *comparison) renamedKeys() (keys []string) {
 
 func otherName(key string) string { return key + "-renamed" }
 
+const writerName = "writer"
+
 // writers are concurrent clients of the gateway.
 type writers struct {
 	t       *testing.T
@@ -49,7 +51,9 @@ type writers struct {
 }
 
 func (r tinyRound) newWriters(t *testing.T) *writers {
-	client := goredis.NewClient(&goredis.Options{Addr: r.gateway.Client, Protocol: 2, PoolSize: 32, MaxRetries: -1, ReadTimeout: tinyTimeout})
+	client := goredis.NewClient(&goredis.Options{
+		Addr: r.gateway.Client, ClientName: writerName, Protocol: 2, PoolSize: 32, MaxRetries: -1, ReadTimeout: tinyTimeout,
+	})
 	t.Cleanup(func() { client.Close() })
 	return &writers{t: t, client: client}
 }
