@@ -3,9 +3,12 @@ package redis
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"shardkv/internal/version"
 )
 
 func TestVersion1ExecutesNothingInMulti(t *testing.T) {
@@ -64,4 +67,28 @@ func TestVersionIsUnknownBeforeJoining(t *testing.T) {
 	k.replies("-TRYAGAIN")
 	k.pipe("XADD s * f v;SELECT 1;PING;MULTI;INCR a")
 	k.replies("-TRYAGAIN", "-TRYAGAIN", "PONG", "OK", "-TRYAGAIN")
+}
+
+// Clients look at the reply to EXEC, and take -EXECABORT as final.
+func TestExecBeforeJoiningCanBeRetried(t *testing.T) {
+	var joined atomic.Bool
+	k := dial(t, serve(t, newFake(), func(c *Config) {
+		c.Joined = joined.Load
+		c.ClusterVersion = func() version.Cluster {
+			if joined.Load() {
+				return version.Latest
+			}
+			return version.V1
+		}
+	}))
+	k.pipe("MULTI;INCR a;EXEC;MULTI;EXEC")
+	k.replies("OK", "-TRYAGAIN", "-TRYAGAIN", "OK", "-TRYAGAIN")
+	k.pipe("MULTI;NOSUCH;INCR a;EXEC")
+	k.replies("OK", "-ERR", "-TRYAGAIN", "-EXECABORT")
+
+	k.pipe("MULTI;INCR a")
+	k.replies("OK", "-TRYAGAIN")
+	joined.Store(true)
+	k.pipe("INCR a;EXEC;GET a")
+	k.replies("QUEUED", "-TRYAGAIN", "_")
 }

@@ -4,6 +4,7 @@ package execute
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -38,7 +39,7 @@ var (
 type multi struct {
 	account *clientio.Account
 	open    bool
-	failed  bool // a command was refused, so EXEC aborts
+	abort   error // the reply to EXEC, once a command was refused
 	queue   []call
 	bytes   int64
 	watches watches
@@ -62,13 +63,22 @@ func (c *conn) discard([][]byte) kv.Reply {
 	return reply.OK
 }
 
-// refuse notes that a command was refused.
-func (m *multi) refuse() { m.failed = m.open }
+// refuse notes that a command was refused. If the only reason is that the node had not joined,
+// EXEC tells the client to try again.
+func (m *multi) refuse(reason error) {
+	switch {
+	case !m.open:
+	case !errors.Is(reason, errNotJoined):
+		m.abort = errExecAbort
+	case m.abort == nil:
+		m.abort = errNotJoined
+	}
+}
 
 // end drops the queue and the watches.
 func (m *multi) end() {
 	m.account.Dequeue()
-	m.open, m.failed, m.queue, m.bytes = false, false, nil, 0
+	m.open, m.abort, m.queue, m.bytes = false, nil, nil, 0
 	m.watches.drop()
 }
 
@@ -96,7 +106,7 @@ func (m *multi) enqueue(g gate, cmd *command.Command, args [][]byte) error {
 	}
 	if room, refusal := m.room(); size > room {
 		return errors.New(refusal)
-	} else if m.failed {
+	} else if m.abort != nil {
 		return nil
 	} else if !m.account.Queue(size) {
 		return errNotQueued
@@ -125,9 +135,13 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 	defer m.end()
 	tx, err := plan(g, m.queue)
 	switch {
+	case errors.Is(err, errNotJoined):
+		return nil, cmp.Or(m.abort, err)
 	case err != nil:
 		return nil, errors.New(textAbortBecause + err.Error())
-	case m.failed || m.watches.excess:
+	case m.abort != nil:
+		return nil, m.abort
+	case m.watches.excess:
 		return nil, errExecAbort
 	case m.watches.incomplete():
 		return &transaction{refusal: errWatchFailed, alone: true}, nil

@@ -206,7 +206,8 @@ func (p *pipeline) reject(cmd *command.Command, err error) {
 	if cmd != nil {
 		c.stats.Rejected(cmd)
 	}
-	if c.multi.refuse(); err == errExecArity {
+	c.multi.refuse(err)
+	if err == errExecArity {
 		c.multi.end()
 	}
 	if p.reply(reply.Error(err)); err == errHTTP {
