@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/ops/admin"
@@ -90,6 +91,12 @@ func (n *Node) ready() error {
 		}
 	}
 	return nil
+}
+
+// knowsVersion says whether this node has learned its cluster's version. The cluster's ID does not
+// show that: it comes by gossip, and the version only with a connection to a peer.
+func (n *Node) knowsVersion() bool {
+	return n.trans.Version() > version.V1 || n.peers.Config().Num > 0
 }
 
 // anyLed says whether a group in the config has a leader that answers.

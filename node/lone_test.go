@@ -13,9 +13,12 @@ import (
 	"testing"
 	"time"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"shardkv/internal/shard"
 	"shardkv/node/api"
 	"shardkv/node/config"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/ops/admin"
 )
 
@@ -52,6 +55,23 @@ func TestNotReadyWhileClosing(t *testing.T) {
 	}
 	if err := n.ready(); err == nil || err.Error() != "this node is shutting down" {
 		t.Errorf("ready: %v", err)
+	}
+}
+
+// If this fails, a new node that has only heard gossip tells its clients to upgrade the cluster.
+func TestGossipDoesNotTellTheVersion(t *testing.T) {
+	t.Parallel()
+	n := loneNode(t)
+	own := n.cfg.Cluster
+	n.adopt(datadir.Cluster{ID: strings.Repeat("a", 32), Name: own.Name, Shards: own.Shards, Placement: own.Placement})
+	if n.dir.Cluster().ID == "" {
+		t.Fatal("the node has not taken the cluster's ID")
+	}
+	client := goredis.NewClient(&goredis.Options{Addr: n.cfg.Listen.Client, MaxRetries: -1})
+	defer client.Close()
+	err := client.LPush(t.Context(), "list", "a").Err()
+	if !goredis.HasErrorPrefix(err, "TRYAGAIN this node has not joined") {
+		t.Errorf("LPUSH: %v", err)
 	}
 }
 

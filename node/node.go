@@ -296,7 +296,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.trans, Peers: n.livePeers, Notifications: n.notify,
 		Keyspace: n.keyspace, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
 		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
-		Joined: func() bool { return n.dir.Cluster().ID != "" },
+		Joined: n.knowsVersion,
 		TLS:    security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
