@@ -18,6 +18,10 @@ const (
 	// minGain is what moving a mean group's score has to save; a gauge at its tolerance costs 1.
 	minGain = 1
 
+	// maxShortfall is the part of its size that a group may lack. Tolerances are parts of the
+	// mean group, so they alone would let a small group stay empty.
+	maxShortfall = 0.75
+
 	// forecastWidth is how many givers and takers a forecast tries first for each of its many moves.
 	forecastWidth = 3
 )
@@ -75,6 +79,7 @@ func (c *cluster) newBalance(traffic bool, t tolerance) *balance {
 		if slices.ContainsFunc(b.groups, func(o *group) bool { return o != g && slices.Equal(o.target, g.target) }) {
 			own.unit = min(t.group, t.host) * b.mean // No host tells it from its twin.
 		}
+		own.unit = min(own.unit, maxShortfall*own.low)
 		b.gauges = append(b.gauges, []*gauge{own})
 	}
 	for k, groups := range f.groupsOf {

@@ -3,9 +3,12 @@ package planner
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
+	"shardkv/ctrler/placement"
 	"shardkv/internal/layout"
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )
 
@@ -104,6 +107,28 @@ func TestGrowthFromOneGroup(t *testing.T) {
 			t.Logf("%s, %d hosts: %.2f times the data was copied", f.name, hosts, float64(m.copied)/float64(data))
 			if m.copied != moved*int64(f.replicas) || m.deviation() > 0.15 {
 				t.Errorf("%s left the group and %s were copied; a host is %.2f off", size(moved), size(m.copied), m.deviation())
+			}
+		}
+	}
+}
+
+// Fifty hosts in three zones have groups whose ideal size is less than one of 256 shards.
+func TestGroupsThatJoinLateGetShards(t *testing.T) {
+	for _, early := range []int{11, 35, 47} {
+		m := newModel(t, 256, 3)
+		m.in.Version = version.V4
+		for i := range 50 {
+			m.add(fmt.Sprint("n", i), fmt.Sprint("z", i%3), 1)
+		}
+		for len(m.in.Config.Groups) == 0 {
+			m.tick(1000)
+		}
+		gids := m.in.Config.GIDs()
+		m.in.Config.Owners = placement.Rebalance(make([]shard.GID, 256), gids[:early])
+		m.settle()
+		for _, gid := range gids {
+			if !slices.Contains(m.in.Config.Owners, gid) {
+				t.Errorf("group %d stays empty if %d groups join before it", gid, early)
 			}
 		}
 	}
