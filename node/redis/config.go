@@ -64,7 +64,7 @@ type Config struct {
 	Info func() Info
 	// ClusterVersion returns the cluster's version as this node knows it. Optional: nil means 1.
 	ClusterVersion func() version.Cluster
-	// Joined says whether the node belongs to a cluster, and so knows its version. Optional: nil means yes.
+	// Joined says whether the node has learned its cluster's version. Optional: nil means yes.
 	Joined func() bool
 	// UnservedSlots asks the cluster how many assigned slots no group can serve. It may
 	// block for a second or two. Optional.

@@ -48,6 +48,9 @@ func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies 
 		if !failed && failsPipeline(replies[i].Code()) && cmds[i].IsWrite() {
 			failed = true
 			refuseWaking(cmds[i+1:], replies[i+1:])
+			if from != ofPieces {
+				c.FailPipeline() // A later command may write this reply before the round ends.
+			}
 		}
 	}
 }

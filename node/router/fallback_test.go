@@ -17,7 +17,9 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
+	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/paging"
 )
 
 // scenario answers each attempt with its next outcome, after a second, and notes the attempt's way.
@@ -194,6 +196,46 @@ func TestSeveralShardsAreAtomicWhileJoining(t *testing.T) {
 		expect(t, do(t, r.Conn(), "MGET "+key(1, "a")+" "+key(2, "b")), "[nil nil]")
 		if len(s.ways) == 0 {
 			t.Error("the keys were read without a transaction")
+		}
+	})
+}
+
+// flushSink is a paging.Sink that only flushes.
+type flushSink struct {
+	paging.Sink
+	flush func(earlier []kv.Reply)
+}
+
+func (s flushSink) Flush(earlier []kv.Reply) bool {
+	s.flush(earlier)
+	return false
+}
+
+// If this fails, a push that arrived before the error of its job was sent can still run.
+func TestPipelineFailsBeforeItsErrorIsWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, s := newFake(), &scenario{outcomes: strings.Fields("locked oom oom ok")}
+		f.fate = s.write
+		r := open(t, f, func(c *Config) {
+			c.Querier, c.ClusterVersion = noQueries{}, func() version.Cluster { return version.V3 }
+		})
+		defer end(t, r)
+		r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)
+		c, written := r.Conn(), 0
+		sink := flushSink{flush: func(earlier []kv.Reply) {
+			written = len(earlier)
+			if written > 0 && c.PipelineErr() == nil {
+				t.Errorf("%s is written, but the pipeline has not failed", text(earlier[0]))
+			}
+		}}
+		lease := budget.NewPool("work", 64<<20).Lease(nil)
+		defer lease.Release()
+		lease.Charge(heldReplies + 1)
+		ctx := paging.With(budget.With(t.Context(), lease), sink)
+		replies := c.Do(ctx, commands(t, "INCR {tag}a", "INCR {tag}b"), Options{})
+		expect(t, []string{text(replies[0]), text(replies[1])}, "-OOM", "1")
+		if written != 1 {
+			t.Errorf("%d replies were written early, want 1", written)
 		}
 	})
 }
