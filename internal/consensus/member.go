@@ -2,12 +2,8 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -150,27 +146,6 @@ func (r *Replica) CaughtUp(id string) bool {
 	return known && lag <= reconcile.MaxLag && r.log.Sizes().Between(last-min(lag, last), last) <= reconcile.MaxLagBytes
 }
 
-// handing notices a leadership transfer that never ends: the library may leave
-// its flag set for ever, also into a later term, and then refuses every entry
-// (hashicorp/raft#696).
-type handing struct {
-	mu    sync.Mutex
-	since time.Time // of the first refusal; zero: the last one was accepted
-}
-
-func (h *handing) note(r *Replica, refused bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	switch {
-	case !refused:
-		h.since = time.Time{}
-	case h.since.IsZero():
-		h.since = time.Now()
-	case time.Since(h.since) > 2*r.c.Timing.Election && r.raft.State() == raft.Leader:
-		r.fail(fmt.Errorf("%w: a leadership transfer hangs since %v", ErrStalled, time.Since(h.since)))
-	}
-}
-
 // voterIDs returns those of the newest configuration; none until the library runs.
 func (r *Replica) voterIDs() (ids []raft.ServerID) {
 	if !r.running.Load() {
@@ -182,87 +157,4 @@ func (r *Replica) voterIDs() (ids []raft.ServerID) {
 		}
 	}
 	return ids
-}
-
-// heir is the voter that has most of the log among those that answered of
-// late and are in among, if any are; "" if there is none. The library's own
-// choice may be one that just died.
-func (r *Replica) heir(term uint64, among []string) (id raft.ServerID) {
-	best := uint64(0)
-	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
-		if s.Suffrage != raft.Voter || string(s.ID) == r.c.ID || len(among) > 0 && !slices.Contains(among, string(s.ID)) {
-			continue
-		}
-		match, sent, ok := r.trans.Match(s.ID, term)
-		if ok && time.Since(sent) < r.c.Timing.Election && match > best {
-			best, id = match, s.ID
-		}
-	}
-	return id
-}
-
-// errNoHeir says that a transfer was not begun, since nobody could take over.
-var errNoHeir = errors.New("no voter that could take over has answered of late")
-
-// Transfer hands leadership to the most advanced voter, or to the most advanced
-// one of those named in to, and returns once this replica leads no more. After
-// an error it may still lead. If no such voter has answered within an election
-// timeout it fails at once; but with no names and nobody away the library chooses.
-func (r *Replica) Transfer(ctx context.Context, to ...string) error {
-	if err := r.life.enter(); err != nil {
-		return err
-	}
-	now := r.standing()
-	if !now.leading {
-		r.life.calls.Done()
-		return ErrNotLeader
-	}
-	done := make(chan error, 1)
-	go func() {
-		defer r.life.calls.Done()
-		hand := r.raft.LeadershipTransfer
-		switch id := r.heir(now.term, to); {
-		case id != "":
-			hand = func() raft.Future { return r.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)) }
-		case len(to) > 0, slices.ContainsFunc(r.voterIDs(), r.trans.Unreachable): // the library might choose that one
-			done <- errNoHeir
-			return
-		}
-		expedited := r.trans.Expedite() // the library waits for the heir's answer, and takes no entries
-		err := endWith(hand(), r.ended).Error()
-		expedited()
-		if err != nil && r.standing().leading {
-			r.knock()
-		}
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		if err != nil && r.standing().leading {
-			return fmt.Errorf("transfer leadership: %w", err)
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("transfer leadership: %w", ctx.Err())
-	case <-r.life.down:
-		return ErrClosed
-	}
-}
-
-// knock, after a transfer that failed, proposes until the log accepts again,
-// so that one that hangs is noticed by itself and not by the next client.
-func (r *Replica) knock() {
-	for r.standing().leading {
-		f := r.apply(seal(TermStart, nil))
-		err := f.Error()
-		r.handing.note(r, errors.Is(err, raft.ErrLeadershipTransferInProgress))
-		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			return
-		}
-		select {
-		case <-time.After(beginRetry):
-		case <-r.life.down:
-			return
-		}
-	}
 }

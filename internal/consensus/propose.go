@@ -68,6 +68,9 @@ func (r *Replica) propose(ctx context.Context, data []byte) (any, error) {
 	if _, ready := r.lead(); !ready && !r.life.isDown() {
 		return nil, ErrNotLeader
 	}
+	if r.handing.transfers.Load() > 0 {
+		return nil, fmt.Errorf("%w: %w", ErrNotLeader, raft.ErrLeadershipTransferInProgress)
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOverloaded, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/wake"
 )
 
 // platter is the disk under a log.
@@ -22,11 +25,15 @@ type platter struct {
 	stops atomic.Bool   // syncs wait for turns
 	turns chan struct{} // closed: it turns again
 	fails atomic.Bool
+	delay atomic.Int64 // of each sync, in nanoseconds
 }
 
 func (p *platter) sync() error {
 	if p.stops.Load() {
 		<-p.turns
+	}
+	if d := p.delay.Load(); d > 0 {
+		<-time.After(time.Duration(d))
 	}
 	if p.fails.Load() {
 		return syscall.EIO
@@ -301,3 +308,44 @@ func TestSyncedAtOnce(t *testing.T) {
 
 // framesEnd returns where the frames of a segment end. They are padded to 8 bytes.
 func framesEnd(b []byte) int { return (len(bytes.TrimRight(b, "\x00")) + 7) / 8 * 8 }
+
+// If this fails, a busy leader cannot hand over once its syncs outlast an election timeout.
+func TestTransferFromASlowDisk(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{200 * time.Millisecond, 600 * time.Millisecond, 1200 * time.Millisecond} {
+		t.Run(delay.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				platters := w.onPlatters(true)
+				l := w.form("a", "b", "c")
+				w.propose(l, "x")
+				platters[l.c.ID].delay.Store(int64(delay))
+				var writers sync.WaitGroup
+				defer writers.Wait()
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				for range 3 {
+					writers.Go(func() {
+						for wake.Sleep(ctx, time.Millisecond) {
+							l.Propose(ctx, []byte("y"))
+						}
+					})
+					pass(delay / 3)
+				}
+				pass(3 * delay)
+				err := errNoHeir // The heir's last append may be too long ago.
+				for errors.Is(err, errNoHeir) {
+					pass(delay / 7)
+					err = l.Transfer(t.Context())
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				w.propose(w.leader(l.c.ID), "z")
+				if err := l.Status().Failed; err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}

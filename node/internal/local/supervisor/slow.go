@@ -5,11 +5,15 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"shardkv/group"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 )
+
+// slowHandOverTimeout leaves time for the appends that a slow disk must finish first.
+const slowHandOverTimeout = 6 * time.Second
 
 // OtherVoters returns the other nodes that vote in the Raft groups of this node's open replicas.
 func (s *Supervisor) OtherVoters() (nodes []string) {
@@ -25,7 +29,7 @@ func (s *Supervisor) OtherVoters() (nodes []string) {
 // HandOver gives away each leadership of a Raft group in which one of the nodes votes. The ctrler
 // chooses its next leader itself, so it stays if another of its voters is slow too.
 func (s *Supervisor) HandOver(ctx context.Context, nodes []string) {
-	ctx, cancel := context.WithTimeout(ctx, stepDownTimeout)
+	ctx, cancel := context.WithTimeout(ctx, slowHandOverTimeout)
 	defer cancel()
 	wanted := func(node string) bool { return slices.Contains(nodes, node) }
 	var wg sync.WaitGroup
