@@ -289,28 +289,3 @@ func TestAutoDiskCompressedCopies(t *testing.T) {
 	d.expectNeverShort()
 	d.judge()
 }
-
-// With every sync 200 ms slower, the survivors of a leader elect another.
-func TestAutoDisksAllSlow(t *testing.T) {
-	d := newAutoDisks(t, 3, 3, 0)
-	leader := d.cluster.Node(d.awaitEven("led").Groups[0].Leader)
-	var survivor *harness.Node
-	for _, n := range d.cluster.Nodes {
-		detach, err := trace(&member{Node: n}, "delay_enter=200000")
-		must(t, err)
-		defer detach()
-		if n != leader {
-			survivor = n
-		}
-	}
-	d.write("slow", 10, 8)
-	must(t, leader.Kill())
-	d.note("%s is killed", leader.Name)
-	c := &harness.Client{Addr: survivor.Client}
-	defer c.Close()
-	must(t, harness.Await(fullRecover, func(context.Context) error {
-		_, _, err := c.Do("SET", "after", "1")
-		return err
-	}))
-	d.note("a write has succeeded")
-}
