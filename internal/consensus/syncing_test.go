@@ -313,39 +313,50 @@ func framesEnd(b []byte) int { return (len(bytes.TrimRight(b, "\x00")) + 7) / 8 
 func TestTransferFromASlowDisk(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []time.Duration{200 * time.Millisecond, 600 * time.Millisecond, 1200 * time.Millisecond} {
-		t.Run(delay.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				platters := w.onPlatters(true)
-				l := w.form("a", "b", "c")
-				w.propose(l, "x")
-				platters[l.c.ID].delay.Store(int64(delay))
-				var writers sync.WaitGroup
-				defer writers.Wait()
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				for range 3 {
-					writers.Go(func() {
-						for wake.Sleep(ctx, time.Millisecond) {
-							l.Propose(ctx, []byte("y"))
-						}
-					})
-					pass(delay / 3)
-				}
-				pass(3 * delay)
-				err := errNoHeir // The heir's last append may be too long ago.
-				for errors.Is(err, errNoHeir) {
-					pass(delay / 7)
-					err = l.Transfer(t.Context())
-				}
-				if err != nil {
-					t.Fatal(err)
-				}
-				w.propose(w.leader(l.c.ID), "z")
-				if err := l.Status().Failed; err != nil {
-					t.Error(err)
-				}
-			})
+		for _, offset := range []time.Duration{delay / 8, delay / 2, delay * 7 / 8} {
+			for _, named := range []bool{false, true} {
+				t.Run(fmt.Sprint(offset, " into ", delay, ", named ", named), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { transferDuringSync(t, delay, offset, named) })
+				})
+			}
+		}
+	}
+}
+
+// transferDuringSync begins a transfer at an offset into one of a busy leader's syncs.
+func transferDuringSync(t *testing.T, delay, offset time.Duration, named bool) {
+	w := newWorld(t)
+	platters := w.onPlatters(true)
+	l := w.form("a", "b", "c")
+	w.propose(l, "x")
+	disk := platters[l.c.ID]
+	disk.delay.Store(int64(delay))
+	defer func() { // Closing the log waits on a mutex, which would stop the fake clock during a sync.
+		disk.delay.Store(0)
+		pass(delay)
+	}()
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	for range 3 {
+		writers.Go(func() {
+			for wake.Sleep(ctx, time.Millisecond) {
+				l.Propose(ctx, []byte("y"))
+			}
 		})
+		pass(delay / 3)
+	}
+	pass(3*delay + offset)
+	var to []string
+	if named {
+		to = w.others(l)[:1]
+	}
+	if err := l.Transfer(t.Context(), to...); err != nil {
+		t.Fatal(err)
+	}
+	w.propose(w.leader(l.c.ID), "z")
+	if err := l.Status().Failed; err != nil {
+		t.Error(err)
 	}
 }

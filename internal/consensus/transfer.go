@@ -40,12 +40,16 @@ func (h *handing) note(r *Replica, refused bool) {
 // choice may be one that just died.
 func (r *Replica) heir(term uint64, among []string) (id raft.ServerID) {
 	best := uint64(0)
+	durable := r.log.Durable(r.raft.LastIndex())
 	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage != raft.Voter || string(s.ID) == r.c.ID || len(among) > 0 && !slices.Contains(among, string(s.ID)) {
 			continue
 		}
 		match, sent, ok := r.trans.Match(s.ID, term)
-		if ok && time.Since(sent) < r.c.Timing.Election && match > best {
+		answered := time.Since(sent) < r.c.Timing.Election
+		// No append is sent during a slow sync of our own, so then heartbeats must tell.
+		waiting := match >= durable && time.Since(r.trans.Heard(s.ID, term)) < r.c.Timing.Election
+		if ok && (answered || waiting) && match > best {
 			best, id = match, s.ID
 		}
 	}
@@ -91,28 +95,30 @@ func (r *Replica) Transfer(ctx context.Context, to ...string) error {
 // transfer chooses the heir, and hands over to it in at most two attempts.
 func (r *Replica) transfer(ctx context.Context, term uint64, to []string) error {
 	id := r.heir(term, to)
-	if id == "" {
-		if len(to) > 0 || slices.ContainsFunc(r.voterIDs(), r.trans.Unreachable) { // the library might choose that one
-			return errNoHeir
-		}
-		return r.attemptTransfer(r.raft.LeadershipTransfer)
+	if id == "" && (len(to) > 0 || slices.ContainsFunc(r.voterIDs(), r.trans.Unreachable)) { // the library might choose that one
+		return errNoHeir
 	}
-	hand := func() raft.Future { return r.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)) }
-	err := r.attemptTransfer(hand)
+	err := r.attemptTransfer(id)
 	if err == nil || ctx.Err() != nil || !r.standing().leading {
 		return err
 	}
 	// The library waits one election timeout for the heir's answer, and that answer is held until
 	// our own sync ends. So on a slow disk it succeeds only with an idle log, which we have now.
-	match, _, _ := r.trans.Match(id, term)
-	if match < r.raft.LastIndex() {
+	id = r.heir(term, to)
+	match, _, ok := r.trans.Match(id, term)
+	if !ok || match < r.raft.LastIndex() {
 		return err
 	}
-	return r.attemptTransfer(hand)
+	return r.attemptTransfer(id)
 }
 
-// attemptTransfer runs one transfer of the library. After a failure it waits until the log is applied.
-func (r *Replica) attemptTransfer(hand func() raft.Future) error {
+// attemptTransfer runs one transfer of the library, which chooses the heir if id is empty.
+// After a failure it waits until the log is applied.
+func (r *Replica) attemptTransfer(id raft.ServerID) error {
+	hand := r.raft.LeadershipTransfer
+	if id != "" {
+		hand = func() raft.Future { return r.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)) }
+	}
 	expedited := r.trans.Expedite() // the library waits for the heir's answer, and takes no entries
 	err := endWith(hand(), r.ended).Error()
 	expedited()

@@ -85,6 +85,9 @@ func (e *Log) SetInstalled(index, term uint64) {
 // WaitDurable waits until a written entry is synced.
 func (e *Log) WaitDurable(index uint64) error { return e.syncer.waitFor(index) }
 
+// Durable returns how far the log is synced, given that it is written up to index.
+func (e *Log) Durable(index uint64) uint64 { return e.syncer.durable(index) }
+
 // Sizes returns the estimates of the entries' sizes.
 func (e *Log) Sizes() *Sizes { return e.sizes }
 

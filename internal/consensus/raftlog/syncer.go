@@ -77,5 +77,19 @@ func (s *syncer) waitFor(index uint64) error {
 	return a.err
 }
 
+// durable returns the newest entry up to index that is not being synced.
+func (s *syncer) durable(index uint64) uint64 {
+	a := s.newest.Load()
+	if a == nil {
+		return index
+	}
+	select {
+	case <-a.done:
+		return index
+	default:
+		return min(index, a.first-1)
+	}
+}
+
 // wait waits until the whole log is durable.
 func (s *syncer) wait() error { return s.waitFor(math.MaxUint64) }

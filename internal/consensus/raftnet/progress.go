@@ -14,6 +14,7 @@ type progress struct {
 	match  uint64    // its log agrees with ours up to here
 	commit uint64    // it was told that so much is committed
 	sent   time.Time // when the append was sent
+	heard  time.Time // when it last answered a heartbeat since; zero if it has not
 }
 
 func (t *Transport) recordProgress(id raft.ServerID, term uint64, p progress) {
@@ -50,6 +51,15 @@ func (t *Transport) progress(id raft.ServerID, term uint64) (progress, bool) {
 func (t *Transport) Match(id raft.ServerID, term uint64) (index uint64, sent time.Time, ok bool) {
 	p, ok := t.progress(id, term)
 	return p.match, p.sent, ok
+}
+
+// Heard returns when a follower last answered a heartbeat after its newest append, or the zero time.
+func (t *Transport) Heard(id raft.ServerID, term uint64) time.Time {
+	p, ok := t.progress(id, term)
+	if !ok {
+		return time.Time{}
+	}
+	return p.heard
 }
 
 // stall is a run of calls in which a follower accepted none of the entries that it lacks.
@@ -98,6 +108,10 @@ func (t *Transport) heartbeatAnswered(id raft.ServerID, term uint64) {
 	if s, ok := t.stalls[id]; ok && t.term == term {
 		s.failingSince = time.Time{}
 		t.stalls[id] = s
+	}
+	if p, ok := t.peers[id]; ok && t.term == term {
+		p.heard = time.Now()
+		t.peers[id] = p
 	}
 }
 
