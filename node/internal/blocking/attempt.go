@@ -15,8 +15,8 @@ import (
 // call is a Request in progress.
 type call struct {
 	Request
+	arrival
 	ws    *Waiters
-	since time.Time
 	conds []condition.Condition
 
 	spread    bool // its keys are in several slots, so reading them takes a transaction

@@ -1,9 +1,11 @@
 package blocking
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
+	"shardkv/internal/transport"
 	"shardkv/internal/version"
 )
 
@@ -39,6 +42,34 @@ func TestOldestIsServedFirstThroughElectionsAndMoves(t *testing.T) {
 	})
 }
 
+// slowUpdate delays the first update of tickets on its way.
+type slowUpdate struct {
+	calltest.Port
+	delayed *atomic.Bool
+}
+
+func (s slowUpdate) Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error) {
+	if k == transport.KindWaitUpdate && !s.delayed.Swap(true) {
+		<-time.After(100 * time.Millisecond)
+	}
+	return s.Port.Ask(ctx, node, k, req)
+}
+
+func TestSlowUpdateKeepsTheOrderOfANodesClients(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.waiters["b"].net = slowUpdate{w.net.Port("b"), new(atomic.Bool)}
+		var clients []client
+		for range 4 {
+			clients = append(clients, w.block("b", "BLPOP other q 0"))
+		}
+		<-time.After(time.Second)
+		w.do("RPUSH q 0 1 2 3")
+		for i, c := range clients {
+			w.expect(c, prompt, fmt.Sprint(i))
+		}
+	})
+}
+
 // noOwners keeps tickets at their node.
 type noOwners struct{ Routes }
 
@@ -46,7 +77,7 @@ func (noOwners) Config() shard.Config { return shard.Config{} }
 
 func TestWideCommandsLeaveRoomForOthers(t *testing.T) {
 	ws := &Waiters{routes: noOwners{}, tickets: map[uint64]*ticket{}, waiting: map[kv.Key]int{}}
-	add := func(keys int) bool { return ws.add(make([]condition.Condition, keys), time.Time{}, 1) != nil }
+	add := func(keys int) bool { return ws.add(make([]condition.Condition, keys), ws.arrive(keys), 1) != nil }
 	if !add(kv.MaxTxKeys) || add(MaxKeys-kv.MaxTxKeys) || !add(maxWideKeys-kv.MaxTxKeys) || !add(kv.MaxKeys) {
 		t.Errorf("the node has %d tickets", len(ws.tickets))
 	}

@@ -39,7 +39,7 @@ type Request struct {
 // is a NilArray. An attempt in progress is always awaited, so that reply proves that
 // nothing was taken.
 func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
-	c, connected := &call{Request: r, ws: ws, since: time.Now()}, ctx
+	c, connected := &call{Request: r, arrival: ws.arrive(len(r.Command.Args)), ws: ws}, ctx
 	if ms, _ := r.Command.Timeout(); ms > 0 && ms < int64(math.MaxInt64/time.Millisecond) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(ms)*time.Millisecond)
@@ -60,7 +60,7 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 	if !empty(reply) {
 		return reply
 	}
-	w := ws.add(c.conds, c.since, r.takes())
+	w := ws.add(c.conds, c.arrival, r.takes())
 	if w == nil {
 		return kv.ErrorReply(fmt.Sprintf("OOM the clients of a node may wait for %d keys, or %d with so many in one command: use fewer keys or more nodes", MaxKeys, maxWideKeys))
 	}

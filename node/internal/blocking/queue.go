@@ -41,8 +41,20 @@ type entry struct {
 	asked   shard.GID // the last group that it was sent on to
 }
 
+// insert places an entry by its age. A slow update makes its tickets seem younger, so an entry
+// also stays behind the earlier clients of its own node, which have lower IDs.
 func (q *queue) insert(e *entry) {
 	i := sort.Search(len(q.entries), func(i int) bool { return q.entries[i].since.After(e.since) })
+	for j := i; j < len(q.entries); j++ {
+		other := q.entries[j]
+		if other.session != e.session {
+			continue
+		}
+		if other.id > e.id {
+			break
+		}
+		i, e.since = j+1, other.since
+	}
 	q.entries = slices.Insert(q.entries, i, e)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/kv"
@@ -32,9 +33,9 @@ type Waiters struct {
 	running sync.WaitGroup // links
 	yields  chan struct{}  // a token for each call in flight
 	checks  emptyChecks
+	lastID  atomic.Uint64 // of tickets
 
 	mu      sync.Mutex
-	lastID  uint64
 	tickets map[uint64]*ticket
 	waiting map[kv.Key]int // tickets
 	links   map[shard.GID]*link
@@ -104,18 +105,29 @@ func (ws *Waiters) owner(c condition.Condition) shard.GID {
 	return owners[shard.Of([]byte(c.Key.Name), len(owners))]
 }
 
+// arrival is a client's place among the others.
+type arrival struct {
+	since   time.Time
+	firstID uint64 // of its tickets
+}
+
+// arrive reserves the IDs of up to n tickets, so that IDs rise in the order of the commands.
+func (ws *Waiters) arrive(n int) arrival {
+	last := ws.lastID.Add(uint64(n))
+	return arrival{since: time.Now(), firstID: last - uint64(n) + 1}
+}
+
 // add registers a client. It returns nil if that would pass MaxKeys or maxWideKeys.
-func (ws *Waiters) add(conds []condition.Condition, since time.Time, takes int) *waiter {
+func (ws *Waiters) add(conds []condition.Condition, at arrival, takes int) *waiter {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if total := len(ws.tickets) + len(conds); total > MaxKeys || total > maxWideKeys && len(conds) > kv.MaxKeys {
 		return nil
 	}
-	w := &waiter{since: since, takes: takes, woken: make(chan struct{}, 1)}
-	for _, cond := range conds {
-		ws.lastID++
+	w := &waiter{since: at.since, takes: takes, woken: make(chan struct{}, 1)}
+	for i, cond := range conds {
 		ws.waiting[cond.Key]++
-		t := &ticket{id: ws.lastID, waiter: w, cond: cond}
+		t := &ticket{id: at.firstID + uint64(i), waiter: w, cond: cond}
 		ws.tickets[t.id], w.tickets = t, append(w.tickets, t)
 		ws.attach(t, ws.owner(t.cond))
 	}
