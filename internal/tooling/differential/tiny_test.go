@@ -51,12 +51,25 @@ func (r tinyRound) begin(t *testing.T, path string) *comparison {
 	c := newComparison(t, path, protocol, r.seed, r.connect(t, protocol), listenAt(t, r.gateway))
 	c.random = random
 	for i, form := range c.grammar.forms {
-		if form[0] == "ZRANDMEMBER" { // a paged one is not sorted
-			c.grammar.forms[i] = append([]string{"~"}, form...)
-		}
+		c.grammar.forms[i] = forTinyReplies(form)
 	}
 	c.send("FLUSHALL", "SCRIPT FLUSH", "FUNCTION FLUSH")
 	return c
+}
+
+// forTinyReplies adapts the random picks of a grammar to replies that are paged from 600 bytes on.
+func forTinyReplies(form []string) []string {
+	if form[0] == "ZRANDMEMBER" { // a paged one is not sorted
+		return append([]string{"~"}, form...)
+	}
+	// A pick without a count is never paged, because one real element always fits a real reply.
+	// The grammars' longest members and fields do not fit a tiny one, so these picks get a count.
+	picks := slices.Contains(form, "ZRANDMEMBER") || slices.Contains(form, "HRANDFIELD")
+	count := slices.Index(form, "$count")
+	if picks && count > 0 && form[count-1] == "[" {
+		return slices.Concat(form[:count-1], form[count:len(form)-1])
+	}
+	return form
 }
 
 // grammars runs those of the other tests while shards move.
