@@ -41,10 +41,22 @@ type entry struct {
 	asked   shard.GID // the last group that it was sent on to
 }
 
-// insert places an entry by its age. A slow update makes its tickets seem younger, so an entry
-// also stays behind the earlier clients of its own node, which have lower IDs.
+// insert places an entry by its age. A slow update makes its tickets seem younger, so the entries
+// of one node are kept in the order of their IDs, which is the order of their commands.
 func (q *queue) insert(e *entry) {
 	i := sort.Search(len(q.entries), func(i int) bool { return q.entries[i].since.After(e.since) })
+	// Move ahead of the node's later clients.
+	for j := i - 1; j >= 0; j-- {
+		other := q.entries[j]
+		if other.session != e.session {
+			continue
+		}
+		if other.id < e.id {
+			break
+		}
+		i, e.since = j, other.since
+	}
+	// Move behind its earlier ones.
 	for j := i; j < len(q.entries); j++ {
 		other := q.entries[j]
 		if other.session != e.session {
