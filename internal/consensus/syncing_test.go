@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -358,5 +359,65 @@ func transferDuringSync(t *testing.T, delay, offset time.Duration, named bool) {
 	w.propose(w.leader(l.c.ID), "z")
 	if err := l.Status().Failed; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestTransferWhenEveryDiskIsSlow(t *testing.T) {
+	t.Parallel()
+	const delay = 600 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		platters := w.onPlatters(true)
+		l := w.form("a", "b", "c")
+		w.propose(l, "x")
+		for _, disk := range platters {
+			disk.delay.Store(int64(delay))
+		}
+		defer func() {
+			for _, disk := range platters {
+				disk.delay.Store(0)
+			}
+			pass(delay)
+		}()
+		send(l, "y")
+		pass(delay / 8)
+		if err := l.Transfer(t.Context(), w.others(l)...); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A follower whose main loop is stuck still answers heartbeats, but could not take over.
+func TestHeirIsNotAStuckFollower(t *testing.T) {
+	t.Parallel()
+	for stuck := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			l := w.form("a", "b", "c")
+			w.propose(l, "x")
+			w.same("x")
+			followers := slices.Sorted(slices.Values(w.others(l)))
+			id, healthy := followers[stuck], followers[1-stuck]
+
+			// The main loop blocks on an observer that nobody reads.
+			observed := make(chan raft.Observation)
+			isPreVote := func(o *raft.Observation) bool {
+				_, ok := o.Data.(raft.RequestPreVoteRequest)
+				return ok
+			}
+			w.replicas[id].raft.RegisterObserver(raft.NewObserver(observed, true, isPreVote))
+			q := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(l.c.ID), Addr: []byte(l.c.ID)}}
+			go l.trans.Endpoint.RequestPreVote(raft.ServerID(id), raft.ServerAddress(id), q, new(raft.RequestPreVoteResponse))
+			pass(2 * l.c.Timing.Election)
+
+			if heir := l.heir(l.standing().term, nil); string(heir) != healthy {
+				t.Errorf("the heir is %q, want %q", heir, healthy)
+			}
+			select {
+			case <-observed:
+			default:
+				t.Error("the fault did not fire")
+			}
+		})
 	}
 }

@@ -39,7 +39,7 @@ func (h *handing) note(r *Replica, refused bool) {
 // late and are in among, if any are; "" if there is none. The library's own
 // choice may be one that just died.
 func (r *Replica) heir(term uint64, among []string) (id raft.ServerID) {
-	best := uint64(0)
+	best, bestAnswered := uint64(0), false
 	durable := r.log.Durable(r.raft.LastIndex())
 	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
 		if s.Suffrage != raft.Voter || string(s.ID) == r.c.ID || len(among) > 0 && !slices.Contains(among, string(s.ID)) {
@@ -49,8 +49,10 @@ func (r *Replica) heir(term uint64, among []string) (id raft.ServerID) {
 		answered := time.Since(sent) < r.c.Timing.Election
 		// No append is sent during a slow sync of our own, so then heartbeats must tell.
 		waiting := match >= durable && time.Since(r.trans.Heard(s.ID, term)) < r.c.Timing.Election
-		if ok && (answered || waiting) && match > best {
-			best, id = match, s.ID
+		// A stuck follower answers heartbeats too, so an answered append wins a tie.
+		better := match > best || match == best && answered && !bestAnswered
+		if ok && (answered || waiting) && better {
+			id, best, bestAnswered = s.ID, match, answered
 		}
 	}
 	return id

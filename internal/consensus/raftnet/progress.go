@@ -14,7 +14,7 @@ type progress struct {
 	match  uint64    // its log agrees with ours up to here
 	commit uint64    // it was told that so much is committed
 	sent   time.Time // when the append was sent
-	heard  time.Time // when it last answered a heartbeat since; zero if it has not
+	heard  time.Time // when it last answered an append or a heartbeat
 }
 
 func (t *Transport) recordProgress(id raft.ServerID, term uint64, p progress) {
@@ -53,7 +53,7 @@ func (t *Transport) Match(id raft.ServerID, term uint64) (index uint64, sent tim
 	return p.match, p.sent, ok
 }
 
-// Heard returns when a follower last answered a heartbeat after its newest append, or the zero time.
+// Heard returns when a follower last answered an append or a heartbeat in a term, or the zero time.
 func (t *Transport) Heard(id raft.ServerID, term uint64) time.Time {
 	p, ok := t.progress(id, term)
 	if !ok {

@@ -101,7 +101,7 @@ func (t *Transport) appendPart(id raft.ServerID, to raft.ServerAddress, q *raft.
 	case err == nil && a.Success:
 		last := q.PrevLogEntry + uint64(len(q.Entries))
 		batch := len(q.Entries) > 0 && t.canBatch(id, q.Term, last, last)
-		t.recordProgress(id, q.Term, progress{match: last, commit: q.LeaderCommitIndex, sent: start})
+		t.recordProgress(id, q.Term, progress{match: last, commit: q.LeaderCommitIndex, sent: start, heard: time.Now()})
 		if len(q.Entries) > 0 {
 			err = t.WaitDurable(last)
 		}
