@@ -75,31 +75,32 @@ func (n *Endpoint) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raf
 
 // AppendEntries implements raft.Transport.
 func (n *Endpoint) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	return n.call(to, q, a)
+	return n.call(to, q, a, n.Timeout)
 }
 
 // RequestVote implements raft.Transport.
 func (n *Endpoint) RequestVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return n.call(to, q, a)
+	return n.call(to, q, a, n.Timeout)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (n *Endpoint) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	return n.call(to, q, a)
+	return n.call(to, q, a, n.Timeout)
 }
 
-// TimeoutNow implements raft.Transport.
+// TimeoutNow implements raft.Transport. The library gives a transfer up after one election
+// timeout, but refuses entries until this call returns, so the call waits no longer than that.
 func (n *Endpoint) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	return n.call(to, q, a)
+	return n.call(to, q, a, n.Election)
 }
 
 // call sends q and waits for a. A connection that has failed is not used again.
-func (n *Endpoint) call(to raft.ServerAddress, q raft.WithRPCHeader, a any) error {
-	c, err := n.take(to)
+func (n *Endpoint) call(to raft.ServerAddress, q raft.WithRPCHeader, a any, timeout time.Duration) error {
+	c, err := n.take(to, timeout)
 	if err != nil {
 		return err
 	}
-	err = c.SetDeadline(time.Now().Add(n.Timeout))
+	err = c.SetDeadline(time.Now().Add(timeout))
 	if err == nil {
 		err = c.send(q)
 	}
@@ -115,7 +116,7 @@ func (n *Endpoint) call(to raft.ServerAddress, q raft.WithRPCHeader, a any) erro
 }
 
 // take returns the connection to a peer that was used last, or a new one.
-func (n *Endpoint) take(to raft.ServerAddress) (*peerConn, error) {
+func (n *Endpoint) take(to raft.ServerAddress, timeout time.Duration) (*peerConn, error) {
 	n.mu.Lock()
 	idle := n.idle[to]
 	if last := len(idle) - 1; last >= 0 {
@@ -125,7 +126,7 @@ func (n *Endpoint) take(to raft.ServerAddress) (*peerConn, error) {
 		return c, nil
 	}
 	n.mu.Unlock()
-	return n.dial(to)
+	return n.dial(to, timeout)
 }
 
 func (n *Endpoint) keep(to raft.ServerAddress, c *peerConn) {
@@ -138,8 +139,8 @@ func (n *Endpoint) keep(to raft.ServerAddress, c *peerConn) {
 	}
 }
 
-func (n *Endpoint) dial(to raft.ServerAddress) (*peerConn, error) {
-	c, err := n.Streams.Dial(string(to), n.Timeout)
+func (n *Endpoint) dial(to raft.ServerAddress, timeout time.Duration) (*peerConn, error) {
+	c, err := n.Streams.Dial(string(to), timeout)
 	if err != nil {
 		return nil, err
 	}

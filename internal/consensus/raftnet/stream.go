@@ -29,7 +29,7 @@ type streamRequest struct{ *raft.InstallSnapshotRequest }
 // sendSnapshot sends a request and its data on a connection of their own. The follower may answer
 // before the end, to say why it refuses.
 func (n *Endpoint) sendSnapshot(to raft.ServerAddress, q raft.WithRPCHeader, a *raft.InstallSnapshotResponse, data io.Reader) error {
-	c, err := n.dial(to)
+	c, err := n.dial(to, n.Timeout)
 	if err != nil {
 		return err
 	}
