@@ -12,6 +12,7 @@ import (
 
 const (
 	answerBytes     = 1 << 20 // of values and elements in an Answer, and one more
+	omittedBytes    = 2 << 20 // of values that a Load reads but leaves out, and one more
 	smallValue      = 4 << 10 // a Load includes it unasked
 	smallCollection = 1 << 10 // a Load includes its elements
 )
@@ -20,8 +21,12 @@ const (
 // leader's running clock, or 0.
 func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Position: v.history.End()}
-	budget := answerBytes
+	budget, omitted := answerBytes, 0
 	for i := range q.Ops {
+		// A value that is left out has still been read, while other queries waited.
+		if omitted >= omittedBytes && v.version >= version.V4 {
+			break
+		}
 		op := &q.Ops[i]
 		s := op.Shard(len(v.shards))
 		code := v.Accepts(s)
@@ -43,7 +48,9 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			return v.refuse(q, holder, a.Now)
 		case q.Kind == txn.Load:
 			v.upkeep.report(v.version, op.Key.DB, []byte(op.Key.Name), state.Value)
+			size := len(state.Value.Data)
 			budget -= fit(keys, op.Key, &state, q.Full, budget)
+			omitted += size - len(state.Value.Data)
 			a.States = append(a.States, state)
 		}
 	}

@@ -50,3 +50,41 @@ func TestTransactionRows(t *testing.T) {
 		return true
 	})
 }
+
+// If this fails, one Load of many large values holds up the queries behind it, or a node
+// of an earlier release gets fewer states than it has asked for.
+func TestLoadEndsEarlyAmongLargeValues(t *testing.T) {
+	const keys = 10
+	for _, c := range []struct {
+		version version.Cluster
+		size    int
+		full    bool
+		states  int
+	}{
+		{version.V3, 1_000_000, false, keys},
+		{version.V3, 1_000_000, true, keys},
+		{version.V4, 1_000_000, false, 3},
+		{version.V4, 1_000_000, true, 5},
+		{version.V4, 100_000, false, keys},
+	} {
+		g := oneShard(1)
+		g.step(machine.EncodeUpgrade(1000, c.version))
+		g.step(machine.EncodeConfigs(1000, oneShardConfig(1, 1)))
+		q := txn.Query{Kind: txn.Load, Full: c.full}
+		for i := range keys {
+			write := kv.Write{Key: []byte{'a' + byte(i)}, Value: kv.Value{Data: make([]byte, c.size)}}
+			key := kv.Key{Name: string(write.Key)}
+			s := txn.Step{Kind: txn.Commit, ID: txn.ID{Seq: uint64(i + 1)}, Ops: []txn.Op{{Key: key, Write: &write}}}
+			g.step(machine.EncodeBatches(1000, [][]byte{machine.StepBatch(&s, false).Append(nil)}))
+			q.Ops = append(q.Ops, txn.Op{Key: key})
+		}
+		view, err := machine.LoadView(g.config, g.rows)
+		if err != nil {
+			t.Fatal(err)
+		}
+		states := view.Query(g.rows, &q, 0).States
+		if len(states) != c.states || !states[0].Exists {
+			t.Errorf("%+v: got %d states", c, len(states))
+		}
+	}
+}

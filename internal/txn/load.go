@@ -32,6 +32,9 @@ type key struct {
 	valueMemory int // bytes taken for its string, until a reply takes them over
 }
 
+// known says whether the key is loaded; with full, including its value.
+func (k *key) known(full bool) bool { return k.loaded && !(full && k.state.Partial) }
+
 // leaderState is what a group's leader last told an attempt, and a follower cannot.
 type leaderState struct {
 	now      int64
@@ -100,17 +103,17 @@ func (a *Attempt) load(names []kv.Key, full bool) {
 			a.keys[name] = k
 			added += keyMemory + len(name.Name)
 		}
-		if !k.requested && (!k.loaded || full && k.state.Partial) {
+		if !k.requested && !k.known(full) {
 			k.requested, missing = true, append(missing, k)
 		}
 	}
 	a.take(added)
-	// An answer has room for few large values, and the replica reads the others in vain.
+	// An answer has room for few large values, and the replica reads some more in vain.
 	// So a round asks for about as many as the last one got, or twice as many if it got all.
 	for n := len(missing); len(missing) > 0 && a.err == nil; first = false {
 		asked := missing[:min(n, len(missing))]
 		a.request(asked, full, first)
-		again := slices.DeleteFunc(slices.Clone(asked), func(k *key) bool { return !full || !k.state.Partial })
+		again := slices.DeleteFunc(slices.Clone(asked), func(k *key) bool { return k.known(full) })
 		got := len(asked) - len(again)
 		n = got + 1
 		if len(again) == 0 {
@@ -187,9 +190,12 @@ func (a *Attempt) acceptAll(keys []*key, gid shard.GID, local bool, from *Answer
 	} else {
 		a.leaders[gid] = leaderState{from.Now, from.Position}
 	}
-	for i, k := range keys {
+	for i, k := range keys[:len(from.States)] {
 		k.position, k.local = from.Position, local
 		a.accept(k, from, from.States[i])
+	}
+	if len(from.States) < len(keys) { // the replica has read megabytes for it
+		a.allowForWork()
 	}
 }
 

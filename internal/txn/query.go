@@ -78,7 +78,7 @@ type Answer struct {
 	Now      int64 // the leader's running clock, from which a new expiry counts
 	Wall     int64 // the asking node's clock when the answer came, or 0; it is not encoded
 	Position Position
-	States   []State      // of Load
+	States   []State      // of Load; from cluster version 4 on, possibly only of its first keys
 	Elements []kv.Element // of Scan
 	More     bool         // the range has further elements
 	Records  int          // with Behind, of that transaction; their number changes while it makes progress

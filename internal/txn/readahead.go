@@ -99,6 +99,7 @@ func (a *Attempt) tryLoad(keys []*key) bool {
 	if err != nil || answers[0].Verdict != OK {
 		return false
 	}
+	keys = keys[:len(answers[0].States)]
 	size := footprint(answers)
 	for _, k := range keys {
 		size += keyMemory + len(k.op.Key.Name)

@@ -11,6 +11,7 @@ var thresholds = map[string]int{
 	"txn.readableBytes":       512,
 	"machine.recordPiece":     200,
 	"machine.answerBytes":     1024,
+	"machine.omittedBytes":    128,
 	"machine.smallValue":      32,
 	"machine.smallCollection": 64,
 

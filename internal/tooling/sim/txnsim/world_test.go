@@ -37,7 +37,7 @@ func TestSeeds(t *testing.T) {
 	want := []string{
 		"one-phase commit", "two-phase commit", "unlogged read", "commit in doubt", "late step", "watch changed", "watch held",
 		"plain write locked", "plain read locked", "locked key expired", "record moved", "record reloaded", "scan",
-		"local load", "read ahead", "load awaits a lock", "commit fenced",
+		"local load", "read ahead", "load awaits a lock", "load ends early", "commit fenced",
 		"query reads through 0", "query reads through 1", "query reads through 2",
 		"coordinator lost between parts", "part moved", "collection half applied", "home has parts",
 		"copy awaited in another group",
