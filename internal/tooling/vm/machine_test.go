@@ -68,7 +68,9 @@ func (m *machine) boot() {
 	qemu.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(m.t, qemu.Start())
 	m.qemu = qemu
-	m.await("systemctl is-system-running --wait")
+	// With --wait this can hang. Systemd announces the end of startup on D-Bus only
+	// if some program has subscribed, and the image runs no logind to do so.
+	m.await("systemctl is-system-running")
 }
 
 // kill ends the machine as a power cut would.
