@@ -17,6 +17,7 @@ import (
 // TestCluster runs the grammars against three processes with a group each, so that
 // most commands on several keys are distributed transactions.
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	for _, run := range []struct {
 		name, pattern string
 		draws, depth  int

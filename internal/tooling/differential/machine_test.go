@@ -20,7 +20,10 @@ import (
 )
 
 // TestMachine needs neither network nor disk on our side, so it can run many commands.
-func TestMachine(t *testing.T) { compare(t, "testdata/*.txt", 20_000, 1, grammar.next, startMachine) }
+func TestMachine(t *testing.T) {
+	t.Parallel()
+	compare(t, "testdata/*.txt", 20_000, 1, grammar.next, startMachine)
+}
 
 func startMachine(t *testing.T, protocol int) (server, eventSource) {
 	m, rows := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)}), new(sim.Rows)
