@@ -104,13 +104,14 @@ func TestRefusalAfterDoubtIsNoRefusal(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			f.fate = func(n int, _ attempt) fate {
-				if n == 1 {
-					return fate{err: errBroken}
+				if n <= 2 {
+					return []fate{{}, {err: errBroken}}[n-1]
 				}
 				return refusal
 			}
 			r := open(t, f, nil)
 			defer end(t, r)
+			expect(t, do(t, r.Conn(), "APPEND "+key(0, "first")+" v"), "1") // tells the log time
 			begin := time.Now()
 			expect(t, do(t, r.Conn(), "SET "+key(0, "k")+" v"), "-TIMEOUT")
 			if d := time.Since(begin); d > DefaultTimeout {
@@ -262,7 +263,7 @@ func TestExpired(t *testing.T) {
 		expect(t, do(t, c, "APPEND "+k+" a"), "1") // this node knows no log time yet
 		expect(t, do(t, c, "APPEND "+k+" b"), "2")
 		calls := f.calls()
-		if len(calls) != 3 || calls[0].batches[0].Stamp != 0 || calls[1].batches[0].Stamp != f.clock || calls[1].batches[0].Seq != 1 {
+		if len(calls) != 3 || calls[0].batches[0].Stamp >= -shard.LaneTTL || calls[1].batches[0].Stamp != f.clock || calls[1].batches[0].Seq != 1 {
 			t.Fatalf("%+v", calls)
 		}
 		if time.Since(begin) != 0 {
@@ -284,5 +285,25 @@ func TestExpired(t *testing.T) {
 		}
 		f.fate = nil
 		expect(t, do(t, c, "APPEND "+k+" d"), "3")
+	})
+}
+
+// If this fails, a node's first write in a while gets -TIMEOUT as soon as a leader dies.
+func TestDoubtWithoutRecentLogTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		r := open(t, f, nil)
+		defer end(t, r)
+		c, k := r.Conn(), key(1, "k")
+		for _, length := range []string{"1", "2"} { // after a start, and after a pause
+			<-time.After(2 * shard.LaneTTL * time.Millisecond)
+			f.change(func() {
+				f.clock += 2 * shard.LaneTTL
+				f.attempts = nil
+			})
+			// The attempt with the new stamp is executed, and its reply is lost too.
+			f.fate = script(fate{err: errBroken, lost: true}, fate{}, fate{err: errBroken, lost: true})
+			expect(t, do(t, c, "APPEND "+k+" a"), length)
+		}
 	})
 }

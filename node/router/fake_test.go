@@ -252,7 +252,9 @@ func (f *fake) applyBatch(gid shard.GID, b machine.Batch) machine.BatchReply {
 	if code, ask := f.accepts(gid, b.Shard); code != machine.OK {
 		return machine.BatchReply{Code: code, Ask: ask}
 	}
-	if b.Stamp < f.clock-shard.LaneTTL {
+	// Unlike a real group, a young fake accepts a batch without a stamp. That spares
+	// most tests the refusal of their first attempt.
+	if max(b.Stamp, 0) < f.clock-shard.LaneTTL {
 		return machine.BatchReply{Code: machine.Expired}
 	}
 	key := fmt.Sprint(b.Lane, b.Shard)

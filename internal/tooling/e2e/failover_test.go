@@ -143,3 +143,23 @@ func TestKillAll(t *testing.T) {
 	}
 	replicasEqual(t, c.Nodes[0])
 }
+
+// A node that has not written to a group yet does not know its log time. Its first
+// write must still get a result if the leader never answers.
+func TestFirstWriteMeetsFrozenLeader(t *testing.T) {
+	specs := append(harness.Three(1), harness.Spec{Name: "gateway"})
+	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
+	gateway := c.Node("gateway")
+	must(t, c.Start())
+	must(t, c.AwaitServing(leaderBound))
+	conn := &harness.Client{Addr: gateway.Client}
+	defer conn.Close()
+	_, _, err := conn.Retry(leaderBound, "GET", "n") // connects to the leader
+	must(t, err)
+
+	must(t, leader(t, c, 1).Pause())
+	got, _, err := conn.Retry(leaderBound, "INCR", "n")
+	if err != nil || got != int64(1) {
+		t.Fatalf("INCR: %v, %v", got, err)
+	}
+}

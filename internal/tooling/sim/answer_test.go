@@ -72,11 +72,12 @@ func (b *batch) refused() {
 }
 
 // tooLate: the batch is below the horizon, or its lane has gone on. Without
-// doubt a new stamp helps; in doubt nobody can tell any more.
+// doubt a new stamp helps; in doubt nobody can tell any more, unless it had no stamp.
 func (b *batch) tooLate(code machine.Code) {
 	p, w := b.pipe, b.pipe.lane.host.w
-	if code == machine.Expired && !b.inDoubt {
+	if code == machine.Expired && (!b.inDoubt || b.stamp == noStamp) {
 		w.reached[restamped]++
+		b.inDoubt = false
 		b.stamp = p.told()
 		return
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
@@ -205,7 +206,13 @@ func (p *pipe) pump() {
 	b.send()
 }
 
-func (p *pipe) told() int64 { return p.lane.host.told[p.lane.host.serving(p.shard)] }
+// noStamp is below every horizon. A host uses it until it is told a log time.
+const noStamp = -shard.LaneTTL - 1
+
+func (p *pipe) told() int64 {
+	h := p.lane.host
+	return cmp.Or(h.told[h.serving(p.shard)], noStamp)
+}
 
 // serving is the group that a shard's commands are sent to.
 func (h *host) serving(s shard.ID) shard.GID {

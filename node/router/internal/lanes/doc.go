@@ -13,6 +13,7 @@
 //   - A batch is made anew for each attempt until one is in doubt. From then on
 //     it is repeated unchanged, under its number and its first stamp, and each
 //     of its commands ends with its result or -TIMEOUT, never with a refusal.
+//     The exception is a batch with noStamp, which no group executes (stamp.go).
 //   - A command whose time is up leaves a batch that is not in doubt, and only
 //     then is it answered as certainly not executed.
 //   - A batch that nobody waits for any more is given up by numbering the next

@@ -2,7 +2,6 @@ package lanes
 
 import (
 	"runtime"
-	"sync/atomic"
 	"time"
 
 	"shardkv/internal/shard"
@@ -14,7 +13,7 @@ import (
 type outbox struct {
 	set    *Set
 	gid    shard.GID
-	clock  atomic.Int64 // the group's log time as last told to this node, ms
+	clock  logClock
 	writes delivery.SendQueue[*queue]
 	reads  delivery.SendQueue[*segment]
 	near   delivery.SendQueue[*segment] // reads for this node's replica, which does not lead
@@ -34,16 +33,6 @@ const (
 )
 
 func newOutbox(set *Set, gid shard.GID) *outbox { return &outbox{set: set, gid: gid} }
-
-// told takes note of the group's log time.
-func (o *outbox) told(clock int64) {
-	for {
-		old := o.clock.Load()
-		if clock <= old || o.clock.CompareAndSwap(old, clock) {
-			return
-		}
-	}
-}
 
 // claim makes the caller a sender of a kind, if one is needed.
 func (o *outbox) claim(k kind) bool {

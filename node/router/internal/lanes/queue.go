@@ -205,14 +205,13 @@ func (q *queue) answered(flight uint64, gid shard.GID, p machine.BatchReply) nex
 		return q.refuse(delivery.ReasonOf(p.Code, gid, q.shard))
 	case p.Code == machine.Locked:
 		return q.handBack()
+	case p.Code == machine.Expired && (!q.inDoubt || q.stamp == noStamp):
+		// No attempt of this batch can have been executed, so the next gets a new stamp.
+		return q.unsend(delivery.Reason{})
 	case q.inDoubt, p.Code == machine.OK:
 		// The group cannot tell any more what became of the batch, or its answer makes
 		// no sense: the outcome will never be known.
 		return q.finishAll(doubtReply)
-	case p.Code == machine.Expired:
-		// Our idea of the group's time was old. The next attempt is stamped anew:
-		// no attempt of this batch is in doubt.
-		return q.unsend(delivery.Reason{})
 	case p.Code == machine.Fenced:
 		q.seq++
 		return q.unsend(delivery.Reason{})

@@ -68,7 +68,7 @@ func (o *outbox) sendWrites(until time.Time) bool {
 }
 
 func (o *outbox) fill(m *writeMessage) {
-	clock := o.clock.Load()
+	clock := o.clock.stamp()
 	m.cutoff = o.writes.Cutoff(o.set.cfg.Timeout)
 	for i, q := range m.queues {
 		if full := q.attempt(clock, m); full {
@@ -91,10 +91,10 @@ func (o *outbox) execute(m *writeMessage, until time.Time) {
 			return set.cfg.Sender.Execute(ctx, node, o.gid, m.batches)
 		})
 	o.writes.Arrive(flight, failure == nil)
+	o.clock.observe(replies)
 	for i, s := range m.sent {
 		switch q := s.queue; {
 		case i < len(replies):
-			o.told(replies[i].Clock)
 			set.dispatcher.Learn(q.shard, replies[i].Code, o.gid, replies[i].Ask)
 			o.goOn(q, q.answered(s.flight, o.gid, replies[i]), loop)
 		case failure != nil && !failure.InDoubt:
