@@ -29,6 +29,9 @@ func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Qu
 		if err := g.awaitClock(ctx); err != nil {
 			return nil, err
 		}
+		if err := g.advanceIdleClock(ctx); err != nil {
+			return nil, err
+		}
 	}
 	switch {
 	case len(queries) != 1 || !queries[0].Waits() || g.behindParts(&queries[0]):
@@ -38,6 +41,17 @@ func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Qu
 		g.awaitKeys(ctx, queries[0].Ops, queries[0].Exclusive)
 	}
 	return g.query(ctx, w, queries)
+}
+
+// advanceIdleClock brings the log time of an idle group up to date. A transaction stamps its
+// commit with the log time of its Load, and cannot learn the outcome once that stamp has expired.
+// A short disk is spared the entry, so that reads go on when nothing can be written.
+func (g *Group) advanceIdleClock(ctx context.Context) error {
+	idle := g.clock.Stamp(g.replica.Term()) - g.published.Load().View.Clock()
+	if idle < shard.LaneTTL/2 || g.Shortage() != "" {
+		return nil
+	}
+	return g.advanceClock(ctx)
 }
 
 // behindParts says whether a query is answered as txn.Behind. It must not queue, nor be refused for

@@ -1,10 +1,12 @@
 package lanes
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
 
@@ -32,11 +34,18 @@ func (c *logClock) observe(replies []machine.BatchReply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, reply := range replies {
-		if reply.Code == machine.OK || reply.Code == machine.Expired {
+		if wasLogged(reply) {
 			c.latest = max(c.latest, reply.Clock)
 			c.heardAt = now
 		}
 	}
+}
+
+func wasLogged(reply machine.BatchReply) bool {
+	if reply.Code != machine.OK {
+		return reply.Code == machine.Expired
+	}
+	return slices.ContainsFunc(reply.Replies, func(p kv.Reply) bool { return p.Code() != kv.NoSpace })
 }
 
 // stamp returns the stamp for a new batch.
