@@ -1,6 +1,19 @@
 package sim
 
-import "shardkv/group/machine"
+import (
+	"cmp"
+
+	"shardkv/group/machine"
+	"shardkv/internal/shard"
+)
+
+// noStamp is below every horizon. A host uses it until it is told a log time.
+const noStamp = -shard.LaneTTL - 1
+
+func (p *pipe) told() int64 {
+	h := p.lane.host
+	return cmp.Or(h.told[h.serving(p.shard)], noStamp)
+}
 
 // heard takes the answer to an attempt. One that was given up waiting for may
 // still bring the result; a refusal of it says nothing of later ones.

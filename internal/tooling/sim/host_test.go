@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
@@ -204,14 +203,6 @@ func (p *pipe) pump() {
 	}
 	b.asleep = false
 	b.send()
-}
-
-// noStamp is below every horizon. A host uses it until it is told a log time.
-const noStamp = -shard.LaneTTL - 1
-
-func (p *pipe) told() int64 {
-	h := p.lane.host
-	return cmp.Or(h.told[h.serving(p.shard)], noStamp)
 }
 
 // serving is the group that a shard's commands are sent to.
