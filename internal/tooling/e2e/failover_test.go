@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -145,7 +147,7 @@ func TestKillAll(t *testing.T) {
 }
 
 // A node that has not written to a group yet does not know its log time. Its first
-// write must still get a result if the leader never answers.
+// writes must still get a result if the leader never answers.
 func TestFirstWriteMeetsFrozenLeader(t *testing.T) {
 	specs := append(harness.Three(1), harness.Spec{Name: "gateway"})
 	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
@@ -158,8 +160,28 @@ func TestFirstWriteMeetsFrozenLeader(t *testing.T) {
 	must(t, err)
 
 	must(t, leader(t, c, 1).Pause())
+	var executed atomic.Int64
+	var writers sync.WaitGroup
+	for range 200 {
+		writers.Go(func() {
+			writer := &harness.Client{Addr: gateway.Client}
+			defer writer.Close()
+			incr := []string{"INCR", "n"}
+			for _, result := range writer.Pipeline(incr, incr, incr, incr) {
+				if result.Outcome == harness.OK {
+					executed.Add(1)
+				} else if result.Outcome != harness.Refused {
+					t.Errorf("pipelined INCR: %v", result.Err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
+	t.Logf("%d writes were executed", executed.Load())
+
 	got, _, err := conn.Retry(leaderBound, "INCR", "n")
-	if err != nil || got != int64(1) {
-		t.Fatalf("INCR: %v, %v", got, err)
+	if err != nil || got != executed.Load()+1 {
+		t.Fatalf("INCR after %d others: %v, %v", executed.Load(), got, err)
 	}
 }
