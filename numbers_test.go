@@ -45,15 +45,52 @@ var formats = []struct{ label, dir, pattern string }{
 	{"peers", "node/peers/internal/control", `^Verb\.`},
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
 
-	// Thresholds that decide which rows an entry writes.
+	// The versions, flags and framing of encodings.
+	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints)$`},
+	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
+	{"databases", "group/internal/databases", `\.(format|dbBits|hashBits)$`},
+	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
+	{"dict", "internal/kv/dict", `\.timeLen$`},
+	{"function", "node/internal/script/function", `\.formatVersion$`},
+	{"kv", "internal/kv", `^RestoreForm\.|\.(valueVersion|withOrigin|Databases|pageSubLen|TimedItemParts|Flush(Done|Locked|Behind|Parts)|Upkeep(Done|More|Busy))$`},
+	{"layout", "internal/layout", `Version$`},
+	{"machine", "group/machine", `\.((batch|batchReply|chunk|entry|record)Version|(prefix|hash|lane|time|id|offset|distance)Len)$`},
+	{"membership", "membership", `Version$|\.(supportsShift|addr(Name|4|6))$`},
+	{"migrate", "migrate", `\.(shardVersion|hasJournal|restartStep|flag[A-Z]\w+)$`},
+	{"placement", "ctrler/placement", `Version$`},
+	{"promise", "ctrler/promise", `Version$`},
+	{"raftlog", "internal/consensus/raftlog", `\.(meta|held)Version$`},
+	{"raftnet", "internal/consensus/raftnet", `\.rpcVersion$`},
+	{"rpc", "node/peers/internal/rpc", `\.callVersion$`},
+	{"settings", "internal/settings", `\.commandVersion$`},
+	{"shard", "internal/shard", `\.(configVersion|Slots)$`},
+	{"snapshot", "internal/consensus/snapshot", `Version$`},
+	{"sstable", "store/internal/sstable", `\.storedSumSlot$`},
+	{"store", "store", `Version$|\.(ownRows|streamMagic|frame(Meta|Rows|End))$`},
+	{"topology", "node/peers/internal/topology", `\.reportVersion$`},
+	{"transport", "internal/transport", `Magic$|\.answer(Accept|Refuse)$`},
+	{"txn", "internal/txn", `\.(recordVersion|recordWithIDs|IDLen)$`},
+
+	// Limits beyond which a replica or a peer refuses what it is given.
+	{"dict", "internal/kv/dict", `\.(maxExpiry|maxStoredTime)$`},
+	{"kv", "internal/kv", `\.(Max(Key|Keys|Command|Args|Reply|WriteReply|Write|Scan|String|LongValue|LongRow|Sub|Events)|maxStringArgs|ReplyOverhead)$`},
+	{"machine", "group/machine", `\.(MaxBatch|maxBatches|MaxConfigs)$`},
+	{"stream", "internal/kv/stream", `\.maxStreamName$`},
+	{"txn", "internal/txn", `\.MaxReserved$`},
+
+	// Thresholds that decide which rows an entry writes. A wide batch also logs reads, and stores their replies.
 	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|maxUnpaged|MaxElement|MaxValue|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
-	{"dict", "internal/kv/dict", `\.(maxInline|pickWindow|rowsPer\w+)$`},
+	{"dict", "internal/kv/dict", `\.(maxInline|pickWindow|rowsPer\w+|compact\w+|maxPageBytes|maxIntSet|maxRepeats)$`},
 	{"hll", "internal/kv/hll", `\.maxSparseSize$`},
 	{"list", "internal/kv/list", `\.(manyRemovals|maxDenseLeaves)$`},
-	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes)$`},
+	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes|minFanout)$`},
 	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes)$`},
-	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey)$`},
-	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|recordPiece|\w+Recheck)$`},
+	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey|maxGaps)$`},
+	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait\w*|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|recordPiece|\w+Recheck)$`},
+	{"payload", "internal/kv/payload", `\.maxOrdered$`},
+	{"placement", "ctrler/placement", `\.(FullEvery|RememberedConfigs|virtualNodes)$`},
+	{"shard", "internal/shard", `\.LaneTTL$`},
+	{"txn", "internal/txn", `\.(StuckAfter|WatchTTL)$`},
 }
 
 // notFormats are the constants that count the others, and those that never leave a node.
@@ -61,8 +98,8 @@ var notFormats = regexp.MustCompile(`\.(kinds|codes|verdicts|phases|orderKinds|S
 
 // The first lines of the golden file are those of releases, which nothing may change.
 const (
-	releasedNumbers = 567
-	releasedSum     = "c3a79bd6ede6a8310399923386b86ab049a2c90c74dd35985c6fa5a5d69d5884"
+	releasedNumbers = 746
+	releasedSum     = "2d2c04da451ef2be7b0c448bd84950a5ba828d4cde7c5142efe993b83a24abd7"
 )
 
 // TestNumbers compares the numbers that logs, disks and peers depend on with
