@@ -14,4 +14,7 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.3.0/history_request.gob", historyCall.Request)
 	calltest.Recorded(t, "0.3.0/page_request.gob", pageRequestCodec)
 	calltest.Recorded(t, "0.3.0/page_cursor.json", peercall.JSON[backup.Cursor]())
+
+	calltest.Recorded(t, "0.4.0/page_request.gob", pageRequestCodec)
+	calltest.Recorded(t, "0.4.0/page_cursor.json", peercall.JSON[backup.Cursor]())
 }

@@ -11,4 +11,7 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.3.0/order_request.json", orderCall.Request)
 	calltest.Recorded(t, "0.3.0/order_answer.json", orderCall.Answer)
 	calltest.Recorded(t, "0.3.0/membership_answer.json", membershipCall.Answer)
+
+	calltest.Recorded(t, "0.4.0/input_answer.json", inputCall.Answer)
+	calltest.Recorded(t, "0.4.0/order_answer.json", orderCall.Answer)
 }

@@ -11,4 +11,6 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.3.0/survey_answer.json", surveyCall.Answer)
 	calltest.Recorded(t, "0.3.0/recover_request.json", recoverCall.Request)
 	calltest.Recorded(t, "0.3.0/recover_answer.json", recoverCall.Answer)
+
+	calltest.Recorded(t, "0.4.0/survey_answer.json", surveyCall.Answer)
 }
