@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"shardkv/internal/tooling/harness"
+)
+
+var (
+	recordWith = flag.String("record-with", "", "the binary of a release whose files TestRecordRelease keeps")
+	recordIn   = flag.String("record-in", "", "the new folder for those files")
+)
+
+const (
+	// The recording nodes live two years ago, so that the files open as they will in later years.
+	twoYearsAgo = "SHARDKV_CLOCK_OFFSET=-17520h"
+	// farFuture is the year 2200, in ms.
+	farFuture = "7258118400000"
+)
+
+// TestRecordRelease has a release write a folder like testdata/0.4.0.
+func TestRecordRelease(t *testing.T) {
+	if *recordWith == "" {
+		t.Skip("needs -record-with and -record-in")
+	}
+	must(t, os.Mkdir(*recordIn, 0o755))
+	env := []string{twoYearsAgo}
+	c := newCluster(t,
+		harness.Spec{Name: keptNode.Name, Ctrler: true, Bin: *recordWith, Env: env},
+		harness.Spec{Name: "first", Groups: []int{1}, Bin: *recordWith, Env: env})
+	kept, first := c.Nodes[0], c.Nodes[1]
+	must(t, c.Start())
+	must(t, c.AwaitServing(nodeBound))
+	restart := func(n *harness.Node) {
+		stop(t, n)
+		serve(t, c, n)
+	}
+
+	// Group 1 writes more than its log keeps, so that a new replica needs a snapshot.
+	for range 200 {
+		send(t, kept, "SET filler "+strings.Repeat("x", 900_000))
+	}
+	send(t, kept, "DEL filler")
+	kept.Groups = []int{2}
+	restart(kept)
+	must(t, harness.Await(nodeBound, func(context.Context) error { return bothGroupsServe(t, kept) }))
+	writeEveryType(t, kept)
+
+	// Each stop flushes a table, and group 2 compacts after at most 15.
+	for i := range 17 {
+		send(t, kept, "MSET"+numbered(16, " round:%d "+fmt.Sprint(i)))
+		restart(kept)
+	}
+
+	// The snapshot of group 1 becomes a zstd table, and later flushes are Snappy tables.
+	for _, n := range c.Nodes {
+		n.Auto = true
+		restart(n)
+	}
+	must(t, succeeds(kept, "node", "drain", first.Name, "--wait"))
+	if n, err := kept.Metric(t.Context(), `shardkv_raft_snapshot_received_bytes_total{group="1"}`); n == 0 {
+		t.Fatalf("no snapshot was installed: %v", err)
+	}
+	first.Kill() // It may have ended by itself.
+	send(t, kept, "DEL"+numbered(16, " text:%d"), "MSET"+numbered(16, " round:%d last"), "HDEL hash f1 f2", "LPOP list 5", "ZREM zset m7")
+	restart(kept)
+
+	// These writes are only in the logs, since the node is killed.
+	recordPoints(t, kept, [releasedPoints - 1][]string{
+		{"MSET" + numbered(16, " new:%d v"), "DEL text:20 set", "HPERSIST timed FIELDS 1 f3", "XACK stream readers 2-0", "SELECT 7", "FLUSHDB"},
+		{"SET set again", "DEL new:3", "APPEND paged end", "RENAME list renamed", "PERSIST expiring", "SELECT 7", "SET after flush"},
+	})
+	must(t, kept.Kill())
+	pack(t, kept.Dir, filepath.Join(*recordIn, "node.tar.gz"))
+}
+
+// bothGroupsServe returns nil once each group serves half of the shards.
+func bothGroupsServe(t *testing.T, n *harness.Node) error {
+	status, err := n.Status(t.Context())
+	if err != nil {
+		return err
+	}
+	serving := 0
+	for _, g := range status.Groups {
+		if g.States.Serving == keptCluster.Shards/2 {
+			serving++
+		}
+	}
+	if serving < 2 {
+		return fmt.Errorf("the groups are %+v", status.Groups)
+	}
+	return succeeds(n, "status", "--check")
+}
+
+// numbered repeats a format for the numbers below n.
+func numbered(n int, format string) string {
+	var text []byte
+	for i := range n {
+		text = fmt.Appendf(text, format, i)
+	}
+	return string(text)
+}
+
+func writeEveryType(t *testing.T, n *harness.Node) {
+	for i := range 40 {
+		send(t, n, fmt.Sprintf("SET text:%d %s", i, numbered(100+i, "word-%d,")))
+	}
+	send(t, n,
+		"SET expiring v PXAT "+farFuture, "SET \xff\x00 binary", "PFADD hll a b c", "GEOADD geo 13.4 52.5 here",
+		"SET paged "+numbered(3000, "page-%d,"), "SETRANGE paged 4090 across-two-pages", "SETBIT sparse 9000000 1",
+		"HSET hash"+numbered(200, " f%d value"), "RPUSH list"+numbered(300, " e%d"), "SADD set"+numbered(200, " m%d"),
+		"ZADD zset"+numbered(1100, " %d.5 m%[1]d"),
+		"HSETEX timed PXAT "+farFuture+" FIELDS 150"+numbered(150, " f%d value"), "HSET timed lasting v",
+		"HPEXPIREAT timed 7000000000000 FIELDS 2 f5 f90",
+		"XADD stream 1 a 1", "XADD stream 2 b 2", "XADD stream 3 c 3", "XADD stream 4 d 4", "XDEL stream 4",
+		"XGROUP CREATE stream readers 0", "XREADGROUP GROUP readers one COUNT 2 STREAMS stream >",
+		"SET "+brief+"key v EX 86400", "HSETEX "+brief+"fields EX 86400 FIELDS 2 a 1 b 2")
+	for _, db := range []string{"1", "7", "15"} {
+		send(t, n, "SELECT "+db, "SET s "+db, "HSET h b 1 a 2", "HPEXPIREAT h "+farFuture+" FIELDS 1 a", "RPUSH l b a b", "SADD m b a",
+			"ZADD z 0.1 a -inf b", "XADD x 5 f v", "PEXPIREAT l "+farFuture)
+	}
+	conn := &harness.Client{Addr: n.Client}
+	defer conn.Close()
+	ask(t, conn, "FUNCTION", "LOAD", "#!lua name=kept\nredis.register_function('length', function(keys) return redis.call('STRLEN', keys[1]) end)")
+}
+
+// recordPoints saves a full point, and an increment after each list of writes.
+func recordPoints(t *testing.T, n *harness.Node, changes [releasedPoints - 1][]string) {
+	dir := filepath.Join(*recordIn, "points")
+	follow := exec.CommandContext(t.Context(), n.Bin, "backup", "follow", dir, "--addr", n.HTTP, "--every", "10s", "--keep", "9999d")
+	follow.Stderr = t.Output()
+	must(t, follow.Start())
+	for point := 1; point <= releasedPoints; point++ {
+		must(t, harness.Await(nodeBound, func(context.Context) error {
+			if saved, _ := filepath.Glob(filepath.Join(dir, "points", "*.json")); len(saved) != point {
+				return fmt.Errorf("%d points, want %d", len(saved), point)
+			}
+			return nil
+		}))
+		lines := slices.DeleteFunc(contents(t, n), func(line string) bool { return strings.Contains(line, brief) })
+		must(t, os.WriteFile(filepath.Join(*recordIn, contentsFile(point)), []byte(strings.Join(lines, "")), 0o644))
+		if point < releasedPoints {
+			send(t, n, changes[point-1]...)
+		}
+	}
+	must(t, follow.Process.Signal(os.Interrupt))
+	must(t, follow.Wait())
+}
+
+// pack keeps the files of a directory without their owners and times. It leaves out the
+// addresses of former peers, so that a test does not dial them.
+func pack(t *testing.T, dir, file string) {
+	f, err := os.Create(file)
+	must(t, err)
+	zipped, err := gzip.NewWriterLevel(f, gzip.BestCompression)
+	must(t, err)
+	files := tar.NewWriter(zipped)
+	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || name == "peers.json" {
+			return err
+		}
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		must(t, err)
+		must(t, files.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data)), ModTime: time.Unix(0, 0)}))
+		_, err = files.Write(data)
+		return err
+	}))
+	must(t, files.Close())
+	must(t, zipped.Close())
+	must(t, f.Close())
+}
