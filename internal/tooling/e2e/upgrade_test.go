@@ -29,6 +29,7 @@ const thisRelease = ""
 func firstRelease(t *testing.T) string  { return releasedBinary(t, harness.FirstRelease) }
 func secondRelease(t *testing.T) string { return releasedBinary(t, harness.SecondRelease) }
 func thirdRelease(t *testing.T) string  { return releasedBinary(t, harness.ThirdRelease) }
+func fourthRelease(t *testing.T) string { return releasedBinary(t, harness.FourthRelease) }
 
 func releasedBinary(t *testing.T, commit string) string {
 	t.Helper()
@@ -274,7 +275,7 @@ func TestUpgradeSnapshots(t *testing.T) {
 	t.Parallel()
 	for _, bins := range [][2]string{
 		{firstRelease(t), thisRelease}, {thisRelease, firstRelease(t)}, {secondRelease(t), thisRelease}, {thisRelease, secondRelease(t)},
-		{thirdRelease(t), thisRelease}, {thisRelease, thirdRelease(t)},
+		{thirdRelease(t), thisRelease}, {thisRelease, thirdRelease(t)}, {fourthRelease(t), thisRelease}, {thisRelease, fourthRelease(t)},
 	} {
 		c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
 		a, last := c.Nodes[0], c.Nodes[2]

@@ -59,10 +59,11 @@ func TestUpgradeRollingFromVersion2(t *testing.T) {
 
 // rollAndFinalize upgrades a cluster of three groups, rolls back and upgrades again under
 // transactions, scripts and queues, with a move in each round. Backups of both releases
-// restore in the other.
+// restore in the other. If the old release has the latest version, there is nothing to finalize.
 func rollAndFinalize(t *testing.T, c *harness.Cluster, from version.Cluster, unchanged func(*harness.Node)) {
 	old := c.Nodes[0].Bin
 	a, kept := c.Nodes[0], keepsReplicas(t, c)
+	finalizes := from < version.Latest
 	restoresIn := func(bin string) {
 		dir, spec := filepath.Join(t.TempDir(), "backup"), harness.Three(1)[0]
 		wantBackup(t, a, 0, "", "create", dir)
@@ -87,7 +88,9 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, from version.Cluster, unc
 			}
 			restartWith(t, n, bin)
 			if round == 0 && i == 0 {
-				finalizeRefused(t, a, "an old release runs on b, c")
+				if finalizes {
+					finalizeRefused(t, a, "an old release runs on b, c")
+				}
 				restoresIn(old)
 			}
 			if i == 1 { // Both releases have applied the same entries.
@@ -109,7 +112,9 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, from version.Cluster, unc
 		t.Errorf("%q", faults)
 	}
 	replicasEqual(t, a)
-	wantRefusedBy(t, c, old)
+	if finalizes {
+		wantRefusedBy(t, c, old)
+	}
 	unchanged(a)
 	kept()
 }

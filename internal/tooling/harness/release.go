@@ -14,6 +14,7 @@ const (
 	FirstRelease  = "67220ef"  // 0.1.0, cluster version 1
 	SecondRelease = "7d237d4"  // 0.2.0, cluster version 2
 	ThirdRelease  = "47cb7420" // 0.3.0, cluster version 3
+	FourthRelease = "806447c3" // 0.4.0, cluster version 4
 )
 
 var extracting sync.Mutex

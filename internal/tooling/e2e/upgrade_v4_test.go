@@ -1,0 +1,47 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"shardkv/internal/tooling/harness"
+	"shardkv/internal/version"
+)
+
+// writeVersion4 stores what is new in cluster version 4, beside every type in every database.
+// It returns the commands that read it all.
+func writeVersion4(t *testing.T, n *harness.Node) (reads []string) {
+	reads = writeAllTypes(t, n)
+	var pairs, fields []byte
+	for i := range 500 {
+		pairs = fmt.Appendf(pairs, " f%d %[1]d", i)
+		fields = fmt.Appendf(fields, " f%d", i)
+	}
+	writes := []string{
+		"SELECT 1",
+		"HSETEX timed EX 9000 FIELDS 500" + string(pairs), "HEXPIRE timed 8000 FIELDS 2 f7 f400", "HSET timed lasting v",
+		"SET paged " + counting(100_000), "SETRANGE paged 4090 across-two-pages",
+	}
+	reads = append(reads, "SELECT 1", "HGETALL timed", "HPEXPIRETIME timed FIELDS 500"+string(fields), "GET paged")
+	for i := range 64 { // Every group gets blocks that compress.
+		writes = append(writes, fmt.Sprintf("SET text%d %s", i, counting(10_000+i)))
+		reads = append(reads, fmt.Sprint("GET text", i))
+	}
+	repliesTo(t, n, writes...)
+	return append(reads, "DBSIZE")
+}
+
+// Each release opens the compressed tables of the other, since a node flushes when it stops.
+func TestUpgradeRollingFromVersion4(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, fourthRelease(t), 1, 2, 3)
+	a := c.Nodes[0]
+	unchanged := keepsReplies(t, a, writeVersion4(t, a))
+	killed := c.Nodes[1] // rollAndFinalize never stops this one.
+	restartWith(t, killed, killed.Bin)
+	fileDigests(t, filepath.Join(killed.Dir, "groups"), "*.sst")
+	rollAndFinalize(t, c, version.V4, unchanged)
+}
