@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"shardkv/internal/fairshare"
-	"shardkv/store/internal/badgerx"
 	"shardkv/store/internal/lsm"
 	"shardkv/store/internal/sstable"
 )
@@ -100,5 +99,5 @@ func (c Config) Memory() int64 {
 	// A flush and a compaction each build an index, in a buffer that grows by
 	// doubling. With keys as large as blocks it is as large as its table.
 	indexes := 3 * (size + lsm.TableBytes)
-	return memtables + indexes + badgerx.MemtableBytes*130/100 // Badger's arena has 30 % extra
+	return memtables + indexes
 }

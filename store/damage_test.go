@@ -13,7 +13,7 @@ import (
 )
 
 // damageFile changes a file of a generation in place. Only the blocks that differ
-// are written: Badger's own log is of little but holes.
+// are written, so the holes of a sparse file stay.
 func damageFile(t *testing.T, path string, change func(b []byte) []byte) {
 	t.Helper()
 	const block = 64 << 10

@@ -42,7 +42,7 @@ func setCurrent(dir, name string) error {
 }
 
 // given has the number of the newest generation that this process made, by
-// directory. A Badger that is closed late, since views are open, writes and deletes by
+// directory. A generation that is closed late, since views are open, writes and deletes by
 // name until then, though its directory was removed.
 var given = struct {
 	mu   sync.Mutex
@@ -113,8 +113,7 @@ func lock(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// diskSize returns the bytes that the files under dir take: blocks, not
-// lengths, because Badger's logs are sparse.
+// diskSize returns the bytes of the blocks that the files under dir take.
 func diskSize(dir string) (size int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -79,8 +79,8 @@ func TestFullBetweenSamples(t *testing.T) {
 	}
 }
 
-// TestOpenFull: a store that was killed on a disk that is full now says so; it
-// would die of a signal if it tried.
+// TestOpenFull: a store that was killed on a disk that is full now says so, and
+// opens once there is room.
 func TestOpenFull(t *testing.T) {
 	s := open(t, t.TempDir())
 	for i := range uint64(4) {

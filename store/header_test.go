@@ -13,13 +13,12 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"shardkv/internal/version"
-	"shardkv/store/internal/badgerx"
+	"shardkv/store/internal/storetest"
 )
 
-// TestDamagedHeaders: Badger reads the beginning of each of its files when it
-// opens, also of those that hold no rows of ours: its log, the value logs, the key
-// registry. A damaged or lost one costs the replica nothing: an error that is not
-// damage would leave it down for good.
+// TestDamagedHeaders: release 0.4.0 leaves files of Badger that hold no rows: its log,
+// the value logs, the key registry. A damaged or lost one costs the replica nothing:
+// an error that is not damage would leave it down for good.
 func TestDamagedHeaders(t *testing.T) {
 	t.Parallel()
 	s := open(t, t.TempDir())
@@ -28,6 +27,10 @@ func TestDamagedHeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	apply(t, s, 100, 120, every(3))
+	killed := crash(t, s)
+	db, err := badger.OpenManaged(storetest.BadgerOptions(rowsDir(t, killed)))
+	check(t, err)
+	defer db.Close()
 	changes := map[string]func([]byte) []byte{"emptied": truncateAt(0), "cut to 5": truncateAt(5), "cut to 19": truncateAt(19), "cut to 20": truncateAt(20), "cut to 27": truncateAt(27)}
 	for _, at := range []int64{0, 5, 7, 8, 16, 19, 20, 24, 27} {
 		changes[fmt.Sprint("flipped at ", at)] = flip(at)
@@ -36,7 +39,8 @@ func TestDamagedHeaders(t *testing.T) {
 	for _, file := range []string{"*.vlog", "*.mem", "KEYREGISTRY", "DISCARD"} {
 		for what, change := range changes {
 			t.Run(file+" "+what, func(t *testing.T) {
-				dir := crash(t, s)
+				dir := t.TempDir()
+				copyTree(t, killed, dir)
 				path := glob(t, rowsDir(t, dir), file)
 				if change == nil {
 					if err := os.Remove(path); err != nil {
@@ -75,9 +79,8 @@ func TestValueLogsHoldNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := rowsDir(t, dir)
-	log := glob(t, rows, "*.vlog")
-	if info, err := os.Stat(log); err != nil || info.Size() > 20 {
-		t.Fatalf("%s holds something: %v, %v", log, info, err)
+	if logs, err := filepath.Glob(filepath.Join(rows, "*.vlog")); err != nil || len(logs) > 0 {
+		t.Fatalf("value logs %v: %v", logs, err)
 	}
 	s = open(t, dir)
 	v := s.View()
@@ -89,7 +92,7 @@ func TestValueLogsHoldNothing(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	db, err := badger.OpenManaged(badgerx.Options(rows).WithValueThreshold(100))
+	db, err := badger.OpenManaged(storetest.BadgerOptions(rows).WithValueThreshold(100))
 	if err != nil {
 		t.Fatal(err)
 	}

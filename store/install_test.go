@@ -12,8 +12,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"shardkv/store/internal/badgerx"
 	"shardkv/store/internal/lsm"
+	"shardkv/store/internal/storetest"
 )
 
 func exported(t testing.TB, s *Store) *bytes.Buffer {
@@ -93,7 +93,7 @@ func TestInstallNeedsNoCompaction(t *testing.T) {
 	if err := s.Install(exported(t, from)); err != nil {
 		t.Fatal(err)
 	}
-	copied, err := badger.OpenManaged(badgerx.Options(rowsDir(t, crash(t, s))))
+	copied, err := badger.OpenManaged(storetest.BadgerOptions(rowsDir(t, crash(t, s))))
 	check(t, err)
 	defer copied.Close()
 	tables := copied.Tables()

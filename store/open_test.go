@@ -26,7 +26,7 @@ func TestLocked(t *testing.T) {
 
 // TestNotDamage: what keeps a store from opening for now is not called damage,
 // since that makes its owner throw the rows away. A child of its own each time,
-// because Badger leaks what it has opened when it fails.
+// because the limit on files is that of a process.
 func TestNotDamage(t *testing.T) {
 	if dir := os.Getenv("STORE_FEW_FILES"); dir != "" {
 		n, err := strconv.ParseUint(os.Getenv("STORE_FILES"), 10, 64)

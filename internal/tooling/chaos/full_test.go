@@ -315,8 +315,8 @@ func TestFullDisk(t *testing.T) {
 	d.note("%d done, %d refused, %d unknown; %d processes died of a full disk", ok, refused, unknown, d.died)
 }
 
-// died counts, beside the replies of a round, the processes that a full disk ended:
-// Badger maps the files that it makes when it starts, and the kernel answers with SIGBUS.
+// died counts, beside the replies of a round, the processes that a full disk ended.
+// The kernel sends SIGBUS if a mapped file needs a page that the disk has no room for.
 const died = "died"
 
 // heard wants replies of each kind in a round, but no refusal where a process died: a

@@ -1,13 +1,10 @@
 package lsm
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"os"
-	"runtime/pprof"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 )
 
-// More tables than level 0 takes are compacted as they come, and not by Badger.
+// More tables than level 0 takes are compacted as they come.
 func TestCompactsWhenWoken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := open(t, t.TempDir())
@@ -24,11 +21,6 @@ func TestCompactsWhenWoken(t *testing.T) {
 		}
 		if synctest.Wait(); len(f.tables(0)) >= l0Trigger+l0Jitter {
 			t.Errorf("level 0 has %d tables", len(f.tables(0)))
-		}
-		var running bytes.Buffer
-		check(t, pprof.Lookup("goroutine").WriteTo(&running, 2))
-		if strings.Contains(running.String(), "levelsController).runCompactor(") {
-			t.Error("Badger's own compactors run")
 		}
 		f.expectRows()
 	})

@@ -4,46 +4,37 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"maps"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 
-	"shardkv/internal/version"
-	"shardkv/store/internal/badgerx"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/sstable"
 )
 
 // Verify checks the MANIFEST of a closed tree against want, and the ends of its
 // tables, whose first rows it passes to checkRow. It changes nothing, whereas
-// Badger would accept a cut MANIFEST and delete the tables that it no longer names.
+// Open would accept a cut MANIFEST and delete the tables that it no longer names.
 func Verify(dir string, want ManifestSum, checkRow func(row, value []byte) error) error {
 	path := filepath.Join(dir, badger.ManifestFilename)
-	f, err := os.Open(path)
+	b, err := os.ReadFile(path)
 	if err != nil {
 		return fault.OpenFailed(path, err)
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
-	if err != nil {
-		return err
 	}
 	if err := want.check(b); err != nil {
 		return fault.BadFile(path, err)
 	}
-	tables, err := replayManifest(f, badgerx.Options(dir))
+	manifest, err := replayManifest(path, b)
 	if err != nil {
-		return fault.BadFile(path, err)
+		return err
 	}
+	tables := manifest.Tables
 	var damage error // reported last: it must not get a table of unknown format deleted
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
 		err := sstable.VerifyEnds(table.NewFilename(id, dir), tables[id].Compression, checkRow)
@@ -53,20 +44,6 @@ func Verify(dir string, want ManifestSum, checkRow func(row, value []byte) error
 		damage = cmp.Or(damage, err)
 	}
 	return damage
-}
-
-// replayManifest returns the live tables by id.
-func replayManifest(f *os.File, o badger.Options) (map[uint64]badger.TableManifest, error) {
-	manifest, _, err := badger.ReplayManifestFile(f, 0, o)
-	if err != nil && strings.Contains(err.Error(), "invalid manifestChange op") { // Badger has no sentinel for it
-		return nil, version.Unknown("unknown kind of change")
-	}
-	for id, t := range manifest.Tables {
-		if t.Compression > sstable.Zstd || t.KeyID != 0 || int(t.Level) >= o.MaxLevels {
-			return nil, version.Unknown("table %d has options %+v", id, t)
-		}
-	}
-	return manifest.Tables, err
 }
 
 // Scrub checks every block of every table, at no more than bytesPerSecond, and

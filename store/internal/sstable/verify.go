@@ -55,7 +55,7 @@ func Verify(path string, codec Codec, pace func(bytes int) error) error {
 			}
 		}
 	}
-	// Badger truncates a table before it removes it.
+	// Table.DecrRef truncates a table before it removes it.
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
 		return fs.ErrNotExist
 	}

@@ -23,7 +23,7 @@ func (r *Replica) StoredBytes() (total int64) {
 	return total
 }
 
-// allocatedBytes leaves out the holes of sparse files, such as Badger's logs.
+// allocatedBytes leaves out the holes of sparse files.
 func allocatedBytes(info fs.FileInfo) int64 {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		return st.Blocks * 512

@@ -1,6 +1,6 @@
 //go:build root
 
-package badgerx
+package lsm_test
 
 import (
 	"bytes"
@@ -22,6 +22,6 @@ func TestUpstreamFullDiskIsASignal(t *testing.T) {
 	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	child.Env = append(os.Environ(), "BADGER_FULL_DISK="+storetest.Tmpfs(t, 64<<10))
 	if out, _ := child.CombinedOutput(); !bytes.Contains(out, []byte("SIGBUS")) {
-		cured(t, "lsm's Flush and Ingest, and its check of space at Open", string(out))
+		cured(t, "lsm's Flush and Ingest", string(out))
 	}
 }

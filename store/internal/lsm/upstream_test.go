@@ -1,9 +1,8 @@
-package badgerx
+package lsm_test
 
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -17,14 +16,16 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
-	"shardkv/store/internal/fault"
 	"shardkv/store/internal/storetest"
 )
 
 // Each test here shows a fault or gap of Badger through its exported API alone.
 // It fails once Badger is cured, and names the workaround that can then go.
 
-var check = storetest.Check
+var (
+	check = storetest.Check
+	stock = storetest.BadgerOptions
+)
 
 const rows = 300
 
@@ -45,7 +46,7 @@ func open(t *testing.T, o badger.Options) *badger.DB {
 // written returns the directory of a closed Badger with all rows in one table.
 func written(t *testing.T) string {
 	dir := t.TempDir()
-	db := open(t, Options(dir).WithMemTableSize(4<<20))
+	db := open(t, stock(dir).WithMemTableSize(4<<20))
 	txn := db.NewTransactionAt(0, true)
 	for n := range rows {
 		check(t, txn.Set(row(n), make([]byte, 200)))
@@ -102,8 +103,8 @@ func builder(t *testing.T) *table.Builder {
 // The control: without an injected fault the steps below lose nothing.
 func TestUpstreamIntact(t *testing.T) {
 	dir := written(t)
-	check(t, open(t, Options(dir).WithCompactL0OnClose(true)).Close())
-	if db := open(t, Options(dir)); missing(db) != 0 || db.Tables()[0].Level == 0 {
+	check(t, open(t, stock(dir).WithCompactL0OnClose(true)).Close())
+	if db := open(t, stock(dir)); missing(db) != 0 || db.Tables()[0].Level == 0 {
 		t.Errorf("%d rows are missing from %v", missing(db), db.Tables())
 	}
 }
@@ -111,7 +112,7 @@ func TestUpstreamIntact(t *testing.T) {
 func TestUpstreamGetHidesDamage(t *testing.T) {
 	dir := written(t)
 	flip(t, find(t, dir, "*.sst"), 5000)
-	if missing(open(t, Options(dir))) == 0 {
+	if missing(open(t, stock(dir))) == 0 {
 		cured(t, "sstable.Catalog", "no false absence")
 	}
 }
@@ -119,7 +120,7 @@ func TestUpstreamGetHidesDamage(t *testing.T) {
 func TestUpstreamIteratorHidesDamage(t *testing.T) {
 	dir := written(t)
 	flip(t, find(t, dir, "*.sst"), 5000)
-	txn := open(t, Options(dir)).NewTransactionAt(1, false)
+	txn := open(t, stock(dir)).NewTransactionAt(1, false)
 	defer txn.Discard()
 	it, n := txn.NewIterator(badger.IteratorOptions{}), 0
 	defer it.Close()
@@ -139,18 +140,18 @@ func TestUpstreamIteratorHidesDamage(t *testing.T) {
 func TestUpstreamCompactionDropsReadError(t *testing.T) {
 	dir := written(t)
 	flip(t, find(t, dir, "*.sst"), 5000)
-	err := open(t, Options(dir).WithCompactL0OnClose(true)).Close()
+	err := open(t, stock(dir).WithCompactL0OnClose(true)).Close()
 	// Intact rows are gone, and so is the evidence.
-	if db := open(t, Options(dir)); err != nil || missing(db) < rows/2 || db.VerifyChecksum() != nil {
+	if db := open(t, stock(dir)); err != nil || missing(db) < rows/2 || db.VerifyChecksum() != nil {
 		cured(t, "the compaction in lsm", err, missing(db))
 	}
 }
 
 func TestUpstreamCompactionDropsWriteError(t *testing.T) {
 	dir := written(t)
-	db := open(t, Options(dir).WithCompactL0OnClose(true))
+	db := open(t, stock(dir).WithCompactL0OnClose(true))
 	check(t, os.WriteFile(table.NewFilename(db.Tables()[0].ID+1, dir), nil, 0o600)) // the output cannot be created
-	if err, lost := db.Close(), missing(open(t, Options(dir))); err != nil || lost != rows {
+	if err, lost := db.Close(), missing(open(t, stock(dir))); err != nil || lost != rows {
 		cured(t, "the compaction in lsm", err, lost)
 	}
 }
@@ -164,7 +165,7 @@ func TestUpstreamDeletesTablesOfLostManifest(t *testing.T) {
 		dir := written(t)
 		path := find(t, dir, "*.sst")
 		check(t, damage(find(t, dir, badger.ManifestFilename)))
-		if db, err := badger.OpenManaged(Options(dir)); err == nil {
+		if db, err := badger.OpenManaged(stock(dir)); err == nil {
 			check(t, db.Close())
 		}
 		if _, err := os.Stat(path); err == nil {
@@ -186,29 +187,21 @@ func TestUpstreamPanicsOverLastBlock(t *testing.T) {
 
 func TestUpstreamReadErrorIsASignal(t *testing.T) {
 	dir := written(t)
-	db := open(t, Options(dir))
+	db := open(t, stock(dir))
 	check(t, os.Truncate(find(t, dir, "*.sst"), 0))
 	if recovered(func() { missing(db) }) == nil {
 		cured(t, "fault.Latch.Guard", "no signal")
 	}
 }
 
-func TestUpstreamNeedsUnusedFiles(t *testing.T) {
-	for pattern, at := range map[string]int{"*.vlog": 5, badger.KeyRegistryFileName: 20} {
-		dir := written(t)
-		flip(t, find(t, dir, pattern), at)
-		if db, err := badger.OpenManaged(Options(dir)); err == nil {
-			cured(t, "Unused", pattern, db.Close())
-		}
-	}
-}
-
-func TestUpstreamFlattensChecksumError(t *testing.T) {
+func TestUpstreamRefusesLongTornSet(t *testing.T) {
 	dir := written(t)
-	flip(t, find(t, dir, "*.sst"), -40)
-	_, err := Open(Options(dir), slog.New(slog.DiscardHandler))
-	if !errors.Is(err, fault.ErrDamaged) || errors.Is(err, y.ErrChecksumMismatch) {
-		cured(t, "the comparison of texts in Open", err)
+	path := find(t, dir, badger.ManifestFilename)
+	b, err := os.ReadFile(path)
+	check(t, err)
+	check(t, os.WriteFile(path, append(b, "\x00\x00\x01\x00crc.torn"...), 0o600))
+	if db, err := badger.OpenManaged(stock(dir)); err == nil {
+		cured(t, "the copy in lsm.openForReplay", db.Close())
 	}
 }
 
@@ -231,12 +224,12 @@ func TestUpstreamBuilderHoldsWholeTable(t *testing.T) {
 func TestUpstreamExportsNoTableEdits(t *testing.T) {
 	for m := range reflect.TypeFor[*badger.DB]().Methods() {
 		if s := m.Type.String(); strings.Contains(s, "table.Table") || strings.Contains(s, "ManifestChange") || strings.Contains(m.Name, "Ingest") {
-			cured(t, "private.go", m.Name)
+			cured(t, "lsm.level and lsm.manifestFile", m.Name)
 		}
 	}
 	for m := range reflect.TypeFor[*table.Table]().Methods() {
 		if strings.Contains(m.Name, "Ref") && m.Name != "IncrRef" && m.Name != "DecrRef" {
-			cured(t, "Refs", m.Name)
+			cured(t, "the reference count of sstable.Table", m.Name)
 		}
 	}
 }
