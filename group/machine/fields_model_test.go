@@ -150,7 +150,7 @@ func (m *fieldModel) disturb() {
 		m.run("RENAME other h")
 	case n == 4 && stored:
 		load := kv.LoadCommand(0, []byte("h"), kv.Hash, 0, true, nil)
-		kv.Dump(m.keyspace(), 0, []byte("h"), header, func(item [][]byte) bool {
+		kv.DumpFrom(m.keyspace(), 0, []byte("h"), header, nil, func(item [][]byte) bool {
 			load.Args = append(load.Args, kv.AppendItem(nil, item))
 			return true
 		})

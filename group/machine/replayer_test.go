@@ -234,7 +234,7 @@ func (r *replay) reload(key []byte) (outcome string) {
 	keys := r.machine.Publish().Keyspace(r.rows, 0)
 	header, _ := keys.Get(0, key)
 	var loads []kv.Command
-	kv.Dump(keys, 0, key, header, func(item [][]byte) bool {
+	kv.DumpFrom(keys, 0, key, header, nil, func(item [][]byte) bool {
 		loads = append(loads, kv.LoadCommand(0, []byte("loaded"), header.Type, header.ExpireAt, len(loads) == 0, [][][]byte{item}))
 		return true
 	})

@@ -36,7 +36,7 @@ type Record struct {
 	Deleted bool
 }
 
-// Add appends an item of kv.Dump and says whether there is room for another.
+// Add appends an item of kv.DumpFrom and says whether there is room for another.
 func (rec *Record) Add(item [][]byte) bool {
 	rec.Items = binary.AppendUvarint(rec.Items, uint64(len(item)))
 	for _, part := range item {

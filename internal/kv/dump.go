@@ -27,17 +27,14 @@ var itemCodecs = [typeEnd]ItemCodec{
 // RegisterItems sets the codec of a type of collection, during initialization.
 func RegisterItems(t Type, codec ItemCodec) { itemCodecs[t] = codec }
 
-// Dump calls fn for the items of a key until it returns false. The slices are valid
+// DumpFrom calls fn for the items of a key until it returns false. The slices are valid
 // during the call only. A string's item is its value, a list's an element, a hash's
 // a field, its value and its number in insertion order, a set's a member and that number.
 // A sorted set's item is a member and its score as decimal text.
 //
 // A field with an expiry has that as a fourth part, in ms since the Unix epoch. It may be over.
-func Dump(v View, db uint8, key []byte, header Value, fn func(item [][]byte) bool) {
-	DumpFrom(v, db, key, header, nil, fn)
-}
-
-// DumpFrom is Dump from a cursor on, which is empty at first. It returns the cursor
+//
+// It begins at a cursor, which is empty at first. It returns the cursor
 // behind the item at which fn returned false. At the end of the key it returns nil, and says
 // whether the items have shown the key to be torn. They can be loaded all the same.
 func DumpFrom(v View, db uint8, key []byte, header Value, cursor []byte, fn func(item [][]byte) bool) (next []byte, torn bool) {
@@ -66,7 +63,7 @@ func openStored(v View, db uint8, key []byte, header Value) *Collection {
 	return &Collection{Stage: &Stage{call: call{view: v, Limits: latest}}, pending: pending{Value: header, stored: header, db: db, Key: key}, present: true}
 }
 
-// Items is Dump for an open key. It leaves out expired fields.
+// Items is DumpFrom for an open key. It leaves out expired fields.
 func (c *Collection) Items(fn func(item [][]byte) bool) { c.dump(new(dumpCursor), fn) }
 
 // dump advances a cursor until fn returns false, and says whether it has reached the end.

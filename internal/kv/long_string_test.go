@@ -146,7 +146,7 @@ func TestPagedStringsMatchASlice(t *testing.T) {
 func (k *pagedKeys) restore(from, to string) {
 	header, _ := k.Get(0, []byte(from))
 	var pieces []kv.Command
-	kv.Dump(k, 0, []byte(from), header, func(item [][]byte) bool {
+	kv.DumpFrom(k, 0, []byte(from), header, nil, func(item [][]byte) bool {
 		pieces = append(pieces, kv.LoadCommand(0, []byte(to), header.Type, 0, false, [][][]byte{item}))
 		return true
 	})

@@ -1,7 +1,7 @@
 // Package rdb reads and writes Redis's dump format: the payloads of DUMP and FUNCTION DUMP, and files.
 // It reads what Redis up to 8.8 and Valkey up to 9.1 write, and writes the plainest encodings.
 //
-// A value is a sequence of items, which are those of kv.Dump with these differences:
+// A value is a sequence of items, which are those of kv.DumpFrom with these differences:
 //
 //	string   one item for each piece of up to kv.MaxValue bytes
 //	set      member

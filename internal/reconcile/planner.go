@@ -21,7 +21,7 @@ type Goal struct {
 	Pinned []string
 }
 
-// Planner extends Next by shrinking and by replacing hosts. A leader uses a new
+// Planner grows and shrinks a Raft group and replaces its hosts. A leader uses a new
 // one for each term; the zero value is ready.
 type Planner struct {
 	voters int              // the last known Goal.Voters

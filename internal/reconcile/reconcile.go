@@ -81,13 +81,8 @@ func (c Change) String() string {
 	}
 }
 
-// Next returns the next change towards voters voters, all other candidates
-// being non-voters. Candidates are replicas that answer now; two of one name
+// newGroup orders the servers. Candidates are replicas that answer now; two of one name
 // contest it, and neither gets in.
-func Next(servers []Server, candidates []Candidate, voters int) Change {
-	return newGroup(servers, candidates).next(voters)
-}
-
 func newGroup(servers []Server, candidates []Candidate) group {
 	servers, candidates = slices.Clone(servers), uncontested(candidates)
 	slices.SortFunc(servers, func(a, b Server) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
@@ -99,6 +94,7 @@ type group struct {
 	candidates []Candidate
 }
 
+// next returns the next change towards a number of voters, all other candidates being non-voters.
 func (g group) next(voters int) Change {
 	return cmp.Or(g.replace(), g.forget(), g.promote(voters), g.release(), g.admit())
 }

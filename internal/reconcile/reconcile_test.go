@@ -18,7 +18,7 @@ func TestNext(t *testing.T) {
 		servers, candidates := parse(t, d.Input)
 		var out strings.Builder
 		for range 20 {
-			c := Next(servers, candidates, voters)
+			c := newGroup(servers, candidates).next(voters)
 			fmt.Fprintln(&out, c)
 			if c.Verb == None {
 				break

@@ -95,7 +95,7 @@ func TestZSetTwin(t *testing.T) {
 			u.expect(want[skip:], fmt.Sprintf("zrange z %d -1 withscores", skip))
 		}
 		var items [][][]byte
-		kv.Dump(u, 0, nil, u.header, func(item [][]byte) bool {
+		kv.DumpFrom(u, 0, nil, u.header, nil, func(item [][]byte) bool {
 			items = append(items, [][]byte{bytes.Clone(item[0]), bytes.Clone(item[1])})
 			return true
 		})

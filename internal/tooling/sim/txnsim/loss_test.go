@@ -144,7 +144,7 @@ func (w *world) keysUnlike(decided bool, models ...kv.View) (names []string) {
 func contentOf(keys kv.View, key []byte) string {
 	header, _ := keys.Get(0, key)
 	text := fmt.Sprint(header.Type, header.Len, kv.IsTorn(keys, 0, key, header))
-	kv.Dump(keys, 0, key, header, func(item [][]byte) bool {
+	kv.DumpFrom(keys, 0, key, header, nil, func(item [][]byte) bool {
 		text += fmt.Sprintf("%q", item)
 		return true
 	})
