@@ -34,7 +34,7 @@ var libraries = map[string][]string{
 	"github.com/urfave/cli/v2":              {"internal/cli"},
 	"github.com/KimMachineGun/automemlimit": {"node"},
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
-	"github.com/redis/go-redis/v9":          {"internal/rediscopy"},
+	"github.com/redis/go-redis/v9":          {"internal/rediscopy", "internal/cli"},
 	"github.com/minio/minio-go/v7":          {"internal/backup/archive"},
 	"github.com/klauspost/compress":         {"internal/backup/archive", "store/internal/sstable"},
 	"gopkg.in/ini.v1":                       {"internal/backup/archive"},

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -311,19 +310,6 @@ func FuzzArrange(f *testing.F) {
 			if !slices.Contains(args, arg) {
 				t.Errorf("%q became %q", args, out)
 			}
-		}
-	})
-}
-
-// FuzzReadReply: no answer makes a panic or takes memory it has not sent.
-func FuzzReadReply(f *testing.F) {
-	for _, seed := range []string{"+OK\r\n", "-ERR no\r\n", ":5\r\n", "$3\r\nabc\r\n", "$-1\r\n", "$0\r\n\r\n", "$8388609\r\n", "*1\r\n", "\r\n", "$3\r\nabcd\r\n", ":x\r\n"} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, answer []byte) {
-		r, err := readReply(bufio.NewReader(bytes.NewReader(answer)))
-		if err == nil && len(r.data) > len(answer) {
-			t.Errorf("%d bytes of %d", len(r.data), len(answer))
 		}
 	})
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -118,8 +117,7 @@ func (c *command) del() *ucli.Command {
 		Action: func(ctx *ucli.Context) error {
 			keys := ctx.Args().Slice()
 			raw, r, err := c.data(ctx, keys, append([]string{"DEL"}, keys...)...)
-			var e *redisError
-			if len(keys) > 1 && errors.As(err, &e) && (e.kind() == "CROSSSLOT" || e.kind() == "MOVED") {
+			if len(keys) > 1 && (errorKind(err) == "CROSSSLOT" || errorKind(err) == "MOVED") {
 				// A node that redirects takes the keys of one slot only.
 				r = reply{}
 				for _, key := range keys {

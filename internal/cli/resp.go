@@ -1,23 +1,20 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"strconv"
+	"regexp"
 	"strings"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 )
 
-const (
-	maxBulk  = maxValue
-	maxLine  = 64 << 10
-	maxMoves = 5 // redirections followed for one command
-)
+const maxMoves = 5 // redirections followed for one command
 
 // reply is an answer of the Redis protocol: an integer, a string or nothing.
 type reply struct {
@@ -25,13 +22,15 @@ type reply struct {
 	num  int64
 }
 
-// redisError is an error reply; its first word says what kind.
-type redisError struct{ text string }
+var errReply = errors.New("not an answer of the Redis protocol")
 
-func (e *redisError) Error() string { return e.text }
-
-func (e *redisError) kind() string {
-	kind, _, _ := strings.Cut(e.text, " ")
+// errorKind returns the first word of an error reply, and "" for any other error.
+func errorKind(err error) string {
+	var refusal redis.Error
+	if !errors.As(err, &refusal) {
+		return ""
+	}
+	kind, _, _ := strings.Cut(refusal.Error(), " ")
 	return kind
 }
 
@@ -42,13 +41,12 @@ func (c credentials) ask(ctx context.Context, addr string, secure bool, within t
 	defer cancel()
 	for range maxMoves {
 		r, err := c.askOnce(ctx, addr, secure, args)
-		var e *redisError
-		if !errors.As(err, &e) || e.kind() != "MOVED" {
+		if errorKind(err) != "MOVED" {
 			return r, explain(err, addr)
 		}
-		to, ok := movedTo(e.text)
+		to, ok := movedTo(err.Error())
 		if !ok {
-			return reply{}, fmt.Errorf("%s answered %q", addr, clip(e.text))
+			return reply{}, fmt.Errorf("%s answered %q", addr, clip(err.Error()))
 		}
 		addr = to
 	}
@@ -76,17 +74,78 @@ func (c credentials) askOnce(ctx context.Context, addr string, secure bool, args
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	r := bufio.NewReaderSize(conn, maxLine)
-	if c.password != "" { // with the user's name it is accepted where none is wanted, too
-		if _, err := exchange(conn, r, []string{"AUTH", cmp.Or(c.user, "default"), c.password}); err != nil {
-			return reply{}, err
-		}
-	}
-	answer, err := exchange(conn, r, args)
+	answer, err := c.exchange(ctx, conn, args)
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	return answer, err
+}
+
+// exchange logs in and sends one command. It waits until conn is closed.
+func (c credentials) exchange(ctx context.Context, conn net.Conn, args []string) (reply, error) {
+	client := redis.NewClient(&redis.Options{
+		Dialer:          func(context.Context, string, string) (net.Conn, error) { return &boundedConn{Conn: conn}, nil },
+		MaxRetries:      -1, // a second APPEND would take effect too
+		Protocol:        2,
+		ReadTimeout:     -1,
+		WriteTimeout:    -1,
+		DisableIdentity: true,
+	})
+	defer client.Close()
+	if c.password != "" { // with the user's name it is accepted where none is wanted, too
+		_, err := decodeReply(client.Do(ctx, "AUTH", cmp.Or(c.user, "default"), c.password).Result())
+		if err != nil {
+			return reply{}, err
+		}
+	}
+	words := make([]any, len(args))
+	for i, arg := range args {
+		words[i] = arg
+	}
+	return decodeReply(client.Do(ctx, words...).Result())
+}
+
+// decodeReply converts a result of go-redis. The commands here have no other replies
+// than an error, an integer, a string or nil.
+func decodeReply(value any, err error) (reply, error) {
+	switch {
+	case errors.Is(err, redis.Nil):
+		return reply{}, nil
+	case errorKind(err) != "", errors.As(err, new(net.Error)), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return reply{}, err
+	case err != nil:
+		return reply{}, errReply
+	}
+	switch value := value.(type) {
+	case string:
+		return reply{data: []byte(value)}, nil
+	case int64:
+		return reply{num: value}, nil
+	}
+	return reply{}, errReply
+}
+
+// boundedConn fails a reply that begins with a length far above maxValue, because
+// go-redis would allocate that much.
+type boundedConn struct {
+	net.Conn
+	atReply bool // the next byte is the first of a reply
+}
+
+var hugeLength = regexp.MustCompile(`^[$*]\d{9}`)
+
+func (c *boundedConn) Write(p []byte) (int, error) {
+	c.atReply = true
+	return c.Conn.Write(p)
+}
+
+func (c *boundedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.atReply && hugeLength.Match(p[:n]) {
+		return 0, errReply
+	}
+	c.atReply = false
+	return n, err
 }
 
 // explain adds what to do to errors that say it not themselves.
@@ -95,13 +154,12 @@ func explain(err error, addr string) error {
 		return why
 	}
 	var op *net.OpError
-	var e *redisError
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &e) && e.kind() == "NOAUTH":
+	case errorKind(err) == "NOAUTH":
 		return errors.New("the cluster asks for a password: set SHARDKV_PASSWORD")
-	case errors.As(err, &e):
+	case errorKind(err) != "":
 		return err
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted; a write may have been done")
@@ -112,73 +170,4 @@ func explain(err error, addr string) error {
 	default:
 		return fmt.Errorf("the connection to %s was lost (%w); a write may have been done", addr, err)
 	}
-}
-
-func exchange(w io.Writer, r *bufio.Reader, args []string) (reply, error) {
-	var b []byte
-	b = fmt.Appendf(b, "*%d\r\n", len(args))
-	for _, a := range args {
-		b = fmt.Appendf(b, "$%d\r\n", len(a))
-		b = append(append(b, a...), "\r\n"...)
-	}
-	if _, err := w.Write(b); err != nil {
-		return reply{}, err
-	}
-	return readReply(r)
-}
-
-var errReply = errors.New("not an answer of the Redis protocol")
-
-// readReply reads a status, an error, an integer or a string: the commands here
-// have no other replies.
-func readReply(r *bufio.Reader) (reply, error) {
-	line, err := readLine(r)
-	if err != nil {
-		return reply{}, err
-	}
-	if line == "" {
-		return reply{}, errReply
-	}
-	switch text := line[1:]; line[0] {
-	case '+':
-		return reply{data: []byte(text)}, nil
-	case '-':
-		return reply{}, &redisError{text}
-	case ':':
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			return reply{}, errReply
-		}
-		return reply{num: n}, nil
-	case '$':
-		n, err := strconv.Atoi(text)
-		if err != nil || n < -1 || n > maxBulk {
-			return reply{}, errReply
-		}
-		if n == -1 {
-			return reply{}, nil
-		}
-		data := make([]byte, n+2)
-		if _, err := io.ReadFull(r, data); err != nil {
-			return reply{}, err
-		}
-		if string(data[n:]) != "\r\n" {
-			return reply{}, errReply
-		}
-		return reply{data: data[:n]}, nil
-	}
-	return reply{}, errReply
-}
-
-// readLine refuses a line that is longer than the buffer of r.
-func readLine(r *bufio.Reader) (string, error) {
-	line, err := r.ReadSlice('\n')
-	if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-		return "", err
-	}
-	text, ok := strings.CutSuffix(string(line), "\r\n")
-	if !ok {
-		return "", errReply
-	}
-	return text, nil
 }
