@@ -2,10 +2,11 @@ package promise
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 // The families of plans: who lists whom, and what may be lost.
@@ -107,14 +108,7 @@ func (w *world) lines() string {
 // faults are over. SHARDKV_SIM_SEEDS sets the number of seeds.
 func TestSimulation(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(2400)
-	if text := os.Getenv("SHARDKV_SIM_SEEDS"); text != "" {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seeds = n
-	}
+	seeds := uint64(testsize.SimSeeds(t, 400, 2400).Least)
 	var formed, crashed, wiped, dead, operated int
 	for seed := range seeds {
 		p := families[seed%uint64(len(families))]
@@ -162,6 +156,9 @@ func TestMutants(t *testing.T) {
 	}
 	const seeds = 400
 	for _, m := range mutants {
+		if m.directed && !testsize.Long() {
+			continue
+		}
 		harmed, none := 0, 0
 		for seed := range uint64(seeds) {
 			p := m.world
@@ -170,6 +167,9 @@ func TestMutants(t *testing.T) {
 				harmed++
 			} else if fault != "" {
 				none++
+			}
+			if !testsize.Long() && harmed+none > 0 {
+				break
 			}
 		}
 		t.Logf("%-28s two clusters in %d, none in %d of %d seeds", m.name, harmed, none, seeds)

@@ -2,12 +2,12 @@ package sim
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"shardkv/group/machine"
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/migrate"
 )
 
@@ -20,7 +20,7 @@ type backupRun struct {
 	open    int // requests without an answer
 	parts   []*backupPart
 	floors  []int // of the list keys when the last raise was answered
-	covered *backupCoverage
+	covered testsize.Reached
 }
 
 type backupPart struct {
@@ -31,22 +31,21 @@ type backupPart struct {
 	confirmed bool
 }
 
-type backupCoverage struct{ whole, partial, moved, frozen atomic.Int64 }
-
 // TestBackups takes cuts amid all faults and moves. Every pin precedes the last answer
 // to a raise, so a cut is consistent if it has all that was acknowledged by then.
 func TestBackups(t *testing.T) {
-	var covered backupCoverage
-	each(seeds(t, 400), func(seed int) {
+	want := []string{"whole cuts", "partial cuts", "cuts lost to a move", "frozen copies"}
+	explore(t, testsize.SimSeeds(t, 30, 400), want, func(seed uint64) testsize.Reached {
 		if t.Failed() {
-			return
+			return nil
 		}
-		w := newWorld(uint64(seed), migrate.None, sound)
+		covered := testsize.Reached{}
+		w := newWorld(seed, migrate.None, sound)
 		run := &backupRun{}
 		for i := 0; i < steps && w.verdict == ""; i++ {
 			w.step()
 			if (run.open == 0 || w.order > run.began+150) && w.chance(5) { // a slow one overlaps with the next
-				run = &backupRun{w: w, id: run.id + 1, began: w.order, covered: &covered}
+				run = &backupRun{w: w, id: run.id + 1, began: w.order, covered: covered}
 				run.raise()
 			}
 			if r := w.anyGroup().lead(); r != nil && r.m.Publish().Barrier() != 0 && w.chance(8) {
@@ -56,14 +55,8 @@ func TestBackups(t *testing.T) {
 		if w.verdict != "" {
 			t.Errorf("seed %d: %s", seed, w.verdict)
 		}
+		return covered
 	})
-	for name, n := range map[string]*atomic.Int64{
-		"whole cuts": &covered.whole, "partial cuts": &covered.partial, "cuts lost to a move": &covered.moved, "frozen copies": &covered.frozen,
-	} {
-		if t.Logf("%d %s", n.Load(), name); n.Load() == 0 {
-			t.Errorf("never reached: %s", name)
-		}
-	}
 }
 
 func (r *replica) changeBarrier(id uint64, raise bool, done func(machine.Result, bool)) {
@@ -129,17 +122,17 @@ func (b *backupRun) judge() {
 	cut, err := backup.Choose(shards, reports)
 	switch {
 	case err != nil:
-		b.covered.moved.Add(1)
+		b.covered["cuts lost to a move"]++
 	case len(cut.Missing) > 0:
-		b.covered.partial.Add(1)
+		b.covered["partial cuts"]++
 	default:
-		b.covered.whole.Add(1)
+		b.covered["whole cuts"]++
 	}
 	for i, src := range cut.Sources {
 		saved := b.restore(parts[i], src)
 		for _, s := range src.Shards {
 			if parts[i].Lifted.Copies[s].Status == migrate.BePulling {
-				b.covered.frozen.Add(1)
+				b.covered["frozen copies"]++
 			}
 			for n := int(s); n < len(b.floors); n += shards { // see newListKey
 				k := b.w.keys[n]

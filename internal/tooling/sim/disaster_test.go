@@ -2,12 +2,12 @@ package sim
 
 import (
 	"slices"
-	"sync"
 	"testing"
 
 	"shardkv/ctrler/placement"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 )
@@ -24,27 +24,16 @@ func TestDisasters(t *testing.T) {
 
 // runDisasters takes the deaths and cancellations in 1,000 steps, and what some seed must reach.
 func runDisasters(t *testing.T, deaths, cancels int, reach ...string) {
-	var mu sync.Mutex
-	sum := map[string]int{}
-	each(seeds(t, 120), func(seed int) {
+	explore(t, testsize.SimSeeds(t, 12, 120), reach, func(seed uint64) testsize.Reached {
 		if t.Failed() {
-			return
+			return nil
 		}
-		d := &disasters{world: newWorld(uint64(seed), migrate.None, sound), seen: map[string]int{}}
+		d := &disasters{world: newWorld(seed, migrate.None, sound), seen: map[string]int{}}
 		if d.run(deaths, cancels); d.verdict != "" {
 			t.Errorf("seed %d: %s", seed, d.verdict)
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		for what, n := range d.seen {
-			sum[what] += n
-		}
+		return d.seen
 	})
-	for _, what := range reach {
-		if t.Logf("%7d  %s", sum[what], what); sum[what] == 0 && !t.Failed() {
-			t.Errorf("never reached: %s", what)
-		}
-	}
 }
 
 // disasters is a world with dying groups, an operator, and the ctrler's repair loop.

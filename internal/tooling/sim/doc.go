@@ -9,7 +9,7 @@
 // broken, proves that they would notice.
 //
 // TestSeeds runs the product (SHARDKV_SIM_SEEDS=100000 for a long run) and says
-// which states were reached; TestMutants says how many seeds catch each mutant;
+// which states were reached; TestMutants with SHARDKV_TEST=long counts the seeds that catch each mutant;
 // TestTraces and TestScripts play the traces of those that seeds seldom meet;
 // TestSeed with SHARDKV_SIM_SEED=N shows what happened in one world that failed.
 // Mutants that are patches of the source (TestPatch*) need the build tag mutants.

@@ -29,7 +29,7 @@ func killPatchesIn(t *testing.T, pkg, test string, patches []patch) {
 	for _, p := range patches {
 		t.Run(p.name, func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", p.overlay(t), "-run", "^"+test+"$", pkg)
-			cmd.Env = append(os.Environ(), "SHARDKV_SIM_FAILFAST=1")
+			cmd.Env = append(os.Environ(), "SHARDKV_SIM_FAILFAST=1", "SHARDKV_TEST=long")
 			out, err := cmd.CombinedOutput()
 			verdict := regexp.MustCompile(".*(" + p.oracle + ").*").Find(out)
 			if err == nil || verdict == nil {

@@ -10,52 +10,53 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/migrate"
 )
 
 const steps = 1000
 
-func seeds(t *testing.T, usual int) int {
-	text := os.Getenv("SHARDKV_SIM_SEEDS")
-	if text == "" {
-		return usual
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("SHARDKV_SIM_SEEDS: %v", err)
-	}
-	return n
-}
-
 // TestSeeds runs the product in many worlds: no oracle may object, and every
 // state that matters must have been reached by some. SHARDKV_SIM_SEEDS=100000
 // makes it long (and wants -timeout 2h).
 func TestSeeds(t *testing.T) {
-	n := seeds(t, 2000)
-	var sum reached
-	var mu sync.Mutex
 	failFast := os.Getenv("SHARDKV_SIM_FAILFAST") != ""
-	each(n, func(seed int) {
+	explore(t, testsize.SimSeeds(t, 60, 2000), reachedNames[:], func(seed uint64) testsize.Reached {
 		if failFast && t.Failed() {
-			return
+			return nil
 		}
-		w := newWorld(uint64(seed), migrate.None, sound)
-		verdict := w.run(steps)
-		mu.Lock()
-		defer mu.Unlock()
-		if verdict != "" {
+		w := newWorld(seed, migrate.None, sound)
+		if verdict := w.run(steps); verdict != "" {
 			t.Errorf("seed %d: %s", seed, verdict)
 		}
+		counts := testsize.Reached{}
 		for i, count := range w.reached {
-			sum[i] += count
+			counts[reachedNames[i]] = count
 		}
+		return counts
 	})
-	t.Logf("%d seeds of %d steps", n, steps)
-	for i, count := range sum {
-		t.Logf("%9d  %s", count, reachedNames[i])
-		if count == 0 {
-			t.Errorf("never reached: %s", reachedNames[i])
+}
+
+// explore runs a world for each seed, and fails unless they have reached every state in want.
+func explore(t *testing.T, seeds testsize.Seeds, want []string, run func(seed uint64) testsize.Reached) {
+	var mu sync.Mutex
+	sum := testsize.Reached{}
+	add := func(seed int) {
+		counts := run(uint64(seed))
+		mu.Lock()
+		defer mu.Unlock()
+		for state, count := range counts {
+			sum[state] += count
 		}
+	}
+	each(seeds.Least, add)
+	seed := seeds.Least
+	for ; seed < seeds.Most && !sum.All(want) && !t.Failed(); seed++ {
+		add(seed)
+	}
+	t.Logf("%d seeds", seed)
+	if !t.Failed() {
+		sum.Require(t, want)
 	}
 }
 
@@ -93,7 +94,7 @@ func TestSeed(t *testing.T) {
 
 // A world is a function of its seed: a violation can be played again.
 func TestSameSeedSameWorld(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testsize.Pick[uint64](3, 10) {
 		var logs [2]string
 		for i := range logs {
 			w := newWorld(seed, migrate.None, sound)
@@ -108,11 +109,14 @@ func TestSameSeedSameWorld(t *testing.T) {
 }
 
 // TestMutants breaks each rule in turn and fails unless some seed, or the trace
-// that was written for it, notices. A long run tries more seeds and so says
-// more about the rare ones.
+// that was written for it, notices. The long form also counts the seeds that catch
+// it, and SHARDKV_SIM_SEEDS says more about the rare ones.
 func TestMutants(t *testing.T) {
-	usual := max(usualSeeds, seeds(t, 0)/50)
+	counted := max(testsize.Pick(0, usualSeeds), testsize.SimSeeds(t, 0, 0).Least/50)
 	for _, m := range mutants {
+		if counted == 0 && traced(m) {
+			continue
+		}
 		var caught, tried atomic.Int64
 		var first atomic.Pointer[string]
 		try := func(seed int) {
@@ -122,8 +126,8 @@ func TestMutants(t *testing.T) {
 				first.CompareAndSwap(nil, &verdict)
 			}
 		}
-		each(usual, try)
-		for seed := usual; seed < m.seeds && caught.Load() == 0; seed++ {
+		each(counted, try)
+		for seed := counted; seed < max(m.seeds, usualSeeds) && caught.Load() == 0; seed++ {
 			try(seed)
 		}
 		how := "survives"

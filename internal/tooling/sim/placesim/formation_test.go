@@ -7,6 +7,7 @@ import (
 
 	"shardkv/ctrler/promise"
 	"shardkv/internal/planner"
+	"shardkv/internal/tooling/testsize"
 )
 
 // founder is an automatic host before it has a cluster. All have the same gossip.join.
@@ -31,7 +32,7 @@ type formation struct {
 
 // Hosts start in any order, hear only some of each other, crash, and are wiped unless they are seeds.
 func TestFormation(t *testing.T) {
-	eachSeed(t, 100, []string{"one seed", "several seeds", "enough seeds", "formed under faults"}, func(r *trial) {
+	eachSeed(t, testsize.SimSeeds(t, 20, 100), []string{"one seed", "several seeds", "enough seeds", "formed under faults"}, func(r *trial) {
 		f, seeds := formation{trial: r}, []int{1, 1, 2, 3, 6}[r.rng.IntN(5)]
 		r.note([]string{"one seed", "several seeds", "enough seeds"}[min(seeds, 3)-1])
 		for i := range max(seeds, 3+r.rng.IntN(7)) {

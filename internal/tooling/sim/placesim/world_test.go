@@ -1,7 +1,6 @@
 package placesim
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,6 +12,7 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/planner"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 )
 
@@ -26,17 +26,13 @@ const (
 var timing = planner.Timing{ReplaceAfter: 10_000, Settle: 4000, Uneven: 8000, Rest: 20_000}
 
 // eachSeed runs worlds, and fails unless they have met everything in want.
-func eachSeed(t *testing.T, quick int, want []string, run func(*trial)) {
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SHARDKV_SIM_SEEDS"), strconv.Itoa(quick)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	reached := map[string]int{}
+func eachSeed(t *testing.T, seeds testsize.Seeds, want []string, run func(*trial)) {
+	reached := testsize.Reached{}
 	if seed, err := strconv.ParseUint(os.Getenv("SHARDKV_SIM_SEED"), 10, 64); err == nil {
 		run(&trial{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), reached: reached, show: true})
 		return
 	}
-	for seed := range uint64(seeds) {
+	for seed := range seeds.Until(func() bool { return reached.All(want) }) {
 		ok := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(&trial{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), reached: reached})
 		})
@@ -44,11 +40,7 @@ func eachSeed(t *testing.T, quick int, want []string, run func(*trial)) {
 			return
 		}
 	}
-	for _, name := range want {
-		if t.Logf("%7d %s", reached[name], name); reached[name] == 0 {
-			t.Errorf("never reached: %s", name)
-		}
-	}
+	reached.Require(t, want)
 }
 
 // trial is one seed's dice, clock and log.
@@ -75,7 +67,7 @@ func (r *trial) fail(format string, args ...any) {
 }
 
 func TestSeeds(t *testing.T) {
-	eachSeed(t, 24, []string{
+	eachSeed(t, testsize.SimSeeds(t, 4, 24), []string{
 		"join", "crash", "death", "wipe", "partition", "zone outage", "conversion", "count change", "pause",
 		"drain", "drain refused", "drained", "group created", "group retired", "shards moved", "moved for load",
 		"swap", "swap interrupted", "handover", "replica deleted", "replica reopened",

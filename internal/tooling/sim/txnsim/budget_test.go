@@ -8,6 +8,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 )
@@ -15,8 +16,9 @@ import (
 // TestEntryBudget has other commands use up the budget of many entries. A deferred command runs
 // as a transaction, as a router has it, and a throttled Apply must keep its locks.
 func TestEntryBudget(t *testing.T) {
-	reached := map[string]int{}
-	for seed := uint64(0); seed < 2 || seed < 20 && reached["apply throttled"] == 0; seed++ {
+	want := []string{"plain write deferred", "deferred write committed", "apply throttled"}
+	seeds := testsize.Seeds{Least: testsize.Pick(1, 2), Most: 20}
+	explore(t, seeds, want, func(seed uint64, reached map[string]int) {
 		w := newWorld(t, seed, reached)
 		for _, g := range w.groups {
 			g.commit(machine.EncodeUpgrade(0, version.V3))
@@ -31,12 +33,7 @@ func TestEntryBudget(t *testing.T) {
 		}
 		w.crowded = false
 		w.settle()
-	}
-	for _, name := range []string{"plain write deferred", "deferred write committed", "apply throttled"} {
-		if t.Logf("%7d %s", reached[name], name); reached[name] == 0 {
-			t.Errorf("never reached: %s", name)
-		}
-	}
+	})
 }
 
 var ballastShard = shard.Of([]byte("queue"), shards)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 )
 
@@ -12,8 +13,9 @@ import (
 // unless that commits or is in doubt. The oracle fails a refused chain that takes effect at
 // any later time, which would double its commands.
 func TestChains(t *testing.T) {
-	reached := map[string]int{}
-	for seed := range uint64(30) {
+	want := []string{"chain committed", "chain in doubt", "chain refused", "chain given up", "late step"}
+	seeds := testsize.Seeds{Least: testsize.Pick(5, 30), Most: 30}
+	explore(t, seeds, want, func(seed uint64, reached map[string]int) {
 		w := newWorld(t, seed, reached)
 		for range steps {
 			if len(w.processes) < 3 {
@@ -22,12 +24,7 @@ func TestChains(t *testing.T) {
 			w.step()
 		}
 		w.settle()
-	}
-	for _, name := range []string{"chain committed", "chain in doubt", "chain refused", "chain given up", "late step"} {
-		if t.Logf("%7d %s", reached[name], name); reached[name] == 0 {
-			t.Errorf("never reached: %s", name)
-		}
-	}
+	})
 }
 
 var errMember = errors.New("a member has passed a limit")

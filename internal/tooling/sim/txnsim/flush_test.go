@@ -17,8 +17,8 @@ import (
 // TestFlushes flushes shards among transactions and moves. Each world begins with keys of
 // cluster version 2, and its groups upgrade one by one.
 func TestFlushes(t *testing.T) {
-	reached := map[string]int{}
-	for seed := range uint64(seeds(t) / 5) {
+	want := []string{"flush", "flush locked", "flush repeated", "flushed rows stored", "keys counted", "keys not counted", "expired key not counted"}
+	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V2)
 		w.flushes = true
 		target := []version.Cluster{version.V3, version.V4}[seed%2]
@@ -46,12 +46,7 @@ func TestFlushes(t *testing.T) {
 		}
 		w.settle()
 		w.checkNothingFlushedLeft()
-	}
-	for _, name := range []string{"flush", "flush locked", "flush repeated", "flushed rows stored", "keys counted", "keys not counted", "expired key not counted"} {
-		if t.Logf("%7d %s", reached[name], name); reached[name] == 0 {
-			t.Errorf("never reached: %s", name)
-		}
-	}
+	})
 }
 
 // fill adds keys to the shard of a tag. Only a flush removes them.

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 )
@@ -39,7 +40,7 @@ const allEntries = -1
 
 // tornByLosses describes the first loss that tears a key, or returns "".
 func tornByLosses(t *testing.T, v version.Cluster, body []string) string {
-	for after := 1; ; after++ {
+	for after := 1; ; after += testsize.Pick(5, 1) {
 		for group := range groups {
 			for i, entries := range []int{1, 2, 3, 5, 8, 13, allEntries, allEntries} {
 				l := loss{after, group, entries, (after+i)%2 == 0}

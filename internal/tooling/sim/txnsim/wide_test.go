@@ -9,14 +9,18 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 )
 
 // TestWideBatches sends wide batches beside transactions, through moves, elections and late copies.
 // The oracle fails one that takes effect in part, twice, or after its refusal or its fence.
 func TestWideBatches(t *testing.T) {
-	reached := map[string]int{}
-	for seed := range uint64(seeds(t) / 5) {
+	want := []string{
+		"wide batch over several shards", "wide batch refused", "wide batch repeated",
+		"wide batch repeated at another group", "wide batch fenced", "late step",
+	}
+	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V4)
 		for range steps {
 			if len(w.processes) < 4 {
@@ -25,15 +29,13 @@ func TestWideBatches(t *testing.T) {
 			w.step()
 		}
 		w.settle()
-	}
-	wantReached(t, reached, "wide batch over several shards", "wide batch refused", "wide batch repeated",
-		"wide batch repeated at another group", "wide batch fenced", "late step")
+	})
 }
 
 // TestWideBatchLimits has wide batches meet the entry's budget and the limit of their replies after
 // their first write.
 func TestWideBatchLimits(t *testing.T) {
-	reached := map[string]int{}
+	reached := testsize.Reached{}
 	w := newWorldAt(t, 1, reached, version.V4)
 	w.faults = 60
 	w.addBallast()
@@ -52,16 +54,7 @@ func TestWideBatchLimits(t *testing.T) {
 	})
 	w.finishProcesses()
 	w.settle()
-	wantReached(t, reached, "over the budget", "replies too large")
-}
-
-func wantReached(t *testing.T, reached map[string]int, names ...string) {
-	for _, name := range names {
-		t.Logf("%7d %s", reached[name], name)
-		if reached[name] == 0 {
-			t.Errorf("never reached: %s", name)
-		}
-	}
+	reached.Require(t, []string{"over the budget", "replies too large"})
 }
 
 // wideBatches sends commands that seem to lie in one group, and after a refusal a transaction.

@@ -1,16 +1,14 @@
 package txnsim
 
 import (
-	"cmp"
 	"fmt"
 	"iter"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 )
@@ -21,19 +19,24 @@ const (
 	steps  = 1500
 )
 
-func seeds(t *testing.T) int {
-	n, err := strconv.Atoi(cmp.Or(os.Getenv("SHARDKV_SIM_SEEDS"), "100"))
-	if err != nil {
-		t.Fatal(err)
+// explore runs a world for each seed, and fails unless they have reached every state in want.
+func explore(t *testing.T, seeds testsize.Seeds, want []string, run func(seed uint64, reached map[string]int)) {
+	reached := testsize.Reached{}
+	for seed := range seeds.Until(func() bool { return reached.All(want) }) {
+		run(seed, reached)
 	}
-	return n
+	reached.Require(t, want)
+}
+
+func allSeeds(t *testing.T) testsize.Seeds { return testsize.SimSeeds(t, 15, 100) }
+
+// fewSeeds is a fifth of allSeeds, for worlds that concentrate on one feature.
+func fewSeeds(t *testing.T) testsize.Seeds {
+	all := allSeeds(t)
+	return testsize.Seeds{Least: all.Least / 5, Most: all.Most / 5}
 }
 
 func TestSeeds(t *testing.T) {
-	reached := map[string]int{}
-	for seed := range uint64(seeds(t)) {
-		newWorld(t, seed, reached).run()
-	}
 	want := []string{
 		"one-phase commit", "two-phase commit", "unlogged read", "commit in doubt", "late step", "watch changed", "watch held",
 		"plain write locked", "plain read locked", "locked key expired", "record moved", "record reloaded", "scan",
@@ -45,11 +48,7 @@ func TestSeeds(t *testing.T) {
 	for kind := range txn.Forget + 1 {
 		want = append(want, fmt.Sprint("coordinator lost at step ", kind), fmt.Sprint("leader lost at step ", kind))
 	}
-	for _, name := range want {
-		if t.Logf("%7d %s", reached[name], name); reached[name] == 0 {
-			t.Errorf("never reached: %s", name)
-		}
-	}
+	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) { newWorld(t, seed, reached).run() })
 }
 
 type world struct {
