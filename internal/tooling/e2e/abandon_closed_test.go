@@ -13,6 +13,7 @@ import (
 )
 
 func TestAbandonSparesClosedReplica(t *testing.T) {
+	skipIfShort(t)
 	w := newWreck(t, 2, 1)
 	n := w.Node("g2x")
 	w.kill("g2x")

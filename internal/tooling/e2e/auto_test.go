@@ -44,6 +44,7 @@ func wantLegal(t *testing.T, l *workload.Load) {
 // Three hosts with one file form a cluster, a fourth takes its share, and one of the
 // first is drained. A restart does not need the ctrler.
 func TestAutoGrowAndDrain(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	specs := harness.Automatic(4)
 	for i := range specs {
@@ -154,6 +155,8 @@ func awaitMasterLeads(t *testing.T, c *harness.Cluster, nodes []*harness.Node) (
 
 // However many hosts gossip.join names, those that start at once form one cluster.
 func TestAutoFormsOnce(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	for _, seeds := range []int{1, 3, 6} {
 		t.Run(fmt.Sprint(seeds, " seeds"), func(t *testing.T) {
 			specs := harness.Automatic(6)
@@ -176,6 +179,7 @@ func TestAutoFormsOnce(t *testing.T) {
 
 // Two of three hosts are lost for good, and two new ones take their place.
 func TestAutoRecoversFromOneHost(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3, MinGroups: 3, RebalanceAfter: "2s"}, harness.Automatic(5)...)
 	a := c.Nodes[0]
@@ -201,6 +205,7 @@ func TestAutoRecoversFromOneHost(t *testing.T) {
 // A cluster of release 0.2.0 is upgraded and converted host by host, before and after
 // it is finalized. The nodes that are up fail no command, and no replica is rebuilt.
 func TestAutoConvertsUpgradedCluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, unchanged := secondCluster(t, 1, 2, 3)
 	a, kept := c.Nodes[0], keepsReplicas(t, c)

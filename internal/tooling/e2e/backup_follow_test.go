@@ -44,6 +44,7 @@ func awaitListed(t *testing.T, n *harness.Node, dir string, oldest, newest int64
 }
 
 func TestFollowOutlivesFaults(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := startShape(t, 8, 3, 2, harness.Three(1, 2)...)
 	lost, n := c.Nodes[0], c.Nodes[1]

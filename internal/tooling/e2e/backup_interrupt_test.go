@@ -47,6 +47,7 @@ func disturbBackup(t *testing.T, n *harness.Node, path string, disturb func(kill
 }
 
 func TestBackupInterrupted(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := startShape(t, 4, 1, 1, harness.Three()[0], harness.Spec{Name: "b", Groups: []int{1}})
 	src, holder, dst, dir := c.Nodes[0], c.Nodes[1], emptyNode(t, 7, 1), t.TempDir()
@@ -107,6 +108,7 @@ func TestBackupInterrupted(t *testing.T) {
 
 // Collections of every type are interrupted between their records.
 func TestBackupResumesCollections(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	src, dir := emptyNode(t, 1, 1), t.TempDir()
 	pad := strings.Repeat("x", 300_000)
@@ -133,6 +135,7 @@ func TestBackupResumesCollections(t *testing.T) {
 // Nodes other than the one at --addr know of a backup and of an unfinished restore, also
 // after a restart.
 func TestBackupIsMonitored(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const metric = "shardkv_backup_last_success_timestamp_seconds"
 	c := startShape(t, 4, 1, 1, harness.Three(1)[0], harness.Spec{Name: "b"})

@@ -13,6 +13,7 @@ import (
 
 // Values at their limits, under longer names than they were written with.
 func TestWhateverWasStoredRestores(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	long := func(n int) string { return strings.Repeat("x", n) }
 	src := emptyNode(t, 4, 1, 2)

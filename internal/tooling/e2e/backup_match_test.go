@@ -31,6 +31,7 @@ func saveExpiring(t *testing.T, n *harness.Node, first string, writes ...string)
 }
 
 func TestMatchNeverDeletes(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	n := emptyNode(t, 4, 1, 2)
 	dir := saveExpiring(t, n, "string", "SET string old PX TTL", "SADD set old", "PEXPIRE set TTL", "SET absent old PX TTL", "SET lasting old")
@@ -48,6 +49,7 @@ func TestMatchNeverDeletes(t *testing.T) {
 }
 
 func TestMatchOfFieldsThatExpire(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	n := emptyNode(t, 4, 1)
 	dir := saveExpiring(t, n, "all", "HSET all a 1", "HPEXPIRE all TTL FIELDS 1 a", "HSET some a 1 b 2 c 3 latest 4",
@@ -66,6 +68,7 @@ func TestMatchOfFieldsThatExpire(t *testing.T) {
 }
 
 func TestClientsNoticeMatch(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	n, dir := emptyNode(t, 4, 1, 2), t.TempDir()
 	repliesTo(t, n, "MSET watched old cached old", "RPUSH queue job")
@@ -86,6 +89,7 @@ func TestClientsNoticeMatch(t *testing.T) {
 
 // At cluster version 2 a transaction has at most 4.5 MiB.
 func TestMatchOfLargeKey(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	src, dir := emptyNode(t, 4, 1), t.TempDir()
 	for i := range 60 {
@@ -125,6 +129,7 @@ func TestMatchOfLargeKey(t *testing.T) {
 
 // The command's node has no replica.
 func TestMatchOutlastsElection(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, n := threeAndGateway(t)
 	dir := t.TempDir()

@@ -34,6 +34,7 @@ func nextPoint(t *testing.T, points *pointtest.Points, keys int64) (point archiv
 }
 
 func TestPinsAcrossAMoveAndAnElection(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := startShape(t, 16, 3, 2, append(harness.Three(1, 2), harness.Spec{Name: "gateway"})...)
 	n := c.Node("gateway")
@@ -61,6 +62,7 @@ func TestPinsAcrossAMoveAndAnElection(t *testing.T) {
 }
 
 func TestPointsAreFullUntilFinalize(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	old := harness.Three(1)[0]
 	old.Bin = thirdRelease(t)

@@ -161,6 +161,7 @@ func TestBackupIsConsistentCut(t *testing.T) {
 }
 
 func TestBackupWithGroupDown(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const shards, keys = 8, 50
 	src := startShape(t, shards, 1, 2, harness.Three(1)[0], harness.Spec{Name: "b", Groups: []int{2}})

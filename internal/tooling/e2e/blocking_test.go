@@ -81,6 +81,7 @@ func threeAndGateway(t testing.TB) (*harness.Cluster, *harness.Node) {
 }
 
 func TestWaitersKeepTheirOrderThroughAMoveAndAKill(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, g := threeAndGateway(t)
 	var at api.Location
@@ -107,6 +108,7 @@ func TestWaitersKeepTheirOrderThroughAMoveAndAKill(t *testing.T) {
 }
 
 func TestWaitersEndWithTheirConnection(t *testing.T) {
+	skipIfShort(t)
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprint("TLS=", secure), func(t *testing.T) {
 			t.Parallel()

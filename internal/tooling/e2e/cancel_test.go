@@ -15,6 +15,7 @@ import (
 // TestCancelMove cancels a slow move under checked clients: between live groups, towards
 // a dead one, and from a dead one. At last a reload lifts the rate of a move under way.
 func TestCancelMove(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	specs := append(harness.Three(1), harness.Spec{Name: "x", Groups: []int{2}}, harness.Spec{Name: "y", Groups: []int{2}}, harness.Spec{Name: "z", Groups: []int{2}})
 	for i := range specs {

@@ -27,6 +27,7 @@ const (
 // increment is there once, all replicas are equal, and nothing moves 10 s after
 // the last change.
 func TestChurn(t *testing.T) {
+	skipIfShort(t)
 	c := three(t, 1, 2, 3)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -57,6 +57,7 @@ func restartWithClocks(t *testing.T, c *harness.Cluster, offset time.Duration, n
 }
 
 func TestShortClockJumps(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clockedCluster(t, 3, harness.Three(1, 2)...)
 	n := c.Nodes[2]
@@ -95,6 +96,7 @@ func TestShortClockJumps(t *testing.T) {
 }
 
 func TestLogTimeAhead(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clockedCluster(t, 1, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "proxy"})
 	n, dir := c.Nodes[1], filepath.Join(t.TempDir(), "backup")

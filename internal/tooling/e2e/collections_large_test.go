@@ -19,6 +19,7 @@ import (
 // Collections of release 0.2.0 gain their index. Their trimmed rows go although every node dies
 // in turn, and no backup shows them.
 func TestLargeCollectionsOfVersion2(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const size = 24_000
 	c, _ := secondCluster(t, 1)
@@ -73,6 +74,7 @@ func TestLargeCollectionsOfVersion2(t *testing.T) {
 // A paged reply shows one moment, whatever happens to its key and shard. If its view is lost,
 // the client sees a closed connection, never a wrong reply.
 func TestPagedReplyShowsOneMoment(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const items = 60 // more than the node and the sockets buffer
 	c := startShape(t, 1, 1, 1, harness.Spec{Name: "a", Ctrler: true}, harness.Spec{Name: "b", Groups: []int{1}}, harness.Spec{Name: "c", Groups: []int{2}})

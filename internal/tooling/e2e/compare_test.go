@@ -188,6 +188,7 @@ func logged(t *testing.T, n *harness.Node, pattern string) time.Time {
 // TestWrongReplica: a follower whose store lost a row is found, named and
 // rebuilt, and no client ever reads without it.
 func TestWrongReplica(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := compared(t)
 	wrong := others(c, leader(t, c, 1))[0]
@@ -210,6 +211,7 @@ func TestWrongReplica(t *testing.T) {
 // the third is back, the wrong one leads, answers nothing from then on, and is
 // rebuilt.
 func TestWrongLeader(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := compared(t)
 	a, b, wrong := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -270,6 +272,7 @@ func TestDamagedTableIsFound(t *testing.T) {
 // TestDamagedReplicaFile: a node that can read the ids neither of its group's
 // replica nor of its ctrler's goes on, says so, and has both rebuilt.
 func TestDamagedReplicaFile(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := compared(t)
 	n := others(c, leader(t, c, 1))[0]

@@ -18,6 +18,7 @@ import (
 // cluster: an id under which nothing was promised is made anew; a promise is not
 // given up, and log and status say what to do, which then helps.
 func TestDamagedBeforeItForms(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
 	n := c.Nodes[0]

@@ -23,6 +23,8 @@ const fewFiles = `ulimit -n 1024 && exec "$0" "$@"`
 
 // If this fails, idle connections take the descriptors that the replicas need.
 func TestFewDescriptors(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1, 2, 3)...)
 	for _, n := range c.Nodes {
 		must(t, n.StartUnder("sh", "-c", fewFiles))
@@ -33,6 +35,7 @@ func TestFewDescriptors(t *testing.T) {
 
 // The nodes of dev share one limit.
 func TestFewDescriptorsInDev(t *testing.T) {
+	skipIfShort(t)
 	bin, err := harness.Binary()
 	must(t, err)
 	port, err := harness.FreeRow("127.0.0.1", 4*devNodes, devPort)

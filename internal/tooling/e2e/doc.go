@@ -1,12 +1,14 @@
 // Package e2e holds the tests that start real processes (build tag e2e): what
 // a stranger would do to a cluster, and what must then hold.
 //
-// Each test has a short form, for every change, and a long one with
-// SHARDKV_E2E=long: more rounds and tighter bounds. That takes hours, so
+// Every change must pass the tests that run with -short, and a release all of them.
+//
+// SHARDKV_E2E=long gives each test more rounds and tighter bounds. That takes hours, so
 // give go test a -timeout. SHARDKV_E2E_ROUNDS is another number of rounds for
 // TestKillAll, SHARDKV_E2E_INCREMENTS of increments for TestIncrements. Without
 // SHARDKV_BIN the binary is built first. Histories that are not legal are saved
 // with -artifacts.
 //
-// Tests that mostly wait run in parallel; the others have the machine to themselves.
+// Tests that mostly wait run in parallel. Those that bound a time or a rate, or that
+// keep every core busy, have the machine to themselves.
 package e2e

@@ -42,6 +42,7 @@ func awaitFields(t testing.TB, n *harness.Node, key string, want int64) {
 }
 
 func TestFieldTimesSurviveCopiesAndBackups(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	src, dst := emptyNode(t, 16, 1, 2), emptyNode(t, 5, 1)
 	fillTimedFields(t, src, "first", 20_000, time.Now().Add(time.Hour)) // enough for a streamed copy

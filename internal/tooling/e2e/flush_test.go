@@ -14,6 +14,7 @@ import (
 // TestFlushAfterUpgrade counts and flushes keys of release 0.2.0. A node dies and shards move
 // right after the flush, while its rows are being deleted.
 func TestFlushAfterUpgrade(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const keys, typed = 20_000, 6 // writeAllTypes makes so many in each database
 	c, unchanged := secondCluster(t, 1, 2)

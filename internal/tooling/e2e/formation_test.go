@@ -17,6 +17,7 @@ import (
 // again with its data: every shard serves within 5 s of the last start, and
 // there is one cluster.
 func TestFormsInAnyOrder(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for round := range rounds(4, 100) {
 		rnd := rand.New(rand.NewPCG(uint64(round), 1))
@@ -66,6 +67,7 @@ func oneCluster(t *testing.T, c *harness.Cluster) string {
 
 // TestNineNodes forms three ctrlers and six nodes with one group each.
 func TestNineNodes(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var specs []harness.Spec
 	for i := range 9 {
@@ -89,6 +91,7 @@ func TestNineNodes(t *testing.T) {
 
 // TestNewAddresses restarts every host with another address and the same data.
 func TestNewAddresses(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1, 2)
 	id := oneCluster(t, c)
@@ -172,6 +175,7 @@ func fullVoters(ctx context.Context, n *harness.Node, want int) error {
 // TestTwoWiped deletes the data of two nodes of three: no new cluster, and no
 // write is accepted.
 func TestTwoWiped(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1)
 	id := oneCluster(t, c)

@@ -31,6 +31,7 @@ func wantCall(t *testing.T, n *harness.Node, name string, want int) {
 }
 
 func TestFunctionsOutliveFlushMoveRestartAndRestore(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, dst := startShape(t, 8, 3, 2, harness.Three(1, 2)...), emptyNode(t, 5, 1)
 	const last = 8

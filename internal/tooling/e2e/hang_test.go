@@ -23,6 +23,7 @@ const hangBound = 5 * time.Second
 // another leader within the bound, and the node is a full voter again once its disk
 // works.
 func TestHangingDisk(t *testing.T) {
+	skipIfShort(t)
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1, 2, 3)...)
 	for _, n := range c.Nodes {
 		ownDisk(t, n.Dir)

@@ -28,6 +28,7 @@ func wantMatch(t *testing.T, text string, patterns ...string) {
 
 // TestDeadGroupLeaves: taking a dead group out of the config does not hide the outage.
 func TestDeadGroupLeaves(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}}, harness.Spec{Name: "c"})
@@ -68,6 +69,7 @@ func TestDeadGroupLeaves(t *testing.T) {
 // TestUnprotectedNode: status names a node without a password, and browsers reach
 // that node only under its own names. Its group lacks a node, so it is not ready.
 func TestUnprotectedNode(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 2},
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}, Extra: "[client]\npassword = \"secret\"\n"},
@@ -100,6 +102,7 @@ func TestUnprotectedNode(t *testing.T) {
 // TestSizesOfAFreshShard moves 200 MB just after they were written, and restarts the
 // leaders of both groups on the way.
 func TestSizesOfAFreshShard(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const keys, valueSize = 4000, 50_000
 	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 1, GroupReplicas: 1},

@@ -48,6 +48,7 @@ type hostile struct {
 // every input gets its answer, and, in the long form, other clients, paced at
 // half of the full load, wait no more than twice as long.
 func TestHostileClients(t *testing.T) {
+	skipIfShort(t)
 	if !long() { // the short form compares no latencies, and mostly waits in awaitCut
 		t.Parallel()
 	}

@@ -78,6 +78,7 @@ func wantNotRemoved(t *testing.T, n *harness.Node, name, why string) {
 }
 
 func TestHostsGrowAndShrink(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := hostCluster(t, 1, "", "a", "b", "c")
 	a, added := c.Nodes[0], c.Nodes[1:]
@@ -100,6 +101,7 @@ func TestHostsGrowAndShrink(t *testing.T) {
 }
 
 func TestHostsReplaceAfter(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := hostCluster(t, 3, "1s", "a", "b", "c", "d")
 	a := c.Node("a")
@@ -115,6 +117,7 @@ func TestHostsReplaceAfter(t *testing.T) {
 }
 
 func TestHostsAllReplaced(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := hostCluster(t, 3, "never", "a", "b", "c", "d", "e", "f")
 	d := c.Node("d")
@@ -145,6 +148,7 @@ func TestHostsAllReplaced(t *testing.T) {
 }
 
 func TestHostsEmptyNodeLeaves(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := hostCluster(t, 3, "", "a", "b", "c")
 	a, n := c.Node("a"), c.Node("c")
@@ -158,6 +162,7 @@ func TestHostsEmptyNodeLeaves(t *testing.T) {
 }
 
 func TestHostsOfLeftGroupAreForgotten(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}})

@@ -22,6 +22,7 @@ import (
 // TestHotKeys: two hot keys of one group are named, followers answer their reads
 // without ever being stale, and the suggested move parts them.
 func TestHotKeys(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := startLiveShard(t, 16, append(harness.Three(1, 2), harness.Spec{Name: "g"})).c
 	n, keys := c.Node("g"), keysOnTwoShards(t, c.Node("g"), 1)

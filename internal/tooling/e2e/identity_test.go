@@ -35,6 +35,7 @@ func refused(t *testing.T, n *harness.Node, words ...string) {
 // TestIdentityConflicts starts nodes that must not get in; the members are
 // untouched throughout.
 func TestIdentityConflicts(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1)
 	l := startLoad(c, 4, "k")
@@ -124,6 +125,7 @@ func TestIdentityConflicts(t *testing.T) {
 // TestMemory holds a node with three groups to its bounds, idle and with a
 // million keys of 100 B.
 func TestMemory(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1, 2, 3)
 	for _, n := range c.Nodes {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestInfoCountsExpiringKeys(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	client := dial(t, three(t, 1, 2).Nodes[0])
 	pipe := client.Pipeline()

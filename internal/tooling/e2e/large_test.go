@@ -17,6 +17,7 @@ import (
 // TestLargeWritesLeaveOthersServed runs pipelines of commands whose cost depends on the data.
 // They must succeed in order, and so must every command of a client on the same shard.
 func TestLargeWritesLeaveOthersServed(t *testing.T) {
+	skipIfShort(t)
 	c := three(t, 1)
 	writer := dial(t, c.Nodes[0])
 	fill := func(name, key string, count int, item func(i int) []any) {
@@ -104,6 +105,7 @@ func TestLargeWritesLeaveOthersServed(t *testing.T) {
 
 // The outcomes are those of Redis 7.2 beyond maxmemory.
 func TestScriptsOnAShortDisk(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	n := emptyNode(t, 16, 1)
 	repliesTo(t, n, "RPUSH l 1 2 3 4 5")

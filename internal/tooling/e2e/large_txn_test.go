@@ -13,6 +13,7 @@ import (
 // TestLargeTransactionKilled kills a gateway before it commits a transaction in parts, and
 // with a list half applied. A backup taken at once must show the same outcome as the cluster.
 func TestLargeTransactionKilled(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const elements = 40
 	bin, err := harness.FailpointBinary()

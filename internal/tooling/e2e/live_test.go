@@ -182,6 +182,7 @@ func TestLiveMove(t *testing.T) {
 
 // TestLiveMoveOutrun moves a shard whose writers are faster than its copy.
 func TestLiveMoveOutrun(t *testing.T) {
+	skipIfShort(t)
 	s := startLiveShard(t, 4, harness.Three(1, 2))
 	s.fill(rounds(4, 64))
 	stops := []func() time.Duration{s.write("x", 900_000, 20), s.write("y", 900_000, 20), s.write("z", 100_000, 100)}

@@ -18,6 +18,14 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
+// skipIfShort leaves a test to the release check, which runs without -short.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs without -short")
+	}
+}
+
 // long says whether the tests run in their long form.
 func long() bool { return os.Getenv("SHARDKV_E2E") == "long" }
 

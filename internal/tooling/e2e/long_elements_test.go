@@ -13,6 +13,7 @@ import (
 
 // Elements that span several rows arrive whole after a move, a crash and a restore.
 func TestLongElementsAreCarried(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1, 2)
 	a := c.Nodes[0]

@@ -15,6 +15,7 @@ import (
 
 // Each MGET fits the memory of a request, and no two do together.
 func TestPipelineOfLargeReplies(t *testing.T) {
+	skipIfShort(t)
 	const values, oneGiB = 90, "[memory]\ntotal = \"1GiB\"\n"
 	c, err := harness.New(t.TempDir(), harness.Settings{Name: "replies", Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}, Extra: oneGiB},

@@ -34,6 +34,7 @@ func awaitLines(t *testing.T, n *harness.Node, problems, warnings []string) {
 }
 
 func TestReloadKeepsAuthentication(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 3, GroupReplicas: 3, Password: "hunter0"}, harness.Three(1)...)
 	must(t, c.Start())
@@ -71,6 +72,7 @@ func TestReloadKeepsAuthentication(t *testing.T) {
 
 // The container image's file asks for one voter.
 func TestThreeNodesWithOneVoter(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 1, GroupReplicas: 1}, harness.Three(1)...)
 	must(t, c.Start())
@@ -80,6 +82,7 @@ func TestThreeNodesWithOneVoter(t *testing.T) {
 }
 
 func TestRetireTheLastHostOfAGroup(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	specs := harness.Three(1)
 	for _, name := range []string{"d", "e", "f"} {

@@ -40,6 +40,7 @@ func nodesOf(c *harness.Cluster, gid int) (list []*harness.Node) {
 // and deletes its disks: nothing is lost and nothing is stuck. It comes back as
 // a new epoch of the group and joins again.
 func TestLeaveThenDelete(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, spread(2)...)
 	must(t, c.Start())
@@ -71,6 +72,7 @@ func TestLeaveThenDelete(t *testing.T) {
 // TestSizes moves shards of very different content: a large one, one of many
 // keys, values of the largest size, and nothing.
 func TestSizes(t *testing.T) {
+	skipIfShort(t)
 	c := newCluster(t, harness.Settings{Shards: 8, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1, 2)...)
 	must(t, c.Start())
 	must(t, c.AwaitServing(15*time.Second))

@@ -30,6 +30,7 @@ func byGroup(t *testing.T, n *harness.Node, groups int) map[int]string {
 // TestGroupDown stops one whole group: the keys of others are unaffected, those
 // of the group get a clear answer in time, and status says so within 2 s.
 func TestGroupDown(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, spread(2)...)
 	must(t, c.Start())
@@ -128,6 +129,7 @@ func takenBack(t *testing.T, c *harness.Cluster, ctl *harness.Node, key string) 
 // of the change are served, status says what waits for what, and all is done
 // soon after the donor is back.
 func TestDonorDown(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, spread(3)...)
 	must(t, c.Start())
@@ -171,6 +173,7 @@ func TestDonorDown(t *testing.T) {
 // TestCtrlerMajorityDown leaves one ctrler of three: data goes on, and changes
 // of the config get a clear error within 3 s.
 func TestCtrlerMajorityDown(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, spread(2)...)
 	must(t, c.Start())

@@ -14,6 +14,7 @@ import (
 )
 
 func TestPubSubWhileNodesStallAndRestart(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, g := threeAndGateway(t)
 	publisher, victim := dialRaw(t, g), c.Nodes[2]
@@ -49,6 +50,7 @@ func TestPubSubWhileNodesStallAndRestart(t *testing.T) {
 
 // The publisher holds leases that say "no subscriber" when each subscription is made.
 func TestPublishLeavesOutNodesWithoutSubscribers(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1)
 	a, b := c.Nodes[0], c.Nodes[1]

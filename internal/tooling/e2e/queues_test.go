@@ -36,6 +36,7 @@ func (c lineClient) do(format string, args ...any) any {
 }
 
 func TestQueues(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, g := threeAndGateway(t)
 	testQueues(t, c, g)

@@ -54,6 +54,7 @@ var doubt = regexp.MustCompile(`the change may (still be|have been) made`)
 // it is done has made one config of its own, with exactly what it asked for;
 // numbers have no gap and no config is nobody's; each that is refused says why.
 func TestRacingChanges(t *testing.T) {
+	skipIfShort(t)
 	c := three(t, 1, 2, 3)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -93,6 +93,7 @@ func get(t *testing.T, c *harness.Client) (int64, error) {
 // TestReadOnlyConnection: a READONLY connection is answered by the node itself,
 // never from a state older than the bound, whatever stands still.
 func TestReadOnlyConnection(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	specs := harness.Three(1)
 	for i := range specs {
@@ -324,6 +325,7 @@ func readerCutOff(t *testing.T, c *harness.Cluster) {
 // finds them, and they answer instead of sending it on. By default they show
 // every acknowledged write.
 func TestReadOnlyClusterClient(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3, Redirect: true}, harness.Three(1, 2, 3)...)
 	must(t, c.Start())

@@ -26,6 +26,7 @@ func reads(t *testing.T, n *harness.Node, way string) int64 {
 // reads over the replicas, every history stays linearizable while shards move and
 // leaders are killed and stopped, and a write is seen at once through any other node.
 func TestFollowerReads(t *testing.T) {
+	skipIfShort(t)
 	specs := harness.Three(1, 2)
 	for i := range specs {
 		specs[i].Extra = "[client]\nfollower_reads = true\n"

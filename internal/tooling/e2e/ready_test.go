@@ -15,6 +15,7 @@ import (
 // TestReadyWithoutAGroup: a load balancer that asks /readyz keeps its nodes when one group
 // of two is lost, and a node that starts then says what is missing.
 func TestReadyWithoutAGroup(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}}, harness.Spec{Name: "c"})

@@ -61,6 +61,7 @@ func awaitHealthy(t *testing.T, n *harness.Node) {
 // Replicas with files of a newer release stay stopped, while the same node
 // rebuilds a damaged one. With readable files they go on as the same servers.
 func TestNewerReplicaStaysStopped(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1, 2)
 	n := c.Nodes[0]
@@ -104,6 +105,7 @@ func TestNewerReplicaStaysStopped(t *testing.T) {
 // Two followers come back damaged while their leader, which was paused, still
 // believes that it leads. Neither gives up its files.
 func TestTwoDamagedReplicasKeepTheirFiles(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for gid, replica := range []string{"ctrler", "groups/1"} {
 		t.Run(replica, func(t *testing.T) {
@@ -144,6 +146,7 @@ func TestTwoDamagedReplicasKeepTheirFiles(t *testing.T) {
 // A second voter is lost while a replica is being rebuilt. Moving the quarantined
 // files back restores the majority.
 func TestQuarantinedReplicaIsRestored(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 3, JoinAll: true},
 		harness.Spec{Name: "ctl", Ctrler: true}, harness.Spec{Name: "a", Groups: []int{1}},

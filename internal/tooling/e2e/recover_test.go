@@ -95,6 +95,7 @@ func TestRecoverFromOneOfThreeHosts(t *testing.T) {
 // after that config's number was used again. The groups are recovered before the
 // ctrler, and the survivor crashes right after the commit point of one recovery.
 func TestOldMajorityIsFenced(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1, 2)
 	a, old := c.Nodes[0], c.Nodes[1:]
@@ -148,6 +149,7 @@ func TestOldMajorityIsFenced(t *testing.T) {
 // The surviving ctrler replica has missed a new group and two configs. Clients
 // work meanwhile.
 func TestStaleCtrlerAdoptsConfigs(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 1, JoinAll: true},
 		append(harness.Three(), harness.Spec{Name: "g1", Groups: []int{1}})...)
@@ -188,6 +190,7 @@ func TestStaleCtrlerAdoptsConfigs(t *testing.T) {
 
 // A group is recovered twice, through another node, while a move waits for it.
 func TestRecoverGroup(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 3},
 		harness.Spec{Name: "a", Ctrler: true, Groups: []int{2}}, harness.Spec{Name: "b", Groups: []int{1, 2}},

@@ -22,6 +22,8 @@ const password = "open sesame"
 // TestPasswordAndRedirect runs a cluster with a password whose nodes redirect:
 // nobody gets in without it, and a cluster-aware client works through moves.
 func TestPasswordAndRedirect(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3, Password: password, Redirect: true}, harness.Three(1, 2)...)
 	must(t, c.Start())
 	must(t, c.AwaitServing(3*formBound))
@@ -136,6 +138,7 @@ func count(rdb *redis.ClusterClient, client int, acked *[40]int64, stop <-chan s
 // TestGrow adds three nodes with a group of their own to a cluster at work:
 // the group forms, joins and takes its part of the shards by itself.
 func TestGrow(t *testing.T) {
+	skipIfShort(t)
 	for _, placement := range []string{"balanced", "ring"} {
 		t.Run(placement, func(t *testing.T) { grow(t, placement) })
 	}

@@ -142,6 +142,7 @@ func (w *wreck) check() {
 // Two groups die, and one is told to leave first. Afterwards its gid is used again,
 // by a node that comes back with its old data.
 func TestAbandonRunbook(t *testing.T) {
+	skipIfShort(t)
 	w := newWreck(t, 3, 1)
 	w.lose(slices.Concat(w.shardsOf(2), w.shardsOf(3))...)
 	if _, errs, status := w.ctl.CLI(time.Minute, "group", "abandon", "2", "--accept-data-loss"); status != 1 || !strings.Contains(errs, "has a leader") {
@@ -169,6 +170,7 @@ func TestAbandonRunbook(t *testing.T) {
 }
 
 func TestAbandonDuringMove(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for name, from := range map[string]int{"recipient": 1, "donor": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -186,6 +188,7 @@ func TestAbandonDuringMove(t *testing.T) {
 }
 
 func TestRecoverDuringMove(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for name, from := range map[string]int{"recipient": 1, "donor": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -204,6 +207,7 @@ func TestRecoverDuringMove(t *testing.T) {
 
 // The survivor has missed two whole moves, one in each direction.
 func TestRecoverBehindByMoves(t *testing.T) {
+	skipIfShort(t)
 	w := newWreck(t, 2, 3)
 	out, in := w.shardsOf(2)[0], w.shardsOf(1)[0]
 	w.caughtUp()

@@ -22,6 +22,7 @@ const (
 // round before it has arrived, while clients work on keys of that shard: every
 // history is legal, and all replicas are equal at the end.
 func TestThereAndBack(t *testing.T) {
+	skipIfShort(t)
 	c := three(t, 1, 2)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

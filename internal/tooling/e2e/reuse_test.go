@@ -13,6 +13,7 @@ import (
 
 // A host that has left is wiped and given other seeds, while the old nodes still list it.
 func TestReusedHost(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	settings := harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1, JoinAll: true}
 	old := newCluster(t, settings, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b"})
@@ -50,6 +51,7 @@ func TestReusedHost(t *testing.T) {
 
 // The only seed cannot find the cluster by itself, and is back before gossip calls it dead.
 func TestOnlySeedIsWiped(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
 	seed := c.Nodes[0]

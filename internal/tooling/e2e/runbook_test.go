@@ -64,6 +64,7 @@ func runPage(t *testing.T, n *harness.Node, name, heading string, pairs ...strin
 
 // TestAutoRunbook follows the sections on automatic roles, and tries the commands that they replace.
 func TestAutoRunbook(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Automatic(4)...)
 	must(t, c.Start())

@@ -17,6 +17,8 @@ import (
 // TestScanDuringMoves walks all keys with redis-cli on every node while groups
 // leave and join: each key that exists throughout is returned at least once.
 func TestScanDuringMoves(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	c := three(t, 1, 2, 3)
 	const keys = 2000
 	conn := &harness.Client{Addr: c.Nodes[0].Client}

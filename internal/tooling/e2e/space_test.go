@@ -30,6 +30,7 @@ func tableBytes(c *harness.Cluster) (bytes int64) {
 // If this fails, keys that were deleted or have expired keep their disk space for as long as
 // nothing else is written.
 func TestDeletedKeysFreeTheDisk(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const keys, size = 200, 500_000 // up to 32 MiB may stay
 	c := three(t, 1)

@@ -16,6 +16,7 @@ import (
 // Under systemd's SystemCallFilter=~@resources a call that changes scheduling
 // kills the process. Here strace refuses and records such calls.
 func TestNoSchedulingSyscalls(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const (
 		refused = "sched_setaffinity,sched_setscheduler,sched_setattr,sched_setparam,setpriority,ioprio_set"

@@ -41,6 +41,7 @@ func do(t *testing.T, n *harness.Node, args ...string) any {
 // meanwhile are answered once it goes on, and must not show what was
 // overwritten in the meantime.
 func TestPausedLeader(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1)
 	for round := range rounds(3, 30) {
@@ -118,6 +119,7 @@ func awaitGone(t *testing.T, n *harness.Node, key string, bound time.Duration) t
 // TestExpiry sees keys expire and wants them to stay away when their group's
 // leader is killed and when their shard moves, and others not to expire early.
 func TestExpiry(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1, 2)
 	group(t, c.Nodes[0], "leave", "2")
@@ -158,6 +160,7 @@ func TestExpiry(t *testing.T) {
 // status says so, no key expires early, and none lives again when the clock
 // comes back.
 func TestClockSkew(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	root := t.TempDir()
 	specs := harness.Three(1)

@@ -46,6 +46,7 @@ func issueFor(t *testing.T, c *harness.Cluster, node, host string, life time.Dur
 }
 
 func TestTLSPortsRefusePlainTextAndStalls(t *testing.T) {
+	skipIfShort(t)
 	_, n := secureNode(t)
 	const get, halfHello = "GET / HTTP/1.0\r\n\r\n", "\x16\x03\x01\x01\x00\x01"
 	replies := map[net.Conn]string{}
@@ -71,6 +72,7 @@ func TestTLSPortsRefusePlainTextAndStalls(t *testing.T) {
 }
 
 func TestTLSClientsRefuseBadCertificates(t *testing.T) {
+	skipIfShort(t)
 	c, n := secureNode(t)
 	roots, err := certs.ReadPool(c.CAFile())
 	must(t, err)
@@ -95,6 +97,7 @@ func TestTLSClientsRefuseBadCertificates(t *testing.T) {
 }
 
 func TestTLSReloadIsAllOrNothing(t *testing.T) {
+	skipIfShort(t)
 	c, n := secureNode(t)
 	must(t, certs.Write(c.Root, n.Name, issueFor(t, c, n.Name, n.Host, 72*time.Hour)))
 	must(t, n.Hangup())

@@ -145,6 +145,7 @@ func restartDrained(t *testing.T, c *harness.Cluster, n *harness.Node, k *strict
 }
 
 func TestTLSRotationByReload(t *testing.T) {
+	skipIfShort(t)
 	rollSecurity(t, securitySteps(t, gossipKeyOf("0")), func(t *testing.T, c *harness.Cluster, n *harness.Node, _ *strictClient) {
 		must(t, n.Reload())
 		awaitNoProblems(t, c)
@@ -152,7 +153,10 @@ func TestTLSRotationByReload(t *testing.T) {
 }
 
 // Restarts can also begin with unencrypted gossip.
-func TestTLSRotationByRestart(t *testing.T) { rollSecurity(t, securitySteps(t, ""), restartDrained) }
+func TestTLSRotationByRestart(t *testing.T) {
+	skipIfShort(t)
+	rollSecurity(t, securitySteps(t, ""), restartDrained)
+}
 
 func rollSecurity(t *testing.T, steps []securityStep, apply func(*testing.T, *harness.Cluster, *harness.Node, *strictClient)) {
 	t.Parallel()

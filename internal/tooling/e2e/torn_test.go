@@ -100,6 +100,7 @@ func loseDecision(t *testing.T, bin string) (*harness.Node, largeRename) {
 }
 
 func TestRenameStaysWholeWithoutItsDecision(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	a, r := loseDecision(t, thisRelease)
 	if out := cli(t, a, 1, "verify", "--timeout", "10s"); strings.Contains(out, "! torn") {
@@ -120,6 +121,7 @@ func TestRenameStaysWholeWithoutItsDecision(t *testing.T) {
 
 // The survivor of group 1 has stopped after the first parts, and group 2 has the decision.
 func TestRenameIsAbsentFromALaggingSurvivor(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	bin, err := harness.FailpointBinary()
 	must(t, err)
@@ -146,6 +148,7 @@ func TestRenameIsAbsentFromALaggingSurvivor(t *testing.T) {
 
 // Release 0.3.0 tears the key, and then hangs in an SPOP that stays in its log.
 func TestKeyTornByThirdRelease(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	a, r := loseDecision(t, releasedBinary(t, harness.ThirdRelease))
 	cli(t, a, 0, "group", "abandon", "2", acceptLoss)

@@ -41,6 +41,7 @@ func (c rawConn) invalidation() (key string) {
 
 // If this fails, rueidis with its defaults caches nothing, or keeps a value that another node has replaced.
 func TestClientCacheFollowsAKey(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, g := threeAndGateway(t)
 	var at api.Location
@@ -81,6 +82,7 @@ func TestClientCacheFollowsAKey(t *testing.T) {
 }
 
 func TestNoLoopHidesAClientsOwnWrites(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, g := threeAndGateway(t)
 	writer, receiver := dialTracking(t, g, "BCAST PREFIX {k} NOLOOP")

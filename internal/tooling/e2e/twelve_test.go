@@ -14,6 +14,7 @@ import (
 
 // Above eight nodes reports come through a relay, seconds late. Commands must not rely on them.
 func TestCommandsJustAfterTwelveNodesFormed(t *testing.T) {
+	skipIfShort(t)
 	var specs []harness.Spec
 	for i := range 12 {
 		spec := harness.Spec{Name: fmt.Sprintf("n%02d", i), Ctrler: i < 3}

@@ -107,6 +107,7 @@ func changeSpan(t *testing.T, n *harness.Node, verb, gid string) span {
 // no operation fails, and on the shards that do not move the 99th percentile
 // stays near that of the quiet cluster at the same pace.
 func TestUnaffected(t *testing.T) {
+	skipIfShort(t)
 	c := three(t, 1, 2, 3)
 	interval := halfLoad(c)
 	phase := time.Duration(rounds(8, 30)) * time.Second

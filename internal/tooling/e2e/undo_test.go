@@ -82,6 +82,7 @@ func TestUndoRunbook(t *testing.T) {
 }
 
 func TestRestoreOfPointResumes(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	src, dst, dir := emptyNode(t, 4, 1), emptyNode(t, 7, 1, 2), t.TempDir()
 	reads := []string{"DBSIZE", "LRANGE short 0 -1"}

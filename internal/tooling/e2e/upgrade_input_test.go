@@ -32,6 +32,7 @@ func addNumbered(t *testing.T, n *harness.Node, command, element string, count i
 
 // At version 2 a transaction must fit one log entry. Release 0.2.0 or 0.3.0 made each of these fit.
 func TestLargeTrimsInTransactionsBeforeFinalize(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	n := beforeFinalize(t, secondRelease(t))
 	for _, c := range []struct {
@@ -52,6 +53,7 @@ func TestLargeTrimsInTransactionsBeforeFinalize(t *testing.T) {
 }
 
 func TestRenameOnAShortDisk(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	n := emptyNode(t, 16, 1, 2)
 	addNumbered(t, n, "SADD a", "%d", 10_000)

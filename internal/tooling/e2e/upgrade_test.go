@@ -156,6 +156,8 @@ func wantRefusedBy(t *testing.T, c *harness.Cluster, old string) {
 // TestUpgradeRolling upgrades, rolls back and upgrades again, host by host,
 // under clients and with a move across each restart.
 func TestUpgradeRolling(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
 	const bulk = 100
 	c := releasedCluster(t, "", harness.Three(1, 2, 3)...)
 	a, kept := c.Nodes[0], keepsReplicas(t, c)
@@ -218,6 +220,7 @@ func TestUpgradeRolling(t *testing.T) {
 // TestUpgradeOpensOldData kills the first release in the middle of a move, with
 // writes that are in the log only.
 func TestUpgradeOpensOldData(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const bulk, expiring = 600, 200
 	c := releasedCluster(t, "[migration]\npull_rate = \"1MiB/s\"\n", harness.Three(1, 2)...)
@@ -272,6 +275,7 @@ func TestUpgradeOpensOldData(t *testing.T) {
 
 // TestUpgradeSnapshots has each release install a snapshot of the other.
 func TestUpgradeSnapshots(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for _, bins := range [][2]string{
 		{firstRelease(t), thisRelease}, {thisRelease, firstRelease(t)}, {secondRelease(t), thisRelease}, {thisRelease, secondRelease(t)},
@@ -300,6 +304,7 @@ func TestUpgradeSnapshots(t *testing.T) {
 
 // TestUpgradeWithout finalizes without a dead voter, which then comes back.
 func TestUpgradeWithout(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, append(harness.Three(1), harness.Spec{Name: "gateway"})...)
 	a, voter, gateway := c.Nodes[0], c.Nodes[2], c.Nodes[3]

@@ -52,6 +52,7 @@ func keepsReplies(t *testing.T, source *harness.Node, reads []string) func(*harn
 }
 
 func TestUpgradeRollingFromVersion2(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c, unchanged := secondCluster(t, 1, 2, 3)
 	rollAndFinalize(t, c, version.V2, unchanged)
@@ -122,6 +123,7 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, from version.Cluster, unc
 // TestUpgradeFinishesOpenIntents kills the cluster in the middle of a transaction, and has
 // the other release finish it.
 func TestUpgradeFinishesOpenIntents(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	failing, err := harness.FailpointBinary()
 	must(t, err)

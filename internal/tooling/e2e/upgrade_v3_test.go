@@ -60,6 +60,7 @@ func wantWritable(t *testing.T, n *harness.Node) {
 }
 
 func TestUpgradeRollingFromVersion3(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clusterOf(t, thirdRelease(t), 1, 2, 3)
 	a := c.Nodes[0]
@@ -70,6 +71,7 @@ func TestUpgradeRollingFromVersion3(t *testing.T) {
 // Release 0.3.0 raises a mixed cluster from version 2 to 3. This release then offers all of
 // version 3, and restores a backup of 0.3.0, without waiting for a later version.
 func TestUpgradeMixedClusterReachesVersion3(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := startShape(t, 16, 1, 2,
 		harness.Spec{Name: "old", Ctrler: true, Groups: []int{1}, Bin: secondRelease(t)},
