@@ -14,10 +14,16 @@ dev: ## a whole cluster in one process
 	go run . dev
 test: ## the tests that need only Go
 	go test ./...
-race: ## the concurrent packages under the race detector
-	.ci/run race
+test-long: ## the same with every seed and size
+	SHARDKV_TEST=long go test -count=1 -timeout 30m ./...
+race: ## the packages that start goroutines, under the race detector
+	go test -vet=off -race -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) \
+		./ctrler ./group ./group/internal/... ./internal/consensus/... ./internal/transport/... ./internal/backup/... \
+		./internal/pins ./internal/rediscopy ./internal/workers ./membership ./migrate/driver ./node/... ./store/...
 lint: ## gofmt, vet and staticcheck
 	.ci/run gofmt vet staticcheck
+lint-macos: ## vet for macOS
+	GOOS=darwin go vet ./...
 test-root: ## the tests that need a small file system or a real disk; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, Redis 8.8 and Valkey 9.1, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER and SHARDKV_VALKEY_SERVER
@@ -76,8 +82,8 @@ mutants: ## plant bugs as patches, which the simulators must catch
 	go test -tags mutants -count=1 -timeout 1h -run Patch ./internal/tooling/sim
 bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
-ci: ## everything that must pass; needs root
+ci: ## what each change must pass; needs root
 	.ci/run
-release-check: ## every fault test, mutant, application and way to install, or those in SUITES; needs root, takes hours
+release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test race lint lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
