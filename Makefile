@@ -19,7 +19,7 @@ test-long: ## the same with every seed and size
 race: ## the packages that start goroutines, under the race detector
 	go test -vet=off -race -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) \
 		./ctrler ./group ./group/internal/... ./internal/consensus/... ./internal/transport/... ./internal/backup/... \
-		./internal/pins ./internal/rediscopy ./internal/workers ./membership ./migrate/driver ./node/... ./store/...
+		./internal/base/pins ./internal/rediscopy ./internal/base/workers ./membership ./migrate/driver ./node/... ./store/...
 lint: ## gofmt, vet and staticcheck
 	.ci/run gofmt vet staticcheck
 lint-macos: ## vet for macOS

@@ -130,7 +130,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/glob", "internal/rdb", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/reconcile", "internal/layout", "internal/diskspace", "internal/settings", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest"}
+	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/settings", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest"}
 	for pkg := range graph {
 		if strings.HasPrefix(pkg, module+"internal/kv/") {
 			pure = append(pure, strings.TrimPrefix(pkg, module))

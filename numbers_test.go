@@ -22,7 +22,7 @@ import (
 // its constants move. A pattern matches "type.name", with an empty type for an untyped constant.
 var formats = []struct{ label, dir, pattern string }{
 	{"placement", "ctrler/placement", `\.(tag|row)[A-Z]`},
-	{"placement", "internal/layout", `\.Tag[A-Z]`},
+	{"placement", "internal/planner/layout", `\.Tag[A-Z]`},
 	{"placement", "internal/settings", `\.Tag[A-Z]`},
 	{"promise", "ctrler/promise", `^Kind\.`},
 	{"machine", "group/machine", `^(Kind|Code)\.|\.(\w+Row|stepVersion|wideVersion|chunkWithOther)$`},
@@ -53,7 +53,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"dict", "internal/kv/dict", `\.timeLen$`},
 	{"function", "node/internal/script/function", `\.formatVersion$`},
 	{"kv", "internal/kv", `^RestoreForm\.|\.(valueVersion|withOrigin|Databases|pageSubLen|TimedItemParts|Flush(Done|Locked|Behind|Parts)|Upkeep(Done|More|Busy))$`},
-	{"layout", "internal/layout", `Version$`},
+	{"layout", "internal/planner/layout", `Version$`},
 	{"machine", "group/machine", `\.((batch|batchReply|chunk|entry|record)Version|(prefix|hash|lane|time|id|offset|distance)Len)$`},
 	{"membership", "membership", `Version$|\.(supportsShift|addr(Name|4|6))$`},
 	{"migrate", "migrate", `\.(shardVersion|hasJournal|restartStep|flag[A-Z]\w+)$`},

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/consensus"
-	"shardkv/internal/failpoint"
 	"shardkv/internal/version"
 	"shardkv/store"
 )

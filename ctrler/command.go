@@ -9,7 +9,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 )

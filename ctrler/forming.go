@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"shardkv/ctrler/promise"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/consensus"
-	"shardkv/internal/failpoint"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"shardkv/ctrler/promise"
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 	"shardkv/store"
 )

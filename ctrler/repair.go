@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
 

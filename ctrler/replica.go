@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
-	"shardkv/internal/durable"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/store"
 )

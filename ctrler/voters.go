@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 // voters brings the ctrler's own membership to what is wanted, one change at a

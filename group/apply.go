@@ -7,9 +7,9 @@ import (
 
 	"shardkv/group/internal/publish"
 	"shardkv/group/machine"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/changes"
 	"shardkv/internal/consensus"
-	"shardkv/internal/failpoint"
 	"shardkv/migrate"
 	"shardkv/store"
 )

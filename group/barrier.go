@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/pins"
 	"shardkv/internal/consensus"
-	"shardkv/internal/pins"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/store"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"shardkv/group/internal/consistency"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"shardkv/group/internal/leader"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/version"
 )
 

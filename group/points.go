@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/consensus"
-	"shardkv/internal/failpoint"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )

@@ -9,10 +9,10 @@ import (
 	"shardkv/group/internal/admission"
 	"shardkv/group/internal/proposal"
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 // versionEvery is how often a leader compares its log's version with its node's.

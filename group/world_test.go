@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
 

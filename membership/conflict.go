@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // A process ends itself over a conflict only if it is the newcomer: it is not

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // settleNow spares the tests the wait.

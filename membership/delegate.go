@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // delegate receives the library's callbacks. Each runs under the library's lock.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"net/netip"
 
-	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/wire"
 )
 

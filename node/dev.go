@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/api"
 	"shardkv/node/config"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"shardkv/internal/fairshare"
+	"shardkv/internal/base/fairshare"
 	"shardkv/node/config"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/local/memplan"

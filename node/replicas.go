@@ -8,7 +8,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate/driver"

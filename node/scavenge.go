@@ -6,7 +6,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"shardkv/group"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 	"shardkv/membership"
 	"shardkv/node/internal/local/datadir"
 )

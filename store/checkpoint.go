@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/version"
 	"shardkv/store/internal/lsm"
 )

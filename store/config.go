@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"shardkv/internal/fairshare"
+	"shardkv/internal/base/fairshare"
 	"shardkv/store/internal/lsm"
 	"shardkv/store/internal/sstable"
 )

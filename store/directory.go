@@ -10,7 +10,7 @@ import (
 	"sync"
 	"syscall"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 )
 
 // The directory of a store holds one subdirectory per generation of rows and

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"testing"
 
-	"shardkv/internal/export"
+	"shardkv/internal/base/export"
 )
 
 // previewed is an export.Writer that calls between after the preview.

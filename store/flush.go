@@ -3,7 +3,7 @@ package store
 import (
 	"time"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/memtable"
 )

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/store/internal/storetest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/store/internal/lsm"
 	"shardkv/store/internal/sstable"
 	"shardkv/store/internal/storetest"

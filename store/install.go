@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/store/internal/fault"

@@ -3,7 +3,7 @@ package store
 import (
 	"cmp"
 
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/lsm"
 	"shardkv/store/internal/memtable"

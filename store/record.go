@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/store/internal/fault"

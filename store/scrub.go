@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

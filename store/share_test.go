@@ -3,7 +3,7 @@ package store
 import (
 	"testing"
 
-	"shardkv/internal/fairshare"
+	"shardkv/internal/base/fairshare"
 )
 
 func TestMemtableKeepsToItsShare(t *testing.T) {

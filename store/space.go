@@ -3,7 +3,7 @@ package store
 import (
 	"time"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/store/internal/fault"
 )
 

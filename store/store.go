@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/lsm"

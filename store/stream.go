@@ -9,7 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"shardkv/internal/export"
+	"shardkv/internal/base/export"
 	"shardkv/internal/wire"
 )
 

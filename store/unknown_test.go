@@ -17,7 +17,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 	"shardkv/store/internal/lsm"
 )

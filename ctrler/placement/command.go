@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"

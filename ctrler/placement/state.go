@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

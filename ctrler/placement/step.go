@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 )

@@ -9,7 +9,7 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/backup/archive"
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 
 	ucli "github.com/urfave/cli/v2"

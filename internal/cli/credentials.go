@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode"
 
-	"shardkv/internal/certs"
+	"shardkv/internal/transport/certs"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v2"

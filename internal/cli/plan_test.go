@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v2"

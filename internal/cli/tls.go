@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode"
 
-	"shardkv/internal/certs"
+	"shardkv/internal/transport/certs"
 	"shardkv/node/config"
 
 	ucli "github.com/urfave/cli/v2"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/base/fairshare"
 	"shardkv/internal/consensus/raftnet"
-	"shardkv/internal/fairshare"
 )
 
 // gatedMachine applies no command until its gate is closed.

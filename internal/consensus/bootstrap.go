@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 )
 
 // Bootstrap writes exactly this configuration as the first of the group. Every

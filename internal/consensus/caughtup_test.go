@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 )
 
 func TestCaughtUpCountsBytes(t *testing.T) {

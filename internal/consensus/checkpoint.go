@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus/snapshot"
-	"shardkv/internal/wake"
 )
 
 // maxQuiet is how many times IdleSnapshot a trickle of entries may put off a

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/fairshare"
+	"shardkv/internal/base/fairshare"
 )
 
 // If this fails, checkpoints under a moderate load take three times as long as they need, or a heavy

@@ -9,9 +9,9 @@ import (
 	"net"
 	"time"
 
+	"shardkv/internal/base/failpoint"
+	"shardkv/internal/base/fairshare"
 	"shardkv/internal/consensus/raftnet"
-	"shardkv/internal/failpoint"
-	"shardkv/internal/fairshare"
 	"shardkv/internal/version"
 )
 

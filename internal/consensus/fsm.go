@@ -11,12 +11,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/base/export"
+	"shardkv/internal/base/fairshare"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus/raftlog"
 	"shardkv/internal/consensus/snapshot"
-	"shardkv/internal/export"
-	"shardkv/internal/fairshare"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 // writtenPart is how many bytes of rows count like one byte of entries: rows are

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 // drain bounds how long Close waits for proposals in flight: without a

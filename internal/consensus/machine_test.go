@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/export"
+	"shardkv/internal/base/export"
 )
 
 // disk is what of a machine outlives its process.

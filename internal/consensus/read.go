@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // reads gathers callers of ReadIndex: one probe runs at a time, and all who

@@ -11,11 +11,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/workers"
 	"shardkv/internal/consensus/raftlog"
 	"shardkv/internal/consensus/raftnet"
 	"shardkv/internal/consensus/snapshot"
-	"shardkv/internal/durable"
-	"shardkv/internal/workers"
 )
 
 // never is for the library's own timer of snapshots: checkpoint.go decides.

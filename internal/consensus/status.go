@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus/snapshot"
-	"shardkv/internal/wake"
 )
 
 // Status is a snapshot of a replica, for display and for reconciling.

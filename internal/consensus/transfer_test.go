@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // If this fails, a busy leader cannot hand over once its syncs outlast an election timeout.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/base/durable"
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/durable"
 	"shardkv/internal/version"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 )
 

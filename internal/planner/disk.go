@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"shardkv/internal/diskspace"
+	"shardkv/internal/planner/diskspace"
 	"shardkv/internal/version"
 )
 

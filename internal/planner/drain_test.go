@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 )
 
 func TestDrainWarnsOfALostZone(t *testing.T) {

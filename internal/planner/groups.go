@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 )
 

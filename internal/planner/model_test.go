@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/diskspace"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )

@@ -9,7 +9,7 @@ import (
 	"cmp"
 	"slices"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 )
 

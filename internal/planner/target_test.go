@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )

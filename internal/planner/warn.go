@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"shardkv/internal/diskspace"
+	"shardkv/internal/planner/diskspace"
 )
 
 // warn says what keeps hosts from holding their share.

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 )
 
 var (

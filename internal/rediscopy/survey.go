@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/certs"
 	"shardkv/internal/tooling/certtest"
+	"shardkv/internal/transport/certs"
 )
 
 // importWith runs an import, and calls midway after its first batch.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // accept takes connections until Close.

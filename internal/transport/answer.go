@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/workers"
 	"shardkv/internal/wire"
-	"shardkv/internal/workers"
 )
 
 // answerer is the serving side of one long-lived stream.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // outbox coalesces frames: while one message is being written the next ones

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"shardkv/internal/certs"
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/transport/certs"
 )
 
 // TLSMode is a step of the rolling switch to TLS. Nodes at adjacent steps can talk.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"shardkv/group/machine"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/migrate/pace"

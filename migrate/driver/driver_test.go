@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )

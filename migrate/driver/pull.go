@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"shardkv/group/machine"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
 

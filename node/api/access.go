@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"shardkv/internal/acl"
+	"shardkv/node/internal/acl"
 )
 
 // levels gives the access that each route needs, by its pattern. A route that is not

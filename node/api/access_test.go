@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/acl"
+	"shardkv/node/internal/acl"
 )
 
 func TestRoutesNeedTheirLevel(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 )
 
 // Cluster is what the API asks of a node. Implementations are safe for

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/net/netutil"
 
-	"shardkv/internal/acl"
+	"shardkv/node/internal/acl"
 )
 
 // Options is what an Endpoint, or Handler alone, needs.

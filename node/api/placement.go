@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 )
 
 const (

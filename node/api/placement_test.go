@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"shardkv/internal/acl"
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
+	"shardkv/node/internal/acl"
 )
 
 // steered counts the orders that reach it.

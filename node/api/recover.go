@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 )
 
 // RecoverBudget bounds the answer to a request to recover or abandon.

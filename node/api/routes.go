@@ -14,8 +14,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"shardkv/internal/acl"
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
+	"shardkv/node/internal/acl"
 )
 
 const (

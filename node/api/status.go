@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 )
 
 // Status is the whole cluster at a glance. Fields may be added; none is

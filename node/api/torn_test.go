@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"shardkv/internal/acl"
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
+	"shardkv/node/internal/acl"
 )
 
 func TestUsersSeeOnlyTheirTornKeys(t *testing.T) {

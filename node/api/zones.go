@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 )
 
 // fragileZones names the zones without which a Raft group has no majority.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"shardkv/internal/textfile"
+	"shardkv/internal/base/textfile"
 
 	"github.com/BurntSushi/toml"
 )

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"shardkv/internal/textfile"
+	"shardkv/internal/base/textfile"
 )
 
 // fileSuffix turns the key of a secret into the key of a file that holds it.

@@ -3,9 +3,9 @@ package peers
 import (
 	"context"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/peers/internal/calls"
 	"shardkv/node/peers/internal/topology"
 )

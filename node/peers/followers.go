@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"shardkv/group"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 // Followers returns how many followers of every group have logged the writes that were

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/node/peers/internal/topology"
 )

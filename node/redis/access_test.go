@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/acl"
+	"shardkv/node/internal/acl"
 )
 
 // testAccount has the password "pw-" and its name.

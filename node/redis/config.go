@@ -10,9 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/resp"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/changefeed"

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 )
 
 func linkedServers(t *testing.T, net *calltest.Network, users *acl.Table) (a, b *Server) {

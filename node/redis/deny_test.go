@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
 )
 

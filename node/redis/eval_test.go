@@ -5,10 +5,10 @@ import (
 	"errors"
 	"testing"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/coordinator"
 )
 

@@ -3,7 +3,7 @@ package redis
 import (
 	"testing"
 
-	"shardkv/internal/acl"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/pubsub"
 )
 

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/rdb"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 )
 
 func TestRestoreIsDecodedOnlyToBeExecuted(t *testing.T) {

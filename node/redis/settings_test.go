@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/acl"
+	"shardkv/node/internal/acl"
 )
 
 func TestStandaloneRefusesCluster(t *testing.T) {

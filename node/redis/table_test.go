@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
 	"shardkv/node/internal/command"

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/changefeed"
 )
 

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
 	"shardkv/node/router/internal/lanes"

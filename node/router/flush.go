@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/router/internal/delivery"
 	"shardkv/node/router/internal/lanes"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"shardkv/group/machine"
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 	"shardkv/store"
 )
 

@@ -3,7 +3,7 @@ package consistency
 import (
 	"time"
 
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 	"shardkv/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 	"shardkv/store"
 )
 

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/reconcile"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // maxSkew is how far a leader's wall clock may be from the lower median of its

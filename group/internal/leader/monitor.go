@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"shardkv/group/internal/admission"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"shardkv/group/internal/publish"
 	"shardkv/group/machine"
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

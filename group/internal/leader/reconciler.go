@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

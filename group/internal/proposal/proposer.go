@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/fairshare"
 	"shardkv/internal/consensus"
-	"shardkv/internal/fairshare"
 )
 
 // EntryMemory is what the entries under way may take, each as commands and encoded.

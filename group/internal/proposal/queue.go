@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/fairshare"
 	"shardkv/internal/consensus"
-	"shardkv/internal/fairshare"
 	"shardkv/internal/txn"
 )
 

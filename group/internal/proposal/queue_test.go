@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/fairshare"
 	"shardkv/internal/consensus"
-	"shardkv/internal/fairshare"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 )

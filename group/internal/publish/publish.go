@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/changes"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/migrate"
 )
 

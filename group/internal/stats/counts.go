@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/migrate"
 	"shardkv/store"
 )

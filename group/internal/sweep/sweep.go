@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/migrate"
 	"shardkv/store"
 )

@@ -10,7 +10,7 @@ import (
 	"errors"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

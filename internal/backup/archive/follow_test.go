@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // shortKeep makes chains of two points, and prunes with the seventh point.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"syscall"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"shardkv/internal/backup"
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 )
 

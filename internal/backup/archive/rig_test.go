@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 var errOutage = errors.New("outage")

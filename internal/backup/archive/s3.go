@@ -18,7 +18,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"gopkg.in/ini.v1"
 
-	"shardkv/internal/textfile"
+	"shardkv/internal/base/textfile"
 )
 
 // s3Settings reads the AWS environment variables and, for what they lack, the AWS files.

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 )
 
 // Storage holds the files of one backup, or of a series of restore points.

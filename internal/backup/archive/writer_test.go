@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 func TestRequestsDoNotGrowWithGroupsOrPoints(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/fairshare"
+	"shardkv/internal/base/fairshare"
 )
 
 // cache keeps the newest entries in memory, so that replication reads no file. raft.LogCache

@@ -14,7 +14,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/types"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/version"
 )
 

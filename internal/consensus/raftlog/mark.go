@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 )
 

@@ -14,8 +14,8 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 
-	"shardkv/internal/durable"
-	"shardkv/internal/fairshare"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/fairshare"
 )
 
 const logDir = "log"

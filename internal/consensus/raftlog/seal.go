@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 )
 

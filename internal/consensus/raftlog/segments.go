@@ -9,7 +9,7 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 )
 
 // segmentFiles is the file system under raft-wal. Its segments are zeroed in advance, so an

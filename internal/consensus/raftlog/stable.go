@@ -3,7 +3,7 @@ package raftlog
 import (
 	"fmt"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 )
 
 // Get implements raft.StableStore.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // When a leader's process dies, its host closes its connections and refuses new ones. Followers

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // Transport implements raft.Transport. It learns each follower's match index from its answers,

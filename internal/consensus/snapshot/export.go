@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/export"
+	"shardkv/internal/base/export"
 )
 
 // A receiver gives up on a silent sender, but a machine may yield nothing for long while it skips

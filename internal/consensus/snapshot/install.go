@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
 )
 
 var errNotReceived = errors.New("no snapshot is being received")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/diskspace"
+	"shardkv/internal/planner/diskspace"
 )
 
 // spaceCheckBytes is how much of a snapshot is read between two looks at the free space.

@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"shardkv/internal/base/durable"
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/durable"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )

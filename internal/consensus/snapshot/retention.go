@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/diskspace"
+	"shardkv/internal/planner/diskspace"
 )
 
 const (

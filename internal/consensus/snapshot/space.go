@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"shardkv/internal/diskspace"
+	"shardkv/internal/planner/diskspace"
 )
 
 // retryFactor is how many times as long as a copy took to run out of space the next one waits,

@@ -12,10 +12,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/export"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/durable"
-	"shardkv/internal/export"
-	"shardkv/internal/failpoint"
 )
 
 const (

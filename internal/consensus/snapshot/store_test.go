@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"shardkv/internal/base/export"
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/diskspace"
-	"shardkv/internal/export"
+	"shardkv/internal/planner/diskspace"
 )
 
 // rig is a Store over a real log. It is its own machine, whose state is an index in term 1.

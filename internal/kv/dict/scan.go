@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
 )

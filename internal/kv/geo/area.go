@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"shardkv/internal/libm"
+	"shardkv/internal/base/libm"
 )
 
 // Redis's figures for the earth, in meters.

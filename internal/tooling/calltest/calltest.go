@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 )
 
 // Fault is what happens to a call.

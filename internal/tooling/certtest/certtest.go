@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/certs"
+	"shardkv/internal/transport/certs"
 )
 
 // Lifetimes of certificates.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/tooling/chaos/history"
 	"shardkv/internal/tooling/chaos/load"
 	"shardkv/internal/tooling/harness"

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/chaos/history"
 	"shardkv/internal/tooling/chaos/load"

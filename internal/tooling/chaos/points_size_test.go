@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/diskspace"
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/planner/diskspace"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/tooling/pointtest"
 )

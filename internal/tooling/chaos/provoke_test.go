@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/tooling/chaos/netns"
 	"shardkv/internal/tooling/harness"
 )

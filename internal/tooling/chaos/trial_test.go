@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/tooling/harness"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 )
 
 // delays that a point may hold its goroutine up for: less than an election takes,

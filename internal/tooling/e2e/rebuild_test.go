@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/tooling/harness"
 )
 

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/certs"
 	"shardkv/internal/tooling/certtest"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/transport/certs"
 )
 
 // secureNode starts a cluster of one node with TLS on every port.

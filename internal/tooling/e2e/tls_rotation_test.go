@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/certs"
 	"shardkv/internal/tooling/certtest"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/transport/certs"
 )
 
 // securityStep is what every node's files say after one round of a rolling change.

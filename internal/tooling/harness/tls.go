@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"shardkv/internal/certs"
+	"shardkv/internal/transport/certs"
 )
 
 // authorities maps each address that speaks TLS to its CA file, so that clients

@@ -5,7 +5,7 @@ package sim
 import "testing"
 
 func TestPatchPlacement(t *testing.T) {
-	const hosts, dispose, ctrler = "internal/reconcile/hosts.go", "internal/layout/dispose.go", "ctrler/placement/layout.go"
+	const hosts, dispose, ctrler = "internal/planner/reconcile/hosts.go", "internal/planner/layout/dispose.go", "ctrler/placement/layout.go"
 	const target, schedule, choose = "internal/planner/target.go", "internal/planner/schedule.go", "internal/planner/choose.go"
 	t.Setenv("SHARDKV_SIM_SEEDS", "1000") // a run ends at its first violation
 	killPatchesIn(t, "./placesim", "TestSeeds", []patch{

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 // missPause spaces the attempts of a client that keeps finding nothing, as when a deposed

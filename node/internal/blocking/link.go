@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 // link keeps the registry of a group's leader in step with this node's tickets. It has

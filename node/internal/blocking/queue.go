@@ -5,9 +5,9 @@ import (
 	"sort"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 // Clients are woken one at a time, so that the oldest gets the first element. That takes a

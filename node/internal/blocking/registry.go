@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/peercall"
 )
 

@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	_ "shardkv/internal/kv/commands"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 var nodes = []string{"a", "b", "c"}

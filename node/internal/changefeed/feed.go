@@ -10,11 +10,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/peercall"
 )
 

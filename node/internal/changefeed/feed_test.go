@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 // rig is a group with one shard on the nodes a and b, and a listener at a third node.

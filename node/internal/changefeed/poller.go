@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

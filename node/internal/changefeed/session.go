@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 // session is the polling of all groups, from the first selection until none is left.

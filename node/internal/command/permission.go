@@ -3,8 +3,8 @@ package command
 import (
 	"strings"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
+	"shardkv/node/internal/acl"
 )
 
 // permission is what a command that the node answers itself asks of its user.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
 )

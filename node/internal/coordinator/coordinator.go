@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
 )
 

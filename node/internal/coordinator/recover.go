@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"context"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

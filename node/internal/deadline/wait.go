@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 const (

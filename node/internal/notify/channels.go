@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/node/internal/pubsub"
 )

@@ -12,12 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/changes"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/changefeed"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"

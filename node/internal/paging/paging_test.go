@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 )
 
 // counting is a source whose pages hold their number.

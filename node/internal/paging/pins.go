@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/pins"
 	"shardkv/internal/kv"
-	"shardkv/internal/pins"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub/interest"

@@ -3,7 +3,7 @@ package pubsub
 import (
 	"sync"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 )
 
 // Kind is a namespace of subscriptions. Its numbers are sent to other nodes.

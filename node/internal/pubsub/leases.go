@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub/interest"

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/pubsub/interest"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/peercall"
 )

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/peercall"
 )

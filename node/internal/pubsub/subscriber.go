@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // The limits on what a subscriber leaves unread are the defaults of Redis.

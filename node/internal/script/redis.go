@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"shardkv/internal/base/libm"
 	"shardkv/internal/kv"
-	"shardkv/internal/libm"
 	"shardkv/node/internal/script/lua"
 )
 

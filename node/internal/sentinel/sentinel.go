@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/peercall"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
-	"shardkv/internal/wake"
 )
 
 const (

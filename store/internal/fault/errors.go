@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 )
 

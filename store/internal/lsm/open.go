@@ -12,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/sstable"
 )

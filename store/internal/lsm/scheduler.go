@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/sstable"
 )

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/sstable"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 )
 
 // fileWriter writes a table file. It buffers until it knows whether the table

@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/bench/load"
-	"shardkv/internal/wake"
 )
 
 const (

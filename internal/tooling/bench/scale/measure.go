@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/wake"
 )
 
 // settle is the unmeasured time after the load starts and after it stops.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/diskspace"
-	"shardkv/internal/layout"
 	"shardkv/internal/planner"
+	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )

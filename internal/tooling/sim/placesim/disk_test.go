@@ -1,7 +1,7 @@
 package placesim
 
 import (
-	"shardkv/internal/diskspace"
+	"shardkv/internal/planner/diskspace"
 	"shardkv/internal/shard"
 )
 

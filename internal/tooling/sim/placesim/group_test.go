@@ -3,7 +3,7 @@ package placesim
 import (
 	"slices"
 
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 )
 

@@ -7,9 +7,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/membership"
 	"shardkv/node/internal/peercall"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/shard"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"syscall"
 
-	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/version"
 	"shardkv/node/config"
 )

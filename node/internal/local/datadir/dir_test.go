@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/node/config"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"shardkv/group"
-	"shardkv/internal/durable"
-	"shardkv/internal/wake"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/wake"
 	"shardkv/node/config"
 	"shardkv/store"
 )

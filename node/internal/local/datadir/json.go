@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 )
 

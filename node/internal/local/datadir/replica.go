@@ -11,8 +11,8 @@ import (
 
 	"shardkv/ctrler"
 	"shardkv/group"
-	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"

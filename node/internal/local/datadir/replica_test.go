@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"shardkv/group"
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )

@@ -3,7 +3,7 @@ package memplan
 import (
 	"cmp"
 
-	"shardkv/internal/fairshare"
+	"shardkv/internal/base/fairshare"
 	"shardkv/node/config"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/paging"

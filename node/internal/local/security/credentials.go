@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/internal/certs"
 	"shardkv/internal/transport"
+	"shardkv/internal/transport/certs"
 	"shardkv/node/config"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/certs"
 	"shardkv/internal/tooling/certtest"
+	"shardkv/internal/transport/certs"
 	"shardkv/node/config"
 )
 

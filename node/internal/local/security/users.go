@@ -4,8 +4,8 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"shardkv/internal/acl"
 	"shardkv/node/config"
+	"shardkv/node/internal/acl"
 )
 
 var levels = map[string]acl.Level{config.AccessRead: acl.Read, config.AccessWrite: acl.Write, config.AccessAdmin: acl.Admin}

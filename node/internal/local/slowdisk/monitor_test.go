@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 )
 
 const slower = 200 * time.Millisecond

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/config"

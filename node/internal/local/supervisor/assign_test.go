@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"shardkv/ctrler"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/node/config"
 	"shardkv/node/internal/local/datadir"

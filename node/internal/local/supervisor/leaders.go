@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

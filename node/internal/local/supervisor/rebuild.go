@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"shardkv/internal/base/durable"
 	"shardkv/internal/consensus"
-	"shardkv/internal/durable"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/store"

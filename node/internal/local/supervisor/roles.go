@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"shardkv/ctrler"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/local/datadir"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"shardkv/group"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/local/datadir"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"shardkv/ctrler"
 	"shardkv/group"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/config"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/peers"

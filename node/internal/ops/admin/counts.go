@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"shardkv/internal/adminapi"
 	"shardkv/internal/planner"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/api"

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/layout"
 	"shardkv/internal/planner"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"

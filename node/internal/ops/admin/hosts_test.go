@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"shardkv/internal/consensus"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/membership"
 	"shardkv/node/api"

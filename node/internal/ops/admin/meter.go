@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/layout"
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/planner/layout"
 	"shardkv/migrate"
 	"shardkv/node/api"
 	"shardkv/node/peers"

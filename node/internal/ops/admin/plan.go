@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"shardkv/internal/adminapi"
-	"shardkv/internal/layout"
 	"shardkv/internal/planner"
+	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"

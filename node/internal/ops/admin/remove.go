@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/api"
 )
 

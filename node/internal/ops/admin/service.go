@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"

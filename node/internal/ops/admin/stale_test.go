@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"shardkv/group"
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/peertest"
 	"shardkv/internal/version"

@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"shardkv/group"
-	"shardkv/internal/adminapi"
 	"shardkv/internal/kv"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"

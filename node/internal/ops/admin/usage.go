@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/durable"
 	"shardkv/internal/consensus"
-	"shardkv/internal/durable"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/internal/local/datadir"

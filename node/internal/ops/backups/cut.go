@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/api"
 )
 

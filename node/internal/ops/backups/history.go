@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"shardkv/internal/backup"
-	"shardkv/internal/durable"
+	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 	"shardkv/node/internal/peercall"
 )

@@ -9,7 +9,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/backup"
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/group/machine"
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 	"shardkv/internal/shard"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"shardkv/group"
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 )
 
 type countedRows struct {

@@ -15,7 +15,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/backup"
-	"shardkv/internal/pins"
+	"shardkv/internal/base/pins"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/api"

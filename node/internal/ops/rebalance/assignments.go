@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"shardkv/internal/consensus"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/supervisor"

@@ -7,9 +7,9 @@ import (
 
 	"shardkv/ctrler"
 	"shardkv/ctrler/placement"
-	"shardkv/internal/layout"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/planner"
-	"shardkv/internal/wake"
+	"shardkv/internal/planner/layout"
 	"shardkv/node/api"
 )
 

@@ -9,8 +9,8 @@ import (
 	"shardkv/ctrler"
 	"shardkv/ctrler/placement"
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/api"
 )
 

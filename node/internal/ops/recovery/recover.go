@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 	"shardkv/node/api"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/node/api"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/supervisor"

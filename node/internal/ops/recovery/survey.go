@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/peercall"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"shardkv/group/machine"
-	"shardkv/internal/adminapi"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 )

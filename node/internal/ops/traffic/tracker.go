@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/wire"
 )
 

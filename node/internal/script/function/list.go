@@ -1,7 +1,7 @@
 package function
 
 import (
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/node/internal/script"
 )

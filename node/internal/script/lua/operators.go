@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"shardkv/internal/libm"
+	"shardkv/internal/base/libm"
 )
 
 const maxMetaChain = 100 // of __index or __newindex

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"shardkv/internal/libm"
+	"shardkv/internal/base/libm"
 )
 
 // Value is a Lua value. Go's nil is Lua's, and Go's == is rawequal.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"shardkv/internal/libm"
+	"shardkv/internal/base/libm"
 	"shardkv/node/internal/script/lua"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"shardkv/internal/durable"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 )

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"shardkv/ctrler"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/internal/calls"
 	"shardkv/node/peers/internal/rpc"

@@ -10,7 +10,7 @@ import (
 
 	"shardkv/ctrler"
 	"shardkv/ctrler/placement"
-	"shardkv/internal/layout"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/internal/calls"
 	"shardkv/node/peers/internal/host"

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/membership"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/membership"
 	"shardkv/node/peers/internal/host"

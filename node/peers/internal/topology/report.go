@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/consensus"
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/migrate"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/internal/reconcile"
+	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/membership"
 	"shardkv/migrate"

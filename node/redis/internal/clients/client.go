@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/tracking"

@@ -9,9 +9,9 @@ import (
 	"math"
 	"strings"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/reply"

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/notify"

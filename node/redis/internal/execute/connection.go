@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"strings"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
+	"shardkv/node/internal/acl"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/introspect"
 	"shardkv/node/redis/internal/reply"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/node/redis/internal/reply"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"sync"
 
-	"shardkv/internal/acl"
 	"shardkv/internal/kv"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/reply"

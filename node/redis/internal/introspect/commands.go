@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/node/internal/command"
 	"shardkv/node/redis/internal/reply"

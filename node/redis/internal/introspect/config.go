@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"shardkv/internal/acl"
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/notify"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/reply"

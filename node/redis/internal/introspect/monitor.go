@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
-	"shardkv/internal/wake"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/peercall"

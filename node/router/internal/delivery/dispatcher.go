@@ -21,9 +21,9 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/workers"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/workers"
 	"shardkv/node/peers"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/wake"
+	"shardkv/internal/base/wake"
 )
 
 // The pause before a retry doubles from FirstPause to LongestPause.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 )
 
 const (

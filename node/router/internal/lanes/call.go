@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
 	"shardkv/node/router/internal/delivery"
 )

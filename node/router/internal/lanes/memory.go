@@ -8,9 +8,9 @@ import (
 
 	"shardkv/group"
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/wake"
 	"shardkv/node/internal/budget"
 	"shardkv/node/router/internal/delivery"
 )

@@ -8,9 +8,9 @@ import (
 
 	"shardkv/group"
 	"shardkv/group/machine"
+	"shardkv/internal/base/workers"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/workers"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"

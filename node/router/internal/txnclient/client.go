@@ -7,7 +7,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/group/machine"
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"

@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"shardkv/internal/textfile"
+	"shardkv/internal/base/textfile"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 )
 
 // WriteFile replaces the file at path, readable by its owner and group. The new

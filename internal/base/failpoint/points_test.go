@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/failpoint"
+	"shardkv/internal/base/failpoint"
 )
 
-const root = "../.."
+const root = "../../.."
 
 // TestListed holds the list to the source: each name once, and no other.
 func TestListed(t *testing.T) {

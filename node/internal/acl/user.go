@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/glob"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 )
 
