@@ -61,3 +61,31 @@ func TestManualLinks(t *testing.T) {
 		}
 	}
 }
+
+// If this fails, a newcomer looks for a folder that is gone, or finds no word about one.
+func TestArchitectureListsTheFolders(t *testing.T) {
+	var listed []string
+	row := regexp.MustCompile(`(?m)^\|[^|]*\|([^|]*)\|[^|]*\|$`)
+	folder := regexp.MustCompile("`([\\w/]+)`")
+	_, section, _ := strings.Cut(readText(t, "docs/architecture.md"), "## Find the code")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, cells := range row.FindAllStringSubmatch(section, -1) {
+		for _, m := range folder.FindAllStringSubmatch(cells[1], -1) {
+			listed = append(listed, m[1])
+			if _, err := os.Stat(m[1]); err != nil {
+				t.Errorf("docs/architecture.md lists %s, which does not exist", m[1])
+			}
+		}
+	}
+	for _, parent := range []string{"internal", "node/internal"} {
+		entries, err := os.ReadDir(parent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, entry := range entries {
+			if path := parent + "/" + entry.Name(); !slices.Contains(listed, path) {
+				t.Errorf("add %s to the table of folders in docs/architecture.md", path)
+			}
+		}
+	}
+}
