@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 )
 
 func (r *replica) fork() *replica { return &replica{rows{}.with(r.rows), r.state} }
@@ -33,12 +34,15 @@ func (r *replica) randomStep(t *testing.T, random *rand.Rand) Command {
 func TestRescueSimulation(t *testing.T) {
 	t.Parallel()
 	reached := map[string]int{}
-	for seed := range uint64(1500) {
+	want := []string{"refused", "dropped", "adopted", "gap", "repair"}
+	enough := func() bool { return !slices.ContainsFunc(want, func(what string) bool { return reached[what] < 20 }) }
+	seeds := testsize.Seeds{Least: testsize.Pick(200, 1500), Most: 1500}
+	for seed := range seeds.Until(enough) {
 		if simulateRescue(t, rand.New(rand.NewPCG(seed, 0)), reached); t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	for _, what := range []string{"refused", "dropped", "adopted", "gap", "repair"} {
+	for _, what := range want {
 		if reached[what] < 20 {
 			t.Errorf("%q happened %d times", what, reached[what])
 		}

@@ -10,6 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 )
@@ -90,7 +91,7 @@ func TestCollectionsSurviveMovesAndLeaveNoRows(t *testing.T) {
 		"SET K N", "DEL K", "PEXPIRE K N", "PERSIST K", "RENAME K K", "MOVE K 7", "COPY K K DB 0 REPLACE", "TYPE K",
 	}
 	keys, dbs := []string{"a", "b", ""}, []uint8{0, 7}
-	for seed := range uint64(30) {
+	for seed := range testsize.Pick[uint64](5, 30) {
 		s, random := newMovingShard(t), rand.New(rand.NewPCG(seed, 0))
 		step := func() {
 			words := strings.Fields(forms[random.IntN(len(forms))])

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 )
 
@@ -205,6 +206,9 @@ func (m *fieldModel) check() {
 // Ticks are rare here, so most commands meet expired fields that are still stored.
 func TestFieldsExpireAsInAModel(t *testing.T) {
 	for seed, names := range []int{3, 3, 3, 6, 6, 30, 30, 400} {
+		if !testsize.Long() && seed%3 != 0 {
+			continue
+		}
 		m := fieldModel{newFieldShard(t), rand.New(rand.NewPCG(uint64(seed), 0)), names, map[string]modelField{}}
 		for i := range 300 {
 			m.write()

@@ -11,6 +11,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 )
@@ -186,7 +187,8 @@ func (h *history) advanceIntent() {
 
 func TestEachPointEqualsAFullExport(t *testing.T) {
 	var flushes, intents int
-	for seed := range uint64(6) {
+	met := func() bool { return flushes > 0 && intents > 0 }
+	for seed := range (testsize.Seeds{Least: testsize.Pick(1, 6), Most: 6}).Until(met) {
 		h := &history{replica: newReplica(t), Rand: rand.New(rand.NewPCG(seed, 1))}
 		h.m.Step(&h.rows, machine.EncodeUpgrade(h.now, version.Latest))
 		var older *Pin
@@ -215,7 +217,7 @@ func TestEachPointEqualsAFullExport(t *testing.T) {
 			older, olderTally = &p, tally
 		}
 	}
-	if flushes == 0 || intents == 0 {
+	if !met() {
 		t.Errorf("the points met %d large flushes and %d keys of intents", flushes, intents)
 	}
 }

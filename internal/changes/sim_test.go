@@ -14,6 +14,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/sim"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/migrate"
 )
 
@@ -264,7 +265,7 @@ func (w *world) fault() {
 // If this fails, a leader change or a move loses, repeats or reorders a change, or empties all caches.
 func TestNothingIsLostThroughMovesAndLeaderChanges(t *testing.T) {
 	waits := 0
-	for seed := range uint64(100) {
+	for seed := range testsize.Pick[uint64](20, 100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed, changes.RingBytes)
 			w.finishMoves()
@@ -287,7 +288,7 @@ func TestNothingIsLostThroughMovesAndLeaderChanges(t *testing.T) {
 // If this fails, a client keeps a stale value after an overflow, a restart or a partition.
 func TestEveryLossIsFollowedByAGap(t *testing.T) {
 	losses := 0
-	for seed := range uint64(300) {
+	for seed := range testsize.Pick[uint64](30, 300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed, []int{512, changes.RingBytes}[seed%2])
 			w.run(w.IntN(200), false)

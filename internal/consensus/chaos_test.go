@@ -13,9 +13,10 @@ import (
 	"time"
 
 	"shardkv/internal/consensus/raftlog"
+	"shardkv/internal/tooling/testsize"
 )
 
-var chaosSeeds = flag.Int("chaos.seeds", 4, "seeds of TestChaos")
+var chaosSeeds = flag.Int("chaos.seeds", testsize.Pick(1, 4), "seeds of TestChaos")
 
 // chaos is one run: clients propose and read while nodes are cut off, killed,
 // restarted, checkpointed and fail.

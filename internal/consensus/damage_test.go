@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 // stopped is what a replica left behind: files, and what its machine had saved.
@@ -98,7 +100,7 @@ func (s stopped) open(w *world, name string, b []byte) (commands []string, term 
 func TestDamagedFilesOfReplica(t *testing.T) {
 	t.Parallel()
 	tries := 25 // of each file
-	if testing.Short() {
+	if testing.Short() || !testsize.Long() {
 		tries = 4
 	}
 	for _, killed := range []bool{false, true} {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
@@ -94,6 +95,9 @@ func twins(t *testing.T, rounds int, whole string, round func(r *rand.Rand, n in
 	}
 	discarded := 0
 	for n := range rounds {
+		if !testsize.Long() && n >= 4 && discarded >= 3 { // The callers have four kinds of round.
+			break
+		}
 		header, _ := plain.rows.Get(0, []byte("k"))
 		for _, line := range round(r, n, int(header.Len)+1) {
 			both(line)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 )
 
@@ -259,7 +260,7 @@ func everyCommand(r *rand.Rand) (commands []Command) {
 // A command that loops or panics on a torn key would stop every replica, also after a restart.
 func FuzzTornKey(f *testing.F) {
 	all := specimens(f)
-	for seed := range uint64(8 * len(all)) {
+	for seed := range uint64(testsize.Pick(1, 8) * len(all)) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 // A panic in a handler would stop every replica. Each command gets the words of its
@@ -23,7 +25,7 @@ func TestNoArgumentsBreakAHandler(t *testing.T) {
 	for s := range Specs() {
 		key := []byte(s.Doc.Group)
 		words := slices.Concat(odd, slices.Repeat(append(options.FindAll([]byte(s.Doc.Syntax), -1), key), 4))
-		for range 1000 {
+		for range testsize.Pick(50, 1000) {
 			args := [][]byte{[]byte(s.Name)}
 			for len(args) < max(s.Arity, -s.Arity) || s.Arity < 0 && random.IntN(5) < 3 {
 				args = append(args, words[random.IntN(len(words))])

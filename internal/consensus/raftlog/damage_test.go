@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/segment"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 var termKey = []byte("CurrentTerm")
@@ -42,6 +44,9 @@ func TestDamagedMeta(t *testing.T) {
 	for n := range whole {
 		try(fmt.Sprint("cut to ", n), whole[:n])
 		for bit := range 8 {
+			if !testsize.Long() && bit != n%8 {
+				continue
+			}
 			b := slices.Clone(whole)
 			b[n] ^= 1 << bit
 			try(fmt.Sprintf("bit %d of byte %d", bit, n), b)
@@ -104,14 +109,15 @@ func TestDamagedTail(t *testing.T) {
 	if b, err := os.ReadFile(path); err != nil || !bytes.Equal(b, whole) {
 		t.Errorf("the log was changed: %v", err)
 	}
-	for at := range ends[4] { // all but the last append
+	stride := testsize.Pick(7, 1)
+	for at := 0; at < ends[4]; at += stride { // all but the last append
 		b := slices.Clone(whole)
 		b[at] ^= 1 << (at % 8)
 		if _, _, damaged := tailDamage(b); !damaged {
 			t.Errorf("byte %d flipped: not noticed", at)
 		}
 	}
-	for at := ends[4]; at < ends[5]; at++ { // may as well be torn
+	for at := ends[4]; at < ends[5]; at += stride { // may as well be torn
 		b := slices.Clone(whole)
 		clear(b[at:])
 		if _, _, damaged := tailDamage(b); damaged {

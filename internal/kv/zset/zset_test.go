@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 )
 
 // uncompacted is a View of one collection that keeps every tombstone, and counts
@@ -76,7 +77,7 @@ func TestZSetTwin(t *testing.T) {
 	for _, scores := range []int{1, 5, 1000} {
 		u, r := &uncompacted{t: t}, rand.New(rand.NewPCG(41, uint64(scores)))
 		var want []scored
-		for range 1200 {
+		for range testsize.Pick(150, 1200) {
 			prefix := strings.Repeat("\xff", []int{0, minGapKey, maxSortedPrefix - 1, maxSortedPrefix}[r.IntN(4)])
 			e := scored{member: fmt.Append(nil, prefix, r.IntN(25)), score: float64(r.IntN(scores) - 2)}
 			if at := r.IntN(len(want) + 1); r.IntN(8) == 0 {
