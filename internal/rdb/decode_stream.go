@@ -100,6 +100,7 @@ func (s *streamDecoder) node() {
 		require(p.integer() == elements, "a stream's entry has a wrong length")
 		if flags&entryDeleted != 0 {
 			deleted--
+			s.expand(kv.RowOverhead + uint64(elements)*kv.ReplyOverhead) // It takes as long to read as a live one.
 		} else {
 			live--
 			s.entry(id)
@@ -120,6 +121,7 @@ func (s *streamDecoder) appendParts(parts [][]byte, p *packed, count int64, fiel
 		part := p.element()
 		size += uint64(len(part)) + kv.ReplyOverhead
 		if size > kv.MaxLongRow {
+			s.expand(kv.ReplyOverhead)
 			continue
 		}
 		s.holdItem(kept*partMemory + itemCopies*size)

@@ -42,7 +42,7 @@ type input struct {
 	left  uint64        // bytes, with those of chunk
 	next  func() []byte // returns a further chunk
 
-	expanded, maxExpanded uint64 // bytes that its compressed strings stand for; a limit of 0 is none
+	expanded, maxExpanded uint64 // see expand; a limit of 0 is none
 }
 
 func inputOf(p []byte) *input { return &input{chunk: p, left: uint64(len(p))} }
@@ -129,10 +129,7 @@ func (in *input) openString() *input {
 	case first == stringLZF:
 		compressed, size := in.length(), in.length()
 		content := decompress(in.section(compressed), size)
-		in.expanded += size
-		if in.maxExpanded != 0 && in.expanded > in.maxExpanded {
-			abortIf(ErrExpands)
-		}
+		in.expand(size)
 		return content
 	case first >= stringInt8 && first < stringLZF:
 		return inputOf(kv.IntText(in.signed(1 << (first - stringInt8))))
@@ -144,4 +141,12 @@ func (in *input) openString() *input {
 func (in *input) skipString() {
 	content := in.openString()
 	content.skip(content.left)
+}
+
+// expand counts work that the visitor cannot see, in bytes, and aborts at the limit.
+func (in *input) expand(bytes uint64) {
+	in.expanded += bytes
+	if in.maxExpanded != 0 && in.expanded > in.maxExpanded {
+		abortIf(ErrExpands)
+	}
 }
