@@ -12,9 +12,10 @@ import (
 // textOverflow is the reply to a substitute.
 const textOverflow = "ERR invalid expire time in 'pexpire' command"
 
-// substitute returns a command that fails without effect at every cluster version.
+// substitute returns a command that fails without effect at every cluster version. It names a key
+// of c, so that it belongs to the same shard.
 func substitute(c kv.Command) kv.Command {
-	return kv.Command{Op: kv.OpPExpire, DB: c.DB, Args: [][]byte{c.Args[0], strconv.AppendInt(nil, math.MaxInt64, 10)}}
+	return kv.Command{Op: kv.OpPExpire, DB: c.DB, Args: [][]byte{c.Keys()[0], strconv.AppendInt(nil, math.MaxInt64, 10)}}
 }
 
 // RefusedExpiries are the commands of one entry that kv.Clocks refuses.
