@@ -187,10 +187,9 @@ func (g gate) admitEval(db uint8, args [][]byte) (keys []kv.Key, err error) {
 		if !g.client.User().CanRead(name) {
 			return nil, acl.ErrKey
 		}
-		if len(name) > kv.MaxKey {
-			return nil, fmt.Errorf("ERR key exceeds maximum allowed size (%d bytes)", kv.MaxKey)
+		if len(name) <= kv.MaxKey { // A longer one names no key, but the script may use it as data.
+			keys = append(keys, kv.Key{DB: db, Name: string(name)})
 		}
-		keys = append(keys, kv.Key{DB: db, Name: string(name)})
 	}
 	return keys, nil
 }
