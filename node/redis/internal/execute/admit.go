@@ -226,7 +226,7 @@ var errNotJoined = kv.NewError(kv.Unavailable, "TRYAGAIN this node has not joine
 // tooOld returns a refusal that rests on the cluster version, unless that is not known.
 // A new or wiped node is at version 1 until it has met its cluster.
 func (g gate) tooOld(refusal error) error {
-	if g.config.Joined != nil && !g.config.Joined() {
+	if !g.config.hasJoined() {
 		return errNotJoined
 	}
 	return refusal

@@ -78,3 +78,6 @@ type ScanOptions struct {
 	DB   uint8
 	Type string // in lower case; "" = all
 }
+
+// hasJoined says whether ClusterVersion is that of the cluster, and not the 1 of a new or wiped node.
+func (c *Config) hasJoined() bool { return c.Joined == nil || c.Joined() }

@@ -76,6 +76,11 @@ func (s *scope) scan(args [][]byte) kv.Reply {
 		return refusal
 	}
 	config := s.conn.config
+	if !config.hasJoined() { // The cursor and the type depend on the cluster version, which any page tells.
+		if _, _, err := config.Scan(s.ctx, 0, ScanOptions{Count: 1}); err != nil {
+			return s.fail(err)
+		}
+	}
 	if a.keyType != "" && config.ClusterVersion() < version.V2 { // every key is a string
 		a.none, a.keyType = a.keyType != "string", ""
 	}
