@@ -21,14 +21,13 @@ func CutOff(t *peers.Table) error {
 	}
 	lost := 0
 	for gid := range t.Config.Groups {
-		leader, ok := majority(t, gid)
-		if !ok {
+		if !majority(t, gid) {
 			lost++
-		} else if leader.Deaf() {
+		} else if leader, ok := deafLeader(t, gid); ok {
 			return fmt.Errorf("this node is cut off from %s, which leads group %d", leader.Name, gid)
 		}
 	}
-	_, ctrler := majority(t, 0)
+	ctrler := majority(t, 0)
 	reached := len(t.Config.Groups) - lost
 	switch {
 	case reached > lost, lost == 0:
@@ -44,21 +43,34 @@ func CutOff(t *peers.Table) error {
 // AnyGroup says whether the node reaches a majority of some group in the config.
 func AnyGroup(t *peers.Table) bool {
 	for gid := range t.Config.Groups {
-		if _, ok := majority(t, gid); ok {
+		if majority(t, gid) {
 			return true
 		}
 	}
 	return false
 }
 
-// majority says whether most voters of a Raft group answer, and whom one of them follows.
-func majority(t *peers.Table, gid shard.GID) (leader peers.Node, ok bool) {
+// majority says whether most voters of a Raft group answer.
+func majority(t *peers.Table, gid shard.GID) bool {
+	return slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool {
+		heard, voters := answering(t, h)
+		return heard > voters/2
+	})
+}
+
+// deafLeader returns a leader that some replica follows and that does not answer this node.
+// Every replica counts: the one on this node knows no leader if the link to it is broken.
+func deafLeader(t *peers.Table, gid shard.GID) (leader peers.Node, ok bool) {
 	for _, h := range t.Holders[gid] {
-		if heard, voters := answering(t, h); heard > voters/2 {
-			return t.Nodes[shard.NodeOf(h.Leader)], true
+		if h.Leading { // Those who name another are about to hear of it.
+			return peers.Node{}, false
+		}
+		if followed := t.Nodes[shard.NodeOf(h.Leader)]; followed.Deaf() {
+			leader = followed
+			ok = true
 		}
 	}
-	return peers.Node{}, false
+	return leader, ok
 }
 
 // whole says whether all voters of a Raft group answer.

@@ -72,3 +72,24 @@ func TestCutOff(t *testing.T) {
 		}
 	}
 }
+
+// The replica behind a broken link knows no leader, while the others go on following theirs.
+func TestCutOffWhicheverReplicaLacksItsLeader(t *testing.T) {
+	for lacking := range 2 {
+		table := table("bcd abc", "bcd", "a")
+		table.Holders[1][lacking].Leader = ""
+		if CutOff(table) == nil {
+			t.Errorf("replica %d knows no leader: not cut off", lacking)
+		}
+	}
+}
+
+func TestNotCutOffOnceAnotherLeads(t *testing.T) {
+	table := table("bcd abc", "bcd", "a")
+	elected := &table.Holders[1][1]
+	elected.Leading = true
+	elected.Leader = elected.Server
+	if err := CutOff(table); err != nil {
+		t.Error(err)
+	}
+}

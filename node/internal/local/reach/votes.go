@@ -127,7 +127,7 @@ func (v View) checkCaughtUp(leader peers.Replica, target uint64) error {
 // checkLeaderless waits for an election, but not for a group whose other voters are down.
 func (v View) checkLeaderless(gid shard.GID) error {
 	own := v.replica(gid, v.ID)
-	_, electing := majority(v.Table, gid)
+	electing := majority(v.Table, gid)
 	if v.assigned(gid) && (electing || !isVoter(own.Servers, own.Server)) {
 		return fmt.Errorf("%s has no leader to confirm this node's vote", api.GroupName(gid))
 	}
