@@ -148,14 +148,28 @@ func lacksReplica(err error) bool { return strings.Contains(err.Error(), "no rep
 
 // dial connects to a node, says the preface and checks the answer.
 func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
-	addr, err := t.config.Resolve(p.Target)
+	advertised, err := t.config.Resolve(p.Target)
 	if err != nil {
 		return nil, fmt.Errorf("where is node %s: %w", p.Target, err)
 	}
+	addr := t.names.choose(ctx, advertised)
+	conn, remote, err := t.dialAt(ctx, addr, p)
+	switch {
+	case err == nil:
+		t.names.worked(advertised, remote)
+	case addr != advertised && !lacksReplica(err):
+		t.names.failed(advertised)
+	}
+	return conn, err
+}
+
+// dialAt connects to an address, and makes sure that the target answers there. It also returns
+// what the address resolved to.
+func (t *Transport) dialAt(ctx context.Context, addr string, p preface) (net.Conn, net.Addr, error) {
 	settings := t.tls.Load()
 	conn, err := t.dialTLS(ctx, settings, p.Target, addr)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	named, err := t.present(conn, addr, p)
@@ -173,9 +187,9 @@ func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 		if errors.Is(err, ErrRefused) && !lacksReplica(err) {
 			t.warnings.warn("dial "+p.Target+" "+err.Error(), "peer connection refused", fmt.Errorf("node %s at %s: %w", p.Target, addr, err))
 		}
-		return nil, fmt.Errorf("node %s at %s: %w", p.Target, addr, err)
+		return nil, nil, fmt.Errorf("node %s at %s: %w", p.Target, addr, err)
 	}
-	return named, nil
+	return named, conn.RemoteAddr(), nil
 }
 
 func (t *Transport) present(conn net.Conn, addr string, p preface) (net.Conn, error) {

@@ -35,5 +35,6 @@
 //   - after Close none of its goroutines run.
 //
 // It lists the kinds of messages (kinds.go) but carries bytes: whoever owns a message encodes it.
-// It knows neither raft nor gossip: Resolve tells it where a node is.
+// It knows neither raft nor gossip: Resolve tells it where a node is. If that is a
+// host name and the name service fails, it dials the address that last worked (names.go).
 package transport

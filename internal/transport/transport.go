@@ -97,6 +97,7 @@ type Transport struct {
 	server   *grpc.Server
 	incoming *queueListener // connections handed to the gRPC server
 	warnings *warnings
+	names    *hostNames
 	fence    fence
 	calls    callCounts
 	tls      atomic.Pointer[TLS]
@@ -132,6 +133,7 @@ func Open(ctx context.Context, c Config) (*Transport, error) {
 	t.fence.conns = make(map[net.Conn]struct{})
 	t.fence.version.Store(uint32(max(c.Version, version.V1)))
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.names = &hostNames{ctx: t.ctx, start: t.start, lookup: net.DefaultResolver.LookupHost, known: map[string]*hostName{}}
 	t.server = t.newServer()
 	t.wg.Go(t.accept)
 	t.wg.Go(t.closeIdle)
