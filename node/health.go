@@ -148,7 +148,18 @@ func (n *Node) differs() string {
 
 // warnings tells what this node finds doubtful about itself, one line each.
 func (n *Node) warnings() []string {
-	return slices.Concat(n.steady.Warnings(n.cfg.Name), n.slowDisk.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name))
+	return slices.Concat(n.steady.Warnings(n.cfg.Name), n.slowDisk.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name),
+		n.renewal.Warnings(n.cfg.Name), n.nameWarnings())
+}
+
+// nameWarnings tells of peers that this node reaches only at the addresses that last worked.
+func (n *Node) nameWarnings() []string {
+	names := n.trans.Unresolved()
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s cannot resolve %s, and uses the addresses that last worked: repair its name service before you restart it",
+		n.cfg.Name, strings.Join(names, ", "))}
 }
 
 // problems tells what this node finds wrong with itself, one line each.

@@ -89,8 +89,9 @@ type Node struct {
 	sentinel  *sentinel.Service
 	slowDisk  *slowdisk.Monitor
 
-	credentials atomic.Pointer[security.Credentials] // replaced by a reload
-	reloaded    atomic.Pointer[reloadState]          // likewise
+	credentials atomic.Pointer[security.Credentials] // replaced by a reload or a renewal
+	reloaded    atomic.Pointer[reloadState]          // replaced by a reload
+	renewal     security.Renewal
 	users       *acl.Table
 
 	votes        reach.Votes
@@ -125,9 +126,13 @@ func Serve(ctx context.Context, c config.Config, log *slog.Logger, r Reload) err
 	if err != nil {
 		return err
 	}
+	renewal := time.NewTicker(security.RenewalInterval)
+	defer renewal.Stop()
 	for err == nil && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
+		case <-renewal.C:
+			n.renewCredentials()
 		case <-r.Signal:
 			n.reload(r)
 			if clients := n.reloaded.Load().applied.Client.MaxClients; clients != c.Client.MaxClients {

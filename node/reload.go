@@ -97,8 +97,7 @@ func (n *Node) apply(next config.Config) error {
 		return fmt.Errorf("gossip.key: %w", err)
 	}
 	n.list.SetJoin(next.Gossip.Join)
-	n.credentials.Store(creds)
-	n.trans.SetTLS(creds.Peer)
+	n.useCredentials(creds)
 	n.users.Replace(security.Accounts(next))
 	n.redis.CloseRevoked()
 	n.redis.SetIdleTimeout(next.Client.IdleTimeout)

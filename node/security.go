@@ -17,6 +17,23 @@ func CheckSecurity(c config.Config) (warnings []string, err error) {
 	return append(creds.Expiry(time.Now()), security.Exposure(c)...), nil
 }
 
+// renewCredentials takes over certificate files that have changed on disk. It must not run beside a reload.
+func (n *Node) renewCredentials() {
+	creds, err := n.renewal.Check(n.credentials.Load())
+	if err != nil {
+		n.log.Error("the changed certificate files cannot be used: the old ones are kept", "reason", err)
+	}
+	if creds != nil {
+		n.useCredentials(creds)
+		n.log.Info("certificate files reloaded", "expires", creds.NotAfter())
+	}
+}
+
+func (n *Node) useCredentials(creds *security.Credentials) {
+	n.credentials.Store(creds)
+	n.trans.SetTLS(creds.Peer)
+}
+
 // certifiedName returns the name that the certificate of a node id must bear, or
 // "" if the id is unknown. The ctrler's record outranks what gossip claims.
 func (n *Node) certifiedName(node string) string {

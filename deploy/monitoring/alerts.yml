@@ -167,7 +167,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate or CA of {{ $labels.instance }} is near its end"
-          description: Renew it with shardkv tls issue, and send SIGHUP.
+          description: Renew it with shardkv tls issue, and replace the files.
 
       - alert: ShardkvReloadFailed
         expr: shardkv_config_last_reload_successful == 0

@@ -26,6 +26,8 @@ type Credentials struct {
 	Peer transport.TLS
 
 	node  string
+	files config.TLS
+	sum   digest              // of the files, taken before they were read
 	chain []*x509.Certificate // leaf first, up to the root if peers verify it; nil without TLS
 }
 
@@ -36,6 +38,8 @@ func Load(node string, files config.TLS) (*Credentials, error) {
 	if !files.Enabled() {
 		return c, nil
 	}
+	c.files = files
+	c.sum = digestOf(files)
 	var err error
 	if files.CA != "" {
 		if c.Peer.Roots, err = certs.ReadPool(files.CA); err != nil {
@@ -104,7 +108,7 @@ func (c *Credentials) Expiry(now time.Time) []string {
 	if now.After(first.NotAfter) {
 		verb = "expired"
 	}
-	return []string{fmt.Sprintf("the %s of %s %s at %s: %s and send the node SIGHUP", what, c.node, verb, first.NotAfter.Format(time.RFC3339), remedy)}
+	return []string{fmt.Sprintf("the %s of %s %s at %s: %s", what, c.node, verb, first.NotAfter.Format(time.RFC3339), remedy)}
 }
 
 // ServerConfig returns the TLS settings of the Redis or HTTP port, or nil if it is
