@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -50,10 +51,14 @@ var libraries = map[string][]string{
 	"github.com/anishathalye/porcupine":     {"internal/tooling/chaos/history"},
 }
 
+var listPackages = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "list", "-f", `{{.ImportPath}}{{range .Imports}} {{.}}{{end}}`, "./...").Output()
+})
+
 // imports returns the import graph of the non-test code: package -> imports.
 func imports(t *testing.T) map[string][]string {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}}{{range .Imports}} {{.}}{{end}}`, "./...").Output()
+	out, err := listPackages()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 	"shardkv/store/internal/storetest"
 )
@@ -32,7 +33,7 @@ func TestDamagedHeaders(t *testing.T) {
 	check(t, err)
 	defer db.Close()
 	changes := map[string]func([]byte) []byte{"emptied": truncateAt(0), "cut to 5": truncateAt(5), "cut to 19": truncateAt(19), "cut to 20": truncateAt(20), "cut to 27": truncateAt(27)}
-	for _, at := range []int64{0, 5, 7, 8, 16, 19, 20, 24, 27} {
+	for _, at := range testsize.Pick([]int64{0}, []int64{0, 5, 7, 8, 16, 19, 20, 24, 27}) {
 		changes[fmt.Sprint("flipped at ", at)] = flip(at)
 	}
 	changes["lost"] = nil

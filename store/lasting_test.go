@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"weak"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 // expectChanges compares ChangedSince with scans of both views.
@@ -52,7 +54,7 @@ func TestLastingViewsAndTheirChanges(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	dir := t.TempDir()
-	for range 3 {
+	for range testsize.Pick(2, 3) {
 		s := open(t, dir)
 		var views []*View
 		for step := range 30 {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 type rangeReader interface {
@@ -57,7 +59,7 @@ func TestScanRangeTwin(t *testing.T) {
 	s, r, rows := open(t, t.TempDir()), rand.New(rand.NewPCG(41, 1)), map[string]string{}
 	var views []*View
 	var seen []map[string]string
-	for index := uint64(1); index <= 200; index++ {
+	for index := uint64(1); index <= testsize.Pick[uint64](80, 200); index++ {
 		b := s.Begin()
 		write := func() {
 			if row := randomRow(r); r.IntN(3) == 0 {

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/store/internal/lsm"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/store/internal/memtable"
 )
 
@@ -20,7 +21,7 @@ import (
 // boundaries gives the rows of every index on the way.
 func TestReplay(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for _, seed := range testsize.Pick([]uint64{0, 3}, []uint64{0, 1, 2, 3}) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			random := func(uint64) bool { return r.IntN(5) == 0 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 func numberedRow(n int) []byte { return fmt.Appendf(nil, "row%06d", n) }
@@ -70,7 +72,7 @@ func TestGapsHideNoRow(t *testing.T) {
 		views[i], seen[i] = s.View(), live
 		defer func() { views[i].Close() }()
 	}
-	for index := uint64(1); index <= 2000; index++ {
+	for index := uint64(1); index <= testsize.Pick[uint64](400, 2000); index++ {
 		b, next := s.Begin(), slices.Clone(live)
 		for n := range next {
 			if index%100 == 1 || next[n] && r.IntN(4) == 0 {

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 // answers reads a store in every way and compares with the model at index. That
@@ -47,7 +49,7 @@ func answers(s *Store, index uint64) error {
 func TestDamageAnywhere(t *testing.T) {
 	t.Parallel()
 	tries := 12 // of each file
-	if testing.Short() {
+	if testing.Short() || !testsize.Long() {
 		tries = 3
 	}
 	s := open(t, t.TempDir())
