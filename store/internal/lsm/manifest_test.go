@@ -99,10 +99,12 @@ func TestTornManifest(t *testing.T) {
 			f := open(t, t.TempDir())
 			f.flushKiB(4)
 			sum := f.checkpoint()
-			check(t, errors.Join(f.editManifest(churn(deletions)...), f.Close()))
+			check(t, f.editManifest(churn(deletions)...))
+			check(t, f.editManifest(churn(4)...)) // A tear within headBytes cannot be told from damage.
+			check(t, f.Close())
 			dir := f.conf.Dir
 			whole := readManifest(t, dir)
-			set := encodeSet(t, append(churn(4), deletion(1))...)
+			set := encodeSet(t, append(churn(12), deletion(1))...)
 			for length := range len(set) {
 				writeManifest(t, dir, whole, set[:length])
 				if err := verify(dir, sum); err != nil {
@@ -184,6 +186,28 @@ func TestRewrittenManifest(t *testing.T) {
 
 // A crash leaves the old MANIFEST and part of the new one, or the new one. In
 // both cases the inputs and the outputs of the compaction are still there.
+// If this fails, Open cuts a damaged MANIFEST and deletes the tables behind the damage.
+func TestDamagedHeadIsNoRewrite(t *testing.T) {
+	short := append([]byte(knownHeader), encodeSet(t, creation(1, 0, sstable.Plain))...)
+	whole := slices.Clone(short)
+	for id := range uint64(8) {
+		whole = append(whole, encodeSet(t, creation(2+id, 0, sstable.Plain))...)
+	}
+	sum := sumOf(whole)
+	for length := len(short) + 1; length < len(whole); length++ {
+		if len(wholeSets(whole[:length])) < length && sum.check(whole[:length]) == nil {
+			t.Errorf("a cut to %d bytes passes", length)
+		}
+	}
+	for at := len(short); at < headBytes; at++ {
+		flipped := slices.Clone(whole)
+		flipped[at] ^= 0x40
+		if sum.check(flipped) == nil {
+			t.Errorf("a flip in byte %d passes", at)
+		}
+	}
+}
+
 func TestCrashDuringRewrite(t *testing.T) {
 	f := open(t, t.TempDir())
 	f.flushKiB(4)

@@ -19,8 +19,9 @@ import (
 )
 
 // Verify checks the MANIFEST of a closed tree against want, and the ends of its
-// tables, whose first rows it passes to checkRow. It changes nothing, whereas
+// tables, whose first rows it passes to checkRow. It changes none of these files, whereas
 // Open would accept a cut MANIFEST and delete the tables that it no longer names.
+// A torn MANIFEST may need a temporary copy, so the error can be ErrFull.
 func Verify(dir string, want ManifestSum, checkRow func(row, value []byte) error) error {
 	path := filepath.Join(dir, badger.ManifestFilename)
 	b, err := os.ReadFile(path)
