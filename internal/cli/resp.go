@@ -92,6 +92,7 @@ func (c credentials) exchange(ctx context.Context, conn net.Conn, args []string)
 		DisableIdentity: true,
 	})
 	defer client.Close()
+	client.AddHook(skipHello{})
 	if c.password != "" { // with the user's name it is accepted where none is wanted, too
 		_, err := decodeReply(client.Do(ctx, "AUTH", cmp.Or(c.user, "default"), c.password).Result())
 		if err != nil {
@@ -103,6 +104,25 @@ func (c credentials) exchange(ctx context.Context, conn net.Conn, args []string)
 		words[i] = arg
 	}
 	return decodeReply(client.Do(ctx, words...).Result())
+}
+
+// skipHello keeps go-redis from sending HELLO. It ignores an error in reply to that, and would
+// so hide why a node refuses the connection.
+type skipHello struct{}
+
+func (skipHello) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (skipHello) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (skipHello) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		if cmd.Name() == "hello" {
+			return nil
+		}
+		return next(ctx, cmd)
+	}
 }
 
 // decodeReply converts a result of go-redis. The commands here have no other replies
@@ -125,14 +145,14 @@ func decodeReply(value any, err error) (reply, error) {
 	return reply{}, errReply
 }
 
-// boundedConn fails a reply that begins with a length far above maxValue, because
-// go-redis would allocate that much.
+// boundedConn fails a reply of another type, or with a length far above maxValue, because
+// go-redis allocates whatever a reply announces.
 type boundedConn struct {
 	net.Conn
 	atReply bool // the next byte is the first of a reply
 }
 
-var hugeLength = regexp.MustCompile(`^[$*]\d{9}`)
+var unexpectedReply = regexp.MustCompile(`^([^-+:$]|\$\d{9})`)
 
 func (c *boundedConn) Write(p []byte) (int, error) {
 	c.atReply = true
@@ -141,7 +161,7 @@ func (c *boundedConn) Write(p []byte) (int, error) {
 
 func (c *boundedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.atReply && hugeLength.Match(p[:n]) {
+	if c.atReply && unexpectedReply.Match(p[:n]) {
 		return 0, errReply
 	}
 	c.atReply = false

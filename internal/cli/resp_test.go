@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Whatever a server answers, the command is sent once, and the result is a reply or one clear error.
+// Whatever a server answers, the command alone is sent, and once, and the result is a reply or one clear error.
 func TestExchange(t *testing.T) {
 	for answer, want := range map[string]string{
 		"+OK\r\n":            `"OK" 0`,
@@ -21,7 +21,7 @@ func TestExchange(t *testing.T) {
 		"-TRYAGAIN soon\r\n": "TRYAGAIN soon",
 		"":                   "EOF",
 		"$8388609\r\n":       "EOF",
-		"*1\r\n":             "EOF",
+		"%9\r\n":             errReply.Error(),
 		"*1\r\n:1\r\n":       errReply.Error(),
 		"\r\n":               errReply.Error(),
 		":x\r\n":             errReply.Error(),
@@ -30,32 +30,27 @@ func TestExchange(t *testing.T) {
 	} {
 		client, server := net.Pipe()
 		received := make(chan int)
-		go func() { received <- answerAppends(server, answer) }()
+		go func() { received <- answerAll(server, answer) }()
 		got := describeReply(credentials{}.exchange(t.Context(), client, []string{"APPEND", "k", "v"}))
 		client.Close()
-		if appends := <-received; got != want || appends != 1 {
-			t.Errorf("%q: got %s after %d commands, want %s after 1", answer, got, appends, want)
+		if count := <-received; got != want || count != 1 {
+			t.Errorf("%q: got %s after %d commands, want %s after 1", answer, got, count, want)
 		}
 	}
 }
 
-// answerAppends answers each APPEND and counts them. After an answer that is cut short it hangs up.
-func answerAppends(conn net.Conn, answer string) (appends int) {
+// answerAll answers each command and counts them. After an answer that is cut short it hangs up.
+func answerAll(conn net.Conn, answer string) (count int) {
 	defer conn.Close()
 	commands := bufio.NewReader(conn)
 	for {
-		args, err := readCommand(commands)
-		if err != nil {
-			return appends
+		if _, err := readCommand(commands); err != nil {
+			return count
 		}
-		if args[0] != "APPEND" {
-			io.WriteString(conn, "-ERR unknown command\r\n")
-			continue
-		}
-		appends++
+		count++
 		io.WriteString(conn, answer)
-		if answer == "" || answer == "$8388609\r\n" || answer == "*1\r\n" {
-			return appends
+		if answer == "" || answer == "$8388609\r\n" {
+			return count
 		}
 	}
 }
