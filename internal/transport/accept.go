@@ -156,7 +156,7 @@ func (t *Transport) dial(ctx context.Context, p preface) (net.Conn, error) {
 	conn, remote, err := t.dialAt(ctx, addr, p)
 	switch {
 	case err == nil:
-		t.names.worked(advertised, remote)
+		t.names.worked(p.Target, advertised, remote)
 	case addr != advertised && !lacksReplica(err):
 		t.names.failed(advertised)
 	}

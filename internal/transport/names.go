@@ -25,15 +25,18 @@ type hostNames struct {
 	ctx    context.Context   // ends the lookups
 	start  func(func()) bool // runs a lookup in the background
 	lookup func(ctx context.Context, host string) ([]string, error)
+	where  func(node string) (advertised string, err error) // Config.Resolve
 
 	mu    sync.Mutex
 	known map[string]*hostName // by advertised host:port
 }
 
 type hostName struct {
+	node       string
+	advertised string
 	host       string
 	lastAddr   string        // ip:port
-	outdated   bool          // a dial of lastAddr has failed
+	outdated   bool          // a dial of lastAddr has failed, or the node has left
 	unresolved bool          // the last lookup has failed
 	lookedUp   chan struct{} // closed when the running lookup ends; nil if none runs
 }
@@ -71,11 +74,16 @@ func (h *hostNames) beginLookup(advertised string) (state hostName, ok bool) {
 	if name == nil {
 		return hostName{}, false
 	}
+	h.startWatch(name)
+	return *name, true
+}
+
+// startWatch runs watch unless it is running. h.mu is held.
+func (h *hostNames) startWatch(name *hostName) {
 	if name.lookedUp == nil {
 		name.lookedUp = make(chan struct{})
 		h.start(func() { h.watch(name) })
 	}
-	return *name, true
 }
 
 // watch looks a name up. While its last address stands in for it, it tries again, so that
@@ -85,6 +93,9 @@ func (h *hostNames) watch(name *hostName) {
 		ctx, cancel := context.WithTimeout(h.ctx, lookupTimeout)
 		_, err := h.lookup(ctx, name.host)
 		cancel()
+		if now, _ := h.where(name.node); now != name.advertised {
+			h.failed(name.advertised)
+		}
 		if !h.endLookup(name, err) || !wake.Sleep(h.ctx, lookupPause) {
 			return
 		}
@@ -112,7 +123,7 @@ func (h *hostNames) resolves(advertised string) bool {
 }
 
 // worked records where the node of an advertised address has answered.
-func (h *hostNames) worked(advertised string, remote net.Addr) {
+func (h *hostNames) worked(node, advertised string, remote net.Addr) {
 	host, _, err := net.SplitHostPort(advertised)
 	if err != nil {
 		return
@@ -123,15 +134,18 @@ func (h *hostNames) worked(advertised string, remote net.Addr) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	name := h.known[advertised]
-	if name == nil {
+	if name == nil || name.node != node {
 		if len(h.known) >= maxHostNames {
 			clear(h.known) // Most are of nodes that have left, and the others are dialed again soon.
 		}
-		name = &hostName{host: host}
+		name = &hostName{node: node, advertised: advertised, host: host}
 		h.known[advertised] = name
 	}
 	name.lastAddr = remote.String()
 	name.outdated = false
+	if name.unresolved {
+		h.startWatch(name)
+	}
 }
 
 // failed records that the node of an advertised address was not found at its last address.

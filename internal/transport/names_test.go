@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,8 @@ import (
 // nameService is a network whose address "b.example:1" leads where a name server says.
 type nameService struct {
 	Net
+	gone atomic.Bool // node b has left the cluster
+
 	mu    sync.Mutex
 	to    string        // "": the lookup fails
 	delay time.Duration // of each lookup
@@ -28,6 +31,13 @@ func (s *nameService) set(to string, delay time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.to, s.delay = to, delay
+}
+
+func (s *nameService) where(string) (string, error) {
+	if s.gone.Load() {
+		return "", errors.New("no such node")
+	}
+	return namedAddr, nil
 }
 
 func (s *nameService) lookup(ctx context.Context, _ string) ([]string, error) {
@@ -64,7 +74,7 @@ func withNames(t *testing.T, test func(t *testing.T, names *nameService, a *Tran
 		open := func(node, host string) *Transport {
 			c := Config{
 				Listen: host, Net: mem.Host(host), Identity: func() Identity { return identity(node) },
-				Resolve: func(string) (string, error) { return namedAddr, nil },
+				Resolve: names.where,
 			}
 			if node == "a" {
 				c.Net = names
@@ -158,4 +168,33 @@ func TestLastAddressMustStillProveWhoAnswers(t *testing.T) {
 			t.Errorf("a name is blamed for a node that is gone: %q", got)
 		}
 	})
+}
+
+func TestWarningOfANameEnds(t *testing.T) {
+	for name, end := range map[string]func(*nameService){
+		"the name resolves": func(names *nameService) { names.set("host1", 0) },
+		"the node leaves":   func(names *nameService) { names.gone.Store(true) },
+	} {
+		withNames(t, func(t *testing.T, names *nameService, a *Transport, open func(node, host string) *Transport) {
+			b := open("b", "host1")
+			raftDial(a)
+			names.set("", 0)
+			b.Close()
+			raftDial(a)
+			<-time.After(time.Minute)
+			open("b", "host1")
+			if err := raftDial(a); err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Minute)
+			if len(a.Unresolved()) != 1 {
+				t.Errorf("before %s: no warning", name)
+			}
+			end(names)
+			<-time.After(time.Minute)
+			if got := a.Unresolved(); len(got) > 0 {
+				t.Errorf("after %s: %q", name, got)
+			}
+		})
+	}
 }

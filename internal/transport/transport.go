@@ -133,7 +133,7 @@ func Open(ctx context.Context, c Config) (*Transport, error) {
 	t.fence.conns = make(map[net.Conn]struct{})
 	t.fence.version.Store(uint32(max(c.Version, version.V1)))
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.names = &hostNames{ctx: t.ctx, start: t.start, lookup: net.DefaultResolver.LookupHost, known: map[string]*hostName{}}
+	t.names = &hostNames{ctx: t.ctx, start: t.start, lookup: net.DefaultResolver.LookupHost, where: c.Resolve, known: map[string]*hostName{}}
 	t.server = t.newServer()
 	t.wg.Go(t.accept)
 	t.wg.Go(t.closeIdle)
