@@ -126,13 +126,13 @@ func Serve(ctx context.Context, c config.Config, log *slog.Logger, r Reload) err
 	if err != nil {
 		return err
 	}
-	renewal := time.NewTicker(security.RenewalInterval)
-	defer renewal.Stop()
+	renewals := make(chan renewedCredentials)
+	go n.watchCredentials(renewals)
 	for err == nil && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-renewal.C:
-			n.renewCredentials()
+		case renewed := <-renewals:
+			n.renewCredentials(renewed)
 		case <-r.Signal:
 			n.reload(r)
 			if clients := n.reloaded.Load().applied.Client.MaxClients; clients != c.Client.MaxClients {

@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/node/config"
 	"shardkv/node/internal/local/security"
 )
@@ -17,15 +18,33 @@ func CheckSecurity(c config.Config) (warnings []string, err error) {
 	return append(creds.Expiry(time.Now()), security.Exposure(c)...), nil
 }
 
-// renewCredentials takes over certificate files that have changed on disk. It must not run beside a reload.
-func (n *Node) renewCredentials() {
-	creds, err := n.renewal.Check(n.credentials.Load())
-	if err != nil {
-		n.log.Error("the changed certificate files cannot be used: the old ones are kept", "reason", err)
+// renewedCredentials are those of files that have changed on disk, and the ones that they replace.
+type renewedCredentials struct{ old, next *security.Credentials }
+
+// watchCredentials looks for changed certificate files until the node closes. Close does not
+// wait for it, because a read from a network file system can hang.
+func (n *Node) watchCredentials(renewals chan<- renewedCredentials) {
+	for wake.Sleep(n.ctx, security.RenewalInterval) {
+		old := n.credentials.Load()
+		next, err := n.renewal.Check(old)
+		if err != nil {
+			n.log.Error("the changed certificate files cannot be used: the old ones are kept", "reason", err)
+		}
+		if next == nil {
+			continue
+		}
+		select {
+		case renewals <- renewedCredentials{old, next}:
+		case <-n.ctx.Done():
+		}
 	}
-	if creds != nil {
-		n.useCredentials(creds)
-		n.log.Info("certificate files reloaded", "expires", creds.NotAfter())
+}
+
+// renewCredentials takes them over, unless a reload has come first. It must not run beside one.
+func (n *Node) renewCredentials(r renewedCredentials) {
+	if n.credentials.Load() == r.old {
+		n.useCredentials(r.next)
+		n.log.Info("certificate files reloaded", "expires", r.next.NotAfter())
 	}
 }
 
