@@ -13,8 +13,9 @@ const footerBytes = 2 + 8
 // ErrNoLibrary is the error for a payload of libraries that holds something else.
 var ErrNoLibrary = errors.New("the payload holds something other than libraries")
 
-// ErrExpands is the error for a payload that decompresses to more than a command may hold. A visitor
-// cannot bound that work, since it never sees a stream's deleted entries or a module's metadata.
+// ErrExpands is the error for a payload that decompresses to more than a command may hold, counting
+// a stream's deleted entries like live ones. A visitor cannot bound that work, since it never sees
+// those entries or a module's metadata.
 var ErrExpands = errors.New("the payload expands to more than a command may hold")
 
 func appendFooter(b []byte, version int) []byte {
