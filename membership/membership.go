@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"shardkv/internal/base/sockets"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
@@ -302,6 +303,7 @@ func (l *List) gossipConfig(ctx context.Context) (*memberlist.Config, error) {
 	l.bound = bind
 	conf := memberlist.DefaultLANConfig()
 	conf.Name = c.Self.Name
+	conf.Transport, _ = sockets.Substitute(ctx).(memberlist.Transport)
 	conf.BindAddr, conf.BindPort = bind.Addr().String(), int(bind.Port())
 	conf.AdvertisePort = conf.BindPort
 	if c.Advertise != "" {

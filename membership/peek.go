@@ -15,7 +15,7 @@ var errPeeking = errors.New("only reading the other node's members")
 // not answer. Unlike a join it changes neither side. The library has no such call, so this joins
 // from a throwaway list that has no members and accepts none.
 func (l *List) peek(addr netip.AddrPort) []record {
-	p := &peeker{}
+	p := &peeker{substitute: l.library.Transport}
 	conf := l.library
 	conf.Transport, conf.Alive, conf.Merge = p, p, p
 	conf.Delegate, conf.Events, conf.Conflict = nil, nil, nil
@@ -31,7 +31,10 @@ func (l *List) peek(addr netip.AddrPort) []record {
 }
 
 // peeker is the delegate of such a list, and its transport, which only dials.
-type peeker struct{ members []record }
+type peeker struct {
+	substitute memberlist.Transport // nil outside tests
+	members    []record
+}
 
 func (*peeker) NotifyAlive(*memberlist.Node) error { return errPeeking }
 
@@ -40,7 +43,10 @@ func (p *peeker) NotifyMerge(nodes []*memberlist.Node) error {
 	return errPeeking
 }
 
-func (*peeker) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+func (p *peeker) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	if p.substitute != nil {
+		return p.substitute.DialTimeout(addr, timeout)
+	}
 	return net.DialTimeout("tcp", addr, timeout)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/base/fairshare"
+	"shardkv/internal/base/sockets"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/membership"
@@ -198,7 +199,7 @@ func (n *Node) openTransport(ctx context.Context) (err error) {
 	n.trans, err = transport.Open(ctx, transport.Config{
 		Listen: n.cfg.Listen.Peer, Identity: n.identity, Resolve: n.resolve, Log: n.log,
 		Version: n.dir.Version(), SaveVersion: n.dir.SaveVersion, Learn: n.learnRecoveries,
-		TLS: n.credentials.Load().Peer, NameOf: n.certifiedName,
+		TLS: n.credentials.Load().Peer, NameOf: n.certifiedName, Net: sockets.Substitute(ctx),
 	})
 	if err != nil {
 		return listening(ctx, "peer", n.cfg.Listen.Peer, err)

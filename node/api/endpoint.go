@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/net/netutil"
 
+	"shardkv/internal/base/sockets"
 	"shardkv/node/internal/acl"
 )
 
@@ -69,7 +70,7 @@ func Open(ctx context.Context, o Options) (*Endpoint, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", o.Listen)
+	l, err := sockets.Listen(ctx, new(net.ListenConfig), o.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("http: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"shardkv/internal/base/sockets"
 	"shardkv/node/internal/budget"
 )
 
@@ -48,5 +49,5 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 		Enable: true, Idle: KeepAliveIdle, Interval: keepAliveGap, Count: keepAliveMax,
 	}}
 	listen.SetMultipathTCP(false) // connections would not have the listener's limit
-	return listen.Listen(ctx, "tcp", address)
+	return sockets.Listen(ctx, &listen, address)
 }
