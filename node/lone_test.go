@@ -78,7 +78,7 @@ func TestGossipDoesNotTellTheVersion(t *testing.T) {
 // twoGroups starts a node that is a cluster of two groups by itself.
 func twoGroups(t *testing.T) *Node {
 	c := DevOptions{Nodes: 1, Groups: 2, Replicas: 1, Shards: 16, ClientPort: devPort(t)}.node(0, t.TempDir())
-	n, err := Open(t.Context(), c, slog.New(slog.DiscardHandler))
+	n, err := openNode(t, c, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,44 +107,48 @@ func TestChangeIsSeenAtOnce(t *testing.T) {
 // If this fails, verify says that a shard has no answer, and not who should have given it.
 func TestVerifyNamesSilentGroups(t *testing.T) {
 	t.Parallel()
-	n := twoGroups(t)
-	other := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
-	await(t, "third group", func() bool {
-		return slices.Contains(n.peers.Config().Owners, 3) && n.peers.Registry().Groups[3].Epoch > 0 && n.allServing(t.Context())
+	inVirtualTime(t, func(t *testing.T) {
+		n := twoGroups(t)
+		other := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
+		await(t, "third group", func() bool {
+			return slices.Contains(n.peers.Config().Owners, 3) && n.peers.Registry().Groups[3].Epoch > 0 && n.allServing(t.Context())
+		})
+		if err := other.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if v, err := n.admin.Verify(t.Context()); err != nil || len(v.Unanswered) != 1 || !strings.HasPrefix(v.Unanswered[0], "group 3 on gateway") {
+			t.Errorf("replicas of a group that does not answer: %q, %v", v.Unanswered, err)
+		}
+		if _, err := n.admin.Change(t.Context(), api.Change{Verb: api.Leave, GIDs: []uint32{3}, RequestID: "leave"}); err != nil {
+			t.Fatal(err)
+		}
+		if v, err := n.admin.Verify(t.Context()); err != nil || len(v.Unanswered) > 0 {
+			t.Errorf("a group that has left, and may have been stopped, is to answer: %q, %v", v.Unanswered, err)
+		}
 	})
-	if err := other.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if v, err := n.admin.Verify(t.Context()); err != nil || len(v.Unanswered) != 1 || !strings.HasPrefix(v.Unanswered[0], "group 3 on gateway") {
-		t.Errorf("replicas of a group that does not answer: %q, %v", v.Unanswered, err)
-	}
-	if _, err := n.admin.Change(t.Context(), api.Change{Verb: api.Leave, GIDs: []uint32{3}, RequestID: "leave"}); err != nil {
-		t.Fatal(err)
-	}
-	if v, err := n.admin.Verify(t.Context()); err != nil || len(v.Unanswered) > 0 {
-		t.Errorf("a group that has left, and may have been stopped, is to answer: %q, %v", v.Unanswered, err)
-	}
 }
 
 // If this fails, whoever moves a shard away from a group that is down is not told that
 // nobody serves it until that group is back.
 func TestMoveFromGroupThatIsDown(t *testing.T) {
 	t.Parallel()
-	n := twoGroups(t)
-	donor := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
-	await(t, "third group", func() bool { return slices.Contains(n.peers.Config().Owners, 3) && n.peers.Table().Leaders[3] != "" })
-	if err := donor.Close(); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "news of its end", func() bool { return n.peers.Table().Leaders[3] == "" })
-	s := slices.Index(n.peers.Config().Owners, 3)
-	done, err := n.admin.Change(t.Context(), api.Change{Verb: api.Move, Shard: s, To: 1, RequestID: "move"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(done.Warnings) != 1 || !strings.HasPrefix(done.Warnings[0], "group 3 has no leader") {
-		t.Errorf("warnings: %q", done.Warnings)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		n := twoGroups(t)
+		donor := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
+		await(t, "third group", func() bool { return slices.Contains(n.peers.Config().Owners, 3) && n.peers.Table().Leaders[3] != "" })
+		if err := donor.Close(); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "news of its end", func() bool { return n.peers.Table().Leaders[3] == "" })
+		s := slices.Index(n.peers.Config().Owners, 3)
+		done, err := n.admin.Change(t.Context(), api.Change{Verb: api.Move, Shard: s, To: 1, RequestID: "move"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(done.Warnings) != 1 || !strings.HasPrefix(done.Warnings[0], "group 3 has no leader") {
+			t.Errorf("warnings: %q", done.Warnings)
+		}
+	})
 }
 
 // If this fails, a change under a condition that cannot hold is made in a cluster
@@ -162,7 +166,7 @@ func gateway(t *testing.T, n *Node, edit func(*config.Config), log *slog.Logger)
 	c := DevOptions{ClientPort: devPort(t)}.node(0, t.TempDir())
 	c.Name, c.Roles, c.Gossip.Join, c.Cluster = "gateway", config.Roles{}, []string{n.cfg.Advertise.Gossip}, n.cfg.Cluster
 	edit(&c)
-	g, err := Open(t.Context(), c, log)
+	g, err := openNode(t, c, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,21 +186,25 @@ func TestGatewayNamesTheDifference(t *testing.T) {
 // ignored without a word.
 func TestGatewayWarnsOfReplicaCounts(t *testing.T) {
 	t.Parallel()
-	log := &output{}
-	gateway(t, twoGroups(t), func(c *config.Config) { c.Cluster.GroupReplicas = 5 }, slog.New(slog.NewTextHandler(log, nil)))
-	await(t, "warning", func() bool { return log.has("the cluster has other replica counts") })
+	inVirtualTime(t, func(t *testing.T) {
+		log := &output{}
+		gateway(t, twoGroups(t), func(c *config.Config) { c.Cluster.GroupReplicas = 5 }, slog.New(slog.NewTextHandler(log, nil)))
+		await(t, "warning", func() bool { return log.has("the cluster has other replica counts") })
+	})
 }
 
 // If this fails, keys expire early or late after a move between groups of one replica,
 // and status has not said that their clocks differ.
 func TestClocksOfSmallGroups(t *testing.T) {
-	n := twoGroups(t)
-	t.Setenv(offsetEnv, "1m")
-	gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
-	await(t, "problem", func() bool {
-		s := n.admin.Status(t.Context())
-		s.Diagnose(time.Now())
-		return slices.ContainsFunc(s.Problems, func(p string) bool { return strings.HasPrefix(p, "clocks are apart: that of gateway is") })
+	inVirtualTime(t, func(t *testing.T) {
+		n := twoGroups(t)
+		t.Setenv(offsetEnv, "1m")
+		gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, slog.New(slog.DiscardHandler))
+		await(t, "problem", func() bool {
+			s := n.admin.Status(t.Context())
+			s.Diagnose(time.Now())
+			return slices.ContainsFunc(s.Problems, func(p string) bool { return strings.HasPrefix(p, "clocks are apart: that of gateway is") })
+		})
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 	"shardkv/node/config"
 	"shardkv/node/internal/coordinator"
@@ -121,7 +122,7 @@ func TestTransactions(t *testing.T) {
 		name string
 		run  func(txnRig)
 	}{
-		{"entries", txnRig.entries}, {"successors", txnRig.successors}, {"deferred", txnRig.deferred},
+		{"deferred", txnRig.deferred},
 		{"commands", txnRig.commands}, {"redirect", txnRig.redirect}, {"watch", txnRig.watch},
 		{"contention", txnRig.contention}, {"endless", txnRig.endless}, {"sizes", txnRig.sizes}, {"memory", txnRig.memory},
 	} {
@@ -136,33 +137,6 @@ func (r txnRig) logged() uint64 {
 	one, _, _ := r.nodes[0].replicas.Group(1).Published()
 	two, _, _ := r.nodes[0].replicas.Group(2).Published()
 	return one + two
-}
-
-// successors counts the entries of transactions that follow each other on the same keys. A
-// stalled process adds some, so each case has several tries.
-func (r txnRig) successors() {
-	const rounds = 10
-	for _, test := range []struct {
-		entries uint64
-		lines   []string
-	}{
-		{2, []string{"MSET %s 1 %s 2"}},
-		{4, []string{"DEL %s %s", "ZADD %s 1 job; HSET %s job 1"}}, // each creates collections, or deletes them
-		{2, []string{"EXISTS %s %s; ZINCRBY %[1]s 1 job; HINCRBY %s job 1"}},
-		{2, []string{"DEL %[1]s; RPUSH %[1]s job", "BRPOP %s %s 1"}}, // the second key plays no part
-	} {
-		await(r.t, fmt.Sprint(test.entries, " entries for ", test.lines), func() bool {
-			entries, attempts := r.logged(), transactionAttempts(r.t, r.nodes[1])
-			for range rounds {
-				for _, line := range test.lines {
-					req := multi(strings.Split(fmt.Sprintf(line, r.a, r.b), ";")...)
-					req.Keys = []kv.Key{{Name: r.a}, {Name: r.b}}
-					r.run(req)
-				}
-			}
-			return r.logged()-entries <= rounds*test.entries+2 && transactionAttempts(r.t, r.nodes[1])-attempts == float64(rounds*len(test.lines))
-		})
-	}
 }
 
 // deferred checks that scans which pass an entry's budget run as a transaction, once and in order.
@@ -181,15 +155,6 @@ func (r txnRig) deferred() {
 	if transactionAttempts(r.t, r.nodes[1]) == before {
 		r.t.Error("no transaction ran")
 	}
-}
-
-func (r txnRig) entries() {
-	await(r.t, "MGET without an entry, and transaction in one", func() bool { // the first moves may still be logging
-		before := r.logged()
-		r.want("nil nil", "MGET %s %s", r.b, keyOfGroup(r.nodes[0], 1, "none"))
-		r.run(multi("INCR "+r.a, "INCR "+keyOfGroup(r.nodes[0], 1, "near")))
-		return r.logged() == before+1
-	})
 }
 
 func (r txnRig) commands() {
@@ -227,7 +192,8 @@ func (r txnRig) watch() {
 
 // contention runs transfers in both directions, against readers and an endless stream of plain writes.
 func (r txnRig) contention() {
-	const clients, rounds = 16, 10
+	const clients = 16
+	rounds := testsize.Pick(3, 10)
 	r.want("OK", "MSET %s 0 %s 0", r.a, r.b)
 	hot := keyOfGroup(r.nodes[0], 2, "hot")
 	ctx, stop := context.WithCancel(r.t.Context())

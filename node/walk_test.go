@@ -94,50 +94,60 @@ func (w *walkRig) wantKeys(db uint8, count int, want []string) int64 {
 	return w.walks.Load()
 }
 
-// If this fails, walks of a small database take a call for each shard.
+// If this fails, walks of a small database take a call for each shard. A leader that is stalled
+// answers for fewer shards, so the counts need virtual time.
 func TestWalksTakeACallForEachGroup(t *testing.T) {
 	t.Parallel()
-	other := gateway(t, twoGroups(t), func(*config.Config) {}, slog.New(slog.DiscardHandler))
-	await(t, "gateway", func() bool { return len(other.peers.Config().Groups) == 2 && other.allServing(t.Context()) })
-	w := newWalkRig(t, other)
-	for _, db := range []uint8{0, 3, 0} { // a flush changes where the keys of database 0 are stored
-		// A leader that is stalled answers for fewer shards, so each count has several tries.
-		await(t, "6 calls without keys", func() bool { return w.wantKeys(db, 10, nil) <= 6 })
-		keys := w.fill(db, "few", 14)
-		await(t, "10 calls for 14 keys", func() bool { return w.wantKeys(db, 10, keys) <= 10 })
-		w.wantKeys(db, 1, keys)
-		w.check(w.client.Flush(t.Context(), db, false))
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		other := gateway(t, twoGroups(t), func(*config.Config) {}, slog.New(slog.DiscardHandler))
+		await(t, "gateway", func() bool { return len(other.peers.Config().Groups) == 2 && other.allServing(t.Context()) })
+		w := newWalkRig(t, other)
+		settle()
+		for _, db := range []uint8{0, 3, 0} { // a flush changes where the keys of database 0 are stored
+			if calls := w.wantKeys(db, 10, nil); calls > 6 {
+				t.Errorf("%d calls without keys in database %d, want at most 6", calls, db)
+			}
+			keys := w.fill(db, "few", 14)
+			if calls := w.wantKeys(db, 10, keys); calls > 10 {
+				t.Errorf("%d calls for 14 keys in database %d, want at most 10", calls, db)
+			}
+			w.wantKeys(db, 1, keys)
+			w.check(w.client.Flush(t.Context(), db, false))
+		}
 
-	keys := slices.Concat(w.fill(0, "many", 2000), w.fill(0, "{counted}", 700), w.fill(0, strings.Repeat("long", 2000), 100))
-	w.client.want("1", "SADD rare member")
-	for _, count := range []int{70, 10_000} {
-		w.wantKeys(0, count, slices.Concat(keys, []string{"rare"}))
-	}
-	await(t, "60 calls for a rare type", func() bool {
+		keys := slices.Concat(w.fill(0, "many", 2000), w.fill(0, "{counted}", 700), w.fill(0, strings.Repeat("long", 2000), 100))
+		w.client.want("1", "SADD rare member")
+		for _, count := range []int{70, 10_000} {
+			w.wantKeys(0, count, slices.Concat(keys, []string{"rare"}))
+		}
 		w.walks.Store(0)
-		return len(w.scan(0, "set", 10)) == 1 && w.walks.Load() <= 60
-	})
+		if found := w.scan(0, "set", 10); len(found) != 1 || w.walks.Load() > 60 {
+			t.Errorf("%d calls found %d keys of a rare type, want at most 60 for one", w.walks.Load(), len(found))
+		}
 
-	for i := range 20 { // a participant applies a transaction after its reply
-		pair := []string{keyOfGroup(other, 1, fmt.Sprint("a", i)), keyOfGroup(other, 2, fmt.Sprint("b", i))}
-		w.check(w.client.Flush(t.Context(), 0, false))
-		w.client.want("OK", "MSET %s 1 %s 2", pair[0], pair[1])
-		w.wantKeys(0, 10, pair)
-	}
+		for i := range 20 { // a participant applies a transaction after its reply
+			pair := []string{keyOfGroup(other, 1, fmt.Sprint("a", i)), keyOfGroup(other, 2, fmt.Sprint("b", i))}
+			w.check(w.client.Flush(t.Context(), 0, false))
+			w.client.want("OK", "MSET %s 1 %s 2", pair[0], pair[1])
+			w.wantKeys(0, 10, pair)
+		}
+	})
 }
 
 // If this fails, each DBSIZE walks a whole database of up to hundreds of keys per shard.
 func TestDBSizeHasSmallShardsCounted(t *testing.T) {
 	t.Parallel()
-	n := twoGroups(t)
-	w := newWalkRig(t, n)
-	keys := w.fill(0, "{tag}", 20)
-	id := shard.Of([]byte(keys[0]), n.cfg.Cluster.Shards)
-	await(t, "a count that walks no keys", func() bool {
+	inVirtualTime(t, func(t *testing.T) {
+		n := twoGroups(t)
+		settle()
+		w := newWalkRig(t, n)
+		keys := w.fill(0, "{tag}", 20)
+		id := shard.Of([]byte(keys[0]), n.cfg.Cluster.Shards)
 		w.wantKeys(0, 10, keys)
 		page, err := w.Walk(t.Context(), n.dir.Node(), n.peers.Config().Owners[id], group.Walk{Shard: id, Shards: 1, Limit: 1, CountOnly: true})
-		return err == nil && len(page.Runs) == 1 && page.Runs[0].Num == len(keys)
+		if err != nil || len(page.Runs) != 1 || page.Runs[0].Num != len(keys) {
+			t.Errorf("a count that may walk one key: %+v, %v", page, err)
+		}
 	})
 }
 

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shardkv/internal/kv"
@@ -32,7 +32,7 @@ func oneGroup(t *testing.T, size int) (leader *Node) {
 		}
 	})
 	for i := range size {
-		n, err := Open(t.Context(), o.node(i, dir), slog.New(slog.DiscardHandler))
+		n, err := openNode(t, o.node(i, dir), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,7 @@ type repeater struct {
 
 // newRepeater takes commands as pipeline does.
 func newRepeater(t *testing.T, n *Node, times int, lines string) *repeater {
-	conn, err := net.Dial("tcp", n.redis.Addr().String())
+	conn, err := dialer(t)(t.Context(), "tcp", n.redis.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,17 +98,17 @@ func repeat(t *testing.T, rounds, lines int, clients ...*repeater) {
 	}
 }
 
-// wantAtMost checks how much a counter grows for each item of a run. The nodes' own work only adds
-// to it, so the best of several runs counts.
+// wantAtMost checks how much a counter grows for each item of a run. It needs virtual time, in
+// which the nodes' own work does not grow with the time that the host takes for the run.
 func wantAtMost(t *testing.T, what string, most float64, items int, counter func() uint64, run func()) {
-	least := math.Inf(1)
-	for try := 0; try < 10 && least > most; try++ {
-		before := counter()
-		run()
-		least = min(least, float64(counter()-before)/float64(items))
-	}
-	t.Logf("%.1f %s", least, what)
-	if least > most {
+	t.Helper()
+	synctest.Wait()
+	before := counter()
+	run()
+	synctest.Wait()
+	got := float64(counter()-before) / float64(items)
+	t.Logf("%.1f %s", got, what)
+	if got > most {
 		t.Errorf("want at most %v %s", most, what)
 	}
 }
@@ -121,25 +121,32 @@ func allocations() uint64 {
 
 // This test is not parallel, since it counts the allocations of the whole process: of three nodes.
 func TestCostsOfWideBatches(t *testing.T) {
-	n := oneGroup(t, 3)
-	entries := func() uint64 {
-		index, _, _ := n.replicas.Group(1).Published()
-		return index
-	}
-	serial := newRepeater(t, n, 1, "MULTI;INCR a;INCR b;INCR c;EXEC")
-	wantAtMost(t, "entries for 200 EXECs", 220, 1, entries, func() { repeat(t, 200, 8, serial) })
+	inVirtualTime(t, func(t *testing.T) {
+		n := oneGroup(t, 3)
+		settle()
+		entries := func() uint64 {
+			index, _, _ := n.replicas.Group(1).Published()
+			return index
+		}
+		serial := newRepeater(t, n, 1, "MULTI;INCR a;INCR b;INCR c;EXEC")
+		repeat(t, 1, 8, serial) // a router's first write takes one more, which tells it the log's time
+		wantAtMost(t, "entries for 200 EXECs", 200, 1, entries, func() { repeat(t, 200, 8, serial) })
 
-	if build, _ := debug.ReadBuildInfo(); slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		return // the race detector empties pools at random
-	}
-	pushes := newRepeater(t, n, 300, "LPUSH list# x")
-	wantAtMost(t, "allocations per LPUSH", 45, 10*300, allocations, func() { repeat(t, 10, 300, pushes) })
+		if build, _ := debug.ReadBuildInfo(); slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+			return // the race detector empties pools at random
+		}
+		defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties them too
+		pushes := newRepeater(t, n, 300, "LPUSH list# x")
+		repeat(t, 1, 300, pushes) // fills the pools
+		wantAtMost(t, "allocations per LPUSH", 30, 10*300, allocations, func() { repeat(t, 10, 300, pushes) })
 
-	clients := make([]*repeater, 64)
-	for i := range clients {
-		clients[i] = newRepeater(t, n, 1, fmt.Sprintf("MULTI;SET a%d x;SET b%[1]d x;EXEC", i))
-	}
-	wantAtMost(t, "allocations per MULTI", 60, 30*len(clients), allocations, func() { repeat(t, 30, 6, clients...) })
+		clients := make([]*repeater, 64)
+		for i := range clients {
+			clients[i] = newRepeater(t, n, 1, fmt.Sprintf("MULTI;SET a%d x;SET b%[1]d x;EXEC", i))
+		}
+		repeat(t, 1, 6, clients...)
+		wantAtMost(t, "allocations per MULTI", 60, 30*len(clients), allocations, func() { repeat(t, 30, 6, clients...) })
+	})
 }
 
 func TestWideBatches(t *testing.T) {
