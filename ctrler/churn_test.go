@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shardkv/ctrler/placement"
@@ -17,6 +18,7 @@ import (
 // leader changes and restarts act exactly once each, and every replica ends with
 // the same history.
 func TestLeaderChurn(t *testing.T) {
+	t.Parallel()
 	w := cluster(t, 3)
 	w.form(true, 1, 2)
 	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
@@ -95,44 +97,50 @@ func followersAgree(t *testing.T, w *world) {
 // TestMajorityDown: without a majority commands fail soon and clearly, and what
 // is known goes on being answered.
 func TestMajorityDown(t *testing.T) {
-	w := cluster(t, 3)
-	w.form(true, 1)
-	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
-	w.settled()
-	left := w.leader()
-	for _, h := range w.hosts {
-		if h != left {
-			h.stop()
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := cluster(t, 3)
+		w.form(true, 1)
+		w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
+		w.settled()
+		left := w.leader()
+		for _, h := range w.hosts {
+			if h != left {
+				h.stop()
+			}
 		}
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-	defer cancel()
-	began := time.Now()
-	_, err := left.r.Leave(ctx, placement.RequestID{1}, 0, []shard.GID{1})
-	if !errors.Is(err, consensus.ErrNotLeader) && !errors.Is(err, consensus.ErrInDoubt) || time.Since(began) > 3500*time.Millisecond {
-		t.Errorf("leave: %v after %v", err, time.Since(began))
-	}
-	w.await("the loss of leadership", func() bool { return !left.r.Status().Ready })
-	if _, err := left.r.Newest(t.Context()); !errors.Is(err, consensus.ErrNotLeader) {
-		t.Errorf("the newest config: %v", err)
-	}
-	if c, err := left.r.Query(1); err != nil || c.Num != 1 {
-		t.Errorf("config 1: %+v, %v", c, err)
-	}
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		began := time.Now()
+		_, err := left.r.Leave(ctx, placement.RequestID{1}, 0, []shard.GID{1})
+		if !errors.Is(err, consensus.ErrNotLeader) && !errors.Is(err, consensus.ErrInDoubt) || time.Since(began) > 3*time.Second {
+			t.Errorf("leave: %v after %v", err, time.Since(began))
+		}
+		w.await("the loss of leadership", func() bool { return !left.r.Status().Ready })
+		if _, err := left.r.Newest(t.Context()); !errors.Is(err, consensus.ErrNotLeader) {
+			t.Errorf("the newest config: %v", err)
+		}
+		if c, err := left.r.Query(1); err != nil || c.Num != 1 {
+			t.Errorf("config 1: %+v, %v", c, err)
+		}
+	})
 }
 
 // A leader whose disk hangs ends before it has anything to write, and the others go on.
 func TestHangingLeaderEnds(t *testing.T) {
-	w := cluster(t, 3)
-	w.form(true, 1)
-	var old *host
-	w.await("end of a leader", func() bool {
-		old = w.leader()
-		old.r.DiskHangs() // nothing to one that has just lost its lead
-		return old.r.Status().Failed != nil
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := cluster(t, 3)
+		w.form(true, 1)
+		var old *host
+		w.await("end of a leader", func() bool {
+			old = w.leader()
+			old.r.DiskHangs() // nothing to one that has just lost its lead
+			return old.r.Status().Failed != nil
+		})
+		if err := <-old.r.Failed(); !errors.Is(err, consensus.ErrStalled) {
+			t.Error(err)
+		}
+		w.await("another leader", func() bool { return w.leader() != old })
 	})
-	if err := <-old.r.Failed(); !errors.Is(err, consensus.ErrStalled) {
-		t.Error(err)
-	}
-	w.await("another leader", func() bool { return w.leader() != old })
 }

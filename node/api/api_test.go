@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"shardkv/node/api"
 	"shardkv/node/api/apitest"
@@ -311,9 +310,8 @@ func TestEndpoint(t *testing.T) {
 	if _, err := api.Open(t.Context(), o); err == nil {
 		t.Error("the same address was opened twice")
 	}
-	start := time.Now()
-	if err := e.Close(); err != nil || time.Since(start) > 3*time.Second {
-		t.Errorf("close: %v after %v", err, time.Since(start))
+	if err := e.Close(); err != nil {
+		t.Errorf("close: %v", err)
 	}
 	if err := e.Close(); err != nil {
 		t.Errorf("second close: %v", err)

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"shardkv/internal/base/sockets"
+	"shardkv/internal/tooling/memnet"
 )
 
 // pipes is a listener in memory, so that time can be the test's own.
@@ -88,4 +91,36 @@ func TestSlow(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// Close does not wait for an idle connection, and only briefly for a request that goes on.
+func TestCloseIsBounded(t *testing.T) {
+	for request, want := range map[string]time.Duration{"/metrics": 0, "/v1/verify?timeout=10m": 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			const addr = "127.0.0.1:0"
+			host := memnet.New().Host(addr)
+			o := Options{Listen: addr, Cluster: slow{}, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler)}
+			e, err := Open(sockets.Replace(t.Context(), host), o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn, err := host.Dial(t.Context(), addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			if _, err := io.WriteString(conn, "GET "+request+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			start := time.Now()
+			if err := e.Close(); err != nil {
+				t.Error(err)
+			}
+			_, _ = io.Copy(io.Discard, conn) // returns once the server has ended the connection
+			if took := time.Since(start); took != want {
+				t.Errorf("%s: the connection ended after %v, want %v", request, took, want)
+			}
+		})
+	}
 }

@@ -131,11 +131,16 @@ func (f *fake) elsewhere(cmd kv.Command, opt Options) string {
 // serve opens a server over the backend for the length of the test.
 func serve(t testing.TB, f *fake, change func(*Config)) *Server {
 	t.Helper()
+	return serveWith(context.Background(), t, f, change)
+}
+
+func serveWith(ctx context.Context, t testing.TB, f *fake, change func(*Config)) *Server {
+	t.Helper()
 	config := Config{Listen: "127.0.0.1:0", Backend: f, OutputTotal: 64 << 20, Log: slog.New(slog.DiscardHandler)}
 	if change != nil {
 		change(&config)
 	}
-	s, err := Open(context.Background(), config)
+	s, err := Open(ctx, config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,13 +4,16 @@ import (
 	"context"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 )
 
 func TestConfigReportsEveryFault(t *testing.T) {
@@ -57,41 +60,57 @@ func TestCloseDeliversReplies(t *testing.T) {
 
 // Close ends within its bound though the backend does not return by itself.
 func TestCloseByForce(t *testing.T) {
-	f := newFake()
-	entered := make(chan struct{})
-	f.before = func(ctx context.Context) { close(entered); <-ctx.Done() }
-	s := serve(t, f, func(c *Config) { c.DrainTimeout = 50 * time.Millisecond })
-	k := dial(t, s)
-	k.send(frame("SET", "a", "1"))
-	<-entered
-	start := time.Now()
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
-	if took := time.Since(start); took > patience/2 {
-		t.Errorf("closing took %v", took)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		entered := make(chan struct{})
+		f.before = func(ctx context.Context) { close(entered); <-ctx.Done() }
+		const drain = 50 * time.Millisecond
+		s, k := serveInMemory(t, f, func(c *Config) { c.DrainTimeout = drain })
+		k.send(frame("SET", "a", "1"))
+		<-entered
+		start := time.Now()
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+		if took := time.Since(start); took < drain || took > drain+hurryTime {
+			t.Errorf("closing took %v", took)
+		}
+	})
 }
 
-// A SCAN whose pattern takes long to compare does not hold up the end.
+// onePage is a Backend whose Scan hands out its own slice, in which the server clears the
+// places of the keys that it drops.
+type onePage struct {
+	*fake
+	keys    [][]byte
+	scanned chan struct{}
+}
+
+func (p onePage) Scan(context.Context, uint64, ScanOptions) (uint64, [][]byte, error) {
+	close(p.scanned)
+	return 0, p.keys, nil
+}
+
+// A SCAN whose pattern takes long to compare does not hold up the end. All keys match, and to
+// compare them takes many seconds of CPU, so a busy host only makes the end come earlier in the page.
 func TestCloseDuringScan(t *testing.T) {
-	f := newFake()
-	for i := range 2000 {
-		f.data[strings.Repeat("a", 8000-i)] = kv.Value{}
-	}
-	s := serve(t, f, func(c *Config) { c.DrainTimeout = 50 * time.Millisecond })
+	key := []byte(strings.Repeat("a", 8000) + "b")
+	page := onePage{newFake(), slices.Repeat([][]byte{key}, 2000), make(chan struct{})}
+	s := serve(t, page.fake, func(c *Config) {
+		c.Backend = page
+		c.DrainTimeout = 50 * time.Millisecond
+	})
 	k := dial(t, s)
 	slow := "*[" + strings.Repeat("b", MaxPattern-3) + "]"
 	if got := k.ask("SCAN", "0", "MATCH", slow+"b"); got != "-ERR pattern of 1025 bytes, at most 1024 are allowed" {
 		t.Errorf("a long pattern: %.200s", got)
 	}
-	k.ask("PING") // the last command is another one until it begins
 	k.send(frame("SCAN", "0", "COUNT", "10000", "MATCH", slow))
-	eventually(t, "SCAN", func() bool { return *s.clients.All()[0].Last.Load() == "scan" })
-	start := time.Now()
+	<-page.scanned
 	s.Close()
-	if took := time.Since(start); took > patience/2 {
-		t.Errorf("closing took %v", took)
+	dropped := slices.IndexFunc(page.keys, func(key []byte) bool { return key == nil })
+	if dropped < 0 || dropped > len(page.keys)/2 {
+		t.Errorf("the server compared most keys before it closed: the first that it dropped is %d", dropped)
 	}
 }
 
@@ -164,19 +183,21 @@ func TestSlowReaderIsCutOff(t *testing.T) {
 // Large replies are made as the client reads them: of a pipeline of them, which
 // nobody reads, most are never asked of the Backend.
 func TestLargeRepliesWaitForTheirReader(t *testing.T) {
-	f := newFake()
-	f.data["big"] = kv.Value{Data: make([]byte, 1_000_000)}
-	made := 0 // by the one goroutine of the connection
-	f.before = func(context.Context) { made++ }
-	s := serve(t, f, func(c *Config) { c.DrainTimeout = time.Millisecond })
-	start := time.Now()
-	dial(t, s).send(strings.Repeat(frame("GET", "big"), 64))
-	eventually(t, "replies are unread", func() bool { return s.pool.Used() > 3_000_000 })
-	s.Close()
-	// The first, one that the sockets had room for, one under way, and four a second ahead of the reader.
-	if took := time.Since(start); f.largest != 1 || made > 3+int(4*took.Seconds()) {
-		t.Errorf("replies of 1 MB were made in %d batches of up to %d in %v", made, f.largest, took)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		f.data["big"] = kv.Value{Data: make([]byte, 1_000_000)}
+		made := 0 // by the one goroutine of the connection
+		f.before = func(context.Context) { made++ }
+		s, k := serveInMemory(t, f, func(c *Config) { c.DrainTimeout = time.Millisecond })
+		start := time.Now()
+		k.send(strings.Repeat(frame("GET", "big"), 64))
+		eventually(t, "replies are unread", func() bool { return s.pool.Used() > 3_000_000 })
+		s.Close()
+		// The first, one that the sockets had room for, one under way, and four a second ahead of the reader.
+		if took := time.Since(start); f.largest != 1 || made > 3+int(4*took.Seconds()) {
+			t.Errorf("replies of 1 MB were made in %d batches of up to %d in %v", made, f.largest, took)
+		}
+	})
 }
 
 // Clients that send large values behind the GET of one, and read only then, are
@@ -229,7 +250,8 @@ func TestWholePipelineBeforeReading(t *testing.T) {
 
 // 2,000 idle connections that have been used must cost less than 20 MiB.
 func TestIdleConnectionsAreCheap(t *testing.T) {
-	const n, most = 2000, slack * 20 << 20
+	n := testsize.Pick[int64](500, 2000)
+	most := slack * 20 << 20 * n / 2000
 	s := serve(t, newFake(), nil)
 	value := strings.Repeat("v", 10_000)
 	var conns []*client
