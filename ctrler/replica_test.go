@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"shardkv/ctrler/placement"
@@ -81,60 +82,62 @@ func TestForms(t *testing.T) {
 // and plans; the others say who leads.
 func TestCommands(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 3)
-	w.election = 2 * time.Second // all goes to one leader, which has to stay
-	w.start()
-	w.form(false, 1, 2, 3)
-	w.await("three registered groups", func() bool { return len(w.leader().r.Registry()) == 3 })
-	leader := w.leader()
-	ctx := t.Context()
-	num, err := leader.r.Join(ctx, placement.RequestID{1}, 0, []shard.GID{1, 2})
-	if num != 1 || err != nil {
-		t.Fatalf("join: %d, %v", num, err)
-	}
-	w.silence(1, errors.New("no leader"))
-	if num, err := leader.r.Join(ctx, placement.RequestID{1}, 0, []shard.GID{1, 2}); num != 1 || err != nil {
-		t.Errorf("join again: %d, %v", num, err)
-	}
-	var refusal *placement.Refusal
-	for name, try := range map[string]func() (uint64, error){
-		"member":     func() (uint64, error) { return leader.r.Join(ctx, placement.RequestID{2}, 0, []shard.GID{1}) },
-		"not formed": func() (uint64, error) { return leader.r.Join(ctx, placement.RequestID{3}, 0, []shard.GID{9}) },
-		"stranger":   func() (uint64, error) { return leader.r.Leave(ctx, placement.RequestID{4}, 0, []shard.GID{3}) },
-		"all":        func() (uint64, error) { return leader.r.Leave(ctx, placement.RequestID{5}, 0, []shard.GID{1, 2}) },
-		"owner":      func() (uint64, error) { return leader.r.Move(ctx, placement.RequestID{6}, 0, 0, 1) },
-		"expect":     func() (uint64, error) { return leader.r.Move(ctx, placement.RequestID{7}, 7, 0, 2) },
-	} {
-		if _, err := try(); !errors.As(err, &refusal) || leader.r.NewestKnown() != 1 {
-			t.Errorf("%s: %v, newest %d", name, err, leader.r.NewestKnown())
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		w.election = 2 * time.Second // all goes to one leader, which has to stay
+		w.start()
+		w.form(false, 1, 2, 3)
+		w.await("three registered groups", func() bool { return len(w.leader().r.Registry()) == 3 })
+		leader := w.leader()
+		ctx := t.Context()
+		num, err := leader.r.Join(ctx, placement.RequestID{1}, 0, []shard.GID{1, 2})
+		if num != 1 || err != nil {
+			t.Fatalf("join: %d, %v", num, err)
 		}
-	}
-	w.silence(3, errors.New("no leader"))
-	if _, err := leader.r.Join(ctx, placement.RequestID{8}, 0, []shard.GID{3}); !errors.As(err, &refusal) {
-		t.Errorf("a silent group: %v", err)
-	}
-	w.silence(3, nil)
-	plan, err := leader.r.PlanJoin(ctx, 0, []shard.GID{3})
-	if err != nil || plan.Num != 2 || len(plan.Moves) != 2 {
-		t.Errorf("plan: %+v, %v", plan, err)
-	}
-	if num, err := leader.r.Join(ctx, placement.RequestID{9}, 1, []shard.GID{3}); num != 2 || err != nil {
-		t.Errorf("join 3: %d, %v", num, err)
-	}
-	if num, err := leader.r.Move(ctx, placement.RequestID{10}, 2, 0, 2); num != 3 || err != nil {
-		t.Errorf("move: %d, %v", num, err)
-	}
-	if num, err := leader.r.Leave(ctx, placement.RequestID{11}, 3, []shard.GID{3}); num != 4 || err != nil {
-		t.Errorf("leave: %d, %v", num, err)
-	}
-	newest, err := leader.r.Newest(ctx)
-	if err != nil || newest.Num != 4 || !slices.Equal(newest.GIDs(), []shard.GID{1, 2}) {
-		t.Errorf("newest: %+v, %v", newest, err)
-	}
-	if _, err := leader.r.Query(5); !errors.Is(err, ErrNoConfig) {
-		t.Errorf("a config to come: %v", err)
-	}
-	followers(t, w, leader)
+		w.silence(1, errors.New("no leader"))
+		if num, err := leader.r.Join(ctx, placement.RequestID{1}, 0, []shard.GID{1, 2}); num != 1 || err != nil {
+			t.Errorf("join again: %d, %v", num, err)
+		}
+		var refusal *placement.Refusal
+		for name, try := range map[string]func() (uint64, error){
+			"member":     func() (uint64, error) { return leader.r.Join(ctx, placement.RequestID{2}, 0, []shard.GID{1}) },
+			"not formed": func() (uint64, error) { return leader.r.Join(ctx, placement.RequestID{3}, 0, []shard.GID{9}) },
+			"stranger":   func() (uint64, error) { return leader.r.Leave(ctx, placement.RequestID{4}, 0, []shard.GID{3}) },
+			"all":        func() (uint64, error) { return leader.r.Leave(ctx, placement.RequestID{5}, 0, []shard.GID{1, 2}) },
+			"owner":      func() (uint64, error) { return leader.r.Move(ctx, placement.RequestID{6}, 0, 0, 1) },
+			"expect":     func() (uint64, error) { return leader.r.Move(ctx, placement.RequestID{7}, 7, 0, 2) },
+		} {
+			if _, err := try(); !errors.As(err, &refusal) || leader.r.NewestKnown() != 1 {
+				t.Errorf("%s: %v, newest %d", name, err, leader.r.NewestKnown())
+			}
+		}
+		w.silence(3, errors.New("no leader"))
+		if _, err := leader.r.Join(ctx, placement.RequestID{8}, 0, []shard.GID{3}); !errors.As(err, &refusal) {
+			t.Errorf("a silent group: %v", err)
+		}
+		w.silence(3, nil)
+		plan, err := leader.r.PlanJoin(ctx, 0, []shard.GID{3})
+		if err != nil || plan.Num != 2 || len(plan.Moves) != 2 {
+			t.Errorf("plan: %+v, %v", plan, err)
+		}
+		if num, err := leader.r.Join(ctx, placement.RequestID{9}, 1, []shard.GID{3}); num != 2 || err != nil {
+			t.Errorf("join 3: %d, %v", num, err)
+		}
+		if num, err := leader.r.Move(ctx, placement.RequestID{10}, 2, 0, 2); num != 3 || err != nil {
+			t.Errorf("move: %d, %v", num, err)
+		}
+		if num, err := leader.r.Leave(ctx, placement.RequestID{11}, 3, []shard.GID{3}); num != 4 || err != nil {
+			t.Errorf("leave: %d, %v", num, err)
+		}
+		newest, err := leader.r.Newest(ctx)
+		if err != nil || newest.Num != 4 || !slices.Equal(newest.GIDs(), []shard.GID{1, 2}) {
+			t.Errorf("newest: %+v, %v", newest, err)
+		}
+		if _, err := leader.r.Query(5); !errors.Is(err, ErrNoConfig) {
+			t.Errorf("a config to come: %v", err)
+		}
+		followers(t, w, leader)
+	})
 }
 
 func followers(t *testing.T, w *world, leader *host) {
@@ -166,110 +169,118 @@ func followers(t *testing.T, w *world, leader *host) {
 // also through a leader change.
 func TestAutoJoinOnce(t *testing.T) {
 	t.Parallel()
-	w := cluster(t, 3)
-	w.form(true, 1, 2)
-	w.await("both groups in one config", func() bool { return w.leader().r.NewestKnown() == 1 })
-	w.await("leave of group 2", func() bool {
-		_, err := w.leader().r.Leave(t.Context(), placement.RequestID{1}, 1, []shard.GID{2})
-		return err == nil
+	synctest.Test(t, func(t *testing.T) {
+		w := cluster(t, 3)
+		w.form(true, 1, 2)
+		w.await("both groups in one config", func() bool { return w.leader().r.NewestKnown() == 1 })
+		w.await("leave of group 2", func() bool {
+			_, err := w.leader().r.Leave(t.Context(), placement.RequestID{1}, 1, []shard.GID{2})
+			return err == nil
+		})
+		old := w.leader()
+		old.stop()
+		w.leader()
+		old.start()
+		w.form(true, 3) // joins, and so marks the time in which group 2 would have
+		w.await("group 3 in the config", func() bool { return w.leader().r.NewestKnown() == 3 })
+		if got := w.leader().r.State().Newest().GIDs(); !slices.Equal(got, []shard.GID{1, 3}) {
+			t.Errorf("groups %v are in", got)
+		}
 	})
-	old := w.leader()
-	old.stop()
-	w.leader()
-	old.start()
-	w.form(true, 3) // joins, and so marks the time in which group 2 would have
-	w.await("group 3 in the config", func() bool { return w.leader().r.NewestKnown() == 3 })
-	if got := w.leader().r.State().Newest().GIDs(); !slices.Equal(got, []shard.GID{1, 3}) {
-		t.Errorf("groups %v are in", got)
-	}
 }
 
 // TestWipedHostIsReplaced: a host whose disk is lost becomes a voter again under
 // its new id, and the old one goes; a fourth host is a copy without a vote.
 func TestWipedHostIsReplaced(t *testing.T) {
 	t.Parallel()
-	w := cluster(t, 3)
-	w.form(true, 1)
-	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
-	w.await("three names", func() bool { return len(w.leader().r.State().Nodes()) == 3 })
-	victim := w.leader()
-	old := victim.server()
-	victim.stop()
-	w.leader()
-	victim.wipe().start()
-	w.await("the wiped host as a voter", func() bool {
-		ids := voters(w.leader().r)
-		return len(ids) == 3 && slices.Contains(ids, victim.server()) && !slices.Contains(ids, old)
+	synctest.Test(t, func(t *testing.T) {
+		w := cluster(t, 3)
+		w.form(true, 1)
+		w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
+		w.await("three names", func() bool { return len(w.leader().r.State().Nodes()) == 3 })
+		victim := w.leader()
+		old := victim.server()
+		victim.stop()
+		w.leader()
+		victim.wipe().start()
+		w.await("the wiped host as a voter", func() bool {
+			ids := voters(w.leader().r)
+			return len(ids) == 3 && slices.Contains(ids, victim.server()) && !slices.Contains(ids, old)
+		})
+		w.await("its history", func() bool { return victim.r.NewestKnown() == 1 })
+		w.mu.Lock()
+		w.hosts = append(w.hosts, &host{w: w, name: "host-d", offers: map[shard.GID]Offer{}})
+		w.mu.Unlock()
+		spare := w.hosts[3].start()
+		w.await("the spare's history", func() bool { return spare.r.NewestKnown() == 1 })
+		if ids := voters(w.leader().r); len(ids) != 3 || slices.Contains(ids, spare.server()) {
+			t.Errorf("voters are %v", ids)
+		}
 	})
-	w.await("its history", func() bool { return victim.r.NewestKnown() == 1 })
-	w.mu.Lock()
-	w.hosts = append(w.hosts, &host{w: w, name: "host-d", offers: map[shard.GID]Offer{}})
-	w.mu.Unlock()
-	spare := w.hosts[3].start()
-	w.await("the spare's history", func() bool { return spare.r.NewestKnown() == 1 })
-	if ids := voters(w.leader().r); len(ids) != 3 || slices.Contains(ids, spare.server()) {
-		t.Errorf("voters are %v", ids)
-	}
 }
 
 // TestRoleGivenUp: a node that has not the role any more keeps its vote until a
 // copy can vote instead, and is a copy itself when it is given the role back.
 func TestRoleGivenUp(t *testing.T) {
 	t.Parallel()
-	w := cluster(t, 3)
-	w.form(true, 1)
-	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
-	w.await("three names", func() bool { return len(w.leader().r.State().Nodes()) == 3 })
-	former := w.leader()
-	former.resign()
-	w.leader()
-	w.mu.Lock()
-	w.hosts = append(w.hosts, &host{w: w, name: "host-d", offers: map[shard.GID]Offer{}})
-	w.mu.Unlock()
-	if ids := voters(w.leader().r); len(ids) != 3 || !slices.Contains(ids, former.server()) {
-		t.Errorf("without a copy, the voters are %v", ids)
-	}
-	next := w.hosts[3].start()
-	w.await("the copy as a voter", func() bool {
-		ids := voters(w.leader().r)
-		return len(ids) == 3 && slices.Contains(ids, next.server()) && !slices.Contains(ids, former.server())
+	synctest.Test(t, func(t *testing.T) {
+		w := cluster(t, 3)
+		w.form(true, 1)
+		w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
+		w.await("three names", func() bool { return len(w.leader().r.State().Nodes()) == 3 })
+		former := w.leader()
+		former.resign()
+		w.leader()
+		w.mu.Lock()
+		w.hosts = append(w.hosts, &host{w: w, name: "host-d", offers: map[shard.GID]Offer{}})
+		w.mu.Unlock()
+		if ids := voters(w.leader().r); len(ids) != 3 || !slices.Contains(ids, former.server()) {
+			t.Errorf("without a copy, the voters are %v", ids)
+		}
+		next := w.hosts[3].start()
+		w.await("the copy as a voter", func() bool {
+			ids := voters(w.leader().r)
+			return len(ids) == 3 && slices.Contains(ids, next.server()) && !slices.Contains(ids, former.server())
+		})
+		w.form(true, 2)
+		w.await("config 2", func() bool { return w.leader().r.NewestKnown() == 2 })
+		former.start()
+		w.await("its history", func() bool { return former.r.NewestKnown() == 2 })
+		if ids := voters(w.leader().r); len(ids) != 3 || slices.Contains(ids, former.server()) {
+			t.Errorf("in the end the voters are %v", ids)
+		}
 	})
-	w.form(true, 2)
-	w.await("config 2", func() bool { return w.leader().r.NewestKnown() == 2 })
-	former.start()
-	w.await("its history", func() bool { return former.r.NewestKnown() == 2 })
-	if ids := voters(w.leader().r); len(ids) != 3 || slices.Contains(ids, former.server()) {
-		t.Errorf("in the end the voters are %v", ids)
-	}
 }
 
 // TestTwoOfThreeWiped: the last one with state keeps the two from forming anew.
 func TestTwoOfThreeWiped(t *testing.T) {
 	t.Parallel()
-	w := cluster(t, 3)
-	w.settled()
-	w.hosts[0].stop()
-	w.hosts[1].stop()
-	w.hosts[0].wipe().start()
-	w.hosts[1].wipe().start()
-	w.await("the reason", func() bool {
-		lines := w.hosts[0].r.Waiting()
-		return len(lines) > 0 && strings.HasPrefix(lines[0], "host-c belongs to ") // which cluster may not be known yet
-	})
-	w.await("end of host-c's lead", func() bool { return !w.hosts[2].r.Status().Ready }) // it may have led before
-	never := time.After(2 * time.Second)
-	w.await("two quiet seconds", func() bool {
-		for _, h := range w.hosts {
-			if h.r.Status().Ready || h != w.hosts[2] && h.r.Formed() {
-				t.Fatalf("%s: %+v", h.name, h.r.Status())
+	synctest.Test(t, func(t *testing.T) {
+		w := cluster(t, 3)
+		w.settled()
+		w.hosts[0].stop()
+		w.hosts[1].stop()
+		w.hosts[0].wipe().start()
+		w.hosts[1].wipe().start()
+		w.await("the reason", func() bool {
+			lines := w.hosts[0].r.Waiting()
+			return len(lines) > 0 && strings.HasPrefix(lines[0], "host-c belongs to ") // which cluster may not be known yet
+		})
+		w.await("end of host-c's lead", func() bool { return !w.hosts[2].r.Status().Ready }) // it may have led before
+		never := time.After(2 * time.Second)
+		w.await("two quiet seconds", func() bool {
+			for _, h := range w.hosts {
+				if h.r.Status().Ready || h != w.hosts[2] && h.r.Formed() {
+					t.Fatalf("%s: %+v", h.name, h.r.Status())
+				}
 			}
-		}
-		select {
-		case <-never:
-			return true
-		default:
-			return false
-		}
+			select {
+			case <-never:
+				return true
+			default:
+				return false
+			}
+		})
 	})
 }
 
@@ -277,30 +288,32 @@ func TestTwoOfThreeWiped(t *testing.T) {
 // before what it had to give was pulled.
 func TestNewEpoch(t *testing.T) {
 	t.Parallel()
-	w := cluster(t, 3)
-	w.form(true, 1, 2)
-	w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
-	w.await("leave of group 2", func() bool {
-		_, err := w.leader().r.Leave(t.Context(), placement.RequestID{1}, 1, []shard.GID{2})
-		return err == nil
+	synctest.Test(t, func(t *testing.T) {
+		w := cluster(t, 3)
+		w.form(true, 1, 2)
+		w.await("config 1", func() bool { return w.leader().r.NewestKnown() == 1 })
+		w.await("leave of group 2", func() bool {
+			_, err := w.leader().r.Leave(t.Context(), placement.RequestID{1}, 1, []shard.GID{2})
+			return err == nil
+		})
+		w.reach(1, 1)
+		w.mu.Lock()
+		for _, h := range w.hosts {
+			h.offers[2] = Offer{Server: h.node() + ".00000099"}
+		}
+		w.mu.Unlock()
+		w.moved()
+		lost := time.Now()
+		w.await("the group to count as lost", func() bool { return time.Since(lost) > shortLoss+time.Second })
+		if g := w.leader().r.Registry()[2]; g.Epoch != 1 {
+			t.Fatalf("created again while group 1 has to pull from it: %+v", g)
+		}
+		w.reach(1, 2)
+		w.await("epoch 2", func() bool { return w.leader().r.Registry()[2].Epoch == 2 })
+		if g := w.leader().r.Registry()[2]; g.Base != 2 || !g.Left || len(g.Servers) != 3 {
+			t.Errorf("registered: %+v", g)
+		}
 	})
-	w.reach(1, 1)
-	w.mu.Lock()
-	for _, h := range w.hosts {
-		h.offers[2] = Offer{Server: h.node() + ".00000099"}
-	}
-	w.mu.Unlock()
-	w.moved()
-	lost := time.Now()
-	w.await("the group to count as lost", func() bool { return time.Since(lost) > shortLoss+time.Second })
-	if g := w.leader().r.Registry()[2]; g.Epoch != 1 {
-		t.Fatalf("created again while group 1 has to pull from it: %+v", g)
-	}
-	w.reach(1, 2)
-	w.await("epoch 2", func() bool { return w.leader().r.Registry()[2].Epoch == 2 })
-	if g := w.leader().r.Registry()[2]; g.Base != 2 || !g.Left || len(g.Servers) != 3 {
-		t.Errorf("registered: %+v", g)
-	}
 }
 
 // TestNewEpochsTogether: one group pulled from another and both lost their disks;

@@ -12,6 +12,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/migrate"
 	"shardkv/node/config"
 )
@@ -19,7 +20,7 @@ import (
 // pipeline sends commands in one write, and renders their replies. Semicolons separate the
 // commands, and # stands for the number of the repetition.
 func pipeline(t *testing.T, n *Node, times int, lines string) (replies []string) {
-	c := goredis.NewClient(&goredis.Options{Addr: n.redis.Addr().String(), Protocol: 2, MaxRetries: -1, ReadTimeout: -1, WriteBufferSize: 1 << 20})
+	c := goredis.NewClient(&goredis.Options{Addr: n.redis.Addr().String(), Dialer: dialer(t), Protocol: 2, MaxRetries: -1, ReadTimeout: -1, WriteBufferSize: 1 << 20})
 	defer c.Close()
 	p := c.Pipeline()
 	for i := range times {
@@ -57,7 +58,8 @@ const incrBoth = "EVAL return{redis.call('incr',KEYS[1]),redis.call('incr',KEYS[
 
 func TestPipelinesShareCommits(t *testing.T) {
 	t.Parallel()
-	const items, groups = 1000, 3
+	const groups = 3
+	items := testsize.Pick(500, 1000)
 	quiet := slog.New(slog.DiscardHandler)
 	n, err := Open(t.Context(), DevOptions{Nodes: 1, Groups: groups, Replicas: 1, Shards: 256, ClientPort: devPort(t)}.node(0, t.TempDir()), quiet)
 	if err != nil {
@@ -95,7 +97,7 @@ func TestPipelinesShareCommits(t *testing.T) {
 		before, attempts := entries(), transactionAttempts(t, other)
 		wantPipeline(t, other, items, row[0], row[1])
 		logged, attempts := entries()-before, transactionAttempts(t, other)-attempts
-		if t.Logf("%4d entries, %3v attempts: %s", logged, attempts, row[0]); logged > items/5 || attempts > items/10 {
+		if t.Logf("%4d entries, %3v attempts: %s", logged, attempts, row[0]); logged > uint64(items/5) || attempts > float64(items/10) {
 			t.Errorf("%d times %s took %d entries and %v attempts", items, row[0], logged, attempts)
 		}
 	}
@@ -108,7 +110,8 @@ func TestPipelinesShareCommits(t *testing.T) {
 		wantPipeline(t, other, 2, incrBoth+" walk#a walk#b;EVAL return(table.getn(redis.call('keys','walk#?'))) 0", "[1 1];2")
 	})
 	t.Run("contention", func(t *testing.T) {
-		const clients, times = 8, 100
+		const clients = 8
+		times := testsize.Pick(25, 100)
 		var wg sync.WaitGroup
 		for i := range clients {
 			wg.Go(func() {
@@ -144,23 +147,25 @@ func transactionAttempts(t *testing.T, n *Node) (sum float64) {
 
 func TestPipelineBesideAGroupThatIsDown(t *testing.T) {
 	t.Parallel()
-	n, quiet := twoGroups(t), slog.New(slog.DiscardHandler)
-	lost := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, quiet)
-	hasty := gateway(t, n, func(c *config.Config) { c.Name, c.Client.Timeout = "hasty", time.Second }, quiet)
-	await(t, "third group", func() bool {
-		g := lost.replicas.Group(3)
-		return g != nil && g.States()[migrate.Serving] > 0 && slices.Contains(hasty.peers.Config().Owners, 3) && hasty.allServing(t.Context())
+	inVirtualTime(t, func(t *testing.T) {
+		n, quiet := twoGroups(t), slog.New(slog.DiscardHandler)
+		lost := gateway(t, n, func(c *config.Config) { c.Roles.Groups = []shard.GID{3} }, quiet)
+		hasty := gateway(t, n, func(c *config.Config) { c.Name, c.Client.Timeout = "hasty", time.Second }, quiet)
+		await(t, "third group", func() bool {
+			g := lost.replicas.Group(3)
+			return g != nil && g.States()[migrate.Serving] > 0 && slices.Contains(hasty.peers.Config().Owners, 3) && hasty.allServing(t.Context())
+		})
+		a, b, down := keyOfGroup(hasty, 1, "a"), keyOfGroup(hasty, 2, "b"), keyOfGroup(hasty, 3, "down")
+		if err := lost.Close(); err != nil {
+			t.Fatal(err)
+		}
+		both := fmt.Sprint(incrBoth, " ", a, " ", b)
+		got := pipeline(t, hasty, 1, strings.Join([]string{both, "GET " + down, both, "HSET " + down + " f v", "INCR " + a, "LPUSH queue job", both}, ";"))
+		for i := range got {
+			got[i] = strings.Replace(got[i], "CLUSTERDOWN", "TRYAGAIN", 1) // either, by how soon the node learns of the loss
+		}
+		if want := "[1 1];-TRYAGAIN;[2 2];-TRYAGAIN;3;-TRYAGAIN;-TRYAGAIN"; strings.Join(got, ";") != want {
+			t.Errorf("%s, want %s", got, want)
+		}
 	})
-	a, b, down := keyOfGroup(hasty, 1, "a"), keyOfGroup(hasty, 2, "b"), keyOfGroup(hasty, 3, "down")
-	if err := lost.Close(); err != nil {
-		t.Fatal(err)
-	}
-	both := fmt.Sprint(incrBoth, " ", a, " ", b)
-	got := pipeline(t, hasty, 1, strings.Join([]string{both, "GET " + down, both, "HSET " + down + " f v", "INCR " + a, "LPUSH queue job", both}, ";"))
-	for i := range got {
-		got[i] = strings.Replace(got[i], "CLUSTERDOWN", "TRYAGAIN", 1) // either, by how soon the node learns of the loss
-	}
-	if want := "[1 1];-TRYAGAIN;[2 2];-TRYAGAIN;3;-TRYAGAIN;-TRYAGAIN"; strings.Join(got, ";") != want {
-		t.Errorf("%s, want %s", got, want)
-	}
 }

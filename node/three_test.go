@@ -22,7 +22,7 @@ func threeNodes(t testing.TB) (o DevOptions, nodes []*Node) {
 		}
 	})
 	for i := range o.Nodes {
-		n, err := Open(t.Context(), o.node(i, dir), slog.New(slog.DiscardHandler))
+		n, err := openNode(t, o.node(i, dir), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,42 +68,44 @@ func TestStrayWhileForming(t *testing.T) {
 // it offers its replicas to nobody, and one that failed meanwhile stays down.
 func TestLeaveThatFails(t *testing.T) {
 	t.Parallel()
-	_, nodes := threeNodes(t)
-	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
-	n := nodes[0]
-	await(t, "leader", func() bool {
-		i := slices.IndexFunc(nodes, func(other *Node) bool {
-			g := other.replicas.Group(1)
-			return g != nil && g.Raft().Leading
+	inVirtualTime(t, func(t *testing.T) {
+		_, nodes := threeNodes(t)
+		await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
+		n := nodes[0]
+		await(t, "leader", func() bool {
+			i := slices.IndexFunc(nodes, func(other *Node) bool {
+				g := other.replicas.Group(1)
+				return g != nil && g.Raft().Leading
+			})
+			if i >= 0 {
+				n = nodes[i]
+			}
+			return i >= 0
 		})
-		if i >= 0 {
-			n = nodes[i]
-		}
-		return i >= 0
-	})
-	n.leaving.Store(true)
-	written := make(chan error)
-	n.disk.ProbeWrite = func(string) error { return <-written }
-	n.disk.Probe(n.replicas.Group(1).DiskHangs) // ends a leader
-	await(t, "failure", func() bool { return n.replicas.Group(1) == nil })
-	close(written)
-	await(t, "replica", func() bool { return n.replicas.Group(1) != nil })
-	n.leaving.Store(false)
-	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
+		n.leaving.Store(true)
+		written := make(chan error)
+		n.disk.ProbeWrite = func(string) error { return <-written }
+		n.disk.Probe(n.replicas.Group(1).DiskHangs) // ends a leader
+		await(t, "failure", func() bool { return n.replicas.Group(1) == nil })
+		close(written)
+		await(t, "replica", func() bool { return n.replicas.Group(1) != nil })
+		n.leaving.Store(false)
+		await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
 
-	block := n.dir.Path("node.json.tmp") // root writes where it may not
-	if err := os.Mkdir(block, 0o750); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := (cluster{n.admin, n}).Leave(t.Context()); err == nil || !strings.Contains(err.Error(), "try again") {
-		t.Fatalf("left, and could not write that down: %v", err)
-	}
-	if err := os.Remove(block); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "leave", func() bool {
-		_, err := cluster{n.admin, n}.Leave(t.Context())
-		return err == nil
+		block := n.dir.Path("node.json.tmp") // root writes where it may not
+		if err := os.Mkdir(block, 0o750); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := (cluster{n.admin, n}).Leave(t.Context()); err == nil || !strings.Contains(err.Error(), "try again") {
+			t.Fatalf("left, and could not write that down: %v", err)
+		}
+		if err := os.Remove(block); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "leave", func() bool {
+			_, err := cluster{n.admin, n}.Leave(t.Context())
+			return err == nil
+		})
 	})
 }
 
@@ -111,28 +113,30 @@ func TestLeaveThatFails(t *testing.T) {
 // see that one among the members.
 func TestMemberThatDiedBefore(t *testing.T) {
 	t.Parallel()
-	_, nodes := threeNodes(t)
-	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
-	dead := nodes[2]
-	alive := func() bool {
-		return slices.ContainsFunc(nodes[1].members(), func(m membership.Member) bool { return m.Node == dead.dir.Node() && m.Alive })
-	}
-	await(t, "news of its life", alive)
-	for _, n := range []*Node{dead, nodes[0]} {
-		if err := n.Close(); err != nil {
+	inVirtualTime(t, func(t *testing.T) {
+		_, nodes := threeNodes(t)
+		await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
+		dead := nodes[2]
+		alive := func() bool {
+			return slices.ContainsFunc(nodes[1].members(), func(m membership.Member) bool { return m.Node == dead.dir.Node() && m.Alive })
+		}
+		await(t, "news of its life", alive)
+		for _, n := range []*Node{dead, nodes[0]} {
+			if err := n.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		await(t, "news of the death", func() bool { return !alive() })
+		n, err := openNode(t, nodes[0].cfg, slog.New(slog.DiscardHandler))
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	await(t, "news of the death", func() bool { return !alive() })
-	n, err := Open(t.Context(), nodes[0].cfg, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes[0] = n
-	await(t, "members", func() bool {
-		members := n.admin.Status(t.Context()).Members
-		return len(members) == 3 && slices.ContainsFunc(members, func(m api.Member) bool {
-			return m.Node == dead.cfg.Name && m.ID == dead.dir.Node() && !m.Alive && m.Ctrler && slices.Equal(m.Groups, []uint32{1})
+		nodes[0] = n
+		await(t, "members", func() bool {
+			members := n.admin.Status(t.Context()).Members
+			return len(members) == 3 && slices.ContainsFunc(members, func(m api.Member) bool {
+				return m.Node == dead.cfg.Name && m.ID == dead.dir.Node() && !m.Alive && m.Ctrler && slices.Equal(m.Groups, []uint32{1})
+			})
 		})
 	})
 }
@@ -142,26 +146,28 @@ func TestMemberThatDiedBefore(t *testing.T) {
 // it still answers, says all is well.
 func TestMemberWithAnotherGossipKey(t *testing.T) {
 	t.Parallel()
-	o, nodes := threeNodes(t)
-	await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
-	c := nodes[2].cfg
-	if err := nodes[2].Close(); err != nil {
-		t.Fatal(err)
-	}
-	c.Gossip.Key = "0123456789abcdef"
-	n, err := Open(t.Context(), c, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes[2] = n
-	await(t, "problem", func() bool {
-		return strings.Contains(strings.Join(nodes[0].admin.Status(t.Context()).Problems, "\n"), c.Name+" hears no other node by gossip")
-	})
-	nodes[0].replicas.StepDown()
-	nodes[1].replicas.StepDown() // the next leader tells every node that it can reach
-	await(t, "reason", func() bool {
-		n.replicas.StepDown() // that was not to be it
-		err := n.ready()
-		return err != nil && strings.HasSuffix(err.Error(), "no answer from "+o.addr(0, 2)+", "+o.addr(1, 2))
+	inVirtualTime(t, func(t *testing.T) {
+		o, nodes := threeNodes(t)
+		await(t, "service", func() bool { return nodes[0].allServing(t.Context()) })
+		c := nodes[2].cfg
+		if err := nodes[2].Close(); err != nil {
+			t.Fatal(err)
+		}
+		c.Gossip.Key = "0123456789abcdef"
+		n, err := openNode(t, c, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		nodes[2] = n
+		await(t, "problem", func() bool {
+			return strings.Contains(strings.Join(nodes[0].admin.Status(t.Context()).Problems, "\n"), c.Name+" hears no other node by gossip")
+		})
+		nodes[0].replicas.StepDown()
+		nodes[1].replicas.StepDown() // the next leader tells every node that it can reach
+		await(t, "reason", func() bool {
+			n.replicas.StepDown() // that was not to be it
+			err := n.ready()
+			return err != nil && strings.HasSuffix(err.Error(), "no answer from "+o.addr(0, 2)+", "+o.addr(1, 2))
+		})
 	})
 }

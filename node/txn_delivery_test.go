@@ -82,39 +82,41 @@ func (p *tappedPeers) release() {
 // If this fails, a write or a transaction that timed out lands after a later command of its connection.
 func TestTimedOutWritesAreFenced(t *testing.T) {
 	t.Parallel()
-	n := twoGroups(t)
-	c, p := tap(t, n, time.Minute)
-	for i, test := range []struct {
-		transaction bool
-		later       func(k string)
-	}{
-		{true, func(k string) { c.want("nil", "GET %s", k) }},
-		{true, func(k string) { c.run(multi("GET other", "DEL "+k)) }},
-		{false, func(k string) { c.run(multi("GET other", "DEL "+k)) }},
-		{false, func(k string) { c.want("nil nil", "MGET %s %s", k, keyOfGroup(n, 2, "far")) }},
-	} {
-		k := keyOfGroup(n, 1, fmt.Sprint("late", i))
-		p.hold.Store(true)
-		ctx, cancel := context.WithCancel(t.Context())
-		got := make(chan string)
-		go func() {
-			if test.transaction {
-				_, err := c.Run(ctx, multi("SET "+k+" late"), false)
-				got <- fmt.Sprint(err)
-			} else {
-				got <- string(c.Do(ctx, []kv.Command{parseLine("SET " + k + " late")}, c.opt)[0].Data)
+	inVirtualTime(t, func(t *testing.T) {
+		n := twoGroups(t)
+		c, p := tap(t, n, time.Minute)
+		for i, test := range []struct {
+			transaction bool
+			later       func(k string)
+		}{
+			{true, func(k string) { c.want("nil", "GET %s", k) }},
+			{true, func(k string) { c.run(multi("GET other", "DEL "+k)) }},
+			{false, func(k string) { c.run(multi("GET other", "DEL "+k)) }},
+			{false, func(k string) { c.want("nil nil", "MGET %s %s", k, keyOfGroup(n, 2, "far")) }},
+		} {
+			k := keyOfGroup(n, 1, fmt.Sprint("late", i))
+			p.hold.Store(true)
+			ctx, cancel := context.WithCancel(t.Context())
+			got := make(chan string)
+			go func() {
+				if test.transaction {
+					_, err := c.Run(ctx, multi("SET "+k+" late"), false)
+					got <- fmt.Sprint(err)
+				} else {
+					got <- string(c.Do(ctx, []kv.Command{parseLine("SET " + k + " late")}, c.opt)[0].Data)
+				}
+			}()
+			await(t, "a retry", func() bool { p.mu.Lock(); defer p.mu.Unlock(); return len(p.held) > 8 })
+			cancel()
+			if reply := <-got; !strings.HasPrefix(reply, "TIMEOUT") {
+				t.Fatalf("%d: %s", i, reply)
 			}
-		}()
-		await(t, "a retry", func() bool { p.mu.Lock(); defer p.mu.Unlock(); return len(p.held) > 8 })
-		cancel()
-		if reply := <-got; !strings.HasPrefix(reply, "TIMEOUT") {
-			t.Fatalf("%d: %s", i, reply)
+			c.EndPipeline()
+			await(t, "a leader", func() bool { return n.peers.Table().Leaders[1] != "" })
+			p.hold.Store(false)
+			test.later(k)
+			p.release()
+			c.want("nil", "GET %s", k)
 		}
-		c.EndPipeline()
-		await(t, "a leader", func() bool { return n.peers.Table().Leaders[1] != "" })
-		p.hold.Store(false)
-		test.later(k)
-		p.release()
-		c.want("nil", "GET %s", k)
-	}
+	})
 }

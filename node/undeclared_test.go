@@ -9,6 +9,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"shardkv/group"
+	"shardkv/internal/base/sockets"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/migrate"
 	"shardkv/node/redis"
 	"shardkv/node/router"
@@ -22,13 +24,13 @@ type tappedBackend struct {
 
 func (b tappedBackend) Conn() redis.Conn { return conn{b.tapped.Conn()} }
 
-// tapFollower returns a client of a node that follows both groups of a cluster.
+// tapFollower returns a client of a node that follows both groups of a cluster in virtual time.
 func tapFollower(t *testing.T) (*goredis.Client, *tappedPeers) {
 	o, dir := DevOptions{Nodes: 3, Groups: 2, Replicas: 3, Shards: 16, ClientPort: devPort(t)}, t.TempDir()
 	var nodes []*Node
 	t.Cleanup(func() { closeAll(nodes) })
 	for i := range o.Nodes {
-		n, err := Open(t.Context(), o.node(i, dir), slog.New(slog.DiscardHandler))
+		n, err := openNode(t, o.node(i, dir), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,13 +50,13 @@ func tapFollower(t *testing.T) (*goredis.Client, *tappedPeers) {
 		return false
 	})
 	_, p := tap(t, follower, time.Minute)
-	server, err := redis.Open(t.Context(), redis.Config{Listen: "127.0.0.1:0", Backend: tappedBackend{backend{follower}, p.router},
+	server, err := redis.Open(sockets.Replace(t.Context(), networkOf(t)), redis.Config{Listen: "127.0.0.1:0", Backend: tappedBackend{backend{follower}, p.router},
 		ScriptTimeout: time.Minute, ClusterVersion: follower.trans.Version, OutputTotal: 1 << 20, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { server.Close() })
-	client := goredis.NewClient(&goredis.Options{Addr: server.Addr().String(), MaxRetries: -1, ReadTimeout: -1})
+	client := goredis.NewClient(&goredis.Options{Addr: server.Addr().String(), Dialer: dialer(t), MaxRetries: -1, ReadTimeout: -1})
 	t.Cleanup(func() { client.Close() })
 	return client, p
 }
@@ -63,52 +65,54 @@ func tapFollower(t *testing.T) (*goredis.Client, *tappedPeers) {
 // its node's replicas although it could do without.
 func TestUndeclaredKeys(t *testing.T) {
 	t.Parallel()
-	const keys = 5000
-	client, p := tapFollower(t)
-	var ids []any
-	for i := range keys {
-		ids = append(ids, i*997%keys)
-	}
-	if err := client.RPush(t.Context(), "ids", ids...).Err(); err != nil {
-		t.Fatal(err)
-	}
-	value := 0
-	for _, c := range []struct {
-		name, loop        string
-		reads             int
-		queries, catchUps int64
-	}{
-		{"a few", `for i = 1, 40 do read('k' .. i * 100) end`, 40, 50, 0},
-		{"counter", `for i = 0, 4999 do read('k' .. i) end`, keys, 50, 0},
-		{"list", `for _, id in ipairs(redis.call('LRANGE', 'ids', 0, -1)) do read('k' .. id) end`, keys, 50, 0},
-		{"arguments", `for i = #ARGV, 1, -1 do read('k' .. ARGV[i]) end`, keys, 50, 0},
-		{"KEYS", `for _, k in ipairs(redis.call('KEYS', 'k*')) do read(k) end`, keys, 50, 0},
-		{"unpredictable", `for i = 1, 5000 do redis.call('GET', redis.sha1hex(i)) end read('k1') read('k4000')`, 2, 140, 2},
-	} {
-		for _, last := range []string{"'GET', 'result'", "'SET', 'result', 1"} {
-			value++
-			pipe := client.Pipeline()
-			for i := range keys {
-				pipe.Set(t.Context(), fmt.Sprint("k", i), value, 0)
-			}
-			if _, err := pipe.Exec(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			script := fmt.Sprintf(`local sum = 0
+	inVirtualTime(t, func(t *testing.T) {
+		keys := testsize.Pick(1000, 5000)
+		client, p := tapFollower(t)
+		var ids []any
+		for i := range keys {
+			ids = append(ids, i*997%keys)
+		}
+		if err := client.RPush(t.Context(), "ids", ids...).Err(); err != nil {
+			t.Fatal(err)
+		}
+		value := 0
+		for _, c := range []struct {
+			name, loop        string
+			reads             int
+			queries, catchUps int64
+		}{
+			{"a few", `for i = 1, 40 do read('k' .. i * n / 50) end`, 40, 50, 0},
+			{"counter", `for i = 0, n - 1 do read('k' .. i) end`, keys, 50, 0},
+			{"list", `for _, id in ipairs(redis.call('LRANGE', 'ids', 0, -1)) do read('k' .. id) end`, keys, 50, 0},
+			{"arguments", `for i = #ARGV, 1, -1 do read('k' .. ARGV[i]) end`, keys, 50, 0},
+			{"KEYS", `for _, k in ipairs(redis.call('KEYS', 'k*')) do read(k) end`, keys, 50, 0},
+			{"unpredictable", `for i = 1, n do redis.call('GET', redis.sha1hex(i)) end read('k1') read('k' .. n * 4 / 5)`, 2, 140, 2},
+		} {
+			for _, last := range []string{"'GET', 'result'", "'SET', 'result', 1"} {
+				value++
+				pipe := client.Pipeline()
+				for i := range keys {
+					pipe.Set(t.Context(), fmt.Sprint("k", i), value, 0)
+				}
+				if _, err := pipe.Exec(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				script := fmt.Sprintf(`local n, sum = %d, 0
 				local function read(key) sum = sum + redis.call('GET', key) end
-				%s redis.call(%s) return sum`, c.loop, last)
-			var args []any
-			if c.name == "arguments" {
-				args = ids
-			}
-			p.remote.Store(0)
-			p.catchUps.Store(0)
-			sum, err := client.Eval(t.Context(), script, nil, args...).Int()
-			queries, catchUps := p.remote.Load(), p.catchUps.Load()
-			t.Logf("%s, %s: %d queries, %d catch-ups", c.name, last, queries, catchUps)
-			if sum != value*c.reads || queries > c.queries || catchUps > c.catchUps {
-				t.Errorf("the sum is %d, want %d: %v", sum, value*c.reads, err)
+				%s redis.call(%s) return sum`, keys, c.loop, last)
+				var args []any
+				if c.name == "arguments" {
+					args = ids
+				}
+				p.remote.Store(0)
+				p.catchUps.Store(0)
+				sum, err := client.Eval(t.Context(), script, nil, args...).Int()
+				queries, catchUps := p.remote.Load(), p.catchUps.Load()
+				t.Logf("%s, %s: %d queries, %d catch-ups", c.name, last, queries, catchUps)
+				if sum != value*c.reads || queries > c.queries || catchUps > c.catchUps {
+					t.Errorf("the sum is %d, want %d: %v", sum, value*c.reads, err)
+				}
 			}
 		}
-	}
+	})
 }
