@@ -12,6 +12,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/node/config"
 )
 
@@ -65,46 +66,51 @@ func TestLargeCommands(t *testing.T) {
 }
 
 func (c largeClient) manyKeys() {
+	keys := testsize.Pick(9000, 20_000) // more than one part in each group
+	deleted := keys * 3 / 10
 	multi := c.TxPipeline()
-	for i := range 20_000 {
+	for i := range keys {
 		multi.Set(c.t.Context(), fmt.Sprint("k", i), i, 0)
 	}
 	if _, err := multi.Exec(c.t.Context()); err != nil {
 		c.t.Fatal(err)
 	}
-	c.want(numbered("", 20_000, "%d"), numbered("MGET", 20_000, "k%d")...)
-	c.want(6000, numbered("DEL", 6000, "k%d")...)
-	c.want(14_000, numbered("EXISTS", 20_000, "k%d")...)
-	c.want("OK", numbered("MSET", 2000, "{tag}%d", "%05000d")...) // 10 MB in one shard
-	c.want(numbered("", 2000, "%05000d"), numbered("MGET", 2000, "{tag}%d")...)
+	c.want(numbered("", keys, "%d"), numbered("MGET", keys, "k%d")...)
+	c.want(deleted, numbered("DEL", deleted, "k%d")...)
+	c.want(keys-deleted, numbered("EXISTS", keys, "k%d")...)
+	values := testsize.Pick(1300, 2000) // more than kv.MaxReply in one shard
+	c.want("OK", numbered("MSET", values, "{tag}%d", "%05000d")...)
+	c.want(numbered("", values, "%05000d"), numbered("MGET", values, "{tag}%d")...)
 }
 
 func (c largeClient) dueJobs() {
-	const move = `local due = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', 6999)
+	const move = `local due = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', ARGV[1])
 		for i = 1, #due, 100 do
 			redis.call('ZREM', KEYS[1], unpack(due, i, i + 99))
 			redis.call('RPUSH', KEYS[2], unpack(due, i, i + 99))
 		end
 		return #due`
-	c.want(7001, numbered("ZADD delayed", 7001, "%d", "%0700d")...)
+	jobs := testsize.Pick(2000, 7000) // several parts
+	c.want(jobs+1, numbered("ZADD delayed", jobs+1, "%d", "%0700d")...)
 	var worker sync.WaitGroup
 	defer worker.Wait()
 	polling, stop := context.WithCancel(c.t.Context())
 	defer stop()
 	worker.Go(func() {
 		for polling.Err() == nil {
-			if n, err := c.LLen(polling, "ready").Result(); err == nil && n != 0 && n != 7000 {
+			if n, err := c.LLen(polling, "ready").Result(); err == nil && n != 0 && n != int64(jobs) {
 				c.t.Errorf("a worker saw %d jobs", n)
 			}
 		}
 	})
-	c.want(7000, "EVAL", move, 2, "delayed", "ready")
-	c.want([]string{fmt.Sprintf("%0700d", 7000)}, "ZRANGE", "delayed", 0, -1)
-	c.want(numbered("", 7000, "%0700d"), "LPOP", "ready", 7000)
+	c.want(jobs, "EVAL", move, 2, "delayed", "ready", jobs-1)
+	c.want([]string{fmt.Sprintf("%0700d", jobs)}, "ZRANGE", "delayed", 0, -1)
+	c.want(numbered("", jobs, "%0700d"), "LPOP", "ready", jobs)
 }
 
 // wholeKeys passes the limits of a logged command within one shard, and checks the order of a pipeline.
 func (c largeClient) wholeKeys() {
+	testsize.LongOnly(c.t) // no list much below this size passes kv.MaxWrite
 	const elements = 200
 	c.want(elements, numbered("RPUSH {list}a", elements, "%0100000d")...)
 	p := c.Pipeline()
@@ -150,7 +156,7 @@ func (c largeClient) changedCopies() {
 
 // longStrings has one that a message holds and one that it does not.
 func (c largeClient) longStrings() {
-	for _, size := range []int{3_000_000, 7_000_000} {
+	for _, size := range testsize.Pick([]int{7_000_000}, []int{3_000_000, 7_000_000}) {
 		value := strings.Repeat("0123456789", size/10)
 		c.want("OK", "SET", "page", value, "EX", 1000)
 		c.want(size+1, "APPEND", "page", "!")

@@ -9,6 +9,7 @@ import (
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/transport"
 )
 
@@ -66,7 +67,7 @@ func keepsAnswering(t *testing.T, n *testNode, other string) {
 }
 
 func TestIdlePollsPerNodeDoNotGrow(t *testing.T) {
-	for size, want := range map[int]int64{6: 5, 12: 4, 24: 4} {
+	for size, want := range testsize.Pick(map[int]int64{6: 5, 12: 4}, map[int]int64{6: 5, 12: 4, 24: 4}) {
 		inLargeCluster(t, size, func(t *testing.T, r *rig) {
 			<-time.After(111 * time.Millisecond) // between two rounds
 			n, relay := r.nodes["04"], r.nodes["00"]
@@ -159,7 +160,7 @@ func TestLostRelayHidesNoNode(t *testing.T) {
 		"old release": func(r *rig) { r.noRelay.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inLargeCluster(t, 18, func(t *testing.T, r *rig) {
+			inLargeCluster(t, testsize.Pick(12, 18), func(t *testing.T, r *rig) {
 				lose(r)
 				keepsAnswering(t, r.nodes["04"], "10")
 			})
@@ -169,7 +170,9 @@ func TestLostRelayHidesNoNode(t *testing.T) {
 
 // If this fails, a large cluster that is overloaded stays so.
 func TestFailedPollsSlowDown(t *testing.T) {
-	inLargeCluster(t, 36, func(t *testing.T, r *rig) {
+	healed := testsize.Pick("15", "30")
+	// Even the small cluster loses more than the 8 nodes that may be polled in a second.
+	inLargeCluster(t, testsize.Pick(18, 36), func(t *testing.T, r *rig) {
 		n := r.nodes["04"]
 		r.mu.Lock()
 		for id := range r.nodes {
@@ -184,9 +187,9 @@ func TestFailedPollsSlowDown(t *testing.T) {
 		if got := n.asks.Load(); got > 10*(4+8)+1 {
 			t.Errorf("%d calls in 10 s", got)
 		}
-		r.net.Heal("04", "30")
+		r.net.Heal("04", healed)
 		<-time.After(10 * time.Second)
-		keepsAnswering(t, n, "30")
+		keepsAnswering(t, n, healed)
 	})
 }
 

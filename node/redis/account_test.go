@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/node/internal/budget"
 	"shardkv/node/redis/internal/clientio"
 )
@@ -51,6 +52,7 @@ func TestOutputsOfAllClients(t *testing.T) {
 		if reader.ask("GET", "big") != string(make([]byte, 100_000)) {
 			t.Fatal("a client that reads is not served")
 		}
+		<-time.After(testsize.Pick(10*time.Millisecond, 0)) // without a pause this loop keeps a core busy
 	}
 	// One batch of each may pass the limit before it is looked at.
 	if most > total+greedy*clientio.BatchReplies {

@@ -8,6 +8,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
+	"shardkv/internal/tooling/testsize"
 )
 
 // values are the metrics by name, or name and label values; of a histogram the
@@ -79,6 +80,7 @@ func TestLargeRepliesAreSplit(t *testing.T) {
 // A pipeline of large values is given to the backend in parts, whatever its client
 // asked for before: all of its replies would be in memory together.
 func TestLargeValuesComeInParts(t *testing.T) {
+	gets := testsize.Pick(24, 64)
 	small := frame("GET", "small")
 	for name, before := range map[string]string{
 		"nothing": "", "PING": frame("PING"), "HELLO": frame("HELLO"), "GET": small, "GETs one by one": "one by one", "SETs": strings.Repeat(frame("SET", "a", "b"), 200),
@@ -99,8 +101,8 @@ func TestLargeValuesComeInParts(t *testing.T) {
 		f.mu.Lock()
 		f.largest = 0
 		f.mu.Unlock()
-		k.send(strings.Repeat(frame("GET", "big"), 64))
-		for range 64 {
+		k.send(strings.Repeat(frame("GET", "big"), gets))
+		for range gets {
 			k.next()
 		}
 		if f.mu.Lock(); f.largest > 16 {

@@ -13,11 +13,11 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/node/peers"
 )
 
 const (
-	chaosSeeds   = 100
 	chaosClients = 8
 	chaosCalls   = 25
 	chaosTimeout = 2 * time.Second
@@ -204,7 +204,8 @@ func (c *chaos) check(t *testing.T) {
 // TestExactlyOnce is the promise of the package under everything at once.
 func TestExactlyOnce(t *testing.T) {
 	doubts, unknown, refused, acked := 0, 0, 0, 0
-	for seed := range uint64(chaosSeeds) {
+	seeds := testsize.Pick(25, 100)
+	for seed := range uint64(seeds) {
 		c := &chaos{rng: rand.New(rand.NewPCG(seed, 1))}
 		synctest.Test(t, c.run)
 		if t.Failed() {
@@ -225,7 +226,7 @@ func TestExactlyOnce(t *testing.T) {
 		}
 	}
 	t.Logf("%d acknowledged, %d in doubt, %d refused; %d attempts after doubt", acked, unknown, refused, doubts)
-	if doubts < chaosSeeds || unknown == 0 || refused == 0 {
+	if doubts < seeds || unknown == 0 || refused == 0 {
 		t.Error("too little happened to call this a test")
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 )
@@ -211,7 +212,7 @@ func TestTurnPassesOverLostClients(t *testing.T) {
 }
 
 func TestNobodyWaitsBesideAnElementAfterFaults(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range testsize.Pick[uint64](8, 50) {
 		simulate(t, func(w *world) {
 			faults, random := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
 			w.net.Inject(func(_, _ string) calltest.Fault {

@@ -10,33 +10,37 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/node/internal/budget"
 )
 
-// Each script keeps about 10 MB in one way, and then calls a command.
+// Each script keeps about 10 MB, or a share of that, in one way, and then calls a command.
 func TestTheLeaseCoversWhatAScriptHolds(t *testing.T) {
-	const keep = "local t = {} for i = 1, %d do t[i] = %s end redis.call('x')"
+	share := testsize.Pick(4, 1) // a power of two, so that tables are equally full in both forms
+	keep := func(n int, value string) string {
+		return fmt.Sprintf("local t = {} for i = 1, %d do t[i] = %s end redis.call('x')", n/share, value)
+	}
 	const recurse = "local function f(n, ...) if n == 0 then return tostring(redis.call('x')) end %s end f(%d)"
 	for _, source := range []string{
-		fmt.Sprintf(keep, 250_000, "i + 0.5"),
-		fmt.Sprintf(keep, 100_000, "'s' .. i"),
-		fmt.Sprintf(keep, 30_000, "{i, a = i, b = {}}"),
-		fmt.Sprintf(keep, 60_000, "function() return i, t end"),
-		fmt.Sprintf(keep, 300, "('x'):rep(33000)"),
-		fmt.Sprintf(keep, 100, "('x'):rep(1e5):sub(1, 99)"),
-		fmt.Sprintf(keep, 100, "('x'):rep(1e5):match('...')"),
-		fmt.Sprintf(keep, 100, "('x'):rep(1e5):gmatch('x')"),
-		fmt.Sprintf(keep, 100, "cjson.decode('[1,\"a\"' .. (' '):rep(1e5) .. ']')"),
-		fmt.Sprintf(keep, 2000, "cjson.new()"),
-		fmt.Sprintf(keep, 40, "loadstring('return x' .. ('+x'):rep(1000) .. '--' .. i)"),
-		fmt.Sprintf(keep, 40, "loadstring(('x=1 '):rep(1000))"),
-		fmt.Sprintf(keep, 40, "loadstring(('do end '):rep(1000) .. ('f{}'):rep(1000))"),
-		fmt.Sprintf(keep, 100, "loadstring('return next({name = 1}) --' .. ('x'):rep(1e5))()"),
-		fmt.Sprintf(keep, 1000, "coroutine.wrap(function() coroutine.yield() end) t[i]()"),
-		fmt.Sprintf(keep, 20, "coroutine.wrap(function() cjson.decode(('['):rep(999) .. (']'):rep(999)) coroutine.yield() end) t[i]()"),
-		"local t = {} for i = 1, 130000 do t[-i] = i end redis.call('x')",
-		"local t = {1} for i = 1, 131000 do t['k' .. i] = 'v' .. i end redis.call('x')",
-		fmt.Sprintf(keep, 60_000, "{} t[i].x = nil"),
+		keep(250_000, "i + 0.5"),
+		keep(100_000, "'s' .. i"),
+		keep(30_000, "{i, a = i, b = {}}"),
+		keep(60_000, "function() return i, t end"),
+		keep(300, "('x'):rep(33000)"),
+		keep(100, "('x'):rep(1e5):sub(1, 99)"),
+		keep(100, "('x'):rep(1e5):match('...')"),
+		keep(100, "('x'):rep(1e5):gmatch('x')"),
+		keep(100, "cjson.decode('[1,\"a\"' .. (' '):rep(1e5) .. ']')"),
+		keep(2000, "cjson.new()"),
+		keep(40, "loadstring('return x' .. ('+x'):rep(1000) .. '--' .. i)"),
+		keep(40, "loadstring(('x=1 '):rep(1000))"),
+		keep(40, "loadstring(('do end '):rep(1000) .. ('f{}'):rep(1000))"),
+		keep(100, "loadstring('return next({name = 1}) --' .. ('x'):rep(1e5))()"),
+		keep(1000, "coroutine.wrap(function() coroutine.yield() end) t[i]()"),
+		keep(20, "coroutine.wrap(function() cjson.decode(('['):rep(999) .. (']'):rep(999)) coroutine.yield() end) t[i]()"),
+		fmt.Sprintf("local t = {} for i = 1, %d do t[-i] = i end redis.call('x')", 130_000/share),
+		fmt.Sprintf("local t = {1} for i = 1, %d do t['k' .. i] = 'v' .. i end redis.call('x')", 131_000/share),
+		keep(60_000, "{} t[i].x = nil"),
 		fmt.Sprintf(recurse, "return 1 .. f(n - 1)", 6000),
 		fmt.Sprintf(recurse, "return {"+strings.Repeat("{", 200)+"f(n - 1)"+strings.Repeat("}", 200)+"}", 200),
 		fmt.Sprintf(recurse, "return f(n - 1)"+strings.Repeat(" == 1", 5000), 20),

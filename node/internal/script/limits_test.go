@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/script/lua"
 )
@@ -73,7 +74,8 @@ func TestARunLeavesNothingBehind(t *testing.T) {
 }
 
 func TestGreedyScriptsWaitOrAreRefused(t *testing.T) {
-	const limit, clients = 8 << 20, 200
+	const limit = 8 << 20
+	clients := testsize.Pick(30, 200)
 	pool := budget.NewPool("work", limit)
 	s, _ := compile("", "local t = {} for i = 1, 60 do t[i] = ('x'):rep(1e5) redis.call('x') end return #t")
 	var wg sync.WaitGroup

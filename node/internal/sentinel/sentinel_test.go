@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/transport"
 )
 
@@ -226,7 +227,7 @@ func TestMasterResigns(t *testing.T) {
 
 // After any faults the hosts agree, and then keep to their choice.
 func TestRandomFaults(t *testing.T) {
-	for seed := range uint64(25) {
+	for seed := range testsize.Pick[uint64](5, 25) {
 		simulate(t, 5, func(w *world) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			for range 20 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/wire"
 )
 
@@ -185,7 +186,7 @@ func simulate(seed uint64) error {
 // Under lost, late and repeated messages, partitions, restarts and clocks of different rates,
 // a confirmed subscription is never left out, none waits long, and leases come about again.
 func TestSimulation(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range testsize.Pick[uint64](20, 100) {
 		if err := simulate(seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

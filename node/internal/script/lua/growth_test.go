@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/node/internal/script/lua"
 	"shardkv/node/internal/script/lualib"
 	"shardkv/node/internal/script/stdlib"
@@ -56,7 +57,7 @@ func countSteps(t *testing.T, source string, n int) (steps int) {
 }
 
 func TestWorkGrowsLinearly(t *testing.T) {
-	const n = 4096
+	n := testsize.Pick(1024, 4096)
 	for _, source := range linearPrograms {
 		small, large := countSteps(t, source, n), countSteps(t, source, 4*n)
 		if large > 6*small {

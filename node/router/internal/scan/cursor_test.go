@@ -11,6 +11,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 	"shardkv/node/router/internal/delivery"
 )
@@ -111,7 +112,7 @@ func TestCursorSurvivesFloat64(t *testing.T) {
 	for _, shards := range []int{1, 33, 256, 625, shard.MaxShards} {
 		for _, v := range []version.Cluster{version.V1, version.V2} {
 			k := newKeyspace(t, shards, v, repeat(1000, strconv.Itoa))
-			for _, count := range []int{1, 10, 5000} {
+			for _, count := range testsize.Pick([]int{1}, []int{1, 10, 5000}) {
 				k.scan(t, func(_ int, cursor uint64) (uint64, []string) { return k.step(t, cursor, count) })
 			}
 		}
