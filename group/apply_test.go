@@ -30,6 +30,7 @@ func storeOnly(t *testing.T, gid shard.GID) *Group {
 // If this fails, a replica that closes just as a full disk gets room lacks some
 // entries for ever, and may lead with that.
 func TestNothingIsAppliedBehindAGap(t *testing.T) {
+	t.Parallel()
 	g := storeOnly(t, 1)
 	entry := func(index uint64) consensus.Entry {
 		return consensus.Entry{Index: index, Term: 1, Kind: consensus.Command, Data: machine.EncodeTick(int64(index))}

@@ -14,6 +14,7 @@ import (
 
 // If this fails, so does a write whose client gave up before it was executed.
 func TestGivenUpWriteIsCounted(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)

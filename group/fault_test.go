@@ -144,6 +144,7 @@ func TestUnknownRowStops(t *testing.T) {
 }
 
 func TestUnknownRowStopsLoadAndInstall(t *testing.T) {
+	t.Parallel()
 	for _, kind := range "lsmctfz" {
 		t.Run(string(kind), func(t *testing.T) {
 			from, to := newSeeded(t), newSeeded(t)

@@ -65,6 +65,7 @@ func (w *world) at(g *Group, r Read) (reply ReadReply) {
 // Every replica shows what was acknowledged before the point was asked for, and
 // agrees with the leader on what has expired and how much time is left.
 func TestReadAtAPoint(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -97,6 +98,7 @@ func TestReadAtAPoint(t *testing.T) {
 // Many reads of large values are answered a few at a time, on the leader and
 // beside it: all of them together would be held in memory.
 func TestReadsOfLargeValues(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -131,6 +133,7 @@ func TestReadsOfLargeValues(t *testing.T) {
 // A replica answers from a shard that was lost until it is pulled, and not after.
 // Writes to it then cost no entries, however often they are tried.
 func TestReadAtAPointOfLostShard(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -178,6 +181,7 @@ func TestReadAtAPointOfLostShard(t *testing.T) {
 }
 
 func TestReadAtAPointRefused(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
 	w.openAll(1)
 	p, g := w.point(), w.follower(1)

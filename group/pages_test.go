@@ -15,6 +15,7 @@ import (
 // If this fails, a paged read never begins during a series of transactions on its key, in which
 // each entry has the Apply of one and the Prepare of the next.
 func TestPagedReadOfBusyKey(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.version = version.V3
 	w.openAll(1)

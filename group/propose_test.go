@@ -26,6 +26,7 @@ func TestNoBatchBeforeLeading(t *testing.T) {
 
 // If this fails, the log gets an entry that stops some replicas, or all.
 func TestLeaderLogsOnlyWhatReplicasUnderstand(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)
@@ -69,6 +70,7 @@ func TestApplyIsPacedByItsPart(t *testing.T) {
 // If this fails, a wide batch reaches replicas that cannot read it, or outruns the move of a shard
 // other than its first.
 func TestAdmissionOfWideBatches(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "a")
 	w.openAll(1)
 	w.config(all(1)...)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestNodesFindEachOther(t *testing.T) {
+	t.Parallel()
 	c1 := conf(t, 1)
 	c2 := conf(t, 2, c1.Bind)
 	c3 := conf(t, 3)
@@ -48,6 +49,7 @@ func TestNodesFindEachOther(t *testing.T) {
 }
 
 func TestDeadNodesShowAndComeBack(t *testing.T) {
+	t.Parallel()
 	c1 := conf(t, 1)
 	c2, c3 := conf(t, 2, c1.Bind), conf(t, 3, c1.Bind)
 	a, b, c := open(t, c1), open(t, c2), open(t, c3)
@@ -73,6 +75,7 @@ func TestDeadNodesShowAndComeBack(t *testing.T) {
 }
 
 func TestQuickReturnAtAnotherAddress(t *testing.T) {
+	t.Parallel()
 	c1 := conf(t, 1)
 	c2 := conf(t, 2, c1.Bind)
 	a, b := open(t, c1), open(t, c2)
@@ -104,6 +107,7 @@ func TestWipedNodeTakesItsNameBack(t *testing.T) {
 }
 
 func TestLastKnownPeersAreEnough(t *testing.T) {
+	t.Parallel()
 	c1 := conf(t, 1)
 	c2 := conf(t, 2, c1.Bind)
 	a, b := open(t, c1), open(t, c2)
@@ -119,6 +123,7 @@ func TestLastKnownPeersAreEnough(t *testing.T) {
 }
 
 func TestKeysAndNamesKeepClustersApart(t *testing.T) {
+	t.Parallel()
 	c1 := conf(t, 1)
 	c1.Key = []byte("0123456789abcdef")
 	same, plain, other, named := conf(t, 2, c1.Bind), conf(t, 3, c1.Bind), conf(t, 4, c1.Bind), conf(t, 5, c1.Bind)
@@ -218,6 +223,7 @@ func TestOpenNamesWhatIsWrong(t *testing.T) {
 // If this fails, a node that is ready dials its dead peers and looks up names as
 // often as it is told that it is ready, which is several times a second.
 func TestReadyNodesSearchSeldom(t *testing.T) {
+	t.Parallel()
 	dead, err := net.Listen("tcp", freeAddr(t)) // counts who looks for it
 	if err != nil {
 		t.Fatal(err)

@@ -23,11 +23,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 func TestMain(m *testing.M) {
+	testsize.Overlap()
 	testscript.Main(m, map[string]func(){
 		"shardkv": func() { os.Exit(Main(os.Args, os.Stdin, os.Stdout, os.Stderr)) },
 		"fakekv": func() { // shardkv without a real node behind serve and dev
