@@ -114,7 +114,8 @@ type txnRig struct {
 }
 
 func TestTransactions(t *testing.T) {
-	t.Parallel()
+	// It is not parallel: its clients contend within a timeout of real time, and the tests
+	// in virtual time would take their processor.
 	n := twoGroups(t)
 	other := gateway(t, n, func(*config.Config) {}, slog.New(slog.DiscardHandler))
 	await(t, "gateway", func() bool { return len(other.peers.Config().Groups) == 2 && other.allServing(t.Context()) })
