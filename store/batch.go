@@ -11,13 +11,14 @@ import (
 // Batch is one transaction being built. Slices given to Put and Delete are kept
 // and never change again, nor do those that Get returns.
 type Batch struct {
-	reading                  // at the last committed index
-	own     []memtable.Write // of a row that it has twice the last counts
-	place   map[string]int   // row -> position in own, as far as somebody has read: see settle
-	bytes   int64
-	erased  int64 // bytes of the rows that it deletes
-	err     error
-	done    bool
+	reading                     // at the last committed index
+	own        []memtable.Write // of a row that it has twice the last counts
+	place      map[string]int   // row -> position in own, as far as somebody has read: see settle
+	bytes      int64
+	erased     int64 // bytes of the rows that it deletes
+	tombstones int64 // bytes
+	err        error
+	done       bool
 
 	numSorted int   // so many of own are in sorted
 	replaced  []int // positions among those that were written again since
@@ -132,7 +133,9 @@ func (b *Batch) Delete(row []byte) {
 			b.erased += memtable.Write{Row: row, Value: value}.Size()
 		}
 	}
-	b.set(memtable.Write{Row: row, Delete: true})
+	tombstone := memtable.Write{Row: row, Delete: true}
+	b.tombstones += tombstone.Size()
+	b.set(tombstone)
 }
 
 func (b *Batch) set(w memtable.Write) {
@@ -196,6 +199,7 @@ func (b *Batch) Commit(m Meta) error {
 	}
 	db.add(m, b.own)
 	db.erased.Add(b.erased)
+	db.burst.bytes.Add(b.erased + b.tombstones)
 	db.deletedBytes.Add(b.erased)
 	lsm.NoteCommit()
 	return nil

@@ -42,8 +42,9 @@ type database struct {
 	flushedBytes atomic.Int64 // of memtables
 	deletedBytes atomic.Int64 // of rows
 
-	owed   atomic.Int64     // bytes of rows that the next Reclaim gives back
-	erased atomic.Int64     // bytes of rows in tables that batches have deleted, and that are not among those
+	owed   atomic.Int64 // bytes of rows that the next Reclaim gives back
+	erased atomic.Int64 // bytes of rows in tables that batches have deleted, and that are not among those
+	burst  deletionBurst
 	space  spaceSample      // only the writer uses it
 	writes []memtable.Write // the writer's last batch, whose memory the next one reuses
 }

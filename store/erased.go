@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 )
 
 // The rows that batches delete lie anywhere, so to reclaim them writes all the others again.
@@ -14,6 +15,34 @@ const (
 	erasedShare = 4
 	shortShare  = 32
 )
+
+// A burst of deletions is worth a Reclaim from minBurst bytes on, and has ended once less than
+// 1/burstEnd of them came between two calls.
+const (
+	minBurst = 4 << 20
+	burstEnd = 16
+)
+
+// deletionBurst counts the bytes of deleted rows and of their tombstones since the last compaction
+// by Reclaim. A store that is no longer written to would otherwise keep them for ever.
+type deletionBurst struct {
+	bytes atomic.Int64
+	seen  atomic.Int64 // bytes at the last call of ended
+}
+
+// ended returns the bytes of the burst if it has ended, or 0.
+func (b *deletionBurst) ended() int64 {
+	bytes := b.bytes.Load()
+	if bytes < minBurst || bytes-b.seen.Swap(bytes) > bytes/burstEnd {
+		return 0
+	}
+	return bytes
+}
+
+func (b *deletionBurst) reset() {
+	b.bytes.Store(0)
+	b.seen.Store(0)
+}
 
 // takeErased takes up to so many bytes from those that batches have deleted.
 func (db *database) takeErased(bytes int64) {

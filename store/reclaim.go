@@ -117,8 +117,9 @@ func (db *database) owe(bytes int64) {
 
 // Reclaim gives the bytes of deleted rows back to the file system, as far as open views
 // allow: compactions would come by them only after many more writes. It does nothing for less than
-// 32 MiB, before a restart or since. What DeletePrefixes has deleted always counts; what batches
-// have, once it is a share of the store, a smaller one if the disk is short of space.
+// 32 MiB, before a restart or since, or 4 MiB once batches have stopped deleting. What DeletePrefixes
+// has deleted always counts; what batches have, once it is a share of the store, a smaller one if
+// the disk is short of space.
 // Readers and the writer go on meanwhile. It checkpoints first.
 func (s *Store) Reclaim(ctx context.Context, short bool) error {
 	s.busy.RLock()
@@ -134,9 +135,11 @@ func (s *Store) Reclaim(ctx context.Context, short bool) error {
 		db.owe(bytes)
 	}
 	before := db.owed.Load()
-	if before < worthwhile {
+	garbage := min(db.burst.ended(), db.erased.Load()+db.tree.UpperBytes())
+	if before < worthwhile && garbage < max(minBurst, data/share) {
 		return db.latch.Err()
 	}
+	db.burst.reset()
 	if err := db.compact(ctx); err != nil {
 		return err
 	}

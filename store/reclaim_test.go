@@ -334,3 +334,29 @@ func TestErasedIsWhatTablesHold(t *testing.T) {
 		t.Errorf("%d bytes after a compaction: %v", db.erased.Load(), err)
 	}
 }
+
+// The rows are deleted while they are still in memory, so only their tombstones reach the tables.
+func TestReclaimAfterABurstOfDeletions(t *testing.T) {
+	s := open(t, t.TempDir())
+	for i := range 100 {
+		b := s.Begin()
+		for j := range 100 {
+			b.Delete(fmt.Appendf(nil, "row%05d%01000d", 100*i+j, 0))
+		}
+		check(t, b.Commit(Meta{Index: s.Meta().Index + 1}))
+	}
+	flush(t, s)
+	data := func() int64 {
+		_, bytes := s.db.Load().tree.Bytes()
+		return bytes
+	}
+	before := data()
+	check(t, s.Reclaim(t.Context(), false))
+	if data() < before {
+		t.Fatal("it has compacted while deletions were going on")
+	}
+	check(t, s.Reclaim(t.Context(), false))
+	if data() > before/10 {
+		t.Errorf("the tables hold %d bytes, before %d", data(), before)
+	}
+}

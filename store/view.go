@@ -1,6 +1,10 @@
 package store
 
-import "shardkv/store/internal/memtable"
+import (
+	"bytes"
+
+	"shardkv/store/internal/memtable"
+)
 
 // View is the rows at one index. For one goroutine at a time. The slices that
 // Get returns stay valid and must not be changed.
@@ -94,14 +98,19 @@ func (v *View) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte)
 
 // SkipScan calls fn for the first row with that prefix, and then for the first
 // one from the row on that fn returned, which is above, until fn returns nil. All
-// is one pass, and what it skips costs little. Row is valid during the call only. After a
+// is one pass, and what it skips costs little. Large values are not read. Row is valid during the call only. After a
 // fault it ends early, and Err says why.
 func (v *View) SkipScan(prefix []byte, fn func(row []byte) (to []byte)) {
 	if v.unusable() {
 		return
 	}
-	err := v.scan(memtable.Prefix(prefix, nil), func(row, _ []byte) ([]byte, bool) {
+	bounds := memtable.Prefix(prefix, nil)
+	bounds.NoValues = true
+	err := v.scan(bounds, func(row, _ []byte) ([]byte, bool) {
 		to := fn(row)
+		if len(to) == len(row)+1 && to[len(row)] == 0 && bytes.HasPrefix(to, row) {
+			return nil, true // a step is cheaper than a seek
+		}
 		return to, to != nil
 	})
 	v.Fail(err)

@@ -2,9 +2,10 @@ package memtable
 
 // Bounds selects the rows from Lo up to but not including Hi, and their order.
 type Bounds struct {
-	Lo, Hi  string // an empty Hi is above all rows
-	Reverse bool
-	Since   uint64 // an ascending scan leaves out the versions below this index
+	Lo, Hi   string // an empty Hi is above all rows
+	Reverse  bool
+	Since    uint64 // an ascending scan leaves out the versions below this index
+	NoValues bool   // the scan does not look at values, so tables may leave them out
 }
 
 // Prefix returns the bounds of the rows that have a prefix and are not below from.
