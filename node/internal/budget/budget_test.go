@@ -163,3 +163,28 @@ func TestMediumLeasesPassPatientOnes(t *testing.T) {
 		t.Errorf("%+v", p.Stats())
 	}
 }
+
+// Small leases that keep coming must not pass those that already wait.
+func TestSmallLeasesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool("commands", 16*mib)
+		var clients sync.WaitGroup
+		for range 300 {
+			clients.Go(func() {
+				for range 100 {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+					l := p.Lease(nil)
+					err := l.Grow(ctx, 100_000)
+					cancel()
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					<-time.After(time.Duration(50+rand.N(50)) * time.Millisecond)
+					l.Release()
+				}
+			})
+		}
+		clients.Wait()
+	})
+}

@@ -6,7 +6,7 @@
 //
 //   - The first Allowance bytes of a lease are free, so a small command never waits.
 //   - Large leases share five eighths of the pool, and wait for more in order of age.
-//   - Small leases go ahead of them, up to seven eighths.
+//   - Small leases go ahead of them, up to seven eighths, and in order among themselves.
 //   - The oldest lease that has to wait overdraws: it grows outside the pool until it is
 //     released. So holders that all need more cannot deadlock, and a pool takes at
 //     most its limit plus one lease.

@@ -129,6 +129,10 @@ func (p *Pool) shared() int64 {
 
 func (p *Pool) largeLimit() int64 { return LargeShare(p.limit) }
 
+func (p *Pool) smallLimit() int64 { return p.limit / 8 * 7 }
+
+func (w *waiter) isSmall() bool { return w.lease.Held()+w.bytes <= smallLease }
+
 // admits says whether a lease may grow without joining the queue.
 func (p *Pool) admits(l *Lease, n int64) bool {
 	ahead := int64(smallLease)
@@ -138,7 +142,9 @@ func (p *Pool) admits(l *Lease, n int64) bool {
 	switch {
 	case l.evicted:
 		return false
-	case l == p.overdrawn, l.Held()+n <= ahead && p.shared()+n <= p.limit/8*7:
+	case l == p.overdrawn:
+		return true
+	case l.Held()+n <= ahead && p.shared()+n <= p.smallLimit() && !slices.ContainsFunc(p.waiters, (*waiter).isSmall):
 		return true
 	}
 	oldest := len(p.waiters) == 0 || l.ticket != 0 && l.ticket <= p.waiters[0].lease.ticket
@@ -151,15 +157,33 @@ func (p *Pool) serve() {
 		w := p.waiters[0]
 		if w.lease != p.overdrawn && p.shared()+w.bytes > p.largeLimit() {
 			if p.overdrawn != nil || p.used-w.lease.counted > p.limit {
+				p.serveSmall()
 				return
 			}
 			p.overdrawn = w.lease
 		}
 		p.waiters[0], p.waiters = nil, p.waiters[1:]
-		p.add(w.lease, w.bytes)
-		w.granted = true
-		close(w.done)
+		p.grant(w)
 	}
+}
+
+// serveSmall grants what small leases wait for, in order, ahead of large ones.
+func (p *Pool) serveSmall() {
+	for {
+		i := slices.IndexFunc(p.waiters, (*waiter).isSmall)
+		if i < 0 || p.shared()+p.waiters[i].bytes > p.smallLimit() {
+			return
+		}
+		w := p.waiters[i]
+		p.waiters = slices.Delete(p.waiters, i, i+1)
+		p.grant(w)
+	}
+}
+
+func (p *Pool) grant(w *waiter) {
+	p.add(w.lease, w.bytes)
+	w.granted = true
+	close(w.done)
 }
 
 // add changes a lease by n bytes.
