@@ -21,11 +21,16 @@ func CutOff(t *peers.Table) error {
 	}
 	lost := 0
 	for gid := range t.Config.Groups {
-		if !majority(t, gid) {
-			lost++
-		} else if leader, ok := deafLeader(t, gid); ok {
-			return fmt.Errorf("this node is cut off from %s, which leads group %d", leader.Name, gid)
+		if majority(t, gid) {
+			if leader, ok := deafLeader(t, gid); ok {
+				return fmt.Errorf("this node is cut off from %s, which leads group %d", leader.Name, gid)
+			}
+			continue
 		}
+		if majorityRuns(t, gid) {
+			return fmt.Errorf("this node is cut off from most voters of group %d", gid)
+		}
+		lost++
 	}
 	ctrler := majority(t, 0)
 	reached := len(t.Config.Groups) - lost
@@ -55,6 +60,19 @@ func majority(t *peers.Table, gid shard.GID) bool {
 	return slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool {
 		heard, voters := answering(t, h)
 		return heard > voters/2
+	})
+}
+
+// majorityRuns says whether most voters of a Raft group answer this node, or are heard by others.
+func majorityRuns(t *peers.Table, gid shard.GID) bool {
+	return slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool {
+		running, voters := answering(t, h)
+		for _, s := range h.Servers {
+			if s.Voter && t.Nodes[shard.NodeOf(s.ID)].Deaf() {
+				running++
+			}
+		}
+		return running > voters/2
 	})
 }
 

@@ -64,6 +64,8 @@ func TestCutOff(t *testing.T) {
 		{"half of the groups without it", "abc abd abe cde cde", "cde", "", true, true},
 		{"two of five", "abcde abcde", "de", "", true, false},
 		{"the link to a leader is broken", "abc abc", "bc", "a", true, true},
+		{"the links to two voters are broken", "abc bcd abd", "ac", "bd", true, false},
+		{"the links to two voters of one group are broken", "ace ace abd", "ace", "bd", true, true},
 		{"the link to a follower is broken", "abc abc", "ab", "c", false, true},
 	} {
 		table := table(c.layout, c.answering, c.deaf)
