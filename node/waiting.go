@@ -18,7 +18,7 @@ import (
 func (n *Node) openWaiting(context.Context) error {
 	net := peercall.WithLoopback(n.dir.Node(), n.trans)
 	n.tickets = blocking.NewRegistry(net, n.available, n.trans.Version)
-	n.waiters = blocking.NewWaiters(n.ctx, net, n.peers)
+	n.waiters = blocking.NewWaiters(n.ctx, net, n.peers, n.memory.AwaitedKeys)
 	deadline := time.Now().Add(joinWait)
 	joined := sync.OnceFunc(func() { n.awaitPeers(deadline) })
 	n.broker = pubsub.New(n.trans, func() []string { joined(); return n.livePeers() }, n.budget.Clients)

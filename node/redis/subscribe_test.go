@@ -20,7 +20,7 @@ func (noRoutes) Config() shard.Config { return shard.Config{} }
 
 func withWaiters(c *Config) {
 	c.ClusterVersion = func() version.Cluster { return version.V2 }
-	c.Waiters = blocking.NewWaiters(context.Background(), new(calltest.Network).Port(""), noRoutes{})
+	c.Waiters = blocking.NewWaiters(context.Background(), new(calltest.Network).Port(""), noRoutes{}, 1000)
 }
 
 func expectPart(t *testing.T, got, want string) {

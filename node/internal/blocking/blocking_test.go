@@ -21,6 +21,8 @@ import (
 // prompt is less than any timer that could stand in for a wake-up.
 const prompt = 20 * time.Millisecond
 
+const maxKeys, maxWideKeys = 250_000, 200_000
+
 func TestOldestIsServedFirstThroughElectionsAndMoves(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.change(func() { w.owner = 2 })
@@ -77,9 +79,9 @@ type noOwners struct{ Routes }
 func (noOwners) Config() shard.Config { return shard.Config{} }
 
 func TestWideCommandsLeaveRoomForOthers(t *testing.T) {
-	ws := &Waiters{routes: noOwners{}, tickets: map[uint64]*ticket{}, waiting: map[kv.Key]int{}}
+	ws := &Waiters{routes: noOwners{}, maxKeys: maxKeys, tickets: map[uint64]*ticket{}, waiting: map[kv.Key]int{}}
 	add := func(keys int) bool { return ws.add(make([]condition.Condition, keys), ws.arrive(keys), 1) != nil }
-	if !add(kv.MaxTxKeys) || add(MaxKeys-kv.MaxTxKeys) || !add(maxWideKeys-kv.MaxTxKeys) || !add(kv.MaxKeys) {
+	if !add(kv.MaxTxKeys) || add(maxKeys-kv.MaxTxKeys) || !add(maxWideKeys-kv.MaxTxKeys) || !add(kv.MaxKeys) {
 		t.Errorf("the node has %d tickets", len(ws.tickets))
 	}
 }

@@ -62,7 +62,8 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 	}
 	w := ws.add(c.conds, c.arrival, r.takes())
 	if w == nil {
-		return kv.ErrorReply(fmt.Sprintf("OOM the clients of a node may wait for %d keys, or %d with so many in one command: use fewer keys or more nodes", MaxKeys, maxWideKeys))
+		return kv.ErrorReply(fmt.Sprintf("OOM the clients of a node may wait for %d keys, or %d with so many in one command: use fewer keys or more nodes, or raise memory.total",
+			ws.maxKeys, ws.maxWideKeys()))
 	}
 	blocked()
 	reply = c.await(ctx, w)

@@ -12,11 +12,6 @@ import (
 )
 
 const (
-	// MaxKeys limits the keys that the clients of one node wait for together.
-	MaxKeys = 250_000
-	// maxWideKeys is the limit for a command of more than kv.MaxKeys, so that a few leave room for the others.
-	maxWideKeys = 200_000
-
 	updateBytes = 1 << 20 // an update ends with the change that passes this size
 	callTimeout = time.Second
 	retryPause  = 50 * time.Millisecond

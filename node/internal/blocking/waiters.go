@@ -30,6 +30,7 @@ type Waiters struct {
 	ctx     context.Context
 	net     peercall.Network
 	routes  Routes
+	maxKeys int
 	running sync.WaitGroup // links
 	yields  chan struct{}  // a token for each call in flight
 	checks  emptyChecks
@@ -67,9 +68,10 @@ func (t *ticket) update() {
 	}
 }
 
-// NewWaiters returns a Waiters that works until ctx ends. The caller must call Run.
-func NewWaiters(ctx context.Context, net peercall.Network, routes Routes) *Waiters {
-	ws := &Waiters{ctx: ctx, net: net, routes: routes, tickets: map[uint64]*ticket{}, links: map[shard.GID]*link{}}
+// NewWaiters returns a Waiters that works until ctx ends. Its clients may wait for maxKeys keys
+// together. The caller must call Run.
+func NewWaiters(ctx context.Context, net peercall.Network, routes Routes, maxKeys int) *Waiters {
+	ws := &Waiters{ctx: ctx, net: net, routes: routes, maxKeys: maxKeys, tickets: map[uint64]*ticket{}, links: map[shard.GID]*link{}}
 	ws.waiting = map[kv.Key]int{}
 	ws.yields = make(chan struct{}, maxYields)
 	notifyCall.Handle(net, ws.serveNotices)
@@ -117,11 +119,14 @@ func (ws *Waiters) arrive(n int) arrival {
 	return arrival{since: time.Now(), firstID: last - uint64(n) + 1}
 }
 
-// add registers a client. It returns nil if that would pass MaxKeys or maxWideKeys.
+// maxWideKeys is maxKeys for a command of more than kv.MaxKeys, so that a few leave room for the others.
+func (ws *Waiters) maxWideKeys() int { return ws.maxKeys / 5 * 4 }
+
+// add registers a client. It returns nil if that would pass maxKeys or maxWideKeys.
 func (ws *Waiters) add(conds []condition.Condition, at arrival, takes int) *waiter {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	if total := len(ws.tickets) + len(conds); total > MaxKeys || total > maxWideKeys && len(conds) > kv.MaxKeys {
+	if total := len(ws.tickets) + len(conds); total > ws.maxKeys || total > ws.maxWideKeys() && len(conds) > kv.MaxKeys {
 		return nil
 	}
 	w := &waiter{since: at.since, takes: takes, woken: make(chan struct{}, 1)}

@@ -56,7 +56,7 @@ func simulateAt(t *testing.T, v version.Cluster, test func(w *world)) {
 		}
 		for _, node := range nodes {
 			w.registries[node] = NewRegistry(w.net.Port(node), w.evaluator(node), func() version.Cluster { return v })
-			w.waiters[node] = NewWaiters(t.Context(), w.net.Port(node), w)
+			w.waiters[node] = NewWaiters(t.Context(), w.net.Port(node), w, maxKeys)
 			go w.registries[node].Run(t.Context())
 			go w.waiters[node].Run()
 		}

@@ -27,14 +27,18 @@ func (s scale) of(perGiB, most int64) int64 { return min(perGiB*int64(s)/int64(o
 // minRequest is enough to write the longest string.
 const minRequest = 96 * mib
 
+// minAwaitedKeys is what releases up to 0.4.0 allow with any memory.
+const minAwaitedKeys = 250_000
+
 // Plan holds the sizes of one node, in bytes unless they are counts.
 type Plan struct {
-	Clients    int
-	Budget     budget.Limits
-	Pins       int // views that paged replies pin
-	Shared     fairshare.Sizes
-	BlockCache int64
-	Tracking   int64 // keys that clients track
+	Clients     int
+	Budget      budget.Limits
+	Pins        int // views that paged replies pin
+	Shared      fairshare.Sizes
+	BlockCache  int64
+	Tracking    int64 // keys that clients track
+	AwaitedKeys int   // by blocked clients, together
 
 	reserve int64 // for all that has no pool
 	node    Node
@@ -78,10 +82,11 @@ func (n Node) plan(limits, caches scale) Plan {
 			Queues:    sharedUnless(n.Stated.Batches, limits.of(16*mib, 256*mib)),
 			Rings:     limits.of(8*mib, 128*mib),
 		},
-		BlockCache: caches.of(64*mib, 1024*mib),
-		Tracking:   caches.of(16*mib, redis.TrackingBytes),
-		reserve:    limits.of(160*mib, 768*mib),
-		node:       n,
+		BlockCache:  caches.of(64*mib, 1024*mib),
+		Tracking:    caches.of(16*mib, redis.TrackingBytes),
+		AwaitedKeys: int(max(limits.of(300_000, 2_000_000), minAwaitedKeys)),
+		reserve:     limits.of(160*mib, 768*mib),
+		node:        n,
 	}
 }
 

@@ -24,7 +24,7 @@ type Part struct {
 // Parts returns what each use may grow to.
 func (p Plan) Parts() []Part {
 	parts := []Part{
-		{"reserve: the program, scripts, locks, moves, backups, calls to peers", p.reserve, 1},
+		{"reserve: the program, scripts, locks, blocked clients, moves, backups, calls to peers", p.reserve, 1},
 		{"client connections", connection, p.Clients},
 		{"clients: requests, subscriptions, unread replies and messages", p.Budget.Clients, 1},
 		{"transactions, scripts, replies being written", p.Budget.Work, 1},
@@ -84,6 +84,7 @@ func (p Plan) Lowered() (lines []string) {
 	size("one request, with what it reads and writes", p.Budget.Largest(), full.Budget.Largest())
 	size("unread replies of all clients", budget.LargeShare(p.Budget.Clients), budget.LargeShare(full.Budget.Clients))
 	size("one published message", pubsub.LargestPayload(p.Budget.Clients), pubsub.LargestPayload(full.Budget.Clients))
+	count("keys that blocked clients wait for", p.AwaitedKeys, full.AwaitedKeys)
 	if replicas := int64(p.node.Replicas); replicas > 0 {
 		count("paged replies at once", p.Pins, full.Pins)
 		size("change streams of all groups", p.Shared.Rings, replicas*changes.RingBytes)
