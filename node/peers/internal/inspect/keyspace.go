@@ -3,11 +3,13 @@ package inspect
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
@@ -21,6 +23,8 @@ const (
 	keyspaceSampling = 50 * time.Millisecond
 	keyspaceTimeout  = 500 * time.Millisecond
 )
+
+var errUncounted = errors.New("the leader has yet to count some shards")
 
 // Keyspace estimates the keys of each database.
 // It fails unless every owner's leader can tell.
@@ -88,10 +92,15 @@ func (x *Service) keyspaceHere(ctx context.Context, r *wire.Reader) ([]byte, err
 	_, view, _ := g.Published()
 	sum, now := keyspace{}, x.Steady()
 	for s := range shard.ID(view.Shards()) {
-		if view.Shard(s).Status.Serves() {
-			for db, n := range g.Count(s).Databases() {
-				sum[db].add(DBStats{n.Keys, n.Expiring, max(0, n.MeanExpiry-now)})
-			}
+		if !view.Shard(s).Status.Serves() {
+			continue
+		}
+		count := g.Count(s)
+		if count == (group.Count{}) {
+			return nil, errUncounted
+		}
+		for db, n := range count.Databases() {
+			sum[db].add(DBStats{n.Keys, n.Expiring, max(0, n.MeanExpiry-now)})
 		}
 	}
 	return sum.encode(), nil

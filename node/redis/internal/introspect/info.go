@@ -125,7 +125,7 @@ func (n *Node) keyspace() (lines []Field) {
 		return nil
 	}
 	for i, db := range dbs {
-		if i == 0 || db.Keys > 0 {
+		if db.Keys > 0 {
 			lines = append(lines, Field{"db" + strconv.Itoa(i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Expiring, db.MeanTTL)})
 		}
 	}
