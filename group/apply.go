@@ -72,7 +72,7 @@ func (g *Group) apply(entries []consensus.Entry, results []any) int {
 		if e.Kind != consensus.Command {
 			continue
 		}
-		res, err := g.mach.Apply(g.counts.Observe(b), e.Data)
+		res, err := g.mach.Apply(g.counts.Observe(b, e.Index), e.Data)
 		if err != nil {
 			b.Discard()
 			g.fail(fmt.Errorf("log entry %d: %w", e.Index, err))

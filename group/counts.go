@@ -41,7 +41,7 @@ func (g *Group) countKeys(ctx context.Context, w Walk) (page Page, err error) {
 		page = Page{Num: int(n), Done: ok}
 	}
 	if !page.Done {
-		page = walkAt(rows, p.View, w)
+		page = walkAt(readerFor(rows, w), p.View, w)
 	}
 	wanted := p.View.WantsCount(rows, w.Shard, page.Num, g.clock.Stamp(g.replica.Term()))
 	err = g.answer(rows.Err())

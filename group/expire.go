@@ -25,10 +25,9 @@ func (g *Group) clocks() kv.Clocks {
 
 // expire commits a Tick, which deletes what is due.
 func (g *Group) expire(ctx context.Context) (machine.Result, error) {
+	before := g.published.Load()
 	res, err := g.entry(ctx, g.encodeTick)
-	if res.Expired > 0 {
-		g.counts.Stale()
-	}
+	g.counts.MarkChanged(before.View.Shards(), before.Index)
 	if g.cfg.Expired != nil {
 		g.cfg.Expired(res.Keys)
 	}

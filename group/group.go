@@ -131,6 +131,7 @@ type Group struct {
 	hasher    consistency.Hasher
 	findings  consistency.Findings
 	counts    stats.Counts
+	small     stats.SmallShards
 	latencies stats.Latencies
 	voters    leader.Monitor
 	sweeper   sweep.Sweeper

@@ -65,9 +65,13 @@ func (g *Group) holdUnlocked(ctx context.Context, keys []kv.Key) (release func()
 		return func() {}
 	}
 	owner := txn.Owner{Origin: rand.Uint64(), Num: 1}
+	load := txn.Query{Owner: owner, Lease: int(2 * lockTimeout.Milliseconds()), Queue: true}
+	for _, key := range keys {
+		load.Ops = append(load.Ops, txn.Op{Key: key})
+	}
 	queueing, cancel := context.WithTimeout(ctx, reserveTimeout)
 	defer cancel()
-	if g.reserved.Acquire(queueing, owner, keys, 2*lockTimeout, true) {
+	if g.reserved.Acquire(queueing, &load).Verdict == txn.OK {
 		g.awaitUnlocked(ctx, func(t *txn.Table) bool {
 			g.proposer.Flush()
 			return locked(t)

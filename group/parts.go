@@ -22,6 +22,7 @@ func newGroup(c Config) *Group {
 	g.disks = admission.Disks{Self: c.ServerID, Own: func() admission.Disk { return admission.Disk(c.Disk()) }, Name: g.nameOf}
 	g.published.Signal = c.Signal
 	g.counts.Source = source{g}
+	g.small.Counts = &g.counts
 	return g
 }
 

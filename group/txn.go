@@ -38,17 +38,20 @@ func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Qu
 	case queries[0].Lease > 0:
 		return g.reserveAndQuery(ctx, w, queries)
 	case !g.reservedByOther(queries[0].Ops, queries[0].Owner):
-		g.awaitKeys(ctx, queries[0].Ops, queries[0].Exclusive)
+		g.awaitKeys(ctx, &queries[0], queries[0].Exclusive)
 	}
 	return g.query(ctx, w, queries)
 }
 
 // advanceIdleClock brings the log time of an idle group up to date. A transaction stamps its
 // commit with the log time of its Load, and cannot learn the outcome once that stamp has expired.
-// A short disk is spared the entry, so that reads go on when nothing can be written.
+// A full disk is spared the entry, so that reads go on when nothing can be written.
 func (g *Group) advanceIdleClock(ctx context.Context) error {
 	idle := g.clock.Stamp(g.replica.Term()) - g.published.Load().View.Clock()
-	if idle < shard.LaneTTL/2 || g.Shortage() != "" {
+	if idle < shard.LaneTTL/2 {
+		return nil
+	}
+	if _, full := g.disks.Shortage(); full {
 		return nil
 	}
 	return g.advanceClock(ctx)
@@ -83,8 +86,11 @@ func (g *Group) queryPublished(queries []txn.Query) ([]txn.Answer, error) {
 		switch {
 		case q.Kind == txn.Release:
 			g.reserved.Release(q.Owner)
+		case q.Kind == txn.Renew:
+			a.Verdict = g.reserved.Renew(&q)
 		case q.Exclusive && g.reservedByOther(q.Ops, q.Owner) && p.View.Transactions().Behind(&q, now) == 0:
-			a.Verdict = txn.Busy
+			a = g.reserved.Obstacle(&q)
+			a.Verdict = max(a.Verdict, txn.Busy)
 		default:
 			a = p.View.Query(v, &q, now)
 		}
@@ -99,28 +105,27 @@ func (g *Group) queryPublished(queries []txn.Query) ([]txn.Answer, error) {
 // reserveAndQuery answers one query when it is its turn and its keys are unlocked.
 func (g *Group) reserveAndQuery(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
 	q := &queries[0]
-	keys := make([]kv.Key, len(q.Ops))
-	for i := range keys {
-		keys[i] = q.Ops[i].Key
+	if obstacle := g.reserved.Obstacle(q); obstacle.Verdict == txn.Behind {
+		return []txn.Answer{obstacle}, nil // in the queue it would hold up its other keys for long
 	}
 	queueing, cancel := context.WithTimeout(ctx, reserveTimeout)
 	defer cancel()
-	if !g.reserved.Acquire(queueing, q.Owner, keys, time.Duration(q.Lease)*time.Millisecond, q.Queue) {
-		return []txn.Answer{{Verdict: txn.Busy}}, nil
+	if refusal := g.reserved.Acquire(queueing, q); refusal.Verdict != txn.OK {
+		return []txn.Answer{refusal}, nil
 	}
 	if q.Drain && !g.proposer.Idle() {
 		_, _ = g.submit(queueing, nil) // if it fails, validation may fail too
 	}
-	g.awaitKeys(ctx, q.Ops, true)
+	g.awaitKeys(ctx, q, true)
 	return g.query(ctx, w, queries)
 }
 
-// awaitKeys waits a while for the locks that keep keys from being read, or written.
-func (g *Group) awaitKeys(ctx context.Context, ops []txn.Op, write bool) {
+// awaitKeys waits a while for the locks that keep the keys of a Load from being read, or written.
+func (g *Group) awaitKeys(ctx context.Context, load *txn.Query, write bool) {
 	g.awaitUnlocked(ctx, func(t *txn.Table) bool {
 		q := txn.Query{Kind: txn.Load, Committed: g.committed.SoFar()}
-		for i := range ops {
-			for rec, op := range t.Holders(ops[i].Key) {
+		for i := range load.Ops {
+			for rec, op := range t.Obstacles(load.Ops[i].Key, load.Owner) {
 				if (write || rec.Ops[op].Exclusive()) && !q.ReadsThrough(rec) {
 					return true
 				}
@@ -178,23 +183,6 @@ func (g *Group) awaitUnlocked(ctx context.Context, locked func(*txn.Table) bool)
 			return false
 		}
 	}
-}
-
-// awaitIntents waits for the intents that a shard has now. They may belong to
-// transactions that were acknowledged, whose keys a walk must show.
-func (g *Group) awaitIntents(ctx context.Context, s shard.ID, records []*txn.Record) bool {
-	return g.awaitUnlocked(ctx, func(t *txn.Table) bool {
-		waits := slices.ContainsFunc(records, func(rec *txn.Record) bool {
-			if rec.Part > 0 {
-				return t.FirstPart(s, rec.ID) != nil
-			}
-			return rec.Kind == txn.Prepare && t.Get(s, rec.ID) != nil
-		})
-		if waits {
-			g.proposer.Flush()
-		}
-		return waits
-	})
 }
 
 func (g *Group) reservedByOther(ops []txn.Op, owner txn.Owner) bool {

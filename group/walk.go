@@ -1,13 +1,19 @@
 package group
 
 import (
+	"bytes"
 	"context"
+	"math"
+	"slices"
 
+	"shardkv/group/internal/stats"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
+	"shardkv/store"
 )
 
 // Walk asks for a part of a shard's keys in the order of SCAN.
@@ -28,7 +34,8 @@ type Walk struct {
 }
 
 // Page is the answer to a Walk; if Code is not machine.OK, the shard is not
-// served here and the rest is empty.
+// served here and the rest is empty. But with machine.Locked, Num is a number that changes
+// while a large transaction in the shard advances, or 0.
 type Page struct {
 	Code machine.Code
 	Ask  shard.GID // see machine.View.Ask
@@ -71,8 +78,11 @@ func (g *Group) WalkFor(ctx context.Context, witness consensus.Witness, w Walk) 
 	if code := view.Accepts(w.Shard); code != machine.OK {
 		return Page{Code: code, Ask: view.Ask(w.Shard)}, nil
 	}
+	if records := recordsAhead(view.Transactions(), w.Shard, g.clock.Stamp(g.replica.Term())); records > 0 {
+		return Page{Code: machine.Locked, Num: records}, nil
+	}
 	if !g.awaitIntents(ctx, w.Shard, view.Transactions().OfShard(w.Shard)) {
-		return Page{Code: machine.Locked}, nil
+		return Page{Code: machine.Locked, Num: recordsAhead(g.published.Load().View.Transactions(), w.Shard, math.MaxInt64)}, nil
 	}
 	if w.CountOnly && w.Shards == 0 && w.Type == "" && !w.ListDBs && view.Version() >= version.V3 {
 		return g.countKeys(ctx, w)
@@ -80,17 +90,78 @@ func (g *Group) WalkFor(ctx context.Context, witness consensus.Witness, w Walk) 
 	return g.walk(w)
 }
 
+// awaitIntents waits for the intents that a shard has now. They may belong to
+// transactions that were acknowledged, whose keys a walk must show.
+func (g *Group) awaitIntents(ctx context.Context, s shard.ID, records []*txn.Record) bool {
+	return g.awaitUnlocked(ctx, func(t *txn.Table) bool {
+		waits := slices.ContainsFunc(records, func(rec *txn.Record) bool {
+			if rec.Part > 0 {
+				return rec.IsIntent() && t.FirstPart(s, rec.ID) != nil
+			}
+			return rec.IsIntent() && t.Get(s, rec.ID) != nil
+		})
+		if waits {
+			g.proposer.Flush()
+		}
+		return waits
+	})
+}
+
+// recordsAhead counts, in the whole group, the records of the transactions that have had parts in a
+// shard for too long to wait for them here.
+func recordsAhead(t *txn.Table, s shard.ID, now int64) (records int) {
+	for _, rec := range t.OfShard(s) {
+		if rec.IsIntent() && t.FirstPart(s, rec.ID) == rec && now-rec.Time >= lockTimeout.Milliseconds() {
+			records += t.Records(rec.ID)
+		}
+	}
+	return records
+}
+
 func (g *Group) walk(w Walk) (Page, error) {
+	var term uint64
+	if w.Shards > 0 {
+		term = g.replica.Term() // before the view, so that no snapshot of a later term can have changed that
+	}
 	v, p, err := g.view()
 	if err != nil {
 		return Page{}, err
 	}
 	defer v.Close()
 	if w.Shards == 0 || p.View.Accepts(w.Shard) != machine.OK {
-		return walkAt(v, p.View, w), g.answer(v.Err())
+		return walkAt(readerFor(v, w), p.View, w), g.answer(v.Err())
 	}
-	walker := shardWalker{rows: v, view: p.View, walk: w, now: g.clock.Stamp(g.replica.Term())}
+	walker := shardWalker{
+		rows: readerFor(v, w), view: p.View, walk: w, now: g.clock.Stamp(term),
+		small: &g.small, point: stats.Point{Term: term, Index: p.Index, Shards: p.View.Shards()}, failed: v.Err,
+		mayExpire: p.Expiry != 0 && p.Expiry <= p.View.Clock()+postponedExpiry,
+	}
 	return Page{Runs: walker.collect()}, g.answer(v.Err())
+}
+
+// readerFor returns rows for a walk, which needs no values unless it asks for a type.
+func readerFor(rows *store.View, w Walk) machine.Reader {
+	if w.Type != "" {
+		return rows
+	}
+	return keyReader{rows}
+}
+
+// keyReader has machine.View.WalkDB leave out the values where it can.
+type keyReader struct{ *store.View }
+
+func (r keyReader) ScanKeys(prefix, from []byte, fn func(row []byte) bool) {
+	var next []byte
+	r.SkipScan(prefix, func(row []byte) []byte {
+		if bytes.Compare(row, from) < 0 {
+			return from
+		}
+		if !fn(row) {
+			return nil
+		}
+		next = append(append(next[:0], row...), 0)
+		return next
+	})
 }
 
 func walkAt(rows machine.Reader, view *machine.View, w Walk) Page {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/group/internal/stats"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -17,6 +18,9 @@ const (
 	// One search for the next key covers this part of all shards at most, since it cannot be
 	// interrupted while it passes tombstones.
 	searchShare = 8
+
+	// postponedExpiry is how long, in ms, a Tick leaves an expired key that it finds locked.
+	postponedExpiry = 1000
 )
 
 // shardWalker answers a Walk of several shards from one view.
@@ -26,11 +30,17 @@ type shardWalker struct {
 	walk Walk
 	now  int64 // the leader's log time
 
+	small     *stats.SmallShards
+	point     stats.Point
+	failed    func() error // of rows
+	mayExpire bool         // a key may have expired without being deleted
+
 	runs   []Page
-	shards int // in runs
-	visits int // shards that were looked at singly
-	seen   int // keys
-	bytes  int // of the keys in runs
+	shards int  // in runs
+	visits int  // shards that were looked at singly
+	seen   int  // keys
+	bytes  int  // of the keys in runs
+	dense  bool // the last shard that was visited had keys
 }
 
 // collect returns Page.Runs. The first shard must be served.
@@ -49,7 +59,15 @@ func (k *shardWalker) collect() []Page {
 		if k.bytes >= walkBytes || k.seen*int(s-first) >= k.walk.Limit*max(k.shards, 1) {
 			break
 		}
+		if _, known := k.recall(s); known || k.dense { // a search would only find its first key
+			more = k.visit(s, 0)
+			s++
+			continue
+		}
 		empty := k.view.EmptyShards(k.rows, s, ready, k.walk.DB)
+		for i := range shard.ID(empty) {
+			k.remember(s+i, 0)
+		}
 		if empty > 0 {
 			k.add(Page{First: s, Last: s + shard.ID(empty) - 1, Done: true})
 			s += shard.ID(empty)
@@ -64,11 +82,10 @@ func (k *shardWalker) collect() []Page {
 
 // readyShards counts the consecutive shards that are served and have no intents to wait for.
 func (k *shardWalker) readyShards(from, end shard.ID) int {
-	isIntent := func(rec *txn.Record) bool { return rec.Kind == txn.Prepare || rec.Part > 0 }
 	// Where most shards have keys, to look far ahead for each of them would take quadratic time.
 	most := min(k.view.Shards()/searchShare, 1+4*k.shards/(k.visits+1)) + 1
 	s := from
-	for s < end && int(s-from) < most && k.view.Accepts(s) == machine.OK && !slices.ContainsFunc(k.view.Transactions().OfShard(s), isIntent) {
+	for s < end && int(s-from) < most && k.view.Accepts(s) == machine.OK && !slices.ContainsFunc(k.view.Transactions().OfShard(s), (*txn.Record).IsIntent) {
 		s++
 	}
 	return int(s - from)
@@ -77,8 +94,13 @@ func (k *shardWalker) readyShards(from, end shard.ID) int {
 // visit walks one shard, and says whether the walk may go on behind it.
 func (k *shardWalker) visit(s shard.ID, position uint64) bool {
 	k.visits++
-	page := Page{First: s, Last: s, Next: position}
+	page, seen := Page{First: s, Last: s, Next: position}, k.seen
 	counts := k.walk.CountOnly && k.walk.Type == "" && position == 0
+	if n, known := k.recall(s); known && (counts || n == 0) {
+		k.dense = false
+		k.add(Page{First: s, Last: s, Num: n, Done: true})
+		return true
+	}
 	if counts {
 		if n, ok := k.view.KeyCount(k.rows, s, k.walk.DB); ok {
 			page.Num, page.Done = int(n), true
@@ -93,10 +115,26 @@ func (k *shardWalker) visit(s shard.ID, position uint64) bool {
 		}
 		k.extend(&page)
 	}
+	k.dense = page.Num > 0 || k.seen > seen
+	if page.Done && position == 0 && k.walk.Type == "" {
+		k.remember(s, page.Num)
+	}
 	if page.Done || !counts { // only a count from the start of a shard can use or start counters
 		k.add(page)
 	}
 	return page.Done
+}
+
+// recall returns the number of a shard's keys, if an earlier walk has found few and that still holds.
+func (k *shardWalker) recall(s shard.ID) (keys int, ok bool) {
+	keys, ok = k.small.Get(k.point, k.walk.DB, s, k.view.Shard(s).Birth)
+	return keys, ok && (keys == 0 || !k.mayExpire)
+}
+
+func (k *shardWalker) remember(s shard.ID, keys int) {
+	if k.failed() == nil {
+		k.small.Put(k.point, k.walk.DB, s, k.view.Shard(s).Birth, keys)
+	}
 }
 
 // extend adds the next keys of its shard to a page.

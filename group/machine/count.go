@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"shardkv/group/internal/databases"
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"
@@ -184,6 +183,24 @@ func (v *View) WantsCount(r Reader, s shard.ID, keys int, now int64) bool {
 	return t == nil || t.Behind() || t.CountUntil < max(now, v.clock)+countLease/2
 }
 
+// anyDue says whether a key of the group may have expired without being deleted. One that expired
+// while it was locked has had its hint postponed.
+func (v *View) anyDue() bool { return v.due != 0 && v.due <= v.clock+lockedRecheck }
+
+// mayHaveExpired is anyDue for one shard.
+func (v *View) mayHaveExpired(r Reader, s shard.ID) (found bool) {
+	if !v.anyDue() {
+		return false
+	}
+	prefix := prefixOf(hintRow, s, v.shards[s].birth)
+	from, to := appendTime(slices.Clone(prefix), v.due), appendTime(prefix, v.clock+lockedRecheck+1)
+	scanRange(r, from, to, false, func(_, _ []byte) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
 // KeyCount returns the number of keys in a database of a served shard. If ok is false, only a walk
 // can tell: they are not counted, or many have expired or are about to.
 func (v *View) KeyCount(r Reader, s shard.ID, db uint8) (n int64, ok bool) {
@@ -191,11 +208,10 @@ func (v *View) KeyCount(r Reader, s shard.ID, db uint8) (n int64, ok bool) {
 	if t == nil || !t.Complete(db) {
 		return 0, false
 	}
-	// A key that expired while it was locked has had its hint postponed.
-	horizon := v.clock + lockedRecheck
-	if t.Keys[db] == 0 || v.due == 0 || v.due > horizon {
+	if t.Keys[db] == 0 || !v.anyDue() {
 		return t.Keys[db], true
 	}
+	horizon := v.clock + lockedRecheck
 	keys, prefix := v.keyPrefix(s, db), prefixOf(hintRow, s, v.shards[s].birth)
 	due, hints := map[string]bool{}, 0
 	r.Scan(prefix, appendTime(slices.Clone(prefix), v.due), func(row, tag []byte) bool {
@@ -204,7 +220,8 @@ func (v *View) KeyCount(r Reader, s shard.ID, db uint8) (n int64, ok bool) {
 		}
 		if target := appendTarget(nil, row, tag); bytes.HasPrefix(target, keys) && !due[string(target)] {
 			value, _ := getValue(r, target)
-			if due[string(target)] = true; kv.Expired(value, v.clock) {
+			due[string(target)] = true
+			if v.hides(db, target[len(keys)+hashLen:], value) {
 				n--
 			}
 		}

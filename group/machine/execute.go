@@ -112,7 +112,7 @@ func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
 	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.arena.write[:], Budget: &m.arena.budget}
 	for i, c := range b.Commands {
 		if c.Op.IsFlush() && m.version >= version.V3 {
-			replies[i] = kv.IntReply(m.flush(tx, b.Shard, c))
+			replies[i] = m.executeFlush(tx, b.Shard, c)
 			m.reads.gens = m.generations(b.Shard)
 			continue
 		}

@@ -23,13 +23,16 @@ type skewedCluster struct {
 	clocks [2]int64
 	plan   txn.Plan
 	seq    uint64
+
+	version    version.Cluster
+	afterQuery func()
 }
 
 func newSkewedCluster(t *testing.T) *skewedCluster {
 	if shard.Of([]byte("b"), 2) != 0 || shard.Of([]byte("a"), 2) != 1 {
 		t.Fatal("the keys are in other shards")
 	}
-	c := &skewedCluster{t: t, clocks: [2]int64{1000, 1000}}
+	c := &skewedCluster{t: t, clocks: [2]int64{1000, 1000}, version: version.V4, afterQuery: func() {}}
 	config := shard.Empty(2)
 	config.Num, config.Owners[0], config.Owners[1] = 1, 1, 2
 	config.Groups[1], config.Groups[2] = shard.Group{Epoch: 1}, shard.Group{Epoch: 1}
@@ -43,13 +46,16 @@ func newSkewedCluster(t *testing.T) *skewedCluster {
 }
 
 func (*skewedCluster) Shards() int                { return 2 }
-func (*skewedCluster) Version() version.Cluster   { return version.V4 }
+func (c *skewedCluster) Version() version.Cluster { return c.version }
 func (*skewedCluster) Group(s shard.ID) shard.GID { return shard.GID(s + 1) }
 
 func (c *skewedCluster) Query(queries []txn.Query) (answers []txn.Answer, err error) {
 	for _, q := range queries {
 		g := c.groups[q.Ops[0].Shard(2)]
-		answers = append(answers, g.machine.Publish().Query(g.rows, &q, 0))
+		a := g.machine.Publish().Query(g.rows, &q, 0)
+		a.Wall = c.clocks[0]
+		answers = append(answers, a)
+		c.afterQuery()
 	}
 	return answers, nil
 }
@@ -75,10 +81,7 @@ func (c *skewedCluster) begin() *txn.Attempt {
 
 // start runs a command up to its commit.
 func (c *skewedCluster) start(line string, watches ...txn.Watch) (*txn.Attempt, kv.Reply) {
-	cmd, err := kv.Parse(bytes.Fields([]byte(line)))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	cmd := mustParse(c.t, line)
 	a := c.begin()
 	res := a.Run(watches, func(tx *txn.Tx) (kv.Reply, error) { return tx.Exec(cmd) })
 	if res.Err != nil || res.Reply.Kind == kv.Error {
@@ -193,4 +196,66 @@ func TestFieldExpiresDuringACopy(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The answers of two leaders are of different moments, which is no skew.
+func TestCopyRelaxesAlthoughItsTargetWasReadFirst(t *testing.T) {
+	c := newSkewedCluster(t)
+	c.run("HSETEX a PX 100 FIELDS 1 f v")
+	c.run("HSET a g v")
+	c.plan.Conflicts = 3
+	c.afterQuery = func() {
+		c.advance(0, 5)
+		c.advance(1, 5)
+	}
+	c.seq++
+	a := txn.Begin(c, txn.Owner{Origin: 9, Num: c.seq}, c.plan, []kv.Key{{Name: "a"}, {Name: "b"}})
+	a.Run(nil, func(tx *txn.Tx) (kv.Reply, error) {
+		return tx.Exec(mustParse(t, "COPY a b"))
+	})
+	c.advance(0, 200)
+	c.advance(1, 200)
+	c.commit(a, nil)
+}
+
+func TestHeldFieldsOutlastTheirTime(t *testing.T) {
+	for _, recovered := range []bool{false, true} {
+		c := newSkewedCluster(t)
+		c.version = version.V5
+		for _, g := range c.groups {
+			g.step(machine.EncodeUpgrade(1000, version.V5))
+		}
+		c.run("HSETEX a PX 100 FIELDS 1 f v")
+		c.run("HSET a g v")
+		c.plan = txn.Plan{Lease: 500, HoldID: txn.ID{Lane: shard.Lane{Origin: 9, Num: 9}, Seq: 1}}
+		a, _ := c.start("HPERSIST a FIELDS 1 f")
+		g := c.groups[1]
+		read := func() (machine.Code, kv.Reply) { return g.machine.Publish().Read(g.rows, 1, mustParse(t, "HGET a f")) }
+		if code, reply := read(); code != machine.OK || string(reply.Data) != "v" {
+			t.Fatalf("before its time: %v %q", code, reply.Data)
+		}
+		c.advance(1, 200)
+		if code, _ := read(); code != machine.Locked {
+			t.Fatalf("a reader sees the field expire, and may see it again: %v", code)
+		}
+		var want error
+		if recovered {
+			want = txn.ErrConflict
+			if err := txn.Recover(c, g.machine.Publish().Transactions().All()[0]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.commit(a, want)
+		if code, reply := read(); code != machine.OK || (reply.Kind == kv.Nil) != recovered {
+			t.Errorf("recovered %v: %v %q", recovered, code, reply.Data)
+		}
+	}
+}
+
+func mustParse(t *testing.T, line string) kv.Command {
+	cmd, err := kv.Parse(bytes.Fields([]byte(line)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cmd
 }

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"bytes"
 	"slices"
 
 	"shardkv/group/internal/databases"
@@ -23,7 +22,25 @@ const (
 	flushWaitV4 = 1000
 )
 
-// flush empties databases of a shard, all or none, and returns the reply to a kv.FlushCommand.
+// executeFlush returns the reply to a kv.FlushCommand, which may be guarded.
+func (m *Machine) executeFlush(tx Tx, s shard.ID, c kv.Command) kv.Reply {
+	flushes, all := &m.table(s).Flushes, c.Op == kv.OpFlushAll
+	seen, guarded := c.FlushGuard()
+	answer := int64(kv.FlushOvertaken)
+	if !guarded || !flushes.Since(seen, c.DB, all) {
+		answer = m.flush(tx, s, c)
+	}
+	if answer == kv.FlushDone && m.version >= version.V5 {
+		flushes.Add(c.DB, all)
+		m.tableChanged(s)
+	}
+	if !guarded {
+		return kv.IntReply(answer)
+	}
+	return kv.ArrayOf(kv.IntReply(answer), kv.IntReply(int64(flushes.Count)))
+}
+
+// flush empties databases of a shard, all or none, and returns kv.FlushDone or why not.
 // Each goes on in a free slot, and Ticks delete the rows of its former one. Watch rows can stay,
 // since EXEC also checks that a key still exists.
 func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
@@ -47,6 +64,7 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 		used = append(used, db)
 	}
 	budget, flushed, sweep := flushRows, len(t.Flushed), t.Sweep
+	live, stale := t.LiveHints, t.StaleHints
 	t.Sweep = nil
 	for _, db := range used {
 		t.Keys[db] = 0
@@ -62,8 +80,9 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	}
 	if len(t.Sweep) > 0 && len(t.Flushed) == flushed {
 		// A few hints are not worth a search among those of all databases. They go when they are due.
-		m.sweepHints(tx, s, t, 2*flushRows)
+		m.sweepHints(tx, s, t, 2*flushRows*m.sweptHintRows())
 		t.Sweep = nil
+		t.LiveHints, t.StaleHints = live, stale
 	}
 	if len(t.Sweep) == 0 {
 		t.Sweep = sweep
@@ -145,6 +164,7 @@ func (m *Machine) continueTable(tx Tx, s shard.ID, budget int) int {
 	}
 	m.tableChanged(s)
 	m.hintTable(tx, s)
+	m.sweepIfStale(tx, s)
 	return budget
 }
 
@@ -191,32 +211,4 @@ func (m *Machine) adoptTable(tx Tx, c Chunk) {
 		m.tableChanged(c.Shard)
 		m.hintTable(tx, c.Shard)
 	}
-}
-
-// sweepHints deletes the next hints of keys that are gone, since a key does not tell where its
-// hint is. It returns what is left of a budget of rows.
-func (m *Machine) sweepHints(tx Tx, s shard.ID, t *databases.Table, budget int) int {
-	prefix, last := prefixOf(hintRow, s, m.state.Shards[s].Birth), t.Sweep
-	var stale [][]byte
-	t.Sweep = nil
-	from := max(string(last), string(appendTime(nil, m.due[s]))) // behind the tombstones of past hints
-	tx.Scan(prefix, append(slices.Clone(prefix), from...), func(row, tag []byte) bool {
-		if !known(tx, row, checkHint(row[prefixLen:], tag)) {
-			return false
-		}
-		at := row[prefixLen : prefixLen+timeLen+hashLen]
-		if budget <= 0 && !bytes.Equal(at, last) {
-			t.Sweep = slices.Clone(at)
-			return false
-		}
-		value, ok := tx.Get(appendTarget(nil, row, tag))
-		if last, budget = slices.Clone(at), budget-1-len(value)>>10; !ok && (len(tag) == 0 || tag[0] == dbRow) {
-			stale = append(stale, slices.Clone(row))
-		}
-		return true
-	})
-	for _, row := range stale {
-		tx.Delete(row)
-	}
-	return budget
 }

@@ -174,6 +174,9 @@ func (m *Machine) upgrade(tx Tx, to version.Cluster) migrate.Outcome {
 	if to <= m.version {
 		return migrate.Already
 	}
+	if m.version < version.V5 && to >= version.V5 {
+		m.sweepOldHints(tx)
+	}
 	m.version, m.view = to, nil
 	m.putGroup(tx)
 	return migrate.Done

@@ -97,7 +97,9 @@ func (c *CommittedKeys) find(db uint8, name []byte) *writtenKey {
 	}
 	k := &writtenKey{key: key, starts: map[int][]byte{}}
 	for rec, op := range c.view.txns.Holders(key) {
-		k.slices = append(k.slices, heldOp{rec, op})
+		if !rec.IsHold() {
+			k.slices = append(k.slices, heldOp{rec, op})
+		}
 	}
 	first := c.write(k.slices[0])
 	if first == nil {

@@ -36,11 +36,12 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 		if code != OK {
 			return txn.Answer{Code: uint8(code), Shard: s, Ask: v.Ask(s)}
 		}
-		keys, state, holder := v.lookUp(v.rows(r, s), q, op)
+		at := v.txns.TimeFor(op.Key, q.Owner, v.clock)
+		keys, state, holder := v.lookUp(v.rows(r, s), q, op, at)
 		switch locked := holder != nil; {
 		case q.Kind != txn.Load && !op.Holds(state):
 			return txn.Answer{Verdict: txn.Conflict}
-		case op.Outdated(v.clock):
+		case op.Outdated(at):
 			return txn.Answer{Verdict: txn.Conflict}
 		case q.Kind == txn.Scan:
 			a.Elements, a.More = page(keys, op.Key, state.Value, q.Range)
@@ -64,22 +65,26 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 func (v *View) refuse(q *txn.Query, holder *txn.Record, now int64) txn.Answer {
 	if records := v.txns.Behind(q, now); records > 0 {
 		return txn.Answer{Verdict: txn.Behind, Records: records}
-	} else if now-holder.Time >= txn.StuckAfter {
-		return txn.Answer{Verdict: txn.Stuck}
 	}
-	return txn.Answer{Verdict: txn.Busy}
+	switch {
+	case now-holder.Time < txn.StuckAfter:
+		return txn.Answer{Verdict: txn.Busy}
+	case holder.Part > 0: // a reader waits for a shared lock once the key has expired
+		return txn.Answer{Verdict: txn.Behind, Records: v.txns.Records(holder.ID)}
+	}
+	return txn.Answer{Verdict: txn.Stuck}
 }
 
-// lookUp returns a key as the query sees it, a view of its elements, and the intent that
+// lookUp returns a key as the query sees it at a log time, a view of its elements, and the intent that
 // keeps the query from using it, if any.
-func (v *View) lookUp(stored *countedRows, q *txn.Query, op *txn.Op) (kv.View, txn.State, *txn.Record) {
-	state, expired := stored.state(op.Key, v.clock, q.Kind == txn.Load || op.Watched)
-	expired = expired || v.txns.HoldsExpiredField(op.Key, v.clock)
-	for rec, i := range v.txns.Holders(op.Key) {
+func (v *View) lookUp(stored *countedRows, q *txn.Query, op *txn.Op, at int64) (kv.View, txn.State, *txn.Record) {
+	state, expired := stored.state(op.Key, at, q.Kind == txn.Load || op.Watched)
+	expired = expired || v.txns.HoldsExpiredField(op.Key, q.Owner, v.clock)
+	for rec, i := range v.txns.Obstacles(op.Key, q.Owner) {
 		switch held := &rec.Ops[i]; {
 		case !held.Exclusive() && !q.Exclusive && !expired:
 			return stored, state, nil
-		case !q.ReadsThrough(rec):
+		case !q.ReadsThrough(rec), v.txns.HeldSince(op.Key, v.clock) < v.clock: // see hides
 			return stored, state, rec
 		case held.Exclusive():
 			keys := kv.NewOverlay(stored)
@@ -141,6 +146,15 @@ func isLookup(r kv.Range) bool {
 	return ok && string(rest) == "\x00"
 }
 
+// hides says whether walks and counts leave out a key that has expired. They do not wait for a hold,
+// since its owner may be walking. So the key stays for them until the hold ends.
+func (v *View) hides(db uint8, name []byte, value kv.Value) bool {
+	if !kv.Expired(value, v.clock) {
+		return false
+	}
+	return v.txns.Empty() || kv.Expired(value, v.txns.HeldSince(kv.Key{DB: db, Name: string(name)}, v.clock))
+}
+
 // readMeetsLock says whether a read must wait for a transaction. A shared lock matters
 // once its key has expired, because the transaction may yet commit as if it had not.
 func (v *View) readMeetsLock(r Reader, s shard.ID, c kv.Command) bool {
@@ -152,7 +166,7 @@ func (v *View) readMeetsLock(r Reader, s shard.ID, c kv.Command) bool {
 			return false
 		}
 		_, expired := v.rows(r, s).state(key, v.clock, false)
-		expired = expired || v.txns.HoldsExpiredField(key, v.clock)
+		expired = expired || v.txns.HoldsExpiredField(key, txn.Owner{}, v.clock)
 		return v.txns.Blocks(key, expired)
 	})
 }

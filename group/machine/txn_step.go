@@ -97,14 +97,15 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 		}
 		var state txn.State
 		var expired bool
+		now := m.txns.TimeFor(op.Key, step.Owner, m.clock)
 		if op.Level > txn.Blind || op.Watched {
-			state, expired = newRows(tx, s, m.state.Shards[s].Birth, m.generations(s)).state(op.Key, m.clock, op.Watched)
+			state, expired = newRows(tx, s, m.state.Shards[s].Birth, m.generations(s)).state(op.Key, now, op.Watched)
 		}
-		expired = expired || m.txns.HoldsExpiredField(op.Key, m.clock)
-		if m.txns.Blocks(op.Key, op.Exclusive() || expired) && !m.txns.LockedByOtherPart(step, op.Key) {
+		expired = expired || m.txns.HoldsExpiredField(op.Key, step.Owner, m.clock)
+		if m.txns.BlocksOwner(op.Key, step.Owner, op.Exclusive() || expired) && !m.txns.LockedByOtherPart(step, op.Key) {
 			return txn.Busy
 		}
-		if op.Outdated(m.clock) {
+		if op.Outdated(now) && step.Link != txn.Hold {
 			return txn.Conflict
 		}
 		if !op.Holds(state) {

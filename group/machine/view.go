@@ -161,7 +161,13 @@ func (v *View) Walk(r Reader, s shard.ID, position uint64, limit int, fn func(ke
 	return v.WalkDB(r, s, 0, position, limit, fn)
 }
 
-// WalkDB is Walk for any database.
+// keyReader is a Reader whose owner needs only the names from a walk.
+type keyReader interface {
+	// ScanKeys is Scan without the values, which may save reading them.
+	ScanKeys(prefix, from []byte, fn func(row []byte) bool)
+}
+
+// WalkDB is Walk for any database. If r has a method ScanKeys, fn may get zero values.
 func (v *View) WalkDB(r Reader, s shard.ID, db uint8, position uint64, limit int, fn func(key []byte, val kv.Value)) (next uint64, done bool) {
 	if v.Accepts(s) != OK || position>>hashBits != 0 {
 		return 0, true
@@ -170,18 +176,33 @@ func (v *View) WalkDB(r Reader, s shard.ID, db uint8, position uint64, limit int
 	prefix := v.keyPrefix(s, db)
 	from := appendHash(slices.Clone(prefix), position)
 	seen, last := 0, uint64(0)
-	r.Scan(prefix, from, func(row, value []byte) bool {
-		place := row[len(prefix):]
-		if h := placeHash(place); seen >= limit && h != last {
+	within := func(row []byte) bool {
+		h := placeHash(row[len(prefix):])
+		if seen >= limit && h != last {
 			next, done = h, false
 			return false
-		} else {
-			last = h
 		}
+		last = h
 		seen++
+		return true
+	}
+	if keys, ok := r.(keyReader); ok && !v.mayHaveExpired(r, s) {
+		keys.ScanKeys(prefix, from, func(row []byte) bool {
+			if !within(row) {
+				return false
+			}
+			fn(row[len(prefix)+hashLen:], kv.Value{})
+			return true
+		})
+		return next, done
+	}
+	r.Scan(prefix, from, func(row, value []byte) bool {
+		if !within(row) {
+			return false
+		}
 		val, ok := readValue(r, row, value)
-		if ok && !kv.Expired(val, v.clock) {
-			fn(place[hashLen:], val)
+		if name := row[len(prefix)+hashLen:]; ok && !v.hides(db, name, val) {
+			fn(name, val)
 		}
 		return ok
 	})

@@ -27,7 +27,7 @@ const (
 )
 
 // write puts or deletes one key. SET stays a blind write in a shard that does not count and never had a
-// collection; for the same reason the hint of an overwritten expiry stays. id is 0, or what an
+// collection, but see samplesHint. id is 0, or what an
 // intent has reserved for the case that the collection needs a new ID.
 func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	row := m.slab.take(prefixLen + 1 + hashLen + len(w.Key))
@@ -37,13 +37,17 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 		m.emitChanged(s, row, w.Origin)
 	}
 	var old kv.Value
-	if m.counts(s) || m.lastID[s] != 0 {
+	sampled := m.samplesHint(s, row)
+	if m.counts(s) || m.lastID[s] != 0 || sampled {
 		var found bool
 		if old, found = getValue(tx, row); found && w.Delete {
 			m.countRow(s, row, -1)
 		} else if !found && !w.Delete {
 			m.countRow(s, row, 1)
 		}
+	}
+	if sampled {
+		m.noteStaleHint(tx, s, old, &w)
 	}
 	if t := w.Value.Type; m.signal != nil && (t == kv.List || t == kv.ZSet || t == kv.Stream || old.Type == kv.Stream) {
 		m.signal(w.Key)

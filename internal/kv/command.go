@@ -59,6 +59,9 @@ func (c Command) Version() version.Cluster {
 	if c.Op == OpLoad && c.loadsFieldTimes() {
 		return version.V4
 	}
+	if _, guarded := c.FlushGuard(); guarded {
+		return version.V5
+	}
 	v := c.Op.Spec().Version
 	if c.Has(FlagWrite) && c.NewOption() != "" {
 		return max(v, version.V4)
@@ -201,7 +204,7 @@ func (c Command) Weight() int {
 	} else if weight := c.Op.Spec().Weight; weight != nil {
 		return c.Size() + weight(c)
 	}
-	return c.Size()
+	return c.Size() + c.rows()*(RowOverhead+writeCost)
 }
 
 // WeighRewrite weighs a command that writes more than its arguments show.

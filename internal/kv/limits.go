@@ -55,12 +55,16 @@ var limitsV3 = func() Limits {
 	return l
 }()
 
-var limitsOf = [version.Latest + 1]*Limits{version.V1: &limitsV2, version.V2: &limitsV2, version.V3: &limitsV3, version.V4: &limitsV3}
+var limitsOf = [version.Latest + 1]*Limits{
+	version.V1: &limitsV2, version.V2: &limitsV2, version.V3: &limitsV3, version.V4: &limitsV3, version.V5: &limitsV3,
+}
 
 var latest = limitsOf[version.Latest]
 
 // txLimitsOf is limitsOf for a command in a transaction.
-var txLimitsOf = [version.Latest + 1]*Limits{version.V1: widen(limitsV2), version.V2: widen(limitsV2), version.V3: widen(limitsV3), version.V4: widen(limitsV3)}
+var txLimitsOf = [version.Latest + 1]*Limits{
+	version.V1: widen(limitsV2), version.V2: widen(limitsV2), version.V3: widen(limitsV3), version.V4: widen(limitsV3), version.V5: widen(limitsV3),
+}
 
 func widen(l Limits) *Limits {
 	l.Reply = Limit{MaxTxReply, TextTxReplySize}
@@ -84,6 +88,22 @@ func (c Command) Oversized() string {
 		return textTooMany
 	}
 	return ""
+}
+
+// maxEntryRows is what an entry writes in a few tenths of a second, while its group waits.
+const maxEntryRows = 16 << 10
+
+// ManyRows says whether a command may write so many rows that it should run as a transaction in
+// parts, although it fits an entry.
+func (c Command) ManyRows() bool { return c.rows() > maxEntryRows }
+
+// rows estimates the rows that a command with many arguments writes, and is 0 for any other.
+func (c Command) rows() int {
+	const few = 128
+	if len(c.Args) <= few {
+		return 0
+	}
+	return len(c.Args) * c.Op.Spec().RowsPerArg
 }
 
 func (c Command) argBytes() (n int) {

@@ -31,6 +31,9 @@ type Spec struct {
 	Weight func(Command) int                    // bytes written beside the arguments
 	merge  func(Command, []Part, []Reply) Reply // joins the shards' replies; nil = cannot be split
 
+	// RowsPerArg, if set, is about how many rows each argument may write; see Command.ManyRows.
+	RowsPerArg int
+
 	Translate func(*Stage) [][]byte // gives Parse the arguments that replace the client's
 
 	FindKeys func(Command) [][]byte      // finds all keys, where Keys cannot describe them

@@ -5,14 +5,24 @@ import (
 	"encoding/binary"
 	"iter"
 	"math"
+	"slices"
 
 	"shardkv/internal/kv"
 )
 
 // EncodeString returns the payload of a string.
 func EncodeString(value []byte) []byte {
-	b := append(make([]byte, 0, 1+countBytes+len(value)+footerBytes), stringPlain)
-	return appendFooter(appendString(b, value), versionRedis5)
+	return EncodePieces(len(value), slices.Values([][]byte{value}))
+}
+
+// EncodePieces is EncodeString for a string of some size that comes in pieces.
+func EncodePieces(size int, pieces iter.Seq[[]byte]) []byte {
+	b := append(make([]byte, 0, 1+countBytes+size+footerBytes), stringPlain)
+	b = appendLengths(b, uint64(size))
+	for piece := range pieces {
+		b = append(b, piece...)
+	}
+	return appendFooter(b, versionRedis5)
 }
 
 var plainEncodings = map[kv.Type]byte{kv.List: listPlain, kv.Set: setPlain, kv.ZSet: zsetPlain, kv.Hash: hashPlain}

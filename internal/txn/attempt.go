@@ -24,58 +24,6 @@ type Cluster interface {
 	Send([]Step) []error
 }
 
-// Plan says how an attempt deals with contention. The zero value is optimistic.
-// No plan affects safety.
-type Plan struct {
-	ReadOnly  bool // no write is expected
-	Lease     int  // if set, queue for the keys and reserve them for so many ms
-	Conflicts int  // failed validations so far
-	Faults    int  // attempts that found a shard unavailable
-	Loads     int  // rounds of Load; an attempt counts on from here
-
-	// Shared are keys that the bodies only read. Unless the attempt reserves, it waits for their writers only.
-	Shared []kv.Key
-
-	PartWeight int                // in the place of partWeight, so that a simulator's small transactions have parts
-	Memory     Memory             // optional
-	Progress   func(timeouts int) // optional; a large attempt gets on, and needs so much time for its next step
-}
-
-const (
-	minLease = 500
-	// lockReadsAfter is the number of failures after which an attempt without writes
-	// validates by logged locks, which need no History.
-	lockReadsAfter = 3
-	// localAfter is the number of round trips after which an attempt loads from local replicas.
-	// Those must catch up first, which takes about as long as so many round trips.
-	localAfter = 128
-)
-
-// After returns the plan that follows a failed attempt, whose bodies took so many ms.
-// Nothing is reserved while a key is unavailable, since that would block the others too.
-func (p Plan) After(err error, took int) Plan {
-	switch {
-	case errors.Is(err, ErrConflict):
-		p.Conflicts++
-	case errors.Is(err, ErrStuck), errors.Is(err, ErrBehind):
-		return Plan{ReadOnly: p.ReadOnly}
-	case !errors.Is(err, ErrBusy):
-		p.Lease, p.Faults = 0, p.Faults+1
-		return p
-	}
-	p.Lease = min(max(p.Lease, minLease+2*took), MaxLease)
-	return p
-}
-
-// A message about many shards fails if one has moved, which during a rebalance may be
-// every time. After a fault, each shard therefore gets its own, which follows it.
-func (p Plan) loadsByShard() bool   { return p.Faults > 0 && p.Lease == 0 }
-func (p Plan) commitsByShard() bool { return p.Faults > 0 && p.locksReads() }
-func (p Plan) locksReads() bool     { return p.Faults+p.Conflicts >= lockReadsAfter }
-
-// A replica that is far behind must not fail every attempt.
-func (p Plan) loadsLocally() bool { return p.Loads >= localAfter && p.Conflicts <= lockReadsAfter }
-
 // Attempt runs one or more bodies in order on what it reads from the groups, and
 // commits them together. Call Begin, then Run for each body, then Commit or Validate
 // as Logged says, and in any case Finish.
@@ -108,15 +56,18 @@ type Attempt struct {
 	tokens  uint64
 	seed    uint32
 
-	releases []Query
-	cleanup  func(Cluster) error
+	lease   lease
+	holds   holds
+	cleanup func(Cluster) error
 }
 
 // Begin starts an attempt and reads keys ahead.
 func Begin(c Cluster, owner Owner, plan Plan, keys []kv.Key) *Attempt {
 	a := &Attempt{cluster: c, version: c.Version(), owner: owner, plan: plan, keys: make(map[kv.Key]*key, len(keys)), leaders: map[shard.GID]leaderState{}}
 	a.overlay, a.seed = kv.NewOverlay(remote{a}), uint32((owner.Origin+owner.Num)*0x9e3779b97f4a7c15>>32)
+	a.lease.manyKeys = len(keys) > queryKeys
 	a.load(keys, false)
+	a.beginWork()
 	return a
 }
 
@@ -185,6 +136,7 @@ type Tx struct {
 	err     error
 	args    int // of its longest command
 	rows    int // that its commands have written
+	counted int // of those, as progress
 	memory  int // taken for the writes
 
 	lastOp   kv.Op    // of its last command

@@ -32,7 +32,7 @@ func (a *Attempt) Validate() error {
 	for _, local := range []bool{false, true} {
 		keys := slices.DeleteFunc(a.involved(), func(k *key) bool { return k.local != local })
 		for _, keys := range limited(groupBy(keys, func(k *key) uint64 { return k.position.Replica })) {
-			q := Query{Kind: Validate, Ops: opsOf(keys), Linearizable: true, Since: keys[0].position, Full: local}
+			q := Query{Kind: Validate, Ops: opsOf(keys), Owner: a.owner, Linearizable: true, Since: keys[0].position, Full: local}
 			for i, k := range keys {
 				q.Since.Writes = min(q.Since.Writes, k.position.Writes)
 				if !k.local { // the History covers all but expiry
@@ -50,6 +50,7 @@ func (a *Attempt) Validate() error {
 
 // Commit makes the attempt take effect. No other attempt may use the lane of id meanwhile.
 func (a *Attempt) Commit(id ID) error {
+	a.lease.final = true
 	if a.work >= partWeight { // it may have waited for its turn
 		a.allowForWork()
 	}
@@ -167,11 +168,14 @@ func (a *Attempt) Distributed() bool { return a.cleanup != nil }
 // Finish returns the tasks that release the attempt's reservations and locks. They may
 // run in parallel and after the reply. If one fails, leases and Recover make up for it.
 func (a *Attempt) Finish() (tasks []func(Cluster) error) {
-	if releases := a.releases; len(releases) > 0 {
+	if releases := a.leaseQueries(Query{Kind: Release}); len(releases) > 0 {
 		tasks = append(tasks, func(c Cluster) error {
 			_, err := c.Query(releases)
 			return err
 		})
+	}
+	if task := a.releaseHolds(); task != nil {
+		tasks = append(tasks, task)
 	}
 	if a.cleanup != nil {
 		tasks = append(tasks, a.cleanup)

@@ -142,7 +142,7 @@ type uncached struct{ remote }
 func (a uncached) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
 	k := a.keys[kv.Key{DB: db, Name: string(name)}]
 	for r.Hint = max(a.plan.partWeight()/rowWeight, 1); ; {
-		q := k.scanQuery(r)
+		q := a.scanQuery(k, r)
 		q.Retry = true // an election must not undo the parts so far
 		answers, err := a.cluster.Query([]Query{q})
 		if err == nil {

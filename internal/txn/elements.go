@@ -136,7 +136,7 @@ func (a remote) readWhole(k *key) {
 func (a *Attempt) fetchPoints(k *key, subs [][]byte) {
 	queries := make([]Query, len(subs))
 	for i, sub := range subs {
-		queries[i] = k.scanQuery(pointRange(bytes.Clone(sub)))
+		queries[i] = a.scanQuery(k, pointRange(bytes.Clone(sub)))
 	}
 	if k.elements.points == nil {
 		k.elements.points = map[string][]kv.Element{}
@@ -185,15 +185,15 @@ func (a remote) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(
 }
 
 // scanQuery asks for rows of the revision that the attempt has seen.
-func (k *key) scanQuery(r kv.Range) Query {
-	return Query{Kind: Scan, Ops: []Op{{Key: k.op.Key, Level: Content, Exists: true, Digest: k.op.Digest}}, Range: r}
+func (a *Attempt) scanQuery(k *key, r kv.Range) Query {
+	return Query{Kind: Scan, Owner: a.owner, Ops: []Op{{Key: k.op.Key, Level: Content, Exists: true, Digest: k.op.Digest}}, Range: r}
 }
 
 // scan reads the first page of a range, or interrupts the command.
 func (a *Attempt) scan(k *key, r kv.Range) span {
 	r.From, r.To = bytes.Clone(r.From), bytes.Clone(r.To)
 	a.awaitScan(k.state.Value, r.Hint)
-	answers := a.fetch(k, []Query{k.scanQuery(r)})
+	answers := a.fetch(k, []Query{a.scanQuery(k, r)})
 	s := span{r, answers[0].Elements}
 	if r.Reverse {
 		slices.Reverse(s.rows)

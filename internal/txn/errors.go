@@ -49,7 +49,7 @@ const (
 	Conflict                // something that was read has changed, or the transaction was aborted
 	Busy                    // a key is locked or reserved
 	Stuck                   // a key has been locked for StuckAfter
-	Behind                  // a transaction in parts has locked a key for StuckAfter; since cluster version 3
+	Behind                  // a long transaction has had a key for StuckAfter; since cluster version 3
 	verdicts
 )
 

@@ -3,6 +3,7 @@ package txn
 import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/dict"
+	"shardkv/internal/version"
 )
 
 // strictCopies is the number of conflicts after which a copy may ignore that fields expire meanwhile.
@@ -28,17 +29,19 @@ func (a *Attempt) nextFieldExpiry(k *key, after int64) int64 {
 }
 
 // observeCopiedFields keeps a field that expires before the commit from showing again in a copy.
-// A hash whose fields keep expiring could never be copied that way. So later attempts rely on the
-// target's clock to hide such a field, unless they see a clock lag.
+// A hash whose fields keep expiring can be copied that way only under a hold. Before cluster version 5,
+// later attempts therefore rely on the target's clock to hide such a field, unless they see a clock lag.
 func (a *Attempt) observeCopiedFields(source *key) {
-	if a.plan.Conflicts < strictCopies || a.anyLeaderBehind(source.clock) {
+	if a.version >= version.V5 || a.plan.Conflicts < strictCopies || a.anyLeaderBehind(source) {
 		source.commitBefore(a.nextFieldExpiry(source, source.now))
 	}
 }
 
-func (a *Attempt) anyLeaderBehind(logTime int64) bool {
+// anyLeaderBehind says whether a leader's clock was behind the log time of a key when that was
+// loaded. The leaders have answered at other moments, which this node's clock tells apart.
+func (a *Attempt) anyLeaderBehind(k *key) bool {
 	for _, leader := range a.leaders {
-		if leader.now < logTime {
+		if leader.now+max(k.wall-leader.wall, 0) < k.clock {
 			return true
 		}
 	}

@@ -25,6 +25,7 @@ type key struct {
 	state     State
 	clock     int64
 	now       int64
+	wall      int64 // Answer.Wall
 	position  Position
 	local     bool // a follower may have told the state, and position is that of an earlier answer
 	elements  elementCache
@@ -38,6 +39,7 @@ func (k *key) known(full bool) bool { return k.loaded && !(full && k.state.Parti
 // leaderState is what a group's leader last told an attempt, and a follower cannot.
 type leaderState struct {
 	now      int64
+	wall     int64 // Answer.Wall
 	position Position
 }
 
@@ -94,7 +96,7 @@ func (a *Attempt) use(name kv.Key) *key {
 // load reads the keys that are not known yet; with full, also the values that were left out.
 func (a *Attempt) load(names []kv.Key, full bool) {
 	first := len(a.keys) == 0
-	var missing []*key
+	var missing, unknown []*key
 	added := 0
 	for _, name := range names {
 		k := a.keys[name]
@@ -105,11 +107,20 @@ func (a *Attempt) load(names []kv.Key, full bool) {
 		}
 		if !k.requested && !k.known(full) {
 			k.requested, missing = true, append(missing, k)
+			if !k.loaded && a.plan.HoldID != (ID{}) {
+				unknown = append(unknown, k)
+			}
 		}
 	}
 	a.take(added)
-	// An answer has room for few large values, and the replica reads some more in vain.
-	// So a round asks for about as many as the last one got, or twice as many if it got all.
+	a.loadMissing(missing, full, first)
+	a.holdExpiring(unknown, full)
+}
+
+// loadMissing reads keys, and overwrites their list. An answer has room for few large values,
+// and the replica reads some more in vain. So a round asks for about as many as the last one got,
+// or twice as many if it got all.
+func (a *Attempt) loadMissing(missing []*key, full, first bool) {
 	for n := len(missing); len(missing) > 0 && a.err == nil; first = false {
 		asked := missing[:min(n, len(missing))]
 		a.request(asked, full, first)
@@ -133,18 +144,18 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 	}
 	groups = limited(a.sharedApart(groups))
 	a.atomic = first && a.plan.ReadOnly && len(groups) == 1
-	queue := first && a.plan.Lease > 0
+	queue, priority := first && a.plan.Lease > 0, a.priority()
 	queries, gids := make([]Query, len(groups)), make([]shard.GID, len(groups))
 	for i, keys := range groups {
 		gids[i] = a.cluster.Group(keys[0].shard)
 		_, known := a.leaders[gids[i]]
 		queries[i] = Query{
 			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full, Retry: a.plan.loadsByShard(),
-			Exclusive: !a.plan.ReadOnly && !a.shares(keys[0]), Lease: a.plan.Lease, Queue: queue, Drain: queue && a.plan.Conflicts > 0,
-			Local: known && a.plan.loadsLocally(),
+			Exclusive: !a.plan.ReadOnly && !a.shares(keys[0]), Lease: a.plan.Lease, Priority: priority, Queue: queue,
+			Drain: queue && a.plan.Conflicts > 0 || priority != 0, Local: known && a.plan.loadsLocally(),
 		}
 		if a.plan.Lease > 0 {
-			a.releaseLater(keys[0])
+			a.noteReservation(keys[0])
 		}
 	}
 	a.plan.Loads++
@@ -188,7 +199,7 @@ func (a *Attempt) acceptAll(keys []*key, gid shard.GID, local bool, from *Answer
 	if leader := a.leaders[gid]; local {
 		from.Now, from.Position = max(leader.now, from.Clock), leader.position
 	} else {
-		a.leaders[gid] = leaderState{from.Now, from.Position}
+		a.leaders[gid] = leaderState{from.Now, from.Wall, from.Position}
 	}
 	for i, k := range keys[:len(from.States)] {
 		k.position, k.local = from.Position, local
@@ -196,14 +207,6 @@ func (a *Attempt) acceptAll(keys []*key, gid shard.GID, local bool, from *Answer
 	}
 	if len(from.States) < len(keys) { // the replica has read megabytes for it
 		a.allowForWork()
-	}
-}
-
-// releaseLater makes Finish release the reservations in the group of a key.
-func (a *Attempt) releaseLater(k *key) {
-	c := a.cluster
-	if !slices.ContainsFunc(a.releases, func(q Query) bool { return c.Group(q.Ops[0].Shard(c.Shards())) == c.Group(k.shard) }) {
-		a.releases = append(a.releases, Query{Kind: Release, Owner: a.owner, Ops: []Op{{Key: k.op.Key}}})
 	}
 }
 
@@ -255,7 +258,7 @@ func (a *Attempt) awaitLocks(queries []Query, answers []Answer) error {
 func (a *Attempt) accept(k *key, from *Answer, s State) {
 	if !k.loaded {
 		k.token, k.clock, k.now = s.Token, from.Clock, from.Now
-		a.wall = from.Wall
+		k.wall, a.wall = from.Wall, from.Wall
 		if s.Value.ExpireAt != 0 { // it exists until the log time says otherwise
 			k.now = min(k.now, s.Value.ExpireAt-1)
 		}

@@ -86,6 +86,10 @@ func (tx *Tx) takeForWrites(writes []kv.Write) {
 	size := tx.overlay.Size()
 	rows := min(tx.rows, size/ElementBytes(kv.Element{})) // many may have been written again
 	tx.takeUpTo(writeMemory(size, rows))
+	if more := rows - max(tx.counted, tx.args); more > 0 { // Exec counts the rows of one long command ahead
+		tx.counted = rows
+		tx.a.advance(more * rowWeight)
+	}
 }
 
 // KeepReply returns how much memory the body has yet to take to keep the reply of its last command.
@@ -104,6 +108,10 @@ func (tx *Tx) KeepReply(reply kv.Reply) (bytes int) {
 	}
 	if tx.lastOp.Spec().OnCollections() {
 		takeOver(&a.spare)
+		if room := a.room.Reserve(); bytes >= room { // the reply was built there
+			takeOver(&room)
+			a.room = 0
+		}
 		return bytes
 	}
 	takeOver(&a.assembled)

@@ -192,6 +192,7 @@ func (a *Attempt) applyParts(groups []*schedule) {
 
 // advance counts work on new data, and reports progress for each part's worth.
 func (a *Attempt) advance(weight int) {
+	a.renew()
 	before := a.work
 	if a.work += weight; a.work/partWeight > before/partWeight {
 		a.allowForWork()
@@ -206,4 +207,5 @@ func (a *Attempt) progress(timeouts int) {
 	if a.err == nil && a.plan.Progress != nil {
 		a.plan.Progress(timeouts)
 	}
+	a.renew()
 }

@@ -18,10 +18,17 @@ const (
 	Scan                      // elements of one collection, if its Op holds; any replica can answer
 	Validate                  // whether the Ops hold, and their keys are unchanged Since
 	Release                   // end the Owner's reservations
+	Renew                     // give them a new Lease; since cluster version 5
 )
 
-// MaxLease bounds a reservation, in ms.
-const MaxLease = 5000
+const (
+	// MaxLease bounds a reservation, in ms.
+	MaxLease = 5000
+	// maxRecords bounds Answer.Records.
+	maxRecords = math.MaxInt32
+	// withPriority is a bit in the encoding of Query.Kind, since cluster version 5.
+	withPriority = 0x40
+)
 
 // Query is an unlogged message to a group's leader. It has at least one Op.
 type Query struct {
@@ -36,6 +43,10 @@ type Query struct {
 	Lease     int  // if set, reserve the keys for so many ms and wait for their locks to end
 	Queue     bool // also wait for earlier reservations; without a Lease, wait for the locks only
 	Drain     bool // also wait for writes that were admitted before
+
+	// Priority, if set, is the Plan.Began of a long transaction. It takes the reservations of
+	// those that have none or a later one.
+	Priority int64
 
 	Range kv.Range // for Scan; its Hint limits the rows
 	Since Position // for Validate
@@ -54,7 +65,7 @@ func (q *Query) ReadsThrough(rec *Record) bool {
 }
 
 // Waits says whether the answer may take long, so that the query must travel alone.
-func (q *Query) Waits() bool { return q.Lease > 0 || q.Queue }
+func (q *Query) Waits() bool { return q.Kind == Load && (q.Lease > 0 || q.Queue) }
 
 // State is a key as a group holds it.
 type State struct {
@@ -81,15 +92,20 @@ type Answer struct {
 	States   []State      // of Load; from cluster version 4 on, possibly only of its first keys
 	Elements []kv.Element // of Scan
 	More     bool         // the range has further elements
-	Records  int          // with Behind, of that transaction; their number changes while it makes progress
+	Records  int          // with Behind, a number that changes while the holder makes progress
 }
 
 // Size returns the bytes that Append adds, or some more.
-func (q *Query) Size() int { return 64 + sizeOf(q.Ops) + len(q.Range.From) + len(q.Range.To) }
+func (q *Query) Size() int { return 80 + sizeOf(q.Ops) + len(q.Range.From) + len(q.Range.To) }
 
 // Append appends the encoding of q.
 func (q *Query) Append(b []byte) []byte {
-	b = appendOps(append(b, byte(q.Kind)), q.Ops)
+	if q.Priority == 0 {
+		b = append(b, byte(q.Kind))
+	} else {
+		b = binary.AppendVarint(append(b, byte(q.Kind)|withPriority), q.Priority)
+	}
+	b = appendOps(b, q.Ops)
 	for _, flag := range q.flags() {
 		b = wire.AppendBool(b, *flag)
 	}
@@ -103,7 +119,15 @@ func (q *Query) flags() [6]*bool {
 
 // ReadQuery reads what Append wrote.
 func ReadQuery(r *wire.Reader) Query {
-	q := Query{Kind: QueryKind(r.Int(int(Release))), Ops: readOps(r)}
+	kind := r.Byte()
+	q := Query{Kind: QueryKind(kind &^ withPriority)}
+	if q.Kind > Renew {
+		r.Fail("query of kind %d", kind)
+	}
+	if kind&withPriority != 0 {
+		q.Priority = r.Varint()
+	}
+	q.Ops = readOps(r)
 	if len(q.Ops) == 0 {
 		r.Fail("query without keys")
 	}
@@ -163,7 +187,7 @@ func ReadAnswer(r *wire.Reader) Answer {
 		a.States[i] = State{r.Bool(), value, r.Bool(), readElements(r), ReadToken(r), r.Varint()}
 	}
 	if a.Elements, a.More = readElements(r), r.Bool(); a.Verdict == Behind {
-		a.Records = r.Int(math.MaxInt32)
+		a.Records = r.Int(maxRecords)
 	}
 	return a
 }

@@ -38,6 +38,12 @@ func (rec *Record) CollectionID(op int) uint64 {
 // Readable says whether queries can tell what Apply will make of an intent's keys.
 func (rec *Record) Readable() bool { return rec.FirstID != 0 && rec.Bytes <= readableBytes }
 
+// IsHold says whether the record is a hold, which locks keys but never writes them.
+func (rec *Record) IsHold() bool { return rec.Link == Hold }
+
+// IsIntent says whether the record has writes or locks of a transaction that may commit.
+func (rec *Record) IsIntent() bool { return rec.Kind == Prepare && !rec.IsHold() }
+
 // omitted stands for the writes that locksOnly drops.
 var omitted = new(kv.Write)
 

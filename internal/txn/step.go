@@ -61,6 +61,7 @@ const (
 	Unlinked  Link = iota // no part, or one from before cluster version 4
 	Continued             // further writes to the shard follow
 	Complete              // only empty parts may follow
+	Hold                  // the part belongs to no commit, and stops time for its keys; since cluster version 5
 )
 
 // Step is a logged message to one shard.
@@ -131,7 +132,7 @@ func (s *Step) Append(b []byte) []byte {
 func ReadStep(r *wire.Reader) Step {
 	s := Step{Kind: StepKind(r.Int(int(prepareLinked)))}
 	if s.Kind == prepareLinked {
-		s.Link = Link(r.Int(int(Complete)))
+		s.Link = Link(r.Int(int(Hold)))
 	}
 	if s.Kind >= preparePart {
 		s.Kind, s.Part = Prepare, 1+r.Int(math.MaxUint16-1)

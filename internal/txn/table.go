@@ -25,11 +25,18 @@ type lock struct {
 	op  int
 }
 
+// lockLess puts the holds of a key last, so that its first lock tells whether it may be written.
 func lockLess(a, b lock) bool {
 	if order := cmp.Or(cmp.Compare(a.key.Name, b.key.Name), cmp.Compare(a.key.DB, b.key.DB)); order != 0 {
 		return order < 0
 	}
-	return b.rec != nil && (a.rec == nil || recordLess(a.rec, b.rec))
+	switch {
+	case a.rec == nil || b.rec == nil:
+		return b.rec != nil
+	case a.rec.IsHold() != b.rec.IsHold():
+		return b.rec.IsHold()
+	}
+	return recordLess(a.rec, b.rec)
 }
 
 func recordLess(a, b *Record) bool {
@@ -125,6 +132,9 @@ func (t *Table) MustApply(s shard.ID, id ID, decided bool) bool {
 	if first == nil || first.Link == Unlinked {
 		return decided
 	}
+	if first.IsHold() {
+		return false
+	}
 	return first.Part > 1 || decided && t.lastPart(s, id).Link == Complete
 }
 
@@ -145,37 +155,71 @@ func (t *Table) LockedByOtherPart(s *Step, key kv.Key) bool {
 // StuckAfter, or 0 if there is none.
 func (t *Table) Behind(q *Query, now int64) (records int) {
 	for i := range q.Ops {
-		for holder, op := range t.Holders(q.Ops[i].Key) {
+		for holder, op := range t.Obstacles(q.Ops[i].Key, q.Owner) {
 			if holder.Part > 0 && now-holder.Time >= StuckAfter && (q.Exclusive || holder.Ops[op].Exclusive()) {
-				return len(slices.DeleteFunc(t.All(), func(rec *Record) bool { return rec.ID != holder.ID }))
+				return t.Records(holder.ID)
 			}
 		}
 	}
 	return 0
 }
 
+// Records counts the records of a transaction. While it works in parts, their number changes.
+func (t *Table) Records(id ID) int {
+	return len(slices.DeleteFunc(t.All(), func(rec *Record) bool { return rec.ID != id }))
+}
+
 // Blocks says whether a lock keeps others from reading a key, or from writing it.
-func (t *Table) Blocks(key kv.Key, write bool) bool {
-	_, blocked := t.BlockedSince(key, write)
-	return blocked
-}
+func (t *Table) Blocks(key kv.Key, write bool) bool { return t.BlocksOwner(key, Owner{}, write) }
 
-// BlockedSince is Blocks with the log time of the lock.
-func (t *Table) BlockedSince(key kv.Key, write bool) (time int64, blocked bool) {
-	for rec, op := range t.Holders(key) { // beside an exclusive lock there is none of another transaction
-		return rec.Time, write || rec.Ops[op].Exclusive()
+// BlocksOwner is Blocks for an attempt, which passes its own holds.
+func (t *Table) BlocksOwner(key kv.Key, owner Owner, write bool) bool {
+	for rec, op := range t.Obstacles(key, owner) {
+		return write || rec.Ops[op].Exclusive()
 	}
-	return 0, false
+	return false
 }
 
-// HoldsExpiredField says whether an intent may yet commit as if a field of a key had not expired.
-func (t *Table) HoldsExpiredField(key kv.Key, now int64) bool {
-	for rec, op := range t.Holders(key) {
+// HoldsExpiredField says whether another attempt may yet commit as if a field of a key had not expired.
+func (t *Table) HoldsExpiredField(key kv.Key, owner Owner, now int64) bool {
+	for rec, op := range t.Obstacles(key, owner) {
 		if rec.Ops[op].Outdated(now) {
 			return true
 		}
 	}
 	return false
+}
+
+// TimeFor returns the log time that decides for an attempt what has expired of a key: that of its
+// hold, or else now.
+func (t *Table) TimeFor(key kv.Key, owner Owner, now int64) int64 {
+	for rec := range t.Holders(key) {
+		if rec.IsHold() && rec.Owner == owner {
+			now = min(now, rec.Time)
+		}
+	}
+	return now
+}
+
+// HeldSince is TimeFor for all attempts.
+func (t *Table) HeldSince(key kv.Key, now int64) int64 {
+	for rec := range t.Holders(key) {
+		if rec.IsHold() {
+			now = min(now, rec.Time)
+		}
+	}
+	return now
+}
+
+// Obstacles is Holders without the holds of an attempt.
+func (t *Table) Obstacles(key kv.Key, owner Owner) iter.Seq2[*Record, int] {
+	return func(yield func(*Record, int) bool) {
+		for rec, op := range t.Holders(key) {
+			if (!rec.IsHold() || rec.Owner != owner) && !yield(rec, op) {
+				return
+			}
+		}
+	}
 }
 
 // Holders returns the intents that lock a key, each with the index of its op on the key.
@@ -207,9 +251,9 @@ func (t *Table) between(first, last shard.ID) (list []*Record) {
 	return list
 }
 
-// Intents returns the records of participants.
+// Intents returns the records of participants, which leaves out holds.
 func (t *Table) Intents() []*Record {
-	return slices.DeleteFunc(t.All(), func(rec *Record) bool { return rec.Kind != Prepare })
+	return slices.DeleteFunc(t.All(), func(rec *Record) bool { return !rec.IsIntent() })
 }
 
 // Decisions returns the records of committed transactions that may still have intents.

@@ -28,9 +28,12 @@ const (
 	// V4 is the version of release 0.4.0. It adds compressed tables, restore points
 	// and expiring hash fields, among others.
 	V4 Cluster = 4
+	// V5 is the version of release 0.5.0. It lets long transactions keep their keys,
+	// among others.
+	V5 Cluster = 5
 
 	// Latest is the highest version that this program supports.
-	Latest = V4
+	Latest = V5
 )
 
 // ErrUnknown marks data that matches its checksum but has a version, kind or

@@ -204,7 +204,7 @@ func unbatchedWay(s subject, oneShard, redirect bool) (way, string) {
 		return answer, oversized
 	case oversized != "" && keyBytes(s.cmd) > txn.MaxKeyBytes: // before they are copied
 		return answer, txn.ErrKeysTooLong.Error()
-	case oversized != "" && (oneShard || s.cmd.Splittable()), !redirect && !old:
+	case oversized != "" && (oneShard || s.cmd.Splittable()), oneShard && s.cmd.ManyRows(), !redirect && !old:
 		return inTransaction, ""
 	case s.cmd.Splittable():
 		return inPieces, ""

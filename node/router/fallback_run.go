@@ -239,7 +239,7 @@ func (c *Conn) transactDeferred(cmds []kv.Command) (replies []kv.Reply, err erro
 
 // unbatched executes a command whose keys lie in several shards, or that is oversized.
 func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
-	if reply := c.learnVersion(cmd); reply.Kind == kv.Error {
+	if reply := c.learnVersion(cmd.Keys()[0]); reply.Kind == kv.Error {
 		return reply
 	}
 	_, oneShard := cmd.Shard(c.r.cfg.Shards)
@@ -254,13 +254,13 @@ func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
 	return kv.ErrorReply(refusal)
 }
 
-// learnVersion waits until a new or wiped node has met its cluster, by reading a key of cmd.
-// Such a node is at cluster version 1, at which cmd would not be atomic.
-func (c *Conn) learnVersion(cmd kv.Command) kv.Reply {
+// learnVersion waits until a new or wiped node has met its cluster, by reading a key. Such a node
+// is at cluster version 1, which has no transactions and no flush.
+func (c *Conn) learnVersion(key []byte) kv.Reply {
 	if c.r.txnVersion() >= version.V2 || c.r.cfg.Table.Config().Num > 0 {
 		return kv.ReplyOK
 	}
-	probe := kv.Command{Op: kv.OpExists, Args: cmd.Keys()[:1]}
+	probe := kv.Command{Op: kv.OpExists, Args: [][]byte{key}}
 	return c.spread(probe, lanes.Options{})
 }
 

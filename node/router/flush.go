@@ -26,6 +26,11 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	c.deadline.Start(ctx)
 	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now()}
 	err := c.fenceAll(ctx)
+	if err == nil {
+		if reply := c.learnVersion([]byte("shardkv:version")); reply.Kind == kv.Error {
+			err = reply.Err()
+		}
+	}
 	if err == nil && c.r.txnVersion() >= version.V3 {
 		err = f.run()
 	} else if err == nil {
@@ -144,8 +149,19 @@ func (f *flush) send(pass *flushPass) error {
 // sendTo returns the replies of some shards, and an error if one of them ends the flush.
 func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 	replies = make([]kv.Reply, len(shards))
-	f.c.send(slices.Repeat([]kv.Command{f.cmd}, len(shards)), shards, replies, lanes.Options{Admitted: true, Async: true})
-	for _, reply := range replies {
+	cmds, counts := slices.Repeat([]kv.Command{f.cmd}, len(shards)), f.c.r.flushCounts
+	if f.c.r.txnVersion() >= version.V5 {
+		for i, id := range shards {
+			cmds[i] = kv.GuardedFlush(f.cmd, counts[id].Load())
+		}
+	}
+	f.c.send(cmds, shards, replies, lanes.Options{Admitted: true, Async: true})
+	for i, reply := range replies {
+		if reply.Kind == kv.Array && len(reply.Items) == 2 { // that of a guarded flush
+			counts[shards[i]].Store(uint64(reply.Items[1].Int))
+			reply = reply.Items[0]
+			replies[i] = reply
+		}
 		f.begun = f.begun || flushed(reply)
 		if reply.Kind != kv.Int && !lanes.HandedBack(reply) && (err == nil || reply.Code() == kv.InDoubt) {
 			err = reply.Err()
@@ -157,7 +173,7 @@ func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 func flushed(p kv.Reply) bool { return p.Kind == kv.Int && p.Int == kv.FlushDone }
 
 // flushAdvanced says whether two answers of a shard show progress of what the flush waits for:
-// the deletion of earlier flushes' rows, or a transaction in parts.
+// other flushes, the deletion of their rows, or a transaction in parts.
 func flushAdvanced(before, now int64) bool {
-	return now == kv.FlushBehind || before >= kv.FlushParts && now != before
+	return now == kv.FlushOvertaken || now == kv.FlushBehind || before >= kv.FlushParts && now != before
 }

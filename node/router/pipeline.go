@@ -44,7 +44,7 @@ func (p *pipeline) add(i int) {
 	c, cmd := p.c, p.cmds[i]
 	id, one := cmd.Shard(c.r.cfg.Shards)
 	c.shards = append(c.shards, id)
-	one = one && cmd.Oversized() == ""
+	one = one && cmd.Oversized() == "" && !(cmd.ManyRows() && c.r.txnVersion() >= version.V3)
 	write := cmd.IsWrite()
 	if !one || write && p.large || p.writes.Delay(cmd, id) {
 		p.flush(i)

@@ -98,3 +98,24 @@ func TestLargeWritesTakeTurns(t *testing.T) {
 		expect(t, do(t, r.Conn(), "SET "+key(1, "k")+value), "OK")
 	})
 }
+
+// Writes wait for memory beyond their timeout while those ahead of them get done.
+func TestWritesWaitWhileOthersAdvance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		f.fate = func(int, attempt) fate { return fate{delay: 200 * time.Millisecond} }
+		r := open(t, f, func(c *Config) { c.MaxPending = 1 << 20 })
+		defer end(t, r)
+		line, start := "SET "+key(1, "k")+" "+strings.Repeat("x", 500_000), time.Now()
+		var waits []func()
+		for range 200 {
+			waits = append(waits, later(0, func() { expect(t, do(t, r.Conn(), line), "OK") }))
+		}
+		for _, wait := range waits {
+			wait()
+		}
+		if took := time.Since(start); took < 2*DefaultTimeout {
+			t.Errorf("all were done after %v: nothing is tested", took)
+		}
+	})
+}

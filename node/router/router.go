@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/group"
@@ -119,15 +120,16 @@ func (c *Config) check() error {
 
 // Router is the client side of a node.
 type Router struct {
-	cfg        Config
-	lanes      *lanes.Set
-	dispatcher *delivery.Dispatcher
-	scanner    *scan.Scanner
-	pins       *delivery.Service[group.Read, paging.Opened]
-	txns       *coordinator.Coordinator
-	cluster    func(context.Context) txn.Cluster
-	timers     *deadline.Timers
-	flushes    sync.Map // flushTarget -> *flushPass
+	cfg         Config
+	lanes       *lanes.Set
+	dispatcher  *delivery.Dispatcher
+	scanner     *scan.Scanner
+	pins        *delivery.Service[group.Read, paging.Opened]
+	txns        *coordinator.Coordinator
+	cluster     func(context.Context) txn.Cluster
+	timers      *deadline.Timers
+	flushes     sync.Map        // flushTarget -> *flushPass
+	flushCounts []atomic.Uint64 // by shard, as last heard; see kv.GuardedFlush
 
 	ctx context.Context // ends with Close
 }
@@ -137,7 +139,7 @@ func Open(c Config) (*Router, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("router: %w", err)
 	}
-	r := &Router{cfg: c}
+	r := &Router{cfg: c, flushCounts: make([]atomic.Uint64, c.Shards)}
 	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout)
 	r.ctx = r.dispatcher.Context()
 	r.timers = deadline.NewTimers(r.ctx, c.Timeout)

@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,122 +10,105 @@ import (
 	"shardkv/internal/txn"
 )
 
-// Reservations holds the reservations of a group. The zero value is empty.
+// Reservations gives a txn.Reservations its lock, its clock and its timers. The zero value is empty.
 type Reservations struct {
-	mu     sync.Mutex
-	queues map[kv.Key][]*request // in the order of arrival
-	owners map[txn.Owner][]*request
-	size   atomic.Int64 // of owners
+	mu    sync.Mutex
+	table txn.Reservations
+	start time.Time    // of the table's clock
+	size  atomic.Int64 // of the table
 }
 
-// request is granted once it is first in the queues of all its keys.
-type request struct {
-	owner   txn.Owner
-	keys    []kv.Key
-	behind  int // queues in which it is not first
-	lease   time.Duration
-	expiry  *time.Timer
-	granted chan struct{}
+// lock returns the table's time. unlock must follow.
+func (t *Reservations) lock() (now int64) {
+	t.mu.Lock()
+	if t.start.IsZero() {
+		t.start = time.Now()
+	}
+	return time.Since(t.start).Milliseconds()
+}
+
+func (t *Reservations) unlock() {
+	t.size.Store(int64(t.table.Len()))
+	t.mu.Unlock()
 }
 
 // Empty says whether nothing is reserved. It takes no lock.
 func (t *Reservations) Empty() bool { return t.size.Load() == 0 }
 
-// Taken says whether somebody other than owner holds a key or is next for it.
+// Taken is txn.Reservations.Taken.
 func (t *Reservations) Taken(key kv.Key, owner txn.Owner) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	queue := t.queues[key]
-	return len(queue) > 0 && queue[0].owner != owner
+	return t.table.Taken(key, owner)
 }
 
-// List returns the reserved keys, or as many of them as a txn.Reserved holds.
-func (t *Reservations) List() (list txn.Reserved) {
+// List is txn.Reservations.List.
+func (t *Reservations) List() txn.Reserved {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for key := range t.queues {
-		if len(list) == txn.MaxReserved {
-			break
-		}
-		list = append(list, kv.Hash48([]byte(key.Name)))
-	}
-	return list
+	return t.table.List()
 }
 
-// Acquire reserves keys for the time of a lease. If it may not wait, or ctx ends first,
-// it releases all that the owner holds and returns false.
-func (t *Reservations) Acquire(ctx context.Context, owner txn.Owner, keys []kv.Key, lease time.Duration, wait bool) bool {
-	r := &request{owner: owner, lease: lease, granted: make(chan struct{})}
-	if t.enqueue(r, keys) {
-		return true
+// Obstacle is txn.Reservations.Obstacle for a Load that has just come.
+func (t *Reservations) Obstacle(q *txn.Query) txn.Answer {
+	if t.Empty() {
+		return txn.Answer{}
 	}
-	if wait {
-		select {
-		case <-r.granted:
-			return true
-		case <-ctx.Done():
-		}
-	}
-	t.Release(owner)
-	return false
+	now := t.lock()
+	defer t.unlock()
+	return t.table.Obstacle(q, now, txn.StuckAfter)
 }
 
-func (t *Reservations) enqueue(r *request, keys []kv.Key) (granted bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.queues == nil {
-		t.queues, t.owners = map[kv.Key][]*request{}, map[txn.Owner][]*request{}
-	}
-	for _, key := range keys {
-		queue := t.queues[key]
-		if len(queue) > 0 {
-			if queue[0].owner == r.owner || queue[len(queue)-1] == r {
-				continue
-			}
-			r.behind++
+// Acquire reserves the keys of a Load, and then answers OK. If the Load may not queue, or ctx ends
+// first, it releases all that the owner holds and says what was in the way.
+func (t *Reservations) Acquire(ctx context.Context, q *txn.Query) txn.Answer {
+	granted := make(chan bool, 1)
+	now := t.lock()
+	t.table.Request(q, now, func(ok bool) { granted <- ok })
+	t.unlock()
+	if q.Queue || len(granted) > 0 {
+		if await(ctx, granted) {
+			t.expireAfter(q.Owner, int64(q.Lease))
+			return txn.Answer{}
 		}
-		r.keys, t.queues[key] = append(r.keys, key), append(queue, r)
 	}
-	t.owners[r.owner] = append(t.owners[r.owner], r)
-	t.size.Store(int64(len(t.owners)))
-	if r.behind == 0 {
-		t.grant(r)
-	}
-	return r.behind == 0
+	now = t.lock()
+	defer t.unlock()
+	refusal := t.table.Obstacle(q, now, 0)
+	refusal.Verdict = max(refusal.Verdict, txn.Busy)
+	t.table.Release(q.Owner, now)
+	return refusal
 }
 
-func (t *Reservations) grant(r *request) {
-	r.expiry = time.AfterFunc(r.lease, func() { t.Release(r.owner) })
-	close(r.granted)
+func await(ctx context.Context, granted <-chan bool) bool {
+	select {
+	case ok := <-granted:
+		return ok
+	case <-ctx.Done():
+		return len(granted) > 0 && <-granted
+	}
+}
+
+func (t *Reservations) expireAfter(owner txn.Owner, ms int64) {
+	time.AfterFunc(time.Duration(ms)*time.Millisecond, func() {
+		now := t.lock()
+		defer t.unlock()
+		if left := t.table.Expire(owner, now); left > 0 {
+			t.expireAfter(owner, left)
+		}
+	})
+}
+
+// Renew is txn.Reservations.Renew.
+func (t *Reservations) Renew(q *txn.Query) txn.Verdict {
+	now := t.lock()
+	defer t.unlock()
+	return t.table.Renew(q, now)
 }
 
 // Release ends the reservations of an owner.
 func (t *Reservations) Release(owner txn.Owner) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, r := range t.owners[owner] {
-		if r.expiry != nil {
-			r.expiry.Stop()
-		}
-		for _, key := range r.keys {
-			t.dequeue(r, key)
-		}
-	}
-	delete(t.owners, owner)
-	t.size.Store(int64(len(t.owners)))
-}
-
-func (t *Reservations) dequeue(r *request, key kv.Key) {
-	at := slices.Index(t.queues[key], r)
-	queue := slices.Delete(t.queues[key], at, at+1)
-	if len(queue) == 0 {
-		delete(t.queues, key)
-		return
-	}
-	t.queues[key] = queue
-	if next := queue[0]; at == 0 {
-		if next.behind--; next.behind == 0 {
-			t.grant(next)
-		}
-	}
+	now := t.lock()
+	defer t.unlock()
+	t.table.Release(owner, now)
 }

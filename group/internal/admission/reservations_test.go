@@ -10,13 +10,64 @@ import (
 	"shardkv/internal/txn"
 )
 
+func load(num uint64, queue bool, keys ...kv.Key) *txn.Query {
+	q := &txn.Query{Owner: txn.Owner{Num: num}, Lease: 1000, Queue: queue}
+	for _, key := range keys {
+		q.Ops = append(q.Ops, txn.Op{Key: key})
+	}
+	return q
+}
+
+func TestRenewedLeaseLastsUntilItsHolderStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var table Reservations
+		key := kv.Key{Name: "a"}
+		holder, waiter := load(1, true, key), load(2, true, key)
+		table.Acquire(t.Context(), holder)
+		mark := 0
+		for range 20 {
+			table.Renew(holder)
+			ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+			refusal := table.Acquire(ctx, waiter)
+			cancel()
+			if refusal.Verdict != txn.Behind || refusal.Records == mark {
+				t.Fatalf("the waiter sees no progress: %+v", refusal)
+			}
+			mark = refusal.Records
+		}
+		start := time.Now()
+		if a := table.Acquire(t.Context(), waiter); a.Verdict != txn.OK || time.Since(start) != 100*time.Millisecond {
+			t.Errorf("%+v after %v", a, time.Since(start))
+		}
+	})
+}
+
+func TestOlderPriorityPreempts(t *testing.T) {
+	var table Reservations
+	a, b := kv.Key{Name: "a"}, kv.Key{Name: "b"}
+	short, younger, older := load(1, false, a, b), load(2, false, a), load(3, false, a)
+	younger.Priority, older.Priority = 20, 10
+	for _, q := range []*txn.Query{short, younger, older} {
+		if got := table.Acquire(t.Context(), q).Verdict; got != txn.OK {
+			t.Fatalf("attempt %d: verdict %d", q.Owner.Num, got)
+		}
+	}
+	if table.Renew(short) != txn.Busy || table.Renew(younger) != txn.Busy || table.Renew(older) != txn.OK || table.Taken(b, txn.Owner{}) {
+		t.Error("the others have not lost all their keys")
+	}
+	table.Release(younger.Owner)
+	if table.Acquire(t.Context(), younger).Verdict == txn.OK {
+		t.Error("the younger attempt has taken the key back")
+	}
+}
+
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var table Reservations
 		a, b, granted := kv.Key{Name: "a"}, kv.Key{Name: "b"}, make(chan uint64, 9)
 		ask := func(ctx context.Context, num uint64, keys ...kv.Key) {
 			go func() {
-				if table.Acquire(ctx, txn.Owner{Num: num}, keys, time.Second, true) {
+				if table.Acquire(ctx, load(num, true, keys...)).Verdict == txn.OK {
 					granted <- num
 				}
 			}()
@@ -35,15 +86,15 @@ func TestTurns(t *testing.T) {
 		ask(impatient, 3, b)
 		ask(t.Context(), 4, b) // nobody holds b, but 2 came first
 		want(1, 0)
-		if table.Acquire(t.Context(), txn.Owner{Num: 5}, []kv.Key{b}, time.Second, false) || table.Taken(a, txn.Owner{Num: 1}) || !table.Taken(a, txn.Owner{}) {
+		if table.Acquire(t.Context(), load(5, false, b)).Verdict != txn.Busy || table.Taken(a, txn.Owner{Num: 1}) || !table.Taken(a, txn.Owner{}) {
 			t.Error("the keys are not reserved for their first askers")
 		}
 		giveUp()
 		table.Release(txn.Owner{Num: 1})
 		want(2, 0)
 		want(4, time.Second) // the lease of 2 has ended
-		if table.Release(txn.Owner{Num: 4}); !table.Empty() || len(table.queues) > 0 {
-			t.Errorf("left over: %v", table.queues)
+		if table.Release(txn.Owner{Num: 4}); !table.Empty() || len(table.List()) > 0 {
+			t.Errorf("left over: %v", table.List())
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 const (
 	format      = 1
+	formatV5    = 2 // with flushes and hints, since cluster version 5
 	dbBits      = 5
 	generations = 1 << (8 - dbBits)
 	hashBits    = 48
@@ -59,12 +60,17 @@ type Table struct {
 	Counted     uint64              // a Position
 	CountUntil  int64               // log time after which a write may stop the counting; 0 = it is off
 	Flushed     []Flushed           // the newest last
-	Sweep       []byte              // where the search for hints of flushed keys goes on; empty if there is none
-	HadHints    bool                // a flushed key had one
+	Sweep       []byte              // where the search for stale hints goes on; empty if there is none
+	HadHints    bool                // there has been such a search
 
 	// A flush of these databases has met a lock. They take no new ones before a log time.
 	Waiting   Set
 	WaitUntil int64
+
+	// From cluster version 5 on.
+	Flushes    Flushes
+	LiveHints  uint64 // that the last sweep has kept
+	StaleHints uint64 // an estimate of those that writes have left since it began
 }
 
 // Position orders the keys of all databases, given their kv.Hash48.
@@ -90,7 +96,13 @@ func (t *Table) Unfinished() bool {
 }
 
 // BeginSweep restarts the search for hints.
-func (t *Table) BeginSweep() { t.Sweep, t.HadHints = []byte{0}, true }
+func (t *Table) BeginSweep() {
+	t.Sweep, t.HadHints = []byte{0}, true
+	t.LiveHints, t.StaleHints = 0, 0
+}
+
+// SweepPlanned says whether a search for hints has yet to take its first step.
+func (t *Table) SweepPlanned() bool { return len(t.Sweep) == 1 }
 
 // FreeSlot returns the lowest slot of a database that has no rows and is not in use.
 func (t *Table) FreeSlot(db uint8) (slot uint8, ok bool) {
@@ -110,7 +122,7 @@ func (t *Table) Use(slot uint8) {
 }
 
 // Size returns about the bytes that Append adds.
-func (t *Table) Size() int { return 40 + 8*len(t.Flushed) + len(t.Sweep) }
+func (t *Table) Size() int { return 56 + 8*len(t.Flushed) + len(t.Sweep) + 4*len(t.Flushes.single) }
 
 // Append appends the encoding of t.
 func (t *Table) Append(b []byte) []byte {
@@ -120,7 +132,12 @@ func (t *Table) Append(b []byte) []byte {
 			used |= 1 << db
 		}
 	}
-	b = wire.AppendUvarints(append(b, format), uint64(t.Generations), AllCounted-t.Counted, uint64(t.CountUntil), uint64(used))
+	if t.Flushes.Count == 0 && t.LiveHints == 0 && t.StaleHints == 0 {
+		b = append(b, format)
+	} else {
+		b = wire.AppendUvarints(t.Flushes.append(append(b, formatV5)), t.LiveHints, t.StaleHints)
+	}
+	b = wire.AppendUvarints(b, uint64(t.Generations), AllCounted-t.Counted, uint64(t.CountUntil), uint64(used))
 	for rest := uint16(used); rest != 0; rest &= rest - 1 {
 		b = binary.AppendVarint(b, t.Keys[bits.TrailingZeros16(rest)])
 	}
@@ -134,8 +151,14 @@ func (t *Table) Append(b []byte) []byte {
 // Decode decodes what Append wrote. The table shares no memory with data.
 func Decode(data []byte) (*Table, error) {
 	r := wire.NewReader(data)
-	r.Version(format, "table of databases")
-	t := &Table{Generations: Generations(r.Uvarint()), Counted: AllCounted - r.Uvarint(), CountUntil: int64(r.Uvarint())}
+	t := new(Table)
+	if len(data) > 0 && data[0] == formatV5 {
+		r.Byte()
+		t.Flushes, t.LiveHints, t.StaleHints = readFlushes(r), r.Uvarint(), r.Uvarint()
+	} else {
+		r.Version(format, "table of databases")
+	}
+	t.Generations, t.Counted, t.CountUntil = Generations(r.Uvarint()), AllCounted-r.Uvarint(), int64(r.Uvarint())
 	for rest := uint16(r.Int(math.MaxUint16)); rest != 0; rest &= rest - 1 {
 		t.Keys[bits.TrailingZeros16(rest)] = r.Varint()
 	}

@@ -4,6 +4,7 @@ package stats
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/group/machine"
@@ -88,8 +89,10 @@ type Counts struct {
 	mu      sync.Mutex
 	byShard map[shard.ID]Count
 	dirty   map[shard.ID]time.Time // of the newest write
-	staled  time.Time              // of the newest change to unknown shards
+	staled  time.Time              // of the last reset
 	sampler sampler
+
+	changed [shard.MaxShards]atomic.Uint64 // the last log index that wrote or deleted a key
 }
 
 // Mark notes that shards were written to.
@@ -105,16 +108,15 @@ func (c *Counts) Mark(shards []shard.ID) {
 	}
 }
 
-// Stale marks everything as not walked, keeping the figures until it is. A walk that is
-// under way does not count.
-func (c *Counts) Stale() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.staled = time.Now()
-	for s, n := range c.byShard {
-		n.when = time.Time{}
-		c.byShard[s] = n
+// MarkChanged is Mark for those of so many shards whose keys have changed after a log index.
+func (c *Counts) MarkChanged(shards int, index uint64) {
+	var changed []shard.ID
+	for s := range shard.ID(shards) {
+		if c.changed[s].Load() > index {
+			changed = append(changed, s)
+		}
 	}
+	c.Mark(changed)
 }
 
 // reset forgets all counts, which only a leader keeps up to date.

@@ -2,6 +2,7 @@ package stats
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,19 +44,32 @@ func (p *sampler) observe(s shard.ID, size int64) {
 	}
 }
 
-// observedTx reports the size of each written key to the sampler.
+// observedTx notes which shards an entry changes, and the size of each written key.
 type observedTx struct {
 	*store.Batch
-	sampler *sampler
+	counts *Counts
+	index  uint64
 }
 
+var emptyString = kv.Value{}.Append(nil)
+
 func (tx observedTx) Put(row, value []byte) {
-	tx.sampler.observe(machine.KeySize(row, value))
+	if s, size := machine.KeySize(row, value); size > 0 {
+		tx.counts.sampler.observe(s, size)
+		tx.counts.changed[s].Store(tx.index)
+	}
 	tx.Batch.Put(row, value)
 }
 
-// Observe returns the transaction that entries are applied in.
-func (c *Counts) Observe(b *store.Batch) machine.Tx { return observedTx{b, &c.sampler} }
+func (tx observedTx) Delete(row []byte) {
+	if s, size := machine.KeySize(row, emptyString); size > 0 {
+		tx.counts.changed[s].Store(tx.index)
+	}
+	tx.Batch.Delete(row)
+}
+
+// Observe returns the transaction that the entry with an index is applied in.
+func (c *Counts) Observe(b *store.Batch, index uint64) machine.Tx { return observedTx{b, c, index} }
 
 // Recount updates the leader's outdated counts from samples, frozen shards first.
 // It takes about half a second at most; Count.Covers tells which it reached.
@@ -72,6 +86,11 @@ func (c *Counts) Recount(ctx context.Context) {
 	defer stop()
 
 	view := c.Source.View()
+	for s := range shard.ID(view.Shards()) { // a new leader first needs a rough figure of every shard
+		if h := view.Shard(s); ctx.Err() == nil && countable(h) && !c.get(s, h.Birth).Counted() {
+			c.sample(ctx, s, 1)
+		}
+	}
 	for _, frozen := range []bool{true, false} {
 		for id := 0; id < view.Shards() && ctx.Err() == nil; id++ {
 			s := shard.ID(id)
@@ -83,7 +102,10 @@ func (c *Counts) Recount(ctx context.Context) {
 }
 
 // Sample counts a shard until the estimate is precise enough, or ctx ends.
-func (c *Counts) Sample(ctx context.Context, s shard.ID) {
+func (c *Counts) Sample(ctx context.Context, s shard.ID) { c.sample(ctx, s, math.MaxInt) }
+
+// sample is Sample for at most so many pages.
+func (c *Counts) sample(ctx context.Context, s shard.ID, pages int) {
 	birth := c.Source.View().Shard(s).Birth
 	last := c.get(s, birth)
 	if last.Covers(time.Now()) {
@@ -91,8 +113,8 @@ func (c *Counts) Sample(ctx context.Context, s shard.ID) {
 	}
 	n := Count{birth: birth, taken: time.Now()}
 	var t machine.Tally
-	for precise := false; !precise; {
-		if ctx.Err() != nil || !c.countPage(s, birth, &t, sampleKeys/2) {
+	for precise := false; !precise; pages-- {
+		if ctx.Err() != nil || pages == 0 || !c.countPage(s, birth, &t, sampleKeys/2) {
 			if t.Keys < sampleMin {
 				return
 			}

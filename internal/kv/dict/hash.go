@@ -11,9 +11,11 @@ import (
 // HashCommands are those on hashes. A hash is a Dict whose values are numbered.
 var HashCommands = []kv.Spec{
 	{Op: 70, Version: version.V2, Name: "hset", Arity: -4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hset, Event: kv.EventHSet,
-		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value [field value ...]", Summary: "Stores fields and counts the new ones."}},
+		RowsPerArg: 1,
+		Doc:        kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value [field value ...]", Summary: "Stores fields and counts the new ones."}},
 	{Op: 71, Version: version.V2, Name: "hmset", Arity: -4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hmset, Event: kv.EventHSet,
-		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value [field value ...]", Summary: "Like HSET, and answers OK."}},
+		RowsPerArg: 1,
+		Doc:        kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value [field value ...]", Summary: "Like HSET, and answers OK."}},
 	{Op: 72, Version: version.V2, Name: "hsetnx", Arity: 4, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: hsetnx, Event: kv.EventHSet,
 		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field value", Summary: "Stores a field if it is missing."}},
 	{Op: 73, Version: version.V2, Name: "hget", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: hget,
@@ -21,7 +23,8 @@ var HashCommands = []kv.Spec{
 	{Op: 74, Version: version.V2, Name: "hmget", Arity: -3, Flags: kv.FlagsFastRead | kv.FlagPages, Keys: kv.OneKey, Run: hmget,
 		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field [field ...]", Summary: "Reads several fields."}},
 	{Op: 75, Version: version.V2, Name: "hdel", Arity: -3, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: deleteFrom(kv.Hash), Event: kv.EventHDel,
-		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field [field ...]", Summary: "Removes fields and counts those that existed."}},
+		RowsPerArg: 2,
+		Doc:        kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field [field ...]", Summary: "Removes fields and counts those that existed."}},
 	{Op: 76, Version: version.V2, Name: "hexists", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: memberOf(kv.Hash),
 		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key field", Summary: "Tells whether a field exists."}},
 	{Op: 77, Version: version.V2, Name: "hlen", Arity: 2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: hlen,

@@ -11,9 +11,11 @@ import (
 // SetCommands are those on sets. A set is a Dict whose values are only sequence numbers.
 var SetCommands = []kv.Spec{
 	{Op: 130, Version: version.V2, Name: "sadd", Arity: -3, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey, Run: sadd, Event: kv.EventSAdd,
-		Doc: kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key member [member ...]", Summary: "Adds members and counts the new ones."}},
+		RowsPerArg: 1,
+		Doc:        kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key member [member ...]", Summary: "Adds members and counts the new ones."}},
 	{Op: 131, Version: version.V2, Name: "srem", Arity: -3, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: deleteFrom(kv.Set), Event: kv.EventSRem,
-		Doc: kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key member [member ...]", Summary: "Removes members and counts those that existed."}},
+		RowsPerArg: 1,
+		Doc:        kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key member [member ...]", Summary: "Removes members and counts those that existed."}},
 	{Op: 132, Version: version.V2, Name: "scard", Arity: 2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: kv.LengthOf(kv.Set),
 		Doc: kv.Doc{Group: "set", Since: "1.0.0", Syntax: "key", Summary: "Counts the members."}},
 	{Op: 133, Version: version.V2, Name: "sismember", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: memberOf(kv.Set),

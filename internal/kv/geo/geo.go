@@ -28,6 +28,7 @@ const (
 // Commands are those on places.
 var Commands = []kv.Spec{
 	{Op: 228, Version: version.V3, Name: "geoadd", Arity: -5, Flags: kv.FlagsGrow | kv.FlagWakes, Keys: kv.OneKey, Run: geoadd, Event: kv.EventZAdd,
+		RowsPerArg: 1,
 		Doc: kv.Doc{Group: "geo", Since: "3.2.0", Syntax: "key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
 			Summary: "Stores places in a sorted set and counts the new ones."}},
 	{Op: 229, Version: version.V3, Name: "geopos", Arity: -2, Flags: kv.FlagReadOnly, Keys: kv.OneKey, Run: eachMember(point.reply, kv.NilArray),

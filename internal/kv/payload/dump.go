@@ -33,13 +33,28 @@ func dump(s *kv.Stage) kv.Reply {
 		return kv.Reply{}
 	case c.IsString():
 		s.Hold(int(c.StringSize()))
-		return kv.BulkReply(rdb.EncodeString(c.ReadAt(0, kv.MaxString)))
+		if s.Failed() {
+			return kv.Reply{}
+		}
+		return kv.BulkReply(rdb.EncodePieces(int(c.StringSize()), pieces(c)))
 	case c.Type == kv.Hash && c.Len <= maxOrdered:
 		return kv.BulkReply(rdb.Encode(c.Type, sortedByPart(heldItems(c), 2)))
 	case c.Type == kv.Set && c.Len <= maxOrdered:
 		return kv.BulkReply(rdb.Encode(c.Type, sortedByPart(heldItems(c), 1)))
 	}
 	return kv.BulkReply(rdb.Encode(c.Type, heldItems(c)))
+}
+
+// pieces reads a string, so that a long one is not in memory a second time beside its payload.
+func pieces(c *kv.Collection) iter.Seq[[]byte] {
+	const size = 1 << 20
+	return func(yield func([]byte) bool) {
+		for at := int64(0); at < c.StringSize() && !c.Stage.Failed(); at += size {
+			if !yield(c.ReadAt(at, at+size)) {
+				return
+			}
+		}
+	}
 }
 
 // heldItems counts the items towards the limits of a reply, once however often they are read.

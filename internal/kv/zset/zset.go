@@ -13,14 +13,16 @@ import (
 // The left side of a sorted set has its lowest scores.
 var Commands = []kv.Spec{
 	{Op: 160, Version: version.V2, Name: "zadd", Arity: -4, Flags: kv.FlagsGrow | kv.FlagWakes | kv.FlagFast, Keys: kv.OneKey, Run: zaddOptions{}.run,
-		Event: kv.EventZAdd,
+		RowsPerArg: 1,
+		Event:      kv.EventZAdd,
 		Doc: kv.Doc{Group: "sorted-set", Since: "1.2.0", Syntax: "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
 			Summary: "Stores members with their scores and counts the new ones."}},
 	{Op: 161, Version: version.V2, Name: "zincrby", Arity: 4, Flags: kv.FlagsGrow | kv.FlagWakes | kv.FlagFast, Keys: kv.OneKey,
 		Run: zaddOptions{incr: true}.run, Event: kv.EventZIncr,
 		Doc: kv.Doc{Group: "sorted-set", Since: "1.2.0", Syntax: "key x member", Summary: "Adds x to a member's score."}},
 	{Op: 162, Version: version.V2, Name: "zrem", Arity: -3, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: zrem, Event: kv.EventZRem,
-		Doc: kv.Doc{Group: "sorted-set", Since: "1.2.0", Syntax: "key member [member ...]", Summary: "Removes members and counts those that existed."}},
+		RowsPerArg: 2,
+		Doc:        kv.Doc{Group: "sorted-set", Since: "1.2.0", Syntax: "key member [member ...]", Summary: "Removes members and counts those that existed."}},
 	{Op: 163, Version: version.V2, Name: "zcard", Arity: 2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: kv.LengthOf(kv.ZSet),
 		Doc: kv.Doc{Group: "sorted-set", Since: "1.2.0", Syntax: "key", Summary: "Counts the members."}},
 	{Op: 164, Version: version.V2, Name: "zscore", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: zscore,

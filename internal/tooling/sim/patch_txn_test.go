@@ -41,6 +41,20 @@ func TestPatchTransactions(t *testing.T) {
 	})
 }
 
+func TestPatchLongTransactions(t *testing.T) {
+	const table = "internal/txn/reservations.go"
+	t.Setenv("SHARDKV_SIM_SEEDS", "100")
+	killPatchesIn(t, "./txnsim", "TestLongTransactionsFinish", []patch{
+		{"a renewal does not prolong the lease", table, "by.until = max(by.until, now+int64(q.Lease))", "", "STARVED"},
+		{"waiters see no progress", table, "by.renewal = t.renewals", "", "TIMEOUT"},
+		{"time runs on under a hold", "group/machine/txn_step.go", "m.txns.TimeFor(op.Key, step.Owner, m.clock)", "m.clock", "STARVED"},
+		{"recovery takes holds away", "internal/txn/lease.go", "a.keepHolds(now)", "", "STARVED"},
+	})
+	killPatchesIn(t, "./txnsim", "TestStalledTransactionFreesItsKeys", []patch{
+		{"a renewed lease never ends", table, "if now < by.until {", "if now < by.until || by.renewal != 0 { return 1 }; if false {", "STUCK|TIMEOUT"},
+	})
+}
+
 func TestPatchFlushes(t *testing.T) {
 	const flush, count = "group/machine/flush.go", "group/machine/count.go"
 	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|WALK|COUNT"
@@ -48,6 +62,7 @@ func TestPatchFlushes(t *testing.T) {
 	killPatchesIn(t, "./txnsim", "TestFlushes", []patch{
 		{"a flush ignores locks", flush, "return len(intents) > 0", "return false", wrong},
 		{"a flush keeps the elements", flush, "m.dropElements(tx, row, values[i]); ", "", "LEAK"},
+		{"a late flush is executed", flush, "!flushes.Since(seen, c.DB, all)", "seen >= 0", "OUTCOME"},
 		{"a write above the watermark counts", count, "placeHash(place)) < t.Counted", "placeHash(place)) < databases.AllCounted && t.CountUntil != 0", "COUNT"},
 	})
 }

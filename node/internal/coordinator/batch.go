@@ -36,12 +36,13 @@ type batch struct {
 	memory        memory    // of the present attempt
 	largeFailures int       // attempts that made progress in vain
 	failedAt      time.Time // the last of those
-	ahead         ahead
+	ahead         deadline.Ahead
 }
 
 func (c *Coordinator) newBatch(jobs ...*job) *batch {
 	writes := slices.ContainsFunc(jobs, func(j *job) bool { return !j.readOnly })
-	return &batch{c: c, jobs: slices.Clone(jobs), plan: txn.Plan{ReadOnly: !writes}}
+	plan := txn.Plan{ReadOnly: !writes, Began: jobs[0].began, Now: c.now}
+	return &batch{c: c, jobs: slices.Clone(jobs), plan: plan}
 }
 
 func contended(err error) bool { return errors.Is(err, txn.ErrConflict) || errors.Is(err, txn.ErrBusy) }
@@ -73,7 +74,7 @@ func (c *Coordinator) runAlone(j *job) {
 	b := c.newBatch(j)
 	for pause := time.Millisecond; j.state == pending; {
 		if err := b.attempt(j.ctx); j.state == pending && !contended(err) {
-			wake.Sleep(j.ctx, pause)
+			wake.Sleep(j.ctx, max(pause, b.ahead.Pause()))
 			pause = min(2*pause, longestPause)
 		}
 	}
@@ -96,6 +97,13 @@ func (b *batch) attempt(ctx context.Context) error {
 		ctx = b.patiently(timed)
 	}
 	b.memory = memory{ctx: ctx, lease: budget.From(b.jobs[0].ctx), shared: len(b.jobs) > 1}
+	b.plan.HoldID = txn.ID{}
+	if b.plan.WantsHolds() {
+		if id, ok := c.holdLanes.take(ctx); ok {
+			defer c.holdLanes.put(id)
+			b.plan.HoldID = id
+		}
+	}
 	a := txn.Begin(c.cluster(ctx), txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}, b.plan, keys)
 	took := b.runBodies(ctx, a)
 	if a.Copies() {
@@ -120,7 +128,7 @@ func (b *batch) attempt(ctx context.Context) error {
 	if err != nil {
 		if large {
 			took = time.Since(start)
-			b.countLargeFailure()
+			b.countLargeFailure(err)
 		}
 		b.plan = b.plan.After(err, int(took.Milliseconds()))
 		if used := a.Used(); len(used) > 0 || !contended(err) {

@@ -32,18 +32,20 @@ var (
 // Coordinator runs transactions. It is also a prometheus.Collector.
 type Coordinator struct {
 	*metrics
-	cluster  func(context.Context) txn.Cluster
-	lookedUp func(kv.Lookups)
-	origin   uint64
-	attempts atomic.Uint64
-	lanes    *lanes
-	large    budget.Window
-	huge     budget.Window // of the commits beyond commitUnderWay, which keep their turn for long
-	advances atomic.Uint64 // of large attempts
-	queues   queues
-	orphans  orphans
-	forgets  forgets
-	cleanups wake.Timeouts
+	cluster   func(context.Context) txn.Cluster
+	lookedUp  func(kv.Lookups)
+	origin    uint64
+	attempts  atomic.Uint64
+	lanes     *lanes
+	holdLanes *lanes       // apart, since an attempt with holds needs one of each
+	now       func() int64 // see txn.Plan.Now
+	large     budget.Window
+	huge      budget.Window // of the commits beyond commitUnderWay, which keep their turn for long
+	advances  atomic.Uint64 // of large attempts
+	queues    queues
+	orphans   orphans
+	forgets   forgets
+	cleanups  wake.Timeouts
 
 	mu     sync.Mutex
 	closed bool
@@ -55,7 +57,12 @@ type Coordinator struct {
 // New returns a Coordinator. origin is that of this process's lanes, and cluster returns
 // a txn.Cluster whose calls end with a context. lookedUp is optional.
 func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func(kv.Lookups)) *Coordinator {
-	c := &Coordinator{metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin, lanes: newLanes(origin)}
+	start := time.Now()
+	c := &Coordinator{
+		metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin,
+		lanes: newLanes(origin, firstLane), holdLanes: newLanes(origin, firstLane+maxCommits),
+		now: func() int64 { return time.Since(start).Milliseconds() },
+	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -99,7 +106,8 @@ type job struct {
 	shared   []kv.Key
 	readOnly bool
 	noRetry  bool
-	large    bool // its request is, so few of its kind can wait at once
+	large    bool  // its request is, so few of its kind can wait at once
+	began    int64 // see txn.Plan.Began
 	watches  []txn.Watch
 	body     func(context.Context, *txn.Tx) (kv.Reply, error)
 
@@ -158,6 +166,7 @@ func (c *Coordinator) Watch(ctx context.Context, keys []kv.Key) ([]txn.Watch, er
 
 func (c *Coordinator) run(j *job) (kv.Reply, error) {
 	j.keys, j.result.Err = distinct(j.keys), errLate
+	j.began = time.Now().UnixMicro()
 	if err := txn.CheckKeys(append(slices.Clip(j.keys), j.shared...)); err != nil {
 		j.result.Err, j.state = err, finished
 	}

@@ -21,10 +21,10 @@ type lanes struct {
 	free  []txn.ID
 }
 
-func newLanes(origin uint64) *lanes {
+func newLanes(origin uint64, first uint32) *lanes {
 	l := &lanes{slots: make(chan struct{}, maxCommits)}
 	for i := range uint32(maxCommits) {
-		l.free = append(l.free, txn.ID{Lane: shard.Lane{Origin: origin, Num: firstLane + i}})
+		l.free = append(l.free, txn.ID{Lane: shard.Lane{Origin: origin, Num: first + i}})
 	}
 	return l
 }

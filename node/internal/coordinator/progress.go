@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"shardkv/internal/txn"
@@ -33,30 +34,22 @@ func (b *batch) extend(ctx context.Context, timeouts int) {
 	}
 }
 
-func (b *batch) countLargeFailure() {
+// countLargeFailure leaves out an attempt that has only waited for its turn.
+func (b *batch) countLargeFailure(err error) {
+	if errors.Is(err, txn.ErrBehind) && b.ahead.Waited() < deadline.MaxBehind {
+		return
+	}
 	if time.Since(b.failedAt) >= failureGap {
 		b.largeFailures, b.failedAt = b.largeFailures+1, time.Now()
 	}
 }
 
-// ahead is what a batch has seen of the large transactions that hold its keys.
-type ahead struct {
-	mark         int // txn.Attempt.Ahead
-	since, moved time.Time
-}
-
 // follow gives the batch more time if the holders of its keys have made progress. It returns the
 // error that describes them.
 func (b *batch) follow(ctx context.Context, mark int) error {
-	switch now, seen := time.Now(), &b.ahead; {
-	case seen.since.IsZero():
-		*seen = ahead{mark, now, now}
-	case mark != seen.mark:
-		seen.mark, seen.moved = mark, now
-		if now.Sub(seen.since) < deadline.MaxBehind {
-			b.extend(ctx, txn.CopyTimeouts) // as long as the holder may have
-		}
-	case now.Sub(seen.moved) >= recoverAfter:
+	if b.ahead.Observe(mark) {
+		b.extend(ctx, txn.CopyTimeouts) // as long as the holder may have
+	} else if b.ahead.Stalled() >= recoverAfter {
 		return txn.ErrStuck
 	}
 	for _, j := range b.jobs {

@@ -34,7 +34,7 @@ type WideSession interface {
 // every replica executes them. A load may not, since it has wider limits in a transaction.
 func FitsWide(cmd kv.Command) bool {
 	_, unnamedKeys := generic.AsPatternSort(cmd)
-	if unnamedKeys || cmd.Op == kv.OpLoad || cmd.Oversized() != "" || len(cmd.Keys()) == 0 {
+	if unnamedKeys || cmd.Op == kv.OpLoad || cmd.Oversized() != "" || cmd.ManyRows() || len(cmd.Keys()) == 0 {
 		return false
 	}
 	return cmd.IsWrite() || cmd.Has(kv.FlagFast)

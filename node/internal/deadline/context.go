@@ -76,6 +76,28 @@ func (c *Context) Err() error {
 	return err
 }
 
+type enclosingKey struct{}
+
+// Value implements context.Context.
+func (c *Context) Value(key any) any {
+	if key == (enclosingKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// ProgressAll is Progress for every Context that ctx is or stems from.
+func ProgressAll(ctx context.Context, timeouts int) {
+	for {
+		c, ok := ctx.Value(enclosingKey{}).(*Context)
+		if !ok {
+			return
+		}
+		Progress(c, timeouts)
+		ctx = c.Context
+	}
+}
+
 // Progress lets a Context last at least so many timeouts from now. It leaves other contexts alone.
 func Progress(ctx context.Context, timeouts int) {
 	c, ok := ctx.(*Context)

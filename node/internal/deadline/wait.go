@@ -57,6 +57,13 @@ func WithPatience(attempt, request context.Context, others *atomic.Uint64) conte
 	return context.WithValue(attempt, patienceKey{}, p)
 }
 
+// WhileAdvancing is WithPatience for a request that is cheap to send again. It gets no second
+// wait unless the others have made progress during the first.
+func WhileAdvancing(request context.Context, others *atomic.Uint64) context.Context {
+	p := &patience{attempt: request, request: request, others: others, seen: others.Load(), idle: maxIdleWaits - 1}
+	return context.WithValue(request, patienceKey{}, p)
+}
+
 // IsPatient says whether a context stems from WithPatience.
 func IsPatient(ctx context.Context) bool { return ctx.Value(patienceKey{}) != nil }
 

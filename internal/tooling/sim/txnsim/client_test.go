@@ -10,6 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
+	"shardkv/internal/version"
 )
 
 var (
@@ -101,15 +102,21 @@ func (p *process) idle() {
 func (p *process) begin(plan txn.Plan, keys []kv.Key) *txn.Attempt {
 	p.id.Seq++
 	plan.PartWeight = pick(p.w, 0, 0, 300, 3000)
+	plan.Now = func() int64 { return p.w.now }
+	if plan.WantsHolds() {
+		plan.HoldID = p.id
+		plan.HoldID.Lane.Num++
+	}
 	return txn.Begin(p, txn.Owner{Origin: p.id.Lane.Origin, Num: p.id.Seq}, plan, keys)
 }
 
 // end commits an attempt. Its cleanup runs beside the client's next one.
-func (p *process) end(a *txn.Attempt) error {
-	if !a.Logged() {
-		return a.Validate()
+func (p *process) end(a *txn.Attempt) (err error) {
+	if a.Logged() {
+		err = a.Commit(p.id)
+	} else {
+		err = a.Validate()
 	}
-	err := a.Commit(p.id)
 	for _, task := range a.Finish() {
 		p.w.spawn(func(p *process) { _ = task(p) })
 	}
@@ -134,6 +141,9 @@ func (p *process) watch(key kv.Key) *watch {
 func (p *process) transact(watched *watch) {
 	w, op := p.w, &operation{watch: watched, bodies: make([][]kv.Command, pick(p.w, 1, 1, 2))}
 	plan := txn.Plan{ReadOnly: w.chance(30), Conflicts: pick(w, 0, 0, 0, 9), Faults: pick(w, 0, 0, 1), Loads: pick(w, 0, 1000)}
+	if w.version >= version.V5 && w.chance(40) {
+		plan.Lease, plan.Spent, plan.Began = 500, 1000, 1+w.now
+	}
 	var declared []kv.Key
 	declares := pick(w, 70, 70, 0)
 	for i := range op.bodies {
@@ -199,7 +209,7 @@ func (p *process) fence(op *operation, err error) {
 func (p *process) plainWrite() {
 	w, cmd := p.w, p.w.randomWrite()
 	if w.chance(40) {
-		cmd = command("SET", pick(w, counters...), 7, "PX", 1+w.rng.IntN(30))
+		cmd = command("SET", pick(w, counters...), 7, "PX", 1+w.rng.IntN(pick(w, 30, 30, 150)))
 	}
 	if _, one := cmd.Shard(shards); one {
 		p.plain(cmd)

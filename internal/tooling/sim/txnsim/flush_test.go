@@ -17,11 +17,11 @@ import (
 // TestFlushes flushes shards among transactions and moves. Each world begins with keys of
 // cluster version 2, and its groups upgrade one by one.
 func TestFlushes(t *testing.T) {
-	want := []string{"flush", "flush locked", "flush repeated", "flushed rows stored", "keys counted", "keys not counted", "expired key not counted"}
+	want := []string{"flush", "flush locked", "flush repeated", "flushed rows stored", "keys counted", "keys not counted", "expired key not counted", "late flush refused"}
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V2)
 		w.flushes = true
-		target := []version.Cluster{version.V3, version.V4}[seed%2]
+		target := []version.Cluster{version.V5, version.V4, version.V3}[seed%3]
 		w.spawn(func(p *process) {
 			p.fill("queue", pick(w, 50, 500))
 			for i := range pick(w, 0, 0, 8) { // more than one entry counts or deletes
@@ -67,19 +67,44 @@ func (p *process) flusher() {
 			p.fill(tag, pick(w, 5, 50))
 		}
 		cmd, s := kv.FlushCommand(uint8(w.rng.IntN(2)), w.chance(50)), shard.Of([]byte(tag), shards)
-		for w.version >= version.V3 && w.chance(90) {
-			p.id.Seq++
-			w.oracle.byID[p.id] = new(operation)
-			b := machine.Batch{Lane: p.id.Lane, Seq: p.id.Seq, Shard: s, Stamp: w.route(s).leader.Clock(), Commands: []kv.Command{cmd}}
-			reply, answered := p.deliver(b)
-			for !answered {
-				reply, answered = p.deliver(b)
-			}
-			if reply.Code == machine.OK && reply.Replies[0].Int == kv.FlushDone {
-				break
-			}
+		for w.version >= version.V3 && w.chance(90) && !p.flush(cmd, s) {
 		}
 	}
+}
+
+// flush says whether it has flushed a shard. A guarded flush may be given up in doubt, and is then
+// repeated on another lane. The first must not take effect after the second.
+func (p *process) flush(cmd kv.Command, s shard.ID) bool {
+	w, op := p.w, new(operation)
+	if w.version >= version.V5 {
+		cmd = kv.GuardedFlush(cmd, w.flushCounts[s])
+	}
+	p.id.Seq++
+	w.oracle.byID[p.id] = op
+	b := machine.Batch{Lane: p.id.Lane, Seq: p.id.Seq, Shard: s, Stamp: w.route(s).leader.Clock(), Commands: []kv.Command{cmd}}
+	if w.version >= version.V5 && w.chance(20) {
+		p.id.Lane.Origin++
+		for !p.flush(cmd, s) {
+		}
+		op.refused = true
+		w.late = append(w.late, func() { w.route(s).execute(b) })
+		return true
+	}
+	reply, answered := p.deliver(b)
+	for !answered {
+		reply, answered = p.deliver(b)
+	}
+	if reply.Code == machine.OK && reply.Replies[0].Kind == kv.Array {
+		w.flushCounts[s] = uint64(reply.Replies[0].Items[1].Int)
+	}
+	return reply.Code == machine.OK && flushAnswer(reply) == kv.FlushDone
+}
+
+func flushAnswer(reply machine.BatchReply) int64 {
+	if p := reply.Replies[0]; p.Kind == kv.Array {
+		return p.Items[0].Int
+	}
+	return reply.Replies[0].Int
 }
 
 // flushed serializes a flush at the first entry that executes it.
@@ -88,7 +113,12 @@ func (w *world) flushed(b machine.Batch, reply machine.BatchReply) {
 	switch {
 	case reply.Code != machine.OK:
 		return
-	case reply.Replies[0].Int != kv.FlushDone:
+	case op.refused && flushAnswer(reply) != kv.FlushOvertaken:
+		w.fail("OUTCOME", "a flush in doubt was executed after its repetition")
+	case op.refused:
+		w.reached["late flush refused"]++
+		return
+	case flushAnswer(reply) != kv.FlushDone:
 		w.reached["flush locked"]++
 		return
 	case op.committed:
@@ -164,7 +194,7 @@ func (w *world) checkNothingFlushedLeft() {
 		w.serving(s).commit(machine.EncodeCount(0, s))
 	}
 	for _, g := range w.groups {
-		for g.commit(machine.EncodeTick(g.leader.Clock() + 2000)).More {
+		for g.commit(machine.EncodeTick(g.leader.Clock() + 20_000)).More {
 		}
 	}
 	w.changed()

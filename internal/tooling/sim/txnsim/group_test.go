@@ -18,6 +18,10 @@ type group struct {
 	log              [][]byte
 	leader, follower *replica
 	held             []machine.Batch // Applies that wait at the leader for its next entry
+
+	reserved txn.Reservations
+	leases   []txn.Owner // that have been granted and may not be over
+	idle     map[txn.ID]idleRecords
 }
 
 type replica struct {
@@ -70,6 +74,7 @@ func (g *group) elect() {
 	}
 	g.leader, g.follower, g.held = g.follower, g.leader, nil
 	g.restart(g.follower)
+	g.reserved = txn.Reservations{}
 }
 
 // passTime moves the log clock. Other entries have no stamp, so the oracle sees each

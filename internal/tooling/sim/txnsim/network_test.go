@@ -39,6 +39,11 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 		}
 		q := txn.ReadQuery(wire.NewReader(queries[i].Append(nil)))
 		g := w.route(q.Ops[0].Shard(shards))
+		if a, answered := p.reserve(g, &q); answered {
+			answers[i] = a
+			continue
+		}
+		p.awaitLocks(g, &q)
 		r := g.leader
 		if !q.Linearizable && w.chance(w.faults) {
 			r = g.follower
@@ -114,6 +119,9 @@ func (p *process) deliver(b machine.Batch) (_ machine.BatchReply, answered bool)
 		for turns := 0; turns < 12 && g.committed(b.Step.ID); turns++ {
 			p.pause()
 		}
+	}
+	if w.timed && w.route(b.Shard).jumpsQueue(b) {
+		return machine.BatchReply{Code: machine.Locked}, true
 	}
 	if !w.chance(w.faults) {
 		return w.route(b.Shard).execute(b), true

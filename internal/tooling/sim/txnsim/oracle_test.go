@@ -138,11 +138,11 @@ func (w *world) checkUnlogged(op *operation) {
 // changed expires the keys whose shard has passed their time, unless a transaction that
 // may still commit has locked them.
 func (w *world) changed() {
-	for _, name := range counters {
+	for _, name := range w.expiring {
 		v, _ := w.oracle.keys.Get(0, []byte(name))
 		switch g := w.serving(shard.Of([]byte(name), shards)); {
 		case g == nil || !kv.Expired(v, g.leader.Clock()):
-		case w.lockedByUndecided(g, kv.Key{Name: name}):
+		case w.lockedByUndecided(g, kv.Key{Name: name}, v):
 			w.reached["locked key expired"]++
 		default:
 			w.oracle.apply(kv.Write{Key: []byte(name), Delete: true})
@@ -150,8 +150,13 @@ func (w *world) changed() {
 	}
 }
 
-func (w *world) lockedByUndecided(g *group, key kv.Key) bool {
+func (w *world) lockedByUndecided(g *group, key kv.Key, v kv.Value) bool {
 	for rec := range g.leader.Publish().Transactions().Holders(key) {
+		if rec.IsHold() && kv.Expired(v, rec.Time) { // it came too late
+			continue
+		} else if rec.IsHold() {
+			w.reached["held key expired"]++
+		}
 		if op := w.oracle.byID[rec.ID]; op == nil || !op.committed {
 			return true
 		}

@@ -18,6 +18,8 @@ func (g *group) noteParts(b machine.Batch, reply machine.BatchReply) {
 	part := g.leader.Publish().Transactions().FirstPart(b.Shard, b.Step.ID)
 	switch {
 	case part == nil:
+	case part.IsHold():
+		g.w.reached["hold"]++
 	case b.Step.Kind == txn.Commit:
 		g.w.reached["home has parts"]++
 	case b.Step.Part > 0 && len(b.Step.Ops) == 0:

@@ -43,7 +43,7 @@ func TestSeeds(t *testing.T) {
 		"local load", "read ahead", "load awaits a lock", "load ends early", "commit fenced",
 		"query reads through 0", "query reads through 1", "query reads through 2",
 		"coordinator lost between parts", "part moved", "collection half applied", "home has parts",
-		"copy awaited in another group",
+		"copy awaited in another group", "hold", "held key expired",
 	}
 	for kind := range txn.Forget + 1 {
 		want = append(want, fmt.Sprint("coordinator lost at step ", kind), fmt.Sprint("leader lost at step ", kind))
@@ -52,30 +52,34 @@ func TestSeeds(t *testing.T) {
 }
 
 type world struct {
-	t       *testing.T
-	seed    uint64
-	rng     *rand.Rand
-	reached map[string]int
-	version version.Cluster
-	faults  int  // percent of messages
-	crowded bool // see crowd
-	flushes bool // see TestFlushes
-	lossy   bool // groups lose data, so the oracle does not apply
-	jumps   int  // of the clocks, beyond the life of a lane
+	t        *testing.T
+	seed     uint64
+	rng      *rand.Rand
+	reached  map[string]int
+	version  version.Cluster
+	faults   int      // percent of messages
+	crowded  bool     // see crowd
+	flushes  bool     // see TestFlushes
+	lossy    bool     // groups lose data, so the oracle does not apply
+	timed    bool     // see newTimedWorld
+	now      int64    // the nodes' clock, ms
+	expiring []string // the keys that may expire
+	jumps    int      // of the clocks, beyond the life of a lane
 
-	groups    []*group // by gid - 1
-	configs   []shard.Config
-	processes []*process
-	late      []func() // messages that their senders have given up
-	oracle    oracle
+	groups      []*group // by gid - 1
+	configs     []shard.Config
+	processes   []*process
+	flushCounts [shards]uint64 // as a node has last heard them
+	late        []func()       // messages that their senders have given up
+	oracle      oracle
 }
 
 func newWorld(t *testing.T, seed uint64, reached map[string]int) *world {
-	return newWorldAt(t, seed, reached, version.V2, version.V3, version.V4, version.V4)
+	return newWorldAt(t, seed, reached, version.V2, version.V3, version.V4, version.V5, version.V5)
 }
 
 func newWorldAt(t *testing.T, seed uint64, reached map[string]int, versions ...version.Cluster) *world {
-	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), reached: reached, oracle: newOracle()}
+	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), reached: reached, oracle: newOracle(), expiring: slices.Clone(counters)}
 	w.version = pick(w, versions...)
 	first := shard.Empty(shards)
 	first.Num = 1
@@ -117,6 +121,10 @@ func (w *world) run() {
 }
 
 func (w *world) step() {
+	w.now += turn
+	for _, g := range w.groups {
+		g.expireLeases()
+	}
 	switch g, n := pick(w, w.groups...), w.rng.IntN(100); {
 	case n < 62:
 		w.resume(pick(w, w.processes...))

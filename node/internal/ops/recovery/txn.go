@@ -61,7 +61,7 @@ func transactionsOf(view *machine.View) transactions {
 	for _, rec := range view.Transactions().All() {
 		if id := rec.ID.String(); rec.Kind == txn.Commit {
 			t.Decisions[id] = rec.Participants
-		} else {
+		} else if rec.IsIntent() {
 			t.Intents[id] = t.Intents[id].with(view.Transactions(), rec)
 		}
 	}

@@ -62,7 +62,7 @@ func (s *session) do(ctx context.Context, cmds []kv.Command, opt Options) []kv.R
 
 // mayTakeLong says whether a command is worth a watch for a hang-up.
 func mayTakeLong(c kv.Command) bool {
-	return c.Op.Spec().OnCollections() && !c.Has(kv.FlagFast) || c.Oversized() != ""
+	return c.Op.Spec().OnCollections() && !c.Has(kv.FlagFast) || c.Oversized() != "" || c.ManyRows()
 }
 
 func (s *session) beginWatch() {

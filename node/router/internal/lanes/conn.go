@@ -52,6 +52,8 @@ func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts [
 	finished := len(r.segs) == 0 || c.await(r, async)
 	if !finished {
 		doubts = c.expire(r)
+	} else if c.writes.Held() > budget.WriteAllowance {
+		c.set.outbox(c.set.dispatcher.Serving(r.lastWrite)).written.Add(1)
 	}
 	c.end(r, replies)
 	if finished {

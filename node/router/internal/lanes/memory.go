@@ -2,6 +2,7 @@ package lanes
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
 )
 
@@ -43,6 +45,7 @@ func (c *Conn) admitWrites(r *roundState, cmds []kv.Command, shards []shard.ID, 
 		if !cmds[i].IsWrite() || opt.Admitted {
 			continue
 		}
+		r.lastWrite = shards[i]
 		size := cmds[i].Size()
 		bytes += size + commandOverhead
 		if size < largeWrite {
@@ -53,19 +56,24 @@ func (c *Conn) admitWrites(r *roundState, cmds []kv.Command, shards []shard.ID, 
 		}
 		large[c.set.dispatcher.Serving(shards[i])] += size
 	}
-	if large != nil {
-		if err := c.enterWindows(r, large); err != nil {
-			return err
-		}
+	if large == nil && c.writes.TryGrow(int64(bytes)) {
+		return nil
 	}
-	return c.grow(c.writes, int64(bytes))
+	// The client is simply left waiting for as long as writes to its group get done.
+	timed := c.deadline.Context()
+	ctx := deadline.WhileAdvancing(timed, &c.set.outbox(c.set.dispatcher.Serving(r.lastWrite)).written)
+	err := c.enterWindows(ctx, r, large)
+	if err == nil {
+		err = c.writes.Grow(ctx, int64(bytes))
+	}
+	c.deadline.Resume(timed)
+	r.call.until = c.deadline.At()
+	return err
 }
 
 // enterWindows goes by the groups' numbers, so that two rounds do not wait for each other.
 // A group without a leader has no turns: its writes fail for that reason.
-func (c *Conn) enterWindows(r *roundState, large map[shard.GID]int) error {
-	ctx := c.deadline.Context()
-	defer c.deadline.Resume(ctx)
+func (c *Conn) enterWindows(ctx context.Context, r *roundState, large map[shard.GID]int) error {
 	r.windows = map[shard.GID]int{}
 	for _, gid := range slices.Sorted(maps.Keys(large)) {
 		if leader, _ := c.set.cfg.Table.Leader(gid); gid == 0 || leader == "" {

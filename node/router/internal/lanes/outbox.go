@@ -2,6 +2,7 @@ package lanes
 
 import (
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/shard"
@@ -11,15 +12,16 @@ import (
 
 // outbox is what goes to one group: queues that have a batch to send, and reads.
 type outbox struct {
-	set    *Set
-	gid    shard.GID
-	clock  logClock
-	writes delivery.SendQueue[*queue]
-	reads  delivery.SendQueue[*segment]
-	near   delivery.SendQueue[*segment] // reads for this node's replica, which does not lead
-	hot    delivery.SendQueue[*segment] // reads of hot keys, for any replica
-	others delivery.Targets
-	large  budget.Window // of writes with a large argument
+	set     *Set
+	gid     shard.GID
+	clock   logClock
+	writes  delivery.SendQueue[*queue]
+	reads   delivery.SendQueue[*segment]
+	near    delivery.SendQueue[*segment] // reads for this node's replica, which does not lead
+	hot     delivery.SendQueue[*segment] // reads of hot keys, for any replica
+	others  delivery.Targets
+	large   budget.Window // of writes with a large argument
+	written atomic.Uint64 // rounds that have finished in time, and given memory for writes back
 }
 
 // kind tells the send queues of an outbox apart.

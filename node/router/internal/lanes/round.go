@@ -23,7 +23,8 @@ type roundState struct {
 	spare   int64      // bytes set aside for them and not used
 	wrote   bool
 
-	windows map[shard.GID]int // bytes that its large writes take of each group's window
+	lastWrite shard.ID          // that has taken memory
+	windows   map[shard.GID]int // bytes that its large writes take of each group's window
 }
 
 // sendTarget is an outbox that was given something of a kind.

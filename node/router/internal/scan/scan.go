@@ -9,10 +9,13 @@ import (
 
 	"shardkv/group"
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
 )
 
@@ -59,8 +62,9 @@ func (s *Scanner) Scan(ctx context.Context, db uint8, keyType string, cursor uin
 	if from >= s.endOffset() {
 		return 0, nil, errCursor
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
+	timed := deadline.WithTimeout(ctx, s.timeout)
+	defer timed.Stop()
+	ctx = timed
 	at, bytes, short := from, int64(0), false
 	lease := budget.From(ctx)
 	defer func() { lease.Shrink(bytes) }()
@@ -138,10 +142,28 @@ func keyBytes(keys [][]byte) (n int64) {
 	return n
 }
 
-// walk asks for one page until it is answered or the time is up.
+// walk asks for one page until it is answered or the time is up. Behind a large transaction that
+// advances, it gets more time, and so does the SCAN or the transaction that it belongs to.
 func (s *Scanner) walk(ctx context.Context, w group.Walk) (group.Page, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
+	timed := deadline.WithTimeout(ctx, s.timeout)
+	defer timed.Stop()
+	var ahead deadline.Ahead
+	for {
+		page, err := s.ask(timed, w)
+		switch {
+		case timed.Err() != nil && err != nil && ahead.Waited() > 0:
+			return group.Page{}, txn.ErrBehind
+		case page.Code != machine.Locked:
+			return page, err
+		case ahead.Observe(page.Num):
+			deadline.ProgressAll(timed, txn.CopyTimeouts)
+		}
+		wake.Sleep(timed, ahead.Pause())
+	}
+}
+
+// ask returns a page, or the refusal that a large transaction causes.
+func (s *Scanner) ask(ctx context.Context, w group.Walk) (group.Page, error) {
 	select {
 	case s.walks <- struct{}{}:
 		defer func() { <-s.walks }()
@@ -149,7 +171,7 @@ func (s *Scanner) walk(ctx context.Context, w group.Walk) (group.Page, error) {
 		return group.Page{}, errOverloaded
 	}
 	out := s.pages.Deliver(ctx, delivery.Request[group.Walk]{Body: w, Shard: w.Shard, Alone: true})[0]
-	if !out.Final || out.Answer.Code != machine.OK {
+	if !out.Final || out.Answer.Code != machine.OK && out.Answer.Code != machine.Locked {
 		return group.Page{}, out.Why.Err()
 	}
 	return out.Answer, nil
@@ -169,5 +191,5 @@ func (p walkProtocol) Send(ctx context.Context, node string, gid shard.GID, walk
 func (p walkProtocol) Judge(r delivery.Request[group.Walk], from shard.GID, page group.Page) (delivery.Reason, bool) {
 	p.dispatcher.Learn(r.Shard, page.Code, from, page.Ask)
 	why := delivery.ReasonOf(page.Code, from, r.Shard)
-	return why, page.Code == machine.OK || why.Cause == delivery.Misrouted
+	return why, page.Code == machine.OK || page.Code == machine.Locked && page.Num > 0 || why.Cause == delivery.Misrouted
 }

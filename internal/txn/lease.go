@@ -1,0 +1,88 @@
+package txn
+
+import (
+	"slices"
+
+	"shardkv/internal/version"
+)
+
+// renewEvery is how often, in ms, an attempt that advances renews its reservations.
+const renewEvery = minLease / 2
+
+// lease is what an attempt knows of its reservations. Times are of Plan.Now.
+type lease struct {
+	groups   []Op // a key of each group in which it has reserved
+	manyKeys bool // it reserves with several queries to one group
+	running  bool // it has its first keys
+	started  int64
+	renewed  int64
+	final    bool // it is committing, so it goes on even if it was preempted
+}
+
+// noteReservation makes the attempt renew and release the reservations in the group of a key.
+func (a *Attempt) noteReservation(k *key) {
+	c := a.cluster
+	if !slices.ContainsFunc(a.lease.groups, func(op Op) bool { return c.Group(op.Shard(c.Shards())) == c.Group(k.shard) }) {
+		a.lease.groups = append(a.lease.groups, Op{Key: k.op.Key})
+	}
+}
+
+// leaseQueries returns a query for each group in which the attempt has reserved.
+func (a *Attempt) leaseQueries(model Query) []Query {
+	queries := make([]Query, len(a.lease.groups))
+	for i := range queries {
+		queries[i] = model
+		queries[i].Owner = a.owner
+		queries[i].Ops = a.lease.groups[i : i+1]
+	}
+	return queries
+}
+
+func (a *Attempt) renews() bool {
+	return a.plan.Lease > 0 && a.plan.Now != nil && a.version >= version.V5
+}
+
+// beginWork notes that the attempt no longer queues.
+func (a *Attempt) beginWork() {
+	if a.renews() {
+		a.lease.running = true
+		a.lease.started = a.plan.Now()
+	}
+}
+
+// worked returns the ms since beginWork.
+func (a *Attempt) worked() int {
+	if !a.lease.running {
+		return 0
+	}
+	return int(a.plan.Now() - a.lease.started)
+}
+
+// priority returns the Query.Priority of the attempt. One that queues several times in a group
+// needs it from the start, since it could wait for those who wait for its earlier keys.
+func (a *Attempt) priority() int64 {
+	if a.renews() && (a.lease.manyKeys || a.plan.Spent+a.worked() >= priorityAfter) {
+		return a.plan.Began
+	}
+	return 0
+}
+
+// renew tells the leaders, if it is time, that the attempt advances. Since only work calls it,
+// the lease of an attempt that has stalled runs out.
+func (a *Attempt) renew() {
+	if !a.renews() || a.err != nil {
+		return
+	}
+	now := a.plan.Now()
+	if now-a.lease.renewed < renewEvery || a.worked() < renewEvery && a.priority() == 0 {
+		return
+	}
+	a.lease.renewed = now
+	renewal := Query{Kind: Renew, Lease: a.plan.leaseFor(a.worked()), Priority: a.priority()}
+	answers, _ := a.cluster.Query(a.leaseQueries(renewal)) // the commit finds out what a failure has cost
+	if !a.lease.final && slices.ContainsFunc(answers, func(answer Answer) bool { return answer.Verdict == Busy }) {
+		a.fail(ErrBusy)
+		return
+	}
+	a.keepHolds(now)
+}
