@@ -148,6 +148,7 @@ func begin(t *testing.T, seed uint64) *run {
 	t.Helper()
 	w := newWorld(t, topology)
 	must(t, w.mount(w.members[smallDisk].Dir))
+	must(t, w.useNames())
 	for _, m := range w.members {
 		must(t, m.up())
 	}
@@ -157,7 +158,7 @@ func begin(t *testing.T, seed uint64) *run {
 	txns, err := txnload.Start("t.", version.Latest, seed, w.root, w.targets)
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &run{t: t, w: w, l: load.Start(clients, seed, w.targets), txns: txns, x: newWatch(w), ctx: ctx}
+	r := &run{t: t, w: w, l: load.Start(clients, seed, w.followedTargets), txns: txns, x: newWatch(w), ctx: ctx}
 	r.stop = sync.OnceFunc(func() {
 		cancel()
 		r.l.Stop()
@@ -167,6 +168,7 @@ func begin(t *testing.T, seed uint64) *run {
 	})
 	t.Cleanup(r.stop)
 	r.x.start(ctx)
+	r.tasks.Go(func() { w.follow(ctx) })
 	wait(ctx, warm)
 	ok, _, _ := r.l.Count()
 	if r.rate = float64(ok) / warm.Seconds(); r.rate < leastRate(t) {

@@ -109,6 +109,10 @@ func (n *nemesis) do(ctx context.Context, s plan.Step) (fired bool, err error) {
 		return n.address(ctx, s, victim)
 	case plan.Half, plan.Isolate, plan.Unplug, plan.Bridge, plan.OneWay, plan.Deaf, plan.Flap, plan.Loss, plan.Throttle, plan.CutCtrl:
 		return n.cut(ctx, s)
+	case plan.Link:
+		return n.brokenLink(ctx, s)
+	case plan.NoNames:
+		return n.noNames(ctx, s)
 	case plan.SlowSync:
 		return n.slowSync(ctx, s, victim)
 	case plan.FailSync:

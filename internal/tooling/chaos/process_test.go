@@ -112,7 +112,7 @@ func (n *nemesis) address(ctx context.Context, s plan.Step, m *member) (bool, er
 		return false, nil
 	}
 	defer n.env.give(process, m)
-	err := errors.Join(m.down(), m.link.Readdress())
+	err := errors.Join(m.down(), m.link.Readdress(), n.w.names.publish())
 	m.settle()
 	n.w.note("%s %s: now %s", s.Kind, m.Name, m.Host)
 	wait(ctx, s.For)

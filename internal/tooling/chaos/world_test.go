@@ -44,6 +44,7 @@ type member struct {
 	*harness.Node
 	index           int
 	link            *netns.Node
+	under           []string                     // a command under which its process starts, inside the namespace
 	clock           string                       // file with its clock's offset
 	addr            atomic.Pointer[harness.Node] // its addresses, for readers beside the holder
 	paused, stopped atomic.Bool
@@ -58,6 +59,8 @@ type world struct {
 	cluster *harness.Cluster
 	members []*member
 	mounted string
+	names   *nameService                  // nil unless useNames was called
+	led     atomic.Pointer[[]load.Target] // see follow
 
 	mu    sync.Mutex
 	log   []string // what was done, for the end of a failed run
@@ -134,7 +137,7 @@ func (m *member) up() error {
 	if m.Running() {
 		return nil
 	}
-	if err := m.StartUnder(m.link.Wrap()...); err != nil {
+	if err := m.StartUnder(append(m.link.Wrap(), m.under...)...); err != nil {
 		return err
 	}
 	m.stopped.Store(false)

@@ -28,6 +28,8 @@ const (
 	Flap     Kind = "flap"     // a cable in and out
 	Loss     Kind = "loss"     // a tenth of all packets
 	Throttle Kind = "throttle" // a thin link: packets wait up to half a second
+	Link     Kind = "link"     // OneWay with no other fault: clients must be led to nodes that serve
+	NoNames  Kind = "nonames"  // no host name resolves, and a leader dies
 	CutCtrl  Kind = "cutctrler"
 )
 
@@ -64,7 +66,7 @@ var faults = []weighted{
 	{Kill, 10}, {KillLead, 15}, {KillCtrl, 4}, {KillGroup, 8}, {KillAll, 3},
 	{Pause, 10}, {PauseLead, 8}, {PauseAll, 1}, {Rolling, 3}, {Address, 3},
 	{Half, 8}, {Isolate, 6}, {Unplug, 2}, {Bridge, 4}, {OneWay, 7}, {Deaf, 3},
-	{Flap, 5}, {Loss, 5}, {Throttle, 5}, {CutCtrl, 4},
+	{Flap, 5}, {Loss, 5}, {Throttle, 5}, {CutCtrl, 4}, {Link, 6}, {NoNames, 4},
 	{SlowSync, 5}, {FailSync, 2}, {Full, 4}, {Wipe, 4}, {Flip, 2}, {Tail, 2},
 	{Clock, 3}, {Strobe, 2},
 }
