@@ -48,7 +48,7 @@ test-browser: ## the web page in Chromium
 # It runs on a copy, since node_modules holds Go files that ./... would match.
 lint-web: ## eslint on all JavaScript, tsc on the web page; needs npm
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
-		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js "$$dir/testdata" && \
+		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js internal/tooling/bench/scale/*.js "$$dir/testdata" && \
 		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint
 apps: ## install and run programs written for Redis; needs micromamba and npm
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
@@ -59,6 +59,9 @@ bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nod
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Pipeline -benchtime 20x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Listener -benchtime 4x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Cutover -benchtime 1x ./internal/tooling/apps -rtt $(RTT)
+bench-scale: ## the capacity of 3 to 12 hosts, and its plot in docs; needs root, about 25 minutes
+	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
+	go run ./internal/tooling/bench/scale -apps "$(SHARDKV_APPS)" -settle 90s -plot docs/scale.svg
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
@@ -86,4 +89,4 @@ ci: ## what each change must pass; needs root
 	.ci/run
 release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check

@@ -28,9 +28,10 @@ const (
 // Client is one connection to one node, opened when needed and again after a
 // fault. Only Retry retries. One goroutine at a time uses it.
 type Client struct {
-	Addr string
-	conn net.Conn
-	r    *bufio.Reader
+	Addr   string
+	Source net.IP // the local address; nil lets the kernel choose
+	conn   net.Conn
+	r      *bufio.Reader
 }
 
 // ServerError is an error reply.
@@ -72,7 +73,7 @@ func (c *Client) Retry(bound time.Duration, args ...string) (reply any, out Outc
 func (c *Client) Pipeline(commands ...[]string) []Result {
 	results := make([]Result, len(commands))
 	if c.conn == nil {
-		conn, err := Dial(c.Addr, time.Second)
+		conn, err := dialFrom(c.Source, c.Addr, time.Second)
 		if err != nil {
 			return lost(results, Refused, err) // nothing was sent
 		}

@@ -28,7 +28,14 @@ var httpClient = &http.Client{Transport: &http.Transport{
 
 // Dial connects to the Redis or HTTP port of a node, over TLS if its cluster has Settings.TLS.
 func Dial(addr string, timeout time.Duration) (net.Conn, error) {
+	return dialFrom(nil, addr, timeout)
+}
+
+func dialFrom(source net.IP, addr string, timeout time.Duration) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: timeout}
+	if source != nil {
+		dialer.LocalAddr = &net.TCPAddr{IP: source}
+	}
 	file, secure := authorities.Load(addr)
 	if !secure {
 		return dialer.Dial("tcp", addr)

@@ -42,6 +42,12 @@ func OpenCluster(s Spec) (*Cluster, error) {
 	return c, c.refresh()
 }
 
+// Leader returns the address that led the key's slot at the last refresh.
+func (c *Cluster) Leader(key []byte) string {
+	t := c.table.Load()
+	return t.addrs[t.of[shard.Slot(key)]]
+}
+
 // Session connects one client to every leader.
 func (c *Cluster) Session(int) (Session, error) {
 	s := &aware{cluster: c, conns: map[string]*conn{}}

@@ -4,31 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
+	"slices"
+	"strconv"
 	"time"
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/harness"
 )
 
-const (
-	formTimeout = 3 * time.Minute
-	formPoll    = 200 * time.Millisecond // A status asks every node, which slows them down.
-)
-
 // withCluster prepares a cluster for use, and removes it afterwards.
-func withCluster(size int, bin string, use func(*harness.Cluster) error) error {
+func withCluster(s harness.Settings, specs []harness.Spec, use func(*harness.Cluster) error) error {
 	root, err := harness.TempRoot()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(root)
-	specs := make([]harness.Spec, size)
-	for i := range specs {
-		specs[i] = harness.Spec{Name: fmt.Sprintf("host-%02d", i+1), Ctrler: i < replicas, Groups: []int{i/replicas + 1}, Bin: bin}
-	}
-	c, err := harness.New(root, harness.Settings{Name: "scale", Shards: 256, CtrlerReplicas: replicas, GroupReplicas: replicas, Redirect: true}, specs...)
+	s.Name = "scale"
+	s.Shards = 256
+	s.CtrlerReplicas = replicas
+	s.GroupReplicas = replicas
+	c, err := harness.New(root, s, specs...)
 	if err != nil {
 		return err
 	}
@@ -36,68 +32,92 @@ func withCluster(size int, bin string, use func(*harness.Cluster) error) error {
 	return errors.Join(use(c), c.Close())
 }
 
-// form starts the nodes and waits until the cluster has formed.
-func form(ctx context.Context, c *harness.Cluster) (config, error) {
-	ctx, cancel := context.WithTimeout(ctx, formTimeout)
-	defer cancel()
-	if err := c.Start(); err != nil {
-		return config{}, err
+// equalHosts have no zones, since a host that is alone in its zone would hold every group.
+func equalHosts(hosts int, p plan) []harness.Spec {
+	specs := harness.Automatic(hosts)
+	for i := range specs {
+		specs[i].Zone = ""
+		specs[i].Bin = p.bin
+		specs[i].Env = []string{fmt.Sprint("GOMAXPROCS=", p.procs)}
 	}
-	for {
-		cfg, err := formed(ctx, c)
-		if err == nil {
-			return cfg, nil
+	return specs
+}
+
+func allRunning(c *harness.Cluster) error {
+	for _, n := range c.Nodes {
+		if !n.Running() {
+			return fmt.Errorf("%s has exited: %s", n.Name, n.LogTail(3))
 		}
-		for _, n := range c.Nodes {
-			if !n.Running() {
-				return cfg, fmt.Errorf("%s has exited: %s", n.Name, n.LogTail(3))
+	}
+	return nil
+}
+
+// awaitRest waits until the cluster has formed, and then at most patience for its leaders
+// to spread. It returns how many groups each node leads.
+func awaitRest(ctx context.Context, c *harness.Cluster, patience time.Duration) ([]int, error) {
+	ctx, cancel := context.WithTimeout(ctx, formTimeout+patience)
+	defer cancel()
+	var formedAt time.Time
+	for {
+		if err := allRunning(c); err != nil {
+			return nil, err
+		}
+		led, err := leadersAtRest(ctx, c)
+		if err == nil {
+			if formedAt.IsZero() {
+				formedAt = time.Now()
+			}
+			if slices.Max(led)-slices.Min(led) <= 1 || time.Since(formedAt) >= patience {
+				return led, nil
 			}
 		}
 		if !wake.Sleep(ctx, formPoll) {
-			return cfg, fmt.Errorf("the cluster has not formed: %w", err)
+			return nil, fmt.Errorf("the cluster has not come to rest: %w", errors.Join(ctx.Err(), err))
 		}
 	}
 }
 
-// config is the answer of /v1/config.
-type config struct {
-	Num    int
-	Shards []int // the owner of each
-	Groups map[int][]string
+func leadersAtRest(ctx context.Context, c *harness.Cluster) ([]int, error) {
+	if err := atRest(ctx, c); err != nil {
+		return nil, err
+	}
+	led, groups, err := leaders(ctx, c)
+	if err != nil || groups > 1 {
+		return led, err
+	}
+	// An only group follows the Sentinel master, which takes a few seconds.
+	master, err := askSentinel(c, 0)
+	if err == nil && master.Addr != c.Nodes[slices.Index(led, slices.Max(led))].Client {
+		err = errors.New("the Sentinel master does not lead the group")
+	}
+	return led, err
 }
 
-// formed succeeds if every group has joined, no shard moves and every node is ready.
-func formed(ctx context.Context, c *harness.Cluster) (cfg config, err error) {
-	first := c.Nodes[0]
-	if err := ready(ctx, first); err != nil {
-		return cfg, err
+// atRest is the harness's check, unless cluster.max_groups may leave hosts without a group.
+func atRest(ctx context.Context, c *harness.Cluster) error {
+	limit, _ := strconv.Atoi(os.Getenv("SHARDKV_CLUSTER_MAX_GROUPS")) // Unset means no limit.
+	if limit == 0 || limit >= len(c.Nodes) || len(c.Nodes) == replicas {
+		_, err := c.AtRest(ctx)
+		return err
 	}
-	if err := first.Get(ctx, "/v1/config", &cfg); err != nil {
-		return cfg, err
+	s, err := c.Nodes[0].Status(ctx)
+	if err != nil {
+		return err
 	}
-	if want := len(c.Nodes) / replicas; len(cfg.Groups) < want {
-		return cfg, fmt.Errorf("%d of %d groups have joined", len(cfg.Groups), want)
+	if len(s.Groups) != limit || len(s.Members) < len(c.Nodes) || len(s.Plan) > 0 {
+		return fmt.Errorf("%d groups on %d hosts, and %d steps planned", len(s.Groups), len(s.Members), len(s.Plan))
 	}
-	for _, n := range c.Nodes {
-		if err := ready(ctx, n); err != nil {
-			return cfg, err
+	return c.Nodes[0].Serving(ctx)
+}
+
+// leaders returns how many groups each node leads.
+func leaders(ctx context.Context, c *harness.Cluster) (led []int, groups int, err error) {
+	s, err := c.Nodes[0].Status(ctx)
+	led = make([]int, len(c.Nodes))
+	for _, g := range s.Groups {
+		if i := slices.Index(c.Nodes, c.Node(g.Leader)); i >= 0 {
+			led[i]++
 		}
 	}
-	return cfg, first.Serving(ctx)
-}
-
-func ready(ctx context.Context, n *harness.Node) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+"/readyz", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s is not ready", n.Name)
-	}
-	return nil
+	return led, len(s.Groups), err
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/xml"
 	"slices"
 	"strings"
 	"testing"
@@ -31,21 +30,15 @@ func TestUsageBetweenSamples(t *testing.T) {
 	}
 }
 
-func TestTableAndChart(t *testing.T) {
+func TestCostTable(t *testing.T) {
 	for want, large := range map[string]result{
-		"is met":        {nodes: 24, rate: 200, cpu: spread{120, 240}},
-		"is missed":     {nodes: 24, rate: 200, cpu: spread{120, 280}},
-		"is not judged": {nodes: 24, rate: 150, cpu: spread{100, 200}},
+		"is met":        {nodes: 24, rate: 200, cpu: summary{120, 240}},
+		"is missed":     {nodes: 24, rate: 200, cpu: summary{120, 280}},
+		"is not judged": {nodes: 24, rate: 150, cpu: summary{100, 200}},
 	} {
-		results := []result{{nodes: 3, rate: 200, cpu: spread{100, 200}}, large}
+		results := []result{{nodes: 3, rate: 200, cpu: summary{100, 200}}, large}
 		if got := table(results); !strings.Contains(got, want) || !strings.Contains(got, "all nodes, µs | 300 |") {
 			t.Errorf("want %q and the CPU of three nodes in\n%s", want, got)
-		}
-		var svg struct {
-			Bars []struct{} `xml:"g>rect"`
-		}
-		if err := xml.Unmarshal([]byte(chart(results)), &svg); err != nil || len(svg.Bars) != 12 {
-			t.Errorf("%d bars, %v", len(svg.Bars), err)
 		}
 	}
 }

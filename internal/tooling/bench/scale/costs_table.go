@@ -16,23 +16,22 @@ const (
 type row struct {
 	title    string
 	decimals int
-	charted  bool
 	value    func(result) float64
 }
 
 var rows = []row{
-	{"time to form, s", 1, true, func(r result) float64 { return r.formSeconds }},
-	{"configs to form", 0, false, func(r result) float64 { return float64(r.configs) }},
-	{"operations per second and group", 0, false, func(r result) float64 { return r.rate }},
-	{"failed operations", 0, false, func(r result) float64 { return r.failed }},
-	{"CPU per operation, all nodes, µs", 0, true, func(r result) float64 { return replicas * r.cpu.mean }},
-	{"CPU per operation, busiest node, µs", 0, true, func(r result) float64 { return r.cpu.most }},
-	{"TCP bytes per operation, busiest node", 0, true, func(r result) float64 { return r.bytes.most }},
-	{"idle CPU per node, % of a core", 2, true, func(r result) float64 { return r.idleCPU.mean }},
-	{"idle CPU, busiest node, % of a core", 2, false, func(r result) float64 { return r.idleCPU.most }},
-	{"idle TCP traffic per node, kB/s", 1, false, func(r result) float64 { return r.idleBytes.mean / 1000 }},
-	{"idle peer connections per node", 0, true, func(r result) float64 { return r.connections.mean }},
-	{"idle peer connections, busiest node", 0, false, func(r result) float64 { return r.connections.most }},
+	{"time to form, s", 1, func(r result) float64 { return r.formSeconds }},
+	{"configs to form", 0, func(r result) float64 { return float64(r.configs) }},
+	{"operations per second and group", 0, func(r result) float64 { return r.rate }},
+	{"failed operations", 0, func(r result) float64 { return r.failed }},
+	{"CPU per operation, all nodes, µs", 0, func(r result) float64 { return replicas * r.cpu.mean }},
+	{"CPU per operation, busiest node, µs", 0, func(r result) float64 { return r.cpu.most }},
+	{"TCP bytes per operation, busiest node", 0, func(r result) float64 { return r.bytes.most }},
+	{"idle CPU per node, % of a core", 2, func(r result) float64 { return r.idleCPU.mean }},
+	{"idle CPU, busiest node, % of a core", 2, func(r result) float64 { return r.idleCPU.most }},
+	{"idle TCP traffic per node, kB/s", 1, func(r result) float64 { return r.idleBytes.mean / 1000 }},
+	{"idle peer connections per node", 0, func(r result) float64 { return r.connections.mean }},
+	{"idle peer connections, busiest node", 0, func(r result) float64 { return r.connections.most }},
 }
 
 // table renders results, in ascending size, as Markdown.

@@ -19,23 +19,23 @@ type result struct {
 	formSeconds    float64
 
 	rate, failed float64 // operations per second and group; failures in all
-	cpu, bytes   spread  // µs and bytes of a node, per operation of its group
+	cpu, bytes   summary // µs and bytes of a node, per operation of its group
 
-	idleCPU, idleBytes, connections spread // % of a core, bytes per second, count
+	idleCPU, idleBytes, connections summary // % of a core, bytes per second, count
 }
 
-// spread summarizes one figure over the nodes.
-type spread struct{ mean, most float64 }
+// summary describes one figure over the nodes.
+type summary struct{ mean, most float64 }
 
-func spreadOf(values []float64, factor float64) spread {
+func summarize(values []float64, factor float64) summary {
 	sum := 0.0
 	for _, v := range values {
 		sum += v
 	}
-	return spread{factor * sum / float64(len(values)), factor * slices.Max(values)}
+	return summary{factor * sum / float64(len(values)), factor * slices.Max(values)}
 }
 
-func measure(ctx context.Context, c *harness.Cluster, o options) (result, error) {
+func measure(ctx context.Context, c *harness.Cluster, o costOptions) (result, error) {
 	start := time.Now()
 	cfg, err := form(ctx, c)
 	if err != nil {
@@ -49,7 +49,7 @@ func measure(ctx context.Context, c *harness.Cluster, o options) (result, error)
 	return r, err
 }
 
-func (r *result) measureLoad(ctx context.Context, c *harness.Cluster, cfg config, o options) error {
+func (r *result) measureLoad(ctx context.Context, c *harness.Cluster, cfg config, o costOptions) error {
 	l, err := startLoad(ctx, c.Nodes[0].Client, cfg, o.rate)
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (r *result) measureLoad(ctx context.Context, c *harness.Cluster, cfg config
 		return errors.New("no operation succeeded")
 	}
 	cpu, bytes := after.since(before)
-	r.cpu, r.bytes, r.failed = spreadOf(cpu, 1e6/r.rate), spreadOf(bytes, 1/r.rate), float64(l.failed.Load())
+	r.cpu, r.bytes, r.failed = summarize(cpu, 1e6/r.rate), summarize(bytes, 1/r.rate), float64(l.failed.Load())
 	return nil
 }
 
@@ -83,7 +83,7 @@ func (r *result) measureIdle(ctx context.Context, c *harness.Cluster, d time.Dur
 		return err
 	}
 	cpu, bytes := after.since(before)
-	r.idleCPU, r.idleBytes, r.connections = spreadOf(cpu, 100), spreadOf(bytes, 1), spreadOf(after.peerConnections(c), 1)
+	r.idleCPU, r.idleBytes, r.connections = summarize(cpu, 100), summarize(bytes, 1), summarize(after.peerConnections(c), 1)
 	return nil
 }
 
