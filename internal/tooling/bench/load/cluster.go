@@ -42,10 +42,10 @@ func OpenCluster(s Spec) (*Cluster, error) {
 	return c, c.refresh()
 }
 
-// Leader returns the address that led the key's slot at the last refresh.
-func (c *Cluster) Leader(key []byte) string {
+// Leader returns the address that led a slot at the last refresh.
+func (c *Cluster) Leader(slot uint16) string {
 	t := c.table.Load()
-	return t.addrs[t.of[shard.Slot(key)]]
+	return t.addrs[t.of[slot]]
 }
 
 // Session connects one client to every leader.

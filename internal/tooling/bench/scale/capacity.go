@@ -45,7 +45,7 @@ func runCapacity(ctx context.Context, p plan) (err error) {
 	}
 	var cells []cell
 	for _, hosts := range p.hosts {
-		err = withCluster(harness.Settings{RoundTrip: p.roundTrip}, equalHosts(hosts, p), func(c *harness.Cluster) error {
+		err = withCluster(hosts, p, func(c *harness.Cluster) error {
 			measured, err := measureCluster(ctx, c, p)
 			cells = append(cells, measured...)
 			return err

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/tooling/bench/load"
 	"shardkv/internal/tooling/harness"
 )
@@ -50,7 +51,7 @@ func routes(ctx context.Context, c *harness.Cluster, kind string, count int) ([]
 		return spreadRoutes(c, count), nil
 	case aware:
 		slots, err := load.OpenCluster(load.Spec{Addrs: []string{c.Nodes[0].Client}, Timeout: 10 * time.Second})
-		toLeader := func(key string) endpoint { return endpoint{Addr: slots.Leader([]byte(key))} }
+		toLeader := func(key string) endpoint { return endpoint{Addr: slots.Leader(shard.Slot([]byte(key)))} }
 		return slices.Repeat([]route{toLeader}, count), err
 	default:
 		led, _, err := leaders(ctx, c)

@@ -13,18 +13,21 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
+const (
+	replicas    = 3
+	formTimeout = 3 * time.Minute
+	formPoll    = 200 * time.Millisecond // A status asks every node, which slows them down.
+)
+
 // withCluster prepares a cluster for use, and removes it afterwards.
-func withCluster(s harness.Settings, specs []harness.Spec, use func(*harness.Cluster) error) error {
+func withCluster(hosts int, p plan, use func(*harness.Cluster) error) error {
 	root, err := harness.TempRoot()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(root)
-	s.Name = "scale"
-	s.Shards = 256
-	s.CtrlerReplicas = replicas
-	s.GroupReplicas = replicas
-	c, err := harness.New(root, s, specs...)
+	settings := harness.Settings{Name: "scale", Shards: 256, CtrlerReplicas: replicas, GroupReplicas: replicas, RoundTrip: p.roundTrip}
+	c, err := harness.New(root, settings, equalHosts(hosts, p)...)
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,8 @@
-// Scale measures clusters of several sizes on one Linux machine, and prints Markdown
-// tables. docs/benchmarks.md describes both measurements.
+// Scale measures the capacity of equal automatic hosts on one Linux machine, relative to
+// three hosts with Sentinel clients. It prints Markdown tables and draws a plot.
+// docs/benchmarks.md describes the method.
 //
-//	go run ./internal/tooling/bench/scale -h          the capacity of equal automatic hosts
-//	go run ./internal/tooling/bench/scale costs -h    what each node spends in a large cluster
+//	go run ./internal/tooling/bench/scale -h
 package main
 
 import (
@@ -23,9 +23,6 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) > 0 && args[0] == "costs" {
-		return runCosts(ctx, args[1:])
-	}
 	p, err := parsePlan(args)
 	if err != nil {
 		return err

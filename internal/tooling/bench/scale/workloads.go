@@ -24,7 +24,7 @@ const (
 	errorPause = 20 * time.Millisecond
 )
 
-var payload = strings.Repeat("x", valueBytes)
+var payload = strings.Repeat("x", 100)
 
 // workload is what the clients of a cell send.
 type workload struct {
