@@ -3,7 +3,6 @@ package supervisor
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -39,19 +38,6 @@ func (s *Supervisor) StepDown() {
 		})
 	}
 	wg.Wait()
-}
-
-// balanceLeaders transfers groups, one at a time, to nodes that lead fewer.
-// Otherwise the first node to be up after a restart would keep all of them.
-func (s *Supervisor) balanceLeaders(ctx context.Context) {
-	for wake.Sleep(ctx, balanceEvery) {
-		gid, targets := uneven(s.cfg.Dir.Node(), s.peers.Table().Leaders, s.liveVoters)
-		if len(targets) == 0 {
-			continue
-		}
-		s.cfg.Log.Info("hands a group over: this node leads more than others", "group", gid, "to", targets)
-		s.handOver(ctx, gid, targets...)
-	}
 }
 
 // followMaster transfers a cluster's only group to the node that has the Sentinel clients.
@@ -107,40 +93,26 @@ func (s *Supervisor) handOver(ctx context.Context, gid shard.GID, nodes ...strin
 	return tried
 }
 
-// liveVoters returns the nodes of the voters that answer and whose disks are not slow.
+// liveVoters returns the nodes of the voters that answer and whose disks are not known to be slow.
 func (s *Supervisor) liveVoters(gid shard.GID) (nodes []string) {
-	if g := s.Group(gid); g != nil {
-		for _, m := range g.Raft().Servers {
-			if node := shard.NodeOf(m.ID); m.Voter && s.peers.Table().Nodes[node].Answers && !s.cfg.SlowDisk(node) {
-				nodes = append(nodes, node)
-			}
+	for _, m := range s.servers(gid) {
+		if node := shard.NodeOf(m.ID); m.Voter && s.peers.Table().Nodes[node].Answers && !s.cfg.SlowDisk(node) {
+			nodes = append(nodes, node)
 		}
 	}
 	return nodes
 }
 
-// uneven returns a group that a node leads though another of its voters' nodes
-// leads at least two groups fewer, and the nodes that lead fewest of those.
-func uneven(self string, leaders map[shard.GID]string, voters func(shard.GID) []string) (gid shard.GID, targets []string) {
-	leads := map[string]int{}
-	for g, node := range leaders {
-		if g != 0 {
-			leads[node]++
+// servers returns a group's members, as this node's replica or else its leader's report has them.
+func (s *Supervisor) servers(gid shard.GID) []consensus.Server {
+	if g := s.Group(gid); g != nil {
+		return g.Raft().Servers
+	}
+	t := s.peers.Table()
+	for _, held := range t.Holders[gid] {
+		if held.Node == t.Leaders[gid] {
+			return held.Servers
 		}
 	}
-	least := leads[self] - 1
-	for _, g := range slices.Sorted(maps.Keys(leaders)) {
-		if g == 0 || leaders[g] != self {
-			continue
-		}
-		for _, node := range voters(g) {
-			switch {
-			case leads[node] < least:
-				gid, targets, least = g, []string{node}, leads[node]
-			case leads[node] == least && g == gid:
-				targets = append(targets, node)
-			}
-		}
-	}
-	return gid, targets
+	return nil
 }
