@@ -17,10 +17,6 @@ const (
 	// These are parts of the smallest free disk space. Both lie below a third, because
 	// a group goes on growing while it is split.
 	maxMeanGroup, maxGroup = 0.25, 0.3
-
-	// Groups are not merged again, so a loss of free space must last splitDelay times Timing.Settle
-	// before it splits them. Data that has grown by one in growthPart does not wait.
-	splitDelay, growthPart = 10, 16
 )
 
 // demand is a number of groups that the planner should run, and the reason.
@@ -31,6 +27,16 @@ type demand struct {
 
 // wantedGroups returns how many groups of their own these automatic hosts should have.
 func (c *cluster) wantedGroups(hosts []*host) demand {
+	want := c.unlimitedGroups(hosts)
+	if c.exceedsLimit(want.groups) {
+		want.groups = c.in.MaxGroups
+		want.reason += ", but " + c.limitSetting()
+	}
+	return want
+}
+
+// unlimitedGroups is wantedGroups without regard to cluster.max_groups.
+func (c *cluster) unlimitedGroups(hosts []*host) demand {
 	hosts = c.preferred(hosts, func(h *host) bool { return !h.live || !h.low() || c.holdsShards(h) })
 	n := c.groupsForHosts(hosts)
 	pinned, _ := c.pinnedGroups()
@@ -47,30 +53,10 @@ func (c *cluster) wantedGroups(hosts []*host) demand {
 	if repairing || c.in.Layout.Filling || c.unsettled() != "" {
 		return want // Moves take disk space for a while, which must not cause further groups.
 	}
-	if bySize := c.groupsForSize(hosts); bySize.groups > want.groups && c.staysOversized() {
+	if bySize := c.groupsForLastingSize(hosts); bySize.groups > want.groups {
 		want = bySize
 	}
 	return want
-}
-
-// rememberSize notes since when the groups are too large for the disks.
-func (c *cluster) rememberSize() {
-	m := &c.memory
-	oversized := c.groupsForSize(c.autoHosts()).groups > len(c.freeGroups())
-	if oversized && !m.Oversized {
-		m.OversizedSince = c.in.Now
-	}
-	if c.measured() && (!oversized || m.FittedBytes == 0) {
-		m.FittedBytes = max(c.totalBytes(), 1)
-	}
-	m.Oversized = oversized
-}
-
-func (c *cluster) staysOversized() bool {
-	m := c.memory
-	lasted := c.in.Now-m.OversizedSince >= splitDelay*c.in.Timing.Settle
-	grown := c.totalBytes() > m.FittedBytes+m.FittedBytes/growthPart
-	return m.Oversized && (lasted || grown)
 }
 
 // keptGroups returns the number down to which groups are retired. It does not go down to a

@@ -80,7 +80,8 @@ func (c *cluster) refine() *cluster {
 		return c
 	}
 	best, misfit := c, c.fit().misfit()
-	for extra := 1; extra <= extraGroups && misfit > maxMisfit; extra++ {
+	staying := len(filter(c.groups, (*group).stays))
+	for extra := 1; extra <= extraGroups && misfit > maxMisfit && !c.exceedsLimit(staying+extra); extra++ {
 		other := newCluster(c.in)
 		other.extra = extra
 		other.aim()

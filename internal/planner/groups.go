@@ -38,13 +38,18 @@ func (c *cluster) retireSurplus() {
 	case want == 0 && !draining:
 		return
 	}
+	for _, g := range surplus(groups, want) {
+		c.retire(g, wanting(hosts, want))
+	}
+}
+
+// surplus returns the groups that should leave so that at most keep remain.
+func surplus(groups []*group, keep int) []*group {
 	doomed := func(g *group) int { return len(filter(g.hosts, func(h *host) bool { return !h.present() })) }
 	slices.SortFunc(groups, func(a, b *group) int {
 		return cmp.Or(first(!a.joined, !b.joined), first(a.Led, b.Led), cmp.Compare(doomed(b), doomed(a)), cmp.Compare(b.GID, a.GID))
 	})
-	for _, g := range groups[:max(0, len(groups)-want)] {
-		c.retire(g, wanting(hosts, want))
-	}
+	return groups[:max(0, len(groups)-keep)]
 }
 
 func (c *cluster) retire(g *group, reason string) {
@@ -65,6 +70,9 @@ func (c *cluster) create() {
 	if more := max(want, have) + c.extra; c.extra > 0 && more <= min(2*want, len(c.in.Config.Owners)/shardsPerGroup) && fits(hosts, more, c.in.Replicas) {
 		want = more
 		wanted.reason = wanting(live, want)
+	}
+	if c.exceedsLimit(want) {
+		want = c.in.MaxGroups
 	}
 	for range want - have {
 		g := &group{Group: Group{GID: c.unusedGID(), Voters: c.in.Replicas}}

@@ -26,6 +26,7 @@ type Memory struct {
 	Oversized      bool // the groups are too large for the free disk space
 	OversizedSince int64
 	FittedBytes    int64 // the size of all shards before that; 0 if unknown
+	Room           Room  `json:",omitzero"`
 
 	Owners []shard.GID        // in the last config seen
 	Moved  map[shard.ID]int64 // when each shard last changed its owner

@@ -26,6 +26,7 @@ type Input struct {
 	Ring      bool            // shards are placed by the ring
 	Replicas  int             // voters of a new group
 	MinGroups int             // the planner's own groups are at least so many, if they fit
+	MaxGroups int             `json:",omitzero"` // and at most so many; 0: no limit
 	Removed   map[string]bool // ids of the nodes that are gone for good
 
 	Hosts  []Host  // those that answer; the planner times the others' silence
@@ -37,7 +38,7 @@ type Input struct {
 type Timing struct {
 	ReplaceAfter int64 // a silent host's replicas are rebuilt; 0: never
 	Settle       int64 // hosts stay the same before data is copied to even them out: 1 min
-	Uneven       int64 // load stays uneven before shards move: 10 min
+	Uneven       int64 // load stays uneven before shards move, or free space low before groups split: 10 min
 	Rest         int64 // a shard stays before load moves it again: 1 h
 }
 

@@ -25,7 +25,8 @@ import (
 //	stall NAME             copies to it make no progress
 //	stored percent=        what shards take on disk
 //	voters n=              the wanted count of all groups
-//	min-groups n=, finalize
+//	min-groups n=, max-groups n=, finalize
+//	rebalance-after s=
 //	load [MiB=] [traffic=] [gid=] [first=]   of each shard, or the first few of one group
 //	wait s=                let time pass, and show the plans that are logged
 //	plan                   show the plan
@@ -104,6 +105,10 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 		m.in.Replicas = number(t, d, "n", 0)
 	case "min-groups":
 		m.in.MinGroups = number(t, d, "n", 0)
+	case "max-groups":
+		m.in.MaxGroups = number(t, d, "n", 0)
+	case "rebalance-after":
+		m.in.Timing.Settle = 1000 * int64(number(t, d, "s", 0))
 	case "finalize":
 		m.in.Version = version.V4
 	case "load":

@@ -29,6 +29,7 @@ type change struct {
 // aim works out the layout to come to rest in, by priority.
 func (c *cluster) aim() {
 	c.retireSurplus()
+	c.retireBeyondLimit()
 	c.apportion()
 	groups := filter(c.groups, func(g *group) bool { return g.known })
 	for _, pass := range []func(*group){c.replace, c.resize, c.drain, c.relieve, c.spread} {

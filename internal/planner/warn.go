@@ -15,11 +15,17 @@ func (c *cluster) warn() {
 	switch {
 	case len(hosts) < voters && (len(idle) > 0 || !slices.ContainsFunc(c.groups, (*group).stays)):
 		say("a group of its own needs %s, and the cluster has %d: add hosts with roles.auto", count(voters, "automatic host"), len(hosts))
+	case len(idle) > 0 && c.atLimit():
+		say("%s, so no group is left for %s: a spare host takes over when another fails", c.limitSetting(), names(idle))
 	case len(idle) > 0:
 		say("no group is left for %s: the number of shards, a small zone, roles.max_replicas or disk space limits the groups", names(idle))
 	}
 	if len(hosts) >= voters {
-		if most := max(c.groupsForSetting(hosts), len(c.freeGroups()), 1); most < c.in.MinGroups {
+		most := max(c.groupsForSetting(hosts), len(c.freeGroups()), 1)
+		switch {
+		case c.exceedsLimit(c.in.MinGroups):
+			say("cluster.min_groups is %d on one node, but %s on another, which wins: make the files agree", c.in.MinGroups, c.limitSetting())
+		case most < c.in.MinGroups:
 			say("cluster.min_groups is %d, but the number of shards or roles.max_replicas allows only %s", c.in.MinGroups, count(most, "group"))
 		}
 		spread, anywhere := shares(hosts, voters, zoneLimit(hosts, voters), whole), shares(hosts, voters, voters, whole)
@@ -29,6 +35,9 @@ func (c *cluster) warn() {
 					h.Zone, h.Name, spread[h]/anywhere[h])
 			}
 		}
+	}
+	if bySize := c.groupsForSize(hosts); c.exceedsLimit(bySize.groups) {
+		say("%s, but the data needs %s, since %s: raise it or make room", c.limitSetting(), count(bySize.groups, "group"), bySize.reason)
 	}
 	c.warnUnsplittable()
 	for _, h := range c.hosts {
@@ -55,7 +64,7 @@ func (c *cluster) warn() {
 // would include one of them, and so take no shards.
 func (c *cluster) warnUnsplittable() {
 	owners := filter(c.freeGroups(), func(g *group) bool { return g.shards > 0 })
-	if len(owners) != 1 {
+	if len(owners) != 1 || c.atLimit() {
 		return
 	}
 	g := owners[0]

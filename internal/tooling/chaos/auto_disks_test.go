@@ -39,12 +39,16 @@ type autoDisks struct {
 
 // newAutoDisks forms a cluster from the first of so many hosts. The first host has the clients.
 func newAutoDisks(t *testing.T, hosts, first, dataMiB int) *autoDisks {
+	return newAutoDisksOfSize(t, autoDiskSize, hosts, first, dataMiB)
+}
+
+func newAutoDisksOfSize(t *testing.T, diskMiB, hosts, first, dataMiB int) *autoDisks {
 	specs := harness.Automatic(hosts)
 	for i := range specs {
 		specs[i].Zone = ""
 	}
 	settings := harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3, RebalanceAfter: "3s", ReplaceAfter: "20s"}
-	d := &autoDisks{disks: mountDisks(t, fmt.Sprint(autoDiskSize, "m"), settings, specs)}
+	d := &autoDisks{disks: mountDisks(t, fmt.Sprint(diskMiB, "m"), settings, specs)}
 	must(t, d.cluster.Start(d.cluster.Nodes[:first]...))
 	d.awaitEven("formed")
 	d.write("bulk", 16*dataMiB, 64<<10)
@@ -203,10 +207,10 @@ func TestAutoDiskFills(t *testing.T) {
 	d.judge()
 }
 
-// With 30 % of each disk free, groups are split, a fourth host takes its share, a group is
+// With about 1 GiB of each disk free, groups are split, a fourth host takes its share, a group is
 // retired and a host is drained. No disk runs short meanwhile.
 func TestAutoDisksMostlyFull(t *testing.T) {
-	d := newAutoDisks(t, 4, 3, 300)
+	d := newAutoDisksOfSize(t, 1600, 4, 3, 400) // Disks that shrank later would split the group only after ten minutes.
 	d.leaveFree("abc", autoDiskSize*3/10)
 	d.await("split", func(_ context.Context, s api.Status) bool { return len(s.Groups) > 1 })
 

@@ -122,6 +122,7 @@ func (w *world) input(leader *host) planner.Input {
 	in := planner.Input{
 		Now: w.now * 1000, Memory: w.memory, Timing: timing, Version: w.state.Version(), Layout: w.state.Layout(), Config: w.state.Newest(),
 		Ring: cluster.Placement == placement.Ring, Replicas: w.voters, Removed: w.state.Hosts().Removed, Shards: w.loads,
+		MaxGroups: w.maxGroups,
 	}
 	for _, h := range w.hosts {
 		if h.reaches(leader) {

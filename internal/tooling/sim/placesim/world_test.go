@@ -78,6 +78,7 @@ func TestSeeds(t *testing.T) {
 type world struct {
 	*trial
 	zones, voters, maxReplicas int
+	maxGroups                  int
 	quiet, smallDisks          bool
 
 	hosts  []*host
@@ -136,6 +137,11 @@ func (w *world) run() {
 	w.heal()
 	w.converge()
 	w.checkRest()
+	w.checkStaysAtRest()
+	w.fillOneDisk()
+}
+
+func (w *world) checkStaysAtRest() {
 	for rested := w.changed; w.now < rested+3*restTicks; {
 		if w.groups[0].depose(); w.changed != rested { // A new leader has no memory.
 			w.fail("REST: a cluster at rest has changed: %q", w.plan.Steps)
@@ -144,7 +150,6 @@ func (w *world) run() {
 			w.tick()
 		}
 	}
-	w.fillOneDisk()
 }
 
 // converge runs until the cluster is at rest.
