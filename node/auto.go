@@ -18,11 +18,13 @@ func (n *Node) openRebalance(context.Context) error {
 	k := n.cfg.Cluster
 	n.rebalance = rebalance.New(rebalance.Config{
 		Self: n.dir.Node(), Name: n.cfg.Name, Net: n.trans, Peers: n.peers, Replicas: n.replicas, Traffic: n.traffic.Traffic, Log: n.log,
-		MinGroups: k.MinGroups,
-		Timing:    planner.Timing{ReplaceAfter: k.ReplaceAfter.Milliseconds(), Settle: k.RebalanceAfter.Milliseconds()},
+		MinGroups: k.MinGroups, MaxGroups: n.maxGroups,
+		Timing: planner.Timing{ReplaceAfter: k.ReplaceAfter.Milliseconds(), Settle: k.RebalanceAfter.Milliseconds()},
 	})
 	return n.metrics.Registry.Register(n.rebalance)
 }
+
+func (n *Node) maxGroups() int { return n.reloaded.Load().applied.Cluster.MaxGroups }
 
 // mostGroups returns the number of groups that a node has to have room for.
 func mostGroups(r config.Roles) int {
@@ -50,6 +52,9 @@ func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	if n.trans.Version() >= version.V4 {
 		h.MinGroups = max(n.cfg.Cluster.MinGroups, 1)
 		h.MinFree = n.disk.Threshold()
+	}
+	if n.trans.Version() >= version.V5 {
+		h.MaxGroups = n.maxGroups()
 	}
 	return h, n.replicas.Withdrawn()
 }

@@ -47,6 +47,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.within("cluster.ctrler_replicas", c.Cluster.CtrlerReplicas, MaxReplicas)
 	j.within("cluster.group_replicas", c.Cluster.GroupReplicas, MaxReplicas)
 	j.within("cluster.min_groups", cmp.Or(c.Cluster.MinGroups, 1), shard.MaxShards)
+	j.maxGroups(c.Cluster)
 	j.roles(c.Roles)
 
 	listenFine := j.listen(c.Listen, h)

@@ -78,6 +78,7 @@ type Cluster struct {
 	CtrlerReplicas int    // voters of the ctrler
 	GroupReplicas  int    // voters of each group
 	MinGroups      int    // automatic roles make at least so many groups; 0 = 1
+	MaxGroups      int    // and at most so many; 0 = no limit
 
 	// ReplaceAfter is how long a voter may be unreachable before another replica takes its vote; 0 = never.
 	ReplaceAfter time.Duration

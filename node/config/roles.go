@@ -85,6 +85,12 @@ func minGroups(c *Config, v any) string {
 	return count(func(c *Config) *int { return &c.Cluster.MinGroups })(c, v)
 }
 
+func (j *judge) maxGroups(c Cluster) {
+	const key = "cluster.max_groups"
+	j.check(key, c.MaxGroups >= 0 && c.MaxGroups <= shard.MaxShards, "%d is no limit on groups: want 1 to %d, or 0 for none", c.MaxGroups, shard.MaxShards)
+	j.check(key, c.MaxGroups <= 0 || c.MaxGroups >= c.MinGroups, "%d is below cluster.min_groups, which is %d: change one of the two", c.MaxGroups, c.MinGroups)
+}
+
 func weight(c *Config, v any) string {
 	if n, ok := v.(int64); ok {
 		v = float64(n)

@@ -30,6 +30,7 @@ type Settings struct {
 	ReplaceAfter                  string   // cluster.replace_after
 	RebalanceAfter                string   // cluster.rebalance_after
 	MinGroups                     int      // cluster.min_groups
+	MaxGroups                     int      // cluster.max_groups
 	TLS                           bool     // on the peer, Redis and HTTP ports; the harness uses it too
 	AcceptKeys                    []string // gossip.accept_keys
 

@@ -57,6 +57,9 @@ func (n *Node) config() string {
 	if c.MinGroups > 0 {
 		fmt.Fprintf(&b, "min_groups = %d\n", c.MinGroups)
 	}
+	if c.MaxGroups > 0 {
+		fmt.Fprintf(&b, "max_groups = %d\n", c.MaxGroups)
+	}
 	if c.Placement != "" {
 		fmt.Fprintf(&b, "placement = %q\n", c.Placement)
 	}

@@ -21,6 +21,8 @@ type Host struct {
 	// These are sent from cluster version 4 on.
 	MinGroups int   // cluster.min_groups; 0 in an earlier version
 	MinFree   int64 // bytes below which its disk is short
+
+	MaxGroups int // cluster.max_groups; it is sent from cluster version 5 on
 }
 
 // Append appends the encoding that Read reads.
@@ -42,7 +44,7 @@ func Read(r *wire.Reader) Host {
 	return h
 }
 
-// AppendV4 appends the fields of version 4 if they are set. They end a report.
+// AppendV4 appends the fields of version 4 if they are set.
 func (h Host) AppendV4(b []byte) []byte {
 	if h.MinGroups == 0 {
 		return b
@@ -56,5 +58,21 @@ func (h *Host) ReadV4(r *wire.Reader) {
 	h.MinFree = int64(r.Uvarint())
 	if h.MinGroups == 0 {
 		r.Fail("min_groups 0")
+	}
+}
+
+// AppendV5 appends the field of version 5 if it is set. It follows those of version 4, and ends a report.
+func (h Host) AppendV5(b []byte) []byte {
+	if h.MaxGroups == 0 {
+		return b
+	}
+	return wire.AppendUvarints(b, uint64(h.MaxGroups))
+}
+
+// ReadV5 reads what AppendV5 wrote.
+func (h *Host) ReadV5(r *wire.Reader) {
+	h.MaxGroups = r.Int(math.MaxInt32)
+	if h.MaxGroups == 0 {
+		r.Fail("max_groups 0")
 	}
 }

@@ -21,13 +21,14 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 	in := planner.Input{
 		Now: wake.Monotonic(), Memory: r.memory, Timing: s.cfg.Timing, Shards: r.loads.shards,
 		Version: state.Version(), Layout: state.Layout(), Config: state.Newest(), Removed: state.Hosts().Removed,
-		Ring: cluster.Placement == config.Ring, MinGroups: s.cfg.MinGroups,
+		Ring: cluster.Placement == config.Ring, MinGroups: s.cfg.MinGroups, MaxGroups: s.cfg.MaxGroups(),
 	}
 	var counts []reconcile.Count
 	for id, n := range t.Nodes {
 		if h := n.Report.Host; n.Answers && h.Weight > 0 && !in.Removed[id] { // A report from before the upgrade has no weight.
 			in.Hosts = append(in.Hosts, hostOf(n.Report))
 			in.MinGroups = max(in.MinGroups, h.MinGroups)
+			in.MaxGroups = lowerLimit(in.MaxGroups, h.MaxGroups)
 			if h.Auto {
 				counts = append(counts, n.Report.Counts.Group)
 			}
@@ -45,6 +46,14 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 		add(gid, g.Left || g.Abandoned > 0)
 	}
 	return in
+}
+
+// lowerLimit returns the stricter of two limits, where 0 is none.
+func lowerLimit(a, b int) int {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
 }
 
 func anyAutomatic(t *peers.Table) bool {

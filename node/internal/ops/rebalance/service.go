@@ -42,8 +42,9 @@ func appendGID(b []byte, gid shard.GID) []byte { return binary.AppendUvarint(b, 
 
 // Config is what a Service needs.
 type Config struct {
-	Self, Name string // id and name of this node
-	MinGroups  int    // this node's setting; the others report theirs from version 4 on
+	Self, Name string     // id and name of this node
+	MinGroups  int        // this node's setting; the others report theirs from version 4 on
+	MaxGroups  func() int // likewise, from version 5 on
 	Timing     planner.Timing
 	Net        peercall.Network
 	Peers      *peers.Peers
@@ -143,7 +144,11 @@ func (s *Service) decide(ctx context.Context, c *ctrler.Replica, d layout.Decisi
 
 // Input returns what the planner at the ctrler's leader would be given now.
 func (s *Service) Input(ctx context.Context) (planner.Input, error) {
-	return askLeader(ctx, s, 0, inputCall, peercall.None{})
+	in, err := askLeader(ctx, s, 0, inputCall, peercall.None{})
+	if in.Version < version.V5 {
+		in.MaxGroups = s.cfg.MaxGroups() // The leader does not send its setting, which should be the same.
+	}
+	return in, err
 }
 
 func (s *Service) serveInput(context.Context, string, peercall.None) (planner.Input, error) {
@@ -151,7 +156,12 @@ func (s *Service) serveInput(context.Context, string, peercall.None) (planner.In
 	if c == nil {
 		return planner.Input{}, errNoLeader
 	}
-	return s.input(c, r), nil
+	in := s.input(c, r)
+	if in.Version < version.V5 { // The answer of that version has no such fields.
+		in.MaxGroups = 0
+		in.Memory.Room = planner.Room{}
+	}
+	return in, nil
 }
 
 // askLeader calls the leader of a Raft group once.

@@ -73,7 +73,8 @@ func (p Report) Append(b []byte) []byte {
 	if p.Host == (hostinfo.Host{}) {
 		return b
 	}
-	return p.Host.AppendV4(shard.AppendGIDs(p.Host.Append(b), p.Withdrawn))
+	b = shard.AppendGIDs(p.Host.Append(b), p.Withdrawn)
+	return p.Host.AppendV5(p.Host.AppendV4(b))
 }
 
 // ReadReport reads what Append wrote.
@@ -94,6 +95,9 @@ func ReadReport(r *wire.Reader) Report {
 	}
 	if r.Len() > 0 {
 		p.Host.ReadV4(r)
+	}
+	if r.Len() > 0 {
+		p.Host.ReadV5(r)
 	}
 	return p
 }

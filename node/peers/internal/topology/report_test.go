@@ -24,8 +24,13 @@ func TestHostFollowsTheReleasedFields(t *testing.T) {
 		t.Errorf("at version 3: %q", got)
 	}
 	full.Host.MinGroups, full.Host.MinFree = 3, 1<<30
-	r := wire.NewReader(full.Append(nil))
-	if got := ReadReport(r); r.Close() != nil || !reflect.DeepEqual(got, full) {
-		t.Errorf("got %+v, %v", got, r.Err())
+	if got := full.Append(nil); !bytes.HasSuffix(got, wire.AppendUvarints(nil, 3, 1<<30)) {
+		t.Errorf("at version 4: %q", got)
+	}
+	for _, full.Host.MaxGroups = range []int{0, 5} {
+		r := wire.NewReader(full.Append(nil))
+		if got := ReadReport(r); r.Close() != nil || !reflect.DeepEqual(got, full) {
+			t.Errorf("got %+v, %v", got, r.Err())
+		}
 	}
 }
