@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/sentinel"
+	"shardkv/node/peers"
 )
 
 // clientReady returns nil unless clients would do better at another node.
@@ -27,7 +30,7 @@ func (n *Node) openSentinel(context.Context) error {
 	n.sentinel = sentinel.New(sentinel.Config{
 		Self: sentinel.Node{ID: n.dir.Node(), Name: n.cfg.Name, Addr: n.cfg.Advertise.Client},
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
-		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent,
+		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
 		Serves: func() bool { return n.clientReady() == nil && reach.AnyGroup(n.peers.Table()) },
 		Evict:  func() { n.redis.CloseClients() },
 	})
@@ -48,21 +51,46 @@ func (n *Node) otherSentinels() (others []sentinel.Node) {
 // releases choose the master by name, so beside them no leader is preferred.
 func (n *Node) onlyLeader() string {
 	t := n.peers.Table()
-	if len(t.Config.Groups) != 1 {
+	if len(t.Config.Groups) != 1 || !allSupport(t, version.V4) {
 		return ""
 	}
-	for _, peer := range t.Nodes {
-		if peer.Answers && peer.Supports < version.V4 {
-			return ""
+	return t.Leaders[t.Config.GIDs()[0]]
+}
+
+// votesInGroup says whether a node is a voter of a group in the config. Nodes of earlier
+// releases do not prefer voters, so beside them every node counts as one.
+func (n *Node) votesInGroup(node string) bool {
+	t := n.peers.Table()
+	for gid := range t.Config.Groups {
+		for _, held := range t.Holders[gid] {
+			for _, server := range held.Servers {
+				if server.Voter && shard.NodeOf(server.ID) == node {
+					return true
+				}
+			}
 		}
 	}
-	return t.Leaders[t.Config.GIDs()[0]]
+	return !allSupport(t, version.V5)
+}
+
+func allSupport(t *peers.Table, v version.Cluster) bool {
+	for _, peer := range t.Nodes {
+		if peer.Answers && peer.Supports < v {
+			return false
+		}
+	}
+	return true
+}
+
+func (n *Node) spreadsClients() bool {
+	wanted := n.reloaded.Load().applied.Client.SentinelSpread
+	return wanted && n.trans.Version() >= version.V5 && len(n.peers.Table().Config.Groups) > 1
 }
 
 func (n *Node) logSwitch(from, to sentinel.Node) {
 	n.log.Info("Sentinel clients are sent to another node", "from", from.Name, "to", to.Name)
 }
 
-func (n *Node) publishSentinelEvent(channel, payload string) {
-	n.broker.PublishHere(pubsub.Message{Kind: pubsub.Channel, Channel: []byte(channel), Payload: []byte(payload)})
+func (n *Node) publishSentinelEvent(channel, payload string, to func(client netip.Addr) bool) {
+	n.broker.PublishHere(pubsub.Message{Kind: pubsub.Channel, Channel: []byte(channel), Payload: []byte(payload), To: to})
 }

@@ -112,6 +112,8 @@ func needRestart(running, next config.Config) (keys []string) {
 	next.Client.MaxClients = running.Client.MaxClients
 	next.Client.IdleTimeout = running.Client.IdleTimeout
 	next.Client.Standalone = running.Client.Standalone
+	next.Client.SentinelSpread = running.Client.SentinelSpread
+	next.Cluster.MaxGroups = running.Cluster.MaxGroups
 	fixed := func(c config.Config) map[string]any {
 		return map[string]any{
 			"name": c.Name, "zone": c.Zone, "weight": c.Weight, "data_dir": c.DataDir, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,

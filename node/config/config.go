@@ -143,6 +143,8 @@ type Client struct {
 	MaxClients  int           // connections at once; 0 = 10,000, or as many as Memory.Total allows
 	IdleTimeout time.Duration // after which a silent connection is closed; 0 = never
 	Standalone  bool          // refuse CLUSTER, as a single Redis does
+
+	SentinelSpread bool // with several groups, each address of Sentinel clients gets a master of its own
 }
 
 // The values of Client.Balance: where reads are forwarded to.
@@ -205,7 +207,7 @@ func Default() Config {
 		SentinelNames: []string{"mymaster"},
 		Gossip:        Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:        Groups{AutoJoin: true, CompareInterval: time.Hour},
-		Client:        Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true},
+		Client:        Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true, SentinelSpread: true},
 		TLS:           TLS{Peer: PeerOff},
 		Storage:       Storage{MinFree: Space{Percent: 5}, Compression: true},
 		Migration:     Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},

@@ -190,6 +190,7 @@ var keys = map[string]func(*Config, any) string{
 	"client.max_clients":     maxClients,
 	"client.idle_timeout":    duration(func(c *Config) *time.Duration { return &c.Client.IdleTimeout }),
 	"client.standalone":      boolean(func(c *Config) *bool { return &c.Client.Standalone }),
+	"client.sentinel_spread": boolean(func(c *Config) *bool { return &c.Client.SentinelSpread }),
 	"client.sentinel_names":  texts("names", "mymaster", func(c *Config) *[]string { return &c.SentinelNames }),
 
 	"http.allowed_hosts": texts("host names", "kv.example.com", func(c *Config) *[]string { return &c.HTTP.AllowedHosts }),

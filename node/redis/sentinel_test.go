@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +13,7 @@ type fakeSentinel struct{ cutOff, noMaster atomic.Bool }
 
 func (f *fakeSentinel) Serves() bool { return !f.cutOff.Load() }
 
-func (f *fakeSentinel) Master() (sentinel.Master, bool) {
+func (f *fakeSentinel) Master(netip.Addr) (sentinel.Master, bool) {
 	return sentinel.Master{Node: sentinel.Node{ID: "a", Addr: "[fd00::1]:7379"}, Epoch: 4}, !f.noMaster.Load()
 }
 

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"bytes"
+	"net/netip"
 
 	"shardkv/internal/wire"
 )
@@ -17,6 +18,8 @@ type Message struct {
 
 	// Key is not nil in a keyspace notification, which only those who may read that key get.
 	Key []byte
+	// To is not nil in an event of Sentinel, which only clients of some addresses get. It stays on this node.
+	To func(client netip.Addr) bool
 
 	holders *holders // not nil if it is Shared
 }
@@ -25,7 +28,7 @@ func (m *Message) size() int64 { return int64(len(m.Channel) + len(m.Payload) + 
 
 // clone copies a message, so that a queue does not retain the buffer that it came in.
 func (m *Message) clone() *Message {
-	return &Message{Kind: m.Kind, Channel: bytes.Clone(m.Channel), Payload: bytes.Clone(m.Payload), DryRun: m.DryRun}
+	return &Message{Kind: m.Kind, Channel: bytes.Clone(m.Channel), Payload: bytes.Clone(m.Payload), DryRun: m.DryRun, To: m.To}
 }
 
 func (m *Message) append(b []byte) []byte {

@@ -9,7 +9,17 @@
 //   - A node that misses the master asks all others. It raises the epoch only if it serves, most
 //     of them answer, and none hears the master. So neither one broken link nor a node that is
 //     being cut off causes a switch, and a former master that returns does not take over again.
-//   - The successor is the serving node whose name sorts first, so simultaneous choices agree.
+//   - The successor is the serving voter whose name sorts first, so simultaneous choices agree.
 //   - In a cluster of one group, its leader is preferred. Later leaders hand over to the master.
 //     If none does, as when the master's disk is slow, the master names the leader instead.
+//
+// With several groups, from cluster version 5 on, the register also has shares: the addresses of
+// clients hash to slots, and each slot has a voter as the master of its clients. The register's
+// master then keeps the shares, and raises the epoch with each change.
+//
+//   - If it misses a node, it has all others call that node. If none hears it serve, its slots
+//     go to the voters that have fewest. No other slot moves.
+//   - Whoever chooses a successor does the same with the old master's slots, in the same epoch.
+//   - A node that joins or returns gets slots once the shares have been uneven for ten minutes.
+//     A hash over the live nodes would move clients each time that a node comes back.
 package sentinel

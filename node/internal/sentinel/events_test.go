@@ -1,16 +1,34 @@
 package sentinel
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 )
 
+type event struct {
+	text string
+	to   func(client netip.Addr) bool
+}
+
+// eventsFor returns what a host has published to a client.
+func (h *host) eventsFor(client netip.Addr) (texts []string) {
+	h.w.locked(func() {
+		for _, e := range h.published {
+			if e.to(client) {
+				texts = append(texts, e.text)
+			}
+		}
+	})
+	return texts
+}
+
 // expectEvents compares what a host has published since the last call.
 func (h *host) expectEvents(want ...string) {
 	h.w.t.Helper()
-	var got []string
-	h.w.locked(func() { got, h.published = h.published, nil })
+	got := h.eventsFor(anyClient)
+	h.w.locked(func() { h.published = nil })
 	if !slices.Equal(got, want) {
 		h.w.t.Errorf("%s published %q, want %q", h.node.Name, got, want)
 	}

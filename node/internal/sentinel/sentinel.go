@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -35,7 +36,7 @@ type Node struct {
 	Addr string `json:"addr"` // host:port of its client port
 }
 
-// Master is the content of the register. Its epoch is 0 until a node is chosen.
+// Master is a chosen node, and the epoch of the register. That is 0 until a node is chosen.
 type Master struct {
 	Node
 	Epoch uint64 `json:"epoch"`
@@ -50,12 +51,16 @@ type Config struct {
 	Serves func() bool   // whether this node is of use to clients
 	// Leader returns the id of the node that leads the cluster's only group; otherwise "".
 	Leader func() string
-	// Publish sends an event to this node's subscribers. Every other node tells its own.
-	Publish func(channel, payload string)
-	// Switched is told of each change of the master's address, in order.
+	// Votes says whether the node with this id is a voter of a group. Others have to forward every command.
+	Votes func(id string) bool
+	// Spreads says whether this node wants clients spread. It is false below cluster version 5.
+	Spreads func() bool
+	// Publish sends an event to some of this node's subscribers. Every other node tells its own.
+	Publish func(channel, payload string, to func(client netip.Addr) bool)
+	// Switched is told whenever clients are sent from one address to another, in order.
 	Switched func(from, to Node)
 	// Evict closes the connections of clients. It is called again and again while a node
-	// that has been the master does not serve: most clients ask anew only when they reconnect.
+	// that has been a master does not serve: most clients ask anew only when they reconnect.
 	Evict func()
 }
 
@@ -64,12 +69,17 @@ type Service struct {
 	cfg      Config
 	electing singleflight.Group
 
-	ledElsewhere time.Time // since when this node is the master and another leads; only Run uses it
+	// Only Run uses these, while this node is the master.
+	outranked time.Time // since when another node would be a better one
+	imbalance imbalance
 
 	mu        sync.Mutex
 	master    Master
-	heard     time.Time // when the master last told this node that it serves
-	missedAt  time.Time // when it is missed unless it does so again
+	shares    shares
+	masters   *masters            // follows from those two
+	sightings map[string]sighting // by node id
+	heard     time.Time           // when the master last told this node that it serves
+	missedAt  time.Time           // when it is missed unless it does so again
 	wasMaster bool
 	events    events
 }
@@ -80,16 +90,30 @@ type message struct {
 	Serves  bool   `json:"serves"`
 	Master  Master `json:"master"`
 	Vouches bool   `json:"vouches"` // the sender hears Master
+
+	// These are set from cluster version 5 on.
+	Spreads  bool   `json:"spreads,omitempty"`
+	Shares   shares `json:"shares,omitempty"`   // of Master's epoch
+	Suspects []Node `json:"suspects,omitempty"` // in a request: the nodes to call for the master
+	Heard    []Node `json:"heard,omitempty"`    // in its answer: those of them that serve
 }
 
 // New returns a Service that answers other nodes. Run does the rest.
 func New(c Config) *Service {
-	s := &Service{cfg: c, events: events{names: c.Names, publish: c.Publish}}
-	exchangeCall.Handle(c.Net, func(_ context.Context, _ string, m message) (message, error) {
-		s.receive(m)
-		return s.message(), nil
-	})
+	s := &Service{cfg: c, events: events{names: c.Names, publish: c.Publish}, masters: new(masters), sightings: map[string]sighting{}}
+	exchangeCall.Handle(c.Net, s.serve)
 	return s
+}
+
+func (s *Service) serve(ctx context.Context, _ string, m message) (message, error) {
+	s.receive(m)
+	var heard []Node
+	if len(m.Suspects) > 0 {
+		heard = s.witness(ctx, m.Suspects)
+	}
+	answer := s.message()
+	answer.Heard = heard
+	return answer, nil
 }
 
 // Others returns the nodes that clients may ask too.
@@ -98,14 +122,17 @@ func (s *Service) Others() []Node { return s.cfg.Others() }
 // Serves reports whether this node is of use to clients.
 func (s *Service) Serves() bool { return s.cfg.Serves() }
 
-// Master returns the node that clients are to use. ok is false if they should ask
+// Master returns the node that a client is to use. ok is false if it should ask
 // another node. The first call in a cluster makes the choice, which may take two seconds.
-func (s *Service) Master() (m Master, ok bool) {
+func (s *Service) Master(client netip.Addr) (m Master, ok bool) {
 	if own := s.message(); own.Master.Epoch == 0 && own.Serves {
 		s.elect(context.Background(), Master{})
 	}
 	own := s.message()
-	return own.Master, own.Master.Epoch > 0 && (own.Serves || own.Vouches)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m = Master{s.masters[slotOf(client)], s.master.Epoch}
+	return m, m.Epoch > 0 && (own.Serves || own.Vouches)
 }
 
 // Serving returns the id of the master if it is heard to serve; otherwise "". It makes no choice.
@@ -133,7 +160,8 @@ func (s *Service) Run(ctx context.Context) {
 			evictAt = time.Now().Add(evictEvery)
 		}
 		s.probe(ctx, turn)
-		s.followLeader(ctx)
+		s.abdicate(ctx)
+		s.tendShares(ctx)
 		s.announce()
 	}
 }
@@ -148,11 +176,11 @@ func (s *Service) announce() {
 	case s.master.Epoch == 0:
 		return
 	case time.Since(s.heard) < vouchFor:
-		s.events.setDown(s.master.Node, false)
+		s.events.setDown(s.masters, false)
 	case !serves && time.Now().After(s.missedAt):
-		s.events.setDown(s.master.Node, true)
+		s.events.setDown(s.masters, true)
 	}
-	s.events.remind(s.master.Node)
+	s.events.remind(s.masters)
 }
 
 func (s *Service) probe(ctx context.Context, turn int) {
@@ -171,68 +199,18 @@ func (s *Service) probe(ctx context.Context, turn int) {
 	}
 }
 
-// followLeader has a master that does not get the leadership name the leader as its successor.
-func (s *Service) followLeader(ctx context.Context) {
-	old := s.message().Master
-	if old.ID != s.cfg.Self.ID {
-		s.ledElsewhere = time.Time{}
-		return
-	}
-	switch leader := s.cfg.Leader(); {
-	case leader == "" || leader == old.ID:
-		s.ledElsewhere = time.Time{}
-	case s.ledElsewhere.IsZero():
-		s.ledElsewhere = time.Now()
-	case time.Since(s.ledElsewhere) >= followAfter:
-		answers := s.exchange(ctx, []Node{{ID: leader}})
-		if len(answers) == 0 {
-			s.ledElsewhere = time.Time{} // A broken link says nothing against this node.
-		} else if m := answers[0]; m.Serves && m.Master == old {
-			s.adopt(Master{m.From, old.Epoch + 1})
-			s.exchange(ctx, s.cfg.Others())
-		}
-	}
-}
-
-// elect chooses a successor for old, unless the other nodes know better.
-func (s *Service) elect(ctx context.Context, old Master) {
-	s.electing.Do("", func() (any, error) {
-		others := slices.DeleteFunc(s.cfg.Others(), func(n Node) bool { return n.ID == old.ID })
-		answers := s.exchange(ctx, others)
-		if len(others) > 0 && len(answers) <= len(others)/2 {
-			return nil, nil
-		}
-		if next, ok := successor(old, s.cfg.Leader(), append(answers, s.message())); ok {
-			s.adopt(next)
-			s.exchange(ctx, others)
-		}
-		return nil, nil
-	})
-}
-
-// successor returns the master after old, given what the nodes say. ok is false if old is to stay.
-func successor(old Master, leader string, all []message) (next Master, ok bool) {
-	for _, m := range all {
-		if m.Master != old || m.Serves && m.Vouches {
-			return Master{}, false
-		}
-		better := !ok || m.From.ID == leader || next.ID != leader && m.From.Name < next.Name
-		if m.Serves && better {
-			next, ok = Master{m.From, old.Epoch + 1}, true
-		}
-	}
-	return next, ok
-}
-
 // exchange sends this node's message to nodes, and takes in and returns the answers that come in time.
 func (s *Service) exchange(ctx context.Context, nodes []Node) []message {
+	return s.send(ctx, nodes, s.message())
+}
+
+func (s *Service) send(ctx context.Context, nodes []Node, own message) []message {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var ids []string
 	for _, n := range nodes {
 		ids = append(ids, n.ID)
 	}
-	own := s.message()
 	answers := peercall.Gather(ctx, ids, func(ctx context.Context, id string) (message, error) {
 		m, err := exchangeCall.Ask(ctx, s.cfg.Net, id, own)
 		if err == nil {
@@ -244,16 +222,19 @@ func (s *Service) exchange(ctx context.Context, nodes []Node) []message {
 }
 
 func (s *Service) message() message {
-	m := message{From: s.cfg.Self, Serves: s.cfg.Serves()}
+	m := message{From: s.cfg.Self, Serves: s.cfg.Serves(), Spreads: s.cfg.Spreads()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.observe(m)
-	m.Master, m.Vouches = s.master, time.Since(s.heard) < vouchFor
+	m.Master = s.master
+	m.Shares = s.shares
+	m.Vouches = time.Since(s.heard) < vouchFor
 	return m
 }
 
 func (s *Service) receive(m message) {
-	s.adopt(m.Master)
+	s.adopt(m.Master, m.Shares)
+	s.sight(m.sighting())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.observe(m)
@@ -270,20 +251,37 @@ func (s *Service) observe(m message) {
 	}
 }
 
-// adopt takes m if it is newer than the register.
-func (s *Service) adopt(m Master) {
+// adopt takes a master and its shares if they are newer than the register.
+func (s *Service) adopt(m Master, next shares) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.master
-	if cmp.Or(cmp.Compare(m.Epoch, old.Epoch), cmp.Compare(old.Name, m.Name), cmp.Compare(old.ID, m.ID), cmp.Compare(old.Addr, m.Addr)) <= 0 {
+	if cmp.Or(cmp.Compare(m.Epoch, old.Epoch), compareNodes(old.Node, m.Node), s.shares.compare(next)) <= 0 {
 		return
 	}
-	s.master, s.heard, s.missedAt = m, time.Time{}, time.Now().Add(downAfter)
-	s.wasMaster = s.wasMaster || m.ID == s.cfg.Self.ID
-	if old.Epoch > 0 && old.Addr != m.Addr {
-		s.cfg.Switched(old.Node, m.Node)
-		s.events.switched(old.Node, m.Node)
+	before := s.masters
+	s.master = m
+	s.shares = next
+	s.masters = next.masters(m.Node)
+	s.heard = time.Time{}
+	s.missedAt = time.Now().Add(downAfter)
+	s.wasMaster = s.wasMaster || slices.ContainsFunc(s.masters[:], func(n Node) bool { return n.ID == s.cfg.Self.ID })
+	if old.Epoch > 0 {
+		s.reportSwitches(before)
 	}
+}
+
+// reportSwitches tells of the slots whose master has changed. s.mu is held.
+func (s *Service) reportSwitches(before *masters) {
+	reported := map[[2]Node]bool{}
+	for slot, to := range s.masters {
+		from := before[slot]
+		if pair := [2]Node{from, to}; from.Addr != to.Addr && !reported[pair] {
+			reported[pair] = true
+			s.cfg.Switched(from, to)
+		}
+	}
+	s.events.switched(before, s.masters)
 }
 
 func (s *Service) missed() (Master, bool) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync"
 	"testing"
@@ -17,6 +18,8 @@ import (
 // notice is how long a node takes to notice that another has fallen silent.
 const notice = 3 * time.Second
 
+var anyClient = netip.MustParseAddr("192.0.2.1")
+
 // world is a cluster in which a node serves while it reaches a majority. Calls over a broken link hang.
 type world struct {
 	t      *testing.T
@@ -25,6 +28,8 @@ type world struct {
 	broken map[[2]int]time.Time // since when
 	calls  int
 	leader string
+	spread bool
+	spares []string // ids of the hosts that vote in no group
 }
 
 type host struct {
@@ -37,7 +42,8 @@ type host struct {
 
 	closing           bool
 	switches, evicted int
-	published         []string
+	declines          bool // its file turns spreading off
+	published         []event
 }
 
 func simulate(t *testing.T, size int, run func(w *world)) {
@@ -61,8 +67,16 @@ func (h *host) start() {
 	h.Service = New(Config{
 		Self: h.node, Net: h, Others: h.others, Switched: func(_, _ Node) { count(&h.switches) }, Evict: func() { count(&h.evicted) },
 		Names: []string{"mymaster"},
-		Publish: func(channel, payload string) {
-			h.w.locked(func() { h.published = append(h.published, channel+" "+payload) })
+		Publish: func(channel, payload string, to func(netip.Addr) bool) {
+			h.w.locked(func() { h.published = append(h.published, event{channel + " " + payload, to}) })
+		},
+		Votes: func(id string) (votes bool) {
+			h.w.locked(func() { votes = !slices.Contains(h.w.spares, id) })
+			return votes
+		},
+		Spreads: func() (spreads bool) {
+			h.w.locked(func() { spreads = h.w.spread && !h.declines })
+			return spreads
 		},
 		Leader: func() (id string) {
 			h.w.locked(func() { id = h.w.leader })
@@ -144,7 +158,7 @@ func (w *world) expect(want string) {
 
 func (w *world) named() (names string) {
 	for _, h := range w.hosts {
-		if m, ok := h.Master(); ok {
+		if m, ok := h.Master(anyClient); ok {
 			names += m.Name[1:]
 		} else {
 			names += "-"
@@ -199,7 +213,7 @@ func TestMasterStays(t *testing.T) {
 				w.heal()
 				w.pass(time.Minute)
 				w.expect("00000")
-				if m, _ := w.hosts[0].Master(); m.Epoch != 1 {
+				if m, _ := w.hosts[0].Master(anyClient); m.Epoch != 1 {
 					t.Errorf("epoch %d", m.Epoch)
 				}
 			})
@@ -219,39 +233,43 @@ func TestMasterResigns(t *testing.T) {
 		w.locked(func() { h.node.Addr = "elsewhere:7379" })
 		h.start()
 		w.pass(downAfter)
-		if m, _ := w.hosts[2].Master(); m.Addr == "n1:7379" {
+		if m, _ := w.hosts[2].Master(anyClient); m.Addr == "n1:7379" {
 			t.Errorf("the old address is still named: %+v", m)
 		}
 	})
+}
+
+// disturb breaks links and restarts hosts at random.
+func (w *world) disturb(r *rand.Rand) {
+	for range 20 {
+		switch h := w.hosts[r.IntN(5)]; r.IntN(6) {
+		case 0:
+			w.cut(h.index)
+		case 1, 2:
+			w.cut(h.index, r.IntN(5), r.IntN(5))
+		case 3:
+			w.heal()
+		case 4:
+			h.stop()
+			h.start()
+		default:
+			h.Master(anyClient)
+		}
+		w.pass(time.Duration(1+r.IntN(4000)) * time.Millisecond)
+	}
 }
 
 // After any faults the hosts agree, and then keep to their choice.
 func TestRandomFaults(t *testing.T) {
 	for seed := range testsize.Pick[uint64](5, 25) {
 		simulate(t, 5, func(w *world) {
-			r := rand.New(rand.NewPCG(seed, 0))
-			for range 20 {
-				switch h := w.hosts[r.IntN(5)]; r.IntN(6) {
-				case 0:
-					w.cut(h.index)
-				case 1, 2:
-					w.cut(h.index, r.IntN(5), r.IntN(5))
-				case 3:
-					w.heal()
-				case 4:
-					h.stop()
-					h.start()
-				default:
-					h.Master()
-				}
-				w.pass(time.Duration(1+r.IntN(4000)) * time.Millisecond)
-			}
+			w.disturb(rand.New(rand.NewPCG(seed, 0)))
 			w.heal()
 			w.pass(5 * time.Second)
-			first, _ := w.hosts[0].Master()
+			first, _ := w.hosts[0].Master(anyClient)
 			w.pass(20 * time.Second)
 			for _, h := range w.hosts {
-				if m, ok := h.Master(); !ok || m != first {
+				if m, ok := h.Master(anyClient); !ok || m != first {
 					t.Fatalf("seed %d: %s names %+v, not %+v", seed, h.node.Name, m, first)
 				}
 			}
@@ -283,5 +301,19 @@ func TestMasterFollowsALeaderThatStays(t *testing.T) {
 				t.Errorf("%s: %d switches, %d evictions, and %q serves", h.node.Name, h.switches, h.evicted, h.Serving())
 			}
 		}
+	})
+}
+
+func TestMasterIsAVoter(t *testing.T) {
+	simulate(t, 5, func(w *world) {
+		w.locked(func() { w.spares = []string{"id-n0", "id-n2"} })
+		w.expect("11111")
+		w.cut(1)
+		w.pass(notice + probeEvery)
+		w.expect("3-333")
+		w.heal()
+		w.locked(func() { w.spares = []string{"id-n0", "id-n1", "id-n3"} })
+		w.pass(followAfter + 2*time.Second)
+		w.expect("22222")
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -64,6 +65,12 @@ func newClient(id int64, pool *clientio.Pool, n net.Conn) *Client {
 
 // User returns the client's present rights.
 func (c *Client) User() *acl.User { return c.Login.Load().User() }
+
+// IP returns the address that the client connects from. It is zero unless the connection is TCP.
+func (c *Client) IP() netip.Addr {
+	addr, _ := c.IO.RemoteAddr().(*net.TCPAddr)
+	return addr.AddrPort().Addr().Unmap()
+}
 
 // DB returns the selected database.
 func (c *Client) DB() uint8 { return uint8(c.db.Load()) }

@@ -108,6 +108,9 @@ func (p *pushes) unsubscribeAll() {
 }
 
 func (p *pushes) write(d pubsub.Delivery) {
+	if d.To != nil && !d.To(p.client.IP()) {
+		return
+	}
 	user := p.client.User()
 	if !mayReceive(user, d) { // AUTH has changed the user, or a reload has overtaken the subscription.
 		p.client.IO.Interrupt()

@@ -2,6 +2,7 @@ package introspect
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,7 @@ import (
 // Sentinel is what SENTINEL asks of a *sentinel.Service.
 type Sentinel interface {
 	Serves() bool
-	Master() (m sentinel.Master, ok bool)
+	Master(client netip.Addr) (m sentinel.Master, ok bool)
 	Others() []sentinel.Node
 }
 
@@ -36,7 +37,7 @@ func (n *Node) AnswersDiscovery(cmd *command.Command, args [][]byte) bool {
 		return false
 	case cmd.FullName == "sentinel|masters" && len(n.config.SentinelNames) > 0,
 		len(args) > 2 && slices.Contains(n.config.SentinelNames, string(args[2])):
-		_, ok := s.Master()
+		_, ok := s.Master(netip.Addr{}) // A node knows the masters of all clients, or of none.
 		return ok
 	}
 	return true
@@ -52,7 +53,7 @@ func (r request) namesMaster() bool {
 // sentinelMasterAddr answers nil for an unknown name, or if the master was lost since AnswersDiscovery.
 func (r request) sentinelMasterAddr() kv.Reply {
 	if r.namesMaster() {
-		if m, ok := r.config.Sentinel.Master(); ok {
+		if m, ok := r.config.Sentinel.Master(r.client.IP()); ok {
 			host, port, _ := net.SplitHostPort(m.Addr)
 			return kv.ArrayOf(reply.Text(host), reply.Text(port))
 		}
@@ -74,7 +75,7 @@ func (r request) sentinelMasters() kv.Reply {
 // describeMaster marks a master that is not known to serve as down. An error would
 // end the search of redis-py, where this makes it ask the next sentinel.
 func (r request) describeMaster(name string) kv.Reply {
-	m, ok := r.config.Sentinel.Master()
+	m, ok := r.config.Sentinel.Master(r.client.IP())
 	flags := "master"
 	if !ok {
 		flags = "s_down,o_down,master,disconnected"

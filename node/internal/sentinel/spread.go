@@ -1,0 +1,191 @@
+package sentinel
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+const (
+	// evenAfter is how long shares stay uneven before clients leave a node that serves.
+	evenAfter = 10 * time.Minute
+	// settleAfter is how long the voters stay the same before spreading begins or ends.
+	// New groups form within seconds of each other, and all their hosts should get a share.
+	settleAfter = 5 * time.Second
+	// witnessTimeout lets a witness answer before the master's call times out.
+	witnessTimeout = callTimeout / 2
+)
+
+// sighting is what a node has last said of itself.
+type sighting struct {
+	node            Node
+	serves, spreads bool
+	at              time.Time
+}
+
+// imbalance times a difference between the shares and those that are wanted.
+type imbalance struct {
+	since       time.Time // zero while there is none
+	wanted      []Node
+	wantedSince time.Time
+}
+
+// due says whether the shares should now be evened out over wanted, or ended if that is empty.
+func (b *imbalance) due(now time.Time, current shares, wanted []Node) bool {
+	if current.compare(current.even(wanted)) == 0 {
+		*b = imbalance{}
+		return false
+	}
+	if b.since.IsZero() || !slices.Equal(wanted, b.wanted) {
+		b.wanted = wanted
+		b.wantedSince = now
+	}
+	if b.since.IsZero() {
+		b.since = now
+	}
+	if len(current) == 0 || len(wanted) == 0 {
+		return now.Sub(b.wantedSince) >= settleAfter
+	}
+	return now.Sub(b.since) >= evenAfter
+}
+
+// tendShares has the master replace the nodes that no longer serve, and even out the shares.
+func (s *Service) tendShares(ctx context.Context) {
+	own := s.message()
+	if own.Master.ID != s.cfg.Self.ID || !own.Serves || !own.Spreads && len(own.Shares) == 0 {
+		s.imbalance = imbalance{}
+		return
+	}
+	lost, sure := s.findLost(ctx, own.Shares.nodes())
+	voters, wanted := s.candidates(lost)
+	switch {
+	case !sure:
+	case len(lost) > 0:
+		s.amend(ctx, own, own.Shares.without(lost, voters))
+	case s.imbalance.due(time.Now(), own.Shares, wanted):
+		s.imbalance = imbalance{}
+		s.amend(ctx, own, own.Shares.even(wanted))
+	}
+}
+
+// amend replaces the shares, unless the register has changed since this node said own.
+func (s *Service) amend(ctx context.Context, own message, next shares) {
+	if s.message().Master == own.Master {
+		s.adopt(Master{own.Master.Node, own.Master.Epoch + 1}, next)
+		s.exchange(ctx, s.cfg.Others())
+	}
+}
+
+// findLost returns those of nodes that no node hears to serve. sure is false if too few
+// have answered, as when this node is being cut off.
+func (s *Service) findLost(ctx context.Context, nodes []Node) (lost []Node, sure bool) {
+	heard := func(n Node) bool { return n == s.cfg.Self || s.servedWithin(n, vouchFor) }
+	suspects := slices.DeleteFunc(nodes, heard)
+	if len(suspects) == 0 {
+		return nil, true
+	}
+	others := s.cfg.Others()
+	asked := slices.Clone(others)
+	for _, n := range suspects {
+		if !slices.ContainsFunc(others, func(other Node) bool { return other.ID == n.ID }) {
+			asked = append(asked, n)
+		}
+	}
+	inquiry := s.message()
+	inquiry.Suspects = suspects
+	answers := s.send(ctx, asked, inquiry)
+	var serving []Node
+	for _, m := range answers {
+		serving = append(serving, m.Heard...)
+	}
+	for _, n := range serving {
+		s.sight(sighting{node: n, serves: true, spreads: true})
+	}
+	lost = slices.DeleteFunc(slices.Clone(suspects), func(n Node) bool { return slices.Contains(serving, n) })
+	// With this node the answers are a majority, or nobody is missing whom it still expects.
+	sure = 2*(len(answers)+1) > len(asked)+1 || len(answers) >= len(others)
+	return lost, sure && s.cfg.Serves()
+}
+
+// witness calls the nodes that the master misses, and returns those that serve.
+func (s *Service) witness(ctx context.Context, suspects []Node) (serving []Node) {
+	if slices.Contains(suspects, s.cfg.Self) && s.cfg.Serves() {
+		serving = append(serving, s.cfg.Self)
+	}
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+	defer cancel()
+	others := slices.DeleteFunc(slices.Clone(suspects), func(n Node) bool { return n.ID == s.cfg.Self.ID })
+	for _, m := range s.exchange(ctx, others) {
+		if m.Serves {
+			serving = append(serving, m.From)
+		}
+	}
+	return serving
+}
+
+// candidates returns the voters that serve, apart from lost, by name. They are
+// also wanted to have shares, unless a node that serves is against spreading.
+func (s *Service) candidates(lost []Node) (voters, wanted []Node) {
+	s.sight(s.message().sighting())
+	spread := true
+	for _, seen := range s.recentSightings() {
+		if !seen.serves || slices.Contains(lost, seen.node) {
+			continue
+		}
+		spread = spread && seen.spreads
+		if s.cfg.Votes(seen.node.ID) {
+			voters = append(voters, seen.node)
+		}
+	}
+	slices.SortFunc(voters, compareNodes)
+	if !spread {
+		return voters, nil
+	}
+	return voters, voters
+}
+
+// sharesAfter returns the shares that go with the successor of own's master, so that no
+// client is switched twice.
+func (s *Service) sharesAfter(own message) shares {
+	lost := []Node{own.Master.Node}
+	voters, wanted := s.candidates(lost)
+	switch {
+	case own.Master.Epoch == 0:
+		return own.Shares.even(wanted)
+	case len(own.Shares) == 0:
+		return nil
+	}
+	return own.Shares.without(lost, voters)
+}
+
+func (m message) sighting() sighting {
+	return sighting{node: m.From, serves: m.Serves, spreads: m.Spreads}
+}
+
+func (s *Service) sight(seen sighting) {
+	seen.at = time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sightings[seen.node.ID] = seen
+}
+
+func (s *Service) servedWithin(n Node, d time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen := s.sightings[n.ID]
+	return seen.node == n && seen.serves && time.Since(seen.at) < d
+}
+
+// recentSightings returns those of the nodes that are not missed, and forgets the others.
+func (s *Service) recentSightings() (recent []sighting) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, seen := range s.sightings {
+		if time.Since(seen.at) < downAfter {
+			recent = append(recent, seen)
+		} else {
+			delete(s.sightings, id)
+		}
+	}
+	return recent
+}
