@@ -46,7 +46,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
 
 	// The versions, flags and framing of encodings.
-	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints)$`},
+	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies)$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
 	{"databases", "group/internal/databases", `\.(format|formatV5|dbBits|hashBits)$`},
 	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
@@ -63,7 +63,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"raftnet", "internal/consensus/raftnet", `\.rpcVersion$`},
 	{"rpc", "node/peers/internal/rpc", `\.callVersion$`},
 	{"settings", "internal/settings", `\.commandVersion$`},
-	{"shard", "internal/shard", `\.(configVersion|Slots)$`},
+	{"shard", "internal/shard", `\.(configVersion|configWithFamilies|Slots)$`},
 	{"snapshot", "internal/consensus/snapshot", `Version$`},
 	{"sstable", "store/internal/sstable", `\.storedSumSlot$`},
 	{"store", "store", `Version$|\.(ownRows|streamMagic|frame(Meta|Rows|End))$`},

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 const (
@@ -101,6 +102,9 @@ func (d *duties) record(ctx context.Context) bool {
 		voters = append(voters, shard.NodeOf(s.ID))
 	}
 	err := d.r.cfg.Forming(voters)
+	if d.r.cfg.Version() >= version.V5 { // Forming has settled it
+		c.Families = d.r.cfg.Setup.Families
+	}
 	if err == nil {
 		_, err = d.r.propose(ctx, placement.CreateCluster{Cluster: c, Nodes: nodes})
 	}

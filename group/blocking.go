@@ -14,7 +14,7 @@ func (g *Group) Available(c condition.Condition) (elements int, ask shard.GID, e
 		return 0, 0, err
 	}
 	defer v.Close()
-	s := shard.Of([]byte(c.Key.Name), p.View.Shards())
+	s := p.View.Config().Map().Of([]byte(c.Key.Name))
 	if p.View.Accepts(s) != machine.OK {
 		return 0, p.View.Ask(s), nil
 	}

@@ -160,9 +160,10 @@ func (g *Group) submit(ctx context.Context, batches []machine.EncodedBatch) ([]m
 // logBatches is the proposal.LogFunc of the group.
 func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply, error) {
 	raw, shards, bytes := make([][]byte, len(batches)), make([]shard.ID, 0, len(batches)), 0
-	intents := g.published.Load().View.Transactions()
+	view := g.published.Load().View
+	intents, keys := view.Transactions(), view.Config().Map()
 	for i, b := range batches {
-		raw[i], shards, bytes = b.Data, g.appendShards(shards, b), bytes+storedBytes(intents, b)
+		raw[i], shards, bytes = b.Data, appendShards(shards, keys, b), bytes+storedBytes(intents, b)
 	}
 	defer g.counts.Mark(shards) // whether or not anybody still waits
 	g.pace(g.ctx, bytes)

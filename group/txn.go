@@ -209,14 +209,14 @@ func (g *Group) jumpsQueue(encoded machine.EncodedBatch) bool {
 }
 
 // appendShards appends the shards that a batch may write to.
-func (g *Group) appendShards(shards []shard.ID, b machine.EncodedBatch) []shard.ID {
+func appendShards(shards []shard.ID, keys shard.Map, b machine.EncodedBatch) []shard.ID {
 	if b.Step != nil && b.Step.Kind == txn.Commit {
 		for i := range b.Step.Ops {
-			shards = append(shards, b.Step.Ops[i].Shard(len(g.cfg.Machine.Base.Owners)))
+			shards = append(shards, b.Step.Ops[i].Shard(keys))
 		}
 	}
 	for _, key := range b.WideKeys {
-		shards = append(shards, shard.Of(key, len(g.cfg.Machine.Base.Owners)))
+		shards = append(shards, keys.Of(key))
 	}
 	return append(shards, b.Shard)
 }
@@ -226,7 +226,7 @@ func (g *Group) appendShards(shards []shard.ID, b machine.EncodedBatch) []shard.
 func (g *Group) throttled(view *machine.View, b machine.EncodedBatch) bool {
 	holds := func(s shard.ID) bool { return g.backlogs.Holds(s, view.Journal(s)) }
 	if b.Step == nil {
-		return holds(b.Shard) || slices.ContainsFunc(b.WideKeys, func(key []byte) bool { return holds(shard.Of(key, view.Shards())) })
+		return holds(b.Shard) || slices.ContainsFunc(b.WideKeys, func(key []byte) bool { return holds(view.Config().Map().Of(key)) })
 	}
-	return b.Step.Validates() && slices.ContainsFunc(g.appendShards(nil, b), holds)
+	return b.Step.Validates() && slices.ContainsFunc(appendShards(nil, view.Config().Map(), b), holds)
 }

@@ -19,7 +19,8 @@ const (
 	// interrupted while it passes tombstones.
 	searchShare = 8
 
-	// postponedExpiry is how long, in ms, a Tick leaves an expired key that it finds locked.
+	// postponedExpiry is how long, in ms, a Tick leaves an expired key that it finds locked. It is
+	// lockedRecheck of package machine, which is part of the log's format and so never changes.
 	postponedExpiry = 1000
 )
 

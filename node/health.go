@@ -149,7 +149,20 @@ func (n *Node) differs() string {
 // warnings tells what this node finds doubtful about itself, one line each.
 func (n *Node) warnings() []string {
 	return slices.Concat(n.steady.Warnings(n.cfg.Name), n.slowDisk.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name),
-		n.renewal.Warnings(n.cfg.Name), n.nameWarnings())
+		n.renewal.Warnings(n.cfg.Name), n.nameWarnings(), n.familyWarnings())
+}
+
+// familyWarnings tells of a file whose key families are not those that the cluster formed with.
+func (n *Node) familyWarnings() []string {
+	if n.cfg.KeyFamilies == nil || !n.started.Load() {
+		return nil
+	}
+	config := n.peers.Table().Config
+	if config.Num == 0 || config.Families.Equal(n.cfg.Families()) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s ignores the cluster.key_families of its file, since the cluster formed with %q: "+
+		"remove the key, or restore a backup into a new cluster", n.cfg.Name, config.Families.Lists())}
 }
 
 // nameWarnings tells of peers that this node reaches only at the addresses that last worked.

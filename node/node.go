@@ -13,6 +13,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/base/fairshare"
 	"shardkv/internal/base/sockets"
+	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/membership"
@@ -302,8 +303,8 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.trans, Peers: n.livePeers, Notifications: n.notify,
 		Keyspace: n.keyspace, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
 		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
-		Joined: n.knowsVersion,
-		TLS:    security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
+		Joined: n.knowsVersion, Families: func() *shard.Families { return n.peers.Config().Families },
+		TLS: security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
 	})
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
 }

@@ -117,8 +117,8 @@ func needRestart(running, next config.Config) (keys []string) {
 	fixed := func(c config.Config) map[string]any {
 		return map[string]any{
 			"name": c.Name, "zone": c.Zone, "weight": c.Weight, "data_dir": c.DataDir, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,
-			"client.sentinel_names": c.SentinelNames,
-			"[cluster]":             c.Cluster, "[roles]": c.Roles, "[listen]": c.Listen, "[advertise]": c.Advertise, "[groups]": c.Groups,
+			"client.sentinel_names": c.SentinelNames, "cluster.key_families": c.KeyFamilies,
+			"[cluster]": c.Cluster, "[roles]": c.Roles, "[listen]": c.Listen, "[advertise]": c.Advertise, "[groups]": c.Groups,
 			"[client]": c.Client, "[http]": c.HTTP, "[storage]": c.Storage, "[migration]": c.Migration, "[memory]": c.Memory,
 		}
 	}

@@ -76,6 +76,7 @@ func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Re
 		Node: n.dir.Node(), ID: id, Dir: dir.Path, World: ctrlerWorld{n}, Order: n.peers.Repair,
 		Setup: placement.Cluster{
 			Name: k.Name, Shards: k.Shards, Placement: k.Placement, CtrlerReplicas: k.CtrlerReplicas, GroupReplicas: k.GroupReplicas,
+			Families: n.cfg.Families(),
 		},
 		Streams: n.trans.Raft(0, dir.ID().StreamEpoch(), id), Force: force, Terms: n.terms(0), Log: n.logOf(0),
 		Version: n.trans.Version, Forming: n.upgrade.Bootstrap,

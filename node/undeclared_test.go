@@ -85,6 +85,8 @@ func TestUndeclaredKeys(t *testing.T) {
 			{"counter", `for i = 0, n - 1 do read('k' .. i) end`, keys, 50, 0},
 			{"list", `for _, id in ipairs(redis.call('LRANGE', 'ids', 0, -1)) do read('k' .. id) end`, keys, 50, 0},
 			{"arguments", `for i = #ARGV, 1, -1 do read('k' .. ARGV[i]) end`, keys, 50, 0},
+			{"MessagePack", `for _, id in ipairs(cmsgpack.unpack(ARGV[1])) do read('k' .. id) end`, keys, 50, 0},
+			{"JSON", `for _, job in ipairs(cjson.decode(ARGV[1]).jobs) do read('k' .. job.id) end`, keys, 50, 0},
 			{"KEYS", `for _, k in ipairs(redis.call('KEYS', 'k*')) do read(k) end`, keys, 50, 0},
 			{"unpredictable", `for i = 1, n do redis.call('GET', redis.sha1hex(i)) end read('k1') read('k' .. n * 4 / 5)`, 2, 140, 2},
 		} {
@@ -101,8 +103,14 @@ func TestUndeclaredKeys(t *testing.T) {
 				local function read(key) sum = sum + redis.call('GET', key) end
 				%s redis.call(%s) return sum`, keys, c.loop, last)
 				var args []any
-				if c.name == "arguments" {
+				switch c.name {
+				case "arguments":
 					args = ids
+				case "MessagePack":
+					args = []any{client.Eval(t.Context(), "return cmsgpack.pack(ARGV)", nil, ids...).Val()}
+				case "JSON":
+					const records = "local t = {} for i, id in ipairs(ARGV) do t[i] = {id = id} end return cjson.encode({jobs = t})"
+					args = []any{client.Eval(t.Context(), records, nil, ids...).Val()}
 				}
 				p.remote.Store(0)
 				p.catchUps.Store(0)

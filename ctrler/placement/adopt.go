@@ -62,6 +62,10 @@ func (s *State) adoptConfig(tx Tx, c shard.Config) (*State, *Refusal) {
 		return nil, refuse("config %d cannot follow config %d of this replica: recover from another one", c.Num, s.newest.Num)
 	}
 	next := s.edit()
+	if !c.Families.Equal(s.cluster.Families) { // the record was made again, from a file; the keys lie as the config says
+		next.cluster.Families = c.Families
+		tx.Put([]byte{rowCluster}, next.cluster.Append(nil))
+	}
 	for next.newest.Num+1 < c.Num {
 		same := next.newest // An empty delta keeps the chain of deltas whole.
 		same.Num++

@@ -9,7 +9,10 @@ import (
 	"shardkv/internal/wire"
 )
 
-const clusterVersion = 1
+const (
+	clusterVersion  = 1
+	familiesVersion = 2 // since cluster version 5
+)
 
 // The two placements.
 const (
@@ -25,11 +28,16 @@ type Cluster struct {
 	Placement      string // Balanced or Ring
 	CtrlerReplicas int    // voters of the ctrler
 	GroupReplicas  int    // voters of each group
+	Families       *shard.Families
 }
 
 // Append appends the encoding that ReadCluster reads.
 func (c Cluster) Append(b []byte) []byte {
-	b = append(b, clusterVersion)
+	if c.Families == nil {
+		b = append(b, clusterVersion)
+	} else {
+		b = c.Families.Append(append(b, familiesVersion))
+	}
 	b = wire.AppendString(b, c.ID)
 	b = wire.AppendString(b, c.Name)
 	b = binary.AppendUvarint(b, uint64(c.Shards))
@@ -40,9 +48,13 @@ func (c Cluster) Append(b []byte) []byte {
 
 // ReadCluster reads what Append wrote; Validate judges it.
 func ReadCluster(r *wire.Reader) Cluster {
-	r.Version(clusterVersion, "cluster record")
+	var families *shard.Families
+	if r.VersionUpTo(familiesVersion, "cluster record") == familiesVersion {
+		families = shard.ReadFamilies(r)
+	}
 	return Cluster{
-		ID: r.String(), Name: r.String(), Shards: r.Int(math.MaxInt32), Placement: r.String(),
+		Families: families,
+		ID:       r.String(), Name: r.String(), Shards: r.Int(math.MaxInt32), Placement: r.String(),
 		CtrlerReplicas: r.Int(math.MaxInt32), GroupReplicas: r.Int(math.MaxInt32),
 	}
 }

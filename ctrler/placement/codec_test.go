@@ -10,7 +10,7 @@ import (
 )
 
 var commands = []Command{
-	CreateCluster{Cluster{"c1", "test", 256, Ring, 3, 5}, []Node{{"n1", "host-a"}}},
+	CreateCluster{Cluster{"c1", "test", 256, Ring, 3, 5, nil}, []Node{{"n1", "host-a"}}},
 	Introduce{[]Node{{"n1", "host-a"}, {"n2", ""}}},
 	CreateGroup{7, 2, []string{"s1", "s2"}, []Node{{"n1", "host-a"}}, []Report{{1, 1, 9, []shard.GID{2, 3}}}},
 	Join{RequestID{1}, 4, true, []Assent{{7, 2, 9, []string{"host-a"}}, {8, 1, 0, nil}}},

@@ -121,8 +121,12 @@ func record(tx Tx, from, to shard.Config, request RequestID) {
 }
 
 // rebuild makes config num from the last full row and the deltas after it.
-func rebuild(r Reader, shards int, num uint64) (shard.Config, error) {
+func rebuild(r Reader, cluster Cluster, num uint64) (shard.Config, error) {
+	shards := cluster.Shards
 	c := shard.Empty(shards)
+	if num > 0 {
+		c.Families = cluster.Families
+	}
 	if full := num - num%FullEvery; full > 0 {
 		row, ok := r.Get(numRow(rowFull, full))
 		if !ok {

@@ -87,6 +87,7 @@ func requestOf(c Command) RequestID {
 // commit makes to the newest config of s, a state that is being edited, and notes which
 // groups have yet to pull shards from which others.
 func (s *State) commit(tx Tx, to shard.Config, request RequestID) {
+	to.Families = s.cluster.Families
 	record(tx, s.newest, to, request)
 	owes := map[pull]bool{}
 	for i, gid := range to.Owners {

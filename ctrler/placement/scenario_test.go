@@ -45,7 +45,7 @@ func scenario(t *testing.T, r *replica, d *datadriven.TestData) string {
 	var num uint64
 	switch d.Cmd {
 	case "create-cluster":
-		c := Cluster{"c1", "test", 8, Balanced, 3, 3}
+		c := Cluster{"c1", "test", 8, Balanced, 3, 3, nil}
 		d.MaybeScanArgs(t, "id", &c.ID)
 		if d.MaybeScanArgs(t, "shards", &shards) {
 			c.Shards = shards

@@ -103,7 +103,7 @@ func (s *State) loadCluster(r Reader, row []byte) error {
 			return fmt.Errorf("reading the number of the newest config: %w", err)
 		}
 	}
-	newest, err := rebuild(r, s.cluster.Shards, num)
+	newest, err := rebuild(r, s.cluster, num)
 	s.newest = newest
 	return err
 }
@@ -150,7 +150,7 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 	if _, lost := r.Get(numRow(rowGap, num)); lost {
 		return shard.Config{}, fmt.Errorf("%w: config %d was lost with the ctrler's majority", ErrNoConfig, num)
 	}
-	return rebuild(r, s.cluster.Shards, num)
+	return rebuild(r, s.cluster, num)
 }
 
 // edit returns a copy of s whose maps may be changed.

@@ -41,7 +41,7 @@ type replica struct {
 
 func newReplica(t testing.TB, shards int, placement string) *replica {
 	r := &replica{rows{}, New()}
-	reply := r.step(t, CreateCluster{Cluster: Cluster{"c1", "test", shards, placement, 3, 3}})
+	reply := r.step(t, CreateCluster{Cluster: Cluster{"c1", "test", shards, placement, 3, 3, nil}})
 	if reply.Refused != nil {
 		t.Fatalf("founding: %v", reply.Refused)
 	}

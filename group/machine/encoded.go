@@ -77,7 +77,7 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 		b.Data, b.Shard, b.Commands = data[start:len(data)-r.Len()], head.Shard, commands
 		if head.Step != nil {
 			b.Step, b.Commands, b.Weight, b.Version = head.Step, 1, len(b.Data), version.V2
-			if head.Step.Link == txn.Hold {
+			if head.Step.Link == txn.Hold || head.Step.Kind == txn.Recall || len(head.Step.Receipts) > 0 {
 				b.Version = version.V5
 			} else if head.Step.Link != txn.Unlinked {
 				b.Version = version.V4

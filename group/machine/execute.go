@@ -3,6 +3,7 @@ package machine
 import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/migrate"
 )
@@ -35,7 +36,9 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 		m.recordRefusal(tx, b, code)
 		return BatchReply{Code: code, Ask: m.Publish().Ask(b.Shard)}
 	}
-	if b.Step != nil && !b.Step.Validates() {
+	if b.Step != nil && b.Step.Kind == txn.Recall {
+		return m.recall(tx, b)
+	} else if b.Step != nil && !b.Step.Validates() {
 		return m.finish(tx, b)
 	} else if b.Step != nil && b.Stamp < m.clock-shard.LaneTTL {
 		return BatchReply{Code: Expired} // its lane may have expired, and been fenced anew by a late Decide
@@ -56,7 +59,11 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 		return BatchReply{Code: Expired}
 	}
 	if b.Step != nil {
-		return m.recordVerdict(tx, b, rec, m.prepareOrCommit(tx, b.Step))
+		reply := m.recordVerdict(tx, b, rec, m.prepareOrCommit(tx, b.Step))
+		if txn.Verdict(reply.Replies[0].Int) == txn.OK {
+			m.storeReceipts(tx, b.Step) // only now, since a new lane makes rec invalid
+		}
+		return reply
 	}
 	executed := !m.meetsLock(b)
 	if executed && b.Wide {
@@ -80,9 +87,8 @@ func (m *Machine) accepts(b *Batch) Code {
 	if int(b.Shard) >= len(m.state.Shards) {
 		return Misrouted
 	}
-	shards := len(m.state.Shards)
 	for _, c := range b.Commands {
-		if !b.Wide && !within(c, b.Shard, shards) {
+		if !b.Wide && (m.state.Config.Num > 0 || m.version < version.V5) && !within(c, b.Shard, m.state.Config.Map()) {
 			return Misrouted
 		}
 	}
@@ -95,9 +101,9 @@ func (m *Machine) accepts(b *Batch) Code {
 	return codeOf(m.state.Shards[b.Shard].Status, m.mutant)
 }
 
-func within(c kv.Command, s shard.ID, shards int) bool {
+func within(c kv.Command, s shard.ID, keys shard.Map) bool {
 	for _, key := range c.Keys() {
-		if shard.Of(key, shards) != s {
+		if keys.Of(key) != s {
 			return false
 		}
 	}

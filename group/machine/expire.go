@@ -83,6 +83,7 @@ func (m *Machine) dueAt(s shard.ID, when int64) {
 	}
 	if m.state.Shards[s].Status.Serves() && (m.next == 0 || when < m.next) {
 		m.next = when
+		m.view = nil
 	}
 }
 

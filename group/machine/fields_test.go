@@ -104,7 +104,7 @@ func TestEventsOfExpiredFields(t *testing.T) {
 // fieldCluster is the txn.Cluster of a fieldShard. Its leader's clock is ahead of the log.
 type fieldCluster struct{ fieldShard }
 
-func (fieldCluster) Shards() int              { return 1 }
+func (fieldCluster) Keys() shard.Map          { return shard.Map{Shards: 1} }
 func (fieldCluster) Version() version.Cluster { return version.V4 }
 func (fieldCluster) Group(shard.ID) shard.GID { return 1 }
 

@@ -45,13 +45,13 @@ func newSkewedCluster(t *testing.T) *skewedCluster {
 	return c
 }
 
-func (*skewedCluster) Shards() int                { return 2 }
+func (*skewedCluster) Keys() shard.Map            { return shard.Map{Shards: 2} }
 func (c *skewedCluster) Version() version.Cluster { return c.version }
 func (*skewedCluster) Group(s shard.ID) shard.GID { return shard.GID(s + 1) }
 
 func (c *skewedCluster) Query(queries []txn.Query) (answers []txn.Answer, err error) {
 	for _, q := range queries {
-		g := c.groups[q.Ops[0].Shard(2)]
+		g := c.groups[q.Ops[0].Shard(shard.Map{Shards: 2})]
 		a := g.machine.Publish().Query(g.rows, &q, 0)
 		a.Wall = c.clocks[0]
 		answers = append(answers, a)

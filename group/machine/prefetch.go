@@ -36,7 +36,7 @@ func (v *View) Prefetch(r prefetchReader, db uint8, key []byte) {
 
 // servedRow returns the shard and row of a key. The row is nil if the shard is not served here.
 func (v *View) servedRow(db uint8, key []byte) (shard.ID, []byte) {
-	s := shard.Of(key, v.Shards())
+	s := v.config.Map().Of(key)
 	if v.Accepts(s) != OK {
 		return s, nil
 	}

@@ -28,7 +28,7 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			break
 		}
 		op := &q.Ops[i]
-		s := op.Shard(len(v.shards))
+		s := op.Shard(v.config.Map())
 		code := v.Accepts(s)
 		if code == OK && v.version < version.V2 {
 			code = Unsupported
@@ -84,7 +84,10 @@ func (v *View) lookUp(stored *countedRows, q *txn.Query, op *txn.Op, at int64) (
 		switch held := &rec.Ops[i]; {
 		case !held.Exclusive() && !q.Exclusive && !expired:
 			return stored, state, nil
-		case !q.ReadsThrough(rec), v.txns.HeldSince(op.Key, v.clock) < v.clock: // see hides
+		case !q.ReadsThrough(rec):
+			return stored, state, rec
+		case v.txns.HeldSince(op.Key, v.clock) < v.clock:
+			// The query could find the key expired, and a walk would show it again until the hold ends.
 			return stored, state, rec
 		case held.Exclusive():
 			keys := kv.NewOverlay(stored)

@@ -21,6 +21,8 @@ func (p BatchReply) StepOutcome(inDoubt bool) (final bool, err error) {
 	switch {
 	case p.Code == OK && len(p.Replies) == 1 && p.Replies[0].Kind == kv.Int:
 		return true, txn.Verdict(p.Replies[0].Int).Err()
+	case p.Code == OK && len(p.Replies) == 1 && p.Replies[0].Kind == kv.Bulk:
+		return true, &txn.Recalled{Reply: p.Replies[0].Data}
 	case p.Code == OK && len(p.Replies) == 1 && p.Replies[0].Kind == kv.Error && !inDoubt:
 		return true, txn.Refusal(p.Replies[0].Data)
 	case p.Code != OK && p.Code != Locked && p.Code != Expired && p.Code != Fenced:
@@ -55,7 +57,7 @@ func (m *Machine) prepareOrCommit(tx Tx, s *txn.Step) txn.Verdict {
 	m.applyOps(tx, &txn.Record{Step: *s, Time: m.clock})
 	if len(s.Participants) > 0 {
 		decision := *s
-		decision.Ops = nil
+		decision.Ops, decision.Receipts = nil, nil
 		m.putRecord(tx, &decision, 0)
 	}
 	return txn.OK
@@ -86,12 +88,15 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	if unknown(step.Home) || slices.ContainsFunc(step.Participants, unknown) || m.txns.LeavesGap(step) {
 		return txn.Conflict
 	}
+	if !m.receiptsFit(step) {
+		return txn.Stuck // unlike a conflict, it would happen again
+	}
 	if m.yieldsToFlush(step) {
 		return txn.Busy
 	}
 	for i := range step.Ops {
 		op := &step.Ops[i]
-		s := op.Shard(shards)
+		s := op.Shard(m.state.Config.Map())
 		if !m.state.Shards[s].Status.Serves() || step.Kind == txn.Prepare && s != step.Shard {
 			return txn.Conflict
 		}
@@ -118,7 +123,7 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 func (m *Machine) applyOps(tx Tx, rec *txn.Record) {
 	for i := range rec.Ops {
 		op := &rec.Ops[i]
-		s := op.Shard(len(m.state.Shards))
+		s := op.Shard(m.state.Config.Map())
 		if op.Write != nil {
 			w := *op.Write
 			if m.txns.LockedByOtherPart(&rec.Step, op.Key) {

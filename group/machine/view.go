@@ -123,6 +123,9 @@ func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups
 	if code := v.Accepts(s); code != OK {
 		return code, kv.Reply{}
 	}
+	if c.Splittable() && !within(c, s, v.config.Map()) {
+		return v.readAcross(r, c, total)
+	}
 	if v.readMeetsLock(r, s, c) {
 		return Locked, kv.Reply{}
 	}

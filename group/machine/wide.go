@@ -47,7 +47,7 @@ func (m *Machine) runWide(tx Tx, b *Batch, replies []kv.Reply, res *Result) bool
 	return true
 }
 
-func (m *Machine) shardOf(key []byte) shard.ID { return shard.Of(key, len(m.state.Shards)) }
+func (m *Machine) shardOf(key []byte) shard.ID { return m.state.Config.Map().Of(key) }
 
 // locate notes the keys of the commands, and says whether the group serves them all.
 func (st *staging) locate(cmds []kv.Command) bool {

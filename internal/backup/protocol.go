@@ -27,8 +27,9 @@ const (
 
 // CutRequest asks for a cut.
 type CutRequest struct {
-	Partial bool `json:"partial"`           // leave out what groups that are down hold
-	Lasting bool `json:"lasting,omitempty"` // ignored before cluster version 4
+	Partial  bool `json:"partial"`            // leave out what groups that are down hold
+	Lasting  bool `json:"lasting,omitempty"`  // ignored before cluster version 4
+	Families bool `json:"families,omitempty"` // the client knows key families, without which no cut of a cluster that has some is Lasting
 }
 
 // Cut is the cluster at one instant, in pinned views.
@@ -44,6 +45,8 @@ type Cut struct {
 	// Release 0.3 leaves these out.
 	Cluster string   `json:"cluster,omitempty"` // its id
 	Nodes   []string `json:"nodes,omitempty"`   // the HTTP addresses of the nodes that answer
+
+	Families *shard.Families `json:"key_families,omitempty"`
 
 	// Lasting says that every replica has a pin, which holds no memory. The cut can be the parent of a later one.
 	Lasting bool `json:"lasting,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
@@ -67,7 +68,7 @@ func TestAllocations(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.Shard(256)
+			c.Shard(shard.Map{Shards: 256})
 			Exec(w, c, 1000)
 		})
 		if got > test.most {

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 )
 
@@ -48,7 +49,7 @@ func total(t *testing.T, c Command) {
 	}
 	c.Alone()
 	c.Keys()
-	for _, p := range c.Split(64) {
+	for _, p := range c.Split(shard.Map{Shards: 64}) {
 		if len(p.Command.Args) == 0 || len(p.Index) != len(p.Command.Keys()) {
 			t.Fatalf("%s: part of %d keys at %v", c.Name(), len(p.Command.Keys()), p.Index)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 )
 
@@ -161,7 +162,7 @@ func TestSplitAndMerge(t *testing.T) {
 				if c, err = Parse(fields(t, d.Input)); err != nil {
 					return err.Error()
 				}
-				parts = c.Split(shards)
+				parts = c.Split(shard.Map{Shards: shards})
 				for _, p := range parts {
 					fmt.Fprintf(&out, "shard %d: %s %q at %v\n", p.Shard, p.Command.Name(), p.Command.Args, p.Index)
 				}

@@ -15,14 +15,14 @@ const textPartly = "TIMEOUT partly done: some keys were not reached in time"
 
 // Shard returns the one shard that holds every key of c; ok is false if there
 // are several. It allocates nothing, so it is asked before Split.
-func (c Command) Shard(shards int) (id shard.ID, ok bool) {
+func (c Command) Shard(m shard.Map) (id shard.ID, ok bool) {
 	keys, step := c.keyArgs()
 	if len(keys) == 0 {
 		return 0, true
 	}
-	id = shard.Of(keys[0], shards)
+	id = m.Of(keys[0])
 	for i := step; i < len(keys); i += step {
-		if shard.Of(keys[i], shards) != id {
+		if m.Of(keys[i]) != id {
 			return 0, false
 		}
 	}
@@ -32,8 +32,8 @@ func (c Command) Shard(shards int) (id shard.ID, ok bool) {
 // Split cuts a command by the shards of its keys; parts stand in the order of
 // their first key. Commands of one key are one part. Several parts may be
 // executed and merged only if the command is Splittable.
-func (c Command) Split(shards int) []Part {
-	if id, one := c.Shard(shards); one {
+func (c Command) Split(m shard.Map) []Part {
+	if id, one := c.Shard(m); one {
 		index := make([]int, len(c.Keys()))
 		for i := range index {
 			index[i] = i
@@ -44,7 +44,7 @@ func (c Command) Split(shards int) []Part {
 	keys, step := c.keyArgs()
 	at := make(map[shard.ID]int)
 	for i := 0; i < len(keys); i += step {
-		id := shard.Of(keys[i], shards)
+		id := m.Of(keys[i])
 		n, known := at[id]
 		if !known {
 			n = len(parts)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 )
 
@@ -48,7 +49,7 @@ func TestNoArgumentsBreakAHandler(t *testing.T) {
 
 func checkEffects(t *testing.T, o *Overlay, c Command) {
 	c.Timeout()
-	c.Split(4)
+	c.Split(shard.Map{Shards: 4})
 	reply := runCommand(t, o, c)
 	for _, w := range o.Writes() {
 		if reply.Kind == Error || !c.IsWrite() || !slices.Contains(c.AllKeys(), Key{w.DB, string(w.Key)}) {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"shardkv/internal/shard"
 )
 
 // twin is a second, slow and simple-minded keeper of strings. It knows only the
@@ -291,7 +293,7 @@ func TestTwin(t *testing.T) {
 			if want := twin.do(f); reply.String() != want {
 				t.Fatalf("%q: %s, the twin says %s", f, reply, want)
 			}
-			parts := c.Split(16)
+			parts := c.Split(shard.Map{Shards: 16})
 			var replies []Reply
 			for _, p := range parts {
 				reply, writes := Exec(split, p.Command, twin.now)

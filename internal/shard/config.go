@@ -8,14 +8,22 @@ import (
 	"shardkv/internal/wire"
 )
 
-const configVersion = 1
+const (
+	configVersion      = 1
+	configWithFamilies = 2 // since cluster version 5
+)
 
 // Config says which group owns each shard. Config 0 owns nothing.
 type Config struct {
 	Num    uint64
 	Owners []GID         // by shard; 0 = no owner
 	Groups map[GID]Group // the members; every owner is one of them
+
+	Families *Families // the same in all configs of a cluster but 0
 }
+
+// Map returns where keys lie.
+func (c Config) Map() Map { return Map{len(c.Owners), c.Families} }
 
 // Group is what a Config knows of one of its groups.
 type Group struct {
@@ -34,7 +42,7 @@ func (c Config) Clone() Config {
 	for gid, g := range c.Groups {
 		groups[gid] = Group{g.Epoch, slices.Clone(g.Members)}
 	}
-	return Config{c.Num, slices.Clone(c.Owners), groups}
+	return Config{c.Num, slices.Clone(c.Owners), groups, c.Families}
 }
 
 // GIDs returns the members in ascending order.
@@ -56,7 +64,11 @@ func (c Config) Counts() map[GID]int {
 
 // Append appends the encoding of c; equal configs have equal encodings.
 func (c Config) Append(b []byte) []byte {
-	b = append(b, configVersion)
+	if c.Families == nil {
+		b = append(b, configVersion)
+	} else {
+		b = c.Families.Append(append(b, configWithFamilies))
+	}
 	b = binary.AppendUvarint(b, c.Num)
 	b = binary.AppendUvarint(b, uint64(len(c.Owners)))
 	for i := 0; i < len(c.Owners); { // runs of equal owners
@@ -77,8 +89,11 @@ func (c Config) Append(b []byte) []byte {
 
 // ReadConfig reads what Append wrote.
 func ReadConfig(r *wire.Reader) Config {
-	r.Version(configVersion, "config")
-	c := Config{Num: r.Uvarint(), Groups: map[GID]Group{}}
+	c := Config{Groups: map[GID]Group{}}
+	if r.VersionUpTo(configWithFamilies, "config") == configWithFamilies {
+		c.Families = ReadFamilies(r)
+	}
+	c.Num = r.Uvarint()
 	shards := r.Uvarint()
 	if shards > MaxShards {
 		r.Fail("config of %d shards", shards)

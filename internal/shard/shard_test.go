@@ -74,7 +74,7 @@ func TestConfigRoundTrip(t *testing.T) {
 
 func FuzzReadConfig(f *testing.F) {
 	f.Add(Empty(4).Append(nil))
-	f.Add(Config{7, []GID{1, 1, 2}, map[GID]Group{1: {1, []string{"a"}}, 2: {3, nil}}}.Append(nil))
+	f.Add(Config{7, []GID{1, 1, 2}, map[GID]Group{1: {1, []string{"a"}}, 2: {3, nil}}, nil}.Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := wire.NewReader(b)
 		c := ReadConfig(r)

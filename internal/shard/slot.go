@@ -17,15 +17,23 @@ type GID uint32
 // Slot returns the hash slot of a key, 0 … 16383: CRC16/XMODEM of the key, or
 // of its first non-empty {tag}, modulo 16384 (Redis Cluster specification).
 func Slot(key []byte) uint16 {
-	if open := bytes.IndexByte(key, '{'); open >= 0 {
-		if n := bytes.IndexByte(key[open+1:], '}'); n > 0 {
-			key = key[open+1 : open+1+n]
-		}
+	if tag := hashTag(key); tag != nil {
+		key = tag
 	}
 	return crc16(key) % Slots
 }
 
-// Of returns the shard of a key in a cluster of that many shards.
+// hashTag returns the text between a key's first braces, or nil if there is none.
+func hashTag(key []byte) []byte {
+	if open := bytes.IndexByte(key, '{'); open >= 0 {
+		if n := bytes.IndexByte(key[open+1:], '}'); n > 0 {
+			return key[open+1 : open+1+n]
+		}
+	}
+	return nil
+}
+
+// Of returns the shard of a key in a cluster of that many shards and no Families; see Map.
 func Of(key []byte, shards int) ID { return OfSlot(Slot(key), shards) }
 
 // OfSlot returns the shard that a slot belongs to: slot × shards / 16384.

@@ -126,3 +126,6 @@ const KindSyncTime Kind = 197
 
 // KindStoredBytes asks for a replica's size on disk, from package rebalance. It needs cluster version 4.
 const KindStoredBytes Kind = 207
+
+// KindForward has a leader run scripts, from package execute. It needs cluster version 5.
+const KindForward Kind = 170

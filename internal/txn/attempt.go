@@ -12,7 +12,7 @@ import (
 
 // Cluster is how a coordinator reaches the groups. It sends the items of a list in parallel.
 type Cluster interface {
-	Shards() int
+	Keys() shard.Map
 	Version() version.Cluster
 	// Group returns the group that probably serves a shard.
 	Group(shard.ID) shard.GID
@@ -56,16 +56,16 @@ type Attempt struct {
 	tokens  uint64
 	seed    uint32
 
-	lease   lease
-	holds   holds
-	cleanup func(Cluster) error
+	receipts []Receipt
+	lease    lease
+	holds    holds
+	cleanup  func(Cluster) error
 }
 
 // Begin starts an attempt and reads keys ahead.
 func Begin(c Cluster, owner Owner, plan Plan, keys []kv.Key) *Attempt {
 	a := &Attempt{cluster: c, version: c.Version(), owner: owner, plan: plan, keys: make(map[kv.Key]*key, len(keys)), leaders: map[shard.GID]leaderState{}}
 	a.overlay, a.seed = kv.NewOverlay(remote{a}), uint32((owner.Origin+owner.Num)*0x9e3779b97f4a7c15>>32)
-	a.lease.manyKeys = len(keys) > queryKeys
 	a.load(keys, false)
 	a.beginWork()
 	return a

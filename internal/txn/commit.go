@@ -50,6 +50,9 @@ func (a *Attempt) Validate() error {
 
 // Commit makes the attempt take effect. No other attempt may use the lane of id meanwhile.
 func (a *Attempt) Commit(id ID) error {
+	if a.err != nil { // it was preempted while it waited for its turn
+		return a.err
+	}
 	a.lease.final = true
 	if a.work >= partWeight { // it may have waited for its turn
 		a.allowForWork()
@@ -61,10 +64,14 @@ func (a *Attempt) Commit(id ID) error {
 	if err := a.checkSize(sizeOf(opsOf(keys))); err != nil {
 		return err
 	}
+	home, err := a.receiptGroup(keys)
+	if err != nil {
+		return err
+	}
 	if a.needsParts(keys) {
 		return a.commitInParts(id, keys)
 	}
-	prepares, commit := a.steps(id, keys)
+	prepares, commit := a.steps(id, keys, home)
 	if len(prepares) == 0 {
 		return a.sendCommit(&commit)
 	}
@@ -103,9 +110,9 @@ func (a *Attempt) sendCommit(commit *Step) error {
 	if !errors.Is(err, ErrInDoubt) {
 		return err
 	}
-	d := &Doubt{id: commit.ID, home: commit.Shard, Shards: []shard.ID{commit.Shard}}
+	d := &Doubt{fence: Step{Kind: Decide, ID: commit.ID, Shard: commit.Shard}, Shards: []shard.ID{commit.Shard}}
 	for i := range commit.Ops {
-		d.Shards = append(d.Shards, commit.Ops[i].Shard(a.cluster.Shards()))
+		d.Shards = append(d.Shards, commit.Ops[i].Shard(a.cluster.Keys()))
 	}
 	slices.Sort(d.Shards)
 	d.Shards = slices.Compact(d.Shards)
@@ -115,8 +122,7 @@ func (a *Attempt) sendCommit(commit *Step) error {
 // Doubt is the ErrInDoubt of a Commit, which may yet reach its home.
 type Doubt struct {
 	Shards []shard.ID // those of the Commit itself; the participants' keys are locked
-	id     ID
-	home   shard.ID
+	fence  Step
 }
 
 func (d *Doubt) Error() string { return ErrInDoubt.Error() }
@@ -125,14 +131,16 @@ func (d *Doubt) Unwrap() error { return ErrInDoubt }
 // Fence returns nil once the Commit has either taken effect or never will. It cannot tell
 // which, since a Commit without participants leaves no decision.
 func (d *Doubt) Fence(c Cluster) error {
-	if err := send(c, Step{Kind: Decide, ID: d.id, Shard: d.home}); !errors.Is(err, ErrConflict) {
-		return err
+	err := send(c, d.fence)
+	if _, committed := errors.AsType[*Recalled](err); committed || errors.Is(err, ErrConflict) || errors.Is(err, ErrStuck) {
+		return nil
 	}
-	return nil
+	return err
 }
 
-// steps divides the keys. The group with the most bytes is home, since it needs no intents.
-func (a *Attempt) steps(id ID, keys []*key) (prepares []Step, commit Step) {
+// steps divides the keys. The group with the most bytes is home, since it needs no intents,
+// unless receipts are in another.
+func (a *Attempt) steps(id ID, keys []*key, receipts shard.GID) (prepares []Step, commit Step) {
 	shards := groupBy(keys, func(k *key) shard.ID { return k.shard })
 	steps, gids, sizes := make([]Step, len(shards)), make([]shard.GID, len(shards)), map[shard.GID]int{}
 	home := 0
@@ -144,7 +152,11 @@ func (a *Attempt) steps(id ID, keys []*key) (prepares []Step, commit Step) {
 			home = i
 		}
 	}
+	if i := slices.Index(gids, receipts); receipts != 0 && i >= 0 {
+		home = i
+	}
 	commit = Step{Kind: Commit, ID: id, Shard: steps[home].Shard, Home: steps[home].Shard, Stamp: steps[home].Stamp, Owner: a.owner}
+	commit.Receipts = a.receipts
 	for i, s := range steps {
 		if i == home || gids[i] == gids[home] && !a.plan.commitsByShard() {
 			commit.Ops, commit.Grows = append(commit.Ops, s.Ops...), commit.Grows || s.Grows

@@ -118,7 +118,7 @@ func (a *Attempt) sliceCopy(k *key, endsShard bool, yield func(Op, bool) bool) b
 func (a *Attempt) copyRound(groups []*schedule, op Op, last bool, home shard.ID) (round []Step) {
 	a.progress(CopyTimeouts)
 	for _, g := range groups {
-		part, ops := g.last[op.Shard(a.cluster.Shards())], []Op{op}
+		part, ops := g.last[op.Shard(a.cluster.Keys())], []Op{op}
 		if part == nil {
 			part, ops = g.last[g.rounds[0][0].Shard], nil
 		} else if last {

@@ -15,7 +15,7 @@ import (
 const (
 	// keepHoldsEvery is how often, in ms, an attempt that advances keeps recovery from its holds.
 	keepHoldsEvery = 500
-	// maxHolds leaves half of a shard's part numbers for that.
+	// maxHolds bounds the parts with holds in a shard, which leaves numbers for the empty parts.
 	maxHolds = math.MaxUint16 / 2
 )
 
@@ -40,10 +40,10 @@ func firstExpiry(s *State) int64 {
 // holdExpiring holds those of some new keys that may expire during the attempt, and loads them
 // again, since they may have expired already.
 func (a *Attempt) holdExpiring(keys []*key, full bool) {
-	if a.plan.HoldID == (ID{}) || a.version < version.V5 || a.atomic || a.err != nil {
+	if a.plan.HoldID == (ID{}) || a.version < version.V5 || a.err != nil {
 		return
 	}
-	horizon := int64(max(a.plan.Lease, 4*a.plan.Spent))
+	horizon := int64(max(a.plan.Lease, 4*a.plan.Spent)) << min(max(a.plan.Conflicts-holdAfter, 0), 8)
 	keys = slices.DeleteFunc(keys, func(k *key) bool {
 		at, last := firstExpiry(&k.state), a.holds.last[k.shard]
 		return at == 0 || at > k.now+horizon || last != nil && last.Part >= maxHolds
@@ -75,6 +75,7 @@ func (a *Attempt) hold(keys []*key, full bool) {
 	until := make([]int64, len(keys))
 	for i, k := range keys {
 		until[i] = firstFieldExpiry(k)
+		a.read -= len(k.state.Value.Data) + ElementBytes(k.state.Elements...)
 		k.loaded = false
 		k.elements = elementCache{}
 	}

@@ -22,7 +22,7 @@ type lease struct {
 // noteReservation makes the attempt renew and release the reservations in the group of a key.
 func (a *Attempt) noteReservation(k *key) {
 	c := a.cluster
-	if !slices.ContainsFunc(a.lease.groups, func(op Op) bool { return c.Group(op.Shard(c.Shards())) == c.Group(k.shard) }) {
+	if !slices.ContainsFunc(a.lease.groups, func(op Op) bool { return c.Group(op.Shard(c.Keys())) == c.Group(k.shard) }) {
 		a.lease.groups = append(a.lease.groups, Op{Key: k.op.Key})
 	}
 }
@@ -58,14 +58,18 @@ func (a *Attempt) worked() int {
 	return int(a.plan.Now() - a.lease.started)
 }
 
-// priority returns the Query.Priority of the attempt. One that queues several times in a group
-// needs it from the start, since it could wait for those who wait for its earlier keys.
+// priority returns the Query.Priority of the attempt. One that queues several times in a group gets
+// it after one refusal, since it may have waited for those who wait for its earlier keys.
 func (a *Attempt) priority() int64 {
-	if a.renews() && (a.lease.manyKeys || a.plan.Spent+a.worked() >= priorityAfter) {
+	refused := a.plan.Refusals >= priorityAfterRefusals || a.lease.manyKeys && a.plan.Refusals > 0
+	if a.renews() && (refused || a.plan.Spent+a.worked() >= priorityAfter) {
 		return a.plan.Began
 	}
 	return 0
 }
+
+// Waiting renews the lease of an attempt that waits for its turn behind others that advance.
+func (a *Attempt) Waiting() { a.renew() }
 
 // renew tells the leaders, if it is time, that the attempt advances. Since only work calls it,
 // the lease of an attempt that has stalled runs out.
@@ -74,7 +78,7 @@ func (a *Attempt) renew() {
 		return
 	}
 	now := a.plan.Now()
-	if now-a.lease.renewed < renewEvery || a.worked() < renewEvery && a.priority() == 0 {
+	if now-a.lease.renewed < renewEvery || a.worked() < renewEvery && a.priority() == 0 && !a.lease.manyKeys {
 		return
 	}
 	a.lease.renewed = now

@@ -76,7 +76,7 @@ func (a *Attempt) checkSize(bytes int) error {
 
 func (a *Attempt) newKey(name kv.Key) *key {
 	op := Op{Key: name}
-	return &key{op: op, shard: op.Shard(a.cluster.Shards())}
+	return &key{op: op, shard: op.Shard(a.cluster.Keys())}
 }
 
 // use returns a key that a body needs, loaded unless the attempt has failed.
@@ -142,7 +142,9 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 	if a.plan.loadsByShard() {
 		groups = groupBy(keys, func(k *key) shard.ID { return k.shard })
 	}
-	groups = limited(a.sharedApart(groups))
+	whole := a.sharedApart(groups)
+	groups = limited(whole)
+	a.lease.manyKeys = a.lease.manyKeys || first && len(groups) > len(whole)
 	a.atomic = first && a.plan.ReadOnly && len(groups) == 1
 	queue, priority := first && a.plan.Lease > 0, a.priority()
 	queries, gids := make([]Query, len(groups)), make([]shard.GID, len(groups))

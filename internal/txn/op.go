@@ -45,7 +45,7 @@ type Op struct {
 }
 
 // Shard returns the shard of the key.
-func (o *Op) Shard(shards int) shard.ID { return shard.Of([]byte(o.Key.Name), shards) }
+func (o *Op) Shard(m shard.Map) shard.ID { return m.Of([]byte(o.Key.Name)) }
 
 // Exclusive says whether the op changes something, and so shares its lock with nobody.
 func (o *Op) Exclusive() bool { return o.Write != nil || o.Watch != Token{} }

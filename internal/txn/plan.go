@@ -13,6 +13,7 @@ type Plan struct {
 	Lease     int  // if set, queue for the keys and reserve them for so many ms
 	Conflicts int  // failed validations so far
 	Faults    int  // attempts that found a shard unavailable
+	Refusals  int  // attempts that reserved, and found a key taken
 	Spent     int  // ms that failed attempts have worked in vain
 	Loads     int  // rounds of Load; an attempt counts on from here
 
@@ -32,6 +33,8 @@ const (
 	minLease = 500
 	// priorityAfter is how long, in ms, a transaction works before it gets a priority.
 	priorityAfter = 1000
+	// priorityAfterRefusals gives one to a short transaction too, which others may keep displacing.
+	priorityAfterRefusals = 4
 	// holdAfter is the number of conflicts after which an attempt holds its expiring keys.
 	// The reservations of the last attempt have kept writers away, but not time.
 	holdAfter = 2
@@ -51,7 +54,9 @@ func (p Plan) After(err error, took int) Plan {
 	case errors.Is(err, ErrConflict):
 		p.Conflicts++
 	case errors.Is(err, ErrBusy):
-	case errors.Is(err, ErrBehind) && p.Spent >= priorityAfter: // or it would lose another long attempt
+		p.Refusals += min(p.Lease, 1)
+	case errors.Is(err, ErrBehind) && p.Spent >= priorityAfter:
+		// A long transaction goes on reserving, since its next optimistic attempt would be wasted.
 	case errors.Is(err, ErrStuck), errors.Is(err, ErrBehind):
 		return Plan{ReadOnly: p.ReadOnly, Spent: p.Spent, Began: p.Began, Now: p.Now}
 	default:

@@ -84,7 +84,7 @@ func (a *Attempt) unknownInGroup(first kv.Key, names iter.Seq[string], window in
 		}
 		window--
 		op := Op{Key: kv.Key{DB: first.DB, Name: name}}
-		if a.keys[op.Key] == nil && a.cluster.Group(op.Shard(a.cluster.Shards())) == gid {
+		if a.keys[op.Key] == nil && a.cluster.Group(op.Shard(a.cluster.Keys())) == gid {
 			keys = append(keys, a.newKey(op.Key))
 		}
 	}

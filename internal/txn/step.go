@@ -54,6 +54,12 @@ const preparePart = Forget + 1
 // prepareLinked stands for Prepare in the encoding of a Step with a Link, since cluster version 4.
 const prepareLinked = preparePart + 1
 
+// Recall asks a shard for a Receipt, and takes its place if it is free. It needs cluster version 5.
+const Recall = prepareLinked + 1
+
+// commitWithReceipts stands for Commit in the encoding of a Step with Receipts, since cluster version 5.
+const commitWithReceipts = Recall + 1
+
 // Link tells a shard whether it has all parts of a transaction. Its numbers are stored.
 type Link uint8
 
@@ -70,7 +76,7 @@ type Step struct {
 	ID    ID
 	Shard shard.ID
 
-	// The rest is for Prepare and Commit.
+	// The rest is for Prepare and Commit, but a Recall has the Stamp of its Receipt.
 	Stamp        int64 // a log time that the shard had reached before any Prepare was sent
 	Owner        Owner // whose reservations do not refuse the step
 	Grows        bool  // a short disk refuses it
@@ -79,6 +85,7 @@ type Step struct {
 	Ops          []Op       // those of a Commit may be in any shards of the group
 	Part         int        // from 1, if the Prepare is one of several for its shard; see parts.go
 	Link         Link       // of a part
+	Receipts     []Receipt  // of a Commit
 }
 
 // Place returns where the dedup table records the step. Parts have a lane of their own, since
@@ -94,7 +101,13 @@ func (s *Step) Place() ID {
 func (s *Step) Validates() bool { return s.Kind == Prepare || s.Kind == Commit }
 
 // Size returns the bytes that Append adds, or some more.
-func (s *Step) Size() int { return 72 + 2*len(s.Participants) + sizeOf(s.Ops) }
+func (s *Step) Size() int {
+	size := 72 + 2*len(s.Participants) + sizeOf(s.Ops)
+	for i := range s.Receipts {
+		size += 40 + len(s.Receipts[i].Reply)
+	}
+	return size
+}
 
 // ElementWrites returns how many element rows the step's ops put or delete.
 func (s *Step) ElementWrites() (n int) {
@@ -109,6 +122,11 @@ func (s *Step) ElementWrites() (n int) {
 // Append appends the encoding of s.
 func (s *Step) Append(b []byte) []byte {
 	switch {
+	case len(s.Receipts) > 0:
+		b = binary.AppendUvarint(append(b, byte(commitWithReceipts)), uint64(len(s.Receipts)))
+		for i := range s.Receipts {
+			b = s.Receipts[i].Append(b)
+		}
 	case s.Part == 0:
 		b = append(b, byte(s.Kind))
 	case s.Link == Unlinked:
@@ -117,6 +135,9 @@ func (s *Step) Append(b []byte) []byte {
 		b = binary.AppendUvarint(append(b, byte(prepareLinked), byte(s.Link)), uint64(s.Part-1))
 	}
 	b = binary.AppendUvarint(s.ID.Append(b), uint64(s.Shard))
+	if s.Kind == Recall {
+		return binary.AppendVarint(b, s.Stamp)
+	}
 	if !s.Validates() {
 		return b
 	}
@@ -130,14 +151,27 @@ func (s *Step) Append(b []byte) []byte {
 
 // ReadStep reads what Append wrote. Its writes alias the input.
 func ReadStep(r *wire.Reader) Step {
-	s := Step{Kind: StepKind(r.Int(int(prepareLinked)))}
+	s := Step{Kind: StepKind(r.Int(int(commitWithReceipts)))}
 	if s.Kind == prepareLinked {
 		s.Link = Link(r.Int(int(Hold)))
 	}
-	if s.Kind >= preparePart {
+	if s.Kind == commitWithReceipts {
+		s.Kind = Commit
+		for range r.Count(IDLen) {
+			s.Receipts = append(s.Receipts, ReadReceipt(r))
+		}
+		if len(s.Receipts) == 0 {
+			r.Fail("commit with an empty list of receipts")
+		}
+	}
+	if s.Kind == preparePart || s.Kind == prepareLinked {
 		s.Kind, s.Part = Prepare, 1+r.Int(math.MaxUint16-1)
 	}
-	if s.ID, s.Shard = ReadID(r), shard.ReadID(r); !s.Validates() {
+	s.ID, s.Shard = ReadID(r), shard.ReadID(r)
+	if s.Kind == Recall {
+		s.Stamp = r.Varint()
+	}
+	if !s.Validates() {
 		return s
 	}
 	s.Stamp, s.Grows, s.Owner, s.Home = r.Varint(), r.Bool(), readOwner(r), shard.ReadID(r)

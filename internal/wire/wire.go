@@ -87,6 +87,15 @@ func (r *Reader) Version(want byte, what string) {
 	}
 }
 
+// VersionUpTo is Version for a format with the versions from 1 to newest. It returns the one that it read.
+func (r *Reader) VersionUpTo(newest byte, what string) byte {
+	v := r.Byte()
+	if r.err == nil && (v == 0 || v > newest) {
+		r.Fail("%s has format version %d, this program knows %d", what, v, newest)
+	}
+	return v
+}
+
 // ClusterVersion reads one byte and faults unless this program supports it.
 func (r *Reader) ClusterVersion() version.Cluster {
 	v := version.Cluster(r.Byte())

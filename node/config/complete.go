@@ -70,6 +70,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 		"%q is no way to balance reads: want %q, %q or %q", clip(c.Client.Balance), BalanceLeader, BalanceRoundRobin, BalanceLeastOutstanding)
 	j.connections(c.Client)
 	j.sentinelNames(c.SentinelNames)
+	j.families(c.KeyFamilies)
 	free := c.Storage.MinFree
 	j.check("storage.min_free", free.Percent >= 0 && free.Bytes >= 0, "want a share of the disk or bytes, 0 or more")
 	j.check("storage.min_free", free.Percent <= MaxSpacePercent, "%v%% is too much: want %d%% or less", free.Percent, MaxSpacePercent)

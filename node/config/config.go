@@ -64,6 +64,8 @@ type Config struct {
 
 	// SentinelNames is client.sentinel_names. It is no field of Client, which has to stay comparable.
 	SentinelNames []string
+	// KeyFamilies is cluster.key_families, and nil if the file omits it; see Families.
+	KeyFamilies [][]string
 
 	unset       bool     // it came from a file that sets no key
 	peerOmitted bool     // it came from a file without tls.peer

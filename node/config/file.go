@@ -145,6 +145,7 @@ var keys = map[string]func(*Config, any) string{
 	"cluster.ctrler_replicas": count(func(c *Config) *int { return &c.Cluster.CtrlerReplicas }),
 	"cluster.group_replicas":  count(func(c *Config) *int { return &c.Cluster.GroupReplicas }),
 	"cluster.min_groups":      minGroups,
+	familiesKey:               keyFamilies,
 	"cluster.max_groups":      count(func(c *Config) *int { return &c.Cluster.MaxGroups }),
 	"cluster.replace_after":   replaceAfter,
 	"cluster.rebalance_after": rebalanceAfter,

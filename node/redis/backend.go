@@ -86,17 +86,21 @@ type completeConn struct {
 	Conn
 	coordinator.Session
 	coordinator.WideSession
+	coordinator.Forwarder
 	execute.Keyspace
 }
 
 // complete adapts a Conn once. What it cannot do is refused.
 func complete(c Conn) execute.Backend {
-	all := completeConn{c, unsupported{}, unsupported{}, unsupported{}}
+	all := completeConn{c, unsupported{}, unsupported{}, unsupported{}, unsupported{}}
 	if session, ok := c.(coordinator.Session); ok {
 		all.Session = session
 	}
 	if wide, ok := c.(coordinator.WideSession); ok {
 		all.WideSession = wide
+	}
+	if forwarder, ok := c.(coordinator.Forwarder); ok {
+		all.Forwarder = forwarder
 	}
 	if keyspace, ok := c.(execute.Keyspace); ok {
 		all.Keyspace = keyspace
@@ -114,6 +118,12 @@ func (unsupported) Run(context.Context, coordinator.Request, bool) (kv.Reply, er
 
 func (unsupported) RunWide(context.Context, coordinator.WideBatch, bool) ([]kv.Reply, error) {
 	return nil, coordinator.ErrNotWide
+}
+
+func (unsupported) Forwards([]kv.Key) bool { return false }
+
+func (unsupported) Forward(context.Context, []kv.Key, coordinator.Forward) ([]byte, error) {
+	return nil, coordinator.ErrNotForwarded
 }
 
 func (unsupported) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {

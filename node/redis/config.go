@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"shardkv/internal/resp"
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/blocking"
@@ -66,6 +67,8 @@ type Config struct {
 	ClusterVersion func() version.Cluster
 	// Joined says whether the node has learned its cluster's version. Optional: nil means yes.
 	Joined func() bool
+	// Families returns the cluster's key families as far as the node knows them. Optional.
+	Families func() *shard.Families
 	// UnservedSlots asks the cluster how many assigned slots no group can serve. It may
 	// block for a second or two. Optional.
 	UnservedSlots func() int

@@ -266,7 +266,7 @@ func (f *fake) applyBatch(gid shard.GID, b machine.Batch) machine.BatchReply {
 	}
 	var replies []kv.Reply
 	for _, c := range b.Commands {
-		if id, one := c.Shard(testShards); id != b.Shard || !one {
+		if id, one := c.Shard(shard.Map{Shards: testShards}); id != b.Shard || !one {
 			return machine.BatchReply{Code: machine.Misrouted}
 		}
 		replies = append(replies, f.exec(b.Shard, c))

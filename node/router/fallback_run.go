@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
@@ -239,11 +238,8 @@ func (c *Conn) transactDeferred(cmds []kv.Command) (replies []kv.Reply, err erro
 
 // unbatched executes a command whose keys lie in several shards, or that is oversized.
 func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
-	if reply := c.learnVersion(cmd.Keys()[0]); reply.Kind == kv.Error {
-		return reply
-	}
-	_, oneShard := cmd.Shard(c.r.cfg.Shards)
-	way, refusal := unbatchedWay(subject{cmd: cmd, version: c.r.txnVersion()}, oneShard, opt.Redirect)
+	_, oneShard := cmd.Shard(c.r.keys())
+	way, refusal := unbatchedWay(subject{cmd: cmd, version: c.r.txnVersion()}, oneShard, opt.Redirect && !(c.r.keys().Families != nil && oneSlot(cmd.AllKeys())))
 	switch way {
 	case inTransaction:
 		c.r.recordKeys(cmd.AllKeys(), cmd.IsWrite())
@@ -252,16 +248,6 @@ func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
 		return c.spread(cmd, opt)
 	}
 	return kv.ErrorReply(refusal)
-}
-
-// learnVersion waits until a new or wiped node has met its cluster, by reading a key. Such a node
-// is at cluster version 1, which has no transactions and no flush.
-func (c *Conn) learnVersion(key []byte) kv.Reply {
-	if c.r.txnVersion() >= version.V2 || c.r.cfg.Table.Config().Num > 0 {
-		return kv.ReplyOK
-	}
-	probe := kv.Command{Op: kv.OpExists, Args: [][]byte{key}}
-	return c.spread(probe, lanes.Options{})
 }
 
 // rereads is lanes.Config.Rereads.

@@ -75,7 +75,7 @@ func (s *scenario) read(_ int, reads []group.Read) ([]group.ReadReply, error, bo
 }
 
 func (*scenario) Version() version.Cluster      { return version.V3 }
-func (*scenario) Shards() int                   { return testShards }
+func (*scenario) Keys() shard.Map               { return shard.Map{Shards: testShards} }
 func (*scenario) Group(shard.ID) shard.GID      { return 1 }
 func (*scenario) Send(steps []txn.Step) []error { return make([]error, len(steps)) }
 
@@ -192,6 +192,8 @@ func TestSeveralShardsAreAtomicWhileJoining(t *testing.T) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.config = joined
+			close(f.changed)
+			f.changed = make(chan struct{})
 		})
 		expect(t, do(t, r.Conn(), "MGET "+key(1, "a")+" "+key(2, "b")), "[nil nil]")
 		if len(s.ways) == 0 {

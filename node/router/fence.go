@@ -161,7 +161,7 @@ func (c *Conn) guard() func(kv.Command) error {
 	}
 	return func(cmd kv.Command) error {
 		for _, key := range cmd.AllKeys() {
-			if c.unfenced(shard.Of([]byte(key.Name), c.r.cfg.Shards)) {
+			if c.unfenced(c.r.keys().Of([]byte(key.Name))) {
 				return lanes.ErrUnfenced
 			}
 		}

@@ -18,18 +18,20 @@ import (
 // flushShards is how many shards are flushed at a time.
 const flushShards = 256
 
+// maxOvertaken is after how many refusals by a shard a flush goes without its guard. Clients that flush
+// without a pause could otherwise keep it out for ever.
+const maxOvertaken = 8
+
 var errOtherFlush = kv.NewError(kv.Unavailable, "TRYAGAIN another client's flush took until the client timeout: see shardkv status")
 
 // Flush deletes the keys of one database or of all, shard by shard. Its time counts from this
 // call. Once it has returned, only a batch in doubt can still take effect: see fence.go.
 func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	c.deadline.Start(ctx)
-	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now()}
+	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now(), overtaken: map[shard.ID]int{}}
 	err := c.fenceAll(ctx)
 	if err == nil {
-		if reply := c.learnVersion([]byte("shardkv:version")); reply.Kind == kv.Error {
-			err = reply.Err()
-		}
+		err = c.r.awaitConfig(ctx, nil)
 	}
 	if err == nil && c.r.txnVersion() >= version.V3 {
 		err = f.run()
@@ -47,10 +49,11 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 
 // flush is one client's request for a kv.FlushCommand in every shard.
 type flush struct {
-	c       *Conn
-	cmd     kv.Command
-	arrived time.Time
-	begun   bool // a shard may have been emptied
+	c         *Conn
+	cmd       kv.Command
+	arrived   time.Time
+	overtaken map[shard.ID]int // how often its guard has refused it
+	begun     bool             // a shard may have been emptied
 }
 
 // flushPass is one pass over the shards. It costs a write in each, so the node's clients share it.
@@ -150,8 +153,8 @@ func (f *flush) send(pass *flushPass) error {
 func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 	replies = make([]kv.Reply, len(shards))
 	cmds, counts := slices.Repeat([]kv.Command{f.cmd}, len(shards)), f.c.r.flushCounts
-	if f.c.r.txnVersion() >= version.V5 {
-		for i, id := range shards {
+	for i, id := range shards {
+		if f.c.r.txnVersion() >= version.V5 && f.overtaken[id] < maxOvertaken {
 			cmds[i] = kv.GuardedFlush(f.cmd, counts[id].Load())
 		}
 	}
@@ -161,6 +164,9 @@ func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 			counts[shards[i]].Store(uint64(reply.Items[1].Int))
 			reply = reply.Items[0]
 			replies[i] = reply
+			if reply.Int == kv.FlushOvertaken {
+				f.overtaken[shards[i]]++
+			}
 		}
 		f.begun = f.begun || flushed(reply)
 		if reply.Kind != kv.Int && !lanes.HandedBack(reply) && (err == nil || reply.Code() == kv.InDoubt) {

@@ -9,7 +9,7 @@ import (
 // spread executes a command over several shards: all of them beside each other, but
 // an MGET in turns, so that one whose values are too many ends before all are here.
 func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
-	parts := cmd.Split(c.r.cfg.Shards)
+	parts := cmd.Split(c.r.keys())
 	cmds, shards, replies := make([]kv.Command, len(parts)), make([]shard.ID, len(parts)), make([]kv.Reply, len(parts))
 	for i, p := range parts {
 		cmds[i], shards[i] = p.Command, p.Shard

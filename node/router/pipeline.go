@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -18,7 +19,7 @@ type pipeline struct {
 
 	// Of the round that is being gathered.
 	from   int
-	large  bool // an MGET may be read again afterwards, and would show later writes
+	large  bool // an MGET may be read again afterwards or span shards, and would show later writes
 	writes kv.PendingWrites[shard.ID]
 }
 
@@ -30,6 +31,12 @@ func (c *Conn) begin(ctx context.Context, commands int) {
 }
 
 func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []kv.Reply {
+	if !c.r.dispatcher.KnowsKeys() && len(cmds) > 0 {
+		if err := c.r.awaitConfig(ctx, firstKey(cmds[0])); err != nil {
+			c.failed = c.failed || slices.ContainsFunc(cmds, kv.Command.IsWrite)
+			return slices.Repeat([]kv.Reply{kv.ErrorOf(err).Reply()}, len(cmds))
+		}
+	}
 	c.begin(ctx, len(cmds))
 	c.shards = c.shards[:0]
 	p := pipeline{c: c, cmds: cmds, opt: opt}
@@ -40,9 +47,23 @@ func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []k
 	return c.replies
 }
 
+func firstKey(cmd kv.Command) []byte {
+	if keys := cmd.Keys(); len(keys) > 0 {
+		return keys[0]
+	}
+	return nil
+}
+
 func (p *pipeline) add(i int) {
 	c, cmd := p.c, p.cmds[i]
-	id, one := cmd.Shard(c.r.cfg.Shards)
+	id, one := cmd.Shard(c.r.keys())
+	if !one && p.readsOneGroup(cmd) {
+		if slices.ContainsFunc(p.cmds[p.from:i], kv.Command.IsWrite) {
+			p.flush(i)
+		}
+		id, one = c.r.keys().Of(cmd.Args[0]), true
+		p.large = true
+	}
 	c.shards = append(c.shards, id)
 	one = one && cmd.Oversized() == "" && !(cmd.ManyRows() && c.r.txnVersion() >= version.V3)
 	write := cmd.IsWrite()
@@ -65,6 +86,17 @@ func (p *pipeline) add(i int) {
 	default:
 		p.large = p.large || cmd.ValuePerKey() && len(cmd.Args)*kv.MaxValue > kv.MaxReply
 	}
+}
+
+// readsOneGroup says whether a replica can answer a command on several shards as one read.
+func (p *pipeline) readsOneGroup(cmd kv.Command) bool {
+	r := p.c.r
+	if !cmd.Splittable() || cmd.IsWrite() || p.opt.Redirect || len(p.c.doubts) > 0 || r.txnVersion() < version.V5 {
+		return false
+	}
+	keys := r.keys()
+	gid := r.dispatcher.Serving(keys.Of(cmd.Args[0]))
+	return !slices.ContainsFunc(cmd.Args[1:], func(key []byte) bool { return r.dispatcher.Serving(keys.Of(key)) != gid })
 }
 
 // flush executes the gathered commands before end.

@@ -11,10 +11,11 @@ import (
 )
 
 // redirect answers a command whose shard is led elsewhere, unless this node's replica may read it.
+// A key whose family lies elsewhere than its slot is forwarded, or the client would misroute that slot.
 func (r *Router) redirect(cmd kv.Command, id shard.ID, readOnly bool) (kv.Reply, bool) {
 	replica := readOnly && !cmd.IsWrite() && r.cfg.Table.Hosts(r.dispatcher.Owner(id))
 	client := r.ledElsewhere(id)
-	if client == "" || replica || len(cmd.Keys()) == 0 {
+	if client == "" || replica || len(cmd.Keys()) == 0 || r.keys().Displaced(cmd.Keys()[0]) {
 		return kv.Reply{}, false
 	}
 	return movedReply(cmd.Keys()[0], client), true

@@ -125,6 +125,7 @@ type Router struct {
 	dispatcher  *delivery.Dispatcher
 	scanner     *scan.Scanner
 	pins        *delivery.Service[group.Read, paging.Opened]
+	forwards    *delivery.Service[forwarded, forwardAnswer]
 	txns        *coordinator.Coordinator
 	cluster     func(context.Context) txn.Cluster
 	timers      *deadline.Timers
@@ -151,6 +152,7 @@ func Open(c Config) (*Router, error) {
 	})
 	r.scanner = scan.New(r.dispatcher, c.Sender.Walk, c.ClusterVersion)
 	r.pins = delivery.NewService(r.dispatcher, pinProtocol{r})
+	r.forwards = delivery.NewService(r.dispatcher, forwardProtocol{})
 	r.cluster = txnclient.New(r.dispatcher, c.Sender, c.Querier, c.Table.Hosts, r.txnVersion).Cluster
 	r.txns = coordinator.New(c.Origin, r.cluster, c.LookedUp)
 	return r, nil

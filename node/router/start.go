@@ -12,7 +12,7 @@ import (
 //
 // Deprecated: use Do.
 func (c *Conn) Start(ctx context.Context, cmd kv.Command, opt Options, ready func()) bool {
-	if _, one := cmd.Shard(c.r.cfg.Shards); !one || cmd.ValuePerKey() {
+	if _, one := cmd.Shard(c.r.keys()); !one || cmd.ValuePerKey() {
 		return false
 	}
 	async := opt.forLanes()

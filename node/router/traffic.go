@@ -25,6 +25,9 @@ func (noTraffic) Observe(int, time.Duration)                {}
 func (r *Router) record(cmd kv.Command, id shard.ID) (hot bool) {
 	write := cmd.IsWrite()
 	for _, key := range cmd.Keys() {
+		if !write && cmd.Splittable() { // it may span shards
+			id = r.keys().Of(key)
+		}
 		hot = r.cfg.Traffic.Record(id, cmd.DB, key, write) || hot
 	}
 	return hot

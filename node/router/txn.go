@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
@@ -33,7 +32,9 @@ func (r *Router) txnVersion() version.Cluster {
 
 // Run implements coordinator.Session.
 func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) (reply kv.Reply, err error) {
-	defer c.r.observe(1, time.Now())
+	if req.Receipt == nil { // otherwise the client's node does
+		defer c.r.observe(1, time.Now())
+	}
 	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
 	defer timed.Stop()
 	if err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr()); err == nil {
@@ -49,6 +50,9 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 
 // run runs a transaction behind the connection's writes in doubt.
 func (c *Conn) run(ctx context.Context, req coordinator.Request) (kv.Reply, error) {
+	if err := c.r.awaitConfig(ctx, nil); err != nil {
+		return kv.Reply{}, err
+	}
 	c.fence(ctx)
 	req.Guard = c.guard()
 	reply, err := c.r.txns.Run(ctx, req)
@@ -108,7 +112,7 @@ func (r *Router) admit(keys []kv.Key, redirect bool) error {
 			return txn.Refusal(textCrossSlot)
 		}
 		first := []byte(keys[0].Name)
-		if client := r.ledElsewhere(shard.Of(first, r.cfg.Shards)); client != "" {
+		if client := r.ledElsewhere(r.keys().Of(first)); client != "" && !r.keys().Displaced(first) {
 			return txn.Refusal(movedReply(first, client).Data)
 		}
 	}
@@ -118,7 +122,7 @@ func (r *Router) admit(keys []kv.Key, redirect bool) error {
 func (r *Router) recordKeys(keys []kv.Key, write bool) {
 	for _, key := range keys {
 		name := []byte(key.Name)
-		r.cfg.Traffic.Record(shard.Of(name, r.cfg.Shards), key.DB, name, write)
+		r.cfg.Traffic.Record(r.keys().Of(name), key.DB, name, write)
 	}
 }
 

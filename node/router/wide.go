@@ -59,10 +59,13 @@ func wideError(s subject, first kv.Reply) error {
 // locate says whether one group serves the keys of some commands. If so, c.shards has the shard of each key.
 func (c *Conn) locate(cmds []kv.Command) bool {
 	c.shards = c.shards[:0]
+	if !c.r.dispatcher.KnowsKeys() {
+		return false
+	}
 	var group shard.GID
 	for _, cmd := range cmds {
 		for _, key := range cmd.Keys() {
-			id := shard.Of(key, c.r.cfg.Shards)
+			id := c.r.keys().Of(key)
 			gid := c.r.dispatcher.Serving(id)
 			if len(c.shards) > 0 && gid != group {
 				return false

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"shardkv/internal/backup"
-	"shardkv/internal/shard"
 )
 
 const (
@@ -64,7 +63,7 @@ func (in *inspector) note(k dbKey, size int) {
 // reportLargeKeys names the large keys that an increment holds because they changed.
 func (w *Writer) reportLargeKeys(m *manifest, large map[dbKey]int) {
 	for k, size := range large {
-		if w.reported[k] || len(w.reported) == maxLargeKeys || m.replaces(shard.Of([]byte(k.key), m.Shards), k.db) {
+		if w.reported[k] || len(w.reported) == maxLargeKeys || m.replaces(m.shardOf([]byte(k.key)), k.db) {
 			continue
 		}
 		w.reported[k] = true

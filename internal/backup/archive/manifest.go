@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/shard"
 )
 
 const (
 	formatVersion = 1
 	withFunctions = 2 // the format version of a backup with libraries, which release 0.2 cannot read
 	withPoints    = 3 // that of restore points and of hash fields that expire, which release 0.3 cannot read
+	withFamilies  = 4 // that of restore points with key families, which release 0.4 would merge wrongly
 	manifestName  = "manifest.json"
 	maxManifest   = 256 << 20 // about a million files, or 4 TiB of records
 )
@@ -55,7 +57,13 @@ type manifest struct {
 	manifestHeader
 	Summary
 	lineage
-	Files []file `json:"files"` // in the order of a restore
+	Families *shard.Families `json:"key_families,omitempty"` // of the cluster that was saved
+	Files    []file          `json:"files"`                  // in the order of a restore
+}
+
+// shardOf returns the shard that a key had in the cluster that was saved.
+func (m *manifest) shardOf(key []byte) shard.ID {
+	return shard.Map{Shards: m.Shards, Families: m.Families}.Of(key)
 }
 
 // manifestHeader is what every version of the format has.
@@ -67,7 +75,7 @@ type manifestHeader struct {
 func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
 func newManifest(cut backup.Cut) manifest {
-	m := manifest{manifestHeader: manifestHeader{Version: formatVersion}, Files: []file{}, Summary: Summary{
+	m := manifest{manifestHeader: manifestHeader{Version: formatVersion}, Families: cut.Families, Files: []file{}, Summary: Summary{
 		ID: fmt.Sprintf("%016x", cut.ID), Time: time.UnixMilli(cut.Time).UTC(), Shards: cut.Shards,
 		MissingShards: []int{}, Undecided: append([]string{}, cut.Undecided...),
 	}}
@@ -114,8 +122,8 @@ func readSealed(ctx context.Context, s Storage, name string, document any) error
 		return err
 	case json.Unmarshal(data, &h) != nil, h.Checksum != checksum(bytes.Replace(data, []byte(h.Checksum), []byte(blankChecksum), 1)):
 		return damageError{s.path(name), "was cut or changed"}
-	case h.Version < formatVersion || h.Version > withPoints:
-		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, withPoints)
+	case h.Version < formatVersion || h.Version > withFamilies:
+		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, withFamilies)
 	case json.Unmarshal(data, document) != nil:
 		return damageError{s.path(name), "is malformed"}
 	}

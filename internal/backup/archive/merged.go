@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
-	"shardkv/internal/shard"
 )
 
 // Source says what a restore reads.
@@ -151,7 +150,7 @@ func (m *merged) pass(fn func(file int, rec backup.Record) error) func(file int,
 
 // counts says whether a key is wanted, and no newer point has it.
 func (m *merged) counts(rec backup.Record, point int, replaced backup.Replaced) (bool, error) {
-	s := shard.Of(rec.Key, m.Shards)
+	s := m.chain[point].shardOf(rec.Key)
 	if replaced.Has(s, rec.DB) || m.filter != nil && !m.filter(rec.DB, rec.Key) {
 		return false, nil
 	}

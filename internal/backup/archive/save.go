@@ -99,6 +99,8 @@ func (s *saver) finish() {
 	m := s.manifest
 	slices.SortFunc(m.Files, func(a, b file) int { return cmp.Compare(a.Name, b.Name) })
 	switch {
+	case m.Number > 0 && m.Families != nil:
+		m.Version = withFamilies
 	case m.Number > 0 || s.fieldTimes:
 		m.Version = withPoints
 	case s.functions:

@@ -42,7 +42,7 @@ type Cut struct {
 // Pin takes a cut of the whole cluster, and keeps it until Close, even if ctx ends.
 func Pin(ctx context.Context, post Post) (*Cut, error) {
 	c := &Cut{post: post, lastRead: time.Now()}
-	if err := post(ctx, backup.PathCut, backup.CutRequest{Lasting: true}, &c.Cut); err != nil {
+	if err := post(ctx, backup.PathCut, backup.CutRequest{Lasting: true, Families: true}, &c.Cut); err != nil {
 		return nil, err
 	}
 	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -149,7 +149,7 @@ func (c *Cut) fetch(ctx context.Context, req backup.PageRequest) (backup.Page, e
 		return backup.Page{}, errors.New("a page ends outside its source")
 	}
 	if !c.Lasting() {
-		page.Tally, err = backup.TallyOf(page.Records, c.Shards, req.Source.Shards[req.Cursor.Shards:page.Shards])
+		page.Tally, err = backup.TallyOf(page.Records, shard.Map{Shards: c.Shards, Families: c.Families}, req.Source.Shards[req.Cursor.Shards:page.Shards])
 	}
 	return page, err
 }

@@ -53,6 +53,21 @@ func TestWideBatches(t *testing.T) {
 	}
 }
 
+// TestForwardedScripts runs the grammars in scripts at nodes that do not lead the only group.
+func TestForwardedScripts(t *testing.T) {
+	t.Parallel()
+	nodes := startGroups(t, nil, nil, []int{1})
+	declaring := func(g grammar, rng *rand.Rand) []command {
+		script := g.inScript(rng)
+		script[0].args = slices.Concat(script[0].args[:2], []string{"1", "declared"}, script[0].args[3:])
+		return script
+	}
+	compare(t, "testdata/*.txt", 200, 8, declaring, emptied(nodes))
+	if n, err := nodes[2].Metric(t.Context(), "shardkv_transactions_total"); n < 100 {
+		t.Errorf("the leader ran %v scripts: %v", n, err)
+	}
+}
+
 // emptied returns a function that empties a cluster and connects to it.
 func emptied(nodes []*harness.Node) func(*testing.T, int) (server, eventSource) {
 	return func(t *testing.T, protocol int) (server, eventSource) {

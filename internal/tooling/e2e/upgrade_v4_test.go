@@ -26,6 +26,10 @@ func writeVersion4(t *testing.T, n *harness.Node) (reads []string) {
 		"SET paged " + counting(100_000), "SETRANGE paged 4090 across-two-pages",
 	}
 	reads = append(reads, "SELECT 1", "HGETALL timed", "HPEXPIRETIME timed FIELDS 500"+string(fields), "GET paged")
+	for _, key := range queueKeys("bull:mail") { // A key family would look for them in one shard.
+		writes = append(writes, "SET "+key+" job")
+		reads = append(reads, "GET "+key)
+	}
 	for i := range 64 { // Every group gets blocks that compress.
 		writes = append(writes, fmt.Sprintf("SET text%d %s", i, counting(10_000+i)))
 		reads = append(reads, fmt.Sprint("GET text", i))

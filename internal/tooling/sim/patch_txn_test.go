@@ -26,14 +26,14 @@ func TestPatchTransactions(t *testing.T) {
 		{"a decision is dropped early", commit, "commit.ID, commit.Participants...); err != nil", "commit.ID, commit.Participants...); false", wrong},
 		{"a commit in doubt is rolled back", commit, "decide(c, id, commit.Shard, ", "resolve(c, Rollback, id, ", wrong},
 		{"a follower's value is trusted", commit, "if !k.local {", "if true {", "SNAPSHOT"},
-		{"a fence names another commit", commit, "Kind: Decide, ID: d.id,", "Kind: Decide, ID: ID{},", "OUTCOME"},
+		{"a fence names another commit", commit, "Kind: Decide, ID: commit.ID,", "Kind: Decide, ID: ID{},", "OUTCOME"},
 		{"a query reads through any intent", "internal/txn/query.go", " && q.Committed(rec.ID)", "", wrong},
 		{"a Prepare is not in the History", step, "m.history.Add(hash48(w.Key))", "", "SNAPSHOT"},
 		{"an intent keeps a watch", query, "state = txn.State{}", "state.Exists, state.Value = false, kv.Value{}", wrong},
 		{"an Apply ignores the reserved ID", "group/machine/write.go", "v.ID, id = id, 0", "id = 0", "FORESEEN"},
 		{"all parts have one place in their lane", "internal/txn/step.go", "s.ID.Seq<<16 | uint64(s.Part)", "s.ID.Seq<<16 | 1", wrong},
 		{"each slice replaces its collection", "internal/txn/parts.go", "max(w.Value.ID, 1)", "w.Value.ID", wrong},
-		{"a copy commits after a failed scan", commit, "if a.err != nil {", "if false {", wrong},
+		{"a copy commits after a failed scan", commit, "if a.err != nil {\n", "if false {\n", wrong},
 		{"an Apply hides further parts", "group/machine/txn_parts.go", "return verdictReply(txn.Busy)", "return verdictReply(txn.OK)", "STUCK|" + wrong},
 		{"an Apply drops the decision", step, "rec.Kind == txn.Commit && resolves", "rec.Kind == txn.Commit && resolves && false", wrong},
 		{"a backup misses applied slices", "group/machine/txn_committed.go", "w.Value.ID = stored.ID", "w.Value.ID = max(stored.ID, 1<<40)", "CUT"},
@@ -86,5 +86,15 @@ func TestPatchWideBatches(t *testing.T) {
 		{"replies exceed the dedup row", wide, "replyBytes > limit", "limit < 0", "OUTCOME"},
 		{"a refusal keeps the first writes", wide, "st.writes = append(st.writes, writes...)",
 			"for _, w := range writes { m.write(st.rows.r.(Tx), m.shardOf(w.Key), w, 0) }; writes = nil", wrong},
+	})
+}
+
+func TestPatchReceipts(t *testing.T) {
+	const receipts, wrong = "group/machine/txn_receipts.go", "RECEIPT|OUTCOME"
+	t.Setenv("SHARDKV_SIM_SEEDS", "3000")
+	killPatchesIn(t, "./txnsim", "TestForwardedBodies", []patch{
+		{"a commit ignores the fence", receipts, "return seen != shard.Fresh", "return seen != shard.Fresh && false", wrong},
+		{"a recall does not fence", receipts, "m.recordVerdict(tx, b, lane, txn.Conflict)", "verdictReply(txn.Conflict)", wrong},
+		{"a commit stores no reply", receipts, "kv.BulkReply(r.Reply)", "kv.BulkReply(nil)", wrong},
 	})
 }

@@ -23,7 +23,7 @@ type call struct {
 	unchecked bool // it has queued without reading them
 }
 
-// SpansSlots says whether keys are in several slots.
+// SpansSlots says whether keys are in several of Redis's slots.
 func SpansSlots(keys [][]byte) bool {
 	return slices.ContainsFunc(keys, func(key []byte) bool { return shard.Slot(key) != shard.Slot(keys[0]) })
 }
@@ -38,7 +38,7 @@ func (c *call) firstAttempt(ctx context.Context) kv.Reply {
 		return c.Exec(c.Command)[0]
 	}
 	c.conds = condition.Of(c.Command)
-	c.spread = SpansSlots(condition.Sources(c.Command))
+	c.spread = c.ws.routes.Config().Families.Spans(condition.Sources(c.Command))
 	return c.attemptInTurn(ctx, c.spread)
 }
 

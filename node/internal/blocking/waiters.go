@@ -100,11 +100,11 @@ func (ws *Waiters) Run() {
 }
 
 func (ws *Waiters) owner(c condition.Condition) shard.GID {
-	owners := ws.routes.Config().Owners
-	if len(owners) == 0 {
+	config := ws.routes.Config()
+	if len(config.Owners) == 0 {
 		return 0
 	}
-	return owners[shard.Of([]byte(c.Key.Name), len(owners))]
+	return config.Owners[config.Map().Of([]byte(c.Key.Name))]
 }
 
 // arrival is a client's place among the others.

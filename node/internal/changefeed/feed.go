@@ -89,7 +89,7 @@ func New(c Config) *Feed {
 // their filter, or else a Gap does.
 func (f *Feed) Covers(key []byte) bool {
 	covers := f.covers.Load()
-	return covers != nil && (*covers)[shard.Of(key, f.config.Shards)]
+	return covers != nil && (*covers)[shard.Map{Shards: f.config.Shards, Families: f.config.Routes.Config().Families}.Of(key)]
 }
 
 // Subscription is a listener's choice of records.

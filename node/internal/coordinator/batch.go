@@ -71,7 +71,10 @@ func (c *Coordinator) runShared(jobs []*job) {
 // runAlone retries a job until it is finished or its time is up.
 func (c *Coordinator) runAlone(j *job) {
 	j.state = pending
-	b := c.newBatch(j)
+	c.retryAlone(j, c.newBatch(j))
+}
+
+func (c *Coordinator) retryAlone(j *job, b *batch) {
 	for pause := time.Millisecond; j.state == pending; {
 		if err := b.attempt(j.ctx); j.state == pending && !contended(err) {
 			wake.Sleep(j.ctx, max(pause, b.ahead.Pause()))
@@ -180,9 +183,18 @@ func (b *batch) runBodies(ctx context.Context, a *txn.Attempt) (took time.Durati
 			j.state = isolated
 		} else if a.Err() == nil {
 			j.result, j.state = result, executed
+			j.addReceipt(a)
 		}
 	}
 	return took
+}
+
+func (j *job) addReceipt(a *txn.Attempt) {
+	if j.receipt != nil && j.result.Wrote {
+		receipt := *j.receipt
+		receipt.Reply = j.result.Reply.Data
+		a.AddReceipt(receipt)
+	}
 }
 
 func (c *Coordinator) commit(ctx context.Context, a *txn.Attempt) error {
@@ -197,7 +209,7 @@ func (c *Coordinator) commit(ctx context.Context, a *txn.Attempt) error {
 		bytes *= 2
 	}
 	if bytes >= largeCommit && ctx.Err() == nil {
-		if !window.Enter(ctx, bytes) {
+		if !c.awaitTurn(ctx, a, window, bytes) {
 			return errLargeCommits
 		}
 		defer window.Leave(bytes)

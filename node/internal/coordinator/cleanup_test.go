@@ -45,7 +45,7 @@ type agreeable struct {
 }
 
 func (*agreeable) Version() version.Cluster   { return version.V2 }
-func (*agreeable) Shards() int                { return 2 }
+func (*agreeable) Keys() shard.Map            { return shard.Map{Shards: 2} }
 func (*agreeable) Group(s shard.ID) shard.GID { return shard.GID(s + 1) }
 
 func (g *agreeable) Query(queries []txn.Query) (answers []txn.Answer, err error) {

@@ -32,20 +32,21 @@ var (
 // Coordinator runs transactions. It is also a prometheus.Collector.
 type Coordinator struct {
 	*metrics
-	cluster   func(context.Context) txn.Cluster
-	lookedUp  func(kv.Lookups)
-	origin    uint64
-	attempts  atomic.Uint64
-	lanes     *lanes
-	holdLanes *lanes       // apart, since an attempt with holds needs one of each
-	now       func() int64 // see txn.Plan.Now
-	large     budget.Window
-	huge      budget.Window // of the commits beyond commitUnderWay, which keep their turn for long
-	advances  atomic.Uint64 // of large attempts
-	queues    queues
-	orphans   orphans
-	forgets   forgets
-	cleanups  wake.Timeouts
+	cluster      func(context.Context) txn.Cluster
+	lookedUp     func(kv.Lookups)
+	origin       uint64
+	attempts     atomic.Uint64
+	lanes        *lanes
+	receiptLanes *lanes
+	holdLanes    *lanes       // apart, since an attempt with holds needs one of each
+	now          func() int64 // see txn.Plan.Now
+	large        budget.Window
+	huge         budget.Window // of the commits beyond commitUnderWay, which keep their turn for long
+	advances     atomic.Uint64 // of large attempts
+	queues       queues
+	orphans      orphans
+	forgets      forgets
+	cleanups     wake.Timeouts
 
 	mu     sync.Mutex
 	closed bool
@@ -61,7 +62,8 @@ func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func
 	c := &Coordinator{
 		metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin,
 		lanes: newLanes(origin, firstLane), holdLanes: newLanes(origin, firstLane+maxCommits),
-		now: func() int64 { return time.Since(start).Milliseconds() },
+		receiptLanes: newLanes(origin, firstLane+2*maxCommits),
+		now:          func() int64 { return time.Since(start).Milliseconds() },
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
@@ -108,6 +110,7 @@ type job struct {
 	noRetry  bool
 	large    bool  // its request is, so few of its kind can wait at once
 	began    int64 // see txn.Plan.Began
+	receipt  *txn.Receipt
 	watches  []txn.Watch
 	body     func(context.Context, *txn.Tx) (kv.Reply, error)
 
@@ -146,7 +149,10 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 		return r.Body(ctx, tx)
 	}
 	large := r.Bytes+len(keys)*keyWeight >= largeRequest
-	return c.run(&job{ctx: ctx, keys: keys, shared: r.Shared, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large, watches: r.Watches, body: body})
+	return c.run(&job{
+		ctx: ctx, keys: keys, shared: r.Shared, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
+		watches: r.Watches, receipt: r.Receipt, body: body,
+	})
 }
 
 // Watch begins to watch keys; see Session.
@@ -173,6 +179,9 @@ func (c *Coordinator) run(j *job) (kv.Reply, error) {
 	if j.state == pending && j.readOnly { // readers do not conflict, so they queue only after a failure
 		_ = c.newBatch(j).attempt(j.ctx)
 	}
+	if j.state == pending && len(j.keys) == 0 && !j.readOnly {
+		c.findKeys(j)
+	}
 	if j.state == pending && len(j.keys) > 0 {
 		c.queues.run(j, c.runShared)
 	}
@@ -187,6 +196,18 @@ func (c *Coordinator) run(j *job) (kv.Reply, error) {
 		c.lookedUp(j.result.Lookups)
 	}
 	return j.result.Reply, j.result.Err
+}
+
+// findKeys makes one attempt of a job without declared keys. If that meets others, the job
+// queues for the keys that it has used.
+func (c *Coordinator) findKeys(j *job) {
+	const few = 16 // a long job would lose what its plan has learned
+	b := c.newBatch(j)
+	if err := b.attempt(j.ctx); contended(err) && len(b.used) <= few {
+		j.keys = b.used
+	} else if j.state == pending {
+		c.retryAlone(j, b)
+	}
 }
 
 func distinct(keys []kv.Key) []kv.Key {

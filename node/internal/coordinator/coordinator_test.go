@@ -36,7 +36,7 @@ func newOneGroup() *oneGroup {
 }
 
 func (*oneGroup) Version() version.Cluster { return version.V2 }
-func (*oneGroup) Shards() int              { return 1 }
+func (*oneGroup) Keys() shard.Map          { return shard.Map{Shards: 1} }
 func (*oneGroup) Group(shard.ID) shard.GID { return 1 }
 
 func (g *oneGroup) Query(queries []txn.Query) ([]txn.Answer, error) {

@@ -19,7 +19,7 @@ func newMetrics() *metrics {
 		return prometheus.CounterOpts{Namespace: "shardkv", Name: name, Help: help}
 	}
 	return &metrics{
-		outcomes:  prometheus.NewCounterVec(opts("transactions_total", "Transactions of this node's clients: ok, refused or unknown."), []string{"outcome"}),
+		outcomes:  prometheus.NewCounterVec(opts("transactions_total", "Transactions that this node ran, for its clients or forwarded: ok, refused or unknown."), []string{"outcome"}),
 		results:   prometheus.NewCounterVec(opts("transaction_attempts_total", "Attempts, each of one or more transactions: read_only, one_phase, two_phase, conflict, busy or failed."), []string{"result"}),
 		wide:      prometheus.NewCounterVec(opts("wide_batches_total", "EXECs and runs of commands that this node sent as one batch over a group's shards: ok, refused or unknown."), []string{"outcome"}),
 		recovered: prometheus.NewCounter(opts("transaction_recovered_records_total", "Intents and decisions that this node finished for their coordinator.")),

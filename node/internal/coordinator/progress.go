@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/txn"
+	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
 )
 
@@ -56,6 +57,23 @@ func (b *batch) follow(ctx context.Context, mark int) error {
 		j.behind = true
 	}
 	return txn.ErrBehind
+}
+
+// awaitTurn is window.Enter. While other large attempts advance, this one keeps its keys.
+func (c *Coordinator) awaitTurn(ctx context.Context, a *txn.Attempt, window *budget.Window, bytes int) bool {
+	entered := make(chan bool, 1)
+	go func() { entered <- window.Enter(ctx, bytes) }()
+	for seen := c.advances.Load(); ; {
+		select {
+		case ok := <-entered:
+			return ok
+		case <-time.After(interruptAfter):
+		}
+		if now := c.advances.Load(); now != seen {
+			seen = now
+			a.Waiting()
+		}
+	}
 }
 
 // patiently returns the context of a large transaction's waits for memory and for its turn.

@@ -22,6 +22,7 @@ const (
 	bytesPerSecond   = 8 << 20
 	emptyPartBytes   = 1 << 20 // it stands for a copy's slice in another group
 	recoverAfterMost = 8 * time.Second
+	holdGrace        = time.Second // lets a script compute for as long as it may
 	maxProblems      = 3
 )
 
@@ -52,7 +53,10 @@ func (c *Coordinator) recoverOld(records []*txn.Record) {
 	seen, stuck := make(map[*txn.Record]*orphan, len(records)), 0
 	counts, grace := map[txn.ID]int{}, map[txn.ID]time.Duration{}
 	for _, rec := range records {
-		if counts[rec.ID]++; rec.Part > 0 {
+		counts[rec.ID]++
+		if rec.IsHold() {
+			grace[rec.ID] = holdGrace
+		} else if rec.Part > 0 {
 			bytes := rec.Bytes
 			if len(rec.Ops) == 0 {
 				bytes = emptyPartBytes

@@ -30,6 +30,9 @@ type Request struct {
 	NoRetry  bool        // only contention is waited out, since the caller has another way after a failure
 	Bytes    int         // of its commands, if known; a large one waits longer for its turn
 
+	// Receipt, if set, is stored with the Data of Body's reply if Body writes; see Forwarder.
+	Receipt *txn.Receipt
+
 	// Guard, if set, is called before each command. Its error fails the attempt, like a key
 	// that is unavailable.
 	Guard func(kv.Command) error

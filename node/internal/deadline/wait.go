@@ -43,7 +43,7 @@ type patienceKey struct{}
 // patience counts the waits of a request that is costly to send again.
 type patience struct {
 	attempt, request context.Context
-	others           *atomic.Uint64
+	others           func() uint64
 
 	mu          sync.Mutex
 	seen        uint64
@@ -53,14 +53,14 @@ type patience struct {
 // WithPatience returns a context below attempt whose waits go on while the count of the others'
 // progress changes, for up to MaxTimeouts. Meanwhile the deadlines of attempt and request move.
 func WithPatience(attempt, request context.Context, others *atomic.Uint64) context.Context {
-	p := &patience{attempt: attempt, request: request, others: others, seen: others.Load()}
+	p := &patience{attempt: attempt, request: request, others: others.Load, seen: others.Load()}
 	return context.WithValue(attempt, patienceKey{}, p)
 }
 
 // WhileAdvancing is WithPatience for a request that is cheap to send again. It gets no second
 // wait unless the others have made progress during the first.
-func WhileAdvancing(request context.Context, others *atomic.Uint64) context.Context {
-	p := &patience{attempt: request, request: request, others: others, seen: others.Load(), idle: maxIdleWaits - 1}
+func WhileAdvancing(request context.Context, others func() uint64) context.Context {
+	p := &patience{attempt: request, request: request, others: others, seen: others(), idle: maxIdleWaits - 1}
 	return context.WithValue(request, patienceKey{}, p)
 }
 
@@ -73,7 +73,7 @@ func (p *patience) waiting() bool {
 	defer p.mu.Unlock()
 	p.waits++
 	p.idle++
-	if now := p.others.Load(); now != p.seen {
+	if now := p.others(); now != p.seen {
 		p.seen, p.idle = now, 0
 	}
 	if p.waits >= maxWaits || p.idle >= maxIdleWaits {

@@ -33,6 +33,8 @@ type Input struct {
 	// KeysUsed, if set, counts the keys that the Host has used. A command that uses a new one
 	// may wait for the network, so its time is not the script's. The Host limits their number.
 	KeysUsed func() int
+	// Expect, if set, is told of decoded lists from which the script may build the names of keys.
+	Expect func(list kv.Reply)
 }
 
 // interpreter is a VM with Redis's libraries.
@@ -55,9 +57,9 @@ type run struct {
 var interpreters = sync.Pool{New: func() any {
 	in := new(interpreter)
 	in.vm, in.resetStdlib = stdlib.New()
-	in.resetJSON = lualib.OpenJSON(in.vm)
+	in.resetJSON = lualib.OpenJSON(in.vm, in.decoded)
 	lualib.OpenBit(in.vm)
-	lualib.OpenMsgpack(in.vm)
+	lualib.OpenMsgpack(in.vm, in.decoded)
 	lualib.OpenStruct(in.vm)
 	in.openRedis()
 	in.openLoader()

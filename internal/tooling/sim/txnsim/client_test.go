@@ -9,6 +9,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 )
@@ -211,7 +212,7 @@ func (p *process) plainWrite() {
 	if w.chance(40) {
 		cmd = command("SET", pick(w, counters...), 7, "PX", 1+w.rng.IntN(pick(w, 30, 30, 150)))
 	}
-	if _, one := cmd.Shard(shards); one {
+	if _, one := cmd.Shard(shard.Map{Shards: shards}); one {
 		p.plain(cmd)
 	}
 }
@@ -219,7 +220,7 @@ func (p *process) plainWrite() {
 // plain sends a write to its shard until it has an answer, and says whether it was deferred.
 func (p *process) plain(cmd kv.Command) (deferred bool) {
 	w := p.w
-	s, _ := cmd.Shard(shards)
+	s, _ := cmd.Shard(shard.Map{Shards: shards})
 	p.id.Seq++
 	op := &operation{bodies: [][]kv.Command{{cmd}}}
 	w.oracle.byID[p.id] = op

@@ -16,7 +16,7 @@ import (
 
 var errUnavailable = errors.New("unavailable")
 
-func (p *process) Shards() int { return shards }
+func (p *process) Keys() shard.Map { return shard.Map{Shards: shards} }
 
 func (p *process) Version() version.Cluster { return p.w.version }
 
@@ -38,7 +38,7 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 			p.idle()
 		}
 		q := txn.ReadQuery(wire.NewReader(queries[i].Append(nil)))
-		g := w.route(q.Ops[0].Shard(shards))
+		g := w.route(q.Ops[0].Shard(shard.Map{Shards: shards}))
 		if a, answered := p.reserve(g, &q); answered {
 			answers[i] = a
 			continue

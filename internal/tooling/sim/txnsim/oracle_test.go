@@ -166,7 +166,7 @@ func (w *world) lockedByUndecided(g *group, key kv.Key, v kv.Value) bool {
 
 func (w *world) plainRead() {
 	cmd := w.randomRead()
-	s, one := cmd.Shard(shards)
+	s, one := cmd.Shard(shard.Map{Shards: shards})
 	if !one {
 		return
 	}
@@ -201,7 +201,7 @@ func (w *world) checkCut() {
 	}
 	for _, line := range []string{"GET a", "GET b", "GET c", "GET d", "GET e", "1:GET a", "LRANGE queue 0 -1", "LRANGE done 0 -1", "HGETALL hash"} {
 		cmd := command(line)
-		s, _ := cmd.Shard(shards)
+		s, _ := cmd.Shard(shard.Map{Shards: shards})
 		r := w.serving(s).leader
 		keys, now := r.Publish().CommittedKeys(&r.rows, s, func(id txn.ID) bool { return committed[id] }), r.Clock()
 		if r.Publish().Transactions().Blocks(cmd.AllKeys()[0], true) {

@@ -196,7 +196,7 @@ func (m moves) chain(h peers.Shard, reason string, seen []shard.GID) string {
 func (a *Service) Locate(ctx context.Context, key []byte) (api.Location, error) {
 	t := a.peers.Table()
 	slot := shard.Slot(key)
-	s := shard.OfSlot(slot, a.cfg.Cluster.Shards)
+	s := shard.Map{Shards: a.cfg.Cluster.Shards, Families: t.Config.Families}.Of(key)
 	at := api.Location{Key: string(key), Slot: int(slot), Shard: int(s)}
 	gid, held := ownerOf(t.Config, s), holdings{}
 	if leader := t.Leaders[gid]; gid != 0 && leader != "" {

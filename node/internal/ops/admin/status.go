@@ -65,6 +65,7 @@ func (a *Service) Status(ctx context.Context) api.Status {
 		}
 	}
 	s.Migrations = w.moves
+	s.Warnings = append(s.Warnings, a.familyWarnings(ctx, newest, w.held)...)
 	left := w.bytesLeft(newest, a.peers.Name)
 	s.PlanBytesLeft = left.total()
 	s.PlanSecondsLeft = w.secondsLeft(left)

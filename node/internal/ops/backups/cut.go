@@ -32,7 +32,7 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 	start, lastUp := time.Now(), map[shard.GID]time.Duration{}
 	for {
 		cut, err := s.survey(ctx)
-		cut.Lasting = req.Lasting && s.cfg.Net.Version() >= version.V4
+		cut.Lasting = req.Lasting && s.cfg.Net.Version() >= version.V4 && (req.Families || cut.Families == nil)
 		surveyed := time.Since(start)
 		for _, src := range cut.Sources {
 			lastUp[src.GID] = surveyed
@@ -100,7 +100,10 @@ func (s *Service) survey(ctx context.Context) (backup.Cut, error) {
 		}
 	}
 	cut, err := backup.Choose(s.cfg.Shards, reports)
-	cut.Down = down
+	cut.Down, cut.Families = down, table.Config.Families
+	if table.Config.Num == 0 && len(cut.Missing) < cut.Shards {
+		err = errors.New("this node does not know the config yet")
+	}
 	return cut, err
 }
 
@@ -142,6 +145,7 @@ func (s *Service) attempt(ctx context.Context, surveyed backup.Cut) (backup.Cut,
 	}
 	cut.ID, cut.Down = id, surveyed.Down
 	cut.Lasting = surveyed.Lasting
+	cut.Families = surveyed.Families
 	cut.Cluster, cut.Nodes = s.cfg.Cluster(), s.httpAddresses()
 	return cut, nil
 }

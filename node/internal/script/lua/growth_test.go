@@ -43,8 +43,9 @@ func countSteps(t *testing.T, source string, n int) (steps int) {
 		t.Fatal(err)
 	}
 	vm, _ := stdlib.New()
-	lualib.OpenJSON(vm)
-	lualib.OpenMsgpack(vm)
+	ignore := func(*lua.Thread, int, ...lua.Value) {}
+	lualib.OpenJSON(vm, ignore)
+	lualib.OpenMsgpack(vm, ignore)
 	lualib.OpenStruct(vm)
 	err = vm.Run(t.Context(), time.Minute, func(thread *lua.Thread) {
 		thread.Call(thread.Load(program), lua.Number(n))

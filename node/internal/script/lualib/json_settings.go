@@ -24,9 +24,15 @@ const asNull = 2
 
 // OpenJSON adds the library cjson, and returns a function that restores its settings after a run.
 // In Redis they would affect later scripts, which here may run on any node.
-func OpenJSON(vm *lua.VM) (reset func()) {
+func OpenJSON(vm *lua.VM, decoded Decoded) (reset func()) {
 	j := jsonDefaults
-	lib := vm.Library("cjson", j.funcs())
+	funcs := j.funcs()
+	funcs["decode"] = func(t *lua.Thread) int {
+		n := j.decode(t)
+		decoded(t, len(t.StringArg(1)), t.Results(n)...)
+		return n
+	}
+	lib := vm.Library("cjson", funcs)
 	for name, value := range jsonConstants {
 		lib.Define(name, value)
 	}

@@ -14,11 +14,20 @@ const (
 
 var errFormat = errors.New("unsupported type or too deeply nested")
 
+// Decoded is told of the values that a script has decoded from so many bytes.
+type Decoded func(t *lua.Thread, bytes int, values ...lua.Value)
+
 // OpenMsgpack adds the library cmsgpack.
-func OpenMsgpack(vm *lua.VM) {
+func OpenMsgpack(vm *lua.VM, decoded Decoded) {
+	unpackAll := func(t *lua.Thread) int {
+		bytes := len(t.StringArg(1))
+		n := unpackValues(t, 0, 0)
+		decoded(t, bytes, t.Results(n)...)
+		return n
+	}
 	lib := vm.Library("cmsgpack", lua.Funcs{
 		"pack":         packValues,
-		"unpack":       func(t *lua.Thread) int { return unpackValues(t, 0, 0) },
+		"unpack":       unpackAll,
 		"unpack_one":   func(t *lua.Thread) int { return unpackValues(t, 1, t.OptIntArg(2, 0)) },
 		"unpack_limit": func(t *lua.Thread) int { return unpackValues(t, t.IntArg(2), t.OptIntArg(3, 0)) },
 	})

@@ -63,6 +63,16 @@ func newClient(id int64, pool *clientio.Pool, n net.Conn) *Client {
 	return c
 }
 
+// StandIn returns a client without a connection, which stands for one at another node.
+func StandIn(user *acl.User) *Client {
+	c := new(Client)
+	c.Login.Store(acl.LoginAs(user))
+	c.Tracker.Store(untracked)
+	return c
+}
+
+var untracked = new(tracking.Client)
+
 // User returns the client's present rights.
 func (c *Client) User() *acl.User { return c.Login.Load().User() }
 

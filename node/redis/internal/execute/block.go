@@ -85,7 +85,10 @@ func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
 // has no conflicts with pushes.
 func (b *blockedCall) send(cmds []kv.Command) []kv.Reply {
 	backend, cmd := b.conn.session.open(), cmds[0]
-	if cmd.IsWrite() && blocking.SpansSlots(cmd.Keys()) && coordinator.FitsWide(cmd) && cmd.Weight() <= coordinator.MaxWideWeight {
+	if len(cmds) == 1 && cmd.IsWrite() && len(cmd.Keys()) <= kv.MaxKeys && b.conn.config.scriptHints.usesAny(cmd.AllKeys()) {
+		return []kv.Reply{b.conn.popAmongScripts(b.alive, cmd)}
+	}
+	if cmd.IsWrite() && b.conn.config.families().Spans(cmd.Keys()) && coordinator.FitsWide(cmd) && cmd.Weight() <= coordinator.MaxWideWeight {
 		replies, err := backend.RunWide(b.alive, coordinator.WideBatch{Commands: cmds}, b.options.Redirect)
 		if err == nil {
 			return replies

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/redis/internal/reply"
 )
@@ -47,8 +46,9 @@ var errUnchain = errors.New("ERR the commands must run one by one")
 // costs estimates how long steps wait for earlier ones, by the rules of the router. It takes
 // keys of different slots to be in different shards.
 type costs struct {
-	pending bool                     // commands on data precede, since the last wait
-	writes  kv.PendingWrites[uint16] // by slot
+	families *shard.Families
+	pending  bool                     // commands on data precede, since the last wait
+	writes   kv.PendingWrites[uint16] // by slot
 }
 
 func (w *costs) add(s step) (cost int) {
@@ -60,24 +60,24 @@ func (w *costs) add(s step) (cost int) {
 	case s.publishes() && w.pending:
 		cost = waitCost
 	}
-	*w = costs{}
+	*w = costs{families: w.families}
 	return cost
 }
 
 func (w *costs) addData(cmd kv.Command) (cost int) {
 	keys := cmd.Keys()
-	if len(keys) > 1 && blocking.SpansSlots(keys) {
-		*w = costs{}
+	if w.families.Spans(keys) {
+		*w = costs{families: w.families}
 		return transactionCost
 	}
 	w.pending = true
 	if len(keys) == 0 || !cmd.IsWrite() {
 		return 0
 	}
-	slot := shard.Slot(keys[0])
+	slot := w.families.Slot(keys[0])
 	if w.writes.Delay(cmd, slot) || cmd.Alone() && w.writes.EndIn(slot) {
 		cost = waitCost
-		*w = costs{pending: true}
+		*w = costs{families: w.families, pending: true}
 	}
 	w.writes.Add(slot)
 	return cost
@@ -94,14 +94,14 @@ func (s step) mayWait() bool {
 
 // nextGroup returns how many of the first steps are executed next, and whether as a chain.
 // A chain has about limit members at most.
-func nextGroup(steps []step, limit int) (n int, chained bool) {
+func nextGroup(steps []step, limit int, families *shard.Families) (n int, chained bool) {
 	if first := steps[0]; !first.onData() && first.call.tx == nil { // it waits for no step
 		return leading(steps, func(s step) bool { return !s.onData() && s.call.tx == nil }), false
 	}
 	if !slices.ContainsFunc(steps, step.mayWait) {
 		return len(steps), false
 	}
-	var w costs
+	w := costs{families: families}
 	total, gap, keys, end := 0, 0, 0, 0
 	for ; n < len(steps); n++ {
 		s := steps[n]

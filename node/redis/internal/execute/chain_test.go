@@ -51,7 +51,7 @@ func TestGroups(t *testing.T) {
 	} {
 		var groups []string
 		for steps := stepsOf(t, lines); len(steps) > 0; {
-			n, chained := nextGroup(steps, 64)
+			n, chained := nextGroup(steps, 64, nil)
 			groups, steps = append(groups, map[bool]string{true: "chain "}[chained]+strconv.Itoa(n)), steps[n:]
 		}
 		if got := strings.Join(groups, ", "); got != want {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/blocking"
@@ -34,7 +35,8 @@ type Config struct {
 
 	Redirect       bool
 	ClusterVersion func() version.Cluster
-	Joined         func() bool // optional
+	Joined         func() bool            // optional
+	Families       func() *shard.Families // optional
 	Users          *acl.Table
 	Waiters        *blocking.Waiters // optional
 	Broker         *pubsub.Broker
@@ -44,6 +46,9 @@ type Config struct {
 	Functions      function.Cache
 	ScriptTimeout  time.Duration
 	Log            *slog.Logger
+	Network        introspect.Network // optional
+
+	scriptHints scriptHints
 }
 
 // Backend executes the commands on data of one connection; see redis.Conn and router.Conn.
@@ -52,6 +57,7 @@ type Backend interface {
 	Close()
 	coordinator.Session
 	coordinator.WideSession
+	coordinator.Forwarder
 	Keyspace
 }
 
@@ -77,6 +83,14 @@ type ScanOptions struct {
 	// Both are zero at cluster version 1.
 	DB   uint8
 	Type string // in lower case; "" = all
+}
+
+// families returns the cluster's key families as far as they are known.
+func (c *Config) families() *shard.Families {
+	if c.Families == nil {
+		return nil
+	}
+	return c.Families()
 }
 
 // hasJoined says whether ClusterVersion is that of the cluster, and not the 1 of a new or wiped node.

@@ -34,12 +34,13 @@ type conn struct {
 
 	endMonitor context.CancelFunc // nil without MONITOR
 
-	replies  replyMode
-	readOnly bool // READONLY was sent
-	caching  bool // CLIENT CACHING applies to the next command
-	timedOut bool // the last blocking command found nothing
-	poller   blocking.Poller
-	quit     bool // close after the replies so far
+	replies   replyMode
+	readOnly  bool // READONLY was sent
+	caching   bool // CLIENT CACHING applies to the next command
+	timedOut  bool // the last blocking command found nothing
+	poller    blocking.Poller
+	forwarded bool // it stands for a client of another node, and has no io
+	quit      bool // close after the replies so far
 }
 
 // Serve executes a client's commands until it or the server ends the connection. The end of

@@ -18,10 +18,12 @@ var errNoScript = errors.New("NOSCRIPT No matching script. Please use EVAL.")
 
 // evalCall is a script or a function with its arguments.
 type evalCall struct {
+	name       string // the digest of a script, or the name of a function
 	code       func(context.Context, script.Input) (kv.Reply, error)
 	flags      script.Flags
 	keys, args [][]byte
 	readOnly   bool
+	predicted  []string // keys that it will probably use, if it declares none
 }
 
 func parseEval(ctx context.Context, config *Config, cmd *command.Command, args [][]byte) (*evalCall, error) {
@@ -38,7 +40,7 @@ func parseEval(ctx context.Context, config *Config, cmd *command.Command, args [
 	if s == nil {
 		return nil, errNoScript
 	}
-	e := &evalCall{code: s.Run, flags: s.Flags, keys: keys}
+	e := &evalCall{name: s.SHA, code: s.Run, flags: s.Flags, keys: keys}
 	return e, e.bind(config, cmd, args)
 }
 
@@ -57,6 +59,27 @@ func (e *evalCall) bind(config *Config, cmd *command.Command, args [][]byte) err
 
 // evalTransaction is EVAL or FCALL, up to its execution.
 func (c *conn) evalTransaction(cmd *command.Command, args [][]byte) (*transaction, error) {
+	tx, err := c.parseTransaction(cmd, args)
+	if err != nil || tx.script == nil || tx.script.readOnly || c.config.Redirect {
+		return tx, err
+	}
+	hints := &c.config.scriptHints
+	if e := tx.script; len(e.keys) == 0 {
+		tx.expect(c.client.DB(), hints.predict(e.name, e.args))
+	}
+	hints.noteKeys(tx.request.Keys)
+	return tx, nil
+}
+
+// expect has a script queue for keys that it has not declared.
+func (tx *transaction) expect(db uint8, keys []string) {
+	for _, name := range keys {
+		tx.script.predicted = append(tx.script.predicted, name)
+		tx.request.Keys = append(tx.request.Keys, kv.Key{DB: db, Name: name})
+	}
+}
+
+func (c *conn) parseTransaction(cmd *command.Command, args [][]byte) (*transaction, error) {
 	keys, err := c.gate.admitEval(c.client.DB(), args)
 	if err != nil {
 		return nil, err
@@ -91,10 +114,14 @@ func (e *evalCall) run(s *scope) kv.Reply {
 	s.tx.Expect(reply.List(e.args[:min(len(e.args), kv.MaxTxKeys)], kv.BulkReply))
 	p, err := e.code(s.ctx, script.Input{
 		Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log, KeysUsed: s.tx.KeysUsed,
+		Expect: s.tx.Expect,
 	})
 	s.db = db // a SELECT ends with its script
 	if err != nil {
 		return s.fail(err)
+	}
+	if len(host.used) > 0 {
+		config.scriptHints.learn(e.name, e.args, host.used)
 	}
 	return p
 }

@@ -18,6 +18,7 @@ type scriptHost struct {
 	// wrote says that a write has been called that a short disk allows. As in Redis, a
 	// script without a shebang may add data after that.
 	wrote bool
+	used  []string // the first keys, if the script declares none
 }
 
 func (h *scriptHost) Allows(args [][]byte) (allowed, known bool) {
@@ -49,9 +50,20 @@ func (h *scriptHost) Call(args [][]byte) (p kv.Reply, err error) {
 	default:
 		h.allowOOM = h.eval.flags.AllowOOM || h.wrote && !h.eval.flags.Shebang
 		p = h.call(cmd, args)
+		h.noteKey(cmd, args)
 		h.allowOOM, h.wrote = false, h.wrote || cmd.Flags.Has(kv.FlagWrite) && !cmd.Flags.Has(kv.FlagDenyOOM)
 	}
 	return p, h.err
+}
+
+// noteKey remembers the first key of a command, for scriptHints.learn.
+func (h *scriptHost) noteKey(cmd *command.Command, args [][]byte) {
+	if len(h.eval.keys) > 0 || len(h.used) == maxPredicted || cmd.Keys.First != 1 || len(args[1]) > maxTemplate {
+		return
+	}
+	if key := string(args[1]); !slices.Contains(h.used, key) {
+		h.used = append(h.used, key)
+	}
 }
 
 // crossesSlots applies Redis Cluster's rule for a script with a shebang.
@@ -72,6 +84,9 @@ func (h *scriptHost) crossesSlots(cmd *command.Command, args [][]byte) bool {
 func (h *scriptHost) callServer(cmd *command.Command, args [][]byte) kv.Reply {
 	if err := cmd.Authorize(h.conn.client.User(), args); err != nil {
 		return reply.Error(err)
+	}
+	if h.conn.forwarded && !cmd.Publishes() && cmd.FullName != "select" && cmd.FullName != "time" {
+		return h.fail(errNeedsClient)
 	}
 	if cmd.Audited() {
 		h.hold(argsSize(args), argsSize(args))

@@ -244,7 +244,7 @@ func (p *pipeline) runNext(steps []step) int {
 	if len(steps) == len(p.steps) && p.runProbes(steps) {
 		return len(steps)
 	}
-	n, chained := nextGroup(steps, p.chainLimit)
+	n, chained := nextGroup(steps, p.chainLimit, c.config.families())
 	if !p.notWide {
 		if ran := p.runWide(steps, n); ran > 0 {
 			return ran
@@ -256,6 +256,9 @@ func (p *pipeline) runNext(steps []step) int {
 	}
 	if !p.awaitReader() {
 		return len(steps)
+	}
+	if ran := p.runForwarded(steps[:n]); ran > 0 {
+		return ran
 	}
 	switch ran := c.runChain(steps[:n]); {
 	case ran == 0: // another chain would probably fail too
@@ -284,7 +287,7 @@ func (p *pipeline) runInTurn(steps []step) {
 			n = leading(steps, step.publishes)
 			c.runPublish(steps[:n])
 		case s.call.tx != nil:
-			if p.runWide(steps[:1], 1) == 0 {
+			if p.runWide(steps[:1], 1) == 0 && p.runForwarded(steps[:1]) == 0 {
 				c.runTransaction(s.call)
 			}
 		default:

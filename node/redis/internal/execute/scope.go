@@ -95,7 +95,9 @@ func (s *scope) call(cmd *command.Command, args [][]byte) kv.Reply {
 	switch {
 	case err == nil:
 		data.AllowOOM = s.allowOOM
-		if data.Op == kv.OpRestore {
+		if data.Op == kv.OpRestore && s.conn.forwarded {
+			return s.fail(errNeedsClient)
+		} else if data.Op == kv.OpRestore {
 			return s.restore(data)
 		}
 		return s.exec(data)

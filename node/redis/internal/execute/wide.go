@@ -98,7 +98,7 @@ func (p *pipeline) runWide(steps []step, least int) int {
 	if !slices.ContainsFunc(steps, step.mayWait) || c.config.ClusterVersion() < version.V4 {
 		return 0
 	}
-	var b wideBatch
+	b := wideBatch{costs: costs{families: c.config.families()}}
 	b.Commands = withRoom(p.cmds, len(steps))
 	for _, s := range steps {
 		if !b.add(c, s) {

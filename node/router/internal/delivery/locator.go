@@ -25,6 +25,7 @@ type Owners interface {
 type Locator struct {
 	table   Owners
 	detours []atomic.Pointer[detour] // by shard
+	keys    atomic.Pointer[shard.Map]
 }
 
 // newLocator returns the Locator of a cluster with so many shards.
@@ -34,6 +35,27 @@ func newLocator(table Owners, shards int) *Locator {
 
 // Shards returns the number of shards.
 func (l *Locator) Shards() int { return len(l.detours) }
+
+// KnowsKeys says whether Keys is final, which it is once a config with owners is known.
+func (l *Locator) KnowsKeys() bool {
+	if l.keys.Load() != nil {
+		return true
+	}
+	config := l.table.Config()
+	if config.Num == 0 && !slices.ContainsFunc(config.Owners, func(gid shard.GID) bool { return gid != 0 }) {
+		return false
+	}
+	l.keys.Store(&shard.Map{Shards: l.Shards(), Families: config.Families})
+	return true
+}
+
+// Keys returns where keys lie; see KnowsKeys.
+func (l *Locator) Keys() shard.Map {
+	if !l.KnowsKeys() {
+		return shard.Map{Shards: l.Shards()}
+	}
+	return *l.keys.Load()
+}
 
 // Owner returns the group that the newest config gives a shard, 0 if none.
 func (l *Locator) Owner(s shard.ID) shard.GID {

@@ -54,6 +54,7 @@ func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts [
 		doubts = c.expire(r)
 	} else if c.writes.Held() > budget.WriteAllowance {
 		c.set.outbox(c.set.dispatcher.Serving(r.lastWrite)).written.Add(1)
+		c.set.written.Add(1)
 	}
 	c.end(r, replies)
 	if finished {

@@ -1,7 +1,7 @@
 package lanes
 
 import (
-	"strconv"
+	"fmt"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -27,15 +27,15 @@ func (d Doubt) Fence(until *deadline.Deadline) bool {
 	c := set.Conn(until, func(shard.ID) bool { return false })
 	c.pinned = d.queue
 	var reply [1]kv.Reply
-	c.Run([]kv.Command{emptyWrite(d.Shard(), set.cfg.Shards)}, []shard.ID{d.Shard()}, reply[:], Options{Admitted: true, Async: true})
+	c.Run([]kv.Command{emptyWrite(d.Shard(), set.dispatcher.Keys())}, []shard.ID{d.Shard()}, reply[:], Options{Admitted: true, Async: true})
 	return reply[0].Kind == kv.Int
 }
 
 // emptyWrite returns a write to a shard that changes no key. Unlike a batch without commands,
 // it tells by its reply whether a leader with a full disk has logged it.
-func emptyWrite(s shard.ID, shards int) kv.Command {
+func emptyWrite(s shard.ID, keys shard.Map) kv.Command {
 	for i := 0; ; i++ {
-		if key := strconv.AppendInt([]byte("shardkv:fence:"), int64(i), 10); shard.Of(key, shards) == s {
+		if key := fmt.Appendf(nil, "shardkv:fence:{%d}", i); keys.Of(key) == s { // the tag keeps it out of any family
 			return kv.Command{Op: kv.OpPExpireAt, Args: [][]byte{key, []byte("1"), []byte("GT")}}
 		}
 	}

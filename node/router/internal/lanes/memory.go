@@ -59,9 +59,10 @@ func (c *Conn) admitWrites(r *roundState, cmds []kv.Command, shards []shard.ID, 
 	if large == nil && c.writes.TryGrow(int64(bytes)) {
 		return nil
 	}
-	// The client is simply left waiting for as long as writes to its group get done.
-	timed := c.deadline.Context()
-	ctx := deadline.WhileAdvancing(timed, &c.set.outbox(c.set.dispatcher.Serving(r.lastWrite)).written)
+	// The client is simply left waiting while writes to its group get done, or many others do.
+	const many = 8
+	timed, own := c.deadline.Context(), c.set.outbox(c.set.dispatcher.Serving(r.lastWrite))
+	ctx := deadline.WhileAdvancing(timed, func() uint64 { return own.written.Load() + c.set.written.Load()/many })
 	err := c.enterWindows(ctx, r, large)
 	if err == nil {
 		err = c.writes.Grow(ctx, int64(bytes))

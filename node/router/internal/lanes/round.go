@@ -23,7 +23,7 @@ type roundState struct {
 	spare   int64      // bytes set aside for them and not used
 	wrote   bool
 
-	lastWrite shard.ID          // that has taken memory
+	lastWrite shard.ID          // the shard of the last write, whose group a wait for memory watches
 	windows   map[shard.GID]int // bytes that its large writes take of each group's window
 }
 

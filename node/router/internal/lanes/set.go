@@ -81,6 +81,7 @@ type Set struct {
 	lanes         []*lane
 	wideLanes     []*lane       // apart, so that plain writes neither wait for wide batches nor share their refusals
 	next          atomic.Uint32 // lane of the next connection
+	written       atomic.Uint64 // the sum of outbox.written
 	outboxes      sync.Map      // shard.GID -> *outbox
 	senders       *workers.Pool[sendTarget]
 	replicaTimers *deadline.Timers

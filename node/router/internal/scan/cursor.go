@@ -29,7 +29,7 @@ func (o offset) position() uint64 { return uint64(o) & (1<<positionBits - 1) }
 func (o offset) floor() offset    { return o - o%cursorStep }
 
 func (s *Scanner) keyOffset(key []byte) offset {
-	return offsetAt(shard.Of(key, s.shards), machine.ScanPosition(key))
+	return offsetAt(s.dispatcher.Keys().Of(key), machine.ScanPosition(key))
 }
 
 func (s *Scanner) endOffset() offset { return offset(s.shards) << positionBits }

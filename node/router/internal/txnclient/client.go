@@ -51,7 +51,7 @@ type cluster struct {
 }
 
 func (c *cluster) Version() version.Cluster   { return c.version() }
-func (c *cluster) Shards() int                { return c.dispatcher.Shards() }
+func (c *cluster) Keys() shard.Map            { return c.dispatcher.Keys() }
 func (c *cluster) Group(s shard.ID) shard.GID { return c.dispatcher.Serving(s) }
 
 func (c *cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
@@ -59,7 +59,7 @@ func (c *cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 	var requests []delivery.Request[txn.Query]
 	var remote []*txn.Answer
 	for i, q := range queries {
-		s, ok := q.Ops[0].Shard(c.Shards()), false
+		s, ok := q.Ops[0].Shard(c.Keys()), false
 		if answers[i], ok = c.queryLocally(q, s); !ok {
 			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry})
 			remote = append(remote, &answers[i])

@@ -29,7 +29,7 @@ func (p queryProtocol) Judge(r delivery.Request[txn.Query], from shard.GID, a tx
 		return delivery.ReasonOf(code, from, a.Shard), false
 	}
 	for i := range a.States {
-		p.dispatcher.Learn(r.Body.Ops[i].Shard(p.dispatcher.Shards()), machine.OK, from, 0)
+		p.dispatcher.Learn(r.Body.Ops[i].Shard(p.dispatcher.Keys()), machine.OK, from, 0)
 	}
 	return delivery.Reason{}, true
 }

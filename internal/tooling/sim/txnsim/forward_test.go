@@ -1,0 +1,116 @@
+package txnsim
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+)
+
+// A node forwards a body and loses the answer. Whatever the receipt then says must stay true,
+// while the other node goes on trying, dies, or sees its shard move.
+func TestForwardedBodies(t *testing.T) {
+	want := []string{"receipt found", "receipt fenced", "commit behind the fence", "receipt moved", "two-phase commit", "late step"}
+	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
+		w := newWorldAt(t, seed, reached, version.V5)
+		w.spawn((*process).client)
+		for range steps {
+			if len(w.processes) < 4 {
+				w.spawn((*process).forwarder)
+			}
+			w.step()
+		}
+		w.settle()
+	})
+}
+
+// forwarded is a body on its way, with each attempt that the other node has made.
+type forwarded struct {
+	body     []kv.Command
+	receipt  txn.Receipt
+	attempts []*operation
+	fenced   bool
+}
+
+func (f *forwarded) committed() *operation {
+	if i := slices.IndexFunc(f.attempts, func(op *operation) bool { return op.committed }); i >= 0 {
+		return f.attempts[i]
+	}
+	return nil
+}
+
+func (p *process) forwarder() {
+	for w := p.w; ; {
+		key := pick(w, counters...)
+		s := p.Keys().Of([]byte(key))
+		home := w.serving(s)
+		p.id.Seq++
+		f := &forwarded{body: []kv.Command{command("INCR", key)}, receipt: txn.Receipt{ID: p.id, Shard: s, Stamp: w.route(s).leader.Clock()}}
+		if w.chance(40) {
+			f.body = append(f.body, w.randomWrite())
+		}
+		w.spawn(func(p *process) { p.serve(f) })
+		p.idle()
+		reply, err := f.receipt.Fetch(p, []shard.ID{s})
+		doubt, inDoubt := errors.AsType[*txn.Doubt](err)
+		switch op := f.committed(); {
+		case inDoubt:
+			if doubt.Fence(p) == nil {
+				f.fence()
+			}
+		case err == nil && (op == nil || !bytes.Equal(reply, op.replies)):
+			w.fail("RECEIPT", "it has %q, which no commit has stored", reply)
+		case err == nil:
+			w.reached["receipt found"]++
+			if home != w.serving(s) {
+				w.reached["receipt moved"]++
+			}
+		case op != nil:
+			w.fail("RECEIPT", "it denies a commit")
+		default:
+			w.reached["receipt fenced"]++
+			f.fence()
+		}
+	}
+}
+
+// fence makes the oracle fail if the body commits from now on.
+func (f *forwarded) fence() {
+	f.fenced = true
+	for _, op := range f.attempts {
+		op.refused = !op.committed
+	}
+}
+
+// serve runs a forwarded body again after each conflict.
+func (p *process) serve(f *forwarded) {
+	for w := p.w; ; {
+		op := &operation{bodies: [][]kv.Command{f.body}, refused: f.fenced}
+		f.attempts = append(f.attempts, op)
+		a := p.begin(txn.Plan{}, f.body[0].AllKeys())
+		w.oracle.byID[p.id] = op
+		a.Run(nil, func(tx *txn.Tx) (_ kv.Reply, err error) {
+			for _, cmd := range f.body {
+				var reply kv.Reply
+				reply, err = tx.Exec(cmd)
+				op.replies = reply.Append(op.replies)
+			}
+			return kv.Reply{}, err
+		})
+		receipt := f.receipt
+		receipt.Reply = op.replies
+		a.AddReceipt(receipt)
+		err := p.end(a)
+		if errors.Is(err, txn.ErrStuck) && f.fenced {
+			w.reached["commit behind the fence"]++
+		}
+		if !errors.Is(err, txn.ErrConflict) {
+			return
+		}
+	}
+}

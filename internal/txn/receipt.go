@@ -1,0 +1,78 @@
+package txn
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/wire"
+)
+
+// MaxReceipt bounds Receipt.Reply.
+const MaxReceipt = 256 << 10
+
+// ErrReceipts refuses an attempt whose Commit cannot carry its receipts. Nothing has taken effect.
+const ErrReceipts Refusal = "TRYAGAIN the transaction must run at its client's node"
+
+// Receipt makes a body that another node has forwarded take effect once. That node chooses its
+// place in a shard's dedup table, and the Commit stores the reply there. It needs cluster version 5.
+type Receipt struct {
+	ID    ID
+	Shard shard.ID
+	Stamp int64  // about the log time; the receipt is refused once that is shard.LaneTTL old
+	Reply []byte // of the body
+}
+
+// AddReceipt makes the Commit depend on a receipt's place being free, and fill it.
+func (a *Attempt) AddReceipt(r Receipt) {
+	a.receipts = append(a.receipts, r)
+	a.keyBytes += len(r.Reply)
+}
+
+// receiptGroup returns the group of the receipts, which must be the home, or 0 if there are none.
+func (a *Attempt) receiptGroup(keys []*key) (shard.GID, error) {
+	if len(a.receipts) == 0 {
+		return 0, nil
+	}
+	gid := a.cluster.Group(a.receipts[0].Shard)
+	elsewhere := slices.ContainsFunc(a.receipts, func(r Receipt) bool { return a.cluster.Group(r.Shard) != gid })
+	if elsewhere || a.needsParts(keys) || !slices.ContainsFunc(keys, func(k *key) bool { return a.cluster.Group(k.shard) == gid }) {
+		return 0, ErrReceipts
+	}
+	return gid, nil
+}
+
+// Recalled is the outcome of a Recall that has found its receipt.
+type Recalled struct{ Reply []byte }
+
+func (*Recalled) Error() string { return "ERR the transaction has committed" }
+
+// Fetch returns the reply of a forwarded body whose answer was lost. ErrConflict means that the body
+// has not taken effect and never will. Otherwise the error is a *Doubt about writes to some shards.
+func (r Receipt) Fetch(c Cluster, shards []shard.ID) ([]byte, error) {
+	recall := Step{Kind: Recall, ID: r.ID, Shard: r.Shard, Stamp: r.Stamp}
+	err := send(c, recall)
+	if found, ok := errors.AsType[*Recalled](err); ok {
+		return found.Reply, nil
+	}
+	if errors.Is(err, ErrConflict) {
+		return nil, ErrConflict
+	}
+	return nil, &Doubt{Shards: shards, fence: recall}
+}
+
+// Append appends the encoding of r.
+func (r *Receipt) Append(b []byte) []byte {
+	b = binary.AppendUvarint(r.ID.Append(b), uint64(r.Shard))
+	return wire.AppendBytes(binary.AppendVarint(b, r.Stamp), r.Reply)
+}
+
+// ReadReceipt reads what Append wrote. The reply aliases the input.
+func ReadReceipt(r *wire.Reader) Receipt {
+	receipt := Receipt{ReadID(r), shard.ReadID(r), r.Varint(), r.Bytes()}
+	if len(receipt.Reply) > MaxReceipt {
+		r.Fail("receipt of %d bytes", len(receipt.Reply))
+	}
+	return receipt
+}

@@ -1,0 +1,38 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+)
+
+// ErrNotForwarded says that a transaction has not taken effect elsewhere and never will. Its client's node runs it.
+var ErrNotForwarded = errors.New("TRYAGAIN the transaction was not forwarded")
+
+// Forward asks a node to run a transaction with a receipt, and returns the body's reply. Its errors
+// are ErrNotForwarded, txn.ErrInDoubt, and those of the network.
+type Forward func(ctx context.Context, node string, receipt txn.Receipt) ([]byte, error)
+
+// Forwarder has the transactions of one client connection run by the leader of their keys. There
+// they need no network to read, and share one queue with those of all other nodes.
+type Forwarder interface {
+	// Forwards says whether one group serves all keys, and another node leads it.
+	Forwards(keys []kv.Key) bool
+	// Forward returns the reply of a transaction that has taken effect once, or ErrNotForwarded,
+	// or errors as Session.Run.
+	Forward(ctx context.Context, keys []kv.Key, ask Forward) ([]byte, error)
+}
+
+// NewReceipt returns the receipt for a transaction in a shard. done must follow once its outcome is
+// known or given up.
+func (c *Coordinator) NewReceipt(ctx context.Context, s shard.ID) (r txn.Receipt, done func(), ok bool) {
+	id, ok := c.receiptLanes.take(ctx)
+	if !ok {
+		return r, nil, false
+	}
+	return txn.Receipt{ID: id, Shard: s, Stamp: time.Now().UnixMilli()}, func() { c.receiptLanes.put(id) }, true
+}

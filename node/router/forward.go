@@ -1,0 +1,110 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/transport"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/deadline"
+	"shardkv/node/peers"
+	"shardkv/node/router/internal/delivery"
+)
+
+var _ coordinator.Forwarder = (*Conn)(nil)
+
+// Forwards implements coordinator.Forwarder.
+func (c *Conn) Forwards(keys []kv.Key) bool {
+	r := c.r
+	if len(keys) == 0 || c.failed || len(c.doubts) > 0 || r.txnVersion() < version.V5 || !r.dispatcher.KnowsKeys() {
+		return false
+	}
+	m := r.keys()
+	gid := r.dispatcher.Serving(m.Of([]byte(keys[0].Name)))
+	if node, _ := r.cfg.Table.Leader(gid); gid == 0 || node == "" || node == r.cfg.Self {
+		return false
+	}
+	return !slices.ContainsFunc(keys[1:], func(key kv.Key) bool { return r.dispatcher.Serving(m.Of([]byte(key.Name))) != gid })
+}
+
+// Forward implements coordinator.Forwarder.
+func (c *Conn) Forward(ctx context.Context, keys []kv.Key, ask coordinator.Forward) ([]byte, error) {
+	r, start := c.r, time.Now()
+	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
+	defer timed.Stop()
+	receipt, done, ok := r.txns.NewReceipt(timed, r.keys().Of([]byte(keys[0].Name)))
+	if !ok {
+		return nil, coordinator.ErrNotForwarded
+	}
+	defer done()
+	reply, err := r.forward(timed, ask, receipt)
+	if err == coordinator.ErrNotForwarded {
+		return nil, err
+	}
+	r.observe(1, start)
+	c.lanes.Wrote()
+	c.doubtCommit(err)
+	c.noteWrite(err)
+	return reply, err
+}
+
+// forward asks the leader once. If its answer is lost, the receipt tells what became of the transaction.
+func (r *Router) forward(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
+	gid := r.dispatcher.Serving(receipt.Shard)
+	asking, cancel := context.WithTimeout(ctx, r.cfg.Timeout*3/4) // leaves time to fetch the receipt
+	defer cancel()
+	out := r.forwards.Deliver(asking, delivery.Request[forwarded]{Body: forwarded{ask, receipt}, Shard: receipt.Shard, Alone: true, Once: true})[0]
+	switch {
+	case out.Final && out.Answer.err != txn.ErrInDoubt:
+		return out.Answer.reply, out.Answer.err
+	case !out.Final && !out.InDoubt:
+		return nil, coordinator.ErrNotForwarded
+	}
+	shards := []shard.ID{receipt.Shard}
+	for s := range shard.ID(r.cfg.Shards) {
+		if s != receipt.Shard && r.dispatcher.Serving(s) == gid {
+			shards = append(shards, s)
+		}
+	}
+	reply, err := receipt.Fetch(r.cluster(ctx), shards)
+	if errors.Is(err, txn.ErrConflict) {
+		return nil, coordinator.ErrNotForwarded
+	}
+	return reply, err
+}
+
+type forwarded struct {
+	ask     coordinator.Forward
+	receipt txn.Receipt
+}
+
+type forwardAnswer struct {
+	reply []byte
+	err   error // nil, coordinator.ErrNotForwarded or txn.ErrInDoubt
+}
+
+// forwardProtocol is the delivery.Protocol of forwarded transactions, each of which travels alone.
+type forwardProtocol struct{}
+
+func (forwardProtocol) Send(ctx context.Context, node string, _ shard.GID, requests []delivery.Request[forwarded]) ([]forwardAnswer, error) {
+	f := requests[0].Body
+	reply, err := f.ask(ctx, node, f.receipt)
+	switch {
+	case err == nil, err == coordinator.ErrNotForwarded, err == txn.ErrInDoubt:
+		return []forwardAnswer{{reply, err}}, nil
+	case errors.Is(err, transport.ErrNotSent):
+		return nil, fmt.Errorf("%w: %w", peers.ErrRefused, err)
+	}
+	return nil, err
+}
+
+func (forwardProtocol) Judge(delivery.Request[forwarded], shard.GID, forwardAnswer) (delivery.Reason, bool) {
+	return delivery.Reason{}, true
+}
