@@ -22,7 +22,10 @@ func (m *Machine) receiptsFit(step *txn.Step) bool {
 
 func (m *Machine) storeReceipts(tx Tx, step *txn.Step) {
 	for _, r := range step.Receipts {
-		_, lane := m.dedup[r.Shard].Check(r.ID.Lane, r.ID.Seq)
+		seen, lane := m.dedup[r.Shard].Check(r.ID.Lane, r.ID.Seq)
+		if seen != shard.Fresh { // its sender has given it up, and the lane's next one is in this Commit too
+			continue
+		}
 		place := Batch{Lane: r.ID.Lane, Seq: r.ID.Seq, Shard: r.Shard, Stamp: r.Stamp}
 		m.record(tx, &place, lane, []kv.Reply{kv.BulkReply(r.Reply)})
 	}

@@ -39,7 +39,7 @@ func (c *Conn) Forward(ctx context.Context, keys []kv.Key, ask coordinator.Forwa
 	r, start := c.r, time.Now()
 	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
 	defer timed.Stop()
-	receipt, done, ok := r.txns.NewReceipt(timed, r.keys().Of([]byte(keys[0].Name)))
+	receipt, done, ok := r.txns.NewReceipt(r.keys().Of([]byte(keys[0].Name)))
 	if !ok {
 		return nil, coordinator.ErrNotForwarded
 	}
@@ -72,6 +72,10 @@ func (r *Router) forward(ctx context.Context, ask coordinator.Forward, receipt t
 		if s != receipt.Shard && r.dispatcher.Serving(s) == gid {
 			shards = append(shards, s)
 		}
+	}
+	if errors.Is(ctx.Err(), context.Canceled) { // the client has left, so what has not committed must not
+		ctx, cancel = context.WithTimeout(r.ctx, r.cfg.Timeout/4)
+		defer cancel()
 	}
 	reply, err := receipt.Fetch(r.cluster(ctx), shards)
 	if errors.Is(err, txn.ErrConflict) {

@@ -19,7 +19,7 @@ type pipeline struct {
 
 	// Of the round that is being gathered.
 	from   int
-	large  bool // an MGET may be read again afterwards or span shards, and would show later writes
+	large  bool // an MGET may be read again afterwards, and would show later writes
 	writes kv.PendingWrites[shard.ID]
 }
 
@@ -57,13 +57,6 @@ func firstKey(cmd kv.Command) []byte {
 func (p *pipeline) add(i int) {
 	c, cmd := p.c, p.cmds[i]
 	id, one := cmd.Shard(c.r.keys())
-	if !one && p.readsOneGroup(cmd) {
-		if slices.ContainsFunc(p.cmds[p.from:i], kv.Command.IsWrite) {
-			p.flush(i)
-		}
-		id, one = c.r.keys().Of(cmd.Args[0]), true
-		p.large = true
-	}
 	c.shards = append(c.shards, id)
 	one = one && cmd.Oversized() == "" && !(cmd.ManyRows() && c.r.txnVersion() >= version.V3)
 	write := cmd.IsWrite()
@@ -78,6 +71,9 @@ func (p *pipeline) add(i int) {
 		p.answer(i, kv.ErrorOf(errPipeline).Reply())
 	case p.opt.Redirect && crossesSlots(cmd):
 		p.answer(i, kv.ErrorReply(textCrossSlot))
+	case !one && p.readsOneGroup(cmd): // in a round of its own, which orders commands only within a shard
+		c.shards[i] = c.r.keys().Of(cmd.Args[0])
+		p.flush(i + 1)
 	case !one:
 		c.writeEarlier(i)
 		p.answer(i, c.unbatched(cmd, p.opt))
@@ -91,7 +87,7 @@ func (p *pipeline) add(i int) {
 // readsOneGroup says whether a replica can answer a command on several shards as one read.
 func (p *pipeline) readsOneGroup(cmd kv.Command) bool {
 	r := p.c.r
-	if !cmd.Splittable() || cmd.IsWrite() || p.opt.Redirect || len(p.c.doubts) > 0 || r.txnVersion() < version.V5 {
+	if !cmd.Splittable() || cmd.IsWrite() || cmd.Oversized() != "" || p.opt.Redirect || len(p.c.doubts) > 0 || r.txnVersion() < version.V5 {
 		return false
 	}
 	keys := r.keys()

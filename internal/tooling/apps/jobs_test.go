@@ -12,6 +12,7 @@ import (
 
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/transport"
+	"slices"
 )
 
 const jobProcesses, jobBatch = 4, 1000
@@ -127,11 +128,18 @@ func (d *deployment) timeJobs(t testing.TB, count int) time.Duration {
 func TestBullMQCounts(t *testing.T) {
 	const calls = "shardkv_peer_calls_total"
 	catchUps := fmt.Sprintf(`%s{kind="%d"}`, calls, transport.KindPointFor)
+	reads := fmt.Sprintf(`%s{kind="%d"}`, calls, transport.KindQuery)
+	follower := setup{"follower", func(t testing.TB) (*harness.Cluster, string) {
+		c, master := automatic(3).start(t)
+		return c, c.Nodes[slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.Client != master })].Client
+	}}
 	for _, test := range []struct {
 		setup
 		limits map[string]float64
 	}{
 		{automatic(3), map[string]float64{"entries": 0.7, calls: 0.3, catchUps: 0.01}},
+		{automatic(4), map[string]float64{"entries": 1.2, reads: 0.3}},
+		{follower, map[string]float64{calls: 2}},
 		{threeGroups("3groups", ""), map[string]float64{catchUps: 0.01}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -82,6 +82,17 @@ func TestScriptsRunAtTheirKeysLeader(t *testing.T) {
 			t.Errorf("%s scripts took effect, want 2", got)
 		}
 	})
+	t.Run("a hang-up", func(t *testing.T) {
+		const slow = "local start = os.clock() while os.clock() < start + 1 do end return redis.call('incr', KEYS[1])"
+		impatient := redis.NewClient(&redis.Options{Addr: away.Client, MaxRetries: -1, ReadTimeout: 400 * time.Millisecond})
+		defer impatient.Close()
+		if impatient.Eval(ctx, slow, []string{"left"}).Err() == nil {
+			t.Fatal("the script was not slow")
+		}
+		if got, err := client.Eval(ctx, countingScript, []string{"left"}).Int(); got != 1 { // It queues behind the slow one.
+			t.Errorf("the count is %d, so the script took effect after its client had left: %v", got, err)
+		}
+	})
 	t.Run("WATCH", func(t *testing.T) {
 		err := client.Watch(ctx, func(tx *redis.Tx) error {
 			must(t, tx.Eval(ctx, countingScript, []string{"k"}).Err())

@@ -37,7 +37,7 @@ type Coordinator struct {
 	origin       uint64
 	attempts     atomic.Uint64
 	lanes        *lanes
-	receiptLanes *lanes
+	receiptLanes *lanes       // of the transactions that this node forwards
 	holdLanes    *lanes       // apart, since an attempt with holds needs one of each
 	now          func() int64 // see txn.Plan.Now
 	large        budget.Window
@@ -61,8 +61,8 @@ func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func
 	start := time.Now()
 	c := &Coordinator{
 		metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin,
-		lanes: newLanes(origin, firstLane), holdLanes: newLanes(origin, firstLane+maxCommits),
-		receiptLanes: newLanes(origin, firstLane+2*maxCommits),
+		lanes: newLanes(origin, firstLane, maxCommits), holdLanes: newLanes(origin, firstLane+maxCommits, maxCommits),
+		receiptLanes: newLanes(origin, firstLane+2*maxCommits, maxForwards),
 		now:          func() int64 { return time.Since(start).Milliseconds() },
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())

@@ -28,9 +28,9 @@ type Forwarder interface {
 }
 
 // NewReceipt returns the receipt for a transaction in a shard. done must follow once its outcome is
-// known or given up.
-func (c *Coordinator) NewReceipt(ctx context.Context, s shard.ID) (r txn.Receipt, done func(), ok bool) {
-	id, ok := c.receiptLanes.take(ctx)
+// known or given up. It does not wait for a free lane, since one stalled group may hold them all.
+func (c *Coordinator) NewReceipt(s shard.ID) (r txn.Receipt, done func(), ok bool) {
+	id, ok := c.receiptLanes.tryTake()
 	if !ok {
 		return r, nil, false
 	}

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	maxCommits = 256     // attempts that commit at once; others wait
-	firstLane  = 1 << 20 // above the router's lanes, which have the same origin
+	maxCommits  = 256     // attempts that commit at once; others wait
+	maxForwards = 4096    // transactions that are forwarded at once; others run here
+	firstLane   = 1 << 20 // above the router's lanes, which have the same origin
 )
 
 // lanes hands out the IDs of attempts. A lane costs a row in each shard that it has
@@ -21,9 +22,9 @@ type lanes struct {
 	free  []txn.ID
 }
 
-func newLanes(origin uint64, first uint32) *lanes {
-	l := &lanes{slots: make(chan struct{}, maxCommits)}
-	for i := range uint32(maxCommits) {
+func newLanes(origin uint64, first, count uint32) *lanes {
+	l := &lanes{slots: make(chan struct{}, count)}
+	for i := range count {
 		l.free = append(l.free, txn.ID{Lane: shard.Lane{Origin: origin, Num: first + i}})
 	}
 	return l
@@ -35,11 +36,25 @@ func (l *lanes) take(ctx context.Context) (id txn.ID, ok bool) {
 	case <-ctx.Done():
 		return id, false
 	}
+	return l.next(), true
+}
+
+func (l *lanes) tryTake() (id txn.ID, ok bool) {
+	select {
+	case l.slots <- struct{}{}:
+		return l.next(), true
+	default:
+		return id, false
+	}
+}
+
+func (l *lanes) next() txn.ID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	id, l.free = l.free[len(l.free)-1], l.free[:len(l.free)-1]
+	id := l.free[len(l.free)-1]
+	l.free = l.free[:len(l.free)-1]
 	id.Seq++
-	return id, true
+	return id
 }
 
 func (l *lanes) put(id txn.ID) {

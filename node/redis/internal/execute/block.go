@@ -81,11 +81,12 @@ func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
 	return replies
 }
 
-// send logs a pop over several slots as a wide batch where it can. Unlike a transaction, that
-// has no conflicts with pushes.
+// send lets a pop queue with the scripts that use its key. Otherwise it logs a pop over several slots
+// as a wide batch where it can. Unlike a transaction, that has no conflicts with pushes.
 func (b *blockedCall) send(cmds []kv.Command) []kv.Reply {
 	backend, cmd := b.conn.session.open(), cmds[0]
-	if len(cmds) == 1 && cmd.IsWrite() && len(cmd.Keys()) <= kv.MaxKeys && b.conn.config.scriptHints.usesAny(cmd.AllKeys()) {
+	pops := len(cmds) == 1 && cmd.IsWrite() && len(cmd.Keys()) <= kv.MaxKeys
+	if pops && b.conn.session.pipelineErr() == nil && b.conn.config.scriptHints.usesAny(cmd.AllKeys()) {
 		return []kv.Reply{b.conn.popAmongScripts(b.alive, cmd)}
 	}
 	if cmd.IsWrite() && b.conn.config.families().Spans(cmd.Keys()) && coordinator.FitsWide(cmd) && cmd.Weight() <= coordinator.MaxWideWeight {

@@ -49,6 +49,7 @@ type Config struct {
 	Network        introspect.Network // optional
 
 	scriptHints scriptHints
+	outbox      outbox
 }
 
 // Backend executes the commands on data of one connection; see redis.Conn and router.Conn.

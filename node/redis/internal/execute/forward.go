@@ -78,9 +78,10 @@ func (c *conn) mayForward(steps []step, keys []kv.Key) bool {
 // forward has the leader of some keys run a chain, and fills in its outcomes.
 func (c *conn) forward(ctx context.Context, ch *chain, keys []kv.Key) error {
 	request := forwardRequest{user: c.client.User(), db: c.client.DB(), listsWritten: c.config.Tracking.Active(), steps: ch.steps}
+	body := request.encode() // now, since the sending may outlast the steps
 	ch.replies = make([]kv.Reply, len(ch.steps))
 	result, err := c.session.open().Forward(ctx, keys, func(ctx context.Context, node string, receipt txn.Receipt) ([]byte, error) {
-		answer, err := forwardCall.Ask(ctx, c.config.Network, node, request.encode(receipt))
+		answer, err := c.config.outbox.ask(ctx, c.config, route{node, keys[0]}, append(receipt.Append(nil), body...))
 		if err != nil {
 			return nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/redis/internal/clients"
+	"sync"
 )
 
 // errNeedsClient ends a forwarded script that uses its client's connection or node.
@@ -20,19 +21,31 @@ var errNeedsClient = errors.New("ERR the script must run at its client's node")
 
 // ServeForwarded has this node run the chains that others forward. Their memory comes from a pool.
 func ServeForwarded(config *Config, work *budget.Pool) {
-	forwardCall.Handle(config.Network, func(ctx context.Context, _ string, request []byte) ([]byte, error) {
-		if config.Redirect || config.Closing.Load() {
-			return []byte{forwardRefused}, nil
-		}
-		lease := work.Lease(nil)
-		defer lease.Release()
-		ctx, cancel := context.WithTimeout(budget.With(ctx, lease), config.ScriptTimeout)
+	forwardCall.Handle(config.Network, func(ctx context.Context, _ string, requests [][]byte) ([][]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, config.ScriptTimeout)
 		defer cancel()
-		return serveForwarded(ctx, config, bytes.Clone(request)), nil // the arguments outlast the call
+		answers := make([][]byte, len(requests))
+		serve := func(i int) {
+			lease := work.Lease(nil)
+			defer lease.Release()
+			answers[i] = serveForwarded(budget.With(ctx, lease), config, bytes.Clone(requests[i])) // the arguments outlast the call
+		}
+		var others sync.WaitGroup
+		for i := 1; i < len(requests); i++ {
+			others.Go(func() { serve(i) })
+		}
+		if len(requests) > 0 {
+			serve(0)
+		}
+		others.Wait()
+		return answers, nil
 	})
 }
 
 func serveForwarded(ctx context.Context, config *Config, data []byte) []byte {
+	if len(data) == 0 || config.Redirect || config.Closing.Load() {
+		return []byte{forwardRefused}
+	}
 	r := wire.NewReader(data)
 	receipt := txn.ReadReceipt(r)
 	client := clients.StandIn(acl.ReadUser(r))
@@ -69,7 +82,7 @@ func serveForwarded(ctx context.Context, config *Config, data []byte) []byte {
 		return append([]byte{forwardDone}, result.Data...)
 	case errors.Is(err, txn.ErrInDoubt):
 		return []byte{forwardInDoubt}
-	case errors.Is(err, txn.ErrReceipts):
+	case errors.Is(err, txn.ErrReceipts), errors.Is(err, txn.ErrStuck): // the latter if the sender's clock is far behind
 		unfit = ch.unfitScript(errNeedsClient)
 	}
 	return append([]byte{forwardRefused}, unfit...)

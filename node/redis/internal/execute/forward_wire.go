@@ -14,7 +14,22 @@ import (
 	"shardkv/node/internal/pubsub"
 )
 
-var forwardCall = peercall.New(transport.KindForward, peercall.Bytes, peercall.Bytes)
+// forwardCall has a request for each chain, and an answer to each.
+var forwardCall = peercall.New(transport.KindForward, byteStrings, byteStrings)
+
+var byteStrings = peercall.Wire(func(b []byte, list [][]byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, item := range list {
+		b = wire.AppendBytes(b, item)
+	}
+	return b
+}, func(r *wire.Reader) [][]byte {
+	list := make([][]byte, r.Int(maxPerMessage))
+	for i := range list {
+		list[i] = r.Bytes()
+	}
+	return list
+})
 
 // What a step of a request is.
 const (
@@ -38,8 +53,9 @@ type forwardRequest struct {
 	steps        []step
 }
 
-func (q *forwardRequest) encode(receipt txn.Receipt) []byte {
-	b := q.user.Append(receipt.Append(make([]byte, 0, 1024)))
+// encode returns what follows the receipt in a request.
+func (q *forwardRequest) encode() []byte {
+	b := q.user.Append(make([]byte, 0, 1024))
 	b = wire.AppendBool(append(b, q.db), q.listsWritten)
 	b = binary.AppendUvarint(b, uint64(len(q.steps)))
 	for _, s := range q.steps {

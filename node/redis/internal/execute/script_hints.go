@@ -100,6 +100,10 @@ func (h *scriptHints) predict(name string, args [][]byte) (keys []string) {
 	return keys
 }
 
+func (h *scriptHints) forgetKeys(name string) {
+	h.change(name, func(hint *scriptHint) { *hint = scriptHint{homeUntil: hint.homeUntil} })
+}
+
 // learn notes the first keys that such a script has used. It keeps each template that still fits.
 func (h *scriptHints) learn(name string, args [][]byte, used []string) {
 	old := h.get(name)

@@ -73,6 +73,9 @@ func (c *conn) runTransaction(k *call) {
 	if err != nil {
 		p = reply.Error(cmp.Or(k.tx.refusal, err))
 	}
+	if e := k.tx.script; err != nil && e != nil && len(e.predicted) > 0 {
+		c.config.scriptHints.forgetKeys(e.name) // they may be wrong, and their group down
+	}
 	if p.Kind != kv.Status {
 		c.finish(k, p, time.Since(start))
 		return
