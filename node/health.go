@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"encoding/json"
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/local/reach"
@@ -161,8 +162,9 @@ func (n *Node) familyWarnings() []string {
 	if config.Num == 0 || config.Families.Equal(n.cfg.Families()) {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s ignores the cluster.key_families of its file, since the cluster formed with %q: "+
-		"remove the key, or restore a backup into a new cluster", n.cfg.Name, config.Families.Lists())}
+	lists, _ := json.Marshal(append([][]string{}, config.Families.Lists()...)) // which is also TOML
+	return []string{fmt.Sprintf("%s ignores the cluster.key_families of its file, since the cluster formed with %s: "+
+		"remove the key, or restore a backup into a new cluster", n.cfg.Name, lists)}
 }
 
 // nameWarnings tells of peers that this node reaches only at the addresses that last worked.

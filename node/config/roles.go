@@ -87,7 +87,7 @@ func minGroups(c *Config, v any) string {
 
 func (j *judge) maxGroups(c Cluster) {
 	const key = "cluster.max_groups"
-	j.check(key, c.MaxGroups >= 0 && c.MaxGroups <= shard.MaxShards, "%d is no limit on groups: want 1 to %d, or 0 for none", c.MaxGroups, shard.MaxShards)
+	j.check(key, c.MaxGroups >= 0 && c.MaxGroups <= shard.MaxShards, "%d is out of range: want 1 to %d, or 0 for no limit", c.MaxGroups, shard.MaxShards)
 	j.check(key, c.MaxGroups <= 0 || c.MaxGroups >= c.MinGroups, "%d is below cluster.min_groups, which is %d: change one of the two", c.MaxGroups, c.MinGroups)
 }
 
