@@ -102,6 +102,7 @@ func (n *Node) apply(next config.Config) error {
 	n.redis.CloseRevoked()
 	n.redis.SetIdleTimeout(next.Client.IdleTimeout)
 	n.redis.SetStandalone(next.Client.Standalone)
+	n.admin.NoteFile(next)
 	n.limiter.SetClients(n.memory.WithClients(next.Client.MaxClients).Clients)
 	return nil
 }

@@ -51,7 +51,7 @@ func (d *duration) Set(text string) error {
 }
 
 func backupCommand(name, arg, usage string, action ucli.ActionFunc, flags ...ucli.Flag) *ucli.Command {
-	flags = append(flags, &ucli.BoolFlag{Name: "instance-role", Usage: "without other S3 credentials, ask the EC2 instance metadata service"})
+	flags = append(flags, instanceRoleFlag())
 	return &ucli.Command{Name: name, ArgsUsage: arg, Usage: usage, Description: backupPlaces, Flags: flags, Before: arity(1, 1), Action: action}
 }
 
@@ -64,6 +64,10 @@ func (c *command) backupOptions(ctx *ucli.Context) (o archive.Options, bar *back
 	o, bar, err = c.storageOptions(ctx)
 	o.Post = cl.postBackup
 	return o, bar, raw, err
+}
+
+func instanceRoleFlag() ucli.Flag {
+	return &ucli.BoolFlag{Name: "instance-role", Usage: "without other S3 credentials, ask the EC2 instance metadata service"}
 }
 
 // storageOptions returns options without a cluster.

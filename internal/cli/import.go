@@ -17,6 +17,12 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 	ucli "github.com/urfave/cli/v2"
+
+	"context"
+
+	"io"
+
+	"shardkv/internal/backup/archive"
 )
 
 const (
@@ -30,15 +36,17 @@ const (
 func (c *command) importRedis() *ucli.Command {
 	return &ucli.Command{
 		Name:      "import",
-		Usage:     "copy a running Redis, a Redis Cluster or a dump file; exit status 1 if a key is skipped",
-		ArgsUsage: redisURLUsage + " | FILE",
+		Usage:     "copy a running Redis, a Redis Cluster or dump files; exit status 1 if a key is skipped",
+		ArgsUsage: redisURLUsage + " | FILE...",
 		Description: "Keys of the same name are replaced. Without /DB or --db, all databases are copied.\n" +
+			"A FILE may be gzipped, and may be s3://BUCKET/NAME.\n" +
 			"SHARDKV_SOURCE_PASSWORD keeps the source's password off the command line.",
 		Flags: append(redisFlags("source"),
 			&ucli.IntFlag{Name: "db", Value: -1, DefaultText: "all", Usage: "read only database `N` of a file"},
 			&ucli.BoolFlag{Name: "follow", Usage: "copy into empty databases, then copy changes and deletions until Ctrl-C"},
-			&ucli.BoolFlag{Name: "check", Usage: "write nothing and name the keys that differ; exit status 1 if any does"}),
-		Before: arity(1, 1),
+			&ucli.BoolFlag{Name: "check", Usage: "write nothing and name the keys that differ; exit status 1 if any does"},
+			instanceRoleFlag()),
+		Before: arity(1, -1),
 		Action: func(ctx *ucli.Context) error {
 			switch follow, check := ctx.Bool("follow"), ctx.Bool("check"); {
 			case follow && check:
@@ -83,7 +91,7 @@ type copyRun struct {
 	client *client
 	node   api.Node
 	raw    bool
-	file   *rediscopy.File // in the place of Redis
+	file   *rediscopy.Files // in the place of Redis
 
 	verb     string // for a key with a problem
 	problems []problemKey
@@ -102,8 +110,8 @@ type problemKey struct {
 func (c *command) withRedis(ctx *ucli.Context, role string, run func(*copyRun) error) (err error) {
 	r := &copyRun{c: c, ctx: ctx, verb: "skipped", problems: []problemKey{}, terminal: newProgress(c.stderr), logged: c.now()}
 	r.Progress, r.Report = r.progress, r.report
-	if path, ok := rediscopy.FilePath(ctx.Args().First()); ok && role == "source" {
-		err = r.useFile(path)
+	if _, ok := rediscopy.FilePath(ctx.Args().First()); ok && role == "source" || ctx.NArg() > 1 {
+		err = r.useFiles()
 	} else {
 		err = r.useURL(role)
 	}
@@ -120,6 +128,7 @@ func (c *command) withRedis(ctx *ucli.Context, role string, run func(*copyRun) e
 		Addr: r.node.Client, User: r.client.user, Password: r.client.password,
 		Timeout: time.Duration(r.node.ClientTimeout*float64(time.Second)) + dataDefault,
 	}
+	r.ModeUnstated = r.node.StandaloneOmitted
 	if r.node.ClientTLS {
 		r.Shardkv.TLS = r.client.tlsConfig()
 	}
@@ -143,13 +152,22 @@ func (r *copyRun) useURL(role string) (err error) {
 	return r.Redis.LoadTLS(ctx.String(role+"-ca"), ctx.String(role+"-cert"), ctx.String(role+"-key"))
 }
 
-func (r *copyRun) useFile(path string) error {
+func (r *copyRun) useFiles() error {
 	for _, flag := range []string{"follow", "source-ca", "source-cert", "source-key"} {
 		if r.ctx.IsSet(flag) {
 			return fmt.Errorf("--%s needs a server: leave it out for a file", flag)
 		}
 	}
-	r.file = &rediscopy.File{Path: path, DB: r.ctx.Int("db")}
+	r.file = &rediscopy.Files{DB: r.ctx.Int("db"), Download: func(ctx context.Context, path string, w io.Writer) error {
+		return archive.Download(ctx, path, r.ctx.Bool("instance-role"), w)
+	}}
+	for i, arg := range r.ctx.Args().Slice() {
+		path, ok := rediscopy.FilePath(arg)
+		if !ok {
+			return fmt.Errorf("argument %d is no file: name one server, or only files", i+1)
+		}
+		r.file.Paths = append(r.file.Paths, path)
+	}
 	if r.ctx.IsSet("db") && r.file.DB < 0 {
 		return errors.New("--db must be 0 or more")
 	}

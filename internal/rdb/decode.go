@@ -27,6 +27,7 @@ type Summary struct {
 type decoder struct {
 	*input
 	version int
+	newer   bool    // the format is, so it may have unknown types
 	visit   Visitor // if nil, a value that shardkv cannot hold is still read to its end
 
 	reserve     Reserver // optional
@@ -82,7 +83,9 @@ func (d *decoder) element() []byte {
 
 func (d *decoder) value(encoding byte) {
 	valkey := d.version == versionValkey9
-	require(encoding <= streamActiveTimes || valkey == (encoding == hashValkeyTimes), "a value has an unknown type")
+	if encoding > streamActiveTimes && valkey != (encoding == hashValkeyTimes) {
+		d.unknown(encoding)
+	}
 	switch encoding {
 	case stringPlain:
 		d.string()
@@ -105,8 +108,19 @@ func (d *decoder) value(encoding byte) {
 		d.refuseType("array")
 		d.skipArray()
 	default:
-		require(false, "a value has an unknown type")
+		d.unknown(encoding)
 	}
+}
+
+// unknown ends the decoding at a type or record that shardkv does not read.
+func (d *decoder) unknown(encoding byte) {
+	if name := retired[encoding]; name != "" && d.version != versionValkey9 {
+		abortIf(Unreadable("it holds " + name + ", which shardkv does not read"))
+	}
+	if d.newer {
+		abortIf(Unreadable(fmt.Sprintf("it holds the unknown type %d of a format that is newer than Redis 8.8 and Valkey 9.1", encoding)))
+	}
+	require(false, "a value has an unknown type")
 }
 
 func (d *decoder) string() {

@@ -56,7 +56,9 @@ func (in *input) id() streamID { return streamID{in.length(), in.length()} }
 type streamDecoder struct {
 	*decoder
 	encoding byte
+	oldest   streamID
 	newest   streamID // of the entries so far
+	last     streamID // that was ever added
 	entries  int64
 	pending  uint64
 }
@@ -138,6 +140,9 @@ func (s *streamDecoder) appendParts(parts [][]byte, p *packed, count int64, fiel
 func (s *streamDecoder) entry(id streamID) {
 	require(id.compare(s.newest) > 0, "a stream's entries are out of order")
 	require(len(s.item) > 2 || s.refusal != nil, "a stream's entry has no fields")
+	if s.entries == 0 {
+		s.oldest = id
+	}
 	s.newest = id
 	s.entries++
 	s.emit(s.item...)
@@ -151,7 +156,24 @@ func (s *streamDecoder) header() {
 		maxDeleted, added = s.id(), int64(s.length())
 	}
 	require(length == s.entries && added >= length && last.compare(s.newest) >= 0, "a stream's counters contradict its entries")
+	s.last = last
 	s.emit([]byte("stream"), last.text(), maxDeleted.text(), kv.IntText(added))
+}
+
+// entriesUpTo returns how many entries a group has read, or -1 if that is unknown. A stream of Redis 5
+// or 6 has no counters, so Redis takes its present entries for all that were ever added.
+func (s *streamDecoder) entriesUpTo(id streamID) int64 {
+	switch {
+	case s.entries == 0:
+		return 0
+	case id == s.last:
+		return s.entries
+	case id == s.oldest:
+		return 1
+	case id.compare(s.oldest) < 0:
+		return 0
+	}
+	return -1
 }
 
 // names has the checksums of a stream's groups, or of a group's consumers.
@@ -181,7 +203,8 @@ type delivery struct {
 const assigned = -1
 
 func (s *streamDecoder) group(name []byte) {
-	last, read := s.id(), int64(-1)
+	last := s.id()
+	read := s.entriesUpTo(last)
 	if s.encoding >= streamCounters {
 		read = int64(s.length())
 	}

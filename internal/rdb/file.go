@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 
+	"bytes"
 	"shardkv/internal/kv"
 )
 
@@ -18,13 +19,14 @@ const (
 	transferMark = 40
 )
 
-var header = regexp.MustCompile(`^(?:REDIS|VALKEY)([0-9]+)$`)
+var header = regexp.MustCompile(`^(REDIS|VALKEY)([0-9]+)$`)
 
 // File is a dump of a whole server. It is safe for concurrent use.
 type File struct {
 	data    io.ReaderAt
 	size    int64
-	version int
+	version int // see nearestVersion
+	newer   bool
 }
 
 // Key is a key of a file, or a library of functions.
@@ -36,6 +38,7 @@ type Key struct {
 	ExpireAt int64 // Unix ms; 0 = never
 	Refusal  error // why shardkv cannot hold it
 
+	file       *File
 	encoding   byte
 	start, end int64 // of its value in the file
 }
@@ -49,12 +52,11 @@ func Open(data io.ReaderAt, size int64) (f *File, err error) {
 	f = &File{data: data, size: size}
 	match := header.FindSubmatch(f.read(0, min(size, headerBytes)))
 	if match == nil || size < headerBytes {
-		return nil, errors.New("not a dump of Redis or Valkey: name an uncompressed RDB file")
+		return nil, errors.New("not a dump of Redis or Valkey: name an RDB file, which may be gzipped")
 	}
-	f.version, _ = strconv.Atoi(string(match[1]))
-	if f.version == 0 || !knownVersion(f.version) {
-		return nil, fmt.Errorf("RDB version %d is unknown, since shardkv reads the files of Redis up to 8.8 and Valkey up to 9.1: load it into its server, and import from there", f.version)
-	}
+	version, _ := strconv.Atoi(string(match[2]))
+	require(version > 0, "its version is 0")
+	f.version, f.newer = nearestVersion(version, string(match[1]) == "VALKEY")
 	return f, nil
 }
 
@@ -72,17 +74,31 @@ func (f *File) section(start, end int64) *input {
 	return in
 }
 
-// Items visits the items of a key that Scan has found.
-func (f *File) Items(k *Key, visit Visitor) (err error) {
+// IsAppendOnlyBase says whether the file begins an append-only log, so that later writes are elsewhere.
+func (f *File) IsAppendOnlyBase() (is bool, err error) {
 	defer catch(&err)
+	s := scanner{decoder: decoder{input: f.section(headerBytes, f.size)}}
+	for !is && s.byte() == recordProperty {
+		name := s.name("name", kv.MaxKey)
+		value := s.name("value", kv.MaxKey)
+		is = (name == "aof-base" || name == "aof-preamble") && value == "1"
+	}
+	return is, nil
+}
+
+// Visit visits the items of a key that Scan has found.
+func (k *Key) Visit(visit Visitor) (err error) {
+	defer catch(&err)
+	f := k.file
 	d := decoder{input: f.section(k.start, k.end), version: f.version, visit: visit}
 	d.value(k.encoding)
 	return nil
 }
 
-// Payload returns what DUMP would have answered for a key.
-func (f *File) Payload(k *Key) (payload []byte, err error) {
+// Payload returns what DUMP would have answered for the key.
+func (k *Key) Payload() (payload []byte, err error) {
 	defer catch(&err)
+	f := k.file
 	payload = append(make([]byte, 0, 1+k.StoredBytes()+footerBytes), k.encoding)
 	return appendFooter(append(payload, f.read(k.start, k.StoredBytes())...), f.version), nil
 }
@@ -90,7 +106,7 @@ func (f *File) Payload(k *Key) (payload []byte, err error) {
 // scanner reads the records of a file.
 type scanner struct {
 	decoder
-	size   int64
+	file   *File
 	next   Key    // what the records so far say about it
 	sum    uint64 // of the chunks before the latest
 	latest []byte
@@ -99,7 +115,7 @@ type scanner struct {
 // Scan checks the whole file, and visits its keys and libraries on the way. They can be trusted
 // only once it has returned, since the checksum comes last.
 func (f *File) Scan(visit func(*Key) error) error {
-	s := &scanner{decoder: decoder{input: f.section(0, f.size), version: f.version}, size: f.size}
+	s := &scanner{decoder: decoder{input: f.section(0, f.size), version: f.version, newer: f.newer}, file: f}
 	read := s.input.next
 	s.input.next = func() []byte {
 		s.sum = checksum(s.sum, s.latest)
@@ -110,10 +126,13 @@ func (f *File) Scan(visit func(*Key) error) error {
 	if errors.Is(err, ErrDamaged) {
 		return fmt.Errorf("%w, at byte %d of %d: copy or save the file again", err, s.offset(), f.size)
 	}
+	if errors.As(err, new(Unreadable)) {
+		return fmt.Errorf("%w: load it into its server, and import from there", err)
+	}
 	return err
 }
 
-func (s *scanner) offset() int64 { return s.size - int64(s.left) }
+func (s *scanner) offset() int64 { return s.file.size - int64(s.left) }
 
 func (s *scanner) run(visit func(*Key) error) (err error) {
 	defer catch(&err)
@@ -136,8 +155,13 @@ func (s *scanner) checkEnd() error {
 	if len(rest) > 0 && rest[0] == '*' {
 		return errors.New("commands follow the dump, as in an append-only file: load it into its server, and import from there")
 	}
-	_, err := hex.DecodeString(string(rest))
-	require(len(rest) == 0 || len(rest) == transferMark && err == nil, "data follows the end")
+	if _, err := hex.DecodeString(string(rest)); len(rest) == transferMark && err == nil {
+		return nil
+	}
+	for len(rest) > 0 { // Some exports are padded to a whole block.
+		require(len(bytes.TrimLeft(rest, "\x00")) == 0, "data follows the end")
+		rest = s.take(min(s.left, chunkBytes))
+	}
 	return nil
 }
 
@@ -176,6 +200,9 @@ func (s *scanner) record(kind byte) *Key {
 		source := s.name("source", kv.MaxLongValue)
 		return &Key{Library: true, Name: source, Refusal: s.refusal}
 	default:
+		if kind > arrayValue { // what follows it need not be a name
+			s.unknown(kind)
+		}
 		return s.key(kind)
 	}
 	return nil
@@ -193,6 +220,7 @@ func (s *scanner) key(encoding byte) *Key {
 	k := s.next
 	s.next.ExpireAt = 0
 	k.Name = s.name("name", kv.MaxKey)
+	k.file = s.file
 	k.encoding, k.start = encoding, s.offset()
 	s.value(encoding)
 	k.Summary, k.Refusal, k.end = s.Summary, s.refusal, s.offset()

@@ -16,7 +16,14 @@ const (
 	versionValkey9  = 80 // it shares the numbers below only up to those of versionRedis72
 )
 
-func knownVersion(v int) bool { return v <= versionRedis88 || v == versionValkey9 }
+// nearestVersion returns the version by whose rules a format is read, and whether the format is newer
+// than that. New formats only add types and records, so one is readable until an unknown number occurs.
+func nearestVersion(v int, valkey bool) (nearest int, newer bool) {
+	if valkey {
+		return versionValkey9, v > versionValkey9
+	}
+	return min(v, versionRedis88), v > versionRedis88
+}
 
 // The encodings of values.
 const (
@@ -47,6 +54,15 @@ const (
 	arrayValue        = 28
 )
 
+// retired names the encodings that no current server writes, and that shardkv does not read.
+var retired = map[byte]string{
+	6:   "a module's value of a Redis 4.0 release candidate",
+	9:   "a hash in the zipmap encoding of Redis 2.4 or earlier",
+	22:  "a hash with expiring fields of a Redis 7.4 release candidate",
+	23:  "a hash with expiring fields of a Redis 7.4 release candidate",
+	246: "a function of a Redis 7.0 release candidate",
+}
+
 // The records of a file beside its keys.
 const (
 	recordKeyMetadata = 243 // in Valkey's files, a slot that is being imported
@@ -73,7 +89,7 @@ const (
 )
 
 var (
-	// ErrFooter is the error for a payload of an unknown version, or with a wrong checksum.
+	// ErrFooter is the error for a payload that is too short or has a wrong checksum.
 	ErrFooter = errors.New("the version or checksum is wrong")
 	// ErrDamaged is wrapped by the errors for content that no server writes.
 	ErrDamaged = errors.New("cut short or damaged")
@@ -83,6 +99,11 @@ var (
 type TooLarge string
 
 func (e TooLarge) Error() string { return string(e) }
+
+// Unreadable is the error for an encoding that shardkv does not know, so that nothing behind it can be read.
+type Unreadable string
+
+func (e Unreadable) Error() string { return string(e) }
 
 var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
 

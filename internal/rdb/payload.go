@@ -30,12 +30,13 @@ func openPayload(payload []byte, visit Visitor) *decoder {
 	}
 	footer := inputOf(payload[end:])
 	version, sum := int(footer.unsigned(2)), footer.unsigned(8)
-	if !knownVersion(version) || sum != 0 && sum != checksum(0, payload[:end+2]) { // 0 stands for none
+	if sum != 0 && sum != checksum(0, payload[:end+2]) { // 0 stands for none
 		abortIf(ErrFooter)
 	}
 	body := inputOf(payload[:end])
 	body.maxExpanded = kv.MaxTxBytes
-	return &decoder{input: body, version: version, visit: visit}
+	version, newer := nearestVersion(version, version >= versionValkey9)
+	return &decoder{input: body, version: version, newer: newer, visit: visit}
 }
 
 // Decode visits the items in a payload of DUMP. With an error, the summary describes those so far.

@@ -220,16 +220,27 @@ func FuzzFile(f *testing.F) {
 		f.Add(c.body[:1] + "\x01k" + c.body[1:])
 	}
 	f.Fuzz(func(t *testing.T, records string) {
-		file, keys, err := scan(fileOf(records))
+		_, keys, err := scan(fileOf(records))
 		for _, k := range keys {
 			if err != nil || k.Refusal != nil || k.Items == 0 {
 				continue
 			}
-			payload, readErr := file.Payload(k)
+			payload, readErr := k.Payload()
 			_, s, decodeErr := decoded(payload)
-			if err := errors.Join(readErr, decodeErr, file.Items(k, func([][]byte) error { return nil })); err != nil || s != k.Summary {
+			if err := errors.Join(readErr, decodeErr, k.Visit(func([][]byte) error { return nil })); err != nil || s != k.Summary {
 				t.Fatal(k, s, err)
 			}
 		}
 	})
+}
+
+func TestNewerFormatsAreReadAsFarAsKnown(t *testing.T) {
+	for _, version := range []int{versionRedis88 + 1, versionValkey9 + 1} {
+		if s, err := Decode(appendFooter([]byte("\x00\x01v"), version), nil); err != nil || s.Type != kv.String {
+			t.Errorf("a string of version %d: %v", version, err)
+		}
+		if _, err := Decode(appendFooter([]byte("\x28\x01v"), version), nil); !errors.As(err, new(Unreadable)) || !strings.Contains(err.Error(), "type 40") {
+			t.Errorf("an unknown type of version %d: %v", version, err)
+		}
+	}
 }

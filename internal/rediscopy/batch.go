@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/rdb"
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
+
+	"shardkv/internal/rdb"
 )
 
 const (
@@ -51,7 +52,7 @@ type copier struct {
 	src, dst   client
 	limited    client              // to the source, for pages of at most maxPageBytes
 	limitedDst client              // likewise, to the destination
-	file       *rdb.File           // in the place of src and limited
+	fromFiles  bool                // keys have their values, in the place of src and limited
 	memory     *semaphore.Weighted // has parallelBytes
 	noDatabase error               // the destination's refusal of SELECT
 	once       bool                // a key that changes while it is copied gets no further attempt
@@ -89,7 +90,7 @@ func (c copier) copyKeys(ctx context.Context, keys []*key) {
 		return
 	}
 	attempt := c.copyFromServer
-	if c.file != nil {
+	if c.fromFiles {
 		attempt = c.copyFromFile
 	}
 	todo := slices.Clone(keys)

@@ -54,6 +54,7 @@ func Import(ctx context.Context, o Options) (r Result, err error) {
 		return r, fmt.Errorf("%w; the import is incomplete: run it again", err)
 	}
 	r.Warnings = l.warnings(after)
+	r.Warnings = append(r.Warnings, l.warnClusterMode()...)
 	functions.count(&r)
 	if after.written(ctx, before) || after.evicted(before) > 0 {
 		r.Warnings = append(r.Warnings, warnWritten)

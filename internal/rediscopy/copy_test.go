@@ -181,7 +181,11 @@ func testCommand(t *testing.T, redirect bool) {
 	cli(2, "--follow needs a server", "import", "--follow", file)
 	cli(2, "end the URL with /DB", "import", plain, "--db", "3")
 	cli(2, "rediss://", "import", plain, "--source-ca", ca)
-	cli(0, `{"copied":0,"skipped":0,"vanished":0,"skipped_keys":[]}`, "import", plain+"/3", "-o", "json")
+	rest := `"warnings":["the nodes answer CLUSTER`
+	if redirect {
+		rest = `"skipped_keys":[]}`
+	}
+	cli(0, `{"copied":0,"skipped":0,"vanished":0,`+rest, "import", plain+"/3", "-o", "json")
 
 	cli(0, "2,502 compared, 0 different", "import", "--check", plain)
 	cli(1, "no record", "import", "--follow", plain)

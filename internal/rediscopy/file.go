@@ -16,10 +16,13 @@ import (
 // maxLibraryBytes bounds the libraries of a file that are held in memory. A cluster stores fewer.
 const maxLibraryBytes = 16 << 20
 
-// File is a dump of Redis or Valkey, and the databases to copy.
-type File struct {
-	Path string
-	DB   int // negative for all
+// Files are dumps of Redis or Valkey, and the databases to copy.
+type Files struct {
+	Paths []string
+	DB    int // negative for all
+
+	// Download copies the object at a path that begins with s3://.
+	Download func(ctx context.Context, path string, w io.Writer) error
 }
 
 // FilePath says whether text names a file rather than a server. What does not exist and could hold
@@ -27,15 +30,16 @@ type File struct {
 func FilePath(text string) (path string, ok bool) {
 	path, ok = strings.CutPrefix(text, "file://")
 	_, err := os.Stat(path)
-	likePath := strings.EqualFold(filepath.Ext(path), ".rdb") || strings.ContainsRune(path, filepath.Separator)
-	return path, ok || err == nil || likePath && !strings.ContainsAny(path, ":@")
+	likePath := strings.EqualFold(filepath.Ext(strings.TrimSuffix(path, ".gz")), ".rdb") || strings.ContainsRune(path, filepath.Separator)
+	return path, ok || err == nil || isObject(path) || likePath && !strings.ContainsAny(path, ":@")
 }
 
-// fileLink is a link whose source is a file that has been checked to its end.
+// fileLink is a link whose source is files that have been checked to their ends.
 type fileLink struct {
 	*link
-	source File
-	handle *os.File
+	source     Files
+	handles    []*os.File
+	incomplete []string // warnings of files that may lack later writes
 
 	keys         int64
 	libraries    libraries
@@ -44,47 +48,57 @@ type fileLink struct {
 }
 
 // connectFile ignores o.Redis.
-func connectFile(ctx context.Context, source File, o Options) (*fileLink, error) {
+func connectFile(ctx context.Context, source Files, o Options) (*fileLink, error) {
 	o.Redis = URL{db: max(source.DB, allDatabases)}
 	dst, err := inspectShardkv(ctx, "destination", o.Shardkv)
 	if err != nil {
 		return nil, err
 	}
 	l := &fileLink{link: &link{Options: o, dst: dst, copiers: map[int]copier{}}, source: source, libraries: libraries{}}
-	l.handle, err = openRegular(source.Path)
-	if err != nil {
-		return nil, err
-	}
-	if err := l.verify(ctx); err != nil {
-		l.close()
-		return nil, fmt.Errorf("%s: %w; nothing was stored", printable(source.Path), err)
+	for _, path := range source.Paths {
+		if err := l.add(ctx, path); err != nil {
+			l.close()
+			return nil, fmt.Errorf("%w; nothing was stored", err)
+		}
 	}
 	return l, nil
 }
 
 func (l *fileLink) close() {
 	l.link.close()
-	l.handle.Close()
+	for _, handle := range l.handles {
+		handle.Close()
+	}
 }
 
-// openRegular refuses a pipe, since a file is checked first and then read again.
-func openRegular(path string) (*os.File, error) {
-	info, err := os.Stat(path)
-	if err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is a folder or a pipe: name an RDB file on disk, since it is read twice", printable(path))
-	}
-	return os.Open(path)
-}
-
-func (l *fileLink) verify(ctx context.Context) error {
-	size, err := l.handle.Seek(0, io.SeekEnd)
-	if err == nil {
-		l.file, err = rdb.Open(l.handle, size)
-	}
+func (l *fileLink) add(ctx context.Context, path string) error {
+	handle, err := l.source.open(ctx, path)
 	if err != nil {
 		return err
 	}
-	return l.file.Scan(func(k *rdb.Key) error {
+	l.handles = append(l.handles, handle)
+	file, err := l.verify(ctx, handle)
+	if err != nil {
+		return fmt.Errorf("%s: %w", printable(path), err)
+	}
+	l.files = append(l.files, file)
+	base, err := file.IsAppendOnlyBase()
+	if base || aofBase.MatchString(filepath.Base(path)) {
+		l.incomplete = append(l.incomplete, fmt.Sprintf("%s is the base of an append-only folder, and lacks any later writes: for a whole dump, %s", printable(path), wholeDump))
+	}
+	return err
+}
+
+func (l *fileLink) verify(ctx context.Context, handle *os.File) (*rdb.File, error) {
+	size, err := handle.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, err
+	}
+	file, err := rdb.Open(handle, size)
+	if err != nil {
+		return nil, err
+	}
+	return file, file.Scan(func(k *rdb.Key) error {
 		if k.Library {
 			l.addLibrary(k)
 		} else if l.wants(k) {
@@ -105,12 +119,13 @@ func (l *fileLink) addLibrary(k *rdb.Key) {
 	if match := libraryName.FindStringSubmatch(k.Name); match != nil {
 		name = strings.Clone(match[1])
 	}
-	if k.Refusal != nil || l.libraryBytes+len(k.Name) > maxLibraryBytes {
+	growth := len(k.Name) - len(l.libraries[name]) // Each dump of a cluster has the same libraries.
+	if k.Refusal != nil || l.libraryBytes+growth > maxLibraryBytes {
 		l.oversized = append(l.oversized, name)
 		return
 	}
 	l.libraries[name] = k.Name
-	l.libraryBytes += len(k.Name)
+	l.libraryBytes += growth
 }
 
 // reportOversized returns the number of those libraries.
@@ -121,15 +136,21 @@ func (l *fileLink) reportOversized() int {
 	return len(l.oversized)
 }
 
-func (l *fileLink) eachKey(ctx context.Context, fn func(*key) error) error {
-	return l.file.Scan(func(stored *rdb.Key) error {
+func (l *fileLink) eachKey(ctx context.Context, files []*rdb.File, fn func(*key) error) error {
+	visit := func(stored *rdb.Key) error {
 		if !l.wants(stored) || ctx.Err() != nil {
 			return ctx.Err()
 		}
 		const itemOverhead = 16 // about what MEMORY USAGE would count
 		size := max(stored.Bytes+stored.Items*itemOverhead, stored.StoredBytes())
 		return fn(&key{name: stored.Name, kind: stored.Type.String(), size: size, stored: stored})
-	})
+	}
+	for _, file := range files {
+		if err := file.Scan(visit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // obstacle says why a key of a file is not to be stored. Redis leaves out empty collections too.
@@ -147,17 +168,19 @@ func obstacle(k *rdb.Key) error {
 
 func isOver(expiry int64) bool { return expiry != 0 && expiry <= time.Now().UnixMilli() }
 
-// Import is like that from a server. It checks the whole file before it stores anything.
-func (source File) Import(ctx context.Context, o Options) (r Result, err error) {
+// Import is like that from a server. It checks all files before it stores anything.
+func (source Files) Import(ctx context.Context, o Options) (r Result, err error) {
 	l, err := connectFile(ctx, source, o)
 	if err != nil {
 		return r, err
 	}
 	defer l.close()
 	w := window{link: l.link, result: &r, estimate: l.keys}
-	err = l.eachKey(ctx, func(k *key) error { return w.add(ctx, k.stored.DB, k) })
-	if err == nil {
-		err = w.flush(ctx)
+	for i := 0; i < len(l.files) && err == nil; i++ {
+		err = l.eachKey(ctx, l.files[i:i+1], func(k *key) error { return w.add(ctx, k.stored.DB, k) })
+		if err == nil {
+			err = w.flush(ctx) // so that a later file's key replaces this one's
+		}
 	}
 	var functions libraryCopy
 	if err == nil {
@@ -166,10 +189,11 @@ func (source File) Import(ctx context.Context, o Options) (r Result, err error) 
 	if err != nil {
 		return r, fmt.Errorf("%w; the import is incomplete: run it again", err)
 	}
-	r.Warnings = l.warnUnsetTimes()
+	r.Warnings = append(l.incomplete, l.warnUnsetTimes()...)
 	if l.keys == 0 && source.DB >= 0 {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the file has no keys in database %d: leave out --db to import all databases", source.DB))
 	}
+	r.Warnings = append(r.Warnings, l.warnClusterMode()...)
 	functions.count(&r)
 	r.SkippedLibraries += l.reportOversized()
 	return r, nil

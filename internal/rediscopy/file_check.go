@@ -11,14 +11,14 @@ import (
 // maxNames bounds the hashes of keys that a check holds. A file with more takes several passes.
 const maxNames = 8 << 20
 
-// fileCheck compares a file with shardkv.
+// fileCheck compares the union of some files with shardkv.
 type fileCheck struct {
 	*fileLink
 	result Comparison
 }
 
 // Check is like that of a server. Keys and fields that have expired count as absent from the file.
-func (source File) Check(ctx context.Context, o Options) (Comparison, error) {
+func (source Files) Check(ctx context.Context, o Options) (Comparison, error) {
 	l, err := connectFile(ctx, source, o)
 	if err != nil {
 		return Comparison{}, err
@@ -36,7 +36,7 @@ func (source File) Check(ctx context.Context, o Options) (Comparison, error) {
 	if err != nil {
 		return f.result, fmt.Errorf("%w; the check is incomplete: run it again", err)
 	}
-	f.result.Warnings = append(f.result.Warnings, warnHiddenKeys(ctx, l.dst)...)
+	f.result.Warnings = append(l.incomplete, warnHiddenKeys(ctx, l.dst)...)
 	if l.dst.metFieldTimes.Load() && l.dst.noFieldTimes.Load() {
 		f.result.Warnings = append(f.result.Warnings, warnUncomparedTTLs)
 	}
@@ -45,7 +45,7 @@ func (source File) Check(ctx context.Context, o Options) (Comparison, error) {
 
 func (f *fileCheck) compareKeys(ctx context.Context) error {
 	var batch []*key
-	err := f.eachKey(ctx, func(k *key) (err error) {
+	err := f.eachKey(ctx, f.files, func(k *key) (err error) {
 		if len(batch) == batchKeys || len(batch) > 0 && batch[0].stored.DB != k.stored.DB {
 			err, batch = f.compareBatch(ctx, batch), nil
 		}
@@ -89,7 +89,7 @@ func storedHeader(k *key) header {
 // findExtraKeys reports the keys that only shardkv has, among those whose hash is wanted.
 func (f *fileCheck) findExtraKeys(ctx context.Context, wanted func(hash uint64) bool) error {
 	var hashes []uint64
-	err := f.eachKey(ctx, func(k *key) error {
+	err := f.eachKey(ctx, f.files, func(k *key) error {
 		if hash := maphash.Comparable(nameSeed, dbKey{k.stored.DB, k.name}); wanted(hash) {
 			hashes = append(hashes, hash)
 		}

@@ -42,7 +42,7 @@ func (c copier) compareStored(ctx context.Context, keys []*key) error {
 	for _, k := range keys {
 		s.key, s.length = k, 0
 		s.groups, s.consumers = map[string][]any{}, map[string]map[string]bool{}
-		err := c.file.Items(k.stored, func(item [][]byte) error {
+		err := k.stored.Visit(func(item [][]byte) error {
 			s.expectItem(item)
 			if len(s.reads) < maxPageSize && s.bytes < pipelineBytes {
 				return nil

@@ -29,12 +29,12 @@ func (c copier) readStored(_ context.Context, keys []*key) []value {
 		var err error
 		if k.stored.Type == kv.String {
 			data = make([]byte, 0, k.stored.Bytes)
-			err = c.file.Items(k.stored, func(piece [][]byte) error {
+			err = k.stored.Visit(func(piece [][]byte) error {
 				data = append(data, piece[0]...)
 				return nil
 			})
 		} else {
-			data, err = c.file.Payload(k.stored)
+			data, err = k.stored.Payload()
 		}
 		values[i] = value{data, k.stored.ExpireAt, err}
 	}
@@ -45,7 +45,7 @@ func (c copier) readStored(_ context.Context, keys []*key) []value {
 func (c copier) readStoredSmall(_ context.Context, keys []*key) (copies []smallCopy) {
 	for _, k := range keys {
 		s, expires := smallCopy{key: k, expireAt: k.stored.ExpireAt}, false
-		err := c.file.Items(k.stored, func(item [][]byte) error {
+		err := k.stored.Visit(func(item [][]byte) error {
 			s.items = append(s.items, texts(item)...)
 			expires = expires || rdb.FieldExpiry(item) != 0
 			return nil
@@ -71,7 +71,7 @@ func (c copier) eachStoredPage(k *key, width int, fn func(items []any, times []i
 	var items []any
 	var times []int64
 	size := 0
-	err := c.file.Items(k.stored, func(item [][]byte) error {
+	err := k.stored.Visit(func(item [][]byte) error {
 		expiry := rdb.FieldExpiry(item)
 		if isOver(expiry) {
 			return nil
@@ -111,7 +111,7 @@ func (list) load(c copier, ctx context.Context, k *key) error {
 // load reads a stream twice, because a file has the pending entries last.
 func (streams) load(c copier, ctx context.Context, k *key) error {
 	s := &stream{copier: c, key: k}
-	err := c.file.Items(k.stored, func(item [][]byte) error {
+	err := k.stored.Visit(func(item [][]byte) error {
 		if string(item[0]) == "pending" {
 			s.pending = append(s.pending, parseID(string(item[2])))
 		}
@@ -122,7 +122,7 @@ func (streams) load(c copier, ctx context.Context, k *key) error {
 	}
 	slices.SortFunc(s.pending, streamID.compare)
 	s.pending = slices.Compact(s.pending)
-	err = c.file.Items(k.stored, func(item [][]byte) error { return s.loadItem(ctx, string(item[0]), texts(item[1:])) })
+	err = k.stored.Visit(func(item [][]byte) error { return s.loadItem(ctx, string(item[0]), texts(item[1:])) })
 	if err == nil {
 		err = s.finish(ctx)
 	}

@@ -30,7 +30,7 @@ func noting(to Endpoint) (Options, map[string]string) {
 func importFile(t *testing.T, path string, to Endpoint) (Result, map[string]string) {
 	t.Helper()
 	o, reasons := noting(to)
-	r, err := File{path, allDatabases}.Import(t.Context(), o)
+	r, err := Files{Paths: []string{path}, DB: allDatabases}.Import(t.Context(), o)
 	check(t, err)
 	return r, reasons
 }
@@ -38,7 +38,7 @@ func importFile(t *testing.T, path string, to Endpoint) (Result, map[string]stri
 func checkFile(t *testing.T, path string, to Endpoint) []string {
 	t.Helper()
 	o, reasons := noting(to)
-	_, err := File{path, allDatabases}.Check(t.Context(), o)
+	_, err := Files{Paths: []string{path}, DB: allDatabases}.Check(t.Context(), o)
 	check(t, err)
 	return slices.Sorted(maps.Keys(reasons))
 }
@@ -142,8 +142,8 @@ func TestFieldTimesAgainstRedis(t *testing.T) {
 			t.Error(p, c, err)
 		}
 	}
-	file, old := File{save(t, src), allDatabases}, startRedis(t)
-	importFile(t, file.Path, old)
+	file, old := Files{Paths: []string{save(t, src)}, DB: allDatabases}, startRedis(t)
+	importFile(t, file.Paths[0], old)
 	if c, err := file.Check(t.Context(), quietOptions(from, old)); err != nil || !slices.Contains(c.Warnings, warnUncomparedTTLs) {
 		t.Error(c, err)
 	}
@@ -203,12 +203,11 @@ func TestDamagedFileStoresNothingAgainstRedis(t *testing.T) {
 	for want, bad := range map[string][]byte{
 		"ends too early":    good[:len(good)-1],
 		"checksum is wrong": bytes.Replace(good, []byte("value"), []byte("valve"), 1),
-		"version 99":        append([]byte("REDIS0099"), good[9:]...),
 		"append-only":       append(slices.Clone(good), "*1\r\n"...),
 		"not a dump":        nil,
 	} {
 		check(t, os.WriteFile(file, bad, 0o600))
-		_, err := File{file, allDatabases}.Import(t.Context(), quietOptions(Endpoint{}, to))
+		_, err := Files{Paths: []string{file}, DB: allDatabases}.Import(t.Context(), quietOptions(Endpoint{}, to))
 		wantError(t, err, want)
 	}
 	if n := run(t, dial(t, to, 0), "dbsize"); n != int64(0) {

@@ -109,6 +109,7 @@ func (f *follower) runSession(ctx context.Context) (scanned bool, err error) {
 		return true, errCopyFlushed
 	}
 	f.result.Skipped, f.result.Warnings = int64(len(s.skipped))+s.moreSkipped, l.warnings(s.last)
+	f.result.Warnings = append(f.result.Warnings, l.warnClusterMode()...)
 	if f.owner.Written && !l.sharesCluster() {
 		f.result.Warnings = append(f.result.Warnings, warnOtherWriter)
 	}

@@ -19,7 +19,7 @@ import (
 func differences(t *testing.T, from, to Endpoint) map[string]string {
 	t.Helper()
 	found := map[string]string{}
-	r, err := Check(t.Context(), Options{URL{from, allDatabases}, to, func(_, _ int64) {}, func(p Problem) { found[fmt.Sprint(p.DB, "/", p.Key)] = p.Reason }})
+	r, err := Check(t.Context(), Options{URL{from, allDatabases}, to, func(_, _ int64) {}, func(p Problem) { found[fmt.Sprint(p.DB, "/", p.Key)] = p.Reason }, false})
 	if err != nil || r.Different != int64(len(found)) {
 		t.Fatal(r, found, err)
 	}
@@ -83,7 +83,7 @@ func startFollow(t *testing.T, from URL, to Endpoint, state string) *following {
 	go func() {
 		defer close(f.done)
 		r, err = Follow(ctx, FollowOptions{
-			Options{from, to, func(_, _ int64) {}, func(p Problem) { f.skipped = append(f.skipped, p.Key) }}, state,
+			Options{from, to, func(_, _ int64) {}, func(p Problem) { f.skipped = append(f.skipped, p.Key) }, false}, state,
 			func(time.Duration, int) {
 				select {
 				case f.rounds <- struct{}{}:
@@ -315,7 +315,7 @@ func testExport(t *testing.T, redirect bool, p program) {
 	}
 	export := func(replace bool, midway func()) (Result, error) {
 		once := sync.OnceFunc(midway)
-		return Export(t.Context(), Options{URL{to, allDatabases}, from, func(_, _ int64) { once() }, func(p Problem) { t.Error(p) }}, replace)
+		return Export(t.Context(), Options{URL{to, allDatabases}, from, func(_, _ int64) { once() }, func(p Problem) { t.Error(p) }, false}, replace)
 	}
 	if r, err := export(false, func() {}); err != nil || r.Copied != int64(len(names)+1) || len(r.Warnings) > 0 {
 		t.Fatal(r, err)

@@ -27,7 +27,7 @@ func TestLibrariesAgainstRedis(t *testing.T) {
 	}
 	var problems []Problem
 	options := func(redis Endpoint) Options {
-		return Options{URL{redis, allDatabases}, to, func(_, _ int64) {}, func(p Problem) { problems = append(problems, p) }}
+		return Options{URL{redis, allDatabases}, to, func(_, _ int64) {}, func(p Problem) { problems = append(problems, p) }, false}
 	}
 
 	loadLibrary(t, src, "a", "f")

@@ -17,6 +17,8 @@ type Options struct {
 	Shardkv  Endpoint
 	Progress func(done, estimate int64)
 	Report   func(Problem)
+
+	ModeUnstated bool // nobody has chosen whether shardkv answers CLUSTER
 }
 
 // Problem is a key that was not copied, or that differs. Key may hold any bytes;
@@ -30,8 +32,8 @@ type Problem struct {
 type link struct {
 	Options
 	src, dst *server
-	redis    client    // to whichever of them is not shardkv, for surveys
-	file     *rdb.File // in the place of src and redis
+	redis    client      // to whichever of them is not shardkv, for surveys
+	files    []*rdb.File // in the place of src and redis
 	copiers  map[int]copier
 }
 
@@ -82,7 +84,7 @@ func (l *link) copier(ctx context.Context, db int) copier {
 	c, ok := l.copiers[db]
 	if !ok {
 		c = newCopier(ctx, l.src, l.dst, db)
-		c.file = l.file
+		c.fromFiles = l.files != nil
 		l.copiers[db] = c
 	}
 	return c
@@ -168,4 +170,13 @@ func (c copier) absentFromSource(ctx context.Context, names []string) (absent []
 		return nil
 	})
 	return absent, err
+}
+
+// warnClusterMode tells those who leave a single Redis that their programs may now choose other key names.
+func (l *link) warnClusterMode() []string {
+	if !l.ModeUnstated || l.src != nil && (l.src.isCluster() || l.src.isShardkv()) {
+		return nil
+	}
+	return []string{"the nodes answer CLUSTER, so a program from a single Redis may look for its keys under other names: " +
+		"set client.standalone = true to prevent that, or false to end this warning"}
 }

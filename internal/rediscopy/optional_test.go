@@ -80,7 +80,7 @@ func readRequest(r *bufio.Reader) (args []string) {
 }
 
 func quietOptions(redis, shardkv Endpoint) Options {
-	return Options{URL{redis, allDatabases}, shardkv, func(_, _ int64) {}, func(Problem) {}}
+	return Options{URL{redis, allDatabases}, shardkv, func(_, _ int64) {}, func(Problem) {}, false}
 }
 
 func TestOptionalCommandsMayBeRefusedAgainstRedis(t *testing.T) {

@@ -109,7 +109,7 @@ keys = ["app:*"]
 		return Endpoint{Addr: c.Nodes[node].Client, User: user, Password: "p"}
 	}
 	export := func(from Endpoint) (Result, error) {
-		return Export(t.Context(), Options{URL{to, allDatabases}, from, func(_, _ int64) {}, func(p Problem) { t.Error(p) }}, true)
+		return Export(t.Context(), Options{URL{to, allDatabases}, from, func(_, _ int64) {}, func(p Problem) { t.Error(p) }, false}, true)
 	}
 	run(t, dial(t, as(0, "all"), 3), "set app:1 v", "set other v")
 	if r, err := export(as(0, "some")); err != nil || r.Copied != 1 || !slices.Equal(r.Warnings, []string{warnKeyPatterns}) {

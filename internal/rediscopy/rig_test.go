@@ -173,7 +173,7 @@ func numbered(n int, format string) (lines []string) {
 }
 
 func importAll(ctx context.Context, from, to Endpoint) (r Result, skips []Problem, err error) {
-	r, err = Import(ctx, Options{URL{from, allDatabases}, to, func(_, _ int64) {}, func(s Problem) { skips = append(skips, s) }})
+	r, err = Import(ctx, Options{URL{from, allDatabases}, to, func(_, _ int64) {}, func(s Problem) { skips = append(skips, s) }, false})
 	return r, skips, err
 }
 

@@ -74,7 +74,7 @@ func (c copier) readSmall(ctx context.Context, keys []*key) []smallCopy {
 // its own, since the cluster client may send single commands of a pipeline again.
 func (c copier) copySmall(ctx context.Context, keys []*key) (rest []*key) {
 	read := c.readSmall
-	if c.file != nil {
+	if c.fromFiles {
 		read = c.readStoredSmall
 	}
 	var copies []smallCopy

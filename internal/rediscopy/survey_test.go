@@ -18,7 +18,7 @@ import (
 // importWith runs an import, and calls midway after its first batch.
 func importWith(t *testing.T, from URL, midway func()) (Result, error) {
 	once := sync.OnceFunc(midway)
-	return Import(t.Context(), Options{from, startRedis(t), func(_, _ int64) { once() }, func(s Problem) { t.Errorf("skipped %v", s) }})
+	return Import(t.Context(), Options{from, startRedis(t), func(_, _ int64) { once() }, func(s Problem) { t.Errorf("skipped %v", s) }, false})
 }
 
 func wantError(t *testing.T, err error, want string) {

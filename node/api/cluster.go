@@ -120,6 +120,8 @@ type Node struct {
 	ClientTimeout float64 `json:"client_timeout_seconds"` // how long it tries before it gives a command up
 	ClientTLS     bool    `json:"client_tls,omitempty"`   // Client speaks TLS
 	Version       string  `json:"version"`
+
+	StandaloneOmitted bool `json:"standalone_omitted,omitempty"` // its file chooses neither client.standalone nor client.redirect
 }
 
 // Config is one configuration.

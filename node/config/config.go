@@ -66,6 +66,8 @@ type Config struct {
 	SentinelNames []string
 	// KeyFamilies is cluster.key_families, and nil if the file omits it; see Families.
 	KeyFamilies [][]string
+	// StandaloneOmitted says that it came from a file without client.standalone.
+	StandaloneOmitted bool
 
 	unset       bool     // it came from a file that sets no key
 	peerOmitted bool     // it came from a file without tls.peer

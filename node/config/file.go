@@ -61,6 +61,8 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	faults, c.warnings = append(faults, secrets.faults...), append(envTypos(h.Env), secrets.warnings...)
 	tls, _ := tree["tls"].(map[string]any)
 	c.peerOmitted = tls["peer"] == nil || tls["peer"] == ""
+	client, _ := tree["client"].(map[string]any)
+	c.StandaloneOmitted = client["standalone"] == nil
 	cluster, _ := tree["cluster"].(map[string]any)
 	c.Cluster.CtrlerReplicasOmitted, c.Cluster.GroupReplicasOmitted = cluster["ctrler_replicas"] == nil, cluster["group_replicas"] == nil
 	c.Memory.noteKeys(tree)

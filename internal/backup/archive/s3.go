@@ -71,11 +71,15 @@ func (b *bucket) list(ctx context.Context, dir string) (names []string, err erro
 	return names, err
 }
 
-func (b *bucket) get(ctx context.Context, name string, limit int64) (data []byte, err error) {
+func (b *bucket) get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	return b.getPart(ctx, name, minio.GetObjectOptions{}, limit)
+}
+
+func (b *bucket) getPart(ctx context.Context, name string, options minio.GetObjectOptions, limit int64) (data []byte, err error) {
 	err = b.do(ctx, name, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+		body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, options)
 		if err != nil {
 			return err
 		}

@@ -52,6 +52,8 @@ func Unpack(cmd kv.Command, reserve rdb.Reserver) (kv.Command, error) {
 		return cmd, &kv.Refusal{Text: limits.Element.Text}
 	case err == rdb.ErrFooter:
 		r.Form, r.Body = kv.RestoreRefused, [][]byte{[]byte(textFooter)}
+	case errors.As(err, new(rdb.Unreadable)):
+		r.Form, r.Body = kv.RestoreRefused, [][]byte{[]byte(textBadData + ": " + err.Error())}
 	case err != nil:
 		r.Form, r.Body = kv.RestoreRefused, [][]byte{[]byte(textBadData)}
 	case u.large: // its transaction decodes it again, before it makes copies of the writes

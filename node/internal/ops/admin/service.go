@@ -15,6 +15,7 @@ import (
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
+	"sync/atomic"
 )
 
 // Identity says who this node is; *datadir.Dir.
@@ -35,18 +36,27 @@ type Service struct {
 	checkKeys   func(ctx context.Context, node string, part share) (adminapi.Torn, error)
 	planner     Planner
 	usage       Usage
+
+	standaloneOmitted atomic.Bool
 }
 
 // New returns the Service of a node.
 func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, keys KeyChecker, planner Planner, u Usage) *Service {
-	return &Service{c, id, p, clusterVersion, loggedNames, w, keys.check, planner, u}
+	a := &Service{cfg: c, id: id, peers: p, version: clusterVersion, loggedNames: loggedNames, warnings: w, checkKeys: keys.check, planner: planner, usage: u}
+	a.NoteFile(c)
+	return a
+}
+
+// NoteFile takes from the node's newest file what Self reports and a reload can change.
+func (a *Service) NoteFile(c config.Config) {
+	a.standaloneOmitted.Store(c.StandaloneOmitted && !c.Client.Redirect)
 }
 
 // Self describes this node.
 func (a *Service) Self() api.Node {
 	return api.Node{
 		Name: a.cfg.Name, ID: a.id.Node(), Client: a.cfg.Advertise.Client, Version: api.Version(),
-		ClientTimeout: a.cfg.Client.Timeout.Seconds(), ClientTLS: a.cfg.TLS.Client,
+		ClientTimeout: a.cfg.Client.Timeout.Seconds(), ClientTLS: a.cfg.TLS.Client, StandaloneOmitted: a.standaloneOmitted.Load(),
 	}
 }
 
