@@ -86,6 +86,12 @@ func (d *Dispatcher) Context() context.Context { return d.ctx }
 // Self returns the id of this node.
 func (d *Dispatcher) Self() string { return d.self }
 
+// Leaderless says whether no leader of a group is known.
+func (d *Dispatcher) Leaderless(gid shard.GID) bool {
+	node, _ := d.table.Leader(gid)
+	return node == ""
+}
+
 // Leads says whether this node is taken for the leader of a group.
 func (d *Dispatcher) Leads(gid shard.GID) bool {
 	node, _ := d.table.Leader(gid)

@@ -70,9 +70,12 @@ func (q *queue) submit(s *segment) *outbox {
 func (set *Set) routeWrite(q *queue) *outbox {
 	gid := set.dispatcher.Serving(q.shard)
 	if gid == 0 {
-		if q.noOwner() {
-			set.pause(q)
-		}
+		set.hold(q, delivery.Reason{Cause: delivery.NoOwner, Shard: q.shard})
+		return nil
+	}
+	if set.dispatcher.Leaderless(gid) { // In a batch, a write whose time ends would get -TIMEOUT.
+		set.dispatcher.Search(q.shard, gid)
+		set.hold(q, delivery.Reason{Cause: delivery.NoLeader, Group: gid, Shard: q.shard})
 		return nil
 	}
 	o := set.outbox(gid)
@@ -80,15 +83,22 @@ func (set *Set) routeWrite(q *queue) *outbox {
 	return o
 }
 
-// noOwner takes note that no group has the shard; false if nothing waits for one.
-func (q *queue) noOwner() bool {
+// hold pauses a queue that has nowhere to go.
+func (set *Set) hold(q *queue, why delivery.Reason) {
+	if q.noteHeld(why) {
+		set.pause(q)
+	}
+}
+
+// noteHeld returns false if nothing waits.
+func (q *queue) noteHeld(why delivery.Reason) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting) == 0 && !q.inDoubt {
 		q.state = idle
 		return false
 	}
-	q.reason = delivery.Reason{Cause: delivery.NoOwner, Shard: q.shard}
+	q.reason = why
 	q.attempts++
 	return true
 }
