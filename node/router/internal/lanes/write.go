@@ -70,6 +70,9 @@ func (o *outbox) sendWrites(until time.Time) bool {
 func (o *outbox) fill(m *writeMessage) {
 	clock := o.clock.stamp()
 	m.cutoff = o.writes.Cutoff(o.set.cfg.Timeout)
+	if m.cutoff.IsZero() { // A write that leaves as its time ends would get -TIMEOUT rather than a refusal.
+		m.cutoff = time.Now()
+	}
 	for i, q := range m.queues {
 		if full := q.attempt(clock, m); full {
 			o.writes.PutBack(m.queues[i:])
