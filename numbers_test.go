@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"go/ast"
@@ -46,13 +47,13 @@ var formats = []struct{ label, dir, pattern string }{
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
 
 	// The versions, flags and framing of encodings.
-	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies)$`},
+	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|newestFormat)$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
-	{"databases", "group/internal/databases", `\.(format|formatV5|dbBits|hashBits)$`},
+	{"databases", "group/internal/databases", `\.(format|formatV5|dbBits|highDB|hashBits)$`},
 	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
 	{"dict", "internal/kv/dict", `\.timeLen$`},
 	{"function", "node/internal/script/function", `\.formatVersion$`},
-	{"kv", "internal/kv", `^RestoreForm\.|\.(valueVersion|withOrigin|Databases|pageSubLen|TimedItemParts|Flush(Done|Locked|Behind|Parts|Overtaken)|Upkeep(Done|More|Busy))$`},
+	{"kv", "internal/kv", `^RestoreForm\.|\.(valueVersion|withOrigin|(Low)?Databases|pageSubLen|TimedItemParts|Flush(Done|Locked|Behind|Parts|Overtaken)|Upkeep(Done|More|Busy))$`},
 	{"layout", "internal/planner/layout", `Version$`},
 	{"machine", "group/machine", `\.((batch|batchReply|chunk|entry|record)Version|(prefix|hash|lane|time|id|offset|distance)Len)$`},
 	{"membership", "membership", `Version$|\.(supportsShift|addr(Name|4|6))$`},
@@ -102,6 +103,9 @@ const (
 	releasedSum     = "2d2c04da451ef2be7b0c448bd84950a5ba828d4cde7c5142efe993b83a24abd7"
 )
 
+// renamed has the present lines of released numbers whose constants have another name now.
+var renamed = map[string]string{"kv 16 Databases": "kv 16 LowDatabases"}
+
 // TestNumbers compares the numbers that logs, disks and peers depend on with
 // testdata/numbers.golden. That file has no -rewrite: lines are only appended.
 func TestNumbers(t *testing.T) {
@@ -120,6 +124,9 @@ func TestNumbers(t *testing.T) {
 	}
 	for _, f := range formats {
 		found = append(found, constants(t, f.label, f.dir, regexp.MustCompile(f.pattern))...)
+	}
+	for i, line := range golden {
+		golden[i] = cmp.Or(renamed[line], line)
 	}
 	for _, line := range golden {
 		if !slices.Contains(found, line) {

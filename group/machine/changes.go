@@ -13,7 +13,7 @@ import (
 func (m *Machine) OnChange(f func(changes.Record)) { m.onChange = f }
 
 func (m *Machine) emit(r changes.Record) {
-	if m.onChange != nil && r.DB < kv.Databases { // clients see no other database
+	if m.onChange != nil && r.DB != kv.FunctionDB { // which clients do not see
 		m.onChange(r)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"shardkv/group/internal/databases"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"
@@ -80,14 +81,22 @@ func (m *Machine) generations(s shard.ID) databases.Generations {
 	if t := m.tables[s]; t != nil {
 		return t.Generations
 	}
-	return 0
+	return ""
+}
+
+// noteDatabase precedes a write to a database.
+func (m *Machine) noteDatabase(s shard.ID, db uint8) {
+	if db > kv.FunctionDB && !m.table(s).High.Has(db) {
+		m.tables[s].High.Add(db)
+		m.tableChanged(s)
+	}
 }
 
 // countRow follows a key's row that is added (1) or deleted (-1).
 func (m *Machine) countRow(s shard.ID, row []byte, change int64) {
 	db, place := splitKeyRow(row)
-	if t := m.tables[s]; t != nil && databases.Position(db, placeHash(place)) < t.Counted {
-		t.Keys[db] += change
+	if t := m.tables[s]; t != nil && t.Counts(db, placeHash(place)) {
+		t.AddKeys(db, change)
 		m.tableChanged(s)
 	}
 }
@@ -96,7 +105,7 @@ func (m *Machine) countRow(s shard.ID, row []byte, change int64) {
 func (m *Machine) countMore(tx Tx, s shard.ID, t *databases.Table, budget int) int {
 	for t.Behind() && budget > 0 {
 		db, from := t.Uncounted()
-		t.Counted = databases.Position(db+1, 0)
+		t.FinishCounting(db)
 		prefix := appendKeyPrefix(nil, s, m.state.Shards[s].Birth, t.Generations.Slot(db))
 		tx.Scan(prefix, appendHash(slices.Clone(prefix), from), func(row, value []byte) bool {
 			hash := placeHash(row[len(prefix):])
@@ -104,7 +113,7 @@ func (m *Machine) countMore(tx Tx, s shard.ID, t *databases.Table, budget int) i
 				t.Counted = databases.Position(db, hash)
 				return false
 			}
-			t.Keys[db]++
+			t.AddKeys(db, 1)
 			from, budget = hash, budget-1-len(value)>>10
 			return true
 		})
@@ -208,8 +217,8 @@ func (v *View) KeyCount(r Reader, s shard.ID, db uint8) (n int64, ok bool) {
 	if t == nil || !t.Complete(db) {
 		return 0, false
 	}
-	if t.Keys[db] == 0 || !v.anyDue() {
-		return t.Keys[db], true
+	if t.Keys(db) == 0 || !v.anyDue() {
+		return t.Keys(db), true
 	}
 	horizon := v.clock + lockedRecheck
 	keys, prefix := v.keyPrefix(s, db), prefixOf(hintRow, s, v.shards[s].birth)
@@ -228,5 +237,5 @@ func (v *View) KeyCount(r Reader, s shard.ID, db uint8) (n int64, ok bool) {
 		hints++
 		return hints <= maxDueHints
 	})
-	return t.Keys[db] + n, hints <= maxDueHints
+	return t.Keys(db) + n, hints <= maxDueHints
 }

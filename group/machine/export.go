@@ -1,8 +1,6 @@
 package machine
 
 import (
-	"bytes"
-
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
@@ -12,7 +10,9 @@ import (
 // has shown, or at the first if from is nil. The slices are valid during the call only.
 func (v *View) KeysFrom(r Reader, s shard.ID, from *kv.Key, fn func(db uint8, key []byte, val kv.Value) bool) {
 	show := func(db uint8, key []byte, val kv.Value, _ bool) bool { return fn(db, key, val) }
-	for _, db := range append(v.Databases(r, s), kv.FunctionDB) {
+	dbs := kv.DBSetOf(v.Databases(r, s)...)
+	dbs.Add(kv.FunctionDB)
+	for db := range dbs.All() {
 		if !v.scanKeys(r, everyRow(r), s, db, from, show) {
 			return
 		}
@@ -33,7 +33,8 @@ func everyRow(r Reader) ChangedRows {
 // of this replica. It has not after a move or a large flush. Flushes reuse a slot only once its rows
 // are deleted, so those then show as changes.
 func (v *View) Continues(older *View, s shard.ID, db uint8) bool {
-	return bytes.Equal(v.keyPrefix(s, db), older.keyPrefix(s, db))
+	now, before := v.shards[s], older.shards[s]
+	return now.birth == before.birth && now.gens.Slot(db) == before.gens.Slot(db)
 }
 
 // ChangedKeysFrom is KeysFrom for the keys whose rows have changed since an older view, and for all
@@ -47,7 +48,9 @@ func (v *View) ChangedKeysFrom(r Reader, older *View, changed ChangedRows, s sha
 		othersChanged = true
 		return false
 	})
-	for db := range uint8(kv.FunctionDB + 1) {
+	dbs := v.table(r, s).Used()
+	dbs.Add(kv.FunctionDB)
+	for db := range dbs.All() {
 		scan := changed
 		if !v.Continues(older, s, db) {
 			scan = everyRow(r)

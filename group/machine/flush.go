@@ -44,15 +44,15 @@ func (m *Machine) executeFlush(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 // Each goes on in a free slot, and Ticks delete the rows of its former one. Watch rows can stay,
 // since EXEC also checks that a key still exists.
 func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
-	t, dbs := m.table(s), databases.Set(1)<<c.DB
+	t, dbs := m.table(s), kv.DBSetOf(c.DB)
 	if c.Op == kv.OpFlushAll {
-		dbs = databases.All
+		dbs = kv.FirstDatabases(kv.DatabasesAt(m.version))
 	}
 	if m.awaitLocks(s, t, dbs) {
 		return m.lockedAnswer(s, dbs)
 	}
 	var used []uint8
-	for db := range uint8(kv.Databases) {
+	for db := range t.Used().All() {
 		if !dbs.Has(db) || !hasRows(tx, appendKeyPrefix(nil, s, m.state.Shards[s].Birth, t.Generations.Slot(db))) {
 			continue
 		}
@@ -67,11 +67,11 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	live, stale := t.LiveHints, t.StaleHints
 	t.Sweep = nil
 	for _, db := range used {
-		t.Keys[db] = 0
+		t.AddKeys(db, -t.Keys(db))
 		old := databases.Flushed{Slot: t.Generations.Slot(db)}
 		if !m.purge(tx, s, t, &old, &budget) {
 			free, _ := t.FreeSlot(db)
-			t.Use(free)
+			t.Generations = t.Generations.With(free)
 			t.Flushed, m.held = append(t.Flushed, old), nil
 		}
 		m.emitFlush(s, db)
@@ -87,8 +87,8 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	if len(t.Sweep) == 0 {
 		t.Sweep = sweep
 	}
-	if len(used) > 0 || t.Waiting&dbs != 0 {
-		t.Waiting &^= dbs
+	if waiting := t.Waiting.Without(dbs); len(used) > 0 || waiting != t.Waiting {
+		t.Waiting = waiting
 		m.tableChanged(s)
 		m.hintTable(tx, s)
 	}
@@ -97,7 +97,7 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 
 // awaitLocks says whether intents lock keys in some databases of a shard, and keeps new ones
 // away. Before cluster version 4 it does so only if they will end soon.
-func (m *Machine) awaitLocks(s shard.ID, t *databases.Table, dbs databases.Set) bool {
+func (m *Machine) awaitLocks(s shard.ID, t *databases.Table, dbs kv.DBSet) bool {
 	intents := m.intentsIn(s, dbs)
 	lasting := func(rec *txn.Record) bool { return isPart(rec) || m.clock-rec.Time >= txn.StuckAfter }
 	switch {
@@ -110,17 +110,17 @@ func (m *Machine) awaitLocks(s shard.ID, t *databases.Table, dbs databases.Set) 
 	return len(intents) > 0
 }
 
-func (m *Machine) holdBackLocks(s shard.ID, t *databases.Table, dbs databases.Set, ms int64) {
+func (m *Machine) holdBackLocks(s shard.ID, t *databases.Table, dbs kv.DBSet, ms int64) {
 	if m.clock >= t.WaitUntil {
-		t.Waiting = 0
+		t.Waiting = kv.DBSet{}
 	}
-	t.Waiting, t.WaitUntil = t.Waiting|dbs, m.clock+ms
+	t.Waiting, t.WaitUntil = t.Waiting.Union(dbs), m.clock+ms
 	m.tableChanged(s)
 }
 
 // lockedAnswer returns the reply to a flush that has met a lock. A transaction in parts may be at
 // work in another shard, so its records are counted in the whole group.
-func (m *Machine) lockedAnswer(s shard.ID, dbs databases.Set) int64 {
+func (m *Machine) lockedAnswer(s shard.ID, dbs kv.DBSet) int64 {
 	large := map[txn.ID]bool{}
 	for _, rec := range m.intentsIn(s, dbs) {
 		if isPart(rec) {
@@ -135,13 +135,13 @@ func (m *Machine) lockedAnswer(s shard.ID, dbs databases.Set) int64 {
 }
 
 // intentsIn returns the intents that lock keys in some databases of a shard.
-func (m *Machine) intentsIn(s shard.ID, dbs databases.Set) []*txn.Record {
+func (m *Machine) intentsIn(s shard.ID, dbs kv.DBSet) []*txn.Record {
 	return slices.DeleteFunc(m.txns.OfShard(s), func(rec *txn.Record) bool { return !usesAny(rec.Ops, dbs) })
 }
 
 func isPart(rec *txn.Record) bool { return rec.Part > 0 }
 
-func usesAny(ops []txn.Op, dbs databases.Set) bool {
+func usesAny(ops []txn.Op, dbs kv.DBSet) bool {
 	return slices.ContainsFunc(ops, func(op txn.Op) bool { return dbs.Has(op.Key.DB) })
 }
 

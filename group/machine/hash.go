@@ -131,8 +131,9 @@ func (h *Hasher) skipInSlot(row []byte) []byte {
 	if !h.bySlot(row[0]) {
 		return nil
 	}
-	slot := row[:prefixLen+1]
-	switch from, _ := h.part.bounds(); h.outside(row[len(slot):]) {
+	_, place := splitKeyRow(row)
+	slot := row[:len(row)-len(place)]
+	switch from, _ := h.part.bounds(); h.outside(place) {
 	case -1:
 		return appendHash(slices.Clone(slot), from)
 	case 1:

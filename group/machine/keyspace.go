@@ -13,11 +13,11 @@ import (
 )
 
 // appendKeyPrefix appends what the rows of the keys in a slot begin with.
-func appendKeyPrefix(b []byte, s shard.ID, birth uint64, slot uint8) []byte {
-	if slot == 0 {
+func appendKeyPrefix(b []byte, s shard.ID, birth uint64, slot databases.Slot) []byte {
+	if slot == (databases.Slot{}) {
 		return appendPrefix(b, dataRow, s, birth)
 	}
-	return append(appendPrefix(b, dbRow, s, birth), slot)
+	return slot.Append(appendPrefix(b, dbRow, s, birth))
 }
 
 // keyPrefix returns what the rows of a database's keys begin with.
@@ -27,7 +27,11 @@ func (v *View) keyPrefix(s shard.ID, db uint8) []byte {
 
 // isFlushed says whether a row is that of a key whose database was flushed since.
 func isFlushed(row []byte, gens databases.Generations) bool {
-	return row[0] == dataRow && !gens.Live(0) || row[0] == dbRow && !gens.Live(row[prefixLen])
+	if row[0] != dataRow && row[0] != dbRow {
+		return false
+	}
+	slot, _ := splitSlot(row)
+	return !gens.Live(slot)
 }
 
 // appendElementPrefix appends what the rows of one collection begin with.
@@ -37,10 +41,17 @@ func appendElementPrefix(b []byte, s shard.ID, birth, hash, id uint64) []byte {
 
 // splitKeyRow returns the database of a key's row, and its hash and key.
 func splitKeyRow(row []byte) (db uint8, place []byte) {
+	slot, place := splitSlot(row)
+	return slot.DB, place
+}
+
+// splitSlot is splitKeyRow with the generation.
+func splitSlot(row []byte) (slot databases.Slot, place []byte) {
+	place = row[prefixLen:]
 	if row[0] == dbRow {
-		return databases.DB(row[prefixLen]), row[prefixLen+1:]
+		slot, place, _ = databases.CutSlot(place)
 	}
-	return 0, row[prefixLen:]
+	return slot, place
 }
 
 // rows is the kv.View of one shard.
@@ -152,9 +163,9 @@ func hasRows(r Reader, prefix []byte) (found bool) {
 // and never kv.FunctionDB.
 func (v *View) Databases(r Reader, s shard.ID) []uint8 {
 	dbs, prefix := []uint8{0}, prefixOf(dbRow, s, v.shards[s].birth)
-	if v.table(r, s) != nil { // it may have slots other than the first
-		for db := uint8(1); db < kv.Databases; db++ {
-			if hasRows(r, v.keyPrefix(s, db)) {
+	if t := v.table(r, s); t != nil { // it may have slots other than the first, and high databases
+		for db := range t.Used().All() {
+			if db != 0 && hasRows(r, v.keyPrefix(s, db)) {
 				dbs = append(dbs, db)
 			}
 		}

@@ -132,10 +132,11 @@ func anyValue(checkPlace func([]byte) error) func(place, value []byte) error {
 }
 
 func checkDBPlace(place []byte) error {
-	if len(place) == 0 || place[0] == 0 || databases.DB(place[0]) >= kv.Databases && place[0] != kv.FunctionDB {
+	slot, rest, ok := databases.CutSlot(place)
+	if !ok || slot == (databases.Slot{}) {
 		return fmt.Errorf("database %.1x", place)
 	}
-	return checkDataPlace(place[1:])
+	return checkDataPlace(rest)
 }
 
 func checkDBData(place, value []byte) error {

@@ -48,7 +48,7 @@ type Tx interface {
 //	'm'                                        group: gid, epoch, clock
 //	's' shard                                  migrate.Shard, unless Absent
 //	'd' shard birth hash key                   kv.Value of a key in slot 0, the first of database 0
-//	'k' shard birth slot hash key              kv.Value of a key in another slot; see databases.DB
+//	'k' shard birth slot hash key              kv.Value of a key in another slot; see databases.Slot
 //	'f' shard birth zeros                      databases.Table
 //	'e' shard birth hash id subkey             element of a collection
 //	'g' shard birth id hash                    a dropped collection: the subkey that cleanup has reached

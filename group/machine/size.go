@@ -18,12 +18,38 @@ type Tally struct {
 	MeanExpiry  int64   // of those, ms
 	Largest     int64   // bytes of the largest key and value
 	Fraction    float64 // of the hash space that is counted; 1 when complete
-	DBs         [kv.Databases]DBTally
-	next        string // hash and key of the first row that is not counted
+	DBs         [kv.LowDatabases]DBTally
+	high        *[kv.Databases - kv.LowDatabases]DBTally // nil until one of them has a key
+	next        string                                   // hash and key of the first row that is not counted
 }
 
 // DBTally is the part of a Tally that belongs to one database.
 type DBTally struct{ Keys, Expiring, MeanExpiry int64 }
+
+// Used returns the parts of all databases that have keys, by the numbers that clients see.
+func (t *Tally) Used() map[int]DBTally {
+	all := t.DBs[:]
+	if t.high != nil {
+		all = slices.Concat(all, t.high[:])
+	}
+	used := map[int]DBTally{}
+	for number, db := range all {
+		if db.Keys > 0 {
+			used[number] = db
+		}
+	}
+	return used
+}
+
+func (t *Tally) of(db uint8) *DBTally {
+	if db < kv.LowDatabases {
+		return &t.DBs[db]
+	}
+	if t.high == nil {
+		t.high = new([kv.Databases - kv.LowDatabases]DBTally)
+	}
+	return &t.high[kv.DBNumber(db)-kv.LowDatabases]
+}
 
 // Count continues a tally for about so many rows or bytes of each database, whichever
 // comes first. Unlike Walk it also reads a frozen shard.
@@ -61,7 +87,7 @@ func (v *View) Count(r Reader, s shard.ID, t *Tally, rows, bytes int) {
 
 func (t *Tally) add(row []byte, val kv.Value) {
 	num, place := splitKeyRow(row)
-	db, n := &t.DBs[num], int64(len(place)-hashLen+len(val.Data))+val.Bytes
+	db, n := t.of(num), int64(len(place)-hashLen+len(val.Data))+val.Bytes
 	t.Keys, db.Keys, t.Bytes, t.Largest = t.Keys+1, db.Keys+1, t.Bytes+n, max(t.Largest, n)
 	if val.ExpireAt != 0 {
 		t.Expiring, db.Expiring = t.Expiring+1, db.Expiring+1
@@ -74,9 +100,10 @@ func fractionBefore(place []byte) float64 { return float64(placeHash(place)) / (
 
 // FractionCopied estimates how much of a shard lies before the cursor of a pull.
 func FractionCopied(c migrate.Cursor) float64 {
+	slot, place, _ := databases.CutSlot([]byte(c.After))
 	switch {
-	case c.Phase == migrate.OtherDatabases && len(c.After) > hashLen && databases.DB(c.After[0]) == 0:
-		return fractionBefore([]byte(c.After[1:])) // database 0 after a flush
+	case c.Phase == migrate.OtherDatabases && len(place) >= hashLen && slot.DB == 0:
+		return fractionBefore(place) // database 0 after a flush
 	case c.Phase != migrate.Data:
 		return 1
 	case len(c.After) < hashLen:
@@ -95,7 +122,8 @@ func (c Chunk) DataBytes() (n int64) {
 		switch row.Place[0] {
 		case dbRow:
 			val, _ := kv.ReadValue(row.Value)
-			n += int64(len(row.Place) - 2 - hashLen + len(val.Data))
+			_, place, _ := databases.CutSlot(row.Place[1:])
+			n += int64(len(place) - hashLen + len(val.Data))
 		case elementRow:
 			n += int64(len(row.Place) - 1 - hashLen - idLen + len(row.Value))
 		}

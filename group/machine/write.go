@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"shardkv/group/internal/databases"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
@@ -30,7 +31,8 @@ const (
 // collection, but see samplesHint. id is 0, or what an
 // intent has reserved for the case that the collection needs a new ID.
 func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
-	row := m.slab.take(prefixLen + 1 + hashLen + len(w.Key))
+	m.noteDatabase(s, w.DB)
+	row := m.slab.take(prefixLen + databases.MaxSlotLen + hashLen + len(w.Key))
 	row = appendPlace(appendKeyPrefix(row, s, m.state.Shards[s].Birth, m.generations(s).Slot(w.DB)), w.Key)
 	if !w.Upkeep {
 		m.noteWrite(tx, s, row, id != 0)

@@ -49,9 +49,12 @@ type comparison struct {
 // changesOfShard is wholeShard for a shard that the parent has.
 func (e *exporter) changesOfShard(s shard.ID) bool {
 	e.at.Compared = true
-	for db := range uint8(kv.FunctionDB + 1) {
-		if !e.View.Continues(e.parent.View, s, db) {
-			e.tally.replace(s, 1<<db)
+	if !e.View.Continues(e.parent.View, s, kv.FunctionDB) { // the shard has left and come back
+		e.tally.replace(s, AllDatabases)
+	}
+	for number := range kv.Databases {
+		if db := kv.DBOf(number); !e.View.Continues(e.parent.View, s, db) {
+			e.tally.replace(s, Databases(kv.DBSetOf(db)))
 		}
 	}
 	c := comparison{exporter: e, shard: s, before: e.parent.keys(s), after: e.keys(s)}

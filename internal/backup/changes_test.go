@@ -111,7 +111,7 @@ var randomCommands = []string{
 	"HPEXPIRE K N00 FIELDS 1 f", "HSETEX K PX N00 FIELDS 1 N v", "HPERSIST K FIELDS 1 f",
 }
 
-func (h *history) database() uint8 { return []uint8{0, 0, 3, 15}[h.IntN(4)] }
+func (h *history) database() uint8 { return []uint8{0, 0, 3, 15, 17, 255}[h.IntN(6)] }
 
 func (h *history) command() kv.Command {
 	words := strings.NewReplacer(" K", fmt.Sprint(" k", h.IntN(5)), " N", fmt.Sprint(" ", 1+h.IntN(3)))

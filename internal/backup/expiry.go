@@ -46,15 +46,6 @@ func (rec *Record) HasFieldTimes() bool {
 	return parts > rec.Count*fieldExpiryPart
 }
 
-// HasFieldTimes says whether any of some checked records has a field that expires.
-func HasFieldTimes(data []byte) (found bool) {
-	_ = EachRecord(data, func(rec Record) error {
-		found = found || rec.HasFieldTimes()
-		return nil
-	})
-	return found
-}
-
 // ExtendTTL adds so many ms to the expiry times of the key and its fields that lie after
 // an instant. It does not write to the bytes that the record aliases.
 func (rec *Record) ExtendTTL(after, ms int64) error {

@@ -116,7 +116,7 @@ type MarkerRequest struct {
 
 // A marker's key is MarkerPrefix and the id of the backup.
 const (
-	MarkerDB     = kv.Databases - 1
+	MarkerDB     = kv.LowDatabases - 1
 	MarkerPrefix = "shardkv:restore:"
 )
 
@@ -129,6 +129,8 @@ type Marker struct {
 	TakesFunctions bool `json:"takes_functions,omitempty"`
 	// TakesFieldTimes says the same of hash fields that expire.
 	TakesFieldTimes bool `json:"takes_field_times,omitempty"`
+	// TakesHighDatabases says the same of the databases above 15.
+	TakesHighDatabases bool `json:"takes_high_databases,omitempty"`
 	// Unfinished is another backup whose marker the node knows of. Only GetMarker tells it.
 	Unfinished string `json:"unfinished,omitempty"`
 }

@@ -91,17 +91,18 @@ func CountKeys(data []byte) (keys int64, err error) {
 	return keys, err
 }
 
-// HasFunctions says whether checked records hold libraries of functions.
-func HasFunctions(data []byte) (found bool) {
-	_ = EachRecord(data, func(rec Record) error {
-		found = found || rec.DB == kv.FunctionDB && !rec.Deleted
-		return nil
-	})
-	return found
+// Features says what some records have that older releases and cluster versions cannot store.
+type Features struct{ Functions, FieldTimes, HighDatabases bool }
+
+// Add notes what a checked record has.
+func (f *Features) Add(rec Record) {
+	f.Functions = f.Functions || rec.DB == kv.FunctionDB && !rec.Deleted
+	f.FieldTimes = f.FieldTimes || rec.HasFieldTimes()
+	f.HighDatabases = f.HighDatabases || rec.DB > kv.FunctionDB
 }
 
 func readRecord(r *wire.Reader) Record {
-	rec := Record{DB: uint8(r.Int(kv.FunctionDB)), Key: r.Bytes()}
+	rec := Record{DB: uint8(r.Int(math.MaxUint8)), Key: r.Bytes()}
 	name, known := r.Bytes(), false
 	rec.Type, known = kv.ParseType(string(name))
 	rec.Deleted = string(name) == deletedName

@@ -81,7 +81,7 @@ func matchFlags(ctx *ucli.Context) (archive.Match, error) {
 		return m, usagef("--db %d: want 0 to %d", db, kv.Databases-1)
 	}
 	if ctx.IsSet("db") {
-		m.DB = new(uint8(db))
+		m.DB = new(kv.DBOf(db))
 	}
 	return m, nil
 }

@@ -186,7 +186,7 @@ func contents(t *testing.T, n *harness.Node) []string {
 	conn := &harness.Client{Addr: n.Client}
 	defer conn.Close()
 	lines := []string{fmt.Sprintln("functions", abridged(ask(t, conn, "FUNCTION", "LIST", "WITHCODE")))}
-	for db := range kv.Databases {
+	for db := range kv.LowDatabases {
 		ask(t, conn, "SELECT", fmt.Sprint(db))
 		keys := texts(ask(t, conn, "KEYS", "*"))
 		slices.Sort(keys)

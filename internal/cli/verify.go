@@ -137,11 +137,11 @@ const tornAdvice = "remove each with DEL, then write it again or take it from a 
 func tornText(torn adminapi.Torn) string {
 	var b strings.Builder
 	for _, k := range torn.Keys {
-		key, remedy := kv.Key{DB: k.DB, Name: k.Key}, "DEL"
+		key, remedy := kv.Key{DB: kv.DBOf(int(k.DB)), Name: k.Key}, "DEL"
 		if name, _ := base64.StdEncoding.DecodeString(k.KeyBase64); len(name) > 0 {
 			key.Name = string(name)
 		}
-		if key.DB == kv.FunctionDB {
+		if k.DB == kv.FunctionDB && k.Key == kv.FunctionKey {
 			remedy = "FUNCTION FLUSH"
 		}
 		fmt.Fprintf(&b, "  ! torn: the %s %s (shard %d) disagrees with its header; %s removes it\n", k.Type, key.Quoted(), k.Shard, remedy)

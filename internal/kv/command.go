@@ -59,12 +59,12 @@ func (c Command) Version() version.Cluster {
 	if c.Op == OpLoad && c.loadsFieldTimes() {
 		return version.V4
 	}
-	if _, guarded := c.FlushGuard(); guarded {
+	if _, guarded := c.FlushGuard(); guarded || c.DB > FunctionDB {
 		return version.V5
 	}
 	v := c.Op.Spec().Version
-	if c.Has(FlagWrite) && c.NewOption() != "" {
-		return max(v, version.V4)
+	if c.Has(FlagWrite) {
+		v = max(v, c.NewOption().Since)
 	}
 	if c.Large || c.Origin != 0 || c.DB == FunctionDB || c.PassesRow() {
 		return max(v, version.V3)
@@ -82,11 +82,11 @@ func (c Command) Version() version.Cluster {
 // NoValues is the NewOption of HSCAN. Unlike the others, it works in a transaction at any version.
 const NoValues = "NOVALUES"
 
-// NewOption names an option of the command that needs cluster version 4, or returns "".
-func (c Command) NewOption() string {
+// NewOption names an option that is newer than the command, or returns the zero value.
+func (c Command) NewOption() Option {
 	s := c.Op.Spec()
 	if s.NewOption == nil || !s.fits(len(c.Args)) {
-		return ""
+		return Option{}
 	}
 	return s.NewOption(c)
 }
@@ -264,7 +264,7 @@ func ReadLogged(args [][]byte, r *wire.Reader) (Command, [][]byte) {
 		origin, op = readOrigin(r), Op(r.Byte())
 	}
 	if op == selectDB {
-		if db, op = r.Byte(), Op(r.Byte()); db == 0 || db > FunctionDB {
+		if db, op = r.Byte(), Op(r.Byte()); db == 0 {
 			r.Fail("database %d", db)
 		}
 	}

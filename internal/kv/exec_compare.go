@@ -1,6 +1,10 @@
 package kv
 
-import "bytes"
+import (
+	"bytes"
+
+	"shardkv/internal/version"
+)
 
 const (
 	ifEqual    = "IFEQ"
@@ -30,9 +34,12 @@ func parseComparison(option, value []byte) comparison {
 }
 
 // setComparison names the comparison of a SET, if it has one.
-func setComparison(c Command) string {
+func setComparison(c Command) Option {
 	o, _, _ := splitOptions(c.Op, c.Args[2:])
-	return o.compare.option
+	if !o.compare.given() {
+		return Option{}
+	}
+	return Option{o.compare.option, version.V4}
 }
 
 // compare says whether a comparison holds for a key that was looked up. A missing key equals no value.

@@ -44,9 +44,15 @@ type Spec struct {
 	// ExpiresAt returns the absolute expiry that the arguments name, or 0; see Clocks.
 	ExpiresAt func(*Stage) int64
 
-	// NewOption names an option in the arguments that needs cluster version 4, or returns "".
+	// NewOption names an option in the arguments that is newer than the command, or returns the zero value.
 	// An older node may forward a read with it, whose handler must therefore check the version too.
-	NewOption func(Command) string
+	NewOption func(Command) Option
+}
+
+// Option is an option of a command, with the first cluster version that has it.
+type Option struct {
+	Name  string
+	Since version.Cluster
 }
 
 // Wait says what a command waits or polls for.

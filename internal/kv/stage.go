@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"math"
 	"slices"
 	"strconv"
 
@@ -113,8 +112,8 @@ func (c Command) dryRun() string {
 	return st.err
 }
 
-// noDB is the database of a dry run: Parse does not know the real one.
-const noDB = math.MaxUint8
+// noDB is the database of a dry run: Parse does not know the real one, and no argument names this one.
+const noDB = FunctionDB
 
 // Fail records an error unless text is empty, and returns a reply for the handler to end with.
 func (s *Stage) Fail(text string) Reply {

@@ -24,7 +24,7 @@ func (k Key) Quoted() string {
 		text += "..."
 	}
 	if k.DB != 0 {
-		text += fmt.Sprintf(" in database %d", k.DB)
+		text += fmt.Sprintf(" in database %d", DBNumber(k.DB))
 	}
 	return text
 }

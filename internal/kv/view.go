@@ -8,16 +8,6 @@ import (
 	"shardkv/internal/wire"
 )
 
-// Databases is the number of databases, counted from 0.
-const Databases = 16
-
-// FunctionDB is one more database, which clients can neither select nor flush. It holds the
-// libraries of functions, since cluster version 3.
-const FunctionDB = Databases
-
-// FunctionKey is the one key of FunctionDB, a hash.
-const FunctionKey = "functions"
-
 // Limits of an element row, below those of the store.
 const (
 	MaxSub     = 1 << 10   // bytes of its subkey
@@ -149,7 +139,7 @@ func ReadWrite(r *wire.Reader) Write {
 	if w.Value, err = ReadValue(r.Bytes()); err != nil {
 		r.Fail("write: %v", err)
 	}
-	if w.DB > FunctionDB || len(w.Key) > MaxKey || len(w.Value.Data) > MaxValue {
+	if len(w.Key) > MaxKey || len(w.Value.Data) > MaxValue {
 		r.Fail("write of %d and %d bytes in database %d", len(w.Key), len(w.Value.Data), w.DB)
 	}
 	n := r.Count(4)

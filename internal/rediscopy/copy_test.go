@@ -5,6 +5,7 @@ package rediscopy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -77,6 +78,24 @@ func TestSkippedKeysAgainstRedis(t *testing.T) {
 	}
 	if left := dial(t, to, 0).Keys(t.Context(), "*").Val(); !slices.Equal(left, []string{"fits"}) {
 		t.Errorf("the destination holds %q", left)
+	}
+}
+
+func TestFortySitesAgainstRedis(t *testing.T) {
+	t.Parallel()
+	from, back := startRedis(t, "--databases", "40"), startRedis(t, "--databases", "40")
+	_, to := startShardkv(t, false)
+	for db := range 40 {
+		run(t, dial(t, from, db), fmt.Sprint("set site ", db))
+	}
+	if r, skips, err := importAll(t.Context(), from, to); err != nil || r.Copied != 40 {
+		t.Fatal(r, skips, err)
+	}
+	if r, err := Export(t.Context(), quietOptions(back, to), false); err != nil || r.Copied != 40 {
+		t.Fatal(r, err)
+	}
+	for db := range 40 {
+		wantEqual(t, dial(t, from, db), dial(t, back, db), "site")
 	}
 }
 

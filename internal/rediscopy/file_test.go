@@ -155,7 +155,7 @@ func TestFieldTimesAgainstRedis(t *testing.T) {
 
 func TestFileAgainstRedis(t *testing.T) {
 	t.Parallel()
-	from := redis8Server.start(t, "--databases", "17", "--rdbchecksum", "no", "--maxmemory-policy", "allkeys-lfu", "--enable-debug-command", "yes")
+	from := redis8Server.start(t, "--databases", "256", "--rdbchecksum", "no", "--maxmemory-policy", "allkeys-lfu", "--enable-debug-command", "yes")
 	_, to := startShardkv(t, false)
 	src, dst := dial(t, from, 0), dial(t, to, 0)
 	names := append(fill(t, src), "released")
@@ -164,8 +164,8 @@ func TestFileAgainstRedis(t *testing.T) {
 		"xreadgroup group g c streams released >", "xnack released g fail ids 1 1-1",
 		"vadd vectors values 2 1 2 e", "arinsert array a 1 1.5 "+largest[:99], "setrange big 67108864 x",
 		"rpush long a "+strings.Repeat("x", kv.MaxLongValue+1), "set "+largest[:kv.MaxKey+1]+" v")
-	run(t, dial(t, from, 15), "set near v")
-	run(t, dial(t, from, 16), "set far v")
+	run(t, dial(t, from, 254), "set near v")
+	run(t, dial(t, from, 255), "set far v")
 	loadLibrary(t, src, "a", "f")
 	file := save(t, src)
 

@@ -6,7 +6,6 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/consensus"
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
@@ -55,7 +54,7 @@ func (p *Peers) serveWalk(kind transport.Kind) rpc.Handler {
 	return func(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
 		gid, w := shard.ReadGID(r), group.Walk{Shard: shard.ReadID(r), Position: r.Uvarint(), Limit: r.Int(rpc.MaxKeys), CountOnly: r.Bool()}
 		if kind != transport.KindWalk {
-			w.DB, w.Type, w.ListDBs = uint8(r.Int(kv.Databases-1)), string(r.Bytes()), r.Bool()
+			w.DB, w.Type, w.ListDBs = r.Byte(), string(r.Bytes()), r.Bool()
 		}
 		var witness consensus.Witness
 		if kind == transport.KindWalkShards {

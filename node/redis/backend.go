@@ -88,11 +88,12 @@ type completeConn struct {
 	coordinator.WideSession
 	coordinator.Forwarder
 	execute.Keyspace
+	execute.DatabaseLister
 }
 
 // complete adapts a Conn once. What it cannot do is refused.
 func complete(c Conn) execute.Backend {
-	all := completeConn{c, unsupported{}, unsupported{}, unsupported{}, unsupported{}}
+	all := completeConn{c, unsupported{}, unsupported{}, unsupported{}, unsupported{}, unsupported{}}
 	if session, ok := c.(coordinator.Session); ok {
 		all.Session = session
 	}
@@ -104,6 +105,9 @@ func complete(c Conn) execute.Backend {
 	}
 	if keyspace, ok := c.(execute.Keyspace); ok {
 		all.Keyspace = keyspace
+	}
+	if lister, ok := c.(execute.DatabaseLister); ok {
+		all.DatabaseLister = lister
 	}
 	return all
 }
@@ -132,6 +136,10 @@ func (unsupported) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {
 func (unsupported) PipelineErr() error { return nil }
 func (unsupported) FailPipeline()      {}
 func (unsupported) EndPipeline()       {}
+
+func (unsupported) Databases(context.Context) (kv.DBSet, error) {
+	return kv.FirstDatabases(kv.Databases), nil
+}
 
 func (unsupported) EachKey(context.Context, uint8, func([][]byte) bool) error { return errUnsupported }
 func (unsupported) SampleKeys(context.Context, uint8) ([][]byte, error)       { return nil, errUnsupported }

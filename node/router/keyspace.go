@@ -1,6 +1,10 @@
 package router
 
-import "context"
+import (
+	"context"
+
+	"shardkv/internal/kv"
+)
 
 // Scan returns keys from cursor on, about count of them, and the cursor that
 // continues, 0 at the end. There may be none though it is not the end. The
@@ -28,6 +32,12 @@ func (c *Conn) CountKeys(ctx context.Context, db uint8) (int64, error) {
 func (c *Conn) EachKey(ctx context.Context, db uint8, fn func(keys [][]byte) bool) error {
 	c.fence(ctx)
 	return c.r.scanner.EachKey(ctx, db, fn)
+}
+
+// Databases returns the databases that may have keys. Errors as Scan's.
+func (c *Conn) Databases(ctx context.Context) (kv.DBSet, error) {
+	c.fence(ctx)
+	return c.r.scanner.Databases(ctx)
 }
 
 // SampleKeys returns a few keys from a random place. There may be none in a small database.

@@ -9,7 +9,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/base/wake"
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/store"
@@ -41,30 +40,31 @@ type Count struct {
 	current     bool      // nothing was written since taken
 	walked      bool      // this leader has seen every key of the copy
 
-	dbs *[kv.Databases]machine.DBTally // of the keys that were seen; nil if all were in database 0
+	// dbs splits the keys that were seen, and is nil if all were in database 0. The pointer keeps Count comparable.
+	dbs *map[int]machine.DBTally
 }
 
-func databasesOf(t machine.Tally) *[kv.Databases]machine.DBTally {
+func databasesOf(t machine.Tally) *map[int]machine.DBTally {
 	if t.DBs[0].Keys == t.Keys {
 		return nil
 	}
-	return new(t.DBs)
+	return new(t.Used())
 }
 
-// Databases splits the count by database, in the proportions of the keys that were seen.
-func (n Count) Databases() (dbs [kv.Databases]machine.DBTally) {
+// Used splits the count by the databases' numbers, in the proportions of the keys that were seen.
+func (n Count) Used() map[int]machine.DBTally {
 	if n.dbs == nil {
-		dbs[0] = machine.DBTally{Keys: n.Keys, Expiring: n.Expiring, MeanExpiry: n.MeanExpiry}
-		return dbs
+		return map[int]machine.DBTally{0: {Keys: n.Keys, Expiring: n.Expiring, MeanExpiry: n.MeanExpiry}}
 	}
 	var seen int64
-	for _, db := range n.dbs {
+	for _, db := range *n.dbs {
 		seen += db.Keys
 	}
-	for i, db := range n.dbs {
-		dbs[i] = machine.DBTally{Keys: db.Keys * n.Keys / seen, Expiring: db.Expiring * n.Keys / seen, MeanExpiry: db.MeanExpiry}
+	used := map[int]machine.DBTally{}
+	for number, db := range *n.dbs {
+		used[number] = machine.DBTally{Keys: db.Keys * n.Keys / seen, Expiring: db.Expiring * n.Keys / seen, MeanExpiry: db.MeanExpiry}
 	}
-	return dbs
+	return used
 }
 
 // Counted says whether the copy has been walked or sampled at all.

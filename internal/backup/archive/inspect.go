@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/kv"
 )
 
 const (
@@ -68,6 +69,6 @@ func (w *Writer) reportLargeKeys(m *manifest, large map[dbKey]int) {
 		}
 		w.reported[k] = true
 		w.o.Warn(fmt.Sprintf("the key %.100q in database %d has %.1f MiB, and each point in which it changes stores all of it: "+
-			"if it changes often, split it or raise --every", k.key, k.db, float64(size)/(1<<20)))
+			"if it changes often, split it or raise --every", k.key, kv.DBNumber(k.db), float64(size)/(1<<20)))
 	}
 }

@@ -20,7 +20,7 @@ const (
 	formatVersion = 1
 	withFunctions = 2 // the format version of a backup with libraries, which release 0.2 cannot read
 	withPoints    = 3 // that of restore points and of hash fields that expire, which release 0.3 cannot read
-	withFamilies  = 4 // that of restore points with key families, which release 0.4 would merge wrongly
+	newestFormat  = 4 // that of databases above 15 and of restore points with key families, which release 0.4 cannot read
 	manifestName  = "manifest.json"
 	maxManifest   = 256 << 20 // about a million files, or 4 TiB of records
 )
@@ -122,8 +122,8 @@ func readSealed(ctx context.Context, s Storage, name string, document any) error
 		return err
 	case json.Unmarshal(data, &h) != nil, h.Checksum != checksum(bytes.Replace(data, []byte(h.Checksum), []byte(blankChecksum), 1)):
 		return damageError{s.path(name), "was cut or changed"}
-	case h.Version < formatVersion || h.Version > withFamilies:
-		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, withFamilies)
+	case h.Version < formatVersion || h.Version > newestFormat:
+		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, newestFormat)
 	case json.Unmarshal(data, document) != nil:
 		return damageError{s.path(name), "is malformed"}
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
-	"shardkv/internal/kv"
 )
 
 // Source says what a restore reads.
@@ -60,7 +59,7 @@ type merged struct {
 	files   []file
 	points  []int // the index in chain of each file
 
-	hasFunctions, hasFieldTimes bool
+	features backup.Features
 }
 
 // open checks every file of a point's chain, which is also the first pass of seen.
@@ -85,8 +84,7 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 		hint = hintDamagedPoint
 	}
 	err = m.verify(ctx, m.files, hint, m.pass(func(_ int, rec backup.Record) error {
-		m.hasFunctions = m.hasFunctions || rec.DB == kv.FunctionDB
-		m.hasFieldTimes = m.hasFieldTimes || rec.HasFieldTimes()
+		m.features.Add(rec)
 		return nil
 	}))
 	if err == nil {
@@ -133,7 +131,7 @@ func (m *merged) pass(fn func(file int, rec backup.Record) error) func(file int,
 	return func(file int, records []byte) error {
 		for ; point < m.points[file]; point++ {
 			for s, databases := range m.chain[point].Replaced {
-				replaced[s] |= databases
+				replaced[s] = replaced[s].Union(databases)
 			}
 		}
 		return backup.EachRecord(records, func(rec backup.Record) (err error) {

@@ -81,7 +81,7 @@ func itemRecord(key kv.Key, t kv.Type, offset int, item string) backup.Record {
 
 // changeLists changes a model at random, and returns the increment. The model has the encoded records of each key.
 func changeLists(rnd *rand.Rand, model map[kv.Key]string) (replaced backup.Replaced, records []backup.Record) {
-	replaced = backup.Replaced{shard.ID(rnd.IntN(chainShards)): backup.Databases(rnd.IntN(4))}
+	replaced = backup.Replaced{shard.ID(rnd.IntN(chainShards)): backup.Databases{rnd.Uint64N(4)}}
 	maps.DeleteFunc(model, func(k kv.Key, _ string) bool { return replaced.Has(shard.Of([]byte(k.Name), chainShards), k.DB) })
 	for _, i := range rnd.Perm(80)[:rnd.IntN(40)] {
 		key := kv.Key{DB: uint8(i % 2), Name: fmt.Sprint(i / 2)}

@@ -51,11 +51,14 @@ func (r restore) prepare(ctx context.Context) (from int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if r.hasFunctions && !marker.TakesFunctions {
+	if r.features.Functions && !marker.TakesFunctions {
 		return 0, errors.New("a backup with functions needs cluster version 3: upgrade every node, then run `shardkv upgrade finalize`")
 	}
-	if r.hasFieldTimes && !marker.TakesFieldTimes {
+	if r.features.FieldTimes && !marker.TakesFieldTimes {
 		return 0, errors.New("a backup with hash fields that expire needs cluster version 4: upgrade every node, then run `shardkv upgrade finalize`")
+	}
+	if r.features.HighDatabases && !marker.TakesHighDatabases {
+		return 0, errors.New("a backup with databases above 15 needs cluster version 5: upgrade every node, then run `shardkv upgrade finalize`")
 	}
 	if !marker.Exists {
 		return 0, r.advise(r.begin(ctx), marker)
@@ -85,7 +88,7 @@ func (r restore) advise(err error, marker backup.Marker) error {
 		return err
 	}
 	flush := "FLUSHALL"
-	if r.hasFunctions {
+	if r.features.Functions {
 		flush = "FLUSHALL and all libraries with FUNCTION FLUSH"
 	}
 	for _, p := range r.listed {
@@ -105,7 +108,7 @@ func (r restore) resume(ctx context.Context, cut backup.Cut, from int) (int, err
 	c := newComparison(r.Keys, cut.Time)
 	defer c.close()
 	err := r.eachRecord(ctx, cut, func(rec backup.Record) error {
-		if rec.DB == backup.MarkerDB && string(rec.Key) == backup.MarkerPrefix+r.ID || rec.DB == kv.FunctionDB && !r.hasFunctions {
+		if rec.DB == backup.MarkerDB && string(rec.Key) == backup.MarkerPrefix+r.ID || rec.DB == kv.FunctionDB && !r.features.Functions {
 			return nil
 		}
 		return c.add(rec, inCluster)
@@ -142,7 +145,7 @@ func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m m
 			why = "differs from the backup"
 		}
 		return fmt.Errorf("the cluster is not empty: the key %.100q in database %d %s, so a client has written since the restore began; "+
-			"keep clients away, then delete that key, or all keys with FLUSHALL", rec.Key, rec.DB, why)
+			"keep clients away, then delete that key, or all keys with FLUSHALL", rec.Key, kv.DBNumber(rec.DB), why)
 	})
 }
 
@@ -151,7 +154,7 @@ func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m m
 func (r restore) requireAtMost(ctx context.Context, keys int64) error {
 	return r.withCut(ctx, func(cut backup.Cut) error {
 		return r.eachRecord(ctx, cut, func(rec backup.Record) error {
-			if rec.DB == kv.FunctionDB && r.hasFunctions {
+			if rec.DB == kv.FunctionDB && r.features.Functions {
 				return errOtherFunctions
 			}
 			if rec.BeginsKey() {

@@ -65,22 +65,21 @@ func (o Options) save(ctx context.Context, cut backup.Cut, m *manifest, read pag
 type saver struct {
 	Options
 
-	mu         sync.Mutex
-	manifest   *manifest
-	at         Progress
-	functions  bool
-	fieldTimes bool
+	mu       sync.Mutex
+	manifest *manifest
+	at       Progress
+	features backup.Features
 }
 
 func (s *saver) write(ctx context.Context, name string, records []byte) error {
 	f, err := writeFile(ctx, s.Storage, name, records)
-	functions, fieldTimes := backup.HasFunctions(records), backup.HasFieldTimes(records)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.manifest.add(f)
-	s.functions = s.functions || functions
-	s.fieldTimes = s.fieldTimes || fieldTimes
-	return err
+	return cmp.Or(err, backup.EachRecord(records, func(rec backup.Record) error {
+		s.features.Add(rec)
+		return nil
+	}))
 }
 
 func (s *saver) report(page backup.Page, shards uint) {
@@ -99,11 +98,11 @@ func (s *saver) finish() {
 	m := s.manifest
 	slices.SortFunc(m.Files, func(a, b file) int { return cmp.Compare(a.Name, b.Name) })
 	switch {
-	case m.Number > 0 && m.Families != nil:
-		m.Version = withFamilies
-	case m.Number > 0 || s.fieldTimes:
+	case m.Number > 0 && m.Families != nil || s.features.HighDatabases:
+		m.Version = newestFormat
+	case m.Number > 0 || s.features.FieldTimes:
 		m.Version = withPoints
-	case s.functions:
+	case s.features.Functions:
 		m.Version = withFunctions
 	}
 }

@@ -157,6 +157,9 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 	}
 	m.extend(&w.parent.manifest)
 	m.Replaced = cut.Replaced()
+	if m.Replaced.NamesHighDatabases() {
+		m.Version = newestFormat
+	}
 	w.reportLargeKeys(&m, seen.large)
 	return m, nil
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
 // maxExpiry is the latest time that Redis accepts for a field, in ms.
@@ -48,6 +49,22 @@ func (u unit) parse(s *kv.Stage, arg []byte) int64 {
 		return 0
 	}
 	return base + n*u.ms
+}
+
+func (o *options) requireKey(s *kv.Stage, condition string) {
+	if o.keyCondition != "" && o.keyCondition != condition {
+		s.Fail(kv.TextSyntax)
+	}
+	o.keyCondition = condition
+}
+
+// keyConditionOption is the kv.Spec.NewOption of HSETEX.
+func keyConditionOption(c kv.Command) kv.Option {
+	condition := setSyntax.parse(c.Parser()).keyCondition
+	if condition == "" {
+		return kv.Option{}
+	}
+	return kv.Option{Name: condition, Since: version.V5}
 }
 
 // expiresAt is the kv.Spec.ExpiresAt of HEXPIREAT and HPEXPIREAT.
@@ -144,7 +161,7 @@ func expireArgs(s *kv.Stage) (cond condition, names [][]byte) {
 type syntax struct {
 	width       int64  // arguments for each field
 	noTime      string // the option that may stand in the place of a time
-	conditional bool   // it has FNX and FXX
+	conditional bool   // it has NX, XX, FNX and FXX
 }
 
 var (
@@ -159,7 +176,8 @@ type options struct {
 	at     int64
 	noTime bool // see syntax
 
-	conditional, mustExist bool
+	conditional, mustExist bool   // of the fields
+	keyCondition           string // NX, XX or empty
 }
 
 func (o options) expires() bool { return o.unit != unit{} }
@@ -173,6 +191,8 @@ func (x syntax) parse(s *kv.Stage) (o options) {
 		case kv.IsWord(word, "FIELDS"):
 			if o.fields != nil {
 				s.Fail(textFieldsTwice)
+			} else if len(rest) == 0 {
+				s.FailArity()
 			}
 			o.fields, rest = cutFields(s, rest, x.width, "ERR invalid number of fields")
 		case x.conditional && (kv.IsWord(word, "FNX") || kv.IsWord(word, "FXX")):
@@ -180,6 +200,10 @@ func (x syntax) parse(s *kv.Stage) (o options) {
 				s.Fail("ERR Only one of FXX or FNX arguments can be specified")
 			}
 			o.conditional, o.mustExist = true, kv.IsWord(word, "FXX")
+		case x.conditional && kv.IsWord(word, "NX"):
+			o.requireKey(s, "NX")
+		case x.conditional && kv.IsWord(word, "XX"):
+			o.requireKey(s, "XX")
 		case u == unit{} && !kv.IsWord(word, x.noTime):
 			failUnknown(s, word)
 		case o.expires() || o.noTime:

@@ -50,13 +50,13 @@ func cursorArg(s *kv.Stage, arg []byte) uint64 {
 }
 
 // noValuesOption is the kv.Spec.NewOption of HSCAN. Each of its other options has an argument.
-func noValuesOption(c kv.Command) string {
+func noValuesOption(c kv.Command) kv.Option {
 	for i := 2; i < len(c.Args); i += 2 {
 		if kv.IsWord(c.Args[i], kv.NoValues) {
-			return kv.NoValues
+			return kv.Option{Name: kv.NoValues, Since: version.V4}
 		}
 	}
-	return ""
+	return kv.Option{}
 }
 
 func scanOptions(s *kv.Stage, t kv.Type, args [][]byte) (pattern []byte, count int64, noValues bool) {

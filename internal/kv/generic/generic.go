@@ -17,12 +17,12 @@ var Commands = []kv.Spec{
 		Run: renameNX, Weight: kv.WeighCopy,
 		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key newkey", Summary: "Like RENAME, if the new name is free."}},
 	{Op: 52, Version: version.V2, Name: "copy", Arity: -3, Flags: kv.FlagsGrow | kv.FlagWakes | kv.FlagKeepsSource, Keys: kv.TwoKeys, Run: copyKey, Weight: kv.WeighCopy,
-		OtherDB: func(s *kv.Stage) uint8 { db, _ := copyOptions(s); return db }, Event: kv.EventCopyTo,
+		OtherDB: copyTarget, NewOption: highDatabaseOption, Event: kv.EventCopyTo,
 		Doc: kv.Doc{Group: "generic", Since: "6.2.0", Syntax: "source destination [DB n] [REPLACE]", Summary: "Duplicates a key with its expiry."}},
 	{Op: 53, Version: version.V2, Name: "move", Arity: 3, Flags: kv.FlagWrite | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey,
 		Run: moveKey, Weight: kv.WeighCopy,
-		OtherDB: func(s *kv.Stage) uint8 { return database(s, s.Args[1]) },
-		Doc:     kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key db", Summary: "Transfers a key to a database that lacks it."}},
+		OtherDB: moveTarget, NewOption: highDatabaseOption,
+		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key db", Summary: "Transfers a key to a database that lacks it."}},
 	{Op: opSort, Version: version.V2, Name: "sort", Arity: -2, Flags: kv.FlagsGrow | kv.FlagWakes, Keys: kv.OneKey, FindKeys: sortKeys,
 		Run: sort, Reads: sortOnlyReads, Weight: kv.WeighCopy, Event: kv.EventSortStore,
 		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]", Summary: "Sorts a list, set or sorted set, by its elements or by the keys that they name."}},
@@ -92,7 +92,22 @@ func database(s *kv.Stage, arg []byte) uint8 {
 	} else if n < 0 || n >= kv.Databases {
 		s.Fail("ERR DB index is out of range")
 	}
-	return uint8(n)
+	return kv.DBOf(int(n))
+}
+
+func copyTarget(s *kv.Stage) uint8 {
+	db, _ := copyOptions(s)
+	return db
+}
+
+func moveTarget(s *kv.Stage) uint8 { return database(s, s.Args[1]) }
+
+// highDatabaseOption is the kv.Spec.NewOption of COPY and MOVE.
+func highDatabaseOption(c kv.Command) kv.Option {
+	if c.Op.Spec().OtherDB(c.Parser()) <= kv.FunctionDB {
+		return kv.Option{}
+	}
+	return kv.Option{Name: "a database above 15", Since: version.V5}
 }
 
 func copyOptions(s *kv.Stage) (db uint8, replace bool) {
@@ -130,7 +145,7 @@ func copyKey(s *kv.Stage) kv.Reply {
 }
 
 func moveKey(s *kv.Stage) kv.Reply {
-	db := database(s, s.Args[1])
+	db := moveTarget(s)
 	moved := copyTo(s, db, s.Args[0], false)
 	if moved {
 		from := s.OpenAny(s.DB, s.Args[0])

@@ -32,11 +32,11 @@ func streamTimeout(c kv.Command) (int64, bool) {
 // isLastEntry recognizes the ID by which XREAD asks for a stream's last entry.
 func isLastEntry(id []byte) bool { return string(id) == "+" }
 
-func lastEntryOption(c kv.Command) string {
+func lastEntryOption(c kv.Command) kv.Option {
 	if slices.ContainsFunc(streamOptions(c).ids, isLastEntry) {
-		return "the ID +"
+		return kv.Option{Name: "the ID +", Since: version.V4}
 	}
-	return ""
+	return kv.Option{}
 }
 
 func parseRead(s *kv.Stage) (o readOptions) {

@@ -12,13 +12,19 @@ import (
 
 // Commands are those on streams.
 var Commands = []kv.Spec{
-	{Op: 210, Version: version.V2, Name: "xadd", Arity: -5, Flags: kv.FlagsGrow | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey, Run: xadd,
-		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key [NOMKSTREAM] [MAXLEN | MINID [= | ~] bound [LIMIT n]] * | id field value [field value ...]", Summary: "Adds an entry and answers with its ID."}},
-	{Op: 211, Version: version.V2, Name: "xtrim", Arity: -4, Flags: kv.FlagWrite, Keys: kv.OneKey, Run: xtrim, Weight: kv.WeighRewrite,
-		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key MAXLEN | MINID [= | ~] bound [LIMIT n]", Summary: "Removes the oldest entries, with ~ in steps of up to 100."}},
+	{Op: 210, Version: version.V2, Name: "xadd", Arity: -5, Flags: kv.FlagsGrow | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey, Run: xadd, NewOption: trimPolicyOption,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [MAXLEN | MINID [= | ~] bound [LIMIT n]] * | id field value [field value ...]", Summary: "Adds an entry and answers with its ID. It trims like XTRIM."}},
+	{Op: 211, Version: version.V2, Name: "xtrim", Arity: -4, Flags: kv.FlagWrite, Keys: kv.OneKey, Run: xtrim, Weight: kv.WeighRewrite, NewOption: trimPolicyOption,
+		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key MAXLEN | MINID [= | ~] bound [LIMIT n] [KEEPREF | DELREF | ACKED]", Summary: "Removes the oldest entries, with ~ in steps of up to 100. The options of XDELEX need version 5."}},
 	{Op: 212, Version: version.V2, Name: "xdel", Arity: -3, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xdel, Event: kv.EventXDel,
 		RowsPerArg: 1,
 		Doc:        kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key id [id ...]", Summary: "Removes entries and counts those that existed."}},
+	{Op: 208, Version: version.V5, Name: "xdelex", Arity: -5, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xdelex,
+		RowsPerArg: 2, Alone: manyIDs,
+		Doc: kv.Doc{Group: "stream", Since: "8.2.0", Syntax: "key [KEEPREF | DELREF | ACKED] IDS n id [id ...]", Summary: "Removes entries. DELREF also acknowledges them in every group, and ACKED keeps those that a group still needs."}},
+	{Op: 209, Version: version.V5, Name: "xackdel", Arity: -6, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey, Run: xackdel,
+		RowsPerArg: 3, Alone: manyIDs,
+		Doc: kv.Doc{Group: "stream", Since: "8.2.0", Syntax: "key group [KEEPREF | DELREF | ACKED] IDS n id [id ...]", Summary: "Acknowledges pending entries, and removes them like XDELEX."}},
 	{Op: 213, Version: version.V2, Name: "xlen", Arity: 2, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: kv.LengthOf(kv.Stream),
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key", Summary: "Counts the entries."}},
 	{Op: 214, Version: version.V2, Name: "xrange", Arity: -4, Flags: kv.FlagReadOnly | kv.FlagPages, Keys: kv.OneKey, Run: xrange(kv.Left, 1, 2),
@@ -51,97 +57,6 @@ var Commands = []kv.Spec{
 	{Op: 224, Version: version.V2, Name: "xinfo", Arity: -2, Subcommands: xinfoArity, Flags: kv.FlagReadOnly | kv.FlagIdleTimes, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1},
 		Run: xinfo,
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "STREAM key [FULL [COUNT n]] | GROUPS key | CONSUMERS key group", Summary: "Describes a stream, its groups or their consumers."}},
-}
-
-// An approximate trim removes whole nodes of Redis's tree, which have these limits by default.
-const (
-	nodeEntries = 100
-	nodeBytes   = 4096
-)
-
-// trimStep returns how many entries of the average size such a node would hold.
-func (x *stream) trimStep() int64 {
-	if x.Stage.Version < version.V3 {
-		return nodeEntries
-	}
-	const saved = 12 // an ID is that much shorter in a node than in a subkey
-	return min(max(nodeBytes/max(x.Bytes/x.Len-saved, 1), 1), nodeEntries)
-}
-
-// trimOptions are those of XADD and XTRIM.
-type trimOptions struct {
-	byLen, byID, approximate, limited, noCreate bool
-
-	maxLen, limit int64
-	minID         streamID
-}
-
-// parseTrim reads options up to the first other word.
-func parseTrim(s *kv.Stage, args [][]byte) (o trimOptions, rest [][]byte) {
-	for o.limit = 100 * nodeEntries; len(args) > 0; args = args[1:] {
-		switch word := args[0]; {
-		case len(args) > 1 && (kv.IsWord(word, "MAXLEN") || kv.IsWord(word, "MINID")):
-			if o.byLen || o.byID {
-				s.Fail("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
-			}
-			if args = args[1:]; len(args) > 1 && (kv.IsWord(args[0], "~") || kv.IsWord(args[0], "=")) {
-				o.approximate, args = kv.IsWord(args[0], "~"), args[1:]
-			}
-			if kv.IsWord(word, "MINID") {
-				o.byID, o.minID = true, idArg(s, args[0])
-			} else {
-				o.byLen, o.maxLen = true, s.AtLeast(args[0], 0, "ERR The MAXLEN argument must be >= 0.")
-			}
-		case len(args) > 1 && kv.IsWord(word, "LIMIT"):
-			args = args[1:]
-			o.limited, o.limit = true, s.AtLeast(args[0], 0, "ERR The LIMIT argument must be >= 0.")
-		case kv.IsWord(word, "NOMKSTREAM"):
-			o.noCreate = true
-		default:
-			return o, args
-		}
-	}
-	return o, nil
-}
-
-func checkTrim(s *kv.Stage, o trimOptions, required bool) {
-	switch none := !o.byLen && !o.byID; {
-	case none && o.limited && o.limit > 0:
-		s.Fail("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
-	case none && required:
-		s.Fail("ERR syntax error, XTRIM must be called with a trimming strategy")
-	case o.limited && !o.approximate:
-		s.Fail("ERR syntax error, LIMIT cannot be used without the special ~ option")
-	}
-}
-
-func (x *stream) trim(o trimOptions) (n int64) {
-	x.Stage.Trims()
-	most := x.Len
-	if o.approximate {
-		most = cmp.Or(o.limit, most)
-	}
-	if o.byLen {
-		n = min(max(x.Len-o.maxLen, 0), most)
-	} else if x.first.less(o.minID) {
-		x.entries(minID, o.minID.previous(), kv.Left, most, func(streamID, []byte) bool { n++; return true })
-	}
-	if o.approximate && n < x.Len {
-		n -= n % x.trimStep()
-	}
-	if x.dropOldest(n); n > 0 {
-		x.Notify(kv.EventXTrim)
-	}
-	return n
-}
-
-func xtrim(s *kv.Stage) kv.Reply {
-	o, rest := parseTrim(s, s.Args[1:])
-	if len(rest) > 0 || o.noCreate {
-		return s.Fail(kv.TextSyntax)
-	}
-	checkTrim(s, o, true)
-	return kv.IntReply(openStream(s, s.Args[0]).trim(o))
 }
 
 func xadd(s *kv.Stage) kv.Reply {
@@ -184,17 +99,29 @@ func xdel(s *kv.Stage) kv.Reply {
 	}
 	before := x.Len
 	for _, arg := range s.Args[1:] {
-		id := idArg(s, arg)
-		if old, ok := x.Get(id.sub(streamEntryRow)); ok {
-			x.Remove(id.sub(streamEntryRow), old)
-			x.Len, x.maxDeleted = x.Len-1, laterID(x.maxDeleted, id)
-		}
+		x.deleteEntry(idArg(s, arg))
 	}
+	x.finishDeleting(before)
+	return kv.IntReply(before - x.Len)
+}
+
+// deleteEntry says whether the entry existed. finishDeleting must follow.
+func (x *stream) deleteEntry(id streamID) bool {
+	old, ok := x.Get(id.sub(streamEntryRow))
+	if ok {
+		x.Remove(id.sub(streamEntryRow), old)
+		x.Len--
+		x.maxDeleted = laterID(x.maxDeleted, id)
+	}
+	return ok
+}
+
+// finishDeleting updates the header if the stream has lost entries since it had so many.
+func (x *stream) finishDeleting(before int64) {
 	if x.Len < before {
 		x.first = x.nth(kv.Left, 1)
 		x.save()
 	}
-	return kv.IntReply(before - x.Len)
 }
 
 func xrange(from kv.Side, startAt, endAt int) func(*kv.Stage) kv.Reply {

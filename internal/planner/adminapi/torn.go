@@ -16,7 +16,7 @@ type Torn struct {
 // TornKey names a torn key.
 type TornKey struct {
 	Shard     int    `json:"shard"`
-	DB        uint8  `json:"db"`
+	DB        uint8  `json:"db"` // as clients call it; the hash of libraries also has 16
 	Key       string `json:"key"`
 	KeyBase64 string `json:"key_base64,omitempty"` // of a name that is not UTF-8
 	Type      string `json:"type"`

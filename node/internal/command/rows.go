@@ -98,7 +98,7 @@ var serverRows = []*Command{
 	),
 	row("scan", -2, kv.FlagReadOnly, "generic", "2.8.0",
 		"cursor [MATCH pattern] [COUNT n] [TYPE type]", "Lists the keys of the database, a page at a time."),
-	row("select", 2, anyState|kv.FlagFast, "connection", "1.0.0", "index", "Chooses a database from 0 to 15. Version 1 has only 0."),
+	row("select", 2, anyState|kv.FlagFast, "connection", "1.0.0", "index", "Chooses a database from 0 to 254. Version 1 has only 0, and versions 2 to 4 end at 15."),
 	row("dbsize", 1, kv.FlagReadOnly|kv.FlagFast, "server", "1.0.0", "", "Counts the keys of the database."),
 	v2(row("keys", 2, kv.FlagReadOnly, "generic", "1.0.0", "pattern", "Lists the keys that match, up to a limit.")),
 	v2(row("randomkey", 1, kv.FlagReadOnly, "generic", "1.0.0", "", "Names a random key.")),

@@ -3,7 +3,9 @@ package notify
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
@@ -18,20 +20,38 @@ const (
 
 // channelNames has the texts that all messages share.
 type channelNames struct {
-	keyspace [kv.Databases][]byte // before the key
-	keyevent [kv.Databases][eventCodes][]byte
-	event    [eventCodes][]byte
+	databases [kv.Databases]atomic.Pointer[databaseNames] // by number; nil until needed
+	event     [eventCodes][]byte
+}
+
+type databaseNames struct {
+	keyspace []byte // before the key
+	keyevent [eventCodes][]byte
 }
 
 func newChannelNames() *channelNames {
 	n := new(channelNames)
-	for db := range kv.Databases {
-		n.keyspace[db] = fmt.Appendf(nil, "%s%d__:", keyspaceStem, db)
-		for e := range kv.Events() {
-			n.keyevent[db][e], n.event[e] = fmt.Appendf(nil, "%s%d__:%v", keyeventStem, db, e), []byte(e.String())
-		}
+	for e := range kv.Events() {
+		n.event[e] = []byte(e.String())
 	}
 	return n
+}
+
+func (n *channelNames) of(number int) *databaseNames {
+	if names := n.databases[number].Load(); names != nil {
+		return names
+	}
+	names := &databaseNames{keyspace: fmt.Appendf(nil, "%s%d__:", keyspaceStem, number)}
+	for e := range kv.Events() {
+		names.keyevent[e] = n.appendKeyevent(nil, number, e)
+	}
+	n.databases[number].Store(names)
+	return names
+}
+
+func (n *channelNames) appendKeyevent(b []byte, number int, e kv.Event) []byte {
+	b = strconv.AppendInt(append(b, keyeventStem...), int64(number), 10)
+	return append(append(b, "__:"...), n.event[e]...)
 }
 
 // mayBegin says whether a subscription may match a channel that begins with a stem.
@@ -61,9 +81,11 @@ func (a *audience) count(names *channelNames, k pubsub.Kind, name string, change
 		return
 	}
 	topic := []byte(name)
+	var channel []byte
 	for e := range kv.Events() {
-		for db := range names.keyevent {
-			if channel := names.keyevent[db][e]; k == pubsub.Channel && slices.Equal(topic, channel) || k == pubsub.Pattern && glob.Match(topic, channel, false) {
+		for number := range kv.Databases {
+			channel = names.appendKeyevent(channel[:0], number, e)
+			if k == pubsub.Channel && slices.Equal(topic, channel) || k == pubsub.Pattern && glob.Match(topic, channel, false) {
 				a.keyevent[e] += change
 				break
 			}

@@ -181,17 +181,18 @@ func (s *Service) Changes(records []changes.Record) {
 	routes := s.routes.Load()
 	for i := range records {
 		r := &records[i]
-		if r.Kind != changes.Event || r.DB >= kv.Databases || r.Event >= eventCodes || routes[r.Event] == 0 {
+		if r.Kind != changes.Event || r.DB == kv.FunctionDB || r.Event >= eventCodes || routes[r.Event] == 0 {
 			continue
 		}
-		prefix := s.names.keyspace[r.DB]
+		names := s.names.of(kv.DBNumber(r.DB))
+		prefix := names.keyspace
 		channel := slices.Concat(prefix, r.Key)
 		key := channel[len(prefix):]
 		if routes[r.Event]&keyspace != 0 {
 			s.config.Broker.Notify(key, channel, s.names.event[r.Event])
 		}
 		if routes[r.Event]&keyevent != 0 {
-			s.config.Broker.Notify(key, s.names.keyevent[r.DB][r.Event], key)
+			s.config.Broker.Notify(key, names.keyevent[r.Event], key)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (c KeyChecker) serve(ctx context.Context, _ string, part share) (torn admin
 		err = g.TornKeys(ctx, shard.ID(s), func(key kv.Key, t kv.Type) {
 			torn.Count++
 			if len(torn.Keys) < adminapi.MaxTornKeys {
-				torn.Keys = append(torn.Keys, adminapi.TornKey{Shard: s, DB: key.DB, Key: key.Name, Type: t.String()})
+				torn.Keys = append(torn.Keys, adminapi.TornKey{Shard: s, DB: uint8(kv.DBNumber(key.DB)), Key: key.Name, Type: t.String()})
 			}
 		})
 	}

@@ -124,7 +124,7 @@ func (s *Service) marker(ctx context.Context, req backup.MarkerRequest) (backup.
 	}
 	n, err := strconv.Atoi(string(replies[1].Data))
 	v := s.cfg.Net.Version()
-	return backup.Marker{Exists: err == nil && n >= 0, Files: n, TakesFunctions: v >= version.V3, TakesFieldTimes: v >= version.V4}, nil
+	return backup.Marker{Exists: err == nil && n >= 0, Files: n, TakesFunctions: v >= version.V3, TakesFieldTimes: v >= version.V4, TakesHighDatabases: v >= version.V5}, nil
 }
 
 // do runs a pipeline. Its first error reply becomes the error, which is Unavailable if
@@ -146,7 +146,7 @@ func (s *Service) do(ctx context.Context, cmds ...kv.Command) ([]kv.Reply, error
 		if mayPass(reply.Code()) {
 			return nil, api.Unavailable("%s", reply.Data)
 		}
-		return nil, api.Refused("key %.100q in database %d: %s", cmds[i].Args[0], cmds[i].DB, reply.Data)
+		return nil, api.Refused("key %.100q in database %d: %s", cmds[i].Args[0], kv.DBNumber(cmds[i].DB), reply.Data)
 	}
 	return replies, nil
 }

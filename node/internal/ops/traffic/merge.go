@@ -56,7 +56,7 @@ func mergeKeys(reports []report, owners []shard.GID) (list []api.HotKey) {
 	for _, k := range slices.SortedFunc(maps.Values(merged), hottestFirst) {
 		if rates := k.Rates.rounded(); rates.Sum() > 0 && k.Key.DB != kv.FunctionDB {
 			list = append(list, api.HotKey{
-				Key: k.Key.Name, DB: int(k.Key.DB), Shard: int(k.Key.Shard), GID: uint32(owner(owners, k.Key.Shard)), Rates: rates, Spread: k.Spread,
+				Key: k.Key.Name, DB: kv.DBNumber(k.Key.DB), Shard: int(k.Key.Shard), GID: uint32(owner(owners, k.Key.Shard)), Rates: rates, Spread: k.Spread,
 			})
 		}
 	}

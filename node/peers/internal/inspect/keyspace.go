@@ -65,14 +65,18 @@ func (d *DBStats) add(o DBStats) {
 type keyspace [kv.Databases]DBStats
 
 func (k *keyspace) encode() (b []byte) {
-	for _, db := range k {
+	end := len(k)
+	for end > kv.LowDatabases && k[end-1] == (DBStats{}) { // older nodes expect only the low ones
+		end--
+	}
+	for _, db := range k[:end] {
 		b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(b, db.Keys), db.Expiring), db.MeanTTL)
 	}
 	return b
 }
 
 func readKeyspace(r *wire.Reader) (k keyspace) {
-	for db := range k {
+	for db := 0; db < kv.LowDatabases || db < len(k) && r.Len() > 0; db++ {
 		k[db] = DBStats{r.Varint(), r.Varint(), r.Varint()}
 	}
 	return k
@@ -99,7 +103,7 @@ func (x *Service) keyspaceHere(ctx context.Context, r *wire.Reader) ([]byte, err
 		if count == (group.Count{}) {
 			return nil, errUncounted
 		}
-		for db, n := range count.Databases() {
+		for db, n := range count.Used() {
 			sum[db].add(DBStats{n.Keys, n.Expiring, max(0, n.MeanExpiry-now)})
 		}
 	}

@@ -131,13 +131,13 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 	return data, g.client.User().Check(data)
 }
 
-// checkNewOption refuses an option that needs version 4. Like any bad option, it does not abort a MULTI.
+// checkNewOption refuses an option that needs a later cluster version. Like any bad option, it does not abort a MULTI.
 func (g gate) checkNewOption(cmd kv.Command) error {
 	option := cmd.NewOption()
-	if option == "" || option == kv.NoValues || g.config.ClusterVersion() >= version.V4 {
+	if option.Name == "" || option.Name == kv.NoValues || g.config.ClusterVersion() >= option.Since {
 		return nil
 	}
-	err := g.require(strings.ToUpper(cmd.Name())+" with "+option, version.V4)
+	err := g.require(strings.ToUpper(cmd.Name())+" with "+option.Name, option.Since)
 	if err == nil || errors.Is(err, errNotJoined) {
 		return err
 	}
@@ -206,12 +206,16 @@ func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
 		return db, kv.ErrorReply("ERR SELECT is not allowed in cluster mode")
 	case n < 0 || n >= kv.Databases:
 		return db, kv.ErrorReply("ERR DB index is out of range")
+	case n >= kv.LowDatabases:
+		if err := g.require("a database above 15", version.V5); err != nil {
+			return db, reply.Error(err)
+		}
 	case n != 0:
 		if err := g.require("a database other than 0", version.V2); err != nil {
 			return db, reply.Error(err)
 		}
 	}
-	return uint8(n), reply.OK
+	return kv.DBOf(int(n)), reply.OK
 }
 
 func (g gate) available(cmd *command.Command) error {

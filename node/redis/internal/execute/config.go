@@ -60,6 +60,7 @@ type Backend interface {
 	coordinator.WideSession
 	coordinator.Forwarder
 	Keyspace
+	DatabaseLister
 }
 
 // Keyspace works on whole databases.
@@ -68,6 +69,11 @@ type Keyspace interface {
 	SampleKeys(ctx context.Context, db uint8) ([][]byte, error)
 	CountKeys(ctx context.Context, db uint8) (int64, error)
 	Flush(ctx context.Context, db uint8, all bool) error
+}
+
+// DatabaseLister names the databases that may have keys.
+type DatabaseLister interface {
+	Databases(ctx context.Context) (kv.DBSet, error)
 }
 
 // Options says how a pipeline wants to be executed.

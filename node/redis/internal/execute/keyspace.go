@@ -158,11 +158,24 @@ func (s *scope) flush(mode [][]byte, all bool) kv.Reply {
 	return reply.OK
 }
 
+// usedDatabases returns the databases that may have keys, as the transaction sees them.
+func (s *scope) usedDatabases() (kv.DBSet, error) {
+	dbs, err := s.conn.session.open().Databases(s.ctx)
+	for key := range s.written {
+		dbs.Add(key.DB)
+	}
+	return dbs.Without(kv.DBSetOf(kv.FunctionDB)), err
+}
+
 func (s *scope) flushInTx(all bool) error {
-	for db := range uint8(kv.Databases) {
-		if !all && db != s.db {
-			continue
+	dbs := kv.DBSetOf(s.db)
+	if all {
+		var err error
+		if dbs, err = s.usedDatabases(); err != nil {
+			return err
 		}
+	}
+	for db := range dbs.All() {
 		keys, err := s.listKeys(db, nil, txn.MaxKeys)
 		if err != nil {
 			return err

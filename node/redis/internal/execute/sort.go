@@ -16,7 +16,7 @@ func (c *conn) needsTransaction(cmd kv.Command) bool {
 	if _, ok := generic.AsPatternSort(cmd); ok {
 		return true
 	}
-	return c.config.ClusterVersion() < version.V4 && cmd.NewOption() == kv.NoValues
+	return c.config.ClusterVersion() < version.V4 && cmd.NewOption().Name == kv.NoValues
 }
 
 // runAsTransaction executes and answers a command on data as a transaction of its own.

@@ -160,7 +160,7 @@ func isCaching(cmd *command.Command) bool { return cmd.FullName == "client|cachi
 
 // track registers the keys of a command that only reads.
 func (c *conn) track(cmd kv.Command, t tracked) {
-	if t.on && cmd.Has(kv.FlagReadOnly) && cmd.DB != kv.FunctionDB && cmd.DB < kv.Databases {
+	if t.on && cmd.Has(kv.FlagReadOnly) && cmd.DB != kv.FunctionDB {
 		c.tracker.Track(cmd.Keys(), t.since)
 	}
 }
@@ -184,7 +184,7 @@ func (c *conn) invalidate(cmds []kv.Command, replies []kv.Reply) {
 func (c *conn) invalidateWritten(keys map[kv.Key]bool) {
 	if c.config.Tracking.Active() {
 		for key := range keys {
-			if key.DB < kv.Databases { // clients see no other
+			if key.DB != kv.FunctionDB {
 				c.config.Tracking.Written([]byte(key.Name), c.tracker.Origin())
 			}
 		}

@@ -95,6 +95,6 @@ func describeClient(c *clients.Client) string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=-1 "+
 		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		c.ID, c.IO.RemoteAddr(), c.IO.LocalAddr(), l.Name, int(time.Since(c.Born).Seconds()), max(0, int(c.Idle().Seconds())),
-		clientFlags(c), c.DB(), c.Subscriptions(pubsub.Channel), c.Subscriptions(pubsub.Pattern), c.Subscriptions(pubsub.ShardChannel),
+		clientFlags(c), kv.DBNumber(c.DB()), c.Subscriptions(pubsub.Channel), c.Subscriptions(pubsub.Pattern), c.Subscriptions(pubsub.ShardChannel),
 		held, held, last, c.User().Name, redirect, c.Protocol(), l.LibName, l.LibVersion)
 }

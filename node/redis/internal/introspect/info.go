@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/reply"
 )
@@ -133,10 +132,10 @@ func (n *Node) keyspace() (lines []Field) {
 }
 
 func (n *Node) databases() int {
-	if n.config.Redirect || n.config.ClusterVersion() < version.V2 {
+	if n.config.Redirect {
 		return 1
 	}
-	return kv.Databases
+	return kv.DatabasesAt(n.config.ClusterVersion())
 }
 
 func (n *Node) topics(k pubsub.Kind) string { return strconv.Itoa(n.config.Broker.Topics(k)) }

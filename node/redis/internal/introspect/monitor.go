@@ -51,7 +51,7 @@ func (n *Node) Show(c *clients.Client, cmd *command.Command, args [][]byte) {
 
 func (n *Node) monitorLine(c *clients.Client, name []byte, args [][]byte) string {
 	now := n.config.Now()
-	line := appendQuoted(fmt.Appendf(nil, "%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, c.DB(), c.IO.RemoteAddr()), name)
+	line := appendQuoted(fmt.Appendf(nil, "%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, kv.DBNumber(c.DB()), c.IO.RemoteAddr()), name)
 	for i, arg := range args {
 		if len(line) > maxLineBytes {
 			return string(appendQuoted(line, fmt.Appendf(nil, "... (%d more arguments)", len(args)-i)))

@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 
 	"shardkv/group"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
 )
 
@@ -64,6 +66,22 @@ func (s *Scanner) SampleKeys(ctx context.Context, db uint8) ([][]byte, error) {
 	at := rand.N(s.endOffset())
 	p, err := s.walk(ctx, group.Walk{Shard: at.shard(), DB: db, Position: at.position(), Limit: sampleKeys})
 	return p.Keys, err
+}
+
+// Databases returns the databases that may have keys.
+func (s *Scanner) Databases(ctx context.Context) (dbs kv.DBSet, err error) {
+	if v := s.version(); v < version.V5 { // walking the few that exist costs less than asking each shard
+		return kv.FirstDatabases(kv.DatabasesAt(v)), nil
+	}
+	var mu sync.Mutex
+	err = s.EachShard(ctx, func(ctx context.Context, id shard.ID) error {
+		page, err := s.walk(ctx, group.Walk{Shard: id, Limit: 1, CountOnly: true, ListDBs: true})
+		mu.Lock()
+		defer mu.Unlock()
+		dbs = dbs.Union(kv.DBSetOf(page.DBs...))
+		return err
+	})
+	return dbs, err
 }
 
 // EachShard calls fn for several shards at a time, from a random one on, until one fails.
