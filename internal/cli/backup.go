@@ -14,6 +14,8 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 	ucli "github.com/urfave/cli/v2"
+
+	"shardkv/internal/base/timespan"
 )
 
 const (
@@ -42,7 +44,7 @@ type duration time.Duration
 func (d *duration) String() string { return time.Duration(*d).String() }
 
 func (d *duration) Set(text string) error {
-	parsed, err := archive.ParseDuration(text)
+	parsed, err := timespan.Parse(text)
 	if err != nil {
 		return errors.New("want a duration such as 90s, 10m, 36h or 7d")
 	}

@@ -97,6 +97,15 @@ func (c Config) Warnings() []string {
 		if slices.ContainsFunc(u.Passwords, hashesNothing) {
 			warnings = append(warnings, u.label(i)+": a hash is that of an empty password, which lets anybody in: hash the password again.")
 		}
+		if slices.ContainsFunc(u.Passwords, hasMistypedPrefix) {
+			warnings = append(warnings, u.label(i)+`: a password begins with "SHA256:", and so counts as clear text: write "sha256:" in lower case.`)
+		}
+		if slices.ContainsFunc(u.Keys, isKeyRule) {
+			warnings = append(warnings, u.label(i)+`: keys takes plain patterns, not ACL rules: write "app:*" for "~app:*".`)
+		}
+		if slices.ContainsFunc(u.Channels, isChannelRule) {
+			warnings = append(warnings, u.label(i)+`: channels takes plain patterns, not ACL rules: write "app:*" for "&app:*".`)
+		}
 		if slices.ContainsFunc(u.Deny, needsNoLogin) {
 			warnings = append(warnings, u.label(i)+": deny has no effect on AUTH, HELLO, QUIT and RESET: leave them out.")
 		}

@@ -67,17 +67,24 @@ const maxLineSearch = 1000
 // turn: the line after the last good beginning without the key is where its
 // definition starts, whatever form that takes (table, dotted key, inline table).
 func line(text, key string) int {
+	path := strings.Split(key, ".")
+	return firstLine(text, func(md toml.MetaData, _ map[string]any) bool { return md.IsDefined(path...) })
+}
+
+// firstLine is line for whatever defined finds.
+func firstLine(text string, defined func(toml.MetaData, map[string]any) bool) int {
 	lines := strings.SplitAfter(text, "\n")
 	if len(lines) > maxLineSearch {
 		return 0
 	}
-	path, end, without := strings.Split(key, "."), 0, 0
+	end, without := 0, 0
 	for i, l := range lines {
 		end += len(l)
-		md, err := toml.Decode(text[:end], new(map[string]any))
+		var tree map[string]any
+		md, err := toml.Decode(text[:end], &tree)
 		switch {
 		case err != nil: // within a value of several lines
-		case md.IsDefined(path...):
+		case defined(md, tree):
 			return without + 1
 		default:
 			without = i + 1

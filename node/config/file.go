@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ import (
 	"shardkv/internal/base/textfile"
 
 	"github.com/BurntSushi/toml"
+
+	"shardkv/internal/base/timespan"
 )
 
 // Load reads a configuration file for a host. An error is a *Error, one line.
@@ -79,6 +82,9 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	for i := range faults {
 		if faults[i].Line = line(string(text), faults[i].Key); faults[i].Line == 0 && faults[i].cause != "" {
 			faults[i].Line = line(string(text), faults[i].cause)
+		}
+		if faults[i].Key == "users" {
+			faults[i].Line = cmp.Or(faultyUserLine(string(text), tree["users"], c.Client.Password), faults[i].Line)
 		}
 		blameEnv(&faults[i], h.Env)
 	}
@@ -311,7 +317,7 @@ func parseGossipKey(s string) (Secret, error) {
 }
 
 func parseDuration(s string) (time.Duration, error) {
-	d, err := time.ParseDuration(s)
+	d, err := timespan.Parse(s)
 	if err != nil {
 		return 0, fmt.Errorf(`%q is not a duration: want a number with a unit, as in "5s" or "500ms"`, s)
 	}
@@ -320,7 +326,7 @@ func parseDuration(s string) (time.Duration, error) {
 
 func replaceAfter(c *Config, v any) string {
 	s, _ := v.(string)
-	d, _ := time.ParseDuration(s) // 0 if it is none
+	d, _ := timespan.Parse(s) // 0 if it is none
 	if d < time.Millisecond && !strings.EqualFold(s, "never") {
 		return `want a duration above zero in quotes, as in "5m", or "never"`
 	}
@@ -330,7 +336,7 @@ func replaceAfter(c *Config, v any) string {
 
 func rebalanceAfter(c *Config, v any) string {
 	s, _ := v.(string)
-	d, _ := time.ParseDuration(s) // 0 if it is none
+	d, _ := timespan.Parse(s) // 0 if it is none
 	if d < time.Second {
 		return `want a duration of 1s or more in quotes, as in "1m"; ` + "`shardkv rebalance pause` stops the planner"
 	}

@@ -22,6 +22,9 @@ func parseSize(s string) (int64, bool) {
 		if !ok {
 			digits, ok = strings.CutSuffix(s, strings.Replace(u.name, "i", "", 1))
 		}
+		if !ok && u.bytes > 1 { // as Kubernetes writes it
+			digits, ok = strings.CutSuffix(s, strings.ToUpper(strings.TrimSuffix(u.name, "B")))
+		}
 		if !ok {
 			continue
 		}

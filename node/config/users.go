@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/BurntSushi/toml"
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/command"
@@ -65,18 +68,52 @@ func users(c *Config, v any) string {
 	if why != "" {
 		return why
 	}
-	c.Users = nil
+	var fault *userFault
+	c.Users, fault = readUsers(tables)
+	if fault != nil {
+		return fault.text
+	}
+	return ""
+}
+
+// userFault is what is wrong with one key of the user at an index.
+type userFault struct {
+	index     int
+	key, text string
+}
+
+func (u User) fault(index int, key, why string) *userFault {
+	return &userFault{index, key, fmt.Sprintf("%s: %s: %s", u.label(index), clip(key), why)}
+}
+
+// readUsers returns the users before the first one that cannot be read.
+func readUsers(tables []map[string]any) (all []User, _ *userFault) {
 	for i, table := range tables {
 		var u User
 		u.Name, _ = table["name"].(string)
 		for _, key := range slices.Sorted(maps.Keys(table)) {
 			if why := u.set(key, table[key]); why != "" {
-				return fmt.Sprintf("%s: %s: %s", u.label(i), clip(key), why)
+				return all, u.fault(i, key, why)
 			}
 		}
-		c.Users = append(c.Users, u)
+		all = append(all, u)
 	}
-	return ""
+	return all, nil
+}
+
+// faultyUserLine returns the line of the first fault in a file's users, or 0.
+func faultyUserLine(text string, users any, defaultPassword Secret) int {
+	tables, _ := userTables(users)
+	all, fault := readUsers(tables)
+	fault = cmp.Or(fault, checkUsers(all, defaultPassword))
+	if fault == nil {
+		return 0
+	}
+	_, hasKey := tables[fault.index][fault.key]
+	return firstLine(text, func(_ toml.MetaData, tree map[string]any) bool {
+		sofar, _ := userTables(tree["users"])
+		return len(sofar) > fault.index && (!hasKey || sofar[fault.index][fault.key] != nil)
+	})
 }
 
 // set stores one key of the user's table and returns what is wrong with it.
@@ -122,6 +159,13 @@ func (u User) label(i int) string {
 }
 
 func (j *judge) users(all []User, defaultPassword Secret) {
+	if fault := checkUsers(all, defaultPassword); fault != nil {
+		j.fault("users", "%s", fault.text)
+	}
+}
+
+// checkUsers returns the first fault, or nil.
+func checkUsers(all []User, defaultPassword Secret) *userFault {
 	seen := map[string]bool{}
 	for i, u := range all {
 		var own judge
@@ -129,10 +173,11 @@ func (j *judge) users(all []User, defaultPassword Secret) {
 		own.check("name", !seen[u.Name], "listed twice")
 		own.check("name", u.Name != DefaultUser || defaultPassword == "", "client.password defines this user too: move that password to passwords")
 		seen[u.Name] = true
-		for _, f := range own.faults {
-			j.fault("users", "%s: %s: %s", u.label(i), f.Key, f.Text)
+		if len(own.faults) > 0 {
+			return u.fault(i, own.faults[0].Key, own.faults[0].Text)
 		}
 	}
+	return nil
 }
 
 func (j *judge) user(u User) {
@@ -167,6 +212,21 @@ func (u User) denies(name string) bool {
 func needsNoLogin(name string) bool {
 	cmd := command.Lookup([]byte(name))
 	return cmd != nil && cmd.Flags.Has(kv.FlagNoAuth)
+}
+
+// isKeyRule and isChannelRule recognize the syntax of ACL SETUSER, which a file takes literally.
+func isKeyRule(pattern string) bool {
+	head, _, found := strings.Cut(strings.ToUpper(pattern), "~")
+	return found && slices.Contains([]string{"", "%R", "%W", "%RW"}, head) || pattern == "allkeys"
+}
+
+func isChannelRule(pattern string) bool {
+	return strings.HasPrefix(pattern, "&") || pattern == "allchannels"
+}
+
+// hasMistypedPrefix recognizes a hash that counts as clear text.
+func hasMistypedPrefix(password Secret) bool {
+	return strings.HasPrefix(strings.ToLower(string(password)), HashPrefix) && !strings.HasPrefix(string(password), HashPrefix)
 }
 
 // hashesNothing recognizes what sha256sum prints for an unset shell variable.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
+
+	"shardkv/internal/base/timespan"
 )
 
 // At chooses among restore points. The zero value accepts only a single one.
@@ -25,19 +25,10 @@ func ParseAt(text string, now time.Time) (At, error) {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return At{given: true, future: t.After(now), time: t}, nil
 	}
-	if age, err := ParseDuration(text); err == nil && age >= 0 {
+	if age, err := timespan.Parse(text); err == nil && age >= 0 {
 		return At{given: true, time: now.Add(-age)}, nil
 	}
 	return At{}, errors.New("want a time such as 2026-03-01T14:03:00Z, an age such as 10m or 36h, or latest")
-}
-
-// ParseDuration is time.ParseDuration that also accepts whole days, such as 7d.
-func ParseDuration(text string) (time.Duration, error) {
-	if digits, ok := strings.CutSuffix(text, "d"); ok {
-		days, err := strconv.ParseUint(digits, 10, 16)
-		return time.Duration(days) * 24 * time.Hour, err
-	}
-	return time.ParseDuration(text)
 }
 
 // choose returns the newest of some points, oldest first, that is not after the time.
