@@ -71,6 +71,24 @@ func (r *Replica) Configure(ctx context.Context, c settings.Change) (settings.Se
 	return r.State().Settings(), err
 }
 
+// EditUsers applies an edit, which may be empty, and returns the newest users. applied is false
+// if another edit has changed its records. Leader only; errors as for Join.
+func (r *Replica) EditUsers(ctx context.Context, e settings.UserEdit) (users settings.Users, applied bool, err error) {
+	err = r.barrier(ctx)
+	if err != nil || len(e.Swaps) == 0 {
+		return r.State().Users(), err == nil, err
+	}
+	err = r.State().Check(e) // It must not reach a log below version 5.
+	if err == nil {
+		_, err = r.propose(ctx, e)
+	}
+	users = r.State().Users()
+	if _, refused := errors.AsType[*placement.Refusal](err); refused && !users.Admits(e) {
+		return users, false, nil
+	}
+	return users, err == nil, err
+}
+
 // PlanJoin says what Join would do now. Leader only.
 func (r *Replica) PlanJoin(ctx context.Context, expect uint64, gids []shard.GID) (placement.Change, error) {
 	c, err := r.joinCommand(ctx, placement.RequestID{}, expect, gids)

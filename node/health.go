@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"encoding/json"
+
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/local/reach"
@@ -35,11 +36,16 @@ func (c cluster) NodeReady() error {
 	if gid, found := n.replicas.Closed(); found {
 		return fmt.Errorf("this node's replica of %s is not open: see `shardkv status`", api.GroupName(gid))
 	}
-	return nil
+	return n.storedUsers.Ready(n.ctx)
 }
 
 // ClientReady returns nil unless this node is cut off or shutting down.
-func (c cluster) ClientReady() error { return c.n.clientReady() }
+func (c cluster) ClientReady() error {
+	if err := c.n.clientReady(); err != nil {
+		return err
+	}
+	return c.n.storedUsers.Ready(c.n.ctx)
+}
 
 // VoterReady returns nil if this node serves clients and no Raft group misses its vote.
 func (c cluster) VoterReady() error {
@@ -48,7 +54,7 @@ func (c cluster) VoterReady() error {
 		return errors.New("this node is starting")
 	}
 	view := reach.View{ID: n.dir.Node(), Name: n.cfg.Name, Table: n.peers.Table(), Registry: n.peers.Registry()}
-	return cmp.Or(n.clientReady(), n.votes.Check(view))
+	return cmp.Or(c.ClientReady(), n.votes.Check(view))
 }
 
 // Ready returns nil once this node can serve clients. After that, a group without a leader
@@ -59,10 +65,10 @@ func (c cluster) Ready() error {
 	err := n.ready()
 	if err == nil {
 		n.served.Store(true)
-		return nil
+		return n.storedUsers.Ready(n.ctx)
 	}
 	if n.served.Load() && !n.closing.Load() && !n.list.Alone() && n.anyLed() {
-		return nil
+		return n.storedUsers.Ready(n.ctx)
 	}
 	return err
 }

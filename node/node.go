@@ -44,6 +44,7 @@ import (
 	"shardkv/node/internal/script"
 	"shardkv/node/internal/sentinel"
 	"shardkv/node/internal/upkeep"
+	"shardkv/node/internal/users"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
@@ -95,6 +96,7 @@ type Node struct {
 	reloaded    atomic.Pointer[reloadState]          // replaced by a reload
 	renewal     security.Renewal
 	users       *acl.Table
+	storedUsers *users.Service
 
 	votes        reach.Votes
 	compareReads group.Throttle // shared by the comparisons of all groups
@@ -185,7 +187,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.memory = planMemory(c, nodes)
 	n.fds = fdlimit.Plan(n.memory.Clients, mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
+		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openUsers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
 		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openClock, n.openBackups, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
@@ -288,7 +290,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
-		Users: n.users, Monitor: n.traffic, Backups: n.backups, Metrics: n.metrics.Registry, Log: n.log,
+		Users: n.users, AwaitUser: n.storedUsers.AwaitUser, Monitor: n.traffic, Backups: n.backups, Metrics: n.metrics.Registry, Log: n.log,
 		TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
@@ -296,7 +298,7 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 
 func (n *Node) openRedis(ctx context.Context) (err error) {
 	n.redis, err = redis.Open(ctx, redis.Config{
-		Listen: n.cfg.Listen.Client, Backend: backend{n}, Waiters: n.waiters, Broker: n.broker, Changes: n.changes, Users: n.users,
+		Listen: n.cfg.Listen.Client, Backend: backend{n}, Waiters: n.waiters, Broker: n.broker, Changes: n.changes, Users: n.users, StoredUsers: n.storedUsers,
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.memory.Budget.Clients, Budget: n.budget, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		IdleTimeout: n.cfg.Client.IdleTimeout, Standalone: n.cfg.Client.Standalone, TrackingBytes: int(n.memory.Tracking),
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
@@ -322,6 +324,7 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.clocks.Run(n.ctx, n.anyLed) })
 	n.wg.Go(n.runUpkeep)
 	n.wg.Go(func() { n.notify.Run(n.ctx) })
+	n.wg.Go(func() { n.storedUsers.Run(n.ctx) })
 	n.wg.Go(func() { n.disk.Watch(n.ctx) })
 	n.wg.Go(func() { n.limiter.Watch(n.ctx) })
 	n.wg.Go(func() { n.tracker.Run(n.ctx) })

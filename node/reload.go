@@ -100,6 +100,7 @@ func (n *Node) apply(next config.Config) error {
 	n.useCredentials(creds)
 	n.users.Replace(security.Accounts(next))
 	n.redis.CloseRevoked()
+	_ = n.storedUsers.Refresh(n.ctx) // It records the file's users in the ctrler, and otherwise tries again by itself.
 	n.redis.SetIdleTimeout(next.Client.IdleTimeout)
 	n.redis.SetStandalone(next.Client.Standalone)
 	n.admin.NoteFile(next)

@@ -51,7 +51,7 @@ func (n *Node) ledVersions() map[uint32]version.Cluster {
 }
 
 func (n *Node) openRecovery(context.Context) error {
-	n.recovery = &recovery.Service{Dir: n.dir, Net: n.trans, Peers: n.peers, Replicas: n.replicas, Log: n.log}
+	n.recovery = &recovery.Service{Dir: n.dir, Net: n.trans, Peers: n.peers, Replicas: n.replicas, Users: n.storedUsers.Users, Log: n.log}
 	n.recovery.Start()
 	return nil
 }
@@ -108,7 +108,7 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	warnings := make(chan []string, 1)
 	go func() { warnings <- c.n.backups.Warnings(ctx) }()
 	s := c.Service.Status(ctx)
-	s.Warnings = append(<-warnings, s.Warnings...)
+	s.Warnings = slices.Concat(<-warnings, c.n.userWarnings(s.Members), s.Warnings)
 	return s
 }
 

@@ -224,6 +224,10 @@ func readBody(r *wire.Reader, tag byte) Command {
 		return layout.ReadDecision(r)
 	case settings.TagChange:
 		return settings.ReadChange(r)
+	case settings.TagUserEdit:
+		return settings.ReadUserEdit(r)
+	case settings.TagAdoptUsers:
+		return settings.AdoptUsers{Users: settings.ReadUsers(r)}
 	case tagUpgrade:
 		return Upgrade{r.ClusterVersion()}
 	default:

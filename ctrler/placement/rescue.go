@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"shardkv/internal/planner/layout"
+	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )
@@ -20,6 +21,7 @@ type Evidence struct {
 	Heard      map[shard.GID]uint64 // the groups that answered, and the config that each has applied
 	Lost       []shard.GID          // the groups that the operator has given up
 	Layout     layout.Layout        // the one with the highest number
+	Users      settings.Users       // likewise
 }
 
 // Rescue says how one replica of the ctrler goes on alone.
@@ -78,6 +80,9 @@ func (s *State) Rescue(tail []Command, e Evidence) (Rescue, error) {
 	plan.Newest, plan.Commands = s.newest.Num, append(plan.Commands, Upgrade{version.V2}, registry, e.Hosts)
 	if e.Layout.Num > s.layout.Num {
 		plan.Commands = append(plan.Commands, Upgrade{version.V3}, layout.Decision{Layout: e.Layout, Adopt: true})
+	}
+	if e.Users.Num > s.users.Num { // or a removed user would come back
+		plan.Commands = append(plan.Commands, Upgrade{version.V5}, settings.AdoptUsers{Users: e.Users})
 	}
 	return plan, nil
 }

@@ -26,6 +26,7 @@ type State struct {
 	version  version.Cluster
 	layout   layout.Layout
 	settings settings.Settings
+	users    settings.Users
 }
 
 // pull is "the receiver gained a shard from the donor"; State.owed has the
@@ -80,6 +81,9 @@ func Load(r Reader) (*State, error) {
 		return nil, err
 	}
 	if err := eachRow(r, rowSettings, 0, func(_ []byte, w *wire.Reader) { s.settings = settings.Read(w) }); err != nil {
+		return nil, err
+	}
+	if err := s.loadUsers(r); err != nil {
 		return nil, err
 	}
 	s.requests, err = loadRequests(r, s.newest.Num)
@@ -156,6 +160,6 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 // edit returns a copy of s whose maps may be changed.
 func (s *State) edit() *State {
 	return &State{
-		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings,
+		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings, s.users,
 	}
 }

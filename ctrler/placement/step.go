@@ -58,6 +58,10 @@ func (s *State) Step(tx Tx, c Command) (*State, Reply) {
 		next, err = s.decide(tx, c)
 	case settings.Change:
 		next, err = s.configure(tx, c)
+	case settings.UserEdit:
+		next, err = s.editUsers(tx, c)
+	case settings.AdoptUsers:
+		next = s.adoptUsers(tx, c.Users)
 	case Upgrade:
 		next = s.upgrade(tx, c)
 	default:

@@ -1,12 +1,13 @@
-// Package settings holds what CONFIG SET changes for the whole cluster. The ctrler stores it,
-// from cluster version 3 on, and nodes read it from the registry. It is pure.
+// Package settings holds what CONFIG SET and ACL SETUSER change for the whole cluster. The ctrler
+// stores it. The package is pure.
 package settings
 
 import (
 	"shardkv/internal/wire"
 )
 
-// Settings are the values in force. The zero value has the defaults.
+// Settings are the values in force. The zero value has the defaults. They need cluster
+// version 3, and nodes read them from the registry.
 type Settings struct {
 	Num    uint64 // of changes so far
 	Events string // notify-keyspace-events

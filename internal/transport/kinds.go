@@ -129,3 +129,12 @@ const KindStoredBytes Kind = 207
 
 // KindForward has a leader run scripts, from package execute. It needs cluster version 5.
 const KindForward Kind = 170
+
+// The kinds of stored users. They need cluster version 5.
+const (
+	KindUsers        Kind = 245 // peers, to the ctrler's leader
+	KindUsersChanged Kind = 246 // users
+)
+
+// KindDenials gathers ACL LOG, from package introspect. Its caller does without a node that refuses it.
+const KindDenials Kind = 234

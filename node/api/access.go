@@ -63,6 +63,9 @@ func authenticated(o Options, next http.Handler) http.Handler {
 		users = acl.NewTable(acl.DefaultAccounts(o.Password))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if name, _, ok := r.BasicAuth(); ok && o.AwaitUser != nil {
+			o.AwaitUser(r.Context(), name)
+		}
 		if login := logIn(users, r); login != nil {
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), loginKey{}, login)))
 			return
@@ -73,10 +76,10 @@ func authenticated(o Options, next http.Handler) http.Handler {
 
 // logIn accepts Basic authentication, or the default user's password as a bearer token.
 func logIn(users *acl.Table, r *http.Request) *acl.Login {
-	if login := users.Anonymous(); login != nil {
-		return login
-	}
 	name, password, ok := r.BasicAuth()
+	if account, _ := users.Account(name); !account.Stored && !users.Protected() {
+		return users.Anonymous()
+	}
 	if !ok {
 		var scheme string
 		if scheme, password, _ = strings.Cut(r.Header.Get("Authorization"), " "); !strings.EqualFold(scheme, "bearer") {
@@ -140,7 +143,9 @@ func authorized(log *slog.Logger, routes *http.ServeMux) http.Handler {
 func permit(u *acl.User, need acl.Level, allKeys bool) error {
 	const hint = ": use another user (the CLI takes it from SHARDKV_USER)"
 	switch {
-	case u.Access < need:
+	case u.Stored && u.HTTPAccess() < need:
+		return &Error{http.StatusForbidden, fmt.Sprintf("user %q was made by ACL SETUSER, so it can only read here"+hint, u.Name)}
+	case u.HTTPAccess() < need:
 		return &Error{http.StatusForbidden, fmt.Sprintf("user %q has %s access, and this needs %s access"+hint, u.Name, u.Access, need)}
 	case allKeys && !u.AllKeys():
 		return &Error{http.StatusForbidden, fmt.Sprintf("user %q is limited to some keys, and this needs all"+hint, u.Name)}

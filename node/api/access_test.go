@@ -15,7 +15,7 @@ func TestRoutesNeedTheirLevel(t *testing.T) {
 	var accounts []acl.Account
 	for _, u := range []acl.User{
 		{Name: "viewer", Access: acl.Read}, {Name: "app", Access: acl.Write},
-		{Name: "ops", Access: acl.Admin, Keys: []string{"ops:*"}}, {Name: "root", Access: acl.Admin},
+		{Name: "ops", Access: acl.Admin, Keys: acl.KeysMatching("ops:*")}, {Name: "root", Access: acl.Admin},
 	} {
 		accounts = append(accounts, acl.Account{User: u, Passwords: []acl.Hash{acl.Sum("hunter:2")}})
 	}

@@ -22,9 +22,10 @@ import (
 type Options struct {
 	Listen    string // host:port
 	Cluster   Cluster
-	Password  string              // "" = none; else the bearer token
-	Users     *acl.Table          // if set, takes the place of Password
-	Metrics   prometheus.Gatherer // served at /metrics
+	Password  string                                 // "" = none; else the bearer token
+	Users     *acl.Table                             // if set, takes the place of Password
+	AwaitUser func(ctx context.Context, name string) // if set, precedes a login
+	Metrics   prometheus.Gatherer                    // served at /metrics
 	Log       *slog.Logger
 	Upgrader  Upgrader    // nil: no upgrade routes
 	Recoverer Recoverer   // nil: no routes to recover or abandon

@@ -31,7 +31,7 @@ func (s *steered) Drain(_ context.Context, r adminapi.DrainRequest) (adminapi.Dr
 func TestPlacementRoutes(t *testing.T) {
 	users := acl.NewTable([]acl.Account{
 		{User: acl.User{Name: "app", Access: acl.Write}, Passwords: []acl.Hash{acl.Sum("p")}},
-		{User: acl.User{Name: "ops", Access: acl.Admin, Keys: []string{"ops:*"}}, Passwords: []acl.Hash{acl.Sum("p")}},
+		{User: acl.User{Name: "ops", Access: acl.Admin, Keys: acl.KeysMatching("ops:*")}, Passwords: []acl.Hash{acl.Sum("p")}},
 	})
 	for _, c := range []struct {
 		user, path, body string

@@ -9,7 +9,7 @@ import (
 )
 
 func TestUsersSeeOnlyTheirTornKeys(t *testing.T) {
-	u := &acl.User{Access: acl.Read, Keys: []string{"a*"}}
+	u := &acl.User{Access: acl.Read, Keys: acl.KeysMatching("a*")}
 	got := shownKeys(u, []adminapi.TornKey{{Key: "a\xff"}, {Key: "b"}})
 	if !slices.Equal(got, []adminapi.TornKey{{Key: "a\xff", KeyBase64: "Yf8="}}) {
 		t.Errorf("the user sees %+v", got)

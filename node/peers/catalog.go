@@ -54,6 +54,12 @@ func (p *Peers) Settings(ctx context.Context, atLeast uint64) settings.Settings 
 	return p.Registry().Settings
 }
 
+// EditUsers has the ctrler apply an edit, which may be empty, and returns the newest users. applied
+// is false if another edit came first. It may be repeated. Errors as with Change.
+func (p *Peers) EditUsers(ctx context.Context, known settings.Users, e settings.UserEdit) (users settings.Users, applied bool, err error) {
+	return p.control.EditUsers(ctx, known, e)
+}
+
 // Removed says whether this node has been removed from the cluster. Its own
 // ctrler replica may never learn that, so the other nodes' reports say it too.
 func (p *Peers) Removed() bool {

@@ -10,7 +10,7 @@ import (
 
 // testAccount has the password "pw-" and its name.
 func testAccount(name string, access acl.Level, keys ...string) acl.Account {
-	return acl.Account{User: acl.User{Name: name, Access: access, Keys: keys}, Passwords: []acl.Hash{acl.Sum("pw-" + name)}}
+	return acl.Account{User: acl.User{Name: name, Access: access, Keys: acl.KeysMatching(keys...)}, Passwords: []acl.Hash{acl.Sum("pw-" + name)}}
 }
 
 // matches sends an inline command and holds the start of its reply to a regular expression.

@@ -20,6 +20,7 @@ import (
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/script"
+	"shardkv/node/internal/users"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/execute"
 	"shardkv/node/redis/internal/introspect"
@@ -79,6 +80,8 @@ type Config struct {
 	Followers func(ctx context.Context, want int) int
 	// Users takes the place of Password. Optional.
 	Users *acl.Table
+	// StoredUsers changes the stored users among them. Optional: without it ACL SETUSER is refused.
+	StoredUsers *users.Service
 	// Waiters holds blocked clients. Optional: without it blocking commands answer at once.
 	Waiters *blocking.Waiters
 	// Broker carries pub/sub. Optional: without it messages stay within this server.

@@ -32,7 +32,7 @@ func serveLimited(t *testing.T) limitedServer {
 
 func (s limitedServer) reload(denied string, channels []string) {
 	app := testAccount("app", acl.Admin)
-	app.Denied = map[string]bool{denied: true}
+	app.Commands = acl.Denying(denied)
 	app.Channels = channels
 	s.users.Replace([]acl.Account{testAccount("root", acl.Admin), app})
 	s.CloseRevoked()

@@ -77,6 +77,7 @@ func (s *Server) assemble() {
 		Port: port, Redirect: c.Redirect, Clients: &s.clients, Metrics: m, Broker: c.Broker, Tracking: tracked, Topology: c.Backend.Topology, Info: c.Info,
 		ClusterVersion: c.ClusterVersion, UnservedSlots: c.UnservedSlots, Keyspace: c.Keyspace, Now: c.Now, Log: c.Log,
 		Sentinel: c.Sentinel, SentinelNames: c.SentinelNames, Network: c.Network, Peers: c.Peers, Notifications: c.Notifications,
+		Users: c.Users, StoredUsers: c.StoredUsers,
 	})
 	if c.Network != nil {
 		s.clients.ScatterIDs()

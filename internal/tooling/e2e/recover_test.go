@@ -146,7 +146,7 @@ func TestOldMajorityIsFenced(t *testing.T) {
 	swapAll(t, old[0], "2", "3")
 }
 
-// The surviving ctrler replica has missed a new group and two configs. Clients
+// The surviving ctrler replica has missed a new group, two configs and changes of users. Clients
 // work meanwhile.
 func TestStaleCtrlerAdoptsConfigs(t *testing.T) {
 	skipIfShort(t)
@@ -156,12 +156,14 @@ func TestStaleCtrlerAdoptsConfigs(t *testing.T) {
 	must(t, c.Start())
 	a, lost, g1 := c.Nodes[0], c.Nodes[1:3], c.Nodes[3]
 	awaitCheck(t, a)
+	repliesTo(t, a, "ACL SETUSER removed")
 	killEach(t, a)
 	g2, err := c.Add(harness.Spec{Name: "g2", Groups: []int{2}})
 	must(t, err)
 	must(t, g2.Start())
 	must(t, harness.Await(leaderBound, func(ctx context.Context) error { return g2.Get(ctx, "/v1/config?num=2", new(any)) }))
 	group(t, g1, "leave", "1")
+	repliesTo(t, g1, "ACL DELUSER removed", "ACL SETUSER added")
 	history := func() string { return cli(t, a, 0, "config", "2") + cli(t, a, 0, "config", "3") }
 	want := cli(t, g1, 0, "config", "2") + cli(t, g1, 0, "config", "3")
 	killEach(t, lost[0], lost[1], g1, g2)
@@ -175,6 +177,7 @@ func TestStaleCtrlerAdoptsConfigs(t *testing.T) {
 	if got := history(); got != want {
 		t.Errorf("the history is\n%s\nand was\n%s", got, want)
 	}
+	wantPrinted(t, a, "[OK [added default later]]", "ACL SETUSER later", "ACL USERS")
 	// A group that was killed before it took config 3 costs a repair, which makes up to two configs.
 	if num := cli(t, g1, 0, "group", "join", "1", "--wait"); num != "4\n" && num != "5\n" && num != "6\n" {
 		t.Errorf("the next config is %q", num)

@@ -2,17 +2,13 @@ package acl
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"strings"
 )
 
-// ErrChannel is the Redis error for a channel outside a user's patterns.
-var ErrChannel = errors.New("NOPERM No permissions to access a channel")
-
-var (
-	errSentinelChannel = errors.New("NOPERM No permissions to access a channel: only nodes publish on Sentinel's channels, so use another name")
-	errEventChannel    = errors.New("NOPERM No permissions to access a channel: publish events only about keys that this user may write")
+const (
+	textSentinelChannel = textChannel + ": only nodes publish on Sentinel's channels, so use another name"
+	textEventChannel    = textChannel + ": publish events only about keys that this user may write"
 )
 
 // sentinelChannels is sorted. It also has the events that no node publishes, since clients act on
@@ -51,20 +47,20 @@ func (u *User) CanSubscribePattern(pattern string) bool {
 	return u.AllChannels() || slices.Contains(u.Channels, pattern) || IsSentinelChannel([]byte(pattern))
 }
 
-// CheckPublish returns nil if a user with write access may send the message, and else the Redis error.
+// CheckPublish returns nil if a user with write access may send the message, and else a *Denial.
 func (u *User) CheckPublish(channel, payload []byte) error {
 	if IsSentinelChannel(channel) {
-		return errSentinelChannel
+		return u.denial(ReasonChannel, channel, textSentinelChannel)
 	}
 	if !u.AllChannels() && !matchesAny(u.Channels, channel) {
-		return ErrChannel
+		return u.DenyChannel(channel)
 	}
 	if u.AllKeys() || !isEventChannel(channel) {
 		return nil
 	}
 	key, ok := eventKey(channel, payload)
-	if !ok || !u.CanRead(key) { // The same patterns limit reads and writes.
-		return errEventChannel
+	if !ok || !u.mayUse(Writes, key) {
+		return u.denial(ReasonChannel, channel, textEventChannel)
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package acl
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -17,6 +19,12 @@ func Sum(text string) Hash { return sha256.Sum256([]byte(text)) }
 type Account struct {
 	User
 	Passwords []Hash
+
+	// The rest is for stored users.
+	Off          bool   // it cannot log in
+	NoPass       bool   // any password proves it
+	SkipSanitize bool   // only shown, since RESTORE checks every payload
+	Birth        uint64 // tells it from an earlier user of the same name
 }
 
 // DefaultAccounts returns the default user as an admin, or nothing for an empty password.
@@ -24,7 +32,7 @@ func DefaultAccounts(password string) []Account {
 	if password == "" {
 		return nil
 	}
-	return []Account{{User{Name: DefaultName, Access: Admin}, []Hash{Sum(password)}}}
+	return []Account{{User: User{Name: DefaultName, Access: Admin}, Passwords: []Hash{Sum(password)}}}
 }
 
 // Login is what an authenticated client holds. It follows its user's rights and
@@ -39,60 +47,84 @@ func (l *Login) User() *User {
 	return l.user.Load()
 }
 
-// Revoked reports whether the user was removed. A later user of that name does not undo it.
+// Revoked reports whether the user was removed or disabled. A later user of that name does not undo it.
 func (l *Login) Revoked() bool { return l != nil && l.user.Load().Access == None }
 
-// Table holds the users of a node. Without accounts it is open: every client is
-// the default user, with admin access. It is safe for concurrent use.
+// Table holds the users of a node: those of its file, and the stored ones whose names are free.
+// While the file has none, the table is open: every client is the default user, with admin access.
+// It is safe for concurrent use.
 type Table struct {
-	mu          sync.RWMutex
-	logins      map[string]*Login // by name
-	credentials []credential
+	mu           sync.RWMutex
+	file, stored []Account
+	entries      map[string]entry // by name
+	anonymous    *Login           // nil unless the table is open
 }
 
-type credential struct {
-	name, password Hash
-	login          *Login
+type entry struct {
+	*Account
+	login *Login
 }
 
-// anonymous is the key in Table.logins of an open table's only login. No user has this name.
-const anonymous = ""
-
-// NewTable returns a table of accounts, whose names must be distinct and not empty.
+// NewTable returns a table of a file's accounts, whose names must be distinct.
 func NewTable(accounts []Account) *Table {
 	t := new(Table)
 	t.Replace(accounts)
 	return t
 }
 
-// Replace changes all accounts. It revokes the logins of users that are gone, and the
+// Replace changes the accounts of the file. It revokes the logins of users that are gone, and the
 // anonymous login if the table is no longer open.
 func (t *Table) Replace(accounts []Account) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	old := t.logins
-	t.logins, t.credentials = make(map[string]*Login), nil
-	keep := func(key string, u User) *Login {
-		login := old[key]
-		if login == nil {
-			login = new(Login)
+	t.file = slices.Clone(accounts)
+	if len(accounts) > 0 {
+		t.anonymous.revoke()
+		t.anonymous = nil
+	} else if t.anonymous == nil {
+		t.anonymous = LoginAs(&openAccount.User)
+	}
+	t.rebuild()
+}
+
+var openAccount = Account{User: User{Name: DefaultName, Access: Admin}, NoPass: true}
+
+// ReplaceStored is Replace for the stored users. It also revokes the logins of those that are Off.
+func (t *Table) ReplaceStored(accounts []Account) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stored = accounts
+	t.rebuild()
+}
+
+func (t *Table) rebuild() {
+	old := t.entries
+	t.entries = make(map[string]entry, len(t.file)+len(t.stored))
+	for _, accounts := range [][]Account{t.file, t.stored} {
+		for i := range accounts {
+			a := &accounts[i]
+			if _, taken := t.entries[a.Name]; taken {
+				continue
+			}
+			e := entry{Account: a}
+			if before := old[a.Name]; !a.Off && before.login != nil && before.Stored == a.Stored && before.Birth == a.Birth {
+				e.login = before.login
+				e.login.user.Store(new(a.User))
+				delete(old, a.Name)
+			} else if !a.Off {
+				e.login = LoginAs(new(a.User))
+			}
+			t.entries[a.Name] = e
 		}
-		login.user.Store(&u)
-		t.logins[key] = login
-		delete(old, key)
-		return login
 	}
-	if len(accounts) == 0 {
-		keep(anonymous, User{Name: DefaultName, Access: Admin})
+	for _, e := range old {
+		e.login.revoke()
 	}
-	for _, a := range accounts {
-		login := keep(a.Name, a.User)
-		for _, password := range a.Passwords {
-			t.credentials = append(t.credentials, credential{Sum(a.Name), password, login})
-		}
-	}
-	for _, login := range old {
-		login.user.Store(&User{Name: login.User().Name})
+}
+
+func (l *Login) revoke() {
+	if l != nil {
+		l.user.Store(&User{Name: l.User().Name})
 	}
 }
 
@@ -100,26 +132,60 @@ func (t *Table) Replace(accounts []Account) {
 func (t *Table) Anonymous() *Login {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.logins[anonymous]
+	return t.anonymous
 }
 
 // Protected reports whether clients must authenticate.
 func (t *Table) Protected() bool { return t.Anonymous() == nil }
 
-// Authenticate returns the user's login, or nil. It compares every credential in constant
-// time, so its duration reveals neither passwords nor which users exist. As in Redis,
+// Authenticate returns the user's login, or nil. It compares hashes in constant time. As in Redis,
 // an open table takes any password for the default user.
-func (t *Table) Authenticate(name, password string) (found *Login) {
-	n, p := Sum(name), Sum(password)
+func (t *Table) Authenticate(name, password string) *Login {
+	sum := Sum(password)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if name == DefaultName {
-		found = t.logins[anonymous]
+	if name == DefaultName && t.anonymous != nil {
+		return t.anonymous
 	}
-	for _, c := range t.credentials {
-		if subtle.ConstantTimeCompare(n[:], c.name[:])&subtle.ConstantTimeCompare(p[:], c.password[:]) == 1 {
-			found = c.login
-		}
+	e, exists := t.entries[name]
+	if !exists {
+		return nil
 	}
-	return found
+	proven := e.NoPass
+	for _, own := range e.Passwords {
+		proven = subtle.ConstantTimeCompare(sum[:], own[:]) == 1 || proven
+	}
+	if !proven {
+		return nil
+	}
+	return e.login
+}
+
+// Account returns the account of a name. As in Redis, there is always one for the default user.
+func (t *Table) Account(name string) (Account, bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	switch e, exists := t.entries[name]; {
+	case exists:
+		return *e.Account, true
+	case name != DefaultName:
+		return Account{}, false
+	case t.anonymous != nil:
+		return openAccount, true
+	}
+	return NewAccount(DefaultName), true
+}
+
+// Names returns the names for which there is an Account, sorted.
+func (t *Table) Names() []string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq([]string{DefaultName}, maps.Keys(t.entries)))))
+}
+
+// File returns the accounts of the file, which must not be changed.
+func (t *Table) File() []Account {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.file
 }

@@ -3,8 +3,6 @@
 package acl
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -32,40 +30,63 @@ const DefaultName = "default"
 // User is a name with its rights. It holds no secret and is immutable once shared.
 // The zero value may do nothing.
 type User struct {
-	Name   string
-	Access Level
-	Keys   []string // glob patterns, the same in every database; none = all keys
+	Name     string
+	Access   Level         // the most that the other fields can allow
+	Keys     []KeyPattern  // the same in every database; nil = all keys, empty = none
+	Commands []CommandRule // the last that matches decides; without one a command is allowed
+	Channels []string      // glob patterns; nil = all channels, empty = none
 
-	Denied   map[string]bool // names in lower case, such as "flushall" and "config|set"
-	Channels []string        // glob patterns; nil = all channels, empty = none
+	// Stored says that ACL SETUSER made the user. Its Access is Admin, so that its rules alone decide.
+	Stored bool
 }
 
-// ErrKey is the Redis error for a key outside a user's patterns.
-var ErrKey = errors.New("NOPERM No permissions to access a key")
+// CommandRule allows or denies a category, a command, or a command with one first argument.
+type CommandRule struct {
+	Allow    bool
+	Category Category
+	Name     string // in lower case; "" with a Category
+	First    string // in lower case; the subcommand or first argument, or "" for any
+}
 
-// AllKeys reports whether the user's patterns exclude no key.
-func (u *User) AllKeys() bool { return len(u.Keys) == 0 || slices.Contains(u.Keys, "*") }
+// Denying returns the rules that deny names such as "flushall" and "config|set".
+func Denying(names ...string) (rules []CommandRule) {
+	for _, name := range names {
+		command, first, _ := strings.Cut(strings.ToLower(name), "|")
+		rules = append(rules, CommandRule{Name: command, First: first})
+	}
+	return rules
+}
 
-// CanRead reports whether the user may see the key's name and value.
-func (u *User) CanRead(key []byte) bool {
-	return u.Access >= Read && (len(u.Keys) == 0 || matchesAny(u.Keys, key))
+// MayRun reports whether the user's rules allow a command with a first argument, which may be nil.
+func (u *User) MayRun(name string, first []byte, categories Category) bool {
+	for _, r := range slices.Backward(u.Commands) {
+		if r.Category&categories != 0 || r.Name == name && (r.First == "" || strings.EqualFold(r.First, string(first))) {
+			return r.Allow
+		}
+	}
+	return true
+}
+
+// Unlimited reports whether the user is an admin without limits on keys, channels or commands.
+func (u *User) Unlimited() bool {
+	denies := slices.ContainsFunc(u.Commands, func(r CommandRule) bool { return !r.Allow })
+	return u.Access == Admin && u.AllKeys() && u.AllChannels() && !denies
+}
+
+// HTTPAccess returns the user's level on the HTTP port, of which ACL rules say nothing.
+func (u *User) HTTPAccess() Level {
+	if u.Stored {
+		return min(u.Access, Read)
+	}
+	return u.Access
 }
 
 func matchesAny(patterns []string, name []byte) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return glob.Match([]byte(pattern), name, false) })
 }
 
-// CheckName returns the Redis error if a command is denied by name. Denying a command denies its subcommands.
-func (u *User) CheckName(command string) error {
-	container, _, _ := strings.Cut(command, "|")
-	if u.Denied[command] || u.Denied[container] {
-		return u.Deny(command)
-	}
-	return nil
-}
-
-// Check returns nil if the user's access and keys allow a command on data, and else the Redis error.
-// It leaves out CheckName, since the node makes some commands itself, such as the reads of a SORT.
+// Check returns nil if the user's access and keys allow a command on data, and else a *Denial.
+// It leaves out MayRun, since the node makes some commands itself, such as the reads of a SORT.
 func (u *User) Check(c kv.Command) error {
 	if u.Access < Write && (u.Access < Read || c.IsWrite()) {
 		return u.Deny(c.Name())
@@ -74,18 +95,15 @@ func (u *User) Check(c kv.Command) error {
 		return nil
 	}
 	keys := c.Keys()
+	if len(keys) == 0 && c.Op.Spec().Subcommands != nil { // HELP
+		return nil
+	}
 	if len(keys) == 0 { // it could touch any key
 		return u.Deny(c.Name())
 	}
-	for _, key := range keys {
-		if !u.CanRead(key) {
-			return ErrKey
-		}
+	first, others := keyUses(c)
+	if err := u.CheckKeys(first, keys[0]); err != nil {
+		return err
 	}
-	return nil
-}
-
-// Deny returns the Redis error for a command that the user may not run.
-func (u *User) Deny(command string) error {
-	return fmt.Errorf("NOPERM User %s has no permissions to run the '%s' command", u.Name, command)
+	return u.CheckKeys(others, keys[1:]...)
 }

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/internal/kv"
 	_ "shardkv/internal/kv/commands" // completes kv.Specs
+	"shardkv/node/internal/acl"
 )
 
 // Command is a row of the table.
@@ -21,7 +22,10 @@ type Command struct {
 	OnData   bool       // package kv gives it its meaning; the node answers the others itself
 	Subs     []*Command // by name; their arguments still hold both names
 
-	help bool // it is the HELP of the container with its FullName
+	Categories acl.Category
+
+	parts []*Command
+	help  bool // it is the HELP of the container with its FullName
 }
 
 // Table has all commands, sorted by name. It must not be changed.
@@ -37,6 +41,10 @@ func build() (table []*Command, byName map[string]*Command) {
 		byName[cmd.Name], cmd.FullName = cmd, cmd.Name
 		for _, sub := range cmd.Subs {
 			sub.FullName = cmd.Name + "|" + sub.Name
+		}
+		cmd.parts = cmd.makeParts()
+		for _, part := range append([]*Command{cmd}, cmd.parts...) {
+			part.Categories = part.categorize()
 		}
 	}
 	return table, byName
@@ -71,7 +79,9 @@ func (m *Command) Sub(name []byte) *Command {
 }
 
 // Parts returns the subcommands for COMMAND. Those of a command on data share its row.
-func (m *Command) Parts() []*Command {
+func (m *Command) Parts() []*Command { return m.parts }
+
+func (m *Command) makeParts() []*Command {
 	if m.Subcommands == nil {
 		return m.Subs
 	}
@@ -88,7 +98,8 @@ func (m *Command) Parts() []*Command {
 
 // Help returns the HELP subcommand of a container.
 func (m *Command) Help() *Command {
-	return &Command{Spec: kv.Spec{Arity: 2}, FullName: m.FullName, help: true}
+	part := Command{Spec: kv.Spec{Doc: m.Doc}, FullName: m.FullName + "|help"}
+	return &Command{Spec: kv.Spec{Arity: 2}, FullName: m.FullName, Categories: part.categorize(), help: true}
 }
 
 // IsHelp says whether Help returned the command.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"strings"
 
 	"shardkv/internal/kv"
@@ -10,7 +11,7 @@ import (
 // permission is what a command that the node answers itself asks of its user.
 type permission struct {
 	level   acl.Level
-	allKeys bool // refused to a user with key patterns
+	allKeys bool // refused to a file's user with key patterns
 	audited bool // logged with its user
 }
 
@@ -33,6 +34,11 @@ var permissions = map[string]permission{
 	"monitor":         {level: acl.Admin, allKeys: true, audited: true},
 	"config|get":      {level: acl.Read}, // filters its reply
 	"module|list":     {level: acl.Read}, // HELLO tells the same
+	"acl|users":       {level: acl.Admin},
+	"acl|list":        {level: acl.Admin, allKeys: true},
+	"acl|getuser":     {level: acl.Admin, allKeys: true},
+	"acl|dryrun":      {level: acl.Admin, allKeys: true},
+	"acl|log":         {level: acl.Admin, allKeys: true},
 	"slowlog|len":     {level: acl.Admin},
 	"slowlog|get":     {level: acl.Admin, allKeys: true},
 }
@@ -58,17 +64,51 @@ func (m *Command) permission() permission {
 // Audited says whether the command is logged with its user.
 func (m *Command) Audited() bool { return m.permission().audited }
 
-// CheckName returns the Redis error if the user is denied the command or its subcommand by name.
+// CheckName returns an *acl.Denial if the user's rules deny the command or its subcommand.
 // As in Redis, what a client may send before it logs in cannot be denied.
 func (m *Command) CheckName(u *acl.User, args [][]byte) error {
-	if len(u.Denied) == 0 || m.Flags.Has(kv.FlagNoAuth) {
+	if len(u.Commands) == 0 || m.Flags.Has(kv.FlagNoAuth) {
 		return nil
 	}
-	name := m.FullName
-	if m.help || len(args) > 1 && kv.Lookup(m.Subcommands, args[1]) != 0 { // These have no row of their own.
-		name += "|" + strings.ToLower(string(args[1]))
+	var first []byte
+	if len(args) > 1 {
+		first = args[1]
 	}
-	return u.CheckName(name)
+	if i := slices.IndexFunc(m.parts, func(part *Command) bool { return strings.EqualFold(part.Name, string(first)) }); i >= 0 {
+		m = m.parts[i]
+	}
+	container, _, _ := strings.Cut(m.FullName, "|")
+	switch {
+	case u.MayRun(container, first, m.Categories):
+		return nil
+	case m.help:
+		return u.Deny(m.FullName + "|help")
+	}
+	return u.Deny(m.FullName)
+}
+
+// CheckMalformed judges a command on data that Parse has refused. Redis denies a stored user's
+// keys before it reads the options.
+func (m *Command) CheckMalformed(u *acl.User, args [][]byte) error {
+	if _, fits := m.CheckSubcommand(args); !u.Stored || !fits || !m.Takes(len(args)) || m.Keys.First == 0 || m.FindKeys != nil {
+		return nil
+	}
+	return u.Check(kv.Command{Op: m.Op, Args: args[1:]})
+}
+
+// DryRun returns the *acl.Denial that a user would get for any command with enough arguments, or nil.
+func (m *Command) DryRun(u *acl.User, args [][]byte) error {
+	if !m.OnData {
+		return m.Authorize(u, args)
+	}
+	if err := m.CheckName(u, args); err != nil {
+		return err
+	}
+	data, err := m.Parse(args)
+	if err != nil {
+		return m.CheckMalformed(u, args)
+	}
+	return u.Check(data)
 }
 
 // Authorize checks a command that the node answers itself. acl.User.Check is for those on data.
@@ -77,7 +117,7 @@ func (m *Command) Authorize(u *acl.User, args [][]byte) error {
 		return err
 	}
 	p := m.permission()
-	if u.Access < p.level || p.allKeys && !u.AllKeys() {
+	if u.Access < p.level || p.allKeys && !u.Stored && !u.AllKeys() {
 		return u.Deny(m.FullName)
 	}
 	if m.Publishes() {
@@ -86,17 +126,15 @@ func (m *Command) Authorize(u *acl.User, args [][]byte) error {
 	if m.ChangesSubscriptions() {
 		return m.checkSubscriptions(u, args[1:])
 	}
-	keys := m.Keys
-	if keys.First == 0 {
-		return nil
-	}
-	if keys.Last < 0 {
-		keys.Last += len(args)
-	}
-	for i := keys.First; i <= keys.Last; i += keys.Step {
-		if !u.CanRead(args[i]) {
-			return acl.ErrKey
+	if m.IsEval() { // Each command of the script is checked when it runs.
+		declared, _ := EvalKeys(args)
+		if m.Flags.Has(kv.FlagReadOnly) {
+			return u.CheckKeys(acl.Reads, declared...)
 		}
+		return u.CheckKeys(acl.Both, declared...)
+	}
+	if m.FullName == "watch" {
+		return u.CheckKeys(acl.Inspects, args[1:]...)
 	}
 	return nil
 }
@@ -112,7 +150,7 @@ func (m *Command) checkSubscriptions(u *acl.User, names [][]byte) error {
 			allowed = u.CanSubscribePattern(string(name))
 		}
 		if !allowed {
-			return acl.ErrChannel
+			return u.DenyChannel(name)
 		}
 	}
 	return nil

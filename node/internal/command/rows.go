@@ -19,6 +19,16 @@ const (
 // The node answers these commands itself. Each has a handler in package execute or introspect.
 var serverRows = []*Command{
 	row("acl", -2, 0, "server", "6.0.0", "", "Commands about users.",
+		row("cat", -2, ofConn, "server", "6.0.0", "[category]", "Names the categories of commands, or the commands of one."),
+		needs(version.V5, row("deluser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [user ...]", "Removes stored users, and closes their connections at all nodes.")),
+		row("dryrun", -4, ofConn|kv.FlagAdmin, "server", "7.0.0", "user command [arg ...]", "Tells whether a user may run a command."),
+		row("genpass", -2, ofConn, "server", "6.0.0", "[bits]", "Makes a random password."),
+		row("getuser", 3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user", "Describes a user."),
+		row("list", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Lists the users with their rules."),
+		row("log", -2, ofConn|kv.FlagAdmin, "server", "6.0.0", "[count | RESET]", "Lists the newest denials and failed logins at all nodes."),
+		row("save", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Accepted and without effect: every change is already on disk."),
+		needs(version.V5, row("setuser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [rule ...]", "Creates or changes a stored user, for the whole cluster.")),
+		row("users", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Names the users."),
 		row("whoami", 2, ofConn, "server", "6.0.0", "", "Names this connection's user."),
 	),
 	row("auth", -2, preAuth, "connection", "1.0.0", "[user] password", "Logs in. Without a name the user is default."),

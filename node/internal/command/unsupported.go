@@ -10,8 +10,7 @@ import (
 // container stands for all its subcommands. TestUnsupportedAgainstRedis holds it to the COMMAND
 // LIST of a real server.
 var unsupported = []struct{ names, instead string }{
-	{"acl|cat acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser acl|users", "define users in the configuration file, and reload it"},
-	{"acl|genpass", "make a password with a tool such as openssl rand"},
+	{"acl|load", "send each user with ACL SETUSER"},
 	{"asking", "send the command by itself, since no node answers -ASK"},
 	{"bgrewriteaof bgsave lastsave save", "every write is on disk before its reply; take snapshots with shardkv backup"},
 	{"client|pause client|unpause failover cluster|failover", "stop a node with SIGTERM, which hands over its leadership"},

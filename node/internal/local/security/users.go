@@ -14,11 +14,7 @@ var levels = map[string]acl.Level{config.AccessRead: acl.Read, config.AccessWrit
 func Accounts(c config.Config) []acl.Account {
 	accounts := acl.DefaultAccounts(string(c.Client.Password))
 	for _, u := range c.Users {
-		a := acl.Account{User: acl.User{Name: u.Name, Access: levels[u.Access], Keys: u.Keys, Channels: u.Channels}}
-		a.Denied = make(map[string]bool)
-		for _, name := range u.Deny {
-			a.Denied[strings.ToLower(name)] = true
-		}
+		a := acl.Account{User: acl.User{Name: u.Name, Access: levels[u.Access], Keys: acl.KeysMatching(u.Keys...), Commands: acl.Denying(u.Deny...), Channels: u.Channels}}
 		for _, password := range u.Passwords {
 			if digits, hashed := strings.CutPrefix(string(password), config.HashPrefix); !hashed {
 				a.Passwords = append(a.Passwords, acl.Sum(string(password)))

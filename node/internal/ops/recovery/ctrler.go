@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/node/api"
@@ -98,6 +99,10 @@ func (v survey) evidence() (placement.Evidence, error) {
 		maps.Copy(names, a.Names)
 		if a.Layout.Num > e.Layout.Num {
 			e.Layout = a.Layout
+		}
+		r := wire.NewReader(a.Users)
+		if users := settings.ReadUsers(r); r.Close() == nil && users.Num > e.Users.Num {
+			e.Users = users
 		}
 	}
 	for id, name := range names {

@@ -11,6 +11,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/base/wake"
+	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
@@ -33,6 +34,7 @@ type Service struct {
 	Net      *transport.Transport
 	Peers    *peers.Peers
 	Replicas *supervisor.Supervisor
+	Users    func() settings.Users // this node's copy
 	Log      *slog.Logger
 
 	calls   peercall.Network

@@ -35,6 +35,7 @@ type answer struct {
 	Names    map[string]string
 	Hosts    placement.Hosts
 	Layout   layout.Layout `json:",omitzero"`
+	Users    []byte        `json:",omitempty"` // a settings.Users
 }
 
 // replica is an open replica that holds state.
@@ -100,6 +101,9 @@ func (s *Service) describe(ctx context.Context, q question) (a answer, err error
 	registry := s.Peers.Registry()
 	a.At, a.Groups, a.Names, a.Hosts = registry.At, registry.Groups, registry.Names, registry.Hosts
 	a.Layout = registry.Layout
+	if users := s.Users(); users.Num > 0 {
+		a.Users = users.Append(nil)
+	}
 	return a, nil
 }
 

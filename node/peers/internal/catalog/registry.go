@@ -31,6 +31,7 @@ type Registry struct {
 	Layout  layout.Layout     // empty until a node has automatic roles
 
 	Settings settings.Settings // zero before cluster version 3
+	UsersID  uint64            // settings.Users.ID; zero before cluster version 5
 }
 
 const (
@@ -182,7 +183,7 @@ func (c *RegistryCache) local() (Registry, error) {
 	if !ok {
 		return Registry{}, ctrler.ErrNotFormed
 	}
-	return Registry{at, cluster, s.Groups(), s.Nodes(), s.Hosts(), s.Layout(), s.Settings()}, nil
+	return Registry{at, cluster, s.Groups(), s.Nodes(), s.Hosts(), s.Layout(), s.Settings(), s.Users().ID}, nil
 }
 
 func (g Registry) append(b []byte) []byte {
@@ -197,15 +198,19 @@ func (g Registry) append(b []byte) []byte {
 	for _, id := range names {
 		b = wire.AppendString(wire.AppendString(b, id), g.Names[id])
 	}
-	withLayout := g.Layout.Num > 0 || g.Settings.Num > 0 // a part needs all before it
+	withSettings := g.Settings.Num > 0 || g.UsersID != 0 // a part needs all before it
+	withLayout := g.Layout.Num > 0 || withSettings
 	if len(g.Hosts.Voters)+len(g.Hosts.Removed) > 0 || withLayout {
 		b = placement.AppendHosts(b, g.Hosts)
 	}
 	if withLayout {
 		b = g.Layout.Append(b)
 	}
-	if g.Settings.Num > 0 {
+	if withSettings {
 		b = g.Settings.Append(b)
+	}
+	if g.UsersID != 0 {
+		b = binary.AppendUvarint(b, g.UsersID)
 	}
 	return b
 }
@@ -228,6 +233,9 @@ func readRegistry(r *wire.Reader) Registry {
 	}
 	if r.Len() > 0 {
 		g.Settings = settings.Read(r)
+	}
+	if r.Len() > 0 {
+		g.UsersID = r.Uvarint()
 	}
 	return g
 }

@@ -24,6 +24,7 @@ func (x *Service) Serve() {
 	x.Calls.Handle(transport.KindRepairs, rpc.Whole(x.repairsHere))
 	x.Calls.Handle(transport.KindRemove, rpc.Whole(x.removeHere))
 	x.Calls.Handle(transport.KindRemoveNodes, rpc.Whole(x.removeNodesHere))
+	x.Calls.Handle(transport.KindUsers, rpc.Whole(x.editUsersHere))
 	x.Calls.Handle(transport.KindConfigure, rpc.Whole(x.configureHere))
 	x.Calls.Handle(transport.KindPromise, x.servePromise)
 }

@@ -11,7 +11,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
-	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/reply"
@@ -78,7 +77,7 @@ func (g gate) find(args [][]byte, inMulti bool) (cmd *command.Command, err error
 	} else if !fits {
 		return target, errors.New("ERR wrong number of arguments for '" + target.FullName + "' command")
 	}
-	return target, cmp.Or(g.available(cmd), g.checkSubscribed(target))
+	return target, cmp.Or(g.available(cmd), g.available(target), g.checkSubscribed(target))
 }
 
 // crossProtocol says that a browser was made to speak to this port.
@@ -104,7 +103,7 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 	}
 	data, err := cmd.Parse(args)
 	if err != nil {
-		return data, err
+		return data, cmp.Or(cmd.CheckMalformed(g.client.User(), args), err)
 	}
 	if err := g.checkNewOption(data); err != nil {
 		return data, err
@@ -128,7 +127,8 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 			return data, err
 		}
 	}
-	return data, g.client.User().Check(data)
+	user := g.client.User()
+	return data, cmp.Or(user.Check(data), user.CheckSortPatterns(data))
 }
 
 // checkNewOption refuses an option that needs a later cluster version. Like any bad option, it does not abort a MULTI.
@@ -167,7 +167,7 @@ func (g gate) admit(db uint8, cmd *command.Command, args [][]byte) ([]kv.Key, er
 		if err := cmd.Authorize(g.client.User(), args); err != nil || !cmd.IsEval() {
 			return nil, err
 		}
-		return g.admitEval(db, args)
+		return declaredKeys(db, args), nil
 	}
 	data, err := g.parse(db, cmd, args)
 	if err == nil {
@@ -180,18 +180,14 @@ func (g gate) admit(db uint8, cmd *command.Command, args [][]byte) ([]kv.Key, er
 	return nil, err
 }
 
-// admitEval checks the declared keys. Each command of the script is checked when it runs.
-func (g gate) admitEval(db uint8, args [][]byte) (keys []kv.Key, err error) {
+func declaredKeys(db uint8, args [][]byte) (keys []kv.Key) {
 	declared, _ := command.EvalKeys(args)
 	for _, name := range declared {
-		if !g.client.User().CanRead(name) {
-			return nil, acl.ErrKey
-		}
 		if len(name) <= kv.MaxKey { // A longer one names no key, but the script may use it as data.
 			keys = append(keys, kv.Key{DB: db, Name: string(name)})
 		}
 	}
-	return keys, nil
+	return keys
 }
 
 // selectDB returns the database after a SELECT, and its reply.
@@ -219,10 +215,10 @@ func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
 }
 
 func (g gate) available(cmd *command.Command) error {
-	if cmd.Version == version.V1 || cmd.Version <= g.config.ClusterVersion() {
+	if cmd.Version <= version.V1 || cmd.Version <= g.config.ClusterVersion() {
 		return nil
 	}
-	return g.require(strings.ToUpper(cmd.Name), cmd.Version)
+	return g.require(strings.ToUpper(strings.Replace(cmd.FullName, "|", " ", 1)), cmd.Version)
 }
 
 var errNotJoined = kv.NewError(kv.Unavailable, "TRYAGAIN this node has not joined its cluster yet: see shardkv status")

@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
 	"shardkv/node/internal/blocking"
+	"shardkv/node/internal/command"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/clients"
@@ -68,8 +69,8 @@ func (c *conn) block(cmd kv.Command) {
 
 func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
 	c := b.conn
-	user := c.client.User()
-	if err := cmp.Or(user.CheckName(b.cmd.Name()), user.Check(b.cmd)); err != nil { // a reload may have changed the rights
+	user, row := c.client.User(), command.Lookup([]byte(b.cmd.Name()))
+	if err := cmp.Or(row.CheckName(user, [][]byte{nil, b.cmd.Args[0]}), user.Check(b.cmd)); err != nil { // the rights may have changed
 		return slices.Repeat([]kv.Reply{kv.ErrorReply(err.Error())}, len(cmds))
 	}
 	start, failedBefore := time.Now(), c.session.pipelineErr() != nil

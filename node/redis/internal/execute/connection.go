@@ -2,6 +2,7 @@ package execute
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 
 	"shardkv/internal/kv"
@@ -94,6 +95,9 @@ func (c *conn) setProtocol(version int) {
 func (c *conn) setLogin(login *acl.Login) {
 	c.client.Login.Store(login)
 	c.io.Unauthenticated(login == nil)
+	if login.Revoked() { // just now, when the search for its connections could not yet find this one
+		c.io.Interrupt()
+	}
 }
 
 func (c *conn) auth(args [][]byte) kv.Reply {
@@ -106,12 +110,22 @@ func (c *conn) auth(args [][]byte) kv.Reply {
 	case !users.Protected():
 		return replyNoPass
 	}
-	login := users.Authenticate(name, string(args[len(args)-1]))
+	login := c.authenticate(name, string(args[len(args)-1]))
 	if login == nil {
 		return replyWrongPass
 	}
 	c.setLogin(login)
 	return reply.OK
+}
+
+// authenticate returns the login that a password proves, or nil.
+func (c *conn) authenticate(name, password string) *acl.Login {
+	c.config.Node.AwaitUser(c.session.ctx, name)
+	login := c.config.Users.Authenticate(name, password)
+	if login == nil {
+		c.config.Node.LogDenial(c.client, c.multi.context(), &acl.Denial{User: fmt.Sprintf("%.256s", name), Reason: acl.ReasonAuth, Object: "AUTH"})
+	}
+	return login
 }
 
 // hello is HELLO [version [AUTH user password] [SETNAME name]]. Nothing changes
@@ -131,7 +145,7 @@ func (c *conn) hello(args [][]byte) kv.Reply {
 	for i := 2; i < len(args); i++ {
 		switch more := len(args) - i - 1; {
 		case strings.EqualFold(string(args[i]), "auth") && more >= 2:
-			if login = c.config.Users.Authenticate(string(args[i+1]), string(args[i+2])); login == nil {
+			if login = c.authenticate(string(args[i+1]), string(args[i+2])); login == nil {
 				return replyWrongPass
 			}
 			i += 2

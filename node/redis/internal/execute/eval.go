@@ -80,11 +80,9 @@ func (tx *transaction) expect(db uint8, keys []string) {
 }
 
 func (c *conn) parseTransaction(cmd *command.Command, args [][]byte) (*transaction, error) {
-	keys, err := c.gate.admitEval(c.client.DB(), args)
-	if err != nil {
-		return nil, err
-	}
+	keys := declaredKeys(c.client.DB(), args)
 	var e *evalCall
+	var err error
 	if !cmd.IsFCall() {
 		e, err = parseEval(c.session.ctx, c.config, cmd, args)
 	} else if set, unread := c.functions.get(c); unread != nil {

@@ -26,14 +26,12 @@ func (h *scriptHost) Allows(args [][]byte) (allowed, known bool) {
 	if !fits {
 		return false, false
 	}
-	if !cmd.OnData && !cmd.IsEval() { // admit also refuses what only a transaction may not hold
-		return cmd.Authorize(h.conn.client.User(), args) == nil, true
-	}
-	_, err := h.conn.gate.admit(h.db, cmd, args)
-	return err == nil, true
+	return cmd.DryRun(h.conn.client.User(), args) == nil, true
 }
 
 func (h *scriptHost) Call(args [][]byte) (p kv.Reply, err error) {
+	h.inScript = true
+	defer func() { h.inScript = false }()
 	switch cmd, fits := command.Resolve(args); {
 	case cmd == nil:
 		p = kv.ErrorReply(cmp.Or(command.Unsupported(args), "ERR Unknown Redis command called from script"))
@@ -83,7 +81,7 @@ func (h *scriptHost) crossesSlots(cmd *command.Command, args [][]byte) bool {
 // callServer runs a command that the node answers itself, perhaps once in each attempt.
 func (h *scriptHost) callServer(cmd *command.Command, args [][]byte) kv.Reply {
 	if err := cmd.Authorize(h.conn.client.User(), args); err != nil {
-		return reply.Error(err)
+		return h.refuse(err)
 	}
 	if h.conn.forwarded && !cmd.Publishes() && cmd.FullName != "select" && cmd.FullName != "time" {
 		return h.fail(errNeedsClient)

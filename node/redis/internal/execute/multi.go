@@ -118,6 +118,14 @@ func (m *multi) enqueue(g gate, cmd *command.Command, args [][]byte) error {
 	return nil
 }
 
+// context says where a command is sent, in the words of ACL LOG.
+func (m *multi) context() string {
+	if m.open {
+		return "multi"
+	}
+	return "toplevel"
+}
+
 // compact copies arguments into one allocation.
 func compact(args [][]byte) [][]byte {
 	all, copies := bytes.Join(args, nil), make([][]byte, len(args))
@@ -138,7 +146,7 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 	case errors.Is(err, errNotJoined):
 		return nil, cmp.Or(m.abort, err)
 	case err != nil:
-		return nil, errors.New(textAbortBecause + err.Error())
+		return nil, fmt.Errorf("%s%w", textAbortBecause, err)
 	case m.abort != nil:
 		return nil, m.abort
 	case m.watches.excess:

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"shardkv/internal/kv"
@@ -158,7 +159,7 @@ func (p *pipeline) addCall(cmd *command.Command, args [][]byte) {
 	if err := cmd.Authorize(c.client.User(), args); err != nil {
 		if cmd.FullName == "exec" { // As in Redis, a refused EXEC ends its transaction.
 			c.multi.end()
-			err = errors.New(textAbortBecause + err.Error())
+			err = fmt.Errorf("%s%w", textAbortBecause, err)
 		}
 		p.reject(cmd, err)
 		return
@@ -206,6 +207,7 @@ func (p *pipeline) reject(cmd *command.Command, err error) {
 	if cmd != nil {
 		c.stats.Rejected(cmd)
 	}
+	c.config.Node.LogDenial(c.client, c.multi.context(), err)
 	c.multi.refuse(err)
 	if err == errExecArity {
 		c.multi.end()

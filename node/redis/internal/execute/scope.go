@@ -2,10 +2,12 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/generic"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/coordinator"
@@ -36,6 +38,7 @@ type scope struct {
 	sent      int                 // bytes of the commands that wrote
 	held      int
 	err       error // ends the attempt and discards its writes
+	inScript  bool  // the command at hand is a script's
 	allowOOM  bool  // see kv.Command.AllowOOM
 }
 
@@ -103,6 +106,19 @@ func (s *scope) call(cmd *command.Command, args [][]byte) kv.Reply {
 		return s.exec(data)
 	case isLimit(err):
 		return s.fail(err)
+	}
+	return s.refuse(err)
+}
+
+// refuse answers a command of a script or a transaction that may not run.
+func (s *scope) refuse(err error) kv.Reply {
+	denial, denied := errors.AsType[*acl.Denial](err)
+	if !denied || !s.inScript {
+		return kv.ErrorReply(err.Error())
+	}
+	s.conn.config.Node.LogDenial(s.conn.client, "lua", denial)
+	if s.conn.client.User().Stored { // a file's user keeps the released NOPERM
+		return kv.ErrorReply("ERR ACL failure in script: " + denial.Text)
 	}
 	return kv.ErrorReply(err.Error())
 }

@@ -77,33 +77,11 @@ func keySpecs(cmd *command.Command) kv.Reply {
 	))
 }
 
-// categories are the ACL categories that follow from flags and group.
-func categories(m *command.Command) []string {
-	var all []string
-	for _, f := range m.Flags.Names() {
-		switch f {
-		case "write":
-			all = append(all, "@write")
-		case "readonly":
-			all = append(all, "@read")
-		case "admin":
-			all = append(all, "@admin", "@dangerous")
-		}
+func categories(cmd *command.Command) (names []string) {
+	for _, name := range cmd.Categories.Names() {
+		names = append(names, "@"+name)
 	}
-	switch m.Doc.Group {
-	case "generic":
-		all = append(all, "@keyspace")
-	case "transactions":
-		all = append(all, "@transaction")
-	case "sorted-set":
-		all = append(all, "@sortedset")
-	case "string", "bitmap", "connection", "hash", "list", "set", "stream", "geo", "hyperloglog", "pubsub", "scripting":
-		all = append(all, "@"+m.Doc.Group)
-	}
-	if m.Flags.Has(kv.FlagFast) {
-		return append(all, "@fast")
-	}
-	return append(all, "@slow")
+	return names
 }
 
 func (r request) commandDocs() kv.Reply {

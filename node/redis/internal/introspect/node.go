@@ -1,5 +1,5 @@
 // Package introspect answers the commands that describe a node, its cluster and its clients
-// (INFO, CLUSTER, CLIENT, COMMAND, CONFIG, SENTINEL, SLOWLOG), and keeps the statistics that they show.
+// (ACL, INFO, CLUSTER, CLIENT, COMMAND, CONFIG, SENTINEL, SLOWLOG), and keeps the statistics that they show.
 //
 // Its handlers touch no key and write to no client, so scripts and EXEC call them as a connection does.
 package introspect
@@ -17,9 +17,11 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
+	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/pubsub"
+	"shardkv/node/internal/users"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/reply"
 	"shardkv/node/redis/internal/slowlog"
@@ -40,6 +42,8 @@ type Config struct {
 	Tracking       *tracking.Table
 	Network        Network         // optional
 	Notifications  *notify.Service // optional
+	Users          *acl.Table
+	StoredUsers    *users.Service // optional
 	Peers          func() []string
 	Topology       func() Topology
 	Info           func() Info
@@ -62,6 +66,7 @@ type Node struct {
 	runID    string
 	totals   totals
 	feed     feed
+	denials  denialLog
 	unserved singleflight.Group
 }
 
@@ -73,6 +78,7 @@ func New(config Config) *Node {
 	n := &Node{Stats: stats, config: config, started: time.Now(), totals: totals{sampledAt: time.Now()}, runID: hex.EncodeToString(id[:])}
 	if config.Network != nil {
 		clientsCall.Handle(config.Network, n.serveClients)
+		denialsCall.Handle(config.Network, n.serveDenials)
 		monitorCall.Handle(config.Network, n.serveMonitor)
 	}
 	return n
@@ -105,6 +111,16 @@ type request struct {
 
 // handlers are found by the full names of package command.
 var handlers = map[string]func(request) kv.Reply{
+	"acl|cat":                          request.aclCat,
+	"acl|deluser":                      request.aclDelUser,
+	"acl|dryrun":                       request.aclDryRun,
+	"acl|genpass":                      request.aclGenPass,
+	"acl|getuser":                      request.aclGetUser,
+	"acl|list":                         request.aclList,
+	"acl|log":                          request.aclLog,
+	"acl|save":                         request.aclSave,
+	"acl|setuser":                      request.aclSetUser,
+	"acl|users":                        request.aclUsers,
 	"acl|whoami":                       request.whoAmI,
 	"client|getname":                   request.clientGetName,
 	"client|id":                        request.clientID,

@@ -2,6 +2,7 @@ package introspect
 
 import (
 	"slices"
+	"strings"
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/command"
@@ -15,6 +16,8 @@ func redact(cmd *command.Command, args [][]byte) [][]byte {
 	switch {
 	case cmd.FullName == "config|set":
 		shown = 2
+	case strings.HasPrefix(cmd.FullName, "acl|") && cmd.Flags.Has(kv.FlagAdmin):
+		shown = 1
 	case !cmd.Flags.Has(kv.FlagNoAuth):
 		return args
 	}
