@@ -56,11 +56,11 @@ func (c Command) Name() string { return c.Op.Spec().Name }
 // Version returns the cluster version from which the command may be sent to
 // another node or logged.
 func (c Command) Version() version.Cluster {
-	if c.Op == OpLoad && c.loadsFieldTimes() {
-		return version.V4
-	}
 	if _, guarded := c.FlushGuard(); guarded || c.DB > FunctionDB {
 		return version.V5
+	}
+	if c.Op == OpLoad && c.loadsFieldTimes() {
+		return version.V4
 	}
 	v := c.Op.Spec().Version
 	if c.Has(FlagWrite) {

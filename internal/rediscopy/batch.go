@@ -68,6 +68,9 @@ func newCopier(ctx context.Context, src, dst *server, db int) copier {
 	}
 	if err := c.dst.do(ctx, "ping").Err(); refused(err) {
 		c.noDatabase = err
+		if hasCode(err, "ERR DB index") {
+			c.noDatabase = fmt.Errorf("%w: the destination has too few databases; in Redis, raise the setting `databases`", err)
+		}
 	}
 	return c
 }

@@ -107,12 +107,29 @@ func incrementBeside(path string) string {
 	}
 	entries, _ := os.ReadDir(filepath.Dir(path))
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), base[1]+".") || !strings.HasSuffix(e.Name(), ".incr.aof") {
+		if !strings.HasPrefix(e.Name(), base[1]+".") || !strings.HasSuffix(strings.TrimSuffix(e.Name(), ".gz"), ".incr.aof") {
 			continue
 		}
-		if info, err := os.Stat(filepath.Join(filepath.Dir(path), e.Name())); err != nil || info.Size() > 0 {
+		if !isEmpty(filepath.Join(filepath.Dir(path), e.Name())) {
 			return e.Name()
 		}
 	}
 	return ""
+}
+
+// isEmpty says whether a file, which may be gzipped, certainly has no content.
+func isEmpty(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	var content io.Reader = file
+	if strings.HasSuffix(path, ".gz") {
+		if content, err = gzip.NewReader(file); err != nil {
+			return false
+		}
+	}
+	_, err = io.ReadFull(content, make([]byte, 1))
+	return err == io.EOF
 }

@@ -27,7 +27,7 @@ func (busy) Shards(context.Context) ([]api.Shard, error) {
 
 func TestHotKeysObeyKeyPatterns(t *testing.T) {
 	accounts, c := acl.DefaultAccounts("pw"), busy{apitest.New()}
-	accounts[0].Access, accounts[0].Keys = acl.Read, []string{"app:*"}
+	accounts[0].Access, accounts[0].Keys = acl.Read, acl.KeysMatching("app:*")
 	h := api.Handler(api.Options{Cluster: c, Monitor: c, Users: acl.NewTable(accounts)})
 	for _, path := range []string{"/v1/hotkeys", "/v1/traffic", "/v1/overview"} {
 		if status, _ := ask(h, "GET", path, ""); status != http.StatusUnauthorized {

@@ -100,6 +100,9 @@ func (c Config) Warnings() []string {
 		if slices.ContainsFunc(u.Passwords, hasMistypedPrefix) {
 			warnings = append(warnings, u.label(i)+`: a password begins with "SHA256:", and so counts as clear text: write "sha256:" in lower case.`)
 		}
+		if slices.ContainsFunc(u.Passwords, isPasswordRule) {
+			warnings = append(warnings, u.label(i)+`: a password looks like a hash of ACL LIST, but counts as clear text: write "sha256:" in place of "#".`)
+		}
 		if slices.ContainsFunc(u.Keys, isKeyRule) {
 			warnings = append(warnings, u.label(i)+`: keys takes plain patterns, not ACL rules: write "app:*" for "~app:*".`)
 		}

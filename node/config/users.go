@@ -229,6 +229,13 @@ func hasMistypedPrefix(password Secret) bool {
 	return strings.HasPrefix(strings.ToLower(string(password)), HashPrefix) && !strings.HasPrefix(string(password), HashPrefix)
 }
 
+// isPasswordRule recognizes a hash in the syntax of ACL SETUSER, which a file takes as clear text.
+func isPasswordRule(password Secret) bool {
+	digits, isHash := strings.CutPrefix(string(password), "#")
+	sum, err := hex.DecodeString(digits)
+	return isHash && err == nil && len(sum) == sha256.Size
+}
+
 // hashesNothing recognizes what sha256sum prints for an unset shell variable.
 func hashesNothing(password Secret) bool {
 	return strings.EqualFold(string(password), fmt.Sprintf("%s%x", HashPrefix, sha256.Sum256(nil)))

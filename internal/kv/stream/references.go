@@ -2,6 +2,8 @@ package stream
 
 import (
 	"bytes"
+	"math"
+	"math/bits"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -61,6 +63,48 @@ func (groups groupList) pending(id streamID) bool {
 	return slices.ContainsFunc(groups, func(g *consumerGroup) bool {
 		return !id.less(g.oldest) && g.delivery(id).stored != nil
 	})
+}
+
+// patience returns how many pending entries the trim of an XADD with ~ passes over. Only now and then
+// does it pass them all, so that a large backlog costs each XADD about as much as a small one.
+func (groups groupList) patience(added int64) int64 {
+	var pending int64
+	for _, g := range groups {
+		pending += g.pending
+	}
+	period := int64(1) << bits.Len64(uint64(pending/nodeEntries)) // it changes seldom, so no turn is missed for long
+	if added%period == 0 {
+		return math.MaxInt64
+	}
+	return nodeEntries
+}
+
+// pendingCursor finds a group's pending entries among ascending IDs, with a scan for many at once.
+type pendingCursor struct {
+	group *consumerGroup
+	ahead []streamID
+	ended bool // nothing follows ahead
+}
+
+func (groups groupList) cursors() (all []*pendingCursor) {
+	for _, g := range groups {
+		all = append(all, &pendingCursor{group: g})
+	}
+	return all
+}
+
+func (c *pendingCursor) has(id streamID) bool {
+	for len(c.ahead) > 0 && c.ahead[0].less(id) {
+		c.ahead = c.ahead[1:]
+	}
+	if len(c.ahead) == 0 && !c.ended {
+		c.group.deliveries(id, maxID, nil, func(d delivery) bool {
+			c.ahead = append(c.ahead, d.id)
+			return len(c.ahead) < nodeEntries
+		})
+		c.ended = len(c.ahead) < nodeEntries
+	}
+	return len(c.ahead) > 0 && c.ahead[0] == id
 }
 
 // release applies a policy to an entry, and says whether it may be removed.

@@ -10,9 +10,11 @@ import (
 	"shardkv/internal/version"
 )
 
+const opXAdd = 210
+
 // Commands are those on streams.
 var Commands = []kv.Spec{
-	{Op: 210, Version: version.V2, Name: "xadd", Arity: -5, Flags: kv.FlagsGrow | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey, Run: xadd, NewOption: trimPolicyOption,
+	{Op: opXAdd, Version: version.V2, Name: "xadd", Arity: -5, Flags: kv.FlagsGrow | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey, Run: xadd, NewOption: trimPolicyOption,
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [MAXLEN | MINID [= | ~] bound [LIMIT n]] * | id field value [field value ...]", Summary: "Adds an entry and answers with its ID. It trims like XTRIM."}},
 	{Op: 211, Version: version.V2, Name: "xtrim", Arity: -4, Flags: kv.FlagWrite, Keys: kv.OneKey, Run: xtrim, Weight: kv.WeighRewrite, NewOption: trimPolicyOption,
 		Doc: kv.Doc{Group: "stream", Since: "5.0.0", Syntax: "key MAXLEN | MINID [= | ~] bound [LIMIT n] [KEEPREF | DELREF | ACKED]", Summary: "Removes the oldest entries, with ~ in steps of up to 100. The options of XDELEX need version 5."}},

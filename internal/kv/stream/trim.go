@@ -2,6 +2,7 @@ package stream
 
 import (
 	"cmp"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
@@ -132,25 +133,32 @@ func (x *stream) dropAcknowledged(n int64, o trimOptions) int64 {
 	if o.byID && o.minID.previous().less(last) {
 		last = o.minID.previous()
 	}
+	patience := x.Len
+	if o.approximate && x.Stage.Op == opXAdd {
+		patience = groups.patience(x.added)
+	}
 	var leading int64     // entries before the first that must stay, which go as one range
 	var others []streamID // those behind it
-	blocked := false
+	var passed int64
+	pending := groups.cursors()
 	x.entries(minID, last, kv.Left, x.Len, func(id streamID, _ []byte) bool {
 		switch {
-		case groups.pending(id):
-			blocked = true
-		case blocked:
+		case slices.ContainsFunc(pending, func(c *pendingCursor) bool { return c.has(id) }):
+			passed++
+		case passed > 0:
 			x.Stage.Hold(idLen)
 			others = append(others, id)
 		default:
 			leading++
 		}
-		return leading+int64(len(others)) < n
+		return leading+int64(len(others)) < n && passed < patience
 	})
+	maxDeleted := x.maxDeleted // as in Redis, trimming leaves it alone
 	before := x.Len
 	for _, id := range others {
 		x.deleteEntry(id)
 	}
+	x.maxDeleted = maxDeleted
 	x.dropOldest(leading)
 	x.finishDeleting(before)
 	return before - x.Len

@@ -91,6 +91,8 @@ func TestStoredUsersHoldOnEveryNode(t *testing.T) {
 
 	admin.want("ACL SETUSER app on +@all", "+OK")
 	openSession(t, c).want("AUTH app hunter2", "+OK").want("ACL SETUSER app allkeys", "-NOPERM")
+	repliesTo(t, a, "SET unreadable v")
+	openSession(t, c).want("AUTH app hunter2", "+OK").want(`EVAL "redis.call('flushdb') return 1" 0`, ":1").want("DBSIZE", ":0")
 	for path, want := range map[string]int{"/v1/status": http.StatusOK, "/v1/rebalance/pause": http.StatusForbidden} {
 		answer, err := http.Get("http://app:hunter2@" + c.HTTP + path)
 		must(t, err)
@@ -146,6 +148,7 @@ func TestFilesWinOverStoredUsers(t *testing.T) {
 		t.Errorf("ACL GETUSER of a file's user: %s", shown)
 	}
 	awaitWarning(t, a, "files have different users", true)
+	awaitWarning(t, a, "old passwords (ops)", true)
 
 	must(t, c.Kill())
 	open.want("ACL SETUSER app on", "-NOPERM changing users needs a login")

@@ -106,7 +106,7 @@ func (s *Service) Delete(ctx context.Context, by Editor, names []string) (delete
 // edit changes some users, and returns once the nodes that answer have the result.
 func (s *Service) edit(ctx context.Context, by Editor, names []string, plan planner) error {
 	if !by.User.Unlimited() {
-		return refuse("NOPERM User %s may not change users: that needs an admin without limits on keys, channels or commands", by.User.Name)
+		return refuse("NOPERM User %s may not change users: that needs an admin without limits on keys, channels or commands (~* &* +@all)", by.User.Name)
 	}
 	// Many edits at once queue here, for as long as the ctrler answers.
 	if err := s.editing.Acquire(ctx, 1); err != nil {

@@ -97,7 +97,13 @@ func (s *Service) checkFiles(users settings.Users, by Editor, names []string) er
 func (s *Service) Warnings(open []string) (lines []string) {
 	users := s.Users()
 	byDigest := map[string][]string{}
+	var hidden []string
 	for node, f := range s.files(users) {
+		for _, name := range f.names {
+			if users.Records[userPrefix+name] != "" {
+				hidden = append(hidden, name)
+			}
+		}
 		byDigest[f.digest] = append(byDigest[f.digest], node)
 	}
 	var sets []string
@@ -111,6 +117,10 @@ func (s *Service) Warnings(open []string) (lines []string) {
 	}
 	if len(sets) > 1 {
 		lines = append(lines, fmt.Sprintf("the nodes' files have different users, rights or passwords (%s): make them the same, and send SIGHUP", strings.Join(sets, " | ")))
+	}
+	if slices.Sort(hidden); len(hidden) > 0 {
+		lines = append(lines, fmt.Sprintf("users in the files hide stored users of the same name, who would return with their old passwords (%s): "+
+			"take them out of the files, run ACL DELUSER, and put them back", strings.Join(slices.Compact(hidden), ", ")))
 	}
 	anyStored := slices.ContainsFunc(slices.Collect(maps.Keys(users.Records)), func(key string) bool { return strings.HasPrefix(key, userPrefix) })
 	if anyStored && len(open) > 0 {

@@ -65,12 +65,13 @@ func (s *scope) visible(keys [][]byte, pattern []byte) [][]byte {
 	})
 }
 
-func (s *scope) listKeys(db uint8, pattern []byte, limit int) (all [][]byte, err error) {
+// listKeys returns the keys of a database that filter keeps of each page.
+func (s *scope) listKeys(db uint8, filter func(keys [][]byte) [][]byte, limit int) (all [][]byte, err error) {
 	size := 0
 	fits := func() bool { return len(all) <= limit && size <= maxListedBytes }
 	err = s.eachKey(db, func(keys [][]byte) bool {
 		before, count := size, len(all)
-		for _, key := range s.visible(keys, pattern) {
+		for _, key := range filter(keys) {
 			all, size = append(all, slices.Clone(key)), size+len(key) // the page may be far larger
 		}
 		return fits() && s.take(size-before+(len(all)-count)*listedKeyMemory)
@@ -85,7 +86,7 @@ func (s *scope) keys(args [][]byte) kv.Reply {
 	if len(args[1]) > MaxPattern {
 		return longPattern(args[1])
 	}
-	keys, err := s.listKeys(s.db, args[1], maxListedKeys)
+	keys, err := s.listKeys(s.db, func(keys [][]byte) [][]byte { return s.visible(keys, args[1]) }, maxListedKeys)
 	if err != nil {
 		return s.fail(err)
 	}
@@ -176,7 +177,7 @@ func (s *scope) flushInTx(all bool) error {
 		}
 	}
 	for db := range dbs.All() {
-		keys, err := s.listKeys(db, nil, txn.MaxKeys)
+		keys, err := s.listKeys(db, func(all [][]byte) [][]byte { return all }, txn.MaxKeys) // also those that the user may not read
 		if err != nil {
 			return err
 		}
