@@ -37,8 +37,17 @@ services:
     environment: {<<: *settings, SHARDKV_NAME: node-3}
     ports: ["127.0.0.1:7399:7379", "127.0.0.1:7402:7382"]
     volumes: ["node-3:/data"]
+  backup: # saves a restore point every minute
+    <<: *node
+    command: [backup, follow, /data/points]
+    environment: {SHARDKV_ADDR: "node-1:7382,node-2:7382,node-3:7382", TMPDIR: /data}
+    depends_on:
+      node-1: {condition: service_healthy}
+    healthcheck: {disable: true} # status warns if the points stop
+    volumes: ["backup:/data"]
 
 volumes:
   node-1:
   node-2:
   node-3:
+  backup:

@@ -101,6 +101,56 @@ spec:
         resources:
           requests: {storage: 20Gi}
 ---
+# This saves a restore point every minute. For S3, change the destination and add the AWS_* variables.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: shardkv-backup
+spec:
+  replicas: 1
+  serviceName: shardkv-backup
+  selector:
+    matchLabels: {app.kubernetes.io/name: shardkv-backup}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: shardkv-backup}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: follow
+          image: shardkv # as above
+          imagePullPolicy: IfNotPresent
+          args: [backup, follow, /data/points]
+          env:
+            - {name: SHARDKV_ADDR, value: "shardkv-0.shardkv-peers:7382,shardkv-1.shardkv-peers:7382,shardkv-2.shardkv-peers:7382"}
+            - name: SHARDKV_PASSWORD
+              valueFrom: {secretKeyRef: {name: shardkv, key: password}}
+            - {name: TMPDIR, value: /data}
+          resources:
+            requests: {cpu: 100m, memory: 512Mi}
+            limits: {memory: 512Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: points, mountPath: /data}
+  volumeClaimTemplates:
+    - metadata:
+        name: points
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 100Gi} # nine full backups, and eight days of changes
+---
 # Programs connect here.
 apiVersion: v1
 kind: Service

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 
 	"shardkv/group"
 	"shardkv/internal/changes"
@@ -96,19 +97,23 @@ func (n *Node) serveChanges(ctx context.Context, req changes.Request) (changes.A
 func (n *Node) openBackups(context.Context) error {
 	n.backups = backups.New(backups.Config{
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Net: n.trans, Peers: n.peers, Router: n.router,
-		Group: n.replicas.Group, Wall: n.steady.Earliest, Budget: n.budget, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
+		Group: n.replicas.Group, Wall: n.steady.Earliest, ClockStep: n.steady.Step, Budget: n.budget, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
 		Cluster:   func() string { return n.dir.Cluster().ID },
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },
 	})
 	return n.metrics.Registry.Register(n.backups)
 }
 
-// Status adds an unfinished restore. Both parts may wait for a group that is down.
+// Status adds what is known of backups and users. Both parts may wait for a group that is down.
 func (c cluster) Status(ctx context.Context) api.Status {
-	warnings := make(chan []string, 1)
-	go func() { warnings <- c.n.backups.Warnings(ctx) }()
+	var lastBackup string
+	var warnings []string
+	var asking sync.WaitGroup
+	asking.Go(func() { lastBackup, warnings = c.n.backups.Report(ctx) })
 	s := c.Service.Status(ctx)
-	s.Warnings = slices.Concat(<-warnings, c.n.userWarnings(s.Members), s.Warnings)
+	asking.Wait()
+	s.LastBackup = lastBackup
+	s.Warnings = slices.Concat(warnings, c.n.userWarnings(s.Members), s.Warnings)
 	return s
 }
 

@@ -12,8 +12,9 @@ const PathKeys = "/v1/restore/keys"
 const MaxKeysBytes = kv.MaxTxBytes
 
 // KeysExtraSeconds returns how much longer than other requests one of some size to PathKeys may take.
-// A key with millions of elements needs minutes. The transaction itself ends once it makes no progress.
-func KeysExtraSeconds(bytes int64) int64 { return 3 * (min(max(bytes, 0), MaxKeysBytes) >> 20) }
+// A key with millions of elements needs minutes, and many times that on a starved host.
+// The transaction itself ends once it makes no progress.
+func KeysExtraSeconds(bytes int64) int64 { return 120 * (min(max(bytes, 0), MaxKeysBytes) >> 20) }
 
 // KeysMode begins a request to PathKeys.
 type KeysMode struct {
@@ -77,8 +78,27 @@ const (
 	KeyExpired  Outcome = "expired" // the saved value has expired; a live key of that name stays
 )
 
-// KeysAnswer is the answer of PathKeys. One of its fields is set.
+// KeysAnswer is the answer of PathKeys. It has either Outcomes or TooLarge.
 type KeysAnswer struct {
-	Outcomes []Outcome `json:"outcomes,omitempty"`  // in the order of the keys
-	TooLarge string    `json:"too_large,omitempty"` // the limit that the transaction passed; nothing was written
+	Outcomes []Outcome `json:"outcomes,omitempty"` // in the order of the keys
+	// Same has the indexes of the keys that equal their saved values, and Differ those that do not. Only
+	// keys that were kept or, in a dry run, replaced are compared. Release 0.4 compares none.
+	Same   []int `json:"same,omitempty"`
+	Differ []int `json:"differ,omitempty"`
+
+	TooLarge string `json:"too_large,omitempty"` // the limit that the transaction passed; nothing was written
+}
+
+// FunctionsRequest is what PathFunctions takes.
+type FunctionsRequest struct {
+	KeysMode
+	Records []byte // of the libraries
+}
+
+// FunctionsAnswer is the answer of PathFunctions. It names the libraries by what became of them.
+type FunctionsAnswer struct {
+	Created   []string `json:"created"`
+	Replaced  []string `json:"replaced"`
+	Kept      []string `json:"kept"` // although they differ
+	Unchanged []string `json:"unchanged"`
 }

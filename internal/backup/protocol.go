@@ -10,13 +10,14 @@ import (
 
 // The routes of a node. All take POST.
 const (
-	PathCut     = "/v1/backup/cut"     // CutRequest -> Cut
-	PathRenew   = "/v1/backup/renew"   // Cut: keeps its pins
-	PathRelease = "/v1/backup/release" // Cut: closes its pins
-	PathPage    = "/v1/backup/page"    // PageRequest -> Page
-	PathMarker  = "/v1/restore/marker" // MarkerRequest -> Marker
-	PathLoad    = "/v1/restore/load"   // records: stores them
-	PathLookup  = "/v1/restore/lookup" // records -> Presence, for the command line of release 0.2
+	PathCut       = "/v1/backup/cut"        // CutRequest -> Cut
+	PathRenew     = "/v1/backup/renew"      // Cut: keeps its pins
+	PathRelease   = "/v1/backup/release"    // Cut: closes its pins
+	PathPage      = "/v1/backup/page"       // PageRequest -> Page
+	PathMarker    = "/v1/restore/marker"    // MarkerRequest -> Marker
+	PathLoad      = "/v1/restore/load"      // records: stores them
+	PathFunctions = "/v1/restore/functions" // FunctionsRequest -> FunctionsAnswer
+	PathLookup    = "/v1/restore/lookup"    // records -> Presence, for the command line of release 0.2
 )
 
 // Sizes in bytes. A page ends with the record that reaches PageBytes.
@@ -50,6 +51,12 @@ type Cut struct {
 
 	// Lasting says that every replica has a pin, which holds no memory. The cut can be the parent of a later one.
 	Lasting bool `json:"lasting,omitempty"`
+
+	// ClockStep is how far, in ms, the node's wall clock has jumped ahead of the clock that log time follows.
+	ClockStep int64 `json:"clock_step,omitempty"`
+
+	// Only to PathRelease: with Saved, the seconds after which the next restore point is overdue. -1 says that none is expected.
+	NextWithin int64 `json:"next_within,omitempty"`
 
 	Idle  bool `json:"idle,omitempty"`  // only to PathRenew: the cut has not been read for minutes
 	Saved bool `json:"saved,omitempty"` // only to PathRelease: a whole backup of this Time is stored

@@ -33,6 +33,12 @@ func (c *command) backup() *ucli.Command {
 			&ucli.GenericFlag{Name: "every", Usage: "save a point every `DURATION`, 1s or more", Value: new(duration(time.Minute)), DefaultText: "1m"},
 			&ucli.GenericFlag{Name: "keep", Usage: "keep the points of the last `DURATION`", Value: new(duration(168 * time.Hour)), DefaultText: "168h"}),
 		backupCommand("list", "SRC", "show the restore points, oldest first; needs no cluster", c.listBackup),
+		{
+			Name: "history", ArgsUsage: "SRC KEY", Usage: "show the restore points at which a key was created, changed or deleted; needs no cluster",
+			Description: backupPlaces, Before: arity(2, 2), Action: c.keyHistory,
+			Flags: []ucli.Flag{&ucli.IntFlag{Name: "db", Usage: "the key's database `N`"}, instanceRoleFlag()},
+		},
+		{Name: "unfollow", Usage: "tell the cluster that `backup follow` has ended for good, so that status stops warning", Before: arity(0, 0), Action: c.unfollow},
 		backupCommand("verify", "SRC", "check every file of a backup or of all restore points; needs no cluster", c.verifyBackup),
 		backupCommand("restore", "SRC", "load a backup or a point into an empty cluster, or with --match into a serving one", c.restoreBackup, restoreFlags()...),
 	}}
@@ -133,12 +139,16 @@ func (c *client) postBackup(ctx context.Context, path string, in, out any) error
 	within := api.BackupBudget + answerTimeout
 	if largeKey, ok := in.(*io.SectionReader); ok {
 		within += time.Duration(backup.KeysExtraSeconds(largeKey.Size())) * time.Second
+	} else if keys, ok := in.([]byte); ok && path == backup.PathKeys {
+		within += time.Duration(backup.KeysExtraSeconds(int64(len(keys)))) * time.Second
 	}
 	_, err := c.do(ctx, http.MethodPost, path, nil, in, within, out)
 	refused := new(refusal)
 	switch errors.As(err, &refused); {
 	case refused.status == http.StatusNotFound && path == backup.PathKeys:
 		return fmt.Errorf("%s runs a release without --match: upgrade that node, or name an upgraded one with --addr", c.addr)
+	case refused.status == http.StatusNotFound && path == backup.PathFunctions:
+		return fmt.Errorf("%s runs a release without --functions: upgrade that node, or name an upgraded one with --addr", c.addr)
 	case refused.status == http.StatusNotFound:
 		return fmt.Errorf("%s runs a release without backups: upgrade every node, then run shardkv upgrade finalize", c.addr)
 	case refused.status == http.StatusServiceUnavailable:

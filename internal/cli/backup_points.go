@@ -10,6 +10,8 @@ import (
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v2"
+
+	"shardkv/internal/kv"
 )
 
 // massDeletion is the share of all keys whose loss between two points `backup list` remarks on.
@@ -139,6 +141,44 @@ func pointsTable(points []archive.Point) string {
 		t.row(p.Time.Format(archive.TimeLayout), pointKind(p), number(p.Keys), change, size(p.StoredBytes), remark)
 	}
 	return t.String()
+}
+
+func (c *command) keyHistory(ctx *ucli.Context) error {
+	if _, err := databaseFlag(ctx, "db"); err != nil {
+		return err
+	}
+	o, bar, raw, err := c.backupOptions(ctx)
+	if err != nil {
+		return err
+	}
+	key := kv.Key{DB: kv.DBOf(ctx.Int("db")), Name: ctx.Args().Get(1)}
+	changes, err := archive.History(ctx.Context, o, key)
+	bar.terminal.end()
+	switch {
+	case err != nil:
+		return explainInterrupt(ctx, "read", err)
+	case raw:
+		return c.printJSON(changes)
+	case len(changes) == 0:
+		return c.print(fmt.Sprintf("no restore point has the key %s\n", key.Quoted()))
+	}
+	t := newTable("TIME", "CHANGE", "TYPE", ">ITEMS", ">SIZE")
+	for _, change := range changes {
+		if change.Type == "" {
+			t.row(change.Time.Format(archive.TimeLayout), change.Change, "-", "-", "-")
+		} else {
+			t.row(change.Time.Format(archive.TimeLayout), change.Change, change.Type, number(change.Items), size(change.Bytes))
+		}
+	}
+	return c.print(t.String())
+}
+
+func (c *command) unfollow(ctx *ucli.Context) error {
+	cl, _, err := globalFlags(ctx)
+	if err != nil {
+		return err
+	}
+	return cl.postBackup(ctx.Context, backup.PathRelease, backup.Cut{NextWithin: -1}, new(struct{}))
 }
 
 func (c *command) verifyBackup(ctx *ucli.Context) error {

@@ -27,11 +27,13 @@ func (p *patterns) Set(pattern string) error {
 
 func restoreFlags() []ucli.Flag {
 	return []ucli.Flag{
-		&ucli.StringFlag{Name: "at", Usage: "restore the newest point not after `TIME`: RFC 3339, an age such as 10m, or latest"},
+		&ucli.StringFlag{Name: "at", Usage: "restore the newest point not after `TIME`: 14:03, '2026-03-01 14:03', RFC 3339, an age such as 10m, or latest"},
 		&ucli.GenericFlag{Name: "match", Value: new(patterns), Usage: "restore only the keys that match `PATTERN`, into a cluster that may hold others; may be repeated"},
 		&ucli.IntFlag{Name: "db", Usage: "with --match, only in database `N`", DefaultText: "all"},
-		&ucli.BoolFlag{Name: "replace", Usage: "with --match, overwrite keys that exist"},
-		&ucli.BoolFlag{Name: "dry-run", Usage: "with --match, list the keys and write nothing"},
+		&ucli.IntFlag{Name: "to-db", Usage: "with --match and --db, put the keys into database `M`", DefaultText: "the same"},
+		&ucli.BoolFlag{Name: "functions", Usage: "restore only the libraries of functions, into a cluster that may hold others"},
+		&ucli.BoolFlag{Name: "replace", Usage: "with --match or --functions, overwrite what exists"},
+		&ucli.BoolFlag{Name: "dry-run", Usage: "with --match or --functions, list what would change and write nothing"},
 		&ucli.GenericFlag{Name: "extend-ttl", Value: new(duration), Usage: "add `DURATION` to each expiry time, so that keys that have expired since come back"},
 	}
 }
@@ -41,10 +43,13 @@ func (c *command) restoreBackup(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
+	if ctx.Bool("functions") {
+		return c.restoreFunctions(ctx, from)
+	}
 	if ctx.IsSet("match") {
 		return c.restoreKeys(ctx, from)
 	}
-	for _, flag := range []string{"db", "replace", "dry-run"} {
+	for _, flag := range []string{"db", "to-db", "replace", "dry-run"} {
 		if ctx.IsSet(flag) {
 			return usagef("--%s needs --match; --match '*' takes all keys", flag)
 		}
@@ -76,14 +81,59 @@ func matchFlags(ctx *ucli.Context) (archive.Match, error) {
 			return m, usagef("--match: want a pattern of 1 to %d bytes, such as 'user:*'", glob.MaxPattern)
 		}
 	}
-	db := ctx.Int("db")
-	if db < 0 || db >= kv.Databases {
-		return m, usagef("--db %d: want 0 to %d", db, kv.Databases-1)
+	var err error
+	if m.DB, err = databaseFlag(ctx, "db"); err != nil {
+		return m, err
 	}
-	if ctx.IsSet("db") {
-		m.DB = new(kv.DBOf(db))
+	if m.ToDB, err = databaseFlag(ctx, "to-db"); m.ToDB != nil && m.DB == nil {
+		return m, usagef("--to-db needs --db, since keys of several databases could have the same name")
 	}
-	return m, nil
+	return m, err
+}
+
+// databaseFlag returns nil if the flag is not given.
+func databaseFlag(ctx *ucli.Context, name string) (*uint8, error) {
+	n := ctx.Int(name)
+	if n < 0 || n >= kv.Databases {
+		return nil, usagef("--%s %d: want 0 to %d", name, n, kv.Databases-1)
+	}
+	if !ctx.IsSet(name) {
+		return nil, nil
+	}
+	return new(kv.DBOf(n)), nil
+}
+
+func (c *command) restoreFunctions(ctx *ucli.Context, from archive.Source) error {
+	for _, flag := range []string{"match", "db", "to-db", "extend-ttl"} {
+		if ctx.IsSet(flag) {
+			return usagef("--functions restores no keys: leave out --%s, and restore them with a second command", flag)
+		}
+	}
+	o, bar, raw, err := c.backupOptions(ctx)
+	if err != nil {
+		return err
+	}
+	mode := backup.KeysMode{Replace: ctx.Bool("replace"), DryRun: ctx.Bool("dry-run")}
+	s, libraries, err := archive.RestoreFunctions(ctx.Context, o, from, mode)
+	bar.terminal.end()
+	if err != nil {
+		return explainInterrupt(ctx, "restored", err)
+	}
+	for _, name := range libraries.Kept {
+		c.warn([]string{fmt.Sprintf("the library %q is kept, and differs from the saved one: --replace overwrites it", name)})
+	}
+	if raw {
+		return c.printJSON(struct {
+			archive.Summary
+			backup.FunctionsAnswer
+		}{s, libraries})
+	}
+	done := "restored"
+	if mode.DryRun {
+		done = "would restore"
+	}
+	return c.print(fmt.Sprintf("%s libraries from backup %s of %s\ncreated: %q, replaced: %q, kept: %d, unchanged: %d\n",
+		done, s.ID, s.FormatTime(), libraries.Created, libraries.Replaced, len(libraries.Kept), len(libraries.Unchanged)))
 }
 
 func (c *command) restoreKeys(ctx *ucli.Context, from archive.Source) error {
@@ -116,7 +166,7 @@ func (c *command) restoreKeys(ctx *ucli.Context, from archive.Source) error {
 		err = c.print(result.text())
 	}
 	if counts.Failed > 0 {
-		return fmt.Errorf("%s of %s keys cannot be restored this way: see the warnings, or restore without --match into an empty cluster", number(counts.Failed), number(counts.Matched))
+		return fmt.Errorf("%s of %s keys were not restored: see the warnings, and try them again or restore without --match into an empty cluster", number(counts.Failed), number(counts.Matched))
 	}
 	return err
 }
@@ -134,8 +184,14 @@ func (r keysResult) text() string {
 	}
 	text := fmt.Sprintf("%s keys from backup %s of %s\nmatched: %s, %s: %s (replaced: %s), kept: %s, expired: %s, failed: %s\n",
 		done, r.ID, r.FormatTime(), number(r.Matched), done, number(r.Restored), number(r.Replaced), number(r.Kept), number(r.Expired), number(r.Failed))
+	if r.Unchanged > 0 {
+		text += fmt.Sprintf("%s of the replaced keys would stay as they are\n", number(r.Unchanged))
+	}
 	if r.Kept > 0 {
 		text += "keys that exist are kept; --replace overwrites them\n"
+	}
+	if r.Differ > 0 {
+		text += fmt.Sprintf("kept keys that differ from the saved ones: %s; to merge them, restore them with --db N --to-db M\n", number(r.Differ))
 	}
 	return text
 }

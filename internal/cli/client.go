@@ -86,7 +86,7 @@ func newClientAt(ctx *ucli.Context, from, addr string) (*client, error) {
 	return &client{
 		credentials: creds, scheme: scheme, addr: dialled,
 		http: &http.Client{
-			Transport:     &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSClientConfig: creds.tlsConfig()},
+			Transport:     &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, DialTLSContext: creds.dialHTTPS},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}, nil

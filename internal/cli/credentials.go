@@ -26,6 +26,7 @@ var errPlainPort = errors.New("speaks plain text, not TLS")
 type credentials struct {
 	user, password string
 	roots          *x509.CertPool // nil: no CA was named, so the system's count
+	caFile         string         // of roots
 }
 
 func readCredentials(ctx *ucli.Context) (c credentials, err error) {
@@ -41,6 +42,7 @@ func readCredentials(ctx *ucli.Context) (c credentials, err error) {
 		from, file = "SHARDKV_CA", os.Getenv("SHARDKV_CA")
 	}
 	if file != "" {
+		c.caFile = file
 		if c.roots, err = certs.ReadPool(file); err != nil {
 			return c, usagef("%s: %v", from, err)
 		}
@@ -63,7 +65,27 @@ func (c credentials) cutScheme(addr string) (scheme, hostPort string) {
 	return "https", addr
 }
 
-func (c credentials) tlsConfig() *tls.Config { return &tls.Config{RootCAs: c.roots} }
+// tlsConfig reads the CA anew, since `backup follow` outlives its rotation. While the file cannot
+// be read, the one from the start counts.
+func (c credentials) tlsConfig() *tls.Config {
+	if c.caFile != "" {
+		if roots, err := certs.ReadPool(c.caFile); err == nil {
+			return &tls.Config{RootCAs: roots}
+		}
+	}
+	return &tls.Config{RootCAs: c.roots}
+}
+
+// dialHTTPS is the http.Transport.DialTLSContext of a client.
+func (c credentials) dialHTTPS(ctx context.Context, network, addr string) (net.Conn, error) {
+	plain, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	config := c.tlsConfig()
+	config.ServerName, _, _ = net.SplitHostPort(addr)
+	return tls.Client(plain, config), nil // the transport does the handshake
+}
 
 func (c credentials) authorize(req *http.Request) {
 	switch {

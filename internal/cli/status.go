@@ -12,6 +12,8 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 	"golang.org/x/term"
+
+	"shardkv/internal/base/timespan"
 )
 
 const watchEvery = time.Second
@@ -102,6 +104,9 @@ func statusText(s api.Status, now time.Time) string {
 	}
 	fmt.Fprintf(&b, "\ncluster %s (%s), %s shards, config %d, version %d\n", s.Cluster.Name, id, number(s.Cluster.Shards), s.Config.Num,
 		max(s.Cluster.Version, 1)) // the first release reports none
+	if last, err := time.Parse(time.RFC3339, s.LastBackup); err == nil {
+		fmt.Fprintf(&b, "last backup %s, %s ago\n", s.LastBackup, timespan.Format(max(now.Sub(last), 0).Truncate(time.Second)))
+	}
 	b.WriteString("\nCTRLER\n" + raftText(s.Ctrler))
 	b.WriteString("\nGROUPS\n" + groupsText(s.Groups))
 	b.WriteString("\nMEMBERS\n" + membersText(s.Members))

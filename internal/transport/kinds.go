@@ -138,3 +138,6 @@ const (
 
 // KindDenials gathers ACL LOG, from package introspect. Its caller does without a node that refuses it.
 const KindDenials Kind = 234
+
+// KindBackupsKnown asks a node what it has heard of backups. It needs cluster version 5.
+const KindBackupsKnown Kind = 191

@@ -207,6 +207,19 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	return reply, cmp.Or(a.err, tx.err)
 }
 
+// Inspect calls fn with a key's header and a view of its rows, unless the key is missing.
+func (tx *Tx) Inspect(name kv.Key, fn func(kv.View, kv.Value)) (err error) {
+	a := tx.a
+	defer func() { err = cmp.Or(a.err, tx.err) }()
+	defer recoverInterrupt()
+	a.load([]kv.Key{name}, true)
+	a.level = Content
+	if header, found := tx.overlay.Get(name.DB, []byte(name.Name)); found && a.err == nil && !kv.Expired(header, a.use(name).now) {
+		fn(tx.overlay, header)
+	}
+	return nil
+}
+
 // interrupt unwinds a command whose read has failed. Handlers trust that elements match
 // their header, so they must not go on with some missing.
 type interrupt struct{}

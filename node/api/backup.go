@@ -25,6 +25,11 @@ type Backups interface {
 	Lookup(ctx context.Context, records []byte) (backup.Presence, error)
 }
 
+// functionRestorer is a Backups that can restore libraries alone.
+type functionRestorer interface {
+	RestoreFunctions(context.Context, backup.FunctionsRequest) (backup.FunctionsAnswer, error)
+}
+
 // unlogged has the admin routes that only continue a logged action, many times over.
 var unlogged = map[string]bool{backup.PathPage: true, backup.PathRenew: true, backup.PathLookup: true, backup.PathLoad: true}
 
@@ -42,6 +47,9 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	mux.Handle(backup.PathLookup, bulkRoute(b.Lookup))
 	if k, ok := b.(keyRestorer); ok {
 		mux.Handle(backup.PathKeys, keysRoute(k))
+	}
+	if f, ok := b.(functionRestorer); ok {
+		mux.Handle(backup.PathFunctions, bulkRoute(f.RestoreFunctions))
 	}
 }
 

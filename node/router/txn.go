@@ -35,7 +35,7 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 	if req.Receipt == nil { // otherwise the client's node does
 		defer c.r.observe(1, time.Now())
 	}
-	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
+	timed := deadline.WithTimeout(ctx, max(c.r.cfg.Timeout, req.Timeout))
 	defer timed.Stop()
 	if err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr()); err == nil {
 		c.r.recordKeys(req.Keys, !req.ReadOnly)

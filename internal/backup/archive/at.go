@@ -14,13 +14,21 @@ type At struct {
 	given  bool
 	latest bool
 	future bool
-	time   time.Time
+	time   time.Time // with latest, the present
+	local  bool      // the text has no zone
 }
 
-// ParseAt reads a time in RFC 3339, an age before now, or "latest".
+// The layouts without a zone. Each also takes fractions of a second.
+var (
+	dateLayouts  = []string{"2006-01-02 15:04", time.DateTime, "2006-01-02T15:04", "2006-01-02T15:04:05"}
+	clockLayouts = []string{"15:04", time.TimeOnly}
+)
+
+// ParseAt reads a time, an age before now, or "latest". A time without a zone has that of now,
+// and one without a date is the last such time before now.
 func ParseAt(text string, now time.Time) (At, error) {
 	if text == "latest" {
-		return At{given: true, latest: true}, nil
+		return At{given: true, latest: true, time: now}, nil
 	}
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return At{given: true, future: t.After(now), time: t}, nil
@@ -28,7 +36,60 @@ func ParseAt(text string, now time.Time) (At, error) {
 	if age, err := timespan.Parse(text); err == nil && age >= 0 {
 		return At{given: true, time: now.Add(-age)}, nil
 	}
-	return At{}, errors.New("want a time such as 2026-03-01T14:03:00Z, an age such as 10m or 36h, or latest")
+	if t, ok := parseLocal(text, now); ok {
+		return At{given: true, future: t.After(now), time: t, local: true}, nil
+	}
+	return At{}, errors.New(`want a time such as 14:03, "2026-03-01 14:03" or 2026-03-01T14:03:00Z, an age such as 10m or 36h, or latest`)
+}
+
+func parseLocal(text string, now time.Time) (time.Time, bool) {
+	for _, layout := range dateLayouts {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+			return t, true
+		}
+	}
+	for _, layout := range clockLayouts {
+		if clock, err := time.Parse(layout, text); err == nil {
+			t := time.Date(now.Year(), now.Month(), now.Day(), clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), now.Location())
+			if t.After(now) {
+				t = t.AddDate(0, 0, -1)
+			}
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// assumption returns the line that says how a time without a zone was read, or "".
+func (a At) assumption() string {
+	if !a.local {
+		return ""
+	}
+	return fmt.Sprintf("--at is read in this host's time zone: %s, which is %s", a.time.Format("2006-01-02 15:04:05 MST (-07:00)"), exactTime(a.time))
+}
+
+// warning returns what is doubtful about the choice of a point, or "". A point is too old if three
+// more were to be expected before the time, or if an hour is missing.
+func (a At) warning(chosen Point, points []Point) string {
+	if a.future {
+		return fmt.Sprintf("--at %s lies in the future, so the chosen point may hold the mistake: check the time zone", exactTime(a.time))
+	}
+	gap := a.time.Sub(chosen.Time)
+	if !a.given || gap <= min(max(3*usualInterval(points), time.Minute), time.Hour) {
+		return ""
+	}
+	return fmt.Sprintf("the point of %s is %s older than --at asks for, and lacks all later writes: see `shardkv backup list`",
+		exactTime(chosen.Time), timespan.Format(gap))
+}
+
+// usualInterval returns the median time between points, or 0 for a single one.
+func usualInterval(points []Point) time.Duration {
+	intervals := []time.Duration{0}
+	for i := 1; i < len(points); i++ {
+		intervals = append(intervals, points[i].Time.Sub(points[i-1].Time))
+	}
+	slices.Sort(intervals)
+	return intervals[len(intervals)/2]
 }
 
 // choose returns the newest of some points, oldest first, that is not after the time.

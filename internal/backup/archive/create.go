@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"shardkv/internal/backup"
 )
@@ -29,7 +30,7 @@ func Create(ctx context.Context, o Options) (Summary, error) {
 		})
 		if err == nil {
 			if err = commit(ctx, o.Storage, m); err == nil {
-				o.announce(ctx, m)
+				o.announce(ctx, m, 0)
 			}
 			return m.Summary, err
 		}
@@ -40,12 +41,13 @@ func Create(ctx context.Context, o Options) (Summary, error) {
 	}
 }
 
-// announce tells the cluster of a whole backup, for its metric.
-func (o Options) announce(ctx context.Context, m manifest) {
+// announce tells the cluster of a whole backup, and how soon the next restore point is overdue, if at all.
+func (o Options) announce(ctx context.Context, m manifest, nextWithin time.Duration) {
 	if len(m.MissingShards) > 0 {
 		return
 	}
-	err := o.retry(ctx, pageTimeout, backup.PathRelease, backup.Cut{Time: m.Time.UnixMilli(), Saved: true}, new(struct{}))
+	news := backup.Cut{Time: m.Time.UnixMilli(), Saved: true, NextWithin: int64(nextWithin.Seconds())}
+	err := o.retry(ctx, pageTimeout, backup.PathRelease, news, new(struct{}))
 	if err != nil && ctx.Err() == nil {
 		o.Warn(fmt.Sprintf("the backup is whole, but the cluster's metrics will not show it: %v", err))
 	}

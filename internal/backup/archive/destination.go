@@ -19,6 +19,7 @@ type destination struct {
 
 	mu      sync.Mutex // held while the catalog is read or written
 	catalog catalog
+	writer  catalogWriter
 	claimed bool    // the stored catalog has named this follower
 	bases   []Point // the full points, oldest first
 	swept   int64   // no file of a lower number is left; only for the goroutine that prunes
@@ -39,7 +40,7 @@ func openDestination(ctx context.Context, s Storage) (*destination, Point, error
 		l.release()
 		return nil, Point{}, err
 	}
-	d := &destination{storage: s, lock: l, catalog: found.catalog}
+	d := &destination{storage: s, lock: l, catalog: found.catalog, writer: catalogWriter{storage: s}}
 	d.catalog.Follower = rand.Text()
 	var newest Point
 	for _, p := range found.points {
@@ -105,7 +106,7 @@ func (d *destination) claim(ctx context.Context, cluster string) error {
 // replaceCatalog also works on a full disk, since pruning needs it. The caller holds d.mu.
 func (d *destination) replaceCatalog(ctx context.Context) error {
 	return d.guard(ctx, func(ctx context.Context) error {
-		return d.lock.withReserve(func() error { return writeCatalog(ctx, d.storage, d.catalog) })
+		return d.lock.withReserve(func() error { return d.writer.write(ctx, d.catalog) })
 	})
 }
 
@@ -148,7 +149,7 @@ func (d *destination) commit(ctx context.Context, m *manifest) error {
 			return err
 		}
 		d.catalog.Newest = p.name()
-		return writeCatalog(ctx, d.storage, d.catalog)
+		return d.writer.write(ctx, d.catalog)
 	})
 	if err == nil && p.Full {
 		d.bases = append(d.bases, p)

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -30,6 +31,7 @@ func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)
 		return err
 	}
 	defer w.Close()
+	w.every = schedule.Every
 	f := follower{Writer: w, Schedule: schedule}
 	defer f.awaitPruning()
 	ctx, cancel := context.WithCancel(ctx)
@@ -64,8 +66,8 @@ type follower struct {
 	*Writer
 	Schedule
 
-	chainStart time.Time  // by this host's clock; zero if the next point must be full
-	pruning    chan error // the result of the pruning under way, or nil
+	chainStart time.Time    // by this host's clock; zero if the next point must be full
+	pruning    chan pruning // the result of the pruning under way, or nil
 
 	warning       string // the last one
 	warnedAt      time.Time
@@ -76,17 +78,31 @@ type follower struct {
 // Only whole chains are pruned, so one spans at most half of Keep.
 func (f *follower) needsChain() bool {
 	select {
-	case err := <-f.pruning:
-		f.pruning = nil
-		if err != nil {
-			f.warn(fmt.Sprintf("old restore points were not deleted: %v", err))
-		}
-		if isDamage(err) {
-			f.chainStart = time.Time{}
-		}
+	case result := <-f.pruning:
+		f.notePruning(result)
 	default:
 	}
 	return time.Since(f.chainStart) >= min(f.Keep/2, maxChainAge) || f.newest.number-f.newest.base+1 >= maxChainPoints
+}
+
+// pruning is the result of one.
+type pruning struct {
+	deleted []Point
+	err     error
+}
+
+func (f *follower) notePruning(result pruning) {
+	f.pruning = nil
+	if n := len(result.deleted); n > 0 {
+		f.o.note(fmt.Sprintf("pruned the points from %s to %s (%d), which are older than --keep",
+			exactTime(result.deleted[0].Time), exactTime(result.deleted[n-1].Time), n))
+	}
+	if result.err != nil && !errors.Is(result.err, context.Canceled) {
+		f.warn(fmt.Sprintf("old restore points were not deleted: %v", result.err))
+	}
+	if isDamage(result.err) {
+		f.chainStart = time.Time{}
+	}
 }
 
 func (f *follower) notePoint(p Point, start time.Time) {
@@ -102,6 +118,10 @@ func (f *follower) notePoint(p Point, start time.Time) {
 		f.o.Warn(fmt.Sprintf("the points' times are %v ahead of this host's clock, and they are kept that much longer: "+
 			"check the clock and `shardkv status`", ahead.Round(time.Second)))
 	}
+	if behind := start.Sub(p.Time); behind > maxClockSkew {
+		f.o.Warn(fmt.Sprintf("the points' times are %v behind this host's clock, so --at may choose a later point than you mean: "+
+			"check the clocks", behind.Round(time.Second)))
+	}
 }
 
 // startPruning works in the background, since reading a full point back may take many intervals.
@@ -114,14 +134,17 @@ func (f *follower) startPruning(ctx context.Context) {
 	if f.clock.Before(now) {
 		now = f.clock
 	}
-	result := make(chan error, 1)
+	result := make(chan pruning, 1)
 	f.pruning = result
-	go func() { result <- f.dest.prune(ctx, now.Add(-f.Keep)) }()
+	go func() {
+		deleted, err := f.dest.prune(ctx, now.Add(-f.Keep))
+		result <- pruning{deleted, err}
+	}()
 }
 
 func (f *follower) awaitPruning() {
 	if f.pruning != nil {
-		<-f.pruning
+		f.notePruning(<-f.pruning)
 	}
 }
 

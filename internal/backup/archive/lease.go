@@ -20,30 +20,39 @@ const (
 	leaseExpiry  = 15 * time.Second // another follower takes a lease that it saw unchanged for so long
 	leasePoll    = time.Second
 	maxLease     = 256 // bytes
+
+	leasesDir = "leases/"
+	// released ends the label of a lease that its holder has given up.
+	released = ".released"
 )
 
-// lease is the lock of a bucket: an object that its holder keeps rewriting. It needs
-// neither synchronized clocks nor conditional writes, which some servers ignore.
+// lease is the lock of a bucket: a series to which its holder keeps adding. It needs neither
+// synchronized clocks, overwrites nor conditional writes, which some servers ignore.
 type lease struct {
 	storage Storage
 	id      string
 	until   atomic.Pointer[time.Time] // the end of the term
 
+	writing  chan struct{} // has an item during a renewal, so that two do not write the same name
 	stop     context.CancelFunc
 	renewing sync.WaitGroup
 }
 
 func acquireLease(ctx context.Context, s Storage) (lock, error) {
-	l := &lease{storage: s, id: rand.Text()}
-	if err := l.awaitExpiry(ctx); err != nil {
+	l := &lease{storage: s, id: rand.Text(), writing: make(chan struct{}, 1)}
+	expired, err := l.awaitExpiry(ctx)
+	if err != nil {
 		return nil, err
 	}
-	if err := l.write(ctx); err != nil {
+	if err := l.write(ctx, expired, l.id); err != nil {
 		return nil, err
 	}
-	wake.Sleep(ctx, leasePoll) // of followers that start together, the last to write wins
-	if err := l.check(ctx); err != nil {
+	wake.Sleep(ctx, leasePoll) // of followers that start together, the one that is listed first wins
+	if _, err := l.check(ctx); err != nil {
 		return nil, err
+	}
+	if _, err := s.get(ctx, lockName, maxLease); err == nil {
+		_ = s.remove(ctx, lockName) // or each start would wait for the lease of release 0.4 to expire
 	}
 	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.renewing.Go(func() {
@@ -54,67 +63,81 @@ func acquireLease(ctx context.Context, s Storage) (lock, error) {
 	return l, nil
 }
 
-// awaitExpiry counts polls instead of time, since the holder cannot renew during an outage.
-func (l *lease) awaitExpiry(ctx context.Context) error {
-	first, err := l.read(ctx)
-	if first == "" || err != nil {
-		return err
-	}
-	for range leaseExpiry / leasePoll {
+func (l *lease) series() series { return series{l.storage, leasesDir} }
+
+// awaitExpiry returns the newest lease once nobody holds it. It counts polls instead of time, since
+// the holder cannot renew during an outage.
+func (l *lease) awaitExpiry(ctx context.Context) (string, error) {
+	name, first, err := l.holders(ctx)
+	for polls := 0; err == nil && first != "" && polls < int(leaseExpiry/leasePoll); polls++ {
 		if !wake.Sleep(ctx, leasePoll) {
-			return ctx.Err()
+			return "", ctx.Err()
 		}
-		current, err := l.read(ctx)
-		if current == "" || err != nil {
-			return err
+		var current string
+		name, current, err = l.holders(ctx)
+		if err == nil && current == "" {
+			break
 		}
-		if current != first {
-			return inUseError(l.storage)
+		if err == nil && current != first {
+			return "", inUseError(l.storage)
 		}
 	}
-	return nil
+	return name, err
 }
 
-// read returns "" if nobody has the lease.
-func (l *lease) read(ctx context.Context) (string, error) {
-	data, err := l.storage.get(ctx, lockName, maxLease)
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
+// holders returns the newest lease, and a text that changes at each renewal and is empty if nobody
+// holds the destination. That includes a follower of release 0.4, which rewrites one object.
+func (l *lease) holders(ctx context.Context) (name, state string, err error) {
+	old, err := l.storage.get(ctx, lockName, maxLease)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", "", err
 	}
-	return string(data), err
+	name, err = l.series().newest(ctx)
+	if strings.HasSuffix(name, released) {
+		return name, string(old), err
+	}
+	return name, string(old) + name, err
 }
 
-func (l *lease) write(ctx context.Context) error {
+func (l *lease) write(ctx context.Context, old, label string) error {
 	until := time.Now().Add(leaseTerm)
-	err := l.storage.put(ctx, lockName, fmt.Appendln(nil, l.id, until.UTC().Format(TimeLayout)))
+	err := l.series().replace(ctx, old, label, fmt.Appendln(nil, until.UTC().Format(TimeLayout)))
 	if err == nil {
 		l.until.Store(&until)
 	}
 	return err
 }
 
-// check fails if another follower has the lease.
-func (l *lease) check(ctx context.Context) error {
-	current, err := l.read(ctx)
-	if err == nil && current != "" && !strings.HasPrefix(current, l.id) {
-		return inUseError(l.storage)
+// check returns the newest lease, and fails if another follower has taken one, even if that has ended.
+func (l *lease) check(ctx context.Context) (string, error) {
+	name, err := l.series().newest(ctx)
+	if err == nil && name != "" && labelOf(name) != l.id {
+		return "", inUseError(l.storage)
 	}
-	return err
+	return name, err
+}
+
+// extend adds a lease with a label, unless another follower has taken over.
+func (l *lease) extend(ctx context.Context, label string) error {
+	l.writing <- struct{}{}
+	defer func() { <-l.writing }()
+	name, err := l.check(ctx)
+	if err != nil {
+		return err
+	}
+	return l.write(ctx, name, label)
 }
 
 func (l *lease) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaseTerm-leaseRenewal)
 	defer cancel()
-	if err := l.check(ctx); err != nil {
-		return err
-	}
-	return l.write(ctx)
+	return l.extend(ctx, l.id)
 }
 
 func (l *lease) remaining() time.Duration { return time.Until(*l.until.Load()) }
 
 func (l *lease) guard(ctx context.Context, fn func(context.Context) error) error {
-	err := l.check(ctx)
+	_, err := l.check(ctx)
 	if err == nil && l.remaining() < leaseRenewal {
 		err = l.renew(ctx)
 	}
@@ -133,7 +156,7 @@ func (l *lease) guard(ctx context.Context, fn func(context.Context) error) error
 	}()
 	err = fn(ctx)
 	if errors.Is(err, context.Canceled) && l.remaining() <= 0 {
-		return fmt.Errorf("%s could not be written for %v", l.storage.path(lockName), leaseTerm)
+		return fmt.Errorf("%s could not be written for %v", l.storage.path(leasesDir), leaseTerm)
 	}
 	return err
 }
@@ -145,7 +168,5 @@ func (l *lease) release() {
 	l.renewing.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
-	if l.check(ctx) == nil {
-		_ = l.storage.remove(ctx, lockName) // else it expires
-	}
+	_ = l.extend(ctx, l.id+released) // else it expires
 }

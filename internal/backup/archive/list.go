@@ -8,33 +8,6 @@ import (
 	"slices"
 )
 
-// catalog is manifest.json at a destination of restore points. Its name keeps `backup create`
-// of every release away, and its version keeps old releases from restoring.
-type catalog struct {
-	manifestHeader
-	Cluster  string `json:"cluster"`
-	Follower string `json:"follower"` // a random id of the Writer; empty in a plain backup
-	Oldest   int64  `json:"oldest"`   // points with lower numbers are pruned
-	Newest   string `json:"newest"`   // the name of a manifest, so that its loss is noticed
-}
-
-func readCatalog(ctx context.Context, s Storage) (catalog, error) {
-	var c catalog
-	if err := readSealed(ctx, s, manifestName, &c); err != nil {
-		return catalog{}, err
-	}
-	return c, nil
-}
-
-func writeCatalog(ctx context.Context, s Storage, c catalog) error {
-	c.Version = withPoints
-	data, err := seal(&c, &c.manifestHeader)
-	if err != nil {
-		return err
-	}
-	return s.put(ctx, manifestName, data)
-}
-
 // List returns the restore points at a destination, oldest first. A plain backup has one.
 // A point that has lost its manifest is included, so that nobody takes its predecessor for it.
 func List(ctx context.Context, o Options) ([]Point, error) {

@@ -74,9 +74,17 @@ type manifestHeader struct {
 
 func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
+// timeOf returns the time by which people choose a cut. Log time ignores a step of the clocks for
+// ten minutes, and a point with too early a time would be taken for one from before a mistake.
+// So a step counts as far as this host's clock confirms it.
+func timeOf(cut backup.Cut) time.Time {
+	stepped := min(cut.Time+cut.ClockStep, time.Now().UnixMilli())
+	return time.UnixMilli(max(cut.Time, stepped)).UTC()
+}
+
 func newManifest(cut backup.Cut) manifest {
 	m := manifest{manifestHeader: manifestHeader{Version: formatVersion}, Families: cut.Families, Files: []file{}, Summary: Summary{
-		ID: fmt.Sprintf("%016x", cut.ID), Time: time.UnixMilli(cut.Time).UTC(), Shards: cut.Shards,
+		ID: fmt.Sprintf("%016x", cut.ID), Time: timeOf(cut), Shards: cut.Shards,
 		MissingShards: []int{}, Undecided: append([]string{}, cut.Undecided...),
 	}}
 	for _, s := range cut.Missing {

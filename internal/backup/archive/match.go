@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +25,7 @@ const (
 	batchBytes = 512 << 10
 
 	transactions = 4                // at once
+	maxFailures  = 16               // of batches in a row, after which the cluster counts as down; halving one takes up to 11
 	largeTimeout = 90 * time.Second // for which a large key is sent again, since a try may be long
 )
 
@@ -36,8 +36,9 @@ type Match struct {
 	backup.KeysMode
 	Patterns []string // as for KEYS; a key must match one of them
 	DB       *uint8   // nil: all databases
+	ToDB     *uint8   // nil: each key stays in its database
 
-	// Restored, if set, is told of each key that is created or replaced, by one goroutine at a time.
+	// Restored, if set, is told of each key that is created or replaced by another value, by one goroutine at a time.
 	Restored func(kv.Key, backup.Outcome)
 }
 
@@ -58,17 +59,19 @@ func (m Match) filter() func(db uint8, key []byte) bool {
 
 // KeyCounts says what became of the keys that matched.
 type KeyCounts struct {
-	Matched  int64 `json:"matched"`
-	Restored int64 `json:"restored"`
-	Replaced int64 `json:"replaced"` // of those restored
-	Kept     int64 `json:"kept"`
-	Expired  int64 `json:"expired"`
-	Failed   int64 `json:"failed"`
+	Matched   int64 `json:"matched"`
+	Restored  int64 `json:"restored"`
+	Replaced  int64 `json:"replaced"` // of those restored
+	Kept      int64 `json:"kept"`
+	Differ    int64 `json:"differ"`    // of those kept, the ones that are known to differ
+	Unchanged int64 `json:"unchanged"` // of those that a dry run replaces
+	Expired   int64 `json:"expired"`
+	Failed    int64 `json:"failed"`
 }
 
 // RestoreKeys verifies a backup or a point, and restores some of its keys into a cluster that
-// may be serving. It names each key that the cluster refuses to Warn, counts it as Failed and goes on.
-// It stops at a transaction whose outcome is unknown, and names its keys too.
+// may be serving. It names to Warn each kept key that differs. It also names each key that fails or whose
+// outcome is unknown, counts it as Failed and goes on, unless the cluster seems to be down.
 func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summary, KeyCounts, error) {
 	r := &keyRestore{Options: o, match: match}
 	o.Progress = func(at Progress) {
@@ -83,10 +86,19 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 	defer m.close()
 	err = r.run(ctx, m)
 	if err != nil {
-		if r.counts.Restored > 0 && !match.DryRun || errors.Is(err, errInDoubt) {
+		if r.inDoubt {
+			err = fmt.Errorf("%w; %w", err, errInDoubt)
+		}
+		if r.counts.Restored > 0 && !match.DryRun || r.inDoubt {
 			err = m.hintRepeat(fmt.Errorf("%w; %d keys are restored", err, r.counts.Restored))
 		}
 		return Summary{}, KeyCounts{}, err
+	}
+	if r.uncompared > 0 {
+		o.Warn(fmt.Sprintf("some kept keys may differ too (%d): they are too large to compare, or the node runs an older release", r.uncompared))
+	}
+	if r.inDoubt {
+		o.Warn(errInDoubt.Error())
 	}
 	if r.counts.Matched == 0 {
 		o.Warn(fmt.Sprintf("no key matched %.100q at %s: check the pattern, or choose an earlier backup or point", strings.Join(match.Patterns, " or "), exactTime(m.Time)))
@@ -107,7 +119,7 @@ type keyRestore struct {
 	Options
 	match Match
 	calls *errgroup.Group
-	// running ends at the first failure. The calls under way go on, so that their outcomes are known.
+	// running ends when the restore is given up. The calls under way go on, so that their outcomes are known.
 	running context.Context
 
 	key   savedKey // that is being read
@@ -117,8 +129,11 @@ type keyRestore struct {
 		items, bytes int
 	}
 
-	mu     sync.Mutex // guards counts and the callbacks
-	counts KeyCounts
+	mu         sync.Mutex // guards the rest, and the callbacks
+	counts     KeyCounts
+	failures   int   // of batches, in a row
+	uncompared int64 // kept keys
+	inDoubt    bool  // a transaction has no known outcome
 }
 
 func (r *keyRestore) run(ctx context.Context, m *merged) error {
@@ -136,6 +151,9 @@ func (r *keyRestore) run(ctx context.Context, m *merged) error {
 }
 
 func (r *keyRestore) add(ctx context.Context, rec backup.Record) (err error) {
+	if r.match.ToDB != nil {
+		rec.DB = *r.match.ToDB
+	}
 	if rec.Offset == 0 {
 		if err := r.endKey(ctx); err != nil {
 			return err
@@ -176,7 +194,7 @@ func (r *keyRestore) endBatch(ctx context.Context) {
 	keys := r.batch.keys
 	r.batch.keys, r.batch.items, r.batch.bytes = nil, 0, 0
 	if len(keys) > 0 {
-		r.calls.Go(func() error { return r.send(ctx, keys) })
+		r.calls.Go(func() error { return r.send(ctx, keys, loadTimeout) })
 	}
 }
 
@@ -186,101 +204,4 @@ func keysRequest(mode backup.KeysMode, keys ...savedKey) []byte {
 		request = append(request, key.records...)
 	}
 	return request
-}
-
-// send restores some keys. Even small ones may be too large together, since the
-// transaction reads the values that it replaces.
-func (r *keyRestore) send(ctx context.Context, keys []savedKey) error {
-	answer, err := r.transact(ctx, loadTimeout, keysRequest(r.match.KeysMode, keys...), keys...)
-	if err != nil {
-		return err
-	}
-	if answer.TooLarge == "" || len(keys) == 1 {
-		return r.count(answer, keys...)
-	}
-	if err := r.send(ctx, keys[:len(keys)/2]); err != nil {
-		return err
-	}
-	return r.send(ctx, keys[len(keys)/2:])
-}
-
-// sendLarge restores the key in the temporary file. It first asks whether the key would be
-// kept, since its size does not matter then.
-func (r *keyRestore) sendLarge(ctx context.Context) error {
-	if !r.match.Replace {
-		var trial backup.KeysAnswer
-		if err := r.retry(ctx, loadTimeout, backup.PathKeys, keysRequest(backup.KeysMode{DryRun: true}, r.key), &trial); err != nil {
-			return err
-		}
-		if slices.Contains(trial.Outcomes, backup.KeyKept) {
-			return r.count(trial, r.key)
-		}
-	}
-	if r.large.size > backup.MaxKeysBytes {
-		return r.count(backup.KeysAnswer{TooLarge: fmt.Sprintf("more than %d MiB", backup.MaxKeysBytes>>20)}, r.key)
-	}
-	answer, err := r.transact(ctx, largeTimeout, io.NewSectionReader(r.large.file, 0, r.large.size), r.key)
-	if err != nil {
-		return fmt.Errorf("the key %s: %w", r.key.name.Quoted(), err)
-	}
-	return r.count(answer, r.key)
-}
-
-// transact repeats a request only while it is known to have had no effect. Otherwise a second
-// copy could undo what clients have done to the keys since the first.
-func (r *keyRestore) transact(ctx context.Context, patience time.Duration, request any, keys ...savedKey) (answer backup.KeysAnswer, err error) {
-	err = repeat(r.running, patience, func() error {
-		if err := r.running.Err(); err != nil {
-			return err
-		}
-		err := r.Post(ctx, backup.PathKeys, request, &answer)
-		transient, _ := errors.AsType[Transient](err)
-		if !transient.InDoubt || r.match.DryRun {
-			return err
-		}
-		r.warnInDoubt(keys)
-		return fmt.Errorf("a transaction has no known outcome (%w); %w", transient.Err, errInDoubt)
-	})
-	return answer, err
-}
-
-func (r *keyRestore) warnInDoubt(keys []savedKey) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, key := range keys {
-		r.Warn(fmt.Sprintf("the key %s may or may not be restored", key.name.Quoted()))
-	}
-}
-
-func (r *keyRestore) count(answer backup.KeysAnswer, keys ...savedKey) error {
-	if answer.TooLarge != "" {
-		why := fmt.Sprintf("it is too large for one transaction (%s)", strings.TrimPrefix(answer.TooLarge, "ERR "))
-		answer.Outcomes = []backup.Outcome{backup.Outcome(why)}
-	}
-	if len(answer.Outcomes) != len(keys) {
-		return fmt.Errorf("the node answered for %d of %d keys", len(answer.Outcomes), len(keys))
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for i, outcome := range answer.Outcomes {
-		r.counts.Matched++
-		switch outcome {
-		case backup.KeyReplaced:
-			r.counts.Replaced++
-			fallthrough
-		case backup.KeyCreated:
-			r.counts.Restored++
-			if r.match.Restored != nil {
-				r.match.Restored(keys[i].name, outcome)
-			}
-		case backup.KeyKept:
-			r.counts.Kept++
-		case backup.KeyExpired:
-			r.counts.Expired++
-		default:
-			r.counts.Failed++
-			r.Warn(fmt.Sprintf("the key %s is left alone: %s", keys[i].name.Quoted(), outcome))
-		}
-	}
-	return nil
 }

@@ -70,12 +70,38 @@ func TestTransactionInDoubtIsNotResent(t *testing.T) {
 				return Transient{Err: errOutage, InDoubt: test.inDoubt}
 			}
 			match := Match{Patterns: []string{"*"}, KeysMode: backup.KeysMode{DryRun: test.dryRun}}
-			_, _, err = RestoreKeys(r.t.Context(), r.Options, Source{}, match)
-			r.wantError(err, "outage")
+			_, counts, err := RestoreKeys(r.t.Context(), r.Options, Source{}, match)
+			if err != nil || counts.Failed != 2 || !strings.Contains(r.warnings, "outage") {
+				r.t.Errorf("%+v: %+v, %v", test, counts, err)
+			}
 			named := strings.Contains(r.warnings, `"key2" may or may not`)
 			if (calls > 1) != test.resent || named == test.resent {
 				r.t.Errorf("%+v: %d calls, warnings: %s", test, calls, r.warnings)
 			}
 		})
 	}
+}
+
+func TestOneKeysFailureStopsNoOther(t *testing.T) {
+	simulate(t, nil, func(r *rig) {
+		r.cluster.groups = 40
+		_, err := Create(r.t.Context(), r.Options)
+		must(r.t, err)
+		failing := "key7"
+		r.Post = func(_ context.Context, _ string, in, out any) error {
+			_, keys, err := backup.ReadKeys(in.([]byte))
+			if slices.ContainsFunc(keys, func(records []backup.Record) bool { return strings.HasPrefix(string(records[0].Key), failing) }) {
+				return Transient{Err: errOutage}
+			}
+			out.(*backup.KeysAnswer).Outcomes = slices.Repeat([]backup.Outcome{backup.KeyCreated}, len(keys))
+			return err
+		}
+		match := Match{Patterns: []string{"*"}}
+		if _, counts, err := RestoreKeys(r.t.Context(), r.Options, Source{}, match); err != nil || counts.Restored != 39 || counts.Failed != 1 {
+			r.t.Errorf("%+v, %v", counts, err)
+		}
+		failing = "key"
+		_, _, err = RestoreKeys(r.t.Context(), r.Options, Source{}, match)
+		r.wantError(err, "outage")
+	})
 }

@@ -31,12 +31,15 @@ func (s Source) open(ctx context.Context, o Options, filter func(db uint8, key [
 	if err != nil {
 		return nil, nil, err
 	}
+	if line := s.At.assumption(); line != "" {
+		o.note(line)
+	}
 	p, err := s.At.choose(points)
 	if err != nil {
 		return nil, nil, err
 	}
-	if s.At.future {
-		o.Warn(fmt.Sprintf("--at %s lies in the future, so the chosen point may hold the mistake: check the time zone", exactTime(s.At.time)))
+	if line := s.At.warning(p, points); line != "" {
+		o.Warn(line)
 	}
 	if p.number > 0 {
 		o.note("reading the point of " + exactTime(p.Time))

@@ -42,7 +42,7 @@ func (f unsyncedFolder) put(_ context.Context, name string, data []byte) error {
 
 func newTestChain(t testing.TB) *testChain {
 	c := &testChain{t: t, Options: Options{Storage: unsyncedFolder{folder(t.TempDir())}, Progress: func(Progress) {}, Warn: func(string) {}}}
-	must(t, writeCatalog(t.Context(), c.Storage, catalog{Follower: "test", Oldest: 1}))
+	must(t, (&catalogWriter{storage: c.Storage}).write(t.Context(), catalog{Follower: "test", Oldest: 1}))
 	return c
 }
 
@@ -173,7 +173,7 @@ func TestAt(t *testing.T) {
 		"2026-03-01T13:59:59.999Z":  "second",
 		"2026-03-01T15:59:59+02:00": "first",
 		"0001-01-01T00:00:00Z":      "the oldest is",
-		"2026-03-01T14:00:00":       "want a time",
+		"2026-03-01T14":             "want a time",
 		"-1m":                       "want a time",
 		"":                          "want a time",
 	} {

@@ -14,7 +14,7 @@ import (
 
 // prune removes the chains that no instant from cutoff on needs. It first reads the newest
 // full point back, and returns its damage instead, so that a good point always remains.
-func (d *destination) prune(ctx context.Context, cutoff time.Time) error {
+func (d *destination) prune(ctx context.Context, cutoff time.Time) (deleted []Point, err error) {
 	d.mu.Lock()
 	bases := d.bases
 	oldest := d.catalog.Oldest
@@ -24,21 +24,25 @@ func (d *destination) prune(ctx context.Context, cutoff time.Time) error {
 	}
 	if len(bases) > 0 && bases[0].number > oldest && !bases[0].Time.After(cutoff) {
 		if err := d.readBack(ctx, bases[len(bases)-1]); err != nil {
-			return err
+			return nil, err
 		}
 		oldest = bases[0].number
 	}
 	if oldest <= max(d.swept, 1) {
-		return nil
+		return nil, nil
+	}
+	points, err := listPoints(ctx, d.storage)
+	if err != nil {
+		return nil, err
 	}
 	if err := d.unlist(ctx, oldest); err != nil {
-		return err
+		return nil, err
 	}
 	if err := d.sweep(ctx, func(number int64) bool { return number < oldest }); err != nil {
-		return err
+		return nil, err
 	}
 	d.swept = oldest
-	return nil
+	return slices.DeleteFunc(points, func(p Point) bool { return p.number >= oldest }), nil
 }
 
 func (d *destination) readBack(ctx context.Context, p Point) error {

@@ -36,7 +36,8 @@ func TestFullFolderIsPruned(t *testing.T) {
 		r.save(w, true, false, true)
 		before := lockBytes()
 		w.dest.storage = crowdedStorage{dir, func(string) bool { return lockBytes() >= before }}
-		must(r.t, w.dest.prune(r.t.Context(), time.Now()))
+		_, pruneErr := w.dest.prune(r.t.Context(), time.Now())
+		must(r.t, pruneErr)
 		if points, _ := r.wantRestorable(); len(points) != 1 || lockBytes() != before {
 			r.t.Fatalf("%d points and %d of %d reserved bytes are left", len(points), lockBytes(), before)
 		}

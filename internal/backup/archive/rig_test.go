@@ -30,6 +30,7 @@ type memStorage struct {
 	fails     func(request int) bool
 	lostReply bool
 	changed   func(name string)
+	refuses   func(name string, data []byte) bool // data is nil for a removal
 }
 
 func (s *memStorage) do(ctx context.Context, op func() error) error {
@@ -64,6 +65,16 @@ func (s *memStorage) list(ctx context.Context, dir string) (names []string, err 
 	return names, err
 }
 
+func (s *memStorage) first(ctx context.Context, dir string) (string, error) {
+	names, err := s.list(ctx, dir)
+	if len(names) == 0 {
+		return "", err
+	}
+	return slices.Min(names), err
+}
+
+func (*memStorage) overwrites() bool { return false }
+
 func (s *memStorage) get(ctx context.Context, name string, _ int64) (data []byte, err error) {
 	err = s.do(ctx, func() error {
 		data = s.files[name]
@@ -77,6 +88,9 @@ func (s *memStorage) get(ctx context.Context, name string, _ int64) (data []byte
 
 func (s *memStorage) put(ctx context.Context, name string, data []byte) error {
 	return s.do(ctx, func() error {
+		if s.refuses != nil && s.refuses(name, data) {
+			return errors.New("access denied")
+		}
 		s.files[name] = data
 		if data == nil {
 			delete(s.files, name)
@@ -196,7 +210,9 @@ func (r *rig) wantRestorable() (points []Point, spare []string) {
 	must(r.t, err)
 	files := maps.Clone(r.mem.files)
 	delete(files, manifestName)
-	delete(files, lockName)
+	maps.DeleteFunc(files, func(name string, _ []byte) bool {
+		return strings.HasPrefix(name, leasesDir) || strings.HasPrefix(name, catalogsDir)
+	})
 	for _, p := range points {
 		chain, err := readChain(r.t.Context(), r.Storage, p)
 		must(r.t, err)

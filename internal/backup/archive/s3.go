@@ -71,6 +71,19 @@ func (b *bucket) list(ctx context.Context, dir string) (names []string, err erro
 	return names, err
 }
 
+func (b *bucket) first(ctx context.Context, dir string) (name string, err error) {
+	err = b.do(ctx, dir, func(ctx context.Context) error {
+		for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + dir, MaxKeys: 1}) {
+			name = strings.TrimPrefix(object.Key, b.prefix+dir)
+			return object.Err
+		}
+		return ctx.Err()
+	})
+	return name, err
+}
+
+func (*bucket) overwrites() bool { return false }
+
 func (b *bucket) get(ctx context.Context, name string, limit int64) ([]byte, error) {
 	return b.getPart(ctx, name, minio.GetObjectOptions{}, limit)
 }
@@ -110,8 +123,17 @@ func (b *bucket) put(ctx context.Context, name string, data []byte) error {
 	return b.do(ctx, name, func(ctx context.Context) error {
 		options := minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true}
 		_, err := b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)), options)
+		if status := minio.ToErrorResponse(err).StatusCode; status != 0 && !b.transient(err) && b.holds(ctx, name, data) {
+			return nil
+		}
 		return err
 	})
+}
+
+// holds recognizes the refused repetition of a put whose answer was lost, where overwrites are forbidden.
+func (b *bucket) holds(ctx context.Context, name string, data []byte) bool {
+	stored, err := b.get(ctx, name, int64(len(data))+1)
+	return err == nil && bytes.Equal(stored, data)
 }
 
 func (b *bucket) remove(ctx context.Context, name string) error {

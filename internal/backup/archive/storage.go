@@ -20,6 +20,11 @@ type Storage interface {
 	path(name string) string
 	// list returns the names in dir, which is empty or ends with a slash.
 	list(ctx context.Context, dir string) ([]string, error)
+	// first returns the lowest name in dir, or "" if it has none.
+	first(ctx context.Context, dir string) (string, error)
+	// overwrites says whether a file can be replaced any number of times. Some buckets forbid that,
+	// or keep only so many versions of an object.
+	overwrites() bool
 	// get returns up to limit bytes of a file, or fs.ErrNotExist.
 	get(ctx context.Context, name string, limit int64) ([]byte, error)
 	// put stores a file durably, whole or not at all.
@@ -55,6 +60,16 @@ func (f folder) list(_ context.Context, dir string) (names []string, err error) 
 	}
 	return names, err
 }
+
+func (f folder) first(ctx context.Context, dir string) (string, error) {
+	names, err := f.list(ctx, dir)
+	if len(names) == 0 {
+		return "", err
+	}
+	return names[0], err
+}
+
+func (folder) overwrites() bool { return true }
 
 func (f folder) get(_ context.Context, name string, limit int64) ([]byte, error) {
 	info, err := os.Stat(f.path(name))

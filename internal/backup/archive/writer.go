@@ -18,6 +18,9 @@ type Writer struct {
 	o    Options
 	dest *destination
 
+	every   time.Duration // between points; 0 if there is no schedule
+	longest time.Duration // that a point of this Writer has taken
+
 	newest   Point          // zero at an empty destination
 	parent   *pinnedPoint   // the newest point, if this Writer saved it
 	pending  *pinnedPoint   // a point whose commit has failed
@@ -65,10 +68,12 @@ func (w *Writer) Cut() *delta.Cut { return w.parent.cut }
 // If the last call failed with all data stored, Save completes that point instead.
 func (w *Writer) Save(ctx context.Context, full bool) (Point, error) {
 	if w.pending == nil {
+		start := time.Now()
 		p, err := w.prepare(ctx, full)
 		if err != nil {
 			return Point{}, err
 		}
+		w.longest = max(w.longest, time.Since(start))
 		w.pending = p
 	}
 	done := w.warnIfSlow()
@@ -83,8 +88,16 @@ func (w *Writer) Save(ctx context.Context, full bool) (Point, error) {
 	w.parent, w.pending = w.pending, nil
 	w.newest = w.parent.manifest.point()
 	w.chain.add(&w.parent.manifest)
-	w.o.announce(ctx, w.parent.manifest)
+	w.o.announce(ctx, w.parent.manifest, w.nextWithin())
 	return w.newest, nil
+}
+
+// nextWithin allows for a point that fails, and for a full one, during which no other is saved.
+func (w *Writer) nextWithin() time.Duration {
+	if w.every == 0 {
+		return 0
+	}
+	return 2*w.every + 2*w.longest + 30*time.Second
 }
 
 // prepare takes a cut and stores its data files.

@@ -19,11 +19,11 @@ func TestRequestsDoNotGrowWithGroupsOrPoints(t *testing.T) {
 		w := r.open()
 		r.save(w, make([]bool, 10)...)
 		w.Close()
-		if len(r.mem.files) != 2*10+1 || r.mem.requests > 13*10 {
+		if len(r.mem.files) != 2*10+3 || r.mem.requests > 20*10 {
 			r.t.Fatalf("10 points took %d files and %d requests", len(r.mem.files), r.mem.requests)
 		}
 		r.mem.requests = 0
-		if points, err := List(r.t.Context(), r.Options); len(points) != 10 || r.mem.requests != 3 {
+		if points, err := List(r.t.Context(), r.Options); len(points) != 10 || r.mem.requests != 7 {
 			r.t.Fatalf("%d points were listed with %d requests (%v)", len(points), r.mem.requests, err)
 		}
 	})
@@ -77,10 +77,17 @@ func TestDamageOfAnyPointIsNamed(t *testing.T) {
 		files = r.mem.files
 	})
 	for name, whole := range files {
+		if strings.HasPrefix(name, leasesDir) { // only its name matters
+			continue
+		}
 		for _, data := range [][]byte{nil, whole[1:]} {
 			simulate(t, files, func(r *rig) {
 				ctx := r.t.Context()
 				must(r.t, r.mem.put(ctx, name, data))
+				name := name
+				if data == nil && strings.HasPrefix(name, catalogsDir) {
+					name = catalogsDir
+				}
 				v, err := Verify(ctx, r.Options)
 				r.wantError(err, name)
 				points, err := List(ctx, r.Options)
@@ -112,7 +119,10 @@ func TestVerifyWhilePruning(t *testing.T) {
 		w := r.open()
 		defer w.Close()
 		r.save(w, true, false, true, false, true)
-		r.Progress = func(Progress) { must(r.t, w.dest.prune(r.t.Context(), time.Now())) }
+		r.Progress = func(Progress) {
+			_, err := w.dest.prune(r.t.Context(), time.Now())
+			must(r.t, err)
+		}
 		if v, err := Verify(r.t.Context(), r.Options); err != nil || v.Points > 3 {
 			r.t.Fatalf("%d points are verified: %v", v.Points, err)
 		}
@@ -148,7 +158,8 @@ func TestSuspendedFollowerGivesWay(t *testing.T) {
 		wantRefused := func() {
 			_, err := suspended.Save(r.t.Context(), false)
 			r.wantError(err, "another `backup follow`")
-			r.wantError(suspended.dest.prune(r.t.Context(), time.Now()), "another `backup follow`")
+			_, err = suspended.dest.prune(r.t.Context(), time.Now())
+			r.wantError(err, "another `backup follow`")
 		}
 		successor := r.open()
 		wantRefused()

@@ -1,4 +1,4 @@
-// Package timespan reads durations as people write them.
+// Package timespan reads and prints durations as people write them.
 package timespan
 
 import (
@@ -15,4 +15,12 @@ func Parse(text string) (time.Duration, error) {
 		return time.ParseDuration(text)
 	}
 	return time.ParseDuration(strconv.FormatUint(24*days, 10) + "h" + rest)
+}
+
+// Format rounds a duration to its two largest units, as in "72h0m" or "1m30s".
+func Format(d time.Duration) string {
+	if d < time.Hour {
+		return d.Round(time.Second).String()
+	}
+	return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
 }

@@ -67,6 +67,7 @@ func TestUndoRunbook(t *testing.T) {
 	printedTime := strings.TrimSuffix(good, "Z")
 
 	section("Find the last good point", printedTime)
+	section("Find the last good point", "changed  string")
 	wantBackup(t, n, 1, "--at", "restore", dir)
 	wantBackup(t, n, 1, "--match '*'", "restore", dir, "--at", good)
 	section("Bring back deleted keys", "matched: 99, restored: 98 (replaced: 0), kept: 1,")
@@ -75,6 +76,9 @@ func TestUndoRunbook(t *testing.T) {
 	wantPrinted(t, n, before, reads...)
 	repliesTo(t, n, "DEL session:1")
 	section("Bring back expired keys", "restored: 1 ")
+	repliesTo(t, n, "FUNCTION FLUSH")
+	section("Bring back functions", `created: ["lib"]`)
+	wantPrinted(t, n, "[1]", "FCALL one 0")
 	wantPrinted(t, n, "[4000003600000 OK]", "PEXPIRETIME session:1", "FLUSHALL")
 	wantBackup(t, n, 1, "FUNCTION FLUSH", "restore", dir, "--at", good)
 	section("Roll back the whole cluster", printedTime)

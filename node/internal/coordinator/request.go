@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
@@ -29,6 +30,9 @@ type Request struct {
 	Watches  []txn.Watch // if one has changed, Body does not run and the reply is a NilArray
 	NoRetry  bool        // only contention is waited out, since the caller has another way after a failure
 	Bytes    int         // of its commands, if known; a large one waits longer for its turn
+
+	// Timeout, if longer than client.timeout, is how long it may go on without progress.
+	Timeout time.Duration
 
 	// Receipt, if set, is stored with the Data of Body's reply if Body writes; see Forwarder.
 	Receipt *txn.Receipt

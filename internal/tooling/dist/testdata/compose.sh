@@ -1,6 +1,6 @@
 . "$0/containers.sh"
 docker-compose -f "$deploy/compose.yaml" config --format json >compose.json
-mapfile -t nodes < <(jq -r '.services | keys[]' compose.json)
+mapfile -t nodes < <(jq -r '.services | keys[] | select(. != "backup")' compose.json)
 
 # up N: starts all services, with addresses from 10.0.0.N on.
 up() {
@@ -17,6 +17,11 @@ up() {
 up 10
 await at_rest node-1 3
 kv node-1 set greeting hello
+jq -r '.services.backup.environment | to_entries[] | "\(.key)=\(.value)"' compose.json >backup.env
+mapfile -t follow < <(jq -r '.services.backup.command[]' compose.json)
+start backup 10.0.0.9 backup "${follow[@]}"
+await kv backup backup verify "${follow[-1]}"
+end backup
 for node in "${nodes[@]}"; do end "$node"; done
 
 up 20 # Containers that are created anew get other addresses.

@@ -16,7 +16,7 @@ inside() {
   exec ip netns exec "$1" env -i "${variables[@]}" "$(command -v chroot)" --userspec="$user" "$1.root" "${@:2}"
 }
 
-# start NAME IP HOSTNAME: starts a container. Its volume outlives it.
+# start NAME IP HOSTNAME [ARGUMENT...]: starts a container. Its volume outlives it.
 start() {
   ip netns add "$1"
   ip link add "v${2##*.}" type veth peer name eth0 netns "$1"
@@ -32,7 +32,9 @@ start() {
     mount --bind "$1.data" "$1.root/data"
     mount --bind hosts "$1.root/etc/hosts"
   fi
-  inside "$1" "${command[@]}" 2>>"$1.log" &
+  local arguments=("${@:4}")
+  if [ $# = 3 ]; then arguments=("${command[@]:1}"); fi
+  inside "$1" "${command[0]}" "${arguments[@]}" >>"$1.log" 2>&1 &
   pid[$1]=$!
 }
 

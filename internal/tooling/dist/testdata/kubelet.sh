@@ -36,7 +36,7 @@ kubelet() {
   local -A address reported failures
   local started=9 pod node deleted startup readiness threshold
   while sleep 1; do
-    api GET pods | jq -r '.items[] | .spec.containers[0] as $c
+    api GET 'pods?labelSelector=app.kubernetes.io/name=shardkv' | jq -r '.items[] | .spec.containers[0] as $c
       | def target: .httpGet as $get | "\($c.ports[] | select(.name == $get.port).containerPort)\($get.path)";
       [.metadata.name, .spec.nodeName, .metadata.deletionTimestamp, ($c.startupProbe | target), ($c.readinessProbe | target, .failureThreshold)]
       | join(",")' >pods.csv
@@ -69,6 +69,13 @@ sync_pod() {
 start_pod() {
   address[$pod]=10.0.0.$((++started))
   failures[$pod]=0
+  describe_pod
+  start "$pod" "${address[$pod]}" "$(jq -r '.spec.hostname + "." + .spec.subdomain' "$pod.json")"
+  report False
+}
+
+# describe_pod writes the files POD.json and POD.env.
+describe_pod() {
   api GET "pods/$pod" >"$pod.json"
   jq -r --arg ip "${address[$pod]}" --argjson secret "$(api GET secrets/shardkv)" '
     {"status.podIP": $ip, "metadata.name": .metadata.name} as $fields
@@ -77,8 +84,6 @@ start_pod() {
         elif $e.valueFrom then $fields[$e.valueFrom.fieldRef.fieldPath] // ""
         else $e.value | gsub("\\$\\((?<name>\\w+)\\)"; $earlier[.name]) end)
     | to_entries[] | "\(.key)=\(.value)"' "$pod.json" >"$pod.env"
-  start "$pod" "${address[$pod]}" "$(jq -r '.spec.hostname + "." + .spec.subdomain' "$pod.json")"
-  report False
 }
 
 stop_pod() {

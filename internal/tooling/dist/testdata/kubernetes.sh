@@ -48,6 +48,18 @@ done
 step 'TMPDIR is writable'
 kv shardkv-0 backup create "$(sed -n 's/^TMPDIR=//p' shardkv-0.env)/backup"
 
+step 'the backup pod saves a restore point'
+(
+  pod=shardkv-backup-0
+  declare -A address=([$pod]=10.0.0.9)
+  describe_pod
+  mapfile -t follow < <(jq -r '.spec.containers[0].args[]' $pod.json)
+  start $pod 10.0.0.9 $pod "${follow[@]}"
+  await kv $pod backup verify "${follow[-1]}"
+  end $pod
+)
+kv shardkv-0 backup unfollow
+
 step 'an update waits for a pod that is down'
 touch shardkv-0.down
 healthy 2

@@ -47,6 +47,12 @@ type reading struct {
 // Now returns the steady time.
 func (s *Steady) Now() int64 { return s.read().steady }
 
+// Step returns how far the wall clock has jumped ahead of the steady time, or 0.
+func (s *Steady) Step() int64 {
+	r := s.read()
+	return max(0, r.wall-r.steady)
+}
+
 // Earliest returns the lesser of the steady time and the wall clock. During a jump either may
 // be right, so only what precedes both is certainly past. It adds this host's lag.
 func (s *Steady) Earliest() int64 {

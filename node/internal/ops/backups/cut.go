@@ -145,6 +145,9 @@ func (s *Service) attempt(ctx context.Context, surveyed backup.Cut) (backup.Cut,
 	}
 	cut.ID, cut.Down = id, surveyed.Down
 	cut.Lasting = surveyed.Lasting
+	if s.cfg.ClockStep != nil {
+		cut.ClockStep = s.cfg.ClockStep()
+	}
 	cut.Families = surveyed.Families
 	cut.Cluster, cut.Nodes = s.cfg.Cluster(), s.httpAddresses()
 	return cut, nil

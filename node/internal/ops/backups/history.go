@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/base/durable"
+	"shardkv/internal/base/timespan"
 	"shardkv/internal/version"
 	"shardkv/node/internal/peercall"
 )
@@ -28,6 +31,29 @@ type history struct {
 	LastBackup int64  `json:"last_backup"` // the instant of the newest whole backup, ms
 	Restore    string `json:"restore"`     // the backup whose marker may exist
 	Restored   string `json:"-"`           // only in news: the backup whose marker is gone
+
+	Points schedule `json:"points,omitzero"` // since cluster version 5
+}
+
+// schedule is the last word of `backup follow`. Its times are in ms.
+type schedule struct {
+	Told    int64 `json:"told"`
+	Overdue int64 `json:"overdue"` // when the next point is late; 0 if none is expected
+}
+
+// newsOf returns what a request to release a cut says of backups.
+func (s *Service) newsOf(c backup.Cut) (news history) {
+	now := s.cfg.Wall()
+	if c.Saved {
+		news.LastBackup = min(c.Time, now)
+	}
+	if c.NextWithin != 0 && s.cfg.Net.Version() >= version.V5 {
+		news.Points.Told = max(now, s.known().Points.Told+1)
+		if c.NextWithin > 0 {
+			news.Points.Overdue = now + 1000*min(c.NextWithin, math.MaxInt32)
+		}
+	}
+	return news
 }
 
 // historyFile holds a history.
@@ -63,6 +89,9 @@ func (s *Service) learn(news history) {
 
 func (h *history) merge(news history) {
 	h.LastBackup = max(h.LastBackup, news.LastBackup)
+	if news.Points.Told > h.Points.Told {
+		h.Points = news.Points
+	}
 	if news.Restore != "" {
 		h.Restore = news.Restore
 	}
@@ -79,13 +108,30 @@ func (s *Service) announce(ctx context.Context, news history) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
-	var others []string
+	historyCall.AskAll(ctx, s.calls, s.others(), news)
+}
+
+func (s *Service) others() (nodes []string) {
 	for node := range s.cfg.Peers.Table().Nodes {
 		if node != s.cfg.Self {
-			others = append(others, node)
+			nodes = append(nodes, node)
 		}
 	}
-	historyCall.AskAll(ctx, s.calls, others, news)
+	return nodes
+}
+
+// catchUp learns of the backups that were saved while this node was away.
+func (s *Service) catchUp(ctx context.Context) {
+	if s.cfg.Net.Version() < version.V5 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	nodes := s.cfg.Peers.Table().Nodes
+	answering := slices.DeleteFunc(s.others(), func(node string) bool { return !nodes[node].Answers })
+	for _, known := range knownCall.AskAll(ctx, s.calls, answering, peercall.None{}) {
+		s.learn(history{LastBackup: known.LastBackup, Points: known.Points})
+	}
 }
 
 func (s *Service) serveHistory(_ context.Context, _ string, news history) (peercall.None, error) {
@@ -108,13 +154,24 @@ func (s *Service) unfinishedRestore(ctx context.Context) string {
 	return id
 }
 
-// Warnings names an unfinished restore.
-func (s *Service) Warnings(ctx context.Context) []string {
-	id := s.unfinishedRestore(ctx)
-	if id == "" {
-		return nil
+// Report returns the time of the newest whole backup in RFC 3339, or "". It warns of an
+// unfinished restore, and of restore points that have stopped coming.
+func (s *Service) Report(ctx context.Context) (lastBackup string, warnings []string) {
+	var asking sync.WaitGroup
+	asking.Go(func() { s.catchUp(ctx) })
+	if id := s.unfinishedRestore(ctx); id != "" {
+		warnings = append(warnings, fmt.Sprintf("the restore of backup %.40q is unfinished, so keys are missing: if `shardkv backup restore` is not running, run it again", id))
 	}
-	return []string{fmt.Sprintf("the restore of backup %.40q is unfinished, so keys are missing: if `shardkv backup restore` is not running, run it again", id)}
+	asking.Wait()
+	known, now := s.known(), s.cfg.Wall()
+	if known.Points.Overdue > 0 && now > known.Points.Overdue {
+		warnings = append(warnings, fmt.Sprintf("restore points have stopped: the last was saved %s ago; start `shardkv backup follow` or read its log, "+
+			"or if you have ended it for good, run `shardkv backup unfollow`", timespan.Format(time.Duration(now-known.Points.Told)*time.Millisecond)))
+	}
+	if known.LastBackup > 0 {
+		lastBackup = time.UnixMilli(known.LastBackup).UTC().Format(time.RFC3339)
+	}
+	return lastBackup, warnings
 }
 
 var lastBackupDesc = prometheus.NewDesc("shardkv_backup_last_success_timestamp_seconds",

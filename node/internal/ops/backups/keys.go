@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"time"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
@@ -56,7 +57,9 @@ func (s *Service) RestoreKeys(ctx context.Context, body io.Reader, size int64) (
 	defer conn.Close()
 	err = t.run(budget.With(ctx, work), conn)
 	if err == nil {
-		return backup.KeysAnswer{Outcomes: t.outcomes}, nil
+		answer := backup.KeysAnswer{Outcomes: t.outcomes}
+		t.compare(budget.With(ctx, work), conn, s.cfg.Wall(), &answer)
+		return answer, nil
 	}
 	return keysFailure(err, overBudget)
 }
@@ -94,9 +97,23 @@ func readKeysTxn(data []byte, v version.Cluster) (*keysTxn, error) {
 	}, err
 }
 
+// timeout is generous for a request of many items, which no client waits for and which is costly
+// to begin again. client.timeout is meant for the commands of clients.
+func (t *keysTxn) timeout() time.Duration {
+	if t.bytes > 1<<20 {
+		return 30 * time.Second
+	}
+	return 5 * time.Second
+}
+
 func (t *keysTxn) run(ctx context.Context, session coordinator.Session) error {
-	req := coordinator.Request{ReadOnly: t.DryRun, Bytes: t.bytes, Body: t.body}
-	for _, records := range t.keys {
+	req := coordinator.Request{ReadOnly: t.DryRun, Bytes: t.bytes, Timeout: t.timeout(), Body: t.body}
+	for i, records := range t.keys {
+		if err := version.Require("a database above 15", version.V5, t.version); err != nil && records[0].DB > kv.FunctionDB {
+			t.outcomes[i] = backup.Outcome(err.Error())
+			t.excluded[i] = true
+			continue
+		}
 		req.Keys = append(req.Keys, records[0].Name())
 	}
 	for {

@@ -32,6 +32,7 @@ const (
 
 var (
 	controlCall = peercall.New(transport.KindBackup, peercall.Gob[request](), peercall.Gob[backup.State]())
+	knownCall   = peercall.New(transport.KindBackupsKnown, peercall.Empty, peercall.Gob[history]())
 	historyCall = peercall.New(transport.KindBackupHistory, peercall.Gob[history](), peercall.Empty)
 
 	// A page is too large for a call, so it comes in a bulk transfer.
@@ -48,6 +49,8 @@ type Config struct {
 	Budget budget.Budget
 	Group  func(shard.GID) *group.Group // nil if no replica is open here
 	Wall   func() int64                 // ms since the Unix epoch
+
+	ClockStep func() int64 // see backup.Cut; optional
 
 	Cluster   func() string // its id
 	SpareDisk func() int64  // the bytes that may be used before the disk is short
@@ -69,6 +72,7 @@ func New(c Config) *Service {
 	s := &Service{cfg: c, calls: peercall.WithLoopback(c.Self, c.Net)}
 	s.loadHistory()
 	historyCall.Handle(s.calls, s.serveHistory)
+	knownCall.Handle(s.calls, func(context.Context, string, peercall.None) (history, error) { return s.known(), nil })
 	controlCall.Handle(s.calls, s.serveControl)
 	c.Net.HandleBulk(transport.KindBackupPage, s.servePage)
 	return s
@@ -143,8 +147,8 @@ func (s *Service) Release(ctx context.Context, c backup.Cut) (struct{}, error) {
 	if err := checkSources(c); err != nil {
 		return struct{}{}, err
 	}
-	if c.Saved {
-		s.announce(ctx, history{LastBackup: min(c.Time, s.cfg.Wall())})
+	if c.Saved || c.NextWithin != 0 {
+		s.announce(ctx, s.newsOf(c))
 	}
 	s.notify(ctx, release, c)
 	return struct{}{}, nil

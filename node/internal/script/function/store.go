@@ -106,6 +106,19 @@ func (c *Cache) readAll(exec Exec) (*Set, error) {
 	return s, nil
 }
 
+// Decode returns the library in a field of the hash, as a backup has it. It returns nil for the field
+// that holds no library.
+func Decode(field, value []byte) (*script.Library, error) {
+	if len(field) == 0 {
+		return nil, nil
+	}
+	l, err := decode(value)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read library %.100q: %w", field, err)
+	}
+	return l.Library, nil
+}
+
 // Holds says whether the set has a library with the same source.
 func (s *Set) Holds(l *script.Library) bool {
 	return s.Has(l.Name) && s.libraries[l.Name].Source == l.Source

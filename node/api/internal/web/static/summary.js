@@ -15,7 +15,8 @@ export function setHealth(text, tone) {
 export function showSummary(overview) {
   const { node, status, shards } = overview;
   fill("cluster", status.cluster.name);
-  fill("source", `config ${status.config.num} · seen from ${node.node}`);
+  const backup = status.last_backup && `last backup ${new Date(status.last_backup).toLocaleString()} · `;
+  fill("source", `${backup}config ${status.config.num} · seen from ${node.node}`);
 
   const healthy = status.problems.length === 0;
   const title = plural(status.problems.length, "problem");

@@ -1,0 +1,119 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+)
+
+const (
+	catalogsDir = "catalogs/"
+	copyRetry   = time.Hour
+)
+
+// catalog is manifest.json at a destination of restore points. Its name keeps `backup create`
+// of every release away, and its version keeps old releases from restoring.
+//
+// In a bucket the catalog is a series. manifest.json is then only a copy for release 0.4, which is
+// replaced when it would mislead that release, and only if the bucket allows it.
+type catalog struct {
+	manifestHeader
+	Cluster  string `json:"cluster"`
+	Follower string `json:"follower"` // a random id of the Writer; empty in a plain backup
+	Oldest   int64  `json:"oldest"`   // points with lower numbers are pruned
+	Newest   string `json:"newest"`   // the name of a manifest, so that its loss is noticed
+
+	InSeries bool   `json:"in_series,omitempty"`
+	Replaces string `json:"replaces,omitempty"` // the checksum of a manifest.json that is older than the series
+}
+
+func readCatalog(ctx context.Context, s Storage) (catalog, error) {
+	var plain catalog
+	if err := readSealed(ctx, s, manifestName, &plain); err != nil {
+		return catalog{}, err
+	}
+	if plain.Follower == "" {
+		return plain, nil
+	}
+	for gone := ""; ; {
+		name, err := series{s, catalogsDir}.newest(ctx)
+		switch {
+		case err != nil:
+			return catalog{}, err
+		case name == "" && !plain.InSeries:
+			return plain, nil
+		case name == "" || name == gone:
+			return catalog{}, damageError{s.path(catalogsDir + name), "is missing"}
+		}
+		var newest catalog
+		err = readSealed(ctx, s, catalogsDir+name, &newest)
+		if errors.Is(err, fs.ErrNotExist) { // the follower has just replaced it
+			gone = name
+			continue
+		}
+		if err == nil && !plain.InSeries && plain.Checksum != newest.Replaces { // a follower without series came later
+			return plain, nil
+		}
+		return newest, err
+	}
+}
+
+// catalogWriter writes the catalogs of one follower.
+type catalogWriter struct {
+	storage   Storage
+	retryCopy time.Time // until then manifest.json is left as it is, since the bucket has refused it
+}
+
+func (w *catalogWriter) write(ctx context.Context, c catalog) error {
+	c.Version = withPoints
+	c.InSeries = !w.storage.overwrites()
+	c.Replaces = ""
+	if !c.InSeries {
+		return w.writeCopy(ctx, c)
+	}
+	var plain catalog
+	unread := readSealed(ctx, w.storage, manifestName, &plain)
+	missing := errors.Is(unread, fs.ErrNotExist)
+	if unread != nil && !missing && !isDamage(unread) {
+		return unread
+	}
+	if !plain.InSeries {
+		c.Replaces = plain.Checksum
+	}
+	if err := w.addToSeries(ctx, c); err != nil {
+		return err
+	}
+	if missing {
+		return w.writeCopy(ctx, c)
+	}
+	if time.Now().After(w.retryCopy) && (plain.Follower != c.Follower || plain.Oldest != c.Oldest) {
+		tidying, cancel := context.WithTimeout(ctx, tidyTimeout)
+		defer cancel()
+		if w.writeCopy(tidying, c) != nil {
+			w.retryCopy = time.Now().Add(copyRetry)
+		}
+	}
+	return nil
+}
+
+func (w *catalogWriter) addToSeries(ctx context.Context, c catalog) error {
+	data, err := seal(&c, &c.manifestHeader)
+	if err != nil {
+		return err
+	}
+	catalogs := series{w.storage, catalogsDir}
+	old, err := catalogs.newest(ctx)
+	if err != nil {
+		return err
+	}
+	return catalogs.replace(ctx, old, c.Follower+".json", data)
+}
+
+func (w *catalogWriter) writeCopy(ctx context.Context, c catalog) error {
+	data, err := seal(&c, &c.manifestHeader)
+	if err != nil {
+		return err
+	}
+	return w.storage.put(ctx, manifestName, data)
+}

@@ -1,0 +1,50 @@
+package backup
+
+import (
+	"hash/maphash"
+
+	"shardkv/internal/kv"
+)
+
+var digestSeed = maphash.MakeSeed()
+
+// Digest stands for a key's value and expiry, within one process. It leaves out the order in which
+// fields and members were added, and the fields that have expired.
+type Digest struct {
+	Type         kv.Type
+	ExpireAt     int64
+	Items, Bytes int64
+	sum          uint64
+}
+
+// Add adds the next item of kv.DumpFrom, unless it has expired by a time.
+func (d *Digest) Add(item [][]byte, now int64) {
+	rec := Record{Type: d.Type}
+	if kv.Expired(kv.Value{ExpireAt: rec.FieldExpiry(item)}, now) {
+		return
+	}
+	var hash uint64
+	if d.Type == kv.List { // the items of other types say where they belong
+		hash = uint64(d.Items)
+	}
+	for i, part := range item {
+		if isOrdinal := d.Type == kv.Hash && i == 2 || d.Type == kv.Set && i == 1; !isOrdinal {
+			hash = maphash.Comparable(digestSeed, [2]uint64{hash, maphash.Bytes(digestSeed, part)})
+			d.Bytes += int64(len(part))
+		}
+	}
+	d.sum += hash
+	d.Items++
+}
+
+// AddRecord adds the next record of a key. One that begins a key starts the digest anew.
+func (d *Digest) AddRecord(rec Record, now int64) error {
+	if rec.Offset == 0 {
+		*d = Digest{Type: rec.Type, ExpireAt: rec.ExpireAt}
+	}
+	items, err := rec.DecodeItems()
+	for _, item := range items {
+		d.Add(item, now)
+	}
+	return err
+}
