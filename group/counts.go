@@ -6,6 +6,7 @@ import (
 
 	"shardkv/group/internal/stats"
 	"shardkv/group/machine"
+	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
@@ -37,6 +38,17 @@ func (g *Group) Count(s shard.ID) Count { return Count(g.counts.Of(s)) }
 // Recount updates the leader's outdated counts from samples, frozen shards first.
 // It takes about half a second at most; Count.Covers tells which it reached.
 func (g *Group) Recount(ctx context.Context) { g.counts.Recount(ctx) }
+
+// Space says which of the visible keys take the most bytes in this replica, and how many shards it
+// serves. It reads samples, so its time does not grow with the number of keys.
+func (g *Group) Space(ctx context.Context, q diag.SpaceQuery, visible func(key []byte) bool) (_ diag.Space, shards int, err error) {
+	rows, p, err := g.view()
+	if err != nil {
+		return diag.Space{}, 0, err
+	}
+	defer rows.Close()
+	return stats.Space(ctx, p.View, rows, q, visible)
+}
 
 // countKeys answers a walk for DBSIZE from the shard's counters if it can. It has a large shard
 // start them, or keep them.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"shardkv/internal/diag"
 	"shardkv/node/api"
 )
 
@@ -63,5 +64,6 @@ func (n *Node) depart(delay time.Duration) {
 		n.log.Warn("gossip was not told", "reason", err)
 	}
 	n.log.Info("this node has left the cluster for good and ends")
+	diag.Record(n.log, diag.Host, "%s has left the cluster for good", n.cfg.Name)
 	time.AfterFunc(delay, func() { n.fail(errLeft) })
 }

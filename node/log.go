@@ -9,16 +9,19 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"shardkv/internal/diag"
 	"shardkv/internal/shard"
 )
 
 // logged is the log of a node in its operator's words: other nodes go by name
 // instead of by id, and what a replica or a library below it logs names its group.
+// It passes events on to the node's history.
 type logged struct {
 	slog.Handler
-	name  func(node string) string // by id; "" = unknown
-	quiet *atomic.Bool             // no warnings any more
-	of    any                      // the group; nil = none, or the line says it
+	name   func(node string) string // by id; "" = unknown
+	quiet  *atomic.Bool             // no warnings any more
+	record func(diag.Event)
+	of     any // the group; nil = none, or the line says it
 }
 
 // name returns the name of a node that this one knows. It takes no lock, since
@@ -40,10 +43,16 @@ func (n *Node) logOf(gid shard.GID) *slog.Logger {
 }
 
 func (l logged) Enabled(ctx context.Context, level slog.Level) bool {
-	return l.Handler.Enabled(ctx, level) && !(level == slog.LevelWarn && l.quiet.Load())
+	return level == diag.EventLevel || l.Handler.Enabled(ctx, level) && !(level == slog.LevelWarn && l.quiet.Load())
 }
 
 func (l logged) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level == diag.EventLevel {
+		e := diag.EventOf(r)
+		e.Text = l.named(e.Text)
+		l.record(e)
+		return nil
+	}
 	var attrs []slog.Attr
 	r.Attrs(func(a slog.Attr) bool {
 		attrs = append(attrs, a)

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/base/fairshare"
 	"shardkv/internal/base/sockets"
+	"shardkv/internal/diag"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
@@ -35,11 +35,14 @@ import (
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/ops/admin"
 	"shardkv/node/internal/ops/backups"
+	"shardkv/node/internal/ops/diagnostics"
+	"shardkv/node/internal/ops/events"
 	"shardkv/node/internal/ops/rebalance"
 	"shardkv/node/internal/ops/recovery"
 	"shardkv/node/internal/ops/traffic"
 	"shardkv/node/internal/ops/upgrade"
 	"shardkv/node/internal/paging"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/script"
 	"shardkv/node/internal/sentinel"
@@ -91,6 +94,10 @@ type Node struct {
 	notify    *notify.Service
 	sentinel  *sentinel.Service
 	slowDisk  *slowdisk.Monitor
+
+	events      *events.Service
+	diagnostics *diagnostics.Service
+	loopback    peercall.Network // for diagnostics, which also asks this node's own client port
 
 	credentials atomic.Pointer[security.Credentials] // replaced by a reload or a renewal
 	reloaded    atomic.Pointer[reloadState]          // replaced by a reload
@@ -161,7 +168,8 @@ func Open(ctx context.Context, c config.Config, log *slog.Logger) (*Node, error)
 // open is Open for one of so many nodes in this process.
 func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ *Node, err error) {
 	n := &Node{cfg: c, metrics: metrics.New(), upkeep: upkeep.NewQueue(), world: make(chan struct{}, 1), failed: make(chan error, 1)}
-	n.log = slog.New(logged{Handler: log.Handler(), name: n.name, quiet: &n.allEnd})
+	n.events = events.New(c.Name)
+	n.log = slog.New(logged{Handler: log.Handler(), name: n.name, quiet: &n.allEnd, record: n.events.Record})
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	defer func() {
 		if err != nil {
@@ -188,7 +196,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.fds = fdlimit.Plan(n.memory.Clients, mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openUsers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
-		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openClock, n.openBackups, n.openAPI, n.openRedis,
+		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openClock, n.openBackups, n.openDiagnostics, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -291,7 +299,7 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
 		Users: n.users, AwaitUser: n.storedUsers.AwaitUser, Monitor: n.traffic, Backups: n.backups, Metrics: n.metrics.Registry, Log: n.log,
-		TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
+		Diagnostics: n.diagnostics, Events: n.events, TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
 }
@@ -302,7 +310,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.memory.Budget.Clients, Budget: n.budget, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		IdleTimeout: n.cfg.Client.IdleTimeout, Standalone: n.cfg.Client.Standalone, TrackingBytes: int(n.memory.Tracking),
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
-		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.trans, Peers: n.livePeers, Notifications: n.notify,
+		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.loopback, Peers: n.livePeers, Notifications: n.notify,
 		Keyspace: n.keyspace, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
 		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 		Joined: n.knowsVersion, Families: func() *shard.Families { return n.peers.Config().Families },
@@ -315,6 +323,8 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 func (n *Node) start() {
 	n.limiter = fdlimit.NewLimiter(n.fds, n.redis, n.log)
 	n.started.Store(true)
+	diag.Record(n.log, diag.Host, "%s has started, with release %s", n.cfg.Name, api.Version())
+	n.wg.Go(func() { n.events.Run(n.ctx) })
 	n.wg.Go(func() { n.sentinel.Run(n.ctx) })
 	n.wg.Go(func() { n.replicas.Run(n.ctx, n.peers, n.rebalance) })
 	n.wg.Go(func() { n.rebalance.Run(n.ctx) })
@@ -329,61 +339,4 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.limiter.Watch(n.ctx) })
 	n.wg.Go(func() { n.tracker.Run(n.ctx) })
 	n.wg.Go(func() { giveBack(n.ctx) })
-}
-
-// fail ends the node; only the first reason is kept.
-func (n *Node) fail(err error) {
-	select {
-	case n.failed <- err:
-	default:
-	}
-}
-
-// Failed yields the reason why the node cannot go on.
-func (n *Node) Failed() <-chan error { return n.failed }
-
-// Close ends the node: clients first, then leaderships are handed over, then each
-// part closes before what it calls. (The transport closes before the peers, who
-// answer its calls.)
-func (n *Node) Close() error {
-	n.closed.Do(func() { n.err = n.close() })
-	return n.err
-}
-
-func (n *Node) close() error {
-	n.closing.Store(true) // balancers look elsewhere while the rest goes on
-	var errs []error
-	if n.redis != nil {
-		errs = append(errs, n.redis.Close())
-	}
-	if n.replicas != nil && !n.allEnd.Load() {
-		n.replicas.StepDown()
-	}
-	n.cancel()
-	if n.http != nil {
-		errs = append(errs, n.http.Close())
-	}
-	if n.broker != nil {
-		n.broker.Close()
-	}
-	if n.router != nil {
-		errs = append(errs, n.router.Close())
-	}
-	n.wg.Wait() // closes the replicas
-	if n.list != nil {
-		errs = append(errs, n.list.Close())
-	}
-	if n.trans != nil {
-		errs = append(errs, n.trans.Close())
-	}
-	if n.peers != nil {
-		errs = append(errs, n.peers.Close())
-	}
-	if n.dir != nil {
-		errs = append(errs, n.dir.Close())
-	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("close: %w", err)
-	}
-	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"shardkv/internal/diag"
 	"shardkv/node/config"
 	"shardkv/node/internal/local/security"
 )
@@ -55,6 +56,7 @@ func (n *Node) reload(r Reload) {
 		n.log.Warn("some changes take effect only after a restart", "in", strings.Join(state.restart, ", "))
 	}
 	n.log.Info("configuration reloaded", "tls.peer", next.TLS.Peer, "users", len(next.Users), "log_level", next.LogLevel, "gossip.join", next.Gossip.Join)
+	diag.Record(n.log, diag.Admin, "%s has reloaded its configuration file", n.cfg.Name)
 	r.Level.Set(next.LogLevel)
 }
 

@@ -16,6 +16,8 @@ import (
 	"shardkv/node/internal/changefeed"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/ops/backups"
+	"shardkv/node/internal/ops/diagnostics"
+	"shardkv/node/internal/ops/events"
 	"shardkv/node/internal/ops/recovery"
 	"shardkv/node/internal/ops/traffic"
 	"shardkv/node/internal/ops/upgrade"
@@ -102,6 +104,15 @@ func (n *Node) openBackups(context.Context) error {
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },
 	})
 	return n.metrics.Registry.Register(n.backups)
+}
+
+func (n *Node) openDiagnostics(context.Context) error {
+	n.loopback = peercall.WithLoopback(n.dir.Node(), n.trans)
+	n.diagnostics = diagnostics.New(diagnostics.Config{
+		Net: n.loopback, Table: n.peers.Table, Replica: n.replicas.Group, Router: n.router, Version: n.trans.Version,
+	})
+	n.events.Open(events.Config{Net: n.trans, Peers: n.livePeers, File: n.dir.Path("events.bin"), Version: n.trans.Version, Log: n.log})
+	return nil
 }
 
 // Status adds what is known of backups and users. Both parts may wait for a group that is down.

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/membership"
 	"shardkv/node/internal/local/datadir"
+	"shardkv/node/internal/ops/events"
 )
 
 // watchEvery is how often a node looks at itself without being woken.
@@ -21,8 +22,10 @@ const watchEvery = time.Second
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
+	watcher := events.NewWatcher(n.events, n.dir.Node())
 	for {
 		n.learnCluster()
+		watcher.Observe(n.peers.Table(), n.trans.Version())
 		n.warnOfCounts()
 		if n.peers.Removed() {
 			n.endRemoved()

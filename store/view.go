@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 
+	"shardkv/store/internal/fault"
 	"shardkv/store/internal/memtable"
 )
 
@@ -114,6 +115,26 @@ func (v *View) SkipScan(prefix []byte, fn func(row []byte) (to []byte)) {
 		return to, to != nil
 	})
 	v.Fail(err)
+}
+
+// Extents shows where the bytes lie, without reading the rows. It calls fn with a row and about the
+// bytes that are stored from there on, for each row in memory and each block on disk. Neighbouring
+// rows come in order. They may have been deleted, and are valid during the call only.
+func (v *View) Extents(fn func(row []byte, bytes int)) {
+	if v.unusable() {
+		return
+	}
+	for _, mem := range v.memory() {
+		for w := range mem.All(v.index) {
+			if !w.Delete {
+				fn(w.Row, int(w.Size()))
+			}
+		}
+	}
+	v.Fail(v.db.tree.Extents(func(row []byte, bytes int) {
+		defer fault.PassPanic()
+		fn(row, bytes)
+	}))
 }
 
 func (v *View) unusable() bool {

@@ -140,3 +140,23 @@ func KeySize(row, value []byte) (shard.ID, int64) {
 	val, _ := kv.ReadValue(value)
 	return shard.ID(binary.BigEndian.Uint16(row[1:])), int64(len(row)-prefixLen-hashLen+len(value)) + min(val.Bytes, 1<<30)
 }
+
+// PositionOf returns where Walk finds the key that a row belongs to. It returns false for a row
+// that holds no key or element of a served shard.
+func (v *View) PositionOf(row []byte) (s shard.ID, position uint64, ok bool) {
+	if len(row) < prefixLen+hashLen || row[0] != dataRow && row[0] != dbRow && row[0] != elementRow {
+		return 0, 0, false
+	}
+	s = shard.ID(binary.BigEndian.Uint16(row[1:]))
+	if v.Accepts(s) != OK || v.shards[s].birth != binary.BigEndian.Uint64(row[3:]) {
+		return 0, 0, false
+	}
+	place := row[prefixLen:]
+	if row[0] == dbRow {
+		_, place, _ = databases.CutSlot(place)
+	}
+	if len(place) < hashLen {
+		return 0, 0, false
+	}
+	return s, placeHash(place), true
+}

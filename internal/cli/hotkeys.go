@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/base64"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -10,6 +9,8 @@ import (
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v2"
+
+	"shardkv/internal/diag"
 )
 
 // maxShownKey is how many bytes of a key a table shows; JSON has them all.
@@ -51,20 +52,18 @@ func hotKeysText(traffic api.Traffic) string {
 	}
 	t := newTable(">READS/S", ">WRITES/S", ">SHARE", ">SHARD", ">GROUP", ">DB", "KEY")
 	for _, k := range traffic.Keys {
-		t.row(number(k.Reads), number(k.Writes), percent(k.Sum(), traffic.Sum()), fmt.Sprint(k.Shard), owner(k.GID), fmt.Sprint(k.DB), hotKeyName(k))
+		t.row(number(k.Reads), number(k.Writes), percent(k.Sum(), traffic.Sum()), fmt.Sprint(k.Shard), owner(k.GID), fmt.Sprint(k.DB), keyCell(k.Key, k.KeyBase64))
 	}
 	t.total(number(traffic.Reads), number(traffic.Writes), "", "", "", "", "all keys")
 	return t.String()
 }
 
-func hotKeyName(k api.HotKey) string {
-	name := k.Key
-	if b, _ := base64.StdEncoding.DecodeString(k.KeyBase64); len(b) > 0 {
-		name = string(b)
-	}
+// keyCell returns a key for a table, given its fields in JSON.
+func keyCell(key, encoded string) string {
+	name := diag.Raw(key, encoded)
 	switch {
 	case len(name) > maxShownKey:
-		return readable(name[:maxShownKey]) + "…"
+		return readable(diag.Cut(name, maxShownKey)) + "…"
 	case name == "" || name != strings.TrimSpace(name):
 		return strconv.Quote(name)
 	}

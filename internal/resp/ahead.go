@@ -24,3 +24,14 @@ func (r *Reader) Poll() {
 
 // Len returns the bytes that have been read and not handed out.
 func (r *Reader) Len() int { return len(r.buf) - r.from }
+
+// Counts returns the bytes that were read in all, and those that wait to be handed out.
+// Any goroutine may call it.
+func (r *Reader) Counts() (received, unparsed int64) { return r.received.Load(), r.unparsed.Load() }
+
+func (r *Reader) countRead(bytes int) {
+	if bytes > 0 {
+		r.received.Add(int64(bytes))
+	}
+	r.unparsed.Store(int64(r.Len()) + r.parse.earlyBytes)
+}

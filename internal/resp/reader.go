@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -52,6 +53,8 @@ type Reader struct {
 	parse   parser
 	scratch *scratch // the pooled arrays under the parser's slices
 	err     error    // what ended the stream
+
+	received, unparsed atomic.Int64 // see Counts
 }
 
 // scratch is room for the spans of a usual batch.
@@ -204,6 +207,7 @@ func (r *Reader) handOut(dst []Request) []Request {
 		r.given, r.held = r.given+r.held, 0
 		r.leave()
 	}
+	r.countRead(0)
 	r.release(false) // the next connection reads into the same memory, which is in the processor's cache
 	r.account()
 	return dst
@@ -239,6 +243,7 @@ func (r *Reader) fill(patient bool) error {
 	if r.raw == nil {
 		n, err := r.conn.Read(r.space())
 		r.buf, r.n = r.buf[:len(r.buf)+n], n
+		r.countRead(n)
 		if n > 0 {
 			return nil // an error comes again
 		}
@@ -255,6 +260,7 @@ func (r *Reader) fill(patient bool) error {
 		return io.EOF
 	}
 	r.buf = r.buf[:len(r.buf)+r.n]
+	r.countRead(r.n)
 	return nil
 }
 

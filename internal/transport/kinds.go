@@ -141,3 +141,12 @@ const KindDenials Kind = 234
 
 // KindBackupsKnown asks a node what it has heard of backups. It needs cluster version 5.
 const KindBackupsKnown Kind = 191
+
+// The kinds that diagnose a cluster. Their callers do without a node that refuses them.
+const (
+	KindSpace       Kind = 171 // diagnostics
+	KindSlowlog     Kind = 172 // introspect
+	KindBusyClients Kind = 173 // introspect
+	KindEvents      Kind = 174 // events
+	KindTrafficHour Kind = 175 // traffic
+)

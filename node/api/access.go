@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"shardkv/internal/diag"
 	"shardkv/node/internal/acl"
 )
 
@@ -29,6 +30,13 @@ var levels = map[string]acl.Level{
 	"/v1/verify":     acl.Read,
 	"/v1/node":       acl.Read,
 	"/v1/upgrade":    acl.Read,
+	"/v1/space":      acl.Read,
+	"/v1/inspect":    acl.Read,
+	"/v1/keys":       acl.Read,
+	"/v1/slowlog":    acl.Read,
+	"/v1/clients":    acl.Read,
+	"/v1/events":     acl.Read,
+	"/v1/timeline":   acl.Read,
 
 	"/v1/node/leave":        acl.Admin,
 	"/v1/node/drain":        acl.Admin,
@@ -126,6 +134,7 @@ func authorized(log *slog.Logger, routes *http.ServeMux) http.Handler {
 			return
 		}
 		if need == acl.Admin && !unlogged[pattern] { // before it runs, since it may end the node
+			action := fmt.Sprintf("%.10s %.100s", r.Method, r.URL.Path)
 			if listed {
 				body, err := peekBody(r)
 				if err != nil {
@@ -133,8 +142,12 @@ func authorized(log *slog.Logger, routes *http.ServeMux) http.Handler {
 					return
 				}
 				attrs = append(attrs, "request", body)
+				action = strings.TrimSpace(action + " " + body)
 			}
 			log.Info("admin action", attrs...)
+			if pattern != "" && !strings.HasPrefix(pattern, "/v1/backup/") { // restore points come every minute
+				diag.RecordAction(log, diag.Admin, u.Name, "user %s at %s sends %s", u.Name, r.RemoteAddr, action)
+			}
 		}
 		routes.ServeHTTP(w, r)
 	})

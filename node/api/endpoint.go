@@ -33,6 +33,9 @@ type Options struct {
 	Monitor   Monitor     // nil: no hot keys, and all rates are 0
 	MaxConns  int         // connections at once; 0 = 1024
 	TLS       *tls.Config // nil: plain text
+
+	Diagnostics diagnostics  // nil: no routes for space, keys, slow commands, clients and events
+	Events      eventHistory // likewise
 }
 
 // check reports everything that is missing at once.

@@ -36,6 +36,7 @@ func Handler(o Options) http.Handler {
 	handleRecover(v1, o.Recoverer)
 	handleBackups(v1, o.Backups)
 	handleUpgrade(v1, o.Upgrader)
+	handleDiagnostics(v1, o)
 	v1.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, NotFound("no such endpoint: %.100q", r.URL.Path))
 	})

@@ -17,30 +17,33 @@ type permission struct {
 
 // permissions lists the commands whose flags do not imply the right permission.
 var permissions = map[string]permission{
-	"scan":            {level: acl.Read}, // filters its reply
-	"keys":            {level: acl.Read},
-	"randomkey":       {level: acl.Read},
-	"dbsize":          {level: acl.Read},
-	"eval_ro":         {level: acl.Read}, // each call of a script is checked
-	"evalsha_ro":      {level: acl.Read},
-	"fcall_ro":        {level: acl.Read},
-	"publish":         {level: acl.Write},
-	"spublish":        {level: acl.Write},
-	"script|flush":    {level: acl.Write, allKeys: true, audited: true},
-	"script|kill":     {level: acl.Write, allKeys: true, audited: true},
-	"function|kill":   {level: acl.Write, allKeys: true, audited: true},
-	"client|no-evict": {level: acl.Admin},
-	"client|list":     {level: acl.Admin}, // monitoring polls these, so they are not logged
-	"monitor":         {level: acl.Admin, allKeys: true, audited: true},
-	"config|get":      {level: acl.Read}, // filters its reply
-	"module|list":     {level: acl.Read}, // HELLO tells the same
-	"acl|users":       {level: acl.Admin},
-	"acl|list":        {level: acl.Admin, allKeys: true},
-	"acl|getuser":     {level: acl.Admin, allKeys: true},
-	"acl|dryrun":      {level: acl.Admin, allKeys: true},
-	"acl|log":         {level: acl.Admin, allKeys: true},
-	"slowlog|len":     {level: acl.Admin},
-	"slowlog|get":     {level: acl.Admin, allKeys: true},
+	"scan":              {level: acl.Read}, // filters its reply
+	"keys":              {level: acl.Read},
+	"randomkey":         {level: acl.Read},
+	"dbsize":            {level: acl.Read},
+	"eval_ro":           {level: acl.Read}, // each call of a script is checked
+	"evalsha_ro":        {level: acl.Read},
+	"fcall_ro":          {level: acl.Read},
+	"publish":           {level: acl.Write},
+	"spublish":          {level: acl.Write},
+	"script|flush":      {level: acl.Write, allKeys: true, audited: true},
+	"script|kill":       {level: acl.Write, allKeys: true, audited: true},
+	"function|kill":     {level: acl.Write, allKeys: true, audited: true},
+	"client|no-evict":   {level: acl.Admin},
+	"client|list":       {level: acl.Admin}, // monitoring polls these, so they are not logged
+	"monitor":           {level: acl.Admin, allKeys: true, audited: true},
+	"config|get":        {level: acl.Read}, // filters its reply
+	"module|list":       {level: acl.Read}, // HELLO tells the same
+	"acl|users":         {level: acl.Admin},
+	"acl|list":          {level: acl.Admin, allKeys: true},
+	"acl|getuser":       {level: acl.Admin, allKeys: true},
+	"acl|dryrun":        {level: acl.Admin, allKeys: true},
+	"acl|log":           {level: acl.Admin, allKeys: true},
+	"latency|histogram": {level: acl.Read}, // INFO tells the same
+	"latency|history":   {level: acl.Read},
+	"latency|latest":    {level: acl.Read},
+	"slowlog|len":       {level: acl.Admin},
+	"slowlog|get":       {level: acl.Admin, allKeys: true},
 }
 
 // permission derives what the command needs. One that reads or writes without

@@ -24,7 +24,7 @@ var unsupported = []struct{ names, instead string }{
 	{"config|rewrite", "edit the configuration file"},
 	{"debug pfdebug pfselftest", "check the data with shardkv verify"},
 	{"migrate restore-asking", "use DUMP and RESTORE, or shardkv import or export"},
-	{"latency", "use SLOWLOG or the metrics"},
+	{"latency|doctor latency|graph", "use LATENCY HISTOGRAM, SLOWLOG or the metrics"},
 	{"lolwut", "use INFO server for the version"},
 	{"memory|doctor memory|malloc-stats memory|purge memory|stats", "use INFO memory or the metrics"},
 	{"module|load module|loadex module|unload", "write a script for EVAL"},

@@ -1,4 +1,4 @@
-// The JSON of package api, as far as the page reads it. Only the type checker loads this file.
+// The JSON of packages api and diag, as far as the page reads it. Only the type checker loads this file.
 
 /**
  * @typedef {{reads_per_s: number, writes_per_s: number}} Rates
@@ -27,5 +27,26 @@
  * @typedef {{node: {node: string, version: string}, status: Status, traffic: Traffic,
  *   shards: Shards}} Overview
  * @typedef {{slot: number, shard: number}} KeyLocation
+ *
+ * @typedef {{time: string, kind: string, text: string, node: string}} ClusterEvent
+ * @typedef {{points: Point[], events: ClusterEvent[]}} Timeline
+ * @typedef {{key: string, key_base64?: string}} KeyName
+ * @typedef {{keys: KeyName[], searched: number, next?: string}} Found
+ * @typedef {{name: string, name_base64?: string, value: string, value_base64?: string, fields?: KeyElement[],
+ *   omitted_bytes?: number}} KeyElement
+ * @typedef {KeyName & {db: number, type: string, length: number, bytes: number, ttl_ms: number, shard: number,
+ *   gid: number, leader: string, elements: KeyElement[], next?: string}} Key
+ * @typedef {{prefix: string, prefix_base64?: string, keys: number, bytes: number}} Prefix
+ * @typedef {{keys: number, bytes: number, estimated: boolean, missing_shards?: number, prefixes: Prefix[],
+ *   largest: (KeyName & {db: number, type: string, bytes: number})[]}} Space
+ * @typedef {{time: string, node: string, client: string, name: string, user: string, command: string,
+ *   duration_us: number}} SlowCommand
+ * @typedef {{node: string, addr: string, name: string, user: string, commands_per_s: number, bytes_per_s: number,
+ *   commands: number, memory_bytes: number, last_command: string}} Client
+ */
+
+/**
+ * @template T
+ * @typedef {{items: T[], unanswered?: string[], own_only?: boolean}} List
  */
 export {};

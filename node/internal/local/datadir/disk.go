@@ -13,6 +13,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/base/durable"
 	"shardkv/internal/base/wake"
+	"shardkv/internal/diag"
 	"shardkv/node/config"
 	"shardkv/store"
 )
@@ -84,10 +85,12 @@ func (d *Disk) Probe(hung func()) {
 		}
 		d.hangs.Store(true)
 		d.log.Error("the disk hangs", "dir", d.dir)
+		diag.Record(d.log, diag.Disk, "the disk hangs")
 		hung()
 		err := <-outcome
 		d.hangs.Store(false)
 		d.log.Warn("the disk answers again", "dir", d.dir, "took", time.Since(start), "error", err)
+		diag.Record(d.log, diag.Disk, "the disk answers again")
 	}()
 }
 
@@ -126,8 +129,10 @@ func (d *Disk) Poll() time.Duration {
 	switch {
 	case now.Short && !before.Short:
 		d.log.Warn("disk space is short", "dir", d.dir, "free", free, "threshold", now.threshold)
+		diag.Record(d.log, diag.Disk, "disk space is short: %d MiB are free", free>>20)
 	case before.Short && !now.Short:
 		d.log.Info("disk space is back", "dir", d.dir, "free", free)
+		diag.Record(d.log, diag.Disk, "disk space is back: %d MiB are free", free>>20)
 	}
 	if free < 2*now.threshold {
 		return pollFast

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"shardkv/internal/base/wake"
+	"shardkv/internal/diag"
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
@@ -217,8 +218,10 @@ func (m *Monitor) judge(others map[string]time.Duration) (faster []string, chang
 	switch {
 	case slow && !wasSlow:
 		m.cfg.Log.Warn("the disk is slow, handing leaderships over", "sync", took, "elsewhere", others[faster[0]])
+		diag.Record(m.cfg.Log, diag.Disk, "the disk is slow, so its groups are led elsewhere")
 	case wasSlow && !slow:
 		m.cfg.Log.Info("the disk is no longer slower than the others", "sync", took)
+		diag.Record(m.cfg.Log, diag.Disk, "the disk is no longer slow")
 	}
 	return faster, slow != wasSlow
 }

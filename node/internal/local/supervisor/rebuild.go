@@ -8,6 +8,7 @@ import (
 
 	"shardkv/internal/base/durable"
 	"shardkv/internal/consensus"
+	"shardkv/internal/diag"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/store"
@@ -88,6 +89,7 @@ func (s *Supervisor) rebuild(ctx context.Context, sl *slot, why string) {
 		return
 	}
 	sl.log.Warn(sl.noun+" is made anew from its peers", "reason", why, "old_files", oldFiles)
+	diag.Record(sl.log, diag.Rebuild, "the %s is rebuilt from its peers: %s", sl.title, why)
 	sl.set(nil, sl.dir.Load())
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/ctrler"
 	"shardkv/internal/base/wake"
+	"shardkv/internal/diag"
 	"shardkv/internal/planner"
 	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
@@ -137,6 +138,7 @@ func (s *Service) decide(ctx context.Context, c *ctrler.Replica, d layout.Decisi
 	for _, step := range steps {
 		if !slices.ContainsFunc(before, func(old planner.Step) bool { return old.Action == step.Action }) {
 			s.cfg.Log.Info("the planner has decided", "layout", d.Layout.Num, "step", step.Action, "reason", step.Reason)
+			diag.Record(s.cfg.Log, diag.Move, "the planner has decided: %s (%s)", step.Action, step.Reason)
 		}
 	}
 	return true

@@ -1,7 +1,7 @@
 // Package traffic measures where the clients' commands go.
 //
 // Each node's Tracker sees the commands of its own clients. It counts reads and
-// writes per shard exactly, samples keys, and keeps five minutes of throughput
+// writes per shard exactly, samples keys, and keeps an hour of throughput
 // and latency. It decides alone which keys' reads the router spreads, without
 // asking other nodes.
 //

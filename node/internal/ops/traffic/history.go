@@ -56,7 +56,7 @@ type second struct {
 
 // remember adds the open interval to the history: several times if the process
 // was stalled, so that a point's index remains its age. t.mu is held.
-func (t *Tracker) remember(total counts, seconds float64) {
+func (t *Tracker) remember(now time.Time, total counts, seconds float64) {
 	point := second{Rates: total.per(seconds)}
 	for i := range t.latency {
 		if n := t.latency[i].Swap(0); n > 0 {
@@ -66,6 +66,7 @@ func (t *Tracker) remember(total counts, seconds float64) {
 			point.Latency[i] = n
 		}
 	}
+	t.hour.add(now, total, point.Latency, seconds)
 	for range min(max(int(math.Round(seconds)), 1), historySeconds) {
 		t.history = slices.Insert(t.history[:min(len(t.history), historySeconds-1)], 0, point)
 	}
@@ -73,12 +74,12 @@ func (t *Tracker) remember(total counts, seconds float64) {
 
 // mergeHistories aligns points by their age, so clocks need not agree. The
 // result begins with the oldest.
-func mergeHistories(reports []report, now time.Time) []api.TrafficPoint {
+func mergeHistories(reports []report, now time.Time, step time.Duration) []api.TrafficPoint {
 	length := 0
 	for _, r := range reports {
 		length = max(length, len(r.History))
 	}
-	points := make([]api.TrafficPoint, min(length, historySeconds))
+	points := make([]api.TrafficPoint, length)
 	for age := range points {
 		var rates counts
 		var latency histogram
@@ -91,7 +92,7 @@ func mergeHistories(reports []report, now time.Time) []api.TrafficPoint {
 			}
 		}
 		points[age] = api.TrafficPoint{
-			Time: now.Unix() - int64(age), Nodes: nodes,
+			Time: now.Add(-time.Duration(age) * step).Unix(), Nodes: nodes,
 			Rates: rates.rounded(), P50: latency.quantile(0.5), P99: latency.quantile(0.99),
 		}
 	}

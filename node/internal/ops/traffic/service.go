@@ -29,6 +29,7 @@ func NewService(self string, t *Tracker, net peercall.Network, table func() *pee
 	reportCall.Handle(net, func(_ context.Context, _ string, history bool) (report, error) {
 		return t.report(time.Now(), history), nil
 	})
+	hourCall.Handle(net, func(context.Context, string, peercall.None) ([]second, error) { return t.lastHour(), nil })
 	return &Service{t, net, table}
 }
 
@@ -37,19 +38,14 @@ func (s *Service) Traffic(ctx context.Context, history bool) api.Traffic {
 	table, now := s.table(), time.Now()
 	reports, unanswered := s.gather(ctx, table, history)
 	t := merge(reports, len(s.tracker.shards), table)
-	t.History, t.Unanswered = mergeHistories(reports, now), unanswered
+	t.History, t.Unanswered = mergeHistories(reports, now, time.Second), unanswered
 	return t
 }
 
 func (s *Service) gather(ctx context.Context, table *peers.Table, history bool) (reports []report, unanswered []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
-	var live []string
-	for id, node := range table.Nodes {
-		if node.Alive || node.Answers {
-			live = append(live, id)
-		}
-	}
+	live := liveNodes(table)
 	answers := reportCall.AskAll(ctx, s.net, live, history)
 	for _, id := range live {
 		name := table.Nodes[id].Name
@@ -62,4 +58,13 @@ func (s *Service) gather(ctx context.Context, table *peers.Table, history bool) 
 	}
 	slices.Sort(unanswered)
 	return reports, unanswered
+}
+
+func liveNodes(table *peers.Table) (ids []string) {
+	for id, node := range table.Nodes {
+		if node.Alive || node.Answers {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

@@ -34,6 +34,7 @@ type Tracker struct {
 	mu        sync.Mutex
 	intervals [window]interval // newest first
 	history   []second         // newest first
+	hour      hourHistory
 }
 
 // NewTracker returns a tracker for so many shards. owners gives the newest config's.
@@ -109,7 +110,7 @@ func (t *Tracker) rotate(now time.Time) {
 		hot := open.hotKeys(t.owners(), seconds)
 		t.hot.Store(&hot)
 	}
-	t.remember(total, seconds)
+	t.remember(now, total, seconds)
 
 	period := uint32(1)
 	for total.sum()/seconds > float64(period)*sampleBudget {

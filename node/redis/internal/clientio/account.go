@@ -22,7 +22,7 @@ const (
 )
 
 // Account is one connection's part of the memory budget. Any goroutine may call Charge,
-// Release, Change and Held.
+// Release, Change, Held and Queued.
 type Account struct {
 	conn    *Conn
 	buffers *budget.Lease // of the Clients pool
@@ -31,6 +31,7 @@ type Account struct {
 	stop    context.CancelFunc
 	evicted sync.Once
 
+	commands atomic.Int64 // between MULTI and EXEC; -1 outside
 	queued   atomic.Int64 // bytes between MULTI and EXEC
 	dequeued int64        // and of those that have ended in this batch
 	marked   int64        // queued at the last progress of the input
@@ -45,6 +46,7 @@ type Account struct {
 func (a *Account) init(c *Conn) {
 	b := c.pool.config.Budget
 	a.conn, a.buffers, a.work = c, b.Clients.Lease(a), b.Work.Lease(a)
+	a.commands.Store(-1)
 	a.ctx, a.stop = context.WithCancel(context.Background())
 }
 
@@ -74,18 +76,29 @@ func (a *Account) Arrived() { a.active.Store(a.conn.pool.now()) }
 // Progress implements resp.Memory.
 func (a *Account) Progress() { a.progress.Store(a.conn.pool.now()) }
 
+// BeginQueue notes a MULTI.
+func (a *Account) BeginQueue() { a.commands.Store(0) }
+
+// Queued returns the size of the open MULTI. Outside of one, commands is -1.
+func (a *Account) Queued() (commands, bytes int64) { return a.commands.Load(), a.queued.Load() }
+
 // Queue takes memory for a command of a MULTI. While it waits, the client's further commands
 // stay in the socket. It returns false if the connection ends.
 func (a *Account) Queue(n int64) bool {
 	ok := a.buffers.TryGrow(n) || a.Grow(n, true)
 	if ok {
 		a.queued.Add(n)
+		a.commands.Add(1)
 	}
 	return ok
 }
 
 // Dequeue ends a MULTI. Its memory is given back with the batch, in which it is executed.
-func (a *Account) Dequeue() { a.dequeued, a.marked = a.dequeued+a.queued.Swap(0), 0 }
+func (a *Account) Dequeue() {
+	a.dequeued += a.queued.Swap(0)
+	a.marked = 0
+	a.commands.Store(-1)
+}
 
 func (a *Account) endBatch() {
 	a.work.Release()

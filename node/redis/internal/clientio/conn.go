@@ -10,7 +10,7 @@ import (
 )
 
 // Conn is the socket of one client. One goroutine reads and writes at a time; any may call
-// Interrupt, Abort, CutOff, Backlog, Silence and the methods for addresses.
+// Interrupt, Abort, CutOff, Backlog, Silence, Traffic and the methods for addresses.
 type Conn struct {
 	Writer  *resp.Writer
 	Account Account
@@ -22,8 +22,8 @@ type Conn struct {
 	output output
 	ended  func()
 
-	gathering       bool  // it holds a token of Pool.gathering
-	counted         int64 // of the writer's bytes, in the metrics
+	gathering       bool         // it holds a token of Pool.gathering
+	counted         atomic.Int64 // of the writer's bytes, in the metrics
 	interrupted     atomic.Bool
 	unauthenticated atomic.Bool
 	inNext          atomic.Bool
@@ -128,9 +128,20 @@ func (c *Conn) Silence() time.Duration {
 // Flush sends what was written, and counts it.
 func (c *Conn) Flush() error {
 	err, sent := c.Writer.Flush(), c.Writer.Sent()
-	c.pool.config.Sent.Add(float64(sent - c.counted))
-	c.counted = sent
+	c.pool.config.Sent.Add(float64(sent - c.counted.Swap(sent)))
 	return err
+}
+
+// Traffic counts the bytes of a connection.
+type Traffic struct {
+	Received, Sent int64
+	Unparsed       int64 // received, and not yet part of a command that runs
+}
+
+// Traffic returns the counts so far.
+func (c *Conn) Traffic() Traffic {
+	received, unparsed := c.reader.Counts()
+	return Traffic{Received: received, Sent: c.counted.Load(), Unparsed: unparsed}
 }
 
 // Interrupt makes a connection that waits for commands or data end; one that executes

@@ -52,7 +52,7 @@ func (c *Conn) WatchHangUp(gone func()) Watcher {
 		start, before, empty := time.Now(), c.reader.Len(), c.output.raw != nil && !readable(c.output.raw)
 		err := c.reader.ReadAhead()
 		silence := empty && c.reader.Len() == before && time.Since(start) > resetPoll
-		unsent := c.Writer.Sent() > c.counted
+		unsent := c.Writer.Sent() > c.counted.Load()
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 		case err != nil && (err != io.EOF || silence && !unsent), c.Flush() != nil, c.awaitReset(stop):

@@ -42,6 +42,7 @@ type Client struct {
 
 	Login      atomic.Pointer[acl.Login] // nil before AUTH
 	Last       atomic.Pointer[string]    // name of the last command
+	Commands   atomic.Int64              // so far
 	Monitoring atomic.Bool
 	RESP3      atomic.Bool
 	Blocked    atomic.Pointer[context.CancelCauseFunc] // ends the wait

@@ -52,6 +52,7 @@ func (c *conn) beginMulti([][]byte) kv.Reply {
 		return kv.ErrorReply("ERR MULTI calls can not be nested")
 	}
 	c.multi.open = true
+	c.multi.account.BeginQueue()
 	return reply.OK
 }
 

@@ -73,6 +73,7 @@ func (p *pipeline) run(requests []resp.Request) {
 	p.flush()
 	p.steps, p.cmds = emptied(p.steps), emptied(p.cmds)
 	c.stats.Received(len(requests))
+	c.client.Commands.Add(int64(len(requests)))
 }
 
 // admit turns a request into a step. A command that depends on earlier ones, or changes how

@@ -54,11 +54,14 @@ func (r request) clientSwitch() kv.Reply {
 	return reply.OK
 }
 
-func (r request) clientInfo() kv.Reply { return reply.Verbatim(describeClient(r.client)) }
+func (r request) clientInfo() kv.Reply { return reply.Verbatim(describeClient(r.client) + "\n") }
 
 func clientFlags(c *clients.Client) (flags string) {
 	if c.Subscribed() {
 		flags = "P"
+	}
+	if queued, _ := c.IO.Account.Queued(); queued >= 0 {
+		flags += "x"
 	}
 	if c.Blocked.Load() != nil {
 		flags += "b"
@@ -81,20 +84,32 @@ func trackingOf(c *clients.Client) (o *tracking.Options, broken bool) {
 	return nil, false
 }
 
-// describeClient returns a line of CLIENT LIST. It has every field of Redis, since some
+func lastCommand(c *clients.Client) string {
+	if name := c.Last.Load(); name != nil {
+		return *name
+	}
+	return "NULL"
+}
+
+// listClient returns a line of CLIENT LIST. CLIENT INFO lacks the totals, which are newer than
+// Redis 7.2, because some releases of go-redis fail there on a field that they do not know.
+func listClient(c *clients.Client) string {
+	traffic := c.IO.Traffic()
+	return fmt.Sprintf("%s tot-net-in=%d tot-net-out=%d tot-cmds=%d\n", describeClient(c), traffic.Received, traffic.Sent, c.Commands.Load())
+}
+
+// describeClient returns the line of CLIENT INFO. It has every field of Redis, since some
 // clients fail on a missing one.
 func describeClient(c *clients.Client) string {
-	l, held, last := c.Label(), c.IO.Account.Held(), "NULL"
-	if name := c.Last.Load(); name != nil {
-		last = *name
-	}
+	l := c.Label()
+	queued, queuedBytes := c.IO.Account.Queued()
 	redirect := int64(-1)
 	if o, _ := trackingOf(c); o != nil {
 		redirect = o.RedirectID
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=-1 "+
-		"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=0 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
+		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=0 omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.ID, c.IO.RemoteAddr(), c.IO.LocalAddr(), l.Name, int(time.Since(c.Born).Seconds()), max(0, int(c.Idle().Seconds())),
 		clientFlags(c), kv.DBNumber(c.DB()), c.Subscriptions(pubsub.Channel), c.Subscriptions(pubsub.Pattern), c.Subscriptions(pubsub.ShardChannel),
-		held, held, last, c.User().Name, redirect, c.Protocol(), l.LibName, l.LibVersion)
+		queued, c.IO.Traffic().Unparsed, queuedBytes, c.IO.Backlog(), c.IO.Account.Held(), lastCommand(c), c.User().Name, redirect, c.Protocol(), l.LibName, l.LibVersion)
 }

@@ -103,7 +103,7 @@ func (r request) listHere() kv.Reply {
 	}
 	var lines []byte
 	for _, c := range r.matching(f) {
-		if lines = append(lines, describeClient(c)...); r.client == nil && len(lines) > maxListBytes {
+		if lines = append(lines, listClient(c)...); r.client == nil && len(lines) > maxListBytes {
 			break
 		}
 	}

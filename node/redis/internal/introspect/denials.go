@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -82,7 +81,7 @@ func (n *Node) LogDenial(c *clients.Client, where string, err error) {
 	now := n.config.Now()
 	e := loggedDenial{Denial: *denial, Context: where, Count: 1, Created: now, Updated: now}
 	if c.IO != nil { // the client of a forwarded script is at another node
-		e.Client = strings.TrimSuffix(describeClient(c), "\n")
+		e.Client = describeClient(c)
 	}
 	n.denials.add(e)
 }

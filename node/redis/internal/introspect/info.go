@@ -38,7 +38,7 @@ type Section struct {
 type Field struct{ Name, Value string }
 
 // info is INFO [section …]: the sections named, or the default ones. As in Redis,
-// "all" and "everything" add commandstats to those.
+// "all" and "everything" add commandstats and latencystats.
 func (r request) info() kv.Reply {
 	wanted := make(map[string]bool)
 	for _, a := range r.args[1:] {
@@ -49,6 +49,9 @@ func (r request) info() kv.Reply {
 	sections := r.sections(all || wanted["keyspace"])
 	if wanted["commandstats"] || wanted["all"] || wanted["everything"] {
 		sections = append(sections, r.Stats.section())
+	}
+	if wanted["latencystats"] || wanted["all"] || wanted["everything"] {
+		sections = append(sections, r.Stats.latencySection())
 	}
 	for _, s := range sections {
 		if !all && !wanted[strings.ToLower(s.Name)] {

@@ -1,5 +1,5 @@
 // Package introspect answers the commands that describe a node, its cluster and its clients
-// (ACL, INFO, CLUSTER, CLIENT, COMMAND, CONFIG, SENTINEL, SLOWLOG), and keeps the statistics that they show.
+// (ACL, INFO, CLUSTER, CLIENT, COMMAND, CONFIG, LATENCY, SENTINEL, SLOWLOG), and keeps the statistics that they show.
 //
 // Its handlers touch no key and write to no client, so scripts and EXEC call them as a connection does.
 package introspect
@@ -80,6 +80,8 @@ func New(config Config) *Node {
 		clientsCall.Handle(config.Network, n.serveClients)
 		denialsCall.Handle(config.Network, n.serveDenials)
 		monitorCall.Handle(config.Network, n.serveMonitor)
+		slowlogCall.Handle(config.Network, n.serveSlowlog)
+		busyCall.Handle(config.Network, n.serveBusy)
 	}
 	return n
 }
@@ -149,6 +151,10 @@ var handlers = map[string]func(request) kv.Reply{
 	"config|set":                       request.configSet,
 	"echo":                             request.echo,
 	"info":                             request.info,
+	"latency|histogram":                request.latencyHistogram,
+	"latency|history":                  request.latencyEvents,
+	"latency|latest":                   request.latencyEvents,
+	"latency|reset":                    request.latencyReset,
 	"module|list":                      request.moduleList,
 	"role":                             request.role,
 	"sentinel|get-master-addr-by-name": request.sentinelMasterAddr,

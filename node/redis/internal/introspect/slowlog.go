@@ -1,11 +1,16 @@
 package introspect
 
 import (
+	"context"
 	"slices"
+	"strconv"
 	"strings"
 
+	"shardkv/internal/diag"
 	"shardkv/internal/kv"
+	"shardkv/internal/transport"
 	"shardkv/node/internal/command"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/reply"
 	"shardkv/node/redis/internal/slowlog"
 )
@@ -52,4 +57,36 @@ func (r request) slowlogLen() kv.Reply {
 func (r request) slowlogReset() kv.Reply {
 	r.Stats.slow.Reset()
 	return reply.OK
+}
+
+var slowlogCall = peercall.New(transport.KindSlowlog, peercall.Gob[diag.ClientQuery](), peercall.Gob[[]diag.SlowCommand]())
+
+// maxCommandText lets the longest list fit one message.
+const maxCommandText = 4 << 10
+
+// serveSlowlog returns the slowest entries of this node's log.
+func (n *Node) serveSlowlog(_ context.Context, _ string, q diag.ClientQuery) ([]diag.SlowCommand, error) {
+	var list []diag.SlowCommand
+	for _, e := range n.Stats.slow.WithSlowest(n.config.Now()) {
+		if q.Includes(e.User) {
+			list = append(list, diag.SlowCommand{
+				Time: e.Time.UTC(), Client: e.Client.String(), Name: e.ClientName, User: e.User,
+				Command: diag.Cut(commandText(e.Words), maxCommandText), Duration: e.Duration.Microseconds(),
+			})
+		}
+	}
+	slices.SortFunc(list, diag.SlowestFirst)
+	return list[:min(len(list), max(q.Count, 0))], nil
+}
+
+// commandText joins words, and quotes those that would not read as one word of plain text.
+func commandText(words [][]byte) string {
+	texts := make([]string, len(words))
+	for i, word := range words {
+		texts[i] = strconv.Quote(string(word))
+		if len(word) > 0 && len(texts[i]) == len(word)+2 && !slices.Contains(word, ' ') {
+			texts[i] = string(word)
+		}
+	}
+	return strings.Join(texts, " ")
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/node/internal/command"
 	"shardkv/node/redis/internal/clients"
@@ -17,14 +18,15 @@ import (
 
 // commandStats is a line of INFO commandstats.
 type commandStats struct {
-	name          string // in capitals, for the slow log
-	calls, micros atomic.Int64
-	rejected      atomic.Int64 // refused before execution; not among the calls
-	failed        atomic.Int64 // calls that were answered with an error
+	name     string // in capitals, for the slow log
+	latency  latencies
+	micros   atomic.Int64
+	rejected atomic.Int64 // refused before execution; not among the calls
+	failed   atomic.Int64 // calls that were answered with an error
 }
 
 func (s *commandStats) add(calls int, each time.Duration) {
-	s.calls.Add(int64(calls))
+	s.latency.add(calls, each.Microseconds())
 	s.micros.Add(int64(calls) * each.Microseconds())
 }
 
@@ -55,7 +57,7 @@ func newCommandStats() map[string]*commandStats {
 func (s *Stats) section() Section {
 	section := Section{Name: "Commandstats"}
 	for _, name := range slices.Sorted(maps.Keys(s.commands)) {
-		calls, rejected, micros := s.commands[name].calls.Load(), s.commands[name].rejected.Load(), s.commands[name].micros.Load()
+		calls, rejected, micros := s.commands[name].latency.calls(), s.commands[name].rejected.Load(), s.commands[name].micros.Load()
 		if calls+rejected > 0 {
 			section.Fields = append(section.Fields, Field{"cmdstat_" + name, fmt.Sprintf(
 				"calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
@@ -124,11 +126,22 @@ func (s *Stats) RanInExec(cmd *command.Command, p kv.Reply, took time.Duration) 
 
 // Audit logs an admin command, without its arguments, which may hold secrets.
 func (s *Stats) Audit(c *clients.Client, cmd *command.Command) {
-	if !cmd.OnData && cmd.Audited() {
-		s.log.Info("admin action", "user", c.User().Name, "client", c.IO.RemoteAddr().String(), "action", cmd.FullName)
+	if cmd.OnData || !cmd.Audited() {
+		return
 	}
+	user, addr := c.User().Name, c.IO.RemoteAddr().String()
+	s.log.Info("admin action", "user", user, "client", addr, "action", cmd.FullName)
+	kind, action := diag.Admin, strings.ToUpper(strings.ReplaceAll(cmd.FullName, "|", " "))
+	switch cmd.FullName {
+	case "flushall":
+		kind = diag.Flush
+	case "flushdb":
+		kind = diag.Flush
+		action += fmt.Sprintf(" in database %d", kv.DBNumber(c.DB()))
+	}
+	diag.RecordAction(s.log, kind, user, "user %s at %s sends %s", user, addr, action)
 }
 
 func (s *Stats) slowCall(c *clients.Client, took time.Duration) slowlog.Call {
-	return slowlog.Call{Time: s.now(), Duration: took, Client: c.IO.RemoteAddr(), ClientName: c.Label().Name}
+	return slowlog.Call{Time: s.now(), Duration: took, Client: c.IO.RemoteAddr(), ClientName: c.Label().Name, User: c.User().Name}
 }

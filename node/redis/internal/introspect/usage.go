@@ -103,7 +103,7 @@ func (t *totals) rate(commands int64) int64 {
 
 func (r request) configResetStat() kv.Reply {
 	for _, s := range r.Stats.commands {
-		s.calls.Store(0)
+		s.latency.reset()
 		s.micros.Store(0)
 		s.rejected.Store(0)
 		s.failed.Store(0)

@@ -27,6 +27,7 @@ type Call struct {
 	Duration   time.Duration
 	Client     net.Addr
 	ClientName string
+	User       string
 }
 
 // Entry is a logged command.
@@ -40,10 +41,11 @@ type Entry struct {
 type Log struct {
 	threshold atomic.Int64
 
-	mu     sync.Mutex
-	ring   []Entry // indexed by ID modulo its length
-	length int
-	nextID int64
+	mu      sync.Mutex
+	ring    []Entry // indexed by ID modulo its length
+	length  int
+	nextID  int64
+	slowest slowest
 }
 
 // New returns an empty log with the default settings.
@@ -76,8 +78,17 @@ func (l *Log) Add(call Call, name string, args [][]byte) {
 	e := &l.ring[l.nextID%int64(len(l.ring))]
 	e.Call, e.ID = call, l.nextID
 	e.setWords(name, args)
+	l.slowest.add(e)
 	l.nextID++
 	l.length = min(l.length+1, len(l.ring))
+}
+
+func (e *Entry) clone() Entry {
+	c := Entry{e.Call, e.ID, make([][]byte, len(e.Words), maxWords)}
+	for i, word := range e.Words {
+		c.Words[i] = bytes.Clone(word)
+	}
+	return c
 }
 
 func (e *Entry) setWords(name string, args [][]byte) {
@@ -112,11 +123,7 @@ func (l *Log) Newest(n int) []Entry {
 func (l *Log) newest(n int) []Entry {
 	entries := make([]Entry, min(n, l.length))
 	for i := range entries {
-		e := l.ring[(l.nextID-1-int64(i))%int64(len(l.ring))]
-		entries[i] = Entry{e.Call, e.ID, make([][]byte, len(e.Words), maxWords)}
-		for j, word := range e.Words {
-			entries[i].Words[j] = bytes.Clone(word)
-		}
+		entries[i] = l.ring[(l.nextID-1-int64(i))%int64(len(l.ring))].clone()
 	}
 	return entries
 }
@@ -144,5 +151,6 @@ func (l *Log) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.ring)
+	l.slowest = slowest{}
 	l.length = 0
 }

@@ -1,6 +1,8 @@
 // Requests to the page's own node. Credentials last as long as the browser tab.
 
 const TIMEOUT_MS = 5000;
+/** A little more than the node allows itself to sample or to search. */
+export const SLOW_TIMEOUT_MS = 35_000;
 const STORAGE_KEY = "authorization";
 
 /** An error that the node answered with. */
@@ -22,13 +24,22 @@ export function setCredentials(user, password) {
 }
 
 /** @param {string} path relative, so that a proxy may add a prefix */
-export async function get(path) {
+export async function get(path, timeout = TIMEOUT_MS) {
   const authorization = sessionStorage.getItem(STORAGE_KEY);
   const response = await fetch(path, {
     headers: authorization ? { authorization } : {},
-    signal: AbortSignal.timeout(TIMEOUT_MS),
+    signal: AbortSignal.timeout(timeout),
   });
   if (response.ok) return response.json();
   const body = await response.json().catch(() => ({}));
   throw new Refusal(response.status, body.error ?? `HTTP status ${response.status}`);
+}
+
+/** @param {unknown} cause */
+export const failureText = (cause) => (cause instanceof Refusal ? cause.message : "The node is not answering.");
+
+/** Encodes a text for a query, or the bytes that its base64 stands for. @param {string} text @param {string} [base64] */
+export function queryValue(text, base64) {
+  if (!base64) return encodeURIComponent(text.toWellFormed());
+  return [...atob(base64)].map((byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`).join("");
 }

@@ -1,6 +1,6 @@
 // Numbers and keys as text.
 
-/** @import {HotKey, Rates, Status} from "../types.js" */
+/** @import {KeyName, Rates, Status} from "../types.js" */
 
 const MAX_KEY_LENGTH = 300;
 
@@ -23,6 +23,7 @@ export function size(bytes) {
 /** @param {number} seconds */
 export function duration(seconds) {
   if (seconds < 1) return `${twoDigits(seconds * 1000)} ms`;
+  if (seconds >= 2 * 86400) return `${twoDigits(seconds / 86400)} days`;
   if (seconds >= 3600) return `${twoDigits(seconds / 3600)} h`;
   return seconds < 60 ? `${twoDigits(seconds)} s` : `${twoDigits(seconds / 60)} min`;
 }
@@ -33,14 +34,27 @@ export function workLeft({ plan_bytes_left: bytes, plan_seconds_left: seconds })
   return `${size(bytes)} left to copy${seconds ? `, about ${duration(seconds)}` : ""}`;
 }
 
-/** Escapes what is invisible, reorders text, or is not UTF-8. @param {HotKey} hot */
-export function keyText(hot) {
-  const name = hot.key_base64 ? atob(hot.key_base64) : hot.key;
-  const unprintable = hot.key_base64 ? /[^ -~]/g : /[\p{C}\p{Zl}\p{Zp}]/gu;
-  const text = name.slice(0, MAX_KEY_LENGTH).replace(unprintable, (char) => {
+/**
+ * Escapes what is invisible, reorders text, or is not UTF-8.
+ * @param {string} text @param {string} [base64] the bytes, if they are not UTF-8
+ */
+export function escaped(text, base64) {
+  const unprintable = base64 ? /[^ -~]/g : /[\p{C}\p{Zl}\p{Zp}]/gu;
+  return (base64 ? atob(base64) : text).replace(unprintable, (char) => {
     const hex = Number(char.codePointAt(0)).toString(16);
     return hex.length > 2 ? `\\u{${hex}}` : `\\x${hex.padStart(2, "0")}`;
   });
-  if (name.length > MAX_KEY_LENGTH) return `${text}…`;
+}
+
+/** @param {KeyName} name */
+export function keyText({ key, key_base64 }) {
+  const text = escaped(key, key_base64);
+  if (text.length > MAX_KEY_LENGTH) return `${text.slice(0, MAX_KEY_LENGTH)}…`;
   return text === "" || text !== text.trim() ? `"${text}"` : text;
+}
+
+/** Leaves out the date of a time today. @param {string} time */
+export function timeText(time) {
+  const date = new Date(time);
+  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
 }

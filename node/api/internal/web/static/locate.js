@@ -1,7 +1,7 @@
 // The box that locates a key. The node names its shard once, and the rest follows the cluster.
 
 /** @import {KeyLocation, Overview} from "../types.js" */
-import { Refusal, get } from "./api.js";
+import { failureText, get } from "./api.js";
 import { byId, definitions, el, error, fill, input, span, swatch } from "./dom.js";
 import { selectShard } from "./map.js";
 import { groupColour } from "./theme.js";
@@ -36,7 +36,7 @@ async function locate(key) {
     selectShard(at.shard);
   } catch (cause) {
     clear();
-    fill("location", error(cause instanceof Refusal ? cause.message : "The node is not answering."));
+    fill("location", error(failureText(cause)));
   }
 }
 

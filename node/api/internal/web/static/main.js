@@ -1,8 +1,9 @@
 // Polls the node, and shows the cluster, the sign-in form, or that the node is gone.
 
 /** @import {Overview} from "../types.js" */
+import { initActivity, showClients, showEvents, showSlowlog } from "./activity.js";
 import { Refusal, forgetCredentials, get, hasCredentials, setCredentials } from "./api.js";
-import { showCharts } from "./charts.js";
+import { initCharts, showCharts } from "./charts.js";
 import { byId, el, fill, input } from "./dom.js";
 import { showGroups, showHosts } from "./hosts.js";
 import { initKeys, showHotKeys } from "./keys.js";
@@ -10,8 +11,12 @@ import { initLocate, showLocation } from "./locate.js";
 import { drawMap, initMap, showMap } from "./map.js";
 import { showMoves } from "./moves.js";
 import { showPlan } from "./plan.js";
+import { initSearch } from "./search.js";
+import { initSpace, showSpace } from "./space.js";
 import { setHealth, showSummary } from "./summary.js";
+import { initTabs, openTab } from "./tabs.js";
 import { initTheme } from "./theme.js";
+import { initValue } from "./value.js";
 
 /** @type {{overview: Overview, at: Date} | undefined} */
 let last;
@@ -25,7 +30,10 @@ function show(overview) {
   last = { overview, at: new Date() };
   byId("offline").hidden = byId("sign-in").hidden = true;
   byId("sign-out").hidden = !hasCredentials();
-  byId("main").hidden = false;
+  if (byId("main").hidden) {
+    byId("main").hidden = false;
+    openTab();
+  }
   byId("main").classList.remove("stale");
   for (const section of [showSummary, showPlan, showMap, showMoves, showCharts, showHotKeys, showLocation, showGroups, showHosts]) {
     section(overview);
@@ -50,6 +58,11 @@ function showOffline(cause) {
 }
 
 async function signIn() {
+  if (last) {
+    // The tabs hold what the last user could read.
+    forgetCredentials();
+    location.reload();
+  }
   fill("sign-in-error", hasCredentials() && "Wrong user or password.");
   forgetCredentials();
   byId("main").hidden = byId("offline").hidden = byId("sign-out").hidden = true;
@@ -90,4 +103,10 @@ initTheme(drawMap);
 initMap();
 initKeys();
 initLocate();
+initCharts();
+initActivity();
+initSpace();
+initSearch();
+initValue();
+initTabs({ cluster: drawMap, events: showEvents, space: showSpace, keys: undefined, slowlog: showSlowlog, clients: showClients });
 poll();

@@ -45,7 +45,7 @@ export function showMap(overview) {
 }
 
 export function drawMap() {
-  if (!shown) return;
+  if (!shown || byId("cluster-tab").hidden) return;
   const { shards, status } = shown;
   const { colours, legend } = view.mode === "group" ? byGroup(shards) : byValue(shards);
   for (const shard of shards.unserved) colours[shard] = UNSERVED;

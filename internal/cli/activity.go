@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"cmp"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"shardkv/internal/base/timespan"
+	"shardkv/internal/diag"
+	"shardkv/internal/kv"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+// localTime is a form that `backup restore --at` takes too.
+const localTime = time.DateTime
+
+func countFlag(count int, what string) ucli.Flag {
+	return &ucli.IntFlag{Name: "count", Usage: "list up to `N` " + what, Value: count}
+}
+
+// diagnose fetches an answer of package diag. It adds --count and --db, if the command has them.
+func diagnose[T any](ctx *ucli.Context, path string, query url.Values) (answer T, raw bool, err error) {
+	if count := ctx.Int("count"); count != 0 || ctx.IsSet("count") {
+		if count < 1 || count > diag.MaxCount {
+			return answer, false, usagef("--count %d: want 1 to %d", count, diag.MaxCount)
+		}
+		query.Set("count", strconv.Itoa(count))
+	}
+	if db := ctx.Int("db"); ctx.IsSet("db") {
+		if db < 0 || db >= kv.Databases {
+			return answer, false, usagef("--db %d: want 0 to %d", db, kv.Databases-1)
+		}
+		query.Set("db", strconv.Itoa(db))
+	}
+	cl, raw, err := globalFlags(ctx)
+	if err == nil {
+		_, err = cl.get(ctx.Context, path, query, diag.Budget+answerTimeout, &answer)
+	}
+	return answer, raw, err
+}
+
+// showList prints a list that all nodes have added to, and warns of what it lacks.
+func showList[T any](c *command, ctx *ucli.Context, path string, query url.Values, empty string, text func([]T) string) error {
+	list, raw, err := diagnose[diag.List[T]](ctx, path, query)
+	if err != nil {
+		return err
+	}
+	if len(list.Unanswered) > 0 {
+		c.warn([]string{"nothing is listed of " + readable(strings.Join(list.Unanswered, ", ")) + ": no answer, or an older release"})
+	}
+	if list.OwnOnly {
+		c.warn([]string{"what other users did is left out: that takes an admin"})
+	}
+	switch {
+	case raw:
+		return c.printJSON(list.Items)
+	case len(list.Items) == 0:
+		return c.print(empty + "\n")
+	}
+	return c.print(text(list.Items))
+}
+
+func (c *command) slowlog() *ucli.Command {
+	return &ucli.Command{
+		Name:   "slowlog",
+		Usage:  "the slowest of the commands in the slow logs of all nodes, and who sent them",
+		Flags:  []ucli.Flag{countFlag(diag.DefaultCount, "commands")},
+		Before: arity(0, 0),
+		Action: func(ctx *ucli.Context) error {
+			return showList(c, ctx, "/v1/slowlog", url.Values{}, "no slow commands", slowlogText)
+		},
+	}
+}
+
+func slowlogText(commands []diag.SlowCommand) string {
+	t := newTable(">MS", "TIME", "NODE", "CLIENT", "NAME", "USER", "COMMAND")
+	for _, c := range commands {
+		took := strconv.FormatFloat(float64(c.Duration)/1000, 'f', 1, 64)
+		text := diag.Cut(c.Command, maxShownKey)
+		if text != c.Command {
+			text += "…"
+		}
+		t.row(took, c.Time.Local().Format(localTime), readable(c.Node), c.Client, readable(cmp.Or(c.Name, "-")), readable(c.User), readable(text))
+	}
+	return t.String()
+}
+
+func (c *command) clients() *ucli.Command {
+	return &ucli.Command{
+		Name:   "clients",
+		Usage:  "the busiest connections of all nodes, measured for a second",
+		Flags:  []ucli.Flag{countFlag(diag.DefaultCount, "connections")},
+		Before: arity(0, 0),
+		Action: func(ctx *ucli.Context) error {
+			return showList(c, ctx, "/v1/clients", url.Values{}, "no clients", clientsText)
+		},
+	}
+}
+
+func clientsText(clients []diag.Client) string {
+	t := newTable(">COMMANDS/S", ">BYTES/S", ">COMMANDS", ">MEMORY", "NODE", "ADDR", "NAME", "USER", "LAST")
+	for _, c := range clients {
+		t.row(number(c.CommandRate), size(c.ByteRate), number(c.Commands), size(c.Memory),
+			readable(c.Node), c.Addr, readable(cmp.Or(c.Name, "-")), readable(c.User), c.LastCommand)
+	}
+	return t.String()
+}
+
+func (c *command) events() *ucli.Command {
+	return &ucli.Command{
+		Name:   "events",
+		Usage:  "what has happened: elections, hosts, rebuilds, moves, disks, upgrades, admin actions and flushes",
+		Flags:  []ucli.Flag{&ucli.StringFlag{Name: "since", Usage: "go back by `DURATION`, such as 90m or 7d", Value: "24h"}},
+		Before: arity(0, 0),
+		Action: func(ctx *ucli.Context) error {
+			since := ctx.String("since")
+			if age, err := timespan.Parse(since); err != nil || age <= 0 {
+				return usagef("--since %s: want a duration, such as 90m or 7d", clip(since))
+			}
+			return showList(c, ctx, "/v1/events", url.Values{"since": {since}}, "no events in the last "+since, eventsText)
+		},
+	}
+}
+
+func eventsText(events []diag.Event) string {
+	t := newTable("TIME", "KIND", "NODE", "EVENT")
+	for _, e := range events {
+		t.row(e.Time.Local().Format(localTime), readable(string(e.Kind)), readable(e.Node), readable(e.Text))
+	}
+	return t.String()
+}

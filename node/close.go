@@ -1,0 +1,66 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+
+	"shardkv/internal/diag"
+)
+
+// fail ends the node; only the first reason is kept.
+func (n *Node) fail(err error) {
+	select {
+	case n.failed <- err:
+	default:
+	}
+}
+
+// Failed yields the reason why the node cannot go on.
+func (n *Node) Failed() <-chan error { return n.failed }
+
+// Close ends the node: clients first, then leaderships are handed over, then each
+// part closes before what it calls. (The transport closes before the peers, who
+// answer its calls.)
+func (n *Node) Close() error {
+	n.closed.Do(func() { n.err = n.close() })
+	return n.err
+}
+
+func (n *Node) close() error {
+	n.closing.Store(true) // balancers look elsewhere while the rest goes on
+	diag.Record(n.log, diag.Host, "%s is stopping", n.cfg.Name)
+	var errs []error
+	if n.redis != nil {
+		errs = append(errs, n.redis.Close())
+	}
+	if n.replicas != nil && !n.allEnd.Load() {
+		n.replicas.StepDown()
+	}
+	n.cancel()
+	if n.http != nil {
+		errs = append(errs, n.http.Close())
+	}
+	if n.broker != nil {
+		n.broker.Close()
+	}
+	if n.router != nil {
+		errs = append(errs, n.router.Close())
+	}
+	n.wg.Wait() // closes the replicas
+	if n.list != nil {
+		errs = append(errs, n.list.Close())
+	}
+	if n.trans != nil {
+		errs = append(errs, n.trans.Close())
+	}
+	if n.peers != nil {
+		errs = append(errs, n.peers.Close())
+	}
+	if n.dir != nil {
+		errs = append(errs, n.dir.Close())
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("close: %w", err)
+	}
+	return nil
+}
