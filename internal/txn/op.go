@@ -3,7 +3,6 @@ package txn
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"math"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -111,7 +110,7 @@ func readOps(r *wire.Reader) []Op {
 			o.Write = new(kv.ReadWrite(r))
 			o.Key = kv.Key{DB: o.Write.DB, Name: string(o.Write.Key)}
 		} else {
-			o.Key = kv.Key{DB: uint8(r.Int(math.MaxUint8)), Name: r.String()}
+			o.Key = kv.Key{DB: r.Byte(), Name: r.String()}
 		}
 		if len(o.Key.Name) > kv.MaxKey {
 			r.Fail("key of %d bytes", len(o.Key.Name))

@@ -141,7 +141,7 @@ func (w *world) changeEveryType(ctx context.Context, seed uint64) {
 			commands = append(commands, []string{"FUNCTION", "DELETE", "points"})
 		}
 		client := &harness.Client{Addr: w.anyNode().Client}
-		if _, _, err := client.Do("SELECT", fmt.Sprint(11+100*r.IntN(2))); err == nil {
+		if _, _, err := client.Do("SELECT", fmt.Sprint(11+200*r.IntN(2))); err == nil {
 			client.Pipeline(commands...)
 		}
 		client.Close()

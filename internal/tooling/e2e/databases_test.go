@@ -97,3 +97,19 @@ func TestHighDatabasesNotify(t *testing.T) {
 		}
 	}
 }
+
+// TestHighDatabasesCrossTheWire has numbers on both sides of the largest varint of one byte.
+func TestHighDatabasesCrossTheWire(t *testing.T) {
+	t.Parallel()
+	gateway, _, _ := ctrlerApart(t)
+	for _, db := range []string{"16", "126", "127", "128", "254"} {
+		dir := t.TempDir()
+		wantPrinted(t, gateway, "[OK OK OK OK QUEUED QUEUED [[1 2 3] OK] 6 OK 1 [q x] 1]", "SELECT "+db, "MSET a 1 b 2 c 3",
+			"WATCH a b c", "MULTI", "MGET a b c", "SET d 4", "EXEC",
+			"EVAL return(redis.call('GET','a')+redis.call('GET','b')+redis.call('GET','c')) 0", "RENAME a e", "RPUSH q x", "BLPOP p q 1", "COPY b b DB 0 REPLACE")
+		wantBackup(t, gateway, 0, "", "create", dir)
+		repliesTo(t, gateway, "SELECT "+db, "FLUSHDB", "SET b other")
+		wantBackup(t, gateway, 0, "restored: 3 ", "restore", dir, "--match", "*", "--db", db)
+		wantPrinted(t, gateway, "[OK [other 3 4 1]]", "SELECT "+db, "MGET b c d e")
+	}
+}
