@@ -160,7 +160,7 @@ func (c *command) keyHistory(ctx *ucli.Context) error {
 	case raw:
 		return c.printJSON(changes)
 	case len(changes) == 0:
-		return c.print(fmt.Sprintf("no restore point has the key %s\n", key.Quoted()))
+		return c.print(fmt.Sprintf("no restore point has the key %q in database %d; --db chooses another\n", key.Name, kv.DBNumber(key.DB)))
 	}
 	t := newTable("TIME", "CHANGE", "TYPE", ">ITEMS", ">SIZE")
 	for _, change := range changes {

@@ -84,12 +84,15 @@ func (a At) warning(chosen Point, points []Point) string {
 
 // usualInterval returns the median time between points, or 0 for a single one.
 func usualInterval(points []Point) time.Duration {
-	intervals := []time.Duration{0}
+	if len(points) < 2 {
+		return 0
+	}
+	var intervals []time.Duration
 	for i := 1; i < len(points); i++ {
 		intervals = append(intervals, points[i].Time.Sub(points[i-1].Time))
 	}
 	slices.Sort(intervals)
-	return intervals[len(intervals)/2]
+	return intervals[(len(intervals)-1)/2]
 }
 
 // choose returns the newest of some points, oldest first, that is not after the time.

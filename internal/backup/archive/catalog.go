@@ -24,25 +24,25 @@ type catalog struct {
 	Oldest   int64  `json:"oldest"`   // points with lower numbers are pruned
 	Newest   string `json:"newest"`   // the name of a manifest, so that its loss is noticed
 
-	InSeries bool   `json:"in_series,omitempty"`
-	Replaces string `json:"replaces,omitempty"` // the checksum of a manifest.json that is older than the series
+	InSeries bool   `json:"in_series,omitempty"` // the newest catalog is in catalogsDir, and manifest.json only a copy
+	Replaces string `json:"replaces,omitempty"`  // the checksum of a manifest.json that is older than the series
 }
 
 func readCatalog(ctx context.Context, s Storage) (catalog, error) {
-	var plain catalog
-	if err := readSealed(ctx, s, manifestName, &plain); err != nil {
+	var root catalog
+	if err := readSealed(ctx, s, manifestName, &root); err != nil {
 		return catalog{}, err
 	}
-	if plain.Follower == "" {
-		return plain, nil
+	if root.Follower == "" {
+		return root, nil
 	}
 	for gone := ""; ; {
 		name, err := series{s, catalogsDir}.newest(ctx)
 		switch {
 		case err != nil:
 			return catalog{}, err
-		case name == "" && !plain.InSeries:
-			return plain, nil
+		case name == "" && !root.InSeries:
+			return root, nil
 		case name == "" || name == gone:
 			return catalog{}, damageError{s.path(catalogsDir + name), "is missing"}
 		}
@@ -52,8 +52,8 @@ func readCatalog(ctx context.Context, s Storage) (catalog, error) {
 			gone = name
 			continue
 		}
-		if err == nil && !plain.InSeries && plain.Checksum != newest.Replaces { // a follower without series came later
-			return plain, nil
+		if err == nil && !root.InSeries && root.Checksum != newest.Replaces { // a follower without series came later
+			return root, nil
 		}
 		return newest, err
 	}
@@ -72,14 +72,14 @@ func (w *catalogWriter) write(ctx context.Context, c catalog) error {
 	if !c.InSeries {
 		return w.writeCopy(ctx, c)
 	}
-	var plain catalog
-	unread := readSealed(ctx, w.storage, manifestName, &plain)
+	var root catalog
+	unread := readSealed(ctx, w.storage, manifestName, &root)
 	missing := errors.Is(unread, fs.ErrNotExist)
 	if unread != nil && !missing && !isDamage(unread) {
 		return unread
 	}
-	if !plain.InSeries {
-		c.Replaces = plain.Checksum
+	if !root.InSeries {
+		c.Replaces = root.Checksum
 	}
 	if err := w.addToSeries(ctx, c); err != nil {
 		return err
@@ -87,7 +87,7 @@ func (w *catalogWriter) write(ctx context.Context, c catalog) error {
 	if missing {
 		return w.writeCopy(ctx, c)
 	}
-	if time.Now().After(w.retryCopy) && (plain.Follower != c.Follower || plain.Oldest != c.Oldest) {
+	if time.Now().After(w.retryCopy) && (root.Follower != c.Follower || root.Oldest != c.Oldest) {
 		tidying, cancel := context.WithTimeout(ctx, tidyTimeout)
 		defer cancel()
 		if w.writeCopy(tidying, c) != nil {

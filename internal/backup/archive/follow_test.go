@@ -125,6 +125,21 @@ func TestWrongClockPrunesNothing(t *testing.T) {
 	}
 }
 
+func TestPointInTheFutureSpoilsNoLaterOne(t *testing.T) {
+	simulate(t, nil, func(r *rig) {
+		for _, skew := range []time.Duration{0, 24 * time.Hour, 0} {
+			r.cluster.skew = skew
+			_, err := r.follow(Schedule{time.Second, time.Hour}, 2)
+			must(r.t, err)
+		}
+		points, _ := r.wantRestorable()
+		chosen, err := At{given: true, time: time.Now()}.choose(points)
+		if err != nil || chosen.number != 6 {
+			r.t.Fatalf("the present selects point %d of %v (%v)", chosen.number, points, err)
+		}
+	})
+}
+
 func TestNewestGoodPointIsKept(t *testing.T) {
 	simulate(t, nil, func(r *rig) {
 		good, err := r.follow(shortKeep, 2)

@@ -21,7 +21,7 @@ type Change struct {
 }
 
 // History reads all points, and returns those at which a key differs from the point before.
-// It warns of a point that cannot be read, and leaves that out.
+// It warns of a point that cannot be read, and leaves out the rest of its chain.
 func History(ctx context.Context, o Options, key kv.Key) ([]Change, error) {
 	points, err := List(ctx, o)
 	if err != nil {
@@ -29,15 +29,21 @@ func History(ctx context.Context, o Options, key kv.Key) ([]Change, error) {
 	}
 	changes := []Change{}
 	var before backup.Digest // the zero value stands for no key
+	broken := false          // an earlier point of the chain is damaged
 	report := o.Progress
 	at := Progress{Phase: "reading", Total: int64(len(points))}
 	o.Progress = func(Progress) { report(at) }
 	for _, p := range points {
-		now, err := digestAt(ctx, o, p, key, before)
 		at.Done++
 		at.Bytes += p.StoredBytes
+		if broken && !p.Full {
+			continue
+		}
+		broken = false
+		now, err := digestAt(ctx, o, p, key, before)
 		if isDamage(err) {
-			o.Warn(fmt.Sprintf("the point of %s is left out: %v", exactTime(p.Time), err))
+			o.Warn(fmt.Sprintf("the points from %s to the next full one are left out, so a change among them shows later: %v", exactTime(p.Time), err))
+			broken = true
 			continue
 		} else if err != nil {
 			return nil, err

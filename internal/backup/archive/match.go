@@ -24,8 +24,11 @@ const (
 	batchItems = 3000
 	batchBytes = 512 << 10
 
+	// After maxFailures batches in a row have failed, the cluster counts as down. Splitting a
+	// full batch down to its one bad key can fail 11 times in a row.
+	maxFailures = 16
+
 	transactions = 4                // at once
-	maxFailures  = 16               // of batches in a row, after which the cluster counts as down; halving one takes up to 11
 	largeTimeout = 90 * time.Second // for which a large key is sent again, since a try may be long
 )
 

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +17,13 @@ import (
 // values that it replaces. After another failure each half is tried too, since one key may be the cause.
 func (r *keyRestore) send(ctx context.Context, keys []savedKey, patience time.Duration) error {
 	answer, err := r.transact(ctx, patience, keysRequest(r.match.KeysMode, keys...))
-	if stop := r.noteBatch(err); stop != nil {
-		return stop
-	}
+	stop := r.noteBatch(err)
 	switch {
-	case err != nil && (len(keys) == 1 || isInDoubt(err)):
+	case isInDoubt(err): // its keys must be named, even if the restore ends
+		return cmp.Or(r.fail(err, keys...), stop)
+	case stop != nil:
+		return stop
+	case err != nil && len(keys) == 1:
 		return r.fail(err, keys...)
 	case err == nil && (len(keys) == 1 || answer.TooLarge == ""):
 		return r.count(answer, keys...)
@@ -41,8 +44,7 @@ func (r *keyRestore) noteBatch(err error) error {
 	switch {
 	case err == nil:
 		r.failures = 0
-	case isInDoubt(err): // its keys must be named
-	case !isTransient(err) || r.failures == maxFailures:
+	case r.failures >= maxFailures, !isTransient(err) && !isInDoubt(err):
 		return err
 	default:
 		r.failures++

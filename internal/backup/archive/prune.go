@@ -19,8 +19,11 @@ func (d *destination) prune(ctx context.Context, cutoff time.Time) (deleted []Po
 	bases := d.bases
 	oldest := d.catalog.Oldest
 	d.mu.Unlock()
-	for len(bases) > 1 && !bases[1].Time.After(cutoff) {
-		bases = bases[1:]
+	for i, base := range slices.Backward(bases) { // from the end, since a wrong clock may have dated one ahead
+		if !base.Time.After(cutoff) {
+			bases = bases[i:]
+			break
+		}
 	}
 	if len(bases) > 0 && bases[0].number > oldest && !bases[0].Time.After(cutoff) {
 		if err := d.readBack(ctx, bases[len(bases)-1]); err != nil {

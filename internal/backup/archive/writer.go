@@ -186,7 +186,11 @@ func (w *Writer) nextManifest(cut backup.Cut) manifest {
 	if m.Number > 1 {
 		m.Previous = w.newest.name()
 	}
-	if !m.Time.After(w.newest.Time) { // a time must select one point
+	// Times rise, so that a time selects one point. But a point that a wrong clock has put into
+	// the future must not drag all later ones along. No time selects it until then.
+	now := time.UnixMilli(max(cut.Time+cut.ClockStep, time.Now().UnixMilli()))
+	inFuture := w.newest.Time.Sub(now) > maxClockSkew
+	if !m.Time.After(w.newest.Time) && !inFuture {
 		m.Time = w.newest.Time.Add(time.Millisecond)
 	}
 	return m

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"time"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
@@ -17,6 +18,11 @@ type inspector interface {
 // in a transaction of its own, so that busy keys do not make the restore of others conflict.
 // If that fails, the rest of the keys is in neither list.
 func (t *keysTxn) compare(ctx context.Context, session coordinator.Session, now int64, answer *backup.KeysAnswer) {
+	if deadline, ok := ctx.Deadline(); ok { // The client must still learn what was restored.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
 	var pending []int
 	req := coordinator.Request{ReadOnly: true, Bytes: t.bytes, Timeout: t.timeout()}
 	for i, outcome := range t.outcomes {
