@@ -40,7 +40,7 @@ func (g *Group) Count(s shard.ID) Count { return Count(g.counts.Of(s)) }
 func (g *Group) Recount(ctx context.Context) { g.counts.Recount(ctx) }
 
 // Space says which of the visible keys take the most bytes in this replica, and how many shards it
-// serves. It reads samples, so its time does not grow with the number of keys.
+// serves. It reads the store's index and a bounded sample of the keys.
 func (g *Group) Space(ctx context.Context, q diag.SpaceQuery, visible func(key []byte) bool) (_ diag.Space, shards int, err error) {
 	rows, p, err := g.view()
 	if err != nil {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
@@ -42,17 +43,13 @@ func diagnose[T any](ctx *ucli.Context, path string, query url.Values) (answer T
 	return answer, raw, err
 }
 
-// showList prints a list that all nodes have added to, and warns of what it lacks.
-func showList[T any](c *command, ctx *ucli.Context, path string, query url.Values, empty string, text func([]T) string) error {
-	list, raw, err := diagnose[diag.List[T]](ctx, path, query)
-	if err != nil {
-		return err
-	}
+// printList prints a list that all nodes have added to, and warns of what it lacks.
+func printList[T any](c *command, list diag.List[T], raw bool, empty, text string) error {
 	if len(list.Unanswered) > 0 {
 		c.warn([]string{"nothing is listed of " + readable(strings.Join(list.Unanswered, ", ")) + ": no answer, or an older release"})
 	}
 	if list.OwnOnly {
-		c.warn([]string{"what other users did is left out: that takes an admin"})
+		c.warn([]string{"what other users did is left out: that takes an admin who may read all keys"})
 	}
 	switch {
 	case raw:
@@ -60,7 +57,7 @@ func showList[T any](c *command, ctx *ucli.Context, path string, query url.Value
 	case len(list.Items) == 0:
 		return c.print(empty + "\n")
 	}
-	return c.print(text(list.Items))
+	return c.print(text)
 }
 
 func (c *command) slowlog() *ucli.Command {
@@ -70,7 +67,11 @@ func (c *command) slowlog() *ucli.Command {
 		Flags:  []ucli.Flag{countFlag(diag.DefaultCount, "commands")},
 		Before: arity(0, 0),
 		Action: func(ctx *ucli.Context) error {
-			return showList(c, ctx, "/v1/slowlog", url.Values{}, "no slow commands", slowlogText)
+			list, raw, err := diagnose[diag.List[diag.SlowCommand]](ctx, "/v1/slowlog", url.Values{})
+			if err != nil {
+				return err
+			}
+			return printList(c, list, raw, "no slow commands", slowlogText(list.Items))
 		},
 	}
 }
@@ -90,23 +91,42 @@ func slowlogText(commands []diag.SlowCommand) string {
 
 func (c *command) clients() *ucli.Command {
 	return &ucli.Command{
-		Name:   "clients",
-		Usage:  "the busiest connections of all nodes, measured for a second",
-		Flags:  []ucli.Flag{countFlag(diag.DefaultCount, "connections")},
+		Name:  "clients",
+		Usage: "the busiest connections of all nodes, measured for a second",
+		Flags: []ucli.Flag{
+			countFlag(diag.DefaultCount, "connections"),
+			&ucli.StringFlag{Name: "sort", Usage: "order by `RATE`: commands or bytes", Value: "commands"},
+		},
 		Before: arity(0, 0),
 		Action: func(ctx *ucli.Context) error {
-			return showList(c, ctx, "/v1/clients", url.Values{}, "no clients", clientsText)
+			order := ctx.String("sort")
+			if order != "commands" && order != "bytes" {
+				return usagef("--sort %s: want commands or bytes", clip(order))
+			}
+			all, raw, err := diagnose[diag.Clients](ctx, "/v1/clients", url.Values{"sort": {order}})
+			if err != nil {
+				return err
+			}
+			return printList(c, all.List, raw, "no clients", clientsText(all))
 		},
 	}
 }
 
-func clientsText(clients []diag.Client) string {
+func clientsText(all diag.Clients) string {
+	sources := newTable(">COMMANDS/S", ">BYTES/S", ">CONNECTIONS", "HOST", "USER")
+	for _, s := range all.Sources {
+		sources.row(number(s.CommandRate), size(s.ByteRate), number(s.Connections), s.Host, readable(s.User))
+	}
 	t := newTable(">COMMANDS/S", ">BYTES/S", ">COMMANDS", ">MEMORY", "NODE", "ADDR", "NAME", "USER", "LAST")
-	for _, c := range clients {
+	for _, c := range all.Items {
 		t.row(number(c.CommandRate), size(c.ByteRate), number(c.Commands), size(c.Memory),
 			readable(c.Node), c.Addr, readable(cmp.Or(c.Name, "-")), readable(c.User), c.LastCommand)
 	}
-	return t.String()
+	text := sources.String() + "\n" + t.String()
+	if len(all.Items) < all.Connections {
+		text += fmt.Sprintf("\n%s of %s connections; --sort and --count show others\n", number(len(all.Items)), number(all.Connections))
+	}
+	return text
 }
 
 func (c *command) events() *ucli.Command {
@@ -120,7 +140,11 @@ func (c *command) events() *ucli.Command {
 			if age, err := timespan.Parse(since); err != nil || age <= 0 {
 				return usagef("--since %s: want a duration, such as 90m or 7d", clip(since))
 			}
-			return showList(c, ctx, "/v1/events", url.Values{"since": {since}}, "no events in the last "+since, eventsText)
+			list, raw, err := diagnose[diag.List[diag.Event]](ctx, "/v1/events", url.Values{"since": {since}})
+			if err != nil {
+				return err
+			}
+			return printList(c, list, raw, "no events in the last "+since, eventsText(list.Items))
 		},
 	}
 }

@@ -38,12 +38,12 @@ func (c *command) space() *ucli.Command {
 			if raw {
 				return c.printJSON(space)
 			}
-			return c.print(spaceText(space))
+			return c.print(spaceText(space, ctx.Int("count")))
 		},
 	}
 }
 
-func spaceText(s diag.Space) string {
+func spaceText(s diag.Space, count int) string {
 	if s.Keys == 0 && s.Estimated {
 		return "the samples hold no such key\n"
 	}
@@ -55,19 +55,33 @@ func spaceText(s diag.Space) string {
 		about = "~"
 	}
 	prefixes := newTable(">BYTES", ">SHARE", ">KEYS", "PREFIX")
+	other := diag.Prefix{Keys: s.Keys, Bytes: s.Bytes}
 	for _, p := range s.Prefixes {
-		prefixes.row(about+size(p.Bytes), percent(p.Bytes, s.Bytes), about+number(p.Keys), keyCell(p.Prefix, p.PrefixBase64))
+		name := keyCell(p.Prefix, p.PrefixBase64)
+		if p.Prefix == "" {
+			name = "(no prefix)"
+		}
+		prefixes.row(about+size(p.Bytes), share(p.Bytes, s.Bytes), about+number(p.Keys), name)
+		other.Keys -= p.Keys
+		other.Bytes -= p.Bytes
+	}
+	if len(s.Prefixes) == count && other.Keys > 0 && other.Bytes > 0 {
+		prefixes.row(about+size(other.Bytes), share(other.Bytes, s.Bytes), about+number(other.Keys), "(other prefixes)")
 	}
 	prefixes.total(about+size(s.Bytes), "", about+number(s.Keys), "all")
 	largest := newTable(">BYTES", ">SHARE", "TYPE", ">DB", "KEY")
 	for _, k := range s.Largest {
-		largest.row(size(k.Bytes), percent(k.Bytes, s.Bytes), k.Type, strconv.Itoa(k.DB), keyCell(k.Key, k.KeyBase64))
+		largest.row(size(k.Bytes), share(k.Bytes, s.Bytes), k.Type, strconv.Itoa(k.DB), keyCell(k.Key, k.KeyBase64))
 	}
 	text := prefixes.String() + "\n" + largest.String()
 	if s.Estimated {
 		text += "\n~ is estimated from samples. Keys below 16 KiB are listed only if they were sampled.\n"
 	}
 	return text
+}
+
+func share(part, whole int64) string {
+	return fmt.Sprintf("%.1f%%", 100*float64(part)/float64(max(whole, 1)))
 }
 
 func (c *command) inspect() *ucli.Command {
@@ -77,11 +91,18 @@ func (c *command) inspect() *ucli.Command {
 		ArgsUsage: "KEY",
 		Flags: []ucli.Flag{
 			&ucli.IntFlag{Name: "db", Usage: "look in database `N`"},
+			&ucli.BoolFlag{Name: "quoted", Usage: "KEY is in double quotes and has escapes, as other commands print it"},
 			&ucli.StringFlag{Name: "cursor", Usage: "go on at the `CURSOR` that the last page ended with"},
 		},
 		Before: arity(1, 1),
 		Action: func(ctx *ucli.Context) error {
 			name := ctx.Args().First()
+			if ctx.Bool("quoted") {
+				var err error
+				if name, err = strconv.Unquote(name); err != nil {
+					return usagef(`--quoted: want a key such as '"user\xff"'`)
+				}
+			}
 			if len(name) > maxKey {
 				return usagef("the key has %d bytes: want %d or fewer", len(name), maxKey)
 			}

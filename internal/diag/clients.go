@@ -31,15 +31,30 @@ func SlowestFirst(a, b SlowCommand) int {
 	return cmp.Or(cmp.Compare(b.Duration, a.Duration), b.Time.Compare(a.Time))
 }
 
-// Client is a connection. Bytes count both directions.
+// Rates say how busy a client is. Bytes count both directions.
+type Rates struct {
+	CommandRate int64 `json:"commands_per_s"`
+	ByteRate    int64 `json:"bytes_per_s"`
+}
+
+// MostCommandsFirst orders rates.
+func MostCommandsFirst(a, b Rates) int {
+	return cmp.Or(cmp.Compare(b.CommandRate, a.CommandRate), cmp.Compare(b.ByteRate, a.ByteRate))
+}
+
+// MostBytesFirst orders rates.
+func MostBytesFirst(a, b Rates) int {
+	return cmp.Or(cmp.Compare(b.ByteRate, a.ByteRate), cmp.Compare(b.CommandRate, a.CommandRate))
+}
+
+// Client is a connection.
 type Client struct {
-	Node        string `json:"node"`
-	ID          int64  `json:"id"` // for CLIENT KILL ID
-	Addr        string `json:"addr"`
-	Name        string `json:"name"`
-	User        string `json:"user"`
-	CommandRate int64  `json:"commands_per_s"`
-	ByteRate    int64  `json:"bytes_per_s"`
+	Node string `json:"node"`
+	ID   int64  `json:"id"` // for CLIENT KILL ID
+	Addr string `json:"addr"`
+	Name string `json:"name"`
+	User string `json:"user"`
+	Rates
 	Commands    int64  `json:"commands"` // since it connected
 	Bytes       int64  `json:"bytes"`
 	Memory      int64  `json:"memory_bytes"` // that the node holds for it
@@ -47,8 +62,17 @@ type Client struct {
 	LastCommand string `json:"last_command"`
 }
 
-// BusiestFirst orders clients.
-func BusiestFirst(a, b Client) int {
-	return cmp.Or(cmp.Compare(b.CommandRate, a.CommandRate), cmp.Compare(b.ByteRate, a.ByteRate),
-		cmp.Compare(b.Commands, a.Commands), cmp.Compare(a.ID, b.ID))
+// Source is all connections of one user from one host.
+type Source struct {
+	Host        string `json:"host"`
+	User        string `json:"user"`
+	Connections int    `json:"connections"`
+	Rates
+}
+
+// Clients are the busiest connections and sources.
+type Clients struct {
+	List[Client]
+	Connections int      `json:"connections"` // listed or not
+	Sources     []Source `json:"sources"`
 }

@@ -54,6 +54,6 @@ func Cut(text string, bytes int) string {
 // List is an answer that was gathered from all nodes.
 type List[T any] struct {
 	Items      []T      `json:"items"`
-	Unanswered []string `json:"unanswered,omitempty"` // live nodes whose part is missing
+	Unanswered []string `json:"unanswered,omitempty"` // nodes whose part is missing
 	OwnOnly    bool     `json:"own_only,omitempty"`   // what other users did is left out
 }

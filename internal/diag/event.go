@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"time"
 )
 
@@ -44,12 +45,19 @@ const (
 
 // Record adds an event to the history of the node that log belongs to.
 func Record(log *slog.Logger, kind Kind, format string, args ...any) {
-	RecordAction(log, kind, "", format, args...)
+	record(log, Event{Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
-// RecordAction is Record for what a user did.
-func RecordAction(log *slog.Logger, kind Kind, user, format string, args ...any) {
-	e := Event{Kind: kind, Text: fmt.Sprintf(format, args...), User: user}
+// RecordAction is Record for what a user has sent from an address. It leaves out the port,
+// so that a repetition on another connection has the same text.
+func RecordAction(log *slog.Logger, kind Kind, user, addr, action string) {
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		addr = host
+	}
+	record(log, Event{Kind: kind, User: user, Text: fmt.Sprintf("user %s at %s sends %s", user, addr, action)})
+}
+
+func record(log *slog.Logger, e Event) {
 	log.LogAttrs(context.Background(), EventLevel, e.Text, slog.Any(eventKey, e))
 }
 

@@ -50,10 +50,11 @@ type LargeKey struct {
 	Bytes     int64  `json:"bytes"`
 }
 
-// PrefixOf returns the start of a key up to the first separator after skip bytes. A part that
-// looks like an id ends at its first digit, or each key would have a prefix of its own.
+// PrefixOf returns the start of a key up to the first separator after skip bytes. It ends
+// before what looks like an id, or each key would have a prefix of its own.
 func PrefixOf(key []byte, skip int) []byte {
 	const separators, digits, idDigits = ":/|", "0123456789", 3
+	const hexDigits, hexIDLength = digits + "abcdefABCDEF-", 8
 	part := key[skip:min(len(key), skip+maxPrefix)]
 	separator := bytes.IndexAny(part, separators)
 	if separator >= 0 {
@@ -64,6 +65,9 @@ func PrefixOf(key []byte, skip int) []byte {
 		if '0' <= b && b <= '9' {
 			found++
 		}
+	}
+	if found > 0 && len(part)-len(bytes.TrimLeft(part, hexDigits)) >= hexIDLength {
+		return key[:skip]
 	}
 	if found >= idDigits || found > 0 && separator < 0 {
 		part = part[:bytes.IndexAny(part, digits)]

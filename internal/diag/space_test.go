@@ -13,6 +13,7 @@ func TestPrefixOf(t *testing.T) {
 		{"user1234:cart", "", "user"},
 		{"user7", "", "user"},
 		{"celery", "", "celery"},
+		{"session:fa3b91c0-77", "session:", "session:"},
 		{"42", "", ""},
 		{"img/logo.png", "", "img/"},
 		{"user:", "user:", "user:"},

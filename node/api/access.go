@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"shardkv/internal/backup"
 	"shardkv/internal/diag"
 	"shardkv/node/internal/acl"
 )
@@ -145,8 +146,8 @@ func authorized(log *slog.Logger, routes *http.ServeMux) http.Handler {
 				action = strings.TrimSpace(action + " " + body)
 			}
 			log.Info("admin action", attrs...)
-			if pattern != "" && !strings.HasPrefix(pattern, "/v1/backup/") { // restore points come every minute
-				diag.RecordAction(log, diag.Admin, u.Name, "user %s at %s sends %s", u.Name, r.RemoteAddr, action)
+			if pattern != backup.PathCut && pattern != backup.PathRelease { // each restore point sends these
+				diag.RecordAction(log, diag.Admin, u.Name, r.RemoteAddr, action)
 			}
 		}
 		routes.ServeHTTP(w, r)

@@ -21,7 +21,7 @@ type diagnostics interface {
 	Inspect(ctx context.Context, u *acl.User, db int, key, cursor string) (diag.Key, error)
 	Search(ctx context.Context, u *acl.User, db int, pattern string, cursor uint64) (diag.Found, error)
 	Slowlog(ctx context.Context, u *acl.User, count int) diag.List[diag.SlowCommand]
-	Clients(ctx context.Context, u *acl.User, count int) diag.List[diag.Client]
+	Clients(ctx context.Context, u *acl.User, count int, byBytes bool) diag.Clients
 }
 
 // eventHistory is package ops/events.
@@ -56,8 +56,8 @@ func handleDiagnostics(mux *http.ServeMux, o Options) {
 	mux.Handle("/v1/space", route{get, []string{"db", "prefix", "count"}, diag.Budget, d.space})
 	mux.Handle("/v1/inspect", route{get, []string{"db", "key", "cursor"}, diag.Budget, d.inspect})
 	mux.Handle("/v1/keys", route{get, []string{"db", "pattern", "cursor"}, diag.Budget, d.search})
-	mux.Handle("/v1/slowlog", route{get, []string{"count"}, diag.Budget, counted(d.Slowlog)})
-	mux.Handle("/v1/clients", route{get, []string{"count"}, diag.Budget, counted(d.Clients)})
+	mux.Handle("/v1/slowlog", route{get, []string{"count"}, diag.Budget, d.slowlog})
+	mux.Handle("/v1/clients", route{get, []string{"count", "sort"}, diag.Budget, d.clients})
 	mux.Handle("/v1/events", route{get, []string{"since"}, ReadBudget, d.events})
 	mux.Handle("/v1/timeline", route{get, nil, ReadBudget, d.timeline})
 }
@@ -82,14 +82,24 @@ func countParam(q url.Values) (int, error) {
 	return intParam(q, "count", diag.DefaultCount, 1, diag.MaxCount)
 }
 
-func counted[T any](list func(context.Context, *acl.User, int) T) func(*http.Request, url.Values) (any, error) {
-	return func(r *http.Request, q url.Values) (any, error) {
-		count, err := countParam(q)
-		if err != nil {
-			return nil, err
-		}
-		return list(r.Context(), userOf(r.Context()), count), nil
+func (d diagnosticRoutes) slowlog(r *http.Request, q url.Values) (any, error) {
+	count, err := countParam(q)
+	if err != nil {
+		return nil, err
 	}
+	return d.Slowlog(r.Context(), userOf(r.Context()), count), nil
+}
+
+func (d diagnosticRoutes) clients(r *http.Request, q url.Values) (any, error) {
+	count, err := countParam(q)
+	if err != nil {
+		return nil, err
+	}
+	order := q.Get("sort")
+	if q.Has("sort") && order != "commands" && order != "bytes" {
+		return nil, Invalid("%.40q is not an order: want sort=commands or sort=bytes", order)
+	}
+	return d.Clients(r.Context(), userOf(r.Context()), count, order == "bytes"), nil
 }
 
 func (d diagnosticRoutes) space(r *http.Request, q url.Values) (any, error) {

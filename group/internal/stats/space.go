@@ -28,7 +28,7 @@ const (
 	// reportedBytes bounds the names in each list of a report, which must fit one message.
 	reportedBytes = 2 << 20
 
-	positions = 1 << 48
+	positions = 1 << 48 // of a walk; see machine.ScanPosition
 )
 
 // amount is a number of keys and their bytes. Those of a sample are not whole numbers.

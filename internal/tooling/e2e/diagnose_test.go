@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,19 @@ func TestSpace(t *testing.T) {
 	}
 }
 
+func TestSpaceLeavesAFrozenLeader(t *testing.T) {
+	t.Parallel()
+	c := three(t, 1)
+	do(t, c.Nodes[0], "SET", "k", "v")
+	leader := cliJSON[diag.Key](t, c.Nodes[0], "inspect", "k").Leader
+	i := slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.Name == leader })
+	must(t, c.Nodes[i].Pause())
+	defer c.Nodes[i].Resume()
+	if s := cliJSON[diag.Space](t, c.Nodes[(i+1)%3], "space"); s.MissingShards > 0 {
+		t.Errorf("%+v", s)
+	}
+}
+
 func TestInspectPagesThroughEachType(t *testing.T) {
 	t.Parallel()
 	n := emptyNode(t, 8, 1)
@@ -107,7 +121,7 @@ func TestInspectPagesThroughEachType(t *testing.T) {
 	if first.Elements[0].Value+second.Elements[0].Value != text || second.Next != "" || first.TTL < 900_000 {
 		t.Errorf("a string in two pages: %.200v", fmt.Sprint(second))
 	}
-	wantPlainText(t, cli(t, n, 0, "inspect", rawKey, "--db", "20"))
+	wantPlainText(t, cli(t, n, 0, "inspect", strconv.Quote(rawKey), "--quoted", "--db", "20"))
 	cli(t, n, 1, "inspect", "text")
 
 	fillByScript(t, n, 2000, "'RPUSH', 'uneven', i")
@@ -225,6 +239,9 @@ func TestEventsSurviveRestartsAndTheLossOfAHost(t *testing.T) {
 	must(t, lost.Kill())
 	history = append(history, "host c is down")
 	awaitEvents(t, first, history...)
+	if _, warnings, _ := first.CLI(time.Minute, "slowlog"); !strings.Contains(warnings, "nothing is listed of c") {
+		t.Errorf("slowlog does not say that it lacks a node: %s", warnings)
+	}
 
 	_, err := first.Stop()
 	must(t, err)

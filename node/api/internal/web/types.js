@@ -43,6 +43,8 @@
  *   duration_us: number}} SlowCommand
  * @typedef {{node: string, addr: string, name: string, user: string, commands_per_s: number, bytes_per_s: number,
  *   commands: number, memory_bytes: number, last_command: string}} Client
+ * @typedef {{host: string, user: string, connections: number, commands_per_s: number, bytes_per_s: number}} Source
+ * @typedef {List<Client> & {connections: number, sources: Source[]}} Clients
  */
 
 /**

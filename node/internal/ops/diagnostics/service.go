@@ -6,8 +6,10 @@
 package diagnostics
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -25,8 +27,13 @@ import (
 	"shardkv/node/router"
 )
 
-// gatherTimeout is how long a node may take to list its clients or slow commands.
-const gatherTimeout = 3 * time.Second
+const (
+	// gatherTimeout is how long a node may take to list its clients or slow commands.
+	gatherTimeout = 3 * time.Second
+	// clientsPerNode of the busiest connections fit one message.
+	clientsPerNode = 10_000
+	maxSources     = 10
+)
 
 // Package introspect answers these calls.
 var (
@@ -59,19 +66,55 @@ func New(cfg Config) *Service {
 // Slowlog returns the slowest commands in the slow logs of all nodes.
 func (s *Service) Slowlog(ctx context.Context, u *acl.User, count int) diag.List[diag.SlowCommand] {
 	q := diag.ClientQuery{OnlyUser: permit(u, "SLOWLOG", "GET") != nil, User: u.Name, Count: count}
-	return gather(ctx, s.cfg, slowlogCall, q, diag.SlowestFirst, func(c *diag.SlowCommand, node string) { c.Node = node })
+	list := gather(ctx, s.cfg, slowlogCall, q, func(c *diag.SlowCommand, node string) { c.Node = node })
+	list.Items = first(list.Items, count, diag.SlowestFirst)
+	return list
 }
 
-// Clients returns the busiest connections of all nodes. It takes a second to measure them.
-func (s *Service) Clients(ctx context.Context, u *acl.User, count int) diag.List[diag.Client] {
-	q := diag.ClientQuery{OnlyUser: permit(u, "CLIENT", "LIST") != nil, User: u.Name, Count: count}
-	return gather(ctx, s.cfg, clientsCall, q, diag.BusiestFirst, func(c *diag.Client, node string) { c.Node = node })
+// Clients returns the busiest connections of all nodes, and the sums of all by their source. It
+// takes a second to measure them.
+func (s *Service) Clients(ctx context.Context, u *acl.User, count int, byBytes bool) diag.Clients {
+	q := diag.ClientQuery{OnlyUser: permit(u, "CLIENT", "LIST") != nil, User: u.Name, Count: clientsPerNode}
+	list := gather(ctx, s.cfg, clientsCall, q, func(c *diag.Client, node string) { c.Node = node })
+	order := diag.MostCommandsFirst
+	if byBytes {
+		order = diag.MostBytesFirst
+	}
+	all := diag.Clients{List: list, Connections: len(list.Items)}
+	all.Sources = first(sumBySource(list.Items), maxSources, func(a, b diag.Source) int { return order(a.Rates, b.Rates) })
+	all.Items = first(list.Items, count, func(a, b diag.Client) int {
+		return cmp.Or(order(a.Rates, b.Rates), cmp.Compare(b.Commands, a.Commands))
+	})
+	return all
 }
 
-// gather merges the lists of all live nodes.
-func gather[T any](ctx context.Context, cfg Config, call peercall.Method[diag.ClientQuery, []T], q diag.ClientQuery,
-	order func(a, b T) int, setNode func(*T, string),
-) diag.List[T] {
+// sumBySource shows a program whose load is spread over many connections.
+func sumBySource(clients []diag.Client) []diag.Source {
+	sources := []diag.Source{}
+	index := map[diag.Source]int{}
+	for _, c := range clients {
+		host, _, _ := net.SplitHostPort(c.Addr)
+		source := diag.Source{Host: host, User: c.User}
+		i, known := index[source]
+		if !known {
+			i = len(sources)
+			index[source] = i
+			sources = append(sources, source)
+		}
+		sources[i].Connections++
+		sources[i].CommandRate += c.CommandRate
+		sources[i].ByteRate += c.ByteRate
+	}
+	return sources
+}
+
+func first[T any](list []T, count int, order func(a, b T) int) []T {
+	slices.SortFunc(list, order)
+	return list[:min(len(list), count)]
+}
+
+// gather joins the lists of all nodes.
+func gather[T any](ctx context.Context, cfg Config, call peercall.Method[diag.ClientQuery, []T], q diag.ClientQuery, setNode func(*T, string)) diag.List[T] {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	table := cfg.Table()
@@ -83,19 +126,17 @@ func gather[T any](ctx context.Context, cfg Config, call peercall.Method[diag.Cl
 	}
 	answers := call.AskAll(ctx, cfg.Net, live, q)
 	list := diag.List[T]{Items: []T{}, OwnOnly: q.OnlyUser}
-	for _, id := range live {
+	for id, node := range table.Nodes {
 		items, answered := answers[id]
 		if !answered {
-			list.Unanswered = append(list.Unanswered, table.Nodes[id].Name)
+			list.Unanswered = append(list.Unanswered, node.Name)
 		}
 		for i := range items {
-			setNode(&items[i], table.Nodes[id].Name)
+			setNode(&items[i], node.Name)
 		}
 		list.Items = append(list.Items, items...)
 	}
 	slices.Sort(list.Unanswered)
-	slices.SortFunc(list.Items, order)
-	list.Items = list.Items[:min(len(list.Items), q.Count)]
 	return list
 }
 

@@ -3,8 +3,10 @@ package diagnostics
 import (
 	"context"
 	"errors"
-	"fmt"
+	"sync"
+	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -16,6 +18,8 @@ import (
 
 // maxSampling leaves cores to the clients, however many people ask.
 const maxSampling = 2
+
+const leaderPoll = 200 * time.Millisecond
 
 type spaceRequest struct {
 	GID   shard.GID
@@ -41,18 +45,22 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 		}
 	}
 	table := s.cfg.Table()
-	groups := map[string]shard.GID{}
-	var names []string
+	var mu sync.Mutex
+	var answers []spaceAnswer
+	var asking sync.WaitGroup
 	for gid := range table.Holders { // A group that has left the config may still serve shards.
-		if gid != 0 {
-			names = append(names, fmt.Sprint(gid))
-			groups[fmt.Sprint(gid)] = gid
+		if gid == 0 {
+			continue
 		}
+		asking.Go(func() {
+			if answer, err := s.askGroup(ctx, spaceRequest{GID: gid, Query: q, User: u.Append(nil)}); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers = append(answers, answer)
+			}
+		})
 	}
-	answers := peercall.Gather(ctx, names, func(ctx context.Context, name string) (spaceAnswer, error) {
-		gid := groups[name]
-		return spaceCall.Ask(ctx, s.cfg.Net, table.Leaders[gid], spaceRequest{GID: gid, Query: q, User: u.Append(nil)})
-	})
+	asking.Wait()
 
 	sum := diag.Space{Prefixes: []diag.Prefix{}, Largest: []diag.LargeKey{}}
 	covered := 0
@@ -73,6 +81,33 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 		sum.Largest[i].KeyBase64 = diag.Base64(k.Key)
 	}
 	return sum, nil
+}
+
+// replicaOf returns the node to ask about a group. Without a leader, any replica knows enough.
+func (s *Service) replicaOf(gid shard.GID) string {
+	table := s.cfg.Table()
+	if holders := table.Holders[gid]; table.Leaders[gid] == "" && len(holders) > 0 {
+		return holders[0].Node
+	}
+	return table.Leaders[gid]
+}
+
+// askGroup turns to another node when replicaOf changes, since a frozen one never answers.
+func (s *Service) askGroup(ctx context.Context, req spaceRequest) (spaceAnswer, error) {
+	for {
+		node := s.replicaOf(req.GID)
+		call, cancel := context.WithCancel(ctx)
+		go func() {
+			defer cancel()
+			for s.replicaOf(req.GID) == node && wake.Sleep(call, leaderPoll) {
+			}
+		}()
+		answer, err := spaceCall.Ask(call, s.cfg.Net, node, req)
+		cancel()
+		if err == nil || ctx.Err() != nil || s.replicaOf(req.GID) == node {
+			return answer, err
+		}
+	}
 }
 
 func (s *Service) serveSpace(ctx context.Context, _ string, req spaceRequest) (spaceAnswer, error) {

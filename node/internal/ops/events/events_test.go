@@ -65,3 +65,18 @@ func TestHostsAreReportedOnce(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestRepetitionsPushNothingOut(t *testing.T) {
+	s := New("b")
+	s.history.merge(diag.Event{Time: time.Now().Add(time.Hour), Kind: diag.Host, Node: "a", Down: "c"})
+	w := NewWatcher(s, "b")
+	for range 10 {
+		w.Observe(tableOf("b", map[string]bool{"b": true, "c": true}), version.Latest)
+	}
+	for _, text := range []string{"pause", "pause", "resume", "pause", "pause"} {
+		s.Record(diag.Event{Kind: diag.Admin, Text: text})
+	}
+	if events := s.history.since(time.Time{}); len(events) != 2+3 {
+		t.Errorf("%v", events)
+	}
+}

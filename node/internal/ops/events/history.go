@@ -56,14 +56,19 @@ func (h *history) since(t time.Time) (events []diag.Event) {
 	return events
 }
 
-// saysDown tells whether the newest news of a host is that it is down.
-func (h *history) saysDown(host string) bool {
+// newest returns the newest event of a kind that passes a test, or the zero value.
+func (h *history) newest(kind diag.Kind, test func(diag.Event) bool) diag.Event {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, e := range slices.Backward(h.byKind[diag.Host]) {
-		if e.Up == host || e.Down == host {
-			return e.Down == host
+	for _, e := range slices.Backward(h.byKind[kind]) {
+		if test(e) {
+			return e
 		}
 	}
-	return false
+	return diag.Event{}
+}
+
+// lastSeen returns the newest event that says whether a host is up.
+func (h *history) lastSeen(host string) diag.Event {
+	return h.newest(diag.Host, func(e diag.Event) bool { return e.Up == host || e.Down == host })
 }

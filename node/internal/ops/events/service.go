@@ -7,6 +7,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -21,11 +22,13 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/command"
 	"shardkv/node/internal/peercall"
 )
 
 const (
-	maxText = 300 // bytes
+	maxText          = 300 // bytes
+	repetitionWindow = time.Minute
 	// pause lies between two rounds of sending and saving, so that a flood of events costs little.
 	pause       = time.Second
 	callTimeout = time.Second
@@ -92,6 +95,17 @@ func (s *Service) Record(e diag.Event) {
 		e.Text = cut + "…"
 	}
 	e.Text = strings.ToValidUTF8(e.Text, "\uFFFD")
+	if e.Kind == diag.Admin { // A program may repeat one without end, and would push out all others.
+		last := s.history.newest(diag.Admin, func(old diag.Event) bool { return old.Node == s.name })
+		if last.Text == e.Text && e.Time.Sub(last.Time) < repetitionWindow {
+			return
+		}
+	}
+	if host := cmp.Or(e.Up, e.Down); host != "" { // It must replace news from a clock that was ahead.
+		if last := s.history.lastSeen(host); !last.Time.Before(e.Time) {
+			e.Time = last.Time.Add(time.Nanosecond)
+		}
+	}
 	s.history.merge(e)
 	s.markUnsent(e.Time)
 	s.markUnsaved()
@@ -121,10 +135,13 @@ func (s *Service) serve(_ context.Context, _ string, req exchange) ([]diag.Event
 	return s.history.since(req.Since), nil
 }
 
-// Events returns the events since a time, oldest first. Only an admin sees what other users did.
+// Events returns the events since a time, oldest first. What other users did is shown only to
+// one who may read their commands in the slow log.
 func (s *Service) Events(ctx context.Context, u *acl.User, since time.Time) diag.List[diag.Event] {
 	s.fetch(ctx, since)
-	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: u.HTTPAccess() < acl.Admin}
+	slowlog := [][]byte{[]byte("SLOWLOG"), []byte("GET")}
+	cmd, _ := command.Resolve(slowlog)
+	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: cmd.DryRun(u, slowlog) != nil}
 	for _, e := range s.history.since(since) {
 		if !list.OwnOnly || e.User == "" || e.User == u.Name {
 			list.Items = append(list.Items, e)

@@ -93,7 +93,7 @@ func (w *Watcher) observeHosts(t *peers.Table, suffix string) {
 		up[node.Name] = up[node.Name] || node.Alive || node.Answers
 	}
 	for _, name := range slices.Sorted(maps.Keys(up)) {
-		switch wasDown := w.events.history.saysDown(name); {
+		switch wasDown := w.events.history.lastSeen(name).Down == name; {
 		case name == "":
 		case up[name] && wasDown:
 			w.events.Record(diag.Event{Kind: diag.Host, Text: name + " is up again" + suffix, Up: name})

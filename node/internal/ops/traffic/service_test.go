@@ -22,10 +22,10 @@ type fakeNet struct {
 	handlers map[string]transport.Handler
 }
 
-func (n fakeNet) Handle(_ transport.Kind, h transport.Handler) { n.handlers[n.self] = h }
+func (n fakeNet) Handle(k transport.Kind, h transport.Handler) { n.handlers[fmt.Sprint(n.self, k)] = h }
 
-func (n fakeNet) Ask(ctx context.Context, node string, _ transport.Kind, req []byte) ([]byte, error) {
-	if h := n.handlers[node]; h != nil {
+func (n fakeNet) Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error) {
+	if h := n.handlers[fmt.Sprint(node, k)]; h != nil {
 		return h(ctx, n.self, req)
 	}
 	<-ctx.Done()

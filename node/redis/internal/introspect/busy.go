@@ -46,6 +46,6 @@ func (n *Node) serveBusy(ctx context.Context, _ string, q diag.ClientQuery) ([]d
 			list = append(list, now)
 		}
 	}
-	slices.SortFunc(list, diag.BusiestFirst)
+	slices.SortFunc(list, func(a, b diag.Client) int { return diag.MostCommandsFirst(a.Rates, b.Rates) })
 	return list[:min(len(list), max(q.Count, 0))], nil
 }

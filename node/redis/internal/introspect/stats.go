@@ -139,7 +139,7 @@ func (s *Stats) Audit(c *clients.Client, cmd *command.Command) {
 		kind = diag.Flush
 		action += fmt.Sprintf(" in database %d", kv.DBNumber(c.DB()))
 	}
-	diag.RecordAction(s.log, kind, user, "user %s at %s sends %s", user, addr, action)
+	diag.RecordAction(s.log, kind, user, addr, action)
 }
 
 func (s *Stats) slowCall(c *clients.Client, took time.Duration) slowlog.Call {

@@ -32,6 +32,9 @@ func TestAbridgesWithoutAllocating(t *testing.T) {
 	l := New()
 	l.SetCapacity(1)
 	args := slices.Repeat([][]byte{bytes.Repeat([]byte("x"), 130)}, 40)
+	for range entriesPerMinute {
+		l.Add(Call{}, "DEL", args)
+	}
 	if n := testing.AllocsPerRun(10, func() { l.Add(Call{}, "DEL", args) }); n != 0 {
 		t.Errorf("%v allocations in a full log", n)
 	}

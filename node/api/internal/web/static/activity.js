@@ -1,15 +1,16 @@
 // The tabs for events, slow commands and clients.
 
-/** @import {Client, ClusterEvent, List, SlowCommand} from "../types.js" */
+/** @import {Clients, ClusterEvent, List, SlowCommand} from "../types.js" */
 /** @import {Child} from "./dom.js" */
 import { byId, el, input, span, table } from "./dom.js";
-import { count, duration, escaped, size, timeText } from "./format.js";
+import { count, duration, escaped, plural, size, timeText } from "./format.js";
 import { empty, load } from "./load.js";
 
 export function initActivity() {
   byId("since").addEventListener("change", showEvents);
   byId("refresh-events").addEventListener("click", showEvents);
   byId("refresh-slowlog").addEventListener("click", showSlowlog);
+  byId("sort").addEventListener("change", showClients);
   byId("refresh-clients").addEventListener("click", showClients);
 }
 
@@ -21,7 +22,7 @@ function listing({ items, unanswered, own_only }, none, titles, row) {
   return [
     items.length > 0 ? table(titles, items.map(row)) : empty(none),
     unanswered && el("p", { class: "note" }, `Nothing is listed of ${unanswered.join(", ")}: no answer, or an older release.`),
-    own_only && el("p", { class: "note" }, "What other users did is left out: that takes an admin."),
+    own_only && el("p", { class: "note" }, "What other users did is left out: that takes an admin who may read all keys."),
   ];
 }
 
@@ -54,8 +55,14 @@ export function showSlowlog() {
 
 export function showClients() {
   const titles = ["Client", ">Commands/s", ">Bytes/s", ">Commands", ">Memory", "Last", "User", "Node"];
-  load("client-list", "v1/clients", (/** @type {List<Client>} */ list) =>
-    listing(list, "No clients.", titles, (client) => [
+  load("client-list", `v1/clients?sort=${input("sort").value}`, (/** @type {Clients} */ list) => [
+    list.sources.length > 0 &&
+      table(
+        ["Host", "User", ">Connections", ">Commands/s", ">Bytes/s"],
+        list.sources.map((s) => [s.host, escaped(s.user), count(s.connections), count(s.commands_per_s), size(s.bytes_per_s)]),
+      ),
+    list.items.length > 0 && el("p", { class: "summary" }, `${count(list.items.length)} of ${plural(list.connections, "connection")}`),
+    ...listing(list, "No clients.", titles, (client) => [
       clientCell(client.addr, client.name),
       count(client.commands_per_s),
       size(client.bytes_per_s),
@@ -65,5 +72,5 @@ export function showClients() {
       escaped(client.user),
       escaped(client.node),
     ]),
-  );
+  ]);
 }

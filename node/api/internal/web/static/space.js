@@ -37,7 +37,7 @@ function measure() {
 }
 
 /** @param {Prefix} p */
-const prefixText = (p) => keyText({ key: p.prefix, key_base64: p.prefix_base64 });
+const prefixText = (p) => (p.prefix === "" ? "(no prefix)" : keyText({ key: p.prefix, key_base64: p.prefix_base64 }));
 
 /** @param {Space} space */
 function render(space) {
