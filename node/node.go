@@ -298,7 +298,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
-		Users: n.users, AwaitUser: n.storedUsers.AwaitUser, Monitor: n.traffic, Backups: n.backups, Metrics: n.metrics.Registry, Log: n.log,
+		Users: n.users, StoredUsers: n.storedUsers, Monitor: n.traffic, Backups: n.backups, Metrics: n.metrics.Registry, Log: n.log,
 		Diagnostics: n.diagnostics, Events: n.events, TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)

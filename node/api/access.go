@@ -57,6 +57,11 @@ var levels = map[string]acl.Level{
 // maxLogged is how many bytes of an admin request's body are logged.
 const maxLogged = 512
 
+// userSource is package users. A func in its place would keep Options from being comparable.
+type userSource interface {
+	AwaitUser(ctx context.Context, name string)
+}
+
 type loginKey struct{}
 
 // userOf returns the present rights of a request's user.
@@ -72,8 +77,8 @@ func authenticated(o Options, next http.Handler) http.Handler {
 		users = acl.NewTable(acl.DefaultAccounts(o.Password))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if name, _, ok := r.BasicAuth(); ok && o.AwaitUser != nil {
-			o.AwaitUser(r.Context(), name)
+		if name, _, ok := r.BasicAuth(); ok && o.StoredUsers != nil {
+			o.StoredUsers.AwaitUser(r.Context(), name)
 		}
 		if login := logIn(users, r); login != nil {
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), loginKey{}, login)))

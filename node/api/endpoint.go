@@ -20,19 +20,19 @@ import (
 
 // Options is what an Endpoint, or Handler alone, needs.
 type Options struct {
-	Listen    string // host:port
-	Cluster   Cluster
-	Password  string                                 // "" = none; else the bearer token
-	Users     *acl.Table                             // if set, takes the place of Password
-	AwaitUser func(ctx context.Context, name string) // if set, precedes a login
-	Metrics   prometheus.Gatherer                    // served at /metrics
-	Log       *slog.Logger
-	Upgrader  Upgrader    // nil: no upgrade routes
-	Recoverer Recoverer   // nil: no routes to recover or abandon
-	Backups   Backups     // nil: no routes for backup and restore
-	Monitor   Monitor     // nil: no hot keys, and all rates are 0
-	MaxConns  int         // connections at once; 0 = 1024
-	TLS       *tls.Config // nil: plain text
+	Listen      string // host:port
+	Cluster     Cluster
+	Password    string              // "" = none; else the bearer token
+	Users       *acl.Table          // if set, takes the place of Password
+	StoredUsers userSource          // if set, is awaited before a login
+	Metrics     prometheus.Gatherer // served at /metrics
+	Log         *slog.Logger
+	Upgrader    Upgrader    // nil: no upgrade routes
+	Recoverer   Recoverer   // nil: no routes to recover or abandon
+	Backups     Backups     // nil: no routes for backup and restore
+	Monitor     Monitor     // nil: no hot keys, and all rates are 0
+	MaxConns    int         // connections at once; 0 = 1024
+	TLS         *tls.Config // nil: plain text
 
 	Diagnostics diagnostics  // nil: no routes for space, keys, slow commands, clients and events
 	Events      eventHistory // likewise
