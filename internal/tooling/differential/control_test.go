@@ -4,6 +4,7 @@ package differential
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"shardkv/internal/kv"
 )
 
 // control is a server that shardkv is compared with.
@@ -52,7 +55,7 @@ func (c control) socket(t *testing.T) string {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	socket := filepath.Join(dir, "socket")
 	cmd := exec.CommandContext(t.Context(), c.find(t),
-		"--port", "0", "--unixsocket", socket, "--save", "", "--dir", dir)
+		"--port", "0", "--unixsocket", socket, "--save", "", "--databases", fmt.Sprint(kv.Databases), "--dir", dir)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
