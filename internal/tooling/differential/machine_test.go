@@ -35,7 +35,7 @@ func startMachine(t *testing.T, protocol int) (server, eventSource) {
 	m.ReportNewKeys(func() bool { return true })
 	m.OnChange(func(r changes.Record) {
 		if e := kv.Event(r.Event); r.Kind == changes.Event && e != kv.EventExpired {
-			events = append(events, event{fmt.Sprintf("__keyspace@%d__:%s", r.DB, r.Key), e.String()})
+			events = append(events, event{fmt.Sprintf("__keyspace@%d__:%s", kv.DBNumber(r.DB), r.Key), e.String()})
 		}
 	})
 	takeEvents := func(int) (taken []event) {
