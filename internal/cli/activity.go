@@ -46,7 +46,7 @@ func diagnose[T any](ctx *ucli.Context, path string, query url.Values) (answer T
 // printList prints a list that all nodes have added to, and warns of what it lacks.
 func printList[T any](c *command, list diag.List[T], raw bool, empty, text string) error {
 	if len(list.Unanswered) > 0 {
-		c.warn([]string{"nothing is listed of " + readable(strings.Join(list.Unanswered, ", ")) + ": no answer, or an older release"})
+		c.warn([]string{"nothing is listed of " + readable(strings.Join(list.Unanswered, ", ")) + ": no answer, or the upgrade is not finalized"})
 	}
 	if list.OwnOnly {
 		c.warn([]string{"what other users did is left out: that takes an admin who may read all keys"})

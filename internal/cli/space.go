@@ -33,7 +33,7 @@ func (c *command) space() *ucli.Command {
 				return err
 			}
 			if space.MissingShards > 0 {
-				c.warn([]string{"the figures lack " + plural(space.MissingShards, "shard") + ": no answer, a move, or an older release"})
+				c.warn([]string{"the figures lack " + plural(space.MissingShards, "shard") + ": no answer, a move, or the upgrade is not finalized"})
 			}
 			if raw {
 				return c.printJSON(space)

@@ -136,13 +136,13 @@ const (
 	KindUsersChanged Kind = 246 // users
 )
 
-// KindDenials gathers ACL LOG, from package introspect. Its caller does without a node that refuses it.
+// KindDenials gathers ACL LOG, from package introspect. It needs cluster version 5.
 const KindDenials Kind = 234
 
 // KindBackupsKnown asks a node what it has heard of backups. It needs cluster version 5.
 const KindBackupsKnown Kind = 191
 
-// The kinds that diagnose a cluster. Their callers do without a node that refuses them.
+// The kinds that diagnose a cluster. They need cluster version 5.
 const (
 	KindSpace       Kind = 171 // diagnostics
 	KindSlowlog     Kind = 172 // introspect

@@ -158,6 +158,7 @@ func rebuilt(t *testing.T, c *harness.Cluster, n *harness.Node, before string) {
 		return errors.Join(err, seats(ctx, n, ""))
 	}))
 	cli(t, n, 0, "verify")
+	awaitEvents(t, others(c, n)[0], "rebuild the replica of group 1 is rebuilt")
 	for _, at := range c.Nodes {
 		if got := do(t, at, "GET", victim); got != intact {
 			t.Errorf("through %s: %v", at.Name, got)

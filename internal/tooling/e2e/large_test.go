@@ -116,6 +116,10 @@ func TestScriptsOnAShortDisk(t *testing.T) {
 	conn := harness.Client{Addr: n.Client}
 	defer conn.Close()
 	repliesTo(t, n, "LPOP l")
+	awaitEvents(t, n, "disk disk space is short")
+	for _, args := range [][]string{{"space"}, {"inspect", "l"}, {"slowlog"}} {
+		cli(t, n, 0, args...)
+	}
 	const pop, add = "redis.call('lpop','l') ", "redis.call('zincrby','z',1,'m') "
 	for script, runs := range map[string]bool{
 		pop + add: true, "redis.call('del','none') " + add: true, "#!lua flags=allow-oom\n" + add: true,

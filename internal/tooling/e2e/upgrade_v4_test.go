@@ -5,8 +5,10 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"shardkv/internal/diag"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/version"
 )
@@ -48,4 +50,45 @@ func TestUpgradeRollingFromVersion4(t *testing.T) {
 	restartWith(t, killed, killed.Bin)
 	fileDigests(t, filepath.Join(killed.Dir, "groups"), "*.sst")
 	rollAndFinalize(t, c, version.V4, unchanged)
+}
+
+// The calls of troubleshooting are new in cluster version 5, so until then a node answers for itself.
+func TestTroubleshootingDuringAnUpgrade(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := clusterOf(t, fourthRelease(t), 1, 2, 3)
+	a, b := c.Nodes[0], c.Nodes[1]
+	restartWith(t, a, thisRelease)
+	restartWith(t, b, thisRelease)
+	repliesTo(t, b, "FLUSHDB", "MSET k1 v k2 v k3 v k4 v", "CONFIG SET slowlog-log-slower-than 0", "GET atB")
+	openSession(t, b).want("AUTH stranger wrong", "-WRONGPASS")
+	replicasEqual(t, a)
+	wantFromB := func(want bool) {
+		t.Helper()
+		for text, answer := range map[string]string{
+			"GET atB":  cli(t, a, 0, "slowlog", "--count", "1000"),
+			"FLUSHDB":  cli(t, a, 0, "events"),
+			"stranger": fmt.Sprint(do(t, a, "ACL", "LOG")),
+		} {
+			if strings.Contains(answer, text) != want {
+				t.Errorf("want %q: %v, in %s", text, want, answer)
+			}
+		}
+		if s := cliJSON[diag.Space](t, a, "space"); s.Keys != 4 || s.MissingShards > 0 {
+			t.Errorf("space: %+v", s)
+		}
+		if k := cliJSON[diag.Key](t, a, "inspect", "k1"); k.Type != "string" {
+			t.Errorf("inspect: %+v", k)
+		}
+	}
+	wantFromB(false)
+	if _, warnings, _ := a.CLI(cliBound, "clients"); !strings.Contains(warnings, "b, c: no answer, or the upgrade is not finalized") {
+		t.Errorf("clients does not say what it lacks: %s", warnings)
+	}
+
+	restartWith(t, c.Nodes[2], thisRelease)
+	cli(t, a, 0, "upgrade", "finalize")
+	wantVersion(t, version.Latest, c.Nodes...)
+	awaitEvents(t, a, "upgrade the cluster version is raised from 4 to 5")
+	wantFromB(true)
 }

@@ -43,7 +43,9 @@ var (
 
 // Config connects a Service to its node.
 type Config struct {
+	Self    string           // this node's id
 	Net     peercall.Network // on which the node can also call itself
+	Peers   func() []string  // the ids of the other nodes that can be asked
 	Table   func() *peers.Table
 	Replica func(shard.GID) *group.Group // nil if none is open
 	Router  *router.Router
@@ -118,13 +120,7 @@ func gather[T any](ctx context.Context, cfg Config, call peercall.Method[diag.Cl
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	table := cfg.Table()
-	var live []string
-	for id, node := range table.Nodes {
-		if node.Alive || node.Answers {
-			live = append(live, id)
-		}
-	}
-	answers := call.AskAll(ctx, cfg.Net, live, q)
+	answers := call.AskAll(ctx, cfg.Net, append(cfg.Peers(), cfg.Self), q)
 	list := diag.List[T]{Items: []T{}, OwnOnly: q.OnlyUser}
 	for id, node := range table.Nodes {
 		items, answered := answers[id]

@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/peercall"
@@ -68,6 +69,9 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 		sum.Add(answer.Space)
 		covered += answer.Shards
 	}
+	if covered == 0 && s.cfg.Version() < version.V5 {
+		return diag.Space{}, unavailable("before `shardkv upgrade finalize`, a node counts only its own replicas: ask one that holds a group")
+	}
 	if covered == 0 {
 		return diag.Space{}, unavailable("no group has answered: see `shardkv status`")
 	}
@@ -85,6 +89,9 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 
 // replicaOf returns the node to ask about a group. Without a leader, any replica knows enough.
 func (s *Service) replicaOf(gid shard.GID) string {
+	if s.cfg.Version() < version.V5 { // No other node can be asked yet.
+		return s.cfg.Self
+	}
 	table := s.cfg.Table()
 	if holders := table.Holders[gid]; table.Leaders[gid] == "" && len(holders) > 0 {
 		return holders[0].Node

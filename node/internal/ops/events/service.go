@@ -51,7 +51,7 @@ var (
 // Config connects a Service to its node.
 type Config struct {
 	Net     peercall.Network
-	Peers   func() []string // the ids of the other live nodes
+	Peers   func() []string // the ids of the other nodes that can be asked
 	File    string
 	Version func() version.Cluster
 	Log     *slog.Logger

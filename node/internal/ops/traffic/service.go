@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
@@ -18,19 +19,21 @@ var reportCall = peercall.New(transport.KindTraffic, peercall.Bool, peercall.Gob
 
 // Service is one node's api.Monitor.
 type Service struct {
+	self    string
 	tracker *Tracker
 	net     peercall.Network
 	table   func() *peers.Table
+	version func() version.Cluster
 }
 
 // NewService returns the service and has it answer the other nodes.
-func NewService(self string, t *Tracker, net peercall.Network, table func() *peers.Table) *Service {
+func NewService(self string, t *Tracker, net peercall.Network, table func() *peers.Table, v func() version.Cluster) *Service {
 	net = peercall.WithLoopback(self, net)
 	reportCall.Handle(net, func(_ context.Context, _ string, history bool) (report, error) {
 		return t.report(time.Now(), history), nil
 	})
 	hourCall.Handle(net, func(context.Context, string, peercall.None) ([]second, error) { return t.lastHour(), nil })
-	return &Service{t, net, table}
+	return &Service{self, t, net, table, v}
 }
 
 // Traffic adds up the reports of all live nodes.
