@@ -52,6 +52,29 @@ func TestBadConfigs(t *testing.T) {
 	}
 }
 
+// The container of `backup follow` has a list in SHARDKV_ADDR, and people run other commands there.
+func TestCommandsTakeSeveralAddresses(t *testing.T) {
+	live := newWorld(t).http.Listener.Addr().String()
+	stopped := httptest.NewServer(nil)
+	stopped.Close()
+	dead := stopped.Listener.Addr().String()
+	for _, c := range []struct {
+		addrs, command string
+		status         int
+		line           string
+	}{
+		{dead + ", " + live, "members", exitDone, ""},
+		{dead + "," + dead, "members", 1, dead + " cannot be reached"},
+		{live + ",nonsense", "members", exitUsage, "nonsense: want HOST:PORT"},
+		{dead + "," + live, "node leave", exitUsage, "want only the address of the node that is to leave"},
+	} {
+		t.Setenv("SHARDKV_ADDR", c.addrs)
+		if status, _, line := run(time.Now(), strings.Fields(c.command)...); status != c.status || !strings.Contains(line, c.line) {
+			t.Errorf("%s at %s: status %d, %q", c.command, c.addrs, status, line)
+		}
+	}
+}
+
 // TestMigrations: units and ages, by a clock that stands.
 func TestMigrations(t *testing.T) {
 	w := newWorld(t)

@@ -52,9 +52,21 @@ func addrSetting(ctx *ucli.Context) (from, addr string) {
 	return "--addr", ctx.String("addr")
 }
 
+// newClient returns the client for the first address whose node answers. If none does, it
+// returns the first, since some commands need no node and the others explain the failure.
 func newClient(ctx *ucli.Context) (*client, error) {
-	from, addr := addrSetting(ctx)
-	return newClientAt(ctx, from, addr)
+	clients, err := newClients(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(clients) > 1 {
+		for _, cl := range clients {
+			if _, err := cl.get(ctx.Context, "/healthz", nil, dialTimeout, new([]byte)); err == nil {
+				return cl, nil
+			}
+		}
+	}
+	return clients[0], nil
 }
 
 // newClients accepts several addresses, separated by commas.

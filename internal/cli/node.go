@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net/http"
+	"strings"
 
 	"shardkv/node/api"
 
@@ -17,6 +18,9 @@ func (c *command) node() *ucli.Command {
 			Usage:  "take the node at --addr out of its Raft groups and the gossip for good; its process ends",
 			Before: arity(0, 0),
 			Action: func(ctx *ucli.Context) error {
+				if from, addr := addrSetting(ctx); strings.Contains(addr, ",") {
+					return usagef("%s %s: want only the address of the node that is to leave", from, clip(addr))
+				}
 				cl, raw, err := globalFlags(ctx)
 				if err != nil {
 					return err
