@@ -109,6 +109,11 @@ func (a At) choose(points []Point) (Point, error) {
 	if isPlain && a.time.Equal(newest.Time.Truncate(time.Second)) { // as its time is printed
 		return newest, nil
 	}
+	for _, p := range slices.Backward(points) { // A wrong clock may have dated it after later points.
+		if p.Time.Equal(a.time) {
+			return p, nil
+		}
+	}
 	for _, p := range slices.Backward(points) {
 		if !p.Time.After(a.time) {
 			return p, nil

@@ -137,6 +137,11 @@ func TestPointInTheFutureSpoilsNoLaterOne(t *testing.T) {
 		if err != nil || chosen.number != 6 {
 			r.t.Fatalf("the present selects point %d of %v (%v)", chosen.number, points, err)
 		}
+		for _, p := range points {
+			if chosen, err := (At{given: true, time: p.Time}).choose(points); err != nil || chosen.number != p.number {
+				r.t.Fatalf("the time of point %d selects point %d (%v)", p.number, chosen.number, err)
+			}
+		}
 	})
 }
 

@@ -187,7 +187,7 @@ func (w *Writer) nextManifest(cut backup.Cut) manifest {
 		m.Previous = w.newest.name()
 	}
 	// Times rise, so that a time selects one point. But a point that a wrong clock has put into
-	// the future must not drag all later ones along. No time selects it until then.
+	// the future must not drag all later ones along. Only its exact time selects it.
 	now := time.UnixMilli(max(cut.Time+cut.ClockStep, time.Now().UnixMilli()))
 	inFuture := w.newest.Time.Sub(now) > maxClockSkew
 	if !m.Time.After(w.newest.Time) && !inFuture {
