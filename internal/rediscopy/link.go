@@ -122,18 +122,18 @@ func (l *link) scanRedis(ctx context.Context, nodes survey, kind string, visit v
 
 // scanShardkv asks one node, whose SCAN covers the whole cluster.
 func (l *link) scanShardkv(ctx context.Context, s *server, visit visitor) error {
-	var refusal error // of the last database, which the higher ones would repeat
+	absent := false // If one of the high databases is, so are the others.
 	for db := range kv.Databases {
 		if l.Redis.db != allDatabases && l.Redis.db != db {
 			continue
 		}
-		if db > kv.LowDatabases && refusal != nil && s.keys(db) == 0 {
+		if db > kv.LowDatabases && absent && s.keys(db) == 0 {
 			continue
 		}
 		node := s.openNode(s.Addr, db, noLimit)
 		err := node.do(ctx, "ping").Err()
-		refusal = err
-		switch absent := db > 0 && hasCode(err, "ERR") && refused(err); { // at an older cluster version, or with client.redirect
+		absent = db > 0 && hasCode(err, "ERR") && refused(err) // at an older cluster version, or with client.redirect
+		switch {
 		case !absent:
 			err = node.scan(ctx, "", func(names []string) error { return visit(l.copier(ctx, db), names) })
 		case s == l.src && s.keys(db) > 0:
