@@ -82,8 +82,10 @@ func TestTroubleshootingDuringAnUpgrade(t *testing.T) {
 		}
 	}
 	wantFromB(false)
-	if _, warnings, _ := a.CLI(cliBound, "clients"); !strings.Contains(warnings, "b, c: no answer, or the upgrade is not finalized") {
-		t.Errorf("clients does not say what it lacks: %s", warnings)
+	for _, command := range []string{"clients", "events"} {
+		if _, warnings, _ := a.CLI(cliBound, command); !strings.Contains(warnings, "the upgrade is not finalized") {
+			t.Errorf("%s does not say what it lacks: %s", command, warnings)
+		}
 	}
 
 	restartWith(t, c.Nodes[2], thisRelease)

@@ -69,6 +69,7 @@ func TestHostsAreReportedOnce(t *testing.T) {
 func TestRepetitionsPushNothingOut(t *testing.T) {
 	s := New("b")
 	s.history.merge(diag.Event{Time: time.Now().Add(time.Hour), Kind: diag.Host, Node: "a", Down: "c"})
+	s.history.merge(diag.Event{Time: time.Now().Add(time.Hour), Kind: diag.Admin, Node: "b", Text: "pause"})
 	w := NewWatcher(s, "b")
 	for range 10 {
 		w.Observe(tableOf("b", map[string]bool{"b": true, "c": true}), version.Latest)
@@ -76,7 +77,7 @@ func TestRepetitionsPushNothingOut(t *testing.T) {
 	for _, text := range []string{"pause", "pause", "resume", "pause", "pause"} {
 		s.Record(diag.Event{Kind: diag.Admin, Text: text})
 	}
-	if events := s.history.since(time.Time{}); len(events) != 2+3 {
+	if events := s.history.since(time.Time{}); len(events) != 3+3 {
 		t.Errorf("%v", events)
 	}
 }

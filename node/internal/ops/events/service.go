@@ -96,7 +96,7 @@ func (s *Service) Record(e diag.Event) {
 	}
 	e.Text = strings.ToValidUTF8(e.Text, "\uFFFD")
 	if e.Kind == diag.Admin { // A program may repeat one without end, and would push out all others.
-		last := s.history.newest(diag.Admin, func(old diag.Event) bool { return old.Node == s.name })
+		last := s.history.newest(diag.Admin, func(old diag.Event) bool { return old.Node == s.name && !old.Time.After(e.Time) })
 		if last.Text == e.Text && e.Time.Sub(last.Time) < repetitionWindow {
 			return
 		}
@@ -142,6 +142,9 @@ func (s *Service) Events(ctx context.Context, u *acl.User, since time.Time) diag
 	slowlog := [][]byte{[]byte("SLOWLOG"), []byte("GET")}
 	cmd, _ := command.Resolve(slowlog)
 	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: cmd.DryRun(u, slowlog) != nil}
+	if s.cfg.Version() < version.V5 {
+		list.Unanswered = []string{"the other nodes"}
+	}
 	for _, e := range s.history.since(since) {
 		if !list.OwnOnly || e.User == "" || e.User == u.Name {
 			list.Items = append(list.Items, e)
