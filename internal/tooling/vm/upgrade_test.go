@@ -31,7 +31,9 @@ SHARDKV_MEMORY_TOTAL=900MiB
 func upgrade(m *machine, load *workload, dist string) {
 	pid := m.run(mainPID)
 	m.upload(dist)
-	m.run("sudo apt install ./dist/*.deb")
+	edited := m.run("sudo sha256sum " + configFile)
+	m.run("sudo apt install -o Dpkg::Options::=--force-confold ./dist/*.deb")
+	m.expect("sudo sha256sum "+configFile, edited)
 	m.expect(mainPID, pid)
 	m.run("sudo shardkv check " + configFile)
 	load.during(2000, func() { m.run("sudo systemctl restart shardkv") })
