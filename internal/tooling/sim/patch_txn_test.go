@@ -63,7 +63,7 @@ func TestPatchFlushes(t *testing.T) {
 		{"a flush ignores locks", flush, "return len(intents) > 0", "return false", wrong},
 		{"a flush keeps the elements", flush, "m.dropElements(tx, row, values[i]); ", "", "LEAK"},
 		{"a late flush is executed", flush, "!flushes.Since(seen, c.DB, all)", "seen >= 0", "OUTCOME"},
-		{"a write above the watermark counts", count, "placeHash(place)) < t.Counted", "placeHash(place)) < databases.AllCounted && t.CountUntil != 0", "COUNT"},
+		{"a write above the watermark counts", count, "t.Counts(db, placeHash(place))", "len(place) > 0 && t.CountUntil != 0", "COUNT"},
 	})
 }
 
