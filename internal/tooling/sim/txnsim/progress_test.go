@@ -24,6 +24,8 @@ const (
 const (
 	expiringKeys = 100
 	expiryGap    = 600
+	// lastExpiry is the deadline of a long transaction's commit, which is easy once nothing expires.
+	lastExpiry = expiringKeys * expiryGap
 	// A long transaction may lose an optimistic attempt, one without holds, one to an older
 	// transaction, and some to the pauses of the network.
 	maxLongAttempts = 7
@@ -35,23 +37,40 @@ func TestLongTransactionsFinish(t *testing.T) {
 	want := []string{"lease renewed", "hold", "waited beyond a timeout", "locked key expired", "preempted"}
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newTimedWorld(t, seed, reached)
-		running := 1 + int(seed%2)
+		running := make([]*process, 1+seed%2)
 		for i := range running {
 			w.spawn(func(p *process) {
 				if attempts := p.untilDone(longBody(i == 1), pick(w, 2, 4)); attempts > maxLongAttempts {
 					w.fail("STARVED", "a long transaction took %d attempts", attempts)
 				}
-				running--
+				running = slices.DeleteFunc(running, func(o *process) bool { return o == p })
 			})
+			running[i] = w.processes[len(w.processes)-1]
 		}
-		for running > 0 {
-			if w.now > expiringKeys*expiryGap {
-				w.fail("STARVED", "a long transaction has not committed after %d ms", w.now)
+		for len(running) > 0 {
+			for _, p := range running {
+				p.checkDeadlines()
 			}
 			w.takeTurn()
 		}
 		w.settle()
 	})
+}
+
+// checkDeadlines checks a long transaction that has no answer yet. After its commit it applies its
+// parts, which takes as long as they are many, so from then on it must keep reporting progress.
+func (p *process) checkDeadlines() {
+	w := p.w
+	op := w.oracle.byID[p.id]
+	committed := op != nil && op.committed
+	switch {
+	case !committed && w.now > lastExpiry:
+		w.fail("STARVED", "a long transaction has not committed after %d ms", w.now)
+	case committed && w.now > p.progressed+clientTimeout:
+		w.fail("TIMEOUT", "a committed transaction has reported no progress for %d ms", w.now-p.progressed)
+	case w.now > 2*lastExpiry:
+		w.fail("STUCK", "a committed transaction has no answer after %d ms", w.now)
+	}
 }
 
 // TestStalledTransactionFreesItsKeys stops a long transaction that has renewed its lease.
@@ -154,6 +173,7 @@ func (p *process) untilDone(body []kv.Command, pauses int) (attempts int) {
 // runOnce makes one attempt, and returns how long its body took.
 func (p *process) runOnce(plan txn.Plan, keys []kv.Key, body []kv.Command, pauses int) (a *txn.Attempt, took int, err error) {
 	w, op := p.w, &operation{bodies: [][]kv.Command{body}}
+	plan.Progress = func(int) { p.progressed = w.now }
 	a = p.begin(plan, keys)
 	w.oracle.byID[p.id] = op
 	start := w.now
@@ -169,6 +189,7 @@ func (p *process) runOnce(plan txn.Plan, keys []kv.Key, body []kv.Command, pause
 		return kv.Reply{}, err
 	})
 	took = int(w.now - start)
+	p.progressed = w.now
 	err = p.end(a)
 	w.acknowledge(op, err == nil)
 	return a, took, err

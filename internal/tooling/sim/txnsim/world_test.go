@@ -208,6 +208,8 @@ type process struct {
 	yield func(struct{}) bool
 	next  func() (struct{}, bool)
 	stop  func()
+
+	progressed int64 // when its attempt last ended a body or reported progress
 }
 
 type killed struct{}
