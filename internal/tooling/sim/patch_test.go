@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -26,11 +27,13 @@ func killPatches(t *testing.T, test string, patches []patch) { killPatchesIn(t, 
 
 // killPatchesIn is killPatches for a test of any package.
 func killPatchesIn(t *testing.T, pkg, test string, patches []patch) {
+	// A test that fails by itself would seem to catch every patch.
+	if out, err := runLongForm(t, pkg, test); err != nil {
+		t.Fatalf("%s fails without a patch:\n%.2000s", test, out)
+	}
 	for _, p := range patches {
 		t.Run(p.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", p.overlay(t), "-run", "^"+test+"$", pkg)
-			cmd.Env = append(os.Environ(), "SHARDKV_SIM_FAILFAST=1", "SHARDKV_TEST=long")
-			out, err := cmd.CombinedOutput()
+			out, err := runLongForm(t, pkg, test, "-overlay", p.overlay(t))
 			verdict := regexp.MustCompile(".*(" + p.oracle + ").*").Find(out)
 			if err == nil || verdict == nil {
 				t.Fatalf("not caught by %s:\n%.2000s", p.oracle, out)
@@ -38,6 +41,14 @@ func killPatchesIn(t *testing.T, pkg, test string, patches []patch) {
 			t.Logf("%s", verdict)
 		})
 	}
+}
+
+// runLongForm runs one test with further flags of go test, and returns its output.
+func runLongForm(t *testing.T, pkg, test string, flags ...string) ([]byte, error) {
+	args := slices.Concat([]string{"test", "-vet=off"}, flags, []string{"-run", "^" + test + "$", pkg})
+	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd.Env = append(os.Environ(), "SHARDKV_SIM_FAILFAST=1", "SHARDKV_TEST=long")
+	return cmd.CombinedOutput()
 }
 
 // overlay writes the patched file and returns the argument of go's -overlay flag.
