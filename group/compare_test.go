@@ -30,26 +30,36 @@ func newCompared(t *testing.T, n int) (w *world, passes *atomic.Int64) {
 	return w, passes
 }
 
-// lose takes a key out of one replica behind the group's back.
+// lose takes a key out of one replica behind the group's back. It first waits for the key,
+// since a follower need not be in the majority that has acknowledged it.
 func (w *world) lose(g *Group, key string) shard.ID {
 	w.t.Helper()
-	_, view, _ := g.Published()
 	s := shard.Of([]byte(key), testShards)
-	row := fmt.Appendf(nil, "d%c%c", byte(s>>8), byte(s))
-	v := g.store.View()
-	defer v.Close()
-	var found []byte
-	v.Scan(row, row, func(row, _ []byte) bool {
-		if strings.HasSuffix(string(row), key) {
-			found = append(found, row...)
-		}
-		return found == nil
+	var row []byte
+	w.await("row of "+key, func() bool {
+		_, view, _ := g.Published()
+		row = storedRow(g, s, key)
+		return row != nil && view.Shard(s).Birth != 0
 	})
-	n, _, err := g.store.DeletePrefixes([][]byte{found}, nil, 1)
-	if must(w.t, err); n != 1 || view.Shard(s).Birth == 0 {
+	n, _, err := g.store.DeletePrefixes([][]byte{row}, nil, 1)
+	if must(w.t, err); n != 1 {
 		w.t.Fatalf("%s is not there", key)
 	}
 	return s
+}
+
+// storedRow returns the name of a key's row in a replica's store, or nil.
+func storedRow(g *Group, s shard.ID, key string) (found []byte) {
+	prefix := fmt.Appendf(nil, "d%c%c", byte(s>>8), byte(s))
+	v := g.store.View()
+	defer v.Close()
+	v.Scan(prefix, prefix, func(row, _ []byte) bool {
+		if strings.HasSuffix(string(row), key) {
+			found = slices.Clone(row)
+		}
+		return found == nil
+	})
+	return found
 }
 
 func (w *world) follower(gid shard.GID) *Group {
