@@ -265,13 +265,28 @@ func (w *world) heal() {
 		h.restart()
 		h.offset = 0
 	}
-	for range 400 {
+	// A group may be dozens of configs behind, so the rounds count from the last one taken.
+	for rounds, most := 0, w.configsTaken(); rounds < 400; rounds++ {
 		w.round()
 		if w.verdict != "" || w.quiet() {
 			return
 		}
+		if taken := w.configsTaken(); taken > most {
+			most = taken
+			rounds = 0
+		}
 	}
 	w.fail("QUIESCE", "%s", w.stuck())
+}
+
+// configsTaken adds up the numbers of the groups' configs.
+func (w *world) configsTaken() (sum uint64) {
+	for _, g := range w.groups[1:] {
+		if g != nil {
+			sum += g.ahead().m.Num()
+		}
+	}
+	return sum
 }
 
 // round lets everything happen once.
