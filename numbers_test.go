@@ -45,11 +45,13 @@ var formats = []struct{ label, dir, pattern string }{
 	{"pubsub", "node/internal/pubsub", `^Kind\.`},
 	{"peers", "node/peers/internal/control", `^Verb\.`},
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
+	{"acl", "node/internal/acl", `^(Level|Use)\.`},
+	{"execute", "node/redis/internal/execute", `\.(step(AtSender|Data|Script)|forward(Done|Refused|InDoubt))$`},
 
 	// The versions, flags and framing of encodings.
 	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|newestFormat)$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
-	{"databases", "group/internal/databases", `\.(format|formatV5|dbBits|highDB|hashBits)$`},
+	{"databases", "group/internal/databases", `\.(format|formatV5|dbBits|generationBits|highDB|hashBits)$`},
 	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
 	{"dict", "internal/kv/dict", `\.timeLen$`},
 	{"function", "node/internal/script/function", `\.formatVersion$`},
@@ -71,13 +73,17 @@ var formats = []struct{ label, dir, pattern string }{
 	{"topology", "node/peers/internal/topology", `\.reportVersion$`},
 	{"transport", "internal/transport", `Magic$|\.answer(Accept|Refuse)$`},
 	{"txn", "internal/txn", `\.(recordVersion|recordWithIDs|IDLen)$`},
+	{"users", "node/internal/users", `\.(fileFormat|\w+Prefix)$`},
 
 	// Limits beyond which a replica or a peer refuses what it is given.
 	{"dict", "internal/kv/dict", `\.(maxExpiry|maxStoredTime)$`},
 	{"kv", "internal/kv", `\.(Max(Key|Keys|Command|Args|Reply|WriteReply|Write|Scan|String|LongValue|LongRow|Sub|Events)|maxStringArgs|ReplyOverhead)$`},
 	{"machine", "group/machine", `\.(MaxBatch|maxBatches|MaxConfigs)$`},
 	{"stream", "internal/kv/stream", `\.maxStreamName$`},
-	{"txn", "internal/txn", `\.MaxReserved$`},
+	{"txn", "internal/txn", `\.Max(Reserved|Receipt)$`},
+	{"execute", "node/redis/internal/execute", `\.maxPerMessage$`},
+	{"settings", "internal/settings", `\.MaxUser(Records|Bytes)$`},
+	{"shard", "internal/shard", `\.MaxPattern(s|Bytes)$`},
 
 	// Thresholds that decide which rows an entry writes. A wide batch also logs reads, and stores their replies.
 	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|maxUnpaged|MaxElement|MaxValue|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
@@ -87,7 +93,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes|minFanout)$`},
 	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes)$`},
 	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey|maxGaps)$`},
-	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait\w*|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|recordPiece|\w+Recheck)$`},
+	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait\w*|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|farHint|hintSample|sweepDelay|recordPiece|\w+Recheck)$`},
 	{"payload", "internal/kv/payload", `\.maxOrdered$`},
 	{"placement", "ctrler/placement", `\.(FullEvery|RememberedConfigs|virtualNodes)$`},
 	{"shard", "internal/shard", `\.LaneTTL$`},
@@ -99,8 +105,8 @@ var notFormats = regexp.MustCompile(`\.(kinds|codes|verdicts|phases|orderKinds|S
 
 // The first lines of the golden file are those of releases, which nothing may change.
 const (
-	releasedNumbers = 746
-	releasedSum     = "2d2c04da451ef2be7b0c448bd84950a5ba828d4cde7c5142efe993b83a24abd7"
+	releasedNumbers = 802
+	releasedSum     = "75b833bc784d644364c3d317b141d3cf45ed46df74fbe4f14b2feab1a309a218"
 )
 
 // renamed has the present lines of released numbers whose constants have another name now.

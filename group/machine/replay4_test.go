@@ -33,8 +33,12 @@ func (r *replay) sumNeededVersions(batches []machine.Batch) {
 }
 
 // startWithShards begins again with a group that serves the shards 0 to 2 of four.
-func (r *replay) startWithShards() string {
+// The patterns, if any, are a key family.
+func (r *replay) startWithShards(patterns []string) string {
 	config := shard.Empty(4)
+	if len(patterns) > 0 {
+		config.Families, _ = shard.ParseFamilies([][]string{patterns})
+	}
 	config.Num = 1
 	config.Groups = oneShardConfig(1, 1).Groups
 	copy(config.Owners, []shard.GID{1, 1, 1, 2})
@@ -63,7 +67,7 @@ func (r *replay) doUntil(line string) string {
 
 // query sums the answer to a transaction that loads some keys.
 func (r *replay) query(keys []string) string {
-	q := txn.Query{Kind: txn.Load}
+	q := txn.Query{Kind: txn.Load, Owner: r.owner}
 	for _, key := range keys {
 		q.Ops = append(q.Ops, txn.Op{Key: kv.Key{Name: key}, Until: r.until})
 	}

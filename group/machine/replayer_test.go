@@ -72,17 +72,19 @@ func replayLogs(t *testing.T, v version.Cluster) {
 // replay runs the lines of a pinnedLog on one shard. It sums each entry, its
 // replies and the rows that it changes.
 type replay struct {
-	machine *machine.Machine
-	rows    *treeRows
-	t       *testing.T
-	sum     hash.Hash
-	random  *rand.PCG
-	clock   int64
-	seq     uint64
-	txn     txn.ID          // the last transaction
-	pinned  version.Cluster // of the log, which "finalize" reaches
-	until   int64           // the txn.Op.Until of transactions
-	last    []byte          // the last entry
+	machine  *machine.Machine
+	rows     *treeRows
+	t        *testing.T
+	sum      hash.Hash
+	random   *rand.PCG
+	clock    int64
+	seq      uint64
+	txn      txn.ID          // the last transaction
+	pinned   version.Cluster // of the log, which "finalize" reaches
+	until    int64           // the txn.Op.Until of transactions
+	owner    txn.Owner       // of steps and queries
+	receipts []txn.Receipt   // of commits
+	last     []byte          // the last entry
 }
 
 func newReplay(t *testing.T, v version.Cluster) *replay {
@@ -118,7 +120,15 @@ func (r *replay) do(line string) (outcome string) {
 	case "retry":
 		return r.apply(r.last)
 	case "shards":
-		return r.startWithShards()
+		return r.startWithShards(strings.Fields(rest))
+	case "receipt":
+		return r.doWithReceipt(rest)
+	case "recall":
+		return r.recall(rest)
+	case "owner":
+		return r.doAsOwner(rest)
+	case "hold":
+		return r.hold(strings.Fields(rest))
 	case "until":
 		return r.doUntil(rest)
 	case "aside":
@@ -166,6 +176,13 @@ func (r *replay) command(line string) (c kv.Command) {
 		c = r.command(rest)
 		c.DB = 3
 		c.Origin = 7
+	case "db16", "db254":
+		number, _ := strconv.Atoi(name[2:])
+		c = r.command(rest)
+		c.DB = kv.DBOf(number)
+	case "guarded":
+		flushes, flush := cutNumber(rest)
+		c = kv.GuardedFlush(r.command(flush), flushes)
 	case "upkeep":
 		c = kv.UpkeepCommand(kv.Key{Name: rest})
 	case "probe":
@@ -286,6 +303,8 @@ func (r *replay) transaction(verb string, c kv.Command) (outcome string) {
 
 func (r *replay) send(s txn.Step) string {
 	s.ID, s.Stamp = r.txn, r.clock
+	s.Owner = r.owner
+	s.Receipts = r.receipts
 	return r.applyBatches(machine.StepBatch(&s, false))
 }
 

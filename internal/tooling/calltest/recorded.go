@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"shardkv/internal/shard"
 )
 
 var record = flag.Bool("record", false, "record the messages that have no file in testdata yet")
@@ -92,6 +95,14 @@ const jsonFormat format = ".json"
 
 // fields returns a line for each number, string and boolean in v, under its name on the wire.
 func (f format) fields(path string, v reflect.Value) (lines []string) {
+	if v.IsValid() && v.CanInterface() {
+		switch opaque := v.Interface().(type) { // These have no exported fields.
+		case time.Time:
+			return []string{fmt.Sprintf("%s time %d\n", path, opaque.Unix())}
+		case *shard.Families:
+			return []string{fmt.Sprintf("%s families %q\n", path, opaque.Lists())}
+		}
+	}
 	switch v.Kind() {
 	case reflect.Invalid: // behind a nil pointer
 	case reflect.Pointer:
@@ -127,6 +138,15 @@ func (f format) fields(path string, v reflect.Value) (lines []string) {
 func fill(v reflect.Value, count *int) {
 	*count++
 	n := *count%127 + 1 // It fits every type of number.
+	switch v.Type() {
+	case reflect.TypeFor[time.Time]():
+		v.Set(reflect.ValueOf(time.Unix(int64(n), 0).UTC()))
+		return
+	case reflect.TypeFor[*shard.Families]():
+		families, _ := shard.ParseFamilies([][]string{{fmt.Sprint("s", n, "*")}})
+		v.Set(reflect.ValueOf(families))
+		return
+	}
 	switch v.Kind() {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))

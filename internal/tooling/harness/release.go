@@ -15,6 +15,7 @@ const (
 	SecondRelease = "7d237d4"  // 0.2.0, cluster version 2
 	ThirdRelease  = "47cb7420" // 0.3.0, cluster version 3
 	FourthRelease = "806447c3" // 0.4.0, cluster version 4
+	FifthRelease  = "ead624fe" // 0.5.0, cluster version 5
 )
 
 var extracting sync.Mutex

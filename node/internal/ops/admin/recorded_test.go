@@ -8,4 +8,6 @@ import (
 
 func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.4.0/usage.json", usageCall.Answer)
+
+	calltest.Recorded(t, "0.5.0/usage.json", usageCall.Answer)
 }

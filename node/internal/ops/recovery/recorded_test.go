@@ -13,4 +13,8 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.3.0/recover_answer.json", recoverCall.Answer)
 
 	calltest.Recorded(t, "0.4.0/survey_answer.json", surveyCall.Answer)
+
+	calltest.Recorded(t, "0.5.0/survey_request.json", surveyCall.Request)
+	calltest.Recorded(t, "0.5.0/survey_answer.json", surveyCall.Answer)
+	calltest.Recorded(t, "0.5.0/recover_answer.json", recoverCall.Answer)
 }

@@ -8,4 +8,7 @@ import (
 
 func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.3.0/report.gob", reportCall.Answer)
+
+	calltest.Recorded(t, "0.5.0/report.gob", reportCall.Answer)
+	calltest.Recorded(t, "0.5.0/hour.gob", hourCall.Answer)
 }

@@ -8,4 +8,6 @@ import (
 
 func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.3.0/probe.json", probeCall.Answer)
+
+	calltest.Recorded(t, "0.5.0/probe.json", probeCall.Answer)
 }

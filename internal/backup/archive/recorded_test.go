@@ -1,0 +1,23 @@
+package archive
+
+import (
+	"encoding/json"
+	"testing"
+
+	"shardkv/internal/tooling/calltest"
+)
+
+func TestReleasedDocuments(t *testing.T) {
+	calltest.Recorded(t, "0.5.0/manifest.json", documentCodec[manifest]())
+	calltest.Recorded(t, "0.5.0/catalog.json", documentCodec[catalog]())
+}
+
+func documentCodec[T any]() calltest.Codec[T] {
+	return calltest.Codec[T]{
+		Encode: func(v T) ([]byte, error) { return json.Marshal(v) },
+		Decode: func(b []byte) (v T, err error) {
+			err = json.Unmarshal(b, &v)
+			return v, err
+		},
+	}
+}
