@@ -171,6 +171,7 @@ func TestTidy(t *testing.T) {
 		if n := strings.Count(string(src), "\n"); n > maxFileLines {
 			t.Errorf("%s has %d lines, more than %d: split it by noun", path, n, maxFileLines)
 		}
+		checkVersionsAreNamed(t, path, string(src))
 		for _, r := range rules {
 			if strings.HasSuffix(path, r.only) {
 				if at := r.pattern.FindString(string(src)); at != "" {
@@ -182,5 +183,25 @@ func TestTidy(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+var (
+	bareVersion = regexp.MustCompile(`\bversion\.V\d`)
+	// versionInTable matches a row in the tables of commands, stored rows, limits and calls.
+	versionInTable = regexp.MustCompile(`(\b(Op|Name): .*Version: |since: |needs\(|Kind\w+: +\{)version\.V\d|version\.V\d: `)
+)
+
+func checkVersionsAreNamed(t *testing.T, path, src string) {
+	if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "internal/tooling/") {
+		return
+	}
+	if strings.HasPrefix(path, "node/redis/internal/execute/") {
+		return
+	}
+	for line := range strings.Lines(src) {
+		if bareVersion.MatchString(line) && !versionInTable.MatchString(line) {
+			t.Errorf("%s has %q: name a feature of internal/version/features.go", path, strings.TrimSpace(line))
+		}
 	}
 }

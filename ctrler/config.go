@@ -81,7 +81,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Scrubbed = func() {}
 	}
 	if c.Version == nil {
-		c.Version = func() version.Cluster { return version.V1 }
+		c.Version = func() version.Cluster { return version.Oldest }
 	}
 	if c.Forming == nil {
 		c.Forming = func([]string) error { return nil }

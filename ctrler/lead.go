@@ -102,7 +102,7 @@ func (d *duties) record(ctx context.Context) bool {
 		voters = append(voters, shard.NodeOf(s.ID))
 	}
 	err := d.r.cfg.Forming(voters)
-	if d.r.cfg.Version() >= version.V5 { // Forming has settled it
+	if d.r.cfg.Version() >= version.Families { // Forming has settled it
 		c.Families = d.r.cfg.Setup.Families
 	}
 	if err == nil {

@@ -78,7 +78,7 @@ func (r *Replica) repair(ctx context.Context) error {
 // inspect returns the inventories of the groups whose leaders answer.
 func (r *Replica) inspect(ctx context.Context) (groups []migrate.Inventory) {
 	s := r.State()
-	if r.cfg.Order == nil || s.Version() < version.V2 {
+	if r.cfg.Order == nil || s.Version() < version.Recovery {
 		return nil
 	}
 	for _, gid := range slices.Sorted(maps.Keys(s.Groups())) {

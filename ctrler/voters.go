@@ -28,7 +28,7 @@ func (d *duties) voters(ctx context.Context) {
 		nodes[n.ID] = n
 	}
 	goal := reconcile.Goal{Voters: cluster.CtrlerReplicas}
-	if d.r.cfg.Goal != nil && d.r.State().Version() >= version.V2 {
+	if d.r.cfg.Goal != nil && d.r.State().Version() >= version.VoterChanges {
 		goal = d.r.cfg.Goal()
 	}
 	servers := d.r.servers(ctx, st, candidates, nodes)
@@ -73,7 +73,7 @@ func (r *Replica) Remove(ctx context.Context, serverID string) error {
 
 // counts records the voter counts on which the members' files have come to agree.
 func (d *duties) counts(ctx context.Context) {
-	if d.r.cfg.NewCounts == nil || d.r.State().Version() < version.V2 {
+	if d.r.cfg.NewCounts == nil || d.r.State().Version() < version.VoterChanges {
 		return
 	}
 	if counts := d.r.cfg.NewCounts(); len(counts) > 0 {

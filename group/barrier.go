@@ -75,7 +75,7 @@ func (g *Group) LiftBarrier(ctx context.Context, id uint64) (*machine.View, erro
 }
 
 func (g *Group) changeBarrier(ctx context.Context, id uint64, raise bool) error {
-	if err := version.Require("backup", version.V2, g.published.Load().View.Version()); err != nil {
+	if err := version.Require("backup", version.Backups, g.published.Load().View.Version()); err != nil {
 		return err
 	}
 	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeBarrier(stamp, id, raise) })

@@ -18,7 +18,7 @@ import (
 // does; any replica may, once the leader has prepared them. A *machine.RefusedError
 // says why not. From cluster version 2 on, maxBytes may be driver.FrozenOnly.
 func (g *Group) Chunks(ctx context.Context, list []migrate.Place, maxBytes int) ([]machine.Chunk, error) {
-	if maxBytes == driver.FrozenOnly && g.cfg.Version != nil && g.cfg.Version() >= version.V2 {
+	if maxBytes == driver.FrozenOnly && g.cfg.Version != nil && g.cfg.Version() >= version.LiveMoves {
 		view := g.published.Load().View
 		list = slices.DeleteFunc(slices.Clone(list), func(at migrate.Place) bool { return view.Shard(at.Shard).Status != migrate.BePulling })
 		if maxBytes = machine.ChunkBytes; len(list) == 0 {

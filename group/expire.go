@@ -36,7 +36,7 @@ func (g *Group) expire(ctx context.Context) (machine.Result, error) {
 
 func (g *Group) encodeTick(stamp int64) []byte {
 	entry := machine.EncodeTick(stamp)
-	if g.published.Load().View.Version() < version.V4 {
+	if g.published.Load().View.Version() < version.ReservedExpiry {
 		return entry
 	}
 	return g.reserved.List().Append(entry)

@@ -13,7 +13,7 @@ func (g *Group) reconciler() *leader.Reconciler {
 	return &leader.Reconciler{
 		GID: g.GID(), Self: g.cfg.ServerID, Replica: g.replica, Peers: g.cfg.Peers, Log: g.cfg.Log.With("group", g.GID()),
 		Goal: func() reconcile.Goal {
-			if g.cfg.Goal != nil && g.published.Load().View.Version() >= version.V2 {
+			if g.cfg.Goal != nil && g.published.Load().View.Version() >= version.VoterChanges {
 				return g.cfg.Goal()
 			}
 			return reconcile.Goal{Voters: g.cfg.Voters}

@@ -84,7 +84,7 @@ func (g *Group) WalkFor(ctx context.Context, witness consensus.Witness, w Walk) 
 	if !g.awaitIntents(ctx, w.Shard, view.Transactions().OfShard(w.Shard)) {
 		return Page{Code: machine.Locked, Num: recordsAhead(g.published.Load().View.Transactions(), w.Shard, math.MaxInt64)}, nil
 	}
-	if w.CountOnly && w.Shards == 0 && w.Type == "" && !w.ListDBs && view.Version() >= version.V3 {
+	if w.CountOnly && w.Shards == 0 && w.Type == "" && !w.ListDBs && view.Version() >= version.DatabaseTables {
 		return g.countKeys(ctx, w)
 	}
 	return g.walk(w)

@@ -36,7 +36,7 @@ func mostGroups(r config.Roles) int {
 
 // host returns what this node reports for placement; nothing below version 3.
 func (n *Node) host() (hostinfo.Host, []shard.GID) {
-	if n.trans.Version() < version.V3 {
+	if n.trans.Version() < version.AutomaticRoles {
 		return hostinfo.Host{}, nil
 	}
 	disk := n.disk.State()
@@ -49,11 +49,11 @@ func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	if h.Auto {
 		h.MaxReplicas = mostGroups(n.cfg.Roles)
 	}
-	if n.trans.Version() >= version.V4 {
+	if n.trans.Version() >= version.SizedGroups {
 		h.MinGroups = max(n.cfg.Cluster.MinGroups, 1)
 		h.MinFree = n.disk.Threshold()
 	}
-	if n.trans.Version() >= version.V5 {
+	if n.trans.Version() >= version.GroupLimit {
 		h.MaxGroups = n.maxGroups()
 	}
 	return h, n.replicas.Withdrawn()
@@ -86,7 +86,7 @@ func (n *Node) drained() bool {
 
 // autoProblems says why an automatic node is given nothing.
 func (n *Node) autoProblems() []string {
-	if n.cfg.Roles.Auto && n.peers.Registry().Cluster.ID != "" && n.trans.Version() < version.V3 && len(n.replicas.Offers()) == 0 {
+	if n.cfg.Roles.Auto && n.peers.Registry().Cluster.ID != "" && n.trans.Version() < version.AutomaticRoles && len(n.replicas.Offers()) == 0 {
 		return []string{n.cfg.Name + " has automatic roles and gets no replica until `shardkv upgrade finalize`"}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 
 // counts returns the voter counts that this node reports; none at version 1.
 func (n *Node) counts() peers.Counts {
-	if n.trans.Version() < version.V2 {
+	if n.trans.Version() < version.VoterChanges {
 		return peers.Counts{}
 	}
 	k := n.cfg.Cluster
@@ -36,7 +36,7 @@ func (n *Node) warnOfCounts() {
 			return
 		}
 		text := "the cluster has other replica counts; a Raft group takes this file's once the files of all its live members state them"
-		if n.trans.Version() < version.V2 {
+		if n.trans.Version() < version.VoterChanges {
 			text = "the cluster was formed with other replica counts; they stay until shardkv upgrade finalize"
 		}
 		n.log.Warn(text, "ctrler_replicas", n.admin.Voters(0), "group_replicas", n.admin.Voters(gids[0]))

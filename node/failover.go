@@ -39,7 +39,7 @@ func (n *Node) openSentinel(context.Context) error {
 
 func (n *Node) otherSentinels() (others []sentinel.Node) {
 	for id, peer := range n.peers.Table().Nodes {
-		if id != n.dir.Node() && peer.Answers && peer.Supports >= version.V3 {
+		if id != n.dir.Node() && peer.Answers && peer.Supports >= version.Sentinel {
 			others = append(others, sentinel.Node{ID: id, Name: peer.Name, Addr: peer.Client})
 		}
 	}
@@ -51,7 +51,7 @@ func (n *Node) otherSentinels() (others []sentinel.Node) {
 // releases choose the master by name, so beside them no leader is preferred.
 func (n *Node) onlyLeader() string {
 	t := n.peers.Table()
-	if len(t.Config.Groups) != 1 || !allSupport(t, version.V4) {
+	if len(t.Config.Groups) != 1 || !allSupport(t, version.LeaderAsMaster) {
 		return ""
 	}
 	return t.Leaders[t.Config.GIDs()[0]]
@@ -70,7 +70,7 @@ func (n *Node) votesInGroup(node string) bool {
 			}
 		}
 	}
-	return !allSupport(t, version.V5)
+	return !allSupport(t, version.SpreadMasters)
 }
 
 func allSupport(t *peers.Table, v version.Cluster) bool {
@@ -84,7 +84,7 @@ func allSupport(t *peers.Table, v version.Cluster) bool {
 
 func (n *Node) spreadsClients() bool {
 	wanted := n.reloaded.Load().applied.Client.SentinelSpread
-	return wanted && n.trans.Version() >= version.V5 && len(n.peers.Table().Config.Groups) > 1
+	return wanted && n.trans.Version() >= version.SpreadMasters && len(n.peers.Table().Config.Groups) > 1
 }
 
 func (n *Node) logSwitch(from, to sentinel.Node) {

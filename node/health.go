@@ -103,7 +103,7 @@ func (n *Node) ready() error {
 // knowsVersion says whether this node has learned its cluster's version. The cluster's ID does not
 // show that: it comes by gossip, and the version only with a connection to a peer.
 func (n *Node) knowsVersion() bool {
-	return n.trans.Version() > version.V1 || n.peers.Config().Num > 0
+	return n.trans.Version() > version.Oldest || n.peers.Config().Num > 0
 }
 
 // anyLed says whether a group in the config has a leader that answers.

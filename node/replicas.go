@@ -48,7 +48,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 		Wall: n.steady.Now, HostClock: n.clocks, Disk: n.disk.State, Version: n.trans.Version, QueueBytes: n.cfg.Memory.Batches, Log: n.logOf(gid),
 		Store: store.Config{
 			ReserveBytes: datadir.StoreReserve, MemTableBytes: n.cfg.Memory.Memtable, MemTables: n.shared.Memtables, Cache: n.blocks,
-			Compress: func() bool { return n.cfg.Storage.Compression && n.trans.Version() >= version.V4 },
+			Compress: func() bool { return n.cfg.Storage.Compression && n.trans.Version() >= version.Compression },
 		},
 		Shared:  n.shared,
 		Compare: group.Compare{Every: n.cfg.Groups.CompareInterval, Throttle: &n.compareReads},

@@ -108,7 +108,7 @@ func (n *Node) openBackups(context.Context) error {
 
 // diagnosticPeers returns the nodes that the calls of troubleshooting may go to.
 func (n *Node) diagnosticPeers() []string {
-	if n.trans.Version() < version.V5 {
+	if n.trans.Version() < version.Diagnostics {
 		return nil
 	}
 	return n.livePeers()

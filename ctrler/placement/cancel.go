@@ -69,7 +69,7 @@ func (s *State) founders(g Group) (names []string) {
 // holders returns the next config with each shard where it is, if that is certain
 // although only these groups have answered.
 func (s *State) holders(groups []migrate.Inventory) (shard.Config, *Refusal) {
-	if err := version.Require("migrations cancel", version.V3, s.version); err != nil {
+	if err := version.Require("migrations cancel", version.CancelMoves, s.version); err != nil {
 		return shard.Config{}, refuse("%v", err)
 	}
 	if s.NeedsRepair(nil) || slices.ContainsFunc(groups, func(inv migrate.Inventory) bool { return inv.Unverified || inv.PausedAt > 0 }) {

@@ -68,7 +68,7 @@ func (s *State) mergeHosts(tx Tx, c Hosts) (*State, *Refusal) {
 	if err := s.formed(); err != nil {
 		return nil, err
 	}
-	if err := version.Require("changing hosts", version.V2, s.version); err != nil {
+	if err := version.Require("changing hosts", version.VoterChanges, s.version); err != nil {
 		return nil, refuse("%v", err)
 	}
 	next := s.edit()

@@ -16,7 +16,7 @@ func (s *State) decide(tx Tx, d layout.Decision) (*State, *Refusal) {
 	if err := s.formed(); err != nil {
 		return nil, err
 	}
-	if err := version.Require("automatic placement", version.V3, s.version); err != nil {
+	if err := version.Require("automatic placement", version.AutomaticRoles, s.version); err != nil {
 		return nil, refuse("%v", err)
 	}
 	if d.Layout.Num != s.layout.Num+1 && !(d.Adopt && d.Layout.Num > s.layout.Num) {

@@ -31,7 +31,7 @@ type Repaired struct {
 func (s *State) LastRepair() Repaired { return s.repaired }
 
 func (s *State) abandon(tx Tx, c Abandon) (*State, *Refusal) {
-	if err := version.Require("group abandon", version.V2, s.version); err != nil {
+	if err := version.Require("group abandon", version.Recovery, s.version); err != nil {
 		return nil, refuse("%v", err)
 	}
 	g, known := s.groups[c.GID]

@@ -73,16 +73,16 @@ func (s *State) Rescue(tail []Command, e Evidence) (Rescue, error) {
 			return plan, refuse("group %d has no majority that answers, and may have applied a newer config: start its nodes, or give --lost %[1]d if they are gone for good", gid)
 		}
 		// Only a repair takes a group past a gap, or past an adopted config that a Cancel made.
-		if heard && plan.Own < newest && applied < newest && (s.version >= version.V3 || len(plan.Gaps) > 0 && applied < slices.Max(plan.Gaps)) {
+		if heard && plan.Own < newest && applied < newest && (s.version >= version.CancelMoves || len(plan.Gaps) > 0 && applied < slices.Max(plan.Gaps)) {
 			registry.Repair = slices.Sorted(maps.Keys(e.Heard))
 		}
 	}
-	plan.Newest, plan.Commands = s.newest.Num, append(plan.Commands, Upgrade{version.V2}, registry, e.Hosts)
+	plan.Newest, plan.Commands = s.newest.Num, append(plan.Commands, Upgrade{version.Recovery}, registry, e.Hosts)
 	if e.Layout.Num > s.layout.Num {
-		plan.Commands = append(plan.Commands, Upgrade{version.V3}, layout.Decision{Layout: e.Layout, Adopt: true})
+		plan.Commands = append(plan.Commands, Upgrade{version.AutomaticRoles}, layout.Decision{Layout: e.Layout, Adopt: true})
 	}
 	if e.Users.Num > s.users.Num { // or a removed user would come back
-		plan.Commands = append(plan.Commands, Upgrade{version.V5}, settings.AdoptUsers{Users: e.Users})
+		plan.Commands = append(plan.Commands, Upgrade{version.StoredUsers}, settings.AdoptUsers{Users: e.Users})
 	}
 	return plan, nil
 }

@@ -14,7 +14,7 @@ func (s *State) configure(tx Tx, c settings.Change) (*State, *Refusal) {
 	if err := s.formed(); err != nil {
 		return nil, err
 	}
-	if err := version.Require("notify-keyspace-events", version.V3, s.version); err != nil {
+	if err := version.Require("notify-keyspace-events", version.ChangeStream, s.version); err != nil {
 		return nil, refuse("%v", err)
 	}
 	next := s.edit()

@@ -37,7 +37,7 @@ type pull struct{ receiver, donor shard.GID }
 func New() *State {
 	return &State{
 		newest: shard.Empty(0), groups: map[shard.GID]Group{},
-		nodes: map[string]string{}, owed: map[pull]uint64{}, version: version.V1,
+		nodes: map[string]string{}, owed: map[pull]uint64{}, version: version.Oldest,
 	}
 }
 

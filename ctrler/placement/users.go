@@ -22,7 +22,7 @@ func (s *State) editUsers(tx Tx, e settings.UserEdit) (*State, *Refusal) {
 	if err := s.formed(); err != nil {
 		return nil, err
 	}
-	if err := version.Require("storing users", version.V5, s.version); err != nil {
+	if err := version.Require("storing users", version.StoredUsers, s.version); err != nil {
 		return nil, refuse("%v", err)
 	}
 	if !s.users.Admits(e) {

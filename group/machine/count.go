@@ -51,7 +51,7 @@ func EncodeCount(stamp int64, s shard.ID) []byte {
 
 // startCounting counts the next keys of a shard and leaves the rest to Ticks.
 func (m *Machine) startCounting(tx Tx, s shard.ID) migrate.Outcome {
-	if m.version < version.V3 || int(s) >= len(m.tables) || !m.state.Shards[s].Status.Serves() {
+	if m.version < version.DatabaseTables || int(s) >= len(m.tables) || !m.state.Shards[s].Status.Serves() {
 		return migrate.Invalid
 	}
 	t := m.table(s)
@@ -167,7 +167,7 @@ func (m *Machine) loadTables(r Reader) (err error) {
 
 // table returns the stored table of a shard, or nil.
 func (v *View) table(r Reader, s shard.ID) *databases.Table {
-	if v.version < version.V3 {
+	if v.version < version.DatabaseTables {
 		return nil
 	}
 	row := appendTableRow(nil, s, v.shards[s].birth)
@@ -185,7 +185,7 @@ func (v *View) table(r Reader, s shard.ID) *databases.Table {
 // WantsCount says whether a Count entry should follow a request that has found so many keys in a
 // shard. now is the leader's log time.
 func (v *View) WantsCount(r Reader, s shard.ID, keys int, now int64) bool {
-	if v.version < version.V3 || keys < minCounted {
+	if v.version < version.DatabaseTables || keys < minCounted {
 		return false
 	}
 	t := v.table(r, s)

@@ -62,7 +62,7 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 		b, start := &batches[i], len(data)-r.Len()
 		head, commands := readBatchHead(r)
 		if head.Wide {
-			b.Version, b.WideKeys = version.V4, make([][]byte, 0, commands)
+			b.Version, b.WideKeys = version.WideBatches, make([][]byte, 0, commands)
 		}
 		for range commands {
 			var c kv.Command
@@ -76,13 +76,13 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 		}
 		b.Data, b.Shard, b.Commands = data[start:len(data)-r.Len()], head.Shard, commands
 		if head.Step != nil {
-			b.Step, b.Commands, b.Weight, b.Version = head.Step, 1, len(b.Data), version.V2
+			b.Step, b.Commands, b.Weight, b.Version = head.Step, 1, len(b.Data), version.Transactions
 			if head.Step.Link == txn.Hold || head.Step.Kind == txn.Recall || len(head.Step.Receipts) > 0 {
-				b.Version = version.V5
+				b.Version = max(version.Holds, version.Forwarding)
 			} else if head.Step.Link != txn.Unlinked {
-				b.Version = version.V4
+				b.Version = version.LinkedParts
 			} else if head.Step.Part > 0 {
-				b.Version = version.V3
+				b.Version = version.TransactionParts
 			}
 		}
 	}

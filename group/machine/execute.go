@@ -88,7 +88,7 @@ func (m *Machine) accepts(b *Batch) Code {
 		return Misrouted
 	}
 	for _, c := range b.Commands {
-		if !b.Wide && (m.state.Config.Num > 0 || m.version < version.V5) && !within(c, b.Shard, m.state.Config.Map()) {
+		if !b.Wide && (m.state.Config.Num > 0 || m.version < version.Families) && !within(c, b.Shard, m.state.Config.Map()) {
 			return Misrouted
 		}
 	}
@@ -117,7 +117,7 @@ func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
 	m.reads = rows{tx, b.Shard, m.state.Shards[b.Shard].Birth, m.generations(b.Shard), m.reads.row}
 	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.arena.write[:], Budget: &m.arena.budget}
 	for i, c := range b.Commands {
-		if c.Op.IsFlush() && m.version >= version.V3 {
+		if c.Op.IsFlush() && m.version >= version.DatabaseTables {
 			replies[i] = m.executeFlush(tx, b.Shard, c)
 			m.reads.gens = m.generations(b.Shard)
 			continue

@@ -30,7 +30,7 @@ func (m *Machine) executeFlush(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 	if !guarded || !flushes.Since(seen, c.DB, all) {
 		answer = m.flush(tx, s, c)
 	}
-	if answer == kv.FlushDone && m.version >= version.V5 {
+	if answer == kv.FlushDone && m.version >= version.GuardedFlushes {
 		flushes.Add(c.DB, all)
 		m.tableChanged(s)
 	}
@@ -102,7 +102,7 @@ func (m *Machine) awaitLocks(s shard.ID, t *databases.Table, dbs kv.DBSet) bool 
 	lasting := func(rec *txn.Record) bool { return isPart(rec) || m.clock-rec.Time >= txn.StuckAfter }
 	switch {
 	case len(intents) == 0:
-	case m.version >= version.V4:
+	case m.version >= version.FlushPriority:
 		m.holdBackLocks(s, t, dbs, flushWaitV4)
 	case !slices.ContainsFunc(intents, lasting):
 		m.holdBackLocks(s, t, dbs, flushWait)
@@ -127,7 +127,7 @@ func (m *Machine) lockedAnswer(s shard.ID, dbs kv.DBSet) int64 {
 			large[rec.ID] = true
 		}
 	}
-	if m.version < version.V4 || len(large) == 0 {
+	if m.version < version.FlushPriority || len(large) == 0 {
 		return kv.FlushLocked
 	}
 	records := slices.DeleteFunc(m.txns.All(), func(rec *txn.Record) bool { return !large[rec.ID] })
@@ -152,7 +152,7 @@ func (m *Machine) yieldsToFlush(step *txn.Step) bool {
 		return false
 	}
 	// Small transactions go on while the flush waits for a large one anyway.
-	return m.version < version.V4 || step.Part == 1 || !slices.ContainsFunc(m.intentsIn(step.Shard, t.Waiting), isPart)
+	return m.version < version.FlushPriority || step.Part == 1 || !slices.ContainsFunc(m.intentsIn(step.Shard, t.Waiting), isPart)
 }
 
 // continueTable does a Tick's share of the work of a table, and returns what is left of a budget of rows.

@@ -33,7 +33,7 @@ func (m *Machine) readGroup(value []byte) error {
 	m.version = r.ClusterVersion()
 	gid, epoch := shard.ReadGID(r), r.Uvarint()
 	m.clock = r.Varint()
-	if m.version >= version.V2 && r.Len() > 0 {
+	if m.version >= version.Recovery && r.Len() > 0 {
 		m.state.Repair = migrate.ReadRepair(r)
 		if r.Len() > 0 {
 			m.barrier = r.Uint64()

@@ -124,7 +124,9 @@ func (h *Hasher) Step(r Reader, maxBytes int) (bytes int, done bool) {
 
 // bySlot says whether parts divide each slot of a kind. They do from cluster version 3 on, where
 // a flush may put all keys there.
-func (h *Hasher) bySlot(tag byte) bool { return tag == dbRow && h.view.version >= version.V3 }
+func (h *Hasher) bySlot(tag byte) bool {
+	return tag == dbRow && h.view.version >= version.DatabaseTables
+}
 
 // skipInSlot returns the row to go on from if a row lies outside the part of its slot, or nil.
 func (h *Hasher) skipInSlot(row []byte) []byte {

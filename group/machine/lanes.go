@@ -60,7 +60,7 @@ func (m *Machine) record(tx Tx, b *Batch, known *shard.Record, replies []kv.Repl
 	for i := range replies {
 		size += replies[i].Size()
 	}
-	if size > kv.MaxWriteReply || size > maxReplies && m.version < version.V2 {
+	if size > kv.MaxWriteReply || size > maxReplies && m.version < version.Collections {
 		size, replies = 0, nil
 	}
 	size += 1 + 2*binary.MaxVarintLen64 + 2

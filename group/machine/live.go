@@ -18,7 +18,7 @@ func (v *View) Prepare(r Reader, list []migrate.Place, maxBytes int, fresh migra
 	if v.repair.Paused() {
 		return nil
 	}
-	if v.version < version.V2 {
+	if v.version < version.LiveMoves {
 		return v.freezeEntry(v.Unfrozen(r, list, maxBytes))
 	}
 	// A copy has begun without a journal only if a recovery has undone the freeze.

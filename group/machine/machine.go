@@ -58,7 +58,7 @@ func New(c Config) *Machine {
 	n := len(c.Base.Owners)
 	return &Machine{
 		state:   migrate.New(c.GID, c.Epoch, c.Base),
-		version: version.V1,
+		version: version.Oldest,
 		dedup:   make([]shard.Dedup, n),
 		due:     make([]int64, n),
 		lastID:  make([]uint64, n),

@@ -45,7 +45,7 @@ func (m *Machine) repair(tx Tx, o migrate.Order) migrate.Outcome {
 	}
 	m.unwatchLanes()
 	m.findNext()
-	m.version = max(m.version, version.V2) // a survivor may have missed the upgrade
+	m.version = max(m.version, version.Recovery) // a survivor may have missed the upgrade
 	m.putGroup(tx)
 	tx.Put([]byte{configRow}, m.state.Config.Append(nil))
 	m.view, m.held = nil, nil

@@ -25,7 +25,7 @@ const (
 
 // samplesHint says whether a write to a row must call noteStaleHint.
 func (m *Machine) samplesHint(s shard.ID, row []byte) bool {
-	if m.version < version.V5 || m.due[s] == 0 { // without any hint there is no stale one
+	if m.version < version.HintSweeps || m.due[s] == 0 { // without any hint there is no stale one
 		return false
 	}
 	_, place := splitKeyRow(row)
@@ -78,7 +78,7 @@ func (m *Machine) sweepOldHints(tx Tx) {
 // sweptHintRows returns what a hint counts in a budget of rows. A sweep that ordinary writes
 // cause must not make a Tick longer than expiry does.
 func (m *Machine) sweptHintRows() int {
-	if m.version < version.V5 {
+	if m.version < version.HintSweeps {
 		return 1
 	}
 	return cleanupRows / MaxHintsPerTick
@@ -108,7 +108,7 @@ func (m *Machine) sweepHints(tx Tx, s shard.ID, t *databases.Table, budget int) 
 		switch isKey := len(tag) == 0 || tag[0] == dbRow; {
 		case isKey && !ok:
 			stale = append(stale, slices.Clone(row))
-		case isKey && m.version >= version.V5:
+		case isKey && m.version >= version.HintSweeps:
 			v, _ := readValue(tx, target, value)
 			next := m.nextVisit(v)
 			if next != 0 {

@@ -174,7 +174,7 @@ func (m *Machine) upgrade(tx Tx, to version.Cluster) migrate.Outcome {
 	if to <= m.version {
 		return migrate.Already
 	}
-	if m.version < version.V5 && to >= version.V5 {
+	if m.version < version.HintSweeps && to >= version.HintSweeps {
 		m.sweepOldHints(tx)
 	}
 	m.version, m.view = to, nil

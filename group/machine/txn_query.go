@@ -24,13 +24,13 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 	budget, omitted := answerBytes, 0
 	for i := range q.Ops {
 		// A value that is left out has still been read, while other queries waited.
-		if omitted >= omittedBytes && v.version >= version.V4 {
+		if omitted >= omittedBytes && v.version >= version.PartialLoads {
 			break
 		}
 		op := &q.Ops[i]
 		s := op.Shard(v.config.Map())
 		code := v.Accepts(s)
-		if code == OK && v.version < version.V2 {
+		if code == OK && v.version < version.Transactions {
 			code = Unsupported
 		}
 		if code != OK {

@@ -66,7 +66,7 @@ func (m *Machine) prepareOrCommit(tx Tx, s *txn.Step) txn.Verdict {
 // announce lets queries read through a new intent, and returns its txn.Record.FirstID. Its writes
 // enter the History at once, and its collections get their IDs, which settles their headers.
 func (m *Machine) announce(tx Tx, s *txn.Step) uint64 {
-	if m.version < version.V3 || s.Part > 0 {
+	if m.version < version.ReadableIntents || s.Part > 0 {
 		return 0
 	}
 	collections := false

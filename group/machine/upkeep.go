@@ -19,7 +19,7 @@ func (m *Machine) OnUpkeep(applied, read func(db uint8, key []byte)) {
 }
 
 func (f upkeepFunc) report(v version.Cluster, db uint8, key []byte, header kv.Value) {
-	if header.Type != kv.String && f != nil && v >= version.V3 && header.NeedsUpkeep() {
+	if header.Type != kv.String && f != nil && v >= version.LargeCollections && header.NeedsUpkeep() {
 		f(db, key)
 	}
 }

@@ -131,10 +131,10 @@ func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups
 	}
 	keys := v.rows(r, s)
 	keys.version, keys.upkeep = v.version, v.upkeep
-	c.Pageable = v.version >= version.V3
+	c.Pageable = v.version >= version.PagedReplies
 	reply, _ := keys.lookups.Exec(keys, c, v.clock)
 	total.Add(keys.lookups)
-	if v.upkeep != nil && v.version >= version.V4 && c.WantsPages(keys, reply) {
+	if v.upkeep != nil && v.version >= version.SmallPages && c.WantsPages(keys, reply) {
 		v.upkeep(c.DB, c.Args[0])
 	}
 	return OK, reply

@@ -115,7 +115,7 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Terms != nil, "terms is missing")
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Version == nil {
-		c.Version = func() version.Cluster { return version.V1 }
+		c.Version = func() version.Cluster { return version.Oldest }
 	}
 	t := &c.Timing
 	defaultTo(&t.Election, 400*time.Millisecond)

@@ -31,7 +31,7 @@ type Budget struct {
 
 // NewBudget returns the budget of an entry in a log of version v.
 func NewBudget(v version.Cluster) Budget {
-	return Budget{limited: v >= version.V3, read: entryRead, write: entryWrite}
+	return Budget{limited: v >= version.EntryBudgets, read: entryRead, write: entryWrite}
 }
 
 // MinimalBudget returns a budget that allows each command only its free share.

@@ -57,23 +57,23 @@ func (c Command) Name() string { return c.Op.Spec().Name }
 // another node or logged.
 func (c Command) Version() version.Cluster {
 	if _, guarded := c.FlushGuard(); guarded || c.DB > FunctionDB {
-		return version.V5
+		return max(version.GuardedFlushes, version.HighDatabases)
 	}
 	if c.Op == OpLoad && c.loadsFieldTimes() {
-		return version.V4
+		return version.FieldExpiry
 	}
 	v := c.Op.Spec().Version
 	if c.Has(FlagWrite) {
 		v = max(v, c.NewOption().Since)
 	}
 	if c.Large || c.Origin != 0 || c.DB == FunctionDB || c.PassesRow() {
-		return max(v, version.V3)
-	} else if v != version.V1 {
+		return max(v, version.EntryBudgets, version.ChangeStream, version.Functions, version.LongValues)
+	} else if v != version.Oldest {
 		return v
 	}
 	for i, end, step := c.keyRange(); i < end; i += step {
 		if c.DB != 0 || len(c.Args[i]) == 0 {
-			return version.V2
+			return version.Databases
 		}
 	}
 	return v

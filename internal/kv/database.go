@@ -37,9 +37,9 @@ func DBNumber(db uint8) int {
 // DatabasesAt returns how many databases a cluster version has.
 func DatabasesAt(v version.Cluster) int {
 	switch {
-	case v < version.V2:
+	case v < version.Databases:
 		return 1
-	case v < version.V5:
+	case v < version.HighDatabases:
 		return LowDatabases
 	}
 	return Databases

@@ -133,7 +133,7 @@ func (s *Stage) load() Reply {
 		c.Notify(EventRestore)
 	}
 	maxPart := s.Limits.Value.Bytes
-	if t != String && s.Version >= version.V3 {
+	if t != String && s.Version >= version.LongValues {
 		maxPart = s.Limits.Element.Bytes
 	}
 	for _, arg := range s.Args[2:] {

@@ -252,7 +252,7 @@ func appendEvents(list []Event, more ...Event) []Event {
 // Notify gives the key an event, and the event of the command's row no longer applies to it.
 // As in Redis, the key then counts as changed even if its content is the same.
 func (c *Collection) Notify(e Event) {
-	if c.Stage.Version >= version.V3 {
+	if c.Stage.Version >= version.ChangeStream {
 		c.events, c.dirty = appendEvents(c.events, e.list()...), true
 	}
 }

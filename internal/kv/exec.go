@@ -70,7 +70,7 @@ func (e Env) Exec(v View, c Command) (Reply, []Write) {
 	} else {
 		reply, writes = s.exec(x)
 	}
-	if e.Version < version.V3 {
+	if e.Version < version.ChangeStream {
 		setEvents(writes)
 	} else if c.Event != 0 {
 		setEvents(writes, c.Event.list()...)

@@ -39,7 +39,7 @@ func setComparison(c Command) Option {
 	if !o.compare.given() {
 		return Option{}
 	}
-	return Option{o.compare.option, version.V4}
+	return Option{o.compare.option, version.CompareOptions}
 }
 
 // compare says whether a comparison holds for a key that was looked up. A missing key equals no value.

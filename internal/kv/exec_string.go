@@ -143,7 +143,7 @@ func (x call) append() (Reply, []Write) {
 		return replyWrongType, nil
 	}
 	reply := IntReply(old.StringSize() + int64(len(data)))
-	if found && len(data) == 0 && x.Version < version.V3 {
+	if found && len(data) == 0 && x.Version < version.ChangeStream {
 		return reply, nil
 	} else if found && len(data) == 0 { // for its event
 		return reply, x.store(key, old)

@@ -188,7 +188,7 @@ func (c *Collection) scanAround(r Range, fn func(sub, value []byte) bool) {
 // Two ranges may then be discarded.
 func (c *Collection) Many(elements int64) bool {
 	many := elements > discardLen || elements > 1 && elements*(c.Bytes/max(c.Len, elements)) > discardBytes
-	return many && c.Stage.Version >= version.V3 && len(c.discarded())+2 <= maxDiscarded
+	return many && c.Stage.Version >= version.LargeCollections && len(c.discarded())+2 <= maxDiscarded
 }
 
 // Discard removes all rows in a range with both bounds, and keeps those. The type adjusts Len.

@@ -59,7 +59,7 @@ func (v Value) pageOffset(sub []byte) int64 {
 // setSize writes the header of a Paged string. The first one decides the size of its pages.
 func (c *Collection) setSize(size int64) {
 	header := binary.AppendUvarint(nil, uint64(size))
-	if c.PageSize() == smallPageBytes || len(c.Data) == 0 && c.Stage.Version >= version.V4 {
+	if c.PageSize() == smallPageBytes || len(c.Data) == 0 && c.Stage.Version >= version.SmallPages {
 		header = append(header, smallPagesMark)
 	}
 	c.SetData(header)
@@ -71,14 +71,14 @@ func (x call) staysInRow(old Value, offset int64, n int) bool {
 	if old.Type != String || size > MaxValue {
 		return false
 	}
-	return x.Version < version.V4 || size <= maxUnpaged || size == int64(n)
+	return x.Version < version.SmallPages || size <= maxUnpaged || size == int64(n)
 }
 
 // UsesWhole says whether a command that uses so many places of a string, and makes it at least
 // size bytes long, should read and write it once as a whole.
 func (c *Collection) UsesWhole(places int, size int64) bool {
 	size = max(size, c.StringSize())
-	if c.Stage.Version >= version.V4 && size <= min(int64(places)*smallPageBytes, MaxValue) {
+	if c.Stage.Version >= version.SmallPages && size <= min(int64(places)*smallPageBytes, MaxValue) {
 		return true
 	}
 	return c.Stage.staysInRow(c.Value, size, 0)
@@ -120,7 +120,7 @@ func (c *Collection) ReadAt(from, to int64) []byte {
 	}
 	s, size, pageSize := c.Stage, int(to-from), c.PageSize()
 	first, end := from/pageSize, (to-1)/pageSize+1
-	if end == first+1 && s.Version >= version.V4 { // a Budget counts a lookup differently
+	if end == first+1 && s.Version >= version.SmallPages { // a Budget counts a lookup differently
 		return c.readPage(first, int(from%pageSize), size)
 	}
 	s.scanned += size // missing pages take memory too
@@ -282,12 +282,12 @@ func (c Command) longArgument() bool {
 func (c Command) PassesRow() bool {
 	text := ""
 	if c.Op == OpSetRange && len(c.Args) == 3 {
-		_, text = parseOffset(c, limitsOf[version.V2].String)
+		_, text = parseOffset(c, limitsV2.String)
 	} else if c.Op == OpSetBit && len(c.Args) == 3 {
-		_, text = parseSetBit(c, limitsOf[version.V2].String)
+		_, text = parseSetBit(c, limitsV2.String)
 	} else if s := c.Op.Spec(); s.Name == "bitfield" && len(c.Args) > 0 {
 		dry := c.Parser()
-		dry.Limits = limitsOf[version.V2]
+		dry.Limits = &limitsV2
 		s.Run(dry)
 		text = dry.err
 	}

@@ -134,7 +134,7 @@ func (s *Stage) FailArity() Reply { return s.Fail(ArityText(s.Op.Spec())) }
 
 // Trims frees a command that removes elements from the limit on what a write reads, from cluster
 // version 3 on. What could be built up can then be trimmed.
-func (s *Stage) Trims() { s.trims = s.Version >= version.V3 }
+func (s *Stage) Trims() { s.trims = s.Version >= version.LargeCollections }
 
 // Hold counts an item that the handler keeps in memory for its reply or its writes.
 func (s *Stage) Hold(size int) {

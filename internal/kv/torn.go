@@ -31,7 +31,7 @@ func (k Key) Quoted() string {
 
 // ToleratesTorn says whether the command must pass over missing rows wherever earlier releases
 // did, because its outcome is part of their logs.
-func (s *Stage) ToleratesTorn() bool { return s.inLog && s.Version < version.V4 }
+func (s *Stage) ToleratesTorn() bool { return s.inLog && s.Version < version.TornKeyErrors }
 
 // RowsMissing fails a command that has not found the rows that a header counts, unless ToleratesTorn.
 func (s *Stage) RowsMissing() {

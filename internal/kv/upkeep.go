@@ -66,7 +66,7 @@ var upkeepSpec = Spec{Op: OpUpkeep, Version: version.V3, Name: "upkeep", Arity: 
 func (s *Stage) upkeep() Reply {
 	c := s.OpenAny(s.DB, s.Args[0])
 	switch {
-	case c.isLongRow() && s.inLog && s.Version >= version.V4:
+	case c.isLongRow() && s.inLog && s.Version >= version.SmallPages:
 		c.divideIntoPages()
 		return IntReply(UpkeepDone)
 	case !c.NeedsUpkeep():

@@ -77,7 +77,7 @@ func (h *host) added(g *group) int64 {
 // spaceForCopy returns the free bytes with which a host accepts a copy and does not run short.
 func (c *cluster) spaceForCopy(h *host, bytes int64) int64 {
 	need := diskspace.ForCopy(bytes)
-	if c.in.Version < version.V4 {
+	if c.in.Version < version.StreamedSnapshots {
 		need = diskspace.Reserve + 2*bytes // An older receiver stores the snapshot first.
 	}
 	return need + h.minFree() - diskspace.Reserve

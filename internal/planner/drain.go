@@ -12,7 +12,7 @@ import (
 // Drain simulates emptying a host. It returns the steps and the decision that starts
 // them, or one line that says why they could not finish. It may be repeated.
 func Drain(in Input, name string) ([]Step, layout.Decision, error) {
-	if err := version.Require("node drain", version.V3, in.Version); err != nil {
+	if err := version.Require("node drain", version.AutomaticRoles, in.Version); err != nil {
 		return nil, layout.Decision{}, err
 	}
 	d := layout.Decision{Layout: in.Layout.Next()}

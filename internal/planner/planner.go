@@ -125,7 +125,7 @@ func (s Step) String() string {
 // Next plans. It does nothing before cluster version 3, or with explicit roles alone.
 func Next(in Input) Plan {
 	c := newCluster(in)
-	if in.Version < version.V3 || !c.automatic() {
+	if in.Version < version.AutomaticRoles || !c.automatic() {
 		return Plan{Memory: c.memory}
 	}
 	c.aim()
@@ -136,7 +136,7 @@ func Next(in Input) Plan {
 // all once a config has moved it. A replica counts in full until it votes.
 func BytesLeft(in Input) (total int64) {
 	c := newCluster(in)
-	if in.Version < version.V3 || !c.automatic() {
+	if in.Version < version.AutomaticRoles || !c.automatic() {
 		return 0
 	}
 	c.aim()

@@ -146,7 +146,7 @@ func readPreface(r io.Reader) (preface, error) {
 // clusterVersion reads a version byte. Its error is worded to be right at both ends.
 func clusterVersion(b byte) (version.Cluster, error) {
 	v := int(b) - versionOffset
-	if v < int(version.V1) || v > int(version.Latest) {
+	if v < int(version.Oldest) || v > int(version.Latest) {
 		return 0, fmt.Errorf("one node is at cluster version %d, the other supports 1 to %d: run the same release of shardkv on both", v, version.Latest)
 	}
 	return version.Cluster(v), nil
@@ -160,7 +160,7 @@ func encodeAccept(self Identity, v version.Cluster) []byte {
 // encodeRefuse carries plain text in every version.
 func encodeRefuse(reason string) []byte {
 	b := append(make([]byte, prefixLen, 256), answerRefuse)
-	return seal(append(b, reason[:min(len(reason), maxReason)]...), answerMagic, version.V1)
+	return seal(append(b, reason[:min(len(reason), maxReason)]...), answerMagic, version.Oldest)
 }
 
 // readAnswer returns who accepted, and at which cluster version; a refusal is

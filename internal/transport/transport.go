@@ -131,7 +131,7 @@ func Open(ctx context.Context, c Config) (*Transport, error) {
 	}
 	t.tls.Store(&c.TLS)
 	t.fence.conns = make(map[net.Conn]struct{})
-	t.fence.version.Store(uint32(max(c.Version, version.V1)))
+	t.fence.version.Store(uint32(max(c.Version, version.Oldest)))
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.names = &hostNames{ctx: t.ctx, start: t.start, lookup: net.DefaultResolver.LookupHost, where: c.Resolve, known: map[string]*hostName{}}
 	t.server = t.newServer()

@@ -232,7 +232,7 @@ func recoverInterrupt() {
 
 func (tx *Tx) exec(cmd kv.Command) (reply kv.Reply, writes []kv.Write) {
 	defer recoverInterrupt()
-	if tx.a.version < version.V3 && cmd.IsWrite() {
+	if tx.a.version < version.TransactionParts && cmd.IsWrite() {
 		// The transaction must fit one log entry. Under the log's limits a large trim copies the
 		// few elements that remain, where the wider limits would have it delete all others.
 		reply, writes = kv.Env{Version: tx.a.version}.Exec(tx.overlay, cmd)

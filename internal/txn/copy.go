@@ -36,7 +36,7 @@ func (a remote) Lend(db uint8, name []byte) (*kv.Source, []kv.Element) {
 	a.observeCopiedFields(k) // every copy asks, whatever its size
 	header := k.state.Value
 	weight := collectionWeight(header)
-	if a.version < version.V3 || weight <= 2*a.plan.partWeight() {
+	if a.version < version.TransactionParts || weight <= 2*a.plan.partWeight() {
 		return nil, nil
 	}
 	a.lent += weight

@@ -32,7 +32,7 @@ func (a *Attempt) nextFieldExpiry(k *key, after int64) int64 {
 // A hash whose fields keep expiring can be copied that way only under a hold. Before cluster version 5,
 // later attempts therefore rely on the target's clock to hide such a field, unless they see a clock lag.
 func (a *Attempt) observeCopiedFields(source *key) {
-	if a.version >= version.V5 || a.plan.Conflicts < strictCopies || a.anyLeaderBehind(source) {
+	if a.version >= version.Holds || a.plan.Conflicts < strictCopies || a.anyLeaderBehind(source) {
 		source.commitBefore(a.nextFieldExpiry(source, source.now))
 	}
 }

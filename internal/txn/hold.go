@@ -40,7 +40,7 @@ func firstExpiry(s *State) int64 {
 // holdExpiring holds those of some new keys that may expire during the attempt, and loads them
 // again, since they may have expired already.
 func (a *Attempt) holdExpiring(keys []*key, full bool) {
-	if a.plan.HoldID == (ID{}) || a.version < version.V5 || a.err != nil {
+	if a.plan.HoldID == (ID{}) || a.version < version.Holds || a.err != nil {
 		return
 	}
 	horizon := int64(max(a.plan.Lease, 4*a.plan.Spent)) << min(max(a.plan.Conflicts-holdAfter, 0), 8)

@@ -39,7 +39,7 @@ func (a *Attempt) leaseQueries(model Query) []Query {
 }
 
 func (a *Attempt) renews() bool {
-	return a.plan.Lease > 0 && a.plan.Now != nil && a.version >= version.V5
+	return a.plan.Lease > 0 && a.plan.Now != nil && a.version >= version.Holds
 }
 
 // beginWork notes that the attempt no longer queues.

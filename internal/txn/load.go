@@ -66,7 +66,7 @@ func checkLimits(keys, bytes int) error {
 
 // checkSize refuses too many bytes of keys and writes.
 func (a *Attempt) checkSize(bytes int) error {
-	if a.version < version.V3 && bytes > maxBytesV2 {
+	if a.version < version.TransactionParts && bytes > maxBytesV2 {
 		return ErrTooLargeV2
 	} else if bytes > MaxBytes {
 		return ErrTooLarge

@@ -44,7 +44,7 @@ func (a *Attempt) needsParts(keys []*key) bool {
 	for _, k := range keys {
 		weight += k.op.weight()
 	}
-	return a.version >= version.V3 && weight > 2*a.plan.partWeight() || slices.ContainsFunc(keys, (*key).streamed)
+	return a.version >= version.TransactionParts && weight > 2*a.plan.partWeight() || slices.ContainsFunc(keys, (*key).streamed)
 }
 
 // split cuts an op between its elements, so that each slice weighs about limit. The first
@@ -116,7 +116,7 @@ func (a *Attempt) schedules(id ID, keys []*key) (all []*schedule, commit Step) {
 			all = append(all, byGroup[gid])
 		}
 		byGroup[gid].last[part.Shard] = &part
-		if a.version >= version.V4 {
+		if a.version >= version.LinkedParts {
 			part.Link = Continued
 		}
 		for _, k := range keys {

@@ -3,7 +3,7 @@
 // A cluster version says which formats the nodes of a cluster may write to
 // their logs and disks and send to each other. It rises only once every member
 // understands the next one, and never falls. Code that writes a new format
-// compares the version of its Raft group, or of its node, with a constant here.
+// compares the version of its Raft group, or of its node, with a feature in features.go.
 //
 // To add a version, add its constant and move Latest.
 package version
@@ -16,22 +16,16 @@ import (
 // Cluster is a cluster version.
 type Cluster uint8
 
+// Version N came with release 0.N.0. The first release has no notion of versions.
 const (
-	// V1 is the version of release 0.1.0, which has no notion of versions.
 	V1 Cluster = 1
-	// V2 is the version of release 0.2.0. It records the version itself, and adds
-	// collections, databases, transactions, live moves, backups and recovery.
 	V2 Cluster = 2
-	// V3 is the version of release 0.3.0. It adds automatic roles, the change stream,
-	// long values, rank trees, entry budgets, flushes and transactions in parts.
 	V3 Cluster = 3
-	// V4 is the version of release 0.4.0. It adds compressed tables, restore points
-	// and expiring hash fields, among others.
 	V4 Cluster = 4
-	// V5 is the version of release 0.5.0. It lets long transactions keep their keys,
-	// among others.
 	V5 Cluster = 5
 
+	// Oldest is also the version of a node that has not met its cluster yet.
+	Oldest = V1
 	// Latest is the highest version that this program supports.
 	Latest = V5
 )

@@ -99,7 +99,7 @@ func (r *Reader) VersionUpTo(newest byte, what string) byte {
 // ClusterVersion reads one byte and faults unless this program supports it.
 func (r *Reader) ClusterVersion() version.Cluster {
 	v := version.Cluster(r.Byte())
-	if v < version.V1 || v > version.Latest {
+	if v < version.Oldest || v > version.Latest {
 		r.Fail("cluster version %d, this program supports up to %d", v, version.Latest)
 	}
 	return v

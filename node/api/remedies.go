@@ -10,7 +10,7 @@ import (
 )
 
 // canMend says whether the cluster has the commands that are named here.
-func (s *Status) canMend() bool { return s.Cluster.Version >= int(version.V2) }
+func (s *Status) canMend() bool { return s.Cluster.Version >= int(version.Recovery) }
 
 // ifLost names the command for a Raft group whose majority does not come back;
 // "" while it has one, or is not needed.

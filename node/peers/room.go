@@ -16,7 +16,7 @@ import (
 // The reads of one call have the same kv.Room. It ends the request from cluster version 3 on.
 
 func (p *Peers) appendRoom(req []byte, reads []group.Read) []byte {
-	if len(reads) == 0 || p.version == nil || p.version() < version.V3 {
+	if len(reads) == 0 || p.version == nil || p.version() < version.PagedReplies {
 		return req
 	}
 	return binary.AppendUvarint(req, uint64(reads[0].Command.Room))

@@ -158,7 +158,7 @@ func (c Config) validate() (Config, error) {
 		c.Info = func() Info { return Info{} }
 	}
 	if c.ClusterVersion == nil {
-		c.ClusterVersion = func() version.Cluster { return version.V1 }
+		c.ClusterVersion = func() version.Cluster { return version.Oldest }
 	}
 	if c.Followers == nil {
 		c.Followers = func(ctx context.Context, want int) int {

@@ -137,7 +137,7 @@ func afterFailedTransaction(s subject, last step, out outcome) step {
 	code := out.reply.Code()
 	noRoom := refused && (kv.IsLimit(out.reply) || code == kv.NoSpace)
 	switch {
-	case noRoom && out.commands == 1 && s.cmd.Has(kv.FlagPages) && s.version >= version.V3:
+	case noRoom && out.commands == 1 && s.cmd.Has(kv.FlagPages) && s.version >= version.PagedReplies:
 		return s.reread() // pages take little memory
 	case last.why == overBudget && (refused || code.Retryable()): // it may just have been too slow
 		return step{alone, overBudget, restart}
@@ -157,7 +157,7 @@ func afterReply(s subject, last step, reply kv.Reply) step {
 	}
 	tooMany := kv.IsTooLarge(reply) && s.cmd.ValuePerKey()
 	switch {
-	case tooMany && s.version >= version.V2:
+	case tooMany && s.version >= version.Transactions:
 		return step{inTransaction, manyValues, timing}
 	case tooMany && len(s.cmd.Args) > 1:
 		return step{inPieces, manyValues, timing}
@@ -169,7 +169,7 @@ func afterReply(s subject, last step, reply kv.Reply) step {
 
 // rereads says whether a read is executed again, before the later commands of its shard.
 func (s subject) rereads(reply kv.Reply) bool {
-	return kv.IsTooLarge(reply) && !s.cmd.IsWrite() && s.version >= version.V3
+	return kv.IsTooLarge(reply) && !s.cmd.IsWrite() && s.version >= version.PagedReplies
 }
 
 func (s subject) reread() step {
@@ -180,7 +180,7 @@ func (s subject) reread() step {
 }
 
 // large says whether the command is marked as Large when it is sent alone.
-func (s subject) large() bool { return s.cmd.IsWrite() && s.version >= version.V3 }
+func (s subject) large() bool { return s.cmd.IsWrite() && s.version >= version.EntryBudgets }
 
 func exceedsTransaction(err error) bool {
 	return errors.Is(err, txn.ErrTooLarge) || errors.Is(err, txn.ErrTooLargeV2) || errors.Is(err, txn.ErrReadTooLarge)
@@ -189,7 +189,7 @@ func exceedsTransaction(err error) bool {
 // atomicWay is the first way of commands that run as one. hindered says that they may be redirected,
 // or follow a write that has failed or is not fenced. The other ways deal with that command by command.
 func atomicWay(s subject, oneGroup, hindered bool) way {
-	if s.version >= version.V4 && oneGroup && !hindered {
+	if s.version >= version.WideBatches && oneGroup && !hindered {
 		return inWideBatch
 	}
 	return inTransaction
@@ -198,7 +198,7 @@ func atomicWay(s subject, oneGroup, hindered bool) way {
 // unbatchedWay is the only way of a command that fits no batch: its keys lie in several shards, or
 // it is too large for a log entry. With answer it returns the text of the refusal.
 func unbatchedWay(s subject, oneShard, redirect bool) (way, string) {
-	oversized, old := s.cmd.Oversized(), s.version < version.V2
+	oversized, old := s.cmd.Oversized(), s.version < version.Transactions
 	switch {
 	case oversized != "" && old:
 		return answer, oversized

@@ -33,7 +33,7 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	if err == nil {
 		err = c.r.awaitConfig(ctx, nil)
 	}
-	if err == nil && c.r.txnVersion() >= version.V3 {
+	if err == nil && c.r.txnVersion() >= version.DatabaseTables {
 		err = f.run()
 	} else if err == nil {
 		f.begun, err = c.flushByWalking(ctx, db, all)
@@ -154,7 +154,7 @@ func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 	replies = make([]kv.Reply, len(shards))
 	cmds, counts := slices.Repeat([]kv.Command{f.cmd}, len(shards)), f.c.r.flushCounts
 	for i, id := range shards {
-		if f.c.r.txnVersion() >= version.V5 && f.overtaken[id] < maxOvertaken {
+		if f.c.r.txnVersion() >= version.GuardedFlushes && f.overtaken[id] < maxOvertaken {
 			cmds[i] = kv.GuardedFlush(f.cmd, counts[id].Load())
 		}
 	}

@@ -23,7 +23,7 @@ var _ coordinator.Forwarder = (*Conn)(nil)
 // Forwards implements coordinator.Forwarder.
 func (c *Conn) Forwards(keys []kv.Key) bool {
 	r := c.r
-	if len(keys) == 0 || c.failed || len(c.doubts) > 0 || r.txnVersion() < version.V5 || !r.dispatcher.KnowsKeys() {
+	if len(keys) == 0 || c.failed || len(c.doubts) > 0 || r.txnVersion() < version.Forwarding || !r.dispatcher.KnowsKeys() {
 		return false
 	}
 	m := r.keys()

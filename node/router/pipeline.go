@@ -58,11 +58,11 @@ func (p *pipeline) add(i int) {
 	c, cmd := p.c, p.cmds[i]
 	id, one := cmd.Shard(c.r.keys())
 	c.shards = append(c.shards, id)
-	one = one && cmd.Oversized() == "" && !(cmd.ManyRows() && c.r.txnVersion() >= version.V3)
+	one = one && cmd.Oversized() == "" && !(cmd.ManyRows() && c.r.txnVersion() >= version.EntryBudgets)
 	write := cmd.IsWrite()
 	if !one || write && p.large || p.writes.Delay(cmd, id) {
 		p.flush(i)
-		if c.r.txnVersion() >= version.V2 {
+		if c.r.txnVersion() >= version.Transactions {
 			c.deadline.Progress()
 		}
 	}
@@ -87,7 +87,7 @@ func (p *pipeline) add(i int) {
 // readsOneGroup says whether a replica can answer a command on several shards as one read.
 func (p *pipeline) readsOneGroup(cmd kv.Command) bool {
 	r := p.c.r
-	if !cmd.Splittable() || cmd.IsWrite() || cmd.Oversized() != "" || p.opt.Redirect || len(p.c.doubts) > 0 || r.txnVersion() < version.V5 {
+	if !cmd.Splittable() || cmd.IsWrite() || cmd.Oversized() != "" || p.opt.Redirect || len(p.c.doubts) > 0 || r.txnVersion() < version.WideReads {
 		return false
 	}
 	keys := r.keys()

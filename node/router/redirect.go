@@ -39,7 +39,7 @@ func movedReply(key []byte, client string) kv.Reply {
 
 // crossesSlots applies the rule of Redis Cluster to the commands since version 2.
 func crossesSlots(cmd kv.Command) bool {
-	return kv.Command{Op: cmd.Op}.Version() > version.V1 && len(cmd.Keys()) > 1 && !oneSlot(cmd.AllKeys())
+	return kv.Command{Op: cmd.Op}.Version() > version.Oldest && len(cmd.Keys()) > 1 && !oneSlot(cmd.AllKeys())
 }
 
 func oneSlot(keys []kv.Key) bool {

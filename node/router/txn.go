@@ -25,7 +25,7 @@ func (r *Router) Coordinator() *coordinator.Coordinator { return r.txns }
 // txnVersion is the cluster version as far as transactions go.
 func (r *Router) txnVersion() version.Cluster {
 	if r.cfg.Querier == nil {
-		return version.V1
+		return version.Oldest
 	}
 	return r.cfg.ClusterVersion()
 }
@@ -104,7 +104,7 @@ func failsPipeline(code kv.ErrorCode) bool {
 
 // admit refuses a transaction that is not even tried.
 func (r *Router) admit(keys []kv.Key, redirect bool) error {
-	if err := version.Require("a transaction", version.V2, r.txnVersion()); err != nil {
+	if err := version.Require("a transaction", version.Transactions, r.txnVersion()); err != nil {
 		return fmt.Errorf("ERR %w", err)
 	}
 	if redirect && len(keys) > 0 {

@@ -33,7 +33,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 
 // install sends a snapshot unless the follower is away, is busy, or needs none.
 func (t *Transport) install(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, own *throttledReader) error {
-	exact := t.Version() < version.V4
+	exact := t.Version() < version.StreamedSnapshots
 	if e, ok := own.Reader.(*snapshot.Export); ok {
 		needed, err := t.needsSnapshot(id, to, q, a, e)
 		if err != nil {

@@ -43,7 +43,7 @@ func numberText(value []byte) []byte { return kv.IntText(int64(min(sequence(valu
 // loadEntry takes an item without a number for the newest.
 func loadEntry(c *kv.Collection, item [][]byte) bool {
 	d := Dict{c}
-	if c.Type == kv.Hash && len(item) == kv.TimedItemParts && c.Stage.Version >= version.V4 {
+	if c.Type == kv.Hash && len(item) == kv.TimedItemParts && c.Stage.Version >= version.FieldExpiry {
 		return loadTimed(d, item)
 	}
 	name, value, rest := item[0], []byte(nil), item[1:]

@@ -64,7 +64,7 @@ func keyConditionOption(c kv.Command) kv.Option {
 	if condition == "" {
 		return kv.Option{}
 	}
-	return kv.Option{Name: condition, Since: version.V5}
+	return kv.Option{Name: condition, Since: version.KeyConditions}
 }
 
 // expiresAt is the kv.Spec.ExpiresAt of HEXPIREAT and HPEXPIREAT.

@@ -53,7 +53,7 @@ func cursorArg(s *kv.Stage, arg []byte) uint64 {
 func noValuesOption(c kv.Command) kv.Option {
 	for i := 2; i < len(c.Args); i += 2 {
 		if kv.IsWord(c.Args[i], kv.NoValues) {
-			return kv.Option{Name: kv.NoValues, Since: version.V4}
+			return kv.Option{Name: kv.NoValues, Since: version.ScanNoValues}
 		}
 	}
 	return kv.Option{}
@@ -69,7 +69,7 @@ func scanOptions(s *kv.Stage, t kv.Type, args [][]byte) (pattern []byte, count i
 		case kv.IsWord(args[i], "COUNT") && i+1 < len(args):
 			i++
 			count = s.AtLeast(args[i], 1, kv.TextSyntax)
-		case kv.IsWord(args[i], kv.NoValues) && (s.Version >= version.V4 || !s.InLog()):
+		case kv.IsWord(args[i], kv.NoValues) && (s.Version >= version.ScanNoValues || !s.InLog()):
 			if t != kv.Hash {
 				s.Fail("ERR NOVALUES option can only be used in HSCAN")
 			}

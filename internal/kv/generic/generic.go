@@ -107,7 +107,7 @@ func highDatabaseOption(c kv.Command) kv.Option {
 	if c.Op.Spec().OtherDB(c.Parser()) <= kv.FunctionDB {
 		return kv.Option{}
 	}
-	return kv.Option{Name: "a database above 15", Since: version.V5}
+	return kv.Option{Name: "a database above 15", Since: version.HighDatabases}
 }
 
 func copyOptions(s *kv.Stage) (db uint8, replace bool) {

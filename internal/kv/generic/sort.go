@@ -111,7 +111,7 @@ func sorted(c *kv.Collection, o sortOptions) (elements []sortElement) {
 		return nil
 	}
 	wanted := int64(math.MaxInt64)
-	if o.count >= 0 && s.Version >= version.V3 { // version 2 counts every element towards the limits
+	if o.count >= 0 && s.Version >= version.LargeCollections { // version 2 counts every element towards the limits
 		wanted = min(max(o.offset, 0), c.Len) + min(o.count, c.Len)
 	}
 	position := 0.0

@@ -32,7 +32,7 @@ func (l List) tree() *rank.Tree {
 // indexBeforeHole builds the tree of a long list that has no hole yet, for which it reads no row.
 func (l List) indexBeforeHole() {
 	head, tail := l.bounds()
-	if tail-head != l.Len || l.Len <= rank.MaxUnindexed || l.indexed() || l.Stage.Version < version.V3 {
+	if tail-head != l.Len || l.Len <= rank.MaxUnindexed || l.indexed() || l.Stage.Version < version.LargeCollections {
 		return
 	}
 	t := l.tree()

@@ -142,7 +142,7 @@ const manyRemovals = 2048
 // version 3 on, it copies the others if that writes less.
 func (l List) removeEqual(from kv.Side, count int64, value []byte) int64 {
 	equal := func(v []byte) bool { return bytes.Equal(v, value) }
-	if count <= manyRemovals || l.Stage.Version < version.V3 {
+	if count <= manyRemovals || l.Stage.Version < version.LargeCollections {
 		return l.removeWhere(from, l.Len, count, equal)
 	}
 	before := l.Len

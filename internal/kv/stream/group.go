@@ -180,7 +180,7 @@ func (g *consumerGroup) visit(name []byte) *consumer {
 
 func (c *consumer) encode(v version.Cluster) []byte {
 	b := wire.AppendUvarints(nil, uint64(c.seen), uint64(c.active), uint64(c.pending))
-	if v >= version.V4 && c.pending > 0 {
+	if v >= version.ConsumerProgress && c.pending > 0 {
 		b = wire.AppendUvarints(b, c.oldest.ms, c.oldest.seq)
 	}
 	return b

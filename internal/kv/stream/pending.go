@@ -230,7 +230,7 @@ func (c *autoClaim) scan(g *consumerGroup, take func(delivery) bool) kv.Reply {
 // nextCount counts one more delivery. From version 4 on the largest count stays, since it marks
 // an imported entry that Redis's XNACK FATAL gave up.
 func (d delivery) nextCount(s *kv.Stage) int64 {
-	if d.count == math.MaxInt64 && s.Version >= version.V4 {
+	if d.count == math.MaxInt64 && s.Version >= version.ConsumerProgress {
 		return d.count
 	}
 	return d.count + 1

@@ -34,7 +34,7 @@ func isLastEntry(id []byte) bool { return string(id) == "+" }
 
 func lastEntryOption(c kv.Command) kv.Option {
 	if slices.ContainsFunc(streamOptions(c).ids, isLastEntry) {
-		return kv.Option{Name: "the ID +", Since: version.V4}
+		return kv.Option{Name: "the ID +", Since: version.LastEntryID}
 	}
 	return kv.Option{}
 }
@@ -144,7 +144,7 @@ func (x *stream) hasAfter(id streamID) (found bool) {
 }
 
 func (x *stream) readStart(arg []byte) streamID {
-	if isLastEntry(arg) && x.Stage.Version >= version.V4 {
+	if isLastEntry(arg) && x.Stage.Version >= version.LastEntryID {
 		return x.beforeLastEntry()
 	}
 	if kv.IsWord(arg, "$") {
@@ -192,7 +192,7 @@ func meaninglessInGroup(id string) string {
 
 // historyStart reads an ID of XREADGROUP, and says whether it asks for pending entries.
 func historyStart(s *kv.Stage, arg []byte) (after streamID, history bool) {
-	if isLastEntry(arg) && s.Version >= version.V4 {
+	if isLastEntry(arg) && s.Version >= version.LastEntryID {
 		s.Fail(meaninglessInGroup("+"))
 		return maxID, false
 	}

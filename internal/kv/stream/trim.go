@@ -16,7 +16,7 @@ const (
 
 // trimStep returns how many entries of the average size such a node would hold.
 func (x *stream) trimStep() int64 {
-	if x.Stage.Version < version.V3 {
+	if x.Stage.Version < version.LargeCollections {
 		return nodeEntries
 	}
 	const saved = 12 // an ID is that much shorter in a node than in a subkey
@@ -68,7 +68,7 @@ func trimPolicyOption(c kv.Command) kv.Option {
 	if o.policy == "" {
 		return kv.Option{}
 	}
-	return kv.Option{Name: string(o.policy), Since: version.V5}
+	return kv.Option{Name: string(o.policy), Since: version.TrimPolicies}
 }
 
 func checkTrim(s *kv.Stage, o trimOptions, required bool) {

@@ -30,7 +30,7 @@ func (z zset) tree() *rank.Tree {
 
 // beginIndex gives a set that has just outgrown one leaf its tree. Larger ones are left to upkeep.
 func (z zset) beginIndex() {
-	if z.Len > rank.MaxLeaf && z.Len <= 2*rank.MaxLeaf && !z.indexed() && z.Stage.Version >= version.V3 {
+	if z.Len > rank.MaxLeaf && z.Len <= 2*rank.MaxLeaf && !z.indexed() && z.Stage.Version >= version.LargeCollections {
 		z.tree().Extend()
 	}
 }

@@ -72,7 +72,7 @@ func (c *call) attemptInTurn(ctx context.Context, mayQueue bool) kv.Reply {
 			return kv.Reply{}
 		}
 		behind = behind || keys.contested == len(c.conds)
-		mayBeDrained := keys.contested > 0 && c.Version < version.V4
+		mayBeDrained := keys.contested > 0 && c.Version < version.CountedWakeups
 		if !c.Idle && !behind && !keys.drained && !mayBeDrained {
 			break
 		}
@@ -95,7 +95,7 @@ func (c *call) consumerIsIdle() bool {
 	if len(probes) == 0 {
 		return true
 	}
-	return c.Version >= version.V4 && !slices.ContainsFunc(c.Exec(probes...), func(answer kv.Reply) bool {
+	return c.Version >= version.CountedWakeups && !slices.ContainsFunc(c.Exec(probes...), func(answer kv.Reply) bool {
 		reply, found := condition.Interpret(c.Command, answer)
 		return found == condition.Unknown || !empty(reply)
 	})

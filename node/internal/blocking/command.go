@@ -76,7 +76,7 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 
 // takes is condition.Takes, or 0 if the leaders cannot be told.
 func (r *Request) takes() int {
-	if r.Version < version.V4 {
+	if r.Version < version.CountedWakeups {
 		return 0
 	}
 	return condition.Takes(r.Command)

@@ -92,7 +92,7 @@ func (ws *Waiters) askYield(ctx context.Context, gid shard.GID, conds []conditio
 func (r *Registry) serveYield(ctx context.Context, _ string, req []byte) (answer []byte, err error) {
 	in, deadline := wire.NewReader(req), time.Now().Add(yieldTimeout)
 	gid := shard.GID(in.Uvarint())
-	drained := r.version() >= version.V4
+	drained := r.version() >= version.CountedWakeups
 	for in.Err() == nil && in.Len() > 0 {
 		c := condition.Read(in)
 		contested, empty := r.awaitServed(ctx, gid, c, deadline)

@@ -159,7 +159,7 @@ func (f *Feed) inForce() bool {
 }
 
 func (f *Feed) wanted() bool {
-	return f.filter != changes.Filter{} && f.config.Version() >= version.V3
+	return f.filter != changes.Filter{} && f.config.Version() >= version.ChangeStream
 }
 
 // Run polls the groups until ctx ends.

@@ -142,7 +142,7 @@ func (s *Service) Flags(ctx context.Context) Flags {
 
 // Set changes the setting for the cluster, and returns once the nodes that answer apply it.
 func (s *Service) Set(ctx context.Context, f Flags) error {
-	if err := version.Require("notify-keyspace-events", version.V3, s.config.Network.Version()); err != nil && f != 0 {
+	if err := version.Require("notify-keyspace-events", version.ChangeStream, s.config.Network.Version()); err != nil && f != 0 {
 		return err
 	} else if err != nil {
 		return nil

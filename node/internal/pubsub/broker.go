@@ -78,7 +78,7 @@ func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 		b.arriving = memory.Lease(nil)
 		b.room = roomIn(memory.Stats().Limit)
 	}
-	if net.Version() >= version.V3 {
+	if net.Version() >= version.SubscriberLeases {
 		b.grants.core = interest.Restarted(b.now())
 	}
 	leaseCall.Handle(net, b.serveLease)

@@ -58,7 +58,7 @@ func (b *Broker) keepLeases() {
 	l := &b.leases
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.published = time.Now(); !l.renewing && b.net.Version() >= version.V3 {
+	if l.published = time.Now(); !l.renewing && b.net.Version() >= version.SubscriberLeases {
 		l.renewing = true
 		b.senders.Go(func() {
 			for b.renewLeases() && wake.Sleep(b.ctx, milliseconds(interest.RenewEvery)) {

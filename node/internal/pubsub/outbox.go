@@ -103,7 +103,7 @@ func (o *outbox) nextBatch() (batch []item, all bool) {
 
 func (o *outbox) send(batch []item) (counts []byte, err error) {
 	b := o.broker
-	if len(batch) == 1 && batch[0].large() && b.net.Version() >= version.V4 {
+	if len(batch) == 1 && batch[0].large() && b.net.Version() >= version.MessageParts {
 		return o.sendParts(batch[0].Message)
 	}
 	req := wire.AppendUvarints(nil, b.epoch, b.seq.Add(1))

@@ -49,7 +49,7 @@ func (b *Broker) CheckSize(payload []byte) error {
 		return nil
 	}
 	what := fmt.Sprintf("a message of more than %d bytes", maxWhole)
-	if err := version.Require(what, version.V4, b.net.Version()); err != nil {
+	if err := version.Require(what, version.MessageParts, b.net.Version()); err != nil {
 		return fmt.Errorf("ERR %w", err)
 	}
 	return nil

@@ -62,7 +62,7 @@ func (c *Cache) Find(ctx context.Context, sha string) *Script {
 	if s := c.findHere(sha); s != nil || len(sha) != 2*sha1.Size || c.net == nil {
 		return s
 	}
-	if c.version() < version.V4 {
+	if c.version() < version.ScriptOrigins {
 		broadcast(ctx, c, fetchCall, []byte(sha), func(source []byte) bool { return c.adopt(sha, source, false) })
 	} else {
 		broadcast(ctx, c, findCall, []byte(sha), func(answer []byte) bool {

@@ -119,7 +119,7 @@ func (s *Service) Users() settings.Users { return *s.users.Load() }
 // Run follows the ctrler until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	for wake.Sleep(ctx, wake.Together(recheck)) {
-		if s.config.Version() < version.V5 || !s.config.Ctrler.Answers() {
+		if s.config.Version() < version.StoredUsers || !s.config.Ctrler.Answers() {
 			continue
 		}
 		if s.wasAway() || s.config.Ctrler.UsersID() != s.Users().ID || len(s.fileSwaps(s.Users())) > 0 {
@@ -139,7 +139,7 @@ func (s *Service) wasAway() bool {
 // A node that was away fetches them first.
 func (s *Service) Ready(ctx context.Context) error {
 	expected := func() bool { return s.config.Ctrler.Answers() || time.Since(s.started) < startGrace }
-	if s.config.Version() < version.V5 || !s.wasAway() || !expected() {
+	if s.config.Version() < version.StoredUsers || !s.wasAway() || !expected() {
 		return nil
 	}
 	if err := s.exchange(ctx, fetchTimeout, s.wasAway, s.recordFile); err != nil && expected() {
@@ -158,7 +158,7 @@ func (s *Service) AwaitUser(ctx context.Context, name string) {
 
 // Refresh fetches the newest users, and records those of this node's file in the ctrler.
 func (s *Service) Refresh(ctx context.Context) error {
-	if s.config.Version() < version.V5 {
+	if s.config.Version() < version.StoredUsers {
 		return nil
 	}
 	return s.exchange(ctx, fetchTimeout, always, s.recordFile)

@@ -113,7 +113,7 @@ func (s *Service) askOthers(ctx context.Context) (samples []sample, asked int) {
 }
 
 func (s *Service) ask(ctx context.Context, node string) (sample, error) {
-	if s.Net.Version() < version.V4 {
+	if s.Net.Version() < version.ConfirmedClocks {
 		// Vitals do not say which clocks are confirmed, so all rank like this one.
 		vitals, err := s.Peers.Vitals(ctx, node)
 		return sample{vitals.Wall, s.read().confirmed}, err

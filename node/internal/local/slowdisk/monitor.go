@@ -136,7 +136,7 @@ func (m *Monitor) Gauge() prometheus.Collector {
 // Run watches the disk until ctx ends, and gives leaderships away while it is slow.
 func (m *Monitor) Run(ctx context.Context) {
 	for wake.Sleep(ctx, wake.Together(sampleEvery)) {
-		if m.cfg.Version() < version.V4 {
+		if m.cfg.Version() < version.SlowDisks {
 			continue
 		}
 		if m.needsProbe() {

@@ -43,7 +43,7 @@ func (a *Service) require(command string) error {
 	if a.id.Cluster().ID == "" {
 		return api.Unavailable("the cluster has not formed: see `shardkv status`")
 	}
-	if err := version.Require(command, version.V3, a.version()); err != nil {
+	if err := version.Require(command, version.CancelMoves, a.version()); err != nil {
 		return api.Refused("%v", err)
 	}
 	return nil

@@ -118,7 +118,7 @@ func filesOf(t *peers.Table, gid shard.GID) map[string]reconcile.Count {
 
 // addCounts puts the groups' voter counts into a status, and says where files differ.
 func (a *Service) addCounts(s *api.Status) {
-	if a.version() < version.V2 || s.Cluster.ID == "" {
+	if a.version() < version.VoterChanges || s.Cluster.ID == "" {
 		return
 	}
 	s.Problems = append(s.Problems, a.disagreement(0, "ctrler_replicas")...)

@@ -78,7 +78,7 @@ func (a *Service) fetchPlan(ctx context.Context) planning {
 	for _, n := range a.peers.Table().Nodes {
 		automatic = automatic || n.Report.Host.Auto
 	}
-	if !automatic || a.version() < version.V3 {
+	if !automatic || a.version() < version.AutomaticRoles {
 		return p
 	}
 	in, err := a.planner.Input(ctx)

@@ -30,7 +30,7 @@ func (a *Service) RemoveNode(ctx context.Context, name string) ([]api.Left, erro
 	if a.id.Cluster().ID == "" {
 		return nil, api.Unavailable("the cluster has not formed: there is nothing to remove a node from")
 	}
-	if err := version.Require("node remove", version.V2, a.version()); err != nil {
+	if err := version.Require("node remove", version.VoterChanges, a.version()); err != nil {
 		return nil, api.Refused("%v", err)
 	}
 	ids, err := a.awaitDead(ctx, name)

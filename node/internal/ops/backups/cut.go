@@ -32,7 +32,7 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 	start, lastUp := time.Now(), map[shard.GID]time.Duration{}
 	for {
 		cut, err := s.survey(ctx)
-		cut.Lasting = req.Lasting && s.cfg.Net.Version() >= version.V4 && (req.Families || cut.Families == nil)
+		cut.Lasting = req.Lasting && s.cfg.Net.Version() >= version.RestorePoints && (req.Families || cut.Families == nil)
 		surveyed := time.Since(start)
 		for _, src := range cut.Sources {
 			lastUp[src.GID] = surveyed
@@ -63,7 +63,7 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 }
 
 func (s *Service) checkVersion(what string) error {
-	if err := version.Require(what, version.V2, s.cfg.Net.Version()); err != nil {
+	if err := version.Require(what, version.Backups, s.cfg.Net.Version()); err != nil {
 		return api.Refused("%v", err)
 	}
 	return nil

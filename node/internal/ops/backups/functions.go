@@ -19,7 +19,7 @@ import (
 
 // RestoreFunctions stores saved libraries in one transaction, and leaves the others alone.
 func (s *Service) RestoreFunctions(ctx context.Context, req backup.FunctionsRequest) (answer backup.FunctionsAnswer, err error) {
-	if err := version.Require("a function", version.V3, s.cfg.Net.Version()); err != nil {
+	if err := version.Require("a function", version.Functions, s.cfg.Net.Version()); err != nil {
 		return answer, api.Refused("%v", err)
 	}
 	saved, err := readLibraries(req.Records)

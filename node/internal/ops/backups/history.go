@@ -47,7 +47,7 @@ func (s *Service) newsOf(c backup.Cut) (news history) {
 	if c.Saved {
 		news.LastBackup = min(c.Time, now)
 	}
-	if c.NextWithin != 0 && s.cfg.Net.Version() >= version.V5 {
+	if c.NextWithin != 0 && s.cfg.Net.Version() >= version.OverduePoints {
 		news.Points.Told = max(now, s.known().Points.Told+1)
 		if c.NextWithin > 0 {
 			news.Points.Overdue = now + 1000*min(c.NextWithin, math.MaxInt32)
@@ -79,7 +79,7 @@ func (s *Service) learn(news history) {
 	s.history.mu.Lock()
 	defer s.history.mu.Unlock()
 	old := s.history.known
-	if s.history.known.merge(news); old != s.history.known && s.cfg.Net.Version() >= version.V3 {
+	if s.history.known.merge(news); old != s.history.known && s.cfg.Net.Version() >= version.BackupHistory {
 		data, _ := json.Marshal(s.history.known) // it has only numbers and strings
 		if err := durable.WriteFile(s.cfg.HistoryFile, data); err != nil {
 			s.cfg.Log.Warn("the backup history was not saved", "err", err)
@@ -103,7 +103,7 @@ func (h *history) merge(news history) {
 // announce records news here and on the nodes that answer.
 func (s *Service) announce(ctx context.Context, news history) {
 	s.learn(news)
-	if s.cfg.Net.Version() < version.V3 {
+	if s.cfg.Net.Version() < version.BackupHistory {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
@@ -122,7 +122,7 @@ func (s *Service) others() (nodes []string) {
 
 // catchUp learns of the backups that were saved while this node was away.
 func (s *Service) catchUp(ctx context.Context) {
-	if s.cfg.Net.Version() < version.V5 {
+	if s.cfg.Net.Version() < version.OverduePoints {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)

@@ -109,7 +109,7 @@ func (t *keysTxn) timeout() time.Duration {
 func (t *keysTxn) run(ctx context.Context, session coordinator.Session) error {
 	req := coordinator.Request{ReadOnly: t.DryRun, Bytes: t.bytes, Timeout: t.timeout(), Body: t.body}
 	for i, records := range t.keys {
-		if err := version.Require("a database above 15", version.V5, t.version); err != nil && records[0].DB >= kv.DBOf(kv.LowDatabases) {
+		if err := version.Require("a database above 15", version.HighDatabases, t.version); err != nil && records[0].DB >= kv.DBOf(kv.LowDatabases) {
 			t.outcomes[i] = backup.Outcome(err.Error())
 			t.excluded[i] = true
 			continue
@@ -171,7 +171,7 @@ func (t *keysTxn) load(tx coordinator.Tx, records []backup.Record) (backup.Outco
 		}
 		needed := cmd.Version()
 		if rec.Type == kv.Paged {
-			needed = max(needed, version.V3)
+			needed = max(needed, version.LongValues)
 		}
 		if err := version.Require("its value", needed, t.version); err != nil {
 			return backup.Outcome(err.Error()), nil

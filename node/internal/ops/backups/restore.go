@@ -124,7 +124,7 @@ func (s *Service) marker(ctx context.Context, req backup.MarkerRequest) (backup.
 	}
 	n, err := strconv.Atoi(string(replies[1].Data))
 	v := s.cfg.Net.Version()
-	return backup.Marker{Exists: err == nil && n >= 0, Files: n, TakesFunctions: v >= version.V3, TakesFieldTimes: v >= version.V4, TakesHighDatabases: v >= version.V5}, nil
+	return backup.Marker{Exists: err == nil && n >= 0, Files: n, TakesFunctions: v >= version.Functions, TakesFieldTimes: v >= version.FieldExpiry, TakesHighDatabases: v >= version.HighDatabases}, nil
 }
 
 // do runs a pipeline. Its first error reply becomes the error, which is Unavailable if

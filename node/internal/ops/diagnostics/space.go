@@ -69,7 +69,7 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 		sum.Add(answer.Space)
 		covered += answer.Shards
 	}
-	if covered == 0 && s.cfg.Version() < version.V5 {
+	if covered == 0 && s.cfg.Version() < version.Diagnostics {
 		return diag.Space{}, unavailable("before `shardkv upgrade finalize`, a node counts only its own replicas: ask one that holds a group")
 	}
 	if covered == 0 {
@@ -89,7 +89,7 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 
 // replicaOf returns the node to ask about a group. Without a leader, any replica knows enough.
 func (s *Service) replicaOf(gid shard.GID) string {
-	if s.cfg.Version() < version.V5 { // No other node can be asked yet.
+	if s.cfg.Version() < version.Diagnostics { // No other node can be asked yet.
 		return s.cfg.Self
 	}
 	table := s.cfg.Table()

@@ -142,7 +142,7 @@ func (s *Service) Events(ctx context.Context, u *acl.User, since time.Time) diag
 	slowlog := [][]byte{[]byte("SLOWLOG"), []byte("GET")}
 	cmd, _ := command.Resolve(slowlog)
 	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: cmd.DryRun(u, slowlog) != nil}
-	if s.cfg.Version() < version.V5 {
+	if s.cfg.Version() < version.Diagnostics {
 		list.Unanswered = []string{"the other nodes"}
 	}
 	for _, e := range s.history.since(since) {
@@ -210,7 +210,7 @@ func (s *Service) send(timeout time.Duration) {
 
 // save writes the history. After a failure, such as a full disk, the next event tries again.
 func (s *Service) save() {
-	if s.cfg.Version() < version.V5 || !s.unsaved.Swap(false) {
+	if s.cfg.Version() < version.Diagnostics || !s.unsaved.Swap(false) {
 		return
 	}
 	data, err := listCodec.Encode(s.history.since(time.Time{}))

@@ -54,7 +54,7 @@ func (s *Service) measure(ctx context.Context, last loads, v version.Cluster) lo
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for gid := range t.Config.Groups {
-		if v >= version.V4 {
+		if v >= version.SizedGroups {
 			wg.Go(func() {
 				bytes, err := askLeader(ctx, s, gid, storedCall, gid)
 				if err != nil {

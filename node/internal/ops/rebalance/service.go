@@ -111,7 +111,7 @@ func (s *Service) leading() (*ctrler.Replica, round) {
 // plan runs the planner once and says whether a step is under way.
 func (s *Service) plan(ctx context.Context) (busy bool) {
 	c, r := s.leading()
-	if c == nil || c.State().Version() < version.V3 || c.State().Layout().Num == 0 && !anyAutomatic(s.cfg.Peers.Table()) {
+	if c == nil || c.State().Version() < version.AutomaticRoles || c.State().Layout().Num == 0 && !anyAutomatic(s.cfg.Peers.Table()) {
 		return false
 	}
 	r.loads = s.measure(ctx, r.loads, c.State().Version())
@@ -147,7 +147,7 @@ func (s *Service) decide(ctx context.Context, c *ctrler.Replica, d layout.Decisi
 // Input returns what the planner at the ctrler's leader would be given now.
 func (s *Service) Input(ctx context.Context) (planner.Input, error) {
 	in, err := askLeader(ctx, s, 0, inputCall, peercall.None{})
-	if in.Version < version.V5 {
+	if in.Version < version.GroupLimit {
 		in.MaxGroups = s.cfg.MaxGroups() // The leader does not send its setting, which should be the same.
 	}
 	return in, err
@@ -159,7 +159,7 @@ func (s *Service) serveInput(context.Context, string, peercall.None) (planner.In
 		return planner.Input{}, errNoLeader
 	}
 	in := s.input(c, r)
-	if in.Version < version.V5 { // The answer of that version has no such fields.
+	if in.Version < version.GroupLimit { // The answer of that version has no such fields.
 		in.MaxGroups = 0
 		in.Memory.Room = planner.Room{}
 	}

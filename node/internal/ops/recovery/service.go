@@ -66,7 +66,7 @@ func (s *Service) nextRecovery(gid shard.GID, epoch uint64, survivor string) dat
 }
 
 func (s *Service) require(what string) error {
-	if err := version.Require(what, version.V2, s.Net.Version()); err != nil {
+	if err := version.Require(what, version.Recovery, s.Net.Version()); err != nil {
 		return api.Refused("%v", err)
 	}
 	return nil

@@ -63,7 +63,7 @@ func (s *Service) Hour(ctx context.Context) []api.TrafficPoint {
 	defer cancel()
 	end := time.Now().Truncate(hourStep)
 	nodes := []string{s.self}
-	if s.version() >= version.V5 {
+	if s.version() >= version.Diagnostics {
 		nodes = liveNodes(s.table())
 	}
 	var reports []report

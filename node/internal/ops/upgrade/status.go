@@ -157,7 +157,7 @@ func listed(members []api.UpgradeMember, name string) bool {
 func (s *Service) gossiped() map[string]version.Cluster {
 	supports := map[string]version.Cluster{}
 	for _, m := range s.cfg.Gossip() {
-		supports[m.Node] = max(m.Supports, version.V1)
+		supports[m.Node] = max(m.Supports, version.Oldest)
 	}
 	return supports
 }
@@ -166,7 +166,7 @@ func (s *Service) gossiped() map[string]version.Cluster {
 func (s *Service) Problems() (lines []string) {
 	v := s.cfg.Net.Version()
 	for _, m := range s.cfg.Gossip() {
-		if m.Alive && max(m.Supports, version.V1) < v {
+		if m.Alive && max(m.Supports, version.Oldest) < v {
 			lines = append(lines, fmt.Sprintf("%s runs a release that is too old for cluster version %d, and is refused: upgrade it", m.Name, v))
 		}
 	}

@@ -119,7 +119,7 @@ func (x *Reader) Point(gid shard.GID) (point group.Point, err error) {
 	defer cancel()
 	asked := time.Now() // before the witness speaks
 	kind, req, here := transport.KindPoint, rpc.GroupRequest(gid), x.pointHere
-	if x.Version != nil && x.Version() >= version.V2 {
+	if x.Version != nil && x.Version() >= version.WitnessedPoints {
 		kind, req, here = transport.KindPointFor, rpc.AppendWitness(req, x.Calls.Witness(gid)), x.pointForHere
 	}
 	for range 2 {

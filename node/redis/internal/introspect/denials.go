@@ -94,7 +94,7 @@ func (n *Node) serveDenials(_ context.Context, _ string, reset bool) ([]loggedDe
 // allDenials returns the entries of all nodes that answer, the newest first.
 func (n *Node) allDenials(reset bool) []loggedDenial {
 	all := n.denials.take(reset)
-	if n.config.Network != nil && n.config.ClusterVersion() >= version.V5 {
+	if n.config.Network != nil && n.config.ClusterVersion() >= version.Diagnostics {
 		ctx, cancel := context.WithTimeout(context.Background(), denialsTimeout)
 		defer cancel()
 		for _, entries := range denialsCall.AskAll(ctx, n.config.Network, n.config.Peers(), reset) {

@@ -198,7 +198,7 @@ func (n *Node) pollNode(ctx context.Context, node string, from uint64) page {
 
 // peers returns the other live nodes, if the cluster's version lets this one ask about their clients.
 func (n *Node) peers() []string {
-	if n.config.Network == nil || n.config.ClusterVersion() < version.V3 {
+	if n.config.Network == nil || n.config.ClusterVersion() < version.ClusterClients {
 		return nil
 	}
 	return n.config.Peers()

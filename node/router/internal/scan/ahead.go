@@ -14,7 +14,7 @@ import (
 // walkAhead asks for a shard and, from cluster version 4 on, for the later ones that its
 // group serves. It returns group.Page.Runs.
 func (s *Scanner) walkAhead(ctx context.Context, w group.Walk) ([]group.Page, error) {
-	if s.version() >= version.V4 {
+	if s.version() >= version.GroupWalks {
 		w.Shards = s.shards - int(w.Shard)
 	} else {
 		w.Limit = min(w.Limit, PageKeys)
@@ -61,7 +61,7 @@ func (p *progress) merge(runs []group.Page) (all group.Page) {
 // survey asks each group once for all its shards, which covers the whole of a small database.
 func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) error) ([]shardProgress, error) {
 	p := progress{shards: make([]shardProgress, s.shards)}
-	if s.version() < version.V4 {
+	if s.version() < version.GroupWalks {
 		return p.shards, nil
 	}
 	ask := func(ctx context.Context, id shard.ID) error {

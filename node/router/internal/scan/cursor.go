@@ -36,7 +36,7 @@ func (s *Scanner) endOffset() offset { return offset(s.shards) << positionBits }
 
 // encodeCursor returns the cursor of a multiple of cursorStep.
 func (s *Scanner) encodeCursor(o offset) uint64 {
-	if s.version() < version.V2 {
+	if s.version() < version.ShortCursors {
 		return uint64(o)
 	}
 	return uint64(o/cursorStep*2 + 1)
@@ -47,7 +47,7 @@ func (s *Scanner) encodeCursor(o offset) uint64 {
 // it repeats keys and skips none.
 func (s *Scanner) decodeCursor(cursor uint64) offset {
 	o := offset(cursor)
-	if s.version() >= version.V2 && o%2 == 1 && o/2 <= s.endOffset()/cursorStep {
+	if s.version() >= version.ShortCursors && o%2 == 1 && o/2 <= s.endOffset()/cursorStep {
 		return o / 2 * cursorStep
 	}
 	return o

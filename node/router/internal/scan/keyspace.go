@@ -70,7 +70,7 @@ func (s *Scanner) SampleKeys(ctx context.Context, db uint8) ([][]byte, error) {
 
 // Databases returns the databases that may have keys.
 func (s *Scanner) Databases(ctx context.Context) (dbs kv.DBSet, err error) {
-	if v := s.version(); v < version.V5 { // walking the few that exist costs less than asking each shard
+	if v := s.version(); v < version.HighDatabases { // walking the few that exist costs less than asking each shard
 		return kv.FirstDatabases(kv.DatabasesAt(v)), nil
 	}
 	var mu sync.Mutex

@@ -1,0 +1,70 @@
+package version
+
+// Each feature is the first cluster version that has it. Its comment says what happens below that version.
+const (
+	Backups         = V2 // Backups and restores are refused.
+	Collections     = V2 // Every key is a string, and the dedup table keeps only small replies.
+	Databases       = V2 // Only database 0 exists, and no key has an empty name.
+	LiveMoves       = V2 // A shard is frozen for its whole move, which goes on that way after an upgrade.
+	Recovery        = V2 // A Raft group that has lost its majority cannot be recovered or abandoned.
+	ShortCursors    = V2 // A SCAN cursor is a full 64-bit offset.
+	Transactions    = V2 // Commands on several shards run in pieces, and MULTI and scripts are refused.
+	VoterChanges    = V2 // The numbers of voters are fixed, and a dead node cannot be removed.
+	WitnessedPoints = V2 // A follower that asks for a read index does not confirm the leader's term.
+
+	AutomaticRoles   = V3 // The planner places no replica.
+	BackupHistory    = V3 // A node forgets the last backup when it restarts.
+	CancelMoves      = V3 // A move cannot be cancelled.
+	ChangeStream     = V3 // Writes have no events, so notifications and tracking are refused.
+	ClusterClients   = V3 // CLIENT LIST, CLIENT KILL and MONITOR cover one node.
+	DatabaseTables   = V3 // Flushing or counting a database walks its keys.
+	EntryBudgets     = V3 // The work of one log entry is not limited, and large writes share entries.
+	FairPops         = V3 // A new client may pop before those that wait.
+	Functions        = V3 // Libraries of functions are refused.
+	LargeCollections = V3 // Collections have no rank trees, and large trims and sorts may be refused.
+	LongValues       = V3 // A string or an element must fit one row.
+	PagedReplies     = V3 // A reply must fit one message.
+	ReadableIntents  = V3 // A transaction waits for the intents on the keys that it reads.
+	Sentinel         = V3 // A node is no sentinel.
+	SubscriberLeases = V3 // Each published message goes to every node.
+	TransactionParts = V3 // A transaction's writes to a shard must fit one log entry.
+
+	CompareOptions    = V4 // SET takes no comparison such as IFEQ.
+	Compression       = V4 // Tables are written uncompressed.
+	ConfirmedClocks   = V4 // A node takes the clocks of all peers to be equally reliable.
+	ConsumerProgress  = V4 // A consumer's row lacks its oldest pending entry, and delivery counts overflow.
+	CountedWakeups    = V4 // Leaders and blocked clients do not tell each other how many elements are wanted or left.
+	FieldExpiry       = V4 // The fields of a hash cannot expire.
+	FlushPriority     = V4 // A waiting flush keeps new locks away only if the present ones will end soon.
+	GroupWalks        = V4 // A walk over the keys asks each shard by itself.
+	LastEntryID       = V4 // XREAD does not take the ID +.
+	LeaderAsMaster    = V4 // Sentinels choose their master by name.
+	LinkedParts       = V4 // After a loss of data, a shard may apply only some parts of a transaction.
+	MessageParts      = V4 // A published message must fit one call.
+	PartialLoads      = V4 // A leader answers for all keys of a Load, however much it must read.
+	ReservedExpiry    = V4 // A Tick also deletes expired fields of the keys that a transaction has reserved.
+	RestorePoints     = V4 // No cut stays pinned for the next backup.
+	ScanNoValues      = V4 // HSCAN with NOVALUES runs at its client's node.
+	ScriptOrigins     = V4 // A script that is fetched from a peer counts as one that EVAL gave.
+	SizedGroups       = V4 // The number of groups follows the hosts alone, and not the data.
+	SlowDisks         = V4 // A node with a slow disk keeps its leaderships.
+	SmallPages        = V4 // A write to a part of a string rewrites a whole row or a page of 16 KiB.
+	StreamedSnapshots = V4 // A leader reads a snapshot twice to state its size, and the receiver may store it first.
+	TornKeyErrors     = V4 // A logged command passes over the missing rows of a collection.
+	WideBatches       = V4 // Commands on several shards of one group need a transaction.
+
+	Diagnostics    = V5 // Troubleshooting covers only the node that is asked, and events are not saved.
+	Families       = V5 // Only hash tags keep keys in one shard.
+	Forwarding     = V5 // A script runs at its client's node.
+	GroupLimit     = V5 // Nodes do not tell each other their cluster.max_groups.
+	GuardedFlushes = V5 // A flush that arrives late still takes effect.
+	HighDatabases  = V5 // There are 16 databases.
+	HintSweeps     = V5 // A stale hint stays in the expiry index until its time.
+	Holds          = V5 // A long transaction cannot renew its reservations, or keep its keys from expiring.
+	KeyConditions  = V5 // HSETEX takes neither NX nor XX.
+	OverduePoints  = V5 // No warning says that a restore point is overdue.
+	SpreadMasters  = V5 // All Sentinel clients get one master, which need not be a voter.
+	StoredUsers    = V5 // Users come only from the nodes' files.
+	TrimPolicies   = V5 // XADD and XTRIM take no policy such as ACKED.
+	WideReads      = V5 // A read of several shards of one group needs a transaction.
+)
