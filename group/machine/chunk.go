@@ -250,15 +250,6 @@ func (v *View) Chunks(r Reader, list []migrate.Place, maxBytes int) ([]Chunk, er
 	return v.pieces(r, list, maxBytes, v.hasChunk)
 }
 
-// Unfrozen returns the shards that must be frozen before Chunks returns all that
-// it has room for: the group still serves them.
-func (v *View) Unfrozen(r Reader, list []migrate.Place, maxBytes int) (ids []shard.ID) {
-	for _, c := range v.unfrozen(r, list, maxBytes) {
-		ids = append(ids, c.Shard)
-	}
-	return ids
-}
-
 // unfrozen returns the chunks of served shards that Chunks would return after a freeze.
 func (v *View) unfrozen(r Reader, list []migrate.Place, maxBytes int) []Chunk {
 	if !slices.ContainsFunc(list, func(at migrate.Place) bool { return v.leaving(at.Shard, at.Cursor.Num) }) {

@@ -57,24 +57,6 @@ func (m *Machine) planSweep(tx Tx, s shard.ID) {
 	m.putHint(tx, appendTableRow(nil, s, m.state.Shards[s].Birth), m.clock+sweepDelay)
 }
 
-// sweepOldHints follows the upgrade to cluster version 5, before which nobody counted stale hints.
-func (m *Machine) sweepOldHints(tx Tx) {
-	for i, h := range m.state.Shards {
-		if !h.Status.Serves() {
-			continue
-		}
-		s := shard.ID(i)
-		prefix, found := prefixOf(hintRow, s, h.Birth), false
-		tx.Scan(prefix, appendTime(slices.Clone(prefix), m.clock+farHint), func(_, _ []byte) bool {
-			found = true
-			return false
-		})
-		if found {
-			m.planSweep(tx, s)
-		}
-	}
-}
-
 // sweptHintRows returns what a hint counts in a budget of rows. A sweep that ordinary writes
 // cause must not make a Tick longer than expiry does.
 func (m *Machine) sweptHintRows() int {

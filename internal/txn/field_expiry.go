@@ -6,9 +6,6 @@ import (
 	"shardkv/internal/version"
 )
 
-// strictCopies is the number of conflicts after which a copy may ignore that fields expire meanwhile.
-const strictCopies = 3
-
 // commitBefore makes validation fail once a field's expiry is reached. 0 is no expiry.
 func (k *key) commitBefore(expiry int64) {
 	if expiry != 0 && !k.op.Outdated(expiry) {
@@ -35,15 +32,4 @@ func (a *Attempt) observeCopiedFields(source *key) {
 	if a.version >= version.Holds || a.plan.Conflicts < strictCopies || a.anyLeaderBehind(source) {
 		source.commitBefore(a.nextFieldExpiry(source, source.now))
 	}
-}
-
-// anyLeaderBehind says whether a leader's clock was behind the log time of a key when that was
-// loaded. The leaders have answered at other moments, which this node's clock tells apart.
-func (a *Attempt) anyLeaderBehind(k *key) bool {
-	for _, leader := range a.leaders {
-		if leader.now+max(k.wall-leader.wall, 0) < k.clock {
-			return true
-		}
-	}
-	return false
 }

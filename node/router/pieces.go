@@ -34,23 +34,3 @@ func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
 	}
 	return kv.Merge(cmd, parts, replies)
 }
-
-// halve reads an MGET whose values are too many for one reply in two pieces.
-func (c *Conn) halve(cmd kv.Command, id shard.ID, opt lanes.Options) kv.Reply {
-	n := len(cmd.Args) / 2
-	whole := kv.Reply{Kind: kv.Array}
-	size := 0
-	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
-		var reply [1]kv.Reply
-		c.round(ofPieces, []kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
-		size += reply[0].Size()
-		switch {
-		case reply[0].Kind == kv.Error:
-			return reply[0]
-		case size > MaxMerged:
-			return kv.ErrorReply(textMerged)
-		}
-		whole.Items = append(whole.Items, reply[0].Items...)
-	}
-	return whole
-}

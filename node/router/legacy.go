@@ -9,10 +9,11 @@ import (
 	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/node/router/internal/lanes"
 	"shardkv/node/router/internal/scan"
 )
 
-// flushByWalking is the way of cluster version 2: ordinary DELs, a page at a time.
+// flushByWalking flushes below version.DatabaseTables: it sends ordinary DELs, a page at a time.
 func (c *Conn) flushByWalking(ctx context.Context, db uint8, all bool) (bool, error) {
 	var begun atomic.Bool
 	var mu sync.Mutex
@@ -49,4 +50,25 @@ func (c *Conn) flushShard(ctx context.Context, w group.Walk, begun *atomic.Bool)
 		}
 	}
 	return err
+}
+
+// halve reads an MGET whose values are too many for one reply in two pieces. It is used below
+// version.Transactions.
+func (c *Conn) halve(cmd kv.Command, id shard.ID, opt lanes.Options) kv.Reply {
+	n := len(cmd.Args) / 2
+	whole := kv.Reply{Kind: kv.Array}
+	size := 0
+	for _, args := range [][][]byte{cmd.Args[:n], cmd.Args[n:]} {
+		var reply [1]kv.Reply
+		c.round(ofPieces, []kv.Command{{Op: cmd.Op, Args: args}}, []shard.ID{id}, reply[:], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
+		size += reply[0].Size()
+		switch {
+		case reply[0].Kind == kv.Error:
+			return reply[0]
+		case size > MaxMerged:
+			return kv.ErrorReply(textMerged)
+		}
+		whole.Items = append(whole.Items, reply[0].Items...)
+	}
+	return whole
 }

@@ -1,0 +1,36 @@
+package machine
+
+import (
+	"slices"
+
+	"shardkv/internal/shard"
+	"shardkv/migrate"
+)
+
+// Unfrozen returns the shards that must be frozen before Chunks returns all that
+// it has room for: the group still serves them.
+// It is used below version.LiveMoves.
+func (v *View) Unfrozen(r Reader, list []migrate.Place, maxBytes int) (ids []shard.ID) {
+	for _, c := range v.unfrozen(r, list, maxBytes) {
+		ids = append(ids, c.Shard)
+	}
+	return ids
+}
+
+// sweepOldHints follows the upgrade to cluster version 5, before which nobody counted stale hints.
+func (m *Machine) sweepOldHints(tx Tx) {
+	for i, h := range m.state.Shards {
+		if !h.Status.Serves() {
+			continue
+		}
+		s := shard.ID(i)
+		prefix, found := prefixOf(hintRow, s, h.Birth), false
+		tx.Scan(prefix, appendTime(slices.Clone(prefix), m.clock+farHint), func(_, _ []byte) bool {
+			found = true
+			return false
+		})
+		if found {
+			m.planSweep(tx, s)
+		}
+	}
+}
