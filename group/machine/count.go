@@ -106,7 +106,7 @@ func (m *Machine) countMore(tx Tx, s shard.ID, t *databases.Table, budget int) i
 	for t.Behind() && budget > 0 {
 		db, from := t.Uncounted()
 		t.FinishCounting(db)
-		prefix := appendKeyPrefix(nil, s, m.state.Shards[s].Birth, t.Generations.Slot(db))
+		prefix := appendKeyPrefix(nil, s, m.state.Shards[s].Birth, t.Generations.Prefix(db))
 		tx.Scan(prefix, appendHash(slices.Clone(prefix), from), func(row, value []byte) bool {
 			hash := placeHash(row[len(prefix):])
 			if budget <= 0 && hash != from { // a position cannot fall between keys of one hash

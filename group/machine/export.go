@@ -30,11 +30,11 @@ func everyRow(r Reader) ChangedRows {
 }
 
 // Continues says whether a database of a shard has its keys in the same rows as in an older view
-// of this replica. It has not after a move or a large flush. Flushes reuse a slot only once its rows
+// of this replica. It has not after a move or a large flush. Flushes reuse a prefix only once its rows
 // are deleted, so those then show as changes.
 func (v *View) Continues(older *View, s shard.ID, db uint8) bool {
 	now, before := v.shards[s], older.shards[s]
-	return now.birth == before.birth && now.gens.Slot(db) == before.gens.Slot(db)
+	return now.birth == before.birth && now.gens.Prefix(db) == before.gens.Prefix(db)
 }
 
 // ChangedKeysFrom is KeysFrom for the keys whose rows have changed since an older view, and for all

@@ -41,7 +41,7 @@ func (m *Machine) executeFlush(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 }
 
 // flush empties databases of a shard, all or none, and returns kv.FlushDone or why not.
-// Each goes on in a free slot, and Ticks delete the rows of its former one. Watch rows can stay,
+// Each goes on in a free prefix, and Ticks delete the rows of its former one. Watch rows can stay,
 // since EXEC also checks that a key still exists.
 func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	t, dbs := m.table(s), kv.DBSetOf(c.DB)
@@ -53,10 +53,10 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	}
 	var used []uint8
 	for db := range t.Used().All() {
-		if !dbs.Has(db) || !hasRows(tx, appendKeyPrefix(nil, s, m.state.Shards[s].Birth, t.Generations.Slot(db))) {
+		if !dbs.Has(db) || !hasRows(tx, appendKeyPrefix(nil, s, m.state.Shards[s].Birth, t.Generations.Prefix(db))) {
 			continue
 		}
-		if _, ok := t.FreeSlot(db); !ok {
+		if _, ok := t.FreePrefix(db); !ok {
 			m.purgeFlushed(tx, s, t, cleanupRows/16)
 			m.tableChanged(s)
 			return kv.FlushBehind
@@ -68,9 +68,9 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	t.Sweep = nil
 	for _, db := range used {
 		t.AddKeys(db, -t.Keys(db))
-		old := databases.Flushed{Slot: t.Generations.Slot(db)}
+		old := databases.Flushed{Prefix: t.Generations.Prefix(db)}
 		if !m.purge(tx, s, t, &old, &budget) {
-			free, _ := t.FreeSlot(db)
+			free, _ := t.FreePrefix(db)
 			t.Generations = t.Generations.With(free)
 			t.Flushed, m.held = append(t.Flushed, old), nil
 		}
@@ -168,7 +168,7 @@ func (m *Machine) continueTable(tx Tx, s shard.ID, budget int) int {
 	return budget
 }
 
-// purgeFlushed begins with the newest flush, so that a large one does not use up the slots of later ones.
+// purgeFlushed begins with the newest flush, so that a large one does not use up the prefixes of later ones.
 func (m *Machine) purgeFlushed(tx Tx, s shard.ID, t *databases.Table, budget int) int {
 	for n := len(t.Flushed); n > 0 && budget > 0 && m.purge(tx, s, t, &t.Flushed[n-1], &budget); n-- {
 		t.Flushed = t.Flushed[:n-1]
@@ -176,9 +176,9 @@ func (m *Machine) purgeFlushed(tx Tx, s shard.ID, t *databases.Table, budget int
 	return budget
 }
 
-// purge deletes the next keys of a slot with their elements, and says whether none is left.
+// purge deletes the next keys of a prefix with their elements, and says whether none is left.
 func (m *Machine) purge(tx Tx, s shard.ID, t *databases.Table, f *databases.Flushed, budget *int) (done bool) {
-	prefix := appendKeyPrefix(nil, s, m.state.Shards[s].Birth, f.Slot)
+	prefix := appendKeyPrefix(nil, s, m.state.Shards[s].Birth, f.Prefix)
 	var keys [][]byte
 	var values []kv.Value
 	done = true

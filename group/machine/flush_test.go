@@ -116,8 +116,8 @@ func TestCountingOnDemand(t *testing.T) {
 	s.wantCount(0, 451)
 }
 
-// A comparison must be able to divide a large shard whose keys have left the first slot.
-func TestPartsDivideSlots(t *testing.T) {
+// A comparison must be able to divide a large shard whose keys have left the first prefix.
+func TestPartsDividePrefixes(t *testing.T) {
 	s := newCountedShard(t)
 	for i := range 500 {
 		if s.do(0, fmt.Sprintf("set k%d v", i)); i == 99 {
@@ -166,7 +166,7 @@ func TestFlushesWithoutTicks(t *testing.T) {
 		s.wantCount(0, 0)
 	}
 	if behind == 0 {
-		t.Error("no flush ran out of slots")
+		t.Error("no flush ran out of prefixes")
 	}
 }
 

@@ -57,7 +57,7 @@ type Hasher struct {
 func NewHasher(v *View, first, last shard.ID, p Part) *Hasher {
 	h := &Hasher{view: v, first: first, last: last, part: p, kinds: contentKinds(v.version)}
 	if p.Num != 0 {
-		h.kinds = slices.DeleteFunc(h.kinds, func(k rowKind) bool { return !k.keyed && !h.bySlot(k.tag) })
+		h.kinds = slices.DeleteFunc(h.kinds, func(k rowKind) bool { return !k.keyed && !h.byPrefix(k.tag) })
 	}
 	for id := int(first); id <= int(last) && id < len(v.shards); id++ {
 		held, sum := v.shards[id], hash.Hash(nil)
@@ -100,7 +100,7 @@ func (h *Hasher) Step(r Reader, maxBytes int) (bytes int, done bool) {
 				if !known(r, row, h.kinds[0].check(row[prefixLen:], value)) {
 					return false
 				}
-				if next = h.skipInSlot(row); next != nil {
+				if next = h.skipInPrefix(row); next != nil {
 					return false
 				}
 				h.add(row, value)
@@ -122,24 +122,24 @@ func (h *Hasher) Step(r Reader, maxBytes int) (bytes int, done bool) {
 	return bytes, len(h.kinds) == 0
 }
 
-// bySlot says whether parts divide each slot of a kind. They do from cluster version 3 on, where
+// byPrefix says whether parts divide each prefix of a kind. They do from cluster version 3 on, where
 // a flush may put all keys there.
-func (h *Hasher) bySlot(tag byte) bool {
+func (h *Hasher) byPrefix(tag byte) bool {
 	return tag == dbRow && h.view.version >= version.DatabaseTables
 }
 
-// skipInSlot returns the row to go on from if a row lies outside the part of its slot, or nil.
-func (h *Hasher) skipInSlot(row []byte) []byte {
-	if !h.bySlot(row[0]) {
+// skipInPrefix returns the row to go on from if a row lies outside the part of its prefix, or nil.
+func (h *Hasher) skipInPrefix(row []byte) []byte {
+	if !h.byPrefix(row[0]) {
 		return nil
 	}
 	_, place := splitKeyRow(row)
-	slot := row[:len(row)-len(place)]
+	prefix := row[:len(row)-len(place)]
 	switch from, _ := h.part.bounds(); h.outside(place) {
 	case -1:
-		return appendHash(slices.Clone(slot), from)
+		return appendHash(slices.Clone(prefix), from)
 	case 1:
-		return above(slot)
+		return above(prefix)
 	}
 	return nil
 }

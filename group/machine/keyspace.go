@@ -12,17 +12,17 @@ import (
 	"shardkv/internal/version"
 )
 
-// appendKeyPrefix appends what the rows of the keys in a slot begin with.
-func appendKeyPrefix(b []byte, s shard.ID, birth uint64, slot databases.Slot) []byte {
-	if slot == (databases.Slot{}) {
+// appendKeyPrefix appends what the rows of the keys in a prefix begin with.
+func appendKeyPrefix(b []byte, s shard.ID, birth uint64, prefix databases.Prefix) []byte {
+	if prefix == (databases.Prefix{}) {
 		return appendPrefix(b, dataRow, s, birth)
 	}
-	return slot.Append(appendPrefix(b, dbRow, s, birth))
+	return prefix.Append(appendPrefix(b, dbRow, s, birth))
 }
 
 // keyPrefix returns what the rows of a database's keys begin with.
 func (v *View) keyPrefix(s shard.ID, db uint8) []byte {
-	return appendKeyPrefix(nil, s, v.shards[s].birth, v.shards[s].gens.Slot(db))
+	return appendKeyPrefix(nil, s, v.shards[s].birth, v.shards[s].gens.Prefix(db))
 }
 
 // isFlushed says whether a row is that of a key whose database was flushed since.
@@ -30,8 +30,8 @@ func isFlushed(row []byte, gens databases.Generations) bool {
 	if row[0] != dataRow && row[0] != dbRow {
 		return false
 	}
-	slot, _ := splitSlot(row)
-	return !gens.Live(slot)
+	prefix, _ := splitPrefix(row)
+	return !gens.Live(prefix)
 }
 
 // appendElementPrefix appends what the rows of one collection begin with.
@@ -41,17 +41,17 @@ func appendElementPrefix(b []byte, s shard.ID, birth, hash, id uint64) []byte {
 
 // splitKeyRow returns the database of a key's row, and its hash and key.
 func splitKeyRow(row []byte) (db uint8, place []byte) {
-	slot, place := splitSlot(row)
-	return slot.DB, place
+	prefix, place := splitPrefix(row)
+	return prefix.DB, place
 }
 
-// splitSlot is splitKeyRow with the generation.
-func splitSlot(row []byte) (slot databases.Slot, place []byte) {
+// splitPrefix is splitKeyRow with the generation.
+func splitPrefix(row []byte) (prefix databases.Prefix, place []byte) {
 	place = row[prefixLen:]
 	if row[0] == dbRow {
-		slot, place, _ = databases.CutSlot(place)
+		prefix, place, _ = databases.CutPrefix(place)
 	}
-	return slot, place
+	return prefix, place
 }
 
 // rows is the kv.View of one shard.
@@ -86,7 +86,7 @@ func (v *View) rows(r Reader, s shard.ID) *countedRows {
 func (v *View) Keyspace(r Reader, s shard.ID) kv.View { return v.rows(r, s) }
 
 func (v *rows) Get(db uint8, key []byte) (kv.Value, bool) {
-	v.row = appendPlace(appendKeyPrefix(v.row[:0], v.shard, v.birth, v.gens.Slot(db)), key)
+	v.row = appendPlace(appendKeyPrefix(v.row[:0], v.shard, v.birth, v.gens.Prefix(db)), key)
 	return getValue(v.r, v.row)
 }
 
@@ -163,7 +163,7 @@ func hasRows(r Reader, prefix []byte) (found bool) {
 // and never kv.FunctionDB.
 func (v *View) Databases(r Reader, s shard.ID) []uint8 {
 	dbs, prefix := []uint8{0}, prefixOf(dbRow, s, v.shards[s].birth)
-	if t := v.table(r, s); t != nil { // it may have slots other than the first, and high databases
+	if t := v.table(r, s); t != nil { // it may have prefixes other than the first, and high databases
 		for db := range t.Used().All() {
 			if db != 0 && hasRows(r, v.keyPrefix(s, db)) {
 				dbs = append(dbs, db)

@@ -132,8 +132,8 @@ func anyValue(checkPlace func([]byte) error) func(place, value []byte) error {
 }
 
 func checkDBPlace(place []byte) error {
-	slot, rest, ok := databases.CutSlot(place)
-	if !ok || slot == (databases.Slot{}) {
+	prefix, rest, ok := databases.CutPrefix(place)
+	if !ok || prefix == (databases.Prefix{}) {
 		return fmt.Errorf("database %.1x", place)
 	}
 	return checkDataPlace(rest)

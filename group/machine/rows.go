@@ -47,8 +47,8 @@ type Tx interface {
 //	'c'                                        config
 //	'm'                                        group: gid, epoch, clock
 //	's' shard                                  migrate.Shard, unless Absent
-//	'd' shard birth hash key                   kv.Value of a key in slot 0, the first of database 0
-//	'k' shard birth slot hash key              kv.Value of a key in another slot; see databases.Slot
+//	'd' shard birth hash key                   kv.Value of a key in the first prefix of database 0
+//	'k' shard birth prefix hash key              kv.Value of a key in another prefix; see databases.Prefix
 //	'f' shard birth zeros                      databases.Table
 //	'e' shard birth hash id subkey             element of a collection
 //	'g' shard birth id hash                    a dropped collection: the subkey that cleanup has reached

@@ -100,9 +100,9 @@ func fractionBefore(place []byte) float64 { return float64(placeHash(place)) / (
 
 // FractionCopied estimates how much of a shard lies before the cursor of a pull.
 func FractionCopied(c migrate.Cursor) float64 {
-	slot, place, _ := databases.CutSlot([]byte(c.After))
+	prefix, place, _ := databases.CutPrefix([]byte(c.After))
 	switch {
-	case c.Phase == migrate.OtherDatabases && len(place) >= hashLen && slot.DB == 0:
+	case c.Phase == migrate.OtherDatabases && len(place) >= hashLen && prefix.DB == 0:
 		return fractionBefore(place) // database 0 after a flush
 	case c.Phase != migrate.Data:
 		return 1
@@ -122,7 +122,7 @@ func (c Chunk) DataBytes() (n int64) {
 		switch row.Place[0] {
 		case dbRow:
 			val, _ := kv.ReadValue(row.Value)
-			_, place, _ := databases.CutSlot(row.Place[1:])
+			_, place, _ := databases.CutPrefix(row.Place[1:])
 			n += int64(len(place) - hashLen + len(val.Data))
 		case elementRow:
 			n += int64(len(row.Place) - 1 - hashLen - idLen + len(row.Value))
@@ -153,7 +153,7 @@ func (v *View) PositionOf(row []byte) (s shard.ID, position uint64, ok bool) {
 	}
 	place := row[prefixLen:]
 	if row[0] == dbRow {
-		_, place, _ = databases.CutSlot(place)
+		_, place, _ = databases.CutPrefix(place)
 	}
 	if len(place) < hashLen {
 		return 0, 0, false

@@ -32,8 +32,8 @@ const (
 // intent has reserved for the case that the collection needs a new ID.
 func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	m.noteDatabase(s, w.DB)
-	row := m.slab.take(prefixLen + databases.MaxSlotLen + hashLen + len(w.Key))
-	row = appendPlace(appendKeyPrefix(row, s, m.state.Shards[s].Birth, m.generations(s).Slot(w.DB)), w.Key)
+	row := m.slab.take(prefixLen + databases.MaxPrefixLen + hashLen + len(w.Key))
+	row = appendPlace(appendKeyPrefix(row, s, m.state.Shards[s].Birth, m.generations(s).Prefix(w.DB)), w.Key)
 	if !w.Upkeep {
 		m.noteWrite(tx, s, row, id != 0)
 		m.emitChanged(s, row, w.Origin)

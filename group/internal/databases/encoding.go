@@ -39,7 +39,7 @@ func (t *Table) Append(b []byte) []byte {
 	}
 	var packed, counted uint64
 	for db := range uint8(kv.LowDatabases) {
-		packed |= uint64(t.Generations.Slot(db).Generation) << (generationBits * db)
+		packed |= uint64(t.Generations.Prefix(db).Generation) << (generationBits * db)
 		if t.Keys(db) != 0 {
 			counted |= 1 << db
 		}
@@ -50,7 +50,7 @@ func (t *Table) Append(b []byte) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(len(t.Flushed)))
 	for _, f := range t.Flushed {
-		b = binary.AppendUvarint(f.Slot.Append(b), f.From)
+		b = binary.AppendUvarint(f.Prefix.Append(b), f.From)
 	}
 	b = wire.AppendBool(wire.AppendBytes(b, t.Sweep), t.HadHints)
 	b = binary.AppendUvarint(b, t.Waiting[0]&math.MaxUint16)
@@ -62,7 +62,7 @@ func (t *Table) appendHigh(b []byte) []byte {
 	b = wire.AppendUvarints(b, waiting[:]...)
 	b = wire.AppendUvarints(b, t.High[:]...)
 	for db := range t.High.All() {
-		b = binary.AppendVarint(append(b, t.Generations.Slot(db).Generation), t.Keys(db))
+		b = binary.AppendVarint(append(b, t.Generations.Prefix(db).Generation), t.Keys(db))
 	}
 	var uncounted uint64
 	if t.Counted > lowCounted {
@@ -76,7 +76,7 @@ func (t *Table) readHigh(r *wire.Reader) (counted uint64) {
 	t.Waiting = readHighSet(r)
 	t.High = readHighSet(r)
 	for db := range t.High.All() {
-		t.Generations = t.Generations.With(Slot{db, uint8(r.Int(generations - 1))})
+		t.Generations = t.Generations.With(Prefix{db, uint8(r.Int(generations - 1))})
 		t.AddKeys(db, r.Varint())
 	}
 	return AllCounted - uint64(r.Int(AllCounted-lowCounted-1<<hashBits))
@@ -99,7 +99,7 @@ func Decode(data []byte) (*Table, error) {
 	}
 	packed := r.Uvarint()
 	for db := range uint8(kv.LowDatabases) {
-		t.Generations = t.Generations.With(Slot{db, uint8(packed>>(generationBits*db)) % generations})
+		t.Generations = t.Generations.With(Prefix{db, uint8(packed>>(generationBits*db)) % generations})
 	}
 	if uncounted := r.Int(lowCounted); uncounted > 0 {
 		t.Counted = lowCounted - uint64(uncounted)
@@ -109,10 +109,10 @@ func Decode(data []byte) (*Table, error) {
 		t.AddKeys(db, r.Varint())
 	}
 	for range r.Count(2) {
-		f := Flushed{readSlot(r), r.Uvarint()}
+		f := Flushed{readPrefix(r), r.Uvarint()}
 		t.Flushed = append(t.Flushed, f)
-		if t.Generations.Live(f.Slot) {
-			r.Fail("slot %v is both flushed and in use", f.Slot)
+		if t.Generations.Live(f.Prefix) {
+			r.Fail("prefix %v is both flushed and in use", f.Prefix)
 		}
 	}
 	t.Sweep, t.HadHints = slices.Clone(r.Bytes()), r.Bool()

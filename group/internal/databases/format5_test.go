@@ -10,10 +10,10 @@ import (
 
 func TestVersion5IsUnchanged(t *testing.T) {
 	table := &Table{
-		Generations: Generations("").With(Slot{DB: 1, Generation: 2}).With(Slot{DB: 70, Generation: 3}),
+		Generations: Generations("").With(Prefix{DB: 1, Generation: 2}).With(Prefix{DB: 70, Generation: 3}),
 		Counted:     Position(70, 4),
 		CountUntil:  5,
-		Flushed:     []Flushed{{Slot: Slot{DB: 70, Generation: 6}, From: 7}},
+		Flushed:     []Flushed{{Prefix: Prefix{DB: 70, Generation: 6}, From: 7}},
 		Sweep:       []byte("sweep"),
 		HadHints:    true,
 		Waiting:     kv.DBSetOf(3, 132),

@@ -16,10 +16,10 @@ const (
 	AllCounted = (kv.Databases + 1) << hashBits
 )
 
-// Flushed is a slot whose rows are being deleted.
+// Flushed is a prefix whose rows are being deleted.
 type Flushed struct {
-	Slot Slot
-	From uint64 // the hash below which none is left
+	Prefix Prefix
+	From   uint64 // the hash below which none is left
 }
 
 // Table is the state of one shard. The zero value neither counts nor was flushed.
@@ -116,13 +116,13 @@ func (t *Table) BeginSweep() {
 // SweepPlanned says whether a search for hints has yet to take its first step.
 func (t *Table) SweepPlanned() bool { return len(t.Sweep) == 1 }
 
-// FreeSlot returns the lowest slot of a database that has no rows and is not in use.
-func (t *Table) FreeSlot(db uint8) (slot Slot, ok bool) {
+// FreePrefix returns the lowest prefix of a database that has no rows and is not in use.
+func (t *Table) FreePrefix(db uint8) (prefix Prefix, ok bool) {
 	for g := range uint8(generations) {
-		slot := Slot{db, g}
-		if !t.Generations.Live(slot) && !slices.ContainsFunc(t.Flushed, func(f Flushed) bool { return f.Slot == slot }) {
-			return slot, true
+		prefix := Prefix{db, g}
+		if !t.Generations.Live(prefix) && !slices.ContainsFunc(t.Flushed, func(f Flushed) bool { return f.Prefix == prefix }) {
+			return prefix, true
 		}
 	}
-	return Slot{}, false
+	return Prefix{}, false
 }
