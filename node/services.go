@@ -69,7 +69,7 @@ func (n *Node) learnRecoveries(encoded string) error {
 
 func (n *Node) openTraffic(context.Context) error {
 	n.tracker = traffic.NewTracker(n.cfg.Cluster.Shards, n.cfg.Client.SpreadHotKeys, func() []shard.GID { return n.peers.Config().Owners })
-	n.traffic = traffic.NewService(n.dir.Node(), n.tracker, n.trans, n.peers.Table, n.trans.Version)
+	n.traffic = traffic.NewService(n.dir.Node(), n.tracker, n.trans, n.peers.Table)
 	return nil
 }
 
@@ -106,21 +106,13 @@ func (n *Node) openBackups(context.Context) error {
 	return n.metrics.Registry.Register(n.backups)
 }
 
-// diagnosticPeers returns the nodes that the calls of troubleshooting may go to.
-func (n *Node) diagnosticPeers() []string {
-	if n.trans.Version() < version.Diagnostics {
-		return nil
-	}
-	return n.livePeers()
-}
-
 func (n *Node) openDiagnostics(context.Context) error {
 	n.loopback = peercall.WithLoopback(n.dir.Node(), n.trans)
 	n.diagnostics = diagnostics.New(diagnostics.Config{
-		Self: n.dir.Node(), Net: n.loopback, Peers: n.diagnosticPeers, Table: n.peers.Table,
+		Self: n.dir.Node(), Net: n.loopback, Table: n.peers.Table,
 		Replica: n.replicas.Group, Router: n.router, Version: n.trans.Version,
 	})
-	n.events.Open(events.Config{Net: n.trans, Peers: n.diagnosticPeers, File: n.dir.Path("events.bin"), Version: n.trans.Version, Log: n.log})
+	n.events.Open(events.Config{Net: n.trans, Peers: n.livePeers, File: n.dir.Path("events.bin"), Version: n.trans.Version, Log: n.log})
 	return nil
 }
 

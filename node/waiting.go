@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,12 +48,7 @@ func (n *Node) awaitPeers(deadline time.Time) {
 	}
 }
 
-func (n *Node) livePeers() (ids []string) {
+func (n *Node) livePeers() []string {
 	self := n.dir.Node()
-	for id, node := range n.peers.Table().Nodes {
-		if id != self && (node.Alive || node.Answers) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
+	return slices.DeleteFunc(n.peers.Table().LiveNodes(), func(id string) bool { return id == self })
 }

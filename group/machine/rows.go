@@ -48,7 +48,7 @@ type Tx interface {
 //	'm'                                        group: gid, epoch, clock
 //	's' shard                                  migrate.Shard, unless Absent
 //	'd' shard birth hash key                   kv.Value of a key in the first prefix of database 0
-//	'k' shard birth prefix hash key              kv.Value of a key in another prefix; see databases.Prefix
+//	'k' shard birth prefix hash key            kv.Value of a key in another prefix; see databases.Prefix
 //	'f' shard birth zeros                      databases.Table
 //	'e' shard birth hash id subkey             element of a collection
 //	'g' shard birth id hash                    a dropped collection: the subkey that cleanup has reached

@@ -45,7 +45,9 @@ func newAsker(send func([]byte) error) *asker {
 // whatever else waits to go there. Requests do not overtake each other on the
 // way, but their handlers run side by side, except those of HandleQuick.
 func (t *Transport) Ask(ctx context.Context, node string, k Kind, req []byte) ([]byte, error) {
-	t.calls[k].Add(1)
+	if err := t.beginCall(k); err != nil {
+		return nil, err
+	}
 	if len(req) > MaxMessage {
 		return nil, fmt.Errorf("%w: request of %d bytes, limit %d", ErrNotSent, len(req), MaxMessage)
 	}

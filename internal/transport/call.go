@@ -15,7 +15,9 @@ var unary = grpc.StreamDesc{StreamName: "Call"}
 
 // Call sends one request as a unary call: for control, not for what is sent often.
 func (t *Transport) Call(ctx context.Context, node string, k Kind, req []byte) ([]byte, error) {
-	t.calls[k].Add(1)
+	if err := t.beginCall(k); err != nil {
+		return nil, err
+	}
 	s := t.slot(peerKey{node, streamCalls})
 	s.calls.Add(1)
 	defer s.calls.Add(-1)
@@ -34,7 +36,9 @@ func (t *Transport) Call(ctx context.Context, node string, k Kind, req []byte) (
 // on a connection apart from that of Call and Ask. recv's error ends it and is
 // returned. A nil error means that all frames came.
 func (t *Transport) Bulk(ctx context.Context, node string, k Kind, req []byte, recv func([]byte) error) error {
-	t.calls[k].Add(1)
+	if err := t.beginCall(k); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // tells the sender when recv gives up
 	s := t.slot(peerKey{node, streamBulk})

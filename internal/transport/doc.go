@@ -31,6 +31,7 @@
 //   - an attempt is delivered to the handler at most once; nothing is resent here;
 //   - ErrNotSent means the handler did not and will not run; every other failure
 //     leaves it open and is ErrBroken;
+//   - no kind is sent below its cluster version (kinds.go);
 //   - every buffer, queue and wait has a limit (limits.go);
 //   - after Close none of its goroutines run.
 //

@@ -16,6 +16,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/membership"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
@@ -71,7 +72,7 @@ func (r *rig) open(id, file string) *testNode {
 	n := &testNode{r: r, id: id, groups: map[shard.GID]*fakeGroup{}}
 	var err error
 	n.net, err = transport.Open(r.t.Context(), transport.Config{
-		Listen: id, Net: r.net.Host(id),
+		Listen: id, Net: r.net.Host(id), Version: version.Latest,
 		Identity: func() transport.Identity { return transport.Identity{Node: id, Name: "prod", Shards: testShards} },
 		Resolve:  func(node string) (string, error) { return node, nil },
 	})

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/membership"
 	"shardkv/node/peers"
 )
@@ -98,7 +99,8 @@ func (c *Cluster) members() (list []membership.Member) {
 func (n *Node) open(t *testing.T, net *memnet.Network) {
 	var err error
 	n.Net, err = transport.Open(t.Context(), transport.Config{
-		Listen: n.ID, Net: net.Host(n.ID), Resolve: func(node string) (string, error) { return node, nil },
+		Version: version.Latest,
+		Listen:  n.ID, Net: net.Host(n.ID), Resolve: func(node string) (string, error) { return node, nil },
 		Identity: func() transport.Identity { return transport.Identity{Node: n.ID, Name: "prod", Shards: Shards} },
 	})
 	if err == nil {

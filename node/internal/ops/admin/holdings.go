@@ -31,7 +31,7 @@ func (a *Service) gatherShards(ctx context.Context) holdings {
 func hostsOf(t *peers.Table) map[shard.GID][]string {
 	hosts := map[shard.GID][]string{}
 	add := func(gid shard.GID, node string) {
-		if n := t.Nodes[node]; gid != 0 && (n.Alive || n.Answers) && !slices.Contains(hosts[gid], node) {
+		if gid != 0 && t.Nodes[node].Live() && !slices.Contains(hosts[gid], node) {
 			hosts[gid] = append(hosts[gid], node)
 		}
 	}

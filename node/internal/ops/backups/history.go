@@ -103,9 +103,6 @@ func (h *history) merge(news history) {
 // announce records news here and on the nodes that answer.
 func (s *Service) announce(ctx context.Context, news history) {
 	s.learn(news)
-	if s.cfg.Net.Version() < version.BackupHistory {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
 	historyCall.AskAll(ctx, s.calls, s.others(), news)
@@ -122,9 +119,6 @@ func (s *Service) others() (nodes []string) {
 
 // catchUp learns of the backups that were saved while this node was away.
 func (s *Service) catchUp(ctx context.Context) {
-	if s.cfg.Net.Version() < version.OverduePoints {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 	nodes := s.cfg.Peers.Table().Nodes

@@ -17,7 +17,6 @@ import (
 	"shardkv/group"
 	"shardkv/internal/diag"
 	"shardkv/internal/shard"
-	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/acl"
@@ -35,17 +34,10 @@ const (
 	maxSources     = 10
 )
 
-// Package introspect answers these calls.
-var (
-	slowlogCall = peercall.New(transport.KindSlowlog, peercall.Gob[diag.ClientQuery](), peercall.Gob[[]diag.SlowCommand]())
-	clientsCall = peercall.New(transport.KindBusyClients, peercall.Gob[diag.ClientQuery](), peercall.Gob[[]diag.Client]())
-)
-
 // Config connects a Service to its node.
 type Config struct {
 	Self    string           // this node's id
 	Net     peercall.Network // on which the node can also call itself
-	Peers   func() []string  // the ids of the other nodes that can be asked
 	Table   func() *peers.Table
 	Replica func(shard.GID) *group.Group // nil if none is open
 	Router  *router.Router
@@ -68,7 +60,7 @@ func New(cfg Config) *Service {
 // Slowlog returns the slowest commands in the slow logs of all nodes.
 func (s *Service) Slowlog(ctx context.Context, u *acl.User, count int) diag.List[diag.SlowCommand] {
 	q := diag.ClientQuery{OnlyUser: permit(u, "SLOWLOG", "GET") != nil, User: u.Name, Count: count}
-	list := gather(ctx, s.cfg, slowlogCall, q, func(c *diag.SlowCommand, node string) { c.Node = node })
+	list := gather(ctx, s.cfg, peercall.Slowlog, q, func(c *diag.SlowCommand, node string) { c.Node = node })
 	list.Items = first(list.Items, count, diag.SlowestFirst)
 	return list
 }
@@ -77,7 +69,7 @@ func (s *Service) Slowlog(ctx context.Context, u *acl.User, count int) diag.List
 // takes a second to measure them.
 func (s *Service) Clients(ctx context.Context, u *acl.User, count int, byBytes bool) diag.Clients {
 	q := diag.ClientQuery{OnlyUser: permit(u, "CLIENT", "LIST") != nil, User: u.Name, Count: clientsPerNode}
-	list := gather(ctx, s.cfg, clientsCall, q, func(c *diag.Client, node string) { c.Node = node })
+	list := gather(ctx, s.cfg, peercall.BusyClients, q, func(c *diag.Client, node string) { c.Node = node })
 	order := diag.MostCommandsFirst
 	if byBytes {
 		order = diag.MostBytesFirst
@@ -120,7 +112,7 @@ func gather[T any](ctx context.Context, cfg Config, call peercall.Method[diag.Cl
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	table := cfg.Table()
-	answers := call.AskAll(ctx, cfg.Net, append(cfg.Peers(), cfg.Self), q)
+	answers := call.AskAll(ctx, cfg.Net, table.LiveNodes(), q)
 	list := diag.List[T]{Items: []T{}, OwnOnly: q.OnlyUser}
 	for id, node := range table.Nodes {
 		items, answered := answers[id]

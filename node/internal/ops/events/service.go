@@ -51,7 +51,7 @@ var (
 // Config connects a Service to its node.
 type Config struct {
 	Net     peercall.Network
-	Peers   func() []string // the ids of the other nodes that can be asked
+	Peers   func() []string // the ids of the other live nodes
 	File    string
 	Version func() version.Cluster
 	Log     *slog.Logger
@@ -142,7 +142,7 @@ func (s *Service) Events(ctx context.Context, u *acl.User, since time.Time) diag
 	slowlog := [][]byte{[]byte("SLOWLOG"), []byte("GET")}
 	cmd, _ := command.Resolve(slowlog)
 	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: cmd.DryRun(u, slowlog) != nil}
-	if s.cfg.Version() < version.Diagnostics {
+	if s.cfg.Version() < version.Diagnostics && len(s.cfg.Peers()) > 0 {
 		list.Unanswered = []string{"the other nodes"}
 	}
 	for _, e := range s.history.since(since) {

@@ -90,7 +90,7 @@ func (w *Watcher) observeElections(t *peers.Table) {
 func (w *Watcher) observeHosts(t *peers.Table, suffix string) {
 	up := map[string]bool{}
 	for _, node := range t.Nodes { // A host that was replaced has two ids.
-		up[node.Name] = up[node.Name] || node.Alive || node.Answers
+		up[node.Name] = up[node.Name] || node.Live()
 	}
 	for _, name := range slices.Sorted(maps.Keys(up)) {
 		switch wasDown := w.events.history.lastSeen(name).Down == name; {

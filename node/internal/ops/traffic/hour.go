@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/peercall"
 )
@@ -57,17 +56,13 @@ func (t *Tracker) lastHour() []second {
 	return slices.Clone(t.hour.points)
 }
 
-// Hour returns the last hour of all live nodes, oldest first. Below cluster version 5 it is this node's alone.
+// Hour returns the last hour of all live nodes, oldest first. Below version.Diagnostics it is this node's alone.
 func (s *Service) Hour(ctx context.Context) []api.TrafficPoint {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	end := time.Now().Truncate(hourStep)
-	nodes := []string{s.self}
-	if s.version() >= version.Diagnostics {
-		nodes = liveNodes(s.table())
-	}
 	var reports []report
-	for _, points := range hourCall.AskAll(ctx, s.net, nodes, peercall.None{}) {
+	for _, points := range hourCall.AskAll(ctx, s.net, s.table().LiveNodes(), peercall.None{}) {
 		reports = append(reports, report{History: points})
 	}
 	return mergeHistories(reports, end, hourStep)

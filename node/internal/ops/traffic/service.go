@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
@@ -19,21 +18,19 @@ var reportCall = peercall.New(transport.KindTraffic, peercall.Bool, peercall.Gob
 
 // Service is one node's api.Monitor.
 type Service struct {
-	self    string
 	tracker *Tracker
 	net     peercall.Network
 	table   func() *peers.Table
-	version func() version.Cluster
 }
 
 // NewService returns the service and has it answer the other nodes.
-func NewService(self string, t *Tracker, net peercall.Network, table func() *peers.Table, v func() version.Cluster) *Service {
+func NewService(self string, t *Tracker, net peercall.Network, table func() *peers.Table) *Service {
 	net = peercall.WithLoopback(self, net)
 	reportCall.Handle(net, func(_ context.Context, _ string, history bool) (report, error) {
 		return t.report(time.Now(), history), nil
 	})
 	hourCall.Handle(net, func(context.Context, string, peercall.None) ([]second, error) { return t.lastHour(), nil })
-	return &Service{self, t, net, table, v}
+	return &Service{t, net, table}
 }
 
 // Traffic adds up the reports of all live nodes.
@@ -48,7 +45,7 @@ func (s *Service) Traffic(ctx context.Context, history bool) api.Traffic {
 func (s *Service) gather(ctx context.Context, table *peers.Table, history bool) (reports []report, unanswered []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
-	live := liveNodes(table)
+	live := table.LiveNodes()
 	answers := reportCall.AskAll(ctx, s.net, live, history)
 	for _, id := range live {
 		name := table.Nodes[id].Name
@@ -61,13 +58,4 @@ func (s *Service) gather(ctx context.Context, table *peers.Table, history bool) 
 	}
 	slices.Sort(unanswered)
 	return reports, unanswered
-}
-
-func liveNodes(table *peers.Table) (ids []string) {
-	for id, node := range table.Nodes {
-		if node.Alive || node.Answers {
-			ids = append(ids, id)
-		}
-	}
-	return ids
 }

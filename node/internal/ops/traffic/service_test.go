@@ -11,7 +11,6 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/membership"
 	"shardkv/node/api"
 	"shardkv/node/peers"
@@ -44,7 +43,7 @@ func TestReportsAddUp(t *testing.T) {
 		for i, name := range []string{"a", "b"} {
 			tr := newTracker()
 			go tr.Run(t.Context())
-			s = NewService(name, tr, fakeNet{name, handlers}, func() *peers.Table { return table }, latest)
+			s = NewService(name, tr, fakeNet{name, handlers}, func() *peers.Table { return table })
 			for range 300 {
 				tr.Record(2, 1, []byte("\xff"), false)
 				tr.Record(0, 0, []byte(name), true)
@@ -87,5 +86,3 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 }
-
-func latest() version.Cluster { return version.Latest }

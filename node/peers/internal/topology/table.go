@@ -33,6 +33,19 @@ type Node struct {
 	progress map[shard.GID]Progress
 }
 
+// Live tells whether the node runs, by gossip or by its own answers.
+func (n Node) Live() bool { return n.Alive || n.Answers }
+
+// LiveNodes returns the ids of the live nodes, this one included.
+func (t *Table) LiveNodes() (ids []string) {
+	for id, node := range t.Nodes {
+		if node.Live() {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // Reachable tells whether the node is worth a call: it answers, or has not been
 // asked yet and gossip calls it alive.
 func (n Node) Reachable() bool { return n.Answers || n.Alive && n.Report.Node == "" }

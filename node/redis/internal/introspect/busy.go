@@ -8,15 +8,11 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/diag"
-	"shardkv/internal/transport"
-	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/clients"
 )
 
 // rateInterval is how long connections are watched to measure their rates.
 const rateInterval = time.Second
-
-var busyCall = peercall.New(transport.KindBusyClients, peercall.Gob[diag.ClientQuery](), peercall.Gob[[]diag.Client]())
 
 func summarize(c *clients.Client) diag.Client {
 	traffic := c.IO.Traffic()

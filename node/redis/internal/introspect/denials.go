@@ -11,7 +11,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/clients"
@@ -94,7 +93,7 @@ func (n *Node) serveDenials(_ context.Context, _ string, reset bool) ([]loggedDe
 // allDenials returns the entries of all nodes that answer, the newest first.
 func (n *Node) allDenials(reset bool) []loggedDenial {
 	all := n.denials.take(reset)
-	if n.config.Network != nil && n.config.ClusterVersion() >= version.Diagnostics {
+	if n.config.Network != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), denialsTimeout)
 		defer cancel()
 		for _, entries := range denialsCall.AskAll(ctx, n.config.Network, n.config.Peers(), reset) {

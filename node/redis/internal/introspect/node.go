@@ -20,6 +20,7 @@ import (
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/notify"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/users"
 	"shardkv/node/redis/internal/clients"
@@ -80,8 +81,8 @@ func New(config Config) *Node {
 		clientsCall.Handle(config.Network, n.serveClients)
 		denialsCall.Handle(config.Network, n.serveDenials)
 		monitorCall.Handle(config.Network, n.serveMonitor)
-		slowlogCall.Handle(config.Network, n.serveSlowlog)
-		busyCall.Handle(config.Network, n.serveBusy)
+		peercall.Slowlog.Handle(config.Network, n.serveSlowlog)
+		peercall.BusyClients.Handle(config.Network, n.serveBusy)
 	}
 	return n
 }

@@ -8,9 +8,7 @@ import (
 
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
-	"shardkv/internal/transport"
 	"shardkv/node/internal/command"
-	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/reply"
 	"shardkv/node/redis/internal/slowlog"
 )
@@ -58,8 +56,6 @@ func (r request) slowlogReset() kv.Reply {
 	r.Stats.slow.Reset()
 	return reply.OK
 }
-
-var slowlogCall = peercall.New(transport.KindSlowlog, peercall.Gob[diag.ClientQuery](), peercall.Gob[[]diag.SlowCommand]())
 
 // maxCommandText lets the longest list fit one message.
 const maxCommandText = 4 << 10
