@@ -41,7 +41,7 @@ func TestPrefaceRoundTrip(t *testing.T) {
 // other call by call, or do not say what is to be done.
 func TestForeignVersionsAreNamed(t *testing.T) {
 	const advice = "run the same release of shardkv on both"
-	for _, v := range []byte{1, 9} {
+	for _, v := range []byte{1, byte(version.Latest) + 1 + versionOffset} {
 		b := prefaces[0].encode()
 		b[4] = v
 		want := fmt.Sprintf("cluster version %d, the other supports 1 to %d: %s", int(v)-versionOffset, version.Latest, advice)

@@ -67,4 +67,7 @@ const (
 	StoredUsers    = V5 // Users come only from the nodes' files.
 	TrimPolicies   = V5 // XADD and XTRIM take no policy such as ACKED.
 	WideReads      = V5 // A read of several shards of one group needs a transaction.
+
+	ExpiringCalls = V6 // A node executes a call that arrives after its caller has given up.
+	KeyPatterns   = V6 // KEYS and SCAN fetch all names, and match them at the client's node.
 )

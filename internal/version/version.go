@@ -23,11 +23,12 @@ const (
 	V3 Cluster = 3
 	V4 Cluster = 4
 	V5 Cluster = 5
+	V6 Cluster = 6
 
 	// Oldest is also the version of a node that has not met its cluster yet.
 	Oldest = V1
 	// Latest is the highest version that this program supports.
-	Latest = V5
+	Latest = V6
 )
 
 // ErrUnknown marks data that matches its checksum but has a version, kind or
