@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/version"
+
 	"shardkv/internal/base/wake"
 )
 
@@ -123,8 +125,9 @@ func (t *Transport) receiver(p preface) (func(net.Conn) error, error) {
 	switch p.Type {
 	case streamRaft:
 	case streamAsks:
+		opened := time.Now() // before the dialer has our answer; see remoteClock
 		return func(conn net.Conn) error {
-			if !t.start(func() { t.serveAsks(conn.(*namedConn)) }) {
+			if !t.start(func() { t.serveAsks(conn.(*namedConn), opened) }) {
 				return ErrClosed
 			}
 			return nil
@@ -220,10 +223,11 @@ func (t *Transport) present(conn net.Conn, addr string, p preface) (net.Conn, er
 // when it was closed.
 type namedConn struct {
 	net.Conn
-	remote nodeAddr
-	fence  *fence
-	closed func() // may be nil
-	once   sync.Once
+	remote  nodeAddr
+	version version.Cluster
+	fence   *fence
+	closed  func() // may be nil
+	once    sync.Once
 }
 
 func (c *namedConn) RemoteAddr() net.Addr { return c.remote }

@@ -9,18 +9,20 @@ import (
 	"time"
 
 	"shardkv/internal/base/workers"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
 // answerer is the serving side of one long-lived stream.
 type answerer struct {
-	t     *Transport
-	from  string
-	out   *outbox
-	slots chan struct{}
-	work  *workers.Pool[question]
-	wg    sync.WaitGroup
-	times deadlines
+	t        *Transport
+	from     string
+	out      *outbox
+	slots    chan struct{}
+	work     *workers.Pool[question]
+	wg       sync.WaitGroup
+	times    deadlines
+	expiring bool // requests end with their expiry, and answers with the time
 }
 
 // question is one request of a peer.
@@ -29,17 +31,19 @@ type question struct {
 	number uint64
 	kind   Kind
 	req    []byte
+	expiry uint64 // see answerer.now; 0 is none
 }
 
 // serveAsks runs a handler for each request of a peer, side by side unless it is quick, and
 // sends the answers as they come.
-func (t *Transport) serveAsks(conn *namedConn) {
+func (t *Transport) serveAsks(conn *namedConn, opened time.Time) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer context.AfterFunc(t.ctx, func() { conn.Close() })()
 	stream := newFrames(conn)
 	a := &answerer{
 		t: t, from: conn.remote.node, out: newOutbox(stream.send),
-		slots: make(chan struct{}, MaxInFlight), times: deadlines{parent: ctx, opened: time.Now()},
+		slots: make(chan struct{}, MaxInFlight), times: deadlines{parent: ctx, opened: opened},
+		expiring: conn.version >= version.ExpiringCalls,
 	}
 	a.work = workers.New(a.answerInSlot, a.wg.Go, ctx.Done())
 	a.wg.Go(func() {
@@ -67,11 +71,15 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 		r := wire.NewReader(in)
 		for r.Len() > 0 {
 			number, k, ms, req := r.Uvarint(), Kind(r.Byte()), r.Uvarint(), r.Bytes()
+			var expiry uint64
+			if a.expiring {
+				expiry = r.Uvarint()
+			}
 			if r.Err() != nil {
 				return fmt.Errorf("%w: %w", errFrame, r.Err())
 			}
 			if a.t.handlers.quick[k].Load() {
-				a.answer(question{ctx, number, k, req})
+				a.answer(question{ctx, number, k, req, expiry})
 				continue
 			}
 			select {
@@ -79,7 +87,7 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-			a.work.Go(question{a.times.context(ms), number, k, req})
+			a.work.Go(question{a.times.context(ms), number, k, req, expiry})
 		}
 	}
 }
@@ -90,13 +98,24 @@ func (a *answerer) answerInSlot(q question) {
 	<-a.slots
 }
 
-// answer runs the handler and queues its answer.
+// now returns the age of the connection in milliseconds.
+func (a *answerer) now() uint64 { return uint64(time.Since(a.times.opened).Milliseconds()) }
+
+// answer runs the handler, unless the request has expired, and queues the answer.
 func (a *answerer) answer(q question) {
-	st, body := a.t.serve(q.ctx, a.from, q.kind, q.req)
-	_, err := a.out.put(len(body)+24, true, func(b []byte, _ uint64) []byte {
+	st := statusExpired
+	var body []byte
+	if q.expiry == 0 || a.now() < q.expiry {
+		st, body = a.t.serve(q.ctx, a.from, q.kind, q.req)
+	}
+	_, err := a.out.put(len(body)+frameOverhead, true, func(b []byte, _ uint64) []byte {
 		b = binary.AppendUvarint(b, q.number)
 		b = append(b, byte(st))
-		return wire.AppendBytes(b, body)
+		b = wire.AppendBytes(b, body)
+		if a.expiring {
+			b = binary.AppendUvarint(b, a.now())
+		}
+		return b
 	})
 	if err != nil && !errors.Is(err, ErrClosed) {
 		a.t.warnings.warn("answer", "answer lost with its stream", err)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -21,6 +22,7 @@ type asker struct {
 	out   *outbox
 	slots chan struct{} // one token for each Ask in flight
 	free  sync.Pool     // of *asked; not shared, for its channels belong to one synctest bubble
+	clock *remoteClock  // nil below version.ExpiringCalls
 
 	mu      sync.Mutex
 	pending map[uint64]*asked
@@ -42,8 +44,8 @@ func newAsker(send func([]byte) error) *asker {
 }
 
 // Ask sends one request over the long-lived stream to that node, together with
-// whatever else waits to go there. Requests do not overtake each other on the
-// way, but their handlers run side by side, except those of HandleQuick.
+// whatever else waits to go there. Their handlers run side by side, except
+// those of HandleQuick. A request that arrives after its expiry is dropped; see expiry.go.
 func (t *Transport) Ask(ctx context.Context, node string, k Kind, req []byte) ([]byte, error) {
 	if err := t.beginCall(k); err != nil {
 		return nil, err
@@ -69,34 +71,50 @@ func (a *asker) ask(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 		}
 	}
 	defer func() { <-a.slots }()
-	if ctx.Err() != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
+	for dropped := 0; ctx.Err() == nil; dropped++ {
+		expiry := expiryOf(ctx, k, dropped)
+		if !expiry.IsZero() && time.Until(expiry) <= 0 {
+			return nil, fmt.Errorf("%w: %w: %w", ErrNotSent, ErrExpired, context.DeadlineExceeded)
+		}
+		st, body, err := a.exchange(ctx, k, expiry, req)
+		if err != nil {
+			return nil, err
+		}
+		if st != statusExpired {
+			return result(st, body)
+		}
 	}
+	return nil, fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
+}
+
+// exchange sends a request once and waits for its answer.
+func (a *asker) exchange(ctx context.Context, k Kind, expiry time.Time, req []byte) (status, []byte, error) {
 	w := a.free.Get().(*asked)
-	number, err := a.out.put(len(req)+24, false, func(b []byte, number uint64) []byte {
+	number, err := a.out.put(len(req)+frameOverhead, false, func(b []byte, number uint64) []byte {
 		a.mu.Lock()
 		a.pending[number] = w // fail comes later: it closes the outbox first
 		a.mu.Unlock()
-		return appendAsk(b, number, k, timeoutOf(ctx), req)
+		b = appendAsk(b, number, k, timeoutOf(ctx), req)
+		if a.clock != nil {
+			b = binary.AppendUvarint(b, a.clock.convert(expiry))
+		}
+		return b
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
+		return 0, nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
 	select {
 	case <-w.answer:
 	case <-ctx.Done():
 		if a.forget(number) {
-			return nil, broken(ctx, ctx.Err())
+			return 0, nil, broken(ctx, ctx.Err())
 		}
 		<-w.answer // it came at the same moment
 	}
 	st, body, err := w.status, w.body, w.err
 	w.body, w.err = nil, nil
 	a.free.Put(w)
-	if err != nil {
-		return nil, err
-	}
-	return result(st, body)
+	return st, body, err
 }
 
 // forget gives an Ask up; false if its answer is there already.
@@ -117,7 +135,7 @@ func timeoutOf(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), time.Millisecond)
 }
 
-// appendAsk writes a request frame: number, kind, timeout in ms, body.
+// appendAsk writes a request frame: number, kind, timeout in ms, body. The expiry may follow.
 func appendAsk(b []byte, number uint64, k Kind, timeout time.Duration, req []byte) []byte {
 	b = binary.AppendUvarint(b, number)
 	b = append(b, byte(k))
@@ -127,9 +145,12 @@ func appendAsk(b []byte, number uint64, k Kind, timeout time.Duration, req []byt
 
 // openAsks starts the two goroutines of a fresh link. Their end is the link's
 // end, and the other way round.
-func (t *Transport) openAsks(l *link) error {
+func (t *Transport) openAsks(l *link, v version.Cluster) error {
 	stream := newFrames(l.conn)
 	a := newAsker(stream.send)
+	if v >= version.ExpiringCalls {
+		a.clock = &remoteClock{opened: time.Now()}
+	}
 	fail := func(err error) {
 		a.fail(err)
 		l.close()
@@ -156,6 +177,9 @@ func (a *asker) receive(stream *frames) error {
 		r := wire.NewReader(in)
 		for r.Len() > 0 {
 			number, st, body := r.Uvarint(), status(r.Byte()), r.Bytes()
+			if a.clock != nil {
+				a.clock.observe(r.Uvarint())
+			}
 			if r.Err() != nil {
 				return r.Err()
 			}

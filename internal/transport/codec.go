@@ -12,10 +12,11 @@ import (
 type status byte
 
 const (
-	statusOK     status = 0
-	statusFailed status = 1 // the handler's error, as text
-	statusUnsent status = 2 // the handler did not run, with the reason
-	statusEnd    status = 3 // of a bulk stream: nothing was cut off
+	statusOK      status = 0
+	statusFailed  status = 1 // the handler's error, as text
+	statusUnsent  status = 2 // the handler did not run, with the reason
+	statusEnd     status = 3 // of a bulk stream: nothing was cut off
+	statusExpired status = 4 // of an Ask: it came too late, and the handler did not run
 )
 
 // inMsg receives a message; the bytes are its own.

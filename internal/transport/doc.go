@@ -28,7 +28,7 @@
 // Messages that wait together are sent together (outbox.go).
 //
 // Invariants:
-//   - an attempt is delivered to the handler at most once; nothing is resent here;
+//   - an attempt is delivered to the handler at most once, and an Ask not after its expiry (expiry.go);
 //   - ErrNotSent means the handler did not and will not run; every other failure
 //     leaves it open and is ErrBroken;
 //   - no kind is sent below its cluster version (kinds.go);

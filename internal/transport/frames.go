@@ -12,6 +12,8 @@ import (
 const (
 	// frameHead is the length before each message of an Ask connection, big endian.
 	frameHead = 4
+	// frameOverhead is room for the numbers around the body of one request or answer.
+	frameOverhead = 32
 	// frameBuffer is what one read of such a connection takes at most, unless a
 	// message is larger.
 	frameBuffer = 32 << 10

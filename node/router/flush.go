@@ -19,7 +19,7 @@ import (
 const flushShards = 256
 
 // maxOvertaken is after how many refusals by a shard a flush goes without its guard. Clients that flush
-// without a pause could otherwise keep it out for ever.
+// without a pause could otherwise keep it out for ever. It is then only its expiry that stops a late copy.
 const maxOvertaken = 8
 
 var errOtherFlush = kv.NewError(kv.Unavailable, "TRYAGAIN another client's flush took until the client timeout: see shardkv status")

@@ -103,9 +103,10 @@ func (d *Dispatcher) Timeout() time.Duration { return d.timeout }
 
 // Message describes a call.
 type Message struct {
-	Group shard.GID
-	Len   int       // of its requests
-	Until time.Time // if zero, the call outlasts every client that waits now
+	Group  shard.GID
+	Len    int       // of its requests
+	Until  time.Time // if zero, the call outlasts every client that waits now
+	Expiry time.Time // when the first of its clients gives up, after which it must not be executed; or zero
 }
 
 // Failure is the outcome of a call without an answer.
@@ -128,6 +129,9 @@ func Call[A any](d *Dispatcher, m Message, shardOf func(int) shard.ID, send func
 	}
 	s := d.sessionOf(m.Group, node)
 	ctx := s.begin(m.Until)
+	if node != d.self {
+		ctx = transport.WithExpiry(ctx, m.Expiry)
+	}
 	answers, err := send(ctx, node)
 	if err == nil {
 		err = CheckCount(len(answers), m.Len)
@@ -166,7 +170,7 @@ func (s *leaderSession) classify(ctx context.Context, err error) Cause {
 		return Closing
 	case s.ctx.Err() != nil: // the table knows
 		return Unreachable
-	case ctx.Err() != nil, errors.Is(err, errAbandoned):
+	case ctx.Err() != nil, errors.Is(err, errAbandoned), errors.Is(err, transport.ErrExpired):
 		return Late
 	}
 	s.d.table.NotLeader(s.gid, s.node, "")

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/transport"
 )
 
 // A message of a Service has so many requests and bytes at most; a larger request travels alone.
@@ -22,6 +23,7 @@ type Request[Q any] struct {
 	Size    int
 	Alone   bool // it may take long, so it has a call to itself, which ends with its context
 	Once    bool // it is not tried again after a refusal or a failure
+	Writes  bool // it must not be executed after its deadline
 	InDoubt bool // set by the Service once a copy may have been executed
 }
 
@@ -214,10 +216,15 @@ func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A], alone bool) {
 
 func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A], alone bool) ([]A, *Failure) {
 	requests := make([]Request[Q], len(list))
+	m := Message{Group: gid, Len: len(list)}
 	for i, p := range list {
 		requests[i] = p.request
+		if p.request.Writes {
+			deadline, _ := p.ctx.Deadline()
+			m.Expiry = transport.Earlier(m.Expiry, deadline)
+		}
 	}
-	return Call(s.d, Message{Group: gid, Len: len(list)}, func(i int) shard.ID { return requests[i].Shard },
+	return Call(s.d, m, func(i int) shard.ID { return requests[i].Shard },
 		func(ctx context.Context, node string) ([]A, error) {
 			if !alone {
 				return s.protocol.Send(ctx, node, gid, requests)

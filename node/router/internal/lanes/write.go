@@ -7,6 +7,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
+	"shardkv/internal/transport"
 	"shardkv/node/router/internal/delivery"
 )
 
@@ -24,6 +25,7 @@ type writeMessage struct {
 	commands int
 	weight   int
 	cutoff   time.Time // see delivery.SendQueue.Cutoff
+	expiry   time.Time // see delivery.Message
 }
 
 var writeMessages = sync.Pool{New: func() any { return new(writeMessage) }}
@@ -42,6 +44,11 @@ func (m *writeMessage) add(q *queue, b machine.Batch) {
 	m.batches = append(m.batches, b)
 	m.commands += len(b.Commands)
 	m.weight += q.weight
+	for _, o := range q.batch {
+		if o.state == flying {
+			m.expiry = transport.Earlier(m.expiry, o.seg.call.until)
+		}
+	}
 }
 
 func (m *writeMessage) recycle() {
@@ -88,7 +95,7 @@ func (o *outbox) fill(m *writeMessage) {
 func (o *outbox) execute(m *writeMessage, until time.Time) {
 	set, loop := o.set, until.IsZero()
 	flight := o.writes.Depart(m.weight)
-	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: until},
+	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: until, Expiry: m.expiry},
 		func(i int) shard.ID { return m.batches[i].Shard },
 		func(ctx context.Context, node string) ([]machine.BatchReply, error) {
 			return set.cfg.Sender.Execute(ctx, node, o.gid, m.batches)
