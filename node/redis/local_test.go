@@ -16,7 +16,7 @@ import (
 // [redirect] starts a server and a connection; every line of "do" is a command
 // in inline form, its reply follows.
 func TestLocalCommands(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/local", func(t *testing.T, path string) {
 		var k *client
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
@@ -74,7 +74,7 @@ func threeNodes() Topology {
 func TestScenariosNameEveryCommand(t *testing.T) {
 	var all []byte
 	for _, name := range []string{"connection", "describe", "client", "cluster", "server", "scan"} {
-		b, err := os.ReadFile("testdata/" + name)
+		b, err := os.ReadFile("testdata/local/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}

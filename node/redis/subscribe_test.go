@@ -16,7 +16,8 @@ import (
 // noRoutes knows no leader, so that nothing wakes a blocked client.
 type noRoutes struct{ blocking.Routes }
 
-func (noRoutes) Config() shard.Config { return shard.Config{} }
+func (noRoutes) Config() shard.Config                   { return shard.Config{} }
+func (noRoutes) Leader(shard.GID) (node, client string) { return "", "" }
 
 func withWaiters(c *Config) {
 	c.ClusterVersion = func() version.Cluster { return version.V2 }
