@@ -46,7 +46,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"peers", "node/peers/internal/control", `^Verb\.`},
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
 	{"acl", "node/internal/acl", `^(Level|Use)\.`},
-	{"execute", "node/redis/internal/execute", `\.(step(AtSender|Data|Script)|forward(Done|Refused|InDoubt))$`},
+	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt)$`},
 
 	// The versions, flags and framing of encodings.
 	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|newestFormat)$`},
@@ -81,7 +81,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"machine", "group/machine", `\.(MaxBatch|maxBatches|MaxConfigs)$`},
 	{"stream", "internal/kv/stream", `\.maxStreamName$`},
 	{"txn", "internal/txn", `\.Max(Reserved|Receipt)$`},
-	{"execute", "node/redis/internal/execute", `\.maxPerMessage$`},
+	{"forward", "node/redis/internal/forward", `\.maxPerMessage$`},
 	{"settings", "internal/settings", `\.MaxUser(Records|Bytes)$`},
 	{"shard", "internal/shard", `\.MaxPattern(s|Bytes)$`},
 
@@ -110,7 +110,16 @@ const (
 )
 
 // renamed has the present lines of released numbers whose constants have another name now.
-var renamed = map[string]string{"kv 16 Databases": "kv 16 LowDatabases"}
+var renamed = map[string]string{
+	"kv 16 Databases":          "kv 16 LowDatabases",
+	"execute 0 forwardDone":    "forward 0 Done",
+	"execute 1 forwardRefused": "forward 1 Refused",
+	"execute 2 forwardInDoubt": "forward 2 InDoubt",
+	"execute 0 stepAtSender":   "forward 0 ItemAtSender",
+	"execute 1 stepData":       "forward 1 ItemData",
+	"execute 2 stepScript":     "forward 2 ItemScript",
+	"execute 24 maxPerMessage": "forward 24 maxPerMessage",
+}
 
 // TestNumbers compares the numbers that logs, disks and peers depend on with
 // testdata/numbers.golden. That file has no -rewrite: lines are only appended.

@@ -86,10 +86,10 @@ func (s *Server) assemble() {
 		Backend: func() execute.Backend { return complete(c.Backend.Conn()) }, Scan: c.Backend.Scan, DBSize: c.Backend.DBSize,
 		Node: node, Clients: &s.clients, Closing: &s.closing, Redirect: c.Redirect, ClusterVersion: c.ClusterVersion, Joined: c.Joined,
 		Users: c.Users, Waiters: c.Waiters, Broker: c.Broker, Tracking: tracked, Scripts: c.Scripts, ScriptTimeout: c.ScriptTimeout, Followers: c.Followers, Log: c.Log,
-		Notifications: c.Notifications, Families: c.Families, Network: c.Network,
+		Notifications: c.Notifications, Families: c.Families,
 	}
 	if c.Network != nil {
-		execute.ServeForwarded(&s.shared, c.Budget.Work)
+		execute.StartForwarding(&s.shared, c.Network, c.Budget.Work)
 	}
 }
 

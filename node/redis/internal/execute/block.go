@@ -87,7 +87,7 @@ func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
 func (b *blockedCall) send(cmds []kv.Command) []kv.Reply {
 	backend, cmd := b.conn.session.open(), cmds[0]
 	pops := len(cmds) == 1 && cmd.IsWrite() && len(cmd.Keys()) <= kv.MaxKeys
-	if pops && b.conn.session.pipelineErr() == nil && b.conn.config.scriptHints.usesAny(cmd.AllKeys()) {
+	if pops && b.conn.session.pipelineErr() == nil && b.conn.config.keyPredictor.UsesAny(cmd.AllKeys()) {
 		return []kv.Reply{b.conn.popAmongScripts(b.alive, cmd)}
 	}
 	if cmd.IsWrite() && b.conn.config.families().Spans(cmd.Keys()) && coordinator.FitsWide(cmd) && cmd.Weight() <= coordinator.MaxWideWeight {

@@ -14,7 +14,7 @@ import (
 	"shardkv/node/redis/internal/reply"
 )
 
-// A chain is consecutive steps of a pipeline that run as one transaction, because one by one
+// A chain is consecutive items of a pipeline that run as one transaction, because one by one
 // they would wait for each other. Its members see each other's writes in order, and are answered
 // after the one commit. If it certainly did not commit, they run one by one after all, so a
 // chain adds no error but the shared -TIMEOUT of a commit in doubt.
@@ -23,9 +23,9 @@ const (
 	// Costs are in round trips to a group, roughly.
 	waitCost        = 1
 	transactionCost = 2
-	chainCost       = 4 // steps that cost less run one by one
+	chainCost       = 4 // items that cost less run one by one
 
-	// A chain takes along maxChainGap steps in a row that have no cost; more are faster as a batch.
+	// A chain takes along maxChainGap items in a row that have no cost; more are faster as a batch.
 	// One on a collection counts as several, since a transaction may have to fetch its elements.
 	maxChainGap   = 32
 	collectionGap = 4
@@ -43,7 +43,7 @@ const (
 
 var errUnchain = errors.New("ERR the commands must run one by one")
 
-// costs estimates how long steps wait for earlier ones, by the rules of the router. It takes
+// costs estimates how long items wait for earlier ones, by the rules of the router. It takes
 // keys of different slots to be in different shards.
 type costs struct {
 	families *shard.Families
@@ -51,13 +51,13 @@ type costs struct {
 	writes   kv.PendingWrites[uint16] // by slot
 }
 
-func (w *costs) add(s step) (cost int) {
+func (w *costs) add(it item) (cost int) {
 	switch {
-	case s.onData():
-		return w.addData(s.data)
-	case s.call.tx != nil:
+	case it.onData():
+		return w.addData(it.data)
+	case it.call.tx != nil:
 		cost = transactionCost
-	case s.publishes() && w.pending:
+	case it.publishes() && w.pending:
 		cost = waitCost
 	}
 	*w = costs{families: w.families}
@@ -83,37 +83,37 @@ func (w *costs) addData(cmd kv.Command) (cost int) {
 	return cost
 }
 
-// mayWait is a quick test without which a step has no cost.
-func (s step) mayWait() bool {
-	if !s.onData() {
+// mayWait is a quick test without which an item has no cost.
+func (it item) mayWait() bool {
+	if !it.onData() {
 		return true
 	}
-	spec := s.data.Op.Spec()
-	return spec.Keys.First != spec.Keys.Last || spec.Flags.Has(kv.FlagWakes|kv.FlagMovableKeys) || s.data.Alone()
+	spec := it.data.Op.Spec()
+	return spec.Keys.First != spec.Keys.Last || spec.Flags.Has(kv.FlagWakes|kv.FlagMovableKeys) || it.data.Alone()
 }
 
-// nextGroup returns how many of the first steps are executed next, and whether as a chain.
+// nextGroup returns how many of the first items are executed next, and whether as a chain.
 // A chain has about limit members at most.
-func nextGroup(steps []step, limit int, families *shard.Families) (n int, chained bool) {
-	if first := steps[0]; !first.onData() && first.call.tx == nil { // it waits for no step
-		return leading(steps, func(s step) bool { return !s.onData() && s.call.tx == nil }), false
+func nextGroup(items []item, limit int, families *shard.Families) (n int, chained bool) {
+	if first := items[0]; !first.onData() && first.call.tx == nil { // it waits for no item
+		return leading(items, func(it item) bool { return !it.onData() && it.call.tx == nil }), false
 	}
-	if !slices.ContainsFunc(steps, step.mayWait) {
-		return len(steps), false
+	if !slices.ContainsFunc(items, item.mayWait) {
+		return len(items), false
 	}
 	w := costs{families: families}
 	total, gap, keys, end := 0, 0, 0, 0
-	for ; n < len(steps); n++ {
-		s := steps[n]
-		cost := w.add(s)
-		if keys += s.keyCount(); keys > maxChainKeys || s.alone() || cost > 0 && gap > maxChainGap || total >= chainCost && n >= limit {
+	for ; n < len(items); n++ {
+		it := items[n]
+		cost := w.add(it)
+		if keys += it.keyCount(); keys > maxChainKeys || it.alone() || cost > 0 && gap > maxChainGap || total >= chainCost && n >= limit {
 			break
 		}
 		if total += cost; cost > 0 {
 			gap, end = 0, n+1
-		} else if s.onData() && s.data.Op.Spec().OnCollections() {
+		} else if it.onData() && it.data.Op.Spec().OnCollections() {
 			gap += collectionGap
-		} else if s.onData() {
+		} else if it.onData() {
 			gap++
 		}
 		if gap > maxChainGap && total >= chainCost {
@@ -123,13 +123,13 @@ func nextGroup(steps []step, limit int, families *shard.Families) (n int, chaine
 	return max(n, 1), total >= chainCost
 }
 
-func (s step) alone() bool { return !s.onData() && s.call.tx != nil && s.call.tx.alone }
+func (it item) alone() bool { return !it.onData() && it.call.tx != nil && it.call.tx.alone }
 
-func (s step) keyCount() int {
-	if s.onData() {
-		return len(s.data.Keys())
-	} else if s.call.tx != nil {
-		return len(s.call.tx.request.Keys)
+func (it item) keyCount() int {
+	if it.onData() {
+		return len(it.data.Keys())
+	} else if it.call.tx != nil {
+		return len(it.call.tx.request.Keys)
 	}
 	return 0
 }
@@ -137,21 +137,21 @@ func (s step) keyCount() int {
 // chain is the state of one chain's transaction.
 type chain struct {
 	conn    *conn
-	steps   []step
-	replies []kv.Reply // of the commands on data, by step
-	ran     int        // steps of the last run
+	items   []item
+	replies []kv.Reply // of the commands on data, by item
+	ran     int        // items of the last run
 	runs    int
 }
 
-// runChain executes and answers the first of some steps, and returns how many. With 0, none
+// runChain executes and answers the first of some items, and returns how many. With 0, none
 // has taken effect.
-func (c *conn) runChain(steps []step) int {
-	ch := &chain{conn: c, steps: steps, replies: make([]kv.Reply, len(steps))}
+func (c *conn) runChain(items []item) int {
+	ch := &chain{conn: c, items: items, replies: make([]kv.Reply, len(items))}
 	start := c.client.Touch()
 	_, err := c.transact(ch.request(), ch.run)
 	switch {
 	case err == nil:
-		publish(c.config.Broker, outcomesOf(steps[:ch.ran]))
+		publish(c.config.Broker, outcomesOf(items[:ch.ran]))
 	case !errors.Is(err, txn.ErrInDoubt):
 		c.session.open().EndPipeline() // no command has failed yet
 		return 0
@@ -162,10 +162,10 @@ func (c *conn) runChain(steps []step) int {
 
 func (ch *chain) request() coordinator.Request {
 	r := coordinator.Request{ReadOnly: true, NoRetry: true}
-	for _, s := range ch.steps {
-		if s.onData() {
-			r.Keys, r.ReadOnly = append(r.Keys, s.data.AllKeys()...), r.ReadOnly && !s.data.IsWrite()
-		} else if tx := s.call.tx; tx != nil {
+	for _, it := range ch.items {
+		if it.onData() {
+			r.Keys, r.ReadOnly = append(r.Keys, it.data.AllKeys()...), r.ReadOnly && !it.data.IsWrite()
+		} else if tx := it.call.tx; tx != nil {
 			r.Keys, r.ReadOnly = append(r.Keys, tx.request.Keys...), r.ReadOnly && tx.request.ReadOnly
 		}
 	}
@@ -182,8 +182,8 @@ func (ch *chain) run(s *scope) {
 	defer cancel()
 	s.ctx, s.chained = ctx, true
 	start := time.Now()
-	for ch.ran = 0; ch.ran < len(ch.steps) && s.alive(); ch.ran++ {
-		switch member := ch.steps[ch.ran]; {
+	for ch.ran = 0; ch.ran < len(ch.items) && s.alive(); ch.ran++ {
+		switch member := ch.items[ch.ran]; {
 		case !member.onData() && member.call.tx == nil:
 		case ch.ran > 0 && (time.Since(start) > limit/chainTimeShare || s.held+s.sent > chainBytes):
 			return
@@ -195,27 +195,27 @@ func (ch *chain) run(s *scope) {
 	}
 }
 
-// answer answers the steps that ran. err is nil if they have committed.
+// answer answers the items that ran. err is nil if they have committed.
 func (ch *chain) answer(err error, took time.Duration) {
 	c := ch.conn
 	weight, before := 0, c.io.Writer.Sent()
-	for i, s := range ch.steps[:ch.ran] {
+	for i, it := range ch.items[:ch.ran] {
 		switch {
-		case s.onData():
-			if weight += weigh(s.data); err != nil {
+		case it.onData():
+			if weight += weigh(it.data); err != nil {
 				ch.replies[i] = reply.Error(err)
 			}
-			c.stats.RanData(c.client, []kv.Command{s.asSent()}, ch.replies[i:], took)
-			c.poller.Observe([]kv.Command{s.data}, ch.replies[i:i+1])
+			c.stats.RanData(c.client, []kv.Command{it.asSent()}, ch.replies[i:], took)
+			c.poller.Observe([]kv.Command{it.data}, ch.replies[i:i+1])
 			c.answer(ch.replies[i])
-		case s.call.cmd == nil:
-			c.answer(s.call.reply)
+		case it.call.cmd == nil:
+			c.answer(it.call.reply)
 		case err == nil:
-			c.deliver(s.call, took)
-		case s.publishes():
-			c.finish(s.call, reply.Error(cmp.Or(c.session.pipelineErr(), err)), took)
+			c.deliver(it.call, took)
+		case it.publishes():
+			c.finish(it.call, reply.Error(cmp.Or(c.session.pipelineErr(), err)), took)
 		default:
-			c.finish(s.call, reply.Error(err), took)
+			c.finish(it.call, reply.Error(err), took)
 		}
 	}
 	c.io.Pace.Record(ch.ran, weight, c.io.Writer.Sent()-before)

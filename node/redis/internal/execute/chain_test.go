@@ -10,23 +10,23 @@ import (
 	"shardkv/node/internal/command"
 )
 
-// stepsOf reads commands separated by semicolons. EXEC and WATCHED stand for transactions.
-func stepsOf(t *testing.T, lines string) (steps []step) {
+// itemsOf reads commands separated by semicolons. EXEC and WATCHED stand for transactions.
+func itemsOf(t *testing.T, lines string) (items []item) {
 	for line := range strings.SplitSeq(strings.TrimSuffix(lines, ";"), ";") {
 		switch line {
 		case "EXEC", "WATCHED":
-			steps = append(steps, step{call: &call{cmd: command.Lookup([]byte("exec")), tx: &transaction{alone: line == "WATCHED"}}})
+			items = append(items, item{call: &call{cmd: command.Lookup([]byte("exec")), tx: &transaction{alone: line == "WATCHED"}}})
 		case "PUBLISH":
-			steps = append(steps, step{call: &call{cmd: command.Lookup([]byte(line))}})
+			items = append(items, item{call: &call{cmd: command.Lookup([]byte(line))}})
 		default:
 			data, err := kv.Parse(bytes.Fields([]byte(line)))
 			if err != nil {
 				t.Fatal(err)
 			}
-			steps = append(steps, step{data: data})
+			items = append(items, item{data: data})
 		}
 	}
-	return steps
+	return items
 }
 
 func TestGroups(t *testing.T) {
@@ -50,9 +50,9 @@ func TestGroups(t *testing.T) {
 		times("SET a 1;", 40) + "EXEC;EXEC;" + times("GET a;", 40): "40, chain 2, 40",
 	} {
 		var groups []string
-		for steps := stepsOf(t, lines); len(steps) > 0; {
-			n, chained := nextGroup(steps, 64, nil)
-			groups, steps = append(groups, map[bool]string{true: "chain "}[chained]+strconv.Itoa(n)), steps[n:]
+		for items := itemsOf(t, lines); len(items) > 0; {
+			n, chained := nextGroup(items, 64, nil)
+			groups, items = append(groups, map[bool]string{true: "chain "}[chained]+strconv.Itoa(n)), items[n:]
 		}
 		if got := strings.Join(groups, ", "); got != want {
 			t.Errorf("%.60s: %s, want %s", lines, got, want)

@@ -17,6 +17,7 @@ import (
 	"shardkv/node/internal/script"
 	"shardkv/node/internal/script/function"
 	"shardkv/node/redis/internal/clients"
+	"shardkv/node/redis/internal/forward"
 	"shardkv/node/redis/internal/introspect"
 	"shardkv/node/redis/internal/tracking"
 )
@@ -46,10 +47,9 @@ type Config struct {
 	Functions      function.Cache
 	ScriptTimeout  time.Duration
 	Log            *slog.Logger
-	Network        introspect.Network // optional
 
-	scriptHints scriptHints
-	outbox      outbox
+	keyPredictor forward.KeyPredictor
+	outbox       *forward.Outbox // nil without StartForwarding
 }
 
 // Backend executes the commands on data of one connection; see redis.Conn and router.Conn.
@@ -93,12 +93,12 @@ type ScanOptions struct {
 }
 
 // families returns the cluster's key families as far as they are known.
-func (c *Config) families() *shard.Families {
-	if c.Families == nil {
+func (config *Config) families() *shard.Families {
+	if config.Families == nil {
 		return nil
 	}
-	return c.Families()
+	return config.Families()
 }
 
 // hasJoined says whether ClusterVersion is that of the cluster, and not the 1 of a new or wiped node.
-func (c *Config) hasJoined() bool { return c.Joined == nil || c.Joined() }
+func (config *Config) hasJoined() bool { return config.Joined == nil || config.Joined() }

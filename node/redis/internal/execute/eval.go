@@ -63,11 +63,10 @@ func (c *conn) evalTransaction(cmd *command.Command, args [][]byte) (*transactio
 	if err != nil || tx.script == nil || tx.script.readOnly || c.config.Redirect {
 		return tx, err
 	}
-	hints := &c.config.scriptHints
 	if e := tx.script; len(e.keys) == 0 {
-		tx.expect(c.client.DB(), hints.predict(e.name, e.args))
+		tx.expect(c.client.DB(), c.config.keyPredictor.Predict(e.name, e.args))
 	}
-	hints.noteKeys(tx.request.Keys)
+	c.config.keyPredictor.NoteKeys(tx.request.Keys)
 	return tx, nil
 }
 
@@ -119,7 +118,7 @@ func (e *evalCall) run(s *scope) kv.Reply {
 		return s.fail(err)
 	}
 	if len(host.used) > 0 {
-		config.scriptHints.learn(e.name, e.args, host.used)
+		config.keyPredictor.Learn(e.name, e.args, host.used)
 	}
 	return p
 }

@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/command"
+	"shardkv/node/redis/internal/forward"
 	"shardkv/node/redis/internal/reply"
 )
 
@@ -48,20 +49,12 @@ func (h *scriptHost) Call(args [][]byte) (p kv.Reply, err error) {
 	default:
 		h.allowOOM = h.eval.flags.AllowOOM || h.wrote && !h.eval.flags.Shebang
 		p = h.call(cmd, args)
-		h.noteKey(cmd, args)
+		if len(h.eval.keys) == 0 && cmd.Keys.First == 1 {
+			h.used = forward.AppendUsed(h.used, args[1])
+		}
 		h.allowOOM, h.wrote = false, h.wrote || cmd.Flags.Has(kv.FlagWrite) && !cmd.Flags.Has(kv.FlagDenyOOM)
 	}
 	return p, h.err
-}
-
-// noteKey remembers the first key of a command, for scriptHints.learn.
-func (h *scriptHost) noteKey(cmd *command.Command, args [][]byte) {
-	if len(h.eval.keys) > 0 || len(h.used) == maxPredicted || cmd.Keys.First != 1 || len(args[1]) > maxTemplate {
-		return
-	}
-	if key := string(args[1]); !slices.Contains(h.used, key) {
-		h.used = append(h.used, key)
-	}
 }
 
 // crossesSlots applies Redis Cluster's rule for a script with a shebang.

@@ -7,13 +7,12 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/tooling/formattest"
-	"shardkv/internal/wire"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/pubsub"
 )
 
-// chainOfVersion5 has a step of each kind. The script is the last.
+// chainOfVersion5 has an item of each kind. The script is the last.
 func chainOfVersion5() *chain {
 	script := &call{
 		cmd:  command.Lookup([]byte("fcall")),
@@ -21,24 +20,13 @@ func chainOfVersion5() *chain {
 		tx:   &transaction{script: &evalCall{name: "name", predicted: []string{"predicted"}}},
 	}
 	get := kv.Command{Op: kv.OpGet, Args: [][]byte{[]byte("data")}}
-	return &chain{steps: []step{{data: get}, {call: new(call)}, {call: script}}, replies: make([]kv.Reply, 3)}
+	return &chain{items: []item{{data: get}, {call: new(call)}, {call: script}}, replies: make([]kv.Reply, 3)}
 }
 
 func TestVersion5RequestIsUnchanged(t *testing.T) {
-	steps := chainOfVersion5().steps
-	request := forwardRequest{user: &acl.User{Name: "user", Access: acl.Write}, db: 5, listsWritten: true, steps: steps}
-	formattest.Bytes(t, request.encode(),
+	formattest.Bytes(t, chainOfVersion5().encodeRequest(&acl.User{Name: "user", Access: acl.Write}, 5, true),
 		"\x04user\x02\x00\x01\x00\x00\x01\x00\x05\x01\x03\x01\x01\x01\x04data\x00\x02\x01\x00\x04name\x03\x011\x03key"+
 			"\x03arg\x01\tpredicted")
-
-	got := readScript(wire.NewReader(appendScript(nil, steps[2].call)))
-	want := forwardedScript{function: true, args: append([][]byte{nil}, steps[2].call.args[1:]...), predicted: []string{"predicted"}}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("read %+v", got)
-	}
-
-	message, _ := forwardCall.Request.Encode([][]byte{[]byte("one"), []byte("other")})
-	formattest.Bytes(t, message, "\x02\x03one\x05other")
 }
 
 // A result is both sent and stored in a receipt.
@@ -47,7 +35,7 @@ func TestVersion5ResultIsUnchanged(t *testing.T) {
 	sent := chainOfVersion5()
 	sent.ran = 3
 	sent.replies[0] = kv.BulkReply([]byte("value"))
-	script := sent.steps[2].call
+	script := sent.items[2].call
 	script.reply = kv.IntReply(20)
 	script.messages = []pubsub.Message{{Kind: 2, Channel: []byte("channel"), Payload: []byte("payload")}}
 	written := map[kv.Key]bool{{DB: 6, Name: "written"}: true}

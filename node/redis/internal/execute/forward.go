@@ -14,19 +14,19 @@ import (
 // The leader sends back whatever is unusual, and the client's node then runs it itself. So limits
 // and errors are always those of that node. See internal/txn/DESIGN.md.
 
-// maxForwardBytes bounds the arguments of the steps that are forwarded together.
+// maxForwardBytes bounds the arguments of the items that are forwarded together.
 const maxForwardBytes = 256 << 10
 
-// runForwarded has another node execute the first of some steps, answers them, and returns how
+// runForwarded has another node execute the first of some items, answers them, and returns how
 // many. With 0, none has taken effect.
-func (p *pipeline) runForwarded(steps []step) int {
+func (p *pipeline) runForwarded(items []item) int {
 	c := p.conn
-	if !slices.ContainsFunc(steps, step.isWritingScript) {
+	if !slices.ContainsFunc(items, item.isWritingScript) {
 		return 0
 	}
-	ch, start := &chain{conn: c, steps: steps}, c.client.Touch()
+	ch, start := &chain{conn: c, items: items}, c.client.Touch()
 	keys := ch.request().Keys
-	if !c.mayForward(steps, keys) {
+	if !c.mayForward(items, keys) {
 		return 0
 	}
 	watch := c.io.WatchHangUp(c.session.hangUp)
@@ -36,40 +36,40 @@ func (p *pipeline) runForwarded(steps []step) int {
 	case err == coordinator.ErrNotForwarded:
 		return 0
 	case err == nil:
-		publish(c.config.Broker, outcomesOf(steps[:ch.ran]))
+		publish(c.config.Broker, outcomesOf(items[:ch.ran]))
 	default:
-		ch.ran = len(steps)
+		ch.ran = len(items)
 	}
 	ch.answer(err, time.Since(start))
 	return ch.ran
 }
 
-func (s step) script() *evalCall {
-	if s.onData() || s.call.tx == nil {
+func (it item) script() *evalCall {
+	if it.onData() || it.call.tx == nil {
 		return nil
 	}
-	return s.call.tx.script
+	return it.call.tx.script
 }
 
-func (s step) isWritingScript() bool { return s.script() != nil && !s.script().readOnly }
+func (it item) isWritingScript() bool { return it.script() != nil && !it.script().readOnly }
 
 // mayForward leaves out a client that tracks, since its reads are registered as they run.
-func (c *conn) mayForward(steps []step, keys []kv.Key) bool {
-	if c.config.Network == nil || c.config.Redirect || c.tracker.Options() != nil || !c.session.open().Forwards(keys) {
+func (c *conn) mayForward(items []item, keys []kv.Key) bool {
+	if c.config.outbox == nil || c.config.Redirect || c.tracker.Options() != nil || !c.session.open().Forwards(keys) {
 		return false
 	}
 	size := 0
-	for _, s := range steps {
+	for _, it := range items {
 		switch {
-		case s.onData() && (s.data.Oversized() != "" || s.data.Op == kv.OpRestore):
+		case it.onData() && (it.data.Oversized() != "" || it.data.Op == kv.OpRestore):
 			return false
-		case s.onData():
-			size += s.data.Size()
-		case s.call.tx == nil: // it stays here
-		case s.script() == nil || c.config.scriptHints.staysHome(s.script().name):
+		case it.onData():
+			size += it.data.Size()
+		case it.call.tx == nil: // it stays here
+		case it.script() == nil || c.config.outbox.SentBack(it.script().name):
 			return false
 		default:
-			size += argsSize(s.call.args[2:])
+			size += argsSize(it.call.args[2:])
 		}
 	}
 	return size <= maxForwardBytes
@@ -77,15 +77,10 @@ func (c *conn) mayForward(steps []step, keys []kv.Key) bool {
 
 // forward has the leader of some keys run a chain, and fills in its outcomes.
 func (c *conn) forward(ctx context.Context, ch *chain, keys []kv.Key) error {
-	request := forwardRequest{user: c.client.User(), db: c.client.DB(), listsWritten: c.config.Tracking.Active(), steps: ch.steps}
-	body := request.encode() // now, since the sending may outlast the steps
-	ch.replies = make([]kv.Reply, len(ch.steps))
+	body := ch.encodeRequest(c.client.User(), c.client.DB(), c.config.Tracking.Active()) // now, since the sending may outlast the items
+	ch.replies = make([]kv.Reply, len(ch.items))
 	result, err := c.session.open().Forward(ctx, keys, func(ctx context.Context, node string, receipt txn.Receipt) ([]byte, error) {
-		answer, err := c.config.outbox.ask(ctx, c.config, route{node, keys[0]}, append(receipt.Append(nil), body...))
-		if err != nil {
-			return nil, err
-		}
-		return c.config.readForwardAnswer(answer)
+		return c.config.outbox.Ask(ctx, node, keys[0], append(receipt.Append(nil), body...))
 	})
 	if err != nil {
 		return err
@@ -101,9 +96,9 @@ func (c *conn) forward(ctx context.Context, ch *chain, keys []kv.Key) error {
 // popAmongScripts executes a pop in the queue of the scripts that use its key, which it would
 // otherwise make conflict.
 func (c *conn) popAmongScripts(ctx context.Context, cmd kv.Command) kv.Reply {
-	ch := &chain{conn: c, steps: []step{{data: cmd}}}
+	ch := &chain{conn: c, items: []item{{data: cmd}}}
 	request, err := ch.request(), coordinator.ErrNotForwarded
-	if c.mayForward(ch.steps, request.Keys) {
+	if c.mayForward(ch.items, request.Keys) {
 		err = c.forward(ctx, ch, request.Keys)
 	}
 	if err == coordinator.ErrNotForwarded {

@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
@@ -12,39 +11,23 @@ import (
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/clients"
-	"sync"
+	"shardkv/node/redis/internal/forward"
 )
 
 // errNeedsClient ends a forwarded script that uses its client's connection or node.
 var errNeedsClient = errors.New("ERR the script must run at its client's node")
 
-// ServeForwarded has this node run the chains that others forward. Their memory comes from a pool.
-func ServeForwarded(config *Config, work *budget.Pool) {
-	forwardCall.Handle(config.Network, func(ctx context.Context, _ string, requests [][]byte) ([][]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, config.ScriptTimeout)
-		defer cancel()
-		answers := make([][]byte, len(requests))
-		serve := func(i int) {
-			lease := work.Lease(nil)
-			defer lease.Release()
-			answers[i] = serveForwarded(budget.With(ctx, lease), config, bytes.Clone(requests[i])) // the arguments outlast the call
-		}
-		var others sync.WaitGroup
-		for i := 1; i < len(requests); i++ {
-			others.Go(func() { serve(i) })
-		}
-		if len(requests) > 0 {
-			serve(0)
-		}
-		others.Wait()
-		return answers, nil
-	})
+// StartForwarding has this node forward chains, and run those of others with memory from a pool.
+func StartForwarding(config *Config, network peercall.Network, work *budget.Pool) {
+	config.outbox = forward.NewOutbox(network, config.ScriptTimeout)
+	forward.Serve(network, config.ScriptTimeout, work, config.serveForwarded)
 }
 
-func serveForwarded(ctx context.Context, config *Config, data []byte) []byte {
+func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 	if len(data) == 0 || config.Redirect || config.Closing.Load() {
-		return []byte{forwardRefused}
+		return []byte{forward.Refused}
 	}
 	r := wire.NewReader(data)
 	receipt := txn.ReadReceipt(r)
@@ -58,7 +41,7 @@ func serveForwarded(ctx context.Context, config *Config, data []byte) []byte {
 
 	ch, err := c.readChain(r)
 	if err != nil {
-		return []byte{forwardRefused}
+		return []byte{forward.Refused}
 	}
 	unfit := "" // the script at which the last run has failed
 	request := ch.request()
@@ -79,38 +62,38 @@ func serveForwarded(ctx context.Context, config *Config, data []byte) []byte {
 	result, err := backend.Run(ctx, request, false)
 	switch {
 	case err == nil:
-		return append([]byte{forwardDone}, result.Data...)
+		return append([]byte{forward.Done}, result.Data...)
 	case errors.Is(err, txn.ErrInDoubt):
-		return []byte{forwardInDoubt}
+		return []byte{forward.InDoubt}
 	case errors.Is(err, txn.ErrReceipts), errors.Is(err, txn.ErrStuck): // the latter if the sender's clock is far behind
 		unfit = ch.unfitScript(errNeedsClient)
 	}
-	return append([]byte{forwardRefused}, unfit...)
+	return append([]byte{forward.Refused}, unfit...)
 }
 
 // unfitScript returns the name of the chain's last script if an error says that it would fail here again.
 func (ch *chain) unfitScript(err error) string {
-	if ch.ran == 0 || ch.steps[ch.ran-1].script() == nil {
+	if ch.ran == 0 || ch.items[ch.ran-1].script() == nil {
 		return ""
 	}
 	if errors.Is(err, errNeedsClient) || errors.Is(err, context.DeadlineExceeded) {
-		return ch.steps[ch.ran-1].script().name
+		return ch.items[ch.ran-1].script().name
 	}
 	return ""
 }
 
-// readChain reads the steps of a forwardRequest. Their sender has admitted them.
+// readChain reads the items that encodeRequest wrote. Their sender has admitted them.
 func (c *conn) readChain(r *wire.Reader) (*chain, error) {
-	ch := &chain{conn: c, steps: make([]step, r.Count(1))}
-	ch.replies = make([]kv.Reply, len(ch.steps))
-	for i := range ch.steps {
-		switch r.Int(stepScript) {
-		case stepAtSender:
-			ch.steps[i].call = new(call)
-		case stepData:
-			ch.steps[i].data, _ = kv.ReadCommand(nil, r)
-		case stepScript:
-			script := readScript(r)
+	ch := &chain{conn: c, items: make([]item, r.Count(1))}
+	ch.replies = make([]kv.Reply, len(ch.items))
+	for i := range ch.items {
+		switch r.Int(forward.ItemScript) {
+		case forward.ItemAtSender:
+			ch.items[i].call = new(call)
+		case forward.ItemData:
+			ch.items[i].data, _ = kv.ReadCommand(nil, r)
+		case forward.ItemScript:
+			script := forward.ReadScript(r)
 			if r.Err() != nil {
 				return nil, r.Err()
 			}
@@ -118,29 +101,29 @@ func (c *conn) readChain(r *wire.Reader) (*chain, error) {
 			if err != nil {
 				return nil, err
 			}
-			ch.steps[i].call = &call{tx: tx}
+			ch.items[i].call = &call{tx: tx}
 		}
 	}
 	return ch, r.Close()
 }
 
-func (c *conn) forwardedTransaction(f forwardedScript) (*transaction, error) {
+func (c *conn) forwardedTransaction(f forward.Script) (*transaction, error) {
 	name := "evalsha"
-	if f.function {
+	if f.Function {
 		name = "fcall"
 	}
-	if f.readOnly {
+	if f.ReadOnly {
 		name += "_ro"
 	}
-	f.args[0] = []byte(name)
-	tx, err := c.parseTransaction(command.Lookup(f.args[0]), f.args)
+	args := append([][]byte{[]byte(name), []byte(f.Name)}, f.Args...)
+	tx, err := c.parseTransaction(command.Lookup(args[0]), args)
 	if err != nil {
 		return nil, err
 	}
 	if tx.refusal != nil {
 		return nil, tx.refusal
 	}
-	tx.expect(c.client.DB(), f.predicted)
-	c.config.scriptHints.noteKeys(tx.request.Keys)
+	tx.expect(c.client.DB(), f.Predicted)
+	c.config.keyPredictor.NoteKeys(tx.request.Keys)
 	return tx, nil
 }

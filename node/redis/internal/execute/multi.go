@@ -164,18 +164,18 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 // may have changed since the commands were queued.
 func plan(g gate, queue []call) (*transaction, error) {
 	tx, db := &transaction{queue: queue, request: coordinator.Request{ReadOnly: true}}, g.client.DB()
-	for _, item := range queue {
-		keys, err := g.admit(db, item.cmd, item.args)
+	for _, queued := range queue {
+		keys, err := g.admit(db, queued.cmd, queued.args)
 		if err != nil {
 			return nil, err
 		}
-		if item.cmd.FullName == "select" {
-			db, _ = g.selectDB(db, item.args)
+		if queued.cmd.FullName == "select" {
+			db, _ = g.selectDB(db, queued.args)
 		}
 		r := &tx.request
 		r.Keys = append(r.Keys, keys...)
-		r.ReadOnly = r.ReadOnly && !item.cmd.Flags.Has(kv.FlagWrite) && !item.cmd.IsEval()
-		tx.alone = tx.alone || !(item.cmd.OnData || item.cmd.IsEval() || item.cmd.Publishes())
+		r.ReadOnly = r.ReadOnly && !queued.cmd.Flags.Has(kv.FlagWrite) && !queued.cmd.IsEval()
+		tx.alone = tx.alone || !(queued.cmd.OnData || queued.cmd.IsEval() || queued.cmd.Publishes())
 	}
 	return tx, g.require("MULTI", version.V2)
 }
@@ -188,22 +188,22 @@ func transactional(cmd *command.Command) bool {
 
 func (s *scope) runQueue(queue []call) {
 	for i := 0; i < len(queue) && s.alive(); i++ {
-		switch item := &queue[i]; {
-		case item.cmd.OnData:
-			item.outcome = outcome{reply: s.keep(s.call(item.cmd, item.args))}
-		case item.cmd.IsFCall():
-			item.outcome = s.finish(s.fcall(item.cmd, item.args))
-		case item.cmd.IsEval():
-			item.outcome = s.finish(s.eval(item.cmd, item.args))
-		case item.cmd.Publishes():
+		switch queued := &queue[i]; {
+		case queued.cmd.OnData:
+			queued.outcome = outcome{reply: s.keep(s.call(queued.cmd, queued.args))}
+		case queued.cmd.IsFCall():
+			queued.outcome = s.finish(s.fcall(queued.cmd, queued.args))
+		case queued.cmd.IsEval():
+			queued.outcome = s.finish(s.eval(queued.cmd, queued.args))
+		case queued.cmd.Publishes():
 			var err error
-			if item.outcome, err = publication(item.args); err != nil {
-				item.reply = reply.Error(err)
+			if queued.outcome, err = publication(queued.args); err != nil {
+				queued.reply = reply.Error(err)
 			}
-		case item.cmd.FullName == "script|load": // for a later EVALSHA; the handler reports an error
-			s.conn.config.Scripts.Compile(item.args[2])
-		case transactional(item.cmd):
-			item.outcome = s.finish(scopedHandlers[item.cmd.FullName](s, item.args))
+		case queued.cmd.FullName == "script|load": // for a later EVALSHA; the handler reports an error
+			s.conn.config.Scripts.Compile(queued.args[2])
+		case transactional(queued.cmd):
+			queued.outcome = s.finish(scopedHandlers[queued.cmd.FullName](s, queued.args))
 		}
 	}
 }

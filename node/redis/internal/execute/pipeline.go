@@ -12,22 +12,22 @@ import (
 	"shardkv/node/redis/internal/reply"
 )
 
-// pipeline decides how the commands of a batch are grouped. It admits them in order as steps,
-// and executes the steps when the batch ends or a command needs their outcome.
+// pipeline decides how the commands of a batch are grouped. It admits them in order as items,
+// and executes the items when the batch ends or a command needs their outcome.
 type pipeline struct {
 	conn    *conn
-	steps   []step
-	weight  int          // of the steps together, as weigh has it
+	items   []item
+	weight  int          // of the items together, as weigh has it
 	decoded int64        // bytes of their RESTOREs, which may be far more than the client has sent
 	cmds    []kv.Command // memory for a call of the Backend
 	pages   *pageWriter
 
-	chainLimit int  // of steps; it shrinks when a chain fails or is cut short
-	notWide    bool // a wide batch of the present steps was refused, as further ones probably would be
+	chainLimit int  // of items; it shrinks when a chain fails or is cut short
+	notWide    bool // a wide batch of the present items was refused, as further ones probably would be
 }
 
-// step is a command that was admitted and is not answered yet.
-type step struct {
+// item is a command that was admitted and is not answered yet.
+type item struct {
 	data kv.Command // a command on data, if call is nil
 	sent [][]byte   // the client's arguments, if data has others
 	call *call
@@ -41,15 +41,15 @@ type call struct {
 	outcome
 }
 
-func (s step) onData() bool    { return s.call == nil }
-func (s step) publishes() bool { return s.call != nil && s.call.cmd != nil && s.call.tx == nil }
+func (it item) onData() bool    { return it.call == nil }
+func (it item) publishes() bool { return it.call != nil && it.call.cmd != nil && it.call.tx == nil }
 
 // asSent returns a command on data as the slow log shows it.
-func (s step) asSent() kv.Command {
-	if s.sent != nil {
-		s.data.Args = s.sent
+func (it item) asSent() kv.Command {
+	if it.sent != nil {
+		it.data.Args = it.sent
 	}
-	return s.data
+	return it.data
 }
 
 // run answers a batch.
@@ -59,7 +59,7 @@ func (p *pipeline) run(requests []resp.Request) {
 		c.answer(reply.Error(errNoAuth))
 		c.quit = true
 	}
-	p.steps = withRoom(p.steps, len(requests))
+	p.items = withRoom(p.items, len(requests))
 	for i := 0; i < len(requests) && !c.ended(); i++ {
 		if c.replies == replySkipNext {
 			c.replies = replySkipThis
@@ -71,12 +71,12 @@ func (p *pipeline) run(requests []resp.Request) {
 		}
 	}
 	p.flush()
-	p.steps, p.cmds = emptied(p.steps), emptied(p.cmds)
+	p.items, p.cmds = emptied(p.items), emptied(p.cmds)
 	c.stats.Received(len(requests))
 	c.client.Commands.Add(int64(len(requests)))
 }
 
-// admit turns a request into a step. A command that depends on earlier ones, or changes how
+// admit turns a request into an item. A command that depends on earlier ones, or changes how
 // later ones are admitted, is executed at once instead.
 func (p *pipeline) admit(q *resp.Request) {
 	c := p.conn
@@ -130,14 +130,14 @@ func (p *pipeline) addData(cmd *command.Command, args [][]byte) {
 		p.addRestore(cmd, data, args)
 		return
 	}
-	p.addStep(step{data: data})
+	p.addItem(item{data: data})
 }
 
-// addStep adds a command on data. It first executes the earlier steps if the replies could be too large together.
-func (p *pipeline) addStep(s step) {
-	w := weigh(s.data)
+// addItem adds a command on data. It first executes the earlier items if the replies could be too large together.
+func (p *pipeline) addItem(it item) {
+	w := weigh(it.data)
 	if p.weight+w <= p.conn.io.Pace.Most() || p.flush() {
-		p.steps, p.weight = append(p.steps, s), p.weight+w
+		p.items, p.weight = append(p.items, it), p.weight+w
 	}
 }
 
@@ -174,8 +174,8 @@ func (p *pipeline) addCall(cmd *command.Command, args [][]byte) {
 			c.findFunctions(k.tx)
 		}
 	case cmd.IsEval():
-		if k.tx, err = c.evalTransaction(cmd, args); (err == errNoScript || err == errNoFunction) && len(p.steps) > 0 && p.flush() {
-			k.tx, err = c.evalTransaction(cmd, args) // it may have been loaded before the earlier steps ended
+		if k.tx, err = c.evalTransaction(cmd, args); (err == errNoScript || err == errNoFunction) && len(p.items) > 0 && p.flush() {
+			k.tx, err = c.evalTransaction(cmd, args) // it may have been loaded before the earlier items ended
 		}
 	case cmd.Flags.Has(kv.FlagBlocking):
 		if p.flush() {
@@ -196,7 +196,7 @@ func (p *pipeline) addCall(cmd *command.Command, args [][]byte) {
 	if k.tx != nil {
 		k.tx.tracked = c.tracksTransaction(k.tx)
 	}
-	if p.steps = append(p.steps, step{call: k}); k.tx != nil && k.tx.alone {
+	if p.items = append(p.items, item{call: k}); k.tx != nil && k.tx.alone {
 		p.flush()
 	}
 }
@@ -221,53 +221,53 @@ func (p *pipeline) reject(cmd *command.Command, err error) {
 
 // reply answers a command that needs no execution, once those before it are answered.
 func (p *pipeline) reply(r kv.Reply) {
-	if len(p.steps) == 0 {
+	if len(p.items) == 0 {
 		p.conn.answer(r)
 		return
 	}
-	p.steps = append(p.steps, step{call: &call{outcome: outcome{reply: r}}})
+	p.items = append(p.items, item{call: &call{outcome: outcome{reply: r}}})
 }
 
-// flush executes and answers the steps. If it says false, nothing that follows is to be answered.
+// flush executes and answers the items. If it says false, nothing that follows is to be answered.
 func (p *pipeline) flush() bool {
-	for steps := p.steps; len(steps) > 0 && !p.conn.ended(); {
-		steps = steps[p.runNext(steps):]
+	for items := p.items; len(items) > 0 && !p.conn.ended(); {
+		items = items[p.runNext(items):]
 	}
-	clear(p.steps)
+	clear(p.items)
 	p.conn.io.Account.Release(p.decoded)
-	p.steps, p.weight, p.decoded = p.steps[:0], 0, 0
+	p.items, p.weight, p.decoded = p.items[:0], 0, 0
 	p.notWide = false
 	p.conn.functions.expire()
 	return !p.conn.ended()
 }
 
-// runNext executes the first of some steps, and returns how many.
-func (p *pipeline) runNext(steps []step) int {
+// runNext executes the first of some items, and returns how many.
+func (p *pipeline) runNext(items []item) int {
 	c := p.conn
-	if len(steps) == len(p.steps) && p.runProbes(steps) {
-		return len(steps)
+	if len(items) == len(p.items) && p.runProbes(items) {
+		return len(items)
 	}
-	n, chained := nextGroup(steps, p.chainLimit, c.config.families())
+	n, chained := nextGroup(items, p.chainLimit, c.config.families())
 	if !p.notWide {
-		if ran := p.runWide(steps, n); ran > 0 {
+		if ran := p.runWide(items, n); ran > 0 {
 			return ran
 		}
 	}
 	if !chained || c.session.pipelineErr() != nil || c.config.ClusterVersion() < version.V2 {
-		p.runInTurn(steps[:n])
+		p.runInTurn(items[:n])
 		return n
 	}
 	if !p.awaitReader() {
-		return len(steps)
+		return len(items)
 	}
-	if ran := p.runForwarded(steps[:n]); ran > 0 {
+	if ran := p.runForwarded(items[:n]); ran > 0 {
 		return ran
 	}
-	switch ran := c.runChain(steps[:n]); {
+	switch ran := c.runChain(items[:n]); {
 	case ran == 0: // another chain would probably fail too
 		p.chainLimit = n / 2
-		p.runInTurn(steps)
-		return len(steps)
+		p.runInTurn(items)
+		return len(items)
 	case ran < n:
 		p.chainLimit = 2 * ran
 		return ran
@@ -276,45 +276,45 @@ func (p *pipeline) runNext(steps []step) int {
 	return n
 }
 
-// runInTurn executes steps one after the other. Commands on data that follow each other go
+// runInTurn executes items one after the other. Commands on data that follow each other go
 // to the Backend together, and so do messages to the broker.
-func (p *pipeline) runInTurn(steps []step) {
+func (p *pipeline) runInTurn(items []item) {
 	c := p.conn
-	for len(steps) > 0 && !c.ended() {
+	for len(items) > 0 && !c.ended() {
 		n := 1
-		switch s := steps[0]; {
-		case s.onData():
-			n = leading(steps, step.onData)
-			p.runData(steps[:n])
-		case s.publishes():
-			n = leading(steps, step.publishes)
-			c.runPublish(steps[:n])
-		case s.call.tx != nil:
-			if p.runWide(steps[:1], 1) == 0 && p.runForwarded(steps[:1]) == 0 {
-				c.runTransaction(s.call)
+		switch it := items[0]; {
+		case it.onData():
+			n = leading(items, item.onData)
+			p.runData(items[:n])
+		case it.publishes():
+			n = leading(items, item.publishes)
+			c.runPublish(items[:n])
+		case it.call.tx != nil:
+			if p.runWide(items[:1], 1) == 0 && p.runForwarded(items[:1]) == 0 {
+				c.runTransaction(it.call)
 			}
 		default:
-			c.answer(s.call.reply)
+			c.answer(it.call.reply)
 		}
-		steps = steps[n:]
+		items = items[n:]
 	}
 }
 
-func leading(steps []step, is func(step) bool) (n int) {
-	for n < len(steps) && is(steps[n]) {
+func leading(items []item, is func(item) bool) (n int) {
+	for n < len(items) && is(items[n]) {
 		n++
 	}
 	return n
 }
 
-func (p *pipeline) runData(steps []step) {
+func (p *pipeline) runData(items []item) {
 	c, weight := p.conn, 0
 	if !p.awaitReader() {
 		return
 	}
-	cmds := withRoom(p.cmds, len(steps))
-	for _, s := range steps {
-		cmds, weight = append(cmds, s.data), weight+weigh(s.data)
+	cmds := withRoom(p.cmds, len(items))
+	for _, it := range items {
+		cmds, weight = append(cmds, it.data), weight+weigh(it.data)
 	}
 	start, before := c.client.Touch(), c.io.Writer.Sent()
 	p.pages.cmds = cmds
@@ -323,8 +323,8 @@ func (p *pipeline) runData(steps []step) {
 	n := min(len(cmds), len(replies))
 	p.pages.observe(replies[:n])
 	p.pages.cmds = nil
-	for i := range steps {
-		cmds[i] = steps[i].asSent()
+	for i := range items {
+		cmds[i] = items[i].asSent()
 	}
 	c.stats.RanData(c.client, cmds[:n], replies, time.Since(start))
 	c.answer(replies[p.pages.answered:n]...)

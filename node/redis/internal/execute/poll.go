@@ -8,22 +8,22 @@ import (
 	"shardkv/node/internal/blocking"
 )
 
-// runProbes answers steps by reads if they all poll queues that are still empty, and says whether it did.
-func (p *pipeline) runProbes(steps []step) bool {
+// runProbes answers items by reads if they all poll queues that are still empty, and says whether it did.
+func (p *pipeline) runProbes(items []item) bool {
 	c := p.conn
 	if !c.poller.Idle() || c.session.pipelineErr() != nil {
 		return false
 	}
 	options := Options{Redirect: c.options().Redirect}
 	var cmds []kv.Command
-	for _, s := range steps {
-		if !s.onData() || !blocking.Polls(s.data) {
+	for _, it := range items {
+		if !it.onData() || !blocking.Polls(it.data) {
 			return false
 		}
-		if options.Redirect && blocking.SpansSlots(s.data.Keys()) { // it is refused, unlike its probe
+		if options.Redirect && blocking.SpansSlots(it.data.Keys()) { // it is refused, unlike its probe
 			return false
 		}
-		cmds = append(cmds, s.data)
+		cmds = append(cmds, it.data)
 	}
 	start := c.client.Touch()
 	replies, _ := blocking.Probe(cmds, c.config.ClusterVersion(), func(probes ...kv.Command) []kv.Reply {

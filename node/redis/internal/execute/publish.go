@@ -24,24 +24,24 @@ func publication(args [][]byte) (outcome, error) {
 }
 
 // runPublish sends and answers messages that follow each other in a pipeline.
-func (c *conn) runPublish(steps []step) {
+func (c *conn) runPublish(items []item) {
 	start, err := c.client.Touch(), c.session.pipelineErr()
 	if err == nil {
-		publish(c.config.Broker, outcomesOf(steps))
+		publish(c.config.Broker, outcomesOf(items))
 	}
 	took := time.Since(start)
-	for _, s := range steps {
+	for _, it := range items {
 		if err != nil {
-			s.call.reply = reply.Error(err)
+			it.call.reply = reply.Error(err)
 		}
-		c.finish(s.call, s.call.reply, took)
+		c.finish(it.call, it.call.reply, took)
 	}
 }
 
-func outcomesOf(steps []step) (all []*outcome) {
-	for _, s := range steps {
-		if !s.onData() {
-			all = s.call.outcomes(all)
+func outcomesOf(items []item) (all []*outcome) {
+	for _, it := range items {
+		if !it.onData() {
+			all = it.call.outcomes(all)
 		}
 	}
 	return all

@@ -30,7 +30,7 @@ func (p *pipeline) addRestore(cmd *command.Command, data kv.Command, args [][]by
 		kept = min(reserved, int64(argsSize(data.Args)))
 	}
 	account.Release(reserved - kept)
-	p.addStep(step{data: data, sent: args[1:]})
+	p.addItem(item{data: data, sent: args[1:]})
 	p.decoded += kept
 	if packed > 0 || p.decoded > resp.BatchBytes {
 		p.flush()

@@ -74,7 +74,7 @@ func (c *conn) runTransaction(k *call) {
 		p = reply.Error(cmp.Or(k.tx.refusal, err))
 	}
 	if e := k.tx.script; err != nil && e != nil && len(e.predicted) > 0 {
-		c.config.scriptHints.forgetKeys(e.name) // they may be wrong, and their group down
+		c.config.keyPredictor.Forget(e.name) // they may be wrong, and their group down
 	}
 	if p.Kind != kv.Status {
 		c.finish(k, p, time.Since(start))
@@ -103,14 +103,14 @@ func (c *conn) deliver(k *call, took time.Duration) {
 		c.io.Writer.Array(len(queue)) // item by item, since a queued HELLO changes the protocol
 	}
 	for i := range queue {
-		if item := &queue[i]; transactional(item.cmd) {
-			c.audit(item.cmd)
-			c.audit(item.audits...)
-			c.stats.RanInExec(item.cmd, item.reply, took/time.Duration(len(queue)))
-			c.answer(item.reply)
-			item.outcome = outcome{} // its memory has been given back
+		if queued := &queue[i]; transactional(queued.cmd) {
+			c.audit(queued.cmd)
+			c.audit(queued.audits...)
+			c.stats.RanInExec(queued.cmd, queued.reply, took/time.Duration(len(queue)))
+			c.answer(queued.reply)
+			queued.outcome = outcome{} // its memory has been given back
 		} else {
-			c.answer(c.runRecorded(item.cmd, item.args))
+			c.answer(c.runRecorded(queued.cmd, queued.args))
 		}
 	}
 	c.stats.Ran(c.client, k.cmd, k.args, reply.OK, took)

@@ -9,24 +9,24 @@ import (
 	"shardkv/node/internal/coordinator"
 )
 
-// wideBatch gathers the commands of consecutive steps that would wait for each other, or need a
-// transaction. If one group has all their keys, the Backend logs them together instead. The steps
+// wideBatch gathers the commands of consecutive items that would wait for each other, or need a
+// transaction. If one group has all their keys, the Backend logs them together instead. The items
 // are then answered like those of a chain.
 type wideBatch struct {
 	coordinator.WideBatch
-	steps  int
+	items  int
 	weight int
 	keys   int
 	costs  costs
-	cost   int  // of the steps one by one
-	reads  int  // steps that only read
-	writes int  // steps that write
-	full   bool // it had no room for the next step
+	cost   int  // of the items one by one
+	reads  int  // items that only read
+	writes int  // items that write
+	full   bool // it had no room for the next item
 }
 
-// add takes the next step, or returns false, after which it must not be called again.
-func (b *wideBatch) add(c *conn, s step) bool {
-	cmds, ok := c.appendCommands(b.Commands, s)
+// add takes the next item, or returns false, after which it must not be called again.
+func (b *wideBatch) add(c *conn, it item) bool {
+	cmds, ok := c.appendCommands(b.Commands, it)
 	added := cmds[len(b.Commands):]
 	weight := b.weight
 	for _, cmd := range added {
@@ -39,7 +39,7 @@ func (b *wideBatch) add(c *conn, s step) bool {
 		b.reads++
 	}
 	ok = ok && b.writes >= max(b.reads, 1) // reads are cheaper outside the log
-	b.keys += s.keyCount()
+	b.keys += it.keyCount()
 	b.full = ok && (len(cmds) > coordinator.MaxWideCommands || weight > coordinator.MaxWideWeight || b.keys > maxChainKeys)
 	if !ok || b.full {
 		clear(added)
@@ -47,21 +47,21 @@ func (b *wideBatch) add(c *conn, s step) bool {
 		return false
 	}
 	b.Commands, b.weight = cmds, weight
-	b.cost += b.costs.add(s)
-	b.steps++
-	if !s.onData() && s.call.tx != nil {
+	b.cost += b.costs.add(it)
+	b.items++
+	if !it.onData() && it.call.tx != nil {
 		b.Execs++
 	}
 	return true
 }
 
-// appendCommands appends a step's commands on data, and tracks the reads of an EXEC. It returns false
-// if the step needs a transaction.
-func (c *conn) appendCommands(cmds []kv.Command, s step) ([]kv.Command, bool) {
-	if s.onData() {
-		return append(cmds, s.data), true
+// appendCommands appends an item's commands on data, and tracks the reads of an EXEC. It returns false
+// if the item needs a transaction.
+func (c *conn) appendCommands(cmds []kv.Command, it item) ([]kv.Command, bool) {
+	if it.onData() {
+		return append(cmds, it.data), true
 	}
-	tx := s.call.tx
+	tx := it.call.tx
 	if tx == nil {
 		return cmds, true
 	}
@@ -69,20 +69,20 @@ func (c *conn) appendCommands(cmds []kv.Command, s step) ([]kv.Command, bool) {
 		return cmds, false
 	}
 	for i := range tx.queue {
-		switch item := &tx.queue[i]; {
-		case item.cmd.OnData:
-			data, err := c.gate.parse(c.client.DB(), item.cmd, item.args)
+		switch queued := &tx.queue[i]; {
+		case queued.cmd.OnData:
+			data, err := c.gate.parse(c.client.DB(), queued.cmd, queued.args)
 			if err != nil || data.Op == kv.OpRestore { // the transaction unpacks it
 				return cmds, false
 			}
 			c.track(data, tx.tracked)
 			cmds = append(cmds, data)
-		case item.cmd.Publishes():
-			message, err := publication(item.args)
+		case queued.cmd.Publishes():
+			message, err := publication(queued.args)
 			if err != nil {
 				return cmds, false
 			}
-			item.outcome = message
+			queued.outcome = message
 		default:
 			return cmds, false
 		}
@@ -90,62 +90,62 @@ func (c *conn) appendCommands(cmds []kv.Command, s step) ([]kv.Command, bool) {
 	return cmds, true
 }
 
-// runWide executes and answers the first of some steps as a wide batch, and returns how many. With 0,
-// none has taken effect. Unless it is full, the batch must take at least so many steps, or it would
+// runWide executes and answers the first of some items as a wide batch, and returns how many. With 0,
+// none has taken effect. Unless it is full, the batch must take at least so many items, or it would
 // break up a chain.
-func (p *pipeline) runWide(steps []step, least int) int {
+func (p *pipeline) runWide(items []item, least int) int {
 	c := p.conn
-	if !slices.ContainsFunc(steps, step.mayWait) || c.config.ClusterVersion() < version.V4 {
+	if !slices.ContainsFunc(items, item.mayWait) || c.config.ClusterVersion() < version.V4 {
 		return 0
 	}
 	b := wideBatch{costs: costs{families: c.config.families()}}
-	b.Commands = withRoom(p.cmds, len(steps))
-	for _, s := range steps {
-		if !b.add(c, s) {
+	b.Commands = withRoom(p.cmds, len(items))
+	for _, it := range items {
+		if !b.add(c, it) {
 			break
 		}
 	}
 	p.cmds = b.Commands[:0]
 	defer clear(b.Commands)
-	if b.cost == 0 || b.steps < least && !b.full {
+	if b.cost == 0 || b.items < least && !b.full {
 		return 0
 	}
 	if !p.awaitReader() {
-		return len(steps)
+		return len(items)
 	}
-	if c.commitWide(steps[:b.steps], b.WideBatch) {
-		return b.steps
+	if c.commitWide(items[:b.items], b.WideBatch) {
+		return b.items
 	}
 	p.notWide = true
-	if b.steps == 1 && b.Execs == 1 {
-		steps[0].call.tx.notWide = true
+	if b.items == 1 && b.Execs == 1 {
+		items[0].call.tx.notWide = true
 	}
 	return 0
 }
 
-// commitWide sends the batch of some steps. It answers them, unless they must go another way.
-func (c *conn) commitWide(steps []step, b coordinator.WideBatch) bool {
+// commitWide sends the batch of some items. It answers them, unless they must go another way.
+func (c *conn) commitWide(items []item, b coordinator.WideBatch) bool {
 	start := c.client.Touch()
 	replies, err := c.session.runWide(b)
 	if err == coordinator.ErrNotWide {
 		return false
 	}
-	ch := chain{conn: c, steps: steps, ran: len(steps), replies: make([]kv.Reply, len(steps))}
+	ch := chain{conn: c, items: items, ran: len(items), replies: make([]kv.Reply, len(items))}
 	if err == nil {
 		ch.distribute(replies)
 		c.invalidate(b.Commands, replies)
-		publish(c.config.Broker, outcomesOf(steps))
+		publish(c.config.Broker, outcomesOf(items))
 	}
 	ch.answer(err, time.Since(start))
 	return true
 }
 
-// distribute hands the replies of a wide batch to the steps, and to the commands of their EXECs.
+// distribute hands the replies of a wide batch to the items, and to the commands of their EXECs.
 func (ch *chain) distribute(replies []kv.Reply) {
-	for i, s := range ch.steps {
-		if s.onData() {
+	for i, it := range ch.items {
+		if it.onData() {
 			ch.replies[i], replies = replies[0], replies[1:]
-		} else if tx := s.call.tx; tx != nil {
+		} else if tx := it.call.tx; tx != nil {
 			for j := range tx.queue {
 				if tx.queue[j].cmd.OnData {
 					tx.queue[j].reply, replies = replies[0], replies[1:]

@@ -1,4 +1,4 @@
-package execute
+package forward
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/coordinator"
-	"shardkv/node/redis/internal/introspect"
+	"shardkv/node/internal/peercall"
 )
 
 // echoingLeader answers each request with itself. A message with requests waits for release.
 type echoingLeader struct {
-	introspect.Network
+	peercall.Network
 	silent  bool
 	release chan struct{}
 	sizes   chan int
@@ -36,18 +36,18 @@ func (l *echoingLeader) Ask(ctx context.Context, _ string, _ transport.Kind, bod
 func TestChainsForOneKeyShareMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := &echoingLeader{release: make(chan struct{}), sizes: make(chan int, 100)}
-		config := &Config{Network: leader, ScriptTimeout: time.Second}
+		o := NewOutbox(leader, time.Second)
 		leaving, leave := context.WithCancel(t.Context())
-		for i := range forwardFlights + maxPerMessage + 5 {
+		for i := range maxFlights + maxPerMessage + 5 {
 			go func() {
-				if answer, err := config.outbox.ask(t.Context(), config, route{node: "b"}, []byte{byte(i)}); err != nil || answer[0] != byte(i) {
+				if answer, err := o.exchange(t.Context(), route{node: "b"}, []byte{byte(i)}); err != nil || answer[0] != byte(i) {
 					t.Errorf("request %d got %v: %v", i, answer, err)
 				}
 			}()
 			synctest.Wait()
 		}
 		go func() {
-			if _, err := config.outbox.ask(leaving, config, route{node: "b"}, []byte("late")); err != coordinator.ErrNotForwarded {
+			if _, err := o.exchange(leaving, route{node: "b"}, []byte("late")); err != coordinator.ErrNotForwarded {
 				t.Errorf("a request that was given up before it left: %v", err)
 			}
 		}()
@@ -56,8 +56,8 @@ func TestChainsForOneKeyShareMessages(t *testing.T) {
 		synctest.Wait()
 		close(leader.release)
 		synctest.Wait()
-		if got := fmt.Sprint(<-leader.sizes, <-leader.sizes, <-leader.sizes, <-leader.sizes); got != "1 1 24 6" || len(config.outbox.routes) > 0 {
-			t.Errorf("the messages had %s requests, and %d routes are left", got, len(config.outbox.routes))
+		if got := fmt.Sprint(<-leader.sizes, <-leader.sizes, <-leader.sizes, <-leader.sizes); got != "1 1 24 6" || len(o.routes) > 0 {
+			t.Errorf("the messages had %s requests, and %d routes are left", got, len(o.routes))
 		}
 	})
 }
@@ -65,8 +65,8 @@ func TestChainsForOneKeyShareMessages(t *testing.T) {
 // If this fails, a script at a node that is cut off gets -TIMEOUT rather than a refusal.
 func TestNothingIsForwardedToASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		config := &Config{Network: &echoingLeader{silent: true}, ScriptTimeout: time.Second}
-		if _, err := config.outbox.ask(t.Context(), config, route{node: "b"}, []byte("script")); err != coordinator.ErrNotForwarded {
+		o := NewOutbox(&echoingLeader{silent: true}, time.Second)
+		if _, err := o.exchange(t.Context(), route{node: "b"}, []byte("script")); err != coordinator.ErrNotForwarded {
 			t.Error(err)
 		}
 	})
