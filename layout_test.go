@@ -135,7 +135,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/settings", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest"}
+	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/settings", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest", "node/redis/internal/plan"}
 	for pkg := range graph {
 		if strings.HasPrefix(pkg, module+"internal/kv/") {
 			pure = append(pure, strings.TrimPrefix(pkg, module))
@@ -194,9 +194,6 @@ var (
 
 func checkVersionsAreNamed(t *testing.T, path, src string) {
 	if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "internal/tooling/") {
-		return
-	}
-	if strings.HasPrefix(path, "node/redis/internal/execute/") {
 		return
 	}
 	for line := range strings.Lines(src) {

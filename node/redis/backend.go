@@ -93,23 +93,17 @@ type completeConn struct {
 
 // complete adapts a Conn once. What it cannot do is refused.
 func complete(c Conn) execute.Backend {
-	all := completeConn{c, unsupported{}, unsupported{}, unsupported{}, unsupported{}, unsupported{}}
-	if session, ok := c.(coordinator.Session); ok {
-		all.Session = session
+	return completeConn{
+		c, orUnsupported[coordinator.Session](c), orUnsupported[coordinator.WideSession](c), orUnsupported[coordinator.Forwarder](c),
+		orUnsupported[execute.Keyspace](c), orUnsupported[execute.DatabaseLister](c),
 	}
-	if wide, ok := c.(coordinator.WideSession); ok {
-		all.WideSession = wide
+}
+
+func orUnsupported[Part any](c Conn) Part {
+	if part, ok := c.(Part); ok {
+		return part
 	}
-	if forwarder, ok := c.(coordinator.Forwarder); ok {
-		all.Forwarder = forwarder
-	}
-	if keyspace, ok := c.(execute.Keyspace); ok {
-		all.Keyspace = keyspace
-	}
-	if lister, ok := c.(execute.DatabaseLister); ok {
-		all.DatabaseLister = lister
-	}
-	return all
+	return any(unsupported{}).(Part)
 }
 
 var errUnsupported = errors.New("ERR the backend of this server does not support the command")

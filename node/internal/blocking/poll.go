@@ -29,11 +29,12 @@ func Polls(cmd kv.Command) bool {
 // Idle says whether the connection's last polls have found nothing.
 func (p *Poller) Idle() bool { return p.misses >= idleAfter }
 
-// Observe notes the replies to a pipeline.
+// Observe notes the replies to a pipeline. It ignores a queue that is unavailable, and blocking
+// commands: a worker may poll one empty queue between waits for another.
 func (p *Poller) Observe(cmds []kv.Command, replies []kv.Reply) {
 	for i, reply := range replies {
-		switch {
-		case !Polls(cmds[i]):
+		switch _, blocks := cmds[i].Timeout(); {
+		case !Polls(cmds[i]), blocks, Retryable(reply):
 		case condition.TookNothing(cmds[i], reply):
 			p.misses = min(p.misses+1, idleAfter)
 		default:

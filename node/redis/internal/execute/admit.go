@@ -116,7 +116,7 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 			return data, err
 		}
 	}
-	if g.config.ClusterVersion() < version.V2 && data.Oversized() != "" { // only a transaction could execute it
+	if g.config.ClusterVersion() < version.Transactions && data.Oversized() != "" { // only a transaction could execute it
 		return data, g.tooOld(&kv.Refusal{Text: data.Oversized()})
 	}
 	if data.DB = db; data.Has(kv.FlagWrite) {
@@ -155,29 +155,30 @@ func checkOneDatabase(cmd kv.Command) error {
 	return nil
 }
 
-// admit returns the keys that a queued command names, or the error that aborts its transaction.
-// As in Redis, a bad option is no such error: it is that command's reply.
-func (g gate) admit(db uint8, cmd *command.Command, args [][]byte) ([]kv.Key, error) {
+// admit returns a queued command on data, and the keys that any queued command names, or
+// the error that aborts its transaction. As in Redis, a bad option is no such error: it is that
+// command's reply, and the command has no keys.
+func (g gate) admit(db uint8, cmd *command.Command, args [][]byte) (data kv.Command, keys []kv.Key, err error) {
 	if cmd.ChangesSubscriptions() || cmd.FullName == "client|reply" || cmd.FullName == "monitor" { // its replies would not fit EXEC's reply
-		return nil, errors.New("ERR Command not allowed inside a transaction")
+		return data, nil, errors.New("ERR Command not allowed inside a transaction")
 	} else if cmd.FullName == "client|tracking" { // it would run after the reads behind it
-		return nil, errors.New("ERR Command not allowed inside a transaction: send CLIENT TRACKING before MULTI")
+		return data, nil, errors.New("ERR Command not allowed inside a transaction: send CLIENT TRACKING before MULTI")
 	}
 	if !cmd.OnData {
 		if err := cmd.Authorize(g.client.User(), args); err != nil || !cmd.IsEval() {
-			return nil, err
+			return data, nil, err
 		}
-		return declaredKeys(db, args), nil
+		return data, declaredKeys(db, args), nil
 	}
-	data, err := g.parse(db, cmd, args)
+	data, err = g.parse(db, cmd, args)
 	if err == nil {
-		return data.AllKeys(), nil
+		return data, data.AllKeys(), nil
 	}
 	_, fits := cmd.CheckSubcommand(args)
 	if _, malformed := errors.AsType[*kv.Refusal](err); malformed && fits && !isLimit(err) {
-		return nil, nil
+		return data, nil, nil
 	}
-	return nil, err
+	return data, nil, err
 }
 
 func declaredKeys(db uint8, args [][]byte) (keys []kv.Key) {
@@ -203,11 +204,11 @@ func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
 	case n < 0 || n >= kv.Databases:
 		return db, kv.ErrorReply("ERR DB index is out of range")
 	case n >= kv.LowDatabases:
-		if err := g.require("a database above 15", version.V5); err != nil {
+		if err := g.require("a database above 15", version.HighDatabases); err != nil {
 			return db, reply.Error(err)
 		}
 	case n != 0:
-		if err := g.require("a database other than 0", version.V2); err != nil {
+		if err := g.require("a database other than 0", version.Databases); err != nil {
 			return db, reply.Error(err)
 		}
 	}
@@ -215,7 +216,7 @@ func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
 }
 
 func (g gate) available(cmd *command.Command) error {
-	if cmd.Version <= version.V1 || cmd.Version <= g.config.ClusterVersion() {
+	if cmd.Version <= g.config.ClusterVersion() {
 		return nil
 	}
 	return g.require(strings.ToUpper(strings.Replace(cmd.FullName, "|", " ", 1)), cmd.Version)

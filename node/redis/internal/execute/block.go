@@ -13,6 +13,7 @@ import (
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/clients"
+	"shardkv/node/redis/internal/plan"
 )
 
 // watchAfter is how long the first attempt of a blocking command may take before the
@@ -48,7 +49,7 @@ func (c *conn) block(cmd kv.Command) {
 	refused := b.options.Redirect && blocking.SpansSlots(cmd.Keys()) // which a read of the keys would not show
 	p := c.config.Waiters.Do(waiting, blocking.Request{
 		Command: cmd, Exec: b.exec, Blocked: b.begin, Version: c.config.ClusterVersion(),
-		Idle: c.timedOut && !refused, Yield: !refused && c.config.ClusterVersion() >= version.V3,
+		Idle: c.timedOut && !refused, Yield: !refused && c.config.ClusterVersion() >= version.FairPops,
 	})
 	b.end()
 	c.track(cmd, tracked) // only now, since pushes were written meanwhile
@@ -63,8 +64,7 @@ func (c *conn) block(cmd kv.Command) {
 	if !c.timedOut {
 		c.invalidate([]kv.Command{cmd}, []kv.Reply{p})
 	}
-	c.stats.RanData(c.client, []kv.Command{cmd}, []kv.Reply{p}, b.took)
-	c.answer(p)
+	c.answerData([]kv.Command{cmd}, []kv.Reply{p}, 0, b.took)
 }
 
 func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
@@ -82,24 +82,41 @@ func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
 	return replies
 }
 
-// send lets a pop queue with the scripts that use its key. Otherwise it logs a pop over several slots
-// as a wide batch where it can. Unlike a transaction, that has no conflicts with pushes.
+// send executes reads, or one pop. Unlike the pipeline, it watches the connection itself and may try again.
 func (b *blockedCall) send(cmds []kv.Command) []kv.Reply {
-	backend, cmd := b.conn.session.open(), cmds[0]
-	pops := len(cmds) == 1 && cmd.IsWrite() && len(cmd.Keys()) <= kv.MaxKeys
-	if pops && b.conn.session.pipelineErr() == nil && b.conn.config.keyPredictor.UsesAny(cmd.AllKeys()) {
-		return []kv.Reply{b.conn.popAmongScripts(b.alive, cmd)}
+	c, backend := b.conn, b.conn.session.open()
+	if !cmds[0].IsWrite() {
+		return backend.Do(b.alive, cmds, b.options)
 	}
-	if cmd.IsWrite() && b.conn.config.families().Spans(cmd.Keys()) && coordinator.FitsWide(cmd) && cmd.Weight() <= coordinator.MaxWideWeight {
-		replies, err := backend.RunWide(b.alive, coordinator.WideBatch{Commands: cmds}, b.options.Redirect)
-		if err == nil {
-			return replies
+	var history plan.History
+	for {
+		var err error
+		ch := c.newChain(item{data: cmds[0]})
+		choice := c.choose(ch.items, history, true)
+		switch choice.Way {
+		case plan.Wide:
+			ch.replies, err = backend.RunWide(b.alive, coordinator.WideBatch{Commands: cmds}, b.options.Redirect)
+		case plan.Forwarded:
+			err = ch.forward(b.alive)
+		case plan.Transaction:
+			request := requestFor(ch.items)
+			request.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
+				s := scope{conn: c, ctx: ctx, tx: tx}
+				ch.runItem(&s, 0)
+				return kv.Reply{}, s.err
+			}
+			_, err = backend.Run(b.alive, request, false)
+		default:
+			ch.replies = backend.Do(b.alive, cmds, b.options)
 		}
-		if err != coordinator.ErrNotWide {
+		if err == nil {
+			return ch.replies
+		}
+		if !isRefusal(err) {
 			return []kv.Reply{kv.ErrorOf(err).Reply()}
 		}
+		history = history.After(choice, 0, 1)
 	}
-	return backend.Do(b.alive, cmds, b.options)
 }
 
 // begin sends the earlier replies and gives up what others need while the client waits.

@@ -1,7 +1,6 @@
-// Package execute runs the commands of one client connection: it admits them, decides which
-// go to the Backend together (pipeline.go), and has the handlers that need a connection's
-// state or a transaction. Commands of a pipeline that would wait for each other run as one
-// transaction, and one by one if that certainly failed (chain.go).
+// Package execute runs the commands of one client connection: it admits them (pipeline.go), takes
+// them to the Backend by the ways that package plan chooses (ways.go), and has the handlers that
+// need a connection's state or a transaction.
 //
 // Invariants: replies leave in the order of their commands; before AUTH only AUTH, HELLO, QUIT
 // and RESET are executed; a transaction's replies, messages and audit lines appear once, and

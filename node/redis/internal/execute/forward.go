@@ -2,83 +2,25 @@ package execute
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
-	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/coordinator"
+	"shardkv/internal/wire"
+	"shardkv/node/internal/acl"
+	"shardkv/node/internal/pubsub"
+	"shardkv/node/redis/internal/forward"
 )
 
 // Scripts that write run at the leader of their keys, with the commands that share their chain.
 // The leader sends back whatever is unusual, and the client's node then runs it itself. So limits
 // and errors are always those of that node. See internal/txn/DESIGN.md.
 
-// maxForwardBytes bounds the arguments of the items that are forwarded together.
-const maxForwardBytes = 256 << 10
-
-// runForwarded has another node execute the first of some items, answers them, and returns how
-// many. With 0, none has taken effect.
-func (p *pipeline) runForwarded(items []item) int {
-	c := p.conn
-	if !slices.ContainsFunc(items, item.isWritingScript) {
-		return 0
-	}
-	ch, start := &chain{conn: c, items: items}, c.client.Touch()
-	keys := ch.request().Keys
-	if !c.mayForward(items, keys) {
-		return 0
-	}
-	watch := c.io.WatchHangUp(c.session.hangUp)
-	err := c.forward(c.session.ctx, ch, keys)
-	watch.Stop()
-	switch {
-	case err == coordinator.ErrNotForwarded:
-		return 0
-	case err == nil:
-		publish(c.config.Broker, outcomesOf(items[:ch.ran]))
-	default:
-		ch.ran = len(items)
-	}
-	ch.answer(err, time.Since(start))
-	return ch.ran
-}
-
-func (it item) script() *evalCall {
-	if it.onData() || it.call.tx == nil {
-		return nil
-	}
-	return it.call.tx.script
-}
-
-func (it item) isWritingScript() bool { return it.script() != nil && !it.script().readOnly }
-
-// mayForward leaves out a client that tracks, since its reads are registered as they run.
-func (c *conn) mayForward(items []item, keys []kv.Key) bool {
-	if c.config.outbox == nil || c.config.Redirect || c.tracker.Options() != nil || !c.session.open().Forwards(keys) {
-		return false
-	}
-	size := 0
-	for _, it := range items {
-		switch {
-		case it.onData() && (it.data.Oversized() != "" || it.data.Op == kv.OpRestore):
-			return false
-		case it.onData():
-			size += it.data.Size()
-		case it.call.tx == nil: // it stays here
-		case it.script() == nil || c.config.outbox.SentBack(it.script().name):
-			return false
-		default:
-			size += argsSize(it.call.args[2:])
-		}
-	}
-	return size <= maxForwardBytes
-}
-
-// forward has the leader of some keys run a chain, and fills in its outcomes.
-func (c *conn) forward(ctx context.Context, ch *chain, keys []kv.Key) error {
+// forward has the leader of the chain's keys run it, and fills in its outcomes.
+func (ch *chain) forward(ctx context.Context) error {
+	c, keys := ch.conn, requestFor(ch.items).Keys
 	body := ch.encodeRequest(c.client.User(), c.client.DB(), c.config.Tracking.Active()) // now, since the sending may outlast the items
-	ch.replies = make([]kv.Reply, len(ch.items))
 	result, err := c.session.open().Forward(ctx, keys, func(ctx context.Context, node string, receipt txn.Receipt) ([]byte, error) {
 		return c.config.outbox.Ask(ctx, node, keys[0], append(receipt.Append(nil), body...))
 	})
@@ -87,32 +29,80 @@ func (c *conn) forward(ctx context.Context, ch *chain, keys []kv.Key) error {
 	}
 	written, ok := ch.readResult(result)
 	if !ok {
+		ch.ran = len(ch.items)
 		return txn.ErrInDoubt
 	}
 	c.invalidateWritten(written)
 	return nil
 }
 
-// popAmongScripts executes a pop in the queue of the scripts that use its key, which it would
-// otherwise make conflict.
-func (c *conn) popAmongScripts(ctx context.Context, cmd kv.Command) kv.Reply {
-	ch := &chain{conn: c, items: []item{{data: cmd}}}
-	request, err := ch.request(), coordinator.ErrNotForwarded
-	if c.mayForward(ch.items, request.Keys) {
-		err = c.forward(ctx, ch, request.Keys)
-	}
-	if err == coordinator.ErrNotForwarded {
-		ch.replies = make([]kv.Reply, 1)
-		request.NoRetry = false
-		request.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
-			s := scope{conn: c, ctx: ctx, tx: tx}
-			ch.replies[0] = s.keep(s.exec(cmd))
-			return kv.Reply{}, s.err
+// encodeRequest returns what follows the receipt in the request that forwards a chain. With
+// listsWritten, the result names the written keys, for the sender's clients that track.
+func (ch *chain) encodeRequest(user *acl.User, db uint8, listsWritten bool) []byte {
+	b := user.Append(make([]byte, 0, 1024))
+	b = wire.AppendBool(append(b, db), listsWritten)
+	b = binary.AppendUvarint(b, uint64(len(ch.items)))
+	for _, it := range ch.items {
+		switch e := it.script(); {
+		case it.onData():
+			b = it.data.Append(append(b, forward.ItemData))
+		case e == nil:
+			b = append(b, forward.ItemAtSender)
+		default:
+			script := forward.Script{Function: it.call.cmd.IsFCall(), ReadOnly: e.readOnly, Name: e.name, Args: it.call.args[2:], Predicted: e.predicted}
+			b = script.Append(append(b, forward.ItemScript))
 		}
-		_, err = c.session.open().Run(ctx, request, false)
 	}
-	if err != nil {
-		return kv.ErrorOf(err).Reply()
+	return b
+}
+
+// appendResult encodes the outcomes of the items that ran. It returns false if one cannot travel.
+func (ch *chain) appendResult(b []byte, written map[kv.Key]bool) ([]byte, bool) {
+	b = binary.AppendUvarint(b, uint64(ch.ran))
+	for i, it := range ch.items[:ch.ran] {
+		switch {
+		case it.onData():
+			b = ch.replies[i].Append(b)
+		case it.script() == nil:
+		case forClientsOnly(it.call.reply):
+			return nil, false
+		default:
+			b = binary.AppendUvarint(it.call.reply.Append(b), uint64(len(it.call.messages)))
+			for _, m := range it.call.messages {
+				b = wire.AppendBytes(wire.AppendBytes(append(b, byte(m.Kind)), m.Channel), m.Payload)
+			}
+		}
 	}
-	return ch.replies[0]
+	b = binary.AppendUvarint(b, uint64(len(written)))
+	for key := range written {
+		b = wire.AppendString(append(b, key.DB), key.Name)
+	}
+	return b, len(b) <= txn.MaxReceipt
+}
+
+func forClientsOnly(p kv.Reply) bool {
+	return p.Kind == kv.Verbatim || p.Kind == kv.Push || slices.ContainsFunc(p.Items, forClientsOnly)
+}
+
+// readResult fills in what appendResult has encoded, and returns the written keys.
+func (ch *chain) readResult(result []byte) (written map[kv.Key]bool, ok bool) {
+	r := wire.NewReader(result)
+	ch.ran = r.Int(len(ch.items))
+	for i, it := range ch.items[:ch.ran] {
+		if it.onData() {
+			ch.replies[i] = kv.ReadReply(r)
+		} else if it.script() != nil {
+			it.call.outcome = outcome{reply: kv.ReadReply(r)}
+			for range r.Count(3) {
+				it.call.messages = append(it.call.messages, pubsub.Message{Kind: pubsub.Kind(r.Byte()), Channel: r.Bytes(), Payload: r.Bytes()})
+			}
+		}
+	}
+	for range r.Count(2) {
+		if written == nil {
+			written = map[kv.Key]bool{}
+		}
+		written[kv.Key{DB: r.Byte(), Name: r.String()}] = true
+	}
+	return written, r.Close() == nil && ch.ran > 0
 }

@@ -44,7 +44,8 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 		return []byte{forward.Refused}
 	}
 	unfit := "" // the script at which the last run has failed
-	request := ch.request()
+	request := requestFor(ch.items)
+	request.NoRetry = true
 	request.Receipt = &receipt
 	request.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		s := scope{conn: c, ctx: ctx, tx: tx, db: client.DB()}
@@ -84,8 +85,7 @@ func (ch *chain) unfitScript(err error) string {
 
 // readChain reads the items that encodeRequest wrote. Their sender has admitted them.
 func (c *conn) readChain(r *wire.Reader) (*chain, error) {
-	ch := &chain{conn: c, items: make([]item, r.Count(1))}
-	ch.replies = make([]kv.Reply, len(ch.items))
+	ch := c.newChain(make([]item, r.Count(1))...)
 	for i := range ch.items {
 		switch r.Int(forward.ItemScript) {
 		case forward.ItemAtSender:

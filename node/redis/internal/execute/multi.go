@@ -94,10 +94,10 @@ func (m *multi) room() (int64, string) {
 
 // enqueue takes a command whose name and number of arguments are right.
 func (m *multi) enqueue(g gate, cmd *command.Command, args [][]byte) error {
-	if err := g.require("MULTI", version.V2); err != nil {
+	if err := g.require("MULTI", version.Transactions); err != nil {
 		return err
 	}
-	keys, err := g.admit(g.client.DB(), cmd, args)
+	_, keys, err := g.admit(g.client.DB(), cmd, args)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 		return nil, errors.New("ERR EXEC without MULTI")
 	}
 	defer m.end()
-	tx, err := plan(g, m.queue)
+	tx, err := newTransaction(g, m.queue)
 	switch {
 	case errors.Is(err, errNotJoined):
 		return nil, cmp.Or(m.abort, err)
@@ -160,24 +160,37 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 	return tx, nil
 }
 
-// plan collects the keys of a transaction. It checks the user's rights again, which
-// may have changed since the commands were queued.
-func plan(g gate, queue []call) (*transaction, error) {
+// newTransaction collects the keys, commands and messages of a queue. It checks the user's rights
+// again, which may have changed since the commands were queued.
+func newTransaction(g gate, queue []call) (*transaction, error) {
 	tx, db := &transaction{queue: queue, request: coordinator.Request{ReadOnly: true}}, g.client.DB()
-	for _, queued := range queue {
-		keys, err := g.admit(db, queued.cmd, queued.args)
-		if err != nil {
+	if len(queue) <= coordinator.MaxWideCommands {
+		tx.commands = make([]kv.Command, 0, len(queue))
+		tx.request.Keys = make([]kv.Key, 0, len(queue))
+	}
+	for i, queued := range queue {
+		data, keys, err := g.admit(db, queued.cmd, queued.args)
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		if queued.cmd.FullName == "select" {
+		case queued.cmd.FullName == "select":
 			db, _ = g.selectDB(db, queued.args)
+		case queued.cmd.Publishes():
+			if queue[i].outcome, err = publication(queued.args); err != nil {
+				queue[i].reply = reply.Error(err)
+				tx.commands = nil
+			}
+		case !queued.cmd.OnData, len(keys) == 0, data.Op == kv.OpRestore: // only a transaction unpacks a RESTORE
+			tx.commands = nil
+		case tx.commands != nil:
+			tx.commands = append(tx.commands, data)
 		}
 		r := &tx.request
 		r.Keys = append(r.Keys, keys...)
 		r.ReadOnly = r.ReadOnly && !queued.cmd.Flags.Has(kv.FlagWrite) && !queued.cmd.IsEval()
 		tx.alone = tx.alone || !(queued.cmd.OnData || queued.cmd.IsEval() || queued.cmd.Publishes())
 	}
-	return tx, g.require("MULTI", version.V2)
+	return tx, g.require("MULTI", version.Transactions)
 }
 
 // transactional says that a queued command runs in the transaction. The others touch no
@@ -195,14 +208,9 @@ func (s *scope) runQueue(queue []call) {
 			queued.outcome = s.finish(s.fcall(queued.cmd, queued.args))
 		case queued.cmd.IsEval():
 			queued.outcome = s.finish(s.eval(queued.cmd, queued.args))
-		case queued.cmd.Publishes():
-			var err error
-			if queued.outcome, err = publication(queued.args); err != nil {
-				queued.reply = reply.Error(err)
-			}
 		case queued.cmd.FullName == "script|load": // for a later EVALSHA; the handler reports an error
 			s.conn.config.Scripts.Compile(queued.args[2])
-		case transactional(queued.cmd):
+		case scopedHandlers[queued.cmd.FullName] != nil:
 			queued.outcome = s.finish(scopedHandlers[queued.cmd.FullName](s, queued.args))
 		}
 	}

@@ -33,7 +33,9 @@ func (w *pageWriter) Flush(earlier []kv.Reply) bool {
 		c.session.endWatch()
 		defer c.session.beginWatch()
 	}
-	w.observe(earlier)
+	cmds := w.cmds[w.answered:len(earlier)]
+	c.invalidate(cmds, unwritten)
+	c.poller.Observe(cmds, unwritten)
 	c.answer(unwritten...)
 	if c.io.Writer.Err() != nil {
 		c.session.hangUp()
@@ -45,13 +47,6 @@ func (w *pageWriter) Flush(earlier []kv.Reply) bool {
 		}
 	}
 	return true
-}
-
-// observe tells the poller and the clients' caches of the replies that are not written yet.
-func (w *pageWriter) observe(replies []kv.Reply) {
-	cmds, unwritten := w.cmds[w.answered:len(replies)], replies[w.answered:]
-	w.conn.poller.Observe(cmds, unwritten)
-	w.conn.invalidate(cmds, unwritten)
 }
 
 func (w *pageWriter) Begin(earlier []kv.Reply) {

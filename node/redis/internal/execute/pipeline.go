@@ -3,27 +3,24 @@ package execute
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
-	"shardkv/internal/version"
 	"shardkv/node/internal/command"
+	"shardkv/node/redis/internal/plan"
 	"shardkv/node/redis/internal/reply"
 )
 
-// pipeline decides how the commands of a batch are grouped. It admits them in order as items,
-// and executes the items when the batch ends or a command needs their outcome.
+// pipeline admits the commands of a batch in order as items. It executes the items
+// when the batch ends or a command needs their outcome.
 type pipeline struct {
 	conn    *conn
 	items   []item
-	weight  int          // of the items together, as weigh has it
+	weight  int          // of the items together
 	decoded int64        // bytes of their RESTOREs, which may be far more than the client has sent
 	cmds    []kv.Command // memory for a call of the Backend
 	pages   *pageWriter
-
-	chainLimit int  // of items; it shrinks when a chain fails or is cut short
-	notWide    bool // a wide batch of the present items was refused, as further ones probably would be
+	history plan.History
 }
 
 // item is a command that was admitted and is not answered yet.
@@ -41,8 +38,14 @@ type call struct {
 	outcome
 }
 
-func (it item) onData() bool    { return it.call == nil }
-func (it item) publishes() bool { return it.call != nil && it.call.cmd != nil && it.call.tx == nil }
+func (it item) onData() bool { return it.call == nil }
+
+func (it item) script() *evalCall {
+	if it.onData() || it.call.tx == nil {
+		return nil
+	}
+	return it.call.tx.script
+}
 
 // asSent returns a command on data as the slow log shows it.
 func (it item) asSent() kv.Command {
@@ -120,9 +123,10 @@ func (p *pipeline) addData(cmd *command.Command, args [][]byte) {
 		return
 	}
 	c.track(data, c.tracks())
-	if c.needsTransaction(data) {
-		if p.flush() && p.awaitReader() {
-			c.runAsTransaction(data)
+	if plan.NeedsTransaction(data, c.config.ClusterVersion()) {
+		if p.flush() {
+			p.addItem(item{data: data})
+			p.flush()
 		}
 		return
 	}
@@ -135,18 +139,20 @@ func (p *pipeline) addData(cmd *command.Command, args [][]byte) {
 
 // addItem adds a command on data. It first executes the earlier items if the replies could be too large together.
 func (p *pipeline) addItem(it item) {
-	w := weigh(it.data)
+	w := it.weight()
 	if p.weight+w <= p.conn.io.Pace.Most() || p.flush() {
 		p.items, p.weight = append(p.items, it), p.weight+w
 	}
 }
 
-// weigh is how many values, each up to kv.MaxValue, a command's reply may hold:
+// weight is how many values, each up to kv.MaxValue, a command's reply may hold:
 // a batch of MGETs, whose replies are in memory together, must not be larger
 // than one of GETs, and one of SETs need not be small. A DEL of several keys counts
 // likewise, since they are executed one after the other within one client timeout.
-func weigh(c kv.Command) int {
-	switch {
+func (it item) weight() int {
+	switch c := it.data; {
+	case !it.onData():
+		return 0
 	case c.ValuePerKey(), c.Splittable() && c.IsWrite() && len(c.Args) > 1:
 		return min(len(c.Args), kv.MaxReply/kv.MaxValue)
 	case c.IsWrite() && !c.Alone():
@@ -231,117 +237,14 @@ func (p *pipeline) reply(r kv.Reply) {
 // flush executes and answers the items. If it says false, nothing that follows is to be answered.
 func (p *pipeline) flush() bool {
 	for items := p.items; len(items) > 0 && !p.conn.ended(); {
-		items = items[p.runNext(items):]
+		choice := p.conn.choose(items, p.history, false)
+		ran := p.take(choice.Way, items[:choice.Items])
+		p.history = p.history.After(choice, ran, len(items))
+		items = items[ran:]
 	}
 	clear(p.items)
 	p.conn.io.Account.Release(p.decoded)
 	p.items, p.weight, p.decoded = p.items[:0], 0, 0
-	p.notWide = false
 	p.conn.functions.expire()
 	return !p.conn.ended()
-}
-
-// runNext executes the first of some items, and returns how many.
-func (p *pipeline) runNext(items []item) int {
-	c := p.conn
-	if len(items) == len(p.items) && p.runProbes(items) {
-		return len(items)
-	}
-	n, chained := nextGroup(items, p.chainLimit, c.config.families())
-	if !p.notWide {
-		if ran := p.runWide(items, n); ran > 0 {
-			return ran
-		}
-	}
-	if !chained || c.session.pipelineErr() != nil || c.config.ClusterVersion() < version.V2 {
-		p.runInTurn(items[:n])
-		return n
-	}
-	if !p.awaitReader() {
-		return len(items)
-	}
-	if ran := p.runForwarded(items[:n]); ran > 0 {
-		return ran
-	}
-	switch ran := c.runChain(items[:n]); {
-	case ran == 0: // another chain would probably fail too
-		p.chainLimit = n / 2
-		p.runInTurn(items)
-		return len(items)
-	case ran < n:
-		p.chainLimit = 2 * ran
-		return ran
-	}
-	p.chainLimit = max(p.chainLimit, 2*n)
-	return n
-}
-
-// runInTurn executes items one after the other. Commands on data that follow each other go
-// to the Backend together, and so do messages to the broker.
-func (p *pipeline) runInTurn(items []item) {
-	c := p.conn
-	for len(items) > 0 && !c.ended() {
-		n := 1
-		switch it := items[0]; {
-		case it.onData():
-			n = leading(items, item.onData)
-			p.runData(items[:n])
-		case it.publishes():
-			n = leading(items, item.publishes)
-			c.runPublish(items[:n])
-		case it.call.tx != nil:
-			if p.runWide(items[:1], 1) == 0 && p.runForwarded(items[:1]) == 0 {
-				c.runTransaction(it.call)
-			}
-		default:
-			c.answer(it.call.reply)
-		}
-		items = items[n:]
-	}
-}
-
-func leading(items []item, is func(item) bool) (n int) {
-	for n < len(items) && is(items[n]) {
-		n++
-	}
-	return n
-}
-
-func (p *pipeline) runData(items []item) {
-	c, weight := p.conn, 0
-	if !p.awaitReader() {
-		return
-	}
-	cmds := withRoom(p.cmds, len(items))
-	for _, it := range items {
-		cmds, weight = append(cmds, it.data), weight+weigh(it.data)
-	}
-	start, before := c.client.Touch(), c.io.Writer.Sent()
-	p.pages.cmds = cmds
-	p.pages.answered = 0
-	replies := c.session.do(p.pages.ctx, cmds, c.options())
-	n := min(len(cmds), len(replies))
-	p.pages.observe(replies[:n])
-	p.pages.cmds = nil
-	for i := range items {
-		cmds[i] = items[i].asSent()
-	}
-	c.stats.RanData(c.client, cmds[:n], replies, time.Since(start))
-	c.answer(replies[p.pages.answered:n]...)
-	if n < len(cmds) {
-		c.answer(reply.Errorf("ERR internal error: %d replies to %d commands", n, len(cmds)))
-		c.quit = true
-	}
-	c.io.Pace.Record(len(cmds), weight, c.io.Writer.Sent()-before)
-	clear(cmds)
-	p.cmds = cmds[:0]
-}
-
-// awaitReader holds commands back after large replies, and says whether anybody is there for more.
-func (p *pipeline) awaitReader() bool {
-	c := p.conn
-	if c.io.Pace.Large() && (c.config.Closing.Load() || c.io.Pace.Hold() != nil) {
-		c.quit = true
-	}
-	return !c.quit
 }

@@ -3,7 +3,6 @@ package execute
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
@@ -23,32 +22,8 @@ func publication(args [][]byte) (outcome, error) {
 	return outcome{effects: effects{messages: []pubsub.Message{m}}, counts: true}, nil
 }
 
-// runPublish sends and answers messages that follow each other in a pipeline.
-func (c *conn) runPublish(items []item) {
-	start, err := c.client.Touch(), c.session.pipelineErr()
-	if err == nil {
-		publish(c.config.Broker, outcomesOf(items))
-	}
-	took := time.Since(start)
-	for _, it := range items {
-		if err != nil {
-			it.call.reply = reply.Error(err)
-		}
-		c.finish(it.call, it.call.reply, took)
-	}
-}
-
-func outcomesOf(items []item) (all []*outcome) {
-	for _, it := range items {
-		if !it.onData() {
-			all = it.call.outcomes(all)
-		}
-	}
-	return all
-}
-
-// publish sends the messages of some commands in order, a batch in each round trip.
-func publish(broker *pubsub.Broker, outcomes []*outcome) {
+// publish sends the messages of some items in order, a batch in each round trip.
+func publish(broker *pubsub.Broker, items []item) {
 	var batch []pubsub.Message
 	var senders []*outcome
 	size := 0
@@ -60,12 +35,20 @@ func publish(broker *pubsub.Broker, outcomes []*outcome) {
 		}
 		batch, senders, size = batch[:0], senders[:0], 0
 	}
-	for _, o := range outcomes {
+	add := func(o *outcome) {
 		for _, m := range o.messages {
 			batch, senders, size = append(batch, m), append(senders, o), size+len(m.Channel)+len(m.Payload)
 			if len(batch) == resp.BatchCommands || size >= resp.BatchBytes {
 				send()
 			}
+		}
+	}
+	for _, it := range items {
+		if k := it.call; k != nil {
+			for i := 0; k.tx != nil && i < len(k.tx.queue); i++ {
+				add(&k.tx.queue[i].outcome)
+			}
+			add(&k.outcome)
 		}
 	}
 	if len(batch) > 0 {

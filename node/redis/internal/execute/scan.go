@@ -81,7 +81,7 @@ func (s *scope) scan(args [][]byte) kv.Reply {
 			return s.fail(err)
 		}
 	}
-	if a.keyType != "" && config.ClusterVersion() < version.V2 { // every key is a string
+	if a.keyType != "" && config.ClusterVersion() < version.Collections { // every key is a string
 		a.none, a.keyType = a.keyType != "string", ""
 	}
 	if a.none {

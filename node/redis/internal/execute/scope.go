@@ -92,6 +92,20 @@ func (s *scope) exec(cmd kv.Command) kv.Reply {
 	return p
 }
 
+// sort checks the user's rights for each key that the patterns name.
+func (s *scope) sort(sort generic.PatternSort) kv.Reply {
+	return sort.Run(func(part kv.Command) kv.Reply {
+		if err := s.conn.client.User().Check(part); err != nil {
+			return reply.Error(err)
+		}
+		p := s.exec(part)
+		if !s.take(argsSize(part.Args) + p.Footprint()) {
+			return reply.Error(s.err)
+		}
+		return p
+	})
+}
+
 // call parses, authorizes and runs a command on data in the transaction.
 func (s *scope) call(cmd *command.Command, args [][]byte) kv.Reply {
 	data, err := s.conn.gate.parse(s.db, cmd, args)

@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/budget"
-	"shardkv/node/internal/coordinator"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/clients"
 )
@@ -76,20 +75,6 @@ func (s *session) endWatch() {
 		s.watch.Stop()
 		s.watch = nil
 	}
-}
-
-// run executes a transaction.
-func (s *session) run(r coordinator.Request) (kv.Reply, error) {
-	defer s.io.WatchHangUp(s.hangUp).Stop()
-	return s.open().Run(s.ctx, r, s.config.Redirect)
-}
-
-// runWide executes a wide batch. Only an EXEC, or a command that do would watch, stops at a hang-up.
-func (s *session) runWide(b coordinator.WideBatch) ([]kv.Reply, error) {
-	if b.Execs > 0 || slices.ContainsFunc(b.Commands, mayTakeLong) {
-		defer s.io.WatchHangUp(s.hangUp).Stop()
-	}
-	return s.open().RunWide(s.ctx, b, s.config.Redirect)
 }
 
 // flush empties databases. It stops at a hang-up, or it would delete what the client writes next.

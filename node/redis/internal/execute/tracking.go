@@ -22,7 +22,7 @@ func (c *conn) clientTracking(args [][]byte) kv.Reply {
 	case !kv.IsWord(args[2], "ON"):
 		return reply.Syntax
 	}
-	if err := c.gate.require("CLIENT TRACKING", version.V3); err != nil {
+	if err := c.gate.require("CLIENT TRACKING", version.ChangeStream); err != nil {
 		return reply.Error(err)
 	} else if !c.config.Tracking.Available() {
 		return kv.ErrorReply("ERR this server has no change stream: turn off the client's cache")

@@ -17,36 +17,11 @@ type transaction struct {
 	request   coordinator.Request // without its Body
 	script    *evalCall           // nil for an EXEC
 	queue     []call
+	commands  []kv.Command  // those of the queue on data; nil if they cannot be a wide batch
 	functions *function.Set // for an EXEC's FCALLs; nil if it reads the libraries itself
 	refusal   error         // it fails with this in its turn, and so stops what waits for it
 	tracked   tracked
 	alone     bool // it has watches, or may change the state of the connection
-	notWide   bool // it was refused as a wide batch of its own
-}
-
-// run executes a transaction's commands, and leaves their outcomes in the call.
-func (k *call) run(s *scope) {
-	s.tracked = k.tx.tracked
-	defer func() { s.tracked = tracked{} }()
-	switch {
-	case k.tx.refusal != nil:
-		s.fail(k.tx.refusal)
-	case k.tx.script != nil:
-		k.outcome = s.finish(k.tx.script.run(s))
-	default:
-		s.functions = k.tx.functions
-		s.runQueue(k.tx.queue)
-	}
-}
-
-// outcomes appends those that may have messages.
-func (k *call) outcomes(all []*outcome) []*outcome {
-	if k.tx != nil {
-		for i := range k.tx.queue {
-			all = append(all, &k.tx.queue[i].outcome)
-		}
-	}
-	return append(all, &k.outcome)
 }
 
 // transact runs body as a transaction, perhaps several times. The reply is a NilArray if a
@@ -59,30 +34,39 @@ func (c *conn) transact(r coordinator.Request, body func(*scope)) (kv.Reply, err
 		written = s.written
 		return reply.OK, s.err
 	}
-	p, err := c.session.run(r)
+	defer c.io.WatchHangUp(c.session.hangUp).Stop()
+	p, err := c.session.open().Run(c.session.ctx, r, c.config.Redirect)
 	if err == nil && p.Kind == kv.Status {
 		c.invalidateWritten(written)
 	}
 	return p, err
 }
 
-// runTransaction commits and answers one transaction.
-func (c *conn) runTransaction(k *call) {
-	start, db := c.client.Touch(), c.client.DB()
-	p, err := c.transact(k.tx.request, func(s *scope) { k.run(s); db = s.db })
-	if err != nil {
-		p = reply.Error(cmp.Or(k.tx.refusal, err))
+// commitAlone runs the only item as a transaction, which waits out failures and may have watches.
+func (ch *chain) commitAlone() error {
+	c, k := ch.conn, ch.items[0].call
+	if k == nil {
+		_, err := c.transact(requestFor(ch.items), func(s *scope) { ch.runItem(s, 0) })
+		return err
 	}
-	if e := k.tx.script; err != nil && e != nil && len(e.predicted) > 0 {
-		c.config.keyPredictor.Forget(e.name) // they may be wrong, and their group down
+	var db uint8
+	p, err := c.transact(k.tx.request, func(s *scope) {
+		ch.runItem(s, 0)
+		db = s.db
+	})
+	switch {
+	case err != nil:
+		if e := k.tx.script; e != nil && len(e.predicted) > 0 {
+			c.config.keyPredictor.Forget(e.name) // they may be wrong, and their group down
+		}
+		return cmp.Or(k.tx.refusal, err)
+	case p.Kind == kv.Status:
+		c.client.SetDB(db)
+	default: // A watched key has changed, so the queue has neither replies nor messages.
+		k.tx = nil
+		k.reply = p
 	}
-	if p.Kind != kv.Status {
-		c.finish(k, p, time.Since(start))
-		return
-	}
-	c.client.SetDB(db)
-	publish(c.config.Broker, k.outcomes(nil))
-	c.deliver(k, time.Since(start))
+	return nil
 }
 
 // finish counts and answers a call.

@@ -1,4 +1,4 @@
-package execute
+package plan
 
 import (
 	"bytes"
@@ -7,29 +7,29 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
-	"shardkv/node/internal/command"
+	_ "shardkv/node/internal/command" // registers all commands
 )
 
 // itemsOf reads commands separated by semicolons. EXEC and WATCHED stand for transactions.
-func itemsOf(t *testing.T, lines string) (items []item) {
+func itemsOf(t *testing.T, lines string) (items []Item) {
 	for line := range strings.SplitSeq(strings.TrimSuffix(lines, ";"), ";") {
 		switch line {
 		case "EXEC", "WATCHED":
-			items = append(items, item{call: &call{cmd: command.Lookup([]byte("exec")), tx: &transaction{alone: line == "WATCHED"}}})
+			items = append(items, Item{Kind: Exec, Alone: line == "WATCHED"})
 		case "PUBLISH":
-			items = append(items, item{call: &call{cmd: command.Lookup([]byte(line))}})
+			items = append(items, Item{Kind: Publish})
 		default:
 			data, err := kv.Parse(bytes.Fields([]byte(line)))
 			if err != nil {
 				t.Fatal(err)
 			}
-			items = append(items, item{data: data})
+			items = append(items, Item{Data: &data})
 		}
 	}
 	return items
 }
 
-func TestGroups(t *testing.T) {
+func TestChainLength(t *testing.T) {
 	times := strings.Repeat
 	for lines, want := range map[string]string{
 		times("SET a 1;GET a;SET b 1;", 20):             "60",
@@ -51,7 +51,8 @@ func TestGroups(t *testing.T) {
 	} {
 		var groups []string
 		for items := itemsOf(t, lines); len(items) > 0; {
-			n, chained := nextGroup(items, 64, nil)
+			f := Facts{Waiting: len(items), Item: func(i int) Item { return items[i] }}
+			n, chained := f.chainLength(64)
 			groups, items = append(groups, map[bool]string{true: "chain "}[chained]+strconv.Itoa(n)), items[n:]
 		}
 		if got := strings.Join(groups, ", "); got != want {

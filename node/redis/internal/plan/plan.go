@@ -1,0 +1,191 @@
+// Package plan chooses the way by which the waiting items of a pipeline reach their leaders.
+// It is pure. It does not know which group has a key, so the router may refuse a way, and Next
+// then chooses another. node/router/DESIGN.md has the table of all ways.
+package plan
+
+import (
+	"cmp"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/kv/generic"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+	"shardkv/node/internal/blocking"
+	"shardkv/node/internal/coordinator"
+)
+
+// Way is how items are executed.
+type Way uint8
+
+const (
+	Local       Way = iota // the node answers them, and sends their messages
+	Rounds                 // the router sends them in batches, and falls back as each needs it
+	Probes                 // reads show that they would find their queues empty
+	Wide                   // they are logged as one atomic batch
+	Forwarded              // the leader of their keys runs them as a chain
+	Chain                  // this node runs them as one transaction, which is given up at any failure
+	Transaction            // this node runs one item as a transaction
+	ways
+)
+
+// Kind is what an Item is.
+type Kind uint8
+
+const (
+	Data    Kind = iota // a command on data
+	Exec                // the commands between MULTI and EXEC
+	Script              // EVAL or FCALL
+	Publish             // PUBLISH or SPUBLISH
+	Reply               // only its reply is left, such as QUEUED
+)
+
+// Item describes a command that was admitted and is not answered yet.
+type Item struct {
+	Kind     Kind
+	Data     *kv.Command
+	Keys     int          // that an Exec or a Script declares
+	Commands []kv.Command // of an Exec; nil if only a transaction can run it
+	Alone    bool         // an Exec has watches, or may change the state of its connection
+	Bytes    int          // of a Script's arguments
+	Writes   bool         // a Script may write
+	SentBack bool         // a leader has lately found that a Script must run at its client's node
+}
+
+func (it Item) onData() bool { return it.Kind == Data }
+func (it Item) local() bool  { return it.Kind == Publish || it.Kind == Reply }
+
+// Facts describes the waiting items and their connection.
+type Facts struct {
+	Waiting      int // at least 1
+	Item         func(i int) Item
+	LedElsewhere func(n int) bool // whether the first n items have a leader to be forwarded to
+	Version      version.Cluster
+	Families     *shard.Families
+	Redirect     bool // the rules of Redis Cluster apply
+	Tracking     bool // the client's reads are registered at this node as they run
+	Failed       bool // an earlier write of the pipeline has failed
+	Idle         bool // the last polls have found nothing
+	Blocking     bool // the only item is an attempt of a blocking pop
+	AmongScripts bool // scripts have lately queued for a key of that pop
+}
+
+// Choice is the way of the first items.
+type Choice struct {
+	Way    Way
+	Items  int
+	inTurn int // see History
+}
+
+// History is what the outcomes of a connection's earlier choices mean for the next one.
+type History struct {
+	chainLimit  int       // of items; it alone outlasts a pipeline
+	begun       bool      // some items of the pipeline have been answered
+	wideRefused bool      // further wide batches of several items would probably be refused too
+	inTurn      int       // so many of the first items run one by one
+	refused     [ways]int // how many of the first items each way has refused
+}
+
+// After adds the outcome of a choice among the waiting items. ran is 0 if the way refused them.
+func (h History) After(c Choice, ran, waiting int) History {
+	h.inTurn = max(c.inTurn-ran, 0)
+	switch {
+	case c.Way == Wide && ran == 0:
+		h.wideRefused = true
+	case c.Way == Chain && ran == 0: // another chain would probably fail too
+		h.chainLimit = c.Items / 2
+		h.inTurn = waiting
+	case c.Way == Chain && ran < c.Items:
+		h.chainLimit = 2 * ran
+	case c.Way == Chain:
+		h.chainLimit = max(cmp.Or(h.chainLimit, firstChainLimit), 2*ran)
+	}
+	if ran == waiting {
+		return History{chainLimit: h.chainLimit}
+	}
+	h.refused[c.Way] = c.Items
+	if ran > 0 {
+		h.begun = true
+		clear(h.refused[:])
+	}
+	return h
+}
+
+// Next returns the next way, and how many items take it. Local, Rounds and Transaction never refuse.
+func Next(f *Facts, h History) Choice {
+	mayProbe := f.Idle && !f.Failed && !h.begun && h.refused[Probes] == 0
+	switch {
+	case f.Blocking:
+		return Choice{Way: f.wayOfPop(h), Items: 1}
+	case h.inTurn > 0:
+		return f.inTurn(h, h.inTurn)
+	case mayProbe && f.leading(f.Waiting, f.hasProbe) == f.Waiting:
+		return Choice{Way: Probes, Items: f.Waiting}
+	case f.leading(f.Waiting, Item.neverWaits) == f.Waiting:
+		return f.inTurn(h, f.Waiting)
+	}
+	n, chained := f.chainLength(cmp.Or(h.chainLimit, firstChainLimit))
+	if !h.wideRefused {
+		if wide := f.wideLength(n, f.Waiting); wide > 0 {
+			return Choice{Way: Wide, Items: wide}
+		}
+	}
+	switch {
+	case !chained || f.Failed || f.Version < version.Transactions:
+		return f.inTurn(h, n)
+	case h.refused[Forwarded] != n && f.forwards(n):
+		return Choice{Way: Forwarded, Items: n}
+	}
+	return Choice{Way: Chain, Items: n}
+}
+
+// inTurn begins to run n items one by one. Consecutive commands on data still go together, and so do messages.
+func (f *Facts) inTurn(h History, n int) Choice {
+	switch first := f.Item(0); {
+	case first.local():
+		return Choice{Local, f.leading(n, Item.local), n}
+	case first.onData() && !NeedsTransaction(*first.Data, f.Version):
+		return Choice{Rounds, f.leading(n, Item.onData), n}
+	case h.refused[Wide] != 1 && f.wideLength(1, 1) == 1:
+		return Choice{Wide, 1, n}
+	case h.refused[Forwarded] != 1 && f.forwards(1):
+		return Choice{Forwarded, 1, n}
+	}
+	return Choice{Transaction, 1, n}
+}
+
+// wayOfPop lets a pop queue with the scripts that use its key, which it would otherwise make conflict.
+// A pop over several slots prefers a wide batch, which has no conflicts with pushes.
+func (f *Facts) wayOfPop(h History) Way {
+	pop := *f.Item(0).Data
+	queues := f.AmongScripts && !f.Failed && len(pop.Keys()) <= kv.MaxKeys
+	wide := f.Families.Spans(pop.Keys()) && coordinator.FitsWide(pop) && pop.Weight() <= coordinator.MaxWideWeight
+	switch {
+	case queues && h.refused[Forwarded] == 0 && f.forwards(1):
+		return Forwarded
+	case queues:
+		return Transaction
+	case wide && !h.wideRefused:
+		return Wide
+	}
+	return Rounds
+}
+
+// NeedsTransaction says whether a command must run at this node, as the only waiting item. A SORT
+// with patterns reads keys that it does not name, and an old leader may not know HSCAN's NOVALUES.
+func NeedsTransaction(cmd kv.Command, v version.Cluster) bool {
+	_, unnamedKeys := generic.AsPatternSort(cmd)
+	return unnamedKeys || v < version.ScanNoValues && cmd.NewOption().Name == kv.NoValues
+}
+
+// hasProbe leaves out a poll that gets -CROSSSLOT, which its probe would not show.
+func (f *Facts) hasProbe(it Item) bool {
+	return it.onData() && blocking.Polls(*it.Data) && !(f.Redirect && blocking.SpansSlots(it.Data.Keys()))
+}
+
+// leading returns how many of the first items have a property, up to a limit.
+func (f *Facts) leading(limit int, has func(Item) bool) (n int) {
+	for n < limit && has(f.Item(n)) {
+		n++
+	}
+	return n
+}
