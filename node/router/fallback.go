@@ -9,7 +9,7 @@ import (
 	"shardkv/node/router/internal/lanes"
 )
 
-// This file decides which way a command takes, and how much time it gets. Its functions are pure.
+// This file decides which way a command of a round takes, and how much time it gets. Its functions are pure.
 // fallback_run.go acts on them, and DESIGN.md gives the reasons.
 
 // way is how a command is executed.
@@ -18,7 +18,6 @@ type way uint8
 const (
 	answer        way = iota // not again: the last outcome is its reply
 	inBatch                  // on a lane, with other commands
-	inWideBatch              // on a lane, atomically with commands on other shards of its group
 	alone                    // on a lane, after a pause, as a Large command that may exceed its entry's budget
 	inTransaction            // by the coordinator, which queues for locks and has wider limits
 	inPages                  // from a view that the leader pins
@@ -45,7 +44,7 @@ func (o obstacle) handedBack() bool { return o == locked || o == overLimit || o.
 // deferred says whether the command met a budget, and not a lock.
 func (o obstacle) deferred() bool { return o == skipped || o == overBudget }
 
-// timing is what happens to the request's deadline before a step.
+// timing is what happens to the request's deadline before a try.
 type timing uint8
 
 const (
@@ -55,14 +54,14 @@ const (
 	restart                // a new timeout, since the last way may have used up its own
 )
 
-// step is one try of a command.
-type step struct {
+// try is one execution of a command.
+type try struct {
 	way    way
 	why    obstacle
 	timing timing
 }
 
-// outcome is how a step ended.
+// outcome is how a try ended.
 type outcome struct {
 	reply    kv.Reply // to the command
 	err      error    // of a transaction that failed as a whole; reply says the same
@@ -82,57 +81,52 @@ type subject struct {
 // So it pays for this many deferred commands on one key.
 const sharedScans = 4
 
-// nextStep is the fallback table. Every command on one shard begins with step{way: inBatch},
-// unless atomicWay has chosen a wide batch.
-func nextStep(s subject, last step, out outcome) step {
+// nextTry is the fallback table. Every command on one shard begins with try{way: inBatch}.
+func nextTry(s subject, last try, out outcome) try {
 	switch {
-	case last.way == inWideBatch && lanes.HandedBack(out.reply): // for a lock, a move, a limit or a short disk
-		return step{inTransaction, locked, restart}
-	case last.way == inWideBatch:
-		return step{way: answer}
 	case last.why == largeReply:
-		return step{way: answer, timing: restart} // for the rest of the pipeline
+		return try{way: answer, timing: restart} // for the rest of the pipeline
 	case last.why == manyValues:
-		return step{way: answer}
+		return try{way: answer}
 	case out.err != nil:
 		return afterFailedTransaction(s, last, out)
 	case last.way == alone && s.large() && kv.NeedsTransaction(out.reply):
-		return step{inTransaction, overLimit, restart}
+		return try{inTransaction, overLimit, restart}
 	case !lanes.HandedBack(out.reply):
 		return afterReply(s, last, out.reply)
 	case last.way == alone && last.why == overBudget: // the leader has no turn for it yet
-		return step{alone, overBudget, waiting}
+		return try{alone, overBudget, waiting}
 	case last.way == alone:
-		return step{alone, locked, sameTime}
+		return try{alone, locked, sameTime}
 	}
 	return afterHandBack(s, last, out)
 }
 
 // afterHandBack follows a batch that did not execute the command.
-func afterHandBack(s subject, last step, out outcome) step {
+func afterHandBack(s subject, last try, out outcome) try {
 	code, first := out.reply.Code(), last.why == none
 	switch {
 	case code == kv.Locked:
-		return step{inTransaction, locked, sameTime}
+		return try{inTransaction, locked, sameTime}
 	case first && s.costly:
-		return step{alone, overBudget, progress}
+		return try{alone, overBudget, progress}
 	case first && code == kv.Skipped:
-		return step{inBatch, skipped, progress}
+		return try{inBatch, skipped, progress}
 	case first: // other commands may have used up the budget
-		return step{inBatch, overBudget, progress}
+		return try{inBatch, overBudget, progress}
 	case code == kv.Skipped:
-		return step{inBatch, last.why, sameTime}
+		return try{inBatch, last.why, sameTime}
 	case last.why == skipped:
-		return step{inBatch, overBudget, sameTime}
+		return try{inBatch, overBudget, sameTime}
 	case out.alike >= sharedScans:
-		return step{inTransaction, overBudget, sameTime}
+		return try{inTransaction, overBudget, sameTime}
 	}
-	return step{alone, overBudget, sameTime}
+	return try{alone, overBudget, sameTime}
 }
 
 // afterFailedTransaction follows a refusal, or the end of the time. The coordinator has waited
 // out locks and conflicts until then.
-func afterFailedTransaction(s subject, last step, out outcome) step {
+func afterFailedTransaction(s subject, last try, out outcome) try {
 	_, refused := errors.AsType[txn.Refusal](out.err)
 	code := out.reply.Code()
 	noRoom := refused && (kv.IsLimit(out.reply) || code == kv.NoSpace)
@@ -140,17 +134,17 @@ func afterFailedTransaction(s subject, last step, out outcome) step {
 	case noRoom && out.commands == 1 && s.cmd.Has(kv.FlagPages) && s.version >= version.PagedReplies:
 		return s.reread() // pages take little memory
 	case last.why == overBudget && (refused || code.Retryable()): // it may just have been too slow
-		return step{alone, overBudget, restart}
+		return try{alone, overBudget, restart}
 	case refused && out.commands > 1: // from now on one by one
-		return step{inTransaction, locked, sameTime}
+		return try{inTransaction, locked, sameTime}
 	case last.why == locked && exceedsTransaction(out.err):
-		return step{alone, locked, sameTime}
+		return try{alone, locked, sameTime}
 	}
 	return afterReply(s, last, out.reply)
 }
 
 // afterReply accepts any reply but one that says that the values were too large.
-func afterReply(s subject, last step, reply kv.Reply) step {
+func afterReply(s subject, last try, reply kv.Reply) try {
 	timing := sameTime
 	if last.why.deferred() {
 		timing = progress
@@ -158,13 +152,13 @@ func afterReply(s subject, last step, reply kv.Reply) step {
 	tooMany := kv.IsTooLarge(reply) && s.cmd.ValuePerKey()
 	switch {
 	case tooMany && s.version >= version.Transactions:
-		return step{inTransaction, manyValues, timing}
+		return try{inTransaction, manyValues, timing}
 	case tooMany && len(s.cmd.Args) > 1:
-		return step{inPieces, manyValues, timing}
+		return try{inPieces, manyValues, timing}
 	case s.rereads(reply):
 		return s.reread()
 	}
-	return step{way: answer, timing: timing}
+	return try{way: answer, timing: timing}
 }
 
 // rereads says whether a read is executed again, before the later commands of its shard.
@@ -172,11 +166,11 @@ func (s subject) rereads(reply kv.Reply) bool {
 	return kv.IsTooLarge(reply) && !s.cmd.IsWrite() && s.version >= version.PagedReplies
 }
 
-func (s subject) reread() step {
+func (s subject) reread() try {
 	if s.takesPages && s.cmd.Has(kv.FlagPages) {
-		return step{inPages, largeReply, restart}
+		return try{inPages, largeReply, restart}
 	}
-	return step{inTransaction, largeReply, restart}
+	return try{inTransaction, largeReply, restart}
 }
 
 // large says whether the command is marked as Large when it is sent alone.
@@ -184,15 +178,6 @@ func (s subject) large() bool { return s.cmd.IsWrite() && s.version >= version.E
 
 func exceedsTransaction(err error) bool {
 	return errors.Is(err, txn.ErrTooLarge) || errors.Is(err, txn.ErrTooLargeV2) || errors.Is(err, txn.ErrReadTooLarge)
-}
-
-// atomicWay is the first way of commands that run as one. hindered says that they may be redirected,
-// or follow a write that has failed or is not fenced. The other ways deal with that command by command.
-func atomicWay(s subject, oneGroup, hindered bool) way {
-	if s.version >= version.WideBatches && oneGroup && !hindered {
-		return inWideBatch
-	}
-	return inTransaction
 }
 
 // unbatchedWay is the only way of a command that fits no batch: its keys lie in several shards, or

@@ -67,10 +67,10 @@ func refuseWaking(cmds []kv.Command, replies []kv.Reply) {
 // with it where they can.
 func (f *fallback) settle(i int) {
 	s, began := f.subject(i), time.Now()
-	last, out := step{way: inBatch}, outcome{reply: f.replies[i]}
+	last, out := try{way: inBatch}, outcome{reply: f.replies[i]}
 	f.pause = delivery.FirstPause
 	for {
-		next := nextStep(s, last, out)
+		next := nextTry(s, last, out)
 		next.timing.apply(f.c.deadline, began)
 		if out.err != nil {
 			f.noteFailure(i, out, next)
@@ -78,7 +78,7 @@ func (f *fallback) settle(i int) {
 		if next.way == answer || next.why.handedBack() && f.c.deadline.Expired() {
 			return
 		}
-		last, out = next, f.try(i, s, next)
+		last, out = next, f.run(i, s, next)
 	}
 }
 
@@ -104,7 +104,7 @@ func (t timing) apply(d *deadline.Deadline, began time.Time) {
 }
 
 // noteFailure answers all commands of a failed transaction, or keeps later ones from failing alike.
-func (f *fallback) noteFailure(i int, out outcome, next step) {
+func (f *fallback) noteFailure(i int, out outcome, next try) {
 	switch {
 	case !next.why.handedBack():
 		at, _ := f.unanswered(i)
@@ -129,8 +129,8 @@ func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
 	return at, cmds
 }
 
-// try takes one step, and stores the replies that it yields.
-func (f *fallback) try(i int, s subject, a step) outcome {
+// run makes one try, and stores the replies that it yields.
+func (f *fallback) run(i int, s subject, a try) outcome {
 	if a.way == inTransaction && f.from != ofPieces {
 		f.c.writeEarlier(f.from + i)
 	}
@@ -142,7 +142,7 @@ func (f *fallback) try(i int, s subject, a step) outcome {
 	var out outcome
 	for _, j := range at {
 		if a.why.deferred() {
-			f.replies[j] = kv.SkippedReply // it has met no lock, if this step leaves it out
+			f.replies[j] = kv.SkippedReply // it has met no lock, if this try leaves it out
 		}
 		if alike(f.cmds[j], s.cmd) {
 			out.alike++

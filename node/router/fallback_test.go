@@ -160,12 +160,12 @@ func TestFallbacks(t *testing.T) {
 func TestLargeRepliesGoInPages(t *testing.T) {
 	s := subject{cmd: commands(t, "GET a")[0], version: version.V3, takesPages: true}
 	noMemory := txn.Refusal("OOM no room")
-	for last, out := range map[step]outcome{
+	for last, out := range map[try]outcome{
 		{way: inBatch}:                    {reply: kv.ErrorReply(kv.TextReplySize)},
 		{way: inTransaction, why: locked}: {reply: kv.ErrorOf(noMemory).Reply(), err: noMemory, commands: 1},
 	} {
-		next := nextStep(s, last, out)
-		if next != (step{inPages, largeReply, restart}) || nextStep(s, next, out).way != answer {
+		next := nextTry(s, last, out)
+		if next != (try{inPages, largeReply, restart}) || nextTry(s, next, out).way != answer {
 			t.Errorf("after %+v: %+v, want pages and then the answer", last, next)
 		}
 	}

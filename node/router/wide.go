@@ -8,7 +8,9 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/internal/version"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/router/internal/lanes"
 )
 
 var _ coordinator.WideSession = (*Conn)(nil)
@@ -21,10 +23,9 @@ const (
 
 // RunWide implements coordinator.WideSession.
 func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
-	s := subject{version: c.r.txnVersion()}
-	oneGroup := c.locate(b.Commands)
+	// The other ways deal with redirects, and with writes that have failed or are not fenced, command by command.
 	hindered := c.failed || len(c.doubts) > 0 || redirect && c.r.redirects(b.Commands)
-	if atomicWay(s, oneGroup, hindered) != inWideBatch {
+	if hindered || c.r.txnVersion() < version.WideBatches || !c.locate(b.Commands) {
 		return nil, coordinator.ErrNotWide
 	}
 	start := time.Now()
@@ -32,7 +33,7 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	for _, batch := range c.lanes.RunWide(b.Commands, c.shards[0], c.replies) {
 		c.doubtBatch(batch, slices.Clone(c.shards))
 	}
-	err := wideError(s, c.replies[0])
+	err := wideError(c.replies[0])
 	c.r.txns.CountWide(b, err)
 	if err == coordinator.ErrNotWide { // the next way counts the traffic
 		return nil, err
@@ -44,9 +45,9 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 }
 
 // wideError interprets the first reply to a wide batch. It returns nil if the batch was executed.
-func wideError(s subject, first kv.Reply) error {
+func wideError(first kv.Reply) error {
 	switch {
-	case nextStep(s, step{way: inWideBatch}, outcome{reply: first}).way != answer:
+	case lanes.HandedBack(first): // for a lock, a move, a limit or a short disk
 		return coordinator.ErrNotWide
 	case first.Code() == kv.InDoubt:
 		return txn.ErrInDoubt
