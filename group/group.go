@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"shardkv/group/internal/admission"
 	"shardkv/group/internal/consistency"
@@ -139,6 +140,8 @@ type Group struct {
 	reserved  admission.Reservations
 	committed admission.Committed
 	expected  sync.Map // barrier id -> func(*PinnedView); see PinAtBarrier
+
+	largeReadAt atomic.Pointer[time.Time] // when a wide batch last read too much
 
 	install   sync.RWMutex // held for writing while the store's rows are replaced
 	mach      *machine.Machine

@@ -135,7 +135,7 @@ func (g *Group) admission(view *machine.View, b machine.EncodedBatch) machine.Co
 		return machine.Unsupported
 	case view.Barrier() != 0, g.throttled(view, b):
 		return machine.Throttled
-	case g.jumpsQueue(b):
+	case g.jumpsQueue(b), g.readsTooMuch(b):
 		return machine.Locked
 	}
 	return machine.OK
@@ -183,6 +183,7 @@ func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply
 	if g.cfg.LookedUp != nil {
 		g.cfg.LookedUp(res.Lookups)
 	}
+	g.noteWideReplies(batches, res.Replies)
 	refused.Explain(res.Replies)
 	return res.Replies, nil
 }

@@ -135,6 +135,7 @@ type Tx struct {
 	lookups kv.Lookups
 	err     error
 	args    int // of its longest command
+	writes  int // commands that have written
 	rows    int // that its commands have written
 	counted int // of those, as progress
 	memory  int // taken for the writes
@@ -198,6 +199,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 		tx.err = Refusal(reply.Data)
 	}
 	tx.overlay.Apply(writes)
+	tx.writes += min(len(writes), 1)
 	tx.grows = tx.grows || len(writes) > 0 && cmd.Grows()
 	if err := a.checkSize(tx.overlay.Size()); err != nil {
 		tx.err = err

@@ -12,6 +12,13 @@ import (
 // MaxReceipt bounds Receipt.Reply.
 const MaxReceipt = 256 << 10
 
+// Every replica logs and stores a receipt. To keep that in proportion to the writes, its reply may
+// have receiptBytes, and receiptBytesPerWrite for each command that has written.
+const (
+	receiptBytes         = 2 << 10
+	receiptBytesPerWrite = 2 << 10
+)
+
 // ErrReceipts refuses an attempt whose Commit cannot carry its receipts. Nothing has taken effect.
 const ErrReceipts Refusal = "TRYAGAIN the transaction must run at its client's node"
 
@@ -22,6 +29,19 @@ type Receipt struct {
 	Shard shard.ID
 	Stamp int64  // about the log time; the receipt is refused once that is shard.LaneTTL old
 	Reply []byte // of the body
+}
+
+// FitsReceipt says whether a forwarded body may end with a reply. One without writes stores no receipt.
+func (tx *Tx) FitsReceipt(reply []byte) bool {
+	return tx.writes == 0 || len(reply) <= receiptBytes+tx.writes*receiptBytesPerWrite
+}
+
+// DropReply returns the step that removes a receipt's or a batch's reply from a shard's dedup table,
+// once its sender has it. The step takes the next place of the lane, which the sender must skip.
+// If the lane has gone further meanwhile, it does nothing.
+func DropReply(place ID, s shard.ID) Step {
+	place.Seq++
+	return Step{Kind: Forget, ID: place, Shard: s}
 }
 
 // AddReceipt makes the Commit depend on a receipt's place being free, and fill it.

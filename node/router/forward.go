@@ -39,12 +39,12 @@ func (c *Conn) Forward(ctx context.Context, keys []kv.Key, ask coordinator.Forwa
 	r, start := c.r, time.Now()
 	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
 	defer timed.Stop()
-	receipt, done, ok := r.txns.NewReceipt(r.keys().Of([]byte(keys[0].Name)))
+	receipt, ok := r.txns.NewReceipt(r.keys().Of([]byte(keys[0].Name)))
 	if !ok {
 		return nil, coordinator.ErrNotForwarded
 	}
-	defer done()
 	reply, err := r.forward(timed, ask, receipt)
+	r.txns.EndReceipt(receipt, reply)
 	if err == coordinator.ErrNotForwarded {
 		return nil, err
 	}

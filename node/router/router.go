@@ -148,7 +148,7 @@ func Open(c Config) (*Router, error) {
 		Self: c.Self, Shards: c.Shards, Timeout: c.Timeout, Lanes: c.Lanes, Origin: c.Origin,
 		Table: c.Table, Sender: c.Sender, Pending: c.Pending, Metrics: lanes.Metrics(c.Metrics),
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance,
-		Redirect: r.redirect, Record: r.record, Rereads: r.rereads,
+		Redirect: r.redirect, Record: r.record, Rereads: r.rereads, DropReply: r.dropReply,
 	})
 	r.scanner = scan.New(r.dispatcher, c.Sender.Walk, c.ClusterVersion)
 	r.pins = delivery.NewService(r.dispatcher, pinProtocol{r})

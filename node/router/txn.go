@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
@@ -28,6 +29,13 @@ func (r *Router) txnVersion() version.Cluster {
 		return version.Oldest
 	}
 	return r.cfg.ClusterVersion()
+}
+
+// dropReply is lanes.Config.DropReply.
+func (r *Router) dropReply(lane shard.Lane, seq uint64, s shard.ID) {
+	if r.txnVersion() >= version.Transactions {
+		r.txns.DropReply(txn.ID{Lane: lane, Seq: seq}, s)
+	}
 }
 
 // Run implements coordinator.Session.

@@ -96,5 +96,6 @@ func TestPatchReceipts(t *testing.T) {
 		{"a commit ignores the fence", receipts, "return seen != shard.Fresh", "return seen != shard.Fresh && false", wrong},
 		{"a recall does not fence", receipts, "m.recordVerdict(tx, b, lane, txn.Conflict)", "verdictReply(txn.Conflict)", wrong},
 		{"a commit stores no reply", receipts, "kv.BulkReply(r.Reply)", "kv.BulkReply(nil)", wrong},
+		{"a dropped reply stays", "internal/txn/receipt.go", "place.Seq++", "", wrong},
 	})
 }

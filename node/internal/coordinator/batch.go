@@ -231,6 +231,8 @@ func (b *batch) settle(j *job, err error) {
 	case j.state == isolated, err == nil && !ran:
 	case err == nil:
 		j.state = finished
+	case ran && j.result.Err != nil && j.receipt != nil: // its sender runs it again anyway
+		j.state = finished
 	case refused && len(b.jobs) == 1, errors.Is(err, txn.ErrInDoubt) && ran && j.result.Wrote:
 		j.result, j.state = txn.Result{Err: err}, finished
 	case j.noRetry && !contended(err) && len(b.jobs) == 1:

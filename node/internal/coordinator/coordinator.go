@@ -37,7 +37,7 @@ type Coordinator struct {
 	origin       uint64
 	attempts     atomic.Uint64
 	lanes        *lanes
-	receiptLanes *lanes       // of the transactions that this node forwards
+	receiptLanes receiptLanes // of the transactions that this node forwards
 	holdLanes    *lanes       // apart, since an attempt with holds needs one of each
 	now          func() int64 // see txn.Plan.Now
 	large        budget.Window
@@ -62,8 +62,7 @@ func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func
 	c := &Coordinator{
 		metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin,
 		lanes: newLanes(origin, firstLane, maxCommits), holdLanes: newLanes(origin, firstLane+maxCommits, maxCommits),
-		receiptLanes: newLanes(origin, firstLane+2*maxCommits, maxForwards),
-		now:          func() int64 { return time.Since(start).Milliseconds() },
+		now: func() int64 { return time.Since(start).Milliseconds() },
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
@@ -146,7 +145,11 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 			}
 			return nil
 		})
-		return r.Body(ctx, tx)
+		reply, err := r.Body(ctx, tx)
+		if err == nil && r.Receipt != nil && !tx.FitsReceipt(reply.Data) {
+			return kv.Reply{}, txn.ErrReceipts
+		}
+		return reply, err
 	}
 	large := r.Bytes+len(keys)*keyWeight >= largeRequest
 	return c.run(&job{

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 )
 
@@ -11,8 +12,8 @@ import (
 // which a decision is taken for an orphan.
 const forgetAfter = 500 * time.Millisecond
 
-// forgets holds the Forget steps of transactions that are applied everywhere. Nobody waits
-// for those, so they need no log entry each.
+// forgets holds the Forget steps of transactions that are applied everywhere, and of replies that
+// have arrived. Nobody waits for those, so they need no log entry each.
 type forgets struct {
 	mu    sync.Mutex
 	steps []txn.Step
@@ -28,13 +29,21 @@ func (l laterForgets) Send(steps []txn.Step) []error {
 	if len(steps) != 1 || steps[0].Kind != txn.Forget {
 		return l.Cluster.Send(steps)
 	}
-	f := &l.c.forgets
+	l.c.forgetLater(steps[0])
+	return []error{nil}
+}
+
+// DropReply sends a txn.DropReply soon. If that is lost, the reply expires with its lane.
+func (c *Coordinator) DropReply(place txn.ID, s shard.ID) { c.forgetLater(txn.DropReply(place, s)) }
+
+func (c *Coordinator) forgetLater(step txn.Step) {
+	f := &c.forgets
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.steps = append(f.steps, steps[0]); len(f.steps) == 1 {
-		time.AfterFunc(forgetAfter, l.c.flushForgets)
+	f.steps = append(f.steps, step)
+	if len(f.steps) == 1 {
+		time.AfterFunc(forgetAfter, c.flushForgets)
 	}
-	return []error{nil}
 }
 
 func (c *Coordinator) flushForgets() {

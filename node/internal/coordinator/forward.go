@@ -27,12 +27,20 @@ type Forwarder interface {
 	Forward(ctx context.Context, keys []kv.Key, ask Forward) ([]byte, error)
 }
 
-// NewReceipt returns the receipt for a transaction in a shard. done must follow once its outcome is
-// known or given up. It does not wait for a free lane, since one stalled group may hold them all.
-func (c *Coordinator) NewReceipt(s shard.ID) (r txn.Receipt, done func(), ok bool) {
-	id, ok := c.receiptLanes.tryTake()
-	if !ok {
-		return r, nil, false
+// smallReceipt is the size up to which a reply is not worth a step that drops it.
+const smallReceipt = 512
+
+// NewReceipt returns the receipt for a transaction in a shard. EndReceipt must follow. It does not
+// wait for a free lane, since one stalled group may hold them all.
+func (c *Coordinator) NewReceipt(s shard.ID) (r txn.Receipt, ok bool) {
+	id, ok := c.receiptLanes.take(c.origin, s)
+	return txn.Receipt{ID: id, Shard: s, Stamp: time.Now().UnixMilli()}, ok
+}
+
+// EndReceipt frees the lane of a receipt whose outcome is known or given up.
+func (c *Coordinator) EndReceipt(r txn.Receipt, reply []byte) {
+	if len(reply) > smallReceipt {
+		c.DropReply(r.ID, r.Shard)
 	}
-	return txn.Receipt{ID: id, Shard: s, Stamp: time.Now().UnixMilli()}, func() { c.receiptLanes.put(id) }, true
+	c.receiptLanes.put(r.ID, r.Shard)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
@@ -15,7 +16,7 @@ import (
 // A node forwards a body and loses the answer. Whatever the receipt then says must stay true,
 // while the other node goes on trying, dies, or sees its shard move.
 func TestForwardedBodies(t *testing.T) {
-	want := []string{"receipt found", "receipt fenced", "commit behind the fence", "receipt moved", "two-phase commit", "late step"}
+	want := []string{"receipt found", "receipt fenced", "commit behind the fence", "receipt moved", "two-phase commit", "late step", "reply dropped"}
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V5)
 		w.spawn((*process).client)
@@ -67,6 +68,7 @@ func (p *process) forwarder() {
 			w.fail("RECEIPT", "it has %q, which no commit has stored", reply)
 		case err == nil:
 			w.reached["receipt found"]++
+			p.dropReply(s)
 			if home != w.serving(s) {
 				w.reached["receipt moved"]++
 			}
@@ -77,6 +79,24 @@ func (p *process) forwarder() {
 			f.fence()
 		}
 	}
+}
+
+// dropReply has the reply at the process's last place dropped, at any later time. Late copies must
+// stay without effect, and the lane's next replies must be kept.
+func (p *process) dropReply(s shard.ID) {
+	w, place := p.w, p.id
+	p.id.Seq++
+	w.late = append(w.late, func() {
+		g := w.route(s)
+		if g.execute(machine.StepBatch(new(txn.DropReply(place, s)), false)).Code != machine.OK {
+			return
+		}
+		w.reached["reply dropped"]++
+		retry := machine.Batch{Lane: place.Lane, Seq: place.Seq, Shard: s, Stamp: g.leader.Clock()}
+		if g.commit(machine.EncodeBatches(0, [][]byte{retry.Append(nil)})).Replies[0].Code == machine.OK {
+			w.fail("RECEIPT", "the dedup table still has a dropped reply")
+		}
+	})
 }
 
 // fence makes the oracle fail if the body commits from now on.

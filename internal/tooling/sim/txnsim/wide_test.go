@@ -18,7 +18,7 @@ import (
 func TestWideBatches(t *testing.T) {
 	want := []string{
 		"wide batch over several shards", "wide batch refused", "wide batch repeated",
-		"wide batch repeated at another group", "wide batch fenced", "late step",
+		"wide batch repeated at another group", "wide batch fenced", "late step", "reply dropped",
 	}
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V4)
@@ -113,6 +113,9 @@ func (p *process) wide(cmds ...kv.Command) bool {
 			w.acknowledge(op, true)
 			if !bytes.Equal(encodeReplies(reply.Replies), op.replies) {
 				w.fail("OUTCOME", "a retry got other replies")
+			}
+			if w.chance(30) {
+				p.dropReply(b.Shard)
 			}
 			w.reached["wide batch over several shards"] += min(len(used)-1, 1)
 			if repeated && w.serving(b.Shard) != first {

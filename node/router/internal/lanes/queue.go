@@ -204,6 +204,7 @@ func (q *queue) answered(flight uint64, gid shard.GID, p machine.BatchReply) nex
 	}
 	switch {
 	case p.Code == machine.OK && len(p.Replies) == len(q.batch):
+		q.dropIfLarge(p.Replies)
 		if slices.ContainsFunc(p.Replies, isDeferred) {
 			return q.handBackRest(p.Replies)
 		}
@@ -227,6 +228,15 @@ func (q *queue) answered(flight uint64, gid shard.GID, p machine.BatchReply) nex
 		return q.unsend(delivery.Reason{})
 	default:
 		return q.finishAll(delivery.ReasonOf(p.Code, gid, q.shard).Reply())
+	}
+}
+
+// dropIfLarge frees the disk space of replies that have arrived. Otherwise each lane would keep its
+// last ones in each shard for shard.LaneTTL.
+func (q *queue) dropIfLarge(replies []kv.Reply) {
+	if (kv.Reply{Items: replies}).Size() > smallReplies {
+		q.set.cfg.DropReply(q.lane, q.seq, q.shard)
+		q.seq++
 	}
 }
 

@@ -26,7 +26,8 @@ const (
 	// ReplicaTimeout is how long a replica that is not the leader may take for reads.
 	ReplicaTimeout = 500 * time.Millisecond
 
-	commandOverhead = 256 // what a waiting command costs beside its bytes
+	smallReplies    = 4 << 10 // bytes of a batch's replies that are not worth a step that drops them
+	commandOverhead = 256     // what a waiting command costs beside its bytes
 )
 
 // Table is the part of router.Table that tells where replicas are.
@@ -66,6 +67,8 @@ type Config struct {
 	// Rereads says whether the caller repeats a read after a reply. The later commands of its
 	// shard are then handed back.
 	Rereads func(kv.Command, kv.Reply) bool
+	// DropReply has the replies to a batch removed from the dedup table. It uses the number seq+1.
+	DropReply func(lane shard.Lane, seq uint64, s shard.ID)
 }
 
 // Metrics is router.Metrics.
