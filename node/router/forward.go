@@ -20,6 +20,11 @@ import (
 
 var _ coordinator.Forwarder = (*Conn)(nil)
 
+const (
+	logTimeFor     = 10 * time.Second       // how long a group's log time is used for receipts
+	logTimeTimeout = 250 * time.Millisecond // of the query for it
+)
+
 // Forwards implements coordinator.Forwarder.
 func (c *Conn) Forwards(keys []kv.Key) bool {
 	r := c.r
@@ -39,7 +44,7 @@ func (c *Conn) Forward(ctx context.Context, keys []kv.Key, ask coordinator.Forwa
 	r, start := c.r, time.Now()
 	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
 	defer timed.Stop()
-	receipt, ok := r.txns.NewReceipt(r.keys().Of([]byte(keys[0].Name)))
+	receipt, ok := r.newReceipt(timed, keys[0])
 	if !ok {
 		return nil, coordinator.ErrNotForwarded
 	}
@@ -53,6 +58,31 @@ func (c *Conn) Forward(ctx context.Context, keys []kv.Key, ask coordinator.Forwa
 	c.doubtCommit(err)
 	c.noteWrite(err)
 	return reply, err
+}
+
+// logTime is what a group's leader has said of its log time.
+type logTime struct {
+	now     int64
+	heardAt time.Time
+}
+
+// newReceipt returns a receipt in the shard of a key. Its stamp comes from the key's leader, since
+// log time may be far from this node's clock, and an expired receipt cannot be recalled.
+func (r *Router) newReceipt(ctx context.Context, key kv.Key) (_ txn.Receipt, ok bool) {
+	s := r.keys().Of([]byte(key.Name))
+	gid := r.dispatcher.Serving(s)
+	stored, _ := r.logTimes.Load(gid)
+	if known, ok := stored.(logTime); ok && time.Since(known.heardAt) < logTimeFor {
+		return r.txns.NewReceipt(s, known.now)
+	}
+	ctx, cancel := context.WithTimeout(ctx, logTimeTimeout)
+	defer cancel()
+	answers, err := r.cluster(ctx).Query([]txn.Query{{Kind: txn.Load, Ops: []txn.Op{{Key: key}}}})
+	if err != nil || answers[0].Verdict != txn.OK {
+		return txn.Receipt{}, false
+	}
+	r.logTimes.Store(gid, logTime{answers[0].Now, time.Now()})
+	return r.txns.NewReceipt(s, answers[0].Now)
 }
 
 // forward asks the leader once. If its answer is lost, the receipt tells what became of the transaction.

@@ -50,7 +50,7 @@ func contended(err error) bool { return errors.Is(err, txn.ErrConflict) || error
 // runShared retries a batch through contention only. Any other failure may be due to
 // one job, so each then goes on alone. Jobs that had no room stay pending.
 func (c *Coordinator) runShared(jobs []*job) {
-	ctx := jobs[len(jobs)-1].ctx
+	ctx := slices.MaxFunc(jobs, byDeadline).ctx       // an earlier one would put the others in doubt before their time
 	if _, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
 		shared := deadline.Like(c.ctx, ctx)
 		defer shared.Stop()
@@ -66,6 +66,12 @@ func (c *Coordinator) runShared(jobs []*job) {
 			j.state = isolated
 		}
 	}
+}
+
+func byDeadline(a, b *job) int {
+	first, _ := a.ctx.Deadline()
+	second, _ := b.ctx.Deadline()
+	return first.Compare(second)
 }
 
 // runAlone retries a job until it is finished or its time is up.

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"errors"
-	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -32,9 +31,9 @@ const smallReceipt = 512
 
 // NewReceipt returns the receipt for a transaction in a shard. EndReceipt must follow. It does not
 // wait for a free lane, since one stalled group may hold them all.
-func (c *Coordinator) NewReceipt(s shard.ID) (r txn.Receipt, ok bool) {
+func (c *Coordinator) NewReceipt(s shard.ID, logTime int64) (r txn.Receipt, ok bool) {
 	id, ok := c.receiptLanes.take(c.origin, s)
-	return txn.Receipt{ID: id, Shard: s, Stamp: time.Now().UnixMilli()}, ok
+	return txn.Receipt{ID: id, Shard: s, Stamp: logTime}, ok
 }
 
 // EndReceipt frees the lane of a receipt whose outcome is known or given up.

@@ -20,7 +20,8 @@ const (
 )
 
 // Timers are shared by the Deadlines of a node, since a timer for each request would cost more
-// than the rest of the router. So a timeout may end up to an eighth early.
+// than the rest of the router. They fire up to an eighth early. A request that is still waiting then
+// gets a timer of its own.
 type Timers struct {
 	ctx     context.Context
 	timeout time.Duration
@@ -43,6 +44,7 @@ type Deadline struct {
 	notify chan struct{}
 	caller alarm
 	until  alarm
+	at     time.Time // when the present timeout ends
 }
 
 // New returns a Deadline. Start must precede its use, and Stop must follow.
@@ -61,7 +63,10 @@ func (d *Deadline) Stop() {
 }
 
 // Restart gives the request a new timeout, even if the last one is over.
-func (d *Deadline) Restart() { d.until.set(d.timers.Next(), d.notify) }
+func (d *Deadline) Restart() {
+	d.until.set(d.timers.Next(), d.notify)
+	d.at = time.Now().Add(d.timers.timeout)
+}
 
 // Progress gives the request a new timeout, unless it has expired.
 func (d *Deadline) Progress() {
@@ -83,10 +88,21 @@ func (d *Deadline) MayWait(since time.Time) bool {
 }
 
 // Expired says whether the time is up or the caller has left.
-func (d *Deadline) Expired() bool { return d.until.Err() != nil || d.caller.Err() != nil }
+func (d *Deadline) Expired() bool {
+	err := d.until.Err()
+	if err == context.DeadlineExceeded && time.Now().Before(d.at) {
+		d.until.set(newContext(d.timers.ctx, d.at, 0), d.notify) // it ends soon, so nobody stops it
+		err = nil
+	}
+	return err != nil || d.caller.Err() != nil
+}
 
 // At returns when the present timeout ends.
-func (d *Deadline) At() time.Time {
+func (d *Deadline) At() time.Time { return d.at }
+
+// SharedAt returns a time shortly before At that many requests have in common, so that their
+// calls can share a timer.
+func (d *Deadline) SharedAt() time.Time {
 	at, _ := d.until.Deadline()
 	return at
 }

@@ -35,6 +35,23 @@ func TestWhenARequestExpires(t *testing.T) {
 	}
 }
 
+func TestASharedTimerEndsNoRequestEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 8 * time.Second
+		timers := NewTimers(t.Context(), timeout)
+		timers.Next()
+		<-time.After(timeout / 10)
+		d, start := New(timers), time.Now()
+		defer d.Stop()
+		for d.Start(t.Context()); !d.Expired(); {
+			<-d.Notify()
+		}
+		if took := time.Since(start); took != timeout {
+			t.Errorf("expired after %v", took)
+		}
+	})
+}
+
 func TestProgressNeverShortens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()

@@ -155,7 +155,7 @@ func (c *Conn) submit(r *roundState) {
 // ends with the pipeline's time, which must be enough for the other clients' commands in it.
 func (c *Conn) send(r *roundState, async bool) (inline bool) {
 	if len(r.targets) == 1 && !async && time.Until(r.call.until) >= c.set.cfg.Timeout*3/4 {
-		return r.targets[0].outbox.runOnce(r.targets[0].kind, r.call.until)
+		return r.targets[0].outbox.runOnce(r.targets[0].kind, c.deadline.SharedAt())
 	}
 	r.kick()
 	return false

@@ -1,0 +1,124 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"shardkv/internal/tooling/harness"
+)
+
+// groupBehindGateway starts one group and, as the last node, a gateway. All have the Extra and Env of a model.
+func groupBehindGateway(t *testing.T, model harness.Spec) *harness.Cluster {
+	specs := append(harness.Three(1), harness.Spec{Name: "gateway"})
+	for i := range specs {
+		specs[i].Extra = model.Extra
+		specs[i].Env = model.Env
+	}
+	return startShape(t, 16, 3, 1, specs...)
+}
+
+// countDuring has scripts increment some keys at each node during a fault. Each must succeed, and count once.
+func countDuring(t *testing.T, fault func(), nodes ...*harness.Node) {
+	keys := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	var answered atomic.Int64
+	for _, n := range nodes {
+		client := dialPatiently(t, n)
+		for i := range 4 * len(keys) {
+			clients.Go(func() {
+				for ctx.Err() == nil {
+					start := time.Now()
+					if err := client.Eval(t.Context(), countingScript, []string{keys[i%len(keys)]}).Err(); err != nil {
+						t.Errorf("%s after %v: %v", n.Name, time.Since(start), err)
+						return
+					}
+					answered.Add(1)
+				}
+			})
+		}
+	}
+	<-time.After(time.Second)
+	fault()
+	stop()
+	clients.Wait()
+	var stored int64
+	for _, key := range keys {
+		count, err := dialPatiently(t, nodes[0]).Get(t.Context(), key).Int64()
+		must(t, err)
+		stored += count
+	}
+	if stored != answered.Load() {
+		t.Errorf("%d scripts were answered, and %d took effect", answered.Load(), stored)
+	}
+}
+
+// The leader gives a forwarded script half of the timeout. That must not shorten the time of others.
+func TestScriptsOutlastAStall(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := groupBehindGateway(t, harness.Spec{Extra: "[client]\ntimeout = \"10s\"\n"})
+	home := leader(t, c, 1)
+	countDuring(t, func() {
+		for _, n := range c.Nodes[:3] {
+			if n != home {
+				must(t, n.Pause())
+				defer func() { must(t, n.Resume()) }()
+			}
+		}
+		<-time.After(6 * time.Second)
+	}, home, c.Node("gateway"))
+}
+
+func TestScriptsOutliveTheirLeaderWithLogTimeAhead(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := groupBehindGateway(t, harness.Spec{Env: []string{"SHARDKV_CLOCK_OFFSET=11m"}})
+	home := leader(t, c, 1)
+	countDuring(t, func() {
+		if ran, err := home.Metric(t.Context(), transactions+`{outcome="ok"}`); ran == 0 {
+			t.Errorf("the leader has committed no script: %v", err)
+		}
+		must(t, home.Kill())
+	}, c.Node("gateway"))
+}
+
+func TestNoTimeoutComesEarly(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	const timeout = 2 * time.Second
+	c := startShape(t, 16, 1, 1, harness.Three(1)[0], harness.Spec{Name: "gateway", Extra: "[client]\ntimeout = \"2s\"\n"})
+	client := dialPatiently(t, c.Nodes[1])
+	var clients sync.WaitGroup
+	var timeouts atomic.Int64
+	for _, call := range [][]any{{"INCR", "a"}, {"MSET", "b", 1, "c", 1}, {"EVAL", countingScript, 1, "d"}} {
+		clients.Go(func() {
+			for err := error(nil); err == nil; {
+				start := time.Now()
+				err = client.Do(t.Context(), call...).Err()
+				if !redis.HasErrorPrefix(err, "TIMEOUT") {
+					continue
+				}
+				timeouts.Add(1)
+				if took := time.Since(start); took < timeout {
+					t.Errorf("%v got -TIMEOUT after %v", call, took)
+				}
+			}
+		})
+	}
+	<-time.After(timeout * 9 / 16)
+	must(t, c.Nodes[0].Pause())
+	clients.Wait()
+	if timeouts.Load() == 0 {
+		t.Error("no write was in doubt")
+	}
+}
