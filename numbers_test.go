@@ -46,7 +46,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"peers", "node/peers/internal/control", `^Verb\.`},
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
 	{"acl", "node/internal/acl", `^(Level|Use)\.`},
-	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt)$`},
+	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt|Unconfined|Confined)$`},
 
 	// The versions, flags and framing of encodings.
 	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|newestFormat)$`},

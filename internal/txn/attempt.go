@@ -140,6 +140,8 @@ type Tx struct {
 	counted int // of those, as progress
 	memory  int // taken for the writes
 
+	confined []shard.ID // that it may write to; nil for all
+
 	lastOp   kv.Op    // of its last command
 	lastKeys []kv.Key // likewise
 
@@ -199,7 +201,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 		tx.err = Refusal(reply.Data)
 	}
 	tx.overlay.Apply(writes)
-	tx.writes += min(len(writes), 1)
+	tx.noteWrites(writes)
 	tx.grows = tx.grows || len(writes) > 0 && cmd.Grows()
 	if err := a.checkSize(tx.overlay.Size()); err != nil {
 		tx.err = err

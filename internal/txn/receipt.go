@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 )
@@ -22,6 +23,9 @@ const (
 // ErrReceipts refuses an attempt whose Commit cannot carry its receipts. Nothing has taken effect.
 const ErrReceipts Refusal = "TRYAGAIN the transaction must run at its client's node"
 
+// ErrConfined refuses a body that writes outside the shards of Tx.Confine.
+const ErrConfined Refusal = "TRYAGAIN the transaction writes to other shards than its client's node expects"
+
 // Receipt makes a body that another node has forwarded take effect once. That node chooses its
 // place in a shard's dedup table, and the Commit stores the reply there. It needs cluster version 5.
 type Receipt struct {
@@ -34,6 +38,30 @@ type Receipt struct {
 // FitsReceipt says whether a forwarded body may end with a reply. One without writes stores no receipt.
 func (tx *Tx) FitsReceipt(reply []byte) bool {
 	return tx.writes == 0 || len(reply) <= receiptBytes+tx.writes*receiptBytesPerWrite
+}
+
+// ShardsOf returns the shards of some keys, each once and in the order of the keys.
+func ShardsOf(m shard.Map, keys []kv.Key) (shards []shard.ID) {
+	for _, key := range keys {
+		if s := m.Of([]byte(key.Name)); !slices.Contains(shards, s) {
+			shards = append(shards, s)
+		}
+	}
+	return shards
+}
+
+// Confine lets a forwarded body write only to the shards of some keys. If its outcome is in doubt,
+// its sender can then go on using all other shards.
+func (tx *Tx) Confine(keys []kv.Key) { tx.confined = ShardsOf(tx.a.cluster.Keys(), keys) }
+
+// noteWrites keeps what FitsReceipt and Confine need to know of a command's writes.
+func (tx *Tx) noteWrites(writes []kv.Write) {
+	tx.writes += min(len(writes), 1)
+	for i := range writes {
+		if tx.confined != nil && !slices.Contains(tx.confined, tx.a.cluster.Keys().Of(writes[i].Key)) {
+			tx.err = ErrConfined
+		}
+	}
 }
 
 // DropReply returns the step that removes a receipt's or a batch's reply from a shard's dedup table,

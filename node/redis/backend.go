@@ -124,6 +124,10 @@ func (unsupported) Forward(context.Context, []kv.Key, coordinator.Forward) ([]by
 	return nil, coordinator.ErrNotForwarded
 }
 
+func (unsupported) ForwardConfined(context.Context, []kv.Key, coordinator.Forward) ([]byte, error) {
+	return nil, coordinator.ErrNotForwarded
+}
+
 func (unsupported) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {
 	return nil, errUnsupported
 }

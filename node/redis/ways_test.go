@@ -231,3 +231,7 @@ func (s *waySession) Forwards(keys []kv.Key) bool {
 func (s *waySession) Forward(ctx context.Context, _ []kv.Key, ask coordinator.Forward) ([]byte, error) {
 	return ask(ctx, "leader", txn.Receipt{})
 }
+
+func (s *waySession) ForwardConfined(ctx context.Context, _ []kv.Key, ask coordinator.Forward) ([]byte, error) {
+	return ask(ctx, "leader", txn.Receipt{})
+}

@@ -41,6 +41,15 @@ func (c *Conn) Forwards(keys []kv.Key) bool {
 
 // Forward implements coordinator.Forwarder.
 func (c *Conn) Forward(ctx context.Context, keys []kv.Key, ask coordinator.Forward) ([]byte, error) {
+	return c.forward(ctx, keys, false, ask)
+}
+
+// ForwardConfined implements coordinator.Forwarder.
+func (c *Conn) ForwardConfined(ctx context.Context, keys []kv.Key, ask coordinator.Forward) ([]byte, error) {
+	return c.forward(ctx, keys, true, ask)
+}
+
+func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask coordinator.Forward) ([]byte, error) {
 	r, start := c.r, time.Now()
 	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
 	defer timed.Stop()
@@ -48,7 +57,10 @@ func (c *Conn) Forward(ctx context.Context, keys []kv.Key, ask coordinator.Forwa
 	if !ok {
 		return nil, coordinator.ErrNotForwarded
 	}
-	reply, err := r.forward(timed, ask, receipt)
+	reply, err := r.askLeader(timed, ask, receipt)
+	if err == txn.ErrInDoubt {
+		reply, err = r.recall(timed, receipt, r.writableShards(keys, confined))
+	}
 	r.txns.EndReceipt(receipt, reply)
 	if err == coordinator.ErrNotForwarded {
 		return nil, err
@@ -85,25 +97,36 @@ func (r *Router) newReceipt(ctx context.Context, key kv.Key) (_ txn.Receipt, ok 
 	return r.txns.NewReceipt(s, answers[0].Now)
 }
 
-// forward asks the leader once. If its answer is lost, the receipt tells what became of the transaction.
-func (r *Router) forward(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
-	gid := r.dispatcher.Serving(receipt.Shard)
+// askLeader sends a transaction once. Its errors are coordinator.ErrNotForwarded and txn.ErrInDoubt.
+func (r *Router) askLeader(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
 	asking, cancel := context.WithTimeout(ctx, r.cfg.Timeout*3/4) // leaves time to fetch the receipt
 	defer cancel()
 	out := r.forwards.Deliver(asking, delivery.Request[forwarded]{Body: forwarded{ask, receipt}, Shard: receipt.Shard, Alone: true, Once: true})[0]
 	switch {
-	case out.Final && out.Answer.err != txn.ErrInDoubt:
+	case out.Final:
 		return out.Answer.reply, out.Answer.err
-	case !out.Final && !out.InDoubt:
-		return nil, coordinator.ErrNotForwarded
+	case out.InDoubt:
+		return nil, txn.ErrInDoubt
 	}
-	shards := []shard.ID{receipt.Shard}
+	return nil, coordinator.ErrNotForwarded
+}
+
+// writableShards returns the shards that a forwarded transaction may write, that of its receipt first.
+func (r *Router) writableShards(keys []kv.Key, confined bool) []shard.ID {
+	shards := txn.ShardsOf(r.keys(), keys)
+	if confined {
+		return shards
+	}
 	for s := range shard.ID(r.cfg.Shards) {
-		if s != receipt.Shard && r.dispatcher.Serving(s) == gid {
-			shards = append(shards, s)
-		}
+		shards = append(shards, s)
 	}
+	return shards
+}
+
+// recall learns from its receipt what became of a transaction whose answer was lost.
+func (r *Router) recall(ctx context.Context, receipt txn.Receipt, shards []shard.ID) ([]byte, error) {
 	if errors.Is(ctx.Err(), context.Canceled) { // the client has left, so what has not committed must not
+		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(r.ctx, r.cfg.Timeout/4)
 		defer cancel()
 	}

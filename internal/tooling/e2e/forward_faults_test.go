@@ -4,6 +4,9 @@ package e2e
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"shardkv/internal/tooling/harness"
+	"shardkv/node/api"
 )
 
 // groupBehindGateway starts one group and, as the last node, a gateway. All have the Extra and Env of a model.
@@ -120,5 +124,86 @@ func TestNoTimeoutComesEarly(t *testing.T) {
 	clients.Wait()
 	if timeouts.Load() == 0 {
 		t.Error("no write was in doubt")
+	}
+}
+
+// awaitForwarded repeats a call until a leader has committed it.
+func awaitForwarded(t *testing.T, home *harness.Node, call func()) {
+	const committed = transactions + `{outcome="ok"}`
+	must(t, harness.Await(leaderBound, func(ctx context.Context) error {
+		before, _ := home.Metric(ctx, committed)
+		call()
+		if after, _ := home.Metric(ctx, committed); after == before {
+			return errors.New("the script is not forwarded")
+		}
+		return nil
+	}))
+}
+
+// keyOfGroup returns some key that a group serves.
+func keyOfGroup(t *testing.T, n *harness.Node, gid uint32) string {
+	for i := 0; ; i++ {
+		if key := fmt.Sprint("key", i); cliJSON[api.Location](t, n, "locate", key).GID == gid {
+			return key
+		}
+	}
+}
+
+// What a connection reads after -TIMEOUT must stay true when its script arrives after all.
+func TestLateScriptWithUndeclaredKeys(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	const script = "redis.call('incr', KEYS[1]) return redis.call('incr', ARGV[1])"
+	for _, test := range []struct {
+		name     string
+		version5 bool
+		known    bool // earlier runs have written to the other group too
+	}{{name: "first time"}, {name: "again", known: true}, {name: "version 5", version5: true}} {
+		t.Run(test.name, func(t *testing.T) {
+			specs := []harness.Spec{{Name: "a", Groups: []int{1}}, {Name: "b", Ctrler: true, Groups: []int{2}}, {Name: "gateway", Extra: "[client]\ntimeout = \"2s\"\n"}}
+			if test.version5 {
+				specs[1].Bin = releasedBinary(t, harness.FifthRelease)
+			}
+			c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1, RoundTrip: time.Millisecond}, specs...)
+			must(t, c.Start())
+			must(t, c.AwaitServing(leaderBound))
+			home, gateway := c.Nodes[0], c.Nodes[2]
+			keyOfGroup(t, gateway, 2) // Both groups must have joined.
+			declared, other := keyOfGroup(t, gateway, 1), keyOfGroup(t, gateway, 2)
+			must(t, c.AwaitServing(leaderBound))
+			conn := &harness.Client{Addr: gateway.Client}
+			defer conn.Close()
+			usual := declared
+			if test.known {
+				usual = other
+			}
+			run := func() { _, _, _ = conn.Do("EVAL", script, "1", declared, usual) }
+			awaitForwarded(t, home, run)
+
+			var heal func()
+			must(t, harness.Await(leaderBound, func(context.Context) error {
+				run() // A leader that has just answered is not probed.
+				heal = home.StallPeerPort()
+				_, outcome, err := conn.Do("EVAL", script, "1", declared, other)
+				if outcome != harness.Unknown {
+					heal()
+					return fmt.Errorf("the script is not in doubt: %v", err)
+				}
+				return nil
+			}))
+			seen, _, err := conn.Do("GET", other)
+			heal()
+			if heldBack := test.known || test.version5; heldBack != strings.HasPrefix(fmt.Sprint(err), "TRYAGAIN") {
+				t.Errorf("GET in the other group: %v, %v", seen, err)
+			}
+			if err != nil {
+				seen, _, err = conn.Retry(leaderBound, "GET", other)
+				must(t, err)
+			}
+			<-time.After(time.Second)
+			if now := do(t, gateway, "GET", other); now != seen {
+				t.Errorf("the key has changed from %v to %v", seen, now)
+			}
+		})
 	}
 }

@@ -16,6 +16,7 @@ const delayedReads = 256
 type Delay struct {
 	Addr     string // to dial instead of the target
 	listener net.Listener
+	stalled  sync.RWMutex
 }
 
 // StartDelay listens on the target's host and forwards to the target until Close.
@@ -32,22 +33,30 @@ func StartDelay(target string, roundTrip time.Duration) (*Delay, error) {
 	if err != nil {
 		return nil, err
 	}
+	d := &Delay{Addr: addrs[0], listener: l}
 	go func() {
 		for {
 			client, err := l.Accept()
 			if err != nil {
 				return
 			}
-			go relay(client, target, roundTrip/2)
+			go d.relay(client, target, roundTrip/2)
 		}
 	}()
-	return &Delay{Addr: addrs[0], listener: l}, nil
+	return d, nil
 }
 
 // Close stops accepting. Open connections end when either side closes.
 func (d *Delay) Close() error { return d.listener.Close() }
 
-func relay(client net.Conn, target string, delay time.Duration) {
+// StallPeerPort holds back the bytes of all connections to the node's peer port until heal is
+// called, and then delivers them. It needs Settings.RoundTrip.
+func (n *Node) StallPeerPort() (heal func()) {
+	n.delay.stalled.Lock()
+	return sync.OnceFunc(n.delay.stalled.Unlock)
+}
+
+func (d *Delay) relay(client net.Conn, target string, delay time.Duration) {
 	defer client.Close()
 	server, err := net.Dial("tcp", target)
 	if err != nil {
@@ -55,13 +64,13 @@ func relay(client net.Conn, target string, delay time.Duration) {
 	}
 	defer server.Close()
 	var directions sync.WaitGroup
-	directions.Go(func() { copyDelayed(server, client, delay) })
-	directions.Go(func() { copyDelayed(client, server, delay) })
+	directions.Go(func() { d.copyDelayed(server, client, delay) })
+	directions.Go(func() { d.copyDelayed(client, server, delay) })
 	directions.Wait()
 }
 
 // copyDelayed goes on reading while earlier bytes wait, so the delay does not limit the rate.
-func copyDelayed(to io.WriteCloser, from io.Reader, delay time.Duration) {
+func (d *Delay) copyDelayed(to io.WriteCloser, from io.Reader, delay time.Duration) {
 	type segment struct {
 		data []byte
 		due  time.Time
@@ -81,8 +90,14 @@ func copyDelayed(to io.WriteCloser, from io.Reader, delay time.Duration) {
 	defer to.Close()
 	for s := range segments {
 		sleepUntil(s.due)
+		d.awaitHealed()
 		_, _ = to.Write(s.data) // the other direction sees a broken connection and closes from
 	}
+}
+
+func (d *Delay) awaitHealed() {
+	d.stalled.RLock()
+	defer d.stalled.RUnlock()
 }
 
 // sleepUntil uses select(2), since an idle Go runtime rounds its timers up to a millisecond.

@@ -97,5 +97,6 @@ func TestPatchReceipts(t *testing.T) {
 		{"a recall does not fence", receipts, "m.recordVerdict(tx, b, lane, txn.Conflict)", "verdictReply(txn.Conflict)", wrong},
 		{"a commit stores no reply", receipts, "kv.BulkReply(r.Reply)", "kv.BulkReply(nil)", wrong},
 		{"a dropped reply stays", "internal/txn/receipt.go", "place.Seq++", "", wrong},
+		{"a confined body writes anywhere", "internal/txn/receipt.go", "tx.err = ErrConfined", "", wrong},
 	})
 }

@@ -145,6 +145,9 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 			}
 			return nil
 		})
+		if r.Confined {
+			tx.Confine(r.Keys)
+		}
 		reply, err := r.Body(ctx, tx)
 		if err == nil && r.Receipt != nil && !tx.FitsReceipt(reply.Data) {
 			return kv.Reply{}, txn.ErrReceipts

@@ -36,6 +36,8 @@ type Request struct {
 
 	// Receipt, if set, is stored with the Data of Body's reply if Body writes; see Forwarder.
 	Receipt *txn.Receipt
+	// Confined makes Body fail with txn.ErrConfined if it writes outside the shards of Keys.
+	Confined bool
 
 	// Guard, if set, is called before each command. Its error fails the attempt, like a key
 	// that is unavailable.

@@ -16,7 +16,7 @@ import (
 // A node forwards a body and loses the answer. Whatever the receipt then says must stay true,
 // while the other node goes on trying, dies, or sees its shard move.
 func TestForwardedBodies(t *testing.T) {
-	want := []string{"receipt found", "receipt fenced", "commit behind the fence", "receipt moved", "two-phase commit", "late step", "reply dropped"}
+	want := []string{"receipt found", "receipt fenced", "commit behind the fence", "receipt moved", "two-phase commit", "late step", "reply dropped", "confined body refused"}
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V5)
 		w.spawn((*process).client)
@@ -36,6 +36,7 @@ type forwarded struct {
 	receipt  txn.Receipt
 	attempts []*operation
 	fenced   bool
+	confined bool // its sender takes it to write only to the shard of its receipt
 }
 
 func (f *forwarded) committed() *operation {
@@ -54,6 +55,9 @@ func (p *process) forwarder() {
 		f := &forwarded{body: []kv.Command{command("INCR", key)}, receipt: txn.Receipt{ID: p.id, Shard: s, Stamp: w.route(s).leader.Clock()}}
 		if w.chance(40) {
 			f.body = append(f.body, w.randomWrite())
+		} else if w.chance(50) {
+			f.body = append(f.body, command("INCR", pick(w, counters...)))
+			f.confined = true
 		}
 		w.spawn(func(p *process) { p.serve(f) })
 		p.idle()
@@ -114,7 +118,10 @@ func (p *process) serve(f *forwarded) {
 		f.attempts = append(f.attempts, op)
 		a := p.begin(txn.Plan{}, f.body[0].AllKeys())
 		w.oracle.byID[p.id] = op
-		a.Run(nil, func(tx *txn.Tx) (_ kv.Reply, err error) {
+		result := a.Run(nil, func(tx *txn.Tx) (_ kv.Reply, err error) {
+			if f.confined {
+				tx.Confine(f.body[0].AllKeys())
+			}
 			for _, cmd := range f.body {
 				var reply kv.Reply
 				reply, err = tx.Exec(cmd)
@@ -122,10 +129,17 @@ func (p *process) serve(f *forwarded) {
 			}
 			return kv.Reply{}, err
 		})
+		if result.Err == txn.ErrConfined {
+			w.reached["confined body refused"]++
+			return
+		}
 		receipt := f.receipt
 		receipt.Reply = op.replies
 		a.AddReceipt(receipt)
 		err := p.end(a)
+		if op.committed && f.confined && len(shardsOf(f.body...)) > 1 {
+			w.fail("RECEIPT", "a confined body has written to a shard that its sender does not hold back")
+		}
 		if errors.Is(err, txn.ErrStuck) && f.fenced {
 			w.reached["commit behind the fence"]++
 		}

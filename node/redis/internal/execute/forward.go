@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/pubsub"
@@ -21,7 +22,12 @@ import (
 func (ch *chain) forward(ctx context.Context) error {
 	c, keys := ch.conn, requestFor(ch.items).Keys
 	body := ch.encodeRequest(c.client.User(), c.client.DB(), c.config.Tracking.Active()) // now, since the sending may outlast the items
-	result, err := c.session.open().Forward(ctx, keys, func(ctx context.Context, node string, receipt txn.Receipt) ([]byte, error) {
+	send := c.session.open().Forward
+	if ch.mayBeConfined() {
+		body = append(body, forward.Confined)
+		send = c.session.open().ForwardConfined
+	}
+	result, err := send(ctx, keys, func(ctx context.Context, node string, receipt txn.Receipt) ([]byte, error) {
 		return c.config.outbox.Ask(ctx, node, keys[0], append(receipt.Append(nil), body...))
 	})
 	if err != nil {
@@ -34,6 +40,15 @@ func (ch *chain) forward(ctx context.Context) error {
 	}
 	c.invalidateWritten(written)
 	return nil
+}
+
+// mayBeConfined says whether the chain is expected to write only to the shards of its keys.
+func (ch *chain) mayBeConfined() bool {
+	config := ch.conn.config
+	if config.ClusterVersion() < version.ExpiringCalls { // feature: ConfinedScripts: A forwarded script in doubt holds back its connection on all shards.
+		return false
+	}
+	return !slices.ContainsFunc(ch.items, func(it item) bool { return it.script() != nil && config.outbox.Unconfined(it.script().name) })
 }
 
 // encodeRequest returns what follows the receipt in the request that forwards a chain. With

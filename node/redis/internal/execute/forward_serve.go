@@ -40,13 +40,15 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 	defer backend.Close()
 
 	ch, err := c.readChain(r)
-	if err != nil {
+	confined := r.Len() > 0 && r.Int(forward.Confined) == forward.Confined
+	if err != nil || r.Close() != nil {
 		return []byte{forward.Refused}
 	}
 	unfit := "" // the script at which the last run has failed
 	request := requestFor(ch.items)
 	request.NoRetry = true
 	request.Receipt = &receipt
+	request.Confined = confined
 	request.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		s := scope{conn: c, ctx: ctx, tx: tx, db: client.DB()}
 		ch.run(&s)
@@ -55,7 +57,7 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 		}
 		result, fits := ch.appendResult(nil, s.written)
 		if !fits {
-			s.fail(errNeedsClient)
+			s.fail(txn.ErrReceipts)
 		}
 		unfit = ch.unfitScript(s.err)
 		return kv.BulkReply(result), s.err
@@ -66,8 +68,10 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 		return append([]byte{forward.Done}, result.Data...)
 	case errors.Is(err, txn.ErrInDoubt):
 		return []byte{forward.InDoubt}
-	case errors.Is(err, txn.ErrReceipts), errors.Is(err, txn.ErrStuck): // the latter if the sender's clock is far behind
-		unfit = ch.unfitScript(errNeedsClient)
+	case errors.Is(err, txn.ErrConfined):
+		return append([]byte{forward.Unconfined}, unfit...)
+	case errors.Is(err, txn.ErrReceipts), errors.Is(err, txn.ErrStuck): // the latter if the receipt has expired
+		unfit = ch.scriptWithLongestReply()
 	}
 	return append([]byte{forward.Refused}, unfit...)
 }
@@ -77,10 +81,21 @@ func (ch *chain) unfitScript(err error) string {
 	if ch.ran == 0 || ch.items[ch.ran-1].script() == nil {
 		return ""
 	}
-	if errors.Is(err, errNeedsClient) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, errNeedsClient) || errors.Is(err, txn.ErrConfined) || errors.Is(err, context.DeadlineExceeded) {
 		return ch.items[ch.ran-1].script().name
 	}
 	return ""
+}
+
+func (ch *chain) scriptWithLongestReply() (name string) {
+	longest := 0
+	for _, it := range ch.items[:ch.ran] {
+		if it.script() != nil && it.call.reply.Size() > longest {
+			name = it.script().name
+			longest = it.call.reply.Size()
+		}
+	}
+	return name
 }
 
 // readChain reads the items that encodeRequest wrote. Their sender has admitted them.
@@ -104,7 +119,7 @@ func (c *conn) readChain(r *wire.Reader) (*chain, error) {
 			ch.items[i].call = &call{tx: tx}
 		}
 	}
-	return ch, r.Close()
+	return ch, r.Err()
 }
 
 func (c *conn) forwardedTransaction(f forward.Script) (*transaction, error) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/transport"
 	"shardkv/internal/txn"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/peercall"
@@ -29,9 +30,10 @@ const (
 
 // Outbox sends forwarded chains.
 type Outbox struct {
-	network  peercall.Network
-	timeout  time.Duration
-	sentBack byScript[time.Time]
+	network    peercall.Network
+	timeout    time.Duration
+	sentBack   byScript[time.Time]
+	unconfined byScript[bool]
 
 	mu     sync.Mutex
 	routes map[route]*routeQueue
@@ -55,7 +57,8 @@ type routeQueue struct {
 }
 
 type message struct {
-	requests [][]byte // nil where the client has left
+	requests [][]byte  // nil where the client has left
+	expiry   time.Time // if it arrived later, its chains could still run when their clients' time is up
 	sent     bool
 	done     chan struct{} // closed once the rest is set
 	answers  [][]byte
@@ -70,6 +73,8 @@ func (o *Outbox) Ask(ctx context.Context, node string, key kv.Key, request []byt
 		return nil, err
 	case len(answer) > 0 && answer[0] == Done:
 		return answer[1:], nil
+	case len(answer) > 0 && answer[0] == Unconfined:
+		o.unconfined.set(string(answer[1:]), true)
 	case len(answer) == 0 || answer[0] != Refused:
 		return nil, txn.ErrInDoubt
 	case len(answer) > 1:
@@ -82,6 +87,9 @@ func (o *Outbox) Ask(ctx context.Context, node string, key kv.Key, request []byt
 func (o *Outbox) SentBack(script string) bool {
 	return time.Since(o.sentBack.get(script)) < sentBackFor
 }
+
+// Unconfined says whether a script is known to write outside the shards of its declared keys.
+func (o *Outbox) Unconfined(script string) bool { return o.unconfined.get(script) }
 
 // exchange returns the answer to a request. With coordinator.ErrNotForwarded it was not sent.
 func (o *Outbox) exchange(ctx context.Context, to route, request []byte) ([]byte, error) {
@@ -142,7 +150,7 @@ func (o *Outbox) add(to route, request []byte) (*message, int) {
 	}
 	q := o.routes[to]
 	if q.next == nil {
-		q.next = &message{done: make(chan struct{})}
+		q.next = &message{expiry: time.Now().Add(o.timeout), done: make(chan struct{})}
 	}
 	m := q.next
 	m.requests = append(m.requests, request)
@@ -165,7 +173,7 @@ func (o *Outbox) dispatch(to route, q *routeQueue) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*o.timeout)
 		defer cancel()
-		m.answers, m.err = o.call(ctx, to.node, m.requests)
+		m.answers, m.err = o.call(transport.WithExpiry(ctx, m.expiry), to.node, m.requests)
 		close(m.done)
 		o.mu.Lock()
 		defer o.mu.Unlock()

@@ -46,7 +46,11 @@ const (
 	Done    = iota // the result follows
 	Refused        // nothing has taken effect; the name of a script that is sent back may follow
 	InDoubt
+	Unconfined // as Refused, since the named script has written outside the shards of a Confined request
 )
+
+// Confined may follow the items of a request; see coordinator.Request.Confined.
+const Confined = 1
 
 // Serve answers the requests of each message side by side. Their memory comes from a pool.
 func Serve(network peercall.Network, timeout time.Duration, work *budget.Pool, answer func(context.Context, []byte) []byte) {
