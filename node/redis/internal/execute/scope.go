@@ -130,6 +130,9 @@ func (s *scope) refuse(err error) kv.Reply {
 	if !denied || !s.inScript {
 		return kv.ErrorReply(err.Error())
 	}
+	if s.conn.forwarded { // The script runs again at the node that can describe its client.
+		return s.fail(err)
+	}
 	s.conn.config.Node.LogDenial(s.conn.client, "lua", denial)
 	if s.conn.client.User().Stored { // a file's user keeps the released NOPERM
 		return kv.ErrorReply("ERR ACL failure in script: " + denial.Text)

@@ -79,11 +79,7 @@ func (n *Node) LogDenial(c *clients.Client, where string, err error) {
 		return
 	}
 	now := n.config.Now()
-	e := loggedDenial{Denial: *denial, Context: where, Count: 1, Created: now, Updated: now}
-	if c.IO != nil { // the client of a forwarded script is at another node
-		e.Client = describeClient(c)
-	}
-	n.denials.add(e)
+	n.denials.add(loggedDenial{Denial: *denial, Context: where, Client: describeClient(c), Count: 1, Created: now, Updated: now})
 }
 
 func (n *Node) serveDenials(_ context.Context, _ string, reset bool) ([]loggedDenial, error) {
@@ -122,11 +118,12 @@ func (r request) aclLog() kv.Reply {
 	entries, now, text := r.allDenials(false), r.config.Now(), reply.Text
 	return reply.List(entries[:min(max(count, 0), int64(len(entries)))], func(e loggedDenial) kv.Reply {
 		age := max(0, now.Sub(e.Updated)).Truncate(time.Millisecond).Seconds()
+		client := cmp.Or(e.Client, "id=0 user="+e.User) // Release 0.5 has none for a forwarded script, which go-redis cannot parse.
 		return reply.Map(
 			text("count"), reply.Int(e.Count), text("reason"), text(string(e.Reason)), text("context"), text(e.Context),
 			text("object"), text(e.Object), text("username"), text(e.User),
 			text("age-seconds"), kv.Reply{Kind: kv.Double, Data: strconv.AppendFloat(nil, age, 'f', -1, 64)},
-			text("client-info"), text(e.Client), text("entry-id"), reply.Int(e.ID),
+			text("client-info"), text(client), text("entry-id"), reply.Int(e.ID),
 			text("timestamp-created"), reply.Int(e.Created.UnixMilli()), text("timestamp-last-updated"), reply.Int(e.Updated.UnixMilli()),
 		)
 	})
