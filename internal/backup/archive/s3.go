@@ -47,12 +47,11 @@ func openBucket(place string, instanceRole bool) (Storage, error) {
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	host, options, err := s3Settings(instanceRole)
+	client, region, err := newS3Client(instanceRole)
 	if err != nil {
 		return nil, err
 	}
-	client, err := minio.New(host, options)
-	return &bucket{client: client, name: name, prefix: prefix, region: options.Region, patience: s3RetryTimeout, stallTimeout: s3StallTimeout}, err
+	return &bucket{client: client, name: name, prefix: prefix, region: region, patience: s3RetryTimeout, stallTimeout: s3StallTimeout}, nil
 }
 
 func (b *bucket) path(name string) string { return "s3://" + b.name + "/" + b.prefix + name }

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -19,29 +18,37 @@ const (
 
 var errCredentials = errors.New("no S3 credentials")
 
-// s3Credentials chooses the first source that is set up. It returns anonymous credentials and
-// false if there is none.
-func s3Credentials(profile map[string]string, instanceRole bool, transport *http.Transport) (*credentials.Credentials, bool, error) {
-	if name := os.Getenv("AWS_PROFILE"); name != "" && !hasKeys(credentials.NewEnvAWS()) {
-		named, err := readNamedProfile(name)
-		if err != nil {
-			return nil, false, err
+// credentialFinder chooses whose keys sign the requests.
+type credentialFinder struct {
+	chosen       *profile // its region and endpoints also hold for its source profiles
+	instanceRole bool
+	transport    *http.Transport
+}
+
+// find returns the first source that is set up, or nil. A default profile whose own keys do not
+// work is passed over, unless the environment names it.
+func (f credentialFinder) find() (*credentials.Credentials, error) {
+	p := f.chosen
+	named := chosenProfile() != ""
+	env := credentials.NewEnvAWS()
+	switch {
+	case p.assumesRole() && p.settings["credential_source"] == "Environment":
+		return f.assumeRole(p, 1)
+	case hasKeys(env):
+		return env, nil
+	case named && p.fault != nil:
+		return nil, p.fault
+	case p.assumesRole():
+		return f.assumeRole(p, 1)
+	case p.providesKeys() && !p.hasWebIdentity():
+		if creds, err := p.ownKeys(); err == nil || named {
+			return creds, err
 		}
-		if named.providesKeys() {
-			creds := credentials.New(named)
-			_, err := creds.GetWithContext(nil)
-			return creds, true, err
-		}
-		profile = named.settings
 	}
-	static := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
-	if hasKeys(static) {
-		return static, true, nil
+	if r := f.findRole(p); r != nil {
+		return credentials.New(r), nil
 	}
-	if r := findRole(profile, instanceRole, transport); r != nil {
-		return credentials.New(r), true, nil
-	}
-	return static, false, nil
+	return nil, nil
 }
 
 func hasKeys(creds *credentials.Credentials) bool {
@@ -55,23 +62,33 @@ type role struct {
 	source string
 }
 
+// The sources of a role, as errors name them.
+const (
+	fromWebIdentity = "the web identity"
+	fromContainer   = "the container's role"
+	fromInstance    = "the instance's role"
+)
+
 // findRole repeats the library's order of choice, because the library asks the instance
 // metadata service whenever it finds nothing else.
-func findRole(profile map[string]string, instanceRole bool, transport *http.Transport) *role {
+func (f credentialFinder) findRole(p *profile) *role {
 	r := new(role)
-	r.Region = s3Region(profile)
-	r.EKSIdentity.TokenFile, r.EKSIdentity.RoleARN = profile["web_identity_token_file"], profile["role_arn"]
-	direct := transport.Clone()
+	r.EKSIdentity.TokenFile = p.get("web_identity_token_file")
+	r.EKSIdentity.RoleARN = p.get("role_arn")
+	r.EKSIdentity.RoleSessionName = p.get("role_session_name")
+	direct := f.transport.Clone()
 	direct.Proxy = nil // link-local services cannot be reached through one
 	r.Client = &http.Client{Transport: direct, Timeout: credentialsTimeout}
 	switch {
-	case cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), r.EKSIdentity.TokenFile) != "":
-		r.source, r.Client.Transport = "the web identity", transport
-		r.Endpoint = cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), os.Getenv("AWS_ENDPOINT_URL"), profile["endpoint_url"])
+	case r.EKSIdentity.TokenFile != "":
+		r.source = fromWebIdentity
+		r.Client.Transport = f.transport
+		r.Endpoint = f.chosen.stsURL()
 	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != "", os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
-		r.source = "the container's role"
-	case instanceRole:
-		r.source, r.Endpoint = "the instance's role", strings.TrimSuffix(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
+		r.source = fromContainer
+	case f.instanceRole:
+		r.source = fromInstance
+		r.Endpoint = strings.TrimSuffix(f.chosen.get("ec2_metadata_service_endpoint"), "/")
 	default:
 		return nil
 	}

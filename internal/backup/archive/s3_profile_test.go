@@ -26,8 +26,7 @@ func mockProfile(t *testing.T, config, shared string) {
 	}
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("AWS_PROFILE", "p")
-	must(t, os.WriteFile(os.Getenv("AWS_CONFIG_FILE"), []byte(config), 0o600))
-	must(t, os.WriteFile(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), []byte(shared), 0o600))
+	writeAWSFiles(t, config, shared)
 }
 
 // wantIdentity looks for a text in the signature of a request, or in the error.
@@ -53,9 +52,6 @@ func TestNamedProfile(t *testing.T) {
 		"wrong name":         {"[profile q]", "[default]\n" + profileKeys, "is in neither"},
 		"failing process":    {"[profile p]\ncredential_process = false x", "", "check its credential_process"},
 		"empty process":      {"[profile p]\ncredential_process = echo {}", "", "no access key"},
-		"source profile":     {"[profile p]\nrole_arn = arn\nsource_profile = q", "[q]\n" + profileKeys, "role_arn works only"},
-		"own source":         {"", "[p]\nrole_arn = arn\nsource_profile = p\n" + profileKeys, "role_arn works only"},
-		"other source":       {"[profile p]\nrole_arn = arn\ncredential_source = EcsContainer", "", "role_arn works only"},
 		"missing token":      {"", "[p]\nrole_arn = arn\nweb_identity_token_file = absent", "from the web identity"},
 		"no SSO login":       {"[profile p]\nsso_session = s\nsso_account_id = 1\nsso_role_name = r", "", "aws sso login"},
 		"half a pair":        {"", "[p]\naws_secret_access_key = hush", "must both be set"},
@@ -99,7 +95,7 @@ func TestFailedRenewalIsAnError(t *testing.T) {
 // If this fails, a web identity's token goes to the endpoint of another service.
 func TestNestedSettingsAreNotTheProfiles(t *testing.T) {
 	mockProfile(t, "[profile p]\nregion = own\ndynamodb =\n  region = other\n  endpoint_url = other\n", "")
-	p, err := readNamedProfile("p")
+	p, err := readProfile("p")
 	must(t, err)
 	if p.settings["region"] != "own" || p.settings["endpoint_url"] != "" {
 		t.Errorf("got %v", p.settings)

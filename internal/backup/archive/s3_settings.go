@@ -5,73 +5,129 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"gopkg.in/ini.v1"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"shardkv/internal/base/textfile"
 )
 
-// s3Settings reads the AWS environment variables and, for what they lack, the AWS files.
-func s3Settings(instanceRole bool) (host string, o *minio.Options, err error) {
-	profile, err := awsProfile()
+// newS3Client follows the AWS environment variables and, for what they lack, the AWS files.
+func newS3Client(instanceRole bool) (client *minio.Client, region string, err error) {
+	p, err := readProfile(cmp.Or(chosenProfile(), "default"))
 	if err != nil {
-		return "", nil, err
+		return nil, "", err
 	}
-	custom := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), profile["endpoint_url"])
-	u, err := url.Parse(cmp.Or(custom, "https://s3.amazonaws.com"))
-	if err != nil || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.Scheme != "http" && u.Scheme != "https" {
-		return "", nil, errors.New("the S3 endpoint (AWS_ENDPOINT_URL) must be http://HOST[:PORT] or https://HOST[:PORT]")
+	u, err := p.s3URL()
+	if err != nil {
+		return nil, "", err
+	}
+	lookup, err := p.bucketLookup(u)
+	if err != nil {
+		return nil, "", err
 	}
 	transport, err := minio.DefaultTransport(true)
-	if bundle := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile["ca_bundle"]); bundle != "" && u.Scheme == "https" && err == nil {
+	usesTLS := u.Scheme == "https" || strings.HasPrefix(p.customEndpoint("sts"), "https:")
+	if bundle := p.get("ca_bundle"); bundle != "" && usesTLS && err == nil {
 		transport.TLSClientConfig.RootCAs, err = readBundle(bundle)
 	}
 	if err != nil {
-		return "", nil, err
+		return nil, "", err
 	}
-	creds, found, err := s3Credentials(profile, instanceRole, transport)
+	creds, err := credentialFinder{p, instanceRole, transport}.find()
 	if err != nil {
-		return "", nil, err
+		return nil, "", err
 	}
-	if !found && custom == "" { // a private server may accept anonymous requests
-		return "", nil, fmt.Errorf("%w: use %s", errCredentials, credentialSources)
+	if creds == nil && p.customEndpoint("s3") == "" { // a private server may accept anonymous requests
+		return nil, "", fmt.Errorf("%w: use %s", errCredentials, credentialSources)
 	}
-	return u.Host, &minio.Options{Secure: u.Scheme == "https", Region: s3Region(profile), Creds: creds, Transport: transport}, nil
+	if creds == nil {
+		creds = credentials.NewStatic("", "", "", credentials.SignatureAnonymous)
+	}
+	client, err = minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: p.region(), Creds: creds, Transport: transport, BucketLookup: lookup})
+	if err != nil {
+		return nil, "", err
+	}
+
+	// The library applies these two only to Amazon's servers.
+	if dualStack := cmp.Or(p.get("use_dualstack_endpoint"), p.settings["s3.use_dualstack_endpoint"]); dualStack != "" {
+		client.SetS3EnableDualstack(isTrue(dualStack))
+	}
+	if isTrue(p.settings["s3.use_accelerate_endpoint"]) && u.Host == amazonS3 {
+		client.SetS3TransferAccelerate("s3-accelerate.amazonaws.com")
+	}
+	return client, p.region(), nil
 }
 
-func s3Region(profile map[string]string) string {
-	return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile["region"])
+const amazonS3 = "s3.amazonaws.com"
+
+func (p *profile) region() string {
+	return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.settings["region"])
 }
 
-// awsProfile returns the settings of the chosen profile in the AWS config file, if any.
-func awsProfile() (map[string]string, error) {
-	path := awsFile("AWS_CONFIG_FILE", "config")
-	file, err := loadAWSFile(path)
-	if err != nil { // its text may quote a secret
-		return nil, fmt.Errorf("%s cannot be read as an AWS config file: repair it, or set AWS_CONFIG_FILE", path)
+func (p *profile) regionOrDefault() string { return cmp.Or(p.region(), "us-east-1") }
+
+// customEndpoint returns the URL that is set for "s3" or "sts", or "" for Amazon's.
+func (p *profile) customEndpoint(service string) string {
+	if isTrue(p.get("ignore_configured_endpoint_urls")) {
+		return ""
 	}
-	section := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	if section != "default" {
-		section = "profile " + section
+	nested := service + ".endpoint_url"
+	return cmp.Or(endpointVariable(service), p.services[nested], p.settings["endpoint_url"], p.settings[nested])
+}
+
+func endpointVariable(service string) string {
+	return cmp.Or(os.Getenv("AWS_ENDPOINT_URL_"+strings.ToUpper(service)), os.Getenv("AWS_ENDPOINT_URL"))
+}
+
+func (p *profile) s3URL() (*url.URL, error) {
+	if name := p.settings["services"]; name != "" && p.services == nil && endpointVariable("s3") == "" {
+		return nil, fmt.Errorf("the AWS profile %q names the services %q: add that [services] section to the config file", p.name, name)
 	}
-	return file.Section(section).KeysHash(), nil
+	amazon := amazonS3
+	if isTrue(p.get("use_fips_endpoint")) {
+		amazon = "s3-fips." + p.regionOrDefault() + ".amazonaws.com"
+	}
+	u, err := url.Parse(cmp.Or(p.customEndpoint("s3"), "https://"+amazon))
+	if err != nil || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, errors.New("the S3 endpoint (AWS_ENDPOINT_URL, or endpoint_url in the profile) must be http://HOST[:PORT] or https://HOST[:PORT]")
+	}
+	return u, nil
 }
 
-// loadAWSFile takes a missing file for an empty one. It keeps the indented settings of a single
-// service apart from those of the profile.
-func loadAWSFile(path string) (*ini.File, error) {
-	return ini.LoadSources(ini.LoadOptions{Loose: true, AllowNestedValues: true}, path)
+func (p *profile) stsURL() string {
+	if custom := p.customEndpoint("sts"); custom != "" {
+		return custom
+	}
+	switch region := p.region(); {
+	case strings.HasPrefix(region, "cn-"):
+		return "https://sts." + region + ".amazonaws.com.cn"
+	case isTrue(p.get("use_fips_endpoint")) && !strings.HasPrefix(region, "us-gov-"): // GovCloud has no separate one.
+		return "https://sts-fips." + p.regionOrDefault() + ".amazonaws.com"
+	case region != "":
+		return "https://sts." + region + ".amazonaws.com"
+	}
+	return "https://sts.amazonaws.com"
 }
 
-// awsFile returns the path in an environment variable, or else that of a file in ~/.aws.
-func awsFile(variable, name string) string {
-	home, _ := os.UserHomeDir()
-	return cmp.Or(os.Getenv(variable), filepath.Join(cmp.Or(home, "/"), ".aws", name))
+func (p *profile) bucketLookup(endpoint *url.URL) (minio.BucketLookupType, error) {
+	style := cmp.Or(p.services["s3.addressing_style"], p.settings["s3.addressing_style"], p.settings["addressing_style"])
+	switch strings.ToLower(style) {
+	case "", "auto":
+		return minio.BucketLookupAuto, nil
+	case "path":
+		return minio.BucketLookupPath, nil
+	case "virtual":
+		if net.ParseIP(endpoint.Hostname()) != nil { // An address has no subdomains.
+			return minio.BucketLookupPath, nil
+		}
+		return minio.BucketLookupDNS, nil
+	}
+	return 0, fmt.Errorf("the AWS profile %q has the addressing_style %.40q: want auto, path or virtual", p.name, style)
 }
 
 func readBundle(path string) (*x509.CertPool, error) {

@@ -2,10 +2,12 @@ package archive
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // isolateAWS hides the user's own AWS settings.
@@ -24,11 +26,11 @@ func TestS3Settings(t *testing.T) {
 	isolateAWS(t)
 	want := func(text string) {
 		t.Helper()
-		host, o, err := s3Settings(false)
+		client, region, err := newS3Client(false)
 		got := fmt.Sprint(err)
 		if err == nil {
-			v, _ := o.Creds.GetWithContext(nil)
-			got = fmt.Sprintln(host, o.Secure, o.Region, v.AccessKeyID)
+			v, _ := client.GetCreds()
+			got = fmt.Sprintln(client.EndpointURL().Host, client.EndpointURL().Scheme == "https", region, v.AccessKeyID)
 		}
 		if !strings.Contains(got, text) {
 			t.Fatalf("got %q, want %q", got, text)
@@ -47,4 +49,68 @@ func TestS3Settings(t *testing.T) {
 	want("no PEM certificate")
 	t.Setenv("AWS_ENDPOINT_URL_S3", "127.0.0.1:3")
 	want("must be http://")
+}
+
+// The mock answers with the host and the path that it was asked for.
+func TestEndpointAndStyleInTheFiles(t *testing.T) {
+	const (
+		endpoint = "endpoint_url = http://localhost:PORT\n"
+		services = "services = own\n[services own]\ndynamodb =\n  endpoint_url = wrong\ns3 =\n  " + endpoint
+		virtual  = "s3 =\n  max_queue_size = 9\n  # a comment\n\taddressing_style=virtual\n"
+		byPath   = " localhost:PORT/bucket/file"
+		byHost   = " bucket.localhost:PORT/file"
+	)
+	for name, c := range map[string]struct{ config, shared, want string }{
+		"services":         {"[default]\nendpoint_url = wrong\n" + services, "", byPath},
+		"missing services": {"[default]\n" + endpoint + "services = other", "", "add that [services] section"},
+		"other services":   {"[default]\n" + endpoint + "[services own]\ns3 =\n  endpoint_url = wrong", "", byPath},
+		"nested endpoint":  {"[default]\ns3 =\n  " + endpoint, "", byPath},
+		"profile default":  {"[profile default]\n" + endpoint, "", byPath},
+		"credentials file": {"", "[default]\n" + endpoint + virtual, byHost},
+		"virtual":          {"[default]\n" + virtual + services, "", byHost},
+		"CRLF":             {strings.ReplaceAll("[default]\n"+virtual+services, "\n", "\r\n"), "", byHost},
+		"not indented":     {"[default]\n" + endpoint + "addressing_style = virtual", "", byHost},
+		"virtual, address": {"[default]\nendpoint_url = http://127.0.0.1:PORT\n" + virtual, "", " 127.0.0.1:PORT/bucket/file"},
+		"unknown style":    {"[default]\n" + endpoint + "s3 =\n  addressing_style = dns", "", "want auto, path or virtual"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mockS3(t, func(w http.ResponseWriter, r *http.Request) { object(w, " "+r.Host+r.URL.Path) })
+			port := strings.NewReplacer("PORT", strings.TrimPrefix(os.Getenv("AWS_ENDPOINT_URL_S3"), "http://127.0.0.1:"))
+			t.Setenv("AWS_ENDPOINT_URL_S3", "")
+			writeAWSFiles(t, port.Replace(c.config), port.Replace(c.shared))
+			wantIdentity(t, port.Replace(c.want))
+		})
+	}
+}
+
+func writeAWSFiles(t *testing.T, config, shared string) {
+	must(t, os.WriteFile(os.Getenv("AWS_CONFIG_FILE"), []byte(config), 0o600))
+	must(t, os.WriteFile(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), []byte(shared), 0o600))
+}
+
+// This only computes URLs. With a known region, signing one opens no connection.
+func TestNamesOfAmazonsEndpoints(t *testing.T) {
+	for _, c := range []struct{ setting, s3, sts string }{
+		{"", "bucket.s3.dualstack.us-west-2", "sts.us-west-2"},
+		{"s3 =\n  addressing_style = path", "s3.dualstack.us-west-2", "sts.us-west-2"},
+		{"s3 =\n  use_accelerate_endpoint = true", "bucket.s3-accelerate", "sts.us-west-2"},
+		{"use_dualstack_endpoint = false", "bucket.s3.us-west-2", "sts.us-west-2"},
+		{"use_fips_endpoint = true", "bucket.s3-fips.us-west-2", "sts-fips.us-west-2"},
+		{"endpoint_url = wrong\nignore_configured_endpoint_urls = True", "bucket.s3.dualstack.us-west-2", "sts.us-west-2"},
+	} {
+		isolateAWS(t)
+		t.Setenv("AWS_DEFAULT_PROFILE", "p")
+		writeAWSFiles(t, "[profile p]\nregion = us-west-2\n"+profileKeys+c.setting, "")
+		client, region, err := newS3Client(false)
+		if err != nil || region == "" {
+			t.Fatalf("%q: region %q, %v", c.setting, region, err)
+		}
+		u, err := client.PresignedGetObject(t.Context(), "bucket", "file", time.Minute, nil)
+		must(t, err)
+		p, err := readProfile("p")
+		must(t, err)
+		if u.Host != c.s3+".amazonaws.com" || p.stsURL() != "https://"+c.sts+".amazonaws.com" {
+			t.Errorf("%q: %s and %s", c.setting, u.Host, p.stsURL())
+		}
+	}
 }
