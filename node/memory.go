@@ -3,15 +3,13 @@ package node
 import (
 	"context"
 	"log/slog"
-	"math"
 	"os"
 	"runtime/debug"
-
-	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"shardkv/internal/base/fairshare"
 	"shardkv/node/config"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/local/hostmem"
 	"shardkv/node/internal/local/memplan"
 	"shardkv/store"
 )
@@ -50,19 +48,8 @@ func planMemory(c config.Config, nodes int) memplan.Plan {
 		Stated:    c.Memory.Stated(),
 		Clients:   c.Client.MaxClients,
 		Replicas:  mostGroups(c.Roles),
-		Available: availableMemory() / int64(nodes),
+		Available: hostmem.Available() / int64(nodes),
 	})
-}
-
-// availableMemory returns the memory of the cgroup or the host, whichever is less.
-func availableMemory() int64 {
-	least := uint64(math.MaxInt64)
-	for _, read := range []memlimit.Provider{memlimit.FromCgroup, memlimit.FromSystem} {
-		if bytes, err := read(); err == nil {
-			least = min(least, bytes)
-		}
-	}
-	return int64(least)
 }
 
 // openBudget makes the pools that requests and replicas draw from.
