@@ -14,9 +14,15 @@ func arrange(app *ucli.App, args []string) ([]string, error) {
 	if len(args) > 1 && args[1] == "help" {
 		args = append(slices.Clip(args[:1]), append(slices.Clone(args[2:]), "--help")...)
 	}
-	words, flags, err := separate(allFlags(app), args[min(1, len(args)):])
+	takesValue := allFlags(app)
+	takesValue["version"] = false
+	words, flags, err := separate(takesValue, args[min(1, len(args)):])
 	if err != nil {
 		return nil, err
+	}
+	if len(words) == 0 && slices.ContainsFunc(flags, given.version) {
+		words = []string{"version"}
+		flags = slices.DeleteFunc(flags, given.version)
 	}
 	path, rest, err := find(app.Commands, words)
 	if err != nil {
@@ -58,6 +64,8 @@ type given struct {
 }
 
 func (f given) help() bool { return f.name == "help" || f.name == "h" }
+
+func (f given) version() bool { return f.name == "version" }
 
 // separate tells flags from words. Flags of all commands are known by name, for
 // a flag may stand before the command it belongs to.
