@@ -30,7 +30,7 @@ const (
 	farFuture = "7258118400000"
 )
 
-// TestRecordRelease has a release write a folder like testdata/0.4.0.
+// TestRecordRelease has a release write a folder like testdata/0.5.0.
 func TestRecordRelease(t *testing.T) {
 	if *recordWith == "" {
 		t.Skip("needs -record-with and -record-in")
@@ -57,6 +57,8 @@ func TestRecordRelease(t *testing.T) {
 	restart(kept)
 	must(t, harness.Await(nodeBound, func(context.Context) error { return bothGroupsServe(t, kept) }))
 	writeEveryType(t, kept)
+	send(t, kept, "MSET"+numbered(8, " bull:mail:%d job rq:job:%[1]d job dramatiq:%[1]d job"), // The first are a key family.
+		"ACL SETUSER app on >password ~app:* %R~shared:* &news +@all -@dangerous", "ACL SETUSER former on nopass")
 
 	// Each stop flushes a table, and group 2 compacts after at most 15.
 	for i := range 17 {
@@ -79,9 +81,12 @@ func TestRecordRelease(t *testing.T) {
 
 	// These writes are only in the logs, since the node is killed.
 	recordPoints(t, kept, [releasedPoints - 1][]string{
-		{"MSET" + numbered(16, " new:%d v"), "DEL text:20 set", "HPERSIST timed FIELDS 1 f3", "XACK stream readers 2-0", "SELECT 7", "FLUSHDB"},
-		{"SET set again", "DEL new:3", "APPEND paged end", "RENAME list renamed", "PERSIST expiring", "SELECT 7", "SET after flush"},
+		{"MSET" + numbered(16, " new:%d v"), "DEL text:20 set", "HPERSIST timed FIELDS 1 f3", "XACK stream readers 2-0", "SELECT 7", "FLUSHDB",
+			"SELECT 254", "FLUSHDB", "ACL DELUSER former", "ACL SETUSER late off ~* +get +select|5"},
+		{"SET set again", "DEL new:3", "APPEND paged end", "RENAME list renamed", "PERSIST expiring", "SELECT 7", "SET after flush",
+			"SELECT 16", "XDELEX x DELREF IDS 1 5", "HSETEX h XX FIELDS 1 c 3", "MOVE s 254", "SELECT 0", "DEL bull:mail:3"},
 	})
+	must(t, os.WriteFile(filepath.Join(*recordIn, usersFile), []byte(storedUsers(t, kept)), 0o644))
 	must(t, kept.Kill())
 	pack(t, kept.Dir, filepath.Join(*recordIn, "node.tar.gz"))
 }
@@ -127,7 +132,7 @@ func writeEveryType(t *testing.T, n *harness.Node) {
 		"XADD stream 1 a 1", "XADD stream 2 b 2", "XADD stream 3 c 3", "XADD stream 4 d 4", "XDEL stream 4",
 		"XGROUP CREATE stream readers 0", "XREADGROUP GROUP readers one COUNT 2 STREAMS stream >",
 		"SET "+brief+"key v EX 86400", "HSETEX "+brief+"fields EX 86400 FIELDS 2 a 1 b 2")
-	for _, db := range []string{"1", "7", "15"} {
+	for _, db := range []string{"1", "7", "15", "16", "254"} {
 		send(t, n, "SELECT "+db, "SET s "+db, "HSET h b 1 a 2", "HPEXPIREAT h "+farFuture+" FIELDS 1 a", "RPUSH l b a b", "SADD m b a",
 			"ZADD z 0.1 a -inf b", "XADD x 5 f v", "PEXPIREAT l "+farFuture)
 	}

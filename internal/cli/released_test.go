@@ -20,10 +20,19 @@ import (
 	"shardkv/internal/backup/archive"
 	"shardkv/internal/kv"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/version"
 )
 
-// released holds the files that release 0.4.0 wrote. Never change them: see the README there.
-const released = "testdata/0.4.0"
+// eachRelease runs a test on each folder of files that a release wrote. Never change those: see their README.
+func eachRelease(t *testing.T, test func(t *testing.T, released string)) {
+	t.Parallel()
+	for _, release := range []string{"0.4.0", "0.5.0"} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			test(t, filepath.Join("testdata", release))
+		})
+	}
+}
 
 const (
 	releasedPoints = 3
@@ -38,24 +47,27 @@ var (
 	keptCluster = harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1, MinGroups: 2, RebalanceAfter: "1s"}
 )
 
-// If this fails, a node that is upgraded from 0.4.0 loses data or does not start.
-func TestReleasedDirectoryOpens(t *testing.T) {
-	t.Parallel()
+// If this fails, a node that is upgraded loses data or does not start.
+func TestReleasedDirectoryOpens(t *testing.T) { eachRelease(t, openDirectory) }
+
+func openDirectory(t *testing.T, released string) {
 	c, n := currentNode(t)
 	unpack(t, filepath.Join(released, "node.tar.gz"), n.Dir)
 	// The second start reads what this release has added to the old files.
 	for range 2 {
 		serve(t, c, n)
 		awaitExpiry(t, n)
-		wantContents(t, n, releasedPoints)
+		wantContents(t, n, released, releasedPoints)
+		wantUsers(t, n, released)
 		must(t, succeeds(n, "verify"))
 		stop(t, n)
 	}
 }
 
-// If this fails, the restore points that 0.4.0 has saved cannot be restored.
-func TestReleasedPointsRestore(t *testing.T) {
-	t.Parallel()
+// If this fails, the restore points that a release has saved cannot be restored.
+func TestReleasedPointsRestore(t *testing.T) { eachRelease(t, restorePoints) }
+
+func restorePoints(t *testing.T, released string) {
 	c, n := currentNode(t)
 	serve(t, c, n)
 	dir := filepath.Join(released, "points")
@@ -70,7 +82,7 @@ func TestReleasedPointsRestore(t *testing.T) {
 		}
 		send(t, n, "FLUSHALL", "FUNCTION FLUSH")
 		must(t, succeeds(n, "backup", "restore", dir, "--at", p.Time.Format(archive.TimeLayout)))
-		wantContents(t, n, i+1)
+		wantContents(t, n, released, i+1)
 	}
 }
 
@@ -163,7 +175,7 @@ func listPoints(t *testing.T, dir string) []archive.Point {
 func contentsFile(point int) string { return fmt.Sprintf("contents%d.txt", point) }
 
 // wantContents compares all that a node holds with what the release held at a point.
-func wantContents(t *testing.T, n *harness.Node, point int) {
+func wantContents(t *testing.T, n *harness.Node, released string, point int) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(released, contentsFile(point)))
 	must(t, err)
@@ -181,12 +193,37 @@ func wantContents(t *testing.T, n *harness.Node, point int) {
 	}
 }
 
+// usersFile has the stored users of a release that has any.
+const usersFile = "users.txt"
+
+func storedUsers(t *testing.T, n *harness.Node) string {
+	conn := &harness.Client{Addr: n.Client}
+	defer conn.Close()
+	var list string
+	for _, line := range texts(ask(t, conn, "ACL", "LIST")) {
+		if !strings.HasPrefix(line, "user default ") {
+			list += line + "\n"
+		}
+	}
+	return list
+}
+
+func wantUsers(t *testing.T, n *harness.Node, released string) {
+	t.Helper()
+	want, _ := os.ReadFile(filepath.Join(released, usersFile))
+	if got := storedUsers(t, n); got != string(want) {
+		t.Errorf("the stored users are\n%swant\n%s", got, want)
+	}
+}
+
 // contents returns a line for the functions and for each key, with its type, expiry and value.
 func contents(t *testing.T, n *harness.Node) []string {
 	conn := &harness.Client{Addr: n.Client}
 	defer conn.Close()
 	lines := []string{fmt.Sprintln("functions", abridged(ask(t, conn, "FUNCTION", "LIST", "WITHCODE")))}
-	for db := range kv.LowDatabases {
+	status, err := n.Status(t.Context())
+	must(t, err)
+	for db := range kv.DatabasesAt(version.Cluster(status.Cluster.Version)) {
 		ask(t, conn, "SELECT", fmt.Sprint(db))
 		keys := texts(ask(t, conn, "KEYS", "*"))
 		slices.Sort(keys)
