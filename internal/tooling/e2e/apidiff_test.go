@@ -28,7 +28,7 @@ func TestAPICompatible(t *testing.T) {
 	}
 	current := filepath.Join(t.TempDir(), "current.api")
 	run("../../..", "-w", current, "shardkv")
-	for _, commit := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease} {
+	for _, commit := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease, harness.FifthRelease} {
 		released, err := harness.Released(commit)
 		must(t, err)
 		export := filepath.Join(t.TempDir(), "released.api")

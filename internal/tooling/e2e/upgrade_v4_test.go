@@ -42,6 +42,7 @@ func writeVersion4(t *testing.T, n *harness.Node) (reads []string) {
 
 // Each release opens the compressed tables of the other, since a node flushes when it stops.
 func TestUpgradeRollingFromVersion4(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clusterOf(t, fourthRelease(t), 1, 2, 3)
 	a := c.Nodes[0]
@@ -91,6 +92,6 @@ func TestTroubleshootingDuringAnUpgrade(t *testing.T) {
 	restartWith(t, c.Nodes[2], thisRelease)
 	cli(t, a, 0, "upgrade", "finalize")
 	wantVersion(t, version.Latest, c.Nodes...)
-	awaitEvents(t, a, "upgrade the cluster version is raised from 4 to 5")
+	awaitEvents(t, a, fmt.Sprint("upgrade the cluster version is raised from 4 to ", version.Latest))
 	wantFromB(true)
 }

@@ -34,7 +34,7 @@ func TestPackage(t *testing.T) {
 	})
 	t.Run("upgraded", func(t *testing.T) {
 		t.Parallel()
-		old := releasedDist(t, harness.FourthRelease)
+		old := releasedDist(t, harness.FifthRelease)
 		m := startMachine(t, image)
 		load := newWorkload(t, m.clientAddr)
 		installAsReadme(m, old)
