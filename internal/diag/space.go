@@ -18,6 +18,9 @@ type SpaceQuery struct {
 	DB     int    // as clients number it, or AllDatabases
 	Prefix string // only keys that begin so, grouped by what follows
 	Count  int    // of prefixes, and of keys, in the answer
+
+	// Hides, if set, says which databases to leave out. It does not travel between nodes.
+	Hides func(db int) bool
 }
 
 // Space says which keys take the most bytes. Bytes are those of names and values in one

@@ -12,10 +12,12 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/diag"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/rights"
 )
 
 // levels gives the access that each route needs, by its pattern. A route that is not
-// listed needs admin access to all keys, and its body is never logged.
+// listed needs admin access to all keys of all databases, and its body is never logged.
+// Package rights decides what a route may show.
 var levels = map[string]acl.Level{
 	"/":              acl.Read, // answers 404
 	"/v1/status":     acl.Read,
@@ -168,6 +170,8 @@ func permit(u *acl.User, need acl.Level, allKeys bool) error {
 		return &Error{http.StatusForbidden, fmt.Sprintf("user %q has %s access, and this needs %s access"+hint, u.Name, u.Access, need)}
 	case allKeys && !u.AllKeys():
 		return &Error{http.StatusForbidden, fmt.Sprintf("user %q is limited to some keys, and this needs all"+hint, u.Name)}
+	case allKeys && !rights.AllDatabases(u):
+		return &Error{http.StatusForbidden, fmt.Sprintf("user %q may not SELECT, and this needs all databases"+hint, u.Name)}
 	}
 	return nil
 }

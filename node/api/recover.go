@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shardkv/internal/planner/adminapi"
+	"shardkv/node/internal/rights"
 )
 
 // RecoverBudget bounds the answer to a request to recover or abandon.
@@ -54,7 +55,7 @@ func handleRecover(mux *http.ServeMux, rec Recoverer) {
 				return nil, Invalid("want a body such as %s; groups start at 1", want)
 			}
 			done, err := do(r.Context(), body)
-			if !userOf(r.Context()).AllKeys() {
+			if !rights.SeesAllNames(userOf(r.Context())) {
 				for i, line := range done.MayLose {
 					done.MayLose[i], _, _ = strings.Cut(line, adminapi.KeysClause)
 				}

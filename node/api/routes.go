@@ -16,6 +16,7 @@ import (
 
 	"shardkv/internal/planner/adminapi"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/rights"
 )
 
 const (
@@ -120,13 +121,13 @@ func (s service) verify(r *http.Request, _ url.Values) (any, error) {
 	return v, nil
 }
 
-// shownKeys returns the keys that a user may read, with names that survive JSON.
+// shownKeys returns the keys that a user may list, with names that survive JSON.
 func shownKeys(u *acl.User, keys []adminapi.TornKey) (shown []adminapi.TornKey) {
 	for _, k := range keys {
 		if !utf8.ValidString(k.Key) {
 			k.KeyBase64 = base64.StdEncoding.EncodeToString([]byte(k.Key))
 		}
-		if u.CanRead([]byte(k.Key)) {
+		if rights.SeesName(u, int(k.DB), k.Key) {
 			shown = append(shown, k)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 func TestUsersSeeOnlyTheirTornKeys(t *testing.T) {
-	u := &acl.User{Access: acl.Read, Keys: acl.KeysMatching("a*")}
-	got := shownKeys(u, []adminapi.TornKey{{Key: "a\xff"}, {Key: "b"}})
+	u := &acl.User{Access: acl.Read, Keys: acl.KeysMatching("a*"), Commands: acl.Denying("select")}
+	got := shownKeys(u, []adminapi.TornKey{{Key: "a\xff"}, {Key: "b"}, {Key: "a", DB: 6}})
 	if !slices.Equal(got, []adminapi.TornKey{{Key: "a\xff", KeyBase64: "Yf8="}}) {
 		t.Errorf("the user sees %+v", got)
 	}

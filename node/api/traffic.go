@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"unicode/utf8"
+
+	"shardkv/node/internal/rights"
 )
 
 // How many hot keys an answer lists.
@@ -78,7 +80,7 @@ type TrafficPoint struct {
 	P99 float64 `json:"p99_seconds"`
 }
 
-// measure returns the traffic with the hottest count keys that the user may read.
+// measure returns the traffic with the hottest count keys that the user may list.
 func (s service) measure(ctx context.Context, count int, history bool) Traffic {
 	t := Traffic{Groups: map[uint32]Rates{}, Nodes: map[string]Rates{}}
 	if s.monitor != nil {
@@ -86,7 +88,7 @@ func (s service) measure(ctx context.Context, count int, history bool) Traffic {
 	}
 	keys := []HotKey{}
 	for _, k := range t.Keys {
-		if len(keys) < count && userOf(ctx).CanRead([]byte(k.Key)) {
+		if len(keys) < count && rights.SeesName(userOf(ctx), k.DB, k.Key) {
 			if !utf8.ValidString(k.Key) {
 				k.KeyBase64 = base64.StdEncoding.EncodeToString([]byte(k.Key))
 			}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 
 	"shardkv/group/machine"
 	"shardkv/internal/diag"
@@ -53,13 +54,14 @@ func Space(ctx context.Context, view *machine.View, rows *store.View, q diag.Spa
 		view: view, rows: rows, query: q, visible: visible,
 		databases: map[shard.ID][]uint8{}, exact: map[position]bool{}, prefixes: map[string]amount{},
 	}
+	hidden := func(db uint8) bool { return q.Hides != nil && q.Hides(kv.DBNumber(db)) }
 	for s := range shard.ID(view.Shards()) {
 		switch {
 		case view.Accepts(s) != machine.OK:
 		case q.DB == diag.AllDatabases:
-			c.databases[s] = view.Databases(rows, s)
+			c.databases[s] = slices.DeleteFunc(view.Databases(rows, s), hidden)
 		default:
-			c.databases[s] = []uint8{kv.DBOf(q.DB)}
+			c.databases[s] = slices.DeleteFunc([]uint8{kv.DBOf(q.DB)}, hidden)
 		}
 	}
 	c.measureLargeKeys(ctx)

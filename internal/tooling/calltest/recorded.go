@@ -171,6 +171,7 @@ func fill(v reflect.Value, count *int) {
 		fill(value, count)
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, value)
+	case reflect.Func: // No codec sends one.
 	case reflect.String:
 		v.SetString(fmt.Sprint("s", n))
 	case reflect.Bool:

@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/node/api"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/rights"
 	"shardkv/node/router"
 )
 
@@ -54,6 +55,9 @@ func (s *Service) Inspect(ctx context.Context, u *acl.User, db int, key, cursor 
 	if err := s.checkDB(db); err != nil {
 		return diag.Key{}, err
 	}
+	if err := rights.Select(u, db); err != nil {
+		return diag.Key{}, forbidden(err)
+	}
 	if err := u.CheckKeys(acl.Reads, []byte(key)); err != nil { // TYPE and its like ask for less
 		return diag.Key{}, forbidden(err)
 	}
@@ -91,8 +95,8 @@ func (s *Service) Inspect(ctx context.Context, u *acl.User, db int, key, cursor 
 }
 
 func (s *Service) run(ctx context.Context, conn *router.Conn, u *acl.User, db int, words []string) (kv.Reply, error) {
-	if err := permit(u, words...); err != nil {
-		return kv.Reply{}, err
+	if err := rights.Run(u, words...); err != nil {
+		return kv.Reply{}, forbidden(err)
 	}
 	cmd, err := kv.Parse(toArgs(words))
 	if err != nil {

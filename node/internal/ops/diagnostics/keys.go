@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/node/api"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/rights"
 )
 
 // A step of a search ends once it has enough keys or has used its time.
@@ -21,8 +22,8 @@ const (
 
 // Search returns keys that match a pattern and that the user may read, from a cursor of SCAN on.
 func (s *Service) Search(ctx context.Context, u *acl.User, db int, pattern string, cursor uint64) (diag.Found, error) {
-	if err := permit(u, "SCAN", "0"); err != nil {
-		return diag.Found{}, err
+	if err := rights.List(u, db); err != nil {
+		return diag.Found{}, forbidden(err)
 	}
 	if err := s.checkDB(db); err != nil {
 		return diag.Found{}, err

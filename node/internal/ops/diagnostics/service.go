@@ -20,8 +20,8 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/acl"
-	"shardkv/node/internal/command"
 	"shardkv/node/internal/peercall"
+	"shardkv/node/internal/rights"
 	"shardkv/node/peers"
 	"shardkv/node/router"
 )
@@ -59,7 +59,7 @@ func New(cfg Config) *Service {
 
 // Slowlog returns the slowest commands in the slow logs of all nodes.
 func (s *Service) Slowlog(ctx context.Context, u *acl.User, count int) diag.List[diag.SlowCommand] {
-	q := diag.ClientQuery{OnlyUser: permit(u, "SLOWLOG", "GET") != nil, User: u.Name, Count: count}
+	q := diag.ClientQuery{OnlyUser: !rights.SeesOthersCommands(u), User: u.Name, Count: count}
 	list := gather(ctx, s.cfg, peercall.Slowlog, q, func(c *diag.SlowCommand, node string) { c.Node = node })
 	list.Items = first(list.Items, count, diag.SlowestFirst)
 	return list
@@ -68,7 +68,7 @@ func (s *Service) Slowlog(ctx context.Context, u *acl.User, count int) diag.List
 // Clients returns the busiest connections of all nodes, and the sums of all by their source. It
 // takes a second to measure them.
 func (s *Service) Clients(ctx context.Context, u *acl.User, count int, byBytes bool) diag.Clients {
-	q := diag.ClientQuery{OnlyUser: permit(u, "CLIENT", "LIST") != nil, User: u.Name, Count: clientsPerNode}
+	q := diag.ClientQuery{OnlyUser: !rights.SeesOthersConnections(u), User: u.Name, Count: clientsPerNode}
 	list := gather(ctx, s.cfg, peercall.BusyClients, q, func(c *diag.Client, node string) { c.Node = node })
 	order := diag.MostCommandsFirst
 	if byBytes {
@@ -134,16 +134,6 @@ func toArgs(words []string) [][]byte {
 		args[i] = []byte(word)
 	}
 	return args
-}
-
-// permit returns an error for the API unless the user may send a command.
-func permit(u *acl.User, words ...string) error {
-	args := toArgs(words)
-	cmd, _ := command.Resolve(args)
-	if err := cmd.DryRun(u, args); err != nil {
-		return forbidden(err)
-	}
-	return nil
 }
 
 func forbidden(denial error) error {

@@ -15,6 +15,7 @@ import (
 	"shardkv/internal/wire"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/peercall"
+	"shardkv/node/internal/rights"
 )
 
 // maxSampling leaves cores to the clients, however many people ask.
@@ -37,13 +38,15 @@ var spaceCall = peercall.New(transport.KindSpace, peercall.Gob[spaceRequest](), 
 
 // Space adds up what each group says of the keys that the user may read.
 func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (diag.Space, error) {
-	if err := permit(u, "SCAN", "0"); err != nil {
-		return diag.Space{}, err
+	db := q.DB
+	if db == diag.AllDatabases { // serveSpace leaves out the others that the user cannot reach.
+		db = 0
 	}
-	if q.DB != diag.AllDatabases {
-		if err := s.checkDB(q.DB); err != nil {
-			return diag.Space{}, err
-		}
+	if err := rights.List(u, db); err != nil {
+		return diag.Space{}, forbidden(err)
+	}
+	if err := s.checkDB(db); err != nil {
+		return diag.Space{}, err
 	}
 	table := s.cfg.Table()
 	var mu sync.Mutex
@@ -133,6 +136,7 @@ func (s *Service) serveSpace(ctx context.Context, _ string, req spaceRequest) (s
 	case <-ctx.Done():
 		return spaceAnswer{}, ctx.Err()
 	}
+	req.Query.Hides = func(db int) bool { return rights.Select(user, db) != nil }
 	space, shards, err := g.Space(ctx, req.Query, user.CanRead)
 	return spaceAnswer{space, shards}, err
 }

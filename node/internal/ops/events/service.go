@@ -22,8 +22,8 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
-	"shardkv/node/internal/command"
 	"shardkv/node/internal/peercall"
+	"shardkv/node/internal/rights"
 )
 
 const (
@@ -139,9 +139,7 @@ func (s *Service) serve(_ context.Context, _ string, req exchange) ([]diag.Event
 // one who may read their commands in the slow log.
 func (s *Service) Events(ctx context.Context, u *acl.User, since time.Time) diag.List[diag.Event] {
 	s.fetch(ctx, since)
-	slowlog := [][]byte{[]byte("SLOWLOG"), []byte("GET")}
-	cmd, _ := command.Resolve(slowlog)
-	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: cmd.DryRun(u, slowlog) != nil}
+	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: !rights.SeesOthersCommands(u)}
 	if s.cfg.Version() < version.Diagnostics && len(s.cfg.Peers()) > 0 {
 		list.Unanswered = []string{"the other nodes"}
 	}
