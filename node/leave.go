@@ -44,6 +44,7 @@ func (c cluster) Leave(ctx context.Context) ([]api.Left, error) {
 		n.leaving.Store(false) // the groups take it in again
 		return nil, api.InDoubt("this node cannot write down that it has left: %v; make room, or its data directory writable, and try again", err)
 	}
+	n.storedUsers.Leave(ctx)
 	n.depart(exitDelay)
 	return plan.Groups, nil
 }

@@ -2,6 +2,7 @@ package users
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -16,16 +17,16 @@ import (
 // so that a node's file counts while the node is down. A file without users has no record.
 const filePrefix = "f"
 
-// fileRecord describes the users in a node's file. Its encoding is its fields, separated by spaces.
+// fileRecord describes the users in a node's file. Its encoding is the node's id and these
+// fields, separated by spaces.
 type fileRecord struct {
-	nodeID string
 	digest string // of the rights and the passwords
 	names  []string
 }
 
 func (s *Service) ownFile() string {
 	accounts := slices.SortedFunc(slices.Values(s.config.Table.File()), func(a, b acl.Account) int { return cmp.Compare(a.Name, b.Name) })
-	if len(accounts) == 0 {
+	if len(accounts) == 0 || s.left.Load() {
 		return ""
 	}
 	digest, names := sha256.New(), ""
@@ -41,14 +42,22 @@ func (s *Service) ownFile() string {
 	return fmt.Sprintf("%s %x%s", s.config.ID, digest.Sum(nil)[:8], names)
 }
 
-// fileSwaps returns what brings the record of this node's file up to date.
-func (s *Service) fileSwaps(users settings.Users) []settings.Swap {
-	key := filePrefix + s.config.Name
-	swap := settings.Swap{Key: key, Old: users.Records[key], New: s.ownFile()}
-	if swap.New == swap.Old {
-		return nil
+// fileSwaps brings the record of this node's file up to date. It also deletes those of removed
+// nodes, which would count towards the limits of the users for ever.
+func (s *Service) fileSwaps(users settings.Users) (swaps []settings.Swap) {
+	own := filePrefix + s.config.Name
+	if now := s.ownFile(); now != users.Records[own] && !s.config.Ctrler.Removed(s.config.ID) {
+		swaps = append(swaps, settings.Swap{Key: own, Old: users.Records[own], New: now})
 	}
-	return []settings.Swap{swap}
+	for key, record := range users.Records {
+		if key == own || !strings.HasPrefix(key, filePrefix) {
+			continue
+		}
+		if nodeID, _, _ := strings.Cut(record, " "); s.config.Ctrler.Removed(nodeID) {
+			swaps = append(swaps, settings.Swap{Key: key, Old: record})
+		}
+	}
+	return swaps
 }
 
 func (s *Service) recordFile(users settings.Users) ([]settings.Swap, error) {
@@ -59,6 +68,15 @@ func (s *Service) recordFile(users settings.Users) ([]settings.Swap, error) {
 	return swaps, nil
 }
 
+// Leave deletes the record of this node's file. The ctrler does not count a node that leaves by
+// itself as removed, so no other node would.
+func (s *Service) Leave(ctx context.Context) {
+	s.left.Store(true)
+	if err := s.Refresh(ctx); err != nil {
+		s.config.Log.Warn("the ctrler still has the users of this node's file: run shardkv node remove "+s.config.Name, "reason", err)
+	}
+}
+
 // files returns the records of the members' files by node name, with this node's as it is now.
 func (s *Service) files(users settings.Users) map[string]fileRecord {
 	files := map[string]fileRecord{}
@@ -67,8 +85,8 @@ func (s *Service) files(users settings.Users) map[string]fileRecord {
 		if !isFile {
 			continue
 		}
-		if fields := strings.Split(record, " "); len(fields) > 2 && !s.config.Ctrler.Removed(fields[0]) {
-			files[node] = fileRecord{fields[0], fields[1], fields[2:]}
+		if fields := strings.Split(record, " "); len(fields) > 2 {
+			files[node] = fileRecord{fields[1], fields[2:]}
 		}
 	}
 	return files

@@ -79,6 +79,7 @@ type Service struct {
 	started   time.Time
 	users     atomic.Pointer[settings.Users]
 	confirmed atomic.Pointer[time.Time] // when the users were last known to be current; nil = never
+	left      atomic.Bool               // this node has left the cluster for good
 
 	editing    *semaphore.Weighted // admits one edit at a time, and guards editFailed
 	editFailed bool
