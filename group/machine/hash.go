@@ -47,6 +47,7 @@ type Hasher struct {
 	view        *View
 	first, last shard.ID
 	part        Part
+	wording     rewording
 	sums        []Sum       // by shard, from first on
 	hashes      []hash.Hash // likewise; nil for what is absent
 	kinds       []rowKind   // left to read, the current one first
@@ -55,7 +56,7 @@ type Hasher struct {
 
 // NewHasher begins the sums of the same part of the shards first to last.
 func NewHasher(v *View, first, last shard.ID, p Part) *Hasher {
-	h := &Hasher{view: v, first: first, last: last, part: p, kinds: contentKinds(v.version)}
+	h := &Hasher{view: v, first: first, last: last, part: p, wording: v.hashedWording(), kinds: contentKinds(v.version)}
 	if p.Num != 0 {
 		h.kinds = slices.DeleteFunc(h.kinds, func(k rowKind) bool { return !k.keyed && !h.byPrefix(k.tag) })
 	}
@@ -175,6 +176,9 @@ func (h *Hasher) add(row, value []byte) {
 	place := row[prefixLen:]
 	if h.kinds[0].keyed && h.outside(place) != 0 {
 		return
+	}
+	if row[0] == laneRow {
+		value = h.wording.record(value)
 	}
 	hashNumbers(h.hashes[i], uint64(len(place)), uint64(len(value)))
 	h.hashes[i].Write(place)

@@ -38,6 +38,8 @@ type View struct {
 	history  txn.History
 	upkeep   upkeepFunc
 	mutant   migrate.Mutant
+
+	besideFifth func() bool // see Config
 }
 
 // GID returns the group.
