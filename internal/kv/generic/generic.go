@@ -3,6 +3,7 @@ package generic
 
 import (
 	"bytes"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/dict"
@@ -17,7 +18,7 @@ var Commands = []kv.Spec{
 		Run: renameNX, Weight: kv.WeighCopy,
 		Doc: kv.Doc{Group: "generic", Since: "1.0.0", Syntax: "key newkey", Summary: "Like RENAME, if the new name is free."}},
 	{Op: 52, Version: version.V2, Name: "copy", Arity: -3, Flags: kv.FlagsGrow | kv.FlagWakes | kv.FlagKeepsSource, Keys: kv.TwoKeys, Run: copyKey, Weight: kv.WeighCopy,
-		OtherDB: copyTarget, NewOption: highDatabaseOption, Event: kv.EventCopyTo,
+		Translate: lastDatabaseOnly, OtherDB: copyTarget, NewOption: highDatabaseOption, Event: kv.EventCopyTo,
 		Doc: kv.Doc{Group: "generic", Since: "6.2.0", Syntax: "source destination [DB n] [REPLACE]", Summary: "Duplicates a key with its expiry."}},
 	{Op: 53, Version: version.V2, Name: "move", Arity: 3, Flags: kv.FlagWrite | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey,
 		Run: moveKey, Weight: kv.WeighCopy,
@@ -124,6 +125,29 @@ func copyOptions(s *kv.Stage) (db uint8, replace bool) {
 		}
 	}
 	return db, replace
+}
+
+// lastDatabaseOnly drops the DB options of COPY that a later one overrides. They may name a database
+// above 15, for which a replica of release 0.4.0 would refuse the command.
+func lastDatabaseOnly(s *kv.Stage) [][]byte {
+	copyOptions(s)
+	if s.Failed() {
+		return nil
+	}
+	args := slices.Clone(s.Args[:2])
+	var last [][]byte
+	for i := 2; i < len(s.Args); i++ {
+		if kv.IsWord(s.Args[i], "DB") {
+			last = s.Args[i : i+2]
+			i++
+		} else {
+			args = append(args, s.Args[i])
+		}
+	}
+	if len(args)+len(last) == len(s.Args) {
+		return s.Args
+	}
+	return append(args, last...)
 }
 
 // copyTo copies the first key and says whether it did.
