@@ -28,9 +28,11 @@ test-root: ## the tests that need a small file system or a real disk; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, Redis 8.8 and Valkey 9.1, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER and SHARDKV_VALKEY_SERVER
 	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/internal/script/conformance
-	go test -tags redis -count=1 -skip TestTiny ./internal/tooling/differential
+	go test -tags redis -count=1 -skip 'TestTiny|TestMixedReleases' ./internal/tooling/differential
 test-tiny: ## the same with tiny thresholds, through moves, backups and faults; SHARDKV_TINY_ROUNDS runs longer
 	go test -tags redis -count=1 -timeout 12h -run TestTiny ./internal/tooling/differential
+test-releases: ## replicas of this tree stay equal to those of the last releases
+	go test -tags redis -count=1 -timeout 1h -run TestMixedReleases ./internal/tooling/differential
 test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER or PATH
 	go test -tags redis -count=1 ./internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
@@ -89,4 +91,4 @@ ci: ## what each change must pass; needs root
 	.ci/run
 release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
