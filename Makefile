@@ -64,6 +64,9 @@ bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nod
 bench-scale: ## the capacity of 3 to 12 hosts, and its plot in docs; needs root, about 25 minutes
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	go run ./internal/tooling/bench/scale -apps "$(SHARDKV_APPS)" -settle 90s -plot docs/scale.svg
+test-costs: ## what an operation costs here and in the last release; COSTS has further flags
+	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
+	go run ./internal/tooling/bench/scale costs -apps "$(SHARDKV_APPS)" -settle 90s $(COSTS)
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
@@ -91,4 +94,4 @@ ci: ## what each change must pass; needs root
 	.ci/run
 release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-costs test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check

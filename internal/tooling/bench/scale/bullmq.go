@@ -23,6 +23,7 @@ var bullMQProgram string
 type bullQueue struct {
 	Name      string     `json:"name"`
 	Backlog   int        `json:"backlog"`
+	Jobs      int64      `json:"jobs"`
 	Producers []endpoint `json:"producers"`
 	Workers   []endpoint `json:"workers"`
 }
@@ -74,7 +75,7 @@ func startBullMQ(t *traffic, clients []route) error {
 
 func bullQueues(t *traffic, clients []route) (queues []bullQueue) {
 	for _, q := range queuesOf(clients, t.workers) {
-		b := bullQueue{Name: q.name, Backlog: backlog}
+		b := bullQueue{Name: q.name, Backlog: backlog, Jobs: t.jobsPerQueue()}
 		if t.kind == aware {
 			b.Name = "{" + q.name + "}" // BullMQ needs a hash tag with cluster-aware clients.
 		}

@@ -6,7 +6,7 @@ import { Queue, Worker } from "bullmq";
 import { AbstractConnector, Redis } from "ioredis";
 
 /** @typedef {{source: string, addr: string}} Endpoint */
-/** @typedef {{name: string, backlog: number, producers: Endpoint[], workers: Endpoint[]}} Spec */
+/** @typedef {{name: string, backlog: number, jobs: number, producers: Endpoint[], workers: Endpoint[]}} Spec */
 
 /** @param {unknown} error */
 function report(error) {
@@ -36,13 +36,15 @@ function connect({ source, addr }) {
  * Starts a queue's clients, and resolves when they have run a job.
  * @param {Spec} spec
  */
-async function start({ name, backlog, producers, workers }) {
+async function start({ name, backlog, jobs, producers, workers }) {
   const events = new EventEmitter().setMaxListeners(0);
   let unfinished = 0;
+  let begun = 0;
 
   /** @param {Queue} queue */
   async function produce(queue) {
-    for (;;) {
+    while (begun < jobs) {
+      begun++;
       while (unfinished >= backlog) await once(events, "done");
       unfinished++;
       try {

@@ -71,11 +71,6 @@ func measureCluster(ctx context.Context, c *harness.Cluster, p plan) (cells []ce
 	if err != nil {
 		return nil, err
 	}
-	if slices.Contains(p.workloads, "get") || slices.Contains(p.workloads, "mget") {
-		if err := storeKeys(c); err != nil {
-			return nil, err
-		}
-	}
 	most, err := mostAtOneMaster(c, sentinelSample)
 	if err != nil {
 		return nil, err
@@ -83,6 +78,9 @@ func measureCluster(ctx context.Context, c *harness.Cluster, p plan) (cells []ce
 	fmt.Printf("\n%d hosts lead %v groups. Of %d Sentinel clients, one node gets %d.\n\n", len(led), led, sentinelSample, most)
 	fmt.Print(cellHeader())
 	for _, name := range p.workloads {
+		if err := workloadOf(name).prepare(c); err != nil {
+			return cells, err
+		}
 		for _, kind := range p.kinds {
 			measured, err := measureCell(ctx, c, p, workloadOf(name), kind)
 			if err != nil {
@@ -100,21 +98,12 @@ func measureCell(ctx context.Context, c *harness.Cluster, p plan, w workload, ki
 	if w.throttled {
 		m.quota = p.quota
 	}
-	count := p.conns * len(c.Nodes)
-	if w.jobs {
-		count = 2 * p.workers * p.queues
-	}
-	clients, err := routes(ctx, c, kind, count)
+	clients, err := routes(ctx, c, kind, w.clientCount(p, c))
 	if err != nil {
 		return m, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	t := &traffic{plan: p, kind: kind, ctx: ctx}
-	defer func() {
-		cancel()
-		t.running.Wait()
-		t.pool.close()
-	}()
+	t := newTraffic(ctx, p, kind, unlimited)
+	defer t.stop()
 	if err := w.start(t, clients); err != nil {
 		return m, err
 	}

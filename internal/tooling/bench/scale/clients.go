@@ -109,23 +109,22 @@ func mostAtOneMaster(c *harness.Cluster, count int) (most int, err error) {
 	return most, err
 }
 
-// pool lends connections, so that cluster-aware clients need not each have one to every node.
-type pool struct {
-	mu   sync.Mutex
-	idle map[endpoint][]*harness.Client
-}
-
-// send returns the last reply to a pipeline, or its first error.
-func (p *pool) send(e endpoint, commands ...[]string) (reply any, err error) {
-	conn := p.take(e)
-	defer p.put(e, conn)
+// lastReply returns the last reply to a pipeline, or its first error.
+func lastReply(conn *harness.Client, commands [][]string) (reply any, err error) {
 	for _, result := range conn.Pipeline(commands...) {
 		if result.Err != nil {
+			conn.Close() // The rest of an EXEC's reply may be unread.
 			return nil, result.Err
 		}
 		reply = result.Reply
 	}
 	return reply, nil
+}
+
+// pool lends connections, so that cluster-aware clients need not each have one to every node.
+type pool struct {
+	mu   sync.Mutex
+	idle map[endpoint][]*harness.Client
 }
 
 func (p *pool) take(e endpoint) *harness.Client {

@@ -13,6 +13,16 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
+const (
+	entriesSeries     = "shardkv_raft_commit_seconds_count"
+	peerCallsSeries   = "shardkv_peer_calls_total"
+	allocationsSeries = "go_memstats_mallocs_total"
+)
+
+func attemptsSeries(result string) string {
+	return fmt.Sprintf("shardkv_transaction_attempts_total{result=%q}", result)
+}
+
 // The calls that read at another node: transport's KindRead, KindReadReplica and KindQuery.
 var remoteReads = []string{
 	`shardkv_peer_calls_total{kind="29"}`,
@@ -25,13 +35,13 @@ var counts = []struct {
 	title  string
 	series []string
 }{
-	{"entries", []string{"shardkv_raft_commit_seconds_count"}},
+	{"entries", []string{entriesSeries}},
 	{"syncs", []string{"shardkv_raft_store_seconds_count"}},
 	{"remote reads", remoteReads},
-	{"peer calls", []string{"shardkv_peer_calls_total"}},
-	{"conflicts", []string{`shardkv_transaction_attempts_total{result="conflict"}`}},
-	{"busy", []string{`shardkv_transaction_attempts_total{result="busy"}`}},
-	{"allocations", []string{"go_memstats_mallocs_total"}},
+	{"peer calls", []string{peerCallsSeries}},
+	{"conflicts", []string{attemptsSeries("conflict")}},
+	{"busy", []string{attemptsSeries("busy")}},
+	{"allocations", []string{allocationsSeries}},
 }
 
 // counters holds the counts and the finished operations at one moment.

@@ -3,6 +3,11 @@
 // docs/benchmarks.md describes the method.
 //
 //	go run ./internal/tooling/bench/scale -h
+//
+// With the word costs it compares what an operation costs in two releases, and fails if a count
+// has grown too much. docs/testing.md describes that.
+//
+//	go run ./internal/tooling/bench/scale costs -h
 package main
 
 import (
@@ -23,6 +28,9 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
+	if len(args) > 0 && args[0] == "costs" {
+		return runCosts(ctx, args[1:])
+	}
 	p, err := parsePlan(args)
 	if err != nil {
 		return err

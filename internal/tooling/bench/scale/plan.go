@@ -32,22 +32,16 @@ type plan struct {
 }
 
 func parsePlan(args []string) (p plan, err error) {
-	cache, _ := os.UserCacheDir() // Without one, the check for BullMQ asks for -apps.
-	apps := cmp.Or(os.Getenv("SHARDKV_APPS"), filepath.Join(cache, "shardkv", "apps"))
 	flags := flag.NewFlagSet("scale", flag.ExitOnError)
+	p.addSharedFlags(flags)
 	hosts := flags.String("hosts", "3,4,6,9,12", "numbers of automatic hosts")
-	names := flags.String("workloads", strings.Join(workloadNames(), ","), "what the clients send")
+	names := flags.String("workloads", "get,set,mget,mset,sidekiq,celery,bullmq", "what the clients send, of "+strings.Join(workloadNames(), ", "))
 	chosen := flags.String("clients", "sentinel,spread,aware", "kinds of clients, of "+strings.Join(kinds, ", "))
 	flags.StringVar(&p.bin, "bin", "", "the shardkv binary (default: built from this tree)")
-	flags.StringVar(&p.apps, "apps", apps, "the folder into which make apps has installed BullMQ")
 	flags.StringVar(&p.plot, "plot", "", "write the plot to this SVG `file`")
-	flags.IntVar(&p.procs, "procs", 1, "GOMAXPROCS of each node; 0 is Go's default")
 	flags.Float64Var(&p.quota, "quota", minQuota, "cores for each node during get and set; 0 is no quota")
-	flags.DurationVar(&p.roundTrip, "rtt", 0, "round trip added between the nodes")
-	flags.IntVar(&p.conns, "conns", 50, "clients of get, set, mget and mset, for each host")
+	flags.IntVar(&p.conns, "conns", 50, "clients for each host, except those of queues")
 	flags.IntVar(&p.queues, "queues", 24, "job queues")
-	flags.IntVar(&p.workers, "workers", 2, "workers of each queue, which has as many producers")
-	flags.DurationVar(&p.settle, "settle", 25*time.Second, "longest wait for the hosts to lead equally many groups")
 	flags.DurationVar(&p.warmup, "warmup", 2*time.Second, "unmeasured time of each cell")
 	flags.DurationVar(&p.duration, "duration", 5*time.Second, "measured time of each cell")
 	_ = flags.Parse(args) // It exits on an error.
@@ -64,6 +58,17 @@ func parsePlan(args []string) (p plan, err error) {
 		return p, err
 	}
 	return p, p.validate()
+}
+
+// addSharedFlags defines the flags that the comparison of costs has too.
+func (p *plan) addSharedFlags(flags *flag.FlagSet) {
+	cache, _ := os.UserCacheDir() // Without one, the check for BullMQ asks for -apps.
+	apps := cmp.Or(os.Getenv("SHARDKV_APPS"), filepath.Join(cache, "shardkv", "apps"))
+	flags.StringVar(&p.apps, "apps", apps, "the folder into which make apps has installed BullMQ")
+	flags.IntVar(&p.procs, "procs", 1, "GOMAXPROCS of each node; 0 is Go's default")
+	flags.DurationVar(&p.roundTrip, "rtt", 0, "round trip added between the nodes")
+	flags.IntVar(&p.workers, "workers", 2, "workers of each queue, which has as many producers")
+	flags.DurationVar(&p.settle, "settle", 25*time.Second, "longest wait for the hosts to lead equally many groups")
 }
 
 func (p plan) validate() error {

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
+	"sync/atomic"
 )
 
 // backlog is how many jobs of a queue may be unfinished, so that producers cannot outrun workers.
@@ -32,30 +30,15 @@ func queuesOf(clients []route, workers int) (queues []queue) {
 	return queues
 }
 
-// sender sends one command, or several as a transaction.
-type sender func(commands ...[]string) (reply any, err error)
-
-func (t *traffic) sender(r route) sender {
-	return func(commands ...[]string) (any, error) {
-		to := r(commands[0][1])
-		if len(commands) > 1 {
-			commands = slices.Concat([][]string{{"MULTI"}}, commands, [][]string{{"EXEC"}})
-		}
-		return t.pool.send(to, commands...)
-	}
-}
+// jobsPerQueue divides the operations among the queues, rounding up.
+func (t *traffic) jobsPerQueue() int64 { return (t.operations-1)/int64(t.queues) + 1 }
 
 // imitation sends the commands that a job queue's library sends for a job.
 type imitation struct {
 	prefix  string // of a queue's list
 	enqueue func(send sender, list, name string) error
-	work    func(send sender, list string) (popped bool, err error)
+	work    func(send sender, list, worker string) (popped bool, err error)
 }
-
-var (
-	sidekiq = imitation{"queue:", sidekiqEnqueue, sidekiqWork}
-	celery  = imitation{"", celeryEnqueue, celeryWork}
-)
 
 func (m imitation) start(t *traffic, clients []route) error {
 	for _, q := range queuesOf(clients, t.workers) {
@@ -78,23 +61,30 @@ func (m imitation) startQueue(t *traffic, q queue) error {
 		default: // A job whose push failed may still have been stored.
 		}
 	}
+	var begun atomic.Int64
 	for _, r := range q.producers {
+		send := t.sender(r)
 		t.repeat(func() error {
+			if begun.Add(1) > t.jobsPerQueue() {
+				return errFinished
+			}
 			select {
 			case unfinished <- struct{}{}:
 			case <-t.ctx.Done():
 				return nil
 			}
-			err := m.enqueue(t.sender(r), list, q.name)
+			err := m.enqueue(send, list, q.name)
 			if err != nil {
 				finish()
 			}
 			return err
 		})
 	}
-	for _, r := range q.workers {
+	for i, r := range q.workers {
+		send := t.sender(r)
+		worker := fmt.Sprint(q.name, "-", i)
 		t.repeat(func() error {
-			popped, err := m.work(t.sender(r), list)
+			popped, err := m.work(send, list, worker)
 			if popped || err != nil { // A pop that failed may have taken a job.
 				finish()
 			}
@@ -105,41 +95,4 @@ func (m imitation) startQueue(t *traffic, q queue) error {
 		})
 	}
 	return nil
-}
-
-func sidekiqEnqueue(send sender, list, name string) error {
-	_, err := send([]string{"SADD", "queues", name}, []string{"LPUSH", list, payload})
-	return err
-}
-
-func sidekiqWork(send sender, list string) (bool, error) {
-	job, err := send([]string{"BRPOP", list, "2"})
-	return job != nil, err
-}
-
-func celeryEnqueue(send sender, list, _ string) error {
-	_, err := send([]string{"LPUSH", list, payload})
-	return err
-}
-
-// celeryWork notes the job as unacknowledged, acknowledges it, and stores its result.
-func celeryWork(send sender, list string) (bool, error) {
-	priority := list + "\x06\x16"
-	job, err := send([]string{"BRPOP", list, priority + "3", priority + "6", priority + "9", "1"})
-	if job == nil {
-		return false, err
-	}
-	id := rand.Text()
-	now := fmt.Sprint(time.Now().Unix())
-	meta := "celery-task-meta-" + id
-	for _, step := range [][][]string{
-		{{"ZADD", "unacked_index", now, id}, {"HSET", "unacked", id, payload}},
-		{{"ZREM", "unacked_index", id}, {"HDEL", "unacked", id}},
-		{{"GET", meta}},
-		{{"SETEX", meta, "86400", payload}, {"PUBLISH", meta, payload}},
-	} {
-		_, failure := send(step...)
-		err = errors.Join(err, failure)
-	}
-	return true, err
 }

@@ -1,27 +1,27 @@
 package main
 
 import (
-	"context"
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
-	"time"
 
-	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/harness"
 )
 
 const (
 	storedKeys = 20_000
-	// MSET chooses from so many keys that its transactions rarely meet.
+	// Writes to several keys choose from so many that their transactions rarely meet.
 	wideKeys = 10_000_000
-	// errorPause keeps a client whose requests fail at once from spinning.
-	errorPause = 20 * time.Millisecond
+
+	largeKeys  = 100
+	largeBytes = 100_000
+	// countedSets is how many keys one script reads.
+	countedSets = 500
 )
 
 var payload = strings.Repeat("x", 100)
@@ -30,18 +30,31 @@ var payload = strings.Repeat("x", 100)
 type workload struct {
 	name, title string
 	start       func(*traffic, []route) error
-	jobs        bool // Its clients are the producers and workers of queues.
-	throttled   bool // It runs under the quota. Transactions would time out there.
+	stored      func() [][]string // optional: the writes of the keys that it reads
+	round       int64             // operations in one measurement of costs
+	clients     int               // if 0, the flags decide
+	jobs        bool              // Its clients are the producers and workers of queues.
+	throttled   bool              // It runs under the quota. Transactions would time out there.
 }
 
+// Large values come last, so that their flushes and compactions count for no other workload.
 var workloads = []workload{
-	{name: "get", title: "GET", start: commands("GET", 1, storedKeys), throttled: true},
-	{name: "set", title: "SET", start: commands("SET", 1, storedKeys, payload), throttled: true},
-	{name: "mget", title: "MGET of ten", start: commands("MGET", 10, storedKeys)},
-	{name: "mset", title: "MSET of ten", start: commands("MSET", 10, wideKeys, payload)},
-	{name: "sidekiq", title: "Sidekiq's commands", start: sidekiq.start, jobs: true},
-	{name: "celery", title: "Celery's commands", start: celery.start, jobs: true},
-	{name: "bullmq", title: "BullMQ", start: startBullMQ, jobs: true},
+	{name: "get", title: "GET", start: requests(command("GET", 1, storedKeys)), stored: smallStrings, round: 5000, throttled: true},
+	{name: "set", title: "SET", start: requests(command("SET", 1, storedKeys, payload)), round: 3000, throttled: true},
+	{name: "set-alone", title: "SET from one client", start: requests(command("SET", 1, storedKeys, payload)), round: 200, clients: 1},
+	{name: "mget", title: "MGET of ten", start: requests(command("MGET", 10, storedKeys)), stored: smallStrings, round: 1000},
+	{name: "mset", title: "MSET of ten", start: requests(command("MSET", 10, wideKeys, payload)), round: 500},
+	{name: "multi", title: "MULTI of four SETs", start: requests(fourSets), round: 500},
+	{name: "multi-mixed", title: "mixed MULTI", start: requests(mixedWrites), round: 500},
+	{name: "multi-alone", title: "mixed MULTI from one client", start: requests(mixedWrites), round: 100, clients: 1},
+	{name: "sidekiq", title: "Sidekiq's commands", start: sidekiq.start, round: 480, jobs: true},
+	{name: "celery", title: "Celery's commands", start: celery.start, round: 240, jobs: true},
+	{name: "rq", title: "RQ's commands", start: rq.start, round: 240, jobs: true},
+	{name: "laravel", title: "Laravel's commands", start: laravel.start, round: 240, jobs: true},
+	{name: "bullmq", title: "BullMQ", start: startBullMQ, round: 240, jobs: true},
+	{name: "script-keys", title: "script that counts 500 sets", start: requests(countSets), stored: smallSets, round: 10, clients: 1},
+	{name: "script-reply", title: "script that returns 100 KB", start: requests(readSession), stored: sessions, round: 400},
+	{name: "large", title: "SET of 100 KB", start: requests(setLarge), round: 400, clients: 10},
 }
 
 func workloadNames() (names []string) {
@@ -53,46 +66,39 @@ func workloadNames() (names []string) {
 
 func workloadOf(name string) workload { return workloads[slices.Index(workloadNames(), name)] }
 
-// traffic is the running load of one cell.
-type traffic struct {
-	plan
-	kind string
-
-	ctx          context.Context // ends with the cell
-	running      sync.WaitGroup
-	pool         pool
-	done, failed atomic.Int64
-}
-
-// repeat runs one client's step in a closed loop.
-func (t *traffic) repeat(step func() error) {
-	t.running.Go(func() {
-		for t.ctx.Err() == nil {
-			if err := step(); err != nil {
-				t.fail(err)
-				wake.Sleep(t.ctx, errorPause)
-			}
-		}
-	})
-}
-
-func (t *traffic) fail(err error) {
-	if t.ctx.Err() == nil && t.failed.Add(1) == 1 {
-		fmt.Fprintln(os.Stderr, "scale: first failure of this cell:", err)
+func (w workload) clientCount(p plan, c *harness.Cluster) int {
+	if w.jobs {
+		return 2 * p.workers * p.queues
 	}
+	return cmp.Or(w.clients, p.conns*len(c.Nodes))
 }
 
-// commands has each client send a command on width random keys, each followed by the value, if any.
-func commands(name string, width, keys int, value ...string) func(*traffic, []route) error {
+// prepare writes the keys that the workload reads.
+func (w workload) prepare(c *harness.Cluster) error {
+	if w.stored == nil {
+		return nil
+	}
+	conn := &harness.Client{Addr: c.Nodes[0].Client}
+	defer conn.Close()
+	for pipeline := range slices.Chunk(w.stored(), 500) {
+		if _, err := lastReply(conn, pipeline); err != nil {
+			return fmt.Errorf("store the keys of %s: %w", w.name, err)
+		}
+	}
+	return nil
+}
+
+// requests has each client send one request after the other.
+func requests(next func() request) func(*traffic, []route) error {
 	return func(t *traffic, clients []route) error {
+		var begun atomic.Int64
 		for _, r := range clients {
+			send := t.sender(r)
 			t.repeat(func() error {
-				command := []string{name}
-				for range width {
-					command = append(command, keyName(rand.N(keys)))
-					command = append(command, value...)
+				if begun.Add(1) > t.operations {
+					return errFinished
 				}
-				_, err := t.pool.send(r(command[1]), command)
+				_, err := send(next()...)
 				if err == nil {
 					t.done.Add(1)
 				}
@@ -103,20 +109,83 @@ func commands(name string, width, keys int, value ...string) func(*traffic, []ro
 	}
 }
 
-func keyName(i int) string { return "key:" + strconv.Itoa(i) }
+func randomKey(prefix string, keys int) string { return prefix + strconv.Itoa(rand.N(keys)) }
 
-// storeKeys writes the keys that GET and MGET read.
-func storeKeys(c *harness.Cluster) error {
-	var sets [][]string
-	for i := range storedKeys {
-		sets = append(sets, []string{"SET", keyName(i), payload})
-	}
-	var p pool
-	defer p.close()
-	for pipeline := range slices.Chunk(sets, 500) {
-		if _, err := p.send(endpoint{Addr: c.Nodes[0].Client}, pipeline...); err != nil {
-			return fmt.Errorf("store the keys: %w", err)
+// command draws a command on width random keys, each followed by the value, if any.
+func command(name string, width, keys int, value ...string) func() request {
+	return func() request {
+		args := []string{name}
+		for range width {
+			args = append(args, randomKey("key:", keys))
+			args = append(args, value...)
 		}
+		return request{args}
 	}
-	return nil
 }
+
+func smallStrings() (writes [][]string) {
+	for i := range storedKeys {
+		writes = append(writes, []string{"SET", fmt.Sprint("key:", i), payload})
+	}
+	return writes
+}
+
+func fourSets() (r request) {
+	for range 4 {
+		r = append(r, []string{"SET", randomKey("key:", wideKeys), payload, "PX", "3600000"})
+	}
+	return r
+}
+
+// mixedWrites have results that depend on what is stored.
+func mixedWrites() request {
+	hash := randomKey("hash:", wideKeys)
+	return request{
+		{"HSET", hash, "field", payload},
+		{"EXPIRE", hash, "3600"},
+		{"INCR", randomKey("counter:", wideKeys)},
+		{"SADD", randomKey("set:", wideKeys), "member"},
+	}
+}
+
+func smallSets() (writes [][]string) {
+	for i := range countedSets {
+		name := fmt.Sprint("tag:", i)
+		writes = append(writes, []string{"SADD", name, "a", "b", "c"}, []string{"SADD", "tags", name})
+	}
+	return writes
+}
+
+func countSets() request {
+	const script = `local members = 0
+for _, name in ipairs(redis.call('smembers', KEYS[1])) do
+  members = members + redis.call('scard', name)
+end
+return members`
+	return request{{"EVAL", script, "1", "tags"}}
+}
+
+// largeValue is random, so that compression hides no bytes.
+func largeValue() string {
+	value := make([]byte, 0, largeBytes)
+	for len(value) < largeBytes {
+		value = binary.LittleEndian.AppendUint64(value, rand.Uint64())
+	}
+	return string(value)
+}
+
+func sessions() (writes [][]string) {
+	for i := range largeKeys {
+		writes = append(writes, []string{"HSET", fmt.Sprint("session:", i), "data", largeValue()})
+	}
+	return writes
+}
+
+// readSession writes a few bytes, and has a large reply.
+func readSession() request {
+	const script = `redis.call('expire', KEYS[1], 3600)
+return redis.call('hget', KEYS[1], 'data')`
+	return request{{"EVAL", script, "1", randomKey("session:", largeKeys)}}
+}
+
+func setLarge() request { return request{{"SET", randomKey("large:", wideKeys), largeValue()}} }
