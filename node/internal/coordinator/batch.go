@@ -85,6 +85,8 @@ func (c *Coordinator) retryAlone(j *job, b *batch) {
 		if err := b.attempt(j.ctx); j.state == pending && !contended(err) {
 			wake.Sleep(j.ctx, max(pause, b.ahead.Pause()))
 			pause = min(2*pause, longestPause)
+		} else if j.state == pending && j.behind && !j.slow {
+			c.rejoin(j, b.used)
 		}
 	}
 }
@@ -121,7 +123,7 @@ func (b *batch) attempt(ctx context.Context) error {
 	}
 	err := c.commit(ctx, a)
 	if errors.Is(err, txn.ErrBehind) {
-		err = b.follow(timed, a.Ahead())
+		err = b.follow(a.Ahead())
 	} else if a.Copies() && contended(err) && time.Since(start) >= shard.LaneTTL*time.Millisecond {
 		err = errCopyTooSlow // its stamps have expired, as those of a retry would
 	}
@@ -179,9 +181,10 @@ func (b *batch) runBodies(ctx context.Context, a *txn.Attempt) (took time.Durati
 		if j.ctx.Err() != nil { // its client has left while the keys were read
 			continue
 		}
-		before := b.memory.kept()
+		before, began := b.memory.kept(), time.Now()
 		result := a.Run(j.watches, func(tx *txn.Tx) (kv.Reply, error) { return j.body(ctx, tx) })
 		j.kept = b.memory.kept() - before
+		j.slow = j.slow || time.Since(began) > slowBody
 		if result.Err == nil || a.Err() != nil {
 			took = time.Since(start)
 		}

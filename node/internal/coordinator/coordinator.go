@@ -17,6 +17,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/deadline"
 )
 
 const (
@@ -114,8 +115,10 @@ type job struct {
 	body     func(context.Context, *txn.Tx) (kv.Reply, error)
 
 	result txn.Result
-	kept   int64 // bytes that the body took for its result in the present attempt
-	behind bool  // it has waited for a large transaction
+	kept   int64          // bytes that the body took for its result in the present attempt
+	behind bool           // it has waited for a large transaction
+	slow   bool           // a run of its body took longer than slowBody
+	ahead  deadline.Ahead // in all its batches
 	state  jobState
 	turn   chan []*job // a batch to run, or nil once another goroutine is done with the job
 }
@@ -207,9 +210,8 @@ func (c *Coordinator) run(j *job) (kv.Reply, error) {
 // findKeys makes one attempt of a job without declared keys. If that meets others, the job
 // queues for the keys that it has used.
 func (c *Coordinator) findKeys(j *job) {
-	const few = 16 // a long job would lose what its plan has learned
 	b := c.newBatch(j)
-	if err := b.attempt(j.ctx); contended(err) && len(b.used) <= few {
+	if err := b.attempt(j.ctx); contended(err) && len(b.used) <= fewKeys {
 		j.keys = b.used
 	} else if j.state == pending {
 		c.retryAlone(j, b)

@@ -129,3 +129,34 @@ func runBody(ctx context.Context, c *Coordinator, name string) string {
 	}
 	return fmt.Sprint(reply.Int)
 }
+
+// heldKeys is a group whose keys a long transaction holds until some time.
+type heldKeys struct {
+	*oneGroup
+	until time.Time
+}
+
+func (g heldKeys) Query(queries []txn.Query) ([]txn.Answer, error) {
+	if left := time.Until(g.until); left > 0 {
+		return []txn.Answer{{Verdict: txn.Behind, Records: int(left.Milliseconds())}}, nil
+	}
+	return g.oneGroup.Query(queries)
+}
+
+func TestWaitersShareCommitsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const waiters = 50
+		g := heldKeys{newOneGroup(), time.Now().Add(time.Second)}
+		c := New(1, func(context.Context) txn.Cluster { return g }, nil)
+		defer c.Close()
+		var clients sync.WaitGroup
+		for range waiters {
+			clients.Go(func() { runBody(t.Context(), c, "incr") })
+		}
+		clients.Wait()
+		// Each may fail once before it queues.
+		if got := runBody(t.Context(), c, "incr"); got != fmt.Sprint(waiters+1) || g.commits > 2*waiters {
+			t.Errorf("the count is %s after %d commits", got, g.commits)
+		}
+	})
+}

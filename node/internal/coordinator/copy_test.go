@@ -104,3 +104,21 @@ func TestStoppedHolderIsStuck(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, a writer that has queued for long is given up before it can see the holder advance.
+func TestLateWaiterFollowsTheHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := withLongList(t, -1)
+		var copier sync.WaitGroup
+		defer copier.Wait()
+		copier.Go(func() { runLine(t.Context(), c, "COPY source a") })
+		d := deadline.WithTimeout(t.Context(), 5*time.Second)
+		defer d.Stop()
+		<-time.After(5*time.Second - 5*time.Millisecond)
+		del := kv.Command{Op: kv.OpDel, Args: [][]byte{[]byte("a")}}
+		reply, err := c.Run(d, Request{Keys: del.AllKeys(), Body: func(_ context.Context, tx Tx) (kv.Reply, error) { return tx.Exec(del) }})
+		if reply.Int != 1 {
+			t.Errorf("deleted %d keys: %v", reply.Int, err)
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
@@ -15,6 +16,14 @@ const (
 	// Those that fail within failureGap count as one, such as when they meet the locks of the last.
 	largeAttempts = 5
 	failureGap    = time.Second
+
+	// observeFor is the time that a job needs to see whether the holder of its keys advances. It may
+	// have used up most of its own in the queue for those keys.
+	observeFor = time.Second
+
+	// A job with a slower body or more undeclared keys stays alone. In a queue it would lose what its plan has learned.
+	slowBody = 100 * time.Millisecond
+	fewKeys  = 16
 
 	// A request of largeRequest bytes, each key counting keyWeight, is costly to send again. It
 	// waits for memory or its turn with deadline.WithPatience.
@@ -45,18 +54,36 @@ func (b *batch) countLargeFailure(err error) {
 	}
 }
 
-// follow gives the batch more time if the holders of its keys have made progress. It returns the
+// follow gives each job more time if the holders of the keys have made progress. It returns the
 // error that describes them.
-func (b *batch) follow(ctx context.Context, mark int) error {
-	if b.ahead.Observe(mark) {
-		b.extend(ctx, txn.CopyTimeouts) // as long as the holder may have
-	} else if b.ahead.Stalled() >= recoverAfter {
+func (b *batch) follow(mark int) error {
+	if !b.ahead.Observe(mark) && b.ahead.Stalled() >= recoverAfter {
 		return txn.ErrStuck
 	}
 	for _, j := range b.jobs {
+		switch end, _ := j.ctx.Deadline(); {
+		case j.ahead.Observe(mark) && b.largeFailures < largeAttempts:
+			deadline.Progress(j.ctx, txn.CopyTimeouts) // as long as the holder may have
+		case !j.behind && time.Until(end) < observeFor:
+			deadline.Progress(j.ctx, 1)
+		}
 		j.behind = true
 	}
 	return txn.ErrBehind
+}
+
+// rejoin queues a job again that has waited alone for a long transaction, and now meets the others
+// who did. Hundreds of them would run out of time if each had its own commit.
+func (c *Coordinator) rejoin(j *job, used []kv.Key) {
+	if len(j.keys) == 0 && len(used) <= fewKeys {
+		j.keys = used
+	}
+	if len(j.keys) > 0 && !j.large {
+		c.queues.run(j, c.runShared)
+	}
+	if j.state == isolated {
+		j.state = pending
+	}
 }
 
 // awaitTurn is window.Enter. While other large attempts advance, this one keeps its keys.
