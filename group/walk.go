@@ -8,6 +8,7 @@ import (
 
 	"shardkv/group/internal/stats"
 	"shardkv/group/machine"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -31,6 +32,18 @@ type Walk struct {
 	// Shards, if not 0, extends the walk to so many shards from Shard on, as far as the group serves
 	// them and Limit allows. The answer is then in Page.Runs. It needs cluster version 4.
 	Shards int
+
+	// Pattern, unless it is empty, leaves keys that do not match it out of Page.Keys. They still count
+	// for Limit and Page.Num. The caller must match again; see Skips.
+	Pattern string
+}
+
+// maxMatchWork bounds the bytes that a walk compares for one key, since nothing interrupts a page.
+const maxMatchWork = 16 << 10
+
+// Skips says whether the walk's pattern rules a key out. It keeps a key that would take long to match.
+func (w Walk) Skips(key []byte) bool {
+	return w.Pattern != "" && len(w.Pattern)*len(key) <= maxMatchWork && !glob.Match([]byte(w.Pattern), key, false)
 }
 
 // Page is the answer to a Walk; if Code is not machine.OK, the shard is not
@@ -57,7 +70,7 @@ func (p *Page) take(w Walk, key []byte, val kv.Value) int {
 		return 0
 	}
 	p.Num++
-	if w.CountOnly {
+	if w.CountOnly || w.Skips(key) {
 		return 0
 	}
 	p.Keys = append(p.Keys, append([]byte(nil), key...))

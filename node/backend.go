@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"shardkv/ctrler/placement"
+	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
@@ -44,7 +45,7 @@ func (n *Node) runUpkeep() {
 func (b backend) Conn() redis.Conn { return conn{b.n.router.Conn()} }
 
 func (b backend) Scan(ctx context.Context, cursor uint64, o redis.ScanOptions) (uint64, [][]byte, error) {
-	return b.n.router.ScanDB(ctx, o.DB, o.Type, cursor, o.Count)
+	return b.n.router.ScanMatches(ctx, group.Walk{DB: o.DB, Type: o.Type, Pattern: o.Pattern, Limit: o.Search}, cursor, o.Count)
 }
 
 func (b backend) DBSize(ctx context.Context) (int64, error) { return b.n.router.DBSize(ctx) }

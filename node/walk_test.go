@@ -25,6 +25,7 @@ type walkRig struct {
 	router *router.Router
 	client *txnClient
 	walks  atomic.Int64
+	names  atomic.Int64 // that the groups have sent
 }
 
 func newWalkRig(t *testing.T, n *Node) *walkRig {
@@ -38,7 +39,11 @@ func newWalkRig(t *testing.T, n *Node) *walkRig {
 
 func (w *walkRig) Walk(ctx context.Context, node string, gid shard.GID, walk group.Walk) (group.Page, error) {
 	w.walks.Add(1)
-	return w.Peers.Walk(ctx, node, gid, walk)
+	page, err := w.Peers.Walk(ctx, node, gid, walk)
+	for _, run := range page.Runs {
+		w.names.Add(int64(len(run.Keys)))
+	}
+	return page, err
 }
 
 func (w *walkRig) check(err error) {
@@ -131,6 +136,39 @@ func TestWalksTakeACallForEachGroup(t *testing.T) {
 			w.client.want("OK", "MSET %s 1 %s 2", pair[0], pair[1])
 			w.wantKeys(0, 10, pair)
 		}
+	})
+}
+
+func TestGroupsMatchPatterns(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T) {
+		other := gateway(t, twoGroups(t), func(*config.Config) {}, slog.New(slog.DiscardHandler))
+		await(t, "gateway", func() bool { return len(other.peers.Config().Groups) == 2 && other.allServing(t.Context()) })
+		w := newWalkRig(t, other)
+		settle()
+		keys := slices.Concat(w.fill(0, "common", 2000), w.fill(0, "rare", 5))
+		found := 0
+		w.check(w.client.EachMatch(t.Context(), 0, "r?re*", func(keys [][]byte) bool {
+			found += len(keys)
+			return true
+		}))
+		if found != 5 || w.names.Load() != 5 {
+			t.Errorf("KEYS found %d of 5 keys, and the groups sent %d", found, w.names.Load())
+		}
+		for _, want := range []struct{ limit, fewestSteps, mostSteps int }{{0, 10, 25}, {10_000, 1, 1}} {
+			found, steps := 0, 0
+			w.names.Store(0)
+			for cursor := uint64(0); steps == 0 || cursor != 0; steps++ {
+				next, keys, err := w.router.ScanMatches(t.Context(), group.Walk{Pattern: "rare*", Limit: want.limit}, cursor, 100)
+				w.check(err)
+				found += len(keys)
+				cursor = next
+			}
+			if found != 5 || w.names.Load() > 20 || steps < want.fewestSteps || steps > want.mostSteps {
+				t.Errorf("%+v: SCAN found %d of 5 keys in %d steps, and the groups sent %d", want, found, steps, w.names.Load())
+			}
+		}
+		w.wantKeys(0, 100, keys) // A shard without matches must not be remembered as empty.
 	})
 }
 

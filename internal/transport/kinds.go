@@ -63,6 +63,7 @@ const (
 	KindAnnounce      Kind = 129 // pubsub
 	KindWalkDB        Kind = 135 // KindWalk with a database and a type
 	KindWalkShards    Kind = 136 // KindWalkDB over several shards
+	KindWalkPattern   Kind = 137 // KindWalkShards with a pattern
 	KindRelay         Kind = 140 // the reports of all nodes
 	KindLease         Kind = 160 // pubsub: where subscribers are
 	KindRevoke        Kind = 161 // pubsub: ends a lease
@@ -158,6 +159,7 @@ var kindRules = [256]kindRule{
 	KindAnnounce:      {since: version.V1, optional: true},
 	KindWalkDB:        {since: version.V2},
 	KindWalkShards:    {since: version.V4},
+	KindWalkPattern:   {since: version.V6},
 	KindRelay:         {since: version.V1, optional: true},
 	KindLease:         {since: version.V3},
 	KindRevoke:        {since: version.V3, lifetime: unlimited},

@@ -71,6 +71,13 @@ func (a *Attempt) priority() int64 {
 // Waiting renews the lease of an attempt that waits for its turn behind others that advance.
 func (a *Attempt) Waiting() { a.renew() }
 
+// Progress reports work that the body does outside the attempt, such as a walk over the keys.
+// After an error the body must return.
+func (tx *Tx) Progress() error {
+	tx.a.allowForWork()
+	return tx.a.err
+}
+
 // renew tells the leaders, if it is time, that the attempt advances. Since only work calls it,
 // the lease of an attempt that has stalled runs out.
 func (a *Attempt) renew() {

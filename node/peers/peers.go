@@ -117,6 +117,7 @@ func (p *Peers) serve() {
 	p.calls.Handle(transport.KindWalk, p.serveWalk(transport.KindWalk))
 	p.calls.Handle(transport.KindWalkDB, p.serveWalk(transport.KindWalkDB))
 	p.calls.Handle(transport.KindWalkShards, p.serveWalk(transport.KindWalkShards))
+	p.calls.Handle(transport.KindWalkPattern, p.serveWalk(transport.KindWalkPattern))
 	p.calls.Handle(transport.KindQuery, p.serveQuery)
 	p.configs.Serve()
 	p.registry.Serve()

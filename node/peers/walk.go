@@ -37,6 +37,9 @@ func (p *Peers) askWalk(ctx context.Context, node string, gid shard.GID, w group
 		kind, req = transport.KindWalkShards, wire.AppendUvarints(req, uint64(w.Shards))
 		req = rpc.AppendWitness(req, p.calls.Witness(gid))
 	}
+	if w.Shards > 0 && w.Pattern != "" {
+		kind, req = transport.KindWalkPattern, wire.AppendString(req, w.Pattern)
+	}
 	r, err := rpc.Unwrap(p.calls.Net.Ask(ctx, node, kind, req))
 	return rpc.Decode(r, err, func(r *wire.Reader) group.Page {
 		page := rpc.ReadPage(r)
@@ -57,9 +60,12 @@ func (p *Peers) serveWalk(kind transport.Kind) rpc.Handler {
 			w.DB, w.Type, w.ListDBs = r.Byte(), string(r.Bytes()), r.Bool()
 		}
 		var witness consensus.Witness
-		if kind == transport.KindWalkShards {
+		if kind == transport.KindWalkShards || kind == transport.KindWalkPattern {
 			w.Shards = r.Int(shard.MaxShards)
 			witness = rpc.ReadWitness(r)
+		}
+		if kind == transport.KindWalkPattern {
+			w.Pattern = r.String()
 		}
 		g, err := p.calls.Target(r, gid)
 		if err != nil {

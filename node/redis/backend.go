@@ -91,6 +91,14 @@ type completeConn struct {
 	execute.DatabaseLister
 }
 
+// EachMatch passes all keys if the Conn takes no pattern.
+func (c completeConn) EachMatch(ctx context.Context, db uint8, pattern string, fn func([][]byte) bool) error {
+	if matcher, ok := c.Conn.(execute.KeyMatcher); ok {
+		return matcher.EachMatch(ctx, db, pattern, fn)
+	}
+	return c.EachKey(ctx, db, fn)
+}
+
 // complete adapts a Conn once. What it cannot do is refused.
 func complete(c Conn) execute.Backend {
 	return completeConn{

@@ -23,6 +23,7 @@ func (directSession) PipelineErr() error { return nil }
 func (directSession) FailPipeline()      {}
 func (directSession) EndPipeline()       {}
 func (directSession) Expect(kv.Reply)    {}
+func (directSession) Progress() error    { return nil }
 func (directSession) KeysUsed() int      { return 0 }
 
 func (directSession) KeepReply(p kv.Reply) int { return p.Footprint() }

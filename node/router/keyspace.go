@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 
+	"shardkv/group"
 	"shardkv/internal/kv"
 )
 
@@ -15,7 +16,13 @@ func (r *Router) Scan(ctx context.Context, cursor uint64, count int) (next uint6
 
 // ScanDB is Scan for any database, and for keys of one type unless keyType is empty.
 func (r *Router) ScanDB(ctx context.Context, db uint8, keyType string, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
-	return r.scanner.Scan(ctx, db, keyType, cursor, count)
+	return r.ScanMatches(ctx, group.Walk{DB: db, Type: keyType}, cursor, count)
+}
+
+// ScanMatches is Scan with the DB, Type and Pattern of a filter. It looks at count keys of the
+// type, or at up to filter.Limit while fewer than count match the pattern.
+func (r *Router) ScanMatches(ctx context.Context, filter group.Walk, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
+	return r.scanner.Scan(ctx, filter, cursor, count)
 }
 
 // DBSize counts the keys of database 0, each shard at its own moment. Errors as Scan's.
@@ -30,8 +37,13 @@ func (c *Conn) CountKeys(ctx context.Context, db uint8) (int64, error) {
 // EachKey passes the keys of a database to fn, in pages and in no order, until
 // it returns false. Calls of fn do not overlap. Errors as Scan's.
 func (c *Conn) EachKey(ctx context.Context, db uint8, fn func(keys [][]byte) bool) error {
+	return c.EachMatch(ctx, db, "", fn)
+}
+
+// EachMatch is EachKey with a group.Walk.Pattern. fn also gets the pages that are left empty.
+func (c *Conn) EachMatch(ctx context.Context, db uint8, pattern string, fn func(keys [][]byte) bool) error {
 	c.fence(ctx)
-	return c.r.scanner.EachKey(ctx, db, fn)
+	return c.r.scanner.EachKey(ctx, db, pattern, fn)
 }
 
 // Databases returns the databases that may have keys. Errors as Scan's.

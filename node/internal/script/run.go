@@ -30,7 +30,7 @@ type Input struct {
 	Timeout    time.Duration
 	Log        *slog.Logger
 
-	// KeysUsed, if set, counts the keys that the Host has used. A command that uses a new one
+	// KeysUsed, if set, counts the keys and pages of keys that the Host has used. A command that uses a new one
 	// may wait for the network, so its time is not the script's. The Host limits their number.
 	KeysUsed func() int
 	// Expect, if set, is told of decoded lists from which the script may build the names of keys.

@@ -60,6 +60,7 @@ type Backend interface {
 	coordinator.WideSession
 	coordinator.Forwarder
 	Keyspace
+	KeyMatcher
 	DatabaseLister
 }
 
@@ -69,6 +70,11 @@ type Keyspace interface {
 	SampleKeys(ctx context.Context, db uint8) ([][]byte, error)
 	CountKeys(ctx context.Context, db uint8) (int64, error)
 	Flush(ctx context.Context, db uint8, all bool) error
+}
+
+// KeyMatcher is Keyspace.EachKey, but may leave out keys that do not match a pattern; "" = all.
+type KeyMatcher interface {
+	EachMatch(ctx context.Context, db uint8, pattern string, fn func(keys [][]byte) bool) error
 }
 
 // DatabaseLister names the databases that may have keys.
@@ -82,14 +88,17 @@ type Options struct {
 	ReadOnly bool // READONLY was sent: a replica on this node answers reads within its bound, also where Redirect would send them on
 }
 
-// ScanOptions says what one step of SCAN should return. MATCH is the
-// server's business, not the Backend's.
+// ScanOptions says what one step of SCAN should return.
 type ScanOptions struct {
 	Count int // keys wanted, at least 1, at most MaxScanCount
 
 	// Both are zero at cluster version 1.
 	DB   uint8
 	Type string // in lower case; "" = all
+
+	// The Backend may ignore these, since the server matches the keys again.
+	Pattern string // "" = all
+	Search  int    // keys that may be looked at to find Count that match; 0 = Count
 }
 
 // families returns the cluster's key families as far as they are known.

@@ -110,7 +110,7 @@ func (e *evalCall) run(s *scope) kv.Reply {
 	host := &scriptHost{scope: s, eval: e, slot: -1}
 	s.tx.Expect(reply.List(e.args[:min(len(e.args), kv.MaxTxKeys)], kv.BulkReply))
 	p, err := e.code(s.ctx, script.Input{
-		Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log, KeysUsed: s.tx.KeysUsed,
+		Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log, KeysUsed: s.keysUsed,
 		Expect: s.tx.Expect,
 	})
 	s.db = db // a SELECT ends with its script

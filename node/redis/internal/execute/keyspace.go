@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
+	"shardkv/node/internal/budget"
 	"shardkv/node/redis/internal/reply"
 )
 
@@ -36,46 +38,67 @@ func (s *scope) typeOf(db uint8, key []byte) string {
 
 func (s *scope) wrote(db uint8, key []byte) bool { return s.written[kv.Key{DB: db, Name: string(key)}] }
 
-// writtenKeys returns the keys that the transaction has written and not deleted.
-func (s *scope) writtenKeys(db uint8) (keys [][]byte) {
+// writtenKeys returns the keys that the transaction has written and not deleted, of those that a filter keeps.
+func (s *scope) writtenKeys(db uint8, filter keyFilter) (keys [][]byte) {
 	for key := range s.written {
-		if name := []byte(key.Name); key.DB == db && s.typeOf(db, name) != "none" {
-			keys = append(keys, name)
+		if key.DB == db {
+			keys = append(keys, []byte(key.Name))
 		}
 	}
-	return keys
+	return s.withoutDeleted(db, filter(keys))
 }
 
-// eachKey passes the keys of a database to fn, a page at a time, until it returns false.
-func (s *scope) eachKey(db uint8, fn func(keys [][]byte) bool) error {
-	if !fn(s.writtenKeys(db)) {
-		return nil
-	}
-	return s.conn.session.open().EachKey(s.ctx, db, func(keys [][]byte) bool {
-		return fn(slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(db, key) }))
-	})
+func (s *scope) withoutDeleted(db uint8, keys [][]byte) [][]byte {
+	return slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(db, key) && s.typeOf(db, key) == "none" })
 }
+
+// keyFilter deletes keys from a page.
+type keyFilter func(keys [][]byte) [][]byte
+
+func keepAll(keys [][]byte) [][]byte { return keys }
 
 // visible keeps the keys that the user may read and that match a pattern; nil matches all.
 // Matching can take seconds, so it drops the rest once the context has ended.
-func (s *scope) visible(keys [][]byte, pattern []byte) [][]byte {
+func (s *scope) visible(pattern []byte) keyFilter {
 	user := s.conn.client.User()
-	return slices.DeleteFunc(keys, func(key []byte) bool {
-		return s.ctx.Err() != nil || !user.CanRead(key) || pattern != nil && !glob.Match(pattern, key, false)
+	literal := []byte(literalPrefix(strings.TrimLeft(string(pattern), "*?"))) // is much faster to search for
+	return func(keys [][]byte) [][]byte {
+		return slices.DeleteFunc(keys, func(key []byte) bool {
+			return !bytes.Contains(key, literal) || s.ctx.Err() != nil || pattern != nil && !glob.Match(pattern, key, false) || !user.CanRead(key)
+		})
+	}
+}
+
+// eachKey passes the keys of a database that a filter keeps to fn, a page at a time, until it returns
+// false. The filter must keep only keys that match the pattern, if there is one.
+func (s *scope) eachKey(db uint8, pattern []byte, filter keyFilter, fn func(keys [][]byte) bool) error {
+	if !fn(s.writtenKeys(db, filter)) {
+		return nil
+	}
+	return s.storedKeys(db, string(pattern), func(keys [][]byte) bool {
+		return fn(slices.DeleteFunc(filter(keys), func(key []byte) bool { return s.wrote(db, key) }))
 	})
 }
 
-// listKeys returns the keys of a database that filter keeps of each page.
-func (s *scope) listKeys(db uint8, filter func(keys [][]byte) [][]byte, limit int) (all [][]byte, err error) {
-	size := 0
+// listKeys collects the keys of eachKey.
+func (s *scope) listKeys(db uint8, pattern []byte, filter keyFilter, limit int) (all [][]byte, err error) {
+	size, taken := 0, 0
 	fits := func() bool { return len(all) <= limit && size <= maxListedBytes }
-	err = s.eachKey(db, func(keys [][]byte) bool {
-		before, count := size, len(all)
-		for _, key := range filter(keys) {
-			all, size = append(all, slices.Clone(key)), size+len(key) // the page may be far larger
+	err = s.eachKey(db, pattern, filter, func(keys [][]byte) bool {
+		for _, key := range keys {
+			all = append(all, slices.Clone(key)) // the page may be far larger
+			size += len(key)
 		}
-		return fits() && s.take(size-before+(len(all)-count)*listedKeyMemory)
+		memory := size + len(all)*listedKeyMemory
+		if !fits() || !s.take(memory-taken) {
+			return false
+		}
+		taken = memory
+		return true
 	})
+	if s.tx != nil { // A script or an EXEC accounts for what it keeps.
+		budget.From(s.ctx).Shrink(int64(taken))
+	}
 	if !fits() {
 		return nil, errTooManyKeys
 	}
@@ -86,7 +109,7 @@ func (s *scope) keys(args [][]byte) kv.Reply {
 	if len(args[1]) > MaxPattern {
 		return longPattern(args[1])
 	}
-	keys, err := s.listKeys(s.db, func(keys [][]byte) [][]byte { return s.visible(keys, args[1]) }, maxListedKeys)
+	keys, err := s.listKeys(s.db, args[1], s.visible(args[1]), maxListedKeys)
 	if err != nil {
 		return s.fail(err)
 	}
@@ -94,22 +117,18 @@ func (s *scope) keys(args [][]byte) kv.Reply {
 }
 
 func (s *scope) randomKey([][]byte) (p kv.Reply) {
+	readable := s.visible(nil)
 	pick := func(keys [][]byte) (more bool) {
-		if keys = s.visible(keys, nil); len(keys) > 0 {
+		if keys = s.withoutDeleted(s.db, readable(keys)); len(keys) > 0 {
 			p = kv.BulkReply(keys[rand.IntN(len(keys))])
 		}
 		return len(keys) == 0
 	}
-	if len(s.written) == 0 {
-		keys, err := s.conn.session.open().SampleKeys(s.ctx, s.db)
-		if err != nil {
-			return s.fail(err)
-		}
-		if !pick(keys) {
-			return p
-		}
+	sample, err := s.conn.session.open().SampleKeys(s.ctx, s.db)
+	if err == nil && s.notePage() && pick(sample) && pick(s.writtenKeys(s.db, keepAll)) {
+		err = s.fetchKeys(s.db, "", pick)
 	}
-	if err := s.eachKey(s.db, pick); err != nil {
+	if err != nil {
 		return s.fail(err)
 	}
 	return p
@@ -124,13 +143,20 @@ func (s *scope) dbSize([][]byte) kv.Reply {
 }
 
 func (s *scope) countKeys() (n int64, err error) {
-	if len(s.written) == 0 {
-		if s.db == 0 {
-			return s.conn.config.DBSize(s.ctx)
-		}
-		return s.conn.session.open().CountKeys(s.ctx, s.db)
+	switch last := s.walks.lastCount; {
+	case len(s.written) > 0:
+		err = s.eachKey(s.db, nil, keepAll, func(keys [][]byte) bool { n += int64(len(keys)); return true })
+		return n, err
+	case last != nil && last.db == s.db:
+		return last.keys, nil
+	case s.db == 0:
+		n, err = s.conn.config.DBSize(s.ctx)
+	default:
+		n, err = s.conn.session.open().CountKeys(s.ctx, s.db)
 	}
-	err = s.eachKey(s.db, func(keys [][]byte) bool { n += int64(len(keys)); return true })
+	if err == nil && s.notePage() {
+		s.walks.lastCount = &keyCount{s.db, n}
+	}
 	return n, err
 }
 
@@ -177,7 +203,7 @@ func (s *scope) flushInTx(all bool) error {
 		}
 	}
 	for db := range dbs.All() {
-		keys, err := s.listKeys(db, func(all [][]byte) [][]byte { return all }, txn.MaxKeys) // also those that the user may not read
+		keys, err := s.listKeys(db, nil, keepAll, txn.MaxKeys) // also those that the user may not read
 		if err != nil {
 			return err
 		}

@@ -87,18 +87,39 @@ func (s *scope) scan(args [][]byte) kv.Reply {
 	if a.none {
 		return scanReply(0, nil)
 	}
-	next, keys, err := config.Scan(s.ctx, a.cursor, ScanOptions{Count: a.count, DB: s.db, Type: a.keyType})
-	keys = s.visible(s.withOwnWrites(keys, a), a.pattern)
+	next, keys, err := s.scanStep(a)
 	if err = cmp.Or(err, context.Cause(s.ctx)); err != nil {
 		return s.fail(err)
 	}
 	return scanReply(next, keys)
 }
 
+// scanStep saves a transaction round trips. It searches on until COUNT keys match, and once the
+// transaction has walked the whole database, it answers a scan with few matches in one step.
+func (s *scope) scanStep(a scanArgs) (next uint64, keys [][]byte, err error) {
+	filter := s.visible(a.pattern)
+	if walked := s.walks.listings[s.db] != nil; walked && a.cursor == 0 && a.keyType == "" && a.pattern != nil {
+		if keys, err = s.listKeys(s.db, a.pattern, filter, a.count); err != errTooManyKeys {
+			return 0, keys, err
+		}
+	}
+	options := ScanOptions{Count: a.count, DB: s.db, Type: a.keyType, Pattern: string(a.pattern)}
+	if s.tx != nil {
+		options.Search = MaxScanCount
+	}
+	next, keys, err = s.conn.config.Scan(s.ctx, a.cursor, options)
+	if next != 0 {
+		s.notePage()
+	} else {
+		s.notePattern(s.db, options.Pattern)
+	}
+	return next, s.withOwnWrites(filter(keys), a), err
+}
+
 // withOwnWrites corrects a page for what the transaction has written. Those keys come with the first page.
 func (s *scope) withOwnWrites(keys [][]byte, a scanArgs) [][]byte {
 	if a.cursor == 0 {
-		keys = append(slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(s.db, key) }), s.writtenKeys(s.db)...)
+		keys = append(slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(s.db, key) }), s.writtenKeys(s.db, s.visible(a.pattern))...)
 	}
 	return slices.DeleteFunc(keys, func(key []byte) bool {
 		if !s.wrote(s.db, key) {

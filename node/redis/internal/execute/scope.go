@@ -29,7 +29,8 @@ type scope struct {
 	tx   coordinator.Tx // nil outside a transaction
 	db   uint8
 
-	written   map[kv.Key]bool     // a walk of the shards does not see these changes
+	written   map[kv.Key]bool // a walk of the shards does not see these changes
+	walks     walks
 	receivers map[channelName]int // see scope.publish
 	effects   effects             // of the command at hand
 	tracked   tracked             // likewise
@@ -44,9 +45,9 @@ type scope struct {
 
 // scopedHandlers run the commands that take part in a transaction without being of package kv.
 var scopedHandlers = map[string]func(*scope, [][]byte) kv.Reply{
-	"dbsize":           (*scope).dbSize,
-	"flushall":         (*scope).flushAll,
-	"flushdb":          (*scope).flushDB,
+	"dbsize":           walking((*scope).dbSize),
+	"flushall":         walking((*scope).flushAll),
+	"flushdb":          walking((*scope).flushDB),
 	"function|delete":  (*scope).functionDelete,
 	"function|dump":    (*scope).functionDump,
 	"function|flush":   (*scope).functionFlush,
@@ -54,9 +55,9 @@ var scopedHandlers = map[string]func(*scope, [][]byte) kv.Reply{
 	"function|load":    (*scope).functionLoad,
 	"function|restore": (*scope).functionRestore,
 	"function|stats":   (*scope).functionStats,
-	"keys":             (*scope).keys,
-	"randomkey":        (*scope).randomKey,
-	"scan":             (*scope).scan,
+	"keys":             walking((*scope).keys),
+	"randomkey":        walking((*scope).randomKey),
+	"scan":             walking((*scope).scan),
 	"select":           (*scope).selectDB,
 }
 

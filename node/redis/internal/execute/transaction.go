@@ -31,6 +31,7 @@ func (c *conn) transact(r coordinator.Request, body func(*scope)) (kv.Reply, err
 	r.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		s := scope{conn: c, ctx: ctx, tx: tx, db: c.client.DB()}
 		body(&s)
+		s.dropListings()
 		written = s.written
 		return reply.OK, s.err
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
-	_ "shardkv/node/internal/command" // registers all commands
+	_ "shardkv/internal/kv/commands"
 )
 
 // itemsOf reads commands separated by semicolons. EXEC and WATCHED stand for transactions.

@@ -11,20 +11,41 @@ import (
 	"shardkv/internal/version"
 )
 
-// walkAhead asks for a shard and, from cluster version 4 on, for the later ones that its
-// group serves. It returns group.Page.Runs.
+// walkAhead asks for up to w.Shards shards, as far as the group of the first serves them. It returns
+// group.Page.Runs, without the keys that the walk skips.
 func (s *Scanner) walkAhead(ctx context.Context, w group.Walk) ([]group.Page, error) {
+	sent := w
 	if s.version() >= version.GroupWalks {
-		w.Shards = s.shards - int(w.Shard)
+		sent.Shards = min(w.Shards, s.shards-int(w.Shard))
 	} else {
-		w.Limit = min(w.Limit, PageKeys)
+		sent.Shards = 0
+		sent.Limit = min(w.Limit, PageKeys)
 	}
-	p, err := s.walk(ctx, w)
-	if len(p.Runs) > 0 {
-		return p.Runs, err
+	if s.version() < version.KeyPatterns {
+		sent.Pattern = ""
 	}
-	p.First, p.Last = w.Shard, w.Shard
-	return []group.Page{p}, err
+	p, err := s.walk(ctx, sent)
+	runs := p.Runs
+	if len(runs) == 0 {
+		p.First, p.Last = w.Shard, w.Shard
+		runs = []group.Page{p}
+	}
+	if sent.Pattern != w.Pattern {
+		for i := range runs {
+			runs[i].Keys = matching(runs[i].Keys, w)
+		}
+	}
+	return runs, err
+}
+
+// matching copies the keys that a walk does not skip, so that they do not keep their whole page alive.
+func matching(keys [][]byte, w group.Walk) (kept [][]byte) {
+	for _, key := range keys {
+		if !w.Skips(key) {
+			kept = append(kept, slices.Clone(key))
+		}
+	}
+	return kept
 }
 
 // progress is how far a walk of all shards has come in each.
@@ -67,6 +88,7 @@ func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) 
 	ask := func(ctx context.Context, id shard.ID) error {
 		w := w
 		w.Shard = id
+		w.Shards = s.shards
 		runs, err := s.walkAhead(ctx, w)
 		if err != nil {
 			return err

@@ -72,7 +72,7 @@ func (k *keyspace) Walk(_ context.Context, _ string, _ shard.GID, w group.Walk) 
 
 func (k *keyspace) step(t *testing.T, cursor uint64, count int) (uint64, []string) {
 	t.Helper()
-	next, keys, err := k.scanner.Scan(t.Context(), 0, "", cursor, count)
+	next, keys, err := k.scanner.Scan(t.Context(), group.Walk{}, cursor, count)
 	if err != nil {
 		t.Fatal(err)
 	}

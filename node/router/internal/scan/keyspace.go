@@ -36,9 +36,8 @@ func (s *Scanner) Count(ctx context.Context, db uint8) (int64, error) {
 	return sum.Load(), nil
 }
 
-// EachKey passes the keys of a database to fn, in pages and in no order, until
-// it returns false. Calls of fn do not overlap.
-func (s *Scanner) EachKey(ctx context.Context, db uint8, fn func(keys [][]byte) bool) error {
+// EachKey is router.Conn.EachMatch.
+func (s *Scanner) EachKey(ctx context.Context, db uint8, pattern string, fn func(keys [][]byte) bool) error {
 	var mu sync.Mutex
 	stopped := false
 	pass := func(p group.Page) error {
@@ -49,10 +48,10 @@ func (s *Scanner) EachKey(ctx context.Context, db uint8, fn func(keys [][]byte) 
 		}
 		return nil
 	}
-	reached, err := s.survey(ctx, group.Walk{DB: db, Limit: aheadKeys}, pass)
+	reached, err := s.survey(ctx, group.Walk{DB: db, Limit: aheadKeys, Pattern: pattern}, pass)
 	if err == nil {
 		err = inParallel(ctx, unfinished(reached), func(ctx context.Context, id shard.ID) error {
-			return s.EachPage(ctx, group.Walk{Shard: id, Position: reached[id].next, DB: db, Limit: PageKeys}, pass)
+			return s.EachPage(ctx, group.Walk{Shard: id, Position: reached[id].next, DB: db, Limit: aheadKeys, Pattern: pattern, Shards: 1}, pass)
 		})
 	}
 	if stopped {
@@ -125,7 +124,7 @@ func inParallel(ctx context.Context, ids []shard.ID, fn func(context.Context, sh
 // EachPage walks a shard to its end. Each page has the whole timeout: a long walk is no fault.
 func (s *Scanner) EachPage(ctx context.Context, w group.Walk, fn func(group.Page) error) error {
 	for ctx.Err() == nil {
-		p, err := s.walk(ctx, w)
+		p, err := s.pageOfShard(ctx, w)
 		if err == nil {
 			err = deliver(ctx, p, fn)
 		}
@@ -135,6 +134,15 @@ func (s *Scanner) EachPage(ctx context.Context, w group.Walk, fn func(group.Page
 		w.Position = p.Next
 	}
 	return context.Cause(ctx)
+}
+
+// pageOfShard also takes a walk with Shards, whose pages may have more keys since the leader bounds their bytes.
+func (s *Scanner) pageOfShard(ctx context.Context, w group.Walk) (group.Page, error) {
+	if w.Shards == 0 {
+		return s.walk(ctx, w)
+	}
+	runs, err := s.walkAhead(ctx, w)
+	return runs[0], err
 }
 
 // deliver counts a page as memory of the request while fn has it.

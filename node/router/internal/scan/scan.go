@@ -25,6 +25,7 @@ const (
 
 	scanBytes     = 4 << 20 // bytes of keys that one SCAN step returns
 	scanCalls     = 256     // that one SCAN step makes
+	scanGrowth    = 3       // keys that its next call looks at, for each that did not match
 	aheadKeys     = 10_000  // asked for at a time from a leader that bounds their bytes
 	surveyCount   = 1 << 17 // keys that the first call of a count walks
 	countPageKeys = 10_000  // keys counted at a time
@@ -56,8 +57,8 @@ func New(d *delivery.Dispatcher, walk WalkFunc, version func() version.Cluster) 
 	return &Scanner{d, d.Shards(), d.Timeout(), version, delivery.NewService(d, walkProtocol{d, walk}), make(chan struct{}, maxWalks)}
 }
 
-// Scan is router.Router.ScanDB.
-func (s *Scanner) Scan(ctx context.Context, db uint8, keyType string, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
+// Scan is router.Router.ScanMatches.
+func (s *Scanner) Scan(ctx context.Context, filter group.Walk, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
 	from := s.decodeCursor(cursor)
 	if from >= s.endOffset() {
 		return 0, nil, errCursor
@@ -71,19 +72,27 @@ func (s *Scanner) Scan(ctx context.Context, db uint8, keyType string, cursor uin
 	// The runs that leaders have sent, by their start. Later steps ask again, to see later writes.
 	fetched := map[offset]group.Page{}
 	count = max(count, 1)
+	maxSeen := max(count, filter.Limit)
+	skipped := 0 // keys that did not match the pattern
 	for calls := 0; at < s.endOffset(); {
 		if run, ok := fetched[at]; ok {
 			delete(fetched, at)
 			keys = append(keys, run.Keys...)
+			skipped += max(run.Num-len(run.Keys), 0)
 			at = offsetBehind(run)
 			continue
 		}
 		advanced := at.floor() > from
-		if advanced && (short || len(keys) >= count || bytes >= scanBytes || calls >= scanCalls) {
+		// The fewer keys have matched, the more the next call looks at.
+		wanted := min(max(count-len(keys), scanGrowth*skipped), maxSeen-len(keys)-skipped)
+		if advanced && (short || len(keys) >= count || wanted <= 0 || bytes >= scanBytes || calls >= scanCalls) {
 			break
 		}
-		w := group.Walk{Shard: at.shard(), Position: at.position(), Limit: min(max(count-len(keys), 1), aheadKeys), DB: db, Type: keyType}
-		if keyType != "" && calls > 0 { // the type may be rare
+		w := group.Walk{
+			Shard: at.shard(), Position: at.position(), Shards: s.shards, Limit: min(max(wanted, 1), aheadKeys),
+			DB: filter.DB, Type: filter.Type, Pattern: filter.Pattern,
+		}
+		if w.Type != "" && calls > 0 { // the type may be rare
 			w.Limit = max(w.Limit, PageKeys)
 		}
 		calls++
