@@ -28,59 +28,35 @@ func groupBehindGateway(t *testing.T, model harness.Spec) *harness.Cluster {
 	return startShape(t, 16, 3, 1, specs...)
 }
 
-// countDuring has scripts increment some keys at each node during a fault. Each must succeed, and count once.
-func countDuring(t *testing.T, fault func(), nodes ...*harness.Node) {
-	keys := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
-	ctx, stop := context.WithCancel(t.Context())
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	defer stop()
-	var answered atomic.Int64
-	for _, n := range nodes {
-		client := dialPatiently(t, n)
-		for i := range 4 * len(keys) {
-			clients.Go(func() {
-				for ctx.Err() == nil {
-					start := time.Now()
-					if err := client.Eval(t.Context(), countingScript, []string{keys[i%len(keys)]}).Err(); err != nil {
-						t.Errorf("%s after %v: %v", n.Name, time.Since(start), err)
-						return
-					}
-					answered.Add(1)
-				}
-			})
-		}
-	}
-	<-time.After(time.Second)
-	fault()
-	stop()
-	clients.Wait()
-	var stored int64
-	for _, key := range keys {
-		count, err := dialPatiently(t, nodes[0]).Get(t.Context(), key).Int64()
-		must(t, err)
-		stored += count
-	}
-	if stored != answered.Load() {
-		t.Errorf("%d scripts were answered, and %d took effect", answered.Load(), stored)
-	}
-}
-
 // The leader gives a forwarded script half of the timeout. That must not shorten the time of others.
 func TestScriptsOutlastAStall(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	c := groupBehindGateway(t, harness.Spec{Extra: "[client]\ntimeout = \"10s\"\n"})
 	home := leader(t, c, 1)
-	countDuring(t, func() {
-		for _, n := range c.Nodes[:3] {
-			if n != home {
-				must(t, n.Pause())
-				defer func() { must(t, n.Resume()) }()
-			}
+	local, remote := dialPatiently(t, home), dialPatiently(t, c.Node("gateway"))
+	awaitForwarded(t, home, func() { remote.Eval(t.Context(), countingScript, []string{"k"}) })
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	for _, n := range c.Nodes[:3] {
+		if n != home {
+			must(t, n.Pause())
+			defer func() { must(t, n.Resume()) }()
 		}
-		<-time.After(6 * time.Second)
-	}, home, c.Node("gateway"))
+	}
+	for i, client := range []*redis.Client{local, local, remote} {
+		script := countingScript
+		if i == 0 { // It logs nothing, but makes the others queue and share a commit.
+			script = "return redis.call('exists', KEYS[1])"
+		}
+		clients.Go(func() {
+			if err := client.Eval(t.Context(), script, []string{"k"}).Err(); err != nil {
+				t.Errorf("script %d: %v", i, err)
+			}
+		})
+		<-time.After(100 * time.Millisecond)
+	}
+	<-time.After(6 * time.Second)
 }
 
 func TestScriptsOutliveTheirLeaderWithLogTimeAhead(t *testing.T) {
@@ -88,12 +64,27 @@ func TestScriptsOutliveTheirLeaderWithLogTimeAhead(t *testing.T) {
 	t.Parallel()
 	c := groupBehindGateway(t, harness.Spec{Env: []string{"SHARDKV_CLOCK_OFFSET=11m"}})
 	home := leader(t, c, 1)
-	countDuring(t, func() {
-		if ran, err := home.Metric(t.Context(), transactions+`{outcome="ok"}`); ran == 0 {
-			t.Errorf("the leader has committed no script: %v", err)
-		}
-		must(t, home.Kill())
-	}, c.Node("gateway"))
+	client := dialPatiently(t, c.Node("gateway"))
+	awaitForwarded(t, home, func() { client.Eval(t.Context(), countingScript, []string{"other"}) })
+	var clients sync.WaitGroup
+	var answered atomic.Int64
+	for range 20 {
+		clients.Go(func() {
+			for home.Running() {
+				if err := client.Eval(t.Context(), countingScript, []string{"k"}).Err(); err != nil {
+					t.Error(err)
+					return
+				}
+				answered.Add(1)
+			}
+		})
+	}
+	<-time.After(time.Second)
+	must(t, home.Kill())
+	clients.Wait()
+	if stored, err := client.Get(t.Context(), "k").Int64(); stored != answered.Load() {
+		t.Errorf("%d scripts were answered, and %d took effect: %v", answered.Load(), stored, err)
+	}
 }
 
 func TestNoTimeoutComesEarly(t *testing.T) {
