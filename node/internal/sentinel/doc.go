@@ -14,12 +14,12 @@
 //     If none does, as when the master's disk is slow, the master names the leader instead.
 //
 // With several groups, from cluster version 5 on, the register also has shares: the addresses of
-// clients hash to slots, and each slot has a voter as the master of its clients. The register's
+// clients hash to buckets, and each bucket has a voter as the master of its clients. The register's
 // master then keeps the shares, and raises the epoch with each change.
 //
-//   - If it misses a node, it has all others call that node. If none hears it serve, its slots
-//     go to the voters that have fewest. No other slot moves.
-//   - Whoever chooses a successor does the same with the old master's slots, in the same epoch.
-//   - A node that joins or returns gets slots once the shares have been uneven for ten minutes.
+//   - If it misses a node, it has all others call that node. If none hears it serve, its buckets
+//     go to the voters that have fewest. No other bucket moves.
+//   - Whoever chooses a successor does the same with the old master's buckets, in the same epoch.
+//   - A node that joins or returns gets buckets once the shares have been uneven for ten minutes.
 //     A hash over the live nodes would move clients each time that a node comes back.
 package sentinel

@@ -16,39 +16,39 @@ type events struct {
 	names   []string
 	publish func(channel, payload string, to func(client netip.Addr) bool)
 
-	// These are by slot.
-	down     [slots]bool // +sdown is the last word on the master
+	// These are by bucket.
+	down     [buckets]bool // the last event about the master was +sdown
 	former   masters
-	remindAt [slots]time.Time // zero if no reminder is due
+	remindAt [buckets]time.Time // zero if no reminder is due
 }
 
 // setDown publishes +sdown or -sdown to the clients for whom the master's state has changed.
 func (e *events) setDown(current *masters, down bool) {
-	changed := slotsWhere(func(slot int) bool { return e.down[slot] != down })
+	changed := bucketsWhere(func(bucket int) bool { return e.down[bucket] != down })
 	channel := "-sdown"
 	if down {
 		channel = "+sdown"
 	}
 	e.tell(changed, channel, current.describe)
-	for _, slot := range changed {
-		e.down[slot] = down
+	for _, bucket := range changed {
+		e.down[bucket] = down
 	}
 }
 
 // switched publishes a whole failover at once, to the clients whose master has changed. node-redis ignores
 // +switch-master and asks again on +sdown and +odown, so those must not come before the successor is known.
 func (e *events) switched(from, to *masters) {
-	moved := slotsWhere(func(slot int) bool { return from[slot].Addr != to[slot].Addr })
-	up := slices.DeleteFunc(slices.Clone(moved), func(slot int) bool { return e.down[slot] })
+	moved := bucketsWhere(func(bucket int) bool { return from[bucket].Addr != to[bucket].Addr })
+	up := slices.DeleteFunc(slices.Clone(moved), func(bucket int) bool { return e.down[bucket] })
 	e.tell(up, "+sdown", from.describe)
-	e.tell(moved, "+odown", func(name string, slot int) string { return from.describe(name, slot) + " #quorum 1/1" })
-	e.tell(moved, "+switch-master", func(name string, slot int) string {
-		return fmt.Sprintf("%s %s %s", name, hostAndPort(from[slot]), hostAndPort(to[slot]))
+	e.tell(moved, "+odown", func(name string, bucket int) string { return from.describe(name, bucket) + " #quorum 1/1" })
+	e.tell(moved, "+switch-master", func(name string, bucket int) string {
+		return fmt.Sprintf("%s %s %s", name, hostAndPort(from[bucket]), hostAndPort(to[bucket]))
 	})
-	for _, slot := range moved {
-		e.down[slot] = false
-		e.former[slot] = from[slot]
-		e.remindAt[slot] = time.Now().Add(remindAfter)
+	for _, bucket := range moved {
+		e.down[bucket] = false
+		e.former[bucket] = from[bucket]
+		e.remindAt[bucket] = time.Now().Add(remindAfter)
 	}
 }
 
@@ -56,41 +56,41 @@ func (e *events) switched(from, to *masters) {
 // This reaches a client that asked just before the switch and subscribed just after it.
 func (e *events) remind(current *masters) {
 	now := time.Now()
-	due := slotsWhere(func(slot int) bool { return !e.remindAt[slot].IsZero() && !now.Before(e.remindAt[slot]) })
-	e.tell(due, "+sdown", func(name string, slot int) string {
-		former := e.former[slot]
-		return fmt.Sprintf("slave %s %s @ %s %s", former.Addr, hostAndPort(former), name, hostAndPort(current[slot]))
+	due := bucketsWhere(func(bucket int) bool { return !e.remindAt[bucket].IsZero() && !now.Before(e.remindAt[bucket]) })
+	e.tell(due, "+sdown", func(name string, bucket int) string {
+		former := e.former[bucket]
+		return fmt.Sprintf("slave %s %s @ %s %s", former.Addr, hostAndPort(former), name, hostAndPort(current[bucket]))
 	})
-	for _, slot := range due {
-		e.remindAt[slot] = time.Time{}
+	for _, bucket := range due {
+		e.remindAt[bucket] = time.Time{}
 	}
 }
 
-// tell publishes an event to the clients of some slots. Slots with the same payload share a message.
-func (e *events) tell(concerned []int, channel string, payload func(name string, slot int) string) {
+// tell publishes an event to the clients of some buckets. Buckets with the same payload share a message.
+func (e *events) tell(concerned []int, channel string, payload func(name string, bucket int) string) {
 	for _, name := range e.names {
 		audiences := map[string][]int{}
-		for _, slot := range concerned {
-			text := payload(name, slot)
-			audiences[text] = append(audiences[text], slot)
+		for _, bucket := range concerned {
+			text := payload(name, bucket)
+			audiences[text] = append(audiences[text], bucket)
 		}
 		for text, audience := range audiences {
-			e.publish(channel, text, func(client netip.Addr) bool { return slices.Contains(audience, slotOf(client)) })
+			e.publish(channel, text, func(client netip.Addr) bool { return slices.Contains(audience, bucketOf(client)) })
 		}
 	}
 }
 
-func slotsWhere(test func(slot int) bool) (found []int) {
-	for slot := range slots {
-		if test(slot) {
-			found = append(found, slot)
+func bucketsWhere(test func(bucket int) bool) (found []int) {
+	for bucket := range buckets {
+		if test(bucket) {
+			found = append(found, bucket)
 		}
 	}
 	return found
 }
 
-func (m *masters) describe(name string, slot int) string {
-	return fmt.Sprintf("master %s %s", name, hostAndPort(m[slot]))
+func (m *masters) describe(name string, bucket int) string {
+	return fmt.Sprintf("master %s %s", name, hostAndPort(m[bucket]))
 }
 
 func hostAndPort(n Node) string {

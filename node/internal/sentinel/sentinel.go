@@ -20,7 +20,7 @@ const (
 	probeEvery  = 500 * time.Millisecond
 	callTimeout = time.Second
 	vouchFor    = time.Second     // a node that heard the master so recently prevents a switch
-	downAfter   = 2 * time.Second // without an answer, the master is missed
+	downAfter   = 2 * time.Second // a master that is silent for so long counts as down
 	evictEvery  = 2 * time.Second // see Config.Evict
 
 	// followAfter is ample time for a leader to hand over to a master that is fit to lead.
@@ -70,16 +70,16 @@ type Service struct {
 	electing singleflight.Group
 
 	// Only Run uses these, while this node is the master.
-	outranked time.Time // since when another node would be a better one
+	outranked time.Time // since when another node would be a better master
 	imbalance imbalance
 
 	mu        sync.Mutex
 	master    Master
 	shares    shares
-	masters   *masters            // follows from those two
+	masters   *masters            // computed from master and shares
 	sightings map[string]sighting // by node id
 	heard     time.Time           // when the master last told this node that it serves
-	missedAt  time.Time           // when it is missed unless it does so again
+	missedAt  time.Time           // when the master counts as down, unless it is heard again
 	wasMaster bool
 	events    events
 }
@@ -131,7 +131,7 @@ func (s *Service) Master(client netip.Addr) (m Master, ok bool) {
 	own := s.message()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m = Master{s.masters[slotOf(client)], s.master.Epoch}
+	m = Master{s.masters[bucketOf(client)], s.master.Epoch}
 	return m, m.Epoch > 0 && (own.Serves || own.Vouches)
 }
 
@@ -199,7 +199,7 @@ func (s *Service) probe(ctx context.Context, turn int) {
 	}
 }
 
-// exchange sends this node's message to nodes, and takes in and returns the answers that come in time.
+// exchange sends this node's state to nodes. It merges the answers that come in time, and returns them.
 func (s *Service) exchange(ctx context.Context, nodes []Node) []message {
 	return s.send(ctx, nodes, s.message())
 }
@@ -271,11 +271,11 @@ func (s *Service) adopt(m Master, next shares) {
 	}
 }
 
-// reportSwitches tells of the slots whose master has changed. s.mu is held.
+// reportSwitches logs and publishes each change of a bucket's master. s.mu is held.
 func (s *Service) reportSwitches(before *masters) {
 	reported := map[[2]Node]bool{}
-	for slot, to := range s.masters {
-		from := before[slot]
+	for bucket, to := range s.masters {
+		from := before[bucket]
 		if pair := [2]Node{from, to}; from.Addr != to.Addr && !reported[pair] {
 			reported[pair] = true
 			s.cfg.Switched(from, to)

@@ -8,12 +8,12 @@ import (
 	"slices"
 )
 
-// slots is the number of parts into which the clients' addresses are hashed. A slot is one byte.
-const slots = 256
+// buckets is the number of parts into which the clients' addresses are hashed. A bucket is one byte.
+const buckets = 256
 
-// slotOf hashes an address. All nodes must agree on it, so it never changes. Fibonacci hashing
-// (Knuth, TAOCP 6.4) spreads the consecutive addresses of a subnet evenly over any run of slots.
-func slotOf(client netip.Addr) int {
+// bucketOf hashes an address. All nodes must agree on it, so it never changes. Fibonacci hashing
+// (Knuth, TAOCP 6.4) spreads the consecutive addresses of a subnet evenly over any run of buckets.
+func bucketOf(client netip.Addr) int {
 	const goldenRatio = 0x9e3779b97f4a7c15
 	b := client.As16()
 	network := binary.BigEndian.Uint64(b[:8])
@@ -21,10 +21,10 @@ func slotOf(client netip.Addr) int {
 	return int((network + host) * goldenRatio >> 56)
 }
 
-// share is the slots whose clients have one node as their master.
+// share is the buckets whose clients have one node as their master.
 type share struct {
 	Node
-	Slots []byte `json:"slots"` // ascending
+	Buckets []byte `json:"slots"` // ascending; the JSON name is a released format
 }
 
 // shares is ordered by the nodes' names, and never changed. It is empty unless clients are spread.
@@ -39,7 +39,7 @@ func (s shares) nodes() (nodes []Node) {
 
 func (s shares) compare(other shares) int {
 	return slices.CompareFunc(s, other, func(a, b share) int {
-		return cmp.Or(compareNodes(a.Node, b.Node), bytes.Compare(a.Slots, b.Slots))
+		return cmp.Or(compareNodes(a.Node, b.Node), bytes.Compare(a.Buckets, b.Buckets))
 	})
 }
 
@@ -47,51 +47,51 @@ func compareNodes(a, b Node) int {
 	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Addr, b.Addr))
 }
 
-// without gives the slots of lost nodes to heirs, and moves no others.
-func (s shares) without(lost, heirs []Node) shares {
+// without divides the buckets of the lost nodes among the successors. No other bucket moves.
+func (s shares) without(lost, successors []Node) shares {
 	kept := slices.DeleteFunc(slices.Clone(s), func(sh share) bool { return slices.Contains(lost, sh.Node) })
-	return kept.fill(heirs)
+	return kept.fill(successors)
 }
 
-// even gives equal shares to just these nodes, and moves as few slots as that takes.
+// even gives equal shares to just these nodes, and moves as few buckets as that takes.
 func (s shares) even(nodes []Node) shares {
 	if len(nodes) == 0 {
 		return nil
 	}
-	least := slots / len(nodes)
-	spare := slots % len(nodes)
+	least := buckets / len(nodes)
+	spare := buckets % len(nodes)
 	var kept shares
 	for _, sh := range s {
 		if !slices.Contains(nodes, sh.Node) {
 			continue
 		}
-		keep := min(len(sh.Slots), least)
-		if len(sh.Slots) > least && spare > 0 {
+		keep := min(len(sh.Buckets), least)
+		if len(sh.Buckets) > least && spare > 0 {
 			keep++
 			spare--
 		}
-		kept = append(kept, share{sh.Node, sh.Slots[:keep]})
+		kept = append(kept, share{sh.Node, sh.Buckets[:keep]})
 	}
 	return kept.fill(nodes)
 }
 
-// fill gives the slots that nobody has to the heirs that have fewest, a run of slots to each.
-func (s shares) fill(heirs []Node) shares {
+// fill gives the unassigned buckets to the successors that have fewest. Each gets consecutive ones.
+func (s shares) fill(successors []Node) shares {
 	held := map[Node][]byte{}
 	for _, sh := range s {
-		held[sh.Node] = sh.Slots
+		held[sh.Node] = sh.Buckets
 	}
-	heirs = slices.SortedFunc(slices.Values(heirs), compareNodes)
-	free := s.freeSlots()
+	successors = slices.SortedFunc(slices.Values(successors), compareNodes)
+	free := s.freeBuckets()
 	gains := map[Node]int{}
-	for i := 0; i < len(free) && len(heirs) > 0; i++ {
-		poorest := slices.MinFunc(heirs, func(a, b Node) int { return cmp.Compare(len(held[a])+gains[a], len(held[b])+gains[b]) })
-		gains[poorest]++
+	for i := 0; i < len(free) && len(successors) > 0; i++ {
+		smallest := slices.MinFunc(successors, func(a, b Node) int { return cmp.Compare(len(held[a])+gains[a], len(held[b])+gains[b]) })
+		gains[smallest]++
 	}
-	for _, heir := range heirs {
-		held[heir] = slices.Concat(held[heir], free[:gains[heir]])
-		slices.Sort(held[heir])
-		free = free[gains[heir]:]
+	for _, successor := range successors {
+		held[successor] = slices.Concat(held[successor], free[:gains[successor]])
+		slices.Sort(held[successor])
+		free = free[gains[successor]:]
 	}
 	var filled shares
 	for node, own := range held {
@@ -103,27 +103,27 @@ func (s shares) fill(heirs []Node) shares {
 	return filled
 }
 
-func (s shares) freeSlots() (free []byte) {
-	for slot, owner := range s.masters(Node{}) {
+func (s shares) freeBuckets() (free []byte) {
+	for bucket, owner := range s.masters(Node{}) {
 		if owner == (Node{}) {
-			free = append(free, byte(slot))
+			free = append(free, byte(bucket))
 		}
 	}
 	return free
 }
 
-// masters is the master of each slot's clients.
-type masters [slots]Node
+// masters is the master of each bucket's clients.
+type masters [buckets]Node
 
-// masters returns each slot's node, or rest if it has none.
-func (s shares) masters(rest Node) *masters {
+// masters returns each bucket's node. A bucket that is in no share gets fallback.
+func (s shares) masters(fallback Node) *masters {
 	var m masters
-	for slot := range m {
-		m[slot] = rest
+	for bucket := range m {
+		m[bucket] = fallback
 	}
 	for _, sh := range s {
-		for _, slot := range sh.Slots {
-			m[slot] = sh.Node
+		for _, bucket := range sh.Buckets {
+			m[bucket] = sh.Node
 		}
 	}
 	return &m

@@ -16,10 +16,10 @@ func numberedNodes(n int) (nodes []Node) {
 }
 
 // Nodes of different releases must name the same master.
-func TestSlotsNeverChange(t *testing.T) {
+func TestBucketsNeverChange(t *testing.T) {
 	var got []int
 	for _, addr := range []string{"10.0.0.1", "::ffff:10.0.0.1", "10.0.0.2", "fd00:0:0:1::1", "fd00:0:0:2::1"} {
-		got = append(got, slotOf(netip.MustParseAddr(addr)))
+		got = append(got, bucketOf(netip.MustParseAddr(addr)))
 	}
 	if want := []int{217, 217, 120, 253, 155}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -32,7 +32,7 @@ func TestSubnetsAreSpreadEvenly(t *testing.T) {
 		for _, format := range []string{"10.0.0.%d", "10.0.%d.7", "fd00::%x", "fd00:0:0:%x::1"} {
 			counts := map[Node]int{}
 			for i := range 60 {
-				counts[owners[slotOf(netip.MustParseAddr(fmt.Sprintf(format, i+2)))]]++
+				counts[owners[bucketOf(netip.MustParseAddr(fmt.Sprintf(format, i+2)))]]++
 			}
 			for node, n := range counts {
 				if n > 60/size+3 {
@@ -53,25 +53,25 @@ func TestSharesMoveOnlyWhatTheyMust(t *testing.T) {
 		even := current.even(nodes)
 		sizes := map[Node]int{}
 		for _, sh := range even {
-			sizes[sh.Node] = len(sh.Slots)
-			if over := len(sh.Slots) - slots/len(nodes); over < 0 || over > 1 {
-				t.Fatalf("one of %d nodes has %d slots", len(nodes), len(sh.Slots))
+			sizes[sh.Node] = len(sh.Buckets)
+			if over := len(sh.Buckets) - buckets/len(nodes); over < 0 || over > 1 {
+				t.Fatalf("one of %d nodes has %d buckets", len(nodes), len(sh.Buckets))
 			}
 		}
-		if len(even.freeSlots()) > 0 || even.compare(even.even(nodes)) != 0 {
+		if len(even.freeBuckets()) > 0 || even.compare(even.even(nodes)) != 0 {
 			t.Fatalf("incomplete or not at rest: %v", even)
 		}
 		owners := even.masters(Node{})
 		for _, sh := range current {
-			kept := slices.DeleteFunc(slices.Clone(sh.Slots), func(slot byte) bool { return owners[slot] != sh.Node })
-			if len(kept) != min(len(sh.Slots), sizes[sh.Node]) {
-				t.Fatalf("%s keeps %d of %d slots, and has %d", sh.Name, len(kept), len(sh.Slots), sizes[sh.Node])
+			kept := slices.DeleteFunc(slices.Clone(sh.Buckets), func(bucket byte) bool { return owners[bucket] != sh.Node })
+			if len(kept) != min(len(sh.Buckets), sizes[sh.Node]) {
+				t.Fatalf("%s keeps %d of %d buckets, and has %d", sh.Name, len(kept), len(sh.Buckets), sizes[sh.Node])
 			}
 		}
 		current = even.without(nodes[:1], all[1:])
-		for slot, owner := range current.masters(Node{}) {
-			if moved := owner != owners[slot]; moved != (owners[slot] == nodes[0]) || owner == (Node{}) {
-				t.Fatalf("without %s, slot %d goes from %s to %s", nodes[0].Name, slot, owners[slot].Name, owner.Name)
+		for bucket, owner := range current.masters(Node{}) {
+			if moved := owner != owners[bucket]; moved != (owners[bucket] == nodes[0]) || owner == (Node{}) {
+				t.Fatalf("without %s, bucket %d goes from %s to %s", nodes[0].Name, bucket, owners[bucket].Name, owner.Name)
 			}
 		}
 	}

@@ -23,7 +23,7 @@ type sighting struct {
 	at              time.Time
 }
 
-// imbalance times a difference between the shares and those that are wanted.
+// imbalance records how long the shares have been uneven.
 type imbalance struct {
 	since       time.Time // zero while there is none
 	wanted      []Node
@@ -68,7 +68,8 @@ func (s *Service) tendShares(ctx context.Context) {
 	}
 }
 
-// amend replaces the shares, unless the register has changed since this node said own.
+// amend replaces the shares and tells the other nodes. It does nothing if the register has
+// changed since own was read, because next is then outdated.
 func (s *Service) amend(ctx context.Context, own message, next shares) {
 	if s.message().Master == own.Master {
 		s.adopt(Master{own.Master.Node, own.Master.Epoch + 1}, next)
@@ -76,8 +77,8 @@ func (s *Service) amend(ctx context.Context, own message, next shares) {
 	}
 }
 
-// findLost returns those of nodes that no node hears to serve. sure is false if too few
-// have answered, as when this node is being cut off.
+// findLost has all other nodes check the given ones, and returns those that nobody finds serving.
+// sure is false if too few have answered, as when this node is being cut off.
 func (s *Service) findLost(ctx context.Context, nodes []Node) (lost []Node, sure bool) {
 	heard := func(n Node) bool { return n == s.cfg.Self || s.servedWithin(n, vouchFor) }
 	suspects := slices.DeleteFunc(nodes, heard)
@@ -102,12 +103,12 @@ func (s *Service) findLost(ctx context.Context, nodes []Node) (lost []Node, sure
 		s.sight(sighting{node: n, serves: true, spreads: true})
 	}
 	lost = slices.DeleteFunc(slices.Clone(suspects), func(n Node) bool { return slices.Contains(serving, n) })
-	// With this node the answers are a majority, or nobody is missing whom it still expects.
+	// Either a majority has answered, counting this node, or every node that it takes for alive.
 	sure = 2*(len(answers)+1) > len(asked)+1 || len(answers) >= len(others)
 	return lost, sure && s.cfg.Serves()
 }
 
-// witness calls the nodes that the master misses, and returns those that serve.
+// witness calls the nodes that the master has not heard from, and returns those that serve.
 func (s *Service) witness(ctx context.Context, suspects []Node) (serving []Node) {
 	if slices.Contains(suspects, s.cfg.Self) && s.cfg.Serves() {
 		serving = append(serving, s.cfg.Self)
@@ -123,8 +124,8 @@ func (s *Service) witness(ctx context.Context, suspects []Node) (serving []Node)
 	return serving
 }
 
-// candidates returns the voters that serve, apart from lost, by name. They are
-// also wanted to have shares, unless a node that serves is against spreading.
+// candidates returns the voters that serve and are not lost, ordered by name. wanted is the nodes
+// that should have shares: the same voters, or none if any serving node has spreading turned off.
 func (s *Service) candidates(lost []Node) (voters, wanted []Node) {
 	s.sight(s.message().sighting())
 	spread := true
@@ -144,8 +145,8 @@ func (s *Service) candidates(lost []Node) (voters, wanted []Node) {
 	return voters, voters
 }
 
-// sharesAfter returns the shares that go with the successor of own's master, so that no
-// client is switched twice.
+// sharesAfter returns the shares for the epoch in which the master is replaced. own is this node's
+// state before that. The old master loses its buckets in the same epoch, so no client is switched twice.
 func (s *Service) sharesAfter(own message) shares {
 	lost := []Node{own.Master.Node}
 	voters, wanted := s.candidates(lost)
@@ -176,7 +177,7 @@ func (s *Service) servedWithin(n Node, d time.Duration) bool {
 	return seen.node == n && seen.serves && time.Since(seen.at) < d
 }
 
-// recentSightings returns those of the nodes that are not missed, and forgets the others.
+// recentSightings returns the sightings that are younger than downAfter, and deletes the others.
 func (s *Service) recentSightings() (recent []sighting) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,13 +13,13 @@ func (s *Service) abdicate(ctx context.Context) {
 		s.outranked = time.Time{}
 		return
 	}
-	switch heir := s.betterMaster(); {
-	case heir == "":
+	switch better := s.betterMaster(); {
+	case better == "":
 		s.outranked = time.Time{}
 	case s.outranked.IsZero():
 		s.outranked = time.Now()
 	case time.Since(s.outranked) >= followAfter:
-		answers := s.exchange(ctx, []Node{{ID: heir}})
+		answers := s.exchange(ctx, []Node{{ID: better}})
 		if len(answers) == 0 {
 			s.outranked = time.Time{} // A broken link says nothing against this node.
 		} else if m := answers[0]; m.Serves && m.Master == old {
@@ -44,7 +44,7 @@ func (s *Service) betterMaster() string {
 	return ""
 }
 
-// elect chooses a successor for old, unless the other nodes know better.
+// elect replaces the master old, unless another node still hears it or knows a newer one.
 func (s *Service) elect(ctx context.Context, old Master) {
 	s.electing.Do("", func() (any, error) {
 		others := slices.DeleteFunc(s.cfg.Others(), func(n Node) bool { return n.ID == old.ID })
