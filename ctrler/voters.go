@@ -32,6 +32,9 @@ func (d *duties) voters(ctx context.Context) {
 		goal = d.r.cfg.Goal()
 	}
 	servers := d.r.servers(ctx, st, candidates, nodes)
+	if goal.HasSurplus(servers) {
+		d.r.raft.MarkSilent(ctx, servers)
+	}
 	change := d.planner.Next(wake.Monotonic(), servers, candidates, goal)
 	if change.Verb == reconcile.None {
 		return

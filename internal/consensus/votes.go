@@ -4,9 +4,33 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/planner/reconcile"
 )
+
+// silentAfter is how long MarkSilent waits for a voter.
+const silentAfter = 2 * time.Second
+
+// MarkSilent calls the voters, and marks those that do not answer as unreachable. A leader does so before
+// it chooses one to demote, because for some seconds the reports still show a voter that has died.
+func (r *Replica) MarkSilent(ctx context.Context, servers []reconcile.Server) {
+	ctx, cancel := context.WithTimeout(ctx, silentAfter)
+	defer cancel()
+	var calls sync.WaitGroup
+	for i, s := range servers {
+		if s.Voter && s.Reachable && s.ID != r.c.ID {
+			calls.Go(func() {
+				_, err := r.c.Terms(ctx, s.ID)
+				servers[i].Reachable = err == nil
+			})
+		}
+	}
+	calls.Wait()
+}
 
 // promote makes a server a voter, unless that would cost the majority.
 func (r *Replica) promote(ctx context.Context, id string) error {

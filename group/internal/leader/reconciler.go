@@ -42,7 +42,7 @@ type Reconciler struct {
 func (r *Reconciler) Run(ctx context.Context) {
 	for changed := false; changed || wake.Sleep(ctx, wake.Together(reconcileEvery)); {
 		changed = false
-		change, ready := r.nextChange()
+		change, ready := r.nextChange(ctx)
 		if !ready || change.Verb == reconcile.None {
 			continue
 		}
@@ -56,7 +56,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 }
 
 // nextChange decides; ready is false while another change is not committed.
-func (r *Reconciler) nextChange() (c reconcile.Change, ready bool) {
+func (r *Reconciler) nextChange(ctx context.Context) (c reconcile.Change, ready bool) {
 	st := r.Replica.Status()
 	if !st.Ready {
 		return c, false
@@ -71,7 +71,11 @@ func (r *Reconciler) nextChange() (c reconcile.Change, ready bool) {
 			Resigned:  r.Peers.Resigned(r.GID, s.ID),
 		})
 	}
-	return r.planner.Next(wake.Monotonic(), servers, r.Peers.Candidates(r.GID), r.Goal()), true
+	goal := r.Goal()
+	if goal.HasSurplus(servers) {
+		r.Replica.MarkSilent(ctx, servers)
+	}
+	return r.planner.Next(wake.Monotonic(), servers, r.Peers.Candidates(r.GID), goal), true
 }
 
 // bring makes the change, in bounded time.

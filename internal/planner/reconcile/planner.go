@@ -7,6 +7,10 @@ import (
 	"shardkv/internal/shard"
 )
 
+// openWithin is how long a shrinking group waits for a silent voter that its node still offers, in ms.
+// That replica is probably being opened, since a restart is what changes the count.
+const openWithin = 10_000
+
 // Goal is what the cluster wants of a Raft group.
 type Goal struct {
 	Voters       int             // 0: not known now, so the count stays
@@ -19,6 +23,18 @@ type Goal struct {
 	Hosts []string
 	// Pinned names the nodes whose files state the role. Beside Hosts, only they keep a copy.
 	Pinned []string
+}
+
+// HasSurplus says whether a voter is to lose its vote without a successor.
+func (goal Goal) HasSurplus(servers []Server) bool {
+	voters := group{servers: servers}.voters()
+	switch {
+	case goal.Voters == 0:
+		return false
+	case len(goal.Hosts) > 0:
+		return voters > len(goal.Hosts)
+	}
+	return goal.Shrink && voters > goal.Voters
 }
 
 // Planner grows and shrinks a Raft group and replaces its hosts. A leader uses a new
@@ -49,23 +65,25 @@ func (p *Planner) Next(now int64, servers []Server, candidates []Candidate, goal
 	if len(goal.Hosts) > 0 {
 		return g.towards(goal, overdue, removed)
 	}
-	return cmp.Or(g.shrink(goal), g.next(p.voters), g.swap(overdue), g.evict(removed))
+	dead := func(s Server) bool {
+		return !s.Reachable && (!g.offered(s) || now-down[s.ID] >= openWithin)
+	}
+	return cmp.Or(g.shrink(goal, dead), g.next(p.voters), g.swap(overdue), g.evict(removed))
 }
 
-// shrink demotes a surplus voter: a dead one, else the last by name, so
-// that the groups of the same hosts keep their votes together. A replica that is
-// being opened is not dead: its restart is usually what changed the count.
-func (g group) shrink(goal Goal) Change {
-	if !goal.Shrink || goal.Voters == 0 || g.voters() <= goal.Voters {
+// shrink demotes a surplus voter: a dead one, else the last by name, so that the groups
+// of the same hosts keep their votes together. While it is unclear whether a silent voter
+// is dead, no live one is demoted.
+func (g group) shrink(goal Goal, dead func(Server) bool) Change {
+	if !goal.HasSurplus(g.servers) {
 		return Change{}
 	}
-	var surplus Server
-	for _, s := range g.servers {
-		if s.Voter {
-			if surplus = s; !s.Reachable && !g.offered(s) {
-				break
-			}
-		}
+	voters := slices.DeleteFunc(slices.Clone(g.servers), func(s Server) bool { return !s.Voter })
+	surplus := voters[len(voters)-1]
+	if i := slices.IndexFunc(voters, dead); i >= 0 {
+		surplus = voters[i]
+	} else if slices.ContainsFunc(voters, func(s Server) bool { return !s.Reachable }) {
+		return Change{}
 	}
 	if !g.majority(surplus.ID, "") {
 		return Change{}

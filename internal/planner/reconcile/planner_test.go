@@ -149,3 +149,23 @@ func TestShrinkWaitsForRestartedVoter(t *testing.T) {
 		t.Error(c)
 	}
 }
+
+func TestShrinkKeepsLiveVoters(t *testing.T) {
+	servers, offered := parse(t, "server a.1 voter down\nserver b.1 voter\nserver c.1 voter\nserver d.1 voter\ncandidate a.1")
+	demote := Change{Verb: Demote, ID: "a.1"}
+	var p Planner
+	for _, step := range []struct {
+		now        int64
+		candidates []Candidate
+		want       Change
+	}{
+		{0, offered, Change{}},
+		{1, nil, demote},
+		{openWithin - 1, offered, Change{}},
+		{openWithin, offered, demote},
+	} {
+		if got := p.Next(step.now, servers, step.candidates, Goal{Voters: 3, Shrink: true}); got != step.want {
+			t.Errorf("at %d ms: %v, want %v", step.now, got, step.want)
+		}
+	}
+}

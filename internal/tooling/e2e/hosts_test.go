@@ -100,6 +100,24 @@ func TestHostsGrowAndShrink(t *testing.T) {
 	awaitHealthy(t, a)
 }
 
+// The last restart lowers the count, while the reports still show the voter that was killed.
+func TestVoterDiesBeforeItsGroupShrinks(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := hostCluster(t, 5, "never", "a", "b", "c", "d", "e")
+	e := c.Node("e")
+	c.CtrlerReplicas = 4
+	c.GroupReplicas = 4
+	for _, name := range []string{"b", "c", "d", "a"} { // a is last, so it leads nothing.
+		restartHosts(t, c.Node(name))
+		must(t, c.AwaitServing(6*formBound))
+	}
+	awaitServers(t, e, 5, "a b c d e")
+	restartHosts(t, e)
+	must(t, c.Node("a").Kill())
+	awaitServers(t, e, 4, "(a) b c d e")
+}
+
 func TestHostsReplaceAfter(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()

@@ -127,13 +127,7 @@ func (w *world) runGroup(g *group) {
 func (w *world) change(g *group, c reconcile.Change, goal reconcile.Goal, candidates []reconcile.Candidate) {
 	w.note("change", g.gid, c)
 	w.changed = w.now
-	// A group that shrinks takes a silent replica that is still offered for one that is being opened.
-	// Such a voter counts as live then, but never towards the majority.
-	shrinks := c.Verb == reconcile.Demote && len(goal.Hosts) == 0
-	opening := func(s *server) bool {
-		return shrinks && slices.Contains(candidates, reconcile.Candidate{ID: s.id, Name: s.host.name})
-	}
-	live := func() int { return g.count(func(s *server) bool { return s.voter && (g.reaches(s) || opening(s)) }) }
+	live := func() int { return g.count(func(s *server) bool { return s.voter && g.reaches(s) }) }
 	floor := min(live(), w.wanted(g.gid))
 	if len(goal.Hosts) > 0 {
 		floor = min(live(), len(goal.Hosts))
