@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -68,6 +69,7 @@ type Config struct {
 type Service struct {
 	cfg      Config
 	electing singleflight.Group
+	resigned atomic.Bool // see HandOver
 
 	// Only Run uses these, while this node is the master.
 	outranked time.Time // since when another node would be a better master
@@ -122,17 +124,20 @@ func (s *Service) Others() []Node { return s.cfg.Others() }
 // Serves reports whether this node is of use to clients.
 func (s *Service) Serves() bool { return s.cfg.Serves() }
 
+// eligible reports whether this node may be a master. The other nodes get this as message.Serves.
+func (s *Service) eligible() bool { return !s.resigned.Load() && s.cfg.Serves() }
+
 // Master returns the node that a client is to use. ok is false if it should ask
 // another node. The first call in a cluster makes the choice, which may take two seconds.
 func (s *Service) Master(client netip.Addr) (m Master, ok bool) {
 	if own := s.message(); own.Master.Epoch == 0 && own.Serves {
 		s.elect(context.Background(), Master{})
 	}
-	own := s.message()
+	informed := s.message().Vouches || s.Serves()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m = Master{s.masters[bucketOf(client)], s.master.Epoch}
-	return m, m.Epoch > 0 && (own.Serves || own.Vouches)
+	return m, m.Epoch > 0 && informed
 }
 
 // Serving returns the id of the master if it is heard to serve; otherwise "". It makes no choice.
@@ -155,7 +160,8 @@ func (s *Service) Run(ctx context.Context) {
 		if served && !own.Serves {
 			evictAt = time.Now().Add(probeEvery) // A node that was frozen needs a moment to hear the others.
 		}
-		if served = own.Serves; !served && s.hasBeenMaster() && time.Now().After(evictAt) {
+		served = own.Serves
+		if !served && !s.resigned.Load() && s.hasBeenMaster() && time.Now().After(evictAt) {
 			s.cfg.Evict()
 			evictAt = time.Now().Add(evictEvery)
 		}
@@ -194,7 +200,7 @@ func (s *Service) probe(ctx context.Context, turn int) {
 			s.exchange(ctx, others[turn%len(others):][:1])
 		}
 	}
-	if m, missed := s.missed(); missed && s.cfg.Serves() {
+	if m, missed := s.missed(); missed && s.eligible() {
 		s.elect(ctx, m)
 	}
 }
@@ -222,7 +228,7 @@ func (s *Service) send(ctx context.Context, nodes []Node, own message) []message
 }
 
 func (s *Service) message() message {
-	m := message{From: s.cfg.Self, Serves: s.cfg.Serves(), Spreads: s.cfg.Spreads()}
+	m := message{From: s.cfg.Self, Serves: s.eligible(), Spreads: s.cfg.Spreads()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.observe(m)

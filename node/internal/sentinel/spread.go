@@ -105,12 +105,12 @@ func (s *Service) findLost(ctx context.Context, nodes []Node) (lost []Node, sure
 	lost = slices.DeleteFunc(slices.Clone(suspects), func(n Node) bool { return slices.Contains(serving, n) })
 	// Either a majority has answered, counting this node, or every node that it takes for alive.
 	sure = 2*(len(answers)+1) > len(asked)+1 || len(answers) >= len(others)
-	return lost, sure && s.cfg.Serves()
+	return lost, sure && s.eligible()
 }
 
 // witness calls the nodes that the master has not heard from, and returns those that serve.
 func (s *Service) witness(ctx context.Context, suspects []Node) (serving []Node) {
-	if slices.Contains(suspects, s.cfg.Self) && s.cfg.Serves() {
+	if slices.Contains(suspects, s.cfg.Self) && s.eligible() {
 		serving = append(serving, s.cfg.Self)
 	}
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)

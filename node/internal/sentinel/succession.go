@@ -75,11 +75,16 @@ func (s *Service) successor(old Master, all []message) (next Master, ok bool) {
 	if len(serving) == 0 {
 		return Master{}, false
 	}
+	return Master{s.preferred(serving), old.Epoch + 1}, true
+}
+
+// preferred returns the best master among some nodes: the only group's leader, or else the first voter by name.
+func (s *Service) preferred(serving []Node) Node {
 	slices.SortFunc(serving, compareNodes)
 	leader := s.cfg.Leader()
 	best := slices.IndexFunc(serving, func(n Node) bool { return n.ID == leader })
 	if best < 0 {
 		best = slices.IndexFunc(serving, func(n Node) bool { return s.cfg.Votes(n.ID) })
 	}
-	return Master{serving[max(best, 0)], old.Epoch + 1}, true
+	return serving[max(best, 0)]
 }
