@@ -3,9 +3,14 @@ package node
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"shardkv/internal/diag"
 )
+
+// A leadership may come back while the clients leave. Close hands it over
+// again, unless the node has already taken this long to stop.
+const stepDownAgainWithin = 3 * time.Second
 
 // fail ends the node; only the first reason is kept.
 func (n *Node) fail(err error) {
@@ -18,7 +23,7 @@ func (n *Node) fail(err error) {
 // Failed yields the reason why the node cannot go on.
 func (n *Node) Failed() <-chan error { return n.failed }
 
-// Close ends the node: clients first, then leaderships are handed over, then each
+// Close ends the node: leaderships and clients are handed over, then each
 // part closes before what it calls. (The transport closes before the peers, who
 // answer its calls.)
 func (n *Node) Close() error {
@@ -29,11 +34,16 @@ func (n *Node) Close() error {
 func (n *Node) close() error {
 	n.closing.Store(true) // balancers look elsewhere while the rest goes on
 	diag.Record(n.log, diag.Host, "%s is stopping", n.cfg.Name)
+	start := time.Now()
+	hasSuccessors := n.started.Load() && !n.allEnd.Load()
+	if hasSuccessors {
+		n.departed.Do(n.handOver)
+	}
 	var errs []error
 	if n.redis != nil {
 		errs = append(errs, n.redis.Close())
 	}
-	if n.replicas != nil && !n.allEnd.Load() {
+	if hasSuccessors && time.Since(start) < stepDownAgainWithin {
 		n.replicas.StepDown()
 	}
 	n.cancel()

@@ -17,10 +17,14 @@ import (
 
 // clientReady returns nil unless clients would do better at another node.
 func (n *Node) clientReady() error {
-	switch {
-	case n.closing.Load() || n.leaving.Load():
+	if n.closing.Load() || n.leaving.Load() {
 		return errors.New("this node is shutting down")
-	case !n.started.Load():
+	}
+	return n.reachesCluster()
+}
+
+func (n *Node) reachesCluster() error {
+	if !n.started.Load() {
 		return errors.New("this node is starting")
 	}
 	return reach.CutOff(n.peers.Table())
@@ -31,7 +35,7 @@ func (n *Node) openSentinel(context.Context) error {
 		Self: sentinel.Node{ID: n.dir.Node(), Name: n.cfg.Name, Addr: n.cfg.Advertise.Client},
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
-		Serves: func() bool { return n.clientReady() == nil && reach.AnyGroup(n.peers.Table()) },
+		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) },
 		Evict:  func() { n.redis.CloseClients() },
 	})
 	return nil

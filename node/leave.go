@@ -59,12 +59,19 @@ func (n *Node) endRemoved() {
 	n.depart(drainedDelay)
 }
 
-// depart tells gossip that this node has left, and ends it after the delay.
+// depart dismisses the clients, tells gossip that this node has left, and ends it after the delay.
 func (n *Node) depart(delay time.Duration) {
+	n.departed.Do(func() {
+		n.dismissClients()
+		n.leaveGossip()
+	})
+	time.AfterFunc(delay, func() { n.fail(errLeft) })
+}
+
+func (n *Node) leaveGossip() {
 	if err := n.list.Leave(gossipLeaveTimeout); err != nil {
 		n.log.Warn("gossip was not told", "reason", err)
 	}
 	n.log.Info("this node has left the cluster for good and ends")
 	diag.Record(n.log, diag.Host, "%s has left the cluster for good", n.cfg.Name)
-	time.AfterFunc(delay, func() { n.fail(errLeft) })
 }

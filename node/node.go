@@ -23,6 +23,7 @@ import (
 	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/changefeed"
+	"shardkv/node/internal/departure"
 	"shardkv/node/internal/local/clock"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/fdlimit"
@@ -94,6 +95,10 @@ type Node struct {
 	notify    *notify.Service
 	sentinel  *sentinel.Service
 	slowDisk  *slowdisk.Monitor
+
+	port       departure.Port // of redis
+	mapReaders *departure.Readers
+	departed   sync.Once // clients are sent away once, and Close waits for that
 
 	events      *events.Service
 	diagnostics *diagnostics.Service
@@ -196,7 +201,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.fds = fdlimit.Plan(n.memory.Clients, mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openUsers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
-		n.openWaiting, n.openChanges, n.openSentinel, n.openMembership, n.openClock, n.openBackups, n.openDiagnostics, n.openAPI, n.openRedis,
+		n.openWaiting, n.openChanges, n.openSentinel, n.openMapReaders, n.openMembership, n.openClock, n.openBackups, n.openDiagnostics, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -326,6 +331,7 @@ func (n *Node) start() {
 	diag.Record(n.log, diag.Host, "%s has started, with release %s", n.cfg.Name, api.Version())
 	n.wg.Go(func() { n.events.Run(n.ctx) })
 	n.wg.Go(func() { n.sentinel.Run(n.ctx) })
+	n.wg.Go(func() { n.mapReaders.Run(n.ctx) })
 	n.wg.Go(func() { n.replicas.Run(n.ctx, n.peers, n.rebalance) })
 	n.wg.Go(func() { n.rebalance.Run(n.ctx) })
 	n.wg.Go(func() { n.admin.Run(n.ctx) })

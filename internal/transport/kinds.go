@@ -76,6 +76,7 @@ const (
 	KindTrafficHour   Kind = 175 // traffic
 	KindWarnings      Kind = 180 // admin
 	KindSentinel      Kind = 181 // sentinel
+	KindMapReaders    Kind = 182 // departure
 	KindTornKeys      Kind = 184 // admin: checks the keys of a replica
 	KindClock         Kind = 185 // clock
 	KindUsage         Kind = 188 // admin: how full a disk is
@@ -172,6 +173,7 @@ var kindRules = [256]kindRule{
 	KindTrafficHour:   {since: version.V5},
 	KindWarnings:      {since: version.V1, optional: true},
 	KindSentinel:      {since: version.V1, optional: true},
+	KindMapReaders:    {since: version.V6},
 	KindTornKeys:      {since: version.V1, optional: true},
 	KindClock:         {since: version.V4},
 	KindUsage:         {since: version.V1, optional: true},

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"shardkv/node/internal/departure"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/execute"
@@ -36,7 +37,8 @@ type Server struct {
 	closing  atomic.Bool
 	running  sync.WaitGroup // accept loop and connections
 
-	once sync.Once
+	stopListening func() error // may be called again
+	once          sync.Once
 }
 
 // Open listens on the client port and serves it until Close. ctx bounds only
@@ -55,7 +57,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 		m.Unregister(config.Registerer)
 		return nil, fmt.Errorf("redis server: %w", err)
 	}
-	s := &Server{config: config, listener: l, metrics: m}
+	s := &Server{config: config, listener: l, metrics: m, stopListening: sync.OnceValue(l.Close)}
 	s.assemble()
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.SetMaxConns(config.MaxConns)
@@ -73,11 +75,15 @@ func (s *Server) assemble() {
 		Budget: c.Budget, Total: c.OutputTotal, OutputLimit: c.OutputLimit, WriteTimeout: c.WriteTimeout, Slow: m.Slow, Evicted: m.Evicted, Sent: m.Sent,
 	})
 	tracked := tracking.NewTable(c.Changes, c.TrackingBytes)
+	var mapReaders *departure.Readers
+	if b, ok := c.Backend.(departure.Backend); ok {
+		mapReaders = b.Attach(departingPort{s})
+	}
 	node := introspect.New(introspect.Config{
 		Port: port, Redirect: c.Redirect, Clients: &s.clients, Metrics: m, Broker: c.Broker, Tracking: tracked, Topology: c.Backend.Topology, Info: c.Info,
 		ClusterVersion: c.ClusterVersion, UnservedSlots: c.UnservedSlots, Keyspace: c.Keyspace, Now: c.Now, Log: c.Log,
 		Sentinel: c.Sentinel, SentinelNames: c.SentinelNames, Network: c.Network, Peers: c.Peers, Notifications: c.Notifications,
-		Users: c.Users, StoredUsers: c.StoredUsers,
+		Users: c.Users, StoredUsers: c.StoredUsers, MapReaders: mapReaders,
 	})
 	if c.Network != nil {
 		s.clients.ScatterIDs()
@@ -149,7 +155,7 @@ func (s *Server) Close() error {
 	var err error
 	s.once.Do(func() {
 		s.closing.Store(true)
-		err = s.listener.Close()
+		err = s.stopListening()
 		s.SetIdleTimeout(0)
 		s.CloseClients()
 		hurry := time.AfterFunc(s.config.DrainTimeout, func() { s.cancel(ErrClosed) })

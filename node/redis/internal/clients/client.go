@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,7 @@ const MaxName = 256
 var (
 	ErrUnblocked = errors.New("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 	ErrEnded     = errors.New("the connection ends")
+	ErrMoved     = errors.New("the node leaves")
 )
 
 // BadName refuses a name that is not Printable.
@@ -48,6 +50,7 @@ type Client struct {
 	Blocked    atomic.Pointer[context.CancelCauseFunc] // ends the wait
 	Subscriber atomic.Pointer[pubsub.Subscriber]
 	Tracker    atomic.Pointer[tracking.Client] // nil until the connection is served
+	FirstMoved atomic.Pointer[time.Time]       // when a node that leaves first sent it -MOVED
 
 	db     atomic.Uint32
 	label  atomic.Pointer[Label]
@@ -106,6 +109,9 @@ func (c *Client) Relabel(change func(*Label)) {
 	change(&l)
 	c.label.Store(&l)
 }
+
+// IsNodeRedis says whether the client has named that library.
+func (c *Client) IsNodeRedis() bool { return strings.HasPrefix(c.Label().LibName, "node-redis") }
 
 // Printable says that a name can stand in CLIENT LIST.
 func Printable(name []byte) bool {

@@ -20,6 +20,10 @@ import (
 // connection is watched. A pop from a busy queue then needs no goroutine.
 const watchAfter = 50 * time.Millisecond
 
+// finishWithin is how long a pop that is under way may go on once the client's input has ended.
+// The client may still read: ioredis closes only its own half when it changes masters.
+const finishWithin = 250 * time.Millisecond
+
 // blockedCall is a blocking command in progress.
 type blockedCall struct {
 	conn    *conn
@@ -45,7 +49,10 @@ func (c *conn) block(cmd kv.Command) {
 	b.options = c.options()
 	b.options.ReadOnly = b.options.ReadOnly && !cmd.IsWrite()
 	tracked := c.tracks()
-	b.watch = c.io.WatchInput(watchAfter, func() { disconnect(clients.ErrEnded) })
+	b.watch = c.io.WatchInput(watchAfter, func() {
+		unblock(clients.ErrEnded)
+		time.AfterFunc(finishWithin, func() { disconnect(clients.ErrEnded) })
+	})
 	refused := b.options.Redirect && blocking.SpansSlots(cmd.Keys()) // which a read of the keys would not show
 	p := c.config.Waiters.Do(waiting, blocking.Request{
 		Command: cmd, Exec: b.exec, Blocked: b.begin, Version: c.config.ClusterVersion(),
@@ -60,6 +67,10 @@ func (c *conn) block(cmd kv.Command) {
 		return // as in Redis: clients reconnect, whereas many take an error for fatal
 	} else if c.timedOut && cause == clients.ErrUnblocked {
 		p = kv.ErrorReply(cause.Error())
+	} else if c.timedOut && cause == clients.ErrMoved {
+		if err := c.config.Node.Moved(c.client, cmd.Keys()[0]); err != nil {
+			p = kv.ErrorReply(err.Error())
+		}
 	}
 	if !c.timedOut {
 		c.invalidate([]kv.Command{cmd}, []kv.Reply{p})

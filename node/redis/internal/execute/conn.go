@@ -34,13 +34,14 @@ type conn struct {
 
 	endMonitor context.CancelFunc // nil without MONITOR
 
-	replies   replyMode
-	readOnly  bool // READONLY was sent
-	caching   bool // CLIENT CACHING applies to the next command
-	timedOut  bool // the last blocking command found nothing
-	poller    blocking.Poller
-	forwarded bool // it stands for a client of another node, and has no io
-	quit      bool // close after the replies so far
+	replies    replyMode
+	readOnly   bool // READONLY was sent
+	caching    bool // CLIENT CACHING applies to the next command
+	timedOut   bool // the last blocking command found nothing
+	poller     blocking.Poller
+	forwarded  bool // it stands for a client of another node, and has no io
+	redirected bool // see checkDeparture
+	quit       bool // close after the replies so far
 }
 
 // Serve executes a client's commands until it or the server ends the connection. The end of
@@ -51,7 +52,7 @@ func Serve(ctx context.Context, config *Config, cl *clients.Client) {
 	c.pipeline = pipeline{conn: c, pages: newPageWriter(c)}
 	c.multi = multi{account: &c.io.Account, watches: watches{account: &c.io.Account}}
 	c.tracker = config.Tracking.NewClient(&c.pushes)
-	c.pushes = pushes{broker: config.Broker, client: cl, tracker: c.tracker}
+	c.pushes = pushes{node: config.Node, broker: config.Broker, client: cl, tracker: c.tracker}
 	cl.Tracker.Store(c.tracker)
 	c.setLogin(config.Users.Anonymous())
 	defer c.session.close()
@@ -78,6 +79,7 @@ func (c *conn) serve() (err error) {
 			break
 		}
 		c.pushes.pause()
+		c.checkDeparture()
 		c.pipeline.run(requests)
 		c.pushes.endBatch()
 		c.io.EndBatch()

@@ -88,6 +88,9 @@ func (p *pipeline) admit(q *resp.Request) {
 		return
 	}
 	cmd, err := c.gate.find(q.Args, c.multi.open)
+	if err == nil && c.redirected {
+		err = c.moved(cmd, q.Args)
+	}
 	if err == nil {
 		c.config.Node.Show(c.client, cmd, q.Args)
 	}

@@ -8,6 +8,7 @@ import (
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/clients"
+	"shardkv/node/redis/internal/introspect"
 	"shardkv/node/redis/internal/reply"
 	"shardkv/node/redis/internal/tracking"
 )
@@ -25,6 +26,7 @@ var subscriptionKinds = [...]struct {
 // pushes delivers a connection's messages and invalidations. Other goroutines write them
 // while its own waits for commands.
 type pushes struct {
+	node    *introspect.Node
 	broker  *pubsub.Broker
 	client  *clients.Client
 	tracker *tracking.Client
@@ -54,10 +56,14 @@ func (p *pushes) CutOff() { p.client.IO.CutOff() }
 
 func (p *pushes) run() {
 	defer close(p.done)
+	leaving := p.node.Leaving()
 	for {
 		select {
 		case <-p.quit:
 			return
+		case <-leaving:
+			leaving = nil
+			p.endShardSubscriptions()
 		case <-p.subscriber.Ready():
 		}
 		p.deliver()

@@ -97,7 +97,7 @@ func (r request) clusterKeySlot() kv.Reply { return reply.Int(shard.Slot(r.args[
 func (r request) clusterMyID() kv.Reply { return reply.Text(clusterID(r.config.Topology().Self)) }
 
 func (r request) clusterSlots() kv.Reply {
-	v := r.topology()
+	v := r.slotMap()
 	return reply.List(v.led(), func(slots SlotRange) kv.Reply {
 		items := []kv.Reply{reply.Int(slots.First), reply.Int(slots.Last)}
 		for _, p := range v.servers(slots) {
@@ -109,7 +109,7 @@ func (r request) clusterSlots() kv.Reply {
 
 // clusterShards has one entry a group: Redis calls that a shard.
 func (r request) clusterShards() kv.Reply {
-	v := r.topology()
+	v := r.slotMap()
 	var groups [][]SlotRange
 	index := make(map[uint32]int)
 	for _, r := range v.led() {
@@ -148,7 +148,7 @@ func shardNode(p Peer, leader bool) kv.Reply {
 // clusterNodes has one line a node. A node that leads anything is a master; one
 // that only follows is a replica of the first leader it follows.
 func (r request) clusterNodes() kv.Reply {
-	v := r.topology()
+	v := r.slotMap()
 	slots, follows := make(map[string][]string), make(map[string]string)
 	for _, r := range v.led() {
 		span := strconv.Itoa(int(r.First))

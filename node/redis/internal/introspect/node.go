@@ -19,6 +19,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
+	"shardkv/node/internal/departure"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"
@@ -44,7 +45,8 @@ type Config struct {
 	Network        Network         // optional
 	Notifications  *notify.Service // optional
 	Users          *acl.Table
-	StoredUsers    *users.Service // optional
+	StoredUsers    *users.Service     // optional
+	MapReaders     *departure.Readers // optional
 	Peers          func() []string
 	Topology       func() Topology
 	Info           func() Info
@@ -69,6 +71,7 @@ type Node struct {
 	feed     feed
 	denials  denialLog
 	unserved singleflight.Group
+	leaving  chan struct{}
 }
 
 // New returns a Node without statistics so far.
@@ -77,6 +80,7 @@ func New(config Config) *Node {
 	rand.Read(id[:]) // never fails
 	stats := &Stats{commands: newCommandStats(), slow: slowlog.New(), metrics: config.Metrics, now: config.Now, log: config.Log}
 	n := &Node{Stats: stats, config: config, started: time.Now(), totals: totals{sampledAt: time.Now()}, runID: hex.EncodeToString(id[:])}
+	n.leaving = make(chan struct{})
 	if config.Network != nil {
 		clientsCall.Handle(config.Network, n.serveClients)
 		denialsCall.Handle(config.Network, n.serveDenials)
