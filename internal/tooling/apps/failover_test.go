@@ -147,16 +147,19 @@ func TestSentinelClientsOutliveTheirNode(t *testing.T) {
 	})
 }
 
-// The program sets no timeout, so only HAProxy can free it from a frozen node.
-func TestHAProxy(t *testing.T) {
-	h := startHosts(t)
+// startHAProxy runs the file from deploy before some nodes, and returns its address.
+func startHAProxy(t *testing.T, nodes []*harness.Node) string {
 	text, err := os.ReadFile("../../../deploy/haproxy.cfg")
 	must(t, err)
 	front, err := harness.FreeAddrs("127.0.0.1", 1)
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	own := strings.NewReplacer("127.0.0.1:6379", front[0], "10.0.0.1", h.Nodes[0].Host, "10.0.0.2", h.Nodes[1].Host, "10.0.0.3", h.Nodes[2].Host)
-	must(t, os.WriteFile(file, []byte(own.Replace(string(text))), 0o644))
+	own, _, _ := strings.Cut(strings.Replace(string(text), "127.0.0.1:6379", front[0], 1), "server host-a")
+	for _, n := range nodes {
+		_, checkPort, _ := net.SplitHostPort(n.HTTP)
+		own += fmt.Sprintf("server %s %s port %s\n", n.Name, n.Client, checkPort)
+	}
+	must(t, os.WriteFile(file, []byte(own), 0o644))
 	start(t, "", nil, "haproxy", "-db", "-dW", "-f", file) // -dW makes a warning fatal
 	must(t, harness.Await(bound, func(context.Context) error {
 		conn, err := net.Dial("tcp", front[0])
@@ -165,7 +168,14 @@ func TestHAProxy(t *testing.T) {
 		}
 		return err
 	}))
-	running := map[string]*deployment{redisPy.name: redisPy.deploy(t, 1, front[0], front[0])}
+	return front[0]
+}
+
+// The program sets no timeout, so only HAProxy can free it from a frozen node.
+func TestHAProxy(t *testing.T) {
+	h := startHosts(t)
+	front := startHAProxy(t, h.Nodes)
+	running := map[string]*deployment{redisPy.name: redisPy.deploy(t, 1, front, front)}
 	workersNode := func() (at int) {
 		awaitNewJobs(t, "healthy", running)
 		must(t, harness.Await(bound, func(context.Context) error {

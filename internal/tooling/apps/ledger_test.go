@@ -14,12 +14,13 @@ import (
 )
 
 // ledger collects the lines in which producers and workers report: "ready" once, then
-// "queued ID", "failed ID" (to enqueue) or "ran ID". They bypass the server under test.
+// "queued ID", "failed ID" (to enqueue), "ran ID" or "error TEXT". They bypass the server under test.
 type ledger struct {
 	mu     sync.Mutex
 	queued map[string]bool
 	ran    map[string]bool
 	totals totals
+	errors []string
 	ended  atomic.Bool // one of the programs has exited
 }
 
@@ -41,6 +42,9 @@ func (l *ledger) record(line string) bool {
 	switch event, id, _ := strings.Cut(line, " "); {
 	case line == "ready":
 		l.totals.ready++
+	case event == "error":
+		l.errors = append(l.errors, id)
+		return false // It also belongs in the program's output.
 	case event == "failed":
 		l.totals.failed++
 	case event == "queued":

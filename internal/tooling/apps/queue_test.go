@@ -21,6 +21,7 @@ var (
 	sidekiq = queue{"Sidekiq", "sidekiq -r ./sidekiq_app.rb", "ruby sidekiq_app.rb", []string{"BRPOP"}}
 	celery  = queue{"Celery", "celery -A celery_app worker", "python celery_client.py", []string{"BRPOP"}}
 	bullMQ  = queue{"BullMQ", "node bullmq_worker.js", "node bullmq_client.js", []string{"EVAL", "EVALSHA"}}
+	rq      = queue{name: "RQ", worker: "python rq_app.py work", client: "python rq_app.py"}
 	queues  = []queue{sidekiq, celery, bullMQ}
 )
 

@@ -25,6 +25,7 @@ var scenarios = []struct {
 	{"Sidekiq", sidekiq.scenario},
 	{"Celery", celery.scenario},
 	{"BullMQ", bullMQ.scenario},
+	{"RQ", rq.scenario},
 	{"socket.io", script("node", "socket_io.js")},
 	{"redis-benchmark", redisBenchmark},
 }

@@ -14,7 +14,7 @@ async function produce() {
       await queue.add("record", job);
       console.log(`queued ${job}`);
     } catch (error) {
-      console.error(error);
+      console.log(`error ${error}`);
       console.log(`failed ${job}`);
     }
   }

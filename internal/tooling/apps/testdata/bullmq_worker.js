@@ -20,7 +20,7 @@ const handlers = {
 const connection = { url: process.env.REDIS_URL };
 const options = JSON.parse(process.env.BULLMQ_OPTIONS ?? "{}");
 const worker = new Worker("jobs", async (job) => handlers[job.name](job), { connection, ...options });
-worker.on("error", console.error);
+worker.on("error", (error) => console.log(`error ${error}`));
 process.on("SIGTERM", () => worker.close());
 await worker.waitUntilReady();
 console.log("ready");

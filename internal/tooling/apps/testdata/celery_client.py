@@ -1,7 +1,6 @@
 """Usage: celery_client.py produce|scenario"""
 
 import sys
-import traceback
 from unittest import TestCase
 
 from celery import chord, group
@@ -15,8 +14,8 @@ def produce():
         try:
             record.delay(job)
             report(f"queued {job}")
-        except Exception:
-            traceback.print_exc()
+        except Exception as error:
+            report(f"error {error}")
             report(f"failed {job}")
 
 

@@ -10,14 +10,17 @@ async function produce() {
   for await (const job of createInterface({ input: process.stdin })) {
     await redis.lpush("ioredis", job).then(
       () => console.log(`queued ${job}`),
-      () => console.log(`failed ${job}`),
+      (error) => console.log(`error ${error}\nfailed ${job}`),
     );
   }
 }
 
 async function work() {
   for (;;) {
-    await redis.brpop("ioredis", 0).then(([, job]) => console.log(`ran ${job}`), console.error);
+    await redis.brpop("ioredis", 0).then(
+      ([, job]) => console.log(`ran ${job}`),
+      (error) => console.log(`error ${error}`),
+    );
   }
 }
 

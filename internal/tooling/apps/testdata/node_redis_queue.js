@@ -15,8 +15,8 @@ async function produce() {
       await redis.set("node-redis", job); // A node that is cut off would still publish, but cannot write.
       await redis.publish("node-redis", job);
       console.log(`queued ${job}`);
-    } catch {
-      console.log(`failed ${job}`);
+    } catch (error) {
+      console.log(`error ${error}\nfailed ${job}`);
     }
   }
 }

@@ -16,7 +16,7 @@ function produce()
             connect()->lpush('predis', $job);
             echo "queued $job\n";
         } catch (Predis\PredisException $error) {
-            echo $error->getMessage(), "\nfailed $job\n";
+            echo 'error ', $error->getMessage(), "\nfailed $job\n";
         }
     }
 }
@@ -24,13 +24,14 @@ function produce()
 function work()
 {
     $client = connect();
+    $client->getConnection()->setUpdateSentinels(true);
     while (true) {
         try {
             if ($popped = $client->brpop('predis', 1)) {
                 echo "ran $popped[1]\n";
             }
         } catch (Predis\PredisException $error) {
-            echo $error->getMessage(), "\n";
+            echo 'error ', $error->getMessage(), "\n";
         }
     }
 }

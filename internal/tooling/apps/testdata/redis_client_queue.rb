@@ -9,7 +9,7 @@ def produce(client)
     client.call("LPUSH", "redis-client", job)
     puts "queued #{job}"
   rescue RedisClient::Error => e
-    warn e.inspect
+    puts "error #{e.inspect}"
     puts "failed #{job}"
   end
 end
@@ -19,7 +19,7 @@ def work(client)
     _, job = client.blocking_call(2, "BRPOP", "redis-client", 1)
     puts "ran #{job}" if job
   rescue RedisClient::Error => e
-    warn e.inspect
+    puts "error #{e.inspect}"
   end
 end
 

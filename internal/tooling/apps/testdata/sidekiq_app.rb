@@ -5,7 +5,10 @@ require "sidekiq/api"
 $stdout.sync = true
 # This Sidekiq calls its client library in deprecated ways, whatever the server.
 Redis.silence_deprecations = true
-Sidekiq.configure_server { |config| config.on(:startup) { print "ready\n" } }
+Sidekiq.configure_server do |config|
+  config.on(:startup) { print "ready\n" }
+  config.error_handlers << ->(e, _) { print "error #{e.inspect}\n" }
+end
 if ENV["SENTINELS"] # The host in REDIS_URL is then the master's name.
   sentinels = ENV["SENTINELS"].split(",").map { |addr| addr.split(":") }.map { |host, port| { host:, port: port.to_i } }
   Sidekiq.redis = { url: ENV["REDIS_URL"], sentinels: }
@@ -37,7 +40,7 @@ def produce
     Record.perform_async(job)
     print "queued #{job}\n"
   rescue Redis::BaseError => e
-    warn e.inspect
+    print "error #{e.inspect}\n"
     print "failed #{job}\n"
   end
 end
