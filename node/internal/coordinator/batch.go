@@ -62,8 +62,13 @@ func (c *Coordinator) runShared(jobs []*job) {
 		err = b.attempt(ctx)
 	}
 	for _, j := range jobs {
-		if err != nil && j.state == pending {
+		switch {
+		case err == nil || j.state != pending:
+		case !errors.Is(err, txn.ErrReceipts):
 			j.state = isolated
+		case j.receipt != nil: // Its sender runs it, and the others can go on together.
+			j.result = txn.Result{Err: err}
+			j.state = finished
 		}
 	}
 }
@@ -85,7 +90,7 @@ func (c *Coordinator) retryAlone(j *job, b *batch) {
 		if err := b.attempt(j.ctx); j.state == pending && !contended(err) {
 			wake.Sleep(j.ctx, max(pause, b.ahead.Pause()))
 			pause = min(2*pause, longestPause)
-		} else if j.state == pending && j.behind && !j.slow {
+		} else if j.state == pending && j.mayRejoin && !j.slow {
 			c.rejoin(j, b.used)
 		}
 	}

@@ -114,13 +114,14 @@ type job struct {
 	watches  []txn.Watch
 	body     func(context.Context, *txn.Tx) (kv.Reply, error)
 
-	result txn.Result
-	kept   int64          // bytes that the body took for its result in the present attempt
-	behind bool           // it has waited for a large transaction
-	slow   bool           // a run of its body took longer than slowBody
-	ahead  deadline.Ahead // in all its batches
-	state  jobState
-	turn   chan []*job // a batch to run, or nil once another goroutine is done with the job
+	result    txn.Result
+	kept      int64          // bytes that the body took for its result in the present attempt
+	behind    bool           // it has waited for a large transaction
+	mayRejoin bool           // once after each such wait, so that a job which fails its batches ends up alone
+	ahead     deadline.Ahead // in all its batches
+	slow      bool           // a run of its body took longer than slowBody
+	state     jobState
+	turn      chan []*job // a batch to run, or nil once another goroutine is done with the job
 }
 
 type jobState uint8

@@ -68,6 +68,7 @@ func (b *batch) follow(mark int) error {
 			deadline.Progress(j.ctx, 1)
 		}
 		j.behind = true
+		j.mayRejoin = true
 	}
 	return txn.ErrBehind
 }
@@ -75,6 +76,7 @@ func (b *batch) follow(mark int) error {
 // rejoin queues a job again that has waited alone for a long transaction, and now meets the others
 // who did. Hundreds of them would run out of time if each had its own commit.
 func (c *Coordinator) rejoin(j *job, used []kv.Key) {
+	j.mayRejoin = false
 	if len(j.keys) == 0 && len(used) <= fewKeys {
 		j.keys = used
 	}
