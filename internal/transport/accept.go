@@ -10,9 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/version"
-
 	"shardkv/internal/base/wake"
+	"shardkv/internal/version"
 )
 
 // accept takes connections until Close.

@@ -12,7 +12,8 @@ import (
 // an expiry, after which its handler is not started.
 //
 // The hosts' clocks need not agree. An expiry is a time of the answering node's monotonic clock,
-// which the caller estimates from the answers on the same connection.
+// which the caller estimates from the answers on the same connection. Time for which that host is
+// suspended does not count.
 
 // ErrExpired is why an Ask was not sent, or was dropped on arrival.
 var ErrExpired = errors.New("the request has expired")

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
@@ -216,13 +217,9 @@ func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A], alone bool) {
 
 func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A], alone bool) ([]A, *Failure) {
 	requests := make([]Request[Q], len(list))
-	m := Message{Group: gid, Len: len(list)}
+	m := Message{Group: gid, Len: len(list), Expiry: s.expiry(list)}
 	for i, p := range list {
 		requests[i] = p.request
-		if p.request.Writes {
-			deadline, _ := p.ctx.Deadline()
-			m.Expiry = transport.Earlier(m.Expiry, deadline)
-		}
 	}
 	return Call(s.d, m, func(i int) shard.ID { return requests[i].Shard },
 		func(ctx context.Context, node string) ([]A, error) {
@@ -238,6 +235,26 @@ func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A], alone bool) (
 			}
 			return answers, err
 		})
+}
+
+// expiry returns the earliest deadline of the requests that write. If that is near, it leaves the
+// others some time, or under overload every message would expire with its oldest request.
+func (s *Service[Q, A]) expiry(list []*pending[Q, A]) time.Time {
+	var first, last time.Time
+	for _, p := range list {
+		deadline, _ := p.ctx.Deadline()
+		if p.request.Writes {
+			first = transport.Earlier(first, deadline)
+		}
+		if deadline.After(last) {
+			last = deadline
+		}
+	}
+	soon := time.Now().Add(s.d.timeout / 8)
+	if first.IsZero() || first.After(soon) {
+		return first
+	}
+	return transport.Earlier(soon, last)
 }
 
 // serviceQueue is the queue of a Service to one group.

@@ -161,7 +161,8 @@ func (q *queue) form(clock int64, m *writeMessage) bool {
 	n, weight := 0, 0
 	for n < len(q.waiting) {
 		commands, more, alone := q.unit(n)
-		if alone && n > 0 {
+		late := !q.waiting[n].seg.call.until.After(m.cutoff) // it would make the whole message expire
+		if n > 0 && (alone || late) {
 			break
 		}
 		if !m.fits(n+commands, weight+more) {

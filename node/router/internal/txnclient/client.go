@@ -80,7 +80,8 @@ func (c *cluster) Send(steps []txn.Step) []error {
 	}
 	requests, errs := make([]delivery.Request[*txn.Step], len(steps)), make([]error, len(steps))
 	for i := range steps {
-		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: steps[i].Size(), Writes: true}
+		writes := steps[i].Kind == txn.Prepare || steps[i].Kind == txn.Commit // the others clean up
+		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: steps[i].Size(), Writes: writes}
 	}
 	for i, out := range c.steps.Deliver(c.ctx, requests...) {
 		switch {
