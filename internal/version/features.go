@@ -25,7 +25,7 @@ const (
 	LongValues       = V3 // A string or an element must fit one row.
 	PagedReplies     = V3 // A reply must fit one message.
 	ReadableIntents  = V3 // A transaction waits for the intents on the keys that it reads.
-	Sentinel         = V3 // A node is no sentinel.
+	Sentinel         = V3 // A node is no sentinel. This goes by each node's release.
 	SubscriberLeases = V3 // Each published message goes to every node.
 	TransactionParts = V3 // A transaction's writes to a shard must fit one log entry.
 
@@ -38,7 +38,7 @@ const (
 	FlushPriority     = V4 // A waiting flush keeps new locks away only if the present ones will end soon.
 	GroupWalks        = V4 // A walk over the keys asks each shard by itself.
 	LastEntryID       = V4 // XREAD does not take the ID +.
-	LeaderAsMaster    = V4 // Sentinels choose their master by name.
+	LeaderAsMaster    = V4 // Sentinels choose their master by name. This goes by the nodes' releases.
 	LinkedParts       = V4 // After a loss of data, a shard may apply only some parts of a transaction.
 	MessageParts      = V4 // A published message must fit one call.
 	PartialLoads      = V4 // A leader answers for all keys of a Load, however much it must read.
@@ -57,7 +57,7 @@ const (
 	Families       = V5 // Only hash tags keep keys in one shard.
 	Forwarding     = V5 // A script runs at its client's node.
 	GroupLimit     = V5 // Nodes do not tell each other their cluster.max_groups.
-	GuardedFlushes = V5 // A flush that arrives late still takes effect.
+	GuardedFlushes = V5 // A flush does not check whether another has overtaken it.
 	HighDatabases  = V5 // There are 16 databases.
 	HintSweeps     = V5 // A stale hint stays in the expiry index until its time.
 	Holds          = V5 // A long transaction cannot renew its reservations, or keep its keys from expiring.

@@ -12,7 +12,7 @@ import (
 // when it is asked for, so that those who pull side by side take turns; what
 // it turned out to be is settled when it is there.
 type limiter struct {
-	turn chan struct{} // filled by who is next; the others wait for it in the order of their coming
+	turn chan struct{} // holds the token of the pull that is next; the others queue to send theirs
 
 	mu      sync.Mutex
 	rate    int64         // bytes per second; 0 = no limit

@@ -186,7 +186,7 @@ func (s *Service) Run(ctx context.Context) {
 // send passes this node's new events on. They stay unsent until some node has taken them.
 func (s *Service) send(timeout time.Duration) {
 	peers := s.cfg.Peers()
-	if len(peers) == 0 {
+	if len(peers) == 0 || s.cfg.Version() < version.Diagnostics { // they would be encoded in vain
 		return
 	}
 	since := s.unsent.Swap(nil)

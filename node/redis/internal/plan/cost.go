@@ -104,7 +104,7 @@ func (f *Facts) chainLength(limit int) (n int, pays bool) {
 }
 
 // wideLength returns how many of the first items are worth a wide batch, or 0. Unless it is full, the
-// batch must take the least number, or it would break up a chain.
+// batch must take no fewer than least, or it would break up a chain.
 func (f *Facts) wideLength(least, most int) (n int) {
 	var sum costs
 	var batch wideBatch

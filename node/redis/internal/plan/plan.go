@@ -78,7 +78,7 @@ type Choice struct {
 
 // History is what the outcomes of a connection's earlier choices mean for the next one.
 type History struct {
-	chainLimit  int       // of items; it alone outlasts a pipeline
+	chainLimit  int       // the most items in a chain; the only field that is kept between pipelines
 	begun       bool      // some items of the pipeline have been answered
 	wideRefused bool      // further wide batches of several items would probably be refused too
 	inTurn      int       // so many of the first items run one by one
