@@ -28,11 +28,7 @@ func (r *Replica) repairs(ctx context.Context) {
 		log.report("repair", err)
 		blocked, _ := errors.AsType[*placement.Refusal](err)
 		r.blocked.Store(blocked)
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(wake.Together(inspectEvery)):
-		}
+		wake.Await(ctx, changed, wake.Together(inspectEvery))
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"shardkv/internal/base/wake"
 )
 
 const (
@@ -105,9 +107,7 @@ func retry(ctx context.Context, attempt func() error) error {
 		if final(err) || isUnstable(err) || n == maxAttempts-1 {
 			return err
 		}
-		select {
-		case <-time.After(firstBackoff << n):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, firstBackoff<<n) {
 			return ctx.Err()
 		}
 	}

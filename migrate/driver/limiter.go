@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/migrate/pace"
 )
 
@@ -80,11 +81,7 @@ func (l *limiter) inTurn(ctx context.Context, begun bool) (bytes int, changed <-
 		if left == 0 {
 			return bytes, changed
 		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(left):
-		}
+		wake.Await(ctx, changed, left)
 	}
 	return 0, nil
 }

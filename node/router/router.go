@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,15 +89,9 @@ func (c *Config) check() error {
 	if c.Table == nil || c.Sender == nil {
 		errs = append(errs, errors.New("no table or no sender"))
 	}
-	if c.Timeout == 0 {
-		c.Timeout = DefaultTimeout
-	}
-	if c.Lanes == 0 {
-		c.Lanes = DefaultLanes
-	}
-	if c.MaxPending == 0 {
-		c.MaxPending = DefaultMaxPending
-	}
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	c.Lanes = cmp.Or(c.Lanes, DefaultLanes)
+	c.MaxPending = cmp.Or(c.MaxPending, DefaultMaxPending)
 	if c.Pending == nil {
 		c.Pending = budget.New(budget.Limits{Commands: c.MaxPending}).Commands
 	}

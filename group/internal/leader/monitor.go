@@ -146,11 +146,7 @@ func (m *Monitor) Watch(ctx context.Context) {
 		case m.Disks.Stuck() || disk.Full:
 			m.Relieve(ctx)
 		}
-		select {
-		case <-ctx.Done():
-		case <-woken:
-		case <-time.After(wake.Together(exchangeEvery)):
-		}
+		wake.Await(ctx, woken, wake.Together(exchangeEvery))
 	}
 }
 

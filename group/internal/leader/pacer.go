@@ -45,11 +45,7 @@ func (x Pacer) Run(ctx context.Context) {
 		changed := x.Published.Due.Next()
 		if wait := x.UntilDue(); wait > 0 {
 			backlog = false
-			select {
-			case <-ctx.Done():
-			case <-changed:
-			case <-time.After(wait):
-			}
+			wake.Await(ctx, changed, wait)
 			continue
 		}
 		p, start := x.Published.Load(), time.Now()

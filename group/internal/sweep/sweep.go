@@ -100,7 +100,7 @@ func (s *Sweeper) reclaimUntil(ctx context.Context, moved <-chan struct{}) error
 		if err := s.Store.Reclaim(ctx, s.Replica.Short()); err != nil || s.departing() {
 			return err
 		}
-		if awaitChange(ctx, moved, reclaimEvery+rand.N(MinDelay)) {
+		if wake.Await(ctx, moved, reclaimEvery+rand.N(MinDelay)) {
 			return nil
 		}
 	}
@@ -112,7 +112,7 @@ func (s *Sweeper) reclaimUntil(ctx context.Context, moved <-chan struct{}) error
 func (s *Sweeper) awaitDepartures(ctx context.Context) {
 	for begin := time.Now(); wake.Sleep(ctx, MinDelay+rand.N(MinDelay)); {
 		moved := s.Replica.Moved()
-		if left := MaxDelay - time.Since(begin); !s.departing() || left <= 0 || !awaitChange(ctx, moved, min(DepartureWait, left)) {
+		if left := MaxDelay - time.Since(begin); !s.departing() || left <= 0 || !wake.Await(ctx, moved, min(DepartureWait, left)) {
 			return
 		}
 	}
@@ -127,17 +127,6 @@ func (s *Sweeper) departing() bool {
 		}
 	}
 	return false
-}
-
-// awaitChange waits for a change, of which the group's end is one; false if none came in time.
-func awaitChange(ctx context.Context, moved <-chan struct{}, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-moved:
-	case <-time.After(d):
-		return false
-	}
-	return true
 }
 
 // Once deletes everything that is garbage now.

@@ -38,13 +38,17 @@ func (s *Signal) Wake() {
 }
 
 // Wait waits for the next Wake, at most for the bound, or for the end of ctx.
-func (s *Signal) Wait(ctx context.Context, bound time.Duration) {
-	next := s.Next()
+func (s *Signal) Wait(ctx context.Context, bound time.Duration) { Await(ctx, s.Next(), bound) }
+
+// Await waits for an event or the end of ctx. It returns false if neither came within the bound.
+func Await(ctx context.Context, event <-chan struct{}, bound time.Duration) bool {
 	select {
 	case <-ctx.Done():
-	case <-next:
+	case <-event:
 	case <-time.After(bound):
+		return false
 	}
+	return true
 }
 
 // Poke wakes whoever waits on ch, or will if nobody does, and never blocks. ch has a

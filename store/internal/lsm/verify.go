@@ -14,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 
+	"shardkv/internal/base/wake"
 	"shardkv/store/internal/fault"
 	"shardkv/store/internal/sstable"
 )
@@ -54,11 +55,7 @@ func (t *Tree) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	latch, unpaced := t.conf.Latch, 0
 	pace := func(bytes int) error {
 		if unpaced += bytes; unpaced >= step {
-			select {
-			case <-ctx.Done():
-			case <-latch.Done():
-			case <-time.After(time.Duration(unpaced) * time.Second / time.Duration(bytesPerSecond)):
-			}
+			wake.Await(ctx, latch.Done(), time.Duration(unpaced)*time.Second/time.Duration(bytesPerSecond))
 			unpaced = 0
 		}
 		return cmp.Or(latch.Err(), ctx.Err())

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
@@ -76,9 +77,7 @@ func (a *Service) RemoveServers(ctx context.Context, plan LeavePlan) error {
 				return api.InDoubt("%s still counts this node: %v; try again", api.GroupName(s.gid), err)
 			}
 		}
-		select {
-		case <-time.After(reportAge):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, reportAge) {
 			return api.InDoubt("%s may still count this node: try again", api.GroupName(servers[0].gid))
 		}
 		servers, _ = a.servers(ctx) // a group that is silent now has let it go before

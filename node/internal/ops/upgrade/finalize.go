@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
 	"shardkv/node/api"
 )
@@ -117,9 +118,7 @@ func (s *Service) await(ctx context.Context, members []api.UpgradeMember, status
 		if ctx.Err() == nil || waiting == nil { // A round that was cut short would blame everybody.
 			waiting = now
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, pollInterval) {
 			return api.InDoubt("the upgrade to version %d has begun and cannot be undone, but waits for %s: see `shardkv status`, then run `shardkv upgrade finalize` again",
 				version.Latest, strings.Join(waiting, ", "))
 		}
