@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"slices"
 
 	"shardkv/ctrler"
 	"shardkv/ctrler/placement"
@@ -12,7 +11,6 @@ import (
 	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/membership"
 	"shardkv/migrate/driver"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/supervisor"
@@ -41,7 +39,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 	}
 	gid, id := dir.GID, dir.ID()
 	c := group.Config{
-		Machine:  machine.Config{GID: gid, Epoch: id.Epoch, Base: base, BesideFifthRelease: n.besideFifthRelease},
+		Machine:  machine.Config{GID: gid, Epoch: id.Epoch, Base: base},
 		ServerID: id.ServerID, Founders: id.Founders, Dir: dir.Path, Voters: n.admin.Voters(gid),
 		Consensus: consensus.Config{
 			Streams: n.trans.Raft(uint32(gid), id.StreamEpoch(), id.ServerID), Terms: n.terms(gid), Force: force,
@@ -66,13 +64,6 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 	n.metrics.Group(&c, n.peers.Wake)
 	n.timeAppends(&c.Consensus.Metrics)
 	return group.Open(ctx, c)
-}
-
-// besideFifthRelease says whether a node runs release 0.5.0. Dead ones do not count, because the
-// replicas must agree, and a node that has restarted does not know of them.
-func (n *Node) besideFifthRelease() bool {
-	const highestOfFifth version.Cluster = 5
-	return slices.ContainsFunc(n.members(), func(m membership.Member) bool { return m.Alive && m.Supports == highestOfFifth })
 }
 
 func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Replica, error) {

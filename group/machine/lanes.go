@@ -57,7 +57,7 @@ func (m *Machine) record(tx Tx, b *Batch, known *shard.Record, replies []kv.Repl
 	}
 	rec := shard.Record{Seq: b.Seq, Last: m.age(old, b), Reply: old.Reply}
 	if hasError(replies) {
-		replies = legacyWording(m.version, m.besideFifth).replies(replies)
+		replies = legacyWording(m.version).replies(replies)
 	}
 	size := 0
 	for i := range replies {

@@ -37,10 +37,10 @@ func (m *Machine) sweepOldHints(tx Tx) {
 }
 
 // legacyWording returns how errors are stored. Releases 0.4.0 and 0.5.0 word one of them differently
-// at cluster version 4, and a replica can equal only one of the two. It follows 0.4.0 unless a
-// node runs 0.5.0. Nothing but the answer to a retry depends on that choice.
-func legacyWording(v version.Cluster, besideFifth func() bool) rewording {
-	if v != version.FieldExpiry || besideFifth != nil && besideFifth() {
+// at cluster version 4, and a replica can equal only one of the two. It follows 0.4.0.
+// Nothing but the answer to a retry depends on that choice.
+func legacyWording(v version.Cluster) rewording {
+	if v != version.FieldExpiry {
 		return nil
 	}
 	return func(text []byte) []byte {

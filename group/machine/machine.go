@@ -14,10 +14,6 @@ type Config struct {
 	GID   shard.GID
 	Epoch uint64       // of the group, as the ctrler created it; see shard.Group
 	Base  shard.Config // the newest config when it was created; the group owns nothing there
-
-	// BesideFifthRelease says whether a node runs release 0.5.0. It is optional, and matters only
-	// at cluster version 4, for the wording of one stored error.
-	BesideFifthRelease func() bool
 }
 
 // Machine is the state of a group beside its rows: everything that an entry
@@ -53,7 +49,6 @@ type Machine struct {
 	signal             func(key []byte)     // see OnSignal
 	onChange           func(changes.Record) // see OnChange
 	wantsNew           func() bool          // see ReportNewKeys
-	besideFifth        func() bool          // see Config
 	upkeep, readUpkeep upkeepFunc           // see OnUpkeep
 	mutant             migrate.Mutant
 }
@@ -70,8 +65,6 @@ func New(c Config) *Machine {
 		tables:  make([]*databases.Table, n),
 		watched: make([]bool, n),
 		since:   make([]int64, n),
-
-		besideFifth: c.BesideFifthRelease,
 	}
 }
 
@@ -113,7 +106,7 @@ func (m *Machine) Publish() *View {
 	m.view = &View{
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
 		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(), mutant: m.mutant,
-		txns: m.txns.Snapshot(), history: m.history, upkeep: m.readUpkeep, due: m.next, besideFifth: m.besideFifth,
+		txns: m.txns.Snapshot(), history: m.history, upkeep: m.readUpkeep, due: m.next,
 	}
 	return m.view
 }

@@ -38,8 +38,6 @@ type View struct {
 	history  txn.History
 	upkeep   upkeepFunc
 	mutant   migrate.Mutant
-
-	besideFifth func() bool // see Config
 }
 
 // GID returns the group.

@@ -21,7 +21,7 @@ func (v *View) hashedWording() rewording {
 	if v.version >= version.ExpiringCalls { // feature: HashedErrorCodes: Replicas compare the whole texts of stored errors.
 		return codeOnly
 	}
-	return legacyWording(v.version, v.besideFifth) // Release 0.5.0 may have stored the row.
+	return legacyWording(v.version) // Release 0.5.0 may have stored the row.
 }
 
 func codeOnly(text []byte) []byte {

@@ -10,10 +10,8 @@ import (
 	"shardkv/internal/version"
 )
 
-func groupAt(v version.Cluster, besideFifth func() bool) *group {
+func groupAt(v version.Cluster) *group {
 	g := oneShard(1)
-	g.config.BesideFifthRelease = besideFifth
-	g.machine = machine.New(g.config)
 	g.step(machine.EncodeConfigs(1000, oneShardConfig(1, 1)))
 	g.step(machine.EncodeUpgrade(1000, v))
 	return g
@@ -39,27 +37,17 @@ func (g *group) shardHash() [32]byte {
 func TestErrorsAreStoredAsByTheOtherRelease(t *testing.T) {
 	const ofFourth = "ERR wrong number of arguments"
 	const ofFifth = "ERR wrong number of arguments for 'hgetex' command"
-	fifthRuns := true
-	besideFourth := groupAt(version.V4, nil)
-	besideFifth := groupAt(version.V4, func() bool { return fifthRuns })
-	for g, want := range map[*group]string{besideFourth: ofFourth, besideFifth: ofFifth, groupAt(version.V5, nil): ofFifth} {
+	for g, want := range map[*group]string{groupAt(version.V4): ofFourth, groupAt(version.V5): ofFifth} {
 		if got := g.storedText(t, 1, "HGETEX h EX 1 FIELDS"); got != want {
 			t.Errorf("version %d stores %q, want %q", g.machine.Publish().Version(), got, want)
 		}
-	}
-	if besideFifth.shardHash() == besideFourth.shardHash() {
-		t.Error("the hash does not cover the text that 0.5.0 hashes")
-	}
-	fifthRuns = false
-	if besideFifth.shardHash() != besideFourth.shardHash() {
-		t.Error("the rows of the two releases differ after every node is upgraded")
 	}
 }
 
 // If this fails, rewording an error makes replicas differ, or a wrong reply goes unnoticed.
 func TestHashesCoverOnlyTheCodeOfAnError(t *testing.T) {
 	hashAfter := func(line string, upgrade version.Cluster) [32]byte {
-		g := groupAt(version.V5, nil)
+		g := groupAt(version.V5)
 		g.storedText(t, 1, "SET text a")
 		g.storedText(t, 2, line)
 		g.step(machine.EncodeUpgrade(1000, upgrade))

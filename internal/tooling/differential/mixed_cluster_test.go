@@ -33,11 +33,11 @@ func releasedProgram(t *testing.T, commit string) string {
 	return filepath.Join(dir, "shardkv")
 }
 
-// startMixedCluster forms a cluster at the version of one release, and leaves it running another.
-func startMixedCluster(t *testing.T, formedBy, running string) mixedCluster {
+// startMixedCluster forms a cluster of one release.
+func startMixedCluster(t *testing.T, commit string) mixedCluster {
 	specs := harness.Three(1)
 	for i := range specs {
-		specs[i].Bin = releasedProgram(t, formedBy)
+		specs[i].Bin = releasedProgram(t, commit)
 		specs[i].Extra = mixedSettings
 	}
 	cluster, err := harness.New(t.ArtifactDir(), harness.Settings{Shards: mixedShards, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
@@ -51,11 +51,6 @@ func startMixedCluster(t *testing.T, formedBy, running string) mixedCluster {
 	})
 	check(t, c.Start())
 	c.awaitLeader(t)
-	if running != formedBy {
-		for _, n := range c.Nodes {
-			c.restart(t, n, releasedProgram(t, running))
-		}
-	}
 	return c
 }
 

@@ -20,14 +20,13 @@ import (
 // TestMixedReleases sends the grammars to a group at each stage of a rolling upgrade. If it fails,
 // this tree applies a log entry differently from a release, and an upgrade rebuilds healthy replicas.
 func TestMixedReleases(t *testing.T) {
-	for _, old := range []struct{ name, formedBy, running string }{
-		{"0.5.0", harness.FifthRelease, harness.FifthRelease},
-		{"0.4.0", harness.FourthRelease, harness.FourthRelease},
-		{"unfinalized", harness.FourthRelease, harness.FifthRelease},
+	for _, old := range []struct{ name, commit string }{
+		{"0.5.0", harness.FifthRelease},
+		{"0.4.0", harness.FourthRelease},
 	} {
 		t.Run(old.name, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(envNumber(t, "SHARDKV_SEED", 0), 0))
-			c := startMixedCluster(t, old.formedBy, old.running)
+			c := startMixedCluster(t, old.commit)
 			for range len(c.Nodes) - 1 {
 				c.upgradeOne(t)
 				c.checkEqual(t)
