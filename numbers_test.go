@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -34,7 +35,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"rank", "internal/kv/rank", `Row$`},
 	{"stream", "internal/kv/stream", `Row$|\.op\w+Probe$`},
 	{"zset", "internal/kv/zset", `Row$`},
-	{"transport", "internal/transport", `^(Kind|status|streamType)\.`},
+	{"transport", "internal/transport", `^(status|streamType)\.`},
 	{"changes", "internal/changes", `^Kind\.`},
 	{"txn", "internal/txn", `^(Level|Link|QueryKind|StepKind|Verdict)\.|\.with(Until|Priority)$`},
 	{"version", "internal/version", `\.V\d`},
@@ -137,6 +138,7 @@ func TestNumbers(t *testing.T) {
 	for s := range kv.Specs() {
 		found = append(found, fmt.Sprintf("op %d %s since %d", s.Op, s.Name, s.Version))
 	}
+	found = append(found, transportKinds(t)...)
 	for _, f := range formats {
 		found = append(found, constants(t, f.label, f.dir, regexp.MustCompile(f.pattern))...)
 	}
@@ -188,6 +190,27 @@ func constants(t *testing.T, label, dir string, pattern *regexp.Regexp) (lines [
 			t.Errorf("%s and %s are both %s", other, name, number)
 		}
 		taken[number], lines = name, append(lines, number+" "+name)
+	}
+	return lines
+}
+
+// transportKinds returns a line for each row in the table of calls, whose numbers must rise.
+func transportKinds(t *testing.T) (lines []string) {
+	source, err := os.ReadFile("internal/transport/kinds.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := 0
+	for _, m := range regexp.MustCompile(`(Kind\w+) += declare\((\d+),`).FindAllStringSubmatch(string(source), -1) {
+		number, _ := strconv.Atoi(m[2])
+		if number <= last {
+			t.Errorf("%s has the number %d, and follows %d", m[1], number, last)
+		}
+		last = number
+		lines = append(lines, fmt.Sprintf("transport.Kind %d %s", number, m[1]))
+	}
+	for _, line := range constants(t, "transport", "internal/transport", regexp.MustCompile(`^Kind\.`)) {
+		t.Errorf("%s has no cluster version: make it a row of the table in kinds.go", line)
 	}
 	return lines
 }

@@ -11,96 +11,96 @@ import (
 type Kind uint8
 
 // Package peers serves a kind unless another is named. 5, 8, 9 and 10 are retired.
-const (
-	KindReport        Kind = 1
-	KindShards        Kind = 2
-	KindHint          Kind = 3
-	KindExecute       Kind = 4
-	KindWalk          Kind = 6
-	KindTerms         Kind = 7
-	KindConfigs       Kind = 11
-	KindNewest        Kind = 12
-	KindChange        Kind = 13
-	KindRegistry      Kind = 14
-	KindAssent        Kind = 15
-	KindProgress      Kind = 16
-	KindPromise       Kind = 17
-	KindPin           Kind = 18
-	KindHashes        Kind = 19
-	KindRemove        Kind = 20
-	KindVitals        Kind = 21
-	KindHashSpan      Kind = 22
-	KindCondemn       Kind = 23
-	KindLatencies     Kind = 24
-	KindPoint         Kind = 25
-	KindReadReplica   Kind = 26
-	KindChunks        Kind = 27 // bulk
-	KindDrop          Kind = 28
-	KindRead          Kind = 29
-	KindProbe         Kind = 30 // upgrade
-	KindSizes         Kind = 40
-	KindHasPassword   Kind = 41
-	KindKeyspace      Kind = 42
-	KindRemoveNodes   Kind = 55
-	KindSurvey        Kind = 60 // recovery
-	KindRecover       Kind = 61 // recovery
-	KindRepair        Kind = 65
-	KindAbandon       Kind = 66
-	KindRepairs       Kind = 67
-	KindBackup        Kind = 70 // backups
-	KindBackupPage    Kind = 71 // backups; bulk
-	KindTraffic       Kind = 85 // traffic
-	KindPointFor      Kind = 86
-	KindQuery         Kind = 100
-	KindScriptFetch   Kind = 120 // script
-	KindScriptLoad    Kind = 121 // script
-	KindScriptFlush   Kind = 122 // script
-	KindScriptFind    Kind = 123 // script: KindScriptFetch, and whether SCRIPT LOAD gave it
-	KindWaitUpdate    Kind = 125 // blocking, to a Registry
-	KindWaitNotify    Kind = 126 // blocking, to Waiters
-	KindPublish       Kind = 127 // pubsub
-	KindChannels      Kind = 128 // pubsub
-	KindAnnounce      Kind = 129 // pubsub
-	KindWalkDB        Kind = 135 // KindWalk with a database and a type
-	KindWalkShards    Kind = 136 // KindWalkDB over several shards
-	KindWalkPattern   Kind = 137 // KindWalkShards with a pattern
-	KindRelay         Kind = 140 // the reports of all nodes
-	KindLease         Kind = 160 // pubsub: where subscribers are
-	KindRevoke        Kind = 161 // pubsub: ends a lease
-	KindPublishPart   Kind = 162 // pubsub: a part of a large message
-	KindForward       Kind = 170 // execute: has a leader run scripts
-	KindSpace         Kind = 171 // diagnostics
-	KindSlowlog       Kind = 172 // introspect
-	KindBusyClients   Kind = 173 // introspect
-	KindEvents        Kind = 174 // events
-	KindTrafficHour   Kind = 175 // traffic
-	KindWarnings      Kind = 180 // admin
-	KindSentinel      Kind = 181 // sentinel
-	KindMapReaders    Kind = 182 // departure
-	KindTornKeys      Kind = 184 // admin: checks the keys of a replica
-	KindClock         Kind = 185 // clock
-	KindUsage         Kind = 188 // admin: how full a disk is
-	KindBackupHistory Kind = 190 // backups
-	KindBackupsKnown  Kind = 191 // backups
-	KindSyncTime      Kind = 197 // slowdisk
-	KindPlannerInput  Kind = 205 // rebalance
-	KindMembership    Kind = 206 // rebalance
-	KindStoredBytes   Kind = 207 // rebalance: a replica's size on disk
-	KindPlannerOrder  Kind = 215 // rebalance
-	KindPages         Kind = 225 // paging
-	KindWaitYield     Kind = 230 // blocking: has a Registry serve its clients first
-	KindClients       Kind = 231 // introspect: CLIENT LIST, KILL or UNBLOCK
-	KindMonitor       Kind = 232 // introspect
-	KindChanges       Kind = 233 // changefeed
-	KindDenials       Kind = 234 // introspect: ACL LOG
-	KindConfigure     Kind = 243
-	KindConfigured    Kind = 244 // notify
-	KindUsers         Kind = 245
-	KindUsersChanged  Kind = 246 // users
+var (
+	KindReport        = declare(1, rule{since: version.V1})
+	KindShards        = declare(2, rule{since: version.V1})
+	KindHint          = declare(3, rule{since: version.V1, lifetime: unlimited})
+	KindExecute       = declare(4, rule{since: version.V1})
+	KindWalk          = declare(6, rule{since: version.V1})
+	KindTerms         = declare(7, rule{since: version.V1})
+	KindConfigs       = declare(11, rule{since: version.V1})
+	KindNewest        = declare(12, rule{since: version.V1})
+	KindChange        = declare(13, rule{since: version.V1, lifetime: brief})
+	KindRegistry      = declare(14, rule{since: version.V1})
+	KindAssent        = declare(15, rule{since: version.V1})
+	KindProgress      = declare(16, rule{since: version.V1})
+	KindPromise       = declare(17, rule{since: version.V1})
+	KindPin           = declare(18, rule{since: version.V1})
+	KindHashes        = declare(19, rule{since: version.V1})
+	KindRemove        = declare(20, rule{since: version.V1, lifetime: brief})
+	KindVitals        = declare(21, rule{since: version.V1})
+	KindHashSpan      = declare(22, rule{since: version.V1})
+	KindCondemn       = declare(23, rule{since: version.V1})
+	KindLatencies     = declare(24, rule{since: version.V1})
+	KindPoint         = declare(25, rule{since: version.V1})
+	KindReadReplica   = declare(26, rule{since: version.V1})
+	KindChunks        = declare(27, rule{since: version.V1}) // bulk
+	KindDrop          = declare(28, rule{since: version.V1})
+	KindRead          = declare(29, rule{since: version.V1})
+	KindProbe         = declare(30, rule{since: version.V1, optional: true}) // upgrade
+	KindSizes         = declare(40, rule{since: version.V1, optional: true})
+	KindHasPassword   = declare(41, rule{since: version.V1, optional: true})
+	KindKeyspace      = declare(42, rule{since: version.V1, optional: true})
+	KindRemoveNodes   = declare(55, rule{since: version.V2, lifetime: brief})
+	KindSurvey        = declare(60, rule{since: version.V2})                  // recovery
+	KindRecover       = declare(61, rule{since: version.V2, lifetime: brief}) // recovery
+	KindRepair        = declare(65, rule{since: version.V2})
+	KindAbandon       = declare(66, rule{since: version.V2, lifetime: brief})
+	KindRepairs       = declare(67, rule{since: version.V2})
+	KindBackup        = declare(70, rule{since: version.V2})                 // backups
+	KindBackupPage    = declare(71, rule{since: version.V2})                 // backups; bulk
+	KindTraffic       = declare(85, rule{since: version.V1, optional: true}) // traffic
+	KindPointFor      = declare(86, rule{since: version.V2})
+	KindQuery         = declare(100, rule{since: version.V2})
+	KindScriptFetch   = declare(120, rule{since: version.V2})                      // script
+	KindScriptLoad    = declare(121, rule{since: version.V2})                      // script
+	KindScriptFlush   = declare(122, rule{since: version.V2})                      // script
+	KindScriptFind    = declare(123, rule{since: version.V4})                      // script: KindScriptFetch, and whether SCRIPT LOAD gave it
+	KindWaitUpdate    = declare(125, rule{since: version.V2, lifetime: unlimited}) // blocking, to a Registry
+	KindWaitNotify    = declare(126, rule{since: version.V2, lifetime: unlimited}) // blocking, to Waiters
+	KindPublish       = declare(127, rule{since: version.V2, lifetime: unlimited}) // pubsub
+	KindChannels      = declare(128, rule{since: version.V2})                      // pubsub
+	KindAnnounce      = declare(129, rule{since: version.V1, optional: true})      // pubsub
+	KindWalkDB        = declare(135, rule{since: version.V2})                      // KindWalk with a database and a type
+	KindWalkShards    = declare(136, rule{since: version.V4})                      // KindWalkDB over several shards
+	KindWalkPattern   = declare(137, rule{since: version.V6})                      // KindWalkShards with a pattern
+	KindRelay         = declare(140, rule{since: version.V1, optional: true})      // the reports of all nodes
+	KindLease         = declare(160, rule{since: version.V3})                      // pubsub: where subscribers are
+	KindRevoke        = declare(161, rule{since: version.V3, lifetime: unlimited}) // pubsub: ends a lease
+	KindPublishPart   = declare(162, rule{since: version.V4, lifetime: unlimited}) // pubsub: a part of a large message
+	KindForward       = declare(170, rule{since: version.V5})                      // execute: has a leader run scripts
+	KindSpace         = declare(171, rule{since: version.V5})                      // diagnostics
+	KindSlowlog       = declare(172, rule{since: version.V5})                      // introspect
+	KindBusyClients   = declare(173, rule{since: version.V5})                      // introspect
+	KindEvents        = declare(174, rule{since: version.V5, lifetime: unlimited}) // events
+	KindTrafficHour   = declare(175, rule{since: version.V5})                      // traffic
+	KindWarnings      = declare(180, rule{since: version.V1, optional: true})      // admin
+	KindSentinel      = declare(181, rule{since: version.V1, optional: true})      // sentinel
+	KindMapReaders    = declare(182, rule{since: version.V6})                      // departure
+	KindTornKeys      = declare(184, rule{since: version.V1, optional: true})      // admin: checks the keys of a replica
+	KindClock         = declare(185, rule{since: version.V4})                      // clock
+	KindUsage         = declare(188, rule{since: version.V1, optional: true})      // admin: how full a disk is
+	KindBackupHistory = declare(190, rule{since: version.V3, lifetime: unlimited}) // backups
+	KindBackupsKnown  = declare(191, rule{since: version.V5})                      // backups
+	KindSyncTime      = declare(197, rule{since: version.V4})                      // slowdisk
+	KindPlannerInput  = declare(205, rule{since: version.V3})                      // rebalance
+	KindMembership    = declare(206, rule{since: version.V3})                      // rebalance
+	KindStoredBytes   = declare(207, rule{since: version.V4})                      // rebalance: a replica's size on disk
+	KindPlannerOrder  = declare(215, rule{since: version.V3, lifetime: brief})     // rebalance
+	KindPages         = declare(225, rule{since: version.V3})                      // paging
+	KindWaitYield     = declare(230, rule{since: version.V3})                      // blocking: has a Registry serve its clients first
+	KindClients       = declare(231, rule{since: version.V3, lifetime: brief})     // introspect: CLIENT LIST, KILL or UNBLOCK
+	KindMonitor       = declare(232, rule{since: version.V3})                      // introspect
+	KindChanges       = declare(233, rule{since: version.V3})                      // changefeed
+	KindDenials       = declare(234, rule{since: version.V5})                      // introspect: ACL LOG
+	KindConfigure     = declare(243, rule{since: version.V3, lifetime: brief})
+	KindConfigured    = declare(244, rule{since: version.V3, lifetime: unlimited}) // notify
+	KindUsers         = declare(245, rule{since: version.V5, lifetime: brief})
+	KindUsersChanged  = declare(246, rule{since: version.V5, lifetime: unlimited}) // users
 )
 
-// kindRule says when a kind may be sent, and when it expires.
-type kindRule struct {
+// rule says when a kind may be sent, and when it expires.
+type rule struct {
 	since version.Cluster
 	// optional marks a kind that some releases of that version do not serve. Its callers do
 	// without a node that refuses it.
@@ -108,92 +108,11 @@ type kindRule struct {
 	lifetime lifetime
 }
 
-var kindRules = [256]kindRule{
-	KindReport:        {since: version.V1},
-	KindShards:        {since: version.V1},
-	KindHint:          {since: version.V1, lifetime: unlimited},
-	KindExecute:       {since: version.V1},
-	KindWalk:          {since: version.V1},
-	KindTerms:         {since: version.V1},
-	KindConfigs:       {since: version.V1},
-	KindNewest:        {since: version.V1},
-	KindChange:        {since: version.V1, lifetime: brief},
-	KindRegistry:      {since: version.V1},
-	KindAssent:        {since: version.V1},
-	KindProgress:      {since: version.V1},
-	KindPromise:       {since: version.V1},
-	KindPin:           {since: version.V1},
-	KindHashes:        {since: version.V1},
-	KindRemove:        {since: version.V1, lifetime: brief},
-	KindVitals:        {since: version.V1},
-	KindHashSpan:      {since: version.V1},
-	KindCondemn:       {since: version.V1},
-	KindLatencies:     {since: version.V1},
-	KindPoint:         {since: version.V1},
-	KindReadReplica:   {since: version.V1},
-	KindChunks:        {since: version.V1},
-	KindDrop:          {since: version.V1},
-	KindRead:          {since: version.V1},
-	KindProbe:         {since: version.V1, optional: true},
-	KindSizes:         {since: version.V1, optional: true},
-	KindHasPassword:   {since: version.V1, optional: true},
-	KindKeyspace:      {since: version.V1, optional: true},
-	KindRemoveNodes:   {since: version.V2, lifetime: brief},
-	KindSurvey:        {since: version.V2},
-	KindRecover:       {since: version.V2, lifetime: brief},
-	KindRepair:        {since: version.V2},
-	KindAbandon:       {since: version.V2, lifetime: brief},
-	KindRepairs:       {since: version.V2},
-	KindBackup:        {since: version.V2},
-	KindBackupPage:    {since: version.V2},
-	KindTraffic:       {since: version.V1, optional: true},
-	KindPointFor:      {since: version.V2},
-	KindQuery:         {since: version.V2},
-	KindScriptFetch:   {since: version.V2},
-	KindScriptLoad:    {since: version.V2},
-	KindScriptFlush:   {since: version.V2},
-	KindScriptFind:    {since: version.V4},
-	KindWaitUpdate:    {since: version.V2, lifetime: unlimited},
-	KindWaitNotify:    {since: version.V2, lifetime: unlimited},
-	KindPublish:       {since: version.V2, lifetime: unlimited},
-	KindChannels:      {since: version.V2},
-	KindAnnounce:      {since: version.V1, optional: true},
-	KindWalkDB:        {since: version.V2},
-	KindWalkShards:    {since: version.V4},
-	KindWalkPattern:   {since: version.V6},
-	KindRelay:         {since: version.V1, optional: true},
-	KindLease:         {since: version.V3},
-	KindRevoke:        {since: version.V3, lifetime: unlimited},
-	KindPublishPart:   {since: version.V4, lifetime: unlimited},
-	KindForward:       {since: version.V5},
-	KindSpace:         {since: version.V5},
-	KindSlowlog:       {since: version.V5},
-	KindBusyClients:   {since: version.V5},
-	KindEvents:        {since: version.V5, lifetime: unlimited},
-	KindTrafficHour:   {since: version.V5},
-	KindWarnings:      {since: version.V1, optional: true},
-	KindSentinel:      {since: version.V1, optional: true},
-	KindMapReaders:    {since: version.V6},
-	KindTornKeys:      {since: version.V1, optional: true},
-	KindClock:         {since: version.V4},
-	KindUsage:         {since: version.V1, optional: true},
-	KindBackupHistory: {since: version.V3, lifetime: unlimited},
-	KindBackupsKnown:  {since: version.V5},
-	KindSyncTime:      {since: version.V4},
-	KindPlannerInput:  {since: version.V3},
-	KindMembership:    {since: version.V3},
-	KindStoredBytes:   {since: version.V4},
-	KindPlannerOrder:  {since: version.V3, lifetime: brief},
-	KindPages:         {since: version.V3},
-	KindWaitYield:     {since: version.V3},
-	KindClients:       {since: version.V3, lifetime: brief},
-	KindMonitor:       {since: version.V3},
-	KindChanges:       {since: version.V3},
-	KindDenials:       {since: version.V5},
-	KindConfigure:     {since: version.V3, lifetime: brief},
-	KindConfigured:    {since: version.V3, lifetime: unlimited},
-	KindUsers:         {since: version.V5, lifetime: brief},
-	KindUsersChanged:  {since: version.V5, lifetime: unlimited},
+var kindRules [256]rule
+
+func declare(k Kind, r rule) Kind {
+	kindRules[k] = r
+	return k
 }
 
 // beginCall counts a call, or refuses it if the cluster's version does not have its kind yet.
