@@ -32,7 +32,7 @@ func (b backend) Attach(port departure.Port) *departure.Readers {
 
 func (n *Node) openMapReaders(context.Context) error {
 	n.mapReaders = departure.NewReaders(n.trans, func() []string {
-		if n.trans.Version() < version.ExpiringCalls { // feature: SharedMapReaders: A node that leaves redirects only the clients that read the slot map from it.
+		if n.trans.Version() < version.SharedMapReaders {
 			return nil
 		}
 		return n.livePeers()

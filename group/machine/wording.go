@@ -18,7 +18,7 @@ type rewording func(text []byte) []byte
 
 // hashedWording returns how errors enter a hash.
 func (v *View) hashedWording() rewording {
-	if v.version >= version.ExpiringCalls { // feature: HashedErrorCodes: Replicas compare the whole texts of stored errors.
+	if v.version >= version.HashedErrorCodes {
 		return codeOnly
 	}
 	return legacyWording(v.version) // Release 0.5.0 may have stored the row.

@@ -68,6 +68,9 @@ const (
 	TrimPolicies   = V5 // XADD and XTRIM take no policy such as ACKED.
 	WideReads      = V5 // A read of several shards of one group needs a transaction.
 
-	ExpiringCalls = V6 // A node executes a call that arrives after its caller has given up.
-	KeyPatterns   = V6 // KEYS and SCAN fetch all names, and match them at the client's node.
+	ConfinedScripts  = V6 // A forwarded script in doubt holds back its connection on all shards.
+	ExpiringCalls    = V6 // A node executes a call that arrives after its caller has given up.
+	HashedErrorCodes = V6 // Replicas compare the whole texts of stored errors.
+	KeyPatterns      = V6 // KEYS and SCAN fetch all names, and match them at the client's node.
+	SharedMapReaders = V6 // A node that leaves redirects only the clients that read the slot map from it.
 )

@@ -45,7 +45,7 @@ func (ch *chain) forward(ctx context.Context) error {
 // mayBeConfined says whether the chain is expected to write only to the shards of its keys.
 func (ch *chain) mayBeConfined() bool {
 	config := ch.conn.config
-	if config.ClusterVersion() < version.ExpiringCalls { // feature: ConfinedScripts: A forwarded script in doubt holds back its connection on all shards.
+	if config.ClusterVersion() < version.ConfinedScripts {
 		return false
 	}
 	return !slices.ContainsFunc(ch.items, func(it item) bool { return it.script() != nil && config.outbox.Unconfined(it.script().name) })
