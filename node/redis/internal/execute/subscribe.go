@@ -97,9 +97,9 @@ func (p *pushes) stop() {
 	p.writing.Unlock()
 	p.others.Wait()
 	if p.subscriber != nil {
-		p.subscriber.UnsubscribeAll()
 		close(p.quit)
-		<-p.done
+		<-p.done // first, since that goroutine may end subscriptions too
+		p.subscriber.UnsubscribeAll()
 		p.subscriber.Drain(func(pubsub.Delivery) {})
 		p.client.Subscriber.Store(nil)
 	}
