@@ -58,13 +58,13 @@ func Earlier(a, b time.Time) time.Time {
 func expiryOf(ctx context.Context, k Kind, dropped int) time.Time {
 	deadline, _ := ctx.Deadline()
 	switch kindRules[k].lifetime {
-	case unlimited:
-		return time.Time{}
+	case untilDeadline:
+		at, _ := ctx.Value(expiryKey{}).(time.Time)
+		return Earlier(deadline, at)
 	case brief:
 		return Earlier(deadline, time.Now().Add(briefLifetime<<min(dropped, 8)))
 	}
-	at, _ := ctx.Value(expiryKey{}).(time.Time)
-	return Earlier(deadline, at)
+	return time.Time{}
 }
 
 // remoteClock estimates for how many milliseconds the other end has had a connection. An answer
