@@ -74,6 +74,7 @@ var (
 	KindBusyClients   = declare(173, rule{since: version.V5})                      // introspect
 	KindEvents        = declare(174, rule{since: version.V5, lifetime: unlimited}) // events
 	KindTrafficHour   = declare(175, rule{since: version.V5})                      // traffic
+	KindCacheUse      = declare(176, rule{since: version.V6})                      // cache
 	KindWarnings      = declare(180, rule{since: version.V1, optional: true})      // admin
 	KindSentinel      = declare(181, rule{since: version.V1, optional: true})      // sentinel
 	KindMapReaders    = declare(182, rule{since: version.V6})                      // departure
@@ -86,6 +87,7 @@ var (
 	KindPlannerInput  = declare(205, rule{since: version.V3})                      // rebalance
 	KindMembership    = declare(206, rule{since: version.V3})                      // rebalance
 	KindStoredBytes   = declare(207, rule{since: version.V4})                      // rebalance: a replica's size on disk
+	KindCommitSets    = declare(208, rule{since: version.V6})                      // rebalance: the shards that commit together
 	KindPlannerOrder  = declare(215, rule{since: version.V3, lifetime: brief})     // rebalance
 	KindPages         = declare(225, rule{since: version.V3})                      // paging
 	KindWaitYield     = declare(230, rule{since: version.V3})                      // blocking: has a Registry serve its clients first

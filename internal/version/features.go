@@ -68,9 +68,14 @@ const (
 	TrimPolicies   = V5 // XADD and XTRIM take no policy such as ACKED.
 	WideReads      = V5 // A read of several shards of one group needs a transaction.
 
+	Caches           = V6 // No database evicts keys.
+	Colocation       = V6 // The planner does not know which shards commit together.
 	ConfinedScripts  = V6 // A forwarded script in doubt holds back its connection on all shards.
 	ExpiringCalls    = V6 // A node executes a call that arrives after its caller has given up.
 	HashedErrorCodes = V6 // Replicas compare the whole texts of stored errors.
 	KeyPatterns      = V6 // KEYS and SCAN fetch all names, and match them at the client's node.
+	QueueFamilies    = V6 // A cluster that forms has no default families for RQ and Dramatiq.
+	SentinelPorts    = V6 // Nodes do not tell each other their Sentinel ports.
 	SharedMapReaders = V6 // A node that leaves redirects only the clients that read the slot map from it.
+	SpanningBatches  = V6 // Commands on several groups load their keys first, and each shard logs its own Prepare.
 )
