@@ -45,6 +45,8 @@ type Config struct {
 	// Forming is called at the leader before it records a new cluster, with the
 	// node ids of the voters. It may raise Version. Optional.
 	Forming func(voters []string) error
+	// Families returns the key families of a cluster that forms at a version. Default: those of Setup.
+	Families func(version.Cluster) *shard.Families
 	// Force recovers the ctrler from this replica; see Replica.PlanRecovery. Optional.
 	Force *consensus.Force
 
@@ -85,6 +87,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Forming == nil {
 		c.Forming = func([]string) error { return nil }
+	}
+	if c.Families == nil {
+		c.Families = func(version.Cluster) *shard.Families { return setup.Families }
 	}
 	if c.lostFor == 0 {
 		c.lostFor = lostFor

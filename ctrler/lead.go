@@ -102,8 +102,8 @@ func (d *duties) record(ctx context.Context) bool {
 		voters = append(voters, shard.NodeOf(s.ID))
 	}
 	err := d.r.cfg.Forming(voters)
-	if d.r.cfg.Version() >= version.Families { // Forming has settled it
-		c.Families = d.r.cfg.Setup.Families
+	if v := d.r.cfg.Version(); v >= version.Families { // Forming has settled it
+		c.Families = d.r.cfg.Families(v)
 	}
 	if err == nil {
 		_, err = d.r.propose(ctx, placement.CreateCluster{Cluster: c, Nodes: nodes})

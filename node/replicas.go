@@ -76,10 +76,9 @@ func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Re
 		Node: n.dir.Node(), ID: id, Dir: dir.Path, World: ctrlerWorld{n}, Order: n.peers.Repair,
 		Setup: placement.Cluster{
 			Name: k.Name, Shards: k.Shards, Placement: k.Placement, CtrlerReplicas: k.CtrlerReplicas, GroupReplicas: k.GroupReplicas,
-			Families: n.cfg.Families(),
 		},
 		Streams: n.trans.Raft(0, dir.ID().StreamEpoch(), id), Force: force, Terms: n.terms(0), Log: n.logOf(0),
-		Version: n.trans.Version, Forming: n.upgrade.Bootstrap,
+		Version: n.trans.Version, Forming: n.upgrade.Bootstrap, Families: n.cfg.FamiliesAt,
 		Goal: func() reconcile.Goal { return n.admin.Goal(0) }, NewCounts: n.admin.NewCounts,
 	}
 	n.metrics.Ctrler(&c, n.peers.Wake)

@@ -1,6 +1,11 @@
 package config
 
-import "shardkv/internal/shard"
+import (
+	"slices"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+)
 
 const familiesKey = "cluster.key_families"
 
@@ -12,11 +17,25 @@ var defaultFamilies = [][]string{
 	{"{}\x06\x16*"},              // Celery's priority lists, with their queue
 }
 
-// Families returns the key families with which this node would form a cluster.
-func (c Config) Families() *shard.Families {
+// queueFamilies are further defaults from version.QueueFamilies on. These programs have keys for
+// each job or worker, which no placement of shards could keep together.
+var queueFamilies = [][]string{
+	{"rq:*"},
+	{"dramatiq", "dramatiq:*"},
+}
+
+// Families returns the key families with which this node would form a cluster of the latest version.
+func (c Config) Families() *shard.Families { return c.FamiliesAt(version.Latest) }
+
+// FamiliesAt is Families for a cluster that forms at some version. Beside an older release
+// the defaults are those of that release, so it does not matter which node leads.
+func (c Config) FamiliesAt(v version.Cluster) *shard.Families {
 	lists := c.KeyFamilies
 	if lists == nil {
 		lists = defaultFamilies
+		if v >= version.QueueFamilies {
+			lists = slices.Concat(lists, queueFamilies)
+		}
 	}
 	f, _ := shard.ParseFamilies(lists) // Complete has checked them
 	return f
