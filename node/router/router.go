@@ -16,6 +16,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/commits"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/internal/paging"
@@ -45,6 +46,7 @@ type Config struct {
 	Metrics       Metrics
 	LookedUp      func(kv.Lookups) // is told of the hits and misses of transactions; optional
 	Traffic       Traffic          // optional
+	Commits       *commits.Sampler // optional
 
 	ClusterVersion func() version.Cluster // decides the form of SCAN cursors; nil: version.Latest
 }
@@ -100,6 +102,9 @@ func (c *Config) check() error {
 	}
 	if c.Traffic == nil {
 		c.Traffic = noTraffic{}
+	}
+	if c.Commits == nil {
+		c.Commits = new(commits.Sampler)
 	}
 	if c.Metrics.Read == nil {
 		c.Metrics.Read = func(Way, int) {}

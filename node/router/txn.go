@@ -63,6 +63,9 @@ func (c *Conn) run(ctx context.Context, req coordinator.Request) (kv.Reply, erro
 	}
 	c.fence(ctx)
 	req.Guard = c.guard()
+	if commit := c.r.sampleRequest(&req); commit != nil {
+		defer commit.End()
+	}
 	reply, err := c.r.txns.Run(ctx, req)
 	c.doubtCommit(err)
 	return reply, err

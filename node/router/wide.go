@@ -89,6 +89,7 @@ func (r *Router) redirects(cmds []kv.Command) bool {
 
 // recordWide counts the keys of the commands that locate was given.
 func (c *Conn) recordWide(cmds []kv.Command) {
+	c.r.sampleCommands(cmds)
 	shards := c.shards
 	for _, cmd := range cmds {
 		for _, key := range cmd.Keys() {
