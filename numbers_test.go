@@ -52,7 +52,7 @@ var formats = []struct{ label, dir, pattern string }{
 	// The versions, flags and framing of encodings.
 	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|newestFormat)$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
-	{"databases", "group/internal/databases", `\.(format|formatV5|dbBits|generationBits|highDB|hashBits)$`},
+	{"databases", "group/internal/databases", `\.(format|formatV[56]|dbBits|generationBits|highDB|hashBits)$`},
 	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
 	{"dict", "internal/kv/dict", `\.timeLen$`},
 	{"function", "node/internal/script/function", `\.formatVersion$`},
@@ -83,7 +83,8 @@ var formats = []struct{ label, dir, pattern string }{
 	{"stream", "internal/kv/stream", `\.maxStreamName$`},
 	{"txn", "internal/txn", `\.Max(Reserved|Receipt)$`},
 	{"forward", "node/redis/internal/forward", `\.maxPerMessage$`},
-	{"settings", "internal/settings", `\.MaxUser(Records|Bytes)$`},
+	{"settings", "internal/settings", `\.Max(UserRecords|UserBytes|CacheSize)$`},
+	{"cache", "internal/cache", `\.(MaxVictims|slackDivisor)$`},
 	{"shard", "internal/shard", `\.MaxPattern(s|Bytes)$`},
 
 	// Thresholds that decide which rows an entry writes. A wide batch also logs reads, and stores their replies.
@@ -94,7 +95,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes|minFanout)$`},
 	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes)$`},
 	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey|maxGaps)$`},
-	{"machine", "group/machine", `\.((flush|cleanup|minCleanup)Rows|flushWait\w*|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|farHint|hintSample|sweepDelay|recordPiece|\w+Recheck)$`},
+	{"machine", "group/machine", `\.((cache|flush|cleanup|minCleanup)Rows|flushWait\w*|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|farHint|hintSample|sweepDelay|recordPiece|\w+Recheck)$`},
 	{"payload", "internal/kv/payload", `\.maxOrdered$`},
 	{"placement", "ctrler/placement", `\.(FullEvery|RememberedConfigs|virtualNodes)$`},
 	{"shard", "internal/shard", `\.LaneTTL$`},

@@ -71,6 +71,19 @@ func (r *Replica) Configure(ctx context.Context, c settings.Change) (settings.Se
 	return r.State().Settings(), err
 }
 
+// EditCaches applies an edit unless another came first, and returns the newest caches. Leader only;
+// errors as for Join.
+func (r *Replica) EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
+	err := r.barrier(ctx)
+	if err == nil {
+		err = r.State().Check(e) // It must not reach a log below version 6.
+	}
+	if err == nil && r.State().Caches().Admits(e) {
+		_, err = r.propose(ctx, e)
+	}
+	return r.State().Caches(), err
+}
+
 // EditUsers applies an edit, which may be empty, and returns the newest users. applied is false
 // if another edit has changed its records. Leader only; errors as for Join.
 func (r *Replica) EditUsers(ctx context.Context, e settings.UserEdit) (users settings.Users, applied bool, err error) {

@@ -82,7 +82,7 @@ func (g *Group) apply(entries []consensus.Entry, results []any) int {
 		if failpoint.Enabled {
 			pointsOf(e, res).stepped()
 		}
-		owed = owed || res.Kind != machine.Batches && res.Kind != machine.Tick
+		owed = owed || res.Kind != machine.Batches && res.Kind != machine.Tick && res.Kind != machine.Evict
 		atBarrier = res.Kind == machine.Barrier && res.Outcome == migrate.Done
 		results[i] = res
 	}

@@ -15,6 +15,7 @@ import (
 
 	"shardkv/group/internal/admission"
 	"shardkv/group/internal/consistency"
+	"shardkv/group/internal/eviction"
 	"shardkv/group/internal/leader"
 	"shardkv/group/internal/proposal"
 	"shardkv/group/internal/publish"
@@ -83,6 +84,8 @@ type Config struct {
 	LookedUp func(kv.Lookups)
 	// Expired is told, on the leader, of expired keys that were deleted. Optional.
 	Expired func(keys int)
+	// Evicted is told, on the leader, of keys that a cache has lost. Optional.
+	Evicted func(db uint8, keys int)
 	// Signal is told when Available may have changed: for keys, given by their kv.Hash48, or
 	// for all if shards have moved. It must not block or keep the slice. Optional.
 	Signal func(hashes []uint64, moved bool)
@@ -129,6 +132,7 @@ type Group struct {
 	disks     admission.Disks
 	large     admission.Gate
 	proposer  *proposal.Proposer
+	evictor   *eviction.Evictor
 	hasher    consistency.Hasher
 	findings  consistency.Findings
 	counts    stats.Counts
@@ -241,6 +245,7 @@ func (g *Group) load() error {
 	m.OnChange(g.published.Ring.Add)
 	m.ReportNewKeys(g.cfg.NewKeys)
 	m.OnUpkeep(g.upkeepIfLeading, g.cfg.Upkeep)
+	m.OnUse(g.evictor.Applied, g.evictor.Read)
 	g.published.Publish(g.mach, v.Index(), true)
 	return nil
 }

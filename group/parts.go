@@ -7,6 +7,7 @@ import (
 
 	"shardkv/group/internal/admission"
 	"shardkv/group/internal/consistency"
+	"shardkv/group/internal/eviction"
 	"shardkv/group/internal/proposal"
 	"shardkv/group/internal/sweep"
 	"shardkv/group/machine"
@@ -22,6 +23,7 @@ func newGroup(c Config) *Group {
 	g.disks = admission.Disks{Self: c.ServerID, Own: func() admission.Disk { return admission.Disk(c.Disk()) }, Name: g.nameOf}
 	g.published.Signal = c.Signal
 	g.counts.Source = source{g}
+	g.evictor = eviction.New(source{g}, &g.published)
 	g.small.Counts = &g.counts
 	return g
 }

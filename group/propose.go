@@ -26,7 +26,7 @@ const (
 	DefaultQueueBytes = 32 << 20
 )
 
-// Execute runs batches, in one entry, and returns their replies in order; those
+// Execute runs batches, as a rule in one entry, and returns their replies in order; those
 // beyond MaxReplyBytes are left out, and had by asking again, in doubt.
 // consensus.ErrNotLeader, consensus.ErrOverloaded and ErrClosed mean that none
 // was or will be executed by this call; consensus.ErrInDoubt that any may be. A
@@ -74,14 +74,19 @@ func (g *Group) execute(ctx context.Context, batches []machine.Batch) ([]machine
 	return g.admit(ctx, machine.AppendBatches(nil, batches))
 }
 
-// admit is the only way of batches into the log. It refuses those that an older
-// replica might not understand. It also refuses those for shards that are not served
-// here, since clients retry often during a move and each try would cost an entry.
+// admit is the only way of batches into the log.
 func (g *Group) admit(ctx context.Context, data []byte) ([]machine.BatchReply, error) {
 	batches, err := machine.SplitBatches(data)
 	if err != nil {
 		return nil, err
 	}
+	return g.evictor.Admit(ctx, batches, g.checkAndSubmit)
+}
+
+// checkAndSubmit refuses the batches that an older
+// replica might not understand. It also refuses those for shards that are not served
+// here, since clients retry often during a move and each try would cost an entry.
+func (g *Group) checkAndSubmit(ctx context.Context, batches []machine.EncodedBatch) (_ []machine.BatchReply, err error) {
 	view := g.published.Load().View
 	var replies []machine.BatchReply // nil unless one is refused
 	for i, b := range batches {

@@ -129,12 +129,12 @@ func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, now fun
 	if cmd.Op == kv.OpTTL {
 		cmd.Op = kv.OpPTTL
 	}
-	before := *lookups
-	code, reply := view.ReadCounted(rows, r.Shard, cmd, lookups)
+	var own kv.Lookups
+	code, reply := view.ReadCounted(rows, r.Shard, cmd, &own)
 	if reply.Exceeds(cmd.Room) {
-		*lookups = before // the next try counts
-		return ReadReply{Code: machine.Throttled}
+		return ReadReply{Code: machine.Throttled} // The next try counts its lookups.
 	}
+	lookups.Add(own)
 	if cmd.Op != kv.OpPTTL || code != machine.OK || reply.Kind != kv.Int || reply.Int <= 0 {
 		return ReadReply{code, reply, view.Ask(r.Shard)}
 	}

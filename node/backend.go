@@ -96,7 +96,7 @@ func (n *Node) info() redis.Info {
 	k := &n.metrics.Keyspace
 	return redis.Info{
 		Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table(), n.peers.Registry().Groups),
-		Hits: k.Hits.Load(), Misses: k.Misses.Load(), Expired: k.Expired.Load(),
+		Hits: k.Hits(), Misses: k.Misses(), Expired: k.Expired.Load(),
 	}
 }
 

@@ -224,6 +224,8 @@ func readBody(r *wire.Reader, tag byte) Command {
 		return layout.ReadDecision(r)
 	case settings.TagChange:
 		return settings.ReadChange(r)
+	case settings.TagCacheEdit:
+		return settings.ReadCacheEdit(r)
 	case settings.TagUserEdit:
 		return settings.ReadUserEdit(r)
 	case settings.TagAdoptUsers:

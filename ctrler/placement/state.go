@@ -26,6 +26,7 @@ type State struct {
 	version  version.Cluster
 	layout   layout.Layout
 	settings settings.Settings
+	caches   settings.Caches
 	users    settings.Users
 }
 
@@ -81,6 +82,9 @@ func Load(r Reader) (*State, error) {
 		return nil, err
 	}
 	if err := eachRow(r, rowSettings, 0, func(_ []byte, w *wire.Reader) { s.settings = settings.Read(w) }); err != nil {
+		return nil, err
+	}
+	if err := eachRow(r, rowCaches, 0, func(_ []byte, w *wire.Reader) { s.caches = settings.ReadCaches(w) }); err != nil {
 		return nil, err
 	}
 	if err := s.loadUsers(r); err != nil {
@@ -160,6 +164,6 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 // edit returns a copy of s whose maps may be changed.
 func (s *State) edit() *State {
 	return &State{
-		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings, s.users,
+		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings, s.caches, s.users,
 	}
 }

@@ -149,6 +149,7 @@ func (m *Machine) hintTable(tx Tx, s shard.ID) {
 func (m *Machine) tableArrived(tx Tx, row, value []byte) {
 	s, _ := copyOf(row)
 	m.tables[s], _ = databases.Decode(value)
+	m.hasCaches = m.hasCaches || m.tables[s].Caches.Num != 0
 	m.hintTable(tx, s)
 }
 
@@ -159,6 +160,7 @@ func (m *Machine) loadTables(r Reader) (err error) {
 			err = unknownRow(row, bad)
 		} else if s, birth := copyOf(row); m.holds(s, birth) {
 			m.tables[s] = t
+			m.hasCaches = m.hasCaches || t.Caches.Num != 0
 		}
 		return err == nil
 	})

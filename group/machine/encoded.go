@@ -27,6 +27,7 @@ type EncodedBatch struct {
 	Version  version.Cluster // the highest that a command needs
 	Step     *txn.Step       // if it carries one
 	WideKeys [][]byte        // the keys of a wide batch, or nil
+	Grows    kv.DBSet        // the databases in which its commands may add data
 }
 
 // AppendBatches appends the encoding of a list of batches.
@@ -70,6 +71,9 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 				return nil, r.Err()
 			}
 			b.Weight, b.Version = b.Weight+c.Weight(), max(b.Version, c.Version())
+			if c.Has(kv.FlagDenyOOM) {
+				b.Grows.Add(c.DB)
+			}
 			if head.Wide {
 				b.WideKeys = append(b.WideKeys, c.Keys()...)
 			}

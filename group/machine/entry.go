@@ -30,10 +30,12 @@ const (
 	Repair                // a step of the repair after a group was recovered or abandoned; since version 2
 	Barrier               // raise or lift the write barrier of a backup; since version 2
 	Count                 // have a shard count its keys; since version 3
+	Caches                // give shards the settings of the caches, and measure these; since version 6
+	Evict                 // delete keys of a cache that is too large; since version 6
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count", "caches", "evict"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
@@ -59,7 +61,8 @@ type Result struct {
 	Clock   int64           // log time after the entry, ms
 	Num     uint64          // config number after the entry
 	Expired int             // Tick: keys and lanes that went
-	Keys    int             // Tick: the keys among them
+	Keys    int             // Tick: the keys among them; Evict: the keys that went
+	Freed   int64           // Evict: their bytes
 	More    bool            // Tick: the limit was reached, more is due at the same clock
 	Retried int             // Batches: commands executed before, answered from the dedup table
 	Moved   int             // those of them that another group had executed; a machine that was loaded since does not know

@@ -122,6 +122,7 @@ func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
 			m.reads.gens = m.generations(b.Shard)
 			continue
 		}
+		m.noteCommand(&c)
 		reply, writes := env.Exec(&m.reads, c)
 		if replies[i] = reply; reply.Code() == kv.Deferred {
 			for later := i + 1; later < len(replies); later++ {

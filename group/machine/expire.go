@@ -196,6 +196,7 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, reserved txn.Reserved, limit int
 			m.dropElements(tx, data, val)
 			m.emitChanged(s, data, 0)
 			m.countRow(s, data, -1)
+			m.measureRow(s, data, val, -1)
 			m.emitExpired(s, data, val)
 			gone++
 		case val.Layout.Unfinished():

@@ -42,6 +42,8 @@ type Machine struct {
 	tables  []*databases.Table // by shard; the rows 'f' in memory
 	unsaved []shard.ID         // the shards whose tables the entry at hand has changed
 
+	hasCaches bool // a table may have settings of caches
+
 	txns    txn.Table // the rows 't' in memory
 	watched []bool    // by shard: it may have rows 'w'
 	history txn.History
@@ -50,6 +52,7 @@ type Machine struct {
 	onChange           func(changes.Record) // see OnChange
 	wantsNew           func() bool          // see ReportNewKeys
 	upkeep, readUpkeep upkeepFunc           // see OnUpkeep
+	used, readUsed     useFunc              // see OnUse
 	mutant             migrate.Mutant
 }
 
@@ -107,6 +110,7 @@ func (m *Machine) Publish() *View {
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
 		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(), mutant: m.mutant,
 		txns: m.txns.Snapshot(), history: m.history, upkeep: m.readUpkeep, due: m.next,
+		caches: m.sumCaches(), used: m.readUsed,
 	}
 	return m.view
 }

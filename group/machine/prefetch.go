@@ -58,6 +58,8 @@ func (p *prefetcher) entry(r *wire.Reader) {
 	switch kind {
 	case Tick:
 		p.tick(now)
+	case Evict:
+		p.evict(readEviction(r))
 	case Batches:
 		for range r.Count(1) {
 			p.batch(wire.NewReader(r.Bytes()), now)
@@ -84,7 +86,7 @@ func (p *prefetcher) command(c kv.Command, now int64) {
 	keys, blind := c.Keys(), isBlind(c)
 	for _, key := range keys {
 		s, row := p.view.servedRow(c.DB, key)
-		if row == nil || blind && !p.readsOldValue(s, now) {
+		if row == nil || blind && !p.readsOldValue(s, c.DB, now) {
 			continue
 		}
 		p.r.Prefetch(row)
@@ -123,14 +125,14 @@ func (p *readProbe) Get(uint8, []byte) (kv.Value, bool) {
 }
 
 // readsOldValue says whether write or emitEvents reads what a blind write replaces.
-func (p *prefetcher) readsOldValue(s shard.ID, now int64) bool {
+func (p *prefetcher) readsOldValue(s shard.ID, db uint8, now int64) bool {
 	m := p.m
-	return m.counts(s) || m.lastID[s] != 0 || m.wantsNew != nil && m.wantsNew() || m.mayReplaceExpired(s, now)
+	return m.counts(s) || m.lastID[s] != 0 || m.tables[s].Cache(db) != nil || m.wantsNew != nil && m.wantsNew() || m.mayReplaceExpired(s, now)
 }
 
 func (p *prefetcher) op(op *txn.Op) {
 	s, row := p.view.servedRow(op.Key.DB, []byte(op.Key.Name))
-	if row == nil || op.Level == txn.Blind && !op.Watched && !p.readsOldValue(s, p.m.clock) {
+	if row == nil || op.Level == txn.Blind && !op.Watched && !p.readsOldValue(s, op.Key.DB, p.m.clock) {
 		return
 	}
 	p.r.Prefetch(row)
@@ -144,6 +146,12 @@ func (p *prefetcher) op(op *txn.Op) {
 		if e.Delete { // the store looks up the size of what it deletes
 			p.r.Prefetch(append(elementPrefix(row, op.Write.Value.ID), e.Sub...))
 		}
+	}
+}
+
+func (p *prefetcher) evict(e eviction) {
+	for _, key := range e.keys {
+		p.view.Prefetch(p.r, e.db, key)
 	}
 }
 

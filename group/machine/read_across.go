@@ -15,6 +15,7 @@ func (v *View) readAcross(r Reader, c kv.Command, total *kv.Lookups) (Code, kv.R
 	keys := &groupRows{view: v, rows: rows{r: r}}
 	reply, _ := keys.lookups.Exec(keys, c, v.clock)
 	total.Add(keys.lookups)
+	v.noteRead(&c)
 	return OK, reply
 }
 

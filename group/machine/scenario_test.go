@@ -42,7 +42,7 @@ func (w *world) do(t *testing.T, d *datadriven.TestData) string {
 		"open": w.open, "config": w.config, "take": w.take, "batch": w.batch, "read": w.read, "pull": w.pull,
 		"install": w.install, "freeze": w.freeze, "drop": w.drop, "served": w.served, "tick": w.tick, "pending": w.pending,
 		"state": w.state, "restart": w.restart, "same": w.same, "garbage": w.garbage, "walk": w.walk,
-		"next": w.nextExpiry, "rows": w.countRows,
+		"next": w.nextExpiry, "rows": w.countRows, "upgrade": w.upgrade, "caches": w.caches, "evict": w.evict, "usage": w.usage, "barrier": w.barrier,
 	}
 	verb := verbs[d.Cmd]
 	if verb == nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
@@ -77,6 +78,10 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		res.Outcome = m.changeBarrier(tx, d.barrier)
 	case Count:
 		res.Outcome = m.startCounting(tx, d.place.Shard)
+	case Caches:
+		res.Outcome = m.setCaches(tx, d.caches)
+	case Evict:
+		m.evict(tx, d.eviction, &res)
 	case Track:
 		res.Outcome = m.track(tx, d.place, d.journal)
 	case Cutover:
@@ -110,6 +115,8 @@ type decoded struct {
 	barrier barrierChange
 
 	reserved txn.Reserved
+	caches   settings.Caches
+	eviction eviction
 }
 
 // decode reads a whole entry before anything of it is applied.
@@ -151,6 +158,10 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 		d.barrier = barrierChange{r.Uint64(), r.Bool()}
 	case Count:
 		d.place.Shard = shard.ReadID(r)
+	case Caches:
+		d.caches = settings.ReadCaches(r)
+	case Evict:
+		d.eviction = readEviction(r)
 	case Track, Cutover:
 		d.place = migrate.Place{Shard: shard.ReadID(r), Cursor: migrate.ReadCursor(r)}
 		if kind == Track {

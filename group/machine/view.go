@@ -37,6 +37,8 @@ type View struct {
 	txns     txn.Table
 	history  txn.History
 	upkeep   upkeepFunc
+	caches   cacheTotals
+	used     useFunc
 	mutant   migrate.Mutant
 }
 
@@ -134,6 +136,9 @@ func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups
 	c.Pageable = v.version >= version.PagedReplies
 	reply, _ := keys.lookups.Exec(keys, c, v.clock)
 	total.Add(keys.lookups)
+	if keys.lookups.Hits > 0 {
+		v.noteRead(&c)
+	}
 	if v.upkeep != nil && v.version >= version.SmallPages && c.WantsPages(keys, reply) {
 		v.upkeep(c.DB, c.Args[0])
 	}
@@ -148,6 +153,7 @@ func (v *View) ReadPages(r Reader, s shard.ID, c kv.Command) (Code, iter.Seq[kv.
 	if v.readMeetsLock(r, s, c) {
 		return Locked, nil
 	}
+	v.noteRead(&c)
 	return OK, kv.Pages(v.Keyspace(r, s), c, v.clock)
 }
 

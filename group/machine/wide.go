@@ -76,6 +76,7 @@ func (st *staging) execute(b *Batch, replies []kv.Reply) bool {
 		if !c.IsWrite() {
 			c.Room = wideReadBytes
 		}
+		m.noteCommand(&c)
 		reply, writes := st.lookups.ExecIn(env, view, c)
 		replyBytes += reply.Size()
 		if reply.Code() == kv.Deferred || kv.IsLimit(reply) || reply.Exceeds(c.Room) || replyBytes > limit {

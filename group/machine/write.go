@@ -27,8 +27,8 @@ const (
 	minCleanupRows = 8
 )
 
-// write puts or deletes one key. SET stays a blind write in a shard that does not count and never had a
-// collection, but see samplesHint. id is 0, or what an
+// write puts or deletes one key. Outside caches, SET stays a blind write in a shard that does not count
+// and never had a collection, but see samplesHint. id is 0, or what an
 // intent has reserved for the case that the collection needs a new ID.
 func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	m.noteDatabase(s, w.DB)
@@ -40,12 +40,16 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	}
 	var old kv.Value
 	sampled := m.samplesHint(s, row)
-	if m.counts(s) || m.lastID[s] != 0 || sampled {
+	cached := m.tables[s].Cache(w.DB) != nil
+	if m.counts(s) || m.lastID[s] != 0 || sampled || cached {
 		var found bool
 		if old, found = getValue(tx, row); found && w.Delete {
 			m.countRow(s, row, -1)
 		} else if !found && !w.Delete {
 			m.countRow(s, row, 1)
+		}
+		if found && cached {
+			m.measureRow(s, row, old, -1)
 		}
 	}
 	if sampled {
@@ -68,6 +72,10 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 		v = m.writeElements(tx, row, v, w.Elements, id)
 	}
 	tx.Put(row, v.Append(m.slab.take(v.Size())))
+	if cached {
+		m.measureRow(s, row, v, 1)
+		m.noteUse(w.DB, w.Key)
+	}
 	if v.ExpireAt != 0 && v.ExpireAt != old.ExpireAt || v.Layout.Unfinished() && !old.Layout.Unfinished() {
 		m.hint(tx, row, m.nextVisit(v))
 	}

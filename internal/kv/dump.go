@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"slices"
 
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
@@ -111,6 +112,14 @@ func LoadCommand(db uint8, key []byte, t Type, expireAt int64, first bool, items
 	return Command{Op: OpLoad, DB: db, Args: args}
 }
 
+// LoadIfExists returns a LoadCommand that does nothing if its key is missing, so that the later
+// pieces of an evicted key do not make a part of it. It needs cluster version 6.
+func LoadIfExists(load Command) Command {
+	load.Args = slices.Clone(load.Args)
+	load.Args[1] = wire.AppendBool(slices.Clip(load.Args[1]), true)
+	return load
+}
+
 // loadSpec has no name that clients could use.
 var loadSpec = Spec{Op: OpLoad, Version: version.V2, Name: "load", Arity: -3, Flags: FlagsGrow | FlagWakes, Keys: OneKey, Run: (*Stage).load}
 
@@ -121,8 +130,12 @@ func (s *Stage) load() Reply {
 	c := s.OpenAny(s.DB, s.Args[0])
 	r := wire.NewReader(s.Args[1])
 	t, expireAt, first := Type(r.Int(int(typeEnd-1))), int64(r.Uvarint()), r.Bool()
+	ifExists := s.Version >= version.Caches && r.Len() > 0 && r.Bool()
 	if r.Close() != nil || t == Paged && s.Limits.String.Bytes <= MaxValue || expireAt < 0 || len(s.Args[0]) > MaxKey {
 		return s.Fail(TextBadItem)
+	}
+	if ifExists && !c.Exists() {
+		return ReplyOK
 	}
 	expired := Expired(Value{ExpireAt: expireAt}, s.Now)
 	if first || expired {

@@ -80,6 +80,8 @@ const (
 	EventHExpire
 	EventHPersist
 	EventHExpired
+
+	EventEvicted // since cluster version 6; no write carries it
 )
 
 // Quiet as a Command.Event gives the command's writes no events.
@@ -99,6 +101,7 @@ const (
 	ClassExpired
 	ClassStream
 	ClassNew
+	ClassEvicted
 )
 
 var events = [...]struct {
@@ -169,6 +172,7 @@ var events = [...]struct {
 	EventHExpire:              {"hexpire", ClassHash},
 	EventHPersist:             {"hpersist", ClassHash},
 	EventHExpired:             {"hexpired", ClassHash},
+	EventEvicted:              {"evicted", ClassEvicted},
 }
 
 // Events yields all events.

@@ -110,10 +110,10 @@ func (x call) lookup(key []byte) (Value, bool) { return x.lookupIn(x.DB, key) }
 func (x call) lookupIn(db uint8, key []byte) (Value, bool) {
 	v, found := x.view.Get(db, key)
 	if !found || (v.ExpireAt != 0 || v.HasFieldTimes()) && Expired(v, x.timeOf(db, key)) {
-		x.lookups.Add(Lookups{Misses: 1})
+		x.lookups.count(db, 0, 1)
 		return Value{}, false
 	}
-	x.lookups.Add(Lookups{Hits: 1})
+	x.lookups.count(db, 1, 0)
 	return v, true
 }
 

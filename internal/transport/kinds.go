@@ -75,6 +75,8 @@ var (
 	KindEvents        = declare(174, rule{since: version.V5, lifetime: unlimited}) // events
 	KindTrafficHour   = declare(175, rule{since: version.V5})                      // traffic
 	KindCacheUse      = declare(176, rule{since: version.V6})                      // cache
+	KindCacheReads    = declare(177, rule{since: version.V6})                      // cache: the keys that a follower has read
+	KindEditCaches    = declare(178, rule{since: version.V6, lifetime: brief})
 	KindWarnings      = declare(180, rule{since: version.V1, optional: true})      // admin
 	KindSentinel      = declare(181, rule{since: version.V1, optional: true})      // sentinel
 	KindMapReaders    = declare(182, rule{since: version.V6})                      // departure

@@ -60,6 +60,12 @@ func (p *Peers) EditUsers(ctx context.Context, known settings.Users, e settings.
 	return p.control.EditUsers(ctx, known, e)
 }
 
+// EditCaches has the ctrler apply an edit unless another came first, and returns the newest caches.
+// It may be repeated. Errors as with Change.
+func (p *Peers) EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
+	return p.control.EditCaches(ctx, e)
+}
+
 // Removed says whether this node has been removed from the cluster. Its own
 // ctrler replica may never learn that, so the other nodes' reports say it too.
 func (p *Peers) Removed() bool {

@@ -12,6 +12,7 @@ import (
 const (
 	format    = 1
 	formatV5  = 2  // begins with flushes, hints and high databases; since cluster version 5
+	formatV6  = 3  // the caches, and then one of the other formats; since cluster version 6
 	maxCursor = 32 // bytes of Table.Sweep
 
 	// lowCounted is where the counting of the low databases ends.
@@ -23,6 +24,7 @@ const (
 // Size returns about the bytes that Append adds.
 func (t *Table) Size() int {
 	n := 56 + 9*len(t.Flushed) + len(t.Sweep) + 4*len(t.Flushes.single)
+	n += 24 * len(t.Caches.List)
 	for range t.High.All() {
 		n += 6
 	}
@@ -31,6 +33,9 @@ func (t *Table) Size() int {
 
 // Append appends the encoding of t.
 func (t *Table) Append(b []byte) []byte {
+	if t.Caches.Num != 0 {
+		b = t.Caches.append(append(b, formatV6))
+	}
 	if t.Flushes.Count == 0 && t.LiveHints == 0 && t.StaleHints == 0 && t.High.Union(t.Waiting.High()) == (kv.DBSet{}) {
 		b = append(b, format)
 	} else {
@@ -90,6 +95,11 @@ func readHighSet(r *wire.Reader) kv.DBSet {
 func Decode(data []byte) (*Table, error) {
 	r := wire.NewReader(data)
 	t := &Table{Counted: AllCounted}
+	if len(data) > 0 && data[0] == formatV6 {
+		r.Byte()
+		t.Caches = readCaches(r)
+		data = data[len(data)-r.Len():]
+	}
 	if len(data) > 0 && data[0] == formatV5 {
 		r.Byte()
 		t.Flushes, t.LiveHints, t.StaleHints = readFlushes(r), r.Uvarint(), r.Uvarint()

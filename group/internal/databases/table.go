@@ -41,6 +41,8 @@ type Table struct {
 	Flushes    Flushes
 	LiveHints  uint64 // that the last sweep has kept
 	StaleHints uint64 // an estimate of those that writes have left since it began
+
+	Caches Caches
 }
 
 // Position orders the keys of all databases, given their kv.Hash48.

@@ -10,7 +10,7 @@ import "sync/atomic"
 const minShare = 256 << 10
 
 // Sizes are the bytes of each pool. With 0, only a replica's own limit applies.
-type Sizes struct{ Memtables, LogCaches, Backlogs, Queues, Rings int64 }
+type Sizes struct{ Memtables, LogCaches, Backlogs, Queues, Rings, Recency int64 }
 
 // Pools is what the replicas of one node share. The zero value limits nothing.
 type Pools struct {
@@ -19,6 +19,7 @@ type Pools struct {
 	Backlogs  Pool // committed entries that followers have yet to apply
 	Queues    Pool // batches that wait at leaders for an entry
 	Rings     Pool // of the change stream
+	Recency   Pool // when the keys of caches were used
 
 	replicas *atomic.Int64
 }
@@ -32,6 +33,7 @@ func New(s Sizes) Pools {
 		Backlogs:  Pool{s.Backlogs, replicas},
 		Queues:    Pool{s.Queues, replicas},
 		Rings:     Pool{s.Rings, replicas},
+		Recency:   Pool{s.Recency, replicas},
 		replicas:  replicas,
 	}
 }

@@ -33,5 +33,5 @@ func object(s *kv.Stage) kv.Reply {
 	case name == "refcount":
 		return kv.IntReply(1)
 	}
-	return s.Fail("ERR accesses to keys are not tracked, since no key is evicted; shardkv hotkeys lists the busiest keys")
+	return s.Fail("ERR the times and counts of accesses to keys are not tracked; shardkv hotkeys lists the busiest keys")
 }

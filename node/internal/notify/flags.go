@@ -11,12 +11,11 @@ import (
 type Flags uint32
 
 const (
-	evicted Flags = 1 << (16 + iota) // nothing is evicted, and there are no modules
-	module
+	module Flags = 1 << (16 + iota) // there are no modules
 	keyspace
 	keyevent
 
-	allClasses = Flags(kv.ClassGeneric|kv.ClassString|kv.ClassList|kv.ClassSet|kv.ClassHash|kv.ClassZSet|kv.ClassExpired|kv.ClassStream) | evicted | module
+	allClasses = Flags(kv.ClassGeneric|kv.ClassString|kv.ClassList|kv.ClassSet|kv.ClassHash|kv.ClassZSet|kv.ClassExpired|kv.ClassStream|kv.ClassEvicted) | module
 )
 
 // letters are in the order in which Redis shows them.
@@ -26,7 +25,7 @@ var letters = []struct {
 }{
 	{'A', allClasses}, {'g', Flags(kv.ClassGeneric)}, {'$', Flags(kv.ClassString)}, {'l', Flags(kv.ClassList)},
 	{'s', Flags(kv.ClassSet)}, {'h', Flags(kv.ClassHash)}, {'z', Flags(kv.ClassZSet)}, {'x', Flags(kv.ClassExpired)},
-	{'e', evicted}, {'t', Flags(kv.ClassStream)}, {'d', module}, {'n', Flags(kv.ClassNew)}, {'K', keyspace}, {'E', keyevent},
+	{'e', Flags(kv.ClassEvicted)}, {'t', Flags(kv.ClassStream)}, {'d', module}, {'n', Flags(kv.ClassNew)}, {'K', keyspace}, {'E', keyevent},
 }
 
 var (

@@ -81,6 +81,7 @@ func (n Node) plan(limits, caches scale) Plan {
 			Backlogs:  caches.of(16*mib, 128*mib),
 			Queues:    sharedUnless(n.Stated.Batches, limits.of(16*mib, 256*mib)),
 			Rings:     limits.of(8*mib, 128*mib),
+			Recency:   caches.of(32*mib, 256*mib), // comes out of the reserve, since most clusters have no cache
 		},
 		BlockCache:  caches.of(64*mib, 1024*mib),
 		Tracking:    caches.of(16*mib, redis.TrackingBytes),

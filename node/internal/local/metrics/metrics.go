@@ -125,6 +125,7 @@ func (s *Set) Group(c *group.Config, leaderChanged func()) {
 	both := func(f, g func(int)) func(int, int) { return func(a, b int) { f(a); g(b) } }
 	c.Consensus.Metrics = s.raft(c.Machine.GID, leaderChanged)
 	c.LookedUp, c.Expired = s.Keyspace.LookedUp, func(keys int) { s.Keyspace.Expired.Add(int64(keys)) }
+	c.Evicted = func(db uint8, keys int) { s.Keyspace.DBs[db].Evicted.Add(int64(keys)) }
 	c.Refused, c.Scrubbed = add(s.refused), inc(s.scrubs)
 	c.Retried, c.Copied = both(add(s.retried), add(s.moved)), both(add(s.pulling), add(s.learned))
 	c.Compare.Read, c.Compare.Differed = add(s.read), inc(s.differences)

@@ -32,6 +32,7 @@ type Registry struct {
 
 	Settings settings.Settings // zero before cluster version 3
 	UsersID  uint64            // settings.Users.ID; zero before cluster version 5
+	Caches   settings.Caches   // zero before cluster version 6
 }
 
 const (
@@ -183,7 +184,7 @@ func (c *RegistryCache) local() (Registry, error) {
 	if !ok {
 		return Registry{}, ctrler.ErrNotFormed
 	}
-	return Registry{at, cluster, s.Groups(), s.Nodes(), s.Hosts(), s.Layout(), s.Settings(), s.Users().ID}, nil
+	return Registry{at, cluster, s.Groups(), s.Nodes(), s.Hosts(), s.Layout(), s.Settings(), s.Users().ID, s.Caches()}, nil
 }
 
 func (g Registry) append(b []byte) []byte {
@@ -198,7 +199,8 @@ func (g Registry) append(b []byte) []byte {
 	for _, id := range names {
 		b = wire.AppendString(wire.AppendString(b, id), g.Names[id])
 	}
-	withSettings := g.Settings.Num > 0 || g.UsersID != 0 // a part needs all before it
+	withUsers := g.UsersID != 0 || g.Caches.Num > 0 // a part needs all before it
+	withSettings := g.Settings.Num > 0 || withUsers
 	withLayout := g.Layout.Num > 0 || withSettings
 	if len(g.Hosts.Voters)+len(g.Hosts.Removed) > 0 || withLayout {
 		b = placement.AppendHosts(b, g.Hosts)
@@ -209,8 +211,11 @@ func (g Registry) append(b []byte) []byte {
 	if withSettings {
 		b = g.Settings.Append(b)
 	}
-	if g.UsersID != 0 {
+	if withUsers {
 		b = binary.AppendUvarint(b, g.UsersID)
+	}
+	if g.Caches.Num > 0 {
+		b = g.Caches.Append(b)
 	}
 	return b
 }
@@ -236,6 +241,9 @@ func readRegistry(r *wire.Reader) Registry {
 	}
 	if r.Len() > 0 {
 		g.UsersID = r.Uvarint()
+	}
+	if r.Len() > 0 {
+		g.Caches = settings.ReadCaches(r)
 	}
 	return g
 }

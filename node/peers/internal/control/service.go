@@ -26,5 +26,6 @@ func (x *Service) Serve() {
 	x.Calls.Handle(transport.KindRemoveNodes, rpc.Whole(x.removeNodesHere))
 	x.Calls.Handle(transport.KindUsers, rpc.Whole(x.editUsersHere))
 	x.Calls.Handle(transport.KindConfigure, rpc.Whole(x.configureHere))
+	x.Calls.Handle(transport.KindEditCaches, rpc.Whole(x.editCachesHere))
 	x.Calls.Handle(transport.KindPromise, x.servePromise)
 }

@@ -58,3 +58,22 @@ func (x *Service) editUsersHere(ctx context.Context, r *wire.Reader) ([]byte, er
 	}
 	return answer, err
 }
+
+// EditCaches is ctrler.Replica.EditCaches at the leader.
+func (x *Service) EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
+	r, err := x.Calls.AtLeader(ctx, 0, transport.KindEditCaches, e.AppendBody(rpc.NewRequest(0)), x.editCachesHere)
+	return rpc.Decode(r, err, settings.ReadCaches)
+}
+
+func (x *Service) editCachesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	edit := settings.ReadCacheEdit(r)
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	c, err := x.Calls.Ctrler()
+	if err != nil {
+		return nil, err
+	}
+	caches, err := c.EditCaches(ctx, edit)
+	return caches.Append(nil), err
+}

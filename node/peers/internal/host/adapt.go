@@ -34,6 +34,7 @@ type CtrlerReplica interface {
 	Repairs(ctx context.Context) (lines []string, pending bool, err error)
 	Cancel(ctx context.Context) (placement.Change, error)
 	Configure(ctx context.Context, c settings.Change) (settings.Settings, error)
+	EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error)
 	EditUsers(ctx context.Context, e settings.UserEdit) (settings.Users, bool, error)
 }
 
@@ -129,6 +130,10 @@ func (basicCtrler) Repairs(context.Context) ([]string, bool, error) {
 
 func (basicCtrler) Configure(context.Context, settings.Change) (settings.Settings, error) {
 	return settings.Settings{}, consensus.ErrNotLeader
+}
+
+func (basicCtrler) EditCaches(context.Context, settings.CacheEdit) (settings.Caches, error) {
+	return settings.Caches{}, consensus.ErrNotLeader
 }
 
 func (basicCtrler) EditUsers(context.Context, settings.UserEdit) (settings.Users, bool, error) {

@@ -1,0 +1,76 @@
+package group
+
+import (
+	"bytes"
+	"context"
+
+	"shardkv/group/internal/eviction"
+	"shardkv/group/machine"
+	"shardkv/internal/backup"
+	"shardkv/internal/cache"
+	"shardkv/internal/kv"
+	"shardkv/internal/settings"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+	"shardkv/store"
+)
+
+// maxRecencyBytes bounds the memory in which a leader notes the use of keys.
+const maxRecencyBytes = 256 << 20
+
+// Caches returns what keeps the group's caches within their sizes.
+func (g *Group) Caches() *eviction.Evictor { return g.evictor }
+
+// The methods below make a source an eviction.Replica.
+
+func (s source) RecencyBytes() int64 { return s.g.cfg.Shared.Recency.Limit(maxRecencyBytes) }
+
+func (s source) ReadCache(db uint8, fn func(cache.Keyspace)) error {
+	return s.Read(func(view *machine.View, rows *store.View) {
+		keys := cache.Keyspace{Usage: view.Cache(db), Shards: view.Shards()}
+		var r machine.Reader = keyReader{rows}
+		if keys.Volatile {
+			r = rows
+		}
+		keys.Walk = func(id shard.ID, position uint64, limit int, visit func([]byte, kv.Value)) (uint64, bool) {
+			return view.WalkDB(r, id, db, position, limit, visit)
+		}
+		keys.Busy = func(name []byte) bool { return s.g.mustStay(view, db, name) }
+		fn(keys)
+	})
+}
+
+// mustStay says whether a restore or a transaction would fail if a key were evicted.
+func (g *Group) mustStay(view *machine.View, db uint8, name []byte) bool {
+	if db == backup.MarkerDB && bytes.HasPrefix(name, []byte(backup.MarkerPrefix)) {
+		return true
+	}
+	if g.reserved.Empty() && view.Transactions().Empty() {
+		return false
+	}
+	key := kv.Key{DB: db, Name: string(name)}
+	return g.reserved.Taken(key, txn.Owner{}) || view.Transactions().Blocks(key, true)
+}
+
+func (s source) LogCaches(ctx context.Context, c settings.Caches) error {
+	if err := version.Require("a cache", version.Caches, s.View().Version()); err != nil {
+		return err
+	}
+	_, err := s.g.entry(ctx, func(stamp int64) []byte { return machine.EncodeCaches(stamp, c) })
+	return err
+}
+
+func (s source) Evict(ctx context.Context, db uint8, keys [][]byte) (machine.Result, error) {
+	g := s.g
+	before := g.published.Load()
+	if _, full := g.disks.Shortage(); full || before.View.Barrier() != 0 {
+		return machine.Result{}, nil
+	}
+	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeEvict(stamp, db, keys) })
+	g.counts.MarkChanged(before.View.Shards(), before.Index)
+	if g.cfg.Evicted != nil {
+		g.cfg.Evicted(db, res.Keys)
+	}
+	return res, err
+}

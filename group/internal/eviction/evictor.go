@@ -1,0 +1,200 @@
+// Package eviction runs the rules of package cache at a replica. The leader logs the settings,
+// evicts keys and has writers wait. A follower gathers the keys that it reads, for the leader.
+package eviction
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"shardkv/group/internal/publish"
+	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/cache"
+	"shardkv/internal/settings"
+)
+
+const (
+	// recheck is how often a leader looks at its caches unasked. COPY and MOVE fill one without waiting.
+	recheck = time.Second
+	// retryPause follows an entry that has failed or evicted nothing.
+	retryPause = 10 * time.Millisecond
+	// stuckRest keeps a search that finds nothing to about a twentieth of a core.
+	stuckRest = 20
+)
+
+// Replica is the group that an Evictor works for.
+type Replica interface {
+	// ReadCache calls fn with the published keys of a cache.
+	ReadCache(db uint8, fn func(cache.Keyspace)) error
+	// LogCaches and Evict each commit an entry.
+	LogCaches(ctx context.Context, c settings.Caches) error
+	Evict(ctx context.Context, db uint8, keys [][]byte) (machine.Result, error)
+	// RecencyBytes returns the memory for the cache.Recency of all caches.
+	RecencyBytes() int64
+}
+
+// Evictor is safe for concurrent use.
+type Evictor struct {
+	replica   Replica
+	published *publish.Publisher
+	woken     chan struct{}        // capacity 1
+	term      atomic.Pointer[term] // nil unless the replica leads
+
+	mu       sync.Mutex
+	settings settings.Caches
+	reads    map[cache.Use]struct{}
+}
+
+// term is what a leader keeps in memory.
+type term struct {
+	ended <-chan struct{}
+	byDB  [math.MaxUint8 + 1]atomic.Pointer[database]
+}
+
+// database is the leader's state of one cache.
+type database struct {
+	recency *cache.Recency
+	turn    chan struct{} // capacity 1; writers queue for it
+	room    wake.Signal   // the limit may admit more
+
+	picker cache.Picker // only Run uses these two
+	resume time.Time
+
+	mu    sync.Mutex
+	limit cache.Limit
+}
+
+// New returns the evictor of a replica.
+func New(r Replica, p *publish.Publisher) *Evictor {
+	return &Evictor{replica: r, published: p, woken: make(chan struct{}, 1)}
+}
+
+func (e *Evictor) view() *machine.View { return e.published.Load().View }
+
+// Offer takes settings that the ctrler has stored, in any order.
+func (e *Evictor) Offer(c settings.Caches) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if c.Num > e.settings.Num {
+		e.settings = c
+		wake.Poke(e.woken)
+	}
+}
+
+// Report describes the caches as the leader has them now.
+func (e *Evictor) Report() cache.Report {
+	report := e.view().CacheReport()
+	t := e.term.Load()
+	if t == nil {
+		return report
+	}
+	for _, u := range report.Caches {
+		e.open(t, u).update(func(l *cache.Limit) {
+			if l.Stuck && u.Over() {
+				report.Stuck = append(report.Stuck, u.DB)
+			}
+		})
+	}
+	return report
+}
+
+// open returns the state of a cache, fitted to its number of keys.
+func (e *Evictor) open(t *term, u cache.Usage) *database {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	d := t.byDB[u.DB].Load()
+	if d == nil {
+		d = &database{recency: cache.NewRecency(), turn: make(chan struct{}, 1)}
+		t.byDB[u.DB].Store(d)
+	}
+	d.recency.Fit(u.Keys, e.replica.RecencyBytes()/int64(max(1, len(e.view().Caches()))))
+	return d
+}
+
+// update changes the limit, and has the first waiting writer look at it again.
+func (d *database) update(change func(*cache.Limit)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	change(&d.limit)
+	d.room.Wake()
+}
+
+// Run does the work of one term, until ctx ends.
+func (e *Evictor) Run(ctx context.Context) {
+	t := &term{ended: ctx.Done()}
+	e.term.Store(t)
+	defer e.term.Store(nil)
+	for ctx.Err() == nil {
+		moved := e.published.Moved.Next()
+		pause := e.logSettings(ctx)
+		for _, u := range e.view().Caches() {
+			pause = min(pause, e.shrink(ctx, e.open(t, u), u))
+		}
+		t.forgetFormerCaches(e.view())
+		select {
+		case <-ctx.Done():
+		case <-moved:
+		case <-e.woken:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// logSettings commits a Caches entry if one is wanted, and returns when to look again.
+func (e *Evictor) logSettings(ctx context.Context) time.Duration {
+	e.mu.Lock()
+	newest := e.settings
+	e.mu.Unlock()
+	if !e.view().WantsCaches(newest) {
+		return time.Hour
+	}
+	start := time.Now()
+	_ = e.replica.LogCaches(ctx, newest) // After an error it is still wanted.
+	if e.view().WantsCaches(newest) {
+		wake.Sleep(ctx, min(max(retryPause, time.Since(start)), recheck)) // Clients get half of the log's time.
+	}
+	return 0
+}
+
+// shrink commits an Evict entry if one is wanted, and returns when to look again.
+func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.Duration {
+	if !u.Over() {
+		d.resume = time.Time{}
+		d.update(func(l *cache.Limit) { l.Stuck = false })
+		return wake.Together(recheck)
+	}
+	start := time.Now()
+	if start.Before(d.resume) {
+		return d.resume.Sub(start)
+	}
+	var victims [][]byte
+	var stuck bool
+	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) { victims, stuck = d.picker.Pick(keys, d.recency) })
+	var res machine.Result
+	if err == nil && len(victims) > 0 {
+		res, err = e.replica.Evict(ctx, u.DB, victims)
+	}
+	d.update(func(l *cache.Limit) {
+		l.Stuck = stuck
+		l.Freed(res.Freed)
+	})
+	switch {
+	case stuck && len(victims) == 0:
+		d.resume = time.Now().Add(min(retryPause+stuckRest*time.Since(start), recheck))
+	case err != nil, len(victims) > 0 && res.Keys == 0:
+		d.resume = time.Now().Add(retryPause)
+	}
+	return 0
+}
+
+func (t *term) forgetFormerCaches(view *machine.View) {
+	for db := range t.byDB {
+		if d := t.byDB[db].Load(); d != nil && view.Cache(uint8(db)).Allowance == 0 {
+			t.byDB[db].Store(nil)
+			d.room.Wake()
+		}
+	}
+}
