@@ -127,7 +127,8 @@ func (p *readProbe) Get(uint8, []byte) (kv.Value, bool) {
 // readsOldValue says whether write or emitEvents reads what a blind write replaces.
 func (p *prefetcher) readsOldValue(s shard.ID, db uint8, now int64) bool {
 	m := p.m
-	return m.counts(s) || m.lastID[s] != 0 || m.tables[s].Cache(db) != nil || m.wantsNew != nil && m.wantsNew() || m.mayReplaceExpired(s, now)
+	counts := m.tables[s] != nil && m.tables[s].CountUntil != 0 // Machine.counts may change the table.
+	return counts || m.lastID[s] != 0 || m.tables[s].Cache(db) != nil || m.wantsNew != nil && m.wantsNew() || m.mayReplaceExpired(s, now)
 }
 
 func (p *prefetcher) op(op *txn.Op) {

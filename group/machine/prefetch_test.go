@@ -93,3 +93,23 @@ func TestPrefetchCoversWhatEntriesRead(t *testing.T) {
 		}
 	}
 }
+
+// Only a replica with a cold store prefetches, so any effect would make it differ from the others.
+func TestPrefetchDoesNotEndCounting(t *testing.T) {
+	rows, config := &sim.Rows{}, shard.Empty(1)
+	m := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)})
+	config.Num = 1
+	config.Owners[0] = 1
+	config.Groups[1] = shard.Group{Epoch: 1}
+	m.Step(rows, machine.EncodeConfigs(1, config))
+	m.Step(rows, machine.EncodeUpgrade(1, version.Latest))
+	m.Step(rows, machine.EncodeCount(1, 0))
+	m.Step(rows, machine.EncodeTick(1e9))
+	expired := machine.Batch{Seq: 1, Stamp: 1, Commands: []kv.Command{{Op: kv.OpSet, Args: bytes.Fields([]byte("k v"))}}}
+	entry := machine.EncodeBatches(1e9, [][]byte{expired.Append(nil)})
+	m.Prefetch(&coldRows{Tx: rows, fetched: map[string]bool{}}, [][]byte{entry})
+	m.Step(rows, entry)
+	if _, counted := m.Publish().KeyCount(rows, 0, 0); !counted {
+		t.Error("the shard has stopped counting without a write")
+	}
+}
