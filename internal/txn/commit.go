@@ -60,7 +60,7 @@ func (a *Attempt) Commit(id ID) error {
 	for _, w := range a.overlay.Writes() {
 		a.keys[kv.Key{DB: w.DB, Name: string(w.Key)}].op.Write = &w
 	}
-	keys := a.involved()
+	keys := a.withReceiptKey(a.involved())
 	if err := a.checkSize(sizeOf(opsOf(keys))); err != nil {
 		return err
 	}

@@ -78,6 +78,30 @@ func (a *Attempt) AddReceipt(r Receipt) {
 	a.keyBytes += len(r.Reply)
 }
 
+// TakesReceipt says whether a receipt is in the same group as those that the attempt has.
+func (a *Attempt) TakesReceipt(r *Receipt) bool {
+	return len(a.receipts) == 0 || a.cluster.Group(r.Shard) == a.cluster.Group(a.receipts[0].Shard)
+}
+
+// withReceiptKey adds a declared key to those of the commit, if none is in the group of the
+// receipts. That group can then be the home, although the bodies have not used it.
+func (a *Attempt) withReceiptKey(keys []*key) []*key {
+	if len(a.receipts) == 0 {
+		return keys
+	}
+	home := a.receipts[0].Shard
+	gid := a.cluster.Group(home)
+	if slices.ContainsFunc(keys, func(k *key) bool { return k.shard == home || a.cluster.Group(k.shard) == gid }) {
+		return keys
+	}
+	for _, name := range a.declared {
+		if k := a.keys[name]; k.shard == home {
+			return append(keys, k)
+		}
+	}
+	return keys
+}
+
 // receiptGroup returns the group of the receipts, which must be the home, or 0 if there are none.
 func (a *Attempt) receiptGroup(keys []*key) (shard.GID, error) {
 	if len(a.receipts) == 0 {

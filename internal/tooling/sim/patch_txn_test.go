@@ -97,6 +97,8 @@ func TestPatchReceipts(t *testing.T) {
 		{"a recall does not fence", receipts, "m.recordVerdict(tx, b, lane, txn.Conflict)", "verdictReply(txn.Conflict)", wrong},
 		{"a commit stores no reply", receipts, "kv.BulkReply(r.Reply)", "kv.BulkReply(nil)", wrong},
 		{"a dropped reply stays", "internal/txn/receipt.go", "place.Seq++", "", wrong},
+		{"the receipt's key displaces the others", "internal/txn/receipt.go", "return append(keys, k)", "return []*key{k}", "SERIAL|SNAPSHOT|READ|CUT|" + wrong},
+		{"a commit drops the receipt of an unused group", "internal/txn/receipt.go", "return append(keys, k)", "a.receipts = nil", wrong},
 		{"a confined body writes anywhere", "internal/txn/receipt.go", "tx.err = ErrConfined", "", wrong},
 	})
 }

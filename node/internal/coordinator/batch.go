@@ -137,6 +137,9 @@ func (b *batch) attempt(ctx context.Context) error {
 	}
 	c.countAttempt(a, err)
 	for _, j := range b.jobs {
+		if j.contended != nil && contended(err) {
+			j.contended(j.keys)
+		}
 		b.settle(j, err)
 		b.memory.handOver(j, err == nil)
 	}
@@ -184,6 +187,9 @@ func (b *batch) runBodies(ctx context.Context, a *txn.Attempt) (took time.Durati
 			break
 		}
 		if j.ctx.Err() != nil { // its client has left while the keys were read
+			continue
+		}
+		if j.receipt != nil && !a.TakesReceipt(j.receipt) { // it stays pending for the next batch
 			continue
 		}
 		before, began := b.memory.kept(), time.Now()

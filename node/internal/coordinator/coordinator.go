@@ -114,6 +114,8 @@ type job struct {
 	watches  []txn.Watch
 	body     func(context.Context, *txn.Tx) (kv.Reply, error)
 
+	contended func([]kv.Key) // see Request
+
 	result    txn.Result
 	kept      int64          // bytes that the body took for its result in the present attempt
 	behind    bool           // it has waited for a large transaction
@@ -161,7 +163,7 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 	large := r.Bytes+len(keys)*keyWeight >= largeRequest
 	return c.run(&job{
 		ctx: ctx, keys: keys, shared: r.Shared, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
-		watches: r.Watches, receipt: r.Receipt, body: body,
+		watches: r.Watches, receipt: r.Receipt, body: body, contended: r.Contended,
 	})
 }
 

@@ -21,8 +21,9 @@ type Forward func(ctx context.Context, node string, receipt txn.Receipt) ([]byte
 type Forwarder interface {
 	// Forwards says whether one group serves all keys, and another node leads it.
 	Forwards(keys []kv.Key) bool
-	// Forward returns the reply of a transaction that has taken effect once, or ErrNotForwarded,
-	// or errors as Session.Run. While it is in doubt, the connection can use no shard.
+	// Forward asks the leader of the first key. It returns the reply of a transaction that has taken
+	// effect once, or ErrNotForwarded, or errors as Session.Run.
+	// While it is in doubt, the connection can use no shard.
 	Forward(ctx context.Context, keys []kv.Key, ask Forward) ([]byte, error)
 	// ForwardConfined is Forward for a Request that is Confined, and so leaves other shards usable.
 	ForwardConfined(ctx context.Context, keys []kv.Key, ask Forward) ([]byte, error)

@@ -41,6 +41,9 @@ type Request struct {
 	// Confined makes Body fail with txn.ErrConfined if it writes outside the shards of Keys.
 	Confined bool
 
+	// Contended, if set, is called with the keys whenever an attempt is lost to other writers.
+	Contended func([]kv.Key)
+
 	// Guard, if set, is called before each command. Its error fails the attempt, like a key
 	// that is unavailable.
 	Guard func(kv.Command) error

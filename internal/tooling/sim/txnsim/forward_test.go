@@ -17,6 +17,7 @@ import (
 // while the other node goes on trying, dies, or sees its shard move.
 func TestForwardedBodies(t *testing.T) {
 	want := []string{"receipt found", "receipt fenced", "commit behind the fence", "receipt moved", "two-phase commit", "late step", "reply dropped", "confined body refused"}
+	want = append(want, "commit without a key of the receipt's shard")
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V5)
 		w.spawn((*process).client)
@@ -33,6 +34,7 @@ func TestForwardedBodies(t *testing.T) {
 // forwarded is a body on its way, with each attempt that the other node has made.
 type forwarded struct {
 	body     []kv.Command
+	declared []kv.Key // the first is in the shard of the receipt
 	receipt  txn.Receipt
 	attempts []*operation
 	fenced   bool
@@ -53,7 +55,11 @@ func (p *process) forwarder() {
 		home := w.serving(s)
 		p.id.Seq++
 		f := &forwarded{body: []kv.Command{command("INCR", key)}, receipt: txn.Receipt{ID: p.id, Shard: s, Stamp: w.route(s).leader.Clock()}}
-		if w.chance(40) {
+		f.declared = f.body[0].AllKeys()
+		if w.chance(25) { // The body may leave its first key unused.
+			f.body[0] = command("INCR", pick(w, counters...))
+			f.declared = append(f.declared, f.body[0].AllKeys()...)
+		} else if w.chance(40) {
 			f.body = append(f.body, w.randomWrite())
 		} else if w.chance(50) {
 			f.body = append(f.body, command("INCR", pick(w, counters...)))
@@ -116,11 +122,11 @@ func (p *process) serve(f *forwarded) {
 	for w := p.w; ; {
 		op := &operation{bodies: [][]kv.Command{f.body}, refused: f.fenced}
 		f.attempts = append(f.attempts, op)
-		a := p.begin(txn.Plan{}, f.body[0].AllKeys())
+		a := p.begin(txn.Plan{}, f.declared)
 		w.oracle.byID[p.id] = op
 		result := a.Run(nil, func(tx *txn.Tx) (_ kv.Reply, err error) {
 			if f.confined {
-				tx.Confine(f.body[0].AllKeys())
+				tx.Confine(f.declared)
 			}
 			for _, cmd := range f.body {
 				var reply kv.Reply
@@ -137,6 +143,9 @@ func (p *process) serve(f *forwarded) {
 		receipt.Reply = op.replies
 		a.AddReceipt(receipt)
 		err := p.end(a)
+		if op.committed && a.Distributed() && len(f.body) == 1 {
+			w.reached["commit without a key of the receipt's shard"]++
+		}
 		if op.committed && f.confined && len(shardsOf(f.body...)) > 1 {
 			w.fail("RECEIPT", "a confined body has written to a shard that its sender does not hold back")
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"shardkv/internal/kv"
@@ -42,7 +43,7 @@ func (c *conn) newChain(items ...item) *chain {
 
 // commit runs the first items as one transaction.
 func (ch *chain) commit() error {
-	request := requestFor(ch.items)
+	request := ch.request()
 	request.NoRetry = true
 	_, err := ch.conn.transact(request, ch.run)
 	if err == nil || errors.Is(err, txn.ErrInDoubt) {
@@ -50,6 +51,15 @@ func (ch *chain) commit() error {
 	}
 	ch.conn.session.open().EndPipeline() // no command has failed yet
 	return errUnchain
+}
+
+// request returns the chain's transaction, without a body. An anchor is its first key.
+func (ch *chain) request() coordinator.Request {
+	r := requestFor(ch.items)
+	if anchor, ok := ch.conn.anchorOf(ch.items); ok {
+		r.Keys = slices.Insert(r.Keys, 0, anchor)
+	}
+	return r
 }
 
 func requestFor(items []item) coordinator.Request {

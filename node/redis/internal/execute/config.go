@@ -49,6 +49,7 @@ type Config struct {
 	Log            *slog.Logger
 
 	keyPredictor forward.KeyPredictor
+	anchors      forward.Anchors
 	outbox       *forward.Outbox // nil without StartForwarding
 }
 

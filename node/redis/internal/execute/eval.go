@@ -67,6 +67,7 @@ func (c *conn) evalTransaction(cmd *command.Command, args [][]byte) (*transactio
 		tx.expect(c.client.DB(), c.config.keyPredictor.Predict(e.name, e.args))
 	}
 	c.config.keyPredictor.NoteKeys(tx.request.Keys)
+	c.config.anchors.NoteScript(tx.request.Keys, c.client.ID)
 	return tx, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/forward"
 )
@@ -18,9 +19,40 @@ import (
 // The leader sends back whatever is unusual, and the client's node then runs it itself. So limits
 // and errors are always those of that node. See internal/txn/DESIGN.md.
 
-// forward has the leader of the chain's keys run it, and fills in its outcomes.
+// findAnchor sets the anchor of a single write, which would otherwise make scripts lose attempts.
+func (c *conn) findAnchor(items []item) {
+	it := &items[0]
+	if len(items) > 1 || !c.config.anchors.Active() || !it.onData() || !it.data.IsWrite() || !coordinator.FitsWide(it.data) {
+		return
+	}
+	if anchor, ok := c.config.anchors.OfCommand(it.data.AllKeys()[0]); ok {
+		it.anchor = new(anchor)
+	}
+}
+
+// anchorOf returns the key at whose leader some items should queue, wherever their other keys are.
+func (c *conn) anchorOf(items []item) (kv.Key, bool) {
+	if items[0].anchor != nil {
+		return *items[0].anchor, true
+	}
+	first := slices.IndexFunc(items, func(it item) bool { return it.script() != nil })
+	if first < 0 || !c.config.anchors.Active() {
+		return kv.Key{}, false
+	}
+	return c.config.anchors.OfScript(items[first].call.tx.request.Keys)
+}
+
+// routingKeys returns the keys that must share a leader for some items to be forwarded.
+func (c *conn) routingKeys(items []item) []kv.Key {
+	if anchor, ok := c.anchorOf(items); ok {
+		return []kv.Key{anchor}
+	}
+	return requestFor(items).Keys
+}
+
+// forward has the leader of the chain's anchor or keys run it, and fills in its outcomes.
 func (ch *chain) forward(ctx context.Context) error {
-	c, keys := ch.conn, requestFor(ch.items).Keys
+	c, keys := ch.conn, ch.request().Keys
 	body := ch.encodeRequest(c.client.User(), c.client.DB(), c.config.Tracking.Active()) // now, since the sending may outlast the items
 	send := c.session.open().Forward
 	if ch.mayBeConfined() {

@@ -45,7 +45,8 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 		return []byte{forward.Refused}
 	}
 	unfit := "" // the script at which the last run has failed
-	request := requestFor(ch.items)
+	c.findAnchor(ch.items)
+	request := ch.request()
 	request.NoRetry = true
 	request.Receipt = &receipt
 	request.Confined = confined
@@ -140,5 +141,6 @@ func (c *conn) forwardedTransaction(f forward.Script) (*transaction, error) {
 	}
 	tx.expect(c.client.DB(), f.Predicted)
 	c.config.keyPredictor.NoteKeys(tx.request.Keys)
+	c.config.anchors.NoteScript(tx.request.Keys, 0)
 	return tx, nil
 }

@@ -28,6 +28,8 @@ type item struct {
 	data kv.Command // a command on data, if call is nil
 	sent [][]byte   // the client's arguments, if data has others
 	call *call
+
+	anchor *kv.Key // set if data should queue with the scripts that use its key
 }
 
 // call is a transaction, a PUBLISH or a queued command. One without cmd only has its reply.

@@ -28,6 +28,7 @@ type transaction struct {
 // watched key has changed.
 func (c *conn) transact(r coordinator.Request, body func(*scope)) (kv.Reply, error) {
 	var written map[kv.Key]bool
+	r.Contended = c.config.anchors.NoteContention
 	r.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		s := scope{conn: c, ctx: ctx, tx: tx, db: c.client.DB()}
 		body(&s)

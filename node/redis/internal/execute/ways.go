@@ -13,15 +13,17 @@ import (
 
 // choose gathers the facts for package plan. blocked says that the only item is a blocking pop.
 func (c *conn) choose(items []item, history plan.History, blocked bool) plan.Choice {
+	c.findAnchor(items)
 	return plan.Next(&plan.Facts{
 		Waiting: len(items),
 		Item:    func(i int) plan.Item { return c.describe(&items[i]) },
 		LedElsewhere: func(n int) bool {
-			return c.config.outbox != nil && c.session.open().Forwards(requestFor(items[:n]).Keys)
+			return c.config.outbox != nil && c.session.open().Forwards(c.routingKeys(items[:n]))
 		},
 		Version: c.config.ClusterVersion(), Families: c.config.families(), Redirect: c.options().Redirect,
 		Tracking: c.tracker.Options() != nil, Failed: c.session.pipelineErr() != nil, Idle: c.poller.Idle(),
 		Blocking: blocked, AmongScripts: blocked && c.config.keyPredictor.UsesAny(items[0].data.AllKeys()),
+		Anchored: items[0].anchor != nil,
 	}, history)
 }
 

@@ -149,9 +149,9 @@ func (b *wideBatch) add(it Item) bool {
 }
 
 // forwards says whether the first n items run at their leader. That pays for a script that writes,
-// and for a pop among such scripts.
+// and for a pop or another write among such scripts.
 func (f *Facts) forwards(n int) bool {
-	size, pays := 0, f.Blocking
+	size, pays := 0, f.Blocking || f.Anchored
 	for i := range n {
 		switch it := f.Item(i); {
 		case it.Kind == Exec, it.SentBack, it.onData() && (it.Data.Oversized() != "" || it.Data.Op == kv.OpRestore):

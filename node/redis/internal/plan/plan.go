@@ -67,6 +67,7 @@ type Facts struct {
 	Idle         bool // the last polls have found nothing
 	Blocking     bool // the only item is an attempt of a blocking pop
 	AmongScripts bool // scripts have lately queued for a key of that pop
+	Anchored     bool // the only item is a write to a key that scripts contend for
 }
 
 // Choice is the way of the first items.
@@ -120,6 +121,11 @@ func Next(f *Facts, h History) Choice {
 		return f.inTurn(h, h.inTurn)
 	case mayProbe && f.leading(f.Waiting, f.hasProbe) == f.Waiting:
 		return Choice{Way: Probes, Items: f.Waiting}
+	case f.Anchored && !f.Failed && h.refused[Forwarded] == 0:
+		if f.forwards(1) {
+			return Choice{Way: Forwarded, Items: 1}
+		}
+		return Choice{Way: Chain, Items: 1}
 	case f.leading(f.Waiting, Item.neverWaits) == f.Waiting:
 		return f.inTurn(h, f.Waiting)
 	}
