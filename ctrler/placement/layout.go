@@ -22,6 +22,9 @@ func (s *State) decide(tx Tx, d layout.Decision) (*State, *Refusal) {
 	if d.Layout.Num != s.layout.Num+1 && !(d.Adopt && d.Layout.Num > s.layout.Num) {
 		return nil, refuse("the layout has changed meanwhile, and is number %d: try again", s.layout.Num)
 	}
+	if err := s.checkSets(d.Layout.Together); err != nil {
+		return nil, err
+	}
 	to, err := s.decidedConfig(d)
 	if err != nil {
 		return nil, err
@@ -48,6 +51,34 @@ func (s *State) decide(tx Tx, d layout.Decision) (*State, *Refusal) {
 	}
 	next.setLayout(tx, d.Layout.Clone(), retired)
 	return next, nil
+}
+
+func (s *State) checkSets(sets [][]shard.ID) *Refusal {
+	if err := version.Require("cluster.colocate", version.Colocation, s.version); err != nil && len(sets) > 0 {
+		return refuse("%v", err)
+	}
+	seen := map[shard.ID]bool{}
+	for _, id := range slices.Concat(sets...) {
+		if int(id) >= s.cluster.Shards || seen[id] {
+			return refuse("shard %d is out of range, or in two sets", id)
+		}
+		seen[id] = true
+	}
+	return nil
+}
+
+// keepSets changes the next owners so that the shards of a set which share a group now still do.
+func (s *State) keepSets(owners []shard.GID) {
+	for _, set := range s.layout.Together {
+		next := map[shard.GID]shard.GID{}
+		for _, id := range set {
+			from := s.newest.Owners[id]
+			if next[from] == 0 {
+				next[from] = owners[id]
+			}
+			owners[id] = next[from]
+		}
+	}
 }
 
 // decidedConfig returns the config that a decision makes, or the newest if it makes none.

@@ -154,3 +154,40 @@ func TestRescueDistrustsAnUncommittedRetirement(t *testing.T) {
 		t.Errorf("keeps %d commands: %v", plan.Keep, err)
 	}
 }
+
+func TestSetsAreCheckedAndOutlastJoinsAndLeaves(t *testing.T) {
+	r := automatic(t)
+	d := r.decision()
+	d.Layout.Together = [][]shard.ID{{0, 2, 6}}
+	r.reject(t, d, "cluster.colocate")
+	r.accept(t, Upgrade{version.Colocation})
+	r.accept(t, d)
+	for _, sets := range [][][]shard.ID{{{1, 8}}, {{1, 2}, {2, 3}}} {
+		d = r.decision()
+		d.Layout.Together = sets
+		r.reject(t, d, "out of range, or in two sets")
+	}
+	r.create(t, 1, 2)
+	for _, c := range []Command{Join{Assents: r.assents(1, 2)}, Leave{GIDs: []shard.GID{1001}}} {
+		r.accept(t, c)
+		if owners := r.state.newest.Owners; owners[0] != owners[2] || owners[0] != owners[6] {
+			t.Fatalf("after a %s the owners are %v", c.Kind(), owners)
+		}
+	}
+}
+
+func TestRescueAdoptsSetsAtAReplicaThatMissedTheUpgrade(t *testing.T) {
+	r := automatic(t)
+	newest := r.state.layout.Next()
+	newest.Together = [][]shard.ID{{0, 2}}
+	plan, err := r.state.Rescue(nil, Evidence{Layout: newest, Heard: map[shard.GID]uint64{1001: 1, 1002: 1, 1003: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range plan.Commands {
+		r.accept(t, c)
+	}
+	if got := r.state.layout.Together; !reflect.DeepEqual(got, newest.Together) {
+		t.Errorf("the sets are %v", got)
+	}
+}

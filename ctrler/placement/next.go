@@ -254,6 +254,7 @@ func (s *State) place(to *shard.Config, changed []shard.GID) {
 	default:
 		to.Owners = Rebalance(to.Owners, to.GIDs())
 	}
+	s.keepSets(to.Owners)
 }
 
 // members lists the newest config's groups for a refusal.

@@ -79,6 +79,9 @@ func (s *State) Rescue(tail []Command, e Evidence) (Rescue, error) {
 	}
 	plan.Newest, plan.Commands = s.newest.Num, append(plan.Commands, Upgrade{version.Recovery}, registry, e.Hosts)
 	if e.Layout.Num > s.layout.Num {
+		if len(e.Layout.Together) > 0 {
+			plan.Commands = append(plan.Commands, Upgrade{version.Colocation})
+		}
 		plan.Commands = append(plan.Commands, Upgrade{version.AutomaticRoles}, layout.Decision{Layout: e.Layout, Adopt: true})
 	}
 	if e.Users.Num > s.users.Num { // or a removed user would come back

@@ -45,9 +45,10 @@ func (g *gauge) cost(added float64) float64 {
 type balance struct {
 	c         *cluster
 	groups    []*group         // those that stay
-	score     []float64        // by shard
+	bundles   []*bundle        // all
 	mean      float64          // of the groups
-	shards    [][]int          // by group
+	movable   [][]*bundle      // by group
+	sets      []int            // by group: how many of its bundles are sets
 	gauges    [][]*gauge       // by group: its own and its hosts'
 	added     map[*host]int64  // bytes that the moves so far copy to each host
 	logged    map[*host]int64  // and those that they add to its logs
@@ -57,7 +58,7 @@ type balance struct {
 	full      shortfall        // of the last host that had no room for a shard
 }
 
-func (c *cluster) newBalance(traffic bool, t tolerance) *balance {
+func (c *cluster) newBalance(sets [][]shard.ID, traffic bool, t tolerance) *balance {
 	b := &balance{c: c, added: map[*host]int64{}, logged: map[*host]int64{}, received: map[*group]int64{}, ratio: c.diskRatio()}
 	b.unflushed = min(c.reclaiming(), unflushedBytes)
 	for _, g := range filter(c.groups, func(g *group) bool { return g.Led }) {
@@ -67,14 +68,15 @@ func (c *cluster) newBalance(traffic bool, t tolerance) *balance {
 	}
 	f := c.fit()
 	b.groups = f.groups
-	b.score = c.scores(traffic, len(b.groups))
-	b.mean = sum(b.score) / float64(len(b.groups))
-	total := sum(b.score)
+	b.bundles = c.bundles(sets)
+	total := b.setScores(traffic)
+	b.mean = total / float64(len(b.groups))
 	sizes := apply(f.sizes, func(size float64) float64 { return size * total })
-	b.shards = make([][]int, len(b.groups))
-	index := map[shard.GID]int{}
+	b.movable = make([][]*bundle, len(b.groups))
+	b.sets = make([]int, len(b.groups))
+	index := map[*group]int{}
 	for i, g := range b.groups {
-		index[g.GID] = i
+		index[g] = i
 		own := &gauge{low: min(sizes[i], b.mean), high: max(sizes[i], b.mean), unit: t.group * b.mean}
 		if slices.ContainsFunc(b.groups, func(o *group) bool { return o != g && slices.Equal(o.target, g.target) }) {
 			own.unit = min(t.group, t.host) * b.mean // No host tells it from its twin.
@@ -90,29 +92,31 @@ func (c *cluster) newBalance(traffic bool, t tolerance) *balance {
 			b.gauges[i] = append(b.gauges[i], shared)
 		}
 	}
-	for id, gid := range c.in.Config.Owners {
-		if i, ok := index[gid]; ok {
-			b.shift(i, b.score[id])
-			b.shards[i] = append(b.shards[i], id)
+	for _, u := range b.bundles {
+		if i, ok := index[u.owner]; ok {
+			b.count(i, u, 1)
+			b.movable[i] = append(b.movable[i], u)
 		}
 	}
 	return b
 }
 
-// scores adds each shard's share of the bytes and of the traffic. A hot shard counts
-// as at most one group's traffic: it cannot be split, and must not displace all data.
-func (c *cluster) scores(traffic bool, groups int) []float64 {
-	bytes, accesses := 0.0, 0.0
-	for _, l := range c.in.Shards {
-		bytes, accesses = bytes+float64(l.Bytes+minBytes), accesses+l.Traffic
+// setScores gives each bundle its share of the bytes plus that of the traffic, and returns their sum.
+// A hot one counts as at most one group's traffic: it cannot be split, and must not displace all data.
+func (b *balance) setScores(traffic bool) (total float64) {
+	var bytes, accesses float64
+	for _, u := range b.bundles {
+		bytes += float64(u.size())
+		accesses += u.Traffic
 	}
-	return apply(c.in.Shards, func(l Load) float64 {
-		score := float64(l.Bytes+minBytes) / bytes
+	for _, u := range b.bundles {
+		u.score = float64(u.size()) / bytes
 		if traffic {
-			score += min(l.Traffic, accesses/float64(groups)) / (accesses + minTraffic)
+			u.score += min(u.Traffic, accesses/float64(len(b.groups))) / (accesses + minTraffic)
 		}
-		return score
-	})
+		total += u.score
+	}
+	return total
 }
 
 // uneven says whether a host or a group is out of tolerance.
@@ -120,9 +124,13 @@ func (b *balance) uneven() bool {
 	return slices.ContainsFunc(slices.Concat(b.gauges...), func(g *gauge) bool { return g.cost(0) > 1 })
 }
 
-func (b *balance) shift(group int, score float64) {
+// count adds a bundle to a group, or takes it away with a sign of -1.
+func (b *balance) count(group int, u *bundle, sign int) {
+	if u.isSet() {
+		b.sets[group] += sign
+	}
 	for _, g := range b.gauges[group] {
-		g.score += score
+		g.score += float64(sign) * u.score
 	}
 }
 
@@ -136,55 +144,48 @@ func (b *balance) rise(group int, score float64, except []*gauge) (cost float64)
 	return cost
 }
 
-// evacuate places shards of leaving groups, the largest first.
-func (b *balance) evacuate() (moves []shardMove) {
-	for _, g := range filter(b.c.groups, func(g *group) bool { return g.leaving }) {
-		for id, gid := range b.c.in.Config.Owners {
-			if gid == g.GID {
-				moves = append(moves, shardMove{id: shard.ID(id), from: g, reason: g.name() + " is leaving"})
-			}
-		}
-	}
-	slices.SortStableFunc(moves, func(x, y shardMove) int { return compare(b.score[y.id], b.score[x.id]) })
-	moves = moves[:min(len(moves), b.c.batch())]
-	for k, m := range moves {
+// evacuate places shards of leaving groups, the largest first. If none can move, it returns the group that is stuck.
+func (b *balance) evacuate() (moves []shardMove, stuck *group) {
+	leaving := filter(b.bundles, func(u *bundle) bool { return u.owner != nil && u.owner.leaving })
+	slices.SortStableFunc(leaving, func(x, y *bundle) int {
+		return cmp.Or(compare(y.score, x.score), cmp.Compare(x.owner.GID, y.owner.GID))
+	})
+	for _, u := range leaving {
 		best, least := -1, math.Inf(1)
-		for i := range b.groups {
+		for i, g := range b.groups {
 			// A group that is not yet logged may be waiting for the room that the leaving one takes.
-			if cost := b.rise(i, b.score[m.id], nil); cost < least && (b.groups[i].known || b.groups[i].formed) && b.hasRoom(m.from, b.groups[i], int(m.id)) {
+			if cost := b.rise(i, u.score, nil); cost < least && (g.known || g.formed) && b.hasRoom(u.owner, g, u.Bytes) {
 				best, least = i, cost
 			}
 		}
-		if best < 0 {
-			if k == 0 {
-				b.c.noRoom = b.full
-				b.c.warnings = append(b.c.warnings, "no group has the disk space for the shards of "+m.from.name()+": make room or add a host")
-			}
-			return moves[:k]
+		if best < 0 && len(moves) == 0 {
+			return nil, u.owner
 		}
-		moves[k].to = b.groups[best]
-		b.add(m.from, best, int(m.id))
+		if best < 0 || len(moves) >= b.c.batch() {
+			break
+		}
+		moves = append(moves, b.move(u, best, u.owner.name()+" is leaving")...)
 	}
-	return moves
+	return moves, nil
 }
 
 // level greedily makes the moves that gain most. With rest, it spares the shards that
 // have moved of late, since traffic that wanders would be chased for ever.
 func (b *balance) level(reason string, rest bool) (moves []shardMove) {
-	for i := range b.shards {
-		b.shards[i] = filter(b.shards[i], func(id int) bool { _, moved := b.c.memory.Moved[shard.ID(id)]; return !moved || !rest })
-		slices.SortStableFunc(b.shards[i], func(x, y int) int { return cmp.Compare(b.score[x], b.score[y]) })
+	resting := func(id shard.ID) bool {
+		_, moved := b.c.memory.Moved[id]
+		return moved && rest
+	}
+	for i := range b.movable {
+		b.movable[i] = filter(b.movable[i], func(u *bundle) bool { return !slices.ContainsFunc(u.shards, resting) })
+		slices.SortStableFunc(b.movable[i], func(x, y *bundle) int { return cmp.Compare(x.score, y.score) })
 	}
 	for len(moves) < b.c.batch() && b.uneven() {
-		from, to, k := b.nextMove()
-		if k < 0 {
+		u, to := b.nextMove()
+		if u == nil {
 			break
 		}
-		id := b.shards[from][k]
-		b.shards[from] = slices.Delete(b.shards[from], k, k+1)
-		b.shift(from, -b.score[id])
-		b.add(b.groups[from], to, id)
-		moves = append(moves, shardMove{shard.ID(id), b.groups[from], b.groups[to], reason})
+		moves = append(moves, b.move(u, to, reason)...)
 	}
 	if len(moves) == 0 {
 		b.c.noRoom = b.full
@@ -192,47 +193,53 @@ func (b *balance) level(reason string, rest bool) (moves []shardMove) {
 	return moves
 }
 
-// nextMove returns two groups and a position in the shards of the first, or -1.
-func (b *balance) nextMove() (from, to, k int) {
+// nextMove returns a bundle and the group that should take it, or nil.
+func (b *balance) nextMove() (u *bundle, to int) {
 	all := make([]int, len(b.groups))
 	slopes := make([]float64, len(b.groups))
 	for i := range all {
 		all[i] = i
 		slopes[i] = b.rise(i, b.small(), nil) / b.small() * b.mean
 	}
-	k = -1
 	if b.c.forecast && len(all) > forecastWidth*forecastWidth {
 		slices.SortFunc(all, func(i, j int) int { return cmp.Compare(slopes[j], slopes[i]) })
-		from, to, k = b.bestMove(all[:forecastWidth], all[len(all)-forecastWidth:], slopes, false)
+		u, to = b.bestMove(all[:forecastWidth], all[len(all)-forecastWidth:], slopes, false)
 	}
-	if k < 0 {
-		from, to, k = b.bestMove(all, all, slopes, false)
+	if u == nil {
+		u, to = b.bestMove(all, all, slopes, false)
 	}
-	if k < 0 {
-		from, to, k = b.bestMove(all, all, slopes, true)
+	if u == nil {
+		u, to = b.bestMove(all, all, slopes, true)
 	}
-	return from, to, k
+	return u, to
 }
 
 // small is the step in a score by which slopes are measured.
 func (b *balance) small() float64 { return b.mean * 1e-6 }
 
 // bestMove is nextMove among some groups. Without overfill, no group takes a shard that it would
-// have to pass on to one that is still filling.
-func (b *balance) bestMove(givers, takers []int, slopes []float64, overfill bool) (from, to, k int) {
+// have to pass on to one that is still filling, and a set moves only to even out the numbers of sets.
+// A new group would otherwise get all of them, since the largest bundles gain most.
+func (b *balance) bestMove(givers, takers []int, slopes []float64, overfill bool) (u *bundle, to int) {
 	most, small := 0.0, b.small()
-	typical := b.mean * float64(len(b.groups)) / float64(len(b.score)) // Even an empty shard pauses its commands to move.
+	typical := b.mean * float64(len(b.groups)) / float64(len(b.c.in.Shards)) // Even an empty shard pauses its commands to move.
 	filling := slices.ContainsFunc(b.gauges, func(g []*gauge) bool { return g[0].score < g[0].low-g[0].unit })
-	k = -1
 	for _, i := range givers {
+		singles := b.movable[i]
+		if b.sets[i] > 0 {
+			singles = filter(singles, func(u *bundle) bool { return !u.isSet() })
+		}
 		for _, j := range takers {
 			giver, taker := b.groups[i], b.groups[j]
-			shards := b.shards[i]
-			if i == j || len(shards) == 0 || (slopes[i]-slopes[j]-minGain)*b.score[shards[len(shards)-1]]/b.mean <= most {
-				continue // Not even its largest shard could gain more.
+			bundles := b.movable[i]
+			if !overfill && b.sets[j]+1 >= b.sets[i] {
+				bundles = singles
 			}
-			if !slices.ContainsFunc(giver.target, isAuto) && !slices.ContainsFunc(taker.target, isAuto) {
-				continue // Between pinned groups, the operator moves shards.
+			if i == j || len(bundles) == 0 || (slopes[i]-slopes[j]-minGain)*bundles[len(bundles)-1].score/b.mean <= most {
+				continue // Not even its largest bundle could gain more.
+			}
+			if bothPinned(giver, taker) {
+				continue
 			}
 			if own := b.gauges[j][0]; filling && !overfill && own.score >= own.high {
 				continue
@@ -240,25 +247,30 @@ func (b *balance) bestMove(givers, takers []int, slopes []float64, overfill bool
 			gain := func(s float64) float64 {
 				return -b.rise(i, -s, b.gauges[j]) - b.rise(j, s, b.gauges[i]) - minGain*max(s, typical)/b.mean
 			}
-			// The gain is concave in the score, so the best shard is on either side of its peak.
-			peak := sort.Search(len(shards), func(at int) bool { s := b.score[shards[at]]; return gain(s+small) < gain(s) })
-			for at := max(peak-1, 0); at <= peak && at < len(shards); at++ {
-				if g := gain(b.score[shards[at]]); compare(g, most) > 0 && b.hasRoom(giver, taker, shards[at]) {
-					from, to, k, most = i, j, at, g
+			// The gain is concave in the score, so the best bundle is on either side of its peak.
+			peak := sort.Search(len(bundles), func(at int) bool { s := bundles[at].score; return gain(s+small) < gain(s) })
+			for at := max(peak-1, 0); at <= peak && at < len(bundles); at++ {
+				if g := gain(bundles[at].score); compare(g, most) > 0 && b.hasRoom(giver, taker, bundles[at].Bytes) {
+					u, to, most = bundles[at], j, g
 				}
 			}
 		}
 	}
-	return from, to, k
+	return u, to
 }
 
-// hasRoom says whether all hosts of a group can take a shard.
-func (b *balance) hasRoom(from, to *group, id int) bool {
+// bothPinned says that only the operator moves shards between two groups.
+func bothPinned(a, b *group) bool {
+	return !slices.ContainsFunc(a.target, isAuto) && !slices.ContainsFunc(b.target, isAuto)
+}
+
+// hasRoom says whether all hosts of a group can take shards of so many bytes.
+func (b *balance) hasRoom(from, to *group, bytes int64) bool {
 	for _, h := range slices.Concat(to.hosts, to.target) {
 		// The shard passes through the log into the tables.
-		stored := b.added[h] + b.diskBytes(id)
-		need := spaceForMove(h, from, stored+b.logged[h]+b.logGrowth(to, id)+b.unflushed)
-		limited := h.Auto && b.c.load(id).Bytes > 0
+		stored := b.added[h] + b.diskBytes(bytes)
+		need := spaceForMove(h, from, stored+b.logged[h]+b.logGrowth(to, bytes)+b.unflushed)
+		limited := h.Auto && bytes > 0
 		waits := h.Free < need && !b.c.forecast // Donors give space back between batches.
 		if h.live && (h.Short || limited && (waits || !b.canKeep(h, from, stored))) {
 			b.full = shortfall{h, need}
@@ -282,24 +294,30 @@ func (b *balance) canKeep(h *host, from *group, stored int64) bool {
 }
 
 // logGrowth returns what a shard adds to a group's log, which is not compressed.
-func (b *balance) logGrowth(to *group, id int) int64 {
-	return min(b.c.load(id).Bytes, max(logBytes-b.received[to], 0))
+func (b *balance) logGrowth(to *group, bytes int64) int64 {
+	return min(bytes, max(logBytes-b.received[to], 0))
 }
 
-func (b *balance) diskBytes(id int) int64 { return int64(b.ratio * float64(b.c.load(id).Bytes)) }
+func (b *balance) diskBytes(bytes int64) int64 { return int64(b.ratio * float64(bytes)) }
 
-func (b *balance) add(from *group, to, id int) {
-	b.shift(to, b.score[id])
+// move counts a bundle for another group, and returns the moves of its shards.
+func (b *balance) move(u *bundle, to int, reason string) []shardMove {
+	if from := slices.Index(b.groups, u.owner); from >= 0 {
+		b.count(from, u, -1)
+		b.movable[from] = slices.DeleteFunc(b.movable[from], func(other *bundle) bool { return other == u })
+	}
+	b.count(to, u, 1)
 	for _, h := range b.groups[to].target {
 		// Over many batches, logs are trimmed and a host of the donor reclaims what it copies.
 		if !b.c.forecast {
-			b.logged[h] += b.logGrowth(b.groups[to], id)
+			b.logged[h] += b.logGrowth(b.groups[to], u.Bytes)
 		}
-		if !b.c.forecast || !slices.Contains(from.target, h) {
-			b.added[h] += b.diskBytes(id)
+		if !b.c.forecast || !slices.Contains(u.owner.target, h) {
+			b.added[h] += b.diskBytes(u.Bytes)
 		}
 	}
-	b.received[b.groups[to]] += b.c.load(id).Bytes
+	b.received[b.groups[to]] += u.Bytes
+	return apply(u.shards, func(id shard.ID) shardMove { return shardMove{id: id, from: u.owner, to: b.groups[to], reason: reason} })
 }
 
 func sum(values []float64) (total float64) {

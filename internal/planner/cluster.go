@@ -21,7 +21,8 @@ type cluster struct {
 	forecast bool     // all shard moves are planned at once, and none is made
 	changes  []change // what turns the layout into the target, by priority
 	warnings []string
-	noRoom   shortfall // what keeps a shard from moving
+	noRoom   shortfall    // what keeps a shard from moving
+	sets     [][]shard.ID // the next Layout.Together
 }
 
 type host struct {

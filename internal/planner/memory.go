@@ -30,6 +30,7 @@ type Memory struct {
 
 	Owners []shard.GID        // in the last config seen
 	Moved  map[shard.ID]int64 // when each shard last changed its owner
+	Linked map[shard.ID]int64 `json:",omitempty"` // when each shard of a set last committed with another
 }
 
 const (

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"slices"
 
+	"shardkv/internal/planner/affinity"
 	"shardkv/internal/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
@@ -32,6 +33,9 @@ type Input struct {
 	Hosts  []Host  // those that answer; the planner times the others' silence
 	Groups []Group // the ctrler as group 0, and every group of the registry
 	Shards []Load  // by shard; empty if not measured, and then no shard moves
+
+	Colocate bool            `json:",omitzero"`  // shards that often commit together move into one group
+	Links    []affinity.Link `json:",omitempty"` // as the nodes have reported them in this term
 }
 
 // Timing holds the planner's delays. Except for ReplaceAfter, zero is the default.
@@ -39,7 +43,7 @@ type Timing struct {
 	ReplaceAfter int64 // a silent host's replicas are rebuilt; 0: never
 	Settle       int64 // hosts stay the same before data is copied to even them out: 1 min
 	Uneven       int64 // load stays uneven before shards move, or free space low before groups split: 10 min
-	Rest         int64 // a shard stays before load moves it again: 1 h
+	Rest         int64 // a shard stays before load moves it again, or in a set without load: 1 h
 }
 
 func (t Timing) withDefaults() Timing {

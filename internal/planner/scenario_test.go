@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"shardkv/internal/planner/affinity"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )
@@ -28,6 +29,9 @@ import (
 //	min-groups n=, max-groups n=, finalize
 //	rebalance-after s=
 //	load [MiB=] [traffic=] [gid=] [first=]   of each shard, or the first few of one group
+//	commit SHARD... rate=  the first shard steadily commits with each other; without shards, all such load ends
+//	colocate on=           cluster.colocate
+//	sets                   show the sets, and the owners of their shards
 //	wait s=                let time pass, and show the plans that are logged
 //	plan                   show the plan
 //	drain NAME [quiet]
@@ -119,6 +123,14 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 				left--
 			}
 		}
+	case "commit":
+		m.commit(names, float64(number(t, d, "rate", 100)))
+	case "colocate":
+		d.ScanArgs(t, "on", &m.in.Colocate)
+	case "sets":
+		for _, set := range m.in.Layout.Together {
+			fmt.Fprintln(&out, set, "in", apply(set, func(id shard.ID) shard.GID { return m.in.Config.Owners[id] }))
+		}
 	case "wait":
 		for end := m.in.Now + 1000*int64(number(t, d, "s", 0)); m.in.Now < end; {
 			logged(m.tick(max(1000, (end-m.in.Now)/4)))
@@ -141,6 +153,22 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 		t.Fatalf("unknown command %s", d.Cmd)
 	}
 	return out.String()
+}
+
+func (m *model) commit(names []string, rate float64) {
+	if len(names) == 0 {
+		m.in.Links = nil
+		return
+	}
+	ids := apply(names, func(name string) shard.ID {
+		n, _ := strconv.Atoi(name)
+		return shard.ID(n)
+	})
+	for _, id := range ids[1:] {
+		m.in.Links = append(m.in.Links, affinity.Link{Pair: affinity.Pair{A: ids[0], B: id}, Rate: rate, Rounds: 3})
+		m.in.Shards[ids[0]].Traffic += rate
+		m.in.Shards[id].Traffic += rate
+	}
 }
 
 func (m *model) configure(t *testing.T, d *datadriven.TestData, name string) {

@@ -30,6 +30,7 @@ func (c *cluster) schedule() Plan {
 		next: map[*group][]*host{}, taken: map[*group]bool{}, receiving: map[*host]*group{},
 	}
 	moves := c.planShards()
+	s.decision.Layout.Together = c.sets
 	for _, g := range c.groups {
 		s.next[g] = g.hosts
 		s.underWay(g)

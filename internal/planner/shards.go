@@ -21,9 +21,10 @@ type shardMove struct {
 	id       shard.ID
 	from, to *group
 	reason   string
+	named    bool // its step lists the shards, and does not just count them
 }
 
-// batch is how many shards one config moves.
+// batch is how many shards one config moves. The last set may exceed it.
 func (c *cluster) batch() int {
 	if c.forecast {
 		return len(c.in.Config.Owners)
@@ -31,24 +32,29 @@ func (c *cluster) batch() int {
 	return max(8, len(c.in.Config.Owners)/64)
 }
 
-// planShards returns the next moves: out of leaving groups, else to fill groups after
-// the hosts have changed, else for load that has stayed uneven.
+// planShards returns the next moves: out of leaving groups, else to gather sets, else to fill groups
+// after the hosts have changed, else for load that has stayed uneven.
 func (c *cluster) planShards() []shardMove {
+	c.sets = c.chooseSets()
 	l, m := c.in.Layout, &c.memory
 	leaving := slices.ContainsFunc(c.groups, func(g *group) bool { return g.leaving && g.shards > 0 })
 	if c.in.Ring || !c.measured() || !slices.ContainsFunc(c.groups, func(g *group) bool { return g.stays() && g.joined }) {
 		m.Uneven, m.Leveling = false, false
 		return nil
 	}
+	if !leaving {
+		if moves := c.gather(); len(moves) > 0 {
+			return moves
+		}
+	}
 	if leaving || l.Filling || slices.ContainsFunc(c.changes, func(ch change) bool { return ch.kind == CreateGroup }) {
 		m.Uneven, m.Leveling = false, false
-		b := c.newBalance(l.ByTraffic, fillStop)
 		if leaving {
-			return b.evacuate()
+			return c.evacuate()
 		}
-		return b.level("the hosts have changed", l.ByTraffic)
+		return c.newBalance(c.sets, l.ByTraffic, fillStop).level("the hosts have changed", l.ByTraffic)
 	}
-	uneven := c.newBalance(true, loadStart).uneven()
+	uneven := c.newBalance(c.sets, true, loadStart).uneven()
 	if uneven && !m.Uneven {
 		m.UnevenSince = c.in.Now
 	}
@@ -56,9 +62,24 @@ func (c *cluster) planShards() []shardMove {
 	if !m.Leveling && (!uneven || c.in.Now-m.UnevenSince < c.in.Timing.Uneven) {
 		return nil
 	}
-	moves := c.newBalance(true, loadStop).level("bytes or traffic have stayed uneven", true)
+	moves := c.newBalance(c.sets, true, loadStop).level("bytes or traffic have stayed uneven", true)
 	if m.Leveling = len(moves) > 0 || m.Leveling && c.unsettled() != ""; !m.Leveling {
 		m.Uneven = false // What cannot be evened out has to last again before another try.
+	}
+	return moves
+}
+
+// evacuate returns the next moves out of leaving groups. It parts a set only if no group has room for it.
+func (c *cluster) evacuate() []shardMove {
+	b := c.newBalance(c.sets, c.in.Layout.ByTraffic, fillStop)
+	moves, stuck := b.evacuate()
+	if stuck != nil {
+		b = c.newBalance(nil, c.in.Layout.ByTraffic, fillStop)
+		moves, stuck = b.evacuate()
+	}
+	if stuck != nil {
+		c.noRoom = b.full
+		c.warnings = append(c.warnings, "no group has the disk space for the shards of "+stuck.name()+": make room or add a host")
 	}
 	return moves
 }
@@ -89,9 +110,9 @@ func (s *scheduler) moveShards(moves []shardMove) (filling string) {
 	}
 	for len(moves) > 0 {
 		m := moves[0]
-		same := func(o shardMove) bool { return o.from == m.from && o.to == m.to }
+		same := func(o shardMove) bool { return o.from == m.from && o.to == m.to && o.reason == m.reason }
 		step := Step{Kind: MoveShards, GID: m.to.GID, Reason: m.reason, Waiting: cmp.Or(wait, s.shardObstacle(m))}
-		step.Action = fmt.Sprintf("move %s from %s to %s", count(len(filter(moves, same)), "shard"), m.from.name(), m.to.name())
+		step.Action = fmt.Sprintf("move %s from %s to %s", movedShards(filter(moves, same)), m.from.name(), m.to.name())
 		for _, m := range filter(moves, same) {
 			step.Bytes += s.load(int(m.id)).Bytes
 		}

@@ -3,6 +3,8 @@ package planner
 import (
 	"fmt"
 	"strings"
+
+	"shardkv/internal/shard"
 )
 
 func (g *group) name() string {
@@ -26,6 +28,27 @@ func count(n int, noun string) string {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// shardNames lists the first few shards.
+func shardNames(shards []shard.ID) string {
+	const listed = 8
+	if len(shards) == 1 {
+		return fmt.Sprint("shard ", shards[0])
+	}
+	words := apply(shards, func(id shard.ID) string { return fmt.Sprint(id) })
+	if len(words) > listed {
+		words = append(words[:listed], fmt.Sprint(len(words)-listed, " more"))
+	}
+	last := len(words) - 1
+	return "shards " + strings.Join(words[:last], ", ") + " and " + words[last]
+}
+
+func movedShards(moves []shardMove) string {
+	if moves[0].named {
+		return shardNames(apply(moves, func(m shardMove) shard.ID { return m.id }))
+	}
+	return count(len(moves), "shard")
 }
 
 func duration(ms int64) string {

@@ -10,11 +10,19 @@ import (
 	"shardkv/internal/wire"
 )
 
-const layoutVersion = 1
+const (
+	layoutVersion  = 1
+	layoutWithSets = 2 // since cluster version 6
+)
 
 // Append appends the encoding that Read reads; equal layouts have equal encodings.
 func (l Layout) Append(b []byte) []byte {
-	b = wire.AppendUvarints(append(b, layoutVersion), l.Num, uint64(len(l.Groups)))
+	if len(l.Together) == 0 {
+		b = append(b, layoutVersion)
+	} else {
+		b = appendSets(append(b, layoutWithSets), l.Together)
+	}
+	b = wire.AppendUvarints(b, l.Num, uint64(len(l.Groups)))
 	for _, gid := range slices.Sorted(maps.Keys(l.Groups)) {
 		b = wire.AppendStrings(binary.AppendUvarint(b, uint64(gid)), l.Groups[gid])
 	}
@@ -29,8 +37,11 @@ func (l Layout) Append(b []byte) []byte {
 
 // Read reads what Layout.Append wrote.
 func Read(r *wire.Reader) Layout {
-	r.Version(layoutVersion, "layout")
-	l := Layout{Num: r.Uvarint(), Groups: map[shard.GID][]string{}, Hosts: map[string]Host{}}
+	var sets [][]shard.ID
+	if r.VersionUpTo(layoutWithSets, "layout") == layoutWithSets {
+		sets = readSets(r)
+	}
+	l := Layout{Num: r.Uvarint(), Groups: map[shard.GID][]string{}, Hosts: map[string]Host{}, Together: sets}
 	for range r.Count(2) {
 		gid := shard.ReadGID(r)
 		l.Groups[gid] = r.Strings()
@@ -42,6 +53,30 @@ func Read(r *wire.Reader) Layout {
 	l.Draining, l.Lost, l.Leaving, l.Retired = r.Strings(), r.Strings(), shard.ReadGIDs(r), shard.ReadGIDs(r)
 	l.Paused, l.Filling, l.ByTraffic = r.Bool(), r.Bool(), r.Bool()
 	return l
+}
+
+func appendSets(b []byte, sets [][]shard.ID) []byte {
+	b = binary.AppendUvarint(b, uint64(len(sets)))
+	for _, set := range sets {
+		b = binary.AppendUvarint(b, uint64(len(set)))
+		for _, id := range set {
+			b = binary.AppendUvarint(b, uint64(id))
+		}
+	}
+	return b
+}
+
+func readSets(r *wire.Reader) [][]shard.ID {
+	sets := make([][]shard.ID, r.Count(1))
+	if len(sets) == 0 {
+		r.Fail("no sets of shards")
+	}
+	for i := range sets {
+		for range r.Count(1) {
+			sets[i] = append(sets[i], shard.ReadID(r))
+		}
+	}
+	return sets
 }
 
 func (h Host) append(b []byte) []byte {

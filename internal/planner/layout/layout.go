@@ -28,6 +28,8 @@ type Layout struct {
 	Lost     []string        // hosts that were silent for replace_after, until they answer or hold nothing
 	Leaving  []shard.GID     // groups that give up their shards and are then retired
 	Retired  []shard.GID     // groups that have ended; their numbers are not used again
+	// Together has disjoint sets of shards that belong in one group each. Since cluster version 6.
+	Together [][]shard.ID `json:",omitempty"`
 
 	Paused    bool // the planner decides nothing
 	Filling   bool // hosts or groups have changed, so shards move without waiting
@@ -75,6 +77,10 @@ func (l Layout) Clone() Layout {
 	maps.Copy(hosts, l.Hosts)
 	l.Groups, l.Hosts, l.Lost = groups, hosts, slices.Clone(l.Lost)
 	l.Draining, l.Leaving, l.Retired = slices.Clone(l.Draining), slices.Clone(l.Leaving), slices.Clone(l.Retired)
+	l.Together = slices.Clone(l.Together)
+	for i, set := range l.Together {
+		l.Together[i] = slices.Clone(set)
+	}
 	return l
 }
 

@@ -17,6 +17,7 @@ var sample = Decision{
 			"b": {ID: "2", Weight: 1, Roles: []shard.GID{0, 1001}},
 		},
 		Draining: []string{"a"}, Lost: []string{"b"}, Leaving: []shard.GID{1001}, Retired: []shard.GID{1002}, Paused: true, ByTraffic: true,
+		Together: [][]shard.ID{{1, 300}, {2, 5, 7}},
 	},
 	Config: 3, Moves: []Move{{5, 1001}}, Leave: []shard.GID{1003}, Remove: []string{"9"}, Adopt: true,
 }

@@ -34,3 +34,22 @@ func TestPatchPlacement(t *testing.T) {
 		{"any host stands beside enough seeds", formation, "others = []string{self}", "others = nil", "SECOND"},
 	})
 }
+
+func TestPatchColocation(t *testing.T) {
+	const sets, shards = "internal/planner/sets.go", "internal/planner/shards.go"
+	t.Setenv("SHARDKV_SIM_SEEDS", "100")
+	killPatchesIn(t, "./placesim", "TestColocation", []patch{
+		{"sets are logged before version 6", sets, "c.in.Version < version.Colocation", "c.in.Version < version.V3", "REFUSED"},
+		{"a set has any size", sets, "float64(c.bytesOf(set)) <= limit", "limit > 0", "SHARE"},
+		{"a full set trades shards", sets, "memberBonus = 4", "memberBonus = 1", "CONVERGE|REST"},
+		{"a burst makes a set", sets, "l.Steady() && ", "", "NOISE"},
+		{"a uniform load makes a set", sets, "minContrast = 4", "minContrast = 0", "NOISE"},
+		{"idle shards keep their places", sets, "sets := partition{}", "sets := partitionOf(c.in.Layout.Together)", "STALE|SHARE"},
+		{"sets never expire", sets, "c.in.Now-last >= c.in.Timing.Rest", "false", "STALE"},
+		{"a new leader forgets the sets", sets, "cmp.Or(c.in.Memory.Linked[id], c.in.Now)", "cmp.Or(c.in.Memory.Linked[id])", "REST"},
+		{"sets are not gathered", shards, "if !leaving {", "if false {", "APART"},
+		{"load parts a set", shards, "c.sets, true, loadStop", "nil, true, loadStop", "APART"},
+		{"a new group parts a set", shards, "c.sets, l.ByTraffic", "nil, l.ByTraffic", "APART"},
+		{"a leaving group parts a set", shards, "c.sets, c.in.Layout.ByTraffic", "nil, c.in.Layout.ByTraffic", "APART"},
+	})
+}

@@ -61,7 +61,10 @@ func (w *world) owes(g *group) bool {
 	return len(g.pulling) > 0 || slices.ContainsFunc(w.configs[g.config:], func(c shard.Config) bool { return slices.Contains(c.Owners, g.gid) })
 }
 
-func (w *world) forget() { w.memory = planner.Memory{} }
+func (w *world) forget() {
+	w.memory = planner.Memory{}
+	w.links = nil
+}
 
 func (w *world) runCtrler() {
 	leader := w.groups[0].leader
@@ -89,6 +92,7 @@ func (w *world) runCtrler() {
 	if w.state.NeedsProgress(inventories) {
 		w.apply(placement.Progress{Groups: inventories})
 	}
+	w.reportLinks()
 	in := w.input(leader)
 	w.plan = planner.Next(in)
 	if w.memory = w.plan.Memory; w.plan.Decision != nil && (w.quiet || w.chance(90)) {
@@ -122,7 +126,7 @@ func (w *world) input(leader *host) planner.Input {
 	in := planner.Input{
 		Now: w.now * 1000, Memory: w.memory, Timing: timing, Version: w.state.Version(), Layout: w.state.Layout(), Config: w.state.Newest(),
 		Ring: cluster.Placement == placement.Ring, Replicas: w.voters, Removed: w.state.Hosts().Removed, Shards: w.loads,
-		MaxGroups: w.maxGroups,
+		MaxGroups: w.maxGroups, Colocate: w.colocate, Links: w.links,
 	}
 	for _, h := range w.hosts {
 		if h.reaches(leader) {
@@ -170,6 +174,7 @@ func (w *world) judge(in planner.Input, d layout.Decision) {
 			w.fail("MAJORITY: group %d goes from %v to %v", gid, before, after)
 		}
 	}
+	w.judgeSets(in, d)
 	for _, m := range d.Moves {
 		w.note("shards moved")
 		if w.memory.Leveling {

@@ -11,6 +11,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/planner"
+	"shardkv/internal/planner/affinity"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
@@ -92,6 +93,10 @@ type world struct {
 	memory  planner.Memory
 	plan    planner.Plan // the last one
 	changed int64        // when the layout, a membership or a directory last changed
+
+	programs []program       // only with cluster.colocate
+	links    []affinity.Link // as the leader knows them
+	colocate bool
 }
 
 func newWorld(r *trial) *world {
