@@ -67,6 +67,9 @@ bench-scale: ## the capacity of 3 to 12 hosts, and its plot in docs; needs root,
 test-costs: ## what an operation costs here and in the last release; COSTS has further flags
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	go run ./internal/tooling/bench/scale costs -apps "$(SHARDKV_APPS)" -settle 90s $(COSTS)
+test-targets: ## the fixed limits on what writes over several groups cost; TARGETS has further flags
+	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
+	go run ./internal/tooling/bench/scale targets -apps "$(SHARDKV_APPS)" $(TARGETS)
 e2e: ## real processes, upgrades and API compatibility; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
@@ -94,4 +97,4 @@ ci: ## what each change must pass; needs root
 	.ci/run
 release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-costs test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check

@@ -95,7 +95,7 @@ func (c *comparison) run(ctx context.Context) error {
 			if err := c.onBoth(ctx, c.form); err != nil {
 				return err
 			}
-			fmt.Print("\n", costHeader())
+			fmt.Print("\n", costHeader("for an operation, old → new"))
 			fmt.Print(costRow{c.cluster, "an idle second", 1, c.sides[0].overhead.perSecond, c.sides[1].overhead.perSecond}.markdown(nil))
 			for _, name := range c.workloads {
 				if err := c.compare(ctx, workloadOf(name)); err != nil {

@@ -94,8 +94,8 @@ func (r costRow) excesses(allowed allowances) (lines []string) {
 	return lines
 }
 
-func costHeader() string {
-	titles := []string{"cluster", "for an operation, old → new"}
+func costHeader(subject string) string {
+	titles := []string{"cluster", subject}
 	for _, count := range costColumns {
 		titles = append(titles, string(count))
 	}

@@ -5,9 +5,10 @@
 //	go run ./internal/tooling/bench/scale -h
 //
 // With the word costs it compares what an operation costs in two releases, and fails if a count
-// has grown too much. docs/testing.md describes that.
+// has grown too much. With targets it holds some counts to fixed limits. docs/testing.md describes both.
 //
 //	go run ./internal/tooling/bench/scale costs -h
+//	go run ./internal/tooling/bench/scale targets -h
 package main
 
 import (
@@ -30,6 +31,9 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == "costs" {
 		return runCosts(ctx, args[1:])
+	}
+	if len(args) > 0 && args[0] == "targets" {
+		return runTargets(ctx, args[1:])
 	}
 	p, err := parsePlan(args)
 	if err != nil {
