@@ -18,7 +18,7 @@ func (n *Node) openRebalance(context.Context) error {
 	k := n.cfg.Cluster
 	n.rebalance = rebalance.New(rebalance.Config{
 		Self: n.dir.Node(), Name: n.cfg.Name, Net: n.trans, Peers: n.peers, Replicas: n.replicas, Traffic: n.traffic.Traffic, Log: n.log,
-		MinGroups: k.MinGroups, MaxGroups: n.maxGroups,
+		MinGroups: k.MinGroups, MaxGroups: n.maxGroups, Colocate: func() bool { return n.reloaded.Load().applied.Cluster.Colocate },
 		Timing: planner.Timing{ReplaceAfter: k.ReplaceAfter.Milliseconds(), Settle: k.RebalanceAfter.Milliseconds()},
 	})
 	return n.metrics.Registry.Register(n.rebalance)

@@ -290,7 +290,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 	n.router, err = router.Open(router.Config{
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Timeout: c.Timeout, Table: n.peers, Sender: n.peers, Pending: n.budget.Commands,
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
-		Traffic: n.tracker, ClusterVersion: n.trans.Version,
+		Traffic: n.tracker, Commits: n.rebalance.Commits(), ClusterVersion: n.trans.Version,
 		Pages:   paging.New(n.dir.Node(), n.memory.Pins, n.trans, n.replicas.Group),
 		Querier: clockedQuerier{n}, LookedUp: n.metrics.Keyspace.LookedUp,
 	})

@@ -118,6 +118,7 @@ func needRestart(running, next config.Config) (keys []string) {
 	next.Client.Standalone = running.Client.Standalone
 	next.Client.SentinelSpread = running.Client.SentinelSpread
 	next.Cluster.MaxGroups = running.Cluster.MaxGroups
+	next.Cluster.Colocate = running.Cluster.Colocate
 	fixed := func(c config.Config) map[string]any {
 		return map[string]any{
 			"name": c.Name, "zone": c.Zone, "weight": c.Weight, "data_dir": c.DataDir, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,

@@ -69,7 +69,7 @@ func (n *Node) learnRecoveries(encoded string) error {
 
 func (n *Node) openTraffic(context.Context) error {
 	n.tracker = traffic.NewTracker(n.cfg.Cluster.Shards, n.cfg.Client.SpreadHotKeys, func() []shard.GID { return n.peers.Config().Owners })
-	n.traffic = traffic.NewService(n.dir.Node(), n.tracker, n.trans, n.peers.Table)
+	n.traffic = traffic.NewService(n.dir.Node(), n.tracker, n.trans, n.peers.Table, func() [][]shard.ID { return n.peers.Registry().Layout.Together })
 	return nil
 }
 

@@ -83,6 +83,7 @@ type Cluster struct {
 	GroupReplicas  int    // voters of each group
 	MinGroups      int    // automatic roles make at least so many groups; 0 = 1
 	MaxGroups      int    // and at most so many; 0 = no limit
+	Colocate       bool   // with automatic roles, shards that often commit together move into one group
 
 	// ReplaceAfter is how long a voter may be unreachable before another replica takes its vote; 0 = never.
 	ReplaceAfter time.Duration
@@ -203,7 +204,7 @@ func Default() Config {
 		DataDir:  "/var/lib/shardkv",
 		LogLevel: slog.LevelInfo,
 		Weight:   1,
-		Cluster:  Cluster{Name: "prod", Shards: 256, Placement: Balanced, CtrlerReplicas: 3, GroupReplicas: 3, MinGroups: 1, ReplaceAfter: 5 * time.Minute, RebalanceAfter: time.Minute},
+		Cluster:  Cluster{Name: "prod", Shards: 256, Placement: Balanced, CtrlerReplicas: 3, GroupReplicas: 3, MinGroups: 1, Colocate: true, ReplaceAfter: 5 * time.Minute, RebalanceAfter: time.Minute},
 		Roles:    Roles{Ctrler: true, Groups: []shard.GID{1}, MaxReplicas: defaultMaxReplicas},
 		Listen: Addresses{
 			Client: "127.0.0.1:7379", Peer: "127.0.0.1:7380", Gossip: "127.0.0.1:7381", HTTP: "127.0.0.1:7382",

@@ -154,6 +154,7 @@ var keys = map[string]func(*Config, any) string{
 	"cluster.group_replicas":  count(func(c *Config) *int { return &c.Cluster.GroupReplicas }),
 	"cluster.min_groups":      minGroups,
 	familiesKey:               keyFamilies,
+	"cluster.colocate":        boolean(func(c *Config) *bool { return &c.Cluster.Colocate }),
 	"cluster.max_groups":      count(func(c *Config) *int { return &c.Cluster.MaxGroups }),
 	"cluster.replace_after":   replaceAfter,
 	"cluster.rebalance_after": rebalanceAfter,

@@ -54,6 +54,9 @@ func TestFamiliesUnderRedirect(t *testing.T) {
 	if shards := shardsOf(t, c.Nodes[0], append(keys, "{mail}")...); len(shards) != 1 {
 		t.Fatalf("a queue is in the shards %v", shards)
 	}
+	if shards := shardsOf(t, c.Nodes[0], queueKeys("rq:job")...); len(shards) != 1 {
+		t.Errorf("the jobs of RQ are in the shards %v", shards)
+	}
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{c.Nodes[0].Client}, MaxRedirects: 5})
 	defer client.Close()
 	for _, key := range keys {

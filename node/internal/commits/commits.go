@@ -16,7 +16,7 @@ import (
 
 const (
 	sampleSize = 2048 // commits between two reports
-	maxKeys    = 32   // of one commit; further keys are ignored
+	maxKeys    = 32   // of one commit; a larger one is ignored, since moving some of its shards would not help it
 )
 
 var seed = maphash.MakeSeed()
@@ -64,7 +64,7 @@ func (s *Sampler) Begin(shards shard.Map) *Commit {
 
 // Add notes a key that the commit reads or writes.
 func (c *Commit) Add(key []byte) {
-	if len(c.keys) == maxKeys {
+	if len(c.keys) > maxKeys {
 		return
 	}
 	hash := uint32(maphash.Bytes(seed, key))
@@ -75,7 +75,7 @@ func (c *Commit) Add(key []byte) {
 
 // End puts the commit into the sample. One within a shard says nothing about where its keys belong.
 func (c *Commit) End() {
-	if !slices.ContainsFunc(c.keys, func(k affinity.Key) bool { return k.Shard != c.keys[0].Shard }) {
+	if len(c.keys) > maxKeys || !slices.ContainsFunc(c.keys, func(k affinity.Key) bool { return k.Shard != c.keys[0].Shard }) {
 		c.keys = nil
 	}
 	c.reservoir.mu.Lock()

@@ -97,7 +97,7 @@ func TestSamplingIsBounded(t *testing.T) {
 	}
 	s.Report(time.Now())
 	record(&s, randomKeys(1000, 1e6)...)
-	if n := len(s.open.Load().commits[0]); n != maxKeys {
+	if n := len(s.open.Load().commits[0]); n > 0 {
 		t.Errorf("%d keys of a commit are kept", n)
 	}
 	if n := testing.AllocsPerRun(100_000, func() { record(&s, "a", "b") }); n > 0 {

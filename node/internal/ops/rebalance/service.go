@@ -19,6 +19,7 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/version"
 	"shardkv/node/api"
+	"shardkv/node/internal/commits"
 	"shardkv/node/internal/local/supervisor"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
@@ -43,9 +44,10 @@ func appendGID(b []byte, gid shard.GID) []byte { return binary.AppendUvarint(b, 
 
 // Config is what a Service needs.
 type Config struct {
-	Self, Name string     // id and name of this node
-	MinGroups  int        // this node's setting; the others report theirs from version 4 on
-	MaxGroups  func() int // likewise, from version 5 on
+	Self, Name string      // id and name of this node
+	MinGroups  int         // this node's setting; the others report theirs from version 4 on
+	MaxGroups  func() int  // likewise, from version 5 on
+	Colocate   func() bool // only that of the ctrler's leader counts
 	Timing     planner.Timing
 	Net        peercall.Network
 	Peers      *peers.Peers
@@ -56,7 +58,8 @@ type Config struct {
 
 // Service is one node's part in automatic placement.
 type Service struct {
-	cfg Config
+	cfg     Config
+	commits commits.Sampler
 
 	mu   sync.Mutex
 	last round
@@ -67,6 +70,7 @@ type round struct {
 	term   uint64
 	memory planner.Memory
 	loads  loads
+	links  links
 	begun  []planner.Step // under way
 }
 
@@ -78,6 +82,7 @@ func New(c Config) *Service {
 	orderCall.Handle(c.Net, s.serveOrder)
 	membershipCall.Handle(c.Net, s.serveMembership)
 	storedCall.Handle(c.Net, s.serveStored)
+	linksCall.Handle(c.Net, s.serveLinks)
 	return s
 }
 
@@ -115,6 +120,7 @@ func (s *Service) plan(ctx context.Context) (busy bool) {
 		return false
 	}
 	r.loads = s.measure(ctx, r.loads, c.State().Version())
+	r.links = s.collectLinks(ctx, r.links, c.State())
 	plan := planner.Next(s.input(c, r))
 	begun := slices.DeleteFunc(plan.Steps, func(step planner.Step) bool { return step.Waiting != "" })
 	if plan.Decision == nil || s.decide(ctx, c, *plan.Decision, begun, r.begun) {

@@ -19,7 +19,7 @@ const (
 
 // advise returns nil unless one group has far more load than the others. It
 // changes load, which holds the groups that can take part in a move.
-func advise(load map[shard.GID]float64, shards []counts, owners []shard.GID) *api.Advice {
+func advise(load map[shard.GID]float64, shards []counts, owners []shard.GID, sets [][]shard.ID) *api.Advice {
 	if len(load) < 2 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func advise(load map[shard.GID]float64, shards []counts, owners []shard.GID) *ap
 	if peak < max(minLoad, imbalance*(total-peak)/float64(len(load)-1)) {
 		return nil
 	}
-	a := &api.Advice{GID: uint32(busiest), Moves: planMoves(load, shards, slices.Clone(owners))}
+	a := &api.Advice{GID: uint32(busiest), Moves: planMoves(load, shards, withoutSets(owners, sets))}
 	a.Text = fmt.Sprintf("Group %d carries %.0f%% of the load. ", busiest, 100*peak/total)
 	_, next := extremes(load)
 	switch id, hottest := hottestShard(shards, owners, busiest); {
@@ -44,6 +44,17 @@ func advise(load map[shard.GID]float64, shards []counts, owners []shard.GID) *ap
 		a.Text += "No single shard is worth moving."
 	}
 	return a
+}
+
+// withoutSets returns a copy of owners that lacks the shards which the planner would move back.
+func withoutSets(owners []shard.GID, sets [][]shard.ID) []shard.GID {
+	owners = slices.Clone(owners)
+	for _, id := range slices.Concat(sets...) {
+		if int(id) < len(owners) {
+			owners[id] = 0
+		}
+	}
+	return owners
 }
 
 // planMoves greedily moves the shard that best evens out the busiest and the

@@ -12,7 +12,7 @@ import (
 )
 
 // merge makes the cluster's traffic of the nodes' reports.
-func merge(reports []report, shards int, table *peers.Table) api.Traffic {
+func merge(reports []report, shards int, table *peers.Table, sets [][]shard.ID) api.Traffic {
 	owners := table.Config.Owners
 	t := api.Traffic{
 		Keys:  mergeKeys(reports, owners),
@@ -41,7 +41,7 @@ func merge(reports []report, shards int, table *peers.Table) api.Traffic {
 			led[gid] = byGroup[gid].sum()
 		}
 	}
-	t.Rates, t.Advice = total.rounded(), advise(led, byShard, owners)
+	t.Rates, t.Advice = total.rounded(), advise(led, byShard, owners, sets)
 	return t
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/api"
 	"shardkv/node/internal/peercall"
@@ -21,23 +22,24 @@ type Service struct {
 	tracker *Tracker
 	net     peercall.Network
 	table   func() *peers.Table
+	sets    func() [][]shard.ID // that the planner keeps together
 }
 
 // NewService returns the service and has it answer the other nodes.
-func NewService(self string, t *Tracker, net peercall.Network, table func() *peers.Table) *Service {
+func NewService(self string, t *Tracker, net peercall.Network, table func() *peers.Table, sets func() [][]shard.ID) *Service {
 	net = peercall.WithLoopback(self, net)
 	reportCall.Handle(net, func(_ context.Context, _ string, history bool) (report, error) {
 		return t.report(time.Now(), history), nil
 	})
 	hourCall.Handle(net, func(context.Context, string, peercall.None) ([]second, error) { return t.lastHour(), nil })
-	return &Service{t, net, table}
+	return &Service{t, net, table, sets}
 }
 
 // Traffic adds up the reports of all live nodes.
 func (s *Service) Traffic(ctx context.Context, history bool) api.Traffic {
 	table, now := s.table(), time.Now()
 	reports, unanswered := s.gather(ctx, table, history)
-	t := merge(reports, len(s.tracker.shards), table)
+	t := merge(reports, len(s.tracker.shards), table, s.sets())
 	t.History, t.Unanswered = mergeHistories(reports, now, time.Second), unanswered
 	return t
 }

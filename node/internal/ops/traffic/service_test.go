@@ -43,7 +43,7 @@ func TestReportsAddUp(t *testing.T) {
 		for i, name := range []string{"a", "b"} {
 			tr := newTracker()
 			go tr.Run(t.Context())
-			s = NewService(name, tr, fakeNet{name, handlers}, func() *peers.Table { return table })
+			s = NewService(name, tr, fakeNet{name, handlers}, func() *peers.Table { return table }, noSets)
 			for range 300 {
 				tr.Record(2, 1, []byte("\xff"), false)
 				tr.Record(0, 0, []byte(name), true)
@@ -80,9 +80,19 @@ func TestAdvice(t *testing.T) {
 			load[owners[id]] += n
 			shards = append(shards, counts{Reads: n})
 		}
-		a := advise(load, shards, owners)
+		a := advise(load, shards, owners, nil)
 		if (a == nil) != strings.HasPrefix(want, "none") || a != nil && !strings.HasSuffix(fmt.Sprint(a.Text, " ", a.Moves), want) {
 			t.Errorf("%v: got %+v, want %s", reads, a, want)
 		}
+	}
+}
+
+func noSets() [][]shard.ID { return nil }
+
+func TestAdvicePartsNoSet(t *testing.T) {
+	shards := []counts{{Writes: 500}, {Writes: 500}, {Writes: 100}, {}}
+	a := advise(map[shard.GID]float64{1: 1100, 2: 0}, shards, []shard.GID{1, 1, 1, 2}, [][]shard.ID{{0, 1}})
+	if len(a.Moves) != 1 || a.Moves[0].Shard != 2 {
+		t.Errorf("the advice is %+v", a)
 	}
 }

@@ -12,7 +12,7 @@ func TestTrafficBeforeReports(t *testing.T) {
 	peertest.Run(t, func(t *testing.T, c *peertest.Cluster) {
 		services := map[string]*Service{}
 		for id, n := range c.Nodes {
-			services[id] = NewService(id, NewTracker(peertest.Shards, false, func() []shard.GID { return nil }), n.Net, n.Peers.Table)
+			services[id] = NewService(id, NewTracker(peertest.Shards, false, func() []shard.GID { return nil }), n.Net, n.Peers.Table, noSets)
 		}
 		c.Nodes["10"].Net.Close()
 		if got := services["04"].Traffic(c.Ctx, false); len(got.Nodes) != 11 || len(got.Unanswered) != 1 || got.Unanswered[0] != "host-10" {
