@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,11 @@ const (
 func (b backend) Attach(port departure.Port) *departure.Readers {
 	b.n.port = port
 	return b.n.mapReaders
+}
+
+// SendsAway implements departure.Backend.
+func (b backend) SendsAway(client netip.Addr) bool {
+	return b.n.closing.Load() || b.n.leaving.Load() || b.n.sentinel.JustSentAway(client)
 }
 
 func (n *Node) openMapReaders(context.Context) error {

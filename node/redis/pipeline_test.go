@@ -245,25 +245,6 @@ func TestHalfCloseGetsAPagedReply(t *testing.T) {
 	k.closed()
 }
 
-func TestHalfCloseLetsAPopFinish(t *testing.T) {
-	f := newFake()
-	took := make(chan time.Duration, 1)
-	start := time.Now()
-	f.before = func(ctx context.Context) {
-		<-ctx.Done()
-		select {
-		case took <- time.Since(start):
-		default:
-		}
-	}
-	k := dial(t, serveFaulty(t, faultyBackend{fake: f}, withWaiters))
-	k.pipe("BLPOP jobs 0")
-	k.Conn.(*net.TCPConn).CloseWrite()
-	if d := <-took; d < 250*time.Millisecond {
-		t.Errorf("the pop is cut off after %v", d)
-	}
-}
-
 func TestBlockedClientIsKnownDuringAnOutage(t *testing.T) {
 	s := serveFaulty(t, faultyBackend{fake: newFake()}, withWaiters)
 	k := dial(t, s)

@@ -76,14 +76,15 @@ func (s *Server) assemble() {
 	})
 	tracked := tracking.NewTable(c.Changes, c.TrackingBytes)
 	var mapReaders *departure.Readers
-	if b, ok := c.Backend.(departure.Backend); ok {
-		mapReaders = b.Attach(departingPort{s})
+	departing, ok := c.Backend.(departure.Backend)
+	if ok {
+		mapReaders = departing.Attach(departingPort{s})
 	}
 	node := introspect.New(introspect.Config{
 		Port: port, Redirect: c.Redirect, Clients: &s.clients, Metrics: m, Broker: c.Broker, Tracking: tracked, Topology: c.Backend.Topology, Info: c.Info,
 		ClusterVersion: c.ClusterVersion, UnservedSlots: c.UnservedSlots, Keyspace: c.Keyspace, Now: c.Now, Log: c.Log,
 		Sentinel: c.Sentinel, SentinelNames: c.SentinelNames, Network: c.Network, Peers: c.Peers, Notifications: c.Notifications,
-		Users: c.Users, StoredUsers: c.StoredUsers, MapReaders: mapReaders,
+		Users: c.Users, StoredUsers: c.StoredUsers, MapReaders: mapReaders, Departure: departing,
 	})
 	if c.Network != nil {
 		s.clients.ScatterIDs()

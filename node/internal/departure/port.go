@@ -4,7 +4,10 @@
 // A plain client would take that for an error. The nodes therefore remember who has read the map.
 package departure
 
-import "context"
+import (
+	"context"
+	"net/netip"
+)
 
 // Port is what a departing node asks of its client port.
 type Port interface {
@@ -23,4 +26,6 @@ type Port interface {
 type Backend interface {
 	// Attach receives the port as it opens, and returns where it is to record readers of the slot map.
 	Attach(Port) *Readers
+	// SendsAway says whether the clients at an address are just being told to use another node.
+	SendsAway(client netip.Addr) bool
 }

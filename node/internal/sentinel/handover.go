@@ -2,7 +2,9 @@ package sentinel
 
 import (
 	"context"
+	"net/netip"
 	"slices"
+	"time"
 )
 
 // handOverRounds bounds the exchanges of HandOver. It needs two, unless other nodes stop at the same time.
@@ -40,6 +42,14 @@ func (s *Service) HandOver(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// JustSentAway says whether this node was a client's master until at most two seconds ago.
+func (s *Service) JustSentAway(client netip.Addr) bool {
+	bucket := bucketOf(client)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.events.former[bucket].ID == s.cfg.Self.ID && time.Now().Before(s.events.remindAt[bucket])
 }
 
 // replace takes the stopping nodes out of the register, if it names any of them.

@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -57,5 +58,23 @@ func TestLoneMasterHandsNothingOver(t *testing.T) {
 		if w.hosts[0].HandOver(w.t.Context()) {
 			w.t.Error("it reports a successor")
 		}
+	})
+}
+
+func TestOnlyTheFormerMasterHasJustSentAway(t *testing.T) {
+	simulate(t, 3, func(w *world) {
+		expect := func(when string, former int) {
+			for i, h := range w.hosts {
+				if got := h.JustSentAway(netip.IPv6Loopback()); got != (i == former) {
+					w.t.Errorf("%s the switch, host %d says %v", when, i, got)
+				}
+			}
+		}
+		w.expect("000")
+		expect("before", -1)
+		w.hosts[0].HandOver(w.t.Context())
+		expect("at", 0)
+		w.pass(remindAfter)
+		expect("after", -1)
 	})
 }

@@ -20,8 +20,9 @@ import (
 // connection is watched. A pop from a busy queue then needs no goroutine.
 const watchAfter = 50 * time.Millisecond
 
-// finishWithin is how long a pop that is under way may go on once the client's input has ended.
-// The client may still read: ioredis closes only its own half when it changes masters.
+// finishWithin is how long a pop that is under way may go on once the input of a client has ended
+// that is being sent to another node. ioredis then closes only its own half, and still reads.
+// Any other client is probably dead, and would lose the element.
 const finishWithin = 250 * time.Millisecond
 
 // blockedCall is a blocking command in progress.
@@ -50,6 +51,10 @@ func (c *conn) block(cmd kv.Command) {
 	b.options.ReadOnly = b.options.ReadOnly && !cmd.IsWrite()
 	tracked := c.tracks()
 	b.watch = c.io.WatchInput(watchAfter, func() {
+		if !c.config.Node.SendsAway(c.client) {
+			disconnect(clients.ErrEnded)
+			return
+		}
 		unblock(clients.ErrEnded)
 		time.AfterFunc(finishWithin, func() { disconnect(clients.ErrEnded) })
 	})

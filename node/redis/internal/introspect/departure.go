@@ -42,6 +42,11 @@ func (n *Node) HasReadMap(c *clients.Client) bool {
 	return n.config.MapReaders != nil && !n.Standalone.Load() && c.DB() == 0 && n.config.MapReaders.Has(programOf(c))
 }
 
+// SendsAway says whether a client is just being told to use another node.
+func (n *Node) SendsAway(c *clients.Client) bool {
+	return n.config.Departure != nil && n.config.Departure.SendsAway(c.IP())
+}
+
 // Leave begins the last seconds of a node that leaves for good. It may be called once.
 func (n *Node) Leave() { close(n.leaving) }
 

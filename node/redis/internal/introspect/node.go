@@ -47,6 +47,7 @@ type Config struct {
 	Users          *acl.Table
 	StoredUsers    *users.Service     // optional
 	MapReaders     *departure.Readers // optional
+	Departure      departure.Backend  // optional
 	Peers          func() []string
 	Topology       func() Topology
 	Info           func() Info
