@@ -130,7 +130,7 @@ func Call[A any](d *Dispatcher, m Message, shardOf func(int) shard.ID, send func
 	s := d.sessionOf(m.Group, node)
 	ctx := s.begin(m.Until)
 	if node != d.self {
-		ctx = transport.WithExpiry(ctx, m.Expiry)
+		ctx = s.expiries.with(ctx, m.Expiry)
 	}
 	answers, err := send(ctx, node)
 	if err == nil {

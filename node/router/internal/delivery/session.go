@@ -27,6 +27,7 @@ type leaderSession struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	timeouts wake.Timeouts
+	expiries expiries
 
 	mu        sync.Mutex
 	calls     int       // on their way
