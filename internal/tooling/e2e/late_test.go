@@ -142,6 +142,9 @@ func (w *lateWorld) giveUp(t *testing.T, row lateRequest) {
 	client.Go(func() {
 		out, err := w.run(ctx, w.sender, row.request)
 		t.Log(out, err)
+		if strings.Contains(fmt.Sprint(err), context.DeadlineExceeded.Error()) {
+			t.Error("the error is not worded for a user")
+		}
 	})
 	w.awaitHolder(t, true)
 	if strings.HasPrefix(row.request, "$") {

@@ -225,6 +225,9 @@ func (u routeUser) check(t *testing.T, n *harness.Node, target string, e exposur
 			if e != allNames && (status == http.StatusForbidden) != (reply == "") {
 				t.Errorf("%s: status %d, and the Redis port answers %q", filled, status, reply)
 			}
+			if e != allNames && db != "0" && u.redis(t, n, "0", "SELECT "+db) == "" {
+				u.wantShown(t, n, filled, "for database "+db, true)
+			}
 		}
 	case othersCommands:
 		u.wantShown(t, n, target, otherUser, u.redis(t, n, "0", "SLOWLOG GET") != "")

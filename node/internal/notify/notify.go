@@ -7,11 +7,13 @@ package notify
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"shardkv/ctrler/placement"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/changes"
 	"shardkv/internal/kv"
@@ -150,8 +152,10 @@ func (s *Service) Set(ctx context.Context, f Flags) error {
 	storing, cancel := context.WithTimeout(ctx, setTimeout)
 	defer cancel()
 	now, err := s.config.Ctrler.Configure(storing, settings.Change{Events: f.String()})
-	if err != nil {
+	if _, refused := errors.AsType[*placement.Refusal](err); refused {
 		return err
+	} else if err != nil {
+		return errUnconfirmed
 	}
 	telling, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
@@ -162,6 +166,8 @@ func (s *Service) Set(ctx context.Context, f Flags) error {
 	calls.Wait()
 	return nil
 }
+
+var errUnconfirmed = errors.New("the ctrler did not confirm the change, which may still take effect: see shardkv status, and send it again")
 
 func (s *Service) serveConfigured(ctx context.Context, _ string, num uint64) (peercall.None, error) {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)

@@ -4,6 +4,7 @@ package rights
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 
 	"shardkv/internal/kv"
@@ -26,7 +27,10 @@ func Select(u *acl.User, db int) error {
 	if db == 0 { // Every connection begins there.
 		return nil
 	}
-	return Run(u, "SELECT", strconv.Itoa(db))
+	if err := Run(u, "SELECT", strconv.Itoa(db)); err != nil {
+		return fmt.Errorf("%w for database %d", err, db)
+	}
+	return nil
 }
 
 // AllDatabases says whether the user can reach every database.

@@ -141,5 +141,5 @@ func reworded(err error) error {
 	if refused, ok := errors.AsType[*placement.Refusal](err); ok {
 		return refuse("ERR %s", refused.Text)
 	}
-	return refuse("TIMEOUT the ctrler did not confirm the change, which may still take effect: see shardkv status, and send it again (%v)", err)
+	return refuse("TIMEOUT the ctrler did not confirm the change, which may still take effect: see shardkv status, and send it again")
 }
