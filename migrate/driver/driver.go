@@ -45,10 +45,13 @@ const (
 	firstPause = 50 * time.Millisecond
 	lastPause  = time.Second
 	earlyPause = 2 * firstPause
-	// DefaultPulls and MaxPulls are how many pulls may be under way at once. They share
+	// DefaultPulls and MaxPulls are how many pulls may copy rows at once. They share
 	// one rate, so more of them only make each shard take longer.
 	DefaultPulls = 2
 	MaxPulls     = maxTasks
+	// pipelineDepth times as many may be under way, with those that are finishing. A shard of a
+	// few chunks spends most of its move on its last commits, in which the rate would go unused.
+	pipelineDepth = 3
 	// PullMemory is the bytes that one pull may take: the piece that is
 	// being stored and the next one, each as bytes, rows and entry.
 	PullMemory = 2 * 3 * machine.MaxChunkBytes
@@ -113,7 +116,7 @@ type Config struct {
 // Settings bound the pulls of one group.
 type Settings struct {
 	BytesPerSecond int64 // of all pulls together; 0 = as fast as it goes; or Auto
-	Pulls          int   // pulls at once, up to MaxPulls; 0 = DefaultPulls
+	Pulls          int   // pulls that copy rows at once, up to MaxPulls; 0 = DefaultPulls
 }
 
 // Metrics are optional hooks, called inline.
@@ -134,7 +137,7 @@ type Driver struct {
 	pulled atomic.Int64   // bytes that came
 	loops  sync.WaitGroup // adapt
 
-	heard chan struct{} // a group answered that had not
+	room chan struct{} // more tasks may begin: a silent group has answered, or a pull is finishing
 
 	copying      atomic.Bool // a chunk of a live copy came since pullFrozen last ran
 	askingFrozen sync.Map    // the donors that pullFrozen is asking
@@ -175,7 +178,7 @@ func New(c Config) *Driver {
 	if c.Rate == nil {
 		c.Rate = func() int64 { return c.BytesPerSecond }
 	}
-	return &Driver{cfg: c, done: make(chan ended, 2*maxTasks+maxDrops), limit: newLimiter(0), heard: make(chan struct{}, 1),
+	return &Driver{cfg: c, done: make(chan ended, 2*maxTasks+maxDrops), limit: newLimiter(0), room: make(chan struct{}, 1),
 		progress: make(map[shard.ID]Progress), answers: make(map[shard.GID]bool), pulls: make(map[shard.GID]int)}
 }
 
@@ -198,7 +201,7 @@ func (d *Driver) Run(ctx context.Context) {
 		case e := <-d.done:
 			r.end(e)
 		case <-moved:
-		case <-d.heard:
+		case <-d.room:
 		case <-newer:
 			newer = d.cfg.Configs.Newer()
 			delete(r.retry, key{kind: migrate.NextConfig})
@@ -256,10 +259,20 @@ func (d *Driver) delay(r *running, t migrate.Task, kept int, now time.Time) (lef
 		mostPerPeer, why, left = maxProbes, r.failing[t.Peer].why, r.failing[t.Peer].until.Sub(now)
 	}
 	all, peers := r.count(t.Kind == migrate.Drop, t.Peer)
-	if all >= most || peers >= mostPerPeer || t.Kind == migrate.Pull && r.pulls(d.silent)+kept >= d.cfg.Pulls {
+	if all >= most || peers >= mostPerPeer || t.Kind == migrate.Pull && !d.hasRoom(r, t, kept) {
 		left = max(left, lookAgain) // the end of another task wakes us
 	}
 	return left, why
+}
+
+// hasRoom says whether Settings.Pulls allows another pull. A copy that is catching up always
+// goes on, since it may have given its place to a long one.
+func (d *Driver) hasRoom(r *running, t migrate.Task, kept int) bool {
+	if t.Cursor.Phase == migrate.CatchUp {
+		return true
+	}
+	copying, finishing := r.pulls(d.silent)
+	return copying+kept < d.cfg.Pulls && copying+finishing < pipelineDepth*d.cfg.Pulls
 }
 
 // run does a job as far as it goes.

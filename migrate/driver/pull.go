@@ -82,6 +82,7 @@ func (d *Driver) pull(ctx context.Context, j *job) error {
 			first = false
 		}
 		last := f.last()
+		d.noteFinishing(j, last)
 		at, u := migrate.Place{Shard: last.Shard, Cursor: last.Next}, max(begun, urgencyAt(last.Next, last.Backlog))
 		// A request that may freeze the shard waits until all else is committed here.
 		prefetch := !last.Last && last.Next.Phase != migrate.CatchUp
@@ -99,6 +100,17 @@ func (d *Driver) pull(ctx context.Context, j *job) error {
 			failpoint.Hit("driver.catchup.before")
 			next = fetch(u, at)
 		}
+	}
+}
+
+// noteFinishing lets the next pull begin once all rows have been fetched. A frozen shard of several
+// chunks keeps its place, because nobody would serve it while a repeated pull waits for another.
+func (d *Driver) noteFinishing(j *job, c machine.Chunk) {
+	whole := c.Last && !c.From.Begun()
+	finishing := whole || c.Next.Phase == migrate.CatchUp
+	j.finishing.Store(finishing)
+	if finishing {
+		wake.Poke(d.room)
 	}
 }
 
@@ -159,7 +171,7 @@ func (d *Driver) answered(gid shard.GID, err error) {
 	d.answers[gid] = now
 	d.mu.Unlock()
 	if now && !before {
-		wake.Poke(d.heard)
+		wake.Poke(d.room)
 	}
 }
 

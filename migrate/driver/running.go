@@ -2,6 +2,7 @@ package driver
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/shard"
@@ -22,6 +23,8 @@ type job struct {
 	tasks []migrate.Task // its own while it is under way: a pull may free some, once
 	freed bool           // it did
 	again bool           // some have failed before: their donor may serve them no more
+
+	finishing atomic.Bool // a pull has fetched all rows, and only commits and changes remain
 }
 
 // fits says whether a task can be done with the others.
@@ -113,16 +116,19 @@ func (r *running) count(drops bool, gid shard.GID) (all, peers int) {
 	return all, peers
 }
 
-// pulls counts the pulls under way, except those from silent groups: they would keep
-// others waiting, and bring nothing. Who refuses is not silent: the next answer may
-// be a large shard.
-func (r *running) pulls(silent func(shard.GID) bool) (n int) {
+// pulls counts the pulls under way. It leaves out those from silent groups, which would keep
+// others waiting. A group that refuses is not silent: its next answer may be a large shard.
+func (r *running) pulls(silent func(shard.GID) bool) (copying, finishing int) {
 	for j := range r.jobs {
-		if j.first.Kind == migrate.Pull && !silent(j.first.Peer) {
-			n++
+		switch {
+		case j.first.Kind != migrate.Pull || silent(j.first.Peer):
+		case j.finishing.Load():
+			finishing++
+		default:
+			copying++
 		}
 	}
-	return n
+	return copying, finishing
 }
 
 // holdDrops returns how long drops still wait for pulls.
