@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"strings"
 
 	"shardkv/internal/kv"
@@ -34,6 +35,14 @@ var unsupported = []struct{ names, instead string }{
 	{"swapdb", "use MOVE, or SELECT the other database"},
 }
 
+// moduleCommands has the families of commands that Redis gets from modules, by the part of their names before the dot.
+var moduleCommands = map[string]string{
+	"json": "it has no JSON type; store the document in a string or a hash",
+	"ft":   "it has no search; keep an index in a set or a sorted set",
+	"bf":   "it has no Bloom filters; use a set, or SETBIT and GETBIT",
+	"cf":   "it has no Bloom or cuckoo filters; use a set",
+}
+
 var insteadOf = func() map[string]string {
 	all := make(map[string]string)
 	for _, row := range unsupported {
@@ -47,8 +56,12 @@ var insteadOf = func() map[string]string {
 // Unsupported returns the error for a command that only Redis has, or "". It begins as Redis's
 // error for an unknown one does, by which clients find out that they must do without.
 func Unsupported(args [][]byte) string {
-	if instead := kv.Lookup(insteadOf, args[0]); instead != "" {
-		return "ERR unknown command '" + string(args[0]) + "', which shardkv does not support: " + instead
+	instead := kv.Lookup(insteadOf, args[0])
+	if family, _, ok := bytes.Cut(args[0], []byte(".")); ok && len(args[0]) <= kv.MaxQuoted {
+		instead = kv.Lookup(moduleCommands, family)
+	}
+	if instead != "" {
+		return "ERR unknown command '" + kv.OneLine(string(args[0])) + "', which shardkv does not support: " + instead
 	}
 	if cmd := Lookup(args[0]); cmd != nil && len(args) > 1 && len(args[1]) <= kv.MaxQuoted {
 		if instead := insteadOf[cmd.Name+"|"+strings.ToLower(string(args[1]))]; instead != "" {
