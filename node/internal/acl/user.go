@@ -59,12 +59,29 @@ func Denying(names ...string) (rules []CommandRule) {
 
 // MayRun reports whether the user's rules allow a command with a first argument, which may be nil.
 func (u *User) MayRun(name string, first []byte, categories Category) bool {
+	return u.MayRunDespite(0, name, first, categories)
+}
+
+// MayRunDespite is MayRun without the rules that deny one of the ignored categories.
+func (u *User) MayRunDespite(ignored Category, name string, first []byte, categories Category) bool {
 	for _, r := range slices.Backward(u.Commands) {
+		if !r.Allow && r.Category != AllCategories && r.Category&ignored != 0 {
+			continue
+		}
 		if r.Category&categories != 0 || r.Name == name && (r.First == "" || strings.EqualFold(r.First, string(first))) {
 			return r.Allow
 		}
 	}
 	return true
+}
+
+// AtSentinelPort returns the user's rights on the Sentinel port. Clients recognize a sentinel by INFO
+// and ROLE. Any pattern is safe there, since the port has only events that are open to all.
+func (u *User) AtSentinelPort() *User {
+	wider := *u
+	wider.Channels = nil
+	wider.Commands = slices.Concat(u.Commands, []CommandRule{{Allow: true, Name: "info"}, {Allow: true, Name: "role"}})
+	return &wider
 }
 
 // Unlimited reports whether the user is an admin without limits on keys, channels or commands.

@@ -84,6 +84,8 @@ func (m *Command) CheckName(u *acl.User, args [][]byte) error {
 	switch {
 	case u.MayRun(container, first, m.Categories):
 		return nil
+	case m.asksPublicFacts(args) && u.MayRunDespite(privileged, container, first, m.Categories):
+		return nil
 	case m.help:
 		return u.Deny(m.FullName + "|help")
 	}

@@ -10,7 +10,7 @@ import (
 
 	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
-	"shardkv/node/internal/acl"
+	"shardkv/node/internal/command"
 	"shardkv/node/internal/notify"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/reply"
@@ -18,9 +18,6 @@ import (
 )
 
 const eventsSetting = "notify-keyspace-events"
-
-// publicSettings are those that every user may read. Libraries check them when they connect.
-var publicSettings = []string{"databases", "maxmemory", "maxmemory-policy", eventsSetting, "timeout"}
 
 // settings are what CONFIG GET knows: what clients and benchmarks ask for.
 func (n *Node) settings() []Field {
@@ -44,9 +41,9 @@ func (n *Node) settings() []Field {
 func (r request) configGet() kv.Reply {
 	found := reply.Map()
 	user := r.client.User()
-	admin := user.Access >= acl.Admin
+	admin := command.MayReadAllSettings(user)
 	for _, f := range r.settings() {
-		if !admin && !slices.Contains(publicSettings, f.Name) {
+		if !admin && !command.IsPublicSetting(f.Name) {
 			continue
 		}
 		for _, pattern := range r.args[2:] {
