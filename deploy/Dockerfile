@@ -8,6 +8,6 @@ COPY --chown=65532:65532 deploy/container/empty /data
 COPY --chown=65532:65532 deploy/container/empty /tmp
 USER 65532:65532
 VOLUME /data
-EXPOSE 7379 7380 7381 7381/udp 7382
+EXPOSE 7379 7380 7381 7381/udp 7382 26379
 ENTRYPOINT ["/usr/bin/shardkv"]
 CMD ["serve", "--config", "/etc/shardkv/shardkv.toml"]

@@ -64,12 +64,15 @@ spec:
             - {name: SHARDKV_ADVERTISE_PEER, value: "$(POD_IP):7380"}
             - {name: SHARDKV_ADVERTISE_GOSSIP, value: "$(POD_IP):7381"}
             - {name: SHARDKV_ADVERTISE_HTTP, value: "$(POD_IP):7382"}
+            - {name: SHARDKV_LISTEN_SENTINEL, value: "0.0.0.0:26379"}
+            - {name: SHARDKV_ADVERTISE_SENTINEL, value: "$(POD_IP):26379"}
           ports:
             - {name: client, containerPort: 7379}
             - {name: peer, containerPort: 7380}
             - {name: gossip, containerPort: 7381}
             - {name: gossip-udp, containerPort: 7381, protocol: UDP}
             - {name: http, containerPort: 7382}
+            - {name: sentinel, containerPort: 26379}
           # A restart does not help a node that waits for others, so only readiness asks about them.
           startupProbe:
             httpGet: {path: /healthz, port: http}
@@ -161,6 +164,7 @@ spec:
   ports:
     - {name: client, port: 7379, targetPort: client}
     - {name: http, port: 7382, targetPort: http}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
 ---
 # This names each pod, also before it is ready.
 apiVersion: v1
@@ -193,7 +197,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: shardkv}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: client}, {port: http}]
+    - ports: [{port: client}, {port: http}, {port: sentinel}]
     - from:
         - podSelector:
             matchLabels: {app.kubernetes.io/name: shardkv}

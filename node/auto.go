@@ -34,7 +34,7 @@ func mostGroups(r config.Roles) int {
 	return len(r.Groups)
 }
 
-// host returns what this node reports for placement; nothing below version 3.
+// host returns what this node reports of its host; nothing below version 3.
 func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	if n.trans.Version() < version.AutomaticRoles {
 		return hostinfo.Host{}, nil
@@ -55,6 +55,9 @@ func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	}
 	if n.trans.Version() >= version.GroupLimit {
 		h.MaxGroups = n.maxGroups()
+	}
+	if n.trans.Version() >= version.SentinelPorts {
+		h.Sentinel = n.cfg.Advertise.Sentinel
 	}
 	return h, n.replicas.Withdrawn()
 }

@@ -31,14 +31,35 @@ func (n *Node) reachesCluster() error {
 }
 
 func (n *Node) openSentinel(context.Context) error {
+	n.failovers = pubsub.NewLocal()
 	n.sentinel = sentinel.New(sentinel.Config{
 		Self: sentinel.Node{ID: n.dir.Node(), Name: n.cfg.Name, Addr: n.cfg.Advertise.Client},
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
 		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) },
-		Evict:  func() { n.redis.CloseClients() },
+		Evict:  n.evictClients,
 	})
 	return nil
+}
+
+func (n *Node) evictClients(wasMaster bool) {
+	if wasMaster {
+		n.redis.CloseClients()
+	} else {
+		n.redis.CloseSentinelClients()
+	}
+}
+
+// otherSentinelPorts returns the other nodes that report a Sentinel port, at that address.
+func (n *Node) otherSentinelPorts() (others []sentinel.Node) {
+	nodes := n.peers.Table().Nodes
+	for _, other := range n.otherSentinels() {
+		other.Addr = nodes[other.ID].Report.Host.Sentinel
+		if other.Addr != "" {
+			others = append(others, other)
+		}
+	}
+	return others
 }
 
 func (n *Node) otherSentinels() (others []sentinel.Node) {
@@ -96,5 +117,7 @@ func (n *Node) logSwitch(from, to sentinel.Node) {
 }
 
 func (n *Node) publishSentinelEvent(channel, payload string, to func(client netip.Addr) bool) {
-	n.broker.PublishHere(pubsub.Message{Kind: pubsub.Channel, Channel: []byte(channel), Payload: []byte(payload), To: to})
+	event := pubsub.Message{Kind: pubsub.Channel, Channel: []byte(channel), Payload: []byte(payload), To: to}
+	n.broker.PublishHere(event)
+	n.failovers.PublishHere(event)
 }

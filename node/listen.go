@@ -11,7 +11,7 @@ import (
 
 // unbindable is an address that this node cannot listen on.
 type unbindable struct {
-	port string // client, peer, gossip or http
+	port string // client, peer, gossip, http or sentinel
 	addr string
 	err  error
 }

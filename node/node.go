@@ -94,6 +94,7 @@ type Node struct {
 	changes   *changefeed.Feed
 	notify    *notify.Service
 	sentinel  *sentinel.Service
+	failovers *pubsub.Broker // the events of the Sentinel port
 	slowDisk  *slowdisk.Monitor
 
 	port       departure.Port // of redis
@@ -316,11 +317,15 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		IdleTimeout: n.cfg.Client.IdleTimeout, Standalone: n.cfg.Client.Standalone, TrackingBytes: int(n.memory.Tracking),
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.loopback, Peers: n.livePeers, Notifications: n.notify,
+		SentinelListen: n.cfg.Listen.Sentinel, SentinelPorts: n.otherSentinelPorts, SentinelEvents: n.failovers,
 		Keyspace: n.keyspace, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
 		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 		Joined: n.knowsVersion, Families: func() *shard.Families { return n.peers.Config().Families },
 		TLS: security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
 	})
+	if n.cfg.Listen.Sentinel != "" {
+		err = listening(ctx, "sentinel", n.cfg.Listen.Sentinel, err)
+	}
 	return listening(ctx, "client", n.cfg.Listen.Client, err)
 }
 

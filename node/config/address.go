@@ -153,16 +153,21 @@ func validName(name string) bool {
 	return strings.Trim(labels[len(labels)-1], "0123456789") != ""
 }
 
-// purposes are the names of the four addresses.
-var purposes = [4]string{"client", "peer", "gossip", "http"}
+// purposes are the names of the addresses.
+var purposes = [...]string{"client", "peer", "gossip", "http", "sentinel"}
 
-func (a *Addresses) list() [4]*string { return [4]*string{&a.Client, &a.Peer, &a.Gossip, &a.HTTP} }
+func (a *Addresses) list() []*string {
+	return []*string{&a.Client, &a.Peer, &a.Gossip, &a.HTTP, &a.Sentinel}
+}
 
 // listen judges the listen addresses; the result says which of them are fine.
-func (j *judge) listen(a Addresses, here Host) (fine [4]bool) {
-	var hosts [4]host
-	var ports [4]int
+func (j *judge) listen(a Addresses, here Host) (fine [len(purposes)]bool) {
+	var hosts [len(purposes)]host
+	var ports [len(purposes)]int
 	for i, addr := range a.list() {
+		if purposes[i] == "sentinel" && *addr == "" {
+			continue
+		}
 		h, port, why := split(*addr)
 		j.check("listen."+purposes[i], why == "", "%q %s", clip(*addr), why)
 		if why == "" && here.Lacks != nil && here.Lacks(h.name) {
@@ -180,9 +185,10 @@ func (j *judge) listen(a Addresses, here Host) (fine [4]bool) {
 
 // advertise returns the addresses that others dial: those given, else those
 // listened on, else the host's only private address.
-func (j *judge) advertise(listen, given Addresses, listenFine [4]bool, h Host) Addresses {
+func (j *judge) advertise(listen, given Addresses, listenFine [len(purposes)]bool, h Host) Addresses {
+	j.check("advertise.sentinel", given.Sentinel == "" || listen.Sentinel != "", "this node has no such port: set listen.sentinel too, or leave the key out")
 	out, listens := given, listen.list()
-	taken, explicit := map[string]int{}, [4]bool{}
+	taken, explicit := map[string]int{}, [len(purposes)]bool{}
 	for i, addr := range out.list() {
 		key := "advertise." + purposes[i]
 		if explicit[i] = *addr != ""; !explicit[i] {

@@ -2,7 +2,9 @@ package config
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"strings"
 	"testing"
 )
 
@@ -44,6 +46,25 @@ func TestUnknownNameToListenOn(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("code %d:\ngot  %s\nwant %s", code, got, want)
+		}
+	}
+}
+
+func TestSentinelAddresses(t *testing.T) {
+	for _, c := range []struct{ listen, advertise, want string }{
+		{"", "", `"" <nil>`},
+		{"10.0.0.1:26379", "", `"10.0.0.1:26379" <nil>`},
+		{"0.0.0.0:26379", "", "advertise.sentinel: needed"},
+		{"0.0.0.0:26379", "host:1", `"host:1" <nil>`},
+		{"26379", "", `listen.sentinel: "26379" has no port`},
+		{"0.0.0.0:7379", "", "listen.sentinel: port 7379 is taken by listen.client"},
+		{"0.0.0.0:26379", "127.0.0.1:7379", "advertise.sentinel: the same as advertise.client"},
+		{"", "host:1", "advertise.sentinel: this node has no such port"},
+	} {
+		file := fmt.Appendf(nil, "[listen]\nsentinel = %q\n[advertise]\nsentinel = %q", c.listen, c.advertise)
+		parsed, err := Parse("f.toml", file, testHost)
+		if got := fmt.Sprintf("%q %v", parsed.Advertise.Sentinel, err); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

@@ -105,6 +105,8 @@ type Addresses struct {
 	Peer   string // Raft and node-to-node calls, TCP
 	Gossip string // memberlist, TCP and UDP
 	HTTP   string // status API, metrics, health
+
+	Sentinel string // Redis protocol, as a sentinel; "" = no such port
 }
 
 // Gossip says how a node finds the others.

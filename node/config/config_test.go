@@ -103,9 +103,9 @@ func TestGood(t *testing.T) {
 		Name: "host-a", DataDir: "/srv/shardkv", Weight: 1,
 		Cluster: Cluster{"shop", 64, Balanced, 3, 3, 1, 0, true, 5 * time.Minute, time.Minute, true, true},
 		Roles:   Roles{true, []shard.GID{1, 2, 3}, false, 8},
-		Listen:  Addresses{"0.0.0.0:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382"},
+		Listen:  Addresses{"0.0.0.0:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382", ""},
 		Advertise: Addresses{
-			"host-a.example.com:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382",
+			"host-a.example.com:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382", "",
 		},
 		TLS: TLS{Peer: PeerOff}, peerOmitted: true, StandaloneOmitted: true, SentinelNames: []string{"mymaster"},
 		Gossip: Gossip{
@@ -133,7 +133,7 @@ func TestGood(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.Name != "gate" || c.Roles.Ctrler || len(c.Roles.Groups) != 0 ||
-		c.Advertise != (Addresses{"10.0.0.9:7379", "10.0.0.9:7380", "10.0.0.9:7381", "127.0.0.1:7382"}) {
+		c.Advertise != (Addresses{"10.0.0.9:7379", "10.0.0.9:7380", "10.0.0.9:7381", "127.0.0.1:7382", ""}) {
 		t.Errorf("got %+v", c)
 	}
 }

@@ -174,6 +174,9 @@ var keys = map[string]func(*Config, any) string{
 	"advertise.gossip": given(text(func(c *Config) *string { return &c.Advertise.Gossip })),
 	"advertise.http":   given(text(func(c *Config) *string { return &c.Advertise.HTTP })),
 
+	"listen.sentinel":    text(func(c *Config) *string { return &c.Listen.Sentinel }),
+	"advertise.sentinel": text(func(c *Config) *string { return &c.Advertise.Sentinel }),
+
 	"gossip.join":        texts("addresses", "10.0.0.1:7381", func(c *Config) *[]string { return &c.Gossip.Join }),
 	"gossip.key":         gossipKey(func(c *Config) *Secret { return &c.Gossip.Key }),
 	"gossip.accept_keys": acceptKeys,

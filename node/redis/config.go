@@ -20,6 +20,7 @@ import (
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/script"
+	"shardkv/node/internal/sentinel"
 	"shardkv/node/internal/users"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/execute"
@@ -93,6 +94,12 @@ type Config struct {
 	// Sentinel chooses the master that SENTINEL gives for SentinelNames. Optional without names.
 	Sentinel      introspect.Sentinel
 	SentinelNames []string
+	// SentinelListen is host:port of a second port, which answers as a sentinel does. Optional.
+	SentinelListen string
+	// SentinelPorts returns the other nodes that have such a port, at its address. Optional.
+	SentinelPorts func() []sentinel.Node
+	// SentinelEvents carries the messages of that port, apart from those of applications. Optional.
+	SentinelEvents *pubsub.Broker
 	// Network lets MONITOR and CLIENT LIST, KILL and UNBLOCK reach the nodes that Peers names. Optional.
 	Network introspect.Network
 	Peers   func() []string
@@ -153,6 +160,12 @@ func (c Config) validate() (Config, error) {
 	}
 	if c.Broker == nil {
 		c.Broker = pubsub.NewLocal()
+	}
+	if c.SentinelEvents == nil {
+		c.SentinelEvents = pubsub.NewLocal()
+	}
+	if c.SentinelPorts == nil {
+		c.SentinelPorts = func() []sentinel.Node { return nil }
 	}
 	if c.Info == nil {
 		c.Info = func() Info { return Info{} }

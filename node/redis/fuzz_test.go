@@ -62,7 +62,7 @@ func FuzzConn(f *testing.F) {
 			s = locked
 		}
 		k := &replayConn{in: bytes.NewReader(in), size: int(size)%64 + 1, end: make(chan struct{})}
-		s.start(k)
+		s.start(k, false)
 		select {
 		case <-k.end:
 		case <-time.After(patience):

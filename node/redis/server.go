@@ -21,14 +21,15 @@ import (
 // ErrClosed is what a command gets that the end of the server cut off.
 var ErrClosed = errors.New("server closed")
 
-// Server is the client port of a node.
+// Server is the client port of a node, and its Sentinel port.
 type Server struct {
 	config   Config
-	listener net.Listener
+	ports    listeners
 	metrics  *introspect.Metrics
 	pool     *clientio.Pool
 	clients  clients.Registry
-	shared   execute.Config
+	shared   execute.Config // by the connections of the client port
+	sentinel execute.Config // likewise for the Sentinel port, which reaches no data
 
 	ctx    context.Context // ends when connections are closed by force
 	cancel context.CancelCauseFunc
@@ -52,25 +53,27 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("redis server: registering metrics: %w", err)
 	}
-	l, err := clientio.Listen(ctx, config.Listen)
+	l, err := listen(ctx, config)
 	if err != nil {
 		m.Unregister(config.Registerer)
 		return nil, fmt.Errorf("redis server: %w", err)
 	}
-	s := &Server{config: config, listener: l, metrics: m, stopListening: sync.OnceValue(l.Close)}
+	s := &Server{config: config, ports: l, metrics: m, stopListening: sync.OnceValue(l.close)}
 	s.assemble()
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.SetMaxConns(config.MaxConns)
 	s.SetIdleTimeout(config.IdleTimeout)
 	s.SetStandalone(config.Standalone)
-	s.running.Go(s.accept)
+	s.running.Go(func() { s.accept(l.client) })
+	if l.sentinel != nil {
+		s.running.Go(func() { s.accept(l.sentinel) })
+	}
 	return s, nil
 }
 
 // assemble makes the parts that the connections share.
 func (s *Server) assemble() {
 	c, m := &s.config, s.metrics
-	_, port, _ := net.SplitHostPort(s.Addr().String())
 	s.pool = clientio.NewPool(clientio.Config{
 		Budget: c.Budget, Total: c.OutputTotal, OutputLimit: c.OutputLimit, WriteTimeout: c.WriteTimeout, Slow: m.Slow, Evicted: m.Evicted, Sent: m.Sent,
 	})
@@ -81,8 +84,9 @@ func (s *Server) assemble() {
 		mapReaders = departing.Attach(departingPort{s})
 	}
 	node := introspect.New(introspect.Config{
-		Port: port, Redirect: c.Redirect, Clients: &s.clients, Metrics: m, Broker: c.Broker, Tracking: tracked, Topology: c.Backend.Topology, Info: c.Info,
+		Port: portOf(s.ports.client), Redirect: c.Redirect, Clients: &s.clients, Metrics: m, Broker: c.Broker, Tracking: tracked, Topology: c.Backend.Topology, Info: c.Info,
 		ClusterVersion: c.ClusterVersion, UnservedSlots: c.UnservedSlots, Keyspace: c.Keyspace, Now: c.Now, Log: c.Log,
+		SentinelPort: portOf(s.ports.sentinel), SentinelPorts: c.SentinelPorts,
 		Sentinel: c.Sentinel, SentinelNames: c.SentinelNames, Network: c.Network, Peers: c.Peers, Notifications: c.Notifications,
 		Users: c.Users, StoredUsers: c.StoredUsers, MapReaders: mapReaders, Departure: departing,
 	})
@@ -95,13 +99,17 @@ func (s *Server) assemble() {
 		Users: c.Users, Waiters: c.Waiters, Broker: c.Broker, Tracking: tracked, Scripts: c.Scripts, ScriptTimeout: c.ScriptTimeout, Followers: c.Followers, Log: c.Log,
 		Notifications: c.Notifications, Families: c.Families,
 	}
+	s.sentinel = execute.Config{
+		Node: node, Clients: &s.clients, Closing: &s.closing, ClusterVersion: c.ClusterVersion, Joined: c.Joined,
+		Users: c.Users, Broker: c.SentinelEvents, Tracking: tracked, Log: c.Log,
+	}
 	if c.Network != nil {
 		execute.StartForwarding(&s.shared, c.Network, c.Budget.Work)
 	}
 }
 
 // Addr returns the address that is listened on.
-func (s *Server) Addr() net.Addr { return s.listener.Addr() }
+func (s *Server) Addr() net.Addr { return s.ports.client.Addr() }
 
 // Conns returns the number of open connections.
 func (s *Server) Conns() int { return s.clients.Len() }
@@ -121,6 +129,15 @@ func (s *Server) CloseRevoked() {
 func (s *Server) CloseClients() {
 	for _, c := range s.clients.All() {
 		c.IO.Interrupt()
+	}
+}
+
+// CloseSentinelClients is CloseClients for the Sentinel port alone.
+func (s *Server) CloseSentinelClients() {
+	for _, c := range s.clients.All() {
+		if c.AtSentinelPort {
+			c.IO.Interrupt()
+		}
 	}
 }
 
@@ -175,14 +192,14 @@ func (s *Server) Close() error {
 	return err
 }
 
-func (s *Server) accept() {
+func (s *Server) accept(l net.Listener) {
 	failing := false
 	for {
-		n, err := s.listener.Accept()
+		n, err := l.Accept()
 		switch {
 		case err == nil:
 			failing = false
-			s.start(n)
+			s.start(n, l == s.ports.sentinel)
 		case s.closing.Load() || errors.Is(err, net.ErrClosed):
 			return
 		default: // most likely no descriptors left: some will be freed
@@ -199,21 +216,25 @@ func (s *Server) accept() {
 }
 
 // start serves a connection, or refuses it at the limit.
-func (s *Server) start(n net.Conn) {
+func (s *Server) start(n net.Conn, atSentinelPort bool) {
 	s.metrics.Accepted.Inc()
 	if s.config.TLS != nil {
 		n = clientio.ServerTLS(n, s.config.TLS)
 	}
-	c := s.clients.Add(s.pool, n)
+	c := s.clients.Add(s.pool, n, atSentinelPort)
 	if c == nil {
 		s.metrics.Rejected.Inc()
 		s.refuseFull(n)
 		return
 	}
+	shared := &s.shared
+	if atSentinelPort {
+		shared = &s.sentinel
+	}
 	s.metrics.Open.Inc()
 	s.running.Go(func() {
 		if s.handshake(n) {
-			execute.Serve(s.ctx, &s.shared, c)
+			execute.Serve(s.ctx, shared, c)
 		}
 		c.IO.Close()
 		s.clients.Remove(c)

@@ -45,7 +45,7 @@ func overTLS(t *testing.T, test func(t *testing.T, s *Server, f *fake, k *client
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		c := s.clients.Add(s.pool, clientio.ServerTLS(near, server))
+		c := s.clients.Add(s.pool, clientio.ServerTLS(near, server), false)
 		defer s.clients.Remove(c)
 		go func() { execute.Serve(context.Background(), &s.shared, c); c.IO.Close() }()
 		conn := tls.Client(far, trust)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,6 +31,7 @@ type Node struct {
 	Spec
 	Dir                        string // data directory
 	Client, Peer, Gossip, HTTP string // addresses
+	Sentinel                   string // see AddSentinelPort
 	File, Log                  string // configuration and log file
 	*Process                          // nil before the first start
 	cluster                    *Cluster
@@ -197,6 +199,17 @@ func (n *Node) Readdress(host string) error {
 	}
 	n.delay, err = StartDelay(n.Peer, n.cluster.RoundTrip)
 	return err
+}
+
+// AddSentinelPort gives a node a Sentinel port; it takes effect at its next start.
+func (n *Node) AddSentinelPort() error {
+	addrs, err := freeAddrs(n.Host, 1)
+	if err != nil {
+		return err
+	}
+	n.Sentinel = addrs[0]
+	n.Env = append(slices.Clip(n.Env), "SHARDKV_LISTEN_SENTINEL="+n.Sentinel)
+	return nil
 }
 
 func (n *Node) stopDelay() error {

@@ -78,6 +78,9 @@ func (n *Node) writeConfig() error {
 		text += fmt.Sprintf("\n[tls]\nca = %q\ncert = %q\nkey = %q\npeer = \"require\"\nclient = true\nhttp = true\n", c.CAFile(), cert, key)
 		authorities.Store(n.Client, c.CAFile())
 		authorities.Store(n.HTTP, c.CAFile())
+		if n.Sentinel != "" {
+			authorities.Store(n.Sentinel, c.CAFile())
+		}
 	}
 	return os.WriteFile(n.File, []byte(text), 0o644)
 }

@@ -1,4 +1,4 @@
-// Package hostinfo is what a node's report says for automatic placement. Gossip has no
+// Package hostinfo is what a node's report says of its host, mostly for automatic placement. Gossip has no
 // room for it: released nodes refuse metadata that is longer than they expect.
 package hostinfo
 
@@ -8,7 +8,7 @@ import (
 	"shardkv/internal/wire"
 )
 
-// Host is what placement has to know of a node.
+// Host is what the others have to know of a node.
 type Host struct {
 	Auto        bool // roles.auto
 	Zone        string
@@ -23,6 +23,8 @@ type Host struct {
 	MinFree   int64 // bytes below which its disk is short
 
 	MaxGroups int // cluster.max_groups; it is sent from cluster version 5 on
+
+	Sentinel string // advertise.sentinel; it is sent from cluster version 6 on
 }
 
 // Append appends the encoding that Read reads.
@@ -61,8 +63,11 @@ func (h *Host) ReadV4(r *wire.Reader) {
 	}
 }
 
-// AppendV5 appends the field of version 5 if it is set. It follows those of version 4, and ends a report.
+// AppendV5 appends the fields from version 5 on, up to the last that is set. They follow those of version 4, and end a report.
 func (h Host) AppendV5(b []byte) []byte {
+	if h.Sentinel != "" {
+		return wire.AppendString(wire.AppendUvarints(b, uint64(h.MaxGroups)), h.Sentinel)
+	}
 	if h.MaxGroups == 0 {
 		return b
 	}
@@ -72,7 +77,12 @@ func (h Host) AppendV5(b []byte) []byte {
 // ReadV5 reads what AppendV5 wrote.
 func (h *Host) ReadV5(r *wire.Reader) {
 	h.MaxGroups = r.Int(math.MaxInt32)
-	if h.MaxGroups == 0 {
+	if r.Len() > 0 {
+		h.Sentinel = r.String()
+		if h.Sentinel == "" {
+			r.Fail("empty sentinel address")
+		}
+	} else if h.MaxGroups == 0 {
 		r.Fail("max_groups 0")
 	}
 }

@@ -61,8 +61,9 @@ type Config struct {
 	// Switched is told whenever clients are sent from one address to another, in order.
 	Switched func(from, to Node)
 	// Evict closes the connections of clients. It is called again and again while a node
-	// that has been a master does not serve: most clients ask anew only when they reconnect.
-	Evict func()
+	// does not serve: most clients ask anew only when they reconnect. Unless the node has been
+	// a master, no client has been sent to its client port.
+	Evict func(wasMaster bool)
 }
 
 // Service is one node's part in the choice.
@@ -161,8 +162,8 @@ func (s *Service) Run(ctx context.Context) {
 			evictAt = time.Now().Add(probeEvery) // A node that was frozen needs a moment to hear the others.
 		}
 		served = own.Serves
-		if !served && !s.resigned.Load() && s.hasBeenMaster() && time.Now().After(evictAt) {
-			s.cfg.Evict()
+		if !served && !s.resigned.Load() && own.Master.Epoch > 0 && time.Now().After(evictAt) {
+			s.cfg.Evict(s.hasBeenMaster())
 			evictAt = time.Now().Add(evictEvery)
 		}
 		s.probe(ctx, turn)

@@ -65,7 +65,12 @@ func simulate(t *testing.T, size int, run func(w *world)) {
 func (h *host) start() {
 	count := func(n *int) { h.w.locked(func() { *n++ }) }
 	h.Service = New(Config{
-		Self: h.node, Net: h, Others: h.others, Switched: func(_, _ Node) { count(&h.switches) }, Evict: func() { count(&h.evicted) },
+		Self: h.node, Net: h, Others: h.others, Switched: func(_, _ Node) { count(&h.switches) },
+		Evict: func(wasMaster bool) {
+			if wasMaster {
+				count(&h.evicted)
+			}
+		},
 		Names: []string{"mymaster"},
 		Publish: func(channel, payload string, to func(netip.Addr) bool) {
 			h.w.locked(func() { h.published = append(h.published, event{channel + " " + payload, to}) })

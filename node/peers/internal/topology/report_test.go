@@ -28,9 +28,11 @@ func TestHostFollowsTheReleasedFields(t *testing.T) {
 		t.Errorf("at version 4: %q", got)
 	}
 	for _, full.Host.MaxGroups = range []int{0, 5} {
-		r := wire.NewReader(full.Append(nil))
-		if got := ReadReport(r); r.Close() != nil || !reflect.DeepEqual(got, full) {
-			t.Errorf("got %+v, %v", got, r.Err())
+		for _, full.Host.Sentinel = range []string{"", "host:26379"} {
+			r := wire.NewReader(full.Append(nil))
+			if got := ReadReport(r); r.Close() != nil || !reflect.DeepEqual(got, full) {
+				t.Errorf("got %+v, %v", got, r.Err())
+			}
 		}
 	}
 }

@@ -42,6 +42,8 @@ type Client struct {
 	Born time.Time
 	IO   *clientio.Conn
 
+	AtSentinelPort bool
+
 	Login      atomic.Pointer[acl.Login] // nil before AUTH
 	Last       atomic.Pointer[string]    // name of the last command
 	Commands   atomic.Int64              // so far
@@ -78,7 +80,13 @@ func StandIn(user *acl.User) *Client {
 var untracked = new(tracking.Client)
 
 // User returns the client's present rights.
-func (c *Client) User() *acl.User { return c.Login.Load().User() }
+func (c *Client) User() *acl.User {
+	user := c.Login.Load().User()
+	if c.AtSentinelPort {
+		return user.AtSentinelPort()
+	}
+	return user
+}
 
 // IP returns the address that the client connects from. It is zero unless the connection is TCP.
 func (c *Client) IP() netip.Addr {
@@ -167,7 +175,7 @@ func (c *Client) HasForbiddenSubscription() bool {
 	return slices.ContainsFunc(s.Names(pubsub.Pattern), func(pattern string) bool { return !user.CanSubscribePattern(pattern) })
 }
 
-// Registry holds the clients of a port. Its zero value is empty.
+// Registry holds the clients of a node. Its zero value is empty.
 type Registry struct {
 	Limit    atomic.Int64 // of clients at once
 	Admitted atomic.Int64 // so far
@@ -189,7 +197,7 @@ func (r *Registry) ScatterIDs() {
 }
 
 // Add returns the client of a socket, or nil at the limit.
-func (r *Registry) Add(pool *clientio.Pool, n net.Conn) *Client {
+func (r *Registry) Add(pool *clientio.Pool, n net.Conn, atSentinelPort bool) *Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.byID) >= int(r.Limit.Load()) {
@@ -199,6 +207,7 @@ func (r *Registry) Add(pool *clientio.Pool, n net.Conn) *Client {
 		r.byID = make(map[int64]*Client)
 	}
 	c := newClient(r.base+r.Admitted.Add(1), pool, n)
+	c.AtSentinelPort = atSentinelPort
 	r.byID[c.ID] = c
 	return c
 }

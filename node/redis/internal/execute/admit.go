@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/internal/command"
 	"shardkv/node/redis/internal/clients"
+	"shardkv/node/redis/internal/introspect"
 	"shardkv/node/redis/internal/reply"
 )
 
@@ -40,6 +41,8 @@ func (g gate) find(args [][]byte, inMulti bool) (cmd *command.Command, err error
 		return nil, errHTTP
 	case g.client.Login.Load() == nil && (cmd == nil || !cmd.Flags.Has(kv.FlagNoAuth)):
 		return cmd, errNoAuth
+	case cmd != nil && !g.config.Node.Offers(g.client, cmd):
+		return nil, introspect.WrongPort(g.client, args[0])
 	case cmd == nil || cmd.Subs != nil || cmd.Subcommands != nil:
 		if text := command.Unsupported(args); text != "" {
 			return nil, errors.New(cmp.Or(g.config.Node.Disabled(args[0]), text))

@@ -167,8 +167,14 @@ func (c *conn) hello(args [][]byte) kv.Reply {
 	}
 	c.setProtocol(protocol)
 	text := reply.Text
-	return reply.Map(
+	fields := []kv.Reply{
 		text("server"), text("redis"), text("version"), text(introspect.RedisVersion), text("proto"), reply.Int(protocol),
-		text("id"), reply.Int(c.client.ID), text("mode"), text(c.config.Node.Mode()), text("role"), text("master"), text("modules"), kv.ArrayOf(),
-	)
+		text("id"), reply.Int(c.client.ID),
+	}
+	if c.client.AtSentinelPort {
+		fields = append(fields, text("mode"), text("sentinel"))
+	} else {
+		fields = append(fields, text("mode"), text(c.config.Node.Mode()), text("role"), text("master"))
+	}
+	return reply.Map(append(fields, text("modules"), kv.ArrayOf())...)
 }

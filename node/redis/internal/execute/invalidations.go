@@ -28,6 +28,9 @@ func (p *pushes) writeInvalidations() {
 		return
 	}
 	pending, options, resp3 := p.tracker.Drain(), p.tracker.Options(), p.client.Protocol() == 3
+	if p.client.AtSentinelPort { // As in Redis, it takes CLIENT TRACKING but has no keys.
+		return
+	}
 	if pending.Broken && resp3 {
 		p.client.IO.Writer.Reply(kv.Reply{Kind: kv.Push, Items: []kv.Reply{reply.Text("tracking-redir-broken"), reply.Int(options.RedirectID)}})
 	}

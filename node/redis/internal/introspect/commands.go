@@ -10,16 +10,16 @@ import (
 	"shardkv/node/redis/internal/reply"
 )
 
-func (request) commandCount() kv.Reply { return reply.Int(len(command.Table)) }
+func (r request) commandCount() kv.Reply { return reply.Int(len(r.offered(command.Table))) }
 
 func (r request) commandInfo() kv.Reply {
 	if len(r.args) <= 2 {
-		return reply.List(command.Table, describeCommand)
+		return reply.List(r.offered(command.Table), describeCommand)
 	}
 	known := make(map[*command.Command]kv.Reply) // a name may be repeated many times
 	return reply.List(r.args[2:], func(name []byte) kv.Reply {
 		cmd := named(name)
-		if cmd == nil {
+		if cmd == nil || !r.Offers(r.client, cmd) {
 			return kv.Reply{Kind: kv.NilArray}
 		}
 		if _, ok := known[cmd]; !ok {
@@ -86,7 +86,7 @@ func categories(cmd *command.Command) (names []string) {
 
 func (r request) commandDocs() kv.Reply {
 	if len(r.args) == 2 {
-		return documentation(command.Table)
+		return documentation(r.offered(command.Table))
 	}
 	var asked []*command.Command
 	for _, name := range r.args[2:] {
@@ -94,7 +94,7 @@ func (r request) commandDocs() kv.Reply {
 			asked = append(asked, cmd)
 		}
 	}
-	return documentation(asked)
+	return documentation(r.offered(asked))
 }
 
 func documentation(cmds []*command.Command) kv.Reply {
@@ -133,7 +133,7 @@ func (r request) commandList() kv.Reply {
 		}
 	}
 	var found []string
-	for _, cmd := range listed {
+	for _, cmd := range r.offered(listed) {
 		if keep(cmd) {
 			found = append(found, cmd.FullName)
 		}

@@ -39,7 +39,7 @@ func (n *Node) routes() view {
 
 // HasReadMap says whether a connection may be that of a cluster client. Those use only database 0.
 func (n *Node) HasReadMap(c *clients.Client) bool {
-	return n.config.MapReaders != nil && !n.Standalone.Load() && c.DB() == 0 && n.config.MapReaders.Has(programOf(c))
+	return n.config.MapReaders != nil && !n.Standalone.Load() && !c.AtSentinelPort && c.DB() == 0 && n.config.MapReaders.Has(programOf(c))
 }
 
 // SendsAway says whether a client is just being told to use another node.

@@ -46,12 +46,15 @@ func (r request) info() kv.Reply {
 	}
 	all := len(wanted) == 0 || wanted["all"] || wanted["default"] || wanted["everything"]
 	var b strings.Builder
-	sections := r.sections(all || wanted["keyspace"])
+	sections := r.sections(!r.client.AtSentinelPort && (all || wanted["keyspace"]))
 	if wanted["commandstats"] || wanted["all"] || wanted["everything"] {
 		sections = append(sections, r.Stats.section())
 	}
 	if wanted["latencystats"] || wanted["all"] || wanted["everything"] {
 		sections = append(sections, r.Stats.latencySection())
+	}
+	if r.client.AtSentinelPort {
+		sections = r.asSentinel(sections)
 	}
 	for _, s := range sections {
 		if !all && !wanted[strings.ToLower(s.Name)] {
@@ -64,6 +67,9 @@ func (r request) info() kv.Reply {
 		for _, f := range s.Fields {
 			b.WriteString(f.Name + ":" + f.Value + "\r\n")
 		}
+	}
+	if r.client.AtSentinelPort { // A sentinel sends a plain string in RESP3 too.
+		return reply.Text(b.String())
 	}
 	return reply.Verbatim(b.String())
 }

@@ -23,6 +23,7 @@ import (
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"
+	"shardkv/node/internal/sentinel"
 	"shardkv/node/internal/users"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/reply"
@@ -56,6 +57,8 @@ type Config struct {
 	Keyspace       func() ([]DBStats, error) // optional
 	Sentinel       Sentinel
 	SentinelNames  []string
+	SentinelPort   string // "" if there is none
+	SentinelPorts  func() []sentinel.Node
 	Now            func() time.Time
 	Log            *slog.Logger
 }
@@ -63,7 +66,7 @@ type Config struct {
 // Node is what one client port shows of itself. Any goroutine may use it.
 type Node struct {
 	Stats      *Stats
-	Standalone atomic.Bool // CLUSTER is refused
+	Standalone atomic.Bool // the client port refuses CLUSTER, and SENTINEL if that has its own port
 
 	config   Config
 	started  time.Time

@@ -44,7 +44,20 @@ func (n *Node) AnswersDiscovery(cmd *command.Command, args [][]byte) bool {
 }
 
 // role is the same on every node, since each takes writes.
-func (r request) role() kv.Reply { return kv.ArrayOf(reply.Text("master"), reply.Int(0), kv.ArrayOf()) }
+func (r request) role() kv.Reply {
+	if r.client.AtSentinelPort {
+		return kv.ArrayOf(reply.Text("sentinel"), reply.List(r.config.SentinelNames, reply.Text))
+	}
+	return kv.ArrayOf(reply.Text("master"), reply.Int(0), kv.ArrayOf())
+}
+
+// otherSentinels returns the other nodes, each at the kind of port that the client uses here.
+func (r request) otherSentinels() []sentinel.Node {
+	if r.client.AtSentinelPort {
+		return r.config.SentinelPorts()
+	}
+	return r.config.Sentinel.Others()
+}
 
 func (r request) namesMaster() bool {
 	return slices.Contains(r.config.SentinelNames, string(r.args[2]))
@@ -81,14 +94,14 @@ func (r request) describeMaster(name string) kv.Reply {
 		flags = "s_down,o_down,master,disconnected"
 	}
 	return describeInstance(name, m.Node, flags, "role-reported", "master", "config-epoch", strconv.FormatUint(m.Epoch, 10),
-		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(len(r.config.Sentinel.Others())), "quorum", "1")
+		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(len(r.otherSentinels())), "quorum", "1")
 }
 
 func (r request) sentinelSentinels() kv.Reply {
 	if !r.namesMaster() {
 		return noSuchMaster
 	}
-	return reply.List(r.config.Sentinel.Others(), func(n sentinel.Node) kv.Reply { return describeInstance(clusterID(n.ID), n, "sentinel") })
+	return reply.List(r.otherSentinels(), func(n sentinel.Node) kv.Reply { return describeInstance(clusterID(n.ID), n, "sentinel") })
 }
 
 // sentinelReplicas lists none: clients expect ROLE to say slave at a replica, and without
