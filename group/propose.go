@@ -11,6 +11,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 )
@@ -91,6 +92,10 @@ func (g *Group) checkAndSubmit(ctx context.Context, batches []machine.EncodedBat
 	var replies []machine.BatchReply // nil unless one is refused
 	for i, b := range batches {
 		code := g.admission(view, b)
+		tooLarge := code == machine.OK && g.readsTooMuch(b)
+		if tooLarge {
+			code = machine.Locked
+		}
 		if code == machine.OK && admission.IsLarge(b) {
 			if code = g.large.Enter(b); code == machine.OK {
 				defer g.large.Leave(time.Now())
@@ -102,6 +107,9 @@ func (g *Group) checkAndSubmit(ctx context.Context, batches []machine.EncodedBat
 			}
 			replies[i] = view.Refusal(b.Shard)
 			replies[i].Code = code
+			if tooLarge && b.Step != nil { // unlike a lock, this is not worth a retry
+				replies[i].Replies = []kv.Reply{kv.IntReply(int64(txn.Conflict))}
+			}
 		}
 	}
 	if replies == nil {
@@ -140,7 +148,7 @@ func (g *Group) admission(view *machine.View, b machine.EncodedBatch) machine.Co
 		return machine.Unsupported
 	case view.Barrier() != 0, g.throttled(view, b):
 		return machine.Throttled
-	case g.jumpsQueue(b), g.readsTooMuch(b):
+	case g.jumpsQueue(b):
 		return machine.Locked
 	}
 	return machine.OK

@@ -25,7 +25,7 @@ const (
 // all. A query that Waits must come alone. Only the leader answers anything but a Scan
 // or a Local query. w is as for ReadFor. Any error means: ask again.
 func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
-	if slices.ContainsFunc(queries, func(q txn.Query) bool { return q.Kind == txn.Load && !q.Local }) {
+	if slices.ContainsFunc(queries, func(q txn.Query) bool { return q.Kind == txn.Load && !q.Local || q.Kind == txn.LogTime }) {
 		if err := g.awaitClock(ctx); err != nil {
 			return nil, err
 		}
@@ -196,16 +196,38 @@ func (g *Group) jumpsQueue(encoded machine.EncodedBatch) bool {
 	if g.reserved.Empty() {
 		return false
 	}
-	switch b := machine.ReadBatch(wire.NewReader(encoded.Data)); {
-	case b.InDoubt, b.Step != nil && b.Step.Part > 0:
+	b := machine.ReadBatch(wire.NewReader(encoded.Data))
+	if b.InDoubt || b.Step != nil && b.Step.Part > 0 {
 		return false
-	case b.Step != nil:
-		return g.reservedByOther(b.Step.Ops, b.Step.Owner)
-	default:
-		return slices.ContainsFunc(b.Commands, func(c kv.Command) bool {
-			return slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool { return g.reserved.Taken(key, txn.Owner{}) })
-		})
 	}
+	if b.Step != nil && g.reservedByOther(b.Step.Ops, b.Step.Owner) {
+		return true
+	}
+	takesLocks := b.Step != nil && b.Step.Kind == txn.Prepare
+	return slices.ContainsFunc(b.Commands, func(c kv.Command) bool {
+		reserved := slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool { return g.reserved.Taken(key, txn.Owner{}) })
+		return reserved && (takesLocks || !g.changesNothing(c))
+	})
+}
+
+// changesNothing says whether an idempotent command has been executed before. If such commands
+// were refused, they would reserve their key in turn, and it would never be free again.
+func (g *Group) changesNothing(cmd kv.Command) bool {
+	if !txn.Idempotent(cmd) {
+		return false
+	}
+	rows, p, err := g.view()
+	if err != nil {
+		return false
+	}
+	defer rows.Close()
+	s := p.View.Config().Map().Of(cmd.Keys()[0])
+	if p.View.Accepts(s) != machine.OK {
+		return false
+	}
+	env := kv.Env{Version: p.View.Version(), Now: p.View.Clock(), Budget: kv.MinimalBudget()}
+	reply, writes := env.Exec(p.View.Keyspace(rows, s), cmd)
+	return reply.Kind != kv.Error && len(writes) == 0
 }
 
 // appendShards appends the shards that a batch may write to.
@@ -213,6 +235,13 @@ func appendShards(shards []shard.ID, keys shard.Map, b machine.EncodedBatch) []s
 	if b.Step != nil && b.Step.Kind == txn.Commit {
 		for i := range b.Step.Ops {
 			shards = append(shards, b.Step.Ops[i].Shard(keys))
+		}
+	}
+	if b.Step != nil && b.Step.Wide() {
+		for _, s := range b.Step.Participants {
+			if int(s) < keys.Shards {
+				shards = append(shards, s)
+			}
 		}
 	}
 	for _, key := range b.WideKeys {

@@ -14,6 +14,7 @@ const (
 	batchReplyVersion = 2
 	stepVersion       = 't' // a batch with a Step, since cluster version 2
 	wideVersion       = 'w' // a Wide batch, since cluster version 4
+	wideStepVersion   = 'c' // a batch with a Step and Commands, since cluster version 6
 )
 
 // MaxBatch is the largest number of commands in a batch.
@@ -33,11 +34,15 @@ type Batch struct {
 	InDoubt  bool  // an earlier attempt may have been executed
 	Wide     bool  // since cluster version 4
 	Commands []kv.Command
-	Step     *txn.Step // instead of Commands; see StepBatch
+	Step     *txn.Step // see StepBatch
 }
 
 // Append appends the encoding of b.
 func (b Batch) Append(p []byte) []byte {
+	if b.Step != nil && b.Wide {
+		p = b.Step.Append(wire.AppendBool(append(p, wideStepVersion), b.InDoubt))
+		return appendCommands(p, b.Commands)
+	}
 	if b.Step != nil {
 		return b.Step.Append(wire.AppendBool(append(p, stepVersion), b.InDoubt))
 	}
@@ -52,8 +57,12 @@ func (b Batch) Append(p []byte) []byte {
 	p = binary.AppendUvarint(p, uint64(b.Shard))
 	p = binary.AppendVarint(p, b.Stamp)
 	p = wire.AppendBool(p, b.InDoubt)
-	p = binary.AppendUvarint(p, uint64(len(b.Commands)))
-	for _, c := range b.Commands {
+	return appendCommands(p, b.Commands)
+}
+
+func appendCommands(p []byte, cmds []kv.Command) []byte {
+	p = binary.AppendUvarint(p, uint64(len(cmds)))
+	for _, c := range cmds {
 		p = c.Append(p)
 	}
 	return p
@@ -61,10 +70,10 @@ func (b Batch) Append(p []byte) []byte {
 
 // Size returns the bytes that Append adds, or a few more.
 func (b Batch) Size() int {
-	if b.Step != nil {
-		return b.Step.Size()
-	}
 	n := 48
+	if b.Step != nil {
+		n = b.Step.Size()
+	}
 	for _, c := range b.Commands {
 		n += c.Size()
 	}
@@ -76,6 +85,9 @@ func ReadBatch(r *wire.Reader) Batch { return new(arena).readBatch(r, kv.ReadCom
 
 func readBatchHead(r *wire.Reader) (b Batch, commands int) {
 	v := r.Byte()
+	if v == wideStepVersion {
+		return readWideStep(r)
+	}
 	if v == stepVersion {
 		inDoubt := r.Bool()
 		return StepBatch(new(txn.ReadStep(r)), inDoubt), 0
@@ -91,6 +103,17 @@ func readBatchHead(r *wire.Reader) (b Batch, commands int) {
 		Wide:    v == wideVersion,
 	}
 	return b, readCount(r, 2, MaxBatch)
+}
+
+func readWideStep(r *wire.Reader) (b Batch, commands int) {
+	inDoubt := r.Bool()
+	b = StepBatch(new(txn.ReadStep(r)), inDoubt)
+	b.Wide = true
+	commands = readCount(r, 2, MaxBatch-1) // the verdict is one more reply
+	if commands == 0 || !b.Step.Validates() || b.Step.Part > 0 {
+		r.Fail("step of kind %d with %d commands", b.Step.Kind, commands)
+	}
+	return b, commands
 }
 
 func readLane(r *wire.Reader) shard.Lane {

@@ -28,7 +28,7 @@ func (m *Machine) emitChanged(s shard.ID, keyRow []byte, origin uint64) {
 func (m *Machine) emitIntent(step *txn.Step) {
 	for i := range step.Ops {
 		if w := step.Ops[i].Write; w != nil {
-			m.emit(changes.Record{Kind: changes.Changed, Shard: step.Shard, DB: w.DB, Key: w.Key, Origin: w.Origin})
+			m.emit(changes.Record{Kind: changes.Changed, Shard: m.shardOf(w.Key), DB: w.DB, Key: w.Key, Origin: w.Origin})
 		}
 	}
 }

@@ -80,13 +80,12 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 		}
 		b.Data, b.Shard, b.Commands = data[start:len(data)-r.Len()], head.Shard, commands
 		if head.Step != nil {
-			b.Step, b.Commands, b.Weight, b.Version = head.Step, 1, len(b.Data), version.Transactions
-			if head.Step.Link == txn.Hold || head.Step.Kind == txn.Recall || len(head.Step.Receipts) > 0 {
-				b.Version = max(version.Holds, version.Forwarding)
-			} else if head.Step.Link != txn.Unlinked {
-				b.Version = version.LinkedParts
-			} else if head.Step.Part > 0 {
-				b.Version = version.TransactionParts
+			b.Step = head.Step
+			b.Commands = max(commands, 1)
+			b.Weight = max(b.Weight, len(b.Data))
+			b.Version = max(b.Version, head.Step.Version())
+			if head.Wide {
+				b.Version = max(b.Version, version.SpanningBatches)
 			}
 		}
 	}

@@ -58,6 +58,11 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 	if b.Stamp < m.clock-shard.LaneTTL && m.mutant != migrate.NoHorizon {
 		return BatchReply{Code: Expired}
 	}
+	if b.Step != nil && b.Wide {
+		outcome := m.runStep(tx, b, res)
+		m.record(tx, b, rec, outcome)
+		return BatchReply{Replies: outcome}
+	}
 	if b.Step != nil {
 		reply := m.recordVerdict(tx, b, rec, m.prepareOrCommit(tx, b.Step))
 		if txn.Verdict(reply.Replies[0].Int) == txn.OK {
@@ -65,11 +70,12 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 		}
 		return reply
 	}
-	executed := !m.meetsLock(b)
-	if executed && b.Wide {
+	executed := false
+	if b.Wide {
 		executed = m.runWide(tx, b, replies, res)
-	} else if executed {
+	} else if !m.meetsLock(b) {
 		m.run(tx, b, replies)
+		executed = true
 	}
 	if !executed {
 		m.record(tx, b, rec, lockedReplies) // its commands go another way, so no late copy may run

@@ -148,12 +148,16 @@ func usesAny(ops []txn.Op, dbs kv.DBSet) bool {
 
 // yieldsToFlush says whether a step would take its first locks where a flush is waiting.
 func (m *Machine) yieldsToFlush(step *txn.Step) bool {
-	t := m.tables[step.Shard]
+	return slices.ContainsFunc(step.Shards(), func(s shard.ID) bool { return m.yieldsToFlushIn(s, step) })
+}
+
+func (m *Machine) yieldsToFlushIn(s shard.ID, step *txn.Step) bool {
+	t := m.tables[s]
 	if t == nil || m.clock >= t.WaitUntil || step.Kind != txn.Prepare || step.Part > 1 || !usesAny(step.Ops, t.Waiting) {
 		return false
 	}
 	// Small transactions go on while the flush waits for a large one anyway.
-	return m.version < version.FlushPriority || step.Part == 1 || !slices.ContainsFunc(m.intentsIn(step.Shard, t.Waiting), isPart)
+	return m.version < version.FlushPriority || step.Part == 1 || !slices.ContainsFunc(m.intentsIn(s, t.Waiting), isPart)
 }
 
 // continueTable does a Tick's share of the work of a table, and returns what is left of a budget of rows.

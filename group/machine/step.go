@@ -55,6 +55,9 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		res.Outcome, res.Clock = migrate.Early, m.clock
 		return res, nil
 	}
+	if kind == Configs || kind == Repair || kind == Barrier {
+		m.splitIntents(tx, m.txns.Wide()...)
+	}
 	switch kind {
 	case Repair:
 		res.Outcome = m.repair(tx, d.order)

@@ -36,6 +36,9 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 		if code != OK {
 			return txn.Answer{Code: uint8(code), Shard: s, Ask: v.Ask(s)}
 		}
+		if q.Kind == txn.LogTime {
+			continue
+		}
 		at := v.txns.TimeFor(op.Key, q.Owner, v.clock)
 		keys, state, holder := v.lookUp(v.rows(r, s), q, op, at)
 		switch locked := holder != nil; {
@@ -159,18 +162,20 @@ func (v *View) hides(db uint8, name []byte, value kv.Value) bool {
 	return v.txns.Empty() || kv.Expired(value, v.txns.HeldSince(kv.Key{DB: db, Name: string(name)}, v.clock))
 }
 
-// readMeetsLock says whether a read must wait for a transaction. A shared lock matters
-// once its key has expired, because the transaction may yet commit as if it had not.
+// readMeetsLock says whether a read must wait for a transaction.
 func (v *View) readMeetsLock(r Reader, s shard.ID, c kv.Command) bool {
 	if v.txns.Empty() {
 		return false
 	}
 	return slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool {
-		if !v.txns.Blocks(key, true) {
-			return false
-		}
-		_, expired := v.rows(r, s).state(key, v.clock, false)
-		expired = expired || v.txns.HoldsExpiredField(key, txn.Owner{}, v.clock)
-		return v.txns.Blocks(key, expired)
+		return v.txns.Blocks(key, true) && lockedForReaders(&v.txns, &v.rows(r, s).rows, key, v.clock)
 	})
+}
+
+// lockedForReaders also counts a shared lock once its key has expired, because the transaction
+// may yet commit as if it had not.
+func lockedForReaders(locks *txn.Table, stored *rows, key kv.Key, now int64) bool {
+	_, expired := stored.state(key, now, false)
+	expired = expired || locks.HoldsExpiredField(key, txn.Owner{}, now)
+	return locks.Blocks(key, expired)
 }

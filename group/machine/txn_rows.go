@@ -47,9 +47,9 @@ func appendPieceRow(b []byte, birth uint64, rec *txn.Record, offset int) []byte 
 	return append(b, byte(offset/recordPiece))
 }
 
-func (m *Machine) putRecord(tx Tx, s *txn.Step, firstID uint64) {
-	data := (&txn.Record{Step: *s, Time: m.clock, FirstID: firstID}).Encode()
-	rec, _ := txn.DecodeRecord(data) // a copy that does not hold on to the entry
+func (m *Machine) putRecord(tx Tx, rec *txn.Record) {
+	data := rec.Encode()
+	rec, _ = txn.DecodeRecord(data) // a copy that does not hold on to the entry
 	for at := 0; at < len(data); at += recordPiece {
 		tx.Put(m.pieceRow(rec, at), data[at:min(at+recordPiece, len(data))])
 	}

@@ -6,20 +6,24 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // StepBatch returns the batch that carries a step of a transaction.
 func StepBatch(s *txn.Step, inDoubt bool) Batch {
 	place := s.Place()
-	return Batch{Lane: place.Lane, Seq: place.Seq, Shard: s.Shard, Stamp: s.Stamp, InDoubt: inDoubt, Step: s}
+	return Batch{
+		Lane: place.Lane, Seq: place.Seq, Shard: s.Shard, Stamp: s.Stamp, InDoubt: inDoubt,
+		Step: s, Commands: s.Commands(), Wide: len(s.Commands()) > 0,
+	}
 }
 
 // StepOutcome interprets the reply to a step. Unless it is final, the step is sent again.
 // inDoubt says that an earlier delivery may have been executed.
 func (p BatchReply) StepOutcome(inDoubt bool) (final bool, err error) {
 	switch {
-	case p.Code == OK && len(p.Replies) == 1 && p.Replies[0].Kind == kv.Int:
+	case p.Code == OK && len(p.Replies) > 1: // its commands were executed
+		return true, nil
+	case len(p.Replies) == 1 && p.Replies[0].Kind == kv.Int:
 		return true, txn.Verdict(p.Replies[0].Int).Err()
 	case p.Code == OK && len(p.Replies) == 1 && p.Replies[0].Kind == kv.Bulk:
 		return true, &txn.Recalled{Reply: p.Replies[0].Data}
@@ -50,42 +54,33 @@ func (m *Machine) prepareOrCommit(tx Tx, s *txn.Step) txn.Verdict {
 		return v
 	}
 	if s.Kind == txn.Prepare {
-		m.putRecord(tx, s, m.announce(tx, s))
-		m.emitIntent(s)
+		m.putIntent(tx, s)
 		return txn.OK
 	}
 	m.applyOps(tx, &txn.Record{Step: *s, Time: m.clock})
-	if len(s.Participants) > 0 {
-		decision := *s
-		decision.Ops, decision.Receipts = nil, nil
-		m.putRecord(tx, &decision, 0)
-	}
+	m.putDecision(tx, s)
 	return txn.OK
 }
 
-// announce lets queries read through a new intent, and returns its txn.Record.FirstID. Its writes
-// enter the History at once, and its collections get their IDs, which settles their headers.
-func (m *Machine) announce(tx Tx, s *txn.Step) uint64 {
-	if m.version < version.ReadableIntents || s.Part > 0 {
-		return 0
+// putDecision remembers a Commit for its participants, if it has any.
+func (m *Machine) putDecision(tx Tx, commit *txn.Step) {
+	if len(commit.Participants) == 0 {
+		return
 	}
-	collections := false
-	for i := range s.Ops {
-		if w := s.Ops[i].Write; w != nil {
-			m.history.Add(hash48(w.Key))
-			collections = collections || w.Value.Type != kv.String
-		}
-	}
-	if !collections {
-		return m.lastID[s.Shard] + 1
-	}
-	return m.takeIDs(tx, s.Shard, uint64(len(s.Ops)))
+	decision := txn.Record{Step: *commit, Time: m.clock}
+	decision.Ops = nil
+	decision.Receipts = nil
+	m.putRecord(tx, &decision)
 }
 
 func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	shards := len(m.state.Shards)
 	unknown := func(s shard.ID) bool { return int(s) >= shards }
 	if unknown(step.Home) || slices.ContainsFunc(step.Participants, unknown) || m.txns.LeavesGap(step) {
+		return txn.Conflict
+	}
+	elsewhere := func(s shard.ID) bool { return !m.state.Shards[s].Status.Serves() }
+	if step.Wide() && (step.Part > 0 || !step.Covers(step.Shard) || slices.ContainsFunc(step.Participants, elsewhere)) {
 		return txn.Conflict
 	}
 	if !m.receiptsFit(step) {
@@ -97,7 +92,7 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	for i := range step.Ops {
 		op := &step.Ops[i]
 		s := op.Shard(m.state.Config.Map())
-		if !m.state.Shards[s].Status.Serves() || step.Kind == txn.Prepare && s != step.Shard {
+		if !m.state.Shards[s].Status.Serves() || step.Kind == txn.Prepare && !step.Covers(s) {
 			return txn.Conflict
 		}
 		var state txn.State
@@ -143,6 +138,13 @@ func (m *Machine) applyOps(tx Tx, rec *txn.Record) {
 // the lane, which aborts it.
 func (m *Machine) finish(tx Tx, b *Batch) BatchReply {
 	rec, resolves := m.txns.Get(b.Shard, b.Step.ID), b.Step.Kind == txn.Apply || b.Step.Kind == txn.Rollback
+	switch whole := rec != nil && rec.Wide(); {
+	case b.Step.Wide() && !whole:
+		return verdictReply(txn.Conflict) // its sender asks each shard
+	case !b.Step.Wide() && whole:
+		m.splitIntents(tx, rec)
+		rec = m.txns.Get(b.Shard, b.Step.ID)
+	}
 	if part := m.txns.FirstPart(b.Shard, b.Step.ID); part != nil && resolves {
 		return m.finishPart(tx, b.Step.Kind, part)
 	}

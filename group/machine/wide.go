@@ -1,8 +1,12 @@
 package machine
 
 import (
+	"slices"
+
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
 )
 
 // These limits decide which wide batches are executed, so they are part of the log's format.
@@ -22,29 +26,88 @@ type staging struct {
 	m       *Machine
 	rows    rows
 	lastUse map[uint64]int // by the hash of a key: the last command that names it
+	keys    []kv.Key       // see allKeys
 	writes  []kv.Write
 	lookups kv.Lookups
 }
 
 // runWide executes all commands of a wide batch, or none and returns false.
 func (m *Machine) runWide(tx Tx, b *Batch, replies []kv.Reply, res *Result) bool {
+	st := m.beginStaging(tx)
+	defer st.reset()
+	if st.stage(b.Commands, replies) != txn.OK {
+		return false
+	}
+	st.store(tx)
+	res.Lookups.Add(st.lookups)
+	return true
+}
+
+// beginStaging returns the empty staging. reset must follow.
+func (m *Machine) beginStaging(tx Tx) *staging {
 	if m.staging == nil {
 		m.staging = &staging{m: m, lastUse: map[uint64]int{}}
 	}
-	st := m.staging
-	st.rows.r = tx
-	defer st.reset()
-	if !st.locate(b.Commands) || !st.execute(b, replies) {
-		return false
+	m.staging.rows.r = tx
+	return m.staging
+}
+
+// stage executes commands without storing their writes. Those that change nothing pass shared locks.
+func (st *staging) stage(cmds []kv.Command, replies []kv.Reply) txn.Verdict {
+	if !st.locate(cmds) {
+		return txn.Conflict
 	}
+	readable, writable := st.checkLocks(cmds)
+	if !readable {
+		return txn.Busy
+	}
+	if !st.execute(cmds, replies) {
+		return txn.Conflict
+	}
+	locked := func(w kv.Write) bool { return st.m.txns.Blocks(kv.Key{DB: w.DB, Name: string(w.Key)}, true) }
+	if !writable && slices.ContainsFunc(st.writes, locked) {
+		return txn.Busy
+	}
+	return txn.OK
+}
+
+// checkLocks says whether all keys of some commands may be read, and whether all may be written.
+func (st *staging) checkLocks(cmds []kv.Command) (readable, writable bool) {
+	m := st.m
+	if m.txns.Empty() {
+		return true, true
+	}
+	writable = true
+	for _, key := range st.allKeys(cmds) {
+		if !m.txns.Blocks(key, true) {
+			continue
+		}
+		writable = false
+		if m.version < version.SpanningBatches || lockedForReaders(&m.txns, st.shardRows([]byte(key.Name)), key, m.clock) {
+			return false, false
+		}
+	}
+	return true, writable
+}
+
+// allKeys returns the keys of the batch's commands, which it collects only once.
+func (st *staging) allKeys(cmds []kv.Command) []kv.Key {
+	if len(st.keys) == 0 {
+		for _, c := range cmds {
+			st.keys = c.AppendKeys(st.keys)
+		}
+	}
+	return st.keys
+}
+
+func (st *staging) store(tx Tx) {
+	m := st.m
 	for i := range st.writes {
 		w := &st.writes[i]
 		s := m.shardOf(w.Key)
 		m.emitEvents(tx, s, w, m.clock)
 		m.write(tx, s, *w, 0)
 	}
-	res.Lookups.Add(st.lookups)
-	return true
 }
 
 func (m *Machine) shardOf(key []byte) shard.ID { return m.state.Config.Map().Of(key) }
@@ -64,15 +127,15 @@ func (st *staging) locate(cmds []kv.Command) bool {
 
 // execute stages the writes of a batch. It returns false if a command passes the entry's budget or
 // a limit, or if the dedup table could not answer a retry. Any other error is that command's reply.
-func (st *staging) execute(b *Batch, replies []kv.Reply) bool {
+func (st *staging) execute(cmds []kv.Command, replies []kv.Reply) bool {
 	m := st.m
 	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.arena.write[:], Budget: &m.arena.budget}
-	own := len(b.Commands) * wideReplyBytes
+	own := len(cmds) * wideReplyBytes
 	limit := min(own+wideExcessBytes-m.arena.excess, kv.MaxWriteReply)
 	replyBytes := 0
 	var view kv.View = st
 	var overlay *kv.Overlay // has only the writes that a later command may read, so most batches need none
-	for i, c := range b.Commands {
+	for i, c := range cmds {
 		if !c.IsWrite() {
 			c.Room = wideReadBytes
 		}
@@ -101,11 +164,13 @@ func (st *staging) execute(b *Batch, replies []kv.Reply) bool {
 
 // reset lets go of the entry, and of the memory of a batch with unusually many keys.
 func (st *staging) reset() {
-	if max(len(st.lastUse), len(st.writes)) > MaxBatch {
+	if max(len(st.lastUse), len(st.keys), len(st.writes)) > MaxBatch {
 		st.m.staging = nil
 		return
 	}
 	clear(st.lastUse)
+	clear(st.keys)
+	st.keys = st.keys[:0]
 	clear(st.writes)
 	st.writes, st.rows.r, st.lookups = st.writes[:0], nil, kv.Lookups{}
 }

@@ -152,8 +152,13 @@ func (c Command) Keys() [][]byte {
 
 // AllKeys returns every key that Exec may read or write. COPY and MOVE reach into
 // a second database.
-func (c Command) AllKeys() (all []Key) {
-	for _, key := range c.Keys() {
+func (c Command) AllKeys() []Key { return c.AppendKeys(nil) }
+
+// AppendKeys appends AllKeys to a list.
+func (c Command) AppendKeys(all []Key) []Key {
+	keys := c.Keys()
+	all = slices.Grow(all, len(keys))
+	for _, key := range keys {
 		all = append(all, Key{c.DB, string(key)})
 	}
 	if other := c.Op.Spec().OtherDB; other != nil {

@@ -20,7 +20,7 @@ type Cluster interface {
 	// An Answer with a Code is an error. A follower may answer a Scan or what is Local.
 	Query([]Query) ([]Answer, error)
 	// Send repeats each step until it has a verdict or the time is up. Any error but
-	// ErrInDoubt means that the step has not succeeded and never will.
+	// ErrInDoubt means that the step has not succeeded and never will. A step with a verdict is Answered.
 	Send([]Step) []error
 }
 

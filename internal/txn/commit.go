@@ -8,6 +8,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 // Logged says whether the attempt must end with Commit. Otherwise Validate is enough.
@@ -73,15 +74,15 @@ func (a *Attempt) Commit(id ID) error {
 	}
 	prepares, commit := a.steps(id, keys, home)
 	if len(prepares) == 0 {
-		return a.sendCommit(&commit)
+		return sendCommit(a.cluster, &commit)
 	}
-	return a.commitInPhases(&commit, slices.Values([][]Step{prepares}))
+	err = a.commitInPhases(&commit, slices.Values([][]Step{prepares}))
+	a.cleanup = cleanupAfter(err, &commit, prepares)
+	return err
 }
 
 // commitInPhases sends rounds of Prepares, and then the Commit unless the attempt has failed meanwhile.
 func (a *Attempt) commitInPhases(commit *Step, rounds iter.Seq[[]Step]) error {
-	id := commit.ID
-	a.cleanup = func(c Cluster) error { return resolve(c, Rollback, id, commit.Participants...) }
 	for prepares := range rounds {
 		if err := send(a.cluster, prepares...); errors.Is(err, ErrInDoubt) {
 			return ErrUnprepared
@@ -95,27 +96,23 @@ func (a *Attempt) commitInPhases(commit *Step, rounds iter.Seq[[]Step]) error {
 	if a.err != nil {
 		return a.err
 	}
-	err := a.sendCommit(commit)
-	if err == nil {
-		a.cleanup = func(c Cluster) error { return complete(c, commit) }
-	} else if errors.Is(err, ErrInDoubt) {
-		a.cleanup = func(c Cluster) error { return decide(c, id, commit.Shard, commit.Participants...) }
-	}
-	return err
+	return sendCommit(a.cluster, commit)
 }
 
 // sendCommit returns a *Doubt if the outcome is unknown.
-func (a *Attempt) sendCommit(commit *Step) error {
-	err := send(a.cluster, *commit)
+func sendCommit(c Cluster, commit *Step) error {
+	err := send(c, *commit)
 	if !errors.Is(err, ErrInDoubt) {
 		return err
 	}
 	d := &Doubt{fence: Step{Kind: Decide, ID: commit.ID, Shard: commit.Shard}, Shards: []shard.ID{commit.Shard}}
 	for i := range commit.Ops {
-		d.Shards = append(d.Shards, commit.Ops[i].Shard(a.cluster.Keys()))
+		d.Shards = append(d.Shards, commit.Ops[i].Shard(c.Keys()))
 	}
-	slices.Sort(d.Shards)
-	d.Shards = slices.Compact(d.Shards)
+	for _, cmd := range commit.Commands() {
+		d.Shards = append(d.Shards, ShardsOf(c.Keys(), cmd.AllKeys())...)
+	}
+	d.Shards = sortedSet(d.Shards)
 	return d
 }
 
@@ -157,13 +154,20 @@ func (a *Attempt) steps(id ID, keys []*key, receipts shard.GID) (prepares []Step
 	}
 	commit = Step{Kind: Commit, ID: id, Shard: steps[home].Shard, Home: steps[home].Shard, Stamp: steps[home].Stamp, Owner: a.owner}
 	commit.Receipts = a.receipts
+	byGroup := map[shard.GID]int{} // indexes of prepares
 	for i, s := range steps {
 		if i == home || gids[i] == gids[home] && !a.plan.commitsByShard() {
 			commit.Ops, commit.Grows = append(commit.Ops, s.Ops...), commit.Grows || s.Grows
 			continue
 		}
 		s.Home = commit.Shard
-		prepares, commit.Participants = append(prepares, s), append(commit.Participants, s.Shard)
+		commit.Participants = append(commit.Participants, s.Shard)
+		if at, ok := byGroup[gids[i]]; ok && a.version >= version.SpanningBatches && a.plan.preparesByGroup() {
+			prepares[at].join(&s)
+			continue
+		}
+		byGroup[gids[i]] = len(prepares)
+		prepares = append(prepares, s)
 	}
 	return prepares, commit
 }
@@ -193,57 +197,6 @@ func (a *Attempt) Finish() (tasks []func(Cluster) error) {
 		tasks = append(tasks, a.cleanup)
 	}
 	return tasks
-}
-
-// Recover finishes a record without its coordinator. It is safe at any time, also with
-// a stale record, but aborts a transaction that has not committed yet.
-func Recover(c Cluster, rec *Record) error {
-	if rec.Kind == Commit {
-		return complete(c, &rec.Step)
-	}
-	return decide(c, rec.ID, rec.Home, rec.Shard)
-}
-
-// decide resolves intents as their home shard says.
-func decide(c Cluster, id ID, home shard.ID, participants ...shard.ID) error {
-	switch err := send(c, Step{Kind: Decide, ID: id, Shard: home}); {
-	case err == nil:
-		return resolve(c, Apply, id, participants...)
-	case errors.Is(err, ErrConflict):
-		return resolve(c, Rollback, id, participants...)
-	default:
-		return err
-	}
-}
-
-// complete applies a committed transaction everywhere, and then drops its decision.
-func complete(c Cluster, commit *Step) error {
-	if err := resolve(c, Apply, commit.ID, commit.Participants...); err != nil {
-		return err
-	}
-	return send(c, Step{Kind: Forget, ID: commit.ID, Shard: commit.Shard})
-}
-
-// resolve repeats a step while a shard has parts left to apply. That may also be the
-// answer to a Rollback; see Table.MustApply.
-func resolve(c Cluster, kind StepKind, id ID, participants ...shard.ID) error {
-	steps := make([]Step, len(participants))
-	for i, s := range participants {
-		steps[i] = Step{Kind: kind, ID: id, Shard: s}
-	}
-	var failed error
-	for len(steps) > 0 {
-		var again []Step
-		for i, err := range c.Send(steps) {
-			if errors.Is(err, ErrBusy) {
-				again = append(again, steps[i])
-			} else {
-				failed = cmp.Or(failed, err)
-			}
-		}
-		steps = again
-	}
-	return failed
 }
 
 func send(c Cluster, steps ...Step) error { return cmp.Or(c.Send(steps)...) }

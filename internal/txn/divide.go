@@ -5,6 +5,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
+
+	"shardkv/internal/shard"
 )
 
 const (
@@ -62,4 +64,10 @@ func opsOf(keys []*key) []Op {
 		ops[i] = k.op
 	}
 	return ops
+}
+
+// sortedSet sorts shards in place, and drops those that repeat.
+func sortedSet(shards []shard.ID) []shard.ID {
+	slices.Sort(shards)
+	return slices.Compact(shards)
 }

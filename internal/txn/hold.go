@@ -132,5 +132,5 @@ func (a *Attempt) releaseHolds() func(Cluster) error {
 		return nil
 	}
 	id, shards := a.plan.HoldID, slices.Sorted(maps.Keys(a.holds.last))
-	return func(c Cluster) error { return resolve(c, Rollback, id, shards...) }
+	return func(c Cluster) error { return resolve(c, Rollback, id, stepsTo(shards)) }
 }

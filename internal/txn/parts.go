@@ -164,7 +164,9 @@ func (a *Attempt) commitInParts(id ID, keys []*key) error {
 			}
 		}
 	}
-	if err := a.commitInPhases(&commit, all); err != nil {
+	err := a.commitInPhases(&commit, all)
+	a.cleanup = cleanupAfter(err, &commit, stepsTo(commit.Participants))
+	if err != nil {
 		return err
 	}
 	a.applyParts(groups)

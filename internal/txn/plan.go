@@ -78,9 +78,10 @@ func (p Plan) WantsHolds() bool {
 
 // A message about many shards fails if one has moved, which during a rebalance may be
 // every time. After a fault, each shard therefore gets its own, which follows it.
-func (p Plan) loadsByShard() bool   { return p.Faults > 0 && p.Lease == 0 }
-func (p Plan) commitsByShard() bool { return p.Faults > 0 && p.locksReads() }
-func (p Plan) locksReads() bool     { return p.Faults+p.Conflicts >= lockReadsAfter }
+func (p Plan) loadsByShard() bool    { return p.Faults > 0 && p.Lease == 0 }
+func (p Plan) preparesByGroup() bool { return p.Faults == 0 && !p.locksReads() }
+func (p Plan) commitsByShard() bool  { return p.Faults > 0 && p.locksReads() }
+func (p Plan) locksReads() bool      { return p.Faults+p.Conflicts >= lockReadsAfter }
 
 // A replica that is far behind must not fail every attempt.
 func (p Plan) loadsLocally() bool { return p.Loads >= localAfter && p.Conflicts <= lockReadsAfter }

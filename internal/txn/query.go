@@ -19,6 +19,7 @@ const (
 	Validate                  // whether the Ops hold, and their keys are unchanged Since
 	Release                   // end the Owner's reservations
 	Renew                     // give them a new Lease; since cluster version 5
+	LogTime                   // only the clocks, if the keys are served here; since cluster version 6
 )
 
 const (
@@ -121,7 +122,7 @@ func (q *Query) flags() [6]*bool {
 func ReadQuery(r *wire.Reader) Query {
 	kind := r.Byte()
 	q := Query{Kind: QueryKind(kind &^ withPriority)}
-	if q.Kind > Renew {
+	if q.Kind > LogTime {
 		r.Fail("query of kind %d", kind)
 	}
 	if kind&withPriority != 0 {

@@ -5,8 +5,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -60,6 +63,9 @@ const Recall = prepareLinked + 1
 // commitWithReceipts stands for Commit in the encoding of a Step with Receipts, since cluster version 5.
 const commitWithReceipts = Recall + 1
 
+// resolveWide precedes the encoding of a wide Apply or Rollback, since cluster version 6.
+const resolveWide = commitWithReceipts + 1
+
 // Link tells a shard whether it has all parts of a transaction. Its numbers are stored.
 type Link uint8
 
@@ -75,17 +81,63 @@ type Step struct {
 	Kind  StepKind
 	ID    ID
 	Shard shard.ID
+	// Participants of a Commit are the shards with intents. Those of another step make it Wide.
+	Participants []shard.ID
 
 	// The rest is for Prepare and Commit, but a Recall has the Stamp of its Receipt.
-	Stamp        int64 // a log time that the shard had reached before any Prepare was sent
-	Owner        Owner // whose reservations do not refuse the step
-	Grows        bool  // a short disk refuses it
-	Home         shard.ID
-	Participants []shard.ID // of a Commit
-	Ops          []Op       // those of a Commit may be in any shards of the group
-	Part         int        // from 1, if the Prepare is one of several for its shard; see parts.go
-	Link         Link       // of a part
-	Receipts     []Receipt  // of a Commit
+	Stamp     int64 // a log time that the shard had reached before any Prepare was sent
+	Owner     Owner // whose reservations do not refuse the step
+	Grows     bool  // a short disk refuses it
+	Home      shard.ID
+	Ops       []Op       // those of a Commit may be in any shards of the group
+	Part      int        // from 1, if the Prepare is one of several for its shard; see parts.go
+	Link      Link       // of a part
+	Receipts  []Receipt  // of a Commit
+	Execution *Execution // optional; Append leaves its commands to the batch that carries the step
+}
+
+// Commands returns the commands that the step carries.
+func (s *Step) Commands() []kv.Command {
+	if s.Execution == nil {
+		return nil
+	}
+	return s.Execution.Commands
+}
+
+// Wide says whether a Prepare, an Apply or a Rollback is for several shards of a group, which needs
+// version.SpanningBatches. Its Participants ascend, and include its Shard.
+func (s *Step) Wide() bool { return s.Kind != Commit && len(s.Participants) > 0 }
+
+// Covers says whether the step is for a shard.
+func (s *Step) Covers(id shard.ID) bool {
+	if !s.Wide() {
+		return id == s.Shard
+	}
+	_, found := slices.BinarySearch(s.Participants, id)
+	return found
+}
+
+// Shards returns the shards that the step Covers.
+func (s *Step) Shards() []shard.ID {
+	if s.Wide() {
+		return s.Participants
+	}
+	return []shard.ID{s.Shard}
+}
+
+// cover sets the shards of a Prepare.
+func (s *Step) cover(ascending []shard.ID) {
+	s.Participants = nil
+	if len(ascending) > 1 {
+		s.Participants = ascending
+	}
+}
+
+// join adds the Prepare of a higher shard.
+func (s *Step) join(other *Step) {
+	s.cover(append(s.Shards(), other.Shard))
+	s.Ops = append(s.Ops, other.Ops...)
+	s.Grows = s.Grows || other.Grows
 }
 
 // Place returns where the dedup table records the step. Parts have a lane of their own, since
@@ -95,6 +147,23 @@ func (s *Step) Place() ID {
 		return s.ID
 	}
 	return ID{shard.Lane{Origin: s.ID.Lane.Origin, Num: s.ID.Lane.Num | 1<<31}, s.ID.Seq<<16 | uint64(s.Part)}
+}
+
+// Version returns the cluster version that the step needs, apart from its commands.
+func (s *Step) Version() version.Cluster {
+	switch {
+	case s.Wide():
+		return version.SpanningBatches
+	case s.Link == Hold:
+		return version.Holds
+	case s.Kind == Recall || len(s.Receipts) > 0:
+		return version.Forwarding
+	case s.Link != Unlinked:
+		return version.LinkedParts
+	case s.Part > 0:
+		return version.TransactionParts
+	}
+	return version.Transactions
 }
 
 // Validates says whether the step starts work, as opposed to finishing some.
@@ -127,6 +196,8 @@ func (s *Step) Append(b []byte) []byte {
 		for i := range s.Receipts {
 			b = s.Receipts[i].Append(b)
 		}
+	case s.Wide() && !s.Validates():
+		b = appendShards(append(b, byte(resolveWide), byte(s.Kind)), s.Participants)
 	case s.Part == 0:
 		b = append(b, byte(s.Kind))
 	case s.Link == Unlinked:
@@ -142,16 +213,37 @@ func (s *Step) Append(b []byte) []byte {
 		return b
 	}
 	b = wire.AppendBool(binary.AppendVarint(b, s.Stamp), s.Grows)
-	b = wire.AppendUvarints(b, s.Owner.Origin, s.Owner.Num, uint64(s.Home), uint64(len(s.Participants)))
-	for _, p := range s.Participants {
-		b = binary.AppendUvarint(b, uint64(p))
+	b = wire.AppendUvarints(b, s.Owner.Origin, s.Owner.Num, uint64(s.Home))
+	return appendOps(appendShards(b, s.Participants), s.Ops)
+}
+
+func appendShards(b []byte, shards []shard.ID) []byte {
+	b = binary.AppendUvarint(b, uint64(len(shards)))
+	for _, s := range shards {
+		b = binary.AppendUvarint(b, uint64(s))
 	}
-	return appendOps(b, s.Ops)
+	return b
+}
+
+func readShards(r *wire.Reader) (shards []shard.ID) {
+	n := r.Count(1)
+	shards = slices.Grow(shards, n)
+	for range n {
+		shards = append(shards, shard.ReadID(r))
+	}
+	return shards
 }
 
 // ReadStep reads what Append wrote. Its writes alias the input.
 func ReadStep(r *wire.Reader) Step {
-	s := Step{Kind: StepKind(r.Int(int(commitWithReceipts)))}
+	s := Step{Kind: StepKind(r.Int(int(resolveWide)))}
+	if s.Kind == resolveWide {
+		s.Kind = StepKind(r.Int(int(Rollback)))
+		s.Participants = readShards(r)
+		if s.Kind < Apply || !s.Wide() {
+			r.Fail("wide step of kind %d for %d shards", s.Kind, len(s.Participants))
+		}
+	}
 	if s.Kind == prepareLinked {
 		s.Link = Link(r.Int(int(Hold)))
 	}
@@ -175,9 +267,7 @@ func ReadStep(r *wire.Reader) Step {
 		return s
 	}
 	s.Stamp, s.Grows, s.Owner, s.Home = r.Varint(), r.Bool(), readOwner(r), shard.ReadID(r)
-	for range r.Count(1) {
-		s.Participants = append(s.Participants, shard.ReadID(r))
-	}
+	s.Participants = readShards(r)
 	s.Ops = readOps(r)
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/tidwall/btree"
 
@@ -17,6 +18,7 @@ import (
 type Table struct {
 	records *btree.BTreeG[*Record] // nil while empty
 	locks   *btree.BTreeG[lock]
+	wide    []*Record // the intents over several shards; snapshots share the slice
 }
 
 type lock struct {
@@ -27,7 +29,7 @@ type lock struct {
 
 // lockLess puts the holds of a key last, so that its first lock tells whether it may be written.
 func lockLess(a, b lock) bool {
-	if order := cmp.Or(cmp.Compare(a.key.Name, b.key.Name), cmp.Compare(a.key.DB, b.key.DB)); order != 0 {
+	if order := cmp.Or(strings.Compare(a.key.Name, b.key.Name), cmp.Compare(a.key.DB, b.key.DB)); order != 0 {
 		return order < 0
 	}
 	switch {
@@ -51,7 +53,7 @@ func (t *Table) Snapshot() Table {
 	if t.Empty() {
 		return Table{}
 	}
-	return Table{t.records.Copy(), t.locks.Copy()}
+	return Table{t.records.Copy(), t.locks.Copy(), t.wide}
 }
 
 // Add adds a record and takes its locks. Of a part it keeps only those; the writes stay in its rows.
@@ -61,9 +63,12 @@ func (t *Table) Add(rec *Record) {
 	}
 	if t.Empty() {
 		options := btree.Options{Degree: 4, NoLocks: true} // small nodes, since each snapshot makes a change copy its path
-		*t = Table{btree.NewBTreeGOptions(recordLess, options), btree.NewBTreeGOptions(lockLess, options)}
+		*t = Table{records: btree.NewBTreeGOptions(recordLess, options), locks: btree.NewBTreeGOptions(lockLess, options)}
 	}
 	t.records.Set(rec)
+	if rec.Wide() {
+		t.wide = append(slices.Clip(t.wide), rec)
+	}
 	for i := range rec.Ops {
 		t.locks.Set(lock{rec.Ops[i].Key, rec, i})
 	}
@@ -74,6 +79,9 @@ func (t *Table) Remove(rec *Record) {
 	for _, op := range rec.Ops {
 		t.locks.Delete(lock{key: op.Key, rec: rec})
 	}
+	if at := slices.Index(t.wide, rec); at >= 0 {
+		t.wide = slices.Concat(t.wide[:at], t.wide[at+1:])
+	}
 	if t.records.Delete(rec); t.records.Len() == 0 {
 		*t = Table{}
 	}
@@ -83,6 +91,11 @@ func (t *Table) Remove(rec *Record) {
 func (t *Table) Get(s shard.ID, id ID) *Record {
 	if t.Empty() {
 		return nil
+	}
+	for _, rec := range t.wide {
+		if rec.ID == id && rec.Covers(s) {
+			return rec
+		}
 	}
 	rec, _ := t.records.Get(&Record{Step: Step{Shard: s, ID: id}})
 	return rec
@@ -234,8 +247,19 @@ func (t *Table) Holders(key kv.Key) iter.Seq2[*Record, int] {
 // All returns the records, by shard and ID.
 func (t *Table) All() []*Record { return t.between(0, shard.MaxShards-1) }
 
-// OfShard returns the records of one shard.
-func (t *Table) OfShard(s shard.ID) []*Record { return t.between(s, s) }
+// Wide returns the intents over several shards.
+func (t *Table) Wide() []*Record { return t.wide }
+
+// OfShard returns the records that cover a shard.
+func (t *Table) OfShard(s shard.ID) []*Record {
+	list := t.between(s, s)
+	for _, rec := range t.wide {
+		if rec.Shard != s && rec.Covers(s) {
+			list = append(list, rec)
+		}
+	}
+	return list
+}
 
 func (t *Table) between(first, last shard.ID) (list []*Record) {
 	if t.Empty() {

@@ -25,6 +25,8 @@ type Watch struct {
 	Token  Token
 	Exists bool
 	Since  int64 // log time; a field that expires later changes the key
+
+	FieldsExpire bool // it is a hash with such fields
 }
 
 // Append appends the encoding of t.
@@ -57,7 +59,7 @@ func (tx *Tx) watched(key kv.Key) Watch {
 	k.op.Watched, k.op.Token = true, k.state.Token
 	tx.a.level = Existence
 	v, found := tx.overlay.Get(key.DB, name)
-	return Watch{key, k.token, found && !kv.Expired(v, k.now), k.clock}
+	return Watch{key, k.token, found && !kv.Expired(v, k.now), k.clock, v.HasFieldTimes()}
 }
 
 // unchanged says whether a key is as it was at WATCH, and makes the commit depend on that.

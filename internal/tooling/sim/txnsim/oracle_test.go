@@ -29,6 +29,7 @@ type operation struct {
 	observed
 	possible           []observed // without a write, at some instant since it began
 	committed, refused bool
+	spanning           bool // its replies are not known before its commit
 }
 
 // observed is what a client has seen.
@@ -99,7 +100,7 @@ func (w *world) executed(b machine.Batch, reply machine.BatchReply) {
 		return
 	case b.Step == nil:
 		op.replies, now = encodeReplies(reply.Replies), reply.Clock
-	case b.Step.Kind != txn.Commit || txn.Verdict(reply.Replies[0].Int) != txn.OK:
+	case b.Step.Kind != txn.Commit || txn.Verdict(reply.Replies[len(reply.Replies)-1].Int) != txn.OK:
 		return
 	case len(b.Step.Participants) == 0:
 		w.reached["one-phase commit"]++
@@ -107,6 +108,9 @@ func (w *world) executed(b machine.Batch, reply machine.BatchReply) {
 		w.reached["two-phase commit"]++
 	}
 	replies, writes, ok := w.oracle.run(op, op.skipped, now)
+	if op.spanning {
+		op.replies = replies
+	}
 	switch op.committed = true; {
 	case op.refused:
 		w.fail("OUTCOME", "a refused operation took effect")
@@ -186,6 +190,9 @@ func (w *world) compare(oracle string, cmd kv.Command, got kv.Reply, now int64) 
 
 // checkCut reads all keys as a backup does, with the intents that have a decision.
 func (w *world) checkCut() {
+	for _, g := range w.groups {
+		g.passBarrier()
+	}
 	committed := map[txn.ID]bool{}
 	for s := range shard.ID(shards) {
 		g := w.serving(s)

@@ -33,7 +33,7 @@ const maxNamedKeys = 10
 func (in intents) with(table *txn.Table, rec *txn.Record) intents {
 	in.Home = rec.Home
 	if !slices.Contains(in.Shards, rec.Shard) {
-		in.Shards = append(in.Shards, rec.Shard)
+		in.Shards = append(in.Shards, rec.Shards()...)
 		if rec.Part > 0 && (rec.Link == txn.Unlinked || !table.MustApply(rec.Shard, rec.ID, true)) {
 			in.Partial = append(in.Partial, rec.Shard)
 		}

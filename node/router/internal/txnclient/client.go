@@ -81,12 +81,14 @@ func (c *cluster) Send(steps []txn.Step) []error {
 	requests, errs := make([]delivery.Request[*txn.Step], len(steps)), make([]error, len(steps))
 	for i := range steps {
 		writes := steps[i].Kind == txn.Prepare || steps[i].Kind == txn.Commit // the others clean up
-		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: steps[i].Size(), Writes: writes}
+		size := machine.StepBatch(&steps[i], false).Size()
+		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes}
 	}
 	for i, out := range c.steps.Deliver(c.ctx, requests...) {
 		switch {
 		case out.Final:
 			_, errs[i] = out.Answer.StepOutcome(out.InDoubt)
+			steps[i].Answered(out.Answer.Replies, out.Answer.Clock)
 		case out.InDoubt:
 			errs[i] = txn.ErrInDoubt
 		default:

@@ -1,0 +1,92 @@
+package machine
+
+import (
+	"shardkv/internal/kv"
+	"shardkv/internal/txn"
+)
+
+// maxIntentBytes bounds what the commands of a Prepare write. It is part of the log's format.
+const maxIntentBytes = 2 << 20
+
+// runStep executes a Prepare or a Commit that carries commands, as a wide batch. It returns their
+// replies followed by the verdict OK, or only another verdict. The step's ops are its watches.
+func (m *Machine) runStep(tx Tx, b *Batch, res *Result) []kv.Reply {
+	st := m.beginStaging(tx)
+	defer st.reset()
+	replies := make([]kv.Reply, len(b.Commands), len(b.Commands)+1)
+	verdict := m.validate(tx, b.Step)
+	if verdict == txn.OK {
+		verdict = st.stage(b.Commands, replies)
+	}
+	if verdict == txn.OK && b.Step.Kind == txn.Prepare {
+		verdict = st.prepare(tx, b)
+	}
+	if verdict != txn.OK {
+		return verdictReply(verdict).Replies
+	}
+	if b.Step.Kind == txn.Commit {
+		st.store(tx)
+		m.putDecision(tx, b.Step)
+	}
+	res.Lookups.Add(st.lookups)
+	return append(replies, kv.IntReply(int64(txn.OK)))
+}
+
+// prepare keeps the staged writes as an intent.
+func (st *staging) prepare(tx Tx, b *Batch) txn.Verdict {
+	intent := *b.Step
+	intent.Ops = st.intentOps(b)
+	for i := range intent.Ops {
+		if !intent.Covers(intent.Ops[i].Shard(st.m.state.Config.Map())) {
+			return txn.Conflict
+		}
+	}
+	if intent.Size() > maxIntentBytes {
+		return txn.Conflict
+	}
+	if st.m.yieldsToFlush(&intent) {
+		return txn.Busy
+	}
+	st.m.putIntent(tx, &intent)
+	return txn.OK
+}
+
+// intentOps returns one op for each key that a step names. Those without a write are shared locks.
+func (st *staging) intentOps(b *Batch) []txn.Op {
+	keys := st.allKeys(b.Commands)
+	for _, watch := range b.Step.Ops {
+		keys = append(keys, watch.Key)
+	}
+	ops := make([]txn.Op, 0, len(keys))
+	index := make(map[kv.Key]int, len(keys))
+	for _, key := range keys {
+		if _, seen := index[key]; !seen {
+			index[key] = len(ops)
+			ops = append(ops, txn.Op{Key: key})
+		}
+	}
+	writes := st.writes
+	if len(ops) < len(keys) { // a key may have several
+		merged := kv.NewOverlay(st)
+		merged.Apply(writes)
+		writes = merged.Writes()
+	}
+	for i, w := range writes {
+		ops[index[kv.Key{DB: w.DB, Name: string(w.Key)}]].Write = &writes[i]
+	}
+	for i := range ops {
+		if ops[i].Write == nil {
+			ops[i].Until = st.firstFieldExpiry(ops[i].Key)
+		}
+	}
+	return ops
+}
+
+// firstFieldExpiry returns from when readers must wait for a shared lock on a hash, or 0.
+func (st *staging) firstFieldExpiry(key kv.Key) int64 {
+	header, _ := st.Get(key.DB, []byte(key.Name))
+	if !header.HasFieldTimes() {
+		return 0
+	}
+	return header.FieldTimes().First.At
+}

@@ -1,0 +1,139 @@
+package txn
+
+import (
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+)
+
+// SpanningBatch is a wide batch that is divided among groups. Each executes its commands in a step
+// of a SharedCommit, so nothing is loaded or validated beforehand. It needs version.SpanningBatches.
+type SpanningBatch struct {
+	Shares   []Share
+	commands []kv.Command
+}
+
+// Share is what one group does of a SpanningBatch.
+type Share struct {
+	Group    shard.GID
+	Shards   []shard.ID // of each key; the step goes to the first
+	Commands []kv.Command
+	Watches  []Op
+	// Stamp is a log time that the first shard has reached, and must be set before a commit.
+	// A commit that succeeds leaves a time that all the shards have reached.
+	Stamp int64
+
+	origins []origin // of each command
+	replies []kv.Reply
+}
+
+// origin tells which command of the batch a share's command is, or is a piece of.
+type origin struct {
+	command int
+	keys    []int // of a piece of MGET: the positions of its keys
+}
+
+// Divide divides commands and watches by the groups that probably serve their keys. It returns
+// false if only an Attempt can run them.
+func Divide(c Cluster, cmds []kv.Command, watches []Watch) (*SpanningBatch, bool) {
+	b := &SpanningBatch{Shares: make([]Share, 0, 3), commands: cmds}
+	for i, cmd := range cmds {
+		if cmd.Splittable() || cmd.Op == kv.OpMSet {
+			b.addPieces(c, i)
+		} else if !b.addWhole(c, i) {
+			return nil, false
+		}
+	}
+	for _, w := range watches {
+		if w.FieldsExpire {
+			return nil, false
+		}
+		share := b.addKey(c, []byte(w.Key.Name))
+		share.Watches = append(share.Watches, Op{Key: w.Key, Level: Existence, Exists: w.Exists, Watched: true, Token: w.Token})
+	}
+	return b, true
+}
+
+// addKey returns the share of a key, which is valid until the next call.
+func (b *SpanningBatch) addKey(c Cluster, key []byte) *Share {
+	s := c.Keys().Of(key)
+	gid := c.Group(s)
+	at := slices.IndexFunc(b.Shares, func(share Share) bool { return share.Group == gid })
+	if at < 0 {
+		at = len(b.Shares)
+		b.Shares = append(b.Shares, Share{Group: gid})
+	}
+	share := &b.Shares[at]
+	share.Shards = append(share.Shards, s)
+	return share
+}
+
+// addWhole returns false if a command has keys in several groups.
+func (b *SpanningBatch) addWhole(c Cluster, command int) bool {
+	keys := b.commands[command].Keys()
+	share := b.addKey(c, keys[0])
+	share.Commands = append(share.Commands, b.commands[command])
+	share.origins = append(share.origins, origin{command: command})
+	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return b.addKey(c, key).Group != share.Group })
+}
+
+// addPieces cuts a command that treats each of its keys by itself.
+func (b *SpanningBatch) addPieces(c Cluster, command int) {
+	cmd := b.commands[command]
+	argsPerKey := max(cmd.Op.Spec().Keys.Step, 1)
+	for at := 0; at < len(cmd.Args); at += argsPerKey {
+		share := b.addKey(c, cmd.Args[at])
+		last := len(share.Commands) - 1
+		if last < 0 || share.origins[last].command != command {
+			piece := cmd
+			piece.Args = make([][]byte, 0, min(len(cmd.Args)-at, 8))
+			share.Commands = append(share.Commands, piece)
+			share.origins = append(share.origins, origin{command: command})
+			last++
+		}
+		share.Commands[last].Args = append(share.Commands[last].Args, cmd.Args[at:at+argsPerKey]...)
+		if cmd.ValuePerKey() {
+			share.origins[last].keys = append(share.origins[last].keys, at)
+		}
+	}
+}
+
+// Replies returns the reply to each command of a batch that has committed.
+func (b *SpanningBatch) Replies() []kv.Reply {
+	replies := make([]kv.Reply, len(b.commands))
+	for _, share := range b.Shares {
+		for i, from := range share.origins {
+			whole, piece := &replies[from.command], share.replies[i]
+			switch {
+			case whole.Kind == kv.Error && len(whole.Data) > 0:
+			case from.keys != nil && piece.Kind == kv.Array:
+				if whole.Items == nil {
+					*whole = kv.ArrayOf(make([]kv.Reply, len(b.commands[from.command].Args))...)
+				}
+				for n, at := range from.keys {
+					whole.Items[at] = piece.Items[n]
+				}
+			default:
+				piece.Int += whole.Int // the pieces of DEL and EXISTS count keys
+				*whole = piece
+			}
+		}
+	}
+	return replies
+}
+
+// Probe returns a query whose Answer.Clock can be the share's Stamp.
+func (s *Share) Probe() Query {
+	var key kv.Key
+	if len(s.Commands) > 0 {
+		key = s.Commands[0].AllKeys()[0]
+	} else {
+		key = s.Watches[0].Key
+	}
+	return Query{Kind: LogTime, Ops: []Op{{Key: key}}}
+}
+
+// Idempotent says whether programs repeat a command although it changes nothing, as job queues
+// register their name with every job. It is only a hint.
+func Idempotent(cmd kv.Command) bool { return cmd.Name() == "sadd" }
