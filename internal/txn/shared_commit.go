@@ -122,6 +122,9 @@ func (s *SharedCommit) noteOutcome(gid shard.GID, err error) {
 // Refused returns the groups whose steps have failed.
 func (s *SharedCommit) Refused() []shard.GID { return s.refused }
 
+// Logged is true, unlike that of an Attempt without writes.
+func (s *SharedCommit) Logged() bool { return true }
+
 // Distributed says whether the commit has two phases.
 func (s *SharedCommit) Distributed() bool { return len(s.steps) > 1 }
 
@@ -148,11 +151,16 @@ type Execution struct {
 	clock      int64
 }
 
-// Answered gives a step the replies of its group, and the log time.
-func (s *Step) Answered(replies []kv.Reply, clock int64) {
-	if e := s.Execution; e != nil {
-		e.replies = replies
-		e.replyBytes = kv.Reply{Items: replies}.Size()
+// Answered gives a step the replies of its group, and the log time. inDoubt says that they may stem
+// from an earlier copy, since which some of its shards may have left the group.
+func (s *Step) Answered(replies []kv.Reply, clock int64, inDoubt bool) {
+	e := s.Execution
+	if e == nil {
+		return
+	}
+	e.replies = replies
+	e.replyBytes = kv.Reply{Items: replies}.Size()
+	if !inDoubt {
 		e.clock = clock
 	}
 }

@@ -21,7 +21,7 @@ type Share struct {
 	Commands []kv.Command
 	Watches  []Op
 	// Stamp is a log time that the first shard has reached, and must be set before a commit.
-	// A commit that succeeds leaves a time that all the shards have reached.
+	// A commit that succeeds leaves a time that all the shards have reached, or 0.
 	Stamp int64
 
 	origins []origin // of each command

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/lanes"
 )
 
@@ -25,16 +26,17 @@ const (
 func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
 	// The other ways deal with redirects, and with writes that have failed or are not fenced, command by command.
 	hindered := c.failed || len(c.doubts) > 0 || redirect && c.r.redirects(b.Commands)
-	if hindered || c.r.txnVersion() < version.WideBatches || !c.locate(b.Commands) {
+	if hindered || c.r.txnVersion() < version.WideBatches || !c.r.dispatcher.KnowsKeys() {
 		return nil, coordinator.ErrNotWide
 	}
 	start := time.Now()
-	c.begin(ctx, len(b.Commands))
-	for _, batch := range c.lanes.RunWide(b.Commands, c.shards[0], c.replies) {
-		c.doubtBatch(batch, slices.Clone(c.shards))
+	err := coordinator.ErrNotWide
+	switch oneGroup := c.locate(b.Commands); {
+	case oneGroup && len(b.Watches) == 0:
+		err = c.runInLane(ctx, b)
+	case b.MaySpan && c.r.txnVersion() >= version.SpanningBatches:
+		err = c.runInSteps(ctx, b)
 	}
-	err := wideError(c.replies[0])
-	c.r.txns.CountWide(b, err)
 	if err == coordinator.ErrNotWide { // the next way counts the traffic
 		return nil, err
 	}
@@ -42,6 +44,25 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	c.r.observe(1, start)
 	c.noteWrite(err)
 	return c.replies, err
+}
+
+func (c *Conn) runInLane(ctx context.Context, b coordinator.WideBatch) error {
+	c.begin(ctx, len(b.Commands))
+	for _, batch := range c.lanes.RunWide(b.Commands, c.shards[0], c.replies) {
+		c.doubtBatch(batch, slices.Clone(c.shards))
+	}
+	err := wideError(c.replies[0])
+	c.r.txns.CountWide(b, err)
+	return err
+}
+
+func (c *Conn) runInSteps(ctx context.Context, b coordinator.WideBatch) (err error) {
+	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
+	defer timed.Stop()
+	c.replies, err = c.r.txns.RunSpanning(timed, b)
+	c.lanes.Wrote()
+	c.doubtCommit(err)
+	return err
 }
 
 // wideError interprets the first reply to a wide batch. It returns nil if the batch was executed.
@@ -57,25 +78,19 @@ func wideError(first kv.Reply) error {
 	return nil
 }
 
-// locate says whether one group serves the keys of some commands. If so, c.shards has the shard of each key.
+// locate puts the shard of each key into c.shards, and says whether one group serves them all.
 func (c *Conn) locate(cmds []kv.Command) bool {
 	c.shards = c.shards[:0]
-	if !c.r.dispatcher.KnowsKeys() {
-		return false
-	}
-	var group shard.GID
 	for _, cmd := range cmds {
 		for _, key := range cmd.Keys() {
-			id := c.r.keys().Of(key)
-			gid := c.r.dispatcher.Serving(id)
-			if len(c.shards) > 0 && gid != group {
-				return false
-			}
-			group = gid
-			c.shards = append(c.shards, id)
+			c.shards = append(c.shards, c.r.keys().Of(key))
 		}
 	}
-	return group != 0
+	if len(c.shards) == 0 {
+		return false
+	}
+	gid := c.r.dispatcher.Serving(c.shards[0])
+	return gid != 0 && !slices.ContainsFunc(c.shards[1:], func(s shard.ID) bool { return c.r.dispatcher.Serving(s) != gid })
 }
 
 // redirects says whether Redis Cluster would refuse the commands as one transaction on this node.

@@ -133,9 +133,9 @@ func (b *batch) attempt(ctx context.Context) error {
 		err = errCopyTooSlow // its stamps have expired, as those of a retry would
 	}
 	for _, task := range a.Finish() {
-		c.background(func(cluster txn.Cluster) { _ = task(laterForgets{cluster, c}) }) // see Recover
+		c.cleanUp(task)
 	}
-	c.countAttempt(a, err)
+	c.countAttempt(a, b.executed(), err)
 	for _, j := range b.jobs {
 		if j.contended != nil && contended(err) {
 			j.contended(j.keys)
@@ -155,6 +155,15 @@ func (b *batch) attempt(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+func (b *batch) executed() (jobs int) {
+	for _, j := range b.jobs {
+		if j.state == executed {
+			jobs++
+		}
+	}
+	return jobs
 }
 
 // keys drops the jobs that are over, and returns the keys to read ahead for the others.

@@ -17,6 +17,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/coordinator/spanning"
 	"shardkv/node/internal/deadline"
 )
 
@@ -45,6 +46,7 @@ type Coordinator struct {
 	huge         budget.Window // of the commits beyond commitUnderWay, which keep their turn for long
 	advances     atomic.Uint64 // of large attempts
 	queues       queues
+	spanning     *spanning.Runner
 	orphans      orphans
 	forgets      forgets
 	cleanups     wake.Timeouts
@@ -66,6 +68,7 @@ func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func
 		now: func() int64 { return time.Since(start).Milliseconds() },
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.spanning = spanning.NewRunner(c.ctx, forSpanning{c})
 	return c
 }
 
@@ -87,6 +90,11 @@ func (c *Coordinator) background(task func(txn.Cluster)) {
 	if !c.closed {
 		c.tasks.Go(func() { task(stepwise{c.forCleanup(), c}) })
 	}
+}
+
+// cleanUp runs a task of an attempt that has ended. If it fails, Recover makes up for it.
+func (c *Coordinator) cleanUp(task func(txn.Cluster) error) {
+	c.background(func(cluster txn.Cluster) { _ = task(laterForgets{cluster, c}) })
 }
 
 func (c *Coordinator) forCleanup() txn.Cluster {

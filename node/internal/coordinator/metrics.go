@@ -20,7 +20,7 @@ func newMetrics() *metrics {
 	}
 	return &metrics{
 		outcomes:  prometheus.NewCounterVec(opts("transactions_total", "Transactions that this node ran, for its clients or forwarded: ok, refused or unknown."), []string{"outcome"}),
-		results:   prometheus.NewCounterVec(opts("transaction_attempts_total", "Attempts, each of one or more transactions: read_only, one_phase, two_phase, conflict, busy or failed."), []string{"result"}),
+		results:   prometheus.NewCounterVec(opts("transaction_attempts_total", "Attempts, each of one or more transactions: read_only, one_phase, two_phase, conflict, busy or failed. two_phase counts each transaction."), []string{"result"}),
 		wide:      prometheus.NewCounterVec(opts("wide_batches_total", "EXECs and runs of commands that this node sent as one batch over a group's shards: ok, refused or unknown."), []string{"outcome"}),
 		recovered: prometheus.NewCounter(opts("transaction_recovered_records_total", "Intents and decisions that this node finished for their coordinator.")),
 		stuck:     prometheus.NewGauge(prometheus.GaugeOpts(opts("transaction_stuck_records", "Intents and decisions that this node has tried and failed to finish."))),
@@ -59,8 +59,15 @@ func outcomeLabel(err error) string {
 	return "refused"
 }
 
-func (m *metrics) countAttempt(a *txn.Attempt, err error) {
+// attempt is a txn.Attempt or a txn.SharedCommit that has ended.
+type attempt interface {
+	Distributed() bool
+	Logged() bool
+}
+
+func (m *metrics) countAttempt(a attempt, transactions int, err error) {
 	result := "read_only"
+	count := 1
 	switch {
 	case errors.Is(err, txn.ErrConflict):
 		result = "conflict"
@@ -70,8 +77,9 @@ func (m *metrics) countAttempt(a *txn.Attempt, err error) {
 		result = "failed"
 	case a.Distributed():
 		result = "two_phase"
+		count = transactions
 	case a.Logged():
 		result = "one_phase"
 	}
-	m.results.WithLabelValues(result).Inc()
+	m.results.WithLabelValues(result).Add(float64(count))
 }

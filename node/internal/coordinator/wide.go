@@ -2,10 +2,13 @@ package coordinator
 
 import (
 	"context"
-	"errors"
+	"runtime"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/generic"
+	"shardkv/internal/txn"
+	"shardkv/node/internal/budget"
+	"shardkv/node/internal/coordinator/spanning"
 )
 
 // A WideBatch fits one message, and a log entry of the usual size.
@@ -15,12 +18,15 @@ const (
 )
 
 // ErrNotWide says that a WideBatch was not executed, and that its commands must go another way.
-var ErrNotWide = errors.New("ERR the commands cannot share a batch")
+var ErrNotWide = spanning.ErrRefused
 
 // WideBatch is commands that are logged as they are, in the place of a transaction.
 type WideBatch struct {
 	Commands []kv.Command // each of which FitsWide
 	Execs    int          // how many EXECs they stem from, for the metrics
+	Watches  []txn.Watch  // if one has changed, the batch is refused
+	MaySpan  bool         // it is worth two phases if its keys are in several groups
+	NoRetry  bool         // as in a Request
 }
 
 // WideSession runs the wide batches of one client connection.
@@ -47,5 +53,60 @@ func (c *Coordinator) CountWide(b WideBatch, err error) {
 	c.metrics.wide.WithLabelValues(outcome).Inc()
 	if b.Execs > 0 && err != ErrNotWide {
 		c.metrics.outcomes.WithLabelValues(outcome).Add(float64(b.Execs))
+	}
+}
+
+// spanningCopies is how often the commands of a spanning batch are in memory on their way.
+const spanningCopies = 5
+
+// RunSpanning runs a WideBatch that spans groups or has watches, until the deadline of ctx. It
+// leaves a large one to a transaction, which waits for memory and for its turn.
+func (c *Coordinator) RunSpanning(ctx context.Context, b WideBatch) ([]kv.Reply, error) {
+	bytes := 0
+	for _, cmd := range b.Commands {
+		bytes += cmd.Size()
+	}
+	for _, w := range b.Watches {
+		bytes += len(w.Key.Name) + keyOverhead
+	}
+	lease, memory := budget.From(ctx), int64(spanningCopies*bytes)
+	if bytes >= largeCommit || !lease.TryGrow(memory) {
+		return nil, ErrNotWide
+	}
+	replies, err := c.spanning.Run(ctx, spanning.Request{Commands: b.Commands, Watches: b.Watches, NoRetry: b.NoRetry})
+	lease.Shrink(memory)
+	if err == nil {
+		lease.Charge(int64(kv.Reply{Items: replies}.Footprint()))
+	}
+	if err != ErrNotWide {
+		c.outcomes.WithLabelValues(outcomeLabel(err)).Add(float64(max(b.Execs, 1)))
+	}
+	return replies, err
+}
+
+// forSpanning implements spanning.Coordinator.
+type forSpanning struct{ *Coordinator }
+
+func (c forSpanning) Cluster(ctx context.Context) txn.Cluster { return c.cluster(ctx) }
+
+func (c forSpanning) TakeID(ctx context.Context) (txn.ID, error) {
+	id, ok := c.lanes.take(ctx)
+	if !ok {
+		return id, errLate
+	}
+	return id, nil
+}
+
+func (c forSpanning) Finish(id txn.ID, s *txn.SharedCommit, batches int, outcome error) {
+	c.countAttempt(s, batches, outcome)
+	id.Seq++ // the place of the drops
+	c.lanes.put(id)
+	task, drops := s.Finish()
+	for _, drop := range drops {
+		c.forgetLater(drop)
+	}
+	if task != nil {
+		c.cleanUp(task)
+		runtime.Gosched() // the Applies should leave before the next Prepares, which may need their keys
 	}
 }

@@ -101,7 +101,7 @@ func (p *process) sendStep(s *txn.Step) error {
 		if !answered {
 			inDoubt = true
 		} else if final, err := reply.StepOutcome(inDoubt); final {
-			s.Answered(reply.Replies, reply.Clock)
+			s.Answered(reply.Replies, reply.Clock, inDoubt)
 			return err
 		}
 	}

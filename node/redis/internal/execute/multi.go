@@ -156,7 +156,6 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 		return &transaction{refusal: errWatchFailed, alone: true}, nil
 	}
 	tx.request.Watches, tx.request.Bytes = m.watches.list, int(m.bytes)
-	tx.alone = tx.alone || len(m.watches.list) > 0
 	return tx, nil
 }
 

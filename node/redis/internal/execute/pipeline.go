@@ -207,7 +207,8 @@ func (p *pipeline) addCall(cmd *command.Command, args [][]byte) {
 	if k.tx != nil {
 		k.tx.tracked = c.tracksTransaction(k.tx)
 	}
-	if p.items = append(p.items, item{call: k}); k.tx != nil && k.tx.alone {
+	p.items = append(p.items, item{call: k})
+	if k.tx != nil && (k.tx.alone || len(k.tx.request.Watches) > 0) {
 		p.flush()
 	}
 }
@@ -243,7 +244,7 @@ func (p *pipeline) reply(r kv.Reply) {
 func (p *pipeline) flush() bool {
 	for items := p.items; len(items) > 0 && !p.conn.ended(); {
 		choice := p.conn.choose(items, p.history, false)
-		ran := p.take(choice.Way, items[:choice.Items])
+		ran := p.take(choice, items[:choice.Items])
 		p.history = p.history.After(choice, ran, len(items))
 		items = items[ran:]
 	}

@@ -21,7 +21,7 @@ type transaction struct {
 	functions *function.Set // for an EXEC's FCALLs; nil if it reads the libraries itself
 	refusal   error         // it fails with this in its turn, and so stops what waits for it
 	tracked   tracked
-	alone     bool // it has watches, or may change the state of the connection
+	alone     bool // it may change the state of the connection
 }
 
 // transact runs body as a transaction, perhaps several times. The reply is a NilArray if a

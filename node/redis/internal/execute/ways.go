@@ -37,7 +37,7 @@ func (c *conn) describe(it *item) plan.Item {
 	case k.tx == nil:
 		return plan.Item{Kind: plan.Publish}
 	case e == nil:
-		return plan.Item{Kind: plan.Exec, Keys: len(k.tx.request.Keys), Commands: k.tx.commands, Alone: k.tx.alone}
+		return plan.Item{Kind: plan.Exec, Keys: len(k.tx.request.Keys), Commands: k.tx.commands, Alone: k.tx.alone, Watches: len(k.tx.request.Watches) > 0}
 	}
 	sentBack := c.config.outbox != nil && c.config.outbox.SentBack(e.name)
 	return plan.Item{Kind: plan.Script, Keys: len(k.tx.request.Keys), Bytes: argsSize(k.args[2:]), Writes: !e.readOnly, SentBack: sentBack}
@@ -45,8 +45,8 @@ func (c *conn) describe(it *item) plan.Item {
 
 // take executes and answers the first of some items, and returns how many. With 0, none has taken
 // effect. Every way that fetches replies keeps pace with the client.
-func (p *pipeline) take(way plan.Way, items []item) int {
-	c := p.conn
+func (p *pipeline) take(choice plan.Choice, items []item) int {
+	c, way := p.conn, choice.Way
 	if way == plan.Local {
 		c.newChain(items...).answer(c.session.pipelineErr(), c.client.Touch())
 		return len(items)
@@ -60,7 +60,7 @@ func (p *pipeline) take(way plan.Way, items []item) int {
 		p.runRounds(items, start)
 	} else {
 		ch := c.newChain(items...)
-		err := p.runTogether(way, ch)
+		err := p.runTogether(choice, ch)
 		if isRefusal(err) {
 			return 0
 		}
@@ -80,12 +80,12 @@ func isRefusal(err error) bool {
 	return err == errUnchain || err == coordinator.ErrNotWide || err == coordinator.ErrNotForwarded
 }
 
-func (p *pipeline) runTogether(way plan.Way, ch *chain) error {
-	switch c := p.conn; way {
+func (p *pipeline) runTogether(choice plan.Choice, ch *chain) error {
+	switch c := p.conn; choice.Way {
 	case plan.Probes:
 		return ch.probe()
 	case plan.Wide:
-		return p.commitWide(ch)
+		return p.commitWide(ch, choice.MaySpan)
 	case plan.Forwarded:
 		defer c.io.WatchHangUp(c.session.hangUp).Stop()
 		return ch.forward(c.session.ctx)
@@ -130,13 +130,15 @@ func commandsOf(items []item, buffer []kv.Command) []kv.Command {
 }
 
 // commitWide has the Backend log the items' commands as one batch.
-func (p *pipeline) commitWide(ch *chain) error {
-	c, b := p.conn, coordinator.WideBatch{Commands: commandsOf(ch.items, p.cmds)}
+func (p *pipeline) commitWide(ch *chain, maySpan bool) error {
+	c := p.conn
+	b := coordinator.WideBatch{Commands: commandsOf(ch.items, p.cmds), MaySpan: maySpan, NoRetry: len(ch.items) > 1}
 	p.cmds = b.Commands[:0]
 	defer clear(b.Commands)
 	for _, it := range ch.items {
 		if k := it.call; k != nil && k.tx != nil {
 			b.Execs++
+			b.Watches = append(b.Watches, k.tx.request.Watches...)
 			for _, cmd := range k.tx.commands {
 				c.track(cmd, k.tx.tracked)
 			}

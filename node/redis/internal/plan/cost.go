@@ -83,7 +83,7 @@ func (f *Facts) chainLength(limit int) (n int, pays bool) {
 		next := sum.add(it, f.Families)
 		waits := next.total > sum.total
 		full := next.keys > maxChainKeys || pays && n >= limit
-		if full || it.Alone || waits && gap > maxChainGap {
+		if full || it.Alone || it.Watches || waits && gap > maxChainGap {
 			break
 		}
 		sum = next
@@ -110,6 +110,9 @@ func (f *Facts) wideLength(least, most int) (n int) {
 	var batch wideBatch
 	full := false
 	for ; f.Version >= version.WideBatches && n < most && batch.add(f.Item(n)); n++ {
+		if f.Item(n).Watches && (most > 1 || f.Version < version.SpanningBatches) {
+			break
+		}
 		next := sum.add(f.Item(n), f.Families)
 		full = batch.commands > coordinator.MaxWideCommands || batch.weight > coordinator.MaxWideWeight || next.keys > maxChainKeys
 		if full {

@@ -45,7 +45,8 @@ type Item struct {
 	Data     *kv.Command
 	Keys     int          // that an Exec or a Script declares
 	Commands []kv.Command // of an Exec; nil if only a transaction can run it
-	Alone    bool         // an Exec has watches, or may change the state of its connection
+	Alone    bool         // an Exec may change the state of its connection
+	Watches  bool         // an Exec has some, and so shares its way with no other item
 	Bytes    int          // of a Script's arguments
 	Writes   bool         // a Script may write
 	SentBack bool         // a leader has lately found that a Script must run at its client's node
@@ -72,9 +73,10 @@ type Facts struct {
 
 // Choice is the way of the first items.
 type Choice struct {
-	Way    Way
-	Items  int
-	inTurn int // see History
+	Way     Way
+	Items   int
+	MaySpan bool // a wide batch takes the place of a transaction, and so is worth two phases
+	inTurn  int  // see History
 }
 
 // History is what the outcomes of a connection's earlier choices mean for the next one.
@@ -132,7 +134,7 @@ func Next(f *Facts, h History) Choice {
 	n, chained := f.chainLength(cmp.Or(h.chainLimit, firstChainLimit))
 	if !h.wideRefused {
 		if wide := f.wideLength(n, f.Waiting); wide > 0 {
-			return Choice{Way: Wide, Items: wide}
+			return Choice{Way: Wide, Items: wide, MaySpan: wide == 1 || chained}
 		}
 	}
 	switch {
@@ -148,15 +150,35 @@ func Next(f *Facts, h History) Choice {
 func (f *Facts) inTurn(h History, n int) Choice {
 	switch first := f.Item(0); {
 	case first.local():
-		return Choice{Local, f.leading(n, Item.local), n}
-	case first.onData() && !NeedsTransaction(*first.Data, f.Version):
-		return Choice{Rounds, f.leading(n, Item.onData), n}
+		return Choice{Way: Local, Items: f.leading(n, Item.local), inTurn: n}
+	case first.onData() && !NeedsTransaction(*first.Data, f.Version) && (h.refused[Wide] == 1 || !f.writesAcross(first)):
+		return Choice{Way: Rounds, Items: f.roundsLength(n), inTurn: n}
 	case h.refused[Wide] != 1 && f.wideLength(1, 1) == 1:
-		return Choice{Wide, 1, n}
+		return Choice{Way: Wide, Items: 1, MaySpan: true, inTurn: n}
 	case h.refused[Forwarded] != 1 && f.forwards(1):
-		return Choice{Forwarded, 1, n}
+		return Choice{Way: Forwarded, Items: 1, inTurn: n}
 	}
-	return Choice{Transaction, 1, n}
+	return Choice{Way: Transaction, Items: 1, inTurn: n}
+}
+
+// roundsLength returns how many of the first n items go in rounds, given that the first does.
+func (f *Facts) roundsLength(n int) int {
+	for i := 1; i < n; i++ {
+		if it := f.Item(i); !it.onData() || f.writesAcross(it) {
+			return i
+		}
+	}
+	return n
+}
+
+// writesAcross says whether a command on data is better off as a wide batch of its own. In rounds
+// it would be a transaction.
+func (f *Facts) writesAcross(it Item) bool {
+	cmd := it.Data
+	if f.Version < version.SpanningBatches || f.Redirect || !cmd.Splittable() && cmd.Op != kv.OpMSet {
+		return false
+	}
+	return cmd.IsWrite() && f.Families.Spans(cmd.Keys()) && coordinator.FitsWide(*cmd) && cmd.Weight() <= coordinator.MaxWideWeight
 }
 
 // wayOfPop lets a pop queue with the scripts that use its key, which it would otherwise make conflict.

@@ -88,7 +88,7 @@ func (c *cluster) Send(steps []txn.Step) []error {
 		switch {
 		case out.Final:
 			_, errs[i] = out.Answer.StepOutcome(out.InDoubt)
-			steps[i].Answered(out.Answer.Replies, out.Answer.Clock)
+			steps[i].Answered(out.Answer.Replies, out.Answer.Clock, out.InDoubt)
 		case out.InDoubt:
 			errs[i] = txn.ErrInDoubt
 		default:

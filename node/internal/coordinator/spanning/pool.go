@@ -1,0 +1,150 @@
+package spanning
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+)
+
+const (
+	// While fewer than fewJobs are under way, a job waits for nobody.
+	fewJobs = 4
+	// slowCommit is how long a commit may hold up other jobs. It may be waiting for a group that
+	// they do not need.
+	slowCommit = 500 * time.Millisecond
+
+	// The limits of a shared commit, whose steps must fit a log entry of the usual size.
+	maxJobs     = 256
+	maxCommands = 512
+	maxBytes    = 128 << 10
+	maxWeight   = 1 << 20
+
+	// One locked key refuses a whole commit. So that halves the number of jobs in the next ones,
+	// and each success adds so many.
+	limitStep = 0.25
+)
+
+type size struct{ commands, bytes, weight int }
+
+func sizeOf(cmds []kv.Command) (s size) {
+	for _, cmd := range cmds {
+		s = s.plus(size{1, cmd.Size(), cmd.Weight()})
+	}
+	return s
+}
+
+func (s size) plus(o size) size {
+	return size{s.commands + o.commands, s.bytes + o.bytes, s.weight + o.weight}
+}
+
+func (s size) fits() bool {
+	return s.commands <= maxCommands && s.bytes <= maxBytes && s.weight <= maxWeight
+}
+
+// pools has a pool for each home, so that a commit in doubt concerns only jobs with keys there.
+type pools struct {
+	byHome sync.Map // shard.GID -> *pool
+}
+
+func (ps *pools) of(home shard.GID) *pool {
+	p, ok := ps.byHome.Load(home)
+	if !ok {
+		p, _ = ps.byHome.LoadOrStore(home, &pool{limit: maxJobs})
+	}
+	return p.(*pool)
+}
+
+// pool gathers jobs for shared commits. A commit starts once as many jobs wait as are under way,
+// and runs on the goroutine of its first job.
+type pool struct {
+	mu       sync.Mutex
+	waiting  []*job
+	size     size    // of the waiting jobs, which always fit one commit
+	underWay int     // jobs
+	limit    float64 // of the jobs in a commit
+}
+
+// run returns once a job has the outcome of one attempt.
+func (p *pool) run(j *job, commit func([]*job)) {
+	j.turn = make(chan []*job, 1)
+	p.add(j)
+	jobs := p.await(j)
+	if jobs == nil {
+		return
+	}
+	timer := time.AfterFunc(slowCommit, func() { p.release(len(jobs)) })
+	commit(jobs)
+	p.adapt(len(jobs), j.err)
+	for _, other := range jobs[1:] {
+		other.turn <- nil
+	}
+	if timer.Stop() {
+		p.release(len(jobs))
+	}
+}
+
+func (p *pool) add(j *job) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.size.plus(j.size).fits() {
+		p.start()
+	}
+	p.waiting = append(p.waiting, j)
+	p.size = p.size.plus(j.size)
+	p.startIfDue()
+}
+
+// await returns the commit that a job's goroutine must run, or nil.
+func (p *pool) await(j *job) []*job {
+	select {
+	case jobs := <-j.turn:
+		return jobs
+	case <-j.ctx.Done():
+	}
+	p.mu.Lock()
+	if at := slices.Index(p.waiting, j); at >= 0 {
+		p.waiting = slices.Delete(p.waiting, at, at+1)
+		j.err = txn.ErrUnprepared
+		j.turn <- nil
+	}
+	p.mu.Unlock()
+	return <-j.turn
+}
+
+func (p *pool) adapt(jobs int, outcome error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case outcome == nil:
+		p.limit = min(p.limit+limitStep, maxJobs)
+	case errors.Is(outcome, txn.ErrBusy), errors.Is(outcome, txn.ErrConflict):
+		p.limit = max(min(p.limit, float64(2*jobs))/2, 1)
+	}
+}
+
+func (p *pool) release(jobs int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.underWay -= jobs
+	p.startIfDue()
+}
+
+func (p *pool) startIfDue() {
+	if p.underWay < fewJobs || len(p.waiting) >= min(p.underWay, int(p.limit)) {
+		p.start()
+	}
+}
+
+func (p *pool) start() {
+	if len(p.waiting) > 0 {
+		p.underWay += len(p.waiting)
+		p.waiting[0].turn <- p.waiting
+	}
+	p.waiting = nil
+	p.size = size{}
+}
