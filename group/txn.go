@@ -35,6 +35,8 @@ func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Qu
 	}
 	switch {
 	case len(queries) != 1 || !queries[0].Waits() || g.behindParts(&queries[0]):
+	case queries[0].Kind == txn.LogTime:
+		g.awaitTurn(ctx, &queries[0])
 	case queries[0].Lease > 0:
 		return g.reserveAndQuery(ctx, w, queries)
 	case !g.reservedByOther(queries[0].Ops, queries[0].Owner):
@@ -118,6 +120,17 @@ func (g *Group) reserveAndQuery(ctx context.Context, w consensus.Witness, querie
 	}
 	g.awaitKeys(ctx, q, true)
 	return g.query(ctx, w, queries)
+}
+
+// awaitTurn waits a while for those who have reserved the keys of a query, or locked them for writing.
+func (g *Group) awaitTurn(ctx context.Context, q *txn.Query) {
+	if g.reservedByOther(q.Ops, q.Owner) {
+		queueing, cancel := context.WithTimeout(ctx, reserveTimeout)
+		defer cancel()
+		g.reserved.Acquire(queueing, q)
+		g.reserved.Release(q.Owner)
+	}
+	g.awaitKeys(ctx, q, false)
 }
 
 // awaitKeys waits a while for the locks that keep the keys of a Load from being read, or written.
@@ -237,8 +250,8 @@ func appendShards(shards []shard.ID, keys shard.Map, b machine.EncodedBatch) []s
 			shards = append(shards, b.Step.Ops[i].Shard(keys))
 		}
 	}
-	if b.Step != nil && b.Step.Wide() {
-		for _, s := range b.Step.Participants {
+	if b.Step != nil {
+		for _, s := range b.Step.Covered {
 			if int(s) < keys.Shards {
 				shards = append(shards, s)
 			}

@@ -17,7 +17,7 @@ import (
 func (m *Machine) putIntent(tx Tx, s *txn.Step) {
 	rec := &txn.Record{Step: *s, Time: m.clock, FirstID: m.announce(tx, s)}
 	leaving := func(id shard.ID) bool { return m.state.Shards[id].Status == migrate.Leaving }
-	if slices.ContainsFunc(s.Participants, leaving) {
+	if slices.ContainsFunc(s.Covered, leaving) {
 		m.putByShard(tx, rec)
 	} else {
 		m.putRecord(tx, rec)
@@ -41,8 +41,8 @@ func (m *Machine) putByShard(tx Tx, wide *txn.Record) {
 		ops[s] = append(ops[s], op)
 	}
 	rec := *wide
-	rec.Participants = nil
-	for _, s := range wide.Participants {
+	rec.Covered = nil
+	for _, s := range wide.Covered {
 		rec.Shard = s
 		rec.Ops = ops[s]
 		m.putRecord(tx, &rec)

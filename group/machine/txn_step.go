@@ -79,8 +79,8 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	if unknown(step.Home) || slices.ContainsFunc(step.Participants, unknown) || m.txns.LeavesGap(step) {
 		return txn.Conflict
 	}
-	elsewhere := func(s shard.ID) bool { return !m.state.Shards[s].Status.Serves() }
-	if step.Wide() && (step.Part > 0 || !step.Covers(step.Shard) || slices.ContainsFunc(step.Participants, elsewhere)) {
+	elsewhere := func(s shard.ID) bool { return unknown(s) || !m.state.Shards[s].Status.Serves() }
+	if !step.Covers(step.Shard) || slices.ContainsFunc(step.Covered, elsewhere) {
 		return txn.Conflict
 	}
 	if !m.receiptsFit(step) {
@@ -92,7 +92,7 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	for i := range step.Ops {
 		op := &step.Ops[i]
 		s := op.Shard(m.state.Config.Map())
-		if !m.state.Shards[s].Status.Serves() || step.Kind == txn.Prepare && !step.Covers(s) {
+		if elsewhere(s) || step.Kind == txn.Prepare && !step.Covers(s) {
 			return txn.Conflict
 		}
 		var state txn.State

@@ -19,7 +19,7 @@ const (
 	Validate                  // whether the Ops hold, and their keys are unchanged Since
 	Release                   // end the Owner's reservations
 	Renew                     // give them a new Lease; since cluster version 5
-	LogTime                   // only the clocks, if the keys are served here; since cluster version 6
+	LogTime                   // only the clocks, with Queue once the keys are free; since cluster version 6
 )
 
 const (
@@ -66,7 +66,7 @@ func (q *Query) ReadsThrough(rec *Record) bool {
 }
 
 // Waits says whether the answer may take long, so that the query must travel alone.
-func (q *Query) Waits() bool { return q.Kind == Load && (q.Lease > 0 || q.Queue) }
+func (q *Query) Waits() bool { return q.Kind == Load && q.Lease > 0 || q.Queue }
 
 // State is a key as a group holds it.
 type State struct {

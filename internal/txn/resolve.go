@@ -12,7 +12,7 @@ func cleanupAfter(outcome error, commit *Step, prepares []Step) func(Cluster) er
 	id, home := commit.ID, commit.Shard
 	intents := make([]Step, len(prepares))
 	for i, p := range prepares { // without the writes, which the task would keep in memory
-		intents[i] = Step{Shard: p.Shard, Participants: p.Participants}
+		intents[i] = Step{Shard: p.Shard, Covered: p.Covered}
 	}
 	return func(c Cluster) error {
 		switch {
@@ -31,7 +31,7 @@ func Recover(c Cluster, rec *Record) error {
 	if rec.Kind == Commit {
 		return complete(c, rec.ID, rec.Shard, stepsTo(rec.Participants))
 	}
-	return decide(c, rec.ID, rec.Home, []Step{{Shard: rec.Shard, Participants: rec.Participants}})
+	return decide(c, rec.ID, rec.Home, []Step{{Shard: rec.Shard, Covered: rec.Covered}})
 }
 
 // stepsTo returns a step for each shard, of which only the address is set.
@@ -78,7 +78,7 @@ func resolve(c Cluster, kind StepKind, id ID, steps []Step) error {
 			case errors.Is(err, ErrBusy):
 				again = append(again, steps[i])
 			case errors.Is(err, ErrConflict) && steps[i].Wide(): // the intent may have been split
-				again = append(again, stepsTo(steps[i].Participants)...)
+				again = append(again, stepsTo(steps[i].Covered)...)
 			default:
 				failed = cmp.Or(failed, err)
 			}

@@ -41,7 +41,7 @@ func NewSharedCommit(id ID, home shard.GID, batches ...*SpanningBatch) *SharedCo
 			*step = Step{Kind: Prepare, ID: id, Shard: share.Shards[0], Stamp: share.Stamp, Ops: share.Watches, Execution: new(Execution)}
 		}
 		step.Execution.Commands = append(step.Execution.Commands, share.Commands...)
-		step.Participants = append(step.Participants, share.Shards...)
+		step.Covered = append(step.Covered, share.Shards...)
 		step.Grows = step.Grows || slices.ContainsFunc(share.Commands, kv.Command.Grows)
 	}
 	s.address()
@@ -63,13 +63,13 @@ func (s *SharedCommit) shares(yield func(*Step, *Share) bool) {
 // happens when it moves while the batches are divided.
 func (s *SharedCommit) address() {
 	commit := &s.steps[0]
-	homeShards := sortedSet(commit.Participants)
+	homeShards := sortedSet(commit.Covered)
 	commit.Kind = Commit
 	commit.Home = commit.Shard
-	commit.Participants = nil
+	commit.Covered = nil
 	for i := 1; i < len(s.steps); i++ {
 		prepare := &s.steps[i]
-		shards := sortedSet(prepare.Participants)
+		shards := sortedSet(prepare.Covered)
 		prepare.Home = commit.Shard
 		prepare.cover(shards)
 		commit.Participants = append(commit.Participants, shards...)

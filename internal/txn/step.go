@@ -63,8 +63,8 @@ const Recall = prepareLinked + 1
 // commitWithReceipts stands for Commit in the encoding of a Step with Receipts, since cluster version 5.
 const commitWithReceipts = Recall + 1
 
-// resolveWide precedes the encoding of a wide Apply or Rollback, since cluster version 6.
-const resolveWide = commitWithReceipts + 1
+// wideStep precedes the encoding of a Wide step, since cluster version 6.
+const wideStep = commitWithReceipts + 1
 
 // Link tells a shard whether it has all parts of a transaction. Its numbers are stored.
 type Link uint8
@@ -81,19 +81,21 @@ type Step struct {
 	Kind  StepKind
 	ID    ID
 	Shard shard.ID
-	// Participants of a Commit are the shards with intents. Those of another step make it Wide.
-	Participants []shard.ID
+	// Covered, if set, makes a Prepare, an Apply or a Rollback one for several shards of a group.
+	// They ascend, and include Shard.
+	Covered []shard.ID
 
 	// The rest is for Prepare and Commit, but a Recall has the Stamp of its Receipt.
-	Stamp     int64 // a log time that the shard had reached before any Prepare was sent
-	Owner     Owner // whose reservations do not refuse the step
-	Grows     bool  // a short disk refuses it
-	Home      shard.ID
-	Ops       []Op       // those of a Commit may be in any shards of the group
-	Part      int        // from 1, if the Prepare is one of several for its shard; see parts.go
-	Link      Link       // of a part
-	Receipts  []Receipt  // of a Commit
-	Execution *Execution // optional; Append leaves its commands to the batch that carries the step
+	Stamp        int64 // a log time that the shard had reached before any Prepare was sent
+	Owner        Owner // whose reservations do not refuse the step
+	Grows        bool  // a short disk refuses it
+	Home         shard.ID
+	Participants []shard.ID // of a Commit
+	Ops          []Op       // those of a Commit may be in any shards of the group
+	Part         int        // from 1, if the Prepare is one of several for its shard; see parts.go
+	Link         Link       // of a part
+	Receipts     []Receipt  // of a Commit
+	Execution    *Execution // optional; Append leaves its commands to the batch that carries the step
 }
 
 // Commands returns the commands that the step carries.
@@ -104,32 +106,31 @@ func (s *Step) Commands() []kv.Command {
 	return s.Execution.Commands
 }
 
-// Wide says whether a Prepare, an Apply or a Rollback is for several shards of a group, which needs
-// version.SpanningBatches. Its Participants ascend, and include its Shard.
-func (s *Step) Wide() bool { return s.Kind != Commit && len(s.Participants) > 0 }
+// Wide says whether the step is for several shards.
+func (s *Step) Wide() bool { return len(s.Covered) > 0 }
 
 // Covers says whether the step is for a shard.
 func (s *Step) Covers(id shard.ID) bool {
 	if !s.Wide() {
 		return id == s.Shard
 	}
-	_, found := slices.BinarySearch(s.Participants, id)
+	_, found := slices.BinarySearch(s.Covered, id)
 	return found
 }
 
 // Shards returns the shards that the step Covers.
 func (s *Step) Shards() []shard.ID {
 	if s.Wide() {
-		return s.Participants
+		return s.Covered
 	}
 	return []shard.ID{s.Shard}
 }
 
 // cover sets the shards of a Prepare.
 func (s *Step) cover(ascending []shard.ID) {
-	s.Participants = nil
+	s.Covered = nil
 	if len(ascending) > 1 {
-		s.Participants = ascending
+		s.Covered = ascending
 	}
 }
 
@@ -171,7 +172,7 @@ func (s *Step) Validates() bool { return s.Kind == Prepare || s.Kind == Commit }
 
 // Size returns the bytes that Append adds, or some more.
 func (s *Step) Size() int {
-	size := 72 + 2*len(s.Participants) + sizeOf(s.Ops)
+	size := 72 + 2*(len(s.Participants)+len(s.Covered)) + sizeOf(s.Ops)
 	for i := range s.Receipts {
 		size += 40 + len(s.Receipts[i].Reply)
 	}
@@ -196,8 +197,9 @@ func (s *Step) Append(b []byte) []byte {
 		for i := range s.Receipts {
 			b = s.Receipts[i].Append(b)
 		}
-	case s.Wide() && !s.Validates():
-		b = appendShards(append(b, byte(resolveWide), byte(s.Kind)), s.Participants)
+	case s.Wide():
+		b = appendShards(append(b, byte(wideStep)), s.Covered)
+		b = append(b, byte(s.Kind))
 	case s.Part == 0:
 		b = append(b, byte(s.Kind))
 	case s.Link == Unlinked:
@@ -236,12 +238,12 @@ func readShards(r *wire.Reader) (shards []shard.ID) {
 
 // ReadStep reads what Append wrote. Its writes alias the input.
 func ReadStep(r *wire.Reader) Step {
-	s := Step{Kind: StepKind(r.Int(int(resolveWide)))}
-	if s.Kind == resolveWide {
+	s := Step{Kind: StepKind(r.Int(int(wideStep)))}
+	if s.Kind == wideStep {
+		s.Covered = readShards(r)
 		s.Kind = StepKind(r.Int(int(Rollback)))
-		s.Participants = readShards(r)
-		if s.Kind < Apply || !s.Wide() {
-			r.Fail("wide step of kind %d for %d shards", s.Kind, len(s.Participants))
+		if s.Kind == Commit || s.Kind == Decide || !s.Wide() {
+			r.Fail("step of kind %d for %d shards", s.Kind, len(s.Covered))
 		}
 	}
 	if s.Kind == prepareLinked {

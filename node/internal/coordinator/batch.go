@@ -120,7 +120,7 @@ func (b *batch) attempt(ctx context.Context) error {
 			b.plan.HoldID = id
 		}
 	}
-	a := txn.Begin(c.cluster(ctx), txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}, b.plan, keys)
+	a := txn.Begin(c.cluster(ctx), c.NewOwner(), b.plan, keys)
 	took := b.runBodies(ctx, a)
 	if a.Copies() {
 		ctx = b.patiently(timed)

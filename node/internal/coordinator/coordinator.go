@@ -83,6 +83,11 @@ func (c *Coordinator) Close() {
 	c.cancel()
 }
 
+// NewOwner returns the name of a new attempt.
+func (c *Coordinator) NewOwner() txn.Owner {
+	return txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}
+}
+
 // background runs a task that no client waits for.
 func (c *Coordinator) background(task func(txn.Cluster)) {
 	c.mu.Lock()

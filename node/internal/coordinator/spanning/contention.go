@@ -1,6 +1,7 @@
 package spanning
 
 import (
+	"cmp"
 	"hash/maphash"
 	"iter"
 	"slices"
@@ -13,36 +14,43 @@ import (
 )
 
 const (
-	// Contention is forgotten each period, by all nodes at the same time of day. The transactions of
-	// a node that still remembered would refuse the others' batches, and so keep it up.
-	period = 5 * time.Second
+	// Hot keys are forgotten each hotPeriod, and avoided ones each avoidPeriod. All nodes do that at
+	// the same time of day, since the transactions of one that still remembered would keep the keys contended.
+	hotPeriod   = time.Minute
+	avoidPeriod = 5 * time.Second
 	// maxRemembered bounds the keys, and the commands.
 	maxRemembered = 8192
 	// A share counts as larger than another for each so many bytes.
 	shareBytes = 16 << 10
 )
 
-// level says how contended a key is.
-type level uint8
+// hashSet is a bounded set that forgets everything at once.
+type hashSet struct {
+	hashes map[uint64]bool
+	since  time.Time // the start of its period
+}
 
-const (
-	calm    level = iota
-	hot           // a step was refused with it, so it should not be locked
-	avoided       // its batches run as transactions
-)
+func (s *hashSet) add(hash uint64) {
+	if s.hashes == nil || len(s.hashes) == maxRemembered {
+		s.hashes = map[uint64]bool{}
+	}
+	s.hashes[hash] = true
+}
+
+func (s *hashSet) expire(now time.Time, period time.Duration) {
+	if start := now.Truncate(period); !start.Equal(s.since) {
+		*s = hashSet{since: start}
+	}
+}
 
 // contention is what a node has learned from refusals. It knows keys and commands by their hashes.
 type contention struct {
 	seed maphash.Seed
 
 	mu       sync.Mutex
-	since    time.Time // the start of the period
-	levels   map[uint64]level
-	commands map[uint64]bool // the idempotent ones that were seen
-}
-
-func newContention() *contention {
-	return &contention{seed: maphash.MakeSeed(), levels: map[uint64]level{}, commands: map[uint64]bool{}}
+	hot      hashSet // keys with which a step was refused, and which should not be locked
+	avoided  hashSet // keys whose batches run as transactions
+	commands hashSet // the idempotent ones that were seen
 }
 
 // repeated returns the idempotent commands that have been seen before, and so probably change nothing.
@@ -54,12 +62,10 @@ func (c *contention) repeated(cmds []kv.Command) (hashes []uint64) {
 			continue
 		}
 		hash := c.hash(cmd.DB, cmd.Args...)
-		if c.commands[hash] {
+		if c.commands.hashes[hash] {
 			hashes = append(hashes, hash)
-		} else if len(c.commands) == maxRemembered {
-			clear(c.commands)
 		}
-		c.commands[hash] = true
+		c.commands.add(hash)
 	}
 	return hashes
 }
@@ -93,72 +99,79 @@ func (c *contention) keys(j *job, share *txn.Share) iter.Seq[uint64] {
 	}
 }
 
+// has says whether a set has one of the keys of a share.
+func (c *contention) has(set *hashSet, j *job, share *txn.Share) bool {
+	if len(set.hashes) == 0 {
+		return false
+	}
+	for key := range c.keys(j, share) {
+		if set.hashes[key] {
+			return true
+		}
+	}
+	return false
+}
+
 // home chooses the group whose keys a job does not lock. It returns false if the job should run as
-// a transaction, as one with hot keys in two groups does.
-func (c *contention) home(j *job) (home shard.GID, ok bool) {
+// a transaction, because it would have to lock a hot key.
+func (c *contention) home(j *job) (_ shard.GID, ok bool) {
+	now := time.Now()
+	home := slices.MaxFunc(j.batch.Shares, c.compareAsHome)
+	fixed := pushes(home)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if start := time.Now().Truncate(period); !start.Equal(c.since) {
-		c.since = start
-		clear(c.levels)
-	}
-	for i := 0; i < len(j.batch.Shares) && len(c.levels) > 0; i++ {
+	c.hot.expire(now, hotPeriod)
+	c.avoided.expire(now, avoidPeriod)
+	for i := range j.batch.Shares {
 		share := &j.batch.Shares[i]
-		worst := calm
-		for key := range c.keys(j, share) {
-			worst = max(worst, c.levels[key])
-		}
-		if worst == avoided || worst == hot && home != 0 {
+		hot := c.has(&c.hot, j, share)
+		if c.has(&c.avoided, j, share) || hot && fixed && share.Group != home.Group {
 			return 0, false
 		}
-		if worst == hot {
-			home = share.Group
+		if hot {
+			home = *share
+			fixed = true
 		}
 	}
-	if home != 0 {
-		return home, true
-	}
-	return slices.MaxFunc(j.batch.Shares, c.compareAsHome).Group, true
+	return home.Group, true
 }
 
-// compareAsHome prefers a share with a push, for which workers may wait, and then a large one, whose
-// intent would be costly. Other groups have an order of this node's own, so that its jobs meet in few pools.
+// pushes says whether a share may wake blocked clients, who would meet its locks.
+func pushes(s txn.Share) bool { return slices.ContainsFunc(s.Commands, kv.Command.Wakes) }
+
+// compareAsHome prefers a share that pushes, and then a large one, whose intent would be costly.
+// Other groups have an order of this node's own, so that its jobs meet in few pools.
 func (c *contention) compareAsHome(a, b txn.Share) int {
-	rank := func(s txn.Share) []uint64 {
-		pushes := uint64(0)
-		if slices.ContainsFunc(s.Commands, kv.Command.Wakes) {
-			pushes = 1
-		}
-		return []uint64{pushes, uint64(sizeOf(s.Commands).bytes / shareBytes), maphash.Comparable(c.seed, s.Group)}
+	switch {
+	case pushes(a) && !pushes(b):
+		return 1
+	case pushes(b) && !pushes(a):
+		return -1
 	}
-	return slices.Compare(rank(a), rank(b))
+	bySize := cmp.Compare(sizeOf(a.Commands).bytes/shareBytes, sizeOf(b.Commands).bytes/shareBytes)
+	return cmp.Or(bySize, cmp.Compare(maphash.Comparable(c.seed, a.Group), maphash.Comparable(c.seed, b.Group)))
 }
 
-// noteRefusal takes the keys in the groups that have refused a job for hot, and says whether there are any.
+// noteRefusal takes a job's keys in the groups that have refused it for hot, and says whether there are any.
 func (c *contention) noteRefusal(j *job) (found bool) {
-	for i := range j.batch.Shares {
-		if share := &j.batch.Shares[i]; slices.Contains(j.refused, share.Group) {
-			found = c.raise(j, share, hot) || found
-		}
-	}
-	return found
-}
-
-// avoid leaves the keys of a job to transactions for the rest of the period.
-func (c *contention) avoid(j *job) {
-	for i := range j.batch.Shares {
-		c.raise(j, &j.batch.Shares[i], avoided)
-	}
-}
-
-func (c *contention) raise(j *job, share *txn.Share, to level) (found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key := range c.keys(j, share) {
-		found = true
-		if len(c.levels) < maxRemembered || c.levels[key] != calm {
-			c.levels[key] = max(c.levels[key], to)
+	for share := range j.refusedShares {
+		for key := range c.keys(j, share) {
+			c.hot.add(key)
+			found = true
 		}
 	}
 	return found
+}
+
+// avoid leaves the keys of a job to transactions for a while.
+func (c *contention) avoid(j *job) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range j.batch.Shares {
+		for key := range c.keys(j, &j.batch.Shares[i]) {
+			c.avoided.add(key)
+		}
+	}
 }

@@ -16,7 +16,7 @@ const (
 	fewJobs = 4
 	// slowCommit is how long a commit may hold up other jobs. It may be waiting for a group that
 	// they do not need.
-	slowCommit = 500 * time.Millisecond
+	slowCommit = time.Second
 
 	// The limits of a shared commit, whose steps must fit a log entry of the usual size.
 	maxJobs     = 256

@@ -6,9 +6,9 @@ package spanning
 import (
 	"context"
 	"errors"
-	"time"
+	"hash/maphash"
+	"slices"
 
-	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
@@ -17,10 +17,10 @@ import (
 
 const (
 	// A batch is left to a transaction after maxRefusals for the keys that it writes. For keys that it
-	// leaves unchanged it waits longer, since a transaction would keep everybody else from them.
+	// leaves unchanged it waits its turn up to maxWaits times, since a transaction would reserve them,
+	// and so turn all other batches into transactions too.
 	maxRefusals = 3
-	maxWaits    = 6
-	firstWait   = 10 * time.Millisecond // doubles each time
+	maxWaits    = 4
 )
 
 // ErrRefused says that a batch has not taken effect, and must run as a transaction.
@@ -30,6 +30,8 @@ var ErrRefused = errors.New("ERR the commands cannot share a batch")
 type Coordinator interface {
 	// Cluster returns a txn.Cluster whose calls end with a context.
 	Cluster(context.Context) txn.Cluster
+	// NewOwner returns the name of a new attempt.
+	NewOwner() txn.Owner
 	// TakeID waits for a free lane. Finish must follow.
 	TakeID(context.Context) (txn.ID, error)
 	// Finish counts an attempt of so many batches, frees its lane, and begins to release its locks.
@@ -40,14 +42,14 @@ type Coordinator interface {
 type Runner struct {
 	ctx         context.Context
 	coordinator Coordinator
-	contention  *contention
+	contention  contention
 	stamps      stamps
 	pools       pools
 }
 
 // NewRunner returns a Runner that works until ctx ends.
 func NewRunner(ctx context.Context, c Coordinator) *Runner {
-	return &Runner{ctx: ctx, coordinator: c, contention: newContention()}
+	return &Runner{ctx: ctx, coordinator: c, contention: contention{seed: maphash.MakeSeed()}}
 }
 
 // Request is commands that take effect together.
@@ -105,8 +107,9 @@ func (r *Runner) attempt(j *job, home shard.GID, watched bool) {
 	} else {
 		r.pools.of(home).run(j, func(jobs []*job) { r.commit(home, jobs...) })
 	}
-	if j.shared && j.err != nil && !errors.Is(j.err, txn.ErrInDoubt) && j.ctx.Err() == nil {
-		r.commit(home, j) // the failure may have been another job's
+	failedWithOthers := j.shared && j.err != nil && !errors.Is(j.err, txn.ErrInDoubt)
+	if failedWithOthers && (j.ctx.Err() != nil || !r.commitAlone(j)) {
+		return
 	}
 	if watched && errors.Is(j.err, txn.ErrConflict) {
 		r.contention.avoid(j) // a transaction finds a changed watch without a log entry
@@ -116,22 +119,49 @@ func (r *Runner) attempt(j *job, home shard.GID, watched bool) {
 
 func (r *Runner) retryWhileBusy(j *job) {
 	for refusals, waits := 0, 0; errors.Is(j.err, txn.ErrBusy) && j.ctx.Err() == nil; {
-		if r.contention.noteRefusal(j) {
+		changes := r.contention.noteRefusal(j)
+		if changes {
 			refusals++
 		} else {
-			wake.Sleep(j.ctx, firstWait<<waits)
 			waits++
 		}
-		if refusals == maxRefusals || waits == maxWaits || len(j.batch.Shares) == 1 {
+		if refusals == maxRefusals || waits > maxWaits || len(j.batch.Shares) == 1 {
 			r.contention.avoid(j)
 			return
 		}
-		home, ok := r.contention.home(j)
-		if !ok {
+		if !changes {
+			r.awaitTurn(j)
+		}
+		if !r.commitAlone(j) {
 			return
 		}
+	}
+}
+
+func (r *Runner) awaitTurn(j *job) {
+	var queries []txn.Query
+	for share := range j.refusedShares {
+		queries = append(queries, share.AwaitTurn(r.coordinator.NewOwner()))
+	}
+	_, _ = r.coordinator.Cluster(j.ctx).Query(queries) // the next attempt meets any failure again
+}
+
+func (j *job) refusedShares(yield func(*txn.Share) bool) {
+	for i := range j.batch.Shares {
+		share := &j.batch.Shares[i]
+		if slices.Contains(j.refused, share.Group) && !yield(share) {
+			return
+		}
+	}
+}
+
+// commitAlone makes one attempt, or returns false if a job's keys have turned out to be contended.
+func (r *Runner) commitAlone(j *job) bool {
+	home, ok := r.contention.home(j)
+	if ok {
 		r.commit(home, j)
 	}
+	return ok
 }
 
 // commit makes one attempt, and gives each job its outcome.
