@@ -6,29 +6,29 @@ import "testing"
 
 func TestPatchTransactions(t *testing.T) {
 	const step, rows, query = "group/machine/txn_step.go", "group/machine/txn_rows.go", "group/machine/txn_query.go"
-	const execute, commit = "group/machine/execute.go", "internal/txn/commit.go"
+	const execute, commit, resolve = "group/machine/execute.go", "internal/txn/commit.go", "internal/txn/resolve.go"
 	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME"
 	t.Setenv("SHARDKV_SIM_SEEDS", "3000") // a run ends at its first violation
 	killPatchesIn(t, "./txnsim", "TestSeeds", []patch{
 		{"reads are not validated", step, "if !op.Holds(state) {", "if !op.Holds(state) && false {", wrong},
 		{"a write ignores shared locks", step, "op.Exclusive() || expired", "expired", wrong},
 		{"an abort does not fence the commit", step, "seen == shard.Fresh", "seen == shard.Fresh && false", wrong},
-		{"a commit writes to a frozen shard", step, "!m.state.Shards[s].Status.Serves() || ", "", wrong},
+		{"a commit writes to a frozen shard", step, "elsewhere(s) || ", "", wrong},
 		{"a late step runs again", execute, "m.recordVerdict(tx, b, rec, m.prepareOrCommit(tx, b.Step))", "verdictReply(m.prepareOrCommit(tx, b.Step))", wrong},
 		{"a plain write ignores locks", execute, "m.meetsLock(b)", "false", wrong},
 		{"a locked batch runs late", execute, "m.record(tx, b, rec, lockedReplies)", "", "OUTCOME"},
-		{"a locked key expires for readers", query, "return v.txns.Blocks(key, expired)", "return v.txns.Blocks(key, expired && false)", "READ"},
+		{"a locked key expires for readers", query, "return locks.Blocks(key, expired)", "return locks.Blocks(key, expired && false)", "READ"},
 		{"a Tick deletes a locked key", "group/machine/expire.go", "m.lockedRow(data)", "false", wrong},
 		{"a Tick spins on a locked key", rows, "lockedRecheck = 1000", "lockedRecheck = 0", "SPIN"},
 		{"locks stay behind in a move", "group/machine/moves.go", "m.adoptTransactions(tx, c.Shard)", "", "REPLICA|" + wrong},
 		{"a write keeps the watch", rows, "if !m.watched[s] {", "if true {", wrong},
 		{"unlogged reads miss writes", rows, "m.history.Add(placeHash(place))", "", "SNAPSHOT"},
-		{"a decision is dropped early", commit, "commit.ID, commit.Participants...); err != nil", "commit.ID, commit.Participants...); false", wrong},
-		{"a commit in doubt is rolled back", commit, "decide(c, id, commit.Shard, ", "resolve(c, Rollback, id, ", wrong},
+		{"a decision is dropped early", resolve, "id, intents); err != nil", "id, intents); false", wrong},
+		{"a commit in doubt is rolled back", resolve, "decide(c, id, home, ", "resolve(c, Rollback, id, ", wrong},
 		{"a follower's value is trusted", commit, "if !k.local {", "if true {", "SNAPSHOT"},
 		{"a fence names another commit", commit, "Kind: Decide, ID: commit.ID,", "Kind: Decide, ID: ID{},", "OUTCOME"},
 		{"a query reads through any intent", "internal/txn/query.go", " && q.Committed(rec.ID)", "", wrong},
-		{"a Prepare is not in the History", step, "m.history.Add(hash48(w.Key))", "", "SNAPSHOT"},
+		{"a Prepare is not in the History", "group/machine/txn_intents.go", "m.history.Add(hash48(w.Key))", "", "SNAPSHOT"},
 		{"an intent keeps a watch", query, "state = txn.State{}", "state.Exists, state.Value = false, kv.Value{}", wrong},
 		{"an Apply ignores the reserved ID", "group/machine/write.go", "v.ID, id = id, 0", "id = 0", "FORESEEN"},
 		{"all parts have one place in their lane", "internal/txn/step.go", "s.ID.Seq<<16 | uint64(s.Part)", "s.ID.Seq<<16 | 1", wrong},
@@ -37,7 +37,7 @@ func TestPatchTransactions(t *testing.T) {
 		{"an Apply hides further parts", "group/machine/txn_parts.go", "return verdictReply(txn.Busy)", "return verdictReply(txn.OK)", "STUCK|" + wrong},
 		{"an Apply drops the decision", step, "rec.Kind == txn.Commit && resolves", "rec.Kind == txn.Commit && resolves && false", wrong},
 		{"a backup misses applied slices", "group/machine/txn_committed.go", "w.Value.ID = stored.ID", "w.Value.ID = max(stored.ID, 1<<40)", "CUT"},
-		{"a participant gives up alone", commit, "decide(c, rec.ID, rec.Home, rec.Shard)", "resolve(c, Rollback, rec.ID, rec.Shard)", wrong},
+		{"a participant gives up alone", resolve, "decide(c, rec.ID, rec.Home, ", "resolve(c, Rollback, rec.ID, ", wrong},
 	})
 }
 
@@ -73,9 +73,9 @@ func TestPatchWideBatches(t *testing.T) {
 	t.Setenv("SHARDKV_SIM_SEEDS", "3000")
 	killPatchesIn(t, "./txnsim", "TestWideBatches", []patch{
 		{"only the first shard must be served", wide, "!st.m.state.Shards[st.m.shardOf(key)].Status.Serves()", "false", wrong},
-		{"all writes go to the first shard", wide, "s := m.shardOf(w.Key)", "s := b.Shard", wrong},
+		{"all writes go to the first shard", wide, "s := m.shardOf(w.Key)", "s := m.shardOf(st.writes[0].Key)", wrong},
 		{"a command misses an earlier write", wide, "overlay.Apply(writes[j : j+1])", "", wrong},
-		{"locks are ignored", execute, "!m.meetsLock(b)", "b.Wide || !m.meetsLock(b)", wrong},
+		{"locks are ignored", wide, "if m.txns.Empty() {", "if true {", wrong},
 		{"a refusal is not recorded", execute, "m.record(tx, b, rec, lockedReplies)", "if !b.Wide { m.record(tx, b, rec, lockedReplies) }", "OUTCOME"},
 		{"an execution is not recorded", execute, "m.record(tx, b, rec, replies)", "if !b.Wide { m.record(tx, b, rec, replies) }", wrong},
 		{"a retry is refused since a shard has left", execute, "for _, c := range b.Commands {",
@@ -86,6 +86,27 @@ func TestPatchWideBatches(t *testing.T) {
 		{"replies exceed the dedup row", wide, "replyBytes > limit", "limit < 0", "OUTCOME"},
 		{"a refusal keeps the first writes", wide, "st.writes = append(st.writes, writes...)",
 			"for _, w := range writes { m.write(st.rows.r.(Tx), m.shardOf(w.Key), w, 0) }; writes = nil", wrong},
+	})
+}
+
+func TestPatchSpanningBatches(t *testing.T) {
+	const intents, commands, wide = "group/machine/txn_intents.go", "group/machine/txn_commands.go", "group/machine/wide.go"
+	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME|REPLICA|STUCK|LEAK"
+	t.Setenv("SHARDKV_SIM_SEEDS", "3000")
+	killPatchesIn(t, "./txnsim", "TestSpanningBatches", []patch{
+		{"a config leaves intents wide", "group/machine/step.go", "kind == Configs || ", "", wrong},
+		{"a barrier leaves intents wide", "group/machine/step.go", " || kind == Barrier", "", "CUT"},
+		{"a leaving shard joins a wide intent", intents, "slices.ContainsFunc(s.Covered, leaving)", "slices.ContainsFunc(s.Covered[:0], leaving)", wrong},
+		{"IDs are reserved in one shard", intents, "id := m.shardOf(w.Key)", "id := s.Shard", "IDS"},
+		{"a split intent counts as applied", "internal/txn/resolve.go", "again = append(again, stepsTo(steps[i].Covered)...)", "", wrong},
+		{"only its own shard finds a wide intent", "internal/txn/table.go", "rec.ID == id && rec.Covers(s)", "rec.ID == id && false", wrong},
+		{"a write passes a shared lock", wide, "writable = false", "", wrong},
+		{"a read passes the lock of an expired key", wide, "key, m.clock)", "key, 1)", wrong},
+		{"a step ignores its watches", commands, "m.validate(tx, b.Step)", "txn.OK", wrong},
+		{"a watched key is not locked", commands, "range b.Step.Ops", "range b.Step.Ops[:0]", "WATCH"},
+		{"an intent keeps only a key's last write", commands, "len(ops) < len(keys)", "false", wrong},
+		{"a repeated step runs its commands again", "group/machine/execute.go", "m.record(tx, b, rec, outcome)", "", wrong},
+		{"a shard is in two steps", "internal/txn/shared_commit.go", "s.outcome = ErrConflict", "", wrong},
 	})
 }
 

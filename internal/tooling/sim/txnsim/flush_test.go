@@ -21,7 +21,7 @@ func TestFlushes(t *testing.T) {
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V2)
 		w.flushes = true
-		target := []version.Cluster{version.V5, version.V4, version.V3}[seed%3]
+		target := []version.Cluster{version.V6, version.V5, version.V4, version.V3}[seed%4]
 		w.spawn(func(p *process) {
 			p.fill("queue", pick(w, 50, 500))
 			for i := range pick(w, 0, 0, 8) { // more than one entry counts or deletes
@@ -34,6 +34,9 @@ func TestFlushes(t *testing.T) {
 		for i := range steps {
 			if len(w.processes) < 4 {
 				w.spawn(pick(w, (*process).flusher, (*process).client, (*process).client))
+			}
+			if w.version >= version.SpanningBatches && i%200 == 0 {
+				w.spawn((*process).spanningBatches)
 			}
 			if g := i / 100; i%100 == 50 && g < groups {
 				w.groups[g].commit(machine.EncodeUpgrade(0, target))

@@ -164,6 +164,7 @@ func (g *group) execute(b machine.Batch) machine.BatchReply {
 	reply := g.commit(machine.EncodeBatches(0, entry)).Replies[len(entry)-1]
 	g.w.noteThrottled(b, reply)
 	g.noteParts(b, reply)
+	g.checkReservedIDs()
 	g.w.executed(b, reply)
 	return reply
 }

@@ -134,3 +134,16 @@ func (g *group) passBarrier() {
 	}
 	g.commit(machine.EncodeBarrier(0, 1, false))
 }
+
+// checkReservedIDs fails if a wide intent would give a collection an ID that its shard may have used.
+func (g *group) checkReservedIDs() {
+	view := g.leader.Publish()
+	for _, rec := range view.Transactions().Wide() {
+		for i, op := range rec.Ops {
+			stored, _ := view.Keyspace(&g.leader.rows, op.Shard(shard.Map{Shards: shards})).Get(op.Key.DB, []byte(op.Key.Name))
+			if op.Write != nil && op.Write.Value.Type != kv.String && rec.CollectionID(i) <= stored.ID {
+				g.w.fail("IDS", "%s has the ID %d, and %d is reserved for it", op.Key.Name, stored.ID, rec.CollectionID(i))
+			}
+		}
+	}
+}

@@ -1,0 +1,201 @@
+package spanning
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"shardkv/internal/kv"
+	_ "shardkv/internal/kv/commands"
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+)
+
+const roundTrip = 10 * time.Millisecond
+
+// groups answers each command with its key. A key's name says what happens to its step, and its
+// tag is its group.
+type groups struct {
+	*Runner
+	mu             sync.Mutex
+	commits, turns int
+	prepared       []string // keys
+}
+
+func inGroups(t *testing.T, test func(*testing.T, *groups)) {
+	synctest.Test(t, func(t *testing.T) {
+		g := new(groups)
+		g.Runner = NewRunner(t.Context(), g)
+		test(t, g)
+	})
+}
+
+func (g *groups) Cluster(ctx context.Context) txn.Cluster      { return cluster{g, ctx} }
+func (g *groups) NewOwner() txn.Owner                          { return txn.Owner{} }
+func (g *groups) TakeID(context.Context) (txn.ID, error)       { return txn.ID{}, nil }
+func (g *groups) Finish(txn.ID, *txn.SharedCommit, int, error) {}
+
+type cluster struct {
+	*groups
+	ctx context.Context
+}
+
+func (cluster) Keys() shard.Map            { return shard.Map{Shards: 256} }
+func (cluster) Version() version.Cluster   { return version.Latest }
+func (cluster) Group(s shard.ID) shard.GID { return shard.GID(s) + 1 }
+
+func (c cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
+	time.Sleep(roundTrip)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, q := range queries {
+		if q.Queue {
+			c.turns++
+		}
+		if strings.HasSuffix(q.Ops[0].Key.Name, "dead") {
+			return nil, txn.ErrUnprepared
+		}
+	}
+	return slices.Repeat([]txn.Answer{{Clock: 1}}, len(queries)), nil
+}
+
+func (c cluster) Send(steps []txn.Step) (errs []error) {
+	time.Sleep(roundTrip)
+	for i := range steps {
+		err := c.execute(&steps[i])
+		if err == txn.ErrInDoubt {
+			<-c.ctx.Done()
+		}
+		errs = append(errs, err)
+	}
+	return errs
+}
+
+func (c cluster) execute(step *txn.Step) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var replies []kv.Reply
+	for _, cmd := range step.Commands() {
+		name := string(cmd.Args[0][3:])
+		if step.Kind == txn.Prepare {
+			c.prepared = append(c.prepared, name)
+		}
+		switch {
+		case name == "locked", name == "hot" && step.Kind == txn.Prepare, name == "reserved" && c.turns < 2:
+			return txn.ErrBusy
+		case name == "full":
+			return txn.Refusal("OOM")
+		case name == "stalls":
+			return txn.ErrInDoubt
+		}
+		replies = append(replies, kv.BulkReply(cmd.Args[0]))
+	}
+	if step.Kind == txn.Commit {
+		c.commits++
+	}
+	step.Answered(replies, 1, false)
+	return nil
+}
+
+func (g *groups) run(t *testing.T, lines ...string) error {
+	var req Request
+	for _, line := range lines {
+		cmd, err := kv.Parse(bytes.Fields([]byte(line)))
+		if err != nil {
+			t.Error(err)
+		}
+		req.Commands = append(req.Commands, cmd)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	replies, err := g.Run(ctx, req)
+	for i, reply := range replies {
+		if !bytes.Equal(reply.Data, req.Commands[i].Args[0]) {
+			t.Errorf("%s got the reply of %s", lines[i], reply.Data)
+		}
+	}
+	return err
+}
+
+func TestOneClientWaitsForNobody(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		for _, rounds := range []time.Duration{3, 2, 2} { // the first asks for the log times
+			start := time.Now()
+			if err := g.run(t, "INCR {a}1", "INCR {b}1"); err != nil || time.Since(start) != rounds*roundTrip {
+				t.Errorf("%v after %v", err, time.Since(start))
+			}
+		}
+	})
+}
+
+func TestAMemberFailsNoOther(t *testing.T) {
+	for name, want := range map[string]error{"fine": nil, "locked": ErrRefused, "full": ErrRefused, "stalls": txn.ErrUnprepared} {
+		inGroups(t, func(t *testing.T, g *groups) {
+			const clients, each = 100, 20
+			var wg sync.WaitGroup
+			for i := range clients {
+				wg.Go(func() {
+					for range each {
+						if err := g.run(t, fmt.Sprint("INCR {a}", i), fmt.Sprint("LPUSH {b}", i, " x")); err != nil {
+							t.Errorf("beside %s: %v", name, err)
+						}
+					}
+				})
+			}
+			time.Sleep(5*roundTrip + 1)
+			if err := g.run(t, "INCR {c}"+name, "LPUSH {b}odd x"); !errors.Is(err, want) {
+				t.Errorf("%s: %v", name, err)
+			}
+			wg.Wait()
+			if g.commits > clients*each/4 {
+				t.Errorf("beside %s: %d commits", name, g.commits)
+			}
+		})
+	}
+}
+
+func TestHotKeysAreNotLocked(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		for i := range 20 {
+			if err := g.run(t, "INCR {a}hot", fmt.Sprintf("INCR {%c}1", 'c'+i)); err != nil {
+				t.Error(err)
+			}
+		}
+		for range 20 {
+			if err := g.run(t, "INCR {a}hot", "INCR {b}hot"); err != ErrRefused {
+				t.Error(err)
+			}
+		}
+		if tries := strings.Count(fmt.Sprint(g.prepared), "hot"); tries != 2 {
+			t.Errorf("%d Prepares of two hot keys", tries)
+		}
+	})
+}
+
+func TestRepeatedCommandsWaitTheirTurn(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		for _, want := range []error{ErrRefused, nil} {
+			if err := g.run(t, "SADD {a}reserved default", "LPUSH {b}queue x"); err != want {
+				t.Errorf("%v, want %v", err, want)
+			}
+		}
+	})
+}
+
+func TestADeadHomeLocksNothing(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		_ = g.run(t, "INCR {a}before", "LPUSH {b}alive x")
+		time.Sleep(2 * aliveFor)
+		if err := g.run(t, "INCR {a}after", "LPUSH {b}dead x"); err == nil || slices.Contains(g.prepared, "after") {
+			t.Errorf("%v, and %v were prepared", err, g.prepared)
+		}
+	})
+}
