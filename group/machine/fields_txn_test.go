@@ -144,6 +144,9 @@ func TestWatchSeesAFieldExpire(t *testing.T) {
 				return kv.Reply{}, nil
 			})
 			c.commit(a, nil)
+			if _, ok := txn.Divide(c, nil, []txn.Watch{watch}); ok {
+				t.Error("a step would miss the expiry of a watched field")
+			}
 			c.advance(0, test.exec-test.watch)
 			a, reply := c.start("SET a v", watch)
 			if aborts := reply.Kind == kv.NilArray; aborts != test.aborts {
@@ -248,6 +251,22 @@ func TestHeldFieldsOutlastTheirTime(t *testing.T) {
 		c.commit(a, want)
 		if code, reply := read(); code != machine.OK || (reply.Kind == kv.Nil) != recovered {
 			t.Errorf("recovered %v: %v %q", recovered, code, reply.Data)
+		}
+	}
+}
+
+func TestReadersWaitForAFieldThatAStepHasRead(t *testing.T) {
+	c := newSkewedCluster(t)
+	c.fill(1)
+	b, _ := txn.Divide(c, []kv.Command{mustParse(t, "HGET b 0"), mustParse(t, "SET a v")}, nil)
+	if err := txn.NewSharedCommit(txn.ID{Seq: 1}, 2, b).Prepare(c); err != nil {
+		t.Fatal(err)
+	}
+	g := c.groups[0]
+	for _, want := range []machine.Code{machine.OK, machine.Locked} {
+		c.advance(0, 5)
+		if code, _ := g.machine.Publish().Read(g.rows, 0, mustParse(t, "HGET b 0")); code != want {
+			t.Errorf("at %d: %v", c.clocks[0], code)
 		}
 	}
 }

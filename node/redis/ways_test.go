@@ -24,7 +24,7 @@ func TestWays(t *testing.T) {
 	datadriven.RunTest(t, "testdata/ways", func(t *testing.T, d *datadriven.TestData) string {
 		clusterVersion := 5
 		d.MaybeScanArgs(t, "version", &clusterVersion)
-		backend := wayBackend{fake: newFake(), remote: d.HasArg("remote"), calls: make(chan string, 1000)}
+		backend := wayBackend{version: version.Cluster(clusterVersion), fake: newFake(), remote: d.HasArg("remote"), calls: make(chan string, 1000)}
 		s, _ := serveTracking(t, func(c *Config) {
 			withWaiters(c)
 			c.Backend = backend
@@ -100,6 +100,7 @@ func summarize(events []string) string {
 
 // wayBackend records its calls. It stores nothing, and the names of the keys decide each outcome.
 type wayBackend struct {
+	version version.Cluster
 	*fake
 	remote bool // another node leads the groups
 	calls  chan string

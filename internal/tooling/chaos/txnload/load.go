@@ -73,6 +73,9 @@ func Start(prefix string, v version.Cluster, seed uint64, dir string, targets fu
 	if v >= version.V4 {
 		l.workloads = append(l.workloads, fieldsWorkload(prefix))
 	}
+	if v >= version.SpanningBatches {
+		l.workloads = append(l.workloads, burstWorkload(prefix))
+	}
 	c := l.newClient(0, seed)
 	defer c.conn.Close()
 	for _, w := range l.workloads {

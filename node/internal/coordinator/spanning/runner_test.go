@@ -53,7 +53,7 @@ func (cluster) Version() version.Cluster   { return version.Latest }
 func (cluster) Group(s shard.ID) shard.GID { return shard.GID(s) + 1 }
 
 func (c cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
-	time.Sleep(roundTrip)
+	<-time.After(roundTrip)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, q := range queries {
@@ -68,7 +68,7 @@ func (c cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 }
 
 func (c cluster) Send(steps []txn.Step) (errs []error) {
-	time.Sleep(roundTrip)
+	<-time.After(roundTrip)
 	for i := range steps {
 		err := c.execute(&steps[i])
 		if err == txn.ErrInDoubt {
@@ -150,7 +150,7 @@ func TestAMemberFailsNoOther(t *testing.T) {
 					}
 				})
 			}
-			time.Sleep(5*roundTrip + 1)
+			<-time.After(5*roundTrip + 1)
 			if err := g.run(t, "INCR {c}"+name, "LPUSH {b}odd x"); !errors.Is(err, want) {
 				t.Errorf("%s: %v", name, err)
 			}
@@ -193,7 +193,7 @@ func TestRepeatedCommandsWaitTheirTurn(t *testing.T) {
 func TestADeadHomeLocksNothing(t *testing.T) {
 	inGroups(t, func(t *testing.T, g *groups) {
 		_ = g.run(t, "INCR {a}before", "LPUSH {b}alive x")
-		time.Sleep(2 * aliveFor)
+		<-time.After(2 * aliveFor)
 		if err := g.run(t, "INCR {a}after", "LPUSH {b}dead x"); err == nil || slices.Contains(g.prepared, "after") {
 			t.Errorf("%v, and %v were prepared", err, g.prepared)
 		}
