@@ -36,6 +36,7 @@ import (
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/ops/admin"
 	"shardkv/node/internal/ops/backups"
+	"shardkv/node/internal/ops/caches"
 	"shardkv/node/internal/ops/diagnostics"
 	"shardkv/node/internal/ops/events"
 	"shardkv/node/internal/ops/rebalance"
@@ -83,6 +84,7 @@ type Node struct {
 	admin     *admin.Service
 	recovery  *recovery.Service
 	upgrade   *upgrade.Service
+	caches    *caches.Service
 	backups   *backups.Service
 	tracker   *traffic.Tracker
 	traffic   *traffic.Service
@@ -202,7 +204,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.fds = fdlimit.Plan(n.memory.Clients, mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
 		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openUsers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
-		n.openWaiting, n.openChanges, n.openSentinel, n.openMapReaders, n.openMembership, n.openClock, n.openBackups, n.openDiagnostics, n.openAPI, n.openRedis,
+		n.openWaiting, n.openChanges, n.openSentinel, n.openMapReaders, n.openMembership, n.openClock, n.openCaches, n.openBackups, n.openDiagnostics, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -305,7 +307,7 @@ func (n *Node) openAPI(ctx context.Context) (err error) {
 	n.http, err = api.Open(ctx, api.Options{
 		Listen: n.cfg.Listen.HTTP, Cluster: cluster{n.admin, n}, Upgrader: n.upgrade, MaxConns: n.fds.HTTP, Recoverer: n.recovery,
 		Users: n.users, StoredUsers: n.storedUsers, Monitor: n.traffic, Backups: n.backups, Metrics: n.metrics.Registry, Log: n.log,
-		Diagnostics: n.diagnostics, Events: n.events, TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
+		Diagnostics: n.diagnostics, Events: n.events, Caches: n.caches, TLS: security.ServerConfig(n.cfg.TLS.HTTP, n.credentials.Load),
 	})
 	return listening(ctx, "http", n.cfg.Listen.HTTP, err)
 }
@@ -318,7 +320,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.loopback, Peers: n.livePeers, Notifications: n.notify,
 		SentinelListen: n.cfg.Listen.Sentinel, SentinelPorts: n.otherSentinelPorts, SentinelEvents: n.failovers,
-		Keyspace: n.keyspace, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
+		Keyspace: n.keyspace, Caches: n.caches, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,
 		Now: func() time.Time { return time.UnixMilli(n.clock.Now()) }, ClusterVersion: n.trans.Version,
 		Joined: n.knowsVersion, Families: func() *shard.Families { return n.peers.Config().Families },
 		TLS: security.ServerConfig(n.cfg.TLS.Client, n.credentials.Load),
@@ -344,6 +346,7 @@ func (n *Node) start() {
 	n.wg.Go(func() { n.router.Coordinator().Recover(n.ctx, n.ledRecords) })
 	n.wg.Go(func() { n.clocks.Run(n.ctx, n.anyLed) })
 	n.wg.Go(n.runUpkeep)
+	n.wg.Go(func() { n.caches.Run(n.ctx) })
 	n.wg.Go(func() { n.notify.Run(n.ctx) })
 	n.wg.Go(func() { n.storedUsers.Run(n.ctx) })
 	n.wg.Go(func() { n.disk.Watch(n.ctx) })

@@ -9,6 +9,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/changes"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
@@ -101,6 +102,7 @@ func (n *Node) openBackups(context.Context) error {
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Net: n.trans, Peers: n.peers, Router: n.router,
 		Group: n.replicas.Group, Wall: n.steady.Earliest, ClockStep: n.steady.Step, Budget: n.budget, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
 		Cluster:   func() string { return n.dir.Cluster().ID },
+		Caches:    n.caches.Settings,
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },
 	})
 	return n.metrics.Registry.Register(n.backups)
@@ -116,16 +118,19 @@ func (n *Node) openDiagnostics(context.Context) error {
 	return nil
 }
 
-// Status adds what is known of backups and users. Both parts may wait for a group that is down.
+// Status adds what is known of backups, caches and users. Each part may wait for a group that is down.
 func (c cluster) Status(ctx context.Context) api.Status {
 	var lastBackup string
-	var warnings []string
+	var caches []adminapi.Cache
+	var warnings, cacheWarnings []string
 	var asking sync.WaitGroup
 	asking.Go(func() { lastBackup, warnings = c.n.backups.Report(ctx) })
+	asking.Go(func() { caches, cacheWarnings = c.n.caches.Report(ctx) })
 	s := c.Service.Status(ctx)
 	asking.Wait()
 	s.LastBackup = lastBackup
-	s.Warnings = slices.Concat(warnings, c.n.userWarnings(s.Members), s.Warnings)
+	s.Caches = caches
+	s.Warnings = slices.Concat(warnings, cacheWarnings, c.n.userWarnings(s.Members), s.Warnings)
 	return s
 }
 

@@ -39,6 +39,7 @@ var levels = map[string]acl.Level{
 	"/v1/slowlog":    acl.Read,
 	"/v1/clients":    acl.Read,
 	"/v1/events":     acl.Read,
+	"/v1/caches":     acl.Read,
 	"/v1/timeline":   acl.Read,
 
 	"/v1/node/leave":        acl.Admin,
@@ -52,6 +53,8 @@ var levels = map[string]acl.Level{
 	"/v1/groups/recover":    acl.Admin,
 	"/v1/groups/abandon":    acl.Admin,
 	"/v1/ctrler/recover":    acl.Admin,
+	"/v1/caches/set":        acl.Admin,
+	"/v1/caches/unset":      acl.Admin,
 	"/v1/upgrade/finalize":  acl.Admin,
 	"/v1/migrations/cancel": acl.Admin,
 }

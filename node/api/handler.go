@@ -37,6 +37,7 @@ func Handler(o Options) http.Handler {
 	handleBackups(v1, o.Backups)
 	handleUpgrade(v1, o.Upgrader)
 	handleDiagnostics(v1, o)
+	handleCaches(v1, o.Caches)
 	v1.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, NotFound("no such endpoint: %.100q", r.URL.Path))
 	})

@@ -22,6 +22,8 @@ type Status struct {
 	RebalancePaused bool            `json:"rebalance_paused,omitempty"`
 	Retired         []uint32        `json:"retired_groups,omitempty"` // automatic groups that have ended for good
 
+	Caches []adminapi.Cache `json:"caches,omitempty"`
+
 	LastBackup string `json:"last_backup"` // of the newest whole backup or restore point, in RFC 3339; "" if none is known
 
 	PlanBytesLeft   int64 `json:"plan_bytes_left"`             // an estimate of all that Plan and Migrations will still copy

@@ -77,6 +77,8 @@ type Config struct {
 	// Keyspace asks the cluster for the figures of INFO keyspace, by database. Optional:
 	// without it, or after an error, the section is empty.
 	Keyspace func() ([]DBStats, error)
+	// Caches tells INFO and CONFIG GET of eviction. Optional.
+	Caches introspect.Caches
 	// Followers is peers.Peers.Followers, for WAIT. Optional: nil means that there are none.
 	Followers func(ctx context.Context, want int) int
 	// Users takes the place of Password. Optional.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
+	"shardkv/node/api"
 )
 
 // lateRequest is a request that changes state. Its fields are scripts; see lateWorld.run.
@@ -63,6 +64,10 @@ var lateSettings = []lateRequest{
 	{covers: "acl|setuser", kind: transport.KindUsers, text: "late", request: "ACL SETUSER late on >pw ~* +@all", undo: "ACL DELUSER late", observe: "ACL USERS"},
 	{covers: "acl|deluser", kind: transport.KindUsers, text: "late", before: "ACL SETUSER late", request: "ACL DELUSER late", undo: "ACL SETUSER late", observe: "ACL USERS"},
 	{covers: "config|set", kind: transport.KindConfigure, request: "CONFIG SET notify-keyspace-events KEA", undo: "CONFIG SET notify-keyspace-events Ex", observe: "CONFIG GET notify-keyspace-events"},
+	// The text is the encoded size of 1 MiB, which the call that only reads lacks.
+	{covers: "/v1/caches/set", kind: transport.KindEditCaches, text: "\x80\x80\x40", timeout: api.ChangeBudget, request: "$ cache set 1 --size 1MiB", undo: "$ cache unset 1", observe: "$ cache list"},
+	{covers: "/v1/caches/unset", kind: transport.KindEditCaches, text: "\x80\x80\x40", timeout: api.ChangeBudget, before: "$ cache set 1 --size 1MiB; $ cache set 2 --size 1MiB",
+		request: "$ cache unset 1", undo: "$ cache set 1 --size 2MiB", observe: "$ cache list"},
 	{kind: transport.KindScriptLoad, request: "SCRIPT LOAD return·1", undo: "SCRIPT FLUSH", observe: "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"},
 	{kind: transport.KindScriptFlush, request: "SCRIPT FLUSH", undo: "SCRIPT LOAD return·1", observe: "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"},
 	{covers: "client|kill", kind: transport.KindClients, request: "CLIENT KILL TYPE normal"},
@@ -98,14 +103,14 @@ var harmlessWhenLate = map[string]string{
 		KindVitals KindHashSpan KindLatencies KindPoint KindReadReplica KindRead KindProbe KindSizes KindHasPassword KindKeyspace
 		KindSurvey KindRepairs KindBackupPage KindTraffic KindPointFor KindScriptFetch KindScriptFind KindChannels KindAnnounce KindWalkDB
 		KindWalkShards KindWalkPattern KindRelay KindSpace KindSlowlog KindBusyClients KindTrafficHour KindWarnings KindTornKeys KindClock KindUsage
-		KindBackupsKnown KindSyncTime KindPlannerInput KindMembership KindStoredBytes KindChanges KindCacheUse KindCommitSets
+		KindBackupsKnown KindSyncTime KindPlannerInput KindMembership KindStoredBytes KindChanges KindCommitSets
 		acl|dryrun acl|getuser acl|list acl|users client|list config|get module|list latency|histogram latency|history latency|latest
 		slowlog|get slowlog|len /v1/backup/page /v1/restore/lookup`,
 	"it stays at its node":                                   "acl|save client|no-evict config|resetstat latency|reset slowlog|reset",
 	"it concerns one pin or lease, which ends by itself":     "KindPin KindPages KindQuery KindLease KindRevoke KindMonitor monitor /v1/backup/renew /v1/backup/release",
 	"it names the config, round or log index that it is for": "KindChunks KindDrop KindRepair KindPromise KindCondemn",
 	"it is a hint, or news that the receiver puts in order": `KindHint KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart
-		KindEvents KindSentinel KindMapReaders KindCacheReads KindBackupHistory KindConfigured KindUsersChanged`,
+		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindBackupHistory KindConfigured KindUsersChanged`,
 	"the node that is asked does it, and nothing undoes it": "/v1/upgrade/finalize",
 }
 

@@ -40,7 +40,7 @@ var routeExposures = map[string]exposure{
 
 	"/v1/status": clusterState, "/v1/members": clusterState, "/v1/groups": clusterState, "/v1/migrations": clusterState,
 	"/v1/config": clusterState, "/v1/shards": clusterState, "/v1/locate?key=k": clusterState, "/v1/verify": clusterState,
-	"/v1/node": clusterState, "/v1/upgrade": clusterState,
+	"/v1/node": clusterState, "/v1/upgrade": clusterState, "/v1/caches": clusterState,
 
 	"/v1/hotkeys": allNames, "/v1/traffic": allNames, "/v1/overview": allNames, "/v1/space": allNames,
 	"/v1/space?db=DB": namesInDB, "/v1/keys?pattern=*&db=DB": namesInDB, "/v1/inspect?key=KEY&db=DB": value,
@@ -51,7 +51,7 @@ var routeExposures = map[string]exposure{
 	"/v1/rebalance/pause": clusterChange, "/v1/rebalance/resume": clusterChange, "/v1/migrations/cancel": clusterChange,
 	"/v1/groups/join": clusterChange, "/v1/groups/leave": clusterChange, "/v1/groups/move": clusterChange,
 	"/v1/groups/recover": clusterChange, "/v1/groups/abandon": clusterChange, "/v1/ctrler/recover": clusterChange,
-	"/v1/upgrade/finalize": clusterChange,
+	"/v1/upgrade/finalize": clusterChange, "/v1/caches/set": clusterChange, "/v1/caches/unset": clusterChange,
 
 	"/v1/backup/cut": allData, "/v1/backup/renew": allData, "/v1/backup/release": allData, "/v1/backup/page": allData,
 	"/v1/restore/marker": allData, "/v1/restore/load": allData, "/v1/restore/lookup": allData, "/v1/restore/keys": allData,

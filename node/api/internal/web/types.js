@@ -21,7 +21,10 @@
  *   bytes_total: number, bytes_per_second?: number, seconds_left?: number, waits_for: string}} Move
  * @typedef {{cluster: {name: string}, config: {num: number}, ctrler: Raft, groups: Group[],
  *   members: Member[], migrations: Move[], problems: string[], warnings: string[], plan: Step[],
- *   last_backup: string, rebalance_paused?: boolean, plan_bytes_left: number, plan_seconds_left?: number}} Status
+ *   last_backup: string, rebalance_paused?: boolean, plan_bytes_left: number, plan_seconds_left?: number,
+ *   caches?: Cache[]}} Status
+ * @typedef {{db: number, size: number, used: number, volatile: boolean, evicted: number, hits: number,
+ *   misses: number, incomplete?: boolean}} Cache
  *
  * @typedef {Record<"gid" | "keys" | "bytes" | "reads" | "writes" | "unserved", number[]>} Shards
  * @typedef {{node: {node: string, version: string}, status: Status, traffic: Traffic,

@@ -30,6 +30,9 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 			if err != nil {
 				return err
 			}
+			if rec.Offset > 0 && s.mayBeEvicted(rec) {
+				cmd = kv.LoadIfExists(cmd)
+			}
 			// A piece must not be stored if the one before it has failed.
 			if cmds = append(cmds, cmd); i+1 == len(run) || run[i+1].Offset > 0 {
 				if _, err := s.do(ctx, cmds...); err != nil {
@@ -40,6 +43,11 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 		}
 		return nil
 	})
+}
+
+func (s *Service) mayBeEvicted(rec backup.Record) bool {
+	c, isCache := s.cfg.Caches().Find(rec.DB)
+	return isCache && (!c.Volatile || rec.ExpireAt != 0)
 }
 
 // Lookup counts which keys of some records the cluster has.

@@ -16,6 +16,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/backup"
 	"shardkv/internal/base/pins"
+	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/api"
@@ -52,6 +53,7 @@ type Config struct {
 
 	ClockStep func() int64 // see backup.Cut; optional
 
+	Caches    func() settings.Caches
 	Cluster   func() string // its id
 	SpareDisk func() int64  // the bytes that may be used before the disk is short
 

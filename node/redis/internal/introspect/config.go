@@ -20,7 +20,7 @@ import (
 const eventsSetting = "notify-keyspace-events"
 
 // settings are what CONFIG GET knows: what clients and benchmarks ask for.
-func (n *Node) settings() []Field {
+func (n *Node) settings(maxMemory int64, policy string) []Field {
 	_, slowEntries := n.Stats.slow.Size()
 	idleSeconds := int64(math.Ceil(n.config.Clients.IdleTimeout().Seconds()))
 	enabled := "no"
@@ -29,7 +29,7 @@ func (n *Node) settings() []Field {
 	}
 	return []Field{
 		{"appendfsync", "always"}, {"appendonly", "yes"}, {"cluster-enabled", enabled}, {"databases", strconv.Itoa(n.databases())},
-		{"maxclients", number(n.config.Clients.Limit.Load())}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
+		{"maxclients", number(n.config.Clients.Limit.Load())}, {"maxmemory", number(maxMemory)}, {"maxmemory-policy", policy},
 		{eventsSetting, n.events()}, {"port", n.config.Port}, {"proto-max-bulk-len", strconv.Itoa(kv.MaxString)},
 		{"save", ""}, {"slowlog-log-slower-than", number(n.Stats.slow.Threshold())}, {"slowlog-max-len", strconv.Itoa(slowEntries)},
 		{"tcp-keepalive", strconv.Itoa(int(clientio.KeepAliveIdle.Seconds()))}, {"timeout", number(idleSeconds)},
@@ -42,7 +42,7 @@ func (r request) configGet() kv.Reply {
 	found := reply.Map()
 	user := r.client.User()
 	admin := command.MayReadAllSettings(user)
-	for _, f := range r.settings() {
+	for _, f := range r.settings(r.maxMemory()) {
 		if !admin && !command.IsPublicSetting(f.Name) {
 			continue
 		}
@@ -83,6 +83,9 @@ func (r request) configSet() kv.Reply {
 		if name == eventsSetting {
 			events = new(string(pair[1]))
 			continue
+		}
+		if name == "maxmemory" || name == "maxmemory-policy" {
+			return reply.Errorf("ERR CONFIG SET cannot change '%s': an admin makes a database a cache with shardkv cache set", name)
 		}
 		setting, known := slowlogSettings[name]
 		if !known {

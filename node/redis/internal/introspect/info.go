@@ -60,6 +60,9 @@ func (r request) info() kv.Reply {
 		if !all && !wanted[strings.ToLower(s.Name)] {
 			continue
 		}
+		if s.Name == "Stats" { // This field costs calls, so it is added only when it is shown.
+			s.Fields = append(s.Fields, r.evictedKeys())
+		}
 		if b.Len() > 0 {
 			b.WriteString("\r\n")
 		}
@@ -75,9 +78,10 @@ func (r request) info() kv.Reply {
 }
 
 // sections are INFO's: those of Redis that clients and dashboards read, then the
-// node's own. A field is measured, holds by design (nothing is evicted or
+// node's own. A field is measured, holds by design (nothing
 // is written without a log; every node takes writes), or is left out.
-func (n *Node) sections(withKeyspace bool) []Section {
+func (r request) sections(withKeyspace bool) []Section {
+	n := r.Node
 	in := n.config.Info()
 	total := n.totals.sinceReset(n.counters(in))
 	up, tracked := int64(time.Since(n.started).Seconds()), n.config.Tracking.Counts()
@@ -98,12 +102,12 @@ func (n *Node) sections(withKeyspace bool) []Section {
 			{"connected_clients", strconv.Itoa(n.config.Clients.Len())}, {"maxclients", number(n.config.Clients.Limit.Load())}, {"blocked_clients", number(n.config.Clients.Blocked.Load())},
 			{"tracking_clients", strconv.Itoa(tracked.Clients)},
 		}},
-		{"Memory", memory()},
+		{"Memory", memory(r.maxMemory())},
 		{"Persistence", []Field{{"loading", "0"}, {"async_loading", "0"}, {"aof_enabled", "1"}}},
 		{"Stats", []Field{
 			total("total_connections_received"), total("total_commands_processed"),
 			{"instantaneous_ops_per_sec", number(n.totals.rate(n.Stats.received.Load()))}, total("total_error_replies"),
-			total("expired_keys"), {"evicted_keys", "0"}, total("keyspace_hits"), total("keyspace_misses"),
+			total("expired_keys"), total("keyspace_hits"), total("keyspace_misses"),
 			{"pubsub_channels", n.topics(pubsub.Channel)}, {"pubsub_patterns", n.topics(pubsub.Pattern)},
 			{"pubsubshard_channels", n.topics(pubsub.ShardChannel)}, total("pubsub_dropped_messages"),
 			{"tracking_total_keys", strconv.Itoa(tracked.Keys)}, {"tracking_total_items", strconv.Itoa(tracked.Items)},

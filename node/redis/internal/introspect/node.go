@@ -55,6 +55,7 @@ type Config struct {
 	ClusterVersion func() version.Cluster
 	UnservedSlots  func() int                // optional
 	Keyspace       func() ([]DBStats, error) // optional
+	Caches         Caches                    // optional
 	Sentinel       Sentinel
 	SentinelNames  []string
 	SentinelPort   string // "" if there is none

@@ -14,7 +14,7 @@ import (
 )
 
 // memory reports the Go heap and, where the kernel tells them, the resident set and the RAM.
-func memory() []Field {
+func memory(limit int64, policy string) []Field {
 	heap := []runtimemetrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
@@ -39,8 +39,8 @@ func memory() []Field {
 	if _, err := fmt.Sscanf(string(meminfo), "MemTotal: %d kB", &kilobytes); err == nil {
 		add("total_system_memory", kilobytes<<10)
 	}
-	add("maxmemory", 0)
-	return append(fields, Field{"maxmemory_policy", "noeviction"})
+	add("maxmemory", uint64(limit))
+	return append(fields, Field{"maxmemory_policy", policy})
 }
 
 // human prints a size as Redis does.

@@ -3,6 +3,7 @@
 /** @import {Overview} from "../types.js" */
 import { initActivity, showClients, showEvents, showSlowlog } from "./activity.js";
 import { Refusal, forgetCredentials, get, hasCredentials, setCredentials } from "./api.js";
+import { showCaches } from "./caches.js";
 import { initCharts, showCharts } from "./charts.js";
 import { byId, el, fill, input } from "./dom.js";
 import { showGroups, showHosts } from "./hosts.js";
@@ -35,7 +36,7 @@ function show(overview) {
     openTab();
   }
   byId("main").classList.remove("stale");
-  for (const section of [showSummary, showPlan, showMap, showMoves, showCharts, showHotKeys, showLocation, showGroups, showHosts]) {
+  for (const section of [showSummary, showPlan, showMap, showMoves, showCharts, showHotKeys, showLocation, showCaches, showGroups, showHosts]) {
     section(overview);
   }
 }

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"context"
+
+	"shardkv/group"
+	"shardkv/node/internal/ops/caches"
+	"shardkv/node/internal/peercall"
+)
+
+func (n *Node) openCaches(context.Context) error {
+	n.caches = caches.New(caches.Config{
+		Self: n.dir.Node(), Net: peercall.WithLoopback(n.dir.Node(), n.trans), Peers: n.peers, Router: n.router,
+		Counters: &n.metrics.Keyspace, Replicas: n.groupReplicas, Status: n.admin.Status, Version: n.trans.Version,
+	})
+	return n.metrics.Registry.Register(n.caches)
+}
+
+// groupReplicas returns those that are open.
+func (n *Node) groupReplicas() (open []*group.Group) {
+	for _, gid := range n.replicas.Roles().Groups {
+		if g := n.replicas.Group(gid); g != nil {
+			open = append(open, g)
+		}
+	}
+	return open
+}

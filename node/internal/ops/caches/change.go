@@ -1,0 +1,141 @@
+package caches
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"shardkv/internal/base/wake"
+	"shardkv/internal/kv"
+	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/settings"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+)
+
+const (
+	retryPause = 20 * time.Millisecond
+	// diskFactor is about how many times its size a cache takes on disk, until compactions catch up.
+	diskFactor = 3
+)
+
+// Change sets a cache, or unsets it if its Size is 0. It returns once every shard has logged that.
+// Without force it makes no cache of a database that has keys.
+func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error) {
+	if err := version.Require("a cache", version.Caches, s.cfg.Version()); err != nil {
+		return nil, api.Refused("%v", err)
+	}
+	before, after, err := s.store(ctx, to, force)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.awaitShards(ctx, s.learn(after).Num); err != nil {
+		return nil, err
+	}
+	if to.Size > 0 {
+		ctx, cancel := context.WithTimeout(ctx, api.ReadBudget)
+		defer cancel()
+		return diskWarnings(s.cfg.Status(ctx), s.List(ctx)), nil
+	}
+	if _, was := before.Find(to.DB); !was {
+		warnings = append(warnings, fmt.Sprintf("database %d was no cache: see `shardkv cache list`", kv.DBNumber(to.DB)))
+	}
+	return warnings, nil
+}
+
+// store has the ctrler store a change. Even one that alters nothing gets a new number, so that an
+// earlier edit that is still on its way is ignored.
+func (s *Service) store(ctx context.Context, to settings.Cache, force bool) (before, after settings.Caches, err error) {
+	for {
+		before, err = s.edit(ctx, settings.CacheEdit{})
+		if err != nil {
+			return before, after, api.Unavailable("the ctrler has no leader that answers, nothing was changed: see `shardkv status`")
+		}
+		if _, isCache := before.Find(to.DB); !isCache && to.Size > 0 && !force {
+			if err := s.requireEmpty(ctx, to.DB); err != nil {
+				return before, after, err
+			}
+		}
+		wanted := s.learn(before).With(to, time.Now().UnixMilli())
+		after, err = s.edit(ctx, settings.CacheEdit{From: before.Num, To: wanted})
+		if err != nil {
+			return before, after, api.InDoubt("the ctrler did not answer in time, the change may still be made: repeat the command")
+		}
+		if slices.Equal(after.List, wanted.List) {
+			return before, after, nil
+		}
+	}
+}
+
+// edit repeats an edit through an election of the ctrler.
+func (s *Service) edit(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
+	for {
+		call, cancel := context.WithTimeout(ctx, api.ChangeBudget)
+		stored, err := s.cfg.Peers.EditCaches(call, e)
+		cancel()
+		if err == nil || !wake.Sleep(ctx, retryPause) {
+			return stored, err
+		}
+	}
+}
+
+func (s *Service) requireEmpty(ctx context.Context, db uint8) error {
+	var cursor uint64
+	for {
+		next, keys, err := s.cfg.Router.ScanDB(ctx, db, "", cursor, 100)
+		switch {
+		case err != nil:
+			return api.Unavailable("cannot tell whether database %d is empty, nothing was changed: %v", kv.DBNumber(db), err)
+		case len(keys) > 0:
+			return api.Refused("database %d has keys, which a cache may evict: choose an empty database, or add --force", kv.DBNumber(db))
+		case next == 0:
+			return nil
+		}
+		cursor = next
+	}
+}
+
+// awaitShards tells the nodes the settings until each shard has those with a number, or newer
+// ones. A shard keeps them through elections and moves, so one report of it is enough.
+func (s *Service) awaitShards(ctx context.Context, num uint64) error {
+	pending := slices.Clone(s.cfg.Peers.Config().Owners) // by shard: its owner, or 0
+	for {
+		for _, g := range s.survey(ctx, s.everyone()).groups {
+			for _, id := range g.Shards {
+				if g.Num >= num && id < len(pending) {
+					pending[id] = 0
+				}
+			}
+		}
+		first := slices.IndexFunc(pending, func(owner shard.GID) bool { return owner != 0 })
+		if first < 0 {
+			return nil
+		}
+		if !wake.Sleep(ctx, retryPause) {
+			return api.InDoubt("the change is stored, but group %d has not confirmed it and may still evict as before: see `shardkv status`, then repeat the command", pending[first])
+		}
+	}
+}
+
+// diskWarnings names the first host that lacks the room for its part of the caches.
+func diskWarnings(status api.Status, caches []adminapi.Cache) []string {
+	var growth float64
+	for _, c := range caches {
+		growth += diskFactor * float64(max(0, c.Size-c.Used))
+	}
+	for _, m := range status.Members {
+		var needed float64
+		for _, g := range status.Groups {
+			if slices.Contains(m.Groups, g.GID) {
+				needed += growth * float64(g.Shards) / float64(status.Cluster.Shards)
+			}
+		}
+		if m.DiskUsed+m.DiskFree > 0 && needed > float64(m.DiskFree) {
+			return []string{fmt.Sprintf("the disk of %s has %.1f GiB free, and full caches may take %.1f GiB more: "+
+				"lower the size or add space, or writes to all databases will get -OOM", m.Node, float64(m.DiskFree)/(1<<30), needed/(1<<30))}
+		}
+	}
+	return nil
+}
