@@ -79,6 +79,10 @@ func TestRealCluster(t *testing.T) {
 	checkUsers(p)
 	checkKeys(p, c)
 	p.see("health", "Healthy")
+	if _, stderr, status := c.Nodes[0].CLI(bound, "cache", "set", "1", "--size", "2MiB"); status != 0 {
+		t.Fatal(stderr)
+	}
+	p.see("caches", `1\s+any key\s+2.0 MiB\s+0 B`)
 	p.shots("healthy")
 	checkMove(p, c, client)
 
