@@ -118,6 +118,9 @@ func (g *Group) reserveAndQuery(ctx context.Context, w consensus.Witness, querie
 	if q.Drain && !g.proposer.Idle() {
 		_, _ = g.submit(queueing, nil) // if it fails, validation may fail too
 	}
+	if q.Drain {
+		g.evictor.Drain(queueing, q.Ops)
+	}
 	g.awaitKeys(ctx, q, true)
 	return g.query(ctx, w, queries)
 }

@@ -5,6 +5,7 @@ package eviction
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/cache"
 	"shardkv/internal/settings"
+	"shardkv/internal/txn"
 )
 
 const (
@@ -40,8 +42,9 @@ type Replica interface {
 type Evictor struct {
 	replica   Replica
 	published *publish.Publisher
-	woken     chan struct{}        // capacity 1
-	term      atomic.Pointer[term] // nil unless the replica leads
+	woken     chan struct{}         // capacity 1
+	term      atomic.Pointer[term]  // nil unless the replica leads
+	underway  atomic.Pointer[round] // nil between two
 
 	mu       sync.Mutex
 	settings settings.Caches
@@ -52,6 +55,12 @@ type Evictor struct {
 type term struct {
 	ended <-chan struct{}
 	byDB  [math.MaxUint8 + 1]atomic.Pointer[database]
+}
+
+// round is the choice of some keys and their eviction.
+type round struct {
+	db   uint8
+	done chan struct{}
 }
 
 // database is the leader's state of one cache.
@@ -170,6 +179,10 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.D
 	if start.Before(d.resume) {
 		return d.resume.Sub(start)
 	}
+	r := &round{u.DB, make(chan struct{})}
+	e.underway.Store(r)
+	defer close(r.done)
+	defer e.underway.Store(nil)
 	var victims [][]byte
 	var stuck bool
 	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) { victims, stuck = d.picker.Pick(keys, d.recency) })
@@ -188,6 +201,18 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.D
 		d.resume = time.Now().Add(retryPause)
 	}
 	return 0
+}
+
+// Drain waits for an eviction that may have chosen some keys before they were reserved.
+func (e *Evictor) Drain(ctx context.Context, reserved []txn.Op) {
+	r := e.underway.Load()
+	if r == nil || !slices.ContainsFunc(reserved, func(op txn.Op) bool { return op.Key.DB == r.db }) {
+		return
+	}
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+	}
 }
 
 func (t *term) forgetFormerCaches(view *machine.View) {

@@ -3,6 +3,7 @@ package eviction
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"shardkv/group/machine"
 	"shardkv/internal/base/wake"
@@ -28,7 +29,7 @@ func (e *Evictor) Admit(ctx context.Context, batches []machine.EncodedBatch, exe
 			// The cause is not wrapped, since it may say that no batch was executed.
 			return nil, fmt.Errorf("%w: %v", consensus.ErrInDoubt, err)
 		}
-		replies = append(replies, more...)
+		replies = append(slices.Clip(replies), more...) // Those of other callers follow in the same array.
 	}
 	return replies, err
 }
@@ -108,7 +109,7 @@ func growth(intents *txn.Table, b *machine.EncodedBatch, db uint8) int64 {
 	switch {
 	case b.Step != nil && b.Step.Kind == txn.Prepare:
 	case b.Grows.Has(db), b.Step != nil && grows(b.Step, db):
-		return int64(len(b.Data))
+		return int64(max(len(b.Data), b.Weight))
 	case b.Step != nil && b.Step.Kind == txn.Apply:
 		intent := intents.FirstPart(b.Shard, b.Step.ID)
 		if intent == nil {

@@ -1,0 +1,71 @@
+package eviction
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"shardkv/group/internal/publish"
+	"shardkv/group/machine"
+	"shardkv/internal/consensus"
+	"shardkv/internal/kv"
+	"shardkv/internal/settings"
+	"shardkv/internal/shard"
+	"shardkv/internal/tooling/sim"
+	"shardkv/internal/version"
+)
+
+// idleReplica is enough for an evictor that does not run.
+type idleReplica struct{ Replica }
+
+func (idleReplica) RecencyBytes() int64 { return 0 }
+
+// smallCache returns a leader's evictor, and three batches that each need an entry of their own.
+func smallCache() (*Evictor, []machine.EncodedBatch) {
+	config := shard.Config{Num: 1, Owners: []shard.GID{1}, Groups: map[shard.GID]shard.Group{1: {Epoch: 1}}}
+	m := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)})
+	rows := new(sim.Rows)
+	m.Step(rows, machine.EncodeConfigs(1, config))
+	m.Step(rows, machine.EncodeUpgrade(1, version.Latest))
+	m.Step(rows, machine.EncodeCaches(1, settings.Caches{}.With(settings.Cache{Size: 1000}, 1)))
+	e := New(idleReplica{}, new(publish.Publisher))
+	e.published.Publish(m, 3, true)
+	e.term.Store(new(term))
+	return e, slices.Repeat([]machine.EncodedBatch{{Weight: 100, Grows: kv.DBSetOf(0)}}, 3)
+}
+
+func TestAdmitLeavesOtherCallersRepliesAlone(t *testing.T) {
+	e, batches := smallCache()
+	var entries [][]machine.BatchReply
+	replies, err := e.Admit(t.Context(), batches, func(_ context.Context, part []machine.EncodedBatch) ([]machine.BatchReply, error) {
+		entry := []machine.BatchReply{{Clock: int64(len(entries))}, {Code: machine.Fenced}}
+		entries = append(entries, entry)
+		return entry[:len(part)], nil
+	})
+	if err != nil || len(replies) != 3 || len(entries) != 3 {
+		t.Fatalf("%d replies from %d entries, %v", len(replies), len(entries), err)
+	}
+	for i, entry := range entries {
+		if replies[i].Clock != int64(i) || entry[1].Code != machine.Fenced {
+			t.Errorf("entry %d: this caller has %+v, and the other %+v", i, replies[i], entry[1])
+		}
+	}
+}
+
+func TestAdmitIsInDoubtOnceAnEntryIsLogged(t *testing.T) {
+	for logged := range 3 {
+		e, batches := smallCache()
+		left := logged
+		_, err := e.Admit(t.Context(), batches, func(context.Context, []machine.EncodedBatch) ([]machine.BatchReply, error) {
+			if left == 0 {
+				return nil, consensus.ErrNotLeader
+			}
+			left--
+			return make([]machine.BatchReply, 1), nil
+		})
+		if errors.Is(err, consensus.ErrNotLeader) != (logged == 0) || errors.Is(err, consensus.ErrInDoubt) != (logged > 0) {
+			t.Errorf("after %d entries: %v", logged, err)
+		}
+	}
+}
