@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"reflect"
 	"testing"
 
 	"shardkv/internal/settings"
@@ -22,6 +23,29 @@ func TestSettingsAreKept(t *testing.T) {
 	}
 	for _, s := range []*State{r.state, loaded} {
 		if got := s.Settings(); got != (settings.Settings{Num: 2, Events: "xE"}) {
+			t.Errorf("got %v", got)
+		}
+	}
+}
+
+func TestCachesAreKept(t *testing.T) {
+	r := newReplica(t, 4, Balanced)
+	first := settings.Caches{}.With(settings.Cache{DB: 200, Size: 1 << 40}, 1000)
+	second := first.With(settings.Cache{DB: 1, Size: 1 << 20, Volatile: true}, 0)
+	r.step(t, Upgrade{version.V5})
+	if r.step(t, settings.CacheEdit{To: first}).Refused == nil {
+		t.Fatal("accepted at version 5")
+	}
+	r.step(t, Upgrade{version.V6})
+	r.step(t, settings.CacheEdit{To: first})
+	r.step(t, settings.CacheEdit{From: first.Num, To: second})
+	r.step(t, settings.CacheEdit{From: first.Num, To: settings.Caches{Num: 2000}}) // overtaken
+	loaded, err := Load(r.rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range []*State{r.state, loaded} {
+		if got := s.Caches(); !reflect.DeepEqual(got, second) {
 			t.Errorf("got %v", got)
 		}
 	}

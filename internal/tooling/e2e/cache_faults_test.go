@@ -109,6 +109,28 @@ func TestCacheUnsetWaitsForEveryGroup(t *testing.T) {
 	cli(t, c.Nodes[0], 0, "cache", "unset", "1")
 }
 
+// The ctrler is recovered from a replica that has missed the unset. Only the gateway knows of it.
+func TestCacheUnsetOutlastsARecovery(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c, gateway := threeAndGateway(t)
+	a := c.Nodes[0]
+	setCache(t, gateway, 1, 1<<20)
+	killEach(t, a)
+	cli(t, gateway, 0, "cache", "unset", "1")
+	killEach(t, c.Nodes[1:3]...)
+	must(t, a.Start())
+	recovery := []string{"ctrler", "recover", "--from", "a"}
+	awaitOpen(t, a, recovery...)
+	cli(t, a, 0, append(recovery, acceptLoss)...)
+	must(t, harness.Await(time.Minute, func(context.Context) error {
+		if got := fmt.Sprint(repliesTo(t, a, "SELECT 1", "CONFIG GET maxmemory-policy")); !strings.Contains(got, "noeviction") {
+			return fmt.Errorf("the policy is %s", got)
+		}
+		return nil
+	}))
+}
+
 func TestCacheOnAShortDisk(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()

@@ -48,6 +48,7 @@ func (s *Service) planCtrler(ctx context.Context, p *plan, req api.RecoverReques
 	p.MayLose = []string{
 		fmt.Sprintf("joins, leaves and moves after config %d, the newest that a running node knows (the replica on %s has config %d)", rescue.Newest, req.From, rescue.Own),
 		"removals of nodes that no running node has heard of",
+		"changes of caches that no running node has heard of, so check `shardkv cache list` afterwards",
 		"changes of stored users that no running node has heard of: a deleted user, an old password or old rights may come back, so check ACL LIST afterwards",
 	}
 	if len(rescue.Gaps) > 0 {
