@@ -36,6 +36,7 @@ type Picker struct {
 	shard    shard.ID
 	position uint64
 	meanAge  float64 // of recent samples
+	lastSize int64   // the mean of the last victims; 0 = unknown
 }
 
 // sample has the keys that may be evicted among those that were walked.
@@ -50,6 +51,9 @@ type sample struct {
 // had little that may be evicted at any age.
 func (p *Picker) Pick(keys Keyspace, recency *Recency) (victims [][]byte, stuck bool) {
 	meanSize := max(1, keys.Bytes/max(1, keys.Keys))
+	if p.lastSize > 0 {
+		meanSize = min(meanSize, p.lastSize)
+	}
 	most := min(MaxVictims, max(sampleRatio, victimBytes/meanSize))
 	wanted := min(most, keys.Surplus()/meanSize+1)
 	s := p.walk(keys, recency, int(max(sampleRatio*wanted, min(minSample, sampleRatio*most))))
@@ -61,9 +65,13 @@ func (p *Picker) Pick(keys Keyspace, recency *Recency) (victims [][]byte, stuck 
 	weight := min(1, max(float64(s.keys)/float64(keys.Keys), 1.0/meanSamples))
 	p.meanAge += weight * (float64(s.ages)/float64(s.keys) - p.meanAge)
 
-	wanted = min(wanted, (s.keys+sampleRatio-1)/sampleRatio)
-	return s.oldest(int(wanted), int(p.meanAge)), s.bytes*stuckRatio < s.bytes+s.skipped
+	// The machine stops at the surplus, so spare victims do no harm.
+	count := min(most, (s.keys+sampleRatio-1)/sampleRatio)
+	return s.oldest(int(count), int(p.meanAge)), s.bytes*stuckRatio < s.bytes+s.skipped
 }
+
+// Evicted takes the outcome of a pick. Old keys may be much smaller than the others, and then more are needed.
+func (p *Picker) Evicted(keys int, bytes int64) { p.lastSize = bytes / int64(max(1, keys)) }
 
 // walk samples about so many keys, and none twice.
 func (p *Picker) walk(keys Keyspace, recency *Recency, limit int) *sample {

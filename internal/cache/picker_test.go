@@ -60,7 +60,7 @@ func (m *model) use(key string) (hit bool) {
 	hit = m.store(key)
 	for m.usage.Over() {
 		victims, _ := m.picker.Pick(m.keyspace(), m.recency)
-		for _, key := range victims {
+		for _, key := range victims[:min(len(victims), int(m.usage.Surplus()))] {
 			m.shards[shard.Of(key, modelShards)].Delete(kv.Hash48(key))
 			m.usage.Keys--
 			m.usage.Bytes--

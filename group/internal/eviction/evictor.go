@@ -54,6 +54,7 @@ type Evictor struct {
 // term is what a leader keeps in memory.
 type term struct {
 	ended <-chan struct{}
+	turn  chan struct{} // capacity 1; writers queue for it
 	byDB  [math.MaxUint8 + 1]atomic.Pointer[database]
 }
 
@@ -66,8 +67,7 @@ type round struct {
 // database is the leader's state of one cache.
 type database struct {
 	recency *cache.Recency
-	turn    chan struct{} // capacity 1; writers queue for it
-	room    wake.Signal   // the limit may admit more
+	room    wake.Signal // the limit may admit more
 
 	picker cache.Picker // only Run uses these two
 	resume time.Time
@@ -116,7 +116,7 @@ func (e *Evictor) open(t *term, u cache.Usage) *database {
 	defer e.mu.Unlock()
 	d := t.byDB[u.DB].Load()
 	if d == nil {
-		d = &database{recency: cache.NewRecency(), turn: make(chan struct{}, 1)}
+		d = &database{recency: cache.NewRecency()}
 		t.byDB[u.DB].Store(d)
 	}
 	d.recency.Fit(u.Keys, e.replica.RecencyBytes()/int64(max(1, len(e.view().Caches()))))
@@ -133,7 +133,7 @@ func (d *database) update(change func(*cache.Limit)) {
 
 // Run does the work of one term, until ctx ends.
 func (e *Evictor) Run(ctx context.Context) {
-	t := &term{ended: ctx.Done()}
+	t := &term{ended: ctx.Done(), turn: make(chan struct{}, 1)}
 	e.term.Store(t)
 	defer e.term.Store(nil)
 	for ctx.Err() == nil {
@@ -189,6 +189,7 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.D
 	var res machine.Result
 	if err == nil && len(victims) > 0 {
 		res, err = e.replica.Evict(ctx, u.DB, victims)
+		d.picker.Evicted(res.Keys, res.Freed)
 	}
 	d.update(func(l *cache.Limit) {
 		l.Stuck = stuck

@@ -3,7 +3,7 @@ package eviction
 import (
 	"context"
 	"fmt"
-	"slices"
+	"sync"
 
 	"shardkv/group/machine"
 	"shardkv/internal/base/wake"
@@ -15,58 +15,91 @@ import (
 // ExecuteFunc runs batches in one entry, and returns a reply for each.
 type ExecuteFunc func(context.Context, []machine.EncodedBatch) ([]machine.BatchReply, error)
 
-// Admit executes batches once the caches that they add to have room. If they are large for one of
-// those, they take several entries.
+// Admit executes batches once the caches that they add to have room, in the order of the calls.
+// If they are large for one of those caches, they take several entries.
 func (e *Evictor) Admit(ctx context.Context, batches []machine.EncodedBatch, execute ExecuteFunc) ([]machine.BatchReply, error) {
 	t := e.term.Load()
-	if t == nil || len(e.view().Caches()) == 0 {
+	next := firstPart(e.view(), batches)
+	if t == nil || len(next.needs) == 0 {
 		return execute(ctx, batches)
 	}
-	replies, err := e.admitFirst(ctx, t, batches, execute)
-	for err == nil && len(replies) < len(batches) {
-		more, err := e.admitFirst(ctx, t, batches[len(replies):], execute)
-		if err != nil {
+	select {
+	case t.turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, consensus.ErrOverloaded
+	}
+	endTurn := sync.OnceFunc(func() { <-t.turn })
+	defer endTurn()
+
+	var replies []machine.BatchReply
+	for len(batches) > 0 {
+		batches = batches[len(next.batches):]
+		got, err := e.withRoom(ctx, t, next.needs, func() ([]machine.BatchReply, error) {
+			if len(batches) == 0 {
+				endTurn() // The next caller may share this entry.
+			}
+			return execute(ctx, next.batches)
+		})
+		if err != nil && len(replies) > 0 {
 			// The cause is not wrapped, since it may say that no batch was executed.
 			return nil, fmt.Errorf("%w: %v", consensus.ErrInDoubt, err)
 		}
-		replies = append(slices.Clip(replies), more...) // Those of other callers follow in the same array.
+		if err != nil {
+			return nil, err
+		}
+		replies = append(replies, got...)
+		next = firstPart(e.view(), batches)
 	}
-	return replies, err
+	return replies, nil
 }
 
-// admitFirst executes the first batches, and at least one.
-func (e *Evictor) admitFirst(ctx context.Context, t *term, batches []machine.EncodedBatch, execute ExecuteFunc) ([]machine.BatchReply, error) {
-	view := e.view()
+// part is the batches for one entry.
+type part struct {
+	batches []machine.EncodedBatch
+	needs   []need
+}
+
+// need is the room that a part takes in a cache.
+type need struct {
+	cache cache.Usage
+	bytes int64
+}
+
+// firstPart takes half of the headroom, so that one part is written while room is made for the next.
+// It has at least one of the batches.
+func firstPart(view *machine.View, batches []machine.EncodedBatch) part {
+	p := part{batches: batches}
 	for _, u := range view.Caches() {
 		var bytes int64
-		for i := range batches {
-			more := growth(view.Transactions(), &batches[i], u.DB)
+		for i := range p.batches {
+			more := growth(view.Transactions(), &p.batches[i], u.DB)
 			if bytes > 0 && more > 0 && bytes+more > u.Headroom()/2 {
-				batches = batches[:i]
+				p.batches = p.batches[:i]
 				break
 			}
 			bytes += more
 		}
-		if bytes == 0 {
-			continue
+		if bytes > 0 {
+			p.needs = append(p.needs, need{u, bytes})
 		}
-		d := e.open(t, u)
-		if err := e.reserve(ctx, t, d, u.DB, bytes); err != nil {
-			return nil, err
-		}
-		defer e.release(d, u.DB, bytes)
 	}
-	return execute(ctx, batches)
+	return p
 }
 
-// reserve waits until a cache has room for so many bytes. Writers get it in the order of their arrival.
-func (e *Evictor) reserve(ctx context.Context, t *term, d *database, db uint8, bytes int64) error {
-	select {
-	case d.turn <- struct{}{}:
-		defer func() { <-d.turn }()
-	case <-ctx.Done():
-		return consensus.ErrOverloaded
+// withRoom calls write while the room is reserved.
+func (e *Evictor) withRoom(ctx context.Context, t *term, needs []need, write func() ([]machine.BatchReply, error)) ([]machine.BatchReply, error) {
+	for _, n := range needs {
+		d := e.open(t, n.cache)
+		if err := e.reserve(ctx, t, d, n.cache.DB, n.bytes); err != nil {
+			return nil, err
+		}
+		defer e.release(d, n.cache.DB, n.bytes)
 	}
+	return write()
+}
+
+// reserve waits until a cache has room for so many bytes.
+func (e *Evictor) reserve(ctx context.Context, t *term, d *database, db uint8, bytes int64) error {
 	for {
 		room := d.room.Next()
 		if e.tryReserve(d, db, bytes) {

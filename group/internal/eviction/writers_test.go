@@ -31,7 +31,7 @@ func smallCache() (*Evictor, []machine.EncodedBatch) {
 	m.Step(rows, machine.EncodeCaches(1, settings.Caches{}.With(settings.Cache{Size: 1000}, 1)))
 	e := New(idleReplica{}, new(publish.Publisher))
 	e.published.Publish(m, 3, true)
-	e.term.Store(new(term))
+	e.term.Store(&term{turn: make(chan struct{}, 1)})
 	return e, slices.Repeat([]machine.EncodedBatch{{Weight: 100, Grows: kv.DBSetOf(0)}}, 3)
 }
 

@@ -175,14 +175,15 @@ func TestCacheTakesARestore(t *testing.T) {
 func TestCacheLetsALongScriptFinish(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	cache := setCache(t, emptyNode(t, 16, 1, 2), 1, 256<<10)
+	cache := setCache(t, emptyNode(t, 16, 1, 2), 1, 128<<10)
+	cache.write(plainWriter, cache.size)
 	defer cache.keepWriting()()
 	const script = `
 		local keys = redis.call('keys', '*')
 		for _, key in ipairs(ARGV[1] == 'all' and keys or KEYS) do redis.call('strlen', key) end
 		for i = 1, 3e6 do end
 		return redis.call('incr', KEYS[1])`
-	for _, reads := range strings.Fields("declared declared all all") {
+	for _, reads := range []string{"declared", "all"} {
 		keys := []string{rand.Text()}
 		for i := range 10 {
 			keys = append(keys, fmt.Sprint(keys[0], i))
