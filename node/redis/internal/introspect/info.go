@@ -60,7 +60,7 @@ func (r request) info() kv.Reply {
 		if !all && !wanted[strings.ToLower(s.Name)] {
 			continue
 		}
-		if s.Name == "Stats" { // This field costs calls, so it is added only when it is shown.
+		if s.Name == "Stats" && !r.client.AtSentinelPort { // This field costs calls, so it is added only when it is shown.
 			s.Fields = append(s.Fields, r.evictedKeys())
 		}
 		if b.Len() > 0 {
