@@ -219,31 +219,9 @@ func (g *Group) jumpsQueue(encoded machine.EncodedBatch) bool {
 	if b.Step != nil && g.reservedByOther(b.Step.Ops, b.Step.Owner) {
 		return true
 	}
-	takesLocks := b.Step != nil && b.Step.Kind == txn.Prepare
 	return slices.ContainsFunc(b.Commands, func(c kv.Command) bool {
-		reserved := slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool { return g.reserved.Taken(key, txn.Owner{}) })
-		return reserved && (takesLocks || !g.changesNothing(c))
+		return slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool { return g.reserved.Taken(key, txn.Owner{}) })
 	})
-}
-
-// changesNothing says whether an idempotent command has been executed before. If such commands
-// were refused, they would reserve their key in turn, and it would never be free again.
-func (g *Group) changesNothing(cmd kv.Command) bool {
-	if !txn.Idempotent(cmd) {
-		return false
-	}
-	rows, p, err := g.view()
-	if err != nil {
-		return false
-	}
-	defer rows.Close()
-	s := p.View.Config().Map().Of(cmd.Keys()[0])
-	if p.View.Accepts(s) != machine.OK {
-		return false
-	}
-	env := kv.Env{Version: p.View.Version(), Now: p.View.Clock(), Budget: kv.MinimalBudget()}
-	reply, writes := env.Exec(p.View.Keyspace(rows, s), cmd)
-	return reply.Kind != kv.Error && len(writes) == 0
 }
 
 // appendShards appends the shards that a batch may write to.

@@ -68,6 +68,7 @@ func Begin(c Cluster, owner Owner, plan Plan, keys []kv.Key) *Attempt {
 	a := &Attempt{cluster: c, version: c.Version(), owner: owner, plan: plan, keys: make(map[kv.Key]*key, len(keys)), leaders: map[shard.GID]leaderState{}}
 	a.overlay, a.seed = kv.NewOverlay(remote{a}), uint32((owner.Origin+owner.Num)*0x9e3779b97f4a7c15>>32)
 	a.declared = keys
+	a.awaitIdleKeys()
 	a.load(keys, false)
 	a.beginWork()
 	return a

@@ -156,7 +156,10 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 			Exclusive: !a.plan.ReadOnly && !a.shares(keys[0]), Lease: a.plan.Lease, Priority: priority, Queue: queue,
 			Drain: queue && a.plan.Conflicts > 0 || priority != 0, Local: known && a.plan.loadsLocally(),
 		}
-		if a.plan.Lease > 0 {
+		if a.isIdle(keys[0]) {
+			queries[i].Lease = 0
+		}
+		if queries[i].Lease > 0 {
 			a.noteReservation(keys[0])
 		}
 	}
@@ -177,12 +180,12 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 }
 
 func (a *Attempt) shares(k *key) bool {
-	return a.plan.Lease == 0 && slices.Contains(a.plan.Shared, k.op.Key)
+	return a.plan.Lease == 0 && slices.Contains(a.plan.Shared, k.op.Key) || a.isIdle(k)
 }
 
 // sharedApart divides groups of keys, since a Load is exclusive for all its keys or for none.
 func (a *Attempt) sharedApart(groups [][]*key) (divided [][]*key) {
-	if len(a.plan.Shared) == 0 {
+	if len(a.plan.Shared)+len(a.idleKeys()) == 0 {
 		return groups
 	}
 	for _, keys := range groups {

@@ -19,6 +19,8 @@ type Plan struct {
 
 	// Shared are keys that the bodies only read. Unless the attempt reserves, it waits for their writers only.
 	Shared []kv.Key
+	// Idle are keys that the bodies probably leave unchanged. They are not reserved, unless attempts keep failing.
+	Idle []kv.Key
 
 	Began  int64 // when the transaction arrived, in µs since the Unix epoch; see Query.Priority
 	HoldID ID    // set it if WantsHolds; no other attempt may use its lane until Finish

@@ -133,19 +133,3 @@ func (s *Share) Probe() Query {
 	}
 	return Query{Kind: LogTime, Ops: []Op{{Key: key}}}
 }
-
-// AwaitTurn returns a query that is answered once the transactions ahead are done with the keys
-// of the share's commands. It reserves nothing.
-func (s *Share) AwaitTurn(owner Owner) Query {
-	q := Query{Kind: LogTime, Owner: owner, Queue: true}
-	for _, cmd := range s.Commands {
-		for _, key := range cmd.AllKeys() {
-			q.Ops = append(q.Ops, Op{Key: key})
-		}
-	}
-	return q
-}
-
-// Idempotent says whether programs repeat a command although it changes nothing, as job queues
-// register their name with every job. It is only a hint.
-func Idempotent(cmd kv.Command) bool { return cmd.Name() == "sadd" }

@@ -41,7 +41,7 @@ type batch struct {
 
 func (c *Coordinator) newBatch(jobs ...*job) *batch {
 	writes := slices.ContainsFunc(jobs, func(j *job) bool { return !j.readOnly })
-	plan := txn.Plan{ReadOnly: !writes, Began: jobs[0].began, Now: c.now}
+	plan := txn.Plan{ReadOnly: !writes, Began: jobs[0].began, Now: c.now, Idle: c.changing.idleOf(jobs)}
 	return &batch{c: c, jobs: slices.Clone(jobs), plan: plan}
 }
 
@@ -120,7 +120,7 @@ func (b *batch) attempt(ctx context.Context) error {
 			b.plan.HoldID = id
 		}
 	}
-	a := txn.Begin(c.cluster(ctx), c.NewOwner(), b.plan, keys)
+	a := txn.Begin(c.cluster(ctx), txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}, b.plan, keys)
 	took := b.runBodies(ctx, a)
 	if a.Copies() {
 		ctx = b.patiently(timed)
@@ -135,6 +135,7 @@ func (b *batch) attempt(ctx context.Context) error {
 	for _, task := range a.Finish() {
 		c.cleanUp(task)
 	}
+	b.noteChanges(a)
 	c.countAttempt(a, b.executed(), err)
 	for _, j := range b.jobs {
 		if j.contended != nil && contended(err) {

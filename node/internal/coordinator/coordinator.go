@@ -47,6 +47,7 @@ type Coordinator struct {
 	advances     atomic.Uint64 // of large attempts
 	queues       queues
 	spanning     *spanning.Runner
+	changing     changingKeys
 	orphans      orphans
 	forgets      forgets
 	cleanups     wake.Timeouts
@@ -83,11 +84,6 @@ func (c *Coordinator) Close() {
 	c.cancel()
 }
 
-// NewOwner returns the name of a new attempt.
-func (c *Coordinator) NewOwner() txn.Owner {
-	return txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}
-}
-
 // background runs a task that no client waits for.
 func (c *Coordinator) background(task func(txn.Cluster)) {
 	c.mu.Lock()
@@ -116,16 +112,17 @@ func (s stepwise) Send(steps []txn.Step) []error { return s.c.forCleanup().Send(
 
 // job is a transaction on its way. The goroutine that runs its batch owns it.
 type job struct {
-	ctx      context.Context
-	keys     []kv.Key
-	shared   []kv.Key
-	readOnly bool
-	noRetry  bool
-	large    bool  // its request is, so few of its kind can wait at once
-	began    int64 // see txn.Plan.Began
-	receipt  *txn.Receipt
-	watches  []txn.Watch
-	body     func(context.Context, *txn.Tx) (kv.Reply, error)
+	ctx        context.Context
+	keys       []kv.Key
+	shared     []kv.Key
+	idempotent []kv.Key
+	readOnly   bool
+	noRetry    bool
+	large      bool  // its request is, so few of its kind can wait at once
+	began      int64 // see txn.Plan.Began
+	receipt    *txn.Receipt
+	watches    []txn.Watch
+	body       func(context.Context, *txn.Tx) (kv.Reply, error)
 
 	contended func([]kv.Key) // see Request
 
@@ -175,7 +172,7 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 	}
 	large := r.Bytes+len(keys)*keyWeight >= largeRequest
 	return c.run(&job{
-		ctx: ctx, keys: keys, shared: r.Shared, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
+		ctx: ctx, keys: keys, shared: r.Shared, idempotent: r.Idempotent, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
 		watches: r.Watches, receipt: r.Receipt, body: body, contended: r.Contended,
 	})
 }

@@ -145,6 +145,7 @@ func (p *process) transact(watched *watch) {
 	if w.version >= version.V5 && w.chance(40) {
 		plan.Lease, plan.Spent, plan.Began = 500, 1000, 1+w.now
 	}
+	plan.Idle = []kv.Key{{Name: "a"}}
 	var declared []kv.Key
 	declares := pick(w, 70, 70, 0)
 	for i := range op.bodies {

@@ -17,7 +17,7 @@ const (
 	// Hot keys are forgotten each hotPeriod, and avoided ones each avoidPeriod. All nodes do that at
 	// the same time of day, since the transactions of one that still remembered would keep the keys contended.
 	hotPeriod   = time.Minute
-	avoidPeriod = 5 * time.Second
+	avoidPeriod = 2 * time.Second
 	// maxRemembered bounds the keys, and the commands.
 	maxRemembered = 8192
 	// A share counts as larger than another for each so many bytes.

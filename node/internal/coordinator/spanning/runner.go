@@ -15,13 +15,8 @@ import (
 	"shardkv/node/internal/deadline"
 )
 
-const (
-	// A batch is left to a transaction after maxRefusals for the keys that it writes. For keys that it
-	// leaves unchanged it waits its turn up to maxWaits times, since a transaction would reserve them,
-	// and so turn all other batches into transactions too.
-	maxRefusals = 3
-	maxWaits    = 4
-)
+// maxRefusals is how often a batch meets locks or reservations before its keys are left to transactions.
+const maxRefusals = 3
 
 // ErrRefused says that a batch has not taken effect, and must run as a transaction.
 var ErrRefused = errors.New("ERR the commands cannot share a batch")
@@ -30,8 +25,6 @@ var ErrRefused = errors.New("ERR the commands cannot share a batch")
 type Coordinator interface {
 	// Cluster returns a txn.Cluster whose calls end with a context.
 	Cluster(context.Context) txn.Cluster
-	// NewOwner returns the name of a new attempt.
-	NewOwner() txn.Owner
 	// TakeID waits for a free lane. Finish must follow.
 	TakeID(context.Context) (txn.ID, error)
 	// Finish counts an attempt of so many batches, frees its lane, and begins to release its locks.
@@ -118,32 +111,18 @@ func (r *Runner) attempt(j *job, home shard.GID, watched bool) {
 }
 
 func (r *Runner) retryWhileBusy(j *job) {
-	for refusals, waits := 0, 0; errors.Is(j.err, txn.ErrBusy) && j.ctx.Err() == nil; {
-		changes := r.contention.noteRefusal(j)
-		if changes {
-			refusals++
-		} else {
-			waits++
+	for refusals := 1; errors.Is(j.err, txn.ErrBusy) && j.ctx.Err() == nil; refusals++ {
+		if !r.contention.noteRefusal(j) {
+			return // somebody changes a key for once, for which a transaction can wait
 		}
-		if refusals == maxRefusals || waits > maxWaits || len(j.batch.Shares) == 1 {
+		if refusals == maxRefusals || len(j.batch.Shares) == 1 {
 			r.contention.avoid(j)
 			return
-		}
-		if !changes {
-			r.awaitTurn(j)
 		}
 		if !r.commitAlone(j) {
 			return
 		}
 	}
-}
-
-func (r *Runner) awaitTurn(j *job) {
-	var queries []txn.Query
-	for share := range j.refusedShares {
-		queries = append(queries, share.AwaitTurn(r.coordinator.NewOwner()))
-	}
-	_, _ = r.coordinator.Cluster(j.ctx).Query(queries) // the next attempt meets any failure again
 }
 
 func (j *job) refusedShares(yield func(*txn.Share) bool) {

@@ -25,9 +25,10 @@ const roundTrip = 10 * time.Millisecond
 // tag is its group.
 type groups struct {
 	*Runner
-	mu             sync.Mutex
-	commits, turns int
-	prepared       []string // keys
+	mu       sync.Mutex
+	commits  int
+	reserved bool
+	prepared []string // keys
 }
 
 func inGroups(t *testing.T, test func(*testing.T, *groups)) {
@@ -39,7 +40,6 @@ func inGroups(t *testing.T, test func(*testing.T, *groups)) {
 }
 
 func (g *groups) Cluster(ctx context.Context) txn.Cluster      { return cluster{g, ctx} }
-func (g *groups) NewOwner() txn.Owner                          { return txn.Owner{} }
 func (g *groups) TakeID(context.Context) (txn.ID, error)       { return txn.ID{}, nil }
 func (g *groups) Finish(txn.ID, *txn.SharedCommit, int, error) {}
 
@@ -57,9 +57,6 @@ func (c cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, q := range queries {
-		if q.Queue {
-			c.turns++
-		}
 		if strings.HasSuffix(q.Ops[0].Key.Name, "dead") {
 			return nil, txn.ErrUnprepared
 		}
@@ -89,7 +86,7 @@ func (c cluster) execute(step *txn.Step) error {
 			c.prepared = append(c.prepared, name)
 		}
 		switch {
-		case name == "locked", name == "hot" && step.Kind == txn.Prepare, name == "reserved" && c.turns < 2:
+		case name == "locked", name == "hot" && step.Kind == txn.Prepare, name == "reserved" && c.reserved:
 			return txn.ErrBusy
 		case name == "full":
 			return txn.Refusal("OOM")
@@ -180,22 +177,23 @@ func TestHotKeysAreNotLocked(t *testing.T) {
 	})
 }
 
-func TestRepeatedCommandsWaitTheirTurn(t *testing.T) {
-	inGroups(t, func(t *testing.T, g *groups) {
-		for _, want := range []error{ErrRefused, nil} {
-			if err := g.run(t, "SADD {a}reserved default", "LPUSH {b}queue x"); err != want {
-				t.Errorf("%v, want %v", err, want)
-			}
-		}
-	})
-}
-
 func TestADeadHomeLocksNothing(t *testing.T) {
 	inGroups(t, func(t *testing.T, g *groups) {
 		_ = g.run(t, "INCR {a}before", "LPUSH {b}alive x")
 		<-time.After(2 * aliveFor)
 		if err := g.run(t, "INCR {a}after", "LPUSH {b}dead x"); err == nil || slices.Contains(g.prepared, "after") {
 			t.Errorf("%v, and %v were prepared", err, g.prepared)
+		}
+	})
+}
+
+func TestRepeatedCommandsMakeNoKeyHot(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		for _, want := range []error{ErrRefused, ErrRefused, nil} {
+			g.reserved = want != nil
+			if err := g.run(t, "SADD {a}reserved default", "LPUSH {b}queue x"); err != want {
+				t.Errorf("%v, want %v", err, want)
+			}
 		}
 	})
 }

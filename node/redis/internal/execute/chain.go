@@ -69,6 +69,7 @@ func requestFor(items []item) coordinator.Request {
 			r.Keys, r.ReadOnly = append(r.Keys, it.data.AllKeys()...), r.ReadOnly && !it.data.IsWrite()
 		} else if tx := it.call.tx; tx != nil {
 			r.Keys, r.ReadOnly = append(r.Keys, tx.request.Keys...), r.ReadOnly && tx.request.ReadOnly
+			r.Idempotent = append(r.Idempotent, tx.request.Idempotent...)
 		}
 	}
 	return r

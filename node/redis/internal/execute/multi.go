@@ -9,6 +9,7 @@ import (
 	"fmt"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/command"
@@ -186,6 +187,9 @@ func newTransaction(g gate, queue []call) (*transaction, error) {
 		}
 		r := &tx.request
 		r.Keys = append(r.Keys, keys...)
+		if txn.Idempotent(data) {
+			r.Idempotent = append(r.Idempotent, keys...)
+		}
 		r.ReadOnly = r.ReadOnly && !queued.cmd.Flags.Has(kv.FlagWrite) && !queued.cmd.IsEval()
 		tx.alone = tx.alone || !(queued.cmd.OnData || queued.cmd.IsEval() || queued.cmd.Publishes())
 	}

@@ -1,0 +1,45 @@
+package txn
+
+import (
+	"slices"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
+)
+
+// A job queue adds its name to a set with every job, which changes nothing. An attempt that reserved
+// the set would refuse all other pushes. Those would reserve it in turn, and it would never be free again.
+
+// reserveIdleAfter is the number of failures after which an attempt reserves its Plan.Idle too.
+const reserveIdleAfter = 6
+
+// Idempotent says whether programs repeat a command although it changes nothing. It is only a hint.
+func Idempotent(cmd kv.Command) bool { return cmd.Name() == "sadd" }
+
+func (a *Attempt) idleKeys() []kv.Key {
+	if a.version < version.SpanningBatches || a.plan.Conflicts+a.plan.Refusals >= reserveIdleAfter {
+		return nil
+	}
+	return a.plan.Idle
+}
+
+func (a *Attempt) isIdle(k *key) bool { return slices.Contains(a.idleKeys(), k.op.Key) }
+
+// awaitIdleKeys lets a retry wait for those who do change its idle keys.
+func (a *Attempt) awaitIdleKeys() {
+	if a.plan.Lease == 0 {
+		return
+	}
+	for _, name := range a.idleKeys() {
+		a.query([]Query{{Kind: LogTime, Ops: []Op{{Key: name}}, Owner: a.owner, Queue: true}})
+	}
+}
+
+// Changed says, after Commit or Validate, whether a body has used a key, and whether one has written it.
+func (a *Attempt) Changed(name kv.Key) (used, written bool) {
+	k := a.keys[name]
+	if k == nil || !k.used || a.err != nil {
+		return false, false
+	}
+	return true, k.op.Write != nil
+}
