@@ -19,6 +19,9 @@ import (
 // maxRecencyBytes bounds the memory in which a leader notes the use of keys.
 const maxRecencyBytes = 256 << 20
 
+// smallValue is the mean size up to which a sample reads the values. They share the blocks of their keys.
+const smallValue = 2 << 10
+
 // Caches returns what keeps the group's caches within their sizes.
 func (g *Group) Caches() *eviction.Evictor { return g.evictor }
 
@@ -28,9 +31,9 @@ func (s source) RecencyBytes() int64 { return s.g.cfg.Shared.Recency.Limit(maxRe
 
 func (s source) ReadCache(db uint8, fn func(cache.Keyspace)) error {
 	return s.Read(func(view *machine.View, rows *store.View) {
-		keys := cache.Keyspace{Usage: view.Cache(db), Shards: view.Shards()}
+		keys := cache.Keyspace{Usage: view.Cache(db), Clock: view.Clock(), Shards: view.Shards()}
 		var r machine.Reader = keyReader{rows}
-		if keys.Volatile {
+		if keys.Volatile || keys.Bytes < keys.Keys*smallValue {
 			r = rows
 		}
 		keys.Walk = func(id shard.ID, position uint64, limit int, visit func([]byte, kv.Value)) (uint64, bool) {
@@ -61,13 +64,13 @@ func (s source) LogCaches(ctx context.Context, c settings.Caches) error {
 	return err
 }
 
-func (s source) Evict(ctx context.Context, db uint8, keys [][]byte) (machine.Result, error) {
+func (s source) Evict(ctx context.Context, db uint8, seen int64, victims []cache.Victim) (machine.Result, error) {
 	g := s.g
 	before := g.published.Load()
 	if _, full := g.disks.Shortage(); full || before.View.Barrier() != 0 {
 		return machine.Result{}, nil
 	}
-	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeEvict(stamp, db, keys) })
+	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeEvict(stamp, db, seen, victims) })
 	g.counts.MarkChanged(before.View.Shards(), before.Index)
 	if g.cfg.Evicted != nil {
 		g.cfg.Evicted(db, res.Keys)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
+
+	"shardkv/store/internal/memtable"
 )
 
 // The rows that batches delete lie anywhere, so to reclaim them writes all the others again.
@@ -42,6 +44,16 @@ func (b *deletionBurst) ended() int64 {
 func (b *deletionBurst) reset() {
 	b.bytes.Store(0)
 	b.seen.Store(0)
+}
+
+// DeleteSized is Delete for a row that exists with a value of about that length. It reads no table.
+func (b *Batch) DeleteSized(row []byte, valueLen int64) {
+	tombstone := memtable.Write{Row: row, Delete: true}
+	if _, unflushed := b.inMemory(row); !unflushed {
+		b.erased += tombstone.Size() + valueLen
+	}
+	b.tombstones += tombstone.Size()
+	b.set(tombstone)
 }
 
 // takeErased takes up to so many bytes from those that batches have deleted.

@@ -106,6 +106,7 @@ func (m *Machine) setCaches(tx Tx, next settings.Caches) migrate.Outcome {
 		return migrate.Invalid
 	}
 	m.hasCaches = true
+	m.cacheWrites.reset()
 	m.view = nil
 	budget := cacheRows
 	for s := range shard.ID(len(m.tables)) {
@@ -155,6 +156,7 @@ func (m *Machine) measure(tx Tx, s shard.ID, db uint8, budget int) int {
 func (m *Machine) measureRow(s shard.ID, row []byte, v kv.Value, change int64) {
 	db, place := splitKeyRow(row)
 	if c := m.tables[s].Cache(db); c != nil && placeHash(place) < c.Measured {
+		m.cacheWrites.note(placeHash(place), m.clock)
 		c.Keys += change
 		c.Bytes += change * cache.SizeOf(place[hashLen:], v)
 		m.tableChanged(s)

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"shardkv/group/machine"
+	"shardkv/internal/cache"
 	"shardkv/internal/settings"
 	"shardkv/internal/version"
 )
@@ -28,11 +29,11 @@ func (w *world) caches(d *datadriven.TestData) string {
 
 // evict proposes the keys of its body.
 func (w *world) evict(d *datadriven.TestData) string {
-	var keys [][]byte
+	var keys []cache.Victim
 	for _, word := range strings.Fields(d.Input) {
-		keys = append(keys, key(word))
+		keys = append(keys, cache.Victim{Key: key(word)})
 	}
-	res := w.group(d).step(machine.EncodeEvict(0, 0, keys))
+	res := w.group(d).step(machine.EncodeEvict(0, 0, 0, keys))
 	return fmt.Sprintf("evicted %d; %s", res.Keys, w.usage(d))
 }
 

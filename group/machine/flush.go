@@ -69,6 +69,7 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 	for _, db := range used {
 		t.AddKeys(db, -t.Keys(db))
 		t.EmptyCache(db)
+		m.cacheWrites.reset()
 		old := databases.Flushed{Prefix: t.Generations.Prefix(db)}
 		if !m.purge(tx, s, t, &old, &budget) {
 			free, _ := t.FreePrefix(db)

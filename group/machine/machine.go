@@ -42,7 +42,8 @@ type Machine struct {
 	tables  []*databases.Table // by shard; the rows 'f' in memory
 	unsaved []shard.ID         // the shards whose tables the entry at hand has changed
 
-	hasCaches bool // a table may have settings of caches
+	hasCaches   bool // a table may have settings of caches
+	cacheWrites writeTimes
 
 	txns    txn.Table // the rows 't' in memory
 	watched []bool    // by shard: it may have rows 'w'

@@ -34,6 +34,7 @@ func (m *Machine) configure(tx Tx, configs []shard.Config) migrate.Outcome {
 func (m *Machine) moved(tx Tx, s shard.ID) {
 	m.putShard(tx, s)
 	m.updateTracked(s)
+	m.cacheWrites.reset()
 	m.emitMove(s)
 	switch m.state.Shards[s].Status {
 	case migrate.Absent, migrate.Pulling:

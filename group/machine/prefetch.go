@@ -151,8 +151,10 @@ func (p *prefetcher) op(op *txn.Op) {
 }
 
 func (p *prefetcher) evict(e eviction) {
-	for _, key := range e.keys {
-		p.view.Prefetch(p.r, e.db, key)
+	for _, victim := range e.victims {
+		if victim.Len == 0 {
+			p.view.Prefetch(p.r, e.db, victim.Key)
+		}
 	}
 }
 

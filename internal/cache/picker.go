@@ -23,11 +23,27 @@ const (
 // Keyspace is a cache at one point of a group's log.
 type Keyspace struct {
 	Usage
-	Shards int // of the cluster
+	Clock  int64 // the log time
+	Shards int   // of the cluster
 	// Walk is machine.View.WalkDB. It may leave out the values unless the cache is volatile.
 	Walk func(s shard.ID, position uint64, limit int, fn func(key []byte, v kv.Value)) (next uint64, done bool)
 	// Busy says whether a key must stay for now.
 	Busy func(key []byte) bool
+}
+
+// Victim is a key to evict. The length and expiry of a string spare the replicas its lookup.
+type Victim struct {
+	Key      []byte
+	Len      int64 // 0 = unknown, or no plain string
+	ExpireAt int64
+}
+
+// VictimOf describes a key with its value, which may be zero. It keeps the key.
+func VictimOf(key []byte, v kv.Value) Victim {
+	if v.Type != kv.String {
+		return Victim{Key: key}
+	}
+	return Victim{key, int64(len(v.Data)), v.ExpireAt}
 }
 
 // Picker chooses the keys to evict. Each sample continues a walk through all keys, so each key
@@ -41,7 +57,7 @@ type Picker struct {
 
 // sample has the keys that may be evicted among those that were walked.
 type sample struct {
-	byAge          [maxAge + 1][][]byte
+	byAge          [maxAge + 1][]Victim
 	names          []byte
 	keys, ages     int64 // their number, and the sum of their ages
 	bytes, skipped int64 // of them, and of the other keys
@@ -49,7 +65,7 @@ type sample struct {
 
 // Pick returns the oldest keys of the next sample, the oldest first. stuck says that the sample
 // had little that may be evicted at any age.
-func (p *Picker) Pick(keys Keyspace, recency *Recency) (victims [][]byte, stuck bool) {
+func (p *Picker) Pick(keys Keyspace, recency *Recency) (victims []Victim, stuck bool) {
 	meanSize := max(1, keys.Bytes/max(1, keys.Keys))
 	if p.lastSize > 0 {
 		meanSize = min(meanSize, p.lastSize)
@@ -86,7 +102,7 @@ func (p *Picker) walk(keys Keyspace, recency *Recency, limit int) *sample {
 			case keys.Volatile && v.ExpireAt == 0, keys.Busy(key):
 				s.skipped += SizeOf(key, v)
 			default:
-				s.add(key, SizeOf(key, v), recency.Age(hash))
+				s.add(key, v, recency.Age(hash))
 			}
 		})
 		p.position = next
@@ -101,23 +117,23 @@ func (p *Picker) walk(keys Keyspace, recency *Recency, limit int) *sample {
 // SizeOf returns the bytes that a key counts toward the size of its cache.
 func SizeOf(key []byte, v kv.Value) int64 { return int64(len(key)+len(v.Data)) + v.Bytes }
 
-func (s *sample) add(key []byte, size int64, age uint8) {
+func (s *sample) add(key []byte, v kv.Value, age uint8) {
 	s.names = append(s.names, key...)
-	s.byAge[age] = append(s.byAge[age], s.names[len(s.names)-len(key):])
+	s.byAge[age] = append(s.byAge[age], VictimOf(s.names[len(s.names)-len(key):], v))
 	s.keys++
 	s.ages += int64(age)
-	s.bytes += size
+	s.bytes += SizeOf(key, v)
 }
 
-func (s *sample) oldest(count, minAge int) (keys [][]byte) {
+func (s *sample) oldest(count, minAge int) (keys []Victim) {
 	size := 0
 	for age := maxAge; age >= minAge; age-- {
-		for _, key := range s.byAge[age] {
+		for _, victim := range s.byAge[age] {
 			if len(keys) == count || size >= nameBytes {
 				return keys
 			}
-			keys = append(keys, key)
-			size += len(key)
+			keys = append(keys, victim)
+			size += len(victim.Key)
 		}
 	}
 	return keys

@@ -42,7 +42,7 @@ func (m *model) keyspace() Keyspace {
 		})
 		return next, next == 0
 	}
-	return Keyspace{m.usage, modelShards, walk, func(key []byte) bool { return strings.HasPrefix(string(key), "busy") }}
+	return Keyspace{m.usage, 0, modelShards, walk, func(key []byte) bool { return strings.HasPrefix(string(key), "busy") }}
 }
 
 func (m *model) store(key string) (hit bool) {
@@ -60,8 +60,8 @@ func (m *model) use(key string) (hit bool) {
 	hit = m.store(key)
 	for m.usage.Over() {
 		victims, _ := m.picker.Pick(m.keyspace(), m.recency)
-		for _, key := range victims[:min(len(victims), int(m.usage.Surplus()))] {
-			m.shards[shard.Of(key, modelShards)].Delete(kv.Hash48(key))
+		for _, v := range victims[:min(len(victims), int(m.usage.Surplus()))] {
+			m.shards[shard.Of(v.Key, modelShards)].Delete(kv.Hash48(v.Key))
 			m.usage.Keys--
 			m.usage.Bytes--
 		}
@@ -142,10 +142,10 @@ func TestPickerReportsWhenLittleCanBeEvicted(t *testing.T) {
 		m.store(fmt.Sprint("busy ttl", i))
 	}
 	if victims, stuck := m.picker.Pick(m.keyspace(), m.recency); len(victims) > 0 || !stuck {
-		t.Errorf("picked %q, stuck is %v", victims, stuck)
+		t.Errorf("picked %v, stuck is %v", victims, stuck)
 	}
 	m.store("ttl")
-	if victims, stuck := m.picker.Pick(m.keyspace(), m.recency); fmt.Sprintf("%s", victims) != "[ttl]" || !stuck {
-		t.Errorf("picked %q, stuck is %v", victims, stuck)
+	if victims, stuck := m.picker.Pick(m.keyspace(), m.recency); len(victims) != 1 || string(victims[0].Key) != "ttl" || !stuck {
+		t.Errorf("picked %v, stuck is %v", victims, stuck)
 	}
 }

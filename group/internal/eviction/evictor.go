@@ -33,7 +33,7 @@ type Replica interface {
 	ReadCache(db uint8, fn func(cache.Keyspace)) error
 	// LogCaches and Evict each commit an entry.
 	LogCaches(ctx context.Context, c settings.Caches) error
-	Evict(ctx context.Context, db uint8, keys [][]byte) (machine.Result, error)
+	Evict(ctx context.Context, db uint8, seen int64, victims []cache.Victim) (machine.Result, error)
 	// RecencyBytes returns the memory for the cache.Recency of all caches.
 	RecencyBytes() int64
 }
@@ -183,12 +183,16 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.D
 	e.underway.Store(r)
 	defer close(r.done)
 	defer e.underway.Store(nil)
-	var victims [][]byte
+	var victims []cache.Victim
+	var seen int64
 	var stuck bool
-	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) { victims, stuck = d.picker.Pick(keys, d.recency) })
+	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) {
+		seen = keys.Clock
+		victims, stuck = d.picker.Pick(keys, d.recency)
+	})
 	var res machine.Result
 	if err == nil && len(victims) > 0 {
-		res, err = e.replica.Evict(ctx, u.DB, victims)
+		res, err = e.replica.Evict(ctx, u.DB, seen, victims)
 		d.picker.Evicted(res.Keys, res.Freed)
 	}
 	d.update(func(l *cache.Limit) {

@@ -62,10 +62,19 @@ func (tx observedTx) Put(row, value []byte) {
 }
 
 func (tx observedTx) Delete(row []byte) {
+	tx.noteDelete(row)
+	tx.Batch.Delete(row)
+}
+
+func (tx observedTx) DeleteSized(row []byte, valueLen int64) {
+	tx.noteDelete(row)
+	tx.Batch.DeleteSized(row, valueLen)
+}
+
+func (tx observedTx) noteDelete(row []byte) {
 	if s, size := machine.KeySize(row, emptyString); size > 0 {
 		tx.counts.changed[s].Store(tx.index)
 	}
-	tx.Batch.Delete(row)
 }
 
 // Observe returns the transaction that the entry with an index is applied in.

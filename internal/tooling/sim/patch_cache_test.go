@@ -12,6 +12,7 @@ func TestPatchEviction(t *testing.T) {
 		{"an entry takes all its keys", evict, "!usage.MayEvict(size)", "!usage.Exact", "EVICTED"},
 		{"a lasting key is evicted", evict, "usage.Volatile &&", "false &&", "EVICTED"},
 		{"old settings replace new ones", caches, ".Caches.Num < next.Num", ".Caches.Num != next.Num && next.Num > 0", "EVICTED"},
+		{"an outdated length is believed", evict, " || w.byHash[hash%writeSlots] >= at", "", "USAGE|REPLICA|EVICTED"},
 		{"an expired key still counts", "group/machine/expire.go", "m.measureRow(s, data, val, -1)", "", "USAGE"},
 		{"a flushed key still counts", "group/machine/flush.go", "t.EmptyCache(db)", "", "USAGE"},
 	})

@@ -36,11 +36,13 @@ func TestEviction(t *testing.T) {
 			switch g := pick(w.world, w.groups...); {
 			case i%200 == 0:
 				w.edit()
-			case w.chance(10):
+			case i%200 < 80 && w.chance(25):
 				g.commit(machine.EncodeCaches(0, pick(w.world, w.newest(), pick(w.world, w.edits...))))
 				w.checkUsage(g)
 				w.confirm()
-			case w.chance(10):
+			case w.chance(5):
+				g.passTime()
+			case w.chance(15):
 				w.evict(g)
 			}
 		}
@@ -51,7 +53,13 @@ func TestEviction(t *testing.T) {
 type cacheWorld struct {
 	*world
 	edits     []settings.Caches
-	confirmed map[int]bool // the shards that have reported the newest edit
+	confirmed map[int]bool   // the shards that have reported the newest edit
+	samples   [groups]sample // for each group's next entry
+}
+
+type sample struct {
+	seen    int64
+	victims []cache.Victim
 }
 
 func (w *cacheWorld) newest() settings.Caches { return w.edits[len(w.edits)-1] }
@@ -103,7 +111,22 @@ func (w *cacheWorld) checkUsage(g *group) {
 	}
 }
 
-// evict proposes some keys, and deletes those from the oracle that are gone.
+// sample chooses any keys, with the values that the group serves.
+func (w *cacheWorld) sample(g *group) sample {
+	view := g.leader.Publish()
+	next := sample{seen: view.Clock()}
+	for range 4 {
+		key := []byte(pick(w.world, pick(w.world, counters, collections)...))
+		var v kv.Value
+		if s := shard.Of(key, shards); view.Accepts(s) == machine.OK {
+			v, _ = view.Keyspace(&g.leader.rows, s).Get(0, key)
+		}
+		next.victims = append(next.victims, cache.VictimOf(key, v))
+	}
+	return next
+}
+
+// evict proposes the keys of an earlier sample, and deletes those from the oracle that are gone.
 func (w *cacheWorld) evict(g *group) {
 	before := g.leader.Publish()
 	stored := func(key []byte) (kv.Value, bool) {
@@ -111,14 +134,17 @@ func (w *cacheWorld) evict(g *group) {
 	}
 	var keys [][]byte
 	values := map[string]kv.Value{}
-	for range 3 {
-		key := []byte(pick(w.world, pick(w.world, counters, collections)...))
+	earlier := w.samples[g.gid-1]
+	w.samples[g.gid-1] = w.sample(g)
+	for _, victim := range earlier.victims {
+		key := victim.Key
 		keys = append(keys, key)
 		if v, found := stored(key); found {
 			values[string(key)] = v
 		}
 	}
-	g.commit(machine.EncodeEvict(0, 0, keys))
+	g.commit(machine.EncodeEvict(0, 0, earlier.seen, earlier.victims))
+	w.checkUsage(g)
 
 	answered := len(w.confirmed) == shards
 	setting, isCache := w.newest().Find(0)
