@@ -35,6 +35,7 @@ func TestColocation(t *testing.T) {
 		w.heal()
 		w.converge()
 		w.checkRest()
+		w.checkGathered()
 		w.checkStaysAtRest()
 		if cluster, _ := w.state.Cluster(); cluster.Placement != placement.Ring {
 			w.tryLargeProgram()
@@ -77,6 +78,7 @@ func (w *world) tryLargeProgram() {
 	p := w.newProgram(len(w.holder) / 2)
 	w.runPrograms(restTicks, p)
 	w.converge()
+	w.checkGathered()
 	w.checkStaysAtRest()
 	set := setOf(w.state.Layout(), p[0])
 	outside := slices.IndexFunc(p, func(id shard.ID) bool { return !slices.Contains(set, id) })
@@ -91,8 +93,14 @@ func (w *world) tryLargeProgram() {
 	}
 	w.note("idle shard replaced")
 	w.converge()
-	if w.holder[pair[0]] != w.holder[pair[1]] && !w.smallDisks {
-		w.fail("APART: %v rests in two groups", pair)
+	w.checkGathered()
+}
+
+func (w *world) checkGathered() {
+	for _, set := range w.state.Layout().Together {
+		if !inOneGroup(set, w.holder) {
+			w.fail("APART: %v rests in several groups", set)
+		}
 	}
 }
 
