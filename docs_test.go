@@ -14,7 +14,7 @@ func manual(t *testing.T) map[string]string {
 	t.Helper()
 	paths, _ := filepath.Glob("docs/*.md")
 	pages := map[string]string{}
-	for _, path := range append(paths, "README.md", "CONTRIBUTING.md", "internal/tooling/scenarios.md") {
+	for _, path := range append(paths, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "internal/tooling/scenarios.md") {
 		pages[path] = readText(t, path)
 	}
 	return pages

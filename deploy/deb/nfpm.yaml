@@ -20,6 +20,7 @@ contents:
   - {src: deploy/deb/default-backup, dst: /etc/default/shardkv-backup, type: config, file_info: {mode: 0o600}}
   - {src: config.example.toml, dst: /usr/share/doc/shardkv/config.example.toml}
   - {src: README.md, dst: /usr/share/doc/shardkv/README.md}
+  - {src: CHANGELOG.md, dst: /usr/share/doc/shardkv/CHANGELOG.md}
   - {src: CONTRIBUTING.md, dst: /usr/share/doc/shardkv/CONTRIBUTING.md}
   - {src: docs, dst: /usr/share/doc/shardkv/docs}
   - {src: deploy/monitoring, dst: /usr/share/doc/shardkv/deploy/monitoring}
