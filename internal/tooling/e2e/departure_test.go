@@ -109,7 +109,7 @@ func TestOnlyMapReadersAreRedirected(t *testing.T) {
 			moved    int
 		}{
 			{reader, "INCR a;PING;GET b", 2},
-			{reader, "MULTI;INCR a;INCR a;EXEC", 2},
+			{reader, "MULTI;INCR a;INCR a;EXEC", 3},
 			{reader, "EVAL return 1 a;PUBLISH news hello", 2},
 			{reader, "BLPOP empty 2", 1},
 			{reader, "CLIENT SETINFO LIB-NAME other;INCR a", 0},

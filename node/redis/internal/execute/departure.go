@@ -1,6 +1,8 @@
 package execute
 
 import (
+	"strings"
+
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/reply"
@@ -32,6 +34,8 @@ func (c *conn) moved(cmd *command.Command, args [][]byte) error {
 	}
 	return c.config.Node.Moved(c.client, keys[0])
 }
+
+func isMoved(err error) bool { return strings.HasPrefix(err.Error(), "MOVED ") }
 
 // endShardSubscriptions does what Redis does when a slot moves, so that node-redis subscribes
 // elsewhere. Other clients do that when the connection closes.

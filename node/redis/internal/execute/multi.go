@@ -70,6 +70,8 @@ func (c *conn) discard([][]byte) kv.Reply {
 func (m *multi) refuse(reason error) {
 	switch {
 	case !m.open:
+	case isMoved(reason): // node-redis 4 sees only the error of EXEC.
+		m.abort = reason
 	case !errors.Is(reason, errNotJoined):
 		m.abort = errExecAbort
 	case m.abort == nil:
