@@ -91,10 +91,10 @@ func (f fleet) addFunc(t *testing.T, name string, write func(ctx context.Context
 	})
 }
 
-// errorsDuring gives each program jobs during a change, and until all work again. It returns the errors that each saw.
-func (f fleet) errorsDuring(t *testing.T, change func()) map[string][]string {
+// errorsDuring gives each program jobs during a change, and until all work again. It returns the kinds of error that each saw.
+func (f fleet) errorsDuring(t *testing.T, change func()) errorKinds {
 	f.whileBusy(t, change)
-	seen := map[string][]string{}
+	seen := errorKinds{}
 	for name, d := range f {
 		first := d.submitted + 1
 		d.jobs.await(t, name+" answers", d.allAnswered)
@@ -104,7 +104,32 @@ func (f fleet) errorsDuring(t *testing.T, change func()) map[string][]string {
 			}
 			d.submit(t)
 		}
-		seen[name] = d.jobs.takeErrors()
+		seen[name] = kindsOf(d.jobs.takeErrors())
+	}
+	return seen
+}
+
+// startIdleClients returns cluster clients that have run a job, and so have read the slot map.
+func startIdleClients(t *testing.T, addr string) fleet {
+	f := fleet{}
+	f.addClusterClients(t, addr)
+	f.errorsDuring(t, func() {})
+	return f
+}
+
+// errorsOnWaking gives each idle program one job. Whether a library that still has an old address
+// reports that or keeps waiting depends on timing, so both count as one kind of error.
+func (f fleet) errorsOnWaking(t *testing.T) errorKinds {
+	for _, d := range f {
+		d.submit(t)
+	}
+	<-time.After(10 * time.Second)
+	seen := errorKinds{}
+	for name, d := range f {
+		if !d.ranAnyFrom(d.submitted) {
+			t.Logf("idle %s: %q", name, d.jobs.takeErrors())
+			seen["idle "+name] = []string{"the first job fails"}
+		}
 	}
 	return seen
 }

@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,8 +19,9 @@ import (
 // A program must not exit, and may see only those errors that it also sees in a planned failover of Redis.
 // All share one address, so the nodes cannot tell cluster clients from others by that.
 func TestPlannedChanges(t *testing.T) {
-	var onRedis map[string][]string
-	t.Run("redis", func(t *testing.T) { onRedis = failOverRedis(t) })
+	onRedis := errorKinds{}
+	t.Run("Redis Sentinel", func(t *testing.T) { maps.Copy(onRedis, failOverSentinel(t)) })
+	t.Run("Redis Cluster", func(t *testing.T) { maps.Copy(onRedis, failOverCluster(t)) })
 	t.Run("forward", func(t *testing.T) {
 		c := startPlanned(t, false)
 		front := startHAProxy(t, c.Nodes)
@@ -35,16 +34,9 @@ func TestPlannedChanges(t *testing.T) {
 		c := startPlanned(t, true)
 		f := fleet{}
 		f.addClusterClients(t, c.Nodes[0].Client)
-		f.goThroughChanges(t, c, nil)
+		f.goThroughChanges(t, c, onRedis)
 	})
-}
-
-// withoutRedirects is the errors for which the manual tells these clients to use client.redirect.
-var withoutRedirects = map[string][]string{
-	"cluster node-redis 4": {"closed connection"},
-	"cluster node-redis 6": {"closed connection"},
-	"cluster go-redis":     {"refused connection"},
-	"cluster rueidis":      {"closed connection", "refused connection"},
+	t.Run("spare", func(t *testing.T) { drainSpare(t, onRedis) })
 }
 
 const behindProxy = "redis-py behind HAProxy"
@@ -72,41 +64,97 @@ func awaitRest(t *testing.T, c *harness.Cluster) {
 	}))
 }
 
-func (f fleet) goThroughChanges(t *testing.T, c *harness.Cluster, allowed map[string][]string) {
-	check := func(what string, change func()) {
-		for name, errs := range f.errorsDuring(t, change) {
-			for _, kind := range kindsOf(errs) {
-				// Without redirects a node that restarts may not send -MOVED, so cluster clients stay until it closes.
-				unwarned := what == "rolling restart" && !c.Redirect && slices.Contains(withoutRedirects[name], kind)
-				if !unwarned && !slices.Contains(allowed[name], kind) {
-					t.Errorf("%s: %s has %d errors, among them: %s", what, name, len(errs), kind)
-				}
+// errorKinds has the kinds of error that each program has seen.
+type errorKinds map[string][]string
+
+func (allowed errorKinds) check(t *testing.T, what string, seen errorKinds) {
+	for name, kinds := range seen {
+		for _, kind := range kinds {
+			if !slices.Contains(allowed[name], kind) {
+				t.Errorf("%s: %s has an error that it has not on Redis: %s", what, name, kind)
 			}
 		}
 	}
+}
+
+// inRestart adds the errors for which the manual tells cluster clients to use client.redirect. Without
+// it, a node that will return may not send -MOVED, and nothing else makes these clients leave in time.
+func (allowed errorKinds) inRestart(c *harness.Cluster) errorKinds {
+	if c.Redirect {
+		return allowed
+	}
+	more := errorKinds{
+		"cluster node-redis 4": {"closed connection"},
+		"cluster node-redis 6": {"closed connection"},
+		"cluster go-redis":     {"refused connection"},
+		"cluster rueidis":      {"closed connection", "refused connection"},
+	}
+	for name, kinds := range allowed {
+		more[name] = append(more[name], kinds...)
+	}
+	return more
+}
+
+func (f fleet) goThroughChanges(t *testing.T, c *harness.Cluster, allowed errorKinds) {
+	check := func(what string, change func()) { allowed.check(t, what, f.errorsDuring(t, change)) }
 	check("start", func() {})
-	check("rolling restart", func() {
+	allowed.inRestart(c).check(t, "rolling restart", f.errorsDuring(t, func() {
 		for _, n := range c.Nodes[:3] {
 			_, err := n.Stop()
 			must(t, err)
 			must(t, n.Start())
 			awaitRest(t, c)
 		}
-	})
+	}))
 	check("new host", func() {
 		must(t, c.Nodes[3].Start())
 		awaitRest(t, c)
 	})
-	check("drain", func() {
-		n := busiest(t, c)
-		admin(t, n, "node", "drain", n.Name, "--wait")
-		select {
-		case <-n.Exited():
-		case <-time.After(bound):
-			t.Fatalf("%s still runs", n.Name)
+	check("drain", func() { drain(t, c, busiest(t, c)) })
+}
+
+func drain(t *testing.T, c *harness.Cluster, n *harness.Node) {
+	admin(t, n, "node", "drain", n.Name, "--wait")
+	select {
+	case <-n.Exited():
+	case <-time.After(bound):
+		t.Fatalf("%s still runs", n.Name)
+	}
+	awaitRest(t, c)
+}
+
+// drainSpare drains a host without replicas, which the clients' slot maps still name as the leader.
+func drainSpare(t *testing.T, allowed errorKinds) {
+	c := clusterOf(t, harness.Automatic(4))
+	c.Shards = 16
+	c.MaxGroups = 1
+	c.ReplaceAfter = "5s"
+	must(t, c.Start(c.Nodes[:3]...))
+	awaitRest(t, c)
+	status, err := c.Nodes[0].Status(t.Context())
+	must(t, err)
+	spare := c.Node(status.Groups[0].Leader)
+	f := fleet{}
+	f.addClusterClients(t, spare.Client)
+	allowed.check(t, "start", f.errorsDuring(t, func() {}))
+	idle := startIdleClients(t, spare.Client)
+
+	_, err = spare.Stop()
+	must(t, err)
+	must(t, c.Nodes[3].Start())
+	awaitRest(t, c)
+	must(t, spare.Start())
+	must(t, harness.Await(bound, func(ctx context.Context) error {
+		if dirs := spare.ReplicaDirs(); len(dirs) > 0 {
+			return fmt.Errorf("%s still has %q", spare.Name, dirs)
 		}
-		awaitRest(t, c)
-	})
+		return spare.Serving(ctx)
+	}))
+	f.errorsDuring(t, func() {}) // The outage was no planned change.
+	awaitReply(t, spare.Client, "cmdstat_exec", "INFO", "commandstats")
+
+	allowed.check(t, "drain", f.errorsDuring(t, func() { drain(t, c, spare) }))
+	allowed.check(t, "after the drain", idle.errorsOnWaking(t))
 }
 
 // busiest returns the node with the most clients.
@@ -125,46 +173,19 @@ func busiest(t *testing.T, c *harness.Cluster) *harness.Node {
 // closedConnection matches the libraries' words for a connection that the server has closed. A refused one is another error.
 var closedConnection = regexp.MustCompile(`(?i)closed by server|socket closed|connection lost|EOF|reset by peer|ECONNRESET|broken pipe|EPIPE|error while reading line`)
 
+var refusedConnection = regexp.MustCompile(`(?i)connection refused|ECONNREFUSED`)
+
 func kindsOf(errs []string) []string {
 	kinds := map[string]bool{}
 	for _, text := range errs {
 		if closedConnection.MatchString(text) {
 			text = "closed connection"
-		} else if strings.HasSuffix(text, "connection refused") {
+		} else if refusedConnection.MatchString(text) {
 			text = "refused connection"
 		}
 		kinds[text] = true
 	}
 	return slices.Sorted(maps.Keys(kinds))
-}
-
-// failOverRedis has a real Sentinel switch the master, and returns the kinds of error that each client sees.
-func failOverRedis(t *testing.T) map[string][]string {
-	words := strings.NewReplacer(":", " ").Replace
-	master := startRedis(t, "--repl-diskless-sync-delay", "0")
-	replica := startRedis(t, strings.Fields("--replicaof "+words(master))...)
-	awaitReply(t, replica, "master_link_status:up", "INFO", "replication")
-	sentinels, err := harness.FreeAddrs("127.0.0.1", 1)
-	must(t, err)
-	file := filepath.Join(t.TempDir(), "sentinel.conf")
-	listen := strings.Replace(sentinels[0], ":", "\nport ", 1)
-	must(t, os.WriteFile(file, fmt.Appendf(nil, "bind %s\nsentinel monitor mymaster %s 1\n", listen, words(master)), 0o644))
-	start(t, "", nil, "redis-server", file, "--sentinel")
-	awaitPong(t, sentinels[0])
-
-	f := fleet{}
-	f.addSentinelClients(t, sentinels)
-	delete(f, rq.name) // A busy worker may exit here, which is no excuse on a cluster.
-	seen := f.errorsDuring(t, func() {
-		awaitReply(t, sentinels[0], "OK", "SENTINEL", "FAILOVER", "mymaster")
-		awaitReply(t, master, "role:slave", "INFO", "replication")
-	})
-	for name, errs := range seen {
-		seen[name] = kindsOf(errs)
-	}
-	seen[behindProxy] = seen[redisPy.name]
-	t.Logf("%q", seen)
-	return seen
 }
 
 // awaitReply repeats a command until its reply contains a text, and returns that reply.

@@ -17,7 +17,7 @@ async function count(key) {
 
 console.log("ready");
 for await (const job of createInterface({ input: process.stdin })) {
-  await Promise.all([1, 2, 3].map((i) => count(`${name}:${job}:${i}`))).then(
+  await Promise.all([1, 2, 3].map((i) => count(`${process.pid}:${job}:${i}`))).then(
     () => console.log(`queued ${job}\nran ${job}`),
     (error) => console.log(`error ${error}\nfailed ${job}`),
   );

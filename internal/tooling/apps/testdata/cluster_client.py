@@ -8,7 +8,7 @@ import redis
 cluster = redis.RedisCluster.from_url(os.environ["REDIS_URL"])
 print("ready", flush=True)
 for job in map(int, sys.stdin):
-    keys = [f"redis-py:{job}:{i}" for i in range(3)]
+    keys = [f"{os.getpid()}:{job}:{i}" for i in range(3)]
     try:
         pipeline = cluster.pipeline()
         for key in keys:
