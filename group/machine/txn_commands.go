@@ -1,7 +1,12 @@
 package machine
 
 import (
+	"cmp"
+	"slices"
+	"strings"
+
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 )
 
@@ -34,13 +39,12 @@ func (m *Machine) runStep(tx Tx, b *Batch, res *Result) []kv.Reply {
 
 // prepare keeps the staged writes as an intent.
 func (st *staging) prepare(tx Tx, b *Batch) txn.Verdict {
-	intent := *b.Step
-	intent.Ops = st.intentOps(b)
-	for i := range intent.Ops {
-		if !intent.Covers(intent.Ops[i].Shard(st.m.state.Config.Map())) {
-			return txn.Conflict
-		}
+	keys := st.keysByShard(b)
+	if slices.ContainsFunc(keys, func(k placedKey) bool { return !b.Step.Covers(k.shard) }) {
+		return txn.Conflict
 	}
+	intent := *b.Step
+	intent.Ops = st.intentOps(keys)
 	if intent.Size() > maxIntentBytes {
 		return txn.Conflict
 	}
@@ -51,19 +55,38 @@ func (st *staging) prepare(tx Tx, b *Batch) txn.Verdict {
 	return txn.OK
 }
 
-// intentOps returns one op for each key that a step names. Those without a write are shared locks.
-func (st *staging) intentOps(b *Batch) []txn.Op {
-	keys := st.allKeys(b.Commands)
+type placedKey struct {
+	kv.Key
+	shard shard.ID
+}
+
+// keysByShard returns the keys that a step names. Equal ones follow each other.
+func (st *staging) keysByShard(b *Batch) []placedKey {
+	names := st.allKeys(b.Commands)
 	for _, watch := range b.Step.Ops {
-		keys = append(keys, watch.Key)
+		names = append(names, watch.Key)
 	}
-	ops := make([]txn.Op, 0, len(keys))
-	index := make(map[kv.Key]int, len(keys))
-	for _, key := range keys {
-		if _, seen := index[key]; !seen {
-			index[key] = len(ops)
-			ops = append(ops, txn.Op{Key: key})
+	keys := make([]placedKey, len(names))
+	for i, name := range names {
+		keys[i] = placedKey{name, st.m.shardOf([]byte(name.Name))}
+	}
+	slices.SortFunc(keys, func(a, b placedKey) int {
+		if a.shard != b.shard {
+			return cmp.Compare(a.shard, b.shard)
 		}
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.DB, b.DB))
+	})
+	return keys
+}
+
+// intentOps returns one op for each key. Those without a write are shared locks.
+func (st *staging) intentOps(keys []placedKey) []txn.Op {
+	distinct := slices.Compact(keys)
+	ops := make([]txn.Op, len(distinct))
+	index := make(map[kv.Key]int, len(distinct))
+	for i, k := range distinct {
+		ops[i].Key = k.Key
+		index[k.Key] = i
 	}
 	writes := st.writes
 	if len(ops) < len(keys) { // a key may have several

@@ -32,8 +32,8 @@ func (m *Machine) splitIntents(tx Tx, wide ...*txn.Record) {
 	}
 }
 
-// putByShard stores an intent for each shard of a wide one. An op's index can only fall, so the ID
-// for its collection is still a reserved one.
+// putByShard stores an intent for each shard of a wide one. Its ops are ordered by shard, so each
+// keeps the ID that is reserved for its collection.
 func (m *Machine) putByShard(tx Tx, wide *txn.Record) {
 	ops := map[shard.ID][]txn.Op{}
 	for _, op := range wide.Ops {
@@ -46,6 +46,7 @@ func (m *Machine) putByShard(tx Tx, wide *txn.Record) {
 		rec.Shard = s
 		rec.Ops = ops[s]
 		m.putRecord(tx, &rec)
+		rec.FirstID += uint64(len(rec.Ops))
 	}
 }
 

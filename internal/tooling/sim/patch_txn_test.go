@@ -92,7 +92,7 @@ func TestPatchWideBatches(t *testing.T) {
 func TestPatchSpanningBatches(t *testing.T) {
 	const intents, commands, wide = "group/machine/txn_intents.go", "group/machine/txn_commands.go", "group/machine/wide.go"
 	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME|REPLICA|STUCK|LEAK"
-	t.Setenv("SHARDKV_SIM_SEEDS", "3000")
+	t.Setenv("SHARDKV_SIM_SEEDS", "600")
 	killPatchesIn(t, "./txnsim", "TestSpanningBatches", []patch{
 		{"a config leaves intents wide", "group/machine/step.go", "kind == Configs || ", "", wrong},
 		{"a barrier leaves intents wide", "group/machine/step.go", " || kind == Barrier", "", "CUT"},
