@@ -78,6 +78,17 @@ func TestSpanningBatches(t *testing.T) {
 		wantPipeline(t, n, 1, tagged("MULTI;LPUSH >once x;GETDEL <large0;GETDEL <large1;EXEC"), "OK;QUEUED;QUEUED;QUEUED;[1 "+large+" "+large+"]")
 		wantPipeline(t, n, 1, tagged("MULTI;LPUSH >once x;COPY <heavy <copy;EXEC"), "OK;QUEUED;QUEUED;[2 1]")
 	})
+	t.Run("a pipeline does not wait for a throttled shard", func(t *testing.T) {
+		c, p := tap(t, n, time.Minute)
+		b := spanningBatch(tagged("INCR <throttled"), tagged("INCR >throttled"))
+		b.NoRetry = true
+		p.throttle.Store(true)
+		if _, err := c.RunWide(t.Context(), b, false); err != coordinator.ErrNotWide || p.throttled.Load() != 1 {
+			t.Errorf("%v after %d Commits", err, p.throttled.Load())
+		}
+		p.throttle.Store(false)
+		c.want("0", tagged("EXISTS <throttled >throttled"))
+	})
 	t.Run("a timeout is fenced", func(t *testing.T) {
 		c, p := tap(t, n, time.Minute)
 		b := spanningBatch(tagged("SET <fenced late"))

@@ -23,11 +23,13 @@ import (
 // tappedPeers counts the queries of a router, and can hold its writes back.
 type tappedPeers struct {
 	*peers.Peers
-	router   *router.Router
-	self     string
-	remote   atomic.Int64 // queries
-	catchUps atomic.Int64 // reads that make a follower ask its leader
-	hold     atomic.Bool
+	router    *router.Router
+	self      string
+	remote    atomic.Int64 // queries
+	catchUps  atomic.Int64 // reads that make a follower ask its leader
+	hold      atomic.Bool
+	throttle  atomic.Bool // refuses Commits
+	throttled atomic.Int64
 
 	mu   sync.Mutex
 	held []func()
@@ -58,6 +60,10 @@ func (p *tappedPeers) ReadReplica(ctx context.Context, node string, gid shard.GI
 }
 
 func (p *tappedPeers) Execute(ctx context.Context, node string, gid shard.GID, batches []machine.Batch) ([]machine.BatchReply, error) {
+	if step := batches[0].Step; step != nil && step.Kind == txn.Commit && p.throttle.Load() {
+		p.throttled.Add(1)
+		return []machine.BatchReply{{Code: machine.Throttled}}, nil
+	}
 	if !p.hold.Load() {
 		return p.Peers.Execute(ctx, node, gid, batches)
 	}

@@ -76,22 +76,37 @@ func (a *Attempt) Commit(id ID) error {
 	if len(prepares) == 0 {
 		return sendCommit(a.cluster, &commit)
 	}
-	err = a.commitInPhases(&commit, slices.Values([][]Step{prepares}))
-	a.cleanup = cleanupAfter(err, &commit, prepares)
+	intents, errs := sendPrepares(a.cluster, prepares)
+	err = cmp.Or(cmp.Or(errs...), a.err)
+	if err == nil {
+		err = sendCommit(a.cluster, &commit)
+	}
+	a.cleanup = cleanupAfter(err, &commit, intents)
 	return err
 }
 
-// commitInPhases sends rounds of Prepares, and then the Commit unless the attempt has failed meanwhile.
+// sendPrepares returns the Prepares that may have left an intent, and the outcomes of all.
+func sendPrepares(c Cluster, prepares []Step) (intents []Step, errs []error) {
+	errs = c.Send(prepares)
+	for i, err := range errs {
+		if errors.Is(err, ErrInDoubt) {
+			errs[i] = ErrUnprepared
+		}
+		if err == nil || errs[i] == ErrUnprepared {
+			intents = append(intents, prepares[i])
+		}
+	}
+	return intents, errs
+}
+
+// commitInPhases sends rounds of parts, and then the Commit unless the attempt has failed meanwhile.
 func (a *Attempt) commitInPhases(commit *Step, rounds iter.Seq[[]Step]) error {
 	for prepares := range rounds {
-		if err := send(a.cluster, prepares...); errors.Is(err, ErrInDoubt) {
-			return ErrUnprepared
-		} else if err != nil {
+		_, errs := sendPrepares(a.cluster, prepares)
+		if err := cmp.Or(errs...); err != nil {
 			return err
 		}
-		if prepares[0].Part > 0 {
-			a.progress(1)
-		}
+		a.progress(1)
 	}
 	if a.err != nil {
 		return a.err

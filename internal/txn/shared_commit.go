@@ -2,7 +2,6 @@ package txn
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -80,19 +79,21 @@ func (s *SharedCommit) address() {
 	}
 }
 
+// NoRetry makes the attempt fail at a shard that is moving or throttled, rather than wait for it.
+func (s *SharedCommit) NoRetry() {
+	for _, step := range s.steps {
+		step.Execution.NoRetry = true
+	}
+}
+
 // Prepare has the participants execute their commands, and keep the writes as intents.
 func (s *SharedCommit) Prepare(c Cluster) error {
 	if s.outcome != nil || !s.Distributed() {
 		return s.outcome
 	}
-	prepares := s.steps[1:]
-	for i, err := range c.Send(prepares) {
-		if errors.Is(err, ErrInDoubt) {
-			err = ErrUnprepared
-		}
-		if err == nil || err == ErrUnprepared {
-			s.intents = append(s.intents, prepares[i])
-		}
+	intents, errs := sendPrepares(c, s.steps[1:])
+	s.intents = intents
+	for i, err := range errs {
 		s.noteOutcome(s.groups[1+i], err)
 	}
 	return s.outcome
@@ -145,6 +146,7 @@ func (s *SharedCommit) Finish() (task func(Cluster) error, drops []Step) {
 // Execution is the commands that a step carries, and their outcome.
 type Execution struct {
 	Commands []kv.Command
+	NoRetry  bool // any definite refusal by a group ends the step
 
 	replies    []kv.Reply
 	replyBytes int

@@ -91,7 +91,7 @@ func TestPatchWideBatches(t *testing.T) {
 
 func TestPatchSpanningBatches(t *testing.T) {
 	const intents, commands, wide = "group/machine/txn_intents.go", "group/machine/txn_commands.go", "group/machine/wide.go"
-	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME|REPLICA|STUCK|LEAK"
+	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME|REPLICA|STUCK|LEAK|IDS"
 	t.Setenv("SHARDKV_SIM_SEEDS", "600")
 	killPatchesIn(t, "./txnsim", "TestSpanningBatches", []patch{
 		{"a config leaves intents wide", "group/machine/step.go", "kind == Configs || ", "", wrong},
@@ -106,7 +106,7 @@ func TestPatchSpanningBatches(t *testing.T) {
 		{"a watched key is not locked", commands, "range b.Step.Ops", "range b.Step.Ops[:0]", "WATCH"},
 		{"an intent keeps only a key's last write", commands, "len(ops) < len(keys)", "false", wrong},
 		{"a repeated step runs its commands again", "group/machine/execute.go", "m.record(tx, b, rec, outcome)", "", wrong},
-		{"a shard is in two steps", "internal/txn/shared_commit.go", "s.outcome = ErrConflict", "", wrong},
+		{"a shard is in two steps", "internal/txn/shared_commit.go", "s.outcome = ErrConflict", "", "runtime error|" + wrong},
 	})
 }
 

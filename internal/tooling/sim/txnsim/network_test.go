@@ -85,6 +85,9 @@ func (p *process) Send(steps []txn.Step) []error {
 	errs := make([]error, len(steps))
 	for _, i := range p.w.rng.Perm(len(steps)) {
 		errs[i] = p.sendStep(&steps[i])
+		if g := p.w.serving(steps[i].Shard); g != nil && steps[i].Kind == txn.Apply && !steps[i].Wide() {
+			g.checkResolved(&steps[i], errs[i])
+		}
 	}
 	return errs
 }

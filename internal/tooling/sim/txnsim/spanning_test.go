@@ -147,3 +147,13 @@ func (g *group) checkReservedIDs() {
 		}
 	}
 }
+
+// checkResolved fails if a shard has confirmed an Apply, and a wide intent still has its writes.
+// The decision may now be dropped, and a split would leave those to be rolled back.
+func (g *group) checkResolved(apply *txn.Step, outcome error) {
+	for _, rec := range g.leader.Publish().Transactions().Wide() {
+		if outcome == nil && rec.ID == apply.ID && rec.Covers(apply.Shard) {
+			g.w.fail("OUTCOME", "shard %d has confirmed an Apply, and keeps the intent", apply.Shard)
+		}
+	}
+}

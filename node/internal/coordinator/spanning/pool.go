@@ -1,7 +1,6 @@
 package spanning
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -24,7 +23,7 @@ const (
 	maxBytes    = 128 << 10
 	maxWeight   = 1 << 20
 
-	// One locked key refuses a whole commit. So that halves the number of jobs in the next ones,
+	// One locked key refuses a whole commit. So a failure halves the number of jobs in the next ones,
 	// and each success adds so many.
 	limitStep = 0.25
 )
@@ -119,10 +118,9 @@ func (p *pool) await(j *job) []*job {
 func (p *pool) adapt(jobs int, outcome error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
-	case outcome == nil:
+	if outcome == nil {
 		p.limit = min(p.limit+limitStep, maxJobs)
-	case errors.Is(outcome, txn.ErrBusy), errors.Is(outcome, txn.ErrConflict):
+	} else {
 		p.limit = max(min(p.limit, float64(2*jobs))/2, 1)
 	}
 }

@@ -57,6 +57,7 @@ type job struct {
 	ctx      context.Context
 	batch    *txn.SpanningBatch
 	size     size
+	noRetry  bool
 	repeated []uint64    // the hashes of its commands that probably change nothing
 	turn     chan []*job // a commit to run, or nil once another goroutine is done with the job
 
@@ -69,12 +70,14 @@ type job struct {
 // Run returns the replies of a request, ErrRefused, or an error whose text is the client's reply.
 // ctx must have a deadline.
 func (r *Runner) Run(ctx context.Context, req Request) ([]kv.Reply, error) {
-	cluster := r.coordinator.Cluster(ctx)
+	probing, cancel := beforeCommit(ctx, req.NoRetry)
+	defer cancel()
+	cluster := r.coordinator.Cluster(probing)
 	batch, ok := txn.Divide(cluster, req.Commands, req.Watches)
 	if !ok {
 		return nil, ErrRefused
 	}
-	j := &job{ctx: ctx, batch: batch, size: sizeOf(req.Commands), repeated: r.contention.repeated(req.Commands)}
+	j := &job{ctx: ctx, batch: batch, noRetry: req.NoRetry, size: sizeOf(req.Commands), repeated: r.contention.repeated(req.Commands)}
 	home, ok := r.contention.home(j)
 	if !ok {
 		return nil, ErrRefused
@@ -86,7 +89,7 @@ func (r *Runner) Run(ctx context.Context, req Request) ([]kv.Reply, error) {
 	switch {
 	case j.err == nil:
 		return batch.Replies(), nil
-	case errors.Is(j.err, txn.ErrInDoubt), ctx.Err() != nil && !req.NoRetry && !j.shared:
+	case errors.Is(j.err, txn.ErrInDoubt), ctx.Err() != nil && !req.NoRetry:
 		return nil, j.err
 	}
 	return nil, ErrRefused
@@ -160,17 +163,16 @@ func (r *Runner) commit(home shard.GID, jobs ...*job) {
 }
 
 func (r *Runner) runPhases(home shard.GID, jobs []*job) (refused []shard.GID, err error) {
-	ctx := jobs[len(jobs)-1].ctx // an earlier deadline would put the others in doubt before their time
-	preparing := ctx
-	if len(jobs) > 1 { // no client may cancel the others, or keep them waiting for its own groups
+	ctx := slices.MaxFunc(jobs, byDeadline).ctx // an earlier one would put the others in doubt before their time
+	if len(jobs) > 1 {                          // no client may cancel the others
 		shared := deadline.Like(r.ctx, ctx)
 		defer shared.Stop()
-		brief, cancel := context.WithTimeout(shared, slowCommit)
-		defer cancel()
 		ctx = shared
-		preparing = brief
 	}
-	id, err := r.coordinator.TakeID(ctx)
+	noRetry := len(jobs) > 1 || jobs[0].noRetry
+	preparing, cancel := beforeCommit(ctx, noRetry)
+	defer cancel()
+	id, err := r.coordinator.TakeID(preparing)
 	if err != nil {
 		return nil, err
 	}
@@ -179,10 +181,31 @@ func (r *Runner) runPhases(home shard.GID, jobs []*job) (refused []shard.GID, er
 		batches[i] = j.batch
 	}
 	s := txn.NewSharedCommit(id, home, batches...)
+	if noRetry {
+		s.NoRetry()
+	}
 	err = s.Prepare(r.coordinator.Cluster(preparing))
 	if err == nil {
 		err = s.Commit(r.coordinator.Cluster(ctx))
 	}
 	r.coordinator.Finish(id, s, len(jobs), err)
+	if _, refused := errors.AsType[txn.Refusal](err); refused && len(jobs) > 1 {
+		err = txn.ErrUnprepared // the reason may concern only another job
+	}
 	return s.Refused(), err
+}
+
+// beforeCommit returns the context of what can be given up without doubt. Commands that can go on
+// one by one must not wait long for a group that only some of them need.
+func beforeCommit(ctx context.Context, noRetry bool) (context.Context, context.CancelFunc) {
+	if !noRetry {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, slowCommit)
+}
+
+func byDeadline(a, b *job) int {
+	first, _ := a.ctx.Deadline()
+	second, _ := b.ctx.Deadline()
+	return first.Compare(second)
 }

@@ -90,7 +90,7 @@ func (c cluster) execute(step *txn.Step) error {
 			return txn.ErrBusy
 		case name == "full":
 			return txn.Refusal("OOM")
-		case name == "stalls":
+		case name == "stalls", c.ctx.Err() != nil:
 			return txn.ErrInDoubt
 		}
 		replies = append(replies, kv.BulkReply(cmd.Args[0]))
@@ -194,6 +194,22 @@ func TestRepeatedCommandsMakeNoKeyHot(t *testing.T) {
 			if err := g.run(t, "SADD {a}reserved default", "LPUSH {b}queue x"); err != want {
 				t.Errorf("%v, want %v", err, want)
 			}
+		}
+	})
+}
+
+func TestAMembersDeadlineEndsNoOther(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		var jobs []*job
+		for _, left := range []time.Duration{1, time.Second, 1} {
+			ctx, cancel := context.WithTimeout(t.Context(), left)
+			defer cancel()
+			batch, _ := txn.Divide(g.Cluster(ctx), []kv.Command{{Op: kv.OpDel, Args: [][]byte{[]byte("{a}1")}}}, nil)
+			jobs = append(jobs, &job{ctx: ctx, batch: batch})
+		}
+		g.commit(jobs[0].batch.Shares[0].Group, jobs...)
+		if jobs[1].err != nil {
+			t.Error(jobs[1].err)
 		}
 	})
 }

@@ -85,9 +85,10 @@ func (c *cluster) Send(steps []txn.Step) []error {
 		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes}
 	}
 	for i, out := range c.steps.Deliver(c.ctx, requests...) {
+		hasVerdict, err := out.Answer.StepOutcome(out.InDoubt)
 		switch {
-		case out.Final:
-			_, errs[i] = out.Answer.StepOutcome(out.InDoubt)
+		case out.Final && hasVerdict:
+			errs[i] = err
 			steps[i].Answered(out.Answer.Replies, out.Answer.Clock, out.InDoubt)
 		case out.InDoubt:
 			errs[i] = txn.ErrInDoubt
