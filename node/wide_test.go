@@ -153,7 +153,7 @@ func TestWideBatches(t *testing.T) {
 	t.Parallel()
 	n := oneGroup(t, 1)
 	t.Run("no transaction", func(t *testing.T) {
-		attempts, hits := transactionAttempts(t, n), n.metrics.Keyspace.Hits.Load()
+		attempts, hits := transactionAttempts(t, n), n.metrics.Keyspace.Hits()
 		for _, row := range [][2]string{
 			{"HSET job# f v;LPUSH queue# job#;EXPIRE job# 1000", "1;1;1"},
 			{"MULTI;INCR a#;LPUSH a# x;INCR a#;GET a#;EXEC", "OK;QUEUED;QUEUED;QUEUED;QUEUED;[1 " + kv.TextWrongType + " 2 2]"},
@@ -164,7 +164,7 @@ func TestWideBatches(t *testing.T) {
 		}
 		job := strings.Repeat("j", 100_000)
 		wantPipeline(t, n, 1, "LPUSH jobs "+job+";RPOPLPUSH jobs taken", "1;"+job)
-		attempts, hits = transactionAttempts(t, n)-attempts, n.metrics.Keyspace.Hits.Load()-hits
+		attempts, hits = transactionAttempts(t, n)-attempts, n.metrics.Keyspace.Hits()-hits
 		if attempts != 0 || hits != 300 {
 			t.Errorf("%v attempts of transactions, and %d hits", attempts, hits)
 		}
