@@ -67,7 +67,7 @@ func (t *Reservations) List() (list Reserved) {
 }
 
 // Obstacle answers a Load that finds its keys reserved, and has the verdict OK for any other.
-// It is Behind if their holder has renewed its lease and is at least minAge old.
+// It is Behind if their holder has renewed its lease and is at least minAge old, or is a long transaction.
 func (t *Reservations) Obstacle(q *Query, now, minAge int64) Answer {
 	var a Answer
 	for i := range q.Ops {
@@ -76,6 +76,8 @@ func (t *Reservations) Obstacle(q *Query, now, minAge int64) Answer {
 		case holder == nil || outranks(q.Priority, holder.priority):
 		case holder.renewal != 0 && now-holder.since >= minAge:
 			return Answer{Verdict: Behind, Records: holder.renewal}
+		case holder.priority != 0 && holder.holds && now-holder.since >= StuckAfter:
+			return Answer{Verdict: Behind, Records: maxRecords} // it has stalled before its first renewal here
 		default:
 			a.Verdict = Busy
 		}
