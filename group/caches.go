@@ -67,7 +67,10 @@ func (s source) LogCaches(ctx context.Context, c settings.Caches) error {
 func (s source) Evict(ctx context.Context, db uint8, seen int64, victims []cache.Victim) (machine.Result, error) {
 	g := s.g
 	before := g.published.Load()
-	if _, full := g.disks.Shortage(); full || before.View.Barrier() != 0 {
+	if _, full := g.disks.Shortage(); full {
+		return machine.Result{}, eviction.ErrDiskFull
+	}
+	if before.View.Barrier() != 0 {
 		return machine.Result{}, nil
 	}
 	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeEvict(stamp, db, seen, victims) })

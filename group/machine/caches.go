@@ -21,6 +21,7 @@ const cacheRows = 8192
 type cacheTotals struct {
 	usage     []cache.Usage
 	num       uint64 // the lowest of their settings
+	newest    settings.Caches
 	evicted   int64
 	measuring bool
 }
@@ -31,6 +32,9 @@ func EncodeCaches(stamp int64, c settings.Caches) []byte { return c.Append(head(
 
 // WantsCaches says whether a Caches entry with these settings has something to do.
 func (v *View) WantsCaches(c settings.Caches) bool { return v.caches.num < c.Num || v.caches.measuring }
+
+// CacheSettings returns the newest that a served shard has.
+func (v *View) CacheSettings() settings.Caches { return v.caches.newest }
 
 // Caches returns the usage of each cache. The slice must not be changed.
 func (v *View) Caches() []cache.Usage { return v.caches.usage }
@@ -75,6 +79,9 @@ func (m *Machine) sumCaches() cacheTotals {
 			continue
 		}
 		sum.num = min(sum.num, t.Caches.Num)
+		if t.Caches.Num > sum.newest.Num {
+			sum.newest = t.Caches.Caches
+		}
 		sum.evicted += t.Caches.Evicted
 		for i, c := range t.Caches.List {
 			if place[c.DB] == 0 {

@@ -4,6 +4,8 @@ package cache
 type Limit struct {
 	InFlight int64 // bytes that were admitted and are not applied yet
 	Stuck    bool  // too little can be evicted, so waiting would not help
+	Paused   bool  // likewise, but for another reason than the keys
+	Added    int64 // bytes written less those evicted, since the cache was last within its allowance
 
 	// backlog is the excess that writers do not wait for, as after the size was lowered.
 	backlog   int64
@@ -13,7 +15,7 @@ type Limit struct {
 // Admits says whether a write of so many bytes may be proposed now. One that is larger than
 // the headroom goes alone.
 func (l *Limit) Admits(u Usage, bytes int64) bool {
-	if l.Stuck || !u.Exact {
+	if l.Stuck || l.Paused || !u.Exact {
 		l.allowance = 0
 		return true
 	}
@@ -28,4 +30,10 @@ func (l *Limit) Admits(u Usage, bytes int64) bool {
 }
 
 // Freed follows an eviction. While there is a backlog, writers get half of the bytes.
-func (l *Limit) Freed(bytes int64) { l.backlog -= bytes / 2 }
+func (l *Limit) Freed(bytes int64) {
+	l.backlog -= bytes / 2
+	l.Added -= bytes
+}
+
+// Inherited says whether a cache is far above its allowance, and writers have not caused that.
+func (l *Limit) Inherited(u Usage) bool { return l.Added <= 0 && u.Bytes-u.Allowance > 2*u.Headroom() }

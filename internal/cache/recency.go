@@ -37,7 +37,8 @@ func NewRecency() *Recency {
 	return r
 }
 
-// Fit gives each of so many keys a word, as far as the memory allows. Uses during a resize may be lost.
+// Fit gives each of so many keys a word, as far as the memory allows. It may lose uses that
+// come meanwhile, and a table that shrinks forgets the keys of its upper part.
 func (r *Recency) Fit(keys, memory int64) {
 	old := *r.words.Load()
 	n := int64(len(old))

@@ -4,6 +4,7 @@ package eviction
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -25,7 +26,12 @@ const (
 	retryPause = 10 * time.Millisecond
 	// stuckRest keeps a search that finds nothing to about a twentieth of a core.
 	stuckRest = 20
+	// stuckAfter keeps locked or expired keys in a few samples from causing a warning.
+	stuckAfter = time.Second
 )
+
+// ErrDiskFull says that no Evict entry can be logged.
+var ErrDiskFull = errors.New("the disk is full")
 
 // Replica is the group that an Evictor works for.
 type Replica interface {
@@ -72,8 +78,9 @@ type database struct {
 	picker cache.Picker // only Run uses these two
 	resume time.Time
 
-	mu    sync.Mutex
-	limit cache.Limit
+	mu         sync.Mutex
+	limit      cache.Limit
+	stuckSince time.Time
 }
 
 // New returns the evictor of a replica.
@@ -93,6 +100,15 @@ func (e *Evictor) Offer(c settings.Caches) {
 	}
 }
 
+// Logged returns the newest settings in this replica's shards.
+func (e *Evictor) Logged() settings.Caches { return e.view().CacheSettings() }
+
+func (e *Evictor) offered() settings.Caches {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.settings
+}
+
 // Report describes the caches as the leader has them now.
 func (e *Evictor) Report() cache.Report {
 	report := e.view().CacheReport()
@@ -101,8 +117,9 @@ func (e *Evictor) Report() cache.Report {
 		return report
 	}
 	for _, u := range report.Caches {
-		e.open(t, u).update(func(l *cache.Limit) {
-			if l.Stuck && u.Over() {
+		d := e.open(t, u)
+		d.update(func(l *cache.Limit) {
+			if l.Stuck && u.Over() && time.Since(d.stuckSince) >= stuckAfter {
 				report.Stuck = append(report.Stuck, u.DB)
 			}
 		})
@@ -136,11 +153,19 @@ func (e *Evictor) Run(ctx context.Context) {
 	t := &term{ended: ctx.Done(), turn: make(chan struct{}, 1)}
 	e.term.Store(t)
 	defer e.term.Store(nil)
+	var moves moves
 	for ctx.Err() == nil {
 		moved := e.published.Moved.Next()
-		pause := e.logSettings(ctx)
-		for _, u := range e.view().Caches() {
-			pause = min(pause, e.shrink(ctx, e.open(t, u), u))
+		newest := e.offered()
+		pause := e.logSettings(ctx, newest)
+		view := e.view()
+		moving := moves.underWay(view, newest.Num)
+		// A recovered group may have outdated settings, so a leader first needs those of its node.
+		current := newest.Num != 0 && view.CacheSettings().Num >= newest.Num
+		for _, u := range view.Caches() {
+			if d := e.open(t, u); current {
+				pause = min(pause, e.shrink(ctx, d, u, moving))
+			}
 		}
 		t.forgetFormerCaches(e.view())
 		select {
@@ -153,10 +178,7 @@ func (e *Evictor) Run(ctx context.Context) {
 }
 
 // logSettings commits a Caches entry if one is wanted, and returns when to look again.
-func (e *Evictor) logSettings(ctx context.Context) time.Duration {
-	e.mu.Lock()
-	newest := e.settings
-	e.mu.Unlock()
+func (e *Evictor) logSettings(ctx context.Context, newest settings.Caches) time.Duration {
 	if !e.view().WantsCaches(newest) {
 		return time.Hour
 	}
@@ -169,10 +191,9 @@ func (e *Evictor) logSettings(ctx context.Context) time.Duration {
 }
 
 // shrink commits an Evict entry if one is wanted, and returns when to look again.
-func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.Duration {
-	if !u.Over() {
+func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage, moving bool) time.Duration {
+	if !d.mustShrink(u, moving) {
 		d.resume = time.Time{}
-		d.update(func(l *cache.Limit) { l.Stuck = false })
 		return wake.Together(recheck)
 	}
 	start := time.Now()
@@ -196,7 +217,11 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.D
 		d.picker.Evicted(res.Keys, res.Freed)
 	}
 	d.update(func(l *cache.Limit) {
+		if !l.Stuck {
+			d.stuckSince = start
+		}
 		l.Stuck = stuck
+		l.Paused = errors.Is(err, ErrDiskFull)
 		l.Freed(res.Freed)
 	})
 	switch {
@@ -206,6 +231,23 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage) time.D
 		d.resume = time.Now().Add(retryPause)
 	}
 	return 0
+}
+
+// mustShrink says whether keys are to be evicted. While shards move, a cache that is far above the
+// group's share loses only as much as writers add.
+func (d *database) mustShrink(u cache.Usage, moving bool) (must bool) {
+	d.update(func(l *cache.Limit) {
+		spared := moving && l.Inherited(u)
+		must = u.Over() && !spared
+		if !must {
+			l.Stuck = false
+			l.Paused = spared
+		}
+		if !u.Over() {
+			l.Added = 0
+		}
+	})
+	return must
 }
 
 // Drain waits for an eviction that may have chosen some keys before they were reserved.

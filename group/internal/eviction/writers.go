@@ -127,7 +127,10 @@ func (e *Evictor) tryReserve(d *database, db uint8, bytes int64) bool {
 }
 
 func (e *Evictor) release(d *database, db uint8, bytes int64) {
-	d.update(func(l *cache.Limit) { l.InFlight -= bytes })
+	d.update(func(l *cache.Limit) {
+		l.InFlight -= bytes
+		l.Added += bytes
+	})
 	e.wakeIfOver(db)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/tooling/harness"
+	"shardkv/node/api"
 )
 
 // keepWriting adds keys at full speed, whatever the outcome.
@@ -71,6 +72,31 @@ func TestCacheGoesOnThroughChanges(t *testing.T) {
 		})
 	}
 	replicasEqual(t, gateway)
+}
+
+// The keys fit the share of either group, but not that of the last shard to leave.
+func TestCacheKeepsOneLargeShardThroughMoves(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	n := emptyNode(t, 16, 1, 2)
+	large := shardsOf(t, n, "{tag}")[0]
+	moveTo := func(gid, s int) {
+		if int(cliJSON[api.Config](t, n, "config").Shards[s]) != gid {
+			group(t, n, "move", fmt.Sprint(s), fmt.Sprint(gid))
+		}
+	}
+	cache := setCache(t, n, 1, 1<<20)
+	inPipelines(t, cache.Client, 300, func(i int) []any { return []any{"SET", fmt.Sprint("{tag}", i), randomValue(1000)} })
+	moveTo(2, large)
+	for s := range 16 {
+		if s != large {
+			moveTo(1, s)
+		}
+	}
+	moveTo(1, large)
+	if f := cache.figures(); f.Evicted > 0 {
+		t.Errorf("%+v", f)
+	}
 }
 
 // A leader that is cut off while it evicts must take no key when it returns.

@@ -100,7 +100,11 @@ func (s *Service) requireEmpty(ctx context.Context, db uint8) error {
 // awaitShards tells the nodes the settings until each shard has those with a number, or newer
 // ones. A shard keeps them through elections and moves, so one report of it is enough.
 func (s *Service) awaitShards(ctx context.Context, num uint64) error {
-	pending := slices.Clone(s.cfg.Peers.Config().Owners) // by shard: its owner, or 0
+	config, err := s.cfg.Peers.Newest(ctx) // A node that has just started knows none.
+	if err != nil {
+		return api.InDoubt("the change is stored, but the ctrler no longer answers: repeat the command")
+	}
+	pending := slices.Clone(config.Owners) // by shard: its owner, or 0
 	for {
 		for _, g := range s.survey(ctx, s.everyone()).groups {
 			for _, id := range g.Shards {

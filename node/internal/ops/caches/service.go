@@ -93,6 +93,7 @@ func (s *Service) Run(ctx context.Context) {
 		registry := s.cfg.Peers.Registry()
 		newest := s.learn(registry.Caches)
 		for _, g := range s.cfg.Replicas() {
+			newest = s.learn(g.Caches().Logged()) // A recovered ctrler may know less.
 			g.Caches().Offer(newest)
 			if keys := g.Caches().TakeReads(); len(keys) > 0 {
 				calls.Go(func() { s.sendReads(ctx, followerReads{g.GID(), keys}) })
