@@ -35,5 +35,8 @@ func (l *Limit) Freed(bytes int64) {
 	l.Added -= bytes
 }
 
-// Inherited says whether a cache is far above its allowance, and writers have not caused that.
-func (l *Limit) Inherited(u Usage) bool { return l.Added <= 0 && u.Bytes-u.Allowance > 2*u.Headroom() }
+// Tolerate has writers not wait for the present excess, since it will not be evicted.
+func (l *Limit) Tolerate(u Usage) {
+	l.allowance = u.Allowance
+	l.backlog = u.Bytes - u.Allowance - l.InFlight
+}

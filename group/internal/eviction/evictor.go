@@ -233,15 +233,18 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage, moving
 	return 0
 }
 
-// mustShrink says whether keys are to be evicted. While shards move, a cache that is far above the
+// mustShrink says whether keys are to be evicted. While shards move, a cache that is above the
 // group's share loses only as much as writers add.
 func (d *database) mustShrink(u cache.Usage, moving bool) (must bool) {
 	d.update(func(l *cache.Limit) {
-		spared := moving && l.Inherited(u)
+		spared := moving && l.Added <= 0
+		if spared {
+			l.Tolerate(u)
+		}
 		must = u.Over() && !spared
 		if !must {
 			l.Stuck = false
-			l.Paused = spared
+			l.Paused = false
 		}
 		if !u.Over() {
 			l.Added = 0

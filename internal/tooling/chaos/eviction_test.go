@@ -66,7 +66,7 @@ func (r *run) checkEvicting() {
 	var list []adminapi.Cache
 	err := harness.Await(quiesce, func(ctx context.Context) error {
 		err := n.Get(ctx, adminapi.PathCaches, &list)
-		if len(list) != 1 || list[0].Evicted == 0 || list[0].Used < evictingSize*7/10 || list[0].Used > evictingSize {
+		if len(list) != 1 || list[0].Evicted == 0 || list[0].Used < evictingSize*7/10 || list[0].Used > evictingSize*11/10 {
 			return fmt.Errorf("the cache is at %+v (%v)", list, err)
 		}
 		return nil
