@@ -163,7 +163,7 @@ var table = []Spec{
 		Doc:   Doc{"string", "1.0.0", "key start end", "The same as GETRANGE."}},
 	{Op: OpTouch, Version: version.V2, Name: "touch", Arity: -2, Flags: FlagReadOnly | FlagFast, Keys: AllKeys, exec: read(call.exists),
 		merge: mergeSum,
-		Doc:   Doc{"generic", "3.2.1", "key [key ...]", "The same as EXISTS, since no access times are kept."}},
+		Doc:   Doc{"generic", "3.2.1", "key [key ...]", "Like EXISTS, and in a cache it counts as a use."}},
 	{Op: OpGetBit, Version: version.V2, Name: "getbit", Arity: 3, Flags: FlagReadOnly | FlagFast, Keys: OneKey, exec: read(call.getBit),
 		Doc: Doc{"bitmap", "2.2.0", "key offset", "Reads one bit. Those beyond the value are 0."}},
 	{Op: OpSetBit, Version: version.V2, Name: "setbit", Arity: 4, Flags: FlagsGrow, Keys: OneKey, exec: call.setBit,
