@@ -37,7 +37,7 @@ func (n *Node) openSentinel(context.Context) error {
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
 		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) },
-		Evict:  n.evictClients,
+		Evict:  n.evictClients, ComparesPollers: n.comparesPollers,
 	})
 	return nil
 }
@@ -110,6 +110,17 @@ func allSupport(t *peers.Table, v version.Cluster) bool {
 func (n *Node) spreadsClients() bool {
 	wanted := n.reloaded.Load().applied.Client.SentinelSpread
 	return wanted && n.trans.Version() >= version.SpreadMasters && len(n.peers.Table().Config.Groups) > 1
+}
+
+func (n *Node) comparesPollers() bool {
+	return n.spreadsClients() && n.trans.Version() >= version.SentinelPorts
+}
+
+func (n *Node) sentinelWarnings() []string {
+	if !n.started.Load() {
+		return nil
+	}
+	return n.sentinel.Warnings()
 }
 
 func (n *Node) logSwitch(from, to sentinel.Node) {

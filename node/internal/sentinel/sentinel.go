@@ -56,6 +56,8 @@ type Config struct {
 	Votes func(id string) bool
 	// Spreads says whether this node wants clients spread. It is false below cluster version 5.
 	Spreads func() bool
+	// ComparesPollers says whether messages list the pollers. It is false below cluster version 6.
+	ComparesPollers func() bool
 	// Publish sends an event to some of this node's subscribers. Every other node tells its own.
 	Publish func(channel, payload string, to func(client netip.Addr) bool)
 	// Switched is told whenever clients are sent from one address to another, in order.
@@ -85,6 +87,8 @@ type Service struct {
 	missedAt  time.Time           // when the master counts as down, unless it is heard again
 	wasMaster bool
 	events    events
+	pollers   map[netip.Addr]poller
+	pollerSet pollerSet // computed from pollers; it is replaced, never changed
 }
 
 // message is both request and answer.
@@ -99,11 +103,14 @@ type message struct {
 	Shares   shares `json:"shares,omitempty"`   // of Master's epoch
 	Suspects []Node `json:"suspects,omitempty"` // in a request: the nodes to call for the master
 	Heard    []Node `json:"heard,omitempty"`    // in its answer: those of them that serve
+
+	Pollers pollerSet `json:"pollers,omitempty"` // from cluster version 6 on
 }
 
 // New returns a Service that answers other nodes. Run does the rest.
 func New(c Config) *Service {
 	s := &Service{cfg: c, events: events{names: c.Names, publish: c.Publish}, masters: new(masters), sightings: map[string]sighting{}}
+	s.pollers = map[netip.Addr]poller{}
 	exchangeCall.Handle(c.Net, s.serve)
 	return s
 }
@@ -166,6 +173,7 @@ func (s *Service) Run(ctx context.Context) {
 			s.cfg.Evict(s.hasBeenMaster())
 			evictAt = time.Now().Add(evictEvery)
 		}
+		s.refreshPollers()
 		s.probe(ctx, turn)
 		s.abdicate(ctx)
 		s.tendShares(ctx)
@@ -235,6 +243,7 @@ func (s *Service) message() message {
 	s.observe(m)
 	m.Master = s.master
 	m.Shares = s.shares
+	m.Pollers = s.pollerSet
 	m.Vouches = time.Since(s.heard) < vouchFor
 	return m
 }

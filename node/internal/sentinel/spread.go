@@ -20,6 +20,7 @@ const (
 type sighting struct {
 	node            Node
 	serves, spreads bool
+	pollers         pollerSet
 	at              time.Time
 }
 
@@ -160,7 +161,7 @@ func (s *Service) sharesAfter(own message) shares {
 }
 
 func (m message) sighting() sighting {
-	return sighting{node: m.From, serves: m.Serves, spreads: m.Spreads}
+	return sighting{node: m.From, serves: m.Serves, spreads: m.Spreads, pollers: m.Pollers}
 }
 
 func (s *Service) sight(seen sighting) {

@@ -54,6 +54,10 @@ type Client struct {
 	Tracker    atomic.Pointer[tracking.Client] // nil until the connection is served
 	FirstMoved atomic.Pointer[time.Time]       // when a node that leaves first sent it -MOVED
 
+	// Only the connection uses these, to recognize a client that polls Sentinel.
+	AskedMaster bool // since its last SENTINEL SENTINELS
+	HasPolled   bool
+
 	db     atomic.Uint32
 	label  atomic.Pointer[Label]
 	active atomic.Int64 // a time.Duration since Born

@@ -20,6 +20,11 @@ type Sentinel interface {
 	Others() []sentinel.Node
 }
 
+// pollWatcher is a further method of *sentinel.Service. Sentinel is part of the released API, and cannot grow.
+type pollWatcher interface {
+	Polled(client netip.Addr, repeated bool)
+}
+
 var noSuchMaster = kv.ErrorReply("ERR No such master with that name")
 
 // IsDiscovery says whether clients use a command to find or confirm the master.
@@ -66,6 +71,7 @@ func (r request) namesMaster() bool {
 // sentinelMasterAddr answers nil for an unknown name, or if the master was lost since AnswersDiscovery.
 func (r request) sentinelMasterAddr() kv.Reply {
 	if r.namesMaster() {
+		r.client.AskedMaster = true
 		if m, ok := r.config.Sentinel.Master(r.client.IP()); ok {
 			host, port, _ := net.SplitHostPort(m.Addr)
 			return kv.ArrayOf(reply.Text(host), reply.Text(port))
@@ -100,6 +106,11 @@ func (r request) describeMaster(name string) kv.Reply {
 func (r request) sentinelSentinels() kv.Reply {
 	if !r.namesMaster() {
 		return noSuchMaster
+	}
+	if watcher, ok := r.config.Sentinel.(pollWatcher); ok && r.client.AskedMaster {
+		watcher.Polled(r.client.IP(), r.client.HasPolled)
+		r.client.HasPolled = true
+		r.client.AskedMaster = false
 	}
 	return reply.List(r.otherSentinels(), func(n sentinel.Node) kv.Reply { return describeInstance(clusterID(n.ID), n, "sentinel") })
 }
