@@ -52,9 +52,9 @@ lint-web: ## eslint on all JavaScript, tsc on the web page; needs npm
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
 		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js internal/tooling/bench/scale/*.js "$$dir/testdata" && \
 		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint
-apps: ## install and run programs written for Redis; needs micromamba and npm
+apps: ## install and run programs written for Redis; needs micromamba, npm and Maven
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
-	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -count=1 -v -timeout 30m ./internal/tooling/apps
+	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -count=1 -v -timeout 45m ./internal/tooling/apps
 bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nodes
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench 'Jobs|Bulk' -benchtime 2x ./internal/tooling/apps -rtt $(RTT)

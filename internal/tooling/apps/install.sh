@@ -51,6 +51,20 @@ if ! cmp -s "$sources/conda.txt" installed-conda.txt; then
   cp "$sources/conda.txt" installed-conda.txt
 fi
 
+# The packages from conda cover their dependencies.
+if ! cmp -s "$sources/pip.txt" conda/installed-pip.txt; then
+  conda/bin/python -m pip install --quiet --root-user-action=ignore --no-deps --requirement "$sources/pip.txt"
+  cp "$sources/pip.txt" conda/installed-pip.txt
+fi
+
+if ! diff -r "$sources/java" java/installed >/dev/null 2>&1; then
+  hash mvn javac 2>/dev/null || fail "Maven or a JDK 17 or later is missing; run: sudo apt-get install maven default-jdk-headless"
+  rm -rf java
+  cp -R "$sources/java" java
+  mvn --batch-mode --quiet --file java/pom.xml compile dependency:copy-dependencies
+  cp -R "$sources/java" java/installed
+fi
+
 if ! cmp -s "$sources/package-lock.json" installed-npm.json; then
   hash npm 2>/dev/null || fail "npm is missing; install Node.js 20 or later"
   cp "$sources/package.json" "$sources/package-lock.json" .
@@ -63,6 +77,8 @@ go build -C "$sources/rueidis" -o "$PWD/conda/bin/rueidis"
 
 tr '=' ' ' <installed-conda.txt
 tr '\t' ' ' <debian/versions.txt
+tr -s '=' ' ' <conda/installed-pip.txt
+basename -s .jar java/target/dependency/{spring-boot,spring-session-core,lettuce-core,jedis,redisson}-[0-9]*
 sidekiq --version
 node -e 'for (const entry of Object.entries(require("./package.json").dependencies)) console.log(...entry)'
 go -C "$sources/redsync" list -m github.com/go-redsync/redsync/v4

@@ -100,3 +100,9 @@ func (p *program) wait(t testing.TB) string {
 	}
 	return strings.Join(p.output, "\n")
 }
+
+// end signals a program and waits until it has exited.
+func (p *program) end(t testing.TB, signal syscall.Signal) {
+	must(t, p.cmd.Process.Signal(signal))
+	<-p.done
+}
