@@ -17,6 +17,8 @@ const (
 	handOverTimeout = 5 * time.Second
 	// switchTime lets clients follow Sentinel's events, or use an address that they have just been given.
 	switchTime = 500 * time.Millisecond
+	// pollTime replaces switchTime for Redisson, which ignores the events. It asks every second, and then opens a new pool.
+	pollTime = 3 * time.Second
 	// reloadTime lets cluster clients reload the slot map, which some do up to a second after -MOVED.
 	reloadTime = 2 * time.Second
 	// balancerTime lets a load balancer notice that the node is not ready, and take its plain clients away.
@@ -61,7 +63,7 @@ func (n *Node) handOver() {
 	hadSentinelClients := n.sentinel.HandOver(ctx)
 	if hadSentinelClients {
 		// They switch before an election delays their commands, which they would abandon and repeat.
-		wake.Sleep(ctx, switchTime)
+		n.awaitSwitch(ctx)
 	}
 	n.replicas.StepDown()
 	hasClusterClients := n.port.HasClusterClients() && len(n.livePeers()) > 0
@@ -70,6 +72,15 @@ func (n *Node) handOver() {
 	}
 	if hadSentinelClients || hasClusterClients {
 		n.port.Quiesce(ctx)
+	}
+}
+
+// awaitSwitch gives Sentinel clients time to move to their new masters.
+func (n *Node) awaitSwitch(ctx context.Context) {
+	if n.sentinel.HasPollers() {
+		wake.Sleep(ctx, pollTime)
+	} else {
+		wake.Sleep(ctx, switchTime)
 	}
 }
 
@@ -90,7 +101,7 @@ func (n *Node) dismissClients() {
 	n.mapReaders.Exchange(ctx)
 	hadClusterClients := n.port.HasClusterClients()
 	if hadSentinelClients {
-		wake.Sleep(ctx, switchTime)
+		n.awaitSwitch(ctx)
 		n.port.EvictSentinelClients(ctx)
 	}
 	if hadClusterClients {

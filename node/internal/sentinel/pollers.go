@@ -48,6 +48,18 @@ func (s *Service) Polled(client netip.Addr, repeated bool) {
 	s.pollers[client] = p
 }
 
+// HasPollers says whether some client learns of a new master only at its next poll.
+func (s *Service) HasPollers() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.pollers {
+		if p.repeats > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // refreshPollers forgets the pollers that have gone, and computes the set that messages carry.
 func (s *Service) refreshPollers() {
 	wanted := s.cfg.ComparesPollers()

@@ -42,6 +42,9 @@ func TestPollerUnderTwoAddresses(t *testing.T) {
 			if due := c.otherMaster && c.repeated; due && !strings.Contains(got, want) || !due && got != "" {
 				t.Errorf("%+v: %q", c, got)
 			}
+			if w.hosts[0].HasPollers() != c.repeated {
+				t.Errorf("%+v: HasPollers is %v", c, !c.repeated)
+			}
 			w.pass(time.Minute)
 			if left := w.hosts[0].Warnings(); left != nil {
 				t.Errorf("after the client has gone: %q", left)
