@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Usage: install.sh DIR
 # Installs the programs that the tests run into DIR and prints their versions.
-# Sidekiq, HAProxy and PHP are Debian packages, so they are installed on the system.
+# Sidekiq, HAProxy, PHP, ccache and gcc are Debian packages, so they are installed on the system.
 set -euo pipefail
 sources=$(cd "$(dirname "$0")/testdata" && pwd)
 mkdir -p "${1:?usage: install.sh DIR}"
@@ -12,10 +12,10 @@ fail() {
   exit 1
 }
 
-if ! hash sidekiq haproxy php 2>/dev/null; then
-  [ "$(id -u)" = 0 ] || fail "Sidekiq, HAProxy or PHP is missing; run: sudo apt-get install ruby-sidekiq haproxy php-cli"
+if ! hash sidekiq haproxy php ccache gcc 2>/dev/null; then
+  [ "$(id -u)" = 0 ] || fail "Sidekiq, HAProxy, PHP, ccache or gcc is missing; run: sudo apt-get install ruby-sidekiq haproxy php-cli ccache gcc"
   apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends ruby-sidekiq haproxy php-cli >/dev/null
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends ruby-sidekiq haproxy php-cli ccache gcc >/dev/null
 fi
 
 # Debian 12 lacks redis-client and has only Predis 1, so both then come from Debian 13 at the same
