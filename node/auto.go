@@ -36,7 +36,8 @@ func mostGroups(r config.Roles) int {
 
 // host returns what this node reports of its host; nothing below version 3.
 func (n *Node) host() (hostinfo.Host, []shard.GID) {
-	if n.trans.Version() < version.AutomaticRoles {
+	current := n.trans.Version() // Read once, since later fields are encoded behind the earlier ones.
+	if current < version.AutomaticRoles {
 		return hostinfo.Host{}, nil
 	}
 	disk := n.disk.State()
@@ -49,14 +50,14 @@ func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	if h.Auto {
 		h.MaxReplicas = mostGroups(n.cfg.Roles)
 	}
-	if n.trans.Version() >= version.SizedGroups {
+	if current >= version.SizedGroups {
 		h.MinGroups = max(n.cfg.Cluster.MinGroups, 1)
 		h.MinFree = n.disk.Threshold()
 	}
-	if n.trans.Version() >= version.GroupLimit {
+	if current >= version.GroupLimit {
 		h.MaxGroups = n.maxGroups()
 	}
-	if n.trans.Version() >= version.SentinelPorts {
+	if current >= version.SentinelPorts {
 		h.Sentinel = n.cfg.Advertise.Sentinel
 	}
 	return h, n.replicas.Withdrawn()
