@@ -12,7 +12,7 @@ import (
 	"shardkv/node/internal/sentinel"
 )
 
-// manualsUser has the rules of the example in docs/users.md.
+// manualsUser has the rules of the example in docs/users.md, without +role.
 const manualsUser = "~app:* &app:* +@all -@dangerous"
 
 // dialBothPorts logs in at each port of a new server, as a stored user with some rules.

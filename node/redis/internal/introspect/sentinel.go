@@ -20,7 +20,7 @@ type Sentinel interface {
 	Others() []sentinel.Node
 }
 
-// pollWatcher is a further method of *sentinel.Service. Sentinel is part of the released API, and cannot grow.
+// pollWatcher is an optional part of a Sentinel. Sentinel is part of the released API, and cannot grow.
 type pollWatcher interface {
 	Polled(client netip.Addr, repeated bool)
 }
