@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"hash/maphash"
 
 	"shardkv/store/internal/lsm"
 	"shardkv/store/internal/memtable"
@@ -23,7 +24,20 @@ type Batch struct {
 	numSorted int   // so many of own are in sorted
 	replaced  []int // positions among those that were written again since
 	scans     int   // open ones
+
+	scanned []scannedRow // the first rows of the last scan
+	deleted int          // of those, in their order
 }
+
+// scannedRow spares Delete a lookup. A wrong match only skews the estimate of erased bytes.
+type scannedRow struct {
+	hash uint64
+	size int64
+}
+
+const maxScanned = 64
+
+var rowSeed = maphash.MakeSeed()
 
 // Begin starts the next batch. Its reads are at the last committed index and
 // see its own writes. One batch at a time.
@@ -96,7 +110,14 @@ func (b *Batch) scanWithin(bounds memtable.Bounds, fn func(row, value []byte) bo
 	}
 	b.sort()
 	b.scans++
-	b.Fail(b.scan(bounds, everyRow(fn)))
+	b.scanned = b.scanned[:0]
+	b.deleted = 0
+	b.Fail(b.scan(bounds, func(row, value []byte) ([]byte, bool) {
+		if len(b.scanned) < maxScanned {
+			b.scanned = append(b.scanned, scannedRow{maphash.Bytes(rowSeed, row), memtable.Write{Row: row, Value: value}.Size()})
+		}
+		return nil, fn(row, value)
+	}))
 	b.scans--
 }
 
@@ -126,7 +147,10 @@ func (b *Batch) Put(row, value []byte) { b.set(memtable.Write{Row: row, Value: v
 // Delete removes a row, whether it is there or not. It looks what the row takes in a table,
 // for Reclaim, unless it was just deleted; what has not got there yet takes nothing.
 func (b *Batch) Delete(row []byte) {
-	if w, _ := b.inMemory(row); !w.Delete && b.err == nil {
+	w, inMemory := b.inMemory(row)
+	if size, known := b.scannedSize(row); known && !inMemory {
+		b.erased += size
+	} else if !w.Delete && b.err == nil {
 		var value []byte
 		var there bool
 		if value, there, b.err = b.db.tree.Get(row, b.index); there {
@@ -136,6 +160,16 @@ func (b *Batch) Delete(row []byte) {
 	tombstone := memtable.Write{Row: row, Delete: true}
 	b.tombstones += tombstone.Size()
 	b.set(tombstone)
+}
+
+// scannedSize returns the committed size of a row, if it is the next of those that the last scan found.
+func (b *Batch) scannedSize(row []byte) (size int64, known bool) {
+	if b.deleted == len(b.scanned) || b.scanned[b.deleted].hash != maphash.Bytes(rowSeed, row) {
+		return 0, false
+	}
+	b.deleted++
+	_, own := b.place[string(row)]
+	return b.scanned[b.deleted-1].size, !own
 }
 
 func (b *Batch) set(w memtable.Write) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 	"github.com/dgraph-io/ristretto/v2/z"
 
 	"shardkv/store/internal/fault"
@@ -21,6 +22,8 @@ type Table struct {
 	*table.Table
 	refs  atomic.Int32
 	stale uint32
+
+	prefixes atomic.Pointer[y.Filter] // optional; see Prefixes
 }
 
 // errRejected says that Badger cannot read the index or the last block of a table.
