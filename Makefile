@@ -59,6 +59,7 @@ bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nod
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench 'Jobs|Bulk' -benchtime 2x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Pipeline -benchtime 20x ./internal/tooling/apps -rtt $(RTT)
+	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench LongScripts -benchtime 3x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Listener -benchtime 4x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Cutover -benchtime 1x ./internal/tooling/apps -rtt $(RTT)
 bench-scale: ## the capacity of 3 to 12 hosts, and its plot in docs; needs root, about 25 minutes

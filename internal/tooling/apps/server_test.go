@@ -18,6 +18,8 @@ const bound = 2 * time.Minute
 
 var roundTrip = flag.Duration("rtt", 0, "round-trip time to add between the nodes, such as 1ms")
 
+var redisServer = flag.String("redis", "redis-server", "the Redis to compare with, as an absolute path")
+
 var groups = []int{1, 2, 3}
 
 func must(t testing.TB, err error) {
@@ -32,7 +34,7 @@ func startRedis(t testing.TB, options ...string) string {
 	addrs, err := harness.FreeAddrs("127.0.0.1", 1)
 	must(t, err)
 	host, port, _ := net.SplitHostPort(addrs[0])
-	start(t, addrs[0], nil, append([]string{"redis-server", "--bind", host, "--port", port, "--save", ""}, options...)...)
+	start(t, addrs[0], nil, append([]string{*redisServer, "--bind", host, "--port", port, "--save", ""}, options...)...)
 	awaitPong(t, addrs[0])
 	return addrs[0]
 }

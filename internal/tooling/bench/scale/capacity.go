@@ -135,7 +135,7 @@ func (m *cell) observe(ctx context.Context, c *harness.Cluster, t *traffic) erro
 func (m *cell) timeOperations(ctx context.Context, c *harness.Cluster, t *traffic) error {
 	var before []float64
 	for _, n := range c.Nodes {
-		before = append(before, cpuSeconds(n.Pid()))
+		before = append(before, harness.CPUSeconds(n.Pid()))
 	}
 	start := time.Now()
 	first := t.done.Load()
@@ -148,7 +148,7 @@ func (m *cell) timeOperations(ctx context.Context, c *harness.Cluster, t *traffi
 	}
 	m.rate = operations / time.Since(start).Seconds()
 	for i, n := range c.Nodes {
-		cpu := (cpuSeconds(n.Pid()) - before[i]) / operations
+		cpu := (harness.CPUSeconds(n.Pid()) - before[i]) / operations
 		m.busiest = max(m.busiest, cpu)
 		m.total += cpu
 	}

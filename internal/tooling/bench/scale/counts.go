@@ -3,10 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -78,17 +74,4 @@ func (c counters) perOperation(before counters) (each []float64) {
 		each = append(each, (sum-before.sums[i])/(c.operations-before.operations))
 	}
 	return each
-}
-
-// cpuSeconds sums the threads' run times: the ticks of /proc/PID/stat are too coarse
-// for a node under a quota.
-func cpuSeconds(pid int) (seconds float64) {
-	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
-	for _, file := range files {
-		b, _ := os.ReadFile(file) // The thread may have ended.
-		first, _, _ := strings.Cut(string(b), " ")
-		nanos, _ := strconv.ParseFloat(first, 64)
-		seconds += nanos / 1e9
-	}
-	return seconds
 }
