@@ -45,7 +45,7 @@ func TestAQueueHasAnAnchorWhileItIsContended(t *testing.T) {
 		if queued == 0 || queued > maxScore {
 			t.Errorf("%d of 100 commands in a row join the scripts", queued)
 		}
-		time.Sleep(contendedFor * time.Second)
+		<-time.After(contendedFor * time.Second)
 		if _, ok := a.OfScript(requeue); ok || a.Active() {
 			t.Error("the anchor outlasts the contention")
 		}
