@@ -11,16 +11,18 @@ import (
 )
 
 const (
-	answerBytes     = 1 << 20 // of values and elements in an Answer, and one more
-	omittedBytes    = 2 << 20 // of values that a Load reads but leaves out, and one more
-	smallValue      = 4 << 10 // a Load includes it unasked
-	smallCollection = 1 << 10 // a Load includes its elements
+	answerBytes  = 1 << 20 // of values and elements in an Answer, and one more
+	omittedBytes = 2 << 20 // of values that a Load reads but leaves out, and one more
+	smallValue   = 4 << 10 // a Load includes it unasked
 )
 
 // Query answers a query of a transaction, apart from reservations. now is the
 // leader's running clock, or 0.
 func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
-	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Position: v.history.End()}
+	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Position: v.history.End(), Here: true}
+	if q.Kind == txn.Load {
+		a.States = make([]txn.State, 0, len(q.Ops))
+	}
 	budget, omitted := answerBytes, 0
 	for i := range q.Ops {
 		// A value that is left out has still been read, while other queries waited.
@@ -40,6 +42,9 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			continue
 		}
 		at := v.txns.TimeFor(op.Key, q.Owner, v.clock)
+		if q.Kind == txn.Validate && op.Level == txn.Blind && !op.Watched && !op.Outdated(at) && !v.txns.Blocks(op.Key, true) {
+			continue // only the History can tell against it
+		}
 		keys, state, holder := v.lookUp(v.rows(r, s), q, op, at)
 		switch locked := holder != nil; {
 		case q.Kind != txn.Load && !op.Holds(state):
@@ -54,7 +59,7 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			v.upkeep.report(v.version, op.Key.DB, []byte(op.Key.Name), state.Value)
 			v.noteLoad(op.Key)
 			size := len(state.Value.Data)
-			budget -= fit(keys, op.Key, &state, q.Full, budget)
+			budget -= fit(keys, op.Key, &state, q, budget)
 			omitted += size - len(state.Value.Data)
 			a.States = append(a.States, state)
 		}
@@ -82,7 +87,7 @@ func (v *View) refuse(q *txn.Query, holder *txn.Record, now int64) txn.Answer {
 // lookUp returns a key as the query sees it at a log time, a view of its elements, and the intent that
 // keeps the query from using it, if any.
 func (v *View) lookUp(stored *countedRows, q *txn.Query, op *txn.Op, at int64) (kv.View, txn.State, *txn.Record) {
-	state, expired := stored.state(op.Key, at, q.Kind == txn.Load || op.Watched)
+	state, expired := stored.state(op.Key, at, q.Kind == txn.Load && v.shards[stored.shard].watched || op.Watched)
 	expired = expired || v.txns.HoldsExpiredField(op.Key, q.Owner, v.clock)
 	for rec, i := range v.txns.Obstacles(op.Key, q.Owner) {
 		switch held := &rec.Ops[i]; {
@@ -113,12 +118,13 @@ func (v *View) lookUp(stored *countedRows, q *txn.Query, op *txn.Op, at int64) (
 }
 
 // fit removes a large value from a state or adds a few elements, and returns its size.
-func fit(v kv.View, key kv.Key, s *txn.State, full bool, budget int) int {
+func fit(v kv.View, key kv.Key, s *txn.State, q *txn.Query, budget int) int {
 	switch size := len(s.Value.Data); {
-	case size > 0 && budget <= 0, size > smallValue && !full:
+	case size > 0 && budget <= 0, size > smallValue && !q.Full:
 		s.Value.Data, s.Partial = nil, true
-	case s.Value.Type != kv.String && s.Value.Bytes <= smallCollection && budget > 0:
-		if all, more := page(v, key, s.Value, kv.Range{Hint: smallCollection}); !more {
+	case q.NoRows, q.InPlace:
+	case s.Value.Type != kv.String && s.Value.Bytes <= txn.SmallCollection && budget > 0:
+		if all, more := page(v, key, s.Value, kv.Range{Hint: txn.SmallCollection}); !more {
 			s.Elements = all
 		}
 	}
@@ -135,6 +141,7 @@ func page(v kv.View, key kv.Key, header kv.Value, r kv.Range) (page []kv.Element
 		return []kv.Element{{Sub: slices.Clone(r.From), Value: append([]byte{}, value...)}}, false
 	}
 	size := 0
+	page = make([]kv.Element, 0, min(int64(r.Hint), header.Len, 1024))
 	v.Elements(key.DB, []byte(key.Name), header, r, func(sub, value []byte) bool {
 		if more = len(page) >= max(r.Hint, 1) || size >= answerBytes; more {
 			return false

@@ -139,7 +139,11 @@ func (m *Machine) putWatch(tx Tx, s shard.ID, key kv.Key, token txn.Token) {
 
 func (m *Machine) indexWatch(tx Tx, row, value []byte) {
 	s, _ := copyOf(row)
-	m.watched[s] = true
+	if !m.watched[s] {
+		m.watched[s] = true
+		m.held = nil
+		m.view = nil
+	}
 	m.hintExpiry(tx, row, value)
 }
 

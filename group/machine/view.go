@@ -19,6 +19,8 @@ type held struct {
 	num    uint64
 	birth  uint64
 	gens   databases.Generations
+
+	watched bool // it may have watch rows
 }
 
 // View is what a Machine stood for at one point of the log. It never changes

@@ -159,13 +159,25 @@ func takeElements(tx Tx, prefix []byte) (taken []kv.Element) {
 	return taken
 }
 
+// deleteElements is takeElements without the copies of the values.
+func deleteElements(tx Tx, prefix []byte) {
+	dead := make([][]byte, 0, inlineLen)
+	scanElements(tx, prefix, kv.Range{}, func(sub, _ []byte) bool {
+		dead = append(dead, slices.Concat(prefix, sub))
+		return true
+	})
+	for _, row := range dead {
+		tx.Delete(row)
+	}
+}
+
 // dropElements disposes of the rows of a value that its key no longer holds.
 func (m *Machine) dropElements(tx Tx, keyRow []byte, old kv.Value) {
 	if old.Type == kv.String {
 		return
 	}
 	if old.Len <= inlineLen && old.Bytes <= inlineBytes {
-		takeElements(tx, elementPrefix(keyRow, old.ID))
+		deleteElements(tx, elementPrefix(keyRow, old.ID))
 		return
 	}
 	s, birth := copyOf(keyRow)

@@ -42,6 +42,7 @@ type Attempt struct {
 	ahead     int                    // see Ahead
 	level     Level                  // of the command at hand
 	wall      int64                  // Answer.Wall of the latest load
+	opened    int                    // keys whose rows a command has needed
 	keyBytes  int
 	read      int     // bytes
 	assembled int     // bytes of the longest string put together from pages, until a reply takes them over

@@ -37,7 +37,7 @@ func (a *Attempt) Validate() error {
 			for i, k := range keys {
 				q.Since.Writes = min(q.Since.Writes, k.position.Writes)
 				if !k.local { // the History covers all but expiry
-					q.Ops[i].Level = min(k.op.Level, Existence)
+					q.Ops[i].Level = k.levelForExpiry()
 				}
 			}
 			queries = append(queries, q)

@@ -18,17 +18,45 @@ const (
 	// The pages of a string are few rows for their size, so more of them are read in that time.
 	pageMissBytes = 128 << 10
 
+	// A replica on this node needs no round trip.
+	localMissBytes = 256
+
+	// SmallCollection is the size up to which a collection's rows are read all at once.
+	SmallCollection = 1 << 10
+	// Loads include those rows while commands need the rows of more than one key in rowsShare.
+	rowsShare = 16
+
 	minScans        = 32 // so many ranges are read by themselves, whatever the size
 	lookupsPerRound = 64 // fewer if the rows are large
 )
 
 // worthWhole says whether so many round trips cost as much as reading all of a collection.
-func worthWhole(header kv.Value, misses int) bool {
+func (k *key) worthWhole(misses int) bool {
+	header := k.state.Value
 	cost := int64(missBytes)
 	if header.Type == kv.Paged {
 		cost = pageMissBytes
+	} else if k.elements.here {
+		cost = localMissBytes
 	}
 	return header.Bytes <= min(int64(misses)*cost, wholeBytes)
+}
+
+// expectsRows is false while the bodies mostly count, test or delete their keys, which takes only headers.
+func (a *Attempt) expectsRows() bool { return a.opened*rowsShare > len(a.used) }
+
+// open returns a key whose rows a command needs. It reads those of a small collection, unless its Load has.
+func (a remote) open(db uint8, name []byte) *key {
+	k := a.useBytes(db, name)
+	if k.elements.opened {
+		return k
+	}
+	k.elements.opened = true
+	a.opened++
+	if len(k.elements.spans) == 0 && k.state.Value.Bytes <= SmallCollection {
+		k.elements.spans = []span{a.scan(k, kv.Range{Hint: SmallCollection})}
+	}
+	return k
 }
 
 // elementCache holds what an attempt has read of one revision of a collection.
@@ -36,6 +64,8 @@ type elementCache struct {
 	points map[string][]kv.Element // results of lookups: one element or none
 	spans  []span
 	whole  bool // all rows have been read, or are being read
+	opened bool // a command has needed rows
+	here   bool // see Answer.Here
 }
 
 // span is all rows within bounds, ascending.
@@ -90,7 +120,7 @@ func (c *elementCache) lookUp(sub []byte) (rows []kv.Element, known bool) {
 }
 
 func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]byte, bool) {
-	k := a.use(kv.Key{DB: db, Name: string(name)})
+	k := a.open(db, name)
 	rows, known := k.elements.lookUp(sub)
 	if !known {
 		a.Prefetch(db, name, header, [][]byte{sub})
@@ -107,7 +137,7 @@ func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]b
 
 // Prefetch implements kv.Prefetcher. Afterwards the cache knows all those rows.
 func (a remote) Prefetch(db uint8, name []byte, _ kv.Value, subs [][]byte) {
-	k := a.use(kv.Key{DB: db, Name: string(name)})
+	k := a.open(db, name)
 	c, stored := &k.elements, k.state.Value
 	subs = slices.DeleteFunc(subs, func(sub []byte) bool {
 		_, known := c.lookUp(sub)
@@ -116,7 +146,7 @@ func (a remote) Prefetch(db uint8, name []byte, _ kv.Value, subs [][]byte) {
 	if len(subs) == 0 {
 		return
 	}
-	if worthWhole(stored, len(c.points)+len(subs)-1) {
+	if k.worthWhole(len(c.points) + len(subs) - 1) {
 		a.readWhole(k)
 		return
 	}
@@ -150,13 +180,13 @@ func (a *Attempt) fetchPoints(k *key, subs [][]byte) {
 }
 
 func (a remote) Elements(db uint8, name []byte, _ kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
-	k := a.use(kv.Key{DB: db, Name: string(name)})
+	k := a.open(db, name)
 	if size := min(r.Hint*int(k.state.Value.PageSize()), int(k.state.Value.StringSize())); k.state.Value.Type == kv.Paged && size > a.assembled {
 		a.take(size - a.assembled)
 		a.assembled = size
 	}
 	scans := len(k.elements.spans)
-	if scans >= minScans && !k.elements.whole && worthWhole(k.state.Value, scans) {
+	if scans >= minScans && !k.elements.whole && k.worthWhole(scans) {
 		a.readWhole(k)
 	}
 	for below(r.From, r.To) {

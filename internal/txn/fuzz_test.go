@@ -48,11 +48,11 @@ func FuzzPart(f *testing.F) {
 
 func FuzzQuery(f *testing.F) {
 	r := kv.Range{From: []byte("a"), To: []byte("b"), Reverse: true, Hint: 3}
-	fuzzCodec(f, Query{Scan, someOps, true, Owner{1, 2}, false, true, 500, false, true, 77, r, Position{4, 5}, false, false, nil}, (*Query).Append, ReadQuery)
+	fuzzCodec(f, Query{Scan, someOps, true, Owner{1, 2}, false, true, 500, false, true, true, 77, r, Position{4, 5}, false, false, false, nil}, (*Query).Append, ReadQuery)
 }
 
 func FuzzAnswer(f *testing.F) {
 	rows := []kv.Element{{Sub: []byte("s"), Value: []byte("v")}}
 	states := []State{{true, kv.Value{Data: []byte("v")}, false, rows, Token{Serial: 1}, 2}}
-	fuzzCodec(f, Answer{1, 2, 3, Busy, 4, 5, 0, Position{6, 7}, states, rows, true, 0}, (*Answer).Append, ReadAnswer)
+	fuzzCodec(f, Answer{1, 2, 3, Busy, 4, 5, 0, false, Position{6, 7}, states, rows, true, 0}, (*Answer).Append, ReadAnswer)
 }

@@ -53,6 +53,9 @@ func (h *History) Unchanged(since Position, ops []Op, strict bool) bool {
 	if since.Replica == 0 || since.Replica != h.end.Replica || n > uint64(len(h.older)+len(h.newer)) {
 		return false
 	}
+	if n == 0 {
+		return true
+	}
 	hashes := make(map[uint64]bool, len(ops))
 	for i := range ops {
 		hashes[kv.Hash48([]byte(ops[i].Key.Name))] = true

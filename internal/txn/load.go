@@ -86,11 +86,21 @@ func (a *Attempt) use(name kv.Key) *key {
 	}
 	k := a.keys[name]
 	if !k.used {
-		k.used, a.used, a.keyBytes = true, append(a.used, k), a.keyBytes+len(name.Name)+opOverhead
+		k.used = true
+		a.used = append(a.used, k)
+		a.keyBytes += len(name.Name) + opOverhead
 		a.fail(checkLimits(len(a.used), a.keyBytes))
 		a.advance(rowWeight)
 	}
 	return k
+}
+
+// useBytes is use without a copy of the name, for a key that is in use already.
+func (a *Attempt) useBytes(db uint8, name []byte) *key {
+	if k := a.keys[kv.Key{DB: db, Name: string(name)}]; k != nil && k.used {
+		return k
+	}
+	return a.use(kv.Key{DB: db, Name: string(name)})
 }
 
 // load reads the keys that are not known yet; with full, also the values that were left out.
@@ -155,6 +165,7 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full, Retry: a.plan.loadsByShard(),
 			Exclusive: !a.plan.ReadOnly && !a.shares(keys[0]), Lease: a.plan.Lease, Priority: priority, Queue: queue,
 			Drain: queue && a.plan.Conflicts > 0 || priority != 0, Local: known && a.plan.loadsLocally(),
+			InPlace: !a.atomic && !a.expectsRows(), // an atomic read must not fail at a later Scan
 		}
 		if a.isIdle(keys[0]) {
 			queries[i].Lease = 0
@@ -208,6 +219,7 @@ func (a *Attempt) acceptAll(keys []*key, gid shard.GID, local bool, from *Answer
 	}
 	for i, k := range keys[:len(from.States)] {
 		k.position, k.local = from.Position, local
+		k.elements.here = from.Here
 		a.accept(k, from, from.States[i])
 	}
 	if len(from.States) < len(keys) { // the replica has read megabytes for it
@@ -305,7 +317,7 @@ func (k *key) observe(level Level) {
 type remote struct{ *Attempt }
 
 func (a remote) Get(db uint8, name []byte) (kv.Value, bool) {
-	k := a.use(kv.Key{DB: db, Name: string(name)})
+	k := a.useBytes(db, name)
 	if a.level == Content && k.state.Partial {
 		a.load([]kv.Key{k.op.Key}, true)
 	}
@@ -318,7 +330,7 @@ func (a remote) Get(db uint8, name []byte) (kv.Value, bool) {
 
 // Now implements kv.Clock.
 func (a remote) Now(db uint8, name []byte) int64 {
-	k := a.use(kv.Key{DB: db, Name: string(name)})
+	k := a.useBytes(db, name)
 	if k.now == k.state.Value.ExpireAt-1 { // the time was held back, which is right only while the key exists
 		k.observe(Existence)
 	}
@@ -326,4 +338,12 @@ func (a remote) Now(db uint8, name []byte) int64 {
 		k.observe(Existence)
 	}
 	return k.now
+}
+
+// levelForExpiry returns what must be compared to notice that a key has expired since its Load.
+func (k *key) levelForExpiry() Level {
+	if k.state.Exists && k.state.Value.ExpireAt == 0 && !k.state.Value.HasFieldTimes() {
+		return Blind
+	}
+	return min(k.op.Level, Existence)
 }

@@ -3,6 +3,7 @@ package txn
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -22,7 +23,7 @@ const (
 type Digest [16]byte
 
 func digestOf(v kv.Value) Digest {
-	sum := sha256.Sum256(v.Append(make([]byte, 0, v.Size())))
+	sum := sha256.Sum256(v.Append(slices.Grow(make([]byte, 0, 128), v.Size()))) // a header stays on the stack
 	return Digest(sum[:])
 }
 

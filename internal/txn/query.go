@@ -29,6 +29,8 @@ const (
 	maxRecords = math.MaxInt32
 	// withPriority is a bit in the encoding of Query.Kind, since cluster version 5.
 	withPriority = 0x40
+	// withoutRows is another, since cluster version 6.
+	withoutRows = 0x20
 )
 
 // Query is an unlogged message to a group's leader. It has at least one Op.
@@ -44,6 +46,7 @@ type Query struct {
 	Lease     int  // if set, reserve the keys for so many ms and wait for their locks to end
 	Queue     bool // also wait for earlier reservations; without a Lease, wait for the locks only
 	Drain     bool // also wait for writes that were admitted before
+	NoRows    bool // not even small collections come with their rows
 
 	// Priority, if set, is the Plan.Began of a long transaction. It takes the reservations of
 	// those that have none or a later one.
@@ -54,6 +57,9 @@ type Query struct {
 
 	Retry bool // the Cluster repeats it until it is served; not encoded
 	Local bool // a replica on the coordinator's node may answer this Load; not encoded
+
+	// InPlace is NoRows for a replica on the coordinator's node, where a Scan is cheap. It is not encoded.
+	InPlace bool
 
 	// Committed, which a leader sets, tells the transactions that it knows to have committed.
 	Committed func(ID) bool
@@ -89,6 +95,7 @@ type Answer struct {
 	Clock    int64 // the log time, which decides whether a key exists
 	Now      int64 // the leader's running clock, from which a new expiry counts
 	Wall     int64 // the asking node's clock when the answer came, or 0; it is not encoded
+	Here     bool  // a replica on the asking node has answered; it is not encoded
 	Position Position
 	States   []State      // of Load; from cluster version 4 on, possibly only of its first keys
 	Elements []kv.Element // of Scan
@@ -101,10 +108,14 @@ func (q *Query) Size() int { return 80 + sizeOf(q.Ops) + len(q.Range.From) + len
 
 // Append appends the encoding of q.
 func (q *Query) Append(b []byte) []byte {
+	kind := byte(q.Kind)
+	if q.NoRows {
+		kind |= withoutRows
+	}
 	if q.Priority == 0 {
-		b = append(b, byte(q.Kind))
+		b = append(b, kind)
 	} else {
-		b = binary.AppendVarint(append(b, byte(q.Kind)|withPriority), q.Priority)
+		b = binary.AppendVarint(append(b, kind|withPriority), q.Priority)
 	}
 	b = appendOps(b, q.Ops)
 	for _, flag := range q.flags() {
@@ -121,7 +132,7 @@ func (q *Query) flags() [6]*bool {
 // ReadQuery reads what Append wrote.
 func ReadQuery(r *wire.Reader) Query {
 	kind := r.Byte()
-	q := Query{Kind: QueryKind(kind &^ withPriority)}
+	q := Query{Kind: QueryKind(kind &^ (withPriority | withoutRows)), NoRows: kind&withoutRows != 0}
 	if q.Kind > LogTime {
 		r.Fail("query of kind %d", kind)
 	}

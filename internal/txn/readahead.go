@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
 const (
@@ -78,14 +79,18 @@ func (tx *Tx) readAhead(keys []kv.Key) {
 func (a *Attempt) unknownInGroup(first kv.Key, names iter.Seq[string], window int) []*key {
 	keys := []*key{a.newKey(first)}
 	gid := a.cluster.Group(keys[0].shard)
+	shards := a.cluster.Keys()
 	for name := range names {
 		if window == 0 || len(keys) == maxReadAhead {
 			break
 		}
 		window--
 		op := Op{Key: kv.Key{DB: first.DB, Name: name}}
-		if a.keys[op.Key] == nil && a.cluster.Group(op.Shard(a.cluster.Keys())) == gid {
-			keys = append(keys, a.newKey(op.Key))
+		if a.keys[op.Key] != nil {
+			continue
+		}
+		if s := op.Shard(shards); a.cluster.Group(s) == gid {
+			keys = append(keys, &key{op: op, shard: s})
 		}
 	}
 	return keys
@@ -95,7 +100,9 @@ func (a *Attempt) unknownInGroup(first kv.Key, names iter.Seq[string], window in
 // so a lock, a move or a lack of memory neither delays nor fails the attempt.
 func (a *Attempt) tryLoad(keys []*key) bool {
 	gid := a.cluster.Group(keys[0].shard)
-	answers, err := a.ask([]Query{{Kind: Load, Ops: opsOf(keys), Owner: a.owner, Exclusive: !a.plan.ReadOnly}})
+	load := Query{Kind: Load, Ops: opsOf(keys), Owner: a.owner, Exclusive: !a.plan.ReadOnly, InPlace: !a.expectsRows()}
+	load.NoRows = load.InPlace && a.version >= version.HeaderLoads
+	answers, err := a.ask([]Query{load})
 	if err != nil || answers[0].Verdict != OK {
 		return false
 	}

@@ -73,6 +73,7 @@ const (
 	ConfinedScripts  = V6 // A forwarded script in doubt holds back its connection on all shards.
 	ExpiringCalls    = V6 // A node executes a call that arrives after its caller has given up.
 	HashedErrorCodes = V6 // Replicas compare the whole texts of stored errors.
+	HeaderLoads      = V6 // Another node sends the rows of each small collection that a script reads ahead.
 	KeyPatterns      = V6 // KEYS and SCAN fetch all names, and match them at the client's node.
 	QueueFamilies    = V6 // A cluster that forms has no default families for RQ and Dramatiq.
 	SentinelPorts    = V6 // Nodes do not tell each other their Sentinel ports.

@@ -73,6 +73,7 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 				return g.committed(id)
 			}
 		}
+		q.InPlace = queries[i].InPlace && w.chance(50) // the replica may be on the coordinator's node
 		a := r.Publish().Query(&r.rows, &q, r.Clock()+w.rng.Int64N(20))
 		if answers[i] = txn.ReadAnswer(wire.NewReader(a.Append(nil))); a.Code != 0 {
 			return nil, errUnavailable
