@@ -126,6 +126,8 @@ func (unsupported) RunWide(context.Context, coordinator.WideBatch, bool) ([]kv.R
 	return nil, coordinator.ErrNotWide
 }
 
+func (unsupported) SpansGroups([]kv.Key) bool { return false }
+
 func (unsupported) Forwards([]kv.Key) bool { return false }
 
 func (unsupported) Forward(context.Context, []kv.Key, coordinator.Forward) ([]byte, error) {

@@ -237,3 +237,5 @@ func (s *waySession) Forward(ctx context.Context, _ []kv.Key, ask coordinator.Fo
 func (s *waySession) ForwardConfined(ctx context.Context, _ []kv.Key, ask coordinator.Forward) ([]byte, error) {
 	return ask(ctx, "leader", txn.Receipt{})
 }
+
+func (*waySession) SpansGroups([]kv.Key) bool { return false }

@@ -36,7 +36,17 @@ func (c *Conn) Forwards(keys []kv.Key) bool {
 	if node, _ := r.cfg.Table.Leader(gid); gid == 0 || node == "" || node == r.cfg.Self {
 		return false
 	}
-	return !slices.ContainsFunc(keys[1:], func(key kv.Key) bool { return r.dispatcher.Serving(m.Of([]byte(key.Name))) != gid })
+	return !c.SpansGroups(keys)
+}
+
+// SpansGroups implements coordinator.Forwarder.
+func (c *Conn) SpansGroups(keys []kv.Key) bool {
+	if len(keys) < 2 {
+		return false
+	}
+	m, d := c.r.keys(), c.r.dispatcher
+	gid := d.Serving(m.Of([]byte(keys[0].Name)))
+	return slices.ContainsFunc(keys[1:], func(key kv.Key) bool { return d.Serving(m.Of([]byte(key.Name))) != gid })
 }
 
 // Forward implements coordinator.Forwarder.

@@ -21,6 +21,8 @@ type Forward func(ctx context.Context, node string, receipt txn.Receipt) ([]byte
 type Forwarder interface {
 	// Forwards says whether one group serves all keys, and another node leads it.
 	Forwards(keys []kv.Key) bool
+	// SpansGroups says whether several groups serve some keys.
+	SpansGroups(keys []kv.Key) bool
 	// Forward asks the leader of the first key. It returns the reply of a transaction that has taken
 	// effect once, or ErrNotForwarded, or errors as Session.Run.
 	// While it is in doubt, the connection can use no shard.

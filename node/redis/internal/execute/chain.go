@@ -57,6 +57,9 @@ func (ch *chain) commit() error {
 func (ch *chain) request() coordinator.Request {
 	r := requestFor(ch.items)
 	if anchor, ok := ch.conn.anchorOf(ch.items); ok {
+		if at := slices.Index(r.Keys, anchor); at >= 0 {
+			r.Keys = slices.Delete(r.Keys, at, at+1)
+		}
 		r.Keys = slices.Insert(r.Keys, 0, anchor)
 	}
 	return r
@@ -120,6 +123,7 @@ func (ch *chain) runItem(s *scope, i int) {
 func (ch *chain) answer(err error, start time.Time) {
 	c := ch.conn
 	if err == nil {
+		ch.noteSuccess()
 		publish(c.config.Broker, ch.items[:ch.ran])
 	}
 	took := time.Since(start)

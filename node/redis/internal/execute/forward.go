@@ -42,6 +42,17 @@ func (c *conn) anchorOf(items []item) (kv.Key, bool) {
 	return c.config.anchors.OfScript(items[first].call.tx.request.Keys)
 }
 
+// noteSuccess lets single writes follow the anchor of a script over several groups.
+func (ch *chain) noteSuccess() {
+	c, first := ch.conn, ch.items[0]
+	if first.script() == nil {
+		return
+	}
+	if anchor, ok := c.anchorOf(ch.items); ok && c.session.open().SpansGroups(first.call.tx.request.Keys) {
+		c.config.anchors.NoteSpanning(anchor)
+	}
+}
+
 // routingKeys returns the keys that must share a leader for some items to be forwarded.
 func (c *conn) routingKeys(items []item) []kv.Key {
 	if anchor, ok := c.anchorOf(items); ok {

@@ -41,7 +41,7 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 
 	ch, err := c.readChain(r)
 	confined := r.Len() > 0 && r.Int(forward.Confined) == forward.Confined
-	if err != nil || r.Close() != nil {
+	if err != nil || r.Close() != nil || len(ch.items) == 0 {
 		return []byte{forward.Refused}
 	}
 	unfit := "" // the script at which the last run has failed
@@ -66,6 +66,7 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 	result, err := backend.Run(ctx, request, false)
 	switch {
 	case err == nil:
+		ch.noteSuccess()
 		return append([]byte{forward.Done}, result.Data...)
 	case errors.Is(err, txn.ErrInDoubt):
 		return []byte{forward.InDoubt}

@@ -15,6 +15,8 @@ const (
 	maxVoters    = 16   // keys of one script
 	contendedFor = 60   // seconds
 
+	spanningFor = 500 * time.Millisecond // see NoteSpanning
+
 	// A key follows its anchor from minScore on. A script that agrees adds one to the score, and any other
 	// subtracts one, or more if the other anchors vary.
 	// So the keys of a job queue get there, and accounts that scripts pair at random do not.
@@ -38,6 +40,8 @@ type anchored struct {
 	score  int
 	client int64 // of the last script
 	until  int64 // the Unix time up to which the key counts as contended
+
+	spanned time.Time // see NoteSpanning
 }
 
 // anchorOf returns a script's first key, or a later one with which that name begins, as "jobs" for
@@ -146,13 +150,24 @@ func (a *Anchors) OfScript(keys []kv.Key) (kv.Key, bool) {
 	return kv.Key{}, false
 }
 
+// NoteSpanning records that a script over several groups has succeeded. Plain commands follow
+// its anchor only shortly after that, and so neither within one group nor while a group is down.
+func (a *Anchors) NoteSpanning(anchor kv.Key) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if k, known := a.keys[anchor]; known {
+		k.spanned = time.Now()
+		a.keys[anchor] = k
+	}
+}
+
 // OfCommand returns the contended anchor of a key that a plain command writes. Each call lowers
 // the key's score: where such commands outnumber the scripts, they are cheaper outside the queue.
 func (a *Anchors) OfCommand(key kv.Key) (kv.Key, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k := a.keys[key]
-	if k.score < minScore || !a.isContendedAnchor(k.anchor) {
+	if k.score < minScore || !a.isContendedAnchor(k.anchor) || time.Since(a.keys[k.anchor].spanned) >= spanningFor {
 		return kv.Key{}, false
 	}
 	k.score--

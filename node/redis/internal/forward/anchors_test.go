@@ -36,6 +36,12 @@ func TestAQueueHasAnAnchorWhileItIsContended(t *testing.T) {
 		if anchor, _ := a.OfScript(requeue); anchor.Name != "jobs" || !a.Active() {
 			t.Errorf("the script's anchor is %q", anchor.Name)
 		}
+		a.NoteSpanning(requeue[1])
+		<-time.After(spanningFor)
+		if _, ok := a.OfCommand(requeue[0]); ok {
+			t.Error("a command joins scripts that no longer succeed")
+		}
+		a.NoteSpanning(requeue[1])
 		queued := 0
 		for range 100 {
 			if anchor, _ := a.OfCommand(requeue[0]); anchor.Name == "jobs" {
