@@ -50,14 +50,14 @@ func TestSpanningBatches(t *testing.T) {
 		if got, err := run(c, watches, "INCR >guarded"); got != "1" || err != nil {
 			t.Fatalf("with the watch intact: %s, %v", got, err)
 		}
-		c.want("OK", tagged("SET <watched 1"))
+		c.want("OK", "%s", tagged("SET <watched 1"))
 		if got, err := run(c, watches, "INCR >guarded"); err != coordinator.ErrNotWide {
 			t.Fatalf("with the watch broken: %s, %v", got, err)
 		}
-		c.want("1", tagged("GET >guarded"))
+		c.want("1", "%s", tagged("GET >guarded"))
 	})
 	t.Run("pushes pass each other's shared locks", func(t *testing.T) {
-		newTxnClient(t, n).want("1", tagged("SADD <queues default"))
+		newTxnClient(t, n).want("1", "%s", tagged("SADD <queues default"))
 		var wg sync.WaitGroup
 		for range 50 {
 			wg.Go(func() {
@@ -70,7 +70,7 @@ func TestSpanningBatches(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		newTxnClient(t, n).want("500", tagged("LLEN >queue"))
+		newTxnClient(t, n).want("500", "%s", tagged("LLEN >queue"))
 	})
 	t.Run("large replies and intents double nothing", func(t *testing.T) {
 		large := strings.Repeat("x", 600_000)
@@ -87,7 +87,7 @@ func TestSpanningBatches(t *testing.T) {
 			t.Errorf("%v after %d Commits", err, p.throttled.Load())
 		}
 		p.throttle.Store(false)
-		c.want("0", tagged("EXISTS <throttled >throttled"))
+		c.want("0", "%s", tagged("EXISTS <throttled >throttled"))
 	})
 	t.Run("a timeout is fenced", func(t *testing.T) {
 		c, p := tap(t, n, time.Minute)
@@ -107,8 +107,8 @@ func TestSpanningBatches(t *testing.T) {
 		}
 		c.EndPipeline()
 		p.hold.Store(false)
-		c.want("OK", tagged("SET <fenced new"))
+		c.want("OK", "%s", tagged("SET <fenced new"))
 		p.release()
-		c.want("new", tagged("GET <fenced"))
+		c.want("new", "%s", tagged("GET <fenced"))
 	})
 }
