@@ -5,15 +5,15 @@ package tiny
 // thresholds gives constants other values.
 var thresholds = map[string]int{
 	// Transactions: a part has about three rows, and a copy of six is streamed.
-	"txn.partWeight":          800,
-	"txn.queryKeys":           3,
-	"txn.minPage":             2,
-	"txn.readableBytes":       512,
-	"machine.recordPiece":     200,
-	"machine.answerBytes":     1024,
-	"machine.omittedBytes":    128,
-	"machine.smallValue":      32,
-	"machine.smallCollection": 64,
+	"txn.partWeight":       800,
+	"txn.queryKeys":        3,
+	"txn.minPage":          2,
+	"txn.readableBytes":    512,
+	"machine.recordPiece":  200,
+	"machine.answerBytes":  1024,
+	"machine.omittedBytes": 128,
+	"machine.smallValue":   32,
+	"txn.SmallCollection":  64,
 
 	// String pages and element pieces. MaxValue must still hold the header of a collection.
 	"kv.MaxValue":      500,
