@@ -21,7 +21,7 @@ func TestPatchTransactions(t *testing.T) {
 		{"a Tick deletes a locked key", "group/machine/expire.go", "m.lockedRow(data)", "false", wrong},
 		{"a Tick spins on a locked key", rows, "lockedRecheck = 1000", "lockedRecheck = 0", "SPIN"},
 		{"locks stay behind in a move", "group/machine/moves.go", "m.adoptTransactions(tx, c.Shard)", "", "REPLICA|" + wrong},
-		{"a write keeps the watch", rows, "if !m.watched[s] {", "if true {", wrong},
+		{"a write keeps the watch", rows, "if !m.watched[s] {\n\t\treturn", "if true {\nreturn", wrong},
 		{"unlogged reads miss writes", rows, "m.history.Add(placeHash(place))", "", "SNAPSHOT"},
 		{"a decision is dropped early", resolve, "id, intents); err != nil", "id, intents); false", wrong},
 		{"a commit in doubt is rolled back", resolve, "decide(c, id, home, ", "resolve(c, Rollback, id, ", wrong},
