@@ -17,7 +17,7 @@ const sentinelSample = 60
 
 // cell is the measurement of a workload from one kind of clients on one number of hosts.
 type cell struct {
-	hosts          int
+	run, hosts     int
 	workload, kind string
 
 	quota          float64 // cores of a node; 0 means none
@@ -44,15 +44,12 @@ func runCapacity(ctx context.Context, p plan) (err error) {
 		}
 	}
 	var cells []cell
-	for _, hosts := range p.hosts {
-		err = withCluster(hosts, p, func(c *harness.Cluster) error {
-			measured, err := measureCluster(ctx, c, p)
-			cells = append(cells, measured...)
-			return err
-		})
-		if err != nil {
-			err = fmt.Errorf("%d hosts: %w", hosts, err)
-			break
+	for run := 0; run < p.runs && err == nil; run++ {
+		var measured []cell
+		measured, err = measureRun(ctx, p)
+		for _, c := range measured {
+			c.run = run
+			cells = append(cells, c)
 		}
 	}
 	fmt.Print(ratioTable("capacity", p, cells, cell.capacity))
@@ -61,6 +58,21 @@ func runCapacity(ctx context.Context, p plan) (err error) {
 		return err
 	}
 	return os.WriteFile(p.plot, []byte(chart(p, cells)), 0o644)
+}
+
+// measureRun measures each cell once, on new clusters.
+func measureRun(ctx context.Context, p plan) (cells []cell, err error) {
+	for _, hosts := range p.hosts {
+		err = withCluster(hosts, p, func(c *harness.Cluster) error {
+			measured, err := measureCluster(ctx, c, p)
+			cells = append(cells, measured...)
+			return err
+		})
+		if err != nil {
+			return cells, fmt.Errorf("%d hosts: %w", hosts, err)
+		}
+	}
+	return cells, nil
 }
 
 func measureCluster(ctx context.Context, c *harness.Cluster, p plan) (cells []cell, err error) {
@@ -97,6 +109,9 @@ func measureCell(ctx context.Context, c *harness.Cluster, p plan, w workload, ki
 	m := cell{hosts: len(c.Nodes), workload: w.name, kind: kind}
 	if w.throttled {
 		m.quota = p.quota
+	}
+	if w.colocates && m.hosts > replicas && kind == p.kinds[0] {
+		p.warmup = max(p.warmup, p.learn)
 	}
 	clients, err := routes(ctx, c, kind, w.clientCount(p, c))
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestBadPlansAreRefused(t *testing.T) {
-	for _, args := range []string{"-hosts 2", "-hosts 3,", "-workloads del", "-clients all", "-quota 0.01", "-queues 0", "-hosts 4 -plot a.svg", "get"} {
+	for _, args := range []string{"-hosts 2", "-hosts 3,", "-workloads del", "-clients all", "-quota 0.01", "-queues 0", "-runs 0", "-hosts 4 -plot a.svg", "get"} {
 		if _, err := parsePlan(strings.Fields(args)); err == nil {
 			t.Errorf("%q was accepted", args)
 		}
@@ -40,6 +40,23 @@ func TestCapacityIsRelativeToSentinelOnThreeHosts(t *testing.T) {
 	}
 	if err := xml.Unmarshal([]byte(chart(p, cells)), &svg); err != nil || len(svg.Lines) != 6 {
 		t.Errorf("%d lines in two panels and the legend, %v", len(svg.Lines), err)
+	}
+}
+
+func TestRatiosAreTakenWithinARun(t *testing.T) {
+	p, err := parsePlan(strings.Fields("-hosts 3,6 -workloads mset -runs 3"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cells []cell
+	for run, busiest := range [][2]float64{{8, 2}, {3, 3}, {9, 6}} {
+		for i, hosts := range p.hosts {
+			cells = append(cells, cell{run: run, hosts: hosts, workload: "mset", kind: spread, busiest: busiest[i]})
+		}
+	}
+	got := ratioTable("capacity", p, cells, cell.capacity)
+	if want := "| MSET of ten | spread | 1.00 | 1.50 (1.00–4.00) |"; !strings.Contains(got, want) {
+		t.Errorf("want %q in\n%s", want, got)
 	}
 }
 

@@ -47,7 +47,7 @@ func chart(p plan, cells []cell) string {
 		fmt.Fprintf(&b, "<g transform=\"translate(%d %d)\">\n%s</g>\n", i%columns*panelWidth, i/columns*panelHeight, content)
 	}
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img">
-<title>Capacity by number of hosts, relative to three hosts with Sentinel clients</title>
+<title>Capacity by number of hosts, relative to three hosts</title>
 %s
 <rect width="100%%" height="100%%"/>
 %s</svg>
@@ -57,8 +57,9 @@ func chart(p plan, cells []cell) string {
 func panel(p plan, cells []cell, workload string) string {
 	top := 2.0
 	for _, c := range cells {
-		r, _ := ratio(cells, c.hosts, workload, c.kind, cell.capacity)
-		top = max(top, math.Ceil(r))
+		if r := p.ratios(cells, c.hosts, workload, c.kind, cell.capacity); len(r) > 0 {
+			top = max(top, math.Ceil(medianOf(r)))
+		}
 	}
 	span := max(p.hosts[len(p.hosts)-1]-baseHosts, 1)
 	x := func(hosts int) int { return plotLeft + (plotRight-plotLeft)*(hosts-baseHosts)/span }
@@ -78,8 +79,8 @@ func panel(p plan, cells []cell, workload string) string {
 	for _, kind := range p.kinds {
 		var points []string
 		for _, hosts := range p.hosts {
-			if r, ok := ratio(cells, hosts, workload, kind, cell.capacity); ok {
-				points = append(points, fmt.Sprintf("%d,%.1f", x(hosts), y(r)))
+			if r := p.ratios(cells, hosts, workload, kind, cell.capacity); len(r) > 0 {
+				points = append(points, fmt.Sprintf("%d,%.1f", x(hosts), y(medianOf(r))))
 			}
 		}
 		line(`<polyline class="%s" points="%s"/>`, kind, strings.Join(points, " "))
@@ -91,7 +92,7 @@ func legend(kinds []string) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line(`<text x="%d" y="%d">Capacity ÷ that of three</text>`, plotLeft, plotTop+4)
-	line(`<text x="%d" y="%d">hosts with Sentinel clients</text>`, plotLeft, plotTop+20)
+	line(`<text x="%d" y="%d">hosts with %s</text>`, plotLeft, plotTop+20, kindTitles[kinds[0]])
 	for i, kind := range kinds {
 		y := plotTop + 50 + 20*i
 		line(`<polyline class="%s" points="%d,%d %d,%[3]d"/>`, kind, plotLeft, y, plotLeft+24)

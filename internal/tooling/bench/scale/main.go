@@ -1,5 +1,5 @@
 // Scale measures the capacity of equal automatic hosts on one Linux machine, relative to
-// three hosts with Sentinel clients. It prints Markdown tables and draws a plot.
+// three hosts. It prints Markdown tables and draws a plot.
 // docs/benchmarks.md describes the method.
 //
 //	go run ./internal/tooling/bench/scale -h

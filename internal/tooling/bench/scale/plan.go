@@ -21,6 +21,7 @@ const maxHosts = 26
 type plan struct {
 	hosts            []int
 	workloads, kinds []string
+	runs             int
 
 	bin, apps, plot string
 	procs           int
@@ -29,20 +30,23 @@ type plan struct {
 
 	conns, queues, workers   int
 	settle, warmup, duration time.Duration
+	learn                    time.Duration // the warm-up of a workload that colocates
 }
 
 func parsePlan(args []string) (p plan, err error) {
 	flags := flag.NewFlagSet("scale", flag.ExitOnError)
 	p.addSharedFlags(flags)
-	hosts := flags.String("hosts", "3,4,6,9,12", "numbers of automatic hosts")
-	names := flags.String("workloads", "get,set,mget,mset,sidekiq,celery,bullmq", "what the clients send, of "+strings.Join(workloadNames(), ", "))
-	chosen := flags.String("clients", "sentinel,spread,aware", "kinds of clients, of "+strings.Join(kinds, ", "))
+	hosts := flags.String("hosts", "3,4,6,12", "numbers of automatic hosts")
+	names := flags.String("workloads", "get,set,mget,mset,multi,sidekiq,celery,rq,laravel,bullmq", "what the clients send, of "+strings.Join(workloadNames(), ", "))
+	chosen := flags.String("clients", spread, "kinds of clients, of "+strings.Join(kinds, ", "))
+	flags.IntVar(&p.runs, "runs", 1, "how often to measure everything; the last tables give medians and ranges")
 	flags.StringVar(&p.bin, "bin", "", "the shardkv binary (default: built from this tree)")
 	flags.StringVar(&p.plot, "plot", "", "write the plot to this SVG `file`")
 	flags.Float64Var(&p.quota, "quota", minQuota, "cores for each node during get and set; 0 is no quota")
 	flags.IntVar(&p.conns, "conns", 50, "clients for each host, except those of queues")
 	flags.IntVar(&p.queues, "queues", 24, "job queues")
 	flags.DurationVar(&p.warmup, "warmup", 2*time.Second, "unmeasured time of each cell")
+	flags.DurationVar(&p.learn, "learn", learningTime, "unmeasured time of sidekiq and laravel, in which the planner colocates their shards")
 	flags.DurationVar(&p.duration, "duration", 5*time.Second, "measured time of each cell")
 	_ = flags.Parse(args) // It exits on an error.
 	if flags.NArg() > 0 {
@@ -73,14 +77,14 @@ func (p *plan) addSharedFlags(flags *flag.FlagSet) {
 
 func (p plan) validate() error {
 	var faults []error
-	if min(p.conns, p.queues, p.workers) < 1 || p.duration <= 0 {
-		faults = append(faults, errors.New("-conns, -queues, -workers and -duration must be positive"))
+	if min(p.runs, p.conns, p.queues, p.workers) < 1 || p.duration <= 0 {
+		faults = append(faults, errors.New("-runs, -conns, -queues, -workers and -duration must be positive"))
 	}
 	if p.quota != 0 && p.quota < minQuota {
 		faults = append(faults, fmt.Errorf("-quota must be 0 or at least %v", minQuota))
 	}
-	if p.plot != "" && (p.hosts[0] != baseHosts || p.kinds[0] != sentinel) {
-		faults = append(faults, errors.New("-plot needs its base: add 3 to -hosts and sentinel to -clients"))
+	if p.plot != "" && p.hosts[0] != baseHosts {
+		faults = append(faults, errors.New("-plot needs its base: add 3 to -hosts"))
 	}
 	return errors.Join(faults...)
 }

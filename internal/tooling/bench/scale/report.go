@@ -6,28 +6,48 @@ import (
 	"strings"
 )
 
-// Ratios are relative to Sentinel clients on baseHosts.
+// Ratios are relative to the plan's first kind of clients on baseHosts.
 const baseHosts = 3
 
-// ratio compares a figure of one cell with its base. ok is false unless both were measured.
-func ratio(cells []cell, hosts int, workload, kind string, figure func(cell) float64) (r float64, ok bool) {
-	find := func(hosts int, kind string) int {
-		return slices.IndexFunc(cells, func(c cell) bool { return c.hosts == hosts && c.workload == workload && c.kind == kind })
+// ratios compares a figure of a cell with that of its base in each run that has both, and sorts the results.
+func (p plan) ratios(cells []cell, hosts int, workload, kind string, figure func(cell) float64) (ratios []float64) {
+	for _, c := range cells {
+		if c.hosts != hosts || c.workload != workload || c.kind != kind {
+			continue
+		}
+		base := slices.IndexFunc(cells, func(b cell) bool {
+			return b.run == c.run && b.hosts == baseHosts && b.workload == workload && b.kind == p.kinds[0]
+		})
+		if base >= 0 {
+			ratios = append(ratios, figure(c)/figure(cells[base]))
+		}
 	}
-	at := find(hosts, kind)
-	base := find(baseHosts, sentinel)
-	if at < 0 || base < 0 {
-		return 0, false
-	}
-	return figure(cells[at]) / figure(cells[base]), true
+	slices.Sort(ratios)
+	return ratios
 }
 
-// ratioTable is empty if the base was not measured.
-func ratioTable(title string, p plan, cells []cell, figure func(cell) float64) string {
-	if _, ok := ratio(cells, baseHosts, p.workloads[0], sentinel, figure); !ok {
+func medianOf(sorted []float64) float64 {
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+// summary gives the median and the range of sorted ratios.
+func summary(sorted []float64) string {
+	if len(sorted) == 0 {
 		return ""
 	}
-	titles := []string{title + " ÷ three hosts with Sentinel", "clients"}
+	least, most := sorted[0], sorted[len(sorted)-1]
+	if least == most {
+		return fmt.Sprintf("%.2f", least)
+	}
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", medianOf(sorted), least, most)
+}
+
+// ratioTable is empty if the plan lacks the base.
+func ratioTable(title string, p plan, cells []cell, figure func(cell) float64) string {
+	if p.hosts[0] != baseHosts {
+		return ""
+	}
+	titles := []string{title + " ÷ three hosts with " + kindTitles[p.kinds[0]], "clients"}
 	for _, hosts := range p.hosts {
 		titles = append(titles, fmt.Sprint(hosts, " hosts"))
 	}
@@ -36,11 +56,7 @@ func ratioTable(title string, p plan, cells []cell, figure func(cell) float64) s
 		for _, kind := range p.kinds {
 			fields := []string{workloadOf(name).title, kind}
 			for _, hosts := range p.hosts {
-				field := ""
-				if r, ok := ratio(cells, hosts, name, kind, figure); ok {
-					field = fmt.Sprintf("%.2f", r)
-				}
-				fields = append(fields, field)
+				fields = append(fields, summary(p.ratios(cells, hosts, name, kind, figure)))
 			}
 			text += markdownRow(fields)
 		}

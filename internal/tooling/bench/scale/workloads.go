@@ -34,6 +34,7 @@ type workload struct {
 	round       int64             // operations in one measurement of costs
 	clients     int               // if 0, the flags decide
 	jobs        bool              // Its clients are the producers and workers of queues.
+	colocates   bool              // It gets cheaper once the planner has moved its shards together.
 	throttled   bool              // It runs under the quota. Transactions would time out there.
 }
 
@@ -47,10 +48,10 @@ var workloads = []workload{
 	{name: "multi", title: "MULTI of four SETs", start: requests(fourSets), round: 500},
 	{name: "multi-mixed", title: "mixed MULTI", start: requests(mixedWrites), round: 500},
 	{name: "multi-alone", title: "mixed MULTI from one client", start: requests(mixedWrites), round: 100, clients: 1},
-	{name: "sidekiq", title: "Sidekiq's commands", start: sidekiq.start, round: 480, jobs: true},
+	{name: "sidekiq", title: "Sidekiq's commands", start: sidekiq.start, round: 480, jobs: true, colocates: true},
 	{name: "celery", title: "Celery's commands", start: celery.start, round: 240, jobs: true},
 	{name: "rq", title: "RQ's commands", start: rq.start, round: 240, jobs: true},
-	{name: "laravel", title: "Laravel's commands", start: laravel.start, round: 240, jobs: true},
+	{name: "laravel", title: "Laravel's commands", start: laravel.start, round: 240, jobs: true, colocates: true},
 	{name: "bullmq", title: "BullMQ", start: startBullMQ, round: 240, jobs: true},
 	{name: "script-keys", title: "script that counts 500 sets", start: requests(countSets), stored: smallSets, round: 10, clients: 1},
 	{name: "script-reply", title: "script that returns 100 KB", start: requests(readSession), stored: sessions, round: 400},
