@@ -10,9 +10,12 @@ import (
 func (m *Machine) ReportNewKeys(wanted func() bool) { m.wantsNew = wanted }
 
 // mayReplaceExpired says whether a write that was decided at a log time may meet an expired row.
-// An intent always may, since its lock has put off the row's hint.
 func (m *Machine) mayReplaceExpired(s shard.ID, at int64) bool {
-	return at < m.clock || m.due[s] != 0 && m.due[s] <= m.clock
+	latestHint := m.clock
+	if at < m.clock { // The lock of an intent may have put off the row's hint.
+		latestHint += lockedRecheck
+	}
+	return m.due[s] != 0 && m.due[s] <= latestHint
 }
 
 // emitEvents reports the events of a write that was decided at a log time.
