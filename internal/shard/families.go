@@ -105,12 +105,16 @@ func (p *pattern) match(key []byte) (tag []byte, ok bool) {
 
 // find returns the pattern that decides where a key lies, or nil.
 func (f *Families) find(key []byte) (_ *pattern, tag []byte) {
-	if f == nil {
+	if f == nil || len(key) == 0 {
 		return nil, nil
 	}
 	for i := range f.patterns {
-		if tag, ok := f.patterns[i].match(key); ok && hashTag(key) == nil {
-			return &f.patterns[i], tag
+		p := &f.patterns[i]
+		if len(p.prefix) > 0 && p.prefix[0] != key[0] { // spares most keys the call
+			continue
+		}
+		if tag, ok := p.match(key); ok && hashTag(key) == nil {
+			return p, tag
 		}
 	}
 	return nil, nil
