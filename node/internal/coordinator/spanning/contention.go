@@ -20,6 +20,9 @@ const (
 	avoidPeriod = 2 * time.Second
 	// maxRemembered bounds the keys, and the commands.
 	maxRemembered = 8192
+	// Contention is widespread if at least manyKeys hot keys were refused again, and one in so many tries.
+	manyKeys        = 8
+	triesPerRefusal = 6
 	// A share counts as larger than another for each so many bytes.
 	shareBytes = 16 << 10
 )
@@ -51,6 +54,27 @@ type contention struct {
 	hot      hashSet // keys with which a step was refused, and which should not be locked
 	avoided  hashSet // keys whose batches run as transactions
 	commands hashSet // the idempotent ones that were seen
+
+	recurring hashSet // hot keys with which a further job was refused in this avoidPeriod
+	hotTries  int     // of jobs with a hot key, in the same time
+}
+
+// widespread says whether so many keys are contended that no choice of a home helps.
+// To learn that key by key would take longer than an avoidPeriod.
+func (c *contention) widespread() bool {
+	return len(c.recurring.hashes) >= max(manyKeys, c.hotTries/triesPerRefusal)
+}
+
+func (c *contention) expire(now time.Time) {
+	if c.widespread() { // The hot keys are kept, since to learn each again costs a refusal.
+		c.hot.since = now.Truncate(hotPeriod)
+	}
+	c.hot.expire(now, hotPeriod)
+	c.avoided.expire(now, avoidPeriod)
+	c.recurring.expire(now, avoidPeriod)
+	if len(c.recurring.hashes) == 0 {
+		c.hotTries = 0
+	}
 }
 
 // repeated returns the idempotent commands that have been seen before, and so probably change nothing.
@@ -120,18 +144,25 @@ func (c *contention) home(j *job) (_ shard.GID, ok bool) {
 	fixed := pushes(home)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hot.expire(now, hotPeriod)
-	c.avoided.expire(now, avoidPeriod)
+	c.expire(now)
+	chosen := false // for a hot key
 	for i := range j.batch.Shares {
 		share := &j.batch.Shares[i]
 		hot := c.has(&c.hot, j, share)
 		if c.has(&c.avoided, j, share) || hot && fixed && share.Group != home.Group {
 			return 0, false
 		}
-		if hot {
+		if hot && !fixed {
 			home = *share
 			fixed = true
+			chosen = true
 		}
+	}
+	if chosen {
+		if c.widespread() {
+			return 0, false
+		}
+		c.hotTries++
 	}
 	return home.Group, true
 }
@@ -153,11 +184,14 @@ func (c *contention) compareAsHome(a, b txn.Share) int {
 }
 
 // noteRefusal takes a job's keys in the groups that have refused it for hot, and says whether there are any.
-func (c *contention) noteRefusal(j *job) (found bool) {
+func (c *contention) noteRefusal(j *job, first bool) (found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for share := range j.refusedShares {
 		for key := range c.keys(j, share) {
+			if first && c.hot.hashes[key] {
+				c.recurring.add(key)
+			}
 			c.hot.add(key)
 			found = true
 		}

@@ -115,7 +115,7 @@ func (r *Runner) attempt(j *job, home shard.GID, watched bool) {
 
 func (r *Runner) retryWhileBusy(j *job) {
 	for refusals := 1; errors.Is(j.err, txn.ErrBusy) && j.ctx.Err() == nil; refusals++ {
-		if !r.contention.noteRefusal(j) {
+		if !r.contention.noteRefusal(j, refusals == 1) {
 			return // somebody changes a key for once, for which a transaction can wait
 		}
 		if refusals == maxRefusals || len(j.batch.Shares) == 1 {

@@ -86,7 +86,7 @@ func (c cluster) execute(step *txn.Step) error {
 			c.prepared = append(c.prepared, name)
 		}
 		switch {
-		case name == "locked", name == "hot" && step.Kind == txn.Prepare, name == "reserved" && c.reserved:
+		case strings.HasPrefix(name, "locked"), name == "hot" && step.Kind == txn.Prepare, name == "reserved" && c.reserved:
 			return txn.ErrBusy
 		case name == "full":
 			return txn.Refusal("OOM")
@@ -210,6 +210,31 @@ func TestAMembersDeadlineEndsNoOther(t *testing.T) {
 		g.commit(jobs[0].batch.Shares[0].Group, jobs...)
 		if jobs[1].err != nil {
 			t.Error(jobs[1].err)
+		}
+	})
+}
+
+func TestWidespreadContentionIsLeftToTransactions(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		const accounts = 5 * manyKeys
+		transfer := func(round, i int) (tried bool) {
+			start := time.Now()
+			if err := g.run(t, fmt.Sprint("INCR {a}locked", i), fmt.Sprint("INCR {b}", round, "-", i)); err != ErrRefused {
+				t.Error(err)
+			}
+			return time.Since(start) > 0
+		}
+		for i := range accounts {
+			transfer(0, i)
+		}
+		<-time.After(time.Until(time.Now().Add(avoidPeriod).Truncate(avoidPeriod)))
+		for i := range accounts {
+			if tried := transfer(1, i); tried != (i < manyKeys) {
+				t.Errorf("hot account %d was tried: %v", i, tried)
+			}
+		}
+		if err := g.run(t, "INCR {a}quiet", "INCR {b}quiet"); err != nil {
+			t.Errorf("other keys: %v", err)
 		}
 	})
 }
