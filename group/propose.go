@@ -148,10 +148,8 @@ func (g *Group) admission(view *machine.View, b machine.EncodedBatch) machine.Co
 		return machine.Unsupported
 	case view.Barrier() != 0, g.throttled(view, b):
 		return machine.Throttled
-	case g.jumpsQueue(b):
-		return machine.Locked
 	}
-	return machine.OK
+	return g.checkReservations(b)
 }
 
 // submit runs batches in one entry.

@@ -205,23 +205,32 @@ func (g *Group) reservedByOther(ops []txn.Op, owner txn.Owner) bool {
 	return !g.reserved.Empty() && slices.ContainsFunc(ops, func(op txn.Op) bool { return g.reserved.Taken(op.Key, owner) })
 }
 
-// jumpsQueue says whether a batch uses a key that a transaction has reserved. A batch in
+// checkReservations refuses a batch that uses a key that a transaction has reserved. A batch in
 // doubt passes, since only the dedup table can answer it. So does a part, since those who wait
 // for the locks of its earlier parts have reserved the keys.
-func (g *Group) jumpsQueue(encoded machine.EncodedBatch) bool {
+func (g *Group) checkReservations(encoded machine.EncodedBatch) machine.Code {
 	if g.reserved.Empty() {
-		return false
+		return machine.OK
 	}
 	b := machine.ReadBatch(wire.NewReader(encoded.Data))
 	if b.InDoubt || b.Step != nil && b.Step.Part > 0 {
-		return false
+		return machine.OK
 	}
 	if b.Step != nil && g.reservedByOther(b.Step.Ops, b.Step.Owner) {
-		return true
+		return machine.Locked
 	}
-	return slices.ContainsFunc(b.Commands, func(c kv.Command) bool {
-		return slices.ContainsFunc(c.AllKeys(), func(key kv.Key) bool { return g.reserved.Taken(key, txn.Owner{}) })
-	})
+	for _, c := range b.Commands {
+		for _, key := range c.AllKeys() {
+			if !g.reserved.Taken(key, txn.Owner{}) {
+				continue
+			}
+			if b.Step == nil && g.reserved.Draining(key) {
+				return machine.Throttled
+			}
+			return machine.Locked
+		}
+	}
+	return machine.OK
 }
 
 // appendShards appends the shards that a batch may write to.

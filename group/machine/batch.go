@@ -138,7 +138,7 @@ const (
 	Expired                 // the stamp is below the horizon: too old to tell whether it ran before
 	Misrouted               // a key of the batch lies in another shard, or the shard does not exist
 	Unsupported             // a command needs a cluster version that the group's log has not reached yet
-	Throttled               // the shard's writers have outrun its live move, a write barrier is raised, or a large step must wait; since version 2
+	Throttled               // the shard's writers have outrun its live move, a write barrier is raised, or a large step or a write to a reserved key must wait; since version 2
 	Locked                  // a transaction holds one of the keys, or a wide batch cannot run whole; final for this batch number; since version 2
 	codes
 )

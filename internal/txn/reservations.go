@@ -34,6 +34,7 @@ type request struct {
 	keys   []kv.Key
 	behind int // queues in which it is not first
 	lease  int64
+	convoy convoy
 	done   func(granted bool)
 }
 
@@ -101,8 +102,9 @@ func (t *Reservations) Request(q *Query, now int64, done func(granted bool)) {
 			continue
 		}
 		t.preempt(key, by.priority, now)
-		if len(t.queues[key]) > 0 {
+		if queue := t.queues[key]; len(queue) > 0 {
 			r.behind++
+			r.convoy = queue[len(queue)-1].convoy.next(len(queue), now)
 		}
 		r.keys = append(r.keys, key)
 		t.queues[key] = append(t.queues[key], r)

@@ -42,6 +42,13 @@ func (t *Reservations) Taken(key kv.Key, owner txn.Owner) bool {
 	return t.table.Taken(key, owner)
 }
 
+// Draining is txn.Reservations.Draining.
+func (t *Reservations) Draining(key kv.Key) bool {
+	now := t.lock()
+	defer t.unlock()
+	return t.table.Draining(key, now)
+}
+
 // List is txn.Reservations.List.
 func (t *Reservations) List() txn.Reserved {
 	t.mu.Lock()
