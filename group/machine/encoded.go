@@ -71,8 +71,8 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 				return nil, r.Err()
 			}
 			b.Weight, b.Version = b.Weight+c.Weight(), max(b.Version, c.Version())
-			if c.Has(kv.FlagDenyOOM) {
-				b.Grows.Add(c.DB)
+			if db, ok := c.Fills(); ok {
+				b.Grows.Add(db)
 			}
 			if head.Wide {
 				b.WideKeys = append(b.WideKeys, c.Keys()...)

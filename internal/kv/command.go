@@ -126,6 +126,14 @@ func (c Command) IsWrite() bool {
 // Grows says whether the command may add data, so that a short disk refuses it.
 func (c Command) Grows() bool { return c.Has(FlagDenyOOM) && !c.AllowOOM }
 
+// Fills returns the database to which the command may add data, if there is one.
+func (c Command) Fills() (db uint8, ok bool) {
+	if other := c.Op.Spec().OtherDB; other != nil {
+		return other(c.Parser()), true
+	}
+	return c.DB, c.Has(FlagDenyOOM)
+}
+
 // Alone says whether the command returns a value that it may also change: it
 // travels alone in its batch, so that the replies that the dedup table stores
 // stay small. So does a Large one.

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// recheck is how often a leader looks at its caches unasked. COPY and MOVE fill one without waiting.
+	// recheck is how often a leader looks at its caches unasked.
 	recheck = time.Second
 	// retryPause follows an entry that has failed or evicted nothing.
 	retryPause = 10 * time.Millisecond

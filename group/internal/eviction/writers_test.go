@@ -1,6 +1,7 @@
 package eviction
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -66,6 +67,32 @@ func TestAdmitIsInDoubtOnceAnEntryIsLogged(t *testing.T) {
 		})
 		if errors.Is(err, consensus.ErrNotLeader) != (logged == 0) || errors.Is(err, consensus.ErrInDoubt) != (logged > 0) {
 			t.Errorf("after %d entries: %v", logged, err)
+		}
+	}
+}
+
+func TestCopyAndMoveNeedRoomAtTheirDestination(t *testing.T) {
+	e, _ := smallCache()
+	for _, tc := range []struct {
+		db    uint8
+		line  string
+		waits bool
+	}{
+		{1, "COPY a a DB 0", true},
+		{1, "MOVE a 0", true},
+		{0, "COPY a b", true},
+		{0, "COPY a a DB 1", false},
+		{0, "MOVE a 1", false},
+		{0, "DEL a", false},
+	} {
+		cmd, err := kv.Parse(bytes.Fields([]byte(tc.line)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		cmd.DB = tc.db
+		batches, err := machine.SplitBatches(machine.AppendBatches(nil, []machine.Batch{{Seq: 1, Commands: []kv.Command{cmd}}}))
+		if waits := len(firstPart(e.view(), batches).needs) > 0; err != nil || waits != tc.waits {
+			t.Errorf("%s in database %d: waits is %v (%v)", tc.line, tc.db, waits, err)
 		}
 	}
 }

@@ -168,6 +168,7 @@ func TestCacheStaysWithinItsBounds(t *testing.T) {
 	repliesTo(t, gateway, "MSET a 1 b 2 c 3")
 	cache := setCache(t, gateway, 20, 8<<20)
 	const setTwo = "redis.call('set',KEYS[1],ARGV[1])return(redis.call('set',KEYS[2],ARGV[2]))"
+	value := randomValue(100_000)
 	for _, w := range []cacheWriter{
 		setWriter("pipelines", 8, 500, 500),
 		setWriter("200 connections", 200, 1, 30_000),
@@ -176,6 +177,14 @@ func TestCacheStaysWithinItsBounds(t *testing.T) {
 		linesWriter("scripts", 100, 10_000, "EVAL "+setTwo+" 2 K K V V"),
 		linesWriter("MULTI", 100, 10_000, "MULTI; SET K V; RPUSH K V; SET K V; EXEC"),
 		linesWriter("MSET", 100, 5000, "MSET"+strings.Repeat(" K V", 10)),
+		{"COPY and MOVE", 100, 2 * len(value), func(ctx context.Context, p redis.Pipeliner) {
+			key := rand.Text()
+			p.Select(ctx, 2)
+			p.Set(ctx, key, value, 0)
+			p.Copy(ctx, key, "{"+key+"}", cache.db, false)
+			p.Move(ctx, key, cache.db)
+			p.Select(ctx, cache.db)
+		}},
 	} {
 		t.Run(w.name, func(t *testing.T) {
 			cache := cache.in(t)
