@@ -6,11 +6,12 @@ import (
 	"shardkv/group"
 	"shardkv/node/internal/ops/caches"
 	"shardkv/node/internal/peercall"
+	"shardkv/node/router"
 )
 
 func (n *Node) openCaches(context.Context) error {
 	n.caches = caches.New(caches.Config{
-		Self: n.dir.Node(), Net: peercall.WithLoopback(n.dir.Node(), n.trans), Peers: n.peers, Router: n.router,
+		Self: n.dir.Node(), Net: peercall.WithLoopback(n.dir.Node(), n.trans), Peers: n.peers, Router: func() *router.Router { return n.router },
 		Counters: &n.metrics.Keyspace, Replicas: n.groupReplicas, Status: n.admin.Status, Version: n.trans.Version,
 	})
 	return n.metrics.Registry.Register(n.caches)

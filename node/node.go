@@ -203,8 +203,8 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 	n.memory = planMemory(c, nodes)
 	n.fds = fdlimit.Plan(n.memory.Clients, mostGroups(c.Roles), nodes)
 	for _, step := range []func(context.Context) error{
-		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openUsers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openRouter,
-		n.openWaiting, n.openChanges, n.openSentinel, n.openMapReaders, n.openMembership, n.openClock, n.openCaches, n.openBackups, n.openDiagnostics, n.openAPI, n.openRedis,
+		n.openBudget, n.openSupervisor, n.openTransport, n.openSlowDisk, n.openUpgrade, n.openPeers, n.openUsers, n.openRecovery, n.openTraffic, n.openRebalance, n.openAdmin, n.openScripts, n.openCaches,
+		n.openRouter, n.openWaiting, n.openChanges, n.openSentinel, n.openMapReaders, n.openMembership, n.openClock, n.openBackups, n.openDiagnostics, n.openAPI, n.openRedis,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -295,7 +295,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
 		Traffic: n.tracker, Commits: n.rebalance.Commits(), ClusterVersion: n.trans.Version,
 		Pages:   paging.New(n.dir.Node(), n.memory.Pins, n.trans, n.replicas.Group),
-		Querier: clockedQuerier{n}, LookedUp: n.metrics.Keyspace.LookedUp,
+		Querier: clockedQuerier{n}, Caches: n.caches.Databases, LookedUp: n.metrics.Keyspace.LookedUp,
 	})
 	if err != nil {
 		return err

@@ -181,7 +181,7 @@ func (a *Attempt) applyParts(groups []*schedule) {
 		for _, g := range groups {
 			if i < len(g.rounds) {
 				for _, s := range g.rounds[i] {
-					applies = append(applies, Step{Kind: Apply, ID: s.ID, Shard: s.Shard})
+					applies = append(applies, Step{Kind: Apply, ID: s.ID, Shard: s.Shard, intentFills: s.Fills()})
 				}
 			}
 		}

@@ -12,7 +12,7 @@ func cleanupAfter(outcome error, commit *Step, prepares []Step) func(Cluster) er
 	id, home := commit.ID, commit.Shard
 	intents := make([]Step, len(prepares))
 	for i, p := range prepares { // without the writes, which the task would keep in memory
-		intents[i] = Step{Shard: p.Shard, Covered: p.Covered}
+		intents[i] = Step{Shard: p.Shard, Covered: p.Covered, intentFills: p.Fills()}
 	}
 	return func(c Cluster) error {
 		switch {
@@ -31,7 +31,7 @@ func Recover(c Cluster, rec *Record) error {
 	if rec.Kind == Commit {
 		return complete(c, rec.ID, rec.Shard, stepsTo(rec.Participants))
 	}
-	return decide(c, rec.ID, rec.Home, []Step{{Shard: rec.Shard, Covered: rec.Covered}})
+	return decide(c, rec.ID, rec.Home, []Step{{Shard: rec.Shard, Covered: rec.Covered, intentFills: rec.Fills()}})
 }
 
 // stepsTo returns a step for each shard, of which only the address is set.

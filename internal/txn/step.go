@@ -96,6 +96,24 @@ type Step struct {
 	Link         Link       // of a part
 	Receipts     []Receipt  // of a Commit
 	Execution    *Execution // optional; Append leaves its commands to the batch that carries the step
+
+	intentFills kv.DBSet // the Fills of the Prepare that it resolves, if its sender knows them; not encoded
+}
+
+// Fills returns the databases to which the step may add data.
+func (s *Step) Fills() kv.DBSet {
+	dbs := s.intentFills
+	for i := range s.Ops {
+		if op := &s.Ops[i]; op.Write != nil && !op.Write.Delete {
+			dbs.Add(op.Key.DB)
+		}
+	}
+	for _, cmd := range s.Commands() {
+		if db, ok := cmd.Fills(); ok {
+			dbs.Add(db)
+		}
+	}
+	return dbs
 }
 
 // Commands returns the commands that the step carries.

@@ -47,6 +47,7 @@ type Config struct {
 	LookedUp      func(kv.Lookups) // is told of the hits and misses of transactions; optional
 	Traffic       Traffic          // optional
 	Commits       *commits.Sampler // optional
+	Caches        func() kv.DBSet  // the databases whose writers may wait for eviction; optional
 
 	ClusterVersion func() version.Cluster // decides the form of SCAN cursors; nil: version.Latest
 }
@@ -100,6 +101,9 @@ func (c *Config) check() error {
 	if c.ClusterVersion == nil {
 		c.ClusterVersion = func() version.Cluster { return version.Latest }
 	}
+	if c.Caches == nil {
+		c.Caches = func() kv.DBSet { return kv.DBSet{} }
+	}
 	if c.Traffic == nil {
 		c.Traffic = noTraffic{}
 	}
@@ -148,13 +152,13 @@ func Open(c Config) (*Router, error) {
 	r.lanes = lanes.New(r.dispatcher, lanes.Config{
 		Self: c.Self, Shards: c.Shards, Timeout: c.Timeout, Lanes: c.Lanes, Origin: c.Origin,
 		Table: c.Table, Sender: c.Sender, Pending: c.Pending, Metrics: lanes.Metrics(c.Metrics),
-		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance,
+		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance, Caches: c.Caches,
 		Redirect: r.redirect, Record: r.record, Rereads: r.rereads, DropReply: r.dropReply,
 	})
 	r.scanner = scan.New(r.dispatcher, c.Sender.Walk, c.ClusterVersion)
 	r.pins = delivery.NewService(r.dispatcher, pinProtocol{r})
 	r.forwards = delivery.NewService(r.dispatcher, forwardProtocol{})
-	r.cluster = txnclient.New(r.dispatcher, c.Sender, c.Querier, c.Table.Hosts, r.txnVersion).Cluster
+	r.cluster = txnclient.New(r.dispatcher, c.Sender, c.Querier, c.Table.Hosts, r.txnVersion, c.Caches).Cluster
 	r.txns = coordinator.New(c.Origin, r.cluster, c.LookedUp)
 	return r, nil
 }

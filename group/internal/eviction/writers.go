@@ -17,6 +17,7 @@ type ExecuteFunc func(context.Context, []machine.EncodedBatch) ([]machine.BatchR
 
 // Admit executes batches once the caches that they add to have room, in the order of the calls.
 // If they are large for one of those caches, they take several entries.
+// All batches of a call wait together, so routers send those for other databases separately.
 func (e *Evictor) Admit(ctx context.Context, batches []machine.EncodedBatch, execute ExecuteFunc) ([]machine.BatchReply, error) {
 	t := e.term.Load()
 	next := firstPart(e.view(), batches)
@@ -144,25 +145,16 @@ func (e *Evictor) wakeIfOver(db uint8) {
 func growth(intents *txn.Table, b *machine.EncodedBatch, db uint8) int64 {
 	switch {
 	case b.Step != nil && b.Step.Kind == txn.Prepare:
-	case b.Grows.Has(db), b.Step != nil && grows(b.Step, db):
+	case b.Grows.Has(db), b.Step != nil && b.Step.Fills().Has(db):
 		return int64(max(len(b.Data), b.Weight))
 	case b.Step != nil && b.Step.Kind == txn.Apply:
 		intent := intents.FirstPart(b.Shard, b.Step.ID)
 		if intent == nil {
 			intent = intents.Get(b.Shard, b.Step.ID)
 		}
-		if intent != nil && grows(&intent.Step, db) {
+		if intent != nil && intent.Fills().Has(db) {
 			return int64(intent.Bytes)
 		}
 	}
 	return 0
-}
-
-func grows(step *txn.Step, db uint8) bool {
-	for i := range step.Ops {
-		if op := &step.Ops[i]; op.Key.DB == db && op.Write != nil && !op.Write.Delete {
-			return true
-		}
-	}
-	return false
 }

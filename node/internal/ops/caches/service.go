@@ -8,11 +8,13 @@ package caches
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/group"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/cache"
+	"shardkv/internal/kv"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
@@ -48,7 +50,7 @@ type Config struct {
 	Self     string           // node id
 	Net      peercall.Network // with a loopback
 	Peers    *peers.Peers
-	Router   *router.Router
+	Router   func() *router.Router // it opens later, since it needs Databases
 	Counters *metrics.Keyspace
 	Replicas func() []*group.Group // those that are open
 	Status   func(context.Context) api.Status
@@ -60,13 +62,14 @@ type Service struct {
 	cfg Config
 
 	mu      sync.Mutex
-	newest  settings.Caches
-	evicted int64 // the highest count of the cluster so far
+	newest  atomic.Pointer[settings.Caches] // is read without mu
+	evicted int64                           // the highest count of the cluster so far
 }
 
 // New returns a service that answers other nodes.
 func New(c Config) *Service {
 	s := &Service{cfg: c}
+	s.newest.Store(new(settings.Caches))
 	useCall.Handle(c.Net, s.serveUse)
 	readsCall.Handle(c.Net, s.serveReads)
 	return s
@@ -75,14 +78,22 @@ func New(c Config) *Service {
 // Settings returns the newest that this node knows.
 func (s *Service) Settings() settings.Caches { return s.learn(s.cfg.Peers.Registry().Caches) }
 
+// Databases returns those that are caches. It takes no lock, since the router asks for every request.
+func (s *Service) Databases() (dbs kv.DBSet) {
+	for _, c := range s.newest.Load().List {
+		dbs.Add(c.DB)
+	}
+	return dbs
+}
+
 // learn takes settings, and returns the newest.
 func (s *Service) learn(c settings.Caches) settings.Caches {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.Num > s.newest.Num {
-		s.newest = c
+	if c.Num > s.newest.Load().Num {
+		s.newest.Store(new(c))
 	}
-	return s.newest
+	return *s.newest.Load()
 }
 
 // Run follows the settings until ctx ends.

@@ -25,6 +25,7 @@ type Request[Q any] struct {
 	Alone   bool // it may take long, so it has a call to itself, which ends with its context
 	Once    bool // it is not tried again after a refusal or a failure
 	Writes  bool // it must not be executed after its deadline
+	ToCache bool // it may wait for eviction, so it shares messages only with its like
 	InDoubt bool // set by the Service once a copy may have been executed
 }
 
@@ -48,7 +49,12 @@ type Protocol[Q, A any] interface {
 type Service[Q, A any] struct {
 	d        *Dispatcher
 	protocol Protocol[Q, A]
-	queues   sync.Map // shard.GID -> *serviceQueue[Q, A]
+	queues   sync.Map // queueKey -> *serviceQueue[Q, A]
+}
+
+type queueKey struct {
+	gid     shard.GID
+	toCache bool
 }
 
 // NewService returns a Service that works until d is closed.
@@ -87,7 +93,7 @@ func (s *Service[Q, A]) sendLocally(p *pending[Q, A]) bool {
 	if gid == 0 || p.request.Alone || !s.d.Leads(gid) {
 		return false
 	}
-	q := s.queue(gid)
+	q := s.queue(queueKey{gid, p.request.ToCache})
 	if !q.Bypass(LocalFlights) {
 		return false
 	}
@@ -99,10 +105,10 @@ func (s *Service[Q, A]) sendLocally(p *pending[Q, A]) bool {
 	return true
 }
 
-func (s *Service[Q, A]) queue(gid shard.GID) *serviceQueue[Q, A] {
-	v, ok := s.queues.Load(gid)
+func (s *Service[Q, A]) queue(key queueKey) *serviceQueue[Q, A] {
+	v, ok := s.queues.Load(key)
 	if !ok {
-		v, _ = s.queues.LoadOrStore(gid, &serviceQueue[Q, A]{s: s, gid: gid})
+		v, _ = s.queues.LoadOrStore(key, &serviceQueue[Q, A]{s: s, gid: key.gid})
 	}
 	return v.(*serviceQueue[Q, A])
 }
@@ -130,7 +136,7 @@ func (p *pending[Q, A]) Route() Kicker {
 	case p.request.Alone:
 		s.d.senders.Go(func() { s.send(gid, []*pending[Q, A]{p}, true) })
 	default:
-		queue := s.queue(gid)
+		queue := s.queue(queueKey{gid, p.request.ToCache})
 		queue.Put(p)
 		return queue
 	}

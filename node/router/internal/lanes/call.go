@@ -37,7 +37,6 @@ type segment struct {
 	call  *call
 	shard shard.ID
 	write bool
-	wide  bool // its commands share one wide batch, whatever their shards; see wide.go
 	ops   []*op
 	one   [1]*op // room for ops: most segments are that short
 	next  *segment

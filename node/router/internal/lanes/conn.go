@@ -33,7 +33,7 @@ type Conn struct {
 // Conn returns a Conn whose rounds end at d. Commands wait while their shard is unfenced, and
 // whoever fences it pokes d.Notify.
 func (set *Set) Conn(d *deadline.Deadline, unfenced func(shard.ID) bool) *Conn {
-	lane := int(set.next.Add(1)) % len(set.lanes)
+	lane := int(set.next.Add(1)) % set.cfg.Lanes
 	return &Conn{set: set, deadline: d, unfenced: unfenced, lane: lane, writes: set.cfg.Pending.Lease(nil)}
 }
 
@@ -63,8 +63,9 @@ func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts [
 	return doubts
 }
 
-func (c *Conn) newRound(commands int) *roundState {
-	r := newRoundState(commands, c.deadline.Notify())
+func (c *Conn) newRound(cmds []kv.Command) *roundState {
+	r := newRoundState(len(cmds), c.deadline.Notify())
+	r.class = c.set.classOf(cmds)
 	r.call.set = c.set
 	r.call.until = c.deadline.At()
 	r.call.replies = budget.From(c.deadline.Caller())
@@ -73,7 +74,7 @@ func (c *Conn) newRound(commands int) *roundState {
 
 // begin makes the segments of a round.
 func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
-	r := c.newRound(len(cmds))
+	r := c.newRound(cmds)
 	overload := c.admitWrites(r, cmds, shards, opt)
 	for i := range cmds {
 		o := &r.ops[i]
@@ -135,7 +136,7 @@ func (c *Conn) submit(r *roundState) {
 		s.submitted = true
 		switch {
 		case s.write:
-			r.addTarget(sendTarget{c.queue(s).submit(s), writing})
+			r.addTarget(sendTarget{c.queue(s, r.class).submit(s), writing})
 		case s.room != 0:
 			r.large = append(r.large, s)
 		case s.readOnly && c.set.cfg.MaxStaleness > 0:

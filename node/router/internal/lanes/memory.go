@@ -80,7 +80,7 @@ func (c *Conn) enterWindows(ctx context.Context, r *roundState, large map[shard.
 		if leader, _ := c.set.cfg.Table.Leader(gid); gid == 0 || leader == "" {
 			continue
 		}
-		if !c.set.outbox(gid).large.Enter(ctx, large[gid]) {
+		if !c.set.writeOutbox(gid, r.class).large.Enter(ctx, large[gid]) {
 			return delivery.Reason{Cause: delivery.Overloaded, Group: gid}.Err()
 		}
 		r.windows[gid] = large[gid]
@@ -90,7 +90,7 @@ func (c *Conn) enterWindows(ctx context.Context, r *roundState, large map[shard.
 
 func (c *Conn) leaveWindows(r *roundState) {
 	for gid, bytes := range r.windows {
-		c.set.outbox(gid).large.Leave(bytes)
+		c.set.writeOutbox(gid, r.class).large.Leave(bytes)
 	}
 	r.windows = nil
 }

@@ -22,6 +22,8 @@ type outbox struct {
 	others  delivery.Targets
 	large   budget.Window // of writes with a large argument
 	written atomic.Uint64 // rounds that have finished in time, and given memory for writes back
+
+	toCaches *outbox // takes the writes of cacheClass, since a leader delays a message as a whole
 }
 
 // kind tells the send queues of an outbox apart.
@@ -34,7 +36,9 @@ const (
 	readingHot
 )
 
-func newOutbox(set *Set, gid shard.GID) *outbox { return &outbox{set: set, gid: gid} }
+func newOutbox(set *Set, gid shard.GID) *outbox {
+	return &outbox{set: set, gid: gid, toCaches: &outbox{set: set, gid: gid}}
+}
 
 // claim makes the caller a sender of a kind, if one is needed.
 func (o *outbox) claim(k kind) bool {

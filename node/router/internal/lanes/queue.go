@@ -25,7 +25,7 @@ type queue struct {
 	set   *Set
 	lane  shard.Lane
 	shard shard.ID
-	wide  bool
+	class class
 
 	mu       sync.Mutex
 	state    queueState
@@ -78,7 +78,7 @@ func (set *Set) routeWrite(q *queue) *outbox {
 		set.hold(q, delivery.Reason{Cause: delivery.NoLeader, Group: gid, Shard: q.shard})
 		return nil
 	}
-	o := set.outbox(gid)
+	o := set.writeOutbox(gid, q.class)
 	o.writes.Put(q)
 	return o
 }
@@ -140,7 +140,7 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 	q.state = onTheWay
 	q.flight++
 	m.add(q, machine.Batch{
-		Lane: q.lane, Seq: q.seq, Shard: q.shard, Stamp: q.stamp, InDoubt: q.inDoubt, Wide: q.wide, Commands: q.commands,
+		Lane: q.lane, Seq: q.seq, Shard: q.shard, Stamp: q.stamp, InDoubt: q.inDoubt, Wide: q.class&wideClass != 0, Commands: q.commands,
 	})
 	return false
 }

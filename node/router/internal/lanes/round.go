@@ -22,6 +22,7 @@ type roundState struct {
 	large   []*segment // reads that the connection must send alone
 	spare   int64      // bytes set aside for them and not used
 	wrote   bool
+	class   class // of all its writes
 
 	lastWrite shard.ID          // the shard of the last write, whose group a wait for memory watches
 	windows   map[shard.GID]int // bytes that its large writes take of each group's window

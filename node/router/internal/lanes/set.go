@@ -59,6 +59,7 @@ type Config struct {
 	MaxStaleness  time.Duration
 	Balance       Balance
 	Metrics       Metrics
+	Caches        func() kv.DBSet
 
 	// Redirect returns the reply to a command that its client must send to another node.
 	Redirect func(cmd kv.Command, id shard.ID, readOnly bool) (kv.Reply, bool)
@@ -81,8 +82,7 @@ type Metrics struct {
 type Set struct {
 	cfg           Config
 	dispatcher    *delivery.Dispatcher
-	lanes         []*lane
-	wideLanes     []*lane       // apart, so that plain writes neither wait for wide batches nor share their refusals
+	lanes         [classes][]*lane
 	next          atomic.Uint32 // lane of the next connection
 	written       atomic.Uint64 // the sum of outbox.written
 	outboxes      sync.Map      // shard.GID -> *outbox
@@ -98,9 +98,10 @@ func New(d *delivery.Dispatcher, c Config) *Set {
 		senders:       workers.New(send, d.Start, d.Context().Done()),
 		replicaTimers: deadline.NewTimers(d.Context(), min(ReplicaTimeout, c.Timeout/2)),
 	}
-	for i := range c.Lanes {
-		set.lanes = append(set.lanes, newLane(set, i, false))
-		set.wideLanes = append(set.wideLanes, newLane(set, c.Lanes+i, true))
+	for of := range classes {
+		for i := range c.Lanes {
+			set.lanes[of] = append(set.lanes[of], newLane(set, int(of)*c.Lanes+i, of))
+		}
 	}
 	return set
 }
@@ -111,4 +112,11 @@ func (set *Set) outbox(gid shard.GID) *outbox {
 	}
 	o, _ := set.outboxes.LoadOrStore(gid, newOutbox(set, gid))
 	return o.(*outbox)
+}
+
+func (set *Set) writeOutbox(gid shard.GID, c class) *outbox {
+	if c&cacheClass != 0 {
+		return set.outbox(gid).toCaches
+	}
+	return set.outbox(gid)
 }

@@ -11,7 +11,8 @@ import (
 // must fit a batch. Either each gets its own reply, or all get the same: one that is HandedBack, a
 // refusal or -TIMEOUT. The connection must have no unfenced writes.
 func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []Doubt {
-	r := c.newRound(len(cmds))
+	r := c.newRound(cmds)
+	r.class |= wideClass
 	overload := c.admitWrites(r, cmds, slices.Repeat([]shard.ID{home}, len(cmds)), Options{})
 	if overload != nil {
 		for i := range r.ops {
@@ -21,7 +22,7 @@ func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []D
 	}
 	r.segs = r.segs[:1]
 	s := &r.segs[0]
-	*s = segment{call: &r.call, shard: home, write: true, wide: true, ops: make([]*op, 0, len(cmds))}
+	*s = segment{call: &r.call, shard: home, write: true, ops: make([]*op, 0, len(cmds))}
 	for i := range cmds {
 		r.ops[i].cmd = cmds[i]
 		s.add(&r.ops[i])
@@ -35,7 +36,7 @@ func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []D
 // part: one command, or a whole wide segment. alone says that they share their batch with no others.
 func (q *queue) unit(at int) (commands, weight int, alone bool) {
 	first := q.waiting[at]
-	if !q.wide {
+	if q.class&wideClass == 0 {
 		return 1, first.cmd.Weight(), first.cmd.Alone()
 	}
 	for _, o := range first.seg.ops {

@@ -8,6 +8,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/base/failpoint"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
@@ -32,13 +33,14 @@ type Client struct {
 	querier    Querier
 	hosts      func(shard.GID) bool
 	version    func() version.Cluster
+	caches     func() kv.DBSet
 	queries    *delivery.Service[txn.Query, txn.Answer]
 	steps      *delivery.Service[*txn.Step, machine.BatchReply]
 }
 
 // New returns a Client. hosts says whether this node has a replica of a group.
-func New(d *delivery.Dispatcher, s Sender, q Querier, hosts func(shard.GID) bool, v func() version.Cluster) *Client {
-	return &Client{d, s, q, hosts, v, delivery.NewService(d, queryProtocol{d, q}), delivery.NewService(d, stepProtocol{d, s})}
+func New(d *delivery.Dispatcher, s Sender, q Querier, hosts func(shard.GID) bool, v func() version.Cluster, caches func() kv.DBSet) *Client {
+	return &Client{d, s, q, hosts, v, caches, delivery.NewService(d, queryProtocol{d, q}), delivery.NewService(d, stepProtocol{d, s})}
 }
 
 // Cluster returns a txn.Cluster whose calls end with ctx. It is for one goroutine.
@@ -82,7 +84,7 @@ func (c *cluster) Send(steps []txn.Step) []error {
 	for i := range steps {
 		writes := steps[i].Kind == txn.Prepare || steps[i].Kind == txn.Commit // the others clean up
 		size := machine.StepBatch(&steps[i], false).Size()
-		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes}
+		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes, ToCache: c.fillsCache(&steps[i])}
 	}
 	for i, out := range c.steps.Deliver(c.ctx, requests...) {
 		hasVerdict, err := out.Answer.StepOutcome(out.InDoubt)
@@ -97,6 +99,11 @@ func (c *cluster) Send(steps []txn.Step) []error {
 		}
 	}
 	return errs
+}
+
+func (c *Client) fillsCache(s *txn.Step) bool {
+	caches := c.caches()
+	return caches != kv.DBSet{} && caches.Without(s.Fills()) != caches
 }
 
 // beforeStep passes the failpoints between the phases of a distributed transaction.
