@@ -30,6 +30,7 @@ type key struct {
 	err        error    // the outcome of the last attempt
 	partial    bool     // the destination may hold a part of it
 	slot       uint16   // in a window
+	written    *tally   // while it is copied in pages
 	stored     *rdb.Key // if the source is a file
 
 	difference string // what a comparison has found; empty if the sides agree

@@ -18,21 +18,33 @@ type collectionType interface {
 }
 
 var collectionTypes = map[string]collectionType{
-	"hash":   scanned{read: "hscan", write: "hset", count: "hlen", lookup: "hmget", width: 2, timed: true},
-	"set":    scanned{read: "sscan", write: "sadd", count: "scard", lookup: "smismember", width: 1},
-	"zset":   scanned{read: "zscan", write: "zadd", count: "zcard", lookup: "zmscore", width: 2, scored: true},
+	"hash":   scanned{read: "hscan", write: "hset", lookup: "hmget", width: 2, timed: true},
+	"set":    scanned{read: "sscan", write: "sadd", lookup: "smismember", width: 1},
+	"zset":   scanned{read: "zscan", write: "zadd", lookup: "zmscore", width: 2, scored: true},
 	"list":   list{},
 	"stream": streams{},
 }
 
 // copyCollection sets the expiry last: had the key expired midway, the next
-// write would create it again with only the remaining elements.
+// write would create it again with only the remaining elements. An eviction has that
+// effect too, so the rest of an evicted key is deleted.
 func (c copier) copyCollection(ctx context.Context, k *key) error {
 	if err := c.dst.do(ctx, "del", k.name).Err(); err != nil {
 		return err
 	}
 	k.partial = true
+	k.written = &tally{expiring: map[int64]int64{}}
+	defer func() { k.written = nil }()
 	at, err := c.copyElements(ctx, k)
+	if err == nil || changed(err) {
+		evicted, err := c.wasEvicted(ctx, k)
+		if err != nil {
+			return err
+		}
+		if evicted {
+			return c.dst.do(ctx, "del", k.name).Err()
+		}
+	}
 	if err != nil || at == 0 {
 		return err
 	}
@@ -51,10 +63,10 @@ func (c copier) copyElements(ctx context.Context, k *key) (expireAt int64, err e
 
 // scanned is a type that is read with a cursor.
 type scanned struct {
-	read, write, count, lookup string // commands
-	width                      int    // strings in an element
-	scored                     bool   // the second is a score, which write takes first
-	timed                      bool   // an element may have an expiry
+	read, write, lookup string // commands
+	width               int    // strings in an element
+	scored              bool   // the second is a score, which write takes first
+	timed               bool   // an element may have an expiry
 }
 
 func (s scanned) eachPage(c copier, ctx context.Context, k *key, fn func(items []any) error) error {
@@ -111,9 +123,11 @@ func (s scanned) storePage(c copier, ctx context.Context, k *key, items []any, t
 	if s.scored {
 		slices.Reverse(items)
 	}
-	if _, err := c.add(ctx, command{s.write, k.name}, items, s.width); err != nil {
+	_, added, err := c.add(ctx, command{s.write, k.name}, items, s.width)
+	if err != nil {
 		return err
 	}
+	k.written.add(added, times)
 	return c.setFieldTimes(ctx, k.name, items, times)
 }
 
@@ -154,31 +168,37 @@ func (list) copy(c copier, ctx context.Context, k *key) error {
 
 // push appends to a list, which must then have a length.
 func (c copier) push(ctx context.Context, k *key, items []any, length int64) error {
-	stored, err := c.add(ctx, command{"rpush", k.name}, items, 1)
-	if err == nil && len(items) > 0 && stored != length { // the cluster client resends after a lost connection
+	stored, _, err := c.add(ctx, command{"rpush", k.name}, items, 1)
+	if err != nil {
+		return err
+	}
+	k.written.add(int64(len(items)), nil)
+	if len(items) > 0 && stored != length { // the cluster client resends after a lost connection
 		return errChanged
 	}
-	return err
+	return nil
 }
 
 // add writes elements of width strings each in commands of bounded size, and
-// returns the last reply.
-func (c copier) add(ctx context.Context, prefix command, items []any, width int) (reply int64, err error) {
+// returns the last reply and the sum of all.
+func (c copier) add(ctx context.Context, prefix command, items []any, width int) (last, sum int64, err error) {
 	for _, item := range items {
 		if s, ok := item.(string); !ok {
-			return 0, errMalformed
+			return 0, 0, errMalformed
 		} else if len(s) > kv.MaxLongValue {
-			return 0, tooLong("element", int64(len(s)), kv.MaxLongValue)
+			return 0, 0, tooLong("element", int64(len(s)), kv.MaxLongValue)
 		}
 	}
 	for page := range slices.Chunk(command(items), maxPageSize*width) {
 		for _, elements := range splitBySize(slices.Collect(slices.Chunk(page, width)), command.size) {
-			if reply, err = c.dst.do(ctx, slices.Concat(prefix, slices.Concat(elements...))...).Int64(); err != nil {
-				return 0, err
+			last, err = c.dst.do(ctx, slices.Concat(prefix, slices.Concat(elements...))...).Int64()
+			if err != nil {
+				return 0, 0, err
 			}
+			sum += last
 		}
 	}
-	return reply, nil
+	return last, sum, nil
 }
 
 // size counts the bytes of the strings in a command or a reply.

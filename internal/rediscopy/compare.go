@@ -173,7 +173,7 @@ func (c copier) samePages(ctx context.Context, k *key, ask func(done int, last a
 
 // compare looks up each element of the source, since the two sides scan in different orders.
 func (s scanned) compare(c copier, ctx context.Context, k *key) error {
-	if _, err := c.same(ctx, command{s.count, k.name}, whole); err != nil {
+	if _, err := c.same(ctx, command{lengthCommands[k.kind], k.name}, whole); err != nil {
 		return err
 	}
 	return s.eachPage(c, ctx, k, func(items []any) error {

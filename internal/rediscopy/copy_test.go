@@ -99,7 +99,7 @@ func TestFortySitesAgainstRedis(t *testing.T) {
 	}
 }
 
-// afterPush is a hook that runs once, after the first RPUSH.
+// afterPush is a hook that runs once, after the first command that adds elements.
 type afterPush struct{ then func(push redis.Cmder) }
 
 func (*afterPush) DialHook(next redis.DialHook) redis.DialHook          { return next }
@@ -107,7 +107,7 @@ func (*afterPush) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return
 func (h *afterPush) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return func(ctx context.Context, cmds []redis.Cmder) error {
 		err := next(ctx, cmds)
-		if cmds[0].Name() == "rpush" && h.then != nil {
+		if slices.Contains([]string{"rpush", "hset", "sadd", "zadd", "xadd"}, cmds[0].Name()) && h.then != nil {
 			h.then(cmds[0])
 			h.then = nil
 		}

@@ -70,7 +70,7 @@ func (c copier) setFieldTimes(ctx context.Context, name string, items []any, tim
 		}
 	}
 	if gone := fields[noField]; gone != nil { // they have expired since they were read
-		if _, err := c.add(ctx, command{"hdel", name}, gone, 1); err != nil {
+		if _, _, err := c.add(ctx, command{"hdel", name}, gone, 1); err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ func (streams) copy(c copier, ctx context.Context, k *key) error {
 }
 
 func streamChanged(err error) error {
-	if hasCode(err, "NOGROUP") || hasCode(err, "BUSYGROUP") || hasCode(err, "ERR no such") {
+	if hasCode(err, "NOGROUP") || hasCode(err, "BUSYGROUP") || hasCode(err, "ERR no such") || hasCode(err, "ERR The XGROUP subcommand requires the key") {
 		return errChanged
 	}
 	return err
@@ -125,7 +125,7 @@ func (s *stream) finish(ctx context.Context) error {
 			s.queued = append(s.queued, command{"xgroup", "setid", s.name, g["name"], g["last-delivered-id"], "entriesread", g["entries-read"]})
 		}
 	}
-	return s.write(ctx, s.queued)
+	return s.flush(ctx)
 }
 
 // queue writes commands in order, a page at a time.
@@ -134,9 +134,17 @@ func (s *stream) queue(ctx context.Context, cmd command) error {
 	if len(s.queued) < maxPageSize && s.queuedBytes < pageBytes {
 		return nil
 	}
-	page := s.queued
-	s.queued, s.queuedBytes = nil, 0
-	return s.write(ctx, page)
+	return s.flush(ctx)
+}
+
+func (s *stream) flush(ctx context.Context) error {
+	if err := s.write(ctx, s.queued); err != nil {
+		return err
+	}
+	s.queued = nil
+	s.queuedBytes = 0
+	s.written.added = s.entries
+	return nil
 }
 
 func (s *stream) readGroups(ctx context.Context) error {
