@@ -40,16 +40,7 @@ func (v *View) CacheSettings() settings.Caches { return v.caches.newest }
 func (v *View) Caches() []cache.Usage { return v.caches.usage }
 
 // Cache returns the usage of a database, which is zero unless it is a cache.
-func (v *View) Cache(db uint8) cache.Usage { return v.caches.of(db) }
-
-func (t cacheTotals) of(db uint8) cache.Usage {
-	for _, u := range t.usage {
-		if u.DB == db {
-			return u
-		}
-	}
-	return cache.Usage{}
-}
+func (v *View) Cache(db uint8) cache.Usage { return cache.Find(v.caches.usage, db) }
 
 // CacheReport returns all of a report that is replicated.
 func (v *View) CacheReport() cache.Report {

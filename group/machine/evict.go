@@ -40,7 +40,7 @@ func (m *Machine) evict(tx Tx, e eviction, res *Result) {
 	if m.barrier != 0 {
 		return
 	}
-	usage := m.sumCaches().of(e.db)
+	usage := cache.Find(m.sumCaches().usage, e.db)
 	budget := cacheRows
 	for _, victim := range e.victims {
 		key := victim.Key

@@ -4,7 +4,6 @@ package cache
 type Limit struct {
 	InFlight int64 // bytes that were admitted and are not applied yet
 	Stuck    bool  // too little can be evicted, so waiting would not help
-	Paused   bool  // likewise, but for another reason than the keys
 	Added    int64 // bytes written less those evicted, since the cache was last within its allowance
 
 	// backlog is the excess that writers do not wait for, as after the size was lowered.
@@ -15,7 +14,7 @@ type Limit struct {
 // Admits says whether a write of so many bytes may be proposed now. One that is larger than
 // the headroom goes alone.
 func (l *Limit) Admits(u Usage, bytes int64) bool {
-	if l.Stuck || l.Paused || !u.Exact {
+	if l.Stuck || !u.Exact {
 		l.allowance = 0
 		return true
 	}

@@ -18,6 +18,16 @@ type Usage struct {
 	Exact     bool  // every shard has measured all its keys
 }
 
+// Find returns the usage of a database, which is zero unless it is one of the caches.
+func Find(caches []Usage, db uint8) Usage {
+	for _, u := range caches {
+		if u.DB == db {
+			return u
+		}
+	}
+	return Usage{}
+}
+
 // Over says whether keys must be evicted.
 func (u Usage) Over() bool { return u.Exact && u.Bytes > u.Allowance }
 

@@ -72,20 +72,20 @@ type round struct {
 
 // database is the leader's state of one cache.
 type database struct {
-	recency *cache.Recency
-	room    wake.Signal // the limit may admit more
+	recency    *cache.Recency
+	room       wake.Signal               // the limit may admit more
+	stuckSince atomic.Pointer[time.Time] // nil unless samples have too little to evict
 
 	picker cache.Picker // only Run uses these two
 	resume time.Time
 
-	mu         sync.Mutex
-	limit      cache.Limit
-	stuckSince time.Time
+	mu    sync.Mutex
+	limit cache.Limit
 }
 
 // New returns the evictor of a replica.
 func New(r Replica, p *publish.Publisher) *Evictor {
-	return &Evictor{replica: r, published: p, woken: make(chan struct{}, 1)}
+	return &Evictor{replica: r, published: p, woken: make(chan struct{}, 1), reads: map[cache.Use]struct{}{}}
 }
 
 func (e *Evictor) view() *machine.View { return e.published.Load().View }
@@ -112,17 +112,12 @@ func (e *Evictor) offered() settings.Caches {
 // Report describes the caches as the leader has them now.
 func (e *Evictor) Report() cache.Report {
 	report := e.view().CacheReport()
-	t := e.term.Load()
-	if t == nil {
-		return report
-	}
 	for _, u := range report.Caches {
-		d := e.open(t, u)
-		d.update(func(l *cache.Limit) {
-			if l.Stuck && u.Over() && time.Since(d.stuckSince) >= stuckAfter {
+		if d := e.led(u.DB); d != nil && u.Over() {
+			if since := d.stuckSince.Load(); since != nil && time.Since(*since) >= stuckAfter {
 				report.Stuck = append(report.Stuck, u.DB)
 			}
-		})
+		}
 	}
 	return report
 }
@@ -216,12 +211,13 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage, moving
 		res, err = e.replica.Evict(ctx, u.DB, seen, victims)
 		d.picker.Evicted(res.Keys, res.Freed)
 	}
+	if stuck {
+		d.stuckSince.CompareAndSwap(nil, &start)
+	} else {
+		d.stuckSince.Store(nil)
+	}
 	d.update(func(l *cache.Limit) {
-		if !l.Stuck {
-			d.stuckSince = start
-		}
-		l.Stuck = stuck
-		l.Paused = errors.Is(err, ErrDiskFull)
+		l.Stuck = stuck || errors.Is(err, ErrDiskFull)
 		l.Freed(res.Freed)
 	})
 	switch {
@@ -244,7 +240,7 @@ func (d *database) mustShrink(u cache.Usage, moving bool) (must bool) {
 		must = u.Over() && !spared
 		if !must {
 			l.Stuck = false
-			l.Paused = false
+			d.stuckSince.Store(nil)
 		}
 		if !u.Over() {
 			l.Added = 0

@@ -89,7 +89,7 @@ func (s *Service) sum(v survey) (caches []adminapi.Cache) {
 		}
 		measured := 0
 		for _, g := range v.groups {
-			u := g.usage(setting.DB)
+			u := cache.Find(g.Caches, setting.DB)
 			c.Used += u.Bytes
 			c.Evicted += u.Evicted
 			if u.Exact {
@@ -100,15 +100,6 @@ func (s *Service) sum(v survey) (caches []adminapi.Cache) {
 		caches = append(caches, c)
 	}
 	return caches
-}
-
-func (g groupUse) usage(db uint8) cache.Usage {
-	for _, u := range g.Caches {
-		if u.DB == db {
-			return u
-		}
-	}
-	return cache.Usage{}
 }
 
 // Report returns the caches and their warnings for status. Without caches it asks nobody.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"shardkv/internal/cache"
 	"shardkv/internal/kv"
 )
 
@@ -36,7 +37,7 @@ func (s *Service) Collect(out chan<- prometheus.Metric) {
 		}
 		var used int64
 		for _, g := range own.Led {
-			used += g.usage(c.DB).Bytes
+			used += cache.Find(g.Caches, c.DB).Bytes
 		}
 		send(sizeDesc, prometheus.GaugeValue, c.Size)
 		send(usedDesc, prometheus.GaugeValue, used)
