@@ -45,7 +45,7 @@ var Commands = []kv.Spec{
 	{Op: 239, Version: version.V3, Name: "object", Arity: -2, Subcommands: objectArity, Flags: kv.FlagReadOnly, Keys: kv.KeyRange{First: 2, Last: 2, Step: 1},
 		Run: object,
 		Doc: kv.Doc{Group: "generic", Since: "2.2.3", Syntax: "ENCODING | REFCOUNT | IDLETIME | FREQ key",
-			Summary: "Names Redis's general encoding of the key's type, or counts 1 reference. IDLETIME and FREQ get an error, since accesses are not tracked."}},
+			Summary: "Names Redis's general encoding of the key's type, or counts 1 reference. IDLETIME and FREQ get an error, since keys store no time or count of accesses."}},
 }
 
 const (
