@@ -34,15 +34,19 @@ func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (wa
 	if err := s.awaitShards(ctx, s.learn(after).Num); err != nil {
 		return nil, err
 	}
-	if to.Size > 0 {
-		ctx, cancel := context.WithTimeout(ctx, api.ReadBudget)
-		defer cancel()
-		return diskWarnings(s.cfg.Status(ctx), s.List(ctx)), nil
+	old, wasCache := before.Find(to.DB)
+	db := kv.DBNumber(to.DB)
+	switch {
+	case to.Size == 0 && !wasCache:
+		return []string{fmt.Sprintf("database %d was no cache: see `shardkv cache list`", db)}, nil
+	case to.Size == 0:
+		return nil, nil
+	case old.Volatile && !to.Volatile:
+		warnings = append(warnings, fmt.Sprintf("database %d now evicts keys without an expiry too: to keep them, repeat the command with --volatile", db))
 	}
-	if _, was := before.Find(to.DB); !was {
-		warnings = append(warnings, fmt.Sprintf("database %d was no cache: see `shardkv cache list`", kv.DBNumber(to.DB)))
-	}
-	return warnings, nil
+	ctx, cancel := context.WithTimeout(ctx, api.ReadBudget)
+	defer cancel()
+	return append(warnings, diskWarnings(s.cfg.Status(ctx), s.List(ctx))...), nil
 }
 
 // store has the ctrler store a change. Even one that alters nothing gets a new number, so that an
