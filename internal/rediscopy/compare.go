@@ -93,7 +93,12 @@ func (c copier) compareHeaders(ctx context.Context, keys []*key, sources []heade
 	for i, k := range keys {
 		src, dst := sources[i], destinations[i]
 		at := max(src.expireAt, dst.expireAt)
-		switch k.kind, k.err = src.kind, cmp.Or(src.err, dst.err); {
+		k.kind = src.kind
+		k.err = cmp.Or(src.err, dst.err)
+		if at-min(src.expireAt, dst.expireAt) > slack {
+			k.difference = "its expiry differs" // Any other difference replaces this one.
+		}
+		switch {
 		case k.err != nil, src.kind == "none" && dst.kind == "none":
 		case src.kind == "none":
 			k.difference, k.expiring = onlyInShardkv, at != 0 && at < soon
@@ -101,8 +106,6 @@ func (c copier) compareHeaders(ctx context.Context, keys []*key, sources []heade
 			k.difference, k.expiring = "shardkv lacks it", at != 0 && at < soon
 		case src.kind != dst.kind:
 			k.difference = fmt.Sprintf("its type is %q in the source and %q in shardkv", src.kind, dst.kind)
-		case at-min(src.expireAt, dst.expireAt) > slack:
-			k.difference = "its expiry differs"
 		case src.kind == "string":
 			strs = append(strs, k)
 		case collectionTypes[src.kind] != nil:

@@ -221,3 +221,15 @@ func testCommand(t *testing.T, redirect bool) {
 	t.Setenv("SHARDKV_SOURCE_PASSWORD", "sesame")
 	cli(1, `"key_base64":"G/8="`, "import", "redis://"+from.Addr, "-o", "json")
 }
+
+func TestExpiryHidesNoOtherDifferenceAgainstRedis(t *testing.T) {
+	t.Parallel()
+	c := startCopier(t)
+	run(t, c.src, "set same v ex 1000", "set other v ex 1000")
+	run(t, c.dst, "set same v ex 2000", "set other w ex 2000")
+	keys, err := c.compareBatch(t.Context(), []string{"same", "other"})
+	check(t, err)
+	if keys[0].difference != "its expiry differs" || keys[1].difference != string(errDiffers) {
+		t.Errorf("got %q and %q", keys[0].difference, keys[1].difference)
+	}
+}
