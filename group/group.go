@@ -246,6 +246,7 @@ func (g *Group) load() error {
 	m.ReportNewKeys(g.cfg.NewKeys)
 	m.OnUpkeep(g.upkeepIfLeading, g.cfg.Upkeep)
 	m.OnUse(g.evictor.Applied, g.evictor.Read)
+	m.OnStored(g.evictor.Stored)
 	g.published.Publish(g.mach, v.Index(), true)
 	return nil
 }

@@ -156,7 +156,11 @@ func (m *Machine) measureRow(s shard.ID, row []byte, v kv.Value, change int64) {
 	if c := m.tables[s].Cache(db); c != nil && placeHash(place) < c.Measured {
 		m.cacheWrites.note(placeHash(place), m.clock)
 		c.Keys += change
-		c.Bytes += change * cache.SizeOf(place[hashLen:], v)
+		size := cache.SizeOf(place[hashLen:], v)
+		c.Bytes += change * size
+		if change > 0 && m.stored != nil {
+			m.stored(db, place[hashLen:], size)
+		}
 		m.tableChanged(s)
 		m.view = nil
 	}

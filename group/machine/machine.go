@@ -49,11 +49,12 @@ type Machine struct {
 	watched []bool    // by shard: it may have rows 'w'
 	history txn.History
 
-	signal             func(key []byte)     // see OnSignal
-	onChange           func(changes.Record) // see OnChange
-	wantsNew           func() bool          // see ReportNewKeys
-	upkeep, readUpkeep upkeepFunc           // see OnUpkeep
-	used, readUsed     useFunc              // see OnUse
+	signal             func(key []byte)                       // see OnSignal
+	onChange           func(changes.Record)                   // see OnChange
+	wantsNew           func() bool                            // see ReportNewKeys
+	upkeep, readUpkeep upkeepFunc                             // see OnUpkeep
+	used, readUsed     useFunc                                // see OnUse
+	stored             func(db uint8, key []byte, size int64) // see OnStored
 	mutant             migrate.Mutant
 }
 

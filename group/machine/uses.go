@@ -13,6 +13,9 @@ func (m *Machine) OnUse(applied, read func(db uint8, key []byte)) {
 	m.view = nil
 }
 
+// OnStored has a function told of the new size of each key that is written to a cache. It must not keep the key.
+func (m *Machine) OnStored(fn func(db uint8, key []byte, size int64)) { m.stored = fn }
+
 // noteUse reports a key that an entry writes.
 func (m *Machine) noteUse(db uint8, key []byte) {
 	if m.used != nil {

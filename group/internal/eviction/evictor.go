@@ -79,8 +79,9 @@ type database struct {
 	picker cache.Picker // only Run uses these two
 	resume time.Time
 
-	mu    sync.Mutex
-	limit cache.Limit
+	mu        sync.Mutex
+	limit     cache.Limit
+	oversized map[string]int64 // sizes by key; see Evictor.Stored
 }
 
 // New returns the evictor of a replica.
@@ -128,7 +129,7 @@ func (e *Evictor) open(t *term, u cache.Usage) *database {
 	defer e.mu.Unlock()
 	d := t.byDB[u.DB].Load()
 	if d == nil {
-		d = &database{recency: cache.NewRecency()}
+		d = &database{recency: cache.NewRecency(), oversized: map[string]int64{}}
 		t.byDB[u.DB].Store(d)
 	}
 	d.recency.Fit(u.Keys, e.replica.RecencyBytes()/int64(max(1, len(e.view().Caches()))))
@@ -204,7 +205,7 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage, moving
 	var stuck bool
 	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) {
 		seen = keys.Clock
-		victims, stuck = d.picker.Pick(keys, d.recency)
+		victims, stuck = d.pick(keys)
 	})
 	var res machine.Result
 	if err == nil && len(victims) > 0 {

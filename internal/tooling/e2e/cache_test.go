@@ -262,6 +262,23 @@ func TestCacheKeepsWhatIsRead(t *testing.T) {
 	}
 }
 
+func TestCacheEvictsAnOversizedKeyFirst(t *testing.T) {
+	t.Parallel()
+	cache := setCache(t, emptyNode(t, 16, 1, 2), 1, 1<<20)
+	cache.write(plainWriter, cache.size/2)
+	before := cache.figures().Used
+	for i, w := range []cacheWriter{
+		linesWriter("string", 1, 600_000, "SET K V"),
+		linesWriter("long string", 1, 5<<20, "SET K V"),
+		linesWriter("list", 1, 200_000, "RPUSH K V V V"),
+	} {
+		cache.write(w, int64(w.bytes))
+		if f := cache.await(func(f adminapi.Cache) bool { return f.Used <= before }); f.Used != before || f.Evicted != int64(i+1) {
+			t.Fatalf("%d bytes before the %s, and then %+v", before, w.name, f)
+		}
+	}
+}
+
 func TestCacheCommands(t *testing.T) {
 	t.Parallel()
 	n := emptyNode(t, 16, 1, 2)
