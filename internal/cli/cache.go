@@ -87,12 +87,14 @@ func cachesText(caches []adminapi.Cache) string {
 	footnote := ""
 	for _, c := range caches {
 		used := size(c.Used)
+		evicted := number(c.Evicted)
 		if c.Incomplete {
+			evicted += "+"
 			used += "+"
 			footnote = "\n+ lacks shards that do not answer, are moving, or are still being measured.\n"
 		}
 		rate := orUnknown(share(c.Hits, c.Hits+c.Misses), c.Hits+c.Misses == 0)
-		t.row(strconv.Itoa(c.DB), size(c.Size), used, number(c.Evicted), number(c.Hits), number(c.Misses), rate, evictable(c.Volatile))
+		t.row(strconv.Itoa(c.DB), size(c.Size), used, evicted, number(c.Hits), number(c.Misses), rate, evictable(c.Volatile))
 	}
 	return t.String() + footnote
 }
