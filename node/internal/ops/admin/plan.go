@@ -151,7 +151,7 @@ func checkPlanned(l layout.Layout, c peers.Change) (warnings []string, err error
 		case c.Verb == peers.Leave && onlyAutomatic(l, gid):
 			warnings = append(warnings, fmt.Sprintf("group %d is retired for good once it is empty, and the planner may create another: `shardkv node drain NAME` shrinks the cluster", gid))
 		case c.Verb == peers.Move && plans(l):
-			warnings = append(warnings, "the planner may move the shard again to even out the load: `shardkv rebalance pause` stops it")
+			warnings = append(warnings, "the planner may move the shard again to even out the load, or back to those that it commits with: `shardkv rebalance pause` stops it")
 		}
 	}
 	return warnings, nil
