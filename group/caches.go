@@ -39,6 +39,14 @@ func (s source) ReadCache(db uint8, fn func(cache.Keyspace)) error {
 		keys.Walk = func(id shard.ID, position uint64, limit int, visit func([]byte, kv.Value)) (uint64, bool) {
 			return view.WalkDB(r, id, db, position, limit, visit)
 		}
+		keys.Get = func(name []byte) (kv.Value, bool) {
+			id := view.Config().Map().Of(name)
+			if view.Accepts(id) != machine.OK {
+				return kv.Value{}, false
+			}
+			v, found := view.Keyspace(rows, id).Get(db, name)
+			return v, found && !kv.Expired(v, keys.Clock)
+		}
 		keys.Busy = func(name []byte) bool { return s.g.mustStay(view, db, name) }
 		fn(keys)
 	})

@@ -27,6 +27,8 @@ type Keyspace struct {
 	Shards int   // of the cluster
 	// Walk is machine.View.WalkDB. It may leave out the values unless the cache is volatile.
 	Walk func(s shard.ID, position uint64, limit int, fn func(key []byte, v kv.Value)) (next uint64, done bool)
+	// Get finds a key that has not expired.
+	Get func(key []byte) (kv.Value, bool)
 	// Busy says whether a key must stay for now.
 	Busy func(key []byte) bool
 }

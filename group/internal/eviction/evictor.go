@@ -81,7 +81,7 @@ type database struct {
 
 	mu        sync.Mutex
 	limit     cache.Limit
-	oversized map[string]int64 // sizes by key; see Evictor.Stored
+	oversized map[string]uint64 // by key, the published index before its write; see Evictor.Stored
 }
 
 // New returns the evictor of a replica.
@@ -129,7 +129,7 @@ func (e *Evictor) open(t *term, u cache.Usage) *database {
 	defer e.mu.Unlock()
 	d := t.byDB[u.DB].Load()
 	if d == nil {
-		d = &database{recency: cache.NewRecency(), oversized: map[string]int64{}}
+		d = &database{recency: cache.NewRecency(), oversized: map[string]uint64{}}
 		t.byDB[u.DB].Store(d)
 	}
 	d.recency.Fit(u.Keys, e.replica.RecencyBytes()/int64(max(1, len(e.view().Caches()))))
@@ -203,9 +203,10 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage, moving
 	var victims []cache.Victim
 	var seen int64
 	var stuck bool
+	index := e.published.Load().Index
 	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) {
 		seen = keys.Clock
-		victims, stuck = d.pick(keys)
+		victims, stuck = d.pick(keys, index)
 	})
 	var res machine.Result
 	if err == nil && len(victims) > 0 {

@@ -1,6 +1,10 @@
 package eviction
 
-import "shardkv/internal/cache"
+import (
+	"maps"
+
+	"shardkv/internal/cache"
+)
 
 // maxOversized bounds the keys that wait to be evicted first. Further ones go by their age.
 const maxOversized = 64
@@ -15,28 +19,45 @@ func (e *Evictor) Stored(db uint8, key []byte, size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.oversized) < maxOversized {
-		d.oversized[string(key)] = size
+		d.oversized[string(key)] = e.published.Load().Index
 	}
 }
 
 // pick returns the oversized keys, and then the oldest of a sample. No key goes in the place of an
 // oversized one that a transaction still holds.
-func (d *database) pick(keys cache.Keyspace) (victims []cache.Victim, stuck bool) {
+// The keys must be at least as new as a log index.
+func (d *database) pick(keys cache.Keyspace, index uint64) (victims []cache.Victim, stuck bool) {
 	d.mu.Lock()
-	for key, size := range d.oversized {
-		keys.Bytes -= size
-		if keys.Busy([]byte(key)) {
-			stuck = true
+	noted := maps.Clone(d.oversized)
+	d.mu.Unlock()
+	for name := range noted {
+		key := []byte(name)
+		v, found := keys.Get(key)
+		size := cache.SizeOf(key, v)
+		if !found || size <= keys.Allowance || keys.Volatile && v.ExpireAt == 0 {
+			d.forget(name, index)
 			continue
 		}
-		victims = append(victims, cache.Victim{Key: []byte(key)})
-		delete(d.oversized, key)
+		keys.Bytes -= size
+		if keys.Busy(key) {
+			stuck = true
+		} else {
+			victims = append(victims, cache.Victim{Key: key})
+		}
 	}
-	d.mu.Unlock()
 	if !keys.Over() {
 		return victims, stuck
 	}
 	oldest, stuck := d.picker.Pick(keys, d.recency)
 	victims = append(victims, oldest...)
 	return victims[:min(len(victims), cache.MaxVictims)], stuck
+}
+
+// forget drops a key that was not oversized at a log index, unless a later entry has written it.
+func (d *database) forget(name string, index uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.oversized[name] < index {
+		delete(d.oversized, name)
+	}
 }
