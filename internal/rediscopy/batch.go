@@ -58,7 +58,8 @@ type copier struct {
 	noDatabase error               // the destination's refusal of SELECT
 	once       bool                // a key that changes while it is copied gets no further attempt
 
-	skipEntries bool // a comparison takes the entries of streams to be equal
+	skipEntries   bool // a comparison takes the entries of streams to be equal
+	anyDifference bool // a comparison skips the value of a key whose expiry differs
 }
 
 // newCopier takes a nil source for a file.

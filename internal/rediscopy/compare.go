@@ -106,6 +106,7 @@ func (c copier) compareHeaders(ctx context.Context, keys []*key, sources []heade
 			k.difference, k.expiring = "shardkv lacks it", at != 0 && at < soon
 		case src.kind != dst.kind:
 			k.difference = fmt.Sprintf("its type is %q in the source and %q in shardkv", src.kind, dst.kind)
+		case k.difference != "" && c.anyDifference:
 		case src.kind == "string":
 			strs = append(strs, k)
 		case collectionTypes[src.kind] != nil:
@@ -176,7 +177,7 @@ func (c copier) samePages(ctx context.Context, k *key, ask func(done int, last a
 
 // compare looks up each element of the source, since the two sides scan in different orders.
 func (s scanned) compare(c copier, ctx context.Context, k *key) error {
-	if _, err := c.same(ctx, command{lengthCommands[k.kind], k.name}, whole); err != nil {
+	if _, err := c.same(ctx, command{lengthReads[k.kind], k.name}, whole); err != nil {
 		return err
 	}
 	return s.eachPage(c, ctx, k, func(items []any) error {

@@ -42,7 +42,7 @@ func (t *tally) left() int64 {
 
 // wasEvicted says whether the destination is a cache, and lacks elements that it has taken.
 func (c copier) wasEvicted(ctx context.Context, k *key) (bool, error) {
-	length, err := c.dst.do(ctx, lengthCommands[k.kind], k.name).Int64()
+	length, err := c.dst.do(ctx, lengthReads[k.kind], k.name).Int64()
 	var info string
 	if err == nil && length < k.written.left() {
 		info, err = c.dst.do(ctx, "info", "memory").Text()
@@ -50,7 +50,6 @@ func (c copier) wasEvicted(ctx context.Context, k *key) (bool, error) {
 	if declined(err) {
 		return false, nil
 	}
-	return strings.Contains(info, "maxmemory_policy:allkeys"), err // The key has no expiry yet.
+	// A volatile policy cannot have evicted the key, since its expiry is set last.
+	return strings.Contains(info, "maxmemory_policy:allkeys"), err
 }
-
-var lengthCommands = map[string]string{"hash": "hlen", "set": "scard", "zset": "zcard", "list": "llen", "stream": "xlen"}

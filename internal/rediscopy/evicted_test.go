@@ -26,7 +26,7 @@ func TestEvictionDuringACopyAgainstRedis(t *testing.T) {
 		run(t, c.src, numbered(2*maxPageSize+1, add)...)
 		hook.then = func(redis.Cmder) { c.dst.Del(t.Context(), name) }
 		check(t, c.copyBatch(t.Context(), []string{name})[0].err)
-		if left := run(t, c.dst, lengthCommands[name]+" "+name); left != int64(0) {
+		if left := run(t, c.dst, lengthReads[name]+" "+name); left != int64(0) {
 			t.Errorf("%d elements of the %s are left", left, name)
 		}
 		check(t, c.copyBatch(t.Context(), []string{name})[0].err)

@@ -160,6 +160,7 @@ func (s *session) followGroups(ctx context.Context, compared []string) error {
 // reconcile copies or deletes the keys that differ. Comparing first tells writes from
 // invalidations that come of expiry or of another database, and spares a rescan its writes.
 func (s *session) reconcile(ctx context.Context, c copier, names []string) error {
+	c.anyDifference = true
 	keys, err := c.compareBatch(ctx, names)
 	if err != nil {
 		return err
