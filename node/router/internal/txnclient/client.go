@@ -101,7 +101,11 @@ func (c *cluster) Send(steps []txn.Step) []error {
 	return errs
 }
 
+// fillsCache says whether a leader may have the step wait for eviction.
 func (c *Client) fillsCache(s *txn.Step) bool {
+	if s.Kind != txn.Commit && s.Kind != txn.Apply {
+		return false
+	}
 	caches := c.caches()
 	return caches != kv.DBSet{} && caches.Without(s.Fills()) != caches
 }
