@@ -23,7 +23,7 @@ type noQueries struct{ Querier }
 func deferIncr(f *fake, busy func() bool) {
 	f.fate = func(_ int, a attempt) (x fate) {
 		for _, b := range a.batches {
-			if b.Commands[0].Large && busy() {
+			if b.Step == nil && b.Commands[0].Large && busy() { // The step that drops large replies has no command.
 				x.reply = append(x.reply, machine.BatchReply{Code: machine.Locked})
 				continue
 			}
