@@ -20,7 +20,8 @@ const (
 	avoidPeriod = 2 * time.Second
 	// maxRemembered bounds the keys, and the commands.
 	maxRemembered = 8192
-	// Contention is widespread if at least manyKeys hot keys were refused again, and one in so many tries.
+	// Contention is widespread once manyKeys hot keys were refused again, unless that took more
+	// than triesPerRefusal tries for each.
 	manyKeys        = 8
 	triesPerRefusal = 6
 	// A share counts as larger than another for each so many bytes.
@@ -40,10 +41,13 @@ func (s *hashSet) add(hash uint64) {
 	s.hashes[hash] = true
 }
 
-func (s *hashSet) expire(now time.Time, period time.Duration) {
-	if start := now.Truncate(period); !start.Equal(s.since) {
-		*s = hashSet{since: start}
+func (s *hashSet) expire(now time.Time, period time.Duration) (expired bool) {
+	start := now.Truncate(period)
+	if start.Equal(s.since) {
+		return false
 	}
+	*s = hashSet{since: start}
+	return true
 }
 
 // contention is what a node has learned from refusals. It knows keys and commands by their hashes.
@@ -55,7 +59,7 @@ type contention struct {
 	avoided  hashSet // keys whose batches run as transactions
 	commands hashSet // the idempotent ones that were seen
 
-	recurring hashSet // hot keys with which a further job was refused in this avoidPeriod
+	recurring hashSet // a key of each job of this avoidPeriod that was refused with keys that were hot already
 	hotTries  int     // of jobs with a hot key, in the same time
 }
 
@@ -66,13 +70,13 @@ func (c *contention) widespread() bool {
 }
 
 func (c *contention) expire(now time.Time) {
-	if c.widespread() { // The hot keys are kept, since to learn each again costs a refusal.
+	// Under widespread contention the hot keys outlast their period, since to learn each again costs a refusal.
+	if c.widespread() && now.Sub(c.recurring.since) < 2*avoidPeriod {
 		c.hot.since = now.Truncate(hotPeriod)
 	}
 	c.hot.expire(now, hotPeriod)
 	c.avoided.expire(now, avoidPeriod)
-	c.recurring.expire(now, avoidPeriod)
-	if len(c.recurring.hashes) == 0 {
+	if c.recurring.expire(now, avoidPeriod) {
 		c.hotTries = 0
 	}
 }
@@ -191,6 +195,7 @@ func (c *contention) noteRefusal(j *job, first bool) (found bool) {
 		for key := range c.keys(j, share) {
 			if first && c.hot.hashes[key] {
 				c.recurring.add(key)
+				first = false // A job counts once, however many keys it has.
 			}
 			c.hot.add(key)
 			found = true
