@@ -12,8 +12,8 @@ func (m *Machine) ReportNewKeys(wanted func() bool) { m.wantsNew = wanted }
 // mayReplaceExpired says whether a write that was decided at a log time may meet an expired row.
 func (m *Machine) mayReplaceExpired(s shard.ID, at int64) bool {
 	latestHint := m.clock
-	if at < m.clock { // The lock of an intent may have put off the row's hint.
-		latestHint += lockedRecheck
+	if at < m.clock { // The lock of an intent, or pending upkeep, may have put off the row's hint.
+		latestHint += max(lockedRecheck, upkeepReminder)
 	}
 	return m.due[s] != 0 && m.due[s] <= latestHint
 }
