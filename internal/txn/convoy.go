@@ -13,10 +13,11 @@ const (
 	maxDrain = 100
 )
 
-// convoy is what a request inherits from the one before it in a queue.
+// convoy is what a request inherits from the one before it in a queue. With several keys, the last
+// one that has a queue counts.
 type convoy struct {
 	requests   int   // since the queue was empty or began to drain
-	drainLeft  int   // further requests that show that the queue is needed
+	drainLeft  int   // the drain ends early after so many more requests
 	drainUntil int64 // the latest end of the drain
 }
 

@@ -73,7 +73,7 @@ func (w Reason) Text() string {
 	case Upgrading:
 		return fmt.Sprintf("TRYAGAIN group %d has not yet reached the cluster version of this command: see shardkv upgrade finalize", w.Group)
 	case Throttled:
-		return fmt.Sprintf("TRYAGAIN writes to shard %d are slowed until its move has caught up", w.Shard)
+		return fmt.Sprintf("TRYAGAIN writes to shard %d are slowed until its move has caught up, or for a backup or a transaction", w.Shard)
 	case Locked:
 		return "TRYAGAIN a key is locked by a transaction"
 	case Closing:
