@@ -42,7 +42,8 @@ func (m *model) keyspace() Keyspace {
 		})
 		return next, next == 0
 	}
-	return Keyspace{m.usage, 0, modelShards, walk, func(key []byte) bool { return strings.HasPrefix(string(key), "busy") }}
+	busy := func(key []byte) bool { return strings.HasPrefix(string(key), "busy") }
+	return Keyspace{Usage: m.usage, Shards: modelShards, Walk: walk, Busy: busy}
 }
 
 func (m *model) store(key string) (hit bool) {
