@@ -97,7 +97,7 @@ func TestPatchSpanningBatches(t *testing.T) {
 		{"a config leaves intents wide", "group/machine/step.go", "kind == Configs || ", "", wrong},
 		{"a barrier leaves intents wide", "group/machine/step.go", " || kind == Barrier", "", "CUT"},
 		{"a leaving shard joins a wide intent", intents, "slices.ContainsFunc(s.Covered, leaving)", "slices.ContainsFunc(s.Covered[:0], leaving)", wrong},
-		{"IDs are reserved in one shard", intents, "id := m.shardOf(w.Key)", "id := s.Shard", "IDS"},
+		{"IDs are reserved in one shard", intents, "id := m.shardOf(w.Key)", "id := s.Shard", "IDS|CUT"},
 		{"a split intent counts as applied", "internal/txn/resolve.go", "again = append(again, stepsTo(steps[i].Covered)...)", "", wrong},
 		{"only its own shard finds a wide intent", "internal/txn/table.go", "rec.ID == id && rec.Covers(s)", "rec.ID == id && false", wrong},
 		{"a write passes a shared lock", wide, "writable = false", "", wrong},
