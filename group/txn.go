@@ -224,7 +224,7 @@ func (g *Group) checkReservations(encoded machine.EncodedBatch) machine.Code {
 			if !g.reserved.Taken(key, txn.Owner{}) {
 				continue
 			}
-			if b.Step == nil && g.reserved.Draining(key) {
+			if b.Step == nil && g.reserved.Draining() {
 				return machine.Throttled
 			}
 			return machine.Locked

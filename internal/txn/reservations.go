@@ -14,6 +14,7 @@ type Reservations struct {
 	queues   map[kv.Key][]*request // in the order of arrival
 	owners   map[Owner]*reserver
 	renewals int
+	convoy   convoy
 }
 
 // reserver is an attempt that holds keys or queues for them.
@@ -34,7 +35,6 @@ type request struct {
 	keys   []kv.Key
 	behind int // queues in which it is not first
 	lease  int64
-	convoy convoy
 	done   func(granted bool)
 }
 
@@ -95,6 +95,7 @@ func (t *Reservations) Request(q *Query, now int64, done func(granted bool)) {
 		return
 	}
 	by.priority = max(by.priority, q.Priority)
+	t.convoy = t.convoy.next(len(t.owners), now)
 	r := &request{by: by, lease: int64(q.Lease), done: done}
 	for i := range q.Ops {
 		key := q.Ops[i].Key
@@ -102,9 +103,8 @@ func (t *Reservations) Request(q *Query, now int64, done func(granted bool)) {
 			continue
 		}
 		t.preempt(key, by.priority, now)
-		if queue := t.queues[key]; len(queue) > 0 {
+		if len(t.queues[key]) > 0 {
 			r.behind++
-			r.convoy = queue[len(queue)-1].convoy.next(len(queue), now)
 		}
 		r.keys = append(r.keys, key)
 		t.queues[key] = append(t.queues[key], r)

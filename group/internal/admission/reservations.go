@@ -43,10 +43,10 @@ func (t *Reservations) Taken(key kv.Key, owner txn.Owner) bool {
 }
 
 // Draining is txn.Reservations.Draining.
-func (t *Reservations) Draining(key kv.Key) bool {
+func (t *Reservations) Draining() bool {
 	now := t.lock()
 	defer t.unlock()
-	return t.table.Draining(key, now)
+	return t.table.Draining(now)
 }
 
 // List is txn.Reservations.List.
