@@ -206,7 +206,7 @@ func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage, moving
 	index := e.published.Load().Index
 	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) {
 		seen = keys.Clock
-		victims, stuck = d.pick(keys, index)
+		victims, stuck = d.pick(keys, index, moving)
 	})
 	var res machine.Result
 	if err == nil && len(victims) > 0 {

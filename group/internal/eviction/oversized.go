@@ -26,7 +26,11 @@ func (e *Evictor) Stored(db uint8, key []byte, size int64) {
 // pick returns the oversized keys, and then the oldest of a sample. No key goes in the place of an
 // oversized one that a transaction still holds.
 // The keys must be at least as new as a log index.
-func (d *database) pick(keys cache.Keyspace, index uint64) (victims []cache.Victim, stuck bool) {
+func (d *database) pick(keys cache.Keyspace, index uint64, moving bool) (victims []cache.Victim, stuck bool) {
+	if moving {
+		// A group with its first or last few shards has a tiny share, which says nothing about a key.
+		return d.picker.Pick(keys, d.recency)
+	}
 	d.mu.Lock()
 	noted := maps.Clone(d.oversized)
 	d.mu.Unlock()

@@ -15,10 +15,12 @@ func TestPickLooksAtAnOversizedKeyAgain(t *testing.T) {
 		value      kv.Value
 		index      uint64
 		busy, kept bool
+		moving     bool
 		victims    string
 	}{
 		"still large":       {value: large, index: 2, kept: true, victims: "noted"},
 		"locked":            {value: large, index: 2, busy: true, kept: true},
+		"shards are moving": {value: large, index: 2, moving: true, kept: true, victims: "old"},
 		"trimmed":           {value: small, index: 2, victims: "old"},
 		"deleted":           {index: 2, victims: "old"},
 		"without an expiry": {value: kv.Value{Bytes: 2000}, index: 2, victims: "old"},
@@ -34,7 +36,7 @@ func TestPickLooksAtAnOversizedKeyAgain(t *testing.T) {
 				visit([]byte("old"), small)
 				return 0, true
 			},
-		}, tc.index)
+		}, tc.index, tc.moving)
 		got := ""
 		for _, v := range victims {
 			got += string(v.Key)
