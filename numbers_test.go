@@ -107,8 +107,8 @@ var notFormats = regexp.MustCompile(`\.(kinds|codes|verdicts|phases|orderKinds|S
 
 // The first lines of the golden file are those of releases, which nothing may change.
 const (
-	releasedNumbers = 802
-	releasedSum     = "75b833bc784d644364c3d317b141d3cf45ed46df74fbe4f14b2feab1a309a218"
+	releasedNumbers = 824
+	releasedSum     = "d404aedcfdc9422f3ce8f353d341903a666c46c3ba88635968841d7563b5e483"
 )
 
 // renamed has the present lines of released numbers whose constants have another name now.
