@@ -5,8 +5,10 @@ package txn
 // now and then: plain writes to reserved keys must wait for a moment, rather than queue.
 
 const (
-	// drainEvery is the number of requests between two such moments, for each attempt in the table.
-	drainEvery = 128
+	// drainEvery is the least number of requests between two such moments, for each attempt in the table.
+	drainEvery = 8
+	// drainGap is the least time between them, in ms.
+	drainGap = 1000
 	// maxDrain bounds one, in ms, since the other writes of a batch wait too.
 	maxDrain = 100
 )
@@ -24,7 +26,7 @@ func (c convoy) next(attempts int, now int64) convoy {
 		c.requests++
 	}
 	c.drainLeft = max(c.drainLeft-1, 0)
-	if c.requests < drainEvery*attempts {
+	if c.requests < drainEvery*attempts || now < c.drainUntil+drainGap {
 		return c
 	}
 	// Each node in the table may have another batch of refused writes.

@@ -41,7 +41,7 @@ func contend(keys int, wants func(draining bool) bool) (turns, draining int) {
 
 func TestConvoyOfPlainWritesEnds(t *testing.T) {
 	for _, keys := range []int{1, 24} {
-		if turns, _ := contend(keys, func(draining bool) bool { return !draining }); turns > 4*drainEvery {
+		if turns, _ := contend(keys, func(draining bool) bool { return !draining }); turns > 2*drainGap {
 			t.Errorf("some of %d keys were still reserved after %d turns", keys, turns)
 		}
 	}
@@ -56,14 +56,14 @@ func TestPlainWritesRarelyWaitForScriptsToDrain(t *testing.T) {
 func TestDrainEndsBehindASlowHolder(t *testing.T) {
 	var table Reservations
 	request := func(num uint64) {
-		table.Request(&Query{Owner: Owner{Num: num}, Ops: []Op{{Key: kv.Key{Name: "jobs"}}}, Lease: minLease}, 0, func(bool) {})
+		table.Request(&Query{Owner: Owner{Num: num}, Ops: []Op{{Key: kv.Key{Name: "jobs"}}}, Lease: minLease}, drainGap, func(bool) {})
 	}
 	request(1)
 	for range 2 * drainEvery {
 		request(2)
-		table.Release(Owner{Num: 2}, 0)
+		table.Release(Owner{Num: 2}, drainGap)
 	}
-	if !table.Draining(maxDrain-1) || table.Draining(maxDrain) {
+	if !table.Draining(drainGap+maxDrain-1) || table.Draining(drainGap+maxDrain) {
 		t.Errorf("the drain does not last %d ms", maxDrain)
 	}
 }

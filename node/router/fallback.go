@@ -75,6 +75,7 @@ type subject struct {
 	version    version.Cluster
 	takesPages bool // its client can be sent a reply in pages
 	costly     bool // an earlier command with the same op and keys did not fit a transaction
+	late       bool // it has waited for the transaction of earlier commands
 }
 
 // A transaction reads a collection several times slower than an entry does, but only once.
@@ -106,6 +107,8 @@ func nextTry(s subject, last try, out outcome) try {
 func afterHandBack(s subject, last try, out outcome) try {
 	code, first := out.reply.Code(), last.why == none
 	switch {
+	case code == kv.Locked && first && s.late: // its key may be free by now
+		return try{inBatch, locked, sameTime}
 	case code == kv.Locked:
 		return try{inTransaction, locked, sameTime}
 	case first && s.costly:

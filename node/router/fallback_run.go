@@ -33,6 +33,7 @@ type fallback struct {
 	perTransaction int           // commands at most; 1 once a transaction of several has failed
 	costly         kv.Command    // the last deferred one that did not fit a transaction
 	pause          time.Duration // before the present command is next sent alone
+	transacted     bool          // the last transaction answered all that waited in its shard
 }
 
 // fallBack gives each command of a round its final reply, in order.
@@ -85,7 +86,8 @@ func (f *fallback) settle(i int) {
 func (f *fallback) subject(i int) subject {
 	c, cmd := f.c, f.cmds[i]
 	takesPages := c.r.cfg.Pages != nil && paging.From(c.deadline.Caller()) != nil
-	return subject{cmd: cmd, version: c.r.txnVersion(), takesPages: takesPages, costly: alike(cmd, f.costly)}
+	late := f.transacted && len(c.doubts) == 0 // a new batch must not overtake a write in doubt
+	return subject{cmd: cmd, version: c.r.txnVersion(), takesPages: takesPages, costly: alike(cmd, f.costly), late: late}
 }
 
 func alike(a, b kv.Command) bool {
@@ -209,6 +211,7 @@ func (f *fallback) transact(cmds []kv.Command, why obstacle) (replies []kv.Reply
 	} else {
 		replies, err = f.c.transact(cmds[:n]...)
 	}
+	f.transacted = err == nil && len(replies) == len(cmds)
 	return replies, n, err
 }
 

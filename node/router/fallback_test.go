@@ -157,6 +157,29 @@ func TestFallbacks(t *testing.T) {
 	}
 }
 
+// If this fails, pipelines keep reserving keys that have long been free, and so refuse each other.
+func TestOldRefusalIsFollowedByABatch(t *testing.T) {
+	for outcomes, want := range map[string]string{
+		"locked locked ok":           "batch batch txn batch",
+		"locked locked ok locked ok": "batch batch txn batch txn",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, s := newFake(), &scenario{outcomes: strings.Fields(outcomes)}
+			f.fate = s.write
+			r := open(t, f, func(c *Config) {
+				c.Querier = noQueries{}
+				c.ClusterVersion = func() version.Cluster { return version.V3 }
+			})
+			defer end(t, r)
+			r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)
+			expect(t, do(t, r.Conn(), "INCR "+key(1, "a"), "INCR "+key(2, "b")), "1", "1")
+			if got := strings.Join(s.ways, " "); got != want {
+				t.Errorf("%s: ways %q, want %q", outcomes, got, want)
+			}
+		})
+	}
+}
+
 func TestLargeRepliesGoInPages(t *testing.T) {
 	s := subject{cmd: commands(t, "GET a")[0], version: version.V3, takesPages: true}
 	noMemory := txn.Refusal("OOM no room")
