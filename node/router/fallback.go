@@ -75,7 +75,7 @@ type subject struct {
 	version    version.Cluster
 	takesPages bool // its client can be sent a reply in pages
 	costly     bool // an earlier command with the same op and keys did not fit a transaction
-	late       bool // it has waited for the transaction of earlier commands
+	mayResend  bool // its key may be free by now; see fallback.mayResend
 }
 
 // A transaction reads a collection several times slower than an entry does, but only once.
@@ -107,9 +107,9 @@ func nextTry(s subject, last try, out outcome) try {
 func afterHandBack(s subject, last try, out outcome) try {
 	code, first := out.reply.Code(), last.why == none
 	switch {
-	case code == kv.Locked && first && s.late: // its key may be free by now
+	case code == kv.Locked && first && s.mayResend:
 		return try{inBatch, locked, sameTime}
-	case code == kv.Locked:
+	case code == kv.Locked, last.way == inBatch && last.why == locked:
 		return try{inTransaction, locked, sameTime}
 	case first && s.costly:
 		return try{alone, overBudget, progress}

@@ -15,7 +15,10 @@ import (
 	"shardkv/node/router/internal/lanes"
 )
 
-const longestRetryPause = 50 * time.Millisecond
+const (
+	longestRetryPause = 50 * time.Millisecond
+	maxResentBytes    = 16 << 10
+)
 
 // errContended ends the transaction of deferred commands at its second attempt. Reserving
 // a busy key for a long scan would hold up its other writers longer than a log entry does.
@@ -86,8 +89,27 @@ func (f *fallback) settle(i int) {
 func (f *fallback) subject(i int) subject {
 	c, cmd := f.c, f.cmds[i]
 	takesPages := c.r.cfg.Pages != nil && paging.From(c.deadline.Caller()) != nil
-	late := f.transacted && len(c.doubts) == 0 // a new batch must not overtake a write in doubt
-	return subject{cmd: cmd, version: c.r.txnVersion(), takesPages: takesPages, costly: alike(cmd, f.costly), late: late}
+	return subject{cmd: cmd, version: c.r.txnVersion(), takesPages: takesPages, costly: alike(cmd, f.costly), mayResend: f.mayResend(i)}
+}
+
+// mayResend says whether a command's refusal is older than a transaction, so that its key may be free.
+// Those that wait with it must be small writes, which need one batch and no new admission.
+func (f *fallback) mayResend(i int) bool {
+	if !f.transacted || f.replies[i].Code() != kv.Locked {
+		return false
+	}
+	if len(f.c.doubts) > 0 {
+		return false // a new batch must not overtake a write in doubt
+	}
+	_, cmds := f.unanswered(i)
+	size := 0
+	for _, cmd := range cmds {
+		size += cmd.Size()
+		if !cmd.IsWrite() || size > maxResentBytes {
+			return false
+		}
+	}
+	return true
 }
 
 func alike(a, b kv.Command) bool {
@@ -133,7 +155,7 @@ func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
 
 // run makes one try, and stores the replies that it yields.
 func (f *fallback) run(i int, s subject, a try) outcome {
-	if a.way == inTransaction && f.from != ofPieces {
+	if (a.way == inTransaction || a.why == locked) && f.from != ofPieces {
 		f.c.writeEarlier(f.from + i)
 	}
 	if !a.why.handedBack() {

@@ -160,8 +160,9 @@ func TestFallbacks(t *testing.T) {
 // If this fails, pipelines keep reserving keys that have long been free, and so refuse each other.
 func TestOldRefusalIsFollowedByABatch(t *testing.T) {
 	for outcomes, want := range map[string]string{
-		"locked locked ok":           "batch batch txn batch",
-		"locked locked ok locked ok": "batch batch txn batch txn",
+		"locked locked ok":             "batch batch txn batch",
+		"locked locked ok deferred ok": "batch batch txn batch txn",
+		"locked locked ok locked ok":   "batch batch txn batch txn",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, s := newFake(), &scenario{outcomes: strings.Fields(outcomes)}
