@@ -41,6 +41,10 @@ func TestPlannedChanges(t *testing.T) {
 
 const behindProxy = "redis-py behind HAProxy"
 
+// restartPause is the manual's pause between two hosts. rueidis needs that long to notice that an idle
+// connection is closed, on Redis too. A command that is redirected to it earlier fails.
+const restartPause = 2 * time.Second
+
 // startPlanned starts three of four hosts.
 func startPlanned(t *testing.T, redirect bool) *harness.Cluster {
 	c := clusterOf(t, harness.Automatic(4))
@@ -104,6 +108,7 @@ func (f fleet) goThroughChanges(t *testing.T, c *harness.Cluster, allowed errorK
 			must(t, err)
 			must(t, n.Start())
 			awaitRest(t, c)
+			<-time.After(restartPause)
 		}
 	}))
 	check("new host", func() {
