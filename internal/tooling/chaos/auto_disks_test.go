@@ -228,13 +228,25 @@ func TestAutoDisksMostlyFull(t *testing.T) {
 	d.judge()
 }
 
+// mibForCopy returns the free space that a warning asks of further hosts; 0 if there is no such warning.
+func mibForCopy(s api.Status) (mib int) {
+	_, amount, _ := strings.Cut(fmt.Sprint(s.Warnings), " hosts with ")
+	if _, err := fmt.Sscanf(amount, "%d MiB free each", &mib); err != nil {
+		return 0
+	}
+	return mib
+}
+
 // A snapshot needs no room at its sender, and little more than its size at its receiver.
 func TestAutoDiskShortSenders(t *testing.T) {
 	const dataMiB = 250
 	d := newAutoDisks(t, 4, 3, dataMiB)
 	d.leaveFree("abc", shortFree)
 	d.leaveFree("d", lowFree)
-	d.await("the disks are short", func(_ context.Context, s api.Status) bool { return len(s.Plan) > 0 })
+	// The planner measures sizes only every 15 s. Until it has seen the data, it thinks that d has room.
+	d.await("the disks are short", func(_ context.Context, s api.Status) bool {
+		return len(s.Plan) > 0 && mibForCopy(s) > lowFree
+	})
 	must(t, d.cluster.Node("d").Start())
 	d.await("d has no room", func(_ context.Context, s api.Status) bool {
 		return strings.Contains(fmt.Sprint(s.Plan), "d needs")
