@@ -18,16 +18,19 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// readme is what README.md tells a stranger to type, block by block.
-type readme struct{ blocks []string }
+// guide is what a page tells a stranger to type, block by block.
+type guide struct {
+	path   string
+	blocks []string
+}
 
 var fence = regexp.MustCompile("(?ms)^```(sh|toml)\n(.*?)^```$")
 
-func readReadme(t *testing.T) readme {
+func readGuide(t *testing.T, path string) guide {
 	t.Helper()
-	b, err := os.ReadFile("../../../README.md")
+	b, err := os.ReadFile("../../../" + path)
 	must(t, err)
-	var r readme
+	r := guide{path: path}
 	for _, m := range fence.FindAllStringSubmatch(string(b), -1) {
 		r.blocks = append(r.blocks, m[2])
 	}
@@ -35,14 +38,14 @@ func readReadme(t *testing.T) readme {
 }
 
 // block returns the one block that holds a text.
-func (r readme) block(t *testing.T, text string) string {
+func (r guide) block(t *testing.T, text string) string {
 	t.Helper()
 	for _, b := range r.blocks {
 		if strings.Contains(b, text) {
 			return b
 		}
 	}
-	t.Fatalf("README.md has no block with %q", text)
+	t.Fatalf("%s has no block with %q", r.path, text)
 	return ""
 }
 
@@ -82,7 +85,7 @@ func devPort(i int) int { return i/4*10 + i%4 }
 // TestReadmeDev follows "Try it": dev is ready within 5 s, redis-cli and
 // status work as written, SIGINT ends it with status 0 and nothing left over.
 func TestReadmeDev(t *testing.T) {
-	r := readReadme(t)
+	r := readGuide(t, "README.md")
 	start := commands(r.block(t, "go run . dev"))[0]
 	if start != "go run . dev" {
 		t.Fatalf("the first command is %q", start)
@@ -187,11 +190,12 @@ func firstLines(s string, n int) string {
 	return strings.Join(lines[:min(n, len(lines))], "")
 }
 
-// TestReadmeCluster follows "Run a real cluster", each host being
-// an address of the loopback network.
+// TestReadmeCluster follows "Run a real cluster" with the file of "Explicit roles",
+// each host being an address of the loopback network.
 func TestReadmeCluster(t *testing.T) {
-	r := readReadme(t)
-	toml := r.block(t, "data_dir =")
+	r := readGuide(t, "README.md")
+	roles := readGuide(t, "docs/roles.md")
+	toml := roles.block(t, "data_dir =")
 	root := t.TempDir()
 	var addrs [3][]string
 	for i := range addrs {
@@ -230,7 +234,7 @@ func TestReadmeCluster(t *testing.T) {
 	start := time.Now()
 	must(t, harness.Await(bar(formBound), first.Serving))
 	t.Logf("every shard serves after %v", time.Since(start).Round(time.Millisecond))
-	for _, line := range commands(r.block(t, "shardkv verify")) {
+	for _, line := range commands(roles.block(t, "shardkv verify")) {
 		out := shell(t, line, "SHARDKV_ADDR="+addrs[0][3])
 		t.Logf("$ %s\n%s", line, firstLines(out, 3))
 	}
