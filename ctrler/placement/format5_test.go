@@ -3,6 +3,7 @@ package placement
 import (
 	"crypto/sha256"
 	"fmt"
+	"hash"
 	"reflect"
 	"testing"
 
@@ -25,11 +26,10 @@ func TestVersion5ClusterIsUnchanged(t *testing.T) {
 		"\x02\x02\x02\x04rq:*\x04jobs\x01\tbull:{}:*\x02id\x04name\b\x04ring\x05\x03")
 }
 
-// The sum covers each entry, its refusal and the rows after it, which are also the ctrler's snapshot.
-func TestVersion5LogIsUnchanged(t *testing.T) {
-	r := &replica{rows{}, New()}
-	sum := sha256.New()
-	apply := func(c Command, accepted bool) {
+// summedLog returns a function that applies a command. It adds to the sum the entry, its refusal
+// and the rows after it, which are also the ctrler's snapshot.
+func summedLog(t *testing.T, r *replica, sum hash.Hash) func(c Command, accepted bool) {
+	return func(c Command, accepted bool) {
 		t.Helper()
 		refusal := r.step(t, c).Refused
 		if (refusal == nil) != accepted {
@@ -41,6 +41,12 @@ func TestVersion5LogIsUnchanged(t *testing.T) {
 			t.Fatalf("after %s the rows load as another state: %v", c.Kind(), err)
 		}
 	}
+}
+
+func TestVersion5LogIsUnchanged(t *testing.T) {
+	r := &replica{rows{}, New()}
+	sum := sha256.New()
+	apply := summedLog(t, r, sum)
 	create := settings.UserEdit{ID: 11, Swaps: []settings.Swap{{Key: "ua", New: "first"}, {Key: "fb", New: "second"}}}
 	apply(CreateCluster{Cluster: clusterOfVersion5(t)}, true)
 	apply(Upgrade{version.V4}, true)

@@ -66,8 +66,8 @@ func (r *replay) doUntil(line string) string {
 }
 
 // query sums the answer to a transaction that loads some keys.
-func (r *replay) query(keys []string) string {
-	q := txn.Query{Kind: txn.Load, Owner: r.owner}
+func (r *replay) query(q txn.Query, keys []string) string {
+	q.Owner = r.owner
 	for _, key := range keys {
 		q.Ops = append(q.Ops, txn.Op{Key: kv.Key{Name: key}, Until: r.until})
 	}

@@ -84,6 +84,7 @@ type replay struct {
 	until    int64           // the txn.Op.Until of transactions
 	owner    txn.Owner       // of steps and queries
 	receipts []txn.Receipt   // of commits
+	covered  []shard.ID      // of steps
 	last     []byte          // the last entry
 }
 
@@ -135,7 +136,21 @@ func (r *replay) do(line string) (outcome string) {
 		defer func(id txn.ID) { r.txn = id }(r.txn)
 		return r.do(rest)
 	case "query":
-		return r.query(strings.Fields(rest))
+		return r.query(txn.Query{Kind: txn.Load}, strings.Fields(rest))
+	case "headers":
+		return r.query(txn.Query{Kind: txn.Load, NoRows: true}, strings.Fields(rest))
+	case "logtime":
+		return r.query(txn.Query{Kind: txn.LogTime}, strings.Fields(rest))
+	case "caches":
+		return r.setCaches(rest)
+	case "evict":
+		return r.evict(rest)
+	case "carry":
+		return r.carry(rest)
+	case "covering":
+		return r.doCovering(rest)
+	case "hash":
+		return r.sumHash()
 	case "finalize":
 		return r.apply(machine.EncodeUpgrade(r.clock, r.pinned))
 	case "handover":
@@ -185,6 +200,8 @@ func (r *replay) command(line string) (c kv.Command) {
 		c = kv.GuardedFlush(r.command(flush), flushes)
 	case "upkeep":
 		c = kv.UpkeepCommand(kv.Key{Name: rest})
+	case "extend":
+		c = kv.LoadIfExists(kv.LoadCommand(0, []byte(rest), kv.Set, 0, false, [][][]byte{{[]byte("member")}}))
 	case "probe":
 		c, _ = stream.Probe(r.command(rest))
 	case "restore":
@@ -305,6 +322,7 @@ func (r *replay) send(s txn.Step) string {
 	s.ID, s.Stamp = r.txn, r.clock
 	s.Owner = r.owner
 	s.Receipts = r.receipts
+	s.Covered = r.covered
 	return r.applyBatches(machine.StepBatch(&s, false))
 }
 

@@ -13,4 +13,6 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.5.0/clients_answer.gob", peercall.BusyClients.Answer)
 	calltest.Recorded(t, "0.5.0/space_request.gob", spaceCall.Request)
 	calltest.Recorded(t, "0.5.0/space_answer.gob", spaceCall.Answer)
+
+	calltest.Recorded(t, "0.6.0/space_request.gob", spaceCall.Request)
 }

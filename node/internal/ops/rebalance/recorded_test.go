@@ -18,4 +18,7 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.5.0/input_answer.json", inputCall.Answer)
 	calltest.Recorded(t, "0.5.0/order_request.json", orderCall.Request)
 	calltest.Recorded(t, "0.5.0/order_answer.json", orderCall.Answer)
+
+	calltest.Recorded(t, "0.6.0/input_answer.json", inputCall.Answer)
+	calltest.Recorded(t, "0.6.0/links_answer.json", linksCall.Answer)
 }

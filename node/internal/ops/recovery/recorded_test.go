@@ -17,4 +17,6 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.5.0/survey_request.json", surveyCall.Request)
 	calltest.Recorded(t, "0.5.0/survey_answer.json", surveyCall.Answer)
 	calltest.Recorded(t, "0.5.0/recover_answer.json", recoverCall.Answer)
+
+	calltest.Recorded(t, "0.6.0/survey_answer.json", surveyCall.Answer)
 }
