@@ -24,11 +24,12 @@ const (
 	V4 Cluster = 4
 	V5 Cluster = 5
 	V6 Cluster = 6
+	V7 Cluster = 7
 
 	// Oldest is also the version of a node that has not met its cluster yet.
 	Oldest = V1
 	// Latest is the highest version that this program supports.
-	Latest = V6
+	Latest = V7
 )
 
 // ErrUnknown marks data that matches its checksum but has a version, kind or

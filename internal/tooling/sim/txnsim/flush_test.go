@@ -21,7 +21,7 @@ func TestFlushes(t *testing.T) {
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V2)
 		w.flushes = true
-		target := []version.Cluster{version.V6, version.V5, version.V4, version.V3}[seed%4]
+		target := []version.Cluster{version.Latest, version.V5, version.V4, version.V3}[seed%4]
 		w.spawn(func(p *process) {
 			p.fill("queue", pick(w, 50, 500))
 			for i := range pick(w, 0, 0, 8) { // more than one entry counts or deletes
