@@ -16,6 +16,7 @@ const (
 	ThirdRelease  = "47cb7420" // 0.3.0, cluster version 3
 	FourthRelease = "806447c3" // 0.4.0, cluster version 4
 	FifthRelease  = "ead624fe" // 0.5.0, cluster version 5
+	SixthRelease  = "97fb0484" // 0.6.0, cluster version 6
 )
 
 var extracting sync.Mutex
