@@ -6,14 +6,17 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"shardkv/ctrler/placement"
 	"shardkv/group"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/api"
 	"shardkv/node/config"
+	"shardkv/node/internal/walkscope"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
@@ -49,6 +52,32 @@ func (b backend) Scan(ctx context.Context, cursor uint64, o redis.ScanOptions) (
 }
 
 func (b backend) DBSize(ctx context.Context) (int64, error) { return b.n.router.DBSize(ctx) }
+
+var errLeaderless = kv.NewError(kv.Unavailable, "TRYAGAIN some shards have no leader, so no master would cover their keys: see `shardkv status`")
+
+// LedShards implements walkscope.Leader. It waits for elections.
+func (b backend) LedShards(ctx context.Context) (walkscope.Shards, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.n.cfg.Client.Timeout)
+	defer cancel()
+	for {
+		if led, complete := ledShards(b.n.peers.Table(), b.n.dir.Node()); complete {
+			return led, nil
+		}
+		if !wake.Sleep(ctx, 50*time.Millisecond) {
+			return nil, errLeaderless
+		}
+	}
+}
+
+func ledShards(t *peers.Table, node string) (led walkscope.Shards, complete bool) {
+	for _, gid := range t.Config.Owners {
+		if gid == 0 || !t.Nodes[t.Leaders[gid]].Reachable() {
+			return nil, false
+		}
+		led = append(led, t.Leaders[gid] == node)
+	}
+	return led, len(led) > 0
+}
 
 // Topology shows the cluster as CLUSTER SLOTS and its kin do.
 func (b backend) Topology() redis.Topology {

@@ -116,11 +116,11 @@ func (n *Node) comparesPollers() bool {
 	return n.spreadsClients() && n.trans.Version() >= version.SentinelPorts
 }
 
-func (n *Node) sentinelWarnings() []string {
+func (n *Node) clientWarnings() []string {
 	if !n.started.Load() {
 		return nil
 	}
-	return n.sentinel.Warnings()
+	return append(n.sentinel.Warnings(), n.mapReaders.Warnings(n.cfg.Name)...)
 }
 
 func (n *Node) logSwitch(from, to sentinel.Node) {

@@ -317,7 +317,7 @@ func (n *Node) openRedis(ctx context.Context) (err error) {
 		Listen: n.cfg.Listen.Client, Backend: backend{n}, Waiters: n.waiters, Broker: n.broker, Changes: n.changes, Users: n.users, StoredUsers: n.storedUsers,
 		Redirect: n.cfg.Client.Redirect, OutputTotal: n.memory.Budget.Clients, Budget: n.budget, Info: n.info, Registerer: n.metrics.Registry, Log: n.log,
 		IdleTimeout: n.cfg.Client.IdleTimeout, Standalone: n.cfg.Client.Standalone, TrackingBytes: int(n.memory.Tracking),
-		MaxConns: n.fds.Clients, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
+		MaxConns: n.fds.Clients, StrictCluster: n.cfg.Client.StrictCluster, UnservedSlots: func() int { return n.admin.UnservedSlots(n.ctx) },
 		Sentinel: n.sentinel, SentinelNames: n.cfg.SentinelNames, Network: n.loopback, Peers: n.livePeers, Notifications: n.notify,
 		SentinelListen: n.cfg.Listen.Sentinel, SentinelPorts: n.otherSentinelPorts, SentinelEvents: n.failovers,
 		Keyspace: n.keyspace, Caches: n.caches, Followers: n.peers.Followers, Scripts: n.scripts, ScriptTimeout: n.cfg.Client.Timeout / 2,

@@ -85,6 +85,9 @@ func (n *Node) apply(next config.Config) error {
 	if next.Client.Standalone && n.cfg.Client.Redirect {
 		return errors.New("client.standalone needs client.redirect to be off, which takes a restart")
 	}
+	if next.Client.Standalone && n.cfg.Client.StrictCluster {
+		return errors.New("client.standalone needs client.strict_cluster to be off, which takes a restart")
+	}
 	files := next.TLS
 	files.Client, files.HTTP = files.Client || n.cfg.TLS.Client, files.HTTP || n.cfg.TLS.HTTP
 	if files.Enabled() && (files.Cert == "" || files.Key == "") {

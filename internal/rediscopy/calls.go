@@ -33,7 +33,9 @@ func countWrites(ctx context.Context, s *server) writeCalls {
 	quick.Timeout = statsTimeout
 	seed := s.openNode(s.Addr, 0, noLimit)
 	defer seed.Close()
-	table, _ := seed.do(ctx, "cluster", "nodes").Text()
+	// Without a library name, this host's plain clients would count as readers of the slot map.
+	replies := seed.pipeline(ctx, []command{{"client", "setinfo", "lib-name", "shardkv"}, {"cluster", "nodes"}})
+	table, _ := replies[1].Text()
 	counts := writeCalls{}
 	var mu sync.Mutex
 	count := func(ctx context.Context, node client) {

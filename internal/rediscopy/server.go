@@ -163,7 +163,7 @@ func (c client) scan(ctx context.Context, kind string, fn func(names []string) e
 		var names []string
 		var next uint64
 		err := retry(ctx, func() (err error) {
-			names, next, err = c.ScanType(ctx, cursor, "", scanCount, kind).Result()
+			names, next, err = c.scanPage(ctx, cursor, kind)
 			return c.server.wrap(err)
 		})
 		if err != nil {
@@ -178,6 +178,21 @@ func (c client) scan(ctx context.Context, kind string, fn func(names []string) e
 		}
 		cursor = next
 	}
+}
+
+// scanPage has shardkv cover all shards, whatever its client.strict_cluster says.
+func (c client) scanPage(ctx context.Context, cursor uint64, kind string) (names []string, next uint64, err error) {
+	args := command{"scan", cursor, "count", scanCount}
+	if kind != "" {
+		args = append(args, "type", kind)
+	}
+	if c.server.info["shardkv_scan_scope"] != "" {
+		args = append(args, "scope", "cluster")
+	}
+	page := redis.NewScanCmd(ctx, c.Process, args...)
+	err = c.Process(ctx, page)
+	names, next = page.Val()
+	return names, next, err
 }
 
 // command is a name in lower case and its arguments.

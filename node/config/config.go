@@ -151,6 +151,7 @@ type Client struct {
 	IdleTimeout time.Duration // after which a silent connection is closed; 0 = never
 	Standalone  bool          // refuse CLUSTER, as a single Redis does
 
+	StrictCluster  bool // a cluster client that asks every master gets each key once
 	SentinelSpread bool // with several groups, each address of Sentinel clients gets a master of its own
 }
 

@@ -202,6 +202,7 @@ var keys = map[string]func(*Config, any) string{
 	"client.balance":         text(func(c *Config) *string { return &c.Client.Balance }),
 	"client.max_clients":     maxClients,
 	"client.idle_timeout":    duration(func(c *Config) *time.Duration { return &c.Client.IdleTimeout }),
+	"client.strict_cluster":  boolean(func(c *Config) *bool { return &c.Client.StrictCluster }),
 	"client.standalone":      boolean(func(c *Config) *bool { return &c.Client.Standalone }),
 	"client.sentinel_spread": boolean(func(c *Config) *bool { return &c.Client.SentinelSpread }),
 	"client.sentinel_names":  texts("names", "mymaster", func(c *Config) *[]string { return &c.SentinelNames }),

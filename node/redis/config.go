@@ -54,6 +54,9 @@ type Config struct {
 	IdleTimeout time.Duration // see Server.SetIdleTimeout
 	Standalone  bool          // see Server.SetStandalone
 
+	// StrictCluster gives each key once to a client that asks every master. Without Redirect it needs a Sentinel.
+	StrictCluster bool
+
 	// OutputTotal bounds the unread replies and half-sent commands that are held for
 	// all clients together, in bytes; beyond, large commands wait. Required.
 	OutputTotal int64
@@ -137,6 +140,9 @@ func (c Config) validate() (Config, error) {
 	}
 	if c.Sentinel == nil && len(c.SentinelNames) > 0 {
 		faults = append(faults, errors.New("sentinel names without a sentinel"))
+	}
+	if c.StrictCluster && !c.Redirect && c.Sentinel == nil {
+		faults = append(faults, errors.New("a strict cluster without redirects or a sentinel"))
 	}
 	if c.Network != nil && c.Peers == nil {
 		faults = append(faults, errors.New("a network without peers"))

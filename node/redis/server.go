@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"shardkv/node/internal/departure"
+	"shardkv/node/internal/walkscope"
 	"shardkv/node/redis/internal/clientio"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/execute"
@@ -88,7 +89,7 @@ func (s *Server) assemble() {
 		ClusterVersion: c.ClusterVersion, UnservedSlots: c.UnservedSlots, Keyspace: c.Keyspace, Caches: c.Caches, Now: c.Now, Log: c.Log,
 		SentinelPort: portOf(s.ports.sentinel), SentinelPorts: c.SentinelPorts,
 		Sentinel: c.Sentinel, SentinelNames: c.SentinelNames, Network: c.Network, Peers: c.Peers, Notifications: c.Notifications,
-		Users: c.Users, StoredUsers: c.StoredUsers, MapReaders: mapReaders, Departure: departing,
+		Users: c.Users, StoredUsers: c.StoredUsers, MapReaders: mapReaders, Departure: departing, StrictCluster: c.StrictCluster,
 	})
 	if c.Network != nil {
 		s.clients.ScatterIDs()
@@ -98,6 +99,9 @@ func (s *Server) assemble() {
 		Node: node, Clients: &s.clients, Closing: &s.closing, Redirect: c.Redirect, ClusterVersion: c.ClusterVersion, Joined: c.Joined,
 		Users: c.Users, Waiters: c.Waiters, Broker: c.Broker, Tracking: tracked, Scripts: c.Scripts, ScriptTimeout: c.ScriptTimeout, Followers: c.Followers, Log: c.Log,
 		Notifications: c.Notifications, Families: c.Families,
+	}
+	if leader, ok := c.Backend.(walkscope.Leader); ok && c.StrictCluster && c.Redirect {
+		s.shared.Leader = leader
 	}
 	s.sentinel = execute.Config{
 		Node: node, Clients: &s.clients, Closing: &s.closing, ClusterVersion: c.ClusterVersion, Joined: c.Joined,

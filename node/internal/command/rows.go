@@ -107,7 +107,7 @@ var serverRows = []*Command{
 		row("slaves", 3, ofConn, "sentinel", "2.8.0", "name", "The same as SENTINEL REPLICAS."),
 	),
 	row("scan", -2, kv.FlagReadOnly, "generic", "2.8.0",
-		"cursor [MATCH pattern] [COUNT n] [TYPE type]", "Lists the keys of the database, a page at a time."),
+		"cursor [MATCH pattern] [COUNT n] [TYPE type] [SCOPE CLUSTER]", "Lists the keys of the database, a page at a time."),
 	row("select", 2, anyState|kv.FlagFast, "connection", "1.0.0", "index", "Chooses a database from 0 to 254. Version 1 has only 0, and versions 2 to 4 end at 15."),
 	row("dbsize", 1, kv.FlagReadOnly|kv.FlagFast, "server", "1.0.0", "", "Counts the keys of the database."),
 	v2(row("keys", 2, kv.FlagReadOnly, "generic", "1.0.0", "pattern", "Lists the keys that match, up to a limit.")),

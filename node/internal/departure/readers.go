@@ -50,11 +50,13 @@ type Readers struct {
 	mu    sync.Mutex
 	known map[Program]bool
 	news  []Program // added here in the last second
+
+	fanOuts map[Program]fanOut
 }
 
 // NewReaders returns an empty set that answers other nodes. peers returns the ids of those to share it with.
 func NewReaders(net peercall.Network, peers func() []string) *Readers {
-	r := &Readers{net: net, peers: peers, known: map[Program]bool{}}
+	r := &Readers{net: net, peers: peers, known: map[Program]bool{}, fanOuts: map[Program]fanOut{}}
 	shareCall.Handle(net, r.serve)
 	return r
 }

@@ -49,7 +49,7 @@ func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() ver
 
 // NoteFile takes from the node's newest file what Self reports and a reload can change.
 func (a *Service) NoteFile(c config.Config) {
-	a.standaloneOmitted.Store(c.StandaloneOmitted && !c.Client.Redirect)
+	a.standaloneOmitted.Store(c.StandaloneOmitted && !c.Client.Redirect && !c.Client.StrictCluster)
 }
 
 // Self describes this node.

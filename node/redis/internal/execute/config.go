@@ -16,6 +16,7 @@ import (
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/internal/script"
 	"shardkv/node/internal/script/function"
+	"shardkv/node/internal/walkscope"
 	"shardkv/node/redis/internal/clients"
 	"shardkv/node/redis/internal/forward"
 	"shardkv/node/redis/internal/introspect"
@@ -27,6 +28,7 @@ type Config struct {
 	Backend func() Backend // is called at a connection's first command on data
 	Scan    func(ctx context.Context, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
 	DBSize  func(ctx context.Context) (int64, error)
+	Leader  walkscope.Leader // nil unless each master answers only for its own keys
 
 	Followers func(ctx context.Context, want int) int
 

@@ -109,6 +109,9 @@ func (s *scope) changeLibraries(done kv.Reply, change func(*scope) error) kv.Rep
 // command to every primary. So does functionDelete.
 func (s *scope) functionLoad(args [][]byte) kv.Reply {
 	config, last := s.conn.config, len(args)-1
+	if !config.Redirect {
+		config.Node.NoteFanOut(s.conn.client)
+	}
 	for _, option := range args[2:last] {
 		if !strings.EqualFold(string(option), "replace") {
 			return reply.Errorf("ERR Unknown option given: %.*s", reply.Quoted, option)

@@ -27,9 +27,10 @@ type scanArgs struct {
 	pattern []byte // nil = all
 	keyType string // "" = all
 	none    bool   // TYPE of something that no key is
+	whole   bool   // it covers all shards, whatever the settings
 }
 
-// parseScan reads SCAN cursor [MATCH pattern] [COUNT n] [TYPE type].
+// parseScan reads SCAN cursor [MATCH pattern] [COUNT n] [TYPE type] [SCOPE CLUSTER].
 func parseScan(args [][]byte) (a scanArgs, refusal kv.Reply) {
 	var err error
 	if a.cursor, err = strconv.ParseUint(string(args[1]), 10, 64); err != nil {
@@ -59,6 +60,11 @@ func parseScan(args [][]byte) (a scanArgs, refusal kv.Reply) {
 			a.keyType = strings.ToLower(string(value))
 			_, known := kv.ParseType(a.keyType)
 			a.none = !known
+		case "scope":
+			if !kv.IsWord(value, "CLUSTER") {
+				return a, reply.Syntax
+			}
+			a.whole = true
 		default:
 			return a, reply.Syntax
 		}
@@ -75,6 +81,13 @@ func (s *scope) scan(args [][]byte) kv.Reply {
 	if refusal.Kind == kv.Error {
 		return refusal
 	}
+	if a.whole {
+		return s.scanPage(a)
+	}
+	return s.asMaster(func() kv.Reply { return s.scanPage(a) })
+}
+
+func (s *scope) scanPage(a scanArgs) kv.Reply {
 	config := s.conn.config
 	if !config.hasJoined() { // The cursor and the type depend on the cluster version, which any page tells.
 		if _, _, err := config.Scan(s.ctx, 0, ScanOptions{Count: 1}); err != nil {

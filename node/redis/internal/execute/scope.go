@@ -45,7 +45,7 @@ type scope struct {
 
 // scopedHandlers run the commands that take part in a transaction without being of package kv.
 var scopedHandlers = map[string]func(*scope, [][]byte) kv.Reply{
-	"dbsize":           walking((*scope).dbSize),
+	"dbsize":           walking(perMaster((*scope).dbSize)),
 	"flushall":         walking((*scope).flushAll),
 	"flushdb":          walking((*scope).flushDB),
 	"function|delete":  (*scope).functionDelete,
@@ -55,8 +55,8 @@ var scopedHandlers = map[string]func(*scope, [][]byte) kv.Reply{
 	"function|load":    (*scope).functionLoad,
 	"function|restore": (*scope).functionRestore,
 	"function|stats":   (*scope).functionStats,
-	"keys":             walking((*scope).keys),
-	"randomkey":        walking((*scope).randomKey),
+	"keys":             walking(perMaster((*scope).keys)),
+	"randomkey":        walking(perMaster((*scope).randomKey)),
 	"scan":             walking((*scope).scan),
 	"select":           (*scope).selectDB,
 }

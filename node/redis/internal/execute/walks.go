@@ -9,6 +9,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/walkscope"
 )
 
 // A walk over a large database takes far longer than a command, and a script may ask for many. So
@@ -61,6 +62,30 @@ func walking(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) kv.
 	}
 }
 
+// perMaster wraps the handler of a command that cluster clients send to every master.
+func perMaster(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) kv.Reply {
+	return func(s *scope, args [][]byte) kv.Reply {
+		return s.asMaster(func() kv.Reply { return handler(s, args) })
+	}
+}
+
+// asMaster limits a walk to the shards that this node leads, if the settings ask for that.
+func (s *scope) asMaster(walk func() kv.Reply) kv.Reply {
+	config := s.conn.config
+	config.Node.NoteFanOut(s.conn.client)
+	if config.Leader == nil {
+		return walk()
+	}
+	led, err := config.Leader.LedShards(s.ctx)
+	if err != nil {
+		return s.fail(err)
+	}
+	whole := s.ctx
+	defer func() { s.ctx = whole }()
+	s.ctx = walkscope.With(whole, led)
+	return walk()
+}
+
 // notePage counts a page of keys as progress, and says whether the walk may go on.
 func (s *scope) notePage() bool {
 	if s.tx != nil && s.alive() {
@@ -81,6 +106,9 @@ func (s *scope) fetchKeys(db uint8, pattern string, fn func(keys [][]byte) bool)
 
 // storedKeys is fetchKeys, which from the second time on tries to answer from a listing.
 func (s *scope) storedKeys(db uint8, pattern string, fn func(keys [][]byte) bool) error {
+	if s.conn.config.Leader != nil && walkscope.From(s.ctx) == nil { // The listings have only this master's keys.
+		return s.fetchKeys(db, pattern, fn)
+	}
 	l := s.notePattern(db, pattern)
 	if !l.complete && l.asked > l.direct {
 		if err := s.fill(l, db); err != nil {

@@ -56,6 +56,9 @@ func (n *Node) topology() view {
 	for _, p := range v.Nodes {
 		v.peers[p.ID] = p
 	}
+	if n.config.StrictCluster && n.config.Redirect {
+		v.Ranges = byMaster(v.Ranges)
+	}
 	// Ranges of one group beside each other are one range to a client.
 	merged := make([]SlotRange, 0, len(v.Ranges))
 	for _, r := range v.Ranges {
@@ -96,8 +99,7 @@ func (r request) clusterKeySlot() kv.Reply { return reply.Int(shard.Slot(r.args[
 
 func (r request) clusterMyID() kv.Reply { return reply.Text(clusterID(r.config.Topology().Self)) }
 
-func (r request) clusterSlots() kv.Reply {
-	v := r.slotMap()
+func (v view) clusterSlots() kv.Reply {
 	return reply.List(v.led(), func(slots SlotRange) kv.Reply {
 		items := []kv.Reply{reply.Int(slots.First), reply.Int(slots.Last)}
 		for _, p := range v.servers(slots) {
@@ -108,8 +110,7 @@ func (r request) clusterSlots() kv.Reply {
 }
 
 // clusterShards has one entry a group: Redis calls that a shard.
-func (r request) clusterShards() kv.Reply {
-	v := r.slotMap()
+func (v view) clusterShards() kv.Reply {
 	var groups [][]SlotRange
 	index := make(map[uint32]int)
 	for _, r := range v.led() {
@@ -147,8 +148,7 @@ func shardNode(p Peer, leader bool) kv.Reply {
 
 // clusterNodes has one line a node. A node that leads anything is a master; one
 // that only follows is a replica of the first leader it follows.
-func (r request) clusterNodes() kv.Reply {
-	v := r.slotMap()
+func (v view) clusterNodes() kv.Reply {
 	slots, follows := make(map[string][]string), make(map[string]string)
 	for _, r := range v.led() {
 		span := strconv.Itoa(int(r.First))
@@ -203,6 +203,10 @@ func (r request) clusterInfo() kv.Reply {
 	if r.config.UnservedSlots != nil {
 		ok = max(0, min(ok, assigned-r.unservedSlots())) // an owner with a leader may still wait for its data
 	}
+	size := len(leaders)
+	if r.hasOneMaster() {
+		size = min(size, 1)
+	}
 	state := "ok"
 	if ok < shard.Slots {
 		state = "fail"
@@ -215,7 +219,7 @@ func (r request) clusterInfo() kv.Reply {
 		{"cluster_slots_pfail", "0"},
 		{"cluster_slots_fail", strconv.Itoa(assigned - ok)},
 		{"cluster_known_nodes", strconv.Itoa(len(v.Nodes))},
-		{"cluster_size", strconv.Itoa(len(leaders))},
+		{"cluster_size", strconv.Itoa(size)},
 		{"cluster_current_epoch", strconv.FormatUint(v.Epoch, 10)},
 		{"cluster_my_epoch", strconv.FormatUint(v.Epoch, 10)},
 	} {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/departure"
 	"shardkv/node/redis/internal/clients"
@@ -17,18 +18,28 @@ func programOf(c *clients.Client) departure.Program {
 	return departure.ProgramOf(c.IP(), c.Label().LibName)
 }
 
-// slotMap returns the topology for a client that may route by it, and records that client.
-func (r request) slotMap() view {
-	if r.config.MapReaders != nil && r.client.IO != nil { // A forwarded script has no connection.
-		r.config.MapReaders.Add(programOf(r.client))
+// withSlotMap returns a handler that renders the topology for a client that may route by it, and records that client.
+func withSlotMap(render func(view) kv.Reply) func(request) kv.Reply {
+	return func(r request) kv.Reply {
+		if r.config.MapReaders != nil && r.client.IO != nil { // A forwarded script has no connection.
+			r.config.MapReaders.Add(programOf(r.client))
+		}
+		v := r.routes(r.client)
+		if r.hasOneMaster() && len(v.led()) == 0 {
+			return kv.ErrorReply("CLUSTERDOWN this node knows no master: ask another node")
+		}
+		return render(v)
 	}
-	return r.routes()
 }
 
 // routes is the topology in which a replica stands in for an unknown leader, if it would forward.
 // Without redirects, a client that read the map during an election would keep its gaps for ever.
-func (n *Node) routes() view {
+func (n *Node) routes(c *clients.Client) view {
 	v := n.topology()
+	if n.hasOneMaster() {
+		v.Ranges = n.oneRange(c, v.Nodes)
+		return v
+	}
 	for i, slots := range v.Ranges {
 		if _, led := v.peers[slots.Leader]; !led && !n.config.Redirect && len(slots.Replicas) > 0 {
 			v.Ranges[i].Leader = slots.Replicas[0]
@@ -66,7 +77,7 @@ func (n *Node) Redirects(c *clients.Client) bool {
 
 // Moved returns the error that sends a client to the node of a key's slot, or nil if no other node has it.
 func (n *Node) Moved(c *clients.Client, key []byte) error {
-	v := n.routes()
+	v := n.routes(c)
 	slot := shard.Slot(key)
 	for _, slots := range v.led() {
 		if slots.First <= slot && slot <= slots.Last && slots.Leader != v.Self {

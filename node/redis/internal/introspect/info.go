@@ -96,7 +96,7 @@ func (r request) sections(withKeyspace bool) []Section {
 			{"go_version", runtime.Version()}, {"process_id", strconv.Itoa(os.Getpid())}, {"run_id", n.runID},
 			{"tcp_port", n.config.Port}, {"server_time_usec", number(n.config.Now().UnixMicro())},
 			{"uptime_in_seconds", number(up)}, {"uptime_in_days", number(up / 86400)},
-			{"node", in.Node}, {"cluster", in.Cluster},
+			{"node", in.Node}, {"cluster", in.Cluster}, {"shardkv_scan_scope", n.scanScope()},
 		}},
 		{"Clients", []Field{
 			{"connected_clients", strconv.Itoa(n.config.Clients.Len())}, {"maxclients", number(n.config.Clients.Limit.Load())}, {"blocked_clients", number(n.config.Clients.Blocked.Load())},

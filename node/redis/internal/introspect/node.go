@@ -39,6 +39,7 @@ const RedisVersion = "7.2.0"
 type Config struct {
 	Port           string
 	Redirect       bool
+	StrictCluster  bool
 	Clients        *clients.Registry
 	Metrics        *Metrics
 	Broker         *pubsub.Broker
@@ -147,9 +148,9 @@ var handlers = map[string]func(request) kv.Reply{
 	"cluster|info":                     request.clusterInfo,
 	"cluster|keyslot":                  request.clusterKeySlot,
 	"cluster|myid":                     request.clusterMyID,
-	"cluster|nodes":                    request.clusterNodes,
-	"cluster|shards":                   request.clusterShards,
-	"cluster|slots":                    request.clusterSlots,
+	"cluster|nodes":                    withSlotMap(view.clusterNodes),
+	"cluster|shards":                   withSlotMap(view.clusterShards),
+	"cluster|slots":                    withSlotMap(view.clusterSlots),
 	"command":                          request.commandInfo,
 	"command|count":                    request.commandCount,
 	"command|docs":                     request.commandDocs,

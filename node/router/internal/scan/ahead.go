@@ -9,6 +9,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
+	"shardkv/node/internal/walkscope"
 )
 
 // walkAhead asks for up to w.Shards shards, as far as the group of the first serves them. It returns
@@ -82,6 +83,10 @@ func (p *progress) merge(runs []group.Page) (all group.Page) {
 // survey asks each group once for all its shards, which covers the whole of a small database.
 func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) error) ([]shardProgress, error) {
 	p := progress{shards: make([]shardProgress, s.shards)}
+	scope := walkscope.From(ctx)
+	for id := range shard.ID(s.shards) {
+		p.shards[id].done = !scope.Has(id)
+	}
 	if s.version() < version.GroupWalks {
 		return p.shards, nil
 	}
@@ -96,7 +101,10 @@ func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) 
 		return deliver(ctx, p.merge(runs), fn)
 	}
 	// RANDOMKEY picks from the first page, which must not always be that of the nearest group.
-	firsts := s.firstShards()
+	firsts := s.firstShards(scope)
+	if len(firsts) == 0 {
+		return p.shards, nil
+	}
 	i := rand.N(len(firsts))
 	if err := ask(ctx, firsts[i]); err != nil {
 		return nil, err
@@ -104,11 +112,11 @@ func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) 
 	return p.shards, inParallel(ctx, slices.Delete(firsts, i, i+1), ask)
 }
 
-// firstShards returns the lowest shard of each group.
-func (s *Scanner) firstShards() (firsts []shard.ID) {
+// firstShards returns the lowest shard of each group, within a scope.
+func (s *Scanner) firstShards(scope walkscope.Shards) (firsts []shard.ID) {
 	seen := map[shard.GID]bool{}
 	for id := range shard.ID(s.shards) {
-		if gid := s.dispatcher.Serving(id); !seen[gid] {
+		if gid := s.dispatcher.Serving(id); scope.Has(id) && !seen[gid] {
 			seen[gid] = true
 			firsts = append(firsts, id)
 		}

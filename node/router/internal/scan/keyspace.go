@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -12,6 +13,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/walkscope"
 )
 
 var errStopped = errors.New("the caller has seen enough keys")
@@ -62,7 +64,14 @@ func (s *Scanner) EachKey(ctx context.Context, db uint8, pattern string, fn func
 
 // SampleKeys returns a few keys from a random place. There may be none in a small database.
 func (s *Scanner) SampleKeys(ctx context.Context, db uint8) ([][]byte, error) {
+	scope := walkscope.From(ctx)
+	if scope != nil && !slices.Contains(scope, true) {
+		return nil, nil
+	}
 	at := rand.N(s.endOffset())
+	for !scope.Has(at.shard()) {
+		at = rand.N(s.endOffset())
+	}
 	p, err := s.walk(ctx, group.Walk{Shard: at.shard(), DB: db, Position: at.position(), Limit: sampleKeys})
 	return p.Keys, err
 }

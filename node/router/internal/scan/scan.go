@@ -5,6 +5,7 @@ package scan
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"shardkv/group"
@@ -16,6 +17,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
+	"shardkv/node/internal/walkscope"
 	"shardkv/node/router/internal/delivery"
 )
 
@@ -74,7 +76,12 @@ func (s *Scanner) Scan(ctx context.Context, filter group.Walk, cursor uint64, co
 	count = max(count, 1)
 	maxSeen := max(count, filter.Limit)
 	skipped := 0 // keys that did not match the pattern
+	scope := walkscope.From(ctx)
 	for calls := 0; at < s.endOffset(); {
+		if !scope.Has(at.shard()) {
+			at = offsetAt(at.shard()+1, 0)
+			continue
+		}
 		if run, ok := fetched[at]; ok {
 			delete(fetched, at)
 			keys = append(keys, run.Keys...)
@@ -112,6 +119,9 @@ func (s *Scanner) Scan(ctx context.Context, filter group.Walk, cursor uint64, co
 			lease.Charge(size)
 		}
 		bytes += size
+	}
+	if scope != nil { // During a move, a group's runs include shards that it no longer owns.
+		keys = slices.DeleteFunc(keys, func(key []byte) bool { return !scope.Has(s.dispatcher.Keys().Of(key)) })
 	}
 	next, keys = s.endStep(from, at, keys, count)
 	return next, keys, nil
