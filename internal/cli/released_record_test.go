@@ -30,7 +30,7 @@ const (
 	farFuture = "7258118400000"
 )
 
-// TestRecordRelease has a release write a folder like testdata/0.5.0.
+// TestRecordRelease has a release write a folder like testdata/0.6.0.
 func TestRecordRelease(t *testing.T) {
 	if *recordWith == "" {
 		t.Skip("needs -record-with and -record-in")
@@ -56,6 +56,11 @@ func TestRecordRelease(t *testing.T) {
 	kept.Groups = []int{2}
 	restart(kept)
 	must(t, harness.Await(nodeBound, func(context.Context) error { return bothGroupsServe(t, kept) }))
+	must(t, succeeds(kept, "cache", "set", "15", "--size", "1MiB", "--volatile"))
+	must(t, succeeds(kept, "cache", "set", "20", "--size", "64KiB"))
+	for i := range 40 {
+		send(t, kept, "SELECT 20", fmt.Sprintf("SET page:%d %s", i, strings.Repeat("x", 4000)))
+	}
 	writeEveryType(t, kept)
 	send(t, kept, "MSET"+numbered(8, " bull:mail:%d job rq:job:%[1]d job dramatiq:%[1]d job"), // The first are a key family.
 		"ACL SETUSER app on >password ~app:* %R~shared:* &news +@all -@dangerous", "ACL SETUSER former on nopass")
@@ -87,6 +92,7 @@ func TestRecordRelease(t *testing.T) {
 			"SELECT 16", "XDELEX x DELREF IDS 1 5", "HSETEX h XX FIELDS 1 c 3", "MOVE s 254", "SELECT 0", "DEL bull:mail:3"},
 	})
 	must(t, os.WriteFile(filepath.Join(*recordIn, usersFile), []byte(storedUsers(t, kept)), 0o644))
+	must(t, os.WriteFile(filepath.Join(*recordIn, cachesFile), []byte(storedCaches(t, kept)), 0o644))
 	must(t, kept.Kill())
 	pack(t, kept.Dir, filepath.Join(*recordIn, "node.tar.gz"))
 }

@@ -19,6 +19,7 @@ import (
 
 	"shardkv/internal/backup/archive"
 	"shardkv/internal/kv"
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/version"
 )
@@ -26,7 +27,7 @@ import (
 // eachRelease runs a test on each folder of files that a release wrote. Never change those: see their README.
 func eachRelease(t *testing.T, test func(t *testing.T, released string)) {
 	t.Parallel()
-	for _, release := range []string{"0.4.0", "0.5.0"} {
+	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0"} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			test(t, filepath.Join("testdata", release))
@@ -59,6 +60,7 @@ func openDirectory(t *testing.T, released string) {
 		awaitExpiry(t, n)
 		wantContents(t, n, released, releasedPoints)
 		wantUsers(t, n, released)
+		wantCaches(t, n, released)
 		must(t, succeeds(n, "verify"))
 		stop(t, n)
 	}
@@ -214,6 +216,32 @@ func wantUsers(t *testing.T, n *harness.Node, released string) {
 	if got := storedUsers(t, n); got != string(want) {
 		t.Errorf("the stored users are\n%swant\n%s", got, want)
 	}
+}
+
+// cachesFile has the caches of a release that has any.
+const cachesFile = "caches.txt"
+
+func storedCaches(t *testing.T, n *harness.Node) (list string) {
+	var caches []adminapi.Cache
+	must(t, n.Get(t.Context(), adminapi.PathCaches, &caches))
+	for _, c := range caches {
+		list += fmt.Sprintf("database %d, size %d, volatile %t, used %d, evicted %d\n", c.DB, c.Size, c.Volatile, c.Used, c.Evicted)
+	}
+	return list
+}
+
+func wantCaches(t *testing.T, n *harness.Node, released string) {
+	t.Helper()
+	want, err := os.ReadFile(filepath.Join(released, cachesFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return
+	}
+	must(t, harness.Await(nodeBound, func(context.Context) error {
+		if got := storedCaches(t, n); got != string(want) {
+			return fmt.Errorf("the caches are\n%swant\n%s", got, want)
+		}
+		return nil
+	}))
 }
 
 // contents returns a line for the functions and for each key, with its type, expiry and value.
