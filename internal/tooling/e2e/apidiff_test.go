@@ -28,7 +28,9 @@ func TestAPICompatible(t *testing.T) {
 	}
 	current := filepath.Join(t.TempDir(), "current.api")
 	run("../../..", "-w", current, "shardkv")
-	for _, commit := range []string{harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease, harness.FifthRelease} {
+	for _, commit := range []string{
+		harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease, harness.FifthRelease, harness.SixthRelease,
+	} {
 		released, err := harness.Released(commit)
 		must(t, err)
 		export := filepath.Join(t.TempDir(), "released.api")

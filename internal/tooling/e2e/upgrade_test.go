@@ -31,6 +31,7 @@ func secondRelease(t *testing.T) string { return releasedBinary(t, harness.Secon
 func thirdRelease(t *testing.T) string  { return releasedBinary(t, harness.ThirdRelease) }
 func fourthRelease(t *testing.T) string { return releasedBinary(t, harness.FourthRelease) }
 func fifthRelease(t *testing.T) string  { return releasedBinary(t, harness.FifthRelease) }
+func sixthRelease(t *testing.T) string  { return releasedBinary(t, harness.SixthRelease) }
 
 func releasedBinary(t *testing.T, commit string) string {
 	t.Helper()
@@ -281,7 +282,7 @@ func TestUpgradeSnapshots(t *testing.T) {
 	for _, bins := range [][2]string{
 		{firstRelease(t), thisRelease}, {thisRelease, firstRelease(t)}, {secondRelease(t), thisRelease}, {thisRelease, secondRelease(t)},
 		{thirdRelease(t), thisRelease}, {thisRelease, thirdRelease(t)}, {fourthRelease(t), thisRelease}, {thisRelease, fourthRelease(t)},
-		{fifthRelease(t), thisRelease}, {thisRelease, fifthRelease(t)},
+		{fifthRelease(t), thisRelease}, {thisRelease, fifthRelease(t)}, {sixthRelease(t), thisRelease}, {thisRelease, sixthRelease(t)},
 	} {
 		c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
 		a, last := c.Nodes[0], c.Nodes[2]

@@ -30,6 +30,7 @@ func writeVersion5(t *testing.T, n *harness.Node) (reads []string) {
 }
 
 func TestUpgradeRollingFromVersion5(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := clusterOf(t, fifthRelease(t), 1, 2, 3)
 	a := c.Nodes[0]
