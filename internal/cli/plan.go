@@ -49,6 +49,7 @@ func (c *command) nodeDrain() *ucli.Command {
 		Usage:     "move all replicas off a node with automatic roles, which then leaves for good",
 		ArgsUsage: "NAME",
 		Flags: []ucli.Flag{
+			&ucli.BoolFlag{Name: "cancel", Usage: "end the drain: the node stays, and gets its share again"},
 			&ucli.BoolFlag{Name: "dry-run", Usage: "print the plan and change nothing"},
 			&ucli.BoolFlag{Name: "wait", Usage: "return once the node has left"},
 			&ucli.DurationFlag{Name: "timeout", Usage: "how long --wait waits", Value: time.Hour},
@@ -59,7 +60,10 @@ func (c *command) nodeDrain() *ucli.Command {
 }
 
 func (c *command) drain(ctx *ucli.Context) error {
-	request := adminapi.DrainRequest{Node: ctx.Args().First(), DryRun: ctx.Bool("dry-run")}
+	request := adminapi.DrainRequest{Node: ctx.Args().First(), DryRun: ctx.Bool("dry-run"), Cancel: ctx.Bool("cancel")}
+	if request.Cancel && ctx.Bool("wait") {
+		return usagef("--cancel takes effect at once: leave out --wait")
+	}
 	timeout, err := waitTimeout(ctx, "node drain")
 	if err != nil {
 		return err
@@ -77,6 +81,10 @@ func (c *command) drain(ctx *ucli.Context) error {
 		switch answer = d; {
 		case d.Left:
 			return d.Node + " has left the cluster already\n", nil
+		case request.Cancel && request.DryRun:
+			return d.Node + " can stay with this plan\n\n" + planText(d.Plan), nil
+		case request.Cancel:
+			return d.Node + " stays, and gets its share again\n", nil
 		case request.DryRun:
 			return d.Node + " can be drained with this plan\n\n" + planText(d.Plan), d.Warnings
 		}
@@ -123,7 +131,7 @@ func (w *drainWatch) wait(ctx context.Context, timeout time.Duration, progress *
 		case member < 0:
 			return nil
 		case !st.Members[member].Draining:
-			return fmt.Errorf("%s is no longer being drained: it was restarted with explicit roles, or a new node has its name", w.node)
+			return fmt.Errorf("%s is no longer being drained: the drain was cancelled, it was restarted with explicit roles, or a new node has its name", w.node)
 		}
 		if wake.Sleep(ctx, drainPoll) {
 			continue

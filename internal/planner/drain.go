@@ -36,6 +36,18 @@ func Drain(in Input, name string) ([]Step, layout.Decision, error) {
 	return c.schedule().Steps, d, nil
 }
 
+// CancelDrain returns the decision that keeps a host, and the steps that follow. It may be repeated.
+// Steps that have begun finish, and the host then gets its share like a new one.
+func CancelDrain(in Input, name string) ([]Step, layout.Decision, error) {
+	host, known := in.Layout.Hosts[name]
+	if !known || in.Removed[host.ID] {
+		return nil, layout.Decision{}, fmt.Errorf("there is no node %q: if its drain has ended, start it with an empty data_dir", name)
+	}
+	in.Layout = in.Layout.Next()
+	in.Layout.Draining = slices.DeleteFunc(in.Layout.Draining, func(other string) bool { return other == name })
+	return Next(in).Steps, layout.Decision{Layout: in.Layout}, nil
+}
+
 // DrainWarning says what a drain would cost the cluster's zones, or returns "".
 func DrainWarning(in Input, name string) string {
 	const enough = 3 // zones, for a majority to outlast any one

@@ -138,7 +138,11 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 	case "plan":
 		return render(Next(m.input()))
 	case "drain":
-		steps, decision, err := Drain(m.input(), names[0])
+		order := Drain
+		if d.HasArg("cancel") {
+			order = CancelDrain
+		}
+		steps, decision, err := order(m.input(), names[0])
 		if err != nil {
 			return "refused: " + err.Error()
 		}

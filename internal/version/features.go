@@ -79,4 +79,6 @@ const (
 	SentinelPorts    = V6 // Nodes do not tell each other their Sentinel ports.
 	SharedMapReaders = V6 // A node that leaves redirects only the clients that read the slot map from it.
 	SpanningBatches  = V6 // Commands on several groups load their keys first, and each shard logs its own Prepare.
+
+	CancelDrains = V7 // A drain cannot be cancelled.
 )

@@ -20,6 +20,7 @@ type Step struct {
 type DrainRequest struct {
 	Node   string `json:"node"`
 	DryRun bool   `json:"dry_run,omitempty"`
+	Cancel bool   `json:"cancel,omitempty"` // end the drain, and keep the node
 }
 
 // Drain is the answer to it.

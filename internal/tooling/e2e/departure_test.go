@@ -102,9 +102,6 @@ func TestOnlyMapReadersAreRedirected(t *testing.T) {
 		must(t, n.Start())
 		must(t, harness.Await(restBound, n.Serving))
 		awaitHealthy(t, n)
-		if name == "d" {
-			awaitDrainable(t, n)
-		}
 		var clients sync.WaitGroup
 		for _, test := range []struct {
 			host     int
@@ -144,17 +141,6 @@ func TestOnlyMapReadersAreRedirected(t *testing.T) {
 		subscriber.Close()
 		clients.Wait()
 	}
-}
-
-// awaitDrainable waits until the ctrler's leader has a new host's first report. The host may serve clients earlier.
-func awaitDrainable(t *testing.T, n *harness.Node) {
-	must(t, harness.Await(leaderBound, func(context.Context) error {
-		if _, errs, status := n.CLI(cliBound, "node", "drain", n.Name, "--dry-run"); status != 0 {
-			t.Logf("not yet: %s", errs)
-			return fmt.Errorf("exit status %d: %s", status, errs)
-		}
-		return nil
-	}))
 }
 
 func commandsOf(pipeline string) (commands [][]string) {

@@ -159,6 +159,18 @@ func (w *world) drain(h *host) {
 	}
 }
 
+func (w *world) cancelDrain() {
+	leader := w.groups[0].leader
+	draining := w.state.Layout().Draining
+	if leader == nil || !leader.up || len(draining) == 0 {
+		return
+	}
+	if _, d, err := planner.CancelDrain(w.input(leader), draining[0]); err == nil {
+		w.note("drain cancelled", draining[0])
+		w.apply(d)
+	}
+}
+
 // judge holds a decision to the planner's limits.
 func (w *world) judge(in planner.Input, d layout.Decision) {
 	w.note("decision", d.Layout.Groups, d.Layout.Leaving, d.Moves, w.plan.Steps)

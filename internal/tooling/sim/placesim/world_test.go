@@ -70,7 +70,7 @@ func (r *trial) fail(format string, args ...any) {
 func TestSeeds(t *testing.T) {
 	eachSeed(t, testsize.SimSeeds(t, 4, 24), []string{
 		"join", "crash", "death", "wipe", "partition", "zone outage", "conversion", "count change", "pause",
-		"drain", "drain refused", "drained", "group created", "group retired", "shards moved", "moved for load",
+		"drain", "drain refused", "drain cancelled", "drained", "group created", "group retired", "shards moved", "moved for load",
 		"swap", "swap interrupted", "handover", "replica deleted", "replica reopened",
 		"disk filled", "snapshot refused", "rest with a full disk",
 	}, func(r *trial) { newWorld(r).run() })
@@ -232,6 +232,8 @@ func (w *world) disturb() {
 		w.apply(w.state.Layout().Pause(false))
 	case n == 100 || n == 105:
 		w.fillDisk(h)
+	case n == 107 || n == 108:
+		w.cancelDrain()
 	case n == 106:
 		h.disk.refuses = true
 	case n == 101 && w.voters > 1 && w.chance(50):

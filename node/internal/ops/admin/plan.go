@@ -20,29 +20,8 @@ import (
 type Planner interface {
 	Input(ctx context.Context) (planner.Input, error)
 	Drain(ctx context.Context, name string, dryRun bool) ([]planner.Step, error)
+	CancelDrain(ctx context.Context, name string, dryRun bool) ([]planner.Step, error)
 	Pause(ctx context.Context, paused bool) error
-}
-
-// Drain starts to move all replicas off an automatic node. It may be repeated.
-func (a *Service) Drain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error) {
-	if err := a.require("node drain"); err != nil {
-		return adminapi.Drain{}, err
-	}
-	var warnings []string
-	if a.peers.Registry().Layout.Hosts[r.Node].Seed {
-		warnings = []string{"gossip.join names " + r.Node + ": list a host that stays instead, in every file"}
-	}
-	if in, err := a.planner.Input(ctx); err == nil { // Drain reports a ctrler that does not answer.
-		if w := planner.DrainWarning(in, r.Node); w != "" {
-			warnings = append(warnings, w)
-		}
-	}
-	steps, err := a.planner.Drain(ctx, r.Node, r.DryRun)
-	ids, removed := a.idsOf(r.Node), a.peers.Registry().Hosts.Removed
-	if err != nil && len(ids) > 0 && !slices.ContainsFunc(ids, func(id string) bool { return !removed[id] }) {
-		return adminapi.Drain{Node: r.Node, Left: true}, nil
-	}
-	return adminapi.Drain{Node: r.Node, Plan: planSteps(steps), Warnings: warnings}, err
 }
 
 // Rebalance stops or starts the planner.

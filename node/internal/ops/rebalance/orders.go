@@ -21,6 +21,7 @@ type order struct {
 	Drain  string // a host; "" sets Paused instead
 	DryRun bool
 	Paused bool
+	Cancel bool `json:",omitempty"` // of the drain; since version.CancelDrains
 }
 
 type outcome struct {
@@ -31,6 +32,11 @@ type outcome struct {
 // Drain starts to empty a host, or only simulates that, and returns the plan.
 func (s *Service) Drain(ctx context.Context, name string, dryRun bool) ([]planner.Step, error) {
 	return s.send(ctx, order{Drain: name, DryRun: dryRun})
+}
+
+// CancelDrain keeps a host that is being drained, or only simulates that, and returns the plan.
+func (s *Service) CancelDrain(ctx context.Context, name string, dryRun bool) ([]planner.Step, error) {
+	return s.send(ctx, order{Drain: name, DryRun: dryRun, Cancel: true})
 }
 
 // Pause stops or starts the planner.
@@ -88,5 +94,8 @@ func (s *Service) simulate(ctx context.Context, c *ctrler.Replica, r round, o or
 		return nil, c.State().Layout().Pause(o.Paused), nil
 	}
 	r.loads = s.measure(ctx, r.loads, c.State().Version())
+	if o.Cancel {
+		return planner.CancelDrain(s.input(c, r), o.Drain)
+	}
 	return planner.Drain(s.input(c, r), o.Drain)
 }

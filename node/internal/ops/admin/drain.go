@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"shardkv/internal/base/wake"
+	"shardkv/internal/planner"
+	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+)
+
+// A new host serves clients before the ctrler's leader has its first report.
+const (
+	firstReportWait = 3 * time.Second
+	firstReportPoll = 100 * time.Millisecond
+)
+
+// Drain starts to move all replicas off an automatic node, which may be repeated, or cancels that.
+func (a *Service) Drain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error) {
+	if err := a.require("node drain"); err != nil {
+		return adminapi.Drain{}, err
+	}
+	if r.Cancel {
+		return a.cancelDrain(ctx, r)
+	}
+	deadline := time.Now().Add(firstReportWait)
+	in, err := a.planner.Input(ctx)
+	for err == nil && a.isMember(r.Node) && !knowsHost(in, r.Node) {
+		if time.Now().After(deadline) || !wake.Sleep(ctx, firstReportPoll) {
+			return adminapi.Drain{}, api.Unavailable("the planner has not heard from %s yet: try again in a few seconds, or use `shardkv node remove` if it is dead", r.Node)
+		}
+		in, err = a.planner.Input(ctx)
+	}
+	var warnings []string
+	if a.peers.Registry().Layout.Hosts[r.Node].Seed {
+		warnings = []string{"gossip.join names " + r.Node + ": list a host that stays instead, in every file"}
+	}
+	if err == nil { // Drain reports a ctrler that does not answer.
+		if w := planner.DrainWarning(in, r.Node); w != "" {
+			warnings = append(warnings, w)
+		}
+	}
+	steps, err := a.planner.Drain(ctx, r.Node, r.DryRun)
+	if err != nil && len(a.idsOf(r.Node)) > 0 && !a.isMember(r.Node) {
+		return adminapi.Drain{Node: r.Node, Left: true}, nil
+	}
+	return adminapi.Drain{Node: r.Node, Plan: planSteps(steps), Warnings: warnings}, err
+}
+
+// isMember says whether this node knows a node of that name that has not been removed.
+func (a *Service) isMember(name string) bool {
+	removed := a.peers.Registry().Hosts.Removed
+	return slices.ContainsFunc(a.idsOf(name), func(id string) bool { return !removed[id] })
+}
+
+func knowsHost(in planner.Input, name string) bool {
+	_, logged := in.Layout.Hosts[name]
+	return logged || slices.ContainsFunc(in.Hosts, func(h planner.Host) bool { return h.Name == name })
+}
+
+func (a *Service) cancelDrain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error) {
+	if err := version.Require("node drain --cancel", version.CancelDrains, a.version()); err != nil {
+		return adminapi.Drain{}, api.Refused("%v", err)
+	}
+	// The order itself may be repeated, and so would accept the name of the wrong host.
+	in, err := a.planner.Input(ctx)
+	if err == nil && knowsHost(in, r.Node) && !slices.Contains(in.Layout.Draining, r.Node) {
+		return adminapi.Drain{}, api.Refused("%s is not being drained: `shardkv status` shows the plan", r.Node)
+	}
+	steps, err := a.planner.CancelDrain(ctx, r.Node, r.DryRun)
+	return adminapi.Drain{Node: r.Node, Plan: planSteps(steps)}, err
+}
