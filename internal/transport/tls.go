@@ -66,8 +66,7 @@ func (s *TLS) keeps(conn net.Conn) bool {
 	if !ok {
 		return s.Mode < TLSPrefer
 	}
-	_, err := certs.Verify(secure.ConnectionState().PeerCertificates, s.Roots, x509.ExtKeyUsageAny)
-	return s.Mode != TLSOff && err == nil
+	return s.Mode != TLSOff && certs.StillTrusted(secure.ConnectionState().PeerCertificates, s.Roots)
 }
 
 // config is for either end; peerUsage is what the other end's certificate must allow.

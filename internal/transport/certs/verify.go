@@ -24,6 +24,20 @@ func Verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 	return slices.MaxFunc(paths, func(a, b []*x509.Certificate) int { return byExpiry(FirstToExpire(a), FirstToExpire(b)) }), nil
 }
 
+// StillTrusted says whether the chain of an open connection leads to one of the roots.
+// The leaf may have expired since the handshake, because connections outlast renewals.
+func StillTrusted(chain []*x509.Certificate, roots *x509.CertPool) bool {
+	if len(chain) == 0 || roots == nil {
+		return false
+	}
+	options := x509.VerifyOptions{Roots: roots, Intermediates: Pool(chain[1:]...), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	if time.Now().After(chain[0].NotAfter) {
+		options.CurrentTime = chain[0].NotAfter
+	}
+	_, err := chain[0].Verify(options)
+	return err == nil
+}
+
 // FirstToExpire returns the certificate that limits the life of a chain.
 func FirstToExpire(chain []*x509.Certificate) *x509.Certificate {
 	return slices.MinFunc(chain, byExpiry)
