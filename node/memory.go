@@ -44,8 +44,12 @@ func PlanMemory(c config.Config) memplan.Plan { return planMemory(c, 1) }
 
 // planMemory is PlanMemory for one of so many nodes in this process.
 func planMemory(c config.Config, nodes int) memplan.Plan {
+	stated := c.Memory.Stated()
+	if stated.AutoTotal {
+		stated.Total = max(hostmem.AutoTotal()/int64(nodes), config.MinTotal)
+	}
 	return memplan.New(memplan.Node{
-		Stated:    c.Memory.Stated(),
+		Stated:    stated,
 		Clients:   c.Client.MaxClients,
 		Replicas:  mostGroups(c.Roles),
 		Available: hostmem.Available() / int64(nodes),

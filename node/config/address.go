@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"shardkv/node/internal/local/hostnet"
 )
 
 // Host is what a configuration takes from the machine it runs on.
@@ -22,12 +24,15 @@ type Host struct {
 	Lacks func(host string) bool
 	// Env holds the SHARDKV_* variables, which override the keys of a file.
 	Env map[string]string
+
+	bridges []netip.Addr                      // its addresses for its own containers
+	sources func(seeds []string) []netip.Addr // hostnet.Sources; nil = unknown
 }
 
 // ThisHost asks the machine.
 func ThisHost() Host {
 	name, _ := os.Hostname() // without one, the file must name the node
-	h := Host{Name: name, Env: environment()}
+	h := Host{Name: name, Env: environment(), bridges: hostnet.Bridges(), sources: hostnet.Sources}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return h // then a wildcard needs an advertise address, and is told so
@@ -184,9 +189,10 @@ func (j *judge) listen(a Addresses, here Host) (fine [len(purposes)]bool) {
 }
 
 // advertise returns the addresses that others dial: those given, else those
-// listened on, else the host's only private address.
-func (j *judge) advertise(listen, given Addresses, listenFine [len(purposes)]bool, h Host) Addresses {
+// listened on, else one of the host's.
+func (j *judge) advertise(listen, given Addresses, listenFine [len(purposes)]bool, h Host, seeds []string) Addresses {
 	j.check("advertise.sentinel", given.Sentinel == "" || listen.Sentinel != "", "this node has no such port: set listen.sentinel too, or leave the key out")
+	routes := h.routes(seeds)
 	out, listens := given, listen.list()
 	taken, explicit := map[string]int{}, [len(purposes)]bool{}
 	for i, addr := range out.list() {
@@ -196,12 +202,11 @@ func (j *judge) advertise(listen, given Addresses, listenFine [len(purposes)]boo
 				continue
 			}
 			bound, port, _ := split(*listens[i])
-			switch {
-			case !bound.wildcard():
+			if !bound.wildcard() {
 				*addr = *listens[i]
-			case len(bound.reaches(h.Private)) == 1:
-				*addr = net.JoinHostPort(bound.reaches(h.Private)[0].String(), strconv.Itoa(port))
-			default:
+			} else if ip := h.addressFor(bound, routes); ip.IsValid() {
+				*addr = net.JoinHostPort(ip.String(), strconv.Itoa(port))
+			} else {
 				j.caused("listen."+purposes[i], key, "needed, since listen.%s is %q and this host has %s",
 					purposes[i], *listens[i], several(bound.reaches(h.Private)))
 				continue

@@ -51,13 +51,14 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.roles(c.Roles)
 
 	listenFine := j.listen(c.Listen, h)
-	c.Advertise = j.advertise(c.Listen, c.Advertise, listenFine, h)
+	c.Advertise = j.advertise(c.Listen, c.Advertise, listenFine, h, c.Gossip.Join)
 
 	c.HTTP.AllowedHosts = j.allowedHosts(c.HTTP.AllowedHosts)
 	c.Gossip.Join = j.join(c.Gossip.Join)
 	j.gossipKeys("gossip.key", c.Gossip.Key)
 	j.gossipKeys("gossip.accept_keys", c.Gossip.AcceptKeys...)
 	c.TLS = j.tls(c.TLS)
+	j.tlsHosts(c.TLSHosts, c.TLS)
 	j.users(c.Users, c.Client.Password)
 	j.check("groups.compare_interval", c.Groups.CompareInterval >= MinCompare, "%v is too short: want %v or more", c.Groups.CompareInterval, MinCompare)
 	j.check("client.timeout", c.Client.Timeout >= time.Millisecond, "%v is too short: want 1ms or more", c.Client.Timeout)

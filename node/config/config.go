@@ -64,6 +64,10 @@ type Config struct {
 
 	// SentinelNames is client.sentinel_names. It is no field of Client, which has to stay comparable.
 	SentinelNames []string
+	// TLSHosts is tls.hosts. Likewise, it is no field of TLS.
+	TLSHosts []string
+	// SecretFiles are the paths from which passwords and gossip keys were read.
+	SecretFiles []string
 	// KeyFamilies is cluster.key_families, and nil if the file omits it; see Families.
 	KeyFamilies [][]string
 	// StandaloneOmitted says that it came from a file without client.standalone.

@@ -117,7 +117,7 @@ func TestGood(t *testing.T) {
 		Client:    Client{750 * time.Millisecond, true, "open sesame", 250 * time.Millisecond, true, true, BalanceRoundRobin, 0, 0, false, false, true},
 		Storage:   Storage{Space{Bytes: 20 << 30}, true},
 		Migration: Migration{12 << 20, 4},
-		Memory:    Memory{64 << 20, 8 << 20, 1 << 30, 128 << 20, 8 << 20, 512 << 20, 0, [...]bool{true, true, true, true, true, true}},
+		Memory:    Memory{64 << 20, 8 << 20, 1 << 30, 128 << 20, 8 << 20, 512 << 20, 0, false, [...]bool{true, true, true, true, true, true}},
 	}
 	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got  %+v\nwant %+v", c, want)

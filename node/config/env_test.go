@@ -49,6 +49,10 @@ func TestEnvAndSecretFiles(t *testing.T) {
 	} {
 		got, err := parseWithEnv(t, c.file, c.env)
 		want, wantErr := parseWithEnv(t, c.same, "")
+		if files := strings.Count(c.file, "_file="); c.env == "" && len(got.SecretFiles) != files {
+			t.Errorf("%q with %q has read %q", c.file, c.env, got.SecretFiles)
+		}
+		got.SecretFiles = nil
 		if err != nil || wantErr != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q with %q is not %q: %v, %v, %+v", c.file, c.env, c.same, err, wantErr, got)
 		}

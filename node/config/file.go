@@ -61,6 +61,7 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	c.unset = len(tree) == 0
 	secrets := secretFiles{dir: filepath.Dir(file)}
 	secrets.readAll(tree)
+	c.SecretFiles = secrets.paths
 	faults, c.warnings = append(faults, secrets.faults...), append(envTypos(h.Env), secrets.warnings...)
 	tls, _ := tree["tls"].(map[string]any)
 	c.peerOmitted = tls["peer"] == nil || tls["peer"] == ""
@@ -182,6 +183,8 @@ var keys = map[string]func(*Config, any) string{
 	"gossip.accept_keys": acceptKeys,
 
 	"tls.ca":     text(func(c *Config) *string { return &c.TLS.CA }),
+	"tls.ca_key": text(func(c *Config) *string { return &c.TLS.CAKey }),
+	"tls.hosts":  texts("hosts", "kv.example.com", func(c *Config) *[]string { return &c.TLSHosts }),
 	"tls.cert":   text(func(c *Config) *string { return &c.TLS.Cert }),
 	"tls.key":    text(func(c *Config) *string { return &c.TLS.Key }),
 	"tls.peer":   text(func(c *Config) *string { return &c.TLS.Peer }),

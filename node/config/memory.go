@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"strings"
 
 	"shardkv/node/internal/budget"
 	"shardkv/store"
@@ -17,6 +18,7 @@ type Memory struct {
 	Batches      int64 // that wait for an entry of each group's log; beyond, their senders try again
 	Work         int64 // running transactions and scripts, and replies until they are written; 0 = the default
 	Total        int64 // of the whole node; 0 = the cgroup's or host's memory, which lowers no limit
+	AutoTotal    bool  // the node takes Total from its cgroup or host when it starts
 
 	inFile [len(poolKeys)]bool
 }
@@ -59,11 +61,18 @@ func (m Memory) Stated() Memory {
 
 // memoryTotal refuses the 0 that stands for the default in a Config.
 func memoryTotal(c *Config, v any) string {
+	if s, _ := v.(string); strings.EqualFold(s, "auto") {
+		c.Memory.AutoTotal = true
+		return ""
+	}
 	fault := size(func(c *Config) *int64 { return &c.Memory.Total })(c, v)
 	if fault == "" && c.Memory.Total == 0 {
 		return "0B is too little: want " + Size(MinTotal) + " or more, or leave the key out"
 	}
-	return fault
+	if fault != "" {
+		return fault + `; "auto" works too`
+	}
+	return ""
 }
 
 func (j *judge) memory(m Memory) {

@@ -23,6 +23,7 @@ var commentLike = regexp.MustCompile(`(^|\s)(#|//|;)`)
 // secretFiles reads the files that hold secrets. Relative paths start at dir.
 type secretFiles struct {
 	dir      string
+	paths    []string
 	faults   []Fault
 	warnings []string
 }
@@ -61,6 +62,7 @@ func (f *secretFiles) read(table map[string]any, name, label string, isList bool
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(f.dir, path)
 	}
+	f.paths = append(f.paths, path)
 	raw, err := read(path)
 	text := string(textfile.Normalize(raw))
 	lines := secretLines(text)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"shardkv/internal/transport/certs"
 )
 
 // TLS names the node's certificate files and the ports that use them.
@@ -16,6 +18,7 @@ type TLS struct {
 	Peer   string // PeerOff, PeerAccept, PeerPrefer or PeerRequire
 	Client bool   // the Redis port speaks TLS
 	HTTP   bool   // the HTTP port speaks TLS
+	CAKey  string // instead of Cert and Key: PEM file with the CA's key, with which the node issues its own certificate
 }
 
 // The values of TLS.Peer, in the order of a rolling switch.
@@ -34,7 +37,7 @@ func (t TLS) Enabled() bool { return t.Client || t.HTTP || t.Peer != "" && t.Pee
 // resolve looks for relative paths in dir, the directory of the configuration
 // file. One that is not there stays relative to the working directory, as data_dir is.
 func (t TLS) resolve(dir string) TLS {
-	for _, path := range []*string{&t.CA, &t.Cert, &t.Key} {
+	for _, path := range []*string{&t.CA, &t.CAKey, &t.Cert, &t.Key} {
 		if *path == "" || filepath.IsAbs(*path) {
 			continue
 		}
@@ -57,10 +60,23 @@ func (j *judge) tls(t TLS) TLS {
 		}
 		j.check(key, !strings.Contains(path, "-----BEGIN"), "want the path of a PEM file, not its content")
 	}
-	file("tls.ca", t.CA, t.Peer != PeerOff, "init")
-	file("tls.cert", t.Cert, t.Enabled(), "issue")
-	file("tls.key", t.Key, t.Enabled(), "issue")
+	issues := t.CAKey != ""
+	file("tls.ca", t.CA, t.Peer != PeerOff || issues, "init")
+	file("tls.ca_key", t.CAKey, false, "init")
+	file("tls.cert", t.Cert, t.Enabled() && !issues, "issue")
+	file("tls.key", t.Key, t.Enabled() && !issues, "issue")
+	j.check("tls.ca_key", !issues || t.Cert == "" && t.Key == "", "with it the node issues its own certificate: remove either this key, or tls.cert and tls.key")
 	return t
+}
+
+const maxTLSHosts = 64
+
+func (j *judge) tlsHosts(hosts []string, t TLS) {
+	j.check("tls.hosts", len(hosts) == 0 || t.CAKey != "", "needs tls.ca_key: without it, give the names to `shardkv tls issue`")
+	j.check("tls.hosts", len(hosts) <= maxTLSHosts, "%d hosts: want %d or fewer", len(hosts), maxTLSHosts)
+	for _, host := range hosts {
+		j.check("tls.hosts", certs.ValidHost(host), "%q is not a host: want a name or an IP address, without a port", clip(host))
+	}
 }
 
 // MaxAcceptKeys bounds Gossip.AcceptKeys: a packet may be tried with each.

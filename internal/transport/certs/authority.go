@@ -9,11 +9,19 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"net"
+	"regexp"
 	"time"
 )
 
 // backdate lets a host whose clock is behind accept a new certificate.
 const backdate = time.Hour
+
+var dnsName = regexp.MustCompile(`^(\*\.)?\w[\w-]{0,62}(\.\w[\w-]{0,62})*$`)
+
+// ValidHost says whether a certificate can cover host.
+func ValidHost(host string) bool {
+	return net.ParseIP(host) != nil || len(host) <= 253 && dnsName.MatchString(host)
+}
 
 // NewAuthority makes a self-signed certificate authority.
 func NewAuthority(notAfter time.Time) (tls.Certificate, error) {

@@ -111,10 +111,14 @@ func WithKey(chain []*x509.Certificate, path string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// ReadAuthority returns the CA of a directory. During a rotation its file holds
-// several certificates; the one that fits the key is taken.
-func ReadAuthority(dir string) (ca tls.Certificate, err error) {
-	cert, key := Paths(dir, AuthorityName)
+// ReadAuthority returns the CA of a directory.
+func ReadAuthority(dir string) (tls.Certificate, error) {
+	return ReadAuthorityFiles(Paths(dir, AuthorityName))
+}
+
+// ReadAuthorityFiles returns a CA. During a rotation its file holds several
+// certificates; the one that fits the key is taken.
+func ReadAuthorityFiles(cert, key string) (ca tls.Certificate, err error) {
 	all, err := Read(cert)
 	for i := range all {
 		if ca, err = WithKey(all[i:i+1], key); err == nil {

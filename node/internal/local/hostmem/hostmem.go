@@ -23,6 +23,19 @@ func Available() int64 {
 	return int64(least)
 }
 
+// AutoTotal returns the limit of the cgroup, or else the host's memory less room for the system.
+func AutoTotal() int64 {
+	host, _ := memlimit.FromSystem() // If it is unknown, Available counts as the host's.
+	return autoTotal(Available(), int64(host))
+}
+
+func autoTotal(available, host int64) int64 {
+	if available < host {
+		return available
+	}
+	return available - available/8
+}
+
 // memoryHigh returns the lowest memory.high of the process's cgroup and its ancestors, or
 // math.MaxInt64. systemd's MemoryHigh= sets it, and package memlimit reads only memory.max.
 func memoryHigh(proc string) uint64 {

@@ -50,3 +50,12 @@ func TestMemoryHigh(t *testing.T) {
 		})
 	}
 }
+
+func TestAutoTotal(t *testing.T) {
+	if got := autoTotal(1<<30, 8<<30); got != 1<<30 {
+		t.Errorf("in a cgroup of 1 GiB: %d", got)
+	}
+	if got := autoTotal(1<<30, 1<<30); got != 896<<20 {
+		t.Errorf("on a host with 1 GiB: %d", got)
+	}
+}

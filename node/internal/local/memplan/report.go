@@ -115,8 +115,10 @@ func (p Plan) Shortage() string {
 	if p.Sum() <= p.node.Available {
 		return ""
 	}
-	advice := "set memory.total to what the node may use"
-	if p.node.Stated.Total > p.node.Available {
+	advice := `set memory.total to what the node may use, or to "auto"`
+	if p.node.Stated.AutoTotal {
+		advice = "give it more memory"
+	} else if p.node.Stated.Total > p.node.Available {
 		advice = "lower memory.total"
 	}
 	return fmt.Sprintf("under overload the node may take %d MiB, but this host or container has %d MiB: %s",
