@@ -156,7 +156,7 @@ func (n *Node) differs() string {
 // warnings tells what this node finds doubtful about itself, one line each.
 func (n *Node) warnings() []string {
 	return slices.Concat(n.steady.Warnings(n.cfg.Name), n.slowDisk.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name),
-		n.renewal.Warnings(n.cfg.Name), n.nameWarnings(), n.familyWarnings(), n.clientWarnings())
+		n.securityWarnings(), n.nameWarnings(), n.familyWarnings(), n.clientWarnings())
 }
 
 // familyWarnings tells of a file whose key families are not those that the cluster formed with.

@@ -33,6 +33,7 @@ import (
 	"shardkv/node/internal/local/security"
 	"shardkv/node/internal/local/slowdisk"
 	"shardkv/node/internal/local/supervisor"
+	"shardkv/node/internal/local/systemd"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/ops/admin"
 	"shardkv/node/internal/ops/backups"
@@ -145,6 +146,10 @@ func Serve(ctx context.Context, c config.Config, log *slog.Logger, r Reload) err
 	if err != nil {
 		return err
 	}
+	// The cluster may not have formed yet, since the operator starts its hosts one by one.
+	if err := systemd.NotifyReady(); err != nil {
+		log.Warn("systemd cannot be told that the node has started", "reason", err)
+	}
 	renewals := make(chan renewedCredentials)
 	go n.watchCredentials(renewals)
 	for err == nil && ctx.Err() == nil {
@@ -188,7 +193,7 @@ func open(ctx context.Context, c config.Config, nodes int, log *slog.Logger) (_ 
 		return nil, err
 	}
 	n.steady = clock.NewSteady(n.clock.Now)
-	creds, err := security.Load(c.Name, c.TLS)
+	creds, err := security.Load(c)
 	if err != nil {
 		return nil, err
 	}

@@ -88,12 +88,15 @@ func (n *Node) apply(next config.Config) error {
 	if next.Client.Standalone && n.cfg.Client.StrictCluster {
 		return errors.New("client.standalone needs client.strict_cluster to be off, which takes a restart")
 	}
-	files := next.TLS
-	files.Client, files.HTTP = files.Client || n.cfg.TLS.Client, files.HTTP || n.cfg.TLS.HTTP
-	if files.Enabled() && (files.Cert == "" || files.Key == "") {
-		return errors.New("tls.cert and tls.key are needed until a restart turns TLS off on the client and HTTP ports")
+	// The certificate must serve the ports that speak TLS now, and those that will after a restart.
+	secured := n.withOpenPorts(next)
+	files := &secured.TLS
+	files.Client = files.Client || next.TLS.Client
+	files.HTTP = files.HTTP || next.TLS.HTTP
+	if files.Enabled() && files.CAKey == "" && (files.Cert == "" || files.Key == "") {
+		return errors.New("tls.cert and tls.key are needed until a restart turns TLS off on the client and HTTP ports, unless tls.ca_key is set")
 	}
-	creds, err := security.Load(n.cfg.Name, files)
+	creds, err := security.Load(secured)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"shardkv/internal/base/wake"
@@ -9,19 +10,34 @@ import (
 )
 
 // CheckSecurity reads the certificate files of a configuration. It returns why a
-// node could not start with them, or warnings of expiry and of unprotected ports.
+// node could not start with them, or warnings about the certificate and unprotected ports.
 func CheckSecurity(c config.Config) (warnings []string, err error) {
-	creds, err := security.Load(c.Name, c.TLS)
+	creds, err := security.Load(c)
 	if err != nil {
 		return nil, err
 	}
-	return append(creds.Expiry(time.Now()), security.Exposure(c)...), nil
+	return slices.Concat(creds.Expiry(time.Now()), creds.Uncovered(), security.Exposure(c)), nil
 }
 
-// renewedCredentials are those of files that have changed on disk, and the ones that they replace.
+// withOpenPorts returns a reloaded configuration with the name and ports that the node keeps until a restart.
+func (n *Node) withOpenPorts(c config.Config) config.Config {
+	c.Name = n.cfg.Name
+	c.Listen = n.cfg.Listen
+	c.Advertise = n.cfg.Advertise
+	c.TLS.Client = n.cfg.TLS.Client
+	c.TLS.HTTP = n.cfg.TLS.HTTP
+	return c
+}
+
+func (n *Node) securityWarnings() []string {
+	running := n.withOpenPorts(n.reloaded.Load().applied)
+	return slices.Concat(n.renewal.Warnings(n.cfg.Name), n.credentials.Load().Uncovered(), security.OpenPorts(running))
+}
+
+// renewedCredentials are newly issued or read credentials, and the ones that they replace.
 type renewedCredentials struct{ old, next *security.Credentials }
 
-// watchCredentials looks for changed certificate files until the node closes. Close does not
+// watchCredentials looks for a new certificate until the node closes. Close does not
 // wait for it, because a read from a network file system can hang.
 func (n *Node) watchCredentials(renewals chan<- renewedCredentials) {
 	for wake.Sleep(n.ctx, security.RenewalInterval) {
@@ -44,7 +60,11 @@ func (n *Node) watchCredentials(renewals chan<- renewedCredentials) {
 func (n *Node) renewCredentials(r renewedCredentials) {
 	if n.credentials.Load() == r.old {
 		n.useCredentials(r.next)
-		n.log.Info("certificate files reloaded", "expires", r.next.NotAfter())
+		event := "certificate files reloaded"
+		if n.reloaded.Load().applied.TLS.CAKey != "" {
+			event = "certificate renewed"
+		}
+		n.log.Info(event, "expires", r.next.NotAfter())
 	}
 }
 

@@ -33,6 +33,7 @@ func (c *command) check() *ucli.Command {
 			if w := cfg.Warning(); w != "" {
 				warnings = append([]string{w}, warnings...)
 			}
+			warnings = append(warnings, unreadableFiles(ctx.Args().First(), cfg)...)
 			memory := node.PlanMemory(cfg)
 			warnings = append(warnings, memory.Warnings()...)
 			for _, w := range warnings {

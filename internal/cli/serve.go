@@ -48,7 +48,8 @@ func (c *command) serve() *ucli.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := node.CheckSecurity(cfg); err != nil {
+			warnings, err := node.CheckSecurity(cfg)
+			if err != nil {
 				return usagef("%s: %v", file, err)
 			}
 			reload.Level.Set(cfg.LogLevel)
@@ -57,6 +58,9 @@ func (c *command) serve() *ucli.Command {
 				return err
 			}
 			if w := cfg.Warning(); w != "" {
+				log.Warn(w, "file", file)
+			}
+			for _, w := range warnings {
 				log.Warn(w, "file", file)
 			}
 			return closing(ctx.Context, log, func(ctx context.Context) error {

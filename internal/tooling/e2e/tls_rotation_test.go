@@ -25,6 +25,7 @@ type securityStep struct {
 	trusted   []*certtest.CA // the first one issues
 	gossip    []string       // the first one encrypts
 	passwords []string       // clients use the first one
+	ownCert   bool           // the node issues its certificate
 }
 
 func (s securityStep) configure(t *testing.T, c *harness.Cluster, n *harness.Node) {
@@ -37,7 +38,12 @@ func (s securityStep) configure(t *testing.T, c *harness.Cluster, n *harness.Nod
 	must(t, os.WriteFile(filepath.Join(c.Root, n.Name+"-ca.pem"), bundle, 0o644))
 	must(t, certs.Write(c.Root, n.Name, s.trusted[0].Issue(n.Name, certtest.Year)))
 	c.GossipKey, c.AcceptKeys = s.gossip[0], s.gossip[1:]
-	n.Extra = fmt.Sprintf("[tls]\nca = '%[1]s-ca.pem'\ncert = '%[1]s.pem'\nkey = '%[1]s-key.pem'\npeer = %q\n", n.Name, s.peer) +
+	files := fmt.Sprintf("cert = '%[1]s.pem'\nkey = '%[1]s-key.pem'", n.Name)
+	if s.ownCert {
+		_, key := certs.Paths(s.trusted[0].Dir, certs.AuthorityName)
+		files = fmt.Sprintf("ca_key = %q", key)
+	}
+	n.Extra = fmt.Sprintf("[tls]\nca = '%s-ca.pem'\n%s\npeer = %q\n", n.Name, files, s.peer) +
 		fmt.Sprintf("[[users]]\nname = 'app'\naccess = 'write'\npasswords = ['%s']\n", strings.Join(s.passwords, "', '"))
 }
 
@@ -50,13 +56,13 @@ func securitySteps(t *testing.T, k0 string) []securityStep {
 	old, next := certtest.New(t), certtest.New(t)
 	k1, k2 := gossipKeyOf("1"), gossipKeyOf("2")
 	return []securityStep{
-		{"off", []*certtest.CA{old}, []string{k0}, []string{"first"}},
-		{"accept", []*certtest.CA{old}, []string{k0, k1}, []string{"first", "second"}},
-		{"prefer", []*certtest.CA{old}, []string{k1, k0}, []string{"second", "first"}},
-		{"require", []*certtest.CA{old}, []string{k1}, []string{"second"}},
-		{"require", []*certtest.CA{old, next}, []string{k1, k2}, []string{"second"}},
-		{"require", []*certtest.CA{next, old}, []string{k2, k1}, []string{"second"}},
-		{"require", []*certtest.CA{next}, []string{k2}, []string{"second"}},
+		{"off", []*certtest.CA{old}, []string{k0}, []string{"first"}, false},
+		{"accept", []*certtest.CA{old}, []string{k0, k1}, []string{"first", "second"}, false},
+		{"prefer", []*certtest.CA{old}, []string{k1, k0}, []string{"second", "first"}, false},
+		{"require", []*certtest.CA{old}, []string{k1}, []string{"second"}, false},
+		{"require", []*certtest.CA{old, next}, []string{k1, k2}, []string{"second"}, false},
+		{"require", []*certtest.CA{next, old}, []string{k2, k1}, []string{"second"}, false},
+		{"require", []*certtest.CA{next}, []string{k2}, []string{"second"}, false},
 	}
 }
 
@@ -146,10 +152,23 @@ func restartDrained(t *testing.T, c *harness.Cluster, n *harness.Node, k *strict
 
 func TestTLSRotationByReload(t *testing.T) {
 	skipIfShort(t)
-	rollSecurity(t, securitySteps(t, gossipKeyOf("0")), func(t *testing.T, c *harness.Cluster, n *harness.Node, _ *strictClient) {
-		must(t, n.Reload())
-		awaitNoProblems(t, c)
-	})
+	rollSecurity(t, securitySteps(t, gossipKeyOf("0")), reloadNode)
+}
+
+func reloadNode(t *testing.T, c *harness.Cluster, n *harness.Node, _ *strictClient) {
+	must(t, n.Reload())
+	awaitNoProblems(t, c)
+}
+
+// A cluster changes to tls.ca_key, rotates its CA, and goes back to certificates issued by hand.
+func TestTLSRotationWithCAKey(t *testing.T) {
+	skipIfShort(t)
+	steps := securitySteps(t, gossipKeyOf("0"))
+	steps = append(steps, steps[len(steps)-1])
+	for i := 3; i < len(steps)-1; i++ {
+		steps[i].ownCert = true
+	}
+	rollSecurity(t, steps, reloadNode)
 }
 
 // Restarts can also begin with unencrypted gossip.

@@ -48,8 +48,9 @@ end() {
 # kv NAME ARGUMENT...: runs the command line in a container.
 kv() { (inside "$1" "${command[0]}" "${@:2}"); }
 
-# at_rest NAME NODES: so many nodes hold groups, and nothing is wrong or planned.
+# at_rest NAME NODES: so many nodes hold groups, and nothing is wrong or planned. The files leave TLS off.
 at_rest() {
   kv "$1" status --check -o json | jq -e --argjson nodes "$2" \
-    '.plan + .warnings + .migrations == [] and ([.members[] | select(.auto and .groups != [])] | length) == $nodes'
+    '.plan + .migrations == [] and all(.warnings[]; contains("unprotected")) and
+      ([.members[] | select(.auto and .groups != [])] | length) == $nodes'
 }

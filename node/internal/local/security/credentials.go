@@ -1,4 +1,4 @@
-// Package security loads the certificate files that a configuration names, and
+// Package security loads or issues the certificate of a node, and
 // finds what an operator should be warned of: expiry and unprotected ports.
 package security
 
@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/transport/certs"
 	"shardkv/node/config"
+	"shardkv/node/internal/local/hostnet"
 )
 
 // maxNotice is the longest time before its end that a certificate is warned of.
@@ -25,26 +26,33 @@ var modes = map[string]transport.TLSMode{
 type Credentials struct {
 	Peer transport.TLS
 
-	node  string
-	files config.TLS
-	sum   digest              // of the files, taken before they were read
-	chain []*x509.Certificate // leaf first, up to the root if peers verify it; nil without TLS
+	cfg    config.Config
+	issuer *tls.Certificate    // the CA, if the node issues its own certificate
+	sum    digest              // of the files, taken before they were read
+	chain  []*x509.Certificate // leaf first, up to the root if peers verify it; nil without TLS
 }
 
 // Load reads the files, and refuses a certificate that peers or clients would
 // refuse. An error begins with the key at fault.
-func Load(node string, files config.TLS) (*Credentials, error) {
-	c := &Credentials{node: node, Peer: transport.TLS{Mode: modes[files.Peer]}}
+func Load(cfg config.Config) (*Credentials, error) {
+	files := cfg.TLS
+	c := &Credentials{cfg: cfg, Peer: transport.TLS{Mode: modes[files.Peer]}}
 	if !files.Enabled() {
 		return c, nil
 	}
-	c.files = files
 	c.sum = digestOf(files)
 	var err error
 	if files.CA != "" {
 		if c.Peer.Roots, err = certs.ReadPool(files.CA); err != nil {
 			return nil, fmt.Errorf("tls.ca: %w", err)
 		}
+	}
+	if files.CAKey != "" {
+		ca, err := certs.ReadAuthorityFiles(files.CA, files.CAKey)
+		if err != nil {
+			return nil, fmt.Errorf("tls.ca_key: %w", err)
+		}
+		return c.issue(ca)
 	}
 	if c.chain, err = certs.Read(files.Cert); err != nil {
 		return nil, fmt.Errorf("tls.cert: %w", err)
@@ -67,7 +75,7 @@ func (c *Credentials) verify() (err error) {
 			return fmt.Errorf("%w: want one signed by tls.ca, for both server and client use", err)
 		}
 	}
-	return certs.CheckName(c.chain[0], c.node)
+	return certs.CheckName(c.chain[0], c.cfg.Name)
 }
 
 // NotAfter returns when the certificate or its CA ends; zero without TLS.
@@ -108,7 +116,22 @@ func (c *Credentials) Expiry(now time.Time) []string {
 	if now.After(first.NotAfter) {
 		verb = "expired"
 	}
-	return []string{fmt.Sprintf("the %s of %s %s at %s: %s", what, c.node, verb, first.NotAfter.Format(time.RFC3339), remedy)}
+	return []string{fmt.Sprintf("the %s of %s %s at %s: %s", what, c.cfg.Name, verb, first.NotAfter.Format(time.RFC3339), remedy)}
+}
+
+// Uncovered returns a warning for each address that clients are sent to over TLS, and that the certificate lacks.
+func (c *Credentials) Uncovered() (warnings []string) {
+	for _, p := range []struct {
+		secure bool
+		addr   string
+	}{{c.cfg.TLS.Client, c.cfg.Advertise.Client}, {c.cfg.TLS.Client, c.cfg.Advertise.Sentinel}, {c.cfg.TLS.HTTP, c.cfg.Advertise.HTTP}} {
+		host := hostnet.HostOf(p.addr)
+		if p.secure && host != "" && c.chain[0].VerifyHostname(host) != nil {
+			warnings = append(warnings, fmt.Sprintf("the TLS certificate of %s lacks its advertised address %s, so clients that are sent there fail: issue it with --host %[2]s, or change [advertise]", c.cfg.Name, host))
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }
 
 // ServerConfig returns the TLS settings of the Redis or HTTP port, or nil if it is

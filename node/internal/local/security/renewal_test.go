@@ -12,7 +12,7 @@ import (
 func TestRenewal(t *testing.T) {
 	ca := certtest.New(t)
 	files := issue(ca, "a", day)
-	current, err := Load("a", files)
+	current, err := load(files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestRenewal(t *testing.T) {
 	expect("the key arrives", "")
 	expect("settled again", "renewed")
 
-	current, _ = Load("a", config.TLS{})
+	current, _ = load(config.TLS{})
 	expect("without TLS", "")
 	expect("still without", "")
 }

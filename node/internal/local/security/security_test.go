@@ -20,6 +20,8 @@ func issue(ca *certtest.CA, node string, life time.Duration) config.TLS {
 	return config.TLS{CA: ca.File, Cert: cert, Key: key, Peer: config.PeerRequire}
 }
 
+func load(files config.TLS) (*Credentials, error) { return Load(config.Config{Name: "a", TLS: files}) }
+
 func TestLoadRefuses(t *testing.T) {
 	ca := certtest.New(t)
 	good, other := issue(ca, "a", day), issue(ca, "b", day)
@@ -39,7 +41,7 @@ func TestLoadRefuses(t *testing.T) {
 	} {
 		files := good
 		edit(&files)
-		if _, err := Load("a", files); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := load(files); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -58,7 +60,7 @@ func TestLoadTakesFilesSavedOnWindows(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := Load("a", files); err != nil {
+	if _, err := load(files); err != nil {
 		t.Error(err)
 	}
 }
@@ -78,7 +80,7 @@ func TestExpiry(t *testing.T) {
 		{15 * day, 16 * day, "the TLS certificate of a expired"},
 		{2 * certtest.Year, certtest.Year - day, "the CA certificate of a expires"},
 	} {
-		creds, err := Load("a", issue(certtest.New(t), "a", c.life))
+		creds, err := load(issue(certtest.New(t), "a", c.life))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -65,6 +65,8 @@ func (a *Service) HostNames() []string {
 	cfg := a.cfg
 	host, _ := os.Hostname() // without it there is one name fewer
 	own := []string{host, cfg.Name, cfg.Advertise.HTTP, cfg.Advertise.Client, cfg.Advertise.Peer, cfg.Advertise.Gossip}
+	own = append(own, cfg.TLSHosts...)
+	own = append(own, cfg.Gossip.Join...)
 	return append(own, cfg.HTTP.AllowedHosts...)
 }
 
