@@ -36,10 +36,10 @@ func arrange(app *ucli.App, args []string) ([]string, error) {
 		switch {
 		case f.help():
 			own = append(own, "--help")
-		case has(app.Flags, f.name):
-			out = append(out, f.tokens...)
 		case len(path) > 0 && has(path[len(path)-1].Flags, f.name):
 			own = append(own, f.tokens...)
+		case has(app.Flags, f.name):
+			out = append(out, f.tokens...)
 		default:
 			for _, cmd := range path {
 				name += " " + cmd.Name

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,7 +21,8 @@ import (
 )
 
 const (
-	defaultAddr = "127.0.0.1:7382"
+	httpPort    = "7382"
+	defaultAddr = "127.0.0.1:" + httpPort
 	hintAddr    = "--addr or SHARDKV_ADDR names the http address of any node"
 
 	dialTimeout   = 2 * time.Second
@@ -44,9 +46,9 @@ func globalFlags(ctx *ucli.Context) (cl *client, raw bool, err error) {
 	return cl, raw, err
 }
 
-// addrSetting takes the address from --addr, else from the environment.
+// addrSetting takes the address from --addr, else from the environment, which --config outranks.
 func addrSetting(ctx *ucli.Context) (from, addr string) {
-	if env := os.Getenv("SHARDKV_ADDR"); env != "" && !ctx.IsSet("addr") {
+	if env := os.Getenv("SHARDKV_ADDR"); env != "" && !ctx.IsSet("addr") && !ctx.IsSet("config") {
 		return "SHARDKV_ADDR", env
 	}
 	return "--addr", ctx.String("addr")
@@ -71,9 +73,20 @@ func newClient(ctx *ucli.Context) (*client, error) {
 
 // newClients accepts several addresses, separated by commas.
 func newClients(ctx *ucli.Context) (clients []*client, err error) {
+	file, err := findNodeFile(ctx)
+	if err != nil {
+		return nil, err
+	}
 	from, addrs := addrSetting(ctx)
+	connect := clientFromFlags
+	if file != nil {
+		connect = file.clientAt
+		if !ctx.IsSet("addr") {
+			from, addrs = file.path, file.Advertise.HTTP
+		}
+	}
 	for addr := range strings.SplitSeq(addrs, ",") {
-		cl, err := newClientAt(ctx, from, strings.TrimSpace(addr))
+		cl, err := connect(ctx, from, strings.TrimSpace(addr))
 		if err != nil {
 			return nil, err
 		}
@@ -85,11 +98,15 @@ func newClients(ctx *ucli.Context) (clients []*client, err error) {
 	return clients, nil
 }
 
-func newClientAt(ctx *ucli.Context, from, addr string) (*client, error) {
-	creds, err := readCredentials(ctx)
+func clientFromFlags(ctx *ucli.Context, from, addr string) (*client, error) {
+	creds, err := readCredentials(caSetting(ctx))
 	if err != nil {
 		return nil, err
 	}
+	return newClientAt(creds, from, addr)
+}
+
+func newClientAt(creds credentials, from, addr string) (*client, error) {
 	scheme, hostPort := creds.cutScheme(addr)
 	dialled, err := dialable(hostPort)
 	if err != nil {
@@ -106,8 +123,14 @@ func newClientAt(ctx *ucli.Context, from, addr string) (*client, error) {
 
 const wantAddr = "HOST:PORT, the http address of any node"
 
-// dialable returns the address with a host; an error says what is wanted instead.
+// dialable returns the address with a host and a port; an error says what is wanted instead.
 func dialable(addr string) (string, error) {
+	if addr != "" && strings.Trim(addr, "0123456789") == "" { // a port without a host
+		return "", errors.New(wantAddr)
+	}
+	if strings.HasSuffix(addr, "]") || addr != "" && !strings.Contains(addr, ":") {
+		addr += ":" + httpPort
+	}
 	host, digits, err := net.SplitHostPort(addr)
 	if err != nil || strings.ContainsAny(host, "/@?# \t\n") {
 		return "", errors.New(wantAddr)
@@ -218,6 +241,10 @@ func (c *client) read(resp *http.Response, answer []byte, v any) error {
 
 // unreachable says why there is no answer, and what to do.
 func (c *client) unreachable(err error, within time.Duration) error {
+	foreign := errors.Is(err, http.ErrSchemeMismatch) || errors.As(err, new(x509.UnknownAuthorityError))
+	if foreign && c.loginFile != "" { // Unlike errPlainPort, this keeps redisPort from trying plain text.
+		return fmt.Errorf("%s shows no TLS certificate of the cluster in %s, so it gets no login: for another cluster, give --addr without --config", c.addr, c.loginFile)
+	}
 	if why := explainTLS(err, c.addr); why != nil {
 		return why
 	}

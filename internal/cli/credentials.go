@@ -18,7 +18,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 )
 
-const hintCA = "name the cluster's ca.pem with --ca or SHARDKV_CA"
+const hintCA = "name the cluster's ca.pem with --ca or SHARDKV_CA; on one of its hosts, use sudo or --config FILE"
 
 var errPlainPort = errors.New("speaks plain text, not TLS")
 
@@ -27,19 +27,25 @@ type credentials struct {
 	user, password string
 	roots          *x509.CertPool // nil: no CA was named, so the system's count
 	caFile         string         // of roots
+	loginFile      string         // the node's file that user and password come from, if any
 }
 
-func readCredentials(ctx *ucli.Context) (c credentials, err error) {
+// caSetting takes the CA's file from --ca, else from the environment.
+func caSetting(ctx *ucli.Context) (from, file string) {
+	if ctx.IsSet("ca") {
+		return "--ca", ctx.String("ca")
+	}
+	return "SHARDKV_CA", os.Getenv("SHARDKV_CA")
+}
+
+// readCredentials reads the login in the environment, and the CA in a file that the setting from names.
+func readCredentials(from, file string) (c credentials, err error) {
 	c.user, c.password = os.Getenv("SHARDKV_USER"), os.Getenv("SHARDKV_PASSWORD")
 	switch {
 	case strings.ContainsFunc(c.password, unicode.IsControl):
 		return c, usagef("SHARDKV_PASSWORD holds a control character, perhaps the end of a line: no password has one")
 	case strings.ContainsFunc(c.user, unicode.IsControl) || strings.ContainsAny(c.user, " :"):
 		return c, usagef("SHARDKV_USER holds a space, a colon or a control character: no user's name has one")
-	}
-	from, file := "--ca", ctx.String("ca")
-	if !ctx.IsSet("ca") {
-		from, file = "SHARDKV_CA", os.Getenv("SHARDKV_CA")
 	}
 	if file != "" {
 		c.caFile = file
@@ -137,7 +143,7 @@ func explainTLS(err error, addr string) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("the TLS certificate of %s is signed by an unknown authority: %s", addr, hintCA)
 	case errors.As(err, new(x509.HostnameError)):
-		return fmt.Errorf("the TLS certificate of %s is for another host (%q): use a host that it names, or issue it with this --host", addr, invalid.Err)
+		return fmt.Errorf("the TLS certificate of %s is for another host (%q): use a host that it names, or issue it with this --host or with tls.hosts", addr, invalid.Err)
 	}
 	return fmt.Errorf("the TLS certificate of %s is refused (%w): renew it with `shardkv tls issue`", addr, invalid.Err)
 }

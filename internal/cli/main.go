@@ -102,12 +102,13 @@ func (c *command) app() *ucli.App {
 		HideHelpCommand: true,
 		HideVersion:     true,
 		Flags: []ucli.Flag{
-			&ucli.StringFlag{Name: "addr", Usage: "http address `HOST:PORT` of any node (environment: SHARDKV_ADDR)", Value: defaultAddr},
+			&ucli.StringFlag{Name: "addr", Usage: "http address `HOST[:PORT]` of any node (environment: SHARDKV_ADDR)", Value: defaultAddr},
 			&ucli.StringFlag{Name: "ca", Usage: "speak TLS and trust the authorities in `FILE` (environment: SHARDKV_CA)"},
+			&ucli.StringFlag{Name: "config", Usage: "take this host's address, the CA and an admin's login from a node's `FILE`"},
 			&ucli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "print `FORMAT`: table or json", Value: "table"},
 		},
 		Commands: []*ucli.Command{
-			c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.hotkeys(), c.migrations(), c.config(), c.locate(),
+			c.initCluster(), c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.hotkeys(), c.migrations(), c.config(), c.locate(),
 			c.space(), c.inspect(), c.slowlog(), c.clients(), c.events(),
 			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.rebalance(), c.cache(), c.upgrade(), c.backup(), c.importRedis(), c.exportRedis(), c.tls(), c.check(), c.completion(), c.version(),
 		},

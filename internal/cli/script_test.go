@@ -30,6 +30,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 func TestMain(m *testing.M) {
+	packagedFile = "etc/shardkv.toml"
 	testsize.Overlap()
 	testscript.Main(m, map[string]func(){
 		"shardkv": func() { os.Exit(Main(os.Args, os.Stdin, os.Stdout, os.Stderr)) },

@@ -4,9 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -17,9 +15,10 @@ import (
 	ucli "github.com/urfave/cli/v2"
 )
 
-const maxCertificateDays = 36500
-
-var dnsName = regexp.MustCompile(`^(\*\.)?\w[\w-]{0,62}(\.\w[\w-]{0,62})*$`)
+const (
+	authorityDays      = 3650
+	maxCertificateDays = 36500
+)
 
 func (c *command) tls() *ucli.Command {
 	days := func(n int) ucli.Flag { return &ucli.IntFlag{Name: "days", Usage: "valid for `N` days", Value: n} }
@@ -27,7 +26,7 @@ func (c *command) tls() *ucli.Command {
 		Name: "tls", Usage: "make a certificate authority and the certificates of nodes",
 		Subcommands: []*ucli.Command{{
 			Name: "init", Usage: "write a new authority to DIR/ca.pem and DIR/ca-key.pem", ArgsUsage: "DIR",
-			Flags: []ucli.Flag{days(3650)}, Before: arity(1, 1), Action: c.tlsInit,
+			Flags: []ucli.Flag{days(authorityDays)}, Before: arity(1, 1), Action: c.tlsInit,
 		}, {
 			Name: "issue", Usage: "write or renew DIR/NAME.pem and DIR/NAME-key.pem for the node NAME", ArgsUsage: "DIR NAME --host HOST…",
 			Flags: []ucli.Flag{
@@ -113,7 +112,7 @@ func certificateHosts(ctx *ucli.Context) ([]string, error) {
 	}
 	hosts := append(ctx.StringSlice("host"), ctx.Args().Slice()[2:]...)
 	for _, host := range hosts {
-		if net.ParseIP(host) == nil && (len(host) > 253 || !dnsName.MatchString(host)) {
+		if !certs.ValidHost(host) {
 			return nil, usagef("--host %q: want a host name or an IP address, without a port", clip(host))
 		}
 	}

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"shardkv/internal/transport/certs"
+	"shardkv/node/config"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+// packagedFile is a variable so that tests never reach a node that is installed on their host.
+var packagedFile = "/etc/shardkv/shardkv.toml"
+
+// nodeFile is a node's configuration, from which a command takes its address, CA and login.
+type nodeFile struct {
+	config.Config
+	path string
+}
+
+// findNodeFile returns the file of --config, the packaged one if that applies, or nil.
+func findNodeFile(ctx *ucli.Context) (*nodeFile, error) {
+	if ctx.IsSet("config") {
+		return readNodeFile(ctx.String("config"))
+	}
+	inEnv := func(name string) bool { return os.Getenv("SHARDKV_"+name) != "" }
+	if ctx.IsSet("addr") || ctx.IsSet("ca") || slices.ContainsFunc([]string{"ADDR", "CA", "USER", "PASSWORD"}, inEnv) {
+		return nil, nil
+	}
+	file, err := readNodeFile(packagedFile)
+	if err != nil || file.TLS.CAKey == "" {
+		return nil, nil
+	}
+	return file, nil
+}
+
+// readNodeFile leaves the address at which this host reaches the node in Advertise.HTTP.
+func readNodeFile(path string) (*nodeFile, error) {
+	here := config.ThisHost()
+	// With this host, a wildcard stands for loopback. That needs neither a route nor the service's variables.
+	local := config.Host{Name: here.Name, Env: here.Env, Private: []netip.Addr{netip.MustParseAddr("127.0.0.1")}}
+	cfg, err := loadConfig(path, local)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.TLS.HTTP && cfg.TLS.CAKey == "" { // A certificate that was issued by hand may lack loopback.
+		cfg, err = loadConfig(path, here)
+	} else {
+		cfg.Advertise.HTTP = ""
+		cfg, err = cfg.Complete(local)
+	}
+	return &nodeFile{cfg, path}, err
+}
+
+// clientAt returns a client with the file's CA and login, unless others are given.
+func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, error) {
+	caFrom, ca := f.path+": tls.ca", f.TLS.CA
+	if ctx.IsSet("ca") {
+		caFrom, ca = "--ca", ctx.String("ca")
+	}
+	creds, err := readCredentials(caFrom, ca)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case strings.Contains(addr, "://"):
+	case f.TLS.HTTP:
+		addr = "https://" + addr
+	case ca != "":
+		addr = "http://" + addr
+	}
+	cl, err := newClientAt(creds, from, addr)
+	if err != nil || cl.user != "" || cl.password != "" {
+		return cl, err
+	}
+	cl.user, cl.password = f.admin()
+	cl.loginFile = f.path
+	if cl.password != "" && !f.owns(cl) {
+		return nil, usagef("the login in %s goes only to its own node, or over TLS with its tls.ca: set SHARDKV_USER and SHARDKV_PASSWORD for %s", f.path, cl.addr)
+	}
+	return cl, nil
+}
+
+// owns says whether a client can only reach the file's own cluster.
+func (f *nodeFile) owns(cl *client) bool {
+	if f.TLS.HTTP && cl.scheme != "https" {
+		return false
+	}
+	if f.TLS.HTTP && f.TLS.CA != "" {
+		roots, err := certs.ReadPool(f.TLS.CA)
+		return err == nil && roots.Equal(cl.roots)
+	}
+	return cl.addr == f.Advertise.HTTP
+}
+
+// admin returns the login of an admin whose password is in clear text, preferably one without limits.
+func (f *nodeFile) admin() (user, password string) {
+	if f.Client.Password != "" {
+		return "", string(f.Client.Password)
+	}
+	for _, u := range f.Users {
+		at := slices.IndexFunc(u.Passwords, func(p config.Secret) bool { return !strings.HasPrefix(string(p), config.HashPrefix) })
+		if u.Access != config.AccessAdmin || at < 0 {
+			continue
+		}
+		user, password = u.Name, string(u.Passwords[at])
+		if u.Keys == nil && len(u.Deny) == 0 {
+			break
+		}
+	}
+	return user, password
+}

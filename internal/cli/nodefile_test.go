@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"crypto/tls"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"shardkv/internal/transport/certs"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+// initIn runs init for a folder in the working directory, and clears the variables that name a cluster.
+func initIn(t *testing.T, dir string) {
+	for _, name := range []string{"ADDR", "CA", "USER", "PASSWORD"} {
+		t.Setenv("SHARDKV_"+name, "")
+	}
+	if status, _, errs := run(time.Now(), "init", "127.0.0.1", "--out", dir); status != 0 {
+		t.Fatal(errs)
+	}
+}
+
+// chosenNode describes the client that a command line leads to, without calling a node.
+func chosenNode(line string) (chosen string) {
+	app := new(command).app()
+	app.Action = func(ctx *ucli.Context) error {
+		cl, err := newClient(ctx)
+		if err == nil {
+			chosen = cl.scheme + "://" + cl.user + "@" + cl.addr
+		}
+		return err
+	}
+	if err := app.Run(strings.Fields("shardkv " + line)); err != nil {
+		return err.Error()
+	}
+	return chosen
+}
+
+func TestWhichNodeIsCalled(t *testing.T) {
+	t.Chdir(t.TempDir())
+	initIn(t, "etc")
+	initIn(t, "other")
+	const plain = "listen.http = '127.0.0.2:1'\nusers = [{name = 'ops', passwords = ['secret'], access = 'admin'}]"
+	os.WriteFile("plain.toml", []byte(plain), 0o600)
+	const refused = "goes only to its own node"
+	for _, c := range []struct{ variable, value, line, want string }{
+		{"", "", "", "https://admin@127.0.0.1:7382"},
+		{"", "", "--addr host", "http://@host:7382"},
+		{"", "", "--addr [::1]", "http://@[::1]:7382"},
+		{"", "", "--ca etc/ca.pem", "https://@127.0.0.1:7382"},
+		{"ADDR", "host:1", "", "http://@host:1"},
+		{"PASSWORD", "given", "", "http://@127.0.0.1:7382"},
+		{"ADDR", "host:1", "--config etc/shardkv.toml", "https://admin@127.0.0.1:7382"},
+		{"USER", "app", "--config etc/shardkv.toml", "https://app@127.0.0.1:7382"},
+		{"", "", "--config etc/shardkv.toml --addr host", "https://admin@host:7382"},
+		{"", "", "--config etc/shardkv.toml --addr http://127.0.0.1", refused},
+		{"", "", "--config etc/shardkv.toml --ca other/ca.pem", refused},
+		{"", "", "--config plain.toml", "http://ops@127.0.0.2:1"},
+		{"", "", "--config plain.toml --addr host", refused},
+		{"", "", "--config missing.toml", "cannot be read"},
+	} {
+		t.Run(c.variable+c.line, func(t *testing.T) {
+			t.Setenv("SHARDKV_"+c.variable, c.value)
+			if got := chosenNode(c.line); !strings.Contains(got, c.want) {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+		})
+	}
+	os.Rename("plain.toml", packagedFile)
+	if got := chosenNode(""); got != "http://@127.0.0.1:7382" {
+		t.Errorf("with a packaged file that lacks tls.ca_key: %s", got)
+	}
+}
+
+func TestLoginOfAFileStaysInItsCluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	initIn(t, "etc")
+	initIn(t, "other")
+	ca, _ := certs.ReadAuthority("other")
+	cert, err := certs.Issue(ca, "a", []string{"127.0.0.1"}, ca.Leaf.NotAfter)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, start := range []func(*httptest.Server){(*httptest.Server).Start, (*httptest.Server).StartTLS} {
+		other := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			t.Errorf("another cluster got %v", r.Header)
+		}))
+		other.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
+		other.Config.ErrorLog = log.New(io.Discard, "", 0)
+		start(other)
+		defer other.Close()
+		t.Setenv("SHARDKV_LISTEN_HTTP", other.Listener.Addr().String())
+		if status, _, errs := run(time.Now(), "get", "key"); status != exitFailed || !strings.Contains(errs, "gets no login") {
+			t.Errorf("%s: exit status %d: %s", other.URL, status, errs)
+		}
+	}
+}
