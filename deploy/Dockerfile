@@ -1,6 +1,9 @@
-# make dist && docker build -f deploy/Dockerfile -t shardkv .
+# make dist && docker buildx build --load -f deploy/Dockerfile -t shardkv .
+# It needs BuildKit, which sets TARGETARCH.
 FROM scratch
 ARG TARGETARCH
+# The public authorities, for S3 and rediss://.
+COPY --from=alpine:3 /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY dist/shardkv-linux-${TARGETARCH} /usr/bin/shardkv
 COPY deploy/container/shardkv.toml /etc/shardkv/shardkv.toml
 # Without a shell, copying is the way to make a folder that the user owns.

@@ -1,7 +1,7 @@
 # Three nodes on one machine, without a password. See docs/containers.md.
 name: shardkv
 
-x-node: &node
+x-container: &container
   image: shardkv
   pull_policy: never # deploy/Dockerfile builds it
   restart: unless-stopped
@@ -9,6 +9,9 @@ x-node: &node
   stop_grace_period: 15s
   ulimits:
     nofile: 65536
+
+x-node: &node
+  <<: *container
   healthcheck:
     test: [CMD, /usr/bin/shardkv, status, --check]
     interval: 10s
@@ -38,13 +41,12 @@ services:
     environment: {<<: *settings, SHARDKV_NAME: node-3}
     ports: ["127.0.0.1:7399:7379", "127.0.0.1:7402:7382"]
     volumes: ["node-3:/data"]
-  backup: # saves a restore point every minute
-    <<: *node
+  backup: # saves a restore point every minute; status warns if they stop
+    <<: *container
     command: [backup, follow, /data/points]
     environment: {SHARDKV_ADDR: "node-1:7382,node-2:7382,node-3:7382", TMPDIR: /data}
     depends_on:
       node-1: {condition: service_healthy}
-    healthcheck: {disable: true} # status warns if the points stop
     volumes: ["backup:/data"]
 
 volumes:

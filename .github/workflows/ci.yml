@@ -21,7 +21,7 @@ jobs:
         with:
           go-version: "1.26"
           cache: false # The checks run as root, with root's caches.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"

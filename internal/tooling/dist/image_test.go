@@ -16,6 +16,7 @@ type image struct {
 }
 
 // buildImage follows deploy/Dockerfile in an empty folder, without a container engine.
+// The host stands in for an image that a file is copied from.
 func buildImage(t *testing.T, context string) image {
 	im := image{root: t.TempDir()}
 	text := strings.ReplaceAll(run(t, context, "cat", "deploy/Dockerfile"), "${TARGETARCH}", runtime.GOARCH)
