@@ -190,10 +190,10 @@ func firstLines(s string, n int) string {
 	return strings.Join(lines[:min(n, len(lines))], "")
 }
 
-// TestReadmeCluster follows "Run a real cluster" with the file of "Explicit roles",
+// TestReadmeCluster follows "Run without the package" with the file of "Explicit roles",
 // each host being an address of the loopback network.
 func TestReadmeCluster(t *testing.T) {
-	r := readGuide(t, "README.md")
+	r := readGuide(t, "docs/install.md")
 	roles := readGuide(t, "docs/roles.md")
 	toml := roles.block(t, "data_dir =")
 	root := t.TempDir()
@@ -206,7 +206,7 @@ func TestReadmeCluster(t *testing.T) {
 	listen := regexp.MustCompile(`10\.0\.0\.([1-3]):(73[78]\d)`)
 	lines := commands(r.block(t, "serve --config"))
 	if want := []string{"shardkv check /etc/shardkv/shardkv.toml", "shardkv serve --config /etc/shardkv/shardkv.toml"}; strings.Join(lines, ";") != strings.Join(want, ";") {
-		t.Fatalf("README.md says %q", lines)
+		t.Fatalf("%s says %q", r.path, lines)
 	}
 	for i, name := range []string{"host-a", "host-b", "host-c"} {
 		own := strings.Replace(toml, "host-a", name, 1)

@@ -28,15 +28,16 @@ const (
 type machine struct {
 	t          *testing.T
 	image, dir string
+	memory     string
 	// These loopback addresses of the host are forwarded to the guest.
 	sshAddr, clientAddr string
 	qemu                *exec.Cmd
 }
 
-func startMachine(t *testing.T, image string) *machine {
+func startMachine(t *testing.T, image, memory string) *machine {
 	addrs, err := harness.FreeAddrs("127.0.0.1", 2)
 	must(t, err)
-	m := &machine{t: t, image: image, dir: t.TempDir(), sshAddr: addrs[0], clientAddr: addrs[1]}
+	m := &machine{t: t, image: image, memory: memory, dir: t.TempDir(), sshAddr: addrs[0], clientAddr: addrs[1]}
 	onHost(t, "cp", "--sparse=always", filepath.Join(image, "disk"), m.dir)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -52,7 +53,7 @@ func startMachine(t *testing.T, image string) *machine {
 func (m *machine) boot() {
 	m.t.Helper()
 	qemu := exec.Command("qemu-system-x86_64",
-		"-accel", "tcg", "-smp", "1", "-m", "1G", "-nodefaults", "-no-reboot",
+		"-accel", "tcg", "-smp", "1", "-m", m.memory, "-nodefaults", "-no-reboot",
 		"-display", "none", "-serial", "file:console",
 		// The cloud kernel has NVMe and ext4 built in, so it needs no initrd.
 		"-kernel", filepath.Join(m.image, "kernel"),

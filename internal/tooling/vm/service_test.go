@@ -7,7 +7,8 @@ import "strings"
 // install follows the manual, and leaves the packaged configuration as it is.
 func install(m *machine, dist string) {
 	m.upload(dist)
-	m.run("export SUDO_EDITOR=true\n" + example(m.t, "docs/install.md", "Install the Debian package", "sh"))
+	m.run(example(m.t, "docs/install.md", "Install the Debian package", "sh"))
+	m.run("sudo systemctl enable --now shardkv")
 	m.await(healthy)
 	m.run("shardkv set greeting hello")
 }
@@ -42,7 +43,7 @@ func stop(m *machine, unit string) {
 // moveData gives the stopped node another data_dir, which works only with the manual's drop-in.
 func moveData(m *machine) {
 	m.write("/etc/default/shardkv", "SHARDKV_DATA_DIR=/srv/shardkv\n")
-	m.run("sudo cp -a /var/lib/shardkv /srv; sync; sudo systemctl start shardkv")
+	m.run("sudo cp -a /var/lib/shardkv /srv; sync; ! sudo systemctl start shardkv")
 	m.await("sudo journalctl -u shardkv | grep 'read-only file system'")
 
 	m.write("/etc/systemd/system/shardkv.service.d/override.conf", example(m.t, "docs/install.md", "Install the Debian package", "ini"))

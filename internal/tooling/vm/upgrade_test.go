@@ -13,11 +13,19 @@ var kills = flag.Int64("kills", 10, "how often the machine is killed under load"
 // totalWrites come to about 120 MiB, which is more than the Raft log retains.
 const totalWrites = 15_000
 
-// installAsReadme runs the README's configuration, with variables that reduce it to one small host.
-func installAsReadme(m *machine, dist string) {
+// installUnprotected runs one small host with automatic roles, in a way that older releases accept.
+func installUnprotected(m *machine, dist string) {
 	m.upload(dist)
 	m.run("sudo apt install ./dist/*.deb")
-	m.write(configFile, example(m.t, "README.md", "Run a real cluster", "toml"))
+	m.write(configFile, `[roles]
+auto = true
+
+[listen]
+client = "0.0.0.0:7379"
+peer   = "0.0.0.0:7380"
+gossip = "0.0.0.0:7381"
+http   = "0.0.0.0:7382"
+`)
 	m.write("/etc/default/shardkv", "SHARDKV_GOSSIP_JOIN="+guestIP+`
 SHARDKV_CLUSTER_CTRLER_REPLICAS=1
 SHARDKV_CLUSTER_GROUP_REPLICAS=1
@@ -39,7 +47,7 @@ func upgrade(m *machine, load *workload, dist string) {
 	load.during(2000, func() { m.run("sudo systemctl restart shardkv") })
 	m.await(healthy)
 
-	m.expect("shardkv upgrade status", "cluster version 5: 1 of 1 members are ready")
+	m.expect("shardkv upgrade status", "cluster version 6: 1 of 1 members are ready")
 	finalize := example(m.t, "docs/upgrading.md", "Upgrade a cluster", "sh")
 	load.during(200, func() { m.run(finalize) })
 	m.expect("shardkv upgrade status", "nothing to finalize")

@@ -24,7 +24,7 @@ func TestPackage(t *testing.T) {
 
 	t.Run("fresh", func(t *testing.T) {
 		t.Parallel()
-		m := startMachine(t, image)
+		m := startMachine(t, image, "1G")
 		install(m, dist)
 		reload(m)
 		crashAndStop(m)
@@ -32,12 +32,19 @@ func TestPackage(t *testing.T) {
 		saveRestorePoints(m)
 		purge(m)
 	})
+	t.Run("init", func(t *testing.T) {
+		t.Parallel()
+		m := startMachine(t, image, "2G")
+		installFromInit(m, dist)
+		startOnlyIfSound(m)
+		overload(m)
+	})
 	t.Run("upgraded", func(t *testing.T) {
 		t.Parallel()
-		old := releasedDist(t, harness.FifthRelease)
-		m := startMachine(t, image)
+		old := releasedDist(t, harness.SixthRelease)
+		m := startMachine(t, image, "1G")
 		load := newWorkload(t, m.clientAddr)
-		installAsReadme(m, old)
+		installUnprotected(m, old)
 		upgrade(m, load, dist)
 		cutPower(m, load)
 		load.checkAll()
