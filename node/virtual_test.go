@@ -47,7 +47,7 @@ func networkOf(t testing.TB) *network {
 func openNode(t testing.TB, c config.Config, log *slog.Logger) (*Node, error) {
 	ctx := t.Context()
 	if n := networkOf(t); n != nil {
-		h, err := n.newHost(c.Listen.Gossip)
+		h, err := n.newHost(c.Listen.Peer, c.Listen.Gossip)
 		if err != nil {
 			return nil, err
 		}
@@ -80,6 +80,7 @@ func (n *network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 // host is the sockets.Network of one node, and the transport of its gossip.
 type host struct {
 	*network
+	peer    string // its address, by which its links are cut or delayed
 	gossip  net.Listener
 	packets chan *memberlist.Packet
 	conns   chan net.Conn
@@ -87,13 +88,13 @@ type host struct {
 
 var _ memberlist.Transport = (*host)(nil)
 
-func (n *network) newHost(gossipAddr string) (*host, error) {
+func (n *network) newHost(peerAddr, gossipAddr string) (*host, error) {
 	const backlog = 256
 	l, err := n.Listen(gossipAddr)
 	if err != nil {
 		return nil, err
 	}
-	h := &host{n, l, make(chan *memberlist.Packet, backlog), make(chan net.Conn, backlog)}
+	h := &host{n, peerAddr, l, make(chan *memberlist.Packet, backlog), make(chan net.Conn, backlog)}
 	n.hosts.Store(gossipAddr, h)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
@@ -101,6 +102,10 @@ func (n *network) newHost(gossipAddr string) (*host, error) {
 		}
 	}()
 	return h, nil
+}
+
+func (h *host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return h.streams.Host(h.peer).Dial(ctx, addr)
 }
 
 func (h *host) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {

@@ -48,9 +48,16 @@ type memPipe struct {
 	mu              sync.Mutex
 	changed         sync.Cond
 	data            []byte
+	delayed         []delayedWrite // the end of data, which has not arrived yet
+	delayedBytes    int
 	finished        bool  // the writer closed: io.EOF after the data
 	err             error // the connection is broken or closed
 	readBy, writeBy memDeadline
+}
+
+type delayedWrite struct {
+	bytes   int
+	arrival time.Time
 }
 
 // memDeadline is guarded by the mutex of its pipe.
@@ -118,17 +125,18 @@ func (p *memPipe) read(b []byte) (int, error) {
 	defer p.mu.Unlock()
 	for {
 		cut := p.m.isCut(p.hop) // also holds back the news that the writer closed
+		arrived := p.arrived()
 		switch {
 		case p.err != nil:
 			return 0, p.err
 		case p.readBy.passed():
 			return 0, os.ErrDeadlineExceeded
-		case len(p.data) > 0 && !cut:
-			n := copy(b, p.data)
+		case len(arrived) > 0 && !cut:
+			n := copy(b, arrived)
 			p.data = p.data[n:]
 			p.changed.Broadcast()
 			return n, nil
-		case p.finished && !cut:
+		case p.finished && len(p.data) == 0 && !cut:
 			return 0, io.EOF
 		}
 		p.changed.Wait()
@@ -152,11 +160,31 @@ func (p *memPipe) write(b []byte) (int, error) {
 		p.data = append(p.data, b[:n]...)
 		written, b = written+n, b[n:]
 		if n > 0 {
-			p.changed.Broadcast()
+			p.deliver(n)
 		}
 		if len(b) == 0 {
 			return written, nil
 		}
 		p.changed.Wait()
 	}
+}
+
+// deliver lets the reader have the last bytes of data, after the link's delay and all earlier bytes.
+func (p *memPipe) deliver(bytes int) {
+	delay := p.m.delayOf(p.hop)
+	if delay == 0 && len(p.delayed) == 0 {
+		p.changed.Broadcast()
+		return
+	}
+	p.delayed = append(p.delayed, delayedWrite{bytes, time.Now().Add(delay)})
+	p.delayedBytes += bytes
+	time.AfterFunc(delay, p.wake)
+}
+
+func (p *memPipe) arrived() []byte {
+	for len(p.delayed) > 0 && !time.Now().Before(p.delayed[0].arrival) {
+		p.delayedBytes -= p.delayed[0].bytes
+		p.delayed = p.delayed[1:]
+	}
+	return p.data[:len(p.data)-p.delayedBytes]
 }

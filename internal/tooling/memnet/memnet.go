@@ -18,6 +18,7 @@ type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*memListener // by address
 	cuts      map[hop]*time.Timer
+	delays    map[string]time.Duration // by host
 	conns     map[*memConn]struct{}
 	healed    chan struct{} // closed and replaced by each Heal
 }
@@ -33,13 +34,26 @@ type hop struct{ from, to string }
 func New() *Network {
 	return &Network{
 		listeners: make(map[string]*memListener), cuts: make(map[hop]*time.Timer),
-		conns: make(map[*memConn]struct{}), healed: make(chan struct{}),
+		conns: make(map[*memConn]struct{}), healed: make(chan struct{}), delays: make(map[string]time.Duration),
 	}
 }
 
 // Host returns one host. It must listen on its own name, and is
 // dialed by it.
 func (m *Network) Host(name string) Host { return Host{m, name} }
+
+// Delay sets how long each later write to or from a host takes. Between two hosts the longer delay counts.
+func (m *Network) Delay(host string, d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.delays[host] = d
+}
+
+func (m *Network) delayOf(h hop) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return max(m.delays[h.from], m.delays[h.to])
+}
 
 // Cut stops everything that goes from one host to another, not the way back.
 func (m *Network) Cut(from, to string) {
