@@ -136,7 +136,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/planner/affinity", "internal/settings", "internal/cache", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest", "node/redis/internal/plan"}
+	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "internal/txn/series", "internal/base/libm", "node/internal/contention", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/planner/affinity", "internal/settings", "internal/cache", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest", "node/redis/internal/plan"}
 	for pkg := range graph {
 		if strings.HasPrefix(pkg, module+"internal/kv/") {
 			pure = append(pure, strings.TrimPrefix(pkg, module))
@@ -146,6 +146,9 @@ func TestPure(t *testing.T) {
 		for _, imp := range graph[module+pkg] {
 			if slices.Contains([]string{"time", "net", "os", "sync", "context", "math/rand", "math/rand/v2", "log", "log/slog", "crypto/rand"}, imp) {
 				t.Errorf("%s is pure and imports %s", pkg, imp)
+			}
+			if name, own := strings.CutPrefix(imp, module); own && !slices.Contains(pure, name) {
+				t.Errorf("%s is pure and imports %s, which is not", pkg, name)
 			}
 		}
 	}

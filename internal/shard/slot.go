@@ -1,6 +1,9 @@
 package shard
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // Slots is the number of hash slots (Redis Cluster specification).
 const Slots = 16384
@@ -70,3 +73,8 @@ var crcTable = func() (t [256]uint16) {
 	}
 	return t
 }()
+
+// SpansSlots says whether keys are in several of Redis's slots.
+func SpansSlots(keys [][]byte) bool {
+	return slices.ContainsFunc(keys, func(key []byte) bool { return Slot(key) != Slot(keys[0]) })
+}

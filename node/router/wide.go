@@ -18,8 +18,8 @@ var _ coordinator.WideSession = (*Conn)(nil)
 
 // These fail to compile if a wide batch could be too large for a lane.
 const (
-	_ = uint(MaxBatchCommands - coordinator.MaxWideCommands)
-	_ = uint(MaxBatchBytes - coordinator.MaxWideWeight)
+	_ = uint(MaxBatchCommands - txn.MaxWideCommands)
+	_ = uint(MaxBatchBytes - txn.MaxWideWeight)
 )
 
 // RunWide implements coordinator.WideSession.

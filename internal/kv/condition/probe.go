@@ -63,3 +63,9 @@ type noKeys struct{}
 func (noKeys) Get(uint8, []byte) (kv.Value, bool)                                 { return kv.Value{}, false }
 func (noKeys) Element(uint8, []byte, kv.Value, []byte) ([]byte, bool)             { return nil, false }
 func (noKeys) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) {}
+
+// Polls says whether a command takes from a queue.
+func Polls(cmd kv.Command) bool {
+	_, ok := Probe(cmd, version.Latest)
+	return ok
+}

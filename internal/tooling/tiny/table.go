@@ -58,9 +58,9 @@ var thresholds = map[string]int{
 	"kv.freePerArg":  128,
 
 	// Wide batches.
-	"coordinator.MaxWideCommands": 5,
-	"machine.wideReplyBytes":      128,
-	"machine.wideExcessBytes":     256,
+	"txn.MaxWideCommands":     5,
+	"machine.wideReplyBytes":  128,
+	"machine.wideExcessBytes": 256,
 
 	// Flushes, key counts, moves and backups.
 	"machine.flushRows":     2,

@@ -8,7 +8,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/kv/stream"
-	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )
 
@@ -21,11 +20,6 @@ type call struct {
 
 	spread    bool // its keys are in several slots, so reading them takes a transaction
 	unchecked bool // it has queued without reading them
-}
-
-// SpansSlots says whether keys are in several of Redis's slots.
-func SpansSlots(keys [][]byte) bool {
-	return slices.ContainsFunc(keys, func(key []byte) bool { return shard.Slot(key) != shard.Slot(keys[0]) })
 }
 
 // firstAttempt is not cut short by the command's timeout, or a short one would overtake.

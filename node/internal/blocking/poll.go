@@ -20,12 +20,6 @@ type Poller struct {
 	misses int
 }
 
-// Polls says whether a command takes from a queue.
-func Polls(cmd kv.Command) bool {
-	_, ok := condition.Probe(cmd, version.Latest)
-	return ok
-}
-
 // Idle says whether the connection's last polls have found nothing.
 func (p *Poller) Idle() bool { return p.misses >= idleAfter }
 
@@ -34,7 +28,7 @@ func (p *Poller) Idle() bool { return p.misses >= idleAfter }
 func (p *Poller) Observe(cmds []kv.Command, replies []kv.Reply) {
 	for i, reply := range replies {
 		switch _, blocks := cmds[i].Timeout(); {
-		case !Polls(cmds[i]), blocks, Retryable(reply):
+		case !condition.Polls(cmds[i]), blocks, Retryable(reply):
 		case condition.TookNothing(cmds[i], reply):
 			p.misses = min(p.misses+1, idleAfter)
 		default:

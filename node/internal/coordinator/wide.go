@@ -5,16 +5,9 @@ import (
 	"runtime"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/kv/generic"
 	"shardkv/internal/txn"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator/spanning"
-)
-
-// A WideBatch fits one message, and a log entry of the usual size.
-const (
-	MaxWideCommands = 256
-	MaxWideWeight   = 1 << 20
 )
 
 // ErrNotWide says that a WideBatch was not executed, and that its commands must go another way.
@@ -22,7 +15,7 @@ var ErrNotWide = spanning.ErrRefused
 
 // WideBatch is commands that are logged as they are, in the place of a transaction.
 type WideBatch struct {
-	Commands []kv.Command // each of which FitsWide
+	Commands []kv.Command // each of which txn.FitsWide
 	Execs    int          // how many EXECs they stem from, for the metrics
 	Watches  []txn.Watch  // if one has changed, the batch is refused
 	MaySpan  bool         // it is worth two phases if its keys are in several groups
@@ -34,16 +27,6 @@ type WideSession interface {
 	// RunWide executes all commands atomically, or none. It returns ErrNotWide, or errors as Session.Run.
 	// The replies are valid until the connection's next command.
 	RunWide(ctx context.Context, b WideBatch, redirect bool) ([]kv.Reply, error)
-}
-
-// FitsWide says whether a command may be part of a WideBatch. Of the reads only fast ones may, since
-// every replica executes them. A load may not, since it has wider limits in a transaction.
-func FitsWide(cmd kv.Command) bool {
-	_, unnamedKeys := generic.AsPatternSort(cmd)
-	if unnamedKeys || cmd.Op == kv.OpLoad || cmd.Oversized() != "" || cmd.ManyRows() || len(cmd.Keys()) == 0 {
-		return false
-	}
-	return cmd.IsWrite() || cmd.Has(kv.FlagFast)
 }
 
 // CountWide counts the outcome of a WideBatch that was sent. To its client an EXEC is a

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/internal/blocking"
 	"shardkv/node/internal/command"
@@ -58,7 +59,7 @@ func (c *conn) block(cmd kv.Command) {
 		unblock(clients.ErrEnded)
 		time.AfterFunc(finishWithin, func() { disconnect(clients.ErrEnded) })
 	})
-	refused := b.options.Redirect && blocking.SpansSlots(cmd.Keys()) // which a read of the keys would not show
+	refused := b.options.Redirect && shard.SpansSlots(cmd.Keys()) // which a read of the keys would not show
 	p := c.config.Waiters.Do(waiting, blocking.Request{
 		Command: cmd, Exec: b.exec, Blocked: b.begin, Version: c.config.ClusterVersion(),
 		Idle: c.timedOut && !refused, Yield: !refused && c.config.ClusterVersion() >= version.FairPops,

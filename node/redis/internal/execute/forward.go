@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/acl"
-	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/pubsub"
 	"shardkv/node/redis/internal/forward"
 )
@@ -22,7 +21,7 @@ import (
 // findAnchor sets the anchor of a single write, which would otherwise make scripts lose attempts.
 func (c *conn) findAnchor(items []item) {
 	it := &items[0]
-	if len(items) > 1 || !c.config.anchors.Active() || !it.onData() || !it.data.IsWrite() || !coordinator.FitsWide(it.data) {
+	if len(items) > 1 || !c.config.anchors.Active() || !it.onData() || !it.data.IsWrite() || !txn.FitsWide(it.data) {
 		return
 	}
 	if anchor, ok := c.config.anchors.OfCommand(it.data.AllKeys()[0]); ok {

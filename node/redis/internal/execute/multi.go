@@ -166,7 +166,7 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 // again, which may have changed since the commands were queued.
 func newTransaction(g gate, queue []call) (*transaction, error) {
 	tx, db := &transaction{queue: queue, request: coordinator.Request{ReadOnly: true}}, g.client.DB()
-	if len(queue) <= coordinator.MaxWideCommands {
+	if len(queue) <= txn.MaxWideCommands {
 		tx.commands = make([]kv.Command, 0, len(queue))
 		tx.request.Keys = make([]kv.Key, 0, len(queue))
 	}

@@ -5,8 +5,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/coordinator"
 )
 
 const (
@@ -114,7 +114,7 @@ func (f *Facts) wideLength(least, most int) (n int) {
 			break
 		}
 		next := sum.add(f.Item(n), f.Families)
-		full = batch.commands > coordinator.MaxWideCommands || batch.weight > coordinator.MaxWideWeight || next.keys > maxChainKeys
+		full = batch.commands > txn.MaxWideCommands || batch.weight > txn.MaxWideWeight || next.keys > maxChainKeys
 		if full {
 			break
 		}
@@ -139,7 +139,7 @@ func (b *wideBatch) add(it Item) bool {
 	}
 	fits := cmds != nil && !it.Alone || it.local()
 	for _, cmd := range cmds {
-		fits = fits && coordinator.FitsWide(cmd)
+		fits = fits && txn.FitsWide(cmd)
 		b.commands++
 		b.weight += cmd.Weight()
 	}

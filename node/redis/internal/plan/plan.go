@@ -7,11 +7,11 @@ import (
 	"cmp"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/kv/condition"
 	"shardkv/internal/kv/generic"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/blocking"
-	"shardkv/node/internal/coordinator"
 )
 
 // Way is how items are executed.
@@ -178,7 +178,7 @@ func (f *Facts) writesAcross(it Item) bool {
 	if f.Version < version.SpanningBatches || f.Redirect || !cmd.Splittable() && cmd.Op != kv.OpMSet {
 		return false
 	}
-	return cmd.IsWrite() && f.Families.Spans(cmd.Keys()) && coordinator.FitsWide(*cmd) && cmd.Weight() <= coordinator.MaxWideWeight
+	return cmd.IsWrite() && f.Families.Spans(cmd.Keys()) && txn.FitsWide(*cmd) && cmd.Weight() <= txn.MaxWideWeight
 }
 
 // wayOfPop lets a pop queue with the scripts that use its key, which it would otherwise make conflict.
@@ -186,7 +186,7 @@ func (f *Facts) writesAcross(it Item) bool {
 func (f *Facts) wayOfPop(h History) Way {
 	pop := *f.Item(0).Data
 	queues := f.AmongScripts && !f.Failed && len(pop.Keys()) <= kv.MaxKeys
-	wide := f.Families.Spans(pop.Keys()) && coordinator.FitsWide(pop) && pop.Weight() <= coordinator.MaxWideWeight
+	wide := f.Families.Spans(pop.Keys()) && txn.FitsWide(pop) && pop.Weight() <= txn.MaxWideWeight
 	switch {
 	case queues && h.refused[Forwarded] == 0 && f.forwards(1):
 		return Forwarded
@@ -207,7 +207,7 @@ func NeedsTransaction(cmd kv.Command, v version.Cluster) bool {
 
 // hasProbe leaves out a poll that gets -CROSSSLOT, which its probe would not show.
 func (f *Facts) hasProbe(it Item) bool {
-	return it.onData() && blocking.Polls(*it.Data) && !(f.Redirect && blocking.SpansSlots(it.Data.Keys()))
+	return it.onData() && condition.Polls(*it.Data) && !(f.Redirect && shard.SpansSlots(it.Data.Keys()))
 }
 
 // leading returns how many of the first items have a property, up to a limit.
