@@ -6,7 +6,6 @@ import (
 	"math/bits"
 	"strconv"
 	"strings"
-	"sync"
 )
 
 // Shortest prints a finite number other than zero as Redis does, by Loitsch's Grisu2. For about
@@ -38,7 +37,7 @@ type power struct {
 	binary, decimal int
 }
 
-var powers = sync.OnceValue(func() (table []power) {
+var powers = func() (table []power) {
 	for decimal := -348; decimal <= 340; decimal += 8 {
 		f, _, _ := big.ParseFloat("1e"+strconv.Itoa(decimal), 10, 64, big.ToNearestEven)
 		binary := f.MantExp(nil) - 64
@@ -46,11 +45,11 @@ var powers = sync.OnceValue(func() (table []power) {
 		table = append(table, power{fraction, binary, decimal})
 	}
 	return table
-})
+}()
 
 // powerFor returns the power of ten that brings a binary exponent between -60 and -32.
 func powerFor(exponent int) power {
-	table := powers()
+	table := powers
 	i := (int(float64(-exponent-len(table))*(math.Ln2/math.Ln10)) - table[0].decimal) / 8
 	for exponent+table[i].binary+64 < -60 {
 		i++
