@@ -61,3 +61,19 @@ func (s DBSet) All() iter.Seq[uint8] {
 		}
 	}
 }
+
+// Intersect returns the databases that are in both sets.
+func (s DBSet) Intersect(other DBSet) DBSet { return s.Without(s.Without(other)) }
+
+// FilledBy returns those of the databases to which some commands may add data.
+func (s DBSet) FilledBy(cmds []Command) (filled DBSet) {
+	if s == (DBSet{}) {
+		return s
+	}
+	for i := range cmds {
+		if db, ok := cmds[i].Fills(); ok && s.Has(db) {
+			filled.Add(db)
+		}
+	}
+	return filled
+}

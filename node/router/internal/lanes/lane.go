@@ -8,15 +8,15 @@ import (
 )
 
 // class separates writes that must not wait for each other. Each class has its own lanes.
-type class uint8
+// Its lowest bit is wideClass. The others are 0, or 1 + the database of a cache that may have to evict first.
+type class uint16
 
 const (
-	wideClass  class = 1 << iota // wide batches, whose refusals plain writes must not share either
-	cacheClass                   // writes that add to a cache, and so may wait for eviction
-	classes                      // the number of combinations
+	wideClass class = 1 // wide batches, whose refusals plain writes must not share either
+	classes         = (1 + 256) << 1
 )
 
-// classOf returns cacheClass if one of the commands may add to a cache, and otherwise 0.
+// classOf returns the class of the first cache to which the commands may add, and otherwise 0.
 func (set *Set) classOf(cmds []kv.Command) class {
 	caches := set.cfg.Caches()
 	if caches == (kv.DBSet{}) {
@@ -24,10 +24,23 @@ func (set *Set) classOf(cmds []kv.Command) class {
 	}
 	for i := range cmds {
 		if db, ok := cmds[i].Fills(); ok && caches.Has(db) {
-			return cacheClass
+			return (1 + class(db)) << 1
 		}
 	}
 	return 0
+}
+
+// lanesOf returns the lanes of a class, which are made at their first use.
+func (set *Set) lanesOf(c class) []*lane {
+	if lanes := set.lanes[c].Load(); lanes != nil {
+		return *lanes
+	}
+	lanes := make([]*lane, set.cfg.Lanes)
+	for i := range lanes {
+		lanes[i] = newLane(set, int(c)*len(lanes)+i, c)
+	}
+	set.lanes[c].CompareAndSwap(nil, &lanes)
+	return *set.lanes[c].Load()
 }
 
 // lane is a client id; it has a queue per shard that it was used for.
@@ -58,7 +71,7 @@ func (c *Conn) queue(s *segment, of class) *queue {
 	if c.pinned != nil {
 		return c.pinned
 	}
-	lanes := c.set.lanes[of]
+	lanes := c.set.lanesOf(of)
 	for _, l := range lanes {
 		if q := l.queue(s.shard); q.isIdle() {
 			return q

@@ -2,6 +2,7 @@ package lanes
 
 import (
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +24,7 @@ type outbox struct {
 	large   budget.Window // of writes with a large argument
 	written atomic.Uint64 // rounds that have finished in time, and given memory for writes back
 
-	toCaches *outbox // takes the writes of cacheClass, since a leader delays a message as a whole
+	toCaches sync.Map // class -> *outbox for the writes to a cache, since a leader delays a message as a whole
 }
 
 // kind tells the send queues of an outbox apart.
@@ -35,10 +36,6 @@ const (
 	readingNear
 	readingHot
 )
-
-func newOutbox(set *Set, gid shard.GID) *outbox {
-	return &outbox{set: set, gid: gid, toCaches: &outbox{set: set, gid: gid}}
-}
 
 // claim makes the caller a sender of a kind, if one is needed.
 func (o *outbox) claim(k kind) bool {

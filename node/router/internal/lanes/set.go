@@ -82,7 +82,7 @@ type Metrics struct {
 type Set struct {
 	cfg           Config
 	dispatcher    *delivery.Dispatcher
-	lanes         [classes][]*lane
+	lanes         [classes]atomic.Pointer[[]*lane]
 	next          atomic.Uint32 // lane of the next connection
 	written       atomic.Uint64 // the sum of outbox.written
 	outboxes      sync.Map      // shard.GID -> *outbox
@@ -92,31 +92,31 @@ type Set struct {
 
 // New returns a Set that sends until d is closed.
 func New(d *delivery.Dispatcher, c Config) *Set {
-	set := &Set{
+	return &Set{
 		cfg:           c,
 		dispatcher:    d,
 		senders:       workers.New(send, d.Start, d.Context().Done()),
 		replicaTimers: deadline.NewTimers(d.Context(), min(ReplicaTimeout, c.Timeout/2)),
 	}
-	for of := range classes {
-		for i := range c.Lanes {
-			set.lanes[of] = append(set.lanes[of], newLane(set, int(of)*c.Lanes+i, of))
-		}
-	}
-	return set
 }
 
 func (set *Set) outbox(gid shard.GID) *outbox {
 	if o, ok := set.outboxes.Load(gid); ok {
 		return o.(*outbox)
 	}
-	o, _ := set.outboxes.LoadOrStore(gid, newOutbox(set, gid))
+	o, _ := set.outboxes.LoadOrStore(gid, &outbox{set: set, gid: gid})
 	return o.(*outbox)
 }
 
 func (set *Set) writeOutbox(gid shard.GID, c class) *outbox {
-	if c&cacheClass != 0 {
-		return set.outbox(gid).toCaches
+	plain := set.outbox(gid)
+	cache := c &^ wideClass
+	if cache == 0 {
+		return plain
 	}
-	return set.outbox(gid)
+	o, ok := plain.toCaches.Load(cache)
+	if !ok {
+		o, _ = plain.toCaches.LoadOrStore(cache, &outbox{set: set, gid: gid})
+	}
+	return o.(*outbox)
 }
