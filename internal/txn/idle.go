@@ -13,9 +13,6 @@ import (
 // reserveIdleAfter is the number of failures after which an attempt reserves its Plan.Idle too.
 const reserveIdleAfter = 6
 
-// Idempotent says whether programs repeat a command although it changes nothing. It is only a hint.
-func Idempotent(cmd kv.Command) bool { return cmd.Name() == "sadd" }
-
 func (a *Attempt) idleKeys() []kv.Key {
 	if a.version < version.SpanningBatches || a.plan.Conflicts+a.plan.Refusals >= reserveIdleAfter {
 		return nil
@@ -35,11 +32,11 @@ func (a *Attempt) awaitIdleKeys() {
 	}
 }
 
-// Changed says, after Commit or Validate, whether a body has used a key, and whether one has written it.
-func (a *Attempt) Changed(name kv.Key) (used, written bool) {
-	k := a.keys[name]
-	if k == nil || !k.used || a.err != nil {
-		return false, false
+// Ops yields, after Commit or Validate, what the bodies have seen of each key and done to it.
+func (a *Attempt) Ops(yield func(*Op) bool) {
+	for _, k := range a.used {
+		if !yield(&k.op) {
+			return
+		}
 	}
-	return true, k.op.Write != nil
 }

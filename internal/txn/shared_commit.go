@@ -12,13 +12,12 @@ import (
 const keptReplies = 1 << 10
 
 // SharedCommit is one attempt to commit spanning batches together, in their order. Call Prepare,
-// then Commit if that has succeeded, and in any case Finish.
+// then Commit or Abort if that has succeeded, and in any case Finish.
 type SharedCommit struct {
 	batches []*SpanningBatch
 	groups  []shard.GID // the home first
 	steps   []Step      // by group
-	refused []shard.GID
-	intents []Step // the Prepares that may have left one
+	intents []Step      // the Prepares that may have left one
 	outcome error
 }
 
@@ -94,7 +93,7 @@ func (s *SharedCommit) Prepare(c Cluster) error {
 	intents, errs := sendPrepares(c, s.steps[1:])
 	s.intents = intents
 	for i, err := range errs {
-		s.noteOutcome(s.groups[1+i], err)
+		s.noteOutcome(1+i, err)
 	}
 	return s.outcome
 }
@@ -102,7 +101,7 @@ func (s *SharedCommit) Prepare(c Cluster) error {
 // Commit has the home execute its commands, which makes all batches take effect. It returns a
 // *Doubt if the outcome is unknown.
 func (s *SharedCommit) Commit(c Cluster) error {
-	s.noteOutcome(s.groups[0], sendCommit(c, &s.steps[0]))
+	s.noteOutcome(0, sendCommit(c, &s.steps[0]))
 	if s.outcome != nil {
 		return s.outcome
 	}
@@ -113,15 +112,35 @@ func (s *SharedCommit) Commit(c Cluster) error {
 	return nil
 }
 
-func (s *SharedCommit) noteOutcome(gid shard.GID, err error) {
-	if err != nil {
-		s.refused = append(s.refused, gid)
-	}
+// Abort takes the place of Commit if the home seems to be down. Nothing is in doubt afterwards.
+func (s *SharedCommit) Abort() error {
+	s.noteOutcome(0, ErrUnprepared)
+	return s.outcome
+}
+
+func (s *SharedCommit) noteOutcome(step int, err error) {
+	s.steps[step].Execution.Err = err
 	s.outcome = cmp.Or(s.outcome, err)
 }
 
+// Executions yields each group with the Execution of its step.
+func (s *SharedCommit) Executions(yield func(shard.GID, *Execution) bool) {
+	for i, gid := range s.groups {
+		if !yield(gid, s.steps[i].Execution) {
+			return
+		}
+	}
+}
+
 // Refused returns the groups whose steps have failed.
-func (s *SharedCommit) Refused() []shard.GID { return s.refused }
+func (s *SharedCommit) Refused() (groups []shard.GID) {
+	for gid, e := range s.Executions {
+		if e.Err != nil {
+			groups = append(groups, gid)
+		}
+	}
+	return groups
+}
 
 // Logged is true, unlike that of an Attempt without writes.
 func (s *SharedCommit) Logged() bool { return true }
@@ -147,6 +166,9 @@ func (s *SharedCommit) Finish() (task func(Cluster) error, drops []Step) {
 type Execution struct {
 	Commands []kv.Command
 	NoRetry  bool // any definite refusal by a group ends the step
+
+	Err  error   // why the step has failed
+	Took float64 // ms until its verdict, if the Cluster measures that
 
 	replies    []kv.Reply
 	replyBytes int

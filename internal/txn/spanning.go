@@ -123,13 +123,37 @@ func (b *SpanningBatch) Replies() []kv.Reply {
 	return replies
 }
 
-// Probe returns a query whose Answer.Clock can be the share's Stamp.
-func (s *Share) Probe() Query {
-	var key kv.Key
-	if len(s.Commands) > 0 {
-		key = s.Commands[0].AllKeys()[0]
-	} else {
-		key = s.Watches[0].Key
+// Keys yields the database and the name of each key of the share.
+func (s *Share) Keys(yield func(uint8, []byte) bool) {
+	for _, cmd := range s.Commands {
+		for _, key := range cmd.Keys() {
+			if !yield(cmd.DB, key) {
+				return
+			}
+		}
 	}
-	return Query{Kind: LogTime, Ops: []Op{{Key: key}}}
+	for _, watch := range s.Watches {
+		if !yield(watch.Key.DB, []byte(watch.Key.Name)) {
+			return
+		}
+	}
+}
+
+// Probe returns a query whose Answer.Clock can be the share's Stamp.
+func (s *Share) Probe() Query { return Query{Kind: LogTime, Ops: s.firstKeys(1)} }
+
+// Await returns a query that waits a while for those who have reserved or locked the share's keys.
+// Its verdict is not OK if others have reserved them meanwhile.
+func (s *Share) Await(owner Owner) Query {
+	return Query{Kind: LogTime, Ops: s.firstKeys(queryKeys), Owner: owner, Queue: true, Exclusive: true}
+}
+
+func (s *Share) firstKeys(limit int) (ops []Op) {
+	for db, name := range s.Keys {
+		ops = append(ops, Op{Key: kv.Key{DB: db, Name: string(name)}})
+		if len(ops) == limit {
+			break
+		}
+	}
+	return ops
 }

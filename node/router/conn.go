@@ -76,4 +76,5 @@ func (c *Conn) send(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, op
 	for _, batch := range c.lanes.Run(cmds, shards, replies, opt) {
 		c.doubtBatch(batch, []shard.ID{batch.Shard()})
 	}
+	c.r.countBatched(cmds, replies)
 }

@@ -63,8 +63,10 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 	r, start := c.r, time.Now()
 	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
 	defer timed.Stop()
+	r.txns.CountWrites(coordinator.Forwarded, 1)
 	receipt, ok := r.newReceipt(timed, keys[0])
 	if !ok {
+		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonUnavailable)
 		return nil, coordinator.ErrNotForwarded
 	}
 	reply, err := r.askLeader(timed, ask, receipt)
@@ -73,6 +75,7 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 	}
 	r.txns.EndReceipt(receipt, reply)
 	if err == coordinator.ErrNotForwarded {
+		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonOther)
 		return nil, err
 	}
 	r.observe(1, start)

@@ -5,6 +5,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/node/internal/coordinator"
+	"shardkv/node/router/internal/lanes"
 )
 
 // Traffic observes the commands of this node's clients. It is called inline.
@@ -36,4 +38,30 @@ func (r *Router) record(cmd kv.Command, id shard.ID) (hot bool) {
 // observe records the latency of commands that began at start.
 func (r *Router) observe(commands int, start time.Time) {
 	r.cfg.Traffic.Observe(commands, time.Since(start))
+}
+
+// countBatched counts the writes among some commands that were sent on lanes.
+func (r *Router) countBatched(cmds []kv.Command, replies []kv.Reply) {
+	way := coordinator.InBatch
+	if len(cmds) == 1 && cmds[0].Large {
+		way = coordinator.Alone
+	}
+	writes := 0
+	for i := range cmds {
+		if cmds[i].IsWrite() {
+			writes++
+			r.countHandBack(way, replies[i])
+		}
+	}
+	r.txns.CountWrites(way, writes)
+}
+
+func (r *Router) countHandBack(way coordinator.Way, reply kv.Reply) {
+	switch {
+	case reply.Kind != kv.Error:
+	case reply.Code() == kv.Locked:
+		r.txns.CountRefusal(way, coordinator.ReasonLocked)
+	case lanes.HandedBack(reply):
+		r.txns.CountRefusal(way, coordinator.ReasonLimit)
+	}
 }

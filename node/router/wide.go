@@ -31,10 +31,12 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	}
 	start := time.Now()
 	err := coordinator.ErrNotWide
-	switch oneGroup := c.locate(b.Commands); {
-	case oneGroup && len(b.Watches) == 0:
+	inLane := c.locate(b.Commands) && len(b.Watches) == 0
+	if inLane {
 		err = c.runInLane(ctx, b)
-	case b.MaySpan && c.r.txnVersion() >= version.SpanningBatches:
+		b.MetLock = err == coordinator.ErrNotWide && c.replies[0].Code() == kv.Locked
+	}
+	if (!inLane || b.MetLock) && b.MaySpan && c.r.txnVersion() >= version.SpanningBatches {
 		err = c.runInSteps(ctx, b)
 	}
 	if err == coordinator.ErrNotWide { // the next way counts the traffic
@@ -53,13 +55,15 @@ func (c *Conn) runInLane(ctx context.Context, b coordinator.WideBatch) error {
 	}
 	err := wideError(c.replies[0])
 	c.r.txns.CountWide(b, err)
+	c.r.txns.CountWrites(coordinator.InWideBatch, 1)
+	c.r.countHandBack(coordinator.InWideBatch, c.replies[0])
 	return err
 }
 
 func (c *Conn) runInSteps(ctx context.Context, b coordinator.WideBatch) (err error) {
 	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
 	defer timed.Stop()
-	c.replies, err = c.r.txns.RunSpanning(timed, b)
+	c.replies, err = c.r.txns.RunSpanning(timed, b, c.r.cfg.Caches())
 	c.lanes.Wrote()
 	c.doubtCommit(err)
 	return err

@@ -41,7 +41,12 @@ type batch struct {
 
 func (c *Coordinator) newBatch(jobs ...*job) *batch {
 	writes := slices.ContainsFunc(jobs, func(j *job) bool { return !j.readOnly })
-	plan := txn.Plan{ReadOnly: !writes, Began: jobs[0].began, Now: c.now, Idle: c.changing.idleOf(jobs)}
+	plan := txn.Plan{ReadOnly: !writes, Began: jobs[0].began, Now: c.now}
+	for _, j := range jobs {
+		if j.batchable {
+			plan.Idle = c.advisor.AppendIdle(plan.Idle, j.keys)
+		}
+	}
 	return &batch{c: c, jobs: slices.Clone(jobs), plan: plan}
 }
 
@@ -115,12 +120,12 @@ func (b *batch) attempt(ctx context.Context) error {
 	b.memory = memory{ctx: ctx, lease: budget.From(b.jobs[0].ctx), shared: len(b.jobs) > 1}
 	b.plan.HoldID = txn.ID{}
 	if b.plan.WantsHolds() {
-		if id, ok := c.holdLanes.take(ctx); ok {
+		if id, ok := c.holdLanes.take(ctx, 0); ok {
 			defer c.holdLanes.put(id)
 			b.plan.HoldID = id
 		}
 	}
-	a := txn.Begin(c.cluster(ctx), txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}, b.plan, keys)
+	a := txn.Begin(c.cluster(ctx), c.newOwner(), b.plan, keys)
 	took := b.runBodies(ctx, a)
 	if a.Copies() {
 		ctx = b.patiently(timed)
@@ -135,7 +140,9 @@ func (b *batch) attempt(ctx context.Context) error {
 	for _, task := range a.Finish() {
 		c.cleanUp(task)
 	}
-	b.noteChanges(a)
+	if a.Err() == nil && slices.ContainsFunc(b.jobs, func(j *job) bool { return j.batchable }) {
+		b.plan.Idle = c.advisor.NoteAttempt(a)
+	}
 	c.countAttempt(a, b.executed(), err)
 	for _, j := range b.jobs {
 		if j.contended != nil && contended(err) {
@@ -244,7 +251,7 @@ func (c *Coordinator) commit(ctx context.Context, a *txn.Attempt) error {
 		}
 		defer window.Leave(bytes)
 	}
-	id, ok := c.lanes.take(ctx)
+	id, ok := c.lanes.take(ctx, a.Reach())
 	if !ok {
 		return errLate
 	}

@@ -47,7 +47,7 @@ type Coordinator struct {
 	advances     atomic.Uint64 // of large attempts
 	queues       queues
 	spanning     *spanning.Runner
-	changing     changingKeys
+	advisor      spanning.Advisor
 	orphans      orphans
 	forgets      forgets
 	cleanups     wake.Timeouts
@@ -65,11 +65,11 @@ func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func
 	start := time.Now()
 	c := &Coordinator{
 		metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin,
-		lanes: newLanes(origin, firstLane, maxCommits), holdLanes: newLanes(origin, firstLane+maxCommits, maxCommits),
+		lanes: newLanes(origin, firstLane), holdLanes: newLanes(origin, firstLane+maxCommits),
 		now: func() int64 { return time.Since(start).Milliseconds() },
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.spanning = spanning.NewRunner(c.ctx, forSpanning{c})
+	c.spanning = spanning.NewRunner(c.ctx, forSpanning{c}, &c.advisor)
 	return c
 }
 
@@ -82,6 +82,10 @@ func (c *Coordinator) Close() {
 	defer time.AfterFunc(closeGrace, c.cancel).Stop()
 	c.tasks.Wait()
 	c.cancel()
+}
+
+func (c *Coordinator) newOwner() txn.Owner {
+	return txn.Owner{Origin: c.origin, Num: c.attempts.Add(1)}
 }
 
 // background runs a task that no client waits for.
@@ -112,17 +116,17 @@ func (s stepwise) Send(steps []txn.Step) []error { return s.c.forCleanup().Send(
 
 // job is a transaction on its way. The goroutine that runs its batch owns it.
 type job struct {
-	ctx        context.Context
-	keys       []kv.Key
-	shared     []kv.Key
-	idempotent []kv.Key
-	readOnly   bool
-	noRetry    bool
-	large      bool  // its request is, so few of its kind can wait at once
-	began      int64 // see txn.Plan.Began
-	receipt    *txn.Receipt
-	watches    []txn.Watch
-	body       func(context.Context, *txn.Tx) (kv.Reply, error)
+	ctx       context.Context
+	keys      []kv.Key
+	shared    []kv.Key
+	batchable bool
+	readOnly  bool
+	noRetry   bool
+	large     bool  // its request is, so few of its kind can wait at once
+	began     int64 // see txn.Plan.Began
+	receipt   *txn.Receipt
+	watches   []txn.Watch
+	body      func(context.Context, *txn.Tx) (kv.Reply, error)
 
 	contended func([]kv.Key) // see Request
 
@@ -171,10 +175,12 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 		return reply, err
 	}
 	large := r.Bytes+len(keys)*keyWeight >= largeRequest
-	return c.run(&job{
-		ctx: ctx, keys: keys, shared: r.Shared, idempotent: r.Idempotent, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
+	reply, err := c.run(&job{
+		ctx: ctx, keys: keys, shared: r.Shared, batchable: r.Batchable && !r.ReadOnly, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
 		watches: r.Watches, receipt: r.Receipt, body: body, contended: r.Contended,
 	})
+	c.countRequest(r, err)
+	return reply, err
 }
 
 // Watch begins to watch keys; see Session.

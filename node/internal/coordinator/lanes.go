@@ -9,7 +9,13 @@ import (
 )
 
 const (
-	maxCommits  = 256     // attempts that commit at once; others wait
+	// So many attempts commit at once, and others wait. Those that wait for a slow group may take
+	// all shared slots, so each class of txn.Reach has some more of its own.
+	sharedSlots = 256
+	classSlots  = 32
+	classes     = 37 // a prime, so that few reaches share a class
+	maxCommits  = sharedSlots + classes*classSlots
+
 	maxForwards = 4096    // transactions that are forwarded at once; others run here
 	firstLane   = 1 << 20 // above the router's lanes, which have the same origin
 
@@ -19,42 +25,55 @@ const (
 // lanes hands out the IDs of attempts. A lane costs a row in each shard that it has
 // used, so the most recent one is used again first.
 type lanes struct {
-	slots chan struct{}
+	shared  semaphore
+	byClass [classes]semaphore
+
 	mu    sync.Mutex
 	free  []txn.ID
+	inUse map[shard.Lane]semaphore // in which each has its slot
 }
 
-func newLanes(origin uint64, first, count uint32) *lanes {
-	l := &lanes{slots: make(chan struct{}, count)}
-	for i := range count {
+type semaphore chan struct{}
+
+func newLanes(origin uint64, first uint32) *lanes {
+	l := &lanes{shared: make(semaphore, sharedSlots), inUse: map[shard.Lane]semaphore{}}
+	for i := range l.byClass {
+		l.byClass[i] = make(semaphore, classSlots)
+	}
+	for i := range uint32(maxCommits) {
 		l.free = append(l.free, txn.ID{Lane: shard.Lane{Origin: origin, Num: first + i}})
 	}
 	return l
 }
 
-func (l *lanes) take(ctx context.Context) (id txn.ID, ok bool) {
+func (l *lanes) take(ctx context.Context, reach txn.Reach) (id txn.ID, ok bool) {
+	own := l.byClass[reach%classes]
 	select {
-	case l.slots <- struct{}{}:
+	case own <- struct{}{}:
+		return l.next(own), true
+	case l.shared <- struct{}{}:
+		return l.next(l.shared), true
 	case <-ctx.Done():
 		return id, false
 	}
-	return l.next(), true
 }
 
-func (l *lanes) next() txn.ID {
+func (l *lanes) next(slot semaphore) txn.ID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := l.free[len(l.free)-1]
 	l.free = l.free[:len(l.free)-1]
+	l.inUse[id.Lane] = slot
 	id.Seq++
 	return id
 }
 
 func (l *lanes) put(id txn.ID) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.free = append(l.free, id)
-	l.mu.Unlock()
-	<-l.slots
+	<-l.inUse[id.Lane]
+	delete(l.inUse, id.Lane)
 }
 
 // receiptLanes hands out the places of receipts. Each shard has its own lanes, so it stores only

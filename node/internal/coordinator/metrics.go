@@ -9,6 +9,7 @@ import (
 )
 
 type metrics struct {
+	*writeCounts
 	outcomes, results, wide *prometheus.CounterVec
 	recovered               prometheus.Counter
 	stuck                   prometheus.Gauge
@@ -19,16 +20,17 @@ func newMetrics() *metrics {
 		return prometheus.CounterOpts{Namespace: "shardkv", Name: name, Help: help}
 	}
 	return &metrics{
-		outcomes:  prometheus.NewCounterVec(opts("transactions_total", "Transactions that this node ran, for its clients or forwarded: ok, refused or unknown."), []string{"outcome"}),
-		results:   prometheus.NewCounterVec(opts("transaction_attempts_total", "Attempts, each of one or more transactions: read_only, one_phase, two_phase, conflict, busy or failed. two_phase counts each transaction."), []string{"result"}),
-		wide:      prometheus.NewCounterVec(opts("wide_batches_total", "EXECs and runs of commands that this node sent as one batch over a group's shards: ok, refused or unknown."), []string{"outcome"}),
-		recovered: prometheus.NewCounter(opts("transaction_recovered_records_total", "Intents and decisions that this node finished for their coordinator.")),
-		stuck:     prometheus.NewGauge(prometheus.GaugeOpts(opts("transaction_stuck_records", "Intents and decisions that this node has tried and failed to finish."))),
+		writeCounts: newWriteCounts(),
+		outcomes:    prometheus.NewCounterVec(opts("transactions_total", "Transactions that this node ran, for its clients or forwarded: ok, refused or unknown."), []string{"outcome"}),
+		results:     prometheus.NewCounterVec(opts("transaction_attempts_total", "Attempts, each of one or more transactions: read_only, one_phase, two_phase, conflict, busy or failed. two_phase counts each transaction."), []string{"result"}),
+		wide:        prometheus.NewCounterVec(opts("wide_batches_total", "EXECs and runs of commands that this node sent as one batch over a group's shards: ok, refused or unknown."), []string{"outcome"}),
+		recovered:   prometheus.NewCounter(opts("transaction_recovered_records_total", "Intents and decisions that this node finished for their coordinator.")),
+		stuck:       prometheus.NewGauge(prometheus.GaugeOpts(opts("transaction_stuck_records", "Intents and decisions that this node has tried and failed to finish."))),
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
-	return []prometheus.Collector{m.outcomes, m.results, m.wide, m.recovered, m.stuck}
+	return []prometheus.Collector{m.outcomes, m.results, m.wide, m.recovered, m.stuck, m.sent, m.refused}
 }
 
 // Describe implements prometheus.Collector.

@@ -26,13 +26,13 @@ type Tx interface {
 
 // Request is a transaction.
 type Request struct {
-	Keys       []kv.Key    // are read ahead and queued for; Body may use others too
-	Shared     []kv.Key    // further keys that Body only reads, and for which it need not queue
-	Idempotent []kv.Key    // those of Keys that txn.Idempotent commands name
-	ReadOnly   bool        // a hint that Body will not write
-	Watches    []txn.Watch // if one has changed, Body does not run and the reply is a NilArray
-	NoRetry    bool        // only contention is waited out, since the caller has another way after a failure
-	Bytes      int         // of its commands, if known; a large one waits longer for its turn
+	Keys      []kv.Key    // are read ahead and queued for; Body may use others too
+	Shared    []kv.Key    // further keys that Body only reads, and for which it need not queue
+	Batchable bool        // a hint that others like it run as wide batches, which its reservations would refuse
+	ReadOnly  bool        // a hint that Body will not write
+	Watches   []txn.Watch // if one has changed, Body does not run and the reply is a NilArray
+	NoRetry   bool        // only contention is waited out, since the caller has another way after a failure
+	Bytes     int         // of its commands, if known; a large one waits longer for its turn
 
 	// Timeout, if longer than client.timeout, is how long it may go on without progress.
 	Timeout time.Duration

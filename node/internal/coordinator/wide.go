@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"runtime"
 
 	"shardkv/internal/kv"
@@ -11,7 +12,7 @@ import (
 )
 
 // ErrNotWide says that a WideBatch was not executed, and that its commands must go another way.
-var ErrNotWide = spanning.ErrRefused
+var ErrNotWide = errors.New("ERR the commands cannot share a batch")
 
 // WideBatch is commands that are logged as they are, in the place of a transaction.
 type WideBatch struct {
@@ -20,6 +21,7 @@ type WideBatch struct {
 	Watches  []txn.Watch  // if one has changed, the batch is refused
 	MaySpan  bool         // it is worth two phases if its keys are in several groups
 	NoRetry  bool         // as in a Request
+	MetLock  bool         // it was refused on a lane, and goes on only if spanning batches contend for its keys
 }
 
 // WideSession runs the wide batches of one client connection.
@@ -43,8 +45,12 @@ func (c *Coordinator) CountWide(b WideBatch, err error) {
 const spanningCopies = 5
 
 // RunSpanning runs a WideBatch that spans groups or has watches, until the deadline of ctx. It
-// leaves a large one to a transaction, which waits for memory and for its turn.
-func (c *Coordinator) RunSpanning(ctx context.Context, b WideBatch) ([]kv.Reply, error) {
+// leaves a large one to a transaction, which waits for memory and for its turn. caches are the cluster's.
+func (c *Coordinator) RunSpanning(ctx context.Context, b WideBatch, caches kv.DBSet) ([]kv.Reply, error) {
+	if b.MetLock && !c.advisor.Contended(b.Commands) {
+		return nil, ErrNotWide
+	}
+	c.CountWrites(InSpanningBatch, 1)
 	bytes := 0
 	for _, cmd := range b.Commands {
 		bytes += cmd.Size()
@@ -54,16 +60,19 @@ func (c *Coordinator) RunSpanning(ctx context.Context, b WideBatch) ([]kv.Reply,
 	}
 	lease, memory := budget.From(ctx), int64(spanningCopies*bytes)
 	if bytes >= largeCommit || !lease.TryGrow(memory) {
+		c.CountRefusal(InSpanningBatch, ReasonLimit)
 		return nil, ErrNotWide
 	}
-	replies, err := c.spanning.Run(ctx, spanning.Request{Commands: b.Commands, Watches: b.Watches, NoRetry: b.NoRetry})
+	replies, err := c.spanning.Run(ctx, spanning.Request{Commands: b.Commands, Watches: b.Watches, NoRetry: b.NoRetry, Caches: caches.FilledBy(b.Commands)})
 	lease.Shrink(memory)
 	if err == nil {
 		lease.Charge(int64(kv.Reply{Items: replies}.Footprint()))
 	}
-	if err != ErrNotWide {
-		c.outcomes.WithLabelValues(outcomeLabel(err)).Add(float64(max(b.Execs, 1)))
+	if refusal, refused := errors.AsType[spanning.Refusal](err); refused {
+		c.CountRefusal(InSpanningBatch, reasonOf(refusal.Cause))
+		return nil, ErrNotWide
 	}
+	c.outcomes.WithLabelValues(outcomeLabel(err)).Add(float64(max(b.Execs, 1)))
 	return replies, err
 }
 
@@ -72,8 +81,10 @@ type forSpanning struct{ *Coordinator }
 
 func (c forSpanning) Cluster(ctx context.Context) txn.Cluster { return c.cluster(ctx) }
 
-func (c forSpanning) TakeID(ctx context.Context) (txn.ID, error) {
-	id, ok := c.lanes.take(ctx)
+func (c forSpanning) NewOwner() txn.Owner { return c.newOwner() }
+
+func (c forSpanning) TakeID(ctx context.Context, reach txn.Reach) (txn.ID, error) {
+	id, ok := c.lanes.take(ctx, reach)
 	if !ok {
 		return id, errLate
 	}

@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/node/internal/contention"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 	fewJobs = 4
 	// slowCommit is how long a commit may hold up other jobs. It may be waiting for a group that
 	// they do not need.
-	slowCommit = time.Second
+	slowCommit = contention.MaxTimeout * time.Millisecond
 
 	// The limits of a shared commit, whose steps must fit a log entry of the usual size.
 	maxJobs     = 256
@@ -26,6 +27,8 @@ const (
 	// One locked key refuses a whole commit. So a failure halves the number of jobs in the next ones,
 	// and each success adds so many.
 	limitStep = 0.25
+
+	maxPools = 4096
 )
 
 type size struct{ commands, bytes, weight int }
@@ -45,17 +48,28 @@ func (s size) fits() bool {
 	return s.commands <= maxCommands && s.bytes <= maxBytes && s.weight <= maxWeight
 }
 
-// pools has a pool for each home, so that a commit in doubt concerns only jobs with keys there.
-type pools struct {
-	byHome sync.Map // shard.GID -> *pool
+// route is what jobs must have in common to share a commit.
+type route struct {
+	home   shard.GID // so a commit in doubt concerns only jobs with keys there
+	late   shard.GID // a participant that would delay other jobs, or 0
+	caches kv.DBSet  // in which the Commit may wait for eviction
 }
 
-func (ps *pools) of(home shard.GID) *pool {
-	p, ok := ps.byHome.Load(home)
-	if !ok {
-		p, _ = ps.byHome.LoadOrStore(home, &pool{limit: maxJobs})
+type pools struct {
+	mu      sync.Mutex
+	byRoute map[route]*pool
+}
+
+func (ps *pools) of(via route) *pool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if ps.byRoute == nil || len(ps.byRoute) == maxPools {
+		ps.byRoute = map[route]*pool{} // A pool that is dropped still finishes its jobs.
 	}
-	return p.(*pool)
+	if ps.byRoute[via] == nil {
+		ps.byRoute[via] = &pool{limit: maxJobs}
+	}
+	return ps.byRoute[via]
 }
 
 // pool gathers jobs for shared commits. A commit starts once as many jobs wait as are under way,

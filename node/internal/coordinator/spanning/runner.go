@@ -4,29 +4,41 @@
 package spanning
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
 	"slices"
+	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/deadline"
 )
 
-// maxRefusals is how often a batch meets locks or reservations before its keys are left to transactions.
-const maxRefusals = 3
+const (
+	// maxRefusals is how often a batch meets locks or reservations before its keys are left to transactions.
+	maxRefusals = 5
+	// A share counts as larger than another for each so many bytes.
+	shareBytes = 16 << 10
+)
 
-// ErrRefused says that a batch has not taken effect, and must run as a transaction.
-var ErrRefused = errors.New("ERR the commands cannot share a batch")
+// Refusal says that a batch has not taken effect, and must run as a transaction.
+type Refusal struct{ Cause error }
+
+func (r Refusal) Error() string { return r.Cause.Error() }
+
+var errIndivisible = errors.New("ERR the commands cannot be divided among their groups")
 
 // Coordinator is what a Runner shares with the node's transactions.
 type Coordinator interface {
 	// Cluster returns a txn.Cluster whose calls end with a context.
 	Cluster(context.Context) txn.Cluster
+	// NewOwner returns a name under which to queue for keys.
+	NewOwner() txn.Owner
 	// TakeID waits for a free lane. Finish must follow.
-	TakeID(context.Context) (txn.ID, error)
+	TakeID(context.Context, txn.Reach) (txn.ID, error)
 	// Finish counts an attempt of so many batches, frees its lane, and begins to release its locks.
 	Finish(id txn.ID, s *txn.SharedCommit, batches int, outcome error)
 }
@@ -35,14 +47,15 @@ type Coordinator interface {
 type Runner struct {
 	ctx         context.Context
 	coordinator Coordinator
-	contention  contention
+	advisor     *Advisor
+	seed        maphash.Seed
 	stamps      stamps
 	pools       pools
 }
 
 // NewRunner returns a Runner that works until ctx ends.
-func NewRunner(ctx context.Context, c Coordinator) *Runner {
-	return &Runner{ctx: ctx, coordinator: c, contention: contention{seed: maphash.MakeSeed()}}
+func NewRunner(ctx context.Context, c Coordinator, a *Advisor) *Runner {
+	return &Runner{ctx: ctx, coordinator: c, advisor: a, seed: maphash.MakeSeed()}
 }
 
 // Request is commands that take effect together.
@@ -50,16 +63,17 @@ type Request struct {
 	Commands []kv.Command
 	Watches  []txn.Watch // the request is refused if one has changed
 	NoRetry  bool        // it is refused at any failure, since its commands may also run one by one
+	Caches   kv.DBSet    // to which the commands may add
 }
 
 // job is a Request on its way. The goroutine that runs its commit owns it.
 type job struct {
-	ctx      context.Context
-	batch    *txn.SpanningBatch
-	size     size
-	noRetry  bool
-	repeated []uint64    // the hashes of its commands that probably change nothing
-	turn     chan []*job // a commit to run, or nil once another goroutine is done with the job
+	ctx     context.Context
+	batch   *txn.SpanningBatch
+	size    size
+	noRetry bool
+	caches  kv.DBSet
+	turn    chan []*job // a commit to run, or nil once another goroutine is done with the job
 
 	// The outcome of its last attempt.
 	err     error
@@ -67,66 +81,107 @@ type job struct {
 	refused []shard.GID // by these groups
 }
 
-// Run returns the replies of a request, ErrRefused, or an error whose text is the client's reply.
+// Run returns the replies of a request, a Refusal, or an error whose text is the client's reply.
 // ctx must have a deadline.
 func (r *Runner) Run(ctx context.Context, req Request) ([]kv.Reply, error) {
-	probing, cancel := beforeCommit(ctx, req.NoRetry)
-	defer cancel()
-	cluster := r.coordinator.Cluster(probing)
-	batch, ok := txn.Divide(cluster, req.Commands, req.Watches)
+	batch, ok := txn.Divide(r.coordinator.Cluster(ctx), req.Commands, req.Watches)
 	if !ok {
-		return nil, ErrRefused
+		return nil, Refusal{errIndivisible}
 	}
-	j := &job{ctx: ctx, batch: batch, noRetry: req.NoRetry, size: sizeOf(req.Commands), repeated: r.contention.repeated(req.Commands)}
-	home, ok := r.contention.home(j)
-	if !ok {
-		return nil, ErrRefused
-	}
-	j.err = r.stamps.set(cluster, batch, !req.NoRetry)
-	if j.err == nil {
-		r.attempt(j, home, len(req.Watches) > 0)
-	}
+	j := &job{ctx: ctx, batch: batch, noRetry: req.NoRetry, size: sizeOf(req.Commands), caches: req.Caches}
+	r.attempt(j, len(req.Watches) > 0)
 	switch {
 	case j.err == nil:
 		return batch.Replies(), nil
 	case errors.Is(j.err, txn.ErrInDoubt), ctx.Err() != nil && !req.NoRetry:
 		return nil, j.err
 	}
-	return nil, ErrRefused
+	return nil, Refusal{j.err}
 }
 
 // attempt tries a job for as long as that promises more than a transaction. One with watches
 // shares no commit, since a group checks them before any command.
-func (r *Runner) attempt(j *job, home shard.GID, watched bool) {
-	if watched {
-		r.commit(home, j)
-	} else {
-		r.pools.of(home).run(j, func(jobs []*job) { r.commit(home, jobs...) })
-	}
-	failedWithOthers := j.shared && j.err != nil && !errors.Is(j.err, txn.ErrInDoubt)
-	if failedWithOthers && (j.ctx.Err() != nil || !r.commitAlone(j)) {
-		return
+func (r *Runner) attempt(j *job, watched bool) {
+	r.try(j, !watched)
+	if j.shared && j.err != nil && !errors.Is(j.err, txn.ErrInDoubt) && j.ctx.Err() == nil {
+		r.try(j, false)
 	}
 	if watched && errors.Is(j.err, txn.ErrConflict) {
-		r.contention.avoid(j) // a transaction finds a changed watch without a log entry
+		r.advisor.avoid(j) // a transaction finds a changed watch without a log entry
 	}
-	r.retryWhileBusy(j)
+	if j.metLock() {
+		r.retryWhileBusy(j, watched)
+	}
 }
 
-func (r *Runner) retryWhileBusy(j *job) {
-	for refusals := 1; errors.Is(j.err, txn.ErrBusy) && j.ctx.Err() == nil; refusals++ {
-		if !r.contention.noteRefusal(j, refusals == 1) {
-			return // somebody changes a key for once, for which a transaction can wait
-		}
-		if refusals == maxRefusals || len(j.batch.Shares) == 1 {
-			r.contention.avoid(j)
+// retryWhileBusy waits for those who have a job's keys, and tries again. As a transaction the job
+// would reserve its keys, which would refuse the next jobs in turn and begin a lock convoy.
+func (r *Runner) retryWhileBusy(j *job, watched bool) {
+	waiting, cancel := context.WithTimeout(j.ctx, r.advisor.timeout(route{}))
+	defer cancel()
+	for refusals := 1; j.metLock(); refusals++ {
+		r.advisor.noteRefusal(j)
+		if _, ok := r.routeOf(j); !ok {
 			return
 		}
-		if !r.commitAlone(j) {
+		if refusals == maxRefusals || watched && len(j.batch.Shares) == 1 || !r.awaitKeys(waiting, j) {
+			r.advisor.avoid(j)
 			return
+		}
+		r.try(j, false)
+	}
+}
+
+// try makes one attempt, unless the job's keys are too contended or one of its groups is silent.
+func (r *Runner) try(j *job, mayShare bool) {
+	via, ok := r.routeOf(j)
+	if !ok {
+		j.err = txn.ErrBusy
+		j.refused = nil
+		return
+	}
+	j.err = r.stamp(j)
+	switch {
+	case j.err != nil:
+	case mayShare:
+		r.pools.of(via).run(j, func(jobs []*job) { r.commit(via, jobs...) })
+	default:
+		r.commit(via, j)
+	}
+}
+
+// stamp does not wait long for a group if the job's commands can go on one by one.
+func (r *Runner) stamp(j *job) error {
+	ctx := j.ctx
+	if j.noRetry {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, slowCommit)
+		defer cancel()
+	}
+	return r.stamps.set(r.coordinator.Cluster(ctx), j.batch, !j.noRetry)
+}
+
+// awaitKeys says whether the keys of a refused job have become free. Unlike a retry, it logs nothing.
+func (r *Runner) awaitKeys(ctx context.Context, j *job) bool {
+	var queries []txn.Query
+	for share := range j.refusedShares {
+		queries = append(queries, share.Await(r.coordinator.NewOwner()))
+	}
+	for pause := time.Millisecond; ; pause *= 2 {
+		answers, err := r.coordinator.Cluster(ctx).Query(queries)
+		if err != nil {
+			return false
+		}
+		if !slices.ContainsFunc(answers, func(a txn.Answer) bool { return a.Verdict != txn.OK }) {
+			return true
+		}
+		if !wake.Sleep(ctx, pause) {
+			return false
 		}
 	}
 }
+
+func (j *job) metLock() bool { return len(j.refused) > 0 && errors.Is(j.err, txn.ErrBusy) }
 
 func (j *job) refusedShares(yield func(*txn.Share) bool) {
 	for i := range j.batch.Shares {
@@ -137,75 +192,22 @@ func (j *job) refusedShares(yield func(*txn.Share) bool) {
 	}
 }
 
-// commitAlone makes one attempt, or returns false if a job's keys have turned out to be contended.
-func (r *Runner) commitAlone(j *job) bool {
-	home, ok := r.contention.home(j)
-	if ok {
-		r.commit(home, j)
-	}
-	return ok
+func (r *Runner) routeOf(j *job) (_ route, ok bool) {
+	return r.advisor.routeOf(j, slices.MaxFunc(j.batch.Shares, r.compareAsHome).Group)
 }
 
-// commit makes one attempt, and gives each job its outcome.
-func (r *Runner) commit(home shard.GID, jobs ...*job) {
-	refused, err := r.runPhases(home, jobs)
-	for _, j := range jobs {
-		j.err = err
-		j.refused = refused
-		j.shared = len(jobs) > 1
-		if err == nil {
-			r.stamps.learn(j.batch)
-		}
-	}
-	if !errors.Is(err, txn.ErrBusy) {
-		r.stamps.doubt(refused)
-	}
-}
+// pushes says whether a share may wake blocked clients, who would meet its locks.
+func pushes(s txn.Share) bool { return slices.ContainsFunc(s.Commands, kv.Command.Wakes) }
 
-func (r *Runner) runPhases(home shard.GID, jobs []*job) (refused []shard.GID, err error) {
-	ctx := slices.MaxFunc(jobs, byDeadline).ctx // an earlier one would put the others in doubt before their time
-	if len(jobs) > 1 {                          // no client may cancel the others
-		shared := deadline.Like(r.ctx, ctx)
-		defer shared.Stop()
-		ctx = shared
+// compareAsHome ranks shares without contended keys. It prefers one that pushes, and then a large one,
+// whose intent would be costly. Other groups have an order of this node's own, so that its jobs meet in few pools.
+func (r *Runner) compareAsHome(a, b txn.Share) int {
+	switch {
+	case pushes(a) && !pushes(b):
+		return 1
+	case pushes(b) && !pushes(a):
+		return -1
 	}
-	noRetry := len(jobs) > 1 || jobs[0].noRetry
-	preparing, cancel := beforeCommit(ctx, noRetry)
-	defer cancel()
-	id, err := r.coordinator.TakeID(preparing)
-	if err != nil {
-		return nil, err
-	}
-	batches := make([]*txn.SpanningBatch, len(jobs))
-	for i, j := range jobs {
-		batches[i] = j.batch
-	}
-	s := txn.NewSharedCommit(id, home, batches...)
-	if noRetry {
-		s.NoRetry()
-	}
-	err = s.Prepare(r.coordinator.Cluster(preparing))
-	if err == nil {
-		err = s.Commit(r.coordinator.Cluster(ctx))
-	}
-	r.coordinator.Finish(id, s, len(jobs), err)
-	if _, refused := errors.AsType[txn.Refusal](err); refused && len(jobs) > 1 {
-		err = txn.ErrUnprepared // the reason may concern only another job
-	}
-	return s.Refused(), err
-}
-
-// beforeCommit returns the context of what can be given up without doubt. Commands that can go on
-// one by one must not wait long for a group that only some of them need.
-func beforeCommit(ctx context.Context, noRetry bool) (context.Context, context.CancelFunc) {
-	if !noRetry {
-		return ctx, func() {}
-	}
-	return context.WithTimeout(ctx, slowCommit)
-}
-
-func byDeadline(a, b *job) int {
-	first, _ := a.ctx.Deadline()
-	second, _ := b.ctx.Deadline()
-	return first.Compare(second)
+	bySize := cmp.Compare(sizeOf(a.Commands).bytes/shareBytes, sizeOf(b.Commands).bytes/shareBytes)
+	return cmp.Or(bySize, cmp.Compare(maphash.Comparable(r.seed, a.Group), maphash.Comparable(r.seed, b.Group)))
 }

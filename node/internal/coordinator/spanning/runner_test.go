@@ -21,6 +21,8 @@ import (
 
 const roundTrip = 10 * time.Millisecond
 
+var errRefused = errors.New("any Refusal")
+
 // groups answers each command with its key. A key's name says what happens to its step, and its
 // tag is its group.
 type groups struct {
@@ -34,14 +36,15 @@ type groups struct {
 func inGroups(t *testing.T, test func(*testing.T, *groups)) {
 	synctest.Test(t, func(t *testing.T) {
 		g := new(groups)
-		g.Runner = NewRunner(t.Context(), g)
+		g.Runner = NewRunner(t.Context(), g, new(Advisor))
 		test(t, g)
 	})
 }
 
-func (g *groups) Cluster(ctx context.Context) txn.Cluster      { return cluster{g, ctx} }
-func (g *groups) TakeID(context.Context) (txn.ID, error)       { return txn.ID{}, nil }
-func (g *groups) Finish(txn.ID, *txn.SharedCommit, int, error) {}
+func (g *groups) Cluster(ctx context.Context) txn.Cluster           { return cluster{g, ctx} }
+func (g *groups) NewOwner() txn.Owner                               { return txn.Owner{} }
+func (g *groups) TakeID(context.Context, txn.Reach) (txn.ID, error) { return txn.ID{}, nil }
+func (g *groups) Finish(txn.ID, *txn.SharedCommit, int, error)      {}
 
 type cluster struct {
 	*groups
@@ -114,6 +117,9 @@ func (g *groups) run(t *testing.T, lines ...string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	replies, err := g.Run(ctx, req)
+	if _, refused := err.(Refusal); refused {
+		return errRefused
+	}
 	for i, reply := range replies {
 		if !bytes.Equal(reply.Data, req.Commands[i].Args[0]) {
 			t.Errorf("%s got the reply of %s", lines[i], reply.Data)
@@ -134,7 +140,7 @@ func TestOneClientWaitsForNobody(t *testing.T) {
 }
 
 func TestAMemberFailsNoOther(t *testing.T) {
-	for name, want := range map[string]error{"fine": nil, "locked": ErrRefused, "full": ErrRefused, "stalls": txn.ErrUnprepared} {
+	for name, want := range map[string]error{"fine": nil, "locked": errRefused, "full": errRefused, "stalls": txn.ErrUnprepared} {
 		inGroups(t, func(t *testing.T, g *groups) {
 			const clients, each = 100, 20
 			var wg sync.WaitGroup
@@ -167,11 +173,11 @@ func TestHotKeysAreNotLocked(t *testing.T) {
 			}
 		}
 		for range 20 {
-			if err := g.run(t, "INCR {a}hot", "INCR {b}hot"); err != ErrRefused {
+			if err := g.run(t, "INCR {a}hot", "INCR {b}hot"); err != errRefused {
 				t.Error(err)
 			}
 		}
-		if tries := strings.Count(fmt.Sprint(g.prepared), "hot"); tries != 2 {
+		if tries := strings.Count(fmt.Sprint(g.prepared), "hot"); tries != 4 {
 			t.Errorf("%d Prepares of two hot keys", tries)
 		}
 	})
@@ -187,9 +193,10 @@ func TestADeadHomeLocksNothing(t *testing.T) {
 	})
 }
 
-func TestRepeatedCommandsMakeNoKeyHot(t *testing.T) {
+func TestAnIdleKeyIsNeverAvoided(t *testing.T) {
 	inGroups(t, func(t *testing.T, g *groups) {
-		for _, want := range []error{ErrRefused, ErrRefused, nil} {
+		g.advisor.keys.NoteUse(kv.Key{Name: "{a}reserved"}, txn.Digest{}, false)
+		for _, want := range []error{errRefused, errRefused, nil} {
 			g.reserved = want != nil
 			if err := g.run(t, "SADD {a}reserved default", "LPUSH {b}queue x"); err != want {
 				t.Errorf("%v, want %v", err, want)
@@ -207,34 +214,9 @@ func TestAMembersDeadlineEndsNoOther(t *testing.T) {
 			batch, _ := txn.Divide(g.Cluster(ctx), []kv.Command{{Op: kv.OpDel, Args: [][]byte{[]byte("{a}1")}}}, nil)
 			jobs = append(jobs, &job{ctx: ctx, batch: batch})
 		}
-		g.commit(jobs[0].batch.Shares[0].Group, jobs...)
+		g.commit(route{home: jobs[0].batch.Shares[0].Group}, jobs...)
 		if jobs[1].err != nil {
 			t.Error(jobs[1].err)
-		}
-	})
-}
-
-func TestWidespreadContentionIsLeftToTransactions(t *testing.T) {
-	inGroups(t, func(t *testing.T, g *groups) {
-		const accounts = 5 * manyKeys
-		transfer := func(round, i int) (tried bool) {
-			start := time.Now()
-			if err := g.run(t, fmt.Sprint("INCR {a}locked", i), fmt.Sprint("INCR {b}", round, "-", i)); err != ErrRefused {
-				t.Error(err)
-			}
-			return time.Since(start) > 0
-		}
-		for i := range accounts {
-			transfer(0, i)
-		}
-		<-time.After(time.Until(time.Now().Add(avoidPeriod).Truncate(avoidPeriod)))
-		for i := range accounts {
-			if tried := transfer(1, i); tried != (i < manyKeys) {
-				t.Errorf("hot account %d was tried: %v", i, tried)
-			}
-		}
-		if err := g.run(t, "INCR {a}quiet", "INCR {b}quiet"); err != nil {
-			t.Errorf("other keys: %v", err)
 		}
 	})
 }

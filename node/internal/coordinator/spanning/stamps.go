@@ -14,6 +14,8 @@ const (
 	// A group that has not answered for aliveFor is probed first. A Commit to a dead home would
 	// leave its client in doubt, and keys locked in the healthy groups.
 	aliveFor = 200 * time.Millisecond
+	// A home that has not answered for freshFor is probed beside the Prepares, which costs no time.
+	freshFor = 10 * time.Millisecond
 )
 
 // stamps remembers the log times that shards have reached. The zero value knows none.
@@ -95,4 +97,10 @@ func (s *stamps) doubt(gids []shard.GID) {
 	for _, gid := range gids {
 		delete(s.answered, gid)
 	}
+}
+
+func (s *stamps) isFresh(gid shard.GID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.answered[gid]) <= freshFor
 }

@@ -66,13 +66,13 @@ func (ch *chain) request() coordinator.Request {
 }
 
 func requestFor(items []item) coordinator.Request {
-	r := coordinator.Request{ReadOnly: true}
+	r := coordinator.Request{ReadOnly: true, Batchable: len(items) > 1}
 	for _, it := range items {
 		if it.onData() {
 			r.Keys, r.ReadOnly = append(r.Keys, it.data.AllKeys()...), r.ReadOnly && !it.data.IsWrite()
 		} else if tx := it.call.tx; tx != nil {
 			r.Keys, r.ReadOnly = append(r.Keys, tx.request.Keys...), r.ReadOnly && tx.request.ReadOnly
-			r.Idempotent = append(r.Idempotent, tx.request.Idempotent...)
+			r.Batchable = r.Batchable && tx.request.Batchable
 		}
 	}
 	return r

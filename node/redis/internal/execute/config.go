@@ -50,9 +50,8 @@ type Config struct {
 	ScriptTimeout  time.Duration
 	Log            *slog.Logger
 
-	keyPredictor forward.KeyPredictor
-	anchors      forward.Anchors
-	outbox       *forward.Outbox // nil without StartForwarding
+	advisor forward.Advisor
+	outbox  *forward.Outbox // nil without StartForwarding
 }
 
 // Backend executes the commands on data of one connection; see redis.Conn and router.Conn.

@@ -64,10 +64,9 @@ func (c *conn) evalTransaction(cmd *command.Command, args [][]byte) (*transactio
 		return tx, err
 	}
 	if e := tx.script; len(e.keys) == 0 {
-		tx.expect(c.client.DB(), c.config.keyPredictor.Predict(e.name, e.args))
+		tx.expect(c.client.DB(), c.config.advisor.Predict(e.name, e.args))
 	}
-	c.config.keyPredictor.NoteKeys(tx.request.Keys)
-	c.config.anchors.NoteScript(tx.request.Keys, c.client.ID)
+	c.config.advisor.NoteScript(tx.request.Keys, c.client.ID)
 	return tx, nil
 }
 
@@ -119,7 +118,7 @@ func (e *evalCall) run(s *scope) kv.Reply {
 		return s.fail(err)
 	}
 	if len(host.used) > 0 {
-		config.keyPredictor.Learn(e.name, e.args, host.used)
+		config.advisor.Learn(e.name, e.args, host.used)
 	}
 	return p
 }

@@ -7,7 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/command"
-	"shardkv/node/redis/internal/forward"
+	"shardkv/node/internal/contention"
 	"shardkv/node/redis/internal/reply"
 )
 
@@ -50,7 +50,7 @@ func (h *scriptHost) Call(args [][]byte) (p kv.Reply, err error) {
 		h.allowOOM = h.eval.flags.AllowOOM || h.wrote && !h.eval.flags.Shebang
 		p = h.call(cmd, args)
 		if len(h.eval.keys) == 0 && cmd.Keys.First == 1 {
-			h.used = forward.AppendUsed(h.used, args[1])
+			h.used = contention.AppendUsed(h.used, args[1])
 		}
 		h.allowOOM, h.wrote = false, h.wrote || cmd.Flags.Has(kv.FlagWrite) && !cmd.Flags.Has(kv.FlagDenyOOM)
 	}

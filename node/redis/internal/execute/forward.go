@@ -21,10 +21,10 @@ import (
 // findAnchor sets the anchor of a single write, which would otherwise make scripts lose attempts.
 func (c *conn) findAnchor(items []item) {
 	it := &items[0]
-	if len(items) > 1 || !c.config.anchors.Active() || !it.onData() || !it.data.IsWrite() || !txn.FitsWide(it.data) {
+	if len(items) > 1 || !c.config.advisor.AnchorsCommands() || !it.onData() || !it.data.IsWrite() || !txn.FitsWide(it.data) {
 		return
 	}
-	if anchor, ok := c.config.anchors.OfCommand(it.data.AllKeys()[0]); ok {
+	if anchor, ok := c.config.advisor.AnchorOfCommand(it.data.AllKeys()[0]); ok {
 		it.anchor = new(anchor)
 	}
 }
@@ -35,10 +35,10 @@ func (c *conn) anchorOf(items []item) (kv.Key, bool) {
 		return *items[0].anchor, true
 	}
 	first := slices.IndexFunc(items, func(it item) bool { return it.script() != nil })
-	if first < 0 || !c.config.anchors.Active() {
+	if first < 0 {
 		return kv.Key{}, false
 	}
-	return c.config.anchors.OfScript(items[first].call.tx.request.Keys)
+	return c.config.advisor.AnchorOfScript(items[first].call.tx.request.Keys)
 }
 
 // noteSuccess lets single writes follow the anchor of a script over several groups.
@@ -48,7 +48,7 @@ func (ch *chain) noteSuccess() {
 		return
 	}
 	if anchor, ok := c.anchorOf(ch.items); ok && c.session.open().SpansGroups(first.call.tx.request.Keys) {
-		c.config.anchors.NoteSpanning(anchor)
+		c.config.advisor.NoteSpanning(anchor)
 	}
 }
 

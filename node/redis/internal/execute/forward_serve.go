@@ -141,7 +141,6 @@ func (c *conn) forwardedTransaction(f forward.Script) (*transaction, error) {
 		return nil, tx.refusal
 	}
 	tx.expect(c.client.DB(), f.Predicted)
-	c.config.keyPredictor.NoteKeys(tx.request.Keys)
-	c.config.anchors.NoteScript(tx.request.Keys, 0)
+	c.config.advisor.NoteScript(tx.request.Keys, 0)
 	return tx, nil
 }

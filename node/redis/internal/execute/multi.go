@@ -189,12 +189,10 @@ func newTransaction(g gate, queue []call) (*transaction, error) {
 		}
 		r := &tx.request
 		r.Keys = append(r.Keys, keys...)
-		if txn.Idempotent(data) {
-			r.Idempotent = append(r.Idempotent, keys...)
-		}
 		r.ReadOnly = r.ReadOnly && !queued.cmd.Flags.Has(kv.FlagWrite) && !queued.cmd.IsEval()
 		tx.alone = tx.alone || !(queued.cmd.OnData || queued.cmd.IsEval() || queued.cmd.Publishes())
 	}
+	tx.request.Batchable = tx.commands != nil
 	return tx, g.require("MULTI", version.Transactions)
 }
 

@@ -28,7 +28,7 @@ type transaction struct {
 // watched key has changed.
 func (c *conn) transact(r coordinator.Request, body func(*scope)) (kv.Reply, error) {
 	var written map[kv.Key]bool
-	r.Contended = c.config.anchors.NoteContention
+	r.Contended = c.config.advisor.NoteContention
 	r.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		s := scope{conn: c, ctx: ctx, tx: tx, db: c.client.DB()}
 		body(&s)
@@ -59,7 +59,7 @@ func (ch *chain) commitAlone() error {
 	switch {
 	case err != nil:
 		if e := k.tx.script; e != nil && len(e.predicted) > 0 {
-			c.config.keyPredictor.Forget(e.name) // they may be wrong, and their group down
+			c.config.advisor.Learn(e.name, nil, nil) // The predicted keys may be wrong, and their group down.
 		}
 		return cmp.Or(k.tx.refusal, err)
 	case p.Kind == kv.Status:

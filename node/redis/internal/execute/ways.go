@@ -22,7 +22,7 @@ func (c *conn) choose(items []item, history plan.History, blocked bool) plan.Cho
 		},
 		Version: c.config.ClusterVersion(), Families: c.config.families(), Redirect: c.options().Redirect,
 		Tracking: c.tracker.Options() != nil, Failed: c.session.pipelineErr() != nil, Idle: c.poller.Idle(),
-		Blocking: blocked, AmongScripts: blocked && c.config.keyPredictor.UsesAny(items[0].data.AllKeys()),
+		Blocking: blocked, AmongScripts: blocked && c.config.advisor.UsesAny(items[0].data.AllKeys()),
 		Anchored: items[0].anchor != nil,
 	}, history)
 }

@@ -1,5 +1,5 @@
-// Package forward carries chains of scripts to the leader of their keys, and predicts the keys of
-// scripts that declare none. It knows no client connection. See internal/txn/DESIGN.md.
+// Package forward carries chains of scripts to the leader of their keys.
+// It knows no client connection. See internal/txn/DESIGN.md.
 package forward
 
 import (
@@ -26,6 +26,7 @@ const (
 	probeTimeout = 250 * time.Millisecond
 
 	sentBackFor = 10 * time.Second
+	maxScripts  = 4096 // of a byScript; beyond that all are forgotten
 )
 
 // Outbox sends forwarded chains.
@@ -180,4 +181,25 @@ func (o *Outbox) dispatch(to route, q *routeQueue) {
 		q.flights--
 		o.dispatch(to, q)
 	}()
+}
+
+// byScript holds a value for each name of a script. The zero value is empty.
+type byScript[T any] struct {
+	mu     sync.RWMutex
+	values map[string]T
+}
+
+func (b *byScript[T]) get(name string) T {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	return b.values[name]
+}
+
+func (b *byScript[T]) set(name string, value T) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.values == nil || len(b.values) == maxScripts {
+		b.values = map[string]T{}
+	}
+	b.values[name] = value
 }

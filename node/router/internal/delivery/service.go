@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 )
@@ -22,19 +23,20 @@ type Request[Q any] struct {
 	Body    Q
 	Shard   shard.ID
 	Size    int
-	Alone   bool // it may take long, so it has a call to itself, which ends with its context
-	Once    bool // it is not tried again after a refusal or a failure
-	Writes  bool // it must not be executed after its deadline
-	ToCache bool // it may wait for eviction, so it shares messages only with its like
-	InDoubt bool // set by the Service once a copy may have been executed
+	Alone   bool     // it may take long, so it has a call to itself, which ends with its context
+	Once    bool     // it is not tried again after a refusal or a failure
+	Writes  bool     // it must not be executed after its deadline
+	Caches  kv.DBSet // in which it may wait for eviction; it shares messages only with its like
+	InDoubt bool     // set by the Service once a copy may have been executed
 }
 
 // Outcome is what became of a Request.
 type Outcome[A any] struct {
 	Answer  A
-	Final   bool   // there is an Answer, and the Protocol has accepted it
-	InDoubt bool   // a copy without an answer may have been executed, or may still be
-	Why     Reason // of the last refusal
+	Final   bool      // there is an Answer, and the Protocol has accepted it
+	InDoubt bool      // a copy without an answer may have been executed, or may still be
+	Why     Reason    // of the last refusal
+	At      time.Time // of the Answer
 }
 
 // Protocol is one kind of request.
@@ -53,8 +55,8 @@ type Service[Q, A any] struct {
 }
 
 type queueKey struct {
-	gid     shard.GID
-	toCache bool
+	gid    shard.GID
+	caches kv.DBSet
 }
 
 // NewService returns a Service that works until d is closed.
@@ -93,7 +95,7 @@ func (s *Service[Q, A]) sendLocally(p *pending[Q, A]) bool {
 	if gid == 0 || p.request.Alone || !s.d.Leads(gid) {
 		return false
 	}
-	q := s.queue(queueKey{gid, p.request.ToCache})
+	q := s.queue(queueKey{gid, p.request.Caches})
 	if !q.Bypass(LocalFlights) {
 		return false
 	}
@@ -136,7 +138,7 @@ func (p *pending[Q, A]) Route() Kicker {
 	case p.request.Alone:
 		s.d.senders.Go(func() { s.send(gid, []*pending[Q, A]{p}, true) })
 	default:
-		queue := s.queue(queueKey{gid, p.request.ToCache})
+		queue := s.queue(queueKey{gid, p.request.Caches})
 		queue.Put(p)
 		return queue
 	}
@@ -203,13 +205,14 @@ func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A], alone bool) {
 			return
 		}
 		answers, failure := s.call(gid, list, alone)
+		now := time.Now()
 		for i, p := range list {
 			switch {
 			case failure != nil:
 				p.settle(Outcome[A]{InDoubt: failure.InDoubt, Why: failure.Why})
 			case i < len(answers):
 				why, final := s.protocol.Judge(p.request, gid, answers[i])
-				p.settle(Outcome[A]{Answer: answers[i], Final: final, Why: why})
+				p.settle(Outcome[A]{Answer: answers[i], Final: final, Why: why, At: now})
 			default:
 				p.land(Outcome[A]{InDoubt: true})
 			}

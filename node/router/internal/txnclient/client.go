@@ -4,6 +4,7 @@ package txnclient
 
 import (
 	"context"
+	"time"
 
 	"shardkv/group"
 	"shardkv/group/machine"
@@ -84,14 +85,18 @@ func (c *cluster) Send(steps []txn.Step) []error {
 	for i := range steps {
 		writes := steps[i].Kind == txn.Prepare || steps[i].Kind == txn.Commit // the others clean up
 		size := machine.StepBatch(&steps[i], false).Size()
-		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes, ToCache: c.fillsCache(&steps[i])}
+		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes, Caches: c.filledCaches(&steps[i])}
 	}
+	start := time.Now()
 	for i, out := range c.steps.Deliver(c.ctx, requests...) {
 		hasVerdict, err := out.Answer.StepOutcome(out.InDoubt)
 		switch {
 		case out.Final && hasVerdict:
 			errs[i] = err
 			steps[i].Answered(out.Answer.Replies, out.Answer.Clock, out.InDoubt)
+			if e := steps[i].Execution; e != nil {
+				e.Took = out.At.Sub(start).Seconds() * 1000
+			}
 		case out.InDoubt:
 			errs[i] = txn.ErrInDoubt
 		default:
@@ -101,13 +106,13 @@ func (c *cluster) Send(steps []txn.Step) []error {
 	return errs
 }
 
-// fillsCache says whether a leader may have the step wait for eviction.
-func (c *Client) fillsCache(s *txn.Step) bool {
-	if s.Kind != txn.Commit && s.Kind != txn.Apply {
-		return false
-	}
+// filledCaches returns the caches in which a leader may have the step wait for eviction.
+func (c *Client) filledCaches(s *txn.Step) kv.DBSet {
 	caches := c.caches()
-	return caches != kv.DBSet{} && caches.Without(s.Fills()) != caches
+	if caches == (kv.DBSet{}) || s.Kind != txn.Commit && s.Kind != txn.Apply {
+		return kv.DBSet{}
+	}
+	return caches.Intersect(s.Fills())
 }
 
 // beforeStep passes the failpoints between the phases of a distributed transaction.
