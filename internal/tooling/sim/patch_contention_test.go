@@ -1,0 +1,41 @@
+//go:build mutants
+
+package sim
+
+import "testing"
+
+// Each rule of contention is switched off. One that no scenario misses should be deleted.
+func TestPatchContention(t *testing.T) {
+	const rules, spanning = "node/internal/contention/", "node/internal/coordinator/spanning/"
+	const over = "over the limit"
+	for scenario, patches := range map[string][]patch{
+		"idle_keys": {
+			{"no key is idle", rules + "keys.go", ".score > 0", ".score > maxIdleScore", over},
+			{"a refused batch does not wait", spanning + "runner.go", "maxRefusals = 5", "maxRefusals = 1", over},
+		},
+		"contended_keys": {
+			{"a contended key is no home", spanning + "advisor.go", "if home == 0 {", "if true {", over},
+			{"no key is avoided", rules + "keys.go", "avoided.set(key, true)", "avoided.set(key, false)", over},
+			{"a push is no home", spanning + "runner.go", "return slices.ContainsFunc(s.Commands, kv.Command.Wakes)", "return false", over},
+		},
+		"accounts": {
+			{"two contended keys are locked", rules + "keys.go", "contendedFrom = 2", "contendedFrom = 1 << 30", over},
+		},
+		"anchored_queue": {
+			{"scripts have no anchor", rules + "anchors.go", "now >= anchor.contendedUntil", "true", over},
+			{"commands follow no anchor", rules + "anchors.go", "now + spanningFor", "0", over},
+		},
+		"undeclared_keys": {
+			{"no key is predicted", rules + "predictor.go", "; known.confirmed {", "; false {", over},
+			{"pops do not queue", rules + "predictor.go", "now < recent.until", "false", over},
+		},
+		"convoy": {
+			{"a convoy is not drained", "internal/txn/convoy.go", "t.convoy.drainLeft > 0", "false", over},
+		},
+		"stalling_participant": {
+			{"no group is late", rules + "latencies.go", "late = gid", "", over},
+		},
+	} {
+		killPatchesIn(t, "shardkv/node", "TestScenarios/"+scenario, patches)
+	}
+}
