@@ -59,6 +59,9 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 		m.Unregister(config.Registerer)
 		return nil, fmt.Errorf("redis server: %w", err)
 	}
+	if config.TLS != nil {
+		config.TLS = clientio.LimitHandshakes(config.TLS)
+	}
 	s := &Server{config: config, ports: l, metrics: m, stopListening: sync.OnceValue(l.close)}
 	s.assemble()
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())

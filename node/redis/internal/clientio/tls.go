@@ -19,6 +19,10 @@ type tlsSocket struct {
 	net.Conn
 	out  *output // nil for a client that is refused
 	poll bool    // a read that finds nothing does not wait
+
+	// Only the handshake sets these.
+	timeout    *time.Timer
+	leaveQueue func() // nil unless it has a turn or waits for one
 }
 
 // ServerTLS returns the TLS connection over an accepted socket.
@@ -28,6 +32,7 @@ func ServerTLS(n net.Conn, config *tls.Config) net.Conn {
 
 // Read reports an empty poll as a timeout, which crypto/tls does not take for fatal.
 func (s *tlsSocket) Read(p []byte) (int, error) {
+	s.endTurn()
 	if s.poll && !readable(s.out.raw) {
 		return 0, os.ErrDeadlineExceeded
 	}
@@ -35,9 +40,22 @@ func (s *tlsSocket) Read(p []byte) (int, error) {
 }
 
 func readable(raw syscall.RawConn) bool {
-	var err error
-	raw.Control(func(fd uintptr) { _, _, err = syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK) })
+	_, err := peek(raw)
 	return err != syscall.EAGAIN
+}
+
+func peek(raw syscall.RawConn) (n int, err error) {
+	raw.Control(func(fd uintptr) { n, _, err = syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK) })
+	return n, err
+}
+
+// hungUp says whether the client's input has ended.
+func (s *tlsSocket) hungUp() bool {
+	if s.out == nil || s.out.raw == nil {
+		return false
+	}
+	n, err := peek(s.out.raw)
+	return n <= 0 && err != syscall.EAGAIN
 }
 
 func (s *tlsSocket) Write(p []byte) (int, error) {
@@ -63,9 +81,13 @@ func Handshake(ctx context.Context, n net.Conn) error {
 		return nil
 	}
 	// A deadline would overwrite that of Conn.Interrupt.
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	socket := secure.NetConn().(*tlsSocket)
+	socket.timeout = time.AfterFunc(handshakeTimeout, cancel)
+	defer socket.timeout.Stop()
 	err := secure.HandshakeContext(ctx)
+	socket.endTurn()
 	if err == nil {
 		return nil
 	}
