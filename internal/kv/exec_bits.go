@@ -3,6 +3,8 @@ package kv
 import (
 	"encoding/binary"
 	"math/bits"
+
+	"shardkv/internal/version"
 )
 
 const (
@@ -151,8 +153,29 @@ func (r bitRange) countOnes(offset int64, data []byte) int {
 	return n
 }
 
-// bitCount, like bitPos and as in Redis 7.2, judges the range only if the key exists.
+// checkBitRange returns the error for the range of BITCOUNT or BITPOS, which Redis 7.4 checks before the key.
+func (x call) checkBitRange(args [][]byte) string {
+	if x.Version < version.BitRangeChecks {
+		return ""
+	}
+	if x.Op == OpBitCount {
+		switch len(args) {
+		case 1:
+			return TextSyntax
+		case 3: // Unlike BITPOS, it checks the end before the unit.
+			if _, ok := ParseInt(args[1]); !ok {
+				return textNotInt
+			}
+		}
+	}
+	_, text := parseBitRange(args, 0)
+	return text
+}
+
 func (x call) bitCount() Reply {
+	if text := x.checkBitRange(x.Args[1:]); text != "" {
+		return ErrorReply(text)
+	}
 	v, found := x.lookup(x.Args[0])
 	if !v.IsString() {
 		return replyWrongType
@@ -193,6 +216,9 @@ func (x call) bitPos() Reply {
 	}
 	if bit != 0 && bit != 1 {
 		return ErrorReply(textBitPos)
+	}
+	if text := x.checkBitRange(x.Args[2:]); text != "" {
+		return ErrorReply(text)
 	}
 	v, found := x.lookup(x.Args[0])
 	if !v.IsString() {

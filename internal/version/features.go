@@ -80,5 +80,7 @@ const (
 	SharedMapReaders = V6 // A node that leaves redirects only the clients that read the slot map from it.
 	SpanningBatches  = V6 // Commands on several groups load their keys first, and each shard logs its own Prepare.
 
-	CancelDrains = V7 // A drain cannot be cancelled.
+	CancelDrains      = V7 // A drain cannot be cancelled.
+	BitRangeChecks    = V7 // BITCOUNT and BITPOS check their range only if the key is a string.
+	CappedEntriesRead = V7 // XGROUP stores an ENTRIESREAD above the stream's count.
 )

@@ -78,6 +78,7 @@ func TestAgainstRedis(t *testing.T) {
 		"BITCOUNT key", "BITCOUNT key n", "BITCOUNT key n n", "BITCOUNT key n n unit", "BITCOUNT key n n unit n",
 		"BITPOS key bit", "BITPOS key bit n", "BITPOS key bit n n", "BITPOS key bit n n unit", "BITPOS key bit n n unit n",
 	}
+	theirs = controls[1] // Redis 7.2 does not check the range of a missing key.
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
 		var commands [100][]string

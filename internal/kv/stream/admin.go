@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
 var (
@@ -60,6 +61,9 @@ func xgroup(s *kv.Stage) kv.Reply {
 	}
 	create, read := groupOptions(s, sub)
 	x, name := openStream(s, s.Args[1]), s.Args[2]
+	if s.Version >= version.CappedEntriesRead {
+		read = min(read, x.added)
+	}
 	switch g := x.group(name); {
 	case !x.Exists() && !create:
 		return s.Fail("ERR The XGROUP subcommand requires the key to exist. " +
