@@ -43,6 +43,9 @@ func (n *Node) close() error {
 	if n.redis != nil {
 		errs = append(errs, n.redis.Close())
 	}
+	if hasSuccessors {
+		n.broker.SignOff(n.livePeers())
+	}
 	if hasSuccessors && time.Since(start) < stepDownAgainWithin {
 		n.replicas.StepDown()
 	}

@@ -343,6 +343,7 @@ func (n *Node) start() {
 	diag.Record(n.log, diag.Host, "%s has started, with release %s", n.cfg.Name, api.Version())
 	n.wg.Go(func() { n.events.Run(n.ctx) })
 	n.wg.Go(func() { n.sentinel.Run(n.ctx) })
+	n.wg.Go(func() { n.broker.Watch(n.ctx, n.port.CloseSubscribers) })
 	n.wg.Go(func() { n.mapReaders.Run(n.ctx) })
 	n.wg.Go(func() { n.replicas.Run(n.ctx, n.peers, n.rebalance) })
 	n.wg.Go(func() { n.rebalance.Run(n.ctx) })

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -11,8 +12,10 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/blocking"
+	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub"
+	"shardkv/node/internal/pubsub/presence"
 )
 
 // openWaiting prepares blocking commands and pub/sub.
@@ -23,6 +26,7 @@ func (n *Node) openWaiting(context.Context) error {
 	deadline := time.Now().Add(joinWait)
 	joined := sync.OnceFunc(func() { n.awaitPeers(deadline) })
 	n.broker = pubsub.New(n.trans, func() []string { joined(); return n.livePeers() }, n.budget.Clients)
+	n.broker.SetView(n.presence)
 	n.wg.Go(func() { n.tickets.Run(n.ctx) })
 	n.wg.Go(n.waiters.Run)
 	return nil
@@ -51,4 +55,22 @@ func (n *Node) awaitPeers(deadline time.Time) {
 func (n *Node) livePeers() []string {
 	self := n.dir.Node()
 	return slices.DeleteFunc(n.peers.Table().LiveNodes(), func(id string) bool { return id == self })
+}
+
+// presence includes the members of Raft groups, since gossip does not tell a node that starts of silent ones.
+func (n *Node) presence() presence.View {
+	t := n.peers.Table()
+	known := map[string]bool{}
+	for id := range t.Nodes {
+		known[id] = true
+	}
+	for _, holders := range t.Holders {
+		for _, held := range holders {
+			for _, server := range held.Servers {
+				known[shard.NodeOf(server.ID)] = true
+			}
+		}
+	}
+	delete(known, n.dir.Node())
+	return presence.View{Known: slices.Collect(maps.Keys(known)), Live: n.livePeers(), Quorum: reach.Quorum(t)}
 }

@@ -68,6 +68,7 @@ var (
 	KindLease         = declare(160, rule{since: version.V3})                      // pubsub: where subscribers are
 	KindRevoke        = declare(161, rule{since: version.V3, lifetime: unlimited}) // pubsub: ends a lease
 	KindPublishPart   = declare(162, rule{since: version.V4, lifetime: unlimited}) // pubsub: a part of a large message
+	KindSignOff       = declare(163, rule{since: version.V7, lifetime: brief})     // pubsub: a node has closed its connections
 	KindForward       = declare(170, rule{since: version.V5})                      // execute: has a leader run scripts
 	KindSpace         = declare(171, rule{since: version.V5})                      // diagnostics
 	KindSlowlog       = declare(172, rule{since: version.V5})                      // introspect

@@ -47,6 +47,19 @@ func (s departingPort) RedirectClusterClients(ctx context.Context) {
 	}
 }
 
+func (s departingPort) CloseSubscribers() {
+	closed := 0
+	for _, c := range s.clients.All() {
+		if c.Subscribed() && !c.AtSentinelPort {
+			c.IO.Interrupt()
+			closed++
+		}
+	}
+	if closed > 0 {
+		s.config.Log.Warn("subscribers were disconnected, because this node was paused or cut off", "connections", closed)
+	}
+}
+
 func (s departingPort) Quiesce(ctx context.Context) {
 	_ = s.stopListening() // Close reports the error.
 	closeAtPauses(ctx, s.clients.All())

@@ -109,7 +109,7 @@ var harmlessWhenLate = map[string]string{
 	"it stays at its node":                                   "acl|save client|no-evict config|resetstat latency|reset slowlog|reset",
 	"it concerns one pin or lease, which ends by itself":     "KindPin KindPages KindQuery KindLease KindRevoke KindMonitor monitor /v1/backup/renew /v1/backup/release",
 	"it names the config, round or log index that it is for": "KindChunks KindDrop KindRepair KindPromise KindCondemn",
-	"it is a hint, or news that the receiver puts in order": `KindHint KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart
+	"it is a hint, or news that the receiver puts in order": `KindHint KindSignOff KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart
 		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindBackupHistory KindConfigured KindUsersChanged`,
 	"the node that is asked does it, and nothing undoes it": "/v1/upgrade/finalize",
 }

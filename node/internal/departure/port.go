@@ -18,6 +18,8 @@ type Port interface {
 	EvictSentinelClients(ctx context.Context)
 	// RedirectClusterClients has readers of the slot map answered with -MOVED, and waits until they have gone.
 	RedirectClusterClients(ctx context.Context)
+	// CloseSubscribers closes the connections that PUBSUB counts, for a node that has lost touch with the cluster.
+	CloseSubscribers()
 	// Quiesce stops accepting connections, and closes each open one when its client pauses.
 	Quiesce(ctx context.Context)
 }

@@ -14,6 +14,7 @@ import (
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/internal/pubsub/interest"
+	"shardkv/node/internal/pubsub/presence"
 )
 
 // countTimeout is how long a publisher waits for a peer that is not yet lagging.
@@ -28,6 +29,7 @@ var (
 	queryCall    = peercall.New(transport.KindChannels, peercall.Wire(appendQuery, readQuery), peercall.Bytes)
 	announceCall = peercall.New(transport.KindAnnounce, peercall.Empty, peercall.Bool)
 	leaseCall    = peercall.New(transport.KindLease, peercall.Empty, peercall.Bytes)
+	signOffCall  = peercall.New(transport.KindSignOff, peercall.Empty, peercall.Empty)
 	revokeCall   = peercall.New(transport.KindRevoke, peercall.Empty, peercall.Empty)
 )
 
@@ -53,6 +55,7 @@ type Broker struct {
 	started   time.Time
 	leases    leases
 	grants    grants
+	roster    roster
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -65,6 +68,7 @@ type Broker struct {
 // NewLocal returns a broker without peers.
 func NewLocal() *Broker {
 	b := &Broker{peers: func() []string { return nil }, epoch: rand.Uint64(), started: time.Now(), room: maxPayload, outboxes: map[string]*outbox{}}
+	b.roster = roster{view: b.peersAsView, core: presence.New()}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
 }
@@ -85,6 +89,7 @@ func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 	revokeCall.Handle(net, b.serveRevoke)
 	publishCall.Handle(net, b.servePublish)
 	partCall.Handle(net, b.servePart)
+	signOffCall.Handle(net, b.serveSignOff)
 	queryCall.Handle(net, b.serveQuery)
 	announceCall.Handle(net, b.serveAnnounce)
 	return b

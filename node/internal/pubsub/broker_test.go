@@ -137,7 +137,7 @@ func TestBacklogsOfAllPeersShareTheBudget(t *testing.T) {
 
 func TestFirstSubscriberWaitsUntilItsNodeIsKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		net, gossiped := new(calltest.Network), time.Now().Add(queryTimeout/2)
+		net, gossiped := new(calltest.Network), time.Now().Add(announceTimeout/2)
 		a := New(port{Port: net.Port("a")}, func() []string {
 			if time.Now().Before(gossiped) {
 				return nil

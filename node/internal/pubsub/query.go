@@ -3,8 +3,10 @@ package pubsub
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/base/wake"
@@ -13,10 +15,13 @@ import (
 	"shardkv/node/internal/peercall"
 )
 
-const queryTimeout = time.Second
+const announceTimeout = time.Second
 
 // ErrTooMany says that a node's answer to a query passes transport.MaxMessage.
-var ErrTooMany = errors.New("a node has more than 8 MiB of such names: use a narrower pattern")
+var ErrTooMany = errors.New("ERR a node has more than 8 MiB of such names: use a narrower pattern")
+
+// ErrIncomplete says that a node which may have subscribers has not answered.
+var ErrIncomplete = errors.New("TRYAGAIN a node that may have subscribers does not answer: see `shardkv status`")
 
 // Query selects topics by their names or, without names, by a pattern.
 type Query struct {
@@ -40,27 +45,57 @@ func (b *Broker) Topics(k Kind) int {
 	return len(b.index.topics[k])
 }
 
-// Subscribers counts the subscribers of each selected topic, at all nodes that answer.
-func (b *Broker) Subscribers(q Query) (counts map[string]int, err error) {
-	q.Names, counts = slices.Compact(slices.Sorted(slices.Values(q.Names))), map[string]int{}
-	b.index.each(q, func(name string, n int) { counts[name] = n })
-	var mu sync.Mutex
-	b.eachPeer(func(ctx context.Context, node string) {
-		answer, failure := queryCall.Ask(ctx, b.net, node, q)
-		mu.Lock()
-		defer mu.Unlock()
-		if _, refused := errors.AsType[*transport.RemoteError](failure); refused {
-			err = ErrTooMany
+// Subscribers counts the subscribers of each selected topic, at all nodes. It waits for
+// silent ones until ctx ends, or until package presence lets it leave them out.
+func (b *Broker) Subscribers(ctx context.Context, q Query) (map[string]int, error) {
+	q.Names = slices.Compact(slices.Sorted(slices.Values(q.Names)))
+	answers := map[string][]byte{}
+	answered := func(node string) bool {
+		_, ok := answers[node]
+		return ok
+	}
+	for {
+		more, err := b.query(ctx, slices.DeleteFunc(slices.Clone(b.peers()), answered), q)
+		if err != nil {
+			return nil, err
 		}
+		maps.Copy(answers, more)
+		if b.Complete(answered) {
+			break
+		}
+		if !wake.Sleep(ctx, retryPause) {
+			return nil, ErrIncomplete
+		}
+	}
+	counts := map[string]int{}
+	b.index.each(q, func(name string, n int) { counts[name] = n })
+	for _, answer := range answers {
 		for r := wire.NewReader(answer); r.Err() == nil && r.Len() > 0; {
 			name := r.String()
 			counts[name] += int(r.Uvarint())
 		}
-	})
-	return counts, err
+	}
+	return counts, nil
 }
 
-func (b *Broker) serveQuery(_ context.Context, _ string, q Query) (answer []byte, err error) {
+// query returns the answers of those nodes that give one.
+func (b *Broker) query(ctx context.Context, nodes []string, q Query) (map[string][]byte, error) {
+	var tooMany atomic.Bool
+	answers := peercall.Gather(ctx, nodes, func(ctx context.Context, node string) ([]byte, error) {
+		answer, err := queryCall.Ask(ctx, b.net, node, q)
+		if _, refused := errors.AsType[*transport.RemoteError](err); refused {
+			tooMany.Store(true)
+		}
+		return answer, err
+	})
+	if tooMany.Load() {
+		return nil, ErrTooMany
+	}
+	return answers, nil
+}
+
+func (b *Broker) serveQuery(_ context.Context, from string, q Query) (answer []byte, err error) {
+	b.roster.heard(from) // Its client may take a lock on this answer, before gossip tells of its return.
 	b.index.each(q, func(name string, n int) {
 		if len(answer) <= transport.MaxMessage { // the transport refuses a longer one
 			answer = wire.AppendUvarints(wire.AppendString(answer, name), uint64(n))
@@ -71,7 +106,7 @@ func (b *Broker) serveQuery(_ context.Context, _ string, q Query) (answer []byte
 
 // eachPeer runs call for all peers in parallel and waits.
 func (b *Broker) eachPeer(call func(ctx context.Context, node string)) {
-	ctx, cancel := context.WithTimeout(b.ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(b.ctx, announceTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
 	for _, node := range b.peers() {
@@ -94,6 +129,7 @@ func (b *Broker) announce() {
 }
 
 func (b *Broker) serveAnnounce(_ context.Context, from string, _ peercall.None) (bool, error) {
+	b.roster.heard(from)
 	listed := slices.Contains(b.peers(), from)
 	b.mu.Lock()
 	defer b.mu.Unlock()

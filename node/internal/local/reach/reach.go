@@ -45,6 +45,19 @@ func CutOff(t *peers.Table) error {
 	return nil
 }
 
+// Quorum says whether the node reaches a majority of most groups. The ctrler breaks a tie,
+// so this holds on at most one side of a partition.
+func Quorum(t *peers.Table) bool {
+	reached := 0
+	for gid := range t.Config.Groups {
+		if majority(t, gid) {
+			reached++
+		}
+	}
+	lost := len(t.Config.Groups) - reached
+	return reached > lost || reached == lost && majority(t, 0)
+}
+
 // AnyGroup says whether the node reaches a majority of some group in the config.
 func AnyGroup(t *peers.Table) bool {
 	for gid := range t.Config.Groups {

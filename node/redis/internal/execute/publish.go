@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -86,9 +87,15 @@ func (s *scope) publish(args [][]byte) kv.Reply {
 
 // querySubscribers asks all nodes, and has the reply made of their counts.
 func (c *conn) querySubscribers(q pubsub.Query, render func(counts map[string]int) kv.Reply) kv.Reply {
-	counts, err := c.config.Broker.Subscribers(q)
+	if c.session.missedNode { // A pipeline waits once, and not for each of its queries.
+		return reply.Error(pubsub.ErrIncomplete)
+	}
+	ctx, cancel := context.WithTimeout(c.session.ctx, 2*c.config.ScriptTimeout) // That is client.timeout.
+	defer cancel()
+	counts, err := c.config.Broker.Subscribers(ctx, q)
+	c.session.missedNode = err == pubsub.ErrIncomplete
 	if err != nil {
-		return kv.ErrorReply("ERR " + err.Error())
+		return reply.Error(err)
 	}
 	return render(counts)
 }

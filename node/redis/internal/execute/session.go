@@ -23,7 +23,8 @@ type session struct {
 	hungUp atomic.Bool
 	watch  *clientio.Watcher // for a hang-up during do
 
-	newError bool // the batch got an error other than that of pipelineErr
+	newError   bool // the batch got an error other than that of pipelineErr
+	missedNode bool // a PUBSUB of the batch has waited for a node in vain
 }
 
 func (s *session) init(ctx context.Context, config *Config, io *clientio.Conn) {
@@ -101,6 +102,7 @@ func (s *session) noteError(p kv.Reply) {
 // seconds, in which more may have arrived, so the socket is polled before the error leaves.
 // The refusals that follow poll no more, or a busy connection would never recover.
 func (s *session) endBatch() {
+	s.missedNode = false
 	if s.newError {
 		s.newError = false
 		s.io.Poll()
