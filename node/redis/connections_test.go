@@ -77,6 +77,8 @@ func TestClientCommandsCoverAllNodes(t *testing.T) {
 
 	net.Isolate("b", calltest.Refuse)
 	admin.matches("CLIENT LIST", `id=[^\n]*\n$`)
+	admin.matches("CLIENT LIST TYPE pubsub", "-TRYAGAIN")
+	admin.matches("CLIENT UNBLOCK "+id, "-TRYAGAIN")
 	admin.matches("CLIENT KILL USER default", "-TRYAGAIN")
 	net.Inject(nil)
 	admin.matches("CLIENT KILL "+worker.LocalAddr().String(), "OK")

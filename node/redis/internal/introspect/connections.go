@@ -9,6 +9,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/internal/command"
 	"shardkv/node/internal/peercall"
@@ -60,8 +61,18 @@ func (r request) everywhere(here kv.Reply) (sum kv.Reply, silent bool) {
 			silent = true
 		}
 	}
-	return here, silent
+	return here, silent || r.config.ClusterVersion() >= version.ClusterClients && missesNode(r.Node, answers)
 }
+
+// missesNode says whether some answers lack a node that runs, or has only lately fallen silent.
+func missesNode[A any](n *Node, answers map[string]A) bool {
+	return !n.config.Broker.Complete(func(node string) bool {
+		_, ok := answers[node]
+		return ok
+	})
+}
+
+var silentNode = kv.ErrorReply("TRYAGAIN a node did not answer: see `shardkv status`")
 
 func (n *Node) serveClients(_ context.Context, _ string, req []byte) ([]byte, error) {
 	if args, _ := kv.ReadItem(req); len(args) > 0 {
@@ -72,9 +83,13 @@ func (n *Node) serveClients(_ context.Context, _ string, req []byte) ([]byte, er
 	return nil, errors.New("not a command on clients")
 }
 
-// clientList is CLIENT LIST [TYPE type | ID id …]. It leaves out a node that does not answer.
+// clientList is CLIENT LIST [TYPE type | ID id …]. Without a filter it leaves out
+// a node that does not answer, since operators need it most during an outage.
 func (r request) clientList() kv.Reply {
-	p, _ := r.everywhere(r.listHere())
+	p, silent := r.everywhere(r.listHere())
+	if silent && len(r.args) > 2 {
+		return silentNode
+	}
 	if p.Kind == kv.Bulk {
 		p.Kind = kv.Verbatim
 	}
@@ -151,8 +166,12 @@ func (r request) killHere() kv.Reply {
 // clientUnblock is CLIENT UNBLOCK id [TIMEOUT | ERROR].
 func (r request) clientUnblock() kv.Reply {
 	p := r.unblockHere()
-	if p.Int == 0 {
-		p, _ = r.everywhere(p)
+	if p.Int > 0 {
+		return p
+	}
+	p, silent := r.everywhere(p)
+	if silent && p.Int == 0 {
+		return silentNode
 	}
 	return p
 }
@@ -201,6 +220,15 @@ func (f *clientFilter) add(name, arg []byte) (refusal kv.Reply) {
 		test = func(c *clients.Client) bool { return c.IO.RemoteAddr().String() == value }
 	case "laddr":
 		test = func(c *clients.Client) bool { return c.IO.LocalAddr().String() == value }
+	case "maxage":
+		seconds, ok := kv.ParseInt(arg)
+		if !ok {
+			return kv.ErrorReply("ERR maxage is not an integer or out of range")
+		}
+		if seconds < 1 {
+			return kv.ErrorReply("ERR maxage should be greater than 0")
+		}
+		test = func(c *clients.Client) bool { return int64(time.Since(c.Born).Seconds()) >= seconds }
 	case "user":
 		test = func(c *clients.Client) bool { return c.User().Name == value }
 	default:

@@ -11,6 +11,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/redis/internal/clients"
@@ -87,17 +88,19 @@ func (n *Node) serveDenials(_ context.Context, _ string, reset bool) ([]loggedDe
 }
 
 // allDenials returns the entries of all nodes that answer, the newest first.
-func (n *Node) allDenials(reset bool) []loggedDenial {
-	all := n.denials.take(reset)
+func (n *Node) allDenials(reset bool) (all []loggedDenial, silent bool) {
+	all = n.denials.take(reset)
 	if n.config.Network != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), denialsTimeout)
 		defer cancel()
-		for _, entries := range denialsCall.AskAll(ctx, n.config.Network, n.config.Peers(), reset) {
+		answers := denialsCall.AskAll(ctx, n.config.Network, n.config.Peers(), reset)
+		silent = n.config.ClusterVersion() >= version.StoredUsers && missesNode(n, answers)
+		for _, entries := range answers {
 			all = append(all, entries...)
 		}
 	}
 	slices.SortFunc(all, func(a, b loggedDenial) int { return cmp.Or(b.Updated.Compare(a.Updated), cmp.Compare(b.ID, a.ID)) })
-	return all
+	return all, silent
 }
 
 // aclLog is ACL LOG [count | RESET].
@@ -110,12 +113,15 @@ func (r request) aclLog() kv.Reply {
 	case len(r.args) > 3:
 		return reply.BadSubcommand(r.args)
 	case !ok && kv.IsWord(r.args[2], "RESET"):
-		r.allDenials(true)
+		if _, silent := r.allDenials(true); silent {
+			return silentNode
+		}
 		return reply.OK
 	case !ok:
 		return reply.NotInt
 	}
-	entries, now, text := r.allDenials(false), r.config.Now(), reply.Text
+	entries, _ := r.allDenials(false)
+	now, text := r.config.Now(), reply.Text
 	return reply.List(entries[:min(max(count, 0), int64(len(entries)))], func(e loggedDenial) kv.Reply {
 		age := max(0, now.Sub(e.Updated)).Truncate(time.Millisecond).Seconds()
 		client := cmp.Or(e.Client, "id=0 user="+e.User) // Release 0.5 has none for a forwarded script, which go-redis cannot parse.
