@@ -2,6 +2,7 @@ package redis
 
 import (
 	"net/netip"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,21 +27,23 @@ func TestSentinel(t *testing.T) {
 	k.matches("SENTINEL MASTERS", "-NOAUTH")
 	k.matches("AUTH secret", "OK")
 	a, b := "a"+strings.Repeat("0", 39), "b"+strings.Repeat("0", 39)
+	const timers = " link-pending-commands 0 link-refcount 1 last-ping-sent 0 last-ok-ping-reply 0 last-ping-reply 0 down-after-milliseconds 2000"
+	uptime := regexp.MustCompile(` role-reported-time \d+`)
 	master := func(name string) string {
-		return "[name " + name + " ip fd00::1 port 7379 runid " + a + " flags master" +
-			" role-reported master config-epoch 4 num-slaves 0 num-other-sentinels 1 quorum 1]"
+		return "[name " + name + " ip fd00::1 port 7379 runid " + a + " flags master" + timers +
+			" info-refresh 0 role-reported master config-epoch 4 num-slaves 0 num-other-sentinels 1 quorum 1 failover-timeout 2000 parallel-syncs 1]"
 	}
 	for _, c := range []struct{ line, want string }{
 		{"ROLE", "[master :0 []]"},
 		{"SENTINEL get-master-addr-by-name two", "[fd00::1 7379]"},
 		{"SENTINEL MASTER one", master("one")},
 		{"SENTINEL MASTERS", "[" + master("one") + " " + master("two") + "]"},
-		{"SENTINEL SENTINELS one", "[[name " + b + " ip host-b port 7389 runid " + b + " flags sentinel]]"},
+		{"SENTINEL SENTINELS one", "[[name " + b + " ip host-b port 7389 runid " + b + " flags sentinel" + timers + " last-hello-message 0 voted-leader ? voted-leader-epoch 0]]"},
 		{"SENTINEL REPLICAS one", "[]"},
 		{"SENTINEL SLAVES ONE", "-ERR No such master with that name"},
 		{"SENTINEL GET-MASTER-ADDR-BY-NAME other", "_"},
 	} {
-		if got := k.ask(strings.Fields(c.line)...); got != c.want {
+		if got := k.ask(strings.Fields(c.line)...); uptime.ReplaceAllString(got, "") != c.want {
 			t.Errorf("%s:\ngot  %s\nwant %s", c.line, got, c.want)
 		}
 	}

@@ -55,13 +55,14 @@ func TestSentinelPort(t *testing.T) {
 	t.Parallel()
 	ourPort, theirPort := startSentinels(t)
 	// The release, the connection's id, and the advice after an unknown command.
-	own := regexp.MustCompile(`7\.2\.\d+|"id" :\d+|', w.*`)
+	own := regexp.MustCompile(`7\.[24]\.\d+|"id" :\d+|', w.*`)
 	for _, protocol := range []int{2, 3} {
 		ours := dial(t, protocol, "tcp", ourPort)
 		theirs := dial(t, protocol, "tcp", theirPort)
 		for line := range strings.SplitSeq(`hello;ping;ping a;role;info sentinel;info replication;info keyspace;auth x
 			;sentinel get-master-addr-by-name mymaster;sentinel get-master-addr-by-name x;sentinel master x;sentinel;sentinel x
 			;sentinel sentinels mymaster;sentinel replicas mymaster;client setname a;client getname;client tracking on optin
+			;sentinel ckquorum mymaster;sentinel ckquorum x;sentinel ckquorum;sentinel myid x
 			;get a;get;select 0;echo a;multi;config get a;cluster nodes;pubsub numpat;command docs get
 			;subscribe +sdown;psubscribe *;ping;role;unsubscribe;punsubscribe;role`, ";") {
 			got := own.ReplaceAllString(ours(words(line))[0], "")

@@ -28,6 +28,12 @@ const (
 	followAfter = 10 * time.Second
 )
 
+// The timers that SENTINEL MASTER shows.
+const (
+	DownAfter       = downAfter
+	FailoverTimeout = 2 * callTimeout // An attempt asks the other nodes, and then tells them.
+)
+
 var exchangeCall = peercall.New(transport.KindSentinel, peercall.JSON[message](), peercall.JSON[message]())
 
 // Node is a node as clients see it.

@@ -8,7 +8,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/node/internal/acl"
 	"shardkv/node/redis/internal/clients"
-	"shardkv/node/redis/internal/introspect"
 	"shardkv/node/redis/internal/reply"
 )
 
@@ -168,7 +167,7 @@ func (c *conn) hello(args [][]byte) kv.Reply {
 	c.setProtocol(protocol)
 	text := reply.Text
 	fields := []kv.Reply{
-		text("server"), text("redis"), text("version"), text(introspect.RedisVersion), text("proto"), reply.Int(protocol),
+		text("server"), text("redis"), text("version"), text(c.config.Node.Version()), text("proto"), reply.Int(protocol),
 		text("id"), reply.Int(c.client.ID),
 	}
 	if c.client.AtSentinelPort {

@@ -91,7 +91,7 @@ func (r request) sections(withKeyspace bool) []Section {
 	}
 	sections := []Section{
 		{"Server", []Field{
-			{"redis_version", RedisVersion}, {"shardkv_version", in.Version}, {"redis_mode", n.Mode()},
+			{"redis_version", n.Version()}, {"shardkv_version", in.Version}, {"redis_mode", n.Mode()},
 			{"os", runtime.GOOS + " " + runtime.GOARCH}, {"arch_bits", strconv.Itoa(strconv.IntSize)},
 			{"go_version", runtime.Version()}, {"process_id", strconv.Itoa(os.Getpid())}, {"run_id", n.runID},
 			{"tcp_port", n.config.Port}, {"server_time_usec", number(n.config.Now().UnixMicro())},

@@ -31,8 +31,7 @@ import (
 	"shardkv/node/redis/internal/tracking"
 )
 
-// RedisVersion is the version of Redis whose commands and error texts are followed;
-// clients choose their commands by it.
+// RedisVersion is the version of Redis that a node names before its cluster has the commands of 7.4.
 const RedisVersion = "7.2.0"
 
 // Config says where a Node finds what it shows. The fields are those of redis.Config.
@@ -95,6 +94,14 @@ func New(config Config) *Node {
 		peercall.BusyClients.Handle(config.Network, n.serveBusy)
 	}
 	return n
+}
+
+// Version is the version of Redis by which clients choose their commands.
+func (n *Node) Version() string {
+	if n.config.ClusterVersion() < version.FieldExpiry {
+		return RedisVersion
+	}
+	return "7.4.0"
 }
 
 // Mode is what a node says it is: with redirects clients should follow the
@@ -168,9 +175,11 @@ var handlers = map[string]func(request) kv.Reply{
 	"latency|reset":                    request.latencyReset,
 	"module|list":                      request.moduleList,
 	"role":                             request.role,
+	"sentinel|ckquorum":                request.sentinelCheckQuorum,
 	"sentinel|get-master-addr-by-name": request.sentinelMasterAddr,
 	"sentinel|master":                  request.sentinelMaster,
 	"sentinel|masters":                 request.sentinelMasters,
+	"sentinel|myid":                    request.clusterMyID,
 	"sentinel|replicas":                request.sentinelReplicas,
 	"sentinel|sentinels":               request.sentinelSentinels,
 	"sentinel|slaves":                  request.sentinelReplicas,

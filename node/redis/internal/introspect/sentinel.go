@@ -1,11 +1,13 @@
 package introspect
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/command"
@@ -29,6 +31,9 @@ var noSuchMaster = kv.ErrorReply("ERR No such master with that name")
 
 // IsDiscovery says whether clients use a command to find or confirm the master.
 func IsDiscovery(cmd *command.Command) bool {
+	if cmd.FullName == "sentinel|ckquorum" || cmd.FullName == "sentinel|myid" { // Monitors want an answer from a node that is cut off.
+		return false
+	}
 	return cmd.FullName == "role" || strings.HasPrefix(cmd.FullName, "sentinel")
 }
 
@@ -99,8 +104,22 @@ func (r request) describeMaster(name string) kv.Reply {
 	if !ok {
 		flags = "s_down,o_down,master,disconnected"
 	}
-	return describeInstance(name, m.Node, flags, "role-reported", "master", "config-epoch", strconv.FormatUint(m.Epoch, 10),
-		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(len(r.otherSentinels())), "quorum", "1")
+	return describeInstance(name, m.Node, flags, "info-refresh", "0", "role-reported", "master",
+		"role-reported-time", number(time.Since(r.started).Milliseconds()), "config-epoch", strconv.FormatUint(m.Epoch, 10),
+		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(len(r.otherSentinels())), "quorum", "1",
+		"failover-timeout", number(sentinel.FailoverTimeout.Milliseconds()), "parallel-syncs", "1")
+}
+
+// sentinelCheckQuorum answers in Sentinel's words, which monitors match.
+func (r request) sentinelCheckQuorum() kv.Reply {
+	if !r.namesMaster() {
+		return noSuchMaster
+	}
+	usable := len(r.otherSentinels()) + 1
+	if !r.config.Sentinel.Serves() {
+		return reply.Errorf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover", usable)
+	}
+	return kv.StatusReply(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 }
 
 func (r request) sentinelSentinels() kv.Reply {
@@ -112,7 +131,9 @@ func (r request) sentinelSentinels() kv.Reply {
 		r.client.HasPolled = true
 		r.client.AskedMaster = false
 	}
-	return reply.List(r.otherSentinels(), func(n sentinel.Node) kv.Reply { return describeInstance(clusterID(n.ID), n, "sentinel") })
+	return reply.List(r.otherSentinels(), func(n sentinel.Node) kv.Reply {
+		return describeInstance(clusterID(n.ID), n, "sentinel", "last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
+	})
 }
 
 // sentinelReplicas lists none: clients expect ROLE to say slave at a replica, and without
@@ -130,6 +151,11 @@ func describeInstance(name string, n sentinel.Node, flags string, more ...string
 	if err != nil { // None has been chosen, and clients parse the port.
 		port = "0"
 	}
-	fields := []string{"name", name, "ip", host, "port", port, "runid", clusterID(n.ID), "flags", flags}
+	fields := []string{
+		"name", name, "ip", host, "port", port, "runid", clusterID(n.ID), "flags", flags,
+		// A silent node is replaced or no longer listed, so the ages of pings are not kept.
+		"link-pending-commands", "0", "link-refcount", "1", "last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0",
+		"down-after-milliseconds", number(sentinel.DownAfter.Milliseconds()),
+	}
 	return reply.Map(reply.Each(append(fields, more...), reply.Text)...)
 }
