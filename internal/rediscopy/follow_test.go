@@ -295,12 +295,13 @@ func TestFollowNeedsTrackingAgainstRedis(t *testing.T) {
 func TestExportAgainstRedis(t *testing.T) {
 	t.Run("forward", func(t *testing.T) { testExport(t, false, valkeyServer) })
 	t.Run("redirect", func(t *testing.T) { testExport(t, true, redisServer) })
+	t.Run("strict", func(t *testing.T) { testExport(t, true, redisServer, "SHARDKV_CLIENT_STRICT_CLUSTER=true") })
 }
 
-func testExport(t *testing.T, redirect bool, p program) {
+func testExport(t *testing.T, redirect bool, p program, env ...string) {
 	t.Parallel()
 	origin, to := startRedis(t), p.start(t)
-	_, from := startShardkv(t, redirect)
+	_, from := startShardkv(t, redirect, env...)
 	names := append(fill(t, dial(t, origin, 0)), "skewed", "fields")
 	// No page of the usual length fits a reply.
 	run(t, dial(t, origin, 0), slices.Concat(numbered(300, "rpush skewed %d"), numbered(8, "rpush skewed %d"+largest[1:]), numbered(8, "hset fields %d "+largest))...)

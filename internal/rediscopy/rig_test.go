@@ -126,9 +126,9 @@ func dialNode(t *testing.T, e Endpoint) client {
 	return c
 }
 
-func startShardkv(t *testing.T, redirect bool) (*harness.Node, Endpoint) {
+func startShardkv(t *testing.T, redirect bool, env ...string) (*harness.Node, Endpoint) {
 	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 8, CtrlerReplicas: 1, GroupReplicas: 1, Password: "other", Redirect: redirect},
-		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}})
+		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}, Env: env}, harness.Spec{Name: "b", Groups: []int{2}, Env: env})
 	check(t, err)
 	t.Cleanup(func() { c.Close() })
 	check(t, c.Start())

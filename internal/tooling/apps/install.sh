@@ -57,6 +57,13 @@ if ! cmp -s "$sources/pip.txt" conda/installed-pip.txt; then
   cp "$sources/pip.txt" conda/installed-pip.txt
 fi
 
+# These get a folder of their own, since the job queues run on an older redis-py.
+if ! cmp -s "$sources/pip-recent.txt" recent/installed.txt; then
+  rm -rf recent
+  conda/bin/python -m pip install --quiet --root-user-action=ignore --no-deps --target recent --requirement "$sources/pip-recent.txt"
+  cp "$sources/pip-recent.txt" recent/installed.txt
+fi
+
 if ! diff -r "$sources/java" java/installed >/dev/null 2>&1; then
   hash mvn javac 2>/dev/null || fail "Maven or a JDK 17 or later is missing; run: sudo apt-get install maven default-jdk-headless"
   rm -rf java
@@ -78,6 +85,7 @@ go build -C "$sources/rueidis" -o "$PWD/conda/bin/rueidis"
 tr '=' ' ' <installed-conda.txt
 tr '\t' ' ' <debian/versions.txt
 tr -s '=' ' ' <conda/installed-pip.txt
+tr -s '=' ' ' <recent/installed.txt
 basename -s .jar java/target/dependency/{spring-boot,spring-session-core,lettuce-core,jedis,redisson}-[0-9]*
 sidekiq --version
 node -e 'for (const entry of Object.entries(require("./package.json").dependencies)) console.log(...entry)'

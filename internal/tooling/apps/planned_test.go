@@ -36,6 +36,8 @@ func TestPlannedChanges(t *testing.T) {
 		f.addClusterClients(t, c.Nodes[0].Client)
 		f.goThroughChanges(t, c, onRedis)
 	})
+	t.Run("strict", func(t *testing.T) { goThroughChangesStrictly(t, false, onRedis) })
+	t.Run("strict redirect", func(t *testing.T) { goThroughChangesStrictly(t, true, onRedis) })
 	t.Run("spare", func(t *testing.T) { drainSpare(t, onRedis) })
 }
 
@@ -46,12 +48,15 @@ const behindProxy = "redis-py behind HAProxy"
 const restartPause = 2 * time.Second
 
 // startPlanned starts three of four hosts.
-func startPlanned(t *testing.T, redirect bool) *harness.Cluster {
+func startPlanned(t *testing.T, redirect bool, env ...string) *harness.Cluster {
 	c := clusterOf(t, harness.Automatic(4))
 	c.Shards = 16
 	c.MaxGroups = 2
 	c.RebalanceAfter = "1s"
 	c.Redirect = redirect
+	for _, n := range c.Nodes {
+		n.Env = env
+	}
 	must(t, c.Start(c.Nodes[:3]...))
 	awaitRest(t, c)
 	return c
@@ -115,7 +120,7 @@ func (f fleet) goThroughChanges(t *testing.T, c *harness.Cluster, allowed errorK
 		must(t, c.Nodes[3].Start())
 		awaitRest(t, c)
 	})
-	check("drain", func() { drain(t, c, busiest(t, c)) })
+	check("drain", func() { drain(t, c, busiest(t, c.Nodes)) })
 }
 
 func drain(t *testing.T, c *harness.Cluster, n *harness.Node) {
@@ -163,16 +168,16 @@ func drainSpare(t *testing.T, allowed errorKinds) {
 }
 
 // busiest returns the node with the most clients.
-func busiest(t *testing.T, c *harness.Cluster) *harness.Node {
+func busiest(t *testing.T, nodes []*harness.Node) *harness.Node {
 	clients := map[*harness.Node]int{}
-	for _, n := range c.Nodes {
+	for _, n := range nodes {
 		_, text, _ := strings.Cut(awaitReply(t, n.Client, "connected_clients:", "INFO", "clients"), "connected_clients:")
 		var count int
 		_, err := fmt.Sscan(text, &count)
 		must(t, err)
 		clients[n] = count
 	}
-	return slices.MaxFunc(c.Nodes, func(a, b *harness.Node) int { return clients[a] - clients[b] })
+	return slices.MaxFunc(nodes, func(a, b *harness.Node) int { return clients[a] - clients[b] })
 }
 
 // closedConnection matches the libraries' words for a connection that the server has closed. A refused one is another error.
