@@ -17,6 +17,9 @@ func TestProfiles(t *testing.T) {
 		{User: acl.User{Name: "app", Access: acl.Write}, Passwords: passwords},
 		{User: acl.User{Name: "ops", Access: acl.Admin}, Passwords: passwords},
 	})})
+	if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, profilesPath, nil)); pattern != "" {
+		t.Error("the default mux serves profiles too")
+	}
 	for _, c := range []struct {
 		node               http.Handler
 		client, user, path string
@@ -25,6 +28,8 @@ func TestProfiles(t *testing.T) {
 	}{
 		{open, local, "", "", 200, "goroutine"},
 		{open, "[::1]:1", "", "heap", 200, gzip},
+		{open, local, "", "nothing", 404, "lists them"},
+		{open, local, "", "trace", 200, "trace"},
 		{open, remote, "", "", 403, "loopback"},
 		{open, remote, "ops", "profile", 403, "loopback"},
 		{protected, local, "", "heap", 401, "password"},
