@@ -3,6 +3,7 @@ package cli
 import (
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +15,9 @@ import (
 
 // packagedFile is a variable so that tests never reach a node that is installed on their host.
 var packagedFile = "/etc/shardkv/shardkv.toml"
+
+// setsCAKey finds the key in a file that cannot be parsed.
+var setsCAKey = regexp.MustCompile(`(?m)^[^#\n]*\bca_key\s*=`)
 
 // nodeFile is a node's configuration, from which a command takes its address, CA and login.
 type nodeFile struct {
@@ -31,6 +35,11 @@ func findNodeFile(ctx *ucli.Context) (*nodeFile, error) {
 		return nil, nil
 	}
 	file, err := readNodeFile(packagedFile)
+	if err != nil {
+		if text, _ := os.ReadFile(packagedFile); setsCAKey.Match(text) {
+			return nil, err
+		}
+	}
 	if err != nil || file.TLS.CAKey == "" {
 		return nil, nil
 	}
@@ -46,7 +55,8 @@ func readNodeFile(path string) (*nodeFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.TLS.HTTP && cfg.TLS.CAKey == "" { // A certificate that was issued by hand may lack loopback.
+	// Without TLS, another cluster could answer on loopback. A certificate that was issued by hand may lack it.
+	if !cfg.TLS.HTTP || cfg.TLS.CAKey == "" {
 		cfg, err = loadConfig(path, here)
 	} else {
 		cfg.Advertise.HTTP = ""
@@ -65,6 +75,10 @@ func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, erro
 	if err != nil {
 		return nil, err
 	}
+	if os.Getenv("SHARDKV_ADDR") != "" { // That login was set for the address which --config outranks.
+		creds.user = ""
+		creds.password = ""
+	}
 	switch {
 	case strings.Contains(addr, "://"):
 	case f.TLS.HTTP:
@@ -79,7 +93,7 @@ func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, erro
 	cl.user, cl.password = f.admin()
 	cl.loginFile = f.path
 	if cl.password != "" && !f.owns(cl) {
-		return nil, usagef("the login in %s goes only to its own node, or over TLS with its tls.ca: set SHARDKV_USER and SHARDKV_PASSWORD for %s", f.path, cl.addr)
+		return nil, usagef("the login in %s goes only to its own node, or over TLS with its tls.ca: leave out --config, and set SHARDKV_USER and SHARDKV_PASSWORD for %s", f.path, cl.addr)
 	}
 	return cl, nil
 }

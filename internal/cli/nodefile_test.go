@@ -46,7 +46,7 @@ func TestWhichNodeIsCalled(t *testing.T) {
 	t.Chdir(t.TempDir())
 	initIn(t, "etc")
 	initIn(t, "other")
-	const plain = "listen.http = '127.0.0.2:1'\nusers = [{name = 'ops', passwords = ['secret'], access = 'admin'}]"
+	const plain = "listen.http = '0.0.0.0:1'\nadvertise.http = '127.0.0.2:1'\nusers = [{name = 'ops', passwords = ['secret'], access = 'admin'}]"
 	os.WriteFile("plain.toml", []byte(plain), 0o600)
 	const refused = "goes only to its own node"
 	for _, c := range []struct{ variable, value, line, want string }{
@@ -71,6 +71,17 @@ func TestWhichNodeIsCalled(t *testing.T) {
 				t.Errorf("got %s, want %s", got, c.want)
 			}
 		})
+	}
+	t.Run("the variables of another cluster", func(t *testing.T) {
+		t.Setenv("SHARDKV_ADDR", "other:1")
+		t.Setenv("SHARDKV_USER", "other")
+		if got := chosenNode("--config plain.toml"); got != "http://ops@127.0.0.2:1" {
+			t.Error(got)
+		}
+	})
+	os.WriteFile(packagedFile, []byte("typo = 1\ntls.ca_key = 'k'"), 0o600)
+	if got := chosenNode(""); !strings.Contains(got, "typo") {
+		t.Errorf("with a broken packaged file: %s", got)
 	}
 	os.Rename("plain.toml", packagedFile)
 	if got := chosenNode(""); got != "http://@127.0.0.1:7382" {
