@@ -51,7 +51,11 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.roles(c.Roles)
 
 	listenFine := j.listen(c.Listen, h)
+	stated := c.Advertise
 	c.Advertise = j.advertise(c.Listen, c.Advertise, listenFine, h, c.Gossip.Join)
+	if stated.Peer == "" && c.Advertise.Peer != c.Listen.Peer {
+		c.warnings = slices.Concat(c.warnings, h.bridgeWarnings(c.Advertise.Peer))
+	}
 
 	c.HTTP.AllowedHosts = j.allowedHosts(c.HTTP.AllowedHosts)
 	c.Gossip.Join = j.join(c.Gossip.Join)

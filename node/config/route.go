@@ -50,3 +50,12 @@ func (h Host) addressFor(wildcard host, routes func() []netip.Addr) netip.Addr {
 	}
 	return routed
 }
+
+// bridgeWarnings tells of a chosen address that only the host's own containers can reach.
+func (h Host) bridgeWarnings(chosen string) []string {
+	at, _, _ := split(chosen)
+	if !slices.Contains(h.bridges, at.ip) {
+		return nil
+	}
+	return []string{"the node advertises " + at.name + ", a bridge that other hosts cannot reach: set [advertise], or restart it once its seeds resolve."}
+}

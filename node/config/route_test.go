@@ -31,6 +31,9 @@ func TestAddressForWildcard(t *testing.T) {
 	} {
 		h := Host{Name: "n", Private: ips(c.private), bridges: ips("172.17.0.1"), sources: func([]string) []netip.Addr { return ips(c.sources) }}
 		cfg, err := Parse("f.toml", fmt.Appendf(nil, "listen.peer = '0.0.0.0:1'\ngossip.join = [%q]", c.seed), h)
+		if warned := len(cfg.Warnings()) > 0; warned != (c.want == "172.17.0.1") {
+			t.Errorf("%s: warnings %q", c.name, cfg.Warnings())
+		}
 		if got := strings.TrimSuffix(cfg.Advertise.Peer, ":1"); got != c.want {
 			t.Errorf("%s: %q (%v), want %q", c.name, got, err, c.want)
 		}
