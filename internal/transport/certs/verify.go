@@ -34,8 +34,9 @@ func StillTrusted(chain []*x509.Certificate, roots *x509.CertPool) bool {
 	if time.Now().After(chain[0].NotAfter) {
 		options.CurrentTime = chain[0].NotAfter
 	}
-	_, err := chain[0].Verify(options)
-	return err == nil
+	paths, _ := chain[0].Verify(options)
+	expired := func(ca *x509.Certificate) bool { return CheckDates(ca) != nil }
+	return slices.ContainsFunc(paths, func(path []*x509.Certificate) bool { return !slices.ContainsFunc(path[1:], expired) })
 }
 
 // FirstToExpire returns the certificate that limits the life of a chain.

@@ -18,7 +18,7 @@ func Exposure(c config.Config) (warnings []string) {
 	}
 	for _, key := range []struct{ name, path string }{{"tls.key", c.TLS.Key}, {"tls.ca_key", c.TLS.CAKey}} {
 		if info, err := os.Stat(key.path); err == nil && info.Mode()&0o004 != 0 {
-			warnings = append(warnings, fmt.Sprintf("%s: every user can read %s: give it mode 0600", key.name, key.path))
+			warnings = append(warnings, fmt.Sprintf("%s: every user can read %s: run `chmod o-rwx` on it", key.name, key.path))
 		}
 	}
 	return warnings

@@ -86,6 +86,10 @@ func TestOwnCertificateIsRenewed(t *testing.T) {
 		if got := strings.Join(current.Expiry(time.Now().Add(20*day)), ""); !strings.Contains(got, "rotate the CA") {
 			t.Errorf("ten days before the CA ends: %q", got)
 		}
+		<-time.After(certtest.Year)
+		if certs.StillTrusted(first.chain[:1], current.Peer.Roots) {
+			t.Error("an expired CA is still trusted")
+		}
 	})
 }
 
