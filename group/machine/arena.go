@@ -15,6 +15,7 @@ type arena struct {
 	write    [1]kv.Write // of the command at hand
 	budget   kv.Budget   // of the entry at hand
 	excess   int         // what it has used of wideExcessBytes
+	packed   []byte      // see Machine.pack
 }
 
 // maxArenaArgs is how many arguments are kept room for; large entries are rare.
@@ -42,7 +43,7 @@ func (m *arena) empty() {
 	clear(m.batches)
 	clear(m.commands)
 	clear(m.args)
-	*m = arena{batches: m.batches[:0], commands: m.commands[:0], args: m.args[:0]}
+	*m = arena{batches: m.batches[:0], commands: m.commands[:0], args: m.args[:0], packed: m.packed}
 }
 
 const (

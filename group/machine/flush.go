@@ -197,7 +197,8 @@ func (m *Machine) purge(tx Tx, s shard.ID, t *databases.Table, f *databases.Flus
 		if *budget -= 1 + len(value)>>10 + 2*int(min(v.Len, inlineLen)); m.nextVisit(v) != 0 {
 			t.BeginSweep()
 		}
-		keys, values = append(keys, slices.Clone(row)), append(values, kv.Value{Type: v.Type, ID: v.ID, Len: v.Len, Bytes: v.Bytes})
+		keys = append(keys, slices.Clone(row))
+		values = append(values, kv.Value{Type: v.Type, ID: v.ID, Len: v.Len, Bytes: v.Bytes, Packed: slices.Clone(v.Packed)})
 		return ok
 	})
 	for i, row := range keys {

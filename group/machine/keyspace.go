@@ -105,11 +105,18 @@ func getValue(r Reader, row []byte) (kv.Value, bool) {
 }
 
 func (v *rows) Element(_ uint8, key []byte, header kv.Value, sub []byte) ([]byte, bool) {
+	if header.Packed != nil {
+		return header.Packed.Get(sub)
+	}
 	v.row = append(appendElementPrefix(v.row[:0], v.shard, v.birth, hash48(key), header.ID), sub...)
 	return v.r.Get(v.row)
 }
 
 func (v *rows) Elements(_ uint8, key []byte, header kv.Value, r kv.Range, fn func(sub, value []byte) bool) {
+	if header.Packed != nil {
+		header.Packed.Scan(r, fn)
+		return
+	}
 	prefix := appendElementPrefix(make([]byte, 0, elementPrefixLen), v.shard, v.birth, hash48(key), header.ID)
 	scanElements(v.r, prefix, r, fn)
 }

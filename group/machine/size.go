@@ -116,19 +116,27 @@ func FractionCopied(c migrate.Cursor) float64 {
 func (c Chunk) DataBytes() (n int64) {
 	for _, row := range c.Rows {
 		val, _ := kv.ReadValue(row.Value) // ReadChunk has checked it
-		n += int64(len(row.Place) - hashLen + len(val.Data))
+		n += int64(len(row.Place)-hashLen) + bytesInRow(val)
 	}
 	for _, row := range c.Other {
 		switch row.Place[0] {
 		case dbRow:
 			val, _ := kv.ReadValue(row.Value)
 			_, place, _ := databases.CutPrefix(row.Place[1:])
-			n += int64(len(place) - hashLen + len(val.Data))
+			n += int64(len(place)-hashLen) + bytesInRow(val)
 		case elementRow:
 			n += int64(len(row.Place) - 1 - hashLen - idLen + len(row.Value))
 		}
 	}
 	return n
+}
+
+// bytesInRow returns how much of a value is in the row of its key.
+func bytesInRow(val kv.Value) int64 {
+	if val.Packed != nil {
+		return int64(len(val.Data)) + val.Bytes
+	}
+	return int64(len(val.Data))
 }
 
 // KeySize returns the shard of a row and about the bytes that a Tally counts for it;
@@ -138,7 +146,7 @@ func KeySize(row, value []byte) (shard.ID, int64) {
 		return 0, 0
 	}
 	val, _ := kv.ReadValue(value)
-	return shard.ID(binary.BigEndian.Uint16(row[1:])), int64(len(row)-prefixLen-hashLen+len(value)) + min(val.Bytes, 1<<30)
+	return shard.ID(binary.BigEndian.Uint16(row[1:])), int64(len(row)-prefixLen-hashLen+len(value)-len(val.Packed)) + min(val.Bytes, 1<<30)
 }
 
 // PositionOf returns where Walk finds the key that a row belongs to. It returns false for a row

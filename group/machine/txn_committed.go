@@ -117,11 +117,12 @@ func (c *CommittedKeys) slice(k *writtenKey, i int) kv.View {
 	k.at, k.keys = i, kv.NewOverlay(c.stored)
 	if held := c.write(k.slices[i]); held != nil {
 		w := *held
-		if w.Value.ID = 0; !k.fresh { // an earlier slice may have given the collection its ID
-			stored, _ := c.stored.Get(w.DB, w.Key)
-			w.Value.ID = stored.ID
+		var old kv.Value
+		if !k.fresh {
+			old, _ = c.stored.Get(w.DB, w.Key)
 		}
-		k.keys.Apply([]kv.Write{w})
+		w.Value.ID = old.ID // An earlier slice may have given the collection its ID.
+		k.keys = overlayIntent(c.stored, old, w)
 	}
 	return k.keys
 }

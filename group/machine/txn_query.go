@@ -99,10 +99,10 @@ func (v *View) lookUp(stored *countedRows, q *txn.Query, op *txn.Op, at int64) (
 			// The query could find the key expired, and a walk would show it again until the hold ends.
 			return stored, state, rec
 		case held.Exclusive():
-			keys := kv.NewOverlay(stored)
+			var keys kv.View = stored
 			if w := held.Write; w != nil {
-				keys.Apply([]kv.Write{*w})
 				old, _ := stored.Get(w.DB, w.Key)
+				keys = overlayIntent(stored, old, *w)
 				state = txn.State{}
 				if value := valueAfter(old, w, rec.CollectionID(i)); !w.Delete && !kv.Expired(value, v.clock) {
 					state.Exists, state.Value = true, value
@@ -128,6 +128,7 @@ func fit(v kv.View, key kv.Key, s *txn.State, q *txn.Query, budget int) int {
 			s.Elements = all
 		}
 	}
+	s.Value.Packed = nil // A transaction counts the memory of Elements only.
 	return len(s.Value.Data) + txn.ElementBytes(s.Elements...)
 }
 

@@ -69,9 +69,10 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	v := w.Value
 	if v.Type != kv.String {
 		v.ID, v.Revision, v.Tombstones = old.ID, old.Revision+1, old.Tombstones
+		v.Packed = old.Packed
 		v = m.writeElements(tx, row, v, w.Elements, id)
 	}
-	tx.Put(row, v.Append(m.slab.take(v.Size())))
+	tx.Put(row, v.AppendStored(m.slab.take(v.StoredSize())))
 	if cached {
 		m.measureRow(s, row, v, 1)
 		m.noteUse(w.DB, w.Key)
@@ -97,37 +98,69 @@ func appendCollectionPrefix(b, keyRow []byte, id uint64) []byte {
 	return appendElementPrefix(b, s, birth, placeHash(place), id)
 }
 
-// writeElements applies changes to a collection and returns its header.
+// writeElements applies changes to a collection and returns its header. A packed collection counts
+// tombstones and changes its ID as any other, so that transactions cannot tell the two apart.
 func (m *Machine) writeElements(tx Tx, keyRow []byte, v kv.Value, changes []kv.Element, id uint64) kv.Value {
-	if v.ID == 0 {
-		v.ID, id = id, 0
+	before := v.Packed
+	if v.ID == 0 || before != nil {
+		v.Packed = m.pack(v, changes)
 	}
 	if v.ID == 0 {
-		s, _ := copyOf(keyRow)
-		v.ID = m.takeIDs(tx, s, 1)
+		v.ID = m.newID(tx, keyRow, id)
+		id = 0
 	}
+	v.Tombstones += deletions(changes)
 	prefix := elementPrefix(keyRow, v.ID)
-	for _, e := range changes {
-		row := append(append(m.slab.take(len(prefix)+len(e.Sub)), prefix...), e.Sub...)
-		if e.Delete {
-			tx.Delete(row)
-			v.Tombstones++
-		} else {
-			tx.Put(row, append(m.slab.take(len(e.Value)), e.Value...))
+	if v.Packed == nil {
+		m.unpack(tx, prefix, before)
+		for _, e := range changes {
+			m.writeElement(tx, prefix, e)
 		}
 	}
 	if !needsRenewal(v) {
 		return v
 	}
-	v.ID, v.Tombstones = 0, 0
+	v.Tombstones = 0
+	if v.Packed != nil {
+		v.ID = m.newID(tx, keyRow, id)
+		return v
+	}
+	v.ID = 0
 	return m.writeElements(tx, keyRow, v, takeElements(tx, prefix), id)
+}
+
+func (m *Machine) writeElement(tx Tx, prefix []byte, e kv.Element) {
+	row := append(append(m.slab.take(len(prefix)+len(e.Sub)), prefix...), e.Sub...)
+	if e.Delete {
+		tx.Delete(row)
+	} else {
+		tx.Put(row, append(m.slab.take(len(e.Value)), e.Value...))
+	}
+}
+
+// newID returns the ID that an intent has reserved, or else the next of the key's shard.
+func (m *Machine) newID(tx Tx, keyRow []byte, reserved uint64) uint64 {
+	if reserved != 0 {
+		return reserved
+	}
+	s, _ := copyOf(keyRow)
+	return m.takeIDs(tx, s, 1)
+}
+
+func deletions(changes []kv.Element) (n int64) {
+	for _, e := range changes {
+		if e.Delete {
+			n++
+		}
+	}
+	return n
 }
 
 func needsRenewal(v kv.Value) bool {
 	return v.Bytes <= renewBytes && v.Tombstones >= renewTombstones+max(4*v.Len, v.Bytes/64)
 }
 
-// valueAfter returns what write, given a reserved ID, stores for a key that holds old.
+// valueAfter returns what write, given a reserved ID, stores for a key that holds old, apart from Packed.
 func valueAfter(old kv.Value, w *kv.Write, id uint64) kv.Value {
 	v := w.Value
 	if v.Type == kv.String {
@@ -136,11 +169,7 @@ func valueAfter(old kv.Value, w *kv.Write, id uint64) kv.Value {
 		old = kv.Value{ID: id}
 	}
 	v.ID, v.Revision, v.Tombstones = old.ID, old.Revision+1, old.Tombstones
-	for _, e := range w.Elements {
-		if e.Delete {
-			v.Tombstones++
-		}
-	}
+	v.Tombstones += deletions(w.Elements)
 	if needsRenewal(v) {
 		v.ID, v.Tombstones = id, 0
 	}
@@ -173,7 +202,7 @@ func deleteElements(tx Tx, prefix []byte) {
 
 // dropElements disposes of the rows of a value that its key no longer holds.
 func (m *Machine) dropElements(tx Tx, keyRow []byte, old kv.Value) {
-	if old.Type == kv.String {
+	if old.Type == kv.String || old.Packed != nil {
 		return
 	}
 	if old.Len <= inlineLen && old.Bytes <= inlineBytes {

@@ -83,16 +83,23 @@ func FuzzReadValue(f *testing.F) {
 	for _, v := range []Value{{}, {Data: []byte("x")}, {Data: []byte("y"), ExpireAt: 1 << 41}} {
 		f.Add(v.Append(nil))
 	}
+	f.Add(Value{Type: Hash, Packed: Packed("\x01a\x01b")}.AppendStored(nil))
 	f.Add([]byte{valueVersion + 1, 0, 'x'})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := ReadValue(b)
 		if err != nil {
 			return
 		}
-		again, err := ReadValue(v.Append(nil))
-		if err != nil || !bytes.Equal(v.Data, again.Data) || v.ExpireAt != again.ExpireAt {
+		again, err := ReadValue(v.AppendStored(nil))
+		if err != nil || !bytes.Equal(v.Data, again.Data) || v.ExpireAt != again.ExpireAt || !bytes.Equal(v.Packed, again.Packed) {
 			t.Fatalf("%v became %v, %v", v, again, err)
 		}
+		v.Packed.Scan(Range{Reverse: true}, func(sub, _ []byte) bool {
+			if len(sub) == 0 {
+				t.Fatalf("%q has an empty subkey", v.Packed)
+			}
+			return true
+		})
 	})
 }
 

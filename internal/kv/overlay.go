@@ -148,6 +148,7 @@ func (p *pending) write() Write {
 	}
 	w := Write{DB: p.db, Key: p.Key, Value: p.Value, Source: p.source, Events: p.events, Origin: p.origin}
 	w.Value.ID = p.stored.ID
+	w.Value.Packed = p.stored.Packed
 	if w.Value.ID != 0 {
 		w.Value.Revision = p.stored.Revision
 	}

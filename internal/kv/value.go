@@ -13,6 +13,7 @@ const (
 	headerVersion = 'c' // a collection, since cluster version 2
 	layoutVersion = 'x' // a collection with a Layout, since cluster version 3
 	timesVersion  = 'f' // a hash whose Layout has Times, since cluster version 4
+	packedVersion = 'p' // Packed rows, and then one of the above; since cluster version 7
 )
 
 // Type is the type of a key. Its numbers are stored.
@@ -68,6 +69,10 @@ type Value struct {
 	ID         uint64 // unique in the shard; 0 in a Write that creates the collection
 	Revision   uint64 // counts writes, so that an equal header proves equal elements
 	Tombstones int64  // element rows deleted under this ID
+
+	// Packed is set by a View of stored rows, which needs it back in Element and Elements. In a
+	// Write it is the rows before the change. Only AppendStored encodes it.
+	Packed Packed
 }
 
 // Expired says whether the value is gone at log time now.
@@ -109,11 +114,14 @@ func (v Value) Append(b []byte) []byte {
 	return append(b, v.Data...)
 }
 
-// ReadValue reads what Append wrote; the data alias b. An error wraps
+// ReadValue reads what Append or AppendStored wrote; the data alias b. An error wraps
 // wire.ErrMalformed.
 func ReadValue(b []byte) (Value, error) {
 	if len(b) >= 2 && b[0] == valueVersion && b[1] == 0 { // no expiry: by far the most
 		return Value{Data: b[2:]}, nil
+	}
+	if len(b) > 0 && b[0] == packedVersion {
+		return readPacked(b[1:])
 	}
 	r := wire.NewReader(b)
 	format := byte(valueVersion)

@@ -139,6 +139,9 @@ func ReadWrite(r *wire.Reader) Write {
 	if w.Value, err = ReadValue(r.Bytes()); err != nil {
 		r.Fail("write: %v", err)
 	}
+	if w.Value.Packed != nil {
+		r.Fail("write with packed rows")
+	}
 	if len(w.Key) > MaxKey || len(w.Value.Data) > MaxValue {
 		r.Fail("write of %d and %d bytes in database %d", len(w.Key), len(w.Value.Data), w.DB)
 	}

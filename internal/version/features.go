@@ -83,4 +83,5 @@ const (
 	CancelDrains      = V7 // A drain cannot be cancelled.
 	BitRangeChecks    = V7 // BITCOUNT and BITPOS check their range only if the key is a string.
 	CappedEntriesRead = V7 // XGROUP stores an ENTRIESREAD above the stream's count.
+	PackedCollections = V7 // Each element of a collection has a row of its own.
 )

@@ -104,7 +104,7 @@ func (c *spaceScan) measureLargeKeys(ctx context.Context) {
 		c.exact[p] = true
 		for _, db := range c.databases[p.shard] {
 			c.view.WalkDB(c.rows, p.shard, db, p.hash, 1, func(key []byte, val kv.Value) {
-				read += len(val.Data)
+				read += len(val.Data) + len(val.Packed)
 				if machine.ScanPosition(key) == p.hash && c.add(c.prefixes, db, key, val) {
 					found++
 				}
@@ -122,7 +122,7 @@ func (c *spaceScan) sample(s shard.ID, db uint8, maxKeys, maxBytes int) {
 	done := false
 	for page := firstPage; !done && page > 0; {
 		next, done = c.view.WalkDB(c.rows, s, db, next, page, func(key []byte, val kv.Value) {
-			read += len(val.Data)
+			read += len(val.Data) + len(val.Packed)
 			if !c.exact[position{s, machine.ScanPosition(key)}] {
 				c.add(sums, db, key, val)
 			}

@@ -30,13 +30,13 @@ func TestPatchTransactions(t *testing.T) {
 		{"a query reads through any intent", "internal/txn/query.go", " && q.Committed(rec.ID)", "", wrong},
 		{"a Prepare is not in the History", "group/machine/txn_intents.go", "m.history.Add(hash48(w.Key))", "", "SNAPSHOT"},
 		{"an intent keeps a watch", query, "state = txn.State{}", "state.Exists, state.Value = false, kv.Value{}", wrong},
-		{"an Apply ignores the reserved ID", "group/machine/write.go", "v.ID, id = id, 0", "id = 0", "FORESEEN"},
+		{"an Apply ignores the reserved ID", "group/machine/write.go", "if reserved != 0 {", "if false {", "FORESEEN"},
 		{"all parts have one place in their lane", "internal/txn/step.go", "s.ID.Seq<<16 | uint64(s.Part)", "s.ID.Seq<<16 | 1", wrong},
 		{"each slice replaces its collection", "internal/txn/parts.go", "max(w.Value.ID, 1)", "w.Value.ID", wrong},
 		{"a copy commits after a failed scan", commit, "if a.err != nil {\n", "if false {\n", wrong},
 		{"an Apply hides further parts", "group/machine/txn_parts.go", "return verdictReply(txn.Busy)", "return verdictReply(txn.OK)", "STUCK|" + wrong},
 		{"an Apply drops the decision", step, "rec.Kind == txn.Commit && resolves", "rec.Kind == txn.Commit && resolves && false", wrong},
-		{"a backup misses applied slices", "group/machine/txn_committed.go", "w.Value.ID = stored.ID", "w.Value.ID = max(stored.ID, 1<<40)", "CUT"},
+		{"a backup misses applied slices", "group/machine/txn_committed.go", "w.Value.ID = old.ID", "w.Value.ID = max(old.ID, 1<<40)", "CUT"},
 		{"a participant gives up alone", resolve, "decide(c, rec.ID, rec.Home, ", "resolve(c, Rollback, rec.ID, ", wrong},
 	})
 }

@@ -50,7 +50,9 @@ func (w *world) checkNoRowsLeft() {
 			if s := shard.Of(key, shards); view.Accepts(s) == machine.OK {
 				keys := view.Keyspace(&g.leader.rows, s)
 				header, _ := keys.Get(0, key)
-				keys.Elements(0, key, header, kv.Range{}, func(_, _ []byte) bool { rows--; return true })
+				if header.Packed == nil {
+					keys.Elements(0, key, header, kv.Range{}, func(_, _ []byte) bool { rows--; return true })
+				}
 			}
 		}
 		if rows != 0 {
