@@ -23,7 +23,8 @@ const (
 	tinyTimeout = 2 * time.Minute
 
 	// A stall of the host must not become a reply that differs. Small caches keep the heap small.
-	tinySettings = "[client]\ntimeout = \"25s\"\n[memory]\nmemtable = \"1MiB\"\nlog_cache = \"1MiB\"\n"
+	longTimeout  = "[client]\ntimeout = \"25s\"\n"
+	tinySettings = longTimeout + "[memory]\nmemtable = \"1MiB\"\nlog_cache = \"1MiB\"\n"
 )
 
 // tinyCluster runs the program of package tiny. Group 1 can lose all its hosts while the ctrler
@@ -43,16 +44,20 @@ func check(t *testing.T, err error) {
 func startTinyCluster(t *testing.T) tinyCluster {
 	program, err := tiny.Build(t.TempDir())
 	check(t, err)
-	specs := []harness.Spec{
+	return startTwoGroups(t, program, tinySettings, []harness.Spec{
 		{Name: "a", Groups: []int{2}, Ctrler: true},
 		{Name: "b", Groups: []int{2}},
 		{Name: "c", Groups: []int{1, 2}},
 		{Name: "d", Groups: []int{1}},
 		{Name: "e", Groups: []int{1}},
 		{Name: "gateway"},
-	}
+	})
+}
+
+// startTwoGroups runs a program on nodes that have the groups 1 and 2, and on one named gateway.
+func startTwoGroups(t *testing.T, program, settings string, specs []harness.Spec) tinyCluster {
 	for i := range specs {
-		specs[i].Bin, specs[i].Extra = program, tinySettings
+		specs[i].Bin, specs[i].Extra = program, settings
 	}
 	c, err := harness.New(t.ArtifactDir(), harness.Settings{Shards: tinyShards, CtrlerReplicas: 1, GroupReplicas: 3}, specs...)
 	check(t, err)
