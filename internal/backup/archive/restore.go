@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"shardkv/internal/backup"
@@ -14,6 +15,8 @@ import (
 const (
 	loadTimeout        = 20 * time.Second // outlasts an election
 	checkpointInterval = time.Second
+	// expiryMargin covers the time until a record is stored, and the difference between the clocks.
+	expiryMargin = 2 * time.Minute
 )
 
 var errOtherKeys = errors.New("the cluster is not empty: it holds keys that this restore has not written")
@@ -200,12 +203,13 @@ func (r restore) load(ctx context.Context, from int) error {
 // loader gathers records into pages, since little may count of each file of a chain.
 type loader struct {
 	restore
-	page     []byte
-	first    int       // the file in which the page begins
-	recorded time.Time // the last checkpoint
-	now      int64
-	expired  int64 // keys that were alive at the point, and are not now
-	expiry   int64 // of the present key, by its records so far
+	page      []byte
+	first     int       // the file in which the page begins
+	recorded  time.Time // the last checkpoint
+	now       int64
+	expired   int64 // keys that were alive at the point, and are not now
+	expiry    int64 // of the present key, by its records so far
+	fieldsEnd int64 // the same by its fields alone
 }
 
 func (l *loader) endKey() {
@@ -213,13 +217,22 @@ func (l *loader) endKey() {
 		l.expired++
 	}
 	l.expiry = 0
+	l.fieldsEnd = 0
 }
 
 func (l *loader) add(ctx context.Context, file int, rec backup.Record) error {
 	if rec.Offset == 0 {
 		l.endKey()
 	}
-	l.expiry = max(l.expiry, rec.LastExpiry())
+	// A cache drops the later records of a missing key, which it takes to be evicted. But a hash
+	// is also missing if all its fields so far have expired, and then this record must begin it.
+	if rec.Type == kv.Hash && l.fieldsEnd < time.Now().Add(expiryMargin).UnixMilli() {
+		rec.Offset = 0
+	}
+	fields := rec
+	fields.ExpireAt = 0
+	l.fieldsEnd = max(l.fieldsEnd, fields.LastExpiry())
+	l.expiry = min(l.fieldsEnd, cmp.Or(rec.ExpireAt, math.MaxInt64))
 	if len(l.page) == 0 {
 		l.first = file
 	}

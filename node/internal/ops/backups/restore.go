@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"bytes"
 	"context"
 	"strconv"
 	"sync/atomic"
@@ -34,7 +35,7 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 				cmd = kv.LoadIfExists(cmd)
 			}
 			// A piece must not be stored if the one before it has failed.
-			if cmds = append(cmds, cmd); i+1 == len(run) || run[i+1].Offset > 0 {
+			if cmds = append(cmds, cmd); i+1 == len(run) || sameKey(rec, run[i+1]) {
 				if _, err := s.do(ctx, cmds...); err != nil {
 					return err
 				}
@@ -44,6 +45,8 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 		return nil
 	})
 }
+
+func sameKey(a, b backup.Record) bool { return a.DB == b.DB && bytes.Equal(a.Key, b.Key) }
 
 func (s *Service) mayBeEvicted(rec backup.Record) bool {
 	c, isCache := s.cfg.Caches().Find(rec.DB)
@@ -83,7 +86,7 @@ func (s *Service) inRuns(ctx context.Context, records []byte, fn func([]backup.R
 	var run []backup.Record
 	size := 0
 	err := backup.EachRecord(records, func(rec backup.Record) error {
-		if full := run; rec.Offset == 0 && (len(run) >= router.MaxBatchCommands || size >= pipelineBytes) {
+		if full := run; (len(run) >= router.MaxBatchCommands || size >= pipelineBytes) && !sameKey(run[len(run)-1], rec) {
 			calls.Go(func() error { return fn(full) })
 			run, size = nil, 0
 		}
