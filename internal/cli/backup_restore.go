@@ -54,8 +54,15 @@ func (c *command) restoreBackup(ctx *ucli.Context) error {
 			return usagef("--%s needs --match; --match '*' takes all keys", flag)
 		}
 	}
-	return c.runBackup(ctx, "restored", func(ctx context.Context, o archive.Options) (archive.Summary, error) {
-		return archive.Restore(ctx, o, from)
+	return c.runBackup(ctx, "restored", func(call context.Context, o archive.Options) (archive.Summary, error) {
+		evictions := watchEvictions(ctx)
+		s, err := archive.Restore(call, o, from)
+		if err == nil {
+			for _, line := range evictions() {
+				o.Warn(line)
+			}
+		}
+		return s, err
 	})
 }
 
@@ -152,6 +159,7 @@ func (c *command) restoreKeys(ctx *ucli.Context, from archive.Source) error {
 			fmt.Fprintf(list, "would be %s: %s\n", outcome, key.Quoted())
 		}
 	}
+	evictions := watchEvictions(ctx)
 	s, counts, err := archive.RestoreKeys(ctx.Context, o, from, match)
 	bar.terminal.end()
 	err = cmp.Or(err, list.Flush())
@@ -159,6 +167,9 @@ func (c *command) restoreKeys(ctx *ucli.Context, from archive.Source) error {
 		return explainInterrupt(ctx, "restored", err)
 	}
 	c.warn(backupWarnings(s))
+	if !match.DryRun {
+		c.warn(evictions())
+	}
 	result := keysResult{s, counts, match.DryRun}
 	if raw {
 		err = c.printJSON(result)

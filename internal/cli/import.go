@@ -179,7 +179,11 @@ func (r *copyRun) importAll() error {
 	if r.file != nil {
 		run = r.file.Import
 	}
+	evictions := watchEvictions(r.ctx)
 	result, err := run(r.ctx.Context, r.Options)
+	if err == nil {
+		result.Warnings = append(result.Warnings, evictions()...)
+	}
 	return r.finish(result, r.interrupted(err, "the import is incomplete: run it again"))
 }
 
@@ -197,7 +201,8 @@ func (r *copyRun) interrupted(err error, consequence string) error {
 
 func (r *copyRun) follow() error {
 	var logged time.Time
-	return r.finish(rediscopy.Follow(r.ctx.Context, rediscopy.FollowOptions{
+	evictions := watchEvictions(r.ctx)
+	result, err := rediscopy.Follow(r.ctx.Context, rediscopy.FollowOptions{
 		Options: r.Options, StateFile: r.stateFile(),
 		Warn: func(line string) {
 			r.terminal.end()
@@ -215,7 +220,11 @@ func (r *copyRun) follow() error {
 			}
 			fmt.Fprintln(r.c.stderr, line)
 		},
-	}))
+	})
+	if err == nil {
+		result.Warnings = append(result.Warnings, evictions()...)
+	}
+	return r.finish(result, err)
 }
 
 // stateFile is named after the cluster and the source.
