@@ -1,8 +1,12 @@
 package cli
 
 import (
+	"bufio"
 	"fmt"
+	"os"
+	"slices"
 	"strconv"
+	"strings"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/planner/adminapi"
@@ -10,6 +14,7 @@ import (
 	"shardkv/node/config"
 
 	ucli "github.com/urfave/cli/v2"
+	"golang.org/x/term"
 )
 
 func (c *command) cache() *ucli.Command {
@@ -18,15 +23,22 @@ func (c *command) cache() *ucli.Command {
 		Usage: "let a database evict its least recently used keys",
 		Subcommands: []*ucli.Command{{
 			Name:      "set",
-			Usage:     "make a database a cache, or change one",
+			Usage:     "make a database a cache, or replace all settings of one",
 			ArgsUsage: "DB",
 			Flags: []ucli.Flag{
-				&ucli.StringFlag{Name: "size", Usage: "keep `SIZE` of names and values in the whole cluster, such as 200GiB"},
+				cacheSizeFlag(),
 				&ucli.BoolFlag{Name: "volatile", Usage: "evict only keys with an expiry"},
-				&ucli.BoolFlag{Name: "force", Usage: "go on although the database has keys, which may then be evicted"},
+				&ucli.BoolFlag{Name: "force", Usage: "go on although keys that were safe may then be evicted"},
 			},
 			Before: arity(1, 1),
-			Action: c.setCache,
+			Action: func(ctx *ucli.Context) error { return c.sizeCache(ctx, adminapi.PathCacheSet) },
+		}, {
+			Name:      "resize",
+			Usage:     "change the size of a cache, and keep its other settings",
+			ArgsUsage: "DB",
+			Flags:     []ucli.Flag{cacheSizeFlag()},
+			Before:    arity(1, 1),
+			Action:    func(ctx *ucli.Context) error { return c.sizeCache(ctx, adminapi.PathCacheResize) },
 		}, {
 			Name:      "unset",
 			Usage:     "stop evicting from a database; its keys stay",
@@ -46,16 +58,21 @@ func (c *command) cache() *ucli.Command {
 	}
 }
 
-func (c *command) setCache(ctx *ucli.Context) error {
+func cacheSizeFlag() ucli.Flag {
+	return &ucli.StringFlag{Name: "size", Usage: "keep `SIZE` of names and values in the whole cluster, such as 200GiB"}
+}
+
+// sizeCache is `cache set` and `cache resize`.
+func (c *command) sizeCache(ctx *ucli.Context, path string) error {
 	if !ctx.IsSet("size") {
-		return usagef("cache set needs a size, as in --size 200GiB")
+		return usagef("cache %s needs a size, as in --size 200GiB", ctx.Command.Name)
 	}
 	space, err := config.ParseSpace(ctx.String("size"))
 	if err != nil || space.Bytes < adminapi.MinCacheSize {
 		return usagef("--size %s: want a whole number with a unit, from %s to %s, such as 200GiB",
 			clip(ctx.String("size")), config.Size(adminapi.MinCacheSize), config.Size(settings.MaxCacheSize))
 	}
-	return c.changeCache(ctx, adminapi.PathCacheSet, adminapi.CacheRequest{Size: space.Bytes, Volatile: ctx.Bool("volatile"), Force: ctx.Bool("force")})
+	return c.changeCache(ctx, path, adminapi.CacheRequest{Size: space.Bytes, Volatile: ctx.Bool("volatile"), Force: ctx.Bool("force")})
 }
 
 func (c *command) changeCache(ctx *ucli.Context, path string, request adminapi.CacheRequest) error {
@@ -64,12 +81,42 @@ func (c *command) changeCache(ctx *ucli.Context, path string, request adminapi.C
 		return usagef("%.40q is not a database: want 0 to %d", ctx.Args().First(), kv.Databases-1)
 	}
 	request.DB = &db
+	if path == adminapi.PathCacheSet && !request.Volatile && !request.Force {
+		if err := c.confirmAllKeys(ctx, db); err != nil {
+			return err
+		}
+	}
 	return post(c, ctx, path, request, func(done adminapi.CacheChanged) (string, []string) {
 		if done.Size == 0 {
 			return fmt.Sprintf("database %d evicts nothing\n", db), done.Warnings
 		}
 		return fmt.Sprintf("database %d is a cache of %s, and may evict %s\n", db, size(done.Size), evictable(done.Volatile)), done.Warnings
 	})
+}
+
+// confirmAllKeys asks a person at a terminal before a volatile cache may evict any key.
+func (c *command) confirmAllKeys(ctx *ucli.Context, db int) error {
+	if f, ok := c.stdin.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
+		return nil
+	}
+	caches, err := listCaches(ctx)
+	if !slices.ContainsFunc(caches, func(c adminapi.Cache) bool { return c.DB == db && c.Volatile }) {
+		return explainOldNode(ctx, err)
+	}
+	fmt.Fprintf(c.stderr, "database %d keeps its keys that have no expiry, and without --volatile they may be evicted at once. Go on? [y/N] ", db)
+	answers := make(chan string, 1)
+	go func() { // An interrupt does not end the read.
+		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case answer := <-answers:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+	case <-ctx.Done():
+	}
+	return fmt.Errorf("nothing was changed: `shardkv cache resize %d --size SIZE` changes the size alone", db)
 }
 
 func evictable(volatile bool) string {

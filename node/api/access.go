@@ -54,6 +54,7 @@ var levels = map[string]acl.Level{
 	"/v1/groups/abandon":    acl.Admin,
 	"/v1/ctrler/recover":    acl.Admin,
 	"/v1/caches/set":        acl.Admin,
+	"/v1/caches/resize":     acl.Admin,
 	"/v1/caches/unset":      acl.Admin,
 	"/v1/upgrade/finalize":  acl.Admin,
 	"/v1/migrations/cancel": acl.Admin,

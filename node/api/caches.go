@@ -18,6 +18,7 @@ const cacheBudget = 15 * time.Second
 type cacheService interface {
 	List(ctx context.Context) []adminapi.Cache
 	Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error)
+	Resize(ctx context.Context, db uint8, size int64) (now settings.Cache, warnings []string, err error)
 }
 
 func handleCaches(mux *http.ServeMux, caches cacheService) {
@@ -30,11 +31,16 @@ func handleCaches(mux *http.ServeMux, caches cacheService) {
 		if err != nil {
 			return nil, err
 		}
+		if r.Pattern == adminapi.PathCacheResize {
+			now, warnings, err := caches.Resize(r.Context(), kv.DBOf(*req.DB), req.Size)
+			return adminapi.CacheChanged{DB: *req.DB, Size: now.Size, Volatile: now.Volatile, Warnings: warnings}, err
+		}
 		warnings, err := caches.Change(r.Context(), settings.Cache{DB: kv.DBOf(*req.DB), Size: req.Size, Volatile: req.Volatile}, req.Force)
 		return adminapi.CacheChanged{DB: *req.DB, Size: req.Size, Volatile: req.Volatile, Warnings: warnings}, err
 	}
 	mux.Handle(adminapi.PathCaches, route{http.MethodGet, nil, ReadBudget, show})
 	mux.Handle(adminapi.PathCacheSet, route{http.MethodPost, nil, cacheBudget, change})
+	mux.Handle(adminapi.PathCacheResize, route{http.MethodPost, nil, cacheBudget, change})
 	mux.Handle(adminapi.PathCacheUnset, route{http.MethodPost, nil, cacheBudget, change})
 }
 
@@ -47,6 +53,8 @@ func readCacheRequest(r *http.Request) (req adminapi.CacheRequest, err error) {
 		return req, Invalid(`want "db", from 0 to %d`, kv.Databases-1)
 	case unset && req != adminapi.CacheRequest{DB: req.DB}:
 		return req, Invalid(`want only "db"`)
+	case r.Pattern == adminapi.PathCacheResize && (req.Volatile || req.Force):
+		return req, Invalid(`want only "db" and "size"`)
 	case !unset && (req.Size < adminapi.MinCacheSize || req.Size > settings.MaxCacheSize):
 		return req, Invalid(`want "size", from %d to %d bytes`, adminapi.MinCacheSize, int64(settings.MaxCacheSize))
 	}

@@ -2,9 +2,10 @@ package adminapi
 
 // The routes of caches.
 const (
-	PathCaches     = "/v1/caches"
-	PathCacheSet   = "/v1/caches/set"
-	PathCacheUnset = "/v1/caches/unset"
+	PathCaches      = "/v1/caches"
+	PathCacheSet    = "/v1/caches/set"
+	PathCacheResize = "/v1/caches/resize"
+	PathCacheUnset  = "/v1/caches/unset"
 )
 
 // MinCacheSize leaves each shard some bytes, however many there are.
@@ -23,7 +24,7 @@ type Cache struct {
 	Incomplete bool `json:"incomplete,omitempty"` // some shards did not answer, or are still being measured
 }
 
-// CacheRequest is the body for PathCacheSet. That for PathCacheUnset has only DB.
+// CacheRequest is the body for PathCacheSet. PathCacheResize takes only DB and Size, and PathCacheUnset only DB.
 type CacheRequest struct {
 	DB       *int  `json:"db"`
 	Size     int64 `json:"size,omitempty"`

@@ -51,7 +51,7 @@ var routeExposures = map[string]exposure{
 	"/v1/rebalance/pause": clusterChange, "/v1/rebalance/resume": clusterChange, "/v1/migrations/cancel": clusterChange,
 	"/v1/groups/join": clusterChange, "/v1/groups/leave": clusterChange, "/v1/groups/move": clusterChange,
 	"/v1/groups/recover": clusterChange, "/v1/groups/abandon": clusterChange, "/v1/ctrler/recover": clusterChange,
-	"/v1/upgrade/finalize": clusterChange, "/v1/caches/set": clusterChange, "/v1/caches/unset": clusterChange,
+	"/v1/upgrade/finalize": clusterChange, "/v1/caches/set": clusterChange, "/v1/caches/resize": clusterChange, "/v1/caches/unset": clusterChange,
 
 	"/v1/backup/cut": allData, "/v1/backup/renew": allData, "/v1/backup/release": allData, "/v1/backup/page": allData,
 	"/v1/restore/marker": allData, "/v1/restore/load": allData, "/v1/restore/lookup": allData, "/v1/restore/keys": allData,

@@ -24,25 +24,52 @@ const (
 // Change sets a cache, or unsets it if its Size is 0. It returns once every shard has logged that.
 // Without force it makes no cache of a database that has keys.
 func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error) {
+	return s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
+		if _, isCache := before.Find(to.DB); !isCache && to.Size > 0 && !force {
+			return to, s.requireEmpty(ctx, to.DB)
+		}
+		return to, nil
+	})
+}
+
+// Resize is Change for the size of a cache alone.
+func (s *Service) Resize(ctx context.Context, db uint8, size int64) (now settings.Cache, warnings []string, err error) {
+	warnings, err = s.change(ctx, db, func(before settings.Caches) (settings.Cache, error) {
+		old, isCache := s.learn(before).Find(db)
+		if !isCache {
+			return old, api.Refused("database %d is no cache: see `shardkv cache list`, or make it one with `shardkv cache set`", kv.DBNumber(db))
+		}
+		now = old
+		now.Size = size
+		return now, nil
+	})
+	return now, warnings, err
+}
+
+// decideFunc returns the new settings of one cache. It is called again if another change comes between.
+type decideFunc func(before settings.Caches) (settings.Cache, error)
+
+func (s *Service) change(ctx context.Context, id uint8, decide decideFunc) (warnings []string, err error) {
 	if err := version.Require("a cache", version.Caches, s.cfg.Version()); err != nil {
 		return nil, api.Refused("%v", err)
 	}
-	before, after, err := s.store(ctx, to, force)
+	before, after, err := s.store(ctx, decide)
 	if err != nil {
 		return nil, err
 	}
 	if err := s.awaitShards(ctx, s.learn(after).Num); err != nil {
 		return nil, err
 	}
-	old, wasCache := before.Find(to.DB)
-	db := kv.DBNumber(to.DB)
+	old, wasCache := before.Find(id)
+	to, _ := after.Find(id)
+	db := kv.DBNumber(id)
 	switch {
 	case to.Size == 0 && !wasCache:
 		return []string{fmt.Sprintf("database %d was no cache: see `shardkv cache list`", db)}, nil
 	case to.Size == 0:
 		return nil, nil
 	case old.Volatile && !to.Volatile:
-		warnings = append(warnings, fmt.Sprintf("database %d now evicts keys without an expiry too: to keep them, repeat the command with --volatile", db))
+		warnings = append(warnings, fmt.Sprintf("database %d now evicts keys without an expiry too: to keep them, repeat the command with --volatile; `shardkv cache resize` changes the size alone", db))
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.ReadBudget)
 	defer cancel()
@@ -51,16 +78,15 @@ func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (wa
 
 // store has the ctrler store a change. Even one that alters nothing gets a new number, so that an
 // earlier edit that is still on its way is ignored.
-func (s *Service) store(ctx context.Context, to settings.Cache, force bool) (before, after settings.Caches, err error) {
+func (s *Service) store(ctx context.Context, decide decideFunc) (before, after settings.Caches, err error) {
 	for {
 		before, err = s.edit(ctx, settings.CacheEdit{})
 		if err != nil {
 			return before, after, api.Unavailable("the ctrler has no leader that answers, nothing was changed: see `shardkv status`")
 		}
-		if _, isCache := before.Find(to.DB); !isCache && to.Size > 0 && !force {
-			if err := s.requireEmpty(ctx, to.DB); err != nil {
-				return before, after, err
-			}
+		to, err := decide(before)
+		if err != nil {
+			return before, after, err
 		}
 		wanted := s.learn(before).With(to, time.Now().UnixMilli())
 		after, err = s.edit(ctx, settings.CacheEdit{From: before.Num, To: wanted})
@@ -142,7 +168,7 @@ func diskWarnings(status api.Status, caches []adminapi.Cache) []string {
 		}
 		if m.DiskUsed+m.DiskFree > 0 && needed > float64(m.DiskFree) {
 			return []string{fmt.Sprintf("the disk of %s has %.1f GiB free, and full caches may take %.1f GiB more: "+
-				"lower the size or add space, or writes to all databases will get -OOM", m.Node, float64(m.DiskFree)/(1<<30), needed/(1<<30))}
+				"lower the size with `shardkv cache resize` or add space, or writes to all databases will get -OOM", m.Node, float64(m.DiskFree)/(1<<30), needed/(1<<30))}
 		}
 	}
 	return nil

@@ -85,7 +85,7 @@ func (r request) configSet() kv.Reply {
 			continue
 		}
 		if name == "maxmemory" || name == "maxmemory-policy" {
-			return reply.Errorf("ERR CONFIG SET cannot change '%s': an admin makes a database a cache with shardkv cache set", name)
+			return reply.Errorf("ERR CONFIG SET cannot change '%s': an admin makes a database a cache with shardkv cache set, and changes its size with shardkv cache resize", name)
 		}
 		setting, known := slowlogSettings[name]
 		if !known {
