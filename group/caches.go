@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"context"
+	"path/filepath"
 
 	"shardkv/group/internal/eviction"
 	"shardkv/group/machine"
@@ -16,8 +17,11 @@ import (
 	"shardkv/store"
 )
 
-// maxRecencyBytes bounds the memory in which a leader notes the use of keys.
+// maxRecencyBytes bounds the memory in which a replica notes the use of keys.
 const maxRecencyBytes = 256 << 20
+
+// recencyFile, in Config.Dir, has those notes while the replica is closed.
+const recencyFile = "recency"
 
 // smallValue is the mean size up to which a sample reads the values. They share the blocks of their keys.
 const smallValue = 2 << 10
@@ -25,13 +29,30 @@ const smallValue = 2 << 10
 // Caches returns what keeps the group's caches within their sizes.
 func (g *Group) Caches() *eviction.Evictor { return g.evictor }
 
+// startRecency keeps the order of eviction from now until the replica closes, and for its next start.
+func (g *Group) startRecency() {
+	file := filepath.Join(g.cfg.Dir, recencyFile)
+	g.evictor.Load(file)
+	g.wg.Go(func() {
+		g.evictor.Maintain(g.ctx, g.GID())
+		if err := g.evictor.Save(file); err != nil {
+			g.cfg.Log.Warn("the order of eviction was not saved", "group", g.GID(), "err", err)
+		}
+	})
+}
+
 // The methods below make a source an eviction.Replica.
 
 func (s source) RecencyBytes() int64 { return s.g.cfg.Shared.Recency.Limit(maxRecencyBytes) }
 
+func (s source) LogTime() int64   { return s.g.clocks().Log }
+func (s source) EntryTime() int64 { return s.g.mach.Clock() }
+
+func (s source) Tick(ctx context.Context) (machine.Result, error) { return s.g.expire(ctx) }
+
 func (s source) ReadCache(db uint8, fn func(cache.Keyspace)) error {
 	return s.Read(func(view *machine.View, rows *store.View) {
-		keys := cache.Keyspace{Usage: view.Cache(db), Clock: view.Clock(), Shards: view.Shards()}
+		keys := cache.Keyspace{Usage: view.Cache(db), Clock: view.Clock(), KeysByShard: view.CacheReport().KeysByShard[db]}
 		var r machine.Reader = keyReader{rows}
 		if keys.Volatile || keys.Bytes < keys.Keys*smallValue {
 			r = rows
@@ -72,7 +93,7 @@ func (s source) LogCaches(ctx context.Context, c settings.Caches) error {
 	return err
 }
 
-func (s source) Evict(ctx context.Context, db uint8, seen int64, victims []cache.Victim) (machine.Result, error) {
+func (s source) Evict(ctx context.Context, db uint8, seen int64, victims []cache.Victim, grant cache.Grant) (machine.Result, error) {
 	g := s.g
 	before := g.published.Load()
 	if _, full := g.disks.Shortage(); full {
@@ -81,7 +102,13 @@ func (s source) Evict(ctx context.Context, db uint8, seen int64, victims []cache
 	if before.View.Barrier() != 0 {
 		return machine.Result{}, nil
 	}
-	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeEvict(stamp, db, seen, victims) })
+	res, err := g.entry(ctx, func(stamp int64) []byte {
+		entry := machine.EncodeEvict(stamp, db, seen, victims)
+		if before.View.Version() < version.CacheGrants {
+			return entry
+		}
+		return grant.Append(entry)
+	})
 	g.counts.MarkChanged(before.View.Shards(), before.Index)
 	if g.cfg.Evicted != nil {
 		g.cfg.Evicted(db, res.Keys)

@@ -247,6 +247,7 @@ func (g *Group) load() error {
 	m.OnUpkeep(g.upkeepIfLeading, g.cfg.Upkeep)
 	m.OnUse(g.evictor.Applied, g.evictor.Read)
 	m.OnStored(g.evictor.Stored)
+	g.evictor.Reloaded()
 	g.published.Publish(g.mach, v.Index(), true)
 	return nil
 }
@@ -254,6 +255,7 @@ func (g *Group) load() error {
 // start begins the work of a replica that is open.
 func (g *Group) start() {
 	g.voters = g.monitor()
+	g.startRecency()
 	g.wg.Go(g.proposer.Run)
 	g.wg.Go(func() { g.sweeper.Run(g.ctx) })
 	g.wg.Go(func() { _ = g.check(g.store.Scrub(g.ctx, g.cfg.Scrubbed)) }) // what is damaged ends the replica

@@ -20,7 +20,8 @@ const cacheRows = 8192
 // cacheTotals sums up the tables of the served shards.
 type cacheTotals struct {
 	usage     []cache.Usage
-	num       uint64 // the lowest of their settings
+	keys      [][]int64 // of each in usage, by shard
+	num       uint64    // the lowest of their settings
 	newest    settings.Caches
 	evicted   int64
 	measuring bool
@@ -44,7 +45,10 @@ func (v *View) Cache(db uint8) cache.Usage { return cache.Find(v.caches.usage, d
 
 // CacheReport returns all of a report that is replicated.
 func (v *View) CacheReport() cache.Report {
-	r := cache.Report{Num: v.caches.num, Caches: v.caches.usage, Evicted: v.caches.evicted}
+	r := cache.Report{Num: v.caches.num, Caches: v.caches.usage, Evicted: v.caches.evicted, KeysByShard: map[uint8][]int64{}}
+	for i, u := range r.Caches {
+		r.KeysByShard[u.DB] = v.caches.keys[i]
+	}
 	for s, h := range v.shards {
 		if h.status.Serves() {
 			r.Shards = append(r.Shards, s)
@@ -77,6 +81,7 @@ func (m *Machine) sumCaches() cacheTotals {
 		for i, c := range t.Caches.List {
 			if place[c.DB] == 0 {
 				sum.usage = append(sum.usage, cache.Usage{DB: c.DB})
+				sum.keys = append(sum.keys, make([]int64, len(m.tables)))
 				place[c.DB] = uint16(len(sum.usage))
 			}
 			u, contents := &sum.usage[place[c.DB]-1], &t.Caches.Contents[i]
@@ -84,6 +89,7 @@ func (m *Machine) sumCaches() cacheTotals {
 			u.Allowance += c.Size / int64(len(m.tables))
 			u.Bytes += contents.Bytes
 			u.Keys += contents.Keys
+			sum.keys[place[c.DB]-1][s] = contents.Keys
 			u.Evicted += contents.Evicted
 			if contents.Measured == databases.AllMeasured {
 				measured[c.DB]++

@@ -13,11 +13,12 @@ type eviction struct {
 	db      uint8
 	seen    int64
 	victims []cache.Victim
+	grant   cache.Grant // zero before cluster version 7
 }
 
 // EncodeEvict makes the entry that evicts up to cache.MaxVictims keys in order, as long as their
 // cache has a surplus. So an entry that is late or repeated takes no more than it should.
-// seen is the log time of the view in which the victims were found.
+// seen is the log time of the view in which the victims were found. A cache.Grant may be appended.
 func EncodeEvict(stamp int64, db uint8, seen int64, victims []cache.Victim) []byte {
 	b := wire.AppendUvarints(append(head(Evict, stamp, 32*len(victims)), db), uint64(seen), uint64(len(victims)))
 	for _, v := range victims {
@@ -32,6 +33,7 @@ func readEviction(r *wire.Reader) eviction {
 	for i := range e.victims {
 		e.victims[i] = cache.Victim{Key: r.Bytes(), Len: int64(r.Int(kv.MaxString)), ExpireAt: int64(r.Uvarint())}
 	}
+	e.grant = cache.ReadGrant(r)
 	return e
 }
 
@@ -41,6 +43,12 @@ func (m *Machine) evict(tx Tx, e eviction, res *Result) {
 		return
 	}
 	usage := cache.Find(m.sumCaches().usage, e.db)
+	if e.grant.Evicts {
+		if e.grant.Share != usage.Allowance { // The size has changed, or a shard has moved.
+			return
+		}
+		usage.Allowance = e.grant.Allowance
+	}
 	budget := cacheRows
 	for _, victim := range e.victims {
 		key := victim.Key

@@ -4,7 +4,6 @@ package cache
 type Limit struct {
 	InFlight int64 // bytes that were admitted and are not applied yet
 	Stuck    bool  // too little can be evicted, so waiting would not help
-	Added    int64 // bytes written less those evicted, since the cache was last within its allowance
 
 	// backlog is the excess that writers do not wait for, as after the size was lowered.
 	backlog   int64
@@ -29,13 +28,4 @@ func (l *Limit) Admits(u Usage, bytes int64) bool {
 }
 
 // Freed follows an eviction. While there is a backlog, writers get half of the bytes.
-func (l *Limit) Freed(bytes int64) {
-	l.backlog -= bytes / 2
-	l.Added -= bytes
-}
-
-// Tolerate has writers not wait for the present excess, since it will not be evicted.
-func (l *Limit) Tolerate(u Usage) {
-	l.allowance = u.Allowance
-	l.backlog = u.Bytes - u.Allowance - l.InFlight
-}
+func (l *Limit) Freed(bytes int64) { l.backlog -= bytes / 2 }

@@ -1,6 +1,10 @@
 package cache
 
 import (
+	"cmp"
+	"math"
+	"slices"
+
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
@@ -16,15 +20,19 @@ const (
 	minSample   = 256
 	// A cache is stuck if less than one in stuckRatio of the sampled bytes can be evicted.
 	stuckRatio = 16
-	// meanSamples is about how many samples the mean age covers.
-	meanSamples = 32
+	// One pick walks at most maxWalk keys. If they have fewer than sparseSample that may be
+	// evicted, the next pick adds to the same sample.
+	maxWalk      = 16 << 10
+	sparseSample = 128
 )
 
 // Keyspace is a cache at one point of a group's log.
 type Keyspace struct {
 	Usage
-	Clock  int64 // the log time
-	Shards int   // of the cluster
+	Clock       int64   // the log time
+	KeysByShard []int64 // expired ones too; 0 for a shard that is not served
+	// LastUse is Recency.LastUse.
+	LastUse func(s shard.ID, hash uint64) int64
 	// Walk is machine.View.WalkDB. It may leave out the values unless the cache is volatile.
 	Walk func(s shard.ID, position uint64, limit int, fn func(key []byte, v kv.Value)) (next uint64, done bool)
 	// Get finds a key that has not expired.
@@ -48,95 +56,157 @@ func VictimOf(key []byte, v kv.Value) Victim {
 	return Victim{key, int64(len(v.Data)), v.ExpireAt}
 }
 
-// Picker chooses the keys to evict. Each sample continues a walk through all keys, so each key
-// is considered equally often and the disk is read in order. The zero value is ready.
+// SizeOf returns the bytes that a key counts toward the size of its cache.
+func SizeOf(key []byte, v kv.Value) int64 { return int64(len(key)+len(v.Data)) + v.Bytes }
+
+// Picker chooses the keys to evict. Each sample continues a walk through every shard by the same
+// fraction of its keys. So each key is considered equally often, and the keys of one hash tag
+// cannot fill a sample. The zero value is ready.
 type Picker struct {
-	shard    shard.ID
-	position uint64
-	meanAge  float64 // of recent samples
+	cursors  []cursor // by shard
+	sample   sample
+	density  float64 // the part of the last walk's keys that may be evicted
 	lastSize int64   // the mean of the last victims; 0 = unknown
+}
+
+type cursor struct {
+	position uint64
+	owed     float64 // the fraction of a key by which the walk is behind
 }
 
 // sample has the keys that may be evicted among those that were walked.
 type sample struct {
-	byAge          [maxAge + 1][]Victim
-	names          []byte
-	keys, ages     int64 // their number, and the sum of their ages
-	bytes, skipped int64 // of them, and of the other keys
+	keys           []candidate
+	walked         int64
+	bytes, skipped int64 // of its keys, and of the others
 }
 
-// Pick returns the oldest keys of the next sample, the oldest first. stuck says that the sample
-// had little that may be evicted at any age.
-func (p *Picker) Pick(keys Keyspace, recency *Recency) (victims []Victim, stuck bool) {
+type candidate struct {
+	Victim
+	shard         shard.ID
+	size, lastUse int64
+}
+
+// Choice is the outcome of a pick.
+type Choice struct {
+	Victims []Victim // the oldest first
+	Ages    Ages     // zero if the sample is not complete yet
+	Stuck   bool     // the sample has little that may be evicted at any age
+	Empty   bool     // it has nothing
+	Expired bool     // the walk has met expired keys or fields
+}
+
+// Pick returns the oldest keys of the next sample.
+func (p *Picker) Pick(keys Keyspace) (c Choice) {
 	meanSize := max(1, keys.Bytes/max(1, keys.Keys))
 	if p.lastSize > 0 {
 		meanSize = min(meanSize, p.lastSize)
 	}
 	most := min(MaxVictims, max(sampleRatio, victimBytes/meanSize))
 	wanted := min(most, keys.Surplus()/meanSize+1)
-	s := p.walk(keys, recency, int(max(sampleRatio*wanted, min(minSample, sampleRatio*most))))
-	if s.keys == 0 {
-		return nil, true
+	size := max(sampleRatio*wanted, min(minSample, sampleRatio*most))
+
+	s := &p.sample
+	s.refresh(keys)
+	length := min(maxWalk, int64(float64(size)/cmp.Or(p.density, 1)), keys.Keys-s.walked)
+	c.Expired = p.walk(keys, max(1, length))
+	c.Empty = len(s.keys) == 0
+	c.Stuck = c.Empty || s.bytes*stuckRatio < s.bytes+s.skipped
+	switch {
+	case c.Empty:
+		c.Ages = Ages{Victims: keys.Clock, Reserve: math.MaxInt64}
+	case int64(len(s.keys)) < min(size/2, sparseSample) && s.walked < keys.Keys:
+		return c
+	default:
+		c.Victims, c.Ages = s.choose(keys, int(most))
 	}
-
-	// Keys with one hash tag may fill a sample. The mean protects them if they are all in use.
-	weight := min(1, max(float64(s.keys)/float64(keys.Keys), 1.0/meanSamples))
-	p.meanAge += weight * (float64(s.ages)/float64(s.keys) - p.meanAge)
-
-	// The machine stops at the surplus, so spare victims do no harm.
-	count := min(most, (s.keys+sampleRatio-1)/sampleRatio)
-	return s.oldest(int(count), int(p.meanAge)), s.bytes*stuckRatio < s.bytes+s.skipped
+	*s = sample{}
+	return c
 }
 
 // Evicted takes the outcome of a pick. Old keys may be much smaller than the others, and then more are needed.
 func (p *Picker) Evicted(keys int, bytes int64) { p.lastSize = bytes / int64(max(1, keys)) }
 
-// walk samples about so many keys, and none twice.
-func (p *Picker) walk(keys Keyspace, recency *Recency, limit int) *sample {
-	s := new(sample)
-	start := p.position
-	for visited := 0; visited <= keys.Shards && limit > 0; visited++ {
-		next, done := keys.Walk(p.shard, p.position, limit, func(key []byte, v kv.Value) {
-			limit--
-			hash := kv.Hash48(key)
-			switch {
-			case visited == keys.Shards && hash >= start: // The walk began here.
-			case keys.Volatile && v.ExpireAt == 0, keys.Busy(key):
-				s.skipped += SizeOf(key, v)
-			default:
-				s.add(key, v, recency.Age(hash))
-			}
-		})
-		p.position = next
-		if !done {
-			break
-		}
-		p.shard = shard.ID((int(p.shard) + 1) % keys.Shards)
+// walk looks at about so many keys, and says whether something has expired among them.
+func (p *Picker) walk(keys Keyspace, length int64) (expired bool) {
+	for len(p.cursors) < len(keys.KeysByShard) {
+		_, offset := math.Modf(float64(len(p.cursors)) * math.Phi) // Equal shards take turns in a short walk.
+		p.cursors = append(p.cursors, cursor{owed: offset})
 	}
-	return s
+	s := &p.sample
+	before := len(s.keys)
+	for id, count := range keys.KeysByShard {
+		c := &p.cursors[id]
+		c.owed += float64(count*length) / float64(max(1, keys.Keys))
+		left := int(c.owed)
+		c.owed -= float64(left)
+		visit := func(key []byte, v kv.Value) {
+			left--
+			expired = expired || v.FieldTimes().Due(keys.Clock)
+			s.add(keys, shard.ID(id), key, v)
+		}
+		for again := true; again && left > 0; {
+			next, done := keys.Walk(shard.ID(id), c.position, left, visit)
+			again = done && c.position > 0
+			c.position = next
+		}
+		expired = expired || left > 0 // Walk does not show expired keys.
+	}
+	s.walked += length
+	p.density = min(1, float64(len(s.keys)-before+1)/float64(length))
+	if expired { // They will soon be gone, so they call for no longer walk.
+		p.density = min(1, max(p.density, float64(s.bytes+1)/float64(s.bytes+s.skipped+1)))
+	}
+	return expired
 }
 
-// SizeOf returns the bytes that a key counts toward the size of its cache.
-func SizeOf(key []byte, v kv.Value) int64 { return int64(len(key)+len(v.Data)) + v.Bytes }
-
-func (s *sample) add(key []byte, v kv.Value, age uint8) {
-	s.names = append(s.names, key...)
-	s.byAge[age] = append(s.byAge[age], VictimOf(s.names[len(s.names)-len(key):], v))
-	s.keys++
-	s.ages += int64(age)
-	s.bytes += SizeOf(key, v)
+func (s *sample) add(keys Keyspace, id shard.ID, key []byte, v kv.Value) {
+	size := SizeOf(key, v)
+	if keys.Volatile && v.ExpireAt == 0 || keys.Busy(key) {
+		s.skipped += size
+		return
+	}
+	s.keys = append(s.keys, candidate{Victim: VictimOf(slices.Clone(key), v), shard: id, size: size})
+	s.bytes += size
 }
 
-func (s *sample) oldest(count, minAge int) (keys []Victim) {
-	size := 0
-	for age := maxAge; age >= minAge; age-- {
-		for _, victim := range s.byAge[age] {
-			if len(keys) == count || size >= nameBytes {
-				return keys
-			}
-			keys = append(keys, victim)
-			size += len(victim.Key)
+// refresh drops what may have changed since an earlier pick.
+func (s *sample) refresh(keys Keyspace) {
+	s.keys = slices.DeleteFunc(s.keys, func(c candidate) bool { return keys.Busy(c.Key) })
+	for i := range s.keys {
+		s.keys[i].Victim = Victim{Key: s.keys[i].Key}
+	}
+}
+
+// choose returns up to the oldest quarter. The machine stops at the surplus, so spare victims do no harm.
+func (s *sample) choose(keys Keyspace, most int) (victims []Victim, ages Ages) {
+	for i := range s.keys {
+		c := &s.keys[i]
+		c.lastUse = keys.LastUse(c.shard, kv.Hash48(c.Key))
+	}
+	slices.SortFunc(s.keys, func(a, b candidate) int { return cmp.Compare(a.lastUse, b.lastUse) })
+	last := s.quantile(1.0 / sampleRatio)
+	names := 0
+	for _, c := range s.keys[:min(last+1, most)] {
+		if names < nameBytes {
+			victims = append(victims, c.Victim)
+			names += len(c.Key)
 		}
 	}
-	return keys
+	// The gap between the two ages lets groups with similar keys evict at the same time.
+	return victims, Ages{s.keys[last].lastUse + 1, s.keys[s.quantile(1.5/sampleRatio)].lastUse + 1}
+}
+
+// quantile returns the index at which the sorted keys reach a fraction of their number or of their
+// bytes. By number alone, small fresh keys would go along with a few large old ones.
+func (s *sample) quantile(fraction float64) int {
+	last := int(fraction * float64(len(s.keys)-1))
+	left := fraction * float64(s.bytes)
+	for i, c := range s.keys[:last] {
+		left -= float64(c.size)
+		if left <= 0 {
+			return i
+		}
+	}
+	return last
 }

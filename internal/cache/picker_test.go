@@ -20,12 +20,13 @@ type model struct {
 	usage   Usage
 	memory  int64
 	shards  [modelShards]btree.Map[uint64, string]
-	recency *Recency
+	recency [modelShards]Recency
+	now     int64
 	picker  Picker
 }
 
 func newModel(keys int64) *model {
-	return &model{usage: Usage{Allowance: keys, Exact: true}, memory: 1 << 30, recency: NewRecency()}
+	return &model{usage: Usage{Allowance: keys, Exact: true}, memory: 1 << 30}
 }
 
 // keyspace shows the keys that begin with "ttl" as expiring, and those with "busy" as busy.
@@ -43,14 +44,22 @@ func (m *model) keyspace() Keyspace {
 		return next, next == 0
 	}
 	busy := func(key []byte) bool { return strings.HasPrefix(string(key), "busy") }
-	return Keyspace{Usage: m.usage, Shards: modelShards, Walk: walk, Busy: busy}
+	keys := Keyspace{Usage: m.usage, Clock: m.now, Walk: walk, Busy: busy}
+	keys.LastUse = func(s shard.ID, hash uint64) int64 { return m.recency[s].LastUse(hash) }
+	for s := range m.shards {
+		keys.KeysByShard = append(keys.KeysByShard, int64(m.shards[s].Len()))
+	}
+	return keys
 }
 
 func (m *model) store(key string) (hit bool) {
 	hash := kv.Hash48([]byte(key))
-	m.recency.Fit(m.usage.Keys, m.memory)
-	m.recency.Touch(hash)
-	if _, hit = m.shards[shard.Of([]byte(key), modelShards)].Set(hash, key); !hit {
+	s := shard.Of([]byte(key), modelShards)
+	m.now++
+	m.recency[s].Recount(int64(m.shards[s].Len()))
+	m.recency[s].Fit(float64(m.memory) / float64(m.usage.Allowance*BytesPerKey))
+	m.recency[s].Touch(hash, m.now)
+	if _, hit = m.shards[s].Set(hash, key); !hit {
 		m.usage.Keys++
 		m.usage.Bytes++
 	}
@@ -60,7 +69,7 @@ func (m *model) store(key string) (hit bool) {
 func (m *model) use(key string) (hit bool) {
 	hit = m.store(key)
 	for m.usage.Over() {
-		victims, _ := m.picker.Pick(m.keyspace(), m.recency)
+		victims := m.picker.Pick(m.keyspace()).Victims
 		for _, v := range victims[:min(len(victims), int(m.usage.Surplus()))] {
 			m.shards[shard.Of(v.Key, modelShards)].Delete(kv.Hash48(v.Key))
 			m.usage.Keys--
@@ -96,6 +105,7 @@ func TestHitRateIsCloseToExactLRU(t *testing.T) {
 	}{
 		{"steady", requests, 1 << 30, 1},
 		{"drifting", 10, 1 << 30, 1},
+		{"drifting, with eight bytes for a key", 10, 8 * keys, 2},
 		{"drifting, with two bytes for a key", 10, 2 * keys, 2},
 	} {
 		m, twin := newModel(keys), exactLRU(keys)
@@ -118,7 +128,6 @@ func TestHitRateIsCloseToExactLRU(t *testing.T) {
 	}
 }
 
-// The run is long enough for the epoch to pass the range of its byte several times.
 func TestKeysInUseStay(t *testing.T) {
 	for _, prefix := range []string{"spread", "{one shard}"} {
 		m := newModel(4000)
@@ -142,11 +151,11 @@ func TestPickerReportsWhenLittleCanBeEvicted(t *testing.T) {
 		m.store(fmt.Sprint("lasting", i))
 		m.store(fmt.Sprint("busy ttl", i))
 	}
-	if victims, stuck := m.picker.Pick(m.keyspace(), m.recency); len(victims) > 0 || !stuck {
-		t.Errorf("picked %v, stuck is %v", victims, stuck)
+	if c := m.picker.Pick(m.keyspace()); len(c.Victims) > 0 || !c.Stuck {
+		t.Errorf("picked %v, stuck is %v", c.Victims, c.Stuck)
 	}
 	m.store("ttl")
-	if victims, stuck := m.picker.Pick(m.keyspace(), m.recency); len(victims) != 1 || string(victims[0].Key) != "ttl" || !stuck {
-		t.Errorf("picked %v, stuck is %v", victims, stuck)
+	if c := m.picker.Pick(m.keyspace()); len(c.Victims) != 1 || string(c.Victims[0].Key) != "ttl" || !c.Stuck {
+		t.Errorf("picked %v, stuck is %v", c.Victims, c.Stuck)
 	}
 }

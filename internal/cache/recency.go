@@ -1,118 +1,147 @@
 package cache
 
-import "sync/atomic"
+import "math"
 
 const (
-	// epochsPerTurnover epochs pass while as many keys are written as the cache holds.
-	epochsPerTurnover = 32
-	// A key younger than hotAge does not advance the epoch. Otherwise a few busy keys would soon
-	// give all others the same maxAge.
-	hotAge = 8
-	// maxAge is the age of a key that was never seen. Each stamp is cut back to it once in
-	// clampEvery epochs, so no age overflows its byte.
-	maxAge     = 128
-	clampEvery = 64
-
-	wordBytes = 8
-	minWords  = 4096
+	slotBytes   = 8
+	bucketSlots = 16
+	// BytesPerKey is the memory with which hardly any bucket overflows.
+	BytesPerKey = 3 * slotBytes
+	// pageSlots keeps a page within one message between nodes.
+	pageSlots = 256 << 10
 )
 
-// Recency estimates how long ago each key was used. Like a Bloom filter it stores no keys: a use
-// stamps two bytes of one word with the present epoch, and the older of the two gives the age.
-// So a key may seem younger than it is, but not older.
+// Recency records the log time at which the keys of one shard were last used. It is a
+// set-associative table of their hashes, in which a full bucket forgets its oldest key.
+// Log times mean the same everywhere, so records of several replicas can be merged in any order.
 //
-// Any goroutine may call Touch and Age, and one at a time Fit.
+// The zero value is ready.
 type Recency struct {
-	words    atomic.Pointer[[]atomic.Uint64] // the length is a power of two
-	epoch    atomic.Uint32
-	perEpoch atomic.Int64 // uses
-	uses     atomic.Int64 // in this epoch
+	buckets  [][bucketSlots]slot
+	overflow *overflow // nil unless memory is short; Page leaves it out
+	base     int64     // the log time from which slots count
+	keys     int64     // an upper estimate, which sets the table's size
+	shortage float64   // the part of BytesPerKey for which there is no memory
 }
 
-// NewRecency returns a table in which all keys are equally old.
-func NewRecency() *Recency {
-	r := new(Recency)
-	r.words.Store(new(make([]atomic.Uint64, minWords)))
-	r.epoch.Store(maxAge)
-	return r
+type slot struct {
+	hash uint32
+	time uint32 // ms after the base; 0 = the slot is free
 }
 
-// Fit gives each of so many keys a word, as far as the memory allows. It may lose uses that
-// come meanwhile, and a table that shrinks forgets the keys of its upper part.
-func (r *Recency) Fit(keys, memory int64) {
-	old := *r.words.Load()
-	n := int64(len(old))
-	for n < keys {
-		n *= 2
+// Touch records the use of a key by its kv.Hash48, unless a later one is known. It returns the time that the table had.
+func (r *Recency) Touch(hash uint64, at int64) (before int64) {
+	if r.buckets == nil || at-r.base > math.MaxUint32 {
+		r.rebuild(at - math.MaxUint32/4*3) // This forgets uses that are 37 days old.
 	}
-	for n > minWords && n*wordBytes > memory {
-		n /= 2
+	before = r.put(uint32(hash), at)
+	if before == 0 {
+		r.keys++
+		r.resize()
 	}
-	r.perEpoch.Store(min(keys, n*wordBytes/2) / epochsPerTurnover)
-	if n == int64(len(old)) {
-		return
-	}
-	words := make([]atomic.Uint64, n)
-	for i := range words {
-		words[i].Store(old[i%len(old)].Load())
-	}
-	r.words.Store(&words)
+	return before
 }
 
-// place returns the word of a kv.Hash48, and the bit offsets of its two stamps.
-func (r *Recency) place(hash uint64) (word *atomic.Uint64, first, second uint64) {
-	words := *r.words.Load()
-	return &words[hash>>4&uint64(len(words)-1)], 8 * (hash & 3), 32 + 8*(hash>>2&3)
+// LastUse returns 0 for an unknown key, which is therefore the oldest.
+func (r *Recency) LastUse(hash uint64) int64 {
+	if r.buckets == nil {
+		return 0
+	}
+	_, at := r.find(uint32(hash))
+	if at == 0 && r.overflow != nil {
+		return r.overflow.lastUse(uint32(hash))
+	}
+	return at
 }
 
-func ageAt(word, offset uint64, epoch uint32) uint8 { return uint8(epoch) - uint8(word>>offset) }
-
-func withStamp(word, offset uint64, epoch uint32) uint64 {
-	return word&^(0xff<<offset) | uint64(uint8(epoch))<<offset
+// find returns the slot and last use of a hash, or else the slot that it would replace and 0.
+func (r *Recency) find(hash uint32) (*slot, int64) {
+	bucket := &r.buckets[hash%uint32(len(r.buckets))]
+	oldest := &bucket[0]
+	for i := range bucket {
+		switch s := &bucket[i]; {
+		case s.time == 0:
+			return s, 0
+		case s.hash == hash:
+			return s, r.base + int64(s.time)
+		case s.time < oldest.time:
+			oldest = s
+		}
+	}
+	return oldest, 0
 }
 
-// Age returns the epochs since a key was used.
-func (r *Recency) Age(hash uint64) uint8 {
-	word, first, second := r.place(hash)
-	stamps := word.Load()
-	epoch := r.epoch.Load()
-	return min(maxAge, max(ageAt(stamps, first, epoch), ageAt(stamps, second, epoch)))
+func (r *Recency) put(hash uint32, at int64) (before int64) {
+	s, before := r.find(hash)
+	if at-r.base > int64(s.time) {
+		if before == 0 && s.time != 0 && r.overflow != nil {
+			r.overflow.add(s.hash, r.base+int64(s.time))
+		}
+		*s = slot{hash, uint32(at - r.base)}
+	}
+	return before
 }
 
-// Touch records a use of a key.
-func (r *Recency) Touch(hash uint64) {
-	age := r.Age(hash)
-	if age == 0 {
-		return
-	}
-	word, first, second := r.place(hash)
-	for stored := false; !stored; {
-		old := word.Load()
-		epoch := r.epoch.Load()
-		stored = word.CompareAndSwap(old, withStamp(withStamp(old, first, epoch), second, epoch))
-	}
-	if age < hotAge {
-		return
-	}
-	if uses := r.uses.Add(1); uses >= r.perEpoch.Load() && r.uses.CompareAndSwap(uses, 0) {
-		r.advance()
+// Recount takes the shard's number of keys, and returns the memory that the table would like.
+// That falls by at most an eighth in one call, so a shard's next owner has time to fetch the record.
+func (r *Recency) Recount(keys int64) (bytes int64) {
+	r.keys = max(keys, r.keys*7/8)
+	return r.keys * BytesPerKey
+}
+
+// Fit gives the table a fraction of the memory that it would like.
+func (r *Recency) Fit(fraction float64) {
+	r.shortage = max(0, 1-fraction)
+	r.resize()
+}
+
+// wantedSizes divides the memory. The less there is for each key, the more of it goes to the overflow.
+func (r *Recency) wantedSizes() (buckets, cells int) {
+	bytes := float64(r.keys*BytesPerKey) * (1 - r.shortage)
+	cells = int(bytes * max(0, 2*r.shortage-1))
+	return 1 + (int(bytes)-cells)/(bucketSlots*slotBytes), cells
+}
+
+// resize rebuilds a table whose size is off by more than a quarter.
+func (r *Recency) resize() {
+	have := len(r.buckets)
+	want, _ := r.wantedSizes()
+	if have > 0 && (4*have < 3*want || 4*have > 5*want) {
+		r.rebuild(r.base)
 	}
 }
 
-// advance begins the next epoch, and clamps the ages in one part of the table.
-func (r *Recency) advance() {
-	words := *r.words.Load()
-	size := len(words) / clampEvery
-	part := words[size*int(r.epoch.Add(1)%clampEvery):][:size]
-	for i := range part {
-		old := part[i].Load()
-		epoch := r.epoch.Load()
-		stamps := old
-		for offset := uint64(0); offset < 64; offset += 8 {
-			if ageAt(old, offset, epoch) > maxAge {
-				stamps = withStamp(stamps, offset, epoch-maxAge)
+func (r *Recency) rebuild(base int64) {
+	buckets, cells := r.wantedSizes()
+	r.overflow = r.overflow.resized(cells)
+	next := Recency{buckets: make([][bucketSlots]slot, buckets), base: base}
+	r.each(func(hash uint32, at int64) { next.put(hash, at) })
+	r.buckets = next.buckets
+	r.base = base
+}
+
+func (r *Recency) each(fn func(hash uint32, at int64)) {
+	for i := range r.buckets {
+		for _, s := range &r.buckets[i] {
+			if s.time != 0 {
+				fn(s.hash, r.base+int64(s.time))
 			}
 		}
-		part[i].CompareAndSwap(old, stamps) // If a use came between, the next pass clamps it.
 	}
+}
+
+// Page returns a part of the record. The cursor must name this table's shard.
+func (r *Recency) Page(c Cursor) (p Page) {
+	const hashes = 1 << 32
+	pages := uint64(1 + len(r.buckets)*bucketSlots/pageSlots)
+	end := c.From + hashes/pages + 1
+	r.each(func(hash uint32, at int64) {
+		if h := uint64(hash); c.From <= h && h < end {
+			p.Accesses = Access{Use{c.DB, h}, c.Shard, at}.Append(p.Accesses)
+		}
+	})
+	if end < hashes {
+		p.Next = end
+	}
+	return p
 }

@@ -7,11 +7,14 @@ package cache
 // slackDivisor gives the part of an allowance that eviction may leave free. It is part of the log's format.
 const slackDivisor = 32
 
+// headroomDivisor gives the part of an allowance by which writers may exceed it.
+const headroomDivisor = 8
+
 // Usage is the state of one cache in the shards that a group serves.
 type Usage struct {
 	DB        uint8
 	Volatile  bool
-	Allowance int64 // these shards' share of the size
+	Allowance int64 // these shards' share of the size, or what a Grant makes of it
 	Bytes     int64
 	Keys      int64
 	Evicted   int64 // keys, since the database became a cache
@@ -44,7 +47,7 @@ func (u Usage) Surplus() int64 {
 func (u Usage) MayEvict(bytes int64) bool { return u.Over() || u.Exact && bytes <= u.Surplus() }
 
 // Headroom returns the bytes by which writers may get ahead of eviction.
-func (u Usage) Headroom() int64 { return u.Allowance / 8 }
+func (u Usage) Headroom() int64 { return u.Allowance / headroomDivisor }
 
 // Report is what a leader tells of its group.
 type Report struct {
@@ -53,6 +56,9 @@ type Report struct {
 	Caches  []Usage
 	Stuck   []uint8 // the databases in which it finds too little to evict
 	Evicted int64   // keys, from former caches too
+
+	Claims      map[uint8]Claim   `json:",omitempty"` // by database; since cluster version 7
+	KeysByShard map[uint8][]int64 `json:"-"`          // likewise by database
 }
 
 // Use names a key that a command has used, by its kv.Hash48.

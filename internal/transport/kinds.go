@@ -78,11 +78,14 @@ var (
 	KindCacheUse      = declare(176, rule{since: version.V6})                      // cache
 	KindCacheReads    = declare(177, rule{since: version.V6})                      // cache: the keys that a follower has read
 	KindEditCaches    = declare(178, rule{since: version.V6, lifetime: brief})
+	KindCacheClaims   = declare(179, rule{since: version.V7})                      // cache: what each group holds
 	KindWarnings      = declare(180, rule{since: version.V1, optional: true})      // admin
 	KindSentinel      = declare(181, rule{since: version.V1, optional: true})      // sentinel
 	KindMapReaders    = declare(182, rule{since: version.V6})                      // departure
+	KindCacheAccesses = declare(183, rule{since: version.V7})                      // cache: the keys that a replica has read
 	KindTornKeys      = declare(184, rule{since: version.V1, optional: true})      // admin: checks the keys of a replica
 	KindClock         = declare(185, rule{since: version.V4})                      // clock
+	KindCacheRecency  = declare(186, rule{since: version.V7})                      // cache: when the keys of a shard were last used
 	KindUsage         = declare(188, rule{since: version.V1, optional: true})      // admin: how full a disk is
 	KindBackupHistory = declare(190, rule{since: version.V3, lifetime: unlimited}) // backups
 	KindBackupsKnown  = declare(191, rule{since: version.V5})                      // backups

@@ -80,8 +80,11 @@ const (
 	SharedMapReaders = V6 // A node that leaves redirects only the clients that read the slot map from it.
 	SpanningBatches  = V6 // Commands on several groups load their keys first, and each shard logs its own Prepare.
 
-	CancelDrains      = V7 // A drain cannot be cancelled.
 	BitRangeChecks    = V7 // BITCOUNT and BITPOS check their range only if the key is a string.
+	CacheGrants       = V7 // In a full cache, each group keeps its share by shards, however old its keys are.
+	CancelDrains      = V7 // A drain cannot be cancelled.
 	CappedEntriesRead = V7 // XGROUP stores an ENTRIESREAD above the stream's count.
 	PackedCollections = V7 // Each element of a collection has a row of its own.
+	NoTouch           = V7 // CLIENT NO-TOUCH has no effect.
+	SharedRecency     = V7 // The order of eviction is neither saved nor passed on to other replicas.
 )

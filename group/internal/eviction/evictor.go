@@ -1,5 +1,5 @@
 // Package eviction runs the rules of package cache at a replica. The leader logs the settings,
-// evicts keys and has writers wait. A follower gathers the keys that it reads, for the leader.
+// evicts keys and has writers wait. Every replica records when keys were last used.
 package eviction
 
 import (
@@ -16,7 +16,9 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/cache"
 	"shardkv/internal/settings"
+	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/internal/version"
 )
 
 const (
@@ -37,11 +39,28 @@ var ErrDiskFull = errors.New("the disk is full")
 type Replica interface {
 	// ReadCache calls fn with the published keys of a cache.
 	ReadCache(db uint8, fn func(cache.Keyspace)) error
-	// LogCaches and Evict each commit an entry.
+	// LogCaches, Evict and Tick each commit an entry.
 	LogCaches(ctx context.Context, c settings.Caches) error
-	Evict(ctx context.Context, db uint8, seen int64, victims []cache.Victim) (machine.Result, error)
+	Evict(ctx context.Context, db uint8, seen int64, victims []cache.Victim, grant cache.Grant) (machine.Result, error)
+	Tick(ctx context.Context) (machine.Result, error)
+	// LogTime returns the time of an entry that is proposed now, and EntryTime of the one that is being applied.
+	LogTime() int64
+	EntryTime() int64
 	// RecencyBytes returns the memory for the cache.Recency of all caches.
 	RecencyBytes() int64
+}
+
+// Peers reaches the evictors of other replicas.
+type Peers interface {
+	// Exchange swaps reports with the other groups' leaders, and waits briefly for those that
+	// usually answer. Unless it is urgent, a recent exchange will do.
+	Exchange(ctx context.Context, urgent bool)
+	// Claims returns those of the other groups that were heard lately and have the same settings.
+	Claims(db uint8, own cache.Report) []cache.Claim
+	// Holders returns the nodes that answer and have a replica of a group. Group 0 has none.
+	Holders(gid shard.GID, withSelf bool) []string
+	// Page calls Evictor.Page on a node.
+	Page(ctx context.Context, node string, c cache.Cursor) (cache.Page, error)
 }
 
 // Evictor is safe for concurrent use.
@@ -51,16 +70,21 @@ type Evictor struct {
 	woken     chan struct{}         // capacity 1
 	term      atomic.Pointer[term]  // nil unless the replica leads
 	underway  atomic.Pointer[round] // nil between two
+	peers     atomic.Pointer[Peers]
+
+	records     [math.MaxUint8 + 1]atomic.Pointer[record] // by database
+	clockOffset atomic.Int64                              // the log time less wake.Monotonic
+	fetching    atomic.Int32                              // the fetches of records that eviction waits for
+	reloaded    atomic.Bool
 
 	mu       sync.Mutex
 	settings settings.Caches
-	reads    map[cache.Use]struct{}
+	reads    []cache.Access
 }
 
 // term is what a leader keeps in memory.
 type term struct {
 	ended <-chan struct{}
-	turn  chan struct{} // capacity 1; writers queue for it
 	byDB  [math.MaxUint8 + 1]atomic.Pointer[database]
 }
 
@@ -72,24 +96,55 @@ type round struct {
 
 // database is the leader's state of one cache.
 type database struct {
-	recency    *cache.Recency
+	grant      atomic.Pointer[cache.Grant]
+	turn       chan struct{}             // capacity 1; writers queue for it
 	room       wake.Signal               // the limit may admit more
 	stuckSince atomic.Pointer[time.Time] // nil unless samples have too little to evict
 
-	picker cache.Picker // only Run uses these two
-	resume time.Time
+	picker   cache.Picker // only Run uses these four
+	throttle cache.Throttle
+	granted  time.Time
+	resume   time.Time
 
 	mu        sync.Mutex
 	limit     cache.Limit
-	oversized map[string]uint64 // by key, the published index before its write; see Evictor.Stored
+	oversized map[string]oversizedKey // see Evictor.Stored
+	ages      cache.Ages
+	sampled   int64 // the log time of the ages
 }
 
 // New returns the evictor of a replica.
 func New(r Replica, p *publish.Publisher) *Evictor {
-	return &Evictor{replica: r, published: p, woken: make(chan struct{}, 1), reads: map[cache.Use]struct{}{}}
+	return &Evictor{replica: r, published: p, woken: make(chan struct{}, 1)}
 }
 
 func (e *Evictor) view() *machine.View { return e.published.Load().View }
+
+// Connect gives the evictor its peers. Without them it evicts nothing.
+func (e *Evictor) Connect(p Peers) {
+	if e.peers.CompareAndSwap(nil, &p) {
+		e.published.Moved.Wake() // Maintain waits for this signal.
+	}
+}
+
+// connected returns nil before Connect.
+func (e *Evictor) connected() Peers {
+	if p := e.peers.Load(); p != nil {
+		return *p
+	}
+	return nil
+}
+
+// Recheck has a leader look at its caches again.
+func (e *Evictor) Recheck() { wake.Poke(e.woken) }
+
+// led returns nil unless the replica leads and the database is a cache.
+func (e *Evictor) led(db uint8) *database {
+	if t := e.term.Load(); t != nil {
+		return t.byDB[db].Load()
+	}
+	return nil
+}
 
 // Offer takes settings that the ctrler has stored, in any order.
 func (e *Evictor) Offer(c settings.Caches) {
@@ -113,27 +168,31 @@ func (e *Evictor) offered() settings.Caches {
 // Report describes the caches as the leader has them now.
 func (e *Evictor) Report() cache.Report {
 	report := e.view().CacheReport()
+	report.Claims = map[uint8]cache.Claim{}
 	for _, u := range report.Caches {
-		if d := e.led(u.DB); d != nil && u.Over() {
-			if since := d.stuckSince.Load(); since != nil && time.Since(*since) >= stuckAfter {
-				report.Stuck = append(report.Stuck, u.DB)
-			}
+		d := e.led(u.DB)
+		if d == nil {
+			continue
+		}
+		if e.view().Version() >= version.CacheGrants {
+			report.Claims[u.DB] = e.claim(d, u)
+		}
+		if since := d.stuckSince.Load(); since != nil && time.Since(*since) >= stuckAfter && e.usage(u.DB).Over() {
+			report.Stuck = append(report.Stuck, u.DB)
 		}
 	}
 	return report
 }
 
-// open returns the state of a cache, fitted to its number of keys.
-func (e *Evictor) open(t *term, u cache.Usage) *database {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	d := t.byDB[u.DB].Load()
-	if d == nil {
-		d = &database{recency: cache.NewRecency(), oversized: map[string]uint64{}}
-		t.byDB[u.DB].Store(d)
+// open returns the state of a cache, which it creates if necessary.
+func (t *term) open(u cache.Usage) *database {
+	if d := t.byDB[u.DB].Load(); d != nil {
+		return d
 	}
-	d.recency.Fit(u.Keys, e.replica.RecencyBytes()/int64(max(1, len(e.view().Caches()))))
-	return d
+	d := &database{turn: make(chan struct{}, 1), oversized: map[string]oversizedKey{}}
+	d.grant.Store(&cache.Grant{Allowance: max(u.Allowance, u.Bytes)})
+	t.byDB[u.DB].CompareAndSwap(nil, d)
+	return t.open(u)
 }
 
 // update changes the limit, and has the first waiting writer look at it again.
@@ -146,21 +205,20 @@ func (d *database) update(change func(*cache.Limit)) {
 
 // Run does the work of one term, until ctx ends.
 func (e *Evictor) Run(ctx context.Context) {
-	t := &term{ended: ctx.Done(), turn: make(chan struct{}, 1)}
+	t := &term{ended: ctx.Done()}
 	e.term.Store(t)
 	defer e.term.Store(nil)
-	var moves moves
 	for ctx.Err() == nil {
 		moved := e.published.Moved.Next()
 		newest := e.offered()
 		pause := e.logSettings(ctx, newest)
 		view := e.view()
-		moving := moves.underWay(view, newest.Num)
+		e.clockOffset.Store(e.replica.LogTime() - wake.Monotonic())
 		// A recovered group may have outdated settings, so a leader first needs those of its node.
 		current := newest.Num != 0 && view.CacheSettings().Num >= newest.Num
 		for _, u := range view.Caches() {
-			if d := e.open(t, u); current {
-				pause = min(pause, e.shrink(ctx, d, u, moving))
+			if d := t.open(u); current {
+				pause = min(pause, e.shrink(ctx, d, u.DB))
 			}
 		}
 		t.forgetFormerCaches(e.view())
@@ -184,71 +242,6 @@ func (e *Evictor) logSettings(ctx context.Context, newest settings.Caches) time.
 		wake.Sleep(ctx, min(max(retryPause, time.Since(start)), recheck)) // Clients get half of the log's time.
 	}
 	return 0
-}
-
-// shrink commits an Evict entry if one is wanted, and returns when to look again.
-func (e *Evictor) shrink(ctx context.Context, d *database, u cache.Usage, moving bool) time.Duration {
-	if !d.mustShrink(u, moving) {
-		d.resume = time.Time{}
-		return wake.Together(recheck)
-	}
-	start := time.Now()
-	if start.Before(d.resume) {
-		return d.resume.Sub(start)
-	}
-	r := &round{u.DB, make(chan struct{})}
-	e.underway.Store(r)
-	defer close(r.done)
-	defer e.underway.Store(nil)
-	var victims []cache.Victim
-	var seen int64
-	var stuck bool
-	index := e.published.Load().Index
-	err := e.replica.ReadCache(u.DB, func(keys cache.Keyspace) {
-		seen = keys.Clock
-		victims, stuck = d.pick(keys, index, moving)
-	})
-	var res machine.Result
-	if err == nil && len(victims) > 0 {
-		res, err = e.replica.Evict(ctx, u.DB, seen, victims)
-		d.picker.Evicted(res.Keys, res.Freed)
-	}
-	if stuck {
-		d.stuckSince.CompareAndSwap(nil, &start)
-	} else {
-		d.stuckSince.Store(nil)
-	}
-	d.update(func(l *cache.Limit) {
-		l.Stuck = stuck || errors.Is(err, ErrDiskFull)
-		l.Freed(res.Freed)
-	})
-	switch {
-	case stuck && len(victims) == 0:
-		d.resume = time.Now().Add(min(retryPause+stuckRest*time.Since(start), recheck))
-	case err != nil, len(victims) > 0 && res.Keys == 0:
-		d.resume = time.Now().Add(retryPause)
-	}
-	return 0
-}
-
-// mustShrink says whether keys are to be evicted. While shards move, a cache that is above the
-// group's share loses only as much as writers add.
-func (d *database) mustShrink(u cache.Usage, moving bool) (must bool) {
-	d.update(func(l *cache.Limit) {
-		spared := moving && l.Added <= 0
-		if spared {
-			l.Tolerate(u)
-		}
-		must = u.Over() && !spared
-		if !must {
-			l.Stuck = false
-			d.stuckSince.Store(nil)
-		}
-		if !u.Over() {
-			l.Added = 0
-		}
-	})
-	return must
 }
 
 // Drain waits for an eviction that may have chosen some keys before they were reserved.

@@ -15,21 +15,22 @@ import (
 // ExecuteFunc runs batches in one entry, and returns a reply for each.
 type ExecuteFunc func(context.Context, []machine.EncodedBatch) ([]machine.BatchReply, error)
 
-// Admit executes batches once the caches that they add to have room, in the order of the calls.
+// Admit executes batches once the caches that they add to have room. Each cache has its own queue of calls.
 // If they are large for one of those caches, they take several entries.
 // All batches of a call wait together, so routers send those for other databases separately.
 func (e *Evictor) Admit(ctx context.Context, batches []machine.EncodedBatch, execute ExecuteFunc) ([]machine.BatchReply, error) {
 	t := e.term.Load()
-	next := firstPart(e.view(), batches)
+	next := e.firstPart(batches)
 	if t == nil || len(next.needs) == 0 {
 		return execute(ctx, batches)
 	}
+	turn := t.open(next.needs[0].cache).turn
 	select {
-	case t.turn <- struct{}{}:
+	case turn <- struct{}{}:
 	case <-ctx.Done():
 		return nil, consensus.ErrOverloaded
 	}
-	endTurn := sync.OnceFunc(func() { <-t.turn })
+	endTurn := sync.OnceFunc(func() { <-turn })
 	defer endTurn()
 
 	var replies []machine.BatchReply
@@ -49,7 +50,7 @@ func (e *Evictor) Admit(ctx context.Context, batches []machine.EncodedBatch, exe
 			return nil, err
 		}
 		replies = append(replies, got...)
-		next = firstPart(e.view(), batches)
+		next = e.firstPart(batches)
 	}
 	return replies, nil
 }
@@ -68,13 +69,15 @@ type need struct {
 
 // firstPart takes half of the headroom, so that one part is written while room is made for the next.
 // It has at least one of the batches.
-func firstPart(view *machine.View, batches []machine.EncodedBatch) part {
+func (e *Evictor) firstPart(batches []machine.EncodedBatch) part {
+	view := e.view()
 	p := part{batches: batches}
 	for _, u := range view.Caches() {
 		var bytes int64
+		most := e.usage(u.DB).Headroom() / 2
 		for i := range p.batches {
 			more := growth(view.Transactions(), &p.batches[i], u.DB)
-			if bytes > 0 && more > 0 && bytes+more > u.Headroom()/2 {
+			if bytes > 0 && more > 0 && bytes+more > most {
 				p.batches = p.batches[:i]
 				break
 			}
@@ -90,7 +93,7 @@ func firstPart(view *machine.View, batches []machine.EncodedBatch) part {
 // withRoom calls write while the room is reserved.
 func (e *Evictor) withRoom(ctx context.Context, t *term, needs []need, write func() ([]machine.BatchReply, error)) ([]machine.BatchReply, error) {
 	for _, n := range needs {
-		d := e.open(t, n.cache)
+		d := t.open(n.cache)
 		if err := e.reserve(ctx, t, d, n.cache.DB, n.bytes); err != nil {
 			return nil, err
 		}
@@ -120,7 +123,7 @@ func (e *Evictor) reserve(ctx context.Context, t *term, d *database, db uint8, b
 func (e *Evictor) tryReserve(d *database, db uint8, bytes int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.limit.Admits(e.view().Cache(db), bytes) {
+	if !d.limit.Admits(e.usage(db), bytes) {
 		return false
 	}
 	d.limit.InFlight += bytes
@@ -128,15 +131,12 @@ func (e *Evictor) tryReserve(d *database, db uint8, bytes int64) bool {
 }
 
 func (e *Evictor) release(d *database, db uint8, bytes int64) {
-	d.update(func(l *cache.Limit) {
-		l.InFlight -= bytes
-		l.Added += bytes
-	})
+	d.update(func(l *cache.Limit) { l.InFlight -= bytes })
 	e.wakeIfOver(db)
 }
 
 func (e *Evictor) wakeIfOver(db uint8) {
-	if e.view().Cache(db).Over() {
+	if e.usage(db).Over() {
 		wake.Poke(e.woken)
 	}
 }

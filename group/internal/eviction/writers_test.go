@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"shardkv/group/internal/publish"
 	"shardkv/group/machine"
@@ -17,11 +18,6 @@ import (
 	"shardkv/internal/version"
 )
 
-// idleReplica is enough for an evictor that does not run.
-type idleReplica struct{ Replica }
-
-func (idleReplica) RecencyBytes() int64 { return 0 }
-
 // smallCache returns a leader's evictor, and three batches that each need an entry of their own.
 func smallCache() (*Evictor, []machine.EncodedBatch) {
 	config := shard.Config{Num: 1, Owners: []shard.GID{1}, Groups: map[shard.GID]shard.Group{1: {Epoch: 1}}}
@@ -29,10 +25,10 @@ func smallCache() (*Evictor, []machine.EncodedBatch) {
 	rows := new(sim.Rows)
 	m.Step(rows, machine.EncodeConfigs(1, config))
 	m.Step(rows, machine.EncodeUpgrade(1, version.Latest))
-	m.Step(rows, machine.EncodeCaches(1, settings.Caches{}.With(settings.Cache{Size: 1000}, 1)))
-	e := New(idleReplica{}, new(publish.Publisher))
+	m.Step(rows, machine.EncodeCaches(1, settings.Caches{}.With(settings.Cache{Size: 1000}, 1).With(settings.Cache{DB: 2, Size: 1000}, 2)))
+	e := New(nil, new(publish.Publisher))
 	e.published.Publish(m, 3, true)
-	e.term.Store(&term{turn: make(chan struct{}, 1)})
+	e.term.Store(new(term))
 	return e, slices.Repeat([]machine.EncodedBatch{{Weight: 100, Grows: kv.DBSetOf(0)}}, 3)
 }
 
@@ -71,6 +67,24 @@ func TestAdmitIsInDoubtOnceAnEntryIsLogged(t *testing.T) {
 	}
 }
 
+func TestCachesDoNotShareAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, batches := smallCache()
+		go e.Admit(t.Context(), batches, func(ctx context.Context, _ []machine.EncodedBatch) ([]machine.BatchReply, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		synctest.Wait()
+		other := []machine.EncodedBatch{{Weight: 100, Grows: kv.DBSetOf(2)}}
+		replies, err := e.Admit(t.Context(), other, func(context.Context, []machine.EncodedBatch) ([]machine.BatchReply, error) {
+			return make([]machine.BatchReply, 1), nil
+		})
+		if len(replies) != 1 {
+			t.Error(err)
+		}
+	})
+}
+
 func TestCopyAndMoveNeedRoomAtTheirDestination(t *testing.T) {
 	e, _ := smallCache()
 	for _, tc := range []struct {
@@ -91,7 +105,7 @@ func TestCopyAndMoveNeedRoomAtTheirDestination(t *testing.T) {
 		}
 		cmd.DB = tc.db
 		batches, err := machine.SplitBatches(machine.AppendBatches(nil, []machine.Batch{{Seq: 1, Commands: []kv.Command{cmd}}}))
-		if waits := len(firstPart(e.view(), batches).needs) > 0; err != nil || waits != tc.waits {
+		if waits := len(e.firstPart(batches).needs) > 0; err != nil || waits != tc.waits {
 			t.Errorf("%s in database %d: waits is %v (%v)", tc.line, tc.db, waits, err)
 		}
 	}

@@ -66,6 +66,8 @@ var lateSettings = []lateRequest{
 	{covers: "config|set", kind: transport.KindConfigure, request: "CONFIG SET notify-keyspace-events KEA", undo: "CONFIG SET notify-keyspace-events Ex", observe: "CONFIG GET notify-keyspace-events"},
 	// The text is the encoded size of 1 MiB, which the call that only reads lacks.
 	{covers: "/v1/caches/set", kind: transport.KindEditCaches, text: "\x80\x80\x40", timeout: api.ChangeBudget, request: "$ cache set 1 --size 1MiB", undo: "$ cache unset 1", observe: "$ cache list"},
+	{covers: "/v1/caches/resize", kind: transport.KindEditCaches, text: "\x80\x80\x40", timeout: api.ChangeBudget, before: "$ cache set 1 --size 2MiB",
+		request: "$ cache resize 1 --size 1MiB", undo: "$ cache resize 1 --size 3MiB", observe: "$ cache list"},
 	{covers: "/v1/caches/unset", kind: transport.KindEditCaches, text: "\x80\x80\x40", timeout: api.ChangeBudget, before: "$ cache set 1 --size 1MiB; $ cache set 2 --size 1MiB",
 		request: "$ cache unset 1", undo: "$ cache set 1 --size 2MiB", observe: "$ cache list"},
 	{kind: transport.KindScriptLoad, request: "SCRIPT LOAD return·1", undo: "SCRIPT FLUSH", observe: "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"},
@@ -110,7 +112,7 @@ var harmlessWhenLate = map[string]string{
 	"it concerns one pin or lease, which ends by itself":     "KindPin KindPages KindQuery KindLease KindRevoke KindMonitor monitor /v1/backup/renew /v1/backup/release",
 	"it names the config, round or log index that it is for": "KindChunks KindDrop KindRepair KindPromise KindCondemn",
 	"it is a hint, or news that the receiver puts in order": `KindHint KindSignOff KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart
-		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindBackupHistory KindConfigured KindUsersChanged`,
+		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindCacheClaims KindCacheAccesses KindCacheRecency KindBackupHistory KindConfigured KindUsersChanged`,
 	"the node that is asked does it, and nothing undoes it": "/v1/upgrade/finalize",
 }
 

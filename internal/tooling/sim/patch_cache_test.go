@@ -10,6 +10,7 @@ func TestPatchEviction(t *testing.T) {
 	killPatchesIn(t, "./txnsim", "TestEviction", []patch{
 		{"a locked key is evicted", evict, "!m.txns.Empty() &&", "false &&", "SERIAL|WATCH|READ|CUT|SNAPSHOT|WALK"},
 		{"an entry takes all its keys", evict, "!usage.MayEvict(size)", "!usage.Exact", "EVICTED"},
+		{"an outdated grant is believed", evict, "e.grant.Share != usage.Allowance", "false", "EVICTED"},
 		{"a lasting key is evicted", evict, "usage.Volatile &&", "false &&", "EVICTED"},
 		{"old settings replace new ones", caches, ".Caches.Num < next.Num", ".Caches.Num != next.Num && next.Num > 0", "EVICTED"},
 		{"an outdated length is believed", evict, " || w.byHash[hash%writeSlots] >= at", "", "USAGE|REPLICA|EVICTED"},

@@ -60,6 +60,7 @@ type cacheWorld struct {
 type sample struct {
 	seen    int64
 	victims []cache.Victim
+	grant   cache.Grant
 }
 
 func (w *cacheWorld) newest() settings.Caches { return w.edits[len(w.edits)-1] }
@@ -115,6 +116,9 @@ func (w *cacheWorld) checkUsage(g *group) {
 func (w *cacheWorld) sample(g *group) sample {
 	view := g.leader.Publish()
 	next := sample{seen: view.Clock()}
+	if share := view.Cache(0).Allowance; w.chance(50) {
+		next.grant = cache.Grant{Share: share, Allowance: pick(w.world, share/2, 2*share), Evicts: true}
+	}
 	for range 4 {
 		key := []byte(pick(w.world, pick(w.world, counters, collections)...))
 		var v kv.Value
@@ -143,12 +147,19 @@ func (w *cacheWorld) evict(g *group) {
 			values[string(key)] = v
 		}
 	}
-	g.commit(machine.EncodeEvict(0, 0, earlier.seen, earlier.victims))
+	entry := machine.EncodeEvict(0, 0, earlier.seen, earlier.victims)
+	usage := before.Cache(0)
+	if earlier.grant.Evicts {
+		entry = earlier.grant.Append(entry)
+		usage.Exact = usage.Exact && usage.Allowance == earlier.grant.Share // A void grant has no surplus.
+		usage.Allowance = earlier.grant.Allowance
+	}
+	g.commit(entry)
 	w.checkUsage(g)
 
 	answered := len(w.confirmed) == shards
 	setting, isCache := w.newest().Find(0)
-	surplus := before.Cache(0).Surplus()
+	surplus := usage.Surplus()
 	for _, key := range keys {
 		v, existed := values[string(key)]
 		delete(values, string(key))

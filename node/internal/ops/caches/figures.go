@@ -32,6 +32,7 @@ type groupUse struct {
 func (s *Service) serveUse(_ context.Context, _ string, told settings.Caches) (nodeUse, error) {
 	newest := s.learn(told)
 	for _, g := range s.cfg.Replicas() {
+		g.Caches().Connect(s)
 		g.Caches().Offer(newest)
 	}
 	return s.ownUse(newest), nil
@@ -73,6 +74,13 @@ func (s *Service) survey(ctx context.Context, nodes []string) survey {
 		}
 	}
 	return v
+}
+
+// surveyLeaders is the survey for INFO.
+func (s *Service) surveyLeaders(ctx context.Context) survey {
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	defer cancel()
+	return s.survey(ctx, slices.Collect(maps.Values(s.cfg.Peers.Table().Leaders)))
 }
 
 // List returns the caches with their figures.
@@ -119,9 +127,9 @@ func (s *Service) Report(ctx context.Context) (caches []adminapi.Cache, warnings
 		}
 		why := "transactions hold its keys: raise its size"
 		if c.Volatile {
-			why = "its keys have no expiry: give them one, or leave out --volatile"
+			why = "its keys have no expiry: give them one, or raise its size"
 		}
-		warnings = append(warnings, fmt.Sprintf("the cache in database %d outgrows its size, and little or nothing can be evicted, since %s in `shardkv cache set %[1]d`", c.DB, why))
+		warnings = append(warnings, fmt.Sprintf("the cache in database %d outgrows its size, and little or nothing can be evicted, since %s with `shardkv cache resize %[1]d`", c.DB, why))
 	}
 	return caches, warnings
 }
@@ -131,11 +139,9 @@ func (s *Service) Evicted(ctx context.Context) int64 {
 	if s.Settings().Num == 0 {
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
-	defer cancel()
 	var total int64
 	shards := 0
-	for _, g := range s.survey(ctx, slices.Collect(maps.Values(s.cfg.Peers.Table().Leaders))).groups {
+	for _, g := range s.surveyLeaders(ctx).groups {
 		total += g.Evicted
 		shards += len(g.Shards)
 	}

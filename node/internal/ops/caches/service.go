@@ -1,5 +1,5 @@
 // Package caches changes and shows the databases that are caches. It takes their settings from the
-// ctrler to this node's replicas, and the reads of its followers to their leaders.
+// ctrler to this node's replicas, and carries the calls between their evictors.
 //
 // Only settings that the ctrler has stored are passed on, and the highest number wins everywhere.
 // So a node may take them from any other, however late they come.
@@ -29,15 +29,20 @@ import (
 const (
 	// recheck is how often a node looks at its copy of the registry, in case it was not told.
 	recheck = time.Second
-	// readsEvery is how often followers send the keys that they have read.
+	// readsEvery is how often replicas send the keys that they have read.
 	readsEvery  = 100 * time.Millisecond
 	callTimeout = time.Second
+	pageTimeout = 5 * time.Second
 )
 
 var (
 	// useCall tells a node the settings, and asks for its figures.
 	useCall   = peercall.New(transport.KindCacheUse, peercall.JSON[settings.Caches](), peercall.JSON[nodeUse]())
 	readsCall = peercall.New(transport.KindCacheReads, peercall.Gob[followerReads](), peercall.Empty)
+	// claimsCall is a useCall that also tells the caller's figures.
+	claimsCall   = peercall.New(transport.KindCacheClaims, peercall.JSON[nodeUse](), peercall.JSON[nodeUse]())
+	accessesCall = peercall.New(transport.KindCacheAccesses, peercall.Gob[replicaReads](), peercall.Empty)
+	pageCall     = peercall.New(transport.KindCacheRecency, peercall.JSON[cache.Cursor](), peercall.Gob[cache.Page]())
 )
 
 type followerReads struct {
@@ -59,7 +64,8 @@ type Config struct {
 
 // Service is one node's part of the caches.
 type Service struct {
-	cfg Config
+	cfg     Config
+	reports reports
 
 	mu      sync.Mutex
 	newest  atomic.Pointer[settings.Caches] // is read without mu
@@ -68,10 +74,13 @@ type Service struct {
 
 // New returns a service that answers other nodes.
 func New(c Config) *Service {
-	s := &Service{cfg: c}
+	s := &Service{cfg: c, reports: reports{groups: map[shard.GID]heard{}, calls: map[string]*call{}}}
 	s.newest.Store(new(settings.Caches))
 	useCall.Handle(c.Net, s.serveUse)
 	readsCall.Handle(c.Net, s.serveReads)
+	claimsCall.Handle(c.Net, s.serveClaims)
+	accessesCall.Handle(c.Net, s.serveAccesses)
+	pageCall.Handle(c.Net, s.servePage)
 	return s
 }
 
@@ -105,10 +114,9 @@ func (s *Service) Run(ctx context.Context) {
 		newest := s.learn(registry.Caches)
 		for _, g := range s.cfg.Replicas() {
 			newest = s.learn(g.Caches().Logged()) // A recovered ctrler may know less.
+			g.Caches().Connect(s)
 			g.Caches().Offer(newest)
-			if keys := g.Caches().TakeReads(); len(keys) > 0 {
-				calls.Go(func() { s.sendReads(ctx, followerReads{g.GID(), keys}) })
-			}
+			s.passOnReads(ctx, g, &calls)
 		}
 		if registry.At > 0 && registry.Caches.Num < newest.Num {
 			s.restore(ctx, settings.CacheEdit{From: registry.Caches.Num, To: newest})

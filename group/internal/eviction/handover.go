@@ -1,0 +1,153 @@
+package eviction
+
+import (
+	"context"
+	"os"
+	"sync"
+	"time"
+
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/cache"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+)
+
+const (
+	// fetchWait bounds how long eviction waits for the records of shards that have arrived.
+	fetchWait = 250 * time.Millisecond
+	// fileFormat is the first byte of the saved records. The encoded accesses follow.
+	fileFormat = 1
+)
+
+// Maintain keeps the replica's records complete and within their memory, until ctx ends.
+func (e *Evictor) Maintain(ctx context.Context, gid shard.GID) {
+	var fetches sync.WaitGroup
+	defer fetches.Wait()
+	var fitted time.Time
+	copies := make([]shardCopy, e.view().Shards())
+	for ctx.Err() == nil {
+		moved := e.published.Moved.Next()
+		if time.Since(fitted) >= recheck/2 {
+			fitted = time.Now()
+			e.fitRecords()
+		}
+		if e.reloaded.Swap(false) {
+			clear(copies)
+		}
+		for from, shards := range e.missing(gid, copies) {
+			e.fetching.Add(1)
+			fetches.Go(func() { e.fetch(ctx, from, shards) })
+		}
+		wake.Await(ctx, moved, wake.Together(recheck))
+	}
+}
+
+// Reloaded says that the replica has skipped entries, as by a snapshot, so its records lack uses.
+func (e *Evictor) Reloaded() { e.reloaded.Store(true) }
+
+// shardCopy is what Maintain knows of one shard.
+type shardCopy struct {
+	birth   uint64
+	donor   shard.GID // 0 = unknown
+	fetched bool
+}
+
+// holder is a replica that may have a record.
+type holder struct {
+	node string
+	gid  shard.GID
+}
+
+// missing returns whom to ask for the served shards that were not fetched yet, and marks these.
+// It names the group's other replicas, and those of a shard's former owner.
+func (e *Evictor) missing(gid shard.GID, copies []shardCopy) map[holder][]shard.ID {
+	view, peers := e.view(), e.connected()
+	if peers == nil || view.Version() < version.SharedRecency {
+		return nil
+	}
+	wanted := map[holder][]shard.ID{}
+	for s := range shard.ID(len(copies)) {
+		c, state := &copies[s], view.Shard(s)
+		if c.birth != state.Birth {
+			*c = shardCopy{birth: state.Birth, donor: state.Peer}
+		}
+		if c.fetched || !state.Status.Serves() || len(view.Caches()) == 0 {
+			continue
+		}
+		for _, from := range []shard.GID{gid, c.donor} {
+			for _, node := range peers.Holders(from, from != gid) {
+				h := holder{node, from}
+				wanted[h] = append(wanted[h], s)
+				c.fetched = true
+			}
+		}
+	}
+	return wanted
+}
+
+// fetch merges a holder's records of some shards. It gives up at an error, since others are asked too.
+func (e *Evictor) fetch(ctx context.Context, from holder, shards []shard.ID) {
+	release := sync.OnceFunc(func() {
+		e.fetching.Add(-1)
+		e.Recheck()
+	})
+	defer release()
+	defer time.AfterFunc(fetchWait, release).Stop()
+	for _, u := range e.view().Caches() {
+		for _, s := range shards {
+			cursor := cache.Cursor{GID: from.gid, DB: u.DB, Shard: s}
+			for more := true; more; more = cursor.From != 0 {
+				page, err := e.connected().Page(ctx, from.node, cursor)
+				if err != nil {
+					return
+				}
+				e.AddAccesses(page.Accesses)
+				cursor.From = page.Next
+			}
+		}
+	}
+}
+
+// Page returns a part of this replica's record of a shard.
+func (e *Evictor) Page(c cache.Cursor) cache.Page {
+	r := e.records[c.DB].Load()
+	if r == nil || int(c.Shard) >= len(r.shards) {
+		return cache.Page{}
+	}
+	return r.shards[c.Shard].Page(c)
+}
+
+// Save writes the records to a file, for the case that no other replica outlasts a restart.
+func (e *Evictor) Save(file string) error {
+	view := e.view()
+	if view.Version() < version.SharedRecency || len(view.Caches()) == 0 {
+		return nil
+	}
+	data := []byte{fileFormat}
+	for _, u := range view.Caches() {
+		for s := range shard.ID(view.Shards()) {
+			cursor := cache.Cursor{DB: u.DB, Shard: s}
+			for more := true; more; more = cursor.From != 0 {
+				page := e.Page(cursor)
+				data = append(data, page.Accesses...)
+				cursor.From = page.Next
+			}
+		}
+	}
+	return durable.WriteSealed(file, data)
+}
+
+// Load reads what Save wrote. The records are only advice, so a bad file is ignored.
+// It deletes the file, which after a later crash would make all newer keys seem the oldest.
+func (e *Evictor) Load(file string) {
+	data, err := durable.ReadSealed(file)
+	if err == nil && len(data) > 0 && data[0] == fileFormat {
+		for _, u := range e.view().Caches() {
+			e.record(u.DB)
+		}
+		e.fitRecords() // Otherwise the tables would grow without regard to the memory.
+		e.AddAccesses(data[1:])
+	}
+	_ = os.Remove(file)
+}
