@@ -10,6 +10,7 @@ import (
 type Caches interface {
 	Settings() settings.Caches
 	Evicted(ctx context.Context) int64
+	Used(ctx context.Context, db uint8) int64
 }
 
 // maxMemory returns Redis's maxmemory and its policy for the client's database.
@@ -25,6 +26,23 @@ func (r request) maxMemory() (bytes int64, policy string) {
 		return c.Size, "volatile-lru"
 	default:
 		return c.Size, "allkeys-lru"
+	}
+}
+
+// showCacheUse puts the use of the client's cache, if it has one, in the place of the heap among
+// the fields of INFO memory. Monitors divide used_memory by maxmemory.
+func (r request) showCacheUse(fields []Field) {
+	if size, _ := r.maxMemory(); size == 0 {
+		return
+	}
+	used := r.config.Caches.Used(context.Background(), r.client.DB())
+	for i := range fields {
+		switch f := &fields[i]; f.Name {
+		case "used_memory":
+			f.Value = number(used)
+		case "used_memory_human":
+			f.Value = human(uint64(used))
+		}
 	}
 }
 

@@ -63,6 +63,9 @@ func (r request) info() kv.Reply {
 		if s.Name == "Stats" && !r.client.AtSentinelPort { // This field costs calls, so it is added only when it is shown.
 			s.Fields = append(s.Fields, r.evictedKeys())
 		}
+		if s.Name == "Memory" { // So does this.
+			r.showCacheUse(s.Fields)
+		}
 		if b.Len() > 0 {
 			b.WriteString("\r\n")
 		}
