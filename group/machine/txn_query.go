@@ -57,7 +57,9 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			return v.refuse(q, holder, a.Now)
 		case q.Kind == txn.Load:
 			v.upkeep.report(v.version, op.Key.DB, []byte(op.Key.Name), state.Value)
-			v.noteLoad(op.Key)
+			if !q.NoTouch {
+				v.noteLoad(op.Key)
+			}
 			size := len(state.Value.Data)
 			budget -= fit(keys, op.Key, &state, q, budget)
 			omitted += size - len(state.Value.Data)

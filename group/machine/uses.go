@@ -48,6 +48,9 @@ func (v *View) noteLoad(key kv.Key) {
 
 // reportKeys leaves out the commands that only describe a key, as Redis does.
 func (f useFunc) reportKeys(c *kv.Command) {
+	if c.NoTouch {
+		return
+	}
 	switch c.Op.Spec().Name {
 	case "exists", "type", "ttl", "pttl", "expiretime", "pexpiretime", "object", "memory", "upkeep":
 		return

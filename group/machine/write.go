@@ -39,10 +39,10 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 		m.emitChanged(s, row, w.Origin)
 	}
 	var old kv.Value
+	var found bool
 	sampled := m.samplesHint(s, row)
 	cached := m.tables[s].Cache(w.DB) != nil
 	if m.counts(s) || m.lastID[s] != 0 || sampled || cached {
-		var found bool
 		if old, found = getValue(tx, row); found && w.Delete {
 			m.countRow(s, row, -1)
 		} else if !found && !w.Delete {
@@ -75,7 +75,9 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	tx.Put(row, v.AppendStored(m.slab.take(v.StoredSize())))
 	if cached {
 		m.measureRow(s, row, v, 1)
-		m.noteUse(w.DB, w.Key)
+		if !found || !w.NoTouch && !w.Upkeep {
+			m.noteUse(w.DB, w.Key)
+		}
 	}
 	if v.ExpireAt != 0 && v.ExpireAt != old.ExpireAt || v.Layout.Unfinished() && !old.Layout.Unfinished() {
 		m.hint(tx, row, m.nextVisit(v))

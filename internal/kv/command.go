@@ -28,6 +28,8 @@ const (
 const (
 	// originPrefix precedes the Origin of an encoded command, unless that is 0.
 	originPrefix Op = 250
+	// noTouchPrefix follows any largePrefix of an encoded command that is NoTouch.
+	noTouchPrefix Op = 251
 	// largePrefix begins an encoded command that is Large.
 	largePrefix Op = 253
 	// selectDB precedes the database of an encoded command, unless that is 0.
@@ -40,6 +42,7 @@ type Command struct {
 	Op       Op
 	DB       uint8
 	Large    bool     // it may pass the Budget of its entry, and travels alone; since cluster version 3
+	NoTouch  bool     // a cache does not count it as a use of existing keys; since cluster version 7
 	AllowOOM bool     // in a transaction, a short disk does not refuse it; it is not encoded
 	Pageable bool     // its sender asks for Pages if the reply is too large; it is not encoded
 	Event    Event    // in a transaction, it replaces the events of the writes; it is not encoded
@@ -56,6 +59,9 @@ func (c Command) Name() string { return c.Op.Spec().Name }
 // Version returns the cluster version from which the command may be sent to
 // another node or logged.
 func (c Command) Version() version.Cluster {
+	if c.NoTouch {
+		return version.NoTouch
+	}
 	if _, guarded := c.FlushGuard(); guarded || c.DB > FunctionDB {
 		return max(version.GuardedFlushes, version.HighDatabases)
 	}
@@ -122,6 +128,9 @@ func (c Command) IsWrite() bool {
 	s := c.Op.Spec()
 	return s.Flags.Has(FlagWrite) && (s.Reads == nil || !s.Reads(c))
 }
+
+// Touches is the opposite of NoTouch.
+func (c Command) Touches() bool { return !c.NoTouch }
 
 // Grows says whether the command may add data, so that a short disk refuses it.
 func (c Command) Grows() bool { return c.Has(FlagDenyOOM) && !c.AllowOOM }
@@ -197,6 +206,9 @@ func (c Command) Size() int {
 	if c.Large {
 		n++
 	}
+	if c.NoTouch {
+		n++
+	}
 	if c.Origin != 0 {
 		n += 9
 	}
@@ -231,6 +243,9 @@ func WeighCopy(Command) int { return MaxWrite / 64 }
 func (c Command) Append(b []byte) []byte {
 	if c.Large {
 		b = append(b, byte(largePrefix))
+	}
+	if c.NoTouch {
+		b = append(b, byte(noTouchPrefix))
 	}
 	if c.Origin != 0 {
 		b = binary.BigEndian.AppendUint64(append(b, byte(originPrefix)), c.Origin)
@@ -272,6 +287,10 @@ func ReadLogged(args [][]byte, r *wire.Reader) (Command, [][]byte) {
 	if large {
 		op = Op(r.Byte())
 	}
+	noTouch := op == noTouchPrefix
+	if noTouch {
+		op = Op(r.Byte())
+	}
 	var origin uint64
 	if op == originPrefix {
 		origin, op = readOrigin(r), Op(r.Byte())
@@ -296,7 +315,7 @@ func ReadLogged(args [][]byte, r *wire.Reader) (Command, [][]byte) {
 	if r.Err() != nil {
 		return Command{}, args
 	}
-	c := Command{Op: op, DB: db, Large: large, Origin: origin, Args: args[first:len(args):len(args)]}
+	c := Command{Op: op, DB: db, Large: large, NoTouch: noTouch, Origin: origin, Args: args[first:len(args):len(args)]}
 	if check := op.Spec().check; check != nil && check(c) != "" {
 		r.Fail(textUnknownOption, c.Name())
 		return Command{}, args

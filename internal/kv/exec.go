@@ -77,6 +77,7 @@ func (e Env) Exec(v View, c Command) (Reply, []Write) {
 	}
 	for i := range writes {
 		writes[i].Origin = c.Origin
+		writes[i].NoTouch = c.NoTouch
 	}
 	if e.Budget.defers(c, reply) {
 		return DeferredReply, nil

@@ -145,7 +145,7 @@ func Register(rows []Spec) {
 
 func register(s Spec) {
 	switch {
-	case s.Op == 0 || s.Op == selectDB || s.Op == largePrefix || s.Op == originPrefix || s.Version == 0 || s.Version > version.Latest:
+	case s.Op == 0 || s.Op == selectDB || s.Op == largePrefix || s.Op == originPrefix || s.Op == noTouchPrefix || s.Version == 0 || s.Version > version.Latest:
 		panic("kv: " + s.Name + " needs an op and a cluster version")
 	case specs[s.Op].Name != "":
 		panic("kv: " + s.Name + " has the op of " + specs[s.Op].Name)

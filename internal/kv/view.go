@@ -67,6 +67,7 @@ type Write struct {
 	Value    Value
 	Delete   bool
 	Upkeep   bool    // no client can see a change; it is not encoded
+	NoTouch  bool    // of its command; it is not encoded
 	Source   *Source // of a new collection, whose Elements change the rows of that; it is not encoded
 	Elements []Element
 	Events   []Event // in order; the list may be shared

@@ -165,6 +165,7 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full, Retry: a.plan.loadsByShard(),
 			Exclusive: !a.plan.ReadOnly && !a.shares(keys[0]), Lease: a.plan.Lease, Priority: priority, Queue: queue,
 			Drain: queue && a.plan.Conflicts > 0 || priority != 0, Local: known && a.plan.loadsLocally(),
+			NoTouch: a.plan.NoTouch,
 			InPlace: !a.atomic && !a.expectsRows(), // an atomic read must not fail at a later Scan
 		}
 		if a.isIdle(keys[0]) {

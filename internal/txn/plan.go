@@ -10,6 +10,7 @@ import (
 // No plan affects safety.
 type Plan struct {
 	ReadOnly  bool // no write is expected
+	NoTouch   bool // see Query
 	Lease     int  // if set, queue for the keys and reserve them for so many ms
 	Conflicts int  // failed validations so far
 	Faults    int  // attempts that found a shard unavailable

@@ -31,6 +31,8 @@ const (
 	withPriority = 0x40
 	// withoutRows is another, since cluster version 6.
 	withoutRows = 0x20
+	// withoutTouch is a third, since cluster version 7.
+	withoutTouch = 0x10
 )
 
 // Query is an unlogged message to a group's leader. It has at least one Op.
@@ -47,6 +49,7 @@ type Query struct {
 	Queue     bool // also wait for earlier reservations; without a Lease, wait for the locks only
 	Drain     bool // also wait for writes that were admitted before
 	NoRows    bool // not even small collections come with their rows
+	NoTouch   bool // a cache does not count it as a use of the keys
 
 	// Priority, if set, is the Plan.Began of a long transaction. It takes the reservations of
 	// those that have none or a later one.
@@ -112,6 +115,9 @@ func (q *Query) Append(b []byte) []byte {
 	if q.NoRows {
 		kind |= withoutRows
 	}
+	if q.NoTouch {
+		kind |= withoutTouch
+	}
 	if q.Priority == 0 {
 		b = append(b, kind)
 	} else {
@@ -132,7 +138,7 @@ func (q *Query) flags() [6]*bool {
 // ReadQuery reads what Append wrote.
 func ReadQuery(r *wire.Reader) Query {
 	kind := r.Byte()
-	q := Query{Kind: QueryKind(kind &^ (withPriority | withoutRows)), NoRows: kind&withoutRows != 0}
+	q := Query{Kind: QueryKind(kind &^ (withPriority | withoutRows | withoutTouch)), NoRows: kind&withoutRows != 0, NoTouch: kind&withoutTouch != 0}
 	if q.Kind > LogTime {
 		r.Fail("query of kind %d", kind)
 	}

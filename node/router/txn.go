@@ -163,6 +163,7 @@ type execFunc func(kv.Command) (kv.Reply, error)
 // runBody runs a transaction whose body executes commands of a pipeline.
 func (c *Conn) runBody(cmds []kv.Command, body func(execFunc) error) error {
 	req := coordinator.Request{ReadOnly: !slices.ContainsFunc(cmds, kv.Command.IsWrite)}
+	req.NoTouch = len(cmds) > 0 && !slices.ContainsFunc(cmds, kv.Command.Touches)
 	for _, cmd := range cmds {
 		packed, _ := cmd.Packed()
 		req.Keys, req.Bytes = append(req.Keys, cmd.AllKeys()...), req.Bytes+max(cmd.Size(), packed)

@@ -43,7 +43,7 @@ var serverRows = []*Command{
 		row("list", -2, ofConn|kv.FlagAdmin, "connection", "2.4.0",
 			"[TYPE type | ID id ...]", "Describes the connections to all nodes."),
 		row("no-evict", 3, ofConn|kv.FlagAdmin, "connection", "7.0.0", "ON | OFF", "Accepted and without effect."),
-		row("no-touch", 3, ofConn, "connection", "7.2.0", "ON | OFF", "Accepted and without effect."),
+		row("no-touch", 3, ofConn, "connection", "7.2.0", "ON | OFF", "Keeps the commands of this connection, except TOUCH, from counting as use in a cache. Takes effect from version 7."),
 		row("reply", 3, ofConn, "connection", "3.2.0", "ON | OFF | SKIP", "Turns replies on or off, or skips that of the next command."),
 		row("setinfo", 4, ofConn, "connection", "7.2.0",
 			"LIB-NAME name | LIB-VER version", "Records the client library for CLIENT LIST."),

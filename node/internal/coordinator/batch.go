@@ -118,6 +118,7 @@ func (b *batch) attempt(ctx context.Context) error {
 		ctx = b.patiently(timed)
 	}
 	b.memory = memory{ctx: ctx, lease: budget.From(b.jobs[0].ctx), shared: len(b.jobs) > 1}
+	b.plan.NoTouch = !slices.ContainsFunc(b.jobs, func(j *job) bool { return !j.noTouch })
 	b.plan.HoldID = txn.ID{}
 	if b.plan.WantsHolds() {
 		if id, ok := c.holdLanes.take(ctx, 0); ok {

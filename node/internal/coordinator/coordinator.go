@@ -121,6 +121,7 @@ type job struct {
 	shared    []kv.Key
 	batchable bool
 	readOnly  bool
+	noTouch   bool
 	noRetry   bool
 	large     bool  // its request is, so few of its kind can wait at once
 	began     int64 // see txn.Plan.Began
@@ -177,7 +178,7 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 	large := r.Bytes+len(keys)*keyWeight >= largeRequest
 	reply, err := c.run(&job{
 		ctx: ctx, keys: keys, shared: r.Shared, batchable: r.Batchable && !r.ReadOnly, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
-		watches: r.Watches, receipt: r.Receipt, body: body, contended: r.Contended,
+		watches: r.Watches, receipt: r.Receipt, body: body, contended: r.Contended, noTouch: r.NoTouch,
 	})
 	c.countRequest(r, err)
 	return reply, err

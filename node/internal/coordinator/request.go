@@ -30,6 +30,7 @@ type Request struct {
 	Shared    []kv.Key    // further keys that Body only reads, and for which it need not queue
 	Batchable bool        // a hint that others like it run as wide batches, which its reservations would refuse
 	ReadOnly  bool        // a hint that Body will not write
+	NoTouch   bool        // see txn.Query
 	Watches   []txn.Watch // if one has changed, Body does not run and the reply is a NilArray
 	NoRetry   bool        // only contention is waited out, since the caller has another way after a failure
 	Bytes     int         // of its commands, if known; a large one waits longer for its turn

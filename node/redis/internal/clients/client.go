@@ -49,6 +49,7 @@ type Client struct {
 	Commands   atomic.Int64              // so far
 	Monitoring atomic.Bool
 	RESP3      atomic.Bool
+	NoTouch    atomic.Bool
 	Blocked    atomic.Pointer[context.CancelCauseFunc] // ends the wait
 	Subscriber atomic.Pointer[pubsub.Subscriber]
 	Tracker    atomic.Pointer[tracking.Client] // nil until the connection is served

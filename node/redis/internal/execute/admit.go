@@ -125,6 +125,7 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 	if data.DB = db; data.Has(kv.FlagWrite) {
 		data.Origin = g.client.Tracker.Load().Origin()
 	}
+	data.NoTouch = g.noTouch() && cmd.FullName != "touch"
 	if g.config.Redirect {
 		if err := checkOneDatabase(data); err != nil {
 			return data, err
@@ -132,6 +133,11 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 	}
 	user := g.client.User()
 	return data, cmp.Or(user.Check(data), user.CheckSortPatterns(data))
+}
+
+// noTouch says whether CLIENT NO-TOUCH is in effect.
+func (g gate) noTouch() bool {
+	return g.client.NoTouch.Load() && g.config.ClusterVersion() >= version.NoTouch
 }
 
 // checkNewOption refuses an option that needs a later cluster version. Like any bad option, it does not abort a MULTI.

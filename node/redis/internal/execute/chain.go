@@ -45,12 +45,18 @@ func (c *conn) newChain(items ...item) *chain {
 func (ch *chain) commit() error {
 	request := ch.request()
 	request.NoRetry = true
-	_, err := ch.conn.transact(request, ch.run)
+	_, err := ch.transact(request, ch.run)
 	if err == nil || errors.Is(err, txn.ErrInDoubt) {
 		return err
 	}
 	ch.conn.session.open().EndPipeline() // no command has failed yet
 	return errUnchain
+}
+
+// transact is conn.transact for the chain's items. A TOUCH among them makes all their reads count.
+func (ch *chain) transact(r coordinator.Request, body func(*scope)) (kv.Reply, error) {
+	r.NoTouch = ch.conn.gate.noTouch() && !slices.ContainsFunc(commandsOf(ch.items, nil), kv.Command.Touches)
+	return ch.conn.transact(r, body)
 }
 
 // request returns the chain's transaction, without a body. An anchor is its first key.

@@ -79,6 +79,7 @@ func (c *conn) reset([][]byte) kv.Reply {
 	c.readOnly, c.replies = false, replyOn
 	c.multi.end()
 	c.client.SetDB(0)
+	c.client.NoTouch.Store(false)
 	c.setProtocol(2)
 	c.setLogin(c.config.Users.Anonymous())
 	c.client.Relabel(func(l *clients.Label) { l.Name = "" })

@@ -48,11 +48,11 @@ func (c *conn) transact(r coordinator.Request, body func(*scope)) (kv.Reply, err
 func (ch *chain) commitAlone() error {
 	c, k := ch.conn, ch.items[0].call
 	if k == nil {
-		_, err := c.transact(requestFor(ch.items), func(s *scope) { ch.runItem(s, 0) })
+		_, err := ch.transact(requestFor(ch.items), func(s *scope) { ch.runItem(s, 0) })
 		return err
 	}
 	var db uint8
-	p, err := c.transact(k.tx.request, func(s *scope) {
+	p, err := ch.transact(k.tx.request, func(s *scope) {
 		ch.runItem(s, 0)
 		db = s.db
 	})

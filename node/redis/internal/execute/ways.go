@@ -18,7 +18,7 @@ func (c *conn) choose(items []item, history plan.History, blocked bool) plan.Cho
 		Waiting: len(items),
 		Item:    func(i int) plan.Item { return c.describe(&items[i]) },
 		LedElsewhere: func(n int) bool {
-			return c.config.outbox != nil && c.session.open().Forwards(c.routingKeys(items[:n]))
+			return c.config.outbox != nil && !c.gate.noTouch() && c.session.open().Forwards(c.routingKeys(items[:n]))
 		},
 		Version: c.config.ClusterVersion(), Families: c.config.families(), Redirect: c.options().Redirect,
 		Tracking: c.tracker.Options() != nil, Failed: c.session.pipelineErr() != nil, Idle: c.poller.Idle(),

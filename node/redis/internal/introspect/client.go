@@ -46,12 +46,20 @@ func (r request) clientSetInfo() kv.Reply {
 	return reply.OK
 }
 
-// clientSwitch is NO-EVICT and NO-TOUCH: there is nothing to switch.
+// clientSwitch is NO-EVICT: there is nothing to switch.
 func (r request) clientSwitch() kv.Reply {
 	if v := strings.ToLower(string(r.args[2])); v != "on" && v != "off" {
 		return reply.Syntax
 	}
 	return reply.OK
+}
+
+func (r request) clientNoTouch() kv.Reply {
+	p := r.clientSwitch()
+	if p.Kind != kv.Error {
+		r.client.NoTouch.Store(strings.EqualFold(string(r.args[2]), "on"))
+	}
+	return p
 }
 
 func (r request) clientInfo() kv.Reply { return reply.Verbatim(describeClient(r.client) + "\n") }
@@ -73,6 +81,9 @@ func clientFlags(c *clients.Client) (flags string) {
 		if o.Broadcast {
 			flags += "B"
 		}
+	}
+	if c.NoTouch.Load() {
+		flags += "T"
 	}
 	return cmp.Or(flags, "N")
 }

@@ -148,7 +148,7 @@ var handlers = map[string]func(request) kv.Reply{
 	"client|kill":                      request.clientKill,
 	"client|list":                      request.clientList,
 	"client|no-evict":                  request.clientSwitch,
-	"client|no-touch":                  request.clientSwitch,
+	"client|no-touch":                  request.clientNoTouch,
 	"client|setinfo":                   request.clientSetInfo,
 	"client|setname":                   request.clientSetName,
 	"client|unblock":                   request.clientUnblock,
