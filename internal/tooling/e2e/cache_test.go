@@ -68,7 +68,7 @@ func (c testCache) figures() adminapi.Cache {
 // wantFull checks the bounds at rest, also by `space`, which reads the keys.
 func (c testCache) wantFull() {
 	c.t.Helper()
-	used := c.await(func(f adminapi.Cache) bool { return f.Used <= c.size*11/10 }).Used
+	used := c.awaitWithinSize().Used
 	var space diag.Space
 	must(c.t, harness.Await(time.Minute, func(ctx context.Context) error {
 		space = diag.Space{}
