@@ -51,6 +51,9 @@ func newVirtualCluster(t *testing.T, nodes, groups, replicas int) *virtualCluste
 	for _, n := range c.nodes {
 		await(t, "service", func() bool { return len(n.peers.Config().Groups) == groups && n.allServing(t.Context()) })
 	}
+	for g := range groups {
+		c.lead(shard.GID(g+1), c.nodes[g%nodes])
+	}
 	settle()
 	owners := c.nodes[0].peers.Config().Owners
 	for i := range 4 * len(owners) {
@@ -59,6 +62,19 @@ func newVirtualCluster(t *testing.T, nodes, groups, replicas int) *virtualCluste
 		c.tags[gid] = append(c.tags[gid], tag)
 	}
 	return c
+}
+
+// lead gives a group its leader. Left to the elections, a node might lead two, which halves some counts of calls.
+func (c *virtualCluster) lead(gid shard.GID, leader *Node) {
+	await(c.t, "leader", func() bool {
+		for _, n := range c.nodes {
+			if g := n.replicas.Group(gid); n != leader && g != nil && g.Raft().Leading {
+				_ = g.HandOver(c.t.Context(), func(server string) bool { return shard.NodeOf(server) == leader.dir.Node() })
+			}
+		}
+		g := leader.replicas.Group(gid)
+		return g != nil && g.Raft().Ready
+	})
 }
 
 func (c *virtualCluster) open(cfg config.Config) *Node {
@@ -99,6 +115,10 @@ func (c *virtualCluster) fault(kind string, gid shard.GID) {
 			c.keepStalling(n, stallTime)
 		case "frozen":
 			c.keepStalling(n, time.Hour)
+		case "frozen-followers":
+			if !n.replicas.Group(gid).Raft().Leading {
+				c.keepStalling(n, time.Hour)
+			}
 		case "dead":
 			closeAll([]*Node{n})
 		case "short-disk":

@@ -15,7 +15,7 @@ func TestPatchContention(t *testing.T) {
 		},
 		"contended_keys": {
 			{"a contended key is no home", spanning + "advisor.go", "if home == 0 {", "if true {", over},
-			{"no key is avoided", rules + "keys.go", "avoided.set(key, true)", "avoided.set(key, false)", over},
+			{"no key is avoided", rules + "keys.go", "lastingFrom = 300", "lastingFrom = refusalPeriod", over},
 			{"a push is no home", spanning + "runner.go", "return slices.ContainsFunc(s.Commands, kv.Command.Wakes)", "return false", over},
 		},
 		"accounts": {

@@ -13,6 +13,8 @@ const (
 	// the same time of day, since the transactions of one that still remembered would keep the keys contended.
 	refusalPeriod = 60_000
 	avoidPeriod   = 2_000
+	// A key is avoided once batches have kept giving it up for lastingFrom. A shorter burst ends by itself.
+	lastingFrom = 300
 	// contendedFrom is the number of refusals that make a key contended. One may be chance.
 	contendedFrom = 2
 
@@ -52,9 +54,11 @@ func hashOf[Name string | []byte](db uint8, name Name) keyHash {
 // Keys learns which keys a spanning batch should not lock, and which an attempt should not reserve.
 type Keys struct {
 	refusals table[keyHash, int]
-	avoided  table[keyHash, bool]
+	givenUp  table[keyHash, timeSpan]
 	states   table[keyHash, keyState]
 }
+
+type timeSpan struct{ first, last int64 }
 
 // keyState is what attempts have seen of a key.
 type keyState struct {
@@ -95,15 +99,15 @@ func (k *Keys) changing(share *txn.Share) iter.Seq[keyHash] {
 // false if the batch should run as a transaction, which can queue for its keys.
 func (k *Keys) Home(shares []txn.Share, now int64) (home shard.GID, ok bool) {
 	k.refusals.enter(now / refusalPeriod)
-	k.avoided.enter(now / avoidPeriod)
-	if len(k.refusals.entries)+len(k.avoided.entries) == 0 {
+	k.givenUp.enter(now / refusalPeriod)
+	if len(k.refusals.entries)+len(k.givenUp.entries) == 0 {
 		return 0, true
 	}
 	most := 0
 	for i := range shares {
 		refusals := 0
 		for key := range k.changing(&shares[i]) {
-			if k.avoided.entries[key] {
+			if k.avoided(key, now) {
 				return 0, false
 			}
 			refusals = max(refusals, k.refusals.entries[key])
@@ -126,9 +130,19 @@ func (k *Keys) NoteRefusal(share *txn.Share) {
 	}
 }
 
-// Avoid leaves the keys of a share to transactions for a while.
-func (k *Keys) Avoid(share *txn.Share) {
+// NoteGivenUp records that a batch has become a transaction because of the keys of a share.
+func (k *Keys) NoteGivenUp(share *txn.Share, now int64) {
 	for key := range k.changing(share) {
-		k.avoided.set(key, true)
+		span := k.givenUp.entries[key]
+		if now-span.last > 2*avoidPeriod {
+			span.first = now
+		}
+		span.last = now
+		k.givenUp.set(key, span)
 	}
+}
+
+func (k *Keys) avoided(key keyHash, now int64) bool {
+	span := k.givenUp.entries[key]
+	return span.last-span.first >= lastingFrom && span.last/avoidPeriod == now/avoidPeriod
 }

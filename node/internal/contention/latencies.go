@@ -1,6 +1,7 @@
 package contention
 
 import (
+	"math"
 	"slices"
 
 	"shardkv/internal/shard"
@@ -12,6 +13,7 @@ const (
 	averageOver = 1000
 	latencyFor  = 60_000 // a group that is not used for so long is forgotten
 	medianEvery = 50
+	failedFor   = 1000
 
 	// A group is late if it takes lateFactor times as long as the median group, and lateMargin more.
 	lateFactor = 2
@@ -26,9 +28,10 @@ const (
 // Latencies finds the groups that answer steps later than the others. The comparison is with the
 // median, so a cluster that is overloaded as a whole goes on sharing its commits.
 type Latencies struct {
-	groups   map[shard.GID]latency
-	median   float64
-	medianAt int64
+	groups      map[shard.GID]latency
+	failedUntil table[shard.GID, int64]
+	median      float64
+	medianAt    int64
 }
 
 type latency struct {
@@ -49,7 +52,7 @@ func (l *Latencies) NoteAnswer(gid shard.GID, took float64, now int64) {
 
 // NoteFailure makes a group late that has failed a step for a reason other than contention.
 func (l *Latencies) NoteFailure(gid shard.GID, now int64) {
-	l.set(gid, max(l.groups[gid].average, l.Timeout()), now)
+	l.failedUntil.set(gid, now+failedFor)
 }
 
 func (l *Latencies) set(gid shard.GID, average float64, now int64) {
@@ -77,11 +80,15 @@ func (l *Latencies) updateMedian(now int64) {
 }
 
 // Late returns the slowest of a batch's participants if that one is late, and otherwise 0.
-func (l *Latencies) Late(shares []txn.Share, home shard.GID) (late shard.GID) {
+func (l *Latencies) Late(shares []txn.Share, home shard.GID, now int64) (late shard.GID) {
 	limit := lateFactor*l.median + lateMargin
 	for i := range shares {
 		gid := shares[i].Group
-		if average := l.groups[gid].average; gid != home && average > limit {
+		average := l.groups[gid].average
+		if now < l.failedUntil.entries[gid] {
+			average = math.Inf(1)
+		}
+		if gid != home && average > limit {
 			late = gid
 			limit = average
 		}

@@ -29,9 +29,13 @@ func TestOnlyAGroupThatLagsTheOthersIsLate(t *testing.T) {
 				l.NoteAnswer(shares[i].Group, took, now)
 			}
 		}
-		if late := l.Late(shares, 1); late != phase.late {
+		if late := l.Late(shares, 1, now); late != phase.late {
 			t.Errorf("%s: group %d is late, want %d", phase.name, late, phase.late)
 		}
+	}
+	l.NoteFailure(2, now)
+	if l.Late(shares, 1, now) != 2 || l.Late(shares, 1, now+failedFor) != 0 {
+		t.Error("a failure does not make its group late for just a while")
 	}
 	if l.Timeout() != MaxTimeout {
 		t.Errorf("an overloaded cluster gets %v ms", l.Timeout())

@@ -40,8 +40,9 @@ func (a *Advisor) NoteAttempt(attempt *txn.Attempt) (idle []kv.Key) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for op := range attempt.Ops {
-		a.keys.NoteUse(op.Key, op.Digest, op.Exclusive())
-		if len(idle) < maxIdleKeys && !op.Exclusive() && a.keys.Idle(op.Key) {
+		changes := op.Exclusive() || op.Watched // A watch that has fired shows in no digest.
+		a.keys.NoteUse(op.Key, op.Digest, changes)
+		if len(idle) < maxIdleKeys && !changes && a.keys.Idle(op.Key) {
 			idle = append(idle, op.Key)
 		}
 	}
@@ -52,11 +53,12 @@ func (a *Advisor) NoteAttempt(attempt *txn.Attempt) (idle []kv.Key) {
 func (a *Advisor) routeOf(j *job, usualHome shard.GID) (_ route, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	home, ok := a.keys.Home(j.batch.Shares, time.Now().UnixMilli())
+	now := time.Now().UnixMilli()
+	home, ok := a.keys.Home(j.batch.Shares, now)
 	if home == 0 {
 		home = usualHome
 	}
-	return route{home: home, late: a.latencies.Late(j.batch.Shares, home), caches: j.caches}, ok
+	return route{home: home, late: a.latencies.Late(j.batch.Shares, home, now), caches: j.caches}, ok
 }
 
 // timeout returns how long a job waits for a group before its Commit, if others suffer from the wait.
@@ -94,11 +96,11 @@ func (a *Advisor) noteRefusal(j *job) {
 	}
 }
 
-func (a *Advisor) avoid(j *job) {
+func (a *Advisor) noteGivenUp(j *job) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for share := range j.refusedShares {
-		a.keys.Avoid(share)
+		a.keys.NoteGivenUp(share, time.Now().UnixMilli())
 	}
 }
 

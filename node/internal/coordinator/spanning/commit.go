@@ -40,7 +40,9 @@ func (r *Runner) runPhases(via route, jobs []*job) (refused []shard.GID, err err
 		batches[i] = j.batch
 		reach |= j.batch.Reach()
 	}
-	id, err := r.coordinator.TakeID(ctx, reach)
+	waiting, cancel := timeoutIf(ctx, divisible(jobs), slowCommit)
+	defer cancel()
+	id, err := r.coordinator.TakeID(waiting, reach)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +51,9 @@ func (r *Runner) runPhases(via route, jobs []*job) (refused []shard.GID, err err
 	if err == nil {
 		err = s.Commit(r.coordinator.Cluster(ctx))
 	}
-	r.advisor.noteSteps(s, via)
+	if !errors.Is(ctx.Err(), context.Canceled) { // A client that hangs up tells nothing of the groups.
+		r.advisor.noteSteps(s, via)
+	}
 	r.coordinator.Finish(id, s, len(jobs), err)
 	if _, refused := errors.AsType[txn.Refusal](err); refused && len(jobs) > 1 {
 		err = txn.ErrUnprepared // the reason may concern only another job
@@ -61,21 +65,16 @@ func (r *Runner) runPhases(via route, jobs []*job) (refused []shard.GID, err err
 // while that holds up commands that do not need it, or keeps keys locked in another group.
 func (r *Runner) prepare(ctx context.Context, s *txn.SharedCommit, via route, jobs []*job) error {
 	shares := jobs[0].batch.Shares
-	divisible := len(jobs) > 1 || jobs[0].noRetry
-	if divisible {
+	if divisible(jobs) {
 		s.NoRetry()
 	}
 	timeout := r.advisor.timeout(via)
-	preparing := ctx
-	if divisible || len(shares) > 2 {
-		var cancel context.CancelFunc
-		preparing, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
-	}
+	preparing, cancel := timeoutIf(ctx, divisible(jobs) || len(shares) > 2, timeout)
+	defer cancel()
 	var probe <-chan error
-	if s.Distributed() && !r.stamps.isFresh(via.home) {
+	if s.Distributed() && time.Since(r.stamps.lastAnswer(via.home)) > freshFor {
 		home := slices.IndexFunc(shares, func(share txn.Share) bool { return share.Group == via.home })
-		probe = r.startQuery(ctx, shares[home].Probe())
+		probe = r.startProbe(ctx, &shares[home])
 	}
 	if err := s.Prepare(r.coordinator.Cluster(preparing)); err != nil {
 		return err
@@ -86,7 +85,20 @@ func (r *Runner) prepare(ctx context.Context, s *txn.SharedCommit, via route, jo
 	return nil
 }
 
-func (r *Runner) startQuery(ctx context.Context, q txn.Query) <-chan error {
+// divisible says whether the commands of a commit can also go on separately.
+func divisible(jobs []*job) bool { return len(jobs) > 1 || jobs[0].noRetry }
+
+func timeoutIf(ctx context.Context, limited bool, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if !limited {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, timeout)
+}
+
+// startProbe asks whether the group of a share has a leader with a majority.
+func (r *Runner) startProbe(ctx context.Context, share *txn.Share) <-chan error {
+	q := share.Probe()
+	q.Linearizable = true
 	outcome := make(chan error, 1)
 	go func() {
 		_, err := r.coordinator.Cluster(ctx).Query([]txn.Query{q})

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// maxRefusals is how often a batch meets locks or reservations before its keys are left to transactions.
+	// maxRefusals is how often a batch meets locks or reservations before it becomes a transaction.
 	maxRefusals = 5
 	// A share counts as larger than another for each so many bytes.
 	shareBytes = 16 << 10
@@ -103,11 +103,13 @@ func (r *Runner) Run(ctx context.Context, req Request) ([]kv.Reply, error) {
 // shares no commit, since a group checks them before any command.
 func (r *Runner) attempt(j *job, watched bool) {
 	r.try(j, !watched)
-	if j.shared && j.err != nil && !errors.Is(j.err, txn.ErrInDoubt) && j.ctx.Err() == nil {
+	failedWithOthers := j.shared && j.err != nil && !errors.Is(j.err, txn.ErrInDoubt)
+	gaveUpEarly := !j.noRetry && errors.Is(j.err, txn.ErrUnprepared)
+	if (failedWithOthers || gaveUpEarly) && j.ctx.Err() == nil {
 		r.try(j, false)
 	}
 	if watched && errors.Is(j.err, txn.ErrConflict) {
-		r.advisor.avoid(j) // a transaction finds a changed watch without a log entry
+		r.advisor.noteGivenUp(j) // a transaction finds a changed watch without a log entry
 	}
 	if j.metLock() {
 		r.retryWhileBusy(j, watched)
@@ -125,7 +127,7 @@ func (r *Runner) retryWhileBusy(j *job, watched bool) {
 			return
 		}
 		if refusals == maxRefusals || watched && len(j.batch.Shares) == 1 || !r.awaitKeys(waiting, j) {
-			r.advisor.avoid(j)
+			r.advisor.noteGivenUp(j)
 			return
 		}
 		r.try(j, false)
@@ -152,12 +154,8 @@ func (r *Runner) try(j *job, mayShare bool) {
 
 // stamp does not wait long for a group if the job's commands can go on one by one.
 func (r *Runner) stamp(j *job) error {
-	ctx := j.ctx
-	if j.noRetry {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, slowCommit)
-		defer cancel()
-	}
+	ctx, cancel := timeoutIf(j.ctx, j.noRetry, slowCommit)
+	defer cancel()
 	return r.stamps.set(r.coordinator.Cluster(ctx), j.batch, !j.noRetry)
 }
 

@@ -196,7 +196,7 @@ func TestADeadHomeLocksNothing(t *testing.T) {
 func TestAnIdleKeyIsNeverAvoided(t *testing.T) {
 	inGroups(t, func(t *testing.T, g *groups) {
 		g.advisor.keys.NoteUse(kv.Key{Name: "{a}reserved"}, txn.Digest{}, false)
-		for _, want := range []error{errRefused, errRefused, nil} {
+		for _, want := range append(slices.Repeat([]error{errRefused}, 6), nil) {
 			g.reserved = want != nil
 			if err := g.run(t, "SADD {a}reserved default", "LPUSH {b}queue x"); err != want {
 				t.Errorf("%v, want %v", err, want)

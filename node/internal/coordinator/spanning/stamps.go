@@ -40,6 +40,7 @@ func (s *stamps) set(c txn.Cluster, b *txn.SpanningBatch, retry bool) error {
 	for i, share := range unknown {
 		probes[i] = share.Probe()
 		probes[i].Retry = retry
+		probes[i].Linearizable = s.lastAnswer(share.Group).IsZero() // It may have failed for want of a majority.
 	}
 	answers, err := c.Query(probes)
 	if err != nil {
@@ -99,8 +100,9 @@ func (s *stamps) doubt(gids []shard.GID) {
 	}
 }
 
-func (s *stamps) isFresh(gid shard.GID) bool {
+// lastAnswer returns the zero time for a group that is unknown or has failed since.
+func (s *stamps) lastAnswer(gid shard.GID) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.answered[gid]) <= freshFor
+	return s.answered[gid]
 }

@@ -14,6 +14,8 @@ type class uint16
 const (
 	wideClass class = 1 // wide batches, whose refusals plain writes must not share either
 	classes         = (1 + 256) << 1
+
+	firstCacheLane = 1 << 21 // above the lanes of transactions, which have the same origin
 )
 
 // classOf returns the class of the first cache to which the commands may add, and otherwise 0.
@@ -36,8 +38,12 @@ func (set *Set) lanesOf(c class) []*lane {
 		return *lanes
 	}
 	lanes := make([]*lane, set.cfg.Lanes)
+	first := int(c) * len(lanes)
+	if c > wideClass {
+		first += firstCacheLane
+	}
 	for i := range lanes {
-		lanes[i] = newLane(set, int(c)*len(lanes)+i, c)
+		lanes[i] = newLane(set, first+i, c)
 	}
 	set.lanes[c].CompareAndSwap(nil, &lanes)
 	return *set.lanes[c].Load()
