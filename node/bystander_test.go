@@ -33,7 +33,7 @@ var waysOfAccess = []struct{ name, operation string }{
 // All clients use the fourth node, and the faults strike the third.
 func TestBystandersGoOn(t *testing.T) {
 	t.Parallel()
-	for _, fault := range []string{"slow", "stalling", "frozen", "dead", "short-disk", "full-cache"} {
+	for _, fault := range []string{"slow", "stalling", "frozen", "dead", "short-disk", "full-cache", "another-full-cache"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			inVirtualTime(t, func(t *testing.T) { testBystanders(t, fault) })

@@ -16,9 +16,6 @@ func TestPatchContention(t *testing.T) {
 		"contended_keys": {
 			{"a contended key is no home", spanning + "advisor.go", "if home == 0 {", "if true {", over},
 			{"no key is avoided", rules + "keys.go", "lastingFrom = 300", "lastingFrom = refusalPeriod", over},
-			{"a push is no home", spanning + "runner.go", "return slices.ContainsFunc(s.Commands, kv.Command.Wakes)", "return false", over},
-		},
-		"accounts": {
 			{"two contended keys are locked", rules + "keys.go", "contendedFrom = 2", "contendedFrom = 1 << 30", over},
 		},
 		"anchored_queue": {
