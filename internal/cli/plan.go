@@ -82,9 +82,9 @@ func (c *command) drain(ctx *ucli.Context) error {
 		case d.Left:
 			return d.Node + " has left the cluster already\n", nil
 		case request.Cancel && request.DryRun:
-			return d.Node + " can stay with this plan\n\n" + planText(d.Plan), nil
+			return d.Node + " can stay with this plan\n\n" + planText(d.Plan), d.Warnings
 		case request.Cancel:
-			return d.Node + " stays, and gets its share again\n", nil
+			return d.Node + " stays, and gets its share again\n", d.Warnings
 		case request.DryRun:
 			return d.Node + " can be drained with this plan\n\n" + planText(d.Plan), d.Warnings
 		}

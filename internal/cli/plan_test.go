@@ -2,11 +2,13 @@ package cli
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
@@ -51,5 +53,31 @@ func TestDrainWait(t *testing.T) {
 				t.Errorf("exit status %d, want %d and %q:\n%s%s", status, c.status, c.want, &out, &errs)
 			}
 		})
+	}
+}
+
+func TestDrainCancel(t *testing.T) {
+	for want, c := range map[string]struct {
+		code   int
+		answer string
+		status int
+	}{
+		"d is not being drained":       {http.StatusOK, `{"node":"d","warnings":["d is not being drained"]}`, 0},
+		"a runs the old release 0.6.0": {http.StatusBadRequest, `{"error":"json: unknown field \"cancel\""}`, 1},
+		"name a node":                  {http.StatusBadRequest, `{"error":"name a node"}`, 1},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/node" {
+				json.NewEncoder(w).Encode(api.Node{Name: "a", Version: "0.6.0"})
+				return
+			}
+			w.WriteHeader(c.code)
+			io.WriteString(w, c.answer)
+		}))
+		status, _, errs := run(time.Now(), "node", "drain", "d", "--cancel", "--addr", server.Listener.Addr().String())
+		server.Close()
+		if status != c.status || !strings.Contains(errs, want) {
+			t.Errorf("exit status %d, want %d and %q: %s", status, c.status, want, errs)
+		}
 	}
 }

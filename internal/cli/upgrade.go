@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"shardkv/node/api"
 
@@ -83,9 +84,14 @@ func (c *command) finalize(ctx *ucli.Context) error {
 	return c.print(fmt.Sprintf("the cluster is at version %d\n", done.Version))
 }
 
-// explainOldNode replaces the error of a node that is too old to have the route.
+// explainOldNode replaces the error of a node that is too old to have the route, or a field of the request.
 func explainOldNode(ctx *ucli.Context, err error) error {
-	if r := new(refusal); !errors.As(err, &r) || r.status != http.StatusNotFound {
+	r, refused := errors.AsType[*refusal](err)
+	if !refused {
+		return err
+	}
+	lacksField := r.status == http.StatusBadRequest && strings.Contains(r.text, "json: unknown field")
+	if r.status != http.StatusNotFound && !lacksField {
 		return err
 	}
 	cl, err := newClient(ctx)

@@ -41,7 +41,7 @@ func Drain(in Input, name string) ([]Step, layout.Decision, error) {
 func CancelDrain(in Input, name string) ([]Step, layout.Decision, error) {
 	host, known := in.Layout.Hosts[name]
 	if !known || in.Removed[host.ID] {
-		return nil, layout.Decision{}, fmt.Errorf("there is no node %q: if its drain has ended, start it with an empty data_dir", name)
+		return nil, layout.Decision{}, fmt.Errorf("there is no node %q: `shardkv members` lists the names; if its drain has ended, start it with an empty data_dir", name)
 	}
 	in.Layout = in.Layout.Next()
 	in.Layout.Draining = slices.DeleteFunc(in.Layout.Draining, func(other string) bool { return other == name })

@@ -48,10 +48,11 @@ func TestCancelDrain(t *testing.T) {
 		return err
 	}))
 	expect("rebalance pause", 0, "paused")
-	expect("node drain b --cancel", 1, "b is not being drained")
+	expect("node drain b --cancel", 0, "b is not being drained")
 	expect("node drain nobody --cancel", 1, "there is no node")
 	expect("node drain a --cancel --dry-run", 0, "a can stay")
 	expect("node drain a --cancel", 0, "a stays")
+	expect("node drain a --cancel", 0, "a stays") // It may be repeated.
 	expect("rebalance resume", 0, "on")
 	members := awaitRest(t, c).Members
 	if len(members) != 4 || slices.ContainsFunc(members, func(m api.Member) bool { return m.Draining || len(m.Groups) != 3 }) {

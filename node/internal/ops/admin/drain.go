@@ -65,11 +65,12 @@ func (a *Service) cancelDrain(ctx context.Context, r adminapi.DrainRequest) (adm
 	if err := version.Require("node drain --cancel", version.CancelDrains, a.version()); err != nil {
 		return adminapi.Drain{}, api.Refused("%v", err)
 	}
-	// The order itself may be repeated, and so would accept the name of the wrong host.
+	// A cancel may be repeated, so the name of the wrong host gets only a warning.
+	var warnings []string
 	in, err := a.planner.Input(ctx)
 	if err == nil && knowsHost(in, r.Node) && !slices.Contains(in.Layout.Draining, r.Node) {
-		return adminapi.Drain{}, api.Refused("%s is not being drained: `shardkv status` shows the plan", r.Node)
+		warnings = []string{r.Node + " is not being drained: `shardkv status` shows the plan"}
 	}
 	steps, err := a.planner.CancelDrain(ctx, r.Node, r.DryRun)
-	return adminapi.Drain{Node: r.Node, Plan: planSteps(steps)}, err
+	return adminapi.Drain{Node: r.Node, Plan: planSteps(steps), Warnings: warnings}, err
 }
