@@ -64,6 +64,9 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 
 func (s *Service) checkVersion(what string) error {
 	if err := version.Require(what, version.Backups, s.cfg.Net.Version()); err != nil {
+		if s.cfg.Cluster() == "" {
+			return api.Refused("the cluster has not formed: see `shardkv status`")
+		}
 		return api.Refused("%v", err)
 	}
 	return nil
