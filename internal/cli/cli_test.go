@@ -65,7 +65,7 @@ func TestCommandsTakeSeveralAddresses(t *testing.T) {
 	}{
 		{dead + ", " + live, "members", exitDone, ""},
 		{dead + "," + dead, "members", 1, dead + " cannot be reached"},
-		{live + ",7382", "members", exitUsage, "7382: want HOST:PORT"},
+		{live + ",7382", "members", exitUsage, "7382: want HOST[:PORT]"},
 		{dead + "," + live, "node leave", exitUsage, "want only the address of the node that is to leave"},
 	} {
 		t.Setenv("SHARDKV_ADDR", c.addrs)

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"os"
 	"strconv"
@@ -121,12 +122,16 @@ func newClientAt(creds credentials, from, addr string) (*client, error) {
 	}, nil
 }
 
-const wantAddr = "HOST:PORT, the http address of any node"
+const wantAddr = "HOST[:PORT], the http address of any node"
 
 // dialable returns the address with a host and a port; an error says what is wanted instead.
 func dialable(addr string) (string, error) {
 	if addr != "" && strings.Trim(addr, "0123456789") == "" { // a port without a host
 		return "", errors.New(wantAddr)
+	}
+	// An IPv6 address that ends in the usual port has more likely lost its brackets.
+	if _, err := netip.ParseAddr(addr); err == nil && !strings.HasSuffix(addr, ":"+httpPort) {
+		return net.JoinHostPort(addr, httpPort), nil
 	}
 	if strings.HasSuffix(addr, "]") || addr != "" && !strings.Contains(addr, ":") {
 		addr += ":" + httpPort

@@ -18,7 +18,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 )
 
-const hintCA = "name the cluster's ca.pem with --ca or SHARDKV_CA; on one of its hosts, use sudo or --config FILE"
+const hintCA = "name the cluster's ca.pem with --ca or SHARDKV_CA; on one of its hosts, use sudo with --config /etc/shardkv/shardkv.toml"
 
 var errPlainPort = errors.New("speaks plain text, not TLS")
 
