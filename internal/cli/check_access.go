@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"shardkv/internal/base/secretpaths"
 	"shardkv/node/config"
 )
 
@@ -22,7 +23,7 @@ func unreadableFiles(path string, cfg config.Config) (warnings []string) {
 	if err != nil {
 		return nil
 	}
-	files := append([]string{path}, cfg.SecretFiles...)
+	files := append([]string{path}, secretpaths.Of(cfg)...)
 	if cfg.TLS.Enabled() {
 		files = append(files, cfg.TLS.CA, cfg.TLS.CAKey, cfg.TLS.Cert, cfg.TLS.Key)
 	}

@@ -98,6 +98,7 @@ func (c *command) runInit(ctx *ucli.Context) error {
 	if err := cluster.write(dir); err != nil {
 		return fmt.Errorf("%w: name a new or empty folder with --out", err)
 	}
+	c.warn(localHostWarnings(hosts))
 	var sentinels []string
 	for _, host := range hosts {
 		sentinels = append(sentinels, net.JoinHostPort(host, "26379"))
@@ -123,6 +124,9 @@ func shellWord(s string) string {
 
 // initialHosts checks the arguments, and returns them in the form in which they are compared.
 func initialHosts(args []string) (hosts []string, err error) {
+	if slices.Equal(args, []string{"help"}) {
+		return nil, usagef("want the hosts of the cluster: `shardkv init --help` says more")
+	}
 	for _, arg := range args {
 		host := strings.ToLower(strings.TrimSuffix(arg, "."))
 		if ip, err := netip.ParseAddr(strings.Trim(arg, "[]")); err == nil {
@@ -143,6 +147,21 @@ func initialHosts(args []string) (hosts []string, err error) {
 		return nil, usagef("two hosts cannot survive the loss of either: name one host, or three or more")
 	}
 	return hosts, nil
+}
+
+// localHostWarnings names the hosts that the others are unlikely to reach.
+func localHostWarnings(hosts []string) []string {
+	var local []string
+	for _, host := range hosts {
+		ip := net.ParseIP(host)
+		if host == "localhost" || ip.IsLoopback() || ip.IsLinkLocalUnicast() {
+			local = append(local, host)
+		}
+	}
+	if len(hosts) == 1 || len(local) == 0 {
+		return nil
+	}
+	return []string{"other hosts may not reach " + strings.Join(local, ", ") + ": name each host by its address on the network, or use `shardkv dev` on one host"}
 }
 
 // write makes the secrets and fills the folder. After a failure it leaves no file of its own there.

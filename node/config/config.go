@@ -66,8 +66,6 @@ type Config struct {
 	SentinelNames []string
 	// TLSHosts is tls.hosts. Likewise, it is no field of TLS.
 	TLSHosts []string
-	// SecretFiles are the paths from which passwords and gossip keys were read.
-	SecretFiles []string
 	// KeyFamilies is cluster.key_families, and nil if the file omits it; see Families.
 	KeyFamilies [][]string
 	// StandaloneOmitted says that it came from a file without client.standalone.
@@ -76,6 +74,7 @@ type Config struct {
 	unset       bool     // it came from a file that sets no key
 	peerOmitted bool     // it came from a file without tls.peer
 	warnings    []string // about misspelled variables and the files of secrets
+	secretPaths []string // from which passwords and gossip keys were read
 }
 
 // Cluster is what all nodes of a cluster agree on.

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"shardkv/internal/base/secretpaths"
 )
 
 const sampleKey = "AAECAwQFBgcICQoLDA0ODw=="
@@ -49,10 +51,10 @@ func TestEnvAndSecretFiles(t *testing.T) {
 	} {
 		got, err := parseWithEnv(t, c.file, c.env)
 		want, wantErr := parseWithEnv(t, c.same, "")
-		if files := strings.Count(c.file, "_file="); c.env == "" && len(got.SecretFiles) != files {
-			t.Errorf("%q with %q has read %q", c.file, c.env, got.SecretFiles)
+		if files := strings.Count(c.file, "_file="); c.env == "" && len(secretpaths.Of(got)) != files {
+			t.Errorf("%q with %q has read %q", c.file, c.env, secretpaths.Of(got))
 		}
-		got.SecretFiles = nil
+		got.secretPaths = nil
 		if err != nil || wantErr != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q with %q is not %q: %v, %v, %+v", c.file, c.env, c.same, err, wantErr, got)
 		}

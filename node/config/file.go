@@ -61,7 +61,7 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	c.unset = len(tree) == 0
 	secrets := secretFiles{dir: filepath.Dir(file)}
 	secrets.readAll(tree)
-	c.SecretFiles = secrets.paths
+	c.secretPaths = secrets.paths
 	faults, c.warnings = append(faults, secrets.faults...), append(envTypos(h.Env), secrets.warnings...)
 	tls, _ := tree["tls"].(map[string]any)
 	c.peerOmitted = tls["peer"] == nil || tls["peer"] == ""
@@ -81,7 +81,9 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 		}
 	}
 	for i := range faults {
-		if faults[i].Line = line(string(text), faults[i].Key); faults[i].Line == 0 && faults[i].cause != "" {
+		faults[i].Line = line(string(text), faults[i].Key)
+		// A missing key may be misspelled. Without a line, its fault sorts after that of the misspelling.
+		if faults[i].Line == 0 && faults[i].cause != "" && !hasUnknownKey(tree, faults[i].cause) {
 			faults[i].Line = line(string(text), faults[i].cause)
 		}
 		if faults[i].Key == "users" {

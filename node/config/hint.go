@@ -17,6 +17,16 @@ func unknown(key string) string {
 	return "unknown key; config.example.toml shows every key"
 }
 
+func hasUnknownKey(tree map[string]any, section string) bool {
+	table, _ := tree[section].(map[string]any)
+	for name := range table {
+		if keys[section+"."+name] == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // nearest returns the known key, or table in brackets, that key is closest to;
 // "" if none is close. A right key in a wrong table is close.
 func nearest(key string) string {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"shardkv/internal/base/secretpaths"
 	"shardkv/internal/base/textfile"
 )
 
@@ -19,6 +20,10 @@ var secretKeys = []string{"client.password", "gossip.key", "gossip.accept_keys"}
 
 // commentLike matches what other files would take for a comment.
 var commentLike = regexp.MustCompile(`(^|\s)(#|//|;)`)
+
+func init() {
+	secretpaths.Of = func(c any) []string { return c.(Config).secretPaths }
+}
 
 // secretFiles reads the files that hold secrets. Relative paths start at dir.
 type secretFiles struct {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -54,17 +55,21 @@ func (j *judge) tls(t TLS) TLS {
 		j.fault("tls.peer", "%q is not a mode: want %q, %q, %q or %q", clip(t.Peer), PeerOff, PeerAccept, PeerPrefer, PeerRequire)
 		return t
 	}
-	file := func(key, path string, needed bool, command string) {
+	const (
+		authority = "name the file that `shardkv tls init` writes"
+		issued    = "name the file that `shardkv tls issue` writes, or set tls.ca_key instead"
+	)
+	file := func(key, path string, needed bool, advice string) {
 		if needed && path == "" {
-			j.caused("tls", key, "needed for TLS: name the file that `shardkv tls %s` writes", command)
+			j.caused("tls", key, "needed for TLS: %s", advice)
 		}
 		j.check(key, !strings.Contains(path, "-----BEGIN"), "want the path of a PEM file, not its content")
 	}
 	issues := t.CAKey != ""
-	file("tls.ca", t.CA, t.Peer != PeerOff || issues, "init")
-	file("tls.ca_key", t.CAKey, false, "init")
-	file("tls.cert", t.Cert, t.Enabled() && !issues, "issue")
-	file("tls.key", t.Key, t.Enabled() && !issues, "issue")
+	file("tls.ca", t.CA, t.Peer != PeerOff || issues, authority)
+	file("tls.ca_key", t.CAKey, false, authority)
+	file("tls.cert", t.Cert, t.Enabled() && !issues, issued)
+	file("tls.key", t.Key, t.Enabled() && !issues, issued)
 	j.check("tls.ca_key", !issues || t.Cert == "" && t.Key == "", "with it the node issues its own certificate: remove either this key, or tls.cert and tls.key")
 	return t
 }
@@ -75,7 +80,8 @@ func (j *judge) tlsHosts(hosts []string, t TLS) {
 	j.check("tls.hosts", len(hosts) == 0 || t.CAKey != "", "needs tls.ca_key: without it, give the names to `shardkv tls issue`")
 	j.check("tls.hosts", len(hosts) <= maxTLSHosts, "%d hosts: want %d or fewer", len(hosts), maxTLSHosts)
 	for _, host := range hosts {
-		j.check("tls.hosts", certs.ValidHost(host), "%q is not a host: want a name or an IP address, without a port", clip(host))
+		mistypedIP := strings.Trim(host, "0123456789.") == "" && net.ParseIP(host) == nil
+		j.check("tls.hosts", certs.ValidHost(host) && !mistypedIP, "%q is not a host: want a name or an IP address, without a port", clip(host))
 	}
 }
 

@@ -82,3 +82,12 @@ func TestTotalBeyondTheHost(t *testing.T) {
 		t.Errorf("shortage %q", p.Shortage())
 	}
 }
+
+func TestTotalBeyondTheHostWarns(t *testing.T) {
+	for total, want := range map[int64]int{24 * gib: 0, 9000 * gib: 1} {
+		p := New(Node{Stated: config.Memory{Total: total}, Replicas: 1, Available: 24 * gib})
+		if len(p.Warnings()) != want {
+			t.Errorf("%d GiB: want %d warnings, got %q", total/gib, want, p.Warnings())
+		}
+	}
+}

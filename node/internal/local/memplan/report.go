@@ -102,6 +102,10 @@ func (p Plan) Source() string {
 
 // Warnings says so if the stated sizes exceed the total although all others are at their least.
 func (p Plan) Warnings() []string {
+	if p.node.Stated.Total > p.node.Available && p.Shortage() == "" {
+		return []string{fmt.Sprintf(`memory.total is %d MiB, but this host or container has %d MiB: lower it, or set it to "auto"`,
+			p.node.Stated.Total/mib, p.node.Available/mib)}
+	}
 	statesNothing := p.node.Stated == config.Memory{} && p.node.Clients == 0
 	if statesNothing || p.node.fits(minScale) {
 		return nil

@@ -5,7 +5,9 @@ package security
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -49,8 +51,11 @@ func Load(cfg config.Config) (*Credentials, error) {
 	}
 	if files.CAKey != "" {
 		ca, err := certs.ReadAuthorityFiles(files.CA, files.CAKey)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("tls.ca_key: %w: want a full path, or one from the configuration file's folder", err)
+		}
 		if err != nil {
-			return nil, fmt.Errorf("tls.ca_key: %w", err)
+			return nil, fmt.Errorf("tls.ca_key: %w: want the key of tls.ca, %s", err, files.CA)
 		}
 		return c.issue(ca)
 	}

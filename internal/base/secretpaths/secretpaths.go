@@ -1,0 +1,7 @@
+// Package secretpaths tells the command line which files of secrets a configuration
+// has read, without adding to the public API of package config.
+package secretpaths
+
+// Of returns the paths from which a config.Config read its passwords and gossip keys.
+// Package config sets it, so naming that type here would be an import cycle.
+var Of func(config any) []string
