@@ -2,7 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 
 	"shardkv/internal/planner/adminapi"
 
@@ -20,18 +23,31 @@ func listCaches(ctx *ucli.Context) (caches []adminapi.Cache, err error) {
 
 // watchEvictions precedes an import or a restore. Its result warns of the caches that have lost keys since.
 func watchEvictions(ctx *ucli.Context) (warnings func() []string) {
-	before, _ := listCaches(ctx) // An old release has no caches, and any other failure stops the copy too.
+	return watchCaches(func() ([]adminapi.Cache, error) { return listCaches(ctx) })
+}
+
+const evictionsUnknown = "cannot tell whether a cache has evicted keys meanwhile: see `shardkv cache list`"
+
+func watchCaches(list func() ([]adminapi.Cache, error)) (warnings func() []string) {
+	before, firstErr := list()
+	if r, ok := errors.AsType[*refusal](firstErr); ok && r.status == http.StatusNotFound {
+		firstErr = nil // An old release has no caches.
+	}
+	incomplete := func(c adminapi.Cache) bool { return c.Incomplete }
 	evicted := map[int]int64{}
 	for _, c := range before {
 		evicted[c.DB] = c.Evicted
 	}
 	return func() (lines []string) {
-		if len(before) == 0 {
+		if firstErr == nil && len(before) == 0 {
 			return nil
 		}
-		after, err := listCaches(ctx)
-		if err != nil {
-			return []string{"cannot tell whether a cache has evicted keys meanwhile: see `shardkv cache list`"}
+		after, err := list()
+		if err == nil && len(after) == 0 {
+			return nil
+		}
+		if firstErr != nil || err != nil || slices.ContainsFunc(slices.Concat(before, after), incomplete) {
+			return []string{evictionsUnknown}
 		}
 		for _, c := range after {
 			what := "is above its size, so keys will be evicted"

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"shardkv/internal/planner/adminapi"
+)
+
+func TestWatchCachesSaysWhenItCannotTell(t *testing.T) {
+	type answer struct {
+		caches []adminapi.Cache
+		err    error
+	}
+	whole := answer{caches: []adminapi.Cache{{}}}
+	partial := answer{caches: []adminapi.Cache{{Incomplete: true}}}
+	failed := answer{err: errLost}
+	old := answer{err: &refusal{status: http.StatusNotFound}}
+	for name, tc := range map[string]struct {
+		before, after answer
+		want          string
+	}{
+		"complete":          {whole, whole, ""},
+		"old release":       {old, old, ""},
+		"no caches":         {failed, answer{}, ""},
+		"first failed":      {failed, whole, evictionsUnknown},
+		"second failed":     {whole, failed, evictionsUnknown},
+		"first incomplete":  {partial, whole, evictionsUnknown},
+		"second incomplete": {whole, partial, evictionsUnknown},
+	} {
+		next := tc.before
+		warnings := watchCaches(func() ([]adminapi.Cache, error) { return next.caches, next.err })
+		next = tc.after
+		if got := strings.Join(warnings(), "; "); got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
