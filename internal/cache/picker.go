@@ -93,7 +93,7 @@ type Choice struct {
 	Ages    Ages     // zero if the sample is not complete yet
 	Stuck   bool     // the sample has little that may be evicted at any age
 	Empty   bool     // it has nothing
-	Expired bool     // the walk has met expired keys or fields
+	Expired int64    // an estimate of the bytes in all keys that have expired, or have expired fields
 }
 
 // Pick returns the oldest keys of the next sample.
@@ -127,8 +127,8 @@ func (p *Picker) Pick(keys Keyspace) (c Choice) {
 // Evicted takes the outcome of a pick. Old keys may be much smaller than the others, and then more are needed.
 func (p *Picker) Evicted(keys int, bytes int64) { p.lastSize = bytes / int64(max(1, keys)) }
 
-// walk looks at about so many keys, and says whether something has expired among them.
-func (p *Picker) walk(keys Keyspace, length int64) (expired bool) {
+// walk looks at about so many keys, and returns Choice.Expired.
+func (p *Picker) walk(keys Keyspace, length int64) (expired int64) {
 	for len(p.cursors) < len(keys.KeysByShard) {
 		_, offset := math.Modf(float64(len(p.cursors)) * math.Phi) // Equal shards take turns in a short walk.
 		p.cursors = append(p.cursors, cursor{owed: offset})
@@ -142,7 +142,9 @@ func (p *Picker) walk(keys Keyspace, length int64) (expired bool) {
 		c.owed -= float64(left)
 		visit := func(key []byte, v kv.Value) {
 			left--
-			expired = expired || v.FieldTimes().Due(keys.Clock)
+			if v.FieldTimes().Due(keys.Clock) {
+				expired += SizeOf(key, v)
+			}
 			s.add(keys, shard.ID(id), key, v)
 		}
 		for again := true; again && left > 0; {
@@ -150,14 +152,14 @@ func (p *Picker) walk(keys Keyspace, length int64) (expired bool) {
 			again = done && c.position > 0
 			c.position = next
 		}
-		expired = expired || left > 0 // Walk does not show expired keys.
+		expired += portion(keys.Bytes, int64(max(0, left)), max(1, keys.Keys)) // Walk does not show expired keys.
 	}
 	s.walked += length
 	p.density = min(1, float64(len(s.keys)-before+1)/float64(length))
-	if expired { // They will soon be gone, so they call for no longer walk.
+	if expired > 0 { // They will soon be gone, so they call for no longer walk.
 		p.density = min(1, max(p.density, float64(s.bytes+1)/float64(s.bytes+s.skipped+1)))
 	}
-	return expired
+	return portion(expired, keys.Keys, length)
 }
 
 func (s *sample) add(keys Keyspace, id shard.ID, key []byte, v kv.Value) {

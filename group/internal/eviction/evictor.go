@@ -74,7 +74,7 @@ type Evictor struct {
 
 	records     [math.MaxUint8 + 1]atomic.Pointer[record] // by database
 	clockOffset atomic.Int64                              // the log time less wake.Monotonic
-	fetching    atomic.Int32                              // the fetches of records that eviction waits for
+	pending     pendingShards
 	reloaded    atomic.Bool
 
 	mu       sync.Mutex

@@ -14,8 +14,11 @@ import (
 )
 
 const (
-	// fetchWait bounds how long eviction waits for the records of shards that have arrived.
-	fetchWait = 250 * time.Millisecond
+	// fetchWait bounds how long a shard is pending.
+	fetchWait = 2 * time.Second
+	// A page is requested up to fetchTries times, with fetchPause after each failure.
+	fetchTries = 100
+	fetchPause = 250 * time.Millisecond
 	// fileFormat is the first byte of the saved records. The encoded accesses follow.
 	fileFormat = 1
 )
@@ -36,7 +39,7 @@ func (e *Evictor) Maintain(ctx context.Context, gid shard.GID) {
 			clear(copies)
 		}
 		for from, shards := range e.missing(gid, copies) {
-			e.fetching.Add(1)
+			e.pending.add(shards, 1)
 			fetches.Go(func() { e.fetch(ctx, from, shards) })
 		}
 		wake.Await(ctx, moved, wake.Together(recheck))
@@ -48,9 +51,9 @@ func (e *Evictor) Reloaded() { e.reloaded.Store(true) }
 
 // shardCopy is what Maintain knows of one shard.
 type shardCopy struct {
-	birth   uint64
-	donor   shard.GID // 0 = unknown
-	fetched bool
+	birth uint64
+	donor shard.GID // 0 = unknown
+	asked bool      // its fetches have begun
 }
 
 // holder is a replica that may have a record.
@@ -59,7 +62,7 @@ type holder struct {
 	gid  shard.GID
 }
 
-// missing returns whom to ask for the served shards that were not fetched yet, and marks these.
+// missing returns whom to ask for the served shards that have had no fetch yet, and marks these.
 // It names the group's other replicas, and those of a shard's former owner.
 func (e *Evictor) missing(gid shard.GID, copies []shardCopy) map[holder][]shard.ID {
 	view, peers := e.view(), e.connected()
@@ -72,24 +75,24 @@ func (e *Evictor) missing(gid shard.GID, copies []shardCopy) map[holder][]shard.
 		if c.birth != state.Birth {
 			*c = shardCopy{birth: state.Birth, donor: state.Peer}
 		}
-		if c.fetched || !state.Status.Serves() || len(view.Caches()) == 0 {
+		if c.asked || !state.Status.Serves() || len(view.Caches()) == 0 {
 			continue
 		}
 		for _, from := range []shard.GID{gid, c.donor} {
 			for _, node := range peers.Holders(from, from != gid) {
 				h := holder{node, from}
 				wanted[h] = append(wanted[h], s)
-				c.fetched = true
+				c.asked = true
 			}
 		}
 	}
 	return wanted
 }
 
-// fetch merges a holder's records of some shards. It gives up at an error, since others are asked too.
+// fetch merges a holder's records of some shards. They stay pending until it succeeds or fetchWait has passed.
 func (e *Evictor) fetch(ctx context.Context, from holder, shards []shard.ID) {
 	release := sync.OnceFunc(func() {
-		e.fetching.Add(-1)
+		e.pending.add(shards, -1)
 		e.Recheck()
 	})
 	defer release()
@@ -98,13 +101,22 @@ func (e *Evictor) fetch(ctx context.Context, from holder, shards []shard.ID) {
 		for _, s := range shards {
 			cursor := cache.Cursor{GID: from.gid, DB: u.DB, Shard: s}
 			for more := true; more; more = cursor.From != 0 {
-				page, err := e.connected().Page(ctx, from.node, cursor)
+				page, err := e.fetchPage(ctx, from.node, cursor)
 				if err != nil {
 					return
 				}
 				e.AddAccesses(page.Accesses)
 				cursor.From = page.Next
 			}
+		}
+	}
+}
+
+func (e *Evictor) fetchPage(ctx context.Context, node string, c cache.Cursor) (cache.Page, error) {
+	for try := 1; ; try++ {
+		page, err := e.connected().Page(ctx, node, c)
+		if err == nil || try == fetchTries || !wake.Sleep(ctx, fetchPause) {
+			return page, err
 		}
 	}
 }

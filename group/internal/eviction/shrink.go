@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"shardkv/group/machine"
@@ -27,7 +28,7 @@ func (e *Evictor) shrink(ctx context.Context, d *database, db uint8) time.Durati
 		d.stuckSince.Store(nil)
 		d.update(func(l *cache.Limit) { l.Stuck = false })
 		return e.idlePause(d, db)
-	case e.fetching.Load() > 0:
+	case e.pending.holdMost(e.view().CacheReport().KeysByShard[db]):
 		return retryPause
 	case start.Before(d.resume):
 		return d.resume.Sub(start)
@@ -61,20 +62,22 @@ func (e *Evictor) shrink(ctx context.Context, d *database, db uint8) time.Durati
 }
 
 // runRound samples keys, and evicts the oldest unless expired keys or those of another group
-// should go first. Result.More says that expired keys are left.
+// should go first. Result.More says that enough expired keys may be left to make the room.
 func (e *Evictor) runRound(ctx context.Context, d *database, db uint8) (choice cache.Choice, res machine.Result, err error) {
 	r := &round{db, make(chan struct{})}
 	e.underway.Store(r)
 	defer close(r.done)
 	defer e.underway.Store(nil)
-	var seen int64
+	var seen, excess int64
 	index := e.published.Load().Index
 	err = e.readCache(d, db, func(keys cache.Keyspace) {
 		seen = keys.Clock
+		excess = keys.Bytes - keys.Allowance
 		choice = d.pick(keys, index, e.largestKey(db))
 	})
-	if err == nil && choice.Expired {
+	if err == nil && choice.Expired > 0 {
 		res, err = e.expire(ctx, db)
+		res.More = res.More && choice.Expired >= excess // A Tick reports on all databases.
 	}
 	if res.More {
 		d.setAges(cache.Ages{}, seen)
@@ -92,7 +95,9 @@ func (e *Evictor) runRound(ctx context.Context, d *database, db uint8) (choice c
 	if e.view().Version() < version.CacheGrants {
 		err = e.readCache(d, db, func(keys cache.Keyspace) { choice.Victims = trim(choice.Victims, keys) })
 	}
-	if !grant.Evicts || e.fetching.Load() > 0 {
+	// A shard may have arrived just before the sample, and become pending after it.
+	choice.Victims = slices.DeleteFunc(choice.Victims, func(v cache.Victim) bool { return e.pending.has(e.access(db, v.Key).Shard) })
+	if !grant.Evicts {
 		return cache.Choice{}, res, err
 	}
 	if err == nil && len(choice.Victims) > 0 {
@@ -107,6 +112,7 @@ func (e *Evictor) readCache(d *database, db uint8, fn func(cache.Keyspace)) erro
 	return e.replica.ReadCache(db, func(keys cache.Keyspace) {
 		keys.Allowance = d.grant.Load().Allowance
 		keys.LastUse = e.record(db).lastUse
+		keys.KeysByShard = e.pending.leaveOut(keys.KeysByShard)
 		fn(keys)
 	})
 }
