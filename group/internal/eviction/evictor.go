@@ -203,6 +203,14 @@ func (d *database) update(change func(*cache.Limit)) {
 	d.room.Wake()
 }
 
+// clearStuck makes no room, so it wakes no writer. That one would wake the evictor again, in a busy loop.
+func (d *database) clearStuck() {
+	d.stuckSince.Store(nil)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.limit.Stuck = false
+}
+
 // Run does the work of one term, until ctx ends.
 func (e *Evictor) Run(ctx context.Context) {
 	t := &term{ended: ctx.Done()}

@@ -25,8 +25,7 @@ func (e *Evictor) shrink(ctx context.Context, d *database, db uint8) time.Durati
 	switch {
 	case !e.usage(db).Over(), !d.grant.Load().Evicts:
 		d.resume = time.Time{}
-		d.stuckSince.Store(nil)
-		d.update(func(l *cache.Limit) { l.Stuck = false })
+		d.clearStuck()
 		return e.idlePause(d, db)
 	case e.pending.holdMost(e.view().CacheReport().KeysByShard[db]):
 		return retryPause
