@@ -113,7 +113,7 @@ func TestBystandersOfAFrozenHome(t *testing.T) {
 	<-time.After(time.Second)
 	must(t, g.Node("two").Pause())
 	defer func() { must(t, g.Node("two").Resume()) }()
-	<-time.After(30 * time.Millisecond) // The home's last answers arrive, and count as fresh for a moment.
+	<-time.After(70 * time.Millisecond) // The home's last answers arrive, and count as fresh for a moment.
 	var later []int
 	for client := range clients {
 		if !underWay[client].Load() {

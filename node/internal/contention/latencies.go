@@ -16,8 +16,12 @@ const (
 	failedFor   = 1000
 
 	// A group is late if it takes lateFactor times as long as the median group, and lateMargin more.
-	lateFactor = 2
+	lateFactor = 2.5
 	lateMargin = 1
+
+	silenceFactor = 4 // the steps of two commits
+	minSilence    = 10
+	maxSilence    = 50
 
 	timeoutFactor = 8
 	minTimeout    = 200
@@ -99,4 +103,9 @@ func (l *Latencies) Late(shares []txn.Share, home shard.GID, now int64) (late sh
 // Timeout returns how long to wait for a group that is not late before giving it up.
 func (l *Latencies) Timeout() float64 {
 	return min(max(timeoutFactor*l.median, minTimeout), MaxTimeout)
+}
+
+// UsualSilence returns the time between two answers of a healthy group that is in steady use.
+func (l *Latencies) UsualSilence() float64 {
+	return min(max(silenceFactor*l.median, minSilence), maxSilence)
 }

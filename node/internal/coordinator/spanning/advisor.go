@@ -71,6 +71,12 @@ func (a *Advisor) timeout(via route) time.Duration {
 	return time.Duration(a.latencies.Timeout()) * time.Millisecond
 }
 
+func (a *Advisor) usualSilence() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return time.Duration(a.latencies.UsualSilence()) * time.Millisecond
+}
+
 // noteSteps learns how the groups have answered a commit.
 func (a *Advisor) noteSteps(s *txn.SharedCommit, via route) {
 	now := time.Now().UnixMilli()

@@ -71,8 +71,8 @@ func (r *Runner) prepare(ctx context.Context, s *txn.SharedCommit, via route, jo
 	timeout := r.advisor.timeout(via)
 	preparing, cancel := timeoutIf(ctx, divisible(jobs) || len(shares) > 2, timeout)
 	defer cancel()
-	var probe <-chan error
-	if s.Distributed() && time.Since(r.stamps.lastAnswer(via.home)) > freshFor {
+	var probe <-chan error // It travels beside the Prepares, and so costs no time.
+	if s.Distributed() && time.Since(r.stamps.lastAnswer(via.home)) > r.advisor.usualSilence() {
 		home := slices.IndexFunc(shares, func(share txn.Share) bool { return share.Group == via.home })
 		probe = r.startProbe(ctx, &shares[home])
 	}

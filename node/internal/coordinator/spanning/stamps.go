@@ -14,8 +14,6 @@ const (
 	// A group that has not answered for aliveFor is probed first. A Commit to a dead home would
 	// leave its client in doubt, and keys locked in the healthy groups.
 	aliveFor = 200 * time.Millisecond
-	// A home that has not answered for freshFor is probed beside the Prepares, which costs no time.
-	freshFor = 10 * time.Millisecond
 )
 
 // stamps remembers the log times that shards have reached. The zero value knows none.
