@@ -14,10 +14,12 @@ const (
 
 	contendedFor = 60_000
 	spanningFor  = 500    // see NoteSpanning
-	halveEvery   = 10_000 // the counts of uses
+	halveEvery   = 60_000 // the counts of uses
 
 	// A key is rare beside one with rareRatio times its uses.
 	rareRatio = 8
+	// strayUses make no difference between two keys, so that one odd script does not move an anchor.
+	strayUses = 2
 
 	// A script that gives a key one of its last two anchors adds one to its score, and any other subtracts
 	// maxScore. So the keys of a job queue reach minScore, and accounts that scripts pair at random do not.
@@ -60,7 +62,8 @@ func mostUsed(keys []*scriptKey) (best *scriptKey) {
 		most = max(most, k.uses)
 	}
 	for _, k := range keys {
-		if k.uses >= most-most/rareRatio && (best == nil || k.key.Name < best.key.Name) {
+		level := 2*k.uses > most && k.uses+strayUses >= most-most/rareRatio
+		if level && (best == nil || k.key.Name < best.key.Name) {
 			best = k
 		}
 	}
@@ -110,7 +113,7 @@ func (a *Anchors) age(now int64) {
 	if period := now / halveEvery; period != a.period {
 		a.period = period
 		for _, k := range a.keys {
-			k.uses /= 2
+			k.uses -= k.uses / 2
 		}
 	}
 	if a.keys != nil && len(a.keys)+maxScriptKeys <= maxAnchored {

@@ -107,3 +107,15 @@ func TestNodesAgreeOnTheKeyThatRecurs(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOddScriptMovesNoAnchorOfAQuietQueue(t *testing.T) {
+	var a Anchors
+	work := keysNamed("wait", "active", "delayed")
+	for range minScore + 1 {
+		a.NoteScript(work, 0, 0)
+	}
+	a.NoteScript(keysNamed("wait", "delayed"), 0, 0)
+	if anchor, ok := a.OfScript(work, 0); !ok || anchor.Name != "active" {
+		t.Errorf("the anchor is %q (%v)", anchor.Name, ok)
+	}
+}
