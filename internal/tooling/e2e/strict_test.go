@@ -45,6 +45,7 @@ func clusterWithKeys(t *testing.T, redirect bool, env ...string) (c *harness.Clu
 // mastersOf returns the addresses of the masters in a node's slot map. None may also be a replica.
 func mastersOf(t *testing.T, n *harness.Node) map[string]bool {
 	masters := map[string]bool{}
+	//lint:ignore SA1019 Cluster clients still read the map this way.
 	ranges, err := dial(t, n).ClusterSlots(t.Context()).Result()
 	must(t, err)
 	for _, r := range ranges {
