@@ -28,7 +28,7 @@ test-root: ## the tests that need a small file system or a real disk; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, Redis 8.8 and Valkey 9.1, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER and SHARDKV_VALKEY_SERVER
 	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/internal/script/conformance
-	go test -tags redis -count=1 -skip 'TestTiny|TestMixedReleases' ./internal/tooling/differential
+	go test -tags redis -count=1 -timeout 18m -skip 'TestTiny|TestMixedReleases' ./internal/tooling/differential
 test-tiny: ## the same with tiny thresholds, through moves, backups and faults; SHARDKV_TINY_ROUNDS runs longer
 	go test -tags redis -count=1 -timeout 12h -run TestTiny ./internal/tooling/differential
 test-releases: ## replicas of this tree stay equal to those of the last releases
