@@ -32,7 +32,7 @@ var HashCommands = []kv.Spec{
 	{Op: 78, Version: version.V2, Name: "hstrlen", Arity: 3, Flags: kv.FlagsFastRead, Keys: kv.OneKey, Run: hstrlen,
 		Doc: kv.Doc{Group: "hash", Since: "3.2.0", Syntax: "key field", Summary: "Counts the bytes of a field's value."}},
 	{Op: 79, Version: version.V2, Name: "hgetall", Arity: 2, Flags: kv.FlagReadOnly | kv.FlagPages, Keys: kv.OneKey, Run: hgetall,
-		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key", Summary: "Reads all fields and values, oldest first."}},
+		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key", Summary: "Reads all fields and values."}},
 	{Op: 80, Version: version.V2, Name: "hkeys", Arity: 2, Flags: kv.FlagReadOnly | kv.FlagPages, Keys: kv.OneKey, Run: hkeys,
 		Doc: kv.Doc{Group: "hash", Since: "2.0.0", Syntax: "key", Summary: "Lists the fields."}},
 	{Op: 81, Version: version.V2, Name: "hvals", Arity: 2, Flags: kv.FlagReadOnly | kv.FlagPages, Keys: kv.OneKey, Run: hvals,

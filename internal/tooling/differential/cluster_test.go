@@ -161,7 +161,7 @@ func (g grammar) inScript(random *rand.Rand) []command {
 	protocol := 2 + random.IntN(g.protocol-1) // RESP2 would flatten a map in Lua's order
 	eval := command{args: []string{"EVAL", callAll, "0", strconv.Itoa(protocol), call}}
 	for _, c := range g.several(random) {
-		if slices.Contains(c.args, "BLOCK") { // a difference in docs/scripting.md
+		if slices.Contains(c.args, "BLOCK") { // a difference in docs/redis.md
 			continue
 		}
 		c.inLua = true
