@@ -11,7 +11,7 @@
 //	go run ./internal/tooling/bench/data cold    size of JSON records, reads from evicted files, restart and rebuild
 //	go run ./internal/tooling/bench/data points  the time of a restore point, and what one every -duration costs writers
 //
-// It prints a line a step; docs/benchmarks.md lists the scenes. It uses the load
+// It prints a line a step, and a scene takes up to half an hour. It uses the load
 // generator of internal/tooling/bench, in this process, and starts the nodes by harness.
 package main
 
@@ -84,7 +84,7 @@ func run(ctx context.Context, args []string) error {
 	s := scene{}
 	f := flag.NewFlagSet("data", flag.ContinueOnError)
 	f.Usage = func() {
-		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle|churn|cold|points\n\nMeasures a cluster of three nodes; docs/benchmarks.md explains the scenes.")
+		fmt.Fprintln(f.Output(), "usage: go run ./internal/tooling/bench/data [flags] move|kill|wipe|grow|stale|idle|churn|cold|points\n\nMeasures a cluster of three nodes; go doc ./internal/tooling/bench/data explains the scenes.")
 		f.PrintDefaults()
 	}
 	f.IntVar(&s.mib, "mib", 0, "`MiB` of values to move or to copy (default 1024), or of data in cold and points (default 128)")
