@@ -63,18 +63,23 @@ func (b *bucket) list(ctx context.Context, dir string) (names []string, err erro
 			if object.Err != nil {
 				return object.Err
 			}
-			names = append(names, strings.TrimPrefix(object.Key, b.prefix+dir))
+			if name := strings.TrimPrefix(object.Key, b.prefix+dir); name != "" { // see first
+				names = append(names, name)
+			}
 		}
 		return ctx.Err()
 	})
 	return names, err
 }
 
+// first passes over the empty object by which a console marks a folder. It has the folder's own name.
 func (b *bucket) first(ctx context.Context, dir string) (name string, err error) {
 	err = b.do(ctx, dir, func(ctx context.Context) error {
-		for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + dir, MaxKeys: 1}) {
+		for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + dir, MaxKeys: 2}) {
 			name = strings.TrimPrefix(object.Key, b.prefix+dir)
-			return object.Err
+			if name != "" || object.Err != nil {
+				return object.Err
+			}
 		}
 		return ctx.Err()
 	})

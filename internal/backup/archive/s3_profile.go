@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
 )
 
@@ -18,6 +21,7 @@ type profile struct {
 	// settings has a line that is indented below "s3 =" under a name such as "s3.addressing_style".
 	settings map[string]string
 	services map[string]string // likewise, of its [services] section; nil if there is none
+	session  map[string]string // of its [sso-session] section
 	fault    error             // why it cannot give credentials; that does not matter if the environment has keys
 }
 
@@ -33,19 +37,27 @@ func readProfile(name string) (*profile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be read as an AWS config file: repair it, or set AWS_CONFIG_FILE", configPath)
 	}
-	p := &profile{name: name, settings: map[string]string{}}
+	p := &profile{name: name, settings: map[string]string{}, session: map[string]string{}}
 	inConfig := copySection(p.settings, config, "profile "+name)
 	if !inConfig && name == "default" {
 		inConfig = copySection(p.settings, config, name)
 	}
 
 	sharedPath := awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials")
+	secrets := map[string]string{}
 	shared, err := loadAWSFile(sharedPath)
 	if err != nil {
 		p.fault = p.errorf("%s cannot be read: check its permissions and syntax", sharedPath)
-	} else if inShared := copySection(p.settings, shared, name); !inShared && !inConfig {
+	} else if inShared := copySection(secrets, shared, name); !inShared && !inConfig {
 		p.fault = p.errorf("it is in neither %s nor %s: correct AWS_PROFILE or source_profile", configPath, sharedPath)
 	}
+	if p.hasPair() && (secrets[accessKey] == "" || secrets[secretKey] == "") { // Keys of two files do not mix.
+		for _, name := range []string{accessKey, secretKey, sessionToken} {
+			delete(secrets, name)
+		}
+	}
+	maps.Copy(p.settings, secrets)
+	copySection(p.session, config, "sso-session "+p.settings["sso_session"])
 
 	services := map[string]string{}
 	if copySection(services, config, "services "+p.settings["services"]) {
@@ -60,21 +72,48 @@ func awsFile(variable, name string) string {
 	return cmp.Or(os.Getenv(variable), filepath.Join(cmp.Or(home, "/"), ".aws", name))
 }
 
-// loadAWSFile takes a missing file for an empty one.
+var (
+	// In the AWS files a comment begins only after a space. The parser would also cut a value such as ab#cd.
+	inlineComment = regexp.MustCompile(`[ \t]+[#;].*`)
+	// A word may be quoted, also after an option's equals sign. Other quotes are ordinary characters.
+	word = regexp.MustCompile(`([\w-]+=)?(?:"([^"]*)"|'([^']*)')(\S*)|((?:\\ |\S)+)`)
+)
+
+// splitWords splits a section's name or a command line.
+func splitWords(text string) (words []string) {
+	for _, parts := range word.FindAllStringSubmatch(text, -1) {
+		words = append(words, strings.Join(parts[1:5], "")+strings.ReplaceAll(parts[5], `\ `, " "))
+	}
+	return words
+}
+
+// loadAWSFile takes a missing file for an empty one. AWS's library for Go cannot take its place,
+// since that refuses or ignores parts of what AWS's command line writes: see TestFilesAgainstAWS.
 func loadAWSFile(path string) (*ini.File, error) {
-	return ini.LoadSources(ini.LoadOptions{Loose: true, AllowNestedValues: true, InsensitiveKeys: true}, path)
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	options := ini.LoadOptions{AllowNestedValues: true, InsensitiveKeys: true, IgnoreInlineComment: true, IgnoreContinuation: true}
+	return ini.LoadSources(options, inlineComment.ReplaceAll(text, nil))
 }
 
 // copySection says whether the file has the section.
 func copySection(settings map[string]string, file *ini.File, name string) bool {
-	section, err := file.GetSection(name)
-	if err != nil {
-		return false
+	sections := slices.DeleteFunc(file.Sections(), func(s *ini.Section) bool {
+		return s.Name() != name && strings.Join(splitWords(s.Name()), " ") != name
+	})
+	for _, section := range sections {
+		copyKeys(settings, section)
 	}
+	return len(sections) > 0
+}
+
+func copyKeys(settings map[string]string, section *ini.Section) {
 	for _, key := range section.Keys() {
 		settings[key.Name()] = key.Value()
 		lines := []byte(strings.Join(key.NestedValues(), "\n"))
-		nested, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true, SkipUnrecognizableLines: true}, lines)
+		nested, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true, SkipUnrecognizableLines: true, IgnoreInlineComment: true}, lines)
 		if err != nil {
 			continue
 		}
@@ -82,7 +121,6 @@ func copySection(settings map[string]string, file *ini.File, name string) bool {
 			settings[key.Name()+"."+inner] = value
 		}
 	}
-	return true
 }
 
 // get returns a setting that an environment variable overrides, such as AWS_CA_BUNDLE for ca_bundle.
@@ -96,7 +134,7 @@ func isTrue(setting string) bool { return strings.EqualFold(setting, "true") }
 func (p *profile) providesKeys() bool {
 	for key := range p.settings {
 		switch key {
-		case "aws_access_key_id", "aws_secret_access_key", "aws_session_token", "credential_process", "credential_source", "source_profile", "login_session":
+		case accessKey, secretKey, sessionToken, "credential_process", "credential_source", "source_profile", "login_session":
 			return true
 		}
 		if strings.HasPrefix(key, "sso_") {
@@ -108,33 +146,4 @@ func (p *profile) providesKeys() bool {
 
 func (p *profile) errorf(format string, args ...any) error {
 	return fmt.Errorf("%w from the profile %q: %s", errCredentials, p.name, fmt.Sprintf(format, args...))
-}
-
-// ownKeys returns the keys in the profile, or those of its SSO login or process.
-func (p *profile) ownKeys() (*credentials.Credentials, error) {
-	creds := credentials.New(&profileKeySource{credentials.FileAWSCredentials{Profile: p.name}, p})
-	_, err := creds.GetWithContext(nil)
-	return creds, err
-}
-
-// profileKeySource reports the errors that the library's chain would drop to go on with another identity.
-type profileKeySource struct {
-	credentials.FileAWSCredentials
-	profile *profile
-}
-
-// RetrieveWithCredContext returns a pair of keys or an error, also when it renews them.
-func (s *profileKeySource) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	v, err := s.FileAWSCredentials.RetrieveWithCredContext(cc)
-	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
-		err = errors.New("it gives no access key and secret")
-		s.FileAWSCredentials = credentials.FileAWSCredentials{Profile: s.Profile} // so that the next request asks again
-	}
-	switch {
-	case err == nil:
-		return v, nil
-	case s.profile.settings["credential_process"] != "":
-		return v, s.profile.errorf("%.300q: check its credential_process, which must be a program with arguments that prints keys", err.Error())
-	}
-	return v, s.profile.errorf("%.300q: repair the profile, or unset AWS_PROFILE", err.Error())
 }
