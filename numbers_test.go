@@ -50,7 +50,8 @@ var formats = []struct{ label, dir, pattern string }{
 	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt|Unconfined|Confined)$`},
 
 	// The versions, flags and framing of encodings.
-	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|newestFormat)$`},
+	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies|withPatches)$`},
+	{"backup", "internal/backup", `\.keyedBytes$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
 	{"databases", "group/internal/databases", `\.(format|formatV[56]|dbBits|generationBits|highDB|hashBits)$`},
 	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
@@ -114,6 +115,7 @@ const (
 
 // renamed has the present lines of released numbers whose constants have another name now.
 var renamed = map[string]string{
+	"archive 4 newestFormat":   "archive 4 withFamilies",
 	"kv 16 Databases":          "kv 16 LowDatabases",
 	"execute 0 forwardDone":    "forward 0 Done",
 	"execute 1 forwardRefused": "forward 1 Refused",

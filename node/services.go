@@ -102,7 +102,9 @@ func (n *Node) openBackups(context.Context) error {
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Net: n.trans, Peers: n.peers, Router: n.router,
 		Group: n.replicas.Group, Wall: n.steady.Earliest, ClockStep: n.steady.Step, Budget: n.budget, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
 		Cluster:   func() string { return n.dir.Cluster().ID },
-		Caches:    n.caches.Settings,
+		Users:     n.storedUsers,
+		Notify:    n.notify,
+		Caches:    n.caches,
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },
 	})
 	return n.metrics.Registry.Register(n.backups)

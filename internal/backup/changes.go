@@ -31,6 +31,9 @@ func (p *Parent) has(s shard.ID) bool {
 // shards are replaced. Since a comparison can take long and find nothing, the page also ends
 // soon after late returns true.
 func ExportChanges(p Pin, parent *Parent, from Cursor, limit int, late func() bool) (Page, error) {
+	if parent != nil && !p.exportsLike(parent.Pin) {
+		parent = nil
+	}
 	if from.Compared && parent == nil {
 		return Page{}, errParentLost
 	}
@@ -67,9 +70,9 @@ func (c comparison) lockedKeys() bool {
 	locked := append(c.after.Locked(), slices.DeleteFunc(c.before.Locked(), c.after.Locks)...)
 	for ; c.at.Writes < uint(len(locked)); c.at.Writes++ {
 		db, key := locked[c.at.Writes].DB, []byte(locked[c.at.Writes].Name)
-		_, existed := c.previous(db, key)
+		old, existed := c.previous(db, key)
 		val, exists := c.after.Get(db, key)
-		if !c.change(db, key, val, existed, exists) {
+		if !c.change(db, key, old, val, existed, exists) {
 			return false
 		}
 	}
@@ -99,7 +102,7 @@ func (c comparison) storedKey(db uint8, key []byte, val kv.Value, exists bool) b
 	if existed && exists && sameValue(old, val) {
 		return true
 	}
-	return c.change(db, key, val, existed, exists)
+	return c.change(db, key, old, val, existed, exists)
 }
 
 // previous returns what a restore would take from the parent.
@@ -107,7 +110,11 @@ func (c comparison) previous(db uint8, key []byte) (kv.Value, bool) {
 	if c.tally.Replaced.Has(c.shard, db) {
 		return kv.Value{}, false
 	}
-	return c.before.Get(db, key)
+	val, exists := c.before.Get(db, key)
+	if !exists || c.parent.skips(db, key, val) {
+		return kv.Value{}, false
+	}
+	return val, true
 }
 
 // sameValue relies on kv.Value.Revision for the elements.
@@ -120,12 +127,13 @@ func sameValue(a, b kv.Value) bool {
 }
 
 // change exports the rest of a key or its deletion, and returns false if the page is full before.
-func (c comparison) change(db uint8, key []byte, val kv.Value, existed, exists bool) bool {
+func (c comparison) change(db uint8, key []byte, old, val kv.Value, existed, exists bool) bool {
 	if c.full() {
 		return false
 	}
+	exists = exists && !c.skips(db, key, val)
 	begun, start := c.at.Offset > 0, len(c.out)
-	if exists && !kv.Expired(val, c.View.Clock()) && !c.key(c.after, db, key, val) {
+	if exists && !kv.Expired(val, c.View.Clock()) && !c.value(db, key, old, val) {
 		return false
 	}
 	// A key also has no records if it has expired, or is torn and has no elements left.

@@ -11,6 +11,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/internal/tooling/pointtest/largekeys"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
@@ -27,9 +28,9 @@ func twoScans(older, newer machine.Reader) machine.ChangedRows {
 			})
 		}
 		for _, row := range slices.Sorted(maps.Keys(rows)) {
-			before, _ := older.Get([]byte(row))
+			before, existed := older.Get([]byte(row))
 			after, exists := newer.Get([]byte(row))
-			shown := string(before) != string(after) || strings.HasSuffix(row, "1")
+			shown := existed != exists || string(before) != string(after) || strings.HasSuffix(row, "1")
 			if shown && !fn([]byte(row), after, exists) {
 				return
 			}
@@ -101,6 +102,7 @@ type history struct {
 	*rand.Rand
 	intents   []txn.ID
 	committed []string // in another group
+	large     bool     // the commands are those of package largekeys
 }
 
 // In these commands K stands for a key and N for a number.
@@ -114,6 +116,9 @@ var randomCommands = []string{
 func (h *history) database() uint8 { return []uint8{0, 0, 3, 15, 17, 255}[h.IntN(6)] }
 
 func (h *history) command() kv.Command {
+	if h.large {
+		return h.parse(0, largekeys.Next(h.Rand)[0])
+	}
 	words := strings.NewReplacer(" K", fmt.Sprint(" k", h.IntN(5)), " N", fmt.Sprint(" ", 1+h.IntN(3)))
 	return h.parse(h.database(), words.Replace(randomCommands[h.IntN(len(randomCommands))]))
 }

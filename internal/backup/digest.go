@@ -23,9 +23,27 @@ func (d *Digest) Add(item [][]byte, now int64) {
 	if kv.Expired(kv.Value{ExpireAt: rec.FieldExpiry(item)}, now) {
 		return
 	}
+	d.add(item, uint64(d.Items))
+}
+
+// DigestOfItem returns what an item adds to a digest, if its sort key takes the place of its index.
+func DigestOfItem(t kv.Type, sortKey []byte, item [][]byte) Digest {
+	d := Digest{Type: t}
+	d.add(item, maphash.Bytes(digestSeed, sortKey))
+	return d
+}
+
+// Include adds the items of another digest, or with the sign -1 takes them out.
+func (d *Digest) Include(other Digest, sign int64) {
+	d.Items += sign * other.Items
+	d.Bytes += sign * other.Bytes
+	d.sum += uint64(sign) * other.sum
+}
+
+func (d *Digest) add(item [][]byte, position uint64) {
 	var hash uint64
 	if d.Type == kv.List { // the items of other types say where they belong
-		hash = uint64(d.Items)
+		hash = position
 	}
 	for i, part := range item {
 		if isOrdinal := d.Type == kv.Hash && i == 2 || d.Type == kv.Set && i == 1; !isOrdinal {

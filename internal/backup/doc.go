@@ -7,8 +7,9 @@
 // the last answer. Shards may move meanwhile; Choose finds the current copy of each.
 //
 // A restore point is a cut of which only the differences from an earlier cut, its parent, are
-// exported: changed keys whole, and a record for each deleted one. Where the two cannot be compared,
-// a database of a shard is exported whole, and replaces that of the parent.
+// exported: a small key whole, a patch for a large one, and a record for each deleted one.
+// Where the two cannot be compared, a database of a shard is exported whole, and replaces that
+// of the parent.
 //
 // docs/backup-format.md specifies the records.
 package backup

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strconv"
 
 	"shardkv/internal/kv"
@@ -40,6 +41,10 @@ func (rec *Record) LastExpiry() int64 {
 func (rec *Record) HasFieldTimes() bool {
 	if rec.Type != kv.Hash {
 		return false
+	}
+	if rec.Form != Plain {
+		items, _ := rec.DecodeItems()
+		return slices.ContainsFunc(items, func(item [][]byte) bool { return len(item) > kv.TimedItemParts })
 	}
 	parts := 0
 	_ = rec.EachPart(func(int, []byte) { parts++ })

@@ -18,7 +18,7 @@ type Cursor struct {
 	AtKey  bool   `json:"at_key"` // DB and Key name the stored key to go on at
 	DB     uint8  `json:"db"`
 	Key    []byte `json:"key"`
-	Items  []byte `json:"items"` // see kv.DumpFrom
+	Items  []byte `json:"items"` // see kv.DumpFrom; in a patch, the next subkey
 	Offset int64  `json:"offset"`
 
 	Compared bool `json:"compared,omitempty"` // the shard was begun as a comparison with a parent
@@ -39,6 +39,9 @@ func (c *Cursor) stopAt(db uint8, key []byte) { c.AtKey, c.DB, c.Key = true, db,
 
 // maxTorn is the number of torn keys that ends a page.
 const maxTorn = 100
+
+// maxSkipped is about how many bytes of caches a page passes over, so that its request does not time out.
+const maxSkipped = 32 << 20
 
 // Export returns records of a source from a cursor on, until they have limit bytes.
 // The view and rows are those of the source's pin. Expired keys are left out.
@@ -61,14 +64,15 @@ func (p Pin) keys(s shard.ID) *machine.CommittedKeys {
 
 type exporter struct {
 	Pin
-	parent *Parent     // optional
-	late   func() bool // see ExportChanges
-	at     Cursor
-	limit  int
-	out    []byte
-	torn   []string
-	tally  Tally
-	rec    Record // reused
+	parent  *Parent     // optional
+	late    func() bool // see ExportChanges
+	at      Cursor
+	limit   int
+	out     []byte
+	torn    []string
+	skipped int // bytes
+	tally   Tally
+	rec     Record // reused
 }
 
 func newExporter(p Pin, from Cursor, limit int) *exporter {
@@ -96,13 +100,19 @@ func (e *exporter) page() Page {
 	return Page{Cursor: e.at, Torn: e.torn, Tally: e.tally, Records: e.out}
 }
 
-func (e *exporter) full() bool { return len(e.out) >= e.limit || len(e.torn) >= maxTorn }
+func (e *exporter) full() bool {
+	return len(e.out) >= e.limit || len(e.torn) >= maxTorn || e.skipped >= maxSkipped
+}
 
 // wholeShard exports the rest of a shard, and returns false if the page is full before.
 func (e *exporter) wholeShard(s shard.ID) bool {
 	e.tally.replace(s, AllDatabases)
 	keys := e.keys(s)
 	export := func(db uint8, key []byte, val kv.Value) bool {
+		if e.skips(db, key, val) {
+			e.skipped += kv.RowOverhead + len(key) + val.StoredSize()
+			return !e.full()
+		}
 		if !kv.Expired(val, e.View.Clock()) && !e.key(keys, db, key, val) {
 			return false
 		}
@@ -130,8 +140,16 @@ func (e *exporter) wholeShard(s shard.ID) bool {
 func (e *exporter) key(keys kv.View, db uint8, key []byte, val kv.Value) bool {
 	for !e.full() {
 		e.rec = Record{DB: db, Key: key, Type: val.Type, ExpireAt: val.ExpireAt, Offset: e.at.Offset, Items: e.rec.Items[:0]}
+		add := func(_ []byte, item [][]byte) bool { return e.rec.Add(item) }
+		if e.isKeyed(db, val) {
+			e.rec.Form = Keyed
+			add = e.rec.AddKeyed
+		}
 		var torn bool
-		e.at.Items, torn = kv.DumpFrom(keys, db, key, val, e.at.Items, e.rec.Add)
+		e.at.Items, torn = kv.DumpRowsFrom(keys, db, key, val, e.at.Items, add)
+		if e.rec.Form == Keyed && e.rec.Offset == 0 && e.rec.Count == 0 { // A torn key without items may still get patches.
+			add(nil, nil)
+		}
 		if torn {
 			e.torn = append(e.torn, kv.Key{DB: db, Name: string(key)}.Quoted())
 		}

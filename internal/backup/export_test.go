@@ -131,7 +131,7 @@ func FuzzRecords(f *testing.F) {
 		}
 		keys := kv.NewOverlay(nil)
 		err := EachRecord(data, func(rec Record) error {
-			if rec.Deleted {
+			if rec.Deleted || rec.Form != Plain {
 				return nil
 			}
 			cmd, err := rec.Command()

@@ -17,6 +17,7 @@ const (
 	PathMarker    = "/v1/restore/marker"    // MarkerRequest -> Marker
 	PathLoad      = "/v1/restore/load"      // records: stores them
 	PathFunctions = "/v1/restore/functions" // FunctionsRequest -> FunctionsAnswer
+	PathSettings  = "/v1/restore/settings"  // SettingsRequest -> SettingsAnswer
 	PathLookup    = "/v1/restore/lookup"    // records -> Presence, for the command line of release 0.2
 )
 
@@ -31,6 +32,12 @@ type CutRequest struct {
 	Partial  bool `json:"partial"`            // leave out what groups that are down hold
 	Lasting  bool `json:"lasting,omitempty"`  // ignored before cluster version 4
 	Families bool `json:"families,omitempty"` // the client knows key families, without which no cut of a cluster that has some is Lasting
+
+	Settings bool `json:"settings,omitempty"` // asks for Cut.Settings
+
+	// These ask for the fields of Source, and are ignored before cluster version 7.
+	Patches    bool `json:"patches,omitempty"`
+	SkipCaches bool `json:"skip_caches,omitempty"`
 }
 
 // Cut is the cluster at one instant, in pinned views.
@@ -52,6 +59,10 @@ type Cut struct {
 	// Lasting says that every replica has a pin, which holds no memory. The cut can be the parent of a later one.
 	Lasting bool `json:"lasting,omitempty"`
 
+	// Release 0.6 leaves these out.
+	Resumable bool      `json:"resumable,omitempty"` // the pins outlast their client for some minutes
+	Settings  *Settings `json:"settings,omitempty"`
+
 	// ClockStep is how far, in ms, the node's wall clock has jumped ahead of the clock that log time follows.
 	ClockStep int64 `json:"clock_step,omitempty"`
 
@@ -62,12 +73,23 @@ type Cut struct {
 	Saved bool `json:"saved,omitempty"` // only to PathRelease: a whole backup of this Time is stored
 }
 
+// Pins returns the cut without what is not needed to renew, read or release it.
+func (c Cut) Pins() Cut {
+	c.Settings = nil
+	c.Nodes = nil
+	return c
+}
+
 // Source is one group's part of a cut.
 type Source struct {
 	GID       shard.GID  `json:"gid"`
 	Node      string     `json:"node"`
 	Shards    []shard.ID `json:"shards"`
 	Committed []string   `json:"committed"` // transactions whose intents count as written
+
+	// These say how the keys are exported, since cluster version 7.
+	Patches    bool `json:"patches,omitempty"`     // large collections are Keyed, or a Patch
+	SkipCaches bool `json:"skip_caches,omitempty"` // keys that may be evicted are left out
 }
 
 // PageRequest asks for the records of a source from a cursor on.

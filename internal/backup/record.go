@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"strconv"
+	"strings"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/wire"
@@ -22,11 +23,25 @@ const maxRecordItems = recordBytes + kv.MaxValue + kv.MaxLongRow
 // deletedName takes the place of the type in the record of a deleted key.
 const deletedName = "deleted"
 
+// Form says how the items of a record make up a value. It precedes the name of the type.
+type Form string
+
+// Only restore points have other forms than Plain, since format 5.
+const (
+	Plain Form = ""
+	// In a Keyed record each item begins with a sort key. These ascend throughout a key's records.
+	// A sort key alone stands for no item.
+	Keyed Form = "keyed "
+	// A Patch is like Keyed, but has only the items that differ from the previous point.
+	Patch Form = "patch "
+)
+
 // Record is one piece of a key's value.
 type Record struct {
 	DB       uint8
 	Key      []byte
 	Type     kv.Type
+	Form     Form
 	ExpireAt int64  // ms since the Unix epoch; 0 = never
 	Offset   int64  // items of the key in earlier records
 	Count    int    // items in this one
@@ -46,6 +61,19 @@ func (rec *Record) Add(item [][]byte) bool {
 	return rec.Count < recordItems && len(rec.Items) < recordBytes
 }
 
+// AddKeyed is Add for a record that is not Plain. The item may be nil.
+func (rec *Record) AddKeyed(sortKey []byte, item [][]byte) bool {
+	parts := append(make([][]byte, 0, 8), sortKey)
+	return rec.Add(append(parts, item...))
+}
+
+// Next empties the record for the items that follow. It reuses their memory.
+func (rec *Record) Next() {
+	rec.Offset += int64(rec.Count)
+	rec.Count = 0
+	rec.Items = rec.Items[:0]
+}
+
 // Name returns the database and the key.
 func (rec *Record) Name() kv.Key { return kv.Key{DB: rec.DB, Name: string(rec.Key)} }
 
@@ -57,7 +85,7 @@ func (rec *Record) BeginsKey() bool {
 // Append appends the encoding of rec.
 func (rec *Record) Append(b []byte) []byte {
 	b = wire.AppendBytes(binary.AppendUvarint(b, uint64(rec.DB)), rec.Key)
-	name := rec.Type.Name()
+	name := string(rec.Form) + rec.Type.Name()
 	if rec.Deleted {
 		name = deletedName
 	}
@@ -92,19 +120,25 @@ func CountKeys(data []byte) (keys int64, err error) {
 }
 
 // Features says what some records have that older releases and cluster versions cannot store.
-type Features struct{ Functions, FieldTimes, HighDatabases bool }
+type Features struct{ Functions, FieldTimes, HighDatabases, SortKeys bool }
 
 // Add notes what a checked record has.
 func (f *Features) Add(rec Record) {
 	f.Functions = f.Functions || rec.DB == kv.FunctionDB && !rec.Deleted
 	f.FieldTimes = f.FieldTimes || rec.HasFieldTimes()
 	f.HighDatabases = f.HighDatabases || rec.DB > kv.FunctionDB
+	f.SortKeys = f.SortKeys || rec.Form != Plain
 }
 
 func readRecord(r *wire.Reader) Record {
 	rec := Record{DB: uint8(r.Int(math.MaxUint8)), Key: r.Bytes()}
 	name, known := r.Bytes(), false
-	rec.Type, known = kv.ParseType(string(name))
+	for _, form := range [...]Form{Keyed, Patch} {
+		if strings.HasPrefix(string(name), string(form)) {
+			rec.Form = form
+		}
+	}
+	rec.Type, known = kv.ParseType(string(name[len(rec.Form):]))
 	rec.Deleted = string(name) == deletedName
 	if !known && !rec.Deleted {
 		r.Fail("type %.20q needs a newer release", name)
@@ -124,7 +158,11 @@ func readRecord(r *wire.Reader) Record {
 func (rec *Record) EachPart(fn func(item int, part []byte)) error {
 	r := wire.NewReader(rec.Items)
 	for item := range rec.Count {
-		for range r.Count(1) {
+		parts := r.Count(1)
+		if parts == 0 && rec.Form != Plain {
+			r.Fail("an item has no sort key")
+		}
+		for range parts {
 			fn(item, r.Bytes())
 		}
 	}
@@ -141,7 +179,7 @@ func (rec *Record) DecodeItems() ([][][]byte, error) {
 // Command returns the write that stores the record once the key's earlier records are
 // stored. Repeating it at any later time changes nothing.
 func (rec *Record) Command() (kv.Command, error) {
-	if rec.Type == kv.String && rec.Count == 1 {
+	if rec.Type == kv.String && rec.Count == 1 && rec.Form == Plain {
 		items, err := rec.DecodeItems()
 		if err == nil && len(items[0]) == 1 {
 			return rec.set(items[0][0])
@@ -154,6 +192,9 @@ func (rec *Record) Command() (kv.Command, error) {
 func (rec *Record) LoadCommand(replace bool) (kv.Command, error) {
 	if rec.Deleted {
 		return kv.Command{}, errors.New("the record of a deleted key cannot be loaded")
+	}
+	if rec.Form != Plain {
+		return kv.Command{}, errors.New("a record with sort keys cannot be loaded")
 	}
 	items, err := rec.DecodeItems()
 	if rec.Type == kv.List {

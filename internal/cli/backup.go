@@ -28,10 +28,11 @@ func (c *command) backup() *ucli.Command {
 	create := func(ctx *ucli.Context) error { return c.runBackup(ctx, "created", archive.Create) }
 	return &ucli.Command{Name: "backup", Usage: "create, verify and restore backups", Subcommands: []*ucli.Command{
 		backupCommand("create", "DEST", "save all keys as of one instant, while the cluster serves", create,
-			&ucli.BoolFlag{Name: "partial", Usage: "if a group is down, save the other shards and record which are missing"}),
-		backupCommand("follow", "DEST", "keep saving restore points, each with the keys that changed; --addr may list several nodes", c.followBackup,
+			&ucli.BoolFlag{Name: "partial", Usage: "if a group is down, save the other shards and record which are missing"}, skipCachesFlag()),
+		backupCommand("follow", "DEST", "keep saving restore points, each with what changed; --addr may list several nodes", c.followBackup,
 			&ucli.GenericFlag{Name: "every", Usage: "save a point every `DURATION`, 1s or more", Value: new(duration(time.Minute)), DefaultText: "1m"},
-			&ucli.GenericFlag{Name: "keep", Usage: "keep the points of the last `DURATION`", Value: new(duration(168 * time.Hour)), DefaultText: "168h"}),
+			&ucli.GenericFlag{Name: "keep", Usage: "keep the points of the last `DURATION`", Value: new(duration(168 * time.Hour)), DefaultText: "168h"},
+			skipCachesFlag()),
 		backupCommand("list", "SRC", "show the restore points, oldest first; needs no cluster", c.listBackup),
 		{
 			Name: "history", ArgsUsage: "SRC KEY", Usage: "show the restore points at which a key was created, changed or deleted; needs no cluster",
@@ -74,6 +75,10 @@ func (c *command) backupOptions(ctx *ucli.Context) (o archive.Options, bar *back
 	return o, bar, raw, err
 }
 
+func skipCachesFlag() ucli.Flag {
+	return &ucli.BoolFlag{Name: "skip-caches", Usage: "leave out the keys that a cache may evict"}
+}
+
 func instanceRoleFlag() ucli.Flag {
 	return &ucli.BoolFlag{Name: "instance-role", Usage: "without other S3 credentials, ask the EC2 instance metadata service"}
 }
@@ -85,7 +90,7 @@ func (c *command) storageOptions(ctx *ucli.Context) (o archive.Options, bar *bac
 		return o, nil, usagef("%v", err)
 	}
 	bar = &backupProgress{c: c, terminal: newProgress(c.stderr), logged: c.now()}
-	o = archive.Options{Storage: storage, Partial: ctx.Bool("partial"), Progress: bar.show, Warn: bar.warn, Note: bar.note}
+	o = archive.Options{Storage: storage, Partial: ctx.Bool("partial"), SkipCaches: ctx.Bool("skip-caches"), Progress: bar.show, Warn: bar.warn, Note: bar.note}
 	return o, bar, nil
 }
 
@@ -149,6 +154,8 @@ func (c *client) postBackup(ctx context.Context, path string, in, out any) error
 		return fmt.Errorf("%s runs a release without --match: upgrade that node, or name an upgraded one with --addr", c.addr)
 	case refused.status == http.StatusNotFound && path == backup.PathFunctions:
 		return fmt.Errorf("%s runs a release without --functions: upgrade that node, or name an upgraded one with --addr", c.addr)
+	case refused.status == http.StatusNotFound && path == backup.PathSettings:
+		return fmt.Errorf("%s runs a release without --settings: upgrade that node, or name an upgraded one with --addr", c.addr)
 	case refused.status == http.StatusNotFound:
 		return fmt.Errorf("%s runs a release without backups: upgrade every node, then run shardkv upgrade finalize", c.addr)
 	case refused.status == http.StatusServiceUnavailable:

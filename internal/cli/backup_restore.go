@@ -32,6 +32,7 @@ func restoreFlags() []ucli.Flag {
 		&ucli.IntFlag{Name: "db", Usage: "with --match, only in database `N`", DefaultText: "all"},
 		&ucli.IntFlag{Name: "to-db", Usage: "with --match and --db, put the keys into database `M`", DefaultText: "the same"},
 		&ucli.BoolFlag{Name: "functions", Usage: "restore only the libraries of functions, into a cluster that may hold others"},
+		&ucli.BoolFlag{Name: "settings", Usage: "also restore the caches' settings, what CONFIG SET stored and, in a new cluster, the stored users"},
 		&ucli.BoolFlag{Name: "replace", Usage: "with --match or --functions, overwrite what exists"},
 		&ucli.BoolFlag{Name: "dry-run", Usage: "with --match or --functions, list what would change and write nothing"},
 		&ucli.GenericFlag{Name: "extend-ttl", Value: new(duration), Usage: "add `DURATION` to each expiry time, so that keys that have expired since come back"},
@@ -67,6 +68,12 @@ func (c *command) restoreBackup(ctx *ucli.Context) error {
 }
 
 func (c *command) restoreSource(ctx *ucli.Context) (from archive.Source, err error) {
+	from.Settings = ctx.Bool("settings")
+	for _, flag := range []string{"functions", "dry-run", "db"} {
+		if from.Settings && ctx.IsSet(flag) {
+			return from, usagef("--settings changes the whole cluster, and cannot be combined with --%s: leave one out", flag)
+		}
+	}
 	from.ExtendTTL = ctx.Duration("extend-ttl")
 	if from.ExtendTTL < 0 {
 		return from, usagef("--extend-ttl %v: want a positive duration, such as 1h", from.ExtendTTL)

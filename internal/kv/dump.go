@@ -39,6 +39,11 @@ func RegisterItems(t Type, codec ItemCodec) { itemCodecs[t] = codec }
 // behind the item at which fn returned false. At the end of the key it returns nil, and says
 // whether the items have shown the key to be torn. They can be loaded all the same.
 func DumpFrom(v View, db uint8, key []byte, header Value, cursor []byte, fn func(item [][]byte) bool) (next []byte, torn bool) {
+	return DumpRowsFrom(v, db, key, header, cursor, func(_ []byte, item [][]byte) bool { return fn(item) })
+}
+
+// DumpRowsFrom is DumpFrom with the subkey of each item. They ascend, and that of the header's item is empty.
+func DumpRowsFrom(v View, db uint8, key []byte, header Value, cursor []byte, fn func(sub []byte, item [][]byte) bool) (next []byte, torn bool) {
 	c := openStored(v, db, key, header)
 	var at dumpCursor
 	if len(cursor) > 0 {
@@ -65,12 +70,14 @@ func openStored(v View, db uint8, key []byte, header Value) *Collection {
 }
 
 // Items is DumpFrom for an open key. It leaves out expired fields.
-func (c *Collection) Items(fn func(item [][]byte) bool) { c.dump(new(dumpCursor), fn) }
+func (c *Collection) Items(fn func(item [][]byte) bool) {
+	c.dump(new(dumpCursor), func(_ []byte, item [][]byte) bool { return fn(item) })
+}
 
 // dump advances a cursor until fn returns false, and says whether it has reached the end.
-func (c *Collection) dump(at *dumpCursor, fn func(item [][]byte) bool) bool {
+func (c *Collection) dump(at *dumpCursor, fn func(sub []byte, item [][]byte) bool) bool {
 	codec := itemCodecs[c.Type]
-	if len(at.from) == 0 && codec.Header != nil && !fn(codec.Header(c)) {
+	if len(at.from) == 0 && codec.Header != nil && !fn(nil, codec.Header(c)) {
 		at.from = []byte{0}
 		return false
 	}
@@ -84,7 +91,7 @@ func (c *Collection) dump(at *dumpCursor, fn func(item [][]byte) bool) bool {
 		if codec.IsElement == nil || codec.IsElement(sub) {
 			at.elements++
 		}
-		more = fn(item)
+		more = fn(sub, item)
 		if !more {
 			at.from = Range{}.After(sub).From
 		}

@@ -80,6 +80,8 @@ const (
 	SharedMapReaders = V6 // A node that leaves redirects only the clients that read the slot map from it.
 	SpanningBatches  = V6 // Commands on several groups load their keys first, and each shard logs its own Prepare.
 
+	BackupPatches     = V7 // A restore point holds a changed key whole.
+	SkippedCaches     = V7 // A backup cannot leave out the keys of caches.
 	BitRangeChecks    = V7 // BITCOUNT and BITPOS check their range only if the key is a string.
 	CacheGrants       = V7 // In a full cache, each group keeps its share by shards, however old its keys are.
 	CancelDrains      = V7 // A drain cannot be cancelled.

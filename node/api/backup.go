@@ -38,7 +38,7 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	if b == nil {
 		return
 	}
-	mux.Handle(backup.PathCut, bulkRoute(b.Cut))
+	mux.Handle(backup.PathCut, cutRoute(b))
 	mux.Handle(backup.PathRenew, bulkRoute(b.Renew))
 	mux.Handle(backup.PathRelease, bulkRoute(b.Release))
 	mux.Handle(backup.PathPage, bulkRoute(b.Page))
@@ -47,6 +47,9 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	mux.Handle(backup.PathLookup, bulkRoute(b.Lookup))
 	if k, ok := b.(keyRestorer); ok {
 		mux.Handle(backup.PathKeys, keysRoute(k))
+	}
+	if s, ok := b.(settingsRestorer); ok {
+		mux.Handle(backup.PathSettings, settingsRoute(s))
 	}
 	if f, ok := b.(functionRestorer); ok {
 		mux.Handle(backup.PathFunctions, bulkRoute(f.RestoreFunctions))

@@ -23,8 +23,9 @@ type Options struct {
 	Storage Storage
 	// Post calls a route of package backup. A []byte or *io.SectionReader in and a *[]byte out travel as
 	// they are, anything else as JSON. Verify does not use it.
-	Post    func(ctx context.Context, path string, in, out any) error
-	Partial bool // Create may leave out groups that are down
+	Post       func(ctx context.Context, path string, in, out any) error
+	Partial    bool // Create may leave out groups that are down
+	SkipCaches bool // Create and a Writer leave out the keys that may be evicted
 	// Cluster is the id that a Writer assumes if its node is too old to name the cluster in a cut.
 	Cluster string
 

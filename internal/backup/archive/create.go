@@ -22,8 +22,10 @@ func Create(ctx context.Context, o Options) (Summary, error) {
 			return Summary{}, err
 		}
 		var m manifest
-		err := o.withCut(ctx, func(cut backup.Cut) error {
+		req := backup.CutRequest{Partial: o.Partial, Settings: true, SkipCaches: o.SkipCaches}
+		err := o.withCut(ctx, req, func(cut backup.Cut) error {
 			m = newManifest(cut)
+			o.warnOfSettings(&m)
 			return o.save(ctx, cut, &m, func(ctx context.Context, src backup.Source, fn pageFunc) error {
 				return o.eachPage(ctx, cut, src, fn)
 			})

@@ -16,20 +16,20 @@ const (
 )
 
 // withCut has the cluster pinned while fn runs.
-func (o Options) withCut(ctx context.Context, fn func(backup.Cut) error) error {
+func (o Options) withCut(ctx context.Context, req backup.CutRequest, fn func(backup.Cut) error) error {
 	var cut backup.Cut
-	if err := o.Post(ctx, backup.PathCut, backup.CutRequest{Partial: o.Partial}, &cut); err != nil {
+	if err := o.Post(ctx, backup.PathCut, req, &cut); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for wake.Sleep(ctx, renewInterval) {
-			_ = o.Post(ctx, backup.PathRenew, cut, new(struct{})) // reading a lost pin fails
+			_ = o.Post(ctx, backup.PathRenew, cut.Pins(), new(struct{})) // reading a lost pin fails
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
-		_ = o.Post(ctx, backup.PathRelease, cut, new(struct{})) // else the pins expire
+		_ = o.Post(ctx, backup.PathRelease, cut.Pins(), new(struct{})) // else the pins expire
 	})
 	defer renewing.Wait()
 	defer cancel()

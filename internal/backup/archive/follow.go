@@ -13,6 +13,9 @@ const (
 	// These bound the work of a restore, and the points that one damaged file can cost.
 	maxChainAge    = 24 * time.Hour
 	maxChainPoints = 10_000
+	// A chain also ends once its increments have maxChainGrowth times the bytes of its full point, and minChainBytes.
+	maxChainGrowth = 2
+	minChainBytes  = 4 << 20
 
 	firstBackoff  = time.Second
 	maxBackoff    = 5 * time.Minute
@@ -33,6 +36,9 @@ func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)
 	defer w.Close()
 	w.every = schedule.Every
 	f := follower{Writer: w, Schedule: schedule}
+	if time.Until(w.chain.began) < maxClockSkew { // A resumed chain that a wrong clock has dated ahead would not end in time.
+		f.chainStart = w.chain.began
+	}
 	defer f.awaitPruning()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -82,7 +88,10 @@ func (f *follower) needsChain() bool {
 		f.notePruning(result)
 	default:
 	}
-	return time.Since(f.chainStart) >= min(f.Keep/2, maxChainAge) || f.newest.number-f.newest.base+1 >= maxChainPoints
+	old := time.Since(f.chainStart) >= min(f.Keep/2, maxChainAge)
+	long := f.newest.number-f.newest.base+1 >= maxChainPoints
+	large := f.chain.increments >= max(maxChainGrowth*f.chain.fullBytes, minChainBytes)
+	return old || long || large
 }
 
 // pruning is the result of one.

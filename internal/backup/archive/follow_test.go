@@ -13,9 +13,15 @@ import (
 var shortKeep = Schedule{Every: time.Second, Keep: 4 * time.Second}
 
 func TestFollowerKilledAtEveryStep(t *testing.T) {
+	t.Run("new chain", func(t *testing.T) { killAtEveryStep(t, false) })
+	t.Run("resumed", func(t *testing.T) { killAtEveryStep(t, true) })
+}
+
+func killAtEveryStep(t *testing.T, resumable bool) {
 	var states []map[string][]byte
 	firstPoint := 0
 	simulate(t, nil, func(r *rig) {
+		r.cluster.resumable = resumable
 		r.mem.changed = func(name string) {
 			if firstPoint == 0 && strings.HasPrefix(name, pointsDir) {
 				firstPoint = len(states)
@@ -34,8 +40,12 @@ func TestFollowerKilledAtEveryStep(t *testing.T) {
 				r.wantRestorable()
 			}
 			wake.Sleep(r.t.Context(), time.Minute)
-			_, err := r.follow(Schedule{Every: time.Second, Keep: time.Hour}, 2)
+			r.cluster.resumable = resumable
+			saved, err := r.follow(Schedule{Every: time.Second, Keep: time.Hour}, 2)
 			must(r.t, err)
+			if resumes := resumable && step >= firstPoint; saved[0].Full == resumes {
+				r.t.Fatalf("after step %d, full is %t", step, saved[0].Full)
+			}
 			if _, spare := r.wantRestorable(); len(spare) > 0 || r.warnings != "" {
 				r.t.Fatalf("a restart after step %d leaves %q\n%s", step, spare, r.warnings)
 			}

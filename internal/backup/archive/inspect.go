@@ -37,7 +37,7 @@ func (in *inspector) wrap(fn pageFunc) pageFunc {
 			size = 0
 		}
 		size += len(rec.Items)
-		if size >= largeKeyBytes {
+		if size >= largeKeyBytes && rec.Form == backup.Plain {
 			in.note(dbKey{rec.DB, string(rec.Key)}, size)
 		}
 		return nil
@@ -61,7 +61,7 @@ func (in *inspector) note(k dbKey, size int) {
 	}
 }
 
-// reportLargeKeys names the large keys that an increment holds because they changed.
+// reportLargeKeys names the large keys that an increment holds whole, as it does before cluster version 7.
 func (w *Writer) reportLargeKeys(m *manifest, large map[dbKey]int) {
 	for k, size := range large {
 		if w.reported[k] || len(w.reported) == maxLargeKeys || m.replaces(m.shardOf([]byte(k.key)), k.db) {
@@ -69,6 +69,6 @@ func (w *Writer) reportLargeKeys(m *manifest, large map[dbKey]int) {
 		}
 		w.reported[k] = true
 		w.o.Warn(fmt.Sprintf("the key %.100q in database %d has %.1f MiB, and each point in which it changes stores all of it: "+
-			"if it changes often, split it or raise --every", k.key, kv.DBNumber(k.db), float64(size)/(1<<20)))
+			"to save only its changes, upgrade every node, then run `shardkv upgrade finalize`", k.key, kv.DBNumber(k.db), float64(size)/(1<<20)))
 	}
 }

@@ -1,25 +1,48 @@
 package archive
 
-import "context"
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"shardkv/internal/backup"
+)
 
 // namesPerPoint is how many names an inventory lists for each point, on average.
 // S3 returns a thousand for a request.
 const namesPerPoint = 5000
 
-// inventory notices that files of the chain being written were deleted.
+// inventory describes the chain being written, and notices that its files were deleted.
 type inventory struct {
 	names []string
 	skip  int // the checks to leave out after a long listing
+
+	began                 time.Time
+	fullBytes, increments int64            // bytes of records
+	settings              *backup.Settings // the newest
 }
 
 func (v *inventory) add(m *manifest) {
 	if m.point().Full {
-		v.names = nil
+		*v = inventory{skip: v.skip, began: m.Time, fullBytes: m.Bytes}
+	} else {
+		v.increments += m.Bytes + settingsBytes(m.Settings)
 	}
+	v.settings = cmp.Or(m.Settings, v.settings)
 	v.names = append(v.names, m.point().name())
 	for _, f := range m.Files {
 		v.names = append(v.names, f.Name)
 	}
+}
+
+// settingsBytes counts the users, which may take megabytes.
+func settingsBytes(s *backup.Settings) (size int64) {
+	if s != nil {
+		for _, u := range s.Users {
+			size += int64(len(u.Name) + len(u.Rules))
+		}
+	}
+	return size
 }
 
 // check returns a damageError for a missing file, and keeps doing so until a new chain begins.

@@ -20,7 +20,8 @@ const (
 	formatVersion = 1
 	withFunctions = 2 // the format version of a backup with libraries, which release 0.2 cannot read
 	withPoints    = 3 // that of restore points and of hash fields that expire, which release 0.3 cannot read
-	newestFormat  = 4 // that of databases above 15 and of restore points with key families, which release 0.4 cannot read
+	withFamilies  = 4 // that of databases above 15 and of restore points with key families, which release 0.4 cannot read
+	withPatches   = 5 // that of restore points with sort keys, which release 0.6 cannot read
 	manifestName  = "manifest.json"
 	maxManifest   = 256 << 20 // about a million files, or 4 TiB of records
 )
@@ -59,6 +60,11 @@ type manifest struct {
 	lineage
 	Families *shard.Families `json:"key_families,omitempty"` // of the cluster that was saved
 	Files    []file          `json:"files"`                  // in the order of a restore
+
+	// Release 0.6 ignores these.
+	Settings      *backup.Settings `json:"settings,omitempty"` // an increment has them only if they changed
+	SkippedCaches bool             `json:"skipped_caches,omitempty"`
+	Resume        []byte           `json:"resume,omitempty"` // see encodeState
 }
 
 // shardOf returns the shard that a key had in the cluster that was saved.
@@ -87,6 +93,8 @@ func newManifest(cut backup.Cut) manifest {
 		ID: fmt.Sprintf("%016x", cut.ID), Time: timeOf(cut), Shards: cut.Shards,
 		MissingShards: []int{}, Undecided: append([]string{}, cut.Undecided...),
 	}}
+	m.Settings = cut.Settings
+	m.SkippedCaches = len(cut.Sources) > 0 && cut.Sources[0].SkipCaches
 	for _, s := range cut.Missing {
 		m.MissingShards = append(m.MissingShards, int(s))
 	}
@@ -130,8 +138,8 @@ func readSealed(ctx context.Context, s Storage, name string, document any) error
 		return err
 	case json.Unmarshal(data, &h) != nil, h.Checksum != checksum(bytes.Replace(data, []byte(h.Checksum), []byte(blankChecksum), 1)):
 		return damageError{s.path(name), "was cut or changed"}
-	case h.Version < formatVersion || h.Version > newestFormat:
-		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, newestFormat)
+	case h.Version < formatVersion || h.Version > withPatches:
+		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, withPatches)
 	case json.Unmarshal(data, document) != nil:
 		return damageError{s.path(name), "is malformed"}
 	}

@@ -87,6 +87,11 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 		return Summary{}, KeyCounts{}, err
 	}
 	defer m.close()
+	m.reportLeftOut(m.note)
+	// The settings go first, since only an empty database becomes a cache without Replace.
+	if err := m.restoreSettings(ctx, match.Replace); err != nil {
+		return Summary{}, KeyCounts{}, err
+	}
 	err = r.run(ctx, m)
 	if err != nil {
 		if r.inDoubt {

@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/kv"
 )
 
 // Source says what a restore reads.
 type Source struct {
 	At        At
 	ExtendTTL time.Duration // is added to the expiry time of each key and field that was alive then
+	Settings  bool          // the saved settings are restored too
 }
 
 // Read verifies a point and calls fn for its records, which are valid during the call.
@@ -49,13 +51,14 @@ func (s Source) open(ctx context.Context, o Options, filter func(db uint8, key [
 }
 
 // merged reads a chain of points as one backup. It goes from the newest point to the oldest, and
-// takes each key from the first that mentions it, even as deleted or expired. A plain backup is
-// a chain of one point.
+// takes each key from the first that mentions it, even as deleted or expired. A patch is applied
+// to the next older copy. A plain backup is a chain of one point.
 type merged struct {
 	Options
-	source Source
-	filter func(db uint8, key []byte) bool // nil takes all keys
-	seen   *seenKeys
+	source  Source
+	filter  func(db uint8, key []byte) bool // nil takes all keys
+	seen    *seenKeys
+	patches patches
 
 	Summary            // of the newest point, with the sizes of the whole chain
 	chain   []manifest // newest first
@@ -65,7 +68,7 @@ type merged struct {
 	features backup.Features
 }
 
-// open checks every file of a point's chain, which is also the first pass of seen.
+// open checks every file of a point's chain, which is also the first pass of seen, and gathers the patches.
 func (m *merged) open(ctx context.Context, p Point) (err error) {
 	m.chain, err = readChain(ctx, m.Storage, p)
 	if err != nil {
@@ -86,10 +89,16 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 	if m.ofPoint {
 		hint = hintDamagedPoint
 	}
-	err = m.verify(ctx, m.files, hint, m.pass(func(_ int, rec backup.Record) error {
-		m.features.Add(rec)
-		return nil
+	m.patches.keys = map[kv.Key]*patchedKey{}
+	err = m.verify(ctx, m.files, hint, m.pass(func(file int, rec backup.Record, newest bool) error {
+		if !rec.Deleted && newest || rec.Form == backup.Patch {
+			m.features.Add(rec)
+		}
+		return m.patches.gather(m.Storage, m.numberOf(file), m.files[file].Name, rec)
 	}))
+	if err == nil {
+		err = m.patches.check(m.Storage)
+	}
 	if err == nil {
 		err = m.seen.resolve(ctx)
 	}
@@ -99,12 +108,19 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 	return err
 }
 
-func (m *merged) close() { m.seen.close() }
+func (m *merged) close() {
+	m.seen.close()
+	m.patches.temp.close()
+}
+
+// numberOf returns the number of a file's point.
+func (m *merged) numberOf(file int) int64 { return m.chain[m.points[file]].Number }
 
 // each calls fn for the records from a file on, with the index of their file.
 func (m *merged) each(ctx context.Context, phase string, from int, fn func(file int, rec backup.Record) error) error {
 	defer m.seen.rewind()
-	take := m.pass(func(file int, rec backup.Record) error {
+	p := patcher{patches: &m.patches}
+	p.emit = func(file int, rec backup.Record) error {
 		if file < from {
 			return nil
 		}
@@ -114,23 +130,34 @@ func (m *merged) each(ctx context.Context, phase string, from int, fn func(file 
 			}
 		}
 		return fn(file, rec)
+	}
+	take := m.pass(func(file int, rec backup.Record, newest bool) error {
+		if !newest || rec.Deleted {
+			return nil
+		}
+		return p.add(m.numberOf(file), file, rec)
 	})
 	skipped := 0
-	if len(m.chain) == 1 { // otherwise the earlier files say which keys to leave out
+	if len(m.chain) == 1 && !m.features.SortKeys { // otherwise the records depend on the earlier files
 		skipped = from
 	}
-	return m.eachFile(ctx, phase, m.files[skipped:], func(i int, records []byte, err error) error {
+	err := m.eachFile(ctx, phase, m.files[skipped:], func(i int, records []byte, err error) error {
 		if err != nil {
 			return err
 		}
 		return take(skipped+i, records)
 	})
+	if err != nil {
+		return err
+	}
+	return p.endKey()
 }
 
-// pass returns a function that must be given the files in order, and passes on the records that count.
-func (m *merged) pass(fn func(file int, rec backup.Record) error) func(file int, records []byte) error {
+// pass returns a function that must be given the files in order. It passes on the records that are
+// wanted and not replaced, and says whether they belong to the newest whole copy or deletion of their key.
+func (m *merged) pass(fn func(file int, rec backup.Record, newest bool) error) func(file int, records []byte) error {
 	point, replaced := 0, backup.Replaced{} // by the points that are newer than it
-	counts := true                          // the present key, which may have begun in an earlier file
+	wanted, newest := true, true            // the present key, which may have begun in an earlier file
 	return func(file int, records []byte) error {
 		for ; point < m.points[file]; point++ {
 			for s, databases := range m.chain[point].Replaced {
@@ -139,24 +166,25 @@ func (m *merged) pass(fn func(file int, rec backup.Record) error) func(file int,
 		}
 		return backup.EachRecord(records, func(rec backup.Record) (err error) {
 			if rec.Offset == 0 {
-				counts, err = m.counts(rec, point, replaced)
+				wanted, newest, err = m.classify(rec, point, replaced)
 			}
-			if err != nil || !counts || rec.Deleted {
+			if err != nil || !wanted {
 				return err
 			}
-			return fn(file, rec)
+			return fn(file, rec, newest)
 		})
 	}
 }
 
-// counts says whether a key is wanted, and no newer point has it.
-func (m *merged) counts(rec backup.Record, point int, replaced backup.Replaced) (bool, error) {
+func (m *merged) classify(rec backup.Record, point int, replaced backup.Replaced) (wanted, newest bool, err error) {
 	s := m.chain[point].shardOf(rec.Key)
-	if replaced.Has(s, rec.DB) || m.filter != nil && !m.filter(rec.DB, rec.Key) {
-		return false, nil
+	wanted = !replaced.Has(s, rec.DB) && (m.filter == nil || m.filter(rec.DB, rec.Key))
+	if !wanted || rec.Form == backup.Patch {
+		return wanted, false, nil
 	}
 	mayRecur := point < len(m.chain)-1 && !m.chain[point].replaces(s, rec.DB)
-	return m.seen.isNew(rec.DB, rec.Key, mayRecur)
+	newest, err = m.seen.isNew(rec.DB, rec.Key, mayRecur)
+	return true, newest, err
 }
 
 // PartialError ends a restore that has written part of a point. It names the point, since an age

@@ -125,6 +125,7 @@ func readPoints(ctx context.Context, s Storage, points []Point) (manifests []man
 	for i, p := range points {
 		readers.Go(func() error {
 			manifests[i], damage[i] = readPoint(ctx, s, p.name())
+			manifests[i].Resume = nil // Those of a long chain would take much memory.
 			if isDamage(damage[i]) {
 				return nil
 			}

@@ -53,11 +53,16 @@ func (d *destination) readBack(ctx context.Context, p Point) error {
 	if err != nil {
 		return err
 	}
-	for _, f := range m.Files {
+	return readFiles(ctx, d.storage, m.Files)
+}
+
+// readFiles returns the first damage or other error.
+func readFiles(ctx context.Context, s Storage, files []file) error {
+	for _, f := range files {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if _, err := readFile(ctx, d.storage, f); err != nil {
+		if _, err := readFile(ctx, s, f); err != nil {
 			return err
 		}
 	}

@@ -4,12 +4,16 @@ import (
 	"encoding/json"
 	"testing"
 
+	"shardkv/internal/backup/delta"
 	"shardkv/internal/tooling/calltest"
 )
 
 func TestReleasedDocuments(t *testing.T) {
 	calltest.Recorded(t, "0.5.0/manifest.json", documentCodec[manifest]())
 	calltest.Recorded(t, "0.5.0/catalog.json", documentCodec[catalog]())
+
+	calltest.Recorded(t, "0.7.0/manifest.json", documentCodec[manifest]())
+	calltest.Recorded(t, "0.7.0/resume.json", documentCodec[delta.State]())
 }
 
 func documentCodec[T any]() calltest.Codec[T] {

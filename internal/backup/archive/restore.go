@@ -37,6 +37,7 @@ func Restore(ctx context.Context, o Options, from Source) (Summary, error) {
 	if err != nil {
 		return Summary{}, err
 	}
+	m.reportLeftOut(m.Warn)
 	if err := r.load(ctx, first); err != nil {
 		return Summary{}, m.hintRepeat(fmt.Errorf("%w; the restore is incomplete", err))
 	}
@@ -66,7 +67,7 @@ func (r restore) prepare(ctx context.Context) (from int, err error) {
 	if !marker.Exists {
 		return 0, r.advise(r.begin(ctx), marker)
 	}
-	err = r.withCut(ctx, func(cut backup.Cut) error {
+	err = r.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
 		from, err = r.resume(ctx, cut, min(marker.Files, len(r.files)))
 		return err
 	})
@@ -155,7 +156,7 @@ func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m m
 // requireAtMost counts the keys of all databases in a cut, until they are too many.
 // The cluster may have libraries only if the backup has none.
 func (r restore) requireAtMost(ctx context.Context, keys int64) error {
-	return r.withCut(ctx, func(cut backup.Cut) error {
+	return r.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
 		return r.eachRecord(ctx, cut, func(rec backup.Record) error {
 			if rec.DB == kv.FunctionDB && r.features.Functions {
 				return errOtherFunctions
@@ -189,6 +190,9 @@ func (r restore) load(ctx context.Context, from int) error {
 	}
 	if err == nil {
 		err = r.checkpoint(ctx, len(r.files))
+	}
+	if err == nil { // Applications cannot log in before their keys are there.
+		err = r.restoreSettings(ctx, true)
 	}
 	if err == nil {
 		_, err = r.marker(ctx, backup.DeleteMarker, 0)

@@ -111,6 +111,9 @@ type fakeCluster struct {
 	extra  []backup.Record // of the first group, one in each page
 	skew   time.Duration
 
+	resumable bool
+	settings  *backup.Settings
+
 	mu     sync.Mutex
 	pinned int
 }
@@ -128,6 +131,8 @@ func (c *fakeCluster) post(_ context.Context, path string, in, out any) error {
 	case backup.PathCut:
 		c.pinned++
 		cut := backup.Cut{ID: rand.Uint64() | 1, Time: time.Now().Add(c.skew).UnixMilli(), Shards: c.groups, Cluster: c.id, Lasting: true}
+		cut.Resumable = c.resumable
+		cut.Settings = c.settings
 		for i := range c.groups {
 			cut.Sources = append(cut.Sources, backup.Source{GID: shard.GID(i + 1), Shards: []shard.ID{shard.ID(i)}})
 		}
@@ -182,7 +187,7 @@ func (r *rig) follow(s Schedule, points int) (saved []Point, err error) {
 			time.AfterFunc(time.Millisecond, cancel)
 		}
 	})
-	if err == nil && len(saved) < points || r.cluster.pinned != 0 {
+	if err == nil && len(saved) < points || r.cluster.pinned != 0 && !r.cluster.resumable {
 		r.t.Fatalf("%d of %d points are saved, and %d cuts stay pinned\n%s", len(saved), points, r.cluster.pinned, r.warnings)
 	}
 	return saved, err

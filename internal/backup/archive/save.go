@@ -98,8 +98,10 @@ func (s *saver) finish() {
 	m := s.manifest
 	slices.SortFunc(m.Files, func(a, b file) int { return cmp.Compare(a.Name, b.Name) })
 	switch {
+	case s.features.SortKeys:
+		m.Version = withPatches
 	case m.Number > 0 && m.Families != nil || s.features.HighDatabases:
-		m.Version = newestFormat
+		m.Version = withFamilies
 	case m.Number > 0 || s.features.FieldTimes:
 		m.Version = withPoints
 	case s.features.Functions:

@@ -5,6 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/kv"
 )
 
 // verifyPoints checks each file of each chain once.
@@ -74,7 +77,11 @@ func (o Options) verifyChain(ctx context.Context, chain []Point) (intact []manif
 			owners = append(owners, i)
 		}
 	}
-	err = o.eachFile(ctx, "verifying the chain of "+chain[0].Time.Format(TimeLayout), files, func(i int, _ []byte, err error) error {
+	keyed := keyedCopies{}
+	err = o.eachFile(ctx, "verifying the chain of "+chain[0].Time.Format(TimeLayout), files, func(i int, records []byte, err error) error {
+		if err == nil && owners[i] < firstBad {
+			err = keyed.check(o.Storage, files[i].Name, records)
+		}
 		if !isDamage(err) {
 			return err
 		}
@@ -83,4 +90,22 @@ func (o Options) verifyChain(ctx context.Context, chain []Point) (intact []manif
 		return nil
 	})
 	return manifests[:firstBad], faults, err
+}
+
+// keyedCopies has the keys that the later points of a chain may patch.
+type keyedCopies map[kv.Key]bool
+
+// check must be given the files from the oldest point to the newest.
+func (k keyedCopies) check(s Storage, file string, records []byte) error {
+	return backup.EachRecord(records, func(rec backup.Record) error {
+		switch {
+		case rec.Form == backup.Plain:
+			delete(k, rec.Name())
+		case rec.Form == backup.Keyed:
+			k[rec.Name()] = true
+		case !k[rec.Name()]:
+			return noBaseError(s, file, rec.Name())
+		}
+		return nil
+	})
 }

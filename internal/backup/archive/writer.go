@@ -3,7 +3,9 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"shardkv/internal/backup"
@@ -22,9 +24,10 @@ type Writer struct {
 	longest time.Duration // that a point of this Writer has taken
 
 	newest   Point          // zero at an empty destination
-	parent   *pinnedPoint   // the newest point, if this Writer saved it
+	parent   *pinnedPoint   // the newest point, if this Writer saved or resumed it
 	pending  *pinnedPoint   // a point whose commit has failed
 	chain    inventory      // the files that parent needs
+	resumed  *chainCheck    // nil once this Writer has begun a chain
 	clean    bool           // no failed attempt has left files
 	clock    time.Time      // the cluster's time at the latest cut or failed commit
 	reported map[dbKey]bool // the large keys that were reported in this chain
@@ -51,20 +54,28 @@ func OpenWriter(ctx context.Context, o Options) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{o: o, dest: dest, newest: newest, reported: map[dbKey]bool{}}, nil
+	w := &Writer{o: o, dest: dest, newest: newest, reported: map[dbKey]bool{}}
+	if err := w.resume(ctx); err != nil && ctx.Err() == nil {
+		w.warnOfNewChain(err)
+	}
+	return w, nil
 }
 
-// Close releases the cluster's pins and the destination.
+// Close releases the destination. The cluster keeps the pins for a while, so that the next Writer can go on.
 func (w *Writer) Close() {
-	w.pending.release()
-	w.parent.release()
+	w.resumed.stop()
+	for _, p := range []*pinnedPoint{w.pending, w.parent} {
+		if p != nil {
+			p.cut.Detach()
+		}
+	}
 	w.dest.lock.release()
 }
 
 // Cut returns the cut of the point that Save returned last. It is pinned until Save succeeds again.
 func (w *Writer) Cut() *delta.Cut { return w.parent.cut }
 
-// Save adds a point, which begins a chain if full is set or this Writer has saved none.
+// Save adds a point, which begins a chain if full is set or there is no parent.
 // If the last call failed with all data stored, Save completes that point instead.
 func (w *Writer) Save(ctx context.Context, full bool) (Point, error) {
 	if w.pending == nil {
@@ -87,6 +98,10 @@ func (w *Writer) Save(ctx context.Context, full bool) (Point, error) {
 	w.parent.release()
 	w.parent, w.pending = w.pending, nil
 	w.newest = w.parent.manifest.point()
+	if w.newest.Full {
+		w.resumed.stop()
+		w.resumed = nil
+	}
 	w.chain.add(&w.parent.manifest)
 	w.o.announce(ctx, w.parent.manifest, w.nextWithin())
 	return w.newest, nil
@@ -113,9 +128,7 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 	if !full && w.parentIsStored(ctx) {
 		parent = w.parent.cut
 	}
-	cut, err := delta.Pin(ctx, func(ctx context.Context, path string, in, out any) error {
-		return w.o.retry(ctx, pageTimeout, path, in, out)
-	})
+	cut, err := delta.Pin(ctx, w.post, w.o.SkipCaches)
 	if err != nil {
 		return nil, err
 	}
@@ -127,9 +140,24 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 	return &pinnedPoint{m, cut, time.Now()}, nil
 }
 
+func (w *Writer) post(ctx context.Context, path string, in, out any) error {
+	return w.o.retry(ctx, pageTimeout, path, in, out)
+}
+
+func (w *Writer) warnOfNewChain(cause error) {
+	if damage, ok := errors.AsType[damageError](cause); ok {
+		cause = damage // without the advice for a restore
+	}
+	w.o.Warn(fmt.Sprintf("%v, so a new chain begins: `backup verify` shows which older points can be restored", cause))
+}
+
 // parentIsStored notices a destination that has lost files, or was rolled back to a copy.
 func (w *Writer) parentIsStored(ctx context.Context) bool {
 	if w.parent == nil {
+		return false
+	}
+	if err := w.resumed.failure(); err != nil {
+		w.warnOfNewChain(err)
 		return false
 	}
 	_, err := readPoint(ctx, w.o.Storage, w.newest.name())
@@ -137,7 +165,7 @@ func (w *Writer) parentIsStored(ctx context.Context) bool {
 		err = w.chain.check(ctx, w.o.Storage)
 	}
 	if isDamage(err) {
-		w.o.Warn(fmt.Sprintf("%v, so a new chain begins: `backup verify` shows which older points can be restored", err))
+		w.warnOfNewChain(err)
 		return false
 	}
 	return true
@@ -164,14 +192,24 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 		return m, err
 	}
 	m.Keys = cut.Keys()
-	if parent == nil || cut.Whole() {
+	if cut.Resumable {
+		m.Resume = encodeState(cut.State())
+	}
+	full := parent == nil || cut.Whole()
+	if !full && reflect.DeepEqual(m.Settings, w.chain.settings) {
+		m.Settings = nil
+	}
+	if full || m.Settings != nil || w.longest == 0 { // The last holds for this Writer's first point.
+		w.o.warnOfSettings(&m)
+	}
+	if full {
 		clear(w.reported)
 		return m, nil
 	}
 	m.extend(&w.parent.manifest)
 	m.Replaced = cut.Replaced()
 	if m.Replaced.NamesHighDatabases() {
-		m.Version = newestFormat
+		m.Version = max(m.Version, withFamilies)
 	}
 	w.reportLargeKeys(&m, seen.large)
 	return m, nil

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/backup"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	// Nodes close a pin after 20 s, which leaves time to try several of them.
+	// Nodes may close a pin after 20 s, which leaves time to try several of them.
 	renewInterval = 2 * time.Second
 	renewTimeout  = 3 * time.Second
 	// A cut that has not been read for idleAfter is stalled, or waits for a distant next one.
@@ -37,17 +38,40 @@ type Cut struct {
 	lastRead time.Time
 	fetched  int // sources
 	tally    backup.Tally
+	detached atomic.Bool
 }
 
 // Pin takes a cut of the whole cluster, and keeps it until Close, even if ctx ends.
-func Pin(ctx context.Context, post Post) (*Cut, error) {
-	c := &Cut{post: post, lastRead: time.Now()}
-	if err := post(ctx, backup.PathCut, backup.CutRequest{Lasting: true, Families: true}, &c.Cut); err != nil {
+func Pin(ctx context.Context, post Post, skipCaches bool) (*Cut, error) {
+	var cut backup.Cut
+	req := backup.CutRequest{Lasting: true, Families: true, Settings: true, Patches: true, SkipCaches: skipCaches}
+	if err := post(ctx, backup.PathCut, req, &cut); err != nil {
 		return nil, err
 	}
+	return Resume(ctx, post, State{Cut: cut}), nil
+}
+
+// State is what another process needs to take a cut as its parent.
+type State struct {
+	Cut   backup.Cut   `json:"cut"`
+	Tally backup.Tally `json:"tally"`
+}
+
+// State is valid once all sources are fetched.
+func (c *Cut) State() State { return State{Cut: c.Pins(), Tally: backup.Tally{Keys: c.tally.Keys}} }
+
+// Resume keeps what is left of a cut's pins, as Pin does.
+func Resume(ctx context.Context, post Post, s State) *Cut {
+	c := &Cut{Cut: s.Cut, post: post, lastRead: time.Now(), tally: s.Tally}
 	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
 	c.renewing.Go(func() { c.keep(ctx) })
-	return c, nil
+	return c
+}
+
+// Detach is Close, but leaves the pins for Resume if the nodes keep them long enough.
+func (c *Cut) Detach() {
+	c.detached.Store(c.Resumable)
+	c.Close()
 }
 
 // Close releases the pins. It is idempotent, and c may be nil.
@@ -64,7 +88,7 @@ func (c *Cut) Lasting() bool { return c.Cut.Lasting }
 // keep renews the pins until ctx ends. Nodes limit only what a lasting pin holds, so any other is
 // released once it is no longer read.
 func (c *Cut) keep(ctx context.Context) {
-	cut := c.Cut
+	cut := c.Pins()
 	for wake.Sleep(ctx, renewInterval) {
 		c.mu.Lock()
 		cut.Idle = time.Since(c.lastRead) > idleAfter
@@ -75,7 +99,9 @@ func (c *Cut) keep(ctx context.Context) {
 		}
 		c.notify(ctx, backup.PathRenew, cut)
 	}
-	c.notify(context.WithoutCancel(ctx), backup.PathRelease, c.Cut)
+	if !c.detached.Load() {
+		c.notify(context.WithoutCancel(ctx), backup.PathRelease, c.Pins())
+	}
 }
 
 // notify ignores errors: reading shows a pin that is lost, and one that is left over expires.

@@ -34,7 +34,7 @@ func (n *node) post(_ context.Context, path string, in, out any) error {
 }
 
 func (n *node) pin(t *testing.T) *Cut {
-	c, err := Pin(t.Context(), n.post)
+	c, err := Pin(t.Context(), n.post, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	backupMB    = flag.Int("backup-mb", 200, "MB of values in BenchmarkBackup")
-	backupValue = flag.Int("backup-value", 1000, "bytes of each value in BenchmarkBackup")
+	backupMB    = flag.Int("backup-mb", 200, "MB of values in the benchmarks of backups")
+	backupValue = flag.Int("backup-value", 1000, "bytes of each value in them")
 )
 
 // BenchmarkBackup saves random values from three nodes while a client writes, and
@@ -39,6 +39,51 @@ func BenchmarkBackup(b *testing.B) {
 		dst := startShape(b, 32, 3, 2, harness.Three(1, 2)...)
 		measureBackup(b, dst.Nodes[0], "restore", dir)
 		must(b, dst.Close())
+	}
+}
+
+// BenchmarkWritesAtRisk follows one large queue on three nodes, which turns by 200 jobs a second. It
+// reports the greatest age that the newest listed point reaches during 15 increments.
+func BenchmarkWritesAtRisk(b *testing.B) {
+	for _, kind := range []string{"list", "stream", "zset"} {
+		b.Run(kind, func(b *testing.B) {
+			n, dir := startShape(b, 64, 3, 3, harness.Three(1, 2, 3)...).Nodes[0], b.TempDir()
+			q := fillJobQueue(b, n, kind, *backupMB*1e6, *backupValue)
+			start := time.Now()
+			runFollower(b, n.HTTP, dir, "1h")
+			awaitPoint(b, dir)
+			full := time.Since(start)
+			awaitPoint(b, dir)
+			points := listedPoints(b, dir)
+			var risk time.Duration
+			for b.Loop() {
+				for end, tick := len(points)+15, time.Tick(50*time.Millisecond); len(points) < end; <-tick {
+					must(b, q.add(10))
+					risk = max(risk, time.Since(points[len(points)-1].Time))
+					points = listedPoints(b, dir)
+				}
+			}
+			b.ReportMetric(risk.Seconds(), "at-risk-s")
+			b.ReportMetric(full.Seconds(), "full-point-s")
+			b.ReportMetric(float64(points[len(points)-1].StoredBytes)/1e6, "increment-MB")
+		})
+	}
+}
+
+// BenchmarkRestoreLargeKey restores one list or sorted set into three nodes. Run it with -benchtime 1x.
+func BenchmarkRestoreLargeKey(b *testing.B) {
+	for _, kind := range []string{"list", "zset"} {
+		b.Run(kind, func(b *testing.B) {
+			src, dir := emptyNode(b, 4, 1), b.TempDir()
+			fillJobQueue(b, src, kind, *backupMB*1e6, *backupValue)
+			wantBackup(b, src, 0, "keys: 1,", "create", dir)
+			must(b, src.Kill())
+			for b.Loop() {
+				dst := startShape(b, 64, 3, 3, harness.Three(1, 2, 3)...)
+				measureBackup(b, dst.Nodes[0], "restore", dir)
+				must(b, dst.Close())
+			}
+		})
 	}
 }
 

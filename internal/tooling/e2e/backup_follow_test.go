@@ -16,7 +16,7 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-func runFollower(t *testing.T, addr, dir, keep string) *harness.Process {
+func runFollower(t testing.TB, addr, dir, keep string) *harness.Process {
 	log := filepath.Join(t.TempDir(), "follow.log")
 	p, err := harness.Run(log, nil, "--addr", addr, "backup", "follow", dir, "--every", "1s", "--keep", keep)
 	must(t, err)

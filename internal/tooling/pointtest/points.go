@@ -78,6 +78,7 @@ func (p *Points) Check(ctx context.Context, point archive.Point) error {
 
 func (p *Points) export(ctx context.Context, cut backup.Cut, to digest) (keys int64, err error) {
 	for _, src := range cut.Sources {
+		src.Patches = false // as in a backup
 		for req := (backup.PageRequest{ID: cut.ID, Source: src}); !req.Cursor.Done(src); {
 			var body []byte
 			if err := p.options.Post(ctx, backup.PathPage, req, &body); err != nil {

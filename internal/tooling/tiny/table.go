@@ -69,6 +69,7 @@ var thresholds = map[string]int{
 	"machine.ChunkBytes":    2048,
 	"backup.recordItems":    3,
 	"backup.recordBytes":    200,
+	"backup.keyedBytes":     100,
 	"backup.PageBytes":      1024,
 	"backups.frameBytes":    256,
 	"backups.pipelineBytes": 512,

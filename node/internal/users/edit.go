@@ -52,14 +52,22 @@ func (r refusal) Error() string { return string(r) }
 
 func refuse(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
 
-// Set is ACL SETUSER. The text of an error is a whole error reply.
-func (s *Service) Set(ctx context.Context, by Editor, name string, rules []string) error {
+func checkName(name string) error {
 	switch {
 	case strings.ContainsFunc(name, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }):
 		return refuse("ERR Usernames can't contain spaces or null characters")
 	case name == "" || len(name) > maxName:
 		return refuse("ERR a user's name must have 1 to %d bytes", maxName)
-	case len(rules) > maxGiven:
+	}
+	return nil
+}
+
+// Set is ACL SETUSER. The text of an error is a whole error reply.
+func (s *Service) Set(ctx context.Context, by Editor, name string, rules []string) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	if len(rules) > maxGiven {
 		return refuse("ERR too many rules in one command (at most %d)", maxGiven)
 	}
 	birth := rand.Uint64()

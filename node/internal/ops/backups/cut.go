@@ -52,7 +52,7 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 			cut, err = s.attempt(ctx, cut)
 		}
 		if err == nil {
-			return cut, nil
+			return s.withOptions(ctx, cut, req), nil
 		}
 		// Writers get most of the time, and two backups do not collide again.
 		held := time.Since(start) - surveyed
@@ -60,6 +60,20 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 			return backup.Cut{}, api.Refused("the cluster could not be read at one instant: %v; see `shardkv status` and try again", err)
 		}
 	}
+}
+
+// withOptions adds what a request asks for, as far as the cluster version allows.
+func (s *Service) withOptions(ctx context.Context, cut backup.Cut, req backup.CutRequest) backup.Cut {
+	v := s.cfg.Net.Version()
+	for i := range cut.Sources {
+		cut.Sources[i].Patches = req.Patches && cut.Lasting && v >= version.BackupPatches
+		cut.Sources[i].SkipCaches = req.SkipCaches && v >= version.SkippedCaches
+	}
+	cut.Resumable = cut.Lasting
+	if req.Settings {
+		cut.Settings = s.settings(ctx)
+	}
+	return cut
 }
 
 func (s *Service) checkVersion(what string) error {

@@ -25,8 +25,15 @@ const (
 // so that a new leader can compare its next pin with this one.
 func (s *Service) expectBarrier(g *group.Group, id pinID) {
 	g.PinAtBarrier(id.Cut, func(p *group.PinnedView) {
-		_ = s.addPin(id, pin{view: p.View, rows: p, lasting: p}) // pinLasting reports a leader's failure.
+		s.addLasting(id, pin{view: p.View, rows: p, lasting: p, lease: &pinLease{cost: p.Cost}})
 	})
+}
+
+func (s *Service) addLasting(id pinID, p pin) {
+	p.lease.renew(false)
+	if s.addPin(id, p) == nil { // pinLasting reports a leader's failure.
+		time.AfterFunc(pinCheck, func() { s.checkPin(id) })
+	}
 }
 
 // pinLasting raises a barrier that the replica expects.
@@ -43,23 +50,39 @@ func (s *Service) pinLasting(ctx context.Context, g *group.Group, id pinID) (*ma
 	return p.view, nil
 }
 
-// renewPin keeps a pin, unless it is a lasting one that costs too much. A pin that is not renewed
-// expires, so none escapes this check.
 func (s *Service) renewPin(id pinID, idle bool) {
-	p, ok := s.pins.Renew(id)
-	if !ok || p.lasting == nil {
+	if p, _ := s.pins.Renew(id); p.lease != nil {
+		p.lease.renew(idle)
+	}
+}
+
+// checkPin drops a lasting pin that costs too much, or else checks it again later.
+func (s *Service) checkPin(id pinID) {
+	all := s.pins.All()
+	lease := all[id].lease
+	if lease == nil {
 		return
 	}
 	spare := s.cfg.SpareDisk()
-	for _, other := range s.pins.All() {
-		if other.lasting != nil {
-			spare -= other.lasting.Cost().Held
+	later := 0 // the replica's pins that were abandoned after this one
+	for otherID, other := range all {
+		if other.lease == nil {
+			continue
+		}
+		spare -= other.lease.cost().Held
+		if otherID.GID == id.GID && other.lease.abandoned() && other.lease.renewed.Load().After(*lease.renewed.Load()) {
+			later++
 		}
 	}
-	if reason := whyDrop(p.lasting.Cost(), spare, idle); reason != "" {
-		s.cfg.Log.Info("a restore point's pin is dropped, so the next point may copy the whole group", "group", id.GID, "reason", reason)
-		s.pins.Remove(id)
+	reason := whyDrop(lease.cost(), spare, lease.idle.Load() || lease.abandoned())
+	if reason == "" && later < maxAbandoned {
+		time.AfterFunc(pinCheck, func() { s.checkPin(id) })
+		return
 	}
+	if reason != "" {
+		s.cfg.Log.Info("a restore point's pin is dropped, so the next point may copy the whole group", "group", id.GID, "reason", reason)
+	}
+	s.pins.Remove(id)
 }
 
 // whyDrop returns "" for a pin that may stay. spare is what the disk would have left if the node's

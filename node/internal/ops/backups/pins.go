@@ -2,6 +2,7 @@ package backups
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"shardkv/group"
@@ -15,6 +16,12 @@ const (
 	maxPins = 16               // of one replica
 	// Lasting pins hold no memtable and are counted apart. Each killed follower leaves two for pinIdle.
 	maxLastingPins = 128
+
+	// A lasting pin without a renewal for pinIdle is abandoned. A replica keeps the latest few of
+	// those for lastingIdle, so that a follower that restarts can go on from its last point.
+	maxAbandoned = 4
+	lastingIdle  = 10 * time.Minute
+	pinCheck     = 2 * time.Second // how often the cost of a lasting pin is checked
 )
 
 type pinID struct {
@@ -32,7 +39,22 @@ type pin struct {
 	view    *machine.View
 	rows    pinnedRows
 	lasting *group.PinnedView // the same rows, if the cut is lasting
+	lease   *pinLease         // likewise
 }
+
+// pinLease is what decides how long a lasting pin stays.
+type pinLease struct {
+	cost    func() pins.Cost
+	renewed atomic.Pointer[time.Time]
+	idle    atomic.Bool // the follower has not read the pin for minutes
+}
+
+func (l *pinLease) renew(idle bool) {
+	l.renewed.Store(new(time.Now()))
+	l.idle.Store(idle)
+}
+
+func (l *pinLease) abandoned() bool { return time.Since(*l.renewed.Load()) > pinIdle }
 
 // Close waits for a page that is being read.
 func (p pin) Close() { p.rows.Close() }
@@ -41,14 +63,16 @@ func (p pin) Close() { p.rows.Close() }
 func (s *Service) addPin(id pinID, p pin) error {
 	lasting := p.lasting != nil
 	limit := maxPins
+	idle := pinIdle
 	if lasting {
 		limit = maxLastingPins
+		idle = lastingIdle
 	}
 	present := s.pins.All()
 	sameKind := func(other pinID) bool {
 		return other.GID == id.GID && (present[other].lasting != nil) == lasting
 	}
-	if !s.pins.Add(id, p, pins.Limits[pinID]{Idle: pinIdle, Max: limit, Counts: sameKind}) {
+	if !s.pins.Add(id, p, pins.Limits[pinID]{Idle: idle, Max: limit, Counts: sameKind}) {
 		return fmt.Errorf("%d backups are running already", limit)
 	}
 	return nil

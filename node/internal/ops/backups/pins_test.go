@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -71,4 +72,34 @@ func TestCostlyPinsAreDropped(t *testing.T) {
 			t.Errorf("%s: the reason to drop it is %q", name, reason)
 		}
 	}
+}
+
+func TestAbandonedPinsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var spare atomic.Int64
+		spare.Store(1 << 40)
+		s := Service{cfg: Config{SpareDisk: spare.Load, Log: slog.New(slog.DiscardHandler)}}
+		add := func(cut uint64) {
+			lease := &pinLease{cost: func() pins.Cost { return pins.Cost{Size: 1 << 30, Held: cheapPin} }}
+			s.addLasting(pinID{cut, 1}, pin{rows: new(countedRows), lasting: new(group.PinnedView), lease: lease})
+		}
+		want := func(after time.Duration, left int) {
+			t.Helper()
+			<-time.After(after)
+			if all := s.pins.All(); len(all) != left || left > 0 && all[pinID{0, 1}].lease == nil {
+				t.Fatalf("%v are left, want %d with the first", all, left)
+			}
+		}
+		for cut := range uint64(3 * maxAbandoned) { // A follower resumes the first cut, and dies during each next one.
+			add(cut)
+			<-time.After(time.Second)
+			s.renewPin(pinID{0, 1}, false)
+		}
+		want(lastingIdle-time.Minute, maxAbandoned)
+		want(2*time.Minute, 0)
+		add(0)
+		want(time.Minute, 1)
+		spare.Store(0)
+		want(2*pinCheck, 0)
+	})
 }

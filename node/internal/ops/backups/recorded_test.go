@@ -30,4 +30,10 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.5.0/control_answer.gob", controlCall.Answer)
 	calltest.Recorded(t, "0.5.0/page_request.gob", pageRequestCodec)
 	calltest.Recorded(t, "0.5.0/page_cursor.json", peercall.JSON[backup.Cursor]())
+
+	calltest.Recorded(t, "0.7.0/page_request.gob", pageRequestCodec)
+	calltest.Recorded(t, "0.7.0/cut_request.json", peercall.JSON[backup.CutRequest]())
+	calltest.Recorded(t, "0.7.0/cut.json", peercall.JSON[backup.Cut]())
+	calltest.Recorded(t, "0.7.0/settings_request.json", peercall.JSON[backup.SettingsRequest]())
+	calltest.Recorded(t, "0.7.0/settings_answer.json", peercall.JSON[backup.SettingsAnswer]())
 }

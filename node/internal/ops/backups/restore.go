@@ -49,7 +49,7 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 func sameKey(a, b backup.Record) bool { return a.DB == b.DB && bytes.Equal(a.Key, b.Key) }
 
 func (s *Service) mayBeEvicted(rec backup.Record) bool {
-	c, isCache := s.cfg.Caches().Find(rec.DB)
+	c, isCache := s.cfg.Caches.Settings().Find(rec.DB)
 	return isCache && (!c.Volatile || rec.ExpireAt != 0)
 }
 

@@ -16,12 +16,14 @@ import (
 	"shardkv/group"
 	"shardkv/internal/backup"
 	"shardkv/internal/base/pins"
-	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/api"
 	"shardkv/node/internal/budget"
+	"shardkv/node/internal/notify"
+	"shardkv/node/internal/ops/caches"
 	"shardkv/node/internal/peercall"
+	"shardkv/node/internal/users"
 	"shardkv/node/peers"
 	"shardkv/node/router"
 )
@@ -53,7 +55,10 @@ type Config struct {
 
 	ClockStep func() int64 // see backup.Cut; optional
 
-	Caches    func() settings.Caches
+	Users  *users.Service
+	Notify *notify.Service
+	Caches *caches.Service
+
 	Cluster   func() string // its id
 	SpareDisk func() int64  // the bytes that may be used before the disk is short
 

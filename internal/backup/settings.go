@@ -1,0 +1,36 @@
+package backup
+
+// Settings is what a cluster stores beside its keys.
+type Settings struct {
+	Cluster string  `json:"cluster"` // its id
+	Users   []User  `json:"users,omitempty"`
+	Caches  []Cache `json:"caches,omitempty"`
+	Events  string  `json:"notify_keyspace_events,omitempty"`
+
+	UsersDenied bool `json:"users_denied,omitempty"` // there are users, but the backup's login may not list them
+}
+
+// User is a stored user. Its fields need not be UTF-8.
+type User struct {
+	Name  []byte `json:"name"`
+	Rules []byte `json:"rules"` // as in ACL LIST, which has only the hashes of passwords
+}
+
+// Cache is what `cache set` has stored for a database.
+type Cache struct {
+	DB       int   `json:"db"` // as in SELECT
+	Size     int64 `json:"size"`
+	Volatile bool  `json:"volatile"`
+}
+
+// SettingsRequest is what PathSettings takes. It may be repeated.
+type SettingsRequest struct {
+	Settings Settings `json:"settings"`
+	// Replace overwrites caches and events, and makes a cache even of a database with keys. Users are never overwritten.
+	Replace bool `json:"replace"`
+}
+
+// SettingsAnswer is the answer of PathSettings.
+type SettingsAnswer struct {
+	Warnings []string `json:"warnings"` // they name what was not restored
+}

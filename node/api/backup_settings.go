@@ -1,0 +1,39 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"shardkv/internal/backup"
+	"shardkv/node/internal/acl"
+	"shardkv/node/internal/rights"
+)
+
+// cutRoute keeps the hashes of passwords from a user who cannot see them on the Redis port either.
+func cutRoute(b Backups) http.HandlerFunc {
+	return bulkRoute(func(ctx context.Context, req backup.CutRequest) (backup.Cut, error) {
+		cut, err := b.Cut(ctx, req)
+		if s := cut.Settings; s != nil && len(s.Users) > 0 && rights.Run(userOf(ctx), "ACL", "LIST") != nil {
+			s.Users = nil
+			s.UsersDenied = true
+		}
+		return cut, err
+	})
+}
+
+// settingsRestorer is a Backups that also answers backup.PathSettings.
+type settingsRestorer interface {
+	RestoreSettings(context.Context, *acl.User, backup.SettingsRequest) (backup.SettingsAnswer, error)
+}
+
+func settingsRoute(s settingsRestorer) http.HandlerFunc {
+	return bulkRoute(func(ctx context.Context, req backup.SettingsRequest) (backup.SettingsAnswer, error) {
+		u := userOf(ctx)
+		if !u.Unlimited() {
+			text := fmt.Sprintf("user %q has limits on channels or commands, and --settings needs an admin without any: use another user", u.Name)
+			return backup.SettingsAnswer{}, &Error{http.StatusForbidden, text}
+		}
+		return s.RestoreSettings(ctx, u, req)
+	})
+}
