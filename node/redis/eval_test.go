@@ -130,3 +130,10 @@ func TestSortPatternsObeyKeyPatterns(t *testing.T) {
 	k.matches("EVAL return(redis.call('sort_ro','app:ids','by','*:1')) 0", "-NOPERM")
 	k.matches("GET app:out", "kept")
 }
+
+func TestScriptsSeeTheVersionOfInfo(t *testing.T) {
+	for cluster, want := range map[version.Cluster]string{version.V3: `\[7.2.0 :459264]`, version.Latest: `\[7.4.0 :459776]`} {
+		k := dialDirect(t, func(c *Config) { c.ClusterVersion = func() version.Cluster { return cluster } })
+		k.matches("EVAL return{redis.REDIS_VERSION,redis.REDIS_VERSION_NUM} 0", want)
+	}
+}

@@ -89,15 +89,14 @@ func (l *Library) compile(c *Cache) (*Script, error) {
 	return c.put(s), nil
 }
 
-// Register runs the top level and sets Functions. Of the input it uses Timeout and Log.
+// Register runs the top level and sets Functions. Of the input it uses Timeout, Log and Version.
 func (l *Library) Register(ctx context.Context, c *Cache, input Input) error {
 	s, err := l.compile(c)
 	if err != nil {
 		return err
 	}
-	in := interpreters.Get().(*interpreter)
+	in := acquire(input)
 	defer in.release()
-	in.Input = input
 	var r registration
 	err = in.vm.Run(ctx, input.Timeout, func(t *lua.Thread) { in.runTopLevel(t, s, &r) })
 	switch raised, ok := errors.AsType[*lua.Error](err); {
@@ -118,9 +117,8 @@ func (l *Library) Call(ctx context.Context, c *Cache, name string, input Input) 
 	if err != nil {
 		return reply, err
 	}
-	in := interpreters.Get().(*interpreter)
+	in := acquire(input)
 	defer in.release()
-	in.Input = input
 	err = in.vm.Run(ctx, input.Timeout, func(t *lua.Thread) {
 		r := registration{wanted: name}
 		in.runTopLevel(t, s, &r)

@@ -33,7 +33,7 @@ func (in *interpreter) openRedis() {
 		"pcall":              func(t *lua.Thread) int { return t.Return(in.toLua(t, in.execute(t))) },
 		"replicate_commands": constant(lua.Bool(true)), "set_repl": constant(), "breakpoint": constant(lua.Bool(false)), "debug": constant(),
 	})
-	defineConstants(lib)
+	in.defineConstants(lib)
 	for name, n := range map[string]lua.Number{"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": 3} {
 		lib.Define(name, n)
 	}
@@ -51,11 +51,28 @@ var processStart = time.Now()
 func clock(t *lua.Thread) int { return t.Return(lua.Number(time.Since(processStart).Seconds())) }
 
 // defineConstants adds those that the top level of a library has too.
-func defineConstants(lib *lua.Table) {
-	for name, n := range map[string]lua.Number{"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3, "REDIS_VERSION_NUM": 0x070200} {
+func (in *interpreter) defineConstants(lib *lua.Table) {
+	in.redisTables = append(in.redisTables, lib)
+	for name, n := range map[string]lua.Number{"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3} {
 		lib.Define(name, n)
 	}
-	lib.Define("REDIS_VERSION", lua.String("7.2.0"))
+}
+
+// nameVersion defines the version of Redis. It changes with an upgrade, which a pooled interpreter may outlast.
+func (in *interpreter) nameVersion(version string) {
+	if version == in.version {
+		return
+	}
+	in.version = version
+	number := 0
+	for part := range strings.SplitSeq(version, ".") {
+		n, _ := strconv.Atoi(part)
+		number = number<<8 | n
+	}
+	for _, lib := range in.redisTables {
+		lib.Define("REDIS_VERSION", lua.String(version))
+		lib.Define("REDIS_VERSION_NUM", lua.Number(number))
+	}
 }
 
 func constant(results ...lua.Value) lua.Native {

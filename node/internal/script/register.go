@@ -25,7 +25,7 @@ type registration struct {
 
 func (in *interpreter) openLoader() {
 	lib := lua.NewLibrary(lua.Funcs{"register_function": in.registerFunction, "log": in.log})
-	defineConstants(lib)
+	in.defineConstants(lib)
 	in.loadGlobals = lua.NewLibrary(nil)
 	in.loadGlobals.Define("redis", lib)
 	in.loadGlobals.Define(valkeyName, lib)

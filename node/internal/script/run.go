@@ -29,6 +29,7 @@ type Input struct {
 	Keys, Args [][]byte
 	Timeout    time.Duration
 	Log        *slog.Logger
+	Version    string // of Redis, as INFO names it
 
 	// KeysUsed, if set, counts the keys and pages of keys that the Host has used. A command that uses a new one
 	// may wait for the network, so its time is not the script's. The Host limits their number.
@@ -41,7 +42,9 @@ type Input struct {
 type interpreter struct {
 	run
 	vm                     *lua.VM
-	loadGlobals            *lua.Table // all that the top level of a library sees
+	loadGlobals            *lua.Table   // all that the top level of a library sees
+	redisTables            []*lua.Table // the library redis of both sets of globals
+	version                string       // as those tables have it
 	resetStdlib, resetJSON func()
 }
 
@@ -66,12 +69,19 @@ var interpreters = sync.Pool{New: func() any {
 	return in
 }}
 
+// acquire takes an interpreter from the pool for one run.
+func acquire(input Input) *interpreter {
+	in := interpreters.Get().(*interpreter)
+	in.Input = input
+	in.nameVersion(input.Version)
+	return in
+}
+
 // Run executes the script. An error that it raises is a reply. A returned error means
 // that it was aborted and that its writes must be discarded.
 func (s *Script) Run(ctx context.Context, input Input) (reply kv.Reply, err error) {
-	in := interpreters.Get().(*interpreter)
+	in := acquire(input)
 	defer in.release()
-	in.Input = input
 	err = in.vm.Run(ctx, input.Timeout, func(t *lua.Thread) {
 		t.Globals.Define("KEYS", stringList(t, input.Keys))
 		t.Globals.Define("ARGV", stringList(t, input.Args))

@@ -111,7 +111,7 @@ func (e *evalCall) run(s *scope) kv.Reply {
 	s.tx.Expect(reply.List(e.args[:min(len(e.args), kv.MaxTxKeys)], kv.BulkReply))
 	p, err := e.code(s.ctx, script.Input{
 		Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log, KeysUsed: s.keysUsed,
-		Expect: s.tx.Expect,
+		Expect: s.tx.Expect, Version: config.Node.Version(),
 	})
 	s.db = db // a SELECT ends with its script
 	if err != nil {

@@ -121,7 +121,7 @@ func (s *scope) functionLoad(args [][]byte) kv.Reply {
 	if err != nil {
 		return reply.Error(err)
 	}
-	replace, invalid := last > 2, l.Register(s.ctx, config.Scripts, script.Input{Timeout: config.ScriptTimeout, Log: config.Log})
+	replace, invalid := last > 2, l.Register(s.ctx, config.Scripts, script.Input{Timeout: config.ScriptTimeout, Log: config.Log, Version: config.Node.Version()})
 	return s.changeLibraries(reply.Text(l.Name), func(s *scope) error {
 		switch set, err := s.libraries(); {
 		case err != nil:

@@ -32,7 +32,7 @@ func (s *scope) functionRestore(args [][]byte) kv.Reply {
 		return kv.ErrorReply("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 	}
 	libraries, err := function.ReadDump(args[2], func(l *script.Library) error {
-		return l.Register(s.ctx, config.Scripts, script.Input{Timeout: config.ScriptTimeout, Log: config.Log})
+		return l.Register(s.ctx, config.Scripts, script.Input{Timeout: config.ScriptTimeout, Log: config.Log, Version: config.Node.Version()})
 	})
 	if err != nil {
 		return reply.Error(err)
