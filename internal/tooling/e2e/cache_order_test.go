@@ -109,13 +109,13 @@ func TestCacheKeepsItsOrder(t *testing.T) {
 	c, gateway := threeAndGateway(t)
 	hosts := c.Nodes[:3]
 	cache := setCache(t, gateway, 1, 4<<20)
-	untouched := func(lines string) func(*testing.T) {
+	untouched := func(touch, lines string) func(*testing.T) {
 		return func(t *testing.T) {
 			scanner := cache.in(t)
 			scanner.Client = redis.NewClient(&redis.Options{Addr: gateway.Client, DB: cache.db, PoolSize: 1, PipelinePoolSize: -1, ReadTimeout: time.Minute})
 			defer scanner.Close()
 			must(t, scanner.Do(t.Context(), "CLIENT", "NO-TOUCH", "ON").Err())
-			scanner.send("TOUCH @", "touched", 200)
+			scanner.send(touch, "touched", 200)
 			must(t, scanner.Scan(t.Context(), 0, "*", 20_000).Err())
 			scanner.send(lines, "old", 16_000)
 		}
@@ -142,9 +142,10 @@ func TestCacheKeepsItsOrder(t *testing.T) {
 			group(t, gateway, "leave", "2")
 			group(t, gateway, "join", "2")
 		}},
-		{"NO-TOUCH reads", untouched("STRLEN @; MGET @ a b")},
-		{"NO-TOUCH writes", untouched("EXPIRE @ 3600")},
-		{"NO-TOUCH transactions", untouched("MULTI; STRLEN @; EXEC; EVAL return(redis.call('strlen',KEYS[1])) 1 @")},
+		{"NO-TOUCH reads", untouched("TOUCH @", "STRLEN @; MGET @ a b")},
+		{"NO-TOUCH writes", untouched("TOUCH @", "EXPIRE @ 3600")},
+		{"NO-TOUCH transactions", untouched("TOUCH @", "MULTI; STRLEN @; EXEC; EVAL return(redis.call('strlen',KEYS[1])) 1 @")},
+		{"NO-TOUCH scripts", untouched("EVAL return(redis.call('touch',KEYS[1])) 1 @", "EVAL return(redis.call('strlen',ARGV[1])) 0 @")},
 	} {
 		t.Run(event.name, func(t *testing.T) {
 			cache := cache.in(t)

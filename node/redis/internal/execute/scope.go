@@ -31,6 +31,7 @@ type scope struct {
 
 	written   map[kv.Key]bool // a walk of the shards does not see these changes
 	walks     walks
+	touches   []kv.Command        // see conn.repeatTouches
 	receivers map[channelName]int // see scope.publish
 	effects   effects             // of the command at hand
 	tracked   tracked             // likewise
@@ -117,6 +118,10 @@ func (s *scope) call(cmd *command.Command, args [][]byte) kv.Reply {
 			return s.fail(errNeedsClient)
 		} else if data.Op == kv.OpRestore {
 			return s.restore(data)
+		}
+		if cmd.FullName == "touch" && s.conn.gate.noTouch() {
+			s.hold(argsSize(args), argsSize(args))
+			s.touches = append(s.touches, data)
 		}
 		return s.exec(data)
 	case isLimit(err):

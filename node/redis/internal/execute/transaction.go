@@ -28,20 +28,33 @@ type transaction struct {
 // watched key has changed.
 func (c *conn) transact(r coordinator.Request, body func(*scope)) (kv.Reply, error) {
 	var written map[kv.Key]bool
+	var touches []kv.Command
 	r.Contended = c.config.advisor.NoteContention
 	r.Body = func(ctx context.Context, tx coordinator.Tx) (kv.Reply, error) {
 		s := scope{conn: c, ctx: ctx, tx: tx, db: c.client.DB()}
 		body(&s)
 		s.dropListings()
 		written = s.written
+		touches = s.touches
 		return reply.OK, s.err
 	}
 	defer c.io.WatchHangUp(c.session.hangUp).Stop()
 	p, err := c.session.open().Run(c.session.ctx, r, c.config.Redirect)
 	if err == nil && p.Kind == kv.Status {
 		c.invalidateWritten(written)
+		if r.NoTouch && len(touches) > 0 {
+			c.repeatTouches(touches)
+		}
 	}
 	return p, err
+}
+
+// repeatTouches makes a script's TOUCH count under CLIENT NO-TOUCH, where the loads of its keys have not.
+// It has a backend of its own, so that a failure does not affect the client's pipeline.
+func (c *conn) repeatTouches(touches []kv.Command) {
+	backend := c.config.Backend()
+	defer backend.Close()
+	backend.Do(c.session.ctx, touches, Options{})
 }
 
 // commitAlone runs the only item as a transaction, which waits out failures and may have watches.
