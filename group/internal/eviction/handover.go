@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/internal/base/durable"
@@ -16,6 +17,8 @@ import (
 const (
 	// fetchWait bounds how long a shard is pending.
 	fetchWait = 2 * time.Second
+	// silentWait is how long a holder may take for its first page, once another of its group has sent all.
+	silentWait = 100 * time.Millisecond
 	// A page is requested up to fetchTries times, with fetchPause after each failure.
 	fetchTries = 100
 	fetchPause = 250 * time.Millisecond
@@ -38,10 +41,7 @@ func (e *Evictor) Maintain(ctx context.Context, gid shard.GID) {
 		if e.reloaded.Swap(false) {
 			clear(copies)
 		}
-		for from, shards := range e.missing(gid, copies) {
-			e.pending.add(shards, 1)
-			fetches.Go(func() { e.fetch(ctx, from, shards) })
-		}
+		e.startFetches(ctx, &fetches, e.missing(gid, copies))
 		wake.Await(ctx, moved, wake.Together(recheck))
 	}
 }
@@ -89,27 +89,64 @@ func (e *Evictor) missing(gid shard.GID, copies []shardCopy) map[holder][]shard.
 	return wanted
 }
 
-// fetch merges a holder's records of some shards. They stay pending until it succeeds or fetchWait has passed.
-func (e *Evictor) fetch(ctx context.Context, from holder, shards []shard.ID) {
-	release := sync.OnceFunc(func() {
-		e.pending.add(shards, -1)
-		e.Recheck()
-	})
-	defer release()
-	defer time.AfterFunc(fetchWait, release).Stop()
-	for _, u := range e.view().Caches() {
-		for _, s := range shards {
-			cursor := cache.Cursor{GID: from.gid, DB: u.DB, Shard: s}
-			for more := true; more; more = cursor.From != 0 {
-				page, err := e.fetchPage(ctx, from.node, cursor)
-				if err != nil {
-					return
+// startFetches asks all holders at once. Their shards are pending meanwhile, for at most fetchWait.
+// A silent holder is given up sooner if another of its group has answered, since writers may be waiting.
+func (e *Evictor) startFetches(ctx context.Context, fetches *sync.WaitGroup, wanted map[holder][]shard.ID) {
+	byGroup := map[shard.GID][]*handover{}
+	for from, shards := range wanted {
+		e.pending.add(shards, 1)
+		release := sync.OnceFunc(func() {
+			e.pending.add(shards, -1)
+			e.Recheck()
+		})
+		byGroup[from.gid] = append(byGroup[from.gid], &handover{from: from, shards: shards, release: release})
+	}
+	for _, group := range byGroup {
+		for _, h := range group {
+			fetches.Go(func() {
+				if e.fetch(ctx, h) && wake.Sleep(ctx, silentWait) {
+					releaseSilent(group)
 				}
+			})
+		}
+	}
+}
+
+// handover is the fetch of one holder's records.
+type handover struct {
+	from     holder
+	shards   []shard.ID
+	release  func() // eviction no longer waits for it
+	answered atomic.Bool
+}
+
+func releaseSilent(group []*handover) {
+	for _, h := range group {
+		if !h.answered.Load() {
+			h.release()
+		}
+	}
+}
+
+// fetch merges a holder's records. It says whether it got them all.
+func (e *Evictor) fetch(ctx context.Context, h *handover) bool {
+	defer h.release()
+	defer time.AfterFunc(fetchWait, h.release).Stop()
+	for _, u := range e.view().Caches() {
+		for _, s := range h.shards {
+			cursor := cache.Cursor{GID: h.from.gid, DB: u.DB, Shard: s}
+			for more := true; more; more = cursor.From != 0 {
+				page, err := e.fetchPage(ctx, h.from.node, cursor)
+				if err != nil {
+					return false
+				}
+				h.answered.Store(true)
 				e.AddAccesses(page.Accesses)
 				cursor.From = page.Next
 			}
 		}
 	}
+	return true
 }
 
 func (e *Evictor) fetchPage(ctx context.Context, node string, c cache.Cursor) (cache.Page, error) {

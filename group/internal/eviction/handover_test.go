@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,9 +32,7 @@ func TestFetchRetriesAndBoundsTheWait(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			e, _ := smallCache()
 			e.Connect(&failingPeers{failures: failures})
-			shards := []shard.ID{0}
-			e.pending.add(shards, 1)
-			go e.fetch(t.Context(), holder{"other", 1}, shards)
+			e.startFetches(t.Context(), new(sync.WaitGroup), map[holder][]shard.ID{{"other", 1}: {0}})
 			<-time.After(min(fetchWait, time.Duration(failures)*fetchPause) - time.Millisecond)
 			if !e.pending.has(0) {
 				t.Errorf("%d failures: the shard is released early", failures)
@@ -60,5 +59,30 @@ func TestPendingShardsAreLeftOut(t *testing.T) {
 	p.add([]shard.ID{0}, 1)
 	if !p.holdMost(counts) {
 		t.Error("eviction goes on with 25 of 55 keys")
+	}
+}
+
+// frozenPeer answers for every node but one.
+type frozenPeer struct{ failingPeers }
+
+func (p *frozenPeer) Page(ctx context.Context, node string, c cache.Cursor) (cache.Page, error) {
+	if node == "frozen" {
+		<-ctx.Done()
+		return cache.Page{}, ctx.Err()
+	}
+	return p.failingPeers.Page(ctx, node, c)
+}
+
+func TestSilentHolderIsAwaitedOnlyIfItsGroupIsSilent(t *testing.T) {
+	for gid, awaited := range map[shard.GID]bool{1: false, 2: true} {
+		synctest.Test(t, func(t *testing.T) {
+			e, _ := smallCache()
+			e.Connect(new(frozenPeer))
+			e.startFetches(t.Context(), new(sync.WaitGroup), map[holder][]shard.ID{{"other", 1}: {0}, {"frozen", gid}: {0}})
+			<-time.After(2 * silentWait)
+			if e.pending.has(0) != awaited {
+				t.Errorf("a frozen holder in group %d: want awaited = %v", gid, awaited)
+			}
+		})
 	}
 }
