@@ -143,5 +143,8 @@ func cachesText(caches []adminapi.Cache) string {
 		rate := orUnknown(share(c.Hits, c.Hits+c.Misses), c.Hits+c.Misses == 0)
 		t.row(strconv.Itoa(c.DB), size(c.Size), used, evicted, number(c.Hits), number(c.Misses), rate, evictable(c.Volatile))
 	}
+	if caches[0].SilentNodes > 0 {
+		footnote += "\nHits and misses lack the nodes that do not answer.\n"
+	}
 	return t.String() + footnote
 }

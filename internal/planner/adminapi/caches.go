@@ -21,7 +21,8 @@ type Cache struct {
 	Hits     int64 `json:"hits"`    // since each node started, as Misses
 	Misses   int64 `json:"misses"`
 
-	Incomplete bool `json:"incomplete,omitempty"` // some shards did not answer, or are still being measured
+	Incomplete  bool `json:"incomplete,omitempty"`   // some shards did not answer, or are still being measured
+	SilentNodes int  `json:"silent_nodes,omitempty"` // Hits and Misses lack so many nodes
 }
 
 // CacheRequest is the body for PathCacheSet. PathCacheResize takes only DB and Size, and PathCacheUnset only DB.

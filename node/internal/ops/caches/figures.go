@@ -89,8 +89,14 @@ func (s *Service) List(ctx context.Context) []adminapi.Cache {
 }
 
 func (s *Service) sum(v survey) (caches []adminapi.Cache) {
+	silent := 0
+	for id := range s.cfg.Peers.Table().Nodes {
+		if _, answered := v.nodes[id]; !answered {
+			silent++
+		}
+	}
 	for _, setting := range s.Settings().List {
-		c := adminapi.Cache{DB: kv.DBNumber(setting.DB), Size: setting.Size, Volatile: setting.Volatile}
+		c := adminapi.Cache{DB: kv.DBNumber(setting.DB), Size: setting.Size, Volatile: setting.Volatile, SilentNodes: silent}
 		for _, node := range v.nodes {
 			c.Hits += node.Hits[setting.DB]
 			c.Misses += node.Misses[setting.DB]

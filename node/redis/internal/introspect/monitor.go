@@ -3,7 +3,6 @@ package introspect
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -142,6 +141,8 @@ func (n *Node) serveMonitor(_ context.Context, _ string, from uint64) (page, err
 type Monitor struct {
 	node    *Node
 	cursors map[string]uint64 // by node; "" is this one
+	partial bool              // the last poll has missed a node
+	warned  bool              // the client has been told so
 }
 
 // Monitor starts the feeds of all live nodes, so that commands after its return are seen.
@@ -157,43 +158,50 @@ func (m *Monitor) Next(ctx context.Context) (lines []string, ok bool) {
 	if !wake.Sleep(ctx, pollEvery) {
 		return nil, false
 	}
-	return m.poll(ctx), true
+	lines = m.poll(ctx)
+	if m.partial && !m.warned && ctx.Err() == nil {
+		lines = append(lines, m.notice("a node does not answer, so its commands are not shown"))
+	}
+	m.warned = m.partial
+	return lines, true
+}
+
+// notice has the form of a command, so that clients can parse it.
+func (m *Monitor) notice(text string) string {
+	return fmt.Sprintf(`%d.000000 [0 shardkv] "(%s)"`, m.node.config.Now().Unix(), text)
 }
 
 func (m *Monitor) poll(ctx context.Context) (lines []string) {
 	ctx, cancel := context.WithTimeout(ctx, feedLease/3)
 	defer cancel()
 	nodes := append([]string{""}, m.node.peers()...)
-	pages := make([]page, len(nodes))
-	var calls sync.WaitGroup
-	for i, node := range nodes {
+	cursors := make(map[string]uint64, len(nodes))
+	for _, node := range nodes {
 		from, known := m.cursors[node]
 		if !known {
 			from = fromNow
 		}
-		calls.Go(func() { pages[i] = m.node.pollNode(ctx, node, from) })
+		cursors[node] = from
 	}
-	calls.Wait()
-	m.cursors = make(map[string]uint64, len(nodes))
-	for i, p := range pages {
-		if m.cursors[nodes[i]] = p.next; p.lost > 0 {
-			lines = append(lines, strconv.FormatInt(m.node.config.Now().Unix(), 10)+`.000000 [0 shardkv] "(`+strconv.FormatUint(p.lost, 10)+` commands not shown)"`)
+	own := m.node.feed.poll(cursors[""])
+	pages := peercall.Gather(ctx, nodes[1:], func(ctx context.Context, node string) (page, error) {
+		return monitorCall.Ask(ctx, m.node.config.Network, node, cursors[node])
+	})
+	pages[""] = own
+	for _, node := range nodes {
+		p, answered := pages[node]
+		if !answered {
+			continue
+		}
+		cursors[node] = p.next
+		if p.lost > 0 {
+			lines = append(lines, m.notice(fmt.Sprint(p.lost, " commands not shown")))
 		}
 		lines = append(lines, p.lines...)
 	}
+	m.cursors = cursors
+	m.partial = m.node.config.ClusterVersion() >= version.ClusterClients && missesNode(m.node, pages)
 	return lines
-}
-
-// pollNode returns an empty page if the node does not answer.
-func (n *Node) pollNode(ctx context.Context, node string, from uint64) page {
-	if node == "" {
-		return n.feed.poll(from)
-	}
-	p, err := monitorCall.Ask(ctx, n.config.Network, node, from)
-	if err != nil {
-		return page{next: from}
-	}
-	return p
 }
 
 // peers returns the other live nodes, if the cluster's version lets this one ask about their clients.

@@ -11,7 +11,7 @@ export function showCaches({ status }) {
   byId("caches").hidden = caches.length === 0;
   fill(
     "caches",
-    el("header", {}, el("h2", {}, "Caches"), note("hits count since each node started")),
+    el("header", {}, el("h2", {}, "Caches"), note("hits count at the nodes that answer, since each started")),
     el("div", { class: "scroll" }, table(titles, caches.map(row))),
   );
 }
