@@ -69,6 +69,7 @@ var (
 	KindRevoke        = declare(161, rule{since: version.V3, lifetime: unlimited}) // pubsub: ends a lease
 	KindPublishPart   = declare(162, rule{since: version.V4, lifetime: unlimited}) // pubsub: a part of a large message
 	KindSignOff       = declare(163, rule{since: version.V7, lifetime: brief})     // pubsub: a node has closed its connections
+	KindExpectedNodes = declare(164, rule{since: version.V7})                      // pubsub: the nodes that a count must include
 	KindForward       = declare(170, rule{since: version.V5})                      // execute: has a leader run scripts
 	KindSpace         = declare(171, rule{since: version.V5})                      // diagnostics
 	KindSlowlog       = declare(172, rule{since: version.V5})                      // introspect

@@ -4,8 +4,10 @@ package e2e
 
 import (
 	"io"
+	"strings"
 	"testing"
 
+	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/tooling/harness"
 )
 
@@ -82,4 +84,34 @@ func TestNobodyWaitsForAStoppedOrDrainedNode(t *testing.T) {
 	_, err = d.ExitCode()
 	must(t, err)
 	wantNoSubscriber(t, a)
+}
+
+func TestRestartedNodeDoesNotWaitForALongDeadOne(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c, g := threeAndGateway(t)
+	must(t, c.Nodes[2].Kill())
+	for _, n := range c.Nodes[:2] {
+		awaitReplyWith(t, n, "[lock 0]", "PUBSUB", "NUMSUB", "lock")
+	}
+	must(t, g.Kill())
+	must(t, g.Start())
+	awaitReplyWith(t, g, "OK", "SET", "key", "value")
+	wantNoSubscriber(t, g)
+}
+
+func TestMonitorAndCacheListTellOfASilentNode(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c, g := threeAndGateway(t)
+	cache := setCache(t, c.Nodes[0], 1, 1<<20)
+	cache.await(func(f adminapi.Cache) bool { return f.SilentNodes == 0 })
+	monitor := openSession(t, c.Nodes[0]).want("MONITOR", "+OK")
+	must(t, g.Kill())
+	if line, err := monitor.replies.ReadString('\n'); !strings.Contains(line, "a node does not answer") {
+		t.Errorf("the monitor got %q, %v", line, err)
+	}
+	if out, _, _ := c.Nodes[0].CLI(formBound, "cache", "list"); !strings.Contains(out, "Hits and misses lack") {
+		t.Errorf("cache list prints:\n%s", out)
+	}
 }

@@ -30,6 +30,7 @@ var (
 	announceCall = peercall.New(transport.KindAnnounce, peercall.Empty, peercall.Bool)
 	leaseCall    = peercall.New(transport.KindLease, peercall.Empty, peercall.Bytes)
 	signOffCall  = peercall.New(transport.KindSignOff, peercall.Empty, peercall.Empty)
+	expectedCall = peercall.New(transport.KindExpectedNodes, peercall.Empty, peercall.JSON[[]string]())
 	revokeCall   = peercall.New(transport.KindRevoke, peercall.Empty, peercall.Empty)
 )
 
@@ -90,6 +91,7 @@ func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 	publishCall.Handle(net, b.servePublish)
 	partCall.Handle(net, b.servePart)
 	signOffCall.Handle(net, b.serveSignOff)
+	expectedCall.Handle(net, b.serveExpected)
 	queryCall.Handle(net, b.serveQuery)
 	announceCall.Handle(net, b.serveAnnounce)
 	return b

@@ -2,6 +2,8 @@ package pubsub
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync"
 
 	"shardkv/internal/base/wake"
@@ -31,11 +33,50 @@ func (b *Broker) Watch(ctx context.Context, closeSubscribers func()) {
 		b.observe()
 		due := b.roster.closeDue
 		b.roster.closeDue = false
+		unheard := b.roster.core.Unheard()
 		b.roster.mu.Unlock()
 		if due {
 			closeSubscribers()
 		}
+		if len(unheard) > 0 {
+			b.omitLongSilent(ctx, unheard)
+		}
 	}
+}
+
+// omitLongSilent leaves out those of some nodes that all peers already leave out. Otherwise a
+// member that died long ago would hold up the counts after every restart.
+func (b *Broker) omitLongSilent(ctx context.Context, nodes []string) {
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	peers := b.peers()
+	answers := expectedCall.AskAll(ctx, b.net, peers, peercall.None{})
+	if len(answers) == 0 || len(answers) < len(peers) {
+		return
+	}
+	expected := slices.Clone(peers)
+	for _, answer := range answers {
+		expected = append(expected, answer...)
+	}
+	b.roster.mu.Lock()
+	defer b.roster.mu.Unlock()
+	for _, node := range nodes {
+		if !slices.Contains(expected, node) {
+			b.roster.core.Omit(node)
+		}
+	}
+}
+
+func (b *Broker) serveExpected(_ context.Context, from string, _ peercall.None) ([]string, error) {
+	b.roster.mu.Lock()
+	defer b.roster.mu.Unlock()
+	b.roster.core.Heard(from)                               // Two nodes that start together must not both leave out the other.
+	if _, informed := b.roster.core.Expected(); !informed { // SetView may still be to come.
+		return nil, errors.New("this node has not had a quorum yet")
+	}
+	b.observe() // It may have just woken from a pause.
+	nodes, _ := b.roster.core.Expected()
+	return nodes, nil
 }
 
 // observe updates the roster, whose lock is held.

@@ -7,7 +7,8 @@
 //   - A node closes them when it has been paused, or without a quorum, for CloseAfter.
 //   - A node leaves out another after OmitAfter of silence, during which it had a quorum itself.
 //
-// At most one side of a partition has a quorum.
+// At most one side of a partition has a quorum. A node that has just started need not watch
+// the silence itself, if all live nodes have done so.
 package presence
 
 import (
@@ -35,13 +36,16 @@ type View struct {
 type Roster struct {
 	silence  map[string]int64 // by node id
 	stopped  map[string]int64 // when a node said that it has closed its connections
+	unheard  map[string]bool  // the nodes that have been silent since this one started
 	viewedAt int64
 	safeAt   int64 // when this node last had a quorum, or no subscribers
 	informed bool
 }
 
 // New returns the Roster of a node that starts.
-func New() *Roster { return &Roster{silence: map[string]int64{}, stopped: map[string]int64{}} }
+func New() *Roster {
+	return &Roster{silence: map[string]int64{}, stopped: map[string]int64{}, unheard: map[string]bool{}}
+}
 
 // Observe takes in a view, and says whether this node must close its subscribers' connections.
 func (r *Roster) Observe(v View, now int64) (closeSubscribers bool) {
@@ -59,6 +63,7 @@ func (r *Roster) Observe(v View, now int64) (closeSubscribers bool) {
 		case r.silence[node] >= OmitAfter && !slices.Contains(v.Known, node):
 			delete(r.silence, node)
 			delete(r.stopped, node)
+			delete(r.unheard, node)
 		case v.Quorum:
 			r.silence[node] += watched
 		}
@@ -66,6 +71,7 @@ func (r *Roster) Observe(v View, now int64) (closeSubscribers bool) {
 	for _, node := range v.Known {
 		if _, listed := r.silence[node]; !listed {
 			r.silence[node] = 0
+			r.unheard[node] = true
 		}
 	}
 	for _, node := range v.Live {
@@ -81,6 +87,7 @@ func (r *Roster) Observe(v View, now int64) (closeSubscribers bool) {
 func (r *Roster) Heard(node string) {
 	r.silence[node] = 0
 	delete(r.stopped, node)
+	delete(r.unheard, node)
 }
 
 // Stopped notes that a node has closed all its connections. It announces its next subscriber.
@@ -98,4 +105,20 @@ func (r *Roster) Expected() (nodes []string, informed bool) {
 		}
 	}
 	return nodes, r.informed
+}
+
+// Unheard returns the expected nodes that have been silent since this one started.
+func (r *Roster) Unheard() []string {
+	nodes, informed := r.Expected()
+	if !informed {
+		return nil
+	}
+	return slices.DeleteFunc(nodes, func(node string) bool { return !r.unheard[node] })
+}
+
+// Omit leaves out a node that no live node expects, unless it has been heard meanwhile.
+func (r *Roster) Omit(node string) {
+	if r.unheard[node] {
+		r.silence[node] = OmitAfter
+	}
 }

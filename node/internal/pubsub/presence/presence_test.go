@@ -65,3 +65,23 @@ func TestStoppedNodeIsOmittedUntilItReturns(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnUnheardNodeIsOmittedEarly(t *testing.T) {
+	r := New()
+	r.Observe(view(false, false), 0)
+	if len(r.Unheard()) != 0 {
+		t.Error("a node without a quorum would trust the few that it reaches")
+	}
+	r.Observe(view(false, true), ObserveEvery)
+	for _, node := range r.Unheard() {
+		r.Omit(node)
+	}
+	if !omits(r) {
+		t.Error("the node is still awaited")
+	}
+	r.Heard("other")
+	r.Omit("other")
+	if omits(r) {
+		t.Error("a late answer hides a node that has returned")
+	}
+}
