@@ -193,3 +193,18 @@ func TestPlan(t *testing.T) {
 	p.see("groups", "1004")
 	p.see("plan", "^$")
 }
+
+// The port has a password but no TLS.
+func TestUnprotectedPortIsShown(t *testing.T) {
+	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 4, CtrlerReplicas: 1, GroupReplicas: 1, Password: password},
+		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}})
+	must(t, err)
+	t.Cleanup(func() { must(t, c.Close()) })
+	n := c.Nodes[0]
+	n.Env = []string{"SHARDKV_LISTEN_CLIENT=" + strings.Replace(n.Client, n.Host, "0.0.0.0", 1), "SHARDKV_ADVERTISE_CLIENT=" + n.Client}
+	must(t, c.Start())
+	must(t, c.AwaitServing(bound))
+	p := open(t, "http://"+n.HTTP)
+	p.signIn("", password)
+	p.see("warnings", `a has ports that are unprotected beyond loopback \(client\): set tls.client`)
+}
