@@ -37,9 +37,6 @@ type hosts struct {
 
 func startHosts(t *testing.T) hosts {
 	network, err := netns.Open()
-	if errors.Is(err, netns.ErrNeedsRoot) {
-		t.Skip(err)
-	}
 	must(t, err)
 	t.Cleanup(func() { must(t, network.Close()) })
 	h := hosts{Cluster: newCluster(t), net: network}
@@ -115,9 +112,10 @@ func TestSentinelClientsOutliveTheirNode(t *testing.T) {
 	h := startHosts(t)
 	t.Setenv("SENTINELS", h.Nodes[0].Client+","+h.Nodes[1].Client+","+h.Nodes[2].Client)
 	running := map[string]*deployment{}
-	for _, q := range []queue{ioredis, nodeRedis, predis, redisClient, redisPy, celery, sidekiq} {
+	for _, q := range []queue{ioredis, nodeRedis, predis, phpredis, redisClient, redisPy, celery, sidekiq} {
 		running[q.name] = q.deploy(t, 1, "mymaster", "mymaster")
 	}
+	running[sidekiq8.name] = sidekiq8.deploy(t, 1, "mymaster/2", "mymaster/2") // apart from Sidekiq 6
 	master := func() int {
 		awaitNewJobs(t, "healthy", running)
 		client := &harness.Client{Addr: h.Nodes[2].Client}
@@ -171,11 +169,11 @@ func startHAProxy(t *testing.T, nodes []*harness.Node) string {
 	return front[0]
 }
 
-// The program sets no timeout, so only HAProxy can free it from a frozen node.
+// The programs set no timeout, so only HAProxy can free them from a frozen node.
 func TestHAProxy(t *testing.T) {
 	h := startHosts(t)
 	front := startHAProxy(t, h.Nodes)
-	running := map[string]*deployment{redisPy.name: redisPy.deploy(t, 1, front, front)}
+	running := map[string]*deployment{redisPy.name: redisPy.deploy(t, 1, front, front), laravel.name: laravel.deploy(t, 1, front, front)}
 	workersNode := func() (at int) {
 		awaitNewJobs(t, "healthy", running)
 		must(t, harness.Await(bound, func(context.Context) error {

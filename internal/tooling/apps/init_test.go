@@ -106,7 +106,7 @@ func TestReadmeInit(t *testing.T) {
 // rerunIsolated runs the test in new namespaces, whose processes, mounts and links end with it.
 func rerunIsolated(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("namespaces need root")
+		t.Fatal("namespaces need root: run this test as root")
 	}
 	bin, err := harness.Binary()
 	must(t, err)

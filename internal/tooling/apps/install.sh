@@ -12,6 +12,16 @@ fail() {
   exit 1
 }
 
+# use_suite NAME: adds to options so that apt uses another suite of Debian, with its lists in this folder.
+use_suite() {
+  mirror=$(apt-get indextargets --format "\$(REPO_URI)" "Label: Debian" | sed -n 1p)
+  [ -n "$mirror" ] || fail "apt knows no Debian mirror; run: sudo apt-get update"
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg target=Packages] $mirror $1 main" >sources.list
+  options+=(-o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=-)
+  options+=(-o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
+  apt-get "${options[@]}" update
+}
+
 if ! hash sidekiq haproxy php ccache gcc 2>/dev/null; then
   [ "$(id -u)" = 0 ] || fail "Sidekiq, HAProxy, PHP, ccache or gcc is missing; run: sudo apt-get install ruby-sidekiq haproxy php-cli ccache gcc"
   apt-get update -qq
@@ -27,12 +37,7 @@ if [ ! -d debian ]; then
     cd download
     options=(-qq)
     if ! apt-cache show ruby-redis-client 2>/dev/null | grep '^Version:' >/dev/null; then
-      mirror=$(apt-get indextargets --format "\$(REPO_URI)" "Label: Debian" | sed -n 1p)
-      [ -n "$mirror" ] || fail "apt knows neither ruby-redis-client nor a Debian mirror; run: sudo apt-get update"
-      echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg target=Packages] $mirror trixie main" >sources.list
-      options+=(-o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=-)
-      options+=(-o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
-      apt-get "${options[@]}" update
+      use_suite trixie
     fi
     apt-get "${options[@]}" download php-predis ruby-redis-client
     for package in *.deb; do
@@ -41,6 +46,27 @@ if [ ! -d debian ]; then
     done
   )
   mv download/files debian
+  rm -rf download
+fi
+
+# Only Debian unstable has the current Sidekiq and Laravel. They are unpacked with all that they
+# depend on, and testdata/unstable.sh runs them.
+if [ ! -d unstable ]; then
+  rm -rf download
+  mkdir -p download/{lists,archives}/partial
+  (
+    cd download
+    options=(-qq -o Dir::State::Status=/dev/null -o Debug::NoLocking=true)
+    use_suite sid
+    apt-get "${options[@]}" install --download-only --no-install-recommends ruby-sidekiq php-cli php-redis php-laravel-framework
+    for package in archives/*.deb; do
+      dpkg-deb --extract "$package" files
+      dpkg-deb --show "$package" >>files/versions.txt
+    done
+    ln -s php.default files/usr/bin/php
+    printf 'extension=%s\n' ctype iconv igbinary mbstring posix redis tokenizer >files/php.ini
+  )
+  mv download/files unstable
   rm -rf download
 fi
 
@@ -84,9 +110,10 @@ go build -C "$sources/rueidis" -o "$PWD/conda/bin/rueidis"
 
 tr '=' ' ' <installed-conda.txt
 tr '\t' ' ' <debian/versions.txt
+grep -E '^(ruby-sidekiq|php-redis|php-laravel-framework)\s' unstable/versions.txt | tr '\t' ' '
 tr -s '=' ' ' <conda/installed-pip.txt
 tr -s '=' ' ' <recent/installed.txt
-basename -s .jar java/target/dependency/{spring-boot,spring-session-core,lettuce-core,jedis,redisson}-[0-9]*
+basename -s .jar java/target/dependency/{spring-boot,spring-session-core,lettuce-core,jedis,redisson,vertx-redis-client}-[0-9]*
 sidekiq --version
 node -e 'for (const entry of Object.entries(require("./package.json").dependencies)) console.log(...entry)'
 go -C "$sources/redsync" list -m github.com/go-redsync/redsync/v4

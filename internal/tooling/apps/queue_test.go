@@ -17,12 +17,19 @@ type queue struct {
 	pops           []string // the commands that take a job
 }
 
+// unstable begins the command line of a program from Debian unstable.
+const unstable = "sh unstable.sh "
+
 var (
 	sidekiq = queue{"Sidekiq", "sidekiq -r ./sidekiq_app.rb", "ruby sidekiq_app.rb", []string{"BRPOP"}}
 	celery  = queue{"Celery", "celery -A celery_app worker", "python celery_client.py", []string{"BRPOP"}}
 	bullMQ  = queue{"BullMQ", "node bullmq_worker.js", "node bullmq_client.js", []string{"EVAL", "EVALSHA"}}
 	rq      = queue{name: "RQ", worker: "python rq_app.py work", client: "python rq_app.py"}
 	queues  = []queue{sidekiq, celery, bullMQ}
+
+	sidekiq8 = queue{name: "Sidekiq 8", worker: unstable + sidekiq.worker, client: unstable + sidekiq.client}
+	laravel  = queue{name: "Laravel", worker: unstable + "php laravel_app.php work", client: unstable + "php laravel_app.php"}
+	phpredis = queue{name: "phpredis", worker: unstable + "php phpredis_app.php work", client: unstable + "php phpredis_app.php"}
 )
 
 // scenario runs the queue's scenario beside a worker, which must then shut down cleanly.

@@ -60,6 +60,9 @@ func TestStrictClusterCounts(t *testing.T) {
 			}
 			start(t, c.Nodes[0].Client, nil, recentPython("glide_app.py", "1000")...).wait(t)
 			start(t, c.Nodes[0].Client, nil, append(java("LettuceCountApp"), "1000")...).wait(t)
+			if !redirect { // Vert.x asks a master once for each of its ranges.
+				start(t, c.Nodes[0].Client, nil, append(java("VertxCountApp"), "1000")...).wait(t)
+			}
 			for _, n := range c.Nodes {
 				if stats := awaitReply(t, n.Client, "Errorstats", "INFO", "errorstats"); strings.Contains(stats, "MOVED") {
 					t.Errorf("%s has redirected a client:\n%s", n.Name, stats)

@@ -23,6 +23,10 @@ var scenarios = []struct {
 	{"rueidis", script("rueidis")},
 	{"sessions", script("python", "expired_sessions.py")},
 	{"Sidekiq", sidekiq.scenario},
+	// Database 2 keeps it apart from Sidekiq 6.
+	{"Sidekiq 8", func(t *testing.T, first, second string) { sidekiq8.scenario(t, first+"/2", second+"/2") }},
+	{"Laravel", laravel.scenario},
+	{"phpredis", script(strings.Fields(phpredis.client + " scenario")...)},
 	{"Celery", celery.scenario},
 	{"BullMQ", bullMQ.scenario},
 	{"RQ", rq.scenario},

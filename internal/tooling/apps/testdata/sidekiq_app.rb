@@ -3,15 +3,18 @@ require "sidekiq"
 require "sidekiq/api"
 
 $stdout.sync = true
-# This Sidekiq calls its client library in deprecated ways, whatever the server.
-Redis.silence_deprecations = true
+SIDEKIQ_6 = Sidekiq::VERSION.start_with?("6.")
+# Sidekiq 6 calls its client library in deprecated ways, whatever the server.
+Redis.silence_deprecations = true if SIDEKIQ_6
+CLIENT_ERROR = SIDEKIQ_6 ? Redis::BaseError : RedisClient::Error
 Sidekiq.configure_server do |config|
   config.on(:startup) { print "ready\n" }
-  config.error_handlers << ->(e, _) { print "error #{e.inspect}\n" }
+  config.error_handlers << ->(e, *) { print "error #{e.inspect}\n" }
 end
 if ENV["SENTINELS"] # The host in REDIS_URL is then the master's name.
   sentinels = ENV["SENTINELS"].split(",").map { |addr| addr.split(":") }.map { |host, port| { host:, port: port.to_i } }
-  Sidekiq.redis = { url: ENV["REDIS_URL"], sentinels: }
+  Sidekiq.configure_server { |config| config.redis = { url: ENV["REDIS_URL"], sentinels: } }
+  Sidekiq.configure_client { |config| config.redis = { url: ENV["REDIS_URL"], sentinels: } }
 end
 
 class Record
@@ -39,7 +42,7 @@ def produce
   $stdin.each_line(chomp: true) do |job|
     Record.perform_async(job)
     print "queued #{job}\n"
-  rescue Redis::BaseError => e
+  rescue CLIENT_ERROR => e
     print "error #{e.inspect}\n"
     print "failed #{job}\n"
   end
@@ -67,7 +70,7 @@ def scenario
   await("a job without retries is dead") { Sidekiq::DeadSet.new.find_job(broken) }
 
   await("each job runs once") { Sidekiq.redis { |r| r.lrange("collected", 0, -1) }.map(&:to_i).sort == [*1..50] }
-  await("the worker is listed") { Sidekiq::ProcessSet.new.map { |process| process["queues"] } == [["default"]] }
+  await("the worker is listed") { Sidekiq::ProcessSet.new.map { |process| process.queues } == [["default"]] }
   await("the statistics agree") do
     stats = Sidekiq::Stats.new
     [stats.processed, stats.failed, stats.enqueued, stats.scheduled_size] == [52, 2, 0, 0]
