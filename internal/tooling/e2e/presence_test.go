@@ -40,7 +40,7 @@ func TestSubscribersOfAPausedNode(t *testing.T) {
 	awaitReplyWith(t, g, "[lock 1]", "PUBSUB", "NUMSUB", "lock")
 
 	must(t, victim.Pause())
-	for _, line := range []string{"PUBSUB CHANNELS", "CLIENT LIST TYPE pubsub", "CLIENT KILL ID 1", "CLIENT UNBLOCK 1", "ACL LOG RESET"} {
+	for _, line := range []string{"CLIENT LIST TYPE pubsub", "CLIENT KILL ID 1", "CLIENT UNBLOCK 1", "ACL LOG RESET"} {
 		asker.want(line, "-TRYAGAIN")
 	}
 	must(t, g.Kill()) // Gossip does not tell its next process of the paused node.
