@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/consensus"
+	"shardkv/internal/wave"
 )
 
 // ErrOtherEpoch: the point is of another epoch of the group than the replica.
@@ -71,5 +72,5 @@ func (g *Group) ReadReached(p Point, reads []Read) ([]ReadReply, error) {
 	if g.ctx.Err() != nil {
 		return nil, ErrClosed
 	}
-	return g.read(reads, p.now)
+	return g.read(reads, new(wave.Request), new(wave.Answer), p.now)
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/wave"
 	"shardkv/migrate"
 )
 
@@ -51,14 +53,30 @@ func (g *Group) Read(ctx context.Context, reads []Read) ([]ReadReply, error) {
 // one, said of its term when it sent the reads: with up to three voters the leader
 // then asks nobody.
 func (g *Group) ReadFor(ctx context.Context, w consensus.Witness, reads []Read) ([]ReadReply, error) {
-	start := time.Now()
-	replies, err := linearize(ctx, g.replica, w, func() ([]ReadReply, error) {
-		return g.read(reads, func() int64 { return g.clock.Stamp(g.replica.Term()) })
-	})
-	if err == nil {
-		g.latencies.Since(start, len(replies))
-	}
+	replies, _, err := g.ReadWave(ctx, w, reads, new(wave.Request))
 	return replies, err
+}
+
+// ReadWave is ReadFor for reads that may have marks. If their sender confirms the term, the
+// replies count only once the answer's Quorum is reached.
+func (g *Group) ReadWave(ctx context.Context, w consensus.Witness, reads []Read, q *wave.Request) (replies []ReadReply, a wave.Answer, err error) {
+	start := time.Now()
+	var fault error
+	read := func() {
+		replies, fault = g.read(reads, q, &a, func() int64 { return g.clock.Stamp(g.replica.Term()) })
+	}
+	if q.SenderConfirms {
+		a.Quorum, err = g.replica.ReadUnconfirmed(ctx, w, read)
+	} else {
+		err = g.replica.Read(ctx, w, read)
+		a.Quorum.Term = g.replica.Term() // If it has not grown since an earlier answer, it is the confirmed one.
+	}
+	if err = cmp.Or(closed(err), fault); err != nil {
+		return nil, wave.Answer{}, err
+	}
+	a.Micros = time.Since(start).Microseconds()
+	g.latencies.Since(start, len(replies))
+	return replies, a, nil
 }
 
 // linearize returns what read finds once the replica has applied everything that was
@@ -81,14 +99,16 @@ func closed(err error) error {
 }
 
 // read answers reads from what is published, until the replies are large or slow. now is
-// the leader's log time, 0 if it stands.
-func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
+// the leader's log time, 0 if it stands. It sets the mark and the lookups of a.
+func (g *Group) read(reads []Read, q *wave.Request, a *wave.Answer, now func() int64) ([]ReadReply, error) {
 	v, p, err := g.view()
 	if err != nil {
 		return nil, err
 	}
 	defer v.Close()
 	g.store.IfCold(func() { g.prefetchReads(v, p.View, reads) })
+	a.Mark = p.View.Mark()
+	a.Lookups = make([]wave.Lookups, len(q.Since))
 	replies := make([]ReadReply, 0, len(reads))
 	var lookups kv.Lookups
 	start, size := time.Now(), 0
@@ -103,7 +123,14 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 			}
 			r.Command.Room /= crowdedShare
 		}
-		reply := g.readOne(v, p.View, r, now, &lookups)
+		var own kv.Lookups
+		since, marked := q.MarkOf(i)
+		reply := g.readOne(v, p.View, r, since, now, &own)
+		if marked {
+			a.Lookups[i] = wave.Lookups{Hits: own.Hits, Misses: own.Misses}
+		} else if reply.Code != machine.Throttled { // Otherwise the next try counts them.
+			lookups.Add(own)
+		}
 		if replies = append(replies, reply); reply.Code == machine.Throttled {
 			large = &reads[i].Command
 		}
@@ -120,7 +147,7 @@ func (g *Group) read(reads []Read, now func() int64) ([]ReadReply, error) {
 // readOne executes one read. The remaining time of a key counts down by the
 // leader's clock, which runs on while the log stands, but only the log clock
 // says that it is over.
-func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, now func() int64, lookups *kv.Lookups) ReadReply {
+func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, since wave.Mark, now func() int64, lookups *kv.Lookups) ReadReply {
 	cmd := r.Command
 	cmd.Seed = rand.Uint32()
 	if cmd.Has(kv.FlagIdleTimes) {
@@ -129,12 +156,16 @@ func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, now fun
 	if cmd.Op == kv.OpTTL {
 		cmd.Op = kv.OpPTTL
 	}
-	var own kv.Lookups
-	code, reply := view.ReadCounted(rows, r.Shard, cmd, &own)
-	if reply.Exceeds(cmd.Room) {
-		return ReadReply{Code: machine.Throttled} // The next try counts its lookups.
+	var code machine.Code
+	var reply kv.Reply
+	if since == (wave.Mark{}) {
+		code, reply = view.ReadCounted(rows, r.Shard, cmd, lookups)
+	} else {
+		code, reply = view.ReadSince(rows, r.Shard, cmd, since, lookups)
 	}
-	lookups.Add(own)
+	if reply.Exceeds(cmd.Room) {
+		return ReadReply{Code: machine.Throttled}
+	}
 	if cmd.Op != kv.OpPTTL || code != machine.OK || reply.Kind != kv.Int || reply.Int <= 0 {
 		return ReadReply{code, reply, view.Ask(r.Shard)}
 	}

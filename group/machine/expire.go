@@ -193,6 +193,7 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, reserved txn.Reserved, limit int
 			tx.Delete(data)
 		case kv.Expired(val, m.clock) || m.mutant == migrate.HintTrusted:
 			tx.Delete(data)
+			m.noteExpiry(data)
 			m.dropElements(tx, data, val)
 			m.emitChanged(s, data, 0)
 			m.countRow(s, data, -1)

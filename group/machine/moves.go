@@ -36,6 +36,9 @@ func (m *Machine) moved(tx Tx, s shard.ID) {
 	m.updateTracked(s)
 	m.cacheWrites.reset()
 	m.emitMove(s)
+	if m.state.Shards[s].Status.Serves() {
+		m.history.Reset() // It lacks the writes that another group has made to the shard.
+	}
 	switch m.state.Shards[s].Status {
 	case migrate.Absent, migrate.Pulling:
 		m.forget(s)

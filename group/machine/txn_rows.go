@@ -173,6 +173,13 @@ func (m *Machine) noteWrite(tx Tx, s shard.ID, keyRow []byte, announced bool) {
 	}
 }
 
+// noteExpiry invalidates the marks that precede the deletion of an expired key.
+func (m *Machine) noteExpiry(keyRow []byte) {
+	_, place := splitKeyRow(keyRow)
+	m.history.AddAnnounced(placeHash(place))
+	m.view = nil
+}
+
 // state reads a key and, if asked, its watch row. An expired key does not exist.
 func (v *rows) state(key kv.Key, clock int64, watch bool) (s txn.State, expired bool) {
 	name := []byte(key.Name)

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/base/wake"
+	"shardkv/internal/wave"
 )
 
 // reads gathers callers of ReadIndex: one probe runs at a time, and all who
@@ -148,22 +149,40 @@ func (r *Replica) indexFor(w Witness) (index uint64, ok bool) {
 	if w.Server == "" && r.reads.others.Load() {
 		return 0, false
 	}
+	index, quorum, err := r.unconfirmedIndex(w)
+	return index, err == nil && quorum.Reached()
+}
+
+// unconfirmedIndex returns the commit index, and who else must confirm the term for it to be a read index.
+func (r *Replica) unconfirmedIndex(w Witness) (uint64, wave.Quorum, error) {
 	term, ready := r.lead()
 	if !ready {
-		return 0, false
+		return 0, wave.Quorum{}, ErrNotLeader
 	}
-	index = r.raft.CommitIndex()
-	voters, agree := 0, 0
-	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if id := string(s.ID); id == r.c.ID || id == w.Server && w.Term == term {
-			agree++
+	index := r.raft.CommitIndex()
+	servers := r.raft.GetConfiguration().Configuration().Servers
+	if !r.leads(term) { // The servers may be those of a later term.
+		return 0, wave.Quorum{}, ErrNotLeader
+	}
+	voters := make([]string, 0, len(servers))
+	for _, s := range servers {
+		if s.Suffrage == raft.Voter {
+			voters = append(voters, string(s.ID))
 		}
 	}
-	return index, 2*agree > voters
+	quorum := wave.NewQuorum(term, voters)
+	quorum.Count(wave.Witness{Server: r.c.ID, Term: term})
+	quorum.Count(wave.Witness(w))
+	return index, quorum, nil
+}
+
+// ReadUnconfirmed is Read, but asks nobody. What read saw counts only once the Quorum is reached.
+func (r *Replica) ReadUnconfirmed(ctx context.Context, w Witness, read func()) (wave.Quorum, error) {
+	index, quorum, err := r.unconfirmedIndex(w)
+	if err != nil {
+		return quorum, err
+	}
+	return quorum, r.readAt(ctx, index, read)
 }
 
 // probes runs rounds until the replica is down. A goroutine for each would have to grow its stack.

@@ -5,7 +5,7 @@ import "shardkv/internal/kv"
 // historyChunk is how many writes a History remembers at least.
 const historyChunk = 16 << 10
 
-// announced marks the write of an intent, whose Prepare is in the History too.
+// announced marks a write that a Load has foreseen; see AddAnnounced.
 const announced = 1 << 63
 
 // Position is a point in the History of one replica.
@@ -37,7 +37,8 @@ func (h *History) Add(hash uint64) {
 	h.end.Writes++
 }
 
-// AddAnnounced is Add for the Apply of an intent whose Prepare was added as a write.
+// AddAnnounced is Add for the Apply of an intent whose Prepare was added as a write, and for the
+// deletion of an expired key.
 func (h *History) AddAnnounced(hash uint64) { h.Add(hash | announced) }
 
 // Reset notes that any key may have changed.
@@ -49,6 +50,15 @@ func (h *History) Reset() {
 // Unchanged says whether certainly none of the keys was written since a position. Unless
 // strict, it passes over intents prepared before that: who read the key then has read through them.
 func (h *History) Unchanged(since Position, ops []Op, strict bool) bool {
+	return h.unchanged(since, len(ops), func(i int) uint64 { return kv.Hash48([]byte(ops[i].Key.Name)) }, strict)
+}
+
+// KeysUnchanged is a strict Unchanged for the keys of a command.
+func (h *History) KeysUnchanged(since Position, keys [][]byte) bool {
+	return h.unchanged(since, len(keys), func(i int) uint64 { return kv.Hash48(keys[i]) }, true)
+}
+
+func (h *History) unchanged(since Position, keys int, hashOf func(key int) uint64, strict bool) bool {
 	n := h.end.Writes - since.Writes
 	if since.Replica == 0 || since.Replica != h.end.Replica || n > uint64(len(h.older)+len(h.newer)) {
 		return false
@@ -56,13 +66,18 @@ func (h *History) Unchanged(since Position, ops []Op, strict bool) bool {
 	if n == 0 {
 		return true
 	}
-	hashes := make(map[uint64]bool, len(ops))
-	for i := range ops {
-		hashes[kv.Hash48([]byte(ops[i].Key.Name))] = true
+	const filterSize = 1024
+	var filter [filterSize]bool // It spares most writes a lookup in the map.
+	hashes := make(map[uint64]bool, keys)
+	for i := range keys {
+		hash := hashOf(i)
+		hashes[hash] = true
+		filter[hash%filterSize] = true
 	}
 	for _, chunk := range [][]uint64{h.newer, h.older} {
 		for i := len(chunk) - 1; i >= 0 && n > 0; i, n = i-1, n-1 {
-			if hashes[chunk[i]] || strict && hashes[chunk[i]&^announced] {
+			write := chunk[i]
+			if filter[write%filterSize] && (hashes[write] || strict && hashes[write&^announced]) {
 				return false
 			}
 		}

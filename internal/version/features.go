@@ -88,5 +88,7 @@ const (
 	CappedEntriesRead = V7 // XGROUP stores an ENTRIESREAD above the stream's count.
 	PackedCollections = V7 // Each element of a collection has a row of its own.
 	NoTouch           = V7 // CLIENT NO-TOUCH has no effect.
+	ReadWaves         = V7 // A read of several groups needs a transaction, and each leader confirms its own term.
 	SharedRecency     = V7 // The order of eviction is neither saved nor passed on to other replicas.
+	WriteMix          = V7 // No warning says that most writes span groups.
 )
