@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type cell struct {
 	quota          float64 // cores of a node; 0 means none
 	rate           float64 // operations a second
 	busiest, total float64 // CPU seconds for an operation
+	starved        float64 // threads of the load generator that waited for a core, on average
 	counts         []float64
 	failed         int64
 }
@@ -43,15 +45,7 @@ func runCapacity(ctx context.Context, p plan) (err error) {
 			return err
 		}
 	}
-	var cells []cell
-	for run := 0; run < p.runs && err == nil; run++ {
-		var measured []cell
-		measured, err = measureRun(ctx, p)
-		for _, c := range measured {
-			c.run = run
-			cells = append(cells, c)
-		}
-	}
+	cells, err := measureRuns(ctx, p)
 	fmt.Print(ratioTable("capacity", p, cells, cell.capacity))
 	fmt.Print(ratioTable("rate on this machine", p, cells, func(c cell) float64 { return c.rate }))
 	if err != nil || p.plot == "" {
@@ -60,12 +54,18 @@ func runCapacity(ctx context.Context, p plan) (err error) {
 	return os.WriteFile(p.plot, []byte(chart(p, cells)), 0o644)
 }
 
-// measureRun measures each cell once, on new clusters.
-func measureRun(ctx context.Context, p plan) (cells []cell, err error) {
-	for _, hosts := range p.hosts {
-		err = withCluster(hosts, p, func(c *harness.Cluster) error {
-			measured, err := measureCluster(ctx, c, p)
-			cells = append(cells, measured...)
+// measureRuns gives each number of hosts, in each run, a new cluster of three hosts as its base.
+func measureRuns(ctx context.Context, p plan) (cells []cell, err error) {
+	for run, hosts := range slices.Repeat(p.hosts, p.runs) {
+		if hosts == baseHosts && len(p.hosts) > 1 {
+			continue
+		}
+		err = withBase(hosts, p, func(clusters ...*harness.Cluster) error {
+			measured, err := measureClusters(ctx, clusters, p)
+			for _, c := range measured {
+				c.run = run
+				cells = append(cells, c)
+			}
 			return err
 		})
 		if err != nil {
@@ -75,34 +75,93 @@ func measureRun(ctx context.Context, p plan) (cells []cell, err error) {
 	return cells, nil
 }
 
-func measureCluster(ctx context.Context, c *harness.Cluster, p plan) (cells []cell, err error) {
+// withBase is withCluster, and puts the base first if the plan has one.
+func withBase(hosts int, p plan, use func(...*harness.Cluster) error) error {
+	return withCluster(hosts, p, func(c *harness.Cluster) error {
+		if p.hosts[0] != baseHosts || hosts == baseHosts && p.baseBin == "" {
+			return use(c)
+		}
+		p.bin = cmp.Or(p.baseBin, p.bin)
+		return withCluster(baseHosts, p, func(base *harness.Cluster) error { return use(base, c) })
+	})
+}
+
+func startAtRest(ctx context.Context, c *harness.Cluster, p plan) error {
 	if err := c.Start(); err != nil {
-		return nil, err
+		return err
 	}
 	led, err := awaitRest(ctx, c, p.settle)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	most, err := mostAtOneMaster(c, sentinelSample)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		fmt.Printf("\n%d hosts lead %v groups. Of %d Sentinel clients, one node gets %d.\n", len(led), led, sentinelSample, most)
 	}
-	fmt.Printf("\n%d hosts lead %v groups. Of %d Sentinel clients, one node gets %d.\n\n", len(led), led, sentinelSample, most)
-	fmt.Print(cellHeader())
+	return err
+}
+
+func measureClusters(ctx context.Context, clusters []*harness.Cluster, p plan) (cells []cell, err error) {
+	for _, c := range clusters {
+		if err := startAtRest(ctx, c, p); err != nil {
+			return nil, err
+		}
+	}
+	fmt.Print("\n", cellHeader())
 	for _, name := range p.workloads {
-		if err := workloadOf(name).prepare(c); err != nil {
-			return cells, err
+		for _, c := range clusters {
+			if err := workloadOf(name).prepare(c); err != nil {
+				return cells, err
+			}
 		}
 		for _, kind := range p.kinds {
-			measured, err := measureCell(ctx, c, p, workloadOf(name), kind)
+			measured, err := measureInTurns(ctx, clusters, p, workloadOf(name), kind)
 			if err != nil {
-				return cells, fmt.Errorf("%s from %s clients: %w", name, kind, errors.Join(err, allRunning(c)))
+				return cells, fmt.Errorf("%s from %s clients: %w", name, kind, err)
 			}
-			fmt.Print(cellRow(measured))
-			cells = append(cells, measured)
+			for _, c := range measured {
+				fmt.Print(cellRow(c))
+			}
+			cells = append(cells, measured...)
 		}
 	}
 	return cells, nil
+}
+
+// measureInTurns alternates between the clusters, so that a change in the machine's speed meets them alike.
+func measureInTurns(ctx context.Context, clusters []*harness.Cluster, p plan, w workload, kind string) (cells []cell, err error) {
+	turns := make([][]cell, len(clusters))
+	for range p.turns {
+		for i, c := range clusters {
+			turn, err := measureCell(ctx, c, p, w, kind)
+			if err != nil {
+				return nil, errors.Join(err, allRunning(c))
+			}
+			turns[i] = append(turns[i], turn)
+		}
+		p.learn = 0
+	}
+	for _, ofCluster := range turns {
+		cells = append(cells, meanOf(ofCluster))
+	}
+	return cells, nil
+}
+
+func meanOf(turns []cell) cell {
+	first := turns[0]
+	mean := cell{hosts: first.hosts, workload: first.workload, kind: first.kind, quota: first.quota, counts: make([]float64, len(counts))}
+	n := float64(len(turns))
+	for _, turn := range turns {
+		mean.rate += turn.rate / n
+		mean.busiest += turn.busiest / n
+		mean.total += turn.total / n
+		mean.starved += turn.starved / n
+		mean.failed += turn.failed
+		for i, count := range turn.counts {
+			mean.counts[i] += count / n
+		}
+	}
+	return mean
 }
 
 func measureCell(ctx context.Context, c *harness.Cluster, p plan, w workload, kind string) (cell, error) {
@@ -129,12 +188,16 @@ func measureCell(ctx context.Context, c *harness.Cluster, p plan, w workload, ki
 
 // observe reads the metrics outside the timed part, since serving them costs the nodes CPU.
 func (m *cell) observe(ctx context.Context, c *harness.Cluster, t *traffic) error {
-	if !wake.Sleep(ctx, t.warmup) {
+	recovery := min(t.warmup/2, time.Second) // The first reading holds the clients up.
+	if !wake.Sleep(ctx, t.warmup-recovery) {
 		return ctx.Err()
 	}
 	before, err := readCounters(ctx, c, t)
 	if err != nil {
 		return err
+	}
+	if !wake.Sleep(ctx, recovery) {
+		return ctx.Err()
 	}
 	if err := m.timeOperations(ctx, c, t); err != nil {
 		return err
@@ -152,6 +215,7 @@ func (m *cell) timeOperations(ctx context.Context, c *harness.Cluster, t *traffi
 	for _, n := range c.Nodes {
 		before = append(before, harness.CPUSeconds(n.Pid()))
 	}
+	waited := waitedForCore()
 	start := time.Now()
 	first := t.done.Load()
 	if !wake.Sleep(ctx, t.duration) {
@@ -161,6 +225,7 @@ func (m *cell) timeOperations(ctx context.Context, c *harness.Cluster, t *traffi
 	if operations == 0 {
 		return errors.New("no operation succeeded")
 	}
+	m.starved = float64(waitedForCore()-waited) / float64(time.Since(start))
 	m.rate = operations / time.Since(start).Seconds()
 	for i, n := range c.Nodes {
 		cpu := (harness.CPUSeconds(n.Pid()) - before[i]) / operations

@@ -19,7 +19,7 @@ const upgraded = "upgraded"
 
 var (
 	clusterNames = []string{"three", "four", upgraded}
-	clusterHosts = map[string]int{"three": 3, "four": 4, upgraded: 4}
+	clusterHosts = map[string]int{"three": 3, "four": 4, "six": 6, upgraded: 4}
 )
 
 // costPlan says which costs to compare.

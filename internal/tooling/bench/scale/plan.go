@@ -21,9 +21,10 @@ const maxHosts = 26
 type plan struct {
 	hosts            []int
 	workloads, kinds []string
-	runs             int
+	runs, turns      int
 
 	bin, apps, plot string
+	baseBin         string
 	procs           int
 	quota           float64 // cores
 	roundTrip       time.Duration
@@ -37,17 +38,19 @@ func parsePlan(args []string) (p plan, err error) {
 	flags := flag.NewFlagSet("scale", flag.ExitOnError)
 	p.addSharedFlags(flags)
 	hosts := flags.String("hosts", "3,4,6,12", "numbers of automatic hosts")
-	names := flags.String("workloads", "get,set,mget,mset,multi,sidekiq,celery,rq,laravel,bullmq", "what the clients send, of "+strings.Join(workloadNames(), ", "))
+	names := flags.String("workloads", "get,set,pipeline,sessions,mget,mset,multi,sidekiq,celery,rq,laravel,bullmq", "what the clients send, of "+strings.Join(workloadNames(), ", "))
 	chosen := flags.String("clients", spread, "kinds of clients, of "+strings.Join(kinds, ", "))
 	flags.IntVar(&p.runs, "runs", 1, "how often to measure everything; the last tables give medians and ranges")
 	flags.StringVar(&p.bin, "bin", "", "the shardkv binary (default: built from this tree)")
+	flags.StringVar(&p.baseBin, "base-bin", "", "another binary for the three hosts that ratios refer to")
+	flags.IntVar(&p.turns, "turns", 3, "how often a cluster and its base each take a workload in a run")
 	flags.StringVar(&p.plot, "plot", "", "write the plot to this SVG `file`")
-	flags.Float64Var(&p.quota, "quota", minQuota, "cores for each node during get and set; 0 is no quota")
+	flags.Float64Var(&p.quota, "quota", minQuota, "cores for each node during plain commands; 0 is no quota")
 	flags.IntVar(&p.conns, "conns", 50, "clients for each host, except those of queues")
 	flags.IntVar(&p.queues, "queues", 24, "job queues")
-	flags.DurationVar(&p.warmup, "warmup", 2*time.Second, "unmeasured time of each cell")
+	flags.DurationVar(&p.warmup, "warmup", 2*time.Second, "unmeasured time of each turn")
 	flags.DurationVar(&p.learn, "learn", learningTime, "unmeasured time of sidekiq and laravel, in which the planner colocates their shards")
-	flags.DurationVar(&p.duration, "duration", 5*time.Second, "measured time of each cell")
+	flags.DurationVar(&p.duration, "duration", 5*time.Second, "measured time of each turn")
 	_ = flags.Parse(args) // It exits on an error.
 	if flags.NArg() > 0 {
 		return p, fmt.Errorf("unexpected argument %q: see -help", flags.Arg(0))
@@ -77,8 +80,8 @@ func (p *plan) addSharedFlags(flags *flag.FlagSet) {
 
 func (p plan) validate() error {
 	var faults []error
-	if min(p.runs, p.conns, p.queues, p.workers) < 1 || p.duration <= 0 {
-		faults = append(faults, errors.New("-runs, -conns, -queues, -workers and -duration must be positive"))
+	if min(p.runs, p.turns, p.conns, p.queues, p.workers) < 1 || p.duration <= 0 {
+		faults = append(faults, errors.New("-runs, -turns, -conns, -queues, -workers and -duration must be positive"))
 	}
 	if p.quota != 0 && p.quota < minQuota {
 		faults = append(faults, fmt.Errorf("-quota must be 0 or at least %v", minQuota))

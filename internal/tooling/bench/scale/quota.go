@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"time"
 
 	"shardkv/internal/tooling/harness"
 )
@@ -65,4 +66,17 @@ func withQuota(c *harness.Cluster, cores float64, use func() error) (err error) 
 
 func writeNumber(dir, file string, n int) error {
 	return os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, n), 0o644)
+}
+
+// waitedForCore returns how long this process's threads were ready and did not run. A starved load
+// generator makes batches smaller, while the nodes still look busy. It is 0 if the kernel does not say.
+func waitedForCore() (total time.Duration) {
+	files, _ := filepath.Glob("/proc/self/task/*/schedstat")
+	for _, file := range files {
+		var ran, waited time.Duration
+		text, _ := os.ReadFile(file) // The thread may have ended.
+		_, _ = fmt.Sscan(string(text), &ran, &waited)
+		total += waited
+	}
+	return total
 }

@@ -11,14 +11,14 @@ const baseHosts = 3
 
 // ratios compares a figure of a cell with that of its base in each run that has both, and sorts the results.
 func (p plan) ratios(cells []cell, hosts int, workload, kind string, figure func(cell) float64) (ratios []float64) {
-	for _, c := range cells {
+	for i, c := range cells {
 		if c.hosts != hosts || c.workload != workload || c.kind != kind {
 			continue
 		}
 		base := slices.IndexFunc(cells, func(b cell) bool {
 			return b.run == c.run && b.hosts == baseHosts && b.workload == workload && b.kind == p.kinds[0]
 		})
-		if base >= 0 {
+		if base >= 0 && (base != i || p.baseBin == "") {
 			ratios = append(ratios, figure(c)/figure(cells[base]))
 		}
 	}
@@ -65,7 +65,7 @@ func ratioTable(title string, p plan, cells []cell, figure func(cell) float64) s
 }
 
 func cellHeader() string {
-	titles := []string{"for an operation or job", "clients", "rate, 1/s", "busiest node, µs", "all nodes, µs"}
+	titles := []string{"for an operation or job", "clients", "hosts", "rate, 1/s", "busiest node, µs", "all nodes, µs", "load waits for a core, %"}
 	for _, count := range counts {
 		titles = append(titles, count.title)
 	}
@@ -74,7 +74,7 @@ func cellHeader() string {
 
 func cellRow(c cell) string {
 	fields := []string{workloadOf(c.workload).title, c.kind}
-	for _, figure := range []float64{c.rate, c.busiest * 1e6, c.total * 1e6} {
+	for _, figure := range []float64{float64(c.hosts), c.rate, c.busiest * 1e6, c.total * 1e6, c.starved * 100} {
 		fields = append(fields, fmt.Sprintf("%.0f", figure))
 	}
 	for _, count := range c.counts {

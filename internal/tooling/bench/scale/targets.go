@@ -24,6 +24,9 @@ type target struct {
 }
 
 var targets = []target{
+	{"get", "six", workloadOf("get"), 0, 0, costs{peerCalls: 0.22}},
+	{"mget", "four", workloadOf("mget"), 0, 0, costs{allocations: 90, peerCalls: 0.35}},
+	{"mget-alone", "four", workloadOf("mget-alone"), 0, 0, costs{peerCalls: 4}},
 	{"mset", "four", workloadOf("mset"), 0, 0, costs{allocations: 750, peerCalls: 1}},
 	{"multi", "four", workloadOf("multi"), 0, 0, costs{allocations: 400, peerCalls: 1}},
 	{"multi-mixed", "four", workloadOf("multi-mixed"), 0, 0, costs{allocations: 550, peerCalls: 1}},

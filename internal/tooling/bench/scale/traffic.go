@@ -99,6 +99,16 @@ func (t *traffic) sender(r route) sender {
 	}
 }
 
+// pipelineSender sends the commands of a request without a transaction.
+func (t *traffic) pipelineSender(r route) sender {
+	return func(commands ...[]string) (any, error) {
+		to := r(firstKey(commands[0]))
+		conn := t.pool.take(to)
+		defer t.pool.put(to, conn)
+		return lastReply(conn, commands)
+	}
+}
+
 // each sends requests one after the other, even if some fail.
 func (send sender) each(requests []request) (err error) {
 	for _, r := range requests {

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	storedKeys = 20_000
+	storedKeys   = 20_000
+	storedHashes = 5000
 	// Writes to several keys choose from so many that their transactions rarely meet.
 	wideKeys = 10_000_000
 
@@ -43,8 +44,12 @@ var workloads = []workload{
 	{name: "get", title: "GET", start: requests(command("GET", 1, storedKeys)), stored: smallStrings, round: 5000, throttled: true},
 	{name: "set", title: "SET", start: requests(command("SET", 1, storedKeys, payload)), round: 3000, throttled: true},
 	{name: "set-alone", title: "SET from one client", start: requests(command("SET", 1, storedKeys, payload)), round: 200, clients: 1},
-	{name: "mget", title: "MGET of ten", start: requests(command("MGET", 10, storedKeys)), stored: smallStrings, round: 1000},
-	{name: "mset", title: "MSET of ten", start: requests(command("MSET", 10, wideKeys, payload)), round: 500},
+	{name: "pipeline", title: "pipeline of 12 GETs and 4 SETs", start: pipelines(getsAndSets), stored: smallStrings, round: 500, throttled: true},
+	{name: "sessions", title: "sessions in hashes", start: requests(useSession), stored: smallHashes, round: 3000, throttled: true},
+	{name: "mget", title: "MGET of ten", start: requests(command("MGET", 10, storedKeys)), stored: smallStrings, round: 1000, throttled: true},
+	{name: "mget-alone", title: "MGET of ten from one client", start: requests(command("MGET", 10, storedKeys)), stored: smallStrings, round: 200, clients: 1},
+	{name: "mget-mixed", title: "nine MGETs to one SET", start: requests(mostlyMGet), stored: smallStrings, round: 1000, throttled: true},
+	{name: "mset", title: "MSET of ten", start: requests(command("MSET", 10, wideKeys, payload)), round: 500, throttled: true},
 	{name: "multi", title: "MULTI of four SETs", start: requests(fourSets), round: 500},
 	{name: "multi-mixed", title: "mixed MULTI", start: requests(mixedWrites), round: 500},
 	{name: "multi-alone", title: "mixed MULTI from one client", start: requests(mixedWrites), round: 100, clients: 1},
@@ -91,10 +96,19 @@ func (w workload) prepare(c *harness.Cluster) error {
 
 // requests has each client send one request after the other.
 func requests(next func() request) func(*traffic, []route) error {
+	return closedLoop(next, (*traffic).sender)
+}
+
+// pipelines is requests without MULTI and EXEC.
+func pipelines(next func() request) func(*traffic, []route) error {
+	return closedLoop(next, (*traffic).pipelineSender)
+}
+
+func closedLoop(next func() request, senderOf func(*traffic, route) sender) func(*traffic, []route) error {
 	return func(t *traffic, clients []route) error {
 		var begun atomic.Int64
 		for _, r := range clients {
-			send := t.sender(r)
+			send := senderOf(t, r)
 			t.repeat(func() error {
 				if begun.Add(1) > t.operations {
 					return errFinished
@@ -129,6 +143,50 @@ func smallStrings() (writes [][]string) {
 		writes = append(writes, []string{"SET", fmt.Sprint("key:", i), payload})
 	}
 	return writes
+}
+
+func mostlyMGet() request {
+	if rand.N(10) == 0 {
+		return request{{"SET", randomKey("key:", storedKeys), payload}}
+	}
+	return command("MGET", 10, storedKeys)()
+}
+
+func getsAndSets() (r request) {
+	for range 12 {
+		r = append(r, []string{"GET", randomKey("key:", storedKeys)})
+	}
+	for range 4 {
+		r = append(r, []string{"SET", randomKey("key:", storedKeys), payload})
+	}
+	return r
+}
+
+func storeSession(key string) []string {
+	args := []string{"HSET", key}
+	for field := range 12 {
+		args = append(args, fmt.Sprint("field", field), payload[:16])
+	}
+	return args
+}
+
+func smallHashes() (writes [][]string) {
+	for i := range storedHashes {
+		writes = append(writes, storeSession(fmt.Sprint("user:", i)))
+	}
+	return writes
+}
+
+// useSession reads a hash in 16 of 20 cases, changes a field in 3, and writes it anew in 1.
+func useSession() request {
+	key := randomKey("user:", storedHashes)
+	switch n := rand.N(20); {
+	case n < 16:
+		return request{{"HGETALL", key}}
+	case n < 19:
+		return request{{"HINCRBY", key, "visits", "1"}}
+	}
+	return request{{"DEL", key}, storeSession(key), {"EXPIRE", key, "3600"}}
 }
 
 func fourSets() (r request) {
