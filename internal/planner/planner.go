@@ -36,6 +36,7 @@ type Input struct {
 
 	Colocate bool            `json:",omitzero"`  // shards that often commit together move into one group
 	Links    []affinity.Link `json:",omitempty"` // as the nodes have reported them in this term
+	Writes   WriteMix        `json:",omitzero"`  // likewise, from version 7 on
 }
 
 // Timing holds the planner's delays. Except for ReplaceAfter, zero is the default.

@@ -31,6 +31,7 @@ import (
 //	load [MiB=] [traffic=] [gid=] [first=]   of each shard, or the first few of one group
 //	commit SHARD... rate=  the first shard steadily commits with each other; without shards, all such load ends
 //	colocate on=           cluster.colocate
+//	writes all= spanning= rounds=   report these rates, and show the warnings
 //	sets                   show the sets, and the owners of their shards
 //	wait s=                let time pass, and show the plans that are logged
 //	plan                   show the plan
@@ -127,6 +128,11 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 		m.commit(names, float64(number(t, d, "rate", 100)))
 	case "colocate":
 		d.ScanArgs(t, "on", &m.in.Colocate)
+	case "writes":
+		for range number(t, d, "rounds", 1) {
+			m.in.Writes = m.in.Writes.Next(float64(number(t, d, "all", 0)), float64(number(t, d, "spanning", 0)))
+		}
+		return strings.Join(Next(m.input()).Warnings, "\n")
 	case "sets":
 		for _, set := range m.in.Layout.Together {
 			fmt.Fprintln(&out, set, "in", apply(set, func(id shard.ID) shard.GID { return m.in.Config.Owners[id] }))

@@ -40,6 +40,7 @@ func (c *cluster) warn() {
 		say("%s, but the data needs %s, since %s: raise it or make room", c.limitSetting(), count(bySize.groups, "group"), bySize.reason)
 	}
 	c.warnUnsplittable()
+	c.warnSpanning()
 	for _, h := range c.hosts {
 		if h.broken && h.Auto {
 			say("a replica did not open on %s, so it gets none for %s: see its log, then restart it", h.Name, duration(c.in.Timing.Rest))

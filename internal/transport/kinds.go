@@ -95,6 +95,7 @@ var (
 	KindMembership    = declare(206, rule{since: version.V3})                      // rebalance
 	KindStoredBytes   = declare(207, rule{since: version.V4})                      // rebalance: a replica's size on disk
 	KindCommitSets    = declare(208, rule{since: version.V6})                      // rebalance: the shards that commit together
+	KindWriteTotals   = declare(209, rule{since: version.V7})                      // rebalance: how many writes span groups
 	KindPlannerOrder  = declare(215, rule{since: version.V3, lifetime: brief})     // rebalance
 	KindPages         = declare(225, rule{since: version.V3})                      // paging
 	KindWaitYield     = declare(230, rule{since: version.V3})                      // blocking: has a Registry serve its clients first

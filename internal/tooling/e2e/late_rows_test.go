@@ -102,7 +102,7 @@ var lateLeaves = []lateRequest{{covers: "/v1/node/leave", kind: transport.KindRe
 // harmlessWhenLate lists the calls, commands and routes that need no row, by the reason.
 var harmlessWhenLate = map[string]string{
 	"it only reads": `KindReport KindShards KindWalk KindTerms KindConfigs KindNewest KindRegistry KindAssent KindProgress KindHashes
-		KindVitals KindHashSpan KindLatencies KindPoint KindReadReplica KindRead KindProbe KindSizes KindHasPassword KindKeyspace
+		KindVitals KindHashSpan KindLatencies KindPoint KindReadReplica KindRead KindWriteTotals KindProbe KindSizes KindHasPassword KindKeyspace
 		KindSurvey KindRepairs KindBackupPage KindTraffic KindPointFor KindScriptFetch KindScriptFind KindChannels KindAnnounce KindWalkDB
 		KindWalkShards KindWalkPattern KindRelay KindSpace KindSlowlog KindBusyClients KindTrafficHour KindWarnings KindTornKeys KindClock KindUsage
 		KindBackupsKnown KindSyncTime KindPlannerInput KindMembership KindStoredBytes KindChanges KindCommitSets KindExpectedNodes

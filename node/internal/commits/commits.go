@@ -24,10 +24,28 @@ var seed = maphash.MakeSeed()
 // Sampler keeps a reservoir sample of the commits since its last report. The zero value is ready,
 // and samples nothing until the first report is asked for.
 type Sampler struct {
-	open atomic.Pointer[reservoir]
+	open   atomic.Pointer[reservoir]
+	totals atomic.Pointer[func() Totals]
 
 	mu     sync.Mutex
 	finder affinity.Finder
+}
+
+// Totals counts a node's writes since its start. Commands that take effect together count once.
+type Totals struct {
+	Writes   int64
+	Spanning int64 // those that took two phases
+}
+
+// TakeTotalsFrom names the source of Totals.
+func (s *Sampler) TakeTotalsFrom(source func() Totals) { s.totals.Store(&source) }
+
+// Totals returns zero until there is a source.
+func (s *Sampler) Totals() Totals {
+	if source := s.totals.Load(); source != nil {
+		return (*source)()
+	}
+	return Totals{}
 }
 
 type reservoir struct {

@@ -2,11 +2,13 @@ package coordinator
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
+	"shardkv/node/internal/commits"
 )
 
 // Way is how a write is sent to its groups; see node/router/DESIGN.md.
@@ -35,8 +37,14 @@ const (
 
 // writeCounts counts the writes of a node's clients.
 type writeCounts struct {
-	sent, refused *prometheus.CounterVec
-	sentBy        [ways]prometheus.Counter // spares a plain write the lock of a lookup
+	sent, refused   *prometheus.CounterVec
+	sentBy          [ways]prometheus.Counter // spares a plain write the lock of a lookup
+	taken, spanning atomic.Int64
+}
+
+// Totals counts each write once, however many ways it has tried.
+func (w *writeCounts) Totals() commits.Totals {
+	return commits.Totals{Writes: w.taken.Load(), Spanning: w.spanning.Load()}
 }
 
 func newWriteCounts() *writeCounts {
@@ -60,12 +68,14 @@ func newWriteCounts() *writeCounts {
 func (w *writeCounts) CountWrites(way Way, writes int) {
 	if writes > 0 {
 		w.sentBy[way].Add(float64(writes))
+		w.taken.Add(int64(writes))
 	}
 }
 
 // CountRefusal counts a write that needs another try.
 func (w *writeCounts) CountRefusal(way Way, reason string) {
 	w.refused.WithLabelValues(wayLabels[way], reason).Inc()
+	w.taken.Add(-1)
 }
 
 // reasonOf explains the failure of an attempt.

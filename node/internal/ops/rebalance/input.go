@@ -22,7 +22,7 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 		Now: wake.Monotonic(), Memory: r.memory, Timing: s.cfg.Timing, Shards: r.loads.shards,
 		Version: state.Version(), Layout: state.Layout(), Config: state.Newest(), Removed: state.Hosts().Removed,
 		Ring: cluster.Placement == config.Ring, MinGroups: s.cfg.MinGroups, MaxGroups: s.cfg.MaxGroups(),
-		Colocate: s.colocates(state), Links: r.links.merged,
+		Colocate: s.colocates(state), Links: r.links.merged, Writes: r.writes.mix,
 	}
 	var counts []reconcile.Count
 	for id, n := range t.Nodes {

@@ -71,6 +71,7 @@ type round struct {
 	memory planner.Memory
 	loads  loads
 	links  links
+	writes writes
 	begun  []planner.Step // under way
 }
 
@@ -83,6 +84,7 @@ func New(c Config) *Service {
 	membershipCall.Handle(c.Net, s.serveMembership)
 	storedCall.Handle(c.Net, s.serveStored)
 	linksCall.Handle(c.Net, s.serveLinks)
+	totalsCall.Handle(c.Net, s.serveTotals)
 	return s
 }
 
@@ -121,6 +123,7 @@ func (s *Service) plan(ctx context.Context) (busy bool) {
 	}
 	r.loads = s.measure(ctx, r.loads, c.State().Version())
 	r.links = s.collectLinks(ctx, r.links, c.State())
+	r.writes = s.collectWrites(ctx, r.writes, c.State().Version())
 	plan := planner.Next(s.input(c, r))
 	begun := slices.DeleteFunc(plan.Steps, func(step planner.Step) bool { return step.Waiting != "" })
 	if plan.Decision == nil || s.decide(ctx, c, *plan.Decision, begun, r.begun) {
