@@ -300,7 +300,7 @@ func (n *Node) openRouter(context.Context) (err error) {
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: balances[c.Balance], Metrics: n.metrics.Reads(),
 		Traffic: n.tracker, Commits: n.rebalance.Commits(), ClusterVersion: n.trans.Version,
 		Pages:   paging.New(n.dir.Node(), n.memory.Pins, n.trans, n.replicas.Group),
-		Querier: clockedQuerier{n}, Caches: n.caches.Databases, LookedUp: n.metrics.Keyspace.LookedUp,
+		Querier: clockedQuerier{n}, Waves: n.peers, Caches: n.caches.Databases, LookedUp: n.metrics.Keyspace.LookedUp,
 	})
 	if err != nil {
 		return err

@@ -13,13 +13,20 @@ import (
 	"shardkv/node/internal/budget"
 )
 
-// The reads of one call have the same kv.Room. It ends the request from cluster version 3 on.
+// The reads of one call have the same kv.Room. It follows them in the request from cluster version 3 on.
 
 func (p *Peers) appendRoom(req []byte, reads []group.Read) []byte {
 	if len(reads) == 0 || p.version == nil || p.version() < version.PagedReplies {
 		return req
 	}
 	return binary.AppendUvarint(req, uint64(reads[0].Command.Room))
+}
+
+func roomOf(reads []group.Read) kv.Room {
+	if len(reads) == 0 {
+		return kv.SmallRoom
+	}
+	return reads[0].Command.Room
 }
 
 func readRoom(r *wire.Reader) kv.Room {

@@ -198,11 +198,15 @@ func (s *waySession) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Re
 func (s *waySession) RunWide(_ context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
 	replies, keys := s.execAll(b.Commands)
 	err := s.outcome(keys)
-	spans := b.MaySpan && s.backend.version >= version.SpanningBatches
+	spans := b.ReadOnly || b.MaySpan && s.backend.version >= version.SpanningBatches
 	if s.failed != nil || spansGroups(keys) && !spans || hasKey(keys, "locked") || redirect && s.backend.remote {
 		err = coordinator.ErrNotWide
 	}
-	s.record("wide", len(b.Commands), err)
+	way := "wide"
+	if b.ReadOnly {
+		way = "spanning read"
+	}
+	s.record(way, len(b.Commands), err)
 	return replies, err
 }
 

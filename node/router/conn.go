@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/wave"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/lanes"
 )
@@ -32,6 +33,8 @@ type Conn struct {
 	shards   []shard.ID
 	started  atomic.Pointer[kv.Reply] // by Start, until Finish
 	failed   bool                     // a write of the present pipeline has failed
+
+	spanningReads wave.Backoff // A client whose keys are always busy or large goes straight to transactions.
 }
 
 // Conn returns the place for a new connection.

@@ -267,6 +267,10 @@ func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
 	way, refusal := unbatchedWay(subject{cmd: cmd, version: c.r.txnVersion()}, oneShard, opt.Redirect && !(c.r.keys().Families != nil && oneSlot(cmd.AllKeys())))
 	switch way {
 	case inTransaction:
+		if cmd.Splittable() && !cmd.IsWrite() {
+			c.r.record(cmd, 0)
+			return c.readAtomically(cmd)
+		}
 		c.r.recordKeys(cmd.AllKeys(), cmd.IsWrite())
 		return c.atomically(cmd)
 	case inPieces:

@@ -35,8 +35,9 @@ type Config struct {
 	Origin  uint64        // of the lanes; 0: random. Never the same twice, so set by tests only
 	Table   Table
 	Sender  Sender
-	Querier Querier         // nil: no transactions, as at cluster version 1
-	Pages   *paging.Service // nil: no reply is paged
+	Querier Querier          // nil: no transactions, as at cluster version 1
+	Waves   lanes.WaveSender // nil: reads have no marks and no witnesses, as before cluster version 7
+	Pages   *paging.Service  // nil: no reply is paged
 
 	MaxPending    int64         // bytes of writes that wait for their outcome; more wait or are refused. 0: DefaultMaxPending
 	Pending       *budget.Pool  // takes the place of MaxPending; optional
@@ -104,6 +105,9 @@ func (c *Config) check() error {
 	if c.Caches == nil {
 		c.Caches = func() kv.DBSet { return kv.DBSet{} }
 	}
+	if c.LookedUp == nil {
+		c.LookedUp = func(kv.Lookups) {}
+	}
 	if c.Traffic == nil {
 		c.Traffic = noTraffic{}
 	}
@@ -153,13 +157,14 @@ func Open(c Config) (*Router, error) {
 		Self: c.Self, Shards: c.Shards, Timeout: c.Timeout, Lanes: c.Lanes, Origin: c.Origin,
 		Table: c.Table, Sender: c.Sender, Pending: c.Pending, Metrics: lanes.Metrics(c.Metrics),
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance, Caches: c.Caches,
-		Redirect: r.redirect, Record: r.record, Rereads: r.rereads, DropReply: r.dropReply,
+		Redirect: r.redirect, Record: r.record, Rereads: r.rereads, DropReply: r.dropReply, Waves: c.Waves, HasWaves: r.hasWaves,
 	})
 	r.scanner = scan.New(r.dispatcher, c.Sender.Walk, c.ClusterVersion)
 	r.pins = delivery.NewService(r.dispatcher, pinProtocol{r})
 	r.forwards = delivery.NewService(r.dispatcher, forwardProtocol{})
 	r.cluster = txnclient.New(r.dispatcher, c.Sender, c.Querier, c.Table.Hosts, r.txnVersion, c.Caches).Cluster
 	r.txns = coordinator.New(c.Origin, r.cluster, c.LookedUp)
+	c.Commits.TakeTotalsFrom(r.txns.Totals)
 	return r, nil
 }
 

@@ -29,6 +29,9 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	if hindered || c.r.txnVersion() < version.WideBatches || !c.r.dispatcher.KnowsKeys() {
 		return nil, coordinator.ErrNotWide
 	}
+	if b.ReadOnly {
+		return c.runReads(ctx, b)
+	}
 	start := time.Now()
 	err := coordinator.ErrNotWide
 	inLane := c.locate(b.Commands) && len(b.Watches) == 0

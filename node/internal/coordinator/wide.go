@@ -19,6 +19,7 @@ type WideBatch struct {
 	Commands []kv.Command // each of which txn.FitsWide
 	Execs    int          // how many EXECs they stem from, for the metrics
 	Watches  []txn.Watch  // if one has changed, the batch is refused
+	ReadOnly bool         // it is a wave.SpanningRead instead, and is not logged
 	MaySpan  bool         // it is worth two phases if its keys are in several groups
 	NoRetry  bool         // as in a Request
 	MetLock  bool         // it was refused on a lane, and goes on only if spanning batches contend for its keys
@@ -31,13 +32,16 @@ type WideSession interface {
 	RunWide(ctx context.Context, b WideBatch, redirect bool) ([]kv.Reply, error)
 }
 
-// CountWide counts the outcome of a WideBatch that was sent. To its client an EXEC is a
-// transaction, whichever way it takes.
+// CountWide counts the outcome of a WideBatch that was sent.
 func (c *Coordinator) CountWide(b WideBatch, err error) {
-	outcome := outcomeLabel(err)
-	c.metrics.wide.WithLabelValues(outcome).Inc()
-	if b.Execs > 0 && err != ErrNotWide {
-		c.metrics.outcomes.WithLabelValues(outcome).Add(float64(b.Execs))
+	c.metrics.wide.WithLabelValues(outcomeLabel(err)).Inc()
+	c.CountExecs(b.Execs, err)
+}
+
+// CountExecs counts EXECs that took another way. To its client an EXEC is always a transaction.
+func (c *Coordinator) CountExecs(execs int, err error) {
+	if execs > 0 && err != ErrNotWide {
+		c.metrics.outcomes.WithLabelValues(outcomeLabel(err)).Add(float64(execs))
 	}
 }
 

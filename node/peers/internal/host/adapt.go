@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/internal/wave"
 	"shardkv/migrate"
 )
 
@@ -21,6 +22,7 @@ type Replica interface {
 	ExecuteEncoded(ctx context.Context, data []byte) ([]machine.BatchReply, error)
 	PointFor(ctx context.Context, w consensus.Witness) (group.Point, error)
 	Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error)
+	ReadWave(ctx context.Context, w consensus.Witness, reads []group.Read, q *wave.Request) ([]group.ReadReply, wave.Answer, error)
 	Recount(ctx context.Context)
 	Repair(ctx context.Context, o migrate.Order) (migrate.Inventory, error)
 	WalkFor(ctx context.Context, w consensus.Witness, walk group.Walk) (group.Page, error)
@@ -88,6 +90,14 @@ func (g basicGroup) PointFor(ctx context.Context, w consensus.Witness) (group.Po
 		return own.PointFor(ctx, w)
 	}
 	return g.Point(ctx)
+}
+
+func (g basicGroup) ReadWave(ctx context.Context, w consensus.Witness, reads []group.Read, q *wave.Request) ([]group.ReadReply, wave.Answer, error) {
+	if len(q.Since) > 0 {
+		return nil, wave.Answer{}, consensus.ErrNotLeader
+	}
+	replies, err := g.ReadFor(ctx, w, reads)
+	return replies, wave.Answer{}, err
 }
 
 func (g basicGroup) WalkFor(ctx context.Context, _ consensus.Witness, walk group.Walk) (group.Page, error) {

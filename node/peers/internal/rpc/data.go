@@ -82,9 +82,9 @@ func ReadReads(r *wire.Reader) (shard.GID, []group.Read) {
 
 // AppendReadReplies encodes the replies to reads.
 func AppendReadReplies(b []byte, replies []group.ReadReply) []byte {
-	size := binary.MaxVarintLen32
+	size := 256 // with room for a wave.Answer, so that appending it copies no reply
 	for i := range replies {
-		size += 1 + replies[i].Reply.Size()
+		size += 3 + replies[i].Reply.Size()
 	}
 	b = binary.AppendUvarint(slices.Grow(b, size), uint64(len(replies)))
 	for _, reply := range replies {

@@ -84,8 +84,8 @@ func (p *pipeline) runTogether(choice plan.Choice, ch *chain) error {
 	switch c := p.conn; choice.Way {
 	case plan.Probes:
 		return ch.probe()
-	case plan.Wide:
-		return p.commitWide(ch, choice.MaySpan)
+	case plan.Wide, plan.SpanningRead:
+		return p.runWide(ch, choice)
 	case plan.Forwarded:
 		defer c.io.WatchHangUp(c.session.hangUp).Stop()
 		return ch.forward(c.session.ctx)
@@ -129,10 +129,11 @@ func commandsOf(items []item, buffer []kv.Command) []kv.Command {
 	return cmds
 }
 
-// commitWide has the Backend log the items' commands as one batch.
-func (p *pipeline) commitWide(ch *chain, maySpan bool) error {
+// runWide has the Backend execute the items' commands as one batch.
+func (p *pipeline) runWide(ch *chain, choice plan.Choice) error {
 	c := p.conn
-	b := coordinator.WideBatch{Commands: commandsOf(ch.items, p.cmds), MaySpan: maySpan, NoRetry: len(ch.items) > 1}
+	b := coordinator.WideBatch{Commands: commandsOf(ch.items, p.cmds), MaySpan: choice.MaySpan, NoRetry: len(ch.items) > 1}
+	b.ReadOnly = choice.Way == plan.SpanningRead
 	p.cmds = b.Commands[:0]
 	defer clear(b.Commands)
 	for _, it := range ch.items {

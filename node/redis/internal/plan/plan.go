@@ -5,6 +5,7 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
@@ -12,19 +13,21 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
+	"shardkv/internal/wave"
 )
 
 // Way is how items are executed.
 type Way uint8
 
 const (
-	Local       Way = iota // the node answers them, and sends their messages
-	Rounds                 // the router sends them in batches, and falls back as each needs it
-	Probes                 // reads show that they would find their queues empty
-	Wide                   // they are logged as one atomic batch
-	Forwarded              // the leader of their keys runs them as a chain
-	Chain                  // this node runs them as one transaction, which is given up at any failure
-	Transaction            // this node runs one item as a transaction
+	Local        Way = iota // the node answers them, and sends their messages
+	Rounds                  // the router sends them in batches, and falls back as each needs it
+	Probes                  // reads show that they would find their queues empty
+	Wide                    // they are logged as one atomic batch
+	SpanningRead            // they only read, and their groups answer for one instant
+	Forwarded               // the leader of their keys runs them as a chain
+	Chain                   // this node runs them as one transaction, which is given up at any failure
+	Transaction             // this node runs one item as a transaction
 	ways
 )
 
@@ -115,6 +118,25 @@ func (h History) After(c Choice, ran, waiting int) History {
 
 // Next returns the next way, and how many items take it. Local, Rounds and Transaction never refuse.
 func Next(f *Facts, h History) Choice {
+	c := f.next(h)
+	mayRead := f.Version >= version.ReadWaves && h.refused[SpanningRead] != c.Items
+	if (c.Way == Chain || c.Way == Transaction) && mayRead && f.leading(c.Items, Item.onlyReads) == c.Items {
+		c.Way = SpanningRead
+	}
+	return c
+}
+
+// onlyReads says whether an item may be part of a spanning read.
+func (it Item) onlyReads() bool {
+	if it.onData() {
+		return wave.Fits(*it.Data)
+	}
+	unfit := func(cmd kv.Command) bool { return !wave.Fits(cmd) }
+	return it.local() || len(it.Commands) > 0 && !it.Alone && !it.Watches && !slices.ContainsFunc(it.Commands, unfit)
+}
+
+// next is Next without spanning reads.
+func (f *Facts) next(h History) Choice {
 	mayProbe := f.Idle && !f.Failed && !h.begun && h.refused[Probes] == 0
 	switch {
 	case f.Blocking:

@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/wave"
 	"shardkv/node/internal/budget"
 	"shardkv/node/router/internal/delivery"
 )
@@ -54,6 +55,10 @@ type segment struct {
 	submitted bool    // the connection's own
 	attempts  int     // the attempt's own
 	reason    delivery.Reason
+
+	// Of a part of a wave.SpanningRead, which is one read.
+	since   wave.Mark
+	lookups *kv.Lookups // of all parts, guarded by call.mu
 }
 
 func (s *segment) add(o *op) {

@@ -1,6 +1,7 @@
 // Package lanes sends plain commands, each of which has its keys in one shard. Conn.Run
 // executes a round of them until a deadline, and returns their replies and the batches in doubt.
 // Conn.RunWide does so for commands that run atomically on several shards of a group.
+// Conn.RunSpanning reads several groups at one instant. Reads for leaders leave in waves (waves.go).
 // A write is executed once at most, whatever is lost on the way. Its sequence
 // number is made here, and checked against the dedup table of group/machine.
 //

@@ -17,7 +17,8 @@ type outbox struct {
 	gid     shard.GID
 	clock   logClock
 	writes  delivery.SendQueue[*queue]
-	reads   delivery.SendQueue[*segment]
+	reads   delivery.SendQueue[*segment] // for the next wave
+	leader  leaderState
 	near    delivery.SendQueue[*segment] // reads for this node's replica, which does not lead
 	hot     delivery.SendQueue[*segment] // reads of hot keys, for any replica
 	others  delivery.Targets
@@ -37,25 +38,41 @@ const (
 	readingHot
 )
 
-// claim makes the caller a sender of a kind, if one is needed.
+// claim makes the caller a sender of a kind, if one is needed. The sender of reads for the leader
+// sends a whole wave.
 func (o *outbox) claim(k kind) bool {
-	node, _ := o.set.cfg.Table.Leader(o.gid)
-	local := node == o.set.cfg.Self
 	switch {
+	case k == reading:
+		return o.claimReads() && o.set.waves.join(o)
 	case k == readingNear:
 		return o.near.Claim(delivery.LocalFlights, fillMessage)
 	case k == readingHot:
 		return o.hot.Claim(max(1, len(o.set.cfg.Table.Replicas(o.gid))), nil)
-	case k == writing && local:
+	case o.set.dispatcher.Leads(o.gid):
 		return o.writes.Claim(delivery.LocalFlights, nil)
-	case k == writing:
-		return o.writes.Claim(delivery.RemoteFlights, nil)
-	case local:
-		return o.reads.Claim(delivery.LocalFlights, fillMessage)
-	case o.set.cfg.Balance != ToLeader: // they go to several nodes
-		return o.reads.Claim(delivery.RemoteFlights*max(1, len(o.set.cfg.Table.Replicas(o.gid))), nil)
 	}
-	return o.reads.Claim(delivery.RemoteFlights, fillMessage)
+	return o.writes.Claim(delivery.RemoteFlights, nil)
+}
+
+// claimReads takes a flight for the next wave. A few reads rather wait for the message under way,
+// unless the waves are paced anyway or the messages go to several nodes.
+func (o *outbox) claimReads() bool {
+	balanced := o.set.cfg.Balance != ToLeader && !o.set.dispatcher.Leads(o.gid)
+	if balanced || o.set.waves.paced.Load() {
+		return o.reads.Claim(o.readFlights(), nil)
+	}
+	return o.reads.Claim(o.readFlights(), fillMessage)
+}
+
+// readFlights returns how many waves may have a message under way to the group.
+func (o *outbox) readFlights() int {
+	switch {
+	case o.set.dispatcher.Leads(o.gid):
+		return delivery.LocalFlights
+	case o.set.cfg.Balance != ToLeader:
+		return delivery.RemoteFlights * max(1, len(o.set.cfg.Table.Replicas(o.gid)))
+	}
+	return delivery.RemoteFlights
 }
 
 // fillMessage says whether segments hold FillReads reads.
@@ -84,8 +101,7 @@ func (o *outbox) readQueue(k kind) *delivery.SendQueue[*segment] {
 // once sends one message; false if there was none, then the flight has ended.
 // until is zero for a sender that will call again, and otherwise the caller's deadline.
 func (o *outbox) once(k kind, until time.Time) bool {
-	// Clients whose commands have arrived go first: those then cost no message of
-	// their own, and reads on the leader's node no probe.
+	// Clients whose commands have arrived go first: those then cost no message of their own.
 	runtime.Gosched()
 	if k == writing {
 		return o.sendWrites(until)
@@ -102,6 +118,10 @@ func (o *outbox) kick(k kind) {
 
 // send empties a send queue that was claimed.
 func send(t sendTarget) {
+	if t.kind == reading {
+		sendWaves(t.outbox.startWave())
+		return
+	}
 	for t.outbox.once(t.kind, time.Time{}) {
 	}
 }
@@ -111,6 +131,10 @@ func send(t sendTarget) {
 func (o *outbox) runOnce(k kind, until time.Time) bool {
 	if !o.claim(k) {
 		return false
+	}
+	if k == reading {
+		o.runWave(until)
+		return true
 	}
 	if !o.once(k, until) {
 		return true
@@ -129,6 +153,8 @@ func (o *outbox) runOnce(k kind, until time.Time) bool {
 func (o *outbox) readKind(s *segment) kind {
 	cfg := &o.set.cfg
 	switch {
+	case s.marked():
+		return reading
 	case (cfg.FollowerReads || s.readOnly || s.hot) && o.nearby():
 		return readingNear
 	case s.hot && cfg.Balance == ToLeader && !cfg.Table.Hosts(o.gid):

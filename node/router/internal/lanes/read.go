@@ -10,11 +10,13 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/wave"
 	"shardkv/node/router/internal/delivery"
 )
 
 // readMessage is what one call of Sender.Read carries.
 type readMessage struct {
+	outbox   *outbox
 	segs     []*segment
 	reads    []group.Read
 	from     []int // where the reads of each segment begin
@@ -23,6 +25,13 @@ type readMessage struct {
 	answered bool
 	reserved kv.Room // not zero: it is one large read, for which that much memory is set aside
 	used     int64   // of that, by its reply
+
+	// Of a message in a wave.
+	request   wave.Request
+	answer    wave.Answer
+	leader    string                // the node that it will probably visit
+	witnesses chan wave.Witness     // of its own group, from other messages
+	termsTo   []chan<- wave.Witness // for each of request.TermsOf
 }
 
 var readMessages = sync.Pool{New: func() any { return new(readMessage) }}
@@ -30,13 +39,18 @@ var readMessages = sync.Pool{New: func() any { return new(readMessage) }}
 func (m *readMessage) recycle() {
 	clear(m.segs)
 	clear(m.reads)
-	*m = readMessage{segs: m.segs[:0], reads: m.reads[:0], from: m.from[:0]}
+	request := wave.Request{Since: m.request.Since[:0], TermsOf: m.request.TermsOf[:0]}
+	*m = readMessage{segs: m.segs[:0], reads: m.reads[:0], from: m.from[:0], request: request, termsTo: m.termsTo[:0]}
 	readMessages.Put(m)
 }
 
 // routeRead puts reads into the outbox of the group that serves their shard now,
 // and says where; nowhere if there is none, then they are looked at again later.
 func (set *Set) routeRead(s *segment) sendTarget {
+	if s.room != 0 && s.marked() {
+		set.refuseRead(s, lockedReply)
+		return sendTarget{}
+	}
 	if s.room != 0 {
 		s.call.handBack(s)
 		return sendTarget{}
@@ -81,27 +95,45 @@ func (set *Set) dropRead(s *segment) {
 
 // sendReads sends one message of reads; see once.
 func (o *outbox) sendReads(k kind, until time.Time) bool {
-	m := readMessages.Get().(*readMessage)
-	defer m.recycle()
-	reads, loop := o.readQueue(k), until.IsZero()
+	m := o.takeReads(k)
+	if m == nil {
+		return false
+	}
 	m.until = until
+	o.sendTaken(m, k, until.IsZero())
+	return true
+}
+
+// takeReads fills a message from a send queue. If it returns nil, the caller's flight has ended.
+func (o *outbox) takeReads(k kind) *readMessage {
+	m := readMessages.Get().(*readMessage)
+	m.outbox = o
+	reads := o.readQueue(k)
 	for len(m.reads) == 0 {
 		clear(m.segs)
 		m.segs = reads.Take(m.segs[:0], MaxBatchCommands)
 		if len(m.segs) == 0 {
-			return false
+			m.recycle()
+			return nil
 		}
 		m.segs = o.set.skipLate(m.segs, reads.Cutoff(o.set.cfg.Timeout))
 		if rest := m.fill(); len(rest) > 0 || len(m.reads) == MaxBatchCommands {
 			reads.PutBack(rest)
 			clear(rest) // recycle does not reach it
-			o.kick(k)   // what had no room does not wait for the answer
+			o.set.waves.hurry()
+			o.kick(k) // what had no room does not wait for the answer
 		}
 	}
+	return m
+}
+
+// sendTaken sends a message of takeReads.
+func (o *outbox) sendTaken(m *readMessage, k kind, loop bool) {
+	reads := o.readQueue(k)
 	flight := reads.Depart(m.bytes)
-	defer func() { reads.Arrive(flight, m.answered) }()
 	o.sendMessage(m, k, loop)
-	return true
+	reads.Arrive(flight, m.answered)
+	m.recycle()
 }
 
 func (o *outbox) sendMessage(m *readMessage, k kind, loop bool) {
@@ -155,6 +187,9 @@ func (m *readMessage) add(s *segment) bool {
 		if len(m.reads) > 0 && (m.reserved != 0 || len(m.reads) == MaxBatchCommands || m.bytes+size > MaxBatchBytes) {
 			return false
 		}
+		if s.marked() {
+			m.request.SetMark(len(m.reads), s.since)
+		}
 		m.reads = append(m.reads, group.Read{Shard: s.shard, Command: p.cmd})
 		m.reads[len(m.reads)-1].Command.Room = m.room()
 		m.bytes += size
@@ -180,6 +215,11 @@ func executed(replies []group.ReadReply) (n int) {
 	return n
 }
 
+// needsLeader says whether no other replica may answer. A mark means nothing to the others.
+func (m *readMessage) needsLeader(how Balance) bool {
+	return how == ToLeader || len(m.request.Since) > 0
+}
+
 func (o *outbox) read(m *readMessage, how Balance, loop bool) {
 	if node, _ := o.set.cfg.Table.Leader(o.gid); node == "" || !o.readBalanced(m, how, node, loop) {
 		o.readLeader(m, loop)
@@ -195,7 +235,7 @@ func (o *outbox) readLeader(m *readMessage, loop bool) {
 			if node == set.cfg.Self {
 				way = AtLeader
 			}
-			return set.cfg.Sender.Read(ctx, node, o.gid, m.reads)
+			return o.askLeader(ctx, node, m)
 		})
 	if failure == nil {
 		o.taken(m, replies, way, reading, loop)
@@ -222,7 +262,7 @@ func (o *outbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kin
 		}
 	}
 	for i, s := range m.segs {
-		refusal, over := s.answered(m, m.part(i, replies))
+		refusal, over := s.answered(m, i, replies)
 		if !over {
 			if refusal.Code != machine.OK {
 				o.set.dispatcher.Learn(s.shard, refusal.Code, o.gid, refusal.Ask)
@@ -232,20 +272,24 @@ func (o *outbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kin
 	}
 }
 
-// answered gives replies to the next reads of the segment, up to the first read that was
+// answered gives replies to the next reads of a message's segment i, up to the first read that was
 // refused, and returns the reply of that one. over says that all reads are answered: the
 // segment then belongs to its connection again and must not be touched.
-func (s *segment) answered(m *readMessage, replies []group.ReadReply) (refusal group.ReadReply, over bool) {
+func (s *segment) answered(m *readMessage, i int, replies []group.ReadReply) (refusal group.ReadReply, over bool) {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
 	if s.gone {
 		return refusal, true
 	}
-	for _, p := range replies {
+	for _, p := range m.part(i, replies) {
 		if !s.accept(m, p) {
 			return refusal, false
 		} else if p.Code != machine.OK {
 			return p, false
+		}
+		if s.marked() {
+			own := m.answer.Lookups[m.from[i]]
+			s.lookups.Add(kv.Lookups{Hits: own.Hits, Misses: own.Misses, DB: s.ops[s.at].cmd.DB})
 		}
 		s.ops[s.at].reply = p.Reply
 		s.at++
@@ -275,6 +319,10 @@ func (s *segment) over() bool {
 // go into an outbox at once. mine is the outbox that the caller is about to empty anyway:
 // for any other one a sender is woken.
 func (o *outbox) goOnReading(s *segment, code machine.Code, mine sendTarget) {
+	if code == machine.Expired && s.marked() {
+		o.set.refuseRead(s, kv.SkippedReply)
+		return
+	}
 	if code != machine.OK {
 		if why := delivery.ReasonOf(code, o.gid, s.shard); why.Cause == delivery.Misrouted || why.Cause == delivery.Locked {
 			s.locked.Store(why.Cause == delivery.Locked)

@@ -60,7 +60,7 @@ func (o *outbox) readNear(m *readMessage, loop bool) {
 // false if it is for the leader to do so.
 func (o *outbox) readBalanced(m *readMessage, how Balance, leader string, loop bool) bool {
 	set := o.set
-	if how == ToLeader || leader == set.cfg.Self {
+	if m.needsLeader(how) || leader == set.cfg.Self {
 		return false
 	}
 	n := len(m.reads)
@@ -128,7 +128,7 @@ func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
 		set.cfg.Metrics.Read(Stale, executed(replies))
 		done := 0
 		for i, s := range m.segs {
-			refusal, over := s.answered(m, m.part(i, replies))
+			refusal, over := s.answered(m, i, replies)
 			done = i + 1
 			if !over && refusal.Code == machine.OK && s.room == 0 && done == len(m.segs) {
 				done-- // there was no room for all of it

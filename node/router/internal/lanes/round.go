@@ -22,6 +22,7 @@ type roundState struct {
 	large   []*segment // reads that the connection must send alone
 	spare   int64      // bytes set aside for them and not used
 	wrote   bool
+	inWave  bool  // waves counts its client
 	class   class // of all its writes
 
 	lastWrite shard.ID          // the shard of the last write, whose group a wait for memory watches
@@ -112,7 +113,9 @@ func (r *roundState) addTarget(t sendTarget) {
 
 // kick starts senders for the outboxes that were given something.
 func (r *roundState) kick() {
+	// All are claimed first, so that the round's reads are in one wave.
+	r.targets = slices.DeleteFunc(r.targets, func(t sendTarget) bool { return !t.outbox.claim(t.kind) })
 	for _, t := range r.targets {
-		t.outbox.kick(t.kind)
+		t.outbox.set.senders.Go(t)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/base/workers"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/wave"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
@@ -45,6 +46,11 @@ type Sender interface {
 	ReadStale(gid shard.GID, reads []group.Read, within time.Duration, since time.Time) (replies []group.ReadReply, age time.Duration, ok bool)
 }
 
+// WaveSender is Sender.Read with marks and witnesses.
+type WaveSender interface {
+	ReadWave(ctx context.Context, node string, gid shard.GID, reads []group.Read, q *wave.Request) ([]group.ReadReply, wave.Answer, error)
+}
+
 // Config of a Set. It has no defaults. Fields without a comment are those of router.Config.
 type Config struct {
 	Self          string
@@ -54,6 +60,7 @@ type Config struct {
 	Origin        uint64
 	Table         Table
 	Sender        Sender
+	Waves         WaveSender
 	Pending       *budget.Pool
 	FollowerReads bool
 	MaxStaleness  time.Duration
@@ -61,6 +68,8 @@ type Config struct {
 	Metrics       Metrics
 	Caches        func() kv.DBSet
 
+	// HasWaves says whether Waves may be used yet.
+	HasWaves func() bool
 	// Redirect returns the reply to a command that its client must send to another node.
 	Redirect func(cmd kv.Command, id shard.ID, readOnly bool) (kv.Reply, bool)
 	// Record counts a command, and says whether it reads a hot key.
@@ -87,6 +96,8 @@ type Set struct {
 	written       atomic.Uint64 // the sum of outbox.written
 	outboxes      sync.Map      // shard.GID -> *outbox
 	senders       *workers.Pool[sendTarget]
+	waves         waves
+	waveSenders   *workers.Pool[*readMessage]
 	replicaTimers *deadline.Timers
 }
 
@@ -96,6 +107,8 @@ func New(d *delivery.Dispatcher, c Config) *Set {
 		cfg:           c,
 		dispatcher:    d,
 		senders:       workers.New(send, d.Start, d.Context().Done()),
+		waves:         waves{epoch: time.Now(), gathered: make(chan struct{}, 1)},
+		waveSenders:   workers.New(sendWaves, d.Start, d.Context().Done()),
 		replicaTimers: deadline.NewTimers(d.Context(), min(ReplicaTimeout, c.Timeout/2)),
 	}
 }

@@ -1,0 +1,149 @@
+package lanes
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"shardkv/group"
+	"shardkv/internal/wave"
+	"shardkv/node/peers"
+)
+
+// leaderState is what the answers to a group's reads have shown.
+type leaderState struct {
+	mu        sync.Mutex
+	mark      wave.Mark
+	witnesses wave.Backoff // whether they confirm its term in time
+}
+
+func (l *leaderState) newestMark() wave.Mark {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mark.Replica == 0 {
+		return wave.NoMark
+	}
+	return l.mark
+}
+
+func (l *leaderState) noteMark(mark wave.Mark) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if mark.Replica != l.mark.Replica || mark.Writes > l.mark.Writes {
+		l.mark = mark
+	}
+}
+
+func (l *leaderState) skipsWitnesses() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.witnesses.Skip()
+}
+
+func (l *leaderState) noteWitnesses(inTime bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if inTime {
+		l.witnesses.Succeeded()
+	} else {
+		l.witnesses.Failed()
+	}
+}
+
+// chooseWitnesses has followers tell their terms, where a wave visits enough of their nodes anyway.
+func (set *Set) chooseWitnesses(messages []*readMessage) {
+	if len(messages) < 2 || !set.cfg.HasWaves() {
+		return
+	}
+	for _, m := range messages {
+		if m.needsLeader(set.cfg.Balance) {
+			m.leader, _ = set.cfg.Table.Leader(m.outbox.gid)
+		}
+	}
+	for _, m := range messages {
+		if m.leader != "" {
+			m.chooseWitnesses(messages)
+		}
+	}
+}
+
+func (m *readMessage) chooseWitnesses(messages []*readMessage) {
+	o := m.outbox
+	replicas := o.set.cfg.Table.Replicas(o.gid)
+	missing := len(replicas) / 2
+	visits := make([]*readMessage, 0, 8)
+	for _, node := range replicas {
+		at := slices.IndexFunc(messages, func(other *readMessage) bool { return other.leader == node })
+		switch {
+		case node == m.leader:
+		case node == o.set.cfg.Self: // Its term travels with the message.
+			missing--
+		case at >= 0:
+			visits = append(visits, messages[at])
+		}
+	}
+	if missing <= 0 || len(visits) < missing || o.leader.skipsWitnesses() {
+		return
+	}
+	m.request.SenderConfirms = true
+	m.witnesses = make(chan wave.Witness, len(visits))
+	for _, visit := range visits {
+		visit.request.TermsOf = append(visit.request.TermsOf, o.gid)
+		visit.termsTo = append(visit.termsTo, m.witnesses)
+	}
+}
+
+// askLeader sends a message to a node, and returns the replies once they are known to be linearizable.
+func (o *outbox) askLeader(ctx context.Context, node string, m *readMessage) (replies []group.ReadReply, err error) {
+	set := o.set
+	if len(m.request.Since) == 0 && !set.cfg.HasWaves() {
+		return set.cfg.Sender.Read(ctx, node, o.gid, m.reads)
+	}
+	start := set.waves.now()
+	replies, m.answer, err = set.cfg.Waves.ReadWave(ctx, node, o.gid, m.reads, &m.request)
+	if err != nil {
+		return nil, err
+	}
+	for i, w := range m.answer.Witnesses {
+		m.termsTo[i] <- w
+	}
+	if node != set.cfg.Self {
+		set.waves.observe(o.gid, start, &m.answer)
+	}
+	o.leader.noteMark(m.answer.Mark)
+	if quorum := &m.answer.Quorum; !quorum.Reached() {
+		set.awaitWitnesses(quorum, m.witnesses)
+		o.leader.noteWitnesses(quorum.Reached())
+	}
+	if !m.answer.Quorum.Reached() {
+		return replies, o.confirmAtLeader(ctx, node, &m.answer)
+	}
+	return replies, nil
+}
+
+// awaitWitnesses gives up soon, since a witness may be held up by the reads of its own group.
+func (set *Set) awaitWitnesses(quorum *wave.Quorum, witnesses <-chan wave.Witness) {
+	timeout := time.NewTimer(set.waves.witnessTimeout())
+	defer timeout.Stop()
+	for left := cap(witnesses); left > 0 && !quorum.Reached(); left-- {
+		select {
+		case w := <-witnesses:
+			quorum.Count(w)
+		case <-timeout.C:
+			for len(witnesses) > 0 { // This goroutine may just have run late.
+				quorum.Count(<-witnesses)
+			}
+			return
+		}
+	}
+}
+
+// confirmAtLeader has the replica that gave an answer ask the voters itself, by a call without reads.
+func (o *outbox) confirmAtLeader(ctx context.Context, node string, first *wave.Answer) error {
+	_, second, err := o.set.cfg.Waves.ReadWave(ctx, node, o.gid, nil, new(wave.Request))
+	if err == nil && !second.Confirms(first) {
+		return &peers.NotLeaderError{Leader: node} // It has been elected anew.
+	}
+	return err
+}

@@ -1,0 +1,152 @@
+package lanes
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"shardkv/internal/base/wake"
+	"shardkv/internal/shard"
+	"shardkv/internal/wave"
+)
+
+// waves gathers the reads of a node for the leaders of all groups. A wave has one message for each
+// group that needs one. They leave together, so that a node that answers for one group can confirm
+// the term of another (confirm.go). Each is answered by itself.
+type waves struct {
+	epoch    time.Time
+	clients  atomic.Int64  // that wait for reads
+	awaited  atomic.Int64  // clients that the next wave still waits for, if positive
+	paced    atomic.Bool   // processors are short
+	gathered chan struct{} // poked when awaited reaches 0
+
+	mu    sync.Mutex
+	next  []*outbox // each has claimed a flight
+	pacer wave.Pacer
+}
+
+func (w *waves) now() int64 { return time.Since(w.epoch).Microseconds() }
+
+// enter notes a client whose reads are in their outboxes. leave must follow.
+func (w *waves) enter() {
+	w.clients.Add(1)
+	if w.awaited.Add(-1) == 0 {
+		wake.Poke(w.gathered)
+	}
+}
+
+func (w *waves) leave() { w.clients.Add(-1) }
+
+// join adds an outbox to the next wave. Whoever adds the first one must have the wave sent.
+func (w *waves) join(o *outbox) (first bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.next = append(w.next, o)
+	return len(w.next) == 1
+}
+
+// take waits until the next wave is due, and appends its outboxes to a slice.
+func (w *waves) take(outboxes []*outbox) []*outbox {
+	if w.awaited.Load() > 0 {
+		w.awaitClients()
+	}
+	runtime.Gosched() // Clients whose commands have arrived go first, and so cost no further wave.
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pacer.Depart(int(w.clients.Load()), w.now())
+	w.awaited.Store(int64(w.pacer.Awaited()))
+	w.paced.Store(w.pacer.Awaited() > 0)
+	outboxes = append(outboxes, w.next...)
+	w.next = w.next[:0]
+	return outboxes
+}
+
+func (w *waves) awaitClients() {
+	w.mu.Lock()
+	left := w.pacer.Due() - w.now()
+	w.mu.Unlock()
+	due := time.NewTimer(time.Duration(left) * time.Microsecond)
+	defer due.Stop()
+	for w.awaited.Load() > 0 {
+		select {
+		case <-w.gathered:
+		case <-due.C:
+			return
+		}
+	}
+}
+
+// hurry lets the next wave leave at once.
+func (w *waves) hurry() {
+	w.awaited.Store(0)
+	wake.Poke(w.gathered)
+}
+
+// observe notes a call to another node that began at start.
+func (w *waves) observe(gid shard.GID, start int64, a *wave.Answer) {
+	now := w.now()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pacer.Observe(gid, max(now-start-a.Micros, 0), now)
+}
+
+func (w *waves) witnessTimeout() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Duration(w.pacer.WitnessTimeout(w.now())) * time.Microsecond
+}
+
+// startWave sends the next wave, except for the message to o's group, which it returns if there is one.
+// The caller sends that itself, and so waits for no other group.
+func (o *outbox) startWave() (own *readMessage) {
+	const usualGroups = 16
+	set := o.set
+	messages := make([]*readMessage, 0, usualGroups)
+	for _, member := range set.waves.take(make([]*outbox, 0, usualGroups)) {
+		if m := member.takeReads(reading); m != nil {
+			messages = append(messages, m)
+		}
+	}
+	// All messages are filled before the first leaves, since a witness must speak after a read has begun.
+	set.chooseWitnesses(messages)
+	for _, m := range messages {
+		if m.outbox == o && own == nil {
+			own = m
+		} else {
+			set.waveSenders.Go(m)
+		}
+	}
+	return own
+}
+
+// sendWaves sends a message of a wave, if any, and the following waves that fall to its sender.
+func sendWaves(m *readMessage) {
+	for m != nil {
+		o := m.outbox
+		if !o.sendInWave(m) {
+			return
+		}
+		m = o.startWave()
+	}
+}
+
+// runWave sends one wave from a client's goroutine, which has time until then.
+func (o *outbox) runWave(until time.Time) {
+	m := o.startWave()
+	if m == nil {
+		return
+	}
+	m.until = until
+	if o.sendInWave(m) {
+		o.set.senders.Go(sendTarget{o, reading})
+	}
+}
+
+// sendInWave sends a message and ends its flight. What has come meanwhile joins the next wave.
+// It says whether the caller must have that wave sent.
+func (o *outbox) sendInWave(m *readMessage) bool {
+	o.sendTaken(m, reading, true)
+	o.reads.Leave()
+	return o.reads.Claim(o.readFlights(), nil) && o.set.waves.join(o)
+}

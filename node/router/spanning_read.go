@@ -1,0 +1,99 @@
+package router
+
+import (
+	"context"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
+	"shardkv/internal/wave"
+	"shardkv/node/internal/budget"
+	"shardkv/node/internal/coordinator"
+	"shardkv/node/router/internal/lanes"
+)
+
+// spanningRounds is as many rounds as a transaction takes at best. The first may only fetch new marks.
+const spanningRounds = 2
+
+func (r *Router) hasWaves() bool { return r.cfg.Waves != nil && r.txnVersion() >= version.ReadWaves }
+
+// runReads is RunWide for a batch that only reads.
+func (c *Conn) runReads(ctx context.Context, b coordinator.WideBatch) ([]kv.Reply, error) {
+	if c.locate(b.Commands) {
+		return nil, coordinator.ErrNotWide // In one group a transaction takes one round too, and never a second.
+	}
+	start := time.Now()
+	c.begin(ctx, len(b.Commands))
+	err := c.readSpanning(b.Commands, c.replies)
+	if err == coordinator.ErrNotWide || err != nil && b.NoRetry {
+		return nil, coordinator.ErrNotWide
+	}
+	c.recordWide(b.Commands)
+	c.r.observe(1, start)
+	c.r.txns.CountExecs(b.Execs, err)
+	return c.replies, err
+}
+
+// readAtomically executes a command such as MGET on several shards.
+func (c *Conn) readAtomically(cmd kv.Command) kv.Reply {
+	replies := make([]kv.Reply, 1)
+	switch err := c.readSpanning([]kv.Command{cmd}, replies); err {
+	case nil:
+		return replies[0]
+	case coordinator.ErrNotWide:
+		return c.atomically(cmd)
+	default:
+		return kv.ErrorOf(err).Reply()
+	}
+}
+
+// readSpanning executes reads of several groups at one instant. It returns coordinator.ErrNotWide
+// if they need a transaction.
+func (c *Conn) readSpanning(cmds []kv.Command, replies []kv.Reply) error {
+	if !c.r.hasWaves() || len(c.doubts) > 0 {
+		return coordinator.ErrNotWide
+	}
+	read, ok := wave.Divide(cmds, c.r.keys(), c.r.dispatcher.Serving)
+	if !ok || c.spanningReads.Skip() {
+		return coordinator.ErrNotWide
+	}
+	ofParts := make([]kv.Reply, len(read.Parts))
+	lease := budget.From(c.deadline.Caller())
+	held := lease.Held()
+	for range spanningRounds {
+		lookups := c.lanes.RunSpanning(&read, ofParts)
+		changed, err := spanningOutcome(ofParts)
+		if !changed && err == nil {
+			read.Merge(replies, ofParts)
+			c.r.cfg.LookedUp(lookups)
+			c.spanningReads.Succeeded()
+			return nil
+		}
+		lease.Shrink(max(lease.Held()-held, 0))
+		if err == coordinator.ErrNotWide {
+			break
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c.spanningReads.Failed()
+	c.deadline.Progress()
+	return coordinator.ErrNotWide
+}
+
+// spanningOutcome interprets the replies to the parts of one round.
+func spanningOutcome(replies []kv.Reply) (changed bool, err error) {
+	for _, reply := range replies {
+		switch {
+		case reply.Kind != kv.Error:
+		case reply.Code() == kv.Skipped:
+			changed = true
+		case !lanes.HandedBack(reply) && reply.Code().Retryable(): // The time is up.
+			return changed, reply.Err()
+		default: // A transaction waits for locks, and has wider limits.
+			err = coordinator.ErrNotWide
+		}
+	}
+	return changed, err
+}
