@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 
 	"shardkv/internal/version"
@@ -19,6 +20,9 @@ type ItemCodec struct {
 	IsElement func(sub []byte) bool
 	// Load adds an item and says whether it is well-formed.
 	Load func(c *Collection, item [][]byte) bool
+	// Append, if set, is a faster Load for items that continue the collection in the order of a dump.
+	// It follows a Load of last, and returns how many of the first items it has added.
+	Append func(c *Collection, last [][]byte, items iter.Seq[[][]byte]) int
 }
 
 var itemCodecs = [typeEnd]ItemCodec{
@@ -156,15 +160,29 @@ func (s *Stage) load() Reply {
 	if t != String && s.Version >= version.LongValues {
 		maxPart = s.Limits.Element.Bytes
 	}
-	for _, arg := range s.Args[2:] {
-		if expired || s.Failed() {
-			break
-		}
-		if item, ok := readItem(arg, maxPart); !ok || !itemCodecs[t].Load(c, item) {
-			s.Fail(TextBadItem)
-		}
+	if !expired {
+		c.loadItems(itemCodecs[t], s.Args[2:], maxPart)
 	}
 	return ReplyOK
+}
+
+func (c *Collection) loadItems(codec ItemCodec, args [][]byte, maxPart int) {
+	s := c.Stage
+	for i := 0; i < len(args) && !s.Failed(); i++ {
+		item, ok := readItem(args[i], maxPart)
+		if !ok || !codec.Load(c, item) {
+			s.Fail(TextBadItem)
+		}
+		if i == 0 && codec.Append != nil && s.Version >= version.AppendedLoads && !s.Failed() {
+			i += codec.Append(c, item, func(yield func([][]byte) bool) {
+				for _, arg := range args[1:] {
+					if item, ok := readItem(arg, maxPart); !ok || !yield(item) {
+						return
+					}
+				}
+			})
+		}
+	}
 }
 
 // AppendItem appends byte strings, each with its length.

@@ -82,6 +82,7 @@ const (
 
 	BackupPatches     = V7 // A restore point holds a changed key whole.
 	SkippedCaches     = V7 // A backup cannot leave out the keys of caches.
+	AppendedLoads     = V7 // A load puts the members of a sorted set into its rank tree one by one.
 	BitRangeChecks    = V7 // BITCOUNT and BITPOS check their range only if the key is a string.
 	CacheGrants       = V7 // In a full cache, each group keeps its share by shards, however old its keys are.
 	CancelDrains      = V7 // A drain cannot be cancelled.

@@ -54,6 +54,15 @@ func EntrySub(name []byte) []byte {
 	return append(sub, digest[:]...)[:nameOffset+maxInline+1]
 }
 
+// Digest returns the SHA-256 of a name. That of a long one is already in its EntrySub.
+func Digest(name, sub []byte) []byte {
+	if len(name) > maxInline {
+		return sub[nameOffset : nameOffset+sha256.Size]
+	}
+	digest := sha256.Sum256(name)
+	return digest[:]
+}
+
 func longNameSub(sub []byte) []byte {
 	return append([]byte{longNameRow}, sub[nameOffset:nameOffset+sha256.Size]...)
 }
@@ -101,6 +110,9 @@ func (d Dict) Has(name []byte) bool {
 
 // Add stores a name that the dict does not have. It keeps both slices.
 func (d Dict) Add(name, value []byte) { d.addRow(EntrySub(name), name, value) }
+
+// AddAt is Add for a caller that has the name's EntrySub.
+func (d Dict) AddAt(sub, name, value []byte) { d.addRow(sub, name, value) }
 
 func (d Dict) addRow(sub, name, value []byte) {
 	if most := d.Stage.Limits.Value; len(name) > most.Bytes {

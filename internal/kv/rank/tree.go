@@ -161,6 +161,32 @@ func (t *Tree) Added(sub []byte) {
 	}
 }
 
+// EndsWith says whether a row is the last, and Appended may follow.
+func (t *Tree) EndsWith(sub []byte) bool {
+	ends := t.last().Count <= MaxLeaf // or upkeep has yet to split that leaf
+	t.rows(kv.Range{Hint: 1}.After(sub), func(_, _ []byte) bool {
+		ends = false
+		return false
+	})
+	return ends
+}
+
+// Appended counts ascending rows that have been inserted behind the last one. It reads no rows,
+// and changes the tree once for each leaf.
+func (t *Tree) Appended(last []byte, subs [][]byte) {
+	for leaf := range slices.Chunk(subs, MaxLeaf/2) {
+		l := t.last()
+		before := l.Count
+		l.Count += int64(len(leaf))
+		if l.Count < MaxLeaf {
+			t.setCount(l, l.Count)
+		} else {
+			t.splitAt(l, boundBetween(last, leaf[0]), before)
+		}
+		last = leaf[len(leaf)-1]
+	}
+}
+
 // Removed counts a row out.
 func (t *Tree) Removed(sub []byte) {
 	l := t.Find(sub)
@@ -202,11 +228,7 @@ func (t *Tree) splitLeaf(l Leaf) {
 			previous = append(previous[:0], sub...)
 			return true
 		}
-		same := 0
-		for same < min(len(previous), len(sub)-1) && previous[same] == sub[same] {
-			same++
-		}
-		bound = bytes.Clone(sub[:same+1])
+		bound = boundBetween(previous, sub)
 		return false
 	})
 	if bound == nil {
@@ -214,6 +236,15 @@ func (t *Tree) splitLeaf(l Leaf) {
 		return
 	}
 	t.splitAt(l, bound, MaxLeaf/2)
+}
+
+// boundBetween returns the shortest bound that separates two ascending subkeys.
+func boundBetween(previous, sub []byte) []byte {
+	same := 0
+	for same < min(len(previous), len(sub)-1) && previous[same] == sub[same] {
+		same++
+	}
+	return bytes.Clone(sub[:same+1])
 }
 
 func (t *Tree) splitAt(l Leaf, at []byte, before int64) {

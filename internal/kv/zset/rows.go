@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -58,7 +59,21 @@ func (e scored) row() (sub, value []byte) {
 		return e.key(), nil
 	}
 	digest := sha256.Sum256(e.member)
-	return append(sortKey(scoreCode(e.score), e.member[:maxSortedPrefix]), digest[:]...), e.member[maxSortedPrefix:]
+	return e.longRow(digest[:])
+}
+
+// rowBeside is row for a caller that has the member's subkey in the dict, which holds the same digest.
+func (e scored) rowBeside(entry []byte) (sub, value []byte) {
+	if len(e.member) <= maxSortedPrefix {
+		return e.key(), nil
+	}
+	return e.longRow(dict.Digest(e.member, entry))
+}
+
+func (e scored) longRow(digest []byte) (sub, value []byte) {
+	key := append(make([]byte, 0, tieLen+len(digest)), scoreRow)
+	key = append(binary.BigEndian.AppendUint64(key, scoreCode(e.score)), e.member[:maxSortedPrefix]...)
+	return append(key, digest...), e.member[maxSortedPrefix:]
 }
 
 // rowSortKey returns the sort key of a row of the score index, as a copy.
@@ -229,5 +244,35 @@ func loadScored(c *kv.Collection, item [][]byte) bool {
 	return true
 }
 
+// appendScored hashes each member once, and fills the rank tree by leaves.
+func appendScored(c *kv.Collection, loaded [][]byte, items iter.Seq[[][]byte]) int {
+	z := zset{dict.Dict{Collection: c}}
+	if !z.indexed() || z.HasDiscarded() {
+		return 0
+	}
+	last, _ := scored{loaded[0], scoreArg(c.Stage, loaded[1], kv.TextBadItem)}.row()
+	if !z.tree().EndsWith(last) {
+		return 0
+	}
+	subs := [][]byte{last}
+	for item := range items {
+		if len(item) != 2 {
+			break
+		}
+		e := scored{item[0], scoreArg(c.Stage, item[1], kv.TextBadItem)}
+		entry := dict.EntrySub(e.member)
+		sub, value := e.rowBeside(entry)
+		if _, exists := z.Get(entry); exists || c.Stage.Failed() || bytes.Compare(sub, subs[len(subs)-1]) <= 0 {
+			break
+		}
+		z.Insert(sub, value)
+		z.noteInserted(sub)
+		z.AddAt(entry, e.member, sub[1:memberOffset:memberOffset])
+		subs = append(subs, sub)
+	}
+	z.tree().Appended(last, subs[1:])
+	return len(subs) - 1
+}
+
 // Items is the codec of sorted sets: a member and its score as text.
-var Items = kv.ItemCodec{Dump: dumpScored, Load: loadScored}
+var Items = kv.ItemCodec{Dump: dumpScored, Load: loadScored, Append: appendScored}
