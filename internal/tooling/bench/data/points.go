@@ -88,7 +88,7 @@ func (s *scene) pointPause(ctx context.Context) error {
 			if err := pause(ctx, margin); err != nil {
 				return err
 			}
-			cut, err := delta.Pin(ctx, s.Nodes[0].Post)
+			cut, err := delta.Pin(ctx, s.Nodes[0].Post, false)
 			if err != nil {
 				return err
 			}
