@@ -114,13 +114,16 @@ func TestMatchOfManyMembersWithAShortTimeout(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	src, dir := emptyNode(t, 4, 1), t.TempDir()
-	inPipelines(t, dial(t, src), 3000, func(i int) []any {
-		args := []any{"ZADD", "large"}
-		for j := range 100 {
-			args = append(args, j, 100*i+j)
-		}
-		return args
-	})
+	client := dial(t, src)
+	for round := range 30 { // A longer pipeline may outlast the client's timeout on a busy host.
+		inPipelines(t, client, 100, func(i int) []any {
+			args := []any{"ZADD", "large"}
+			for j := range 100 {
+				args = append(args, j, 10_000*round+100*i+j)
+			}
+			return args
+		})
+	}
 	repliesTo(t, src, "MSET a 1 z 2")
 	wantBackup(t, src, 0, "", "create", dir)
 	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 1, GroupReplicas: 1},
