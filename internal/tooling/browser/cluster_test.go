@@ -206,5 +206,5 @@ func TestUnprotectedPortIsShown(t *testing.T) {
 	must(t, c.AwaitServing(bound))
 	p := open(t, "http://"+n.HTTP)
 	p.signIn("", password)
-	p.see("warnings", `a has ports that are unprotected beyond loopback \(client\): set tls.client`)
+	p.see("warnings", `a has ports that are unprotected beyond loopback \(client\)\s+set tls.client`)
 }
