@@ -29,9 +29,13 @@ func mostSpan(all, spanning float64) bool { return spanning >= minSpanningRate &
 // keep about the rate of a single one.
 func (c *cluster) warnSpanning() {
 	w := c.in.Writes
-	hosts := len(filter(c.hosts, func(h *host) bool { return h.live && h.Auto }))
-	advised := max(hosts/max(c.in.Replicas, 1), 1)
-	if w.Rounds < linkRounds || len(c.freeGroups()) <= advised || c.exceedsLimit(advised+1) {
+	if w.Rounds < linkRounds || !c.measured() {
+		return
+	}
+	hosts := filter(c.hosts, func(h *host) bool { return h.live && h.Auto })
+	groups := c.freeGroups()
+	advised := max(len(hosts)/max(c.in.Replicas, 1), c.groupsForSize(hosts).groups, 1)
+	if len(groups) <= advised || c.exceedsLimit(advised+1) || c.lackForMerge(surplus(groups, advised)).host != nil {
 		return
 	}
 	if w.Rounds < gatherRounds && !mostSpan(w.All, w.Spanning-c.linkedRate()) {
@@ -39,11 +43,11 @@ func (c *cluster) warnSpanning() {
 	}
 	colocation := "colocation cannot bring their keys together"
 	if !c.in.Colocate {
-		colocation = "colocation is off"
+		colocation = "cluster.colocate, which helps if the same keys recur, is not in effect"
 	}
 	price := "fewer hosts would lead, so other commands and scripts would have less capacity"
-	if spare := hosts - advised*c.in.Replicas; spare > 0 {
-		price += fmt.Sprintf(", and %d of %d hosts would hold no data", spare, hosts)
+	if spare := len(hosts) - advised*c.in.Replicas; spare > 0 {
+		price += fmt.Sprintf(", and %d of %d hosts would hold no data", spare, len(hosts))
 	}
 	setting := fmt.Sprint("cluster.max_groups = ", advised)
 	if c.in.MinGroups > advised {
