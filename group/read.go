@@ -110,6 +110,7 @@ func (g *Group) read(reads []Read, q *wave.Request, a *wave.Answer, now func() i
 	a.Mark = p.View.Mark()
 	a.Lookups = make([]wave.Lookups, len(q.Since))
 	replies := make([]ReadReply, 0, len(reads))
+	at := now() // once, so that the times in an EXEC agree
 	var lookups kv.Lookups
 	start, size := time.Now(), 0
 	var large *kv.Command // the last one that had no room
@@ -125,7 +126,7 @@ func (g *Group) read(reads []Read, q *wave.Request, a *wave.Answer, now func() i
 		}
 		var own kv.Lookups
 		since, marked := q.MarkOf(i)
-		reply := g.readOne(v, p.View, r, since, now, &own)
+		reply := g.readOne(v, p.View, r, since, at, &own)
 		if marked {
 			a.Lookups[i] = wave.Lookups{Hits: own.Hits, Misses: own.Misses}
 		} else if reply.Code != machine.Throttled { // Otherwise the next try counts them.
@@ -147,11 +148,11 @@ func (g *Group) read(reads []Read, q *wave.Request, a *wave.Answer, now func() i
 // readOne executes one read. The remaining time of a key counts down by the
 // leader's clock, which runs on while the log stands, but only the log clock
 // says that it is over.
-func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, since wave.Mark, now func() int64, lookups *kv.Lookups) ReadReply {
+func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, since wave.Mark, now int64, lookups *kv.Lookups) ReadReply {
 	cmd := r.Command
 	cmd.Seed = rand.Uint32()
 	if cmd.Has(kv.FlagIdleTimes) {
-		cmd.Leader = &kv.Leader{Ahead: max(0, now()-view.Clock()), Polls: &g.polls}
+		cmd.Leader = &kv.Leader{Ahead: max(0, now-view.Clock()), Polls: &g.polls}
 	}
 	if cmd.Op == kv.OpTTL {
 		cmd.Op = kv.OpPTTL
@@ -169,7 +170,7 @@ func (g *Group) readOne(rows machine.Reader, view *machine.View, r Read, since w
 	if cmd.Op != kv.OpPTTL || code != machine.OK || reply.Kind != kv.Int || reply.Int <= 0 {
 		return ReadReply{code, reply, view.Ask(r.Shard)}
 	}
-	if now := now(); now > view.Clock() {
+	if now > view.Clock() {
 		reply.Int = max(1, reply.Int-(now-view.Clock()))
 	}
 	if r.Command.Op == kv.OpTTL {

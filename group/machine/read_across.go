@@ -27,7 +27,8 @@ func (v *View) readAcross(r Reader, c kv.Command, total *kv.Lookups) (Code, kv.R
 func (v *View) Mark() wave.Mark { return v.history.End() }
 
 // ReadSince is ReadCounted for a part of a wave.SpanningRead, whose reply must have been the same
-// ever since a mark. It is refused as Expired if a newer mark may do, and as Locked if it needs a transaction.
+// ever since a mark. The code Expired says that the mark is too old for its keys, and Locked that
+// the read needs a transaction.
 func (v *View) ReadSince(r Reader, s shard.ID, c kv.Command, since wave.Mark, total *kv.Lookups) (Code, kv.Reply) {
 	if code := v.Accepts(s); code != OK {
 		return code, kv.Reply{}

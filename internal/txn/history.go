@@ -5,7 +5,7 @@ import "shardkv/internal/kv"
 // historyChunk is how many writes a History remembers at least.
 const historyChunk = 16 << 10
 
-// announced marks a write that a Load has foreseen; see AddAnnounced.
+// announced marks a write that only a strict check counts; see AddAnnounced.
 const announced = 1 << 63
 
 // Position is a point in the History of one replica.

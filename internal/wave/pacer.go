@@ -52,7 +52,8 @@ func (p *Pacer) Observe(gid shard.GID, transit, now int64) {
 		l.roundTrip = transit
 		l.roundTripAt = now
 	}
-	delay := min(transit-l.roundTrip, 4*l.delay+minInterval) // One stall is no shortage.
+	delay := max(transit-2*l.roundTrip, 0)    // The second round trip allows for jitter.
+	delay = min(delay, 4*l.delay+minInterval) // One stall is no shortage.
 	l.delay += (delay - l.delay) / 16
 	l.delayAt = now
 }

@@ -16,7 +16,7 @@ func TestWavesWaitOnlyWhileProcessorsAreShort(t *testing.T) {
 	}{
 		{"all calls queue", 50, 100, []int64{2000, 3000, 2000}, true},
 		{"one client", 1, 100, []int64{2000, 3000, 2000}, false},
-		{"a long way", 50, 20_000, []int64{50, 50, 50}, false},
+		{"a long way with jitter", 50, 2000, []int64{1000, 1500, 1000}, false},
 		{"some groups are slow", 50, 100, []int64{50, 300_000, 300_000}, false},
 		{"the only other group is slow", 50, 100, []int64{300_000}, false},
 	} {

@@ -198,12 +198,12 @@ func (s *waySession) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Re
 func (s *waySession) RunWide(_ context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
 	replies, keys := s.execAll(b.Commands)
 	err := s.outcome(keys)
-	spans := b.ReadOnly || b.MaySpan && s.backend.version >= version.SpanningBatches
+	spans := b.Unlogged || b.MaySpan && s.backend.version >= version.SpanningBatches
 	if s.failed != nil || spansGroups(keys) && !spans || hasKey(keys, "locked") || redirect && s.backend.remote {
 		err = coordinator.ErrNotWide
 	}
 	way := "wide"
-	if b.ReadOnly {
+	if b.Unlogged {
 		way = "spanning read"
 	}
 	s.record(way, len(b.Commands), err)

@@ -15,12 +15,21 @@ import (
 // spanningRounds is as many rounds as a transaction takes at best. The first may only fetch new marks.
 const spanningRounds = 2
 
+// chainShare divides the timeout for the reads of a chain. If one needs a dead group, the others must go on.
+const chainShare = 8
+
 func (r *Router) hasWaves() bool { return r.cfg.Waves != nil && r.txnVersion() >= version.ReadWaves }
 
 // runReads is RunWide for a batch that only reads.
 func (c *Conn) runReads(ctx context.Context, b coordinator.WideBatch) ([]kv.Reply, error) {
 	if c.locate(b.Commands) {
 		return nil, coordinator.ErrNotWide // In one group a transaction takes one round too, and never a second.
+	}
+	if b.NoRetry {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.r.cfg.Timeout/chainShare)
+		defer cancel()
+		defer c.deadline.Stop()
 	}
 	start := time.Now()
 	c.begin(ctx, len(b.Commands))
@@ -74,6 +83,7 @@ func (c *Conn) readSpanning(cmds []kv.Command, replies []kv.Reply) error {
 			break
 		}
 		if err != nil {
+			c.spanningReads.Failed()
 			return err
 		}
 	}

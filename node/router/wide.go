@@ -29,7 +29,7 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	if hindered || c.r.txnVersion() < version.WideBatches || !c.r.dispatcher.KnowsKeys() {
 		return nil, coordinator.ErrNotWide
 	}
-	if b.ReadOnly {
+	if b.Unlogged {
 		return c.runReads(ctx, b)
 	}
 	start := time.Now()

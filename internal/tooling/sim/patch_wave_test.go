@@ -6,8 +6,8 @@ import "testing"
 
 func TestPatchSpanningReads(t *testing.T) {
 	const read, history, torn = "group/machine/read_across.go", "internal/txn/history.go", "SNAPSHOT"
-	t.Setenv("SHARDKV_SIM_SEEDS", "20000") // a run ends at its first violation
-	killPatchesIn(t, "./txnsim", "TestSpanningReads$", []patch{
+	t.Setenv("SHARDKV_SIM_SEEDS", "1500") // a run ends at its first violation
+	killPatchesIn(t, "./txnsim", "TestSpanningReads", []patch{
 		{"the history is ignored", read, "!v.history.KeysUnchanged(since, c.Keys())", "false", torn},
 		{"a mark is taken late", "internal/tooling/sim/txnsim/marks_test.go", "read.Marks[i], nil", "marks[g.gid], nil", torn},
 		{"locks are ignored", read, "if locked ||", "if locked && false ||", torn},

@@ -145,6 +145,9 @@ func (b *batch) attempt(ctx context.Context) error {
 		b.plan.Idle = c.advisor.NoteAttempt(a)
 	}
 	c.countAttempt(a, b.executed(), err)
+	if !b.plan.ReadOnly {
+		c.countSpanning(a, b.executed(), err)
+	}
 	for _, j := range b.jobs {
 		if j.contended != nil && contended(err) {
 			j.contended(j.keys)

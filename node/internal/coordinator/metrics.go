@@ -80,7 +80,6 @@ func (m *metrics) countAttempt(a attempt, transactions int, err error) {
 	case a.Distributed():
 		result = "two_phase"
 		count = transactions
-		m.spanning.Add(int64(transactions))
 	case a.Logged():
 		result = "one_phase"
 	}

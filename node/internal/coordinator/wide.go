@@ -16,10 +16,10 @@ var ErrNotWide = errors.New("ERR the commands cannot share a batch")
 
 // WideBatch is commands that are logged as they are, in the place of a transaction.
 type WideBatch struct {
-	Commands []kv.Command // each of which txn.FitsWide
+	Commands []kv.Command // each of which txn.FitsWide, or wave.Fits if it is Unlogged
 	Execs    int          // how many EXECs they stem from, for the metrics
 	Watches  []txn.Watch  // if one has changed, the batch is refused
-	ReadOnly bool         // it is a wave.SpanningRead instead, and is not logged
+	Unlogged bool         // it only reads, and runs as a wave.SpanningRead
 	MaySpan  bool         // it is worth two phases if its keys are in several groups
 	NoRetry  bool         // as in a Request
 	MetLock  bool         // it was refused on a lane, and goes on only if spanning batches contend for its keys
@@ -97,6 +97,7 @@ func (c forSpanning) TakeID(ctx context.Context, reach txn.Reach) (txn.ID, error
 
 func (c forSpanning) Finish(id txn.ID, s *txn.SharedCommit, batches int, outcome error) {
 	c.countAttempt(s, batches, outcome)
+	c.countSpanning(s, batches, outcome)
 	id.Seq++ // the place of the drops
 	c.lanes.put(id)
 	task, drops := s.Finish()

@@ -78,6 +78,13 @@ func (w *writeCounts) CountRefusal(way Way, reason string) {
 	w.taken.Add(-1)
 }
 
+// countSpanning counts the writes of an attempt if it has committed in two phases.
+func (w *writeCounts) countSpanning(a attempt, writes int, err error) {
+	if err == nil && a.Distributed() {
+		w.spanning.Add(int64(writes))
+	}
+}
+
 // reasonOf explains the failure of an attempt.
 func reasonOf(err error) string {
 	switch {

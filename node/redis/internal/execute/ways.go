@@ -133,7 +133,7 @@ func commandsOf(items []item, buffer []kv.Command) []kv.Command {
 func (p *pipeline) runWide(ch *chain, choice plan.Choice) error {
 	c := p.conn
 	b := coordinator.WideBatch{Commands: commandsOf(ch.items, p.cmds), MaySpan: choice.MaySpan, NoRetry: len(ch.items) > 1}
-	b.ReadOnly = choice.Way == plan.SpanningRead
+	b.Unlogged = choice.Way == plan.SpanningRead
 	p.cmds = b.Commands[:0]
 	defer clear(b.Commands)
 	for _, it := range ch.items {

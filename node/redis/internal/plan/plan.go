@@ -102,7 +102,7 @@ func (h History) After(c Choice, ran, waiting int) History {
 		h.inTurn = waiting
 	case c.Way == Chain && ran < c.Items:
 		h.chainLimit = 2 * ran
-	case c.Way == Chain:
+	case c.Way == Chain, c.Way == SpanningRead && ran > 0:
 		h.chainLimit = max(cmp.Or(h.chainLimit, firstChainLimit), 2*ran)
 	}
 	if ran == waiting {

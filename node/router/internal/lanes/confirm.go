@@ -103,6 +103,9 @@ func (o *outbox) askLeader(ctx context.Context, node string, m *readMessage) (re
 	start := set.waves.now()
 	replies, m.answer, err = set.cfg.Waves.ReadWave(ctx, node, o.gid, m.reads, &m.request)
 	if err != nil {
+		for _, to := range m.termsTo {
+			to <- wave.Witness{} // so that nobody waits for it
+		}
 		return nil, err
 	}
 	for i, w := range m.answer.Witnesses {

@@ -160,9 +160,8 @@ func (c *Conn) submit(r *roundState) {
 // which would wait anyway, does that itself (inline): it costs no hand-over. That message
 // ends with the pipeline's time, which must be enough for the other clients' commands in it.
 func (c *Conn) send(r *roundState, async bool) (inline bool) {
-	if !r.inWave && slices.ContainsFunc(r.targets, func(t sendTarget) bool { return t.kind == reading }) {
-		r.inWave = true
-		c.set.waves.enter()
+	if slices.ContainsFunc(r.targets, func(t sendTarget) bool { return t.kind == reading }) {
+		c.set.waves.enter(r)
 	}
 	if len(r.targets) == 1 && !async && time.Until(r.call.until) >= c.set.cfg.Timeout*3/4 {
 		return r.targets[0].outbox.runOnce(r.targets[0].kind, c.deadline.SharedAt())
@@ -202,10 +201,7 @@ func (c *Conn) refuseAll(s *segment, doubts []Doubt) {
 
 // end gives each command of a round its reply, also if its segments are not finished.
 func (c *Conn) end(r *roundState, replies []kv.Reply) {
-	if r.inWave {
-		r.inWave = false
-		c.set.waves.leave()
-	}
+	c.set.waves.leave(r)
 	c.writes.Release()
 	c.leaveWindows(r)
 	r.call.replies.Shrink(r.spare)

@@ -252,6 +252,9 @@ func (o *outbox) readLeader(m *readMessage, loop bool) {
 func (o *outbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kind, loop bool) {
 	o.set.cfg.Metrics.Read(way, executed(replies))
 	m.answered = true
+	if len(replies) < len(m.reads) {
+		defer o.set.waves.hurry() // The answer was full, so more clients would save no call.
+	}
 	mine := sendTarget{}
 	if loop {
 		mine = sendTarget{o, k}

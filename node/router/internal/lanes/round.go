@@ -22,8 +22,8 @@ type roundState struct {
 	large   []*segment // reads that the connection must send alone
 	spare   int64      // bytes set aside for them and not used
 	wrote   bool
-	inWave  bool  // waves counts its client
-	class   class // of all its writes
+	wave    *clientCount // that counts its client, or nil
+	class   class        // of all its writes
 
 	lastWrite shard.ID          // the shard of the last write, whose group a wait for memory watches
 	windows   map[shard.GID]int // bytes that its large writes take of each group's window

@@ -96,7 +96,7 @@ type Set struct {
 	written       atomic.Uint64 // the sum of outbox.written
 	outboxes      sync.Map      // shard.GID -> *outbox
 	senders       *workers.Pool[sendTarget]
-	waves         waves
+	waves         *waves
 	waveSenders   *workers.Pool[*readMessage]
 	replicaTimers *deadline.Timers
 }
@@ -107,7 +107,7 @@ func New(d *delivery.Dispatcher, c Config) *Set {
 		cfg:           c,
 		dispatcher:    d,
 		senders:       workers.New(send, d.Start, d.Context().Done()),
-		waves:         waves{epoch: time.Now(), gathered: make(chan struct{}, 1)},
+		waves:         newWaves(),
 		waveSenders:   workers.New(sendWaves, d.Start, d.Context().Done()),
 		replicaTimers: deadline.NewTimers(d.Context(), min(ReplicaTimeout, c.Timeout/2)),
 	}

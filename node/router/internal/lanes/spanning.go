@@ -25,4 +25,4 @@ func (c *Conn) RunSpanning(read *wave.SpanningRead, replies []kv.Reply) kv.Looku
 }
 
 // marked says whether the segment is a part of a wave.SpanningRead.
-func (s *segment) marked() bool { return s.lookups != nil }
+func (s *segment) marked() bool { return s.since != wave.Mark{} }

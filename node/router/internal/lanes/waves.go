@@ -16,27 +16,44 @@ import (
 // the term of another (confirm.go). Each is answered by itself.
 type waves struct {
 	epoch    time.Time
-	clients  atomic.Int64  // that wait for reads
-	awaited  atomic.Int64  // clients that the next wave still waits for, if positive
-	paced    atomic.Bool   // processors are short
-	gathered chan struct{} // poked when awaited reaches 0
+	waiting  atomic.Pointer[clientCount] // of the next wave
+	awaited  atomic.Int64                // clients that the next wave still waits for, if positive
+	paced    atomic.Bool                 // processors are short
+	gathered chan struct{}               // poked when awaited reaches 0
 
 	mu    sync.Mutex
-	next  []*outbox // each has claimed a flight
+	next  []*outbox    // each has claimed a flight
+	last  *clientCount // of the last wave; those of earlier ones wait for a slow group, and are not expected back
 	pacer wave.Pacer
+}
+
+// clientCount counts the clients of one wave that have not gone on yet.
+type clientCount struct{ atomic.Int64 }
+
+func newWaves() *waves {
+	w := &waves{epoch: time.Now(), gathered: make(chan struct{}, 1), last: new(clientCount)}
+	w.waiting.Store(new(clientCount))
+	return w
 }
 
 func (w *waves) now() int64 { return time.Since(w.epoch).Microseconds() }
 
-// enter notes a client whose reads are in their outboxes. leave must follow.
-func (w *waves) enter() {
-	w.clients.Add(1)
+// enter notes a round that has put reads into outboxes. leave must follow.
+func (w *waves) enter(r *roundState) {
+	w.leave(r)
+	r.wave = w.waiting.Load()
+	r.wave.Add(1)
 	if w.awaited.Add(-1) == 0 {
 		wake.Poke(w.gathered)
 	}
 }
 
-func (w *waves) leave() { w.clients.Add(-1) }
+func (w *waves) leave(r *roundState) {
+	if r.wave != nil {
+		r.wave.Add(-1)
+		r.wave = nil
+	}
+}
 
 // join adds an outbox to the next wave. Whoever adds the first one must have the wave sent.
 func (w *waves) join(o *outbox) (first bool) {
@@ -54,7 +71,9 @@ func (w *waves) take(outboxes []*outbox) []*outbox {
 	runtime.Gosched() // Clients whose commands have arrived go first, and so cost no further wave.
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.pacer.Depart(int(w.clients.Load()), w.now())
+	leaving := w.waiting.Swap(new(clientCount))
+	w.pacer.Depart(int(leaving.Load()+w.last.Load()), w.now())
+	w.last = leaving
 	w.awaited.Store(int64(w.pacer.Awaited()))
 	w.paced.Store(w.pacer.Awaited() > 0)
 	outboxes = append(outboxes, w.next...)
