@@ -159,6 +159,38 @@ func TestPatchedKeysEqualAFullExport(t *testing.T) {
 	}
 }
 
+func TestPagesOfAPatchReadLittleAhead(t *testing.T) {
+	const elements = 64
+	r := newReplica(t)
+	push := "RPUSH l " + strings.Repeat("x", keyedBytes)
+	r.do(0, push)
+	older := r.pin()
+	for range elements {
+		r.do(0, push)
+	}
+	p := r.pin()
+	older.Source.Patches = true
+	p.Source.Patches = true
+	var read, saved int
+	parent := &Parent{older, func(prefix, from []byte, fn func(row, value []byte, exists bool) bool) {
+		twoScans(older.Rows, p.Rows)(prefix, from, func(row, value []byte, exists bool) bool {
+			read += len(value)
+			return fn(row, value, exists)
+		})
+	}}
+	for at := (Cursor{}); !at.Done(p.Source); {
+		page, err := ExportChanges(p, parent, at, 1<<20, func() bool { return false })
+		if err != nil {
+			t.Fatal(err)
+		}
+		saved += len(page.Records)
+		at = page.Cursor
+	}
+	if saved/keyedBytes != elements || read > 2*saved {
+		t.Errorf("%d bytes were scanned to save %d", read, saved)
+	}
+}
+
 func TestFormat5IsUnchanged(t *testing.T) {
 	record := Record{DB: 2, Key: []byte("key"), Type: kv.Hash, Form: Keyed, ExpireAt: 30, Offset: 6}
 	record.AddKeyed([]byte("s"), [][]byte{[]byte("f"), []byte("v")})

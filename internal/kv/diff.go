@@ -81,12 +81,15 @@ type subQueue struct {
 
 // fill says whether a subkey is left.
 func (q *subQueue) fill() bool {
-	const batch = 256
+	// The rest of a batch is read again for the next page, so large rows make it shorter.
+	const batchRows, batchBytes = 256, 256 << 10
 	if len(q.subs) == 0 && !q.ended {
 		q.ended = true
-		q.scan(q.rest, func(sub, _ []byte) bool {
+		read := 0
+		q.scan(q.rest, func(sub, value []byte) bool {
 			q.subs = append(q.subs, bytes.Clone(sub[q.strip:]))
-			if len(q.subs) < batch {
+			read += len(value)
+			if len(q.subs) < batchRows && read < batchBytes {
 				return true
 			}
 			q.rest = q.rest.After(sub)
