@@ -150,6 +150,18 @@ func TestBadPatchIsRefusedBeforeAnyWrite(t *testing.T) {
 	}
 }
 
+func TestCopyInAReplacedShardTakesNoPatch(t *testing.T) {
+	c := newTestChain(t)
+	c.add(nil, 100, slices.Values(listRecords("l", backup.Keyed, map[int]string{1: "a"})))
+	c.add(backup.Replaced{c.last.shardOf([]byte("l")): backup.AllDatabases}, 100, slices.Values([]backup.Record{}))
+	p := c.add(nil, 100, slices.Values(listRecords("l", backup.Patch, map[int]string{2: "b"})))
+	read := Read(t.Context(), c.Options, p, func(backup.Record) error { return nil })
+	good, verified := Verify(t.Context(), c.Options)
+	if strings.Count(fmt.Sprint(read, verified), "have no copy") != 2 || good.Points != 2 {
+		t.Errorf("reading: %v; verifying: %d good points, %v", read, good.Points, verified)
+	}
+}
+
 func TestPatchedKeyTakesBoundedMemory(t *testing.T) {
 	const elementBytes, most = 64 << 10, 32 << 20
 	elements, points := testsize.Pick(48<<20, 2<<30)/elementBytes, testsize.Pick(100, 1000)

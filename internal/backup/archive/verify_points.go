@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"shardkv/internal/backup"
@@ -78,8 +79,12 @@ func (o Options) verifyChain(ctx context.Context, chain []Point) (intact []manif
 		}
 	}
 	keyed := keyedCopies{}
+	begun := 0 // points; some have no files
 	err = o.eachFile(ctx, "verifying the chain of "+chain[0].Time.Format(TimeLayout), files, func(i int, records []byte, err error) error {
 		if err == nil && owners[i] < firstBad {
+			for ; begun <= owners[i]; begun++ {
+				keyed.dropReplaced(&manifests[begun])
+			}
 			err = keyed.check(o.Storage, files[i].Name, records)
 		}
 		if !isDamage(err) {
@@ -94,6 +99,13 @@ func (o Options) verifyChain(ctx context.Context, chain []Point) (intact []manif
 
 // keyedCopies has the keys that the later points of a chain may patch.
 type keyedCopies map[kv.Key]bool
+
+// dropReplaced precedes the files of a point.
+func (k keyedCopies) dropReplaced(m *manifest) {
+	if len(m.Replaced) > 0 {
+		maps.DeleteFunc(k, func(key kv.Key, _ bool) bool { return m.replaces(m.shardOf([]byte(key.Name)), key.DB) })
+	}
+}
 
 // check must be given the files from the oldest point to the newest.
 func (k keyedCopies) check(s Storage, file string, records []byte) error {
