@@ -32,6 +32,9 @@ func Restore(ctx context.Context, o Options, from Source) (Summary, error) {
 		return Summary{}, err
 	}
 	defer m.close()
+	if err := m.checkSettingsAllowed(ctx); err != nil {
+		return Summary{}, err
+	}
 	r := restore{m, points}
 	first, err := r.prepare(ctx)
 	if err != nil {

@@ -1,6 +1,8 @@
 package archive
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +62,26 @@ func TestSettingsAreSavedWhenTheyChange(t *testing.T) {
 			if got := (&merged{chain: chain}).settings(); got.Events != events || (chain[0].Settings != nil) != (i%2 == 0) || r.cluster.pinned != 1 {
 				r.t.Errorf("point %d has %+v and stores %+v, with %d cuts pinned", i, got, chain[0].Settings, r.cluster.pinned)
 			}
+		}
+	})
+}
+
+func TestSettingsAreRefusedBeforeAnyWrite(t *testing.T) {
+	simulate(t, nil, func(r *rig) {
+		r.cluster.settings = &backup.Settings{Events: "Ex"}
+		_, err := r.follow(longKeep, 1)
+		must(r.t, err)
+		refused := errors.New("the user has limits")
+		o := r.Options
+		o.Post = func(_ context.Context, path string, in, _ any) error {
+			if req, ok := in.(backup.SettingsRequest); !ok || req.Settings.Events != "" {
+				r.t.Errorf("%s was called with %+v", path, in)
+			}
+			return refused
+		}
+		_, err = Restore(r.t.Context(), o, Source{At: At{given: true, latest: true}, Settings: true})
+		if !errors.Is(err, refused) {
+			r.t.Errorf("got %v", err)
 		}
 	})
 }

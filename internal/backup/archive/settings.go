@@ -52,6 +52,15 @@ func (m *merged) reportLeftOut(say func(string)) {
 	}
 }
 
+// checkSettingsAllowed sends no settings, so that a login or a node that cannot restore them
+// is refused before the keys are loaded.
+func (m *merged) checkSettingsAllowed(ctx context.Context) error {
+	if !m.source.Settings || m.settings() == nil {
+		return nil
+	}
+	return m.retry(ctx, loadTimeout, backup.PathSettings, backup.SettingsRequest{}, new(backup.SettingsAnswer))
+}
+
 // restoreSettings does nothing unless the source asks for them.
 func (m *merged) restoreSettings(ctx context.Context, replace bool) error {
 	if !m.source.Settings {

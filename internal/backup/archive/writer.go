@@ -199,7 +199,8 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 	if !full && reflect.DeepEqual(m.Settings, w.chain.settings) {
 		m.Settings = nil
 	}
-	if full || m.Settings != nil || w.longest == 0 { // The last holds for this Writer's first point.
+	firstOfWriter := w.longest == 0
+	if full || m.Settings != nil || firstOfWriter {
 		w.o.warnOfSettings(&m)
 	}
 	if full {
