@@ -69,7 +69,9 @@ func (s *Service) checkPin(id pinID) {
 		if other.lease == nil {
 			continue
 		}
-		spare -= other.lease.cost().Held
+		if lease.abandoned() || !other.lease.abandoned() { // Abandoned pins give way first.
+			spare -= other.lease.cost().Held
+		}
 		if otherID.GID == id.GID && other.lease.abandoned() && other.lease.renewed.Load().After(*lease.renewed.Load()) {
 			later++
 		}

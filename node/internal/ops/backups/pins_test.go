@@ -103,3 +103,25 @@ func TestAbandonedPinsAreBounded(t *testing.T) {
 		want(2*pinCheck, 0)
 	})
 }
+
+func TestAbandonedPinGivesWayToOneInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var held atomic.Int64
+		roomForOne := func() int64 { return cheapPin }
+		s := Service{cfg: Config{SpareDisk: roomForOne, Log: slog.New(slog.DiscardHandler)}}
+		defer s.pins.Close()
+		inUse, abandoned := pinID{1, 1}, pinID{2, 1}
+		for _, id := range []pinID{inUse, abandoned} { // They are checked in this order.
+			lease := &pinLease{cost: func() pins.Cost { return pins.Cost{Held: held.Load()} }}
+			s.addLasting(id, pin{rows: new(countedRows), lasting: new(group.PinnedView), lease: lease})
+			<-time.After(pinCheck / 4)
+		}
+		<-time.After(pinIdle)
+		s.renewPin(inUse, false)
+		held.Store(cheapPin)
+		<-time.After(2 * pinCheck)
+		if all := s.pins.All(); len(all) != 1 || all[inUse].lease == nil {
+			t.Errorf("%v are left, want only %v", all, inUse)
+		}
+	})
+}
