@@ -90,6 +90,7 @@ const (
 	PackedCollections = V7 // Each element of a collection has a row of its own.
 	NoTouch           = V7 // CLIENT NO-TOUCH has no effect.
 	ReadWaves         = V7 // A read of several groups needs a transaction, and each leader confirms its own term.
+	RestoredUsers     = V7 // A cluster does not remember that it has restored the users of another.
 	SharedRecency     = V7 // The order of eviction is neither saved nor passed on to other replicas.
 	WriteMix          = V7 // No warning says that most writes span groups.
 )

@@ -108,7 +108,7 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 	if r.inDoubt {
 		o.Warn(errInDoubt.Error())
 	}
-	if r.counts.Matched == 0 {
+	if r.counts.Matched == 0 && !from.Settings {
 		o.Warn(fmt.Sprintf("no key matched %.100q at %s: check the pattern, or choose an earlier backup or point", strings.Join(match.Patterns, " or "), exactTime(m.Time)))
 	}
 	m.warnExpired(r.counts.Expired)

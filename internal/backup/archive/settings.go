@@ -37,6 +37,12 @@ func (m *merged) reportLeftOut(say func(string)) {
 	if s == nil || m.source.Settings {
 		return
 	}
+	if saved := describeSettings(s); saved != "" {
+		say(fmt.Sprintf("the saved settings are left out (%s): to add them, restore with --settings --replace and a --match that fits no key", saved))
+	}
+}
+
+func describeSettings(s *backup.Settings) string {
 	var parts []string
 	if len(s.Users) > 0 {
 		parts = append(parts, fmt.Sprintf("stored users: %d", len(s.Users)))
@@ -47,9 +53,7 @@ func (m *merged) reportLeftOut(say func(string)) {
 	if s.Events != "" {
 		parts = append(parts, fmt.Sprintf("notify-keyspace-events: %.40q", s.Events))
 	}
-	if len(parts) > 0 {
-		say(fmt.Sprintf("the saved settings are left out (%s): --settings restores them too", strings.Join(parts, ", ")))
-	}
+	return strings.Join(parts, ", ")
 }
 
 // checkSettingsAllowed sends no settings, so that a login or a node that cannot restore them
@@ -77,6 +81,9 @@ func (m *merged) restoreSettings(ctx context.Context, replace bool) error {
 	var answer backup.SettingsAnswer
 	if err := m.retry(ctx, loadTimeout, backup.PathSettings, backup.SettingsRequest{Settings: *s, Replace: replace}, &answer); err != nil {
 		return fmt.Errorf("restoring the settings: %w", err)
+	}
+	if saved := describeSettings(s); saved != "" && len(answer.Warnings) == 0 {
+		m.note(fmt.Sprintf("the saved settings are restored (%s)", saved))
 	}
 	for _, line := range answer.Warnings {
 		m.Warn(line)

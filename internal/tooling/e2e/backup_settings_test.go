@@ -52,6 +52,9 @@ func TestSettingsAreRestored(t *testing.T) {
 	other := emptyNode(t, 4, 1)
 	wantBackup(t, other, 0, "keys: 4,", "restore", points, "--at", at, "--settings")
 	wantSettings(other)
+	repliesTo(t, other, "ACL DELUSER gone")
+	wantBackup(t, other, 0, "restored before", "restore", points, "--at", at, "--settings", "--match", "*")
+	wantPrinted(t, other, "[[app default]]", "ACL USERS")
 
 	repliesTo(t, src, "ACL DELUSER gone", "ACL SETUSER app resetpass >new")
 	for _, flags := range [][]string{nil, {"--match", "*"}, {"--settings"}, {"--settings", "--match", "*", "--replace"}} {

@@ -10,8 +10,12 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/settings"
+	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
 )
+
+// restoredPrefix precedes a cluster's id in the key of the record that says that its users were restored here.
+const restoredPrefix = "r"
 
 // Export returns the stored users by name.
 func (s *Service) Export(ctx context.Context) (saved []backup.User) {
@@ -27,19 +31,21 @@ func (s *Service) Export(ctx context.Context) (saved []backup.User) {
 }
 
 // Restore adds the saved users that are missing, in one edit, and warns of those that it leaves out.
-// It adds none to the cluster that was saved, where a missing user has been deleted on purpose.
-func (s *Service) Restore(ctx context.Context, by *acl.User, saved []backup.User, sameCluster bool) (warnings []string, err error) {
-	if len(saved) == 0 {
+// It adds none to the cluster that was saved, or that has had its users restored before. There a
+// missing user has been deleted on purpose.
+func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settings, sameCluster bool) (warnings []string, err error) {
+	if len(saved.Users) == 0 {
 		return nil, nil
 	}
 	editor := Editor{User: by, Anonymous: !s.config.Table.Protected()}
 	err = s.edit(ctx, editor, nil, func(users settings.Users) (swaps []settings.Swap, _ error) {
 		warnings = nil
+		_, repeated := users.Records[restoredPrefix+saved.Cluster]
 		inFiles := []string{acl.DefaultName}
 		for _, f := range s.files(users) {
 			inFiles = append(inFiles, f.names...)
 		}
-		for _, u := range saved {
+		for _, u := range saved.Users {
 			name := string(u.Name)
 			_, present, exists := strings.Cut(users.Records[userPrefix+name], " ")
 			a, err := acl.ParseAccount(name, string(u.Rules))
@@ -52,6 +58,8 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved []backup.User
 				why = "it has been deleted from this cluster; ACL SETUSER adds it again"
 			case slices.Contains(inFiles, name):
 				why = "a node's file has that name"
+			case repeated:
+				why = "the users were restored before, so it may have been deleted since; ACL SETUSER adds it"
 			case err != nil || checkName(name) != nil || len(u.Rules) > maxRules:
 				why = "this release does not accept its name or rules"
 			default:
@@ -61,6 +69,9 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved []backup.User
 			if why != "" {
 				warnings = append(warnings, fmt.Sprintf("the user %.100q is not restored: %s", name, why))
 			}
+		}
+		if len(swaps) > 0 && s.config.Version() >= version.RestoredUsers {
+			swaps = append(swaps, settings.Swap{Key: restoredPrefix + saved.Cluster, New: "1"})
 		}
 		return swaps, nil
 	})

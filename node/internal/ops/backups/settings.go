@@ -14,6 +14,9 @@ import (
 	"shardkv/node/internal/notify"
 )
 
+// maxClusterID bounds the bytes of a saved id, which the ctrler stores.
+const maxClusterID = 128
+
 // settings returns this node's copies, so that backups go on while the ctrler is down.
 func (s *Service) settings(ctx context.Context) *backup.Settings {
 	saved := &backup.Settings{Cluster: s.cfg.Cluster(), Users: s.cfg.Users.Export(ctx), Events: s.cfg.Notify.Flags(ctx).String()}
@@ -26,6 +29,9 @@ func (s *Service) settings(ctx context.Context) *backup.Settings {
 // RestoreSettings stores saved settings, and removes none that the cluster has.
 func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.SettingsRequest) (answer backup.SettingsAnswer, err error) {
 	saved := req.Settings
+	if len(saved.Cluster) > maxClusterID {
+		return answer, api.Invalid("the saved cluster id has more than %d bytes", maxClusterID)
+	}
 	events, err := notify.ParseFlags(saved.Events)
 	if err != nil {
 		return answer, api.Invalid("the saved notify-keyspace-events %.40q need a newer release", saved.Events)
@@ -46,7 +52,7 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 			return answer, api.Unavailable("%v", err)
 		}
 	}
-	warnings, err := s.cfg.Users.Restore(ctx, by, saved.Users, saved.Cluster == s.cfg.Cluster())
+	warnings, err := s.cfg.Users.Restore(ctx, by, saved, saved.Cluster == s.cfg.Cluster())
 	if err != nil {
 		return answer, api.Refused("%v", err)
 	}
