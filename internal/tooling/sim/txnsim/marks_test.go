@@ -1,6 +1,7 @@
 package txnsim
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 
@@ -89,6 +90,12 @@ func (p *process) readRound(read *wave.SpanningRead, marks map[shard.GID]wave.Ma
 	w := p.w
 	read.TakeMarks(func(gid shard.GID) wave.Mark { return marks[gid] })
 	replies := make([]kv.Reply, len(read.Parts))
+	// The protocol promises the values of this very instant. That shows more faults than any instant would.
+	var promised [][]byte
+	for _, part := range read.Parts {
+		reply, _ := kv.Exec(w.oracle.keys, part.Command, 1)
+		promised = append(promised, reply.Append(nil))
+	}
 	codes := make([]machine.Code, len(read.Parts))
 	for _, i := range w.rng.Perm(len(read.Parts)) {
 		for range pick(w, 0, 1, 1, 5, 20) {
@@ -98,6 +105,9 @@ func (p *process) readRound(read *wave.SpanningRead, marks map[shard.GID]wave.Ma
 		g := w.route(part.Shard)
 		view := g.leader.Publish()
 		codes[i], replies[i] = view.ReadSince(&g.leader.rows, part.Shard, part.Command, read.Marks[i], nil)
+		if got := replies[i].Append(nil); codes[i] == machine.OK && !bytes.Equal(got, promised[i]) {
+			w.fail("SNAPSHOT", "%s is %.200q, and was %.200q", part.Command.Args, got, promised[i])
+		}
 		w.reached["part "+codes[i].String()]++
 		marks[g.gid] = view.Mark()
 		if w.chance(w.faults) { // A deposed leader has answered another read.
