@@ -110,9 +110,9 @@ func (g *Group) read(reads []Read, q *wave.Request, a *wave.Answer, now func() i
 	a.Mark = p.View.Mark()
 	a.Lookups = make([]wave.Lookups, len(q.Since))
 	replies := make([]ReadReply, 0, len(reads))
-	at := now() // once, so that the times in an EXEC agree
 	var lookups kv.Lookups
 	start, size := time.Now(), 0
+	at := now()           // once, so that the times in an EXEC agree
 	var large *kv.Command // the last one that had no room
 	for i, r := range reads {
 		// Finding out that a read is large takes time, which the small ones behind it wait for.

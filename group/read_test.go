@@ -9,6 +9,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/wave"
 )
 
 // If this fails, a leader goes on with a long list of slow reads whose client has left.
@@ -17,12 +18,12 @@ func TestSlowReadsEndTheirMessage(t *testing.T) {
 	w.openAll(1)
 	w.config(all(1)...)
 	w.do(1, 1, "SET", "k", "")
-	read := Read{shard.Of([]byte("k"), testShards), command(t, "XINFO CONSUMERS k g")} // it asks for the time
-	replies, err := w.leader(1).read(slices.Repeat([]Read{read}, 20), func() int64 {
-		<-time.After(readSlice / 2)
+	read := Read{shard.Of([]byte("k"), testShards), command(t, "XINFO CONSUMERS k g")} // it is not fast
+	replies, err := w.leader(1).read(slices.Repeat([]Read{read}, 20), new(wave.Request), new(wave.Answer), func() int64 {
+		<-time.After(readSlice)
 		return 0
 	})
-	if err != nil || len(replies) == 0 || len(replies) > 2 {
+	if err != nil || len(replies) != 1 {
 		t.Errorf("%d replies, %v", len(replies), err)
 	}
 }
