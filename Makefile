@@ -62,13 +62,13 @@ bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nod
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench LongScripts -benchtime 3x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Listener -benchtime 4x ./internal/tooling/apps -rtt $(RTT)
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench Cutover -benchtime 1x ./internal/tooling/apps -rtt $(RTT)
-bench-scale: ## the capacity of 3 to 12 hosts, and its plot in docs; needs root, about 40 minutes
+bench-scale: ## the capacity of 3 to 12 hosts, and its plot in docs; needs root, about two hours
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
-	go run ./internal/tooling/bench/scale -apps "$(SHARDKV_APPS)" -settle 90s -runs 3 -learn 60s -warmup 1s -duration 3s -plot docs/scale.svg
+	go run ./internal/tooling/bench/scale -apps "$(SHARDKV_APPS)" -settle 90s -runs 3 -learn 60s -plot docs/scale.svg
 test-costs: ## what an operation costs here and in the last release; COSTS has further flags
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	go run ./internal/tooling/bench/scale costs -apps "$(SHARDKV_APPS)" -settle 90s $(COSTS)
-test-targets: ## the fixed limits on what writes over several groups cost; TARGETS has further flags
+test-targets: ## the fixed limits on what commands over several groups cost; TARGETS has further flags
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	go run ./internal/tooling/bench/scale targets -apps "$(SHARDKV_APPS)" $(TARGETS)
 e2e: ## real processes, upgrades and API compatibility; needs root

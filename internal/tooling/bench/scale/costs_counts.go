@@ -67,8 +67,8 @@ func (c costs) divide(by float64) {
 	}
 }
 
-// idleTime is how long the background work of a cluster is measured.
-const idleTime = 4 * time.Second
+// idleTime is how long the background work of a cluster is measured. Some of it recurs only this often.
+const idleTime = 10 * time.Second
 
 // overhead is what a round costs without any operation. It would hide the growth of a cheap
 // operation, the more so the slower the machine is.
