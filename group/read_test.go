@@ -41,7 +41,7 @@ func TestReadsBehindALargeOneAreCutShort(t *testing.T) {
 		reads = append(reads, Read{shard.Of([]byte(key), testShards), command(t, "GET "+key)})
 		reads[len(reads)-1].Command.Room = kv.SmallRoom
 	}
-	replies, err := w.leader(1).read(reads, func() int64 { return 0 })
+	replies, err := w.leader(1).read(reads, new(wave.Request), new(wave.Answer), func() int64 { return 0 })
 	var codes []machine.Code
 	for _, r := range replies {
 		codes = append(codes, r.Code)
