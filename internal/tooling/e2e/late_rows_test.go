@@ -113,7 +113,8 @@ var harmlessWhenLate = map[string]string{
 	"it names the config, round or log index that it is for": "KindChunks KindDrop KindRepair KindPromise KindCondemn",
 	"it is a hint, or news that the receiver puts in order": `KindHint KindSignOff KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart
 		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindCacheClaims KindCacheAccesses KindCacheRecency KindBackupHistory KindConfigured KindUsersChanged`,
-	"the node that is asked does it, and nothing undoes it": "/v1/upgrade/finalize",
+	"the node that is asked does it, and nothing undoes it":            "/v1/upgrade/finalize",
+	"it makes the calls of acl|setuser, config|set and /v1/caches/set": "/v1/restore/settings",
 }
 
 // wantRowForEveryRequest looks at the calls between nodes, the routes that refuse GET, and the
