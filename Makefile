@@ -33,6 +33,8 @@ test-tiny: ## the same with tiny thresholds, through moves, backups and faults; 
 	go test -tags redis -count=1 -timeout 12h -run TestTiny ./internal/tooling/differential
 test-releases: ## replicas of this tree stay equal to those of the last releases
 	go test -tags redis -count=1 -timeout 1h -run TestMixedReleases ./internal/tooling/differential
+test-pins: ## the newest cluster version and backup format are pinned, as a release needs
+	go test -tags release -count=1 -run 'TestNumbers|TestPinned' .
 test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER or PATH
 	go test -tags redis -count=1 ./internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
@@ -98,4 +100,4 @@ ci: ## what each change must pass; needs root
 	.ci/run
 release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-pins test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check

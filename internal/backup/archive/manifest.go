@@ -22,6 +22,7 @@ const (
 	withPoints    = 3 // that of restore points and of hash fields that expire, which release 0.3 cannot read
 	withFamilies  = 4 // that of databases above 15 and of restore points with key families, which release 0.4 cannot read
 	withPatches   = 5 // that of restore points with sort keys, which release 0.6 cannot read
+	newestFormat  = withPatches
 	manifestName  = "manifest.json"
 	maxManifest   = 256 << 20 // about a million files, or 4 TiB of records
 )
@@ -138,8 +139,8 @@ func readSealed(ctx context.Context, s Storage, name string, document any) error
 		return err
 	case json.Unmarshal(data, &h) != nil, h.Checksum != checksum(bytes.Replace(data, []byte(h.Checksum), []byte(blankChecksum), 1)):
 		return damageError{s.path(name), "was cut or changed"}
-	case h.Version < formatVersion || h.Version > withPatches:
-		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, withPatches)
+	case h.Version < formatVersion || h.Version > newestFormat:
+		return fmt.Errorf("%s has format version %d, and this release reads %d: use a newer release", s.path(name), h.Version, newestFormat)
 	case json.Unmarshal(data, document) != nil:
 		return damageError{s.path(name), "is malformed"}
 	}
