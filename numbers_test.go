@@ -37,7 +37,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"zset", "internal/kv/zset", `Row$`},
 	{"transport", "internal/transport", `^(status|streamType)\.`},
 	{"changes", "internal/changes", `^Kind\.`},
-	{"txn", "internal/txn", `^(Level|Link|QueryKind|StepKind|Verdict)\.|\.with(Until|Priority)$`},
+	{"txn", "internal/txn", `^(Level|Link|QueryKind|StepKind|Verdict)\.|\.with(Until|Priority|outRows|outTouch)$`},
 	{"version", "internal/version", `\.V\d`},
 	{"membership", "membership", `\.flag[A-Z]`},
 	{"migrate", "migrate", `^(OrderKind|Phase|Status|Outcome)\.`},
@@ -56,6 +56,8 @@ var formats = []struct{ label, dir, pattern string }{
 	{"databases", "group/internal/databases", `\.(format|formatV[56]|dbBits|generationBits|highDB|hashBits)$`},
 	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
 	{"dict", "internal/kv/dict", `\.timeLen$`},
+	{"eviction", "group/internal/eviction", `\.fileFormat$`},
+	{"group", "group", `\.recencyFile$`},
 	{"function", "node/internal/script/function", `\.formatVersion$`},
 	{"kv", "internal/kv", `^RestoreForm\.|\.(valueVersion|withOrigin|(Low)?Databases|pageSubLen|TimedItemParts|Flush(Done|Locked|Behind|Parts|Overtaken)|Upkeep(Done|More|Busy))$`},
 	{"layout", "internal/planner/layout", `Version$`},
@@ -87,6 +89,10 @@ var formats = []struct{ label, dir, pattern string }{
 	{"settings", "internal/settings", `\.Max(UserRecords|UserBytes|CacheSize)$`},
 	{"cache", "internal/cache", `\.(MaxVictims|slackDivisor)$`},
 	{"shard", "internal/shard", `\.MaxPattern(s|Bytes)$`},
+	{"wave", "internal/wave", `\.maxList$`},
+
+	// Times that one node expects another to keep.
+	{"presence", "node/internal/pubsub/presence", `\.(Close|Omit)After$`},
 
 	// Thresholds that decide which rows an entry writes. A wide batch also logs reads, and stores their replies.
 	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|maxUnpaged|MaxElement|MaxValue|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
@@ -109,8 +115,8 @@ var notFormats = regexp.MustCompile(`\.(kinds|codes|verdicts|phases|orderKinds|S
 
 // The first lines of the golden file are those of releases, which nothing may change.
 const (
-	releasedNumbers = 824
-	releasedSum     = "d404aedcfdc9422f3ce8f353d341903a666c46c3ba88635968841d7563b5e483"
+	releasedNumbers = 847
+	releasedSum     = "77e55a4dd83447a9cc5658c3a76acbe34298662eb1f11c90072d597a553d2313"
 )
 
 // renamed has the present lines of released numbers whose constants have another name now.
