@@ -30,7 +30,7 @@ const (
 	farFuture = "7258118400000"
 )
 
-// TestRecordRelease has a release write a folder like testdata/0.6.0.
+// TestRecordRelease has a release write a folder like testdata/0.7.0.
 func TestRecordRelease(t *testing.T) {
 	if *recordWith == "" {
 		t.Skip("needs -record-with and -record-in")
@@ -62,6 +62,7 @@ func TestRecordRelease(t *testing.T) {
 		send(t, kept, "SELECT 20", fmt.Sprintf("SET page:%d %s", i, strings.Repeat("x", 4000)))
 	}
 	writeEveryType(t, kept)
+	writeLargeKeys(t, kept)
 	send(t, kept, "MSET"+numbered(8, " bull:mail:%d job rq:job:%[1]d job dramatiq:%[1]d job"), // The first are a key family.
 		"ACL SETUSER app on >password ~app:* %R~shared:* &news +@all -@dangerous", "ACL SETUSER former on nopass")
 
@@ -87,9 +88,11 @@ func TestRecordRelease(t *testing.T) {
 	// These writes are only in the logs, since the node is killed.
 	recordPoints(t, kept, [releasedPoints - 1][]string{
 		{"MSET" + numbered(16, " new:%d v"), "DEL text:20 set", "HPERSIST timed FIELDS 1 f3", "XACK stream readers 2-0", "SELECT 7", "FLUSHDB",
-			"SELECT 254", "FLUSHDB", "ACL DELUSER former", "ACL SETUSER late off ~* +get +select|5"},
+			"SELECT 254", "FLUSHDB", "ACL DELUSER former", "ACL SETUSER late off ~* +get +select|5",
+			"SELECT 2", "SETRANGE s 5000 new", "HDEL h 1", "LPOP l", "SADD m new", "ZADD z -1 new", "XGROUP CREATE x g 0"},
 		{"SET set again", "DEL new:3", "APPEND paged end", "RENAME list renamed", "PERSIST expiring", "SELECT 7", "SET after flush",
-			"SELECT 16", "XDELEX x DELREF IDS 1 5", "HSETEX h XX FIELDS 1 c 3", "MOVE s 254", "SELECT 0", "DEL bull:mail:3"},
+			"SELECT 16", "XDELEX x DELREF IDS 1 5", "HSETEX h XX FIELDS 1 c 3", "MOVE s 254", "SELECT 0", "DEL bull:mail:3",
+			"SELECT 2", "PEXPIREAT s " + farFuture, "HSET h 2 new", "RPUSH l new", "SREM m new", "ZPOPMAX z", "XDEL x 3-1"},
 	})
 	must(t, os.WriteFile(filepath.Join(*recordIn, usersFile), []byte(storedUsers(t, kept)), 0o644))
 	must(t, os.WriteFile(filepath.Join(*recordIn, cachesFile), []byte(storedCaches(t, kept)), 0o644))
@@ -145,6 +148,16 @@ func writeEveryType(t *testing.T, n *harness.Node) {
 	conn := &harness.Client{Addr: n.Client}
 	defer conn.Close()
 	ask(t, conn, "FUNCTION", "LOAD", "#!lua name=kept\nredis.register_function('length', function(keys) return redis.call('STRLEN', keys[1]) end)")
+}
+
+// writeLargeKeys fills database 2 with a key of each type that is large enough for patches.
+func writeLargeKeys(t *testing.T, n *harness.Node) {
+	long := strings.Repeat("x", 7000)
+	send(t, n, "SELECT 2", "HSET h"+numbered(20, " %d "+long), "RPUSH l"+numbered(20, " %d"+long),
+		"SADD m"+numbered(20, " %d"+long), "ZADD z"+numbered(20, " %d %[1]d"+long))
+	for i := range 20 {
+		send(t, n, "SELECT 2", "APPEND s "+long, fmt.Sprintf("XADD x %d-1 f %s", i, long))
+	}
 }
 
 // recordPoints saves a full point, and an increment after each list of writes.

@@ -27,7 +27,7 @@ import (
 // eachRelease runs a test on each folder of files that a release wrote. Never change those: see their README.
 func eachRelease(t *testing.T, test func(t *testing.T, released string)) {
 	t.Parallel()
-	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0"} {
+	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			test(t, filepath.Join("testdata", release))
@@ -85,6 +85,19 @@ func restorePoints(t *testing.T, released string) {
 		send(t, n, "FLUSHALL", "FUNCTION FLUSH")
 		must(t, succeeds(n, "backup", "restore", dir, "--at", p.Time.Format(archive.TimeLayout)))
 		wantContents(t, n, released, i+1)
+	}
+}
+
+// Backups hold settings since release 0.7.0.
+func TestReleasedSettingsRestore(t *testing.T) {
+	t.Parallel()
+	const released = "testdata/0.7.0"
+	c, n := currentNode(t)
+	serve(t, c, n)
+	must(t, succeeds(n, "backup", "restore", filepath.Join(released, "points"), "--at", "latest", "--settings"))
+	wantUsers(t, n, released)
+	if caches := storedCaches(t, n); !strings.Contains(caches, "database 15, size 1048576, volatile true") {
+		t.Errorf("the caches are\n%s", caches)
 	}
 }
 
