@@ -32,7 +32,7 @@ func (r *replay) setCaches(line string) string {
 	return r.apply(machine.EncodeCaches(r.clock, caches))
 }
 
-func (r *replay) evict(line string) string {
+func (r *replay) evictEntry(line string) []byte {
 	db, keys := cutNumber(line)
 	view := r.machine.Publish()
 	var victims []cache.Victim
@@ -40,7 +40,7 @@ func (r *replay) evict(line string) string {
 		value, _ := view.Keyspace(r.rows, view.Config().Map().Of(key)).Get(uint8(db), key)
 		victims = append(victims, cache.VictimOf(key, value))
 	}
-	return r.apply(machine.EncodeEvict(r.clock, uint8(db), r.clock-1, victims))
+	return machine.EncodeEvict(r.clock, uint8(db), r.clock-1, victims)
 }
 
 // carry begins a transaction whose step carries commands.

@@ -36,13 +36,19 @@ func readLogs(t *testing.T, v version.Cluster) (logs []pinnedLog) {
 		}
 		input, sum, _ := strings.Cut(strings.TrimSpace(section), "\n= ")
 		title, input, _ := strings.Cut(input, "\n")
-		if input == "as before" {
-			earlier := readLogs(t, v-1)
-			input = earlier[slices.IndexFunc(earlier, func(l pinnedLog) bool { return l.title == title })].input
-		}
 		logs = append(logs, pinnedLog{title, input, sum})
 	}
 	return logs
+}
+
+// inputOf returns the lines of a log, from the last version up to v that spells them out.
+func inputOf(t *testing.T, v version.Cluster, title string) string {
+	for _, l := range readLogs(t, v) {
+		if l.title == title && l.input != "as before" {
+			return l.input
+		}
+	}
+	return inputOf(t, v-1, title)
 }
 
 // replayLogs compares the sums of a cluster version's logs with those that its release computed.
@@ -51,10 +57,11 @@ func replayLogs(t *testing.T, v version.Cluster) {
 		t.Run(l.title, func(t *testing.T) {
 			r := newReplay(t, v-1)
 			r.pinned = v
-			if !strings.Contains(l.input, "finalize") {
+			input := inputOf(t, v, l.title)
+			if !strings.Contains(input, "finalize") {
 				r.do("finalize")
 			}
-			inOrder, atRandom, _ := strings.Cut(strings.ReplaceAll(l.input, "\n", ";"), "at random:")
+			inOrder, atRandom, _ := strings.Cut(strings.ReplaceAll(input, "\n", ";"), "at random:")
 			for line := range strings.SplitSeq(inOrder, ";") {
 				t.Logf("%.60s: %.100s", line, r.do(line))
 			}
@@ -144,7 +151,13 @@ func (r *replay) do(line string) (outcome string) {
 	case "caches":
 		return r.setCaches(rest)
 	case "evict":
-		return r.evict(rest)
+		return r.apply(r.evictEntry(rest))
+	case "grant":
+		return r.evictWithGrant(rest)
+	case "sizes":
+		return r.doWithSizes(rest)
+	case "zload":
+		return r.loadMembers(rest)
 	case "carry":
 		return r.carry(rest)
 	case "covering":
@@ -187,6 +200,9 @@ func (r *replay) command(line string) (c kv.Command) {
 	case "large":
 		c = r.command(rest)
 		c.Large = true
+	case "notouch":
+		c = r.command(rest)
+		c.NoTouch = true
 	case "db3":
 		c = r.command(rest)
 		c.DB = 3

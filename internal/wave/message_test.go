@@ -22,6 +22,8 @@ func TestVersion7MessagesAreUnchanged(t *testing.T) {
 	const answer = "\x04\x06\x07\x08\x01\x02\x01x\x01y\x01\x01z\x09\x02\x00\x00\x02\x03"
 	formattest.Bytes(t, sampleRequest.Append(nil), request)
 	formattest.Bytes(t, sampleAnswer.Append(nil), answer)
+	confirmed := Answer{Quorum: Quorum{Term: 8, Voters: []string{"x"}}} // It does not send its voters.
+	formattest.Bytes(t, confirmed.Append(nil), "\x00\x00\x00\x08\x00\x00\x00")
 	r := wire.NewReader([]byte(request + answer))
 	q := ReadRequest(r)
 	a := ReadAnswer(r, &q)

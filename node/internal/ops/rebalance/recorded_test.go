@@ -21,4 +21,8 @@ func TestReleasedMessages(t *testing.T) {
 
 	calltest.Recorded(t, "0.6.0/input_answer.json", inputCall.Answer)
 	calltest.Recorded(t, "0.6.0/links_answer.json", linksCall.Answer)
+
+	calltest.Recorded(t, "0.7.0/input_answer.json", inputCall.Answer)
+	calltest.Recorded(t, "0.7.0/order_request.json", orderCall.Request)
+	calltest.Recorded(t, "0.7.0/totals_answer.json", totalsCall.Answer)
 }
