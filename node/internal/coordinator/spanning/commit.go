@@ -6,10 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/node/internal/deadline"
 )
+
+// errRefusedTogether hides why a group has refused a shared commit, since that may concern only another job.
+var errRefusedTogether = kv.NewError(kv.Unavailable, "TRYAGAIN the transaction did not commit within the client timeout")
 
 // commit makes one attempt, and gives each job its outcome.
 func (r *Runner) commit(via route, jobs ...*job) {
@@ -18,6 +22,7 @@ func (r *Runner) commit(via route, jobs ...*job) {
 		j.err = err
 		j.refused = refused
 		j.shared = len(jobs) > 1
+		j.late = via.late != 0
 		if err == nil {
 			r.stamps.learn(j.batch)
 		}
@@ -56,7 +61,7 @@ func (r *Runner) runPhases(via route, jobs []*job) (refused []shard.GID, err err
 	}
 	r.coordinator.Finish(id, s, len(jobs), err)
 	if _, refused := errors.AsType[txn.Refusal](err); refused && len(jobs) > 1 {
-		err = txn.ErrUnprepared // the reason may concern only another job
+		err = errRefusedTogether
 	}
 	return s.Refused(), err
 }

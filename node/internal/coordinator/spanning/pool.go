@@ -1,6 +1,7 @@
 package spanning
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -24,7 +25,7 @@ const (
 	maxBytes    = 128 << 10
 	maxWeight   = 1 << 20
 
-	// One locked key refuses a whole commit. So a failure halves the number of jobs in the next ones,
+	// One locked key refuses a whole commit. So a refusal halves the number of jobs in the next ones,
 	// and each success adds so many.
 	limitStep = 0.25
 
@@ -134,7 +135,7 @@ func (p *pool) adapt(jobs int, outcome error) {
 	defer p.mu.Unlock()
 	if outcome == nil {
 		p.limit = min(p.limit+limitStep, maxJobs)
-	} else {
+	} else if !errors.Is(outcome, txn.ErrUnprepared) { // Smaller commits would make a slow group slower.
 		p.limit = max(min(p.limit, float64(2*jobs))/2, 1)
 	}
 }

@@ -78,6 +78,7 @@ type job struct {
 	// The outcome of its last attempt.
 	err     error
 	shared  bool        // with other jobs
+	late    bool        // it needed a group that was known to be late
 	refused []shard.GID // by these groups
 }
 
@@ -103,6 +104,11 @@ func (r *Runner) Run(ctx context.Context, req Request) ([]kv.Reply, error) {
 // shares no commit, since a group checks them before any command.
 func (r *Runner) attempt(j *job, watched bool) {
 	r.try(j, !watched)
+	if j.shared && !j.late && errors.Is(j.err, txn.ErrUnprepared) && j.ctx.Err() == nil {
+		// The silent group now counts as late, which gives its jobs their own pool. If each
+		// went on alone instead, an overloaded cluster would get many times the commits.
+		r.try(j, true)
+	}
 	failedWithOthers := j.shared && j.err != nil && !errors.Is(j.err, txn.ErrInDoubt)
 	gaveUpEarly := !j.noRetry && errors.Is(j.err, txn.ErrUnprepared)
 	if (failedWithOthers || gaveUpEarly) && j.ctx.Err() == nil {

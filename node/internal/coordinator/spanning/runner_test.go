@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,7 @@ var errRefused = errors.New("any Refusal")
 // tag is its group.
 type groups struct {
 	*Runner
+	delay    atomic.Int64 // of each step, in ns
 	mu       sync.Mutex
 	commits  int
 	reserved bool
@@ -68,8 +70,10 @@ func (c cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 }
 
 func (c cluster) Send(steps []txn.Step) (errs []error) {
-	<-time.After(roundTrip)
+	took := roundTrip + time.Duration(c.delay.Load())
+	<-time.After(took)
 	for i := range steps {
+		steps[i].Execution.Took = float64(took.Milliseconds())
 		err := c.execute(&steps[i])
 		if err == txn.ErrInDoubt {
 			<-c.ctx.Done()
@@ -217,6 +221,28 @@ func TestAMembersDeadlineEndsNoOther(t *testing.T) {
 		g.commit(route{home: jobs[0].batch.Shares[0].Group}, jobs...)
 		if jobs[1].err != nil {
 			t.Error(jobs[1].err)
+		}
+	})
+}
+
+func TestASuddenSlowdownCausesNoRetryStorm(t *testing.T) {
+	inGroups(t, func(t *testing.T, g *groups) {
+		const clients, each = 100, 10
+		var wg sync.WaitGroup
+		for i := range clients {
+			wg.Go(func() {
+				for range each {
+					if err := g.run(t, fmt.Sprint("INCR {a}", i), fmt.Sprint("LPUSH {b}", i, " x")); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		<-time.After(5*roundTrip + 1)
+		g.delay.Store(int64(400 * time.Millisecond))
+		wg.Wait()
+		if g.commits > clients {
+			t.Errorf("%d commits", g.commits)
 		}
 	})
 }
