@@ -3,6 +3,7 @@ package kv
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
@@ -27,12 +28,17 @@ type Page struct {
 	Last  bool
 }
 
+// itemsAhead bounds the items that are allocated at once, since a read may still be refused for its size.
+const itemsAhead = 1024
+
 // Listing is the part of a read's reply that grows with a collection.
 type Listing struct {
 	Kind Kind
 	Most int64        // elements of the collection that it may show
 	Len  func() int64 // of its items; if nil, Fill runs once more to count them
 	Fill func(add func(Reply))
+
+	Counted bool // Len needs no scan
 }
 
 // pager is the state of a stage that delivers its reply in pages.
@@ -55,6 +61,9 @@ func (c *Collection) List(l Listing) Reply {
 	if s.Paged() {
 		s.pager.listing = &l
 		return p
+	}
+	if l.Counted {
+		p.Items = slices.Grow(p.Items, int(min(max(l.Len(), 0), itemsAhead)))
 	}
 	l.Fill(func(item Reply) { p.Items = append(p.Items, item) })
 	// Few reads can have the full room at once. One that would probably pass it does not queue for it.

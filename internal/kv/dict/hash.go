@@ -106,7 +106,7 @@ func hmget(s *kv.Stage) kv.Reply {
 	h, names := openHash(s), s.Args[1:]
 	h.PrefetchNames(names)
 	n := int64(len(names))
-	return h.List(kv.Listing{Kind: kv.Array, Most: n, Len: func() int64 { return n }, Fill: func(add func(kv.Reply)) {
+	return h.List(kv.Listing{Kind: kv.Array, Most: n, Counted: true, Len: func() int64 { return n }, Fill: func(add func(kv.Reply)) {
 		for _, name := range names {
 			add(h.field(name))
 		}

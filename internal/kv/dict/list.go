@@ -34,7 +34,7 @@ func (d Dict) ListSample(kind kv.Kind, count int64, columns ...Column) kv.Reply 
 	s, total := d.Stage, d.count()
 	count = min(count, total)
 	items := count * int64(len(columns))
-	return d.List(kv.Listing{Kind: kind, Most: count, Len: func() int64 { return items }, Fill: func(add func(kv.Reply)) {
+	return d.List(kv.Listing{Kind: kind, Most: count, Counted: true, Len: func() int64 { return items }, Fill: func(add func(kv.Reply)) {
 		s.Expect(items)
 		wanted, left := uint64(count), uint64(total)
 		d.Each(func(name, value []byte) bool {

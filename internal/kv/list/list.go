@@ -168,7 +168,7 @@ func lrange(s *kv.Stage) kv.Reply {
 	if s.Paged() {
 		from = kv.Left
 	}
-	p := l.List(kv.Listing{Kind: kv.Array, Most: n, Len: func() int64 { return n }, Fill: func(add func(kv.Reply)) {
+	p := l.List(kv.Listing{Kind: kv.Array, Most: n, Counted: true, Len: func() int64 { return n }, Fill: func(add func(kv.Reply)) {
 		l.between(from, first, last, func(_ int64, value []byte) bool {
 			add(s.Bulk(value))
 			return true
