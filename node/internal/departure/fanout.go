@@ -22,6 +22,7 @@ type fanOut struct {
 func (r *Readers) NoteFanOut(p Program, from netip.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	delete(r.fanOuts, p)
 	for old := range r.fanOuts {
 		if len(r.fanOuts) < maxFanOuts {
 			break
