@@ -85,3 +85,19 @@ func TestSettingsAreRefusedBeforeAnyWrite(t *testing.T) {
 		}
 	})
 }
+
+func TestPointOfAnOlderNodeInheritsNoSettings(t *testing.T) {
+	simulate(t, nil, func(r *rig) {
+		w := r.open()
+		defer w.Close()
+		r.cluster.settings = &backup.Settings{Events: "Ex"}
+		r.save(w, false)
+		r.cluster.settings = nil
+		r.save(w, false, false)
+		chain, err := readChain(r.t.Context(), r.Storage, w.newest)
+		must(r.t, err)
+		if got := (&merged{chain: chain}).settings(); got != nil || len(chain) != 2 {
+			r.t.Errorf("a chain of %d points has the settings %+v", len(chain), got)
+		}
+	})
+}

@@ -132,6 +132,9 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cut.Settings == nil && w.chain.settings != nil {
+		parent = nil // An older node sends no settings, and an increment would claim that they are unchanged.
+	}
 	m, err := w.store(ctx, cut, parent)
 	if err != nil {
 		cut.Close()

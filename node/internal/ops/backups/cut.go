@@ -69,8 +69,8 @@ func (s *Service) withOptions(ctx context.Context, cut backup.Cut, req backup.Cu
 		cut.Sources[i].Patches = req.Patches && cut.Lasting && v >= version.BackupPatches
 		cut.Sources[i].SkipCaches = req.SkipCaches && v >= version.SkippedCaches
 	}
-	cut.Resumable = cut.Lasting
-	if req.Settings {
+	cut.Resumable = cut.Lasting && v >= version.BackupPatches
+	if req.Settings { // They need no new format: older releases neither ask for them nor read them.
 		cut.Settings = s.settings(ctx)
 	}
 	return cut
