@@ -14,6 +14,7 @@ type Digest struct {
 	Type         kv.Type
 	ExpireAt     int64
 	Items, Bytes int64
+	Metadata     int64 // those of a stream's items that are not entries
 	sum          uint64
 }
 
@@ -36,6 +37,7 @@ func DigestOfItem(t kv.Type, sortKey []byte, item [][]byte) Digest {
 // Include adds the items of another digest, or with the sign -1 takes them out.
 func (d *Digest) Include(other Digest, sign int64) {
 	d.Items += sign * other.Items
+	d.Metadata += sign * other.Metadata
 	d.Bytes += sign * other.Bytes
 	d.sum += uint64(sign) * other.sum
 }
@@ -53,6 +55,9 @@ func (d *Digest) add(item [][]byte, position uint64) {
 	}
 	d.sum += hash
 	d.Items++
+	if d.Type == kv.Stream && len(item) > 0 && string(item[0]) != "entry" {
+		d.Metadata++
+	}
 }
 
 // AddRecord adds the next record of a key. One that begins a key starts the digest anew.

@@ -123,10 +123,10 @@ func (c *command) listBackup(ctx *ucli.Context) error {
 	if raw {
 		return c.printJSON(points)
 	}
-	return c.print(pointsTable(points))
+	return c.print(pointsTable(points, func(p archive.Point) bool { return archive.BeginsSkippingCaches(ctx.Context, o, p) }))
 }
 
-func pointsTable(points []archive.Point) string {
+func pointsTable(points []archive.Point, beginsSkipping func(archive.Point) bool) string {
 	t := newTable("TIME", "KIND", ">KEYS", ">CHANGE", ">STORED", "")
 	for i, p := range points {
 		before := points[max(i-1, 0)].Keys
@@ -137,6 +137,9 @@ func pointsTable(points []archive.Point) string {
 		remark := ""
 		if lost := before - p.Keys; lost > 0 && float64(lost) >= massDeletion*float64(before) {
 			remark = "<- " + percent(lost, before) + " fewer keys"
+			if p.Full && beginsSkipping(p) { // The flag begins a chain, so few manifests are read.
+				remark = "--skip-caches begins"
+			}
 		}
 		t.row(p.Time.Format(archive.TimeLayout), pointKind(p), number(p.Keys), change, size(p.StoredBytes), remark)
 	}

@@ -20,7 +20,7 @@ func TestMassDeletionStandsOut(t *testing.T) {
 2026-03-02T14:03:00.120Z  increment      0  -4,990      0 B  <- 100% fewer keys
 2026-03-02T14:04:00.120Z  increment      0       -      0 B
 `
-	if got := pointsTable(points); got != want {
+	if got := pointsTable(points, func(archive.Point) bool { return false }); got != want {
 		t.Fatalf("got:\n%swant:\n%s", got, want)
 	}
 }

@@ -74,7 +74,7 @@ func (h *keyHistory) changes() []Change {
 		if now.Items == 0 || kv.Expired(kv.Value{ExpireAt: now.ExpireAt}, p.Time.UnixMilli()) {
 			now = backup.Digest{}
 		}
-		change := Change{Time: p.Time, Change: "changed", Type: now.Type.String(), Items: now.Items, Bytes: now.Bytes}
+		change := Change{Time: p.Time, Change: "changed", Type: now.Type.String(), Items: now.Items - now.Metadata, Bytes: now.Bytes}
 		switch {
 		case now == before:
 			continue

@@ -31,6 +31,17 @@ func List(ctx context.Context, o Options) ([]Point, error) {
 	return found.points, nil
 }
 
+// BeginsSkippingCaches says whether p was saved with --skip-caches and the point before it was not.
+// It says no if it cannot read them.
+func BeginsSkippingCaches(ctx context.Context, o Options, p Point) bool {
+	m, err := readPoint(ctx, o.Storage, p.name())
+	if _, linked := parsePoint(m.Previous); err != nil || !linked || !m.SkippedCaches {
+		return false
+	}
+	before, err := readPoint(ctx, o.Storage, m.Previous)
+	return err == nil && !before.SkippedCaches
+}
+
 func noPointError(s Storage) error {
 	return fmt.Errorf("%s has no restore point yet: wait until `backup follow` has saved the first", s.path(""))
 }

@@ -46,6 +46,9 @@ func (s Source) open(ctx context.Context, o Options, filter func(db uint8, key [
 	if p.number > 0 {
 		o.note("reading the point of " + exactTime(p.Time))
 	}
+	if !p.Full {
+		o.note(fmt.Sprintf("its chain has %d points, and the sizes below count them all", p.number-p.base+1))
+	}
 	m := &merged{Options: o, source: s, filter: filter, seen: newSeenKeys(seenInMemory)}
 	return m, points, m.open(ctx, p)
 }

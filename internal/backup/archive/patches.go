@@ -41,14 +41,17 @@ func (p *patches) gather(s Storage, point int64, file string, rec backup.Record)
 	return noBaseError(s, k.file, rec.Name())
 }
 
-// check follows the last call of gather.
-func (p *patches) check(s Storage) error {
+// check follows the last call of gather. Of several faults it always names the same, in the oldest file.
+func (p *patches) check(s Storage) (first error) {
 	for name, k := range p.keys {
-		if k.base == 0 {
-			return noBaseError(s, k.file, name)
+		if k.base != 0 {
+			continue
+		}
+		if err := noBaseError(s, k.file, name); first == nil || err.Error() < first.Error() {
+			first = err
 		}
 	}
-	return nil
+	return first
 }
 
 func noBaseError(s Storage, file string, key kv.Key) error {

@@ -177,17 +177,11 @@ func TestPatchedKeyTakesBoundedMemory(t *testing.T) {
 	for i := range points - 1 {
 		p = c.add(nil, backup.PageBytes, slices.Values(listRecords("l", backup.Patch, map[int]string{i: "", elements + i: element})))
 	}
-	live := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
-	before, calls := live(), 0
+	before, calls := liveHeap(), 0
 	sample := func() {
 		calls++
-		if calls%100 == 0 && live()-before > most {
-			t.Fatalf("the heap has grown by %d MiB", (live()-before)>>20)
+		if calls%100 == 0 && liveHeap()-before > most {
+			t.Fatalf("the heap has grown by %d MiB", (liveHeap()-before)>>20)
 		}
 	}
 	c.Progress = func(Progress) { sample() }
@@ -201,4 +195,63 @@ func TestPatchedKeyTakesBoundedMemory(t *testing.T) {
 	if err != nil || read != elements || changes[len(changes)-1].Items != int64(elements) {
 		t.Errorf("read %d of %d elements; history: %v", read, elements, err)
 	}
+}
+
+func TestOldestBadPatchIsNamed(t *testing.T) {
+	c := newTestChain(t)
+	p := c.add(nil, 100, slices.Values([]backup.Record{}))
+	for _, key := range []string{"oldest", "a", "z"} {
+		p = c.add(nil, 100, slices.Values(listRecords(key, backup.Patch, map[int]string{1: "a"})))
+	}
+	for range 50 {
+		read := Read(t.Context(), c.Options, p, func(backup.Record) error { return nil })
+		_, verified := Verify(t.Context(), c.Options)
+		if strings.Count(fmt.Sprint(read, verified), `"oldest"`) != 2 {
+			t.Fatalf("reading: %v; verifying: %v", read, verified)
+		}
+	}
+}
+
+func TestHistoryCountsOnlyTheEntriesOfAStream(t *testing.T) {
+	c := newTestChain(t)
+	add := func(form backup.Form, kinds ...string) {
+		rec := backup.Record{Key: []byte("s"), Type: kv.Stream, Form: form}
+		for _, kind := range kinds {
+			if item := [][]byte{[]byte(kind)}; form == backup.Plain {
+				rec.Add(item)
+			} else {
+				rec.AddKeyed(item[0], item)
+			}
+		}
+		c.add(nil, 100, slices.Values([]backup.Record{rec}))
+	}
+	add(backup.Plain, "stream", "group")
+	add(backup.Keyed, "consumer", "entry", "group")
+	add(backup.Patch, "pending")
+	got, err := History(t.Context(), c.Options, kv.Key{Name: "s"})
+	if err != nil || len(got) != 3 || got[0].Items != 0 || got[1].Items != 1 || got[2].Items != 1 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+// The manual states this cost.
+func TestMemoryForEachLargeKey(t *testing.T) {
+	const keys, nameBytes, most = 15_000, 16, 150
+	p := patches{keys: map[kv.Key]*patchedKey{}}
+	defer p.temp.close()
+	before := liveHeap()
+	for i := range keys {
+		rec := listRecords(fmt.Sprintf("%*d", nameBytes, i), backup.Patch, map[int]string{1: "a"})[0]
+		must(t, p.gather(nil, 2, "file", rec))
+	}
+	if each := (liveHeap()-before)/keys - nameBytes; each > most {
+		t.Errorf("each of %d keys takes %d bytes beside its name", len(p.keys), each)
+	}
+}
+
+func liveHeap() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
 }

@@ -17,8 +17,12 @@ import (
 )
 
 func runFollower(t testing.TB, addr, dir, keep string) *harness.Process {
+	return runFollowerOf(t, thisRelease, addr, dir, "--keep", keep)
+}
+
+func runFollowerOf(t testing.TB, bin, addr, dir string, flags ...string) *harness.Process {
 	log := filepath.Join(t.TempDir(), "follow.log")
-	p, err := harness.Run(log, nil, "--addr", addr, "backup", "follow", dir, "--every", "1s", "--keep", keep)
+	p, err := harness.RunBinary(bin, log, append([]string{"--addr", addr, "backup", "follow", dir, "--every", "1s"}, flags...)...)
 	must(t, err)
 	t.Cleanup(func() {
 		_, _ = p.End(syscall.SIGKILL) // it may have ended
@@ -28,6 +32,13 @@ func runFollower(t testing.TB, addr, dir, keep string) *harness.Process {
 		}
 	})
 	return p
+}
+
+func stopFollower(t *testing.T, follower *harness.Process) {
+	t.Helper()
+	if status, err := follower.End(syscall.SIGTERM); status != 0 || err != nil {
+		t.Fatalf("after SIGTERM: exit status %d, %v", status, err)
+	}
 }
 
 // awaitListed waits until the oldest and the newest point have so many keys.
@@ -73,9 +84,7 @@ func TestFollowOutlivesFaults(t *testing.T) {
 	repliesTo(t, n, "DEL a")
 	follower = runFollower(t, lost.HTTP+","+n.HTTP, dir, "1s")
 	awaitListed(t, n, dir, 2, 2)
-	if status, err := follower.End(syscall.SIGTERM); status != 0 || err != nil {
-		t.Fatalf("after SIGTERM: exit status %d, %v", status, err)
-	}
+	stopFollower(t, follower)
 	if at, err := n.Metric(t.Context(), "shardkv_backup_last_success_timestamp_seconds"); at == 0 || err != nil {
 		t.Fatalf("the metric shows no point: %v", err)
 	}

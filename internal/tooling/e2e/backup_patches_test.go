@@ -130,6 +130,7 @@ func TestPointsCostWhatChanged(t *testing.T) {
 				t.Fatalf("the restore was not killed: %s", out)
 			}
 		}
+		wantBackup(t, dst, 0, fmt.Sprintf("its chain has %d points", c.points+1), "restore", dir, "--at", "latest", "--match", "*", "--dry-run")
 		wantBackup(t, dst, 0, "keys: 1,", "restore", dir, "--at", "latest")
 		wantSameReplies(t, n, dst, "LRANGE jobs 0 -1")
 		repliesTo(t, n, "DEL jobs")

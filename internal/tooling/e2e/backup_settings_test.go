@@ -63,3 +63,20 @@ func TestSettingsAreRestored(t *testing.T) {
 		wantPrinted(t, src, "[[app default] OK]", "ACL USERS", "AUTH app new")
 	}
 }
+
+func TestSkippedCachesAreNoMassDeletion(t *testing.T) {
+	t.Parallel()
+	n, dir := emptyNode(t, 4, 1, 2), t.TempDir()
+	cli(t, n, 0, "cache", "set", "1", "--size", "64MiB")
+	repliesTo(t, n, "MSET a 1 b 2", "SELECT 1", "MSET a 1 b 2 c 3")
+	follower := runFollower(t, n.HTTP, dir, "1h")
+	awaitListed(t, n, dir, 5, 5)
+	stopFollower(t, follower)
+	runFollowerOf(t, thisRelease, n.HTTP, dir, "--skip-caches")
+	awaitListed(t, n, dir, 5, 2)
+	repliesTo(t, n, "DEL a")
+	awaitListed(t, n, dir, 5, 1)
+	if out := wantBackup(t, n, 0, "--skip-caches begins", "list", dir); strings.Count(out, "fewer keys") != 1 {
+		t.Errorf("want one mass deletion in:\n%s", out)
+	}
+}

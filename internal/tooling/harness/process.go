@@ -55,6 +55,14 @@ func Run(logFile string, env []string, args ...string) (*Process, error) {
 	return start(bin, logFile, env, args...)
 }
 
+// RunBinary is Run for a binary such as Spec.Bin names.
+func RunBinary(bin, logFile string, args ...string) (*Process, error) {
+	if bin == "" {
+		return Run(logFile, nil, args...)
+	}
+	return start(bin, logFile, nil, args...)
+}
+
 // End sends a signal and waits for the end, at most exitBound; it returns the
 // exit status, -1 if the signal ended it.
 func (p *Process) End(sig syscall.Signal) (int, error) { return p.end(sig) }
