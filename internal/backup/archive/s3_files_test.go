@@ -40,6 +40,21 @@ func TestSecretsAreReadWhole(t *testing.T) {
 	}
 }
 
+func TestTokenComesFromTheFileOfItsKeys(t *testing.T) {
+	const token = sessionToken + " = token\n"
+	for _, c := range []struct{ config, shared, want string }{
+		{token + profileKeys, profileKeys, ""},
+		{token + profileKeys, "", "token"},
+		{profileKeys, token + profileKeys, "token"},
+		{profileKeys, token, ""},
+	} {
+		mockProfile(t, "[profile p]\n"+c.config, "[p]\n"+c.shared)
+		if v, err := (&profileKeySource{name: "p"}).Retrieve(); err != nil || v.SessionToken != c.want {
+			t.Errorf("%q: got the token %q, %v", c, v.SessionToken, err)
+		}
+	}
+}
+
 func TestQuotedProfile(t *testing.T) {
 	for _, header := range []string{"[profile 'my ops']", `[ profile  "my ops" ]`, "[profile my ops]"} {
 		mockProfile(t, header+"\nregion = own", "[my ops]\n"+profileKeys)

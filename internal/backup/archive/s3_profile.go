@@ -51,7 +51,9 @@ func readProfile(name string) (*profile, error) {
 	} else if inShared := copySection(secrets, shared, name); !inShared && !inConfig {
 		p.fault = p.errorf("it is in neither %s nor %s: correct AWS_PROFILE or source_profile", configPath, sharedPath)
 	}
-	if p.hasPair() && (secrets[accessKey] == "" || secrets[secretKey] == "") { // Keys of two files do not mix.
+	if secrets[accessKey] != "" && secrets[secretKey] != "" { // Keys of two files do not mix.
+		delete(p.settings, sessionToken)
+	} else if p.hasPair() {
 		for _, name := range []string{accessKey, secretKey, sessionToken} {
 			delete(secrets, name)
 		}
