@@ -108,6 +108,7 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, from version.Cluster, unc
 	cli(t, a, 0, "upgrade", "finalize")
 	wantVersion(t, version.Latest, c.Nodes...)
 	awaitCheck(t, a)
+	unchanged(a)
 	stop()
 	if _, faults := l.Judge(); len(faults) > 0 {
 		t.Errorf("%q", faults)

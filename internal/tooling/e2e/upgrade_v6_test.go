@@ -6,14 +6,19 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
 )
 
+// A cache evicts and restore points are saved throughout. Hashes and sets change after each round of
+// restarts, and after finalize.
 func TestUpgradeRollingFromVersion6(t *testing.T) {
 	t.Parallel()
 	c := clusterOf(t, sixthRelease(t), 1, 2, 3)
@@ -23,30 +28,103 @@ func TestUpgradeRollingFromVersion6(t *testing.T) {
 	repliesTo(t, a, "SELECT 30", "SET lasting v", "HSET session user 7")
 	reads = append(reads, "SELECT 30", "GET lasting", "HGETALL session")
 	unchanged := keepsReplies(t, a, reads)
-	overfillCache(t, a, 30)
-	rollAndFinalize(t, c, version.V6, unchanged)
+	stopFilling := keepFillingCache(t, c, 30)
+	model := newDictModel(t, a, 31)
+	points := followUpgrade(t, a)
+	change := func() {
+		model.check()(a)
+		awaitEviction(t, a)
+		points.useReleaseOfNode()
+		points.endPeriod()
+		model.change(a)
+		points.beginPeriod(model.check())
+	}
+	change()
+	rollAndFinalize(t, c, version.V6, func(n *harness.Node) {
+		unchanged(n)
+		if n == a { // The others hold restored backups.
+			change()
+		}
+	})
+	for range testsize.Pick(1, 10) {
+		change()
+	}
+	stopFilling()
+	for _, n := range c.Nodes {
+		model.check()(n)
+	}
+	replicasEqual(t, a)
 	if got := overfillCache(t, a, 30); !got.Volatile || got.Size != 1<<20 {
 		t.Errorf("the cache is now %+v", got)
 	}
 	unchanged(a)
+
+	// With room to spare the cache's keys stand still, so the last point shows whether all evictions were saved.
+	cli(t, a, 0, "cache", "resize", "30", "--size", "1GiB")
+	points.beginPeriod(model.check())
+	restored := points.wantRestored(unchanged)
+	wantSameReplies(t, a, restored, "SELECT 30", "DBSIZE")
+}
+
+// keepFillingCache writes to each node in turn. A write may fail only because nodes restart.
+func keepFillingCache(t *testing.T, c *harness.Cluster, db int) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	targets := clientTargets(c)
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for i := 0; wake.Sleep(ctx, 20*time.Millisecond); i++ {
+			conn := harness.Client{Addr: targets[i%len(targets)].Addr}
+			_, _, err := conn.Do("SELECT", fmt.Sprint(db))
+			if err == nil {
+				_, _, err = conn.Do("SET", fmt.Sprint("filler:", i), strings.Repeat("x", 10_000), "EX", "9000")
+			}
+			conn.Close()
+			if text := fmt.Sprint(err); strings.Contains(text, "OOM") {
+				t.Errorf("write %d to the cache: %s", i, text)
+			}
+		}
+	})
+	stop = func() {
+		cancel()
+		writer.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+// awaitEviction waits until the only cache evicts a key and is near its size.
+func awaitEviction(t *testing.T, n *harness.Node) {
+	t.Helper()
+	now := onlyCache(t, n)
+	must(t, harness.Await(time.Minute, func(context.Context) error {
+		before := now
+		now = onlyCache(t, n)
+		if now.Evicted <= before.Evicted || now.Used > now.Size*3/2 {
+			return fmt.Errorf("the cache does not keep up: %+v", now)
+		}
+		return nil
+	}))
+}
+
+func onlyCache(t *testing.T, n *harness.Node) adminapi.Cache {
+	return cliJSON[[]adminapi.Cache](t, n, "cache", "list")[0]
 }
 
 // overfillCache writes 2 MB to the only cache, and returns it once it has evicted more keys.
 func overfillCache(t *testing.T, n *harness.Node, db int) adminapi.Cache {
-	list := func() adminapi.Cache { return cliJSON[[]adminapi.Cache](t, n, "cache", "list")[0] }
-	before := list()
+	before := onlyCache(t, n)
 	writes := []string{fmt.Sprint("SELECT ", db)}
 	for i := range 200 {
 		writes = append(writes, fmt.Sprintf("SET page:%d:%d %s EX 9000", before.Evicted, i, strings.Repeat("x", 10_000)))
 	}
 	repliesTo(t, n, writes...)
 	must(t, harness.Await(time.Minute, func(context.Context) error {
-		if now := list(); now.Evicted <= before.Evicted {
+		if now := onlyCache(t, n); now.Evicted <= before.Evicted {
 			return fmt.Errorf("nothing was evicted: %+v", now)
 		}
 		return nil
 	}))
-	return list()
+	return onlyCache(t, n)
 }
 
 // A node without replicas sends the calls that are new in version 6 to leaders of the other release.
