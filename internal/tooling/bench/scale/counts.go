@@ -15,6 +15,9 @@ const (
 	allocationsSeries = "go_memstats_mallocs_total"
 )
 
+// metricsTries allows for a node that is so overloaded under its quota that its metrics time out.
+const metricsTries = 10
+
 func attemptsSeries(result string) string {
 	return fmt.Sprintf("shardkv_transaction_attempts_total{result=%q}", result)
 }
@@ -52,7 +55,12 @@ func readCounters(ctx context.Context, c *harness.Cluster, t *traffic) (counters
 	var reads errgroup.Group
 	for i, n := range c.Nodes {
 		reads.Go(func() (err error) {
-			metrics[i], err = n.Metrics(ctx)
+			for range metricsTries {
+				metrics[i], err = n.Metrics(ctx)
+				if err == nil {
+					break
+				}
+			}
 			return err
 		})
 	}
