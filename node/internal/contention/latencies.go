@@ -25,8 +25,8 @@ const (
 
 	timeoutFactor = 8
 	minTimeout    = 200
-	// MaxTimeout bounds Latencies.Timeout.
-	MaxTimeout = 1000
+	// MaxTimeout bounds Latencies.Timeout. After so long, participants begin to abort the commit themselves.
+	MaxTimeout = 2000
 )
 
 // Latencies finds the groups that answer steps later than the others. The comparison is with the

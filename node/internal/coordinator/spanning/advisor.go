@@ -63,12 +63,13 @@ func (a *Advisor) routeOf(j *job, usualHome shard.GID) (_ route, ok bool) {
 
 // timeout returns how long a job waits for a group before its Commit, if others suffer from the wait.
 func (a *Advisor) timeout(via route) time.Duration {
-	if via.late != 0 {
-		return slowCommit
-	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return time.Duration(a.latencies.Timeout()) * time.Millisecond
+	timeout := time.Duration(a.latencies.Timeout()) * time.Millisecond
+	if via.late != 0 {
+		return max(timeout, slowCommit)
+	}
+	return timeout
 }
 
 func (a *Advisor) usualSilence() time.Duration {

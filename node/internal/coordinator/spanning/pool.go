@@ -9,15 +9,14 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/contention"
 )
 
 const (
 	// While fewer than fewJobs are under way, a job waits for nobody.
 	fewJobs = 4
-	// slowCommit is how long a commit may hold up other jobs. It may be waiting for a group that
-	// they do not need.
-	slowCommit = contention.MaxTimeout * time.Millisecond
+	// slowCommit is how long a commit may hold up other jobs, unless most groups are slow. It may be
+	// waiting for a group that they do not need.
+	slowCommit = time.Second
 
 	// The limits of a shared commit, whose steps must fit a log entry of the usual size.
 	maxJobs     = 256
@@ -83,15 +82,15 @@ type pool struct {
 	limit    float64 // of the jobs in a commit
 }
 
-// run returns once a job has the outcome of one attempt.
-func (p *pool) run(j *job, commit func([]*job)) {
+// run returns once a job has the outcome of one attempt. Its commit holds up others for at most timeout.
+func (p *pool) run(j *job, timeout time.Duration, commit func([]*job)) {
 	j.turn = make(chan []*job, 1)
 	p.add(j)
 	jobs := p.await(j)
 	if jobs == nil {
 		return
 	}
-	timer := time.AfterFunc(slowCommit, func() { p.release(len(jobs)) })
+	timer := time.AfterFunc(timeout, func() { p.release(len(jobs)) })
 	commit(jobs)
 	p.adapt(len(jobs), j.err)
 	for _, other := range jobs[1:] {

@@ -152,7 +152,8 @@ func (r *Runner) try(j *job, mayShare bool) {
 	switch {
 	case j.err != nil:
 	case mayShare:
-		r.pools.of(via).run(j, func(jobs []*job) { r.commit(via, jobs...) })
+		timeout := max(r.advisor.timeout(via), slowCommit)
+		r.pools.of(via).run(j, timeout, func(jobs []*job) { r.commit(via, jobs...) })
 	default:
 		r.commit(via, j)
 	}

@@ -240,6 +240,8 @@ func TestASuddenSlowdownCausesNoRetryStorm(t *testing.T) {
 		}
 		<-time.After(5*roundTrip + 1)
 		g.delay.Store(int64(400 * time.Millisecond))
+		<-time.After(3 * time.Second)
+		g.delay.Store(int64(slowCommit + 100*time.Millisecond))
 		wg.Wait()
 		if g.commits > clients {
 			t.Errorf("%d commits", g.commits)
