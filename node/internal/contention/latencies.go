@@ -55,8 +55,9 @@ func (l *Latencies) NoteAnswer(gid shard.GID, took float64, now int64) {
 }
 
 // NoteFailure makes a group late that has failed a step for a reason other than contention.
+// It stays late at least until its next step can time out.
 func (l *Latencies) NoteFailure(gid shard.GID, now int64) {
-	l.failedUntil.set(gid, now+failedFor)
+	l.failedUntil.set(gid, now+max(failedFor, int64(l.Timeout())))
 }
 
 func (l *Latencies) set(gid shard.GID, average float64, now int64) {

@@ -34,7 +34,7 @@ func TestOnlyAGroupThatLagsTheOthersIsLate(t *testing.T) {
 		}
 	}
 	l.NoteFailure(2, now)
-	if l.Late(shares, 1, now) != 2 || l.Late(shares, 1, now+failedFor) != 0 {
+	if l.Late(shares, 1, now+MaxTimeout-1) != 2 || l.Late(shares, 1, now+MaxTimeout) != 0 {
 		t.Error("a failure does not make its group late for just a while")
 	}
 	if l.Timeout() != MaxTimeout {

@@ -142,6 +142,7 @@ func (r *Runner) retryWhileBusy(j *job, watched bool) {
 
 // try makes one attempt, unless the job's keys are too contended or one of its groups is silent.
 func (r *Runner) try(j *job, mayShare bool) {
+	j.shared = false
 	via, ok := r.routeOf(j)
 	if !ok {
 		j.err = txn.ErrBusy
