@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"shardkv/internal/tooling/testsize"
 )
 
 // waysOfAccess has an operation for each way to read or write. In it, "~" begins a key of the client's
@@ -48,13 +46,19 @@ func testBystanders(t *testing.T, fault string) {
 	if withCaches {
 		replicas = 2 // or eviction would take no virtual time
 	}
+	clients := 2
+	period := time.Second
+	if heavyLoads() {
+		clients = 8
+		period = 8 * time.Second
+	}
 	c := newVirtualCluster(t, 4, 3, replicas)
 	start := func(way, group, db int) *workload {
 		words := strings.NewReplacer("~", fmt.Sprintf("%d:%d:${client}:", way, group), "@x", fmt.Sprint("@", group))
 		return c.start(&workload{
 			operation: words.Replace(waysOfAccess[way].operation),
 			scripts:   map[string]string{"set": "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end"},
-			clients:   testsize.Pick(2, 8), nodes: []int{3}, db: db, pause: 15 * time.Millisecond,
+			clients:   clients, nodes: []int{3}, db: db, pause: 15 * time.Millisecond,
 		})
 	}
 	troubledDB, ownDB := 0, 0
@@ -77,7 +81,7 @@ func testBystanders(t *testing.T, fault string) {
 	} else {
 		c.start(&workload{operation: "MSET a$id@1 $bytes1000 b$id@2 $bytes1000 c$id@3 $bytes1000\nSET d$id@2 $bytes1000; SET e$id@3 $bytes1000", clients: 100, nodes: []int{3}, db: fullCache})
 	}
-	after := rates(testsize.Pick(time.Second, 8*time.Second), bystanders)
+	after := rates(period, bystanders)
 	for way, w := range bystanders {
 		name := waysOfAccess[way].name
 		t.Logf("%s: %.2f of the rate", name, after[way]/before[way])

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
-	"shardkv/internal/tooling/testsize"
 )
 
 // TestScenarios runs the files in testdata/scenarios, whose README has the language.
@@ -28,7 +27,7 @@ func TestScenarios(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				s := scenario{t: t, scripts: map[string]string{}, running: map[string]*workload{}, measured: map[string]costs{}}
 				for _, d := range readDirectives(t, file) {
-					if d.verb == "long" && !testsize.Long() {
+					if d.verb == "long" && !heavyLoads() {
 						break
 					}
 					s.do(d)

@@ -107,7 +107,11 @@ func (h *history) stepLarge() {
 func TestPatchedKeysEqualAFullExport(t *testing.T) {
 	cases := map[string]bool{}
 	met := func() bool { return len(cases) == 9 } // six types, and the three cases below
-	for seed := range (testsize.Seeds{Least: testsize.Pick(1, 10), Most: 20}).Until(met) {
+	seeds := testsize.Seeds{Least: testsize.Pick(1, 10), Most: 20}
+	if testing.Short() {
+		seeds.Least = 1 // the race detector takes minutes for each
+	}
+	for seed := range seeds.Until(met) {
 		h := &history{replica: newReplica(t), Rand: rand.New(rand.NewPCG(seed, 2)), large: true}
 		h.m.Step(&h.rows, machine.EncodeUpgrade(h.now, version.Latest))
 		chain := naiveChain{savedKeys{}, map[kv.Key]map[string][][]byte{}}
