@@ -147,6 +147,20 @@ func testDisturbedCluster(t *testing.T, p program) {
 	wantError(t, err, "migrating a slot")
 }
 
+// A cluster lists a failed primary until somebody removes it, although it has no slots.
+func TestDeadNodeWithoutSlotsAgainstRedis(t *testing.T) {
+	onBoth(t, func(t *testing.T, p program) {
+		nodes := p.startCluster(t, nil, nil, nil)
+		from := URL{nodes[0].server.Endpoint, allDatabases}
+		run(t, dial(t, from.Endpoint, 0), numbered(100, "set k%d v")...)
+		nodes[2].do(t.Context(), "shutdown", "nosave")
+		await(t, nodes[0], "cluster nodes", "disconnected")
+		if r, err := importWith(t, from, func() {}); err != nil || r.Copied != 100 {
+			t.Error(r, err)
+		}
+	})
+}
+
 func TestValkeyClusterAgainstRedis(t *testing.T) {
 	t.Parallel()
 	args := []string{"--cluster-databases", "4"}
@@ -189,5 +203,26 @@ func TestClusterCertificatesAgainstRedis(t *testing.T) {
 		} else if err != nil || r.Copied != 100 {
 			t.Error(c, r, err)
 		}
+	}
+}
+
+func TestClusterWithPlainAndTLSPortsAgainstRedis(t *testing.T) {
+	t.Parallel()
+	ca := certtest.New(t)
+	authority, err := certs.ReadAuthority(ca.Dir)
+	check(t, err)
+	pair, err := certs.Issue(authority, "n", []string{"localhost"}, time.Now().Add(time.Hour))
+	check(t, err)
+	check(t, certs.Write(ca.Dir, "n", pair))
+	cert, key := certs.Paths(ca.Dir, "n")
+	withTLS := func(port string) []string {
+		return []string{"--tls-port", port, "--tls-auth-clients", "no", "--tls-cert-file", cert, "--tls-key-file", key}
+	}
+	port := freePort(t)
+	nodes := redis8Server.startCluster(t, withTLS(port), withTLS(freePort(t)))
+	run(t, dial(t, nodes[0].server.Endpoint, 0), numbered(100, "set k%d v")...)
+	from := Endpoint{Addr: "127.0.0.1:" + port, Password: "sesame", TLS: &tls.Config{ServerName: "localhost", RootCAs: ca.Roots}}
+	if r, err := importWith(t, URL{from, allDatabases}, func() {}); err != nil || r.Copied != 100 {
+		t.Error(r, err)
 	}
 }
