@@ -132,11 +132,7 @@ func (s *server) open(db, limit int) client {
 		return s.openNode(s.Addr, db, limit)
 	}
 	o := s.options(s.Addr, limit).Cluster()
-	o.NewClient = func(o *redis.Options) *redis.Client {
-		node := s.newPool(o, db)
-		node.AddHook(slotsOnly{})
-		return node
-	}
+	o.NewClient = func(o *redis.Options) *redis.Client { return s.newPool(o, db) }
 	return client{redis.NewClusterClient(o), s}
 }
 

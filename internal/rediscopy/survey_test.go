@@ -161,6 +161,17 @@ func TestDeadNodeWithoutSlotsAgainstRedis(t *testing.T) {
 	})
 }
 
+func TestExportSkipsDatabasesThatAClusterLacksAgainstRedis(t *testing.T) {
+	t.Parallel()
+	to := redisServer.startCluster(t, nil, nil)[0].server.Endpoint
+	_, from := startShardkv(t, false)
+	run(t, dial(t, from, 0), "set copied v")
+	run(t, dial(t, from, 1), "set skipped v")
+	if r, err := Export(t.Context(), quietOptions(to, from), false); err != nil || r.Copied != 1 || r.Skipped != 1 {
+		t.Error(r, err)
+	}
+}
+
 func TestValkeyClusterAgainstRedis(t *testing.T) {
 	t.Parallel()
 	args := []string{"--cluster-databases", "4"}

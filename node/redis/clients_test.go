@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -68,7 +67,10 @@ func useGoRedis(t *testing.T, c *goredis.Client) {
 	if err != nil || cmds[1999].(*goredis.StringCmd).Val() != "999" {
 		t.Errorf("pipeline: %v", err)
 	}
-	keys := slices.Collect(c.Scan(ctx, 0, "k*", 100).Iterator().Vals(ctx))
+	var keys []string
+	for it := c.Scan(ctx, 0, "k*", 100).Iterator(); it.Next(ctx); {
+		keys = append(keys, it.Val())
+	}
 	if len(keys) != 1000 {
 		t.Errorf("SCAN found %d keys", len(keys))
 	}
@@ -80,7 +82,6 @@ func useGoRedis(t *testing.T, c *goredis.Client) {
 
 func useGoRedisAdmin(t *testing.T, ctx context.Context, c *goredis.Client) {
 	info, err := c.Command(ctx).Result()
-	maps.DeleteFunc(info, func(name string, _ *goredis.CommandInfo) bool { return strings.Contains(name, "|") }) // subcommands
 	if err != nil || len(info) != len(command.Table) {
 		t.Fatalf("COMMAND: %d commands, %v", len(info), err)
 	}

@@ -67,7 +67,10 @@ func keysOfMaster(ctx context.Context, addr string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	scanned := slices.Collect(client.Scan(ctx, 0, "", 37).Iterator().Vals(ctx))
+	var scanned []string
+	for pages := client.Scan(ctx, 0, "", 37).Iterator(); pages.Next(ctx); {
+		scanned = append(scanned, pages.Val())
+	}
 	slices.Sort(keys)
 	slices.Sort(scanned)
 	size := int(client.DBSize(ctx).Val())
