@@ -10,10 +10,10 @@ import (
 
 	"encoding/json"
 
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/local/reach"
 	"shardkv/node/internal/ops/admin"
+	"shardkv/node/internal/ops/versioncheck"
 )
 
 // cluster is a node's api.Cluster: package admin, plus readiness and leaving.
@@ -100,10 +100,9 @@ func (n *Node) ready() error {
 	return nil
 }
 
-// knowsVersion says whether this node has learned its cluster's version. The cluster's ID does not
-// show that: it comes by gossip, and the version only with a connection to a peer.
+// knowsVersion says whether this node has learned its cluster's version.
 func (n *Node) knowsVersion() bool {
-	return n.trans.Version() > version.Oldest || n.peers.Config().Num > 0
+	return versioncheck.Known(n.trans.Version(), n.peers.Table())
 }
 
 // anyLed says whether a group in the config has a leader that answers.

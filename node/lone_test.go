@@ -15,6 +15,9 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"shardkv/internal/backup"
+	"shardkv/internal/diag"
+	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
 	"shardkv/node/config"
@@ -58,7 +61,7 @@ func TestNotReadyWhileClosing(t *testing.T) {
 	}
 }
 
-// If this fails, a new node that has only heard gossip tells its clients to upgrade the cluster.
+// If this fails, a new node that has only heard gossip tells clients and operators to upgrade the cluster.
 func TestGossipDoesNotTellTheVersion(t *testing.T) {
 	t.Parallel()
 	n := loneNode(t)
@@ -72,6 +75,27 @@ func TestGossipDoesNotTellTheVersion(t *testing.T) {
 	err := client.LPush(t.Context(), "list", "a").Err()
 	if !goredis.HasErrorPrefix(err, "TRYAGAIN this node has not joined") {
 		t.Errorf("LPUSH: %v", err)
+	}
+	err = client.ConfigSet(t.Context(), "notify-keyspace-events", "").Err()
+	if err == nil || !strings.Contains(err.Error(), "this node has not joined") {
+		t.Errorf("CONFIG SET: %v", err)
+	}
+
+	refusals := map[string]error{}
+	ctx := t.Context()
+	user := n.users.Anonymous().User()
+	_, refusals["cache set"] = n.caches.Change(ctx, settings.Cache{Size: 1 << 30}, true)
+	_, refusals["recover"] = n.recovery.Recover(ctx, api.RecoverRequest{GID: 1})
+	_, refusals["backup create"] = n.backups.Cut(ctx, backup.CutRequest{})
+	_, refusals["restore of functions"] = n.backups.RestoreFunctions(ctx, backup.FunctionsRequest{})
+	_, refusals["node remove"] = n.admin.RemoveNode(ctx, "other")
+	_, refusals["migrations cancel"] = n.admin.CancelMoves(ctx)
+	_, refusals["inspect"] = n.diagnostics.Inspect(ctx, user, 3, "key", "")
+	_, refusals["space"] = n.diagnostics.Space(ctx, user, diag.SpaceQuery{})
+	for command, err := range refusals {
+		if err == nil || !strings.Contains(err.Error(), "this node has not joined") {
+			t.Errorf("%s: %v", command, err)
+		}
 	}
 }
 

@@ -86,7 +86,7 @@ func (n *Node) openChanges(context.Context) error {
 		Net: peercall.WithLoopback(n.dir.Node(), n.trans),
 	})
 	n.wg.Go(func() { n.changes.Run(n.ctx) })
-	n.notify = notify.New(notify.Config{Ctrler: n.peers, Broker: n.broker, Network: n.trans, Peers: n.livePeers, Feed: n.changes})
+	n.notify = notify.New(notify.Config{Ctrler: n.peers, Broker: n.broker, Network: n.trans, Peers: n.livePeers, Feed: n.changes, Joined: n.knowsVersion})
 	return n.metrics.Registry.Register(n.changes)
 }
 

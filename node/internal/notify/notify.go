@@ -49,6 +49,7 @@ type Config struct {
 	Network pubsub.Network
 	Peers   func() []string // the ids of the other live nodes
 	Feed    *changefeed.Feed
+	Joined  func() bool // whether the node has learned its cluster's version
 }
 
 // Service is one node's part of keyspace notifications.
@@ -144,6 +145,9 @@ func (s *Service) Flags(ctx context.Context) Flags {
 
 // Set changes the setting for the cluster, and returns once the nodes that answer apply it.
 func (s *Service) Set(ctx context.Context, f Flags) error {
+	if !s.config.Joined() {
+		return errors.New("this node has not joined its cluster yet: see shardkv status")
+	}
 	if err := version.Require("notify-keyspace-events", version.ChangeStream, s.config.Network.Version()); err != nil && f != 0 {
 		return err
 	} else if err != nil {

@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"
+	"shardkv/node/internal/ops/versioncheck"
 )
 
 // CancelMoves ends the moves of shards. The config number is 0 if nothing moved.
@@ -43,8 +44,5 @@ func (a *Service) require(command string) error {
 	if a.id.Cluster().ID == "" {
 		return api.Unavailable("the cluster has not formed: see `shardkv status`")
 	}
-	if err := version.Require(command, version.CancelMoves, a.version()); err != nil {
-		return api.Refused("%v", err)
-	}
-	return nil
+	return versioncheck.Require(command, version.CancelMoves, a.version(), a.peers.Table())
 }

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"
+	"shardkv/node/internal/ops/versioncheck"
 )
 
 const (
@@ -30,8 +31,8 @@ func (a *Service) RemoveNode(ctx context.Context, name string) ([]api.Left, erro
 	if a.id.Cluster().ID == "" {
 		return nil, api.Unavailable("the cluster has not formed: there is nothing to remove a node from")
 	}
-	if err := version.Require("node remove", version.VoterChanges, a.version()); err != nil {
-		return nil, api.Refused("%v", err)
+	if err := versioncheck.Require("node remove", version.VoterChanges, a.version(), a.peers.Table()); err != nil {
+		return nil, err
 	}
 	ids, err := a.awaitDead(ctx, name)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"
+	"shardkv/node/internal/ops/versioncheck"
 )
 
 const (
@@ -77,13 +78,7 @@ func (s *Service) withOptions(ctx context.Context, cut backup.Cut, req backup.Cu
 }
 
 func (s *Service) checkVersion(what string) error {
-	if err := version.Require(what, version.Backups, s.cfg.Net.Version()); err != nil {
-		if s.cfg.Cluster() == "" {
-			return api.Refused("the cluster has not formed: see `shardkv status`")
-		}
-		return api.Refused("%v", err)
-	}
-	return nil
+	return versioncheck.Require(what, version.Backups, s.cfg.Net.Version(), s.cfg.Peers.Table())
 }
 
 func downError(c backup.Cut) error {

@@ -13,14 +13,15 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/ops/versioncheck"
 	"shardkv/node/internal/script"
 	"shardkv/node/internal/script/function"
 )
 
 // RestoreFunctions stores saved libraries in one transaction, and leaves the others alone.
 func (s *Service) RestoreFunctions(ctx context.Context, req backup.FunctionsRequest) (answer backup.FunctionsAnswer, err error) {
-	if err := version.Require("a function", version.Functions, s.cfg.Net.Version()); err != nil {
-		return answer, api.Refused("%v", err)
+	if err := versioncheck.Require("a function", version.Functions, s.cfg.Net.Version(), s.cfg.Peers.Table()); err != nil {
+		return answer, err
 	}
 	saved, err := readLibraries(req.Records)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"
+	"shardkv/node/internal/ops/versioncheck"
 )
 
 const (
@@ -50,8 +51,8 @@ func (s *Service) Resize(ctx context.Context, db uint8, size int64) (now setting
 type decideFunc func(before settings.Caches) (settings.Cache, error)
 
 func (s *Service) change(ctx context.Context, id uint8, decide decideFunc) (warnings []string, err error) {
-	if err := version.Require("a cache", version.Caches, s.cfg.Version()); err != nil {
-		return nil, api.Refused("%v", err)
+	if err := versioncheck.Require("a cache", version.Caches, s.cfg.Version(), s.cfg.Peers.Table()); err != nil {
+		return nil, err
 	}
 	before, after, err := s.store(ctx, decide)
 	if err != nil {

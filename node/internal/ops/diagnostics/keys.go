@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/node/api"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/ops/versioncheck"
 	"shardkv/node/internal/rights"
 )
 
@@ -59,6 +60,9 @@ func (s *Service) Search(ctx context.Context, u *acl.User, db int, pattern strin
 }
 
 func (s *Service) checkDB(db int) error {
+	if !versioncheck.Known(s.cfg.Version(), s.cfg.Table()) { // The number of databases depends on the version.
+		return unavailable(versioncheck.Unknown)
+	}
 	if databases := kv.DatabasesAt(s.cfg.Version()); db >= databases {
 		return api.Invalid("there is no database %d: want 0 to %d", db, databases-1)
 	}

@@ -18,6 +18,7 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/supervisor"
+	"shardkv/node/internal/ops/versioncheck"
 	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 )
@@ -66,10 +67,7 @@ func (s *Service) nextRecovery(gid shard.GID, epoch uint64, survivor string) dat
 }
 
 func (s *Service) require(what string) error {
-	if err := version.Require(what, version.Recovery, s.Net.Version()); err != nil {
-		return api.Refused("%v", err)
-	}
-	return nil
+	return versioncheck.Require(what, version.Recovery, s.Net.Version(), s.Peers.Table())
 }
 
 // leaderless returns a survey in which a group has no leader and cannot elect one.
