@@ -85,8 +85,19 @@ func leadersAtRest(ctx context.Context, c *harness.Cluster) ([]int, error) {
 		return nil, err
 	}
 	led, groups, err := leaders(ctx, c)
-	if err != nil || groups > 1 {
-		return led, err
+	if err != nil {
+		return nil, err
+	}
+	// Groups that are between two leaders would make the others look evenly spread.
+	leaderless := groups
+	for _, count := range led {
+		leaderless -= count
+	}
+	if leaderless > 0 {
+		return nil, fmt.Errorf("%d groups have no leader", leaderless)
+	}
+	if groups > 1 {
+		return led, nil
 	}
 	// An only group follows the Sentinel master, which takes a few seconds.
 	master, err := askSentinel(c, 0)
