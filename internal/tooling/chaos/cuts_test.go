@@ -3,6 +3,8 @@
 package chaos
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -48,4 +50,51 @@ func TestOneWayCuts(t *testing.T) {
 		}
 	}
 	s.verdict()
+}
+
+// TestCutOffFromALeavingGroup breaks the link between the leaders of two groups. One group then
+// leaves the config, but cannot hand its shards over. Clients must be led to the third node alone.
+func TestCutOffFromALeavingGroup(t *testing.T) {
+	t.Parallel()
+	// If only one group remained, its leadership would move to the third node and end the stall.
+	s := newSmall(t, "", harness.Three(1, 2, 3))
+	var donor, recipient *member
+	must(t, harness.Await(formBound, func(ctx context.Context) error {
+		donor = s.leaderNow(ctx, 1)
+		recipient = s.leaderNow(ctx, 2)
+		if donor == nil || recipient == nil || donor == recipient {
+			return errors.New("the groups have no leaders on different nodes")
+		}
+		return nil
+	}))
+	third := s.members[len(s.members)-donor.index-recipient.index]
+	must(t, s.net.Cut(donor.link, recipient.link))
+	n := &nemesis{w: s.world}
+	must(t, n.awaitLed(t.Context()))
+
+	if out, errs, status := third.view().CLI(cutBound, "group", "leave", "1"); status != 0 {
+		t.Fatalf("group leave: exit status %d: %s%s", status, errs, out)
+	}
+	must(t, harness.Await(cutBound, func(ctx context.Context) error {
+		st, err := recipient.view().Status(ctx)
+		if err != nil {
+			return err
+		}
+		for _, g := range st.Groups {
+			if g.GID == 2 && g.States.Pulling > 0 {
+				return nil
+			}
+		}
+		return errors.New("group 2 pulls no shard")
+	}))
+	must(t, n.awaitLed(t.Context()))
+
+	must(t, s.net.Heal())
+	must(t, harness.Await(votersBound, s.serving))
+	must(t, harness.Await(cutBound, func(ctx context.Context) error {
+		if !isReady(ctx, recipient.view()) {
+			return errors.New("the recipient's node is not ready after healing")
+		}
+		return nil
+	}))
 }

@@ -6,11 +6,13 @@
 package reach
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"shardkv/internal/shard"
+	"shardkv/migrate"
 	"shardkv/node/peers"
 )
 
@@ -19,18 +21,21 @@ func CutOff(t *peers.Table) error {
 	if t.Config.Num == 0 {
 		return errors.New("no configuration is known")
 	}
-	lost := 0
-	for gid := range t.Config.Groups {
-		if majority(t, gid) {
-			if leader, ok := deafLeader(t, gid); ok {
-				return fmt.Errorf("this node is cut off from %s, which leads group %d", leader.Name, gid)
-			}
+	for gid := range t.Holders {
+		// A group that has left the config serves its shards until they are pulled.
+		_, inConfig := t.Config.Groups[gid]
+		if !inConfig && !servesShards(t.Holders[gid]) {
 			continue
 		}
-		if majorityRuns(t, gid) {
-			return fmt.Errorf("this node is cut off from most voters of group %d", gid)
+		if err := cutOffFrom(t, gid); err != nil {
+			return err
 		}
-		lost++
+	}
+	lost := 0
+	for gid := range t.Config.Groups {
+		if !majority(t, gid) {
+			lost++
+		}
 	}
 	ctrler := majority(t, 0)
 	reached := len(t.Config.Groups) - lost
@@ -43,6 +48,31 @@ func CutOff(t *peers.Table) error {
 		return fmt.Errorf("this node is cut off: it reaches a majority of %d of %d groups", reached, len(t.Config.Groups))
 	}
 	return nil
+}
+
+// cutOffFrom returns an error if a group works, but this node cannot use it.
+func cutOffFrom(t *peers.Table, gid shard.GID) error {
+	if majority(t, gid) {
+		if leader, ok := deafLeader(t, gid); ok {
+			return fmt.Errorf("this node is cut off from %s, which leads group %d", leader.Name, gid)
+		}
+		return nil
+	}
+	if majorityRuns(t, gid) {
+		return fmt.Errorf("this node is cut off from most voters of group %d", gid)
+	}
+	return nil
+}
+
+// servesShards judges a group by its most advanced replica, since one behind a broken link is out of date.
+func servesShards(replicas []peers.Held) bool {
+	newest := slices.MaxFunc(replicas, func(a, b peers.Held) int { return cmp.Compare(a.Applied, b.Applied) })
+	for status, shards := range newest.States {
+		if shards > 0 && migrate.Status(status).Serves() {
+			return true
+		}
+	}
+	return false
 }
 
 // Quorum says whether the node reaches a majority of most groups. The ctrler breaks a tie,

@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/membership"
+	"shardkv/migrate"
 	"shardkv/node/peers"
 )
 
@@ -93,5 +94,34 @@ func TestNotCutOffOnceAnotherLeads(t *testing.T) {
 	elected.Leader = elected.Server
 	if err := CutOff(table); err != nil {
 		t.Error(err)
+	}
+}
+
+// Group 2 has left the config. Its clients are at stake until its shards have moved.
+func TestCutOffFromALeavingGroup(t *testing.T) {
+	for _, c := range []struct {
+		name, answering, deaf string
+		status                migrate.Status
+		cutOff                bool
+	}{
+		{"it has yet to take the config", "abcef", "d", migrate.Serving, true},
+		{"its shard is being copied", "abcef", "d", migrate.Leaving, true},
+		{"most of its voters are deaf", "abcf", "de", migrate.Leaving, true},
+		{"its shard is frozen, so any replica hands it over", "abcef", "d", migrate.BePulling, false},
+		{"its shard has moved", "abcef", "d", migrate.Absent, false},
+		{"it is down for everybody", "abcf", "", migrate.Leaving, false},
+		{"only a follower is deaf", "abcde", "f", migrate.Leaving, false},
+	} {
+		table := table("abc abc def", c.answering, c.deaf)
+		delete(table.Config.Groups, 2)
+		replicas := table.Holders[2]
+		replicas[0].States[migrate.Serving] = 1 // what a replica that lags still reports
+		newest := &replicas[len(replicas)-1]
+		newest.Applied = 9
+		newest.States = [migrate.Statuses]int{}
+		newest.States[c.status] = 1
+		if err := CutOff(table); (err != nil) != c.cutOff {
+			t.Errorf("%s: got %v", c.name, err)
+		}
 	}
 }
