@@ -105,10 +105,10 @@ func (n *Node) knowsVersion() bool {
 	return versioncheck.Known(n.trans.Version(), n.peers.Table())
 }
 
-// anyLed says whether a group in the config has a leader that answers.
+// anyLed says whether a group in use has a leader that answers.
 func (n *Node) anyLed() bool {
 	t := n.peers.Table()
-	for gid := range t.Config.Groups {
+	for _, gid := range reach.GroupsInUse(t) {
 		if t.Nodes[t.Leaders[gid]].Reachable() {
 			return true
 		}

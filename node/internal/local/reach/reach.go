@@ -21,12 +21,7 @@ func CutOff(t *peers.Table) error {
 	if t.Config.Num == 0 {
 		return errors.New("no configuration is known")
 	}
-	for gid := range t.Holders {
-		// A group that has left the config serves its shards until they are pulled.
-		_, inConfig := t.Config.Groups[gid]
-		if !inConfig && !servesShards(t.Holders[gid]) {
-			continue
-		}
+	for _, gid := range GroupsInUse(t) {
 		if err := cutOffFrom(t, gid); err != nil {
 			return err
 		}
@@ -64,6 +59,19 @@ func cutOffFrom(t *peers.Table, gid shard.GID) error {
 	return nil
 }
 
+// GroupsInUse lists the groups that clients depend on: those in the config, and those
+// that have left it but still serve shards. The ctrler has no shards, so it is never listed.
+func GroupsInUse(t *peers.Table) []shard.GID {
+	gids := t.Config.GIDs()
+	for gid, replicas := range t.Holders {
+		_, inConfig := t.Config.Groups[gid]
+		if !inConfig && servesShards(replicas) {
+			gids = append(gids, gid)
+		}
+	}
+	return gids
+}
+
 // servesShards judges a group by its most advanced replica, since one behind a broken link is out of date.
 func servesShards(replicas []peers.Held) bool {
 	newest := slices.MaxFunc(replicas, func(a, b peers.Held) int { return cmp.Compare(a.Applied, b.Applied) })
@@ -88,9 +96,9 @@ func Quorum(t *peers.Table) bool {
 	return reached > lost || reached == lost && majority(t, 0)
 }
 
-// AnyGroup says whether the node reaches a majority of some group in the config.
+// AnyGroup says whether the node reaches a majority of some group in use.
 func AnyGroup(t *peers.Table) bool {
-	for gid := range t.Config.Groups {
+	for _, gid := range GroupsInUse(t) {
 		if majority(t, gid) {
 			return true
 		}

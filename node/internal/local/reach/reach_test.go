@@ -125,3 +125,18 @@ func TestCutOffFromALeavingGroup(t *testing.T) {
 		}
 	}
 }
+
+// The only group in the config is down, while its predecessor has yet to hand its shards over.
+func TestALeavingGroupKeepsNodesInService(t *testing.T) {
+	table := table("abc abc def", "abc", "")
+	delete(table.Config.Groups, 1)
+	if AnyGroup(table) {
+		t.Error("a group without shards counts")
+	}
+	for i := range table.Holders[1] {
+		table.Holders[1][i].States[migrate.Leaving] = 1
+	}
+	if err := CutOff(table); err != nil || !AnyGroup(table) {
+		t.Errorf("got %v and %v", err, AnyGroup(table))
+	}
+}
