@@ -5,6 +5,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 const (
 	cutClients = 6
 	cutBound   = 20 * time.Second // for a write while a direction is cut, and after it
+
+	balanceBound = 90 * time.Second // for the leaders of a new cluster to spread
 )
 
 // TestOneWayCuts cuts each of the six directions among three nodes, one after the
@@ -58,16 +61,18 @@ func TestCutOffFromALeavingGroup(t *testing.T) {
 	t.Parallel()
 	// If only one group remained, its leadership would move to the third node and end the stall.
 	s := newSmall(t, "", harness.Three(1, 2, 3))
-	var donor, recipient *member
-	must(t, harness.Await(formBound, func(ctx context.Context) error {
+	var donor, recipient, third *member
+	must(t, harness.Await(balanceBound, func(ctx context.Context) error {
 		donor = s.leaderNow(ctx, 1)
 		recipient = s.leaderNow(ctx, 2)
-		if donor == nil || recipient == nil || donor == recipient {
-			return errors.New("the groups have no leaders on different nodes")
+		third = s.leaderNow(ctx, 3)
+		for _, m := range s.members {
+			if m != donor && m != recipient && m != third {
+				return fmt.Errorf("%s leads no group, so leaders may still move", m.Name)
+			}
 		}
 		return nil
 	}))
-	third := s.members[len(s.members)-donor.index-recipient.index]
 	must(t, s.net.Cut(donor.link, recipient.link))
 	n := &nemesis{w: s.world}
 	must(t, n.awaitLed(t.Context()))
