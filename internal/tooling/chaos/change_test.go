@@ -20,6 +20,10 @@ import (
 // the fault that hinders it may last.
 const changeBound = 6 * time.Second
 
+// maxBacklog is how many configs a group may lag before changes are skipped. The clients keep adding
+// keys, so moves take ever longer. A long run would otherwise end with minutes of queued moves.
+const maxBacklog = 12
+
 // change makes one change of the configuration, or several at once. A refusal
 // and a ctrler without a majority are no faults.
 func (n *nemesis) change(ctx context.Context, s plan.Step) (bool, error) {
@@ -27,6 +31,9 @@ func (n *nemesis) change(ctx context.Context, s plan.Step) (bool, error) {
 	shard := func(i int) string { return strconv.Itoa((s.Shard + i) % shards) }
 	if n.away != "" && n.ask(s, "join", n.away) { // its time had no majority
 		n.away = ""
+	}
+	if n.watch != nil && n.watch.configBacklog() > maxBacklog {
+		return false, nil
 	}
 	switch s.Kind {
 	case plan.Leave:

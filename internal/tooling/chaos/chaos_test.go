@@ -195,7 +195,7 @@ func leastRate(t *testing.T) float64 {
 // end waits for all to be well again and judges the run.
 func (r *run) end(n *nemesis) {
 	r.t.Helper()
-	r.w.note("healed")
+	r.w.note("healed, with a backlog of %d configs", r.x.configBacklog())
 	healed(r.t, r.w, r.l, r.txns)
 	if err := harness.Await(compareBound, r.x.comparing); err != nil {
 		r.t.Error(err)

@@ -45,12 +45,14 @@ type watch struct {
 	changes map[string]int    // what happened, how often
 	configs map[uint64][]uint32
 	newest  uint64
+	taken   map[uint32]uint64 // the newest config that each group was seen at
+	backlog uint64            // configs that the slowest group has yet to take
 	faults  []string
 	counts  map[[2]string]int // by node and metric, as it was said last
 }
 
 func newWatch(w *world) *watch {
-	return &watch{w: w, leaders: map[uint32]string{}, changes: map[string]int{}, configs: map[uint64][]uint32{}, counts: map[[2]string]int{}}
+	return &watch{w: w, leaders: map[uint32]string{}, changes: map[string]int{}, configs: map[uint64][]uint32{}, counts: map[[2]string]int{}, taken: map[uint32]uint64{}}
 }
 
 // start watches until the context ends; then wg is done.
@@ -123,13 +125,24 @@ func (x *watch) see(s api.Status) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.leader(0, s.Ctrler.Leader, api.States{})
+	slowest := s.Config.Num
 	for _, g := range s.Groups {
 		x.leader(g.GID, g.Leader, g.States)
+		x.taken[g.GID] = max(x.taken[g.GID], g.ConfigNum) // A group without a leader may report 0.
+		slowest = min(slowest, x.taken[g.GID])
 	}
+	x.backlog = s.Config.Num - slowest
 	if len(s.Migrations) > 0 {
 		x.changes["samples with shards on the move"]++
 	}
 	x.changes["samples"]++
+}
+
+// configBacklog returns how many configs the slowest group had yet to take at the last look.
+func (x *watch) configBacklog() uint64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.backlog
 }
 
 func (x *watch) leader(gid uint32, name string, states api.States) {
