@@ -93,7 +93,10 @@ func (b busyLeader) Execute(ctx context.Context, node string, gid shard.GID, bat
 // If this fails, an overloaded leader works only for clients who give up before it is done.
 func TestProgressUnderOverload(t *testing.T) {
 	const clients, lasts = 200, time.Minute
-	for _, line := range []string{"GET " + key(1, "k"), "SET " + key(1, "k") + " " + strings.Repeat("v", 600<<10)} {
+	set := "SET " + key(1, "k") + " "
+	queued := set + strings.Repeat("v", 250<<10) // waits in its lane, where its time runs out
+	large := set + strings.Repeat("v", 600<<10)  // waits for its turn first, and has a message to itself
+	for _, line := range []string{"GET " + key(1, "k"), queued, large} {
 		synctest.Test(t, func(t *testing.T) {
 			f, cmds := newFake(), commands(t, line)
 			f.replicas = []string{"n2"}
@@ -108,20 +111,25 @@ func TestProgressUnderOverload(t *testing.T) {
 				wg.Go(func() {
 					<-time.After(DefaultTimeout * time.Duration(i) / clients)
 					for c := r.Conn(); time.Now().Before(stop); {
-						switch got := text(c.Do(t.Context(), cmds, Options{})[0]); {
+						got := text(c.Do(t.Context(), cmds, Options{})[0])
+						draining := time.Now().After(stop)
+						switch {
 						case got == "-TRYAGAIN group 2 is overloaded":
 							overloaded.Add(1)
+						case draining && strings.HasPrefix(got, "-TIMEOUT"):
+							// An idle queue sends a write however little time it has left; see SendQueue.Cutoff.
 						case got[0] == '-':
 							other.Add(1)
-						default:
+						case !draining:
 							served.Add(1)
 						}
 					}
 				})
 			}
 			wg.Wait()
-			if most := int64(lasts / busyCost); served.Load() < most*9/10 || other.Load() > overloaded.Load()/20 {
-				t.Errorf("%.3s: %d served of %d possible, %d overloaded, %d other errors", line, served.Load(), most, overloaded.Load(), other.Load())
+			if messages := int64(lasts / busyCost); served.Load() < messages*9/10 || other.Load() > overloaded.Load()/20 {
+				t.Errorf("%.3s of %d bytes: %d served in the time of %d messages, %d overloaded, %d other errors",
+					line, len(line), served.Load(), messages, overloaded.Load(), other.Load())
 			}
 		})
 	}
