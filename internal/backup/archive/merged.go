@@ -97,7 +97,7 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 		if !rec.Deleted && newest || rec.Form == backup.Patch {
 			m.features.Add(rec)
 		}
-		return m.patches.gather(m.Storage, m.numberOf(file), m.files[file].Name, rec)
+		return m.patches.gather(m.Storage, m.numberOf(file), &m.files[file], rec)
 	}))
 	if err == nil {
 		err = m.patches.check(m.Storage)

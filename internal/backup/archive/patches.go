@@ -14,15 +14,16 @@ type patches struct {
 }
 
 // patchedKey has the newest patches of a key, back to a whole copy.
+// One more field would exceed the memory that the manual allows for a key.
 type patchedKey struct {
 	last     run
-	expireAt int64  // by the newest patch
-	file     string // that has the oldest patch
-	base     int64  // the number of the point with the copy, once it is found
+	expireAt int64 // by the newest patch
+	file     *file // that has the oldest patch
+	base     int64 // the number of the point with the copy, once it is found
 }
 
 // gather must be given the records of a chain from the newest point to the oldest.
-func (p *patches) gather(s Storage, point int64, file string, rec backup.Record) error {
+func (p *patches) gather(s Storage, point int64, from *file, rec backup.Record) error {
 	k := p.keys[kv.Key{DB: rec.DB, Name: string(rec.Key)}]
 	if k == nil && rec.Form == backup.Patch {
 		k = &patchedKey{expireAt: rec.ExpireAt}
@@ -32,13 +33,13 @@ func (p *patches) gather(s Storage, point int64, file string, rec backup.Record)
 	case k == nil || k.base != 0:
 		return nil
 	case rec.Form == backup.Patch:
-		k.file = file
+		k.file = from
 		return k.last.add(&p.temp, point, rec)
 	case rec.Form == backup.Keyed:
 		k.base = point
 		return nil
 	}
-	return noBaseError(s, k.file, rec.Name())
+	return noBaseError(s, k.file.Name, rec.Name())
 }
 
 // check follows the last call of gather. Of several faults it always names the same, in the oldest file.
@@ -47,7 +48,7 @@ func (p *patches) check(s Storage) (first error) {
 		if k.base != 0 {
 			continue
 		}
-		if err := noBaseError(s, k.file, name); first == nil || err.Error() < first.Error() {
+		if err := noBaseError(s, k.file.Name, name); first == nil || err.Error() < first.Error() {
 			first = err
 		}
 	}

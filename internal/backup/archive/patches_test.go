@@ -239,10 +239,11 @@ func TestMemoryForEachLargeKey(t *testing.T) {
 	const keys, nameBytes, most = 15_000, 16, 150
 	p := patches{keys: map[kv.Key]*patchedKey{}}
 	defer p.temp.close()
+	from := &file{Name: "file"}
 	before := liveHeap()
 	for i := range keys {
 		rec := listRecords(fmt.Sprintf("%*d", nameBytes, i), backup.Patch, map[int]string{1: "a"})[0]
-		must(t, p.gather(nil, 2, "file", rec))
+		must(t, p.gather(nil, 2, from, rec))
 	}
 	if each := (liveHeap()-before)/keys - nameBytes; each > most {
 		t.Errorf("each of %d keys takes %d bytes beside its name", len(p.keys), each)
@@ -252,6 +253,7 @@ func TestMemoryForEachLargeKey(t *testing.T) {
 func liveHeap() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // what earlier tests left in pools goes only with the second
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
 }
