@@ -50,6 +50,8 @@ func TestAutoMergesToMaxGroups(t *testing.T) {
 	if !strings.Contains(warnings, "cluster.max_groups is 1, so no group is left for") || strings.Contains(warnings, "restart") {
 		t.Errorf("the warnings are %q", s.Warnings)
 	}
+	// Clients stay spread for some seconds, and one of their masters may lead until it hands the group over.
+	awaitMasters(t, c.Nodes, spreadOver(1))
 	leader := awaitMasterLeads(t, c, c.Nodes)
 	awaitMasters(t, c.Nodes, func(masters []string) bool {
 		return slices.Equal(slices.Compact(slices.Clone(masters)), []string{leader.Client})
