@@ -66,7 +66,11 @@ func TestReloadKeepsAuthentication(t *testing.T) {
 	n.Extra = fmt.Sprintf("[[users]]\nname = 'app'\naccess = 'read'\npasswords_file = %q\n[storage]\nmin_free = '1%%'\n", n.File+".passwords")
 	must(t, n.Reload())
 	wantMetric(1)
-	awaitLines(t, other, nil, []string{"different users, rights or passwords (a, b | c)", "restart it for [storage]", "line 1 looks like a comment"})
+	awaitLines(t, other, nil, []string{
+		"different users, rights or passwords (a, b | c)",
+		n.Name + " has changes that a reload does not apply: restart it for [storage]",
+		"line 1 looks like a comment",
+	})
 	expectCLI(t, other, 0, "all is well, 3 warnings\n  warning: the nodes' files", "status", "--check")
 }
 
