@@ -93,4 +93,6 @@ const (
 	RestoredUsers     = V7 // A cluster does not remember that it has restored the users of another.
 	SharedRecency     = V7 // The order of eviction is neither saved nor passed on to other replicas.
 	WriteMix          = V7 // No warning says that most writes span groups.
+
+	Once = V8 // The prefix ONCE is refused.
 )

@@ -25,11 +25,12 @@ const (
 	V5 Cluster = 5
 	V6 Cluster = 6
 	V7 Cluster = 7
+	V8 Cluster = 8
 
 	// Oldest is also the version of a node that has not met its cluster yet.
 	Oldest = V1
 	// Latest is the highest version that this program supports.
-	Latest = V7
+	Latest = V8
 )
 
 // ErrUnknown marks data that matches its checksum but has a version, kind or

@@ -11,12 +11,13 @@ import (
 
 // The commits of the releases.
 const (
-	FirstRelease  = "67220ef"  // 0.1.0, cluster version 1
-	SecondRelease = "7d237d4"  // 0.2.0, cluster version 2
-	ThirdRelease  = "47cb7420" // 0.3.0, cluster version 3
-	FourthRelease = "806447c3" // 0.4.0, cluster version 4
-	FifthRelease  = "ead624fe" // 0.5.0, cluster version 5
-	SixthRelease  = "97fb0484" // 0.6.0, cluster version 6
+	FirstRelease   = "67220ef"  // 0.1.0, cluster version 1
+	SecondRelease  = "7d237d4"  // 0.2.0, cluster version 2
+	ThirdRelease   = "47cb7420" // 0.3.0, cluster version 3
+	FourthRelease  = "806447c3" // 0.4.0, cluster version 4
+	FifthRelease   = "ead624fe" // 0.5.0, cluster version 5
+	SixthRelease   = "97fb0484" // 0.6.0, cluster version 6
+	SeventhRelease = "274e220f" // 0.7.0, cluster version 7
 )
 
 var extracting sync.Mutex
