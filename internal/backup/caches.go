@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -20,8 +19,7 @@ func (p Pin) skippedCaches() settings.Caches {
 // skips says whether the export takes a key for absent.
 func (p Pin) skips(db uint8, key []byte, val kv.Value) bool {
 	c, isCache := p.skippedCaches().Find(db)
-	isMarker := db == MarkerDB && bytes.HasPrefix(key, []byte(MarkerPrefix))
-	return isCache && (!c.Volatile || val.ExpireAt != 0) && !isMarker
+	return isCache && (!c.Volatile || val.ExpireAt != 0) && !IsMarker(db, key)
 }
 
 // exportsLike says whether two pins save an unchanged key alike, so that they can be compared.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"shardkv/internal/kv"
@@ -149,6 +150,11 @@ const (
 	MarkerPrefix = "shardkv:restore:"
 )
 
+// IsMarker says whether a key is the marker of a restore.
+func IsMarker(db uint8, key []byte) bool {
+	return db == MarkerDB && bytes.HasPrefix(key, []byte(MarkerPrefix))
+}
+
 // Marker is the key by which a cluster records an unfinished restore.
 type Marker struct {
 	Exists bool `json:"exists"`
@@ -160,6 +166,8 @@ type Marker struct {
 	TakesFieldTimes bool `json:"takes_field_times,omitempty"`
 	// TakesHighDatabases says the same of the databases above 15.
 	TakesHighDatabases bool `json:"takes_high_databases,omitempty"`
+	// TakesEarlierExpiry says that this node reads Record.EarlierExpiry.
+	TakesEarlierExpiry bool `json:"takes_earlier_expiry,omitempty"`
 	// Unfinished is another backup whose marker the node knows of. Only GetMarker tells it.
 	Unfinished string `json:"unfinished,omitempty"`
 }

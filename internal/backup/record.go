@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -22,6 +23,9 @@ const maxRecordItems = recordBytes + kv.MaxValue + kv.MaxLongRow
 
 // deletedName takes the place of the type in the record of a deleted key.
 const deletedName = "deleted"
+
+// continuedPrefix precedes the name of the type in a record that has EarlierExpiry.
+const continuedPrefix = "continued "
 
 // Form says how the items of a record make up a value. It precedes the name of the type.
 type Form string
@@ -49,6 +53,10 @@ type Record struct {
 
 	// Deleted says that a key of an earlier restore point is gone. Only DB and Key are set then.
 	Deleted bool
+
+	// EarlierExpiry is when all fields in the earlier records of a hash have expired. It is
+	// optional, and only in requests to PathLoad. See Marker.TakesEarlierExpiry.
+	EarlierExpiry int64
 }
 
 // Add appends an item of kv.DumpFrom and says whether there is room for another.
@@ -89,7 +97,11 @@ func (rec *Record) Append(b []byte) []byte {
 	if rec.Deleted {
 		name = deletedName
 	}
-	b = wire.AppendString(b, name)
+	if rec.EarlierExpiry != 0 {
+		b = wire.AppendUvarints(wire.AppendString(b, continuedPrefix+name), uint64(rec.EarlierExpiry))
+	} else {
+		b = wire.AppendString(b, name)
+	}
 	b = wire.AppendUvarints(b, uint64(rec.ExpireAt), uint64(rec.Offset), uint64(rec.Count))
 	return wire.AppendBytes(b, rec.Items)
 }
@@ -133,6 +145,10 @@ func (f *Features) Add(rec Record) {
 func readRecord(r *wire.Reader) Record {
 	rec := Record{DB: uint8(r.Int(math.MaxUint8)), Key: r.Bytes()}
 	name, known := r.Bytes(), false
+	if rest, continued := bytes.CutPrefix(name, []byte(continuedPrefix)); continued {
+		name = rest
+		rec.EarlierExpiry = int64(r.Int(math.MaxInt))
+	}
 	for _, form := range [...]Form{Keyed, Patch} {
 		if strings.HasPrefix(string(name), string(form)) {
 			rec.Form = form

@@ -8,6 +8,7 @@ type Settings struct {
 	Events  string  `json:"notify_keyspace_events,omitempty"`
 
 	UsersDenied bool `json:"users_denied,omitempty"` // there are users, but the backup's login may not list them
+	Unconfirmed bool `json:"unconfirmed,omitempty"`  // the node has not heard the ctrler since its start, so any part may be missing or old
 }
 
 // User is a stored user. Its fields need not be UTF-8.
@@ -18,19 +19,23 @@ type User struct {
 
 // Cache is what `cache set` has stored for a database.
 type Cache struct {
-	DB       int   `json:"db"` // as in SELECT
-	Size     int64 `json:"size"`
+	DB       int   `json:"db"`   // as in SELECT
+	Size     int64 `json:"size"` // 0 in a SettingsRequest unsets the cache
 	Volatile bool  `json:"volatile"`
 }
 
 // SettingsRequest is what PathSettings takes. It may be repeated.
 type SettingsRequest struct {
 	Settings Settings `json:"settings"`
-	// Replace overwrites caches and events, and makes a cache even of a database with keys. Users are never overwritten.
+	// Replace overwrites the events. Release 0.7 also overwrites caches then, and makes one even of a database with keys.
 	Replace bool `json:"replace"`
 }
 
 // SettingsAnswer is the answer of PathSettings.
 type SettingsAnswer struct {
 	Warnings []string `json:"warnings"` // they name what was not restored
+
+	// Release 0.7 leaves these out.
+	Changes []string `json:"changes,omitempty"` // a line for each
+	Caches  []int    `json:"caches,omitempty"`  // the databases that are caches afterwards
 }

@@ -33,6 +33,7 @@ func restoreFlags() []ucli.Flag {
 		&ucli.IntFlag{Name: "to-db", Usage: "with --match and --db, put the keys into database `M`", DefaultText: "the same"},
 		&ucli.BoolFlag{Name: "functions", Usage: "restore only the libraries of functions, into a cluster that may hold others"},
 		&ucli.BoolFlag{Name: "settings", Usage: "also restore the caches' settings, what CONFIG SET stored and, in a new cluster, the stored users"},
+		&ucli.BoolFlag{Name: "settings-only", Usage: "restore those settings and no key, into a cluster that may be serving"},
 		&ucli.BoolFlag{Name: "replace", Usage: "with --match or --functions, overwrite what exists"},
 		&ucli.BoolFlag{Name: "dry-run", Usage: "with --match or --functions, list what would change and write nothing"},
 		&ucli.GenericFlag{Name: "extend-ttl", Value: new(duration), Usage: "add `DURATION` to each expiry time, so that keys that have expired since come back"},
@@ -43,6 +44,9 @@ func (c *command) restoreBackup(ctx *ucli.Context) error {
 	from, err := c.restoreSource(ctx)
 	if err != nil {
 		return err
+	}
+	if ctx.Bool("settings-only") {
+		return c.restoreSettings(ctx, from.At)
 	}
 	if ctx.Bool("functions") {
 		return c.restoreFunctions(ctx, from)
@@ -115,6 +119,26 @@ func databaseFlag(ctx *ucli.Context, name string) (*uint8, error) {
 		return nil, nil
 	}
 	return new(kv.DBOf(n)), nil
+}
+
+func (c *command) restoreSettings(ctx *ucli.Context, at archive.At) error {
+	for _, flag := range []string{"match", "db", "to-db", "extend-ttl", "functions", "dry-run"} {
+		if ctx.IsSet(flag) {
+			return usagef("--settings-only restores the settings and nothing else: leave out --%s", flag)
+		}
+	}
+	o, _, raw, err := c.backupOptions(ctx)
+	if err != nil {
+		return err
+	}
+	s, err := archive.RestoreSettings(ctx.Context, o, at)
+	switch {
+	case err != nil:
+		return explainInterrupt(ctx, "restored", err)
+	case raw:
+		return c.printJSON(s)
+	}
+	return c.print(fmt.Sprintf("restored settings from backup %s of %s\n", s.ID, s.FormatTime()))
 }
 
 func (c *command) restoreFunctions(ctx *ucli.Context, from archive.Source) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"shardkv/internal/planner/adminapi"
 
@@ -26,12 +27,15 @@ func watchEvictions(ctx *ucli.Context) (warnings func() []string) {
 	return watchCaches(func() ([]adminapi.Cache, error) { return listCaches(ctx) })
 }
 
+// measuringTime is how long a cache that a restore has just set may take to measure its shards.
+const measuringTime = 3 * time.Second
+
 const evictionsUnknown = "cannot tell whether a cache has evicted keys meanwhile: see `shardkv cache list`"
 
 func watchCaches(list func() ([]adminapi.Cache, error)) (warnings func() []string) {
 	before, firstErr := list()
 	if r, ok := errors.AsType[*refusal](firstErr); ok && r.status == http.StatusNotFound {
-		firstErr = nil // An old release has no caches.
+		return func() []string { return nil } // An old release has no caches.
 	}
 	incomplete := func(c adminapi.Cache) bool { return c.Incomplete }
 	evicted := map[int]int64{}
@@ -39,10 +43,11 @@ func watchCaches(list func() ([]adminapi.Cache, error)) (warnings func() []strin
 		evicted[c.DB] = c.Evicted
 	}
 	return func() (lines []string) {
-		if firstErr == nil && len(before) == 0 {
-			return nil
-		}
 		after, err := list()
+		for start := time.Now(); slices.ContainsFunc(after, incomplete) && time.Since(start) < measuringTime; {
+			time.Sleep(measuringTime / 30)
+			after, err = list()
+		}
 		if err == nil && len(after) == 0 {
 			return nil
 		}

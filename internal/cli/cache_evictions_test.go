@@ -4,11 +4,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"shardkv/internal/planner/adminapi"
 )
 
-func TestWatchCachesSaysWhenItCannotTell(t *testing.T) {
+func TestWatchCachesSaysWhenItCannotTell(t *testing.T) { synctest.Test(t, testWatchCaches) }
+
+func testWatchCaches(t *testing.T) {
 	type answer struct {
 		caches []adminapi.Cache
 		err    error
@@ -22,6 +25,7 @@ func TestWatchCachesSaysWhenItCannotTell(t *testing.T) {
 		want          string
 	}{
 		"complete":          {whole, whole, ""},
+		"new cache":         {answer{}, partial, evictionsUnknown},
 		"old release":       {old, old, ""},
 		"no caches":         {failed, answer{}, ""},
 		"first failed":      {failed, whole, evictionsUnknown},

@@ -215,6 +215,9 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	return reply, cmp.Or(a.err, tx.err)
 }
 
+// Now returns the log time, in ms, by which a key that a command has used expires.
+func (tx *Tx) Now(name kv.Key) int64 { return tx.a.use(name).now }
+
 // Inspect calls fn with a key's header and a view of its rows, unless the key is missing.
 func (tx *Tx) Inspect(name kv.Key, fn func(kv.View, kv.Value)) (err error) {
 	a := tx.a

@@ -94,5 +94,6 @@ const (
 	SharedRecency     = V7 // The order of eviction is neither saved nor passed on to other replicas.
 	WriteMix          = V7 // No warning says that most writes span groups.
 
-	Once = V8 // The prefix ONCE is refused.
+	DeletedUsers = V8 // A cluster does not remember which users were deleted.
+	Once         = V8 // The prefix ONCE is refused.
 )

@@ -25,6 +25,7 @@ func (directSession) EndPipeline()       {}
 func (directSession) Expect(kv.Reply)    {}
 func (directSession) Progress() error    { return nil }
 func (directSession) KeysUsed() int      { return 0 }
+func (directSession) Now(kv.Key) int64   { return 0 }
 
 func (directSession) KeepReply(p kv.Reply) int { return p.Footprint() }
 

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -52,8 +51,7 @@ func (m Match) filter() func(db uint8, key []byte) bool {
 		patterns = append(patterns, []byte(pattern))
 	}
 	return func(db uint8, key []byte) bool {
-		isMarker := db == backup.MarkerDB && bytes.HasPrefix(key, []byte(backup.MarkerPrefix))
-		if isMarker || db == kv.FunctionDB || m.DB != nil && db != *m.DB {
+		if backup.IsMarker(db, key) || db == kv.FunctionDB || m.DB != nil && db != *m.DB {
 			return false
 		}
 		return all || slices.ContainsFunc(patterns, func(pattern []byte) bool { return glob.Match(pattern, key, false) })
@@ -88,11 +86,13 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 	}
 	defer m.close()
 	m.reportLeftOut(m.note)
-	// The settings go first, since only an empty database becomes a cache without Replace.
-	if err := m.restoreSettings(ctx, match.Replace); err != nil {
+	if err := m.restoreCaches(ctx, false); err != nil {
 		return Summary{}, KeyCounts{}, err
 	}
 	err = r.run(ctx, m)
+	if err == nil {
+		err = m.restoreOtherSettings(ctx, match.Replace)
+	}
 	if err != nil {
 		if r.inDoubt {
 			err = fmt.Errorf("%w; %w", err, errInDoubt)

@@ -27,24 +27,33 @@ func Read(ctx context.Context, o Options, p Point, fn func(backup.Record) error)
 	return m.each(ctx, "reading", 0, func(_ int, rec backup.Record) error { return fn(rec) })
 }
 
-// open verifies the chosen point. It also returns all points.
-func (s Source) open(ctx context.Context, o Options, filter func(db uint8, key []byte) bool) (*merged, []Point, error) {
+// choose returns the point that At asks for, and all points.
+func (s Source) choose(ctx context.Context, o Options) (Point, []Point, error) {
 	points, err := List(ctx, o)
 	if err != nil {
-		return nil, nil, err
+		return Point{}, nil, err
 	}
 	if line := s.At.assumption(); line != "" {
 		o.note(line)
 	}
 	p, err := s.At.choose(points)
 	if err != nil {
-		return nil, nil, err
+		return Point{}, nil, err
 	}
 	if line := s.At.warning(p, points); line != "" {
 		o.Warn(line)
 	}
 	if p.number > 0 {
 		o.note("reading the point of " + exactTime(p.Time))
+	}
+	return p, points, nil
+}
+
+// open verifies the chosen point. It also returns all points.
+func (s Source) open(ctx context.Context, o Options, filter func(db uint8, key []byte) bool) (*merged, []Point, error) {
+	p, points, err := s.choose(ctx, o)
+	if err != nil {
+		return nil, nil, err
 	}
 	if !p.Full {
 		o.note(fmt.Sprintf("its chain has %d points, and the sizes below count them all", p.number-p.base+1))
@@ -68,7 +77,8 @@ type merged struct {
 	files   []file
 	points  []int // the index in chain of each file
 
-	features backup.Features
+	features  backup.Features
+	databases kv.DBSet // of the wanted keys
 }
 
 // open checks every file of a point's chain, which is also the first pass of seen, and gathers the patches.
@@ -96,6 +106,7 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 	err = m.verify(ctx, m.files, hint, m.pass(func(file int, rec backup.Record, newest bool) error {
 		if !rec.Deleted && newest || rec.Form == backup.Patch {
 			m.features.Add(rec)
+			m.databases.Add(rec.DB)
 		}
 		return m.patches.gather(m.Storage, m.numberOf(file), &m.files[file], rec)
 	}))

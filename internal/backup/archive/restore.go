@@ -35,7 +35,11 @@ func Restore(ctx context.Context, o Options, from Source) (Summary, error) {
 	if err := m.checkSettingsAllowed(ctx); err != nil {
 		return Summary{}, err
 	}
-	r := restore{m, points}
+	r := restore{merged: m, listed: points}
+	r.target, err = r.marker(ctx, backup.GetMarker, 0)
+	if err != nil {
+		return Summary{}, err
+	}
 	first, err := r.prepare(ctx)
 	if err != nil {
 		return Summary{}, err
@@ -50,14 +54,12 @@ func Restore(ctx context.Context, o Options, from Source) (Summary, error) {
 type restore struct {
 	*merged
 	listed []Point
+	target backup.Marker // as it was before this run
 }
 
 // prepare checks the cluster, and returns the first file to load.
 func (r restore) prepare(ctx context.Context) (from int, err error) {
-	marker, err := r.marker(ctx, backup.GetMarker, 0)
-	if err != nil {
-		return 0, err
-	}
+	marker := r.target
 	if r.features.Functions && !marker.TakesFunctions {
 		return 0, errors.New("a backup with functions needs cluster version 3: upgrade every node, then run `shardkv upgrade finalize`")
 	}
@@ -186,7 +188,11 @@ func (r restore) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.
 
 // load stores the records in order, since a key may have several, and removes the marker.
 func (r restore) load(ctx context.Context, from int) error {
-	l := loader{restore: r, now: time.Now().UnixMilli()}
+	if err := r.restoreCaches(ctx, true); err != nil {
+		return err
+	}
+	// A resumed restore may begin within a hash, whose earlier fields then count as lasting.
+	l := loader{restore: r, now: time.Now().UnixMilli(), fieldsEnd: math.MaxInt64}
 	err := r.each(ctx, "restoring", from, func(file int, rec backup.Record) error { return l.add(ctx, file, rec) })
 	if err == nil {
 		err = l.flush(ctx)
@@ -194,8 +200,8 @@ func (r restore) load(ctx context.Context, from int) error {
 	if err == nil {
 		err = r.checkpoint(ctx, len(r.files))
 	}
-	if err == nil { // Applications cannot log in before their keys are there.
-		err = r.restoreSettings(ctx, true)
+	if err == nil {
+		err = r.restoreOtherSettings(ctx, true)
 	}
 	if err == nil {
 		_, err = r.marker(ctx, backup.DeleteMarker, 0)
@@ -234,7 +240,11 @@ func (l *loader) add(ctx context.Context, file int, rec backup.Record) error {
 	// A cache drops the later records of a missing key, which it takes to be evicted. But a hash
 	// is also missing if all its fields so far have expired, and then this record must begin it.
 	if rec.Type == kv.Hash && l.fieldsEnd < time.Now().Add(expiryMargin).UnixMilli() {
-		rec.Offset = 0
+		if l.target.TakesEarlierExpiry {
+			rec.EarlierExpiry = l.fieldsEnd
+		} else {
+			rec.Offset = 0
+		}
 	}
 	fields := rec
 	fields.ExpireAt = 0

@@ -2,11 +2,16 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/kv"
 )
+
+var errNoSettings = errors.New("the backup is of an older release and has no settings: repeat ACL SETUSER, CONFIG SET and `shardkv cache set`")
 
 // warnOfSettings says where a new backup differs from what was asked for.
 func (o Options) warnOfSettings(m *manifest) {
@@ -16,6 +21,32 @@ func (o Options) warnOfSettings(m *manifest) {
 	if m.Settings != nil && m.Settings.UsersDenied {
 		o.Warn("the stored users are not saved: log in as a user who may run ACL LIST")
 	}
+	if m.Settings != nil && m.Settings.Unconfirmed {
+		o.Warn("the saved users, caches and notify-keyspace-events may be missing or old, since the node has not heard the ctrler since it started: " +
+			"see `shardkv status`, and save again once the ctrler has a leader")
+	}
+}
+
+// RestoreSettings restores the settings of a backup or a point, into a cluster that may be serving. It reads no data file.
+func RestoreSettings(ctx context.Context, o Options, at At) (Summary, error) {
+	m := &merged{Options: o, source: Source{At: at, Settings: true}}
+	p, _, err := m.source.choose(ctx, o)
+	if err != nil {
+		return Summary{}, err
+	}
+	m.chain, err = readChain(ctx, o.Storage, p)
+	if err != nil {
+		return Summary{}, err
+	}
+	if m.settings() == nil {
+		return Summary{}, errNoSettings
+	}
+	if err := m.restoreCaches(ctx, false); err != nil {
+		return Summary{}, err
+	}
+	s := m.chain[0].Summary
+	s.ofPoint = p.number > 0
+	return s, m.restoreOtherSettings(ctx, true)
 }
 
 // settings returns those at the point, or nil if its release saved none.
@@ -38,7 +69,7 @@ func (m *merged) reportLeftOut(say func(string)) {
 		return
 	}
 	if saved := describeSettings(s); saved != "" {
-		say(fmt.Sprintf("the saved settings are left out (%s): to add them, restore with --settings --replace and a --match that fits no key", saved))
+		say(fmt.Sprintf("the saved settings are left out (%s): if the cluster lacks them, --settings-only adds them", saved))
 	}
 }
 
@@ -65,28 +96,64 @@ func (m *merged) checkSettingsAllowed(ctx context.Context) error {
 	return m.retry(ctx, loadTimeout, backup.PathSettings, backup.SettingsRequest{}, new(backup.SettingsAnswer))
 }
 
-// restoreSettings does nothing unless the source asks for them.
-func (m *merged) restoreSettings(ctx context.Context, replace bool) error {
+// restoreCaches precedes the keys, so that none is evicted under other settings than the saved ones.
+// For that reason it also unsets each cache that the backup lacks and has keys for.
+// empty says that the cluster has no keys but those of this restore.
+func (m *merged) restoreCaches(ctx context.Context, empty bool) error {
+	s := m.settings()
+	if !m.source.Settings || s == nil {
+		return nil
+	}
+	answer, err := m.sendSettings(ctx, backup.Settings{Caches: s.Caches}, empty)
+	if err != nil {
+		return err
+	}
+	var unset []backup.Cache
+	for _, db := range answer.Caches {
+		switch {
+		case slices.ContainsFunc(s.Caches, func(c backup.Cache) bool { return c.DB == db }):
+		case m.databases.Has(kv.DBOf(db)):
+			unset = append(unset, backup.Cache{DB: db})
+		default:
+			m.Warn(fmt.Sprintf("database %d stays a cache, which it was not in the backup: `shardkv cache unset %[1]d` ends its evictions", db))
+		}
+	}
+	if len(unset) > 0 {
+		_, err = m.sendSettings(ctx, backup.Settings{Caches: unset}, false)
+	}
+	return err
+}
+
+// restoreOtherSettings follows the keys, so that applications cannot log in before those are there.
+func (m *merged) restoreOtherSettings(ctx context.Context, replace bool) error {
 	if !m.source.Settings {
 		return nil
 	}
 	s := m.settings()
 	if s == nil {
-		m.Warn("the backup is of an older release and has no settings: repeat ACL SETUSER, CONFIG SET and `shardkv cache set`")
+		m.Warn(errNoSettings.Error())
 		return nil
 	}
 	if s.UsersDenied {
 		m.Warn("the backup lacks the stored users, since its login could not run ACL LIST: repeat ACL SETUSER")
 	}
-	var answer backup.SettingsAnswer
-	if err := m.retry(ctx, loadTimeout, backup.PathSettings, backup.SettingsRequest{Settings: *s, Replace: replace}, &answer); err != nil {
-		return fmt.Errorf("restoring the settings: %w", err)
+	if s.Unconfirmed {
+		m.Warn("the settings were saved while the ctrler did not answer, and may be missing or old: check ACL LIST, CONFIG GET notify-keyspace-events and `shardkv cache list`")
 	}
-	if saved := describeSettings(s); saved != "" && len(answer.Warnings) == 0 {
-		m.note(fmt.Sprintf("the saved settings are restored (%s)", saved))
+	_, err := m.sendSettings(ctx, backup.Settings{Cluster: s.Cluster, Users: s.Users, Events: s.Events}, replace)
+	return err
+}
+
+// sendSettings stores some settings, and says what the node has changed and left out.
+func (m *merged) sendSettings(ctx context.Context, s backup.Settings, replace bool) (answer backup.SettingsAnswer, err error) {
+	if err := m.retry(ctx, loadTimeout, backup.PathSettings, backup.SettingsRequest{Settings: s, Replace: replace}, &answer); err != nil {
+		return answer, fmt.Errorf("restoring the settings: %w", err)
+	}
+	for _, line := range answer.Changes {
+		m.note(line)
 	}
 	for _, line := range answer.Warnings {
 		m.Warn(line)
 	}
-	return nil
+	return answer, nil
 }

@@ -198,6 +198,10 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 	if cut.Resumable {
 		m.Resume = encodeState(cut.State())
 	}
+	if m.Settings != nil && m.Settings.Unconfirmed && w.chain.settings != nil {
+		m.Settings = new(*w.chain.settings) // These are more likely to be whole.
+		m.Settings.Unconfirmed = true
+	}
 	full := parent == nil || cut.Whole()
 	if !full && reflect.DeepEqual(m.Settings, w.chain.settings) {
 		m.Settings = nil

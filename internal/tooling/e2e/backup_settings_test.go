@@ -47,6 +47,9 @@ func TestSettingsAreRestored(t *testing.T) {
 	wantBackup(t, dst, 2, "cannot be combined", "restore", plain, "--settings", "--match", "*", "--dry-run")
 	wantBackup(t, dst, 0, "database 20 has keys", "restore", plain, "--settings", "--match", "none")
 	wantBackup(t, dst, 0, "--skip-caches", "restore", plain, "--settings", "--match", "none", "--replace")
+	wantBackup(t, dst, 2, "leave out --match", "restore", plain, "--settings-only", "--match", "*")
+	repliesTo(t, dst, "SELECT 20", "FLUSHDB")
+	wantBackup(t, dst, 0, "database 20 is now a volatile cache of 32MiB", "restore", plain, "--settings-only")
 	wantSettings(dst)
 
 	other := emptyNode(t, 4, 1)
@@ -61,6 +64,93 @@ func TestSettingsAreRestored(t *testing.T) {
 		repliesTo(t, src, "FLUSHALL")
 		wantBackup(t, src, 0, "restored", append([]string{"restore", points, "--at", at}, flags...)...)
 		wantPrinted(t, src, "[[app default] OK]", "ACL USERS", "AUTH app new")
+	}
+}
+
+func TestRestoredSettingsEvictNoOtherKeys(t *testing.T) {
+	t.Parallel()
+	n, dir := emptyNode(t, 16, 1), t.TempDir()
+	db := setCache(t, n, 0, 1<<20)
+	repliesTo(t, n, "SET cached v")
+	wantBackup(t, n, 0, "", "create", dir)
+	cli(t, n, 0, "cache", "unset", "0")
+	db.fill("order", 3000, 2000)
+	wantBackup(t, n, 0, "--settings-only adds them", "restore", dir, "--match", "cached")
+	for _, flags := range [][]string{{"--settings-only"}, {"--settings-only", "--replace"}, {"--settings", "--replace", "--match", "none"}} {
+		wantBackup(t, n, 0, "so it stays no cache", append([]string{"restore", dir}, flags...)...)
+		wantPrinted(t, n, "[3001 [maxmemory 0]]", "DBSIZE", "CONFIG GET maxmemory")
+	}
+}
+
+func TestCachesAreRestoredBeforeTheirKeys(t *testing.T) {
+	t.Parallel()
+	n, dir := emptyNode(t, 16, 1), t.TempDir()
+	setCache(t, n, 0, 64<<20, "--volatile").fill("lasting", 3000, 2000)
+	repliesTo(t, n, "SELECT 2", "SET plain v")
+	wantBackup(t, n, 0, "", "create", dir)
+	for _, flags := range [][]string{{"--settings"}, {"--settings", "--match", "*"}} {
+		repliesTo(t, n, "FLUSHALL")
+		setCache(t, n, 0, 1<<20)
+		setCache(t, n, 2, 1<<20)
+		wantBackup(t, n, 0, "database 2 is now no cache", append([]string{"restore", dir}, flags...)...)
+		wantPrinted(t, n, "[3000 [maxmemory 67108864]]", "DBSIZE", "CONFIG GET maxmemory")
+	}
+}
+
+func TestRestoreBringsBackNoDeletedUser(t *testing.T) {
+	t.Parallel()
+	src, dir := emptyNode(t, 4, 1), t.TempDir()
+	repliesTo(t, src, "ACL SETUSER app on >secret")
+	wantBackup(t, src, 0, "", "create", dir)
+	for _, first := range [][]string{{"restore", dir, "--settings"}, {"restore", dir}} {
+		dst := emptyNode(t, 4, 1)
+		repliesTo(t, dst, "ACL SETUSER app on >secret")
+		wantBackup(t, dst, 0, "", first...)
+		repliesTo(t, dst, "ACL DELUSER app")
+		wantBackup(t, dst, 0, `"app" is not restored`, "restore", dir, "--settings", "--match", "*")
+		wantPrinted(t, dst, "[[default]]", "ACL USERS")
+	}
+}
+
+func TestBackupWarnsOfSettingsThatItsNodeLacks(t *testing.T) {
+	t.Parallel()
+	c := startShape(t, 4, 1, 1, harness.Spec{Name: "data", Groups: []int{1}}, harness.Spec{Name: "ctrler", Ctrler: true})
+	n, points := c.Node("data"), t.TempDir()
+	repliesTo(t, n, "CONFIG SET notify-keyspace-events Ex")
+	nextPoint := followInto(t, n, points)
+	nextPoint()
+	must(t, c.Node("ctrler").Kill())
+	if _, stderr, status := n.CLI(cliBound, "backup", "create", t.TempDir()); status != 0 || stderr != "" {
+		t.Errorf("a node that knows the settings: status %d, %s", status, stderr)
+	}
+	must(t, n.Kill())
+	must(t, n.Start())
+	repliesTo(t, n, "SET a v")
+	wantBackup(t, n, 0, "notify-keyspace-events may be missing", "create", t.TempDir())
+
+	dst := emptyNode(t, 4, 1)
+	wantBackup(t, dst, 0, "saved while the ctrler did not answer", "restore", points, "--at", nextPoint(), "--settings")
+	wantPrinted(t, dst, "[v [notify-keyspace-events xE]]", "GET a", "CONFIG GET notify-keyspace-events")
+}
+
+func TestEvictedHashIsNotRestoredInPart(t *testing.T) {
+	t.Parallel()
+	const fields = 6000
+	source, dir := setCache(t, emptyNode(t, 4, 1), 0, 64<<20), t.TempDir()
+	args := []any{"HSETEX", "hash", "EX", 110, "FIELDS", fields}
+	for field := range fields {
+		args = append(args, field, randomValue(500))
+	}
+	must(t, source.Do(t.Context(), args...).Err())
+	wantBackup(t, source.node, 0, "", "create", dir)
+	for size, want := range map[int64]int64{1 << 20: 0, 64 << 20: fields} {
+		must(t, source.FlushDB(t.Context()).Err())
+		cache := setCache(t, source.node, 0, size)
+		wantBackup(t, cache.node, 0, "", "restore", dir)
+		cache.awaitWithinSize()
+		if length := cache.HLen(t.Context(), "hash"); length.Val() != want {
+			t.Errorf("in a cache of %d bytes: %v", size, length)
+		}
 	}
 }
 

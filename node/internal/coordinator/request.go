@@ -20,6 +20,8 @@ type Tx interface {
 	Expect(list kv.Reply)
 	// KeysUsed returns a count that grows whenever a command uses a key for the first time.
 	KeysUsed() int
+	// Now returns the log time, in ms, by which a key that a command has used expires.
+	Now(kv.Key) int64
 	// Progress gives the transaction more time for work that is no command. Errors as Exec.
 	Progress() error
 }

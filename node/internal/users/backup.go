@@ -2,6 +2,8 @@ package users
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -14,8 +16,37 @@ import (
 	"shardkv/node/internal/acl"
 )
 
-// restoredPrefix precedes a cluster's id in the key of the record that says that its users were restored here.
-const restoredPrefix = "r"
+const (
+	// restoredPrefix precedes a cluster's id in the key of the record that says that its users were restored here.
+	restoredPrefix = "r"
+
+	// deletedKey names the record of the users that were deleted last. It has a hash of each name,
+	// oldest first and separated by spaces, so that it grows by less than a deletion frees.
+	deletedKey = "d"
+	maxDeleted = 1000
+)
+
+func nameHash(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return base64.RawStdEncoding.EncodeToString(sum[:8])
+}
+
+// recordDeletions returns the swap that adds names to the record of deleted users.
+func recordDeletions(users settings.Users, names []string) settings.Swap {
+	old := users.Records[deletedKey]
+	hashes := strings.Fields(old)
+	for _, name := range names {
+		hash := nameHash(name)
+		hashes = slices.DeleteFunc(hashes, func(other string) bool { return other == hash })
+		hashes = append(hashes[max(0, len(hashes)+1-maxDeleted):], hash)
+	}
+	return settings.Swap{Key: deletedKey, Old: old, New: strings.Join(hashes, " ")}
+}
+
+// Confirmed says whether the ctrler's leader has confirmed this node's copy since the node started.
+func (s *Service) Confirmed() bool {
+	return s.config.Version() < version.StoredUsers || s.confirmed.Load() != nil
+}
 
 // Export returns the stored users by name.
 func (s *Service) Export(ctx context.Context) (saved []backup.User) {
@@ -32,14 +63,16 @@ func (s *Service) Export(ctx context.Context) (saved []backup.User) {
 
 // Restore adds the saved users that are missing, in one edit, and warns of those that it leaves out.
 // It adds none to the cluster that was saved, or that has had its users restored before. There a
-// missing user has been deleted on purpose.
-func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settings, sameCluster bool) (warnings []string, err error) {
+// missing user has been deleted on purpose. Nor does it add one whose deletion is recorded.
+func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settings, sameCluster bool) (added, warnings []string, err error) {
 	if len(saved.Users) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	editor := Editor{User: by, Anonymous: !s.config.Table.Protected()}
 	err = s.edit(ctx, editor, nil, func(users settings.Users) (swaps []settings.Swap, _ error) {
+		added = nil
 		warnings = nil
+		deleted := strings.Fields(users.Records[deletedKey])
 		_, repeated := users.Records[restoredPrefix+saved.Cluster]
 		inFiles := []string{acl.DefaultName}
 		for _, f := range s.files(users) {
@@ -54,7 +87,7 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 			case exists && present == string(u.Rules):
 			case exists:
 				why = "it exists with other rules or passwords"
-			case sameCluster:
+			case sameCluster, !repeated && slices.Contains(deleted, nameHash(name)):
 				why = "it has been deleted from this cluster; ACL SETUSER adds it again"
 			case slices.Contains(inFiles, name):
 				why = "a node's file has that name"
@@ -63,6 +96,7 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 			case err != nil || checkName(name) != nil || len(u.Rules) > maxRules:
 				why = "this release does not accept its name or rules"
 			default:
+				added = append(added, name)
 				a.Birth = rand.Uint64()
 				swaps = append(swaps, settings.Swap{Key: userPrefix + name, New: encodeAccount(a)})
 			}
@@ -70,10 +104,10 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 				warnings = append(warnings, fmt.Sprintf("the user %.100q is not restored: %s", name, why))
 			}
 		}
-		if len(swaps) > 0 && s.config.Version() >= version.RestoredUsers {
+		if !sameCluster && !repeated && s.config.Version() >= version.RestoredUsers {
 			swaps = append(swaps, settings.Swap{Key: restoredPrefix + saved.Cluster, New: "1"})
 		}
 		return swaps, nil
 	})
-	return warnings, err
+	return added, warnings, err
 }

@@ -14,6 +14,7 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
+	"shardkv/internal/version"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/command"
 )
@@ -100,12 +101,17 @@ func (s *Service) Delete(ctx context.Context, by Editor, names []string) (delete
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	err = s.edit(ctx, by, names, func(users settings.Users) (swaps []settings.Swap, _ error) {
+		var present []string
 		for _, name := range names {
 			if old, exists := users.Records[userPrefix+name]; exists {
+				present = append(present, name)
 				swaps = append(swaps, settings.Swap{Key: userPrefix + name, Old: old})
 			}
 		}
-		deleted = len(swaps)
+		deleted = len(present)
+		if deleted > 0 && s.config.Version() >= version.DeletedUsers {
+			swaps = append(swaps, recordDeletions(users, present))
+		}
 		return swaps, nil
 	})
 	return deleted, err

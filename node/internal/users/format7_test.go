@@ -22,6 +22,19 @@ func (acceptingCtrler) EditUsers(_ context.Context, known settings.Users, e sett
 	return known.With(e), true, nil
 }
 
+func serviceAt(t *testing.T, v version.Cluster) *Service {
+	return New(Config{
+		Path:    filepath.Join(t.TempDir(), "users"),
+		Table:   acl.NewTable(nil),
+		Changed: func() {},
+		Ctrler:  acceptingCtrler{},
+		Network: new(calltest.Network).Port("a"),
+		Peers:   func() []string { return nil },
+		Version: func() version.Cluster { return v },
+		Log:     slog.New(slog.DiscardHandler),
+	})
+}
+
 func TestVersion7RecordOfARestoreIsUnchanged(t *testing.T) {
 	admin, err := acl.ParseAccount("admin", "on nopass ~* &* +@all")
 	if err != nil {
@@ -29,17 +42,8 @@ func TestVersion7RecordOfARestoreIsUnchanged(t *testing.T) {
 	}
 	saved := backup.Settings{Cluster: "1234", Users: []backup.User{{Name: []byte("app"), Rules: []byte("on nopass")}}}
 	for v, want := range map[version.Cluster]string{version.V6: "", version.V7: "1"} {
-		s := New(Config{
-			Path:    filepath.Join(t.TempDir(), "users"),
-			Table:   acl.NewTable(nil),
-			Changed: func() {},
-			Ctrler:  acceptingCtrler{},
-			Network: new(calltest.Network).Port("a"),
-			Peers:   func() []string { return nil },
-			Version: func() version.Cluster { return v },
-			Log:     slog.New(slog.DiscardHandler),
-		})
-		warnings, err := s.Restore(t.Context(), &admin.User, saved, false)
+		s := serviceAt(t, v)
+		_, warnings, err := s.Restore(t.Context(), &admin.User, saved, false)
 		if err != nil || len(warnings) > 0 {
 			t.Fatal(err, warnings)
 		}

@@ -32,6 +32,12 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 				return err
 			}
 			if rec.Offset > 0 && s.mayBeEvicted(rec) {
+				if rec.EarlierExpiry != 0 {
+					if err := s.continueHash(ctx, rec, cmd); err != nil {
+						return err
+					}
+					continue
+				}
 				cmd = kv.LoadIfExists(cmd)
 			}
 			// A piece must not be stored if the one before it has failed.
@@ -44,6 +50,21 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 		}
 		return nil
 	})
+}
+
+// continueHash loads a later record of a hash into a cache. If the hash is missing although some of
+// its earlier fields have not expired, it was evicted, and the record is dropped. Log time decides that.
+func (s *Service) continueHash(ctx context.Context, rec backup.Record, load kv.Command) error {
+	conn := s.cfg.Router.Conn()
+	defer conn.Close()
+	reply := transact(ctx, conn, load, func(tx coordinator.Tx) (kv.Reply, error) {
+		present, err := exists(tx, rec)
+		if err != nil || !present && !kv.Expired(kv.Value{ExpireAt: rec.EarlierExpiry}, tx.Now(rec.Name())) {
+			return kv.ReplyOK, err
+		}
+		return tx.Exec(load)
+	})
+	return replyError(load, reply)
 }
 
 func sameKey(a, b backup.Record) bool { return a.DB == b.DB && bytes.Equal(a.Key, b.Key) }
@@ -135,11 +156,13 @@ func (s *Service) marker(ctx context.Context, req backup.MarkerRequest) (backup.
 	}
 	n, err := strconv.Atoi(string(replies[1].Data))
 	v := s.cfg.Net.Version()
-	return backup.Marker{Exists: err == nil && n >= 0, Files: n, TakesFunctions: v >= version.Functions, TakesFieldTimes: v >= version.FieldExpiry, TakesHighDatabases: v >= version.HighDatabases}, nil
+	return backup.Marker{
+		Exists: err == nil && n >= 0, Files: n, TakesEarlierExpiry: true,
+		TakesFunctions: v >= version.Functions, TakesFieldTimes: v >= version.FieldExpiry, TakesHighDatabases: v >= version.HighDatabases,
+	}, nil
 }
 
-// do runs a pipeline. Its first error reply becomes the error, which is Unavailable if
-// another try may succeed.
+// do runs a pipeline. Its first error reply becomes the error.
 func (s *Service) do(ctx context.Context, cmds ...kv.Command) ([]kv.Reply, error) {
 	if err := s.checkVersion("backup restore"); err != nil {
 		return nil, err
@@ -149,17 +172,24 @@ func (s *Service) do(ctx context.Context, cmds ...kv.Command) ([]kv.Reply, error
 	replies := conn.Do(ctx, cmds, router.Options{})
 	for i, reply := range replies {
 		if kv.IsLimit(reply) {
-			reply = transact(ctx, conn, cmds[i])
+			reply = transact(ctx, conn, cmds[i], func(tx coordinator.Tx) (kv.Reply, error) { return tx.Exec(cmds[i]) })
 		}
-		if reply.Kind != kv.Error {
-			continue
+		if err := replyError(cmds[i], reply); err != nil {
+			return nil, err
 		}
-		if mayPass(reply.Code()) {
-			return nil, api.Unavailable("%s", reply.Data)
-		}
-		return nil, api.Refused("key %.100q in database %d: %s", cmds[i].Args[0], kv.DBNumber(cmds[i].DB), reply.Data)
 	}
 	return replies, nil
+}
+
+// replyError returns Unavailable if another try may succeed, and nil for a reply that is no error.
+func replyError(cmd kv.Command, reply kv.Reply) error {
+	switch {
+	case reply.Kind != kv.Error:
+		return nil
+	case mayPass(reply.Code()):
+		return api.Unavailable("%s", reply.Data)
+	}
+	return api.Refused("key %.100q in database %d: %s", cmd.Args[0], kv.DBNumber(cmd.DB), reply.Data)
 }
 
 // mayPass says whether another try may succeed.
@@ -167,9 +197,9 @@ func mayPass(code kv.ErrorCode) bool {
 	return code.Retryable() || code == kv.InDoubt || code == kv.NoSpace
 }
 
-// transact runs a command as a transaction, whose limits admit whatever a cluster has stored.
-func transact(ctx context.Context, conn *router.Conn, cmd kv.Command) kv.Reply {
-	body := func(_ context.Context, tx coordinator.Tx) (kv.Reply, error) { return tx.Exec(cmd) }
+// transact runs a command through a transaction, whose limits admit whatever a cluster has stored.
+func transact(ctx context.Context, conn *router.Conn, cmd kv.Command, run func(coordinator.Tx) (kv.Reply, error)) kv.Reply {
+	body := func(_ context.Context, tx coordinator.Tx) (kv.Reply, error) { return run(tx) }
 	reply, err := conn.Run(ctx, coordinator.Request{Keys: cmd.AllKeys(), Bytes: cmd.Size(), Body: body}, false)
 	if err != nil {
 		return kv.ErrorOf(err).Reply()

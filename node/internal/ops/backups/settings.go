@@ -4,29 +4,42 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"time"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
 	"shardkv/node/api"
+	"shardkv/node/config"
 	"shardkv/node/internal/acl"
 	"shardkv/node/internal/notify"
+	"shardkv/node/internal/ops/caches"
 )
 
-// maxClusterID bounds the bytes of a saved id, which the ctrler stores.
-const maxClusterID = 128
+const (
+	// maxClusterID bounds the bytes of a saved id, which the ctrler stores.
+	maxClusterID = 128
+
+	registryTimeout = time.Second
+)
 
 // settings returns this node's copies, so that backups go on while the ctrler is down.
 func (s *Service) settings(ctx context.Context) *backup.Settings {
-	saved := &backup.Settings{Cluster: s.cfg.Cluster(), Users: s.cfg.Users.Export(ctx), Events: s.cfg.Notify.Flags(ctx).String()}
+	saved := &backup.Settings{Cluster: s.cfg.Cluster(), Users: s.cfg.Users.Export(ctx)}
+	if s.cfg.Peers.Table().Leaders[0] != "" {
+		fetching, cancel := context.WithTimeout(ctx, registryTimeout)
+		defer cancel()
+		_, _ = s.cfg.Peers.FetchRegistry(fetching) // or the last known one is saved
+	}
+	saved.Unconfirmed = s.cfg.Peers.Registry().At == 0 || !s.cfg.Users.Confirmed()
+	saved.Events = s.cfg.Notify.Flags(ctx).String()
 	for _, c := range s.cfg.Caches.Settings().List {
 		saved.Caches = append(saved.Caches, backup.Cache{DB: kv.DBNumber(c.DB), Size: c.Size, Volatile: c.Volatile})
 	}
 	return saved
 }
 
-// RestoreSettings stores saved settings, and removes none that the cluster has.
+// RestoreSettings stores saved settings, except those that could evict a key or bring back a deleted user.
 func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.SettingsRequest) (answer backup.SettingsAnswer, err error) {
 	saved := req.Settings
 	if len(saved.Cluster) > maxClusterID {
@@ -37,11 +50,12 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 		return answer, api.Invalid("the saved notify-keyspace-events %.40q need a newer release", saved.Events)
 	}
 	for _, c := range saved.Caches {
-		warnings, err := s.restoreCache(ctx, c, req.Replace)
-		if err != nil {
+		if err := s.restoreCache(ctx, c, &answer); err != nil {
 			return answer, err
 		}
-		answer.Warnings = append(answer.Warnings, warnings...)
+	}
+	for _, c := range s.cfg.Caches.Settings().List {
+		answer.Caches = append(answer.Caches, kv.DBNumber(c.DB))
 	}
 	switch present := s.cfg.Notify.Flags(ctx); {
 	case events == 0 || events == present:
@@ -51,27 +65,45 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 		if err := s.cfg.Notify.Set(ctx, events); err != nil {
 			return answer, api.Unavailable("%v", err)
 		}
+		answer.Changes = append(answer.Changes, fmt.Sprintf("notify-keyspace-events is now %q, and was %q", events, present))
 	}
-	warnings, err := s.cfg.Users.Restore(ctx, by, saved, saved.Cluster == s.cfg.Cluster())
+	added, warnings, err := s.cfg.Users.Restore(ctx, by, saved, saved.Cluster == s.cfg.Cluster())
 	if err != nil {
 		return answer, api.Refused("%v", err)
+	}
+	for _, name := range added {
+		answer.Changes = append(answer.Changes, fmt.Sprintf("the user %q is restored", name))
 	}
 	answer.Warnings = append(answer.Warnings, warnings...)
 	return answer, nil
 }
 
-func (s *Service) restoreCache(ctx context.Context, c backup.Cache, replace bool) (warnings []string, err error) {
-	if c.DB < 0 || c.DB >= kv.Databases || c.Size <= 0 || c.Size > settings.MaxCacheSize {
-		return nil, api.Invalid("database %d cannot be a cache of %d bytes", c.DB, c.Size)
+// restoreCache adds its outcome to the answer.
+func (s *Service) restoreCache(ctx context.Context, c backup.Cache, answer *backup.SettingsAnswer) error {
+	if c.DB < 0 || c.DB >= kv.Databases || c.Size < 0 || c.Size > settings.MaxCacheSize {
+		return api.Invalid("database %d cannot be a cache of %d bytes", c.DB, c.Size)
 	}
 	wanted := settings.Cache{DB: kv.DBOf(c.DB), Size: c.Size, Volatile: c.Volatile}
-	leftOut := fmt.Sprintf("the saved cache in database %d (%d bytes, volatile: %t) is left to `shardkv cache set`", c.DB, c.Size, c.Volatile)
-	if present, isCache := s.cfg.Caches.Settings().Find(wanted.DB); isCache && present != wanted && !replace {
-		return []string{leftOut + ": the database has other settings"}, nil
+	before, warnings, err := s.cfg.Caches.ChangeSafely(ctx, wanted)
+	switch {
+	case errors.Is(err, caches.ErrWouldEvict):
+		warnings = []string{fmt.Sprintf("database %d has keys that its saved settings could evict, so it stays %s: "+
+			"only if those keys may be lost, make it %s with `shardkv cache set --force`", c.DB, describeCache(before), describeCache(wanted))}
+	case err != nil:
+		return err
+	case before != wanted:
+		answer.Changes = append(answer.Changes, fmt.Sprintf("database %d is now %s, and was %s", c.DB, describeCache(wanted), describeCache(before)))
 	}
-	warnings, err = s.cfg.Caches.Change(ctx, wanted, replace)
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Status == http.StatusConflict && !replace {
-		return []string{fmt.Sprintf("%s: %v", leftOut, err)}, nil
+	answer.Warnings = append(answer.Warnings, warnings...)
+	return nil
+}
+
+func describeCache(c settings.Cache) string {
+	switch {
+	case c.Size == 0:
+		return "no cache"
+	case c.Volatile:
+		return "a volatile cache of " + config.Size(c.Size)
 	}
-	return warnings, err
+	return "a cache of " + config.Size(c.Size)
 }

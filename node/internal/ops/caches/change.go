@@ -2,10 +2,12 @@ package caches
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"shardkv/internal/backup"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/planner/adminapi"
@@ -27,9 +29,34 @@ const (
 func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error) {
 	return s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
 		if _, isCache := before.Find(to.DB); !isCache && to.Size > 0 && !force {
-			return to, s.requireEmpty(ctx, to.DB)
+			return to, s.requireEmpty(ctx, to.DB, api.Refused("database %d has keys, which a cache may evict: choose an empty database, or add --force", kv.DBNumber(to.DB)))
 		}
 		return to, nil
+	})
+}
+
+// ErrWouldEvict is the refusal of ChangeSafely.
+var ErrWouldEvict = errors.New("the change could evict keys that are safe now")
+
+// ChangeSafely is Change, but only if the database is empty, or none of its keys becomes evictable
+// and all still fit. It also returns the earlier settings.
+func (s *Service) ChangeSafely(ctx context.Context, to settings.Cache) (old settings.Cache, warnings []string, err error) {
+	warnings, err = s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
+		old, _ = s.learn(before).Find(to.DB)
+		old.DB = to.DB
+		exposesKeys := old.Size == 0 || old.Volatile && !to.Volatile
+		if to.Size == 0 || !exposesKeys && (to.Size >= old.Size || s.fits(ctx, to)) {
+			return to, nil
+		}
+		return to, s.requireEmpty(ctx, to.DB, ErrWouldEvict)
+	})
+	return old, warnings, err
+}
+
+// fits says whether the keys of a cache are known to fit a new size.
+func (s *Service) fits(ctx context.Context, to settings.Cache) bool {
+	return slices.ContainsFunc(s.List(ctx), func(c adminapi.Cache) bool {
+		return c.DB == kv.DBNumber(to.DB) && !c.Incomplete && c.Used <= to.Size
 	})
 }
 
@@ -112,15 +139,16 @@ func (s *Service) edit(ctx context.Context, e settings.CacheEdit) (settings.Cach
 	}
 }
 
-func (s *Service) requireEmpty(ctx context.Context, db uint8) error {
+// requireEmpty returns the refusal if a database has keys. The marker of a restore does not count, since it is never evicted.
+func (s *Service) requireEmpty(ctx context.Context, db uint8, refusal error) error {
 	var cursor uint64
 	for {
 		next, keys, err := s.cfg.Router().ScanDB(ctx, db, "", cursor, 100)
 		switch {
 		case err != nil:
 			return api.Unavailable("cannot tell whether database %d is empty, nothing was changed: %v", kv.DBNumber(db), err)
-		case len(keys) > 0:
-			return api.Refused("database %d has keys, which a cache may evict: choose an empty database, or add --force", kv.DBNumber(db))
+		case slices.ContainsFunc(keys, func(key []byte) bool { return !backup.IsMarker(db, key) }):
+			return refusal
 		case next == 0:
 			return nil
 		}
