@@ -12,7 +12,7 @@ type arena struct {
 	batches  []Batch
 	commands []kv.Command
 	args     [][]byte
-	write    [1]kv.Write // of the command at hand
+	write    [2]kv.Write // of the command at hand, and of its record
 	budget   kv.Budget   // of the entry at hand
 	excess   int         // what it has used of wideExcessBytes
 	packed   []byte      // see Machine.pack

@@ -113,7 +113,7 @@ func within(c kv.Command, s shard.ID, keys shard.Map) bool {
 			return false
 		}
 	}
-	return true
+	return c.Once == nil || keys.Of(c.Once.Key) == s
 }
 
 // run executes the commands of a batch; later ones see the writes of earlier

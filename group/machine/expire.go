@@ -199,7 +199,9 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, reserved txn.Reserved, limit int
 			m.countRow(s, data, -1)
 			m.measureRow(s, data, val, -1)
 			m.emitExpired(s, data, val)
-			gone++
+			if db, _ := splitKeyRow(data); db != kv.FunctionDB {
+				gone++
+			}
 		case val.Layout.Unfinished():
 			db, place := splitKeyRow(data)
 			m.upkeep.report(m.version, db, place[hashLen:], val)

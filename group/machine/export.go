@@ -5,9 +5,9 @@ import (
 	"shardkv/internal/shard"
 )
 
-// KeysFrom calls fn for the keys of a shard in all databases, kv.FunctionDB too, until it returns
-// false, whether they are served, locked or expired. It begins at a key that an earlier call
-// has shown, or at the first if from is nil. The slices are valid during the call only.
+// KeysFrom calls fn for the keys of a shard in all databases, kv.FunctionKey too, until it returns
+// false, whether they are served, locked or expired. It leaves out idempotency records. It begins at a key
+// that an earlier call has shown, or at the first if from is nil. The slices are valid during the call only.
 func (v *View) KeysFrom(r Reader, s shard.ID, from *kv.Key, fn func(db uint8, key []byte, val kv.Value) bool) {
 	show := func(db uint8, key []byte, val kv.Value, _ bool) bool { return fn(db, key, val) }
 	dbs := kv.DBSetOf(v.Databases(r, s)...)
@@ -70,12 +70,16 @@ func (v *View) scanKeys(r Reader, scan ChangedRows, s shard.ID, db uint8, from *
 		return true
 	}
 	prefix := v.keyPrefix(s, db)
-	start := prefix
+	scanned := prefix
+	if db == kv.FunctionDB { // Its other keys are idempotency records.
+		scanned = appendPlace(v.keyPrefix(s, db), []byte(kv.FunctionKey))
+	}
+	start := scanned
 	if from != nil && db == from.DB {
 		start = appendPlace(v.keyPrefix(s, db), []byte(from.Name))
 	}
 	more := true
-	scan(prefix, start, func(row, value []byte, exists bool) bool {
+	scan(scanned, start, func(row, value []byte, exists bool) bool {
 		var val kv.Value
 		if exists {
 			val, more = readValue(r, row, value)

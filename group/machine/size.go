@@ -13,7 +13,7 @@ import (
 // Tally is a partial count of a shard's keys. Keys are stored in hash order, so
 // those counted so far are a uniform sample of the shard.
 type Tally struct {
-	Keys, Bytes int64   // Bytes: of keys and values
+	Keys, Bytes int64   // Bytes: of keys and values, and of what kv.FunctionDB holds
 	Expiring    int64   // keys with an expiry time
 	MeanExpiry  int64   // of those, ms
 	Largest     int64   // bytes of the largest key and value
@@ -54,7 +54,8 @@ func (t *Tally) of(db uint8) *DBTally {
 // Count continues a tally for about so many rows or bytes of each database, whichever
 // comes first. Unlike Walk it also reads a frozen shard.
 func (v *View) Count(r Reader, s shard.ID, t *Tally, rows, bytes int) {
-	dbs, end := v.Databases(r, s), ""
+	dbs := append(v.Databases(r, s), kv.FunctionDB)
+	end := ""
 	scan := func(db uint8, fn func(row, value []byte)) {
 		prefix, rows, bytes := v.keyPrefix(s, db), rows, bytes
 		r.Scan(prefix, append(slices.Clone(prefix), t.next...), func(row, value []byte) bool {
@@ -87,7 +88,12 @@ func (v *View) Count(r Reader, s shard.ID, t *Tally, rows, bytes int) {
 
 func (t *Tally) add(row []byte, val kv.Value) {
 	num, place := splitKeyRow(row)
-	db, n := t.of(num), int64(len(place)-hashLen+len(val.Data))+val.Bytes
+	n := int64(len(place)-hashLen+len(val.Data)) + val.Bytes
+	if num == kv.FunctionDB { // It takes space, but has no keys that clients can see.
+		t.Bytes += n
+		return
+	}
+	db := t.of(num)
 	t.Keys, db.Keys, t.Bytes, t.Largest = t.Keys+1, db.Keys+1, t.Bytes+n, max(t.Largest, n)
 	if val.ExpireAt != 0 {
 		t.Expiring, db.Expiring = t.Expiring+1, db.Expiring+1

@@ -46,6 +46,7 @@ func (v *View) CommittedKeys(r Reader, s shard.ID, committed func(txn.ID) bool) 
 }
 
 // Locked returns the keys that the intents may write, each once and always in the same order.
+// Like KeysFrom, it leaves out idempotency records.
 func (c *CommittedKeys) Locked() (keys []kv.Key) {
 	for _, rec := range c.view.txns.OfShard(c.shard) {
 		if !c.committed(rec.ID) {
@@ -53,7 +54,7 @@ func (c *CommittedKeys) Locked() (keys []kv.Key) {
 		}
 		for i := range rec.Ops {
 			for first := range c.view.txns.Holders(rec.Ops[i].Key) {
-				if first == rec && rec.Ops[i].Exclusive() {
+				if first == rec && rec.Ops[i].Exclusive() && !rec.Ops[i].Key.IsRecord() {
 					keys = append(keys, rec.Ops[i].Key)
 				}
 				break
@@ -63,7 +64,7 @@ func (c *CommittedKeys) Locked() (keys []kv.Key) {
 	return keys
 }
 
-// Locks says whether a key is among Locked.
+// Locks says whether the intents may write a key.
 func (c *CommittedKeys) Locks(key kv.Key) bool {
 	for rec, op := range c.view.txns.Holders(key) {
 		return rec.Ops[op].Exclusive() && c.committed(rec.ID)

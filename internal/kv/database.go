@@ -12,10 +12,10 @@ const (
 )
 
 // FunctionDB is one more database, which clients can neither select nor flush. It holds the
-// libraries of functions, since cluster version 3.
+// libraries of functions since cluster version 3, and idempotency records since version 8.
 const FunctionDB = LowDatabases
 
-// FunctionKey is the one key of FunctionDB, a hash.
+// FunctionKey is the hash of the libraries. All other keys of FunctionDB are records; see Once.
 const FunctionKey = "functions"
 
 // DBOf returns the database that clients call n, which is below Databases.

@@ -17,7 +17,7 @@ func (l *Lookups) Exec(v View, c Command, now int64) (Reply, []Write) {
 
 // ExecIn is Exec in an Env.
 func (l *Lookups) ExecIn(e Env, v View, c Command) (Reply, []Write) {
-	if !c.IsWrite() {
+	if !c.IsWrite() && c.DB != FunctionDB {
 		e.lookups = l
 	}
 	return e.Exec(v, c)

@@ -109,3 +109,12 @@ func TestDedup(t *testing.T) {
 		t.Errorf("a forgotten lane says %v", v)
 	}
 }
+
+func TestTagOf(t *testing.T) {
+	for slot := range uint16(Slots) {
+		tag := TagOf(slot)
+		if got := Slot(append(tag[:], "{other}"...)); got != slot {
+			t.Fatalf("the tag %q of slot %d leads to slot %d", tag, slot, got)
+		}
+	}
+}

@@ -50,6 +50,25 @@ func SlotRange(id ID, shards int) (first, last uint16) {
 	return uint16(lo), uint16(hi - 1)
 }
 
+// TagOf returns a hash tag, with its braces, that puts a key into a slot. Stored names have it, so it never changes.
+func TagOf(slot uint16) [4]byte {
+	for crc := slot; ; crc += Slots {
+		// The checksum of two bytes takes 16 steps, each of which can be undone.
+		text := crc
+		for range 16 {
+			if text&1 != 0 {
+				text = (text^0x1021)>>1 | 0x8000
+			} else {
+				text >>= 1
+			}
+		}
+		tag := [4]byte{'{', byte(text >> 8), byte(text), '}'}
+		if tag[1] != '}' && tag[2] != '}' {
+			return tag
+		}
+	}
+}
+
 // crc16 is CRC-16/XMODEM: polynomial 0x1021, initial value 0, not reflected.
 func crc16(p []byte) uint16 {
 	var crc uint16

@@ -171,6 +171,9 @@ func (tx *Tx) check(cmd kv.Command) {
 
 // Exec runs a command. After an error the body's writes are lost.
 func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
+	if cmd.Once != nil {
+		return tx.execOnce(cmd)
+	}
 	a := tx.a
 	tx.check(cmd)
 	tx.takeAhead(cmd)
@@ -217,6 +220,25 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 
 // Now returns the log time, in ms, by which a key that a command has used expires.
 func (tx *Tx) Now(name kv.Key) int64 { return tx.a.use(name).now }
+
+// execOnce reads and writes the record by commands of its own, so that the other keys are loaded
+// and validated as without it.
+func (tx *Tx) execOnce(cmd kv.Command) (kv.Reply, error) {
+	once := cmd.Once
+	cmd.Once = nil
+	onRecord := func(access kv.Command) kv.Reply {
+		op, keys := tx.lastOp, tx.lastKeys // KeepReply goes by those of cmd.
+		reply, _ := tx.Exec(access)
+		tx.lastOp, tx.lastKeys = op, keys
+		return reply
+	}
+	tx.lastKeys = nil
+	reply, _ := once.Run(onRecord, func() (kv.Reply, bool) {
+		reply, _ := tx.Exec(cmd)
+		return reply, false
+	})
+	return reply, cmp.Or(tx.a.err, tx.err)
+}
 
 // Inspect calls fn with a key's header and a view of its rows, unless the key is missing.
 func (tx *Tx) Inspect(name kv.Key, fn func(kv.View, kv.Value)) (err error) {

@@ -95,5 +95,5 @@ const (
 	WriteMix          = V7 // No warning says that most writes span groups.
 
 	DeletedUsers = V8 // A cluster does not remember which users were deleted.
-	Once         = V8 // The prefix ONCE is refused.
+	Once         = V8 // A write with the prefix ONCE is refused.
 )

@@ -13,9 +13,9 @@ import (
 const textOverflow = "ERR invalid expire time in 'pexpire' command"
 
 // substitute returns a command that fails without effect at every cluster version. It names a key
-// of c, so that it belongs to the same shard.
+// of c, so that it belongs to the same shard, and keeps its record, which may cover a whole EXEC.
 func substitute(c kv.Command) kv.Command {
-	return kv.Command{Op: kv.OpPExpire, DB: c.DB, Args: [][]byte{c.Keys()[0], strconv.AppendInt(nil, math.MaxInt64, 10)}}
+	return kv.Command{Op: kv.OpPExpire, DB: c.DB, Once: c.Once, Args: [][]byte{c.Keys()[0], strconv.AppendInt(nil, math.MaxInt64, 10)}}
 }
 
 // RefusedExpiries are the commands of one entry that kv.Clocks refuses.

@@ -31,6 +31,7 @@ func AsPatternSort(c kv.Command) (PatternSort, bool) {
 		return PatternSort{}, false
 	}
 	o := readSortOptions(c.Parser())
+	c.Once = nil // The caller covers all its parts together.
 	return PatternSort{cmd: c, options: o}, o.hasPatterns()
 }
 
