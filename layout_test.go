@@ -45,6 +45,7 @@ var libraries = map[string][]string{
 	"golang.org/x/sync":                     {""},
 	"google.golang.org/grpc":                {"internal/transport"},
 	"google.golang.org/protobuf":            {"store/internal/lsm"},
+	"github.com/cespare/xxhash/v2":          {"node/redis/internal/execute"},
 	"github.com/tinylib/msgp":               {"node/internal/script/lualib"},
 	"github.com/tidwall/redcon":             {"internal/resp"},
 	"github.com/prometheus/client_golang":   {""},

@@ -162,3 +162,12 @@ func countKeys(t *peers.Table, groups map[shard.GID]placement.Group) (keys int64
 var balances = map[string]router.Balance{
 	config.BalanceLeader: router.ToLeader, config.BalanceRoundRobin: router.RoundRobin, config.BalanceLeastOutstanding: router.LeastOutstanding,
 }
+
+// knownKeys is redis.Config.Keys. Before the first config, the cluster's key families are unknown.
+func (n *Node) knownKeys() shard.Map {
+	config := n.peers.Config()
+	if config.Num == 0 {
+		return shard.Map{}
+	}
+	return config.Map()
+}

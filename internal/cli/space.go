@@ -38,7 +38,7 @@ func (c *command) space() *ucli.Command {
 			if raw {
 				return c.printJSON(space)
 			}
-			return c.print(spaceText(space, ctx.Int("count")))
+			return c.print(spaceText(space, ctx.Int("count")) + recordsText(space.OnceRecords))
 		},
 	}
 }
@@ -78,6 +78,17 @@ func spaceText(s diag.Space, count int) string {
 		text += "\n~ is estimated from samples. Keys below 16 KiB are listed only if they were sampled.\n"
 	}
 	return text
+}
+
+func recordsText(records diag.OnceRecords) string {
+	if records.Count == 0 {
+		return ""
+	}
+	about := ""
+	if records.Estimated {
+		about = "~"
+	}
+	return fmt.Sprintf("\nONCE keeps %s%s beside the keys, in %s%s.\n", about, size(records.Bytes), about, plural(int(records.Count), "record"))
 }
 
 func share(part, whole int64) string {

@@ -32,7 +32,17 @@ type Space struct {
 	Prefixes  []Prefix   `json:"prefixes"`  // largest first
 	Largest   []LargeKey `json:"largest"`   // largest first; each size is exact
 
+	// OnceRecords is what the idempotency records take beside the keys. Only a query for all keys has it.
+	OnceRecords OnceRecords `json:"once_records,omitzero"`
+
 	MissingShards int `json:"missing_shards,omitempty"` // not counted: no group has answered for them
+}
+
+// OnceRecords measures the idempotency records of ONCE.
+type OnceRecords struct {
+	Count     int64 `json:"count"`
+	Bytes     int64 `json:"bytes"`
+	Estimated bool  `json:"estimated"`
 }
 
 // Prefix is the keys that PrefixOf puts together.
@@ -83,6 +93,9 @@ func (s *Space) Add(other Space) {
 	s.Keys += other.Keys
 	s.Bytes += other.Bytes
 	s.Estimated = s.Estimated || other.Estimated
+	s.OnceRecords.Count += other.OnceRecords.Count
+	s.OnceRecords.Bytes += other.OnceRecords.Bytes
+	s.OnceRecords.Estimated = s.OnceRecords.Estimated || other.OnceRecords.Estimated
 	s.Largest = append(s.Largest, other.Largest...)
 	index := make(map[string]int, len(s.Prefixes))
 	for i, p := range s.Prefixes {

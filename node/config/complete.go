@@ -183,6 +183,7 @@ func (j *judge) connections(c Client) {
 		j.within("client.max_clients", c.MaxClients, mostClients)
 	}
 	j.check("client.idle_timeout", c.IdleTimeout >= 0, `%v is negative: want a duration such as "5m", or "0s" for never`, c.IdleTimeout)
+	j.check("client.once_window", c.OnceWindow == 0 || c.OnceWindow >= time.Millisecond, "%v is too short: want 1ms or more", c.OnceWindow)
 	j.check("client.strict_cluster", !c.StrictCluster || !c.Standalone, "it is for cluster clients, which client.standalone refuses: set one of the two to false")
 	j.check("client.standalone", !c.Standalone || !c.Redirect, "clients need CLUSTER to follow client.redirect: set one of the two to false")
 }

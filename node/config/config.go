@@ -156,6 +156,8 @@ type Client struct {
 
 	StrictCluster  bool // a cluster client that asks every master gets each key once
 	SentinelSpread bool // with several groups, each address of Sentinel clients gets a master of its own
+
+	OnceWindow time.Duration // how long ONCE remembers a command; 0 = 10 minutes
 }
 
 // The values of Client.Balance: where reads are forwarded to.
@@ -218,7 +220,7 @@ func Default() Config {
 		SentinelNames: []string{"mymaster"},
 		Gossip:        Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:        Groups{AutoJoin: true, CompareInterval: time.Hour},
-		Client:        Client{Timeout: 5 * time.Second, Balance: BalanceLeader, SpreadHotKeys: true, SentinelSpread: true},
+		Client:        Client{Timeout: 5 * time.Second, OnceWindow: 10 * time.Minute, Balance: BalanceLeader, SpreadHotKeys: true, SentinelSpread: true},
 		TLS:           TLS{Peer: PeerOff},
 		Storage:       Storage{MinFree: Space{Percent: 5}, Compression: true},
 		Migration:     Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},

@@ -114,7 +114,7 @@ func TestGood(t *testing.T) {
 			nil,
 		},
 		Groups:    Groups{false, 10 * time.Minute},
-		Client:    Client{750 * time.Millisecond, true, "open sesame", 250 * time.Millisecond, true, true, BalanceRoundRobin, 0, 0, false, false, true},
+		Client:    Client{750 * time.Millisecond, true, "open sesame", 250 * time.Millisecond, true, true, BalanceRoundRobin, 0, 0, false, false, true, 10 * time.Minute},
 		Storage:   Storage{Space{Bytes: 20 << 30}, true},
 		Migration: Migration{12 << 20, 4},
 		Memory:    Memory{64 << 20, 8 << 20, 1 << 30, 128 << 20, 8 << 20, 512 << 20, 0, false, [...]bool{true, true, true, true, true, true}},

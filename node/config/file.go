@@ -207,6 +207,7 @@ var keys = map[string]func(*Config, any) string{
 	"client.balance":         text(func(c *Config) *string { return &c.Client.Balance }),
 	"client.max_clients":     maxClients,
 	"client.idle_timeout":    duration(func(c *Config) *time.Duration { return &c.Client.IdleTimeout }),
+	"client.once_window":     onceWindow,
 	"client.strict_cluster":  boolean(func(c *Config) *bool { return &c.Client.StrictCluster }),
 	"client.standalone":      boolean(func(c *Config) *bool { return &c.Client.Standalone }),
 	"client.sentinel_spread": boolean(func(c *Config) *bool { return &c.Client.SentinelSpread }),
@@ -360,6 +361,15 @@ func maxClients(c *Config, v any) string {
 		return "0 is too few: want 1 or more"
 	}
 	return count(func(c *Config) *int { return &c.Client.MaxClients })(c, v)
+}
+
+// onceWindow refuses the 0 that stands for the default in a Config.
+func onceWindow(c *Config, v any) string {
+	fault := duration(func(c *Config) *time.Duration { return &c.Client.OnceWindow })(c, v)
+	if fault == "" && c.Client.OnceWindow == 0 {
+		return `0s would remember no command: want a duration such as "10m"`
+	}
+	return fault
 }
 
 // want says which type was wanted and which was found, never the value: it may

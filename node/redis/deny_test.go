@@ -58,7 +58,7 @@ func TestEveryCommandCanBeDenied(t *testing.T) {
 			if !command.Known(cmd.FullName) {
 				t.Errorf("a configuration cannot name %s", cmd.FullName)
 			}
-			if cmd.Flags.Has(kv.FlagNoAuth) || cmd.Name == "exec" {
+			if cmd.Flags.Has(kv.FlagNoAuth) || cmd.Name == "exec" || cmd.Name == "once" { // The prefix needs no right of its own.
 				continue
 			}
 			words := strings.Split(strings.ToUpper(cmd.FullName), "|")

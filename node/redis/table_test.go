@@ -59,7 +59,7 @@ func TestNewOptionsRefuseNothingThatVersion3Accepted(t *testing.T) {
 }
 
 func TestTableIsComplete(t *testing.T) {
-	keyed := []string{"watch", "spublish", "ssubscribe", "sunsubscribe"}
+	keyed := []string{"once", "watch", "spublish", "ssubscribe", "sunsubscribe"}
 	for i, cmd := range command.Table {
 		if i > 0 && command.Table[i-1].Name >= cmd.Name {
 			t.Errorf("%s is out of order", cmd.Name)

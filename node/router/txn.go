@@ -118,7 +118,7 @@ func (r *Router) admit(keys []kv.Key, redirect bool) error {
 	if err := version.Require("a transaction", version.Transactions, r.txnVersion()); err != nil {
 		return fmt.Errorf("ERR %w", err)
 	}
-	if redirect && len(keys) > 0 {
+	if redirect && len(keys) > 0 && !keys[0].IsRecord() {
 		if !oneSlot(keys) {
 			return txn.Refusal(textCrossSlot)
 		}
@@ -132,6 +132,9 @@ func (r *Router) admit(keys []kv.Key, redirect bool) error {
 
 func (r *Router) recordKeys(keys []kv.Key, write bool) {
 	for _, key := range keys {
+		if key.IsRecord() {
+			continue
+		}
 		name := []byte(key.Name)
 		r.cfg.Traffic.Record(r.keys().Of(name), key.DB, name, write)
 	}

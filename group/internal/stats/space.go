@@ -69,8 +69,11 @@ func Space(ctx context.Context, view *machine.View, rows *store.View, q diag.Spa
 		parts := view.Shards() * len(dbs)
 		for _, db := range dbs {
 			if ctx.Err() == nil {
-				c.sample(s, db, spaceKeys/parts, spaceBytes/parts)
+				c.sample(s, db, parts)
 			}
+		}
+		if q.DB == diag.AllDatabases && q.Prefix == "" && ctx.Err() == nil {
+			c.sampleRecords(s)
 		}
 	}
 	return c.report(), len(c.databases), cmp.Or(ctx.Err(), rows.Err())
@@ -113,32 +116,55 @@ func (c *spaceScan) measureLargeKeys(ctx context.Context) {
 	}
 }
 
-// sample reads the first keys of a database in a shard. They are in hash order, so the position
-// that it reaches tells what fraction of all keys they are.
-func (c *spaceScan) sample(s shard.ID, db uint8, maxKeys, maxBytes int) {
-	sums := map[string]amount{}
+// walkSample shows fn the first keys of a database in a shard, and returns by how much to scale them.
+// They are in hash order, so the position that it reaches tells what fraction of all keys they are.
+func (c *spaceScan) walkSample(s shard.ID, db uint8, parts int, fn func(key []byte, val kv.Value)) (scale float64) {
+	maxKeys, maxBytes := spaceKeys/parts, spaceBytes/parts
 	var keys, read int
 	var next uint64
 	done := false
 	for page := firstPage; !done && page > 0; {
 		next, done = c.view.WalkDB(c.rows, s, db, next, page, func(key []byte, val kv.Value) {
 			read += len(val.Data) + len(val.Packed)
-			if !c.exact[position{s, machine.ScanPosition(key)}] {
-				c.add(sums, db, key, val)
-			}
+			fn(key, val)
 		})
 		keys += page
 		page = min(8*page, maxKeys-keys, (maxBytes-read)/(read/keys+1))
 	}
-	scale := 1.0
-	if !done {
-		scale = positions / float64(next)
-		c.result.Estimated = true
+	if done {
+		return 1
 	}
+	return positions / float64(next)
+}
+
+// sample estimates the keys of a database in a shard, which gets one of so many parts of the whole sample.
+func (c *spaceScan) sample(s shard.ID, db uint8, parts int) {
+	sums := map[string]amount{}
+	scale := c.walkSample(s, db, parts, func(key []byte, val kv.Value) {
+		if !c.exact[position{s, machine.ScanPosition(key)}] {
+			c.add(sums, db, key, val)
+		}
+	})
+	c.result.Estimated = c.result.Estimated || scale > 1
 	for prefix, a := range sums {
 		sum := c.prefixes[prefix]
 		c.prefixes[prefix] = amount{sum.keys + scale*a.keys, sum.bytes + scale*a.bytes}
 	}
+}
+
+// sampleRecords estimates the idempotency records of a shard.
+func (c *spaceScan) sampleRecords(s shard.ID) {
+	var sum amount
+	scale := c.walkSample(s, kv.FunctionDB, c.view.Shards(), func(key []byte, val kv.Value) {
+		if string(key) != kv.FunctionKey {
+			sum.keys++
+			sum.bytes += float64(len(key) + len(val.Data))
+		}
+	})
+	records := &c.result.OnceRecords
+	records.Count += rounded(scale * sum.keys)
+	records.Bytes += rounded(scale * sum.bytes)
+	records.Estimated = records.Estimated || scale > 1
 }
 
 func (c *spaceScan) report() diag.Space {

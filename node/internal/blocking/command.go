@@ -19,6 +19,10 @@ import (
 // leader wakes it from stale data.
 const missPause = 5 * time.Millisecond
 
+// recordPoll is how often a waiting command reads its idempotency record. Nobody wakes it when
+// another copy of it pops.
+const recordPoll = 2 * time.Second
+
 var timedOut = kv.Reply{Kind: kv.NilArray}
 
 // Request is a blocking command of a client.
@@ -85,9 +89,8 @@ func (r *Request) takes() int {
 // await runs the command whenever its client is woken, until it has a reply or ctx ends.
 func (c *call) await(ctx context.Context, w *waiter) kv.Reply {
 	for pause := time.Duration(0); ; pause = missPause {
-		select {
-		case <-ctx.Done():
-		case <-w.woken:
+		if reply, replayed := c.sleep(ctx, w); replayed {
+			return reply
 		}
 		if ctx.Err() != nil {
 			return timedOut
@@ -97,6 +100,27 @@ func (c *call) await(ctx context.Context, w *waiter) kv.Reply {
 		}
 		wake.Sleep(ctx, pause)
 		c.ws.rearm(w)
+	}
+}
+
+// sleep returns when the client is woken or ctx ends, or with the reply that another copy of the command has stored.
+func (c *call) sleep(ctx context.Context, w *waiter) (reply kv.Reply, replayed bool) {
+	once := c.Command.Once
+	for {
+		var poll <-chan time.Time
+		if once != nil && len(w.woken) == 0 {
+			if reply, replayed = once.Replay(c.Exec(once.Load())[0]); replayed {
+				return reply, true
+			}
+			poll = time.After(recordPoll)
+		}
+		select {
+		case <-poll:
+		case <-w.woken:
+			return kv.Reply{}, false
+		case <-ctx.Done():
+			return kv.Reply{}, false
+		}
 	}
 }
 

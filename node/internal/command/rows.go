@@ -82,6 +82,8 @@ var serverRows = []*Command{
 	row("multi", 1, ofMulti, "transactions", "1.2.0", "", "Queues the following commands until EXEC. At version 1 they are refused."),
 	row("unwatch", 1, ofMulti&^kv.FlagEndsMulti, "transactions", "2.2.0", "", "Drops the watches."),
 	v2(allKeys(row("watch", -2, ofMulti, "transactions", "2.2.0", "key [key ...]", "Makes the next EXEC answer nil if one of the keys changes."))),
+	needs(version.Once, row("once", -4, kv.FlagNoScript|kv.FlagMovableKeys, "connection", "0.8.0", "id number command [arg ...]",
+		"Makes a write take effect once, however often it is sent with the same id and number. Redis does not have it.")),
 	row("echo", 2, anyState|kv.FlagFast, "connection", "1.0.0", "text", "Answers with the text."),
 	row("hello", -1, preAuth, "connection", "6.0.0",
 		"[2 | 3 [AUTH user password] [SETNAME name]]", "Chooses RESP2 or RESP3 and describes the node."),

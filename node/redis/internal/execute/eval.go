@@ -23,6 +23,7 @@ type evalCall struct {
 	flags      script.Flags
 	keys, args [][]byte
 	readOnly   bool
+	missing    bool     // see missingScript
 	predicted  []string // keys that it will probably use, if it declares none
 }
 

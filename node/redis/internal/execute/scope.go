@@ -75,7 +75,7 @@ func (s *scope) exec(cmd kv.Command) kv.Reply {
 	if !s.alive() {
 		return s.fail(s.err)
 	} else if sort, ok := generic.AsPatternSort(cmd); ok {
-		return s.sort(sort)
+		return s.sortOnce(sort, cmd.Once)
 	}
 	s.conn.track(cmd, s.tracked)
 	p, err := s.tx.Exec(cmd)

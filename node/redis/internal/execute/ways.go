@@ -39,7 +39,7 @@ func (c *conn) describe(it *item) plan.Item {
 	case e == nil:
 		return plan.Item{Kind: plan.Exec, Keys: len(k.tx.request.Keys), Commands: k.tx.commands, Alone: k.tx.alone, Watches: len(k.tx.request.Watches) > 0}
 	}
-	sentBack := c.config.outbox != nil && c.config.outbox.SentBack(e.name)
+	sentBack := e.missing || c.config.outbox != nil && c.config.outbox.SentBack(e.name)
 	return plan.Item{Kind: plan.Script, Keys: len(k.tx.request.Keys), Bytes: argsSize(k.args[2:]), Writes: !e.readOnly, SentBack: sentBack}
 }
 
@@ -162,6 +162,7 @@ func (ch *chain) distribute(replies []kv.Reply) {
 		if it.onData() {
 			ch.replies[i], replies = replies[0], replies[1:]
 		} else if tx := it.call.tx; tx != nil {
+			tx.replayed = false // A chain that failed may have run it before.
 			for j := range tx.queue {
 				if tx.queue[j].cmd.OnData {
 					tx.queue[j].reply, replies = replies[0], replies[1:]

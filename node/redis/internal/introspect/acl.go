@@ -91,7 +91,10 @@ func (r request) aclDryRun() kv.Reply {
 	if !exists {
 		return reply.Errorf("ERR User '%.*s' not found", reply.Quoted, r.args[2])
 	}
-	args := r.args[3:]
+	_, args, malformed := command.CutPrefix(r.args[3:])
+	if malformed != nil {
+		return reply.Error(malformed)
+	}
 	cmd, fits := command.Resolve(args)
 	if container := command.Lookup(args[0]); cmd == nil && container != nil && len(args) == 2 && kv.IsWord(args[1], "HELP") {
 		cmd, fits = container.Help(), true

@@ -143,9 +143,11 @@ func (r request) commandList() kv.Reply {
 
 // commandGetKeys is how cluster-aware clients route commands with movable keys.
 func (r request) commandGetKeys() kv.Reply {
-	args := r.args[2:]
+	_, args, malformed := command.CutPrefix(r.args[2:])
 	cmd, fits := command.Resolve(args)
 	switch {
+	case malformed != nil:
+		return kv.ErrorReply("ERR Invalid arguments specified for command")
 	case cmd == nil:
 		return kv.ErrorReply("ERR Invalid command specified")
 	case !cmd.OnData && cmd.Keys.First == 0 && !cmd.IsEval():
