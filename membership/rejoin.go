@@ -236,12 +236,12 @@ func (l *List) silent(addrs []netip.AddrPort) []netip.AddrPort {
 
 // Alone tells whether this node has looked for the others long enough and knows of
 // none. They may run all the same and answer its calls: with another key gossip
-// fails in both directions.
+// fails in both directions. Seeds that belong to another cluster end the search too.
 func (l *List) Alone() bool {
 	unheard := len(l.Unheard()) > 0
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return unheard && l.self.settled && len(l.others) == 0
+	return unheard && (l.self.settled || l.mismatch) && len(l.others) == 0
 }
 
 // known returns the addresses to try after a restart: those of all members and the stored ones

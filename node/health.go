@@ -182,6 +182,17 @@ func (n *Node) nameWarnings() []string {
 		n.cfg.Name, strings.Join(names, ", "))}
 }
 
+// formedAlone tells of a cluster that has never had another member, although its file now asks for several.
+// That is how a node ends up if it is started before its host is set up.
+func (n *Node) formedAlone() string {
+	if n.cfg.Cluster.CtrlerReplicas == 1 || !n.listed.Load() || !n.list.Alone() || len(n.peers.Registry().Names) != 1 {
+		return ""
+	}
+	return fmt.Sprintf("%s formed a cluster of one before its file named other seeds, and clusters that formed apart never merge: "+
+		"unless the other hosts are new and meant to join it, start over: save any keys with `shardkv backup create`, "+
+		"stop the node, move %s aside, and start it again", n.cfg.Name, n.cfg.DataDir)
+}
+
 // problems tells what this node finds wrong with itself, one line each.
 func (n *Node) problems() (lines []string) {
 	lines = n.replicas.Problems()
@@ -192,7 +203,9 @@ func (n *Node) problems() (lines []string) {
 	if n.listed.Load() && n.dir.Cluster().ID == "" {
 		lines = append(lines, fmt.Sprintf("%s waits for the cluster to form: %s", n.cfg.Name, n.waiting()))
 	}
-	if n.listed.Load() && n.dir.Cluster().ID != "" && n.list.Alone() { // the others see that it answers, and would call all well
+	if text := n.formedAlone(); text != "" {
+		lines = append(lines, text)
+	} else if n.listed.Load() && n.dir.Cluster().ID != "" && n.list.Alone() { // the others see that it answers, and would call all well
 		lines = append(lines, fmt.Sprintf("%s hears no other node by gossip, so it can call none: if they run, correct gossip.key or gossip.join there",
 			n.cfg.Name))
 	}

@@ -30,7 +30,7 @@ import (
 
 func (n *Node) openUpgrade(context.Context) error {
 	n.upgrade = upgrade.New(upgrade.Config{
-		Self: n.dir.Node(), Net: n.trans, Gossip: n.members, Led: n.ledVersions,
+		Self: n.dir.Node(), Net: n.trans, Gossip: n.members, Led: n.ledVersions, Joined: n.knowsVersion,
 		Status:    func(ctx context.Context) api.Status { return n.admin.Status(ctx) },
 		ConfigNum: func() uint64 { return n.peers.Config().Num },
 		Founders:  func(gid uint32) []string { return n.peers.Config().Groups[shard.GID(gid)].Members },

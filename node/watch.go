@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"shardkv/internal/base/wake"
@@ -23,10 +24,14 @@ func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	watcher := events.NewWatcher(n.events, n.dir.Node())
+	var warnedAlone sync.Once
 	for {
 		n.learnCluster()
 		watcher.Observe(n.peers.Table(), n.trans.Version())
 		n.warnOfCounts()
+		if text := n.formedAlone(); text != "" {
+			warnedAlone.Do(func() { n.log.Warn(text) })
+		}
 		if n.peers.Removed() {
 			n.endRemoved()
 			return

@@ -75,6 +75,16 @@ func (c *command) backupOptions(ctx *ucli.Context) (o archive.Options, bar *back
 	return o, bar, raw, err
 }
 
+// offlineOptions is backupOptions for a command that needs no cluster.
+func (c *command) offlineOptions(ctx *ucli.Context) (o archive.Options, bar *backupProgress, raw bool, err error) {
+	raw, err = asJSON(ctx)
+	if err != nil {
+		return o, nil, false, err
+	}
+	o, bar, err = c.storageOptions(ctx)
+	return o, bar, raw, err
+}
+
 func skipCachesFlag() ucli.Flag {
 	return &ucli.BoolFlag{Name: "skip-caches", Usage: "leave out the keys that a cache may evict"}
 }

@@ -39,6 +39,9 @@ func (c *command) followBackup(ctx *ucli.Context) error {
 	}
 	o.Progress = bar.showIfSlow
 	o.Cluster, clients, err = nodesToFollow(ctx.Context, clients, o.Warn)
+	if err != nil && !ctx.IsSet("addr") {
+		o.Cluster, clients, err = seedToFollow(ctx, err, o.Warn)
+	}
 	if err == nil {
 		o.Post = postToAnyNode(o.Cluster, clients...)
 		err = archive.Follow(ctx.Context, o, schedule, func(p archive.Point) {
@@ -71,6 +74,21 @@ func nodesToFollow(ctx context.Context, given []*client, warn func(string)) (clu
 		}
 	}
 	return cluster, live, nil
+}
+
+// seedToFollow is nodesToFollow after the node of a file has failed. It returns the first seed that answers, or else that failure.
+func seedToFollow(ctx *ucli.Context, failure error, warn func(string)) (cluster string, live []*client, err error) {
+	file, _ := findNodeFile(ctx) // It has been read before.
+	if file == nil {
+		return "", nil, failure
+	}
+	for _, cl := range file.seedClients(ctx) {
+		if cluster, err := cl.clusterToFollow(ctx.Context); err == nil {
+			warn(fmt.Sprintf("going on through %s, since this host's node has failed: %v", cl.addr, failure))
+			return cluster, []*client{cl}, nil
+		}
+	}
+	return "", nil, failure
 }
 
 // clusterToFollow returns the cluster's id. It fails for a wrong address or user, which Follow
@@ -112,7 +130,7 @@ func pointKind(p archive.Point) string {
 }
 
 func (c *command) listBackup(ctx *ucli.Context) error {
-	o, _, raw, err := c.backupOptions(ctx)
+	o, _, raw, err := c.offlineOptions(ctx)
 	if err != nil {
 		return err
 	}
@@ -150,7 +168,7 @@ func (c *command) keyHistory(ctx *ucli.Context) error {
 	if _, err := databaseFlag(ctx, "db"); err != nil {
 		return err
 	}
-	o, bar, raw, err := c.backupOptions(ctx)
+	o, bar, raw, err := c.offlineOptions(ctx)
 	if err != nil {
 		return err
 	}
@@ -185,7 +203,7 @@ func (c *command) unfollow(ctx *ucli.Context) error {
 }
 
 func (c *command) verifyBackup(ctx *ucli.Context) error {
-	o, bar, raw, err := c.backupOptions(ctx)
+	o, bar, raw, err := c.offlineOptions(ctx)
 	if err != nil {
 		return err
 	}

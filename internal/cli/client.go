@@ -248,7 +248,8 @@ func (c *client) read(resp *http.Response, answer []byte, v any) error {
 func (c *client) unreachable(err error, within time.Duration) error {
 	foreign := errors.Is(err, http.ErrSchemeMismatch) || errors.As(err, new(x509.UnknownAuthorityError))
 	if foreign && c.loginFile != "" { // Unlike errPlainPort, this keeps redisPort from trying plain text.
-		return fmt.Errorf("%s shows no TLS certificate of the cluster in %s, so it gets no login: for another cluster, give --addr without --config", c.addr, c.loginFile)
+		return fmt.Errorf("%s shows no TLS certificate of the cluster in %s, so it gets no login: "+
+			"restart the node if it was started before that file was installed; for another cluster, give --addr without --config", c.addr, c.loginFile)
 	}
 	if why := explainTLS(err, c.addr); why != nil {
 		return why

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -28,6 +29,8 @@ type credentials struct {
 	roots          *x509.CertPool // nil: no CA was named, so the system's count
 	caFile         string         // of roots
 	loginFile      string         // the node's file that user and password come from, if any
+
+	serverNames map[string]string // by address, the name to verify in place of its host
 }
 
 // caSetting takes the CA's file from --ca, else from the environment.
@@ -73,13 +76,15 @@ func (c credentials) cutScheme(addr string) (scheme, hostPort string) {
 
 // tlsConfig reads the CA anew, since `backup follow` outlives its rotation. While the file cannot
 // be read, the one from the start counts.
-func (c credentials) tlsConfig() *tls.Config {
+func (c credentials) tlsConfig(addr string) *tls.Config {
+	host, _, _ := net.SplitHostPort(addr)
+	config := &tls.Config{RootCAs: c.roots, ServerName: cmp.Or(c.serverNames[addr], host)}
 	if c.caFile != "" {
 		if roots, err := certs.ReadPool(c.caFile); err == nil {
-			return &tls.Config{RootCAs: roots}
+			config.RootCAs = roots
 		}
 	}
-	return &tls.Config{RootCAs: c.roots}
+	return config
 }
 
 // dialHTTPS is the http.Transport.DialTLSContext of a client.
@@ -88,9 +93,7 @@ func (c credentials) dialHTTPS(ctx context.Context, network, addr string) (net.C
 	if err != nil {
 		return nil, err
 	}
-	config := c.tlsConfig()
-	config.ServerName, _, _ = net.SplitHostPort(addr)
-	return tls.Client(plain, config), nil // the transport does the handshake
+	return tls.Client(plain, c.tlsConfig(addr)), nil // the transport does the handshake
 }
 
 func (c credentials) authorize(req *http.Request) {
@@ -108,7 +111,7 @@ func (c credentials) dial(ctx context.Context, addr string, secure bool) (net.Co
 	if !secure {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
 	}
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: answerTimeout}, Config: c.tlsConfig()}).DialContext(ctx, "tcp", addr)
+	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: answerTimeout}, Config: c.tlsConfig(addr)}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Err: err}
 	}

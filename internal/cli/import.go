@@ -130,7 +130,7 @@ func (c *command) withRedis(ctx *ucli.Context, role string, run func(*copyRun) e
 	}
 	r.ModeUnstated = r.node.StandaloneOmitted
 	if r.node.ClientTLS {
-		r.Shardkv.TLS = r.client.tlsConfig()
+		r.Shardkv.TLS = r.client.tlsConfig(r.node.Client)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(copyMemoryLimit))

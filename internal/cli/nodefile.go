@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"net"
 	"net/netip"
 	"os"
 	"regexp"
@@ -16,8 +17,8 @@ import (
 // packagedFile is a variable so that tests never reach a node that is installed on their host.
 var packagedFile = "/etc/shardkv/shardkv.toml"
 
-// setsCAKey finds the key in a file that cannot be parsed.
-var setsCAKey = regexp.MustCompile(`(?m)^[^#\n]*\bca_key\s*=`)
+// setsTLS finds tls.ca_key or tls.http in a file that cannot be parsed.
+var setsTLS = regexp.MustCompile(`(?m)^[^#\n]*\b(ca_key\s*=|http\s*=\s*true)`)
 
 // nodeFile is a node's configuration, from which a command takes its address, CA and login.
 type nodeFile struct {
@@ -36,11 +37,11 @@ func findNodeFile(ctx *ucli.Context) (*nodeFile, error) {
 	}
 	file, err := readNodeFile(packagedFile)
 	if err != nil {
-		if text, _ := os.ReadFile(packagedFile); setsCAKey.Match(text) {
+		if text, _ := os.ReadFile(packagedFile); setsTLS.Match(text) {
 			return nil, err
 		}
 	}
-	if err != nil || file.TLS.CAKey == "" {
+	if err != nil || file.TLS.CAKey == "" && !file.TLS.HTTP {
 		return nil, nil
 	}
 	return file, nil
@@ -79,6 +80,7 @@ func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, erro
 		creds.user = ""
 		creds.password = ""
 	}
+	creds.serverNames = f.serverNames()
 	switch {
 	case strings.Contains(addr, "://"):
 	case f.TLS.HTTP:
@@ -96,6 +98,36 @@ func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, erro
 		return nil, usagef("the login in %s goes only to its own node, or over TLS with its tls.ca: leave out --config, and set SHARDKV_USER and SHARDKV_PASSWORD for %s", f.path, cl.addr)
 	}
 	return cl, nil
+}
+
+// serverNames has the node's own addresses verified by a name that its certificate has, if it lacks them.
+// A company's certificate seldom has IP addresses.
+func (f *nodeFile) serverNames() map[string]string {
+	chain, err := certs.Read(f.TLS.Cert)
+	if err != nil || len(chain[0].DNSNames) == 0 {
+		return nil
+	}
+	names := map[string]string{}
+	for _, addr := range []string{f.Advertise.HTTP, f.Advertise.Client} {
+		if host, _, _ := net.SplitHostPort(addr); chain[0].VerifyHostname(host) != nil {
+			names[addr] = strings.Replace(chain[0].DNSNames[0], "*", "node", 1)
+		}
+	}
+	return names
+}
+
+// seedClients returns clients for the hosts of gossip.join, at this node's HTTP port. It leaves out those
+// that may not get the login.
+func (f *nodeFile) seedClients(ctx *ucli.Context) (clients []*client) {
+	_, port, _ := net.SplitHostPort(f.Advertise.HTTP)
+	for _, seed := range f.Gossip.Join {
+		host, _, _ := net.SplitHostPort(seed)
+		cl, err := f.clientAt(ctx, f.path, net.JoinHostPort(host, port))
+		if err == nil && (cl.password == "" || f.owns(cl)) {
+			clients = append(clients, cl)
+		}
+	}
+	return clients
 }
 
 // owns says whether a client can only reach the file's own cluster.

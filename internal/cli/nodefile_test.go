@@ -83,9 +83,13 @@ func TestWhichNodeIsCalled(t *testing.T) {
 	if got := chosenNode(""); !strings.Contains(got, "typo") {
 		t.Errorf("with a broken packaged file: %s", got)
 	}
+	os.WriteFile(packagedFile, []byte(plain+"\ntls = {ca = 'ca.pem', cert = 'a.pem', key = 'a-key.pem', http = true}"), 0o600)
+	if got := chosenNode(""); got != "https://ops@127.0.0.2:1" {
+		t.Errorf("with a packaged file whose certificate was issued by hand: %s", got)
+	}
 	os.Rename("plain.toml", packagedFile)
 	if got := chosenNode(""); got != "http://@127.0.0.1:7382" {
-		t.Errorf("with a packaged file that lacks tls.ca_key: %s", got)
+		t.Errorf("with a packaged file without TLS: %s", got)
 	}
 }
 

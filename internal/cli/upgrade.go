@@ -50,6 +50,9 @@ func upgradeText(u api.UpgradeStatus) string {
 		}
 		t.row(m.Node, upDown(m.Alive), cmp.Or(m.Release, "?"), supports)
 	}
+	if u.NotJoined {
+		return fmt.Sprintf("this node has not joined a cluster, so it knows no cluster version: see `shardkv status`\n\n%s", t)
+	}
 	next := fmt.Sprintf("%d of %d members are ready for version %d", ready, len(u.Members), u.Latest)
 	switch {
 	case u.Version == u.Latest:

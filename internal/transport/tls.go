@@ -32,6 +32,7 @@ type TLS struct {
 	Mode        TLSMode
 	Certificate tls.Certificate
 	Roots       *x509.CertPool
+	PeerNames   []string // see certs.CheckName
 }
 
 const (
@@ -51,11 +52,11 @@ var (
 // SetTLS replaces the settings, and closes the connections that do not meet the
 // new ones: plain text from TLSPrefer on, and peers that are no longer trusted.
 func (t *Transport) SetTLS(s TLS) {
-	t.tls.Store(&s)
+	old := t.tls.Swap(&s)
 	t.fence.mu.Lock()
 	defer t.fence.mu.Unlock()
 	for conn := range t.fence.conns {
-		if !s.keeps(conn) {
+		if !s.keeps(conn) || s.dropsPeerName(old, conn) {
 			conn.Close()
 		}
 	}
@@ -67,6 +68,16 @@ func (s *TLS) keeps(conn net.Conn) bool {
 		return s.Mode < TLSPrefer
 	}
 	return s.Mode != TLSOff && certs.StillTrusted(secure.ConnectionState().PeerCertificates, s.Roots)
+}
+
+// dropsPeerName says whether the peer's certificate matched the old peer names, and no longer does.
+func (s *TLS) dropsPeerName(old *TLS, conn net.Conn) bool {
+	secure, ok := conn.(tlsConn)
+	if !ok {
+		return false
+	}
+	leaf := secure.ConnectionState().PeerCertificates[0]
+	return certs.MatchesPeerNames(leaf, old.PeerNames) && !certs.MatchesPeerNames(leaf, s.PeerNames)
 }
 
 // config is for either end; peerUsage is what the other end's certificate must allow.
@@ -145,7 +156,7 @@ func (t *Transport) authenticate(s *TLS, conn net.Conn, node string) error {
 	defer cancel()
 	for {
 		if name := t.config.NameOf(node); name != "" {
-			return certs.CheckName(secure.ConnectionState().PeerCertificates[0], name)
+			return certs.CheckName(secure.ConnectionState().PeerCertificates[0], name, s.PeerNames)
 		}
 		if !wake.Sleep(ctx, namePoll) {
 			return fmt.Errorf("gossip has not told of node %s, so its certificate cannot be checked", node)

@@ -10,14 +10,15 @@ import (
 	"time"
 
 	"shardkv/internal/tooling/certtest"
+	"shardkv/internal/transport/certs"
 )
 
 // tlsPair opens the nodes a and b with valid certificates.
 func tlsPair(t *testing.T, ca *certtest.CA, modeA, modeB TLSMode) (a, b *Transport) {
 	r := newRig(t, false)
 	a, b = r.open("a", nil), r.open("b", nil)
-	a.SetTLS(TLS{modeA, ca.Issue("a", certtest.Year), ca.Roots})
-	b.SetTLS(TLS{modeB, ca.Issue("b", certtest.Year), ca.Roots})
+	a.SetTLS(TLS{Mode: modeA, Certificate: ca.Issue("a", certtest.Year), Roots: ca.Roots})
+	b.SetTLS(TLS{Mode: modeB, Certificate: ca.Issue("b", certtest.Year), Roots: ca.Roots})
 	return a, b
 }
 
@@ -69,8 +70,8 @@ func TestTLSRefusesBadCertificates(t *testing.T) {
 	} {
 		for _, mode := range []TLSMode{TLSPrefer, TLSRequire} { // a bad certificate never falls back to plain text
 			a, b := tlsPair(t, ca, mode, mode)
-			a.SetTLS(TLS{mode, c.a, ca.Roots})
-			b.SetTLS(TLS{mode, c.b, ca.Roots})
+			a.SetTLS(TLS{Mode: mode, Certificate: c.a, Roots: ca.Roots})
+			b.SetTLS(TLS{Mode: mode, Certificate: c.b, Roots: ca.Roots})
 			if _, err := dialB(t, a); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s, mode %d: %v, want an error with %q", name, mode, err, c.want)
 			}
@@ -82,8 +83,8 @@ func TestTLSRefusesUnknownNode(t *testing.T) {
 	t.Parallel()
 	ca, r := certtest.New(t), newRig(t, false)
 	a := r.open("a", func(id *Identity) { id.Node = "stranger" })
-	a.SetTLS(TLS{TLSRequire, ca.Issue("stranger", certtest.Year), ca.Roots})
-	r.open("b", nil).SetTLS(TLS{TLSRequire, ca.Issue("b", certtest.Year), ca.Roots})
+	a.SetTLS(TLS{Mode: TLSRequire, Certificate: ca.Issue("stranger", certtest.Year), Roots: ca.Roots})
+	r.open("b", nil).SetTLS(TLS{Mode: TLSRequire, Certificate: ca.Issue("b", certtest.Year), Roots: ca.Roots})
 	if _, err := dialB(t, a); !errors.Is(err, ErrRefused) {
 		t.Errorf("got %v, want a refusal", err)
 	}
@@ -115,10 +116,10 @@ func TestSetTLSClosesWhatItNoLongerAllows(t *testing.T) {
 		after  TLS
 		closed bool
 	}{
-		"plain text, still dialed": {TLSOff, TLS{TLSAccept, renewed, ca.Roots}, false},
-		"plain text, now refused":  {TLSAccept, TLS{TLSRequire, renewed, ca.Roots}, true},
-		"certificate renewed":      {TLSRequire, TLS{TLSRequire, renewed, ca.Roots}, false},
-		"CA dropped":               {TLSRequire, TLS{TLSRequire, renewed, other.Roots}, true},
+		"plain text, still dialed": {TLSOff, TLS{Mode: TLSAccept, Certificate: renewed, Roots: ca.Roots}, false},
+		"plain text, now refused":  {TLSAccept, TLS{Mode: TLSRequire, Certificate: renewed, Roots: ca.Roots}, true},
+		"certificate renewed":      {TLSRequire, TLS{Mode: TLSRequire, Certificate: renewed, Roots: ca.Roots}, false},
+		"CA dropped":               {TLSRequire, TLS{Mode: TLSRequire, Certificate: renewed, Roots: other.Roots}, true},
 	} {
 		a, _ := tlsPair(t, ca, c.before, c.before)
 		conn, err := dialB(t, a)
@@ -128,6 +129,48 @@ func TestSetTLSClosesWhatItNoLongerAllows(t *testing.T) {
 		a.SetTLS(c.after)
 		if err := conn.SetDeadline(time.Time{}); errors.Is(err, net.ErrClosed) != c.closed {
 			t.Errorf("%s: %v, want closed = %v", name, err, c.closed)
+		}
+	}
+}
+
+func TestPeerNames(t *testing.T) {
+	ca := certtest.New(t)
+	authority, err := certs.ReadAuthority(ca.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := []string{"*.kv.example.com", "one.example.com"}
+	for dnsName, accepted := range map[string]bool{
+		"*.kv.example.com": true, "A.KV.example.com": true, "one.example.com": true,
+		"kv.example.com": false, "a.b.kv.example.com": false, "akv.example.com": false, "*.example.com": false, "web.example.com": false,
+	} {
+		cert, err := certs.Issue(authority, "one.example.com", []string{"other.test", dnsName}, authority.Leaf.NotAfter)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, holder := range []string{"a", "b"} {
+			r := newRig(t, false)
+			nodes := map[string]*Transport{"a": r.open("a", nil), "b": r.open("b", nil)}
+			configure := func(peerNames []string) {
+				for name, node := range nodes {
+					own := cert
+					if name != holder {
+						own = ca.Issue(name, certtest.Year)
+					}
+					node.SetTLS(TLS{Mode: TLSRequire, Certificate: own, Roots: ca.Roots, PeerNames: peerNames})
+				}
+			}
+			configure(names)
+			conn, err := dialB(t, nodes["a"])
+			if (err == nil) != accepted || err != nil && !strings.Contains(err.Error(), "tls.peer_names") {
+				t.Fatalf("%s at %s: %v", dnsName, holder, err)
+			}
+			if accepted && holder == "b" {
+				configure(nil)
+				if err := conn.SetDeadline(time.Time{}); !errors.Is(err, net.ErrClosed) {
+					t.Errorf("%s stays connected without the peer names: %v", dnsName, err)
+				}
+			}
 		}
 	}
 }

@@ -23,6 +23,8 @@ type UpgradeStatus struct {
 	Version int             `json:"version"` // of the cluster
 	Latest  int             `json:"latest"`  // the highest that the answering node supports
 	Members []UpgradeMember `json:"members"` // ascending by name
+
+	NotJoined bool `json:"not_joined,omitempty"` // the answering node does not know its cluster's version, so Version is only its own
 }
 
 // UpgradeMember is one node and the release that it runs, or ran when it was last heard.

@@ -190,9 +190,9 @@ func (j *judge) listen(a Addresses, here Host) (fine [len(purposes)]bool) {
 
 // advertise returns the addresses that others dial: those given, else those
 // listened on, else one of the host's.
-func (j *judge) advertise(listen, given Addresses, listenFine [len(purposes)]bool, h Host, seeds []string) Addresses {
+func (j *judge) advertise(listen, given Addresses, listenFine [len(purposes)]bool, h Host, gossip Gossip) Addresses {
 	j.check("advertise.sentinel", given.Sentinel == "" || listen.Sentinel != "", "this node has no such port: set listen.sentinel too, or leave the key out")
-	routes := h.routes(seeds)
+	routes := h.routes(gossip.Join)
 	out, listens := given, listen.list()
 	taken, explicit := map[string]int{}, [len(purposes)]bool{}
 	for i, addr := range out.list() {
@@ -204,7 +204,7 @@ func (j *judge) advertise(listen, given Addresses, listenFine [len(purposes)]boo
 			bound, port, _ := split(*listens[i])
 			if !bound.wildcard() {
 				*addr = *listens[i]
-			} else if ip := h.addressFor(bound, routes); ip.IsValid() {
+			} else if ip := h.addressFor(bound, routes, gossip.PreferSeedNetwork); ip.IsValid() {
 				*addr = net.JoinHostPort(ip.String(), strconv.Itoa(port))
 			} else {
 				j.caused("listen."+purposes[i], key, "needed, since listen.%s is %q and this host has %s",

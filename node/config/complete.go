@@ -52,7 +52,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 
 	listenFine := j.listen(c.Listen, h)
 	stated := c.Advertise
-	c.Advertise = j.advertise(c.Listen, c.Advertise, listenFine, h, c.Gossip.Join)
+	c.Advertise = j.advertise(c.Listen, c.Advertise, listenFine, h, c.Gossip)
 	if stated.Peer == "" && c.Advertise.Peer != c.Listen.Peer {
 		c.warnings = slices.Concat(c.warnings, h.bridgeWarnings(c.Advertise.Peer))
 	}
@@ -63,6 +63,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.gossipKeys("gossip.accept_keys", c.Gossip.AcceptKeys...)
 	c.TLS = j.tls(c.TLS)
 	j.tlsHosts(c.TLSHosts, c.TLS)
+	c.TLSPeerNames = j.peerNames(c.TLSPeerNames)
 	j.users(c.Users, c.Client.Password)
 	j.check("groups.compare_interval", c.Groups.CompareInterval >= MinCompare, "%v is too short: want %v or more", c.Groups.CompareInterval, MinCompare)
 	j.check("client.timeout", c.Client.Timeout >= time.Millisecond, "%v is too short: want 1ms or more", c.Client.Timeout)

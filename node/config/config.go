@@ -66,6 +66,8 @@ type Config struct {
 	SentinelNames []string
 	// TLSHosts is tls.hosts. Likewise, it is no field of TLS.
 	TLSHosts []string
+	// TLSPeerNames is tls.peer_names. Complete reduces each to lower case without a trailing dot.
+	TLSPeerNames []string
 	// KeyFamilies is cluster.key_families, and nil if the file omits it; see Families.
 	KeyFamilies [][]string
 	// StandaloneOmitted says that it came from a file without client.standalone.
@@ -75,6 +77,7 @@ type Config struct {
 	peerOmitted bool     // it came from a file without tls.peer
 	warnings    []string // about misspelled variables and the files of secrets
 	secretPaths []string // from which passwords and gossip keys were read
+	clearPaths  []string // the files, this one included, that have such a secret in clear text
 }
 
 // Cluster is what all nodes of a cluster agree on.
@@ -119,6 +122,9 @@ type Gossip struct {
 
 	// AcceptKeys are further keys that decrypt. An empty one admits plain text.
 	AcceptKeys []Secret
+
+	// PreferSeedNetwork has a wildcard advertised by the address that reaches the seeds, even if the host has one private address.
+	PreferSeedNetwork bool
 }
 
 // Groups holds the settings of the groups that this node leads.

@@ -107,11 +107,12 @@ func TestGood(t *testing.T) {
 		Advertise: Addresses{
 			"host-a.example.com:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382", "",
 		},
-		TLS: TLS{Peer: PeerOff}, peerOmitted: true, StandaloneOmitted: true, SentinelNames: []string{"mymaster"},
+		TLS: TLS{Peer: PeerOff}, peerOmitted: true, StandaloneOmitted: true, SentinelNames: []string{"mymaster"}, clearPaths: []string{"host-a.toml"},
 		Gossip: Gossip{
 			[]string{"10.0.0.1:7381", "10.0.0.2:7381", "ctrlers.example.com:7381", "[fd00::3]:7381"},
 			"\x00\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f",
 			nil,
+			false,
 		},
 		Groups:    Groups{false, 10 * time.Minute},
 		Client:    Client{750 * time.Millisecond, true, "open sesame", 250 * time.Millisecond, true, true, BalanceRoundRobin, 0, 0, false, false, true, 10 * time.Minute},

@@ -32,10 +32,11 @@ func beyondLoopback(addr string) bool {
 
 // addressFor chooses the address to advertise for a wildcard, and returns the zero value if there is none.
 // The host's only private address beats a public route, so that traffic stays on the private network.
-func (h Host) addressFor(wildcard host, routes func() []netip.Addr) netip.Addr {
+// With preferRoute, any route beyond this host comes first.
+func (h Host) addressFor(wildcard host, routes func() []netip.Addr, preferRoute bool) netip.Addr {
 	private := wildcard.reaches(h.Private)
 	external := slices.DeleteFunc(slices.Clone(private), func(a netip.Addr) bool { return slices.Contains(h.bridges, a) })
-	if len(private) == 1 && len(external) == 1 {
+	if len(private) == 1 && len(external) == 1 && !preferRoute {
 		return private[0]
 	}
 	var routed netip.Addr
@@ -43,6 +44,8 @@ func (h Host) addressFor(wildcard host, routes func() []netip.Addr) netip.Addr {
 		routed = all[0]
 	}
 	switch {
+	case preferRoute && routed.IsGlobalUnicast():
+		return routed
 	case len(external) == 1 && !routed.IsPrivate():
 		return external[0]
 	case len(private) == 1 && !routed.IsGlobalUnicast():

@@ -7,13 +7,27 @@ import (
 	"testing"
 )
 
-func TestAddressForWildcard(t *testing.T) {
-	ips := func(list string) (all []netip.Addr) {
-		for s := range strings.FieldsSeq(list) {
-			all = append(all, netip.MustParseAddr(s))
-		}
-		return all
+func ips(list string) (all []netip.Addr) {
+	for s := range strings.FieldsSeq(list) {
+		all = append(all, netip.MustParseAddr(s))
 	}
+	return all
+}
+
+func TestPreferSeedNetwork(t *testing.T) {
+	for sources, want := range map[string]string{
+		"100.64.0.4": "100.64.0.4", "203.0.113.4": "203.0.113.4", "127.0.1.1 203.0.113.4": "203.0.113.4",
+		"": "10.0.0.4", "127.0.0.1": "10.0.0.4", "2001:db8::4": "10.0.0.4",
+	} {
+		h := Host{Name: "n", Private: ips("10.0.0.4"), sources: func([]string) []netip.Addr { return ips(sources) }}
+		cfg, err := Parse("f.toml", []byte("listen.peer = '0.0.0.0:1'\ngossip.join = ['a']\ngossip.prefer_seed_network = true"), h)
+		if cfg.Advertise.Peer != want+":1" {
+			t.Errorf("with routes from %q: %q (%v), want %s", sources, cfg.Advertise.Peer, err, want)
+		}
+	}
+}
+
+func TestAddressForWildcard(t *testing.T) {
 	for _, c := range []struct{ name, private, seed, sources, want string }{
 		{"Docker was installed", "172.17.0.1 10.0.0.4", "a", "10.0.0.4", "10.0.0.4"},
 		{"and the seeds do not resolve", "172.17.0.1 10.0.0.4", "a", "", "10.0.0.4"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"shardkv/internal/base/secretpaths"
@@ -23,14 +24,37 @@ var commentLike = regexp.MustCompile(`(^|\s)(#|//|;)`)
 
 func init() {
 	secretpaths.Of = func(c any) []string { return c.(Config).secretPaths }
+	secretpaths.InClear = func(c any) []string { return c.(Config).clearPaths }
 }
 
 // secretFiles reads the files that hold secrets. Relative paths start at dir.
 type secretFiles struct {
-	dir      string
-	paths    []string
-	faults   []Fault
-	warnings []string
+	dir        string
+	paths      []string
+	clearPaths []string
+	faults     []Fault
+	warnings   []string
+}
+
+// hasClearSecret says whether the text of a file has a gossip key, or a password that is no hash.
+func hasClearSecret(tree map[string]any) bool {
+	for _, key := range secretKeys {
+		section, name, _ := strings.Cut(key, ".")
+		if table, _ := tree[section].(map[string]any); isClear(name, table[name]) {
+			return true
+		}
+	}
+	tables, _ := userTables(tree["users"])
+	return slices.ContainsFunc(tables, func(table map[string]any) bool { return isClear("passwords", table["passwords"]) })
+}
+
+// isClear judges the value of a key, which may be a list. Only a user's passwords can be hashes.
+func isClear(name string, value any) bool {
+	if list, ok := value.([]any); ok {
+		return slices.ContainsFunc(list, func(item any) bool { return isClear(name, item) })
+	}
+	text, _ := value.(string)
+	return text != "" && (name != "passwords" || !strings.HasPrefix(text, HashPrefix))
 }
 
 // readAll replaces each KEY_file in tree by KEY.
@@ -84,6 +108,9 @@ func (f *secretFiles) read(table map[string]any, name, label string, isList bool
 		return fmt.Sprintf("the file has %d lines: want one, with the secret", len(lines))
 	default:
 		table[name] = lines[0]
+	}
+	if isClear(name, table[name]) {
+		f.clearPaths = append(f.clearPaths, path)
 	}
 	if strings.HasPrefix(name, "password") {
 		f.checkPasswords(label, text)

@@ -74,7 +74,10 @@ func (j *judge) tls(t TLS) TLS {
 	return t
 }
 
-const maxTLSHosts = 64
+const (
+	maxTLSHosts  = 64
+	maxPeerNames = 256
+)
 
 func (j *judge) tlsHosts(hosts []string, t TLS) {
 	j.check("tls.hosts", len(hosts) == 0 || t.CAKey != "", "needs tls.ca_key: without it, give the names to `shardkv tls issue`")
@@ -83,6 +86,17 @@ func (j *judge) tlsHosts(hosts []string, t TLS) {
 		mistypedIP := strings.Trim(host, "0123456789.") == "" && net.ParseIP(host) == nil
 		j.check("tls.hosts", certs.ValidHost(host) && !mistypedIP, "%q is not a host: want a name or an IP address, without a port", clip(host))
 	}
+}
+
+func (j *judge) peerNames(given []string) (names []string) {
+	j.check("tls.peer_names", len(given) <= maxPeerNames, "%d names: want %d or fewer", len(given), maxPeerNames)
+	for _, name := range given {
+		name = strings.ToLower(strings.TrimSuffix(name, "."))
+		j.check("tls.peer_names", validName(strings.TrimPrefix(name, "*.")),
+			`%q is not a DNS name: want one without a port, in which only the first label may be "*"`, clip(name))
+		names = append(names, name)
+	}
+	return names
 }
 
 // MaxAcceptKeys bounds Gossip.AcceptKeys: a packet may be tried with each.

@@ -27,17 +27,10 @@ const initFolder = "/run/home/shardkv-config/"
 
 // TestReadmeInit follows "Run a real cluster" to the letter. Only sudo and systemctl are stand-ins.
 func TestReadmeInit(t *testing.T) {
-	if os.Getenv("SHARDKV_TEST_ISOLATED") == "" {
-		rerunIsolated(t)
+	h, isolated := emulateHosts(t, 5)
+	if !isolated {
 		return
 	}
-	h := emulatedHosts{t}
-	h.run(`prepare "$SHARDKV_BIN" ../../../deploy; for n in 1 2 3 4 5; do add_host $n; done`)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(h.run("tail -n 15 /run/*.log"))
-		}
-	})
 	once, onEach, status := readmeSteps(t)
 	h.on(1, once)
 	for _, n := range []int{1, 2, 3} {
@@ -101,6 +94,22 @@ func TestReadmeInit(t *testing.T) {
 	h.await(6, "shardkv status --check -o json", `"client":"203\.0\.113\.6:7379"`)
 	h.await(6, "shardkv status --check", `host-6 has ports that are unprotected beyond loopback \(client, sentinel\)`)
 	h.await(6, "shardkv set key value; cat /run/host-6.log", "listen.client: .* is unprotected")
+}
+
+// emulateHosts makes so many hosts. If the test is not isolated yet, it runs it again instead.
+func emulateHosts(t *testing.T, hosts int) (h emulatedHosts, isolated bool) {
+	if os.Getenv("SHARDKV_TEST_ISOLATED") == "" {
+		rerunIsolated(t)
+		return h, false
+	}
+	h = emulatedHosts{t}
+	h.run(`prepare "$SHARDKV_BIN" ../../../deploy; for n in $(seq "$1"); do add_host $n; done`, fmt.Sprint(hosts))
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(h.run("tail -n 15 /run/*.log"))
+		}
+	})
+	return h, true
 }
 
 // rerunIsolated runs the test in new namespaces, whose processes, mounts and links end with it.

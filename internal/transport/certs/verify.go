@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -57,12 +58,23 @@ func CheckDates(c *x509.Certificate) error {
 	return nil
 }
 
-// CheckName returns an error unless the certificate belongs to the node. DNS names
-// count only without a common name, because several nodes may share a host name.
-func CheckName(c *x509.Certificate, node string) error {
+// CheckName returns an error unless the certificate belongs to the node, or matches the peer names. Otherwise
+// DNS names count only without a common name, because several nodes may share a host name.
+func CheckName(c *x509.Certificate, node string, peerNames []string) error {
 	owner := c.Subject.CommonName
-	if node != "" && (owner == node || owner == "" && slices.Contains(c.DNSNames, node)) {
+	if node != "" && (owner == node || owner == "" && slices.Contains(c.DNSNames, node) || MatchesPeerNames(c, peerNames)) {
 		return nil
 	}
-	return fmt.Errorf("the certificate belongs to %q, not to node %q: issue one for that name", owner, node)
+	return fmt.Errorf("the certificate belongs to %q, not to node %q: issue one for that name or, if only nodes have it, "+
+		"list its DNS name in tls.peer_names on every node", owner, node)
+}
+
+// MatchesPeerNames says whether the certificate has one of some DNS names, which are in lower case.
+// A wildcard among those stands for one label. A wildcard in the certificate matches only itself.
+func MatchesPeerNames(c *x509.Certificate, peerNames []string) bool {
+	return slices.ContainsFunc(c.DNSNames, func(name string) bool {
+		name = strings.ToLower(name)
+		label, domain, _ := strings.Cut(name, ".")
+		return slices.Contains(peerNames, name) || label != "" && slices.Contains(peerNames, "*."+domain)
+	})
 }

@@ -10,7 +10,7 @@ prepare() {
   mkdir /run/upper /run/work /run/home
   mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work /etc
   install -D "$1" /run/bin/shardkv
-  cp "$2/shardkv.service" /run
+  cp "$2/shardkv.service" "$2/deb/shardkv.toml" /run
   sh "$2/deb/postinst" configure ''
   ip link set lo up
   ip link add lan type bridge
@@ -56,4 +56,10 @@ systemctl() {
   setpriv --reuid shardkv --regid shardkv --clear-groups "${start[@]}" >>"/run/$(hostname).log" 2>&1 &
   echo $! >"/run/$(hostname).pid"
 }
-export -f sudo as_service systemctl
+
+# stop_node ends this host's node, and waits until it has released its data.
+stop_node() {
+  kill "$(cat "/run/$(hostname).pid")"
+  flock /var/lib/shardkv/LOCK true
+}
+export -f sudo as_service systemctl stop_node

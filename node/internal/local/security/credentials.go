@@ -38,7 +38,7 @@ type Credentials struct {
 // refuse. An error begins with the key at fault.
 func Load(cfg config.Config) (*Credentials, error) {
 	files := cfg.TLS
-	c := &Credentials{cfg: cfg, Peer: transport.TLS{Mode: modes[files.Peer]}}
+	c := &Credentials{cfg: cfg, Peer: transport.TLS{Mode: modes[files.Peer], PeerNames: cfg.TLSPeerNames}}
 	if !files.Enabled() {
 		return c, nil
 	}
@@ -80,7 +80,7 @@ func (c *Credentials) verify() (err error) {
 			return fmt.Errorf("%w: want one signed by tls.ca, for both server and client use", err)
 		}
 	}
-	return certs.CheckName(c.chain[0], c.cfg.Name)
+	return certs.CheckName(c.chain[0], c.cfg.Name, c.Peer.PeerNames)
 }
 
 // NotAfter returns when the certificate or its CA ends; zero without TLS.

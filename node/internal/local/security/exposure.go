@@ -7,21 +7,32 @@ import (
 	"slices"
 	"strings"
 
+	"shardkv/internal/base/secretpaths"
 	"shardkv/node/config"
 )
 
 // Exposure returns a warning for each port that listens beyond loopback without
-// protection, and for a private key that every user of the host can read.
+// protection, and for a private key or a password that every user of the host can read.
 func Exposure(c config.Config) (warnings []string) {
 	for _, p := range unprotected(c) {
 		warnings = append(warnings, fmt.Sprintf("listen.%s: %s is unprotected beyond loopback: %s", p.name, p.addr, strings.Join(p.remedies, ", and ")))
 	}
 	for _, key := range []struct{ name, path string }{{"tls.key", c.TLS.Key}, {"tls.ca_key", c.TLS.CAKey}} {
-		if info, err := os.Stat(key.path); err == nil && info.Mode()&0o004 != 0 {
+		if readableByAll(key.path) {
 			warnings = append(warnings, fmt.Sprintf("%s: every user can read %s: run `chmod o-rwx` on it", key.name, key.path))
 		}
 	}
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(secretpaths.InClear(c)))) {
+		if readableByAll(path) {
+			warnings = append(warnings, fmt.Sprintf("every user can read %s, which has a password or a gossip key in clear text: give it the group of the node's user and mode 0640", path))
+		}
+	}
 	return warnings
+}
+
+func readableByAll(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&0o004 != 0
 }
 
 // OpenPorts sums up the unprotected ports in one warning, since status has those of every node.

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
 	"shardkv/node/api"
+	"shardkv/node/internal/ops/versioncheck"
 )
 
 const pollInterval = 100 * time.Millisecond
@@ -40,6 +41,9 @@ func (s *Service) Finalize(ctx context.Context, without []string) (api.Finalized
 	}
 	done := api.Finalized{Version: u.Latest, Previous: u.Version}
 	names := s.cfg.Names()
+	if u.NotJoined && status.Ctrler.Leader == "" {
+		return done, api.Unavailable("nothing was changed, since %s", versioncheck.Unknown)
+	}
 	if u.Version < u.Latest {
 		if err := check(u, names, without); err != nil {
 			return done, err

@@ -32,6 +32,8 @@ type Config struct {
 	Net    Network
 	Gossip func() []membership.Member
 	Status func(context.Context) api.Status
+	// Joined says whether this node has learned its cluster's version.
+	Joined func() bool
 	// ConfigNum returns the number of the config that Founders reads.
 	ConfigNum func() uint64
 	// Founders returns the names of the nodes that a group had when it joined.
@@ -126,7 +128,7 @@ func (s *Service) survey(ctx context.Context) (api.UpgradeStatus, api.Status) {
 			m.Supports = int(gossiped[m.ID])
 		}
 	}
-	return api.UpgradeStatus{Version: int(s.cfg.Net.Version()), Latest: int(version.Latest), Members: members}, status
+	return api.UpgradeStatus{NotJoined: !s.cfg.Joined(), Version: int(s.cfg.Net.Version()), Latest: int(version.Latest), Members: members}, status
 }
 
 // members returns those of status, and the nodes of groups that are down as a

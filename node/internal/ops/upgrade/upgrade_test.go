@@ -55,6 +55,7 @@ func (w *world) service() *Service {
 		Self: "a", Net: w,
 		Gossip:    func() []membership.Member { return w.gossip },
 		Status:    func(context.Context) api.Status { return w.status },
+		Joined:    func() bool { return true },
 		ConfigNum: func() uint64 { return 0 },
 		Founders:  func(uint32) []string { return []string{"c", "d"} },
 		Names:     func() []string { return []string{"a", "b", "c", "former"} },
