@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"shardkv/group"
@@ -118,6 +119,21 @@ func (n *Node) openDiagnostics(context.Context) error {
 	})
 	n.events.Open(events.Config{Net: n.trans, Peers: n.livePeers, File: n.dir.Path("events.bin"), Version: n.trans.Version, Log: n.log})
 	return nil
+}
+
+// Self adds where a client can turn if this node fails.
+func (c cluster) Self() api.Node {
+	self := c.Service.Self()
+	var others []string
+	for _, m := range c.n.members() {
+		if m.Alive && m.Node != self.ID {
+			others = append(others, m.HTTP)
+		}
+	}
+	self.ClusterID = c.n.dir.Cluster().ID
+	self.ClusterVersion = int(c.n.trans.Version())
+	self.OtherNodes = strings.Join(others, ",")
+	return self
 }
 
 // Status adds what is known of backups, caches and users. Each part may wait for a group that is down.

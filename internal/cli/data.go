@@ -1,11 +1,15 @@
 package cli
 
 import (
+	"context"
 	"encoding/base64"
 	"fmt"
 	"io"
 	"time"
 	"unicode/utf8"
+
+	"shardkv/internal/version"
+	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v2"
 )
@@ -156,10 +160,19 @@ func (c *command) data(ctx *ucli.Context, keys []string, args ...string) (raw bo
 	if err != nil {
 		return false, r, err
 	}
-	within := dataDefault
-	if self.ClientTimeout > 0 {
-		within = time.Duration(self.ClientTimeout*float64(time.Second)) + dataMargin
+	if args[0] != "GET" && version.Cluster(self.ClusterVersion) >= version.Once {
+		r, err = cl.writeOnce(ctx.Context, self, givenAddrs(ctx), args)
+	} else {
+		r, err = cl.askNode(ctx.Context, self, args...)
 	}
-	r, err = cl.ask(ctx.Context, self.Client, self.ClientTLS, within, args...)
 	return raw, r, err
+}
+
+// askNode sends a command to a node's client address, and waits as long as the node may try.
+func (c credentials) askNode(ctx context.Context, node api.Node, args ...string) (reply, error) {
+	within := dataDefault
+	if node.ClientTimeout > 0 {
+		within = time.Duration(node.ClientTimeout*float64(time.Second)) + dataMargin
+	}
+	return c.ask(ctx, node.Client, node.ClientTLS, within, args...)
 }

@@ -22,7 +22,10 @@ type reply struct {
 	num  int64
 }
 
-var errReply = errors.New("not an answer of the Redis protocol")
+var (
+	errReply      = errors.New("not an answer of the Redis protocol")
+	errUnanswered = errors.New("a write may have been done")
+)
 
 // errorKind returns the first word of an error reply, and "" for any other error.
 func errorKind(err error) string {
@@ -184,10 +187,10 @@ func explain(err error, addr string) error {
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted; a write may have been done")
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s did not answer in time; a write may have been done", addr)
+		return fmt.Errorf("%s did not answer in time; %w", addr, errUnanswered)
 	case errors.As(err, &op) && op.Op == "dial":
 		return fmt.Errorf("the node's client address %s cannot be reached: %w; try another node with --addr", addr, op.Err)
 	default:
-		return fmt.Errorf("the connection to %s was lost (%w); a write may have been done", addr, err)
+		return fmt.Errorf("the connection to %s was lost (%w); %w", addr, err, errUnanswered)
 	}
 }

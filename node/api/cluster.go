@@ -122,6 +122,11 @@ type Node struct {
 	Version       string  `json:"version"`
 
 	StandaloneOmitted bool `json:"standalone_omitted,omitempty"` // its file chooses neither client.standalone nor client.redirect
+
+	// These let a client repeat a write elsewhere if this node fails.
+	ClusterID      string `json:"cluster_id,omitempty"`
+	ClusterVersion int    `json:"cluster_version,omitempty"`
+	OtherNodes     string `json:"other_nodes,omitempty"` // the HTTP addresses of the other live nodes, separated by commas
 }
 
 // Config is one configuration.
