@@ -21,6 +21,7 @@ import (
 // this tree applies a log entry differently from a release, and an upgrade rebuilds healthy replicas.
 func TestMixedReleases(t *testing.T) {
 	for _, old := range []struct{ name, commit string }{
+		{"0.7.0", harness.SeventhRelease},
 		{"0.6.0", harness.SixthRelease},
 		{"0.5.0", harness.FifthRelease},
 		{"0.4.0", harness.FourthRelease},

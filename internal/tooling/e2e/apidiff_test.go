@@ -30,6 +30,7 @@ func TestAPICompatible(t *testing.T) {
 	run("../../..", "-w", current, "shardkv")
 	for _, commit := range []string{
 		harness.FirstRelease, harness.SecondRelease, harness.ThirdRelease, harness.FourthRelease, harness.FifthRelease, harness.SixthRelease,
+		harness.SeventhRelease,
 	} {
 		released, err := harness.Released(commit)
 		must(t, err)

@@ -39,7 +39,7 @@ func parseCostPlan(args []string) (p costPlan, err error) {
 	clusters := flags.String("clusters", strings.Join(clusterNames, ","), "three hosts, four hosts, and four that were upgraded and finalized")
 	names := flags.String("workloads", strings.Join(workloadNames(), ","), "what the clients send")
 	flags.StringVar(&p.kind, "clients", sentinel, "the kind of clients, one of "+strings.Join(kinds, ", "))
-	flags.StringVar(&p.old, "old", harness.SixthRelease, "the commit or binary to compare with")
+	flags.StringVar(&p.old, "old", harness.SeventhRelease, "the commit or binary to compare with")
 	flags.StringVar(&p.new, "new", "", "the commit or binary to check (default: built from this tree)")
 	flags.StringVar(&p.formedBy, "formed-by", harness.FourthRelease, "the commit or binary that forms the upgraded cluster")
 	flags.IntVar(&p.conns, "conns", 16, "clients for each host, except those of queues")
