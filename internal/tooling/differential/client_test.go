@@ -46,8 +46,9 @@ func dial(t *testing.T, protocol int, network, addr string) server {
 	ask := func(commands ...command) (replies []string) {
 		var frame []byte
 		for _, c := range commands {
-			frame = fmt.Appendf(frame, "*%d\r\n", len(c.args))
-			for _, a := range c.args {
+			words := slices.Concat(c.prefix, c.args)
+			frame = fmt.Appendf(frame, "*%d\r\n", len(words))
+			for _, a := range words {
 				frame = fmt.Appendf(frame, "$%d\r\n%s\r\n", len(a), a)
 			}
 		}

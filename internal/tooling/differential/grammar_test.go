@@ -22,6 +22,7 @@ type command struct {
 	mode string // "", "~" or "?"
 	args []string
 
+	prefix []string  // sent before args
 	second bool      // sent on another connection
 	inner  []command // the reply has an item for each of them
 	inLua  bool      // the reply has passed through Lua tables, which have no order

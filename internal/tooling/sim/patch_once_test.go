@@ -1,0 +1,35 @@
+//go:build mutants
+
+package sim
+
+import "testing"
+
+func TestPatchOnce(t *testing.T) {
+	const rules, wide, wrong = "internal/kv/once.go", "group/machine/wide.go", "REPLY|EFFECT"
+	killPatchesIn(t, "./txnsim", "TestOnce", []patch{
+		{"nil is not stored", rules, "!o.Waits || !p.isNil()", "!p.isNil()", wrong},
+		{"an error is not stored", rules, "(code == Final || code == NoKey)", "code == NoKey", wrong},
+		{"an empty attempt ends the wait", rules, "!o.Waits || !p.isNil()", "true", wrong},
+		{"an old copy runs", rules, "number < o.Number", "number != o.Number", wrong},
+		{"a short disk refuses the record", rules, "AllowOOM: true, ", "", "SPACE"},
+		{"a probe answers a repeated pop", "internal/kv/condition/probe.go", "c.Once != nil &&", "false &&", wrong},
+		{"a wide batch does not see its own record", wide, "st.lastUse[hash48(c.Once.Key)] = i + c.Covers() - 1", "", wrong},
+		{"a repeated EXEC runs in a wide batch", wide, "; repeated {", "; repeated && false {", wrong},
+		{"an EXEC is cut among groups", "internal/txn/spanning.go", "previous.Group != share.Group", "false", wrong},
+		{"a batch passes a locked record", "internal/kv/command.go", "all = append(all, c.Once.RecordKey())", "", wrong},
+		{"a backup has records", "group/machine/export.go", "if db == kv.FunctionDB {", "if false {", "EXPORT"},
+		{"a backup has locked records", "group/machine/txn_committed.go", " && !rec.Ops[i].Key.IsRecord()", "", "EXPORT"},
+	})
+
+	// These rules are a node's, so whole nodes check them in virtual time.
+	const execute, failed = "node/redis/internal/execute/", "once_test.go"
+	killPatchesIn(t, "shardkv/node", "TestOnce.*", []patch{
+		{"a waiting copy does not read its record", "node/internal/blocking/command.go", "time.After(recordPoll)", "time.After(time.Hour)", failed},
+		{"a timeout is not stored", execute + "block.go", "cmd.Once != nil && !resent", "false && !resent", failed},
+		{"NOSCRIPT comes before the record", execute + "pipeline.go", "&& !cmd.Flags.Has(kv.FlagReadOnly)", "&& false", failed},
+		{"EVAL is another command than EVALSHA", execute + "once.go", `case "eval", "eval_ro":`, `case "eval_ro":`, failed},
+		{"SORT with patterns has no record", execute + "scope.go", "s.sortOnce(sort, cmd.Once)", "s.sortOnce(sort, nil)", failed},
+		{"a changed watch hides the record", execute + "transaction.go", "case k.tx.once != nil:", "case false:", failed},
+		{"a DEL runs in pieces", "internal/kv/command.go", "merge != nil && c.Once == nil", "merge != nil", failed},
+	})
+}
