@@ -25,7 +25,10 @@ import (
 // backend executes for the Redis connections of this node.
 type backend struct{ n *Node }
 
-var _ redis.Backend = backend{}
+var (
+	_ redis.Backend    = backend{}
+	_ walkscope.Leader = backend{}
+)
 
 // conn makes a router.Conn of the options that the Redis side knows.
 type conn struct{ *router.Conn }
@@ -55,13 +58,13 @@ func (b backend) DBSize(ctx context.Context) (int64, error) { return b.n.router.
 
 var errLeaderless = kv.NewError(kv.Unavailable, "TRYAGAIN some shards have no leader, so no master would cover their keys: see `shardkv status`")
 
-// LedShards implements walkscope.Leader. It waits for elections.
-func (b backend) LedShards(ctx context.Context) (walkscope.Shards, error) {
+// Leaders implements walkscope.Leader. It waits for elections.
+func (b backend) Leaders(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.n.cfg.Client.Timeout)
 	defer cancel()
 	for {
-		if led, complete := ledShards(b.n.peers.Table(), b.n.dir.Node()); complete {
-			return led, nil
+		if leaders, complete := leadersOf(b.n.peers.Table()); complete {
+			return leaders, nil
 		}
 		if !wake.Sleep(ctx, 50*time.Millisecond) {
 			return nil, errLeaderless
@@ -69,14 +72,14 @@ func (b backend) LedShards(ctx context.Context) (walkscope.Shards, error) {
 	}
 }
 
-func ledShards(t *peers.Table, node string) (led walkscope.Shards, complete bool) {
+func leadersOf(t *peers.Table) (leaders []string, complete bool) {
 	for _, gid := range t.Config.Owners {
 		if gid == 0 || !t.Nodes[t.Leaders[gid]].Reachable() {
 			return nil, false
 		}
-		led = append(led, t.Leaders[gid] == node)
+		leaders = append(leaders, t.Leaders[gid])
 	}
-	return led, len(led) > 0
+	return leaders, len(leaders) > 0
 }
 
 // Topology shows the cluster as CLUSTER SLOTS and its kin do.

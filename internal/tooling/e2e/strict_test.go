@@ -169,3 +169,43 @@ func TestStatusNamesStrictCluster(t *testing.T) {
 	repliesTo(t, c.Nodes[1], "CLIENT SETINFO LIB-NAME cluster", "DBSIZE")
 	must(t, harness.Await(time.Minute, warns))
 }
+
+// Clients that read from replicas ask one of them in the place of each master.
+func TestStrictReplicasWalkTheirMastersKeys(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCluster(t, harness.Settings{Shards: 32, CtrlerReplicas: 3, GroupReplicas: 3, Redirect: true}, harness.Three(1, 2)...)
+	for _, n := range c.Nodes {
+		n.Env = []string{"SHARDKV_CLIENT_STRICT_CLUSTER=true"}
+	}
+	must(t, c.Start())
+	must(t, c.AwaitServing(time.Minute))
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{c.Nodes[0].Client}})
+	defer client.Close()
+	must(t, harness.Await(time.Minute, func(ctx context.Context) error {
+		pipeline := client.Pipeline()
+		for i := range 1000 {
+			pipeline.Set(ctx, fmt.Sprint("k", i), "v", 0)
+		}
+		_, err := pipeline.Exec(ctx)
+		return err
+	}))
+	must(t, harness.Await(time.Minute, func(ctx context.Context) error { // A change of leaders may disturb it.
+		//lint:ignore SA1019 Cluster clients still read the map this way.
+		ranges, err := client.ClusterSlots(ctx).Result()
+		if err != nil {
+			return err
+		}
+		listed := slices.IndexFunc(ranges, func(r redis.ClusterSlot) bool { return len(r.Nodes) > 1 })
+		if listed < 0 {
+			return fmt.Errorf("no replica is listed: %v", ranges)
+		}
+		servers := ranges[listed].Nodes
+		want, err := keysOfMaster(ctx, servers[0].Addr)
+		got, replicaErr := keysOfMaster(ctx, servers[1].Addr)
+		if err != nil || replicaErr != nil || !slices.Equal(got, want) {
+			return fmt.Errorf("the master has %d keys (%v), and its replica %d (%v)", len(want), err, len(got), replicaErr)
+		}
+		return nil
+	}))
+}

@@ -16,9 +16,18 @@ func (s Shards) Has(id shard.ID) bool { return s == nil || s[id] }
 
 // Leader is an optional part of a client port's backend.
 type Leader interface {
-	// LedShards returns the shards that this node leads. It fails if any shard stays
-	// without a leader, since a walk over all masters would then miss its keys.
-	LedShards(ctx context.Context) (Shards, error)
+	// Leaders returns the id of each shard's leader. It fails if any shard stays
+	// without one, since a walk over all masters would then miss its keys.
+	Leaders(ctx context.Context) ([]string, error)
+}
+
+// LedBy returns the shards of one leader.
+func LedBy(node string, leaders []string) Shards {
+	led := make(Shards, len(leaders))
+	for id, leader := range leaders {
+		led[id] = leader == node
+	}
+	return led
 }
 
 type key struct{}

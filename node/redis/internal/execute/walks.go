@@ -69,20 +69,20 @@ func perMaster(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) k
 	}
 }
 
-// asMaster limits a walk to the shards that this node leads, if the settings ask for that.
+// asMaster limits a walk to the shards of this node's master in the slot map, if the settings ask for that.
 func (s *scope) asMaster(walk func() kv.Reply) kv.Reply {
 	config := s.conn.config
 	config.Node.NoteFanOut(s.conn.client)
 	if config.Leader == nil {
 		return walk()
 	}
-	led, err := config.Leader.LedShards(s.ctx)
+	leaders, err := config.Leader.Leaders(s.ctx)
 	if err != nil {
 		return s.fail(err)
 	}
 	whole := s.ctx
 	defer func() { s.ctx = whole }()
-	s.ctx = walkscope.With(whole, led)
+	s.ctx = walkscope.With(whole, walkscope.LedBy(config.Node.ListedMaster(), leaders))
 	return walk()
 }
 

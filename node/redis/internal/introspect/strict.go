@@ -59,6 +59,18 @@ func byMaster(ranges []SlotRange) []SlotRange {
 	return ranges
 }
 
+// ListedMaster returns the master under which byMaster lists this node as a replica, or else the node itself.
+// Clients ask a replica in the place of its master.
+func (n *Node) ListedMaster() string {
+	top := n.config.Topology()
+	for _, r := range byMaster(top.Ranges) {
+		if slices.Contains(r.Replicas, top.Self) {
+			return r.Leader
+		}
+	}
+	return top.Self
+}
+
 // NoteFanOut records a command that goes wrong if a cluster client sends it to every master.
 func (n *Node) NoteFanOut(c *clients.Client) {
 	if n.config.MapReaders != nil && !n.config.StrictCluster && !n.Standalone.Load() && c.IO != nil && c.DB() == 0 {
