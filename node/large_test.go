@@ -191,7 +191,7 @@ func (c largeClient) manyQueues() {
 
 func (c largeClient) refusals() {
 	for limit, args := range map[string][]any{
-		"131072":  numbered("MGET", 131_073, "%d"),
+		"131072":  numbered("SUNION", 131_073, "%d"),
 		"4194304": {"ECHO", strings.Repeat("x", 4<<20+1)},
 		"4000000": {"RPUSH", "l", strings.Repeat("x", 4_000_001)},
 	} {

@@ -92,6 +92,14 @@ func (c Command) Oversized() string {
 	return ""
 }
 
+// CheckTxKeys refuses a command that Parse has accepted only because it can run in pieces.
+func (c Command) CheckTxKeys() error {
+	if len(c.Args) > MaxTxKeys && c.Op.Spec().merge != nil {
+		return &Refusal{textTxKeys}
+	}
+	return nil
+}
+
 // maxEntryRows is what an entry writes in a few tenths of a second, while its group waits.
 const maxEntryRows = 16 << 10
 

@@ -131,7 +131,7 @@ func (c Command) checkLimits(s *Spec) string {
 		return latest.String.Text
 	}
 	keys, step := c.keyArgs()
-	if len(keys) > MaxTxKeys*step {
+	if len(keys) > MaxTxKeys*step && s.merge == nil {
 		return textTxKeys
 	} else if len(c.Args) > MaxTxArgs {
 		return textTxArgs

@@ -9,9 +9,9 @@ type Part struct {
 	Index   []int // positions of its keys among Keys of the whole, ascending
 }
 
-// textPartly is the reply of a write over several shards of which some are done
+// TextPartly is the reply of a write over several shards of which some are done
 // and some are not.
-const textPartly = "TIMEOUT partly done: some keys were not reached in time"
+const TextPartly = "TIMEOUT partly done: some keys were not reached in time"
 
 // Shard returns the one shard that holds every key of c; ok is false if there
 // are several. It allocates nothing, so it is asked before Split.
@@ -77,7 +77,7 @@ func Merge(c Command, parts []Part, replies []Reply) Reply {
 	}
 	switch {
 	case failed != nil && c.IsWrite() && failures < len(replies) && !inDoubt(*failed):
-		return ErrorReply(textPartly)
+		return ErrorReply(TextPartly)
 	case failed != nil:
 		return *failed
 	}

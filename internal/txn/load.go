@@ -54,6 +54,9 @@ func CheckKeys(keys []kv.Key) error {
 	return checkLimits(len(keys), size)
 }
 
+// FitsKeys says whether one transaction can use so many keys, whose names have so many bytes.
+func FitsKeys(keys, bytes int) bool { return checkLimits(keys, bytes+keys*opOverhead) == nil }
+
 func checkLimits(keys, bytes int) error {
 	switch {
 	case keys > MaxKeys:

@@ -74,6 +74,9 @@ func (p *pipeline) add(i int) {
 	case !one && p.readsOneGroup(cmd): // in a round of its own, which orders commands only within a shard
 		c.shards[i] = c.r.keys().Of(cmd.Args[0])
 		p.flush(i + 1)
+	case !one && hasManyKeys(cmd) && c.r.txnVersion() >= version.Transactions:
+		c.writeEarlier(i)
+		p.answer(i, c.manyKeys(cmd, c.replies[:i], p.opt))
 	case !one:
 		c.writeEarlier(i)
 		p.answer(i, c.unbatched(cmd, p.opt))

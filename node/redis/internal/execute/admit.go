@@ -135,6 +135,12 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 	return data, cmp.Or(user.Check(data), user.CheckSortPatterns(data))
 }
 
+// parseInTx is parse for a command of a transaction or a script.
+func (g gate) parseInTx(db uint8, cmd *command.Command, args [][]byte) (kv.Command, error) {
+	data, err := g.parse(db, cmd, args)
+	return data, cmp.Or(err, data.CheckTxKeys())
+}
+
 // noTouch says whether CLIENT NO-TOUCH is in effect.
 func (g gate) noTouch() bool {
 	return g.client.NoTouch.Load() && g.config.ClusterVersion() >= version.NoTouch
@@ -179,7 +185,7 @@ func (g gate) admit(db uint8, cmd *command.Command, args [][]byte) (data kv.Comm
 		}
 		return data, declaredKeys(db, args), nil
 	}
-	data, err = g.parse(db, cmd, args)
+	data, err = g.parseInTx(db, cmd, args)
 	if err == nil {
 		return data, data.AllKeys(), nil
 	}

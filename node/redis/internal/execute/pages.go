@@ -60,6 +60,7 @@ func (w *pageWriter) Write(page kv.Page) error {
 		return nil
 	}
 	out, work, size := w.conn.io.Writer, w.conn.io.Account.Work(), int64(kv.ArrayOf(page.Items...).Footprint())
+	size = max(size-work.Held(), 0) // The read that made the page may have taken its memory.
 	work.Charge(size)
 	defer work.Shrink(size)
 	if page.Head != nil {
