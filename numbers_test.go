@@ -55,7 +55,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
 	{"databases", "group/internal/databases", `\.(format|formatV[56]|dbBits|generationBits|highDB|hashBits)$`},
 	{"datadir", "node/internal/local/datadir", `\.formatOne$`},
-	{"dict", "internal/kv/dict", `\.timeLen$`},
+	{"dict", "internal/kv/dict", `\.(timeLen|valueRef)$`},
 	{"eviction", "group/internal/eviction", `\.fileFormat$`},
 	{"group", "group", `\.recencyFile$`},
 	{"function", "node/internal/script/function", `\.formatVersion$`},
@@ -95,8 +95,8 @@ var formats = []struct{ label, dir, pattern string }{
 	{"presence", "node/internal/pubsub/presence", `\.(Close|Omit)After$`},
 
 	// Thresholds that decide which rows an entry writes. A wide batch also logs reads, and stores their replies.
-	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|maxUnpaged|MaxElement|MaxValue|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
-	{"dict", "internal/kv/dict", `\.(maxInline|pickWindow|rowsPer\w+|compact\w+|maxPageBytes|maxIntSet|maxRepeats)$`},
+	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|singlePageMark|max(Unpaged|Inline|SinglePage)|MaxElement|MaxValue|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
+	{"dict", "internal/kv/dict", `\.(maxInline|pickWindow|rowsPer\w+|compact\w+|maxPageBytes|maxIntSet|maxRepeats|maxBesideExpiry)$`},
 	{"hll", "internal/kv/hll", `\.maxSparseSize$`},
 	{"list", "internal/kv/list", `\.(manyRemovals|maxDenseLeaves)$`},
 	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes|minFanout)$`},

@@ -92,7 +92,7 @@ func (g *Group) checkAndSubmit(ctx context.Context, batches []machine.EncodedBat
 	var replies []machine.BatchReply // nil unless one is refused
 	for i, b := range batches {
 		code := g.admission(view, b)
-		tooLarge := code == machine.OK && g.readsTooMuch(b)
+		tooLarge := code == machine.OK && (g.readsTooMuch(b) || g.getsSeparate(b))
 		if tooLarge {
 			code = machine.Locked
 		}

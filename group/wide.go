@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"time"
 
 	"shardkv/group/machine"
@@ -68,4 +69,22 @@ func (g *Group) readsExceed(cmds []kv.Command, bytes int) bool {
 		}
 	}
 	return false
+}
+
+// getsSeparate says whether any batch should be refused because a command such as GETEX would store
+// a long value as its reply. A transaction writes only the expiry. A batch in doubt passes here too.
+func (g *Group) getsSeparate(encoded machine.EncodedBatch) bool {
+	if !encoded.GetsEx {
+		return false
+	}
+	rows, p, err := g.view()
+	if err != nil {
+		return false
+	}
+	defer rows.Close()
+	b := machine.ReadBatch(wire.NewReader(encoded.Data))
+	return !b.InDoubt && slices.ContainsFunc(b.Commands, func(cmd kv.Command) bool {
+		id, _ := cmd.Shard(p.View.Config().Map())
+		return cmd.GetsSeparate(p.View.Keyspace(rows, id), p.View.Clock())
+	})
 }

@@ -27,6 +27,7 @@ type EncodedBatch struct {
 	Version  version.Cluster // the highest that a command needs
 	Step     *txn.Step       // if it carries one
 	WideKeys [][]byte        // the keys of a wide batch, or nil
+	GetsEx   bool            // a command that is not Large has a kv.Spec.GetsSeparate
 	Grows    kv.DBSet        // the databases in which its commands may add data
 }
 
@@ -74,6 +75,7 @@ func SplitBatches(data []byte) ([]EncodedBatch, error) {
 			if db, ok := c.Fills(); ok {
 				b.Grows.Add(db)
 			}
+			b.GetsEx = b.GetsEx || c.Op.Spec().GetsSeparate != nil && !c.Large
 			if head.Wide {
 				b.WideKeys = append(b.WideKeys, c.Keys()...)
 			}

@@ -108,8 +108,12 @@ func (m *Machine) deleteString(tx Tx, s shard.ID, row []byte, old kv.Value) {
 	if m.samplesHint(s, row) {
 		m.noteStaleHint(tx, s, old, &kv.Write{Delete: true})
 	}
+	deleteSized(tx, row, old.Bytes)
+}
+
+func deleteSized(tx Tx, row []byte, valueLen int64) {
 	if sized, ok := tx.(sizedDeleter); ok {
-		sized.DeleteSized(row, old.Bytes)
+		sized.DeleteSized(row, valueLen)
 	} else {
 		tx.Delete(row)
 	}

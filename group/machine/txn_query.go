@@ -124,6 +124,9 @@ func fit(v kv.View, key kv.Key, s *txn.State, q *txn.Query, budget int) int {
 	switch size := len(s.Value.Data); {
 	case size > 0 && budget <= 0, size > smallValue && !q.Full:
 		s.Value.Data, s.Partial = nil, true
+	case q.Full && s.Value.IsSinglePage():
+		value, _ := v.Element(key.DB, []byte(key.Name), s.Value, kv.SinglePageSub)
+		s.Elements = []kv.Element{{Sub: kv.SinglePageSub, Value: value}}
 	case q.NoRows, q.InPlace:
 	case s.Value.Type != kv.String && s.Value.Bytes <= txn.SmallCollection && budget > 0:
 		if all, more := page(v, key, s.Value, kv.Range{Hint: txn.SmallCollection}); !more {

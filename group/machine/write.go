@@ -58,7 +58,7 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 	if t := w.Value.Type; m.signal != nil && (t == kv.List || t == kv.ZSet || t == kv.Stream || old.Type == kv.Stream) {
 		m.signal(w.Key)
 	}
-	if w.Value.ID == 0 || w.Delete {
+	if dropsElements(old, &w) {
 		m.dropElements(tx, row, old)
 		old = kv.Value{}
 	}
@@ -86,6 +86,12 @@ func (m *Machine) write(tx Tx, s shard.ID, w kv.Write, id uint64) {
 		m.hintFields(tx, row, old, v)
 	}
 	m.upkeep.report(m.version, w.DB, w.Key, v)
+}
+
+// dropsElements says whether a write ends the collection that its key holds. A single page that
+// replaces another takes its row, since the store reclaims an overwritten row for less than a deleted one.
+func dropsElements(old kv.Value, w *kv.Write) bool {
+	return w.Delete || w.Value.ID == 0 && !(old.IsSinglePage() && w.Value.IsSinglePage())
 }
 
 // elementPrefix returns the prefix of a collection, given the row of its key. It is short enough to be
@@ -167,7 +173,7 @@ func valueAfter(old kv.Value, w *kv.Write, id uint64) kv.Value {
 	v := w.Value
 	if v.Type == kv.String {
 		return v
-	} else if v.ID == 0 {
+	} else if dropsElements(old, w) {
 		old = kv.Value{ID: id}
 	}
 	v.ID, v.Revision, v.Tombstones = old.ID, old.Revision+1, old.Tombstones
@@ -205,6 +211,10 @@ func deleteElements(tx Tx, prefix []byte) {
 // dropElements disposes of the rows of a value that its key no longer holds.
 func (m *Machine) dropElements(tx Tx, keyRow []byte, old kv.Value) {
 	if old.Type == kv.String || old.Packed != nil {
+		return
+	}
+	if old.IsSinglePage() {
+		deleteSized(tx, append(elementPrefix(keyRow, old.ID), kv.SinglePageSub...), old.StringSize())
 		return
 	}
 	if old.Len <= inlineLen && old.Bytes <= inlineBytes {

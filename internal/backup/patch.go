@@ -9,11 +9,12 @@ import (
 )
 
 // keyedBytes is the size from which a collection is saved with sort keys, and then patched. A node
-// infers from it how another has saved the parent, so it must never be lowered.
+// infers from it how another has saved the parent, so it must never be lowered. A string with a
+// single page is saved so too, because a change of its expiry leaves the page as it is.
 const keyedBytes = 128 << 10
 
 func (p Pin) isKeyed(db uint8, val kv.Value) bool {
-	return p.Source.Patches && val.Bytes >= keyedBytes && db != kv.FunctionDB
+	return p.Source.Patches && (val.Bytes >= keyedBytes || val.IsSinglePage()) && db != kv.FunctionDB
 }
 
 // value exports the rest of a changed key, as a patch if the parent has a copy that one can apply to.
@@ -32,11 +33,25 @@ func (c comparison) value(db uint8, key []byte, old, val kv.Value) bool {
 	stored := func(r kv.Range, fn func(sub, value []byte) bool) { changed.Elements(db, key, val, r, fn) }
 	before := kv.Snapshot{View: c.before, DB: db, Key: key, Header: old}
 	after := kv.Snapshot{View: c.after, DB: db, Key: key, Header: val}
-	return c.patch(before, after, []kv.RowScan{stored, olderIntent, newerIntent})
+	written := []kv.RowScan{stored, olderIntent, newerIntent}
+	if val.IsSinglePage() && anyRow(written) { // A patch would be as large, and a restore would have to hold it.
+		return c.key(c.after, db, key, val)
+	}
+	return c.patch(before, after, written)
+}
+
+func anyRow(scans []kv.RowScan) (found bool) {
+	for _, scan := range scans {
+		scan(kv.Range{}, func(_, _ []byte) bool {
+			found = true
+			return false
+		})
+	}
+	return found
 }
 
 func (e *exporter) patch(before, after kv.Snapshot, written []kv.RowScan) bool {
-	rec := Record{DB: after.DB, Key: after.Key, Type: after.Header.Type, Form: Patch, ExpireAt: after.Header.ExpireAt, Offset: e.at.Offset}
+	rec := Record{DB: after.DB, Key: after.Key, Type: after.Header.DumpType(), Form: Patch, ExpireAt: after.Header.ExpireAt, Offset: e.at.Offset}
 	if rec.Offset == 0 { // Every patch has this item, so that a change of the expiry alone makes a record.
 		rec.AddKeyed(nil, after.Item(nil))
 	}

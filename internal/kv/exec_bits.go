@@ -86,7 +86,7 @@ func (x call) setBit() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	old, _ := x.lookup(x.Args[0])
+	old, _ := x.lookupString(x.Args[0])
 	if !old.IsString() {
 		return replyWrongType, nil
 	}
@@ -176,7 +176,7 @@ func (x call) bitCount() Reply {
 	if text := x.checkBitRange(x.Args[1:]); text != "" {
 		return ErrorReply(text)
 	}
-	v, found := x.lookup(x.Args[0])
+	v, found := x.lookupString(x.Args[0])
 	if !v.IsString() {
 		return replyWrongType
 	}
@@ -220,7 +220,7 @@ func (x call) bitPos() Reply {
 	if text := x.checkBitRange(x.Args[2:]); text != "" {
 		return ErrorReply(text)
 	}
-	v, found := x.lookup(x.Args[0])
+	v, found := x.lookupString(x.Args[0])
 	if !v.IsString() {
 		return replyWrongType
 	}

@@ -23,7 +23,7 @@ func (x call) addBy() (Reply, []Write) {
 
 func (x call) add(n int64) (Reply, []Write) {
 	key := x.Args[0]
-	old, found := x.lookup(key)
+	old, found := x.lookupString(key)
 	if !old.IsString() {
 		return replyWrongType, nil
 	}
@@ -48,7 +48,7 @@ func Overflows(sum, n int64) bool {
 
 func (x call) addFloat() (Reply, []Write) {
 	n, textArg := ParseFloat(x.Args[1])
-	old, found := x.lookup(x.Args[0])
+	old, found := x.lookupString(x.Args[0])
 	if !old.IsString() {
 		return replyWrongType, nil
 	}

@@ -12,7 +12,7 @@ import (
 //
 // From version 4 on, new pages are smaller, which the header says in a byte behind the size. A
 // string beyond maxUnpaged also becomes Paged once a part of it is written, or often read. One that
-// is only used whole stays in its row, which is faster to read and to replace.
+// is only used whole stays in one row, which is faster to read and to replace: see single_page.go.
 const (
 	MaxString = 64 << 20
 
@@ -46,6 +46,9 @@ func pageSub(page int64) []byte { return binary.BigEndian.AppendUint32(nil, uint
 
 // PageSize returns the bytes in a full page of a Paged string.
 func (v Value) PageSize() int64 {
+	if v.IsSinglePage() {
+		return v.StringSize()
+	}
 	if _, n := binary.Uvarint(v.Data); n > 0 && n < len(v.Data) {
 		return smallPageBytes
 	}
@@ -96,7 +99,7 @@ func (c Command) WantsPages(view View, reply Reply) bool {
 	switch c.Name() {
 	case "getbit", "getrange", "substr", "strlen", "bitfield_ro":
 		v, _ := view.Get(c.DB, c.Args[0])
-		return v.isLongRow()
+		return v.isLongRow() || v.IsSinglePage() && c.Op != OpStrLen
 	}
 	return false
 }
@@ -209,7 +212,12 @@ func patched(old []byte, offset int, data []byte) []byte {
 
 // openString opens a string that a handler without a Stage has looked up.
 func (x call) openString(key []byte, v Value) *Collection {
-	return &Collection{Stage: x.stage(x.command()), pending: pending{Value: v, stored: v, db: x.DB, Key: key}, present: true}
+	s := x.stage(x.command())
+	v, ok := x.inlined(x.DB, key, v)
+	if !ok {
+		s.Fail(TextTorn)
+	}
+	return &Collection{Stage: s, pending: pending{Value: v, stored: v, db: x.DB, Key: key}, present: true}
 }
 
 // slice returns bytes of a string as a reply.
@@ -295,10 +303,14 @@ func (c Command) PassesRow() bool {
 }
 
 // pagedItems is the ItemCodec of Paged. An item is an offset in decimal, and the bytes there.
+// A single page is the item of a String, so that backups do not depend on the cluster version.
 var pagedItems = ItemCodec{
 	Dump: func(c *Collection, sub, page []byte) [][]byte {
 		if !c.isPage(sub, page) {
 			return c.Malformed()
+		}
+		if c.IsSinglePage() {
+			return [][]byte{page}
 		}
 		return [][]byte{IntText(c.pageOffset(sub)), page}
 	},

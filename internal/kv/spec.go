@@ -44,6 +44,10 @@ type Spec struct {
 	// ExpiresAt returns the absolute expiry that the arguments name, or 0; see Clocks.
 	ExpiresAt func(*Stage) int64
 
+	// GetsSeparate, for a write that returns a value and changes only its expiry, says whether the
+	// two are stored apart; see Command.GetsSeparate.
+	GetsSeparate func(*Stage) bool
+
 	// NewOption names an option in the arguments that is newer than the command, or returns the zero value.
 	// An older node may forward a read with it, whose handler must therefore check the version too.
 	NewOption func(Command) Option

@@ -192,9 +192,10 @@ func (s *Stage) OpenAny(db uint8, key []byte) *Collection {
 		return c
 	}
 	v, found := s.lookupIn(db, key)
+	v, whole := s.inlined(db, key, v)
 	s.random += v.ID<<40 + v.Revision<<20
 	c := &Collection{Stage: s, pending: pending{Value: v, stored: v, db: db, Key: key}, found: found, present: found}
-	if found && !c.Exists() { // no command stores an empty collection
+	if !whole || found && !c.Exists() { // no command stores an empty collection
 		s.Fail(TextTorn)
 		return &Collection{Stage: s}
 	}

@@ -90,7 +90,7 @@ var table = []Spec{
 		value: 1, Alone: Command.IsWrite, Event: EventSet,
 		Doc: Doc{"string", "1.0.0", "key value", "Stores a value and answers with the one it replaced."}},
 	{Op: OpGetEx, Version: version.V1, Name: "getex", Arity: -2, Flags: FlagWrite | FlagFast, Keys: OneKey, exec: call.getEx,
-		check: checkGetEx, Reads: keyOnly, Alone: Command.IsWrite, Weight: WeighRewrite, Event: EventExpire,
+		check: checkGetEx, Reads: keyOnly, Alone: Command.IsWrite, Weight: WeighRewrite, Event: EventExpire, GetsSeparate: getsPages,
 		Doc: Doc{"string", "6.2.0", "key [EX s | PX ms | EXAT unix-s | PXAT unix-ms | PERSIST]", "Reads a value and changes its expiry."}},
 	{Op: OpGetDel, Version: version.V1, Name: "getdel", Arity: 2, Flags: FlagWrite | FlagFast, Keys: OneKey, exec: call.getDel,
 		Alone: Command.IsWrite,

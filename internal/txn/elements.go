@@ -120,6 +120,9 @@ func (c *elementCache) lookUp(sub []byte) (rows []kv.Element, known bool) {
 }
 
 func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]byte, bool) {
+	if header.IsSinglePage() {
+		return a.singlePage(a.useBytes(db, name)), true
+	}
 	k := a.open(db, name)
 	rows, known := k.elements.lookUp(sub)
 	if !known {
@@ -133,6 +136,15 @@ func (a remote) Element(db uint8, name []byte, header kv.Value, sub []byte) ([]b
 		k.commitBefore(at)
 	}
 	return rows[0].Value, true
+}
+
+// singlePage loads the page of a string as any other large value, or interrupts the command.
+func (a remote) singlePage(k *key) []byte {
+	a.load([]kv.Key{k.op.Key}, true)
+	if a.err != nil {
+		panic(interrupt{})
+	}
+	return k.state.Elements[0].Value
 }
 
 // Prefetch implements kv.Prefetcher. Afterwards the cache knows all those rows.

@@ -34,7 +34,10 @@ type key struct {
 }
 
 // known says whether the key is loaded; with full, including its value.
-func (k *key) known(full bool) bool { return k.loaded && !(full && k.state.Partial) }
+func (k *key) known(full bool) bool {
+	lacksValue := k.state.Partial || k.state.Value.IsSinglePage() && len(k.state.Elements) == 0
+	return k.loaded && !(full && lacksValue)
+}
 
 // leaderState is what a group's leader last told an attempt, and a follower cannot.
 type leaderState struct {
@@ -288,6 +291,8 @@ func (a *Attempt) accept(k *key, from *Answer, s State) {
 		}
 	} else if !s.Exists || s.Token != k.state.Token || s.Value.ExpireAt != k.state.Value.ExpireAt {
 		a.fail(ErrConflict)
+	} else if k.op.Level == Content && !s.Partial && digestOf(s.Value) != k.op.Digest { // a command has seen the header of this page
+		a.fail(ErrConflict)
 	}
 	k.state, k.loaded, k.requested = s, true, false
 	if len(s.Elements) > 0 {
@@ -295,6 +300,8 @@ func (a *Attempt) accept(k *key, from *Answer, s State) {
 	}
 	if s.Value.Type == kv.String {
 		k.valueMemory = len(s.Value.Data)
+	} else if s.Value.IsSinglePage() {
+		k.valueMemory = ElementBytes(s.Elements...)
 	}
 	a.countRead(len(s.Value.Data) + ElementBytes(s.Elements...))
 }

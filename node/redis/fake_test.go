@@ -18,6 +18,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 // fake is a Backend over a map.
@@ -98,7 +99,8 @@ func (c *fakeConn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.
 			continue
 		}
 		var writes []kv.Write
-		replies[i], writes = kv.Exec(c.f, cmd, time.Now().UnixMilli())
+		env := kv.Env{Version: version.SeparateValues - 1, Now: time.Now().UnixMilli()} // The fake stores no elements.
+		replies[i], writes = env.Exec(c.f, cmd)
 		for _, w := range writes {
 			if w.Delete {
 				delete(c.f.data, string(w.Key))

@@ -15,6 +15,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 const (
@@ -285,7 +286,7 @@ func (rows) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) 
 func (r rows) Get(_ uint8, key []byte) (kv.Value, bool) { v, ok := r[string(key)]; return v, ok }
 
 func (f *fake) exec(s shard.ID, c kv.Command) kv.Reply {
-	reply, writes := kv.Exec(rows(f.rows[s]), c, f.clock)
+	reply, writes := kv.Env{Version: version.SeparateValues - 1, Now: f.clock}.Exec(rows(f.rows[s]), c) // It stores no elements.
 	for _, w := range writes {
 		if w.Delete {
 			delete(f.rows[s], string(w.Key))

@@ -9,6 +9,12 @@ import (
 
 // Check is the kv.Check of hashes and sets.
 func Check(c *kv.Collection, rows kv.Rows) bool {
+	var unmatched uint64
+	whole := checkFields(c, Dict{c}.withoutValueRows(rows, &unmatched))
+	return whole && unmatched == 0
+}
+
+func checkFields(c *kv.Collection, rows kv.Rows) bool {
 	if c.HasFieldTimes() {
 		return checkTimed(Dict{c}, rows)
 	}
@@ -19,7 +25,7 @@ func Check(c *kv.Collection, rows kv.Rows) bool {
 	return checker.Whole()
 }
 
-// checkTimed is Check for a hash with timed fields. It compares those with the time index by sums
+// checkTimed is checkFields for a hash with timed fields. It compares those with the time index by sums
 // of hashes, which saves a lookup for each.
 func checkTimed(d Dict, rows kv.Rows) bool {
 	fields := Checker{Dict: d}

@@ -99,14 +99,11 @@ func (d Dict) Find(name []byte) ([]byte, bool) {
 	if !f.live {
 		return nil, false
 	}
-	return f.numbered(), true
+	return d.numbered(f), true
 }
 
 // Has says whether a name exists.
-func (d Dict) Has(name []byte) bool {
-	_, ok := d.Find(name)
-	return ok
-}
+func (d Dict) Has(name []byte) bool { return d.lookUp(name).live }
 
 // Add stores a name that the dict does not have. It keeps both slices.
 func (d Dict) Add(name, value []byte) { d.addRow(EntrySub(name), name, value) }
@@ -163,7 +160,7 @@ func (d Dict) Each(fn func(name, value []byte) bool) {
 	more := true
 	if !d.HasFieldTimes() || d.untimed() != 0 {
 		d.Scan(rowsFrom(entryRow, 0, d.untimed()), func(sub, value []byte) bool {
-			more = fn(d.nameOf(sub), value)
+			more = fn(d.nameOf(sub), d.resolve(sub, value))
 			return more
 		})
 	}
@@ -193,7 +190,7 @@ func (d Dict) pick(total int64) (picked Entry, hasRows bool) {
 		// The live timed fields are the last of the time index.
 		if i := int64(d.Stage.Rand(uint64(total))); i < total-d.untimed() {
 			f := d.timedAt(d.FieldTimes().Count - 1 - i)
-			return d.keep(f.name, f.numbered()), true
+			return d.keep(f.name, d.numbered(f)), true
 		}
 	}
 	window := min(d.untimed(), pickWindow)
@@ -202,7 +199,7 @@ func (d Dict) pick(total int64) (picked Entry, hasRows bool) {
 		d.Scan(rowsFrom(entryRow, position, skip+1), func(sub, value []byte) bool {
 			hasRows = true
 			if skip--; skip < 0 {
-				picked = d.keep(d.nameOf(sub), value)
+				picked = d.keep(d.nameOf(sub), d.resolve(sub, value))
 			}
 			return skip >= 0
 		})

@@ -20,6 +20,7 @@ func dumpEntry(c *kv.Collection, sub, value []byte) [][]byte {
 	if len(sub) < nameOffset {
 		return c.Malformed()
 	}
+	value = Dict{c}.resolve(sub, value)
 	name, number := Dict{c}.nameOf(sub), numberText(value)
 	if c.Type == kv.Set {
 		return [][]byte{name, number}
@@ -35,7 +36,8 @@ func dumpTimed(d Dict, sub, row []byte) [][]byte {
 	if !f.live {
 		return nil
 	}
-	return [][]byte{f.name, f.value(), numberText(f.numbered()), kv.IntText(f.expiry)}
+	value := d.numbered(f)
+	return [][]byte{f.name, payload(value), numberText(value), kv.IntText(f.expiry)}
 }
 
 func numberText(value []byte) []byte { return kv.IntText(int64(min(sequence(value), math.MaxInt64))) }

@@ -31,7 +31,7 @@ var ExpiryCommands = []kv.Spec{
 		Run: hpersist, Alone: manyFields, RowsPerArg: rowsPerTimedField,
 		Doc: kv.Doc{Group: "hash", Since: "7.4.0", Syntax: "key FIELDS n field [field ...]", Summary: "Removes the expiry of fields."}},
 	{Op: 62, Version: version.V4, Name: "hgetex", Arity: -5, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey,
-		Run: hgetex, RowsPerArg: rowsPerTimedField, Alone: kv.Command.IsWrite, ExpiresAt: getSyntax.expiresAt,
+		Run: hgetex, RowsPerArg: rowsPerTimedField, Alone: kv.Command.IsWrite, ExpiresAt: getSyntax.expiresAt, GetsSeparate: getsValueRow,
 		Doc: kv.Doc{Group: "hash", Since: "8.0.0", Syntax: "key [EX seconds | PX ms | EXAT unix-seconds | PXAT unix-ms | PERSIST] FIELDS n field [field ...]", Summary: "Reads fields and changes their expiry."}},
 	{Op: 63, Version: version.V4, Name: "hsetex", Arity: -6, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey,
 		Run: hsetex, RowsPerArg: rowsPerTimedField, ExpiresAt: setSyntax.expiresAt, NewOption: keyConditionOption,
@@ -88,7 +88,7 @@ func (d Dict) expireAt(f field, at int64) int64 {
 		d.NotifyOnce(kv.EventHDel)
 		return fieldDeleted
 	}
-	d.set(f, f.value(), at)
+	d.setExpiry(f, at)
 	d.NotifyOnce(kv.EventHExpire)
 	return expiryChanged
 }
@@ -140,7 +140,7 @@ func (d Dict) persist(f field) int64 {
 	case f.expiry == 0:
 		return noExpiry
 	}
-	d.set(f, f.value(), 0)
+	d.setExpiry(f, 0)
 	d.NotifyOnce(kv.EventHPersist)
 	return expiryChanged
 }
@@ -148,10 +148,11 @@ func (d Dict) persist(f field) int64 {
 func hgetdel(s *kv.Stage) kv.Reply {
 	h := openHash(s)
 	return h.forFields(onlyFields(s), func(f field) kv.Reply {
+		value := h.numbered(f)
 		if f.live {
 			h.remove(f)
 		}
-		return h.valueReply(f)
+		return h.valueReply(f, value)
 	})
 }
 
@@ -162,12 +163,13 @@ func hgetex(s *kv.Stage) kv.Reply {
 		h.purgeFor(len(o.fields))
 	}
 	return h.forFields(o.fields, func(f field) kv.Reply {
+		value := h.numbered(f)
 		if o.noTime {
 			h.persist(f)
 		} else if o.expires() && f.live {
 			h.expireAt(f, o.at)
 		}
-		return h.valueReply(f)
+		return h.valueReply(f, value)
 	})
 }
 

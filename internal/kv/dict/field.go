@@ -52,15 +52,16 @@ type field struct {
 	live     bool   // it is stored, and has not expired
 }
 
-// numbered returns the value with its sequence number.
-func (f field) numbered() []byte {
+// stored returns the value with its sequence number, or valueRef.
+func (f field) stored() []byte {
 	if f.expiry != 0 {
 		return f.row[timeLen:]
 	}
 	return f.row
 }
 
-func (f field) value() []byte { return payload(f.numbered()) }
+// numbered returns a field's value with its sequence number.
+func (d Dict) numbered(f field) []byte { return d.resolve(f.sub, f.stored()) }
 
 // keptExpiry returns the expiry for a command that changes only the value.
 func (f field) keptExpiry() int64 {
@@ -104,7 +105,7 @@ func (d Dict) timedField(name, sub, row []byte) field {
 // place in the order.
 func (d Dict) set(old field, value []byte, expiry int64) {
 	if old.live {
-		d.store(old, sequence(old.numbered()), value, expiry)
+		d.store(old, sequence(d.numbered(old)), value, expiry)
 		return
 	}
 	if old.sub != nil {
@@ -113,25 +114,53 @@ func (d Dict) set(old field, value []byte, expiry int64) {
 	d.store(old, d.takeNumber(d.lastNumber()+1), value, expiry)
 }
 
+// setExpiry is set for a live field that keeps its value.
+func (d Dict) setExpiry(f field, expiry int64) {
+	if d.isRef(f.stored()) {
+		d.putRow(f, append(beginRow(expiry, len(valueRef)), valueRef...), expiry)
+	} else {
+		d.set(f, payload(f.stored()), expiry)
+	}
+}
+
 // store replaces whatever rows a field has.
 func (d Dict) store(old field, seq uint64, value []byte, expiry int64) {
+	d.dropValueRow(old)
+	d.putRow(old, append(binary.AppendUvarint(beginRow(expiry, 5+len(value)), seq), value...), expiry)
+}
+
+// beginRow returns what precedes the value in a field's row, with room for more bytes.
+func beginRow(expiry int64, more int) []byte {
+	row := make([]byte, 0, timeLen+more)
+	if expiry == 0 {
+		return row
+	}
+	return appendTime(row, expiry)
+}
+
+// putRow replaces a field's 'e' or 'm' row, and keeps the time index.
+func (d Dict) putRow(old field, row []byte, expiry int64) {
 	if d.Stage.Failed() {
 		return
 	}
-	row, subOf := make([]byte, 0, timeLen+5+len(value)), EntrySub
+	subOf := EntrySub
 	if expiry != 0 {
-		row, subOf = appendTime(row, expiry), timedSub
+		subOf = timedSub
 	}
-	row = append(binary.AppendUvarint(row, seq), value...)
 	sub := old.sub
+	sameKind := old.sub != nil && (old.expiry == 0) == (expiry == 0)
+	if !sameKind {
+		sub = subOf(old.name)
+	}
+	if expiry != 0 {
+		row = d.shorten(sub, row)
+	}
 	switch {
 	case old.sub == nil:
-		sub = subOf(old.name)
 		d.addRow(sub, old.name, row)
-	case (old.expiry == 0) == (expiry == 0):
+	case sameKind:
 		d.Update(sub, old.row, row)
 	default:
-		sub = subOf(old.name)
 		d.Remove(old.sub, old.row)
 		d.Insert(sub, row)
 	}
@@ -145,6 +174,7 @@ func (d Dict) store(old field, seq uint64, value []byte, expiry int64) {
 
 // remove deletes a stored field.
 func (d Dict) remove(f field) {
+	d.dropValueRow(f)
 	d.dropRow(f.sub, f.name, f.row)
 	if f.expiry != 0 {
 		d.unindex(f.sub, f.expiry)

@@ -57,15 +57,19 @@ func (d Dict) setValue(name, value []byte) {
 	d.set(f, value, f.keptExpiry())
 }
 
-func (d Dict) valueReply(f field) kv.Reply {
+// valueReply takes the field's numbered value, since the command may have removed its row.
+func (d Dict) valueReply(f field, value []byte) kv.Reply {
 	if !f.live {
 		return kv.Reply{}
 	}
-	d.Stage.Hold(len(f.row))
-	return kv.BulkReply(f.value())
+	d.Stage.Hold(len(f.row) - len(f.stored()) + len(value))
+	return kv.BulkReply(payload(value))
 }
 
-func (d Dict) field(name []byte) kv.Reply { return d.valueReply(d.lookUp(name)) }
+func (d Dict) field(name []byte) kv.Reply {
+	f := d.lookUp(name)
+	return d.valueReply(f, d.numbered(f))
+}
 
 func hlen(s *kv.Stage) kv.Reply { return kv.IntReply(openHash(s).count()) }
 

@@ -158,12 +158,14 @@ func (d Dict) pageOf(kind byte, cursor uint64, pattern []byte, count int64) (ent
 			return false
 		}
 		name := d.nameOf(sub)
-		f := field{row: value, live: true}
+		f := field{sub: sub, row: value, live: true}
 		if kind == timedRow {
 			f = d.timedField(name, sub, value)
 		}
 		if f.live && glob.Match(pattern, name, false) {
-			entries = append(entries, d.keep(name, f.numbered()))
+			numbered := d.numbered(f)
+			entries = append(entries, d.keep(name, numbered))
+			size += len(numbered) - len(f.stored())
 		}
 		count, size, last = count-1, size+len(name)+len(value)+2*kv.ReplyOverhead, position
 		return true

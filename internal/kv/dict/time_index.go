@@ -162,13 +162,13 @@ func (d Dict) eachTimed(fn func(name, value []byte) bool) {
 	if d.mostlyExpired() {
 		d.scanIndex(kv.Range{From: d.firstLive()}, func(sub, _ []byte) bool {
 			f := d.indexedField(sub)
-			return !f.live || fn(f.name, f.numbered())
+			return !f.live || fn(f.name, d.numbered(f))
 		})
 		return
 	}
 	d.Scan(rowsFrom(timedRow, 0, d.FieldTimes().Count), func(sub, row []byte) bool {
 		f := d.timedField(d.nameOf(sub), sub, row)
-		return !f.live || fn(f.name, f.numbered())
+		return !f.live || fn(f.name, d.numbered(f))
 	})
 }
 
@@ -232,9 +232,10 @@ func (d Dict) dropExpired(limit int64) (rows int64) {
 		if d.Stage.Failed() {
 			return 0
 		}
+		separate := d.dropValueRow(f)
 		d.dropRow(f.sub, f.name, f.row)
 		d.Remove(sub, nil)
-		rows += rowsPerTimedField + int64(len(f.name)+len(f.row))>>10
+		rows += rowsPerTimedField + int64(len(f.name)+len(f.row)+separate)>>10
 		if rows >= limit {
 			due = due[:i+1]
 			break

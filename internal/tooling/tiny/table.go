@@ -16,12 +16,14 @@ var thresholds = map[string]int{
 	"txn.SmallCollection":  64,
 
 	// String pages and element pieces. MaxValue must still hold the header of a collection.
-	"kv.MaxValue":      500,
-	"kv.maxUnpaged":    500,
-	"kv.PageBytes":     64,
-	"kv.MaxElement":    100,
-	"kv.MaxLongRow":    25_000,    // the number of a piece is one byte
-	"kv.MaxWriteReply": 1_040_000, // would follow MaxElement
+	"kv.MaxValue":          500,
+	"kv.maxUnpaged":        500,
+	"kv.maxInline":         30,
+	"dict.maxBesideExpiry": 20,
+	"kv.PageBytes":         64,
+	"kv.MaxElement":        100,
+	"kv.MaxLongRow":        25_000,    // the number of a piece is one byte
+	"kv.MaxWriteReply":     1_040_000, // would follow MaxElement
 
 	// Reply pages.
 	"kv.MaxReply":   600,
@@ -92,6 +94,9 @@ var paths = []struct{ name, function, condition string }{
 	{"a collection cut between parts", "txn.Op.further", "true"},
 	{"a streamed copy", "txn.Attempt.copyRound", "true"},
 	{"a write to string pages", "kv.Collection.writePages", "offset > 0"},
+	{"a string with a single page", "kv.Write.moveToSinglePage", "true"},
+	{"a single page in a transaction", "txn.remote.singlePage", "true"},
+	{"a hash value in a row of its own", "dict.Dict.resolve", "d.isRef(stored)"},
 	{"a string in reply pages", "kv.call.stringPages", "true"},
 	{"a listing in reply pages", "kv.Stage.turnPage", "!s.pager.page.Last"},
 	{"an element in pieces", "kv.Collection.joinPieces", "true"},
