@@ -5,6 +5,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/store"
 )
@@ -47,6 +48,27 @@ func (g *Group) prefetchReads(rows *store.View, view *machine.View, reads []Read
 	for _, r := range reads {
 		for _, key := range r.Command.Keys() {
 			view.Prefetch(rows, r.Command.DB, key)
+		}
+	}
+	prefetchPages(rows, view, reads)
+}
+
+// prefetchPages starts the reads of the long strings that GET and MGET return. Each key costs it
+// a lookup, so it gives up once most of those were in vain.
+func prefetchPages(rows *store.View, view *machine.View, reads []Read) {
+	lead := 0
+	for _, r := range reads {
+		if r.Command.Op != kv.OpGet && r.Command.Op != kv.OpMGet {
+			continue
+		}
+		for _, key := range r.Command.Args {
+			if view.PrefetchPage(rows, r.Command.DB, key) {
+				lead++
+			} else if lead == 0 {
+				return
+			} else {
+				lead--
+			}
 		}
 	}
 }

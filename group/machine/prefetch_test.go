@@ -113,3 +113,23 @@ func TestPrefetchDoesNotEndCounting(t *testing.T) {
 		t.Error("the shard has stopped counting without a write")
 	}
 }
+
+func TestPrefetchCoversASinglePage(t *testing.T) {
+	rows, config := &sim.Rows{}, shard.Empty(1)
+	m := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)})
+	config.Num = 1
+	config.Owners[0] = 1
+	config.Groups[1] = shard.Group{Epoch: 1}
+	m.Step(rows, machine.EncodeConfigs(1, config))
+	m.Step(rows, machine.EncodeUpgrade(1, version.Latest))
+	key, value := []byte("k"), make([]byte, 30_000)
+	set := machine.Batch{Lane: shard.Lane{Origin: 1}, Seq: 1, Stamp: 1, Commands: []kv.Command{{Op: kv.OpSet, Args: [][]byte{key, value}}}}
+	m.Step(rows, machine.EncodeBatches(1, [][]byte{set.Append(nil)}))
+
+	view, cold := m.Publish(), &coldRows{Tx: rows, fetched: map[string]bool{}}
+	view.Prefetch(cold, 0, key)
+	view.PrefetchPage(cold, 0, key)
+	if _, reply := view.Read(cold, 0, kv.Command{Op: kv.OpGet, Args: [][]byte{key}}); len(reply.Data) != len(value) || cold.waits > 0 {
+		t.Errorf("a GET of %d bytes waits %d times", len(reply.Data), cold.waits)
+	}
+}

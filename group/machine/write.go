@@ -100,6 +100,10 @@ func elementPrefix(keyRow []byte, id uint64) []byte {
 	return appendCollectionPrefix(make([]byte, 0, elementPrefixLen), keyRow, id)
 }
 
+func singlePageRow(keyRow []byte, header kv.Value) []byte {
+	return append(elementPrefix(keyRow, header.ID), kv.SinglePageSub...)
+}
+
 func appendCollectionPrefix(b, keyRow []byte, id uint64) []byte {
 	s, birth := copyOf(keyRow)
 	_, place := splitKeyRow(keyRow)
@@ -214,7 +218,7 @@ func (m *Machine) dropElements(tx Tx, keyRow []byte, old kv.Value) {
 		return
 	}
 	if old.IsSinglePage() {
-		deleteSized(tx, append(elementPrefix(keyRow, old.ID), kv.SinglePageSub...), old.StringSize())
+		deleteSized(tx, singlePageRow(keyRow, old), old.StringSize())
 		return
 	}
 	if old.Len <= inlineLen && old.Bytes <= inlineBytes {

@@ -38,9 +38,11 @@ func (v Value) DumpType() Type {
 	return v.Type
 }
 
-// needsSinglePage says whether a value that a command writes is too long for the row of its key.
-func (x *call) needsSinglePage(v *Value) bool {
-	return len(v.Data) > maxInline && len(v.Data) <= maxSinglePage && v.Type == String && x.Version >= version.SeparateValues
+// needsSinglePage says whether a write's value is too long for the row of its key. An idempotency
+// record never is, since its expiry does not change and Env.Replay reads only that row.
+func (x *call) needsSinglePage(w *Write) bool {
+	long := len(w.Value.Data) > maxInline && len(w.Value.Data) <= maxSinglePage
+	return long && w.Value.Type == String && w.DB != FunctionDB && x.Version >= version.SeparateValues
 }
 
 // moveToSinglePage changes the write of a String into that of a new Paged string.

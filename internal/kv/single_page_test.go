@@ -126,3 +126,14 @@ func TestMissingValueRowsAreTorn(t *testing.T) {
 		k.want(1, "DEL", "k")
 	}
 }
+
+// A transaction stores the record by a command, and a logged copy of its command reads it.
+func TestLongRepliesOfOnceAreReplayed(t *testing.T) {
+	k, want := newPagedKeys(t), kv.BulkReply(bytes.Repeat([]byte{'x'}, 30_000))
+	k.env.Version = version.V8
+	once := &kv.Once{Key: []byte("record"), Number: 1, Window: 1000}
+	once.Run(k.exec, func() (kv.Reply, bool) { return want, true })
+	if got, replayed := k.env.Replay(k, once); !replayed || !bytes.Equal(got.Data, want.Data) {
+		t.Errorf("the record has %.80q", got.Data)
+	}
+}

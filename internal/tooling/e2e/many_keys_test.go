@@ -96,3 +96,21 @@ func longNames(t *testing.T, client *redis.Client, n int) []string {
 	must(t, client.Set(t.Context(), name, 1, 0).Err())
 	return strings.Fields(strings.Repeat(name+" ", n))
 }
+
+func TestOnceOfVeryManyKeysIsRefused(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	client := dialPatiently(t, emptyNode(t, 16, 1))
+	must(t, client.Set(t.Context(), "k0", "v", 0).Err())
+	args := []any{"ONCE", "id", 1, "DEL"}
+	for i := range 140_000 {
+		args = append(args, fmt.Sprint("k", i))
+	}
+	if err := client.Do(t.Context(), args...).Err(); !strings.Contains(fmt.Sprint(err), "split it, and raise the number") {
+		t.Errorf("DEL answers %v", err)
+	}
+	args[3] = "EXISTS" // A read runs as without the prefix.
+	if n, err := client.Do(t.Context(), args...).Int(); n != 1 {
+		t.Errorf("EXISTS answers %d: %v", n, err)
+	}
+}

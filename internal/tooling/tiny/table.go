@@ -19,7 +19,7 @@ var thresholds = map[string]int{
 	"kv.MaxValue":          500,
 	"kv.maxUnpaged":        500,
 	"kv.maxInline":         30,
-	"dict.maxBesideExpiry": 20,
+	"dict.maxBesideExpiry": 8,
 	"kv.PageBytes":         64,
 	"kv.MaxElement":        100,
 	"kv.MaxLongRow":        25_000,    // the number of a piece is one byte
