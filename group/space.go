@@ -6,6 +6,7 @@ import (
 
 	"shardkv/group/internal/admission"
 	"shardkv/group/machine"
+	"shardkv/internal/kv"
 )
 
 // Disk is what a node says of the file system that holds its replicas.
@@ -44,11 +45,23 @@ func (g *Group) DiskHangs() { g.disks.Alarm.Wake() }
 
 // executeShort is Execute while space is short.
 func (g *Group) executeShort(ctx context.Context, batches []machine.Batch, why string, all bool) ([]machine.BatchReply, error) {
-	replies, refused, err := admission.Refuse(g.published.Load().View, batches, why, all, func(pass []machine.Batch) ([]machine.BatchReply, error) {
+	replies, refused, err := admission.Refuse(g.published.Load().View, batches, why, all, g.isRepeated, func(pass []machine.Batch) ([]machine.BatchReply, error) {
 		return g.execute(ctx, pass)
 	})
 	if err == nil && g.cfg.Refused != nil {
 		g.cfg.Refused(refused)
 	}
 	return replies, err
+}
+
+// isRepeated says whether a command's idempotency record has its reply. The log decides in the end.
+func (g *Group) isRepeated(c kv.Command) bool {
+	rows, p, err := g.view()
+	if err != nil {
+		return false
+	}
+	defer rows.Close()
+	s := p.View.Config().Map().Of(c.Once.Key)
+	_, repeated := kv.Env{Now: p.View.Clock()}.Replay(p.View.Keyspace(rows, s), c.Once)
+	return repeated
 }

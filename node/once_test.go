@@ -275,11 +275,12 @@ func TestOnceRecordsExpireAndAreReused(t *testing.T) {
 
 func TestOncePopsOnAShortDisk(t *testing.T) {
 	withOnceCluster(t, unchanged, func(c *virtualCluster, n *Node) {
-		c.want(n, "RPUSH q@1 a b c d; SET k@1 1; SET k@2 1", "4;OK;OK")
+		c.want(n, "RPUSH q@1 a b c d; SET k@1 1; SET k@2 1; ONCE f 0 INCR n@1", "4;OK;OK;1")
 		c.fault("short-disk", 1)
 		await(c.t, "shortage", func() bool { return c.say(n, "SET other@1 1") == "-OOM" })
 		for range 2 {
 			c.want(n, "ONCE a 0 LPOP q@1; ONCE b 0 DEL k@1 k@2; ONCE c 0 SET k@1 1", "a;2;-OOM")
+			c.want(n, "ONCE f 0 INCR n@1; ONCE f 1 INCR n@1", "1;-OOM")
 			c.want(n, "MULTI; LPOP q@1; ONCE d 0 EXEC; ONCE e 0 EVAL return(redis.call('lpop',KEYS[1])) 1 q@1", "OK;QUEUED;[b];c")
 		}
 	})
@@ -297,6 +298,7 @@ func TestOnceWithRedirects(t *testing.T) {
 		defer n.Close()
 		await(t, "service", func() bool { return n.allServing(t.Context()) })
 		wantPipeline(t, n, 1, "RPUSH {a}1 x y; SET b 1; ONCE a 0 DEL {a}1 b; EXISTS b", "2;OK;-CROSSSLOT;1")
+		wantPipeline(t, n, 3, "ONCE f # EVAL return(1) 0; "+incrBoth+" x y", "1;-CROSSSLOT")
 		for range 2 {
 			wantPipeline(t, n, 1, "ONCE b 0 LMOVE {a}1 {a}2 LEFT LEFT; ONCE c 0 "+incrBoth+" {a}3 {a}4; MULTI; INCR {a}5; ONCE d 0 EXEC; ONCE e 0 EVAL return(1) 0",
 				"x;[1 1];OK;QUEUED;[1];1")

@@ -118,7 +118,10 @@ func (r *Router) admit(keys []kv.Key, redirect bool) error {
 	if err := version.Require("a transaction", version.Transactions, r.txnVersion()); err != nil {
 		return fmt.Errorf("ERR %w", err)
 	}
-	if redirect && len(keys) > 0 && !keys[0].IsRecord() {
+	for len(keys) > 0 && keys[0].IsRecord() { // It belongs to a script that declares no key.
+		keys = keys[1:]
+	}
+	if redirect && len(keys) > 0 {
 		if !oneSlot(keys) {
 			return txn.Refusal(textCrossSlot)
 		}

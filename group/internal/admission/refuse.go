@@ -9,6 +9,7 @@ import (
 
 // Refuse answers the commands that add data, or all, with -OOM and has execute run the rest.
 // why and all are those of Disks.Shortage. It also returns how many commands it refused.
+// repeated says whether a command's idempotency record would answer it, so that it adds nothing.
 //
 // A batch goes on under its number without the commands that were refused. If
 // its outcome is lost it comes back whole and in doubt, and the dedup table's
@@ -16,7 +17,8 @@ import (
 // cannot tell, which is true.
 //
 // A wide batch is never cut. It is refused as Locked, and its commands come again in other ways.
-func Refuse(view *machine.View, batches []machine.Batch, why string, all bool, execute func([]machine.Batch) ([]machine.BatchReply, error)) (_ []machine.BatchReply, refused int, _ error) {
+func Refuse(view *machine.View, batches []machine.Batch, why string, all bool, repeated func(kv.Command) bool,
+	execute func([]machine.Batch) ([]machine.BatchReply, error)) (_ []machine.BatchReply, refused int, _ error) {
 	what := "commands that add data are refused"
 	if all {
 		what = "nothing can be executed"
@@ -25,7 +27,7 @@ func Refuse(view *machine.View, batches []machine.Batch, why string, all bool, e
 	replies, list := make([]machine.BatchReply, len(batches)), make([]sifted, len(batches))
 	var pass []machine.Batch
 	for i, b := range batches {
-		list[i] = sift(b, all)
+		list[i] = sift(b, all, repeated)
 		replies[i] = view.Refusal(b.Shard)
 		if replies[i].Code == machine.OK { // else the owner may have room: its code is the answer
 			refused += list[i].count
@@ -62,7 +64,7 @@ func (s sifted) passes() bool { return len(s.batch.Commands) > 0 || s.batch.Step
 
 // sift takes out the commands that add data, or all. A batch in doubt stays
 // whole: what was or may yet be executed cannot be called refused.
-func sift(b machine.Batch, all bool) sifted {
+func sift(b machine.Batch, all bool, repeated func(kv.Command) bool) sifted {
 	s := sifted{batch: b}
 	if b.InDoubt {
 		return s
@@ -82,7 +84,7 @@ func sift(b machine.Batch, all bool) sifted {
 	s.refused = make([]bool, len(b.Commands))
 	s.batch.Commands = make([]kv.Command, 0, len(b.Commands))
 	for i, c := range b.Commands {
-		if s.refused[i] = all || c.Grows(); s.refused[i] {
+		if s.refused[i] = all || c.Grows() && (c.Once == nil || !repeated(c)); s.refused[i] {
 			s.count++
 		} else {
 			s.batch.Commands = append(s.batch.Commands, c)

@@ -46,7 +46,7 @@ func TestGrows(t *testing.T) {
 func TestSift(t *testing.T) {
 	b := machine.Batch{Commands: []kv.Command{command(t, "SET a 1"), command(t, "DEL b"), command(t, "APPEND a 2"), command(t, "PERSIST c")}}
 	oom := kv.ErrorReply("OOM")
-	s := sift(b, false)
+	s := sift(b, false, nil)
 	if s.count != 2 || len(s.batch.Commands) != 2 || s.batch.Commands[0].Op != kv.OpDel || s.batch.Commands[1].Op != kv.OpPersist {
 		t.Fatalf("%+v", s)
 	}
@@ -62,11 +62,11 @@ func TestSift(t *testing.T) {
 	if p := s.reply(machine.BatchReply{Code: machine.Moving}, oom); len(p.Replies) != 0 {
 		t.Errorf("replies for a batch that was not executed: %+v", p)
 	}
-	if s := sift(b, true); s.count != 4 || len(s.batch.Commands) != 0 {
+	if s := sift(b, true, nil); s.count != 4 || len(s.batch.Commands) != 0 {
 		t.Errorf("with no room at all: %+v", s)
 	}
 	b.InDoubt = true
-	if s := sift(b, true); s.count != 0 || len(s.batch.Commands) != 4 {
+	if s := sift(b, true, nil); s.count != 0 || len(s.batch.Commands) != 4 {
 		t.Errorf("in doubt: %+v", s)
 	}
 }

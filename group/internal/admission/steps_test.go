@@ -19,7 +19,7 @@ func TestStepsOnAShortDisk(t *testing.T) {
 		"a delete, disk full":  {step: txn.Step{Kind: txn.Commit}, full: true},
 		"an unlock, disk full": {step: txn.Step{Kind: txn.Apply}, full: true, passes: true},
 	} {
-		s := sift(machine.StepBatch(&c.step, c.inDoubt), c.full)
+		s := sift(machine.StepBatch(&c.step, c.inDoubt), c.full, nil)
 		_, err := s.reply(machine.BatchReply{}, kv.ErrorReply("OOM")).StepOutcome(c.inDoubt)
 		if s.passes() != c.passes || (err == txn.Refusal("OOM")) == c.passes {
 			t.Errorf("%s: passes %v, %v", name, s.passes(), err)
@@ -41,7 +41,7 @@ func TestWideBatchesOnAShortDisk(t *testing.T) {
 		"deletes":            {second: del, passed: 2},
 		"deletes, disk full": {second: del, full: true, code: machine.Locked},
 	} {
-		s := sift(machine.Batch{Wide: true, InDoubt: c.inDoubt, Commands: []kv.Command{del, c.second}}, c.full)
+		s := sift(machine.Batch{Wide: true, InDoubt: c.inDoubt, Commands: []kv.Command{del, c.second}}, c.full, nil)
 		code := s.reply(machine.BatchReply{}, kv.ErrorReply("OOM")).Code
 		if len(s.batch.Commands) != c.passed || code != c.code {
 			t.Errorf("%s: %d commands pass, with code %v", name, len(s.batch.Commands), code)
