@@ -121,7 +121,7 @@ func (g *Group) reserveAndQuery(ctx context.Context, w consensus.Witness, querie
 	if q.Drain {
 		g.evictor.Drain(queueing, q.Ops)
 	}
-	g.awaitKeys(ctx, q, true)
+	g.awaitKeys(ctx, q, q.Exclusive)
 	return g.query(ctx, w, queries)
 }
 
@@ -216,7 +216,7 @@ func (g *Group) checkReservations(encoded machine.EncodedBatch) machine.Code {
 	if b.InDoubt || b.Step != nil && b.Step.Part > 0 {
 		return machine.OK
 	}
-	if b.Step != nil && g.reservedByOther(b.Step.Ops, b.Step.Owner) {
+	if b.Step != nil && g.reserved.Refuses(b.Step) {
 		return machine.Locked
 	}
 	for _, c := range b.Commands {

@@ -77,7 +77,7 @@ func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
 			t.Flushed, m.held = append(t.Flushed, old), nil
 		}
 		m.emitFlush(s, db)
-		m.history.Reset()
+		m.history.AddShard(s)
 		m.view = nil
 	}
 	if len(t.Sweep) > 0 && len(t.Flushed) == flushed {

@@ -36,8 +36,8 @@ func (m *Machine) moved(tx Tx, s shard.ID) {
 	m.updateTracked(s)
 	m.cacheWrites.reset()
 	m.emitMove(s)
-	if m.state.Shards[s].Status.Serves() {
-		m.history.Reset() // It lacks the writes that another group has made to the shard.
+	if status := m.state.Shards[s].Status; status.Serves() && status != migrate.Leaving {
+		m.history.AddShard(s) // It lacks the writes that another group has made to the shard.
 	}
 	switch m.state.Shards[s].Status {
 	case migrate.Absent, migrate.Pulling:

@@ -40,7 +40,7 @@ func (v *View) ReadSince(r Reader, s shard.ID, c kv.Command, since wave.Mark, to
 			return Locked, kv.Reply{}
 		}
 	}
-	if !v.history.KeysUnchanged(since, c.Keys()) {
+	if !v.history.KeysUnchanged(since, where, c.Keys()) {
 		return Expired, kv.Reply{}
 	}
 	keys := v.groupRows(r)

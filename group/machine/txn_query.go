@@ -66,7 +66,7 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			a.States = append(a.States, state)
 		}
 	}
-	if q.Kind == txn.Validate && !v.history.Unchanged(q.Since, q.Ops, q.Full) {
+	if q.Kind == txn.Validate && !v.history.Unchanged(q.Since, v.config.Map(), q.Ops, q.Full) {
 		a.Verdict = txn.Conflict
 	}
 	return a

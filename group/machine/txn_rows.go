@@ -113,7 +113,7 @@ func (m *Machine) forgetTransactions(s shard.ID) {
 		m.txns.Remove(rec)
 	}
 	m.watched[s] = false
-	m.history.Reset() // the shard may come back with other values
+	m.history.AddShard(s) // A repair may go on serving it, empty.
 }
 
 // lockedRow says whether a row is that of a locked key.

@@ -3,6 +3,8 @@ package txn
 import (
 	"slices"
 
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )
 
@@ -11,7 +13,7 @@ const renewEvery = minLease / 2
 
 // lease is what an attempt knows of its reservations. Times are of Plan.Now.
 type lease struct {
-	groups   []Op // a key of each group in which it has reserved
+	groups   []reservedAt
 	manyKeys bool // it reserves with several queries to one group
 	running  bool // it has its first keys
 	started  int64
@@ -19,21 +21,27 @@ type lease struct {
 	final    bool // it is committing, so it goes on even if it was preempted
 }
 
-// noteReservation makes the attempt renew and release the reservations in the group of a key.
-func (a *Attempt) noteReservation(k *key) {
-	c := a.cluster
-	if !slices.ContainsFunc(a.lease.groups, func(op Op) bool { return c.Group(op.Shard(c.Keys())) == c.Group(k.shard) }) {
-		a.lease.groups = append(a.lease.groups, Op{Key: k.op.Key})
+// reservedAt is a group in which an attempt has reserved, and one of those keys.
+type reservedAt struct {
+	gid shard.GID
+	key kv.Key
+}
+
+// noteReservation makes the attempt renew and release the reservations of a Load.
+func (a *Attempt) noteReservation(load *Query) {
+	if !slices.ContainsFunc(a.lease.groups, func(at reservedAt) bool { return at.gid == load.Group }) {
+		a.lease.groups = append(a.lease.groups, reservedAt{load.Group, load.Ops[0].Key})
 	}
 }
 
 // leaseQueries returns a query for each group in which the attempt has reserved.
 func (a *Attempt) leaseQueries(model Query) []Query {
 	queries := make([]Query, len(a.lease.groups))
-	for i := range queries {
+	for i, at := range a.lease.groups {
 		queries[i] = model
 		queries[i].Owner = a.owner
-		queries[i].Ops = a.lease.groups[i : i+1]
+		queries[i].Group = at.gid
+		queries[i].Ops = []Op{{Key: at.key}}
 	}
 	return queries
 }

@@ -178,7 +178,8 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 			queries[i].Lease = 0
 		}
 		if queries[i].Lease > 0 {
-			a.noteReservation(keys[0])
+			queries[i].Group = gids[i]
+			a.noteReservation(&queries[i])
 		}
 	}
 	a.plan.Loads++

@@ -45,7 +45,7 @@ type Query struct {
 	// For Load.
 	Full      bool // large values too; for Validate, that followers have told the states
 	Exclusive bool // the keys may be written, so shared locks and reservations count too
-	Lease     int  // if set, reserve the keys for so many ms and wait for their locks to end
+	Lease     int  // if set, reserve the keys for so many ms and wait for their locks to end; readers share both
 	Queue     bool // also wait for earlier reservations; without a Lease, wait for the locks only
 	Drain     bool // also wait for writes that were admitted before
 	NoRows    bool // not even small collections come with their rows
@@ -60,6 +60,10 @@ type Query struct {
 
 	Retry bool // the Cluster repeats it until it is served; not encoded
 	Local bool // a replica on the coordinator's node may answer this Load; not encoded
+
+	// Group, if set, is asked whichever group serves the keys, since reservations do not move
+	// with a shard. It is not encoded.
+	Group shard.GID
 
 	// InPlace is NoRows for a replica on the coordinator's node, where a Scan is cheap. It is not encoded.
 	InPlace bool
@@ -76,6 +80,9 @@ func (q *Query) ReadsThrough(rec *Record) bool {
 
 // Waits says whether the answer may take long, so that the query must travel alone.
 func (q *Query) Waits() bool { return q.Kind == Load && q.Lease > 0 || q.Queue }
+
+// shares says whether the query's reservations leave room for other readers.
+func (q *Query) shares() bool { return q.Kind == Load && !q.Exclusive }
 
 // State is a key as a group holds it.
 type State struct {

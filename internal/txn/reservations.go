@@ -8,8 +8,8 @@ import (
 )
 
 // Reservations is a leader's table of the attempts that have reserved keys or queue for them.
-// It decides who goes first, and never what is correct. Times are in ms of any steady clock.
-// The zero value is empty.
+// It decides who goes first, and never what is correct. Attempts that only read share a key, but
+// do not overtake one that writes. Times are in ms of any steady clock. The zero value is empty.
 type Reservations struct {
 	queues   map[kv.Key][]*request // in the order of arrival
 	owners   map[Owner]*reserver
@@ -29,13 +29,23 @@ type reserver struct {
 	preempted    bool  // it has lost its keys, and is kept until it learns that
 }
 
-// request is granted once it is first in the queues of all its keys.
+// request is granted once it is at the front of the queues of all its keys.
 type request struct {
 	by     *reserver
 	keys   []kv.Key
-	behind int // queues in which it is not first
+	shared bool
+	behind int // queues in which it is not at the front
 	lease  int64
 	done   func(granted bool)
+}
+
+// front returns the requests whose turn it is: the first, and if that only reads, the readers right behind it.
+func front(queue []*request) []*request {
+	writer := slices.IndexFunc(queue, func(r *request) bool { return !r.shared })
+	if writer < 0 {
+		return queue
+	}
+	return queue[:max(writer, 1)]
 }
 
 // outranks says whether one Query.Priority takes keys from another.
@@ -44,17 +54,22 @@ func outranks(a, b int64) bool { return a != 0 && (b == 0 || a < b) }
 // Len returns the number of attempts in the table.
 func (t *Reservations) Len() int { return len(t.owners) }
 
-// holder returns the attempt that holds a key or is next for it, unless that is owner.
-func (t *Reservations) holder(key kv.Key, owner Owner) *reserver {
+// holder returns the attempt that holds a key or is next for it, unless that is owner or can share with it.
+func (t *Reservations) holder(key kv.Key, owner Owner, shared bool) *reserver {
 	queue := t.queues[key]
-	if len(queue) == 0 || queue[0].by.owner == owner {
+	if len(queue) == 0 || queue[0].by.owner == owner || shared && queue[0].shared {
 		return nil
 	}
 	return queue[0].by
 }
 
 // Taken says whether somebody other than owner holds a key or is next for it.
-func (t *Reservations) Taken(key kv.Key, owner Owner) bool { return t.holder(key, owner) != nil }
+func (t *Reservations) Taken(key kv.Key, owner Owner) bool { return t.holder(key, owner, false) != nil }
+
+// Refuses says whether a step would take a key from somebody else. Readers let a step pass that only reads.
+func (t *Reservations) Refuses(s *Step) bool {
+	return slices.ContainsFunc(s.Ops, func(op Op) bool { return t.holder(op.Key, s.Owner, !op.Exclusive()) != nil })
+}
 
 // List returns the reserved keys, or as many of them as a Reserved holds.
 func (t *Reservations) List() (list Reserved) {
@@ -72,7 +87,7 @@ func (t *Reservations) List() (list Reserved) {
 func (t *Reservations) Obstacle(q *Query, now, minAge int64) Answer {
 	var a Answer
 	for i := range q.Ops {
-		holder := t.holder(q.Ops[i].Key, q.Owner)
+		holder := t.holder(q.Ops[i].Key, q.Owner, q.shares())
 		switch {
 		case holder == nil || outranks(q.Priority, holder.priority):
 		case holder.renewal != 0 && now-holder.since >= minAge:
@@ -96,23 +111,32 @@ func (t *Reservations) Request(q *Query, now int64, done func(granted bool)) {
 	}
 	by.priority = max(by.priority, q.Priority)
 	t.convoy = t.convoy.next(len(t.owners), now)
-	r := &request{by: by, lease: int64(q.Lease), done: done}
+	r := &request{by: by, shared: q.shares(), lease: int64(q.Lease), done: done}
 	for i := range q.Ops {
 		key := q.Ops[i].Key
-		if queue := t.queues[key]; len(queue) > 0 && (queue[0].by == by || queue[len(queue)-1] == r) {
+		if r.covered(t.queues[key]) {
 			continue
 		}
-		t.preempt(key, by.priority, now)
-		if len(t.queues[key]) > 0 {
+		t.preempt(key, r, now)
+		queue := append(t.queues[key], r)
+		if len(front(queue)) < len(queue) {
 			r.behind++
 		}
 		r.keys = append(r.keys, key)
-		t.queues[key] = append(t.queues[key], r)
+		t.queues[key] = queue
 	}
 	by.requests = append(by.requests, r)
 	if r.behind == 0 {
 		r.grant(now)
 	}
+}
+
+// covered says whether the request's attempt has its turn in a queue, or the request stands in it already.
+func (r *request) covered(queue []*request) bool {
+	if len(queue) > 0 && queue[len(queue)-1] == r {
+		return true
+	}
+	return slices.ContainsFunc(front(queue), func(other *request) bool { return other.by == r.by })
 }
 
 func (t *Reservations) enter(owner Owner) *reserver {
@@ -126,10 +150,14 @@ func (t *Reservations) enter(owner Owner) *reserver {
 	return t.owners[owner]
 }
 
-// preempt takes all keys from the attempts of a lower priority that hold or await a key.
-func (t *Reservations) preempt(key kv.Key, priority, now int64) {
+// preempt takes all keys from the attempts of a lower priority that hold or await a key,
+// unless they can share it with the request.
+func (t *Reservations) preempt(key kv.Key, r *request, now int64) {
+	yields := func(other *request) bool {
+		return outranks(r.by.priority, other.by.priority) && !(r.shared && other.shared)
+	}
 	for {
-		i := slices.IndexFunc(t.queues[key], func(r *request) bool { return outranks(priority, r.by.priority) })
+		i := slices.IndexFunc(t.queues[key], yields)
 		if i < 0 {
 			return
 		}
@@ -206,19 +234,22 @@ func (t *Reservations) dropRequests(by *reserver, now int64) {
 }
 
 func (t *Reservations) dequeue(r *request, key kv.Key, now int64) {
-	at := slices.Index(t.queues[key], r)
-	queue := slices.Delete(t.queues[key], at, at+1)
+	queue := t.queues[key]
+	at := slices.Index(queue, r)
+	served := len(front(queue)) // the others that have their turn already
+	if at < served {
+		served--
+	}
+	queue = slices.Delete(queue, at, at+1)
 	if len(queue) == 0 {
 		delete(t.queues, key)
 		return
 	}
 	t.queues[key] = queue
-	if at > 0 {
-		return
-	}
-	next := queue[0]
-	next.behind--
-	if next.behind == 0 {
-		next.grant(now)
+	for _, next := range front(queue)[served:] {
+		next.behind--
+		if next.behind == 0 {
+			next.grant(now)
+		}
 	}
 }

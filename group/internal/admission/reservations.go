@@ -42,6 +42,13 @@ func (t *Reservations) Taken(key kv.Key, owner txn.Owner) bool {
 	return t.table.Taken(key, owner)
 }
 
+// Refuses is txn.Reservations.Refuses.
+func (t *Reservations) Refuses(s *txn.Step) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.table.Refuses(s)
+}
+
 // Draining is txn.Reservations.Draining.
 func (t *Reservations) Draining() bool {
 	now := t.lock()

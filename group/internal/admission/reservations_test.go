@@ -11,7 +11,7 @@ import (
 )
 
 func load(num uint64, queue bool, keys ...kv.Key) *txn.Query {
-	q := &txn.Query{Owner: txn.Owner{Num: num}, Lease: 1000, Queue: queue}
+	q := &txn.Query{Owner: txn.Owner{Num: num}, Exclusive: true, Lease: 1000, Queue: queue}
 	for _, key := range keys {
 		q.Ops = append(q.Ops, txn.Op{Key: key})
 	}

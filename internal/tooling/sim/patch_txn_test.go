@@ -55,6 +55,28 @@ func TestPatchLongTransactions(t *testing.T) {
 	})
 }
 
+func TestPatchReaders(t *testing.T) {
+	const table, history = "internal/txn/reservations.go", "internal/txn/history.go"
+	t.Setenv("SHARDKV_SIM_SEEDS", "500")
+	killPatchesIn(t, "./txnsim", "TestReadersBesideMoves", []patch{
+		{"a shard comes back unnoticed", history, "h.Add(uint64(s) | wholeShard)", "", "SNAPSHOT"},
+		{"only the first key's shard is validated", history, "ops[i].Shard(m)", "ops[0].Shard(m)", "SNAPSHOT"},
+		{"any shard invalidates a read", history, "shardOf(i)); changed {", "shardOf(i)); changed || true {", "CONFLICT"},
+		{"a shard invalidates reads when it is to leave", "group/machine/moves.go", " && status != migrate.Leaving", "", "CONFLICT"},
+	})
+	killPatchesIn(t, "./txnsim", "TestReservationsEndBesideMoves", []patch{
+		{"a Release follows its shard", "internal/txn/lease.go", "queries[i].Group = at.gid", "", "STUCK"},
+	})
+	killPatchesIn(t, "./txnsim", "TestReadersShareReservations", []patch{
+		{"readers queue behind each other", table, "shared: q.shares()", "shared: false", "WAIT"},
+		{"a reader's locks are refused", table, "!op.Exclusive()", "false", "WAIT"},
+		{"a reader preempts readers", table, " && !(r.shared && other.shared)", "", "WAIT"},
+		{"writers share too", table, "shared: q.shares()", "shared: true", "CONFLICT"},
+		{"a writer passes readers", table, "!op.Exclusive()", "true", "CONFLICT"},
+		{"only one reader follows a writer", table, "range front(queue)[served:]", "range front(queue)[served:max(served, 1)]", "WAIT|STUCK"},
+	})
+}
+
 func TestPatchFlushes(t *testing.T) {
 	const flush, count = "group/machine/flush.go", "group/machine/count.go"
 	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|WALK|COUNT"

@@ -39,6 +39,9 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 		}
 		q := txn.ReadQuery(wire.NewReader(queries[i].Append(nil)))
 		g := w.route(q.Ops[0].Shard(shard.Map{Shards: shards}))
+		if gid := queries[i].Group; gid != 0 {
+			g = w.groups[gid-1]
+		}
 		if a, answered := p.reserve(g, &q); answered {
 			answers[i] = a
 			continue

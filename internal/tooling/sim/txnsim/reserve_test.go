@@ -55,14 +55,13 @@ func (g *group) expireLeases() {
 // jumpsQueue says whether a leader refuses a step for another attempt's reservation. Only timed
 // worlds ask, so that the others show that safety needs no reservations.
 func (g *group) jumpsQueue(b machine.Batch) bool {
-	return g.w.timed && b.Step != nil && b.Step.Part == 0 &&
-		slices.ContainsFunc(b.Step.Ops, func(op txn.Op) bool { return g.reserved.Taken(op.Key, b.Step.Owner) })
+	return g.w.timed && b.Step != nil && b.Step.Part == 0 && g.reserved.Refuses(b.Step)
 }
 
 // awaitLocks waits a while for the locks on the keys of a Load that may wait.
 func (p *process) awaitLocks(g *group, q *txn.Query) {
 	locked := func(op txn.Op) bool {
-		return g.leader.Publish().Transactions().BlocksOwner(op.Key, q.Owner, true)
+		return g.leader.Publish().Transactions().BlocksOwner(op.Key, q.Owner, q.Exclusive)
 	}
 	for end := p.w.now + 250; p.w.timed && q.Waits() && p.w.now < end && slices.ContainsFunc(q.Ops, locked); {
 		p.pause()

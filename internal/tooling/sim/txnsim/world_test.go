@@ -156,10 +156,21 @@ func (w *world) recover(rec *txn.Record) {
 }
 
 func (w *world) move() {
+	w.assign(shard.ID(w.rng.IntN(shards)), pick(w, w.groups...))
+}
+
+// assign adds a config that gives a shard to a group.
+func (w *world) assign(s shard.ID, to *group) {
 	next := w.configs[len(w.configs)-1].Clone()
 	next.Num++
-	next.Owners[w.rng.IntN(shards)] = pick(w, w.groups...).gid
+	next.Owners[s] = to.gid
 	w.configs = append(w.configs, next)
+}
+
+func (w *world) finishMoves() {
+	for busy := true; busy; {
+		busy = slices.Contains([]bool{w.groups[0].drive(), w.groups[1].drive(), w.groups[2].drive()}, true)
+	}
 }
 
 // settle kills all coordinators and ends the faults. Recovery alone must then unlock every key.
@@ -168,9 +179,7 @@ func (w *world) settle() {
 		p.stop()
 	}
 	w.processes, w.faults = nil, 0
-	for busy := true; busy; {
-		busy = slices.Contains([]bool{w.groups[0].drive(), w.groups[1].drive(), w.groups[2].drive()}, true)
-	}
+	w.finishMoves()
 	for _, deliver := range w.late {
 		deliver()
 	}

@@ -22,6 +22,7 @@ const (
 type Request[Q any] struct {
 	Body    Q
 	Shard   shard.ID
+	Group   shard.GID // if set, it is asked in the place of the group that serves the shard
 	Size    int
 	Alone   bool     // it may take long, so it has a call to itself, which ends with its context
 	Once    bool     // it is not tried again after a refusal or a failure
@@ -91,7 +92,7 @@ func (s *Service[Q, A]) Deliver(ctx context.Context, requests ...Request[Q]) []O
 // sendLocally makes a request's first attempt in the caller's goroutine, if this node leads its group.
 // There is no message to share then, so a sender would only add two hand-overs.
 func (s *Service[Q, A]) sendLocally(p *pending[Q, A]) bool {
-	gid := s.d.Serving(p.request.Shard)
+	gid := p.group()
 	if gid == 0 || p.request.Alone || !s.d.Leads(gid) {
 		return false
 	}
@@ -128,9 +129,16 @@ type pending[Q, A any] struct {
 	outcome Outcome[A]
 }
 
+func (p *pending[Q, A]) group() shard.GID {
+	if p.request.Group != 0 {
+		return p.request.Group
+	}
+	return p.s.d.Serving(p.request.Shard)
+}
+
 // Route implements Item.
 func (p *pending[Q, A]) Route() Kicker {
-	s, gid := p.s, p.s.d.Serving(p.request.Shard)
+	s, gid := p.s, p.group()
 	switch {
 	case p.ctx.Err() != nil:
 	case gid == 0:

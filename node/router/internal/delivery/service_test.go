@@ -56,3 +56,22 @@ func TestLocalLeaderIsCalledDirectly(t *testing.T) {
 		})
 	}
 }
+
+// groups answers with the group that is asked.
+type groups struct{}
+
+func (groups) Send(_ context.Context, _ string, gid shard.GID, _ []Request[bool]) ([]shard.GID, error) {
+	return []shard.GID{gid}, nil
+}
+
+func (groups) Judge(Request[bool], shard.GID, shard.GID) (Reason, bool) { return Reason{}, true }
+
+func TestRequestMayNameItsGroup(t *testing.T) {
+	for _, leader := range []string{"self", "other"} {
+		d := Open(oneLeader{node: leader}, 1, "self", time.Minute)
+		if got := NewService(d, groups{}).Deliver(t.Context(), Request[bool]{Group: 2})[0].Answer; got != 2 {
+			t.Errorf("leader %s: group %d was asked", leader, got)
+		}
+		d.Close()
+	}
+}

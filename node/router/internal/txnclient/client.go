@@ -64,7 +64,7 @@ func (c *cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 	for i, q := range queries {
 		s, ok := q.Ops[0].Shard(c.Keys()), false
 		if answers[i], ok = c.queryLocally(q, s); !ok {
-			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry})
+			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Group: q.Group, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry})
 			remote = append(remote, &answers[i])
 		}
 	}
