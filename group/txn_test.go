@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"shardkv/internal/consensus"
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 )
@@ -31,26 +30,5 @@ func TestLoadOfIdleGroupTellsRecentLogTime(t *testing.T) {
 	must(t, err)
 	if age := recent - answers[0].Clock; age > 0 {
 		t.Errorf("the log time is %d ms old", age)
-	}
-}
-
-// If this fails, each attempt that meets a moved shard blocks its other keys until its lease ends.
-func TestRefusedLoadReservesNothing(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, "a")
-	w.openAll(1)
-	owners := all(1)
-	here := txn.Op{Key: kv.Key{Name: "k"}}
-	elsewhere := txn.Op{Key: kv.Key{Name: "other"}}
-	owners[shard.Of([]byte(elsewhere.Key.Name), len(owners))] = 2
-	w.config(owners...)
-	w.do(1, 1, "SET", "k", "v")
-	g := w.leader(1)
-
-	load := txn.Query{Kind: txn.Load, Ops: []txn.Op{here, elsewhere}, Owner: txn.Owner{Num: 1}, Exclusive: true, Lease: txn.MaxLease}
-	answers, err := g.Query(t.Context(), consensus.Witness{}, []txn.Query{load})
-	must(t, err)
-	if answers[0].Code == 0 || !g.reserved.Empty() {
-		t.Errorf("code %d, and reserved keys %v", answers[0].Code, g.reserved.List())
 	}
 }

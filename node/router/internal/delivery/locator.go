@@ -9,8 +9,8 @@ import (
 	"shardkv/internal/shard"
 )
 
-// DetourFor is the time after which an owner that named another group is asked again,
-// unless that group serves the shard.
+// DetourFor is the time after which the search for a shard begins again at its owner,
+// unless another group serves the shard.
 const DetourFor = 500 * time.Millisecond
 
 // Owners is the part of router.Table that tells where shards are.
@@ -68,99 +68,76 @@ func (l *Locator) Owner(s shard.ID) shard.GID {
 
 // Learn takes note of a group's code for a shard. ask is the group that it named instead.
 func (l *Locator) Learn(s shard.ID, code machine.Code, from, ask shard.GID) {
-	if code == machine.OK {
+	switch code {
+	case machine.OK:
 		l.served(s, from)
-	} else if l.turnedAway(s, code, from, ask) {
-		l.table.Stale(from)
+	case machine.Moving:
+		l.refused(s, refusal{from: from, hint: ask, pulling: true})
+	case machine.WrongGroup:
+		l.refused(s, refusal{from: from, hint: ask})
+		if from == l.Owner(s) { // Either it or this node is behind.
+			l.table.Stale(from)
+		}
 	}
 }
 
-// detour is what was learned of a shard on the move: its owner does not serve it yet,
-// and named the group that may, or that was found by asking around. Without it each
-// command would be refused once before it gets there.
+// Search has a shard looked for elsewhere, since a group has no leader to ask.
+func (l *Locator) Search(s shard.ID, from shard.GID) { l.refused(s, refusal{from: from}) }
+
+// detour is what was learned of a shard that its owner has not served. Without it each
+// command would be refused at least once. It is never changed.
 type detour struct {
-	gid   shard.GID // serves it in the owner's place, or has just stopped to
-	ended bool      // it has stopped: nobody serves the shard until the owner does
-	num   uint64    // the config that this is said of
-	until time.Time // then the owner is asked again; each command that is served puts it off
+	search
+	owner shard.GID // of the shard at that time
+	found bool      // the group search.next has served the shard
+	until time.Time // each answer puts it off
 }
 
 // Serving returns the group that a shard's commands are sent to, 0 if none: its
 // owner, or another one in its place.
 func (l *Locator) Serving(s shard.ID) shard.GID {
-	if d := l.detour(s); d != nil && !d.ended {
-		return d.gid
+	owner := l.Owner(s)
+	if d := l.detours[s].Load(); d != nil && l.applies(d, owner) {
+		return d.next
 	}
-	return l.Owner(s)
+	return owner
 }
 
-func (l *Locator) detour(s shard.ID) *detour {
-	d := l.detours[s].Load()
-	if d == nil || d.num != l.table.Config().Num || !time.Now().Before(d.until) {
-		return nil
-	}
-	return d
+// applies says whether a detour is worth following. A shard may wait for its move for hours, and
+// through any number of configs, so a donor that has served it is asked until it refuses.
+func (l *Locator) applies(d *detour, owner shard.GID) bool {
+	return d.owner == owner && time.Now().Before(d.until) || d.found && slices.Contains(l.table.Donors(), d.next)
 }
 
-// turnedAway takes note that a group does not serve a shard and names another one
-// to ask, 0 if none. stale: the owner does not know that it is the owner.
-func (l *Locator) turnedAway(s shard.ID, code machine.Code, from, ask shard.GID) (stale bool) {
-	if code != machine.WrongGroup && code != machine.Moving {
-		return false
-	}
-	owner, d := l.Owner(s), l.detour(s)
-	stale = code == machine.WrongGroup && from == owner
-	elsewhere := ask != 0 && ask != owner && ask != from
+// refused takes the search for a shard one step further. All of a node's requests share that
+// search, so a refusal counts only if it comes from the group whose turn it is.
+func (l *Locator) refused(s shard.ID, r refusal) {
+	old := l.detours[s].Load()
+	owner := l.Owner(s)
+	var sofar search
 	switch {
-	case elsewhere && (d == nil || !d.ended || d.gid != ask):
-		l.divert(s, ask, false)
-	case !elsewhere && d != nil && !d.ended && d.gid == from:
-		l.divert(s, from, true)
-	case stale: // it is behind, and knows nobody who is not
-		l.Search(s, from)
-	}
-	return stale
-}
-
-// Search has a shard looked for elsewhere since a group is no help: it has no leader,
-// say. Of the groups that may serve what is another's each is asked in turn, and one
-// that does is asked again.
-func (l *Locator) Search(s shard.ID, from shard.GID) {
-	var next shard.GID
-	if d := l.detours[s].Load(); d != nil {
-		if next = d.gid; d.ended || next == from {
-			next++
-		}
-	}
-	donors, owner := l.table.Donors(), l.Owner(s)
-	i, _ := slices.BinarySearch(donors, next)
-	for _, gid := range slices.Concat(donors[i:], donors[:i]) {
-		if gid != from && gid != owner {
-			l.divert(s, gid, false)
-			return
-		}
-	}
-}
-
-// served takes note that a group served a shard. If it did so in the owner's place, it
-// is asked on: the owner cannot serve the shard before that group has said that it does
-// not any more.
-func (l *Locator) served(s shard.ID, by shard.GID) {
-	d := l.detours[s].Load()
-	if d == nil || d.ended || d.gid != by || time.Until(d.until) > DetourFor/2 {
+	case r.from == owner && (old == nil || !l.applies(old, owner)):
+	case old != nil && r.from == old.next:
+		sofar = old.search
+	default:
 		return
 	}
-	next := *d
-	next.until = time.Now().Add(DetourFor)
-	l.detours[s].CompareAndSwap(d, &next)
+	now := time.Now()
+	next := sofar.after(r, owner, l.table.Donors(), now)
+	l.detours[s].CompareAndSwap(old, &detour{search: next, owner: owner, until: now.Add(DetourFor)})
 }
 
-// divert notes a detour. However many groups it leads to, the owner's turn comes; that of
-// one that has ended is now.
-func (l *Locator) divert(s shard.ID, gid shard.GID, ended bool) {
-	next := &detour{gid: gid, ended: ended, num: l.table.Config().Num, until: time.Now().Add(DetourFor)}
-	if d := l.detour(s); d != nil && !ended {
-		next.until = d.until
+// served ends the search for a shard.
+func (l *Locator) served(s shard.ID, by shard.GID) {
+	old := l.detours[s].Load()
+	if old == nil {
+		return
 	}
-	l.detours[s].Store(next)
+	owner := l.Owner(s)
+	recent := old.found && old.next == by && old.owner == owner && time.Until(old.until) > DetourFor/2
+	if by == owner {
+		l.detours[s].CompareAndSwap(old, nil)
+	} else if !recent {
+		l.detours[s].CompareAndSwap(old, &detour{search: search{next: by}, owner: owner, found: true, until: time.Now().Add(DetourFor)})
+	}
 }
