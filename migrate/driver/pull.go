@@ -275,7 +275,7 @@ func (d *Driver) waits(t migrate.Task, err error) {
 		return // no shard waits for that
 	}
 	why := err.Error()
-	if early(err) && t.Cursor.Journal == 0 { // each of its replicas says so
+	if allEarly(err) && t.Cursor.Journal == 0 {
 		why = fmt.Sprintf("not yet at config %d", t.Num)
 	}
 	d.edit(t, func(p *Progress) { p.WaitsFor = fmt.Sprintf("group %d: %s", t.Peer, why) })
@@ -285,6 +285,15 @@ func (d *Driver) waits(t migrate.Task, err error) {
 func early(err error) bool {
 	var refused *machine.RefusedError
 	return errors.As(err, &refused) && refused.Outcome == migrate.Early
+}
+
+// allEarly says whether all of a donor's replicas were early. Its followers also say so
+// of a shard that their leader has not been asked for.
+func allEarly(err error) bool {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !allEarly(err) })
+	}
+	return early(err)
 }
 
 func (d *Driver) edit(t migrate.Task, fn func(*Progress)) {

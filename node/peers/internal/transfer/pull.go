@@ -14,7 +14,6 @@ import (
 	"shardkv/migrate"
 	"shardkv/node/peers/internal/calls"
 	"shardkv/node/peers/internal/rpc"
-	"shardkv/node/peers/internal/topology"
 )
 
 // MaxChunks is how many calls for pieces of shards are answered at once.
@@ -25,37 +24,44 @@ type Service struct {
 	Calls *calls.Caller
 	Name  func(node string) string
 
-	pulls chan struct{} // a token for each call for pieces of shards that is being answered
+	pulls     chan struct{} // a token for each call for pieces of shards that is being answered
+	forwarded chan struct{} // a token for each call that is being passed on
 }
 
 // Serve answers the other nodes. It comes before any other method.
 func (x *Service) Serve() {
 	x.pulls = make(chan struct{}, MaxChunks)
-	x.Calls.Handle(transport.KindDrop, rpc.Whole(x.dropHere))
+	x.forwarded = make(chan struct{}, maxForwarded)
+	x.Calls.Handle(transport.KindDrop, x.serveDrop)
 	x.Calls.Net.HandleBulk(transport.KindChunks, x.serveChunks)
 }
 
 // Chunks asks a group for the pieces of shards that continue a list: its leader, who
-// can freeze them, and then the others, who may have those that are frozen.
+// can freeze them, and then the others, who pass the call on or have those that are frozen.
 func (x *Service) Chunks(ctx context.Context, gid shard.GID, epoch uint64, list []migrate.Place, maxBytes int) ([]byte, []machine.Chunk, error) {
 	t := x.Calls.Table()
-	nodes := slices.Clone(topology.Holding(t, gid))
-	if i := slices.Index(nodes, t.Leaders[gid]); i > 0 {
-		nodes[0], nodes[i] = nodes[i], nodes[0]
-	}
-	if len(nodes) == 0 {
-		return nil, nil, fmt.Errorf("%w: no replica answers", rpc.ErrRefused)
-	}
 	var errs []error
+	if leader := t.Leaders[gid]; !reaches(t, gid) && leader != "" {
+		errs = append(errs, fmt.Errorf("%w: its leader %s does not answer %s", rpc.ErrRefused, x.Name(leader), x.Name(x.Calls.Self)))
+	}
 	want := rpc.PullRequest{GID: gid, Epoch: epoch, MaxBytes: min(maxBytes, machine.ChunkBytes), Places: list}
-	for _, node := range nodes {
+	replicas := x.replicas(t, gid)
+	if len(replicas) == 0 {
+		errs = append(errs, fmt.Errorf("%w: no replica answers", rpc.ErrRefused))
+	}
+	for i, node := range append(replicas, x.intermediaries(t, gid)...) {
 		asking, cancel := x.Calls.WhileLeading(ctx, gid, node)
 		raw, chunks, err := x.chunksFrom(asking, node, want)
 		cancel()
 		if err == nil {
 			return raw, chunks, nil
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", x.Name(node), err))
+		if i < len(replicas) {
+			errs = append(errs, fmt.Errorf("%s: %w", x.Name(node), err))
+		}
+		if errors.Is(err, transport.ErrNotSent) {
+			x.Calls.Directory.Stale(gid) // The relay may reach it, and would keep it in the table.
+		}
 		if ctx.Err() != nil {
 			break
 		}
@@ -129,6 +135,9 @@ func (x *Service) serveChunks(ctx context.Context, from string, req []byte, send
 		if err := r.Close(); err != nil {
 			return nil, err
 		}
+		if raw, ok := x.forwardPull(ctx, from, want); ok {
+			return append(b, raw...), nil
+		}
 		chunks, err := x.chunksHere(ctx, want)
 		if err != nil {
 			return nil, err
@@ -139,13 +148,33 @@ func (x *Service) serveChunks(ctx context.Context, from string, req []byte, send
 
 // Drop tells the leader of a group to forget its copies of shards.
 func (x *Service) Drop(ctx context.Context, gid shard.GID, lost migrate.Lost) (migrate.Outcome, error) {
-	req := lost.Append(rpc.GroupRequest(gid))
-	r, err := x.Calls.AtLeader(ctx, gid, transport.KindDrop, req, x.dropHere)
+	r, err := x.sendDrop(ctx, gid, lost.Append(rpc.GroupRequest(gid)))
 	if err != nil {
 		return migrate.Early, err
 	}
 	out := migrate.Outcome(r.Byte())
 	return out, rpc.Finish(r)
+}
+
+func (x *Service) sendDrop(ctx context.Context, gid shard.GID, req []byte) (*wire.Reader, error) {
+	for _, node := range x.intermediaries(x.Calls.Table(), gid) {
+		asking, cancel := x.Calls.WhileLeading(ctx, gid, node)
+		r, err := x.Calls.Ask(asking, node, transport.KindDrop, req, x.dropHere)
+		cancel()
+		if err == nil {
+			return r, nil
+		}
+	}
+	return x.Calls.AtLeader(ctx, gid, transport.KindDrop, req, x.dropHere)
+}
+
+func (x *Service) serveDrop(ctx context.Context, from string, r *wire.Reader, b []byte) ([]byte, error) {
+	body := r.Rest()
+	if answer, ok := x.forwardDrop(ctx, from, body); ok {
+		return append(b, answer...), nil
+	}
+	answer, err := x.dropHere(ctx, wire.NewReader(body))
+	return append(b, answer...), err
 }
 
 func (x *Service) dropHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
