@@ -93,7 +93,7 @@ type moves struct {
 	to   map[shard.GID][]peers.Shard
 }
 
-// migrations lists every shard on the move and what it waits for.
+// migrations lists the moves that have begun, and what they wait for.
 func (a *Service) migrations(held holdings) (list []api.Migration) {
 	m := moves{a, held, map[shard.GID][]peers.Shard{}}
 	for gid, replicas := range held {
@@ -112,8 +112,12 @@ func (a *Service) migrations(held holdings) (list []api.Migration) {
 			list = append(list, m.one(gid, h))
 		}
 	}
-	slices.SortFunc(list, func(a, b api.Migration) int { return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.To, b.To)) })
+	slices.SortFunc(list, byShard)
 	return list
+}
+
+func byShard(a, b api.Migration) int {
+	return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.ConfigNum, b.ConfigNum), cmp.Compare(a.To, b.To))
 }
 
 func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {

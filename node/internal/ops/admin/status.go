@@ -64,7 +64,7 @@ func (a *Service) Status(ctx context.Context) api.Status {
 			s.Members[i].HasPassword = &has
 		}
 	}
-	s.Migrations = w.moves
+	s.Migrations = w.withQueued(ctx, newest, a.peers.ConfigOf)
 	s.Warnings = append(s.Warnings, a.familyWarnings(ctx, newest, w.held)...)
 	left := w.bytesLeft(newest, a.peers.Name)
 	s.PlanBytesLeft = left.total()
