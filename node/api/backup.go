@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/node/internal/optional"
 )
 
 // BackupBudget bounds one request of a backup or a restore, with its transfer.
@@ -23,11 +24,6 @@ type Backups interface {
 	Marker(context.Context, backup.MarkerRequest) (backup.Marker, error)
 	Load(ctx context.Context, records []byte) (struct{}, error)
 	Lookup(ctx context.Context, records []byte) (backup.Presence, error)
-}
-
-// functionRestorer is a Backups that can restore libraries alone.
-type functionRestorer interface {
-	RestoreFunctions(context.Context, backup.FunctionsRequest) (backup.FunctionsAnswer, error)
 }
 
 // unlogged has the admin routes that only continue a logged action, many times over.
@@ -45,13 +41,13 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	mux.Handle(backup.PathMarker, bulkRoute(b.Marker))
 	mux.Handle(backup.PathLoad, bulkRoute(b.Load))
 	mux.Handle(backup.PathLookup, bulkRoute(b.Lookup))
-	if k, ok := b.(keyRestorer); ok {
+	if k, ok := b.(optional.KeyRestorer); ok {
 		mux.Handle(backup.PathKeys, keysRoute(k))
 	}
-	if s, ok := b.(settingsRestorer); ok {
+	if s, ok := b.(optional.SettingsRestorer); ok {
 		mux.Handle(backup.PathSettings, settingsRoute(s))
 	}
-	if f, ok := b.(functionRestorer); ok {
+	if f, ok := b.(optional.FunctionRestorer); ok {
 		mux.Handle(backup.PathFunctions, bulkRoute(f.RestoreFunctions))
 	}
 }

@@ -7,15 +7,10 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/node/internal/optional"
 )
 
-// keyRestorer is a Backups that also answers backup.PathKeys. It reads the body itself,
-// once it has the memory for it.
-type keyRestorer interface {
-	RestoreKeys(ctx context.Context, body io.Reader, size int64) (backup.KeysAnswer, error)
-}
-
-func keysRoute(k keyRestorer) http.HandlerFunc {
+func keysRoute(k optional.KeyRestorer) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		budget := BackupBudget + time.Duration(backup.KeysExtraSeconds(r.ContentLength))*time.Second
 		ctx, cancel := context.WithTimeout(r.Context(), budget)

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"shardkv/internal/backup"
-	"shardkv/node/internal/acl"
+	"shardkv/node/internal/optional"
 	"shardkv/node/internal/rights"
 )
 
@@ -22,12 +22,7 @@ func cutRoute(b Backups) http.HandlerFunc {
 	})
 }
 
-// settingsRestorer is a Backups that also answers backup.PathSettings.
-type settingsRestorer interface {
-	RestoreSettings(context.Context, *acl.User, backup.SettingsRequest) (backup.SettingsAnswer, error)
-}
-
-func settingsRoute(s settingsRestorer) http.HandlerFunc {
+func settingsRoute(s optional.SettingsRestorer) http.HandlerFunc {
 	return bulkRoute(func(ctx context.Context, req backup.SettingsRequest) (backup.SettingsAnswer, error) {
 		u := userOf(ctx)
 		if !u.Unlimited() {

@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/settings"
+	"shardkv/node/internal/optional"
 )
 
 // cacheBudget lets a change of a cache outlast elections.
@@ -20,13 +21,8 @@ type cacheService interface {
 	Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error)
 }
 
-// cacheResizer is apart from cacheService, whose methods are part of the released API.
-type cacheResizer interface {
-	Resize(ctx context.Context, db uint8, size int64) (now settings.Cache, warnings []string, err error)
-}
-
 func handleCaches(mux *http.ServeMux, caches cacheService) {
-	resizer, resizes := caches.(cacheResizer)
+	resizer, resizes := caches.(optional.CacheResizer)
 	if caches == nil {
 		return
 	}

@@ -55,18 +55,6 @@ type NodeChecker interface {
 	NodeReady() error
 }
 
-// clientChecker is a Cluster that answers /readyz?scope=client. For any other, Ready does.
-type clientChecker interface {
-	// ClientReady returns nil unless clients would do better at another node.
-	ClientReady() error
-}
-
-// voterChecker is a Cluster that answers /readyz?scope=voter. For any other, Ready does.
-type voterChecker interface {
-	// VoterReady returns nil if the node serves clients and no Raft group misses its vote.
-	VoterReady() error
-}
-
 // Verbs of a Change.
 const (
 	Join  = "join"

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/node/internal/acl"
+	"shardkv/node/internal/optional"
 )
 
 // diagnostics is package ops/diagnostics. Its answers hold only what the user may read.
@@ -27,11 +28,6 @@ type diagnostics interface {
 // eventHistory is package ops/events.
 type eventHistory interface {
 	Events(ctx context.Context, u *acl.User, since time.Time) diag.List[diag.Event]
-}
-
-// hourMonitor is a Monitor that also keeps the last hour.
-type hourMonitor interface {
-	Hour(ctx context.Context) []TrafficPoint
 }
 
 // timeline is what the web page draws of the last hour. Like an overview, its form may change.
@@ -169,7 +165,7 @@ func (d diagnosticRoutes) events(r *http.Request, q url.Values) (any, error) {
 func (d diagnosticRoutes) timeline(r *http.Request, _ url.Values) (any, error) {
 	var points []TrafficPoint
 	var wg sync.WaitGroup
-	if m, ok := d.monitor.(hourMonitor); ok {
+	if m, ok := d.monitor.(optional.HourMonitor[TrafficPoint]); ok {
 		wg.Go(func() { points = m.Hour(r.Context()) })
 	}
 	events := d.history.Events(r.Context(), userOf(r.Context()), time.Now().Add(-time.Hour))

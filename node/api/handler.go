@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"shardkv/node/api/internal/web"
+	"shardkv/node/internal/optional"
 )
 
 // route is one endpoint.
@@ -61,11 +62,11 @@ func (s service) ready(w http.ResponseWriter, r *http.Request) {
 			check = c.NodeReady
 		}
 	case "client":
-		if c, ok := s.cluster.(clientChecker); ok {
+		if c, ok := s.cluster.(optional.ClientChecker); ok {
 			check = c.ClientReady
 		}
 	case "voter":
-		if c, ok := s.cluster.(voterChecker); ok {
+		if c, ok := s.cluster.(optional.VoterChecker); ok {
 			check = c.VoterReady
 		}
 	default:

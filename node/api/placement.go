@@ -1,12 +1,12 @@
 package api
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"time"
 
 	"shardkv/internal/planner/adminapi"
+	"shardkv/node/internal/optional"
 )
 
 const (
@@ -15,17 +15,9 @@ const (
 	maxNodeName  = 63
 )
 
-// placer is a Cluster whose operator can steer the placement.
-type placer interface {
-	// CancelMoves returns the config that it made, 0 if nothing moved, and the moves that will not happen.
-	CancelMoves(ctx context.Context) (Changed, error)
-	Drain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error)
-	Rebalance(ctx context.Context, paused bool) error
-}
-
-// handlePlacement adds the routes if c is a placer.
+// handlePlacement adds the routes if c has their methods.
 func handlePlacement(mux *http.ServeMux, c Cluster) {
-	p, ok := c.(placer)
+	p, ok := c.(optional.Placer[Changed])
 	if !ok {
 		return
 	}

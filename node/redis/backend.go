@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/node/internal/coordinator"
+	"shardkv/node/internal/optional"
 	"shardkv/node/redis/internal/execute"
 	"shardkv/node/redis/internal/introspect"
 )
@@ -87,13 +88,13 @@ type completeConn struct {
 	coordinator.Session
 	coordinator.WideSession
 	coordinator.Forwarder
-	execute.Keyspace
-	execute.DatabaseLister
+	optional.Keyspace
+	optional.DatabaseLister
 }
 
 // EachMatch passes all keys if the Conn takes no pattern.
 func (c completeConn) EachMatch(ctx context.Context, db uint8, pattern string, fn func([][]byte) bool) error {
-	if matcher, ok := c.Conn.(execute.KeyMatcher); ok {
+	if matcher, ok := c.Conn.(optional.KeyMatcher); ok {
 		return matcher.EachMatch(ctx, db, pattern, fn)
 	}
 	return c.EachKey(ctx, db, fn)
@@ -103,7 +104,7 @@ func (c completeConn) EachMatch(ctx context.Context, db uint8, pattern string, f
 func complete(c Conn) execute.Backend {
 	return completeConn{
 		c, orUnsupported[coordinator.Session](c), orUnsupported[coordinator.WideSession](c), orUnsupported[coordinator.Forwarder](c),
-		orUnsupported[execute.Keyspace](c), orUnsupported[execute.DatabaseLister](c),
+		orUnsupported[optional.Keyspace](c), orUnsupported[optional.DatabaseLister](c),
 	}
 }
 

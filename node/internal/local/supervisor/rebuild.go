@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"shardkv/group"
 	"shardkv/internal/base/durable"
 	"shardkv/internal/consensus"
 	"shardkv/internal/diag"
@@ -41,11 +42,16 @@ func (sl *slot) rebuildReason(fault error) string {
 	return why
 }
 
+// sized is a replica that knows the bytes of its data.
+type sized interface{ Size() int64 }
+
+var _ sized = (*group.Group)(nil)
+
 // blocksItsSnapshot says whether a snapshot would fit without the replica's old data, and a
 // majority seems to work without the replica. rebuild makes sure of that once it is closed.
 func (s *Supervisor) blocksItsSnapshot(sl *slot, r replica) bool {
 	shortfall := r.Raft().Shortfall
-	data, ok := r.(interface{ Size() int64 })
+	data, ok := r.(sized)
 	if shortfall == 0 || !ok || shortfall > data.Size() || sl.rebuilding.Load() != nil {
 		return false
 	}

@@ -23,8 +23,6 @@ const (
 	removePoll   = 200 * time.Millisecond
 )
 
-var _ api.NodeRemover = (*Service)(nil)
-
 // RemoveNode records that a dead node is gone for good, and waits until the Raft
 // groups have dropped it. It may be repeated.
 func (a *Service) RemoveNode(ctx context.Context, name string) ([]api.Left, error) {

@@ -6,6 +6,7 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
+	"shardkv/internal/txn"
 	"shardkv/node/internal/coordinator"
 )
 
@@ -13,6 +14,8 @@ import (
 type inspector interface {
 	Inspect(kv.Key, func(kv.View, kv.Value)) error
 }
+
+var _ inspector = (*txn.Tx)(nil)
 
 // compare tells an answer which of the keys that were not written equal their saved values. It reads
 // in a transaction of its own, so that busy keys do not make the restore of others conflict.

@@ -11,6 +11,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/node/internal/command"
+	"shardkv/node/internal/optional"
 	"shardkv/node/internal/sentinel"
 	"shardkv/node/redis/internal/reply"
 )
@@ -20,11 +21,6 @@ type Sentinel interface {
 	Serves() bool
 	Master(client netip.Addr) (m sentinel.Master, ok bool)
 	Others() []sentinel.Node
-}
-
-// pollWatcher is an optional part of a Sentinel. Sentinel is part of the released API, and cannot grow.
-type pollWatcher interface {
-	Polled(client netip.Addr, repeated bool)
 }
 
 var noSuchMaster = kv.ErrorReply("ERR No such master with that name")
@@ -126,7 +122,7 @@ func (r request) sentinelSentinels() kv.Reply {
 	if !r.namesMaster() {
 		return noSuchMaster
 	}
-	if watcher, ok := r.config.Sentinel.(pollWatcher); ok && r.client.AskedMaster {
+	if watcher, ok := r.config.Sentinel.(optional.PollWatcher); ok && r.client.AskedMaster {
 		watcher.Polled(r.client.IP(), r.client.HasPolled)
 		r.client.HasPolled = true
 		r.client.AskedMaster = false
