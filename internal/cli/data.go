@@ -156,7 +156,7 @@ func (c *command) data(ctx *ucli.Context, keys []string, args ...string) (raw bo
 	if err != nil {
 		return false, r, err
 	}
-	self, err := cl.redisPort(ctx.Context)
+	cl, self, err := nodeForData(ctx, cl)
 	if err != nil {
 		return false, r, err
 	}

@@ -16,6 +16,24 @@ import (
 // maxWriteAttempts bounds the wait if the key's group is down, which no other node can mend.
 const maxWriteAttempts = 3
 
+// nodeForData describes the client's node. If that is the node of a file and has failed, a seed takes its place.
+func nodeForData(ctx *ucli.Context, cl *client) (*client, api.Node, error) {
+	node, failure := cl.redisPort(ctx.Context)
+	if failure == nil || isRefusal(failure) || ctx.IsSet("addr") {
+		return cl, node, failure
+	}
+	file, _ := findNodeFile(ctx) // It has been read before.
+	if file == nil {
+		return cl, node, failure
+	}
+	for _, seed := range file.seedClients(ctx) {
+		if node, err := seed.redisPort(ctx.Context); err == nil {
+			return seed, node, nil
+		}
+	}
+	return cl, node, failure
+}
+
 // givenAddrs returns the addresses of --addr, which may lead to nodes that are not reached as they advertise.
 func givenAddrs(ctx *ucli.Context) (addrs []string) {
 	clients, _ := newClients(ctx) // The command has checked them already.
