@@ -1,4 +1,4 @@
-// Package consensus keeps one replicated log for one Machine: a thin layer
+// Package consensus keeps one replicated log for one Machine: a layer
 // over hashicorp/raft and raft-wal that closes the gaps those two leave open.
 // The ctrler and every shard group are one Replica each. DESIGN.md beside this
 // file has the flows and the trade-offs. The log on disk is in raftlog,
