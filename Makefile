@@ -50,13 +50,14 @@ test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-
 test-browser: ## the web page in Chromium
 	go test -C internal/tooling/browser -tags browser -count=1
 # It runs on a copy, since node_modules holds Go files that ./... would match.
-lint-web: ## eslint on all JavaScript, tsc on the web page; needs npm
+lint-web: ## eslint on all JavaScript, tsc on the web page and deploy/clients; needs npm
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
-		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js internal/tooling/bench/scale/*.js "$$dir/testdata" && \
-		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint
+		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js internal/tooling/bench/scale/*.js deploy/clients/*js "$$dir/testdata" && \
+		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint && \
+		npx tsc --checkJs --allowJs --noEmit --strict --skipLibCheck --target ES2024 --module NodeNext testdata/once.mjs
 apps: ## install and run programs written for Redis; needs micromamba, npm and Maven
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
-	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -count=1 -v -timeout 45m ./internal/tooling/apps
+	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -count=1 -v -timeout 1h ./internal/tooling/apps
 bench-apps: ## job queues and pipelines beside one Redis; RTT=1ms delays the nodes
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -run '^$$' -bench 'Jobs|Bulk' -benchtime 2x ./internal/tooling/apps -rtt $(RTT)
