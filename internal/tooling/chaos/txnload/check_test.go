@@ -1,6 +1,7 @@
 package txnload
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -118,5 +119,22 @@ func TestCheckLarge(t *testing.T) {
 		if err := l.check(name, test.items, 1, 1, test.least); (err == nil) != test.legal {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestCheckCopies(t *testing.T) {
+	last := []harness.Result{{Reply: int64(1)}}
+	for name, test := range map[string]struct {
+		copy harness.Result
+		want string
+	}{
+		"the same":        {last[0], ""},
+		"timed out":       {harness.Result{Err: harness.ServerError("TIMEOUT outcome unknown")}, ""},
+		"lost connection": {harness.Result{Err: io.EOF}, ""},
+		"ran again":       {harness.Result{Reply: int64(2)}, "copies of"},
+		"nil":             {harness.Result{}, "copies of"},
+		"refused":         {harness.Result{Err: harness.ServerError("ONCE another command")}, "copies of"},
+	} {
+		expect(t, name, checkCopies([][]string{{"INCR", "k"}}, [][]harness.Result{{test.copy}, last, nil}, last), test.want)
 	}
 }

@@ -24,17 +24,19 @@ const (
 var transient = []string{"TRYAGAIN", "TIMEOUT", "CLUSTERDOWN", "OOM"}
 
 type client struct {
-	load   *Load
-	id     int // within its workload
-	node   int
-	conn   harness.Client
-	random *rand.Rand
-	tokens int
-	failed bool // a command of the current operation
+	load    *Load
+	id      int // within its workload
+	node    int
+	conn    harness.Client
+	random  *rand.Rand
+	tokens  int
+	failed  bool            // a command of the current operation
+	stopped <-chan struct{} // nil for the clients that set up and judge
 }
 
 func (c *client) run(ctx context.Context, w workload) {
 	defer c.conn.Close()
+	c.stopped = ctx.Done()
 	for n := 1; ctx.Err() == nil; n++ {
 		op := w.operations[c.random.IntN(len(w.operations))]
 		c.failed = false

@@ -1,6 +1,6 @@
 // Package txnload runs and checks the chaos workloads that need cluster version 2:
 // transfers, write skew, multi-key histories, queues, pipelines and large writes. No key has a hash
-// tag, so most operations span groups. Clients retry nothing, and record each outcome.
+// tag, so most operations span groups. Clients record each outcome, and only those of the workload "once" retry.
 package txnload
 
 import (
@@ -55,12 +55,13 @@ type Load struct {
 // Progress counts operations since the start.
 type Progress struct {
 	Answered, Failed int
+	Repeated         int            // attempts with ONCE that failed
 	Effects          map[string]int // by "workload" and by "workload/operation"
 }
 
 // Start creates the keys, whose names begin with prefix, and starts the clients.
-// Illegal histories are drawn in dir. Large writes are left out below cluster version 3, and
-// expiring fields below 4.
+// Illegal histories are drawn in dir. Large writes are left out below cluster version 3,
+// expiring fields below 4, and ONCE below 8.
 func Start(prefix string, v version.Cluster, seed uint64, dir string, targets func() []load.Target) (*Load, error) {
 	l := &Load{targets: targets, bank: newBank(prefix), large: newLarge(prefix), progress: Progress{Effects: map[string]int{}}}
 	l.workloads = []workload{
@@ -75,6 +76,9 @@ func Start(prefix string, v version.Cluster, seed uint64, dir string, targets fu
 	}
 	if v >= version.SpanningBatches {
 		l.workloads = append(l.workloads, burstWorkload(prefix))
+	}
+	if v >= version.Once {
+		l.workloads = append(l.workloads, onceWorkload(prefix))
 	}
 	c := l.newClient(0, seed)
 	defer c.conn.Close()
@@ -154,6 +158,12 @@ func (l *Load) report(err error) {
 	if err != nil && len(l.faults) < maxFaults {
 		l.faults = append(l.faults, err.Error())
 	}
+}
+
+func (l *Load) countRepeat() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.progress.Repeated++
 }
 
 func (l *Load) count(w workload, op operation, effect, failed bool) {
