@@ -31,15 +31,8 @@ func TestReadmeInit(t *testing.T) {
 	if !isolated {
 		return
 	}
-	once, onEach, status := readmeSteps(t)
-	h.on(1, once)
-	for _, n := range []int{1, 2, 3} {
-		h.on(n, onEach)
-	}
-	for _, n := range []int{1, 2, 3} {
-		h.await(n, "shardkv status --check -o json", `"warnings":\[\]`)
-		h.on(n, status)
-	}
+	h.startCluster()
+	once, onEach, _ := readmeSteps(t)
 
 	secure := takeClientSettings(t)
 	client := redis.NewFailoverClient(&redis.FailoverOptions{
@@ -141,6 +134,19 @@ func readmeSteps(t *testing.T) (once, onEach, status string) {
 
 // emulatedHosts runs scripts with the functions of testdata/hosts.sh.
 type emulatedHosts struct{ t *testing.T }
+
+// startCluster takes the README's steps on the first three hosts.
+func (h emulatedHosts) startCluster() {
+	once, onEach, status := readmeSteps(h.t)
+	h.on(1, once)
+	for _, n := range []int{1, 2, 3} {
+		h.on(n, onEach)
+	}
+	for _, n := range []int{1, 2, 3} {
+		h.await(n, "shardkv status --check -o json", `"warnings":\[\]`)
+		h.on(n, status)
+	}
+}
 
 func (h emulatedHosts) try(script string, args ...string) (string, error) {
 	cmd := exec.Command("bash", append([]string{"-c", ". testdata/hosts.sh; " + script, "bash"}, args...)...)

@@ -107,6 +107,7 @@ fi
 
 go build -C "$sources/redsync" -o "$PWD/conda/bin/redsync"
 go build -C "$sources/rueidis" -o "$PWD/conda/bin/rueidis"
+go build -C "$sources/once_client" -o "$PWD/conda/bin/once_client"
 
 tr '=' ' ' <installed-conda.txt
 tr '\t' ' ' <debian/versions.txt

@@ -17,7 +17,7 @@ import (
 // program is a process that ends with its test at the latest.
 type program struct {
 	cmd   *exec.Cmd
-	input io.Writer
+	input io.WriteCloser
 	done  chan struct{}
 
 	// These may be read once done is closed.
@@ -25,7 +25,7 @@ type program struct {
 	err    error
 }
 
-// command prepares a program in a copy of testdata, with the server's address in REDIS_URL.
+// command prepares a program in a copy of testdata and deploy/clients, with the server's address in REDIS_URL.
 func command(t testing.TB, addr string, args []string) *exec.Cmd {
 	installed := os.Getenv("SHARDKV_APPS")
 	if !filepath.IsAbs(installed) {
@@ -38,6 +38,7 @@ func command(t testing.TB, addr string, args []string) *exec.Cmd {
 	cmd := exec.Command(path, args[1:]...)
 	cmd.Dir = t.TempDir()
 	must(t, os.CopyFS(cmd.Dir, os.DirFS("testdata")))
+	must(t, os.CopyFS(cmd.Dir, os.DirFS("../../../deploy/clients")))
 	must(t, os.Symlink(filepath.Join(installed, "node_modules"), filepath.Join(cmd.Dir, "node_modules")))
 	cmd.Env = append(cmd.Environ(), "REDIS_URL=redis://"+addr)
 	// Celery forks, so the whole process group has to be killed.
