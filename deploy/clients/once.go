@@ -1,6 +1,6 @@
 // Package once makes the writes of a go-redis client take effect once, and retries them through a failover.
 //
-// Copy this file into your program. It needs shardkv's cluster version 8.
+// Copy this file into your program. It needs Go 1.24 and shardkv's cluster version 8.
 //
 //	client := once.Enable(redis.NewFailoverClient(options))
 //

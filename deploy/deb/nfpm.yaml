@@ -24,7 +24,7 @@ contents:
   - {src: CONTRIBUTING.md, dst: /usr/share/doc/shardkv/CONTRIBUTING.md}
   - {src: docs, dst: /usr/share/doc/shardkv/docs}
   - {src: deploy/monitoring, dst: /usr/share/doc/shardkv/deploy/monitoring}
-  - {src: "deploy/clients/once.*", dst: /usr/share/doc/shardkv/deploy/clients/}
+  - {src: deploy/clients, dst: /usr/share/doc/shardkv/deploy/clients}
   - {src: deploy/haproxy.cfg, dst: /usr/share/doc/shardkv/deploy/haproxy.cfg}
   - {src: deploy/compose.yaml, dst: /usr/share/doc/shardkv/deploy/compose.yaml}
   - {src: deploy/kubernetes.yaml, dst: /usr/share/doc/shardkv/deploy/kubernetes.yaml}
