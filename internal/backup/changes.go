@@ -31,7 +31,8 @@ func (p *Parent) has(s shard.ID) bool {
 // shards are replaced. Since a comparison can take long and find nothing, the page also ends
 // soon after late returns true.
 func ExportChanges(p Pin, parent *Parent, from Cursor, limit int, late func() bool) (Page, error) {
-	if parent != nil && !p.exportsLike(parent.Pin) {
+	unlike := parent != nil && !p.exportsLike(parent.Pin)
+	if unlike {
 		parent = nil
 	}
 	if from.Compared && parent == nil {
@@ -39,7 +40,11 @@ func ExportChanges(p Pin, parent *Parent, from Cursor, limit int, late func() bo
 	}
 	e := newExporter(p, from, limit)
 	e.parent, e.late = parent, late
-	return e.page(), nil
+	page := e.page()
+	if unlike {
+		page.NoParent = "--skip-caches covers other databases, or the cluster version has changed"
+	}
+	return page, nil
 }
 
 // comparison exports what differs in one shard.

@@ -110,6 +110,9 @@ type Page struct {
 	Torn    []string `json:"torn,omitempty"` // quoted keys that end here, and disagree with their header
 	Tally   Tally    `json:"tally,omitzero"` // only of a lasting cut
 	Records []byte   `json:"-"`
+
+	// NoParent says why the page was not compared with the parent of its request. Release 0.7 leaves it out.
+	NoParent string `json:"no_parent,omitempty"`
 }
 
 // Append appends the encoding of p: its JSON, then the records.

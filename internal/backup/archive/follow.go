@@ -36,16 +36,14 @@ func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)
 	defer w.Close()
 	w.every = schedule.Every
 	f := follower{Writer: w, Schedule: schedule}
-	if time.Until(w.chain.began) < maxClockSkew { // A resumed chain that a wrong clock has dated ahead would not end in time.
-		f.chainStart = w.chain.began
-	}
+	f.chainStart = w.chain.began
 	defer f.awaitPruning()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	backoff := firstBackoff
 	for ctx.Err() == nil {
 		start := time.Now()
-		p, err := w.Save(ctx, f.needsChain())
+		p, err := f.save(ctx)
 		pause := f.Every - time.Since(start)
 		switch {
 		case err == nil:
@@ -72,7 +70,9 @@ type follower struct {
 	*Writer
 	Schedule
 
-	chainStart time.Time    // by this host's clock; zero if the next point must be full
+	chainStart time.Time    // by this host's clock
+	damage     error        // that pruning has found in the present chain
+	reason     string       // why the present chain ends, once that is reported
 	pruning    chan pruning // the result of the pruning under way, or nil
 
 	warning       string // the last one
@@ -80,18 +80,39 @@ type follower struct {
 	warnedVersion bool
 }
 
-// needsChain also collects the result of pruning, which may have found the present chain damaged.
-// Only whole chains are pruned, so one spans at most half of Keep.
-func (f *follower) needsChain() bool {
+// save adds the next point. It first collects the result of pruning, which may have found the present chain damaged.
+func (f *follower) save(ctx context.Context) (Point, error) {
 	select {
 	case result := <-f.pruning:
 		f.notePruning(result)
 	default:
 	}
-	old := time.Since(f.chainStart) >= min(f.Keep/2, maxChainAge)
-	long := f.newest.number-f.newest.base+1 >= maxChainPoints
-	large := f.chain.increments >= max(maxChainGrowth*f.chain.fullBytes, minChainBytes)
-	return old || long || large
+	reason := f.whyChainEnds()
+	if reason != "" && f.parent != nil && reason != f.reason {
+		f.noteNewChain(reason)
+	}
+	f.reason = reason
+	return f.Save(ctx, reason != "")
+}
+
+// whyChainEnds returns "" while the chain may grow. Only whole chains are pruned, so one spans at most half of Keep.
+func (f *follower) whyChainEnds() string {
+	age := time.Since(f.chainStart)
+	switch {
+	case f.damage != nil:
+		return "the last full point is damaged"
+	case age <= -maxClockSkew: // The chain would not end in time.
+		return "the last full point is dated ahead of this host's clock"
+	case age >= maxChainAge:
+		return "the last full point is a day old"
+	case age >= f.Keep/2:
+		return "the last full point is older than half of --keep"
+	case f.newest.number-f.newest.base+1 >= maxChainPoints:
+		return fmt.Sprintf("the chain has %d points", maxChainPoints)
+	case f.chain.increments >= max(maxChainGrowth*f.chain.fullBytes, minChainBytes):
+		return "the increments are twice as large as the last full point"
+	}
+	return ""
 }
 
 // pruning is the result of one.
@@ -110,7 +131,7 @@ func (f *follower) notePruning(result pruning) {
 		f.warn(fmt.Sprintf("old restore points were not deleted: %v", result.err))
 	}
 	if isDamage(result.err) {
-		f.chainStart = time.Time{}
+		f.damage = result.err
 	}
 }
 
@@ -119,6 +140,8 @@ func (f *follower) notePoint(p Point, start time.Time) {
 		return
 	}
 	f.chainStart = start
+	f.damage = nil
+	f.reason = ""
 	if !f.Cut().Lasting() && !f.warnedVersion {
 		f.warnedVersion = true
 		f.o.Warn("below cluster version 4 every point is a full backup: upgrade every node, then run `shardkv upgrade finalize`")

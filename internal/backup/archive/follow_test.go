@@ -100,7 +100,7 @@ func TestAnyKeepPrunes(t *testing.T) {
 func TestChainEndsAfterADay(t *testing.T) {
 	for age, want := range map[time.Duration]bool{23 * time.Hour: false, 25 * time.Hour: true} {
 		f := follower{Writer: new(Writer), Schedule: Schedule{time.Minute, 1000 * time.Hour}, chainStart: time.Now().Add(-age)}
-		if f.needsChain() != want {
+		if (f.whyChainEnds() != "") != want {
 			t.Errorf("a new chain after %v: want %v", age, want)
 		}
 	}

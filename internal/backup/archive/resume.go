@@ -33,8 +33,12 @@ func (w *Writer) resume(ctx context.Context) error {
 		return nil
 	}
 	newest, err := readPoint(ctx, w.o.Storage, w.newest.name())
-	if err != nil || newest.Resume == nil {
+	if err != nil {
 		return err
+	}
+	if newest.Resume == nil {
+		w.noteNewChain("the last point was saved below cluster version 7 or by an older release, and cannot be resumed")
+		return nil
 	}
 	state, err := decodeState(newest.Resume)
 	if err != nil {

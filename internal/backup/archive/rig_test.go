@@ -113,6 +113,7 @@ type fakeCluster struct {
 
 	resumable bool
 	settings  *backup.Settings
+	lostPins  int // so many groups, from the first on, cannot compare with a parent
 
 	mu     sync.Mutex
 	pinned int
@@ -152,7 +153,12 @@ func (c *fakeCluster) page(req backup.PageRequest) backup.Page {
 		return backup.Page{Cursor: backup.Cursor{Offset: at + 1}, Records: c.extra[at].Append(nil)}
 	}
 	rec := stringRecord(0, fmt.Sprint("key", req.Source.GID), 1)
-	return backup.Page{Cursor: backup.Cursor{Shards: 1}, Records: rec.Append(nil)}
+	page := backup.Page{Cursor: backup.Cursor{Shards: 1}, Records: rec.Append(nil)}
+	if int(req.Source.GID) <= c.lostPins {
+		page.NoParent = "the pin is lost"
+		page.Tally.Replaced = backup.Replaced{req.Source.Shards[0]: backup.AllDatabases}
+	}
+	return page
 }
 
 // rig runs followers of a fake cluster.
@@ -162,6 +168,7 @@ type rig struct {
 	mem      *memStorage
 	cluster  *fakeCluster
 	warnings string
+	notes    string
 }
 
 // simulate runs a test in virtual time, at a destination with a copy of some files.
@@ -173,6 +180,7 @@ func simulate(t *testing.T, files map[string][]byte, test func(*rig)) {
 		r := &rig{t: t, mem: &memStorage{files: map[string][]byte{}}, cluster: &fakeCluster{id: "first", groups: 2}}
 		maps.Copy(r.mem.files, files)
 		r.Options = Options{Storage: r.mem, Post: r.cluster.post, Progress: func(Progress) {}, Warn: func(line string) { r.warnings += line + "\n" }}
+		r.Note = func(line string) { r.notes += line + "\n" }
 		test(r)
 	})
 }

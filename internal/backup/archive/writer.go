@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"time"
@@ -133,7 +132,8 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 		return nil, err
 	}
 	if cut.Settings == nil && w.chain.settings != nil {
-		parent = nil // An older node sends no settings, and an increment would claim that they are unchanged.
+		parent = nil // An increment would claim that they are unchanged.
+		w.noteNewChain("the node that took the cut is of an older release, and sends no settings")
 	}
 	m, err := w.store(ctx, cut, parent)
 	if err != nil {
@@ -145,13 +145,6 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 
 func (w *Writer) post(ctx context.Context, path string, in, out any) error {
 	return w.o.retry(ctx, pageTimeout, path, in, out)
-}
-
-func (w *Writer) warnOfNewChain(cause error) {
-	if damage, ok := errors.AsType[damageError](cause); ok {
-		cause = damage // without the advice for a restore
-	}
-	w.o.Warn(fmt.Sprintf("%v, so a new chain begins: `backup verify` shows which older points can be restored", cause))
 }
 
 // parentIsStored notices a destination that has lost files, or was rolled back to a copy.
@@ -203,6 +196,9 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 		m.Settings.Unconfirmed = true
 	}
 	full := parent == nil || cut.Whole()
+	if parent != nil && cut.Lasting() {
+		w.noteWholeGroups(cut, parent)
+	}
 	if !full && reflect.DeepEqual(m.Settings, w.chain.settings) {
 		m.Settings = nil
 	}

@@ -3,8 +3,10 @@
 package delta
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +40,7 @@ type Cut struct {
 	lastRead time.Time
 	fetched  int // sources
 	tally    backup.Tally
+	noParent map[shard.GID]string
 	detached atomic.Bool
 }
 
@@ -62,7 +65,7 @@ func (c *Cut) State() State { return State{Cut: c.Pins(), Tally: backup.Tally{Ke
 
 // Resume keeps what is left of a cut's pins, as Pin does.
 func Resume(ctx context.Context, post Post, s State) *Cut {
-	c := &Cut{Cut: s.Cut, post: post, lastRead: time.Now(), tally: s.Tally}
+	c := &Cut{Cut: s.Cut, post: post, lastRead: time.Now(), tally: s.Tally, noParent: map[shard.GID]string{}}
 	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
 	c.renewing.Go(func() { c.keep(ctx) })
 	return c
@@ -117,6 +120,7 @@ func (c *Cut) notify(ctx context.Context, path string, cut backup.Cut) {
 func (c *Cut) EachPage(ctx context.Context, parent *Cut, src backup.Source, fn func(page backup.Page, shards uint) error) error {
 	req := c.firstRequest(parent, src)
 	var tally backup.Tally
+	noParent := ""
 	for !req.Cursor.Done(src) {
 		c.touch()
 		parent.touch()
@@ -128,6 +132,7 @@ func (c *Cut) EachPage(ctx context.Context, parent *Cut, src backup.Source, fn f
 			return err
 		}
 		tally.Add(page.Tally)
+		noParent = cmp.Or(noParent, page.NoParent)
 		req.Cursor = page.Cursor
 	}
 	if parent != nil {
@@ -137,6 +142,9 @@ func (c *Cut) EachPage(ctx context.Context, parent *Cut, src backup.Source, fn f
 	defer c.mu.Unlock()
 	c.tally.Add(tally)
 	c.fetched++
+	if noParent != "" {
+		c.noParent[src.GID] = noParent
+	}
 	return nil
 }
 
@@ -182,6 +190,9 @@ func (c *Cut) fetch(ctx context.Context, req backup.PageRequest) (backup.Page, e
 
 // Replaced returns what the pages hold whole, once all sources are fetched.
 func (c *Cut) Replaced() backup.Replaced { return c.tally.Replaced }
+
+// NoParent returns why groups have sent all their keys in spite of a parent, once all sources are fetched.
+func (c *Cut) NoParent() map[shard.GID]string { return maps.Clone(c.noParent) }
 
 // Whole says whether the pages need no parent, once all sources are fetched.
 func (c *Cut) Whole() bool {

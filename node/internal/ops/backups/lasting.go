@@ -76,13 +76,15 @@ func (s *Service) checkPin(id pinID) {
 			later++
 		}
 	}
-	reason := whyDrop(lease.cost(), spare, lease.idle.Load() || lease.abandoned())
+	// An abandoned pin does not count as idle: it expires soon, and a restarted follower needs it.
+	reason := whyDrop(lease.cost(), spare, lease.idle.Load() && !lease.abandoned())
 	if reason == "" && later < maxAbandoned {
 		time.AfterFunc(pinCheck, func() { s.checkPin(id) })
 		return
 	}
 	if reason != "" {
 		s.cfg.Log.Info("a restore point's pin is dropped, so the next point may copy the whole group", "group", id.GID, "reason", reason)
+		s.drops.add(id, reason)
 	}
 	s.pins.Remove(id)
 }
@@ -112,7 +114,8 @@ func (s *Service) exportChanges(p *group.PinnedView, req backup.PageRequest) ([]
 		page, exportErr = backup.ExportChanges(pinned, parent, req.Cursor, backup.PageBytes, late)
 	}
 	older, _ := s.pins.Renew(pinID{req.Parent, req.Source.GID})
-	if older.lasting != nil && p.Follows(older.lasting) {
+	compared := older.lasting != nil && p.Follows(older.lasting)
+	if compared {
 		readErr = p.ReadSince(older.lasting, func(rows, olderRows machine.Reader, changed machine.ChangedRows) {
 			pinned := backup.Pin{View: older.view, Rows: olderRows, Source: req.ParentSource}
 			export(rows, &backup.Parent{Pin: pinned, Changed: changed})
@@ -123,5 +126,16 @@ func (s *Service) exportChanges(p *group.PinnedView, req backup.PageRequest) ([]
 	if err := cmp.Or(readErr, exportErr); err != nil {
 		return nil, err
 	}
+	if !compared && req.Parent != 0 {
+		page.NoParent = s.whyLost(pinID{req.Parent, req.Source.GID})
+	}
 	return page.Append(nil), nil
+}
+
+// whyLost says why this node has no usable pin of a parent.
+func (s *Service) whyLost(id pinID) string {
+	if reason := s.drops.reason(id); reason != "" {
+		return "the pin of the last point was dropped, since " + reason
+	}
+	return "the leader has no pin of the last point, since its replica is new or has restarted, or `backup follow` was away for ten minutes"
 }

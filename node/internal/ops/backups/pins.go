@@ -2,6 +2,7 @@ package backups
 
 import (
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,7 @@ const (
 	maxAbandoned = 4
 	lastingIdle  = 10 * time.Minute
 	pinCheck     = 2 * time.Second // how often the cost of a lasting pin is checked
+	maxDrops     = 1024            // that a node remembers
 )
 
 type pinID struct {
@@ -76,4 +78,36 @@ func (s *Service) addPin(id pinID, p pin) error {
 		return fmt.Errorf("%d backups are running already", limit)
 	}
 	return nil
+}
+
+// dropLog remembers why the latest lasting pins were dropped, so that their follower can be told.
+type dropLog struct {
+	mu    sync.Mutex
+	drops []drop // oldest first
+}
+
+type drop struct {
+	pin    pinID
+	reason string
+}
+
+func (l *dropLog) add(id pinID, reason string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.drops) == maxDrops {
+		l.drops = l.drops[1:]
+	}
+	l.drops = append(l.drops, drop{id, reason})
+}
+
+// reason returns "" for a pin that the log does not have.
+func (l *dropLog) reason(id pinID) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, d := range l.drops {
+		if d.pin == id {
+			return d.reason
+		}
+	}
+	return ""
 }

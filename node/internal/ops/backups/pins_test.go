@@ -2,6 +2,7 @@ package backups
 
 import (
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -122,6 +123,27 @@ func TestAbandonedPinGivesWayToOneInUse(t *testing.T) {
 		<-time.After(2 * pinCheck)
 		if all := s.pins.All(); len(all) != 1 || all[inUse].lease == nil {
 			t.Errorf("%v are left, want only %v", all, inUse)
+		}
+	})
+}
+
+// If this fails, a follower that is restarted after large deletions copies everything again.
+func TestDeletionsDropOnlyThePinOfAnIdleFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plenty := func() int64 { return 1 << 40 }
+		s := Service{cfg: Config{SpareDisk: plenty, Log: slog.New(slog.DiscardHandler)}}
+		defer s.pins.Close()
+		id := pinID{1, 1}
+		lease := &pinLease{cost: func() pins.Cost { return pins.Cost{Size: 1 << 30, Held: 1 << 29, Deleted: 1 << 29} }}
+		s.addLasting(id, pin{rows: new(countedRows), lasting: new(group.PinnedView), lease: lease})
+		<-time.After(lastingIdle - time.Minute)
+		if len(s.pins.All()) != 1 {
+			t.Fatal("the abandoned pin is dropped")
+		}
+		s.renewPin(id, true)
+		<-time.After(2 * pinCheck)
+		if why := s.whyLost(id); len(s.pins.All()) != 0 || !strings.Contains(why, "deleted rows") {
+			t.Fatalf("%d idle pins are left: %s", len(s.pins.All()), why)
 		}
 	})
 }

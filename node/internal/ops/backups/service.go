@@ -71,6 +71,7 @@ type Service struct {
 	cfg     Config
 	calls   peercall.Network
 	pins    pins.Table[pinID, pin]
+	drops   dropLog
 	history historyFile
 }
 
