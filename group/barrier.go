@@ -56,8 +56,11 @@ func (g *Group) pin(view *machine.View, rows *store.View) *PinnedView {
 // that soon. So all replicas can pin the same rows. take owns the pin, and must not block.
 func (g *Group) PinAtBarrier(id uint64, take func(*PinnedView)) {
 	g.expected.Store(id, take)
-	time.AfterFunc(barrierWait, func() { g.expected.Delete(id) })
+	time.AfterFunc(barrierWait, func() { g.ForgetBarrier(id) })
 }
+
+// ForgetBarrier undoes PinAtBarrier, so that a replica that lags pins nothing for a cut that is over.
+func (g *Group) ForgetBarrier(id uint64) { g.expected.Delete(id) }
 
 // pinExpected follows the commit of a barrier's entry.
 func (g *Group) pinExpected() {

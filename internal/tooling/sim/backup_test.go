@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"shardkv/group/machine"
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/migrate"
 )
@@ -21,6 +23,11 @@ type backupRun struct {
 	parts   []*backupPart
 	floors  []int // of the list keys when the last raise was answered
 	covered testsize.Reached
+
+	delays       *backup.Delays
+	attempt      *backup.Attempt
+	rounds       int  // of raises
+	useAbandoned bool // a planted bug
 }
 
 type backupPart struct {
@@ -31,87 +38,148 @@ type backupPart struct {
 	confirmed bool
 }
 
+// backupTick is the coordinator's time for one step of the world, in microseconds.
+const backupTick = 1000
+
 // TestBackups takes cuts amid all faults and moves. Every pin precedes the last answer
 // to a raise, so a cut is consistent if it has all that was acknowledged by then.
 func TestBackups(t *testing.T) {
-	want := []string{"whole cuts", "partial cuts", "cuts lost to a move", "frozen copies"}
+	want := []string{"whole cuts", "partial cuts", "cuts lost to a move", "frozen copies", "abandoned attempts", "cuts with a slow group first"}
 	explore(t, testsize.SimSeeds(t, 30, 400), want, func(seed uint64) testsize.Reached {
 		if t.Failed() {
 			return nil
 		}
-		covered := testsize.Reached{}
-		w := newWorld(seed, migrate.None, sound)
-		run := &backupRun{}
-		for i := 0; i < steps && w.verdict == ""; i++ {
-			w.step()
-			if (run.open == 0 || w.order > run.began+150) && w.chance(5) { // a slow one overlaps with the next
-				run = &backupRun{w: w, id: run.id + 1, began: w.order, covered: covered}
-				run.raise()
-			}
-			if r := w.anyGroup().lead(); r != nil && r.m.Publish().Barrier() != 0 && w.chance(8) {
-				r.changeBarrier(r.m.Publish().Barrier(), false, nil) // its lease is over
-			}
-		}
-		if w.verdict != "" {
-			t.Errorf("seed %d: %s", seed, w.verdict)
+		covered, verdict := takeCuts(seed, false)
+		if verdict != "" {
+			t.Errorf("seed %d: %s", seed, verdict)
 		}
 		return covered
 	})
+}
+
+// If this fails, TestBackups would not notice a coordinator that uses the pins of an abandoned attempt.
+func TestAbandonedAttemptIsNoCut(t *testing.T) {
+	for seed := range uint64(400) {
+		if _, verdict := takeCuts(seed, true); strings.Contains(verdict, "CUT") {
+			return
+		}
+	}
+	t.Error("no seed catches the planted bug")
+}
+
+func takeCuts(seed uint64, useAbandoned bool) (covered testsize.Reached, verdict string) {
+	covered = testsize.Reached{}
+	w := newWorld(seed, migrate.None, sound)
+	delays := new(backup.Delays)
+	var runs []*backupRun
+	run := &backupRun{}
+	for i := 0; i < steps && w.verdict == ""; i++ {
+		w.step()
+		if (run.open == 0 || w.order > run.began+150) && w.chance(5) { // a slow one overlaps with the next
+			run = &backupRun{w: w, id: run.id + 1, began: w.order, delays: delays, useAbandoned: useAbandoned, covered: covered}
+			run.begin()
+			runs = append(runs, run)
+		}
+		runs = slices.DeleteFunc(runs, func(b *backupRun) bool { return b.open == 0 })
+		for _, b := range runs {
+			b.next()
+		}
+		if r := w.anyGroup().lead(); r != nil && r.m.Publish().Barrier() != 0 && w.chance(8) {
+			r.changeBarrier(r.m.Publish().Barrier(), false, nil) // its lease is over
+		}
+	}
+	return covered, w.verdict
 }
 
 func (r *replica) changeBarrier(id uint64, raise bool, done func(machine.Result, bool)) {
 	r.entry(func(stamp int64) []byte { return machine.EncodeBarrier(stamp, id, raise) }, 0, done)
 }
 
-func (b *backupRun) raise() {
+func (b *backupRun) begin() {
+	var groups []shard.GID
 	for _, g := range b.w.groups[1:] {
 		if r := g.lead(); r != nil && r.m.Publish().Version() > 1 {
 			b.parts = append(b.parts, &backupPart{Report: backup.Report{GID: g.gid}, leader: r})
+			groups = append(groups, g.gid)
 		}
 	}
-	b.broadcast(true, b.lift, func(p *backupPart) {
+	b.attempt = b.delays.Begin(groups)
+	b.next()
+}
+
+func (b *backupRun) now() int64 { return int64(b.w.order) * backupTick }
+
+// next sends what the attempt asks for.
+func (b *backupRun) next() {
+	raise, lift := b.attempt.Next(b.now())
+	b.open += len(raise) + len(lift)
+	if len(raise) > 0 {
+		b.rounds++
+	}
+	for _, p := range b.parts {
+		if slices.Contains(raise, p.GID) {
+			b.ask(p, true, b.raised)
+		}
+		if slices.Contains(lift, p.GID) {
+			b.ask(p, false, b.lifted)
+		}
+	}
+}
+
+func (b *backupRun) raised(p *backupPart, done bool) {
+	if done {
 		p.view, p.rows = p.leader.m.Publish(), p.leader.rows.Clone()
 		p.Pinned = backup.StateOf(p.view)
-	})
-}
-
-func (b *backupRun) lift() {
-	for _, k := range b.w.keys {
-		b.floors = append(b.floors, k.floor)
 	}
-	b.broadcast(false, b.judge, func(p *backupPart) {
-		p.Lifted, p.confirmed = backup.StateOf(p.leader.m.Publish()), p.view != nil
-	})
-}
-
-// broadcast calls done for each group that succeeds in time, and next once all have answered.
-func (b *backupRun) broadcast(raise bool, next func(), done func(*backupPart)) {
-	b.open = len(b.parts)
-	for _, p := range b.parts {
-		r, answered := p.leader, false
-		answer := func(res machine.Result, ok bool) {
-			if answered {
-				return
-			}
-			if answered = true; ok && res.Outcome == migrate.Done {
-				done(p)
-			}
-			if b.open--; b.open == 0 {
-				next()
-			}
+	b.attempt.Answer(p.GID, b.now())
+	if b.attempt.Answered() {
+		for _, k := range b.w.keys {
+			b.floors = append(b.floors, k.floor)
 		}
-		lost := func() { answer(machine.Result{}, false) }
-		b.w.send(r.host.id, func() {
-			if r.host.down || r.leads == 0 || b.w.groups[p.GID] != r.g {
-				lost()
-			} else {
-				r.changeBarrier(b.id, raise, answer)
-			}
-		}, lost)
 	}
+	b.next()
+}
+
+func (b *backupRun) lifted(p *backupPart, done bool) {
+	if done {
+		p.Lifted, p.confirmed = backup.StateOf(p.leader.m.Publish()), p.view != nil
+	}
+}
+
+// ask changes the barrier of a group, and says whether that has succeeded in time.
+func (b *backupRun) ask(p *backupPart, raise bool, answered func(p *backupPart, done bool)) {
+	r := p.leader
+	open := true
+	answer := func(res machine.Result, ok bool) {
+		if !open {
+			return
+		}
+		open = false
+		answered(p, ok && res.Outcome == migrate.Done)
+		b.open--
+		if b.open == 0 {
+			b.judge()
+		}
+	}
+	lost := func() { answer(machine.Result{}, false) }
+	b.w.send(r.host.id, func() {
+		if r.host.down || r.leads == 0 || b.w.groups[p.GID] != r.g {
+			lost()
+		} else {
+			r.changeBarrier(b.id, raise, answer)
+		}
+	}, lost)
 }
 
 func (b *backupRun) judge() {
+	b.delays.Learn(b.attempt)
+	if b.attempt.Abandoned() && !b.useAbandoned {
+		b.covered["abandoned attempts"]++
+		return
+	}
+	if b.rounds > 1 {
+		b.covered["cuts with a slow group first"]++
+	}
 	var parts []*backupPart
 	var reports []backup.Report
 	for _, p := range b.parts {

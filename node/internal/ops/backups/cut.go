@@ -57,6 +57,9 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 		}
 		// Writers get most of the time, and two backups do not collide again.
 		held := time.Since(start) - surveyed
+		if late, ok := errors.AsType[lateError](err); ok {
+			held = late.patience
+		}
 		if time.Since(start) > cutTimeout || !wake.Sleep(ctx, 2*held+retryPause+rand.N(retryPause)) {
 			return backup.Cut{}, api.Refused("the cluster could not be read at one instant: %v; see `shardkv status` and try again", err)
 		}
@@ -141,17 +144,15 @@ func (s *Service) attempt(ctx context.Context, surveyed backup.Cut) (backup.Cut,
 		s.notify(ctx, expect, surveyed) // If a leader misses this, the next step fails.
 		step = raiseLasting
 	}
-	pinned, raiseErrs := s.broadcast(detached, step, id, surveyed.Sources)
-	lifted, liftErrs := s.broadcast(detached, lift, id, surveyed.Sources)
-	var reports []backup.Report
-	for i, src := range surveyed.Sources {
-		reports = append(reports, backup.Report{GID: src.GID, Node: src.Node, Pinned: pinned[i], Lifted: lifted[i]})
+	reports, err := s.barriers(detached, step, id, surveyed.Sources)
+	var cut backup.Cut
+	if err == nil {
+		cut, err = backup.Choose(s.cfg.Shards, reports)
 	}
-	cut, err := backup.Choose(s.cfg.Shards, reports)
 	if err == nil && !slices.Equal(cut.Missing, surveyed.Missing) {
 		err = errors.New("shards have moved to or from a group that did not answer")
 	}
-	if err = cmp.Or(cmp.Or(raiseErrs...), cmp.Or(liftErrs...), err, ctx.Err()); err != nil {
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		s.notify(detached, release, surveyed)
 		return backup.Cut{}, err
 	}

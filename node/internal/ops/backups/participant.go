@@ -17,6 +17,9 @@ func (s *Service) serveControl(ctx context.Context, _ string, req request) (_ ba
 	case req.Op == renew, req.Op == renewIdle:
 		s.renewPin(req.Pin, req.Op == renewIdle)
 	case req.Op == release:
+		if g != nil {
+			g.ForgetBarrier(req.Pin.Cut)
+		}
 		s.pins.Remove(req.Pin)
 	case g == nil:
 		err = errors.New("its replica is not open")

@@ -72,6 +72,7 @@ type Service struct {
 	calls   peercall.Network
 	pins    pins.Table[pinID, pin]
 	drops   dropLog
+	delays  delays
 	history historyFile
 }
 
@@ -107,28 +108,29 @@ type request struct {
 	Pin pinID
 }
 
-// broadcast has all sources take a step at once. It waits no longer than a barrier stands.
+// broadcast has all sources take a step at once.
 func (s *Service) broadcast(ctx context.Context, o op, id uint64, sources []backup.Source) ([]backup.State, []error) {
-	ctx, cancel := context.WithTimeout(ctx, group.BarrierLease)
-	defer cancel()
 	states, errs := make([]backup.State, len(sources)), make([]error, len(sources))
 	var wg sync.WaitGroup
 	for i, src := range sources {
-		wg.Go(func() {
-			if states[i], errs[i] = s.ask(ctx, src.Node, request{o, pinID{id, src.GID}}); errs[i] != nil {
-				errs[i] = fmt.Errorf("group %d: %w", src.GID, errs[i])
-			}
-		})
+		wg.Go(func() { states[i], errs[i] = s.step(ctx, o, id, src) })
 	}
 	wg.Wait()
 	return states, errs
 }
 
-func (s *Service) ask(ctx context.Context, node string, req request) (backup.State, error) {
-	if node == "" {
-		return backup.State{}, errors.New("no leader is known")
+// step has one source take a step. It waits no longer than a barrier stands.
+func (s *Service) step(ctx context.Context, o op, id uint64, src backup.Source) (backup.State, error) {
+	if src.Node == "" {
+		return backup.State{}, fmt.Errorf("group %d: no leader is known", src.GID)
 	}
-	return controlCall.Ask(ctx, s.calls, node, req)
+	ctx, cancel := context.WithTimeout(ctx, group.BarrierLease)
+	defer cancel()
+	state, err := controlCall.Ask(ctx, s.calls, src.Node, request{o, pinID{id, src.GID}})
+	if err != nil {
+		return backup.State{}, fmt.Errorf("group %d: %w", src.GID, err)
+	}
+	return state, nil
 }
 
 // Renew keeps the pins of a cut from expiring. Page reports one that is lost. For a lasting cut it
