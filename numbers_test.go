@@ -50,7 +50,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt|Unconfined|Confined)$`},
 
 	// The versions, flags and framing of encodings.
-	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies|withPatches)$`},
+	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies|withPatches|withCopies)$`},
 	{"backup", "internal/backup", `\.keyedBytes$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
 	{"databases", "group/internal/databases", `\.(format|formatV[56]|dbBits|generationBits|highDB|hashBits)$`},

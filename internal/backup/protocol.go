@@ -64,6 +64,9 @@ type Cut struct {
 	Resumable bool      `json:"resumable,omitempty"` // the pins outlast their client for some minutes
 	Settings  *Settings `json:"settings,omitempty"`
 
+	// Copyable says that the cut may be saved both as an increment and as a full point, since cluster version 8.
+	Copyable bool `json:"copyable,omitempty"`
+
 	// ClockStep is how far, in ms, the node's wall clock has jumped ahead of the clock that log time follows.
 	ClockStep int64 `json:"clock_step,omitempty"`
 

@@ -94,7 +94,8 @@ const (
 	SharedRecency     = V7 // The order of eviction is neither saved nor passed on to other replicas.
 	WriteMix          = V7 // No warning says that most writes span groups.
 
-	DeletedUsers   = V8 // A cluster does not remember which users were deleted.
-	Once           = V8 // A write with the prefix ONCE is refused.
-	SeparateValues = V8 // A long string or hash value shares a row with its expiry, and is written again when that changes.
+	BackgroundCopies = V8 // No restore point is saved while a full one is copied.
+	DeletedUsers     = V8 // A cluster does not remember which users were deleted.
+	Once             = V8 // A write with the prefix ONCE is refused.
+	SeparateValues   = V8 // A long string or hash value shares a row with its expiry, and is written again when that changes.
 )

@@ -66,7 +66,7 @@ type catalogWriter struct {
 }
 
 func (w *catalogWriter) write(ctx context.Context, c catalog) error {
-	c.Version = withPoints
+	c.Version = max(c.Version, withPoints)
 	c.InSeries = !w.storage.overwrites()
 	c.Replaces = ""
 	if !c.InSeries {

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -155,4 +156,27 @@ func (d *destination) commit(ctx context.Context, m *manifest) error {
 		d.bases = append(d.bases, p)
 	}
 	return err
+}
+
+// commitCopy is commit for a full copy. The catalog first gets the format that keeps older releases
+// away, which would take the two manifests of a cut for damage.
+func (d *destination) commitCopy(ctx context.Context, m *manifest) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.guard(ctx, func(ctx context.Context) error {
+		d.catalog.Version = withCopies
+		if err := d.writer.write(ctx, d.catalog); err != nil {
+			return err
+		}
+		return writePoint(ctx, d.storage, m)
+	})
+}
+
+// addBase lets pruning remove the points before a full copy.
+func (d *destination) addBase(p Point) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	bases := append(slices.Clone(d.bases), p) // Pruning may be reading the old slice.
+	slices.SortStableFunc(bases, func(a, b Point) int { return cmp.Compare(a.number, b.number) })
+	d.bases = bases
 }

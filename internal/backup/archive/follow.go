@@ -16,6 +16,8 @@ const (
 	// A chain also ends once its increments have maxChainGrowth times the bytes of its full point, and minChainBytes.
 	maxChainGrowth = 2
 	minChainBytes  = 4 << 20
+	// If full copies keep failing, increments stop at this length until a full point is saved.
+	maxOverdueChainPoints = 10 * maxChainPoints
 
 	firstBackoff  = time.Second
 	maxBackoff    = 5 * time.Minute
@@ -44,11 +46,13 @@ func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)
 	for ctx.Err() == nil {
 		start := time.Now()
 		p, err := f.save(ctx)
-		pause := f.Every - time.Since(start)
+		var pause time.Duration
 		switch {
 		case err == nil:
+			p = f.copyIfDue(ctx, p, start)
 			saved(p)
 			f.notePoint(p, start)
+			pause = f.Every - time.Since(start)
 			backoff = firstBackoff
 		case isConflict(err):
 			return err
@@ -75,25 +79,68 @@ type follower struct {
 	reason     string       // why the present chain ends, once that is reported
 	pruning    chan pruning // the result of the pruning under way, or nil
 
+	copyStart   time.Time     // of the point that is being copied
+	copyBackoff time.Duration // 0 unless the last full copy has failed
+	nextCopy    time.Time     // none begins before
+
 	warning       string // the last one
 	warnedAt      time.Time
 	warnedVersion bool
 }
 
-// save adds the next point. It first collects the result of pruning, which may have found the present chain damaged.
+// save adds the next point. It first collects the results of a full copy and of pruning, which may
+// have found the present chain damaged.
 func (f *follower) save(ctx context.Context) (Point, error) {
 	select {
 	case result := <-f.pruning:
 		f.notePruning(result)
 	default:
 	}
+	if full := f.finishCopy(ctx, 0); full.Full {
+		f.o.note(fmt.Sprintf("the point of %s is now a full point", exactTime(full.Time)))
+	}
 	reason := f.whyChainEnds()
-	if reason != "" && f.parent != nil && reason != f.reason {
+	if reason != "" && f.parent != nil && f.copy == nil && reason != f.reason {
 		f.noteNewChain(reason)
 	}
 	f.reason = reason
-	return f.Save(ctx, reason != "")
+	switch {
+	case reason == "":
+		return f.Writer.save(ctx, increment)
+	case f.damage != nil, f.copy == nil && f.copyBackoff > 0 && f.chainPoints() >= maxOverdueChainPoints:
+		return f.Writer.save(ctx, fullPoint)
+	}
+	return f.Writer.save(ctx, fullUnlessCopyable)
 }
+
+// copyIfDue begins a full copy of the newest point if the chain should end. It returns the copy
+// if that takes less than half an interval, and otherwise p.
+func (f *follower) copyIfDue(ctx context.Context, p Point, start time.Time) Point {
+	if f.reason == "" || time.Now().Before(f.nextCopy) || !f.StartCopy(ctx) {
+		return p
+	}
+	f.copyStart = start
+	if full := f.finishCopy(ctx, f.Every/2-time.Since(start)); full.Full {
+		return full
+	}
+	return p
+}
+
+// finishCopy is FinishCopy that reports a failure, and delays the next attempt.
+func (f *follower) finishCopy(ctx context.Context, wait time.Duration) Point {
+	full, err := f.FinishCopy(ctx, wait)
+	switch {
+	case err != nil && ctx.Err() == nil:
+		f.warn(fmt.Sprintf("the full point was not saved, so the old chain goes on until another attempt succeeds: %v", err))
+		f.copyBackoff = min(max(2*f.copyBackoff, firstBackoff), maxBackoff)
+		f.nextCopy = time.Now().Add(f.copyBackoff)
+	case full.Full && full.number == f.chain.base:
+		f.noteChain(f.copyStart)
+	}
+	return full
+}
+
+func (f *follower) chainPoints() int64 { return f.newest.number - f.chain.base + 1 }
 
 // whyChainEnds returns "" while the chain may grow. Only whole chains are pruned, so one spans at most half of Keep.
 func (f *follower) whyChainEnds() string {
@@ -107,7 +154,7 @@ func (f *follower) whyChainEnds() string {
 		return "the last full point is a day old"
 	case age >= f.Keep/2:
 		return "the last full point is older than half of --keep"
-	case f.newest.number-f.newest.base+1 >= maxChainPoints:
+	case f.chainPoints() >= maxChainPoints:
 		return fmt.Sprintf("the chain has %d points", maxChainPoints)
 	case f.chain.increments >= max(maxChainGrowth*f.chain.fullBytes, minChainBytes):
 		return "the increments are twice as large as the last full point"
@@ -135,13 +182,18 @@ func (f *follower) notePruning(result pruning) {
 	}
 }
 
+func (f *follower) noteChain(start time.Time) {
+	f.chainStart = start
+	f.damage = nil
+	f.reason = ""
+	f.copyBackoff = 0
+}
+
 func (f *follower) notePoint(p Point, start time.Time) {
 	if !p.Full {
 		return
 	}
-	f.chainStart = start
-	f.damage = nil
-	f.reason = ""
+	f.noteChain(start)
 	if !f.Cut().Lasting() && !f.warnedVersion {
 		f.warnedVersion = true
 		f.o.Warn("below cluster version 4 every point is a full backup: upgrade every node, then run `shardkv upgrade finalize`")

@@ -17,6 +17,7 @@ type inventory struct {
 	names []string
 	skip  int // the checks to leave out after a long listing
 
+	base                  int64 // the number of the full point
 	began                 time.Time
 	fullBytes, increments int64            // bytes of records
 	settings              *backup.Settings // the newest
@@ -24,7 +25,7 @@ type inventory struct {
 
 func (v *inventory) add(m *manifest) {
 	if m.point().Full {
-		*v = inventory{skip: v.skip, began: m.Time, fullBytes: m.Bytes}
+		*v = inventory{skip: v.skip, base: m.Number, began: m.Time, fullBytes: m.Bytes}
 	} else {
 		v.increments += m.Bytes + settingsBytes(m.Settings)
 	}
@@ -33,6 +34,13 @@ func (v *inventory) add(m *manifest) {
 	for _, f := range m.Files {
 		v.names = append(v.names, f.Name)
 	}
+}
+
+// addIncrements adds an inventory that has no full point.
+func (v *inventory) addIncrements(later inventory) {
+	v.names = append(v.names, later.names...)
+	v.increments += later.increments
+	v.settings = cmp.Or(later.settings, v.settings)
 }
 
 // settingsBytes counts the users, which may take megabytes.

@@ -127,15 +127,19 @@ func (c *contents) add(ctx context.Context, s Storage, listed []Point) error {
 	return nil
 }
 
-// listPoints returns the points that have a manifest, by number.
+// listPoints returns the points that have a manifest, by number. A full copy takes the place of its increment.
 func listPoints(ctx context.Context, s Storage) ([]Point, error) {
 	names, err := s.list(ctx, pointsDir)
 	slices.Sort(names)
 	var points []Point
+	full := map[cutKey]bool{}
 	for _, name := range names {
 		if p, ok := parsePoint(pointsDir + name); ok {
 			points = append(points, p)
+			if p.Full {
+				full[p.cutKey()] = true
+			}
 		}
 	}
-	return points, err
+	return slices.DeleteFunc(points, func(p Point) bool { return !p.Full && full[p.cutKey()] }), err
 }

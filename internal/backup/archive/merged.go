@@ -56,7 +56,7 @@ func (s Source) open(ctx context.Context, o Options, filter func(db uint8, key [
 		return nil, nil, err
 	}
 	if !p.Full {
-		o.note(fmt.Sprintf("its chain has %d points, and the sizes below count them all", p.number-p.base+1))
+		o.note(fmt.Sprintf("its chain has %d points, and the sizes below count them all", p.number-max(p.base, chainStart(points, p.number))+1))
 	}
 	m := &merged{Options: o, source: s, filter: filter, seen: newSeenKeys(seenInMemory)}
 	return m, points, m.open(ctx, p)

@@ -52,7 +52,7 @@ func (c *testChain) add(replaced backup.Replaced, fileBytes int, records iter.Se
 	m := newManifest(backup.Cut{ID: uint64(n), Time: 1000 * n, Shards: chainShards})
 	m.Version, m.Number, m.Base, m.Replaced = withPoints, n, n, replaced
 	if n > 1 {
-		m.extend(&c.last)
+		m.extend(&c.last, c.last.Base)
 	}
 	var data []byte
 	flush := func(atLeast int) {

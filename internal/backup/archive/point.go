@@ -21,10 +21,11 @@ const TimeLayout = "2006-01-02T15:04:05.000Z07:00"
 const (
 	pointsDir     = "points/"
 	dataDir       = "data/"
-	smallRequests = 16 // manifests that are read, or files that are removed, at once
+	copyMark      = "-full" // in the names of a full copy's data files
+	smallRequests = 16      // manifests that are read, or files that are removed, at once
 )
 
-var pointFileName = regexp.MustCompile(`^data/\d{10}-[0-9a-f]{16}-g\d+-\d{7}\.zst$`)
+var pointFileName = regexp.MustCompile(`^data/\d{10}-[0-9a-f]{16}(-full)?-g\d+-\d{7}\.zst$`)
 
 // Point is an instant that can be restored. A chain is a full point and the increments after it.
 type Point struct {
@@ -54,12 +55,38 @@ func parsePoint(name string) (p Point, ok bool) {
 type lineage struct {
 	Cluster  string `json:"cluster,omitempty"`
 	Number   int64  `json:"number,omitempty"`   // consecutive at a destination, from 1
-	Base     int64  `json:"base,omitempty"`     // the number of the chain's full point
+	Base     int64  `json:"base,omitempty"`     // the number of the newest full point that was finished before
 	Previous string `json:"previous,omitempty"` // the name of the manifest before this one
 
 	// Only increments have these. Their parent is the previous point.
 	ParentChecksum string          `json:"parent_checksum,omitempty"`
 	Replaced       backup.Replaced `json:"replaced,omitempty"`
+
+	// Only a full copy has these. They name the increment of the same cut, whose place it takes.
+	Increment         string `json:"increment,omitempty"`
+	IncrementChecksum string `json:"increment_checksum,omitempty"`
+}
+
+// cutKey is the same for an increment and its full copy.
+type cutKey struct {
+	number int64
+	id     string
+}
+
+func (p Point) cutKey() cutKey { return cutKey{p.number, p.ID} }
+
+// chainStart returns the number of the last full point up to a number, or 0.
+func chainStart(points []Point, number int64) (start int64) {
+	for _, p := range points {
+		if p.Full && p.number <= number {
+			start = p.number
+		}
+	}
+	return start
+}
+
+func (m *manifest) isParentOf(child *manifest) bool {
+	return child.ParentChecksum == m.Checksum || m.Increment != "" && child.ParentChecksum == m.IncrementChecksum
 }
 
 func (m *manifest) point() Point {
@@ -70,16 +97,23 @@ func (m *manifest) point() Point {
 func (m *manifest) replaces(s shard.ID, db uint8) bool { return m.Replaced.Has(s, db) }
 
 func (m *manifest) fileName(gid shard.GID, index int) string {
-	name := fmt.Sprintf("%s-g%d-%07d.zst", m.ID, gid, index)
+	prefix := m.ID
+	if m.Increment != "" {
+		prefix += copyMark
+	}
+	name := fmt.Sprintf("%s-g%d-%07d.zst", prefix, gid, index)
 	if m.Number == 0 {
 		return name
 	}
 	return fmt.Sprintf(dataDir+"%010d-%s", m.Number, name)
 }
 
-// extend makes m an increment of a point that is stored.
-func (m *manifest) extend(parent *manifest) {
-	m.Base = parent.Base
+// extend makes m an increment of a point that is stored. base differs from the parent's once a full copy is finished.
+func (m *manifest) extend(parent *manifest, base int64) {
+	m.Base = base
+	if base != parent.Base {
+		m.Version = withCopies
+	}
 	m.Previous = parent.point().name()
 	m.ParentChecksum = parent.Checksum
 }
@@ -109,10 +143,11 @@ func readPoint(ctx context.Context, s Storage, name string) (manifest, error) {
 	return m, nil
 }
 
-// validPoint also ensures that the links of a chain end at its full point.
+// validPoint also ensures that the links of a chain lead backwards.
 func (m *manifest) validPoint() bool {
 	previous, ok := parsePoint(m.Previous)
-	linked := m.Number == m.Base || ok && previous.number == m.Number-1 && previous.base == m.Base
+	sameChain := previous.base == m.Base || m.Version >= withCopies
+	linked := m.Number == m.Base || ok && previous.number == m.Number-1 && sameChain
 	return linked && m.valid(pointFileName) && m.Shards > 0 && m.Shards <= shard.MaxShards
 }
 
@@ -135,7 +170,7 @@ func readPoints(ctx context.Context, s Storage, points []Point) (manifests []man
 	return manifests, damage, readers.Wait()
 }
 
-// readChain returns the manifests that a point needs, from its own back to the full one.
+// readChain returns the manifests that a point needs, from its own back to the nearest full one.
 func readChain(ctx context.Context, s Storage, p Point) ([]manifest, error) {
 	if p.number == 0 {
 		m, err := readManifest(ctx, s)
@@ -145,24 +180,26 @@ func readChain(ctx context.Context, s Storage, p Point) ([]manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	points = slices.DeleteFunc(points, func(q Point) bool { return q.base != p.base || q.number > p.number })
+	first := chainStart(points, p.base)
+	points = slices.DeleteFunc(points, func(q Point) bool { return q.number < first || q.number > p.number })
 	manifests, damage, err := readPoints(ctx, s, points)
 	if err != nil {
 		return nil, err
 	}
-	index := map[string]int{}
+	index := map[cutKey]int{}
 	for i, q := range points {
-		index[q.name()] = i
+		index[q.cutKey()] = i
 	}
 	var chain []manifest
 	for name := p.name(); ; name = chain[len(chain)-1].Previous {
-		i, listed := index[name]
+		wanted, _ := parsePoint(name)
+		i, listed := index[wanted.cutKey()]
 		switch {
 		case !listed:
 			err = damageError{s.path(name), "is missing"}
 		case damage[i] != nil:
 			err = damage[i]
-		case len(chain) > 0 && chain[len(chain)-1].ParentChecksum != manifests[i].Checksum:
+		case len(chain) > 0 && !manifests[i].isParentOf(&chain[len(chain)-1]):
 			err = damageError{s.path(name), "was replaced"}
 		}
 		if err != nil {

@@ -41,7 +41,7 @@ func (d *destination) prune(ctx context.Context, cutoff time.Time) (deleted []Po
 	if err := d.unlist(ctx, oldest); err != nil {
 		return nil, err
 	}
-	if err := d.sweep(ctx, func(number int64) bool { return number < oldest }); err != nil {
+	if err := d.sweep(ctx, func(number int64, _ string) bool { return number < oldest }); err != nil {
 		return nil, err
 	}
 	d.swept = oldest
@@ -78,18 +78,29 @@ func (d *destination) unlist(ctx context.Context, oldest int64) error {
 	return d.replaceCatalog(ctx)
 }
 
-// removeUnfinished removes what attempts at points after the newest have left.
-func (d *destination) removeUnfinished(ctx context.Context, newest Point) error {
+// removeUnfinished removes what attempts at points after the newest have left, and at full copies
+// other than the one with the number copying.
+func (d *destination) removeUnfinished(ctx context.Context, newest Point, copying int64) error {
 	return d.lock.guard(ctx, func(ctx context.Context) error {
 		if err := d.check(ctx); err != nil {
 			return err
 		}
-		return d.sweep(ctx, func(number int64) bool { return number > newest.number })
+		points, err := listPoints(ctx, d.storage)
+		if err != nil {
+			return err
+		}
+		needed := map[int64]bool{copying: true}
+		for _, p := range points {
+			needed[p.base] = true
+		}
+		return d.sweep(ctx, func(number int64, name string) bool {
+			return number > newest.number || strings.Contains(name, copyMark) && !needed[number]
+		})
 	})
 }
 
-// sweep removes the files of the points with some numbers, manifests first.
-func (d *destination) sweep(ctx context.Context, unwanted func(number int64) bool) error {
+// sweep removes some files of points, manifests first.
+func (d *destination) sweep(ctx context.Context, unwanted func(number int64, name string) bool) error {
 	for _, dir := range []string{pointsDir, dataDir} {
 		names, err := d.storage.list(ctx, dir)
 		if err != nil {
@@ -98,7 +109,7 @@ func (d *destination) sweep(ctx context.Context, unwanted func(number int64) boo
 		removers, ctx := errgroup.WithContext(ctx)
 		removers.SetLimit(smallRequests)
 		for _, name := range names {
-			if number, ok := pointNumber(dir, name); ok && unwanted(number) {
+			if number, ok := pointNumber(dir, name); ok && unwanted(number, name) {
 				removers.Go(func() error { return d.remove(ctx, dir+name) })
 			}
 		}

@@ -112,6 +112,8 @@ type fakeCluster struct {
 	skew   time.Duration
 
 	resumable bool
+	copyable  bool
+	wholePage func(ctx context.Context) error // optional; precedes each page that has no parent
 	settings  *backup.Settings
 	lostPins  int // so many groups, from the first on, cannot compare with a parent
 
@@ -125,7 +127,12 @@ func stringRecord(db uint8, key string, size int) backup.Record {
 	return rec
 }
 
-func (c *fakeCluster) post(_ context.Context, path string, in, out any) error {
+func (c *fakeCluster) post(ctx context.Context, path string, in, out any) error {
+	if req, ok := in.(backup.PageRequest); ok && req.Parent == 0 && c.wholePage != nil {
+		if err := c.wholePage(ctx); err != nil {
+			return err
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch path {
@@ -133,6 +140,7 @@ func (c *fakeCluster) post(_ context.Context, path string, in, out any) error {
 		c.pinned++
 		cut := backup.Cut{ID: rand.Uint64() | 1, Time: time.Now().Add(c.skew).UnixMilli(), Shards: c.groups, Cluster: c.id, Lasting: true}
 		cut.Resumable = c.resumable
+		cut.Copyable = c.copyable
 		cut.Settings = c.settings
 		for i := range c.groups {
 			cut.Sources = append(cut.Sources, backup.Source{GID: shard.GID(i + 1), Shards: []shard.ID{shard.ID(i)}})
@@ -230,7 +238,14 @@ func (r *rig) wantRestorable() (points []Point, spare []string) {
 		chain, err := readChain(r.t.Context(), r.Storage, p)
 		must(r.t, err)
 		delete(files, p.name())
-		for _, f := range chain[0].Files {
+		own := chain[0].Files
+		if name := chain[0].Increment; name != "" {
+			increment, err := readPoint(r.t.Context(), r.Storage, name)
+			must(r.t, err)
+			delete(files, name)
+			own = append(own, increment.Files...)
+		}
+		for _, f := range own {
 			delete(files, f.Name)
 		}
 	}

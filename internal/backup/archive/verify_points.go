@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
@@ -19,9 +18,9 @@ func (o Options) verifyPoints(ctx context.Context, found contents) (Verified, er
 	var good Verified
 	damage := damageReport{warn: o.Warn, first: found.catalogDamage}
 	for rest := found.points; len(rest) > 0; {
-		end := slices.IndexFunc(rest, func(p Point) bool { return p.base != rest[0].base })
-		if end < 0 {
-			end = len(rest)
+		end := 1
+		for end < len(rest) && !rest[end].Full {
+			end++
 		}
 		chain := rest[:end]
 		rest = rest[end:]
@@ -29,7 +28,7 @@ func (o Options) verifyPoints(ctx context.Context, found contents) (Verified, er
 		if err != nil {
 			return Verified{}, err
 		}
-		if len(faults) > 0 && pruned(ctx, o.Storage, chain[0].base) {
+		if len(faults) > 0 && pruned(ctx, o.Storage, chain[0].number) {
 			continue
 		}
 		for _, fault := range faults {
@@ -62,11 +61,20 @@ func (o Options) verifyChain(ctx context.Context, chain []Point) (intact []manif
 		return nil, nil, err
 	}
 	firstBad := len(chain)
+	if !chain[0].Full {
+		firstBad = 0
+	}
+	faults = lostCopies(o.Storage, chain)
+	if err := readIncrementOf(ctx, o.Storage, &manifests[0]); isDamage(err) {
+		faults = append(faults, err)
+	} else if err != nil {
+		return nil, nil, err
+	}
 	var files []file
 	var owners []int // the index in chain for each file
 	for i, m := range manifests {
 		var replaced error
-		if i > 0 && damage[i-1] == nil && m.ParentChecksum != manifests[i-1].Checksum {
+		if i > 0 && damage[i-1] == nil && !manifests[i-1].isParentOf(&m) {
 			replaced = damageError{o.Storage.path(m.Previous), "was replaced"}
 		}
 		if fault := cmp.Or(damage[i], replaced); fault != nil {
@@ -95,6 +103,37 @@ func (o Options) verifyChain(ctx context.Context, chain []Point) (intact []manif
 		return nil
 	})
 	return manifests[:firstBad], faults, err
+}
+
+// lostCopies returns a damage for each full point that a chain names but lacks. Its points may
+// still be restored from an earlier one.
+func lostCopies(s Storage, chain []Point) (faults []error) {
+	lost := func(number int64) {
+		faults = append(faults, damageError{s.path(fmt.Sprintf(pointsDir+"%010d-%[1]d-*.json", number)), "is missing"})
+	}
+	base := chain[0].number
+	if !chain[0].Full {
+		lost(base)
+	}
+	for _, p := range chain {
+		if p.base > base {
+			base = p.base
+			lost(base)
+		}
+	}
+	return faults
+}
+
+// readIncrementOf checks the increment whose place a full copy has taken. No restore needs it.
+func readIncrementOf(ctx context.Context, s Storage, m *manifest) error {
+	if _, ok := parsePoint(m.Increment); !ok {
+		return nil
+	}
+	increment, err := readPoint(ctx, s, m.Increment)
+	if err != nil {
+		return err
+	}
+	return readFiles(ctx, s, increment.Files)
 }
 
 // keyedCopies has the keys that the later points of a chain may patch.

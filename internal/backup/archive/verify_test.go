@@ -76,7 +76,7 @@ func TestManifestWithRightChecksum(t *testing.T) {
 		want   string
 		change func(*manifest)
 	}{
-		{"newer release", func(m *manifest) { m.Version = withPatches + 1 }},
+		{"newer release", func(m *manifest) { m.Version = newestFormat + 1 }},
 		{"malformed", func(m *manifest) { m.Files[0].Name = "../" + m.Files[0].Name }},
 		{"malformed", func(m *manifest) { m.Files[0].Bytes = 1 << 40 }},
 		{"what the manifest says", func(m *manifest) { m.Files[0].Keys++ }},

@@ -25,6 +25,7 @@ type Writer struct {
 	newest   Point          // zero at an empty destination
 	parent   *pinnedPoint   // the newest point, if this Writer saved or resumed it
 	pending  *pinnedPoint   // a point whose commit has failed
+	copy     *fullCopy      // nil unless one is under way
 	chain    inventory      // the files that parent needs
 	resumed  *chainCheck    // nil once this Writer has begun a chain
 	clean    bool           // no failed attempt has left files
@@ -62,6 +63,7 @@ func OpenWriter(ctx context.Context, o Options) (*Writer, error) {
 
 // Close releases the destination. The cluster keeps the pins for a while, so that the next Writer can go on.
 func (w *Writer) Close() {
+	w.stopCopy()
 	w.resumed.stop()
 	for _, p := range []*pinnedPoint{w.pending, w.parent} {
 		if p != nil {
@@ -77,9 +79,25 @@ func (w *Writer) Cut() *delta.Cut { return w.parent.cut }
 // Save adds a point, which begins a chain if full is set or there is no parent.
 // If the last call failed with all data stored, Save completes that point instead.
 func (w *Writer) Save(ctx context.Context, full bool) (Point, error) {
+	if full {
+		return w.save(ctx, fullPoint)
+	}
+	return w.save(ctx, increment)
+}
+
+// pointKind is what a point should be. Without a parent it is full in any case.
+type pointKind int
+
+const (
+	increment pointKind = iota
+	fullPoint
+	fullUnlessCopyable // an increment if StartCopy can follow
+)
+
+func (w *Writer) save(ctx context.Context, kind pointKind) (Point, error) {
 	if w.pending == nil {
 		start := time.Now()
-		p, err := w.prepare(ctx, full)
+		p, err := w.prepare(ctx, kind)
 		if err != nil {
 			return Point{}, err
 		}
@@ -94,19 +112,29 @@ func (w *Writer) Save(ctx context.Context, full bool) (Point, error) {
 		w.clock = time.UnixMilli(w.pending.cut.Time).Add(time.Since(w.pending.stored))
 		return Point{}, err
 	}
-	w.parent.release()
+	if w.copy == nil || w.copy.of != w.parent {
+		w.parent.release()
+	}
 	w.parent, w.pending = w.pending, nil
 	w.newest = w.parent.manifest.point()
-	if w.newest.Full {
-		w.resumed.stop()
-		w.resumed = nil
+	w.addToChain(&w.parent.manifest)
+	if w.copy != nil {
+		w.copy.later.add(&w.parent.manifest)
 	}
-	w.chain.add(&w.parent.manifest)
 	w.o.announce(ctx, w.parent.manifest, w.nextWithin())
 	return w.newest, nil
 }
 
-// nextWithin allows for a point that fails, and for a full one, during which no other is saved.
+func (w *Writer) addToChain(m *manifest) {
+	if m.point().Full {
+		w.resumed.stop()
+		w.resumed = nil
+		clear(w.reported)
+	}
+	w.chain.add(m)
+}
+
+// nextWithin allows for a point that fails, and for one that holds all keys, during which no other is saved.
 func (w *Writer) nextWithin() time.Duration {
 	if w.every == 0 {
 		return 0
@@ -115,7 +143,7 @@ func (w *Writer) nextWithin() time.Duration {
 }
 
 // prepare takes a cut and stores its data files.
-func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
+func (w *Writer) prepare(ctx context.Context, kind pointKind) (*pinnedPoint, error) {
 	// A cut pauses the cluster's writers, so none is taken while the destination is down.
 	done := w.warnIfSlow()
 	err := w.dest.check(ctx)
@@ -124,14 +152,17 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 		return nil, err
 	}
 	var parent *delta.Cut
-	if !full && w.parentIsStored(ctx) {
+	if kind != fullPoint && w.parentIsStored(ctx) {
 		parent = w.parent.cut
 	}
 	cut, err := delta.Pin(ctx, w.post, w.o.SkipCaches)
 	if err != nil {
 		return nil, err
 	}
-	if cut.Settings == nil && w.chain.settings != nil {
+	if kind == fullUnlessCopyable && !cut.Copyable {
+		parent = nil
+	}
+	if parent != nil && cut.Settings == nil && w.chain.settings != nil {
 		parent = nil // An increment would claim that they are unchanged.
 		w.noteNewChain("the node that took the cut is of an older release, and sends no settings")
 	}
@@ -207,10 +238,9 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 		w.o.warnOfSettings(&m)
 	}
 	if full {
-		clear(w.reported)
 		return m, nil
 	}
-	m.extend(&w.parent.manifest)
+	m.extend(&w.parent.manifest, w.chain.base)
 	m.Replaced = cut.Replaced()
 	if m.Replaced.NamesHighDatabases() {
 		m.Version = max(m.Version, withFamilies)
@@ -240,9 +270,18 @@ func (w *Writer) nextManifest(cut backup.Cut) manifest {
 
 // cleanUp removes the files of failed attempts. Those that it cannot remove are pruned with their chain.
 func (w *Writer) cleanUp(ctx context.Context) {
-	if !w.clean {
-		w.clean = w.dest.removeUnfinished(ctx, w.newest) == nil
+	if w.clean {
+		return
 	}
+	newest := w.newest
+	if w.pending != nil {
+		newest = w.pending.manifest.point()
+	}
+	var copying int64
+	if w.copy != nil {
+		copying = w.copy.of.manifest.Number
+	}
+	w.clean = w.dest.removeUnfinished(ctx, newest, copying) == nil
 }
 
 // warnIfSlow reports an outage early, since a bucket retries for a long time before it fails.

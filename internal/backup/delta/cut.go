@@ -118,22 +118,15 @@ func (c *Cut) notify(ctx context.Context, path string, cut backup.Cut) {
 // of shards that end in the page. It is called once for each source. The parent must have been
 // fetched completely. If it is nil, or where its pins are lost, the pages have all keys.
 func (c *Cut) EachPage(ctx context.Context, parent *Cut, src backup.Source, fn func(page backup.Page, shards uint) error) error {
-	req := c.firstRequest(parent, src)
 	var tally backup.Tally
 	noParent := ""
-	for !req.Cursor.Done(src) {
-		c.touch()
-		parent.touch()
-		page, err := c.fetch(ctx, req)
-		if err != nil {
-			return err
-		}
-		if err := fn(page, page.Shards-req.Cursor.Shards); err != nil {
-			return err
-		}
+	err := c.read(ctx, parent, src, func(page backup.Page, shards uint) error {
 		tally.Add(page.Tally)
 		noParent = cmp.Or(noParent, page.NoParent)
-		req.Cursor = page.Cursor
+		return fn(page, shards)
+	})
+	if err != nil {
+		return err
 	}
 	if parent != nil {
 		tally.Inherit(parent.tally, src.Shards)
@@ -144,6 +137,28 @@ func (c *Cut) EachPage(ctx context.Context, parent *Cut, src backup.Source, fn f
 	c.fetched++
 	if noParent != "" {
 		c.noParent[src.GID] = noParent
+	}
+	return nil
+}
+
+// EachWholePage is EachPage without a parent, for a lasting cut that is fetched already. It leaves
+// the results of that as they are, so the cut may be a parent meanwhile.
+func (c *Cut) EachWholePage(ctx context.Context, src backup.Source, fn func(page backup.Page, shards uint) error) error {
+	return c.read(ctx, nil, src, fn)
+}
+
+func (c *Cut) read(ctx context.Context, parent *Cut, src backup.Source, fn func(page backup.Page, shards uint) error) error {
+	for req := c.firstRequest(parent, src); !req.Cursor.Done(src); {
+		c.touch()
+		parent.touch()
+		page, err := c.fetch(ctx, req)
+		if err != nil {
+			return err
+		}
+		if err := fn(page, page.Shards-req.Cursor.Shards); err != nil {
+			return err
+		}
+		req.Cursor = page.Cursor
 	}
 	return nil
 }

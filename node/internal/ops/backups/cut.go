@@ -74,6 +74,7 @@ func (s *Service) withOptions(ctx context.Context, cut backup.Cut, req backup.Cu
 		cut.Sources[i].SkipCaches = req.SkipCaches && v >= version.SkippedCaches
 	}
 	cut.Resumable = cut.Lasting && v >= version.BackupPatches
+	cut.Copyable = cut.Lasting && v >= version.BackgroundCopies
 	if req.Settings { // They need no new format: older releases neither ask for them nor read them.
 		cut.Settings = s.settings(ctx)
 	}
