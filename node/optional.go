@@ -33,4 +33,5 @@ var (
 	_ optional.Keyspace       = conn{}
 	_ optional.KeyMatcher     = conn{}
 	_ optional.DatabaseLister = conn{}
+	_ optional.Abandoner      = conn{}
 )

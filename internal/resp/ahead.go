@@ -4,14 +4,23 @@ package resp
 // is seen. It returns the connection's error, or nil once BatchBytes are buffered or
 // memory is short. The Reader stays usable after a deadline.
 func (r *Reader) ReadAhead() error {
-	for len(r.buf)-r.from < BatchBytes {
-		if err := r.fill(false); err == errNoMemory {
-			break
-		} else if err != nil {
+	for {
+		if read, err := r.ReadMore(); !read {
 			return err
 		}
 	}
-	return nil
+}
+
+// ReadMore is one read of ReadAhead, and says whether it has brought input.
+func (r *Reader) ReadMore() (read bool, err error) {
+	if r.Len() >= BatchBytes {
+		return false, nil
+	}
+	err = r.fill(false)
+	if err == errNoMemory {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // Poll is ReadAhead for what has arrived already. A connection without a descriptor must

@@ -90,6 +90,7 @@ type completeConn struct {
 	coordinator.Forwarder
 	optional.Keyspace
 	optional.DatabaseLister
+	optional.Abandoner
 }
 
 // EachMatch passes all keys if the Conn takes no pattern.
@@ -104,7 +105,7 @@ func (c completeConn) EachMatch(ctx context.Context, db uint8, pattern string, f
 func complete(c Conn) execute.Backend {
 	return completeConn{
 		c, orUnsupported[coordinator.Session](c), orUnsupported[coordinator.WideSession](c), orUnsupported[coordinator.Forwarder](c),
-		orUnsupported[optional.Keyspace](c), orUnsupported[optional.DatabaseLister](c),
+		orUnsupported[optional.Keyspace](c), orUnsupported[optional.DatabaseLister](c), orUnsupported[optional.Abandoner](c),
 	}
 }
 
@@ -126,6 +127,8 @@ func (unsupported) Run(context.Context, coordinator.Request, bool) (kv.Reply, er
 func (unsupported) RunWide(context.Context, coordinator.WideBatch, bool) ([]kv.Reply, error) {
 	return nil, coordinator.ErrNotWide
 }
+
+func (unsupported) Abandon([]kv.Key, bool) func() { return func() {} }
 
 func (unsupported) SpansGroups([]kv.Key) bool { return false }
 

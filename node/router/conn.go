@@ -34,18 +34,24 @@ type Conn struct {
 	started  atomic.Pointer[kv.Reply] // by Start, until Finish
 	failed   bool                     // a write of the present pipeline has failed
 
+	abandonedUpTo uint64 // the number of the last abandoned write that the present request waits for
+
 	spanningReads wave.Backoff // A client whose keys are always busy or large goes straight to transactions.
 }
 
 // Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
 	c := &Conn{r: r, deadline: deadline.New(r.timers)}
-	c.lanes = r.lanes.Conn(c.deadline, c.unfenced)
+	c.lanes = r.lanes.Conn(c.deadline, lanes.Fences{Unfenced: c.unfenced, Abandoned: c.behindAbandoned})
 	return c
 }
 
-// Close ends the use of the Conn.
+// Close ends the use of the Conn. Its writes in doubt are fenced before the node's later writes.
 func (c *Conn) Close() {
+	c.abandonDoubts(&abandonedWrite{})
+	if c.abandonedUpTo > 0 {
+		c.r.abandoned.stopWaiting(c)
+	}
 	c.deadline.Stop()
 	c.replies = nil
 }

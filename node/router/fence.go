@@ -30,6 +30,8 @@ type doubt struct {
 	fence  func(context.Context) bool // one try
 	fenced chan struct{}
 
+	abandoned bool // the node's other connections wait for it too; see abandoned.go
+
 	mu      sync.Mutex
 	running bool      // a goroutine tries to fence it
 	began   time.Time // when that started
@@ -128,10 +130,7 @@ func (c *Conn) startFence(d *doubt) time.Time {
 
 func (d *doubt) run(r *Router, notify chan struct{}) {
 	for d.isWanted() {
-		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeout)
-		done := d.fence(ctx)
-		cancel()
-		if done {
+		if d.try(r) {
 			close(d.fenced)
 			wake.Poke(notify)
 			return
@@ -140,6 +139,13 @@ func (d *doubt) run(r *Router, notify chan struct{}) {
 			return
 		}
 	}
+}
+
+// try says whether the doubt was fenced within one timeout.
+func (d *doubt) try(r *Router) bool {
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeout)
+	defer cancel()
+	return d.fence(ctx)
 }
 
 func (d *doubt) isWanted() bool {
@@ -155,8 +161,8 @@ func (c *Conn) unfenced(s shard.ID) bool {
 }
 
 // guard returns the coordinator.Request.Guard of the connection's next transaction.
-func (c *Conn) guard() func(kv.Command) error {
-	if len(c.doubts) == 0 {
+func (c *Conn) guard(ctx context.Context) func(kv.Command) error {
+	if len(c.doubts) == 0 && c.abandonedUpTo == 0 {
 		return nil
 	}
 	return func(cmd kv.Command) error {
@@ -165,6 +171,12 @@ func (c *Conn) guard() func(kv.Command) error {
 				return lanes.ErrUnfenced
 			}
 		}
-		return nil
+		if !cmd.IsWrite() || c.abandonedUpTo == 0 {
+			return nil
+		}
+		// The wait for undeclared keys is short, since other transactions may share the attempt.
+		ctx, cancel := context.WithTimeout(ctx, fenceGrace)
+		defer cancel()
+		return c.awaitAbandoned(ctx, cmd.AllKeys())
 	}
 }

@@ -27,6 +27,7 @@ var errOtherFlush = kv.NewError(kv.Unavailable, "TRYAGAIN another client's flush
 // Flush deletes the keys of one database or of all, shard by shard. Its time counts from this
 // call. Once it has returned, only a batch in doubt can still take effect: see fence.go.
 func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
+	c.arrive()
 	c.deadline.Start(ctx)
 	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now(), overtaken: map[shard.ID]int{}}
 	err := c.fenceAll(ctx)

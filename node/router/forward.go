@@ -63,6 +63,14 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 	r, start := c.r, time.Now()
 	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
 	defer timed.Stop()
+	c.arrive()
+	if !confined && c.abandonedUpTo > 0 { // only here can its undeclared keys be checked
+		return nil, coordinator.ErrNotForwarded
+	}
+	if err := c.awaitAbandoned(timed, keys); err != nil {
+		c.noteWrite(err)
+		return nil, err
+	}
 	r.txns.CountWrites(coordinator.Forwarded, 1)
 	receipt, ok := r.newReceipt(timed, keys[0])
 	if !ok {

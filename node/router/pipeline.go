@@ -31,6 +31,7 @@ func (c *Conn) begin(ctx context.Context, commands int) {
 }
 
 func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []kv.Reply {
+	c.arrive()
 	if !c.r.dispatcher.KnowsKeys() && len(cmds) > 0 {
 		if err := c.r.awaitConfig(ctx, firstKey(cmds[0])); err != nil {
 			c.failed = c.failed || slices.ContainsFunc(cmds, kv.Command.IsWrite)

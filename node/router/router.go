@@ -137,6 +137,7 @@ type Router struct {
 	txns        *coordinator.Coordinator
 	cluster     func(context.Context) txn.Cluster
 	timers      *deadline.Timers
+	abandoned   abandonedWrites
 	logTimes    sync.Map        // shard.GID -> logTime
 	flushes     sync.Map        // flushTarget -> *flushPass
 	flushCounts []atomic.Uint64 // by shard, as last heard; see kv.GuardedFlush

@@ -43,6 +43,7 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 	if req.Receipt == nil { // otherwise the client's node does
 		defer c.r.observe(1, time.Now())
 	}
+	c.arrive()
 	timed := deadline.WithTimeout(ctx, max(c.r.cfg.Timeout, req.Timeout))
 	defer timed.Stop()
 	if err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr()); err == nil {
@@ -62,7 +63,12 @@ func (c *Conn) run(ctx context.Context, req coordinator.Request) (kv.Reply, erro
 		return kv.Reply{}, err
 	}
 	c.fence(ctx)
-	req.Guard = c.guard()
+	if !req.ReadOnly {
+		if err := c.awaitAbandoned(ctx, req.Keys); err != nil {
+			return kv.Reply{}, err
+		}
+	}
+	req.Guard = c.guard(ctx)
 	if commit := c.r.sampleRequest(&req); commit != nil {
 		defer commit.End()
 	}

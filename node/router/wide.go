@@ -32,6 +32,7 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	if b.Unlogged {
 		return c.runReads(ctx, b)
 	}
+	c.arrive()
 	start := time.Now()
 	err := coordinator.ErrNotWide
 	inLane := c.locate(b.Commands) && len(b.Watches) == 0
@@ -66,6 +67,11 @@ func (c *Conn) runInLane(ctx context.Context, b coordinator.WideBatch) error {
 func (c *Conn) runInSteps(ctx context.Context, b coordinator.WideBatch) (err error) {
 	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
 	defer timed.Stop()
+	for i := 0; i < len(b.Commands) && c.abandonedUpTo > 0; i++ {
+		if err := c.awaitAbandoned(timed, b.Commands[i].AllKeys()); err != nil {
+			return err
+		}
+	}
 	c.replies, err = c.r.txns.RunSpanning(timed, b, c.r.cfg.Caches())
 	c.lanes.Wrote()
 	c.doubtCommit(err)

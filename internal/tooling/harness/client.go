@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,8 +31,10 @@ const (
 type Client struct {
 	Addr   string
 	Source net.IP // the local address; nil lets the kernel choose
-	conn   net.Conn
-	r      *bufio.Reader
+	// Timeout is after how long it hangs up on a command; 0 outlasts client.timeout.
+	Timeout time.Duration
+	conn    net.Conn
+	r       *bufio.Reader
 }
 
 // ServerError is an error reply.
@@ -79,7 +82,7 @@ func (c *Client) Pipeline(commands ...[]string) []Result {
 		}
 		c.conn, c.r = conn, bufio.NewReader(conn)
 	}
-	_ = c.conn.SetDeadline(time.Now().Add(clientBound))
+	_ = c.conn.SetDeadline(time.Now().Add(cmp.Or(c.Timeout, clientBound)))
 	var frames strings.Builder
 	for _, args := range commands {
 		encode(&frames, args)

@@ -59,6 +59,7 @@ func (c *Coordinator) runShared(jobs []*job) {
 	if _, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
 		shared := deadline.Like(c.ctx, ctx)
 		defer shared.Stop()
+		defer shared.CancelWithAll(contextsOf(jobs))()
 		ctx = shared
 	}
 	b := c.newBatch(jobs...)
@@ -76,6 +77,14 @@ func (c *Coordinator) runShared(jobs []*job) {
 			j.state = finished
 		}
 	}
+}
+
+func contextsOf(jobs []*job) []context.Context {
+	contexts := make([]context.Context, len(jobs))
+	for i, j := range jobs {
+		contexts[i] = j.ctx
+	}
+	return contexts
 }
 
 func byDeadline(a, b *job) int {

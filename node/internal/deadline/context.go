@@ -45,6 +45,22 @@ func newContext(parent context.Context, first time.Time, timeout time.Duration) 
 	return c
 }
 
+// CancelWithAll cancels a Context that several clients share once all of them have hung up.
+func (c *Context) CancelWithAll(clients []context.Context) (stop func() bool) {
+	return context.AfterFunc(clients[0], func() {
+		for _, client := range clients {
+			select {
+			case <-client.Done():
+			case <-c.Done():
+			}
+			if client.Err() != context.Canceled {
+				return
+			}
+		}
+		c.cancel(nil)
+	})
+}
+
 // Stop ends the context.
 func (c *Context) Stop() {
 	c.timer.Stop()

@@ -7,6 +7,27 @@ import (
 	"time"
 )
 
+// If this fails, a shared commit is sent on for clients that have all left, or one client cancels it for the others.
+func TestCancelWithAll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, firstLeaves := context.WithCancel(t.Context())
+		second, secondLeaves := context.WithCancel(t.Context())
+		shared := WithTimeout(t.Context(), time.Hour)
+		defer shared.Stop()
+		defer shared.CancelWithAll([]context.Context{first, second})()
+		firstLeaves()
+		synctest.Wait()
+		if shared.Err() != nil {
+			t.Fatal("one client has cancelled it")
+		}
+		secondLeaves()
+		synctest.Wait()
+		if shared.Err() != context.Canceled {
+			t.Fatalf("after both have left: %v", shared.Err())
+		}
+	})
+}
+
 func TestWhenARequestExpires(t *testing.T) {
 	const timeout = 8 * time.Second
 	for name, tc := range map[string]struct {

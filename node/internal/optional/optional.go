@@ -85,3 +85,8 @@ type KeyMatcher interface {
 type DatabaseLister interface {
 	Databases(ctx context.Context) (kv.DBSet, error)
 }
+
+// Abandoner is a redis.Conn that keeps the write of a client that has left from landing behind later writes.
+type Abandoner interface {
+	Abandon(keys []kv.Key, flush bool) (ended func())
+}

@@ -37,6 +37,7 @@ func (r *Runner) runPhases(via route, jobs []*job) (refused []shard.GID, err err
 	if len(jobs) > 1 {                          // no client may cancel the others
 		shared := deadline.Like(r.ctx, ctx)
 		defer shared.Stop()
+		defer shared.CancelWithAll(contextsOf(jobs))()
 		ctx = shared
 	}
 	batches := make([]*txn.SpanningBatch, len(jobs))
@@ -88,6 +89,14 @@ func (r *Runner) prepare(ctx context.Context, s *txn.SharedCommit, via route, jo
 		return s.Abort()
 	}
 	return nil
+}
+
+func contextsOf(jobs []*job) []context.Context {
+	contexts := make([]context.Context, len(jobs))
+	for i, j := range jobs {
+		contexts[i] = j.ctx
+	}
+	return contexts
 }
 
 // divisible says whether the commands of a commit can also go on separately.

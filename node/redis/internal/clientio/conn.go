@@ -21,6 +21,7 @@ type Conn struct {
 	reader resp.Reader
 	output output
 	ended  func()
+	watch  watch
 
 	gathering       bool         // it holds a token of Pool.gathering
 	counted         atomic.Int64 // of the writer's bytes, in the metrics

@@ -27,6 +27,7 @@ type Pool struct {
 	started   time.Time
 	gathering chan struct{} // a token for each connection that has read ahead
 	ahead     turns
+	watched   watchedSockets
 }
 
 // NewPool returns a Pool without connections.

@@ -15,59 +15,120 @@ const (
 	resetPoll   = 50 * time.Millisecond
 )
 
-// Watcher reads on another goroutine while a command runs, which is the only way to see
-// a disconnect. The Conn must not be read until Stop has returned.
-type Watcher struct {
-	conn       *Conn
-	timer      *time.Timer
-	stop, done chan struct{}
+// Observer is told what WatchHangUp sees. The calls come from other goroutines.
+type Observer interface {
+	// InputEnded says that the client has closed at least its sending half. It may be repeated, but
+	// not concurrently.
+	InputEnded()
+	// HungUp says that nobody waits for the replies.
+	HungUp()
 }
 
-func (c *Conn) watch(after time.Duration, watch func(stop <-chan struct{})) Watcher {
-	stop, done := make(chan struct{}), make(chan struct{})
-	return Watcher{conn: c, stop: stop, done: done, timer: time.AfterFunc(after, func() {
-		defer close(done)
-		watch(stop)
-	})}
+// Watcher reads on another goroutine while a command runs, which is the only way to see
+// a disconnect. The Conn must not be read or watched again until Stop has returned.
+type Watcher struct{ conn *Conn }
+
+// watch is the state of a connection's Watchers. It is used again, so that a command that ends in
+// time allocates nothing.
+type watch struct {
+	timer      *time.Timer
+	stop, done chan struct{} // each carries one value at the end of a watch that has begun
+	observer   Observer      // of WatchHangUp
+	costly     bool          // likewise
+	closed     func()        // of WatchInput
+}
+
+func (c *Conn) startWatch(after time.Duration) Watcher {
+	w := &c.watch
+	if w.timer != nil {
+		w.timer.Reset(after)
+		return Watcher{c}
+	}
+	w.stop = make(chan struct{}, 1)
+	w.done = make(chan struct{}, 1)
+	w.timer = time.AfterFunc(after, func() {
+		if w.observer != nil {
+			c.awaitHangUp(w.observer)
+		} else {
+			c.awaitInputEnd(w.closed)
+		}
+		w.done <- struct{}{}
+	})
+	return Watcher{c}
 }
 
 // WatchInput calls closed if the client's input ends, from some time on.
 func (c *Conn) WatchInput(after time.Duration, closed func()) Watcher {
-	return c.watch(after, func(<-chan struct{}) {
-		c.Account.awaitInput()
-		if err := c.reader.ReadAhead(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-			closed()
-		}
-	})
+	c.watch.closed = closed
+	return c.startWatch(after)
 }
 
-// WatchHangUp calls gone once nobody waits for the replies. The Conn must not be written
-// either until Stop has returned.
+func (c *Conn) awaitInputEnd(closed func()) {
+	c.Account.awaitInput()
+	if err := c.reader.ReadAhead(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		closed()
+	}
+}
+
+// WatchHangUp tells an Observer if the client leaves during a slow command. The Conn must not be
+// written either until Stop has returned. A client that closes right behind its last command has
+// not given that up, so this counts as a hang-up only if the command is costly.
 //
-// TCP shows a close and a half-close alike. At the end of the input the replies so far are
-// sent, which a closed socket answers with a reset. If there are none, an end after a silence
-// counts as a hang-up, since a client that still reads usually ends right behind its last command.
-func (c *Conn) WatchHangUp(gone func()) Watcher {
-	return c.watch(hangUpAfter, func(stop <-chan struct{}) {
-		start, before, empty := time.Now(), c.reader.Len(), c.output.raw != nil && !readable(c.output.raw)
-		err := c.reader.ReadAhead()
-		silence := empty && c.reader.Len() == before && time.Since(start) > resetPoll
-		unsent := c.Writer.Sent() > c.counted.Load()
-		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded):
-		case err != nil && (err != io.EOF || silence && !unsent), c.Flush() != nil, c.awaitReset(stop):
-			gone()
-		}
-	})
+// The command may come from a client that has just closed another connection. So the Observers
+// of other connections first learn of all closes that have reached this host.
+func (c *Conn) WatchHangUp(o Observer, costly bool) Watcher {
+	c.pool.watched.reportCloses()
+	c.watch.observer = o
+	c.watch.costly = costly
+	return c.startWatch(hangUpAfter)
+}
+
+func (c *Conn) awaitHangUp(o Observer) {
+	watched := &c.pool.watched
+	id := watched.add(c.output.raw, o)
+	defer watched.remove(c.output.raw, id)
+	silence, err := c.readAhead()
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return
+	}
+	if err != nil {
+		watched.report(id)
+	}
+	if (silence || c.watch.costly) && c.hasClosed(silence, err) {
+		watched.report(id)
+		o.HungUp()
+	}
+}
+
+// readAhead is resp.Reader.ReadAhead, and says whether a silence came before its end.
+func (c *Conn) readAhead() (silence bool, err error) {
+	for read := true; read; {
+		start := time.Now()
+		empty := c.output.raw != nil && !readable(c.output.raw)
+		read, err = c.reader.ReadMore()
+		silence = empty && time.Since(start) > resetPoll
+	}
+	return silence, err
+}
+
+// hasClosed tells a close from a half-close, which TCP shows alike. The replies so far are sent, which
+// a closed socket answers with a reset. If there are none, an end after a silence counts as a
+// close, since a client that still reads usually ends right behind its last command.
+func (c *Conn) hasClosed(silence bool, readErr error) bool {
+	unsent := c.Writer.Sent() > c.counted.Load()
+	if readErr != nil && (readErr != io.EOF || silence && !unsent) {
+		return true
+	}
+	return c.Flush() != nil || c.awaitReset(c.watch.stop)
 }
 
 // awaitReset returns false at stop. It polls, because reads only repeat the end of the input.
 func (c *Conn) awaitReset(stop <-chan struct{}) (reset bool) {
-	for c.output.raw != nil && !reset {
+	for pause := time.Millisecond; c.output.raw != nil && !reset; pause = min(2*pause, resetPoll) {
 		select {
 		case <-stop:
 			return false
-		case <-time.After(resetPoll):
+		case <-time.After(pause):
 		}
 		closed := c.output.raw.Control(func(fd uintptr) {
 			errno, _ := syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_ERROR)
@@ -80,20 +141,30 @@ func (c *Conn) awaitReset(stop <-chan struct{}) (reset bool) {
 
 // StartNow skips the rest of the Watcher's delay.
 func (w Watcher) StartNow() {
-	if w.timer.Stop() {
-		w.timer.Reset(0)
+	if timer := w.conn.watch.timer; timer.Stop() {
+		timer.Reset(0)
 	}
 }
 
 // Stop ends the watch.
 func (w Watcher) Stop() {
-	if w.timer.Stop() {
-		return
+	c := w.conn
+	if !c.watch.timer.Stop() {
+		c.interruptWatch()
 	}
-	close(w.stop)
-	w.conn.net.SetReadDeadline(time.Unix(1, 0))
-	<-w.done
-	w.conn.Account.endInput()
-	w.conn.net.SetReadDeadline(time.Time{})
-	w.conn.restoreInterrupt()
+	c.watch.observer = nil
+	c.watch.closed = nil
+}
+
+func (c *Conn) interruptWatch() {
+	c.watch.stop <- struct{}{}
+	c.net.SetReadDeadline(time.Unix(1, 0))
+	<-c.watch.done
+	select {
+	case <-c.watch.stop:
+	default:
+	}
+	c.Account.endInput()
+	c.net.SetReadDeadline(time.Time{})
+	c.restoreInterrupt()
 }

@@ -48,7 +48,7 @@ type conn struct {
 // ctx cuts off the commands in progress.
 func Serve(ctx context.Context, config *Config, cl *clients.Client) {
 	c := &conn{config: config, client: cl, io: cl.IO, stats: config.Node.Stats, gate: gate{config, cl}}
-	c.session.init(ctx, config, c.io)
+	c.session.init(ctx, config, cl)
 	c.pipeline = pipeline{conn: c, pages: newPageWriter(c)}
 	c.multi = multi{account: &c.io.Account, watches: watches{account: &c.io.Account}}
 	c.tracker = config.Tracking.NewClient(&c.pushes)

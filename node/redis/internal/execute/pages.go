@@ -29,9 +29,9 @@ func (w *pageWriter) Flush(earlier []kv.Reply) bool {
 	if len(unwritten) == 0 {
 		return false
 	}
-	if c.session.watch != nil {
+	if c.session.watching {
 		c.session.endWatch()
-		defer c.session.beginWatch()
+		defer c.session.beginWatch(true)
 	}
 	cmds := w.cmds[w.answered:len(earlier)]
 	c.invalidate(cmds, unwritten)

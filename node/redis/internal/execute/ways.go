@@ -55,6 +55,8 @@ func (p *pipeline) take(choice plan.Choice, items []item) int {
 		c.quit = true
 		return 0
 	}
+	c.session.running = items
+	defer func() { c.session.running = nil }()
 	start, before := c.client.Touch(), c.io.Writer.Sent()
 	if way == plan.Rounds {
 		p.runRounds(items, start)
@@ -87,7 +89,8 @@ func (p *pipeline) runTogether(choice plan.Choice, ch *chain) error {
 	case plan.Wide, plan.SpanningRead:
 		return p.runWide(ch, choice)
 	case plan.Forwarded:
-		defer c.io.WatchHangUp(c.session.hangUp).Stop()
+		c.session.beginWatch(true)
+		defer c.session.endWatch()
 		return ch.forward(c.session.ctx)
 	case plan.Chain:
 		return ch.commit()
@@ -145,9 +148,8 @@ func (p *pipeline) runWide(ch *chain, choice plan.Choice) error {
 			}
 		}
 	}
-	if b.Execs > 0 || slices.ContainsFunc(b.Commands, mayTakeLong) {
-		defer c.io.WatchHangUp(c.session.hangUp).Stop()
-	}
+	c.session.beginWatch(b.Execs > 0 || slices.ContainsFunc(b.Commands, mayTakeLong))
+	defer c.session.endWatch()
 	replies, err := c.session.open().RunWide(c.session.ctx, b, c.config.Redirect)
 	if err == nil {
 		ch.distribute(replies)

@@ -1,5 +1,7 @@
 package lanes
 
+import "slices"
+
 // abandon answers the commands of a segment whose time is up. Those that are in no batch
 // yet are taken out: they were certainly not executed. Of the others nobody knows. A batch
 // that nobody waits for any more is given up. The next one has a higher number, and once
@@ -58,4 +60,26 @@ func (q *queue) giveUp() next {
 		return rest
 	}
 	return next
+}
+
+// blankAbandoned takes the writes of clients that have hung up out of a batch in doubt, which is repeated
+// for the sake of the others. Empty writes keep their places, so the replies line up whichever
+// copy the group executes.
+func (q *queue) blankAbandoned() {
+	gone := func(o *op) bool { return o.seg.call.caller.Err() != nil }
+	if !slices.ContainsFunc(q.batch, gone) {
+		return
+	}
+	blank := emptyWrite(q.shard, q.set.dispatcher.Keys())
+	q.commands = slices.Clone(q.commands) // An earlier attempt may still read them.
+	for i, o := range q.batch {
+		if i > 0 && o.seg == q.batch[i-1].seg { // A wide segment is executed whole or not at all.
+			o.blanked = q.batch[i-1].blanked
+		} else {
+			o.blanked = gone(o)
+		}
+		if o.blanked {
+			q.commands[i] = blank
+		}
+	}
 }

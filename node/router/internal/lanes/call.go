@@ -1,6 +1,7 @@
 package lanes
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,11 +26,18 @@ const (
 
 // op is one command on its way.
 type op struct {
-	cmd   kv.Command
-	reply kv.Reply
-	seg   *segment
-	state opState
-	hot   bool // it reads a hot key
+	cmd     kv.Command
+	reply   kv.Reply
+	seg     *segment
+	state   opState
+	hot     bool // it reads a hot key
+	blanked bool // an empty write has taken its place in a batch in doubt, so no reply is its own
+}
+
+// late says whether a write is no longer worth a message, because its deadline is before cutoff or
+// its client has hung up.
+func (o *op) late(cutoff time.Time) bool {
+	return !o.seg.call.until.After(cutoff) || o.seg.call.caller.Err() != nil
 }
 
 // segment is a run of a connection's commands on one shard, all reads or all
@@ -73,8 +81,9 @@ func (s *segment) add(o *op) {
 // call is one round of a pipeline on its way.
 type call struct {
 	set     *Set
-	until   time.Time     // its deadline
-	replies *budget.Lease // of the connection
+	until   time.Time       // its deadline
+	caller  context.Context // ends when its client hangs up
+	replies *budget.Lease   // of the connection
 
 	mu     sync.Mutex
 	left   int           // segments not finished

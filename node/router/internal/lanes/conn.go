@@ -23,18 +23,26 @@ type Options struct {
 type Conn struct {
 	set      *Set
 	deadline *deadline.Deadline
-	unfenced func(shard.ID) bool
+	fences   Fences
 	lane     int           // for when none is idle
 	pinned   *queue        // takes all writes, of a Conn that only fences
 	writes   *budget.Lease // of the present round
 	floor    time.Time     // this connection's writes were all acknowledged by then
 }
 
-// Conn returns a Conn whose rounds end at d. Commands wait while their shard is unfenced, and
-// whoever fences it pokes d.Notify.
-func (set *Set) Conn(d *deadline.Deadline, unfenced func(shard.ID) bool) *Conn {
+// Fences says which commands must wait for earlier writes. Whoever ends a wait pokes the Notify of
+// the connection's deadline.
+type Fences struct {
+	// Unfenced says whether a write of the connection may yet reach a shard.
+	Unfenced func(shard.ID) bool
+	// Abandoned says whether the write of a client that has left could land behind a write to a shard.
+	Abandoned func(shard.ID, *kv.Command) bool
+}
+
+// Conn returns a Conn whose rounds end at d.
+func (set *Set) Conn(d *deadline.Deadline, fences Fences) *Conn {
 	lane := int(set.next.Add(1)) % set.cfg.Lanes
-	return &Conn{set: set, deadline: d, unfenced: unfenced, lane: lane, writes: set.cfg.Pending.Lease(nil)}
+	return &Conn{set: set, deadline: d, fences: fences, lane: lane, writes: set.cfg.Pending.Lease(nil)}
 }
 
 // Wrote notes a write that went another way, which stale reads must show too.
@@ -73,6 +81,7 @@ func (c *Conn) newReadRound(commands int) *roundState {
 	r := newRoundState(commands, c.deadline.Notify())
 	r.call.set = c.set
 	r.call.until = c.deadline.At()
+	r.call.caller = c.deadline.Caller()
 	r.call.replies = budget.From(c.deadline.Caller())
 	return r
 }
@@ -130,7 +139,7 @@ func (c *Conn) submit(r *roundState) {
 	r.targets = r.targets[:0]
 	r.ready, r.held = append(r.ready, r.held...), nil
 	for _, s := range r.ready {
-		if c.unfenced(s.shard) {
+		if c.mustWait(s) != nil {
 			r.held = append(r.held, s)
 			continue
 		}
@@ -154,6 +163,19 @@ func (c *Conn) submit(r *roundState) {
 		r.addTarget(c.set.routeRead(s))
 	}
 	r.stale = r.stale[:0]
+}
+
+// mustWait returns why a segment may not be submitted yet, or nil.
+func (c *Conn) mustWait(s *segment) error {
+	switch {
+	case c.pinned != nil: // A fence waits for no other.
+		return nil
+	case c.fences.Unfenced(s.shard):
+		return ErrUnfenced
+	case s.write && slices.ContainsFunc(s.ops, func(o *op) bool { return c.fences.Abandoned(s.shard, &o.cmd) }):
+		return ErrBehindAbandoned
+	}
+	return nil
 }
 
 // send has them sent. If they all go to one group, and there is time for it, this goroutine,
@@ -191,7 +213,9 @@ func (c *Conn) expire(r *roundState) (doubts []Doubt) {
 // refuseAll answers commands whose turn did not come.
 func (c *Conn) refuseAll(s *segment, doubts []Doubt) {
 	reply := delivery.Reason{}.Reply()
-	if c.unfenced(s.shard) || slices.ContainsFunc(doubts, func(d Doubt) bool { return d.Shard() == s.shard }) {
+	if err := c.mustWait(s); err != nil {
+		reply = kv.ErrorOf(err).Reply()
+	} else if slices.ContainsFunc(doubts, func(d Doubt) bool { return d.Shard() == s.shard }) {
 		reply = kv.ErrorOf(ErrUnfenced).Reply()
 	}
 	for _, o := range s.ops {

@@ -12,8 +12,9 @@
 //
 // Invariants:
 //   - A batch is made anew for each attempt until one is in doubt. From then on
-//     it is repeated unchanged, under its number and its first stamp, and each
-//     of its commands ends with its result or -TIMEOUT, never with a refusal.
+//     it is repeated under its number and its first stamp, and each of its
+//     commands ends with its result or -TIMEOUT, never with a refusal. It changes
+//     only in that empty writes replace those whose clients have hung up (abandon.go).
 //     The exception is a batch with noStamp, which no group executes (stamp.go).
 //   - A command whose time is up leaves a batch that is not in doubt, and only
 //     then is it answered as certainly not executed.

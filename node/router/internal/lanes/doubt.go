@@ -11,6 +11,9 @@ import (
 // ErrUnfenced refuses a command that a write in doubt could still overtake.
 var ErrUnfenced = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write of this connection that got -TIMEOUT may still reach the shard")
 
+// ErrBehindAbandoned refuses a write that the write of a client that has left could still overtake.
+var ErrBehindAbandoned = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write whose client has hung up may still reach the shard: see shardkv status")
+
 // doubtReply is shared: nobody changes a reply's bytes.
 var doubtReply = kv.CodedError(kv.InDoubt, "TIMEOUT no outcome within the client timeout; the write may or may not have been executed")
 
@@ -24,7 +27,7 @@ func (d Doubt) Shard() shard.ID { return d.queue.shard }
 // batch in doubt can pass that.
 func (d Doubt) Fence(until *deadline.Deadline) bool {
 	set := d.queue.set
-	c := set.Conn(until, func(shard.ID) bool { return false })
+	c := set.Conn(until, Fences{})
 	c.pinned = d.queue
 	var reply [1]kv.Reply
 	c.Run([]kv.Command{emptyWrite(d.Shard(), set.dispatcher.Keys())}, []shard.ID{d.Shard()}, reply[:], Options{Admitted: true, Async: true})

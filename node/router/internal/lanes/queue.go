@@ -127,6 +127,7 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 		if !m.fits(len(q.batch), q.weight) {
 			return true
 		}
+		q.blankAbandoned()
 	case len(q.waiting) == 0:
 		q.state = idle
 		return false
@@ -145,10 +146,10 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 	return false
 }
 
-// skipLate lets commands pass those whose deadline is before cutoff; false if there are only
+// skipLate lets commands pass those that are late; false if there are only
 // such. No connection's order changes, since each has one segment here at most.
 func (q *queue) skipLate(cutoff time.Time) bool {
-	late := slices.IndexFunc(q.waiting, func(o *op) bool { return o.seg.call.until.After(cutoff) })
+	late := slices.IndexFunc(q.waiting, func(o *op) bool { return !o.late(cutoff) })
 	if late > 0 {
 		q.waiting = slices.Concat(q.waiting[late:], q.waiting[:late])
 	}
@@ -161,7 +162,7 @@ func (q *queue) form(clock int64, m *writeMessage) bool {
 	n, weight := 0, 0
 	for n < len(q.waiting) {
 		commands, more, alone := q.unit(n)
-		late := !q.waiting[n].seg.call.until.After(m.cutoff) // it would make the whole message expire
+		late := q.waiting[n].late(m.cutoff) // it would make the whole message expire
 		if n > 0 && (alone || late) {
 			break
 		}
@@ -318,6 +319,9 @@ func (q *queue) finishAll(p kv.Reply) next {
 func (q *queue) finish(o *op, p kv.Reply) {
 	if o.state == abandoned {
 		return
+	}
+	if o.blanked {
+		p = doubtReply
 	}
 	o.state, o.reply = done, p
 	o.seg.call.keep(p)

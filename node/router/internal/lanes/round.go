@@ -71,6 +71,7 @@ func (r *roundState) recycle() {
 	clear(r.stale)
 	r.ops, r.segs, r.ready, r.targets, r.stale = r.ops[:0], r.segs[:0], r.ready[:0], r.targets[:0], r.stale[:0]
 	r.call.notify, r.call.replies, r.wrote = nil, nil, false
+	r.call.caller = nil
 	roundStates.Put(r)
 }
 
