@@ -231,6 +231,17 @@ type namedConn struct {
 
 func (c *namedConn) RemoteAddr() net.Addr { return c.remote }
 
+func (c *namedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && !c.fence.heard.Load() { // Storing each time would make the cores contend.
+		c.fence.heard.Store(true)
+	}
+	return n, err
+}
+
+// Heard says whether anything has come from another node since the last call.
+func (t *Transport) Heard() bool { return t.fence.heard.Swap(false) }
+
 func (c *namedConn) Close() error {
 	err := c.Conn.Close()
 	c.once.Do(func() {

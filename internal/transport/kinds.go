@@ -91,6 +91,7 @@ var (
 	KindBackupHistory = declare(190, rule{since: version.V3, lifetime: unlimited}) // backups
 	KindBackupsKnown  = declare(191, rule{since: version.V5})                      // backups
 	KindSyncTime      = declare(197, rule{since: version.V4})                      // slowdisk
+	KindWentOn        = declare(198, rule{since: version.V8})                      // absence
 	KindPlannerInput  = declare(205, rule{since: version.V3})                      // rebalance
 	KindMembership    = declare(206, rule{since: version.V3})                      // rebalance
 	KindStoredBytes   = declare(207, rule{since: version.V4})                      // rebalance: a replica's size on disk

@@ -17,6 +17,7 @@ import (
 type fence struct {
 	raising sync.Mutex // held while a new version is saved
 	version atomic.Uint32
+	heard   atomic.Bool // see Transport.Heard
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{} // all that have finished their handshake

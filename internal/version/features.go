@@ -94,6 +94,7 @@ const (
 	SharedRecency     = V7 // The order of eviction is neither saved nor passed on to other replicas.
 	WriteMix          = V7 // No warning says that most writes span groups.
 
+	AbsenceChecks    = V8 // A node that was away closes its clients' connections even if no other node has gone on.
 	BackgroundCopies = V8 // No restore point is saved while a full one is copied.
 	DeletedUsers     = V8 // A cluster does not remember which users were deleted.
 	Once             = V8 // A write with the prefix ONCE is refused.

@@ -45,10 +45,11 @@ type Config struct {
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: its reads are linearizable
 	Balance       Balance       // where reads are forwarded to
 	Metrics       Metrics
-	LookedUp      func(kv.Lookups) // is told of the hits and misses of transactions; optional
-	Traffic       Traffic          // optional
-	Commits       *commits.Sampler // optional
-	Caches        func() kv.DBSet  // the databases whose writers may wait for eviction; optional
+	LookedUp      func(kv.Lookups)     // is told of the hits and misses of transactions; optional
+	Traffic       Traffic              // optional
+	Commits       *commits.Sampler     // optional
+	Caches        func() kv.DBSet      // the databases whose writers may wait for eviction; optional
+	MaySend       func(shard.GID) bool // false holds back all messages to a group, as if it were unreachable; optional
 
 	ClusterVersion func() version.Cluster // decides the form of SCAN cursors; nil: version.Latest
 }
@@ -151,7 +152,7 @@ func Open(c Config) (*Router, error) {
 		return nil, fmt.Errorf("router: %w", err)
 	}
 	r := &Router{cfg: c, flushCounts: make([]atomic.Uint64, c.Shards)}
-	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout)
+	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout, c.MaySend)
 	r.ctx = r.dispatcher.Context()
 	r.timers = deadline.NewTimers(r.ctx, c.Timeout)
 	r.lanes = lanes.New(r.dispatcher, lanes.Config{

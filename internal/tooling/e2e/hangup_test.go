@@ -49,10 +49,6 @@ func stall(t *testing.T, d time.Duration, nodes ...*harness.Node) {
 	}
 }
 
-func without(nodes []*harness.Node, n *harness.Node) []*harness.Node {
-	return slices.DeleteFunc(slices.Clone(nodes), func(other *harness.Node) bool { return other == n })
-}
-
 // If this fails, a write whose client has hung up replaces a later one, or keeps its connection's place.
 func TestHangUpsDuringAStall(t *testing.T) {
 	skipIfShort(t)
@@ -66,8 +62,8 @@ func TestHangUpsDuringAStall(t *testing.T) {
 	must(t, c.Start())
 	must(t, c.AwaitServing(3*formBound))
 	for _, d := range []time.Duration{8 * time.Second, 1500 * time.Millisecond, 3500 * time.Millisecond} {
-		for _, n := range []*harness.Node{leader(t, c, 1), without(c.Nodes, leader(t, c, 1))[0]} {
-			writeThroughStall(t, n, clients, func() { stall(t, d, without(c.Nodes, n)...) })
+		for _, n := range []*harness.Node{leader(t, c, 1), others(c, leader(t, c, 1))[0]} {
+			writeThroughStall(t, n, clients, func() { stall(t, d, others(c, n)...) })
 			must(t, c.AwaitServing(3*formBound))
 		}
 	}
@@ -143,11 +139,11 @@ func TestAbandonedPopsTakeNoLaterJob(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	c := three(t, 1)
-	n := without(c.Nodes, leader(t, c, 1))[0]
+	n := others(c, leader(t, c, 1))[0]
 	var done sync.WaitGroup
 	pops := [][]string{{"RPOP"}, {"BRPOP", "0"}, {"LMOVE", "taken", "LEFT", "LEFT"}, {"BLMOVE", "taken", "LEFT", "LEFT", "0"}}
 	const queues = 40
-	for _, other := range without(c.Nodes, n) {
+	for _, other := range others(c, n) {
 		must(t, other.Pause())
 	}
 	var hungUp sync.WaitGroup
@@ -166,7 +162,7 @@ func TestAbandonedPopsTakeNoLaterJob(t *testing.T) {
 		})
 	}
 	hungUp.Wait()
-	for _, other := range without(c.Nodes, n) {
+	for _, other := range others(c, n) {
 		must(t, other.Resume())
 	}
 	done.Wait()
@@ -189,7 +185,7 @@ func TestWriteAndClose(t *testing.T) {
 		"plain": "SET plain v\r\n", "behind": "PING\r\nSET behind v\r\n", "spread": "MSET spread v other v\r\n",
 		"script": "EVAL \"return redis.call('SET', KEYS[1], 'v')\" 1 script\r\n",
 	}
-	for _, other := range without(c.Nodes, n) {
+	for _, other := range others(c, n) {
 		must(t, other.Pause())
 	}
 	for _, request := range requests {
@@ -198,7 +194,7 @@ func TestWriteAndClose(t *testing.T) {
 		_, err = conn.Write([]byte(request))
 		must(t, errors.Join(err, conn.Close()))
 	}
-	stall(t, 700*time.Millisecond, without(c.Nodes, n)...)
+	stall(t, 700*time.Millisecond, others(c, n)...)
 	client := dial(t, n)
 	for key := range requests {
 		if err := harness.Await(leaderBound, func(ctx context.Context) error { return client.Get(ctx, key).Err() }); err != nil {

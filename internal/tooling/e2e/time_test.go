@@ -37,9 +37,9 @@ func do(t *testing.T, n *harness.Node, args ...string) any {
 	return reply
 }
 
-// TestPausedLeader stops the threads of a leader for 3 s. Reads that reach it
+// TestPausedLeader stops the threads of a leader until another has been elected. Reads that reach it
 // meanwhile are answered once it goes on, and must not show what was
-// overwritten in the meantime.
+// overwritten in the meantime. A longer pause would make it close their connections.
 func TestPausedLeader(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -74,7 +74,7 @@ func TestPausedLeader(t *testing.T) {
 				answers <- reply
 			}()
 		}
-		<-time.After(3*time.Second - time.Since(paused))
+		<-time.After(100 * time.Millisecond)
 		must(t, victim.Resume())
 		answered := 0
 		for range conns {

@@ -16,6 +16,8 @@ type Conn struct {
 	Account Account
 	Pace    Pace
 
+	Established time.Time // when the client connected, which may be long before it was accepted
+
 	pool   *Pool
 	net    net.Conn
 	reader resp.Reader
@@ -37,6 +39,10 @@ func (p *Pool) NewConn(n net.Conn, ended func()) *Conn {
 	c.Account.init(c)
 	c.Pace = Pace{conn: c, most: 1}
 	c.output.init(n, p.config.OutputLimit, p.config.WriteTimeout, p.config.Slow.Inc, &c.Account)
+	c.Established = time.Now()
+	if c.output.raw != nil {
+		c.Established = c.Established.Add(-ageOf(c.output.raw))
+	}
 	c.reader.Init(n)
 	c.reader.CountIn(&c.Account)
 	c.Writer = resp.NewWriter(&c.output)

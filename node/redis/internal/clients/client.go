@@ -54,6 +54,7 @@ type Client struct {
 	Subscriber atomic.Pointer[pubsub.Subscriber]
 	Tracker    atomic.Pointer[tracking.Client] // nil until the connection is served
 	FirstMoved atomic.Pointer[time.Time]       // when a node that leaves first sent it -MOVED
+	HangUp     atomic.Pointer[func()]          // ends its commands on data; nil before the first, and while a subscriber runs none
 
 	// Only the connection uses these, to recognize a client that polls Sentinel.
 	AskedMaster bool // since its last SENTINEL SENTINELS

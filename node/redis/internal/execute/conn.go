@@ -41,6 +41,7 @@ type conn struct {
 	poller     blocking.Poller
 	forwarded  bool // it stands for a client of another node, and has no io
 	redirected bool // see checkDeparture
+	outdated   bool // the node has been replaced since the client connected
 	quit       bool // close after the replies so far
 }
 
@@ -78,6 +79,7 @@ func (c *conn) serve() (err error) {
 		if requests, err = c.io.Next(requests); err != nil {
 			break
 		}
+		c.outdated = c.config.Outdated != nil && c.config.Outdated(c.session.ctx, c.io.Established)
 		c.pushes.pause()
 		c.checkDeparture()
 		c.pipeline.run(requests)

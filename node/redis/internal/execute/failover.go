@@ -7,9 +7,13 @@ import (
 	"shardkv/node/redis/internal/introspect"
 )
 
-// mustDisconnect says whether a command ends the connection, because its client is looking for the
-// master and should ask another node. An open transaction is then discarded as a whole.
+// mustDisconnect says whether a command ends the connection, because its client may have repeated it
+// elsewhere, or is looking for the master and should ask another node. An open transaction is then
+// discarded as a whole.
 func (p *pipeline) mustDisconnect(cmd *command.Command, args [][]byte) bool {
+	if p.conn.outdated {
+		return !p.conn.client.Subscribed() || !cmd.ChangesSubscriptions() && cmd.FullName != "ping"
+	}
 	if cmd.FullName == "exec" {
 		return slices.ContainsFunc(p.conn.multi.queue, func(k call) bool { return p.mustDisconnect(k.cmd, k.args) })
 	}

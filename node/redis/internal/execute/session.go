@@ -46,6 +46,9 @@ func (s *session) open() Backend {
 	if s.backend == nil {
 		s.backend = s.config.Backend()
 	}
+	if s.client != nil && s.client.HangUp.Load() == nil { // A forwarded chain has no client here.
+		s.client.HangUp.Store(new(s.hangUp))
+	}
 	return s.backend
 }
 
@@ -84,6 +87,9 @@ func (s *session) noteError(p kv.Reply) {
 // The refusals that follow poll no more, or a busy connection would never recover.
 func (s *session) endBatch() {
 	s.endWatch() // that of a blocking pop
+	if s.client.Subscribed() {
+		s.client.HangUp.Store(nil)
+	}
 	s.missedNode = false
 	if s.newError {
 		s.newError = false

@@ -42,6 +42,7 @@ type Dispatcher struct {
 	table    Table
 	self     string
 	timeout  time.Duration
+	maySend  func(shard.GID) bool
 	pacer    pacer
 	senders  *workers.Pool[func()]
 	sessions sync.Map // shard.GID -> *leaderSession
@@ -53,9 +54,10 @@ type Dispatcher struct {
 	wg     sync.WaitGroup
 }
 
-// Open starts the Dispatcher of the node self, whose clients wait for timeout.
-func Open(table Table, shards int, self string, timeout time.Duration) *Dispatcher {
-	d := &Dispatcher{Locator: newLocator(table, shards), table: table, self: self, timeout: timeout, pacer: pacer{kick: make(chan struct{}, 1)}}
+// Open starts the Dispatcher of the node self, whose clients wait for timeout. maySend is optional,
+// and holds back the messages to a group while it says false.
+func Open(table Table, shards int, self string, timeout time.Duration, maySend func(shard.GID) bool) *Dispatcher {
+	d := &Dispatcher{Locator: newLocator(table, shards), table: table, self: self, timeout: timeout, maySend: maySend, pacer: pacer{kick: make(chan struct{}, 1)}}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.senders = workers.New(func(f func()) { f() }, d.Start, d.ctx.Done())
 	d.wg.Go(d.pace)
@@ -126,6 +128,9 @@ func Call[A any](d *Dispatcher, m Message, shardOf func(int) shard.ID, send func
 			}
 		}
 		return nil, &Failure{Why: Reason{Cause: NoLeader, Group: m.Group}}
+	}
+	if d.maySend != nil && !d.maySend(m.Group) {
+		return nil, &Failure{Why: Reason{Cause: Unreachable, Group: m.Group}}
 	}
 	s := d.sessionOf(m.Group, node)
 	ctx := s.begin(m.Until)

@@ -38,7 +38,7 @@ func (stacks) Judge(Request[bool], shard.GID, string) (Reason, bool) { return Re
 func TestLocalLeaderIsCalledDirectly(t *testing.T) {
 	for _, leader := range []string{"self", "other"} {
 		synctest.Test(t, func(t *testing.T) {
-			d := Open(oneLeader{node: leader}, 1, "self", time.Minute)
+			d := Open(oneLeader{node: leader}, 1, "self", time.Minute, nil)
 			defer d.Close()
 			s := NewService(d, stacks{})
 			stack := s.Deliver(t.Context(), Request[bool]{})[0].Answer
@@ -68,7 +68,7 @@ func (groups) Judge(Request[bool], shard.GID, shard.GID) (Reason, bool) { return
 
 func TestRequestMayNameItsGroup(t *testing.T) {
 	for _, leader := range []string{"self", "other"} {
-		d := Open(oneLeader{node: leader}, 1, "self", time.Minute)
+		d := Open(oneLeader{node: leader}, 1, "self", time.Minute, nil)
 		if got := NewService(d, groups{}).Deliver(t.Context(), Request[bool]{Group: 2})[0].Answer; got != 2 {
 			t.Errorf("leader %s: group %d was asked", leader, got)
 		}

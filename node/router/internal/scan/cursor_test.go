@@ -28,7 +28,7 @@ type keyspace struct {
 
 func newKeyspace(t *testing.T, shards int, v version.Cluster, keys []string) *keyspace {
 	k := &keyspace{owners: slices.Repeat([]shard.GID{1}, shards), version: v, keys: keys, byShard: map[shard.ID][]string{}}
-	d := delivery.Open(k, shards, "n1", time.Minute)
+	d := delivery.Open(k, shards, "n1", time.Minute, nil)
 	t.Cleanup(d.Close)
 	k.scanner = New(d, k.Walk, func() version.Cluster { return k.version })
 	slices.SortFunc(keys, func(a, b string) int { return cmp.Compare(k.offset(a), k.offset(b)) })

@@ -1,0 +1,161 @@
+package absence
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"shardkv/internal/tooling/calltest"
+)
+
+// world is nodes that hear each other unless one of them is paused or unplugged.
+type world struct {
+	monitors map[string]*Monitor
+
+	mu                sync.Mutex
+	paused, unplugged string // the nodes' letters
+	resumed           chan struct{}
+	replaced          []string
+}
+
+func newWorld(t *testing.T, nodes string, canAsk bool) *world {
+	w := &world{monitors: map[string]*Monitor{}}
+	network := new(calltest.Network)
+	network.Inject(func(from, to string) calltest.Fault {
+		if w.away(from) || w.away(to) {
+			return calltest.Hang
+		}
+		return calltest.None
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	t.Cleanup(func() {
+		cancel()
+		running.Wait()
+	})
+	for node := range strings.SplitSeq(nodes, "") {
+		others := strings.Split(strings.Replace(nodes, node, "", 1), "")
+		m := New(Config{
+			Net: network.Port(node),
+			Heard: func() bool {
+				w.run(node)
+				return !w.away(node) && slices.ContainsFunc(others, func(other string) bool { return !w.away(other) })
+			},
+			Others: func() []string {
+				if !canAsk {
+					return nil
+				}
+				return others
+			},
+			CanAsk: func() bool { return canAsk },
+			Alone:  func() bool { return len(others) == 0 },
+			Replaced: func(time.Time) {
+				if w.monitors[node].Present() {
+					t.Errorf("%s sends commands before it has closed its connections", node)
+				}
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				w.replaced = append(w.replaced, node)
+			},
+		})
+		w.monitors[node] = m
+	}
+	for _, m := range w.monitors {
+		running.Go(func() { m.Run(ctx) })
+	}
+	<-time.After(10*time.Second + time.Millisecond)
+	return w
+}
+
+func (w *world) away(node string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return strings.Contains(w.paused+w.unplugged, node)
+}
+
+// run blocks while a node is paused.
+func (w *world) run(node string) {
+	w.mu.Lock()
+	paused := strings.Contains(w.paused, node)
+	resumed := w.resumed
+	w.mu.Unlock()
+	if paused {
+		<-resumed
+	}
+}
+
+// takeAway begins a fault, and returns the function that ends it.
+func (w *world) takeAway(paused, unplugged string) (giveBack func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.paused = paused
+	w.unplugged = unplugged
+	w.resumed = make(chan struct{})
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.paused = ""
+		w.unplugged = ""
+		close(w.resumed)
+	}
+}
+
+func TestWhoIsReplaced(t *testing.T) {
+	for name, tc := range map[string]struct {
+		nodes, paused, unplugged string
+		lasts                    time.Duration
+		beforeFinalize           bool
+		replaced                 string
+	}{
+		"a paused node":                   {nodes: "abc", paused: "a", lasts: 2100 * time.Millisecond, replaced: "a"},
+		"an unplugged node":               {nodes: "abc", unplugged: "a", lasts: 2100 * time.Millisecond, replaced: "a"},
+		"a long absence":                  {nodes: "abc", unplugged: "a", lasts: time.Hour, replaced: "a"},
+		"two of five":                     {nodes: "abcde", paused: "a", unplugged: "b", lasts: time.Minute, replaced: "ab"},
+		"a short pause":                   {nodes: "abc", paused: "a", lasts: 1700 * time.Millisecond},
+		"a short loss":                    {nodes: "abc", unplugged: "a", lasts: 1700 * time.Millisecond},
+		"a lone node":                     {nodes: "a", paused: "a", lasts: time.Minute},
+		"the whole cluster":               {nodes: "abc", paused: "abc", lasts: time.Minute},
+		"two of three":                    {nodes: "abc", paused: "ab", lasts: 8 * time.Second},
+		"the whole network":               {nodes: "abc", unplugged: "abc", lasts: 8 * time.Second},
+		"a pause before finalize":         {nodes: "abc", paused: "a", lasts: 3 * time.Second, beforeFinalize: true, replaced: "a"},
+		"a loss before finalize":          {nodes: "abc", unplugged: "a", lasts: 3 * time.Second, beforeFinalize: true, replaced: "a"},
+		"a lone node before finalize":     {nodes: "a", paused: "a", lasts: time.Minute, beforeFinalize: true},
+		"a short pause before finalizing": {nodes: "abc", paused: "a", lasts: time.Second, beforeFinalize: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, tc.nodes, !tc.beforeFinalize)
+				a := w.monitors["a"]
+				before := time.Now()
+				giveBack := w.takeAway(tc.paused, tc.unplugged)
+				<-time.After(tc.lasts)
+				if a.Present() != (tc.lasts < awayAfter) {
+					t.Errorf("present at the end of the fault: %v", a.Present())
+				}
+				giveBack()
+				if tc.unplugged != "" { // Only a pause makes commands that need no group wait.
+					<-time.After(2 * time.Second)
+				}
+				if outdated := a.Outdated(t.Context(), before); outdated != (tc.replaced != "") {
+					t.Errorf("an old connection is outdated: %v", outdated)
+				}
+				after := time.Now()
+				<-time.After(10 * time.Second)
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				if got := strings.Join(slices.Sorted(slices.Values(w.replaced)), ""); got != tc.replaced {
+					t.Errorf("replaced: %q, want %q", got, tc.replaced)
+				}
+				for node, m := range w.monitors {
+					if !m.Present() || m.Outdated(t.Context(), after) {
+						t.Errorf("%s does not serve new connections", node)
+					}
+				}
+			})
+		})
+	}
+}

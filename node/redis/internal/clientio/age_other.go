@@ -1,0 +1,11 @@
+//go:build !linux
+
+package clientio
+
+import (
+	"syscall"
+	"time"
+)
+
+// ageOf takes a socket to be as old as its acceptance.
+func ageOf(syscall.RawConn) time.Duration { return 0 }

@@ -1,0 +1,92 @@
+package clientio
+
+import (
+	"net"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+type observer struct {
+	inputEnded chan struct{}
+	once       sync.Once
+}
+
+func (o *observer) InputEnded() { o.once.Do(func() { close(o.inputEnded) }) }
+func (o *observer) HungUp()     {}
+
+func newTestPool() *Pool {
+	counter := prometheus.NewCounter(prometheus.CounterOpts{})
+	return NewPool(Config{Total: 1 << 30, Slow: counter, Sent: counter})
+}
+
+// connect returns both ends of a TCP connection, which is accepted after a delay.
+func connect(t *testing.T, p *Pool, delay time.Duration) (client net.Conn, server *Conn) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err = net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	<-time.After(delay)
+	accepted, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server = p.NewConn(accepted, func() {})
+	t.Cleanup(server.Close)
+	return client, server
+}
+
+func TestWatchingAQuickCommandAllocatesNothing(t *testing.T) {
+	_, c := connect(t, newTestPool(), 0)
+	o := new(observer)
+	if n := testing.AllocsPerRun(100, func() { c.WatchHangUp(o, false).Stop() }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+// If this fails, a client's next write overtakes the news that it has given up its last one.
+func TestCommandsLearnOfEarlierCloses(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs epoll")
+	}
+	p := newTestPool()
+	client, old := connect(t, p, 0)
+	_, next := connect(t, p, 0)
+	o := &observer{inputEnded: make(chan struct{})}
+	id := p.watched.add(old.output.raw, o) // as if its goroutine got no processor
+	defer p.watched.remove(old.output.raw, id)
+	client.Close()
+	if _, err := old.Next(nil); err == nil { // It returns once the close has arrived.
+		t.Fatal("the input has not ended")
+	}
+	next.WatchHangUp(new(observer), false).Stop()
+	select {
+	case <-o.inputEnded:
+	default:
+		t.Error("the close was not reported")
+	}
+}
+
+// If this fails, a connection that has waited for a paused node counts as new.
+func TestEstablishedIncludesTheBacklog(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs TCP_INFO")
+	}
+	const delay = 200 * time.Millisecond
+	const clockTick = 20 * time.Millisecond
+	begin := time.Now()
+	_, c := connect(t, newTestPool(), delay)
+	if time.Since(c.Established) < delay-clockTick || c.Established.Before(begin.Add(-clockTick)) {
+		t.Errorf("it was established %v ago, and dialled %v ago", time.Since(c.Established), time.Since(begin))
+	}
+}
