@@ -85,6 +85,7 @@ func (a *abandonedWrites) stopWaiting(c *Conn) {
 // keys, or all of them if it is a flush. Any goroutine may call Abandon, and that of the connection
 // must call ended after the request.
 func (c *Conn) Abandon(keys []kv.Key, flush bool) (ended func()) {
+	keys = keys[:min(len(keys), kv.MaxKeys)] // The others wait only for what is in doubt afterwards.
 	w := &abandonedWrite{owner: c, keys: make(map[kv.Key]bool, len(keys)), flush: flush}
 	for _, key := range keys {
 		w.keys[key] = true
