@@ -133,6 +133,8 @@ func (w *lateWorld) try(t *testing.T, row lateRequest) {
 // giveUp sends a request whose call is held back. A Redis client waits for its error. The
 // command line would wait for up to a minute, so it is interrupted.
 func (w *lateWorld) giveUp(t *testing.T, row lateRequest) {
+	conn := &harness.Client{Addr: w.sender.Client}
+	defer conn.Close() // This makes the node fence the request, and that call must not be held.
 	w.holder.choose(w.senderID(t), row.kind, row.text)
 	defer w.holder.choose("", 0, "")
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -140,7 +142,7 @@ func (w *lateWorld) giveUp(t *testing.T, row lateRequest) {
 	defer client.Wait()
 	defer interrupt()
 	client.Go(func() {
-		out, err := w.run(ctx, w.sender, row.request)
+		out, err := w.runOn(ctx, w.sender, conn, row.request)
 		t.Log(out, err)
 		if strings.Contains(fmt.Sprint(err), context.DeadlineExceeded.Error()) {
 			t.Error("the error is not worded for a user")
@@ -183,6 +185,10 @@ func (w *lateWorld) awaitHolder(t *testing.T, holding bool) (answers []byte) {
 func (w *lateWorld) run(ctx context.Context, n *harness.Node, script string) (out string, err error) {
 	conn := &harness.Client{Addr: n.Client}
 	defer conn.Close()
+	return w.runOn(ctx, n, conn, script)
+}
+
+func (w *lateWorld) runOn(ctx context.Context, n *harness.Node, conn *harness.Client, script string) (out string, err error) {
 	for step := range strings.SplitSeq("AUTH "+latePassword+"; "+script, "; ") {
 		args := strings.Split(step, " ")
 		for i, arg := range args {
