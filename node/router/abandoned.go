@@ -83,8 +83,11 @@ func (a *abandonedWrites) stopWaiting(c *Conn) {
 
 // Abandon says that the client of the present request has closed its connection. The request writes
 // keys, or all of them if it is a flush. Any goroutine may call Abandon, and that of the connection
-// must call ended after the request.
+// must call ended after the request. From then on the node fences the connection's writes in doubt.
 func (c *Conn) Abandon(keys []kv.Key, flush bool) (ended func()) {
+	if len(keys) == 0 && !flush {
+		return func() { c.abandonDoubts(&abandonedWrite{}) }
+	}
 	keys = keys[:min(len(keys), kv.MaxKeys)] // The others wait only for what is in doubt afterwards.
 	w := &abandonedWrite{owner: c, keys: make(map[kv.Key]bool, len(keys)), flush: flush}
 	for _, key := range keys {

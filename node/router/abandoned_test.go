@@ -77,7 +77,7 @@ func TestAbandonedWriteInADeadGroup(t *testing.T) {
 				return fate{reply: []machine.BatchReply{{Replies: []kv.Reply{kv.ErrorReply("OOM full")}}}}
 			}
 			return fate{}
-		}).Close()
+		}).Abandon(nil, false)()
 		c := r.Conn()
 		start := time.Now()
 		expect(t, do(t, c, "SET "+key(2, "k")+" v", "GET "+k), "OK", "nil")

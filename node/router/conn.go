@@ -46,9 +46,8 @@ func (r *Router) Conn() *Conn {
 	return c
 }
 
-// Close ends the use of the Conn. Its writes in doubt are fenced before the node's later writes.
+// Close ends the use of the Conn.
 func (c *Conn) Close() {
-	c.abandonDoubts(&abandonedWrite{})
 	if c.abandonedUpTo > 0 {
 		c.r.abandoned.stopWaiting(c)
 	}

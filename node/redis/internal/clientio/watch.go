@@ -36,6 +36,10 @@ type watch struct {
 	observer   Observer      // of WatchHangUp
 	costly     bool          // likewise
 	closed     func()        // of WatchInput
+
+	// A request may try several ways, so these last from one watch to the next until a new batch is read.
+	waiting bool // the client had its connection open when a watch ended
+	silent  bool // it had then sent nothing for a while
 }
 
 func (c *Conn) startWatch(after time.Duration) Watcher {
@@ -80,6 +84,9 @@ func (c *Conn) WatchHangUp(o Observer, costly bool) Watcher {
 	c.pool.watched.reportCloses()
 	c.watch.observer = o
 	c.watch.costly = costly
+	if c.watch.waiting {
+		return c.startWatch(0)
+	}
 	return c.startWatch(hangUpAfter)
 }
 
@@ -88,7 +95,9 @@ func (c *Conn) awaitHangUp(o Observer) {
 	id := watched.add(c.output.raw, o)
 	defer watched.remove(c.output.raw, id)
 	silence, err := c.readAhead()
-	if errors.Is(err, os.ErrDeadlineExceeded) {
+	c.watch.waiting = errors.Is(err, os.ErrDeadlineExceeded)
+	c.watch.silent = silence
+	if c.watch.waiting {
 		return
 	}
 	if err != nil {
@@ -102,11 +111,12 @@ func (c *Conn) awaitHangUp(o Observer) {
 
 // readAhead is resp.Reader.ReadAhead, and says whether a silence came before its end.
 func (c *Conn) readAhead() (silence bool, err error) {
+	silence = c.watch.silent
 	for read := true; read; {
 		start := time.Now()
 		empty := c.output.raw != nil && !readable(c.output.raw)
 		read, err = c.reader.ReadMore()
-		silence = empty && time.Since(start) > resetPoll
+		silence = !read && (silence || empty && time.Since(start) > resetPoll)
 	}
 	return silence, err
 }

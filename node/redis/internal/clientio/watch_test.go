@@ -13,10 +13,11 @@ import (
 type observer struct {
 	inputEnded chan struct{}
 	once       sync.Once
+	hungUp     chan struct{}
 }
 
 func (o *observer) InputEnded() { o.once.Do(func() { close(o.inputEnded) }) }
-func (o *observer) HungUp()     {}
+func (o *observer) HungUp()     { close(o.hungUp) }
 
 func newTestPool() *Pool {
 	counter := prometheus.NewCounter(prometheus.CounterOpts{})
@@ -88,5 +89,23 @@ func TestEstablishedIncludesTheBacklog(t *testing.T) {
 	_, c := connect(t, newTestPool(), delay)
 	if time.Since(c.Established) < delay-clockTick || c.Established.Before(begin.Add(-clockTick)) {
 		t.Errorf("it was established %v ago, and dialled %v ago", time.Since(c.Established), time.Since(begin))
+	}
+}
+
+// If this fails, a client that hangs up just as its request takes another way counts as one that has closed at once.
+func TestSilenceLastsFromOneWatchToTheNext(t *testing.T) {
+	client, c := connect(t, newTestPool(), 0)
+	o := &observer{inputEnded: make(chan struct{}), hungUp: make(chan struct{})}
+	for !c.watch.silent {
+		first := c.WatchHangUp(o, false)
+		<-time.After(2 * hangUpAfter)
+		first.Stop()
+	}
+	client.Close()
+	defer c.WatchHangUp(o, false).Stop()
+	select {
+	case <-o.hungUp:
+	case <-time.After(time.Minute):
+		t.Error("no hang-up was seen")
 	}
 }

@@ -38,6 +38,7 @@ func (s *session) init(ctx context.Context, config *Config, client *clients.Clie
 func (s *session) close() {
 	s.cancel(clients.ErrEnded)
 	if s.backend != nil {
+		s.backend.Abandon(nil, false)() // A write that got -TIMEOUT may be left.
 		s.backend.Close()
 	}
 }
