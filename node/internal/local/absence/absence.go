@@ -2,7 +2,7 @@
 // clients of a node that is paused or unplugged repeat their commands at another one. When it
 // returns, the old copies are still in its sockets and queues, or TCP sends them again.
 //
-//   - A node is absent once it has not run, or has heard no other node, for awayAfter.
+//   - A node is absent once it has not run for awayAfter, or has heard no other node for silentAfter.
 //     From then on it sends nothing to a group that has other voters.
 //   - When it reaches other nodes again, it asks whether they have gone on without it. If one has, it
 //     closes the connections of its clients before it sends anything.
@@ -23,12 +23,15 @@ import (
 
 const (
 	tickEvery = 250 * time.Millisecond
-	awayAfter = 2 * time.Second // No sentinel or load balancer replaces a node much sooner.
+	awayAfter = 2 * time.Second // No sentinel or load balancer replaces a paused node sooner.
+	// HAProxy gives up sooner on a host that takes no packets.
+	silentAfter = 1500 * time.Millisecond
 
 	// A node has gone on without another if it was in contact with any for so much of that one's absence.
-	wentOnFor = 1500 * time.Millisecond
-	// A time without contact is remembered as a gap from this length on.
-	shortestGap = time.Second
+	wentOnFor = 1250 * time.Millisecond
+	// A time without contact is remembered as a gap from this length on. While followers wait for
+	// an election, they hear each other only about once a second.
+	shortestGap = 1500 * time.Millisecond
 	maxGaps     = 8
 
 	askTimeout = time.Second
@@ -117,7 +120,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		if heard || !joined {
 			silence = 0
 		}
-		if paused := !m.awake(); joined && (paused || silence >= awayAfter) {
+		if paused := !m.awake(); joined && (paused || silence >= silentAfter) {
 			now = m.awaitReturn(ctx, paused)
 			silence = 0
 			heard = true

@@ -112,11 +112,11 @@ func TestWhoIsReplaced(t *testing.T) {
 		replaced                 string
 	}{
 		"a paused node":                   {nodes: "abc", paused: "a", lasts: 2100 * time.Millisecond, replaced: "a"},
-		"an unplugged node":               {nodes: "abc", unplugged: "a", lasts: 2100 * time.Millisecond, replaced: "a"},
+		"an unplugged node":               {nodes: "abc", unplugged: "a", lasts: 1800 * time.Millisecond, replaced: "a"},
 		"a long absence":                  {nodes: "abc", unplugged: "a", lasts: time.Hour, replaced: "a"},
 		"two of five":                     {nodes: "abcde", paused: "a", unplugged: "b", lasts: time.Minute, replaced: "ab"},
 		"a short pause":                   {nodes: "abc", paused: "a", lasts: 1700 * time.Millisecond},
-		"a short loss":                    {nodes: "abc", unplugged: "a", lasts: 1700 * time.Millisecond},
+		"a short loss":                    {nodes: "abc", unplugged: "a", lasts: 1200 * time.Millisecond},
 		"a lone node":                     {nodes: "a", paused: "a", lasts: time.Minute},
 		"the whole cluster":               {nodes: "abc", paused: "abc", lasts: time.Minute},
 		"two of three":                    {nodes: "abc", paused: "ab", lasts: 8 * time.Second},
@@ -133,7 +133,7 @@ func TestWhoIsReplaced(t *testing.T) {
 				before := time.Now()
 				giveBack := w.takeAway(tc.paused, tc.unplugged)
 				<-time.After(tc.lasts)
-				if a.Present() != (tc.lasts < awayAfter) {
+				if a.Present() != (tc.lasts < 1750*time.Millisecond) {
 					t.Errorf("present at the end of the fault: %v", a.Present())
 				}
 				giveBack()
