@@ -2,12 +2,15 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/node/config"
 )
 
@@ -16,7 +19,11 @@ const (
 	// that a name does not exist.
 	resolveWithin = time.Minute
 	resolveEvery  = 500 * time.Millisecond
+
+	addressesEvery = 2 * time.Second
 )
+
+var errNewAddress = errors.New("the node must advertise another address")
 
 // isName says whether a host has to be looked up.
 func isName(host string) bool {
@@ -51,4 +58,43 @@ func awaitNames(ctx context.Context, c config.Config, lookup func(context.Contex
 		}
 	}
 	return nil
+}
+
+func hostAddresses() (ips []string) {
+	addrs, _ := net.InterfaceAddrs() // Without the list, no address counts as new.
+	for _, a := range addrs {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
+			ips = append(ips, prefix.Addr().String())
+		}
+	}
+	return ips
+}
+
+// awaitSeedNetwork returns errNewAddress once the host has gained the address that the file would now advertise,
+// as when a VPN comes up after the node. Only an address that is new to the host counts, so that a
+// lost route or name never sends the node back to its LAN. The seeds' names may take a while to follow.
+func awaitSeedNetwork(ctx context.Context, file string, running config.Config, atStart []string, log *slog.Logger) error {
+	firstSeen := map[string]time.Time{}
+	for _, ip := range atStart {
+		firstSeen[ip] = time.Time{}
+	}
+	isNew := func(ip string) bool { return time.Since(firstSeen[ip]) < resolveWithin }
+	for wake.Sleep(ctx, addressesEvery) {
+		ips := hostAddresses()
+		for _, ip := range ips {
+			if _, seen := firstSeen[ip]; !seen {
+				firstSeen[ip] = time.Now()
+			}
+		}
+		if !slices.ContainsFunc(ips, isNew) {
+			continue
+		}
+		next, err := loadConfig(file, config.ThisHost())
+		host, _, _ := net.SplitHostPort(next.Advertise.Peer)
+		if err == nil && next.Advertise.Peer != running.Advertise.Peer && isNew(host) {
+			log.Warn("restarting, since the network of the seeds has come up", "advertised", running.Advertise.Peer, "now", next.Advertise.Peer)
+			return errNewAddress
+		}
+	}
+	return ctx.Err()
 }

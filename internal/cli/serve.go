@@ -39,46 +39,64 @@ func (c *command) serve() *ucli.Command {
 			if err != nil {
 				return err
 			}
-			here := config.ThisHost()
-			// Only serve knows that the file is for this host. Names are judged once they resolve.
-			here.Lacks = func(host string) bool { return !isName(host) && config.Lacks(host) }
-			file := ctx.String("config")
-			reload := reloadOnHangup(file, here, level)
-			cfg, err := reload.Load()
-			if err != nil {
-				return err
-			}
-			warnings, err := node.CheckSecurity(cfg)
-			if err != nil {
-				return usagef("%s: %v", file, err)
-			}
-			reload.Level.Set(cfg.LogLevel)
-			log, err := c.logger(ctx, reload.Level)
-			if err != nil {
-				return err
-			}
-			if w := cfg.Warning(); w != "" {
-				log.Warn(w, "file", file)
-			}
-			for _, w := range warnings {
-				log.Warn(w, "file", file)
-			}
-			return closing(ctx.Context, log, func(ctx context.Context) error {
-				err := awaitNames(ctx, cfg, net.DefaultResolver.LookupHost, log)
-				if ctx.Err() != nil {
-					return nil
+			for {
+				if err := c.serveFile(ctx, ctx.String("config"), level); err != errNewAddress {
+					return err
 				}
-				if err == nil {
-					here.Lacks = config.Lacks
-					_, err = cfg.Complete(here)
-				}
-				if err != nil {
-					return usagef("%s: %v", file, err)
-				}
-				return c.runNode(ctx, cfg, log, reload)
-			})
+			}
 		},
 	}
+}
+
+// serveFile runs a node until it ends, or has closed for errNewAddress.
+func (c *command) serveFile(ctx *ucli.Context, file string, level *slog.Level) error {
+	addresses := hostAddresses()
+	here := config.ThisHost()
+	// Only serve knows that the file is for this host. Names are judged once they resolve.
+	here.Lacks = func(host string) bool { return !isName(host) && config.Lacks(host) }
+	reload := reloadOnHangup(file, here, level)
+	cfg, err := reload.Load()
+	if err != nil {
+		return err
+	}
+	warnings, err := node.CheckSecurity(cfg)
+	if err != nil {
+		return usagef("%s: %v", file, err)
+	}
+	reload.Level.Set(cfg.LogLevel)
+	log, err := c.logger(ctx, reload.Level)
+	if err != nil {
+		return err
+	}
+	if w := cfg.Warning(); w != "" {
+		log.Warn(w, "file", file)
+	}
+	for _, w := range warnings {
+		log.Warn(w, "file", file)
+	}
+	running, stop := context.WithCancelCause(ctx.Context)
+	defer stop(nil)
+	if cfg.Gossip.PreferSeedNetwork {
+		go func() { stop(awaitSeedNetwork(running, file, cfg, addresses, log)) }()
+	}
+	err = closing(running, log, func(ctx context.Context) error {
+		err := awaitNames(ctx, cfg, net.DefaultResolver.LookupHost, log)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err == nil {
+			here.Lacks = config.Lacks
+			_, err = cfg.Complete(here)
+		}
+		if err != nil {
+			return usagef("%s: %v", file, err)
+		}
+		return c.runNode(ctx, cfg, log, reload)
+	})
+	if err == nil && ctx.Err() == nil {
+		return context.Cause(running)
+	}
+	return err
 }
 
 // reloadOnHangup has file read again at each SIGHUP. A level from --log-level outranks the file's.

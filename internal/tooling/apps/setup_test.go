@@ -36,6 +36,25 @@ func TestInitOnAnotherNetwork(t *testing.T) {
 	}
 }
 
+// The VPN comes up after the nodes, as it may when hosts boot. Until then the seeds route through each host's LAN.
+func TestNetworkComesUpLate(t *testing.T) {
+	h, isolated := emulateHosts(t, 4)
+	if !isolated {
+		return
+	}
+	_, onEach, _ := readmeSteps(t)
+	h.on(1, "shardkv init 100.64.0.1 100.64.0.2 100.64.0.3")
+	for n := 1; n <= 4; n++ {
+		h.on(n, fmt.Sprintf("ip address flush eth0; ip link add lan up type bridge; ip address add 192.168.%d.1/24 dev lan; ip route add default dev lan\n", n)+onEach)
+		h.await(n, "shardkv upgrade status", "^this node has not joined")
+	}
+	for n := 1; n <= 4; n++ {
+		h.on(n, fmt.Sprintf("ip address add 100.64.0.%d/24 dev eth0", n))
+	}
+	h.await(4, "shardkv set key value && shardkv members -o json", `"node":"host-4"[^}]*"client":"100\.64\.0\.4:7379"`)
+	h.await(1, "shardkv status --check", "")
+}
+
 func TestServiceStartedBeforeInit(t *testing.T) {
 	h, isolated := emulateHosts(t, 3)
 	if !isolated {
