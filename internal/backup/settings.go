@@ -27,8 +27,11 @@ type Cache struct {
 // SettingsRequest is what PathSettings takes. It may be repeated.
 type SettingsRequest struct {
 	Settings Settings `json:"settings"`
-	// Replace overwrites the events. Release 0.7 also overwrites caches then, and makes one even of a database with keys.
+	// Replace overwrites the events. It also overwrites caches, and makes one even of a database with keys,
+	// while the cluster has the marker of a restore. Release 0.7 does that without a marker too.
 	Replace bool `json:"replace"`
+	// KeysFollow defers the caches that could evict a key, even if the present keys fit.
+	KeysFollow bool `json:"keys_follow,omitempty"`
 }
 
 // SettingsAnswer is the answer of PathSettings.
@@ -36,6 +39,7 @@ type SettingsAnswer struct {
 	Warnings []string `json:"warnings"` // they name what was not restored
 
 	// Release 0.7 leaves these out.
-	Changes []string `json:"changes,omitempty"` // a line for each
-	Caches  []int    `json:"caches,omitempty"`  // the databases that are caches afterwards
+	Changes  []string `json:"changes,omitempty"`  // a line for each
+	Caches   []int    `json:"caches,omitempty"`   // the databases that are caches afterwards
+	Deferred []Cache  `json:"deferred,omitempty"` // to be sent again after the keys
 }

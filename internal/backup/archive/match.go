@@ -86,7 +86,7 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 	}
 	defer m.close()
 	m.reportLeftOut(m.note)
-	if err := m.restoreCaches(ctx, false); err != nil {
+	if err := m.restoreCaches(ctx, backup.SettingsRequest{KeysFollow: true}); err != nil {
 		return Summary{}, KeyCounts{}, err
 	}
 	err = r.run(ctx, m)

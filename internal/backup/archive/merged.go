@@ -79,6 +79,8 @@ type merged struct {
 
 	features  backup.Features
 	databases kv.DBSet // of the wanted keys
+
+	deferredCaches []backup.Cache // whose settings wait for the keys
 }
 
 // open checks every file of a point's chain, which is also the first pass of seen, and gathers the patches.

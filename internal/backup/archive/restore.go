@@ -188,7 +188,7 @@ func (r restore) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.
 
 // load stores the records in order, since a key may have several, and removes the marker.
 func (r restore) load(ctx context.Context, from int) error {
-	if err := r.restoreCaches(ctx, true); err != nil {
+	if err := r.restoreCaches(ctx, backup.SettingsRequest{Replace: true}); err != nil {
 		return err
 	}
 	// A resumed restore may begin within a hash, whose earlier fields then count as lasting.

@@ -41,7 +41,7 @@ func RestoreSettings(ctx context.Context, o Options, at At) (Summary, error) {
 	if m.settings() == nil {
 		return Summary{}, errNoSettings
 	}
-	if err := m.restoreCaches(ctx, false); err != nil {
+	if err := m.restoreCaches(ctx, backup.SettingsRequest{}); err != nil {
 		return Summary{}, err
 	}
 	s := m.chain[0].Summary
@@ -98,16 +98,18 @@ func (m *merged) checkSettingsAllowed(ctx context.Context) error {
 
 // restoreCaches precedes the keys, so that none is evicted under other settings than the saved ones.
 // For that reason it also unsets each cache that the backup lacks and has keys for.
-// empty says that the cluster has no keys but those of this restore.
-func (m *merged) restoreCaches(ctx context.Context, empty bool) error {
+// It adds the caches to req, whose Replace says that the cluster has no keys but those of this restore.
+func (m *merged) restoreCaches(ctx context.Context, req backup.SettingsRequest) error {
 	s := m.settings()
 	if !m.source.Settings || s == nil {
 		return nil
 	}
-	answer, err := m.sendSettings(ctx, backup.Settings{Caches: s.Caches}, empty)
+	req.Settings.Caches = s.Caches
+	answer, err := m.sendSettings(ctx, req)
 	if err != nil {
 		return err
 	}
+	m.deferredCaches = answer.Deferred
 	var unset []backup.Cache
 	for _, db := range answer.Caches {
 		switch {
@@ -118,9 +120,15 @@ func (m *merged) restoreCaches(ctx context.Context, empty bool) error {
 			m.Warn(fmt.Sprintf("database %d stays a cache, which it was not in the backup: `shardkv cache unset %[1]d` ends its evictions", db))
 		}
 	}
-	if len(unset) > 0 {
-		_, err = m.sendSettings(ctx, backup.Settings{Caches: unset}, false)
+	return m.sendCaches(ctx, unset)
+}
+
+// sendCaches stores the settings of some caches, except those that could evict a key.
+func (m *merged) sendCaches(ctx context.Context, caches []backup.Cache) error {
+	if len(caches) == 0 {
+		return nil
 	}
+	_, err := m.sendSettings(ctx, backup.SettingsRequest{Settings: backup.Settings{Caches: caches}})
 	return err
 }
 
@@ -140,13 +148,17 @@ func (m *merged) restoreOtherSettings(ctx context.Context, replace bool) error {
 	if s.Unconfirmed {
 		m.Warn("the settings were saved while the ctrler did not answer, and may be missing or old: check ACL LIST, CONFIG GET notify-keyspace-events and `shardkv cache list`")
 	}
-	_, err := m.sendSettings(ctx, backup.Settings{Cluster: s.Cluster, Users: s.Users, Events: s.Events}, replace)
+	if err := m.sendCaches(ctx, m.deferredCaches); err != nil {
+		return err
+	}
+	others := backup.Settings{Cluster: s.Cluster, Users: s.Users, Events: s.Events}
+	_, err := m.sendSettings(ctx, backup.SettingsRequest{Settings: others, Replace: replace})
 	return err
 }
 
 // sendSettings stores some settings, and says what the node has changed and left out.
-func (m *merged) sendSettings(ctx context.Context, s backup.Settings, replace bool) (answer backup.SettingsAnswer, err error) {
-	if err := m.retry(ctx, loadTimeout, backup.PathSettings, backup.SettingsRequest{Settings: s, Replace: replace}, &answer); err != nil {
+func (m *merged) sendSettings(ctx context.Context, req backup.SettingsRequest) (answer backup.SettingsAnswer, err error) {
+	if err := m.retry(ctx, loadTimeout, backup.PathSettings, req, &answer); err != nil {
 		return answer, fmt.Errorf("restoring the settings: %w", err)
 	}
 	for _, line := range answer.Changes {

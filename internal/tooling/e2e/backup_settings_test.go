@@ -97,6 +97,47 @@ func TestCachesAreRestoredBeforeTheirKeys(t *testing.T) {
 	}
 }
 
+// The saved size has room for the saved keys or for the newer ones, but not for both.
+func TestCacheShrinksOnlyIfAllKeysFit(t *testing.T) {
+	t.Parallel()
+	n, dir := emptyNode(t, 16, 1), t.TempDir()
+	setCache(t, n, 0, 1<<20).fill("saved", 400, 2000)
+	wantBackup(t, n, 0, "", "create", dir)
+	repliesTo(t, n, "FLUSHDB")
+	cache := setCache(t, n, 0, 64<<20)
+	cache.fill("newer", 400, 2000)
+	cache.awaitWithinSize()
+	wantBackup(t, n, 0, "so it stays a cache of 64MiB", "restore", dir, "--settings", "--match", "*")
+	wantPrinted(t, n, "[800 [maxmemory 67108864]]", "DBSIZE", "CONFIG GET maxmemory")
+
+	repliesTo(t, n, "FLUSHDB", "SET newer v")
+	wantBackup(t, n, 0, "is now a cache of 1MiB", "restore", dir, "--settings", "--match", "*")
+	wantPrinted(t, n, "[401 [maxmemory 1048576]]", "DBSIZE", "CONFIG GET maxmemory")
+}
+
+// Release 0.7.0 sends the caches after their keys, and this one before.
+func TestCachesAreRestoredAcrossReleases(t *testing.T) {
+	t.Parallel()
+	old := releasedBinary(t, harness.SeventhRelease)
+	spec := harness.Three(1)[0]
+	spec.Bin = old
+	oldNode, newNode, dir := startShape(t, 4, 1, 1, spec).Nodes[0], emptyNode(t, 4, 1), t.TempDir()
+	setCache(t, oldNode, 0, 1<<20).fill("cached", 10, 10)
+	wantBackup(t, oldNode, 0, "", "create", dir)
+	oldNode.Bin = "" // From here on, each node is called by the other release's command line.
+	newNode.Bin = old
+	for _, n := range []*harness.Node{oldNode, newNode} {
+		for _, flags := range [][]string{{"--settings"}, {"--settings", "--match", "*"}} {
+			repliesTo(t, n, "FLUSHALL")
+			cli(t, n, 0, "cache", "unset", "0")
+			wantBackup(t, n, 0, "", append([]string{"restore", dir}, flags...)...)
+			wantPrinted(t, n, "[10 [maxmemory 1048576]]", "DBSIZE", "CONFIG GET maxmemory")
+		}
+	}
+	cli(t, newNode, 0, "cache", "unset", "0")
+	wantBackup(t, newNode, 0, "so it stays no cache", "restore", dir, "--settings", "--replace", "--match", "none")
+}
+
 func TestRestoreBringsBackNoDeletedUser(t *testing.T) {
 	t.Parallel()
 	src, dir := emptyNode(t, 4, 1), t.TempDir()

@@ -50,7 +50,7 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 		return answer, api.Invalid("the saved notify-keyspace-events %.40q need a newer release", saved.Events)
 	}
 	for _, c := range saved.Caches {
-		if err := s.restoreCache(ctx, c, &answer); err != nil {
+		if err := s.restoreCache(ctx, c, req, &answer); err != nil {
 			return answer, err
 		}
 	}
@@ -79,13 +79,19 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 }
 
 // restoreCache adds its outcome to the answer.
-func (s *Service) restoreCache(ctx context.Context, c backup.Cache, answer *backup.SettingsAnswer) error {
+func (s *Service) restoreCache(ctx context.Context, c backup.Cache, req backup.SettingsRequest, answer *backup.SettingsAnswer) error {
 	if c.DB < 0 || c.DB >= kv.Databases || c.Size < 0 || c.Size > settings.MaxCacheSize {
 		return api.Invalid("database %d cannot be a cache of %d bytes", c.DB, c.Size)
 	}
 	wanted := settings.Cache{DB: kv.DBOf(c.DB), Size: c.Size, Volatile: c.Volatile}
-	before, warnings, err := s.cfg.Caches.ChangeSafely(ctx, wanted)
+	before, warnings, err := s.cfg.Caches.ChangeSafely(ctx, wanted, req.KeysFollow)
+	// A restore into an empty cluster has loaded these keys itself, if it was resumed or is of release 0.7.
+	if errors.Is(err, caches.ErrWouldEvict) && req.Replace && s.unfinishedRestore(ctx) != "" {
+		warnings, err = s.cfg.Caches.Change(ctx, wanted, true)
+	}
 	switch {
+	case errors.Is(err, caches.ErrWouldEvict) && req.KeysFollow:
+		answer.Deferred = append(answer.Deferred, c)
 	case errors.Is(err, caches.ErrWouldEvict):
 		warnings = []string{fmt.Sprintf("database %d has keys that its saved settings could evict, so it stays %s: "+
 			"only if those keys may be lost, make it %s with `shardkv cache set --force`", c.DB, describeCache(before), describeCache(wanted))}

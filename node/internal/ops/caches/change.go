@@ -39,13 +39,13 @@ func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (wa
 var ErrWouldEvict = errors.New("the change could evict keys that are safe now")
 
 // ChangeSafely is Change, but only if the database is empty, or none of its keys becomes evictable
-// and all still fit. It also returns the earlier settings.
-func (s *Service) ChangeSafely(ctx context.Context, to settings.Cache) (old settings.Cache, warnings []string, err error) {
+// and all still fit. If more keys follow, a smaller size never counts as fitting. It also returns the earlier settings.
+func (s *Service) ChangeSafely(ctx context.Context, to settings.Cache, keysFollow bool) (old settings.Cache, warnings []string, err error) {
 	warnings, err = s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
 		old, _ = s.learn(before).Find(to.DB)
 		old.DB = to.DB
 		exposesKeys := old.Size == 0 || old.Volatile && !to.Volatile
-		if to.Size == 0 || !exposesKeys && (to.Size >= old.Size || s.fits(ctx, to)) {
+		if to.Size == 0 || !exposesKeys && (to.Size >= old.Size || !keysFollow && s.fits(ctx, to)) {
 			return to, nil
 		}
 		return to, s.requireEmpty(ctx, to.DB, ErrWouldEvict)
