@@ -48,7 +48,8 @@ func TestOnce(t *testing.T) {
 // onceWindow outlasts all jumps of the clocks.
 const onceWindow = 100 * shard.LaneTTL
 
-var onceCounters = []string{"n1", "n2", "n3", "n4"}
+// Some counters share a shard, so that a request can meet the record of another without its keys.
+var onceCounters = []string{"n1", "n2", "{n1}twin", "{jobs}n", "{mixed}n"}
 
 type onceWorld struct {
 	*world
