@@ -49,7 +49,7 @@ func (c Command) Split(m shard.Map) []Part {
 		if !known {
 			n = len(parts)
 			at[id] = n
-			parts = append(parts, Part{Shard: id, Command: Command{Op: c.Op, DB: c.DB, NoTouch: c.NoTouch}})
+			parts = append(parts, Part{Shard: id, Command: Command{Op: c.Op, DB: c.DB, NoTouch: c.NoTouch, Origin: c.Origin}})
 		}
 		p := &parts[n]
 		p.Command.Args = append(p.Command.Args, keys[i:i+step]...)
