@@ -45,15 +45,16 @@ func (w *world) checkNoRowsLeft() {
 				rows++
 			}
 		}
-		for _, name := range append([]string{"{queue}ballast"}, collections...) {
-			key := []byte(name)
-			if s := shard.Of(key, shards); view.Accepts(s) == machine.OK {
-				keys := view.Keyspace(&g.leader.rows, s)
-				header, _ := keys.Get(0, key)
-				if header.Packed == nil {
-					keys.Elements(0, key, header, kv.Range{}, func(_, _ []byte) bool { rows--; return true })
-				}
+		for s := range shard.ID(shards) {
+			if view.Accepts(s) != machine.OK {
+				continue
 			}
+			view.KeysFrom(&g.leader.rows, s, nil, func(db uint8, key []byte, header kv.Value) bool {
+				if header.Type != kv.String && header.Packed == nil {
+					view.Keyspace(&g.leader.rows, s).Elements(db, key, header, kv.Range{}, func(_, _ []byte) bool { rows--; return true })
+				}
+				return true
+			})
 		}
 		if rows != 0 {
 			w.fail("LEAK", "group %d has %d rows that no key owns", g.gid, rows)
