@@ -139,7 +139,8 @@ func (c *Conn) behindAbandoned(s shard.ID, cmd *kv.Command) bool {
 	if keys := cmd.AllKeys(); len(keys) > 0 {
 		return slices.ContainsFunc(keys, c.keyWaits)
 	}
-	return c.waitsIn(s, func(*abandonedWrite) bool { return true }) // a flush
+	// This is a flush. Another one may land behind it, and may even be waiting for its pass.
+	return c.waitsIn(s, func(w *abandonedWrite) bool { return !w.flush })
 }
 
 // keyWaits says whether an abandoned write may yet reach a key. A script in doubt names all shards,

@@ -150,3 +150,19 @@ func TestAbandonedWritesLeaveABatchInDoubt(t *testing.T) {
 		})
 	}
 }
+
+// If this fails, an abandoned flush that waits for another's pass and that pass wait for each other.
+func TestFlushesDoNotWaitForAbandonedFlushes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, newFake(), func(*Config) {})
+		defer end(t, r)
+		defer r.Conn().Abandon(nil, true)()
+		c := r.Conn()
+		c.arrive()
+		write := commands(t, "SET "+key(1, "k")+" v")[0]
+		s, _ := write.Shard(r.keys())
+		if !c.behindAbandoned(s, &write) || c.behindAbandoned(s, new(kv.FlushCommand(0, true))) {
+			t.Error("an abandoned flush must hold back writes, but no other flush")
+		}
+	})
+}

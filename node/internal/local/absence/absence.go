@@ -112,13 +112,20 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer m.stayAwake(math.MaxInt64)
 	var silence time.Duration // It does not count short pauses, in which nothing can be heard.
 	joined := false
+	var probes sync.WaitGroup
+	defer probes.Wait()
 	for m.stayAwake(m.now() + awayAfter); wake.Sleep(ctx, wake.Together(tickEvery)); {
 		now := m.now()
-		heard := m.cfg.Heard() || m.cfg.Alone()
-		joined = joined || heard
+		heard := m.cfg.Heard()
+		alone := m.cfg.Alone()
+		joined = joined || heard || alone
 		silence += tickEvery
-		if heard || !joined {
+		if heard || alone || !joined {
 			silence = 0
+		}
+		if silence == silentAfter-tickEvery {
+			// An idle gateway may talk to only one node, which may be the one that has stalled. Any answer is heard.
+			probes.Go(func() { m.ask(ctx, 0) })
 		}
 		if paused := !m.awake(); joined && (paused || silence >= silentAfter) {
 			now = m.awaitReturn(ctx, paused)

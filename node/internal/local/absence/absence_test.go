@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -158,4 +159,39 @@ func TestWhoIsReplaced(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If this fails, an idle gateway closes its connections when the one node that it polls stalls.
+func TestIdleGatewayAsksOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := new(calltest.Network)
+		var heard atomic.Bool
+		heard.Store(true)
+		network.Inject(func(_, _ string) calltest.Fault {
+			heard.Store(true)
+			return calltest.None
+		})
+		yes, no := func() bool { return true }, func() bool { return false }
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		go New(Config{Net: network.Port("storage"), Heard: yes, Alone: no}).Run(ctx)
+		New(Config{
+			Net: network.Port("gateway"), Heard: func() bool { return heard.Swap(false) }, CanAsk: yes, Alone: no,
+			Others:   func() []string { return []string{"storage"} },
+			Replaced: func(time.Time) { t.Error("the gateway closes its connections") },
+		}).Run(ctx)
+	})
+}
+
+// If this fails, the only storage node tells its gateway that it has gone on, although it has heard nobody.
+func TestLoneVoterCountsOnlyContact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := New(Config{Net: new(calltest.Network).Port("a"), Heard: func() bool { return false }, Alone: func() bool { return true }})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		m.Run(ctx)
+		if contact := m.inContactWithin(10 * time.Second); contact > 0 {
+			t.Errorf("it was in contact for %v", contact)
+		}
+	})
 }

@@ -70,8 +70,6 @@ func (c *Conn) Limit(bytes int64, refusal string) { c.reader.Limit(bytes, refusa
 func (c *Conn) Next(dst []resp.Request) ([]resp.Request, error) {
 	c.reader.Settle() // before an overdraft ends, or it would fill the pool
 	c.Account.beginInput()
-	c.watch.waiting = false
-	c.watch.silent = false
 	c.inNext.Store(true)
 	dst, err := c.reader.Next(dst)
 	c.inNext.Store(false)

@@ -37,9 +37,13 @@ type watch struct {
 	costly     bool          // likewise
 	closed     func()        // of WatchInput
 
-	// A request may try several ways, so these last from one watch to the next until a new batch is read.
-	waiting bool // the client had its connection open when a watch ended
-	silent  bool // it had then sent nothing for a while
+	// A request may try several ways, and more may be buffered behind it. So these last from one watch
+	// to the next, until input is read outside a watch.
+	waiting  bool  // the client had its connection open when a watch ended
+	silent   bool  // it had then sent nothing for a while
+	received int64 // its bytes until then
+
+	lastInput time.Time // that a watch has read
 }
 
 func (c *Conn) startWatch(after time.Duration) Watcher {
@@ -84,6 +88,10 @@ func (c *Conn) WatchHangUp(o Observer, costly bool) Watcher {
 	c.pool.watched.reportCloses()
 	c.watch.observer = o
 	c.watch.costly = costly
+	if received, _ := c.reader.Counts(); received != c.watch.received {
+		c.watch.waiting = false
+		c.watch.silent = false
+	}
 	if c.watch.waiting {
 		return c.startWatch(0)
 	}
@@ -97,6 +105,7 @@ func (c *Conn) awaitHangUp(o Observer) {
 	silence, err := c.readAhead()
 	c.watch.waiting = errors.Is(err, os.ErrDeadlineExceeded)
 	c.watch.silent = silence
+	c.watch.received, _ = c.reader.Counts()
 	if c.watch.waiting {
 		return
 	}
@@ -116,7 +125,12 @@ func (c *Conn) readAhead() (silence bool, err error) {
 		start := time.Now()
 		empty := c.output.raw != nil && !readable(c.output.raw)
 		read, err = c.reader.ReadMore()
-		silence = !read && (silence || empty && time.Since(start) > resetPoll)
+		if read {
+			c.watch.lastInput = time.Now()
+		}
+		// A command that arrives during the watch gets as much time as the first did before it.
+		waited := time.Since(start) > resetPoll && time.Since(c.watch.lastInput) > hangUpAfter+resetPoll
+		silence = !read && (silence || empty && waited)
 	}
 	return silence, err
 }

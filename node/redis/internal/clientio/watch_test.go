@@ -96,10 +96,36 @@ func TestEstablishedIncludesTheBacklog(t *testing.T) {
 func TestSilenceLastsFromOneWatchToTheNext(t *testing.T) {
 	client, c := connect(t, newTestPool(), 0)
 	o := &observer{inputEnded: make(chan struct{}), hungUp: make(chan struct{})}
+	awaitSilence(c, o)
+	client.Close()
+	defer c.WatchHangUp(o, false).Stop()
+	select {
+	case <-o.hungUp:
+	case <-time.After(time.Minute):
+		t.Error("no hang-up was seen")
+	}
+}
+
+// awaitSilence watches a connection until its client counts as waiting.
+func awaitSilence(c *Conn, o Observer) {
 	for !c.watch.silent {
-		first := c.WatchHangUp(o, false)
+		watcher := c.WatchHangUp(o, false)
 		<-time.After(2 * hangUpAfter)
-		first.Stop()
+		watcher.Stop()
+	}
+}
+
+// If this fails, a write that was buffered behind a slow one goes on after its client has given up.
+func TestSilenceLastsThroughBufferedCommands(t *testing.T) {
+	client, c := connect(t, newTestPool(), 0)
+	o := &observer{inputEnded: make(chan struct{}), hungUp: make(chan struct{})}
+	client.Write([]byte("SET k v\r\n"))
+	for c.reader.Len() == 0 {
+		c.Poll()
+	}
+	awaitSilence(c, o)
+	if requests, err := c.Next(nil); len(requests) != 1 {
+		t.Fatal(requests, err)
 	}
 	client.Close()
 	defer c.WatchHangUp(o, false).Stop()
@@ -107,5 +133,30 @@ func TestSilenceLastsFromOneWatchToTheNext(t *testing.T) {
 	case <-o.hungUp:
 	case <-time.After(time.Minute):
 		t.Error("no hang-up was seen")
+	}
+}
+
+// If this fails, a client that writes and closes loses its last commands while an earlier one is slow.
+func TestCloseBehindACommandDuringAWatch(t *testing.T) {
+	for {
+		client, c := connect(t, newTestPool(), 0)
+		o := &observer{inputEnded: make(chan struct{}), hungUp: make(chan struct{})}
+		awaitSilence(c, o)
+		watcher := c.WatchHangUp(o, false)
+		sent := time.Now()
+		client.Write([]byte("SET k v\r\n"))
+		<-time.After(2 * resetPoll)
+		client.Close()
+		<-o.inputEnded
+		watcher.Stop()
+		if time.Since(sent) > hangUpAfter { // On a busy host, the close may really have been late.
+			continue
+		}
+		select {
+		case <-o.hungUp:
+			t.Error("the close counts as a hang-up")
+		default:
+		}
+		return
 	}
 }
