@@ -23,8 +23,13 @@ func TestEviction(t *testing.T) {
 		if seed%3 == 0 {
 			w.spawn(func(p *process) {
 				for i := range 14 { // more than one entry measures
-					p.plain(command("SET", fmt.Sprint("{a}large", i), strings.Repeat("x", 900_000)))
+					words := []any{"MSET"}
+					for j := range 50 { // Longer values would not be in the rows that are measured.
+						words = append(words, fmt.Sprint("{a}large", i, "-", j), strings.Repeat("x", 18_000))
+					}
+					p.plain(command(words...))
 				}
+				p.plain(command("SET {a}long", strings.Repeat("x", 900_000)))
 			})
 			w.finishProcesses()
 		}
