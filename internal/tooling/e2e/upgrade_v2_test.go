@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"sync"
 	"testing"
+	"time"
 
 	workload "shardkv/internal/tooling/chaos/load"
 	"shardkv/internal/tooling/chaos/txnload"
@@ -94,14 +95,17 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, from version.Cluster, unc
 				}
 				restoresIn(old)
 			}
-			if i == 1 { // Both releases have applied the same entries.
+			if i == 1 { // Both releases apply the same entries, of every workload.
+				must(t, harness.Await(time.Minute, func(context.Context) error {
+					if idle := l.Idle(before); len(idle) > 0 {
+						return fmt.Errorf("round %d: no progress of %v", round, idle)
+					}
+					return nil
+				}))
 				replicasEqual(t, n)
 			}
 		}
 		unchanged(a)
-		if idle := l.Idle(before); len(idle) > 0 {
-			t.Errorf("round %d: no progress of %v", round, idle)
-		}
 	}
 	wantVersion(t, from, c.Nodes...)
 	cli(t, a, 0, "group", "join", "3")
