@@ -85,6 +85,9 @@ func (c *spaceScan) add(sums map[string]amount, db uint8, key []byte, val kv.Val
 		return false
 	}
 	size := int64(len(key)+len(val.Data)) + val.Bytes
+	if val.IsSinglePage() { // Its header and the page's number are no part of the value.
+		size = int64(len(key)) + val.StringSize()
+	}
 	prefix := string(diag.PrefixOf(key, len(c.query.Prefix)))
 	sums[prefix] = amount{sums[prefix].keys + 1, sums[prefix].bytes + float64(size)}
 
