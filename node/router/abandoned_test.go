@@ -29,6 +29,12 @@ func hangUpOn(t *testing.T, r *Router, k string, request func(context.Context, *
 	hangUp()
 }
 
+func heldShards(r *Router) int {
+	r.abandoned.mu.Lock()
+	defer r.abandoned.mu.Unlock()
+	return len(r.abandoned.byShard)
+}
+
 // If this fails, a write whose client has hung up lands behind a later one of another connection.
 func TestAbandonedWritesAreFenced(t *testing.T) {
 	k := key(1, "k")
@@ -55,8 +61,8 @@ func TestAbandonedWritesAreFenced(t *testing.T) {
 				hangUpOn(t, r, k, abandoned)
 				next(t.Context(), r.Conn())
 				<-time.After(2 * lateCopy)
-				if got := f.value(k); got != "1" || len(r.abandoned.byShard) > 0 {
-					t.Errorf("%s, then %s: the counter is %q, and %d shards are held", first, second, got, len(r.abandoned.byShard))
+				if got := f.value(k); got != "1" || heldShards(r) > 0 {
+					t.Errorf("%s, then %s: the counter is %q, and %d shards are held", first, second, got, heldShards(r))
 				}
 			})
 		}
@@ -86,7 +92,7 @@ func TestAbandonedWriteInADeadGroup(t *testing.T) {
 		}
 		expect(t, do(t, c, "SET "+key(1, "other")+" v", "SET "+key(2, "k")+" v"), "-"+lanes.ErrBehindAbandoned.Error(), "OK")
 		<-time.After(time.Until(begin.Add(3*DefaultTimeout + time.Second)))
-		if len(r.abandoned.byShard) > 0 {
+		if heldShards(r) > 0 {
 			t.Error("the write was not fenced when its group returned")
 		}
 		expect(t, do(t, r.Conn(), "SET "+k+" new"), "OK")
