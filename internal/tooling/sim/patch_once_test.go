@@ -15,7 +15,7 @@ func TestPatchOnce(t *testing.T) {
 		{"a probe answers a repeated pop", "internal/kv/condition/probe.go", "c.Once != nil &&", "false &&", wrong},
 		{"a wide batch does not see its own record", wide, "st.lastUse[hash48(c.Once.Key)] = i + c.Covers() - 1", "", wrong},
 		{"a repeated EXEC runs in a wide batch", wide, "; repeated {", "; repeated && false {", wrong},
-		{"an EXEC is cut among groups", "internal/txn/spanning.go", "previous.Group != share.Group", "false", wrong},
+		{"an EXEC is cut among groups", "internal/txn/spanning.go", "end := i + cmd.Covers()", "end := i + 1", wrong},
 		{"a batch passes a locked record", "internal/kv/command.go", "all = append(all, c.Once.RecordKey())", "", wrong},
 		{"a backup has records", "group/machine/export.go", "if db == kv.FunctionDB {", "if false {", "EXPORT"},
 		{"a backup has locked records", "group/machine/txn_committed.go", " && !rec.Ops[i].Key.IsRecord()", "", "EXPORT"},
@@ -24,7 +24,7 @@ func TestPatchOnce(t *testing.T) {
 	// These rules are a node's, so whole nodes check them in virtual time.
 	const execute, failed = "node/redis/internal/execute/", "once_test.go"
 	killPatchesIn(t, "shardkv/node", "TestOnce.*", []patch{
-		{"a waiting copy does not read its record", "node/internal/blocking/command.go", "time.After(recordPoll)", "time.After(time.Hour)", failed},
+		{"a waiting copy seldom reads its record", "node/internal/blocking/command.go", "time.After(recordPoll)", "time.After(10 * recordPoll)", failed},
 		{"a timeout is not stored", execute + "block.go", "cmd.Once != nil && !resent", "false && !resent", failed},
 		{"NOSCRIPT comes before the record", execute + "pipeline.go", "&& !cmd.Flags.Has(kv.FlagReadOnly)", "&& false", failed},
 		{"EVAL is another command than EVALSHA", execute + "once.go", `case "eval", "eval_ro":`, `case "eval_ro":`, failed},

@@ -31,6 +31,7 @@ func TestOnce(t *testing.T) {
 				w.sendCopy(w.chooseRequest())
 			}
 			w.step()
+			w.checkRecords()
 			if w.chance(2) {
 				w.checkExport()
 			}
@@ -205,8 +206,9 @@ func (w *onceWorld) batch(p *process, r *request, cmds []kv.Command, wide bool) 
 	return first
 }
 
+// spanning adds another command, as a pipeline does. So the record may be in a Prepare or in the Commit.
 func (w *onceWorld) spanning(p *process, cmds []kv.Command) []kv.Reply {
-	batches := p.divide(&operation{bodies: [][]kv.Command{cmds, {command("INCR bystander")}}})
+	batches := p.divide(&operation{bodies: [][]kv.Command{append(cmds, command("INCR bystander"))}})
 	if batches == nil {
 		return nil
 	}
@@ -223,7 +225,7 @@ func (w *onceWorld) spanning(p *process, cmds []kv.Command) []kv.Reply {
 	if err != nil {
 		return nil
 	}
-	return batches[0].Replies()
+	return batches[0].Replies()[:len(cmds)]
 }
 
 // shortDisk is a cluster in which no step may add data.
@@ -300,6 +302,20 @@ func (w *onceWorld) answer(r *request, reply kv.Reply, waits bool) {
 		w.reached["nil replayed"]++
 	case kv.Error:
 		w.reached["error replayed"]++
+	}
+}
+
+// checkRecords fails if a late copy of a request that has its reply would run.
+func (w *onceWorld) checkRecords() {
+	for _, r := range w.requests[max(len(w.requests)-8, 0):] {
+		s := shardsOf(r.cmds...)[0]
+		g := w.serving(s)
+		if r.reply == nil || g == nil || g.leader.Publish().Transactions().Blocks(r.once.RecordKey(), true) {
+			continue
+		}
+		if _, replayed := (kv.Env{}).Replay(g.leader.Publish().Keyspace(&g.leader.rows, s), &r.once); !replayed {
+			w.fail("EFFECT", "%s has its reply, and no record", r.cmds[0].Name())
+		}
 	}
 }
 
