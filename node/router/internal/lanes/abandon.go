@@ -24,7 +24,7 @@ func (q *queue) abandon(s *segment) (unknown bool) {
 	q.mu.Unlock()
 	if next == again {
 		if o := q.set.routeWrite(q); o != nil {
-			o.kick(writing)
+			o.Kick()
 		}
 	}
 	return unknown

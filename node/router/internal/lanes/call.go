@@ -50,23 +50,27 @@ type segment struct {
 	one   [1]*op // room for ops: most segments are that short
 	next  *segment
 
-	queue  *queue       // of a write that was submitted
-	left   atomic.Int32 // writes without an outcome
-	locked atomic.Bool  // it or an earlier segment of its shard met a lock; see handback.go
+	queue     *queue       // of a write that was submitted
+	left      atomic.Int32 // writes without an outcome
+	locked    atomic.Bool  // it or an earlier segment of its shard met a lock; see handback.go
+	submitted bool         // the connection's own
 
-	// Of reads, guarded by call.mu.
-	at        int // reads answered
-	gone      bool
-	room      kv.Room // not zero: the next read is large, and is for the connection to send
-	readOnly  bool    // goes to this node's replica, if there is one
-	hot       bool    // begins with a read of a hot key
-	submitted bool    // the connection's own
-	attempts  int     // the attempt's own
-	reason    delivery.Reason
+	read readState
+}
+
+// readState is the part of a segment that only reads use. call.mu guards it.
+type readState struct {
+	at       int // reads answered
+	gone     bool
+	room     kv.Room // not zero: the next read is large, and is for the connection to send
+	readOnly bool    // goes to this node's replica, if there is one
+	hot      bool    // begins with a read of a hot key
+	attempts int
+	reason   delivery.Reason
 
 	// Of a part of a wave.SpanningRead, which is one read.
 	since   wave.Mark
-	lookups *kv.Lookups // of all parts, guarded by call.mu
+	lookups *kv.Lookups // of all parts
 }
 
 func (s *segment) add(o *op) {

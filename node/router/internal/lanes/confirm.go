@@ -95,7 +95,7 @@ func (m *readMessage) chooseWitnesses(messages []*readMessage) {
 }
 
 // askLeader sends a message to a node, and returns the replies once they are known to be linearizable.
-func (o *outbox) askLeader(ctx context.Context, node string, m *readMessage) (replies []group.ReadReply, err error) {
+func (o *readOutbox) askLeader(ctx context.Context, node string, m *readMessage) (replies []group.ReadReply, err error) {
 	set := o.set
 	if len(m.request.Since) == 0 && !set.cfg.HasWaves() {
 		return set.cfg.Sender.Read(ctx, node, o.gid, m.reads)
@@ -143,7 +143,7 @@ func (set *Set) awaitWitnesses(quorum *wave.Quorum, witnesses <-chan wave.Witnes
 }
 
 // confirmAtLeader has the replica that gave an answer ask the voters itself, by a call without reads.
-func (o *outbox) confirmAtLeader(ctx context.Context, node string, first *wave.Answer) error {
+func (o *readOutbox) confirmAtLeader(ctx context.Context, node string, first *wave.Answer) error {
 	_, second, err := o.set.cfg.Waves.ReadWave(ctx, node, o.gid, nil, new(wave.Request))
 	if err == nil && !second.Confirms(first) {
 		return &peers.NotLeaderError{Leader: node} // It has been elected anew.

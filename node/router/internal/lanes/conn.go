@@ -61,7 +61,7 @@ func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts [
 	if !finished {
 		doubts = c.expire(r)
 	} else if c.writes.Held() > budget.WriteAllowance {
-		c.set.outbox(c.set.dispatcher.Serving(r.lastWrite)).written.Add(1)
+		c.set.plainOutbox(c.set.dispatcher.Serving(r.lastWrite)).written.Add(1)
 		c.set.written.Add(1)
 	}
 	c.end(r, replies)
@@ -137,6 +137,7 @@ func (c *Conn) await(r *roundState, async bool) bool {
 // submit puts the segments whose turn has come into their outboxes.
 func (c *Conn) submit(r *roundState) {
 	r.targets = r.targets[:0]
+	r.inWave = false
 	r.ready, r.held = append(r.ready, r.held...), nil
 	for _, s := range r.ready {
 		if c.mustWait(s) != nil {
@@ -150,17 +151,17 @@ func (c *Conn) submit(r *roundState) {
 		s.submitted = true
 		switch {
 		case s.write:
-			r.addTarget(sendTarget{c.queue(s, r.class).submit(s), writing})
-		case s.room != 0:
+			r.addWrites(c.queue(s, r.class).submit(s))
+		case s.read.room != 0:
 			r.large = append(r.large, s)
-		case s.readOnly && c.set.cfg.MaxStaleness > 0:
+		case s.read.readOnly && c.set.cfg.MaxStaleness > 0:
 			r.stale = append(r.stale, s)
 		default:
-			r.addTarget(c.set.routeRead(s))
+			r.addReads(c.set.routeRead(s))
 		}
 	}
 	for _, s := range c.set.readStale(r.stale, c.floor) {
-		r.addTarget(c.set.routeRead(s))
+		r.addReads(c.set.routeRead(s))
 	}
 	r.stale = r.stale[:0]
 }
@@ -182,11 +183,15 @@ func (c *Conn) mustWait(s *segment) error {
 // which would wait anyway, does that itself (inline): it costs no hand-over. That message
 // ends with the pipeline's time, which must be enough for the other clients' commands in it.
 func (c *Conn) send(r *roundState, async bool) (inline bool) {
-	if slices.ContainsFunc(r.targets, func(t sendTarget) bool { return t.kind == reading }) {
+	if r.inWave {
 		c.set.waves.enter(r)
 	}
 	if len(r.targets) == 1 && !async && time.Until(r.call.until) >= c.set.cfg.Timeout*3/4 {
-		return r.targets[0].outbox.runOnce(r.targets[0].kind, c.deadline.SharedAt())
+		if !r.targets[0].Claim() {
+			return false
+		}
+		r.targets[0].SendOnce(c.deadline.SharedAt())
+		return true
 	}
 	r.kick()
 	return false

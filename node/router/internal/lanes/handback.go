@@ -44,7 +44,7 @@ func (q *queue) handBackRest(replies []kv.Reply) next {
 // The caller holds call.mu.
 func (s *segment) skipRest() {
 	s.locked.Store(true)
-	for ; s.at < len(s.ops); s.at++ {
-		s.ops[s.at].reply = kv.SkippedReply
+	for ; s.read.at < len(s.ops); s.read.at++ {
+		s.ops[s.read.at].reply = kv.SkippedReply
 	}
 }

@@ -61,7 +61,7 @@ func (c *Conn) admitWrites(r *roundState, cmds []kv.Command, shards []shard.ID, 
 	}
 	// The client is simply left waiting while writes to its group get done, or many others do.
 	const many = 8
-	timed, own := c.deadline.Context(), c.set.outbox(c.set.dispatcher.Serving(r.lastWrite))
+	timed, own := c.deadline.Context(), c.set.plainOutbox(c.set.dispatcher.Serving(r.lastWrite))
 	ctx := deadline.WhileAdvancing(timed, func() uint64 { return own.written.Load() + c.set.written.Load()/many })
 	err := c.enterWindows(ctx, r, large)
 	if err == nil {
@@ -110,23 +110,23 @@ func (s *segment) accept(m *readMessage, p group.ReadReply) bool {
 	size := int64(p.Reply.Footprint())
 	switch {
 	case p.Code == machine.Throttled:
-		s.room = m.room().Next()
+		s.read.room = m.room().Next()
 	case p.Code != machine.OK:
 	case m.reserved != 0 && size > int64(m.reserved): // a replica of an older release knows no rooms
 		s.call.replies.Charge(size)
 	case m.reserved != 0:
 		m.used = size
 	case !s.call.replies.TryGrow(size):
-		s.room = kv.RoomFor(int(size))
+		s.read.room = kv.RoomFor(int(size))
 	}
-	return s.room == 0
+	return s.read.room == 0
 }
 
 // handBack returns a segment to its connection, to be submitted again.
 func (c *call) handBack(s *segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !s.gone {
+	if !s.read.gone {
 		c.ready = append(c.ready, s)
 		wake.Poke(c.notify)
 	}
@@ -142,7 +142,7 @@ func (c *Conn) readLarge(r *roundState) {
 		if c.deadline.Expired() {
 			break
 		}
-		if s.at > 0 && time.Until(r.call.until) < c.set.cfg.Timeout/2 { // they advance, so they get a new timeout
+		if s.read.at > 0 && time.Until(r.call.until) < c.set.cfg.Timeout/2 { // they advance, so they get a new timeout
 			s.locked.Store(true)
 			c.set.refuseRead(s, kv.SkippedReply)
 			continue
@@ -154,8 +154,8 @@ func (c *Conn) readLarge(r *roundState) {
 			}
 			r.spare += more
 		}
-		m := &readMessage{segs: []*segment{s}, until: r.call.until, reserved: s.room}
-		s.room = 0
+		m := &readMessage{segs: []*segment{s}, until: r.call.until, reserved: s.read.room}
+		s.read.room = 0
 		m.fill()
 		c.sendAlone(m, s)
 		r.spare -= m.used
@@ -165,10 +165,10 @@ func (c *Conn) readLarge(r *roundState) {
 
 // reserve returns the bytes to set aside for the segment's next read.
 func (s *segment) reserve() int64 {
-	if !s.ops[s.at].cmd.Op.Spec().OnCollections() { // strings
-		return int64(s.room)
+	if !s.ops[s.read.at].cmd.Op.Spec().OnCollections() { // strings
+		return int64(s.read.room)
 	}
-	return int64(s.room.Reserve())
+	return int64(s.read.room.Reserve())
 }
 
 func (c *Conn) sendAlone(m *readMessage, s *segment) {
@@ -177,11 +177,11 @@ func (c *Conn) sendAlone(m *readMessage, s *segment) {
 		c.set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
 		return
 	}
-	o := c.set.outbox(gid)
-	if s.readOnly && cfg.MaxStaleness > 0 && cfg.Table.Hosts(gid) {
+	o := c.set.readOutbox(gid)
+	if s.read.readOnly && cfg.MaxStaleness > 0 && cfg.Table.Hosts(gid) {
 		if replies, age, ok := cfg.Sender.ReadStale(gid, m.reads, cfg.MaxStaleness, c.floor); ok && len(replies) == 1 {
 			cfg.Metrics.Stale(age)
-			o.taken(m, replies, Stale, reading, false)
+			o.taken(m, replies, Stale, forWave, false)
 			return
 		}
 	}

@@ -50,7 +50,7 @@ func (q *queue) isIdle() bool {
 
 // submit appends the writes of a segment. If nobody is at work on the queue it
 // goes to the outbox of its group, which is returned.
-func (q *queue) submit(s *segment) *outbox {
+func (q *queue) submit(s *segment) *writeOutbox {
 	q.mu.Lock()
 	s.queue = q
 	q.waiting = append(q.waiting, s.ops...)
@@ -67,7 +67,7 @@ func (q *queue) submit(s *segment) *outbox {
 
 // routeWrite puts a queue into the outbox of the group that serves its shard now;
 // nil if there is none, then it is looked at again later.
-func (set *Set) routeWrite(q *queue) *outbox {
+func (set *Set) routeWrite(q *queue) *writeOutbox {
 	gid := set.dispatcher.Serving(q.shard)
 	if gid == 0 {
 		set.hold(q, delivery.Reason{Cause: delivery.NoOwner, Shard: q.shard})
@@ -112,7 +112,12 @@ func (set *Set) pause(q *queue) {
 }
 
 // Route implements delivery.Item.
-func (q *queue) Route() delivery.Kicker { return sendTarget{q.set.routeWrite(q), writing}.kicker() }
+func (q *queue) Route() delivery.Kicker {
+	if o := q.set.routeWrite(q); o != nil {
+		return o
+	}
+	return nil
+}
 
 // attempt makes the batch of the next attempt for a message with some room
 // left. full: it does not fit there.

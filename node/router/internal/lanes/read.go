@@ -2,6 +2,7 @@ package lanes
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -16,12 +17,12 @@ import (
 
 // readMessage is what one call of Sender.Read carries.
 type readMessage struct {
-	outbox   *outbox
+	outbox   *readOutbox
 	segs     []*segment
 	reads    []group.Read
 	from     []int // where the reads of each segment begin
 	bytes    int
-	until    time.Time // see outbox.once
+	until    time.Time // zero for a sender that will call again
 	answered bool
 	reserved kv.Room // not zero: it is one large read, for which that much memory is set aside
 	used     int64   // of that, by its reply
@@ -46,32 +47,32 @@ func (m *readMessage) recycle() {
 
 // routeRead puts reads into the outbox of the group that serves their shard now,
 // and says where; nowhere if there is none, then they are looked at again later.
-func (set *Set) routeRead(s *segment) sendTarget {
-	if s.room != 0 && s.marked() {
+func (set *Set) routeRead(s *segment) *readQueue {
+	if s.read.room != 0 && s.marked() {
 		set.refuseRead(s, lockedReply)
-		return sendTarget{}
+		return nil
 	}
-	if s.room != 0 {
+	if s.read.room != 0 {
 		s.call.handBack(s)
-		return sendTarget{}
+		return nil
 	}
 	gid := set.dispatcher.Serving(s.shard)
 	if gid == 0 {
 		set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
-		return sendTarget{}
+		return nil
 	}
-	o := set.outbox(gid)
-	t := sendTarget{o, o.readKind(s)}
-	t.outbox.readQueue(t.kind).Put(s)
-	return t
+	o := set.readOutbox(gid)
+	q := &o.queues[o.readKind(s)]
+	q.waiting.Put(s)
+	return q
 }
 
 // pauseRead has reads tried again later.
 func (set *Set) pauseRead(s *segment, why delivery.Reason) {
 	s.call.mu.Lock()
-	s.attempts++
-	s.reason = why
-	attempts, gone := s.attempts, s.gone
+	s.read.attempts++
+	s.read.reason = why
+	attempts, gone := s.read.attempts, s.read.gone
 	s.call.mu.Unlock()
 	if gone {
 		return
@@ -80,67 +81,72 @@ func (set *Set) pauseRead(s *segment, why delivery.Reason) {
 }
 
 // Route implements delivery.Item.
-func (s *segment) Route() delivery.Kicker { return s.call.set.routeRead(s).kicker() }
+func (s *segment) Route() delivery.Kicker {
+	if q := s.call.set.routeRead(s); q != nil {
+		return q
+	}
+	return nil
+}
 
 // dropRead answers the reads whose time is up.
 func (set *Set) dropRead(s *segment) {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
-	reply := set.dispatcher.Explain(s.reason, s.shard).Reply()
-	for _, o := range s.ops[s.at:] {
+	reply := set.dispatcher.Explain(s.read.reason, s.shard).Reply()
+	for _, o := range s.ops[s.read.at:] {
 		o.reply = reply
 	}
-	s.at, s.gone = len(s.ops), true
+	s.read.at, s.read.gone = len(s.ops), true
 }
 
-// sendReads sends one message of reads; see once.
-func (o *outbox) sendReads(k kind, until time.Time) bool {
-	m := o.takeReads(k)
+// sendNext sends one message. It returns false if there was none, which ends the caller's flight.
+func (q *readQueue) sendNext(until time.Time) bool {
+	runtime.Gosched() // Clients whose commands have arrived go first, and so cost no message of their own.
+	m := q.take()
 	if m == nil {
 		return false
 	}
 	m.until = until
-	o.sendTaken(m, k, until.IsZero())
+	q.send(m, until.IsZero())
 	return true
 }
 
-// takeReads fills a message from a send queue. If it returns nil, the caller's flight has ended.
-func (o *outbox) takeReads(k kind) *readMessage {
+// take fills a message. If it returns nil, the caller's flight has ended.
+func (q *readQueue) take() *readMessage {
+	o := q.outbox
 	m := readMessages.Get().(*readMessage)
 	m.outbox = o
-	reads := o.readQueue(k)
 	for len(m.reads) == 0 {
 		clear(m.segs)
-		m.segs = reads.Take(m.segs[:0], MaxBatchCommands)
+		m.segs = q.waiting.Take(m.segs[:0], MaxBatchCommands)
 		if len(m.segs) == 0 {
 			m.recycle()
 			return nil
 		}
-		m.segs = o.set.skipLate(m.segs, reads.Cutoff(o.set.cfg.Timeout))
+		m.segs = o.set.skipLate(m.segs, q.waiting.Cutoff(o.set.cfg.Timeout))
 		if rest := m.fill(); len(rest) > 0 || len(m.reads) == MaxBatchCommands {
-			reads.PutBack(rest)
+			q.waiting.PutBack(rest)
 			clear(rest) // recycle does not reach it
 			o.set.waves.hurry()
-			o.kick(k) // what had no room does not wait for the answer
+			q.Kick() // what had no room does not wait for the answer
 		}
 	}
 	return m
 }
 
-// sendTaken sends a message of takeReads.
-func (o *outbox) sendTaken(m *readMessage, k kind, loop bool) {
-	reads := o.readQueue(k)
-	flight := reads.Depart(m.bytes)
-	o.sendMessage(m, k, loop)
-	reads.Arrive(flight, m.answered)
+// send sends a message that take has filled.
+func (q *readQueue) send(m *readMessage, loop bool) {
+	flight := q.waiting.Depart(m.bytes)
+	q.outbox.sendMessage(m, q.kind, loop)
+	q.waiting.Arrive(flight, m.answered)
 	m.recycle()
 }
 
-func (o *outbox) sendMessage(m *readMessage, k kind, loop bool) {
+func (o *readOutbox) sendMessage(m *readMessage, k kind, loop bool) {
 	switch k {
-	case readingNear:
+	case forOwnReplica:
 		o.readNear(m, loop)
-	case readingHot:
+	case forHotKeys:
 		o.read(m, LeastOutstanding, false) // This sender will not empty the plain send queue.
 	default:
 		o.read(m, o.set.cfg.Balance, loop)
@@ -182,13 +188,13 @@ func (m *readMessage) fill() (rest []*segment) {
 func (m *readMessage) add(s *segment) bool {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
-	for _, p := range s.ops[s.at:] {
+	for _, p := range s.ops[s.read.at:] {
 		size := p.cmd.Size()
 		if len(m.reads) > 0 && (m.reserved != 0 || len(m.reads) == MaxBatchCommands || m.bytes+size > MaxBatchBytes) {
 			return false
 		}
 		if s.marked() {
-			m.request.SetMark(len(m.reads), s.since)
+			m.request.SetMark(len(m.reads), s.read.since)
 		}
 		m.reads = append(m.reads, group.Read{Shard: s.shard, Command: p.cmd})
 		m.reads[len(m.reads)-1].Command.Room = m.room()
@@ -220,14 +226,14 @@ func (m *readMessage) needsLeader(how Balance) bool {
 	return how == ToLeader || len(m.request.Since) > 0
 }
 
-func (o *outbox) read(m *readMessage, how Balance, loop bool) {
+func (o *readOutbox) read(m *readMessage, how Balance, loop bool) {
 	if node, _ := o.set.cfg.Table.Leader(o.gid); node == "" || !o.readBalanced(m, how, node, loop) {
 		o.readLeader(m, loop)
 	}
 }
 
 // readLeader has the group's leader execute a message.
-func (o *outbox) readLeader(m *readMessage, loop bool) {
+func (o *readOutbox) readLeader(m *readMessage, loop bool) {
 	set, way := o.set, Forwarded
 	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.until},
 		func(i int) shard.ID { return m.reads[i].Shard },
@@ -238,26 +244,26 @@ func (o *outbox) readLeader(m *readMessage, loop bool) {
 			return o.askLeader(ctx, node, m)
 		})
 	if failure == nil {
-		o.taken(m, replies, way, reading, loop)
+		o.taken(m, replies, way, forWave, loop)
 		return
 	}
 	for _, s := range m.segs {
-		s.room = m.reserved // a large read does not start over among the small ones
+		s.read.room = m.reserved // a large read does not start over among the small ones
 		set.pauseRead(s, failure.Why)
 	}
 }
 
 // taken hands the replies of a message out. loop: the caller will call again for
 // that kind.
-func (o *outbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kind, loop bool) {
+func (o *readOutbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kind, loop bool) {
 	o.set.cfg.Metrics.Read(way, executed(replies))
 	m.answered = true
 	if len(replies) < len(m.reads) {
 		defer o.set.waves.hurry() // The answer was full, so more clients would save no call.
 	}
-	mine := sendTarget{}
+	var mine *readQueue
 	if loop {
-		mine = sendTarget{o, k}
+		mine = &o.queues[k]
 	}
 	for i, p := range replies {
 		if p.Code == machine.OK {
@@ -281,7 +287,7 @@ func (o *outbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kin
 func (s *segment) answered(m *readMessage, i int, replies []group.ReadReply) (refusal group.ReadReply, over bool) {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
-	if s.gone {
+	if s.read.gone {
 		return refusal, true
 	}
 	for _, p := range m.part(i, replies) {
@@ -292,20 +298,20 @@ func (s *segment) answered(m *readMessage, i int, replies []group.ReadReply) (re
 		}
 		if s.marked() {
 			own := m.answer.Lookups[m.from[i]]
-			s.lookups.Add(kv.Lookups{Hits: own.Hits, Misses: own.Misses, DB: s.ops[s.at].cmd.DB})
+			s.read.lookups.Add(kv.Lookups{Hits: own.Hits, Misses: own.Misses, DB: s.ops[s.read.at].cmd.DB})
 		}
-		s.ops[s.at].reply = p.Reply
-		s.at++
-		s.attempts = 0
-		if s.call.set.cfg.Rereads(s.ops[s.at-1].cmd, p.Reply) {
+		s.ops[s.read.at].reply = p.Reply
+		s.read.at++
+		s.read.attempts = 0
+		if s.call.set.cfg.Rereads(s.ops[s.read.at-1].cmd, p.Reply) {
 			s.skipRest()
 			break
 		}
 	}
-	if s.at < len(s.ops) {
+	if s.read.at < len(s.ops) {
 		return refusal, false
 	}
-	s.gone = true
+	s.read.gone = true
 	s.call.finishedLocked(s)
 	return refusal, true
 }
@@ -314,14 +320,14 @@ func (s *segment) answered(m *readMessage, i int, replies []group.ReadReply) (re
 func (s *segment) over() bool {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
-	return s.gone
+	return s.read.gone
 }
 
 // goOnReading decides what becomes of the reads of a segment that have no reply yet, by
 // the code of the one that was refused: they are tried again later, get a final reply, or
 // go into an outbox at once. mine is the outbox that the caller is about to empty anyway:
 // for any other one a sender is woken.
-func (o *outbox) goOnReading(s *segment, code machine.Code, mine sendTarget) {
+func (o *readOutbox) goOnReading(s *segment, code machine.Code, mine *readQueue) {
 	if code == machine.Expired && s.marked() {
 		o.set.refuseRead(s, kv.SkippedReply)
 		return
@@ -335,8 +341,8 @@ func (o *outbox) goOnReading(s *segment, code machine.Code, mine sendTarget) {
 		}
 		return
 	}
-	if to := o.set.routeRead(s); to.outbox != nil && to != mine {
-		to.outbox.kick(to.kind)
+	if to := o.set.routeRead(s); to != nil && to != mine {
+		to.Kick()
 	}
 }
 
@@ -344,12 +350,12 @@ func (o *outbox) goOnReading(s *segment, code machine.Code, mine sendTarget) {
 func (set *Set) refuseRead(s *segment, p kv.Reply) {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
-	if s.gone {
+	if s.read.gone {
 		return
 	}
-	for _, o := range s.ops[s.at:] {
+	for _, o := range s.ops[s.read.at:] {
 		o.reply = p
 	}
-	s.at, s.gone = len(s.ops), true
+	s.read.at, s.read.gone = len(s.ops), true
 	s.call.finishedLocked(s)
 }

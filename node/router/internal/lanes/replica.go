@@ -37,28 +37,29 @@ func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follo
 
 // nearby says whether this node's replica of the group, which does not lead, is
 // fit for reads.
-func (o *outbox) nearby() bool {
+func (o *readOutbox) nearby() bool {
 	set := o.set
 	node, _ := set.cfg.Table.Leader(o.gid)
 	return node != set.cfg.Self && set.cfg.Table.Hosts(o.gid) && !o.others.Rests(set.cfg.Self)
 }
 
 // readNear has this node's replica execute a message.
-func (o *outbox) readNear(m *readMessage, loop bool) {
+func (o *readOutbox) readNear(m *readMessage, loop bool) {
 	replies, err := o.askReplica(o.set.cfg.Self, m)
 	if err == nil {
-		o.taken(m, replies, AtFollower, readingNear, loop)
+		o.taken(m, replies, AtFollower, forOwnReplica, loop)
 		return
 	}
+	q := &o.queues[forWave]
 	for _, s := range m.segs {
-		o.reads.Put(s)
+		q.waiting.Put(s)
 	}
-	o.kick(reading)
+	q.Kick()
 }
 
 // readBalanced has one of the group's replicas on other nodes execute a message;
 // false if it is for the leader to do so.
-func (o *outbox) readBalanced(m *readMessage, how Balance, leader string, loop bool) bool {
+func (o *readOutbox) readBalanced(m *readMessage, how Balance, leader string, loop bool) bool {
 	set := o.set
 	if m.needsLeader(how) || leader == set.cfg.Self {
 		return false
@@ -77,11 +78,11 @@ func (o *outbox) readBalanced(m *readMessage, how Balance, leader string, loop b
 	if err != nil {
 		return false
 	}
-	o.taken(m, replies, Forwarded, reading, loop)
+	o.taken(m, replies, Forwarded, forWave, loop)
 	return true
 }
 
-func (o *outbox) askReplica(node string, m *readMessage) ([]group.ReadReply, error) {
+func (o *readOutbox) askReplica(node string, m *readMessage) ([]group.ReadReply, error) {
 	ctx := o.set.replicaTimers.Next()
 	replies, err := o.set.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
 	if err == nil {
@@ -130,7 +131,7 @@ func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
 		for i, s := range m.segs {
 			refusal, over := s.answered(m, i, replies)
 			done = i + 1
-			if !over && refusal.Code == machine.OK && s.room == 0 && done == len(m.segs) {
+			if !over && refusal.Code == machine.OK && s.read.room == 0 && done == len(m.segs) {
 				done-- // there was no room for all of it
 			}
 		}

@@ -3,9 +3,9 @@ package lanes
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"shardkv/internal/shard"
-	"shardkv/node/router/internal/delivery"
 )
 
 // roundState is the memory of a round, used again unless some of it was left behind
@@ -17,7 +17,8 @@ type roundState struct {
 	last    map[shard.ID]*segment
 	ready   []*segment
 	held    []*segment // until their shard is fenced
-	targets []sendTarget
+	targets []target
+	inWave  bool       // one of the targets leaves with the next wave
 	stale   []*segment // reads that this node's replicas may answer as they stand
 	large   []*segment // reads that the connection must send alone
 	spare   int64      // bytes set aside for them and not used
@@ -29,21 +30,11 @@ type roundState struct {
 	windows   map[shard.GID]int // bytes that its large writes take of each group's window
 }
 
-// sendTarget is an outbox that was given something of a kind.
-type sendTarget struct {
-	outbox *outbox
-	kind   kind
-}
-
-// Kick implements delivery.Kicker.
-func (t sendTarget) Kick() { t.outbox.kick(t.kind) }
-
-// kicker returns nil if there is no outbox.
-func (t sendTarget) kicker() delivery.Kicker {
-	if t.outbox == nil {
-		return nil
-	}
-	return t
+// target is an outbox of writes or a queue of reads that a round has put something into.
+type target interface {
+	Claim() bool
+	Start()
+	SendOnce(until time.Time)
 }
 
 // maxPooledOps is the length of the round whose memory is used again.
@@ -93,8 +84,8 @@ func (r *roundState) link(o *op, id shard.ID, single, readOnly bool) {
 	r.segs = r.segs[:len(r.segs)+1] // within its capacity: others point into it
 	s := &r.segs[len(r.segs)-1]
 	s.call, s.shard, s.write = &r.call, id, write
-	s.readOnly = readOnly && !write && last == nil // behind a write it would not show it
-	s.hot = o.hot && last == nil
+	s.read.readOnly = readOnly && !write && last == nil // behind a write it would not show it
+	s.read.hot = o.hot && last == nil
 	s.add(o)
 	if last != nil {
 		last.next = s
@@ -106,8 +97,21 @@ func (r *roundState) link(o *op, id shard.ID, single, readOnly bool) {
 	}
 }
 
-func (r *roundState) addTarget(t sendTarget) {
-	if t.outbox != nil && !slices.Contains(r.targets, t) {
+func (r *roundState) addWrites(o *writeOutbox) {
+	if o != nil {
+		r.addTarget(o)
+	}
+}
+
+func (r *roundState) addReads(q *readQueue) {
+	if q != nil {
+		r.addTarget(q)
+		r.inWave = r.inWave || q.InWave()
+	}
+}
+
+func (r *roundState) addTarget(t target) {
+	if !slices.Contains(r.targets, t) {
 		r.targets = append(r.targets, t)
 	}
 }
@@ -115,8 +119,8 @@ func (r *roundState) addTarget(t sendTarget) {
 // kick starts senders for the outboxes that were given something.
 func (r *roundState) kick() {
 	// All are claimed first, so that the round's reads are in one wave.
-	r.targets = slices.DeleteFunc(r.targets, func(t sendTarget) bool { return !t.outbox.claim(t.kind) })
+	r.targets = slices.DeleteFunc(r.targets, func(t target) bool { return !t.Claim() })
 	for _, t := range r.targets {
-		t.outbox.set.senders.Go(t)
+		t.Start()
 	}
 }

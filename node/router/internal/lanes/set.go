@@ -93,9 +93,11 @@ type Set struct {
 	dispatcher    *delivery.Dispatcher
 	lanes         [classes]atomic.Pointer[[]*lane]
 	next          atomic.Uint32 // lane of the next connection
-	written       atomic.Uint64 // the sum of outbox.written
-	outboxes      sync.Map      // shard.GID -> *outbox
-	senders       *workers.Pool[sendTarget]
+	written       atomic.Uint64 // the sum of writeOutbox.written
+	writeOutboxes sync.Map      // shard.GID -> *writeOutbox
+	writers       *workers.Pool[*writeOutbox]
+	readOutboxes  sync.Map // shard.GID -> *readOutbox
+	readers       *workers.Pool[*readQueue]
 	waves         *waves
 	waveSenders   *workers.Pool[*readMessage]
 	replicaTimers *deadline.Timers
@@ -106,30 +108,10 @@ func New(d *delivery.Dispatcher, c Config) *Set {
 	return &Set{
 		cfg:           c,
 		dispatcher:    d,
-		senders:       workers.New(send, d.Start, d.Context().Done()),
+		writers:       workers.New((*writeOutbox).drain, d.Start, d.Context().Done()),
+		readers:       workers.New((*readQueue).drain, d.Start, d.Context().Done()),
 		waves:         newWaves(),
 		waveSenders:   workers.New(sendWaves, d.Start, d.Context().Done()),
 		replicaTimers: deadline.NewTimers(d.Context(), min(ReplicaTimeout, c.Timeout/2)),
 	}
-}
-
-func (set *Set) outbox(gid shard.GID) *outbox {
-	if o, ok := set.outboxes.Load(gid); ok {
-		return o.(*outbox)
-	}
-	o, _ := set.outboxes.LoadOrStore(gid, &outbox{set: set, gid: gid})
-	return o.(*outbox)
-}
-
-func (set *Set) writeOutbox(gid shard.GID, c class) *outbox {
-	plain := set.outbox(gid)
-	cache := c &^ wideClass
-	if cache == 0 {
-		return plain
-	}
-	o, ok := plain.toCaches.Load(cache)
-	if !ok {
-		o, _ = plain.toCaches.LoadOrStore(cache, &outbox{set: set, gid: gid})
-	}
-	return o.(*outbox)
 }

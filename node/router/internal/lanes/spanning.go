@@ -10,19 +10,19 @@ import (
 // That is kv.SkippedReply if a key has changed since its mark, and is otherwise HandedBack if only a
 // transaction can go on.
 func (c *Conn) RunSpanning(read *wave.SpanningRead, replies []kv.Reply) kv.Lookups {
-	read.TakeMarks(func(gid shard.GID) wave.Mark { return c.set.outbox(gid).leader.newestMark() })
+	read.TakeMarks(func(gid shard.GID) wave.Mark { return c.set.readOutbox(gid).leader.newestMark() })
 	r := c.newReadRound(len(read.Parts))
 	lookups := new(kv.Lookups)
 	for i := range read.Parts {
 		o := &r.ops[i]
 		o.cmd = read.Parts[i].Command
 		r.link(o, read.Parts[i].Shard, true, false)
-		o.seg.since = read.Marks[i]
-		o.seg.lookups = lookups
+		o.seg.read.since = read.Marks[i]
+		o.seg.read.lookups = lookups
 	}
 	c.complete(r, replies, false)
 	return *lookups
 }
 
 // marked says whether the segment is a part of a wave.SpanningRead.
-func (s *segment) marked() bool { return s.since != wave.Mark{} }
+func (s *segment) marked() bool { return s.read.since != wave.Mark{} }

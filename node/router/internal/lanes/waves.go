@@ -22,7 +22,7 @@ type waves struct {
 	gathered chan struct{}               // poked when awaited reaches 0
 
 	mu    sync.Mutex
-	next  []*outbox    // each has claimed a flight
+	next  []*readQueue // each has claimed a flight
 	last  *clientCount // of the last wave; those of earlier ones wait for a slow group, and are not expected back
 	pacer wave.Pacer
 }
@@ -55,16 +55,16 @@ func (w *waves) leave(r *roundState) {
 	}
 }
 
-// join adds an outbox to the next wave. Whoever adds the first one must have the wave sent.
-func (w *waves) join(o *outbox) (first bool) {
+// join adds a queue to the next wave. Whoever adds the first one must have the wave sent.
+func (w *waves) join(q *readQueue) (first bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.next = append(w.next, o)
+	w.next = append(w.next, q)
 	return len(w.next) == 1
 }
 
-// take waits until the next wave is due, and appends its outboxes to a slice.
-func (w *waves) take(outboxes []*outbox) []*outbox {
+// take waits until the next wave is due, and appends its queues to a slice.
+func (w *waves) take(queues []*readQueue) []*readQueue {
 	if w.awaited.Load() > 0 {
 		w.awaitClients()
 	}
@@ -76,9 +76,9 @@ func (w *waves) take(outboxes []*outbox) []*outbox {
 	w.last = leaving
 	w.awaited.Store(int64(w.pacer.Awaited()))
 	w.paced.Store(w.pacer.Awaited() > 0)
-	outboxes = append(outboxes, w.next...)
+	queues = append(queues, w.next...)
 	w.next = w.next[:0]
-	return outboxes
+	return queues
 }
 
 func (w *waves) awaitClients() {
@@ -116,21 +116,21 @@ func (w *waves) witnessTimeout() time.Duration {
 	return time.Duration(w.pacer.WitnessTimeout(w.now())) * time.Microsecond
 }
 
-// startWave sends the next wave, except for the message to o's group, which it returns if there is one.
+// startWave sends the next wave, except for the message to q's group, which it returns if there is one.
 // The caller sends that itself, and so waits for no other group.
-func (o *outbox) startWave() (own *readMessage) {
+func (q *readQueue) startWave() (own *readMessage) {
 	const usualGroups = 16
-	set := o.set
+	set := q.outbox.set
 	messages := make([]*readMessage, 0, usualGroups)
-	for _, member := range set.waves.take(make([]*outbox, 0, usualGroups)) {
-		if m := member.takeReads(reading); m != nil {
+	for _, member := range set.waves.take(make([]*readQueue, 0, usualGroups)) {
+		if m := member.take(); m != nil {
 			messages = append(messages, m)
 		}
 	}
 	// All messages are filled before the first leaves, since a witness must speak after a read has begun.
 	set.chooseWitnesses(messages)
 	for _, m := range messages {
-		if m.outbox == o && own == nil {
+		if m.outbox == q.outbox && own == nil {
 			own = m
 		} else {
 			set.waveSenders.Go(m)
@@ -142,30 +142,30 @@ func (o *outbox) startWave() (own *readMessage) {
 // sendWaves sends a message of a wave, if any, and the following waves that fall to its sender.
 func sendWaves(m *readMessage) {
 	for m != nil {
-		o := m.outbox
-		if !o.sendInWave(m) {
+		q := &m.outbox.queues[forWave]
+		if !q.sendInWave(m) {
 			return
 		}
-		m = o.startWave()
+		m = q.startWave()
 	}
 }
 
 // runWave sends one wave from a client's goroutine, which has time until then.
-func (o *outbox) runWave(until time.Time) {
-	m := o.startWave()
+func (q *readQueue) runWave(until time.Time) {
+	m := q.startWave()
 	if m == nil {
 		return
 	}
 	m.until = until
-	if o.sendInWave(m) {
-		o.set.senders.Go(sendTarget{o, reading})
+	if q.sendInWave(m) {
+		q.Start()
 	}
 }
 
 // sendInWave sends a message and ends its flight. What has come meanwhile joins the next wave.
 // It says whether the caller must have that wave sent.
-func (o *outbox) sendInWave(m *readMessage) bool {
-	o.sendTaken(m, reading, true)
-	o.reads.Leave()
-	return o.reads.Claim(o.readFlights(), nil) && o.set.waves.join(o)
+func (q *readQueue) sendInWave(m *readMessage) bool {
+	q.send(m, true)
+	q.waiting.Leave()
+	return q.waiting.Claim(q.outbox.readFlights(), nil) && q.outbox.set.waves.join(q)
 }

@@ -2,6 +2,7 @@ package lanes
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -59,8 +60,9 @@ func (m *writeMessage) recycle() {
 	writeMessages.Put(m)
 }
 
-// sendWrites sends one message of batches; see once.
-func (o *outbox) sendWrites(until time.Time) bool {
+// sendNext sends one message of batches. It returns false if there was none, which ends the caller's flight.
+func (o *writeOutbox) sendNext(until time.Time) bool {
+	runtime.Gosched() // Clients whose commands have arrived go first, and so cost no message of their own.
 	m := writeMessages.Get().(*writeMessage)
 	defer m.recycle()
 	for len(m.batches) == 0 {
@@ -74,7 +76,7 @@ func (o *outbox) sendWrites(until time.Time) bool {
 	return true
 }
 
-func (o *outbox) fill(m *writeMessage) {
+func (o *writeOutbox) fill(m *writeMessage) {
 	clock := o.clock.stamp()
 	m.cutoff = o.writes.Cutoff(o.set.cfg.Timeout)
 	if m.cutoff.IsZero() { // A write that leaves as its time ends would get -TIMEOUT rather than a refusal.
@@ -83,16 +85,16 @@ func (o *outbox) fill(m *writeMessage) {
 	for i, q := range m.queues {
 		if full := q.attempt(clock, m); full {
 			o.writes.PutBack(m.queues[i:])
-			o.kick(writing) // they do not wait for the answer
+			o.Kick() // they do not wait for the answer
 			return
 		}
 	}
 	if len(m.queues) == MaxBatchCommands {
-		o.kick(writing) // nor do those that were not even looked at
+		o.Kick() // nor do those that were not even looked at
 	}
 }
 
-func (o *outbox) execute(m *writeMessage, until time.Time) {
+func (o *writeOutbox) execute(m *writeMessage, until time.Time) {
 	set, loop := o.set, until.IsZero()
 	flight := o.writes.Depart(m.weight)
 	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: until, Expiry: m.expiry},
@@ -116,12 +118,12 @@ func (o *outbox) execute(m *writeMessage, until time.Time) {
 }
 
 // goOn does with a queue what its attempt's end asks for.
-func (o *outbox) goOn(q *queue, what next, loop bool) {
+func (o *writeOutbox) goOn(q *queue, what next, loop bool) {
 	switch what {
 	case again:
 		to := o.set.routeWrite(q)
 		if to != nil && !(loop && to == o) {
-			to.kick(writing)
+			to.Kick()
 		}
 	case pause:
 		o.set.pause(q)

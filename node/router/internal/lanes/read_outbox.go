@@ -1,0 +1,145 @@
+package lanes
+
+import (
+	"time"
+
+	"shardkv/internal/shard"
+	"shardkv/node/router/internal/delivery"
+)
+
+// readOutbox holds the reads that wait for a message to one group.
+type readOutbox struct {
+	set    *Set
+	gid    shard.GID
+	queues [kinds]readQueue
+	leader leaderState
+	others delivery.Targets
+}
+
+// kind tells the queues of an outbox apart.
+type kind uint8
+
+const (
+	forWave       kind = iota // The reads leave with the next wave.
+	forOwnReplica             // They are for this node's replica, which does not lead.
+	forHotKeys                // They are for any replica.
+	kinds
+)
+
+// readQueue holds the reads of one kind for one group.
+type readQueue struct {
+	outbox  *readOutbox
+	kind    kind
+	waiting delivery.SendQueue[*segment]
+}
+
+func (set *Set) readOutbox(gid shard.GID) *readOutbox {
+	if o, ok := set.readOutboxes.Load(gid); ok {
+		return o.(*readOutbox)
+	}
+	fresh := &readOutbox{set: set, gid: gid}
+	for k := range kinds {
+		fresh.queues[k].outbox = fresh
+		fresh.queues[k].kind = k
+	}
+	o, _ := set.readOutboxes.LoadOrStore(gid, fresh)
+	return o.(*readOutbox)
+}
+
+// InWave says whether the queue's reads leave in waves.
+func (q *readQueue) InWave() bool { return q.kind == forWave }
+
+// Claim makes the caller a sender, if one is needed. Start or SendOnce must then follow.
+// The sender of a queue that is InWave sends the whole wave.
+func (q *readQueue) Claim() bool {
+	o := q.outbox
+	switch q.kind {
+	case forOwnReplica:
+		return q.waiting.Claim(delivery.LocalFlights, fillMessage)
+	case forHotKeys:
+		return q.waiting.Claim(max(1, len(o.set.cfg.Table.Replicas(o.gid))), nil)
+	}
+	return q.claimFlight() && o.set.waves.join(q)
+}
+
+// claimFlight takes a flight for the next wave. A few reads rather wait for the message under way,
+// unless the waves are paced anyway or the messages go to several nodes.
+func (q *readQueue) claimFlight() bool {
+	o := q.outbox
+	balanced := o.set.cfg.Balance != ToLeader && !o.set.dispatcher.Leads(o.gid)
+	if balanced || o.set.waves.paced.Load() {
+		return q.waiting.Claim(o.readFlights(), nil)
+	}
+	return q.waiting.Claim(o.readFlights(), fillMessage)
+}
+
+// readFlights returns how many waves may have a message under way to the group.
+func (o *readOutbox) readFlights() int {
+	switch {
+	case o.set.dispatcher.Leads(o.gid):
+		return delivery.LocalFlights
+	case o.set.cfg.Balance != ToLeader:
+		return delivery.RemoteFlights * max(1, len(o.set.cfg.Table.Replicas(o.gid)))
+	}
+	return delivery.RemoteFlights
+}
+
+// fillMessage says whether segments hold FillReads reads.
+func fillMessage(segs []*segment) bool {
+	reads := 0
+	for _, s := range segs {
+		reads += len(s.ops)
+		if reads >= FillReads {
+			return true
+		}
+	}
+	return false
+}
+
+// Kick implements delivery.Kicker.
+func (q *readQueue) Kick() {
+	if q.Claim() {
+		q.Start()
+	}
+}
+
+// Start has a worker empty a queue that was claimed.
+func (q *readQueue) Start() { q.outbox.set.readers.Go(q) }
+
+// drain is the job of that worker.
+func (q *readQueue) drain() {
+	if q.InWave() {
+		sendWaves(q.startWave())
+		return
+	}
+	for q.sendNext(time.Time{}) {
+	}
+}
+
+// SendOnce sends one message of a claimed queue in the caller's goroutine, and leaves what has come
+// meanwhile to a worker.
+func (q *readQueue) SendOnce(until time.Time) {
+	if q.InWave() {
+		q.runWave(until)
+		return
+	}
+	if q.sendNext(until) {
+		q.waiting.Leave()
+		q.Kick()
+	}
+}
+
+// readKind chooses the send queue for a segment of reads. The leader's node answers hot
+// reads itself, since forwarding them would cost it more.
+func (o *readOutbox) readKind(s *segment) kind {
+	cfg := &o.set.cfg
+	switch {
+	case s.marked():
+		return forWave
+	case (cfg.FollowerReads || s.read.readOnly || s.read.hot) && o.nearby():
+		return forOwnReplica
+	case s.read.hot && cfg.Balance == ToLeader && !cfg.Table.Hosts(o.gid):
+		return forHotKeys
+	}
+	return forWave
+}
