@@ -57,7 +57,7 @@ func (set *Set) chooseWitnesses(messages []*readMessage) {
 		return
 	}
 	for _, m := range messages {
-		if m.needsLeader(set.cfg.Balance) {
+		if m.route == toLeader {
 			m.leader, _ = set.cfg.Table.Leader(m.outbox.gid)
 		}
 	}

@@ -149,19 +149,21 @@ func (c *Conn) submit(r *roundState) {
 			continue
 		}
 		s.submitted = true
-		switch {
-		case s.write:
+		if s.write {
 			r.addWrites(c.queue(s, r.class).submit(s))
-		case s.read.room != 0:
+			continue
+		}
+		switch route, q := c.set.Submit(s); route {
+		case Alone:
 			r.large = append(r.large, s)
-		case s.read.readOnly && c.set.cfg.MaxStaleness > 0:
+		case Unconfirmed:
 			r.stale = append(r.stale, s)
 		default:
-			r.addReads(c.set.routeRead(s))
+			r.addReads(q)
 		}
 	}
-	for _, s := range c.set.readStale(r.stale, c.floor) {
-		r.addReads(c.set.routeRead(s))
+	for _, s := range c.set.ReadStale(r.stale, c.floor) {
+		r.addReads(c.set.Reroute(s))
 	}
 	r.stale = r.stale[:0]
 }

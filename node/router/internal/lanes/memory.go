@@ -154,11 +154,7 @@ func (c *Conn) readLarge(r *roundState) {
 			}
 			r.spare += more
 		}
-		m := &readMessage{segs: []*segment{s}, until: r.call.until, reserved: s.read.room}
-		s.read.room = 0
-		m.fill()
-		c.sendAlone(m, s)
-		r.spare -= m.used
+		r.spare -= c.set.SendAlone(s, c.floor)
 	}
 	r.large = nil
 }
@@ -171,19 +167,25 @@ func (s *segment) reserve() int64 {
 	return int64(s.read.room.Reserve())
 }
 
-func (c *Conn) sendAlone(m *readMessage, s *segment) {
-	cfg, gid := &c.set.cfg, c.set.dispatcher.Serving(s.shard)
-	if gid == 0 {
-		c.set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
-		return
-	}
-	o := c.set.readOutbox(gid)
-	if s.read.readOnly && cfg.MaxStaleness > 0 && cfg.Table.Hosts(gid) {
-		if replies, age, ok := cfg.Sender.ReadStale(gid, m.reads, cfg.MaxStaleness, c.floor); ok && len(replies) == 1 {
-			cfg.Metrics.Stale(age)
-			o.taken(m, replies, Stale, forWave, false)
-			return
+// SendAlone sends a segment's next read, which is large, in the goroutine of its connection. The caller
+// has set Reserve bytes aside, and is told how many of them the reply has used. floor is that of ReadStale.
+func (set *Set) SendAlone(s *segment, floor time.Time) (used int64) {
+	m := &readMessage{segs: []*segment{s}, until: s.call.until, reserved: s.read.room}
+	s.read.room = 0
+	m.fill()
+	route, o := set.choose(s, true)
+	if route == Unconfirmed {
+		if replies, ok := set.askStale(o.gid, m, floor); ok {
+			o.taken(m, replies, Stale, false)
+			return m.used
 		}
+		route, o = set.choose(s, false)
 	}
-	o.sendMessage(m, o.readKind(s), false)
+	if o.gid == 0 {
+		set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
+		return 0
+	}
+	m.route = route
+	o.sendMessage(m, false)
+	return m.used
 }

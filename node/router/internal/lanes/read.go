@@ -18,6 +18,7 @@ import (
 // readMessage is what one call of Sender.Read carries.
 type readMessage struct {
 	outbox   *readOutbox
+	route    Route
 	segs     []*segment
 	reads    []group.Read
 	from     []int // where the reads of each segment begin
@@ -45,28 +46,6 @@ func (m *readMessage) recycle() {
 	readMessages.Put(m)
 }
 
-// routeRead puts reads into the outbox of the group that serves their shard now,
-// and says where; nowhere if there is none, then they are looked at again later.
-func (set *Set) routeRead(s *segment) *readQueue {
-	if s.read.room != 0 && s.marked() {
-		set.refuseRead(s, lockedReply)
-		return nil
-	}
-	if s.read.room != 0 {
-		s.call.handBack(s)
-		return nil
-	}
-	gid := set.dispatcher.Serving(s.shard)
-	if gid == 0 {
-		set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
-		return nil
-	}
-	o := set.readOutbox(gid)
-	q := &o.queues[o.readKind(s)]
-	q.waiting.Put(s)
-	return q
-}
-
 // pauseRead has reads tried again later.
 func (set *Set) pauseRead(s *segment, why delivery.Reason) {
 	s.call.mu.Lock()
@@ -82,7 +61,7 @@ func (set *Set) pauseRead(s *segment, why delivery.Reason) {
 
 // Route implements delivery.Item.
 func (s *segment) Route() delivery.Kicker {
-	if q := s.call.set.routeRead(s); q != nil {
+	if q := s.call.set.Reroute(s); q != nil {
 		return q
 	}
 	return nil
@@ -131,25 +110,32 @@ func (q *readQueue) take() *readMessage {
 			q.Kick() // what had no room does not wait for the answer
 		}
 	}
+	m.route = q.route
+	if q.InWave() { // One marked read takes the whole message to the leader.
+		m.route = chooseRoute(&o.set.cfg, readFlags{inWave: true, marked: len(m.request.Since) > 0}, o)
+	}
 	return m
 }
 
 // send sends a message that take has filled.
 func (q *readQueue) send(m *readMessage, loop bool) {
 	flight := q.waiting.Depart(m.bytes)
-	q.outbox.sendMessage(m, q.kind, loop)
+	q.outbox.sendMessage(m, loop)
 	q.waiting.Arrive(flight, m.answered)
 	m.recycle()
 }
 
-func (o *readOutbox) sendMessage(m *readMessage, k kind, loop bool) {
-	switch k {
-	case forOwnReplica:
-		o.readNear(m, loop)
-	case forHotKeys:
-		o.read(m, LeastOutstanding, false) // This sender will not empty the plain send queue.
+// sendMessage sends a message on its route.
+func (o *readOutbox) sendMessage(m *readMessage, loop bool) {
+	switch m.route {
+	case toOwnReplica:
+		o.readOwn(m, loop)
+	case toAnyReplica:
+		o.readBalanced(m, LeastOutstanding, false) // This sender will not empty the queue of the wave.
+	case toBalanced:
+		o.readBalanced(m, o.set.cfg.Balance, loop)
 	default:
-		o.read(m, o.set.cfg.Balance, loop)
+		o.readLeader(m, loop)
 	}
 }
 
@@ -221,17 +207,6 @@ func executed(replies []group.ReadReply) (n int) {
 	return n
 }
 
-// needsLeader says whether no other replica may answer. A mark means nothing to the others.
-func (m *readMessage) needsLeader(how Balance) bool {
-	return how == ToLeader || len(m.request.Since) > 0
-}
-
-func (o *readOutbox) read(m *readMessage, how Balance, loop bool) {
-	if node, _ := o.set.cfg.Table.Leader(o.gid); node == "" || !o.readBalanced(m, how, node, loop) {
-		o.readLeader(m, loop)
-	}
-}
-
 // readLeader has the group's leader execute a message.
 func (o *readOutbox) readLeader(m *readMessage, loop bool) {
 	set, way := o.set, Forwarded
@@ -244,7 +219,7 @@ func (o *readOutbox) readLeader(m *readMessage, loop bool) {
 			return o.askLeader(ctx, node, m)
 		})
 	if failure == nil {
-		o.taken(m, replies, way, forWave, loop)
+		o.taken(m, replies, way, loop)
 		return
 	}
 	for _, s := range m.segs {
@@ -254,8 +229,8 @@ func (o *readOutbox) readLeader(m *readMessage, loop bool) {
 }
 
 // taken hands the replies of a message out. loop: the caller will call again for
-// that kind.
-func (o *readOutbox) taken(m *readMessage, replies []group.ReadReply, way Way, k kind, loop bool) {
+// the queue of its route.
+func (o *readOutbox) taken(m *readMessage, replies []group.ReadReply, way Way, loop bool) {
 	o.set.cfg.Metrics.Read(way, executed(replies))
 	m.answered = true
 	if len(replies) < len(m.reads) {
@@ -263,7 +238,7 @@ func (o *readOutbox) taken(m *readMessage, replies []group.ReadReply, way Way, k
 	}
 	var mine *readQueue
 	if loop {
-		mine = &o.queues[k]
+		mine = o.queue(m.route)
 	}
 	for i, p := range replies {
 		if p.Code == machine.OK {
@@ -341,7 +316,7 @@ func (o *readOutbox) goOnReading(s *segment, code machine.Code, mine *readQueue)
 		}
 		return
 	}
-	if to := o.set.routeRead(s); to != nil && to != mine {
+	if to := o.set.Reroute(s); to != nil && to != mine {
 		to.Kick()
 	}
 }

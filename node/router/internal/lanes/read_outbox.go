@@ -11,25 +11,19 @@ import (
 type readOutbox struct {
 	set    *Set
 	gid    shard.GID
-	queues [kinds]readQueue
 	leader leaderState
 	others delivery.Targets
+
+	wave readQueue // for the routes toLeader and toBalanced
+	own  readQueue // for toOwnReplica
+	hot  readQueue // for toAnyReplica
 }
 
-// kind tells the queues of an outbox apart.
-type kind uint8
-
-const (
-	forWave       kind = iota // The reads leave with the next wave.
-	forOwnReplica             // They are for this node's replica, which does not lead.
-	forHotKeys                // They are for any replica.
-	kinds
-)
-
-// readQueue holds the reads of one kind for one group.
+// readQueue holds the reads that may share a message. A few senders take messages from it, and while
+// those are on their way the next one fills.
 type readQueue struct {
 	outbox  *readOutbox
-	kind    kind
+	route   Route // toLeader stands for both routes of a wave.
 	waiting delivery.SendQueue[*segment]
 }
 
@@ -38,25 +32,34 @@ func (set *Set) readOutbox(gid shard.GID) *readOutbox {
 		return o.(*readOutbox)
 	}
 	fresh := &readOutbox{set: set, gid: gid}
-	for k := range kinds {
-		fresh.queues[k].outbox = fresh
-		fresh.queues[k].kind = k
-	}
+	fresh.wave = readQueue{outbox: fresh, route: toLeader}
+	fresh.own = readQueue{outbox: fresh, route: toOwnReplica}
+	fresh.hot = readQueue{outbox: fresh, route: toAnyReplica}
 	o, _ := set.readOutboxes.LoadOrStore(gid, fresh)
 	return o.(*readOutbox)
 }
 
+func (o *readOutbox) queue(route Route) *readQueue {
+	switch route {
+	case toOwnReplica:
+		return &o.own
+	case toAnyReplica:
+		return &o.hot
+	}
+	return &o.wave
+}
+
 // InWave says whether the queue's reads leave in waves.
-func (q *readQueue) InWave() bool { return q.kind == forWave }
+func (q *readQueue) InWave() bool { return q.route == toLeader }
 
 // Claim makes the caller a sender, if one is needed. Start or SendOnce must then follow.
 // The sender of a queue that is InWave sends the whole wave.
 func (q *readQueue) Claim() bool {
 	o := q.outbox
-	switch q.kind {
-	case forOwnReplica:
+	switch q.route {
+	case toOwnReplica:
 		return q.waiting.Claim(delivery.LocalFlights, fillMessage)
-	case forHotKeys:
+	case toAnyReplica:
 		return q.waiting.Claim(max(1, len(o.set.cfg.Table.Replicas(o.gid))), nil)
 	}
 	return q.claimFlight() && o.set.waves.join(q)
@@ -127,19 +130,4 @@ func (q *readQueue) SendOnce(until time.Time) {
 		q.waiting.Leave()
 		q.Kick()
 	}
-}
-
-// readKind chooses the send queue for a segment of reads. The leader's node answers hot
-// reads itself, since forwarding them would cost it more.
-func (o *readOutbox) readKind(s *segment) kind {
-	cfg := &o.set.cfg
-	switch {
-	case s.marked():
-		return forWave
-	case (cfg.FollowerReads || s.read.readOnly || s.read.hot) && o.nearby():
-		return forOwnReplica
-	case s.read.hot && cfg.Balance == ToLeader && !cfg.Table.Hosts(o.gid):
-		return forHotKeys
-	}
-	return forWave
 }

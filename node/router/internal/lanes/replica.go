@@ -35,37 +35,36 @@ func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follo
 // Reads that are not executed by the group's leader. A replica that cannot
 // answer passes its reads on to the leader, and is passed over for a while.
 
-// nearby says whether this node's replica of the group, which does not lead, is
-// fit for reads.
-func (o *readOutbox) nearby() bool {
-	set := o.set
-	node, _ := set.cfg.Table.Leader(o.gid)
-	return node != set.cfg.Self && set.cfg.Table.Hosts(o.gid) && !o.others.Rests(set.cfg.Self)
-}
-
-// readNear has this node's replica execute a message.
-func (o *readOutbox) readNear(m *readMessage, loop bool) {
+// readOwn has this node's replica execute a message.
+func (o *readOutbox) readOwn(m *readMessage, loop bool) {
 	replies, err := o.askReplica(o.set.cfg.Self, m)
 	if err == nil {
-		o.taken(m, replies, AtFollower, forOwnReplica, loop)
+		o.taken(m, replies, AtFollower, loop)
 		return
 	}
-	q := &o.queues[forWave]
 	for _, s := range m.segs {
-		q.waiting.Put(s)
+		o.wave.waiting.Put(s)
 	}
-	q.Kick()
+	o.wave.Kick()
 }
 
-// readBalanced has one of the group's replicas on other nodes execute a message;
-// false if it is for the leader to do so.
-func (o *readOutbox) readBalanced(m *readMessage, how Balance, leader string, loop bool) bool {
-	set := o.set
-	if m.needsLeader(how) || leader == set.cfg.Self {
+// readBalanced has a replica on another node execute a message. The leader does it instead
+// if it is on this node, or if no replica can.
+func (o *readOutbox) readBalanced(m *readMessage, how Balance, loop bool) {
+	if !o.tryReplica(m, how, loop) {
+		o.readLeader(m, loop)
+	}
+}
+
+// tryReplica returns false if the message is still to be sent.
+func (o *readOutbox) tryReplica(m *readMessage, how Balance, loop bool) bool {
+	cfg := &o.set.cfg
+	leader, _ := cfg.Table.Leader(o.gid)
+	if leader == "" || leader == cfg.Self {
 		return false
 	}
 	n := len(m.reads)
-	node := o.others.Choose(how == LeastOutstanding, set.cfg.Table.Replicas(o.gid), set.cfg.Self, n)
+	node := o.others.Choose(how == LeastOutstanding, cfg.Table.Replicas(o.gid), cfg.Self, n)
 	if node == "" {
 		return false
 	}
@@ -78,7 +77,7 @@ func (o *readOutbox) readBalanced(m *readMessage, how Balance, leader string, lo
 	if err != nil {
 		return false
 	}
-	o.taken(m, replies, Forwarded, forWave, loop)
+	o.taken(m, replies, Forwarded, loop)
 	return true
 }
 
@@ -94,10 +93,10 @@ func (o *readOutbox) askReplica(node string, m *readMessage) ([]group.ReadReply,
 	return replies, err
 }
 
-// readStale answers reads from this node's replicas as they stand, if those are
+// ReadStale answers reads from this node's replicas as they stand, if those are
 // fresh enough and show what was acknowledged before floor. It returns the
 // segments that it has not answered whole, and puts segs in another order.
-func (set *Set) readStale(segs []*segment, floor time.Time) (left []*segment) {
+func (set *Set) ReadStale(segs []*segment, floor time.Time) (left []*segment) {
 	for rest := segs; len(rest) > 0; {
 		gid, n := set.dispatcher.Serving(rest[0].shard), 1
 		for i, s := range rest[1:] {
@@ -106,7 +105,7 @@ func (set *Set) readStale(segs []*segment, floor time.Time) (left []*segment) {
 				n++
 			}
 		}
-		if gid != 0 && set.cfg.Table.Hosts(gid) {
+		if gid != 0 {
 			set.readStaleOf(gid, rest[:n], floor)
 		}
 		rest = rest[n:]
@@ -121,11 +120,10 @@ func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
 	for len(segs) > 0 {
 		m.segs = segs
 		m.fill()
-		replies, age, ok := set.cfg.Sender.ReadStale(gid, m.reads, set.cfg.MaxStaleness, floor)
-		if !ok || delivery.CheckCount(len(replies), len(m.reads)) != nil {
+		replies, ok := set.askStale(gid, m, floor)
+		if !ok {
 			return
 		}
-		set.cfg.Metrics.Stale(age)
 		set.cfg.Metrics.Read(Stale, executed(replies))
 		done := 0
 		for i, s := range m.segs {
@@ -139,4 +137,14 @@ func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
 		clear(m.reads)
 		m.reads, m.bytes = m.reads[:0], 0
 	}
+}
+
+// askStale has this node's replica execute a message as it stands. It returns false if the replica is too old.
+func (set *Set) askStale(gid shard.GID, m *readMessage, floor time.Time) ([]group.ReadReply, bool) {
+	replies, age, ok := set.cfg.Sender.ReadStale(gid, m.reads, set.cfg.MaxStaleness, floor)
+	if !ok || delivery.CheckCount(len(replies), len(m.reads)) != nil {
+		return nil, false
+	}
+	set.cfg.Metrics.Stale(age)
+	return replies, true
 }

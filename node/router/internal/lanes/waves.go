@@ -142,7 +142,7 @@ func (q *readQueue) startWave() (own *readMessage) {
 // sendWaves sends a message of a wave, if any, and the following waves that fall to its sender.
 func sendWaves(m *readMessage) {
 	for m != nil {
-		q := &m.outbox.queues[forWave]
+		q := &m.outbox.wave
 		if !q.sendInWave(m) {
 			return
 		}
