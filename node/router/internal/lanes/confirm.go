@@ -58,7 +58,7 @@ func (set *Set) chooseWitnesses(messages []*readMessage) {
 	}
 	for _, m := range messages {
 		if m.route == toLeader {
-			m.leader, _ = set.cfg.Table.Leader(m.outbox.gid)
+			m.leader, _ = set.cfg.Table.Leader(m.source.outbox.gid)
 		}
 	}
 	for _, m := range messages {
@@ -69,7 +69,7 @@ func (set *Set) chooseWitnesses(messages []*readMessage) {
 }
 
 func (m *readMessage) chooseWitnesses(messages []*readMessage) {
-	o := m.outbox
+	o := m.source.outbox
 	replicas := o.set.cfg.Table.Replicas(o.gid)
 	missing := len(replicas) / 2
 	visits := make([]*readMessage, 0, 8)

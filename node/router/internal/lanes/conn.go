@@ -145,7 +145,7 @@ func (c *Conn) submit(r *roundState) {
 			continue
 		}
 		if s.locked.Load() {
-			c.set.refuseRead(s, lockedReply) // writes too: none has left
+			s.refuseRest(lockedReply)
 			continue
 		}
 		s.submitted = true
@@ -192,7 +192,7 @@ func (c *Conn) send(r *roundState, async bool) (inline bool) {
 		if !r.targets[0].Claim() {
 			return false
 		}
-		r.targets[0].SendOnce(c.deadline.SharedAt())
+		r.targets[0].SendOnce(sender{Until: c.deadline.SharedAt()})
 		return true
 	}
 	r.kick()

@@ -122,8 +122,9 @@ func (s *segment) accept(m *readMessage, p group.ReadReply) bool {
 	return s.read.room == 0
 }
 
-// handBack returns a segment to its connection, to be submitted again.
-func (c *call) handBack(s *segment) {
+// resubmit returns a segment to its connection, to be submitted again.
+func (s *segment) resubmit() {
+	c := s.call
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !s.read.gone {
@@ -144,12 +145,12 @@ func (c *Conn) readLarge(r *roundState) {
 		}
 		if s.read.at > 0 && time.Until(r.call.until) < c.set.cfg.Timeout/2 { // they advance, so they get a new timeout
 			s.locked.Store(true)
-			c.set.refuseRead(s, kv.SkippedReply)
+			s.refuseRest(kv.SkippedReply)
 			continue
 		}
 		if more := s.reserve() - r.spare; more > 0 {
 			if err := c.grow(r.call.replies, more); err != nil {
-				c.set.refuseRead(s, kv.ErrorOf(err).Reply())
+				s.refuseRest(kv.ErrorOf(err).Reply())
 				continue
 			}
 			r.spare += more
@@ -170,13 +171,13 @@ func (s *segment) reserve() int64 {
 // SendAlone sends a segment's next read, which is large, in the goroutine of its connection. The caller
 // has set Reserve bytes aside, and is told how many of them the reply has used. floor is that of ReadStale.
 func (set *Set) SendAlone(s *segment, floor time.Time) (used int64) {
-	m := &readMessage{segs: []*segment{s}, until: s.call.until, reserved: s.read.room}
+	m := &readMessage{segs: []*segment{s}, by: sender{Until: s.call.until}, reserved: s.read.room}
 	s.read.room = 0
 	m.fill()
 	route, o := set.choose(s, true)
 	if route == Unconfirmed {
 		if replies, ok := set.askStale(o.gid, m, floor); ok {
-			o.taken(m, replies, Stale, false)
+			o.taken(m, replies, Stale)
 			return m.used
 		}
 		route, o = set.choose(s, false)
@@ -186,6 +187,6 @@ func (set *Set) SendAlone(s *segment, floor time.Time) (used int64) {
 		return 0
 	}
 	m.route = route
-	o.sendMessage(m, false)
+	o.sendMessage(m)
 	return m.used
 }

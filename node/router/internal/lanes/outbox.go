@@ -3,7 +3,6 @@ package lanes
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"shardkv/internal/shard"
 	"shardkv/node/internal/budget"
@@ -64,14 +63,14 @@ func (o *writeOutbox) Start() { o.set.writers.Go(o) }
 
 // drain is the job of that worker.
 func (o *writeOutbox) drain() {
-	for o.sendNext(time.Time{}) {
+	for o.sendNext(worker) {
 	}
 }
 
 // SendOnce sends one message of a claimed outbox in the caller's goroutine, and leaves what has come
 // meanwhile to a worker.
-func (o *writeOutbox) SendOnce(until time.Time) {
-	if o.sendNext(until) {
+func (o *writeOutbox) SendOnce(by sender) {
+	if o.sendNext(by) {
 		o.writes.Leave()
 		o.Kick()
 	}

@@ -17,13 +17,13 @@ import (
 
 // readMessage is what one call of Sender.Read carries.
 type readMessage struct {
-	outbox   *readOutbox
 	route    Route
 	segs     []*segment
 	reads    []group.Read
 	from     []int // where the reads of each segment begin
 	bytes    int
-	until    time.Time // zero for a sender that will call again
+	source   *readQueue // nil if its reads have waited in none
+	by       sender
 	answered bool
 	reserved kv.Room // not zero: it is one large read, for which that much memory is set aside
 	used     int64   // of that, by its reply
@@ -79,14 +79,14 @@ func (set *Set) dropRead(s *segment) {
 }
 
 // sendNext sends one message. It returns false if there was none, which ends the caller's flight.
-func (q *readQueue) sendNext(until time.Time) bool {
+func (q *readQueue) sendNext(by sender) bool {
 	runtime.Gosched() // Clients whose commands have arrived go first, and so cost no message of their own.
 	m := q.take()
 	if m == nil {
 		return false
 	}
-	m.until = until
-	q.send(m, until.IsZero())
+	m.by = by
+	q.send(m)
 	return true
 }
 
@@ -94,7 +94,7 @@ func (q *readQueue) sendNext(until time.Time) bool {
 func (q *readQueue) take() *readMessage {
 	o := q.outbox
 	m := readMessages.Get().(*readMessage)
-	m.outbox = o
+	m.source = q
 	for len(m.reads) == 0 {
 		clear(m.segs)
 		m.segs = q.waiting.Take(m.segs[:0], MaxBatchCommands)
@@ -118,24 +118,24 @@ func (q *readQueue) take() *readMessage {
 }
 
 // send sends a message that take has filled.
-func (q *readQueue) send(m *readMessage, loop bool) {
+func (q *readQueue) send(m *readMessage) {
 	flight := q.waiting.Depart(m.bytes)
-	q.outbox.sendMessage(m, loop)
+	q.outbox.sendMessage(m)
 	q.waiting.Arrive(flight, m.answered)
 	m.recycle()
 }
 
 // sendMessage sends a message on its route.
-func (o *readOutbox) sendMessage(m *readMessage, loop bool) {
+func (o *readOutbox) sendMessage(m *readMessage) {
 	switch m.route {
 	case toOwnReplica:
-		o.readOwn(m, loop)
+		o.readOwn(m)
 	case toAnyReplica:
-		o.readBalanced(m, LeastOutstanding, false) // This sender will not empty the queue of the wave.
+		o.readBalanced(m, LeastOutstanding)
 	case toBalanced:
-		o.readBalanced(m, o.set.cfg.Balance, loop)
+		o.readBalanced(m, o.set.cfg.Balance)
 	default:
-		o.readLeader(m, loop)
+		o.readLeader(m)
 	}
 }
 
@@ -208,9 +208,9 @@ func executed(replies []group.ReadReply) (n int) {
 }
 
 // readLeader has the group's leader execute a message.
-func (o *readOutbox) readLeader(m *readMessage, loop bool) {
+func (o *readOutbox) readLeader(m *readMessage) {
 	set, way := o.set, Forwarded
-	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.until},
+	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.by.Until},
 		func(i int) shard.ID { return m.reads[i].Shard },
 		func(ctx context.Context, node string) ([]group.ReadReply, error) {
 			if node == set.cfg.Self {
@@ -219,7 +219,7 @@ func (o *readOutbox) readLeader(m *readMessage, loop bool) {
 			return o.askLeader(ctx, node, m)
 		})
 	if failure == nil {
-		o.taken(m, replies, way, loop)
+		o.taken(m, replies, way)
 		return
 	}
 	for _, s := range m.segs {
@@ -228,17 +228,12 @@ func (o *readOutbox) readLeader(m *readMessage, loop bool) {
 	}
 }
 
-// taken hands the replies of a message out. loop: the caller will call again for
-// the queue of its route.
-func (o *readOutbox) taken(m *readMessage, replies []group.ReadReply, way Way, loop bool) {
+// taken hands the replies of a message out.
+func (o *readOutbox) taken(m *readMessage, replies []group.ReadReply, way Way) {
 	o.set.cfg.Metrics.Read(way, executed(replies))
 	m.answered = true
 	if len(replies) < len(m.reads) {
 		defer o.set.waves.hurry() // The answer was full, so more clients would save no call.
-	}
-	var mine *readQueue
-	if loop {
-		mine = o.queue(m.route)
 	}
 	for i, p := range replies {
 		if p.Code == machine.OK {
@@ -251,9 +246,19 @@ func (o *readOutbox) taken(m *readMessage, replies []group.ReadReply, way Way, l
 			if refusal.Code != machine.OK {
 				o.set.dispatcher.Learn(s.shard, refusal.Code, o.gid, refusal.Ask)
 			}
-			o.goOnReading(s, refusal.Code, mine)
+			o.goOnReading(s, refusal.Code, m.revisits())
 		}
 	}
+}
+
+// revisits returns the queue that the message's sender will look at again, or nil. In a wave even
+// a client does so, and starts a worker if more has come.
+func (m *readMessage) revisits() *readQueue {
+	q := m.source
+	if q != nil && (q.InWave() || q.route == toOwnReplica && m.by == worker) {
+		return q
+	}
+	return nil
 }
 
 // answered gives replies to the next reads of a message's segment i, up to the first read that was
@@ -300,29 +305,29 @@ func (s *segment) over() bool {
 
 // goOnReading decides what becomes of the reads of a segment that have no reply yet, by
 // the code of the one that was refused: they are tried again later, get a final reply, or
-// go into an outbox at once. mine is the outbox that the caller is about to empty anyway:
-// for any other one a sender is woken.
-func (o *readOutbox) goOnReading(s *segment, code machine.Code, mine *readQueue) {
+// go into an outbox at once. A sender is started for their queue, unless it is the one that the
+// caller revisits anyway.
+func (o *readOutbox) goOnReading(s *segment, code machine.Code, revisited *readQueue) {
 	if code == machine.Expired && s.marked() {
-		o.set.refuseRead(s, kv.SkippedReply)
+		s.refuseRest(kv.SkippedReply)
 		return
 	}
 	if code != machine.OK {
 		if why := delivery.ReasonOf(code, o.gid, s.shard); why.Cause == delivery.Misrouted || why.Cause == delivery.Locked {
 			s.locked.Store(why.Cause == delivery.Locked)
-			o.set.refuseRead(s, why.Reply())
+			s.refuseRest(why.Reply())
 		} else {
 			o.set.pauseRead(s, why)
 		}
 		return
 	}
-	if to := o.set.Reroute(s); to != nil && to != mine {
+	if to := o.set.Reroute(s); to != nil && to != revisited {
 		to.Kick()
 	}
 }
 
-// refuseRead gives the rest of a segment's reads a final reply: they would never succeed.
-func (set *Set) refuseRead(s *segment, p kv.Reply) {
+// refuseRest gives the unanswered commands of a segment a final reply. If they are writes, none may have left.
+func (s *segment) refuseRest(p kv.Reply) {
 	s.call.mu.Lock()
 	defer s.call.mu.Unlock()
 	if s.read.gone {

@@ -1,8 +1,6 @@
 package lanes
 
 import (
-	"time"
-
 	"shardkv/internal/shard"
 	"shardkv/node/router/internal/delivery"
 )
@@ -62,7 +60,10 @@ func (q *readQueue) Claim() bool {
 	case toAnyReplica:
 		return q.waiting.Claim(max(1, len(o.set.cfg.Table.Replicas(o.gid))), nil)
 	}
-	return q.claimFlight() && o.set.waves.join(q)
+	if !q.claimFlight() {
+		return false
+	}
+	return o.set.waves.join(q)
 }
 
 // claimFlight takes a flight for the next wave. A few reads rather wait for the message under way,
@@ -115,18 +116,18 @@ func (q *readQueue) drain() {
 		sendWaves(q.startWave())
 		return
 	}
-	for q.sendNext(time.Time{}) {
+	for q.sendNext(worker) {
 	}
 }
 
 // SendOnce sends one message of a claimed queue in the caller's goroutine, and leaves what has come
 // meanwhile to a worker.
-func (q *readQueue) SendOnce(until time.Time) {
+func (q *readQueue) SendOnce(by sender) {
 	if q.InWave() {
-		q.runWave(until)
+		q.runWave(by)
 		return
 	}
-	if q.sendNext(until) {
+	if q.sendNext(by) {
 		q.waiting.Leave()
 		q.Kick()
 	}

@@ -36,10 +36,10 @@ func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follo
 // answer passes its reads on to the leader, and is passed over for a while.
 
 // readOwn has this node's replica execute a message.
-func (o *readOutbox) readOwn(m *readMessage, loop bool) {
+func (o *readOutbox) readOwn(m *readMessage) {
 	replies, err := o.askReplica(o.set.cfg.Self, m)
 	if err == nil {
-		o.taken(m, replies, AtFollower, loop)
+		o.taken(m, replies, AtFollower)
 		return
 	}
 	for _, s := range m.segs {
@@ -50,14 +50,14 @@ func (o *readOutbox) readOwn(m *readMessage, loop bool) {
 
 // readBalanced has a replica on another node execute a message. The leader does it instead
 // if it is on this node, or if no replica can.
-func (o *readOutbox) readBalanced(m *readMessage, how Balance, loop bool) {
-	if !o.tryReplica(m, how, loop) {
-		o.readLeader(m, loop)
+func (o *readOutbox) readBalanced(m *readMessage, how Balance) {
+	if !o.tryReplica(m, how) {
+		o.readLeader(m)
 	}
 }
 
 // tryReplica returns false if the message is still to be sent.
-func (o *readOutbox) tryReplica(m *readMessage, how Balance, loop bool) bool {
+func (o *readOutbox) tryReplica(m *readMessage, how Balance) bool {
 	cfg := &o.set.cfg
 	leader, _ := cfg.Table.Leader(o.gid)
 	if leader == "" || leader == cfg.Self {
@@ -70,14 +70,14 @@ func (o *readOutbox) tryReplica(m *readMessage, how Balance, loop bool) bool {
 	}
 	defer o.others.Returned(node, n)
 	if node == leader {
-		o.readLeader(m, loop)
+		o.readLeader(m)
 		return true
 	}
 	replies, err := o.askReplica(node, m)
 	if err != nil {
 		return false
 	}
-	o.taken(m, replies, Forwarded, loop)
+	o.taken(m, replies, Forwarded)
 	return true
 }
 

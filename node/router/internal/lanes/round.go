@@ -3,7 +3,6 @@ package lanes
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"shardkv/internal/shard"
 )
@@ -34,7 +33,7 @@ type roundState struct {
 type target interface {
 	Claim() bool
 	Start()
-	SendOnce(until time.Time)
+	SendOnce(by sender)
 }
 
 // maxPooledOps is the length of the round whose memory is used again.

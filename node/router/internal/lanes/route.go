@@ -95,9 +95,9 @@ func (set *Set) Reroute(s *segment) *readQueue {
 func (o *readOutbox) put(s *segment, route Route) *readQueue {
 	switch {
 	case route == noRoute:
-		o.set.refuseRead(s, lockedReply)
+		s.refuseRest(lockedReply)
 	case route == Alone:
-		s.call.handBack(s)
+		s.resubmit()
 	case o.gid == 0:
 		o.set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
 	default:

@@ -130,7 +130,7 @@ func (q *readQueue) startWave() (own *readMessage) {
 	// All messages are filled before the first leaves, since a witness must speak after a read has begun.
 	set.chooseWitnesses(messages)
 	for _, m := range messages {
-		if m.outbox == q.outbox && own == nil {
+		if m.source == q && own == nil {
 			own = m
 		} else {
 			set.waveSenders.Go(m)
@@ -142,7 +142,7 @@ func (q *readQueue) startWave() (own *readMessage) {
 // sendWaves sends a message of a wave, if any, and the following waves that fall to its sender.
 func sendWaves(m *readMessage) {
 	for m != nil {
-		q := &m.outbox.wave
+		q := m.source
 		if !q.sendInWave(m) {
 			return
 		}
@@ -150,13 +150,13 @@ func sendWaves(m *readMessage) {
 	}
 }
 
-// runWave sends one wave from a client's goroutine, which has time until then.
-func (q *readQueue) runWave(until time.Time) {
+// runWave sends one wave from a client's goroutine.
+func (q *readQueue) runWave(by sender) {
 	m := q.startWave()
 	if m == nil {
 		return
 	}
-	m.until = until
+	m.by = by
 	if q.sendInWave(m) {
 		q.Start()
 	}
@@ -165,7 +165,10 @@ func (q *readQueue) runWave(until time.Time) {
 // sendInWave sends a message and ends its flight. What has come meanwhile joins the next wave.
 // It says whether the caller must have that wave sent.
 func (q *readQueue) sendInWave(m *readMessage) bool {
-	q.send(m, true)
+	q.send(m)
 	q.waiting.Leave()
-	return q.waiting.Claim(q.outbox.readFlights(), nil) && q.outbox.set.waves.join(q)
+	if !q.waiting.Claim(q.outbox.readFlights(), nil) {
+		return false
+	}
+	return q.outbox.set.waves.join(q)
 }

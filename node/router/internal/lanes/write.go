@@ -61,7 +61,7 @@ func (m *writeMessage) recycle() {
 }
 
 // sendNext sends one message of batches. It returns false if there was none, which ends the caller's flight.
-func (o *writeOutbox) sendNext(until time.Time) bool {
+func (o *writeOutbox) sendNext(by sender) bool {
 	runtime.Gosched() // Clients whose commands have arrived go first, and so cost no message of their own.
 	m := writeMessages.Get().(*writeMessage)
 	defer m.recycle()
@@ -72,7 +72,7 @@ func (o *writeOutbox) sendNext(until time.Time) bool {
 		}
 		o.fill(m)
 	}
-	o.execute(m, until)
+	o.execute(m, by)
 	return true
 }
 
@@ -94,10 +94,10 @@ func (o *writeOutbox) fill(m *writeMessage) {
 	}
 }
 
-func (o *writeOutbox) execute(m *writeMessage, until time.Time) {
-	set, loop := o.set, until.IsZero()
+func (o *writeOutbox) execute(m *writeMessage, by sender) {
+	set := o.set
 	flight := o.writes.Depart(m.weight)
-	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: until, Expiry: m.expiry},
+	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: by.Until, Expiry: m.expiry},
 		func(i int) shard.ID { return m.batches[i].Shard },
 		func(ctx context.Context, node string) ([]machine.BatchReply, error) {
 			return set.cfg.Sender.Execute(ctx, node, o.gid, m.batches)
@@ -108,21 +108,22 @@ func (o *writeOutbox) execute(m *writeMessage, until time.Time) {
 		switch q := s.queue; {
 		case i < len(replies):
 			set.dispatcher.Learn(q.shard, replies[i].Code, o.gid, replies[i].Ask)
-			o.goOn(q, q.answered(s.flight, o.gid, replies[i]), loop)
+			o.goOn(q, q.answered(s.flight, o.gid, replies[i]), by)
 		case failure != nil && !failure.InDoubt:
-			o.goOn(q, q.refused(s.flight, failure.Why), loop)
+			o.goOn(q, q.refused(s.flight, failure.Why), by)
 		default: // if the answer had no room for it, the dedup table has the reply
-			o.goOn(q, q.doubtful(s.flight), loop)
+			o.goOn(q, q.doubtful(s.flight), by)
 		}
 	}
 }
 
 // goOn does with a queue what its attempt's end asks for.
-func (o *writeOutbox) goOn(q *queue, what next, loop bool) {
+func (o *writeOutbox) goOn(q *queue, what next, by sender) {
 	switch what {
 	case again:
 		to := o.set.routeWrite(q)
-		if to != nil && !(loop && to == o) {
+		comesBack := by == worker && to == o
+		if to != nil && !comesBack {
 			to.Kick()
 		}
 	case pause:
