@@ -279,7 +279,7 @@ func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
 	return kv.ErrorReply(refusal)
 }
 
-// rereads is lanes.Config.Rereads.
+// rereads is reads.Config.Rereads.
 func (r *Router) rereads(cmd kv.Command, reply kv.Reply) bool {
 	return reply.Kind == kv.Error && subject{cmd: cmd, version: r.txnVersion()}.rereads(reply)
 }

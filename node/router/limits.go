@@ -3,7 +3,7 @@ package router
 import (
 	"time"
 
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/internal/segment"
 )
 
 // The limits of this package.
@@ -22,8 +22,8 @@ const (
 	DefaultMaxPending = 64 << 20
 	// MaxBatchCommands and MaxBatchBytes bound a batch, and a message of several
 	// batches, by its commands and their weight; one larger command travels alone.
-	MaxBatchCommands = lanes.MaxBatchCommands
-	MaxBatchBytes    = lanes.MaxBatchBytes
+	MaxBatchCommands = segment.MaxBatchCommands
+	MaxBatchBytes    = segment.MaxBatchBytes
 	// MaxMerged bounds the values of an MGET over several shards, in bytes.
 	MaxMerged = 64 << 20
 

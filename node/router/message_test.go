@@ -14,7 +14,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/node/peers"
 	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/internal/reads"
 )
 
 func repeat(n int, line func(i int) string) (lines []string) {
@@ -149,7 +149,7 @@ func TestCoalescingReads(t *testing.T) {
 			}
 			r := open(t, f, nil)
 			defer end(t, r)
-			for _, clients := range []int{lanes.FillReads, 3 * lanes.FillReads} {
+			for _, clients := range []int{reads.FillReads, 3 * reads.FillReads} {
 				sizes = nil
 				begin := time.Now()
 				var wg sync.WaitGroup
@@ -161,8 +161,8 @@ func TestCoalescingReads(t *testing.T) {
 				}
 				wg.Wait()
 				n, took := len(sizes), time.Since(begin)
-				few := n >= 2 && n <= 1+clients/lanes.FillReads && sizes[0] == 1 && sizes[1] >= min(clients-1, lanes.FillReads)
-				if !few || took > 2*delay || clients == lanes.FillReads && took == delay {
+				few := n >= 2 && n <= 1+clients/reads.FillReads && sizes[0] == 1 && sizes[1] >= min(clients-1, reads.FillReads)
+				if !few || took > 2*delay || clients == reads.FillReads && took == delay {
 					t.Errorf("shard %d: %d reads went in messages of %v, %v", s, clients, sizes, took)
 				}
 			}

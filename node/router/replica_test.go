@@ -14,7 +14,7 @@ import (
 	"shardkv/group"
 	"shardkv/node/peers"
 	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/internal/reads"
 )
 
 // ways counts what a router tells of its reads.
@@ -181,7 +181,7 @@ func TestFollowerHangs(t *testing.T) {
 		defer end(t, r)
 		begin := time.Now()
 		expect(t, do(t, r.Conn(), "GET "+key(1, "k")), "nil")
-		if d := time.Since(begin); d > lanes.ReplicaTimeout {
+		if d := time.Since(begin); d > reads.ReplicaTimeout {
 			t.Fatalf("took %v", d)
 		}
 	})

@@ -22,6 +22,7 @@ import (
 	"shardkv/node/internal/paging"
 	"shardkv/node/router/internal/delivery"
 	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/internal/reads"
 	"shardkv/node/router/internal/scan"
 	"shardkv/node/router/internal/txnclient"
 )
@@ -36,7 +37,7 @@ type Config struct {
 	Table   Table
 	Sender  Sender
 	Querier Querier          // nil: no transactions, as at cluster version 1
-	Waves   lanes.WaveSender // nil: reads have no marks and no witnesses, as before cluster version 7
+	Waves   reads.WaveSender // nil: reads have no marks and no witnesses, as before cluster version 7
 	Pages   *paging.Service  // nil: no reply is paged
 
 	MaxPending    int64         // bytes of writes that wait for their outcome; more wait or are refused. 0: DefaultMaxPending
@@ -61,23 +62,23 @@ type Metrics struct {
 }
 
 // Way is how reads were executed.
-type Way = lanes.Way
+type Way = reads.Way
 
 const (
-	AtLeader   = lanes.AtLeader   // by the leader, on this node
-	Forwarded  = lanes.Forwarded  // by another node
-	AtFollower = lanes.AtFollower // on this node's replica, at a point that the leader gave
-	Stale      = lanes.Stale      // on this node's replica, within the bound of READONLY
-	Ways       = lanes.Ways       // their number
+	AtLeader   = reads.AtLeader   // by the leader, on this node
+	Forwarded  = reads.Forwarded  // by another node
+	AtFollower = reads.AtFollower // on this node's replica, at a point that the leader gave
+	Stale      = reads.Stale      // on this node's replica, within the bound of READONLY
+	Ways       = reads.Ways       // their number
 )
 
 // Balance says where reads go that are forwarded to another node.
-type Balance = lanes.Balance
+type Balance = reads.Balance
 
 const (
-	ToLeader         = lanes.ToLeader         // to the group's leader
-	RoundRobin       = lanes.RoundRobin       // to its replicas in turn
-	LeastOutstanding = lanes.LeastOutstanding // to the replica with the fewest reads from here on their way; ties in turn
+	ToLeader         = reads.ToLeader         // to the group's leader
+	RoundRobin       = reads.RoundRobin       // to its replicas in turn
+	LeastOutstanding = reads.LeastOutstanding // to the replica with the fewest reads from here on their way; ties in turn
 )
 
 func (c *Config) check() error {
@@ -155,11 +156,13 @@ func Open(c Config) (*Router, error) {
 	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout, c.MaySend)
 	r.ctx = r.dispatcher.Context()
 	r.timers = deadline.NewTimers(r.ctx, c.Timeout)
-	r.lanes = lanes.New(r.dispatcher, lanes.Config{
-		Self: c.Self, Shards: c.Shards, Timeout: c.Timeout, Lanes: c.Lanes, Origin: c.Origin,
-		Table: c.Table, Sender: c.Sender, Pending: c.Pending, Metrics: lanes.Metrics(c.Metrics),
-		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance, Caches: c.Caches,
-		Redirect: r.redirect, Record: r.record, Rereads: r.rereads, DropReply: r.dropReply, Waves: c.Waves, HasWaves: r.hasWaves,
+	readSet := reads.New(r.dispatcher, reads.Config{
+		Self: c.Self, Timeout: c.Timeout, Table: c.Table, Sender: c.Sender, Waves: c.Waves, Metrics: reads.Metrics(c.Metrics),
+		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance, HasWaves: r.hasWaves, Rereads: r.rereads,
+	})
+	r.lanes = lanes.New(r.dispatcher, readSet, lanes.Config{
+		Shards: c.Shards, Timeout: c.Timeout, Lanes: c.Lanes, Origin: c.Origin, Sender: c.Sender, Pending: c.Pending, Caches: c.Caches,
+		Redirect: r.redirect, Record: r.record, DropReply: r.dropReply,
 	})
 	r.scanner = scan.New(r.dispatcher, c.Sender.Walk, c.ClusterVersion)
 	r.pins = delivery.NewService(r.dispatcher, pinProtocol{r})

@@ -1,20 +1,24 @@
 package lanes
 
-import "slices"
+import (
+	"slices"
+
+	"shardkv/node/router/internal/segment"
+)
 
 // abandon answers the commands of a segment whose time is up. Those that are in no batch
 // yet are taken out: they were certainly not executed. Of the others nobody knows. A batch
 // that nobody waits for any more is given up. The next one has a higher number, and once
 // that is executed the group refuses the old one. unknown says that some were in a batch.
-func (q *queue) abandon(s *segment) (unknown bool) {
+func (q *queue) abandon(s *segment.Segment) (unknown bool) {
 	q.mu.Lock()
 	out := false
-	for _, o := range s.ops {
-		switch o.state {
+	for _, o := range s.Ops {
+		switch o.State {
 		case waiting:
-			o.state, o.reply, out = done, q.set.dispatcher.Explain(q.reason, q.shard).Reply(), true
+			o.State, o.Reply, out = done, q.set.dispatcher.Explain(q.reason, q.shard).Reply(), true
 		case flying:
-			o.state, o.reply, unknown = abandoned, doubtReply, true
+			o.State, o.Reply, unknown = abandoned, doubtReply, true
 		}
 	}
 	if out {
@@ -34,7 +38,7 @@ func (q *queue) abandon(s *segment) (unknown bool) {
 func (q *queue) takeOut() {
 	kept := q.waiting[:0]
 	for _, o := range q.waiting {
-		if o.state == waiting {
+		if o.State == waiting {
 			kept = append(kept, o)
 		}
 	}
@@ -45,7 +49,7 @@ func (q *queue) takeOut() {
 // giveUp ends the batch if every command of it was abandoned.
 func (q *queue) giveUp() next {
 	for _, o := range q.batch {
-		if o.state != abandoned {
+		if o.State != abandoned {
 			return rest
 		}
 	}
@@ -66,19 +70,19 @@ func (q *queue) giveUp() next {
 // for the sake of the others. Empty writes keep their places, so the replies line up whichever
 // copy the group executes.
 func (q *queue) blankAbandoned() {
-	gone := func(o *op) bool { return o.seg.call.caller.Err() != nil }
+	gone := func(o *segment.Op) bool { return o.Seg.Call.Caller.Err() != nil }
 	if !slices.ContainsFunc(q.batch, gone) {
 		return
 	}
 	blank := emptyWrite(q.shard, q.set.dispatcher.Keys())
 	q.commands = slices.Clone(q.commands) // An earlier attempt may still read them.
 	for i, o := range q.batch {
-		if i > 0 && o.seg == q.batch[i-1].seg { // A wide segment is executed whole or not at all.
-			o.blanked = q.batch[i-1].blanked
+		if i > 0 && o.Seg == q.batch[i-1].Seg { // A wide segment is executed whole or not at all.
+			o.Blanked = q.batch[i-1].Blanked
 		} else {
-			o.blanked = gone(o)
+			o.Blanked = gone(o)
 		}
-		if o.blanked {
+		if o.Blanked {
 			q.commands[i] = blank
 		}
 	}

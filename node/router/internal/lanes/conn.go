@@ -9,12 +9,14 @@ import (
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/reads"
+	"shardkv/node/router/internal/segment"
 )
 
 // Options says how a round is executed.
 type Options struct {
 	Redirect bool // Config.Redirect may answer its commands
-	ReadOnly bool // this node's replicas answer reads; see Config.MaxStaleness
+	ReadOnly bool // this node's replicas answer reads; see reads.Config.MaxStaleness
 	Admitted bool // its commands stem from an admitted request, so they are neither redirected nor wait for memory
 	Async    bool // the caller sends nothing itself, and so notices the end of its context at once
 }
@@ -56,7 +58,6 @@ func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt
 
 // complete executes the segments of a round, and ends it.
 func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts []Doubt) {
-	r.call.left = len(r.segs)
 	finished := len(r.segs) == 0 || c.await(r, async)
 	if !finished {
 		doubts = c.expire(r)
@@ -79,10 +80,9 @@ func (c *Conn) newRound(cmds []kv.Command) *roundState {
 
 func (c *Conn) newReadRound(commands int) *roundState {
 	r := newRoundState(commands, c.deadline.Notify())
-	r.call.set = c.set
-	r.call.until = c.deadline.At()
-	r.call.caller = c.deadline.Caller()
-	r.call.replies = budget.From(c.deadline.Caller())
+	r.call.Until = c.deadline.At()
+	r.call.Caller = c.deadline.Caller()
+	r.call.Replies = budget.From(c.deadline.Caller())
 	return r
 }
 
@@ -92,19 +92,19 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundSt
 	overload := c.admitWrites(r, cmds, shards, opt)
 	for i := range cmds {
 		o := &r.ops[i]
-		o.cmd = cmds[i]
-		if overload != nil && o.cmd.IsWrite() {
-			o.reply = kv.ErrorOf(overload).Reply()
+		o.Cmd = cmds[i]
+		if overload != nil && o.Cmd.IsWrite() {
+			o.Reply = kv.ErrorOf(overload).Reply()
 			continue
 		}
 		if opt.Redirect && !opt.Admitted {
-			if moved, ok := c.set.cfg.Redirect(o.cmd, shards[i], opt.ReadOnly); ok {
-				o.reply = moved
+			if moved, ok := c.set.cfg.Redirect(o.Cmd, shards[i], opt.ReadOnly); ok {
+				o.Reply = moved
 				continue
 			}
 		}
-		o.hot = c.set.cfg.Record(o.cmd, shards[i])
-		r.link(o, shards[i], len(cmds) == 1, opt.ReadOnly)
+		hot := c.set.cfg.Record(o.Cmd, shards[i])
+		r.link(o, shards[i], len(cmds) == 1, segment.ReadState{ReadOnly: opt.ReadOnly, Hot: hot})
 	}
 	return r
 }
@@ -117,7 +117,7 @@ func (c *Conn) await(r *roundState, async bool) bool {
 		c.submit(r)
 		inline := c.send(r, async)
 		c.readLarge(r)
-		r.ready, left = r.call.take(r.ready[:0])
+		r.ready, left = r.call.Take(r.ready[:0])
 		if left == 0 {
 			return true
 		}
@@ -125,12 +125,12 @@ func (c *Conn) await(r *roundState, async bool) bool {
 			continue
 		}
 		<-c.deadline.Notify()
-		r.ready, left = r.call.take(r.ready[:0])
+		r.ready, left = r.call.Take(r.ready[:0])
 		if left == 0 {
 			return true
 		}
 	}
-	_, left = r.call.take(nil)
+	_, left = r.call.Take(nil)
 	return left == 0
 }
 
@@ -144,38 +144,38 @@ func (c *Conn) submit(r *roundState) {
 			r.held = append(r.held, s)
 			continue
 		}
-		if s.locked.Load() {
-			s.refuseRest(lockedReply)
+		if s.Locked.Load() {
+			s.RefuseRest(lockedReply)
 			continue
 		}
-		s.submitted = true
-		if s.write {
-			r.addWrites(c.queue(s, r.class).submit(s))
+		s.Submitted = true
+		if s.Write {
+			r.addWrites(c.chooseQueue(s, r.class).submit(s))
 			continue
 		}
-		switch route, q := c.set.Submit(s); route {
-		case Alone:
+		switch route, q := c.set.reads.Submit(s); route {
+		case reads.Alone:
 			r.large = append(r.large, s)
-		case Unconfirmed:
+		case reads.Unconfirmed:
 			r.stale = append(r.stale, s)
 		default:
 			r.addReads(q)
 		}
 	}
-	for _, s := range c.set.ReadStale(r.stale, c.floor) {
-		r.addReads(c.set.Reroute(s))
+	for _, s := range c.set.reads.ReadStale(r.stale, c.floor) {
+		r.addReads(c.set.reads.Reroute(s))
 	}
 	r.stale = r.stale[:0]
 }
 
 // mustWait returns why a segment may not be submitted yet, or nil.
-func (c *Conn) mustWait(s *segment) error {
+func (c *Conn) mustWait(s *segment.Segment) error {
 	switch {
 	case c.pinned != nil: // A fence waits for no other.
 		return nil
-	case c.fences.Unfenced(s.shard):
+	case c.fences.Unfenced(s.Shard):
 		return ErrUnfenced
-	case s.write && slices.ContainsFunc(s.ops, func(o *op) bool { return c.fences.Abandoned(s.shard, &o.cmd) }):
+	case s.Write && slices.ContainsFunc(s.Ops, func(o *segment.Op) bool { return c.fences.Abandoned(s.Shard, &o.Cmd) }):
 		return ErrBehindAbandoned
 	}
 	return nil
@@ -186,13 +186,13 @@ func (c *Conn) mustWait(s *segment) error {
 // ends with the pipeline's time, which must be enough for the other clients' commands in it.
 func (c *Conn) send(r *roundState, async bool) (inline bool) {
 	if r.inWave {
-		c.set.waves.enter(r)
+		c.set.reads.Enter(&r.client)
 	}
-	if len(r.targets) == 1 && !async && time.Until(r.call.until) >= c.set.cfg.Timeout*3/4 {
+	if len(r.targets) == 1 && !async && time.Until(r.call.Until) >= c.set.cfg.Timeout*3/4 {
 		if !r.targets[0].Claim() {
 			return false
 		}
-		r.targets[0].SendOnce(sender{Until: c.deadline.SharedAt()})
+		r.targets[0].SendOnce(segment.Sender{Until: c.deadline.SharedAt()})
 		return true
 	}
 	r.kick()
@@ -204,41 +204,42 @@ func (c *Conn) expire(r *roundState) (doubts []Doubt) {
 	for i := range r.segs {
 		s := &r.segs[i]
 		switch {
-		case !s.submitted:
+		case !s.Submitted:
 			c.refuseAll(s, doubts)
-		case s.write:
-			if unknown := s.queue.abandon(s); unknown {
-				doubts = append(doubts, Doubt{s.queue})
+		case s.Write:
+			q := c.chosenQueue(s, r.class)
+			if unknown := q.abandon(s); unknown {
+				doubts = append(doubts, Doubt{q})
 			}
 		default:
-			c.set.dropRead(s)
+			s.Expire(c.set.dispatcher.Explain)
 		}
 	}
 	return doubts
 }
 
 // refuseAll answers commands whose turn did not come.
-func (c *Conn) refuseAll(s *segment, doubts []Doubt) {
+func (c *Conn) refuseAll(s *segment.Segment, doubts []Doubt) {
 	reply := delivery.Reason{}.Reply()
 	if err := c.mustWait(s); err != nil {
 		reply = kv.ErrorOf(err).Reply()
-	} else if slices.ContainsFunc(doubts, func(d Doubt) bool { return d.Shard() == s.shard }) {
+	} else if slices.ContainsFunc(doubts, func(d Doubt) bool { return d.Shard() == s.Shard }) {
 		reply = kv.ErrorOf(ErrUnfenced).Reply()
 	}
-	for _, o := range s.ops {
-		o.reply = reply
+	for _, o := range s.Ops {
+		o.Reply = reply
 	}
 }
 
 // end gives each command of a round its reply, also if its segments are not finished.
 func (c *Conn) end(r *roundState, replies []kv.Reply) {
-	c.set.waves.leave(r)
+	r.client.Leave()
 	c.writes.Release()
 	c.leaveWindows(r)
-	r.call.replies.Shrink(r.spare)
+	r.call.Replies.Shrink(r.spare)
 	r.spare = 0
 	for i := range replies {
-		replies[i] = r.ops[i].reply
+		replies[i] = r.ops[i].Reply
 	}
 	if r.wrote {
 		c.Wrote()

@@ -1,7 +1,8 @@
 // Package lanes sends plain commands, each of which has its keys in one shard. Conn.Run
 // executes a round of them until a deadline, and returns their replies and the batches in doubt.
 // Conn.RunWide does so for commands that run atomically on several shards of a group.
-// Conn.RunSpanning reads several groups at one instant. Reads for leaders leave in waves (waves.go).
+// Conn.RunSpanning reads several groups at one instant. Package reads sends all reads, and package
+// segment keeps them in order with the writes.
 // A write is executed once at most, whatever is lost on the way. Its sequence
 // number is made here, and checked against the dedup table of group/machine.
 //
@@ -23,12 +24,6 @@
 //   - Commands of one round on one shard run in their order, reads among them. If one is
 //     handed back, so are the later ones (handback.go).
 //   - The commands of one RunWide are never parted. Those of several may share a batch.
-//   - Reads are linearizable, executed by the leader or by a replica that has
-//     come as far as the leader was after the read arrived. Only a connection
-//     that sent READONLY reads older states, of this node's replica, by
-//     MaxStaleness (0 by default) at most and never from before its own writes.
-//   - A replica that cannot answer leaves its reads to the leader, and is passed
-//     over for a while.
 //   - Everything that waits is bounded. Large writes and replies wait for the node's
 //     memory budget and are refused beyond, and small ones pass them (memory.go).
 //

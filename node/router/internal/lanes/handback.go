@@ -24,11 +24,11 @@ func (q *queue) handBack() next {
 func (q *queue) handBackRest(replies []kv.Reply) next {
 	for i, o := range q.batch {
 		if HandedBack(replies[i]) {
-			o.seg.locked.Store(true)
+			o.Seg.Locked.Store(true)
 		}
 	}
 	n := 0
-	for n < len(q.waiting) && q.waiting[n].seg.locked.Load() {
+	for n < len(q.waiting) && q.waiting[n].Seg.Locked.Load() {
 		n++
 	}
 	replies = slices.Concat(replies, slices.Repeat([]kv.Reply{lockedReply}, n))
@@ -38,13 +38,4 @@ func (q *queue) handBackRest(replies []kv.Reply) next {
 		q.finish(o, replies[i])
 	}
 	return q.goOn()
-}
-
-// skipRest hands the unanswered reads of a segment back, and the later segments of its shard.
-// The caller holds call.mu.
-func (s *segment) skipRest() {
-	s.locked.Store(true)
-	for ; s.read.at < len(s.ops); s.read.at++ {
-		s.ops[s.read.at].reply = kv.SkippedReply
-	}
 }

@@ -1,10 +1,12 @@
 package lanes
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/node/router/internal/segment"
 )
 
 // class separates writes that must not wait for each other. Each class has its own lanes.
@@ -70,18 +72,25 @@ func (l *lane) queue(s shard.ID) *queue {
 	return l.queues[s].Load()
 }
 
-// queue chooses where the next writes of a connection to a shard wait. Its earlier ones there
+// chooseQueue chooses where the next writes of a connection to a shard wait. Its earlier ones there
 // have their outcome, so any lane keeps the order, and it takes the first that is idle: few
 // lanes are then in use, whose queues and rows of the dedup table stay in the processors' caches.
-func (c *Conn) queue(s *segment, of class) *queue {
+func (c *Conn) chooseQueue(s *segment.Segment, of class) *queue {
 	if c.pinned != nil {
 		return c.pinned
 	}
 	lanes := c.set.lanesOf(of)
-	for _, l := range lanes {
-		if q := l.queue(s.shard); q.isIdle() {
-			return q
-		}
+	s.Lane = slices.IndexFunc(lanes, func(l *lane) bool { return l.queue(s.Shard).isIdle() })
+	if s.Lane < 0 {
+		s.Lane = c.lane
 	}
-	return lanes[c.lane].queue(s.shard)
+	return lanes[s.Lane].queue(s.Shard)
+}
+
+// chosenQueue returns what chooseQueue has returned for a segment.
+func (c *Conn) chosenQueue(s *segment.Segment, of class) *queue {
+	if c.pinned != nil {
+		return c.pinned
+	}
+	return c.set.lanesOf(of)[s.Lane].queue(s.Shard)
 }

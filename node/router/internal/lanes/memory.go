@@ -1,31 +1,21 @@
 package lanes
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"time"
 
-	"shardkv/group"
-	"shardkv/group/machine"
-	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/reads"
 )
 
-// Reads share messages only while they are small. One that turns out to be large, or whose
-// reply finds no memory, goes back to its connection. That sets memory aside, waiting if it
-// must, and sends the read alone. So large reads never stand in line before small ones.
-
-// Sizes in bytes.
-const (
-	smallWriteReply = 1 << 10   // up to which a write's reply is not counted
-	largeWrite      = 256 << 10 // from which a write takes turns with others
-)
+// largeWrite is the size in bytes from which a write takes turns with others.
+const largeWrite = 256 << 10
 
 // grow waits for memory within the time of the pipeline.
 func (c *Conn) grow(l *budget.Lease, bytes int64) error {
@@ -68,7 +58,7 @@ func (c *Conn) admitWrites(r *roundState, cmds []kv.Command, shards []shard.ID, 
 		err = c.writes.Grow(ctx, int64(bytes))
 	}
 	c.deadline.Resume(timed)
-	r.call.until = c.deadline.At()
+	r.call.Until = c.deadline.At()
 	return err
 }
 
@@ -77,7 +67,7 @@ func (c *Conn) admitWrites(r *roundState, cmds []kv.Command, shards []shard.ID, 
 func (c *Conn) enterWindows(ctx context.Context, r *roundState, large map[shard.GID]int) error {
 	r.windows = map[shard.GID]int{}
 	for _, gid := range slices.Sorted(maps.Keys(large)) {
-		if leader, _ := c.set.cfg.Table.Leader(gid); gid == 0 || leader == "" {
+		if gid == 0 || c.set.dispatcher.Leaderless(gid) {
 			continue
 		}
 		if !c.set.writeOutbox(gid, r.class).large.Enter(ctx, large[gid]) {
@@ -95,45 +85,7 @@ func (c *Conn) leaveWindows(r *roundState) {
 	r.windows = nil
 }
 
-// keep counts the reply to a write, which can neither wait nor be made again.
-func (c *call) keep(p kv.Reply) {
-	if size := p.Footprint(); size > smallWriteReply {
-		c.replies.Charge(int64(size))
-	}
-}
-
-func (m *readMessage) room() kv.Room { return cmp.Or(m.reserved, kv.SmallRoom) }
-
-// accept takes memory for a reply. If the read is large instead, it notes the room that it
-// needs and returns false. The caller holds call.mu.
-func (s *segment) accept(m *readMessage, p group.ReadReply) bool {
-	size := int64(p.Reply.Footprint())
-	switch {
-	case p.Code == machine.Throttled:
-		s.read.room = m.room().Next()
-	case p.Code != machine.OK:
-	case m.reserved != 0 && size > int64(m.reserved): // a replica of an older release knows no rooms
-		s.call.replies.Charge(size)
-	case m.reserved != 0:
-		m.used = size
-	case !s.call.replies.TryGrow(size):
-		s.read.room = kv.RoomFor(int(size))
-	}
-	return s.read.room == 0
-}
-
-// resubmit returns a segment to its connection, to be submitted again.
-func (s *segment) resubmit() {
-	c := s.call
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !s.read.gone {
-		c.ready = append(c.ready, s)
-		wake.Poke(c.notify)
-	}
-}
-
-// readLarge sends the large reads that were handed back, one at a time. What is set aside
+// readLarge sends the large reads that were resubmitted, one at a time. What is set aside
 // lasts until the round ends, so a read that needs yet more room keeps its age.
 func (c *Conn) readLarge(r *roundState) {
 	if len(r.large) > 0 {
@@ -143,50 +95,20 @@ func (c *Conn) readLarge(r *roundState) {
 		if c.deadline.Expired() {
 			break
 		}
-		if s.read.at > 0 && time.Until(r.call.until) < c.set.cfg.Timeout/2 { // they advance, so they get a new timeout
-			s.locked.Store(true)
-			s.refuseRest(kv.SkippedReply)
+		advanced := len(s.Unanswered()) < len(s.Ops)
+		if advanced && time.Until(r.call.Until) < c.set.cfg.Timeout/2 { // they advance, so they get a new timeout
+			s.Locked.Store(true)
+			s.RefuseRest(kv.SkippedReply)
 			continue
 		}
-		if more := s.reserve() - r.spare; more > 0 {
-			if err := c.grow(r.call.replies, more); err != nil {
-				s.refuseRest(kv.ErrorOf(err).Reply())
+		if more := reads.Reserve(s) - r.spare; more > 0 {
+			if err := c.grow(r.call.Replies, more); err != nil {
+				s.RefuseRest(kv.ErrorOf(err).Reply())
 				continue
 			}
 			r.spare += more
 		}
-		r.spare -= c.set.SendAlone(s, c.floor)
+		r.spare -= c.set.reads.SendAlone(s, c.floor)
 	}
 	r.large = nil
-}
-
-// reserve returns the bytes to set aside for the segment's next read.
-func (s *segment) reserve() int64 {
-	if !s.ops[s.read.at].cmd.Op.Spec().OnCollections() { // strings
-		return int64(s.read.room)
-	}
-	return int64(s.read.room.Reserve())
-}
-
-// SendAlone sends a segment's next read, which is large, in the goroutine of its connection. The caller
-// has set Reserve bytes aside, and is told how many of them the reply has used. floor is that of ReadStale.
-func (set *Set) SendAlone(s *segment, floor time.Time) (used int64) {
-	m := &readMessage{segs: []*segment{s}, by: sender{Until: s.call.until}, reserved: s.read.room}
-	s.read.room = 0
-	m.fill()
-	route, o := set.choose(s, true)
-	if route == Unconfirmed {
-		if replies, ok := set.askStale(o.gid, m, floor); ok {
-			o.taken(m, replies, Stale)
-			return m.used
-		}
-		route, o = set.choose(s, false)
-	}
-	if o.gid == 0 {
-		set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
-		return 0
-	}
-	m.route = route
-	o.sendMessage(m)
-	return m.used
 }

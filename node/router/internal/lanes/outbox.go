@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/node/internal/budget"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/segment"
 )
 
 // writeOutbox holds the queues that have a batch to send to one group.
@@ -36,9 +37,9 @@ func (set *Set) writeOutbox(gid shard.GID, c class) *writeOutbox {
 }
 
 func (set *Set) plainOutbox(gid shard.GID) *writeOutbox {
-	o, ok := set.writeOutboxes.Load(gid)
+	o, ok := set.outboxes.Load(gid)
 	if !ok {
-		o, _ = set.writeOutboxes.LoadOrStore(gid, &writeOutbox{set: set, gid: gid})
+		o, _ = set.outboxes.LoadOrStore(gid, &writeOutbox{set: set, gid: gid})
 	}
 	return o.(*writeOutbox)
 }
@@ -63,13 +64,13 @@ func (o *writeOutbox) Start() { o.set.writers.Go(o) }
 
 // drain is the job of that worker.
 func (o *writeOutbox) drain() {
-	for o.sendNext(worker) {
+	for o.sendNext(segment.Worker) {
 	}
 }
 
 // SendOnce sends one message of a claimed outbox in the caller's goroutine, and leaves what has come
 // meanwhile to a worker.
-func (o *writeOutbox) SendOnce(by sender) {
+func (o *writeOutbox) SendOnce(by segment.Sender) {
 	if o.sendNext(by) {
 		o.writes.Leave()
 		o.Kick()

@@ -9,7 +9,22 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/segment"
 )
+
+// Where a write is.
+const (
+	waiting   segment.OpState = iota // in no attempt
+	flying                           // in a batch that is on its way or in doubt
+	done                             // answered
+	abandoned                        // answered -TIMEOUT while in a batch
+)
+
+// isLate says whether a write is no longer worth a message, because its deadline is before cutoff or
+// its client has hung up.
+func isLate(o *segment.Op, cutoff time.Time) bool {
+	return !o.Seg.Call.Until.After(cutoff) || o.Seg.Call.Caller.Err() != nil
+}
 
 // queueState says who will look at a queue next.
 type queueState uint8
@@ -29,12 +44,12 @@ type queue struct {
 
 	mu       sync.Mutex
 	state    queueState
-	waiting  []*op        // in no batch, in order
-	batch    []*op        // of the attempt on its way, or of the batch in doubt
-	commands []kv.Command // what batch was sent as
-	weight   int          // of batch
-	inDoubt  bool         // an attempt of batch may have been executed: its boundaries are frozen
-	seq      uint64       // number of the batch, or of the next one
+	waiting  []*segment.Op // in no batch, in order
+	batch    []*segment.Op // of the attempt on its way, or of the batch in doubt
+	commands []kv.Command  // what batch was sent as
+	weight   int           // of batch
+	inDoubt  bool          // an attempt of batch may have been executed: its boundaries are frozen
+	seq      uint64        // number of the batch, or of the next one
 	stamp    int64
 	flight   uint64          // number of the attempt; what is said of an earlier one counts no more
 	attempts int             // refused or doubtful ones in a row
@@ -50,10 +65,9 @@ func (q *queue) isIdle() bool {
 
 // submit appends the writes of a segment. If nobody is at work on the queue it
 // goes to the outbox of its group, which is returned.
-func (q *queue) submit(s *segment) *writeOutbox {
+func (q *queue) submit(s *segment.Segment) *writeOutbox {
 	q.mu.Lock()
-	s.queue = q
-	q.waiting = append(q.waiting, s.ops...)
+	q.waiting = append(q.waiting, s.Ops...)
 	start := q.state == idle
 	if start {
 		q.state = routed
@@ -154,7 +168,7 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 // skipLate lets commands pass those that are late; false if there are only
 // such. No connection's order changes, since each has one segment here at most.
 func (q *queue) skipLate(cutoff time.Time) bool {
-	late := slices.IndexFunc(q.waiting, func(o *op) bool { return !o.late(cutoff) })
+	late := slices.IndexFunc(q.waiting, func(o *segment.Op) bool { return !isLate(o, cutoff) })
 	if late > 0 {
 		q.waiting = slices.Concat(q.waiting[late:], q.waiting[:late])
 	}
@@ -167,7 +181,7 @@ func (q *queue) form(clock int64, m *writeMessage) bool {
 	n, weight := 0, 0
 	for n < len(q.waiting) {
 		commands, more, alone := q.unit(n)
-		late := q.waiting[n].late(m.cutoff) // it would make the whole message expire
+		late := isLate(q.waiting[n], m.cutoff) // it would make the whole message expire
 		if n > 0 && (alone || late) {
 			break
 		}
@@ -186,8 +200,8 @@ func (q *queue) form(clock int64, m *writeMessage) bool {
 	q.waiting = slices.Delete(q.waiting, 0, n) // clears the rest: an op keeps its whole pipeline alive
 	q.commands = q.commands[:0]
 	for _, o := range q.batch {
-		o.state = flying
-		q.commands = append(q.commands, o.cmd)
+		o.State = flying
+		q.commands = append(q.commands, o.Cmd)
 	}
 	q.weight, q.stamp = weight, clock
 	return true
@@ -286,12 +300,12 @@ func (q *queue) refuse(why delivery.Reason) next {
 // unsend takes a batch apart that was certainly not executed. Its commands become the first
 // of those that wait, except what abandon has answered meanwhile.
 func (q *queue) unsend(why delivery.Reason) next {
-	back := make([]*op, 0, len(q.batch)+len(q.waiting))
+	back := make([]*segment.Op, 0, len(q.batch)+len(q.waiting))
 	for _, o := range q.batch {
-		if o.state == abandoned {
+		if o.State == abandoned {
 			continue
 		}
-		o.state = waiting
+		o.State = waiting
 		back = append(back, o)
 	}
 	q.waiting = append(back, q.waiting...)
@@ -321,18 +335,15 @@ func (q *queue) finishAll(p kv.Reply) next {
 }
 
 // finish answers a command of the batch, unless it was given up.
-func (q *queue) finish(o *op, p kv.Reply) {
-	if o.state == abandoned {
+func (q *queue) finish(o *segment.Op, p kv.Reply) {
+	if o.State == abandoned {
 		return
 	}
-	if o.blanked {
+	if o.Blanked {
 		p = doubtReply
 	}
-	o.state, o.reply = done, p
-	o.seg.call.keep(p)
-	if s := o.seg; s.left.Add(-1) == 0 {
-		s.call.finished(s)
-	}
+	o.State = done
+	o.Finish(p)
 }
 
 // goOn ends a batch of which every command is answered. What waits goes into the next one.

@@ -5,25 +5,27 @@ import (
 	"sync"
 
 	"shardkv/internal/shard"
+	"shardkv/node/router/internal/reads"
+	"shardkv/node/router/internal/segment"
 )
 
 // roundState is the memory of a round, used again unless some of it was left behind
 // in a batch.
 type roundState struct {
-	call    call
-	ops     []op
-	segs    []segment
-	last    map[shard.ID]*segment
-	ready   []*segment
-	held    []*segment // until their shard is fenced
+	call    segment.Call
+	ops     []segment.Op
+	segs    []segment.Segment
+	last    map[shard.ID]*segment.Segment
+	ready   []*segment.Segment
+	held    []*segment.Segment // until their shard is fenced
 	targets []target
-	inWave  bool       // one of the targets leaves with the next wave
-	stale   []*segment // reads that this node's replicas may answer as they stand
-	large   []*segment // reads that the connection must send alone
-	spare   int64      // bytes set aside for them and not used
+	inWave  bool               // one of the targets leaves with the next wave
+	stale   []*segment.Segment // reads that this node's replicas may answer as they stand
+	large   []*segment.Segment // reads that the connection must send alone
+	spare   int64              // bytes set aside for them and not used
 	wrote   bool
-	wave    *clientCount // that counts its client, or nil
-	class   class        // of all its writes
+	client  reads.Client
+	class   class // of all its writes
 
 	lastWrite shard.ID          // the shard of the last write, whose group a wait for memory watches
 	windows   map[shard.GID]int // bytes that its large writes take of each group's window
@@ -33,7 +35,7 @@ type roundState struct {
 type target interface {
 	Claim() bool
 	Start()
-	SendOnce(by sender)
+	SendOnce(by segment.Sender)
 }
 
 // maxPooledOps is the length of the round whose memory is used again.
@@ -44,7 +46,7 @@ var roundStates = sync.Pool{New: func() any { return new(roundState) }}
 // newRoundState has n empty commands.
 func newRoundState(n int, notify chan struct{}) *roundState {
 	r := roundStates.Get().(*roundState)
-	r.call.notify, r.ops, r.segs = notify, slices.Grow(r.ops, n)[:n], slices.Grow(r.segs, n)
+	r.call.Notify, r.ops, r.segs = notify, slices.Grow(r.ops, n)[:n], slices.Grow(r.segs, n)
 	return r
 }
 
@@ -60,35 +62,34 @@ func (r *roundState) recycle() {
 	clear(r.targets)
 	clear(r.stale)
 	r.ops, r.segs, r.ready, r.targets, r.stale = r.ops[:0], r.segs[:0], r.ready[:0], r.targets[:0], r.stale[:0]
-	r.call.notify, r.call.replies, r.wrote = nil, nil, false
-	r.call.caller = nil
+	r.call.Notify, r.call.Replies, r.wrote = nil, nil, false
+	r.call.Caller = nil
 	roundStates.Put(r)
 }
 
-// link puts a command behind the earlier ones of its shard.
-func (r *roundState) link(o *op, id shard.ID, single, readOnly bool) {
-	write := o.cmd.IsWrite()
+// link puts a command behind the earlier ones of its shard. single says that it need not look for any.
+func (r *roundState) link(o *segment.Op, id shard.ID, single bool, read segment.ReadState) {
+	write := o.Cmd.IsWrite()
 	r.wrote = r.wrote || write
-	var last *segment
+	var last *segment.Segment
 	if !single {
 		if r.last == nil {
-			r.last = make(map[shard.ID]*segment)
+			r.last = make(map[shard.ID]*segment.Segment)
 		}
 		last = r.last[id]
 	}
-	if last != nil && last.write == write {
-		last.add(o)
+	if last != nil && last.Write == write {
+		last.Add(o)
 		return
 	}
 	r.segs = r.segs[:len(r.segs)+1] // within its capacity: others point into it
 	s := &r.segs[len(r.segs)-1]
-	s.call, s.shard, s.write = &r.call, id, write
-	s.read.readOnly = readOnly && !write && last == nil // behind a write it would not show it
-	s.read.hot = o.hot && last == nil
-	s.add(o)
-	if last != nil {
-		last.next = s
-	} else {
+	s.Shard = id
+	s.Write = write
+	s.Add(o)
+	r.call.Add(s, last)
+	if last == nil {
+		s.Read = read // Reads behind a write go without it, since a stale replica would not show the write.
 		r.ready = append(r.ready, s)
 	}
 	if !single {
@@ -102,7 +103,7 @@ func (r *roundState) addWrites(o *writeOutbox) {
 	}
 }
 
-func (r *roundState) addReads(q *readQueue) {
+func (r *roundState) addReads(q *reads.Queue) {
 	if q != nil {
 		r.addTarget(q)
 		r.inWave = r.inWave || q.InWave()

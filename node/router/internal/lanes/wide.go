@@ -5,6 +5,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/node/router/internal/segment"
 )
 
 // RunWide executes commands, reads among them, in one wide batch that is deduplicated at home. They
@@ -16,16 +17,17 @@ func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []D
 	overload := c.admitWrites(r, cmds, slices.Repeat([]shard.ID{home}, len(cmds)), Options{})
 	if overload != nil {
 		for i := range r.ops {
-			r.ops[i].reply = kv.ErrorOf(overload).Reply()
+			r.ops[i].Reply = kv.ErrorOf(overload).Reply()
 		}
 		return c.complete(r, replies, false)
 	}
 	r.segs = r.segs[:1]
 	s := &r.segs[0]
-	*s = segment{call: &r.call, shard: home, write: true, ops: make([]*op, 0, len(cmds))}
+	*s = segment.Segment{Shard: home, Write: true, Ops: make([]*segment.Op, 0, len(cmds))}
+	r.call.Add(s, nil)
 	for i := range cmds {
-		r.ops[i].cmd = cmds[i]
-		s.add(&r.ops[i])
+		r.ops[i].Cmd = cmds[i]
+		s.Add(&r.ops[i])
 	}
 	r.ready = append(r.ready, s)
 	r.wrote = true
@@ -37,10 +39,10 @@ func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []D
 func (q *queue) unit(at int) (commands, weight int, alone bool) {
 	first := q.waiting[at]
 	if q.class&wideClass == 0 {
-		return 1, first.cmd.Weight(), first.cmd.Alone()
+		return 1, first.Cmd.Weight(), first.Cmd.Alone()
 	}
-	for _, o := range first.seg.ops {
-		weight += o.cmd.Weight()
+	for _, o := range first.Seg.Ops {
+		weight += o.Cmd.Weight()
 	}
-	return len(first.seg.ops), weight, false
+	return len(first.Seg.Ops), weight, false
 }

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/segment"
 )
 
 // sent is a batch in a message.
@@ -36,7 +37,7 @@ func (m *writeMessage) fits(commands, weight int) bool {
 	if m.commands == 0 && commands == 1 {
 		return true
 	}
-	return m.commands+commands <= MaxBatchCommands && m.weight+weight <= MaxBatchBytes
+	return m.commands+commands <= segment.MaxBatchCommands && m.weight+weight <= segment.MaxBatchBytes
 }
 
 // add is called with q locked.
@@ -46,8 +47,8 @@ func (m *writeMessage) add(q *queue, b machine.Batch) {
 	m.commands += len(b.Commands)
 	m.weight += q.weight
 	for _, o := range q.batch {
-		if o.state == flying {
-			m.expiry = transport.Earlier(m.expiry, o.seg.call.until)
+		if o.State == flying {
+			m.expiry = transport.Earlier(m.expiry, o.Seg.Call.Until)
 		}
 	}
 }
@@ -61,12 +62,12 @@ func (m *writeMessage) recycle() {
 }
 
 // sendNext sends one message of batches. It returns false if there was none, which ends the caller's flight.
-func (o *writeOutbox) sendNext(by sender) bool {
+func (o *writeOutbox) sendNext(by segment.Sender) bool {
 	runtime.Gosched() // Clients whose commands have arrived go first, and so cost no message of their own.
 	m := writeMessages.Get().(*writeMessage)
 	defer m.recycle()
 	for len(m.batches) == 0 {
-		m.queues = o.writes.Take(m.queues[:0], MaxBatchCommands)
+		m.queues = o.writes.Take(m.queues[:0], segment.MaxBatchCommands)
 		if len(m.queues) == 0 {
 			return false
 		}
@@ -89,12 +90,12 @@ func (o *writeOutbox) fill(m *writeMessage) {
 			return
 		}
 	}
-	if len(m.queues) == MaxBatchCommands {
+	if len(m.queues) == segment.MaxBatchCommands {
 		o.Kick() // nor do those that were not even looked at
 	}
 }
 
-func (o *writeOutbox) execute(m *writeMessage, by sender) {
+func (o *writeOutbox) execute(m *writeMessage, by segment.Sender) {
 	set := o.set
 	flight := o.writes.Depart(m.weight)
 	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: by.Until, Expiry: m.expiry},
@@ -118,11 +119,11 @@ func (o *writeOutbox) execute(m *writeMessage, by sender) {
 }
 
 // goOn does with a queue what its attempt's end asks for.
-func (o *writeOutbox) goOn(q *queue, what next, by sender) {
+func (o *writeOutbox) goOn(q *queue, what next, by segment.Sender) {
 	switch what {
 	case again:
 		to := o.set.routeWrite(q)
-		comesBack := by == worker && to == o
+		comesBack := by == segment.Worker && to == o
 		if to != nil && !comesBack {
 			to.Kick()
 		}

@@ -1,4 +1,4 @@
-package lanes
+package reads
 
 import (
 	"runtime"
@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/wave"
+	"shardkv/node/router/internal/segment"
 )
 
 // waves gathers the reads of a node for the leaders of all groups. A wave has one message for each
@@ -22,13 +23,19 @@ type waves struct {
 	gathered chan struct{}               // poked when awaited reaches 0
 
 	mu    sync.Mutex
-	next  []*readQueue // each has claimed a flight
+	next  []*Queue     // each has claimed a flight
 	last  *clientCount // of the last wave; those of earlier ones wait for a slow group, and are not expected back
 	pacer wave.Pacer
 }
 
 // clientCount counts the clients of one wave that have not gone on yet.
 type clientCount struct{ atomic.Int64 }
+
+// Client is a connection as the pacing of waves sees it. The zero value waits for no wave.
+type Client struct{ wave *clientCount }
+
+// Enter notes that a client has put reads into queues that are InWave. Client.Leave must follow.
+func (set *Set) Enter(c *Client) { set.waves.enter(c) }
 
 func newWaves() *waves {
 	w := &waves{epoch: time.Now(), gathered: make(chan struct{}, 1), last: new(clientCount)}
@@ -38,25 +45,26 @@ func newWaves() *waves {
 
 func (w *waves) now() int64 { return time.Since(w.epoch).Microseconds() }
 
-// enter notes a round that has put reads into outboxes. leave must follow.
-func (w *waves) enter(r *roundState) {
-	w.leave(r)
-	r.wave = w.waiting.Load()
-	r.wave.Add(1)
+// enter counts a client for the next wave.
+func (w *waves) enter(c *Client) {
+	c.Leave()
+	c.wave = w.waiting.Load()
+	c.wave.Add(1)
 	if w.awaited.Add(-1) == 0 {
 		wake.Poke(w.gathered)
 	}
 }
 
-func (w *waves) leave(r *roundState) {
-	if r.wave != nil {
-		r.wave.Add(-1)
-		r.wave = nil
+// Leave notes that the client has gone on.
+func (c *Client) Leave() {
+	if c.wave != nil {
+		c.wave.Add(-1)
+		c.wave = nil
 	}
 }
 
 // join adds a queue to the next wave. Whoever adds the first one must have the wave sent.
-func (w *waves) join(q *readQueue) (first bool) {
+func (w *waves) join(q *Queue) (first bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.next = append(w.next, q)
@@ -64,7 +72,7 @@ func (w *waves) join(q *readQueue) (first bool) {
 }
 
 // take waits until the next wave is due, and appends its queues to a slice.
-func (w *waves) take(queues []*readQueue) []*readQueue {
+func (w *waves) take(queues []*Queue) []*Queue {
 	if w.awaited.Load() > 0 {
 		w.awaitClients()
 	}
@@ -118,11 +126,11 @@ func (w *waves) witnessTimeout() time.Duration {
 
 // startWave sends the next wave, except for the message to q's group, which it returns if there is one.
 // The caller sends that itself, and so waits for no other group.
-func (q *readQueue) startWave() (own *readMessage) {
+func (q *Queue) startWave() (own *message) {
 	const usualGroups = 16
 	set := q.outbox.set
-	messages := make([]*readMessage, 0, usualGroups)
-	for _, member := range set.waves.take(make([]*readQueue, 0, usualGroups)) {
+	messages := make([]*message, 0, usualGroups)
+	for _, member := range set.waves.take(make([]*Queue, 0, usualGroups)) {
 		if m := member.take(); m != nil {
 			messages = append(messages, m)
 		}
@@ -140,7 +148,7 @@ func (q *readQueue) startWave() (own *readMessage) {
 }
 
 // sendWaves sends a message of a wave, if any, and the following waves that fall to its sender.
-func sendWaves(m *readMessage) {
+func sendWaves(m *message) {
 	for m != nil {
 		q := m.source
 		if !q.sendInWave(m) {
@@ -151,7 +159,7 @@ func sendWaves(m *readMessage) {
 }
 
 // runWave sends one wave from a client's goroutine.
-func (q *readQueue) runWave(by sender) {
+func (q *Queue) runWave(by segment.Sender) {
 	m := q.startWave()
 	if m == nil {
 		return
@@ -164,10 +172,10 @@ func (q *readQueue) runWave(by sender) {
 
 // sendInWave sends a message and ends its flight. What has come meanwhile joins the next wave.
 // It says whether the caller must have that wave sent.
-func (q *readQueue) sendInWave(m *readMessage) bool {
+func (q *Queue) sendInWave(m *message) bool {
 	q.send(m)
 	q.waiting.Leave()
-	if !q.waiting.Claim(q.outbox.readFlights(), nil) {
+	if !q.waiting.Claim(q.outbox.flights(), nil) {
 		return false
 	}
 	return q.outbox.set.waves.join(q)

@@ -1,4 +1,4 @@
-package lanes
+package reads
 
 import (
 	"context"
@@ -18,23 +18,6 @@ type leaderState struct {
 	witnesses wave.Backoff // whether they confirm its term in time
 }
 
-func (l *leaderState) newestMark() wave.Mark {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mark.Replica == 0 {
-		return wave.NoMark
-	}
-	return l.mark
-}
-
-func (l *leaderState) noteMark(mark wave.Mark) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if mark.Replica != l.mark.Replica || mark.Writes > l.mark.Writes {
-		l.mark = mark
-	}
-}
-
 func (l *leaderState) skipsWitnesses() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -52,7 +35,7 @@ func (l *leaderState) noteWitnesses(inTime bool) {
 }
 
 // chooseWitnesses has followers tell their terms, where a wave visits enough of their nodes anyway.
-func (set *Set) chooseWitnesses(messages []*readMessage) {
+func (set *Set) chooseWitnesses(messages []*message) {
 	if len(messages) < 2 || !set.cfg.HasWaves() {
 		return
 	}
@@ -68,13 +51,13 @@ func (set *Set) chooseWitnesses(messages []*readMessage) {
 	}
 }
 
-func (m *readMessage) chooseWitnesses(messages []*readMessage) {
+func (m *message) chooseWitnesses(messages []*message) {
 	o := m.source.outbox
 	replicas := o.set.cfg.Table.Replicas(o.gid)
 	missing := len(replicas) / 2
-	visits := make([]*readMessage, 0, 8)
+	visits := make([]*message, 0, 8)
 	for _, node := range replicas {
-		at := slices.IndexFunc(messages, func(other *readMessage) bool { return other.leader == node })
+		at := slices.IndexFunc(messages, func(other *message) bool { return other.leader == node })
 		switch {
 		case node == m.leader:
 		case node == o.set.cfg.Self: // Its term travels with the message.
@@ -95,7 +78,7 @@ func (m *readMessage) chooseWitnesses(messages []*readMessage) {
 }
 
 // askLeader sends a message to a node, and returns the replies once they are known to be linearizable.
-func (o *readOutbox) askLeader(ctx context.Context, node string, m *readMessage) (replies []group.ReadReply, err error) {
+func (o *outbox) askLeader(ctx context.Context, node string, m *message) (replies []group.ReadReply, err error) {
 	set := o.set
 	if len(m.request.Since) == 0 && !set.cfg.HasWaves() {
 		return set.cfg.Sender.Read(ctx, node, o.gid, m.reads)
@@ -143,7 +126,7 @@ func (set *Set) awaitWitnesses(quorum *wave.Quorum, witnesses <-chan wave.Witnes
 }
 
 // confirmAtLeader has the replica that gave an answer ask the voters itself, by a call without reads.
-func (o *readOutbox) confirmAtLeader(ctx context.Context, node string, first *wave.Answer) error {
+func (o *outbox) confirmAtLeader(ctx context.Context, node string, first *wave.Answer) error {
 	_, second, err := o.set.cfg.Waves.ReadWave(ctx, node, o.gid, nil, new(wave.Request))
 	if err == nil && !second.Confirms(first) {
 		return &peers.NotLeaderError{Leader: node} // It has been elected anew.

@@ -1,6 +1,9 @@
-package lanes
+package reads
 
-import "shardkv/node/router/internal/delivery"
+import (
+	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/segment"
+)
 
 // Route says where a read is executed. node/router/DESIGN.md has a table of the routes.
 type Route uint8
@@ -25,8 +28,8 @@ type readFlags struct {
 	inWave     bool // It is in the message of a wave, which leaves this node's follower aside.
 }
 
-func flagsOf(s *segment) readFlags {
-	return readFlags{marked: s.marked(), large: s.read.room != 0, readOnly: s.read.readOnly, hot: s.read.hot}
+func flagsOf(s *segment.Segment) readFlags {
+	return readFlags{marked: s.Marked(), large: s.Read.Room != 0, readOnly: s.Read.ReadOnly, hot: s.Read.Hot}
 }
 
 // placement tells where the replicas of a group are. It is asked only if the answer matters,
@@ -59,16 +62,16 @@ func chooseRoute(cfg *Config, read readFlags, group placement) Route {
 	return toLeader
 }
 
-func (o *readOutbox) hosted() bool { return o.gid != 0 && o.set.cfg.Table.Hosts(o.gid) }
+func (o *outbox) hosted() bool { return o.gid != 0 && o.set.cfg.Table.Hosts(o.gid) }
 
-func (o *readOutbox) follows() bool {
+func (o *outbox) follows() bool {
 	return !o.set.dispatcher.Leads(o.gid) && o.hosted() && !o.others.Rests(o.set.cfg.Self)
 }
 
 // choose returns the route of a segment's next read, and the outbox of the group that serves its shard.
 // The number of that group is 0 if there is none.
-func (set *Set) choose(s *segment, knowsFloor bool) (Route, *readOutbox) {
-	o := set.readOutbox(set.dispatcher.Serving(s.shard))
+func (set *Set) choose(s *segment.Segment, knowsFloor bool) (Route, *outbox) {
+	o := set.outbox(set.dispatcher.Serving(s.Shard))
 	flags := flagsOf(s)
 	flags.knowsFloor = knowsFloor
 	return chooseRoute(&set.cfg, flags, o), o
@@ -76,7 +79,7 @@ func (set *Set) choose(s *segment, knowsFloor bool) (Route, *readOutbox) {
 
 // Submit routes reads for their connection, and returns the queue that it has put them into, if any.
 // It leaves two routes to the caller, which goes on with ReadStale for Unconfirmed and with SendAlone for Alone.
-func (set *Set) Submit(s *segment) (Route, *readQueue) {
+func (set *Set) Submit(s *segment.Segment) (Route, *Queue) {
 	route, o := set.choose(s, true)
 	if route == Unconfirmed || route == Alone {
 		return route, nil
@@ -85,21 +88,21 @@ func (set *Set) Submit(s *segment) (Route, *readQueue) {
 }
 
 // Reroute routes reads that an attempt has left unanswered. It returns the queue that it has put them into, if any.
-func (set *Set) Reroute(s *segment) *readQueue {
+func (set *Set) Reroute(s *segment.Segment) *Queue {
 	route, o := set.choose(s, false)
 	return o.put(s, route)
 }
 
 // put adds reads to the queue of their route. It returns nil if they are refused, are left to their
 // connection, or will be routed again later.
-func (o *readOutbox) put(s *segment, route Route) *readQueue {
+func (o *outbox) put(s *segment.Segment, route Route) *Queue {
 	switch {
 	case route == noRoute:
-		s.refuseRest(lockedReply)
+		s.RefuseRest(delivery.Reason{Cause: delivery.Locked}.Reply())
 	case route == Alone:
-		s.resubmit()
+		s.Resubmit()
 	case o.gid == 0:
-		o.set.pauseRead(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.shard})
+		o.set.pause(s, delivery.Reason{Cause: delivery.NoOwner, Shard: s.Shard})
 	default:
 		q := o.queue(route)
 		q.waiting.Put(s)

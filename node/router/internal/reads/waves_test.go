@@ -1,4 +1,4 @@
-package lanes
+package reads
 
 import (
 	"testing"
@@ -15,9 +15,9 @@ func TestWavesDoNotWaitForStuckClients(t *testing.T) {
 			w.pacer.Observe(2, min(i, 1)*5000, w.now())
 		}
 		for range 40 {
-			w.enter(new(roundState))
+			w.enter(new(Client))
 		}
-		others := make([]roundState, 10)
+		others := make([]Client, 10)
 		var waited time.Duration
 		for range 10 {
 			for i := range others {

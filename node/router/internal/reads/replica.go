@@ -1,4 +1,4 @@
-package lanes
+package reads
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/segment"
 )
 
 // Balance says where reads go that are forwarded to another node.
@@ -36,7 +37,7 @@ func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follo
 // answer passes its reads on to the leader, and is passed over for a while.
 
 // readOwn has this node's replica execute a message.
-func (o *readOutbox) readOwn(m *readMessage) {
+func (o *outbox) readOwn(m *message) {
 	replies, err := o.askReplica(o.set.cfg.Self, m)
 	if err == nil {
 		o.taken(m, replies, AtFollower)
@@ -50,14 +51,14 @@ func (o *readOutbox) readOwn(m *readMessage) {
 
 // readBalanced has a replica on another node execute a message. The leader does it instead
 // if it is on this node, or if no replica can.
-func (o *readOutbox) readBalanced(m *readMessage, how Balance) {
+func (o *outbox) readBalanced(m *message, how Balance) {
 	if !o.tryReplica(m, how) {
 		o.readLeader(m)
 	}
 }
 
 // tryReplica returns false if the message is still to be sent.
-func (o *readOutbox) tryReplica(m *readMessage, how Balance) bool {
+func (o *outbox) tryReplica(m *message, how Balance) bool {
 	cfg := &o.set.cfg
 	leader, _ := cfg.Table.Leader(o.gid)
 	if leader == "" || leader == cfg.Self {
@@ -81,7 +82,7 @@ func (o *readOutbox) tryReplica(m *readMessage, how Balance) bool {
 	return true
 }
 
-func (o *readOutbox) askReplica(node string, m *readMessage) ([]group.ReadReply, error) {
+func (o *outbox) askReplica(node string, m *message) ([]group.ReadReply, error) {
 	ctx := o.set.replicaTimers.Next()
 	replies, err := o.set.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
 	if err == nil {
@@ -96,11 +97,11 @@ func (o *readOutbox) askReplica(node string, m *readMessage) ([]group.ReadReply,
 // ReadStale answers reads from this node's replicas as they stand, if those are
 // fresh enough and show what was acknowledged before floor. It returns the
 // segments that it has not answered whole, and puts segs in another order.
-func (set *Set) ReadStale(segs []*segment, floor time.Time) (left []*segment) {
+func (set *Set) ReadStale(segs []*segment.Segment, floor time.Time) (left []*segment.Segment) {
 	for rest := segs; len(rest) > 0; {
-		gid, n := set.dispatcher.Serving(rest[0].shard), 1
+		gid, n := set.dispatcher.Serving(rest[0].Shard), 1
 		for i, s := range rest[1:] {
-			if set.dispatcher.Serving(s.shard) == gid {
+			if set.dispatcher.Serving(s.Shard) == gid {
 				rest[n], rest[i+1] = s, rest[n]
 				n++
 			}
@@ -110,11 +111,11 @@ func (set *Set) ReadStale(segs []*segment, floor time.Time) (left []*segment) {
 		}
 		rest = rest[n:]
 	}
-	return slices.DeleteFunc(segs, (*segment).over)
+	return slices.DeleteFunc(segs, func(s *segment.Segment) bool { return len(s.Unanswered()) == 0 })
 }
 
-func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
-	m := readMessages.Get().(*readMessage)
+func (set *Set) readStaleOf(gid shard.GID, segs []*segment.Segment, floor time.Time) {
+	m := messagePool.Get().(*message)
 	kept := m.segs
 	defer func() { m.segs = kept; m.recycle() }()
 	for len(segs) > 0 {
@@ -127,9 +128,9 @@ func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
 		set.cfg.Metrics.Read(Stale, executed(replies))
 		done := 0
 		for i, s := range m.segs {
-			refusal, over := s.answered(m, i, replies)
+			refusal, over := set.answer(m, i, replies)
 			done = i + 1
-			if !over && refusal.Code == machine.OK && s.read.room == 0 && done == len(m.segs) {
+			if !over && refusal.Code == machine.OK && s.Read.Room == 0 && done == len(m.segs) {
 				done-- // there was no room for all of it
 			}
 		}
@@ -140,7 +141,7 @@ func (set *Set) readStaleOf(gid shard.GID, segs []*segment, floor time.Time) {
 }
 
 // askStale has this node's replica execute a message as it stands. It returns false if the replica is too old.
-func (set *Set) askStale(gid shard.GID, m *readMessage, floor time.Time) ([]group.ReadReply, bool) {
+func (set *Set) askStale(gid shard.GID, m *message, floor time.Time) ([]group.ReadReply, bool) {
 	replies, age, ok := set.cfg.Sender.ReadStale(gid, m.reads, set.cfg.MaxStaleness, floor)
 	if !ok || delivery.CheckCount(len(replies), len(m.reads)) != nil {
 		return nil, false

@@ -1,43 +1,44 @@
-package lanes
+package reads
 
 import (
 	"shardkv/internal/shard"
 	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/internal/segment"
 )
 
-// readOutbox holds the reads that wait for a message to one group.
-type readOutbox struct {
+// outbox holds the reads that wait for a message to one group.
+type outbox struct {
 	set    *Set
 	gid    shard.GID
 	leader leaderState
 	others delivery.Targets
 
-	wave readQueue // for the routes toLeader and toBalanced
-	own  readQueue // for toOwnReplica
-	hot  readQueue // for toAnyReplica
+	wave Queue // for the routes toLeader and toBalanced
+	own  Queue // for toOwnReplica
+	hot  Queue // for toAnyReplica
 }
 
-// readQueue holds the reads that may share a message. A few senders take messages from it, and while
+// Queue holds the reads that may share a message. A few senders take messages from it, and while
 // those are on their way the next one fills.
-type readQueue struct {
-	outbox  *readOutbox
+type Queue struct {
+	outbox  *outbox
 	route   Route // toLeader stands for both routes of a wave.
-	waiting delivery.SendQueue[*segment]
+	waiting delivery.SendQueue[*segment.Segment]
 }
 
-func (set *Set) readOutbox(gid shard.GID) *readOutbox {
-	if o, ok := set.readOutboxes.Load(gid); ok {
-		return o.(*readOutbox)
+func (set *Set) outbox(gid shard.GID) *outbox {
+	if o, ok := set.outboxes.Load(gid); ok {
+		return o.(*outbox)
 	}
-	fresh := &readOutbox{set: set, gid: gid}
-	fresh.wave = readQueue{outbox: fresh, route: toLeader}
-	fresh.own = readQueue{outbox: fresh, route: toOwnReplica}
-	fresh.hot = readQueue{outbox: fresh, route: toAnyReplica}
-	o, _ := set.readOutboxes.LoadOrStore(gid, fresh)
-	return o.(*readOutbox)
+	fresh := &outbox{set: set, gid: gid}
+	fresh.wave = Queue{outbox: fresh, route: toLeader}
+	fresh.own = Queue{outbox: fresh, route: toOwnReplica}
+	fresh.hot = Queue{outbox: fresh, route: toAnyReplica}
+	o, _ := set.outboxes.LoadOrStore(gid, fresh)
+	return o.(*outbox)
 }
 
-func (o *readOutbox) queue(route Route) *readQueue {
+func (o *outbox) queue(route Route) *Queue {
 	switch route {
 	case toOwnReplica:
 		return &o.own
@@ -48,11 +49,11 @@ func (o *readOutbox) queue(route Route) *readQueue {
 }
 
 // InWave says whether the queue's reads leave in waves.
-func (q *readQueue) InWave() bool { return q.route == toLeader }
+func (q *Queue) InWave() bool { return q.route == toLeader }
 
 // Claim makes the caller a sender, if one is needed. Start or SendOnce must then follow.
 // The sender of a queue that is InWave sends the whole wave.
-func (q *readQueue) Claim() bool {
+func (q *Queue) Claim() bool {
 	o := q.outbox
 	switch q.route {
 	case toOwnReplica:
@@ -68,17 +69,17 @@ func (q *readQueue) Claim() bool {
 
 // claimFlight takes a flight for the next wave. A few reads rather wait for the message under way,
 // unless the waves are paced anyway or the messages go to several nodes.
-func (q *readQueue) claimFlight() bool {
+func (q *Queue) claimFlight() bool {
 	o := q.outbox
 	balanced := o.set.cfg.Balance != ToLeader && !o.set.dispatcher.Leads(o.gid)
 	if balanced || o.set.waves.paced.Load() {
-		return q.waiting.Claim(o.readFlights(), nil)
+		return q.waiting.Claim(o.flights(), nil)
 	}
-	return q.waiting.Claim(o.readFlights(), fillMessage)
+	return q.waiting.Claim(o.flights(), fillMessage)
 }
 
-// readFlights returns how many waves may have a message under way to the group.
-func (o *readOutbox) readFlights() int {
+// flights returns how many waves may have a message under way to the group.
+func (o *outbox) flights() int {
 	switch {
 	case o.set.dispatcher.Leads(o.gid):
 		return delivery.LocalFlights
@@ -89,10 +90,10 @@ func (o *readOutbox) readFlights() int {
 }
 
 // fillMessage says whether segments hold FillReads reads.
-func fillMessage(segs []*segment) bool {
+func fillMessage(segs []*segment.Segment) bool {
 	reads := 0
 	for _, s := range segs {
-		reads += len(s.ops)
+		reads += len(s.Ops)
 		if reads >= FillReads {
 			return true
 		}
@@ -101,28 +102,28 @@ func fillMessage(segs []*segment) bool {
 }
 
 // Kick implements delivery.Kicker.
-func (q *readQueue) Kick() {
+func (q *Queue) Kick() {
 	if q.Claim() {
 		q.Start()
 	}
 }
 
 // Start has a worker empty a queue that was claimed.
-func (q *readQueue) Start() { q.outbox.set.readers.Go(q) }
+func (q *Queue) Start() { q.outbox.set.readers.Go(q) }
 
 // drain is the job of that worker.
-func (q *readQueue) drain() {
+func (q *Queue) drain() {
 	if q.InWave() {
 		sendWaves(q.startWave())
 		return
 	}
-	for q.sendNext(worker) {
+	for q.sendNext(segment.Worker) {
 	}
 }
 
 // SendOnce sends one message of a claimed queue in the caller's goroutine, and leaves what has come
 // meanwhile to a worker.
-func (q *readQueue) SendOnce(by sender) {
+func (q *Queue) SendOnce(by segment.Sender) {
 	if q.InWave() {
 		q.runWave(by)
 		return

@@ -1,8 +1,8 @@
-package lanes
+package segment
 
 import "time"
 
-// sender says whose goroutine sends a message: a client's or a worker's.
+// Sender says whose goroutine sends a message: a client's or a worker's.
 //
 // A client whose round has one target sends the message itself. It would only wait otherwise, and so
 // saves two switches between goroutines. But it must return by its deadline, and it sends one message
@@ -10,9 +10,9 @@ import "time"
 //
 // A worker has no deadline of its own, and sends until its queue is empty. What it puts back into that
 // queue therefore needs no other sender.
-type sender struct {
+type Sender struct {
 	Until time.Time // the client's deadline, at which the message is given up
 }
 
-// worker is the sender that is no client.
-var worker = sender{}
+// Worker is the Sender that is no client.
+var Worker = Sender{}
