@@ -9,17 +9,19 @@ import (
 	"slices"
 	"strings"
 
+	"shardkv/internal/base/secretpaths"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/diag"
 	"shardkv/node/config"
 	"shardkv/node/internal/local/security"
 )
 
-// Reload says when and how a running node reads its configuration again. With
-// the zero value it never does.
+// Reload says how a running node reads its configuration again: at each signal, and when a file
+// with its passwords or gossip keys has changed. With the zero value it never does.
 type Reload struct {
 	Signal <-chan os.Signal
 	Load   func() (config.Config, error)
-	Level  *slog.LevelVar // the level of the node's logger; required with Signal
+	Level  *slog.LevelVar // the level of the node's logger; required with Load
 }
 
 // reloadState is what the reloads so far have come to. It is immutable.
@@ -27,10 +29,30 @@ type reloadState struct {
 	applied config.Config // the newest configuration that was accepted
 	restart []string      // its keys that wait for a restart
 	failure error         // why the last reload was refused; nil if it was not
+	retried bool          // the node tries that reload again by itself
 }
 
-// reload applies a new configuration, or none of it, and logs which.
-func (n *Node) reload(r Reload) {
+// watchSecrets asks for a reload once the files of secrets have changed, and have then stayed the same
+// for an interval: they are written one by one. Close does not wait for it, because a read can hang.
+func (n *Node) watchSecrets(changed chan<- struct{}) {
+	var last string
+	for wake.Sleep(n.ctx, security.RenewalInterval) {
+		state := n.reloaded.Load()
+		changes := secretpaths.Changes(state.applied)
+		settled := changes == last
+		last = changes
+		if settled && (changes != "" || state.retried) {
+			select {
+			case changed <- struct{}{}:
+			case <-n.ctx.Done():
+			}
+		}
+	}
+}
+
+// reload applies a new configuration, or none of it, and logs which. An automatic one
+// is repeated until it succeeds.
+func (n *Node) reload(r Reload, automatic bool) {
 	state := *n.reloaded.Load()
 	var weakened []string
 	next, err := r.Load()
@@ -41,9 +63,13 @@ func (n *Node) reload(r Reload) {
 		err = n.apply(next)
 	}
 	if err != nil {
+		reported := automatic && state.failure != nil && state.failure.Error() == err.Error()
 		state.failure = err
+		state.retried = state.retried || automatic
 		n.reloaded.Store(&state)
-		n.log.Error("reload failed: the old settings are kept", "reason", err)
+		if !reported {
+			n.log.Error("reload failed: the old settings are kept", "reason", err)
+		}
 		return
 	}
 	state = reloadState{applied: next, restart: needRestart(n.cfg, next)}
@@ -66,7 +92,11 @@ func (s *reloadState) problems(node string) []string {
 	if s.failure == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("the last reload of %s failed, so it keeps its old settings: correct the cause and send SIGHUP again (%v)", node, s.failure)}
+	remedy := "correct the cause and send SIGHUP again"
+	if s.retried {
+		remedy = "correct the cause, and it reloads by itself"
+	}
+	return []string{fmt.Sprintf("the last reload of %s failed, so it keeps its old settings: %s (%v)", node, remedy, s.failure)}
 }
 
 // warnings returns what the node's configuration gives to status.

@@ -2,7 +2,10 @@ package node
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +13,7 @@ import (
 
 	"shardkv/internal/tooling/harness"
 	"shardkv/node/config"
+	"shardkv/node/internal/local/security"
 )
 
 func TestReloadAppliesTheSettingsOfConnections(t *testing.T) {
@@ -24,7 +28,7 @@ func TestReloadAppliesTheSettingsOfConnections(t *testing.T) {
 	next.Client.MaxClients = 7
 	next.Client.IdleTimeout = time.Hour
 	next.Client.Standalone = true
-	n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }})
+	n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }}, false)
 	if state := n.reloaded.Load(); state.failure != nil || len(state.restart) > 0 {
 		t.Errorf("failure %v, a restart for %v", state.failure, state.restart)
 	}
@@ -45,8 +49,64 @@ func TestReloadAppliesTheSeeds(t *testing.T) {
 	}
 	next := n.cfg
 	next.Gossip.Join = silent
-	n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }})
+	n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }}, false)
 	if restart := n.reloaded.Load().restart; len(restart) > 0 || !slices.Equal(n.list.Unheard(), silent) {
 		t.Errorf("a restart for %v; it looks for %v, want %v", restart, n.list.Unheard(), silent)
+	}
+}
+
+// If this fails, a password that Kubernetes has changed in a mounted file needs a signal, which nobody can send.
+func TestChangedPasswordFilesAreReloaded(t *testing.T) {
+	dir := t.TempDir()
+	write := func(passwords string) {
+		if err := os.WriteFile(filepath.Join(dir, "passwords"), []byte(passwords), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) {
+		const text = "users = [{name = 'app', passwords_file = 'passwords', access = 'write'}]"
+		return config.Parse(filepath.Join(dir, "node.toml"), []byte(text), config.Host{Name: "a"})
+	}}
+	inVirtualTime(t, func(t *testing.T) {
+		n := newVirtualCluster(t, 1, 1, 1).nodes[0]
+		write("old")
+		n.reload(r, false)
+		changed := make(chan struct{})
+		go n.watchSecrets(changed)
+		expect := func(step, valid, problem string) {
+			t.Helper()
+			for end := time.After(30 * time.Second); end != nil; {
+				select {
+				case <-changed:
+					n.reload(r, true)
+				case <-end:
+					end = nil
+				}
+			}
+			accepted := slices.DeleteFunc([]string{"old", "new"}, func(password string) bool { return n.users.Authenticate("app", password) == nil })
+			problems := strings.Join(n.reloaded.Load().problems("a"), "")
+			if strings.Join(accepted, " ") != valid || !strings.Contains(problems, problem) || (problems == "") != (problem == "") {
+				t.Errorf("%s: it accepts %q, and reports %q", step, accepted, problems)
+			}
+		}
+		expect("unchanged", "old", "")
+		write("old\nnew\n")
+		expect("both", "old new", "")
+		write("")
+		expect("emptied", "old new", "it reloads by itself")
+		write("old\nnew\n")
+		expect("put back", "old new", "")
+		write("new\n")
+		expect("the last step", "new", "")
+		os.Remove(filepath.Join(dir, "passwords"))
+		expect("deleted", "new", "")
+
+		if advice := security.HowUsersChange(n.reloaded.Load().applied); !strings.HasPrefix(advice, "wait") {
+			t.Errorf("with a file of passwords: %s", advice)
+		}
+	})
+	t.Setenv("SHARDKV_CLIENT_PASSWORD", "old")
+	if advice := security.HowUsersChange(config.Config{}); !strings.HasPrefix(advice, "restart") {
+		t.Errorf("with a variable: %s", advice)
 	}
 }

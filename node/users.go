@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"shardkv/node/api"
+	"shardkv/node/internal/local/security"
 	"shardkv/node/internal/users"
 	"shardkv/node/peers"
 )
@@ -40,5 +41,5 @@ func (n *Node) userWarnings(members []api.Member) []string {
 			open = append(open, m.Node)
 		}
 	}
-	return n.storedUsers.Warnings(open)
+	return n.storedUsers.Warnings(open, security.HowUsersChange(n.reloaded.Load().applied))
 }

@@ -175,7 +175,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refused its new configuration and keeps the old one"
-          description: shardkv status gives the reason. Correct it and send SIGHUP before you restart the node.
+          description: shardkv status gives the reason. Correct it as status says before you restart the node.
 
       - alert: ShardkvBackupOld
         expr: (time() - max by (job) (shardkv_backup_last_success_timestamp_seconds)) / 3600 > 26

@@ -29,9 +29,10 @@ func (c *command) backup() *ucli.Command {
 	return &ucli.Command{Name: "backup", Usage: "create, verify and restore backups", Subcommands: []*ucli.Command{
 		backupCommand("create", "DEST", "save all keys as of one instant, while the cluster serves", create,
 			&ucli.BoolFlag{Name: "partial", Usage: "if a group is down, save the other shards and record which are missing"}, skipCachesFlag()),
-		backupCommand("follow", "DEST", "keep saving restore points, each with what changed; --addr may list several nodes", c.followBackup,
+		backupCommand("follow", "DEST", "keep saving restore points, each with what changed; --addr may list several nodes", c.withRetry(c.followBackup),
 			&ucli.GenericFlag{Name: "every", Usage: "save a point every `DURATION`, 1s or more", Value: new(duration(time.Minute)), DefaultText: "1m"},
 			&ucli.GenericFlag{Name: "keep", Usage: "keep the points of the last `DURATION`", Value: new(duration(168 * time.Hour)), DefaultText: "168h"},
+			&ucli.BoolFlag{Name: "retry", Usage: "do not exit but keep trying, also while no node answers or DEST belongs to another cluster"},
 			skipCachesFlag()),
 		backupCommand("list", "SRC", "show the restore points, oldest first; needs no cluster", c.listBackup),
 		{

@@ -179,6 +179,12 @@ func (c *client) get(ctx context.Context, path string, query url.Values, within 
 // do sends body and reads the answer into v, as JSON unless they are a []byte and a *[]byte.
 // An *io.SectionReader is sent as it is too, from its start.
 func (c *client) do(ctx context.Context, method, path string, query url.Values, body any, within time.Duration, v any) ([]byte, error) {
+	return c.withPassword(func(password string) ([]byte, error) {
+		return c.send(ctx, password, method, path, query, body, within, v)
+	})
+}
+
+func (c *client) send(ctx context.Context, password, method, path string, query url.Values, body any, within time.Duration, v any) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	u := url.URL{Scheme: c.scheme, Host: c.addr, Path: path, RawQuery: query.Encode()}
@@ -206,7 +212,7 @@ func (c *client) do(ctx context.Context, method, path string, query url.Values, 
 	if isSection {
 		req.ContentLength = section.Size()
 	}
-	c.authorize(req)
+	c.authorize(req, password)
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, c.unreachable(err, within)

@@ -26,6 +26,7 @@ var errPlainPort = errors.New("speaks plain text, not TLS")
 // credentials say who the command line is, and which nodes it trusts.
 type credentials struct {
 	user, password string
+	rotation       *rotation      // nil unless the password comes from a file
 	roots          *x509.CertPool // nil: no CA was named, so the system's count
 	caFile         string         // of roots
 	loginFile      string         // the node's file that user and password come from, if any
@@ -44,6 +45,14 @@ func caSetting(ctx *ucli.Context) (from, file string) {
 // readCredentials reads the login in the environment, and the CA in a file that the setting from names.
 func readCredentials(from, file string) (c credentials, err error) {
 	c.user, c.password = os.Getenv("SHARDKV_USER"), os.Getenv("SHARDKV_PASSWORD")
+	if path := os.Getenv("SHARDKV_PASSWORD_FILE"); path != "" && c.password == "" {
+		passwords, err := readPasswords(path)
+		if err != nil {
+			return c, usagef("SHARDKV_PASSWORD_FILE: %v", err)
+		}
+		c.password = passwords[0]
+		c.rotation = &rotation{read: func() ([]string, error) { return readPasswords(path) }}
+	}
 	switch {
 	case strings.ContainsFunc(c.password, unicode.IsControl):
 		return c, usagef("SHARDKV_PASSWORD holds a control character, perhaps the end of a line: no password has one")
@@ -96,13 +105,13 @@ func (c credentials) dialHTTPS(ctx context.Context, network, addr string) (net.C
 	return tls.Client(plain, c.tlsConfig(addr)), nil // the transport does the handshake
 }
 
-func (c credentials) authorize(req *http.Request) {
+func (c credentials) authorize(req *http.Request, password string) {
 	switch {
-	case c.password == "":
+	case password == "":
 	case c.user != "":
-		req.SetBasicAuth(c.user, c.password)
+		req.SetBasicAuth(c.user, password)
 	default:
-		req.Header.Set("Authorization", "Bearer "+c.password)
+		req.Header.Set("Authorization", "Bearer "+password)
 	}
 }
 

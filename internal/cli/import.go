@@ -125,7 +125,7 @@ func (c *command) withRedis(ctx *ucli.Context, role string, run func(*copyRun) e
 		return err
 	}
 	r.Shardkv = rediscopy.Endpoint{
-		Addr: r.node.Client, User: r.client.user, Password: r.client.password,
+		Addr: r.node.Client, User: r.client.user, Password: r.client.currentPassword(),
 		Timeout: time.Duration(r.node.ClientTimeout*float64(time.Second)) + dataDefault,
 	}
 	r.ModeUnstated = r.node.StandaloneOmitted

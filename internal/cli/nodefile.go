@@ -32,7 +32,7 @@ func findNodeFile(ctx *ucli.Context) (*nodeFile, error) {
 		return readNodeFile(ctx.String("config"))
 	}
 	inEnv := func(name string) bool { return os.Getenv("SHARDKV_"+name) != "" }
-	if ctx.IsSet("addr") || ctx.IsSet("ca") || slices.ContainsFunc([]string{"ADDR", "CA", "USER", "PASSWORD"}, inEnv) {
+	if ctx.IsSet("addr") || ctx.IsSet("ca") || slices.ContainsFunc([]string{"ADDR", "CA", "USER", "PASSWORD", "PASSWORD_FILE"}, inEnv) {
 		return nil, nil
 	}
 	file, err := readNodeFile(packagedFile)
@@ -79,6 +79,7 @@ func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, erro
 	if os.Getenv("SHARDKV_ADDR") != "" { // That login was set for the address which --config outranks.
 		creds.user = ""
 		creds.password = ""
+		creds.rotation = nil
 	}
 	creds.serverNames = f.serverNames()
 	switch {
@@ -94,6 +95,9 @@ func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, erro
 	}
 	cl.user, cl.password = f.admin()
 	cl.loginFile = f.path
+	if cl.password != "" {
+		cl.rotation = &rotation{read: func() ([]string, error) { return passwordsInNodeFile(f.path, cl.user) }}
+	}
 	if cl.password != "" && !f.owns(cl) {
 		return nil, usagef("the login in %s goes only to its own node, or over TLS with its tls.ca: leave out --config, and set SHARDKV_USER and SHARDKV_PASSWORD for %s", f.path, cl.addr)
 	}

@@ -97,7 +97,7 @@ func (c credentials) exchange(ctx context.Context, conn net.Conn, args []string)
 	defer client.Close()
 	client.AddHook(skipHello{})
 	if c.password != "" { // with the user's name it is accepted where none is wanted, too
-		_, err := decodeReply(client.Do(ctx, "AUTH", cmp.Or(c.user, "default"), c.password).Result())
+		_, err := decodeReply(client.Do(ctx, "AUTH", cmp.Or(c.user, "default"), c.currentPassword()).Result())
 		if err != nil {
 			return reply{}, err
 		}

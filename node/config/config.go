@@ -77,6 +77,7 @@ type Config struct {
 	peerOmitted bool     // it came from a file without tls.peer
 	warnings    []string // about misspelled variables and the files of secrets
 	secretPaths []string // from which passwords and gossip keys were read
+	secretSums  []Secret // of what each of those held
 	clearPaths  []string // the files, this one included, that have such a secret in clear text
 }
 

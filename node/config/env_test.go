@@ -55,6 +55,7 @@ func TestEnvAndSecretFiles(t *testing.T) {
 			t.Errorf("%q with %q has read %q", c.file, c.env, secretpaths.Of(got))
 		}
 		got.secretPaths = nil
+		got.secretSums = nil
 		got.clearPaths = want.clearPaths
 		if err != nil || wantErr != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q with %q is not %q: %v, %v, %+v", c.file, c.env, c.same, err, wantErr, got)

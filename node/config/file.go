@@ -62,6 +62,7 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	c.unset = len(tree) == 0
 	secrets.readAll(tree)
 	c.secretPaths = secrets.paths
+	c.secretSums = secrets.sums
 	c.clearPaths = secrets.clearPaths
 	faults, c.warnings = append(faults, secrets.faults...), append(envTypos(h.Env), secrets.warnings...)
 	tls, _ := tree["tls"].(map[string]any)

@@ -2,8 +2,10 @@ package config
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,12 +27,33 @@ var commentLike = regexp.MustCompile(`(^|\s)(#|//|;)`)
 func init() {
 	secretpaths.Of = func(c any) []string { return c.(Config).secretPaths }
 	secretpaths.InClear = func(c any) []string { return c.(Config).clearPaths }
+	secretpaths.Changes = func(c any) string { return c.(Config).secretChanges() }
+}
+
+// secretChanges compares contents, because Kubernetes updates a secret by swapping a link. A pipe
+// can be read only once, and a file may be deleted after the start, so neither counts as a change.
+func (c Config) secretChanges() (fingerprint string) {
+	for i, path := range c.secretPaths {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if raw, err := read(path); err == nil && sumOf(raw) != c.secretSums[i] {
+			fingerprint += string(sumOf(raw))
+		}
+	}
+	return fingerprint
+}
+
+func sumOf(raw []byte) Secret {
+	sum := sha256.Sum256(raw)
+	return Secret(sum[:])
 }
 
 // secretFiles reads the files that hold secrets. Relative paths start at dir.
 type secretFiles struct {
 	dir        string
 	paths      []string
+	sums       []Secret
 	clearPaths []string
 	faults     []Fault
 	warnings   []string
@@ -93,6 +116,7 @@ func (f *secretFiles) read(table map[string]any, name, label string, isList bool
 	}
 	f.paths = append(f.paths, path)
 	raw, err := read(path)
+	f.sums = append(f.sums, sumOf(raw))
 	text := string(textfile.Normalize(raw))
 	lines := secretLines(text)
 	switch {

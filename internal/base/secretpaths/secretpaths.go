@@ -1,4 +1,4 @@
-// Package secretpaths tells the command line which files of secrets a configuration
+// Package secretpaths tells other packages which files of secrets a configuration
 // has read, without adding to the public API of package config.
 package secretpaths
 
@@ -8,3 +8,6 @@ var Of func(config any) []string
 
 // InClear is like Of for the files that have such a secret in clear text, the configuration file included.
 var InClear func(config any) []string
+
+// Changes returns a fingerprint of those files of Of that now have other content, or "" if none has.
+var Changes func(config any) string

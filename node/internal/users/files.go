@@ -111,8 +111,9 @@ func (s *Service) checkFiles(users settings.Users, by Editor, names []string) er
 	return nil
 }
 
-// Warnings returns what status says of users. open names the members that ask for no password.
-func (s *Service) Warnings(open []string) (lines []string) {
+// Warnings returns what status says of users. open names the members that ask for no password,
+// and apply says how a node takes over changed users.
+func (s *Service) Warnings(open []string, apply string) (lines []string) {
 	users := s.Users()
 	byDigest := map[string][]string{}
 	var hidden []string
@@ -134,7 +135,7 @@ func (s *Service) Warnings(open []string) (lines []string) {
 		sets = append(sets, "none at "+strings.Join(open, ", "))
 	}
 	if len(sets) > 1 {
-		lines = append(lines, fmt.Sprintf("the nodes' files have different users, rights or passwords (%s): make them the same, and send SIGHUP", strings.Join(sets, " | ")))
+		lines = append(lines, fmt.Sprintf("the nodes' files have different users, rights or passwords (%s): make them the same, and %s", strings.Join(sets, " | "), apply))
 	}
 	if slices.Sort(hidden); len(hidden) > 0 {
 		lines = append(lines, fmt.Sprintf("users in the files hide stored users of the same name, who would return with their old passwords (%s): "+

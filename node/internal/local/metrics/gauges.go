@@ -35,7 +35,7 @@ var (
 	upDesc      = gauge("group_replica_up", "1 if this node's replica of the Raft group is open.", "group")
 	certDesc    = gauge("tls_certificate_expiry_timestamp_seconds", "When the first certificate of this node's chain expires.")
 	noticeDesc  = gauge("tls_certificate_notice_timestamp_seconds", "From when status reports that a certificate of this node's chain is near its end.")
-	reloadDesc  = gauge("config_last_reload_successful", "0 if the last SIGHUP was refused, else 1.")
+	reloadDesc  = gauge("config_last_reload_successful", "0 if the last reload was refused, else 1.")
 	memberDesc  = gauge("group_in_config", "1 for the ctrler and each group in the newest config, whether or not it has a replica here.", "group")
 	silentDesc  = gauge("raft_voters_unreachable", "Voters of the Raft group whose nodes do not answer this one.", "group")
 	leaderDesc  = gauge("raft_leader", "1 if this node leads the Raft group (0 is the ctrler) and serves.", "group")

@@ -2,8 +2,10 @@ package security
 
 import (
 	"encoding/hex"
+	"os"
 	"strings"
 
+	"shardkv/internal/base/secretpaths"
 	"shardkv/node/config"
 	"shardkv/node/internal/acl"
 )
@@ -25,4 +27,17 @@ func Accounts(c config.Config) []acl.Account {
 		accounts = append(accounts, a)
 	}
 	return accounts
+}
+
+// HowUsersChange says what makes nodes like this one take over changed users.
+func HowUsersChange(c config.Config) string {
+	for _, name := range []string{"SHARDKV_CLIENT_PASSWORD", "SHARDKV_USERS"} {
+		if os.Getenv(name) != "" {
+			return "restart each node whose " + name + " is outdated, since a reload does not see variables"
+		}
+	}
+	if len(secretpaths.Of(c)) > 0 {
+		return "wait 30 s if a file of passwords has changed, or else reload the nodes"
+	}
+	return "send SIGHUP"
 }

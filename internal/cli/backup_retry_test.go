@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+func TestRetry(t *testing.T) {
+	for _, c := range []struct {
+		args     []string
+		failure  error
+		attempts int
+	}{
+		{[]string{"follow"}, errors.New("no node runs there"), 1},
+		{[]string{"follow", "--retry"}, errors.New("no node runs there"), 100},
+		{[]string{"follow", "--retry"}, usagef("--every 0s"), 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			attempts := 0
+			action := (&command{stderr: io.Discard}).withRetry(func(*ucli.Context) error {
+				attempts++
+				if attempts == 100 {
+					return nil
+				}
+				return c.failure
+			})
+			app := &ucli.App{Flags: []ucli.Flag{&ucli.BoolFlag{Name: "retry"}}, Action: action}
+			err := app.Run(c.args)
+			if attempts != c.attempts || (err == nil) != (attempts == 100) {
+				t.Errorf("%q after %q: %d attempts and %v, want %d", c.args, c.failure, attempts, err, c.attempts)
+			}
+		})
+	}
+}
