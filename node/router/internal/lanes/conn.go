@@ -181,9 +181,9 @@ func (c *Conn) mustWait(s *segment.Segment) error {
 	return nil
 }
 
-// send has them sent. If they all go to one group, and there is time for it, this goroutine,
-// which would wait anyway, does that itself (inline): it costs no hand-over. That message
-// ends with the pipeline's time, which must be enough for the other clients' commands in it.
+// send has the round's targets sent, and says whether this goroutine did that itself (see segment.Sender).
+// It does if there is only one target, and most of its time is left. The message ends with this
+// client's deadline, which must be late enough for the other clients' commands in it.
 func (c *Conn) send(r *roundState, async bool) (inline bool) {
 	if r.inWave {
 		c.set.reads.Enter(&r.client)

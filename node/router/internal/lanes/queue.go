@@ -35,7 +35,25 @@ const (
 	onTheWay                   // whoever sends its batch
 )
 
-// queue is what a lane has to do on one shard: one batch on its way at a time.
+// queue is what a lane has to do on one shard. It executes each write once at most.
+//
+// A message can be lost before or after its group has executed it, and the sender cannot tell which.
+// So each batch has the lane's next sequence number, and the shard's dedup table keeps the lane's last
+// number with its replies. The group executes a batch with a higher number, answers one with that
+// number from the table, and refuses a lower one. The table moves with its shard. One row for each
+// lane is enough, because a queue has only one batch under way. Later writes wait, and form the next.
+//
+// An attempt ends in one of three ways:
+//
+//   - It is answered. The writes get their replies, and the next batch has the next number.
+//   - It is refused, and so was certainly not executed. The batch is taken apart, and the next
+//     attempt may have other writes under the same number.
+//   - It is in doubt. From then on the batch is repeated with the same number, stamp and length,
+//     because the replies in the table may be those of any copy. A later refusal says nothing about
+//     the earlier copy, so the writes end only with their replies or with -TIMEOUT.
+//
+// The table forgets a lane after shard.LaneTTL. The stamp of a batch lets the group refuse a copy
+// that is so old that its row may be gone (stamp.go).
 type queue struct {
 	set   *Set
 	lane  shard.Lane

@@ -11,6 +11,21 @@ import (
 	"shardkv/node/peers"
 )
 
+// A leader may have been replaced without knowing it. Its answer to a read is linearizable only if a
+// majority of the voters still had its term at some time after the read began. By itself the leader
+// finds that out with a round of messages to its followers.
+//
+// A wave can save that round, because it often visits those followers anyway, as the leaders of other
+// groups. Suppose that A leads group 1, and B leads group 2 and follows group 1. The message to B also
+// asks for B's term in group 1, which makes B a witness. The message to A says that the sender will
+// confirm the term, so A answers at once, and names its term and the voters that are missing.
+// The two messages have different senders, so B's word reaches that of A's message over a channel.
+// No reply is handed out before the majority is complete.
+//
+// A witness that is late, has failed or has another term costs only time. The sender then calls the
+// leader again and has it ask its voters after all. If that keeps happening, the group's messages do
+// without witnesses for more and more waves.
+
 // leaderState is what the answers to a group's reads have shown.
 type leaderState struct {
 	mu        sync.Mutex

@@ -33,8 +33,10 @@ const (
 
 func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follower", "stale"}[w] }
 
-// Reads that are not executed by the group's leader. A replica that cannot
-// answer passes its reads on to the leader, and is passed over for a while.
+// A follower can execute a read in two ways. Usually it asks the leader how far the log is, and waits
+// until it has applied that much, so the read is linearizable. On the route Unconfirmed it asks nobody,
+// and answers only if it knows that it is recent enough. If a follower fails in the first way, its reads
+// are sent again in a wave or to the leader, and it is passed over for a while.
 
 // readOwn has this node's replica execute a message.
 func (o *outbox) readOwn(m *message) {

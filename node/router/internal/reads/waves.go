@@ -12,9 +12,22 @@ import (
 	"shardkv/node/router/internal/segment"
 )
 
-// waves gathers the reads of a node for the leaders of all groups. A wave has one message for each
-// group that needs one. They leave together, so that a node that answers for one group can confirm
-// the term of another (confirm.go). Each is answered by itself.
+// waves gathers the reads of a node for all groups. A wave has one message for each group that needs
+// one. They leave together, so that a node that answers for one group can confirm the term of another
+// (confirm.go). Each is answered by itself, so a slow group holds up only its own reads.
+//
+// No goroutine is set aside for waves. One forms like this:
+//
+//  1. Whoever has put reads into a Queue claims a flight there, and joins the queue to the next wave.
+//  2. The first to join must have the wave sent. The others only wait for their replies.
+//  3. That sender lets other clients run, takes all queues that have joined, and fills a message from each.
+//     The next queue to join begins a new wave, so several waves may be under way.
+//  4. It hands the messages to workers, except that of its own queue, which it sends itself.
+//  5. Whoever has had a message answered joins its queue to the next wave, if more reads have come.
+//
+// While processors are short, a call costs as much as several reads. Step 3 then also waits for the
+// clients of the last waves to come back with their next reads. wave.Pacer decides for how many and
+// how long. That changes only the size of waves, and never the result of a read.
 type waves struct {
 	epoch    time.Time
 	waiting  atomic.Pointer[clientCount] // of the next wave
@@ -135,7 +148,10 @@ func (q *Queue) startWave() (own *message) {
 			messages = append(messages, m)
 		}
 	}
-	// All messages are filled before the first leaves, since a witness must speak after a read has begun.
+	// Linearizability depends on all messages being filled before the first leaves. Suppose that the
+	// message to B left early, and B told its term in group 1. Group 1 could then elect another leader
+	// and acknowledge a write. A GET that began after that write could still get into the message to
+	// the old leader, and B's outdated word would confirm the old value.
 	set.chooseWitnesses(messages)
 	for _, m := range messages {
 		if m.source == q && own == nil {
