@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,12 +15,12 @@ import (
 // instant answers everything at once: what is measured is the router alone.
 type instant struct{ *fake }
 
-var instantReply = []kv.Reply{{Kind: kv.Status, Data: []byte("OK")}}
+var instantReplies = slices.Repeat([]kv.Reply{{Kind: kv.Status, Data: []byte("OK")}}, MaxBatchCommands)
 
 func (instant) Execute(_ context.Context, _ string, _ shard.GID, batches []machine.Batch) ([]machine.BatchReply, error) {
 	replies := make([]machine.BatchReply, len(batches))
 	for i := range replies {
-		replies[i] = machine.BatchReply{Replies: instantReply, Clock: 1}
+		replies[i] = machine.BatchReply{Replies: instantReplies[:len(batches[i].Commands)], Clock: 1}
 	}
 	return replies, nil
 }
