@@ -7,8 +7,7 @@ x-container: &container
   restart: unless-stopped
   read_only: true
   stop_grace_period: 15s
-  ulimits:
-    nofile: 65536
+  # No ulimits: a node takes all the open files that the engine allows, and asking for more would fail.
 
 x-node: &node
   <<: *container
