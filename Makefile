@@ -39,12 +39,12 @@ test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHA
 	go test -tags redis -count=1 ./internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
 	go test -tags s3 -count=1 ./internal/backup/archive
-test-dist: ## the .deb, the container files and go install each run a cluster; needs root
+test-dist: ## the .deb and go install each run a cluster; needs root
 	go test -tags dist -count=1 -timeout 30m ./internal/tooling/dist
 test-vm: ## the .deb under systemd, in a virtual machine that is killed ten times; needs root, debootstrap, qemu and ssh
 	go test -tags vm -count=1 -timeout 1h ./internal/tooling/vm
-test-kubernetes: ## the manifest under the real controllers; needs root, kubectl, the Kubernetes servers and etcd
-	go test -tags kubernetes -count=1 -timeout 30m ./internal/tooling/dist
+test-containers: ## the container files on real Docker and Kubernetes; needs root on Debian 12, cgroup v1 and micromamba
+	go test -tags kube -count=1 -timeout 100m ./internal/tooling/kube
 test-monitoring: ## alerts, dashboard and INFO; needs prometheus and prometheus-redis-exporter
 	go test -tags monitoring -count=1 ./internal/tooling/monitoring
 test-browser: ## the web page in Chromium
@@ -101,4 +101,4 @@ ci: ## what each change must pass; needs root
 	.ci/run
 release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-kubernetes test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-pins test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist test-dist test-vm test-containers test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-pins test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check

@@ -11,17 +11,15 @@ import (
 )
 
 func TestDist(t *testing.T) {
-	root := t.TempDir()
-	dist := filepath.Join(root, "dist")
+	dist := filepath.Join(t.TempDir(), "dist")
 	run(t, checkout, "make", "dist", "PLATFORMS=linux/"+runtime.GOARCH, "DIST="+dist)
 	if out := run(t, dist, "sha256sum", "--check", "SHA256SUMS"); strings.Count(out, ": OK") != 2 {
 		t.Errorf("want checksums of a binary and a package, got:\n%s", out)
 	}
 	t.Run("deb", func(t *testing.T) { trial(t, "deb.sh", dist) })
-	t.Run("Dockerfile", func(t *testing.T) {
-		run(t, checkout, "cp", "-r", "deploy", root)
-		image := buildImage(t, root)
-		trial(t, "image.sh", append([]string{image.root, image.user}, image.command...)...)
+	t.Run("static", func(t *testing.T) {
+		// The image takes this file, and has no C library.
+		run(t, dist, "chroot", ".", "/shardkv-linux-"+runtime.GOARCH, "version")
 	})
 }
 

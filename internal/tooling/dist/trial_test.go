@@ -1,12 +1,10 @@
-//go:build dist || kubernetes
+//go:build dist
 
 package dist
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 )
@@ -36,23 +34,4 @@ func trial(t *testing.T, script string, args ...string) {
 		"unshare", "--mount", "--net", "--pid", "--kill-child",
 		"bash", "-c", `. "$0/common.sh"; . "$0/` + script + `"`, testdata,
 	}, args...)...))
-}
-
-// buildContext returns a folder with what the Dockerfile needs.
-func buildContext(t *testing.T) string {
-	root := t.TempDir()
-	run(t, checkout, "cp", "-r", "deploy", root)
-	bin := filepath.Join(root, "dist", "shardkv-linux-"+runtime.GOARCH)
-	if given := os.Getenv("SHARDKV_BIN"); given != "" { // It must be static.
-		run(t, root, "install", "-D", given, bin)
-	} else {
-		run(t, checkout, "env", "CGO_ENABLED=0", "go", "build", "-o", bin, ".")
-	}
-	return root
-}
-
-// containerTrial builds the image in root, and runs a script that uses containers.sh and the programs beside tool.
-func containerTrial(t *testing.T, script, tool, root string) {
-	image := buildImage(t, root)
-	trial(t, script, append([]string{filepath.Dir(tool), filepath.Join(root, "deploy"), image.root, image.user}, image.command...)...)
 }
