@@ -21,6 +21,9 @@ const (
 // errLeft ends the process of a node that has left for good.
 var errLeft = errors.New("this node has left the cluster for good")
 
+// errLeftBefore restarts a node that was drained while it did not run, so that it begins afresh.
+var errLeftBefore = errors.New("this node was drained before it started")
+
 // errRemoved ends the process of a node that returns after its removal.
 var errRemoved = errors.New("this node was removed from the cluster for good: start it with an empty data directory to join as a new node")
 
@@ -50,13 +53,25 @@ func (c cluster) Leave(ctx context.Context) ([]api.Left, error) {
 }
 
 // endRemoved ends a node that the ctrler has removed. That is no error if it was drained.
-func (n *Node) endRemoved() {
+// wasMember says whether the others have counted this process as one of them.
+func (n *Node) endRemoved(wasMember bool) {
 	if err := n.dir.MarkLeft(); err != nil || !n.drained() {
 		n.fail(errors.Join(errRemoved, err))
 		return
 	}
 	n.leaving.Store(true)
+	if n.cfg.ResetIfDrained && !wasMember {
+		n.departed.Do(n.leaveGossip)
+		n.fail(errLeftBefore)
+		return
+	}
 	n.depart(drainedDelay)
+}
+
+// finishesDrain says whether a removed node runs on until it has no replica. Its drain may have ended
+// without it, and the supervisor deletes a replica only once its group is complete elsewhere.
+func (n *Node) finishesDrain() bool {
+	return n.cfg.ResetIfDrained && n.cfg.Roles.Auto && !n.drained()
 }
 
 // depart dismisses the clients, tells gossip that this node has left, and ends it after the delay.

@@ -19,6 +19,7 @@ var (
 	_ api.HostNamer                = cluster{}
 	_ optional.ClientChecker       = cluster{}
 	_ optional.VoterChecker        = cluster{}
+	_ optional.Permitter           = cluster{}
 	_ optional.Placer[api.Changed] = cluster{}
 
 	_ optional.KeyRestorer                   = (*backups.Service)(nil)

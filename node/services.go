@@ -16,6 +16,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/internal/changefeed"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/notify"
 	"shardkv/node/internal/ops/backups"
 	"shardkv/node/internal/ops/diagnostics"
@@ -101,7 +102,7 @@ func (n *Node) serveChanges(ctx context.Context, req changes.Request) (changes.A
 func (n *Node) openBackups(context.Context) error {
 	n.backups = backups.New(backups.Config{
 		Self: n.dir.Node(), Shards: n.cfg.Cluster.Shards, Net: n.trans, Peers: n.peers, Router: n.router,
-		Group: n.replicas.Group, Wall: n.steady.Earliest, ClockStep: n.steady.Step, Budget: n.budget, HistoryFile: n.dir.Path("backups.json"), Log: n.log,
+		Group: n.replicas.Group, Wall: n.steady.Earliest, ClockStep: n.steady.Step, Budget: n.budget, HistoryFile: n.dir.Path(datadir.BackupsFile), Log: n.log,
 		Cluster:   func() string { return n.dir.Cluster().ID },
 		Users:     n.storedUsers,
 		Notify:    n.notify,
@@ -117,7 +118,7 @@ func (n *Node) openDiagnostics(context.Context) error {
 		Self: n.dir.Node(), Net: n.loopback, Table: n.peers.Table,
 		Replica: n.replicas.Group, Router: n.router, Version: n.trans.Version,
 	})
-	n.events.Open(events.Config{Net: n.trans, Peers: n.livePeers, File: n.dir.Path("events.bin"), Version: n.trans.Version, Log: n.log})
+	n.events.Open(events.Config{Net: n.trans, Peers: n.livePeers, File: n.dir.Path(datadir.EventsFile), Version: n.trans.Version, Log: n.log})
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"shardkv/node/api"
+	"shardkv/node/internal/local/datadir"
 	"shardkv/node/internal/local/security"
 	"shardkv/node/internal/users"
 	"shardkv/node/peers"
@@ -11,7 +12,7 @@ import (
 
 func (n *Node) openUsers(context.Context) error {
 	n.storedUsers = users.New(users.Config{
-		Name: n.cfg.Name, ID: n.dir.Node(), Path: n.dir.Path("users.bin"), Table: n.users, Ctrler: usersCtrler{n.peers},
+		Name: n.cfg.Name, ID: n.dir.Node(), Path: n.dir.Path(datadir.UsersFile), Table: n.users, Ctrler: usersCtrler{n.peers},
 		Network: n.trans, Peers: n.livePeers, Version: n.trans.Version, Log: n.log,
 		Changed: func() {
 			if n.started.Load() {

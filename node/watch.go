@@ -25,6 +25,7 @@ func (n *Node) watch(ctx context.Context) {
 	defer tick.Stop()
 	watcher := events.NewWatcher(n.events, n.dir.Node())
 	var warnedAlone sync.Once
+	wasMember := false
 	for {
 		n.learnCluster()
 		watcher.Observe(n.peers.Table(), n.trans.Version())
@@ -32,8 +33,13 @@ func (n *Node) watch(ctx context.Context) {
 		if text := n.formedAlone(); text != "" {
 			warnedAlone.Do(func() { n.log.Warn(text) })
 		}
-		if n.peers.Removed() {
-			n.endRemoved()
+		nodes := n.peers.Table().Nodes
+		answered := slices.ContainsFunc(n.livePeers(), func(id string) bool { return nodes[id].Answers }) // An answer tells of a removal.
+		switch {
+		case !n.peers.Removed():
+			wasMember = wasMember || answered
+		case !n.finishesDrain():
+			n.endRemoved(wasMember)
 			return
 		}
 		n.list.Ready(n.ready() == nil)

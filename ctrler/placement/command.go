@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"shardkv/internal/permit"
 	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
@@ -230,6 +231,8 @@ func readBody(r *wire.Reader, tag byte) Command {
 		return settings.ReadUserEdit(r)
 	case settings.TagAdoptUsers:
 		return settings.AdoptUsers{Users: settings.ReadUsers(r)}
+	case permit.TagTable:
+		return permit.Read(r)
 	case tagUpgrade:
 		return Upgrade{r.ClusterVersion()}
 	default:

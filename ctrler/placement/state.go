@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 
+	"shardkv/internal/permit"
 	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
@@ -28,6 +29,7 @@ type State struct {
 	settings settings.Settings
 	caches   settings.Caches
 	users    settings.Users
+	permits  permit.Table
 }
 
 // pull is "the receiver gained a shard from the donor"; State.owed has the
@@ -85,6 +87,9 @@ func Load(r Reader) (*State, error) {
 		return nil, err
 	}
 	if err := eachRow(r, rowCaches, 0, func(_ []byte, w *wire.Reader) { s.caches = settings.ReadCaches(w) }); err != nil {
+		return nil, err
+	}
+	if err := eachRow(r, rowPermits, 0, func(_ []byte, w *wire.Reader) { s.permits = permit.Read(w) }); err != nil {
 		return nil, err
 	}
 	if err := s.loadUsers(r); err != nil {
@@ -164,6 +169,6 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 // edit returns a copy of s whose maps may be changed.
 func (s *State) edit() *State {
 	return &State{
-		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings, s.caches, s.users,
+		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings, s.caches, s.users, s.permits,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"shardkv/internal/permit"
 	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
@@ -64,6 +65,8 @@ func (s *State) Step(tx Tx, c Command) (*State, Reply) {
 		next, err = s.editUsers(tx, c)
 	case settings.AdoptUsers:
 		next = s.adoptUsers(tx, c.Users)
+	case permit.Table:
+		next, err = s.storePermits(tx, c)
 	case Upgrade:
 		next = s.upgrade(tx, c)
 	default:

@@ -160,6 +160,8 @@ func (e *refusal) Error() string { return e.text }
 // errLost means that a request was sent and no answer came: it may have worked.
 var errLost = errors.New("the connection was lost before the answer")
 
+var errNoNode = errors.New("connection refused, no node runs there")
+
 // silence means that a request was sent and no answer came in time: it may work
 // yet.
 type silence struct {
@@ -265,11 +267,11 @@ func (c *client) unreachable(err error, within time.Duration) error {
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted")
 	case errors.As(err, &op) && op.Op == "dial":
-		why := op.Err.Error()
+		why := errors.New(op.Err.Error())
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			why = "connection refused, no node runs there"
+			why = errNoNode
 		}
-		return fmt.Errorf("%s cannot be reached: %s; %s", c.addr, why, hintAddr)
+		return fmt.Errorf("%s cannot be reached: %w; %s", c.addr, why, hintAddr)
 	case errors.Is(err, context.DeadlineExceeded):
 		return &silence{c.addr, within}
 	case strings.Contains(err.Error(), "malformed HTTP"):

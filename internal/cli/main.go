@@ -23,7 +23,7 @@ const (
 	exitDone     = 0
 	exitFailed   = 1 // the cluster said no or could not be reached
 	exitUsage    = 2
-	exitDegraded = 3 // status --check only
+	exitDegraded = 3 // status --check and node ok-to-stop
 )
 
 // usageError is a command line, or a configuration file, that cannot work.
@@ -78,6 +78,9 @@ func (c *command) report(err error) int {
 	status := exitFailed
 	if u := new(usageError); errors.As(err, &u) {
 		status = exitUsage
+	}
+	if errors.As(err, new(*notPermitted)) {
+		status = exitDegraded
 	}
 	fmt.Fprintln(c.stderr, "shardkv: "+oneLine(err.Error()))
 	return status

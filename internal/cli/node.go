@@ -12,7 +12,7 @@ import (
 func (c *command) node() *ucli.Command {
 	return &ucli.Command{
 		Name:  "node",
-		Usage: "take a node out of the cluster",
+		Usage: "stop a node safely, or take it out of the cluster",
 		Subcommands: []*ucli.Command{{
 			Name:   "leave",
 			Usage:  "take the node at --addr out of its Raft groups and the gossip for good; its process ends",
@@ -42,7 +42,7 @@ func (c *command) node() *ucli.Command {
 			ArgsUsage: "NAME",
 			Before:    arity(1, 1),
 			Action:    c.removeNode,
-		}, c.nodeDrain()},
+		}, c.nodeDrain(), c.nodeOKToStop(), c.nodePreStop()},
 	}
 }
 

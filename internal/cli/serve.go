@@ -27,6 +27,7 @@ func (c *command) serve() *ucli.Command {
 		ArgsUsage: "--config FILE",
 		Flags: append([]ucli.Flag{
 			&ucli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML); config.example.toml shows every key"},
+			&ucli.BoolFlag{Name: "reset-if-drained", Usage: "join as a new node if the data directory is that of a drained one"},
 		}, logFlags()...),
 		Action: func(ctx *ucli.Context) error {
 			if err := want(ctx, 0, 0); err != nil {
@@ -59,6 +60,7 @@ func (c *command) serveFile(ctx *ucli.Context, file string, level *slog.Level) e
 	if err != nil {
 		return err
 	}
+	cfg.ResetIfDrained = ctx.Bool("reset-if-drained")
 	warnings, err := node.CheckSecurity(cfg)
 	if err != nil {
 		return usagef("%s: %v", file, err)

@@ -98,6 +98,9 @@ var (
 	KindCommitSets    = declare(208, rule{since: version.V6})                      // rebalance: the shards that commit together
 	KindWriteTotals   = declare(209, rule{since: version.V7})                      // rebalance: how many writes span groups
 	KindPlannerOrder  = declare(215, rule{since: version.V3, lifetime: brief})     // rebalance
+	KindReadPermits   = declare(220, rule{since: version.V8})                      // admin: the nodes that may stop
+	KindStorePermits  = declare(221, rule{since: version.V8, lifetime: brief})     // admin
+	KindProcess       = declare(222, rule{since: version.V8})                      // admin: tells a restart
 	KindPages         = declare(225, rule{since: version.V3})                      // paging
 	KindWaitYield     = declare(230, rule{since: version.V3})                      // blocking: has a Registry serve its clients first
 	KindClients       = declare(231, rule{since: version.V3, lifetime: brief})     // introspect: CLIENT LIST, KILL or UNBLOCK

@@ -98,5 +98,6 @@ const (
 	BackgroundCopies = V8 // No restore point is saved while a full one is copied.
 	DeletedUsers     = V8 // A cluster does not remember which users were deleted.
 	Once             = V8 // A write with the prefix ONCE is refused.
+	StopPermits      = V8 // `node ok-to-stop` only checks, so two nodes can pass it together.
 	SeparateValues   = V8 // A long string or hash value shares a row with its expiry, and is written again when that changes.
 )

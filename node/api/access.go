@@ -44,6 +44,7 @@ var levels = map[string]acl.Level{
 
 	"/v1/node/leave":        acl.Admin,
 	"/v1/node/drain":        acl.Admin,
+	"/v1/node/ok-to-stop":   acl.Admin,
 	"/v1/rebalance/pause":   acl.Admin,
 	"/v1/rebalance/resume":  acl.Admin,
 	"/v1/node/remove":       acl.Admin,

@@ -22,7 +22,7 @@ const (
 // empty ones. now is the wall clock.
 func (s *Status) Diagnose(now time.Time) {
 	s.fill()
-	found := slices.Concat(s.formation(), s.leaderless(), s.unowned(), s.unprotected(), s.unformed(), s.stopped(), s.standing(), s.voters(), s.stuck(now), s.clocks(), s.spares())
+	found := slices.Concat(s.formation(), s.leaderless(), s.unowned(), s.unprotected(), s.unformed(), s.stopped(), s.halfDrained(), s.standing(), s.voters(), s.stuck(now), s.clocks(), s.spares())
 	s.Problems, s.Warnings = mergeLines(found, s.Problems), mergeLines(slices.Concat(s.paused(), s.fewVoters(), s.fragileZones(), s.replaced()), s.Warnings)
 }
 

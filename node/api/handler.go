@@ -34,6 +34,7 @@ func Handler(o Options) http.Handler {
 	}
 	handleRemove(v1, o.Cluster)
 	handlePlacement(v1, o.Cluster)
+	handlePermits(v1, o.Cluster)
 	handleRecover(v1, o.Recoverer)
 	handleBackups(v1, o.Backups)
 	handleUpgrade(v1, o.Upgrader)

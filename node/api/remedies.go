@@ -79,6 +79,16 @@ func shellWord(name string) string {
 	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }
 
+// halfDrained names the nodes that stopped during their drain, as a pod does when its grace period ends.
+func (s *Status) halfDrained() (out []string) {
+	for _, m := range s.Members {
+		if m.Draining && !m.Alive && (m.Ctrler || len(m.Groups) > 0) {
+			out = append(out, m.Node+" is down before the end of its drain: unless its disk is lost, start the node again; on Kubernetes, scale up again")
+		}
+	}
+	return out
+}
+
 // Drained says whether a group is out of the config and nothing waits for it.
 func (s *Status) Drained(gid uint32) bool {
 	return slices.ContainsFunc(s.Groups, func(g Group) bool { return g.GID == gid && !g.InConfig && g.Unserved == 0 }) &&

@@ -123,6 +123,8 @@ type Member struct {
 	DiskFree int64 `json:"disk_free_bytes"` // both are 0 if it does not answer, or is too old to tell
 
 	ReplaceIn int64 `json:"replace_in_seconds,omitempty"` // until other hosts get its replicas; 0 = not pending
+
+	PermitSeconds int64 `json:"permit_seconds,omitempty"` // until its permit to stop expires; 0 = it holds none
 }
 
 // Migration is one shard on the move.

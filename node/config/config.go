@@ -72,6 +72,8 @@ type Config struct {
 	KeyFamilies [][]string
 	// StandaloneOmitted says that it came from a file without client.standalone.
 	StandaloneOmitted bool
+	// ResetIfDrained is the flag --reset-if-drained of `shardkv serve`.
+	ResetIfDrained bool
 
 	unset       bool     // it came from a file that sets no key
 	peerOmitted bool     // it came from a file without tls.peer

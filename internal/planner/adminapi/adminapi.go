@@ -36,3 +36,19 @@ type Drain struct {
 type Rebalance struct {
 	Paused bool `json:"paused"`
 }
+
+// StopRequest is the body of a request for a permit to stop a node.
+type StopRequest struct {
+	Node string `json:"node"`
+}
+
+// Stop is the answer to it.
+type Stop struct {
+	Node      string `json:"node"`
+	OK        bool   `json:"ok"`
+	Permit    bool   `json:"permit"`              // the ctrler has stored one; otherwise OK is only a check
+	Reason    string `json:"reason,omitempty"`    // why not
+	Permanent bool   `json:"permanent,omitempty"` // waiting does not help
+
+	Warnings []string `json:"warnings,omitempty"`
+}

@@ -106,6 +106,7 @@ var harmlessWhenLate = map[string]string{
 		KindSurvey KindRepairs KindBackupPage KindTraffic KindPointFor KindScriptFetch KindScriptFind KindChannels KindAnnounce KindWalkDB
 		KindWalkShards KindWalkPattern KindRelay KindSpace KindSlowlog KindBusyClients KindTrafficHour KindWarnings KindTornKeys KindClock KindUsage
 		KindBackupsKnown KindSyncTime KindPlannerInput KindMembership KindStoredBytes KindChanges KindCommitSets KindExpectedNodes KindWentOn
+		KindReadPermits KindProcess
 		acl|dryrun acl|getuser acl|list acl|users client|list config|get module|list latency|histogram latency|history latency|latest
 		slowlog|get slowlog|len /v1/backup/page /v1/restore/lookup`,
 	"it stays at its node":                                   "acl|save client|no-evict config|resetstat latency|reset slowlog|reset",
@@ -113,8 +114,9 @@ var harmlessWhenLate = map[string]string{
 	"it names the config, round or log index that it is for": "KindChunks KindDrop KindRepair KindPromise KindCondemn",
 	"it is a hint, or news that the receiver puts in order": `KindHint KindSignOff KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart
 		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindCacheClaims KindCacheAccesses KindCacheRecency KindBackupHistory KindConfigured KindUsersChanged`,
-	"the node that is asked does it, and nothing undoes it":            "/v1/upgrade/finalize",
-	"it makes the calls of acl|setuser, config|set and /v1/caches/set": "/v1/restore/settings",
+	"it names the permits that it replaces, and at worst gives one that expires": "KindStorePermits /v1/node/ok-to-stop",
+	"the node that is asked does it, and nothing undoes it":                      "/v1/upgrade/finalize",
+	"it makes the calls of acl|setuser, config|set and /v1/caches/set":           "/v1/restore/settings",
 }
 
 // wantRowForEveryRequest looks at the calls between nodes, the routes that refuse GET, and the

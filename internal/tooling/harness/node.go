@@ -23,6 +23,7 @@ type Spec struct {
 	Host   string   // address to listen on; default 127.0.0.1
 	Extra  string   // more lines of TOML, whole tables
 	Env    []string // more environment, KEY=value
+	Flags  []string // more flags of serve
 	Bin    string   // the program; default Binary
 }
 
@@ -124,7 +125,7 @@ func (n *Node) Start() error {
 	if err := n.writeConfig(); err != nil {
 		return err
 	}
-	n.Process, err = start(bin, n.Log, n.env(), "serve", "--config", n.File)
+	n.Process, err = start(bin, n.Log, n.env(), append([]string{"serve", "--config", n.File}, n.Flags...)...)
 	return err
 }
 

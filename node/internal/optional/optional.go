@@ -37,6 +37,11 @@ type Placer[Changed any] interface {
 	Rebalance(ctx context.Context, paused bool) error
 }
 
+// Permitter is an api.Cluster that grants permits to stop.
+type Permitter interface {
+	OKToStop(ctx context.Context, name string) (adminapi.Stop, error)
+}
+
 // KeyRestorer is an api.Backups that also answers backup.PathKeys. It reads the body itself,
 // once it has the memory for it.
 type KeyRestorer interface {

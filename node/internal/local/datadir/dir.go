@@ -23,6 +23,9 @@ const (
 	clusterFile = "cluster.json"
 	PeersFile   = "peers.json"
 	ConfigFile  = "config.bin"
+	UsersFile   = "users.bin"
+	EventsFile  = "events.bin"
+	BackupsFile = "backups.json"
 	ctrlerDir   = "ctrler"
 	groupsDir   = "groups"
 	formatOne   = 1 // version of the JSON files
@@ -79,7 +82,7 @@ func Open(c config.Config) (_ *Dir, err error) {
 	if err := syscall.Flock(int(d.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return nil, fmt.Errorf("%w: data directory %s is in use by another process: stop that one, or set another data_dir", ErrConflict, d.dir)
 	}
-	if err := d.readSelf(c.Name); err != nil {
+	if err := d.readSelf(c.Name, c.ResetIfDrained); err != nil {
 		return nil, err
 	}
 	if err := d.readCluster(c); err != nil {
@@ -92,7 +95,7 @@ func Open(c config.Config) (_ *Dir, err error) {
 	return d, nil
 }
 
-func (d *Dir) readSelf(name string) error {
+func (d *Dir) readSelf(name string, reset bool) error {
 	found, err := d.read(nodeFile, int(version.Latest), &d.self)
 	if err != nil {
 		return err
@@ -101,19 +104,25 @@ func (d *Dir) readSelf(name string) error {
 		return fmt.Errorf("%w: %s is missing; put it back, or %s", durable.ErrDamaged, d.Path(nodeFile), startEmpty)
 	}
 	if !found {
-		d.self = self{Version: formatOne, ID: randomHex(16), Name: name}
-		failpoint.Hit("node.identity.before")
-		err := d.writeSelf()
-		failpoint.Hit("node.identity.after")
-		return err
+		return d.createSelf(name)
 	}
 	switch {
+	case d.self.Left && reset && d.self.Name == name:
+		return d.reset()
 	case d.self.Left:
 		return fmt.Errorf("%w: the node of data directory %s has left its cluster for good; use an empty directory", ErrConflict, d.dir)
 	case d.self.Name != name:
 		return fmt.Errorf("%w: data directory %s belongs to node %q, the configuration says %q: correct name or data_dir", ErrConflict, d.dir, d.self.Name, name)
 	}
 	return nil
+}
+
+func (d *Dir) createSelf(name string) error {
+	d.self = self{Version: formatOne, ID: randomHex(16), Name: name}
+	failpoint.Hit("node.identity.before")
+	err := d.writeSelf()
+	failpoint.Hit("node.identity.after")
+	return err
 }
 
 func randomHex(bytes int) string {

@@ -36,13 +36,14 @@ type Service struct {
 	checkKeys   func(ctx context.Context, node string, part share) (adminapi.Torn, error)
 	planner     Planner
 	usage       Usage
+	permits     Permits
 
 	standaloneOmitted atomic.Bool
 }
 
 // New returns the Service of a node.
-func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, keys KeyChecker, planner Planner, u Usage) *Service {
-	a := &Service{cfg: c, id: id, peers: p, version: clusterVersion, loggedNames: loggedNames, warnings: w, checkKeys: keys.check, planner: planner, usage: u}
+func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, keys KeyChecker, planner Planner, u Usage, permits Permits) *Service {
+	a := &Service{cfg: c, id: id, peers: p, version: clusterVersion, loggedNames: loggedNames, warnings: w, checkKeys: keys.check, planner: planner, usage: u, permits: permits}
 	a.NoteFile(c)
 	return a
 }
@@ -70,26 +71,27 @@ func (a *Service) HostNames() []string {
 	return append(own, cfg.HTTP.AllowedHosts...)
 }
 
-// gather asks every known node for its report. Those in the routing table may be seconds
-// old, and so may this node's config and registry: it fetches them if the ctrler's leader
-// has newer ones.
+// gather asks every known node for its report. Those in the routing table may be seconds old.
 func (a *Service) gather(ctx context.Context) map[string]peers.Report {
-	return askNodes(ctx, a.peers.Table(), func(ctx context.Context, node string) (peers.Report, error) {
-		report, err := a.peers.NodeReport(ctx, node)
-		for _, r := range report.Replicas {
-			if r.GID != 0 || !r.Ready {
-				continue
-			}
-			// If these fail, the caller still sees from the report what it lacks.
-			if r.Config > a.peers.Config().Num {
-				_, _ = a.peers.Newest(ctx)
-			}
-			if r.Applied > a.peers.Registry().At {
-				_, _ = a.peers.FetchRegistry(ctx)
-			}
+	return askNodes(ctx, a.peers.Table(), a.freshReport)
+}
+
+// freshReport asks a node for its report. If that is the ctrler's leader, it also renews this node's config and registry.
+func (a *Service) freshReport(ctx context.Context, node string) (peers.Report, error) {
+	report, err := a.peers.NodeReport(ctx, node)
+	for _, r := range report.Replicas {
+		if r.GID != 0 || !r.Ready {
+			continue
 		}
-		return report, err
-	})
+		// If these fail, the caller still sees from the report what it lacks.
+		if r.Config > a.peers.Config().Num {
+			_, _ = a.peers.Newest(ctx)
+		}
+		if r.Applied > a.peers.Registry().At {
+			_, _ = a.peers.FetchRegistry(ctx)
+		}
+	}
+	return report, err
 }
 
 // askNodes asks every known node in parallel and returns the answers by node id.

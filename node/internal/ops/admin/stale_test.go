@@ -29,6 +29,7 @@ func beforeReports(t *testing.T, f func(*testing.T, *peertest.Cluster, *Service)
 		a.checkKeys = func(context.Context, string, share) (adminapi.Torn, error) { return adminapi.Torn{}, nil }
 		a.warnings = NewWarnings("04", c.Nodes["04"].Net, func() []string { return nil })
 		a.usage.net = a.warnings.net
+		a.permits.net = a.warnings.net
 		a.cfg.Name, a.cfg.Cluster.Shards, a.cfg.Roles.Groups = "host-04", peertest.Shards, []shard.GID{1}
 		if table := a.peers.Table(); len(table.Holders[3]) > 0 || table.Config.Num > 0 {
 			t.Fatalf("the table is not out of date: %+v", table)

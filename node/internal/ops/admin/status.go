@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/api"
+	"shardkv/node/internal/peercall"
 	"shardkv/node/peers"
 )
 
@@ -20,10 +21,12 @@ func (a *Service) Status(ctx context.Context) api.Status {
 	var w work
 	var passwords map[string]bool
 	var warnings []string
+	var permits timedPermits
 	var wg sync.WaitGroup
 	wg.Go(func() { w = a.gatherWork(asking) })
 	wg.Go(func() { passwords = askNodes(asking, a.peers.Table(), a.peers.HasPassword) })
 	wg.Go(func() { warnings = a.gatherWarnings(asking) })
+	wg.Go(func() { permits, _ = askCtrler(asking, a, readPermitsCall, peercall.None{}) })
 	reports := a.gather(asking)
 	wg.Wait()
 	k := a.id.Cluster()
@@ -72,6 +75,7 @@ func (a *Service) Status(ctx context.Context) api.Status {
 	v.addPlan(&s, w.plan)
 	a.forgetRemoved(&s)
 	a.addCounts(&s)
+	permits.addTo(&s)
 	return s
 }
 

@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"shardkv/internal/base/wake"
+	"shardkv/internal/planner/adminapi"
+	"shardkv/node/api"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+const (
+	// minPods is the smallest StatefulSet that its other pods are drained into.
+	minPods = 3
+	// brokenAfter is how long a node may fail to answer before it stops without a permit.
+	brokenAfter = 30 * time.Second
+)
+
+var podName = regexp.MustCompile(`^([a-z0-9][a-z0-9.-]*)-([0-9]{1,9})$`)
+
+func (c *command) nodePreStop() *ucli.Command {
+	return &ucli.Command{
+		Name:  "pre-stop",
+		Usage: "the preStop hook of a Kubernetes pod: drain its node if the StatefulSet has shrunk, or else wait for ok-to-stop",
+		Flags: []ucli.Flag{
+			&ucli.StringFlag{Name: "service-account", Usage: "`DIR` with the pod's token, ca.crt and namespace", Value: "/var/run/secrets/kubernetes.io/serviceaccount"},
+		},
+		Before: arity(0, 0),
+		Action: c.preStop,
+	}
+}
+
+// stoppingPod is the state of one run of pre-stop.
+type stoppingPod struct {
+	name        string
+	statefulSet string
+	ordinal     int
+	surplus     bool // by the API's last clear answer
+	draining    bool // this command may have started a drain
+}
+
+// preStop has no timeout, since Kubernetes ends it with the pod's grace period.
+func (c *command) preStop(ctx *ucli.Context) error {
+	host, _ := os.Hostname() // An empty name is refused below.
+	name := cmp.Or(os.Getenv("SHARDKV_NAME"), host)
+	parts := podName.FindStringSubmatch(name)
+	if parts == nil {
+		return usagef("%q is no pod of a StatefulSet: set SHARDKV_NAME to STATEFULSET-ORDINAL, or use `shardkv node ok-to-stop` outside Kubernetes", clip(name))
+	}
+	ordinal, _ := strconv.Atoi(parts[2]) // The pattern admits only numbers.
+	pod := stoppingPod{name: name, statefulSet: parts[1], ordinal: ordinal}
+	log := changeLog{out: c.stderr}
+	for answered := c.now(); ; {
+		set, err := getStatefulSet(ctx.Context, ctx.String("service-account"), pod.statefulSet)
+		doubt := ""
+		switch {
+		case err != nil:
+			doubt = fmt.Sprintf(" (Kubernetes does not tell of %s: %v)", pod.statefulSet, err)
+		case set.replicas == 0:
+			return c.print(name + " may stop, since all pods do\n")
+		default:
+			pod.surplus = set.replicas >= minPods && ordinal >= set.firstOrdinal+set.replicas
+		}
+		state, done, err := pod.step(ctx)
+		switch {
+		case done:
+			return c.print(state + doubt + "\n")
+		case err == nil:
+			answered = c.now()
+		case c.now().Sub(answered) >= brokenAfter || errors.As(err, new(*usageError)):
+			return err
+		default:
+			state = err.Error()
+		}
+		log.say("waiting: " + state + doubt)
+		if !wake.Sleep(ctx.Context, permitPoll) {
+			return fmt.Errorf("interrupted: %s", state)
+		}
+	}
+}
+
+// step does what the pod needs now, and says how far it is.
+func (p *stoppingPod) step(ctx *ucli.Context) (state string, done bool, err error) {
+	cl, err := newClient(ctx) // Its login and CA may have been replaced.
+	if err != nil {
+		return "", false, err
+	}
+	defer cl.http.CloseIdleConnections()
+	if p.surplus {
+		state, err = p.drain(ctx, cl)
+	} else {
+		state, done, err = p.askPermit(ctx, cl)
+	}
+	// A drained node ends by itself. A surplus one that is still starting has yet to be drained.
+	if errors.Is(err, errNoNode) && (p.draining || !p.surplus) {
+		return p.name + " may stop, since its node does not run", true, nil
+	}
+	return state, done, err
+}
+
+// drain starts the drain unless it is under way.
+func (p *stoppingPod) drain(ctx *ucli.Context, cl *client) (state string, err error) {
+	var members []api.Member
+	if _, err := cl.get(ctx.Context, "/v1/members", nil, answerTimeout, &members); err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(members, func(m api.Member) bool { return m.Node == p.name && !m.Draining }) {
+		if obstacle, err := p.order(ctx, cl, adminapi.DrainRequest{Node: p.name}); obstacle != "" || err != nil {
+			return obstacle, err
+		}
+	}
+	p.draining = true
+	return p.name + " is being drained", nil
+}
+
+// askPermit first takes back the drain of a pod that is wanted again.
+func (p *stoppingPod) askPermit(ctx *ucli.Context, cl *client) (state string, done bool, err error) {
+	if p.draining {
+		// If the cancel is refused, the drain ends after the restart, and the node then begins afresh.
+		if _, err := p.order(ctx, cl, adminapi.DrainRequest{Node: p.name, Cancel: true}); err != nil {
+			return "", false, err
+		}
+		p.draining = false
+	}
+	answer, err := cl.askPermit(ctx.Context, p.name)
+	switch {
+	case err != nil:
+		return "", false, err
+	case answer.OK:
+		return p.name + " may stop", true, nil
+	case answer.Permanent:
+		return p.name + " stops, although " + answer.Reason, true, nil
+	}
+	return answer.Reason, false, nil
+}
+
+// order sends a request about the drain. If the cluster does not take it, obstacle says why.
+func (p *stoppingPod) order(ctx *ucli.Context, cl *client, request adminapi.DrainRequest) (obstacle string, err error) {
+	_, err = cl.do(ctx.Context, http.MethodPost, "/v1/node/drain", nil, request, orderTimeout, new(adminapi.Drain))
+	if no, refused := errors.AsType[*refusal](err); refused && no.status >= http.StatusConflict {
+		return no.text, nil
+	}
+	return "", err
+}
