@@ -37,7 +37,16 @@ func (g *Group) Count(s shard.ID) Count { return Count(g.counts.Of(s)) }
 
 // Recount updates the leader's outdated counts from samples, frozen shards first.
 // It takes about half a second at most; Count.Covers tells which it reached.
-func (g *Group) Recount(ctx context.Context) { g.counts.Recount(ctx) }
+// It also counts what earlier leaders pulled, for Progress.
+func (g *Group) Recount(ctx context.Context) {
+	began := map[shard.ID]migrate.Cursor{}
+	for s, p := range g.ownProgress() {
+		if p.First.Begun() {
+			began[s] = p.First
+		}
+	}
+	g.counts.Recount(ctx, began)
+}
 
 // Space says which of the visible keys take the most bytes in this replica, and how many shards it
 // serves. It reads the store's index and a bounded sample of the keys.

@@ -30,7 +30,20 @@ func (g *Group) drive(ctx context.Context) {
 }
 
 // Progress returns how far the pulls of this leader are; nil elsewhere.
+// Once Recount has counted what earlier leaders pulled, Bytes includes it and First is the start.
 func (g *Group) Progress() map[shard.ID]driver.Progress {
+	progress := g.ownProgress()
+	for s, p := range progress {
+		if bytes, ok := g.counts.Inherited(s, p.First); ok {
+			p.Bytes += bytes
+			p.First = migrate.Cursor{Num: p.Num}
+			progress[s] = p
+		}
+	}
+	return progress
+}
+
+func (g *Group) ownProgress() map[shard.ID]driver.Progress {
 	if d := g.driver.Load(); d != nil {
 		return d.Progress()
 	}

@@ -104,13 +104,14 @@ func (t *Tally) add(row []byte, val kv.Value) {
 
 func fractionBefore(place []byte) float64 { return float64(placeHash(place)) / (1 << hashBits) }
 
-// FractionCopied estimates how much of a shard lies before the cursor of a pull.
+// FractionCopied guesses how much of a shard lies before the cursor of a pull. It assumes that
+// the rows of the cursor's phase hold all bytes, evenly spread. CountCopy gives the true figure.
 func FractionCopied(c migrate.Cursor) float64 {
 	prefix, place, _ := databases.CutPrefix([]byte(c.After))
 	switch {
 	case c.Phase == migrate.OtherDatabases && len(place) >= hashLen && prefix.DB == 0:
 		return fractionBefore(place) // database 0 after a flush
-	case c.Phase != migrate.Data:
+	case c.Phase != migrate.Data && c.Phase != migrate.Elements:
 		return 1
 	case len(c.After) < hashLen:
 		return 0

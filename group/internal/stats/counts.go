@@ -92,6 +92,8 @@ type Counts struct {
 	staled  time.Time              // of the last reset
 	sampler sampler
 
+	inherited map[shard.ID]machine.CopyTally // of the shards that are being pulled; mu guards it
+
 	changed [shard.MaxShards]atomic.Uint64 // the last log index that wrote or deleted a key
 }
 

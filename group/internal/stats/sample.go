@@ -82,7 +82,8 @@ func (c *Counts) Observe(b *store.Batch, index uint64) machine.Tx { return obser
 
 // Recount updates the leader's outdated counts from samples, frozen shards first.
 // It takes about half a second at most; Count.Covers tells which it reached.
-func (c *Counts) Recount(ctx context.Context) {
+// It also counts what the pulls that this leader took over had brought when it began.
+func (c *Counts) Recount(ctx context.Context, began map[shard.ID]migrate.Cursor) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	p := &c.sampler
@@ -100,6 +101,7 @@ func (c *Counts) Recount(ctx context.Context) {
 			c.sample(ctx, s, 1)
 		}
 	}
+	c.countInherited(ctx, began)
 	for _, frozen := range []bool{true, false} {
 		for id := 0; id < view.Shards() && ctx.Err() == nil; id++ {
 			s := shard.ID(id)

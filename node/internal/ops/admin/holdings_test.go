@@ -54,10 +54,18 @@ func TestOutages(t *testing.T) {
 func TestPullIsNeverCompleteEarly(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		m := moves{held: holdings{1: leaderWith(2, peers.Shard{Status: migrate.BePulling, Bytes: 1000, SizeKnown: known}), 2: leaderWith(2)}}
-		got := m.one(2, peers.Shard{Status: migrate.Pulling, Peer: 1, Inherited: 0.5, Pull: &driver.Progress{Bytes: 550}})
+		got := m.one(2, peers.Shard{Status: migrate.Pulling, Peer: 1, Pull: &driver.Progress{Bytes: 1050}})
 		if got.Bytes != 1050 || got.SizeUnknown == known || known && got.BytesTotal <= got.Bytes || !known && got.BytesTotal != 0 {
 			t.Errorf("size known %v: %+v", known, got)
 		}
+	}
+}
+
+func TestGuessedProgressKeepsTheTotal(t *testing.T) {
+	m := moves{held: holdings{1: leaderWith(2, peers.Shard{Status: migrate.BePulling, Bytes: 1000, SizeKnown: true}), 2: leaderWith(2)}}
+	got := m.one(2, peers.Shard{Status: migrate.Pulling, Peer: 1, Inherited: 1, Pull: &driver.Progress{Bytes: 550}})
+	if !got.ProgressUnknown || got.BytesTotal != 1000 || got.Bytes >= got.BytesTotal {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -142,9 +142,11 @@ func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 		out.Bytes, out.BytesTotal, out.SizeUnknown, out.ProgressUnknown = h.Bytes, h.Bytes, !h.SizeKnown, !h.SizeKnown
 		return out
 	}
-	out.Bytes += int64(h.Inherited * float64(donor.Bytes))
+	// A guess must not make the shard look larger.
+	room := max(0, donor.Bytes*99/100-out.Bytes)
+	out.Bytes += min(room, int64(h.Inherited*float64(donor.Bytes)))
 	out.BytesTotal, out.SizeUnknown = donor.Bytes, !donor.SizeKnown
-	out.ProgressUnknown = !m.held.led(gid) || h.Inherited > 0 && out.SizeUnknown
+	out.ProgressUnknown = !m.held.led(gid) || h.Inherited > 0
 	if donor.SizeKnown { // the total may be an estimate, and the pull is not complete
 		out.BytesTotal = max(out.BytesTotal, out.Bytes+(out.Bytes+98)/99)
 	} else if out.BytesTotal <= out.Bytes {

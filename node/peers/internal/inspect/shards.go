@@ -34,7 +34,7 @@ type Shard struct {
 
 	// Only SizesOf sets these.
 	SizeKnown  bool    // Keys and Bytes are up to date
-	Inherited  float64 // the fraction of the shard that earlier leaders pulled
+	Inherited  float64 // a guess at the fraction of the shard that was pulled and is not in Pull.Bytes
 	CatchingUp bool    // only changes are left to pull
 	Rate       int64   // of the pull, in bytes per second
 }
@@ -170,7 +170,11 @@ func (x *Service) sizesHere(ctx context.Context, r *wire.Reader) ([]byte, error)
 		if h.Pull != nil {
 			first, h.Rate = h.Pull.First, h.Pull.Rate
 		}
-		b = binary.AppendUvarint(wire.AppendBool(b, ready && h.SizeKnown), uint64(machine.FractionCopied(first)*fractionUnit))
+		inherited := uint64(machine.FractionCopied(first) * fractionUnit)
+		if first.Begun() {
+			inherited = max(inherited, 1) // 0 would say that the progress is exact.
+		}
+		b = binary.AppendUvarint(wire.AppendBool(b, ready && h.SizeKnown), inherited)
 		b = binary.AppendVarint(wire.AppendBool(b, cursors[h.Shard].Phase == migrate.CatchUp), h.Rate)
 	}
 	return b, nil
