@@ -43,8 +43,10 @@ type environment struct {
 // It stops when the test ends, and first logs its state if the test has failed.
 func start(t *testing.T, o options) *environment {
 	t.Helper()
+	must(t, checkHost())
+	binary := staticBinary(t) // An idle cluster would slow the compiler.
 	e := startWithoutImage(t, o)
-	e.buildImage(t, e.source, staticBinary(t), "shardkv")
+	e.buildImage(t, e.source, binary, "shardkv")
 	return e
 }
 
