@@ -26,6 +26,14 @@ func (n *Node) openRebalance(context.Context) error {
 
 func (n *Node) maxGroups() int { return n.reloaded.Load().applied.Cluster.MaxGroups }
 
+// clusterSettings returns the [cluster] keys that are in force, of which a reload changes two.
+func (n *Node) clusterSettings() config.Cluster {
+	k := n.cfg.Cluster
+	k.MaxGroups = n.maxGroups()
+	k.Colocate = n.reloaded.Load().applied.Cluster.Colocate
+	return k
+}
+
 // mostGroups returns the number of groups that a node has to have room for.
 func mostGroups(r config.Roles) int {
 	if r.Auto {

@@ -101,6 +101,7 @@ var (
 	KindReadPermits   = declare(220, rule{since: version.V8})                      // admin: the nodes that may stop
 	KindStorePermits  = declare(221, rule{since: version.V8, lifetime: brief})     // admin
 	KindProcess       = declare(222, rule{since: version.V8})                      // admin: tells a restart
+	KindClusterKeys   = declare(223, rule{since: version.V8})                      // admin: the [cluster] settings in force
 	KindPages         = declare(225, rule{since: version.V3})                      // paging
 	KindWaitYield     = declare(230, rule{since: version.V3})                      // blocking: has a Registry serve its clients first
 	KindClients       = declare(231, rule{since: version.V3, lifetime: brief})     // introspect: CLIENT LIST, KILL or UNBLOCK

@@ -20,17 +20,18 @@ func (a *Service) Status(ctx context.Context) api.Status {
 	defer cancel()
 	var w work
 	var passwords map[string]bool
-	var warnings []string
+	var warnings, differing []string
 	var permits timedPermits
 	var wg sync.WaitGroup
 	wg.Go(func() { w = a.gatherWork(asking) })
 	wg.Go(func() { passwords = askNodes(asking, a.peers.Table(), a.peers.HasPassword) })
 	wg.Go(func() { warnings = a.gatherWarnings(asking) })
 	wg.Go(func() { permits, _ = askCtrler(asking, a, readPermitsCall, peercall.None{}) })
+	wg.Go(func() { differing = a.differingSettings(asking) })
 	reports := a.gather(asking)
 	wg.Wait()
 	k := a.id.Cluster()
-	s := api.Status{Warnings: warnings, Cluster: api.ClusterInfo{
+	s := api.Status{Warnings: append(warnings, differing...), Cluster: api.ClusterInfo{
 		ID: k.ID, Name: a.cfg.Cluster.Name, Shards: a.cfg.Cluster.Shards, Placement: a.cfg.Cluster.Placement,
 		CtrlerReplicas: a.Voters(0), GroupReplicas: a.Voters(1), // of any group
 		Version: int(a.version()),
