@@ -16,6 +16,8 @@ const (
 	exitDelay = 200 * time.Millisecond
 	// drainedDelay lets a `node drain --wait` that asks this very node see the end.
 	drainedDelay = 2 * time.Second
+	// finishDrainWithin is how long a removed node may take to delete its replicas.
+	finishDrainWithin = 30 * time.Second
 )
 
 // errLeft ends the process of a node that has left for good.
@@ -66,6 +68,16 @@ func (n *Node) endRemoved(wasMember bool) {
 		return
 	}
 	n.depart(drainedDelay)
+}
+
+// registryIsCurrent says whether this node has heard all that the ctrler's leader has reported.
+func (n *Node) registryIsCurrent() bool {
+	for _, held := range n.peers.Table().Holders[0] {
+		if held.Ready {
+			return n.peers.Registry().At >= held.Applied
+		}
+	}
+	return false
 }
 
 // finishesDrain says whether a removed node runs on until it has no replica. Its drain may have ended

@@ -25,6 +25,7 @@ func (n *Node) watch(ctx context.Context) {
 	defer tick.Stop()
 	watcher := events.NewWatcher(n.events, n.dir.Node())
 	var warnedAlone sync.Once
+	var removedAt time.Time
 	wasMember := false
 	for {
 		n.learnCluster()
@@ -33,13 +34,18 @@ func (n *Node) watch(ctx context.Context) {
 		if text := n.formedAlone(); text != "" {
 			warnedAlone.Do(func() { n.log.Warn(text) })
 		}
-		nodes := n.peers.Table().Nodes
-		answered := slices.ContainsFunc(n.livePeers(), func(id string) bool { return nodes[id].Answers }) // An answer tells of a removal.
+		current := n.registryIsCurrent()
 		switch {
 		case !n.peers.Removed():
-			wasMember = wasMember || answered
+			wasMember = wasMember || current
 		case !n.finishesDrain():
 			n.endRemoved(wasMember)
+			return
+		case removedAt.IsZero():
+			removedAt = time.Now()
+			n.log.Warn("this node was removed from the cluster: it begins afresh if its groups are complete on other hosts")
+		case time.Since(removedAt) > finishDrainWithin:
+			n.fail(errRemoved) // The directory is not marked, so the next start tries again.
 			return
 		}
 		n.list.Ready(n.ready() == nil)

@@ -13,7 +13,8 @@ import (
 	ucli "github.com/urfave/cli/v2"
 )
 
-const permitPoll = time.Second
+// permitPoll is a variable so that tests need not wait.
+var permitPoll = time.Second
 
 // notPermitted is the refusal of a permit, which has an exit status of its own.
 type notPermitted adminapi.Stop

@@ -44,8 +44,8 @@ type stoppingPod struct {
 	name        string
 	statefulSet string
 	ordinal     int
-	surplus     bool // by the API's last clear answer
-	draining    bool // this command may have started a drain
+	surplus     bool // the StatefulSet has shrunk below it
+	draining    bool // this command has started its drain, or found it under way
 }
 
 // preStop has no timeout, since Kubernetes ends it with the pod's grace period.
@@ -64,7 +64,8 @@ func (c *command) preStop(ctx *ucli.Context) error {
 		doubt := ""
 		switch {
 		case err != nil:
-			doubt = fmt.Sprintf(" (Kubernetes does not tell of %s: %v)", pod.statefulSet, err)
+			doubt = fmt.Sprintf(" (the StatefulSet %s cannot be read: %v)", pod.statefulSet, err)
+			pod.surplus = pod.surplus && pod.draining // A doubt neither starts nor cancels a drain.
 		case set.replicas == 0:
 			return c.print(name + " may stop, since all pods do\n")
 		default:
@@ -96,7 +97,7 @@ func (p *stoppingPod) step(ctx *ucli.Context) (state string, done bool, err erro
 	}
 	defer cl.http.CloseIdleConnections()
 	if p.surplus {
-		state, err = p.drain(ctx, cl)
+		state, done, err = p.drain(ctx, cl)
 	} else {
 		state, done, err = p.askPermit(ctx, cl)
 	}
@@ -108,18 +109,22 @@ func (p *stoppingPod) step(ctx *ucli.Context) (state string, done bool, err erro
 }
 
 // drain starts the drain unless it is under way.
-func (p *stoppingPod) drain(ctx *ucli.Context, cl *client) (state string, err error) {
-	var members []api.Member
-	if _, err := cl.get(ctx.Context, "/v1/members", nil, answerTimeout, &members); err != nil {
-		return "", err
+func (p *stoppingPod) drain(ctx *ucli.Context, cl *client) (state string, done bool, err error) {
+	var st api.Status
+	if _, err := cl.get(ctx.Context, "/v1/status", nil, answerTimeout, &st); err != nil {
+		return "", false, err
 	}
-	if slices.ContainsFunc(members, func(m api.Member) bool { return m.Node == p.name && !m.Draining }) {
-		if obstacle, err := p.order(ctx, cl, adminapi.DrainRequest{Node: p.name}); obstacle != "" || err != nil {
-			return obstacle, err
+	if st.Cluster.ID == "" {
+		return p.name + " may stop, since it has not joined a cluster", true, nil
+	}
+	if slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.Node == p.name && !m.Draining }) {
+		obstacle, err := p.order(ctx, cl, adminapi.DrainRequest{Node: p.name})
+		if obstacle != "" || err != nil {
+			return obstacle, false, err
 		}
 	}
 	p.draining = true
-	return p.name + " is being drained", nil
+	return p.name + " is being drained", false, nil
 }
 
 // askPermit first takes back the drain of a pod that is wanted again.

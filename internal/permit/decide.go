@@ -134,7 +134,7 @@ func (g Group) objection(node string, answers bool, others Table) string {
 		case voter.Health == Down:
 			missing = append(missing, voter.Node+" is down")
 		case voter.Health == Unsure:
-			missing = append(missing, voter.Node+" is not keeping up")
+			missing = append(missing, voter.Node+" is behind or does not answer")
 		}
 	}
 	for _, incoming := range g.Incoming {

@@ -32,6 +32,19 @@ func TestProblemsNameTheirCommands(t *testing.T) {
 	}
 }
 
+func TestRemedyForADrainCutShort(t *testing.T) {
+	s := Status{Members: []Member{
+		{Node: "a", Draining: true, Groups: []uint32{1}},
+		{Node: "b", Draining: true, Groups: []uint32{1}, Alive: true},
+		{Node: "c", Draining: true},
+	}}
+	s.Diagnose(time.Time{})
+	text := strings.Join(s.Problems, "\n")
+	if !strings.Contains(text, "a is down before the end of its drain") || strings.Count(text, "scale up again") != 1 {
+		t.Error(text)
+	}
+}
+
 func TestRemedyForADrainedGroup(t *testing.T) {
 	for want, m := range map[string]Member{
 		"no shard: to retire it, stop f and run `shardkv node remove f`": {Groups: []uint32{4}},

@@ -122,6 +122,7 @@ func TestDrainCutShort(t *testing.T) {
 	hook := p.preStop(fifth)
 	awaitStatus(t, first, "the drain", func(s api.Status) bool { return s.Members[4].Draining })
 	must(t, fifth.Kill())
+	awaitStatus(t, first, "the advice", func(s api.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), "scale up again") })
 	p.wantSuccess(hook)
 	awaitStatus(t, first, "the removal", func(s api.Status) bool { return len(s.Members) == 4 })
 	if len(fifth.ReplicaDirs()) == 0 {
@@ -134,4 +135,28 @@ func TestDrainCutShort(t *testing.T) {
 	awaitRest(t, p.Cluster)
 	l.finish(t)
 	l.verify(t)
+}
+
+// A removed pod keeps its replicas while their groups have no leader, and begins afresh once they have.
+func TestRemovedPodKeepsItsData(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Automatic(3)...)
+	must(t, c.Start())
+	awaitRest(t, c)
+	third := c.Nodes[2]
+	must(t, third.Kill())
+	if _, errs, status := c.Nodes[0].CLI(restBound, "node", "remove", third.Name); status != 0 {
+		t.Fatal(errs)
+	}
+	awaitStatus(t, c.Nodes[0], "the plan", func(s api.Status) bool { return len(s.Members) == 2 && len(s.Plan) > 0 })
+	must(t, c.Nodes[1].Kill())
+	third.Flags = []string{"--reset-if-drained"}
+	must(t, third.Start())
+	<-third.Exited()
+	if dirs, log := third.ReplicaDirs(), third.LogTail(3); len(dirs) != 2 || !strings.Contains(log, "start it with an empty data directory") {
+		t.Errorf("the node has %q, and says %s", dirs, log)
+	}
+	must(t, c.Start(c.Nodes[1], third))
+	awaitRest(t, c)
 }

@@ -47,7 +47,7 @@ var routeExposures = map[string]exposure{
 
 	"/v1/slowlog": othersCommands, "/v1/events": othersCommands, "/v1/timeline": othersCommands, "/v1/clients": othersConnections,
 
-	"/v1/node/leave": clusterChange, "/v1/node/drain": clusterChange, "/v1/node/remove": clusterChange,
+	"/v1/node/leave": clusterChange, "/v1/node/drain": clusterChange, "/v1/node/remove": clusterChange, "/v1/node/ok-to-stop": clusterChange,
 	"/v1/rebalance/pause": clusterChange, "/v1/rebalance/resume": clusterChange, "/v1/migrations/cancel": clusterChange,
 	"/v1/groups/join": clusterChange, "/v1/groups/leave": clusterChange, "/v1/groups/move": clusterChange,
 	"/v1/groups/recover": clusterChange, "/v1/groups/abandon": clusterChange, "/v1/ctrler/recover": clusterChange,

@@ -17,7 +17,7 @@ import (
 
 const (
 	surveyTimeout = 1500 * time.Millisecond
-	// uselessAfter is how long a voter may make no progress or know no leader before it counts as down.
+	// uselessAfter is how long a voter may take nothing of the log or know no leader before it counts as down.
 	uselessAfter = 10 * time.Second
 )
 
@@ -107,11 +107,11 @@ func (v view) health(s consensus.Server, own, leader peers.Replica) permit.Healt
 	switch {
 	case !answered && node.Alive && !node.Deaf():
 		return permit.Unsure
-	case own.Server != s.ID || own.Fault != "" || max(s.StandsStill, stalled, leaderless) >= uselessAfter:
+	case own.Server != s.ID || own.Fault != "" || max(s.StandsStill, leaderless) >= uselessAfter:
 		return permit.Down
 	case !leader.Ready || own.Leader != leader.Server || own.Term != leader.Term:
 		return permit.Unsure
-	case own.Applied+reconcile.MaxLag < leader.Commit || s.StandsStill >= time.Second:
+	case own.Applied+reconcile.MaxLag < leader.Commit || max(s.StandsStill, stalled) >= time.Second:
 		return permit.Unsure
 	}
 	return permit.Working

@@ -1,0 +1,35 @@
+package placement
+
+import (
+	"reflect"
+	"testing"
+
+	"shardkv/internal/permit"
+	"shardkv/internal/tooling/formattest"
+	"shardkv/internal/version"
+)
+
+func TestPermitsAreKept(t *testing.T) {
+	r := newReplica(t, 4, Balanced)
+	table := permit.Table{Num: 1, Permits: []permit.Permit{{Node: "a", Process: 7, Granted: 3}}}
+	formattest.Bytes(t, table.Append(nil), "\x01\x28\x01\x01\x01a\x07\x06")
+	r.step(t, Upgrade{version.V7})
+	if r.step(t, table).Refused == nil {
+		t.Fatal("accepted at version 7")
+	}
+	r.step(t, Upgrade{version.V8})
+	r.step(t, table)
+	if r.step(t, permit.Table{Num: 1}).Refused == nil {
+		t.Error("an overtaken table was accepted")
+	}
+	r.create(t, 1)
+	loaded, err := Load(r.rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range []*State{r.state, loaded} {
+		if got := s.Permits(); !reflect.DeepEqual(got, table) {
+			t.Errorf("got %v", got)
+		}
+	}
+}
