@@ -10,6 +10,9 @@ build: ## the binary, ./shardkv
 	go build -o shardkv .
 dist: ## binaries for PLATFORMS, Debian packages and checksums, in DIST
 	deploy/dist.sh "$(DIST)" $(PLATFORMS)
+manifest: ## deploy/kubernetes.yaml from the chart, and the chart's copy of the alerts; needs helm
+	cp deploy/monitoring/alerts.yml deploy/helm/shardkv
+	manifest=$$(deploy/helm/render.sh) && printf '%s\n' "$$manifest" >deploy/kubernetes.yaml
 dev: ## a whole cluster in one process
 	go run . dev
 test: ## the tests that need only Go
@@ -101,4 +104,4 @@ ci: ## what each change must pass; needs root
 	.ci/run
 release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
 	.ci/release $(SUITES)
-.PHONY: help build dist test-dist test-vm test-containers test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-pins test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+.PHONY: help build dist manifest test-dist test-vm test-containers test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-pins test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Usage: deploy/dist.sh DIR OS/ARCH...
-# Builds a static binary for each platform, a .deb for each Linux, and SHA256SUMS.
+# Builds a static binary for each platform, a .deb for each Linux, the Helm chart, and SHA256SUMS.
 set -euo pipefail
 umask 022
 : "${2:?usage: deploy/dist.sh DIR OS/ARCH...}"
@@ -44,6 +44,12 @@ for platform; do
     ARCH=${platform#*/} "${nfpm[@]}" package -f deploy/deb/nfpm.yaml -p deb -t "$STAGE/out" >/dev/null
   fi
 done
-rm -f "$out"/shardkv_*.deb "$out"/shardkv-{linux,darwin}-*
+
+# This is what helm package makes.
+cp -R deploy/helm/shardkv "$STAGE"
+sed -E -e '/^#/d' -e "s/^(version|appVersion): .*/\1: $release/" deploy/helm/shardkv/Chart.yaml >"$STAGE/shardkv/Chart.yaml"
+COPYFILE_DISABLE=1 tar -C "$STAGE" -czf "$STAGE/out/shardkv-$release.tgz" shardkv
+
+rm -f "$out"/shardkv_*.deb "$out"/shardkv-{linux,darwin}-* "$out"/shardkv-*.tgz
 (cd "$STAGE/out" && "${sha256[@]}" shardkv*) | tee "$out/SHA256SUMS"
 mv "$STAGE"/out/* "$out"

@@ -13,8 +13,8 @@ import (
 func TestDist(t *testing.T) {
 	dist := filepath.Join(t.TempDir(), "dist")
 	run(t, checkout, "make", "dist", "PLATFORMS=linux/"+runtime.GOARCH, "DIST="+dist)
-	if out := run(t, dist, "sha256sum", "--check", "SHA256SUMS"); strings.Count(out, ": OK") != 2 {
-		t.Errorf("want checksums of a binary and a package, got:\n%s", out)
+	if out := run(t, dist, "sha256sum", "--check", "SHA256SUMS"); strings.Count(out, ": OK") != 3 {
+		t.Errorf("want checksums of a binary, a package and the chart, got:\n%s", out)
 	}
 	t.Run("deb", func(t *testing.T) { trial(t, "deb.sh", dist) })
 	t.Run("static", func(t *testing.T) {

@@ -1,0 +1,54 @@
+{{/* The nodes' settings as JSON, without the users. */}}
+{{- define "shardkv.settings" -}}
+{{- $name := include "shardkv.name" . -}}
+{{- /* The seeds are pods, since a Service's name would give each starting pod a different set. */ -}}
+{{- $seeds := list -}}
+{{- range until 3 -}}
+  {{- $seeds = append $seeds (printf "%s-%d.%s-peers" $name . $name) -}}
+{{- end -}}
+{{- $settings := dict
+  "data_dir" "/data/shardkv"
+  "roles" (dict "auto" true)
+  "listen" (dict "client" "0.0.0.0:7379" "peer" "0.0.0.0:7380" "gossip" "0.0.0.0:7381" "http" "0.0.0.0:7382" "sentinel" "0.0.0.0:26379")
+  "gossip" (dict "join" $seeds)
+  "memory" (dict "total" "auto")
+-}}
+{{- if .Values.tls.enabled -}}
+  {{- $files := dict "ca" "ca.pem" "ca_key" "ca-key.pem" -}}
+  {{- if include "shardkv.certificateSecret" . -}}
+    {{- $files = dict "ca" "tls/ca.crt" "cert" "tls/tls.crt" "key" "tls/tls.key" "peer_names" (list (print "*." (include "shardkv.podDomain" .))) -}}
+  {{- end -}}
+  {{- $_ := set $settings "tls" (merge $files (dict "peer" "require" "client" true "http" true)) -}}
+  {{- $_ := set $settings.gossip "key_file" "gossip-key" -}}
+{{- else if or .Values.tls.existingSecret .Values.tls.issuerRef .Values.config.tls -}}
+  {{- fail "tls.existingSecret, tls.issuerRef and config.tls need tls.enabled" -}}
+{{- end -}}
+{{ mergeOverwrite $settings (deepCopy .Values.config) | toJson }}
+{{- end }}
+
+{{/* The keys of one table. Unlike toToml, JSON keeps whole numbers whole, and TOML can read its values. */}}
+{{- define "shardkv.keys" -}}
+{{- range $key, $value := . }}
+{{- if not (or (kindIs "map" $value) (kindIs "invalid" $value)) }}
+{{ $key }} = {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The nodes' file. Its paths start at /etc/shardkv. */}}
+{{- define "shardkv.toml" -}}
+{{- $settings := include "shardkv.settings" . | fromJson -}}
+{{ include "shardkv.keys" $settings | trim }}
+{{- range $section, $table := $settings }}
+{{- if kindIs "map" $table }}
+[{{ $section }}]
+{{- include "shardkv.keys" $table }}
+{{- end }}
+{{- end }}
+{{- range $name, $user := include "shardkv.users" . | fromJson }}
+[[users]]
+name = {{ toJson $name }}
+passwords_file = {{ toJson $user.secretKey }}
+{{- include "shardkv.keys" (omit $user "secretKey") }}
+{{- end }}
+{{- end }}
