@@ -20,7 +20,7 @@ func init() { logging.Disable() }
 
 // access is what a program needs to connect.
 type access struct {
-	service        string // also the name that certificates must have
+	service        string
 	user, password string
 	ca             string // in PEM; without it, TLS is off
 }
@@ -56,13 +56,14 @@ func (e *environment) dialer(a access) func(ctx context.Context, network, addres
 	if a.ca == "" {
 		return e.dial
 	}
-	config := &tls.Config{ServerName: a.service, RootCAs: x509.NewCertPool()}
-	config.RootCAs.AppendCertsFromPEM([]byte(a.ca)) // A bad one fails each handshake.
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(a.ca)) // A bad one fails each handshake.
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := e.dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return tls.Client(conn, config), nil
+		host, _, _ := net.SplitHostPort(address)
+		return tls.Client(conn, &tls.Config{ServerName: host, RootCAs: roots}), nil
 	}
 }
