@@ -137,7 +137,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "internal/txn/series", "internal/wave", "internal/base/libm", "node/internal/contention", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/planner/affinity", "internal/settings", "internal/permit", "internal/cache", "internal/planner", "internal/backup", "internal/changes", "node/internal/pubsub/interest", "node/internal/pubsub/presence", "node/redis/internal/plan"}
+	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "internal/txn/series", "internal/wave", "internal/base/libm", "node/internal/contention", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/planner/affinity", "internal/settings", "internal/permit", "internal/cache", "internal/planner", "internal/backup", "internal/standby", "internal/changes", "node/internal/pubsub/interest", "node/internal/pubsub/presence", "node/redis/internal/plan"}
 	for pkg := range graph {
 		if strings.HasPrefix(pkg, module+"internal/kv/") {
 			pure = append(pure, strings.TrimPrefix(pkg, module))

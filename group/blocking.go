@@ -18,6 +18,9 @@ func (g *Group) Available(c condition.Condition) (elements int, ask shard.GID, e
 	if p.View.Accepts(s) != machine.OK {
 		return 0, p.View.Ask(s), nil
 	}
+	if p.View.Closed(s) { // The client tries again, and is refused.
+		return 1, 0, nil
+	}
 	elements = c.Available(p.View.Keyspace(v, s), p.View.Clock())
 	return elements, 0, g.answer(v.Err())
 }

@@ -87,7 +87,9 @@ func (m *Machine) sumCaches() cacheTotals {
 			u, contents := &sum.usage[place[c.DB]-1], &t.Caches.Contents[i]
 			u.Volatile = u.Volatile || c.Volatile
 			u.Allowance += c.Size / int64(len(m.tables))
-			u.Bytes += contents.Bytes
+			if !t.Role.Closed() { // A standby neither evicts nor waits for room.
+				u.Bytes += contents.Bytes
+			}
 			u.Keys += contents.Keys
 			sum.keys[place[c.DB]-1][s] = contents.Keys
 			u.Evicted += contents.Evicted

@@ -56,6 +56,9 @@ func (m *Machine) evict(tx Tx, e eviction, res *Result) {
 		if !m.state.Shards[s].Status.Serves() || !m.txns.Empty() && m.txns.Blocks(kv.Key{DB: e.db, Name: string(key)}, true) {
 			continue
 		}
+		if m.closed(s) {
+			continue
+		}
 		row := m.slab.take(prefixLen + databases.MaxPrefixLen + hashLen + len(key))
 		row = appendPlace(appendKeyPrefix(row, s, m.state.Shards[s].Birth, m.generations(s).Prefix(e.db)), key)
 		old, found := m.victimValue(tx, row, victim, e.seen)

@@ -123,6 +123,20 @@ func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
 	m.reads = rows{tx, b.Shard, m.state.Shards[b.Shard].Birth, m.generations(b.Shard), m.reads.row}
 	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.arena.write[:], Budget: &m.arena.budget}
 	for i, c := range b.Commands {
+		if reply, refused := m.refusal(b.Shard, &c); refused {
+			replies[i] = reply
+			continue
+		}
+		if c.Op == kv.OpSetRole {
+			replies[i] = m.changeRole(tx, b.Shard, c)
+			m.reads.gens = m.generations(b.Shard)
+			continue
+		}
+		if m.closed(b.Shard) {
+			env.Now = closedClock
+		} else {
+			env.Now = m.clock
+		}
 		if c.Op.IsFlush() && m.version >= version.DatabaseTables {
 			replies[i] = m.executeFlush(tx, b.Shard, c)
 			m.reads.gens = m.generations(b.Shard)

@@ -187,7 +187,7 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, reserved txn.Reserved, limit int
 		}
 		switch val, ok := readValue(tx, data, value); {
 		case !ok:
-		case kv.Expired(val, m.clock) && m.lockedRow(data):
+		case kv.Expired(val, m.clock) && m.lockedRow(data), m.holdsExpired(s, val):
 			m.putHint(tx, data, m.clock+lockedRecheck)
 		case kv.Expired(val, m.clock) && data[0] == watchRow:
 			tx.Delete(data)

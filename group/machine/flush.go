@@ -28,7 +28,11 @@ func (m *Machine) executeFlush(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 	seen, guarded := c.FlushGuard()
 	answer := int64(kv.FlushOvertaken)
 	if !guarded || !flushes.Since(seen, c.DB, all) {
-		answer = m.flush(tx, s, c)
+		dbs := kv.DBSetOf(c.DB)
+		if all {
+			dbs = kv.FirstDatabases(kv.DatabasesAt(m.version))
+		}
+		answer = m.flush(tx, s, dbs)
 	}
 	if answer == kv.FlushDone && m.version >= version.GuardedFlushes {
 		flushes.Add(c.DB, all)
@@ -43,11 +47,8 @@ func (m *Machine) executeFlush(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 // flush empties databases of a shard, all or none, and returns kv.FlushDone or why not.
 // Each goes on in a free prefix, and Ticks delete the rows of its former one. Watch rows can stay,
 // since EXEC also checks that a key still exists.
-func (m *Machine) flush(tx Tx, s shard.ID, c kv.Command) int64 {
-	t, dbs := m.table(s), kv.DBSetOf(c.DB)
-	if c.Op == kv.OpFlushAll {
-		dbs = kv.FirstDatabases(kv.DatabasesAt(m.version))
-	}
+func (m *Machine) flush(tx Tx, s shard.ID, dbs kv.DBSet) int64 {
+	t := m.table(s)
 	if m.awaitLocks(s, t, dbs) {
 		return m.lockedAnswer(s, dbs)
 	}

@@ -105,7 +105,8 @@ func (m *Machine) Publish() *View {
 	if m.held == nil {
 		m.held = make([]held, len(m.state.Shards))
 		for i, h := range m.state.Shards {
-			m.held[i] = held{h.Status, h.Peer, h.Num, h.Birth, m.generations(shard.ID(i)), m.watched[i]}
+			role := m.role(shard.ID(i))
+			m.held[i] = held{h.Status, h.Peer, h.Num, h.Birth, m.generations(shard.ID(i)), m.watched[i], role.Closed(), role.Term != 0, role.PointTime()}
 		}
 	}
 	m.view = &View{

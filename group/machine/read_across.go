@@ -12,7 +12,7 @@ func (v *View) readAcross(r Reader, c kv.Command, total *kv.Lookups) (Code, kv.R
 	where, one := v.config.Map(), c
 	for i, key := range c.Args {
 		one.Args = c.Args[i : i+1]
-		if s := where.Of(key); v.Accepts(s) != OK || v.readMeetsLock(r, s, one) {
+		if s := where.Of(key); v.Accepts(s) != OK || v.Closed(s) || v.readMeetsLock(r, s, one) {
 			return Locked, kv.Reply{}
 		}
 	}
@@ -37,6 +37,9 @@ func (v *View) ReadSince(r Reader, s shard.ID, c kv.Command, since wave.Mark, to
 	for _, key := range c.Keys() {
 		locked := !v.txns.Empty() && v.txns.Blocks(kv.Key{DB: c.DB, Name: string(key)}, false)
 		if locked || v.Accepts(where.Of(key)) != OK {
+			return Locked, kv.Reply{}
+		}
+		if v.Closed(where.Of(key)) {
 			return Locked, kv.Reply{}
 		}
 	}

@@ -42,6 +42,9 @@ func (m *Machine) repair(tx Tx, o migrate.Order) migrate.Outcome {
 		} else if h.Status.Serves() && !old.Status.Serves() {
 			m.watchLanes(s)
 		}
+		if h.Status != migrate.Pulling && m.closed(s) {
+			m.setRole(s, m.role(s).Recovered())
+		}
 	}
 	m.unwatchLanes()
 	m.findNext()

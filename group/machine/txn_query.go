@@ -41,6 +41,9 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 		if q.Kind == txn.LogTime {
 			continue
 		}
+		if v.Closed(s) {
+			return txn.Answer{Verdict: txn.Closed}
+		}
 		at := v.txns.TimeFor(op.Key, q.Owner, v.clock)
 		if q.Kind == txn.Validate && op.Level == txn.Blind && !op.Watched && !op.Outdated(at) && !v.txns.Blocks(op.Key, true) {
 			continue // only the History can tell against it

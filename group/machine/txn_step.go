@@ -83,6 +83,9 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	if !step.Covers(step.Shard) || slices.ContainsFunc(step.Covered, elsewhere) {
 		return txn.Conflict
 	}
+	if m.closed(step.Shard) || slices.ContainsFunc(step.Covered, m.closed) {
+		return txn.Closed
+	}
 	if !m.receiptsFit(step) {
 		return txn.Stuck // unlike a conflict, it would happen again
 	}
@@ -94,6 +97,9 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 		s := op.Shard(m.state.Config.Map())
 		if elsewhere(s) || step.Kind == txn.Prepare && !step.Covers(s) {
 			return txn.Conflict
+		}
+		if m.closed(s) {
+			return txn.Closed
 		}
 		var state txn.State
 		var expired bool

@@ -21,6 +21,9 @@ type held struct {
 	gens   databases.Generations
 
 	watched bool // it may have watch rows
+
+	closed, wasClosed bool
+	point             int64 // see standby.State.PointTime
 }
 
 // View is what a Machine stood for at one point of the log. It never changes
@@ -127,6 +130,12 @@ func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups
 	if code := v.Accepts(s); code != OK {
 		return code, kv.Reply{}
 	}
+	if c.Op == kv.OpGetRole {
+		return OK, v.readRole(r, s)
+	}
+	if v.Closed(s) {
+		return OK, replyStandby
+	}
 	if c.Splittable() && !within(c, s, v.config.Map()) {
 		return v.readAcross(r, c, total)
 	}
@@ -152,7 +161,7 @@ func (v *View) ReadPages(r Reader, s shard.ID, c kv.Command) (Code, iter.Seq[kv.
 	if code := v.Accepts(s); code != OK {
 		return code, nil
 	}
-	if v.readMeetsLock(r, s, c) {
+	if v.Closed(s) || v.readMeetsLock(r, s, c) {
 		return Locked, nil
 	}
 	v.noteRead(&c)

@@ -13,6 +13,10 @@ import (
 // single page is saved so too, because a change of its expiry leaves the page as it is.
 const keyedBytes = 128 << 10
 
+// inheritedBytes is the size from which a former standby patches a collection. Another cluster may have
+// saved its last copy, and there it may have been somewhat smaller than keyedBytes.
+const inheritedBytes = keyedBytes * 3 / 2
+
 func (p Pin) isKeyed(db uint8, val kv.Value) bool {
 	return p.Source.Patches && (val.Bytes >= keyedBytes || val.IsSinglePage()) && db != kv.FunctionDB
 }
@@ -21,6 +25,9 @@ func (p Pin) isKeyed(db uint8, val kv.Value) bool {
 // It returns false if the page is full before.
 func (c comparison) value(db uint8, key []byte, old, val kv.Value) bool {
 	if !c.parent.isKeyed(db, old) || !c.isKeyed(db, val) || !val.SharesRows(old) || kv.Expired(old, c.parent.View.Clock()) {
+		return c.key(c.after, db, key, val)
+	}
+	if c.View.WasClosed(c.shard) && old.Bytes < inheritedBytes && !old.IsSinglePage() {
 		return c.key(c.after, db, key, val)
 	}
 	name := kv.Key{DB: db, Name: string(key)}

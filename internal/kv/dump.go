@@ -23,6 +23,15 @@ type ItemCodec struct {
 	// Append, if set, is a faster Load for items that continue the collection in the order of a dump.
 	// It follows a Load of last, and returns how many of the first items it has added.
 	Append func(c *Collection, last [][]byte, items iter.Seq[[][]byte]) int
+
+	// The rest is for ApplyCommand.
+
+	// Put, if set, takes the place of Load. It replaces the item under the same sort key, which is nil if none was saved.
+	Put func(c *Collection, sub []byte, item [][]byte) bool
+	// Remove deletes the item of a row. It returns false if it must be called again in another command.
+	Remove func(c *Collection, sub, value []byte) bool
+	// Patched, if set, corrects the header after the last of a command's items.
+	Patched func(c *Collection)
 }
 
 var itemCodecs = [typeEnd]ItemCodec{

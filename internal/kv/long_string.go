@@ -305,6 +305,7 @@ func (c Command) PassesRow() bool {
 // pagedItems is the ItemCodec of Paged. An item is an offset in decimal, and the bytes there.
 // A single page is the item of a String, so that backups do not depend on the cluster version.
 var pagedItems = ItemCodec{
+	Put: putPage, Remove: removePage, Patched: fitSize,
 	Dump: func(c *Collection, sub, page []byte) [][]byte {
 		if !c.isPage(sub, page) {
 			return c.Malformed()

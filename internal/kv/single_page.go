@@ -42,7 +42,7 @@ func (v Value) DumpType() Type {
 // record never is, since its expiry does not change and Env.Replay reads only that row.
 func (x *call) needsSinglePage(w *Write) bool {
 	long := len(w.Value.Data) > maxInline && len(w.Value.Data) <= maxSinglePage
-	return long && w.Value.Type == String && w.DB != FunctionDB && x.Version >= version.SeparateValues
+	return long && w.Value.Type == String && w.DB != FunctionDB && x.Version >= version.SeparateValues && !x.keepsRow()
 }
 
 // moveToSinglePage changes the write of a String into that of a new Paged string.

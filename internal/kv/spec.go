@@ -133,6 +133,7 @@ func init() {
 	Register(table)
 	register(loadSpec)
 	register(upkeepSpec)
+	Register(standbySpecs())
 	register(flushSpec(OpFlushDB, "flushdb"))
 	register(flushSpec(OpFlushAll, "flushall"))
 }

@@ -100,4 +100,5 @@ const (
 	Once             = V8 // A write with the prefix ONCE is refused.
 	StopPermits      = V8 // `node ok-to-stop` only checks, so two nodes can pass it together.
 	SeparateValues   = V8 // A long string or hash value shares a row with its expiry, and is written again when that changes.
+	Standby          = V8 // A cluster cannot be demoted, and does not close when another takes over its destination.
 )

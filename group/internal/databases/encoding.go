@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/standby"
 	"shardkv/internal/wire"
 )
 
@@ -13,6 +14,7 @@ const (
 	format    = 1
 	formatV5  = 2  // begins with flushes, hints and high databases; since cluster version 5
 	formatV6  = 3  // the caches, and then one of the other formats; since cluster version 6
+	formatV8  = 4  // the role, and then one of the other formats; since cluster version 8
 	maxCursor = 32 // bytes of Table.Sweep
 
 	// lowCounted is where the counting of the low databases ends.
@@ -25,6 +27,9 @@ const (
 func (t *Table) Size() int {
 	n := 56 + 9*len(t.Flushed) + len(t.Sweep) + 4*len(t.Flushes.single)
 	n += 24 * len(t.Caches.List)
+	if t.Role.Term != 0 {
+		n += 160
+	}
 	for range t.High.All() {
 		n += 6
 	}
@@ -33,6 +38,9 @@ func (t *Table) Size() int {
 
 // Append appends the encoding of t.
 func (t *Table) Append(b []byte) []byte {
+	if t.Role.Term != 0 {
+		b = t.Role.Append(append(b, formatV8))
+	}
 	if t.Caches.Num != 0 {
 		b = t.Caches.append(append(b, formatV6))
 	}
@@ -95,6 +103,11 @@ func readHighSet(r *wire.Reader) kv.DBSet {
 func Decode(data []byte) (*Table, error) {
 	r := wire.NewReader(data)
 	t := &Table{Counted: AllCounted}
+	if len(data) > 0 && data[0] == formatV8 {
+		r.Byte()
+		t.Role = standby.ReadState(r)
+		data = data[len(data)-r.Len():]
+	}
 	if len(data) > 0 && data[0] == formatV6 {
 		r.Byte()
 		t.Caches = readCaches(r)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/standby"
 )
 
 const (
@@ -43,6 +44,7 @@ type Table struct {
 	StaleHints uint64 // an estimate of those that writes have left since it began
 
 	Caches Caches
+	Role   standby.State // from cluster version 8 on
 }
 
 // Position orders the keys of all databases, given their kv.Hash48.

@@ -8,7 +8,7 @@ import (
 )
 
 // Items is the codec of hashes and sets.
-var Items = kv.ItemCodec{Dump: dumpEntry, Load: loadEntry}
+var Items = kv.ItemCodec{Dump: dumpEntry, Load: loadEntry, Remove: removeEntry}
 
 func dumpEntry(c *kv.Collection, sub, value []byte) [][]byte {
 	if sub[0] == timedRow && c.HasFieldTimes() {
@@ -80,4 +80,12 @@ func loadTimed(d Dict, item [][]byte) bool {
 		d.remove(old)
 	}
 	return !s.Failed()
+}
+
+func removeEntry(c *kv.Collection, sub, _ []byte) bool {
+	d := Dict{c}
+	if f := d.lookUp(d.nameOf(sub)); f.sub != nil {
+		d.remove(f)
+	}
+	return true
 }

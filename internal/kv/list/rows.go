@@ -248,7 +248,7 @@ func (l List) indexes(from kv.Side, limit int64, value []byte, fn func(index int
 }
 
 // Items is the codec of lists.
-var Items = kv.ItemCodec{Dump: dumpElement, Load: loadElement}
+var Items = kv.ItemCodec{Dump: dumpElement, Load: loadElement, Put: putElement, Remove: removeElement, Patched: fitBounds}
 
 func dumpElement(_ *kv.Collection, sub, value []byte) [][]byte {
 	if sub[0] == rank.NodeRow {

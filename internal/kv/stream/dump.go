@@ -13,7 +13,10 @@ import (
 //	group     name last-delivered-id entries-read
 //	consumer  group name seen-time active-time
 //	pending   group id consumer delivery-time delivery-count
-var Items = kv.ItemCodec{Header: dumpStreamHeader, Dump: dumpStreamRow, IsElement: isEntry, Load: loadStreamItem}
+var Items = kv.ItemCodec{
+	Header: dumpStreamHeader, Dump: dumpStreamRow, IsElement: isEntry, Load: loadStreamItem,
+	Put: putStreamItem, Remove: removeStreamItem, Patched: findFirst,
+}
 
 func isEntry(sub []byte) bool { return sub[0] == streamEntryRow }
 

@@ -275,4 +275,11 @@ func appendScored(c *kv.Collection, loaded [][]byte, items iter.Seq[[][]byte]) i
 }
 
 // Items is the codec of sorted sets: a member and its score as text.
-var Items = kv.ItemCodec{Dump: dumpScored, Load: loadScored, Append: appendScored}
+var Items = kv.ItemCodec{Dump: dumpScored, Load: loadScored, Append: appendScored, Remove: removeScored}
+
+func removeScored(c *kv.Collection, sub, value []byte) bool {
+	if !c.TooShort(sub, memberOffset) {
+		zset{dict.Dict{Collection: c}}.removeRun(scoredOf(rowSortKey(sub, value)))
+	}
+	return true
+}

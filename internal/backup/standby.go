@@ -1,0 +1,75 @@
+package backup
+
+import (
+	"slices"
+	"strconv"
+
+	"shardkv/group/machine"
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/standby"
+	"shardkv/internal/wire"
+)
+
+// The routes of a standby. Both take POST.
+const (
+	PathRole  = "/v1/standby/role"  // RoleRequest -> Site
+	PathApply = "/v1/standby/apply" // see AppendApply
+)
+
+// RoleRequest reads the states of all shards, or with Next replaces them. After an error, any of them may be replaced.
+type RoleRequest struct {
+	Cluster string         `json:"cluster,omitempty"` // its id, which a change needs
+	Terms   []uint64       `json:"terms,omitempty"`   // that each shard must have
+	Next    standby.Shards `json:"next,omitempty"`
+	Empty   Replaced       `json:"empty,omitempty"`
+}
+
+// Command returns the write for one shard.
+func (req RoleRequest) Command(s shard.ID) kv.Command {
+	empty := kv.DBSet(req.Empty[s])
+	if req.Empty[s] == AllDatabases {
+		empty = kv.FirstDatabases(kv.Databases)
+		empty.Add(kv.FunctionDB)
+	}
+	return machine.RoleCommand(req.Terms[s], req.Next[s], empty)
+}
+
+// Site describes a cluster as a primary or a standby.
+type Site struct {
+	Cluster  string          `json:"cluster"`
+	Nodes    []string        `json:"nodes"` // as in a Cut
+	Families *shard.Families `json:"key_families,omitempty"`
+	Followed bool            `json:"followed"`         // `backup follow` has been heard in time
+	Shards   standby.Shards  `json:"shards,omitempty"` // none below cluster version 8, or after a change
+}
+
+// AppendApply appends the start of a request to PathApply. Records follow, of which those of one key are consecutive.
+// A request that has failed may still take effect until the term is raised.
+func AppendApply(b []byte, cluster string, term uint64) []byte {
+	return wire.AppendUvarints(wire.AppendString(b, cluster), term)
+}
+
+// ReadApply reads a request to PathApply.
+func ReadApply(body []byte) (cluster string, term uint64, records []byte, err error) {
+	r := wire.NewReader(body)
+	return r.String(), r.Uvarint(), r.Rest(), r.Err()
+}
+
+// ApplyCommand returns the write that applies a record of any form at a standby.
+func (rec *Record) ApplyCommand(term uint64) (kv.Command, error) {
+	piece := kv.Piece{Type: rec.Type, ExpireAt: rec.ExpireAt, First: rec.Offset == 0 && rec.Form != Patch, Sorted: rec.Form != Plain}
+	items, err := rec.DecodeItems()
+	if rec.Form == Keyed {
+		items = slices.DeleteFunc(items, func(item [][]byte) bool { return len(item) <= 1 }) // as of a torn key
+		piece.Sorted = rec.Type.KeepsSortKeys()
+	}
+	for i := range items {
+		if rec.Form == Keyed && !piece.Sorted {
+			items[i] = items[i][1:]
+		} else if rec.Form == Plain && rec.Type == kv.List {
+			items[i] = append(items[i], strconv.AppendInt(nil, rec.Offset+int64(i), 10))
+		}
+	}
+	return kv.ApplyCommand(term, rec.DB, rec.Key, piece, items), err
+}

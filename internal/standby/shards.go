@@ -1,0 +1,179 @@
+package standby
+
+import "slices"
+
+// Shards has the state of each shard of a cluster. Its methods that return Shards give the next
+// states, all in one new term, and leave the receiver as it is.
+type Shards []State
+
+func (all Shards) has(role Role) bool {
+	return slices.ContainsFunc(all, func(s State) bool { return s.Role == role })
+}
+
+// Role returns that of the cluster. The shards differ if a change was interrupted, or after a recovery.
+func (all Shards) Role() Role {
+	switch {
+	case all.has(Deposed):
+		return Deposed
+	case all.has(Promoting):
+		return Promoting
+	case all.opened():
+		return Primary
+	case all.has(Demoted) && !all.has(Primary):
+		return Demoted
+	case all.has(Standby) && !all.has(Demoted): // An open shard was lost, and is reloaded.
+		return Standby
+	}
+	return Primary
+}
+
+// HasWrites says whether a shard may have writes of clients that its point lacks.
+func (all Shards) HasWrites() bool { return all.opened() || all.has(Demoted) || all.has(Deposed) }
+
+// opened says whether a shard has been opened, as opposed to being new.
+func (all Shards) opened() bool {
+	return slices.ContainsFunc(all, func(s State) bool { return !s.Closed() && s.Term > 0 })
+}
+
+// AnyClosed says whether a shard refuses clients.
+func (all Shards) AnyClosed() bool { return slices.ContainsFunc(all, State.Closed) }
+
+// Term returns the highest.
+func (all Shards) Term() (term uint64) {
+	for _, s := range all {
+		term = max(term, s.Term)
+	}
+	return term
+}
+
+// Oldest returns the point after which the shards need all others. It is zero if they need a full one.
+func (all Shards) Oldest() Point {
+	oldest := all[0].Point
+	for _, s := range all {
+		if s.Point.Number < oldest.Number {
+			oldest = s.Point
+		}
+	}
+	return oldest
+}
+
+// Newest returns the newest point of which a shard may have records. A run must at least reach it.
+func (all Shards) Newest() (newest Point) {
+	for _, s := range all {
+		for _, p := range []Point{s.Point, s.Run.Target} {
+			if p.Number > newest.Number {
+				newest = p
+			}
+		}
+	}
+	return newest
+}
+
+// Whole says whether all shards have the same point, and nothing of a later one.
+func (all Shards) Whole() bool {
+	return !slices.ContainsFunc(all, func(s State) bool {
+		return s.Point.Number == 0 || s.Point != all[0].Point || s.Run != Run{}
+	})
+}
+
+// Progress returns the run that all shards are in and the steps that all have done, or zeros.
+func (all Shards) Progress() (run Run, steps int) {
+	run = all[0].Run
+	steps = all[0].Steps
+	for _, s := range all {
+		if s.Run != run {
+			return Run{}, 0
+		}
+		steps = min(steps, s.Steps)
+	}
+	return run, steps
+}
+
+func (all Shards) next(change func(*State)) Shards {
+	term := all.Term()&^1 + 2 // see State.Recovered
+	next := slices.Clone(all)
+	for i := range next {
+		change(&next[i])
+		next[i].Term = term
+	}
+	return next
+}
+
+// Become gives all shards a closed role, and keeps their points.
+func (all Shards) Become(role Role) Shards { return all.next(func(s *State) { s.Role = role }) }
+
+// Discard makes a standby that needs a full point.
+func (all Shards) Discard() Shards { return all.next(func(s *State) { *s = State{Role: Standby} }) }
+
+// Demote closes a primary. A final point that is not zero must be of a cut that followed these states.
+func (all Shards) Demote(final Point) Shards {
+	return all.next(func(s *State) { *s = State{Role: Demoted, Point: s.Point, Run: Run{Target: final}} })
+}
+
+// Final returns the point that the demoted shards were saved as, or zero. The destination may lack it.
+func (all Shards) Final() (final Point) {
+	for _, s := range all {
+		if s.Role != Demoted {
+			continue
+		}
+		if s.Run.Target == (Point{}) || final != (Point{}) && s.Run.Target != final {
+			return Point{}
+		}
+		final = s.Run.Target
+	}
+	return final
+}
+
+// Settle makes a standby of a demoted cluster, once the destination has its final point.
+func (all Shards) Settle() Shards {
+	return all.next(func(s *State) {
+		if s.Role == Demoted {
+			*s = State{Role: Standby, Point: s.Run.Target}
+		}
+	})
+}
+
+// Advance records the steps of a run that are done. With 0 steps it begins the run, and the same
+// change must empty what the run's points replace.
+func (all Shards) Advance(run Run, steps int) Shards {
+	role := all.Role()
+	return all.next(func(s *State) {
+		s.Role = role
+		s.Run = run
+		s.Steps = steps
+		if run.Reload {
+			s.Point = Point{}
+		}
+	})
+}
+
+// Finish ends a run.
+func (all Shards) Finish(run Run) Shards {
+	role := all.Role()
+	return all.next(func(s *State) { *s = State{Role: role, Point: run.Target} })
+}
+
+// Open opens all shards.
+func (all Shards) Open() Shards { return all.next(func(s *State) { *s = State{Point: s.Point} }) }
+
+// Owner is what a destination says of the clusters that have saved points there.
+type Owner struct {
+	Cluster string           // the present one
+	Final   bool             // the newest point is its final one
+	Former  map[string]int64 // the time of the last point of each earlier one
+}
+
+// Knows says whether a cluster's points belong to the destination's history.
+func (o Owner) Knows(cluster string) bool {
+	_, former := o.Former[cluster]
+	return former || o.Cluster == cluster
+}
+
+// NeedsForce says whether another cluster may still be open for the destination.
+func (o Owner) NeedsForce(cluster string) bool { return o.Cluster != cluster && !o.Final }
+
+// Deposes says whether another cluster has taken the destination since this one last opened.
+// One that has opened without the destination has no such point there.
+func (o Owner) Deposes(cluster string, all Shards) bool {
+	return o.Cluster != cluster && o.Former[cluster] > all.Oldest().Time
+}

@@ -1,0 +1,111 @@
+// Package standby has the rules by which a cluster is closed, applies restore points and opens again.
+// Each shard stores a State, and replaces it only by compare-and-swap on its term. All decisions are
+// functions of the states of all shards, so any step can be interrupted and decided again.
+//
+// It is pure, and knows nothing of keys or of how points are stored. DESIGN.md has the protocol.
+package standby
+
+import (
+	"math"
+
+	"shardkv/internal/wire"
+)
+
+// Role is what a shard does. Its numbers are part of the log's format.
+type Role uint8
+
+// All roles but Primary are closed to clients.
+const (
+	Primary   Role = iota
+	Demoted        // it has writes that a final point has yet to save
+	Standby        // it applies points
+	Promoting      // it applies points for a promotion, and `backup follow` keeps away
+	Deposed        // it has writes that no point has, and another cluster owns the destination
+	roles
+)
+
+// Point names a restore point. The zero value is none.
+type Point struct {
+	Number  int64  `json:"number"`
+	ID      string `json:"id"`
+	Time    int64  `json:"time"`    // ms since the Unix epoch
+	Cluster string `json:"cluster"` // that has saved it
+}
+
+// Run is the application of the consecutive points from First to Target.
+type Run struct {
+	First  int64 `json:"first"`
+	Target Point `json:"target"`
+	Reload bool  `json:"reload"` // First is a full point
+}
+
+// State is that of one shard. The zero value is open, and has never been closed.
+type State struct {
+	Role Role   `json:"role,omitzero"`
+	Term uint64 `json:"term,omitzero"` // rises with each change
+	// Point is the last that the shard has applied whole. A primary keeps the one at which it opened.
+	Point Point `json:"point,omitzero"`
+	// Run is under way, and Steps of it are done. A Demoted shard has its final point as the Target.
+	Run   Run `json:"run,omitzero"`
+	Steps int `json:"steps,omitzero"`
+}
+
+// Closed says whether the shard refuses clients.
+func (s State) Closed() bool { return s.Role != Primary }
+
+// Applies says whether the shard takes the records of a term.
+func (s State) Applies(term uint64) bool { return s.follows() && s.Term == term }
+
+func (s State) follows() bool { return s.Role == Standby || s.Role == Promoting }
+
+// PointTime returns the time of the point that a closed shard holds whole, or 0.
+func (s State) PointTime() int64 {
+	if !s.follows() {
+		return 0
+	}
+	return s.Point.Time
+}
+
+// recoveryTerms is more terms than a recovery can undo.
+const recoveryTerms = 1 << 32
+
+// Recovered returns the state after a recovery, which may have lost acknowledged records.
+// Its term is odd, which that of no run is, and so ends the run of whoever has sent them.
+func (s State) Recovered() State {
+	s.Term = (s.Term + recoveryTerms) | 1
+	return s
+}
+
+// Append appends the encoding of s.
+func (s State) Append(b []byte) []byte {
+	b = wire.AppendUvarints(b, uint64(s.Role), s.Term, uint64(s.Run.First), uint64(s.Steps))
+	return wire.AppendBool(s.Run.Target.append(s.Point.append(b)), s.Run.Reload)
+}
+
+// ReadState reads what Append wrote.
+func ReadState(r *wire.Reader) (s State) {
+	s.Role = Role(r.Int(int(roles - 1)))
+	s.Term = r.Uvarint()
+	s.Run.First = int64(r.Int(math.MaxInt))
+	s.Steps = r.Int(math.MaxInt)
+	s.Point = readPoint(r)
+	s.Run.Target = readPoint(r)
+	s.Run.Reload = r.Bool()
+	return s
+}
+
+// maxID bounds the bytes of the ids of a point and of a cluster.
+const maxID = 128
+
+func (p Point) append(b []byte) []byte {
+	b = wire.AppendUvarints(b, uint64(p.Number), uint64(p.Time))
+	return wire.AppendString(wire.AppendString(b, p.ID), p.Cluster)
+}
+
+func readPoint(r *wire.Reader) Point {
+	p := Point{Number: int64(r.Int(math.MaxInt)), Time: int64(r.Int(math.MaxInt)), ID: r.String(), Cluster: r.String()}
+	if max(len(p.ID), len(p.Cluster)) > maxID {
+		r.Fail("the id of a point or its cluster has more than %d bytes", maxID)
+	}
+	return p
+}
