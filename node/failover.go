@@ -36,18 +36,30 @@ func (n *Node) openSentinel(context.Context) error {
 		Self: sentinel.Node{ID: n.dir.Node(), Name: n.cfg.Name, Addr: n.cfg.Advertise.Client},
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
-		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) },
+		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) && !n.isStandby() },
 		Evict:  n.evictClients, ComparesPollers: n.comparesPollers,
 	})
 	return nil
 }
 
+func (n *Node) isStandby() bool { return n.started.Load() && n.backups.IsStandby() }
+
+// evictClients closes all connections of a former master. At a standby, which may stay one for years,
+// it does so only once.
 func (n *Node) evictClients(wasMaster bool) {
-	if wasMaster {
+	if wasMaster && (!n.isStandby() || n.firstEvictionAtStandby()) {
 		n.redis.CloseClients()
 	} else {
 		n.redis.CloseSentinelClients()
 	}
+}
+
+// firstEvictionAtStandby says whether the cluster has closed since the last eviction. Those of one
+// closure follow each other within seconds.
+func (n *Node) firstEvictionAtStandby() bool {
+	const evictionGap = 3500 // ms
+	now := n.clock.Now()
+	return now-n.evictedAt.Swap(now) > evictionGap
 }
 
 // otherSentinelPorts returns the other nodes that report a Sentinel port, at that address.

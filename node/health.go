@@ -39,8 +39,16 @@ func (c cluster) NodeReady() error {
 	return n.storedUsers.Ready(n.ctx)
 }
 
-// ClientReady returns nil unless this node is cut off or shutting down.
+// ClientReady returns nil unless this node is cut off, shutting down or part of a standby.
 func (c cluster) ClientReady() error {
+	if c.n.isStandby() {
+		return errors.New("this cluster is a standby")
+	}
+	return c.connected()
+}
+
+// connected returns nil unless this node is cut off or shutting down.
+func (c cluster) connected() error {
 	if err := c.n.clientReady(); err != nil {
 		return err
 	}
@@ -54,7 +62,7 @@ func (c cluster) VoterReady() error {
 		return errors.New("this node is starting")
 	}
 	view := reach.View{ID: n.dir.Node(), Name: n.cfg.Name, Table: n.peers.Table(), Registry: n.peers.Registry()}
-	return cmp.Or(c.ClientReady(), n.votes.Check(view))
+	return cmp.Or(c.connected(), n.votes.Check(view))
 }
 
 // Ready returns nil once this node can serve clients. After that, a group without a leader

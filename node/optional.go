@@ -25,6 +25,7 @@ var (
 	_ optional.KeyRestorer                   = (*backups.Service)(nil)
 	_ optional.SettingsRestorer              = (*backups.Service)(nil)
 	_ optional.FunctionRestorer              = (*backups.Service)(nil)
+	_ optional.Standby                       = (*backups.Service)(nil)
 	_ optional.CacheResizer                  = (*caches.Service)(nil)
 	_ optional.HourMonitor[api.TrafficPoint] = (*traffic.Service)(nil)
 	_ optional.PollWatcher                   = (*sentinel.Service)(nil)

@@ -148,6 +148,10 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	s := c.Service.Status(ctx)
 	asking.Wait()
 	s.LastBackup = lastBackup
+	s.Standby = c.n.backups.Standby()
+	if s.Standby != nil && s.Standby.Problem != "" {
+		s.Problems = append(s.Problems, "the standby cannot go on: "+s.Standby.Problem)
+	}
 	s.Caches = caches
 	s.Warnings = slices.Concat(warnings, cacheWarnings, c.n.userWarnings(s.Members), s.Warnings)
 	return s

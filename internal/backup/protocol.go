@@ -72,6 +72,8 @@ type Cut struct {
 
 	// Only to PathRelease: with Saved, the seconds after which the next restore point is overdue. -1 says that none is expected.
 	NextWithin int64 `json:"next_within,omitempty"`
+	// Problem goes with NextWithin, and says why a standby cannot go on.
+	Problem string `json:"problem,omitempty"`
 
 	Idle  bool `json:"idle,omitempty"`  // only to PathRenew: the cut has not been read for minutes
 	Saved bool `json:"saved,omitempty"` // only to PathRelease: a whole backup of this Time is stored

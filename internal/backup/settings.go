@@ -32,6 +32,8 @@ type SettingsRequest struct {
 	Replace bool `json:"replace"`
 	// KeysFollow defers the caches that could evict a key, even if the present keys fit.
 	KeysFollow bool `json:"keys_follow,omitempty"`
+	// Exact gives a standby these settings and no others, since cluster version 8.
+	Exact bool `json:"exact,omitempty"`
 }
 
 // SettingsAnswer is the answer of PathSettings.

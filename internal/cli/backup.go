@@ -29,7 +29,7 @@ func (c *command) backup() *ucli.Command {
 	return &ucli.Command{Name: "backup", Usage: "create, verify and restore backups", Subcommands: []*ucli.Command{
 		backupCommand("create", "DEST", "save all keys as of one instant, while the cluster serves", create,
 			&ucli.BoolFlag{Name: "partial", Usage: "if a group is down, save the other shards and record which are missing"}, skipCachesFlag()),
-		backupCommand("follow", "DEST", "keep saving restore points, each with what changed; --addr may list several nodes", c.withRetry(c.followBackup),
+		backupCommand("follow", "DEST", "keep saving restore points, or at a standby applying them; --addr may list several nodes", c.withRetry(c.followBackup),
 			&ucli.GenericFlag{Name: "every", Usage: "save a point every `DURATION`, 1s or more", Value: new(duration(time.Minute)), DefaultText: "1m"},
 			&ucli.GenericFlag{Name: "keep", Usage: "keep the points of the last `DURATION`", Value: new(duration(168 * time.Hour)), DefaultText: "168h"},
 			&ucli.BoolFlag{Name: "retry", Usage: "do not exit but keep trying, also while no node answers or DEST belongs to another cluster"},
@@ -167,6 +167,8 @@ func (c *client) postBackup(ctx context.Context, path string, in, out any) error
 		return fmt.Errorf("%s runs a release without --functions: upgrade that node, or name an upgraded one with --addr", c.addr)
 	case refused.status == http.StatusNotFound && path == backup.PathSettings:
 		return fmt.Errorf("%s runs a release without --settings: upgrade that node, or name an upgraded one with --addr", c.addr)
+	case refused.status == http.StatusNotFound && path == backup.PathRole:
+		return archive.ErrNoStandby
 	case refused.status == http.StatusNotFound:
 		return fmt.Errorf("%s runs a release without backups: upgrade every node, then run shardkv upgrade finalize", c.addr)
 	case refused.status == http.StatusServiceUnavailable:

@@ -62,7 +62,10 @@ func (f *failover) post(ctx context.Context, path string, in, out any) error {
 		if cut, ok := out.(*backup.Cut); ok && err == nil {
 			err = f.learn(turn.addr, cut)
 		}
-		if err == nil || nodes == 1 && turn.addr == f.first.addr || errors.Is(ctx.Err(), context.Canceled) {
+		if site, ok := out.(*backup.Site); ok && err == nil {
+			err = f.learn(turn.addr, &backup.Cut{Cluster: site.Cluster, Nodes: site.Nodes})
+		}
+		if err == nil || errors.Is(err, archive.ErrNoStandby) || nodes == 1 && turn.addr == f.first.addr || errors.Is(ctx.Err(), context.Canceled) {
 			return err
 		}
 		f.moveOn(turn)
@@ -72,6 +75,9 @@ func (f *failover) post(ctx context.Context, path string, in, out any) error {
 		}
 		if isRefusal(err) {
 			return err
+		}
+		if path == backup.PathApply { // Only its caller can repeat it safely.
+			return archive.Transient{Err: err, InDoubt: true}
 		}
 		firstErr = cmp.Or(firstErr, err)
 		if tried >= nodes {

@@ -113,7 +113,7 @@ func (c *command) app() *ucli.App {
 		Commands: []*ucli.Command{
 			c.initCluster(), c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.hotkeys(), c.migrations(), c.config(), c.locate(),
 			c.space(), c.inspect(), c.slowlog(), c.clients(), c.events(),
-			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.rebalance(), c.cache(), c.upgrade(), c.backup(), c.importRedis(), c.exportRedis(), c.tls(), c.check(), c.completion(), c.version(),
+			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.rebalance(), c.cache(), c.upgrade(), c.backup(), c.standby(), c.importRedis(), c.exportRedis(), c.tls(), c.check(), c.completion(), c.version(),
 		},
 		Action:         func(*ucli.Context) error { return usagef("no command; `shardkv --help` lists them") },
 		OnUsageError:   func(_ *ucli.Context, err error, _ bool) error { return usagef("%v", err) },

@@ -104,6 +104,7 @@ func statusText(s api.Status, now time.Time) string {
 	}
 	fmt.Fprintf(&b, "\ncluster %s (%s), %s shards, config %d, version %d\n", s.Cluster.Name, id, number(s.Cluster.Shards), s.Config.Num,
 		max(s.Cluster.Version, 1)) // the first release reports none
+	b.WriteString(standbyText(s.Standby))
 	if last, err := time.Parse(time.RFC3339, s.LastBackup); err == nil {
 		fmt.Fprintf(&b, "last backup %s, %s ago\n", s.LastBackup, timespan.Format(max(now.Sub(last), 0).Truncate(time.Second)))
 	}

@@ -27,7 +27,7 @@ type Backups interface {
 }
 
 // unlogged has the admin routes that only continue a logged action, many times over.
-var unlogged = map[string]bool{backup.PathPage: true, backup.PathRenew: true, backup.PathLookup: true, backup.PathLoad: true}
+var unlogged = map[string]bool{backup.PathPage: true, backup.PathRenew: true, backup.PathLookup: true, backup.PathLoad: true, backup.PathRole: true, backup.PathApply: true}
 
 // handleBackups adds the routes of b, which may be nil.
 func handleBackups(mux *http.ServeMux, b Backups) {
@@ -41,6 +41,10 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	mux.Handle(backup.PathMarker, bulkRoute(b.Marker))
 	mux.Handle(backup.PathLoad, bulkRoute(b.Load))
 	mux.Handle(backup.PathLookup, bulkRoute(b.Lookup))
+	if s, ok := b.(optional.Standby); ok {
+		mux.Handle(backup.PathRole, bulkRoute(s.Role))
+		mux.Handle(backup.PathApply, bulkRoute(s.Apply))
+	}
 	if k, ok := b.(optional.KeyRestorer); ok {
 		mux.Handle(backup.PathKeys, keysRoute(k))
 	}

@@ -24,6 +24,9 @@ type catalog struct {
 	Oldest   int64  `json:"oldest"`   // points with lower numbers are pruned
 	Newest   string `json:"newest"`   // the name of a manifest, so that its loss is noticed
 
+	// Former has the time in ms of the last point of each cluster that a promotion has replaced. Since format 6.
+	Former map[string]int64 `json:"former,omitempty"`
+
 	InSeries bool   `json:"in_series,omitempty"` // the newest catalog is in catalogsDir, and manifest.json only a copy
 	Replaces string `json:"replaces,omitempty"`  // the checksum of a manifest.json that is older than the series
 }

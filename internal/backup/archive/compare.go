@@ -52,10 +52,15 @@ func (c *comparison) keyHash(rec backup.Record) uint64 {
 	return maphash.Comparable(c.seed, rec.Name())
 }
 
-func (c *comparison) add(rec backup.Record, file int64) error {
+// skip is add for a record without items that count, and leaves no digest.
+func (c *comparison) skip(rec backup.Record) {
 	if rec.Offset == 0 {
 		c.sum = maphash.Comparable(c.seed, [2]int64{int64(rec.Type), rec.ExpireAt})
 	}
+}
+
+func (c *comparison) add(rec backup.Record, file int64) error {
+	c.skip(rec)
 	items, err := rec.DecodeItems()
 	for i, item := range items {
 		if kv.Expired(kv.Value{ExpireAt: rec.FieldExpiry(item)}, c.now) {

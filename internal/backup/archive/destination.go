@@ -26,13 +26,13 @@ type destination struct {
 	swept   int64   // no file of a lower number is left; only for the goroutine that prunes
 }
 
-// openDestination also returns the newest point, or the zero Point.
-func openDestination(ctx context.Context, s Storage) (*destination, Point, error) {
+// openDestination also returns the newest point, or the zero Point. With force it takes the lock from a living follower.
+func openDestination(ctx context.Context, s Storage, force bool) (*destination, Point, error) {
 	// The first look spares a plain backup the lock file.
 	if _, err := readForFollower(ctx, s); err != nil {
 		return nil, Point{}, err
 	}
-	l, err := s.lock(ctx)
+	l, err := s.lock(ctx, force)
 	if err != nil {
 		return nil, Point{}, err
 	}
@@ -102,6 +102,21 @@ func (d *destination) claim(ctx context.Context, cluster string) error {
 	err := d.replaceCatalog(ctx)
 	d.claimed = err == nil
 	return err
+}
+
+// takeOver is claim for a cluster that is promoted. The catalog's format keeps older releases away,
+// whose followers would not close their cluster.
+func (d *destination) takeOver(ctx context.Context, cluster string, newest Point) error {
+	if former := d.catalog.Cluster; former != cluster {
+		if d.catalog.Former == nil {
+			d.catalog.Former = map[string]int64{}
+		}
+		d.catalog.Former[former] = newest.Time.UnixMilli()
+	}
+	d.catalog.Version = withCopies
+	d.catalog.Cluster = cluster
+	d.catalog.Newest = newest.name()
+	return d.claim(ctx, cluster)
 }
 
 // replaceCatalog also works on a full disk, since pruning needs it. The caller holds d.mu.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
+	"shardkv/internal/standby"
 )
 
 const (
@@ -28,16 +29,16 @@ const (
 // Schedule says how often Follow saves a point, and how far back the points must reach.
 type Schedule struct{ Every, Keep time.Duration }
 
-// Follow saves and prunes restore points until ctx ends, and calls saved with each. Once it has
-// opened the destination, it fails only if that belongs to another follower or cluster.
-func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)) error {
+// followAsPrimary saves and prunes restore points until ctx ends, the cluster's role changes, or the
+// destination belongs to another follower or cluster. It also says whether the destination had been this follower's.
+func followAsPrimary(ctx context.Context, o Options, schedule Schedule, saved func(Point)) (claimed bool, err error) {
 	w, err := OpenWriter(ctx, o)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer w.Close()
 	w.every = schedule.Every
-	f := follower{Writer: w, Schedule: schedule}
+	f := follower{Writer: w, Schedule: schedule, warner: warner{say: o.Warn}}
 	f.chainStart = w.chain.began
 	defer f.awaitPruning()
 	ctx, cancel := context.WithCancel(ctx)
@@ -48,23 +49,58 @@ func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)
 		p, err := f.save(ctx)
 		var pause time.Duration
 		switch {
+		case err == nil && w.parent.manifest.Final:
+			saved(p)
+			return true, errRoleChanged
 		case err == nil:
 			p = f.copyIfDue(ctx, p, start)
 			saved(p)
 			f.notePoint(p, start)
 			pause = f.Every - time.Since(start)
 			backoff = firstBackoff
-		case isConflict(err):
-			return err
+		case isConflict(err), errors.Is(err, errRoleChanged):
+			return w.dest.claimed, err
 		case ctx.Err() != nil:
-			return nil
+			return true, nil
 		default:
 			f.warn(fmt.Sprintf("no restore point was saved, trying again: %v", err))
 			pause = min(backoff, f.Every)
 			backoff = min(2*backoff, maxBackoff)
 		}
 		f.startPruning(ctx)
-		wake.Sleep(ctx, pause)
+		f.pause(ctx, pause)
+	}
+	return true, nil
+}
+
+// pause ends early once the cluster is closed, since its clients wait for the final point.
+func (f *follower) pause(ctx context.Context, d time.Duration) {
+	end := time.Now().Add(d)
+	for wake.Sleep(ctx, min(time.Until(end), rolePoll)) && time.Now().Before(end) {
+		if f.demoted != nil {
+			return
+		}
+		asking, cancel := context.WithDeadline(ctx, end)
+		s, err := f.o.readSite(asking)
+		cancel()
+		if err == nil && s.Shards.Role() != standby.Primary {
+			return
+		}
+	}
+}
+
+// readRole precedes a cut. It finds out whether that is final, or must not be saved.
+func (f *follower) readRole(ctx context.Context) error {
+	s, err := f.o.readSite(ctx)
+	switch {
+	case err != nil:
+		return err
+	case !s.saves():
+		return errRoleChanged
+	}
+	f.demoted = nil
+	if s.Shards.Role() == standby.Demoted {
+		f.demoted = s
 	}
 	return nil
 }
@@ -83,14 +119,18 @@ type follower struct {
 	copyBackoff time.Duration // 0 unless the last full copy has failed
 	nextCopy    time.Time     // none begins before
 
-	warning       string // the last one
-	warnedAt      time.Time
+	warner
 	warnedVersion bool
 }
 
 // save adds the next point. It first collects the results of a full copy and of pruning, which may
 // have found the present chain damaged.
 func (f *follower) save(ctx context.Context) (Point, error) {
+	if f.pending == nil {
+		if err := f.readRole(ctx); err != nil {
+			return Point{}, err
+		}
+	}
 	select {
 	case result := <-f.pruning:
 		f.notePruning(result)
@@ -232,10 +272,17 @@ func (f *follower) awaitPruning() {
 	}
 }
 
-func (f *follower) warn(line string) {
-	if line != f.warning || time.Since(f.warnedAt) >= repeatWarning {
-		f.warning = line
-		f.warnedAt = time.Now()
-		f.o.Warn(line)
+// warner leaves out a warning that it has just given.
+type warner struct {
+	say  func(string)
+	last string
+	at   time.Time
+}
+
+func (w *warner) warn(line string) {
+	if line != w.last || time.Since(w.at) >= repeatWarning {
+		w.last = line
+		w.at = time.Now()
+		w.say(line)
 	}
 }

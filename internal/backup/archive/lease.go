@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	leaseRenewal = 4 * time.Second
-	leaseTerm    = 12 * time.Second // the holder may write for so long after a renewal began
-	leaseExpiry  = 15 * time.Second // another follower takes a lease that it saw unchanged for so long
-	leasePoll    = time.Second
-	maxLease     = 256 // bytes
+	leaseRenewal   = 4 * time.Second
+	leaseTerm      = 12 * time.Second // the holder may write for so long after a renewal began
+	leaseExpiry    = 15 * time.Second // another follower takes a lease that it saw unchanged for so long
+	leasePoll      = time.Second
+	forcedAttempts = 5   // to take a lease, each of which a renewal may overtake
+	maxLease       = 256 // bytes
 
 	leasesDir = "leases/"
 	// released ends the label of a lease that its holder has given up.
@@ -38,17 +39,14 @@ type lease struct {
 	renewing sync.WaitGroup
 }
 
-func acquireLease(ctx context.Context, s Storage) (lock, error) {
+func acquireLease(ctx context.Context, s Storage, force bool) (lock, error) {
 	l := &lease{storage: s, id: rand.Text(), writing: make(chan struct{}, 1)}
-	expired, err := l.awaitExpiry(ctx)
+	held, err := l.take(ctx, force)
+	for attempt := 1; force && isConflict(err) && attempt < forcedAttempts; attempt++ {
+		_, err = l.take(ctx, force)
+		held = true
+	}
 	if err != nil {
-		return nil, err
-	}
-	if err := l.write(ctx, expired, l.id); err != nil {
-		return nil, err
-	}
-	wake.Sleep(ctx, leasePoll) // of followers that start together, the one that is listed first wins
-	if _, err := l.check(ctx); err != nil {
 		return nil, err
 	}
 	if _, err := s.get(ctx, lockName, maxLease); err == nil {
@@ -60,7 +58,31 @@ func acquireLease(ctx context.Context, s Storage) (lock, error) {
 			_ = l.renew(ctx) // guard reports a term that has ended
 		}
 	})
+	if held && !wake.Sleep(ctx, leaseExpiry) {
+		l.stop() // It is not released, so that the next attempt waits too.
+		l.renewing.Wait()
+		return nil, ctx.Err()
+	}
 	return l, nil
+}
+
+// take adds a lease, and says whether the term of another follower may still run.
+func (l *lease) take(ctx context.Context, force bool) (held bool, err error) {
+	var old, holder string
+	if force {
+		old, holder, err = l.holders(ctx)
+	} else {
+		old, err = l.awaitExpiry(ctx)
+	}
+	if err != nil {
+		return false, err
+	}
+	if err := l.write(ctx, old, l.id); err != nil {
+		return false, err
+	}
+	wake.Sleep(ctx, leasePoll) // of followers that start together, the one that is listed first wins
+	_, err = l.check(ctx)
+	return holder != "", err
 }
 
 func (l *lease) series() series { return series{l.storage, leasesDir} }

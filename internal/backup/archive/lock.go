@@ -7,8 +7,10 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 
 	"shardkv/internal/base/durable"
+	"shardkv/internal/base/wake"
 )
 
 const (
@@ -44,12 +46,34 @@ type fileLock struct {
 	file *os.File
 }
 
-func (f folder) lock(context.Context) (lock, error) {
+func (f folder) lock(ctx context.Context, force bool) (lock, error) {
 	if err := durable.MkdirAll(string(f), 0o700); err != nil {
 		return nil, err
 	}
 	l := &fileLock{folder: f}
-	return l, l.acquire()
+	err := l.acquire()
+	if !force || !isConflict(err) {
+		return l, err
+	}
+	for isConflict(err) && ctx.Err() == nil { // The holder locks a new file too, if it is faster.
+		_ = os.Remove(f.path(lockName))
+		err = l.acquire()
+	}
+	for start := time.Now(); err == nil && time.Since(start) < leaseExpiry; {
+		unlock, idle := f.flock(syscall.LOCK_EX)
+		unlock()
+		if idle || !wake.Sleep(ctx, retryPause) {
+			break
+		}
+	}
+	return l, err
+}
+
+// flock locks the folder itself, if it can at once. A follower shares that lock while it writes, so that
+// whoever takes its lock file by force can wait for the write to end.
+func (f folder) flock(how int) (unlock func(), ok bool) {
+	dir, err := os.Open(string(f))
+	return func() { dir.Close() }, err == nil && syscall.Flock(int(dir.Fd()), how|syscall.LOCK_NB) == nil
 }
 
 // acquire locks the file that has the lock's name now. That changes when a follower ends,
@@ -88,6 +112,8 @@ func (l *fileLock) held() bool {
 }
 
 func (l *fileLock) guard(ctx context.Context, fn func(context.Context) error) error {
+	unlock, _ := l.folder.flock(syscall.LOCK_SH)
+	defer unlock()
 	if err := l.acquire(); err != nil {
 		return err
 	}

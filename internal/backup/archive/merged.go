@@ -91,15 +91,7 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 	}
 	m.Summary = m.chain[0].Summary
 	m.ofPoint = p.number > 0
-	m.Bytes, m.StoredBytes = 0, 0
-	for i, point := range m.chain {
-		m.Bytes += point.Bytes
-		m.StoredBytes += point.StoredBytes
-		for _, f := range point.Files {
-			m.files = append(m.files, f)
-			m.points = append(m.points, i)
-		}
-	}
+	m.listFiles()
 	hint := hintDamage
 	if m.ofPoint {
 		hint = hintDamagedPoint
@@ -122,6 +114,18 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 		m.close()
 	}
 	return err
+}
+
+func (m *merged) listFiles() {
+	m.Bytes, m.StoredBytes = 0, 0
+	for i, point := range m.chain {
+		m.Bytes += point.Bytes
+		m.StoredBytes += point.StoredBytes
+		for _, f := range point.Files {
+			m.files = append(m.files, f)
+			m.points = append(m.points, i)
+		}
+	}
 }
 
 func (m *merged) close() {

@@ -58,6 +58,9 @@ type lineage struct {
 	Base     int64  `json:"base,omitempty"`     // the number of the newest full point that was finished before
 	Previous string `json:"previous,omitempty"` // the name of the manifest before this one
 
+	// Final says that the cluster was closed, so that another may be promoted. Since format 6.
+	Final bool `json:"final,omitempty"`
+
 	// Only increments have these. Their parent is the previous point.
 	ParentChecksum string          `json:"parent_checksum,omitempty"`
 	Replaced       backup.Replaced `json:"replaced,omitempty"`

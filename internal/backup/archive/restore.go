@@ -177,9 +177,9 @@ func (r restore) requireAtMost(ctx context.Context, keys int64) error {
 	})
 }
 
-func (r restore) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.Record) error) error {
+func (o Options) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.Record) error) error {
 	for _, src := range cut.Sources {
-		if err := r.eachPage(ctx, cut, src, func(page backup.Page, _ uint) error { return backup.EachRecord(page.Records, fn) }); err != nil {
+		if err := o.eachPage(ctx, cut, src, func(page backup.Page, _ uint) error { return backup.EachRecord(page.Records, fn) }); err != nil {
 			return err
 		}
 	}

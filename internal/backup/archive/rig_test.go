@@ -51,7 +51,9 @@ func (s *memStorage) do(ctx context.Context, op func() error) error {
 
 func (s *memStorage) path(name string) string { return "mem/" + name }
 
-func (s *memStorage) lock(ctx context.Context) (lock, error) { return acquireLease(ctx, s) }
+func (s *memStorage) lock(ctx context.Context, force bool) (lock, error) {
+	return acquireLease(ctx, s, force)
+}
 
 func (s *memStorage) list(ctx context.Context, dir string) (names []string, err error) {
 	err = s.do(ctx, func() error {

@@ -146,7 +146,9 @@ func (b *bucket) remove(ctx context.Context, name string) error {
 	})
 }
 
-func (b *bucket) lock(ctx context.Context) (lock, error) { return acquireLease(ctx, b) }
+func (b *bucket) lock(ctx context.Context, force bool) (lock, error) {
+	return acquireLease(ctx, b, force)
+}
 
 // do repeats an operation after transient failures, and names the object in its error.
 // The library does not retry a body that is cut.

@@ -142,18 +142,22 @@ func (m *merged) restoreOtherSettings(ctx context.Context, replace bool) error {
 		m.Warn(errNoSettings.Error())
 		return nil
 	}
-	if s.UsersDenied {
-		m.Warn("the backup lacks the stored users, since its login could not run ACL LIST: repeat ACL SETUSER")
-	}
-	if s.Unconfirmed {
-		m.Warn("the settings were saved while the ctrler did not answer, and may be missing or old: check ACL LIST, CONFIG GET notify-keyspace-events and `shardkv cache list`")
-	}
+	m.warnOfSavedSettings(s)
 	if err := m.sendCaches(ctx, m.deferredCaches); err != nil {
 		return err
 	}
 	others := backup.Settings{Cluster: s.Cluster, Users: s.Users, Events: s.Events}
 	_, err := m.sendSettings(ctx, backup.SettingsRequest{Settings: others, Replace: replace})
 	return err
+}
+
+func (m *merged) warnOfSavedSettings(s *backup.Settings) {
+	if s.UsersDenied {
+		m.Warn("the backup lacks the stored users, since its login could not run ACL LIST: repeat ACL SETUSER")
+	}
+	if s.Unconfirmed {
+		m.Warn("the settings were saved while the ctrler did not answer, and may be missing or old: check ACL LIST, CONFIG GET notify-keyspace-events and `shardkv cache list`")
+	}
 }
 
 // sendSettings stores some settings, and says what the node has changed and left out.

@@ -30,8 +30,9 @@ type Storage interface {
 	// put stores a file durably, whole or not at all.
 	put(ctx context.Context, name string, data []byte) error
 	remove(ctx context.Context, name string) error
-	// lock keeps other followers away, or returns a conflictError.
-	lock(ctx context.Context) (lock, error)
+	// lock keeps other followers away, or returns a conflictError. With force it takes the
+	// lock from its holder, and returns once that can no longer write.
+	lock(ctx context.Context, force bool) (lock, error)
 }
 
 // Open returns the storage at a folder's path or at s3://bucket/prefix, without touching it.

@@ -22,6 +22,8 @@ type Writer struct {
 	every   time.Duration // between points; 0 if there is no schedule
 	longest time.Duration // that a point of this Writer has taken
 
+	demoted *site // set if the next point is the cluster's final one
+
 	newest   Point          // zero at an empty destination
 	parent   *pinnedPoint   // the newest point, if this Writer saved or resumed it
 	pending  *pinnedPoint   // a point whose commit has failed
@@ -49,7 +51,7 @@ func (p *pinnedPoint) release() {
 // OpenWriter locks a destination. It refuses one with a plain backup or another Writer.
 func OpenWriter(ctx context.Context, o Options) (*Writer, error) {
 	done := sayIfSlow(o.note, fmt.Sprintf("waiting for %s; in S3, the lease of a `backup follow` that was killed lasts %v", o.Storage.path(""), leaseExpiry))
-	dest, newest, err := openDestination(ctx, o.Storage)
+	dest, newest, err := openDestination(ctx, o.Storage, false)
 	done()
 	if err != nil {
 		return nil, err
@@ -101,6 +103,11 @@ func (w *Writer) save(ctx context.Context, kind pointKind) (Point, error) {
 		if err != nil {
 			return Point{}, err
 		}
+		if err := w.markFinal(ctx, &p.manifest); err != nil {
+			p.release()
+			w.clean = false
+			return Point{}, err
+		}
 		w.longest = max(w.longest, time.Since(start))
 		w.pending = p
 	}
@@ -123,6 +130,17 @@ func (w *Writer) save(ctx context.Context, kind pointKind) (Point, error) {
 	}
 	w.o.announce(ctx, w.parent.manifest, w.nextWithin())
 	return w.newest, nil
+}
+
+// markFinal has the shards of a demoted cluster record a point before it is listed. That fails if one has opened meanwhile.
+func (w *Writer) markFinal(ctx context.Context, m *manifest) error {
+	if w.demoted == nil {
+		return nil
+	}
+	m.Final = true
+	m.Version = withCopies
+	m.Settings = cmp.Or(m.Settings, w.chain.settings) // so that a promotion need not read the chain
+	return w.demoted.change(ctx, w.demoted.Shards.Demote(m.standbyPoint()), nil)
 }
 
 func (w *Writer) addToChain(m *manifest) {

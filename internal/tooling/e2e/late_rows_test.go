@@ -115,6 +115,7 @@ var harmlessWhenLate = map[string]string{
 	"it is a hint, or news that the receiver puts in order": `KindHint KindSignOff KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart
 		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindCacheClaims KindCacheAccesses KindCacheRecency KindBackupHistory KindConfigured KindUsersChanged`,
 	"it names the permits that it replaces, and at worst gives one that expires": "KindStorePermits /v1/node/ok-to-stop",
+	"it names the term of each shard":                                            "/v1/standby/role /v1/standby/apply",
 	"the node that is asked does it, and nothing undoes it":                      "/v1/upgrade/finalize",
 	"it makes the calls of acl|setuser, config|set and /v1/caches/set":           "/v1/restore/settings",
 }

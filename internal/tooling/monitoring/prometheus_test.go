@@ -39,7 +39,13 @@ func TestEveryQueryFindsData(t *testing.T) {
 	if _, errs, status := c.Nodes[0].CLI(bound, "backup", "create", t.TempDir()); status != 0 {
 		t.Fatal(errs)
 	}
-	for _, query := range append(dashboardQueries(t), alertQueries(t, server)...) {
+	for _, query := range dashboardQueries(t) {
+		awaitData(t, server, query)
+	}
+	if _, errs, status := c.Nodes[0].CLI(bound, "standby", "demote", "--discard"); status != 0 {
+		t.Fatal(errs)
+	}
+	for _, query := range alertQueries(t, server) {
 		awaitData(t, server, query)
 	}
 	awaitData(t, server, `absent(ALERTS{severity="critical"})`)

@@ -94,7 +94,7 @@ func TestPatchWideBatches(t *testing.T) {
 	const wrong = "SERIAL|SNAPSHOT|READ|CUT|WATCH|OUTCOME"
 	t.Setenv("SHARDKV_SIM_SEEDS", "3000")
 	killPatchesIn(t, "./txnsim", "TestWideBatches", []patch{
-		{"only the first shard must be served", wide, "!st.m.state.Shards[st.m.shardOf(key)].Status.Serves()", "false", wrong},
+		{"only the first shard must be served", wide, "!st.m.state.Shards[s].Status.Serves()", "false", wrong},
 		{"all writes go to the first shard", wide, "s := m.shardOf(w.Key)", "s := m.shardOf(st.writes[0].Key)", wrong},
 		{"a command misses an earlier write", wide, "overlay.Apply(writes[j : j+1])", "", wrong},
 		{"locks are ignored", wide, "if m.txns.Empty() {", "if true {", wrong},

@@ -58,6 +58,12 @@ type FunctionRestorer interface {
 	RestoreFunctions(context.Context, backup.FunctionsRequest) (backup.FunctionsAnswer, error)
 }
 
+// Standby is an api.Backups that also answers backup.PathRole and backup.PathApply.
+type Standby interface {
+	Role(context.Context, backup.RoleRequest) (backup.Site, error)
+	Apply(ctx context.Context, body []byte) (struct{}, error)
+}
+
 // CacheResizer is an api.Options.Caches that can change the size of a cache alone.
 type CacheResizer interface {
 	Resize(ctx context.Context, db uint8, size int64) (now settings.Cache, warnings []string, err error)

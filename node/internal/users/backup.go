@@ -74,10 +74,7 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 		warnings = nil
 		deleted := strings.Fields(users.Records[deletedKey])
 		_, repeated := users.Records[restoredPrefix+saved.Cluster]
-		inFiles := []string{acl.DefaultName}
-		for _, f := range s.files(users) {
-			inFiles = append(inFiles, f.names...)
-		}
+		inFiles := s.namesInFiles(users)
 		for _, u := range saved.Users {
 			name := string(u.Name)
 			_, present, exists := strings.Cut(users.Records[userPrefix+name], " ")
@@ -110,4 +107,43 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 		return swaps, nil
 	})
 	return added, warnings, err
+}
+
+// Replace makes the saved users the only stored ones, in one edit, and warns of those that it leaves out.
+func (s *Service) Replace(ctx context.Context, by *acl.User, saved []backup.User) (warnings []string, err error) {
+	editor := Editor{User: by, Anonymous: !s.config.Table.Protected()}
+	err = s.edit(ctx, editor, nil, func(users settings.Users) (swaps []settings.Swap, _ error) {
+		warnings = nil
+		inFiles := s.namesInFiles(users)
+		others := maps.Clone(users.Records)
+		for _, u := range saved {
+			name := string(u.Name)
+			old := users.Records[userPrefix+name]
+			a, err := acl.ParseAccount(name, string(u.Rules))
+			if err != nil || checkName(name) != nil || len(u.Rules) > maxRules || slices.Contains(inFiles, name) {
+				warnings = append(warnings, fmt.Sprintf("the user %.100q is not stored: a node's file has that name, or this release does not accept its rules", name))
+				continue
+			}
+			delete(others, userPrefix+name)
+			if _, rules, _ := strings.Cut(old, " "); old == "" || rules != string(u.Rules) {
+				a.Birth = rand.Uint64()
+				swaps = append(swaps, settings.Swap{Key: userPrefix + name, Old: old, New: encodeAccount(a)})
+			}
+		}
+		for _, key := range slices.Sorted(maps.Keys(others)) {
+			if strings.HasPrefix(key, userPrefix) {
+				swaps = append(swaps, settings.Swap{Key: key, Old: others[key]})
+			}
+		}
+		return swaps, nil
+	})
+	return warnings, err
+}
+
+func (s *Service) namesInFiles(users settings.Users) []string {
+	names := []string{acl.DefaultName}
+	for _, f := range s.files(users) {
+		names = append(names, f.names...)
+	}
+	return names
 }

@@ -253,6 +253,20 @@ tests:
         exp_samples:
           - {labels: '{alertname="ShardkvRestorePointOld"}', value: 1}
 
+  - name: a standby stops applying points after half an hour
+    interval: 1m
+    input_series:
+      - series: shardkv_standby_point_timestamp_seconds{job="shardkv",instance="a"}
+        values: 0+60x30 1800x30
+    promql_expr_test:
+      - expr: ALERTS{alertname="ShardkvStandbyBehind"}
+        eval_time: 34m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname="ShardkvStandbyBehind",alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="ShardkvStandbyBehind"}', value: 1}
+
   - name: one step is stuck while another runs
     interval: 1m
     input_series:

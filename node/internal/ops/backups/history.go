@@ -33,12 +33,18 @@ type history struct {
 	Restored   string `json:"-"`           // only in news: the backup whose marker is gone
 
 	Points schedule `json:"points,omitzero"` // since cluster version 5
+
+	// Only in news, since cluster version 8: the cluster was demoted, or promoted.
+	Closed bool `json:"-"`
+	Opened bool `json:"-"`
 }
 
 // schedule is the last word of `backup follow`. Its times are in ms.
 type schedule struct {
 	Told    int64 `json:"told"`
 	Overdue int64 `json:"overdue"` // when the next point is late; 0 if none is expected
+
+	Problem string `json:"problem,omitempty"` // of a standby
 }
 
 // newsOf returns what a request to release a cut says of backups.
@@ -49,6 +55,7 @@ func (s *Service) newsOf(c backup.Cut) (news history) {
 	}
 	if c.NextWithin != 0 && s.cfg.Net.Version() >= version.OverduePoints {
 		news.Points.Told = max(now, s.known().Points.Told+1)
+		news.Points.Problem = fmt.Sprintf("%.1000s", c.Problem)
 		if c.NextWithin > 0 {
 			news.Points.Overdue = now + 1000*min(c.NextWithin, math.MaxInt32)
 		}
@@ -76,6 +83,9 @@ func (s *Service) known() history {
 }
 
 func (s *Service) learn(news history) {
+	if news.Closed || news.Opened {
+		s.roleNews.Store(&roleNews{closed: news.Closed, heard: time.Now()})
+	}
 	s.history.mu.Lock()
 	defer s.history.mu.Unlock()
 	old := s.history.known
@@ -158,7 +168,7 @@ func (s *Service) Report(ctx context.Context) (lastBackup string, warnings []str
 	}
 	asking.Wait()
 	known, now := s.known(), s.cfg.Wall()
-	if known.Points.Overdue > 0 && now > known.Points.Overdue {
+	if known.Points.Overdue > 0 && now > known.Points.Overdue && !s.IsStandby() {
 		warnings = append(warnings, fmt.Sprintf("restore points have stopped: the last was saved %s ago; start `shardkv backup follow` or read its log, "+
 			"or if you have ended it for good, run `shardkv backup unfollow`", timespan.Format(time.Duration(now-known.Points.Told)*time.Millisecond)))
 	}
@@ -168,15 +178,25 @@ func (s *Service) Report(ctx context.Context) (lastBackup string, warnings []str
 	return lastBackup, warnings
 }
 
+var standbyPointDesc = prometheus.NewDesc("shardkv_standby_point_timestamp_seconds",
+	"Only at a standby: the instant of its last whole restore point, or 0.", nil, nil)
+
 var lastBackupDesc = prometheus.NewDesc("shardkv_backup_last_success_timestamp_seconds",
 	"The instant of the newest whole backup that this node has heard of.", nil, nil)
 
 // Describe implements prometheus.Collector.
-func (s *Service) Describe(out chan<- *prometheus.Desc) { out <- lastBackupDesc }
+func (s *Service) Describe(out chan<- *prometheus.Desc) {
+	out <- lastBackupDesc
+	out <- standbyPointDesc
+}
 
 // Collect sends nothing before the first backup.
 func (s *Service) Collect(out chan<- prometheus.Metric) {
-	if at := s.known().LastBackup; at > 0 {
+	closed, point := s.standbyPoint()
+	if closed {
+		out <- prometheus.MustNewConstMetric(standbyPointDesc, prometheus.GaugeValue, float64(point)/1000)
+	}
+	if at := max(s.known().LastBackup, point); at > 0 { // A standby's point is a backup too, so that no alert misses one there.
 		out <- prometheus.MustNewConstMetric(lastBackupDesc, prometheus.GaugeValue, float64(at)/1000)
 	}
 }

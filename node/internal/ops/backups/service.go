@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"shardkv/group"
@@ -74,6 +75,8 @@ type Service struct {
 	drops   dropLog
 	delays  delays
 	history historyFile
+
+	roleNews atomic.Pointer[roleNews]
 }
 
 // New returns the service and has it answer the other nodes.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
+	"shardkv/internal/standby"
 	"shardkv/node/api"
 	"shardkv/node/config"
 	"shardkv/node/internal/acl"
@@ -49,6 +51,11 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 	if err != nil {
 		return answer, api.Invalid("the saved notify-keyspace-events %.40q need a newer release", saved.Events)
 	}
+	if req.Exact {
+		if err := s.unsetOtherCaches(ctx, req, &answer); err != nil {
+			return answer, err
+		}
+	}
 	for _, c := range saved.Caches {
 		if err := s.restoreCache(ctx, c, req, &answer); err != nil {
 			return answer, err
@@ -58,14 +65,22 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 		answer.Caches = append(answer.Caches, kv.DBNumber(c.DB))
 	}
 	switch present := s.cfg.Notify.Flags(ctx); {
-	case events == 0 || events == present:
-	case present != 0 && !req.Replace:
+	case events == 0 && !req.Exact || events == present:
+	case present != 0 && !req.Replace && !req.Exact:
 		answer.Warnings = append(answer.Warnings, fmt.Sprintf("notify-keyspace-events is kept, and differs from the saved %q: CONFIG SET changes it", events))
 	default:
 		if err := s.cfg.Notify.Set(ctx, events); err != nil {
 			return answer, api.Unavailable("%v", err)
 		}
 		answer.Changes = append(answer.Changes, fmt.Sprintf("notify-keyspace-events is now %q, and was %q", events, present))
+	}
+	if req.Exact && !saved.UsersDenied {
+		warnings, err := s.cfg.Users.Replace(ctx, by, saved.Users)
+		if err != nil {
+			return answer, api.Unavailable("%v", err)
+		}
+		answer.Warnings = append(answer.Warnings, warnings...)
+		return answer, nil
 	}
 	added, warnings, err := s.cfg.Users.Restore(ctx, by, saved, saved.Cluster == s.cfg.Cluster())
 	if err != nil {
@@ -78,6 +93,27 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 	return answer, nil
 }
 
+// unsetOtherCaches begins an exact request. It refuses one that comes after the standby has opened.
+func (s *Service) unsetOtherCaches(ctx context.Context, req backup.SettingsRequest, answer *backup.SettingsAnswer) error {
+	site, err := s.Role(ctx, backup.RoleRequest{})
+	if err != nil {
+		return err
+	}
+	if site.Shards.Role() != standby.Promoting || site.Shards.HasWrites() {
+		return api.Refused("only a standby that is being promoted takes exact settings")
+	}
+	for _, c := range s.cfg.Caches.Settings().List {
+		db := kv.DBNumber(c.DB)
+		if slices.ContainsFunc(req.Settings.Caches, func(saved backup.Cache) bool { return saved.DB == db }) {
+			continue
+		}
+		if err := s.restoreCache(ctx, backup.Cache{DB: db}, req, answer); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // restoreCache adds its outcome to the answer.
 func (s *Service) restoreCache(ctx context.Context, c backup.Cache, req backup.SettingsRequest, answer *backup.SettingsAnswer) error {
 	if c.DB < 0 || c.DB >= kv.Databases || c.Size < 0 || c.Size > settings.MaxCacheSize {
@@ -86,7 +122,7 @@ func (s *Service) restoreCache(ctx context.Context, c backup.Cache, req backup.S
 	wanted := settings.Cache{DB: kv.DBOf(c.DB), Size: c.Size, Volatile: c.Volatile}
 	before, warnings, err := s.cfg.Caches.ChangeSafely(ctx, wanted, req.KeysFollow)
 	// A restore into an empty cluster has loaded these keys itself, if it was resumed or is of release 0.7.
-	if errors.Is(err, caches.ErrWouldEvict) && req.Replace && s.unfinishedRestore(ctx) != "" {
+	if errors.Is(err, caches.ErrWouldEvict) && (req.Exact || req.Replace && s.unfinishedRestore(ctx) != "") {
 		warnings, err = s.cfg.Caches.Change(ctx, wanted, true)
 	}
 	switch {

@@ -53,7 +53,14 @@ type Replica struct {
 	States  [migrate.Statuses]int // shards by status
 	Keys    int64                 // estimates of what it serves, by the leader only
 	Bytes   int64
+
+	// These are set from cluster version 8 on; see machine.View.Standby.
+	Closed bool
+	Point  int64
 }
+
+// runningClosed takes the place of Running in the encoding of a replica that is Closed.
+const runningClosed = 2
 
 // Append appends the encoding of p.
 func (p Report) Append(b []byte) []byte {
@@ -111,6 +118,10 @@ func (p Replica) append(b []byte) []byte {
 	if !p.Running {
 		return b
 	}
+	if p.Closed {
+		b[len(b)-1] = runningClosed
+		b = binary.AppendVarint(b, p.Point)
+	}
 	b = wire.AppendString(b, p.Leader)
 	b = binary.AppendUvarint(b, p.Term)
 	b = wire.AppendBool(wire.AppendBool(b, p.Leading), p.Ready)
@@ -127,9 +138,15 @@ func (p Replica) append(b []byte) []byte {
 }
 
 func readReplica(r *wire.Reader) Replica {
-	p := Replica{GID: shard.ReadGID(r), Epoch: r.Uvarint(), Server: r.String(), Fault: r.String(), Running: r.Bool()}
-	if !p.Running {
+	p := Replica{GID: shard.ReadGID(r), Epoch: r.Uvarint(), Server: r.String(), Fault: r.String()}
+	running := r.Int(runningClosed)
+	if running == 0 {
 		return p
+	}
+	p.Running = true
+	if running == runningClosed {
+		p.Closed = true
+		p.Point = r.Varint()
 	}
 	p.Leader, p.Term, p.Leading, p.Ready = r.String(), r.Uvarint(), r.Bool(), r.Bool()
 	p.Commit, p.Applied, p.Config = r.Uvarint(), r.Uvarint(), r.Uvarint()

@@ -103,6 +103,7 @@ func (p *Replica) group(g host.Group, counts bool) {
 	}
 	_, view, _ := g.Published()
 	p.Config, p.States = view.Num(), g.States()
+	p.Closed, p.Point = view.Standby()
 	if p.Leading {
 		for s := range view.Shards() {
 			if !view.Shard(shard.ID(s)).Status.Serves() {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/txn"
 	"shardkv/node/internal/budget"
 	"shardkv/node/internal/walkscope"
 )
@@ -52,6 +53,9 @@ type listing struct {
 // walking limits the time of a handler that walks, so that an endless script still ends.
 func walking(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) kv.Reply {
 	return func(s *scope, args [][]byte) kv.Reply {
+		if standby := s.conn.config.Standby; standby != nil && standby() { // Shards refuse only commands with keys.
+			return s.fail(txn.ErrStandby)
+		}
 		if limit := walkTimeouts * s.conn.config.ScriptTimeout; s.walks.took > limit {
 			return s.fail(fmt.Errorf("ERR a script or transaction may search the keys for %v, and nothing was written: use SCAN outside it, or raise client.timeout", limit))
 		}

@@ -11,17 +11,23 @@ export function setHealth(text, tone) {
   document.title = [text, byId("cluster").textContent, "shardkv"].filter(Boolean).join(" · ");
 }
 
+/** @param {Overview["status"]} status */
+function standbyText({ standby }) {
+  if (!standby) return "";
+  return standby.point ? `standby, ${Math.round(standby.lag_seconds)} s behind · ` : "standby without a whole point · ";
+}
+
 /** @param {Overview} overview */
 export function showSummary(overview) {
   const { node, status, shards } = overview;
   fill("cluster", status.cluster.name);
   const backup = status.last_backup && `last backup ${new Date(status.last_backup).toLocaleString()} · `;
-  fill("source", `${backup}config ${status.config.num} · seen from ${node.node}`);
+  fill("source", `${standbyText(status)}${backup}config ${status.config.num} · seen from ${node.node}`);
 
   const healthy = status.problems.length === 0;
   const title = plural(status.problems.length, "problem");
   const tone = shards.unserved.length > 0 ? "bad" : "warn";
-  setHealth(healthy ? "Healthy" : title, healthy ? "good" : tone);
+  setHealth(healthy ? (status.standby ? "Standby" : "Healthy") : title, healthy ? "good" : tone);
   byId("problems").hidden = healthy;
   byId("problems").className = `card alert ${tone}`;
   fill("problems", el("h2", {}, title), el("ul", {}, ...status.problems.map(problem)));

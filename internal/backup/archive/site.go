@@ -1,0 +1,147 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/standby"
+)
+
+// ErrNoStandby is what Options.Post returns for backup.PathRole if its node is of an older release.
+var ErrNoStandby = errors.New("a standby needs cluster version 8: upgrade every node, then run `shardkv upgrade finalize`")
+
+var errDeposed = errors.New("another cluster has taken over the destination, and this one may have writes that no point has: " +
+	"save them with `shardkv backup create` if you need them, then run `shardkv standby demote --discard`")
+
+// site is a cluster with the states that its shards had last.
+type site struct {
+	Options
+	backup.Site
+}
+
+// readSite returns a site without shards below cluster version 8.
+func (o Options) readSite(ctx context.Context) (*site, error) {
+	s := &site{Options: o}
+	err := o.retry(ctx, pageTimeout, backup.PathRole, backup.RoleRequest{}, &s.Site)
+	if errors.Is(err, ErrNoStandby) {
+		err = nil
+	}
+	return s, err
+}
+
+// withSite calls step with the present states, and again after a transient error.
+func (o Options) withSite(ctx context.Context, step func(*site) error) error {
+	return repeat(ctx, loadTimeout, func() error {
+		s, err := o.readSite(ctx)
+		if err != nil {
+			return err
+		}
+		if s.Shards == nil {
+			return ErrNoStandby
+		}
+		return step(s)
+	})
+}
+
+func (s *site) id() string { return s.Site.Cluster }
+
+// change replaces the states if no shard's has changed since they were read. After an error they must be read again.
+func (s *site) change(ctx context.Context, next standby.Shards, empty backup.Replaced) error {
+	req := backup.RoleRequest{Cluster: s.id(), Next: next, Empty: empty}
+	for _, state := range s.Shards {
+		req.Terms = append(req.Terms, state.Term)
+	}
+	if err := s.Post(ctx, backup.PathRole, req, new(backup.Site)); err != nil {
+		return err
+	}
+	s.Shards = next
+	return nil
+}
+
+// head is the end of a destination's history.
+type head struct {
+	standby.Owner
+	newest manifest
+}
+
+func (m *manifest) standbyPoint() standby.Point {
+	return standby.Point{Number: m.Number, ID: m.ID, Time: m.Time.UnixMilli(), Cluster: m.Cluster}
+}
+
+// readHead lists no points unless the catalog is damaged, since a standby calls it each second.
+// If the newest manifest is damaged, it has only what its name tells.
+func readHead(ctx context.Context, s Storage) (head, error) {
+	c, err := readCatalog(ctx, s)
+	newest, named := parsePoint(c.Newest)
+	if err != nil || !named {
+		found, err := readForFollower(ctx, s)
+		if err != nil {
+			return head{}, err
+		}
+		if len(found.points) == 0 {
+			return head{}, noPointError(s)
+		}
+		c = found.catalog
+		newest = found.points[len(found.points)-1]
+	}
+	return headAt(ctx, s, c, newest)
+}
+
+func headAt(ctx context.Context, s Storage, c catalog, newest Point) (head, error) {
+	m, err := readPoint(ctx, s, newest.name())
+	if isDamage(err) {
+		err = nil
+		m.Summary = Summary{ID: newest.ID, Time: newest.Time, Keys: newest.Keys, StoredBytes: newest.StoredBytes}
+		m.lineage = lineage{Number: newest.number, Base: newest.base}
+	}
+	return head{standby.Owner{Cluster: c.Cluster, Final: m.Final && m.Cluster == c.Cluster, Former: c.Former}, m}, err
+}
+
+// settle makes a standby of a demoted cluster, if the destination has its final point.
+func (s *site) settle(ctx context.Context) error {
+	final := s.Shards.Final()
+	if s.Shards.Role() != standby.Demoted || final.Number == 0 {
+		return nil
+	}
+	points, err := listPoints(ctx, s.Storage)
+	if err != nil {
+		return err
+	}
+	for _, p := range points {
+		if p.cutKey() != (cutKey{final.Number, final.ID}) {
+			continue
+		}
+		m, err := readPoint(ctx, s.Storage, p.name())
+		if isDamage(err) { // The cluster saves another, or is deposed.
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if m.SkippedCaches && m.Settings != nil && len(m.Settings.Caches) > 0 {
+			s.note("this cluster is reloaded, since with --skip-caches no point would ever delete the keys of its caches")
+			return s.change(ctx, s.Shards.Discard(), nil)
+		}
+		return s.change(ctx, s.Shards.Settle(), nil)
+	}
+	return nil
+}
+
+// closeIfDeposed closes a primary whose destination another cluster has taken over.
+func (s *site) closeIfDeposed(ctx context.Context) error {
+	if s.Shards == nil {
+		return nil
+	}
+	h, err := readHead(ctx, s.Storage)
+	if err != nil || !h.Deposes(s.id(), s.Shards) {
+		return nil // Saving reports a destination that cannot be read.
+	}
+	// The other cluster may have gone on from a final point that was listed only after settle had looked.
+	if err := s.settle(ctx); err != nil || s.Shards.Role() == standby.Standby {
+		return err
+	}
+	s.Warn(fmt.Sprintf("the cluster %s was promoted and owns %s now, so this cluster closes", h.Cluster, s.Storage.path("")))
+	return s.change(ctx, s.Shards.Become(standby.Deposed), nil)
+}

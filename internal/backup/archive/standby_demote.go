@@ -1,0 +1,84 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/standby"
+)
+
+var errUnfollowed = errors.New("the cluster has keys, and no `backup follow` is saving points of it: " +
+	"for a switchover start that first, or add --discard to replace all keys with those of the primary")
+
+// Demote closes a cluster, and returns once it is a standby. It needs no Storage. The time is that
+// of the standby's point, or zero if it has none.
+func Demote(ctx context.Context, o Options, discard bool) (point time.Time, err error) {
+	done := sayIfSlow(o.note, "waiting for `backup follow` to save the final point; to open the cluster again, interrupt this and run `shardkv standby promote DEST`")
+	defer done()
+	for finished := false; !finished; {
+		err := o.withSite(ctx, func(s *site) error {
+			if err := s.demote(ctx, discard); err != nil {
+				return err
+			}
+			finished = s.Shards.Role() == standby.Standby
+			point = pointTime(s.Shards.Oldest())
+			return nil
+		})
+		if err != nil {
+			return time.Time{}, err
+		}
+		if !finished && !wake.Sleep(ctx, retryPause) {
+			return time.Time{}, ctx.Err()
+		}
+	}
+	return point, nil
+}
+
+func pointTime(p standby.Point) time.Time {
+	if p.Number == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(p.Time).UTC()
+}
+
+// demote takes the next step of a demotion, if there is one.
+func (s *site) demote(ctx context.Context, discard bool) error {
+	switch role := s.Shards.Role(); {
+	case discard:
+		return s.change(ctx, s.Shards.Discard(), nil)
+	case role == standby.Standby, role == standby.Demoted && s.Followed:
+		return nil
+	case role == standby.Deposed:
+		return errDeposed
+	case role == standby.Promoting && !s.Shards.HasWrites():
+		return s.change(ctx, s.Shards.Become(standby.Standby), nil)
+	case s.Followed:
+		return s.change(ctx, s.Shards.Demote(standby.Point{}), nil)
+	}
+	// An empty cluster is looked at again once it is closed, since a client may write until then.
+	empty, err := s.isEmpty(ctx)
+	switch closed := s.Shards.Role() == standby.Demoted; {
+	case err != nil:
+		return err
+	case empty && closed && s.Shards.Final() == standby.Point{}:
+		return s.change(ctx, s.Shards.Discard(), nil)
+	case closed:
+		return nil
+	case empty:
+		return s.change(ctx, s.Shards.Demote(standby.Point{}), nil)
+	}
+	return errUnfollowed
+}
+
+func (o Options) isEmpty(ctx context.Context) (bool, error) {
+	err := o.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
+		return o.eachRecord(ctx, cut, func(backup.Record) error { return errOtherKeys })
+	})
+	if err == errOtherKeys {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,206 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/backup/delta"
+	"shardkv/internal/standby"
+)
+
+// Promotion is the outcome of one.
+type Promotion struct {
+	Point       time.Time `json:"point,omitzero"` // the last whole one; zero if there is none
+	AlreadyOpen bool      `json:"already_open"`
+	WritesLost  bool      `json:"writes_lost"`  // those that the old primary took after Point
+	HalfApplied bool      `json:"half_applied"` // some keys are of later points, or missing
+}
+
+// PromoteAsIs opens a cluster with what it has. It needs no Storage.
+func PromoteAsIs(ctx context.Context, o Options) (p Promotion, err error) {
+	err = o.withSite(ctx, func(s *site) error {
+		if !s.Shards.AnyClosed() {
+			p.AlreadyOpen = p == Promotion{}
+			return nil
+		}
+		if !s.Shards.HasWrites() {
+			p = Promotion{Point: pointTime(s.Shards.Oldest()), WritesLost: true, HalfApplied: !s.Shards.Whole() && s.Shards.Newest().Number > 0}
+		}
+		return s.change(ctx, s.Shards.Open(), nil)
+	})
+	return p, err
+}
+
+// Promote applies the remaining points at a standby, gives it the destination and opens it.
+// Without force it refuses if another cluster may still be open.
+func Promote(ctx context.Context, o Options, force bool) (Promotion, error) {
+	p := promoter{force: force}
+	defer func() {
+		if p.dest != nil {
+			p.dest.lock.release()
+		}
+	}()
+	err := o.withSite(ctx, func(s *site) error {
+		p.site = s
+		return p.promote(ctx)
+	})
+	return p.Promotion, err
+}
+
+// promoter outlasts the attempts of a promotion.
+type promoter struct {
+	*site
+	Promotion
+	force  bool
+	dest   *destination // nil until it is locked
+	newest Point
+}
+
+func (p *promoter) promote(ctx context.Context) error {
+	h, err := readHead(ctx, p.Storage)
+	if err != nil {
+		return fmt.Errorf("%w; if the destination is lost, `shardkv standby promote --as-is` opens without it", err)
+	}
+	if !p.Shards.AnyClosed() {
+		p.AlreadyOpen = p.dest == nil
+		return p.checkOwner(h)
+	}
+	if p.dest == nil {
+		// The first look keeps a refusal from disturbing the primary's follower.
+		if err := p.check(ctx, h); err != nil {
+			return err
+		}
+		p.dest, p.newest, err = openDestination(ctx, p.Storage, p.force)
+		if isConflict(err) {
+			return fmt.Errorf("%w; if it is the old primary's, try again in a moment, or add --force", err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	h, err = headAt(ctx, p.Storage, p.dest.catalog, p.newest)
+	if err != nil {
+		return err
+	}
+	if err := p.check(ctx, h); err != nil {
+		return err
+	}
+	if !p.Shards.HasWrites() {
+		if err := p.takeOver(ctx, h); err != nil {
+			return err
+		}
+	}
+	if err := p.dest.check(ctx); err != nil {
+		return err
+	}
+	return p.change(ctx, p.Shards.Open(), nil)
+}
+
+func (p *promoter) checkOwner(h head) error {
+	if h.Cluster != p.id() {
+		return fmt.Errorf("this cluster is no standby, and %s belongs to the cluster %s: check --addr, or run `shardkv standby demote` first", p.Storage.path(""), h.Cluster)
+	}
+	return nil
+}
+
+// check says whether the cluster may take the destination.
+func (p *promoter) check(ctx context.Context, h head) error {
+	if err := p.settle(ctx); err != nil {
+		return err
+	}
+	switch {
+	case p.Shards.Role() == standby.Deposed:
+		return errDeposed
+	case p.Shards.HasWrites(): // A demotion is given up, or an opening is finished.
+		return p.checkOwner(h)
+	case h.NeedsForce(p.id()) && !p.force:
+		return fmt.Errorf("the primary has saved no final point: run `shardkv standby demote` there, or if it is lost, add --force, which loses its writes after %s", exactTime(h.newest.Time))
+	}
+	return p.checkFits(h)
+}
+
+// takeOver makes the destination this cluster's, and the cluster equal to its newest point.
+func (p *promoter) takeOver(ctx context.Context, h head) error {
+	p.WritesLost = p.WritesLost || h.Cluster != p.id() && !h.Final || h.newest.Cluster != p.id() && !h.newest.Final
+	// The route refuses a login that cannot set users, before anything has changed.
+	if err := p.Post(ctx, backup.PathSettings, backup.SettingsRequest{}, new(backup.SettingsAnswer)); err != nil {
+		return err
+	}
+	if err := p.change(ctx, p.Shards.Become(standby.Promoting), nil); err != nil {
+		return err
+	}
+	if err := p.dest.takeOver(ctx, p.id(), p.newest); err != nil {
+		return err
+	}
+	current, err := false, error(nil)
+	for !current && err == nil {
+		current, err = p.catchUp(ctx, h)
+	}
+	switch {
+	case isDamage(err) && p.force && p.Shards.Whole():
+		p.Warn(fmt.Sprintf("%v; the later points are left out", err))
+		p.WritesLost = true
+	case isDamage(err):
+		return fmt.Errorf("%w; --force opens at the last whole point if none is half applied, and --as-is in any case", err)
+	case err != nil:
+		return err
+	}
+	if own := p.Shards.Oldest(); p.Promotion.Point.IsZero() {
+		p.Promotion.Point = pointTime(own)
+	}
+	if err := p.setSettings(ctx); err != nil || !current {
+		return err // Without a handover, the next point is full.
+	}
+	return p.handOver(ctx, &h.newest)
+}
+
+// setSettings gives the cluster the users, caches and notifications of its point.
+func (p *promoter) setSettings(ctx context.Context) error {
+	m := &merged{Options: p.Options}
+	points, err := listPoints(ctx, p.Storage)
+	own := p.Shards.Oldest()
+	for _, point := range points {
+		if point.cutKey() != (cutKey{own.Number, own.ID}) {
+			continue
+		}
+		m.chain = make([]manifest, 1)
+		m.chain[0], err = readPoint(ctx, p.Storage, point.name())
+		if err == nil && m.settings() == nil {
+			m.chain, err = readChain(ctx, p.Storage, point)
+		}
+	}
+	if err != nil && !(isDamage(err) && p.force) {
+		return err
+	}
+	saved := m.settings()
+	if saved == nil {
+		p.Warn("the point's settings are damaged or were not saved: repeat ACL SETUSER, CONFIG SET and `shardkv cache set`")
+		return nil
+	}
+	m.warnOfSavedSettings(saved)
+	_, err = m.sendSettings(ctx, backup.SettingsRequest{Settings: *saved, Exact: true})
+	return err
+}
+
+// handOver saves a cut of this cluster as an increment without files, so that the next point can be compared with it.
+func (p *promoter) handOver(ctx context.Context, last *manifest) error {
+	cut, err := delta.Pin(ctx, p.Post, last.SkippedCaches)
+	if err != nil {
+		return err
+	}
+	defer cut.Detach()
+	m := (&Writer{o: p.Options, newest: p.newest}).nextManifest(cut.Cut)
+	m.extend(last, max(last.Base, chainStart(p.dest.bases, last.Number)))
+	m.Version = withCopies
+	m.Keys = last.Keys
+	if state, err := decodeState(last.Resume); err == nil && last.Resume != nil {
+		m.Resume = encodeState(delta.State{Cut: cut.Pins(), Tally: state.Tally})
+	}
+	if err := p.dest.commit(ctx, &m); err != nil {
+		return err
+	}
+	p.newest = m.point()
+	return nil
+}

@@ -1,0 +1,328 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/kv"
+	"shardkv/internal/standby"
+	"shardkv/internal/tooling/testsize"
+)
+
+// TestStandbySeeds runs Follow, Demote and Promote for two clusters in virtual time. Their requests
+// fail halfway, come late or twice, and they are killed. Shards move and groups restart at both
+// sites, and those of the standby lose entries. A seed does not fix the order of concurrent requests.
+// internal/tooling/sim/patch_standby_test.go has the bugs that this must catch.
+func TestStandbySeeds(t *testing.T) {
+	want := []string{
+		"switchovers", "forced promotions", "demotions given up", "kills", "stale terms", "recoveries within a run",
+		"patches", "several points at once", "reloads", "damage", "differences",
+	}
+	reached := testsize.Reached{}
+	missing := func(state string) bool { return reached[state] == 0 }
+	for seed := range testsize.SimSeeds(t, 3, 60).Until(func() bool { return !slices.ContainsFunc(want, missing) }) {
+		simulate(t, nil, func(r *rig) {
+			w := &standbyWorld{t: r.t, Rand: rand.New(rand.NewPCG(seed, 3)), seed: seed, mem: r.mem, reached: reached}
+			w.run()
+		})
+		if t.Failed() {
+			return
+		}
+	}
+	t.Log(reached)
+	if slices.ContainsFunc(want, missing) {
+		t.Errorf("the worlds must reach %q", want)
+	}
+}
+
+type cutContents struct {
+	keys   map[kv.Key]exported
+	events string
+}
+
+type standbyWorld struct {
+	t    *testing.T
+	seed uint64
+	mem  *memStorage
+	ctx  context.Context // ends at the first verdict
+	stop context.CancelFunc
+
+	mu sync.Mutex
+	*rand.Rand
+	reached          testsize.Reached
+	primary, standby *simCluster
+	faulty           bool
+	forced           bool // two clusters may be open
+	cuts             map[string]cutContents
+	counters         map[string]int64 // as acknowledged
+	late             []func()
+	kills            map[string]context.CancelFunc // by actor
+	held             *simCluster                   // its follow does not start
+	log              []string
+}
+
+func (w *standbyWorld) locked(fn func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	fn()
+}
+
+func (w *standbyWorld) fail(oracle, format string, args ...any) {
+	if w.ctx.Err() == nil {
+		w.t.Errorf("seed %d: %s: %s\n%s", w.seed, oracle, fmt.Sprintf(format, args...), strings.Join(w.log[max(0, len(w.log)-25):], "\n"))
+	}
+	w.stop()
+}
+
+func (w *standbyWorld) intN(n int) (picked int) {
+	w.locked(func() { picked = w.IntN(n) })
+	return picked
+}
+
+func (w *standbyWorld) delay(ctx context.Context) error {
+	wake.Sleep(ctx, time.Duration(1+w.intN(1<<(20+w.intN(9)))))
+	return ctx.Err()
+}
+
+func (w *standbyWorld) run() {
+	w.ctx, w.stop = context.WithCancel(w.t.Context())
+	w.cuts = map[string]cutContents{}
+	w.counters = map[string]int64{}
+	w.kills = map[string]context.CancelFunc{}
+	w.primary = newSimCluster(w, "east", 2)
+	w.standby = newSimCluster(w, "west", 1+w.IntN(3))
+	w.faulty = true
+	var actors sync.WaitGroup
+	defer actors.Wait()
+	defer w.stop()
+	w.demote(w.standby, false)
+	for _, c := range []*simCluster{w.primary, w.standby} {
+		actors.Go(func() { w.keepFollowing(c) })
+	}
+	actors.Go(func() {
+		for wake.Sleep(w.ctx, time.Duration(1+w.intN(400))*time.Millisecond) {
+			w.locked(w.disturb)
+		}
+	})
+	w.await("STUCK", "the first point", func() bool { return w.standby.states().Whole() })
+	for range 4 {
+		wake.Sleep(w.ctx, time.Duration(w.intN(20))*time.Second)
+		[]func(){w.switchOver, w.switchOver, w.loseThePrimary, w.giveUpDemotion, w.fallBehind}[w.intN(5)]()
+	}
+	w.damage()
+}
+
+// killable is the storage of a process, which cannot release its lease once it is killed.
+type killable struct {
+	*memStorage
+	life context.Context
+}
+
+func (s killable) lock(ctx context.Context, force bool) (lock, error) {
+	return acquireLease(ctx, s, force)
+}
+
+func (s killable) put(ctx context.Context, name string, data []byte) error {
+	if s.life.Err() != nil {
+		return errOutage
+	}
+	return s.memStorage.put(ctx, name, data)
+}
+
+// process runs a command until it ends or is killed.
+func (w *standbyWorld) process(name string, c *simCluster, command func(context.Context, Options) error) error {
+	life, kill := context.WithCancel(w.ctx)
+	defer kill()
+	name += " at " + c.id
+	say := func(line string) {
+		w.locked(func() { w.log = append(w.log, time.Now().Format("04:05.0 ")+name+": "+line) })
+	}
+	w.locked(func() { w.kills[name] = kill })
+	post := func(ctx context.Context, path string, in, out any) error {
+		if err := life.Err(); err != nil {
+			return err
+		}
+		return c.post(ctx, path, in, out)
+	}
+	err := command(life, Options{Storage: killable{w.mem, life}, Post: post, Progress: func(Progress) {}, Warn: say, Note: say})
+	say(fmt.Sprint("ends: ", err))
+	return err
+}
+
+func (w *standbyWorld) keepFollowing(c *simCluster) {
+	for wake.Sleep(w.ctx, time.Duration(1+w.intN(3000))*time.Millisecond) {
+		held := false
+		w.locked(func() { held = w.held == c })
+		if !held {
+			_ = w.process("follow", c, func(ctx context.Context, o Options) error {
+				return Follow(ctx, o, Schedule{Every: 2 * time.Second, Keep: 2 * time.Minute}, func(Point) {})
+			})
+		}
+	}
+}
+
+// insist repeats a command of the operator until it succeeds.
+func (w *standbyWorld) insist(name string, c *simCluster, command func(context.Context, Options) error) {
+	for start := time.Now(); w.process(name, c, command) != nil && wake.Sleep(w.ctx, time.Second); {
+		if time.Since(start) > 10*time.Minute {
+			w.locked(func() { w.fail("STUCK", "%s keeps failing at %s: %+v", name, c.id, c.states()) })
+		}
+	}
+}
+
+func (w *standbyWorld) await(oracle, what string, ok func() bool) {
+	for start, done := time.Now(), false; !done && wake.Sleep(w.ctx, 100*time.Millisecond); {
+		w.locked(func() {
+			done = ok()
+			if !done && time.Since(start) > 10*time.Minute {
+				w.fail(oracle, "waited in vain for %s: %+v", what, w.standby.states())
+			}
+		})
+	}
+}
+
+func (w *standbyWorld) demote(c *simCluster, discard bool) {
+	w.insist("demote", c, func(ctx context.Context, o Options) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		_, err := Demote(ctx, o, discard)
+		return err
+	})
+}
+
+func (w *standbyWorld) promote(c *simCluster, force bool) {
+	w.insist("promote", c, promotion(force))
+}
+
+func promotion(force bool) func(context.Context, Options) error {
+	return func(ctx context.Context, o Options) error {
+		_, err := Promote(ctx, o, force)
+		return err
+	}
+}
+
+func (w *standbyWorld) swap(state string) {
+	w.locked(func() {
+		w.primary, w.standby = w.standby, w.primary
+		w.reached[state]++
+	})
+}
+
+func (w *standbyWorld) switchOver() {
+	w.hold(w.primary) // Only the final point may keep this promotion from opening a second cluster.
+	_ = w.process("early promote", w.standby, promotion(false))
+	w.hold(nil)
+	w.demote(w.primary, false)
+	wake.Sleep(w.ctx, time.Duration(w.intN(2)*w.intN(8))*time.Second)
+	w.promote(w.standby, false)
+	w.swap("switchovers")
+}
+
+func (w *standbyWorld) giveUpDemotion() {
+	_ = w.process("demote", w.primary, func(ctx context.Context, o Options) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(w.intN(2000))*time.Millisecond)
+		defer cancel()
+		_, err := Demote(ctx, o, false)
+		return err
+	})
+	w.locked(w.deliverLate) // or the demotion could begin after this promotion has found nothing to do
+	w.promote(w.primary, false)
+	w.locked(func() { w.reached["demotions given up"]++ })
+}
+
+// loseThePrimary promotes by force while the primary runs on.
+func (w *standbyWorld) loseThePrimary() {
+	w.locked(func() { w.forced = true })
+	w.promote(w.standby, true)
+	w.swap("forced promotions")
+	w.await("DEPOSED", "the old primary to close", func() bool { return w.standby.states().Role() == standby.Deposed })
+	w.demote(w.standby, true)
+	w.locked(func() {
+		w.forced = false
+		clear(w.counters)
+	})
+}
+
+func (w *standbyWorld) hold(c *simCluster) {
+	w.locked(func() {
+		w.held = c
+		if c != nil && w.kills["follow at "+c.id] != nil {
+			w.kills["follow at "+c.id]()
+		}
+	})
+}
+
+func (w *standbyWorld) fallBehind() {
+	w.hold(w.standby)
+	wake.Sleep(w.ctx, time.Duration(10+w.intN(50))*time.Second)
+	w.hold(nil)
+}
+
+// damage changes the files of the points that the standby has yet to apply. It must say so, and go on after the next full point.
+func (w *standbyWorld) damage() {
+	w.locked(func() { w.faulty = false })
+	w.await("STUCK", "a whole point", func() bool { return w.standby.states().Whole() })
+	w.hold(w.standby)
+	var reached standby.Point
+	w.await("STUCK", "a point to damage", func() (damaged bool) {
+		reached = w.standby.states().Newest()
+		w.mem.mu.Lock()
+		defer w.mem.mu.Unlock()
+		for name, data := range w.mem.files {
+			if number, ok := pointNumber(dataDir, strings.TrimPrefix(name, dataDir)); ok && number > reached.Number && !strings.Contains(name, copyMark) {
+				w.mem.files[name] = bytes.Repeat([]byte("x"), len(data))
+				damaged = true
+			}
+		}
+		return damaged
+	})
+	w.hold(nil)
+	beyond := func() bool { return w.standby.states().Oldest().Number > reached.Number }
+	w.await("SILENT", "word of the damage", func() bool {
+		said := strings.Contains(w.standby.problem, "was changed")
+		if said {
+			w.reached["damage"]++
+		}
+		return said || beyond()
+	})
+	w.await("STUCK", "a point behind the damage", beyond)
+	w.check()
+}
+
+// check has CheckStandby judge the standby, and again once a key is added, changed or removed there.
+func (w *standbyWorld) check() {
+	w.hold(w.standby)
+	check := func(ctx context.Context, o Options) error {
+		_, err := CheckStandby(ctx, o)
+		return err
+	}
+	err := w.process("check", w.standby, check)
+	if err != nil { // The follower was killed within a point, or the chain has the damage.
+		if !isDamage(err) && !isTransient(err) {
+			w.locked(func() { w.fail("CHECK", "%v", err) })
+		}
+		return
+	}
+	rec := stringRecord(0, []string{"added", "counter1", "counter2"}[w.seed%3], 1)
+	if w.seed%3 == 2 {
+		rec = backup.Record{Key: rec.Key, Deleted: true}
+	}
+	w.locked(func() {
+		c := w.standby
+		cmd, _ := rec.ApplyCommand(c.states().Term())
+		c.send(c.batch(c.config.Map().Of(rec.Key), cmd))
+		w.reached["differences"]++
+	})
+	if err := w.process("check", w.standby, check); err == nil || !strings.Contains(err.Error(), string(rec.Key)) {
+		w.locked(func() { w.fail("CHECK", "%s differs: %v", rec.Key, err) })
+	}
+}

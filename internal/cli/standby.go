@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"shardkv/internal/backup/archive"
+	"shardkv/internal/base/timespan"
+	"shardkv/node/api"
+
+	ucli "github.com/urfave/cli/v2"
+)
+
+func (c *command) standby() *ucli.Command {
+	promote := backupCommand("promote", "DEST", "apply the remaining restore points, take over DEST and open to clients", c.promote,
+		&ucli.BoolFlag{Name: "force", Usage: "although the primary has saved no final point; its later writes are lost"},
+		&ucli.BoolFlag{Name: "as-is", Usage: "without DEST, if that is lost too"})
+	promote.Before = arity(0, 1)
+	return &ucli.Command{Name: "standby", Usage: "keep a second cluster that can take over", Subcommands: []*ucli.Command{
+		{
+			Name: "demote", Usage: "close this cluster to clients, and make it a standby", Before: arity(0, 0), Action: c.demote,
+			Flags: []ucli.Flag{&ucli.BoolFlag{Name: "discard", Usage: "replace all its keys with those of the primary"}},
+		},
+		promote,
+		backupCommand("check", "DEST", "compare every key of a standby with its restore point", c.checkStandby),
+	}}
+}
+
+// runStandby runs a command of a standby, which needs a destination if it has an argument. It prints the text, or with -o json the result.
+func (c *command) runStandby(ctx *ucli.Context, run func(archive.Options) (result any, text string, err error)) error {
+	cl, raw, err := globalFlags(ctx)
+	if err != nil {
+		return err
+	}
+	bar := &backupProgress{c: c, terminal: newProgress(c.stderr), logged: c.now()}
+	o := archive.Options{Progress: bar.showIfSlow, Warn: bar.warn, Note: bar.note, Post: cl.postBackup}
+	if ctx.Args().Present() {
+		o.Storage, err = archive.Open(ctx.Args().First(), ctx.Bool("instance-role"))
+		if err != nil {
+			return usagef("%v", err)
+		}
+	}
+	result, text, err := run(o)
+	bar.terminal.end()
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return errors.New("interrupted: run the same command again to go on")
+	case err != nil:
+		return err
+	case raw:
+		return c.printJSON(result)
+	}
+	return c.print(text + "\n")
+}
+
+func (c *command) demote(ctx *ucli.Context) error {
+	return c.runStandby(ctx, func(o archive.Options) (any, string, error) {
+		point, err := archive.Demote(ctx.Context, o, ctx.Bool("discard"))
+		if point.IsZero() {
+			return api.Standby{}, "this cluster is a standby: `shardkv backup follow DEST` loads it", err
+		}
+		at := point.Format(archive.TimeLayout)
+		return api.Standby{Point: at}, "this cluster is a standby at the point of " + at, err
+	})
+}
+
+func (c *command) promote(ctx *ucli.Context) error {
+	asIs := ctx.Bool("as-is")
+	if asIs == ctx.Args().Present() {
+		return usagef("standby promote takes either DEST or --as-is")
+	}
+	return c.runStandby(ctx, func(o archive.Options) (any, string, error) {
+		if !asIs {
+			p, err := archive.Promote(ctx.Context, o, ctx.Bool("force"))
+			return p, promotionText(p), err
+		}
+		p, err := archive.PromoteAsIs(ctx.Context, o)
+		text := promotionText(p)
+		if p.WritesLost && !p.HalfApplied {
+			text += "\nno point is half applied"
+		}
+		if p.WritesLost {
+			text += "\nusers, caches and notifications were not set, and `shardkv backup follow` needs a new destination"
+		}
+		return p, text, err
+	})
+}
+
+func promotionText(p archive.Promotion) string {
+	text := "this cluster is the primary"
+	at := p.Point.Format(archive.TimeLayout)
+	switch {
+	case p.AlreadyOpen:
+		text += " already"
+	case p.WritesLost && p.Point.IsZero():
+		text += ", but it had no whole point"
+	case p.WritesLost:
+		text += fmt.Sprintf("\nthe old primary's writes after %s are lost; keep clients away from it", at)
+	case !p.Point.IsZero():
+		text += ", with all writes up to the point of " + at
+	}
+	if p.HalfApplied {
+		text += "\na later point is half applied: keys may be newer than others, incomplete or missing"
+	}
+	return text
+}
+
+func (c *command) checkStandby(ctx *ucli.Context) error {
+	return c.runStandby(ctx, func(o archive.Options) (any, string, error) {
+		s, err := archive.CheckStandby(ctx.Context, o)
+		return s, fmt.Sprintf("the standby equals the point of %s, keys: %s", s.FormatTime(), number(s.Keys)), err
+	})
+}
+
+// standbyText is the line of `status` for a standby.
+func standbyText(s *api.Standby) string {
+	switch {
+	case s == nil:
+		return ""
+	case s.Point == "":
+		return "standby, closed to clients, without a whole point\n"
+	}
+	return fmt.Sprintf("standby at the point of %s, %s behind\n", s.Point, timespan.Format(time.Duration(s.LagSeconds)*time.Second))
+}

@@ -1,0 +1,60 @@
+package backups
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"shardkv/node/api"
+	"shardkv/node/peers"
+)
+
+// roleNewsLife is how long the news of a demotion or a promotion overrules the nodes' reports, which lag behind it.
+const roleNewsLife = 5 * time.Second
+
+type roleNews struct {
+	closed bool
+	heard  time.Time
+}
+
+// IsStandby says whether the cluster has closed shards, as far as this node has heard.
+func (s *Service) IsStandby() bool {
+	closed, _ := s.standbyPoint()
+	return closed
+}
+
+// standbyPoint also returns the time of the point that all shards have whole, or 0.
+func (s *Service) standbyPoint() (closed bool, point int64) {
+	for _, replicas := range s.cfg.Peers.Table().Holders {
+		if len(replicas) == 0 {
+			continue
+		}
+		newest := slices.MaxFunc(replicas, func(a, b peers.Held) int { return cmp.Compare(a.Applied, b.Applied) })
+		if newest.Closed && (!closed || newest.Point < point) {
+			closed = true
+			point = newest.Point
+		}
+	}
+	if news := s.roleNews.Load(); news != nil && time.Since(news.heard) < roleNewsLife {
+		closed = news.closed
+	}
+	return closed, point
+}
+
+// Standby returns nil unless the cluster is one. It follows Report, which asks the other nodes what they have heard.
+func (s *Service) Standby() *api.Standby {
+	closed, point := s.standbyPoint()
+	if !closed {
+		return nil
+	}
+	heard, now := s.known().Points, s.cfg.Wall()
+	status := &api.Standby{Problem: heard.Problem}
+	if now > heard.Overdue {
+		status.Problem = "`shardkv backup follow` is not running here: start it, or read its log"
+	}
+	if point > 0 {
+		status.Point = time.UnixMilli(point).UTC().Format("2006-01-02T15:04:05.000Z07:00")
+		status.LagSeconds = float64(max(0, now-point)) / 1000
+	}
+	return status
+}
