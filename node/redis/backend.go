@@ -128,7 +128,7 @@ func (unsupported) RunWide(context.Context, coordinator.WideBatch, bool) ([]kv.R
 	return nil, coordinator.ErrNotWide
 }
 
-func (unsupported) Abandon([]kv.Key, bool) func() { return func() {} }
+func (unsupported) Abandon(func() []kv.Key, bool) func() { return func() {} }
 
 func (unsupported) SpansGroups([]kv.Key) bool { return false }
 

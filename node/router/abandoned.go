@@ -2,9 +2,11 @@ package router
 
 import (
 	"context"
+	"iter"
+	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
@@ -18,91 +20,55 @@ import (
 // the later writes of any connection of this node. Those wait for its keys until its request has
 // ended. If it is then in doubt, they wait for its shards until it is fenced.
 
-// abandonedWrite is a write whose client has left, and that may yet take effect.
-type abandonedWrite struct {
-	number uint64 // the order in which the clients left
-	owner  *Conn
-	shards []shard.ID
-	keys   map[kv.Key]bool // that its request has declared
-	flush  bool            // it writes all keys
-	doubt  bool            // it may write any key in those shards that share a group with the first
-}
+// Under overload, thousands of queued clients may hang up together. Listing their keys would cost a good
+// part of executing their writes, and most end at once. So beyond fewAbandoned, a write holds back all others
+// for a moment, and is listed only if it outlasts that.
+const (
+	fewAbandoned = 32
+	listDelay    = 100 * time.Microsecond // for each abandoned write
+)
 
-// abandonedWrites holds those of a node. Each stems from a request that was running, and a shard in
-// doubt gets no further writes, so the connections bound their number. The zero value is empty.
-type abandonedWrites struct {
-	newest atomic.Uint64 // the highest number so far, or 0 while there are none
-
-	mu      sync.Mutex
-	numbers uint64
-	byShard map[shard.ID][]*abandonedWrite
-	waiting map[*Conn]bool // are woken when a write is removed
-}
-
-// add gives w the next number, unless it has one.
-func (a *abandonedWrites) add(w *abandonedWrite) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.byShard == nil {
-		a.byShard = map[shard.ID][]*abandonedWrite{}
-		a.waiting = map[*Conn]bool{}
-	}
-	if w.number == 0 {
-		a.numbers++
-		w.number = a.numbers
-	}
-	for _, s := range w.shards {
-		a.byShard[s] = append(a.byShard[s], w)
-	}
-	a.newest.Store(a.numbers)
-}
-
-func (a *abandonedWrites) remove(w *abandonedWrite) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, s := range w.shards {
-		a.byShard[s] = slices.DeleteFunc(a.byShard[s], func(other *abandonedWrite) bool { return other == w })
-		if len(a.byShard[s]) == 0 {
-			delete(a.byShard, s)
-		}
-	}
-	if len(a.byShard) == 0 {
-		a.newest.Store(0)
-	}
-	for c := range a.waiting {
-		wake.Poke(c.deadline.Notify())
-	}
-	clear(a.waiting)
-}
-
-func (a *abandonedWrites) stopWaiting(c *Conn) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.waiting, c)
-}
-
-// Abandon says that the client of the present request has closed its connection. The request writes
-// keys, or all of them if it is a flush. Any goroutine may call Abandon, and that of the connection
-// must call ended after the request. From then on the node fences the connection's writes in doubt.
-func (c *Conn) Abandon(keys []kv.Key, flush bool) (ended func()) {
-	if len(keys) == 0 && !flush {
+// Abandon says that the client of the present request has closed its connection. The request is a flush,
+// or it writes what keys returns. Both are unset between requests. Any goroutine may call Abandon, and that of the
+// connection must call ended after the request. From then on the node fences the connection's writes in doubt.
+func (c *Conn) Abandon(keys func() []kv.Key, flush bool) (ended func()) {
+	if keys == nil && !flush {
 		return func() { c.abandonDoubts(&abandonedWrite{}) }
 	}
-	keys = keys[:min(len(keys), kv.MaxKeys)] // The others wait only for what is in doubt afterwards.
-	w := &abandonedWrite{owner: c, keys: make(map[kv.Key]bool, len(keys)), flush: flush}
-	for _, key := range keys {
-		w.keys[key] = true
+	w := &abandonedWrite{owner: c, flush: flush}
+	var listing sync.Once
+	list := func() { listing.Do(func() { c.listAbandoned(w, keys) }) }
+	if count := c.r.abandoned.add(w); count > fewAbandoned {
+		time.AfterFunc(time.Duration(count)*listDelay, list)
+	} else {
+		list()
 	}
-	if flush {
-		w.shards = c.r.writableShards(nil, false)
-	} else if c.r.dispatcher.KnowsKeys() {
-		w.shards = txn.ShardsOf(c.r.keys(), keys)
-	}
-	c.r.abandoned.add(w)
 	return func() {
+		if len(c.doubts) > 0 {
+			list()
+		}
+		listing.Do(func() {}) // The keys must not be read after the request.
 		c.abandonDoubts(w)
 		c.r.abandoned.remove(w)
 	}
+}
+
+func (c *Conn) listAbandoned(w *abandonedWrite, keysOf func() []kv.Key) {
+	if w.flush {
+		c.r.abandoned.list(w, nil, c.r.writableShards(nil, false))
+		return
+	}
+	keys := keysOf()
+	keys = keys[:min(len(keys), kv.MaxKeys)] // The others wait only for what is in doubt afterwards.
+	set := make(map[kv.Key]bool, len(keys))
+	for _, key := range keys {
+		set[key] = true
+	}
+	var shards []shard.ID
+	if c.r.dispatcher.KnowsKeys() {
+		shards = txn.ShardsOf(c.r.keys(), keys)
+	}
+	c.r.abandoned.list(w, set, shards)
 }
 
 // abandonDoubts has the node fence the connection's writes in doubt, however long that takes. They
@@ -114,8 +80,9 @@ func (c *Conn) abandonDoubts(request *abandonedWrite) {
 			continue
 		}
 		d.abandoned = true
-		w := &abandonedWrite{number: request.number, shards: d.shards, keys: request.keys, doubt: true}
+		w := &abandonedWrite{number: request.number, doubt: true}
 		r.abandoned.add(w)
+		r.abandoned.list(w, request.keys, d.shards)
 		r.dispatcher.Start(func() {
 			for !d.try(r) {
 				if !wake.Sleep(r.ctx, delivery.LongestPause) {
@@ -140,7 +107,12 @@ func (c *Conn) behindAbandoned(s shard.ID, cmd *kv.Command) bool {
 		return slices.ContainsFunc(keys, c.keyWaits)
 	}
 	// This is a flush. Another one may land behind it, and may even be waiting for its pass.
-	return c.waitsIn(s, func(w *abandonedWrite) bool { return !w.flush })
+	a := &c.r.abandoned
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return c.waitsFor(maps.Keys(a.all), func(w *abandonedWrite) bool {
+		return !w.flush && (a.unlisted[w] || slices.Contains(w.shards, s))
+	})
 }
 
 // keyWaits says whether an abandoned write may yet reach a key. A script in doubt names all shards,
@@ -148,20 +120,22 @@ func (c *Conn) behindAbandoned(s shard.ID, cmd *kv.Command) bool {
 func (c *Conn) keyWaits(key kv.Key) bool {
 	s := c.r.keys().Of([]byte(key.Name))
 	serving := c.r.dispatcher.Serving
-	return c.waitsIn(s, func(w *abandonedWrite) bool {
-		return w.flush || w.keys[key] || w.doubt && serving(s) == serving(w.shards[0])
-	})
-}
-
-// waitsIn says whether the present request must wait for an abandoned write in a shard. If so, the
-// connection is woken at the next change.
-func (c *Conn) waitsIn(s shard.ID, conflicts func(*abandonedWrite) bool) bool {
+	reaches := func(w *abandonedWrite) bool {
+		return w.flush || w.doubt && serving(s) == serving(w.shards[0]) || w.keys[key]
+	}
 	a := &c.r.abandoned
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, w := range a.byShard[s] {
+	return c.waitsFor(maps.Keys(a.unlisted), func(*abandonedWrite) bool { return true }) ||
+		c.waitsFor(slices.Values(a.byKey[key]), reaches) || c.waitsFor(slices.Values(a.byShard[s]), reaches)
+}
+
+// waitsFor says whether the present request must wait for one of some abandoned writes. If so, the
+// connection is woken at the next change. The caller holds their mutex.
+func (c *Conn) waitsFor(writes iter.Seq[*abandonedWrite], conflicts func(*abandonedWrite) bool) bool {
+	for w := range writes {
 		if w.number <= c.abandonedUpTo && w.owner != c && conflicts(w) {
-			a.waiting[c] = true
+			c.r.abandoned.waiting[c] = true
 			return true
 		}
 	}

@@ -2,7 +2,9 @@ package router
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,14 +27,14 @@ func hangUpOn(t *testing.T, r *Router, k string, request func(context.Context, *
 		c.Close()
 	}()
 	<-time.After(time.Second)
-	abandoned <- c.Abandon([]kv.Key{{Name: k}}, false)
+	abandoned <- c.Abandon(func() []kv.Key { return []kv.Key{{Name: k}} }, false)
 	hangUp()
 }
 
-func heldShards(r *Router) int {
+func heldWrites(r *Router) int {
 	r.abandoned.mu.Lock()
 	defer r.abandoned.mu.Unlock()
-	return len(r.abandoned.byShard)
+	return len(r.abandoned.all)
 }
 
 // If this fails, a write whose client has hung up lands behind a later one of another connection.
@@ -61,8 +63,8 @@ func TestAbandonedWritesAreFenced(t *testing.T) {
 				hangUpOn(t, r, k, abandoned)
 				next(t.Context(), r.Conn())
 				<-time.After(2 * lateCopy)
-				if got := f.value(k); got != "1" || heldShards(r) > 0 {
-					t.Errorf("%s, then %s: the counter is %q, and %d shards are held", first, second, got, heldShards(r))
+				if got := f.value(k); got != "1" || heldWrites(r) > 0 {
+					t.Errorf("%s, then %s: the counter is %q, and %d writes are held", first, second, got, heldWrites(r))
 				}
 			})
 		}
@@ -92,7 +94,7 @@ func TestAbandonedWriteInADeadGroup(t *testing.T) {
 		}
 		expect(t, do(t, c, "SET "+key(1, "other")+" v", "SET "+key(2, "k")+" v"), "-"+lanes.ErrBehindAbandoned.Error(), "OK")
 		<-time.After(time.Until(begin.Add(3*DefaultTimeout + time.Second)))
-		if heldShards(r) > 0 {
+		if heldWrites(r) > 0 {
 			t.Error("the write was not fenced when its group returned")
 		}
 		expect(t, do(t, r.Conn(), "SET "+k+" new"), "OK")
@@ -110,7 +112,7 @@ func TestAbandonedScriptHoldsItsGroupAndKeys(t *testing.T) {
 		defer end(t, r)
 		keys := []kv.Key{{Name: key(1, "k")}, {Name: key(2, "k")}}
 		script := r.Conn()
-		ended := script.Abandon(keys, false)
+		ended := script.Abandon(func() []kv.Key { return keys }, false)
 		c := r.Conn()
 		c.arrive()
 		script.doubts = append(script.doubts, &doubt{shards: r.writableShards(keys, false), fence: func(context.Context) bool { return false }})
@@ -169,6 +171,38 @@ func TestFlushesDoNotWaitForAbandonedFlushes(t *testing.T) {
 		s, _ := write.Shard(r.keys())
 		if !c.behindAbandoned(s, &write) || c.behindAbandoned(s, new(kv.FlushCommand(0, true))) {
 			t.Error("an abandoned flush must hold back writes, but no other flush")
+		}
+	})
+}
+
+// If this fails, a crowd that hangs up costs the node nearly as much as its writes would have, or its writes are overtaken.
+func TestKeysOfACrowdAreListedLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, newFake(), nil)
+		defer end(t, r)
+		var listed atomic.Int64
+		var ends []func()
+		for i := range 1000 {
+			ends = append(ends, r.Conn().Abandon(func() []kv.Key {
+				listed.Add(1)
+				return []kv.Key{{Name: fmt.Sprint(i)}}
+			}, false))
+		}
+		c := r.Conn()
+		c.arrive()
+		if !c.keyWaits(kv.Key{Name: "999"}) {
+			t.Error("a write passes one that is not listed yet")
+		}
+		for _, ended := range ends[:999] {
+			ended()
+		}
+		<-time.After(time.Second)
+		if !c.keyWaits(kv.Key{Name: "999"}) || c.keyWaits(kv.Key{Name: "998"}) || listed.Load() != fewAbandoned+1 {
+			t.Errorf("the last write holds back the wrong keys, or too many are listed: %d", listed.Load())
+		}
+		ends[999]()
+		if c.keyWaits(kv.Key{Name: "999"}) {
+			t.Error("a write that has ended holds back its key")
 		}
 	})
 }

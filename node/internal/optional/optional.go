@@ -99,5 +99,5 @@ type DatabaseLister interface {
 
 // Abandoner is a redis.Conn that keeps the write of a client that has left from landing behind later writes.
 type Abandoner interface {
-	Abandon(keys []kv.Key, flush bool) (ended func())
+	Abandon(keys func() []kv.Key, flush bool) (ended func())
 }

@@ -17,8 +17,8 @@ const (
 
 // Observer is told what WatchHangUp sees. The calls come from other goroutines.
 type Observer interface {
-	// InputEnded says that the client has closed at least its sending half. It may be repeated, but
-	// not concurrently.
+	// InputEnded says that the client has closed at least its sending half. It may be repeated by
+	// a later watch.
 	InputEnded()
 	// HungUp says that nobody waits for the replies.
 	HungUp()
@@ -100,8 +100,8 @@ func (c *Conn) WatchHangUp(o Observer, costly bool) Watcher {
 
 func (c *Conn) awaitHangUp(o Observer) {
 	watched := &c.pool.watched
-	id := watched.add(c.output.raw, o)
-	defer watched.remove(c.output.raw, id)
+	socket := watched.add(c.output.raw, o)
+	defer watched.remove(socket)
 	silence, err := c.readAhead()
 	c.watch.waiting = errors.Is(err, os.ErrDeadlineExceeded)
 	c.watch.silent = silence
@@ -110,10 +110,10 @@ func (c *Conn) awaitHangUp(o Observer) {
 		return
 	}
 	if err != nil {
-		watched.report(id)
+		watched.report(socket)
 	}
 	if (silence || c.watch.costly) && c.hasClosed(silence, err) {
-		watched.report(id)
+		watched.report(socket)
 		o.HungUp()
 	}
 }

@@ -64,8 +64,8 @@ func TestCommandsLearnOfEarlierCloses(t *testing.T) {
 	client, old := connect(t, p, 0)
 	_, next := connect(t, p, 0)
 	o := &observer{inputEnded: make(chan struct{})}
-	id := p.watched.add(old.output.raw, o) // as if its goroutine got no processor
-	defer p.watched.remove(old.output.raw, id)
+	socket := p.watched.add(old.output.raw, o) // as if its goroutine got no processor
+	defer p.watched.remove(socket)
 	client.Close()
 	if _, err := old.Next(nil); err == nil { // It returns once the close has arrived.
 		t.Fatal("the input has not ended")

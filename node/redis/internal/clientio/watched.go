@@ -10,58 +10,74 @@ import (
 // watchedSockets are the connections whose commands are slow enough to be watched for a hang-up.
 // Each has a goroutine that sees its close, but that may run later than the command which the
 // client has sent next on another connection. The zero value is empty.
+//
+// Under overload, thousands are watched and may close together. Their goroutines must not wait for
+// each other then, or the node would go on working for clients that have left.
 type watchedSockets struct {
-	any atomic.Bool
+	any     atomic.Bool
+	polling sync.Mutex // is held until the closes of a poll are reported, so that the next poll misses none
 
-	mu        sync.Mutex // is held while an Observer is called
+	mu        sync.Mutex
 	lastID    int32
 	lastClose time.Time
-	observers map[int32]Observer
+	byID      map[int32]*watchedSocket
 	poller    closePoller // is open while there are any
 }
 
-// add returns the id of a watch. raw is nil for a connection without a descriptor.
-func (w *watchedSockets) add(raw syscall.RawConn, o Observer) int32 {
+type watchedSocket struct {
+	id     int32
+	raw    syscall.RawConn // nil for a connection without a descriptor
+	poller closePoller
+
+	mu       sync.Mutex // is held while the Observer is called
+	observer Observer   // nil once it has been told, or the watch is over
+}
+
+func (w *watchedSockets) add(raw syscall.RawConn, o Observer) *watchedSocket {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.observers) == 0 {
-		w.observers = map[int32]Observer{}
+	if len(w.byID) == 0 {
+		w.byID = map[int32]*watchedSocket{}
 		w.poller = openClosePoller()
 		w.any.Store(true)
 	}
 	w.lastID++
-	w.observers[w.lastID] = o
+	s := &watchedSocket{id: w.lastID, raw: raw, poller: w.poller, observer: o}
+	w.byID[s.id] = s
+	w.mu.Unlock()
 	if raw != nil {
-		w.poller.add(raw, w.lastID)
+		s.poller.add(raw, s.id)
 	}
-	return w.lastID
+	return s
 }
 
-func (w *watchedSockets) remove(raw syscall.RawConn, id int32) {
+func (w *watchedSockets) remove(s *watchedSocket) {
+	s.mu.Lock()
+	s.observer = nil
+	s.mu.Unlock()
+	if s.raw != nil {
+		s.poller.remove(s.raw)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.observers, id)
-	if raw != nil {
-		w.poller.remove(raw)
-	}
-	if len(w.observers) == 0 {
+	delete(w.byID, s.id)
+	if len(w.byID) == 0 {
 		w.any.Store(false)
 		w.poller.close()
 	}
 }
 
-// report tells the Observer of a watch that its input has ended.
-func (w *watchedSockets) report(id int32) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.reportLocked(id)
-}
-
-func (w *watchedSockets) reportLocked(id int32) {
-	if o := w.observers[id]; o != nil {
-		w.lastClose = time.Now()
-		o.InputEnded()
+// report tells the Observer of a socket that its input has ended, unless it knows.
+func (w *watchedSockets) report(s *watchedSocket) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.observer == nil {
+		return
 	}
+	w.mu.Lock()
+	w.lastClose = time.Now()
+	w.mu.Unlock()
+	s.observer.InputEnded()
+	s.observer = nil
 }
 
 // reportCloses does so for all closes that have arrived. It takes one system call if there are none.
@@ -69,14 +85,25 @@ func (w *watchedSockets) reportCloses() {
 	if !w.any.Load() {
 		return
 	}
+	w.polling.Lock()
+	defer w.polling.Unlock()
+	for _, s := range w.poll() {
+		w.report(s)
+	}
+}
+
+func (w *watchedSockets) poll() (closed []*watchedSocket) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.observers) == 0 {
-		return
+	if len(w.byID) == 0 {
+		return nil
 	}
 	for id := range w.poller.closed {
-		w.reportLocked(id)
+		if s := w.byID[id]; s != nil {
+			closed = append(closed, s)
+		}
 	}
+	return closed
 }
 
 // ClosedWithin says whether a client has lately closed its connection during a slow command.

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"slices"
 	"time"
 
 	"shardkv/internal/kv"
@@ -57,9 +58,16 @@ func (s *session) InputEnded() {
 	if s.ended != nil {
 		return
 	}
-	if request := requestFor(s.running); s.flushing || !request.ReadOnly {
-		s.ended = s.backend.Abandon(request.Keys, s.flushing)
+	if items := s.running; s.flushing || slices.ContainsFunc(items, item.writes) {
+		s.ended = s.backend.Abandon(func() []kv.Key { return requestFor(items).Keys }, s.flushing)
 	}
+}
+
+func (it item) writes() bool {
+	if it.onData() {
+		return it.data.IsWrite()
+	}
+	return it.call.tx != nil && !it.call.tx.request.ReadOnly
 }
 
 // HungUp implements clientio.Observer.
