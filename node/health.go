@@ -163,7 +163,14 @@ func (n *Node) differs() string {
 // warnings tells what this node finds doubtful about itself, one line each.
 func (n *Node) warnings() []string {
 	return slices.Concat(n.steady.Warnings(n.cfg.Name), n.slowDisk.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name),
-		n.securityWarnings(), n.nameWarnings(), n.familyWarnings(), n.clientWarnings())
+		n.securityWarnings(), n.nameWarnings(), n.familyWarnings(), n.clientWarnings(), n.overloadWarnings())
+}
+
+func (n *Node) overloadWarnings() []string {
+	if !n.listed.Load() { // The router may not be open yet.
+		return nil
+	}
+	return n.router.Admission().Warnings(n.cfg.Name)
 }
 
 // familyWarnings tells of a file whose key families are not those that the cluster formed with.

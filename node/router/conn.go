@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/wave"
+	"shardkv/node/internal/admission"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/router/internal/lanes"
 )
@@ -33,6 +34,7 @@ type Conn struct {
 	shards   []shard.ID
 	started  atomic.Pointer[kv.Reply] // by Start, until Finish
 	failed   bool                     // a write of the present pipeline has failed
+	ticket   admission.Ticket         // see admission.go
 
 	abandonedUpTo uint64 // the number of the last abandoned write that the present request waits for
 
@@ -42,7 +44,7 @@ type Conn struct {
 // Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
 	c := &Conn{r: r, deadline: deadline.New(r.timers)}
-	c.lanes = r.lanes.Conn(c.deadline, lanes.Fences{Unfenced: c.unfenced, Abandoned: c.behindAbandoned})
+	c.lanes = r.lanes.Conn(c.deadline, lanes.Fences{Unfenced: c.unfenced, Abandoned: c.behindAbandoned}, c.awaitTurnInTime)
 	return c
 }
 
@@ -51,6 +53,7 @@ func (c *Conn) Close() {
 	if c.abandonedUpTo > 0 {
 		c.r.abandoned.stopWaiting(c)
 	}
+	c.ticket.Leave()
 	c.deadline.Stop()
 	c.replies = nil
 }
@@ -59,7 +62,7 @@ func (c *Conn) Close() {
 // next Do. It returns within the timeout, and gives nothing up before seven
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
 // its time were up. From cluster version 2 on, the time starts anew at each command that
-// waits for earlier ones.
+// waits for earlier ones. A wait for a turn in a busy group does not count.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
 	defer c.r.observe(len(cmds), time.Now())
 	return c.do(ctx, cmds, opt.forLanes())
@@ -71,9 +74,6 @@ const ofPieces = -1
 // round executes commands of one shard each: those of one shard in their
 // order, different shards beside each other. from is their position in the pipeline.
 func (c *Conn) round(from int, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
-	if len(cmds) == 0 {
-		return
-	}
 	c.fence(c.deadline.Caller())
 	c.send(cmds, shards, replies, opt)
 	c.fallBack(from, cmds, shards, replies, opt)

@@ -80,7 +80,7 @@ func (p *pipeline) add(i int) {
 		p.answer(i, c.manyKeys(cmd, c.replies[:i], p.opt))
 	case !one:
 		c.writeEarlier(i)
-		p.answer(i, c.unbatched(cmd, p.opt))
+		p.answer(i, p.runUnbatched(i))
 	case write:
 		p.writes.Add(id)
 	default:
@@ -102,8 +102,26 @@ func (p *pipeline) readsOneGroup(cmd kv.Command) bool {
 // flush executes the gathered commands before end.
 func (p *pipeline) flush(end int) {
 	c := p.c
-	c.round(p.from, p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end], p.opt)
+	if cmds := p.cmds[p.from:end]; len(cmds) > 0 {
+		c.weighRound(cmds, c.shards[p.from:end], p.opt.ReadOnly)
+		c.round(p.from, cmds, c.shards[p.from:end], c.replies[p.from:end], p.opt)
+		c.ticket.Leave()
+	}
 	p.passTo(end)
+}
+
+// runUnbatched executes a command that fits no round. An oversized one takes turns with its like instead.
+func (p *pipeline) runUnbatched(i int) kv.Reply {
+	c, cmd := p.c, p.cmds[i]
+	defer c.ticket.Leave()
+	if cmd.Oversized() == "" && !cmd.ManyRows() {
+		keys := cmd.Keys()
+		c.weighAtomic(p.cmds[i:i+1], cmd.IsWrite(), len(keys), func(key int) shard.ID { return c.r.keys().Of(keys[key]) })
+	}
+	if err := c.awaitTurnInTime(); err != nil {
+		return kv.ErrorOf(err).Reply()
+	}
+	return c.unbatched(cmd, p.opt)
 }
 
 // answer gives a reply to a command that is part of no round.

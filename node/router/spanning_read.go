@@ -25,6 +25,10 @@ func (c *Conn) runReads(ctx context.Context, b coordinator.WideBatch) ([]kv.Repl
 	if c.locate(b.Commands) {
 		return nil, coordinator.ErrNotWide // In one group a transaction takes one round too, and never a second.
 	}
+	c.weighLocated(b.Commands, false)
+	if err := c.awaitTurn(ctx); err != nil {
+		return nil, err
+	}
 	if b.NoRetry {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.r.cfg.Timeout/chainShare)

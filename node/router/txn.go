@@ -44,9 +44,15 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 		defer c.r.observe(1, time.Now())
 	}
 	c.arrive()
-	timed := deadline.WithTimeout(ctx, max(c.r.cfg.Timeout, req.Timeout))
-	defer timed.Stop()
-	if err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr()); err == nil {
+	defer c.ticket.Leave()
+	err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr())
+	if err == nil {
+		c.weighTransaction(&req)
+		err = c.awaitTurn(ctx)
+	}
+	if err == nil {
+		timed := deadline.WithTimeout(ctx, max(c.r.cfg.Timeout, req.Timeout))
+		defer timed.Stop()
 		c.r.recordKeys(req.Keys, !req.ReadOnly)
 		reply, err = c.run(timed, req)
 		c.lanes.Wrote()
@@ -109,6 +115,7 @@ func (c *Conn) FailPipeline() { c.failed = true }
 // EndPipeline implements coordinator.Session.
 func (c *Conn) EndPipeline() {
 	c.failed = false
+	c.ticket.Leave() // if no other way has followed a refused one
 	// No pool counts what an idle connection holds. The replies are not cleared, since the
 	// caller of Do may still read them.
 	c.replies = nil

@@ -29,9 +29,19 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	if hindered || c.r.txnVersion() < version.WideBatches || !c.r.dispatcher.KnowsKeys() {
 		return nil, coordinator.ErrNotWide
 	}
+	run := c.runWrites
 	if b.Unlogged {
-		return c.runReads(ctx, b)
+		run = c.runReads
 	}
+	replies, err := run(ctx, b)
+	if err != coordinator.ErrNotWide {
+		c.ticket.Leave()
+	}
+	return replies, err
+}
+
+// runWrites is RunWide for a batch that is logged.
+func (c *Conn) runWrites(ctx context.Context, b coordinator.WideBatch) ([]kv.Reply, error) {
 	c.arrive()
 	start := time.Now()
 	err := coordinator.ErrNotWide
@@ -54,6 +64,7 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 
 func (c *Conn) runInLane(ctx context.Context, b coordinator.WideBatch) error {
 	c.begin(ctx, len(b.Commands))
+	c.weighLocated(b.Commands, true)
 	for _, batch := range c.lanes.RunWide(b.Commands, c.shards[0], c.replies) {
 		c.doubtBatch(batch, slices.Clone(c.shards))
 	}
@@ -65,6 +76,10 @@ func (c *Conn) runInLane(ctx context.Context, b coordinator.WideBatch) error {
 }
 
 func (c *Conn) runInSteps(ctx context.Context, b coordinator.WideBatch) (err error) {
+	c.weighLocated(b.Commands, true)
+	if err := c.awaitTurn(ctx); err != nil {
+		return err
+	}
 	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
 	defer timed.Stop()
 	for i := 0; i < len(b.Commands) && c.abandonedUpTo > 0; i++ {

@@ -175,9 +175,8 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 		}
 		return reply, err
 	}
-	large := r.Bytes+len(keys)*keyWeight >= largeRequest
 	reply, err := c.run(&job{
-		ctx: ctx, keys: keys, shared: r.Shared, batchable: r.Batchable && !r.ReadOnly, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: large,
+		ctx: ctx, keys: keys, shared: r.Shared, batchable: r.Batchable && !r.ReadOnly, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: r.Large(),
 		watches: r.Watches, receipt: r.Receipt, body: body, contended: r.Contended, noTouch: r.NoTouch,
 	})
 	c.countRequest(r, err)

@@ -61,6 +61,9 @@ type Request struct {
 	Body func(ctx context.Context, tx Tx) (kv.Reply, error)
 }
 
+// Large says whether the request is costly to send again, and so waits long for memory and for its turn.
+func (r *Request) Large() bool { return r.Bytes+(len(r.Keys)+len(r.Watches))*keyWeight >= largeRequest }
+
 // Session runs the transactions of one client connection. The text of each error is a
 // whole error reply. With redirect, keys follow the rules of Redis Cluster.
 type Session interface {

@@ -24,6 +24,7 @@ import (
 	"shardkv/internal/base/workers"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
+	"shardkv/node/internal/admission"
 	"shardkv/node/peers"
 )
 
@@ -43,6 +44,7 @@ type Dispatcher struct {
 	self     string
 	timeout  time.Duration
 	maySend  func(shard.GID) bool
+	gates    *admission.Controller
 	pacer    pacer
 	senders  *workers.Pool[func()]
 	sessions sync.Map // shard.GID -> *leaderSession
@@ -58,6 +60,7 @@ type Dispatcher struct {
 // and holds back the messages to a group while it says false.
 func Open(table Table, shards int, self string, timeout time.Duration, maySend func(shard.GID) bool) *Dispatcher {
 	d := &Dispatcher{Locator: newLocator(table, shards), table: table, self: self, timeout: timeout, maySend: maySend, pacer: pacer{kick: make(chan struct{}, 1)}}
+	d.gates = admission.New(timeout)
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.senders = workers.New(func(f func()) { f() }, d.Start, d.ctx.Done())
 	d.wg.Go(d.pace)
@@ -103,12 +106,18 @@ func (d *Dispatcher) Leads(gid shard.GID) bool {
 // Timeout returns how long a client waits.
 func (d *Dispatcher) Timeout() time.Duration { return d.timeout }
 
+// Admission returns the gates, which learn from the latency of messages.
+func (d *Dispatcher) Admission() *admission.Controller { return d.gates }
+
 // Message describes a call.
 type Message struct {
 	Group  shard.GID
 	Len    int       // of its requests
 	Until  time.Time // if zero, the call outlasts every client that waits now
 	Expiry time.Time // when the first of its clients gives up, after which it must not be executed; or zero
+
+	Class    admission.Class
+	QueuedAt time.Time // of its oldest request that is tried for the first time; or zero
 }
 
 // Failure is the outcome of a call without an answer.
@@ -137,10 +146,12 @@ func Call[A any](d *Dispatcher, m Message, shardOf func(int) shard.ID, send func
 	if node != d.self {
 		ctx = s.expiries.with(ctx, m.Expiry)
 	}
+	timing := d.gates.Time(m.Group, m.Class, m.QueuedAt)
 	answers, err := send(ctx, node)
 	if err == nil {
 		err = CheckCount(len(answers), m.Len)
 	}
+	timing.End(err == nil)
 	s.end(err == nil)
 	if err != nil {
 		return nil, &Failure{Reason{Cause: s.classify(ctx, err), Group: m.Group}, !errors.Is(err, peers.ErrRefused)}

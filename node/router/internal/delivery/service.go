@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
+	"shardkv/node/internal/admission"
 )
 
 // A message of a Service has so many requests and bytes at most; a larger request travels alone.
@@ -29,6 +30,8 @@ type Request[Q any] struct {
 	Writes  bool     // it must not be executed after its deadline
 	Caches  kv.DBSet // in which it may wait for eviction; it shares messages only with its like
 	InDoubt bool     // set by the Service once a copy may have been executed
+
+	Class admission.Class // of its messages, unless it is Alone
 }
 
 // Outcome is what became of a Request.
@@ -70,8 +73,9 @@ func NewService[Q, A any](d *Dispatcher, p Protocol[Q, A]) *Service[Q, A] {
 func (s *Service[Q, A]) Deliver(ctx context.Context, requests ...Request[Q]) []Outcome[A] {
 	list := make([]pending[Q, A], len(requests))
 	var queues []Kicker
+	now := time.Now()
 	for i := range list {
-		list[i] = pending[Q, A]{s: s, ctx: ctx, request: requests[i], done: make(chan struct{})}
+		list[i] = pending[Q, A]{s: s, ctx: ctx, request: requests[i], queuedAt: now, done: make(chan struct{})}
 		if len(list) == 1 && s.sendLocally(&list[i]) {
 			break
 		}
@@ -121,6 +125,7 @@ type pending[Q, A any] struct {
 	s        *Service[Q, A]
 	ctx      context.Context
 	request  Request[Q]
+	queuedAt time.Time
 	attempts int
 	done     chan struct{} // closed when no attempt follows
 
@@ -237,6 +242,12 @@ func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A], alone bool) (
 	m := Message{Group: gid, Len: len(list), Expiry: s.expiry(list)}
 	for i, p := range list {
 		requests[i] = p.request
+		if p.attempts == 0 {
+			m.QueuedAt = transport.Earlier(m.QueuedAt, p.queuedAt)
+		}
+	}
+	if !requests[0].Alone {
+		m.Class = requests[0].Class
 	}
 	return Call(s.d, m, func(i int) shard.ID { return requests[i].Shard },
 		func(ctx context.Context, node string) ([]A, error) {

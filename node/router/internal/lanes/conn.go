@@ -26,6 +26,7 @@ type Conn struct {
 	set      *Set
 	deadline *deadline.Deadline
 	fences   Fences
+	turn     func() error
 	lane     int           // for when none is idle
 	pinned   *queue        // takes all writes, of a Conn that only fences
 	writes   *budget.Lease // of the present round
@@ -41,10 +42,11 @@ type Fences struct {
 	Abandoned func(shard.ID, *kv.Command) bool
 }
 
-// Conn returns a Conn whose rounds end at d.
-func (set *Set) Conn(d *deadline.Deadline, fences Fences) *Conn {
+// Conn returns a Conn whose rounds end at d. Once a round has its memory, it calls turn, which
+// waits until the round may begin or refuses it.
+func (set *Set) Conn(d *deadline.Deadline, fences Fences, turn func() error) *Conn {
 	lane := int(set.next.Add(1)) % set.cfg.Lanes
-	return &Conn{set: set, deadline: d, fences: fences, lane: lane, writes: set.cfg.Pending.Lease(nil)}
+	return &Conn{set: set, deadline: d, fences: fences, turn: turn, lane: lane, writes: set.cfg.Pending.Lease(nil)}
 }
 
 // Wrote notes a write that went another way, which stale reads must show too.
@@ -73,13 +75,14 @@ func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts [
 }
 
 func (c *Conn) newRound(cmds []kv.Command) *roundState {
-	r := c.newReadRound(len(cmds))
+	r := c.newReadRound()
 	r.class = c.set.classOf(cmds)
 	return r
 }
 
-func (c *Conn) newReadRound(commands int) *roundState {
-	r := newRoundState(commands, c.deadline.Notify())
+func (c *Conn) newReadRound() *roundState {
+	r := roundStates.Get().(*roundState)
+	r.call.Notify = c.deadline.Notify()
 	r.call.Until = c.deadline.At()
 	r.call.Caller = c.deadline.Caller()
 	r.call.Replies = budget.From(c.deadline.Caller())
@@ -90,6 +93,12 @@ func (c *Conn) newReadRound(commands int) *roundState {
 func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
 	r := c.newRound(cmds)
 	overload := c.admitWrites(r, cmds, shards, opt)
+	refusal := c.awaitTurn(r)
+	r.allocate(len(cmds))
+	if refusal != nil {
+		r.refuse(refusal)
+		return r
+	}
 	for i := range cmds {
 		o := &r.ops[i]
 		o.Cmd = cmds[i]
@@ -107,6 +116,14 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundSt
 		r.link(o, shards[i], len(cmds) == 1, segment.ReadState{ReadOnly: opt.ReadOnly, Hot: hot})
 	}
 	return r
+}
+
+// awaitTurn comes after the wait for memory, which may be far longer. So the memory for writes
+// also bounds the queue for turns, and a small write does not wait behind all large ones.
+func (c *Conn) awaitTurn(r *roundState) error {
+	err := c.turn()
+	r.call.Until = c.deadline.At()
+	return err
 }
 
 // await submits the segments in their turn until all are finished; false if
@@ -139,6 +156,7 @@ func (c *Conn) submit(r *roundState) {
 	r.targets = r.targets[:0]
 	r.inWave = false
 	r.ready, r.held = append(r.ready, r.held...), nil
+	now := time.Now()
 	for _, s := range r.ready {
 		if c.mustWait(s) != nil {
 			r.held = append(r.held, s)
@@ -149,6 +167,7 @@ func (c *Conn) submit(r *roundState) {
 			continue
 		}
 		s.Submitted = true
+		s.QueuedAt = now
 		if s.Write {
 			r.addWrites(c.chooseQueue(s, r.class).submit(s))
 			continue

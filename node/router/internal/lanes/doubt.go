@@ -27,7 +27,7 @@ func (d Doubt) Shard() shard.ID { return d.queue.shard }
 // batch in doubt can pass that.
 func (d Doubt) Fence(until *deadline.Deadline) bool {
 	set := d.queue.set
-	c := set.Conn(until, Fences{})
+	c := set.Conn(until, Fences{}, func() error { return nil })
 	c.pinned = d.queue
 	var reply [1]kv.Reply
 	c.Run([]kv.Command{emptyWrite(d.Shard(), set.dispatcher.Keys())}, []shard.ID{d.Shard()}, reply[:], Options{Admitted: true, Async: true})

@@ -34,6 +34,9 @@ func (set *Set) classOf(cmds []kv.Command) class {
 	return 0
 }
 
+// db returns the cache of a class that has one.
+func (c class) db() uint8 { return uint8(c>>1 - 1) }
+
 // lanesOf returns the lanes of a class, which are made at their first use.
 func (set *Set) lanesOf(c class) []*lane {
 	if lanes := set.lanes[c].Load(); lanes != nil {

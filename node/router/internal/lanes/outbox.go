@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"shardkv/internal/shard"
+	"shardkv/node/internal/admission"
 	"shardkv/node/internal/budget"
 	"shardkv/node/router/internal/delivery"
 	"shardkv/node/router/internal/segment"
@@ -14,6 +15,7 @@ import (
 type writeOutbox struct {
 	set     *Set
 	gid     shard.GID
+	class   admission.Class
 	clock   logClock
 	writes  delivery.SendQueue[*queue]
 	large   budget.Window // of writes with a large argument
@@ -31,7 +33,7 @@ func (set *Set) writeOutbox(gid shard.GID, c class) *writeOutbox {
 	}
 	o, ok := plain.toCaches.Load(cache)
 	if !ok {
-		o, _ = plain.toCaches.LoadOrStore(cache, &writeOutbox{set: set, gid: gid})
+		o, _ = plain.toCaches.LoadOrStore(cache, &writeOutbox{set: set, gid: gid, class: admission.WritesToCache(cache.db())})
 	}
 	return o.(*writeOutbox)
 }
@@ -39,7 +41,7 @@ func (set *Set) writeOutbox(gid shard.GID, c class) *writeOutbox {
 func (set *Set) plainOutbox(gid shard.GID) *writeOutbox {
 	o, ok := set.outboxes.Load(gid)
 	if !ok {
-		o, _ = set.outboxes.LoadOrStore(gid, &writeOutbox{set: set, gid: gid})
+		o, _ = set.outboxes.LoadOrStore(gid, &writeOutbox{set: set, gid: gid, class: admission.Writes})
 	}
 	return o.(*writeOutbox)
 }

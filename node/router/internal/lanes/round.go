@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/router/internal/reads"
 	"shardkv/node/router/internal/segment"
@@ -43,11 +44,10 @@ const maxPooledOps = 64
 
 var roundStates = sync.Pool{New: func() any { return new(roundState) }}
 
-// newRoundState has n empty commands.
-func newRoundState(n int, notify chan struct{}) *roundState {
-	r := roundStates.Get().(*roundState)
-	r.call.Notify, r.ops, r.segs = notify, slices.Grow(r.ops, n)[:n], slices.Grow(r.segs, n)
-	return r
+// allocate gives a round n empty commands. That comes after its waits, so that a queued round takes little memory.
+func (r *roundState) allocate(n int) {
+	r.ops = slices.Grow(r.ops, n)[:n]
+	r.segs = slices.Grow(r.segs, n)
 }
 
 // recycle ends the use of a roundState whose segments are all finished.
@@ -122,5 +122,12 @@ func (r *roundState) kick() {
 	r.targets = slices.DeleteFunc(r.targets, func(t target) bool { return !t.Claim() })
 	for _, t := range r.targets {
 		t.Start()
+	}
+}
+
+// refuse answers all commands of a round that has no segments.
+func (r *roundState) refuse(err error) {
+	for i := range r.ops {
+		r.ops[i].Reply = kv.ErrorOf(err).Reply()
 	}
 }

@@ -11,7 +11,8 @@ import (
 // transaction can go on.
 func (c *Conn) RunSpanning(read *wave.SpanningRead, replies []kv.Reply) kv.Lookups {
 	read.TakeMarks(c.set.reads.NewestMark)
-	r := c.newReadRound(len(read.Parts))
+	r := c.newReadRound()
+	r.allocate(len(read.Parts))
 	lookups := new(kv.Lookups)
 	for i := range read.Parts {
 		o := &r.ops[i]

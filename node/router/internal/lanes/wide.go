@@ -15,10 +15,12 @@ func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []D
 	r := c.newRound(cmds)
 	r.class |= wideClass
 	overload := c.admitWrites(r, cmds, slices.Repeat([]shard.ID{home}, len(cmds)), Options{})
+	if overload == nil {
+		overload = c.awaitTurn(r)
+	}
+	r.allocate(len(cmds))
 	if overload != nil {
-		for i := range r.ops {
-			r.ops[i].Reply = kv.ErrorOf(overload).Reply()
-		}
+		r.refuse(overload)
 		return c.complete(r, replies, false)
 	}
 	r.segs = r.segs[:1]

@@ -28,6 +28,7 @@ type writeMessage struct {
 	weight   int
 	cutoff   time.Time // see delivery.SendQueue.Cutoff
 	expiry   time.Time // see delivery.Message
+	queuedAt time.Time // likewise
 }
 
 var writeMessages = sync.Pool{New: func() any { return new(writeMessage) }}
@@ -50,6 +51,9 @@ func (m *writeMessage) add(q *queue, b machine.Batch) {
 		if o.State == flying {
 			m.expiry = transport.Earlier(m.expiry, o.Seg.Call.Until)
 		}
+	}
+	if q.attempts == 0 {
+		m.queuedAt = transport.Earlier(m.queuedAt, q.batch[0].Seg.QueuedAt)
 	}
 }
 
@@ -98,7 +102,8 @@ func (o *writeOutbox) fill(m *writeMessage) {
 func (o *writeOutbox) execute(m *writeMessage, by segment.Sender) {
 	set := o.set
 	flight := o.writes.Depart(m.weight)
-	replies, failure := delivery.Call(set.dispatcher, delivery.Message{Group: o.gid, Len: len(m.batches), Until: by.Until, Expiry: m.expiry},
+	call := delivery.Message{Group: o.gid, Len: len(m.batches), Until: by.Until, Expiry: m.expiry, Class: o.class, QueuedAt: m.queuedAt}
+	replies, failure := delivery.Call(set.dispatcher, call,
 		func(i int) shard.ID { return m.batches[i].Shard },
 		func(ctx context.Context, node string) ([]machine.BatchReply, error) {
 			return set.cfg.Sender.Execute(ctx, node, o.gid, m.batches)

@@ -2,9 +2,11 @@ package reads
 
 import (
 	"sync"
+	"time"
 
 	"shardkv/group"
 	"shardkv/internal/kv"
+	"shardkv/internal/transport"
 	"shardkv/internal/wave"
 	"shardkv/node/router/internal/segment"
 )
@@ -16,7 +18,8 @@ type message struct {
 	reads    []group.Read
 	from     []int // where the reads of each segment begin
 	bytes    int
-	source   *Queue // nil if its reads have waited in none
+	queuedAt time.Time // see delivery.Message
+	source   *Queue    // nil if its reads have waited in none
 	by       segment.Sender
 	answered bool
 	reserved kv.Room // not zero: it is one large read, for which that much memory is set aside
@@ -62,6 +65,7 @@ func (m *message) fill() (rest []*segment.Segment) {
 
 // add takes the unanswered reads of a segment; false if not all of them fit.
 func (m *message) add(s *segment.Segment) bool {
+	m.queuedAt = transport.Earlier(m.queuedAt, s.QueuedAt)
 	for _, p := range s.Unanswered() {
 		size := p.Cmd.Size()
 		if len(m.reads) > 0 && (m.reserved != 0 || len(m.reads) == segment.MaxBatchCommands || m.bytes+size > segment.MaxBatchBytes) {

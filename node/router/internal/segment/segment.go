@@ -2,6 +2,7 @@ package segment
 
 import (
 	"sync/atomic"
+	"time"
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
@@ -31,6 +32,7 @@ type Segment struct {
 	Write     bool
 	Ops       []*Op
 	Submitted bool        // Only the connection uses it.
+	QueuedAt  time.Time   // when it was submitted; zero once reads have failed
 	Lane      int         // of submitted writes, among the lanes of their class
 	Locked    atomic.Bool // It or an earlier segment of its shard was handed back, so the later ones must be too.
 	Read      ReadState
@@ -138,6 +140,7 @@ func (s *Segment) Resubmit() {
 func (s *Segment) NoteFailure(why delivery.Reason) (attempts int, awaited bool) {
 	s.Call.mu.Lock()
 	defer s.Call.mu.Unlock()
+	s.QueuedAt = time.Time{}
 	s.Read.attempts++
 	s.Read.reason = why
 	return s.Read.attempts, !s.Read.gone

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
+	"shardkv/node/internal/admission"
 	"shardkv/node/router/internal/delivery"
 )
 
@@ -64,7 +65,7 @@ func (c *cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 	for i, q := range queries {
 		s, ok := q.Ops[0].Shard(c.Keys()), false
 		if answers[i], ok = c.queryLocally(q, s); !ok {
-			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Group: q.Group, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry})
+			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Group: q.Group, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry, Class: admission.Queries})
 			remote = append(remote, &answers[i])
 		}
 	}
@@ -85,7 +86,8 @@ func (c *cluster) Send(steps []txn.Step) []error {
 	for i := range steps {
 		writes := steps[i].Kind == txn.Prepare || steps[i].Kind == txn.Commit // the others clean up
 		size := machine.StepBatch(&steps[i], false).Size()
-		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes, Caches: c.filledCaches(&steps[i])}
+		caches := c.filledCaches(&steps[i])
+		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes, Caches: caches, Class: admission.WritesTo(caches)}
 	}
 	start := time.Now()
 	for i, out := range c.steps.Deliver(c.ctx, requests...) {

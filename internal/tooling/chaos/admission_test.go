@@ -1,0 +1,292 @@
+//go:build chaos
+
+package chaos
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/tooling/harness"
+)
+
+const (
+	calmClients = 100
+	busyClients = 7000 // at most; the requests grow until so many suffice
+	// newKey in a request stands for digits that differ each time it is sent.
+	newKey = "############"
+)
+
+// queuedWork is one kind of request.
+type queuedWork struct {
+	name   string
+	across bool // its keys are in five groups, and not in one
+	size   int  // its keys or KiB, at least
+	send   func(size int, key func() string) [][]string
+}
+
+func queuedWorks() (works []queuedWork) {
+	sets := func(n int, key func() string) (commands [][]string) {
+		for range n {
+			commands = append(commands, []string{"SET", key(), "value"})
+		}
+		return commands
+	}
+	withKeys := func(command []string, n int, key func() string, values ...string) [][]string {
+		for range n {
+			command = append(append(command, key()), values...)
+		}
+		return [][]string{command}
+	}
+	const script = "for _, key in ipairs(KEYS) do redis.call('SET', key, 'value') end"
+	kinds := []queuedWork{
+		{name: "SET", size: 4, send: func(n int, key func() string) [][]string { return times(1, "SET", key(), strings.Repeat("v", n<<10)) }},
+		{name: "pipeline", size: 100, send: sets},
+		{name: "MSET", size: 100, send: func(n int, key func() string) [][]string { return withKeys([]string{"MSET"}, n, key, "value") }},
+		{name: "MULTI", size: 50, send: func(n int, key func() string) [][]string { return multi(sets(n, key)...) }},
+		{name: "script", size: 50, send: func(n int, key func() string) [][]string {
+			return withKeys([]string{"EVAL", script, strconv.Itoa(n)}, n, key)
+		}},
+		{name: "MGET", size: 500, send: func(n int, key func() string) [][]string { return withKeys([]string{"MGET"}, n, key) }},
+	}
+	for _, kind := range kinds {
+		works = append(works, queuedWork{kind.name + "/one group", false, kind.size, kind.send}, queuedWork{kind.name + "/five groups", true, kind.size, kind.send})
+	}
+	return works
+}
+
+// TestQueuedWork gives a node with six groups as many clients as it serves in 4 s.
+func TestQueuedWork(t *testing.T) {
+	for _, w := range queuedWorks() {
+		t.Run(w.name, func(t *testing.T) {
+			r := w.measure(t, 4*time.Second)
+			if r.busy.rate < 0.6*r.calmRate() {
+				t.Errorf("the rate fell from %.0f to %.0f", r.calmRate(), r.busy.rate)
+			}
+			if r.busy.timeouts*1000 >= r.busy.answered {
+				t.Errorf("%d of %d requests ended in -TIMEOUT", r.busy.timeouts, r.busy.answered)
+			}
+			if r.bystander.done < r.bystander.answered || r.bystander.rate < 1 {
+				t.Errorf("the client of another group got %d of %d requests done, %.1f a second", r.bystander.done, r.bystander.answered, r.bystander.rate)
+			}
+			if r.after.done == 0 || r.after.done < r.after.answered || r.after.rate < 0.6*r.later.rate {
+				t.Errorf("after the load, %d of %d requests succeed at %.0f a second, and later %.0f", r.after.done, r.after.answered, r.after.rate, r.later.rate)
+			}
+		})
+	}
+}
+
+// BenchmarkQueuedWork reports how much of the calm rate is left with 8 s of work queued.
+func BenchmarkQueuedWork(b *testing.B) {
+	for _, w := range queuedWorks() {
+		b.Run(w.name, func(b *testing.B) {
+			r := w.measure(b, 8*time.Second)
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(r.busy.rate/r.calmRate(), "rate/calm")
+			b.ReportMetric(float64(r.busy.timeouts), "timeouts")
+		})
+	}
+}
+
+// period is what a crowd has achieved in some time.
+type period struct {
+	answered, done, timeouts int64
+	rate, perCPUSecond       float64 // of the requests that were done
+}
+
+func (p period) String() string {
+	return fmt.Sprintf("%.0f/s, %.0f/CPU-s, %d refused, %d -TIMEOUT", p.rate, p.perCPUSecond, p.answered-p.done-p.timeouts, p.timeouts)
+}
+
+type queuedWorkResult struct {
+	calm, busy, bystander, after, later period
+}
+
+// calmRate is the mean of those before and after the load, since the store slows as it gains millions of keys.
+func (r queuedWorkResult) calmRate() float64 { return (r.calm.rate + r.later.rate) / 2 }
+
+func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkResult) {
+	n, tags := startSixGroups(t)
+	loaded := tags[1]
+	if w.across {
+		loaded = nil
+		for i := range tags[1] {
+			for gid := 1; gid <= 5; gid++ {
+				loaded = append(loaded, tags[gid][i%len(tags[gid])])
+			}
+		}
+	}
+	request := func(client int) [][]string {
+		i := client
+		return w.send(w.size, func() string {
+			i++
+			return fmt.Sprintf("%s%s:%d", loaded[i%len(loaded)], newKey, i-client)
+		})
+	}
+	load := &crowd{t: t, node: n}
+	for {
+		hangUp := load.join(calmClients, request)
+		load.watch(time.Second)
+		r.calm = load.watch(3 * time.Second)
+		excess := r.calm.rate * queued.Seconds() / busyClients
+		if excess <= 1 {
+			defer hangUp()
+			break
+		}
+		hangUp()
+		w.size = int(float64(w.size)*excess*1.2) + 1
+	}
+
+	other := &crowd{t: t, node: n}
+	defer other.join(1, func(int) [][]string { return [][]string{{"SET", tags[6][0], "value"}, {"GET", tags[6][0]}} })()
+	clients := int(r.calm.rate * queued.Seconds())
+	hangUp := load.join(clients-calmClients, request)
+	var watching sync.WaitGroup
+	watching.Go(func() { r.bystander = other.watch(3 * queued) })
+	r.busy = load.watch(3 * queued)
+	watching.Wait()
+
+	hangUp()
+	load.watch(2 * time.Second)
+	r.after = load.watch(2 * time.Second)
+	r.later = load.watch(2 * time.Second)
+	t.Logf("size %d; calm: %v; %d clients: %v; bystander: %.1f/s; after: %v; later: %.0f/s", w.size, r.calm, clients, r.busy, r.bystander.rate, r.after, r.later.rate)
+	return r
+}
+
+// startSixGroups returns a node, and hash tags of the shards of each group.
+func startSixGroups(t testing.TB) (*harness.Node, map[int][]string) {
+	const shards = 96
+	settings := harness.Settings{Name: "queued", Shards: shards, CtrlerReplicas: 1, GroupReplicas: 1}
+	c, err := harness.New(t.TempDir(), settings, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1, 2, 3, 4, 5, 6}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	n, tags := c.Nodes[0], map[int][]string{}
+	err = harness.Await(formBound, func(ctx context.Context) error {
+		var config struct{ Shards []int }
+		if err := n.Get(ctx, "/v1/config", &config); err != nil || len(config.Shards) != shards {
+			return fmt.Errorf("no config: %w", err)
+		}
+		clear(tags)
+		for i := range 4 * shards {
+			tag := fmt.Sprintf("{%d}", i)
+			owner := config.Shards[shard.Of([]byte(tag), shards)]
+			tags[owner] = append(tags[owner], tag)
+		}
+		if len(tags) < 6 {
+			return fmt.Errorf("%d groups have shards", len(tags))
+		}
+		return n.Serving(ctx)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n, tags
+}
+
+// crowd is clients that each send a request as soon as the last is answered, even with a refusal.
+type crowd struct {
+	t    testing.TB
+	node *harness.Node
+	sent atomic.Int64
+
+	mu    sync.Mutex
+	total period
+}
+
+// join adds clients, which all begin at once. They hang up when the result is called.
+func (c *crowd) join(clients int, request func(client int) [][]string) (hangUp func()) {
+	var conns []net.Conn
+	var running sync.WaitGroup
+	begin := make(chan struct{})
+	defer close(begin)
+	for client := range clients {
+		conn, err := harness.Dial(c.node.Client, formBound)
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		conns = append(conns, conn)
+		encoded := encodeRequest(request(client))
+		running.Go(func() { c.repeat(conn, encoded, begin) })
+	}
+	return func() {
+		for _, conn := range conns {
+			conn.Close()
+		}
+		running.Wait()
+	}
+}
+
+func (c *crowd) repeat(conn net.Conn, r request, begin <-chan struct{}) {
+	text := []byte(strings.Join(r.pieces, ""))
+	var keysAt []int
+	for rest := text; bytes.Contains(rest, []byte(newKey)); {
+		_, rest, _ = bytes.Cut(rest, []byte(newKey))
+		keysAt = append(keysAt, len(text)-len(rest)-len(newKey))
+	}
+	replies := bufio.NewReader(conn)
+	<-begin
+	for {
+		digits := strconv.FormatInt(1e11+c.sent.Add(1), 10)
+		for _, at := range keysAt {
+			copy(text[at:], digits)
+		}
+		if _, err := conn.Write(text); err != nil {
+			return
+		}
+		failed, inDoubt := false, false
+		for range r.replies {
+			refusal, err := skipReply(replies)
+			if err != nil {
+				return
+			}
+			failed = failed || refusal != ""
+			inDoubt = inDoubt || strings.HasPrefix(refusal, "-TIMEOUT")
+		}
+		c.count(failed, inDoubt)
+	}
+}
+
+func (c *crowd) count(failed, inDoubt bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.total.answered++
+	if !failed {
+		c.total.done++
+	}
+	if inDoubt {
+		c.total.timeouts++
+	}
+}
+
+func (c *crowd) counts() period {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.total
+}
+
+func (c *crowd) watch(length time.Duration) period {
+	before, cpu, start := c.counts(), harness.CPUSeconds(c.node.Pid()), time.Now()
+	<-time.After(length)
+	p := c.counts()
+	p.answered -= before.answered
+	p.done -= before.done
+	p.timeouts -= before.timeouts
+	p.rate = float64(p.done) / time.Since(start).Seconds()
+	p.perCPUSecond = float64(p.done) / (harness.CPUSeconds(c.node.Pid()) - cpu)
+	return p
+}

@@ -1,0 +1,82 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"shardkv/internal/shard"
+	"shardkv/node/internal/admission"
+)
+
+// overload fills a group's gates on all nodes with work whose messages get no answer, until relieve is called.
+func (c *virtualCluster) overload(gid shard.GID) (relieve func()) {
+	tickets := make([]admission.Ticket, len(c.nodes))
+	var messages []admission.Timing
+	for i, n := range c.nodes {
+		tickets[i].Add(gid, admission.Reads, 1<<30)
+		tickets[i].Add(gid, admission.Writes, 1<<30)
+		n.router.Admission().Enter(c.t.Context(), &tickets[i])
+		messages = append(messages, n.router.Admission().Time(gid, admission.Queries, time.Time{}))
+	}
+	return func() {
+		for i := range tickets {
+			tickets[i].Leave()
+			messages[i].End(false)
+		}
+	}
+}
+
+// The rates under real overload are in chaos.TestQueuedWork. This shows that no way of access avoids the gates.
+func TestEveryWayIsAdmitted(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T) {
+		c := newVirtualCluster(t, 4, 3, 1)
+		relieve := c.overload(3)
+		start := func(way, group int) *workload {
+			words := strings.NewReplacer("~", fmt.Sprintf("%d:%d:", way, group), "@x", fmt.Sprint("@", group))
+			return c.start(&workload{
+				operation: words.Replace(waysOfAccess[way].operation),
+				scripts:   map[string]string{"set": "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end"},
+				clients:   1, nodes: []int{3}, pause: time.Second,
+			})
+		}
+		var bystanders, refused []*workload
+		for way := range waysOfAccess {
+			bystanders = append(bystanders, start(way, 2))
+			refused = append(refused, start(way, 3))
+		}
+		<-time.After(20 * time.Second)
+		for way, access := range waysOfAccess {
+			if w := bystanders[way]; w.failed.Load() > 0 || w.done.Load() < 15 {
+				t.Errorf("%s in another group: %d done, %d failed", access.name, w.done.Load(), w.failed.Load())
+			}
+			w := refused[way]
+			if w.done.Load() > 0 || w.failed.Load() == 0 {
+				t.Errorf("%s: %d done, %d failed", access.name, w.done.Load(), w.failed.Load())
+			} else if err := fmt.Sprint(*w.lastError.Load()); !strings.Contains(err, "TRYAGAIN") {
+				t.Errorf("%s: %s", access.name, err)
+			}
+		}
+		for s := range shard.ID(c.nodes[2].cfg.Cluster.Shards) {
+			if keys := c.nodes[2].replicas.Group(3).Count(s).Keys; keys > 0 {
+				t.Errorf("refused requests have written %d keys in shard %d", keys, s)
+			}
+		}
+		if warnings := strings.Join(c.nodes[3].warnings(), "\n"); !strings.Contains(warnings, "has refused work for overloaded groups (3)") {
+			t.Errorf("status warns of %q", warnings)
+		}
+		if refusals := c.counters()["admission_refusals_total"]; refusals < float64(len(waysOfAccess)) {
+			t.Errorf("the metric counts %v refusals", refusals)
+		}
+
+		relieve()
+		<-time.After(2 * time.Second)
+		for way, access := range waysOfAccess {
+			if refused[way].done.Load() == 0 {
+				t.Errorf("%s does not recover", access.name)
+			}
+		}
+	})
+}

@@ -1,0 +1,35 @@
+package admission
+
+import "time"
+
+// shedder refuses newcomers who would wait in vain.
+type shedder struct {
+	patience time.Duration // how long a newcomer may expect to wait
+	// active is set once a request has run out of time in the present queue. Before that, a long queue
+	// may stem from a burst or an election, and drain in time.
+	active bool
+	passed int64 // the weight of all waiters that were admitted
+	// credit is the weight that may be refused now. Many clients retry at once, and answering them
+	// without limit would take the processors from the admitted work. So each admission pays for
+	// one refusal, and other newcomers wait.
+	credit int64
+}
+
+func (s *shedder) notePassed(weight, limit int64) {
+	s.passed += weight
+	s.credit = min(s.credit+weight, limit)
+}
+
+// refuses says whether to refuse a newcomer now. The queue is taken to drain as fast as it has
+// since its first waiter came.
+func (s *shedder) refuses(weight, queued int64, first *waiter) bool {
+	if !s.active || s.credit <= 0 {
+		return false
+	}
+	rate := float64(s.passed-first.passed) / time.Since(first.since).Seconds()
+	if float64(queued) > rate*s.patience.Seconds() {
+		s.credit -= weight
+		return true
+	}
+	return false
+}

@@ -1,0 +1,81 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"shardkv/internal/shard"
+)
+
+// Ticket is the admission of one connection's present request. The zero value needs no gate.
+type Ticket struct {
+	shares  []share
+	entered int // so many shares have passed their gate
+}
+
+type share struct {
+	key    gateKey
+	weight int64
+	gate   *gate
+}
+
+// Add notes work for a group, before the request enters. A shard without a group needs no turn.
+func (t *Ticket) Add(group shard.GID, class Class, weight int) {
+	if group == 0 {
+		return
+	}
+	key := gateKey{group, class}
+	for i := range t.shares {
+		if t.shares[i].key == key {
+			t.shares[i].weight += int64(weight)
+			return
+		}
+	}
+	t.shares = append(t.shares, share{key: key, weight: int64(weight)})
+}
+
+// Held says whether the request has been admitted, and has not left.
+func (t *Ticket) Held() bool { return t.entered > 0 }
+
+// TryEnter admits a request that need not wait. If it returns false, Enter must follow.
+// All requests pass their gates in the same order, so that no two wait for each other.
+func (c *Controller) TryEnter(t *Ticket) bool {
+	slices.SortFunc(t.shares, func(a, b share) int {
+		return cmp.Or(cmp.Compare(a.key.group, b.key.group), cmp.Compare(a.key.class, b.key.class))
+	})
+	for ; t.entered < len(t.shares); t.entered++ {
+		s := &t.shares[t.entered]
+		s.gate = c.gate(s.key)
+		if !s.gate.tryEnter(s.weight) {
+			return false
+		}
+	}
+	return true
+}
+
+// Enter waits for the request's turn in its other groups. If one refuses it, or ctx ends first,
+// the request leaves, and Enter returns that group.
+func (c *Controller) Enter(ctx context.Context, t *Ticket) (refusedBy shard.GID, ok bool) {
+	for !c.TryEnter(t) {
+		s := t.shares[t.entered]
+		if !s.gate.enter(ctx, s.weight) {
+			if ctx.Err() != context.Canceled { // A client that has hung up was not refused.
+				c.noteRefusal(s.key.group)
+			}
+			t.Leave()
+			return s.key.group, false
+		}
+		t.entered++
+	}
+	return 0, true
+}
+
+// Leave ends the request, and empties the Ticket for the next.
+func (t *Ticket) Leave() {
+	for _, s := range t.shares[:t.entered] {
+		s.gate.leave(s.weight)
+	}
+	t.shares = t.shares[:0]
+	t.entered = 0
+}

@@ -1,0 +1,132 @@
+package router
+
+import (
+	"context"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/node/internal/admission"
+	"shardkv/node/internal/coordinator"
+	"shardkv/node/router/internal/delivery"
+)
+
+// A request is weighed, awaits its turn, and leaves when it has its replies. If its way refuses it,
+// it keeps its turn for the next way, so that work which has begun does not queue again.
+
+// A weight of 1 is a small SET. Weights need only be rough, since the limits adapt.
+const (
+	bytesPerWeight = 1 << 10
+	heavyWeight    = 16 // of a transaction, or a command whose cost its arguments do not show
+	weighedKeys    = 32
+)
+
+// Admission returns what limits the work of this router's connections.
+func (r *Router) Admission() *admission.Controller { return r.dispatcher.Admission() }
+
+func weightOf(cmd *kv.Command) int {
+	weight := 1 + max(len(cmd.Args)-1, 0)/2 + cmd.Size()/bytesPerWeight
+	if cmd.Op.Spec().OnCollections() && !cmd.Has(kv.FlagFast) {
+		weight += heavyWeight
+	}
+	return weight
+}
+
+func (r *Router) writeClass(cmds []kv.Command) admission.Class {
+	return admission.WritesTo(r.cfg.Caches().FilledBy(cmds))
+}
+
+// weighRound leaves out the reads after READONLY, which must go on while their leader is silent.
+func (c *Conn) weighRound(cmds []kv.Command, shards []shard.ID, readOnly bool) {
+	if c.ticket.Held() {
+		return
+	}
+	writes := c.r.writeClass(cmds)
+	for i := range cmds {
+		class := admission.Reads
+		if cmds[i].IsWrite() {
+			class = writes
+		} else if readOnly {
+			continue
+		}
+		c.ticket.Add(c.r.dispatcher.Serving(shards[i]), class, weightOf(&cmds[i]))
+	}
+}
+
+// weighLocated is weighAtomic for the commands that locate was given.
+func (c *Conn) weighLocated(cmds []kv.Command, write bool) {
+	c.weighAtomic(cmds, write, len(c.shards), func(key int) shard.ID { return c.shards[key] })
+}
+
+// weighAtomic divides commands that take effect together among the groups of their keys.
+func (c *Conn) weighAtomic(cmds []kv.Command, write bool, keys int, shardOf func(key int) shard.ID) {
+	if c.ticket.Held() {
+		return
+	}
+	class := admission.Reads
+	if write {
+		class = c.r.writeClass(cmds)
+	}
+	weight := 0
+	for i := range cmds {
+		weight += weightOf(&cmds[i])
+	}
+	c.divide(weight, class, keys, shardOf)
+}
+
+// divide adds the weight of a request to the groups of its first keys, which stand for the others.
+func (c *Conn) divide(weight int, class admission.Class, keys int, shardOf func(key int) shard.ID) {
+	keys = min(keys, weighedKeys)
+	for key := range keys {
+		c.ticket.Add(c.r.dispatcher.Serving(shardOf(key)), class, max(weight/keys, 1))
+	}
+}
+
+// weighTransaction leaves out a large one, which takes turns with its like and waits much longer for that.
+func (c *Conn) weighTransaction(req *coordinator.Request) {
+	if c.ticket.Held() || len(req.Keys) == 0 || req.Large() {
+		return
+	}
+	class := admission.Reads
+	if !req.ReadOnly {
+		var used kv.DBSet
+		used.Add(req.Keys[0].DB)
+		class = admission.WritesTo(c.r.cfg.Caches().Intersect(used))
+	}
+	weight := heavyWeight + len(req.Keys) + req.Bytes/bytesPerWeight
+	c.divide(weight, class, len(req.Keys), func(key int) shard.ID { return c.r.keys().Of([]byte(req.Keys[key].Name)) })
+}
+
+// awaitTurn waits for a request whose time has not begun.
+func (c *Conn) awaitTurn(ctx context.Context) error {
+	if c.r.Admission().TryEnter(&c.ticket) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.r.cfg.Timeout)
+	defer cancel()
+	return c.enter(ctx)
+}
+
+// awaitTurnInTime waits within the time of a request, which then starts anew.
+func (c *Conn) awaitTurnInTime() error {
+	if c.r.Admission().TryEnter(&c.ticket) {
+		return nil
+	}
+	ctx := c.deadline.Context()
+	defer ctx.Stop()
+	if err := c.enter(ctx); err != nil {
+		return err
+	}
+	c.deadline.Restart()
+	return nil
+}
+
+func (c *Conn) enter(ctx context.Context) error {
+	gid, ok := c.r.Admission().Enter(ctx, &c.ticket)
+	switch {
+	case ok:
+		return nil
+	case c.r.dispatcher.Leaderless(gid):
+		return delivery.Reason{Cause: delivery.NoLeader, Group: gid}.Err()
+	}
+	return delivery.Reason{Cause: delivery.Overloaded, Group: gid}.Err()
+}
