@@ -271,6 +271,9 @@ func (c *simCluster) apply(body []byte) error {
 // rest or all of them much later.
 func (c *simCluster) deliver(cmds []shardCommand) error {
 	w := c.w
+	if w.IntN(3) == 0 { // A late request does most harm between two of the same run.
+		w.deliverLate()
+	}
 	if !w.faulty || w.IntN(8) > 0 {
 		return c.execute(cmds)
 	}

@@ -93,13 +93,49 @@ func (w *standbyWorld) delay(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (w *standbyWorld) run() {
+func TestStandbyTakesABacklogInFewRuns(t *testing.T) {
+	points := testsize.Pick(3*smallRequests, maxRunPoints+100)
+	simulate(t, nil, func(r *rig) {
+		w := &standbyWorld{t: r.t, Rand: rand.New(rand.NewPCG(0, 3)), mem: r.mem, reached: testsize.Reached{}}
+		w.begin()
+		defer w.stop()
+		w.demote(w.standby, false)
+		r.Post = w.primary.post
+		writer, err := OpenWriter(w.ctx, r.Options)
+		must(r.t, err)
+		defer writer.Close()
+		r.Post = w.standby.post
+		catchUp := func() {
+			for current := false; !current; {
+				current, err = (&standbyWatch{o: r.Options, silence: time.Hour}).step(w.ctx)
+				must(r.t, err)
+			}
+		}
+		for i := range 1 + points {
+			w.locked(func() { w.primary.send(w.primary.batch(w.primary.config.Map().Of([]byte("n")), w.command("INCR n"))) })
+			_, err := writer.Save(w.ctx, false)
+			must(r.t, err)
+			if i == 0 || i == points {
+				catchUp()
+			}
+		}
+		if runs := strings.Count(r.notes, "applied"); runs != 2+points/maxRunPoints || w.standby.states().Oldest().Number != int64(1+points) {
+			r.t.Errorf("the standby is at %+v after\n%s", w.standby.states().Oldest(), r.notes)
+		}
+	})
+}
+
+func (w *standbyWorld) begin() {
 	w.ctx, w.stop = context.WithCancel(w.t.Context())
 	w.cuts = map[string]cutContents{}
 	w.counters = map[string]int64{}
 	w.kills = map[string]context.CancelFunc{}
 	w.primary = newSimCluster(w, "east", 2)
 	w.standby = newSimCluster(w, "west", 1+w.IntN(3))
+}
+
+func (w *standbyWorld) run() {
+	w.begin()
 	w.faulty = true
 	var actors sync.WaitGroup
 	defer actors.Wait()
@@ -287,7 +323,11 @@ func (w *standbyWorld) damage() {
 	})
 	w.hold(nil)
 	beyond := func() bool { return w.standby.states().Oldest().Number > reached.Number }
+	start := time.Now()
 	w.await("SILENT", "word of the damage", func() bool {
+		if time.Since(start) > 40*time.Second {
+			w.fail("SILENT", "the standby neither goes on nor says why")
+		}
 		said := strings.Contains(w.standby.problem, "was changed")
 		if said {
 			w.reached["damage"]++
