@@ -41,7 +41,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: {{ $name }}}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: client}, {port: http}, {port: sentinel}]
+    - ports: [{port: client, protocol: TCP}, {port: http, protocol: TCP}, {port: sentinel, protocol: TCP}]
     - from:
         - podSelector:
             matchLabels: {app.kubernetes.io/name: {{ $name }}}
