@@ -23,6 +23,9 @@ const (
 	minPods = 3
 	// brokenAfter is how long a node may fail to answer before it stops without a permit.
 	brokenAfter = 30 * time.Second
+	// deletedAfter is how many polls in a row the API must refuse the pod's service account. It was then
+	// deleted with the StatefulSet, as by kubectl delete -f, and the pods that have stopped will not return.
+	deletedAfter = 60
 )
 
 var podName = regexp.MustCompile(`^([a-z0-9][a-z0-9.-]*)-([0-9]{1,9})$`)
@@ -46,6 +49,7 @@ type stoppingPod struct {
 	ordinal     int
 	surplus     bool // the StatefulSet has shrunk below it
 	draining    bool // this command has started its drain, or found it under way
+	refused     int  // polls in a row that ended in errNoAccount
 }
 
 // preStop has no timeout, since Kubernetes ends it with the pod's grace period.
@@ -61,8 +65,14 @@ func (c *command) preStop(ctx *ucli.Context) error {
 	log := changeLog{out: c.stderr}
 	for answered := c.now(); ; {
 		set, err := getStatefulSet(ctx.Context, ctx.String("service-account"), pod.statefulSet)
+		pod.refused++
+		if !errors.Is(err, errNoAccount) {
+			pod.refused = 0
+		}
 		doubt := ""
 		switch {
+		case pod.refused >= deletedAfter && !pod.draining:
+			return c.print(name + " may stop, since its service account is gone\n")
 		case err != nil:
 			doubt = fmt.Sprintf(" (the StatefulSet %s cannot be read: %v)", pod.statefulSet, err)
 			pod.surplus = pod.surplus && pod.draining // A doubt neither starts nor cancels a drain.

@@ -24,7 +24,8 @@ type mockPod struct {
 	answers  []string // of the API, as a status and a body; the last is repeated
 	refusals int      // of drains and permits, before one is accepted
 	unjoined bool
-	draining int // status requests since the drain began, plus one
+	ending   bool // the namespace is being deleted; otherwise the pod may not read it
+	draining int  // status requests since the drain began, plus one
 	requests []string
 	node     *httptest.Server
 	account  string
@@ -39,6 +40,14 @@ func (p *mockPod) start(t *testing.T) {
 	permitPoll = time.Millisecond
 	t.Cleanup(func() { permitPoll = old })
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.URL.Path == "/api/v1/namespaces/test" {
+			if p.ending {
+				fmt.Fprint(w, `{"kind":"Namespace","metadata":{"deletionTimestamp":"2027-01-01T00:00:00Z"}}`)
+			} else {
+				http.Error(w, `{"kind":"Status","reason":"Forbidden"}`, http.StatusForbidden)
+			}
+			return
+		}
 		if r.Method != http.MethodGet || r.URL.Path != "/apis/apps/v1/namespaces/test/statefulsets/kv" || r.Header.Get("Authorization") != "Bearer secret" {
 			t.Errorf("the API got %s %s with %v", r.Method, r.URL, r.Header)
 		}
@@ -149,6 +158,18 @@ func TestPreStop(t *testing.T) {
 			p.wantPreStop(t, c.requests)
 		})
 	}
+}
+
+// If this fails, the last two pods wait out their grace period for one that never returns.
+func TestPreStopWhenAllIsDeleted(t *testing.T) {
+	p := &mockPod{answers: []string{scaledTo(5)}, ending: true}
+	p.start(t)
+	p.wantPreStop(t, "")
+
+	const unauthorized = `401 {"kind":"Status","reason":"Unauthorized"}`
+	p = &mockPod{answers: []string{unauthorized, scaledTo(5), unauthorized}, refusals: 2 * deletedAfter}
+	p.start(t)
+	p.wantPreStop(t, "ask"+strings.Repeat(" ask", deletedAfter))
 }
 
 func TestPreStopOfABrokenPod(t *testing.T) {
