@@ -195,3 +195,11 @@ groups:
         annotations:
           summary: "The newest restore point is over 15 minutes old"
           description: Check that shardkv backup follow runs, and read its warnings.
+
+      - alert: ShardkvStandbyBehind
+        expr: (time() - max by (job) (shardkv_standby_point_timestamp_seconds)) / 60 > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby has no point of the last 5 minutes"
+          description: shardkv status at the standby says why it cannot go on.
