@@ -1,16 +1,18 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/admission"
 )
 
-// overload fills a group's gates on all nodes with work whose messages get no answer, until relieve is called.
+// overload fills a group's gates on all nodes with work that never ends, though the group answers, until relieve is called.
 func (c *virtualCluster) overload(gid shard.GID) (relieve func()) {
 	tickets := make([]admission.Ticket, len(c.nodes))
 	var messages []admission.Timing
@@ -20,7 +22,16 @@ func (c *virtualCluster) overload(gid shard.GID) (relieve func()) {
 		n.router.Admission().Enter(c.t.Context(), &tickets[i])
 		messages = append(messages, n.router.Admission().Time(gid, admission.Queries, time.Time{}))
 	}
+	ctx, cancel := context.WithCancel(c.t.Context())
+	go func() {
+		for wake.Sleep(ctx, time.Second) {
+			for _, n := range c.nodes {
+				n.router.Admission().Time(gid, admission.Queries, time.Time{}).End(true)
+			}
+		}
+	}()
 	return func() {
+		cancel()
 		for i := range tickets {
 			tickets[i].Leave()
 			messages[i].End(false)

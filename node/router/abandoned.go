@@ -21,11 +21,11 @@ import (
 // ended. If it is then in doubt, they wait for its shards until it is fenced.
 
 // Under overload, thousands of queued clients may hang up together. Listing their keys would cost a good
-// part of executing their writes, and most end at once. So beyond fewAbandoned, a write holds back all others
-// for a moment, and is listed only if it outlasts that.
+// part of executing their writes, and most end at once. So a write that follows fewAbandoned others within
+// listDelay holds back all writes while it lasts, and is listed only if it outlasts that time.
 const (
-	fewAbandoned = 32
-	listDelay    = 100 * time.Microsecond // for each abandoned write
+	fewAbandoned = 200
+	listDelay    = 250 * time.Millisecond
 )
 
 // Abandon says that the client of the present request has closed its connection. The request is a flush,
@@ -38,8 +38,8 @@ func (c *Conn) Abandon(keys func() []kv.Key, flush bool) (ended func()) {
 	w := &abandonedWrite{owner: c, flush: flush}
 	var listing sync.Once
 	list := func() { listing.Do(func() { c.listAbandoned(w, keys) }) }
-	if count := c.r.abandoned.add(w); count > fewAbandoned {
-		time.AfterFunc(time.Duration(count)*listDelay, list)
+	if recent := c.r.abandoned.add(w); recent > fewAbandoned {
+		time.AfterFunc(listDelay, list)
 	} else {
 		list()
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
@@ -27,10 +28,12 @@ type abandonedWrite struct {
 type abandonedWrites struct {
 	newest atomic.Uint64 // the highest number so far, or 0 while there are none
 
-	mu      sync.Mutex
-	numbers uint64
-	all     map[*abandonedWrite]bool
-	waiting map[*Conn]bool // are woken at any change
+	mu        sync.Mutex
+	numbers   uint64
+	earlier   uint64 // what numbers was at earlierAt
+	earlierAt time.Time
+	all       map[*abandonedWrite]bool
+	waiting   map[*Conn]bool // are woken at any change
 
 	// Each write is in one of these.
 	unlisted map[*abandonedWrite]bool       // Its keys are not known yet, so it holds back all writes.
@@ -38,8 +41,8 @@ type abandonedWrites struct {
 	byShard  map[shard.ID][]*abandonedWrite // It is a flush or in doubt.
 }
 
-// add gives w the next number, unless it has one. It returns how many there are. w is unlisted.
-func (a *abandonedWrites) add(w *abandonedWrite) (count int) {
+// add gives w the next number, unless it has one. w is unlisted. It returns how many numbers were lately given.
+func (a *abandonedWrites) add(w *abandonedWrite) (recent uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.all) == 0 {
@@ -49,6 +52,10 @@ func (a *abandonedWrites) add(w *abandonedWrite) (count int) {
 		a.byKey = map[kv.Key][]*abandonedWrite{}
 		a.byShard = map[shard.ID][]*abandonedWrite{}
 	}
+	if time.Since(a.earlierAt) > listDelay {
+		a.earlier = a.numbers
+		a.earlierAt = time.Now()
+	}
 	if w.number == 0 {
 		a.numbers++
 		w.number = a.numbers
@@ -56,7 +63,7 @@ func (a *abandonedWrites) add(w *abandonedWrite) (count int) {
 	a.all[w] = true
 	a.unlisted[w] = true
 	a.newest.Store(a.numbers)
-	return len(a.all)
+	return a.numbers - a.earlier
 }
 
 // list lets the writes go on that w cannot reach.

@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -10,8 +11,8 @@ import (
 	"shardkv/node/router/internal/delivery"
 )
 
-// A request is weighed, awaits its turn, and leaves when it has its replies. If its way refuses it,
-// it keeps its turn for the next way, so that work which has begun does not queue again.
+// A request is weighed, awaits its turn, and leaves when it has its replies. If it must be tried
+// differently, such as a wide batch that becomes a transaction, it keeps its turn and does not queue again.
 
 // A weight of 1 is a small SET. Weights need only be rough, since the limits adapt.
 const (
@@ -96,31 +97,13 @@ func (c *Conn) weighTransaction(req *coordinator.Request) {
 	c.divide(weight, class, len(req.Keys), func(key int) shard.ID { return c.r.keys().Of([]byte(req.Keys[key].Name)) })
 }
 
-// awaitTurn waits for a request whose time has not begun.
-func (c *Conn) awaitTurn(ctx context.Context) error {
+// awaitTurn waits for a request whose time has not begun, for at most some time.
+func (c *Conn) awaitTurn(ctx context.Context, patience time.Duration) error {
 	if c.r.Admission().TryEnter(&c.ticket) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.r.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return c.enter(ctx)
-}
-
-// awaitTurnInTime waits within the time of a request, which then starts anew.
-func (c *Conn) awaitTurnInTime() error {
-	if c.r.Admission().TryEnter(&c.ticket) {
-		return nil
-	}
-	ctx := c.deadline.Context()
-	defer ctx.Stop()
-	if err := c.enter(ctx); err != nil {
-		return err
-	}
-	c.deadline.Restart()
-	return nil
-}
-
-func (c *Conn) enter(ctx context.Context) error {
 	gid, ok := c.r.Admission().Enter(ctx, &c.ticket)
 	switch {
 	case ok:
@@ -129,4 +112,25 @@ func (c *Conn) enter(ctx context.Context) error {
 		return delivery.Reason{Cause: delivery.NoLeader, Group: gid}.Err()
 	}
 	return delivery.Reason{Cause: delivery.Overloaded, Group: gid}.Err()
+}
+
+// awaitTurnInTime waits for a request whose time has begun, and then starts that anew. One whose time
+// is up needs no turn, since it sends nothing.
+func (c *Conn) awaitTurnInTime() error {
+	if c.r.Admission().TryEnter(&c.ticket) || c.deadline.Expired() {
+		return nil
+	}
+	err := c.awaitTurn(c.deadline.Caller(), c.r.cfg.Timeout)
+	if err == nil {
+		c.deadline.Restart()
+	}
+	return err
+}
+
+// patienceOf is short for a forwarded chain. Its sender would soon give it up in doubt, and can run it itself.
+func (r *Router) patienceOf(req *coordinator.Request) time.Duration {
+	if req.Receipt != nil {
+		return r.cfg.Timeout / 4
+	}
+	return r.cfg.Timeout
 }

@@ -26,7 +26,7 @@ func (c *Conn) runReads(ctx context.Context, b coordinator.WideBatch) ([]kv.Repl
 		return nil, coordinator.ErrNotWide // In one group a transaction takes one round too, and never a second.
 	}
 	c.weighLocated(b.Commands, false)
-	if err := c.awaitTurn(ctx); err != nil {
+	if err := c.awaitTurn(ctx, c.r.cfg.Timeout); err != nil {
 		return nil, err
 	}
 	if b.NoRetry {

@@ -77,7 +77,7 @@ func (c *Conn) runInLane(ctx context.Context, b coordinator.WideBatch) error {
 
 func (c *Conn) runInSteps(ctx context.Context, b coordinator.WideBatch) (err error) {
 	c.weighLocated(b.Commands, true)
-	if err := c.awaitTurn(ctx); err != nil {
+	if err := c.awaitTurn(ctx, c.r.cfg.Timeout); err != nil {
 		return err
 	}
 	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)

@@ -19,17 +19,20 @@ const (
 
 // crowd is clients that each repeat a request to group 1, also at once after a refusal.
 type crowd struct {
-	c       *Controller
-	serve   func()       // one message
-	done    atomic.Int64 // requests
-	refused atomic.Int64
-	early   atomic.Int64 // refusals without a wait
-	slow    atomic.Int64 // messages that took over a second
+	c           *Controller
+	otherGroups shard.GID    // that each request needs too
+	serve       func()       // one message
+	done        atomic.Int64 // requests
+	refused     atomic.Int64
+	early       atomic.Int64 // refusals without a wait
+	slow        atomic.Int64 // messages that took over a second
 }
 
 func (cr *crowd) request(ctx context.Context) {
 	var t Ticket
-	t.Add(1, Writes, weight)
+	for group := range cr.otherGroups + 1 {
+		t.Add(1+group, Writes, weight)
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	start := time.Now()
@@ -44,9 +47,10 @@ func (cr *crowd) request(ctx context.Context) {
 	}
 	defer t.Leave()
 	sent := time.Now()
-	timing := cr.c.Time(1, Writes, sent)
+	for group := range cr.otherGroups + 1 {
+		defer cr.c.Time(1+group, Writes, sent).End(true)
+	}
 	cr.serve()
-	timing.End(true)
 	cr.done.Add(1)
 	if time.Since(sent) > time.Second {
 		cr.slow.Add(1)
@@ -112,9 +116,9 @@ func TestOverloadOnlySlows(t *testing.T) {
 // A slow disk takes as long for all writes as for one, so holding writes back would only lower the rate.
 func TestSlowGroupGetsAllItsWork(t *testing.T) {
 	const clients, length = 200, time.Minute
-	for _, latency := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond, 2 * time.Second} {
+	for i, latency := range []time.Duration{100 * time.Millisecond, 600 * time.Millisecond, 2 * time.Second, 600 * time.Millisecond, 2 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			cr := &crowd{c: New(timeout), serve: func() { <-time.After(latency) }}
+			cr := &crowd{c: New(timeout), otherGroups: shard.GID(i / 3 * 4), serve: func() { <-time.After(latency) }}
 			cr.run(clients, length)
 			if most := clients * int64(length/latency); cr.done.Load() < most*9/10 || cr.refused.Load() > 0 {
 				t.Errorf("with a latency of %v, %d of %d are done, and %d refused", latency, cr.done.Load(), most, cr.refused.Load())
@@ -174,12 +178,24 @@ func TestOnlyTheFullGateRefuses(t *testing.T) {
 		}
 		enter(Writes, 2)
 		defer c.Time(2, Writes, time.Time{}).End(false)
+		defer time.AfterFunc(timeout/2, func() { c.Time(2, Writes, time.Time{}).End(true) }).Stop()
 		if refusedBy := enter(Writes, 3, 2, 1); refusedBy != 2 {
 			t.Errorf("refused by group %d", refusedBy)
 		}
 		start := time.Now()
 		if enter(Writes, 1, 3)+enter(Reads, 2)+enter(WritesToCache(0), 2) != 0 || time.Since(start) > 0 {
 			t.Error("another group or class has waited")
+		}
+	})
+}
+
+// A pipeline that needs a silent group must still get the replies of its other groups.
+func TestSilentGroupRefusesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cr := &crowd{c: New(timeout), serve: func() { <-time.After(time.Minute) }}
+		cr.run(200, 2*timeout)
+		if cr.refused.Load() > 0 || cr.done.Load() != 200 {
+			t.Errorf("%d are refused, and %d done", cr.refused.Load(), cr.done.Load())
 		}
 	})
 }

@@ -82,6 +82,7 @@ func (c *Controller) gate(key gateKey) *gate {
 	}
 	g := &gate{controller: c}
 	g.limit.Store(minLimit)
+	g.meter.created = time.Now()
 	g.tuner.limiter = limiter{target: min(maxTarget, c.timeout/10), ceiling: c.timeout / 2}
 	g.shedder.patience = c.timeout * 3 / 4
 	stored, _ := c.gates.LoadOrStore(key, g)

@@ -24,11 +24,15 @@ type gate struct {
 }
 
 type waiter struct {
-	weight   int64
-	since    time.Time
-	passed   int64 // shedder.passed at that time
-	admitted chan struct{}
-	waking   Timing // lasts from its admission until its goroutine runs, which shows a shortage of processors
+	weight int64
+	began  time.Time // at its first gate
+	since  time.Time // at this one
+	passed int64     // shedder.passed at that time
+
+	done       chan struct{} // is closed at its admission
+	outcome    outcome
+	admittedAt time.Time
+	waking     sample // lasts from then until its goroutine runs, which shows a shortage of processors
 }
 
 // tryEnter admits a request if there is any room, so that even the heaviest gets a turn.
@@ -40,32 +44,47 @@ func (g *gate) tryEnter(weight int64) bool {
 	return true
 }
 
-// enter waits for a request's turn, and returns false if it is refused or ctx ends first.
-func (g *gate) enter(ctx context.Context, weight int64) bool {
-	w := &waiter{weight: weight, since: time.Now(), admitted: make(chan struct{})}
+// outcome is how a wait at a gate has ended.
+type outcome uint8
+
+const (
+	admitted outcome = iota
+	released         // It has waited nearly too long for a group that is not overloaded, and so waits at no other gate.
+	refused
+	gaveUp // early, as when its client hangs up
+)
+
+// enter waits for the turn of a request that has begun to wait at some time, perhaps at another gate.
+func (g *gate) enter(ctx context.Context, weight int64, began time.Time) outcome {
+	w := &waiter{weight: weight, began: began, since: time.Now(), done: make(chan struct{})}
 	place := g.join(w)
 	if place == nil {
-		return false
+		return refused
 	}
 	g.controller.waiting.Inc()
 	defer g.controller.waiting.Dec()
 	select {
-	case <-w.admitted:
-		w.waking.End(true)
-		return true
+	case <-w.done:
 	case <-ctx.Done():
+		g.giveUp(place, ctx.Err())
 	}
+	w.waking.end(time.Since(w.admittedAt))
+	return w.outcome
+}
+
+func (g *gate) giveUp(place *list.Element, why error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	select {
-	case <-w.admitted:
-		w.waking.End(true)
-		return true
-	default:
+	w := place.Value.(*waiter)
+	if !w.admittedAt.IsZero() {
+		return
 	}
-	g.shedder.active = g.shedder.active || ctx.Err() == context.DeadlineExceeded
+	w.outcome = gaveUp
+	if why == context.DeadlineExceeded && time.Since(w.began) > g.shedder.patience {
+		w.outcome = refused
+		g.shedder.active = true
+	}
 	g.remove(place)
-	return false
 }
 
 // join returns the waiter's place in the queue, or nil if it is refused.
@@ -83,6 +102,14 @@ func (g *gate) join(w *waiter) *list.Element {
 	return place
 }
 
+// force admits a request that another gate has released, and makes room for its like.
+func (g *gate) force(weight int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.limit.Store(max(g.limit.Load(), g.used.Add(weight)))
+	g.startTuning()
+}
+
 func (g *gate) leave(weight int64) {
 	g.used.Add(-weight)
 	if g.queued.Load() > 0 {
@@ -93,13 +120,20 @@ func (g *gate) leave(weight int64) {
 }
 
 func (g *gate) admitWaiters() {
-	for w := g.first(); w != nil && g.used.Load() < g.limit.Load(); w = g.first() {
-		g.used.Add(w.weight)
-		g.shedder.notePassed(w.weight, g.limit.Load())
-		g.remove(g.waiters.Front())
-		w.waking = Timing{start: time.Now(), samples: [2]sample{g.meter.begin()}}
-		close(w.admitted)
+	for g.first() != nil && g.used.Load() < g.limit.Load() {
+		g.admitFirst(admitted)
 	}
+}
+
+func (g *gate) admitFirst(how outcome) {
+	w := g.first()
+	g.used.Add(w.weight)
+	g.shedder.notePassed(w.weight, g.limit.Load())
+	g.remove(g.waiters.Front())
+	w.outcome = how
+	w.admittedAt = time.Now()
+	w.waking = g.meter.begin()
+	close(w.done)
 }
 
 // first returns the oldest waiter, or nil.

@@ -7,18 +7,30 @@ import (
 	"shardkv/internal/shard"
 )
 
-// meter measures the latency of messages in rounds, so that a limit changes no faster than its effect shows.
+// meter measures the latency of messages in periods, so that a limit changes no faster than its effect shows.
 //
-// A round has two halves, or epochs. Each lasts until the messages that were under way at its start
+// A period has two halves, or epochs. Each lasts until the messages that were under way at its start
 // are back. The first only clears those away, since they left under the last limit. The second is measured.
 type meter struct {
 	epoch    atomic.Uint32
 	underWay [2]atomic.Int64 // by the epoch in which they left
 	slowest  atomic.Int64    // a time.Duration
-	until    time.Time       // the second half lasts at least so long, since answers come in bursts
+	heardAt  atomic.Int64    // of the last answer, as a time.Duration since created
+	created  time.Time
+	until    time.Time // the second half lasts at least so long, since answers come in bursts
 }
 
-// advance returns the latency of a round's slowest message, if a round has ended. It is called by
+// restart forgets what was measured while nobody looked.
+func (m *meter) restart() {
+	m.slowest.Store(0)
+	m.heardAt.Store(int64(time.Since(m.created)))
+}
+
+func (m *meter) silentFor() time.Duration {
+	return time.Since(m.created) - time.Duration(m.heardAt.Load())
+}
+
+// advance returns the latency of a period's slowest message, if a period has ended. It is called by
 // one goroutine at a time.
 func (m *meter) advance() (latency time.Duration, ended bool) {
 	next := m.epoch.Load() + 1
@@ -82,11 +94,13 @@ func (c *Controller) Time(group shard.GID, class Class, queuedAt time.Time) Timi
 
 // End notes that the message is over. One without an answer says nothing of the load.
 func (t Timing) End(answered bool) {
-	var latency time.Duration
-	if answered {
-		latency = time.Since(t.start)
-	}
+	now := time.Now()
 	for _, s := range t.samples {
-		s.end(latency)
+		if s.meter == nil || !answered {
+			s.end(0)
+			continue
+		}
+		s.meter.heardAt.Store(int64(now.Sub(s.meter.created)))
+		s.end(now.Sub(t.start))
 	}
 }

@@ -23,10 +23,11 @@ func (s *shedder) notePassed(weight, limit int64) {
 // refuses says whether to refuse a newcomer now. The queue is taken to drain as fast as it has
 // since its first waiter came.
 func (s *shedder) refuses(weight, queued int64, first *waiter) bool {
-	if !s.active || s.credit <= 0 {
+	waited := time.Since(first.since)
+	if !s.active || s.credit <= 0 || waited < s.patience/2 {
 		return false
 	}
-	rate := float64(s.passed-first.passed) / time.Since(first.since).Seconds()
+	rate := float64(s.passed-first.passed) / waited.Seconds()
 	if float64(queued) > rate*s.patience.Seconds() {
 		s.credit -= weight
 		return true

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"shardkv/internal/shard"
 )
@@ -57,16 +58,21 @@ func (c *Controller) TryEnter(t *Ticket) bool {
 // Enter waits for the request's turn in its other groups. If one refuses it, or ctx ends first,
 // the request leaves, and Enter returns that group.
 func (c *Controller) Enter(ctx context.Context, t *Ticket) (refusedBy shard.GID, ok bool) {
-	for !c.TryEnter(t) {
+	began, last := time.Now(), admitted
+	for ; !c.TryEnter(t); t.entered++ {
 		s := t.shares[t.entered]
-		if !s.gate.enter(ctx, s.weight) {
-			if ctx.Err() != context.Canceled { // A client that has hung up was not refused.
-				c.noteRefusal(s.key.group)
-			}
+		if last == released {
+			s.gate.force(s.weight)
+			continue
+		}
+		last = s.gate.enter(ctx, s.weight, began)
+		if last == refused {
+			c.noteRefusal(s.key.group)
+		}
+		if last == refused || last == gaveUp {
 			t.Leave()
 			return s.key.group, false
 		}
-		t.entered++
 	}
 	return 0, true
 }

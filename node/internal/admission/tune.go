@@ -14,7 +14,7 @@ const (
 type tuner struct {
 	limiter
 	running   bool      // a tick is due
-	waited    bool      // a request has waited during this round
+	waited    bool      // a request has waited during this period
 	calmSince time.Time // none has waited since then
 	peak      int64     // the most that was used since then
 }
@@ -24,7 +24,7 @@ func (g *gate) startTuning() {
 	g.tuner.waited = true
 	if !g.tuner.running {
 		g.tuner.running = true
-		g.meter.slowest.Store(0) // It may be very old.
+		g.meter.restart()
 		time.AfterFunc(tickEvery, g.tick)
 	}
 }
@@ -35,16 +35,19 @@ func (g *gate) tick() {
 	defer g.mu.Unlock()
 	t := &g.tuner
 	limit := t.forget(g.limit.Load(), g.used.Load())
-	latency, roundEnded := g.meter.advance()
-	if roundEnded {
+	latency, periodEnded := g.meter.advance()
+	if periodEnded {
 		limit = t.next(limit, latency, t.waited)
 	}
-	if first := g.first(); first != nil && t.onlySlow() && time.Since(first.since) > g.shedder.patience {
-		limit += g.queued.Load() // The rounds of a slow group are too few to raise the limit in time.
+	if g.holdsBackInVain() {
+		for g.first() != nil {
+			g.admitFirst(released)
+		}
+		limit = max(limit, g.used.Load())
 	}
 	g.limit.Store(limit)
 	g.admitWaiters()
-	if roundEnded {
+	if periodEnded {
 		t.waited = g.first() != nil
 	}
 	t.running = t.waited || limit > minLimit
@@ -53,6 +56,16 @@ func (g *gate) tick() {
 	} else {
 		t.reset()
 	}
+}
+
+// holdsBackInVain says whether requests will soon be refused for a group that is slow or silent, but
+// not overloaded. Its periods are too long to raise the limit in time.
+func (g *gate) holdsBackInVain() bool {
+	first := g.first()
+	if first == nil || time.Since(first.began) < g.shedder.patience {
+		return false
+	}
+	return g.tuner.onlySlow() || g.meter.silentFor() > g.shedder.patience
 }
 
 // forget lowers a limit that has long been larger than the load needs.

@@ -93,7 +93,10 @@ func (c *Conn) newReadRound() *roundState {
 func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
 	r := c.newRound(cmds)
 	overload := c.admitWrites(r, cmds, shards, opt)
-	refusal := c.awaitTurn(r)
+	var refusal error
+	if overload == nil {
+		refusal = c.awaitTurn(r)
+	}
 	r.allocate(len(cmds))
 	if refusal != nil {
 		r.refuse(refusal)

@@ -60,18 +60,19 @@ type queue struct {
 	shard shard.ID
 	class class
 
-	mu       sync.Mutex
-	state    queueState
-	waiting  []*segment.Op // in no batch, in order
-	batch    []*segment.Op // of the attempt on its way, or of the batch in doubt
-	commands []kv.Command  // what batch was sent as
-	weight   int           // of batch
-	inDoubt  bool          // an attempt of batch may have been executed: its boundaries are frozen
-	seq      uint64        // number of the batch, or of the next one
-	stamp    int64
-	flight   uint64          // number of the attempt; what is said of an earlier one counts no more
-	attempts int             // refused or doubtful ones in a row
-	reason   delivery.Reason // of the last refusal
+	mu        sync.Mutex
+	state     queueState
+	waiting   []*segment.Op // in no batch, in order
+	batch     []*segment.Op // of the attempt on its way, or of the batch in doubt
+	commands  []kv.Command  // what batch was sent as
+	weight    int           // of batch
+	inDoubt   bool          // an attempt of batch may have been executed: its boundaries are frozen
+	seq       uint64        // number of the batch, or of the next one
+	stamp     int64
+	flight    uint64          // number of the attempt; what is said of an earlier one counts no more
+	attempts  int             // refused or doubtful ones in a row
+	reason    delivery.Reason // of the last refusal
+	retriedAt time.Time       // when an attempt last followed a failed one
 }
 
 // isIdle says whether a write would leave at once, unless another comes first.

@@ -52,9 +52,14 @@ func (m *writeMessage) add(q *queue, b machine.Batch) {
 			m.expiry = transport.Earlier(m.expiry, o.Seg.Call.Until)
 		}
 	}
-	if q.attempts == 0 {
-		m.queuedAt = transport.Earlier(m.queuedAt, q.batch[0].Seg.QueuedAt)
+	queuedAt := q.batch[0].Seg.QueuedAt
+	if q.attempts > 0 {
+		q.retriedAt = time.Now()
 	}
+	if queuedAt.Before(q.retriedAt) { // A wait behind a move or an election is no sign of load.
+		queuedAt = q.retriedAt
+	}
+	m.queuedAt = transport.Earlier(m.queuedAt, queuedAt)
 }
 
 func (m *writeMessage) recycle() {

@@ -86,7 +86,9 @@ func (o *outbox) tryReplica(m *message, how Balance) bool {
 
 func (o *outbox) askReplica(node string, m *message) ([]group.ReadReply, error) {
 	ctx := o.set.replicaTimers.Next()
+	timing := o.set.dispatcher.Admission().Time(o.gid, m.class(), m.queuedAt)
 	replies, err := o.set.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
+	timing.End(err == nil)
 	if err == nil {
 		err = delivery.CheckCount(len(replies), len(m.reads))
 	}

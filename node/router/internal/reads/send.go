@@ -8,7 +8,6 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/admission"
 	"shardkv/node/router/internal/delivery"
 	"shardkv/node/router/internal/segment"
 )
@@ -88,10 +87,7 @@ func (set *Set) skipLate(segs []*segment.Segment, cutoff time.Time) []*segment.S
 // readLeader has the group's leader execute a message.
 func (o *outbox) readLeader(m *message) {
 	set, way := o.set, Forwarded
-	call := delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.by.Until, QueuedAt: m.queuedAt}
-	if m.reserved == 0 { // A large read takes long without any load.
-		call.Class = admission.Reads
-	}
+	call := delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.by.Until, Class: m.class(), QueuedAt: m.queuedAt}
 	replies, failure := delivery.Call(set.dispatcher, call,
 		func(i int) shard.ID { return m.reads[i].Shard },
 		func(ctx context.Context, node string) ([]group.ReadReply, error) {
