@@ -28,10 +28,11 @@ const (
 
 // queuedWork is one kind of request.
 type queuedWork struct {
-	name   string
-	across bool // its keys are in five groups, and not in one
-	size   int  // its keys or KiB, at least
-	send   func(size int, key func() string) [][]string
+	name    string
+	across  bool // its keys are in five groups, and not in one
+	gateway bool // its clients use a node without replicas
+	size    int  // its keys or KiB, at least
+	send    func(size int, key func() string) [][]string
 }
 
 func queuedWorks() (works []queuedWork) {
@@ -59,9 +60,16 @@ func queuedWorks() (works []queuedWork) {
 		{name: "MGET", size: 500, send: func(n int, key func() string) [][]string { return withKeys([]string{"MGET"}, n, key) }},
 	}
 	for _, kind := range kinds {
-		works = append(works, queuedWork{kind.name + "/one group", false, kind.size, kind.send}, queuedWork{kind.name + "/five groups", true, kind.size, kind.send})
+		works = append(works, kind.variant("one group", false, false), kind.variant("five groups", true, false))
+		if kind.name == "MSET" || kind.name == "script" { // A gateway coordinates the first, and forwards the second.
+			works = append(works, kind.variant("gateway", kind.name == "MSET", true))
+		}
 	}
 	return works
+}
+
+func (w queuedWork) variant(name string, across, gateway bool) queuedWork {
+	return queuedWork{name: w.name + "/" + name, across: across, gateway: gateway, size: w.size, send: w.send}
 }
 
 // TestQueuedWork gives a node with six groups as many clients as it serves in 4 s.
@@ -115,7 +123,7 @@ type queuedWorkResult struct {
 func (r queuedWorkResult) calmRate() float64 { return (r.calm.rate + r.later.rate) / 2 }
 
 func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkResult) {
-	n, tags := startSixGroups(t)
+	n, tags := startSixGroups(t, w.gateway)
 	loaded := tags[1]
 	if w.across {
 		loaded = nil
@@ -163,11 +171,15 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 	return r
 }
 
-// startSixGroups returns a node, and hash tags of the shards of each group.
-func startSixGroups(t testing.TB) (*harness.Node, map[int][]string) {
+// startSixGroups returns the node for clients, and hash tags of the shards of each group.
+func startSixGroups(t testing.TB, gateway bool) (*harness.Node, map[int][]string) {
 	const shards = 96
 	settings := harness.Settings{Name: "queued", Shards: shards, CtrlerReplicas: 1, GroupReplicas: 1}
-	c, err := harness.New(t.TempDir(), settings, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1, 2, 3, 4, 5, 6}})
+	specs := []harness.Spec{{Name: "a", Ctrler: true, Groups: []int{1, 2, 3, 4, 5, 6}}}
+	if gateway {
+		specs = append(specs, harness.Spec{Name: "b"})
+	}
+	c, err := harness.New(t.TempDir(), settings, specs...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +187,7 @@ func startSixGroups(t testing.TB) (*harness.Node, map[int][]string) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	n, tags := c.Nodes[0], map[int][]string{}
+	n, tags := c.Nodes[len(specs)-1], map[int][]string{}
 	err = harness.Await(formBound, func(ctx context.Context) error {
 		var config struct{ Shards []int }
 		if err := n.Get(ctx, "/v1/config", &config); err != nil || len(config.Shards) != shards {
