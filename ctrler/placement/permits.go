@@ -17,11 +17,14 @@ func (s *State) storePermits(tx Tx, t permit.Table) (*State, *Refusal) {
 	if err := version.Require("a permit to stop", version.StopPermits, s.version); err != nil {
 		return nil, refuse("%v", err)
 	}
-	if !s.permits.Admits(t) {
-		return nil, refuse("the permits were changed meanwhile")
+	if !s.permits.Admits(t, s.layout.Num) {
+		return nil, refuse("the permits or the layout were changed meanwhile")
 	}
 	next := s.edit()
 	next.permits = t
 	tx.Put([]byte{rowPermits}, t.AppendBody(nil))
+	if s.layout.Num > 0 { // This refuses a decision that the planner has made without these permits.
+		next.setLayout(tx, s.layout.Next(), s.layout.Retired)
+	}
 	return next, nil
 }

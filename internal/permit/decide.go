@@ -40,7 +40,8 @@ type Process struct {
 
 // View is the cluster as it was seen after the Table was read.
 type View struct {
-	Now       int64 // when the Table was read
+	Now       int64  // when the Table was read
+	Layout    uint64 // the number of the layout that Groups follow
 	Groups    []Group
 	Processes map[string]Process // of the nodes that answered
 }
@@ -76,7 +77,7 @@ func (t Table) Decide(node string, v View) (Table, *Refusal) {
 // Prune returns the next table, without the permits that have expired or whose nodes are back.
 func (t Table) Prune(v View) Table {
 	ended := func(p Permit) bool { return p.Left(v.Now) == 0 || v.restarted(p) && v.votes(p.Node) }
-	return Table{Num: t.Num + 1, Permits: slices.DeleteFunc(slices.Clone(t.Permits), ended)}
+	return Table{Num: t.Num + 1, Layout: v.Layout, Permits: slices.DeleteFunc(slices.Clone(t.Permits), ended)}
 }
 
 func (v View) restarted(p Permit) bool {

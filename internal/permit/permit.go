@@ -9,6 +9,9 @@
 // So a node that a View shows at work is either in that Table or has no permit. Requests at the same time,
 // late ones and a new leader of the ctrler need no further rule.
 //
+// The planner gives a holder no further replica, except for a dead one. A Table and a layout each
+// outdate what was made from the other's predecessor, so a grant and a move cannot miss each other.
+//
 // The package is pure. Times are milliseconds of the wall clock of the ctrler's leader.
 package permit
 
@@ -46,11 +49,14 @@ func (p Permit) Left(now int64) int64 {
 // Table holds at most one permit for each node. As a command of the ctrler's log, it replaces the table before it.
 type Table struct {
 	Num     uint64 // of changes so far
+	Layout  uint64 // the number of the layout that it was decided on
 	Permits []Permit
 }
 
-// Admits says whether next was made from this table.
-func (t Table) Admits(next Table) bool { return next.Num == t.Num+1 }
+// Admits says whether next was made from this table and the layout of that number.
+func (t Table) Admits(next Table, layout uint64) bool {
+	return next.Num == t.Num+1 && next.Layout == layout
+}
 
 func (t Table) holds(node string) bool {
 	return slices.ContainsFunc(t.Permits, func(p Permit) bool { return p.Node == node })
@@ -64,7 +70,7 @@ func (t Table) Append(b []byte) []byte { return t.AppendBody(append(b, commandVe
 
 // AppendBody appends the encoding that Read reads.
 func (t Table) AppendBody(b []byte) []byte {
-	b = wire.AppendUvarints(b, t.Num, uint64(len(t.Permits)))
+	b = wire.AppendUvarints(b, t.Num, t.Layout, uint64(len(t.Permits)))
 	for _, p := range t.Permits {
 		b = wire.AppendString(b, p.Node)
 		b = binary.AppendUvarint(b, p.Process)
@@ -75,7 +81,7 @@ func (t Table) AppendBody(b []byte) []byte {
 
 // Read reads a Table behind its tag.
 func Read(r *wire.Reader) Table {
-	t := Table{Num: r.Uvarint()}
+	t := Table{Num: r.Uvarint(), Layout: r.Uvarint()}
 	for range r.Count(3) {
 		t.Permits = append(t.Permits, Permit{Node: r.String(), Process: r.Uvarint(), Granted: r.Varint()})
 	}

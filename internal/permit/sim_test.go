@@ -60,6 +60,7 @@ type world struct {
 	skew    int64
 	nodes   []*simNode
 	groups  []*simGroup
+	layout  uint64
 	table   Table
 	late    []Table // that the network may still deliver
 	reached map[string]bool
@@ -121,12 +122,11 @@ func (w *world) recover(n *simNode) {
 	}
 }
 
-// changeVoters moves a replica in three steps. Permits do not hold up the planner,
-// so only moves that were planned before a request are covered.
+// changeVoters moves a replica in three steps. Like the planner, it gives none to the holder of a permit.
 func (w *world) changeVoters(g *simGroup, n *simNode) {
-	idle := !slices.ContainsFunc(w.nodes, func(n *simNode) bool { return n.request != nil })
 	switch {
-	case g.outgoing == nil && idle && !slices.Contains(g.voters, n):
+	case g.outgoing == nil && !w.table.holds(n.name) && !slices.Contains(g.voters, n):
+		w.layout++
 		g.incoming = n
 		g.outgoing = g.voters[w.rng.IntN(len(g.voters))]
 	case g.incoming != nil && g.incoming.phase == working && w.rng.IntN(4) == 0:
@@ -155,6 +155,7 @@ func (w *world) survey(r *request, count int) {
 	if len(r.unasked) > 0 {
 		return
 	}
+	r.view.Layout = w.layout
 	for i, g := range w.groups {
 		seen := Group{Name: fmt.Sprint("group ", i), Wanted: g.wanted}
 		for _, n := range g.voters {
@@ -260,7 +261,7 @@ func (w *world) checkEnded(r *request, next Table, asker *simNode) {
 }
 
 func (w *world) store(next Table) bool {
-	if !w.table.Admits(next) {
+	if !w.table.Admits(next, w.layout) {
 		w.reached["a table that came too late"] = true
 		return false
 	}

@@ -29,6 +29,7 @@ type Input struct {
 	MinGroups int             // the planner's own groups are at least so many, if they fit
 	MaxGroups int             `json:",omitzero"` // and at most so many; 0: no limit
 	Removed   map[string]bool // ids of the nodes that are gone for good
+	Stopping  []string        `json:",omitempty"` // the hosts that hold a permit to stop
 
 	Hosts  []Host  // those that answer; the planner times the others' silence
 	Groups []Group // the ctrler as group 0, and every group of the registry

@@ -21,6 +21,7 @@ import (
 //	host NAME... [zone=] [weight=] [max=] [free=MiB] [short=] [seed=] [roles=(GID,...)] [auto]
 //	pinned NAME... gid=    a group that has formed on hosts with its role
 //	down NAME..., up NAME..., remove NAME..., leave gid=, pause, resume, new-leader
+//	permits [NAME...]      the hosts that hold one
 //	break NAME             its groups' replicas do not run
 //	disk NAME... MiB= [min-free=MiB]   the space for its replicas
 //	stall NAME             copies to it make no progress
@@ -85,6 +86,8 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 		for _, name := range names {
 			m.down[name] = d.Cmd == "down"
 		}
+	case "permits":
+		m.in.Stopping = names
 	case "break":
 		m.broken = names[0]
 	case "disk":

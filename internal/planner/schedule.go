@@ -155,19 +155,29 @@ func (s *scheduler) obstacle(ch change) string {
 	case ch.urgency >= settled && s.unstable() != "":
 		return s.unstable()
 	case ch.kind == CreateGroup:
-		return cmp.Or(apply(g.target, func(h *host) string { return s.full(h, g) })...)
+		return cmp.Or(apply(g.target, func(h *host) string { return cmp.Or(s.stopping(h), s.full(h, g)) })...)
 	case g.formed && !g.Led:
 		return g.name() + " has no leader"
 	case s.taken[g] || g.formed && ch.urgency != repair && !slices.Equal(s.next[g], g.hosts):
 		return g.name() + " has another change first"
 	case g.formed && ch.urgency != repair && s.unready(g) != "":
 		return s.unready(g)
+	case s.stopping(ch.to) != "" && (ch.from == nil || g.has(ch.from, liveVoter)):
+		return s.stopping(ch.to)
 	case ch.to == nil || g.GID == 0:
 		return ""
 	case g.formed && s.receiving[ch.to] != nil && !g.has(ch.to, running):
 		return ch.to.Name + " is receiving " + s.receiving[ch.to].name()
 	}
 	return s.full(ch.to, g)
+}
+
+// stopping says that a host holds a permit to stop, which was granted for the groups that it had then.
+func (s *scheduler) stopping(h *host) string {
+	if h == nil || !slices.Contains(s.in.Stopping, h.Name) {
+		return ""
+	}
+	return h.Name + " holds a permit to stop"
 }
 
 // full says why a host cannot open a further replica yet. Those that it has to give

@@ -8,6 +8,7 @@ func TestPatchPermits(t *testing.T) {
 	const table, rules = "internal/permit/permit.go", "internal/permit/decide.go"
 	killPatchesIn(t, "shardkv/internal/permit", "TestSeeds", []patch{
 		{"an overtaken table is stored", table, "next.Num == t.Num+1", "next.Num >= t.Num", "MAJORITY"},
+		{"a table misses a move", table, " && next.Layout == layout", "", "MAJORITY"},
 		{"a permit never expires", table, "max(p.Granted+Lifetime-now, 0)", "1", "KEPT"},
 		{"a holder counts until it stops", rules, "case others.holds(voter.Node):", "case false:", "MAJORITY"},
 		{"a voter counts while it catches up", rules, "case voter.Health == Unsure:", "case false:", "MAJORITY"},

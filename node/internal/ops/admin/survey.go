@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/permit"
+	"shardkv/internal/planner/layout"
 	"shardkv/internal/planner/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
@@ -36,7 +38,8 @@ func (a *Service) survey(ctx context.Context, now int64) (seen permit.View, ctrl
 		return answer{process, report}, err
 	})
 	v := view{Service: a, reports: map[string]peers.Report{}}
-	seen = permit.View{Now: now, Processes: map[string]permit.Process{}}
+	plan := a.peers.Registry().Layout
+	seen = permit.View{Now: now, Layout: plan.Num, Processes: map[string]permit.Process{}}
 	transient := map[string]bool{}
 	for node, got := range answers {
 		v.reports[node] = got.report
@@ -45,8 +48,10 @@ func (a *Service) survey(ctx context.Context, now int64) (seen permit.View, ctrl
 			transient[node] = !got.process.Serving
 		}
 	}
-	for _, gid := range append([]shard.GID{0}, v.groups()...) {
-		if g, needed := v.votersOf(gid, transient); needed {
+	gids := slices.Concat([]shard.GID{0}, v.groups(), slices.Collect(maps.Keys(plan.Groups)))
+	slices.Sort(gids)
+	for _, gid := range slices.Compact(gids) {
+		if g, needed := v.votersOf(gid, plan, transient); needed {
 			seen.Groups = append(seen.Groups, g)
 		}
 	}
@@ -54,11 +59,11 @@ func (a *Service) survey(ctx context.Context, now int64) (seen permit.View, ctrl
 }
 
 // votersOf describes a Raft group, and says whether the cluster needs it. transient marks the nodes that start or stop.
-func (v view) votersOf(gid shard.GID, transient map[string]bool) (g permit.Group, needed bool) {
+func (v view) votersOf(gid shard.GID, plan layout.Layout, transient map[string]bool) (g permit.Group, needed bool) {
 	replicas := v.replicas(gid)
 	leader, _ := best(replicas)
 	g = permit.Group{Name: api.GroupName(uint32(gid)), Wanted: v.Voters(gid)}
-	planned := v.peers.Registry().Layout.Groups[gid]
+	planned := plan.Groups[gid]
 	incoming := slices.Clone(planned)
 	var spares []string
 	servers := leader.Servers
@@ -85,7 +90,25 @@ func (v view) votersOf(gid shard.GID, transient map[string]bool) (g permit.Group
 	}
 	_, inConfig := v.peers.Config().Groups[gid]
 	hasShards := slices.Max(leader.States[migrate.Absent+1:]) > 0
-	return g, gid == 0 || inConfig || hasShards
+	if gid == 0 || inConfig || hasShards {
+		return g, true
+	}
+	return v.forming(g, planned), len(planned) > 0 && !slices.Contains(plan.Leaving, gid)
+}
+
+// forming describes a group that the planner is about to give shards. Its hosts count as voters already.
+func (v view) forming(g permit.Group, hosts []string) permit.Group {
+	g = permit.Group{Name: g.Name, Wanted: g.Wanted}
+	for _, name := range hosts {
+		voter := permit.Voter{Node: name}
+		for _, report := range v.reports {
+			if report.Name == name {
+				voter.Health = permit.Working
+			}
+		}
+		g.Voters = append(g.Voters, voter)
+	}
+	return g
 }
 
 // gossipedServers stands in for the voters of a group when none answers, since they may only be slow.

@@ -24,6 +24,9 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 		Ring: cluster.Placement == config.Ring, MinGroups: s.cfg.MinGroups, MaxGroups: s.cfg.MaxGroups(),
 		Colocate: s.colocates(state), Links: r.links.merged, Writes: r.writes.mix,
 	}
+	for _, p := range state.Permits().Permits {
+		in.Stopping = append(in.Stopping, p.Node)
+	}
 	var counts []reconcile.Count
 	for id, n := range t.Nodes {
 		if h := n.Report.Host; n.Answers && h.Weight > 0 && !in.Removed[id] { // A report from before the upgrade has no weight.
