@@ -112,11 +112,13 @@ func rerunIsolated(t *testing.T) {
 	}
 	bin, err := harness.Binary()
 	must(t, err)
-	cmd := exec.CommandContext(t.Context(), "unshare", "--mount-proc", "--net", "--pid", "--kill-child", os.Args[0], "-test.timeout=10m", "-test.run=^"+t.Name()+"$")
+	cmd := exec.CommandContext(t.Context(), "unshare", "--mount-proc", "--net", "--pid", "--kill-child", os.Args[0], "-test.timeout=10m", "-test.v", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "SHARDKV_TEST_ISOLATED=1", "SHARDKV_BIN="+bin)
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	t.Logf("%s", out)
 }
 
 func readmeSteps(t *testing.T) (once, onEach, status string) {

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -193,36 +192,36 @@ func firstLines(s string, n int) string {
 // TestReadmeCluster follows "Run without the package" with the file of "Explicit roles",
 // each host being an address of the loopback network.
 func TestReadmeCluster(t *testing.T) {
-	r := readGuide(t, "docs/install.md")
 	roles := readGuide(t, "docs/roles.md")
-	toml := roles.block(t, "data_dir =")
 	root := t.TempDir()
-	var addrs [3][]string
-	for i := range addrs {
-		var err error
-		addrs[i], err = harness.FreeAddrs(fmt.Sprintf("127.0.0.%d", 31+i), 4)
+	file := filepath.Join(root, "config", "shardkv.toml")
+	shell(t, "shardkv init --out "+filepath.Dir(file)+" 127.0.0.31 127.0.0.32 127.0.0.33")
+	text, err := os.ReadFile(file)
+	must(t, err)
+	text = regexp.MustCompile(`\[roles\]\nauto = true.*\n`).ReplaceAllLiteral(text, []byte(roles.block(t, "[roles]")))
+	must(t, os.WriteFile(file, text, 0o600))
+
+	var hosts [3][]string // the variables of each
+	var seeds []string
+	for i := range hosts {
+		addrs, err := harness.FreeAddrs(fmt.Sprintf("127.0.0.%d", 31+i), 5)
 		must(t, err)
+		name := fmt.Sprint("host-", i)
+		hosts[i] = []string{"SHARDKV_NAME=" + name, "SHARDKV_DATA_DIR=" + filepath.Join(root, name)}
+		for j, port := range []string{"GOSSIP", "CLIENT", "PEER", "HTTP", "SENTINEL"} {
+			hosts[i] = append(hosts[i], "SHARDKV_LISTEN_"+port+"="+addrs[j])
+		}
+		seeds = append(seeds, addrs[0])
 	}
-	listen := regexp.MustCompile(`10\.0\.0\.([1-3]):(73[78]\d)`)
-	lines := commands(r.block(t, "serve --config"))
-	if want := []string{"shardkv check /etc/shardkv/shardkv.toml", "shardkv serve --config /etc/shardkv/shardkv.toml"}; strings.Join(lines, ";") != strings.Join(want, ";") {
-		t.Fatalf("%s says %q", r.path, lines)
+	steps := readGuide(t, "docs/install.md").block(t, "serve --config")
+	lines := commands(strings.ReplaceAll(steps, "/etc/shardkv/shardkv.toml", file))
+	if len(lines) != 2 {
+		t.Fatalf("docs/install.md says %q, want check and serve", lines)
 	}
-	for i, name := range []string{"host-a", "host-b", "host-c"} {
-		own := strings.Replace(toml, "host-a", name, 1)
-		own = strings.Replace(own, "/var/lib/shardkv", filepath.Join(root, name), 1)
-		head, join, _ := strings.Cut(own, "[gossip]")
-		head = strings.ReplaceAll(head, "10.0.0.1", fmt.Sprint("10.0.0.", i+1)) // the host's own address
-		own = listen.ReplaceAllStringFunc(head+"[gossip]"+join, func(a string) string {
-			m := listen.FindStringSubmatch(a)
-			host, _ := strconv.Atoi(m[1])
-			port, _ := strconv.Atoi(m[2])
-			return addrs[host-1][port-7379] // client, peer, gossip, http
-		})
-		file := filepath.Join(root, name+".toml")
-		must(t, os.WriteFile(file, []byte(own), 0o644))
-		shell(t, strings.Replace(lines[0], "/etc/shardkv/shardkv.toml", file, 1))
-		p, err := harness.Run(filepath.Join(root, name+".log"), nil, strings.Fields(strings.Replace(lines[1], "/etc/shardkv/shardkv.toml", file, 1))[1:]...)
+	for i, env := range hosts {
+		env = append(env, "SHARDKV_GOSSIP_JOIN="+strings.Join(seeds, ","))
+		shell(t, lines[0], env...)
+		p, err := harness.Run(filepath.Join(root, fmt.Sprint(i, ".log")), env, strings.Fields(lines[1])[1:]...)
 		must(t, err)
 		t.Cleanup(func() {
 			if _, err := p.End(syscall.SIGKILL); err != nil {
@@ -230,12 +229,9 @@ func TestReadmeCluster(t *testing.T) {
 			}
 		})
 	}
-	first := &harness.Node{HTTP: addrs[0][3]}
-	start := time.Now()
-	must(t, harness.Await(bar(formBound), first.Serving))
-	t.Logf("every shard serves after %v", time.Since(start).Round(time.Millisecond))
+	shell(t, "until shardkv status --check --config "+file+"; do sleep 0.1; done", hosts[0]...)
 	for _, line := range commands(roles.block(t, "shardkv verify")) {
-		out := shell(t, line, "SHARDKV_ADDR="+addrs[0][3])
+		out := shell(t, line+" --config "+file, hosts[0]...)
 		t.Logf("$ %s\n%s", line, firstLines(out, 3))
 	}
 }

@@ -49,11 +49,12 @@ sudo() { "$@"; }
 
 as_service() { setpriv --reuid shardkv --regid shardkv --clear-groups "$@"; }
 
-# systemctl starts the unit's command as its user.
+# systemctl starts the unit's command as its user, with the variables of /etc/default/shardkv.
 systemctl() {
-  [ "$*" = "enable --now shardkv" ]
+  if [ "$*" = "restart shardkv" ]; then stop_node; else [ "$*" = "enable --now shardkv" ]; fi
   read -ra start <<<"$(sed -n 's,^ExecStart=/usr/bin/,,p' /run/shardkv.service)"
-  setpriv --reuid shardkv --regid shardkv --clear-groups "${start[@]}" >>"/run/$(hostname).log" 2>&1 &
+  env $(grep -s '^SHARDKV_' /etc/default/shardkv) \
+    setpriv --reuid shardkv --regid shardkv --clear-groups "${start[@]}" >>"/run/$(hostname).log" 2>&1 &
   echo $! >"/run/$(hostname).pid"
 }
 
