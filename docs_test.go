@@ -62,6 +62,19 @@ func TestManualLinks(t *testing.T) {
 	}
 }
 
+// If this fails, a newcomer opens a file and does not find the function.
+func TestManualNamesFunctions(t *testing.T) {
+	link := regexp.MustCompile("\\[`(\\w+)\\.(\\w+)`\\]\\(([\\w./]+\\.go)\\)")
+	for page, text := range manual(t) {
+		for _, m := range link.FindAllStringSubmatch(text, -1) {
+			declaration := regexp.MustCompile(`(?m)^func (\(\w+ \*?` + m[1] + `\) )?` + m[2] + `\(`)
+			if !declaration.MatchString(readText(t, filepath.Join(filepath.Dir(page), m[3]))) {
+				t.Errorf("%s names %s.%s, which is not in %s", page, m[1], m[2], m[3])
+			}
+		}
+	}
+}
+
 // If this fails, a newcomer looks for a folder that is gone, or finds no word about one.
 func TestArchitectureListsTheFolders(t *testing.T) {
 	var listed []string

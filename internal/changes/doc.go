@@ -4,6 +4,9 @@
 // Every replica keeps its newest Records in a Ring. A node that listens polls the
 // leader of each group, and its Merger turns the answers into one sequence.
 //
+// A transaction's keys are reported at its prepare too, since its client is
+// answered before the participants apply.
+//
 // Invariants:
 //   - replicas emit the same records for an entry, so a Cursor holds at any of them;
 //     only the events for new keys, which cost a read, are left out while none is wanted;
