@@ -51,6 +51,7 @@ var scenes = map[string]scene{
 	"operations.md: Restart a node":                {after: "await command shardkv status --check"},
 	"operations.md: Use zones and weights":         {before: "set -a", after: "shardkv check /etc/shardkv/shardkv.toml", want: `\A\S+ is fine`},
 	"operations.md: Move shards":                   {before: "command shardkv group move 17 1001 --wait || true"},
+	"security.md: Issue certificates by hand":      {before: "ln -s . shardkv-config", after: "test -s host-a.pem -a -s host-a-key.pem"},
 	"troubleshooting.md: Look into a key":          {before: "redis-cli LPUSH queue:default job", want: "job"},
 	"troubleshooting.md: Profile a node":           {after: "gzip -t <cpu.pprof"},
 	"undo.md: Find the last good point":            {before: "shardkv set user:1 ann; redis-cli LPUSH jobs old\n" + loadLibrary + savePoint},
