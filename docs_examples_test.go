@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -144,4 +145,46 @@ func merge(tree, more map[string]any) {
 		}
 		tree[key] = value
 	}
+}
+
+// This covers the commands in prose, and in the blocks that no test runs. It only asks for help.
+func TestManualNamesCommandsAndFlags(t *testing.T) {
+	call := regexp.MustCompile("(?m)(?:`|^ *)(?:sudo )?shardkv ([a-z][^`#&\n]*)")
+	fenced := regexp.MustCompile("(?s)```.*?```|`shardkv [^`\n]*`|`sudo shardkv [^`\n]*`")
+	for page, text := range manual(t) {
+		for _, code := range fenced.FindAllString(text, -1) {
+			for _, m := range call.FindAllStringSubmatch(code, -1) {
+				if word := firstUnknown(strings.Fields(m[1])); word != "" {
+					t.Errorf("%s has `shardkv %s`, but --help does not list %s", page, m[1], word)
+				}
+			}
+		}
+	}
+}
+
+// firstUnknown returns the first subcommand or flag of a command line that the help does not list.
+func firstUnknown(words []string) string {
+	path := []string{"shardkv"}
+	rootHelp := helpOf(path)
+	help := rootHelp
+	for len(words) > 0 && strings.Contains(help, "\nCOMMANDS:") {
+		if !strings.Contains(help, "\n   "+words[0]+" ") {
+			return words[0]
+		}
+		path = append(path, words[0])
+		words = words[1:]
+		help = helpOf(path)
+	}
+	for _, word := range words {
+		if strings.HasPrefix(word, "--") && !regexp.MustCompile(regexp.QuoteMeta(word)+`[ ,]`).MatchString(help+rootHelp) {
+			return word
+		}
+	}
+	return ""
+}
+
+func helpOf(command []string) string {
+	var out bytes.Buffer
+	cli.Main(append(slices.Clone(command), "--help"), nil, &out, &out)
+	return out.String()
 }
