@@ -185,7 +185,7 @@ type backupProgress struct {
 	terminal *progress
 	phase    string
 	logged   time.Time
-	began    time.Time // of the point that `follow` is saving
+	began    time.Time // of the point that `follow` is saving or applying
 }
 
 func (p *backupProgress) show(at archive.Progress) {
@@ -212,7 +212,9 @@ func (p *backupProgress) warn(line string) {
 	p.c.warn([]string{line})
 }
 
+// note also ends a piece of work, such as the points that a standby has applied.
 func (p *backupProgress) note(line string) {
+	p.began = time.Time{}
 	p.terminal.end()
 	fmt.Fprintln(p.c.stderr, line)
 }

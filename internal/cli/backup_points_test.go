@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -22,5 +23,25 @@ func TestMassDeletionStandsOut(t *testing.T) {
 `
 	if got := pointsTable(points, func(archive.Point) bool { return false }); got != want {
 		t.Fatalf("got:\n%swant:\n%s", got, want)
+	}
+}
+
+func TestStandbyLogsProgressOnlyOfSlowPoints(t *testing.T) {
+	var log strings.Builder
+	now := time.Unix(1, 0)
+	c := &command{stderr: &log, now: func() time.Time { return now }}
+	bar := &backupProgress{c: c, terminal: newProgress(&log)}
+	apply := func(takes time.Duration) {
+		bar.showIfSlow(archive.Progress{Phase: "applying", Total: 2})
+		now = now.Add(takes)
+		bar.showIfSlow(archive.Progress{Phase: "applying", Done: 1, Total: 2})
+		bar.note("applied")
+	}
+	for range 4 {
+		apply(backupLogInterval / 2)
+	}
+	apply(backupLogInterval)
+	if got, want := log.String(), strings.Repeat("applied\n", 4)+"applying 0 B, 50%\napplied\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
