@@ -44,16 +44,8 @@ func dial(t *testing.T, protocol int, network, addr string) server {
 	t.Cleanup(func() { conn.Close() })
 	r := bufio.NewReader(conn)
 	ask := func(commands ...command) (replies []string) {
-		var frame []byte
-		for _, c := range commands {
-			words := slices.Concat(c.prefix, c.args)
-			frame = fmt.Appendf(frame, "*%d\r\n", len(words))
-			for _, a := range words {
-				frame = fmt.Appendf(frame, "$%d\r\n%s\r\n", len(a), a)
-			}
-		}
 		conn.SetDeadline(time.Now().Add(30 * time.Second))
-		if _, err := conn.Write(frame); err != nil {
+		if _, err := conn.Write(encode(commands)); err != nil {
 			t.Fatal(err)
 		}
 		for _, c := range commands {
@@ -63,6 +55,17 @@ func dial(t *testing.T, protocol int, network, addr string) server {
 	}
 	ask(command{args: []string{"HELLO", strconv.Itoa(protocol)}})
 	return ask
+}
+
+func encode(commands []command) (frame []byte) {
+	for _, c := range commands {
+		words := slices.Concat(c.prefix, c.args)
+		frame = fmt.Appendf(frame, "*%d\r\n", len(words))
+		for _, a := range words {
+			frame = fmt.Appendf(frame, "$%d\r\n%s\r\n", len(a), a)
+		}
+	}
+	return frame
 }
 
 func readReply(t *testing.T, r *bufio.Reader, c command) string {
