@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/internal/admission"
+	"shardkv/node/internal/budget"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/router/internal/delivery"
 )
@@ -125,6 +126,15 @@ func (c *Conn) awaitTurnInTime() error {
 		c.deadline.Restart()
 	}
 	return err
+}
+
+// leave ends a request's turn. Requests that wait for memory send no slow messages, and would
+// otherwise be let in until they run out of time for it.
+func (c *Conn) leave(ctx context.Context) {
+	if waited := budget.From(ctx).TakeWaited(); waited > 0 {
+		c.ticket.NoteDelay(waited)
+	}
+	c.ticket.Leave()
 }
 
 // patienceOf is short for a forwarded chain. Its sender would soon give it up in doubt, and can run it itself.

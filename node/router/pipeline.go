@@ -105,7 +105,7 @@ func (p *pipeline) flush(end int) {
 	if cmds := p.cmds[p.from:end]; len(cmds) > 0 {
 		c.weighRound(cmds, c.shards[p.from:end], p.opt.ReadOnly)
 		c.round(p.from, cmds, c.shards[p.from:end], c.replies[p.from:end], p.opt)
-		c.ticket.Leave()
+		c.leave(c.deadline.Caller())
 	}
 	p.passTo(end)
 }
@@ -113,7 +113,7 @@ func (p *pipeline) flush(end int) {
 // runUnbatched executes a command that fits no round. An oversized one takes turns with its like instead.
 func (p *pipeline) runUnbatched(i int) kv.Reply {
 	c, cmd := p.c, p.cmds[i]
-	defer c.ticket.Leave()
+	defer c.leave(c.deadline.Caller())
 	if cmd.Oversized() == "" && !cmd.ManyRows() {
 		keys := cmd.Keys()
 		c.weighAtomic(p.cmds[i:i+1], cmd.IsWrite(), len(keys), func(key int) shard.ID { return c.r.keys().Of(keys[key]) })

@@ -44,7 +44,7 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 		defer c.r.observe(1, time.Now())
 	}
 	c.arrive()
-	defer c.ticket.Leave()
+	defer c.leave(ctx)
 	err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr())
 	if err == nil {
 		c.weighTransaction(&req)

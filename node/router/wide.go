@@ -35,7 +35,7 @@ func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bo
 	}
 	replies, err := run(ctx, b)
 	if err != coordinator.ErrNotWide {
-		c.ticket.Leave()
+		c.leave(ctx)
 	}
 	return replies, err
 }

@@ -50,7 +50,10 @@ func queuedWorks() (works []queuedWork) {
 	}
 	const script = "for _, key in ipairs(KEYS) do redis.call('SET', key, 'value') end"
 	kinds := []queuedWork{
-		{name: "SET", size: 4, send: func(n int, key func() string) [][]string { return times(1, "SET", key(), strings.Repeat("v", n<<10)) }},
+		// Only large values make enough work. New keys would soon have the disk's compaction set the pace.
+		{name: "SET", size: 64, send: func(n int, key func() string) [][]string {
+			return times(1, "SET", strings.ReplaceAll(key(), newKey, ""), strings.Repeat("v", n<<10))
+		}},
 		{name: "pipeline", size: 100, send: sets},
 		{name: "MSET", size: 100, send: func(n int, key func() string) [][]string { return withKeys([]string{"MSET"}, n, key, "value") }},
 		{name: "MULTI", size: 50, send: func(n int, key func() string) [][]string { return multi(sets(n, key)...) }},
@@ -80,8 +83,8 @@ func TestQueuedWork(t *testing.T) {
 			if r.busy.rate < 0.6*r.calmRate() {
 				t.Errorf("the rate fell from %.0f to %.0f", r.calmRate(), r.busy.rate)
 			}
-			if r.busy.timeouts*1000 >= r.busy.answered {
-				t.Errorf("%d of %d requests ended in -TIMEOUT", r.busy.timeouts, r.busy.answered)
+			if timeouts, all := r.onset.timeouts+r.busy.timeouts, r.onset.answered+r.busy.answered; timeouts*1000 >= all {
+				t.Errorf("%d of %d requests ended in -TIMEOUT", timeouts, all)
 			}
 			if r.bystander.done < r.bystander.answered || r.bystander.rate < 1 {
 				t.Errorf("the client of another group got %d of %d requests done, %.1f a second", r.bystander.done, r.bystander.answered, r.bystander.rate)
@@ -100,7 +103,7 @@ func BenchmarkQueuedWork(b *testing.B) {
 			r := w.measure(b, 8*time.Second)
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(r.busy.rate/r.calmRate(), "rate/calm")
-			b.ReportMetric(float64(r.busy.timeouts), "timeouts")
+			b.ReportMetric(float64(r.onset.timeouts+r.busy.timeouts), "timeouts")
 		})
 	}
 }
@@ -116,7 +119,7 @@ func (p period) String() string {
 }
 
 type queuedWorkResult struct {
-	calm, busy, bystander, after, later period
+	calm, onset, busy, bystander, after, later period
 }
 
 // calmRate is the mean of those before and after the load, since the store slows as it gains millions of keys.
@@ -159,14 +162,15 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 	clients := int(r.calm.rate * queued.Seconds())
 	hangUp := load.join(clients-calmClients, request)
 	var watching sync.WaitGroup
-	watching.Go(func() { r.bystander = other.watch(3 * queued) })
+	watching.Go(func() { r.bystander = other.watch(4 * queued) })
+	r.onset = load.watch(queued)
 	r.busy = load.watch(3 * queued)
 	watching.Wait()
 
 	hangUp()
 	load.watch(2 * time.Second)
-	r.after = load.watch(2 * time.Second)
-	r.later = load.watch(2 * time.Second)
+	r.after = load.watch(3 * time.Second)
+	r.later = load.watch(3 * time.Second)
 	t.Logf("size %d; calm: %v; %d clients: %v; bystander: %.1f/s; after: %v; later: %.0f/s", w.size, r.calm, clients, r.busy, r.bystander.rate, r.after, r.later.rate)
 	return r
 }
@@ -221,7 +225,8 @@ type crowd struct {
 }
 
 // join adds clients, which all begin at once. They hang up when the result is called.
-func (c *crowd) join(clients int, request func(client int) [][]string) (hangUp func()) {
+func (c *crowd) join(clients int, commands func(client int) [][]string) (hangUp func()) {
+	requests := make([]template, calmClients)
 	var conns []net.Conn
 	var running sync.WaitGroup
 	begin := make(chan struct{})
@@ -232,8 +237,10 @@ func (c *crowd) join(clients int, request func(client int) [][]string) (hangUp f
 			c.t.Fatal(err)
 		}
 		conns = append(conns, conn)
-		encoded := encodeRequest(request(client))
-		running.Go(func() { c.repeat(conn, encoded, begin) })
+		if client < len(requests) {
+			requests[client] = newTemplate(commands(client))
+		}
+		running.Go(func() { c.repeat(conn, requests[client%len(requests)], begin) })
 	}
 	return func() {
 		for _, conn := range conns {
@@ -243,18 +250,32 @@ func (c *crowd) join(clients int, request func(client int) [][]string) (hangUp f
 	}
 }
 
-func (c *crowd) repeat(conn net.Conn, r request, begin <-chan struct{}) {
-	text := []byte(strings.Join(r.pieces, ""))
-	var keysAt []int
-	for rest := text; bytes.Contains(rest, []byte(newKey)); {
+// template is a request, and where newKey stands in it.
+type template struct {
+	text    []byte
+	keysAt  []int
+	replies int
+}
+
+func newTemplate(commands [][]string) template {
+	t := template{text: []byte(strings.Join(encodeRequest(commands).pieces, "")), replies: len(commands)}
+	for rest := t.text; bytes.Contains(rest, []byte(newKey)); {
 		_, rest, _ = bytes.Cut(rest, []byte(newKey))
-		keysAt = append(keysAt, len(text)-len(rest)-len(newKey))
+		t.keysAt = append(t.keysAt, len(t.text)-len(rest)-len(newKey))
+	}
+	return t
+}
+
+func (c *crowd) repeat(conn net.Conn, r template, begin <-chan struct{}) {
+	text := r.text
+	if len(r.keysAt) > 0 {
+		text = bytes.Clone(text)
 	}
 	replies := bufio.NewReader(conn)
 	<-begin
 	for {
 		digits := strconv.FormatInt(1e11+c.sent.Add(1), 10)
-		for _, at := range keysAt {
+		for _, at := range r.keysAt {
 			copy(text[at:], digits)
 		}
 		if _, err := conn.Write(text); err != nil {

@@ -96,7 +96,7 @@ func TestOverloadOnlySlows(t *testing.T) {
 			if queued < timeout && (refused > 0 || warnings != "") {
 				t.Errorf("%v queued: %d refused; %q", queued, refused, warnings)
 			}
-			if queued > timeout && (early < done/2 || early > done || !strings.Contains(warnings, "a has refused work for overloaded groups (1)")) {
+			if queued > timeout && (early < done/2/admissionsPerRefusal || early > done/admissionsPerRefusal || !strings.Contains(warnings, "a has refused work for overloaded groups (1)")) {
 				t.Errorf("%v queued: %d done and %d refused at once; %q", queued, done, early, warnings)
 			}
 

@@ -2,6 +2,9 @@ package admission
 
 import "time"
 
+// admissionsPerRefusal allows for requests whose parsing alone is a third of their cost.
+const admissionsPerRefusal = 4
+
 // shedder refuses newcomers who would wait in vain.
 type shedder struct {
 	patience time.Duration // how long a newcomer may expect to wait
@@ -9,15 +12,15 @@ type shedder struct {
 	// may stem from a burst or an election, and drain in time.
 	active bool
 	passed int64 // the weight of all waiters that were admitted
-	// credit is the weight that may be refused now. Many clients retry at once, and answering them
-	// without limit would take the processors from the admitted work. So each admission pays for
-	// one refusal, and other newcomers wait.
+	// credit says whether one may be refused now. Many clients retry at once, and answering them
+	// without limit would take the processors from the admitted work. So refusals are paid
+	// for by admissions, and other newcomers wait.
 	credit int64
 }
 
 func (s *shedder) notePassed(weight, limit int64) {
 	s.passed += weight
-	s.credit = min(s.credit+weight, limit)
+	s.credit = min(s.credit+weight, admissionsPerRefusal*limit)
 }
 
 // refuses says whether to refuse a newcomer now. The queue is taken to drain as fast as it has
@@ -29,7 +32,7 @@ func (s *shedder) refuses(weight, queued int64, first *waiter) bool {
 	}
 	rate := float64(s.passed-first.passed) / waited.Seconds()
 	if float64(queued) > rate*s.patience.Seconds() {
-		s.credit -= weight
+		s.credit -= admissionsPerRefusal * weight
 		return true
 	}
 	return false

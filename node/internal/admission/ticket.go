@@ -77,6 +77,13 @@ func (c *Controller) Enter(ctx context.Context, t *Ticket) (refusedBy shard.GID,
 	return 0, true
 }
 
+// NoteDelay tells the request's gates that it has waited for a resource of the node. That counts like a slow message.
+func (t *Ticket) NoteDelay(delay time.Duration) {
+	for _, s := range t.shares[:t.entered] {
+		s.gate.meter.begin().end(delay)
+	}
+}
+
 // Leave ends the request, and empties the Ticket for the next.
 func (t *Ticket) Leave() {
 	for _, s := range t.shares[:t.entered] {

@@ -29,6 +29,7 @@ type Lease struct {
 	pool   *Pool
 	client Client
 	held   atomic.Int64 // changes without pool.mu only within the Allowance
+	waited atomic.Int64 // a time.Duration
 
 	// Guarded by pool.mu.
 	counted int64  // in pool.used
@@ -66,6 +67,14 @@ func (l *Lease) Held() int64 {
 	return l.held.Load()
 }
 
+// TakeWaited returns how long Grow has waited since the last call.
+func (l *Lease) TakeWaited() time.Duration {
+	if l == nil {
+		return 0
+	}
+	return time.Duration(l.waited.Swap(0))
+}
+
 // Most returns how far the lease may grow, or 0 if there is no limit, and the refusal beyond that.
 func (l *Lease) Most() (int64, Refusal) {
 	if l == nil {
@@ -101,6 +110,7 @@ func (l *Lease) Grow(ctx context.Context, n int64) error {
 	}
 	waiting, stop := deadline.ForWait(ctx)
 	defer stop()
+	defer func(start time.Time) { l.waited.Add(int64(time.Since(start))) }(time.Now())
 	select {
 	case <-w.done:
 	case <-waiting.Done():
