@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
+	"shardkv/node/internal/coordinator"
 	"shardkv/node/router/internal/lanes"
 )
 
@@ -110,12 +111,13 @@ func (p *pipeline) flush(end int) {
 	p.passTo(end)
 }
 
-// runUnbatched executes a command that fits no round. An oversized one takes turns with its like instead.
+// runUnbatched executes a command that fits no round. A large one takes turns with its like instead.
 func (p *pipeline) runUnbatched(i int) kv.Reply {
 	c, cmd := p.c, p.cmds[i]
 	defer c.leave(c.deadline.Caller())
-	if cmd.Oversized() == "" && !cmd.ManyRows() {
-		keys := cmd.Keys()
+	keys := cmd.Keys()
+	packed, _ := cmd.Packed()
+	if !coordinator.IsLarge(max(cmd.Size(), packed), len(keys)) {
 		c.weighAtomic(p.cmds[i:i+1], cmd.IsWrite(), len(keys), func(key int) shard.ID { return c.r.keys().Of(keys[key]) })
 	}
 	if err := c.awaitTurnInTime(); err != nil {

@@ -62,7 +62,10 @@ type Request struct {
 }
 
 // Large says whether the request is costly to send again, and so waits long for memory and for its turn.
-func (r *Request) Large() bool { return r.Bytes+(len(r.Keys)+len(r.Watches))*keyWeight >= largeRequest }
+func (r *Request) Large() bool { return IsLarge(r.Bytes, len(r.Keys)+len(r.Watches)) }
+
+// IsLarge is Request.Large for so many bytes and keys.
+func IsLarge(bytes, keys int) bool { return bytes+keys*keyWeight >= largeRequest }
 
 // Session runs the transactions of one client connection. The text of each error is a
 // whole error reply. With redirect, keys follow the rules of Redis Cluster.
