@@ -89,7 +89,7 @@ func TestQueuedWork(t *testing.T) {
 			if r.bystander.done < r.bystander.answered || r.bystander.rate < 1 {
 				t.Errorf("the client of another group got %d of %d requests done, %.1f a second", r.bystander.done, r.bystander.answered, r.bystander.rate)
 			}
-			if r.after.done == 0 || r.after.done < r.after.answered || r.after.rate < 0.6*r.later.rate {
+			if r.after.done < r.after.answered || r.after.rate < 0.6*r.later.rate || r.later.rate < r.calm.rate/3 {
 				t.Errorf("after the load, %d of %d requests succeed at %.0f a second, and later %.0f", r.after.done, r.after.answered, r.after.rate, r.later.rate)
 			}
 		})
@@ -143,7 +143,7 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 			return fmt.Sprintf("%s%s:%d", loaded[i%len(loaded)], newKey, i-client)
 		})
 	}
-	load := &crowd{t: t, node: n}
+	load := &crowd{t: t, node: n, awaitsReplies: strings.HasPrefix(w.name, "SET/")}
 	for {
 		hangUp := load.join(calmClients, request)
 		load.watch(time.Second)
@@ -169,8 +169,8 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 
 	hangUp()
 	load.watch(2 * time.Second)
-	r.after = load.watch(3 * time.Second)
-	r.later = load.watch(3 * time.Second)
+	r.after = load.watch(5 * time.Second)
+	r.later = load.watch(5 * time.Second)
 	t.Logf("size %d; calm: %v; %d clients: %v; bystander: %.1f/s; after: %v; later: %.0f/s", w.size, r.calm, clients, r.busy, r.bystander.rate, r.after, r.later.rate)
 	return r
 }
@@ -219,6 +219,8 @@ type crowd struct {
 	t    testing.TB
 	node *harness.Node
 	sent atomic.Int64
+	// awaitsReplies is for requests that queue in the sockets. A close is behind them there, and so cancels none.
+	awaitsReplies bool
 
 	mu    sync.Mutex
 	total period
@@ -229,6 +231,7 @@ func (c *crowd) join(clients int, commands func(client int) [][]string) (hangUp 
 	requests := make([]template, calmClients)
 	var conns []net.Conn
 	var running sync.WaitGroup
+	var leaving atomic.Bool
 	begin := make(chan struct{})
 	defer close(begin)
 	for client := range clients {
@@ -240,9 +243,13 @@ func (c *crowd) join(clients int, commands func(client int) [][]string) (hangUp 
 		if client < len(requests) {
 			requests[client] = newTemplate(commands(client))
 		}
-		running.Go(func() { c.repeat(conn, requests[client%len(requests)], begin) })
+		running.Go(func() { c.repeat(conn, requests[client%len(requests)], begin, &leaving) })
 	}
 	return func() {
+		leaving.Store(true)
+		if c.awaitsReplies {
+			running.Wait()
+		}
 		for _, conn := range conns {
 			conn.Close()
 		}
@@ -266,14 +273,14 @@ func newTemplate(commands [][]string) template {
 	return t
 }
 
-func (c *crowd) repeat(conn net.Conn, r template, begin <-chan struct{}) {
+func (c *crowd) repeat(conn net.Conn, r template, begin <-chan struct{}, leaving *atomic.Bool) {
 	text := r.text
 	if len(r.keysAt) > 0 {
 		text = bytes.Clone(text)
 	}
 	replies := bufio.NewReader(conn)
 	<-begin
-	for {
+	for !leaving.Load() {
 		digits := strconv.FormatInt(1e11+c.sent.Add(1), 10)
 		for _, at := range r.keysAt {
 			copy(text[at:], digits)
