@@ -23,7 +23,7 @@ func Create(ctx context.Context, o Options) (Summary, error) {
 		}
 		var m manifest
 		req := backup.CutRequest{Partial: o.Partial, Settings: true, SkipCaches: o.SkipCaches}
-		err := o.withCut(ctx, req, func(cut backup.Cut) error {
+		err := o.withWholeCut(ctx, req, func(cut backup.Cut) error {
 			m = newManifest(cut)
 			o.warnOfSettings(&m)
 			return o.save(ctx, cut, &m, func(ctx context.Context, src backup.Source, fn pageFunc) error {

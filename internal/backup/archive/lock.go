@@ -89,6 +89,7 @@ func (l *fileLock) acquire() error {
 		if err != nil {
 			return err
 		}
+		l.folder.keepOwner(file)
 		l.file.Close() // harmless if nil
 		l.file = file
 		if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {

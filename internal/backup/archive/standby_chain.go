@@ -51,10 +51,24 @@ func (s *site) checkFits(h head) error {
 		return fmt.Errorf("the primary spreads its keys differently: form the standby anew with shards = %d and key_families = %s under [cluster]", m.Shards, families)
 	}
 	own := s.Shards.Newest()
+	if own.Cluster == s.id() && h.newest.Cluster == s.id() && own.Time > h.newest.Time.UnixMilli() {
+		return fmt.Errorf("the final point went to another destination than %s: run `shardkv standby promote` with that one, "+
+			"and stop its `backup follow` before you demote again", s.Storage.path(""))
+	}
 	if own.Number > 0 && (!h.Knows(own.Cluster) || own.Number > h.newest.Number || own.Number == h.newest.Number && own.ID != h.newest.ID) {
 		return s.divergedError()
 	}
 	return nil
+}
+
+// checkDiscard refuses to reload a cluster from its own points, if those may lack its last writes.
+// So `demote --discard` at the primary, by mistake, costs no key.
+func (s *site) checkDiscard(h head) error {
+	if h.Cluster != s.id() || h.newest.Cluster != s.id() || h.Final || s.Shards.Newest().Number > 0 {
+		return nil
+	}
+	return fmt.Errorf("this cluster is the primary of %s, and was demoted without a final point: `shardkv standby promote --as-is` opens it again with all its keys; "+
+		"`promote DEST --force` at either site loses its writes after %s", s.Storage.path(""), exactTime(h.newest.Time))
 }
 
 func (s *site) divergedError() error {

@@ -14,7 +14,28 @@ import (
 
 // CheckStandby compares every key of a standby with the point that it has applied last. Its error names a key that differs.
 func CheckStandby(ctx context.Context, o Options) (checked Summary, err error) {
-	err = o.withSite(ctx, func(s *site) error {
+	err = o.withStandbyCut(ctx, backup.CutRequest{}, func(cut backup.Cut, own standby.Point) error {
+		checked, err = o.compareWithPoint(ctx, cut, own)
+		return err
+	})
+	return checked, err
+}
+
+// withWholeCut is withCut that shows no half-applied point if the cluster is a standby.
+func (o Options) withWholeCut(ctx context.Context, req backup.CutRequest, fn func(backup.Cut) error) error {
+	if req.Partial { // A group that is down would not tell its role.
+		return o.withCut(ctx, req, fn)
+	}
+	s, err := o.readSite(ctx)
+	if err != nil || s.Shards.HasWrites() || s.Shards.Newest().Number == 0 { // The cut reports a cluster that does not answer.
+		return o.withCut(ctx, req, fn)
+	}
+	return o.withStandbyCut(ctx, req, func(cut backup.Cut, _ standby.Point) error { return fn(cut) })
+}
+
+// withStandbyCut is withCut at an instant when a standby has a whole point.
+func (o Options) withStandbyCut(ctx context.Context, req backup.CutRequest, fn func(backup.Cut, standby.Point) error) error {
+	return o.withSite(ctx, func(s *site) error {
 		switch {
 		case s.Shards.HasWrites() || !s.Shards.AnyClosed():
 			return errors.New("this cluster is no standby: check --addr")
@@ -23,7 +44,7 @@ func CheckStandby(ctx context.Context, o Options) (checked Summary, err error) {
 		case !s.Shards.Whole():
 			return errApplying
 		}
-		return o.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
+		return o.withCut(ctx, req, func(cut backup.Cut) error {
 			after, err := o.readSite(ctx)
 			if err != nil {
 				return err
@@ -31,11 +52,9 @@ func CheckStandby(ctx context.Context, o Options) (checked Summary, err error) {
 			if !slices.Equal(after.Shards, s.Shards) {
 				return errApplying
 			}
-			checked, err = o.compareWithPoint(ctx, cut, s.Shards.Oldest())
-			return err
+			return fn(cut, s.Shards.Oldest())
 		})
 	})
-	return checked, err
 }
 
 var errApplying = Transient{Err: errors.New("the standby is in the middle of a point: try again once `shardkv status` shows little lag")}

@@ -18,6 +18,8 @@ const (
 	maxApplyPause  = 8 * time.Second // after failures
 	heartbeatEvery = 5 * time.Second
 	heartbeatLife  = 20 // seconds
+	// takeoverTime is how long a forced promotion may need from taking the lock to naming the new owner.
+	takeoverTime = leaseExpiry + 10*time.Second
 	// After so long without a new point, and three intervals, a standby says that none comes.
 	minSilence = time.Minute
 )
@@ -90,8 +92,11 @@ func (f *siteFollower) follow(ctx context.Context, s *site) error {
 		wake.Sleep(ctx, rolePoll)
 	case isConflict(err):
 		f.conflict = err
-		if claimed && s.Shards != nil {
-			f.giveUpAt = time.Now().Add(takeoverTime(f.o.Storage))
+		if claimed && s.Shards != nil && errors.Is(err, inUseError(f.o.Storage)) {
+			f.giveUpAt = time.Now().Add(takeoverTime)
+		}
+		if !claimed && s.Shards != nil {
+			f.conflict = fmt.Errorf("%w; if this cluster is to be a standby, run `shardkv standby demote` first", err)
 		}
 	case !f.started:
 		return err
@@ -99,14 +104,6 @@ func (f *siteFollower) follow(ctx context.Context, s *site) error {
 		f.retryLater(ctx, err)
 	}
 	return nil
-}
-
-// takeoverTime is how long a forced promotion may need from taking the lock to naming the new owner.
-func takeoverTime(s Storage) time.Duration {
-	if s.overwrites() {
-		return 3 * time.Second
-	}
-	return leaseExpiry + 10*time.Second
 }
 
 // saves says whether the cluster has writes that the next point should hold.
@@ -194,6 +191,9 @@ func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
 	}
 	h, err := readHead(ctx, s.Storage)
 	if err != nil {
+		return false, err
+	}
+	if err := s.checkDiscard(h); err != nil {
 		return false, err
 	}
 	if h.newest.Number != w.newest {

@@ -92,6 +92,10 @@ func (p *promoter) promote(ctx context.Context) error {
 			return err
 		}
 	}
+	// A follower whose lock was taken must not list a final point later.
+	if err := p.dest.claim(ctx, p.id()); err != nil {
+		return err
+	}
 	if err := p.dest.check(ctx); err != nil {
 		return err
 	}
@@ -115,6 +119,8 @@ func (p *promoter) check(ctx context.Context, h head) error {
 		return errDeposed
 	case p.Shards.HasWrites(): // A demotion is given up, or an opening is finished.
 		return p.checkOwner(h)
+	case p.checkDiscard(h) != nil && !p.force:
+		return p.checkDiscard(h)
 	case h.NeedsForce(p.id()) && !p.force:
 		return fmt.Errorf("the primary has saved no final point: run `shardkv standby demote` there, or if it is lost, add --force, which loses its writes after %s", exactTime(h.newest.Time))
 	}
@@ -123,7 +129,9 @@ func (p *promoter) check(ctx context.Context, h head) error {
 
 // takeOver makes the destination this cluster's, and the cluster equal to its newest point.
 func (p *promoter) takeOver(ctx context.Context, h head) error {
-	p.WritesLost = p.WritesLost || h.Cluster != p.id() && !h.Final || h.newest.Cluster != p.id() && !h.newest.Final
+	if h.NeedsForce(p.id()) || h.newest.Cluster != p.id() && !h.newest.Final || p.checkDiscard(h) != nil {
+		p.WritesLost = true
+	}
 	// The route refuses a login that cannot set users, before anything has changed.
 	if err := p.Post(ctx, backup.PathSettings, backup.SettingsRequest{}, new(backup.SettingsAnswer)); err != nil {
 		return err

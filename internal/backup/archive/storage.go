@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"shardkv/internal/base/durable"
 )
@@ -99,7 +100,24 @@ func (f folder) put(_ context.Context, name string, data []byte) error {
 	if err := durable.MkdirAll(f.path(dir), 0o700); err != nil {
 		return err
 	}
-	return durable.WriteFile(f.path(name), data)
+	return durable.WriteFileWith(f.path(name), data, f.keepOwner)
+}
+
+// keepOwner gives a new file of root to the owner of the catalog. Otherwise `sudo shardkv standby promote`
+// would leave files that the service of `backup follow` cannot read.
+func (f folder) keepOwner(file *os.File) {
+	if os.Geteuid() != 0 {
+		return
+	}
+	made, err := file.Stat()
+	named, _ := os.Lstat(file.Name())
+	if err != nil || !os.SameFile(made, named) { // The target of a link is not given away.
+		return
+	}
+	if info, err := os.Stat(f.path(manifestName)); err == nil {
+		owner := info.Sys().(*syscall.Stat_t)
+		_ = file.Chown(int(owner.Uid), int(owner.Gid)) // Some file systems have no owners.
+	}
 }
 
 func (f folder) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }

@@ -21,11 +21,17 @@ import (
 // WriteFile replaces the file at path, readable by its owner and group. The new
 // content is on stable storage once it has returned.
 func WriteFile(path string, data []byte) error {
+	return WriteFileWith(path, data, func(*os.File) {})
+}
+
+// WriteFileWith is WriteFile that first calls prepare with the new file.
+func WriteFileWith(path string, data []byte, prepare func(*os.File)) error {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
 	}
+	prepare(f)
 	_, err = f.Write(data)
 	if err == nil {
 		err = f.Sync()
