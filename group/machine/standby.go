@@ -4,7 +4,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
-	"shardkv/internal/wire"
 )
 
 // These are part of the log's format.
@@ -21,14 +20,6 @@ var (
 	replyStaleTerm = kv.ErrorReply(kv.TextStaleTerm)
 )
 
-// RoleCommand returns the write that replaces the state of a shard if that has a term, and empties
-// some databases with it. kv.FunctionDB stands for the libraries. The command is answered as a
-// kv.FlushCommand is, or with kv.TextStaleTerm.
-func RoleCommand(term uint64, next standby.State, empty kv.DBSet) kv.Command {
-	arg := wire.AppendUvarints(next.Append(wire.AppendUvarints(nil, term)), empty[:]...)
-	return kv.Command{Op: kv.OpSetRole, Args: [][]byte{arg}}
-}
-
 func (m *Machine) role(s shard.ID) *standby.State {
 	if t := m.tables[s]; t != nil {
 		return &t.Role
@@ -40,26 +31,24 @@ var neverClosed standby.State
 
 func (m *Machine) closed(s shard.ID) bool { return m.role(s).Closed() }
 
-// changeRole executes a RoleCommand.
+// changeRole executes the command of a standby.Change.
 func (m *Machine) changeRole(tx Tx, s shard.ID, c kv.Command) kv.Reply {
-	r := wire.NewReader(c.Args[0])
-	term, next := r.Uvarint(), standby.ReadState(r)
-	empty := kv.DBSet{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}
-	if r.Close() != nil || next.Term <= term || empty != (kv.DBSet{}) && !next.Applies(next.Term) {
+	change, ok := standby.ReadChange(c)
+	if !ok {
 		return kv.ErrorReply(kv.TextSyntax)
 	}
-	if m.role(s).Term != term {
+	if m.role(s).Term != change.Term {
 		return replyStaleTerm
 	}
-	if empty != (kv.DBSet{}) {
-		if answer := m.flush(tx, s, empty); answer != kv.FlushDone {
+	if change.Empty != (kv.DBSet{}) {
+		if answer := m.flush(tx, s, change.Empty); answer != kv.FlushDone {
 			return kv.IntReply(answer)
 		}
 	}
-	if key := []byte(kv.FunctionKey); empty.Has(kv.FunctionDB) && m.shardOf(key) == s {
+	if key := []byte(kv.FunctionKey); change.Empty.Has(kv.FunctionDB) && m.shardOf(key) == s {
 		m.write(tx, s, kv.Write{DB: kv.FunctionDB, Key: key, Delete: true}, 0)
 	}
-	m.setRole(s, next)
+	m.setRole(s, change.Next)
 	return kv.IntReply(kv.FlushDone)
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strconv"
 
-	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
@@ -32,7 +31,7 @@ func (req RoleRequest) Command(s shard.ID) kv.Command {
 		empty = kv.FirstDatabases(kv.Databases)
 		empty.Add(kv.FunctionDB)
 	}
-	return machine.RoleCommand(req.Terms[s], req.Next[s], empty)
+	return standby.Change{Term: req.Terms[s], Next: req.Next[s], Empty: empty}.Command()
 }
 
 // Site describes a cluster as a primary or a standby.

@@ -7,7 +7,7 @@ import (
 
 	"shardkv/internal/backup/archive"
 	"shardkv/internal/base/timespan"
-	"shardkv/node/api"
+	"shardkv/internal/standby"
 
 	ucli "github.com/urfave/cli/v2"
 )
@@ -58,10 +58,10 @@ func (c *command) demote(ctx *ucli.Context) error {
 	return c.runStandby(ctx, func(o archive.Options) (any, string, error) {
 		point, err := archive.Demote(ctx.Context, o, ctx.Bool("discard"))
 		if point.IsZero() {
-			return api.Standby{}, "this cluster is a standby: `shardkv backup follow DEST` loads it", err
+			return standby.Status{}, "this cluster is a standby: `shardkv backup follow DEST` loads it", err
 		}
 		at := point.Format(archive.TimeLayout)
-		return api.Standby{Point: at}, "this cluster is a standby at the point of " + at, err
+		return standby.Status{Point: at}, "this cluster is a standby at the point of " + at, err
 	})
 }
 
@@ -114,7 +114,7 @@ func (c *command) checkStandby(ctx *ucli.Context) error {
 }
 
 // standbyText is the line of `status` for a standby.
-func standbyText(s *api.Standby) string {
+func standbyText(s *standby.Status) string {
 	switch {
 	case s == nil:
 		return ""

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/standby"
 )
 
 // Status is the whole cluster at a glance. Fields may be added; none is
@@ -26,17 +27,10 @@ type Status struct {
 
 	LastBackup string `json:"last_backup"` // of the newest whole backup or restore point, in RFC 3339; "" if none is known
 
-	Standby *Standby `json:"standby,omitempty"` // nil unless the cluster is closed to clients
+	Standby *standby.Status `json:"standby,omitempty"` // nil unless the cluster is closed to clients
 
 	PlanBytesLeft   int64 `json:"plan_bytes_left"`             // an estimate of all that Plan and Migrations will still copy
 	PlanSecondsLeft int64 `json:"plan_seconds_left,omitempty"` // at the last minute's rate; 0 = unknown
-}
-
-// Standby is the state of a cluster that applies the restore points of another.
-type Standby struct {
-	Point      string  `json:"point"`             // the time of its last whole point, in RFC 3339; "" if it has none
-	LagSeconds float64 `json:"lag_seconds"`       // the age of that point
-	Problem    string  `json:"problem,omitempty"` // why it cannot go on; also in Status.Problems
 }
 
 // ClusterInfo is what the nodes agree on.

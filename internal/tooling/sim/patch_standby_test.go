@@ -21,7 +21,7 @@ func TestPatchStandby(t *testing.T) {
 		{"a former owner stays open", shards, "o.Former[cluster] > all.Oldest().Time", "false", "DEPOSED"},
 		{"late records are applied", state, "s.follows() && s.Term == term", "s.follows()", "EXPORT|REFUSED"},
 		{"a recovery keeps the term", state, "s.Term = (s.Term + recoveryTerms) | 1", "", "EXPORT|REFUSED"},
-		{"a late change of the role is made", machine, "m.role(s).Term != term", "false", "EXPORT|REFUSED|TWO|OPEN|LOST|STUCK"},
+		{"a late change of the role is made", machine, "m.role(s).Term != change.Term", "false", "EXPORT|REFUSED|TWO|OPEN|LOST|STUCK"},
 		{"a standby expires collections", machine, "return due && m.closed(s)", "return false && due && m.closed(s)", "EXPORT"},
 		{"a wide batch passes a closed shard", "group/machine/wide.go", " || st.m.closed(s)", "", "LOST|EXPORT"},
 	})

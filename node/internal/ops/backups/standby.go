@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
@@ -57,6 +58,11 @@ func (s *Service) changeRoles(ctx context.Context, req backup.RoleRequest) error
 	}
 	if closed := req.Next.AnyClosed(); closed != s.IsStandby() {
 		s.cfg.Log.Info("the cluster has changed its role", "standby", closed)
+		if closed {
+			diag.Record(s.cfg.Log, diag.Admin, "the cluster is demoted, and closes to clients")
+		} else {
+			diag.Record(s.cfg.Log, diag.Admin, "the cluster is promoted, and opens to clients")
+		}
 		s.announce(ctx, history{Closed: closed, Opened: !closed})
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/node/api"
+	"shardkv/internal/standby"
 	"shardkv/node/peers"
 )
 
@@ -42,13 +42,13 @@ func (s *Service) standbyPoint() (closed bool, point int64) {
 }
 
 // Standby returns nil unless the cluster is one. It follows Report, which asks the other nodes what they have heard.
-func (s *Service) Standby() *api.Standby {
+func (s *Service) Standby() *standby.Status {
 	closed, point := s.standbyPoint()
 	if !closed {
 		return nil
 	}
 	heard, now := s.known().Points, s.cfg.Wall()
-	status := &api.Standby{Problem: heard.Problem}
+	status := &standby.Status{Problem: heard.Problem}
 	if now > heard.Overdue {
 		status.Problem = "`shardkv backup follow` is not running here: start it, or read its log"
 	}
