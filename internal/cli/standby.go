@@ -81,7 +81,7 @@ func (c *command) promote(ctx *ucli.Context) error {
 			text += "\nno point is half applied"
 		}
 		if p.WritesLost {
-			text += "\nusers, caches and notifications were not set, and `shardkv backup follow` needs a new destination"
+			text += "\nusers, caches and notifications were not set, and `shardkv backup follow` needs a new destination unless this cluster has saved the last point"
 		}
 		return p, text, err
 	})
@@ -94,7 +94,7 @@ func promotionText(p archive.Promotion) string {
 	case p.AlreadyOpen:
 		text += " already"
 	case p.WritesLost && p.Point.IsZero():
-		text += ", but it had no whole point"
+		text += ", with the keys that it had, since it has applied no whole point"
 	case p.WritesLost:
 		text += fmt.Sprintf("\nthe old primary's writes after %s are lost; keep clients away from it", at)
 	case !p.Point.IsZero():

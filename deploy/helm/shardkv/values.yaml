@@ -84,7 +84,7 @@ clusterDomain: cluster.local
 
 backup:
   enabled: true
-  # A folder in the volume at /data, or s3://BUCKET/PREFIX. It belongs to one cluster.
+  # A folder in the volume at /data, or s3://BUCKET/PREFIX. It belongs to one cluster and its standby.
   destination: /data/points
   every: 1m
   keep: 168h
