@@ -138,8 +138,8 @@ spec:
             defaultMode: 288 # 0440
             sources:
               - secret:
-                  name: shardkv
-                  items: [{key: password, path: password}]
+                  name: "shardkv"
+                  items: [{key: "password", path: "password"}]
   volumeClaimTemplates:
     - metadata:
         name: points
@@ -280,7 +280,7 @@ spec:
             sources:
               - downwardAPI:
                   items: [{path: shardkv.toml, fieldRef: {fieldPath: "metadata.annotations['shardkv/config']"}}]
-              - secret: {name: shardkv}
+              - secret: {name: "shardkv"}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -347,7 +347,7 @@ spec:
                 defaultMode: 288 # 0440
                 sources:
                   - secret:
-                      name: shardkv
-                      items: [{key: password, path: password}]
+                      name: "shardkv"
+                      items: [{key: "password", path: "password"}]
             - name: points
               persistentVolumeClaim: {claimName: points-shardkv-backup-0}

@@ -28,6 +28,7 @@ contents:
   - {src: deploy/haproxy.cfg, dst: /usr/share/doc/shardkv/deploy/haproxy.cfg}
   - {src: deploy/compose.yaml, dst: /usr/share/doc/shardkv/deploy/compose.yaml}
   - {src: deploy/kubernetes.yaml, dst: /usr/share/doc/shardkv/deploy/kubernetes.yaml}
+  - {src: deploy/kubernetes-update.sh, dst: /usr/share/doc/shardkv/deploy/kubernetes-update.sh}
   - {src: deploy/helm/shardkv, dst: /usr/share/doc/shardkv/deploy/helm/shardkv}
 scripts:
   postinstall: deploy/deb/postinst

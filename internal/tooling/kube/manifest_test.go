@@ -35,6 +35,7 @@ func TestManifestOverTheLastRelease(t *testing.T) {
 	e, a, ws := startRelease(t, 4)
 	step(t, "apply", func() {
 		e.run(t, "kubectl", "apply", "--validate=strict", "--warnings-as-errors", "-f", manifest)
+		e.run(t, "deploy/kubernetes-update.sh", "--namespace", "default") // as the release's manual says
 		e.awaitSettled(t, 3)
 		e.run(t, inPod("shardkv-0", "upgrade", "finalize")...)
 		ws.check(t, a)

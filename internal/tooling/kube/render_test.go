@@ -51,9 +51,12 @@ func TestRenderValues(t *testing.T) {
 	for _, c := range []struct{ flags, want, unwanted string }{
 		{"", `peer = "require"`, "monitoring.coreos.com"},
 		{"-f " + chart + "/values-plain.yaml", `passwords_file = "password"`, "kind: Secret"},
-		{"--set existingSecret=own", "secret: {name: own}", "kind: Secret"},
+		{"--set existingSecret=own", `secret: {name: "own"}`, "kind: Secret"},
+		{"--set-string existingSecret=123,tls.existingSecret=123,storage.className=123,priorityClassName=123,backup.serviceAccountName=123", `: "123"`, ": 123"},
+		{`--set-json config={"zone":"a\"b\\c","client":{"max_clients":1000000}}`, "max_clients = 1000000\n", "e+06"},
 		{"--set replicas=5,config.cluster.group_replicas=5", "replicas: 5", "replicas: 3"},
 		{"--set replicas=0", "replicas: 0", "replicas: 3"},
+		{"--set podLabels=null,podAnnotations=null,env=null", "kind: StatefulSet", "null"},
 		{"--set image.repository=example.com/kv,image.tag=20270104", `"example.com/kv:20270104"`, "latest\"\n"},
 		{`--set-json config={"weight":0.5,"cluster":{"shards":512,"key_families":[["a:{}:*"]]},"tls":{"client":false}}`, "shards = 512\n", "client = true"},
 		{"--set users.app=null,users.billing.access=read,users.billing.keys={billing:*}", "billing-password: ", "shardkv-client"},
@@ -100,10 +103,38 @@ func TestRenderRefusals(t *testing.T) {
 		"backup.every=often":                      "'/backup/every'",
 		"tls.issuerRef.kind=Issuer":               "missing property 'name'",
 		"tls.enabled=false,tls.existingSecret=kv": "need tls.enabled",
+		"tls.hosts={https://kv.example.com}":      "'/tls/hosts/0'",
+		"config=null":                             "missing property 'config'",
+		"backup.every=null":                       "missing property 'every'",
+		"clusterDomain=":                          "'/clusterDomain'",
+		"config.client.password=sesame":           "set users.default.access",
+		"config.gossip.key=sesame":                "put it in the secret",
+		"config.client.limits.clients=5":          `"limits" is no setting`,
+		"config.client.max clients=5":             `"max clients" is no setting`,
+		"users.a@b.access=read":                   "another secretKey",
+		"users.app.secretKey=ca-key.pem":          "another secretKey",
 	} {
 		_, err := inCheckout(t, "helm", "template", "shardkv", chart, "--set", value)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n- ") > 1 {
 			t.Errorf("%s: got %v, want one line with %q", value, err, want)
+		}
+	}
+}
+
+func TestRenderReleaseNames(t *testing.T) {
+	long := strings.Repeat("a", 38)
+	for release, want := range map[string]string{
+		"kv":            "name: kv-shardkv\n",
+		long + "--east": "name: " + long + "\n",
+		"kv.east":       "cannot name a Service",
+		"1kv":           "cannot name a Service",
+	} {
+		out, err := inCheckout(t, "helm", "template", release, chart)
+		if err != nil {
+			out = err.Error()
+		}
+		if !strings.Contains(out, want) {
+			t.Errorf("%s: want %q, got the error %v", release, want, err)
 		}
 	}
 }

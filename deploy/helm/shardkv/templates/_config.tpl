@@ -1,6 +1,7 @@
 {{/* The nodes' settings as JSON, without the users. */}}
 {{- define "shardkv.settings" -}}
 {{- $name := include "shardkv.name" . -}}
+{{- include "shardkv.checkConfig" .Values.config -}}
 {{- /* The seeds are pods, since a Service's name would give each starting pod a different set. */ -}}
 {{- $seeds := list -}}
 {{- range until 3 -}}
@@ -24,6 +25,25 @@
   {{- fail "tls.existingSecret, tls.issuerRef and config.tls need tls.enabled" -}}
 {{- end -}}
 {{ mergeOverwrite $settings (deepCopy .Values.config) | toJson }}
+{{- end }}
+
+{{/* Refuses what the nodes' file would leave out, and secrets, since all who can read a pod can read that file. */}}
+{{- define "shardkv.checkConfig" -}}
+{{- if dig "client" "password" "" . -}}
+  {{- fail "config.client.password would show in the pods' annotations: set users.default.access, whose password is in the secret" -}}
+{{- end -}}
+{{- if dig "gossip" "key" "" . -}}
+  {{- fail "config.gossip.key would show in the pods' annotations: put it in the secret as gossip-key, and set config.gossip.key_file to that name" -}}
+{{- end -}}
+{{- range $section, $table := . -}}
+  {{- if kindIs "map" $table -}}
+    {{- range $key, $value := $table -}}
+      {{- if or (kindIs "map" $value) (not (regexMatch "^[a-z0-9_]+$" $key)) -}}
+        {{- fail (printf "config.%s: %q is no setting, or cannot be a table: see docs/configuration.md" $section $key) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
 {{- end }}
 
 {{/* The keys of one table. Unlike toToml, JSON keeps whole numbers whole, and TOML can read its values. */}}

@@ -55,7 +55,7 @@ undo `kubectl scale`. A new installation starts a pod for each old volume, since
 {{- end -}}
 accessModes: [ReadWriteOnce]
 {{- with .storage.className }}
-storageClassName: {{ . }}
+storageClassName: {{ quote . }}
 {{- end }}
 resources:
   requests: {storage: {{ .storage.size }}}

@@ -1,6 +1,10 @@
 {{/* The name of the StatefulSet and the Service. It leaves room for what Kubernetes appends. */}}
 {{- define "shardkv.name" -}}
-{{- ternary .Release.Name (print .Release.Name "-shardkv") (contains "shardkv" .Release.Name) | trunc 40 | trimSuffix "-" -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name) -}}
+  {{- fail (printf "the release name %q cannot name a Service: begin it with a letter, and use no dots" .Release.Name) -}}
+{{- end -}}
+{{- $name := ternary .Release.Name (print .Release.Name "-shardkv") (contains "shardkv" .Release.Name) -}}
+{{- regexReplaceAll "-+$" (trunc 40 $name) "" -}}
 {{- end }}
 
 {{- define "shardkv.image" -}}
@@ -37,7 +41,12 @@
 {{- $users := dict -}}
 {{- range $name, $user := .Values.users -}}
   {{- if $user -}}
-    {{- $_ := set $users $name (merge (deepCopy $user) (dict "secretKey" (print $name "-password"))) -}}
+    {{- $key := $user.secretKey | default (print $name "-password") -}}
+    {{- $taken := has $key (list "ca.pem" "ca-key.pem" "gossip-key" "shardkv.toml" "tls") -}}
+    {{- if or $taken (not (regexMatch "^[-._a-zA-Z0-9]+$" $key)) -}}
+      {{- fail (printf "users: the secret cannot hold passwords under %q: give the user %q another secretKey" $key $name) -}}
+    {{- end -}}
+    {{- $_ := set $users $name (set (deepCopy $user) "secretKey" $key) -}}
   {{- end -}}
 {{- end -}}
 {{ toJson $users }}

@@ -10,7 +10,7 @@ securityContext:
 {{- end }}
 {{- end }}
 {{- with .Values.priorityClassName }}
-priorityClassName: {{ . }}
+priorityClassName: {{ quote . }}
 {{- end }}
 {{- end }}
 
@@ -42,7 +42,7 @@ securityContext:
   {{- $nodes = append $nodes (printf "%s-%d.%s:7382" (include "shardkv.name" $root) . (include "shardkv.podDomain" $root)) -}}
 {{- end -}}
 {{- with $backup.serviceAccountName -}}
-serviceAccountName: {{ . }}
+serviceAccountName: {{ quote . }}
 {{ end -}}
 automountServiceAccountToken: false
 {{ include "shardkv.pod" $root }}
@@ -75,11 +75,11 @@ volumes:
       defaultMode: 288 # 0440
       sources:
         - secret:
-            name: {{ include "shardkv.secret" $root }}
-            items: [{key: {{ $passwords }}, path: {{ $passwords }}}]
+            name: {{ include "shardkv.secret" $root | quote }}
+            items: [{key: {{ quote $passwords }}, path: {{ quote $passwords }}}]
         {{- if $root.Values.tls.enabled }}
         - secret:
-            name: {{ $certificate | default (include "shardkv.secret" $root) }}
+            name: {{ $certificate | default (include "shardkv.secret" $root) | quote }}
             items: [{key: {{ ternary "ca.pem" "ca.crt" (empty $certificate) }}, path: ca.pem}]
         {{- end }}
 {{- end }}

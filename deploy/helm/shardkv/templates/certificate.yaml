@@ -4,7 +4,7 @@ kind: Certificate
 metadata:
   name: {{ include "shardkv.name" . }}
 spec:
-  secretName: {{ include "shardkv.certificateSecret" . }}
+  secretName: {{ include "shardkv.certificateSecret" . | quote }}
   issuerRef:
     {{- toYaml .Values.tls.issuerRef | nindent 4 }}
   usages: [digital signature, key encipherment, server auth, client auth]

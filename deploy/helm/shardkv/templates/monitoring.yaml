@@ -18,7 +18,7 @@ spec:
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
         ca:
           secret:
-            name: {{ $certificate | default (include "shardkv.secret" .) }}
+            name: {{ $certificate | default (include "shardkv.secret" .) | quote }}
             key: {{ ternary "ca.pem" "ca.crt" (empty $certificate) }}
       {{- end }}
       # The alerts want one job for each cluster, and an instance that outlasts a pod's address.

@@ -30,7 +30,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (dict "app.kubernetes.io/name" $name) .Values.podLabels | toYaml | nindent 8 }}
+        {{- merge (dict "app.kubernetes.io/name" $name) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
@@ -138,10 +138,10 @@ spec:
             sources:
               - downwardAPI:
                   items: [{path: shardkv.toml, fieldRef: {fieldPath: "metadata.annotations['shardkv/config']"}}]
-              - secret: {name: {{ include "shardkv.secret" . }}}
+              - secret: {name: {{ include "shardkv.secret" . | quote }}}
               {{- with $certificate }}
               - secret:
-                  name: {{ . }}
+                  name: {{ quote . }}
                   items: [{key: ca.crt, path: tls/ca.crt}, {key: tls.crt, path: tls/tls.crt}, {key: tls.key, path: tls/tls.key}]
               {{- end }}
   volumeClaimTemplates:
