@@ -188,3 +188,38 @@ func TestSmallLeasesTakeTurns(t *testing.T) {
 		clients.Wait()
 	})
 }
+
+// Requests that arrive piece by piece begin as small leases. Their flood must leave room for many to run at once.
+func TestFloodOfGrowingLeases(t *testing.T) {
+	const size, work = 256 << 10, 10 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool("client_output", 32*mib)
+		var wg sync.WaitGroup
+		var done atomic.Int64
+		end := time.Now().Add(400 * work)
+		for range 1000 {
+			wg.Go(func() {
+				for l := p.Lease(nil); time.Now().Before(end); l.Release() {
+					for l.Held() < size {
+						if err := l.Grow(t.Context(), max(l.Held(), Allowance)); err != nil {
+							t.Error(err)
+						}
+						<-time.After(time.Microsecond)
+					}
+					<-time.After(work)
+					done.Add(1)
+				}
+			})
+		}
+		<-time.After(300 * work)
+		before := done.Load()
+		<-time.After(100 * work)
+		if running := (done.Load() - before) / 100; running < 12 {
+			t.Errorf("%d requests run at a time, although an eighth of the pool holds 16", running)
+		}
+		if used := p.Stats().Used; used > 32*mib {
+			t.Errorf("%d MiB are used", used/mib)
+		}
+		wg.Wait()
+	})
+}

@@ -6,7 +6,8 @@
 //
 //   - The first Allowance bytes of a lease are free, so a small command never waits.
 //   - Large leases share five eighths of the pool, and wait for more in order of age.
-//   - Small leases go ahead of them, up to seven eighths, and in order among themselves.
+//   - Small leases go ahead of them, up to seven eighths, and in order among themselves. They
+//     leave one of these eighths to large leases that wait.
 //   - The oldest lease that has to wait overdraws: it grows outside the pool until it is
 //     released. So holders that all need more cannot deadlock, and a pool takes at
 //     most its limit plus one lease.

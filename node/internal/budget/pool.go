@@ -24,6 +24,7 @@ type Pool struct {
 
 	mu        sync.Mutex
 	used      int64
+	large     int64               // the part of used that large leases hold
 	holders   map[*Lease]struct{} // those that are counted and have a client
 	overdrawn *Lease              // grows outside the limit
 	tickets   uint64
@@ -131,6 +132,38 @@ func (p *Pool) largeLimit() int64 { return LargeShare(p.limit) }
 
 func (p *Pool) smallLimit() int64 { return p.limit / 8 * 7 }
 
+// largePart returns how much of a lease's counted bytes belongs to Pool.large.
+func (p *Pool) largePart(counted int64) int64 {
+	if counted+p.allowance <= smallLease {
+		return 0
+	}
+	return counted
+}
+
+// reserved returns what large leases lack of the eighth that is theirs while they wait. Every lease
+// begins small, so under a flood of large requests the newcomers would otherwise fill the pool,
+// and only the overdrawn one would run.
+func (p *Pool) reserved() int64 {
+	if len(p.waiters) == 0 || p.waiters[0].isSmall() {
+		return 0
+	}
+	held := p.large
+	if p.overdrawn != nil {
+		held -= p.largePart(p.overdrawn.counted)
+	}
+	return max(p.limit/8-held, 0)
+}
+
+// fitsOldest says whether there is room for the first waiter.
+func (p *Pool) fitsOldest() bool {
+	w := p.waiters[0]
+	total := p.shared() + w.bytes
+	return total <= p.largeLimit() || total <= p.smallLimit() && w.bytes <= p.reserved()
+}
+
+// fitsAhead says whether there is room for a lease that goes ahead of the large ones.
+func (p *Pool) fitsAhead(n int64) bool { return p.shared()+n <= p.smallLimit()-p.reserved() }
+
 func (w *waiter) isSmall() bool { return w.lease.Held()+w.bytes <= smallLease }
 
 // admits says whether a lease may grow without joining the queue.
@@ -144,7 +177,7 @@ func (p *Pool) admits(l *Lease, n int64) bool {
 		return false
 	case l == p.overdrawn:
 		return true
-	case l.Held()+n <= ahead && p.shared()+n <= p.smallLimit() && !slices.ContainsFunc(p.waiters, (*waiter).isSmall):
+	case l.Held()+n <= ahead && p.fitsAhead(n) && !slices.ContainsFunc(p.waiters, (*waiter).isSmall):
 		return true
 	}
 	oldest := len(p.waiters) == 0 || l.ticket != 0 && l.ticket <= p.waiters[0].lease.ticket
@@ -155,7 +188,7 @@ func (p *Pool) admits(l *Lease, n int64) bool {
 func (p *Pool) serve() {
 	for len(p.waiters) > 0 {
 		w := p.waiters[0]
-		if w.lease != p.overdrawn && p.shared()+w.bytes > p.largeLimit() {
+		if w.lease != p.overdrawn && !p.fitsOldest() {
 			if p.overdrawn != nil || p.used-w.lease.counted > p.limit {
 				p.serveSmall()
 				return
@@ -171,7 +204,7 @@ func (p *Pool) serve() {
 func (p *Pool) serveSmall() {
 	for {
 		i := slices.IndexFunc(p.waiters, (*waiter).isSmall)
-		if i < 0 || p.shared()+p.waiters[i].bytes > p.smallLimit() {
+		if i < 0 || !p.fitsAhead(p.waiters[i].bytes) {
 			return
 		}
 		w := p.waiters[i]
@@ -203,7 +236,9 @@ func (p *Pool) add(l *Lease, n int64) {
 	if counted > 0 {
 		p.stamp(l)
 	}
-	p.used, l.counted = p.used+counted-l.counted, counted
+	p.used += counted - l.counted
+	p.large += p.largePart(counted) - p.largePart(l.counted)
+	l.counted = counted
 }
 
 func (p *Pool) stamp(l *Lease) {
