@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// So many attempts commit at once, and others wait. Those that wait for a slow group may take
-	// all shared slots, so each class of txn.Reach has some more of its own.
-	sharedSlots = 256
+	// So many attempts commit at once, and others wait. That must be enough to make an overloaded
+	// group slow, since admission control sees the latency of messages, and not this wait. Commits that
+	// wait for a slow group may take all shared slots, so each class of txn.Reach has some more of its own.
+	sharedSlots = 1024
 	classSlots  = 32
 	classes     = 37 // a prime, so that few reaches share a class
 	maxCommits  = sharedSlots + classes*classSlots
