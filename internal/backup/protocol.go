@@ -174,7 +174,7 @@ type Marker struct {
 	TakesFieldTimes bool `json:"takes_field_times,omitempty"`
 	// TakesHighDatabases says the same of the databases above 15.
 	TakesHighDatabases bool `json:"takes_high_databases,omitempty"`
-	// TakesEarlierExpiry says that this node reads Record.EarlierExpiry.
+	// TakesEarlierExpiry says that every node reads Record.EarlierExpiry.
 	TakesEarlierExpiry bool `json:"takes_earlier_expiry,omitempty"`
 	// Unfinished is another backup whose marker the node knows of. Only GetMarker tells it.
 	Unfinished string `json:"unfinished,omitempty"`

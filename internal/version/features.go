@@ -96,6 +96,7 @@ const (
 
 	AbsenceChecks    = V8 // A node that was away closes its clients' connections even if no other node has gone on.
 	BackgroundCopies = V8 // No restore point is saved while a full one is copied.
+	ContinuedHashes  = V8 // A restore into a full cache can keep a part of a hash whose fields expire soon.
 	DeletedUsers     = V8 // A cluster does not remember which users were deleted.
 	Once             = V8 // A write with the prefix ONCE is refused.
 	StopPermits      = V8 // `node ok-to-stop` only checks, so two nodes can pass it together.

@@ -31,7 +31,7 @@ func TestWokenMasterBeforeFinalize(t *testing.T) {
 	t.Parallel()
 	specs := harness.Three(1)
 	for i := range specs {
-		specs[i].Bin = releasedBinary(t, harness.SeventhRelease)
+		specs[i].Bin = seventhRelease(t)
 	}
 	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	must(t, c.Start())

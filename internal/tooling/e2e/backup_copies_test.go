@@ -89,7 +89,7 @@ func TestFollowGoesOnAfterSeventhRelease(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	old := harness.Three(1)[0]
-	old.Bin = releasedBinary(t, harness.SeventhRelease)
+	old.Bin = seventhRelease(t)
 	n, dir := startShape(t, 8, 1, 1, old).Nodes[0], t.TempDir()
 	q := fillJobQueue(t, n, "list", 1e6, 1000)
 	// follow saves points while the queue changes, until the list meets a condition. It then kills the follower.

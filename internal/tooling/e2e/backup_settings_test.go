@@ -118,7 +118,7 @@ func TestCacheShrinksOnlyIfAllKeysFit(t *testing.T) {
 // Release 0.7.0 sends the caches after their keys, and this one before.
 func TestCachesAreRestoredAcrossReleases(t *testing.T) {
 	t.Parallel()
-	old := releasedBinary(t, harness.SeventhRelease)
+	old := seventhRelease(t)
 	spec := harness.Three(1)[0]
 	spec.Bin = old
 	oldNode, newNode, dir := startShape(t, 4, 1, 1, spec).Nodes[0], emptyNode(t, 4, 1), t.TempDir()

@@ -19,7 +19,7 @@ func TestCommandsOfVeryManyKeys(t *testing.T) {
 	skipIfShort(t)
 	const stored, most = 140_000, 1<<20 - 1
 	home := harness.Three(1, 2)[0]
-	home.Bin = releasedBinary(t, harness.SeventhRelease)
+	home.Bin = seventhRelease(t)
 	c := startShape(t, 256, 1, 2, home, harness.Spec{Name: "gateway", Extra: "[memory]\ntotal = \"512MiB\"\n"})
 	gateway := c.Node("gateway")
 	restartWith(t, c.Nodes[0], thisRelease)

@@ -16,7 +16,7 @@ import (
 
 func TestOnceAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	n := beforeFinalize(t, releasedBinary(t, harness.SeventhRelease))
+	n := beforeFinalize(t, seventhRelease(t))
 	wantReplies := func(n *harness.Node, want string, lines ...string) {
 		t.Helper()
 		if got := fmt.Sprint(repliesTo(t, n, lines...)); got != want {

@@ -26,12 +26,13 @@ import (
 // thisRelease is the Spec.Bin of the binary under test.
 const thisRelease = ""
 
-func firstRelease(t *testing.T) string  { return releasedBinary(t, harness.FirstRelease) }
-func secondRelease(t *testing.T) string { return releasedBinary(t, harness.SecondRelease) }
-func thirdRelease(t *testing.T) string  { return releasedBinary(t, harness.ThirdRelease) }
-func fourthRelease(t *testing.T) string { return releasedBinary(t, harness.FourthRelease) }
-func fifthRelease(t *testing.T) string  { return releasedBinary(t, harness.FifthRelease) }
-func sixthRelease(t *testing.T) string  { return releasedBinary(t, harness.SixthRelease) }
+func firstRelease(t *testing.T) string   { return releasedBinary(t, harness.FirstRelease) }
+func secondRelease(t *testing.T) string  { return releasedBinary(t, harness.SecondRelease) }
+func thirdRelease(t *testing.T) string   { return releasedBinary(t, harness.ThirdRelease) }
+func fourthRelease(t *testing.T) string  { return releasedBinary(t, harness.FourthRelease) }
+func fifthRelease(t *testing.T) string   { return releasedBinary(t, harness.FifthRelease) }
+func sixthRelease(t *testing.T) string   { return releasedBinary(t, harness.SixthRelease) }
+func seventhRelease(t *testing.T) string { return releasedBinary(t, harness.SeventhRelease) }
 
 func releasedBinary(t *testing.T, commit string) string {
 	t.Helper()

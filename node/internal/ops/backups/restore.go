@@ -157,7 +157,7 @@ func (s *Service) marker(ctx context.Context, req backup.MarkerRequest) (backup.
 	n, err := strconv.Atoi(string(replies[1].Data))
 	v := s.cfg.Net.Version()
 	return backup.Marker{
-		Exists: err == nil && n >= 0, Files: n, TakesEarlierExpiry: true,
+		Exists: err == nil && n >= 0, Files: n, TakesEarlierExpiry: v >= version.ContinuedHashes,
 		TakesFunctions: v >= version.Functions, TakesFieldTimes: v >= version.FieldExpiry, TakesHighDatabases: v >= version.HighDatabases,
 	}, nil
 }
