@@ -51,8 +51,8 @@ var formats = []struct{ label, dir, pattern string }{
 	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt|Unconfined|Confined)$`},
 
 	// The versions, flags and framing of encodings.
-	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies|withPatches|withCopies)$`},
-	{"backup", "internal/backup", `\.keyedBytes$`},
+	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies|withPatches|withCopies|copyMark)$`},
+	{"backup", "internal/backup", `\.((keyed|inherited)Bytes|continuedPrefix)$`},
 	{"standby", "internal/standby", `^Role\.[A-Z]|\.recoveryTerms$`},
 	{"topology", "node/peers/internal/topology", `\.runningClosed$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
@@ -62,7 +62,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"eviction", "group/internal/eviction", `\.fileFormat$`},
 	{"group", "group", `\.recencyFile$`},
 	{"function", "node/internal/script/function", `\.formatVersion$`},
-	{"kv", "internal/kv", `^RestoreForm\.|\.(valueVersion|withOrigin|(Low)?Databases|pageSubLen|TimedItemParts|Flush(Done|Locked|Behind|Parts|Overtaken)|Upkeep(Done|More|Busy))$`},
+	{"kv", "internal/kv", `^RestoreForm\.|\.(valueVersion|withOrigin|(Low)?Databases|pageSubLen|TimedItemParts|Flush(Done|Locked|Behind|Parts|Overtaken)|Upkeep(Done|More|Busy)|Apply(Done|More))$`},
 	{"layout", "internal/planner/layout", `Version$`},
 	{"machine", "group/machine", `\.((batch|batchReply|chunk|entry|record)Version|(prefix|hash|lane|time|id|offset|distance)Len)$`},
 	{"membership", "membership", `Version$|\.(supportsShift|addr(Name|4|6))$`},
@@ -81,13 +81,15 @@ var formats = []struct{ label, dir, pattern string }{
 	{"topology", "node/peers/internal/topology", `\.reportVersion$`},
 	{"transport", "internal/transport", `Magic$|\.answer(Accept|Refuse)$`},
 	{"txn", "internal/txn", `\.(recordVersion|recordWithIDs|IDLen)$`},
-	{"users", "node/internal/users", `\.(fileFormat|\w+Prefix)$`},
+	{"users", "node/internal/users", `\.(fileFormat|\w+Prefix|deletedKey)$`},
 
 	// Limits beyond which a replica or a peer refuses what it is given.
 	{"dict", "internal/kv/dict", `\.(maxExpiry|maxStoredTime)$`},
 	{"kv", "internal/kv", `\.(Max(Key|Keys|Command|Args|Reply|WriteReply|Write|Scan|String|LongValue|LongRow|Sub|Events)|maxStringArgs|ReplyOverhead)$`},
 	{"machine", "group/machine", `\.(MaxBatch|maxBatches|MaxConfigs)$`},
 	{"stream", "internal/kv/stream", `\.maxStreamName$`},
+	{"kv", "internal/kv", `\.maxRecordKey$`},
+	{"standby", "internal/standby", `\.maxID$`},
 	{"txn", "internal/txn", `\.Max(Reserved|Receipt)$`},
 	{"forward", "node/redis/internal/forward", `\.maxPerMessage$`},
 	{"settings", "internal/settings", `\.Max(UserRecords|UserBytes|CacheSize)$`},
@@ -97,17 +99,18 @@ var formats = []struct{ label, dir, pattern string }{
 
 	// Times that one node expects another to keep.
 	{"presence", "node/internal/pubsub/presence", `\.(Close|Omit)After$`},
+	{"permit", "internal/permit", `\.Lifetime$`},
 
 	// Thresholds that decide which rows an entry writes. A wide batch also logs reads, and stores their replies.
-	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|singlePageMark|max(Unpaged|Inline|SinglePage)|MaxElement|MaxValue|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
+	{"kv", "internal/kv", `\.(PageBytes|smallPage\w+|singlePageMark|max(Unpaged|Inline|SinglePage)|MaxElement|MaxValue|MaxOnceReply|RowOverhead|itemMemory|(entry|upkeep)(Read|Write)|\w+Cost|free(Bytes|Per\w+)|discard(Len|Bytes)|maxDiscarded)$`},
 	{"dict", "internal/kv/dict", `\.(maxInline|pickWindow|rowsPer\w+|compact\w+|maxPageBytes|maxIntSet|maxRepeats|maxBesideExpiry)$`},
 	{"hll", "internal/kv/hll", `\.maxSparseSize$`},
 	{"list", "internal/kv/list", `\.(manyRemovals|maxDenseLeaves)$`},
 	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes|minFanout)$`},
-	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes)$`},
+	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes|removedDeliveries)$`},
 	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey|maxGaps)$`},
 	{"machine", "group/machine", `\.((cache|flush|cleanup|minCleanup)Rows|flushWait\w*|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|farHint|hintSample|sweepDelay|recordPiece|\w+Recheck)$`},
-	{"machine", "group/machine", `\.((p|maxP)ackedBytes|manyElements|fewWrites)$`},
+	{"machine", "group/machine", `\.((p|maxP)ackedBytes|manyElements|fewWrites|closedClock|heldExpiry)$`},
 	{"payload", "internal/kv/payload", `\.maxOrdered$`},
 	{"placement", "ctrler/placement", `\.(FullEvery|RememberedConfigs|virtualNodes)$`},
 	{"shard", "internal/shard", `\.LaneTTL$`},
@@ -119,8 +122,8 @@ var notFormats = regexp.MustCompile(`\.(kinds|codes|verdicts|phases|orderKinds|S
 
 // The first lines of the golden file are those of releases, which nothing may change.
 const (
-	releasedNumbers = 847
-	releasedSum     = "77e55a4dd83447a9cc5658c3a76acbe34298662eb1f11c90072d597a553d2313"
+	releasedNumbers = 890
+	releasedSum     = "5bccb227537e4c243c14b5245de8ae86a0865db880520ddebfeb56599e283c85"
 )
 
 // renamed has the present lines of released numbers whose constants have another name now.

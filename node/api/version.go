@@ -3,7 +3,7 @@ package api
 import "runtime/debug"
 
 // release is what this source calls itself where the build knows no better.
-const release = "0.7.0"
+const release = "0.8.0"
 
 // buildCommit is set by deploy/dist.sh, since Go records no commit in a linked work tree.
 var buildCommit string
