@@ -21,6 +21,10 @@ const (
 	batchBytes     = 1 << 20
 	interruptAfter = 250 * time.Millisecond
 
+	// A batch whose turn comes with less than lateTurn left gets a whole timeout. Behind a long
+	// queue, every commit would otherwise end in doubt.
+	lateTurn = time.Second
+
 	longestPause = 50 * time.Millisecond
 
 	errCopyTooSlow txn.Refusal = "ERR the key could not be copied or renamed within ten minutes: move its elements in batches"
@@ -55,10 +59,13 @@ func contended(err error) bool { return errors.Is(err, txn.ErrConflict) || error
 // runShared retries a batch through contention only. Any other failure may be due to
 // one job, so each then goes on alone. Jobs that had no room stay pending.
 func (c *Coordinator) runShared(jobs []*job) {
-	ctx := slices.MaxFunc(jobs, byDeadline).ctx       // an earlier one would put the others in doubt before their time
-	if _, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
+	ctx := slices.MaxFunc(jobs, byDeadline).ctx         // an earlier one would put the others in doubt before their time
+	if end, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
 		shared := deadline.Like(c.ctx, ctx)
 		defer shared.Stop()
+		if time.Until(end) < lateTurn {
+			deadline.Progress(shared, 1)
+		}
 		defer shared.CancelWithAll(contextsOf(jobs))()
 		ctx = shared
 	}
