@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"compress/gzip"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/backup/archive"
 	"shardkv/internal/tooling/harness"
 )
 
@@ -30,7 +32,7 @@ const (
 	farFuture = "7258118400000"
 )
 
-// TestRecordRelease has a release write a folder like testdata/0.7.0.
+// TestRecordRelease has a release write a folder like testdata/0.8.0.
 func TestRecordRelease(t *testing.T) {
 	if *recordWith == "" {
 		t.Skip("needs -record-with and -record-in")
@@ -89,15 +91,19 @@ func TestRecordRelease(t *testing.T) {
 	recordPoints(t, kept, [releasedPoints - 1][]string{
 		{"MSET" + numbered(16, " new:%d v"), "DEL text:20 set", "HPERSIST timed FIELDS 1 f3", "XACK stream readers 2-0", "SELECT 7", "FLUSHDB",
 			"SELECT 254", "FLUSHDB", "ACL DELUSER former", "ACL SETUSER late off ~* +get +select|5",
-			"SELECT 2", "SETRANGE s 5000 new", "HDEL h 1", "LPOP l", "SADD m new", "ZADD z -1 new", "XGROUP CREATE x g 0"},
+			"SELECT 2", "SETRANGE s 5000 new", "HDEL h 1", "LPOP l", "SADD m new", "ZADD z -1 new", "XGROUP CREATE x g 0",
+			"PEXPIREAT single " + farFuture, "HPEXPIREAT apart 7000000000000 FIELDS 1 1", "ONCE logged 1 INCR once"},
 		{"SET set again", "DEL new:3", "APPEND paged end", "RENAME list renamed", "PERSIST expiring", "SELECT 7", "SET after flush",
 			"SELECT 16", "XDELEX x DELREF IDS 1 5", "HSETEX h XX FIELDS 1 c 3", "MOVE s 254", "SELECT 0", "DEL bull:mail:3",
 			"SELECT 2", "PEXPIREAT s " + farFuture, "HSET h 2 new", "RPUSH l new", "SREM m new", "ZPOPMAX z", "XDEL x 3-1"},
 	})
+	must(t, succeeds(kept, "standby", "demote", "--discard")) // The shards keep their term.
+	must(t, succeeds(kept, "standby", "promote", "--as-is"))
 	must(t, os.WriteFile(filepath.Join(*recordIn, usersFile), []byte(storedUsers(t, kept)), 0o644))
 	must(t, os.WriteFile(filepath.Join(*recordIn, cachesFile), []byte(storedCaches(t, kept)), 0o644))
 	must(t, kept.Kill())
 	pack(t, kept.Dir, filepath.Join(*recordIn, "node.tar.gz"))
+	recordSwitchover(t)
 }
 
 // bothGroupsServe returns nil once each group serves half of the shards.
@@ -132,7 +138,7 @@ func writeEveryType(t *testing.T, n *harness.Node) {
 		send(t, n, fmt.Sprintf("SET text:%d %s", i, numbered(100+i, "word-%d,")))
 	}
 	send(t, n,
-		"SET expiring v PXAT "+farFuture, "SET \xff\x00 binary", "PFADD hll a b c", "GEOADD geo 13.4 52.5 here",
+		"ONCE stored 1 INCR once", "SET expiring v PXAT "+farFuture, "SET \xff\x00 binary", "PFADD hll a b c", "GEOADD geo 13.4 52.5 here",
 		"SET paged "+numbered(3000, "page-%d,"), "SETRANGE paged 4090 across-two-pages", "SETBIT sparse 9000000 1",
 		"HSET hash"+numbered(200, " f%d value"), "RPUSH list"+numbered(300, " e%d"), "SADD set"+numbered(200, " m%d"),
 		"ZADD zset"+numbered(1100, " %d.5 m%[1]d"),
@@ -155,6 +161,8 @@ func writeLargeKeys(t *testing.T, n *harness.Node) {
 	long := strings.Repeat("x", 7000)
 	send(t, n, "SELECT 2", "HSET h"+numbered(20, " %d "+long), "RPUSH l"+numbered(20, " %d"+long),
 		"SADD m"+numbered(20, " %d"+long), "ZADD z"+numbered(20, " %d %[1]d"+long))
+	apart := strings.Repeat(long, 4) // from its expiry
+	send(t, n, "SELECT 2", "SET single "+apart, "HSETEX apart PXAT "+farFuture+" FIELDS 6"+numbered(6, " %d "+apart))
 	for i := range 20 {
 		send(t, n, "SELECT 2", "APPEND s "+long, fmt.Sprintf("XADD x %d-1 f %s", i, long))
 	}
@@ -163,9 +171,7 @@ func writeLargeKeys(t *testing.T, n *harness.Node) {
 // recordPoints saves a full point, and an increment after each list of writes.
 func recordPoints(t *testing.T, n *harness.Node, changes [releasedPoints - 1][]string) {
 	dir := filepath.Join(*recordIn, "points")
-	follow := exec.CommandContext(t.Context(), n.Bin, "backup", "follow", dir, "--addr", n.HTTP, "--every", "10s", "--keep", "9999d")
-	follow.Stderr = t.Output()
-	must(t, follow.Start())
+	stopFollower := startFollower(t, n, dir, "10s", "9999d")
 	for point := 1; point <= releasedPoints; point++ {
 		must(t, harness.Await(nodeBound, func(context.Context) error {
 			if saved, _ := filepath.Glob(filepath.Join(dir, "points", "*.json")); len(saved) != point {
@@ -173,14 +179,70 @@ func recordPoints(t *testing.T, n *harness.Node, changes [releasedPoints - 1][]s
 			}
 			return nil
 		}))
-		lines := slices.DeleteFunc(contents(t, n), func(line string) bool { return strings.Contains(line, brief) })
-		must(t, os.WriteFile(filepath.Join(*recordIn, contentsFile(point)), []byte(strings.Join(lines, "")), 0o644))
+		recordContents(t, n, *recordIn, point)
 		if point < releasedPoints {
 			send(t, n, changes[point-1]...)
 		}
 	}
-	must(t, follow.Process.Signal(os.Interrupt))
-	must(t, follow.Wait())
+	stopFollower()
+}
+
+func recordContents(t *testing.T, n *harness.Node, dir string, point int) {
+	lines := slices.DeleteFunc(contents(t, n), func(line string) bool { return strings.Contains(line, brief) })
+	must(t, os.WriteFile(filepath.Join(dir, contentsFile(point)), []byte(strings.Join(lines, "")), 0o644))
+}
+
+func startFollower(t *testing.T, n *harness.Node, dir, every, keep string) (stop func()) {
+	follow := exec.CommandContext(t.Context(), n.Bin, "backup", "follow", dir, "--addr", n.HTTP, "--every", every, "--keep", keep)
+	follow.Stderr = t.Output()
+	must(t, follow.Start())
+	return func() {
+		must(t, follow.Process.Signal(os.Interrupt))
+		must(t, follow.Wait())
+	}
+}
+
+// recordSwitchover saves a full copy and a final point at one cluster, and goes on at its standby.
+func recordSwitchover(t *testing.T) {
+	folder := filepath.Join(*recordIn, switchoverFolder)
+	dir := filepath.Join(folder, "points")
+	site := func() *harness.Node {
+		spec := keptNode
+		spec.Bin = *recordWith
+		c := newCluster(t, spec)
+		serve(t, c, c.Nodes[0])
+		return c.Nodes[0]
+	}
+	awaitPoints := func(what string, done func([]archive.Point) bool) {
+		must(t, harness.Await(nodeBound, func(context.Context) error {
+			if saved, _ := filepath.Glob(filepath.Join(dir, "points", "*.json")); len(saved) == 0 || !done(listPoints(t, dir)) {
+				return errors.New("no " + what)
+			}
+			return nil
+		}))
+	}
+	east := site()
+	west := site()
+	send(t, east, "MSET a east b east")
+	writeLargeKeys(t, east)
+	stopEast := startFollower(t, east, dir, "5s", "18s") // A copy is due after half of that.
+	awaitPoints("increment after a copy", func(points []archive.Point) bool {
+		return slices.ContainsFunc(points[min(1, len(points)-1):len(points)-1], func(p archive.Point) bool { return p.Full })
+	})
+	stopEast()
+	stopEast = startFollower(t, east, dir, "5s", "9999d")
+	recordContents(t, east, folder, 1)
+	must(t, succeeds(west, "standby", "demote"))
+	must(t, succeeds(east, "standby", "demote"))
+	stopEast()
+	must(t, succeeds(west, "standby", "promote", dir))
+
+	send(t, west, "SET a west", "DEL b", "SELECT 2", "PEXPIREAT single "+farFuture, "HDEL apart 2", "RPUSH l west")
+	changed := time.Now()
+	recordContents(t, west, folder, 2)
+	stopWest := startFollower(t, west, dir, "5s", "9999d")
+	awaitPoints("point of the former standby", func(points []archive.Point) bool { return points[len(points)-1].Time.After(changed) })
+	stopWest()
 }
 
 // pack keeps the files of a directory without their owners and times. It leaves out the

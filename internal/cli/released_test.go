@@ -27,7 +27,7 @@ import (
 // eachRelease runs a test on each folder of files that a release wrote. Never change those: see their README.
 func eachRelease(t *testing.T, test func(t *testing.T, released string)) {
 	t.Parallel()
-	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"} {
+	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			test(t, filepath.Join("testdata", release))
@@ -99,6 +99,29 @@ func TestReleasedSettingsRestore(t *testing.T) {
 	if caches := storedCaches(t, n); !strings.Contains(caches, "database 15, size 1048576, volatile true") {
 		t.Errorf("the caches are\n%s", caches)
 	}
+}
+
+// switchoverFolder has the points of two clusters, with a full copy. Only the last has the second contents.
+const switchoverFolder = "switchover"
+
+// If this fails, a restore or a standby cannot use a destination in backup format 6.
+func TestReleasedSwitchoverGoesOn(t *testing.T) {
+	t.Parallel()
+	released := filepath.Join("testdata/0.8.0", switchoverFolder)
+	dir := t.TempDir() // A promotion writes there.
+	must(t, os.CopyFS(dir, os.DirFS(filepath.Join(released, "points"))))
+	c, n := currentNode(t)
+	serve(t, c, n)
+	must(t, succeeds(n, "backup", "verify", dir))
+	points := listPoints(t, dir)
+	for _, p := range points[:len(points)-1] {
+		must(t, succeeds(n, "backup", "restore", dir, "--at", p.Time.Format(archive.TimeLayout)))
+		wantContents(t, n, released, 1)
+		send(t, n, "FLUSHALL")
+	}
+	must(t, succeeds(n, "standby", "demote", "--discard"))
+	must(t, succeeds(n, "standby", "promote", dir, "--force"))
+	wantContents(t, n, released, 2)
 }
 
 // awaitExpiry waits for the keys that have expired since the recording. They show until the
