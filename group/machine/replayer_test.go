@@ -93,6 +93,7 @@ type replay struct {
 	receipts []txn.Receipt   // of commits
 	covered  []shard.ID      // of steps
 	last     []byte          // the last entry
+	primary  *primary        // whose keys a standby applies
 }
 
 func newReplay(t *testing.T, v version.Cluster) *replay {
@@ -158,6 +159,13 @@ func (r *replay) do(line string) (outcome string) {
 		return r.doWithSizes(rest)
 	case "zload":
 		return r.loadMembers(rest)
+	case "primary":
+		return r.doAtPrimary(rest)
+	case "ship":
+		return r.ship(rest)
+	case "recover":
+		generation, _ := cutNumber(rest)
+		return r.apply(machine.EncodeRepair(r.clock, migrate.Order{Kind: migrate.Recover, Generation: generation}))
 	case "carry":
 		return r.carry(rest)
 	case "covering":
@@ -203,6 +211,12 @@ func (r *replay) command(line string) (c kv.Command) {
 	case "notouch":
 		c = r.command(rest)
 		c.NoTouch = true
+	case "once", "waiting", "shared":
+		c = r.onceCommand(name, rest)
+	case "role":
+		c = roleCommand(rest)
+	case "getrole":
+		c = kv.Command{Op: kv.OpGetRole}
 	case "db3":
 		c = r.command(rest)
 		c.DB = 3
@@ -285,7 +299,7 @@ func (r *replay) reload(key []byte) (outcome string) {
 	header, _ := keys.Get(0, key)
 	var loads []kv.Command
 	kv.DumpFrom(keys, 0, key, header, nil, func(item [][]byte) bool {
-		loads = append(loads, kv.LoadCommand(0, []byte("loaded"), header.Type, header.ExpireAt, len(loads) == 0, [][][]byte{item}))
+		loads = append(loads, kv.LoadCommand(0, []byte("loaded"), header.DumpType(), header.ExpireAt, len(loads) == 0, [][][]byte{item}))
 		return true
 	})
 	for _, load := range loads {

@@ -29,31 +29,36 @@ func TestFormat5SortKeysAreUnchanged(t *testing.T) {
 		{"XADD k #-1 f LONG", "XADD k 900 f v;XDEL k 5-1;XGROUP CREATE k g 0;XREADGROUP GROUP g c COUNT 2 STREAMS k >",
 			"44932e87a5fbfc4ba46e2dfa673bc2099cbfe201ec11f6e10651749064d75034"},
 	} {
-		r := newReplica(t)
-		r.m.Step(&r.rows, machine.EncodeUpgrade(r.now, version.V7))
-		do := func(lines string, number int) {
-			words := strings.NewReplacer("#", fmt.Sprint(number), "LONG", strings.Repeat("x", 1000))
-			r.do(0, strings.Split(words.Replace(lines), ";")...)
-		}
-		sum := sha256.New()
-		save := func(parent *Pin, want Form) *Pin {
-			p := r.pin()
-			p.Source.Patches = true
-			keys, _ := changes(t, p, parent, PageBytes, false)
-			for _, rec := range keys[kv.Key{Name: "k"}] {
-				if rec.Form != want {
-					t.Errorf("%s: a record has the form %q, want %q", c.fill, rec.Form, want)
-				}
-				sum.Write(rec.Append(nil))
-			}
-			return &p
-		}
-		for i := range 140 {
-			do(c.fill, i)
-		}
-		parent := save(nil, Keyed)
-		do(c.change, 0)
-		save(parent, Patch)
-		formattest.Bytes(t, fmt.Appendf(nil, "%x", sum.Sum(nil)), c.sum)
+		formattest.Bytes(t, sumOfPatch(t, version.V7, 140, c.fill, c.change), c.sum)
 	}
+}
+
+// sumOfPatch repeats fill, saves the key k, changes it and saves a patch. It sums the records.
+func sumOfPatch(t *testing.T, v version.Cluster, times int, fill, change string) []byte {
+	r := newReplica(t)
+	r.m.Step(&r.rows, machine.EncodeUpgrade(r.now, v))
+	do := func(lines string, number int) {
+		words := strings.NewReplacer("#", fmt.Sprint(number), "LONG", strings.Repeat("x", 1000))
+		r.do(0, strings.Split(words.Replace(lines), ";")...)
+	}
+	sum := sha256.New()
+	save := func(parent *Pin, want Form) *Pin {
+		p := r.pin()
+		p.Source.Patches = true
+		keys, _ := changes(t, p, parent, PageBytes, false)
+		for _, rec := range keys[kv.Key{Name: "k"}] {
+			if rec.Form != want {
+				t.Errorf("%s: a record has the form %q, want %q", fill, rec.Form, want)
+			}
+			sum.Write(rec.Append(nil))
+		}
+		return &p
+	}
+	for i := range times {
+		do(fill, i)
+	}
+	parent := save(nil, Keyed)
+	do(change, 0)
+	save(parent, Patch)
+	return fmt.Appendf(nil, "%x", sum.Sum(nil))
 }

@@ -14,6 +14,10 @@ func TestReleasedDocuments(t *testing.T) {
 
 	calltest.Recorded(t, "0.7.0/manifest.json", documentCodec[manifest]())
 	calltest.Recorded(t, "0.7.0/resume.json", documentCodec[delta.State]())
+
+	calltest.Recorded(t, "0.8.0/manifest.json", documentCodec[manifest]())
+	calltest.Recorded(t, "0.8.0/catalog.json", documentCodec[catalog]())
+	calltest.Recorded(t, "0.8.0/resume.json", documentCodec[delta.State]())
 }
 
 func documentCodec[T any]() calltest.Codec[T] {

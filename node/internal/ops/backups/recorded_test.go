@@ -36,4 +36,15 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.7.0/cut.json", peercall.JSON[backup.Cut]())
 	calltest.Recorded(t, "0.7.0/settings_request.json", peercall.JSON[backup.SettingsRequest]())
 	calltest.Recorded(t, "0.7.0/settings_answer.json", peercall.JSON[backup.SettingsAnswer]())
+
+	calltest.Recorded(t, "0.8.0/history_request.gob", historyCall.Request)
+	calltest.Recorded(t, "0.8.0/known_answer.gob", knownCall.Answer)
+	calltest.Recorded(t, "0.8.0/history_file.json", peercall.JSON[history]())
+	calltest.Recorded(t, "0.8.0/cut.json", peercall.JSON[backup.Cut]())
+	calltest.Recorded(t, "0.8.0/page.json", peercall.JSON[backup.Page]())
+	calltest.Recorded(t, "0.8.0/marker.json", peercall.JSON[backup.Marker]())
+	calltest.Recorded(t, "0.8.0/settings_request.json", peercall.JSON[backup.SettingsRequest]())
+	calltest.Recorded(t, "0.8.0/settings_answer.json", peercall.JSON[backup.SettingsAnswer]())
+	calltest.Recorded(t, "0.8.0/role_request.json", peercall.JSON[backup.RoleRequest]())
+	calltest.Recorded(t, "0.8.0/site.json", peercall.JSON[backup.Site]())
 }

@@ -15,4 +15,6 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.5.0/space_answer.gob", spaceCall.Answer)
 
 	calltest.Recorded(t, "0.6.0/space_request.gob", spaceCall.Request)
+
+	calltest.Recorded(t, "0.8.0/space_answer.gob", spaceCall.Answer)
 }

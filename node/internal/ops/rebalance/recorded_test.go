@@ -25,4 +25,6 @@ func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.7.0/input_answer.json", inputCall.Answer)
 	calltest.Recorded(t, "0.7.0/order_request.json", orderCall.Request)
 	calltest.Recorded(t, "0.7.0/totals_answer.json", totalsCall.Answer)
+
+	calltest.Recorded(t, "0.8.0/input_answer.json", inputCall.Answer)
 }
