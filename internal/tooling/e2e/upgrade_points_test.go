@@ -18,12 +18,13 @@ import (
 // upgradePoints runs `backup follow` on the host of a node during an upgrade. The long form
 // adds a follower of the old release that nobody restarts.
 type upgradePoints struct {
-	t        *testing.T
-	node     *harness.Node
-	old, bin string // the follower's first and present binary
-	follower *harness.Process
-	dirs     []string // the first is that of follower
-	periods  []pointPeriod
+	t         *testing.T
+	unchanged func(*harness.Node) // holds in every point
+	node      *harness.Node
+	old, bin  string             // the follower's first and present binary
+	followers []*harness.Process // the first is restarted with its node
+	dirs      []string           // of each
+	periods   []pointPeriod
 }
 
 // pointPeriod is a time in which all points must pass the same check.
@@ -33,11 +34,12 @@ type pointPeriod struct {
 	check     func(*harness.Node)
 }
 
-func followUpgrade(t *testing.T, n *harness.Node) *upgradePoints {
-	u := &upgradePoints{t: t, node: n, old: n.Bin, bin: n.Bin}
+func followUpgrade(t *testing.T, n *harness.Node, unchanged func(*harness.Node)) *upgradePoints {
+	u := &upgradePoints{t: t, unchanged: unchanged, node: n, old: n.Bin, bin: n.Bin}
 	for range testsize.Pick(1, 2) {
-		u.dirs = slices.Insert(u.dirs, 0, t.TempDir())
-		u.follower = runFollowerOf(t, n.Bin, n.HTTP, u.dirs[0])
+		dir := t.TempDir()
+		u.dirs = append(u.dirs, dir)
+		u.followers = append(u.followers, runFollowerOf(t, n.Bin, n.HTTP, dir))
 	}
 	return u
 }
@@ -45,23 +47,31 @@ func followUpgrade(t *testing.T, n *harness.Node) *upgradePoints {
 // useReleaseOfNode restarts the follower if its host has another binary by now.
 func (u *upgradePoints) useReleaseOfNode() {
 	if u.bin != u.node.Bin {
-		stopFollower(u.t, u.follower)
+		stopFollower(u.t, u.followers[0])
 		u.bin = u.node.Bin
-		u.follower = runFollowerOf(u.t, u.bin, u.node.HTTP, u.dirs[0])
+		u.followers[0] = runFollowerOf(u.t, u.bin, u.node.HTTP, u.dirs[0])
 		awaitPoint(u.t, u.dirs[0])
 	}
 }
 
-// beginPeriod waits for a point of each follower.
+// beginPeriod waits for a point of each follower. If this release has saved it before finalize, the old one restores it.
 func (u *upgradePoints) beginPeriod(check func(*harness.Node)) {
 	period := pointPeriod{points: map[string][]archive.Point{}, check: check}
-	period.finalized = cliJSON[api.Status](u.t, u.node, "status").Cluster.Version > int(version.V6)
+	v := version.Cluster(cliJSON[api.Status](u.t, u.node, "status").Cluster.Version)
+	period.finalized = v == version.Latest
 	for _, dir := range u.dirs {
 		points := awaitPoint(u.t, dir)
 		period.points[dir] = points[len(points)-1:]
 	}
 	u.periods = append(u.periods, period)
-	u.wantFormats(period.finalized)
+	u.wantFormats(v)
+	if u.bin == thisRelease && !period.finalized {
+		spec := harness.Three(1)[0]
+		spec.Bin = u.old
+		old := startShape(u.t, 4, 1, 1, spec)
+		u.restore(old.Nodes[0], u.dirs[0], period.points[u.dirs[0]][0], check)
+		must(u.t, old.Close())
+	}
 }
 
 // endPeriod adds the middle point of the last period. In a round of restarts, the nodes' releases differ then.
@@ -72,14 +82,18 @@ func (u *upgradePoints) endPeriod() {
 	chosen := u.periods[len(u.periods)-1].points
 	for _, dir := range u.dirs {
 		listed := listedPoints(u.t, dir)
-		middle := listed[(slices.Index(listed, chosen[dir][0])+len(listed))/2]
+		// A full copy may have taken the place of the period's first point.
+		first := slices.IndexFunc(listed, func(p archive.Point) bool { return p.ID == chosen[dir][0].ID })
+		middle := listed[(first+len(listed))/2]
 		chosen[dir] = slices.Compact(append(chosen[dir], middle))
 	}
 }
 
-// wantFormats checks that sort keys and the state for a resume wait for finalize, and that settings do not.
-func (u *upgradePoints) wantFormats(finalized bool) {
-	var sortKeys, resume, settings bool
+// wantFormats checks that sort keys and the state for a resume wait for version 7, and format 6 for
+// version 8. Settings wait for none.
+func (u *upgradePoints) wantFormats(v version.Cluster) {
+	var format int
+	var resume, settings bool
 	manifests, _ := filesOfPoints(u.t, u.dirs[0]+"/points/*.json")
 	for _, data := range manifests {
 		var m struct {
@@ -88,38 +102,38 @@ func (u *upgradePoints) wantFormats(finalized bool) {
 			Settings *backup.Settings
 		}
 		must(u.t, json.Unmarshal(data, &m))
-		sortKeys = sortKeys || m.Version >= 5
+		format = max(format, m.Version)
 		resume = resume || m.Resume != nil
 		settings = settings || m.Settings != nil
 	}
-	if sortKeys != finalized || resume != finalized || u.bin == thisRelease && !settings {
-		u.t.Fatalf("finalized: %t, sort keys: %t, resume: %t, settings: %t", finalized, sortKeys, resume, settings)
+	patches := v >= version.BackupPatches
+	if (format >= 5) != patches || resume != patches || format >= 6 && v < version.V8 || u.bin == thisRelease && !settings {
+		u.t.Fatalf("cluster version %d, format %d, resume: %t, settings: %t", v, format, resume, settings)
 	}
 }
 
-// wantRestored restores the chosen points, and returns a node that holds the last. The short form
-// takes only the periods next to finalize and the last. The old release restores the last one before finalize too.
-func (u *upgradePoints) wantRestored(unchanged func(*harness.Node)) *harness.Node {
-	stopFollower(u.t, u.follower)
-	restore := func(n *harness.Node, dir string, p archive.Point, check func(*harness.Node)) {
-		u.t.Logf("restoring %+v from %s", p, dir)
-		repliesTo(u.t, n, "FLUSHALL", "FUNCTION FLUSH")
-		wantBackup(u.t, n, 0, "restored", "restore", dir, "--at", p.Time.Format(archive.TimeLayout))
-		check(n)
-		unchanged(n)
+func (u *upgradePoints) restore(n *harness.Node, dir string, p archive.Point, check func(*harness.Node)) {
+	u.t.Logf("restoring %+v from %s", p, dir)
+	repliesTo(u.t, n, "FLUSHALL", "FUNCTION FLUSH")
+	wantBackup(u.t, n, 0, "restored", "restore", dir, "--at", p.Time.Format(archive.TimeLayout))
+	check(n)
+	u.unchanged(n)
+}
+
+// wantRestored stops the followers, restores the chosen points, and returns a node that holds the last.
+// The short form takes only the periods next to finalize and the last.
+func (u *upgradePoints) wantRestored() *harness.Node {
+	for _, follower := range u.followers {
+		stopFollower(u.t, follower)
 	}
 	first := slices.IndexFunc(u.periods, func(p pointPeriod) bool { return p.finalized })
 	before := u.periods[first-1]
-	old := harness.Three(1)[0]
-	old.Bin = u.old
-	restore(startShape(u.t, 4, 1, 1, old).Nodes[0], u.dirs[0], before.points[u.dirs[0]][0], before.check)
-
 	n := emptyNode(u.t, 4, 1)
 	for _, dir := range slices.Backward(u.dirs) {
 		wantBackup(u.t, n, 0, "verified every", "verify", dir)
 		for _, period := range testsize.Pick([]pointPeriod{before, u.periods[first], u.periods[len(u.periods)-1]}, u.periods) {
 			for _, p := range testsize.Pick(period.points[dir][:1], period.points[dir]) {
-				restore(n, dir, p, period.check)
+				u.restore(n, dir, p, period.check)
 			}
 		}
 	}

@@ -284,6 +284,7 @@ func TestUpgradeSnapshots(t *testing.T) {
 		{firstRelease(t), thisRelease}, {thisRelease, firstRelease(t)}, {secondRelease(t), thisRelease}, {thisRelease, secondRelease(t)},
 		{thirdRelease(t), thisRelease}, {thisRelease, thirdRelease(t)}, {fourthRelease(t), thisRelease}, {thisRelease, fourthRelease(t)},
 		{fifthRelease(t), thisRelease}, {thisRelease, fifthRelease(t)}, {sixthRelease(t), thisRelease}, {thisRelease, sixthRelease(t)},
+		{seventhRelease(t), thisRelease}, {thisRelease, seventhRelease(t)},
 	} {
 		c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
 		a, last := c.Nodes[0], c.Nodes[2]

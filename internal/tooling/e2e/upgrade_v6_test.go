@@ -17,11 +17,15 @@ import (
 	"shardkv/internal/version"
 )
 
-// A cache evicts and restore points are saved throughout. Hashes and sets change after each round of
-// restarts, and after finalize.
 func TestUpgradeRollingFromVersion6(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
-	c := clusterOf(t, sixthRelease(t), 1, 2, 3)
+	rollWithPoints(t, clusterOf(t, sixthRelease(t), 1, 2, 3), version.V6)
+}
+
+// rollWithPoints is rollAndFinalize while a cache evicts and restore points are saved. Hashes, sets and the expiries of
+// long values change after each round of restarts, and after finalize. It returns the points, and a check of the last one's keys.
+func rollWithPoints(t *testing.T, c *harness.Cluster, from version.Cluster) (dir string, last func(*harness.Node)) {
 	a := c.Nodes[0]
 	reads := writeVersion5(t, a)
 	cli(t, a, 0, "cache", "set", "30", "--size", "1MiB", "--volatile")
@@ -30,17 +34,31 @@ func TestUpgradeRollingFromVersion6(t *testing.T) {
 	unchanged := keepsReplies(t, a, reads)
 	stopFilling := keepFillingCache(t, c, 30)
 	model := newDictModel(t, a, 31)
-	points := followUpgrade(t, a)
+	long := strings.Repeat("x", 30_000)
+	repliesTo(t, a, "SELECT 32", "SET string "+long, "HSET hash field "+long)
+	snapshot := func() func(*harness.Node) {
+		dicts := model.check()
+		values := keepsReplies(t, a, []string{"SELECT 32", "GET string", "PEXPIRETIME string", "HGETALL hash", "HPEXPIRETIME hash FIELDS 1 field"})
+		return func(n *harness.Node) {
+			dicts(n)
+			values(n)
+		}
+	}
+	check := snapshot()
+	points := followUpgrade(t, a, unchanged)
 	change := func() {
-		model.check()(a)
+		check(a)
 		awaitEviction(t, a)
 		points.useReleaseOfNode()
 		points.endPeriod()
 		model.change(a)
-		points.beginPeriod(model.check())
+		repliesTo(t, a, "SELECT 32", "EXPIRE string 9000", "HEXPIRE hash 9000 FIELDS 1 field")
+		wantPrinted(t, a, "[OK "+long+" "+long+"]", "SELECT 32", "GET string", "HGET hash field")
+		check = snapshot()
+		points.beginPeriod(check)
 	}
 	change()
-	rollAndFinalize(t, c, version.V6, func(n *harness.Node) {
+	rollAndFinalize(t, c, from, func(n *harness.Node) {
 		unchanged(n)
 		if n == a { // The others hold restored backups.
 			change()
@@ -51,7 +69,7 @@ func TestUpgradeRollingFromVersion6(t *testing.T) {
 	}
 	stopFilling()
 	for _, n := range c.Nodes {
-		model.check()(n)
+		check(n)
 	}
 	replicasEqual(t, a)
 	if got := overfillCache(t, a, 30); !got.Volatile || got.Size != 1<<20 {
@@ -61,9 +79,13 @@ func TestUpgradeRollingFromVersion6(t *testing.T) {
 
 	// With room to spare the cache's keys stand still, so the last point shows whether all evictions were saved.
 	cli(t, a, 0, "cache", "resize", "30", "--size", "1GiB")
-	points.beginPeriod(model.check())
-	restored := points.wantRestored(unchanged)
+	points.beginPeriod(check)
+	restored := points.wantRestored()
 	wantSameReplies(t, a, restored, "SELECT 30", "DBSIZE")
+	return points.dirs[0], func(n *harness.Node) {
+		unchanged(n)
+		check(n)
+	}
 }
 
 // keepFillingCache writes to each node in turn. A write may fail only because nodes restart.

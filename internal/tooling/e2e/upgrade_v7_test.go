@@ -11,7 +11,33 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/version"
 )
+
+// After the upgrade, a standby takes over from the points that both releases have saved.
+func TestUpgradeRollingFromVersion7(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, seventhRelease(t), 1, 2, 3)
+	east := c.Nodes[0]
+	dir, sameKeys := rollWithPoints(t, c, version.V7)
+
+	west := emptyNode(t, 16, 1)
+	wantStandby(t, west, 0, "is a standby", "demote")
+	runFollowerOf(t, thisRelease, east.HTTP, dir)
+	runFollowerOf(t, thisRelease, west.HTTP, dir)
+	awaitStandbyPoint(t, west)
+	for _, n := range c.Nodes {
+		wantPrinted(t, n, "[1]", "ONCE id 1 INCR orders")
+	}
+	wantStandby(t, east, 0, "is a standby at", "demote")
+	wantStandby(t, west, 0, "with all writes", "promote", dir)
+	sameKeys(west)
+	wantPrinted(t, west, "[2 2]", "ONCE id 2 INCR orders", "ONCE id 2 INCR orders")
+
+	wantClosedToClients(t, c.Nodes[1])
+	awaitStandbyPoint(t, east)
+	wantStandby(t, east, 0, "equals the point", "check", dir)
+}
 
 // A balancer passes the command line's questions to this release, and its records to the old one.
 func TestUpgradeRestoresThroughABalancer(t *testing.T) {

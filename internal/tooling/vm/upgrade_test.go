@@ -47,7 +47,7 @@ func upgrade(m *machine, load *workload, dist string) {
 	load.during(2000, func() { m.run("sudo systemctl restart shardkv") })
 	m.await(healthy)
 
-	m.expect("shardkv upgrade status", "cluster version 6: 1 of 1 members are ready")
+	m.expect("shardkv upgrade status", "cluster version 7: 1 of 1 members are ready")
 	finalize := example(m.t, "docs/upgrading.md", "Upgrade a cluster", "sh")
 	load.during(200, func() { m.run(finalize) })
 	m.expect("shardkv upgrade status", "nothing to finalize")
