@@ -1,4 +1,5 @@
 FUZZTIME ?= 10s
+SEEDS ?= 100000
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64
 DIST ?= dist
 RTT ?= 0s
@@ -83,19 +84,20 @@ chaos: ## every fault test and failpoint once; needs root
 	go test -tags chaos -count=1 -timeout 3h ./internal/tooling/chaos/...
 chaos-long: ## the fault tests with many rounds; needs root, takes hours
 	SHARDKV_CHAOS=long go test -tags chaos -count=1 -timeout 12h ./internal/tooling/chaos
-failpoints: ## every failpoint alone and every pair; needs root, about an hour
-	SHARDKV_CHAOS=long go test -tags chaos -count=1 -v -parallel 4 -timeout 4h -run TestFailpoints ./internal/tooling/chaos
-# A lone "context deadline exceeded" is go.dev/issue/75804. A count, such as
-# FUZZTIME=100000x, avoids it.
+failpoints: ## every failpoint alone, and every pair or PAIRS trials of pairs; needs root, about an hour
+	SHARDKV_CHAOS=long SHARDKV_CHAOS_ROUNDS=$(PAIRS) go test -tags chaos -count=1 -v -parallel 4 -timeout 4h -run TestFailpoints ./internal/tooling/chaos
+# A line with only "context deadline exceeded" is no finding: Go has reported the end of FUZZTIME
+# as an error (go.dev/issue/75804). A finding would take that line's place.
 fuzz: ## every fuzz test for FUZZTIME
-	@status=0; \
+	@status=0; log=$$(mktemp); trap 'rm -f "$$log"' EXIT; \
 	for target in $$(grep -ro --include='*_test.go' '^func Fuzz[^(]*' . | sed 's|/[^/]*:func |:|'); do \
 		echo "== $$target"; \
-		go test -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) "$${target%:*}" || status=1; \
+		go test -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) "$${target%:*}" 2>&1 | tee "$$log"; \
+		grep -qE '^(ok\s|    context deadline exceeded$$)' "$$log" || status=1; \
 	done; \
 	exit $$status
-sim: ## the simulators, 100,000 seeds
-	SHARDKV_SIM_SEEDS=100000 go test -count=1 -timeout 4h ./internal/tooling/sim/... ./ctrler/promise
+sim: ## the simulators, with SEEDS worlds each
+	SHARDKV_SIM_SEEDS=$(SEEDS) go test -count=1 -timeout 4h ./internal/tooling/sim/... ./ctrler/promise
 mutants: ## plant bugs as patches, which the simulators must catch
 	go test -tags mutants -count=1 -timeout 1h -run Patch ./internal/tooling/sim
 bench: ## beside etcd, NATS and Redis Cluster; about an hour
