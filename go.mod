@@ -20,7 +20,10 @@ require (
 	github.com/minio/minio-go/v7 v7.4.1
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/procfs v0.23.0
-	github.com/redis/go-redis/v9 v9.23.0 // 9.24 dials dead nodes and plain ports of a cluster; see make test-import
+	// 9.24 breaks import: it finds a cluster's nodes with CLUSTER SHARDS, and has no option against that.
+	// ForEachMaster then visits dead primaries without slots, and it takes the plain ports unless it does TLS itself.
+	// With ClusterSlots we would have to try the nodes and mend their addresses ourselves. See make test-import.
+	github.com/redis/go-redis/v9 v9.23.0
 	github.com/redis/rueidis v1.0.80
 	github.com/rogpeppe/go-internal v1.16.0
 	github.com/schollz/progressbar/v3 v3.19.1
