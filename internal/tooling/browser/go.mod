@@ -3,8 +3,8 @@ module shardkv/internal/tooling/browser
 go 1.26.0
 
 require (
-	github.com/chromedp/cdproto v0.161.4
-	github.com/chromedp/chromedp v0.24.8
+	github.com/chromedp/cdproto v0.162.7
+	github.com/chromedp/chromedp v0.25.0
 	github.com/redis/go-redis/v9 v9.23.0
 	shardkv v0.0.0
 )

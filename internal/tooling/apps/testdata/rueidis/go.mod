@@ -2,6 +2,6 @@ module rueidis
 
 go 1.26.0
 
-require github.com/redis/rueidis v1.0.79
+require github.com/redis/rueidis v1.0.80
 
-require golang.org/x/sys v0.47.0 // indirect
+require golang.org/x/sys v0.50.0 // indirect
