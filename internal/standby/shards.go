@@ -134,16 +134,18 @@ func (all Shards) Settle() Shards {
 }
 
 // Advance records the steps of a run that are done. With 0 steps it begins the run, and the same
-// change must empty what the run's points replace.
+// change must empty what the run's points replace. So a shard that is ahead gives up its point.
 func (all Shards) Advance(run Run, steps int) Shards {
 	role := all.Role()
+	from := all.Oldest()
+	if run.Reload {
+		from = Point{}
+	}
 	return all.next(func(s *State) {
 		s.Role = role
 		s.Run = run
 		s.Steps = steps
-		if run.Reload {
-			s.Point = Point{}
-		}
+		s.Point = from
 	})
 }
 

@@ -41,7 +41,7 @@ func (s *site) catchUp(ctx context.Context, h head) (current bool, err error) {
 	if s.Shards.Oldest().Number > from.Number {
 		return s.Shards.Oldest().Number == newest.number, nil
 	}
-	return false, damage
+	return false, cmp.Or(damage, s.divergedError()) // Without an error, the caller would repeat this for ever.
 }
 
 // checkFits refuses a destination whose points the standby must not apply.

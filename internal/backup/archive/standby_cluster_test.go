@@ -249,7 +249,24 @@ func (c *simCluster) changeRoles(req backup.RoleRequest) error {
 	for _, s := range c.w.Perm(simShards) {
 		cmds = append(cmds, shardCommand{shard.ID(s), req.Command(shard.ID(s))})
 	}
+	if c.w.faulty && c.w.IntN(6) == 0 {
+		return c.scatter(cmds)
+	}
 	return c.deliver(cmds)
+}
+
+// scatter executes some commands of a request. Each of the others comes later by itself, as its group would get it.
+func (c *simCluster) scatter(cmds []shardCommand) error {
+	w := c.w
+	w.deliverLate()
+	for cmd := range slices.Chunk(cmds, 1) {
+		if w.IntN(3) > 0 {
+			_ = c.execute(cmd)
+		} else {
+			w.late = append(w.late, func() { _ = c.execute(cmd) })
+		}
+	}
+	return Transient{Err: errOutage, InDoubt: true}
 }
 
 func (c *simCluster) apply(body []byte) error {

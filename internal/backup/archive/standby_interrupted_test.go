@@ -1,0 +1,56 @@
+package archive
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/shard"
+	"shardkv/internal/standby"
+)
+
+// cutShort lets the first change that is wanted reach only so many shards. The others get it when late is called.
+func (s *twoSites) cutShort(c *simCluster, reached int, wanted func(standby.Shards) bool) (o Options, late func()) {
+	var rest []shardCommand
+	o = s.Options
+	o.Post = func(ctx context.Context, path string, in, out any) error {
+		req, _ := in.(backup.RoleRequest)
+		if req.Next == nil || rest != nil || !wanted(req.Next) {
+			return c.post(ctx, path, in, out)
+		}
+		for id := range shard.ID(simShards) {
+			rest = append(rest, shardCommand{id, req.Command(id)})
+		}
+		s.locked(func() { must(s.t, c.execute(rest[:reached])) })
+		return errOutage
+	}
+	return o, func() { s.locked(func() { _ = c.execute(rest[reached:]) }) }
+}
+
+func TestLateFinishCostsNoKey(t *testing.T) {
+	withTwoSites(t, func(s *twoSites) {
+		writer, err := OpenWriter(s.ctx, s.east)
+		must(s.t, err)
+		defer writer.Close()
+		for i := range 20 {
+			cmd := s.command("SET key" + strings.Repeat("x", i) + " #")
+			s.primary.send(s.primary.batch(s.primary.config.Map().Of(cmd.Args[0]), cmd))
+		}
+		s.save(writer, true)
+		must(s.t, s.applyPoints(s.west))
+		s.primary.move(0, 2) // The next point replaces this shard.
+		s.save(writer, false)
+
+		inDoubt, finishLate := s.cutShort(s.standby, simShards-1, standby.Shards.Whole)
+		s.wantError(s.applyPoints(inDoubt), errOutage.Error())
+		overtaken, _ := s.cutShort(s.standby, simShards-1, func(standby.Shards) bool { return true })
+		s.wantError(s.applyPoints(overtaken), errOutage.Error())
+		finishLate()
+		must(s.t, s.applyPoints(s.west))
+		if states := s.standby.states(); !states.Whole() {
+			s.t.Errorf("the standby stays at %+v", states)
+		}
+		s.compare(s.standby, s.standby.states().Oldest())
+	})
+}
