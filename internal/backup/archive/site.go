@@ -76,17 +76,21 @@ func readHead(ctx context.Context, s Storage) (head, error) {
 	c, err := readCatalog(ctx, s)
 	newest, named := parsePoint(c.Newest)
 	if err != nil || !named {
-		found, err := readForFollower(ctx, s)
-		if err != nil {
-			return head{}, err
-		}
-		if len(found.points) == 0 {
-			return head{}, noPointError(s)
-		}
-		c = found.catalog
-		newest = found.points[len(found.points)-1]
+		return listHead(ctx, s)
 	}
 	return headAt(ctx, s, c, newest)
+}
+
+// listHead also finds a point whose writer has died before it could name it in the catalog.
+func listHead(ctx context.Context, s Storage) (head, error) {
+	found, err := readForFollower(ctx, s)
+	if err != nil {
+		return head{}, err
+	}
+	if len(found.points) == 0 {
+		return head{}, noPointError(s)
+	}
+	return headAt(ctx, s, found.catalog, found.points[len(found.points)-1])
 }
 
 func headAt(ctx context.Context, s Storage, c catalog, newest Point) (head, error) {

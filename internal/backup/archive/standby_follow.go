@@ -190,6 +190,9 @@ func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
 		return false, errDeposed
 	}
 	h, err := readHead(ctx, s.Storage)
+	if err == nil && h.newest.Number < s.Shards.Newest().Number {
+		h, err = listHead(ctx, s.Storage)
+	}
 	if err != nil {
 		return false, err
 	}

@@ -54,3 +54,41 @@ func TestLateFinishCostsNoKey(t *testing.T) {
 		s.compare(s.standby, s.standby.states().Oldest())
 	})
 }
+
+// saveFinal demotes the primary and saves its final point. The shards have yet to settle.
+func (s *twoSites) saveFinal() error {
+	writer := s.markFinal(s.east)
+	defer writer.Close()
+	_, err := writer.Save(s.ctx, false)
+	return err
+}
+
+func (s *twoSites) settleEast() {
+	site, err := s.east.readSite(s.ctx)
+	must(s.t, err)
+	must(s.t, site.settle(s.ctx))
+}
+
+func TestFinalPointCountsWithoutTheCatalog(t *testing.T) {
+	for _, site := range []string{"east", "west"} {
+		withTwoSites(t, func(s *twoSites) {
+			s.savePoints(s.east, 1)
+			s.rig.mem.changed = func(name string) {
+				if strings.HasPrefix(name, pointsDir) {
+					s.rig.mem.refuses = func(string, []byte) bool { return true }
+				}
+			}
+			s.wantError(s.saveFinal(), "access denied")
+			s.rig.mem.changed = nil
+			s.rig.mem.refuses = nil
+			s.settleEast()
+			if err := s.applyPoints(s.east); err != nil {
+				s.t.Errorf("the old primary cannot follow: %v", err)
+			}
+			p, err := Promote(s.ctx, map[string]Options{"east": s.east, "west": s.west}[site], false)
+			if err != nil || p.WritesLost {
+				s.t.Errorf("promote at %s: %+v, %v", site, p, err)
+			}
+		})
+	}
+}

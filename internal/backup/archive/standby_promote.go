@@ -59,7 +59,7 @@ type promoter struct {
 }
 
 func (p *promoter) promote(ctx context.Context) error {
-	h, err := readHead(ctx, p.Storage)
+	h, err := listHead(ctx, p.Storage)
 	if err != nil {
 		return fmt.Errorf("%w; if the destination is lost, `shardkv standby promote --as-is` opens without it", err)
 	}

@@ -19,13 +19,14 @@ import (
 )
 
 // TestStandbySeeds runs Follow, Demote and Promote for two clusters in virtual time. Their requests
-// fail halfway, come late or twice, and they are killed. Shards move and groups restart at both
-// sites, and those of the standby lose entries. A seed does not fix the order of concurrent requests.
+// fail halfway, come late or twice, and they are killed, also between any two writes to the destination.
+// Shards move and groups restart at both sites, and those of the standby lose entries.
+// A seed does not fix the order of concurrent requests.
 // internal/tooling/sim/patch_standby_test.go has the bugs that this must catch.
 func TestStandbySeeds(t *testing.T) {
 	want := []string{
 		"switchovers", "forced promotions", "demotions given up", "kills", "stale terms", "recoveries within a run",
-		"patches", "several points at once", "reloads", "damage", "differences",
+		"patches", "several points at once", "reloads", "damage", "differences", "final points without a catalog",
 	}
 	reached := testsize.Reached{}
 	missing := func(state string) bool { return reached[state] == 0 }
@@ -160,7 +161,8 @@ func (w *standbyWorld) run() {
 // killable is the storage of a process, which cannot release its lease once it is killed.
 type killable struct {
 	*memStorage
-	life context.Context
+	life  context.Context
+	wrote func(name string) // may kill the process
 }
 
 func (s killable) lock(ctx context.Context, force bool) (lock, error) {
@@ -171,7 +173,26 @@ func (s killable) put(ctx context.Context, name string, data []byte) error {
 	if s.life.Err() != nil {
 		return errOutage
 	}
+	defer s.wrote(name)
 	return s.memStorage.put(ctx, name, data)
+}
+
+func (s killable) remove(ctx context.Context, name string) error { return s.put(ctx, name, nil) }
+
+// diesAfter says whether a process at a cluster dies after a write to the destination. That is
+// likelier during a change of roles, which has few writes.
+func (w *standbyWorld) diesAfter(c *simCluster, file string) (dies bool) {
+	w.locked(func() {
+		odds := 300
+		if c.states().AnyClosed() && !strings.HasPrefix(file, leasesDir) {
+			odds = 6
+		}
+		dies = w.faulty && w.IntN(odds) == 0
+		if dies && c.states().Role() == standby.Demoted && strings.HasPrefix(file, pointsDir) {
+			w.reached["final points without a catalog"]++
+		}
+	})
+	return dies
 }
 
 // process runs a command until it ends or is killed.
@@ -189,7 +210,12 @@ func (w *standbyWorld) process(name string, c *simCluster, command func(context.
 		}
 		return c.post(ctx, path, in, out)
 	}
-	err := command(life, Options{Storage: killable{w.mem, life}, Post: post, Progress: func(Progress) {}, Warn: say, Note: say})
+	wrote := func(file string) {
+		if w.diesAfter(c, file) {
+			kill()
+		}
+	}
+	err := command(life, Options{Storage: killable{w.mem, life, wrote}, Post: post, Progress: func(Progress) {}, Warn: say, Note: say})
 	say(fmt.Sprint("ends: ", err))
 	return err
 }

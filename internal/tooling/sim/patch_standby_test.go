@@ -20,6 +20,7 @@ func TestPatchStandby(t *testing.T) {
 		{"any point is final", shards, "o.Cluster != cluster && !o.Final", "false", "TWO"},
 		{"a former owner stays open", shards, "o.Former[cluster] > all.Oldest().Time", "false", "DEPOSED"},
 		{"a shard that is ahead keeps its point", shards, "s.Point = from", "if run.Reload { s.Point = from }", "EXPORT|REFUSED|STUCK"},
+		{"a promotion trusts the catalog", archive + "standby_promote.go", "listHead(ctx, p.Storage)", "readHead(ctx, p.Storage)", "STUCK"},
 		{"late records are applied", state, "s.follows() && s.Term == term", "s.follows()", "EXPORT|REFUSED"},
 		{"a recovery keeps the term", state, "s.Term = (s.Term + recoveryTerms) | 1", "", "EXPORT|REFUSED"},
 		{"a late change of the role is made", machine, "m.role(s).Term != change.Term", "false", "EXPORT|REFUSED|TWO|OPEN|LOST|STUCK"},
