@@ -22,6 +22,9 @@ type RoleRequest struct {
 	Terms   []uint64       `json:"terms,omitempty"`   // that each shard must have
 	Next    standby.Shards `json:"next,omitempty"`
 	Empty   Replaced       `json:"empty,omitempty"`
+
+	Partial bool       `json:"partial,omitempty"` // a read leaves out the groups that do not answer
+	Only    []shard.ID `json:"only,omitempty"`    // the shards that Terms and Next are for; nil for all
 }
 
 // Command returns the write for one shard.
@@ -31,7 +34,11 @@ func (req RoleRequest) Command(s shard.ID) kv.Command {
 		empty = kv.FirstDatabases(kv.Databases)
 		empty.Add(kv.FunctionDB)
 	}
-	return standby.Change{Term: req.Terms[s], Next: req.Next[s], Empty: empty}.Command()
+	i := int(s)
+	if req.Only != nil {
+		i = slices.Index(req.Only, s)
+	}
+	return standby.Change{Term: req.Terms[i], Next: req.Next[i], Empty: empty}.Command()
 }
 
 // Site describes a cluster as a primary or a standby.
@@ -41,6 +48,7 @@ type Site struct {
 	Families *shard.Families `json:"key_families,omitempty"`
 	Followed bool            `json:"followed"`         // `backup follow` has been heard in time
 	Shards   standby.Shards  `json:"shards,omitempty"` // none below cluster version 8, or after a change
+	Only     []shard.ID      `json:"only,omitempty"`   // after a partial read, those whose states are in Shards
 }
 
 // AppendApply appends the start of a request to PathApply. Records follow, of which those of one key are consecutive.

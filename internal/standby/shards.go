@@ -38,6 +38,9 @@ func (all Shards) opened() bool {
 // AnyClosed says whether a shard refuses clients.
 func (all Shards) AnyClosed() bool { return slices.ContainsFunc(all, State.Closed) }
 
+// AnyOpen says whether a shard serves clients.
+func (all Shards) AnyOpen() bool { return all.has(Primary) }
+
 // Term returns the highest.
 func (all Shards) Term() (term uint64) {
 	for _, s := range all {

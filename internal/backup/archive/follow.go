@@ -91,7 +91,7 @@ func (f *follower) pause(ctx context.Context, d time.Duration) {
 
 // readRole precedes a cut. It finds out whether that is final, or must not be saved.
 func (f *follower) readRole(ctx context.Context) error {
-	s, err := f.o.readSite(ctx)
+	s, err := f.o.readSiteOrClose(ctx)
 	switch {
 	case err != nil:
 		return err

@@ -31,6 +31,27 @@ func (o Options) readSite(ctx context.Context) (*site, error) {
 	return s, err
 }
 
+// readAnswering returns a site with only the shards whose groups answer, or nil. It serves only to close them.
+func (o Options) readAnswering(ctx context.Context) *site {
+	s := &site{Options: o}
+	if err := o.Post(ctx, backup.PathRole, backup.RoleRequest{Partial: true}, &s.Site); err != nil || s.Shards == nil {
+		return nil
+	}
+	return s
+}
+
+// readSiteOrClose is readSite for Follow. A group that is down must not keep the others of a deposed cluster open.
+func (o Options) readSiteOrClose(ctx context.Context) (*site, error) {
+	s, err := o.readSite(ctx)
+	if err == nil {
+		return s, nil
+	}
+	if part := o.readAnswering(ctx); part != nil && part.Shards.AnyOpen() {
+		_ = part.closeIfDeposed(ctx) // The caller tries again.
+	}
+	return s, err
+}
+
 // withSite calls step with the present states, and again after a transient error.
 func (o Options) withSite(ctx context.Context, step func(*site) error) error {
 	return repeat(ctx, loadTimeout, func() error {
@@ -49,7 +70,7 @@ func (s *site) id() string { return s.Site.Cluster }
 
 // change replaces the states if no shard's has changed since they were read. After an error they must be read again.
 func (s *site) change(ctx context.Context, next standby.Shards, empty backup.Replaced) error {
-	req := backup.RoleRequest{Cluster: s.id(), Next: next, Empty: empty}
+	req := backup.RoleRequest{Cluster: s.id(), Next: next, Empty: empty, Only: s.Only}
 	for _, state := range s.Shards {
 		req.Terms = append(req.Terms, state.Term)
 	}
@@ -131,6 +152,15 @@ func (s *site) settle(ctx context.Context) error {
 		return s.change(ctx, s.Shards.Settle(), nil)
 	}
 	return nil
+}
+
+// closeRest closes the shards that are open although the cluster is not.
+func (s *site) closeRest(ctx context.Context) error {
+	role := s.Shards.Role()
+	if role != standby.Deposed || !s.Shards.AnyOpen() {
+		return nil
+	}
+	return s.change(ctx, s.Shards.Become(role), nil)
 }
 
 // closeIfDeposed closes a primary whose destination another cluster has taken over.

@@ -40,7 +40,8 @@ type simCluster struct {
 	pins    map[uint64]map[shard.GID]backup.Pin
 	overdue time.Time
 	problem string
-	events  string // stands for all settings
+	events  string    // stands for all settings
+	down    shard.GID // a group that does not answer, or 0
 }
 
 func newSimCluster(w *standbyWorld, id string, groups int) *simCluster {
@@ -194,10 +195,7 @@ func (c *simCluster) post(ctx context.Context, path string, in, out any) error {
 	defer w.mu.Unlock()
 	switch path {
 	case backup.PathRole:
-		if req := in.(backup.RoleRequest); req.Next != nil {
-			return c.changeRoles(req)
-		}
-		*out.(*backup.Site) = backup.Site{Cluster: c.id, Shards: c.states(), Followed: time.Now().Before(c.overdue)}
+		return c.role(in.(backup.RoleRequest), out.(*backup.Site))
 	case backup.PathApply:
 		return c.apply(in.([]byte))
 	case backup.PathSettings:
@@ -220,6 +218,26 @@ func (c *simCluster) post(ctx context.Context, path string, in, out any) error {
 		}
 	case backup.PathPage:
 		return c.page(in.(backup.PageRequest), out.(*[]byte))
+	}
+	return nil
+}
+
+func (c *simCluster) role(req backup.RoleRequest, site *backup.Site) error {
+	if c.down != 0 && !req.Partial && req.Only == nil {
+		return Transient{Err: errOutage}
+	}
+	if req.Next != nil {
+		return c.changeRoles(req)
+	}
+	*site = backup.Site{Cluster: c.id, Followed: time.Now().Before(c.overdue)}
+	for s, state := range c.states() {
+		if c.config.Owners[s] == c.down {
+			continue
+		}
+		site.Shards = append(site.Shards, state)
+		if req.Partial {
+			site.Only = append(site.Only, shard.ID(s))
+		}
 	}
 	return nil
 }
@@ -247,7 +265,9 @@ type shardCommand struct {
 func (c *simCluster) changeRoles(req backup.RoleRequest) error {
 	var cmds []shardCommand
 	for _, s := range c.w.Perm(simShards) {
-		cmds = append(cmds, shardCommand{shard.ID(s), req.Command(shard.ID(s))})
+		if id := shard.ID(s); req.Only == nil || slices.Contains(req.Only, id) {
+			cmds = append(cmds, shardCommand{id, req.Command(id)})
+		}
 	}
 	if c.w.faulty && c.w.IntN(6) == 0 {
 		return c.scatter(cmds)

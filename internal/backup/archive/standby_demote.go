@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"shardkv/internal/backup"
@@ -27,6 +28,9 @@ func Demote(ctx context.Context, o Options, discard bool) (point time.Time, err 
 			point = pointTime(s.Shards.Oldest())
 			return nil
 		})
+		if isTransient(err) && discard && o.discardAnswering(ctx) {
+			err = fmt.Errorf("%w; the groups that answer are closed: run this again once the others are up", err)
+		}
 		if err != nil {
 			return time.Time{}, err
 		}
@@ -35,6 +39,12 @@ func Demote(ctx context.Context, o Options, discard bool) (point time.Time, err 
 		}
 	}
 	return point, nil
+}
+
+// discardAnswering says whether it has closed the shards whose groups answer.
+func (o Options) discardAnswering(ctx context.Context) bool {
+	s := o.readAnswering(ctx)
+	return s != nil && s.change(ctx, s.Shards.Discard(), nil) == nil
 }
 
 func pointTime(p standby.Point) time.Time {

@@ -36,7 +36,7 @@ var (
 func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)) error {
 	f := siteFollower{o: o, schedule: schedule, saved: saved, warner: warner{say: o.Warn}}
 	for ctx.Err() == nil {
-		s, err := o.readSite(ctx)
+		s, err := o.readSiteOrClose(ctx)
 		if err == nil && s.saves() {
 			err = s.review(ctx)
 		}
@@ -178,7 +178,10 @@ type standbyWatch struct {
 }
 
 func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
-	s, err := w.o.readSite(ctx)
+	s, err := w.o.readSiteOrClose(ctx)
+	if err == nil {
+		err = s.closeRest(ctx)
+	}
 	switch role := s.Shards.Role(); {
 	case err != nil:
 		return false, err

@@ -2,10 +2,13 @@ package archive
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
 )
@@ -91,4 +94,70 @@ func TestFinalPointCountsWithoutTheCatalog(t *testing.T) {
 			}
 		})
 	}
+}
+
+// startFollow runs Follow until stop returns.
+func (s *twoSites) startFollow(o Options) (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	done := make(chan struct{})
+	o.Warn = func(string) {}
+	o.Note = o.Warn
+	go func() {
+		defer close(done)
+		_ = Follow(ctx, o, Schedule{Every: time.Second, Keep: time.Hour}, func(Point) {})
+	}()
+	wake.Sleep(s.ctx, 10*time.Second)
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// wantOpen lets a minute pass, and then compares the shards that are open.
+func (s *twoSites) wantOpen(c *simCluster, want ...int) {
+	s.t.Helper()
+	wake.Sleep(s.ctx, time.Minute)
+	var open []int
+	s.locked(func() {
+		for id, state := range c.states() {
+			if !state.Closed() {
+				open = append(open, id)
+			}
+		}
+	})
+	if !slices.Equal(open, want) {
+		s.t.Errorf("%s has the shards %v open, want %v", c.id, open, want)
+	}
+}
+
+func TestOldPrimaryClosesWithAGroupDown(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		withTwoSites(t, func(s *twoSites) {
+			s.forced = true
+			stop := s.startFollow(s.east)
+			s.locked(func() { s.primary.down = 2 })
+			s.wantOpen(s.primary, 0, 1, 2, 3)
+			if restart {
+				stop()
+			}
+			_, err := Promote(s.ctx, s.west, true)
+			must(s.t, err)
+			if restart {
+				stop = s.startFollow(s.east)
+			}
+			defer stop()
+			s.wantOpen(s.primary, 1, 3)
+			s.locked(func() { s.primary.down = 0 })
+			s.wantOpen(s.primary)
+		})
+	}
+}
+
+func TestDiscardClosesTheGroupsThatAnswer(t *testing.T) {
+	withTwoSites(t, func(s *twoSites) {
+		s.primary.down = 2
+		_, err := Demote(s.ctx, s.east, true)
+		s.wantError(err, errOutage.Error())
+		s.wantOpen(s.primary, 1, 3)
+	})
 }

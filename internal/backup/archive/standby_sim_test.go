@@ -306,7 +306,10 @@ func (w *standbyWorld) loseThePrimary() {
 	w.locked(func() { w.forced = true })
 	w.promote(w.standby, true)
 	w.swap("forced promotions")
-	w.await("DEPOSED", "the old primary to close", func() bool { return w.standby.states().Role() == standby.Deposed })
+	w.await("DEPOSED", "the old primary to close", func() bool {
+		states := w.standby.states()
+		return states.Role() == standby.Deposed && !states.AnyOpen()
+	})
 	w.demote(w.standby, true)
 	w.locked(func() {
 		w.forced = false

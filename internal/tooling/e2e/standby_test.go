@@ -17,6 +17,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"shardkv/internal/backup"
+	"shardkv/internal/shard"
 	"shardkv/internal/tooling/harness"
 )
 
@@ -219,6 +221,31 @@ func TestStandbyTakesOver(t *testing.T) {
 	wantBackup(t, west, 0, "verified", "verify", dir)
 	wantStandby(t, east, 0, "half applied", "promote", "--as-is")
 	repliesTo(t, east, "FCALL one 0")
+}
+
+func TestDeposedClusterClosesWithAGroupDown(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	cluster := startShape(t, 8, 1, 2, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}})
+	east, lost, west := cluster.Nodes[0], cluster.Nodes[1], emptyNode(t, 8, 1)
+	dir := filepath.Join(t.TempDir(), "points")
+	wantStandby(t, west, 0, "is a standby", "demote")
+	runFollower(t, east.HTTP, dir, "1h")
+	awaitPoint(t, dir)
+	var site backup.Site
+	must(t, east.Post(t.Context(), backup.PathRole, backup.RoleRequest{}, &site))
+	for _, only := range [][]shard.ID{{0, 0}, {0, 8}, {0}} {
+		req := backup.RoleRequest{Cluster: site.Cluster, Only: only, Terms: []uint64{0, 0}, Next: site.Shards[:2].Discard()}
+		if err := east.Post(t.Context(), backup.PathRole, req, new(backup.Site)); err == nil || !strings.Contains(err.Error(), "want") {
+			t.Errorf("two states for the shards %v: %v", only, err)
+		}
+	}
+	must(t, lost.Kill())
+	wantStandby(t, west, 0, "are lost", "promote", dir, "--force")
+	awaitStandbyProblem(t, east, "closed to clients")
+	must(t, lost.Start())
+	awaitStandbyProblem(t, east, "--discard")
+	wantClosedToClients(t, lost)
 }
 
 func TestStandbyIsToldItsSettings(t *testing.T) {

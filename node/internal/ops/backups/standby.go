@@ -1,7 +1,10 @@
 package backups
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"sync"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/diag"
@@ -18,8 +21,10 @@ import (
 func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup.Site, err error) {
 	if req.Next != nil {
 		err = s.changeRoles(ctx, req)
+	} else if s.cfg.Net.Version() >= version.Standby && req.Partial {
+		site.Only, site.Shards, err = s.readAnsweringRoles(ctx)
 	} else if s.cfg.Net.Version() >= version.Standby {
-		site.Shards, err = s.readRoles(ctx)
+		site.Shards, err = s.readRoles(ctx, s.allShards())
 	} else if !versioncheck.Known(s.cfg.Net.Version(), s.cfg.Peers.Table()) {
 		err = api.Unavailable("this node has not joined its cluster yet")
 	}
@@ -30,8 +35,35 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 	return site, err
 }
 
-func (s *Service) readRoles(ctx context.Context) (standby.Shards, error) {
-	replies, err := s.inEachShard(ctx, func(shard.ID) kv.Command { return kv.Command{Op: kv.OpGetRole} })
+// readAnsweringRoles asks each group by itself, and fails only if none answers.
+func (s *Service) readAnsweringRoles(ctx context.Context) (shards []shard.ID, states standby.Shards, err error) {
+	owned := map[shard.GID][]shard.ID{}
+	for id, gid := range s.cfg.Peers.Config().Owners {
+		owned[gid] = append(owned[gid], shard.ID(id))
+	}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, ids := range owned {
+		asking.Go(func() {
+			answer, failure := s.readRoles(ctx, ids)
+			mu.Lock()
+			defer mu.Unlock()
+			err = cmp.Or(err, failure)
+			if failure == nil {
+				shards = append(shards, ids...)
+				states = append(states, answer...)
+			}
+		})
+	}
+	asking.Wait()
+	if shards == nil {
+		return nil, nil, cmp.Or(err, api.Unavailable("this node does not know the config yet"))
+	}
+	return shards, states, nil
+}
+
+func (s *Service) readRoles(ctx context.Context, shards []shard.ID) (standby.Shards, error) {
+	replies, err := s.inEachShard(ctx, shards, func(shard.ID) kv.Command { return kv.Command{Op: kv.OpGetRole} })
 	if err != nil {
 		return nil, err
 	}
@@ -50,10 +82,17 @@ func (s *Service) changeRoles(ctx context.Context, req backup.RoleRequest) error
 	if err := s.checkSite(req.Cluster); err != nil {
 		return err
 	}
-	if len(req.Next) != s.cfg.Shards || len(req.Terms) != s.cfg.Shards {
-		return api.Invalid("want a term and a state for each of %d shards", s.cfg.Shards)
+	shards := s.allShards()
+	if req.Only != nil {
+		shards = slices.DeleteFunc(shards, func(id shard.ID) bool { return !slices.Contains(req.Only, id) })
 	}
-	if _, err := s.inEachShard(ctx, req.Command); err != nil {
+	if len(shards) == 0 || len(shards) < len(req.Only) {
+		return api.Invalid("want one or more different shards below %d", s.cfg.Shards)
+	}
+	if len(req.Next) != len(shards) || len(req.Terms) != len(shards) {
+		return api.Invalid("want a term and a state for each of %d shards", len(shards))
+	}
+	if _, err := s.inEachShard(ctx, shards, req.Command); err != nil {
 		return err
 	}
 	if closed := req.Next.AnyClosed(); closed != s.IsStandby() {
@@ -75,12 +114,17 @@ func (s *Service) checkSite(cluster string) error {
 	return versioncheck.Require("a standby", version.Standby, s.cfg.Net.Version(), s.cfg.Peers.Table())
 }
 
-func (s *Service) inEachShard(ctx context.Context, command func(shard.ID) kv.Command) ([]kv.Reply, error) {
-	var cmds []kv.Command
-	var shards []shard.ID
+func (s *Service) allShards() (shards []shard.ID) {
 	for id := range shard.ID(s.cfg.Shards) {
-		cmds = append(cmds, command(id))
 		shards = append(shards, id)
+	}
+	return shards
+}
+
+func (s *Service) inEachShard(ctx context.Context, shards []shard.ID, command func(shard.ID) kv.Command) ([]kv.Reply, error) {
+	var cmds []kv.Command
+	for _, id := range shards {
+		cmds = append(cmds, command(id))
 	}
 	return s.doInShards(ctx, cmds, shards)
 }
