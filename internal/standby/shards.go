@@ -13,11 +13,11 @@ func (all Shards) has(role Role) bool {
 // Role returns that of the cluster. The shards differ if a change was interrupted, or after a recovery.
 func (all Shards) Role() Role {
 	switch {
-	case all.has(Deposed):
+	case all.has(Deposed): // It has writes that must not be overwritten unasked.
 		return Deposed
-	case all.has(Promoting):
+	case all.has(Promoting): // Only promote may finish the opening.
 		return Promoting
-	case all.opened():
+	case all.opened(): // Clients may be writing, so no point is final, and none may be applied.
 		return Primary
 	case all.has(Demoted) && !all.has(Primary):
 		return Demoted

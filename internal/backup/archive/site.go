@@ -154,10 +154,10 @@ func (s *site) settle(ctx context.Context) error {
 	return nil
 }
 
-// closeRest closes the shards that are open although the cluster is not.
+// closeRest closes the shards that are open although the cluster is not: their group was down, or a recovery has lost them.
 func (s *site) closeRest(ctx context.Context) error {
 	role := s.Shards.Role()
-	if role != standby.Deposed || !s.Shards.AnyOpen() {
+	if role != standby.Deposed && role != standby.Standby || !s.Shards.AnyOpen() {
 		return nil
 	}
 	return s.change(ctx, s.Shards.Become(role), nil)

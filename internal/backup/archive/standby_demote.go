@@ -59,7 +59,9 @@ func (s *site) demote(ctx context.Context, discard bool) error {
 	switch role := s.Shards.Role(); {
 	case discard:
 		return s.change(ctx, s.Shards.Discard(), nil)
-	case role == standby.Standby, role == standby.Demoted && s.Followed:
+	case role == standby.Standby:
+		return s.closeRest(ctx)
+	case role == standby.Demoted && s.Followed:
 		return nil
 	case role == standby.Deposed:
 		return errDeposed

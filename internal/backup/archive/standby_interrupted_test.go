@@ -161,3 +161,17 @@ func TestDiscardClosesTheGroupsThatAnswer(t *testing.T) {
 		s.wantOpen(s.primary, 1, 3)
 	})
 }
+
+func TestLostShardOfAStandbyIsClosed(t *testing.T) {
+	for _, closer := range []func(*twoSites){
+		func(s *twoSites) { s.demote(s.standby, false) },
+		func(s *twoSites) { s.wantError(s.applyPoints(s.west), "no restore point") },
+	} {
+		withTwoSites(t, func(s *twoSites) {
+			s.standby.groups[2] = newSimCluster(s.standbyWorld, "new", 2).groups[2]
+			s.wantOpen(s.standby, 1, 3)
+			closer(s)
+			s.wantOpen(s.standby)
+		})
+	}
+}
