@@ -175,3 +175,29 @@ func TestLostShardOfAStandbyIsClosed(t *testing.T) {
 		})
 	}
 }
+
+func TestRepeatedPromotionReportsTheSame(t *testing.T) {
+	opens := func(next standby.Shards) bool { return !next.AnyClosed() }
+	for _, lost := range []bool{true, false} {
+		for opened := range 2 {
+			withTwoSites(t, func(s *twoSites) {
+				s.forced = lost
+				s.savePoints(s.east, 1)
+				if !lost {
+					must(s.t, s.saveFinal())
+				}
+				h, err := readHead(s.ctx, s.rig.mem)
+				must(s.t, err)
+				for _, reached := range []int{0, opened} {
+					interrupted, _ := s.cutShort(s.standby, reached, opens)
+					_, err := Promote(s.ctx, interrupted, lost)
+					s.wantError(err, errOutage.Error())
+				}
+				p, err := Promote(s.ctx, s.west, lost)
+				if err != nil || p.WritesLost != lost || !p.Point.Equal(h.newest.Time) {
+					s.t.Errorf("with %d shards open: %+v, %v; want the point of %v, and a loss: %v", opened, p, err, h.newest.Time, lost)
+				}
+			})
+		}
+	}
+}

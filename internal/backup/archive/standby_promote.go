@@ -56,6 +56,7 @@ type promoter struct {
 	force  bool
 	dest   *destination // nil until it is locked
 	newest Point
+	last   standby.Point // the newest with the old primary's writes; zero until noteLoss
 }
 
 func (p *promoter) promote(ctx context.Context) error {
@@ -87,10 +88,19 @@ func (p *promoter) promote(ctx context.Context) error {
 	if err := p.check(ctx, h); err != nil {
 		return err
 	}
+	if !p.Shards.HasWrites() || p.Shards.Role() == standby.Promoting {
+		if err := p.noteLoss(ctx, h); err != nil {
+			return err
+		}
+	}
 	if !p.Shards.HasWrites() {
 		if err := p.takeOver(ctx, h); err != nil {
 			return err
 		}
+	}
+	if own := p.Shards.Oldest(); own.Number < p.last.Number { // Damage has ended the applying.
+		p.Promotion.Point = pointTime(own)
+		p.WritesLost = true
 	}
 	// A follower whose lock was taken must not list a final point later.
 	if err := p.dest.claim(ctx, p.id()); err != nil {
@@ -127,11 +137,36 @@ func (p *promoter) check(ctx context.Context, h head) error {
 	return p.checkFits(h)
 }
 
+// noteLoss finds the old primary's last point, and whether it may have later writes. It skips the
+// handovers of promotions that were interrupted.
+func (p *promoter) noteLoss(ctx context.Context, h head) error {
+	if p.last.Number > 0 {
+		return nil
+	}
+	discarded := p.checkDiscard(h) != nil
+	last := h.newest
+	for !discarded && last.Cluster == p.id() && last.mayBeHandover() {
+		previous, err := readPoint(ctx, p.Storage, last.Previous)
+		if isDamage(err) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		last = previous
+	}
+	p.last = last.standbyPoint()
+	p.Promotion.Point = pointTime(p.last)
+	p.WritesLost = !last.Final || h.NeedsForce(p.id())
+	return nil
+}
+
+func (m *manifest) mayBeHandover() bool {
+	return !m.Final && !m.point().Full && len(m.Files) == 0 && len(m.Replaced) == 0
+}
+
 // takeOver makes the destination this cluster's, and the cluster equal to its newest point.
 func (p *promoter) takeOver(ctx context.Context, h head) error {
-	if h.NeedsForce(p.id()) || h.newest.Cluster != p.id() && !h.newest.Final || p.checkDiscard(h) != nil {
-		p.WritesLost = true
-	}
 	// The route refuses a login that cannot set users, before anything has changed.
 	if err := p.Post(ctx, backup.PathSettings, backup.SettingsRequest{}, new(backup.SettingsAnswer)); err != nil {
 		return err
@@ -149,14 +184,10 @@ func (p *promoter) takeOver(ctx context.Context, h head) error {
 	switch {
 	case isDamage(err) && p.force && p.Shards.Whole():
 		p.Warn(fmt.Sprintf("%v; the later points are left out", err))
-		p.WritesLost = true
 	case isDamage(err):
 		return fmt.Errorf("%w; --force opens at the last whole point if none is half applied, and --as-is in any case", err)
 	case err != nil:
 		return err
-	}
-	if own := p.Shards.Oldest(); p.Promotion.Point.IsZero() {
-		p.Promotion.Point = pointTime(own)
 	}
 	if err := p.setSettings(ctx); err != nil || !current {
 		return err // Without a handover, the next point is full.

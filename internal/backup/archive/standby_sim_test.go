@@ -304,7 +304,13 @@ func (w *standbyWorld) giveUpDemotion() {
 // loseThePrimary promotes by force while the primary runs on.
 func (w *standbyWorld) loseThePrimary() {
 	w.locked(func() { w.forced = true })
-	w.promote(w.standby, true)
+	w.insist("promote", w.standby, func(ctx context.Context, o Options) error {
+		p, err := Promote(ctx, o, true)
+		if err == nil && !p.WritesLost && !p.AlreadyOpen {
+			w.locked(func() { w.fail("SILENT", "a forced promotion reports no loss: %+v", p) })
+		}
+		return err
+	})
 	w.swap("forced promotions")
 	w.await("DEPOSED", "the old primary to close", func() bool {
 		states := w.standby.states()
