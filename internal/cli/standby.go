@@ -83,6 +83,9 @@ func (c *command) promote(ctx *ucli.Context) error {
 		if p.WritesLost {
 			text += "\nusers, caches and notifications were not set, and `shardkv backup follow` needs a new destination unless this cluster has saved the last point"
 		}
+		if !p.AlreadyOpen {
+			text += "\ndo not promote the other site: the destination does not show that this cluster is open, so even a promotion without --force may succeed"
+		}
 		return p, text, err
 	})
 }

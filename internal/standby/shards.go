@@ -178,7 +178,8 @@ func (o Owner) Knows(cluster string) bool {
 func (o Owner) NeedsForce(cluster string) bool { return o.Cluster != cluster && !o.Final }
 
 // Deposes says whether another cluster has taken the destination since this one last opened.
-// One that has opened without the destination has no such point there.
+// One that has opened without the destination stays open only if it had a point of its successor.
 func (o Owner) Deposes(cluster string, all Shards) bool {
-	return o.Cluster != cluster && o.Former[cluster] > all.Oldest().Time
+	last, former := o.Former[cluster]
+	return former && o.Cluster != cluster && last >= all.Oldest().Time
 }

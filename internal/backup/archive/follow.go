@@ -89,13 +89,15 @@ func (f *follower) pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// readRole precedes a cut. It finds out whether that is final, or must not be saved.
+// readRole precedes a cut, and a further attempt to list a final point. It finds out whether the point is final, or must not be saved.
 func (f *follower) readRole(ctx context.Context) error {
 	s, err := f.o.readSiteOrClose(ctx)
 	switch {
 	case err != nil:
 		return err
 	case !s.saves():
+		return errRoleChanged
+	case f.pending != nil && s.Shards.Role() != standby.Demoted: // The other site would trust the final point.
 		return errRoleChanged
 	}
 	f.demoted = nil
@@ -126,7 +128,7 @@ type follower struct {
 // save adds the next point. It first collects the results of a full copy and of pruning, which may
 // have found the present chain damaged.
 func (f *follower) save(ctx context.Context) (Point, error) {
-	if f.pending == nil {
+	if f.pending == nil || f.pending.manifest.Final {
 		if err := f.readRole(ctx); err != nil {
 			return Point{}, err
 		}

@@ -17,7 +17,7 @@ var errUnfollowed = errors.New("the cluster has keys, and no `backup follow` is 
 // Demote closes a cluster, and returns once it is a standby. It needs no Storage. The time is that
 // of the standby's point, or zero if it has none.
 func Demote(ctx context.Context, o Options, discard bool) (point time.Time, err error) {
-	done := sayIfSlow(o.note, "waiting for `backup follow` to save the final point; to open the cluster again, interrupt this and run `shardkv standby promote DEST`")
+	done := sayIfSlow(o.note, "waiting for `backup follow` to save the final point; to open the cluster again, interrupt this and run `shardkv standby promote DEST`, with --force if `backup follow` still holds DEST")
 	defer done()
 	for finished := false; !finished; {
 		err := o.withSite(ctx, func(s *site) error {

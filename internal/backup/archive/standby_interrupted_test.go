@@ -201,3 +201,45 @@ func TestRepeatedPromotionReportsTheSame(t *testing.T) {
 		}
 	}
 }
+
+func TestOpeningAsIsDropsAPendingFinalPoint(t *testing.T) {
+	withTwoSites(t, func(s *twoSites) {
+		s.savePoints(s.east, 1)
+		writer := s.markFinal(s.east)
+		defer writer.Close()
+		f := follower{Writer: writer, Schedule: Schedule{Every: time.Second, Keep: time.Hour}, chainStart: time.Now()}
+		down := true
+		s.rig.mem.refuses = func(name string, _ []byte) bool { return strings.HasPrefix(name, pointsDir) && down }
+		_, err := f.save(s.ctx)
+		s.wantError(err, "access denied")
+		_, err = PromoteAsIs(s.ctx, s.east)
+		must(s.t, err)
+		down = false
+		_, err = f.save(s.ctx)
+		s.wantError(err, errRoleChanged.Error())
+		_, err = Promote(s.ctx, s.west, false)
+		s.wantError(err, "no final point")
+	})
+}
+
+func TestOpeningAsIsKeepsTheDestinationOrEnds(t *testing.T) {
+	for _, overtaken := range []bool{false, true} {
+		withTwoSites(t, func(s *twoSites) {
+			s.forced = true
+			s.savePoints(s.east, 1)
+			must(s.t, s.saveFinal())
+			s.settleEast()
+			_, err := PromoteAsIs(s.ctx, s.east)
+			must(s.t, err)
+			if overtaken {
+				s.promote(s.standby, false)
+				defer s.startFollow(s.east)()
+				s.wantOpen(s.primary)
+				return
+			}
+			s.startFollow(s.east)()
+			_, err = Promote(s.ctx, s.west, false)
+			s.wantError(err, "no final point")
+		})
+	}
+}

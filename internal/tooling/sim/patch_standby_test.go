@@ -18,7 +18,7 @@ func TestPatchStandby(t *testing.T) {
 		{"a promotion leaves the settings out", archive + "standby_promote.go", "Exact: true", "Exact: false", "SETTINGS"},
 		{"the standby keeps its problem to itself", archive + "standby_follow.go", "text = err.Error()", "", "SILENT"},
 		{"any point is final", shards, "o.Cluster != cluster && !o.Final", "false", "TWO"},
-		{"a former owner stays open", shards, "o.Former[cluster] > all.Oldest().Time", "false", "DEPOSED"},
+		{"a former owner stays open", shards, "last >= all.Oldest().Time", "last < 0", "DEPOSED"},
 		{"a shard that is ahead keeps its point", shards, "s.Point = from", "if run.Reload { s.Point = from }", "EXPORT|REFUSED|STUCK"},
 		{"a promotion trusts the catalog", archive + "standby_promote.go", "listHead(ctx, p.Storage)", "readHead(ctx, p.Storage)", "STUCK"},
 		{"late records are applied", state, "s.follows() && s.Term == term", "s.follows()", "EXPORT|REFUSED"},
