@@ -248,6 +248,47 @@ func TestDeposedClusterClosesWithAGroupDown(t *testing.T) {
 	wantClosedToClients(t, lost)
 }
 
+func TestClosedClusterRepeatsTheRepliesOfOnce(t *testing.T) {
+	t.Parallel()
+	n := emptyNode(t, 8, 1, 2)
+	must(t, dial(t, n).FunctionLoad(t.Context(), "#!lua name=lib\nredis.register_function('incr', function(keys) return redis.call('incr', keys[1]) end)").Err())
+	repliesTo(t, n, "RPUSH list 2 1", "SET old v")
+	requests := []string{
+		"ONCE single # INCR a",
+		"ONCE script # EVAL return(redis.call('incr',KEYS[1])) 1 a",
+		"ONCE keyless # EVAL return(redis.call('incr','b')) 0",
+		"ONCE function # FCALL incr 1 a",
+		"ONCE wide # MSETNX c 1 d 2 e 3 f 4",
+		"ONCE rename # RENAME old new",
+		"ONCE sort # SORT list BY weight* STORE sorted",
+		"MULTI;INCR a;INCR b;INCR c;ONCE exec # EXEC",
+		"MULTI;FCALL incr 1 a;ONCE queued # EXEC",
+	}
+	send := func(request, number string) (reply any, err error) {
+		conn := &harness.Client{Addr: n.Client}
+		defer conn.Close()
+		for line := range strings.SplitSeq(strings.ReplaceAll(request, "#", number), ";") {
+			reply, _, err = conn.Do(strings.Fields(line)...)
+		}
+		return reply, err
+	}
+	first := map[string]string{}
+	for _, request := range requests {
+		reply, err := send(request, "1")
+		must(t, err)
+		first[request] = fmt.Sprint(reply)
+	}
+	wantStandby(t, n, 0, "is a standby", "demote", "--discard")
+	for _, request := range requests {
+		if reply, err := send(request, "1"); err != nil || fmt.Sprint(reply) != first[request] {
+			t.Errorf("%s is repeated with %v, %v; want %s", request, reply, err, first[request])
+		}
+		if reply, err := send(request, "2"); err == nil || !strings.HasPrefix(err.Error(), "READONLY") {
+			t.Errorf("%s is new, and gets %v, %v", request, reply, err)
+		}
+	}
+}
+
 func TestStandbyIsToldItsSettings(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()

@@ -179,8 +179,30 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 		ctx: ctx, keys: keys, shared: r.Shared, batchable: r.Batchable && !r.ReadOnly, readOnly: r.ReadOnly, noRetry: r.NoRetry, large: r.Large(),
 		watches: r.Watches, receipt: r.Receipt, body: body, contended: r.Contended, noTouch: r.NoTouch,
 	})
+	if errors.Is(err, txn.ErrStandby) {
+		reply, err = c.replay(ctx, r)
+	}
 	c.countRequest(r, err)
 	return reply, err
+}
+
+// replay runs a request that a closed shard has refused, and lets it read only its idempotency records.
+// So a repeated ONCE gets its stored reply, and its client does not run it again at the other site.
+func (c *Coordinator) replay(ctx context.Context, r Request) (kv.Reply, error) {
+	records := slices.DeleteFunc(slices.Concat(r.Keys, r.Shared), func(key kv.Key) bool { return !key.IsRecord() })
+	if len(records) == 0 {
+		return kv.Reply{}, txn.ErrStandby
+	}
+	body := func(ctx context.Context, tx *txn.Tx) (kv.Reply, error) {
+		tx.Guard(func(cmd kv.Command) error {
+			if cmd.Op != kv.OpGet || !cmd.AllKeys()[0].IsRecord() {
+				return txn.ErrStandby
+			}
+			return nil
+		})
+		return r.Body(ctx, tx)
+	}
+	return c.run(&job{ctx: ctx, keys: records, readOnly: true, noRetry: r.NoRetry, body: body})
 }
 
 // Watch begins to watch keys; see Session.
