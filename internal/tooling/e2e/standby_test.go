@@ -166,7 +166,7 @@ func TestStandbyTakesOver(t *testing.T) {
 	}
 	wantStandby(t, west, 0, "equals the point", "check", dir)
 	wantStandby(t, west, 1, "--force", "promote", dir)
-	wantBackup(t, west, 1, "left alone: READONLY", "restore", dir, "--at", "latest", "--match", "transfers")
+	wantBackup(t, west, 1, "shardkv: READONLY", "restore", dir, "--at", "latest", "--match", "transfers")
 
 	switchOver := func(from, to *harness.Node) {
 		start := time.Now()
