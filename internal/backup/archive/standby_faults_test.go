@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +21,43 @@ func (w *standbyWorld) deliverLate() {
 		deliver()
 	}
 	w.late = nil
+}
+
+// killable is the storage of a process, which cannot release its lease once it is killed.
+type killable struct {
+	*memStorage
+	life  context.Context
+	wrote func(name string) // may kill the process
+}
+
+func (s killable) lock(ctx context.Context, force bool) (lock, error) {
+	return acquireLease(ctx, s, force)
+}
+
+func (s killable) put(ctx context.Context, name string, data []byte) error {
+	if s.life.Err() != nil {
+		return errOutage
+	}
+	defer s.wrote(name)
+	return s.memStorage.put(ctx, name, data)
+}
+
+func (s killable) remove(ctx context.Context, name string) error { return s.put(ctx, name, nil) }
+
+// diesAfter says whether a process at a cluster dies after a write to the destination. That is
+// likelier during a change of roles, which has few writes.
+func (w *standbyWorld) diesAfter(c *simCluster, file string) (dies bool) {
+	w.locked(func() {
+		odds := 300
+		if c.states().AnyClosed() && !strings.HasPrefix(file, leasesDir) {
+			odds = 6
+		}
+		dies = w.faulty && w.IntN(odds) == 0
+		if dies && c.states().Role() == standby.Demoted && strings.HasPrefix(file, pointsDir) {
+			w.reached["final points without a catalog"]++
+		}
+	})
+	return dies
 }
 
 // disturb is one step of the clients and of the faults.

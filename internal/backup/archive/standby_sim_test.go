@@ -158,43 +158,6 @@ func (w *standbyWorld) run() {
 	w.damage()
 }
 
-// killable is the storage of a process, which cannot release its lease once it is killed.
-type killable struct {
-	*memStorage
-	life  context.Context
-	wrote func(name string) // may kill the process
-}
-
-func (s killable) lock(ctx context.Context, force bool) (lock, error) {
-	return acquireLease(ctx, s, force)
-}
-
-func (s killable) put(ctx context.Context, name string, data []byte) error {
-	if s.life.Err() != nil {
-		return errOutage
-	}
-	defer s.wrote(name)
-	return s.memStorage.put(ctx, name, data)
-}
-
-func (s killable) remove(ctx context.Context, name string) error { return s.put(ctx, name, nil) }
-
-// diesAfter says whether a process at a cluster dies after a write to the destination. That is
-// likelier during a change of roles, which has few writes.
-func (w *standbyWorld) diesAfter(c *simCluster, file string) (dies bool) {
-	w.locked(func() {
-		odds := 300
-		if c.states().AnyClosed() && !strings.HasPrefix(file, leasesDir) {
-			odds = 6
-		}
-		dies = w.faulty && w.IntN(odds) == 0
-		if dies && c.states().Role() == standby.Demoted && strings.HasPrefix(file, pointsDir) {
-			w.reached["final points without a catalog"]++
-		}
-	})
-	return dies
-}
-
 // process runs a command until it ends or is killed.
 func (w *standbyWorld) process(name string, c *simCluster, command func(context.Context, Options) error) error {
 	life, kill := context.WithCancel(w.ctx)
@@ -281,7 +244,12 @@ func (w *standbyWorld) swap(state string) {
 
 func (w *standbyWorld) switchOver() {
 	w.hold(w.primary) // Only the final point may keep this promotion from opening a second cluster.
-	_ = w.process("early promote", w.standby, promotion(false))
+	for range 20 {    // A kill must not hide that it would succeed.
+		err := w.process("early promote", w.standby, promotion(false))
+		if err == nil || strings.Contains(err.Error(), "no final point") {
+			break
+		}
+	}
 	w.hold(nil)
 	w.demote(w.primary, false)
 	wake.Sleep(w.ctx, time.Duration(w.intN(2)*w.intN(8))*time.Second)
