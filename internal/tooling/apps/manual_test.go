@@ -116,6 +116,7 @@ func TestManual(t *testing.T) {
 			t.Errorf("the manual has no commands in %q: rename or delete its scene", name)
 		}
 	}
+	t.Run("standby.md", followStandbyPage)
 }
 
 // startForManual starts the cluster, and the Redis that the examples copy from and to.

@@ -56,7 +56,7 @@ func wantGreeting(t *testing.T, client *redis.Client) {
 	}
 }
 
-// TestImage runs one node as the manual does, and then the command dev.
+// TestImage follows "Build the image" with a binary of its own, and then runs the command dev.
 func TestImage(t *testing.T) {
 	e := start(t, options{})
 	node := docker("run", "--detach", "--name", "node", "-e", "SHARDKV_NAME=node-1", "-v", "shardkv:/data", "-p", "127.0.0.1:7379:7379", "shardkv")
@@ -86,6 +86,7 @@ func TestImage(t *testing.T) {
 	e.wantCleanExit(t, "dev")
 }
 
+// TestCompose follows "Run three nodes with Compose".
 func TestCompose(t *testing.T) {
 	e := start(t, options{})
 	nodes := []string{"shardkv-node-1-1", "shardkv-node-2-1", "shardkv-node-3-1"}

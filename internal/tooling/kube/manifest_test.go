@@ -31,6 +31,7 @@ func startRelease(t *testing.T, machines int) (e *environment, a access, ws *wri
 	return e, a, ws
 }
 
+// TestManifestOverTheLastRelease follows "Run without Helm".
 func TestManifestOverTheLastRelease(t *testing.T) {
 	e, a, ws := startRelease(t, 4)
 	step(t, "apply", func() {
@@ -74,7 +75,7 @@ func TestManifestOverTheLastRelease(t *testing.T) {
 	})
 }
 
-// TestChartOverTheLastRelease follows the manual.
+// TestChartOverTheLastRelease follows the move to Helm in "Run without Helm".
 func TestChartOverTheLastRelease(t *testing.T) {
 	e, a, ws := startRelease(t, 3)
 	step(t, "move to Helm", func() {

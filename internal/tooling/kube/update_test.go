@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// TestUpdates follows "Run on Kubernetes", with an image that is loaded and not pushed.
 func TestUpdates(t *testing.T) {
 	e := start(t, options{machines: 4, gates: "PodTopologyLabelsAdmission=true"})
 	var a access

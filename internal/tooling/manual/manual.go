@@ -49,9 +49,6 @@ func Examples(dir string) ([]Example, error) {
 	}
 	var all []Example
 	for _, path := range paths {
-		if page := filepath.Base(path); page == "containers.md" || page == "standby.md" {
-			continue
-		}
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return nil, err
@@ -59,6 +56,25 @@ func Examples(dir string) ([]Example, error) {
 		all = append(all, parse(filepath.Base(path), string(text))...)
 	}
 	return all, nil
+}
+
+// Section returns the texts of the blocks below a heading, and fails unless there are so many.
+// That way a test that runs them one by one notices a new block.
+func Section(path, title string, blocks int) ([]string, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var texts []string
+	for _, e := range parse(filepath.Base(path), string(text)) {
+		if e.Heading == title {
+			texts = append(texts, e.Text)
+		}
+	}
+	if len(texts) != blocks {
+		return nil, fmt.Errorf("%s has %d blocks in %q, but its test runs %d", path, len(texts), title, blocks)
+	}
+	return texts, nil
 }
 
 var (
