@@ -76,9 +76,6 @@ func (c *Coordinator) RunSpanning(ctx context.Context, b WideBatch, caches kv.DB
 		c.CountRefusal(InSpanningBatch, reasonOf(refusal.Cause))
 		return nil, ErrNotWide
 	}
-	if errors.Is(err, txn.ErrStandby) { // A transaction can still repeat the reply of a ONCE.
-		return nil, ErrNotWide
-	}
 	c.outcomes.WithLabelValues(outcomeLabel(err)).Add(float64(max(b.Execs, 1)))
 	return replies, err
 }
