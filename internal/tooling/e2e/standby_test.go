@@ -289,6 +289,33 @@ func TestClosedClusterRepeatsTheRepliesOfOnce(t *testing.T) {
 	}
 }
 
+// A promotion opens the shards one by one, so the libraries may still be closed when a record's shard is open.
+func TestOnceDoesNotStoreTheRefusalOfAStandby(t *testing.T) {
+	t.Parallel()
+	const shards = 8
+	n := emptyNode(t, shards, 1)
+	client := dial(t, n)
+	must(t, client.FunctionLoad(t.Context(), "#!lua name=lib\nredis.register_function('incr', function(keys) return redis.call('incr', keys[1]) end)").Err())
+	var site backup.Site
+	must(t, n.Post(t.Context(), backup.PathRole, backup.RoleRequest{}, &site))
+	closing := backup.RoleRequest{Cluster: site.Cluster, Next: site.Shards.Discard()}
+	for _, state := range site.Shards {
+		closing.Terms = append(closing.Terms, state.Term)
+	}
+	open := shard.Of([]byte("a"), shards)
+	closing.Next[open] = site.Shards.Open()[open]
+	must(t, n.Post(t.Context(), backup.PathRole, closing, &site))
+
+	call := func() (int64, error) { return client.Do(t.Context(), "ONCE", "id", 1, "FCALL", "incr", 1, "a").Int64() }
+	if count, err := call(); err == nil || !strings.HasPrefix(err.Error(), "READONLY") {
+		t.Fatalf("before the promotion: %d, %v", count, err)
+	}
+	wantStandby(t, n, 0, "", "promote", "--as-is")
+	if count, err := call(); count != 1 {
+		t.Errorf("after the promotion: %d, %v", count, err)
+	}
+}
+
 func TestStandbyIsToldItsSettings(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
