@@ -97,7 +97,7 @@ func (f *follower) readRole(ctx context.Context) error {
 		return err
 	case !s.saves():
 		return errRoleChanged
-	case f.pending != nil && s.Shards.Role() != standby.Demoted: // The other site would trust the final point.
+	case f.pending != nil && !s.endsAt(&f.pending.manifest): // The other site would trust the final point.
 		return errRoleChanged
 	}
 	f.demoted = nil

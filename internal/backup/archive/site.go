@@ -154,10 +154,16 @@ func (s *site) settle(ctx context.Context) error {
 	return nil
 }
 
+// endsAt says whether the cluster has stayed closed since it recorded a final point.
+func (s *site) endsAt(final *manifest) bool {
+	return s.Shards.Role() == standby.Demoted && s.Shards.Final() == final.standbyPoint()
+}
+
 // closeRest closes the shards that are open although the cluster is not: their group was down, or a recovery has lost them.
 func (s *site) closeRest(ctx context.Context) error {
 	role := s.Shards.Role()
-	if role != standby.Deposed && role != standby.Standby || !s.Shards.AnyOpen() {
+	closed := role == standby.Deposed || role == standby.Standby
+	if !closed || !s.Shards.AnyOpen() {
 		return nil
 	}
 	return s.change(ctx, s.Shards.Become(role), nil)

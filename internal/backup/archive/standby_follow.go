@@ -182,9 +182,10 @@ func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
 	if err == nil {
 		err = s.closeRest(ctx)
 	}
-	switch role := s.Shards.Role(); {
-	case err != nil:
+	if err != nil {
 		return false, err
+	}
+	switch role := s.Shards.Role(); {
 	case s.saves():
 		return false, errRoleChanged
 	case role == standby.Promoting:

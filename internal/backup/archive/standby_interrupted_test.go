@@ -203,23 +203,30 @@ func TestRepeatedPromotionReportsTheSame(t *testing.T) {
 }
 
 func TestOpeningAsIsDropsAPendingFinalPoint(t *testing.T) {
-	withTwoSites(t, func(s *twoSites) {
-		s.savePoints(s.east, 1)
-		writer := s.markFinal(s.east)
-		defer writer.Close()
-		f := follower{Writer: writer, Schedule: Schedule{Every: time.Second, Keep: time.Hour}, chainStart: time.Now()}
-		down := true
-		s.rig.mem.refuses = func(name string, _ []byte) bool { return strings.HasPrefix(name, pointsDir) && down }
-		_, err := f.save(s.ctx)
-		s.wantError(err, "access denied")
-		_, err = PromoteAsIs(s.ctx, s.east)
-		must(s.t, err)
-		down = false
-		_, err = f.save(s.ctx)
-		s.wantError(err, errRoleChanged.Error())
-		_, err = Promote(s.ctx, s.west, false)
-		s.wantError(err, "no final point")
-	})
+	for _, demotesAgain := range []bool{false, true} {
+		withTwoSites(t, func(s *twoSites) {
+			s.savePoints(s.east, 1)
+			writer := s.markFinal(s.east)
+			defer writer.Close()
+			f := follower{Writer: writer, Schedule: Schedule{Every: time.Second, Keep: time.Hour}, chainStart: time.Now()}
+			down := true
+			s.rig.mem.refuses = func(name string, _ []byte) bool { return strings.HasPrefix(name, pointsDir) && down }
+			_, err := f.save(s.ctx)
+			s.wantError(err, "access denied")
+			_, err = PromoteAsIs(s.ctx, s.east)
+			must(s.t, err)
+			if demotesAgain {
+				site, err := s.east.readSite(s.ctx)
+				must(s.t, err)
+				must(s.t, site.change(s.ctx, site.Shards.Demote(standby.Point{}), nil))
+			}
+			down = false
+			_, err = f.save(s.ctx)
+			s.wantError(err, errRoleChanged.Error())
+			_, err = Promote(s.ctx, s.west, false)
+			s.wantError(err, "no final point")
+		})
+	}
 }
 
 func TestOpeningAsIsKeepsTheDestinationOrEnds(t *testing.T) {
