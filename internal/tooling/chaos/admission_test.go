@@ -22,6 +22,8 @@ import (
 const (
 	calmClients = 100
 	busyClients = 7000 // at most; the requests grow until so many suffice
+	// The requests of all clients wait in this host's sockets. With much more, Linux drops their packets (tcp_mem).
+	maxQueuedBytes = 1280 << 20
 	// newKey in a request stands for digits that differ each time it is sent.
 	newKey = "############"
 )
@@ -75,6 +77,8 @@ func (w queuedWork) variant(name string, across, gateway bool) queuedWork {
 	return queuedWork{name: w.name + "/" + name, across: across, gateway: gateway, size: w.size, send: w.send}
 }
 
+func (w queuedWork) longValues() bool { return strings.HasPrefix(w.name, "SET/") }
+
 // TestQueuedWork gives a node with six groups as many clients as it serves in 4 s.
 func TestQueuedWork(t *testing.T) {
 	for _, w := range queuedWorks() {
@@ -126,7 +130,7 @@ type queuedWorkResult struct {
 func (r queuedWorkResult) calmRate() float64 { return (r.calm.rate + r.later.rate) / 2 }
 
 func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkResult) {
-	n, tags := startSixGroups(t, w.gateway)
+	n, tags := w.startSixGroups(t)
 	loaded := tags[1]
 	if w.across {
 		loaded = nil
@@ -143,7 +147,7 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 			return fmt.Sprintf("%s%s:%d", loaded[i%len(loaded)], newKey, i-client)
 		})
 	}
-	load := &crowd{t: t, node: n, awaitsReplies: strings.HasPrefix(w.name, "SET/")}
+	load := &crowd{t: t, node: n, awaitsReplies: w.longValues()}
 	for {
 		hangUp := load.join(calmClients, request)
 		load.watch(time.Second)
@@ -159,7 +163,7 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 
 	other := &crowd{t: t, node: n}
 	defer other.join(1, func(int) [][]string { return [][]string{{"SET", tags[6][0], "value"}, {"GET", tags[6][0]}} })()
-	clients := int(r.calm.rate * queued.Seconds())
+	clients := min(int(r.calm.rate*queued.Seconds()), maxQueuedBytes/len(newTemplate(request(0)).text))
 	hangUp := load.join(clients-calmClients, request)
 	var watching sync.WaitGroup
 	watching.Go(func() { r.bystander = other.watch(4 * queued) })
@@ -171,16 +175,20 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 	load.watch(2 * time.Second)
 	r.after = load.watch(5 * time.Second)
 	r.later = load.watch(5 * time.Second)
-	t.Logf("size %d; calm: %v; %d clients: %v; bystander: %.1f/s; after: %v; later: %.0f/s", w.size, r.calm, clients, r.busy, r.bystander.rate, r.after, r.later.rate)
+	t.Logf("size %d; calm: %v; %d clients queue %.1f s: %v; bystander: %.1f/s; after: %v; later: %.0f/s",
+		w.size, r.calm, clients, float64(clients)/r.calm.rate, r.busy, r.bystander.rate, r.after, r.later.rate)
 	return r
 }
 
 // startSixGroups returns the node for clients, and hash tags of the shards of each group.
-func startSixGroups(t testing.TB, gateway bool) (*harness.Node, map[int][]string) {
+func (w queuedWork) startSixGroups(t testing.TB) (*harness.Node, map[int][]string) {
 	const shards = 96
 	settings := harness.Settings{Name: "queued", Shards: shards, CtrlerReplicas: 1, GroupReplicas: 1}
 	specs := []harness.Spec{{Name: "a", Ctrler: true, Groups: []int{1, 2, 3, 4, 5, 6}}}
-	if gateway {
+	if w.longValues() {
+		specs[0].Env = []string{"GOMAXPROCS=1"} // so that its seconds of work fit maxQueuedBytes
+	}
+	if w.gateway {
 		specs = append(specs, harness.Spec{Name: "b"})
 	}
 	c, err := harness.New(t.TempDir(), settings, specs...)
