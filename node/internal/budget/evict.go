@@ -17,12 +17,10 @@ const (
 // evict takes a lease out of the pool. Its memory counts as free at once, since closing
 // its connection frees it.
 func (p *Pool) evict(l *Lease) {
-	p.waiters = slices.DeleteFunc(p.waiters, func(w *waiter) bool {
-		if w.lease == l {
-			close(w.done)
-		}
-		return w.lease == l
-	})
+	for w := p.waiters.of(l); w != nil; w = p.waiters.of(l) {
+		p.waiters.remove(w)
+		close(w.done)
+	}
 	l.evicted = true
 	p.add(l, 0)
 }
@@ -57,14 +55,14 @@ func (p *Pool) startSweeper() {
 // sweep evicts stalled clients, the largest first, while they are the reason that others
 // wait. A few idle holders, such as subscribers, are no such reason.
 func (p *Pool) sweep() (victims []*Lease) {
-	if len(p.waiters) == 0 && !p.short {
+	if p.waiters.len() == 0 && !p.short {
 		p.sweeper = nil
 		return nil
 	}
 	p.sweeper.Reset(sweepEvery)
 	p.short = false
 	tolerated := stallAfter
-	if len(p.waiters) == 0 {
+	if p.waiters.len() == 0 {
 		tolerated = longStall
 	}
 	var stalled []*Lease

@@ -1,8 +1,6 @@
 package budget
 
 import (
-	"cmp"
-	"slices"
 	"sync"
 	"time"
 )
@@ -28,18 +26,11 @@ type Pool struct {
 	holders   map[*Lease]struct{} // those that are counted and have a client
 	overdrawn *Lease              // grows outside the limit
 	tickets   uint64
-	waiters   []*waiter   // oldest lease first
+	waiters   waiters
 	short     bool        // a TryKeep has failed since the last sweep
 	sweeper   *time.Timer // runs while there are waiters, or the pool is short
 	waits     int64
 	refusals  int64
-}
-
-type waiter struct {
-	lease   *Lease
-	bytes   int64
-	done    chan struct{}
-	granted bool
 }
 
 // NewPool returns a pool of so many bytes. name is its key under [memory].
@@ -54,7 +45,7 @@ type Stats struct{ Limit, Used, Waiting, Waits, Refusals int64 }
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Stats{p.limit, p.used, int64(len(p.waiters)), p.waits, p.refusals}
+	return Stats{p.limit, p.used, int64(p.waiters.len()), p.waits, p.refusals}
 }
 
 // change runs f under the lock, serves the waiters, and evicts the leases that f returns.
@@ -84,9 +75,8 @@ func (p *Pool) request(l *Lease, n int64, patient bool) (*waiter, error) {
 		return nil, nil
 	}
 	p.stamp(l)
-	w := &waiter{lease: l, bytes: n, done: make(chan struct{})}
-	at, _ := slices.BinarySearchFunc(p.waiters, l.ticket+1, func(w *waiter, t uint64) int { return cmp.Compare(w.lease.ticket, t) })
-	p.waiters = slices.Insert(p.waiters, at, w)
+	w := &waiter{lease: l, bytes: n, small: l.Held()+n <= smallLease, done: make(chan struct{})}
+	p.waiters.add(w)
 	if p.serve(); w.granted {
 		return nil, nil
 	}
@@ -111,7 +101,7 @@ func (p *Pool) withdraw(w *waiter) error {
 	if w.granted {
 		return nil
 	}
-	p.waiters = slices.DeleteFunc(p.waiters, func(other *waiter) bool { return other == w })
+	p.waiters.remove(w)
 	p.refusals++
 	p.add(w.lease, 0)
 	p.serve()
@@ -144,7 +134,7 @@ func (p *Pool) largePart(counted int64) int64 {
 // begins small, so under a flood of large requests the newcomers would otherwise fill the pool,
 // and only the overdrawn one would run.
 func (p *Pool) reserved() int64 {
-	if len(p.waiters) == 0 || p.waiters[0].isSmall() {
+	if w := p.waiters.oldest(); w == nil || w.small {
 		return 0
 	}
 	held := p.large
@@ -154,17 +144,14 @@ func (p *Pool) reserved() int64 {
 	return max(p.limit/8-held, 0)
 }
 
-// fitsOldest says whether there is room for the first waiter.
-func (p *Pool) fitsOldest() bool {
-	w := p.waiters[0]
+// fitsOldest says whether there is room for the oldest waiter.
+func (p *Pool) fitsOldest(w *waiter) bool {
 	total := p.shared() + w.bytes
 	return total <= p.largeLimit() || total <= p.smallLimit() && w.bytes <= p.reserved()
 }
 
 // fitsAhead says whether there is room for a lease that goes ahead of the large ones.
 func (p *Pool) fitsAhead(n int64) bool { return p.shared()+n <= p.smallLimit()-p.reserved() }
-
-func (w *waiter) isSmall() bool { return w.lease.Held()+w.bytes <= smallLease }
 
 // admits says whether a lease may grow without joining the queue.
 func (p *Pool) admits(l *Lease, n int64) bool {
@@ -177,43 +164,38 @@ func (p *Pool) admits(l *Lease, n int64) bool {
 		return false
 	case l == p.overdrawn:
 		return true
-	case l.Held()+n <= ahead && p.fitsAhead(n) && !slices.ContainsFunc(p.waiters, (*waiter).isSmall):
+	case l.Held()+n <= ahead && p.fitsAhead(n) && len(p.waiters.small) == 0:
 		return true
 	}
-	oldest := len(p.waiters) == 0 || l.ticket != 0 && l.ticket <= p.waiters[0].lease.ticket
+	first := p.waiters.oldest()
+	oldest := first == nil || l.ticket != 0 && l.ticket <= first.lease.ticket
 	return oldest && p.shared()+n <= p.largeLimit()
 }
 
 // serve grants what the oldest waiters ask for, up to the first that must go on waiting.
 func (p *Pool) serve() {
-	for len(p.waiters) > 0 {
-		w := p.waiters[0]
-		if w.lease != p.overdrawn && !p.fitsOldest() {
+	for p.waiters.len() > 0 {
+		w := p.waiters.oldest()
+		if w.lease != p.overdrawn && !p.fitsOldest(w) {
 			if p.overdrawn != nil || p.used-w.lease.counted > p.limit {
 				p.serveSmall()
 				return
 			}
 			p.overdrawn = w.lease
 		}
-		p.waiters[0], p.waiters = nil, p.waiters[1:]
 		p.grant(w)
 	}
 }
 
 // serveSmall grants what small leases wait for, in order, ahead of large ones.
 func (p *Pool) serveSmall() {
-	for {
-		i := slices.IndexFunc(p.waiters, (*waiter).isSmall)
-		if i < 0 || !p.fitsAhead(p.waiters[i].bytes) {
-			return
-		}
-		w := p.waiters[i]
-		p.waiters = slices.Delete(p.waiters, i, i+1)
-		p.grant(w)
+	for len(p.waiters.small) > 0 && p.fitsAhead(p.waiters.small[0].bytes) {
+		p.grant(p.waiters.small[0])
 	}
 }
 
 func (p *Pool) grant(w *waiter) {
+	p.waiters.remove(w)
 	p.add(w.lease, w.bytes)
 	w.granted = true
 	close(w.done)
@@ -253,8 +235,7 @@ func (p *Pool) requeue(l *Lease) {
 	if p.overdrawn == l {
 		p.overdrawn = nil
 	}
-	_, waits := slices.BinarySearchFunc(p.waiters, l.ticket, func(w *waiter, t uint64) int { return cmp.Compare(w.lease.ticket, t) })
-	if !waits {
+	if p.waiters.of(l) == nil {
 		l.ticket = 0
 	}
 }
