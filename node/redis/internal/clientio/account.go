@@ -14,6 +14,10 @@ import (
 // stalled. Otherwise a trickle of commands could keep others waiting for ever.
 const queueProgress = 16 << 10
 
+// queueAhead is what a transaction takes for its next commands when it must wait for memory.
+// Otherwise thousands of them would take turns, one command at a time.
+const queueAhead = 16 << 10
+
 // Most clients send a whole transaction before they read its first reply. The replies to
 // the commands of a largeQueue fill the socket, and take a queueShare of its memory at most.
 const (
@@ -34,6 +38,7 @@ type Account struct {
 	commands atomic.Int64 // between MULTI and EXEC; -1 outside
 	queued   atomic.Int64 // bytes between MULTI and EXEC
 	dequeued int64        // and of those that have ended in this batch
+	spare    int64        // taken for the open MULTI, and not yet used
 	marked   int64        // queued at the last progress of the input
 
 	// Times are those of Pool.now.
@@ -85,17 +90,23 @@ func (a *Account) Queued() (commands, bytes int64) { return a.commands.Load(), a
 // Queue takes memory for a command of a MULTI. While it waits, the client's further commands
 // stay in the socket. It returns false if the connection ends.
 func (a *Account) Queue(n int64) bool {
-	ok := a.buffers.TryGrow(n) || a.Grow(n, true)
-	if ok {
-		a.queued.Add(n)
-		a.commands.Add(1)
+	more := max(n-a.spare, 0)
+	if !a.buffers.TryGrow(more) {
+		more += queueAhead
+		if !a.Grow(more, true) {
+			return false
+		}
 	}
-	return ok
+	a.spare += more - n
+	a.queued.Add(n)
+	a.commands.Add(1)
+	return true
 }
 
 // Dequeue ends a MULTI. Its memory is given back with the batch, in which it is executed.
 func (a *Account) Dequeue() {
-	a.dequeued += a.queued.Swap(0)
+	a.dequeued += a.queued.Swap(0) + a.spare
+	a.spare = 0
 	a.marked = 0
 	a.commands.Store(-1)
 }
