@@ -46,7 +46,7 @@ func run() error {
 		return err
 	}
 	if *oldProgram == "" {
-		dir, err := harness.Released(harness.SixthRelease)
+		dir, err := harness.Released(harness.SeventhRelease)
 		if err != nil {
 			return err
 		}
