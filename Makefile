@@ -1,5 +1,5 @@
 FUZZTIME ?= 10s
-SEEDS ?= 100000
+SEEDS ?= 50x
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64
 DIST ?= dist
 RTT ?= 0s
@@ -96,7 +96,7 @@ fuzz: ## every fuzz test for FUZZTIME
 		grep -qE '^(ok\s|    context deadline exceeded$$)' "$$log" || status=1; \
 	done; \
 	exit $$status
-sim: ## the simulators, with SEEDS worlds each
+sim: ## the simulators, with SEEDS worlds each; 50x is 50 times those of test-long
 	SHARDKV_SIM_SEEDS=$(SEEDS) go test -count=1 -timeout 4h ./internal/tooling/sim/... ./ctrler/promise
 mutants: ## plant bugs as patches, which the simulators must catch
 	go test -tags mutants -count=1 -timeout 1h -run Patch ./internal/tooling/sim

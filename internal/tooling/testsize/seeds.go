@@ -4,6 +4,7 @@ import (
 	"iter"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -14,6 +15,7 @@ type Seeds struct {
 }
 
 // SimSeeds returns the seeds of the form that runs, or as many as SHARDKV_SIM_SEEDS says.
+// That is a number, or a multiple of the long form such as "5x", since some worlds take a hundred times as long as others.
 // The short form goes on into the seeds of the long one until it has reached every state,
 // so it needs no list of lucky seeds, which any change to a protocol would outdate.
 func SimSeeds(t testing.TB, short, long int) Seeds {
@@ -22,9 +24,13 @@ func SimSeeds(t testing.TB, short, long int) Seeds {
 	if text == "" {
 		return Seeds{Least: Pick(short, long), Most: long}
 	}
-	n, err := strconv.Atoi(text)
+	digits, isMultiple := strings.CutSuffix(text, "x")
+	n, err := strconv.Atoi(digits)
 	if err != nil {
 		t.Fatalf("SHARDKV_SIM_SEEDS: %v", err)
+	}
+	if isMultiple {
+		n *= long
 	}
 	return Seeds{Least: n, Most: n}
 }
