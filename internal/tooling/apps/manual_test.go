@@ -68,7 +68,6 @@ var scenes = map[string]scene{
 
 // placeholders replaces what readers fill in. The other names and addresses are real in the test's network.
 var placeholders = strings.NewReplacer(
-	"host-a --wait", "host-1 --wait",
 	" /backups/", " /run/backups/",
 	"2026-03-01T14:03:00.250Z", "latest",
 	"REDISCLI_AUTH=PASSWORD", "REDISCLI_AUTH=$admin_password",

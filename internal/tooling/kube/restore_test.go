@@ -15,7 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// TestRestoreOnOneMachine follows "Restore after the loss of all volumes".
+// TestRestoreOnOneMachine follows "Restore after the loss of all nodes' volumes".
 func TestRestoreOnOneMachine(t *testing.T) {
 	e := start(t, options{machines: 1})
 	var a access
