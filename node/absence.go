@@ -19,6 +19,10 @@ func (n *Node) openAbsence(context.Context) error {
 	n.absence = absence.New(absence.Config{
 		Net: n.trans, Heard: n.trans.Heard, Others: n.witnesses, Alone: n.votesAloneEverywhere, Replaced: n.closeOutdated,
 		CanAsk: func() bool { return n.trans.Version() >= version.AbsenceChecks },
+		Ping: func(ctx context.Context, node string) error {
+			_, err := n.peers.Vitals(ctx, node)
+			return err
+		},
 	})
 	return nil
 }

@@ -44,13 +44,15 @@ const (
 // wentOnCall has the milliseconds for which the caller has been absent.
 var wentOnCall = peercall.New(transport.KindWentOn, peercall.Uvarint, peercall.Bool)
 
-// Config connects a Monitor to its node. No function may block.
+// Config connects a Monitor to its node. No function but Ping may block.
 type Config struct {
 	Net peercall.Network
 	// Heard says whether anything has come from another node since the last call.
 	Heard func() bool
 	// Others returns the ids of some nodes to ask.
 	Others func() []string
+	// Ping waits for any answer of a node, at every cluster version.
+	Ping func(ctx context.Context, node string) error
 	// CanAsk is false below cluster version 8.
 	CanAsk func() bool
 	// Alone says whether this node is the only voter of every group, so that no other can replace it.
@@ -124,8 +126,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			silence = 0
 		}
 		if silence == silentAfter-tickEvery {
-			// An idle gateway may talk to only one node, which may be the one that has stalled. Any answer is heard.
-			probes.Go(func() { m.ask(ctx, 0) })
+			probes.Go(func() { m.pingOthers(ctx) })
 		}
 		if paused := !m.awake(); joined && (paused || silence >= silentAfter) {
 			now = m.awaitReturn(ctx, paused)
@@ -137,6 +138,15 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 		m.stayAwake(now + awayAfter)
 	}
+}
+
+// pingOthers gives Heard something to hear. An idle gateway may talk to only one node, which may be the one that has stalled.
+func (m *Monitor) pingOthers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	peercall.Gather(ctx, m.cfg.Others(), func(ctx context.Context, node string) (peercall.None, error) {
+		return peercall.None{}, m.cfg.Ping(ctx, node)
+	})
 }
 
 func (m *Monitor) stayAwake(until time.Duration) {

@@ -52,6 +52,7 @@ func newWorld(t *testing.T, nodes string, canAsk bool) *world {
 				}
 				return others
 			},
+			Ping:   func(context.Context, string) error { return nil }, // Heard needs no traffic here.
 			CanAsk: func() bool { return canAsk },
 			Alone:  func() bool { return len(others) == 0 },
 			Replaced: func(time.Time) {
@@ -162,25 +163,35 @@ func TestWhoIsReplaced(t *testing.T) {
 }
 
 // If this fails, an idle gateway closes its connections when the one node that it polls stalls.
-func TestIdleGatewayAsksOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		network := new(calltest.Network)
-		var heard atomic.Bool
-		heard.Store(true)
-		network.Inject(func(_, _ string) calltest.Fault {
+func TestIdleGatewayPingsOthers(t *testing.T) {
+	for _, canAsk := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var heard atomic.Bool
 			heard.Store(true)
-			return calltest.None
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var m *Monitor
+			m = New(Config{
+				Net: new(calltest.Network).Port("gateway"),
+				Heard: func() bool {
+					if !m.Present() {
+						t.Errorf("the gateway counts as absent, with canAsk %v", canAsk)
+						cancel()
+					}
+					return heard.Swap(false)
+				},
+				Others: func() []string { return []string{"storage"} },
+				Ping: func(context.Context, string) error {
+					heard.Store(true)
+					return nil
+				},
+				CanAsk:   func() bool { return canAsk },
+				Alone:    func() bool { return false },
+				Replaced: func(time.Time) { t.Error("the gateway closes its connections") },
+			})
+			m.Run(ctx)
 		})
-		yes, no := func() bool { return true }, func() bool { return false }
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		go New(Config{Net: network.Port("storage"), Heard: yes, Alone: no}).Run(ctx)
-		New(Config{
-			Net: network.Port("gateway"), Heard: func() bool { return heard.Swap(false) }, CanAsk: yes, Alone: no,
-			Others:   func() []string { return []string{"storage"} },
-			Replaced: func(time.Time) { t.Error("the gateway closes its connections") },
-		}).Run(ctx)
-	})
+	}
 }
 
 // If this fails, the only storage node tells its gateway that it has gone on, although it has heard nobody.
