@@ -102,6 +102,9 @@ func TestOKToStop(t *testing.T) {
 	wantStop(t, a, 0, "may stop", third.Name, "--wait")
 	must(t, b.Kill())
 	wantStop(t, a, 0, "reaches no majority of the ctrler", a.Name, "--wait")
+
+	// It would see the same if it were cut off from the other two.
+	wantStop(t, a, 3, "ask "+b.Name+" itself", b.Name)
 }
 
 var closedConnection = regexp.MustCompile(`EOF|connection refused|connection reset|broken pipe`)

@@ -106,6 +106,7 @@ func (a *Service) tryPermit(ctx context.Context, name string) (answer adminapi.S
 	stores := a.version() >= version.StopPermits
 	held, readErr := askCtrler(ctx, a, readPermitsCall, peercall.None{})
 	seen, ctrlerRuns := a.survey(ctx, held.Now)
+	isolated := !ctrlerRuns && (readErr != nil || !stores)
 	next, refusal := held.Table.Decide(name, seen)
 	answer = adminapi.Stop{Node: name}
 	switch {
@@ -120,7 +121,10 @@ func (a *Service) tryPermit(ctx context.Context, name string) (answer adminapi.S
 	case refusal != nil:
 		answer.Reason = refusal.Reason
 		answer.Permanent = refusal.Permanent
-	case !ctrlerRuns && (readErr != nil || !stores):
+	case isolated && name != a.cfg.Name:
+		// The nodes that seem down may be a working majority that needs the named one.
+		answer.Reason = fmt.Sprintf("%s reaches no majority of the ctrler, and may be cut off: ask %s itself, or just stop it if it is down", a.cfg.Name, name)
+	case isolated:
 		answer.OK = true
 		answer.Warnings = []string{"this is only a check, and gives no permit: " + a.cfg.Name + " reaches no majority of the ctrler"}
 	case !stores:
