@@ -56,11 +56,13 @@ func TestOneWayCuts(t *testing.T) {
 }
 
 // TestCutOffFromALeavingGroup breaks the link between the leaders of two groups. One group then
-// leaves the config, but cannot hand its shards over. Clients must be led to the third node alone.
+// leaves the config, but takes 40 s to hand its last shard over. Clients must be led to the third node alone.
 func TestCutOffFromALeavingGroup(t *testing.T) {
 	t.Parallel()
-	// If only one group remained, its leadership would move to the third node and end the stall.
-	s := newSmall(t, "", harness.Three(1, 2, 3))
+	// If only one group remained, its leadership would move to the third node and end the fault.
+	s := newSmall(t, "", threeWith("[migration]\npull_rate = \"64KiB/s\"\n", 1, 2, 3))
+	last := s.homed(1, firstSeed(t), 40*64<<10)
+	must(t, last.write(s.members))
 	var donor, recipient, third *member
 	must(t, harness.Await(balanceBound, func(ctx context.Context) error {
 		donor = s.leaderNow(ctx, 1)
@@ -80,19 +82,21 @@ func TestCutOffFromALeavingGroup(t *testing.T) {
 	if out, errs, status := third.view().CLI(cutBound, "group", "leave", "1"); status != 0 {
 		t.Fatalf("group leave: exit status %d: %s%s", status, errs, out)
 	}
-	must(t, harness.Await(cutBound, func(ctx context.Context) error {
-		st, err := recipient.view().Status(ctx)
+	copying := func(ctx context.Context) error {
+		st, err := third.view().Status(ctx)
 		if err != nil {
 			return err
 		}
-		for _, g := range st.Groups {
-			if g.GID == 2 && g.States.Pulling > 0 {
+		for _, m := range st.Migrations {
+			if int(m.Shard) == last.shard() && m.Phase == "copy" {
 				return nil
 			}
 		}
-		return errors.New("group 2 pulls no shard")
-	}))
+		return fmt.Errorf("shard %d is not being copied: %+v", last.shard(), st.Migrations)
+	}
+	must(t, harness.Await(cutBound, copying))
 	must(t, n.awaitLed(t.Context()))
+	must(t, copying(t.Context())) // Otherwise the clients may have been led there only after the move.
 
 	must(t, s.net.Heal())
 	must(t, harness.Await(votersBound, s.serving))
