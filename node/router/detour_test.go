@@ -82,3 +82,24 @@ func TestDetourWithoutTheOwner(t *testing.T) {
 		})
 	}
 }
+
+// While other shards move, a shard of a group that is down is looked for at their donors.
+// The reply must not blame the donor that was asked last.
+func TestDeadOwnerIsNamedDuringOtherMoves(t *testing.T) {
+	for _, line := range []string{"GET " + key(1, "k"), "INCR " + key(1, "k")} {
+		for _, donors := range [][]shard.GID{{1}, {1, 3}, {1, 3, 4}, {1, 3, 4, 5}} {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFake()
+				f.leaders = map[shard.GID]string{1: "n1", 3: "n3", 4: "n4", 5: "n5"}
+				f.donors = donors
+				r := open(t, f, nil)
+				defer end(t, r)
+				c := r.Conn()
+				for range 5 {
+					expect(t, do(t, c, line), "-CLUSTERDOWN group 2 has no leader that this node knows")
+					c.EndPipeline()
+				}
+			})
+		}
+	}
+}

@@ -198,7 +198,12 @@ func (s *leaderSession) classify(ctx context.Context, err error) Cause {
 // whatever kept the request from it at first. So is one that answers only polls, for longer than
 // a frozen one would seem to.
 func (d *Dispatcher) Explain(why Reason, s shard.ID) Reason {
-	if why.Cause != Late && why.Cause != NoLeader && why.Cause != Unreachable {
+	notReached := why.Cause == Late || why.Cause == NoLeader || why.Cause == Unreachable
+	owner := d.Owner(s)
+	if (notReached || why.Cause == NotOwned) && d.searches(s) && d.Leaderless(owner) {
+		return Reason{NoLeader, owner, s} // The other groups were only asked whether they still serve it.
+	}
+	if !notReached {
 		return why
 	}
 	gid := d.Serving(s)

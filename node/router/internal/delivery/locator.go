@@ -103,6 +103,13 @@ func (l *Locator) Serving(s shard.ID) shard.GID {
 	return owner
 }
 
+// searches says whether a shard that has an owner is being looked for.
+func (l *Locator) searches(s shard.ID) bool {
+	owner := l.Owner(s)
+	d := l.detours[s].Load()
+	return owner != 0 && d != nil && !d.found && l.applies(d, owner)
+}
+
 // applies says whether a detour is worth following. A shard may wait for its move for hours, and
 // through any number of configs, so a donor that has served it is asked until it refuses.
 func (l *Locator) applies(d *detour, owner shard.GID) bool {
