@@ -156,16 +156,20 @@ func TestPipelineBesideAGroupThatIsDown(t *testing.T) {
 			return g != nil && g.States()[migrate.Serving] > 0 && slices.Contains(hasty.peers.Config().Owners, 3) && hasty.allServing(t.Context())
 		})
 		a, b, down := keyOfGroup(hasty, 1, "a"), keyOfGroup(hasty, 2, "b"), keyOfGroup(hasty, 3, "down")
+		// A script may be answered before its locks are released. A command that meets one gets no new
+		// time after a wait for the lost group, so the INCR beside that wait has a key of its own.
+		free := keyOfGroup(hasty, 1, "free")
 		if err := lost.Close(); err != nil {
 			t.Fatal(err)
 		}
 		both := fmt.Sprint(incrBoth, " ", a, " ", b)
-		got := pipeline(t, hasty, 1, strings.Join([]string{both, "GET " + down, both, "HSET " + down + " f v", "INCR " + a, "LPUSH queue job", both}, ";"))
+		got := pipeline(t, hasty, 1, strings.Join([]string{both, "GET " + down, both, "HSET " + down + " f v", "INCR " + free, "LPUSH queue job", both}, ";"))
 		for i := range got {
 			got[i] = strings.Replace(got[i], "CLUSTERDOWN", "TRYAGAIN", 1) // either, by how soon the node learns of the loss
 		}
-		if want := "[1 1];-TRYAGAIN;[2 2];-TRYAGAIN;3;-TRYAGAIN;-TRYAGAIN"; strings.Join(got, ";") != want {
+		if want := "[1 1];-TRYAGAIN;[2 2];-TRYAGAIN;1;-TRYAGAIN;-TRYAGAIN"; strings.Join(got, ";") != want {
 			t.Errorf("%s, want %s", got, want)
 		}
+		wantPipeline(t, hasty, 1, fmt.Sprint("INCR ", a, ";INCR ", b, ";GET ", free), "3;3;1")
 	})
 }
