@@ -199,3 +199,41 @@ func TestSilentGroupRefusesNobody(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, a few hundred huge requests shut out everybody's GETs.
+func TestLightRequestsPassHeavyOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cost, length = 100 * time.Millisecond, time.Minute
+		heavy := &crowd{c: New(timeout), serve: inTurn(cost)}
+		var wg sync.WaitGroup
+		wg.Go(func() { heavy.run(200, length) })
+		<-time.After(3 * timeout)
+
+		enter := func(ticket *Ticket) bool {
+			ticket.Add(1, Writes, 1)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			_, ok := heavy.c.Enter(ctx, ticket)
+			return ok
+		}
+		light := make([]Ticket, minLimit)
+		for i := range light {
+			if !enter(&light[i]) {
+				t.Errorf("light request %d has waited", i)
+				break
+			}
+		}
+		if enter(new(Ticket)) {
+			t.Error("light requests pass without a bound")
+		}
+		light[0].Leave()
+		if !enter(&light[0]) {
+			t.Error("a light request that has left still takes room")
+		}
+
+		wg.Wait() // The light requests stay, and must not starve the others.
+		if done := heavy.done.Load(); done < int64(length/cost)*99/100 {
+			t.Errorf("%d heavy requests are done", done)
+		}
+	})
+}

@@ -3,7 +3,7 @@
 // Without a bound, an overloaded group begins everything and finishes nothing: each step waits behind
 // all the others until its transaction is given up and sent again. So a request first passes the gate
 // of each group that it needs. The excess waits there in order, where it costs nothing and can still
-// be refused for certain. A request that has passed gets a whole timeout.
+// be refused for certain. Only much lighter requests may overtake. A request that has passed gets a whole timeout.
 //
 // A gate's limit follows the latency of the group's messages, and not that of the requests. A request
 // may also wait for a lock, a move or another group. Such requests fill the gate without slowing

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// lightFactor is how much lighter than the average waiter a request must be to overtake the queue.
+const lightFactor = 4
+
 // gate limits the weight of one Class of requests that a node has under way in one group.
 // A request that need not wait takes no lock.
 type gate struct {
@@ -15,6 +18,7 @@ type gate struct {
 	used       atomic.Int64
 	limit      atomic.Int64
 	queued     atomic.Int64 // the weight of waiters
+	overtaking atomic.Int64 // the weight under way that has overtaken them, and is not in used
 	meter      meter
 
 	mu      sync.Mutex
@@ -41,6 +45,19 @@ func (g *gate) tryEnter(weight int64) bool {
 		return false
 	}
 	g.used.Add(weight)
+	return true
+}
+
+// tryOvertake admits a request that is much lighter than those that wait, so that a flood of huge
+// requests does not shut out small ones. These have room of their own, and so never starve the waiters.
+func (g *gate) tryOvertake(weight int64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	waiters := int64(g.waiters.Len())
+	if waiters == 0 || lightFactor*weight > g.queued.Load()/waiters || g.overtaking.Load() >= minLimit {
+		return false
+	}
+	g.overtaking.Add(weight)
 	return true
 }
 

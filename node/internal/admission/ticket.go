@@ -16,9 +16,10 @@ type Ticket struct {
 }
 
 type share struct {
-	key    gateKey
-	weight int64
-	gate   *gate
+	key      gateKey
+	weight   int64
+	gate     *gate
+	overtook bool
 }
 
 // Add notes work for a group, before the request enters. A shard without a group needs no turn.
@@ -48,7 +49,11 @@ func (c *Controller) TryEnter(t *Ticket) bool {
 	for ; t.entered < len(t.shares); t.entered++ {
 		s := &t.shares[t.entered]
 		s.gate = c.gate(s.key)
-		if !s.gate.tryEnter(s.weight) {
+		if s.gate.tryEnter(s.weight) {
+			continue
+		}
+		s.overtook = s.gate.tryOvertake(s.weight)
+		if !s.overtook {
 			return false
 		}
 	}
@@ -90,7 +95,11 @@ func (t *Ticket) NoteDelay(delay time.Duration) {
 // Leave ends the request, and empties the Ticket for the next.
 func (t *Ticket) Leave() {
 	for _, s := range t.shares[:t.entered] {
-		s.gate.leave(s.weight)
+		if s.overtook {
+			s.gate.overtaking.Add(-s.weight)
+		} else {
+			s.gate.leave(s.weight)
+		}
 	}
 	t.shares = t.shares[:0]
 	t.entered = 0
