@@ -14,12 +14,11 @@ import (
 
 // overload fills a group's gates on all nodes with work that never ends, though the group answers, until relieve is called.
 func (c *virtualCluster) overload(gid shard.GID) (relieve func()) {
-	tickets := make([]admission.Ticket, len(c.nodes))
+	var tickets []*admission.Ticket
 	var messages []admission.Timing
-	for i, n := range c.nodes {
-		tickets[i].Add(gid, admission.Reads, 1<<30)
-		tickets[i].Add(gid, admission.Writes, 1<<30)
-		n.router.Admission().Enter(c.t.Context(), &tickets[i])
+	for _, n := range c.nodes {
+		tickets = append(tickets, c.fillGate(n, gid, admission.Reads)...)
+		tickets = append(tickets, c.fillGate(n, gid, admission.Writes)...)
 		messages = append(messages, n.router.Admission().Time(gid, admission.Queries, time.Time{}))
 	}
 	ctx, cancel := context.WithCancel(c.t.Context())
@@ -32,11 +31,31 @@ func (c *virtualCluster) overload(gid shard.GID) (relieve func()) {
 	}()
 	return func() {
 		cancel()
-		for i := range tickets {
-			tickets[i].Leave()
-			messages[i].End(false)
+		for _, ticket := range tickets {
+			ticket.Leave()
+		}
+		for _, message := range messages {
+			message.End(false)
 		}
 	}
+}
+
+// fillGate takes all of a gate's room, also that for light requests, which needs a heavy waiter to overtake.
+func (c *virtualCluster) fillGate(n *Node, gid shard.GID, class admission.Class) []*admission.Ticket {
+	gates := n.router.Admission()
+	var heavy, waiting, light admission.Ticket
+	heavy.Add(gid, class, 1<<30)
+	waiting.Add(gid, class, 1<<30)
+	light.Add(gid, class, 1<<20)
+	gates.Enter(c.t.Context(), &heavy)
+	ctx, hangUp := context.WithCancel(c.t.Context())
+	defer hangUp()
+	go gates.Enter(ctx, &waiting)
+	<-time.After(time.Millisecond)
+	if !gates.TryEnter(&light) {
+		c.t.Fatal("a light request has not overtaken a heavy one")
+	}
+	return []*admission.Ticket{&heavy, &light}
 }
 
 // The rates under real overload are in chaos.TestQueuedWork. This shows that no way of access avoids the gates.
