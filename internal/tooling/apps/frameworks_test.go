@@ -55,12 +55,17 @@ func startWithSentinelPorts(t *testing.T, hosts int) *harness.Cluster {
 	return c
 }
 
-// TestFrameworksByAddress judges error replies as TestScenarios does.
-func TestFrameworksByAddress(t *testing.T) {
+func frameworkScenarios() map[string]scenario {
 	all := map[string]scenario{dramatiq.name: dramatiq.scenario}
 	for name, args := range frameworks {
 		all[name] = script(args...)
 	}
+	return all
+}
+
+// TestFrameworksByAddress judges error replies as TestScenarios does.
+func TestFrameworksByAddress(t *testing.T) {
+	all := frameworkScenarios()
 	redis := startRedis(t)
 	expected := map[string]map[failure]bool{}
 	for name, s := range all {
