@@ -55,12 +55,12 @@ func (m *machine) boot() {
 	qemu := exec.Command("qemu-system-x86_64",
 		"-accel", "tcg", "-smp", "1", "-m", m.memory, "-nodefaults", "-no-reboot",
 		"-display", "none", "-serial", "file:console",
-		// The cloud kernel has NVMe and ext4 built in, so it needs no initrd.
-		"-kernel", filepath.Join(m.image, "kernel"),
-		"-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet no_timer_check cryptomgr.notests",
+		"-kernel", filepath.Join(m.image, "kernel"), "-initrd", filepath.Join(m.image, "initrd"),
+		"-append", "root=/dev/vda rw console=ttyS0 no_timer_check cryptomgr.notests",
 		// The host outlives the guest, so it need not sync.
 		"-drive", "id=disk,file=disk,format=raw,if=none,cache=unsafe",
-		"-device", "nvme,drive=disk,serial=disk",
+		// NVMe would need no initrd, but that of qemu 7.2 sometimes leaves requests unanswered.
+		"-device", "virtio-blk-pci,drive=disk",
 		"-netdev", fmt.Sprintf("user,id=net,restrict=on,ipv6=off,hostfwd=tcp:%s-:22,hostfwd=tcp:%s-:7379", m.sshAddr, m.clientAddr),
 		"-device", "virtio-net-pci,netdev=net,romfile=",
 	)

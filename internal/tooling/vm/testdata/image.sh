@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Usage: image.sh DIR
-# Writes a Debian system to DIR: disk, kernel, and the ssh key of the user tester.
+# Writes a Debian system to DIR: disk, kernel, initrd, and the ssh key of the user tester.
 set -euo pipefail
 umask 022
 cd "$1"
@@ -35,6 +35,7 @@ echo 'KexAlgorithms curve25519-sha256' >root/etc/ssh/sshd_config.d/fast.conf
 sed -i /pam_motd/d root/etc/pam.d/sshd
 
 mv root/boot/vmlinuz-* kernel
+mv root/boot/initrd.img-* initrd
 rm -rf root/boot/* root/var/cache/apt/archives/*.deb root/var/lib/apt/lists/*
 mkfs.ext4 -q -E lazy_itable_init=0 -d root disk 6G
 rm -rf root
