@@ -8,7 +8,7 @@ func TestPatchEviction(t *testing.T) {
 	const evict, caches = "group/machine/evict.go", "group/machine/caches.go"
 	t.Setenv("SHARDKV_SIM_SEEDS", "100")
 	killPatchesIn(t, "./txnsim", "TestEviction", []patch{
-		{"a locked key is evicted", evict, "!m.txns.Empty() &&", "false &&", "SERIAL|WATCH|READ|CUT|SNAPSHOT|WALK"},
+		{"a locked key is evicted", evict, "!m.txns.Empty() &&", "false &&", "EVICTED"},
 		{"an entry takes all its keys", evict, "!usage.MayEvict(size)", "!usage.Exact", "EVICTED"},
 		{"an outdated grant is believed", evict, "e.grant.Share != usage.Allowance", "false", "EVICTED"},
 		{"a lasting key is evicted", evict, "usage.Volatile &&", "false &&", "EVICTED"},

@@ -14,7 +14,7 @@ func TestPatchStandby(t *testing.T) {
 		{"superseded patches are applied", archive + "standby_apply.go", "a.patched[rec.Name()] = m.numberOf(file) + 1", "", "EXPORT|REFUSED"},
 		{"replaced databases stay", archive + "standby_apply.go", "empty[id] = empty[id].Union(databases)", "_, _ = id, databases", "EXPORT"},
 		{"a request in doubt is repeated in its term", archive + "standby_apply.go", " || a.change(ctx, a.Shards.Advance(a.run, done), nil) != nil {", " || done < 0 {", "EXPORT|REFUSED"},
-		{"a promotion leaves points out", archive + "standby_promote.go", "current, err := false, error(nil)", "current, err := true, error(nil)", "LOST|OPEN|STUCK"},
+		{"a promotion leaves points out", archive + "standby_promote.go", "current, err := false, error(nil)", "current, err := true, error(nil)", "EXPORT|LOST|OPEN|STUCK"},
 		{"a promotion leaves the settings out", archive + "standby_promote.go", "Exact: true", "Exact: false", "SETTINGS"},
 		{"the standby keeps its problem to itself", archive + "standby_follow.go", "text = err.Error()", "", "SILENT"},
 		{"any point is final", shards, "o.Cluster != cluster && !o.Final", "false", "TWO"},

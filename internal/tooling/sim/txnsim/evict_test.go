@@ -168,13 +168,16 @@ func (w *cacheWorld) evict(g *group) {
 	for _, key := range keys {
 		v, existed := values[string(key)]
 		delete(values, string(key))
+		locked := before.Transactions().Blocks(kv.Key{Name: string(key)}, true)
 		switch _, exists := stored(key); {
 		case !existed:
 		case exists && answered && !isCache:
 			w.reached["spared after unset"]++
-		case exists && surplus > 0 && before.Transactions().Blocks(kv.Key{Name: string(key)}, true):
+		case exists && surplus > 0 && locked:
 			w.reached["locked key spared"]++
 		case exists:
+		case locked:
+			w.fail("EVICTED", "%s is gone although a transaction has locked it", key)
 		case answered && (!isCache || setting.Volatile && v.ExpireAt == 0):
 			w.fail("EVICTED", "%s is gone under the settings %+v", key, w.newest())
 		case surplus <= 0:
