@@ -98,7 +98,14 @@ func (r *replica) items() map[kv.Key]string {
 // Two replicas take turns as the primary. The standby often repeats its last points, as after a restart.
 // The chain must stay one that a restore can read.
 func TestStandbyEqualsPrimaryThroughSwitchovers(t *testing.T) {
-	for seed := range (testsize.Seeds{Least: testsize.Pick(1, 12), Most: 12}).Until(func() bool { return true }) {
+	seeds := testsize.Pick[uint64](1, 12)
+	points := testsize.Pick(9, 40)
+	if testing.Short() {
+		// The race detector takes minutes for each long history.
+		seeds = 1
+		points = 9
+	}
+	for seed := range seeds {
 		h := &history{replica: newLatest(t), Rand: rand.New(rand.NewPCG(seed, 4)), large: true}
 		other := newLatest(t)
 		other.become(standby.Standby, nil)
@@ -106,7 +113,7 @@ func TestStandbyEqualsPrimaryThroughSwitchovers(t *testing.T) {
 		var older *Pin
 		var recent []savedKeys
 		lines := largekeys.Grow(h.Rand)
-		for point := range testsize.Pick(9, 40) {
+		for point := range points {
 			for range h.IntN(20) {
 				lines = append(lines, largekeys.Next(h.Rand)...)
 				lines = append(lines, fmt.Sprintf(groupCommands[h.IntN(len(groupCommands))], h.IntN(3)))

@@ -30,7 +30,11 @@ func TestStandbySeeds(t *testing.T) {
 	}
 	reached := testsize.Reached{}
 	missing := func(state string) bool { return reached[state] == 0 }
-	for seed := range testsize.SimSeeds(t, 3, 60).Until(func() bool { return !slices.ContainsFunc(want, missing) }) {
+	seeds := testsize.SimSeeds(t, 3, 60)
+	if testing.Short() {
+		seeds.Least = 3 // the race detector takes many seconds for each
+	}
+	for seed := range seeds.Until(func() bool { return !slices.ContainsFunc(want, missing) }) {
 		simulate(t, nil, func(r *rig) {
 			w := &standbyWorld{t: r.t, Rand: rand.New(rand.NewPCG(seed, 3)), seed: seed, mem: r.mem, reached: reached}
 			w.run()
