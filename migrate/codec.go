@@ -37,6 +37,9 @@ func ReadShard(r *wire.Reader) Shard {
 	if h.Status&hasJournal != 0 {
 		h.Status &^= hasJournal
 		h.Journal = Journal{ID: r.Uvarint(), Start: r.Uvarint(), End: r.Uvarint(), Size: r.Uvarint(), Limit: r.Uvarint()}
+		if h.Journal.ID == 0 {
+			r.Fail("shard of journal 0")
+		}
 	}
 	if h.Status >= Statuses {
 		r.Fail("shard of status %d", h.Status)

@@ -98,6 +98,7 @@ func FuzzShard(f *testing.F) {
 	f.Add(migrate.Shard{Status: migrate.Serving, Num: 3, Birth: 2}.Append(nil))
 	f.Add(migrate.Shard{Status: migrate.Pulling, Num: 3, Birth: 3, Peer: 9, PeerEpoch: 1,
 		Cursor: migrate.Cursor{Num: 3, Phase: migrate.Lanes, After: "x"}}.Append(nil))
+	f.Add([]byte("\x01\x8200000\x01\x010\x000000")) // a journal with the id 0, which Append would drop
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := wire.NewReader(b)
 		h := migrate.ReadShard(r)
