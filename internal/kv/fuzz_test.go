@@ -18,6 +18,7 @@ func FuzzReadCommand(f *testing.F) {
 		f.Add(c.Append(nil))
 	}
 	f.Add([]byte{byte(OpMGet), 255, 255, 255, 255, 15})
+	f.Add(Command{Op: OpGetRole}.Append(nil)) // it has no arguments
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, _ := ReadCommand(nil, wire.NewReader(b))
 		if c.Op == 0 {
@@ -50,7 +51,8 @@ func total(t *testing.T, c Command) {
 	c.Alone()
 	c.Keys()
 	for _, p := range c.Split(shard.Map{Shards: 64}) {
-		if len(p.Command.Args) == 0 || len(p.Index) != len(p.Command.Keys()) {
+		lostArgs := len(p.Command.Args) == 0 && len(c.Args) > 0
+		if lostArgs || len(p.Index) != len(p.Command.Keys()) {
 			t.Fatalf("%s: part of %d keys at %v", c.Name(), len(p.Command.Keys()), p.Index)
 		}
 	}
