@@ -249,6 +249,9 @@ func (c *client) read(resp *http.Response, answer []byte, v any) error {
 	if json.Unmarshal(answer, &e) != nil || e.Error == "" {
 		return foreign
 	}
+	if resp.StatusCode == http.StatusUnauthorized && c.loginFile != "" && c.password == "" {
+		e.Error = fmt.Sprintf("%s has no admin whose password is in clear text: set SHARDKV_USER and SHARDKV_PASSWORD, and give that file with --config", c.loginFile)
+	}
 	return &refusal{resp.StatusCode, e.Error}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -113,6 +114,35 @@ func TestLoginOfAFileStaysInItsCluster(t *testing.T) {
 		t.Setenv("SHARDKV_LISTEN_HTTP", other.Listener.Addr().String())
 		if status, _, errs := run(time.Now(), "get", "key"); status != exitFailed || !strings.Contains(errs, "gets no login") {
 			t.Errorf("%s: exit status %d: %s", other.URL, status, errs)
+		}
+	}
+}
+
+func TestFileWithAHashedAdminPasswordIsNamed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	initIn(t, "etc")
+	const path = "etc/shardkv.toml"
+	text, _ := os.ReadFile(path)
+	hashed := regexp.MustCompile(`(?m)^passwords = .*`).ReplaceAllString(string(text), `passwords = ["sha256:`+strings.Repeat("0", 64)+`"]`)
+	if err := os.WriteFile(path, []byte(hashed), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ca, _ := certs.ReadAuthority("etc")
+	cert, err := certs.Issue(ca, "a", []string{"127.0.0.1"}, ca.Leaf.NotAfter)
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error": "the password is missing"}`, http.StatusUnauthorized)
+	}))
+	node.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
+	node.StartTLS()
+	defer node.Close()
+	t.Setenv("SHARDKV_LISTEN_HTTP", node.Listener.Addr().String())
+	for _, line := range []string{"status", "get key"} {
+		status, _, errs := run(time.Now(), append(strings.Fields(line), "--config", path)...)
+		if status != exitFailed || !strings.Contains(errs, path+" has no admin whose password is in clear text") {
+			t.Errorf("%s: exit status %d: %s", line, status, errs)
 		}
 	}
 }
