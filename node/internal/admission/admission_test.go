@@ -106,7 +106,10 @@ func TestOverloadOnlySlows(t *testing.T) {
 				t.Errorf("after the load, %d are refused; %q", calm.refused.Load(), cr.c.Warnings("a"))
 			}
 			<-time.After(3 * forgetAfter)
-			if g := cr.c.gate(gateKey{1, Writes}); g.used.Load() != 0 || g.limit.Load() != minLimit || g.tuner.running {
+			g := cr.c.gate(gateKey{1, Writes})
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			if g.used.Load() != 0 || g.limit.Load() != minLimit || g.tuner.running {
 				t.Errorf("the gate is not at rest: %d of %d are used", g.used.Load(), g.limit.Load())
 			}
 		})
