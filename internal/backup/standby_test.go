@@ -147,6 +147,11 @@ func TestStandbyEqualsPrimaryThroughSwitchovers(t *testing.T) {
 				h.become(standby.Standby, nil)
 				h.replica, other = other, h.replica
 				h.become(standby.Primary, nil)
+				if stream := (kv.Key{Name: "x"}); chain.items[stream] == nil {
+					// A copy without sort keys lacks the groups' serial numbers, so the new primary
+					// may export the same items, which were compared above, in another order.
+					chain.plain[stream] = keysIn(t, h.export(onlyShard, PageBytes))[stream]
+				}
 				p = h.pin()
 				p.Source.Patches = true
 			}
