@@ -94,10 +94,16 @@ func (r *run) endAuto() {
 		r.t.Error(crash)
 	}
 	r.w.members = slices.DeleteFunc(r.w.members, func(m *member) bool { return !m.Running() })
-	verify(r.t, r.w, r.l, r.txns, r.x)
-	if out, errs, status := r.w.members[0].CLI(changeBound, "status", "--check"); status != 0 {
-		r.t.Errorf("status --check: exit status %d\n%s%s", status, out, errs)
+	cli := func(args ...string) {
+		if out, errs, status := r.w.members[0].CLI(changeBound, args...); status != 0 {
+			r.t.Errorf("%q: exit status %d\n%s%s", args, status, out, errs)
+		}
 	}
+	// verify compares with one config, and the planner may still colocate the shards of the last transactions.
+	cli("rebalance", "pause")
+	verify(r.t, r.w, r.l, r.txns, r.x)
+	cli("rebalance", "resume")
+	cli("status", "--check")
 	if r.t.Failed() {
 		must(r.t, r.w.keep(r.l))
 	}
