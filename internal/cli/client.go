@@ -250,7 +250,7 @@ func (c *client) read(resp *http.Response, answer []byte, v any) error {
 		return foreign
 	}
 	if resp.StatusCode == http.StatusUnauthorized && c.loginFile != "" && c.password == "" {
-		e.Error = fmt.Sprintf("%s has no admin whose password is in clear text: set SHARDKV_USER and SHARDKV_PASSWORD, and give that file with --config", c.loginFile)
+		e.Error = fmt.Sprintf("%s has no admin whose password is in clear text: give it with --config, and set SHARDKV_USER and SHARDKV_PASSWORD but not SHARDKV_ADDR", c.loginFile)
 	}
 	return &refusal{resp.StatusCode, e.Error}
 }

@@ -132,7 +132,11 @@ func TestFileWithAHashedAdminPasswordIsNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if user, password, _ := r.BasicAuth(); user == "admin" && password == "secret" {
+			io.WriteString(w, "[]")
+			return
+		}
 		http.Error(w, `{"error": "the password is missing"}`, http.StatusUnauthorized)
 	}))
 	node.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
@@ -144,5 +148,10 @@ func TestFileWithAHashedAdminPasswordIsNamed(t *testing.T) {
 		if status != exitFailed || !strings.Contains(errs, path+" has no admin whose password is in clear text") {
 			t.Errorf("%s: exit status %d: %s", line, status, errs)
 		}
+	}
+	t.Setenv("SHARDKV_USER", "admin")
+	t.Setenv("SHARDKV_PASSWORD", "secret")
+	if status, _, errs := run(time.Now(), "members", "--config", path); status != 0 {
+		t.Errorf("as the error advises: exit status %d: %s", status, errs)
 	}
 }
