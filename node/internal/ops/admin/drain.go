@@ -34,8 +34,8 @@ func (a *Service) Drain(ctx context.Context, r adminapi.DrainRequest) (adminapi.
 }
 
 func (a *Service) startDrain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error) {
-	deadline := time.Now().Add(firstReportWait)
 	in, err := a.awaitInput(ctx)
+	deadline := time.Now().Add(firstReportWait)
 	for err == nil && a.isMember(r.Node) && !knowsHost(in, r.Node) {
 		if time.Now().After(deadline) || !wake.Sleep(ctx, inputPoll) {
 			return adminapi.Drain{}, api.Unavailable("the planner has not heard from %s yet: try again in a few seconds, or use `shardkv node remove` if it is dead", r.Node)
