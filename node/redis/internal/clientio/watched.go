@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// closeGrace is how long a close may take to free its connection's place. The watch of a client
+// that has closed only its sending half goes on for longer, and frees nothing.
+const closeGrace = time.Second
+
 // watchedSockets are the connections whose commands are slow enough to be watched for a hang-up.
 // Each has a goroutine that sees its close, but that may run later than the command which the
 // client has sent next on another connection. The zero value is empty.
@@ -20,6 +24,7 @@ type watchedSockets struct {
 	mu        sync.Mutex
 	lastID    int32
 	lastClose time.Time
+	closing   int // the sockets whose close has been reported
 	byID      map[int32]*watchedSocket
 	poller    closePoller // is open while there are any
 }
@@ -52,6 +57,7 @@ func (w *watchedSockets) add(raw syscall.RawConn, o Observer) *watchedSocket {
 
 func (w *watchedSockets) remove(s *watchedSocket) {
 	s.mu.Lock()
+	reported := s.observer == nil
 	s.observer = nil
 	s.mu.Unlock()
 	if s.raw != nil {
@@ -59,6 +65,9 @@ func (w *watchedSockets) remove(s *watchedSocket) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if reported {
+		w.closing--
+	}
 	delete(w.byID, s.id)
 	if len(w.byID) == 0 {
 		w.any.Store(false)
@@ -75,6 +84,7 @@ func (w *watchedSockets) report(s *watchedSocket) {
 	}
 	w.mu.Lock()
 	w.lastClose = time.Now()
+	w.closing++
 	w.mu.Unlock()
 	s.observer.InputEnded()
 	s.observer = nil
@@ -106,11 +116,12 @@ func (w *watchedSockets) poll() (closed []*watchedSocket) {
 	return closed
 }
 
-// ClosedWithin says whether a client has lately closed its connection during a slow command.
-func (p *Pool) ClosedWithin(d time.Duration) bool {
+// Closing says whether a client has closed its connection during a slow command, and its Observer
+// may be about to learn that it has hung up.
+func (p *Pool) Closing() bool {
 	w := &p.watched
 	w.reportCloses()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return time.Since(w.lastClose) < d
+	return w.closing > 0 && time.Since(w.lastClose) < closeGrace
 }
