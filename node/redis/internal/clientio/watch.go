@@ -44,6 +44,7 @@ type watch struct {
 	received int64 // its bytes until then
 
 	lastInput time.Time // that a watch has read
+	ended     bool      // a watch has seen the end of the input
 }
 
 func (c *Conn) startWatch(after time.Duration) Watcher {
@@ -100,7 +101,7 @@ func (c *Conn) WatchHangUp(o Observer, costly bool) Watcher {
 
 func (c *Conn) awaitHangUp(o Observer) {
 	watched := &c.pool.watched
-	socket := watched.add(c.output.raw, o)
+	socket := watched.add(c.output.raw, o, c.watch.ended)
 	defer watched.remove(socket)
 	silence, err := c.readAhead()
 	c.watch.waiting = errors.Is(err, os.ErrDeadlineExceeded)
@@ -110,6 +111,7 @@ func (c *Conn) awaitHangUp(o Observer) {
 		return
 	}
 	if err != nil {
+		c.watch.ended = true
 		watched.report(socket)
 	}
 	if (silence || c.watch.costly) && c.hasClosed(silence, err) {

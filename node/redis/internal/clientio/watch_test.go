@@ -64,7 +64,7 @@ func TestCommandsLearnOfEarlierCloses(t *testing.T) {
 	client, old := connect(t, p, 0)
 	_, next := connect(t, p, 0)
 	o := &observer{inputEnded: make(chan struct{})}
-	socket := p.watched.add(old.output.raw, o) // as if its goroutine got no processor
+	socket := p.watched.add(old.output.raw, o, false) // as if its goroutine got no processor
 	defer p.watched.remove(socket)
 	client.Close()
 	if _, err := old.Next(nil); err == nil { // It returns once the close has arrived.
@@ -158,5 +158,27 @@ func TestCloseBehindACommandDuringAWatch(t *testing.T) {
 		default:
 		}
 		return
+	}
+}
+
+// If this fails, a pipeline from a client that has closed its sending half keeps a full server from accepting.
+func TestACloseCountsOnce(t *testing.T) {
+	p := newTestPool()
+	client, c := connect(t, p, 0)
+	client.Close()
+	watchUntilClose := func() time.Time {
+		o := &observer{inputEnded: make(chan struct{}), hungUp: make(chan struct{})}
+		w := c.WatchHangUp(o, false)
+		<-o.inputEnded
+		w.Stop()
+		return p.watched.lastClose
+	}
+	first := watchUntilClose()
+	second := watchUntilClose()
+	if first.IsZero() || !second.Equal(first) {
+		t.Errorf("the close is dated %v, and then %v", first, second)
+	}
+	if p.watched.closing != 0 {
+		t.Errorf("%d sockets are still closing", p.watched.closing)
 	}
 }

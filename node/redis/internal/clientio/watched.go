@@ -7,9 +7,14 @@ import (
 	"time"
 )
 
-// closeGrace is how long a close may take to free its connection's place. The watch of a client
-// that has closed only its sending half goes on for longer, and frees nothing.
-const closeGrace = time.Second
+// After a close, its connection's place is expected to be free within one of these times.
+const (
+	// watchedGrace holds while the watch goes on. That of a client which has closed only
+	// its sending half goes on for longer, and frees nothing.
+	watchedGrace = time.Second
+	// endingGrace lets a connection end whose command was about to finish.
+	endingGrace = 50 * time.Millisecond
+)
 
 // watchedSockets are the connections whose commands are slow enough to be watched for a hang-up.
 // Each has a goroutine that sees its close, but that may run later than the command which the
@@ -23,8 +28,8 @@ type watchedSockets struct {
 
 	mu        sync.Mutex
 	lastID    int32
-	lastClose time.Time
-	closing   int // the sockets whose close has been reported
+	lastClose time.Time // each connection counts once
+	closing   int       // the sockets whose close has been reported
 	byID      map[int32]*watchedSocket
 	poller    closePoller // is open while there are any
 }
@@ -33,12 +38,13 @@ type watchedSocket struct {
 	id     int32
 	raw    syscall.RawConn // nil for a connection without a descriptor
 	poller closePoller
+	ended  bool // an earlier watch has seen the end of its input
 
 	mu       sync.Mutex // is held while the Observer is called
 	observer Observer   // nil once it has been told, or the watch is over
 }
 
-func (w *watchedSockets) add(raw syscall.RawConn, o Observer) *watchedSocket {
+func (w *watchedSockets) add(raw syscall.RawConn, o Observer, ended bool) *watchedSocket {
 	w.mu.Lock()
 	if len(w.byID) == 0 {
 		w.byID = map[int32]*watchedSocket{}
@@ -46,7 +52,7 @@ func (w *watchedSockets) add(raw syscall.RawConn, o Observer) *watchedSocket {
 		w.any.Store(true)
 	}
 	w.lastID++
-	s := &watchedSocket{id: w.lastID, raw: raw, poller: w.poller, observer: o}
+	s := &watchedSocket{id: w.lastID, raw: raw, poller: w.poller, ended: ended, observer: o}
 	w.byID[s.id] = s
 	w.mu.Unlock()
 	if raw != nil {
@@ -83,7 +89,9 @@ func (w *watchedSockets) report(s *watchedSocket) {
 		return
 	}
 	w.mu.Lock()
-	w.lastClose = time.Now()
+	if !s.ended {
+		w.lastClose = time.Now()
+	}
 	w.closing++
 	w.mu.Unlock()
 	s.observer.InputEnded()
@@ -116,12 +124,15 @@ func (w *watchedSockets) poll() (closed []*watchedSocket) {
 	return closed
 }
 
-// Closing says whether a client has closed its connection during a slow command, and its Observer
-// may be about to learn that it has hung up.
+// Closing says whether a client has closed its connection during a slow command, and the connection
+// may be about to end.
 func (p *Pool) Closing() bool {
 	w := &p.watched
 	w.reportCloses()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.closing > 0 && time.Since(w.lastClose) < closeGrace
+	if w.closing > 0 {
+		return time.Since(w.lastClose) < watchedGrace
+	}
+	return time.Since(w.lastClose) < endingGrace
 }
