@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -126,11 +127,18 @@ func wantClosedToClients(t *testing.T, n *harness.Node) {
 	t.Helper()
 	conn := &harness.Client{Addr: n.Client}
 	defer conn.Close()
+	evicted := false
 	for _, line := range []string{
 		"GET a", "SET a 1", "MGET a b c", "MSET a 1 b 2 c 3", "BLPOP q 0", "SCAN 0", "DBSIZE", "FLUSHALL", "HGETALL huge", "ONCE id 1 INCR a",
 		"EVAL return(redis.call('incr',KEYS[1])) 1 a", "RENAME a b",
 	} {
-		if _, _, err := conn.Do(strings.Fields(line)...); err == nil || !strings.HasPrefix(err.Error(), "READONLY") {
+		_, _, err := conn.Do(strings.Fields(line)...)
+		// A former master of Sentinel clients closes all its connections once, soon after the demotion.
+		if _, replied := errors.AsType[harness.ServerError](err); err != nil && !replied && !evicted {
+			evicted = true
+			_, _, err = conn.Do(strings.Fields(line)...)
+		}
+		if err == nil || !strings.HasPrefix(err.Error(), "READONLY") {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
