@@ -123,6 +123,12 @@ func (o overload) client(ctx context.Context, addr string, r request, report fun
 	conn.SetDeadline(time.Now().Add(o.length() + overloadDrain))
 	hangsUp := o.deaf || o.enough > 0
 	if hangsUp {
+		// A reset gives up the request. After a plain close, the kernel would go on delivering
+		// it, and the node would have to execute one more for each client.
+		if err := conn.(*net.TCPConn).SetLinger(0); err != nil {
+			report(err.Error())
+			return
+		}
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
 	}
 	if o.deaf {
