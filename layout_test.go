@@ -32,7 +32,7 @@ var libraries = map[string][]string{
 	"github.com/tidwall/btree":              {"internal/kv", "internal/txn", "internal/changes", "store/internal/memtable"},
 	"github.com/hashicorp/memberlist":       {"membership"},
 	"github.com/BurntSushi/toml":            {"node/config"},
-	"github.com/urfave/cli/v2":              {"internal/cli"},
+	"github.com/urfave/cli/v3":              {"internal/cli"},
 	"github.com/KimMachineGun/automemlimit": {"node/internal/local/hostmem"},
 	"github.com/prometheus/procfs":          {"node/internal/local/hostmem"},
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},

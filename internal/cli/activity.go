@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -12,7 +13,7 @@ import (
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // localTime is a form that `backup restore --at` takes too.
@@ -23,22 +24,22 @@ func countFlag(count int, what string) ucli.Flag {
 }
 
 // diagnose fetches an answer of package diag. It adds --count and --db, if the command has them.
-func diagnose[T any](ctx *ucli.Context, path string, query url.Values) (answer T, raw bool, err error) {
-	if count := ctx.Int("count"); count != 0 || ctx.IsSet("count") {
+func diagnose[T any](ctx context.Context, cmd *ucli.Command, path string, query url.Values) (answer T, raw bool, err error) {
+	if count := cmd.Int("count"); count != 0 || cmd.IsSet("count") {
 		if count < 1 || count > diag.MaxCount {
 			return answer, false, usagef("--count %d: want 1 to %d", count, diag.MaxCount)
 		}
 		query.Set("count", strconv.Itoa(count))
 	}
-	if db := ctx.Int("db"); ctx.IsSet("db") {
+	if db := cmd.Int("db"); cmd.IsSet("db") {
 		if db < 0 || db >= kv.Databases {
 			return answer, false, usagef("--db %d: want 0 to %d", db, kv.Databases-1)
 		}
 		query.Set("db", strconv.Itoa(db))
 	}
-	cl, raw, err := globalFlags(ctx)
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err == nil {
-		_, err = cl.get(ctx.Context, path, query, diag.Budget+answerTimeout, &answer)
+		_, err = cl.get(ctx, path, query, diag.Budget+answerTimeout, &answer)
 	}
 	return answer, raw, err
 }
@@ -66,8 +67,8 @@ func (c *command) slowlog() *ucli.Command {
 		Usage:  "the slowest of the commands in the slow logs of all nodes, and who sent them",
 		Flags:  []ucli.Flag{countFlag(diag.DefaultCount, "commands")},
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			list, raw, err := diagnose[diag.List[diag.SlowCommand]](ctx, "/v1/slowlog", url.Values{})
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			list, raw, err := diagnose[diag.List[diag.SlowCommand]](ctx, cmd, "/v1/slowlog", url.Values{})
 			if err != nil {
 				return err
 			}
@@ -98,12 +99,12 @@ func (c *command) clients() *ucli.Command {
 			&ucli.StringFlag{Name: "sort", Usage: "order by `RATE`: commands or bytes", Value: "commands"},
 		},
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			order := ctx.String("sort")
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			order := cmd.String("sort")
 			if order != "commands" && order != "bytes" {
 				return usagef("--sort %s: want commands or bytes", clip(order))
 			}
-			all, raw, err := diagnose[diag.Clients](ctx, "/v1/clients", url.Values{"sort": {order}})
+			all, raw, err := diagnose[diag.Clients](ctx, cmd, "/v1/clients", url.Values{"sort": {order}})
 			if err != nil {
 				return err
 			}
@@ -135,12 +136,12 @@ func (c *command) events() *ucli.Command {
 		Usage:  "what has happened: elections, hosts, rebuilds, moves, disks, upgrades, admin actions and flushes",
 		Flags:  []ucli.Flag{&ucli.StringFlag{Name: "since", Usage: "go back by `DURATION`, such as 90m or 7d", Value: "24h"}},
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			since := ctx.String("since")
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			since := cmd.String("since")
 			if age, err := timespan.Parse(since); err != nil || age <= 0 {
 				return usagef("--since %s: want a duration, such as 90m or 7d", clip(since))
 			}
-			list, raw, err := diagnose[diag.List[diag.Event]](ctx, "/v1/events", url.Values{"since": {since}})
+			list, raw, err := diagnose[diag.List[diag.Event]](ctx, cmd, "/v1/events", url.Values{"since": {since}})
 			if err != nil {
 				return err
 			}

@@ -4,13 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // arrange puts a command line into the order that urfave/cli understands: it
 // takes flags only before arguments, and those of a command only after its
 // name. Everything it cannot place is a usage error.
-func arrange(app *ucli.App, args []string) ([]string, error) {
+func arrange(app *ucli.Command, args []string) ([]string, error) {
 	if len(args) > 1 && args[1] == "help" {
 		args = append(slices.Clip(args[:1]), append(slices.Clone(args[2:]), "--help")...)
 	}
@@ -103,7 +103,7 @@ func looksLikeFlag(arg string) bool {
 
 // allFlags returns every flag name of the program, true if it takes a value. A
 // name means the same in all commands.
-func allFlags(app *ucli.App) map[string]bool {
+func allFlags(app *ucli.Command) map[string]bool {
 	all := map[string]bool{"help": false, "h": false}
 	add := func(flags []ucli.Flag) {
 		for _, f := range flags {
@@ -140,7 +140,7 @@ func find(cmds []*ucli.Command, words []string) (path []*ucli.Command, rest []st
 			return nil, nil, usagef("%s has no command %q%s; `%s --help` lists them", within, clip(words[0]), meant(names, words[0]), within)
 		}
 		path = append(path, cmds[at])
-		words, cmds = words[1:], cmds[at].Subcommands
+		words, cmds = words[1:], cmds[at].Commands
 	}
 	return path, words, nil
 }

@@ -13,7 +13,7 @@ import (
 	"shardkv/node/api"
 
 	"github.com/schollz/progressbar/v3"
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 
 	"shardkv/internal/base/timespan"
 )
@@ -25,8 +25,10 @@ const (
 )
 
 func (c *command) backup() *ucli.Command {
-	create := func(ctx *ucli.Context) error { return c.runBackup(ctx, "created", archive.Create) }
-	return &ucli.Command{Name: "backup", Usage: "create, verify and restore backups", Subcommands: []*ucli.Command{
+	create := func(ctx context.Context, cmd *ucli.Command) error {
+		return c.runBackup(ctx, cmd, "created", archive.Create)
+	}
+	return &ucli.Command{Name: "backup", Usage: "create, verify and restore backups", Commands: []*ucli.Command{
 		backupCommand("create", "DEST", "save all keys as of one instant, while the cluster serves", create,
 			&ucli.BoolFlag{Name: "partial", Usage: "if a group is down, save the other shards and record which are missing"}, skipCachesFlag()),
 		backupCommand("follow", "DEST", "keep saving restore points, or at a standby applying them; --addr may list several nodes", c.withRetry(c.followBackup),
@@ -51,6 +53,8 @@ type duration time.Duration
 
 func (d *duration) String() string { return time.Duration(*d).String() }
 
+func (d *duration) Get() any { return time.Duration(*d) }
+
 func (d *duration) Set(text string) error {
 	parsed, err := timespan.Parse(text)
 	if err != nil {
@@ -66,23 +70,23 @@ func backupCommand(name, arg, usage string, action ucli.ActionFunc, flags ...ucl
 }
 
 // backupOptions reads what all backup commands share, and whether -o asks for JSON.
-func (c *command) backupOptions(ctx *ucli.Context) (o archive.Options, bar *backupProgress, raw bool, err error) {
-	cl, raw, err := globalFlags(ctx)
+func (c *command) backupOptions(ctx context.Context, cmd *ucli.Command) (o archive.Options, bar *backupProgress, raw bool, err error) {
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return o, nil, false, err
 	}
-	o, bar, err = c.storageOptions(ctx)
+	o, bar, err = c.storageOptions(cmd)
 	o.Post = cl.postBackup
 	return o, bar, raw, err
 }
 
 // offlineOptions is backupOptions for a command that needs no cluster.
-func (c *command) offlineOptions(ctx *ucli.Context) (o archive.Options, bar *backupProgress, raw bool, err error) {
-	raw, err = asJSON(ctx)
+func (c *command) offlineOptions(cmd *ucli.Command) (o archive.Options, bar *backupProgress, raw bool, err error) {
+	raw, err = asJSON(cmd)
 	if err != nil {
 		return o, nil, false, err
 	}
-	o, bar, err = c.storageOptions(ctx)
+	o, bar, err = c.storageOptions(cmd)
 	return o, bar, raw, err
 }
 
@@ -95,24 +99,24 @@ func instanceRoleFlag() ucli.Flag {
 }
 
 // storageOptions returns options without a cluster.
-func (c *command) storageOptions(ctx *ucli.Context) (o archive.Options, bar *backupProgress, err error) {
-	storage, err := archive.Open(ctx.Args().First(), ctx.Bool("instance-role"))
+func (c *command) storageOptions(cmd *ucli.Command) (o archive.Options, bar *backupProgress, err error) {
+	storage, err := archive.Open(cmd.Args().First(), cmd.Bool("instance-role"))
 	if err != nil {
 		return o, nil, usagef("%v", err)
 	}
 	bar = &backupProgress{c: c, terminal: newProgress(c.stderr), logged: c.now()}
-	o = archive.Options{Storage: storage, Partial: ctx.Bool("partial"), SkipCaches: ctx.Bool("skip-caches"), Progress: bar.show, Warn: bar.warn, Note: bar.note}
+	o = archive.Options{Storage: storage, Partial: cmd.Bool("partial"), SkipCaches: cmd.Bool("skip-caches"), Progress: bar.show, Warn: bar.warn, Note: bar.note}
 	return o, bar, nil
 }
 
 type backupFunc func(context.Context, archive.Options) (archive.Summary, error)
 
-func (c *command) runBackup(ctx *ucli.Context, done string, run backupFunc) error {
-	o, bar, raw, err := c.backupOptions(ctx)
+func (c *command) runBackup(ctx context.Context, cmd *ucli.Command, done string, run backupFunc) error {
+	o, bar, raw, err := c.backupOptions(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	s, err := run(ctx.Context, o)
+	s, err := run(ctx, o)
 	bar.terminal.end()
 	if err != nil {
 		return explainInterrupt(ctx, done, err)
@@ -120,7 +124,7 @@ func (c *command) runBackup(ctx *ucli.Context, done string, run backupFunc) erro
 	return c.printBackup(done, s, raw)
 }
 
-func explainInterrupt(ctx *ucli.Context, done string, err error) error {
+func explainInterrupt(ctx context.Context, done string, err error) error {
 	if ctx.Err() == nil {
 		return err
 	}

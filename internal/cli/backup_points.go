@@ -9,7 +9,7 @@ import (
 	"shardkv/internal/backup/archive"
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 
 	"shardkv/internal/kv"
 )
@@ -17,34 +17,34 @@ import (
 // massDeletion is the share of all keys whose loss between two points `backup list` remarks on.
 const massDeletion = 0.1
 
-func (c *command) followBackup(ctx *ucli.Context) error {
-	schedule := archive.Schedule{Every: ctx.Duration("every"), Keep: ctx.Duration("keep")}
+func (c *command) followBackup(ctx context.Context, cmd *ucli.Command) error {
+	schedule := archive.Schedule{Every: cmd.Duration("every"), Keep: cmd.Duration("keep")}
 	if schedule.Every < time.Second {
 		return usagef("--every %v: want 1s or more", schedule.Every)
 	}
 	if schedule.Keep <= 0 {
 		return usagef("--keep %v: want a positive duration, such as 168h for a week", schedule.Keep)
 	}
-	raw, err := asJSON(ctx)
+	raw, err := asJSON(cmd)
 	if err != nil {
 		return err
 	}
-	o, bar, err := c.storageOptions(ctx)
+	o, bar, err := c.storageOptions(cmd)
 	if err != nil {
 		return err
 	}
-	clients, err := newClients(ctx)
+	clients, err := newClients(cmd)
 	if err != nil {
 		return err
 	}
 	o.Progress = bar.showIfSlow
-	o.Cluster, clients, err = nodesToFollow(ctx.Context, clients, o.Warn)
-	if err != nil && !ctx.IsSet("addr") {
-		o.Cluster, clients, err = seedToFollow(ctx, err, o.Warn)
+	o.Cluster, clients, err = nodesToFollow(ctx, clients, o.Warn)
+	if err != nil && !cmd.IsSet("addr") {
+		o.Cluster, clients, err = seedToFollow(ctx, cmd, err, o.Warn)
 	}
 	if err == nil {
 		o.Post = postToAnyNode(o.Cluster, clients...)
-		err = archive.Follow(ctx.Context, o, schedule, func(p archive.Point) {
+		err = archive.Follow(ctx, o, schedule, func(p archive.Point) {
 			bar.terminal.end()
 			bar.began = time.Time{}
 			_ = c.printPoint(p, raw) // a full log must not stop the backups
@@ -77,13 +77,13 @@ func nodesToFollow(ctx context.Context, given []*client, warn func(string)) (clu
 }
 
 // seedToFollow is nodesToFollow after the node of a file has failed. It returns the first seed that answers, or else that failure.
-func seedToFollow(ctx *ucli.Context, failure error, warn func(string)) (cluster string, live []*client, err error) {
-	file, _ := findNodeFile(ctx) // It has been read before.
+func seedToFollow(ctx context.Context, cmd *ucli.Command, failure error, warn func(string)) (cluster string, live []*client, err error) {
+	file, _ := findNodeFile(cmd) // It has been read before.
 	if file == nil {
 		return "", nil, failure
 	}
-	for _, cl := range file.seedClients(ctx) {
-		if cluster, err := cl.clusterToFollow(ctx.Context); err == nil {
+	for _, cl := range file.seedClients(cmd) {
+		if cluster, err := cl.clusterToFollow(ctx); err == nil {
 			warn(fmt.Sprintf("going on through %s, since this host's node has failed: %v", cl.addr, failure))
 			return cluster, []*client{cl}, nil
 		}
@@ -129,19 +129,19 @@ func pointKind(p archive.Point) string {
 	return "increment"
 }
 
-func (c *command) listBackup(ctx *ucli.Context) error {
-	o, _, raw, err := c.offlineOptions(ctx)
+func (c *command) listBackup(ctx context.Context, cmd *ucli.Command) error {
+	o, _, raw, err := c.offlineOptions(cmd)
 	if err != nil {
 		return err
 	}
-	points, err := archive.List(ctx.Context, o)
+	points, err := archive.List(ctx, o)
 	if err != nil {
 		return explainInterrupt(ctx, "listed", err)
 	}
 	if raw {
 		return c.printJSON(points)
 	}
-	return c.print(pointsTable(points, func(p archive.Point) bool { return archive.BeginsSkippingCaches(ctx.Context, o, p) }))
+	return c.print(pointsTable(points, func(p archive.Point) bool { return archive.BeginsSkippingCaches(ctx, o, p) }))
 }
 
 func pointsTable(points []archive.Point, beginsSkipping func(archive.Point) bool) string {
@@ -164,16 +164,16 @@ func pointsTable(points []archive.Point, beginsSkipping func(archive.Point) bool
 	return t.String()
 }
 
-func (c *command) keyHistory(ctx *ucli.Context) error {
-	if _, err := databaseFlag(ctx, "db"); err != nil {
+func (c *command) keyHistory(ctx context.Context, cmd *ucli.Command) error {
+	if _, err := databaseFlag(cmd, "db"); err != nil {
 		return err
 	}
-	o, bar, raw, err := c.offlineOptions(ctx)
+	o, bar, raw, err := c.offlineOptions(cmd)
 	if err != nil {
 		return err
 	}
-	key := kv.Key{DB: kv.DBOf(ctx.Int("db")), Name: ctx.Args().Get(1)}
-	changes, err := archive.History(ctx.Context, o, key)
+	key := kv.Key{DB: kv.DBOf(cmd.Int("db")), Name: cmd.Args().Get(1)}
+	changes, err := archive.History(ctx, o, key)
 	bar.terminal.end()
 	switch {
 	case err != nil:
@@ -194,20 +194,20 @@ func (c *command) keyHistory(ctx *ucli.Context) error {
 	return c.print(t.String())
 }
 
-func (c *command) unfollow(ctx *ucli.Context) error {
-	cl, _, err := globalFlags(ctx)
+func (c *command) unfollow(ctx context.Context, cmd *ucli.Command) error {
+	cl, _, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	return cl.postBackup(ctx.Context, backup.PathRelease, backup.Cut{NextWithin: -1}, new(struct{}))
+	return cl.postBackup(ctx, backup.PathRelease, backup.Cut{NextWithin: -1}, new(struct{}))
 }
 
-func (c *command) verifyBackup(ctx *ucli.Context) error {
-	o, bar, raw, err := c.offlineOptions(ctx)
+func (c *command) verifyBackup(ctx context.Context, cmd *ucli.Command) error {
+	o, bar, raw, err := c.offlineOptions(cmd)
 	if err != nil {
 		return err
 	}
-	v, err := archive.Verify(ctx.Context, o)
+	v, err := archive.Verify(ctx, o)
 	bar.terminal.end()
 	switch {
 	case err != nil:

@@ -12,13 +12,15 @@ import (
 	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // patterns is a flag that may be repeated. A StringSliceFlag would split a pattern at its commas.
 type patterns []string
 
 func (p *patterns) String() string { return strings.Join(*p, " ") }
+
+func (p *patterns) Get() any { return []string(*p) }
 
 func (p *patterns) Set(pattern string) error {
 	*p = append(*p, pattern)
@@ -40,27 +42,27 @@ func restoreFlags() []ucli.Flag {
 	}
 }
 
-func (c *command) restoreBackup(ctx *ucli.Context) error {
-	from, err := c.restoreSource(ctx)
+func (c *command) restoreBackup(ctx context.Context, cmd *ucli.Command) error {
+	from, err := c.restoreSource(cmd)
 	if err != nil {
 		return err
 	}
-	if ctx.Bool("settings-only") {
-		return c.restoreSettings(ctx, from.At)
+	if cmd.Bool("settings-only") {
+		return c.restoreSettings(ctx, cmd, from.At)
 	}
-	if ctx.Bool("functions") {
-		return c.restoreFunctions(ctx, from)
+	if cmd.Bool("functions") {
+		return c.restoreFunctions(ctx, cmd, from)
 	}
-	if ctx.IsSet("match") {
-		return c.restoreKeys(ctx, from)
+	if cmd.IsSet("match") {
+		return c.restoreKeys(ctx, cmd, from)
 	}
 	for _, flag := range []string{"db", "to-db", "replace", "dry-run"} {
-		if ctx.IsSet(flag) {
+		if cmd.IsSet(flag) {
 			return usagef("--%s needs --match; --match '*' takes all keys", flag)
 		}
 	}
-	return c.runBackup(ctx, "restored", func(call context.Context, o archive.Options) (archive.Summary, error) {
-		evictions := watchEvictions(ctx)
+	return c.runBackup(ctx, cmd, "restored", func(call context.Context, o archive.Options) (archive.Summary, error) {
+		evictions := watchEvictions(ctx, cmd)
 		s, err := archive.Restore(call, o, from)
 		if err == nil {
 			for _, line := range evictions() {
@@ -71,67 +73,67 @@ func (c *command) restoreBackup(ctx *ucli.Context) error {
 	})
 }
 
-func (c *command) restoreSource(ctx *ucli.Context) (from archive.Source, err error) {
-	from.Settings = ctx.Bool("settings")
+func (c *command) restoreSource(cmd *ucli.Command) (from archive.Source, err error) {
+	from.Settings = cmd.Bool("settings")
 	for _, flag := range []string{"functions", "dry-run", "db"} {
-		if from.Settings && ctx.IsSet(flag) {
+		if from.Settings && cmd.IsSet(flag) {
 			return from, usagef("--settings changes the whole cluster, and cannot be combined with --%s: leave one out", flag)
 		}
 	}
-	from.ExtendTTL = ctx.Duration("extend-ttl")
+	from.ExtendTTL = cmd.Duration("extend-ttl")
 	if from.ExtendTTL < 0 {
 		return from, usagef("--extend-ttl %v: want a positive duration, such as 1h", from.ExtendTTL)
 	}
-	if !ctx.IsSet("at") {
+	if !cmd.IsSet("at") {
 		return from, nil
 	}
-	from.At, err = archive.ParseAt(ctx.String("at"), c.now())
+	from.At, err = archive.ParseAt(cmd.String("at"), c.now())
 	if err != nil {
-		return from, usagef("--at %s: %v", clip(ctx.String("at")), err)
+		return from, usagef("--at %s: %v", clip(cmd.String("at")), err)
 	}
 	return from, nil
 }
 
-func matchFlags(ctx *ucli.Context) (archive.Match, error) {
-	m := archive.Match{Patterns: *ctx.Generic("match").(*patterns), KeysMode: backup.KeysMode{Replace: ctx.Bool("replace"), DryRun: ctx.Bool("dry-run")}}
+func matchFlags(cmd *ucli.Command) (archive.Match, error) {
+	m := archive.Match{Patterns: cmd.StringSlice("match"), KeysMode: backup.KeysMode{Replace: cmd.Bool("replace"), DryRun: cmd.Bool("dry-run")}}
 	for _, pattern := range m.Patterns {
 		if pattern == "" || len(pattern) > glob.MaxPattern {
 			return m, usagef("--match: want a pattern of 1 to %d bytes, such as 'user:*'", glob.MaxPattern)
 		}
 	}
 	var err error
-	if m.DB, err = databaseFlag(ctx, "db"); err != nil {
+	if m.DB, err = databaseFlag(cmd, "db"); err != nil {
 		return m, err
 	}
-	if m.ToDB, err = databaseFlag(ctx, "to-db"); m.ToDB != nil && m.DB == nil {
+	if m.ToDB, err = databaseFlag(cmd, "to-db"); m.ToDB != nil && m.DB == nil {
 		return m, usagef("--to-db needs --db, since keys of several databases could have the same name")
 	}
 	return m, err
 }
 
 // databaseFlag returns nil if the flag is not given.
-func databaseFlag(ctx *ucli.Context, name string) (*uint8, error) {
-	n := ctx.Int(name)
+func databaseFlag(cmd *ucli.Command, name string) (*uint8, error) {
+	n := cmd.Int(name)
 	if n < 0 || n >= kv.Databases {
 		return nil, usagef("--%s %d: want 0 to %d", name, n, kv.Databases-1)
 	}
-	if !ctx.IsSet(name) {
+	if !cmd.IsSet(name) {
 		return nil, nil
 	}
 	return new(kv.DBOf(n)), nil
 }
 
-func (c *command) restoreSettings(ctx *ucli.Context, at archive.At) error {
+func (c *command) restoreSettings(ctx context.Context, cmd *ucli.Command, at archive.At) error {
 	for _, flag := range []string{"match", "db", "to-db", "extend-ttl", "functions", "dry-run"} {
-		if ctx.IsSet(flag) {
+		if cmd.IsSet(flag) {
 			return usagef("--settings-only restores the settings and nothing else: leave out --%s", flag)
 		}
 	}
-	o, _, raw, err := c.backupOptions(ctx)
+	o, _, raw, err := c.backupOptions(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	s, err := archive.RestoreSettings(ctx.Context, o, at)
+	s, err := archive.RestoreSettings(ctx, o, at)
 	switch {
 	case err != nil:
 		return explainInterrupt(ctx, "restored", err)
@@ -141,18 +143,18 @@ func (c *command) restoreSettings(ctx *ucli.Context, at archive.At) error {
 	return c.print(fmt.Sprintf("restored settings from backup %s of %s\n", s.ID, s.FormatTime()))
 }
 
-func (c *command) restoreFunctions(ctx *ucli.Context, from archive.Source) error {
+func (c *command) restoreFunctions(ctx context.Context, cmd *ucli.Command, from archive.Source) error {
 	for _, flag := range []string{"match", "db", "to-db", "extend-ttl"} {
-		if ctx.IsSet(flag) {
+		if cmd.IsSet(flag) {
 			return usagef("--functions restores no keys: leave out --%s, and restore them with a second command", flag)
 		}
 	}
-	o, bar, raw, err := c.backupOptions(ctx)
+	o, bar, raw, err := c.backupOptions(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	mode := backup.KeysMode{Replace: ctx.Bool("replace"), DryRun: ctx.Bool("dry-run")}
-	s, libraries, err := archive.RestoreFunctions(ctx.Context, o, from, mode)
+	mode := backup.KeysMode{Replace: cmd.Bool("replace"), DryRun: cmd.Bool("dry-run")}
+	s, libraries, err := archive.RestoreFunctions(ctx, o, from, mode)
 	bar.terminal.end()
 	if err != nil {
 		return explainInterrupt(ctx, "restored", err)
@@ -174,12 +176,12 @@ func (c *command) restoreFunctions(ctx *ucli.Context, from archive.Source) error
 		done, s.ID, s.FormatTime(), libraries.Created, libraries.Replaced, len(libraries.Kept), len(libraries.Unchanged)))
 }
 
-func (c *command) restoreKeys(ctx *ucli.Context, from archive.Source) error {
-	match, err := matchFlags(ctx)
+func (c *command) restoreKeys(ctx context.Context, cmd *ucli.Command, from archive.Source) error {
+	match, err := matchFlags(cmd)
 	if err != nil {
 		return err
 	}
-	o, bar, raw, err := c.backupOptions(ctx)
+	o, bar, raw, err := c.backupOptions(ctx, cmd)
 	if err != nil {
 		return err
 	}
@@ -190,8 +192,8 @@ func (c *command) restoreKeys(ctx *ucli.Context, from archive.Source) error {
 			fmt.Fprintf(list, "would be %s: %s\n", outcome, key.Quoted())
 		}
 	}
-	evictions := watchEvictions(ctx)
-	s, counts, err := archive.RestoreKeys(ctx.Context, o, from, match)
+	evictions := watchEvictions(ctx, cmd)
+	s, counts, err := archive.RestoreKeys(ctx, o, from, match)
 	bar.terminal.end()
 	err = cmp.Or(err, list.Flush())
 	if err != nil {

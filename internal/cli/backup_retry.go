@@ -1,13 +1,14 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"shardkv/internal/base/wake"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 const (
@@ -18,14 +19,14 @@ const (
 // withRetry repeats an action under --retry, unless its usage is wrong. Nobody could
 // run a restore in a container that keeps exiting.
 func (c *command) withRetry(action ucli.ActionFunc) ucli.ActionFunc {
-	return func(ctx *ucli.Context) error {
+	return func(ctx context.Context, cmd *ucli.Command) error {
 		for pause := firstRetryPause; ; pause = min(2*pause, maxRetryPause) {
-			err := action(ctx)
-			if err == nil || !ctx.Bool("retry") || errors.As(err, new(*usageError)) {
+			err := action(ctx, cmd)
+			if err == nil || !cmd.Bool("retry") || errors.As(err, new(*usageError)) {
 				return err
 			}
 			c.warn([]string{fmt.Sprintf("trying again in %v: %v", pause, err)})
-			if !wake.Sleep(ctx.Context, pause) {
+			if !wake.Sleep(ctx, pause) {
 				return nil
 			}
 		}

@@ -1,12 +1,13 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"io"
 	"testing"
 	"testing/synctest"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func TestRetry(t *testing.T) {
@@ -21,15 +22,15 @@ func TestRetry(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			attempts := 0
-			action := (&command{stderr: io.Discard}).withRetry(func(*ucli.Context) error {
+			action := (&command{stderr: io.Discard}).withRetry(func(context.Context, *ucli.Command) error {
 				attempts++
 				if attempts == 100 {
 					return nil
 				}
 				return c.failure
 			})
-			app := &ucli.App{Flags: []ucli.Flag{&ucli.BoolFlag{Name: "retry"}}, Action: action}
-			err := app.Run(c.args)
+			app := &ucli.Command{Flags: []ucli.Flag{&ucli.BoolFlag{Name: "retry"}}, Action: action}
+			err := app.Run(t.Context(), c.args)
 			if attempts != c.attempts || (err == nil) != (attempts == 100) {
 				t.Errorf("%q after %q: %d attempts and %v, want %d", c.args, c.failure, attempts, err, c.attempts)
 			}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -13,7 +14,7 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/node/config"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 	"golang.org/x/term"
 )
 
@@ -21,7 +22,7 @@ func (c *command) cache() *ucli.Command {
 	return &ucli.Command{
 		Name:  "cache",
 		Usage: "let a database evict its least recently used keys",
-		Subcommands: []*ucli.Command{{
+		Commands: []*ucli.Command{{
 			Name:      "set",
 			Usage:     "make a database a cache, or replace all settings of one",
 			ArgsUsage: "DB",
@@ -31,28 +32,32 @@ func (c *command) cache() *ucli.Command {
 				&ucli.BoolFlag{Name: "force", Usage: "go on although keys that were safe may then be evicted"},
 			},
 			Before: arity(1, 1),
-			Action: func(ctx *ucli.Context) error { return c.sizeCache(ctx, adminapi.PathCacheSet) },
+			Action: func(ctx context.Context, cmd *ucli.Command) error {
+				return c.sizeCache(ctx, cmd, adminapi.PathCacheSet)
+			},
 		}, {
 			Name:      "resize",
 			Usage:     "change the size of a cache, and keep its other settings",
 			ArgsUsage: "DB",
 			Flags:     []ucli.Flag{cacheSizeFlag()},
 			Before:    arity(1, 1),
-			Action:    func(ctx *ucli.Context) error { return c.sizeCache(ctx, adminapi.PathCacheResize) },
+			Action: func(ctx context.Context, cmd *ucli.Command) error {
+				return c.sizeCache(ctx, cmd, adminapi.PathCacheResize)
+			},
 		}, {
 			Name:      "unset",
 			Usage:     "stop evicting from a database; its keys stay",
 			ArgsUsage: "DB",
 			Before:    arity(1, 1),
-			Action: func(ctx *ucli.Context) error {
-				return c.changeCache(ctx, adminapi.PathCacheUnset, adminapi.CacheRequest{})
+			Action: func(ctx context.Context, cmd *ucli.Command) error {
+				return c.changeCache(ctx, cmd, adminapi.PathCacheUnset, adminapi.CacheRequest{})
 			},
 		}, {
 			Name:   "list",
 			Usage:  "each cache's size, use, evictions and hit rate",
 			Before: arity(0, 0),
-			Action: func(ctx *ucli.Context) error {
-				return explainOldNode(ctx, show(c, ctx, adminapi.PathCaches, nil, cachesText, new([]adminapi.Cache)))
+			Action: func(ctx context.Context, cmd *ucli.Command) error {
+				return explainOldNode(ctx, cmd, show(c, ctx, cmd, adminapi.PathCaches, nil, cachesText, new([]adminapi.Cache)))
 			},
 		}},
 	}
@@ -63,30 +68,30 @@ func cacheSizeFlag() ucli.Flag {
 }
 
 // sizeCache is `cache set` and `cache resize`.
-func (c *command) sizeCache(ctx *ucli.Context, path string) error {
-	if !ctx.IsSet("size") {
-		return usagef("cache %s needs a size, as in --size 200GiB", ctx.Command.Name)
+func (c *command) sizeCache(ctx context.Context, cmd *ucli.Command, path string) error {
+	if !cmd.IsSet("size") {
+		return usagef("cache %s needs a size, as in --size 200GiB", cmd.Name)
 	}
-	space, err := config.ParseSpace(ctx.String("size"))
+	space, err := config.ParseSpace(cmd.String("size"))
 	if err != nil || space.Bytes < adminapi.MinCacheSize {
 		return usagef("--size %s: want a whole number with a unit, from %s to %s, such as 200GiB",
-			clip(ctx.String("size")), config.Size(adminapi.MinCacheSize), config.Size(settings.MaxCacheSize))
+			clip(cmd.String("size")), config.Size(adminapi.MinCacheSize), config.Size(settings.MaxCacheSize))
 	}
-	return c.changeCache(ctx, path, adminapi.CacheRequest{Size: space.Bytes, Volatile: ctx.Bool("volatile"), Force: ctx.Bool("force")})
+	return c.changeCache(ctx, cmd, path, adminapi.CacheRequest{Size: space.Bytes, Volatile: cmd.Bool("volatile"), Force: cmd.Bool("force")})
 }
 
-func (c *command) changeCache(ctx *ucli.Context, path string, request adminapi.CacheRequest) error {
-	db, err := strconv.Atoi(ctx.Args().First())
+func (c *command) changeCache(ctx context.Context, cmd *ucli.Command, path string, request adminapi.CacheRequest) error {
+	db, err := strconv.Atoi(cmd.Args().First())
 	if err != nil || db < 0 || db >= kv.Databases {
-		return usagef("%.40q is not a database: want 0 to %d", ctx.Args().First(), kv.Databases-1)
+		return usagef("%.40q is not a database: want 0 to %d", cmd.Args().First(), kv.Databases-1)
 	}
 	request.DB = &db
 	if path == adminapi.PathCacheSet && !request.Volatile && !request.Force {
-		if err := c.confirmAllKeys(ctx, db); err != nil {
+		if err := c.confirmAllKeys(ctx, cmd, db); err != nil {
 			return err
 		}
 	}
-	return post(c, ctx, path, request, func(done adminapi.CacheChanged) (string, []string) {
+	return post(c, ctx, cmd, path, request, func(done adminapi.CacheChanged) (string, []string) {
 		if done.Size == 0 {
 			return fmt.Sprintf("database %d evicts nothing\n", db), done.Warnings
 		}
@@ -95,13 +100,13 @@ func (c *command) changeCache(ctx *ucli.Context, path string, request adminapi.C
 }
 
 // confirmAllKeys asks a person at a terminal before a volatile cache may evict any key.
-func (c *command) confirmAllKeys(ctx *ucli.Context, db int) error {
+func (c *command) confirmAllKeys(ctx context.Context, cmd *ucli.Command, db int) error {
 	if f, ok := c.stdin.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil
 	}
-	caches, err := listCaches(ctx)
+	caches, err := listCaches(ctx, cmd)
 	if !slices.ContainsFunc(caches, func(c adminapi.Cache) bool { return c.DB == db && c.Volatile }) {
-		return explainOldNode(ctx, err)
+		return explainOldNode(ctx, cmd, err)
 	}
 	fmt.Fprintf(c.stderr, "database %d keeps its keys that have no expiry, and without --volatile they may be evicted at once. Go on? [y/N] ", db)
 	answers := make(chan string, 1)

@@ -10,21 +10,21 @@ import (
 
 	"shardkv/internal/planner/adminapi"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // listCaches asks the node of a command line, even after an interrupt: that is how `import --follow` ends.
-func listCaches(ctx *ucli.Context) (caches []adminapi.Cache, err error) {
-	cl, err := newClient(ctx)
+func listCaches(ctx context.Context, cmd *ucli.Command) (caches []adminapi.Cache, err error) {
+	cl, err := newClient(ctx, cmd)
 	if err == nil {
-		_, err = cl.get(context.WithoutCancel(ctx.Context), adminapi.PathCaches, nil, answerTimeout, &caches)
+		_, err = cl.get(context.WithoutCancel(ctx), adminapi.PathCaches, nil, answerTimeout, &caches)
 	}
 	return caches, err
 }
 
 // watchEvictions precedes an import or a restore. Its result warns of the caches that have lost keys since.
-func watchEvictions(ctx *ucli.Context) (warnings func() []string) {
-	return watchCaches(func() ([]adminapi.Cache, error) { return listCaches(ctx) })
+func watchEvictions(ctx context.Context, cmd *ucli.Command) (warnings func() []string) {
+	return watchCaches(func() ([]adminapi.Cache, error) { return listCaches(ctx, cmd) })
 }
 
 // measuringTime is how long a cache that a restore has just set may take to measure its shards.

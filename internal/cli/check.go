@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -8,7 +9,7 @@ import (
 	"shardkv/node"
 	"shardkv/node/config"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) check() *ucli.Command {
@@ -17,27 +18,27 @@ func (c *command) check() *ucli.Command {
 		Usage:     "say whether a configuration file is right; exit status 2 if not",
 		ArgsUsage: "FILE",
 		Before:    arity(1, 1),
-		Action: func(ctx *ucli.Context) error {
-			raw, err := asJSON(ctx)
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			raw, err := asJSON(cmd)
 			if err != nil {
 				return err
 			}
-			cfg, err := loadConfig(ctx.Args().First(), config.ThisHost())
+			cfg, err := loadConfig(cmd.Args().First(), config.ThisHost())
 			if err != nil {
 				return err
 			}
 			warnings, err := node.CheckSecurity(cfg)
 			if err != nil {
-				return usagef("%s: %v", ctx.Args().First(), err)
+				return usagef("%s: %v", cmd.Args().First(), err)
 			}
 			if w := cfg.Warning(); w != "" {
 				warnings = append([]string{w}, warnings...)
 			}
-			warnings = append(warnings, unreadableFiles(ctx.Args().First(), cfg)...)
+			warnings = append(warnings, unreadableFiles(cmd.Args().First(), cfg)...)
 			memory := node.PlanMemory(cfg)
 			warnings = append(warnings, memory.Warnings()...)
 			for _, w := range warnings {
-				c.warn([]string{ctx.Args().First() + ": " + w})
+				c.warn([]string{cmd.Args().First() + ": " + w})
 			}
 			if raw {
 				return c.printJSON(struct {
@@ -48,7 +49,7 @@ func (c *command) check() *ucli.Command {
 					Lowered []string `json:"lowered_limits,omitempty"`
 				}{true, cfg.Name, cfg.Cluster.Name, memory.Sum(), memory.Lowered()})
 			}
-			return c.print(fmt.Sprintf("%s is fine: node %s of cluster %s, %s\n", ctx.Args().First(), cfg.Name, cfg.Cluster.Name, rolesOf(cfg)) + memoryOf(cfg))
+			return c.print(fmt.Sprintf("%s is fine: node %s of cluster %s, %s\n", cmd.Args().First(), cfg.Name, cfg.Cluster.Name, rolesOf(cfg)) + memoryOf(cfg))
 		},
 	}
 }

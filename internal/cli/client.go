@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 const (
@@ -40,31 +40,31 @@ type client struct {
 }
 
 // globalFlags returns the client for --addr, and whether -o asks for JSON.
-func globalFlags(ctx *ucli.Context) (cl *client, raw bool, err error) {
-	if raw, err = asJSON(ctx); err == nil {
-		cl, err = newClient(ctx)
+func globalFlags(ctx context.Context, cmd *ucli.Command) (cl *client, raw bool, err error) {
+	if raw, err = asJSON(cmd); err == nil {
+		cl, err = newClient(ctx, cmd)
 	}
 	return cl, raw, err
 }
 
 // addrSetting takes the address from --addr, else from the environment, which --config outranks.
-func addrSetting(ctx *ucli.Context) (from, addr string) {
-	if env := os.Getenv("SHARDKV_ADDR"); env != "" && !ctx.IsSet("addr") && !ctx.IsSet("config") {
+func addrSetting(cmd *ucli.Command) (from, addr string) {
+	if env := os.Getenv("SHARDKV_ADDR"); env != "" && !cmd.IsSet("addr") && !cmd.IsSet("config") {
 		return "SHARDKV_ADDR", env
 	}
-	return "--addr", ctx.String("addr")
+	return "--addr", cmd.String("addr")
 }
 
 // newClient returns the client for the first address whose node answers. If none does, it
 // returns the first, since some commands need no node and the others explain the failure.
-func newClient(ctx *ucli.Context) (*client, error) {
-	clients, err := newClients(ctx)
+func newClient(ctx context.Context, cmd *ucli.Command) (*client, error) {
+	clients, err := newClients(cmd)
 	if err != nil {
 		return nil, err
 	}
 	if len(clients) > 1 {
 		for _, cl := range clients {
-			if _, err := cl.get(ctx.Context, "/healthz", nil, dialTimeout, new([]byte)); err == nil {
+			if _, err := cl.get(ctx, "/healthz", nil, dialTimeout, new([]byte)); err == nil {
 				return cl, nil
 			}
 		}
@@ -73,21 +73,21 @@ func newClient(ctx *ucli.Context) (*client, error) {
 }
 
 // newClients accepts several addresses, separated by commas.
-func newClients(ctx *ucli.Context) (clients []*client, err error) {
-	file, err := findNodeFile(ctx)
+func newClients(cmd *ucli.Command) (clients []*client, err error) {
+	file, err := findNodeFile(cmd)
 	if err != nil {
 		return nil, err
 	}
-	from, addrs := addrSetting(ctx)
+	from, addrs := addrSetting(cmd)
 	connect := clientFromFlags
 	if file != nil {
 		connect = file.clientAt
-		if !ctx.IsSet("addr") {
+		if !cmd.IsSet("addr") {
 			from, addrs = file.path, file.Advertise.HTTP
 		}
 	}
 	for addr := range strings.SplitSeq(addrs, ",") {
-		cl, err := connect(ctx, from, strings.TrimSpace(addr))
+		cl, err := connect(cmd, from, strings.TrimSpace(addr))
 		if err != nil {
 			return nil, err
 		}
@@ -99,8 +99,8 @@ func newClients(ctx *ucli.Context) (clients []*client, err error) {
 	return clients, nil
 }
 
-func clientFromFlags(ctx *ucli.Context, from, addr string) (*client, error) {
-	creds, err := readCredentials(caSetting(ctx))
+func clientFromFlags(cmd *ucli.Command, from, addr string) (*client, error) {
+	creds, err := readCredentials(caSetting(cmd))
 	if err != nil {
 		return nil, err
 	}
@@ -286,12 +286,12 @@ func (c *client) unreachable(err error, within time.Duration) error {
 
 // show fetches path into v and prints it: the JSON as it came, or what text
 // makes of it.
-func show[T any](c *command, ctx *ucli.Context, path string, query url.Values, text func(T) string, v *T) error {
-	cl, raw, err := globalFlags(ctx)
+func show[T any](c *command, ctx context.Context, cmd *ucli.Command, path string, query url.Values, text func(T) string, v *T) error {
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	body, err := cl.get(ctx.Context, path, query, answerTimeout, v)
+	body, err := cl.get(ctx, path, query, answerTimeout, v)
 	if err != nil {
 		return err
 	}
@@ -305,15 +305,15 @@ func show[T any](c *command, ctx *ucli.Context, path string, query url.Values, t
 const orderTimeout = 20 * time.Second
 
 // post sends an order and prints its answer. text also returns the warnings in that.
-func post[T any](c *command, ctx *ucli.Context, path string, request any, text func(T) (string, []string)) error {
-	cl, raw, err := globalFlags(ctx)
+func post[T any](c *command, ctx context.Context, cmd *ucli.Command, path string, request any, text func(T) (string, []string)) error {
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	var answer T
-	body, err := cl.do(ctx.Context, http.MethodPost, path, nil, request, orderTimeout, &answer)
+	body, err := cl.do(ctx, http.MethodPost, path, nil, request, orderTimeout, &answer)
 	if err != nil {
-		return explainOldNode(ctx, err)
+		return explainOldNode(ctx, cmd, err)
 	}
 	result, warnings := text(answer)
 	if c.warn(warnings); raw {

@@ -1,11 +1,12 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) completion() *ucli.Command {
@@ -17,11 +18,11 @@ func (c *command) completion() *ucli.Command {
 			"zsh:  source <(shardkv completion zsh)\n" +
 			"fish: shardkv completion fish | source",
 		Before: arity(1, 1),
-		Action: func(ctx *ucli.Context) error {
-			scripts := map[string]func(*ucli.App) string{"bash": bash, "zsh": zsh, "fish": fish}
-			script, ok := scripts[strings.ToLower(ctx.Args().First())]
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			scripts := map[string]func(*ucli.Command) string{"bash": bash, "zsh": zsh, "fish": fish}
+			script, ok := scripts[strings.ToLower(cmd.Args().First())]
 			if !ok {
-				return usagef("%q is not a shell that can be completed: want bash, zsh or fish", clip(ctx.Args().First()))
+				return usagef("%q is not a shell that can be completed: want bash, zsh or fish", clip(cmd.Args().First()))
 			}
 			return c.print(script(c.app()))
 		},
@@ -37,14 +38,14 @@ type place struct {
 }
 
 // places lists every point of the tree of commands.
-func places(app *ucli.App) []place {
+func places(app *ucli.Command) []place {
 	out := []place{{"", app.Commands, nil}}
 	var walk func(prefix string, cmds []*ucli.Command)
 	walk = func(prefix string, cmds []*ucli.Command) {
 		for _, cmd := range cmds {
 			path := strings.TrimSpace(prefix + " " + cmd.Name)
-			out = append(out, place{path, cmd.Subcommands, cmd.Flags})
-			walk(path, cmd.Subcommands)
+			out = append(out, place{path, cmd.Commands, cmd.Flags})
+			walk(path, cmd.Commands)
 		}
 	}
 	walk("", app.Commands)
@@ -67,7 +68,7 @@ func dashed(flags []ucli.Flag) []string {
 }
 
 // cases is the body of a shell's case statement: path -> words and flags.
-func cases(app *ucli.App) string {
+func cases(app *ucli.Command) string {
 	var b strings.Builder
 	for _, p := range places(app) {
 		var words []string
@@ -84,7 +85,7 @@ func cases(app *ucli.App) string {
 }
 
 // valueFlags are the flags after which a word is a value, as a shell pattern.
-func valueFlags(app *ucli.App) string {
+func valueFlags(app *ucli.Command) string {
 	var names []string
 	for _, p := range append(places(app), place{flags: app.Flags}) {
 		for _, f := range p.flags {
@@ -99,7 +100,7 @@ func valueFlags(app *ucli.App) string {
 
 // follow is how bash and zsh find the command that is being typed. The names
 // path and words are taken: both mean something to zsh.
-func follow(app *ucli.App, from, array, current string) string {
+func follow(app *ucli.Command, from, array, current string) string {
 	return fmt.Sprintf(`  local at="" word i next flags skip=0
   for ((i = %s; i < %s; i++)); do
     word="${%s[i]}"
@@ -118,7 +119,7 @@ func follow(app *ucli.App, from, array, current string) string {
 `, from, current, array, valueFlags(app), paths(app), cases(app))
 }
 
-func paths(app *ucli.App) string {
+func paths(app *ucli.Command) string {
 	var out []string
 	for _, p := range places(app)[1:] {
 		out = append(out, fmt.Sprintf("%q", p.path))
@@ -129,7 +130,7 @@ func paths(app *ucli.App) string {
 // files are the places where a file name is an argument.
 const files = `"check"|"serve"|"dev"`
 
-func bash(app *ucli.App) string {
+func bash(app *ucli.Command) string {
 	return "# bash completion for shardkv: source <(shardkv completion bash)\n_shardkv() {\n" +
 		follow(app, "1", "COMP_WORDS", "COMP_CWORD") + `  local now="${COMP_WORDS[COMP_CWORD]}"
   if [[ "$now" == -* ]]; then
@@ -146,7 +147,7 @@ complete -F _shardkv shardkv
 `
 }
 
-func zsh(app *ucli.App) string {
+func zsh(app *ucli.Command) string {
 	return "#compdef shardkv\n# zsh completion for shardkv: source <(shardkv completion zsh)\n_shardkv() {\n  local -a typed=(\"${words[@]}\")\n" +
 		follow(app, "2", "typed", "CURRENT") + `  if [[ "${typed[CURRENT]}" == -* ]]; then
     compadd -- ${=flags}
@@ -162,7 +163,7 @@ compdef _shardkv shardkv
 `
 }
 
-func fish(app *ucli.App) string {
+func fish(app *ucli.Command) string {
 	var b strings.Builder
 	b.WriteString("# fish completion for shardkv: shardkv completion fish | source\ncomplete -c shardkv -f\n")
 	for _, p := range places(app) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -10,7 +11,7 @@ import (
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) config() *ucli.Command {
@@ -19,16 +20,16 @@ func (c *command) config() *ucli.Command {
 		Usage:     "the newest config, or config NUM: which group owns which shard",
 		ArgsUsage: "[NUM]",
 		Before:    arity(0, 1),
-		Action: func(ctx *ucli.Context) error {
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
 			query := url.Values{}
-			if ctx.NArg() == 1 {
-				_, err := strconv.ParseUint(ctx.Args().First(), 10, 64)
+			if cmd.NArg() == 1 {
+				_, err := strconv.ParseUint(cmd.Args().First(), 10, 64)
 				if err != nil && !errors.Is(err, strconv.ErrRange) { // of one too large the cluster says that there is none
-					return usagef("%q is not the number of a config: want 0 or more", clip(ctx.Args().First()))
+					return usagef("%q is not the number of a config: want 0 or more", clip(cmd.Args().First()))
 				}
-				query.Set("num", ctx.Args().First())
+				query.Set("num", cmd.Args().First())
 			}
-			return show(c, ctx, "/v1/config", query, configText, new(api.Config))
+			return show(c, ctx, cmd, "/v1/config", query, configText, new(api.Config))
 		},
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"shardkv/internal/transport/certs"
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 const hintCA = "name the cluster's ca.pem with --ca or SHARDKV_CA; on one of its hosts, use sudo with --config /etc/shardkv/shardkv.toml"
@@ -35,9 +35,9 @@ type credentials struct {
 }
 
 // caSetting takes the CA's file from --ca, else from the environment.
-func caSetting(ctx *ucli.Context) (from, file string) {
-	if ctx.IsSet("ca") {
-		return "--ca", ctx.String("ca")
+func caSetting(cmd *ucli.Command) (from, file string) {
+	if cmd.IsSet("ca") {
+		return "--ca", cmd.String("ca")
 	}
 	return "SHARDKV_CA", os.Getenv("SHARDKV_CA")
 }

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 const (
@@ -28,9 +28,9 @@ func (c *command) get() *ucli.Command {
 		Name: "get", Usage: "print the value of a key; exit status 1 if there is none", ArgsUsage: "KEY",
 		Flags:  []ucli.Flag{&ucli.BoolFlag{Name: "raw", Usage: "print the value alone, without a newline after it"}},
 		Before: arity(1, 1),
-		Action: func(ctx *ucli.Context) error {
-			key := ctx.Args().First()
-			raw, r, err := c.data(ctx, []string{key}, "GET", key)
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			key := cmd.Args().First()
+			raw, r, err := c.data(ctx, cmd, []string{key}, "GET", key)
 			switch {
 			case err != nil:
 				return err
@@ -38,7 +38,7 @@ func (c *command) get() *ucli.Command {
 				return fmt.Errorf("there is no key %s", readable(clip(key)))
 			case raw:
 				return c.printJSON(valueJSON(key, r.data))
-			case ctx.Bool("raw"):
+			case cmd.Bool("raw"):
 				return c.print(string(r.data))
 			}
 			return c.print(string(r.data) + "\n")
@@ -82,16 +82,16 @@ func (c *command) write(name, redis, usage string, result func(reply) (string, a
 	return &ucli.Command{
 		Name: name, Usage: usage, ArgsUsage: "KEY VALUE",
 		Flags: []ucli.Flag{&ucli.BoolFlag{Name: "stdin", Usage: "read VALUE, any bytes, from standard input instead"}},
-		Action: func(ctx *ucli.Context) error {
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
 			n := 2
-			if ctx.Bool("stdin") {
+			if cmd.Bool("stdin") {
 				n = 1
 			}
-			if err := want(ctx, n, n); err != nil {
+			if err := want(cmd, n, n); err != nil {
 				return err
 			}
-			key, val := ctx.Args().First(), ctx.Args().Get(1)
-			if ctx.Bool("stdin") {
+			key, val := cmd.Args().First(), cmd.Args().Get(1)
+			if cmd.Bool("stdin") {
 				b, err := io.ReadAll(io.LimitReader(c.stdin, maxValue+1))
 				if err != nil {
 					return fmt.Errorf("standard input cannot be read: %w", err)
@@ -101,7 +101,7 @@ func (c *command) write(name, redis, usage string, result func(reply) (string, a
 			if len(val) > maxValue {
 				return usagef("the value has more than %s bytes", number(maxValue))
 			}
-			raw, r, err := c.data(ctx, []string{key}, redis, key, val)
+			raw, r, err := c.data(ctx, cmd, []string{key}, redis, key, val)
 			if err != nil {
 				return err
 			}
@@ -118,15 +118,15 @@ func (c *command) del() *ucli.Command {
 	return &ucli.Command{
 		Name: "del", Usage: "delete keys and print how many there were", ArgsUsage: "KEY…",
 		Before: arity(1, maxKeys),
-		Action: func(ctx *ucli.Context) error {
-			keys := ctx.Args().Slice()
-			raw, r, err := c.data(ctx, keys, append([]string{"DEL"}, keys...)...)
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			keys := cmd.Args().Slice()
+			raw, r, err := c.data(ctx, cmd, keys, append([]string{"DEL"}, keys...)...)
 			if len(keys) > 1 && (errorKind(err) == "CROSSSLOT" || errorKind(err) == "MOVED") {
 				// A node that redirects takes the keys of one slot only.
 				r = reply{}
 				for _, key := range keys {
 					var one reply
-					if raw, one, err = c.data(ctx, keys, "DEL", key); err != nil {
+					if raw, one, err = c.data(ctx, cmd, keys, "DEL", key); err != nil {
 						return err
 					}
 					r.num += one.num
@@ -146,24 +146,24 @@ func (c *command) del() *ucli.Command {
 }
 
 // data sends a command to the client address of the node at --addr.
-func (c *command) data(ctx *ucli.Context, keys []string, args ...string) (raw bool, r reply, err error) {
+func (c *command) data(ctx context.Context, cmd *ucli.Command, keys []string, args ...string) (raw bool, r reply, err error) {
 	for _, key := range keys {
 		if _, err := keyOf(key); err != nil {
 			return false, r, err
 		}
 	}
-	cl, raw, err := globalFlags(ctx)
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return false, r, err
 	}
-	cl, self, err := nodeForData(ctx, cl)
+	cl, self, err := nodeForData(ctx, cmd, cl)
 	if err != nil {
 		return false, r, err
 	}
 	if args[0] != "GET" && version.Cluster(self.ClusterVersion) >= version.Once {
-		r, err = cl.writeOnce(ctx.Context, self, givenAddrs(ctx), args)
+		r, err = cl.writeOnce(ctx, self, givenAddrs(cmd), args)
 	} else {
-		r, err = cl.askNode(ctx.Context, self, args...)
+		r, err = cl.askNode(ctx, self, args...)
 	}
 	return raw, r, err
 }

@@ -10,24 +10,24 @@ import (
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // maxWriteAttempts bounds the wait if the key's group is down, which no other node can mend.
 const maxWriteAttempts = 3
 
 // nodeForData describes the client's node. If that is the node of a file and has failed, a seed takes its place.
-func nodeForData(ctx *ucli.Context, cl *client) (*client, api.Node, error) {
-	node, failure := cl.redisPort(ctx.Context)
-	if failure == nil || isRefusal(failure) || ctx.IsSet("addr") {
+func nodeForData(ctx context.Context, cmd *ucli.Command, cl *client) (*client, api.Node, error) {
+	node, failure := cl.redisPort(ctx)
+	if failure == nil || isRefusal(failure) || cmd.IsSet("addr") {
 		return cl, node, failure
 	}
-	file, _ := findNodeFile(ctx) // It has been read before.
+	file, _ := findNodeFile(cmd) // It has been read before.
 	if file == nil {
 		return cl, node, failure
 	}
-	for _, seed := range file.seedClients(ctx) {
-		if node, err := seed.redisPort(ctx.Context); err == nil {
+	for _, seed := range file.seedClients(cmd) {
+		if node, err := seed.redisPort(ctx); err == nil {
 			return seed, node, nil
 		}
 	}
@@ -35,8 +35,8 @@ func nodeForData(ctx *ucli.Context, cl *client) (*client, api.Node, error) {
 }
 
 // givenAddrs returns the addresses of --addr, which may lead to nodes that are not reached as they advertise.
-func givenAddrs(ctx *ucli.Context) (addrs []string) {
-	clients, _ := newClients(ctx) // The command has checked them already.
+func givenAddrs(cmd *ucli.Command) (addrs []string) {
+	clients, _ := newClients(cmd) // The command has checked them already.
 	for _, cl := range clients {
 		addrs = append(addrs, cl.addr)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -8,7 +9,7 @@ import (
 	"os"
 	"testing"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func TestDataCommandsTurnToASeed(t *testing.T) {
@@ -22,16 +23,16 @@ func TestDataCommandsTurnToASeed(t *testing.T) {
 	}
 	chosen := func(args ...string) (name string) {
 		app := new(command).app()
-		app.Action = func(ctx *ucli.Context) error {
-			cl, err := newClient(ctx)
+		app.Action = func(ctx context.Context, cmd *ucli.Command) error {
+			cl, err := newClient(ctx, cmd)
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, node, err := nodeForData(ctx, cl)
+			_, node, err := nodeForData(ctx, cmd, cl)
 			name = node.Name
 			return err
 		}
-		_ = app.Run(append([]string{"shardkv", "--config", "node.toml"}, args...))
+		_ = app.Run(t.Context(), append([]string{"shardkv", "--config", "node.toml"}, args...))
 		return name
 	}
 	if got := chosen(); got != "seed" {

@@ -6,7 +6,7 @@ import (
 
 	"shardkv/node"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) dev() *ucli.Command {
@@ -23,12 +23,12 @@ func (c *command) dev() *ucli.Command {
 			&ucli.IntFlag{Name: "client-port", Usage: "Redis port of the first node; node i has client, peer, gossip and http at PORT + 10·i + 0, 1, 2, 3", Value: 7379},
 		}, logFlags()...),
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			o, err := readDev(ctx)
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			o, err := readDev(cmd)
 			if err != nil {
 				return err
 			}
-			level, err := levelFlag(ctx)
+			level, err := levelFlag(cmd)
 			if err != nil {
 				return err
 			}
@@ -36,32 +36,32 @@ func (c *command) dev() *ucli.Command {
 				level = new(slog.Level)
 				*level = slog.LevelWarn // what a person at a terminal needs to see
 			}
-			log, err := c.logger(ctx, *level)
+			log, err := c.logger(cmd, *level)
 			if err != nil {
 				return err
 			}
 			o.Log = log
-			ignoreHangups(ctx.Context, log)
-			return closing(ctx.Context, log, func(ctx context.Context) error { return c.runCluster(ctx, o, c.stdout) })
+			ignoreHangups(ctx, log)
+			return closing(ctx, log, func(ctx context.Context) error { return c.runCluster(ctx, o, c.stdout) })
 		},
 	}
 }
 
-func readDev(ctx *ucli.Context) (node.DevOptions, error) {
+func readDev(cmd *ucli.Command) (node.DevOptions, error) {
 	o := node.DevOptions{
-		Nodes: ctx.Int("nodes"), Groups: ctx.Int("groups"), Replicas: ctx.Int("replicas"), Shards: ctx.Int("shards"),
-		DataDir: ctx.String("data-dir"), ClientPort: ctx.Int("client-port"), Grow: ctx.Duration("grow"),
+		Nodes: cmd.Int("nodes"), Groups: cmd.Int("groups"), Replicas: cmd.Int("replicas"), Shards: cmd.Int("shards"),
+		DataDir: cmd.String("data-dir"), ClientPort: cmd.Int("client-port"), Grow: cmd.Duration("grow"),
 	}
-	if ctx.IsSet("grow") && o.Grow <= 0 {
+	if cmd.IsSet("grow") && o.Grow <= 0 {
 		return o, usagef("--grow %v: want more than nothing, such as 20s", o.Grow)
 	}
-	if ctx.IsSet("grow") && ctx.IsSet("groups") {
+	if cmd.IsSet("grow") && cmd.IsSet("groups") {
 		return o, usagef("dev takes --grow or --groups, not both: with automatic roles the cluster chooses its groups")
 	}
-	if ctx.IsSet("data-dir") && o.DataDir == "" {
+	if cmd.IsSet("data-dir") && o.DataDir == "" {
 		return o, usagef("--data-dir is empty: want the path of a directory, or leave it out")
 	}
-	if !ctx.IsSet("replicas") && o.Nodes < o.Replicas {
+	if !cmd.IsSet("replicas") && o.Nodes < o.Replicas {
 		o.Replicas = o.Nodes // `dev --nodes 1` is meant to work
 	}
 	if err := o.Validate(); err != nil {

@@ -11,7 +11,7 @@ import (
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // changeAttempts bounds how often a change whose answer was lost is asked for
@@ -30,14 +30,14 @@ func (c *command) group() *ucli.Command {
 	return &ucli.Command{
 		Name:  "group",
 		Usage: "change which groups own the shards",
-		Subcommands: []*ucli.Command{
+		Commands: []*ucli.Command{
 			{
 				Name: "join", Usage: "give shards to groups that have formed", ArgsUsage: "GID…", Flags: flags(),
-				Action: func(ctx *ucli.Context) error { return c.joinOrLeave(ctx, api.Join) },
+				Action: func(ctx context.Context, cmd *ucli.Command) error { return c.joinOrLeave(ctx, cmd, api.Join) },
 			},
 			{
 				Name: "leave", Usage: "take all shards from groups", ArgsUsage: "GID…", Flags: flags(),
-				Action: func(ctx *ucli.Context) error { return c.joinOrLeave(ctx, api.Leave) },
+				Action: func(ctx context.Context, cmd *ucli.Command) error { return c.joinOrLeave(ctx, cmd, api.Leave) },
 			},
 			{
 				Name: "move", Usage: "give one shard to a group of the config", ArgsUsage: "SHARD GID", Flags: flags(),
@@ -48,13 +48,13 @@ func (c *command) group() *ucli.Command {
 	}
 }
 
-func (c *command) joinOrLeave(ctx *ucli.Context, verb string) error {
-	if err := want(ctx, 1, -1); err != nil {
+func (c *command) joinOrLeave(ctx context.Context, cmd *ucli.Command, verb string) error {
+	if err := want(cmd, 1, -1); err != nil {
 		return err
 	}
 	var body api.ChangeRequest
 	seen := map[int64]bool{}
-	for _, arg := range ctx.Args().Slice() {
+	for _, arg := range cmd.Args().Slice() {
 		gid, err := gidOf(arg)
 		if err != nil {
 			return err
@@ -65,24 +65,24 @@ func (c *command) joinOrLeave(ctx *ucli.Context, verb string) error {
 		seen[gid] = true
 		body.GIDs = append(body.GIDs, gid)
 	}
-	return c.change(ctx, verb, body)
+	return c.change(ctx, cmd, verb, body)
 }
 
-func (c *command) move(ctx *ucli.Context) error {
-	if err := want(ctx, 2, 2); err != nil {
+func (c *command) move(ctx context.Context, cmd *ucli.Command) error {
+	if err := want(cmd, 2, 2); err != nil {
 		return err
 	}
 	// Which shards exist only the cluster knows, so it says what is out of range. A
 	// number too large to be sent goes as the largest one.
-	shard, err := strconv.ParseInt(ctx.Args().Get(0), 10, 64)
+	shard, err := strconv.ParseInt(cmd.Args().Get(0), 10, 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
-		return usagef("%q is not a shard: want a number", clip(ctx.Args().Get(0)))
+		return usagef("%q is not a shard: want a number", clip(cmd.Args().Get(0)))
 	}
-	gid, err := gidOf(ctx.Args().Get(1))
+	gid, err := gidOf(cmd.Args().Get(1))
 	if err != nil {
 		return err
 	}
-	return c.change(ctx, api.Move, api.ChangeRequest{Shard: &shard, To: &gid})
+	return c.change(ctx, cmd, api.Move, api.ChangeRequest{Shard: &shard, To: &gid})
 }
 
 func gidOf(arg string) (int64, error) {
@@ -93,21 +93,21 @@ func gidOf(arg string) (int64, error) {
 	return int64(gid), nil
 }
 
-func (c *command) change(ctx *ucli.Context, verb string, body api.ChangeRequest) error {
-	body.DryRun, body.RequestID = ctx.Bool("dry-run"), rand.Text()
-	if ctx.IsSet("expect") {
-		expect := ctx.Uint64("expect")
+func (c *command) change(ctx context.Context, cmd *ucli.Command, verb string, body api.ChangeRequest) error {
+	body.DryRun, body.RequestID = cmd.Bool("dry-run"), rand.Text()
+	if cmd.IsSet("expect") {
+		expect := cmd.Uint64("expect")
 		body.Expect = &expect
 	}
-	timeout, err := waitTimeout(ctx, "group "+verb)
+	timeout, err := waitTimeout(cmd, "group "+verb)
 	if err != nil {
 		return err
 	}
-	cl, raw, err := globalFlags(ctx)
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	done, answer, err := cl.change(ctx.Context, verb, body)
+	done, answer, err := cl.change(ctx, verb, body)
 	if err != nil {
 		return err
 	}
@@ -120,18 +120,18 @@ func (c *command) change(ctx *ucli.Context, verb string, body api.ChangeRequest)
 	default:
 		err = c.print(fmt.Sprintf("%d\n", done.ConfigNum))
 	}
-	if err != nil || !ctx.Bool("wait") {
+	if err != nil || !cmd.Bool("wait") {
 		return err
 	}
-	return c.wait(ctx.Context, cl, verb, body, done.ConfigNum, timeout)
+	return c.wait(ctx, cl, verb, body, done.ConfigNum, timeout)
 }
 
 // waitTimeout checks the flags --dry-run, --wait and --timeout, and returns the last.
-func waitTimeout(ctx *ucli.Context, command string) (time.Duration, error) {
-	if ctx.Bool("dry-run") && ctx.Bool("wait") {
+func waitTimeout(cmd *ucli.Command, command string) (time.Duration, error) {
+	if cmd.Bool("dry-run") && cmd.Bool("wait") {
 		return 0, usagef("%s takes --dry-run or --wait, not both", command)
 	}
-	timeout := ctx.Duration("timeout")
+	timeout := cmd.Duration("timeout")
 	if timeout <= 0 {
 		return 0, usagef("--timeout %v: want more than nothing, such as 60s", timeout)
 	}

@@ -1,12 +1,13 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) groups() *ucli.Command {
@@ -19,8 +20,8 @@ func listing[T any](c *command, name, usage, path string, text func(T) string) *
 		Name:   name,
 		Usage:  usage,
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			return show(c, ctx, path, nil, text, new(T))
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			return show(c, ctx, cmd, path, nil, text, new(T))
 		},
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -8,7 +9,7 @@ import (
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 
 	"shardkv/internal/diag"
 )
@@ -22,17 +23,17 @@ func (c *command) hotkeys() *ucli.Command {
 		Usage:  "the busiest keys of the last seconds, and moves that would even out the load",
 		Flags:  []ucli.Flag{&ucli.IntFlag{Name: "count", Usage: "list up to `N` keys", Value: api.DefaultHotKeys}},
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			count := ctx.Int("count")
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			count := cmd.Int("count")
 			if count < 1 || count > api.MaxHotKeys {
 				return usagef("--count %d: want 1 to %d", count, api.MaxHotKeys)
 			}
-			cl, raw, err := globalFlags(ctx)
+			cl, raw, err := globalFlags(ctx, cmd)
 			if err != nil {
 				return err
 			}
 			var t api.Traffic
-			if _, err := cl.get(ctx.Context, "/v1/traffic", url.Values{"count": {strconv.Itoa(count)}}, answerTimeout, &t); err != nil {
+			if _, err := cl.get(ctx, "/v1/traffic", url.Values{"count": {strconv.Itoa(count)}}, answerTimeout, &t); err != nil {
 				return err
 			}
 			if len(t.Unanswered) > 0 {

@@ -16,7 +16,7 @@ import (
 	"shardkv/node/api"
 
 	"github.com/schollz/progressbar/v3"
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 
 	"context"
 
@@ -47,16 +47,16 @@ func (c *command) importRedis() *ucli.Command {
 			&ucli.BoolFlag{Name: "check", Usage: "write nothing and name the keys that differ; exit status 1 if any does"},
 			instanceRoleFlag()),
 		Before: arity(1, -1),
-		Action: func(ctx *ucli.Context) error {
-			switch follow, check := ctx.Bool("follow"), ctx.Bool("check"); {
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			switch follow, check := cmd.Bool("follow"), cmd.Bool("check"); {
 			case follow && check:
 				return usagef("--follow and --check exclude each other: check after --follow has ended")
 			case follow:
-				return c.withRedis(ctx, "source", (*copyRun).follow)
+				return c.withRedis(ctx, cmd, "source", (*copyRun).follow)
 			case check:
-				return c.withRedis(ctx, "source", (*copyRun).check)
+				return c.withRedis(ctx, cmd, "source", (*copyRun).check)
 			}
-			return c.withRedis(ctx, "source", (*copyRun).importAll)
+			return c.withRedis(ctx, cmd, "source", (*copyRun).importAll)
 		},
 	}
 }
@@ -71,7 +71,9 @@ func (c *command) exportRedis() *ucli.Command {
 		Flags: append(redisFlags("destination"),
 			&ucli.BoolFlag{Name: "replace", Usage: "accept a destination with keys: those of the same name are replaced, the others stay"}),
 		Before: arity(1, 1),
-		Action: func(ctx *ucli.Context) error { return c.withRedis(ctx, "destination", (*copyRun).export) },
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			return c.withRedis(ctx, cmd, "destination", (*copyRun).export)
+		},
 	}
 }
 
@@ -87,7 +89,8 @@ func redisFlags(role string) []ucli.Flag {
 type copyRun struct {
 	rediscopy.Options
 	c      *command
-	ctx    *ucli.Context
+	ctx    context.Context
+	cmd    *ucli.Command
 	client *client
 	node   api.Node
 	raw    bool
@@ -107,10 +110,10 @@ type problemKey struct {
 }
 
 // withRedis reads the command line, in which Redis has the given role.
-func (c *command) withRedis(ctx *ucli.Context, role string, run func(*copyRun) error) (err error) {
-	r := &copyRun{c: c, ctx: ctx, verb: "skipped", problems: []problemKey{}, terminal: newProgress(c.stderr), logged: c.now()}
+func (c *command) withRedis(ctx context.Context, cmd *ucli.Command, role string, run func(*copyRun) error) (err error) {
+	r := &copyRun{c: c, ctx: ctx, cmd: cmd, verb: "skipped", problems: []problemKey{}, terminal: newProgress(c.stderr), logged: c.now()}
 	r.Progress, r.Report = r.progress, r.report
-	if _, ok := rediscopy.FilePath(ctx.Args().First()); ok && role == "source" || ctx.NArg() > 1 {
+	if _, ok := rediscopy.FilePath(cmd.Args().First()); ok && role == "source" || cmd.NArg() > 1 {
 		err = r.useFiles()
 	} else {
 		err = r.useURL(role)
@@ -118,10 +121,10 @@ func (c *command) withRedis(ctx *ucli.Context, role string, run func(*copyRun) e
 	if err != nil {
 		return usagef("%v", err)
 	}
-	if r.client, r.raw, err = globalFlags(ctx); err != nil {
+	if r.client, r.raw, err = globalFlags(ctx, cmd); err != nil {
 		return err
 	}
-	if r.node, err = r.client.redisPort(ctx.Context); err != nil {
+	if r.node, err = r.client.redisPort(ctx); err != nil {
 		return err
 	}
 	r.Shardkv = rediscopy.Endpoint{
@@ -140,35 +143,35 @@ func (c *command) withRedis(ctx *ucli.Context, role string, run func(*copyRun) e
 }
 
 func (r *copyRun) useURL(role string) (err error) {
-	ctx := r.ctx
-	r.Redis, err = rediscopy.ParseURL(ctx.Args().First())
+	cmd := r.cmd
+	r.Redis, err = rediscopy.ParseURL(cmd.Args().First())
 	if err != nil {
 		return err
 	}
-	if ctx.IsSet("db") {
+	if cmd.IsSet("db") {
 		return errors.New("--db is for a file: end the URL with /DB instead")
 	}
 	r.Redis.Password = cmp.Or(r.Redis.Password, os.Getenv("SHARDKV_"+strings.ToUpper(role)+"_PASSWORD"))
-	return r.Redis.LoadTLS(ctx.String(role+"-ca"), ctx.String(role+"-cert"), ctx.String(role+"-key"))
+	return r.Redis.LoadTLS(cmd.String(role+"-ca"), cmd.String(role+"-cert"), cmd.String(role+"-key"))
 }
 
 func (r *copyRun) useFiles() error {
 	for _, flag := range []string{"follow", "source-ca", "source-cert", "source-key"} {
-		if r.ctx.IsSet(flag) {
+		if r.cmd.IsSet(flag) {
 			return fmt.Errorf("--%s needs a server: leave it out for a file", flag)
 		}
 	}
-	r.file = &rediscopy.Files{DB: r.ctx.Int("db"), Download: func(ctx context.Context, path string, w io.Writer) error {
-		return archive.Download(ctx, path, r.ctx.Bool("instance-role"), w)
+	r.file = &rediscopy.Files{DB: r.cmd.Int("db"), Download: func(ctx context.Context, path string, w io.Writer) error {
+		return archive.Download(ctx, path, r.cmd.Bool("instance-role"), w)
 	}}
-	for i, arg := range r.ctx.Args().Slice() {
+	for i, arg := range r.cmd.Args().Slice() {
 		path, ok := rediscopy.FilePath(arg)
 		if !ok {
 			return fmt.Errorf("argument %d is no file: name one server, or only files", i+1)
 		}
 		r.file.Paths = append(r.file.Paths, path)
 	}
-	if r.ctx.IsSet("db") && r.file.DB < 0 {
+	if r.cmd.IsSet("db") && r.file.DB < 0 {
 		return errors.New("--db must be 0 or more")
 	}
 	return nil
@@ -179,8 +182,8 @@ func (r *copyRun) importAll() error {
 	if r.file != nil {
 		run = r.file.Import
 	}
-	evictions := watchEvictions(r.ctx)
-	result, err := run(r.ctx.Context, r.Options)
+	evictions := watchEvictions(r.ctx, r.cmd)
+	result, err := run(r.ctx, r.Options)
 	if err == nil {
 		result.Warnings = append(result.Warnings, evictions()...)
 	}
@@ -188,7 +191,7 @@ func (r *copyRun) importAll() error {
 }
 
 func (r *copyRun) export() error {
-	result, err := rediscopy.Export(r.ctx.Context, r.Options, r.ctx.Bool("replace"))
+	result, err := rediscopy.Export(r.ctx, r.Options, r.cmd.Bool("replace"))
 	return r.finish(result, r.interrupted(err, "the export is incomplete: run it again with --replace"))
 }
 
@@ -201,8 +204,8 @@ func (r *copyRun) interrupted(err error, consequence string) error {
 
 func (r *copyRun) follow() error {
 	var logged time.Time
-	evictions := watchEvictions(r.ctx)
-	result, err := rediscopy.Follow(r.ctx.Context, rediscopy.FollowOptions{
+	evictions := watchEvictions(r.ctx, r.cmd)
+	result, err := rediscopy.Follow(r.ctx, rediscopy.FollowOptions{
 		Options: r.Options, StateFile: r.stateFile(),
 		Warn: func(line string) {
 			r.terminal.end()
@@ -230,7 +233,7 @@ func (r *copyRun) follow() error {
 // stateFile is named after the cluster and the source.
 func (r *copyRun) stateFile() string {
 	var s api.Status
-	_, _ = r.client.get(r.ctx.Context, "/v1/status", nil, answerTimeout, &s) // else the node stands for its cluster
+	_, _ = r.client.get(r.ctx, "/v1/status", nil, answerTimeout, &s) // else the node stands for its cluster
 	dir, _ := os.UserCacheDir()
 	name := sha256.Sum256([]byte(cmp.Or(s.Cluster.ID, r.node.ID) + " " + r.Redis.Name()))
 	return filepath.Join(cmp.Or(dir, os.TempDir()), "shardkv", fmt.Sprintf("follow-%x.json", name[:8]))
@@ -242,7 +245,7 @@ func (r *copyRun) check() error {
 	if r.file != nil {
 		run = r.file.Check
 	}
-	result, err := run(r.ctx.Context, r.Options)
+	result, err := run(r.ctx, r.Options)
 	if err != nil {
 		return r.interrupted(err, "the check is incomplete")
 	}
@@ -266,7 +269,7 @@ func (r *copyRun) finish(result rediscopy.Result, err error) error {
 	if result.Libraries+result.SkippedLibraries > 0 {
 		text += fmt.Sprintf("libraries of functions: %d copied, %d skipped\n", result.Libraries, result.SkippedLibraries)
 	}
-	if r.ctx.Bool("follow") {
+	if r.cmd.Bool("follow") {
 		text = "caught up; " + text
 	}
 	err = r.print(result.Warnings, text, struct {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	_ "embed"
@@ -21,7 +22,7 @@ import (
 	"shardkv/internal/transport/certs"
 	"shardkv/node/config"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 //go:embed init.toml.tmpl
@@ -81,20 +82,20 @@ func (c *command) initCluster() *ucli.Command {
 	}
 }
 
-func (c *command) runInit(ctx *ucli.Context) error {
-	raw, err := asJSON(ctx)
+func (c *command) runInit(ctx context.Context, cmd *ucli.Command) error {
+	raw, err := asJSON(cmd)
 	if err != nil {
 		return err
 	}
-	hosts, err := initialHosts(ctx.Args().Slice())
+	hosts, err := initialHosts(cmd.Args().Slice())
 	if err != nil {
 		return err
 	}
-	dir := ctx.String("out")
+	dir := cmd.String("out")
 	if dir == "" {
 		return usagef("--out is empty: name a folder")
 	}
-	cluster := initSettings{Hosts: hosts, ClusterClients: ctx.Bool("cluster-clients"), PlainClients: ctx.Bool("plain-clients")}
+	cluster := initSettings{Hosts: hosts, ClusterClients: cmd.Bool("cluster-clients"), PlainClients: cmd.Bool("plain-clients")}
 	if err := cluster.write(dir); err != nil {
 		return fmt.Errorf("%w: name a new or empty folder with --out", err)
 	}

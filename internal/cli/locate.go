@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -10,7 +11,7 @@ import (
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) locate() *ucli.Command {
@@ -19,12 +20,12 @@ func (c *command) locate() *ucli.Command {
 		Usage:     "slot, shard, owner group and leader of a key",
 		ArgsUsage: "KEY",
 		Before:    arity(1, 1),
-		Action: func(ctx *ucli.Context) error {
-			key, err := keyOf(ctx.Args().First())
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			key, err := keyOf(cmd.Args().First())
 			if err != nil {
 				return err
 			}
-			return show(c, ctx, "/v1/locate", url.Values{"key": {key}}, func(l api.Location) string { return locationText(key, l) }, new(api.Location))
+			return show(c, ctx, cmd, "/v1/locate", url.Values{"key": {key}}, func(l api.Location) string { return locationText(key, l) }, new(api.Location))
 		},
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"shardkv/node"
 	"shardkv/node/config"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // Exit statuses.
@@ -62,7 +62,7 @@ func (c *command) main(args []string) int {
 	app := c.app()
 	args, err := arrange(app, args)
 	if err == nil {
-		err = app.RunContext(ctx, args)
+		err = app.Run(ctx, args)
 	}
 	return c.report(err)
 }
@@ -96,8 +96,8 @@ func (c *command) warn(lines []string) {
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 // app is the tree of commands.
-func (c *command) app() *ucli.App {
-	app := &ucli.App{
+func (c *command) app() *ucli.Command {
+	app := &ucli.Command{
 		Name:            "shardkv",
 		Usage:           "a sharded, linearizable key-value store that speaks the Redis protocol",
 		Writer:          c.stdout,
@@ -115,21 +115,20 @@ func (c *command) app() *ucli.App {
 			c.space(), c.inspect(), c.slowlog(), c.clients(), c.events(),
 			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.rebalance(), c.cache(), c.upgrade(), c.backup(), c.standby(), c.importRedis(), c.exportRedis(), c.tls(), c.check(), c.completion(), c.version(),
 		},
-		Action:         func(*ucli.Context) error { return usagef("no command; `shardkv --help` lists them") },
-		OnUsageError:   func(_ *ucli.Context, err error, _ bool) error { return usagef("%v", err) },
-		ExitErrHandler: func(*ucli.Context, error) {},
+		Action:         func(context.Context, *ucli.Command) error { return usagef("no command; `shardkv --help` lists them") },
+		OnUsageError:   badFlagValue,
+		ExitErrHandler: func(context.Context, *ucli.Command, error) {},
 	}
 	each(app.Commands, func(cmd *ucli.Command) {
 		cmd.HideHelpCommand = true // else `get help` would not read a key
-		cmd.OnUsageError = app.OnUsageError
 		for _, f := range cmd.Flags {
 			if b, ok := f.(*ucli.BoolFlag); ok {
-				b.DisableDefaultText = true
+				b.HideDefault = true
 			}
 		}
 		if cmd.Action == nil {
 			name := cmd.Name
-			cmd.Action = func(*ucli.Context) error {
+			cmd.Action = func(context.Context, *ucli.Command) error {
 				return usagef("%s needs one of its commands; `shardkv %s --help` lists them", name, name)
 			}
 		}
@@ -137,21 +136,34 @@ func (c *command) app() *ucli.App {
 	return app
 }
 
+// badFlagValue makes a usage error of the library's, without the names of Go functions.
+func badFlagValue(_ context.Context, _ *ucli.Command, err error, _ bool) error {
+	if what, _, isNumber := strings.Cut(err.Error(), ": strconv."); isNumber {
+		return usagef("%s: want a whole number in the flag's range", what)
+	}
+	return usagef("%v", err)
+}
+
 func each(cmds []*ucli.Command, visit func(*ucli.Command)) {
 	for _, cmd := range cmds {
 		visit(cmd)
-		each(cmd.Subcommands, visit)
+		each(cmd.Commands, visit)
 	}
 }
 
+// trimmed lets a flag that takes a list accept "a, b".
+var trimmed = ucli.StringConfig{TrimSpace: true}
+
 // arity is want as a check before the action.
 func arity(least, most int) ucli.BeforeFunc {
-	return func(ctx *ucli.Context) error { return want(ctx, least, most) }
+	return func(ctx context.Context, cmd *ucli.Command) (context.Context, error) {
+		return ctx, want(cmd, least, most)
+	}
 }
 
 // want checks the number of arguments; most < 0 means any number.
-func want(ctx *ucli.Context, least, most int) error {
-	n := ctx.NArg()
+func want(cmd *ucli.Command, least, most int) error {
+	n := cmd.NArg()
 	if n >= least && (most < 0 || n <= most) {
 		return nil
 	}
@@ -170,13 +182,13 @@ func want(ctx *ucli.Context, least, most int) error {
 	default:
 		takes += " arguments"
 	}
-	name := strings.TrimPrefix(ctx.Command.HelpName, "shardkv ")
-	return usagef("%s takes %s, got %d; usage: shardkv %s", name, takes, n, strings.TrimSpace(name+" "+ctx.Command.ArgsUsage))
+	name := strings.TrimPrefix(cmd.FullName(), "shardkv ")
+	return usagef("%s takes %s, got %d; usage: shardkv %s", name, takes, n, strings.TrimSpace(name+" "+cmd.ArgsUsage))
 }
 
 // asJSON reads the -o flag.
-func asJSON(ctx *ucli.Context) (bool, error) {
-	switch o := ctx.String("output"); strings.ToLower(o) {
+func asJSON(cmd *ucli.Command) (bool, error) {
+	switch o := cmd.String("output"); strings.ToLower(o) {
 	case "json":
 		return true, nil
 	case "table":

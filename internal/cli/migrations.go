@@ -2,12 +2,13 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"time"
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) migrations() *ucli.Command {
@@ -17,18 +18,19 @@ func (c *command) migrations() *ucli.Command {
 		}
 		return migrationsText(m, c.now(), false)
 	})
-	cmd.ArgsUsage, cmd.Before = "[cancel]", func(ctx *ucli.Context) error {
-		if ctx.Args().First() == "cancel" {
-			return nil
+	cmd.ArgsUsage = "[cancel]"
+	cmd.Before = func(ctx context.Context, cmd *ucli.Command) (context.Context, error) {
+		if cmd.Args().First() == "cancel" {
+			return ctx, nil
 		}
-		return want(ctx, 0, 0)
+		return ctx, want(cmd, 0, 0)
 	}
-	cmd.Subcommands = []*ucli.Command{{
+	cmd.Commands = []*ucli.Command{{
 		Name:   "cancel",
 		Usage:  "end the moves that have not frozen; their shards stay where they are",
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			return post(c, ctx, "/v1/migrations/cancel", nil, func(done api.Changed) (string, []string) { return cancelledText(done), done.Warnings })
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			return post(c, ctx, cmd, "/v1/migrations/cancel", nil, func(done api.Changed) (string, []string) { return cancelledText(done), done.Warnings })
 		},
 	}}
 	return cmd

@@ -1,32 +1,33 @@
 package cli
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) node() *ucli.Command {
 	return &ucli.Command{
 		Name:  "node",
 		Usage: "stop a node safely, or take it out of the cluster",
-		Subcommands: []*ucli.Command{{
+		Commands: []*ucli.Command{{
 			Name:   "leave",
 			Usage:  "take the node at --addr out of its Raft groups and the gossip for good; its process ends",
 			Before: arity(0, 0),
-			Action: func(ctx *ucli.Context) error {
-				if from, addr := addrSetting(ctx); strings.Contains(addr, ",") {
+			Action: func(ctx context.Context, cmd *ucli.Command) error {
+				if from, addr := addrSetting(cmd); strings.Contains(addr, ",") {
 					return usagef("%s %s: want only the address of the node that is to leave", from, clip(addr))
 				}
-				cl, raw, err := globalFlags(ctx)
+				cl, raw, err := globalFlags(ctx, cmd)
 				if err != nil {
 					return err
 				}
 				var left api.HasLeft
-				body, err := cl.do(ctx.Context, http.MethodPost, "/v1/node/leave", nil, nil, api.LeaveBudget+answerTimeout, &left)
+				body, err := cl.do(ctx, http.MethodPost, "/v1/node/leave", nil, nil, api.LeaveBudget+answerTimeout, &left)
 				if err != nil {
 					return err
 				}
@@ -46,16 +47,16 @@ func (c *command) node() *ucli.Command {
 	}
 }
 
-func (c *command) removeNode(ctx *ucli.Context) error {
-	cl, raw, err := globalFlags(ctx)
+func (c *command) removeNode(ctx context.Context, cmd *ucli.Command) error {
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	var removed api.Removed
-	request := api.RemoveRequest{Node: ctx.Args().First()}
-	body, err := cl.do(ctx.Context, http.MethodPost, "/v1/node/remove", nil, request, api.LeaveBudget+answerTimeout, &removed)
+	request := api.RemoveRequest{Node: cmd.Args().First()}
+	body, err := cl.do(ctx, http.MethodPost, "/v1/node/remove", nil, request, api.LeaveBudget+answerTimeout, &removed)
 	if err != nil {
-		return explainOldNode(ctx, err)
+		return explainOldNode(ctx, cmd, err)
 	}
 	c.warn(removed.Warnings)
 	if raw {

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/transport/certs"
 	"shardkv/node/config"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // packagedFile is a variable so that tests never reach a node that is installed on their host.
@@ -27,12 +27,12 @@ type nodeFile struct {
 }
 
 // findNodeFile returns the file of --config, the packaged one if that applies, or nil.
-func findNodeFile(ctx *ucli.Context) (*nodeFile, error) {
-	if ctx.IsSet("config") {
-		return readNodeFile(ctx.String("config"))
+func findNodeFile(cmd *ucli.Command) (*nodeFile, error) {
+	if cmd.IsSet("config") {
+		return readNodeFile(cmd.String("config"))
 	}
 	inEnv := func(name string) bool { return os.Getenv("SHARDKV_"+name) != "" }
-	if ctx.IsSet("addr") || ctx.IsSet("ca") || slices.ContainsFunc([]string{"ADDR", "CA", "USER", "PASSWORD", "PASSWORD_FILE"}, inEnv) {
+	if cmd.IsSet("addr") || cmd.IsSet("ca") || slices.ContainsFunc([]string{"ADDR", "CA", "USER", "PASSWORD", "PASSWORD_FILE"}, inEnv) {
 		return nil, nil
 	}
 	file, err := readNodeFile(packagedFile)
@@ -67,10 +67,10 @@ func readNodeFile(path string) (*nodeFile, error) {
 }
 
 // clientAt returns a client with the file's CA and login, unless others are given.
-func (f *nodeFile) clientAt(ctx *ucli.Context, from, addr string) (*client, error) {
+func (f *nodeFile) clientAt(cmd *ucli.Command, from, addr string) (*client, error) {
 	caFrom, ca := f.path+": tls.ca", f.TLS.CA
-	if ctx.IsSet("ca") {
-		caFrom, ca = "--ca", ctx.String("ca")
+	if cmd.IsSet("ca") {
+		caFrom, ca = "--ca", cmd.String("ca")
 	}
 	creds, err := readCredentials(caFrom, ca)
 	if err != nil {
@@ -122,11 +122,11 @@ func (f *nodeFile) serverNames() map[string]string {
 
 // seedClients returns clients for the hosts of gossip.join, at this node's HTTP port. It leaves out those
 // that may not get the login.
-func (f *nodeFile) seedClients(ctx *ucli.Context) (clients []*client) {
+func (f *nodeFile) seedClients(cmd *ucli.Command) (clients []*client) {
 	_, port, _ := net.SplitHostPort(f.Advertise.HTTP)
 	for _, seed := range f.Gossip.Join {
 		host, _, _ := net.SplitHostPort(seed)
-		cl, err := f.clientAt(ctx, f.path, net.JoinHostPort(host, port))
+		cl, err := f.clientAt(cmd, f.path, net.JoinHostPort(host, port))
 		if err == nil && (cl.password == "" || f.owns(cl)) {
 			clients = append(clients, cl)
 		}

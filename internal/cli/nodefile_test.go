@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"log"
@@ -14,7 +15,7 @@ import (
 
 	"shardkv/internal/transport/certs"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // initIn runs init for a folder in the working directory, and clears the variables that name a cluster.
@@ -30,14 +31,14 @@ func initIn(t *testing.T, dir string) {
 // chosenNode describes the client that a command line leads to, without calling a node.
 func chosenNode(line string) (chosen string) {
 	app := new(command).app()
-	app.Action = func(ctx *ucli.Context) error {
-		cl, err := newClient(ctx)
+	app.Action = func(ctx context.Context, cmd *ucli.Command) error {
+		cl, err := newClient(ctx, cmd)
 		if err == nil {
 			chosen = cl.scheme + "://" + cl.user + "@" + cl.addr
 		}
 		return err
 	}
-	if err := app.Run(strings.Fields("shardkv " + line)); err != nil {
+	if err := app.Run(context.Background(), strings.Fields("shardkv "+line)); err != nil {
 		return err.Error()
 	}
 	return chosen

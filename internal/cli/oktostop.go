@@ -10,7 +10,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/planner/adminapi"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // permitPoll is a variable so that tests need not wait.
@@ -35,29 +35,29 @@ func (c *command) nodeOKToStop() *ucli.Command {
 	}
 }
 
-func (c *command) okToStop(ctx *ucli.Context) error {
-	timeout, err := waitTimeout(ctx, "node ok-to-stop")
+func (c *command) okToStop(ctx context.Context, cmd *ucli.Command) error {
+	timeout, err := waitTimeout(cmd, "node ok-to-stop")
 	if err != nil {
 		return err
 	}
-	cl, raw, err := globalFlags(ctx)
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	waiting, cancel := context.WithTimeout(ctx.Context, timeout)
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answer, err := cl.askPermit(ctx.Context, ctx.Args().First())
+	answer, err := cl.askPermit(ctx, cmd.Args().First())
 	if err != nil {
-		return explainOldNode(ctx, err)
+		return explainOldNode(ctx, cmd, err)
 	}
 	log := changeLog{out: c.stderr}
-	for !answer.OK && !answer.Permanent && ctx.Bool("wait") {
+	for !answer.OK && !answer.Permanent && cmd.Bool("wait") {
 		log.say("waiting: " + answer.Reason)
 		if !wake.Sleep(waiting, permitPoll) {
 			break
 		}
 		// The node that was asked may be the one that restarts meanwhile.
-		next, err := askAnyNode(ctx, answer.Node)
+		next, err := askAnyNode(ctx, cmd, answer.Node)
 		if err != nil {
 			next = adminapi.Stop{Node: answer.Node, Reason: err.Error()}
 		}
@@ -78,13 +78,13 @@ func (c *command) okToStop(ctx *ucli.Context) error {
 	return err
 }
 
-func askAnyNode(ctx *ucli.Context, name string) (adminapi.Stop, error) {
-	cl, err := newClient(ctx)
+func askAnyNode(ctx context.Context, cmd *ucli.Command, name string) (adminapi.Stop, error) {
+	cl, err := newClient(ctx, cmd)
 	if err != nil {
 		return adminapi.Stop{}, err
 	}
 	defer cl.http.CloseIdleConnections()
-	return cl.askPermit(ctx.Context, name)
+	return cl.askPermit(ctx, name)
 }
 
 func (c *client) askPermit(ctx context.Context, name string) (answer adminapi.Stop, err error) {

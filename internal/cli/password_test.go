@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // If this fails, `backup follow` saves nothing after a change of its password, until it is restarted.
@@ -34,11 +35,11 @@ func TestClientFollowsARotationOfThePassword(t *testing.T) {
 		os.WriteFile("passwords", []byte("old\r\n"), 0o600)
 		app := new(command).app()
 		var cl *client
-		app.Action = func(ctx *ucli.Context) (err error) {
-			cl, err = newClient(ctx)
+		app.Action = func(ctx context.Context, cmd *ucli.Command) (err error) {
+			cl, err = newClient(ctx, cmd)
 			return err
 		}
-		if err := app.Run(strings.Fields("shardkv " + source.args)); err != nil {
+		if err := app.Run(t.Context(), strings.Fields("shardkv "+source.args)); err != nil {
 			t.Fatal(err)
 		}
 		for _, step := range []struct {

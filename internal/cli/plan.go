@@ -13,7 +13,7 @@ import (
 	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // drainPoll is short enough to see the end at the drained node, which exits 2 s after it.
@@ -21,14 +21,14 @@ const drainPoll = 500 * time.Millisecond
 
 func (c *command) rebalance() *ucli.Command {
 	order := func(name, usage, result string) *ucli.Command {
-		return &ucli.Command{Name: name, Usage: usage, Before: arity(0, 0), Action: func(ctx *ucli.Context) error {
-			return post(c, ctx, "/v1/rebalance/"+name, nil, func(adminapi.Rebalance) (string, []string) { return result + "\n", nil })
+		return &ucli.Command{Name: name, Usage: usage, Before: arity(0, 0), Action: func(ctx context.Context, cmd *ucli.Command) error {
+			return post(c, ctx, cmd, "/v1/rebalance/"+name, nil, func(adminapi.Rebalance) (string, []string) { return result + "\n", nil })
 		}}
 	}
 	return &ucli.Command{
 		Name:  "rebalance",
 		Usage: "stop or start the planner, which places the replicas of automatic nodes",
-		Subcommands: []*ucli.Command{
+		Commands: []*ucli.Command{
 			order("pause", "start no further step, not even to replace a failed host", "rebalancing is paused; steps that have started will finish"),
 			order("resume", "go on with the plan", "rebalancing is on"),
 		},
@@ -59,25 +59,25 @@ func (c *command) nodeDrain() *ucli.Command {
 	}
 }
 
-func (c *command) drain(ctx *ucli.Context) error {
-	request := adminapi.DrainRequest{Node: ctx.Args().First(), DryRun: ctx.Bool("dry-run"), Cancel: ctx.Bool("cancel")}
-	if request.Cancel && ctx.Bool("wait") {
+func (c *command) drain(ctx context.Context, cmd *ucli.Command) error {
+	request := adminapi.DrainRequest{Node: cmd.Args().First(), DryRun: cmd.Bool("dry-run"), Cancel: cmd.Bool("cancel")}
+	if request.Cancel && cmd.Bool("wait") {
 		return usagef("--cancel takes effect at once: leave out --wait")
 	}
-	timeout, err := waitTimeout(ctx, "node drain")
+	timeout, err := waitTimeout(cmd, "node drain")
 	if err != nil {
 		return err
 	}
-	cl, err := newClient(ctx)
+	cl, err := newClient(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	w := drainWatch{client: *cl, node: request.Node}
-	if ctx.Bool("wait") {
-		_, _ = w.status(ctx.Context) // An empty node leaves at once, so learn of the others first.
+	if cmd.Bool("wait") {
+		_, _ = w.status(ctx) // An empty node leaves at once, so learn of the others first.
 	}
 	var answer adminapi.Drain
-	err = post(c, ctx, "/v1/node/drain", request, func(d adminapi.Drain) (string, []string) {
+	err = post(c, ctx, cmd, "/v1/node/drain", request, func(d adminapi.Drain) (string, []string) {
 		switch answer = d; {
 		case d.Left:
 			return d.Node + " has left the cluster already\n", nil
@@ -90,11 +90,11 @@ func (c *command) drain(ctx *ucli.Context) error {
 		}
 		return d.Node + " is being drained, and will leave for good\n\n" + planText(d.Plan), d.Warnings
 	})
-	if err != nil || answer.Left || !ctx.Bool("wait") {
+	if err != nil || answer.Left || !cmd.Bool("wait") {
 		return err
 	}
 	start := c.now()
-	if err := w.wait(ctx.Context, timeout, c.newWaitProgress(0)); err != nil {
+	if err := w.wait(ctx, timeout, c.newWaitProgress(0)); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.stderr, "%s was drained in %.1f s, and has left the cluster for good\n", request.Node, c.now().Sub(start).Seconds())

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,7 +16,7 @@ import (
 	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 const (
@@ -53,7 +54,7 @@ type stoppingPod struct {
 }
 
 // preStop has no timeout, since Kubernetes ends it with the pod's grace period.
-func (c *command) preStop(ctx *ucli.Context) error {
+func (c *command) preStop(ctx context.Context, cmd *ucli.Command) error {
 	host, _ := os.Hostname() // An empty name is refused below.
 	name := cmp.Or(os.Getenv("SHARDKV_NAME"), host)
 	parts := podName.FindStringSubmatch(name)
@@ -64,7 +65,7 @@ func (c *command) preStop(ctx *ucli.Context) error {
 	pod := stoppingPod{name: name, statefulSet: parts[1], ordinal: ordinal}
 	log := changeLog{out: c.stderr}
 	for answered := c.now(); ; {
-		set, err := getStatefulSet(ctx.Context, ctx.String("service-account"), pod.statefulSet)
+		set, err := getStatefulSet(ctx, cmd.String("service-account"), pod.statefulSet)
 		pod.refused++
 		if !errors.Is(err, errNoAccount) {
 			pod.refused = 0
@@ -81,7 +82,7 @@ func (c *command) preStop(ctx *ucli.Context) error {
 		default:
 			pod.surplus = set.replicas >= minPods && ordinal >= set.firstOrdinal+set.replicas
 		}
-		state, done, err := pod.step(ctx)
+		state, done, err := pod.step(ctx, cmd)
 		switch {
 		case done:
 			return c.print(state + doubt + "\n")
@@ -93,21 +94,21 @@ func (c *command) preStop(ctx *ucli.Context) error {
 			state = err.Error()
 		}
 		log.say("waiting: " + state + doubt)
-		if !wake.Sleep(ctx.Context, permitPoll) {
+		if !wake.Sleep(ctx, permitPoll) {
 			return fmt.Errorf("interrupted: %s", state)
 		}
 	}
 }
 
 // step does what the pod needs now, and says how far it is.
-func (p *stoppingPod) step(ctx *ucli.Context) (state string, done bool, err error) {
-	cl, err := newClient(ctx) // Its login and CA may have been replaced.
+func (p *stoppingPod) step(ctx context.Context, cmd *ucli.Command) (state string, done bool, err error) {
+	cl, err := newClient(ctx, cmd) // Its login and CA may have been replaced.
 	if err != nil {
 		return "", false, err
 	}
 	defer cl.http.CloseIdleConnections()
 	if p.surplus {
-		state, done, err = p.drain(ctx, cl)
+		state, done, err = p.drain(ctx, cmd, cl)
 	} else {
 		state, done, err = p.askPermit(ctx, cl)
 	}
@@ -119,9 +120,9 @@ func (p *stoppingPod) step(ctx *ucli.Context) (state string, done bool, err erro
 }
 
 // drain starts the drain unless it is under way.
-func (p *stoppingPod) drain(ctx *ucli.Context, cl *client) (state string, done bool, err error) {
+func (p *stoppingPod) drain(ctx context.Context, cmd *ucli.Command, cl *client) (state string, done bool, err error) {
 	var st api.Status
-	if _, err := cl.get(ctx.Context, "/v1/status", nil, answerTimeout, &st); err != nil {
+	if _, err := cl.get(ctx, "/v1/status", nil, answerTimeout, &st); err != nil {
 		return "", false, err
 	}
 	if st.Cluster.ID == "" {
@@ -138,7 +139,7 @@ func (p *stoppingPod) drain(ctx *ucli.Context, cl *client) (state string, done b
 }
 
 // askPermit first takes back the drain of a pod that is wanted again.
-func (p *stoppingPod) askPermit(ctx *ucli.Context, cl *client) (state string, done bool, err error) {
+func (p *stoppingPod) askPermit(ctx context.Context, cl *client) (state string, done bool, err error) {
 	if p.draining {
 		// If the cancel is refused, the drain ends after the restart, and the node then begins afresh.
 		if _, err := p.order(ctx, cl, adminapi.DrainRequest{Node: p.name, Cancel: true}); err != nil {
@@ -146,7 +147,7 @@ func (p *stoppingPod) askPermit(ctx *ucli.Context, cl *client) (state string, do
 		}
 		p.draining = false
 	}
-	answer, err := cl.askPermit(ctx.Context, p.name)
+	answer, err := cl.askPermit(ctx, p.name)
 	switch {
 	case err != nil:
 		return "", false, err
@@ -159,8 +160,8 @@ func (p *stoppingPod) askPermit(ctx *ucli.Context, cl *client) (state string, do
 }
 
 // order sends a request about the drain. If the cluster does not take it, obstacle says why.
-func (p *stoppingPod) order(ctx *ucli.Context, cl *client, request adminapi.DrainRequest) (obstacle string, err error) {
-	_, err = cl.do(ctx.Context, http.MethodPost, "/v1/node/drain", nil, request, orderTimeout, new(adminapi.Drain))
+func (p *stoppingPod) order(ctx context.Context, cl *client, request adminapi.DrainRequest) (obstacle string, err error) {
+	_, err = cl.do(ctx, http.MethodPost, "/v1/node/drain", nil, request, orderTimeout, new(adminapi.Drain))
 	if no, refused := errors.AsType[*refusal](err); refused && no.status >= http.StatusConflict {
 		return no.text, nil
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -8,7 +9,7 @@ import (
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func acceptFlag() ucli.Flag {
@@ -22,37 +23,43 @@ func fromFlag() ucli.Flag {
 func (c *command) groupRecover() *ucli.Command {
 	return &ucli.Command{
 		Name: "recover", Usage: "go on from one replica of a group that has lost its majority for good", ArgsUsage: "GID",
-		Flags:  []ucli.Flag{fromFlag(), acceptFlag()},
-		Action: func(ctx *ucli.Context) error { return c.recover(ctx, "/v1/groups/recover", 1) },
+		Flags: []ucli.Flag{fromFlag(), acceptFlag()},
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			return c.recover(ctx, cmd, "/v1/groups/recover", 1)
+		},
 	}
 }
 
 func (c *command) groupAbandon() *ucli.Command {
 	return &ucli.Command{
 		Name: "abandon", Usage: "give the shards of a group with no replica left to other groups", ArgsUsage: "GID",
-		Flags:  []ucli.Flag{acceptFlag()},
-		Action: func(ctx *ucli.Context) error { return c.recover(ctx, "/v1/groups/abandon", 1) },
+		Flags: []ucli.Flag{acceptFlag()},
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			return c.recover(ctx, cmd, "/v1/groups/abandon", 1)
+		},
 	}
 }
 
 func (c *command) ctrler() *ucli.Command {
-	lost := &ucli.StringSliceFlag{Name: "lost", Usage: "go on without an answer from group `GID`, whose silent replicas are gone for good"}
+	lost := &ucli.StringSliceFlag{Name: "lost", Config: trimmed, Usage: "go on without an answer from group `GID`, whose silent replicas are gone for good"}
 	return &ucli.Command{
 		Name: "ctrler", Usage: "repair the ctrler",
-		Subcommands: []*ucli.Command{{
+		Commands: []*ucli.Command{{
 			Name: "recover", Usage: "go on from one replica after the ctrler has lost its majority for good",
-			Flags:  []ucli.Flag{fromFlag(), lost, acceptFlag()},
-			Action: func(ctx *ucli.Context) error { return c.recover(ctx, "/v1/ctrler/recover", 0) },
+			Flags: []ucli.Flag{fromFlag(), lost, acceptFlag()},
+			Action: func(ctx context.Context, cmd *ucli.Command) error {
+				return c.recover(ctx, cmd, "/v1/ctrler/recover", 0)
+			},
 		}},
 	}
 }
 
-func recoverRequest(ctx *ucli.Context, args int) (api.RecoverRequest, error) {
-	r := api.RecoverRequest{From: ctx.String("from"), AcceptDataLoss: ctx.Bool("accept-data-loss")}
-	if err := want(ctx, args, args); err != nil {
+func recoverRequest(cmd *ucli.Command, args int) (api.RecoverRequest, error) {
+	r := api.RecoverRequest{From: cmd.String("from"), AcceptDataLoss: cmd.Bool("accept-data-loss")}
+	if err := want(cmd, args, args); err != nil {
 		return r, err
 	}
-	for i, arg := range append(ctx.Args().Slice(), ctx.StringSlice("lost")...) {
+	for i, arg := range append(cmd.Args().Slice(), cmd.StringSlice("lost")...) {
 		switch gid, err := gidOf(arg); {
 		case err != nil:
 			return r, err
@@ -62,27 +69,27 @@ func recoverRequest(ctx *ucli.Context, args int) (api.RecoverRequest, error) {
 			r.Lost = append(r.Lost, uint32(gid))
 		}
 	}
-	if r.From == "" && ctx.Command.Name == "recover" {
+	if r.From == "" && cmd.Name == "recover" {
 		return r, usagef("recover needs --from NODE, the node that holds the surviving replica")
 	}
 	return r, nil
 }
 
-func (c *command) recover(ctx *ucli.Context, path string, args int) error {
-	request, err := recoverRequest(ctx, args)
+func (c *command) recover(ctx context.Context, cmd *ucli.Command, path string, args int) error {
+	request, err := recoverRequest(cmd, args)
 	if err != nil {
 		return err
 	}
-	cl, raw, err := globalFlags(ctx)
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	var r api.Recovered
-	body, err := cl.do(ctx.Context, http.MethodPost, path, nil, request, api.RecoverBudget+answerTimeout, &r)
+	body, err := cl.do(ctx, http.MethodPost, path, nil, request, api.RecoverBudget+answerTimeout, &r)
 	if errors.Is(err, errLost) {
 		return fmt.Errorf("%w; it is safe to run the command again", err)
 	} else if err != nil {
-		return explainOldNode(ctx, err)
+		return explainOldNode(ctx, cmd, err)
 	}
 	c.warn(r.Warnings)
 	if !raw {

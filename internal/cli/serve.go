@@ -13,7 +13,7 @@ import (
 	"shardkv/node"
 	"shardkv/node/config"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // closeWithin is how long a node may take to close after a signal: the promise
@@ -29,19 +29,19 @@ func (c *command) serve() *ucli.Command {
 			&ucli.StringFlag{Name: "config", Usage: "configuration `FILE` (TOML); config.example.toml shows every key"},
 			&ucli.BoolFlag{Name: "reset-if-drained", Usage: "join as a new node if the data directory is that of a drained one"},
 		}, logFlags()...),
-		Action: func(ctx *ucli.Context) error {
-			if err := want(ctx, 0, 0); err != nil {
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			if err := want(cmd, 0, 0); err != nil {
 				return err
 			}
-			if ctx.String("config") == "" {
+			if cmd.String("config") == "" {
 				return usagef("serve needs --config FILE; `shardkv dev` runs a cluster without one")
 			}
-			level, err := levelFlag(ctx)
+			level, err := levelFlag(cmd)
 			if err != nil {
 				return err
 			}
 			for {
-				if err := c.serveFile(ctx, ctx.String("config"), level); err != errNewAddress {
+				if err := c.serveFile(ctx, cmd, cmd.String("config"), level); err != errNewAddress {
 					return err
 				}
 			}
@@ -50,7 +50,7 @@ func (c *command) serve() *ucli.Command {
 }
 
 // serveFile runs a node until it ends, or has closed for errNewAddress.
-func (c *command) serveFile(ctx *ucli.Context, file string, level *slog.Level) error {
+func (c *command) serveFile(ctx context.Context, cmd *ucli.Command, file string, level *slog.Level) error {
 	addresses := hostAddresses()
 	here := config.ThisHost()
 	// Only serve knows that the file is for this host. Names are judged once they resolve.
@@ -60,13 +60,13 @@ func (c *command) serveFile(ctx *ucli.Context, file string, level *slog.Level) e
 	if err != nil {
 		return err
 	}
-	cfg.ResetIfDrained = ctx.Bool("reset-if-drained")
+	cfg.ResetIfDrained = cmd.Bool("reset-if-drained")
 	warnings, err := node.CheckSecurity(cfg)
 	if err != nil {
 		return usagef("%s: %v", file, err)
 	}
 	reload.Level.Set(cfg.LogLevel)
-	log, err := c.logger(ctx, reload.Level)
+	log, err := c.logger(cmd, reload.Level)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (c *command) serveFile(ctx *ucli.Context, file string, level *slog.Level) e
 	for _, w := range warnings {
 		log.Warn(w, "file", file)
 	}
-	running, stop := context.WithCancelCause(ctx.Context)
+	running, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	if cfg.Gossip.PreferSeedNetwork {
 		go func() { stop(awaitSeedNetwork(running, file, cfg, addresses, log)) }()
@@ -127,20 +127,20 @@ func logFlags() []ucli.Flag {
 }
 
 // levelFlag returns what --log-level says, nil if it is not given.
-func levelFlag(ctx *ucli.Context) (*slog.Level, error) {
-	if !ctx.IsSet("log-level") {
+func levelFlag(cmd *ucli.Command) (*slog.Level, error) {
+	if !cmd.IsSet("log-level") {
 		return nil, nil
 	}
-	level, err := config.ParseLogLevel(ctx.String("log-level"))
+	level, err := config.ParseLogLevel(cmd.String("log-level"))
 	if err != nil {
 		return nil, usagef("--log-level: %v", err)
 	}
 	return &level, nil
 }
 
-func (c *command) logger(ctx *ucli.Context, level slog.Leveler) (*slog.Logger, error) {
+func (c *command) logger(cmd *ucli.Command, level slog.Leveler) (*slog.Logger, error) {
 	o := &slog.HandlerOptions{Level: level}
-	switch f := ctx.String("log-format"); strings.ToLower(f) {
+	switch f := cmd.String("log-format"); strings.ToLower(f) {
 	case "text":
 		return slog.New(slog.NewTextHandler(c.stderr, o)), nil
 	case "json":

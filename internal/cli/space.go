@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -11,7 +12,7 @@ import (
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 // spaceCount is shorter than other lists, since space prints two.
@@ -27,8 +28,8 @@ func (c *command) space() *ucli.Command {
 			countFlag(spaceCount, "prefixes, and as many keys"),
 		},
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			space, raw, err := diagnose[diag.Space](ctx, "/v1/space", url.Values{"prefix": {ctx.String("prefix")}})
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			space, raw, err := diagnose[diag.Space](ctx, cmd, "/v1/space", url.Values{"prefix": {cmd.String("prefix")}})
 			if err != nil {
 				return err
 			}
@@ -38,7 +39,7 @@ func (c *command) space() *ucli.Command {
 			if raw {
 				return c.printJSON(space)
 			}
-			return c.print(spaceText(space, ctx.Int("count")) + recordsText(space.OnceRecords))
+			return c.print(spaceText(space, cmd.Int("count")) + recordsText(space.OnceRecords))
 		},
 	}
 }
@@ -106,9 +107,9 @@ func (c *command) inspect() *ucli.Command {
 			&ucli.StringFlag{Name: "cursor", Usage: "go on at the `CURSOR` that the last page ended with"},
 		},
 		Before: arity(1, 1),
-		Action: func(ctx *ucli.Context) error {
-			name := ctx.Args().First()
-			if ctx.Bool("quoted") {
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			name := cmd.Args().First()
+			if cmd.Bool("quoted") {
 				var err error
 				if name, err = strconv.Unquote(name); err != nil {
 					return usagef(`--quoted: want a key such as '"user\xff"'`)
@@ -117,7 +118,7 @@ func (c *command) inspect() *ucli.Command {
 			if len(name) > maxKey {
 				return usagef("the key has %d bytes: want %d or fewer", len(name), maxKey)
 			}
-			key, raw, err := diagnose[diag.Key](ctx, "/v1/inspect", url.Values{"key": {name}, "cursor": {ctx.String("cursor")}})
+			key, raw, err := diagnose[diag.Key](ctx, cmd, "/v1/inspect", url.Values{"key": {name}, "cursor": {cmd.String("cursor")}})
 			if err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -9,7 +10,7 @@ import (
 	"shardkv/internal/base/timespan"
 	"shardkv/internal/standby"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) standby() *ucli.Command {
@@ -17,7 +18,7 @@ func (c *command) standby() *ucli.Command {
 		&ucli.BoolFlag{Name: "force", Usage: "although the primary has saved no final point; its later writes are lost"},
 		&ucli.BoolFlag{Name: "as-is", Usage: "without DEST, if that is lost too"})
 	promote.Before = arity(0, 1)
-	return &ucli.Command{Name: "standby", Usage: "keep a second cluster that can take over", Subcommands: []*ucli.Command{
+	return &ucli.Command{Name: "standby", Usage: "keep a second cluster that can take over", Commands: []*ucli.Command{
 		{
 			Name: "demote", Usage: "close this cluster to clients, and make it a standby", Before: arity(0, 0), Action: c.demote,
 			Flags: []ucli.Flag{&ucli.BoolFlag{Name: "discard", Usage: "replace all its keys with those of the primary"}},
@@ -28,15 +29,15 @@ func (c *command) standby() *ucli.Command {
 }
 
 // runStandby runs a command of a standby, which needs a destination if it has an argument. It prints the text, or with -o json the result.
-func (c *command) runStandby(ctx *ucli.Context, run func(archive.Options) (result any, text string, err error)) error {
-	cl, raw, err := globalFlags(ctx)
+func (c *command) runStandby(ctx context.Context, cmd *ucli.Command, run func(archive.Options) (result any, text string, err error)) error {
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	bar := &backupProgress{c: c, terminal: newProgress(c.stderr), logged: c.now()}
 	o := archive.Options{Progress: bar.showIfSlow, Warn: bar.warn, Note: bar.note, Post: cl.postBackup}
-	if ctx.Args().Present() {
-		o.Storage, err = archive.Open(ctx.Args().First(), ctx.Bool("instance-role"))
+	if cmd.Args().Present() {
+		o.Storage, err = archive.Open(cmd.Args().First(), cmd.Bool("instance-role"))
 		if err != nil {
 			return usagef("%v", err)
 		}
@@ -54,9 +55,9 @@ func (c *command) runStandby(ctx *ucli.Context, run func(archive.Options) (resul
 	return c.print(text + "\n")
 }
 
-func (c *command) demote(ctx *ucli.Context) error {
-	return c.runStandby(ctx, func(o archive.Options) (any, string, error) {
-		point, err := archive.Demote(ctx.Context, o, ctx.Bool("discard"))
+func (c *command) demote(ctx context.Context, cmd *ucli.Command) error {
+	return c.runStandby(ctx, cmd, func(o archive.Options) (any, string, error) {
+		point, err := archive.Demote(ctx, o, cmd.Bool("discard"))
 		if point.IsZero() {
 			return standby.Status{}, "this cluster is a standby: `shardkv backup follow DEST` loads it", err
 		}
@@ -65,17 +66,17 @@ func (c *command) demote(ctx *ucli.Context) error {
 	})
 }
 
-func (c *command) promote(ctx *ucli.Context) error {
-	asIs := ctx.Bool("as-is")
-	if asIs == ctx.Args().Present() {
+func (c *command) promote(ctx context.Context, cmd *ucli.Command) error {
+	asIs := cmd.Bool("as-is")
+	if asIs == cmd.Args().Present() {
 		return usagef("standby promote takes either DEST or --as-is")
 	}
-	return c.runStandby(ctx, func(o archive.Options) (any, string, error) {
+	return c.runStandby(ctx, cmd, func(o archive.Options) (any, string, error) {
 		if !asIs {
-			p, err := archive.Promote(ctx.Context, o, ctx.Bool("force"))
+			p, err := archive.Promote(ctx, o, cmd.Bool("force"))
 			return p, promotionText(p), err
 		}
-		p, err := archive.PromoteAsIs(ctx.Context, o)
+		p, err := archive.PromoteAsIs(ctx, o)
 		text := promotionText(p)
 		if p.WritesLost && !p.HalfApplied {
 			text += "\nno point is half applied"
@@ -109,9 +110,9 @@ func promotionText(p archive.Promotion) string {
 	return text
 }
 
-func (c *command) checkStandby(ctx *ucli.Context) error {
-	return c.runStandby(ctx, func(o archive.Options) (any, string, error) {
-		s, err := archive.CheckStandby(ctx.Context, o)
+func (c *command) checkStandby(ctx context.Context, cmd *ucli.Command) error {
+	return c.runStandby(ctx, cmd, func(o archive.Options) (any, string, error) {
+		s, err := archive.CheckStandby(ctx, o)
 		return s, fmt.Sprintf("the standby equals the point of %s, keys: %s", s.FormatTime(), number(s.Keys)), err
 	})
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,7 +11,7 @@ import (
 	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 	"golang.org/x/term"
 
 	"shardkv/internal/base/timespan"
@@ -27,18 +28,18 @@ func (c *command) status() *ucli.Command {
 			&ucli.BoolFlag{Name: "check", Usage: "exit with status 3 where the cluster works but something is degraded"},
 		},
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			if ctx.Bool("watch") && ctx.Bool("check") {
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			if cmd.Bool("watch") && cmd.Bool("check") {
 				return usagef("status takes --watch or --check, not both")
 			}
-			if ctx.Bool("watch") {
-				return c.watchStatus(ctx)
+			if cmd.Bool("watch") {
+				return c.watchStatus(ctx, cmd)
 			}
 			var st api.Status
-			if err := show(c, ctx, "/v1/status", nil, func(s api.Status) string { return statusText(s, c.now()) }, &st); err != nil {
+			if err := show(c, ctx, cmd, "/v1/status", nil, func(s api.Status) string { return statusText(s, c.now()) }, &st); err != nil {
 				return err
 			}
-			if !ctx.Bool("check") {
+			if !cmd.Bool("check") {
 				return nil
 			}
 			return checkStatus(st)
@@ -58,7 +59,7 @@ func checkStatus(st api.Status) error {
 	return nil
 }
 
-func (c *command) watchStatus(ctx *ucli.Context) error {
+func (c *command) watchStatus(ctx context.Context, cmd *ucli.Command) error {
 	clear := ""
 	if f, ok := c.stdout.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		clear = "\x1b[H\x1b[2J"
@@ -68,12 +69,12 @@ func (c *command) watchStatus(ctx *ucli.Context) error {
 	for first := true; ; first = false {
 		err := c.print(clear)
 		if err == nil {
-			err = show(c, ctx, "/v1/status", nil, func(s api.Status) string {
+			err = show(c, ctx, cmd, "/v1/status", nil, func(s api.Status) string {
 				return statusText(s, c.now()) + "\n"
 			}, new(api.Status))
 		}
 		switch {
-		case ctx.Context.Err() != nil:
+		case ctx.Err() != nil:
 			return nil // interrupted, as is meant
 		case err != nil && first:
 			return err
@@ -81,7 +82,7 @@ func (c *command) watchStatus(ctx *ucli.Context) error {
 			fmt.Fprintln(c.stderr, "shardkv: "+oneLine(err.Error()))
 		}
 		select {
-		case <-ctx.Context.Done():
+		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 		}

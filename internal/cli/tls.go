@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,7 +13,7 @@ import (
 	"shardkv/internal/transport/certs"
 	"shardkv/node/config"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 const (
@@ -24,25 +25,25 @@ func (c *command) tls() *ucli.Command {
 	days := func(n int) ucli.Flag { return &ucli.IntFlag{Name: "days", Usage: "valid for `N` days", Value: n} }
 	return &ucli.Command{
 		Name: "tls", Usage: "make a certificate authority and the certificates of nodes",
-		Subcommands: []*ucli.Command{{
+		Commands: []*ucli.Command{{
 			Name: "init", Usage: "write a new authority to DIR/ca.pem and DIR/ca-key.pem", ArgsUsage: "DIR",
 			Flags: []ucli.Flag{days(authorityDays)}, Before: arity(1, 1), Action: c.tlsInit,
 		}, {
 			Name: "issue", Usage: "write or renew DIR/NAME.pem and DIR/NAME-key.pem for the node NAME", ArgsUsage: "DIR NAME --host HOST…",
 			Flags: []ucli.Flag{
-				&ucli.StringSliceFlag{Name: "host", Usage: "name or IP address `HOST` at which clients reach the node; repeat for more"}, days(365),
+				&ucli.StringSliceFlag{Name: "host", Config: trimmed, Usage: "name or IP address `HOST` at which clients reach the node; repeat for more"}, days(365),
 			},
 			Before: arity(2, -1), Action: c.tlsIssue,
 		}},
 	}
 }
 
-func (c *command) tlsInit(ctx *ucli.Context) error {
-	raw, notAfter, err := certificateFlags(ctx)
+func (c *command) tlsInit(ctx context.Context, cmd *ucli.Command) error {
+	raw, notAfter, err := certificateFlags(cmd)
 	if err != nil {
 		return err
 	}
-	dir := ctx.Args().First()
+	dir := cmd.Args().First()
 	cert, key := certs.Paths(dir, certs.AuthorityName)
 	for _, path := range []string{cert, key} {
 		if _, err := os.Lstat(path); err == nil {
@@ -59,16 +60,16 @@ func (c *command) tlsInit(ctx *ucli.Context) error {
 	return c.writeCertificate(raw, dir, certs.AuthorityName, ca)
 }
 
-func (c *command) tlsIssue(ctx *ucli.Context) error {
-	raw, notAfter, err := certificateFlags(ctx)
+func (c *command) tlsIssue(ctx context.Context, cmd *ucli.Command) error {
+	raw, notAfter, err := certificateFlags(cmd)
 	if err != nil {
 		return err
 	}
-	dir, name := ctx.Args().Get(0), ctx.Args().Get(1)
+	dir, name := cmd.Args().Get(0), cmd.Args().Get(1)
 	if err := checkCertificateName(name); err != nil {
 		return err
 	}
-	hosts, err := certificateHosts(ctx)
+	hosts, err := certificateHosts(cmd)
 	if err != nil {
 		return err
 	}
@@ -85,12 +86,12 @@ func (c *command) tlsIssue(ctx *ucli.Context) error {
 	return c.writeCertificate(raw, dir, name, cert)
 }
 
-func certificateFlags(ctx *ucli.Context) (raw bool, notAfter time.Time, err error) {
-	days := ctx.Int("days")
+func certificateFlags(cmd *ucli.Command) (raw bool, notAfter time.Time, err error) {
+	days := cmd.Int("days")
 	if days < 1 || days > maxCertificateDays {
 		return false, notAfter, usagef("--days %d: want 1 to %d", days, maxCertificateDays)
 	}
-	raw, err = asJSON(ctx)
+	raw, err = asJSON(cmd)
 	return raw, time.Now().AddDate(0, 0, days), err
 }
 
@@ -106,11 +107,11 @@ func checkCertificateName(name string) error {
 }
 
 // certificateHosts takes further arguments as hosts too, for `--host a b`.
-func certificateHosts(ctx *ucli.Context) ([]string, error) {
-	if !ctx.IsSet("host") {
+func certificateHosts(cmd *ucli.Command) ([]string, error) {
+	if !cmd.IsSet("host") {
 		return nil, usagef("tls issue needs --host HOST for each name or IP address at which clients reach the node")
 	}
-	hosts := append(ctx.StringSlice("host"), ctx.Args().Slice()[2:]...)
+	hosts := append(cmd.StringSlice("host"), cmd.Args().Slice()[2:]...)
 	for _, host := range hosts {
 		if !certs.ValidHost(host) {
 			return nil, usagef("--host %q: want a host name or an IP address, without a port", clip(host))

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,31 +11,31 @@ import (
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) upgrade() *ucli.Command {
 	return &ucli.Command{
 		Name:  "upgrade",
 		Usage: "follow and finish an upgrade to a new release",
-		Subcommands: []*ucli.Command{{
+		Commands: []*ucli.Command{{
 			Name:   "status",
 			Usage:  "the cluster version and each member's release",
 			Action: c.upgradeStatus,
 		}, {
 			Name:   "finalize",
 			Usage:  "raise the cluster version once every member runs the new release; there is no way back",
-			Flags:  []ucli.Flag{&ucli.StringSliceFlag{Name: "without", Usage: "go on without the member `NAME`, which is gone for good"}},
+			Flags:  []ucli.Flag{&ucli.StringSliceFlag{Name: "without", Config: trimmed, Usage: "go on without the member `NAME`, which is gone for good"}},
 			Action: c.finalize,
 		}},
 	}
 }
 
-func (c *command) upgradeStatus(ctx *ucli.Context) error {
-	if err := want(ctx, 0, 0); err != nil {
+func (c *command) upgradeStatus(ctx context.Context, cmd *ucli.Command) error {
+	if err := want(cmd, 0, 0); err != nil {
 		return err
 	}
-	return explainOldNode(ctx, show(c, ctx, "/v1/upgrade", nil, upgradeText, new(api.UpgradeStatus)))
+	return explainOldNode(ctx, cmd, show(c, ctx, cmd, "/v1/upgrade", nil, upgradeText, new(api.UpgradeStatus)))
 }
 
 func upgradeText(u api.UpgradeStatus) string {
@@ -63,19 +64,19 @@ func upgradeText(u api.UpgradeStatus) string {
 	return fmt.Sprintf("cluster version %d: %s\n\n%s", u.Version, next, t)
 }
 
-func (c *command) finalize(ctx *ucli.Context) error {
-	if err := want(ctx, 0, 0); err != nil {
+func (c *command) finalize(ctx context.Context, cmd *ucli.Command) error {
+	if err := want(cmd, 0, 0); err != nil {
 		return err
 	}
-	cl, raw, err := globalFlags(ctx)
+	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	var done api.Finalized
-	request := api.FinalizeRequest{Without: ctx.StringSlice("without")}
-	body, err := cl.do(ctx.Context, http.MethodPost, "/v1/upgrade/finalize", nil, request, api.FinalizeBudget+answerTimeout, &done)
+	request := api.FinalizeRequest{Without: cmd.StringSlice("without")}
+	body, err := cl.do(ctx, http.MethodPost, "/v1/upgrade/finalize", nil, request, api.FinalizeBudget+answerTimeout, &done)
 	if err != nil {
-		return explainOldNode(ctx, err)
+		return explainOldNode(ctx, cmd, err)
 	}
 	c.warn(done.Warnings)
 	switch {
@@ -88,7 +89,7 @@ func (c *command) finalize(ctx *ucli.Context) error {
 }
 
 // explainOldNode replaces the error of a node that is too old to have the route, or a field of the request.
-func explainOldNode(ctx *ucli.Context, err error) error {
+func explainOldNode(ctx context.Context, cmd *ucli.Command, err error) error {
 	r, refused := errors.AsType[*refusal](err)
 	if !refused {
 		return err
@@ -97,12 +98,12 @@ func explainOldNode(ctx *ucli.Context, err error) error {
 	if r.status != http.StatusNotFound && !lacksField {
 		return err
 	}
-	cl, err := newClient(ctx)
+	cl, err := newClient(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	var node api.Node
-	if _, err := cl.get(ctx.Context, "/v1/node", nil, answerTimeout, &node); err != nil {
+	if _, err := cl.get(ctx, "/v1/node", nil, answerTimeout, &node); err != nil {
 		return err
 	}
 	return fmt.Errorf("%s runs the old release %s, which lacks this command: upgrade it, or give --addr of an upgraded node", node.Name, node.Version)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"fmt"
 	"net/url"
@@ -13,7 +14,7 @@ import (
 	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) verify() *ucli.Command {
@@ -25,17 +26,17 @@ func (c *command) verify() *ucli.Command {
 			"LANES counts the entries of a shard's dedup table, by which a retry takes effect once.",
 		Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "how long to wait for replicas", Value: time.Minute}},
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			timeout := ctx.Duration("timeout")
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			timeout := cmd.Duration("timeout")
 			if timeout <= 0 || timeout > api.MaxVerify {
 				return usagef("--timeout %v: want more than nothing and up to %v", timeout, api.MaxVerify)
 			}
-			cl, raw, err := globalFlags(ctx)
+			cl, raw, err := globalFlags(ctx, cmd)
 			if err != nil {
 				return err
 			}
 			var v api.Verification
-			body, err := cl.get(ctx.Context, "/v1/verify", url.Values{"timeout": {timeout.String()}}, timeout+answerTimeout, &v)
+			body, err := cl.get(ctx, "/v1/verify", url.Values{"timeout": {timeout.String()}}, timeout+answerTimeout, &v)
 			if err != nil {
 				return err
 			}

@@ -1,12 +1,13 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 
 	"shardkv/node/api"
 
-	ucli "github.com/urfave/cli/v2"
+	ucli "github.com/urfave/cli/v3"
 )
 
 func (c *command) version() *ucli.Command {
@@ -14,8 +15,8 @@ func (c *command) version() *ucli.Command {
 		Name:   "version",
 		Usage:  "print the version of this binary",
 		Before: arity(0, 0),
-		Action: func(ctx *ucli.Context) error {
-			raw, err := asJSON(ctx)
+		Action: func(ctx context.Context, cmd *ucli.Command) error {
+			raw, err := asJSON(cmd)
 			if err != nil {
 				return err
 			}

@@ -132,8 +132,36 @@ func (s *server) open(db, limit int) client {
 		return s.openNode(s.Addr, db, limit)
 	}
 	o := s.options(s.Addr, limit).Cluster()
-	o.NewClient = func(o *redis.Options) *redis.Client { return s.newPool(o, db) }
+	o.NewClient = func(o *redis.Options) *redis.Client {
+		node := s.newPool(o, db)
+		node.AddHook(skipClusterShards{})
+		return node
+	}
 	return client{redis.NewClusterClient(o), s}
+}
+
+// skipClusterShards makes go-redis find a cluster's nodes with CLUSTER SLOTS, for which it has no option.
+// With CLUSTER SHARDS it would visit dead primaries without slots, and would take the plain ports
+// because our dialer does the TLS.
+type skipClusterShards struct{}
+
+func (skipClusterShards) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (skipClusterShards) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (skipClusterShards) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		if cmd.FullName() != "cluster shards" {
+			return next(ctx, cmd)
+		}
+		// If CLUSTER SLOTS fails too, go-redis reports only the error from here.
+		if err := next(ctx, redis.NewClusterSlotsCmd(ctx, "cluster", "slots")); err != nil {
+			return err
+		}
+		return errors.ErrUnsupported
+	}
 }
 
 func (s *server) openNode(addr string, db, limit int) client {
