@@ -29,7 +29,7 @@ var libraries = map[string][]string{
 	"github.com/dgraph-io/badger/v4":        {"store/internal"},
 	"github.com/dgraph-io/ristretto/v2":     {"store/internal/sstable"},
 	"github.com/google/flatbuffers":         {"store/internal/sstable"},
-	"github.com/tidwall/btree":              {"internal/kv", "internal/txn", "internal/changes", "store/internal/memtable"},
+	"github.com/tidwall/btree/v2":           {"internal/kv", "internal/txn", "internal/changes", "store/internal/memtable"},
 	"github.com/hashicorp/memberlist":       {"membership"},
 	"github.com/BurntSushi/toml":            {"node/config"},
 	"github.com/urfave/cli/v3":              {"internal/cli"},

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -32,15 +32,14 @@ func newModel(keys int64) *model {
 // keyspace shows the keys that begin with "ttl" as expiring, and those with "busy" as busy.
 func (m *model) keyspace() Keyspace {
 	walk := func(s shard.ID, position uint64, limit int, fn func([]byte, kv.Value)) (next uint64, done bool) {
-		m.shards[s].Ascend(position, func(hash uint64, key string) bool {
+		for hash, key := range m.shards[s].Ascend(position) {
 			if limit == 0 {
 				next = hash
-				return false
+				break
 			}
 			limit--
 			fn([]byte(key), kv.Value{ExpireAt: int64(strings.Count(key, "ttl"))})
-			return true
-		})
+		}
 		return next, next == 0
 	}
 	busy := func(key []byte) bool { return strings.HasPrefix(string(key), "busy") }

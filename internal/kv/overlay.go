@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 )
 
 // unstoredID is the ID of a collection that exists in an Overlay only.
@@ -109,10 +109,10 @@ type pending struct {
 	db      uint8
 	Key     []byte
 	deleted bool
-	stored  Value   // has the ID and Revision in the View; ID 0 = none of its elements count
-	source  *Source // in the place of stored
-	changes *btree.BTreeG[Element]
-	changed int // bytes in changes
+	stored  Value                  // has the ID and Revision in the View; ID 0 = none of its elements count
+	source  *Source                // in the place of stored
+	changes *btree.Table[*Element] // pointers, since even a tree of one change has room for 63
+	changed int                    // bytes in changes
 	events  []Event
 	origin  uint64
 }
@@ -126,15 +126,15 @@ func (p *pending) DropElements() { p.stored, p.source, p.changes, p.changed = Va
 
 func (p *pending) change(e Element) {
 	if p.changes == nil {
-		less := func(a, b Element) bool { return bytes.Compare(a.Sub, b.Sub) < 0 }
-		p.changes = btree.NewBTreeGOptions(less, btree.Options{Degree: 8, NoLocks: true})
+		bySub := func(a, b *Element) int { return bytes.Compare(a.Sub, b.Sub) }
+		p.changes = btree.NewTableOptions(btree.TableOptions[*Element]{Compare: bySub})
 	}
-	var old Element
+	var old *Element
 	var had bool
 	if e.Delete && p.stored.ID == 0 && p.source == nil {
-		old, had = p.changes.Delete(e)
+		old, had = p.changes.Delete(&e)
 	} else {
-		old, had = p.changes.Set(e)
+		old, had = p.changes.Set(&e)
 		p.changed += e.size()
 	}
 	if had {
@@ -154,17 +154,16 @@ func (p *pending) write() Write {
 	}
 	if p.changes != nil {
 		w.Elements = make([]Element, 0, p.changes.Len())
-		p.changes.Scan(func(e Element) bool {
-			w.Elements = append(w.Elements, e)
-			return true
-		})
+		for e := range p.changes.All() {
+			w.Elements = append(w.Elements, *e)
+		}
 	}
 	return w
 }
 
 func (p *pending) element(base View, sub []byte) ([]byte, bool) {
 	if p.changes != nil {
-		if e, ok := p.changes.Get(Element{Sub: sub}); ok {
+		if e, ok := p.changes.Lookup(&Element{Sub: sub}); ok {
 			return e.Value, !e.Delete
 		}
 	}
@@ -203,21 +202,19 @@ func (p *pending) elements(base View, r Range, fn func(sub, value []byte) bool) 
 }
 
 // first returns the change that a scan meets first; its Sub is nil if there is none.
-func (p *pending) first(r Range) (found Element) {
-	take := func(e Element) bool {
-		if r.Contains(e.Sub) {
-			found = e
-		}
-		return r.Reverse && bytes.Equal(e.Sub, r.To)
-	}
+func (p *pending) first(r Range) Element {
+	var found *Element
 	switch {
 	case p.changes == nil:
 	case !r.Reverse:
-		p.changes.Ascend(Element{Sub: r.From}, take)
+		found, _ = p.changes.Seek(&Element{Sub: r.From})
 	case len(r.To) == 0:
-		p.changes.Reverse(take)
+		found, _ = p.changes.Back()
 	default:
-		p.changes.Descend(Element{Sub: r.To}, take)
+		found, _ = p.changes.SeekPrev(&Element{Sub: r.To})
 	}
-	return found
+	if found == nil || !r.Contains(found.Sub) {
+		return Element{}
+	}
+	return *found
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -16,8 +16,8 @@ import (
 // Table indexes the records of a group and the locks of its intents. The zero value
 // is empty. It is derived from rows.
 type Table struct {
-	records *btree.BTreeG[*Record] // nil while empty
-	locks   *btree.BTreeG[lock]
+	records *btree.Table[*Record] // nil while empty
+	locks   *btree.Table[lock]
 	wide    []*Record // the intents over several shards; snapshots share the slice
 }
 
@@ -27,22 +27,28 @@ type lock struct {
 	op  int
 }
 
-// lockLess puts the holds of a key last, so that its first lock tells whether it may be written.
-func lockLess(a, b lock) bool {
+// compareLocks puts the holds of a key last, so that its first lock tells whether it may be written.
+func compareLocks(a, b lock) int {
 	if order := cmp.Or(strings.Compare(a.key.Name, b.key.Name), cmp.Compare(a.key.DB, b.key.DB)); order != 0 {
-		return order < 0
+		return order
 	}
 	switch {
-	case a.rec == nil || b.rec == nil:
-		return b.rec != nil
-	case a.rec.IsHold() != b.rec.IsHold():
-		return b.rec.IsHold()
+	case a.rec == b.rec:
+		return 0
+	case a.rec == nil:
+		return -1
+	case b.rec == nil:
+		return 1
+	case a.rec.IsHold() == b.rec.IsHold():
+		return compareRecords(a.rec, b.rec)
+	case a.rec.IsHold():
+		return 1
 	}
-	return recordLess(a.rec, b.rec)
+	return -1
 }
 
-func recordLess(a, b *Record) bool {
-	return cmp.Or(cmp.Compare(a.Shard, b.Shard), a.ID.Compare(b.ID), cmp.Compare(a.Part, b.Part)) < 0
+func compareRecords(a, b *Record) int {
+	return cmp.Or(cmp.Compare(a.Shard, b.Shard), a.ID.Compare(b.ID), cmp.Compare(a.Part, b.Part))
 }
 
 // Empty says whether the table has no record.
@@ -53,7 +59,7 @@ func (t *Table) Snapshot() Table {
 	if t.Empty() {
 		return Table{}
 	}
-	return Table{t.records.Copy(), t.locks.Copy(), t.wide}
+	return Table{t.records.Clone(), t.locks.Clone(), t.wide}
 }
 
 // Add adds a record and takes its locks. Of a part it keeps only those; the writes stay in its rows.
@@ -62,8 +68,8 @@ func (t *Table) Add(rec *Record) {
 		rec = rec.locksOnly()
 	}
 	if t.Empty() {
-		options := btree.Options{Degree: 4, NoLocks: true} // small nodes, since each snapshot makes a change copy its path
-		*t = Table{records: btree.NewBTreeGOptions(recordLess, options), locks: btree.NewBTreeGOptions(lockLess, options)}
+		t.records = btree.NewTableOptions(btree.TableOptions[*Record]{Compare: compareRecords})
+		t.locks = btree.NewTableOptions(btree.TableOptions[lock]{Compare: compareLocks})
 	}
 	t.records.Set(rec)
 	if rec.Wide() {
@@ -97,35 +103,30 @@ func (t *Table) Get(s shard.ID, id ID) *Record {
 			return rec
 		}
 	}
-	rec, _ := t.records.Get(&Record{Step: Step{Shard: s, ID: id}})
-	return rec
+	return t.records.Get(&Record{Step: Step{Shard: s, ID: id}})
 }
 
 // FirstPart returns the first part that a shard still has of a transaction, or nil.
-func (t *Table) FirstPart(s shard.ID, id ID) (first *Record) {
+func (t *Table) FirstPart(s shard.ID, id ID) *Record {
 	if t.Empty() {
 		return nil
 	}
-	t.records.Ascend(&Record{Step: Step{Shard: s, ID: id, Part: 1}}, func(rec *Record) bool {
-		if rec.Shard == s && rec.ID == id {
-			first = rec
-		}
-		return false
-	})
-	return first
+	rec, ok := t.records.Seek(&Record{Step: Step{Shard: s, ID: id, Part: 1}})
+	if !ok || rec.Shard != s || rec.ID != id {
+		return nil
+	}
+	return rec
 }
 
-func (t *Table) lastPart(s shard.ID, id ID) (last *Record) {
+func (t *Table) lastPart(s shard.ID, id ID) *Record {
 	if t.Empty() {
 		return nil
 	}
-	t.records.Descend(&Record{Step: Step{Shard: s, ID: id, Part: math.MaxInt}}, func(rec *Record) bool {
-		if rec.Shard == s && rec.ID == id && rec.Part > 0 {
-			last = rec
-		}
-		return false
-	})
-	return last
+	rec, ok := t.records.SeekPrev(&Record{Step: Step{Shard: s, ID: id, Part: math.MaxInt}})
+	if !ok || rec.Shard != s || rec.ID != id || rec.Part == 0 {
+		return nil
+	}
+	return rec
 }
 
 // LeavesGap says whether a step is a linked part whose shard lacks the one before.
@@ -238,8 +239,13 @@ func (t *Table) Obstacles(key kv.Key, owner Owner) iter.Seq2[*Record, int] {
 // Holders returns the intents that lock a key, each with the index of its op on the key.
 func (t *Table) Holders(key kv.Key) iter.Seq2[*Record, int] {
 	return func(yield func(*Record, int) bool) {
-		if !t.Empty() {
-			t.locks.Ascend(lock{key: key}, func(l lock) bool { return l.key == key && yield(l.rec, l.op) })
+		if t.Empty() {
+			return
+		}
+		for l := range t.locks.Ascend(lock{key: key}) {
+			if l.key != key || !yield(l.rec, l.op) {
+				return
+			}
 		}
 	}
 }
@@ -265,13 +271,12 @@ func (t *Table) between(first, last shard.ID) (list []*Record) {
 	if t.Empty() {
 		return nil
 	}
-	t.records.Ascend(&Record{Step: Step{Shard: first}}, func(rec *Record) bool {
+	for rec := range t.records.Ascend(&Record{Step: Step{Shard: first}}) {
 		if rec.Shard > last {
-			return false
+			break
 		}
 		list = append(list, rec)
-		return true
-	})
+	}
 	return list
 }
 

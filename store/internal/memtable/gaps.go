@@ -3,7 +3,7 @@ package memtable
 import (
 	"sync"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 )
 
 const (
@@ -66,12 +66,11 @@ func (gs *Gaps) Add(b Bounds, index uint64, active *Table, limit int) {
 	}
 }
 
-func (gs *Gaps) find(row string) (found gap, ok bool) {
-	gs.byLo.Descend(row, func(_ string, g gap) bool {
-		found = g
-		return false
-	})
-	return found, row < found.hi
+func (gs *Gaps) find(row string) (gap, bool) {
+	for _, g := range gs.byLo.Descend(row) {
+		return g, row < g.hi
+	}
+	return gap{}, false
 }
 
 func (gs *Gaps) split(w Write) {
@@ -83,12 +82,14 @@ func (gs *Gaps) split(w Write) {
 // cut takes a range out of all gaps.
 func (gs *Gaps) cut(lo, hi string) {
 	var overlapping []gap
-	gs.byLo.Descend(hi, func(_ string, g gap) bool {
+	for _, g := range gs.byLo.Descend(hi) {
 		if g.lo < hi && lo < g.hi {
 			overlapping = append(overlapping, g)
 		}
-		return lo < g.lo
-	})
+		if g.lo <= lo {
+			break
+		}
+	}
 	for _, g := range overlapping {
 		gs.byLo.Delete(g.lo)
 		gs.bytes -= g.size()

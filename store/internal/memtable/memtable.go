@@ -10,14 +10,15 @@ import (
 	"sync"
 	"unsafe"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 )
 
 const (
 	// RowOverhead is the memory that a version takes beside its row and value.
 	RowOverhead       = 160
 	partitionOverhead = 256
-	sortedOverhead    = 48 // of a row that is in a B-tree
+	treeOverhead      = 1536 // of a B-tree, whose first node has its full size
+	sortedOverhead    = 48   // of a row that is in a B-tree
 	// diskOverhead is what a version takes in a table file beside those.
 	diskOverhead = 32
 	// maxPending bounds the versions that are not yet in the map. Inserting many

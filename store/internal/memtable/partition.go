@@ -40,16 +40,13 @@ type partition struct {
 func (t *Table) firstPartition(from, to Partition, reverse bool) (id Partition, p *partition) {
 	t.readLock()
 	defer t.mu.RUnlock()
-	take := func(at Partition, found *partition) bool {
-		if from <= at && at < to {
-			id, p = at, found
-		}
-		return false
-	}
 	if reverse {
-		t.ordered.Descend(to-1, take)
+		id, p, _ = t.ordered.SeekPrev(to)
 	} else {
-		t.ordered.Ascend(from, take)
+		id, p, _ = t.ordered.Seek(from)
+	}
+	if id < from || id >= to {
+		return 0, nil
 	}
 	return id, p
 }
@@ -64,6 +61,9 @@ func (t *Table) sort(p *partition) {
 	t.mu.RUnlock()
 	for done < all {
 		t.mu.Lock()
+		if tree.Len() == 0 {
+			t.bytes += treeOverhead
+		}
 		done = min(tree.Len()+step, len(p.rows))
 		for _, v := range p.rows[tree.Len():done] {
 			tree.Set(v.Key(), v)
@@ -93,7 +93,7 @@ func (t *Table) All(index uint64) iter.Seq[Write] {
 		var list []Write
 		var order []sortKey
 		t.readLock()
-		partitions := t.ordered.Values()
+		partitions := slices.Collect(t.ordered.Values())
 		t.mu.RUnlock()
 		for _, p := range partitions {
 			list = t.collect(list[:0], p, index)

@@ -1,6 +1,6 @@
 package memtable
 
-import "github.com/tidwall/btree"
+import "github.com/tidwall/btree/v2"
 
 // Sorted is a B-tree of writes, one for each row. The zero value is empty.
 type Sorted struct {
@@ -11,7 +11,7 @@ type Sorted struct {
 func (s *Sorted) Set(w Write) { s.tree.Set(w.Key(), &rowVersion{Write: w}) }
 
 // Clone returns a copy in constant time. The two share nodes until they change.
-func (s *Sorted) Clone() *Sorted { return &Sorted{*s.tree.Copy()} }
+func (s *Sorted) Clone() *Sorted { return &Sorted{*s.tree.Clone()} }
 
 // walk calls fn for the rows within b, in order, until it returns false.
 func (s *Sorted) walk(b Bounds, fn func(*rowVersion) bool) {
@@ -23,10 +23,10 @@ func (s *Sorted) walk(b Bounds, fn func(*rowVersion) bool) {
 	}
 	switch {
 	case !b.Reverse:
-		s.tree.Ascend(b.Lo, visit)
+		s.tree.Ascend(b.Lo)(visit)
 	case b.Hi == "":
-		s.tree.Reverse(visit)
+		s.tree.Backward()(visit)
 	default:
-		s.tree.Descend(b.Hi, visit)
+		s.tree.Descend(b.Hi)(visit)
 	}
 }
