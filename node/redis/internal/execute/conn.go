@@ -45,9 +45,9 @@ type conn struct {
 	quit       bool // close after the replies so far
 }
 
-// Serve executes a client's commands until it or the server ends the connection. The end of
-// ctx cuts off the commands in progress.
-func Serve(ctx context.Context, config *Config, cl *clients.Client) {
+// newConn keeps its temporaries out of Serve's frame. Go halves the stack of an idle connection
+// only if less than a quarter of it is in use.
+func newConn(ctx context.Context, config *Config, cl *clients.Client) *conn {
 	c := &conn{config: config, client: cl, io: cl.IO, stats: config.Node.Stats, gate: gate{config, cl}}
 	c.session.init(ctx, config, cl)
 	c.pipeline = pipeline{conn: c, pages: newPageWriter(c)}
@@ -56,6 +56,13 @@ func Serve(ctx context.Context, config *Config, cl *clients.Client) {
 	c.pushes = pushes{node: config.Node, broker: config.Broker, client: cl, tracker: c.tracker}
 	cl.Tracker.Store(c.tracker)
 	c.setLogin(config.Users.Anonymous())
+	return c
+}
+
+// Serve executes a client's commands until it or the server ends the connection. The end of
+// ctx cuts off the commands in progress.
+func Serve(ctx context.Context, config *Config, cl *clients.Client) {
+	c := newConn(ctx, config, cl)
 	defer c.session.close()
 	defer c.multi.end()
 
