@@ -4,6 +4,6 @@ package node
 
 import "runtime"
 
-// Many tests run whole nodes in one synctest bubble. In Go 1.26 the race detector can crash
+// Many tests run whole nodes in one synctest bubble. The race detector can crash
 // when two threads run timers of one bubble at once. It finds races on one thread too.
 func init() { runtime.GOMAXPROCS(1) }

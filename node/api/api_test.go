@@ -135,7 +135,7 @@ func TestBad(t *testing.T) {
 		{"POST", "/v1/groups/join", "[1]", 400, "not the JSON"},
 		{"POST", "/v1/groups/join", `{"gids":[1]`, 400, "not the JSON"},
 		{"POST", "/v1/groups/join", `{"gids":"1"}`, 400, "gids wants a list, found string"},
-		{"POST", "/v1/groups/join", `{"gids":[1.5]}`, 400, "gids wants a whole number, found number 1.5"},
+		{"POST", "/v1/groups/join", `{"gids":[1.5]}`, 400, "gids.0 wants a whole number, found number 1.5"},
 		{"POST", "/v1/groups/join", `{"gids":[3],"force":true}`, 400, "unknown field"},
 		{"POST", "/v1/groups/join", `{"gids":[3]} {}`, 400, "goes on"},
 		{"POST", "/v1/groups/join", `{}`, 400, `wants \"gids\"`},

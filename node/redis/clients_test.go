@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -82,6 +83,7 @@ func useGoRedis(t *testing.T, c *goredis.Client) {
 
 func useGoRedisAdmin(t *testing.T, ctx context.Context, c *goredis.Client) {
 	info, err := c.Command(ctx).Result()
+	maps.DeleteFunc(info, func(name string, _ *goredis.CommandInfo) bool { return strings.Contains(name, "|") }) // subcommands
 	if err != nil || len(info) != len(command.Table) {
 		t.Fatalf("COMMAND: %d commands, %v", len(info), err)
 	}

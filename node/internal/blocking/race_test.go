@@ -4,6 +4,6 @@ package blocking
 
 import "runtime"
 
-// The timers of this package fall due together by design. In Go 1.26 the race detector can crash
+// The timers of this package fall due together by design. The race detector can crash
 // when two threads run timers of one synctest bubble at once. It finds races on one thread too.
 func init() { runtime.GOMAXPROCS(1) }
