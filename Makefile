@@ -58,7 +58,7 @@ lint-web: ## eslint on all JavaScript, tsc on the web page and deploy/clients; n
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
 		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js internal/tooling/bench/scale/*.js deploy/clients/*js "$$dir/testdata" && \
 		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint && \
-		npx tsc --checkJs --allowJs --noEmit --strict --skipLibCheck --target ES2024 --module NodeNext testdata/once.mjs
+		npx tsc --ignoreConfig --checkJs --allowJs --noEmit --strict --skipLibCheck --types node --target ES2025 --module NodeNext testdata/once.mjs
 apps: ## install and run programs written for Redis; needs micromamba, npm and Maven
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	SHARDKV_APPS="$(SHARDKV_APPS)" go test -tags apps -count=1 -v -timeout 1h ./internal/tooling/apps
@@ -86,14 +86,11 @@ chaos-long: ## the fault tests with many rounds; needs root, takes hours
 	SHARDKV_CHAOS=long go test -tags chaos -count=1 -timeout 12h ./internal/tooling/chaos
 failpoints: ## every failpoint alone, and every pair or PAIRS trials of pairs; needs root, about an hour
 	SHARDKV_CHAOS=long SHARDKV_CHAOS_ROUNDS=$(PAIRS) go test -tags chaos -count=1 -v -parallel 4 -timeout 4h -run TestFailpoints ./internal/tooling/chaos
-# A line with only "context deadline exceeded" is no finding: Go has reported the end of FUZZTIME
-# as an error (go.dev/issue/75804). A finding would take that line's place.
 fuzz: ## every fuzz test for FUZZTIME
-	@status=0; log=$$(mktemp); trap 'rm -f "$$log"' EXIT; \
+	@status=0; \
 	for target in $$(grep -ro --include='*_test.go' '^func Fuzz[^(]*' . | sed 's|/[^/]*:func |:|'); do \
 		echo "== $$target"; \
-		go test -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) "$${target%:*}" 2>&1 | tee "$$log"; \
-		grep -qE '^(ok\s|    context deadline exceeded$$)' "$$log" || status=1; \
+		go test -run '^$$' -fuzz "^$${target#*:}\$$" -fuzztime $(FUZZTIME) "$${target%:*}" || status=1; \
 	done; \
 	exit $$status
 sim: ## the simulators, with SEEDS worlds each; 50x is 50 times those of test-long

@@ -19,8 +19,24 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # The checks run as root, with root's caches.
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - name: Install Maven 3.10
+        working-directory: ${{ runner.temp }}
+        run: |
+          mvn --batch-mode --quiet dependency:copy -Dartifact=org.apache.maven:apache-maven:3.10.3:tar.gz:bin -DoutputDirectory=.
+          tar -xzf apache-maven-3.10.3-bin.tar.gz
+          echo "$PWD/apache-maven-3.10.3/bin" >>"$GITHUB_PATH"
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
@@ -36,6 +52,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...

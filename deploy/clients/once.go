@@ -1,6 +1,6 @@
 // Package once makes the writes of a go-redis client take effect once, and retries them through a failover.
 //
-// Copy this file into your program. It needs Go 1.24 and shardkv's cluster version 8.
+// Copy this file into your program. It needs Go 1.27 and shardkv's cluster version 8.
 //
 //	client := once.Enable(redis.NewFailoverClient(options))
 //
@@ -255,8 +255,8 @@ func isTransient(err error) bool {
 	if err == nil || isBroken(err) {
 		return false
 	}
-	var network net.Error
-	if errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	_, isNetwork := errors.AsType[net.Error](err)
+	if isNetwork || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return true
 	}
 	if errors.Is(err, redis.ErrPoolTimeout) || strings.HasPrefix(err.Error(), "redis: all sentinels") {

@@ -1,6 +1,6 @@
 // Makes the writes of an ioredis client take effect once, and retries them through a failover.
 //
-// Copy this file into your program. It needs shardkv's cluster version 8.
+// Copy this file into your program. It needs Node.js 26 and shardkv's cluster version 8.
 //
 //   import { once } from "./once.mjs";
 //

@@ -1,6 +1,6 @@
 """Makes the writes of a redis-py client take effect once, and retries them through a failover.
 
-Copy this file into your program. It needs shardkv's cluster version 8.
+Copy this file into your program. It needs Python 3.15 and shardkv's cluster version 8.
 
     from once import once
 
@@ -33,7 +33,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import redis
 from redis import exceptions
@@ -44,13 +44,11 @@ __all__ = ["once"]
 _FIRST_PAUSE = 0.05  # seconds
 _LONGEST_PAUSE = 1.0
 
-_T = TypeVar("_T")
-_Client = TypeVar("_Client", bound=redis.Redis)
-_Prefix = tuple[Any, ...]  # ONCE, an id and a number
-_Command = tuple[tuple[Any, ...], dict[str, Any]]  # arguments and options, as a Pipeline holds them
+type _Prefix = tuple[Any, ...]  # ONCE, an id and a number
+type _Command = tuple[tuple[Any, ...], dict[str, Any]]  # arguments and options, as a Pipeline holds them
 
 
-def once(client: _Client, limit: float = 60) -> _Client:
+def once[Client: redis.Redis](client: Client, limit: float = 60) -> Client:
     """Changes `client` and returns it.
 
     A command is repeated for `limit` seconds, which must be well below the nodes' `client.once_window`.
@@ -133,7 +131,7 @@ class _Pipeline(Pipeline):
             self.raise_first_error(commands, replies)
         return replies
 
-    def reset(self) -> None:
+    def reset(self) -> None:  # type: ignore[override]  # Pipeline hides the command RESET too.
         try:
             super().reset()
         except exceptions.TimeoutError:
@@ -166,7 +164,7 @@ class _Pipeline(Pipeline):
                 done += 1
 
         with _prefixes(len(commands)) as prefixes:
-            covered = list(map(_cover, prefixes, commands))
+            covered = list(map(_cover, prefixes, commands, strict=True))
             try:
                 _retry(self._limit, attempt)
             except exceptions.ResponseError as error:
@@ -250,7 +248,7 @@ def _is_transient(error: object) -> bool:
     return isinstance(error, exceptions.ResponseError) and str(error).startswith("TIMEOUT ")
 
 
-def _retry(limit: float, attempt: Callable[[], _T]) -> _T:
+def _retry[T](limit: float, attempt: Callable[[], T]) -> T:
     """Repeats `attempt` until `limit` seconds after its first failure."""
     deadline = None
     pause = _FIRST_PAUSE

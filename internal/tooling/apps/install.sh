@@ -77,21 +77,14 @@ if ! cmp -s "$sources/conda.txt" installed-conda.txt; then
   cp "$sources/conda.txt" installed-conda.txt
 fi
 
-# The packages from conda cover their dependencies.
+# The list includes the dependencies.
 if ! cmp -s "$sources/pip.txt" conda/installed-pip.txt; then
   conda/bin/python -m pip install --quiet --root-user-action=ignore --no-deps --requirement "$sources/pip.txt"
   cp "$sources/pip.txt" conda/installed-pip.txt
 fi
 
-# These get a folder of their own, since the job queues run on an older redis-py.
-if ! cmp -s "$sources/pip-recent.txt" recent/installed.txt; then
-  rm -rf recent
-  conda/bin/python -m pip install --quiet --root-user-action=ignore --no-deps --target recent --requirement "$sources/pip-recent.txt"
-  cp "$sources/pip-recent.txt" recent/installed.txt
-fi
-
 if ! diff -r "$sources/java" java/installed >/dev/null 2>&1; then
-  hash mvn javac 2>/dev/null || fail "Maven or a JDK 17 or later is missing; run: sudo apt-get install maven default-jdk-headless"
+  hash mvn javac 2>/dev/null || fail "mvn or javac is missing; install Maven 3.10 and JDK 25"
   rm -rf java
   cp -R "$sources/java" java
   mvn --batch-mode --quiet --file java/pom.xml compile dependency:copy-dependencies
@@ -99,7 +92,7 @@ if ! diff -r "$sources/java" java/installed >/dev/null 2>&1; then
 fi
 
 if ! cmp -s "$sources/package-lock.json" installed-npm.json; then
-  hash npm 2>/dev/null || fail "npm is missing; install Node.js 20 or later"
+  hash npm 2>/dev/null || fail "npm is missing; install Node.js 26"
   cp "$sources/package.json" "$sources/package-lock.json" .
   npm ci --ignore-scripts --no-audit --no-fund
   cp package-lock.json installed-npm.json
@@ -113,7 +106,6 @@ tr '=' ' ' <installed-conda.txt
 tr '\t' ' ' <debian/versions.txt
 grep -E '^(ruby-sidekiq|php-redis|php-laravel-framework)\s' unstable/versions.txt | tr '\t' ' '
 tr -s '=' ' ' <conda/installed-pip.txt
-tr -s '=' ' ' <recent/installed.txt
 basename -s .jar java/target/dependency/{spring-boot,spring-session-core,lettuce-core,jedis,redisson,vertx-redis-client}-[0-9]*
 sidekiq --version
 node -e 'for (const entry of Object.entries(require("./package.json").dependencies)) console.log(...entry)'

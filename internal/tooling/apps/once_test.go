@@ -35,11 +35,10 @@ type onceWriter struct {
 // oncePrograms returns the command lines of the writers, by name.
 func oncePrograms() map[string][]string {
 	return map[string][]string{
-		"redis-py":   {"python", "once_client.py"},
-		"redis-py-8": recentPython("once_client.py"),
-		"ioredis":    {"node", "once_client.js"},
-		"go-redis":   {"once_client"},
-		"BullMQ":     {"node", "once_bullmq.js"},
+		"redis-py": {"python", "once_client.py"},
+		"ioredis":  {"node", "once_client.js"},
+		"go-redis": {"once_client"},
+		"BullMQ":   {"node", "once_bullmq.js"},
 	}
 }
 

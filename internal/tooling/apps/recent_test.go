@@ -5,8 +5,6 @@ package apps
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,11 +12,7 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// recentPython returns the command line of a program that uses the packages of pip-recent.txt.
-func recentPython(args ...string) []string {
-	installed := os.Getenv("SHARDKV_APPS")
-	return append([]string{"env", "PYTHONPATH=" + filepath.Join(installed, "recent"), filepath.Join(installed, "conda", "bin", "python")}, args...)
-}
+func python(args ...string) []string { return append([]string{"python"}, args...) }
 
 func startReady(t *testing.T, addr string, args []string) (*program, *ledger) {
 	jobs := newLedger()
@@ -30,7 +24,7 @@ func startReady(t *testing.T, addr string, args []string) (*program, *ledger) {
 // These have no run on Redis 7.2, which they refuse.
 func TestClientSideCaches(t *testing.T) {
 	c := startCluster(t)
-	for name, args := range map[string][]string{"redis-py": recentPython("redis_py_cache.py"), "Jedis": java("JedisCacheApp")} {
+	for name, args := range map[string][]string{"redis-py": python("redis_py_cache.py"), "Jedis": java("JedisCacheApp")} {
 		t.Run(name, func(t *testing.T) { script(args...)(t, c.Nodes[0].Client, c.Nodes[1].Client) })
 	}
 }
@@ -38,13 +32,13 @@ func TestClientSideCaches(t *testing.T) {
 func TestPortalocker(t *testing.T) {
 	c := startCluster(t)
 	a, b := c.Nodes[0], c.Nodes[1]
-	startReady(t, a.Client, recentPython("portalocker_app.py", "hold"))
-	rival, _ := startReady(t, b.Client, recentPython("portalocker_app.py", "try"))
+	startReady(t, a.Client, python("portalocker_app.py", "hold"))
+	rival, _ := startReady(t, b.Client, python("portalocker_app.py", "try"))
 	must(t, a.Pause())
 	fmt.Fprintln(rival.input)
 	rival.wait(t)
 	must(t, a.Kill())
-	startReady(t, b.Client, recentPython("portalocker_app.py", "hold"))
+	startReady(t, b.Client, python("portalocker_app.py", "hold"))
 }
 
 const strictCluster = "SHARDKV_CLIENT_STRICT_CLUSTER=true"
@@ -58,7 +52,7 @@ func TestStrictClusterCounts(t *testing.T) {
 			if redirect {
 				awaitSpreadLeaders(t, c)
 			}
-			start(t, c.Nodes[0].Client, nil, recentPython("glide_app.py", "1000")...).wait(t)
+			start(t, c.Nodes[0].Client, nil, python("glide_app.py", "1000")...).wait(t)
 			start(t, c.Nodes[0].Client, nil, append(java("LettuceCountApp"), "1000")...).wait(t)
 			if !redirect { // Vert.x asks a master once for each of its ranges.
 				start(t, c.Nodes[0].Client, nil, append(java("VertxCountApp"), "1000")...).wait(t)
@@ -84,7 +78,7 @@ func goThroughChangesStrictly(t *testing.T, redirect bool, allowed errorKinds) {
 	c := startPlanned(t, redirect, strictCluster)
 	f := fleet{}
 	f.addClusterClients(t, c.Nodes[0].Client)
-	glide, jobs := startReady(t, c.Nodes[0].Client, recentPython("glide_app.py"))
+	glide, jobs := startReady(t, c.Nodes[0].Client, python("glide_app.py"))
 	f["cluster GLIDE"] = &deployment{jobs: jobs, producers: []*program{glide}}
 	f.errorsDuring(t, func() {})
 
