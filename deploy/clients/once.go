@@ -1,6 +1,6 @@
 // Package once makes the writes of a go-redis client take effect once, and retries them through a failover.
 //
-// Copy this file into your program. It needs Go 1.27 and shardkv's cluster version 8.
+// Copy this file into your program. It needs Go 1.27, go-redis 9.24 and shardkv's cluster version 8.
 //
 //	client := once.Enable(redis.NewFailoverClient(options))
 //
@@ -15,7 +15,8 @@
 //   - A PUBLISH outside a transaction, or a flush, may run twice.
 //   - A pipeline is repeated from its first failed command. Later writes that have already run stay
 //     ahead of that one, and a repeated read may see them.
-//   - A [redis.Conn], and a plain pipeline of a [redis.Tx], fail with their connection.
+//   - A [redis.Conn], and a plain pipeline of a [redis.Tx], fail with their connection. go-redis also
+//     closes that if EXEC gets -TIMEOUT, -TRYAGAIN or -CLUSTERDOWN.
 //   - On a Conn or a client from WithTimeout, a transaction that a failure kept from running gets
 //     TxFailedErr, since a hook cannot tell these from a Tx.
 //   - Reads bypass the client-side cache.
@@ -77,10 +78,26 @@ func (h *hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		covered := cover(sequences[0].prefix(), cmd)
 		err := retry(ctx, []redis.Cmder{cmd}, func() error { return next(ctx, covered) })
 		if watching.Load() && isBroken(err) {
-			return redis.TxFailedErr
+			return h.outsideTx(ctx, cmd.Name(), covered)
 		}
 		return err
 	}
+}
+
+// outsideTx runs a command of a Tx that has lost its connection, and with it its watches. A later
+// transaction of that Tx fails by itself. TxFailedErr from here would make the program repeat this
+// command, or an earlier transaction, which may have run.
+func (h *hook) outsideTx(ctx context.Context, name string, cmd redis.Cmder) error {
+	switch name {
+	case "watch":
+		return redis.TxFailedErr
+	case "unwatch":
+		return nil
+	}
+	pipe := h.client.Pipeline() // See do.
+	_ = pipe.Process(ctx, cmd)  // This only queues the command.
+	_, err := pipe.Exec(ctx)
+	return err
 }
 
 func (h *hook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {

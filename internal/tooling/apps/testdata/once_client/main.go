@@ -176,6 +176,9 @@ func watch(key string, n int, job string) {
 			return err
 		}
 		expect([]int64{must(own.Result()), must(both.Result())}, []int{n, seen + 1})
+		// The Tx may have lost its connection, but a TxFailedErr would now repeat the transaction.
+		expect(must(tx.Get(ctx, key).Int()), n)
+		expect(must(tx.Incr(ctx, key+":after").Result()), n)
 		return nil
 	}
 	for {
