@@ -149,7 +149,7 @@ func decodeReply(value any, err error) (reply, error) {
 }
 
 // boundedConn fails a reply of another type, or with a length far above maxValue, because
-// go-redis allocates whatever a reply announces.
+// go-redis allocates up to 32 MiB for what a reply only announces.
 type boundedConn struct {
 	net.Conn
 	atReply bool // the next byte is the first of a reply

@@ -242,7 +242,7 @@ func (c client) pipeline(ctx context.Context, commands []command) []*redis.Cmd {
 	}
 	_, err := pipe.Exec(ctx)
 	for _, r := range replies {
-		if r.Err() == nil && r.Val() == nil { // a refused handshake leaves the commands untouched
+		if r.Err() == nil && r.Val() == nil { // a command without a reply must not count as done
 			r.SetErr(cmp.Or(err, errors.New("no reply")))
 		}
 		r.SetErr(c.server.wrap(r.Err()))

@@ -102,7 +102,7 @@ func buildServer(ctx context.Context, cache, name, pkg, version string) (bin str
 		return "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module build\n\ngo 1.26.0\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module build\n\ngo 1.27.0\n"), 0o644); err != nil {
 		return "", err
 	}
 	if _, err := output(ctx, dir, "go", "get", "-tool", pkg+"@"+version); err != nil {
