@@ -62,7 +62,17 @@ type hook struct {
 	added  atomic.Bool
 }
 
-func (h *hook) DialHook(next redis.DialHook) redis.DialHook { return next }
+// DialHook hides the ErrClosed of a sentinel's client, which another dial may close when that sentinel fails.
+// It would pass for the end of the program's client, and the command would not be repeated.
+func (h *hook) DialHook(next redis.DialHook) redis.DialHook {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := next(ctx, network, addr)
+		if errors.Is(err, redis.ErrClosed) {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: net.ErrClosed}
+		}
+		return conn, err
+	}
+}
 
 func (h *hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	var watching atomic.Bool

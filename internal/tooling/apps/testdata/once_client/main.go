@@ -40,6 +40,7 @@ type operation func(key string, n int, job string)
 func main() {
 	log.SetFlags(log.Lshortfile)
 	checkReplies(name + ":replies")
+	checkClosed()
 	fmt.Println("ready")
 	var writers, workers sync.WaitGroup
 	operations := map[string]operation{
@@ -109,6 +110,17 @@ func checkReplies(key string) {
 	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
 	expect(client.Eval(short, "return redis.error_reply('TRYAGAIN for ever')", []string{key}).Err(), context.DeadlineExceeded)
+}
+
+// checkClosed requires that ErrClosed ends a command only if the client itself is closed.
+func checkClosed() {
+	dial := func(context.Context, string, string) (net.Conn, error) { return nil, redis.ErrClosed }
+	other := once.Enable(redis.NewClient(&redis.Options{Dialer: dial, DialerRetries: 1, MaxRetries: -1}))
+	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	expect(other.Ping(short).Err(), context.DeadlineExceeded)
+	expect(other.Close(), nil)
+	expect(other.Ping(ctx).Err(), redis.ErrClosed)
 }
 
 func write(key string, op operation) {
