@@ -68,10 +68,7 @@ func useGoRedis(t *testing.T, c *goredis.Client) {
 	if err != nil || cmds[1999].(*goredis.StringCmd).Val() != "999" {
 		t.Errorf("pipeline: %v", err)
 	}
-	var keys []string
-	for it := c.Scan(ctx, 0, "k*", 100).Iterator(); it.Next(ctx); {
-		keys = append(keys, it.Val())
-	}
+	keys := slices.Collect(c.Scan(ctx, 0, "k*", 100).Iterator().Vals(ctx))
 	if len(keys) != 1000 {
 		t.Errorf("SCAN found %d keys", len(keys))
 	}

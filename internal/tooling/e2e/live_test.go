@@ -168,8 +168,8 @@ func TestLiveMove(t *testing.T) {
 	for pattern, want := range map[string]int{"*bulk*": keys, "*ttl": 0} {
 		must(t, harness.Await(2*time.Minute, func(ctx context.Context) error {
 			got, it := map[string]bool{}, client.Scan(ctx, 0, pattern, 1000).Iterator()
-			for it.Next(ctx) {
-				got[it.Val()] = true
+			for key := range it.Vals(ctx) {
+				got[key] = true
 			}
 			if len(got) != want {
 				return fmt.Errorf("%d keys match %s, want %d (%v)", len(got), pattern, want, it.Err())

@@ -67,10 +67,7 @@ func keysOfMaster(ctx context.Context, addr string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var scanned []string
-	for pages := client.Scan(ctx, 0, "", 37).Iterator(); pages.Next(ctx); {
-		scanned = append(scanned, pages.Val())
-	}
+	scanned := slices.Collect(client.Scan(ctx, 0, "", 37).Iterator().Vals(ctx))
 	slices.Sort(keys)
 	slices.Sort(scanned)
 	size := int(client.DBSize(ctx).Val())
