@@ -137,12 +137,16 @@ func (g *Group) awaitTurn(ctx context.Context, q *txn.Query) {
 }
 
 // awaitKeys waits a while for the locks that keep the keys of a Load from being read, or written.
+// Without a reservation it does not wait for later readers, whose locks may overlap without end.
+// The Load then fails, and the next attempt reserves its keys.
 func (g *Group) awaitKeys(ctx context.Context, load *txn.Query, write bool) {
+	arrival := g.published.Load().View.Clock()
 	g.awaitUnlocked(ctx, func(t *txn.Table) bool {
 		q := txn.Query{Kind: txn.Load, Committed: g.committed.SoFar()}
 		for i := range load.Ops {
 			for rec, op := range t.Obstacles(load.Ops[i].Key, load.Owner) {
-				if (write || rec.Ops[op].Exclusive()) && !q.ReadsThrough(rec) {
+				awaitsReader := write && (load.Lease > 0 || rec.Time <= arrival)
+				if (awaitsReader || rec.Ops[op].Exclusive()) && !q.ReadsThrough(rec) {
 					return true
 				}
 			}
