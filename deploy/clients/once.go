@@ -17,8 +17,12 @@
 //     ahead of that one, and a repeated read may see them.
 //   - A [redis.Conn], and a plain pipeline of a [redis.Tx], fail with their connection. go-redis also
 //     closes that if EXEC gets -TIMEOUT, -TRYAGAIN or -CLUSTERDOWN.
-//   - On a Conn or a client from WithTimeout, a transaction that a failure kept from running gets
-//     TxFailedErr, since a hook cannot tell these from a Tx.
+//   - Only the first transaction of a Tx is covered in full. If a failure keeps a later one from running,
+//     that one gets [ErrNotRun], since TxFailedErr would make the program repeat the first.
+//   - On a Conn or a client from WithTimeout, such a transaction gets one of these two errors,
+//     since a hook cannot tell these from a Tx.
+//   - Once a Tx has lost its connection, its commands use the pool for pipelines. So do not turn that
+//     pool off, and let a blocking command of a Tx wait less than ReadTimeout.
 //   - Reads bypass the client-side cache.
 //   - It does not cover ClusterClient, Ring, or SELECT or MULTI sent as single commands.
 package once
@@ -46,6 +50,9 @@ const (
 	firstPause   = 50 * time.Millisecond
 	longestPause = time.Second
 )
+
+// ErrNotRun says that a failure has kept a transaction from running, and that it never will.
+var ErrNotRun = errors.New("once: the connection failed, and the transaction has not run")
 
 // Enable adds a hook to client and returns client. Call it before the client is used, and after
 // any other AddHook: a later one makes transactions behave as on a client from WithTimeout.
@@ -77,11 +84,14 @@ func (h *hook) DialHook(next redis.DialHook) redis.DialHook {
 func (h *hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	var watching atomic.Bool
 	return func(ctx context.Context, cmd redis.Cmder) error {
+		switch cmd.Name() {
+		case "watch":
+			watching.Store(true)
+		case "select", "auth":
+			watching.Store(false) // Another connection would have another database or user.
+		}
 		if isHandshake(cmd) {
 			return next(ctx, cmd)
-		}
-		if cmd.Name() == "watch" {
-			watching.Store(true)
 		}
 		sequences := idle.take(1)
 		defer idle.put(sequences)
@@ -112,12 +122,21 @@ func (h *hook) outsideTx(ctx context.Context, name string, cmd redis.Cmder) erro
 
 func (h *hook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	mayWatch := h.added.Load()
+	var hasRun atomic.Bool // An earlier transaction may have taken effect.
 	return func(ctx context.Context, cmds []redis.Cmder) error {
 		switch {
 		case !slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return !isHandshake(cmd) }):
 			return next(ctx, cmds)
 		case cmds[0].Name() == "multi" && cmds[len(cmds)-1].Name() == "exec":
-			return h.transaction(ctx, next, cmds, mayWatch)
+			notRun := error(redis.TxFailedErr)
+			if hasRun.Load() {
+				notRun = ErrNotRun
+			}
+			err := h.transaction(ctx, next, cmds, mayWatch, notRun)
+			if !errors.Is(err, redis.TxFailedErr) {
+				hasRun.Store(true)
+			}
+			return err
 		default:
 			return pipeline(ctx, next, cmds)
 		}
@@ -148,8 +167,8 @@ func pipeline(ctx context.Context, next redis.ProcessPipelineHook, cmds []redis.
 	return firstError(cmds)
 }
 
-// transaction runs the commands from MULTI to EXEC.
-func (h *hook) transaction(ctx context.Context, next redis.ProcessPipelineHook, cmds []redis.Cmder, mayWatch bool) error {
+// transaction runs the commands from MULTI to EXEC. It returns notRun if a failure ends their watches.
+func (h *hook) transaction(ctx context.Context, next redis.ProcessPipelineHook, cmds []redis.Cmder, mayWatch bool, notRun error) error {
 	sequences := idle.take(1)
 	defer idle.put(sequences)
 	prefix := sequences[0].prefix()
@@ -173,7 +192,7 @@ func (h *hook) transaction(ctx context.Context, next redis.ProcessPipelineHook, 
 	queued := cmds[1:exec]
 	if err := h.cancel(ctx, prefix, queued); !redis.HasErrorPrefix(err, "ONCE ") {
 		if err == nil {
-			err = redis.TxFailedErr
+			err = notRun
 		}
 		setErrors(cmds, err)
 		return err

@@ -191,6 +191,10 @@ func watch(key string, n int, job string) {
 		// The Tx may have lost its connection, but a TxFailedErr would now repeat the transaction.
 		expect(must(tx.Get(ctx, key).Int()), n)
 		expect(must(tx.Incr(ctx, key+":after").Result()), n)
+		second := tx.TxPipeline()
+		second.Incr(ctx, key+":second")
+		_, err = second.Exec(ctx)
+		expect(errors.Is(err, redis.TxFailedErr), false)
 		return nil
 	}
 	for {
