@@ -110,3 +110,33 @@ func TestEveryWayIsAdmitted(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise each script would wait at the leader, come back, and be followed by its client's next.
+func TestScriptsWaitAtTheirSenderWhileTheLeaderIsOverloaded(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T) {
+		const clients = 300
+		c := newVirtualCluster(t, 2, 1, 1)
+		leader, sender := c.nodes[0], c.nodes[1]
+		tickets := c.fillGate(leader, 1, admission.Writes)
+		message := leader.router.Admission().Time(1, admission.Writes, time.Time{}) // Its limit stays until this ends.
+		w := c.start(&workload{
+			operation: "EVAL $set 1 key:$client@1",
+			scripts:   map[string]string{"set": "redis.call('set', KEYS[1], 1)"},
+			clients:   clients, nodes: []int{1}, pause: 100 * time.Millisecond,
+		})
+		<-time.After(2 * time.Second)
+		if again := c.counters()["writes_total/forwarded"] - clients; again < 1 || again > clients/3 {
+			t.Errorf("%v scripts have followed the %d that were handed back", again, clients)
+		}
+
+		for _, ticket := range tickets {
+			ticket.Leave()
+		}
+		message.End(false)
+		<-time.After(3 * time.Second)
+		if sender.router.Admission().LimitsForwards(1) || w.failed.Load() > 0 {
+			t.Errorf("after the overload, scripts are still limited or %d have failed", w.failed.Load())
+		}
+	})
+}

@@ -140,7 +140,9 @@ func (c *Conn) leave(ctx context.Context) {
 // patienceOf is short for a forwarded chain. Its sender would soon give it up in doubt, and can run it itself.
 func (r *Router) patienceOf(req *coordinator.Request) time.Duration {
 	if req.Receipt != nil {
-		return r.cfg.Timeout / 4
+		return r.forwardPatience()
 	}
 	return r.cfg.Timeout
 }
+
+func (r *Router) forwardPatience() time.Duration { return r.cfg.Timeout / 4 }

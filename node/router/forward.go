@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
+	"shardkv/node/internal/admission"
 	"shardkv/node/internal/coordinator"
 	"shardkv/node/internal/deadline"
 	"shardkv/node/peers"
@@ -61,12 +62,21 @@ func (c *Conn) ForwardConfined(ctx context.Context, keys []kv.Key, ask coordinat
 
 func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask coordinator.Forward) ([]byte, error) {
 	r, start := c.r, time.Now()
-	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
-	defer timed.Stop()
 	c.arrive()
 	if !confined && c.abandonedUpTo > 0 { // only here can its undeclared keys be checked
 		return nil, coordinator.ErrNotForwarded
 	}
+	gid := r.dispatcher.Serving(r.keys().Of([]byte(keys[0].Name)))
+	if !c.ticket.Held() && r.Admission().LimitsForwards(gid) {
+		c.ticket.Add(gid, admission.Forwards, heavyWeight+len(keys))
+		if err := c.awaitTurn(ctx, r.cfg.Timeout); err != nil {
+			c.noteWrite(err)
+			return nil, err
+		}
+		defer c.ticket.Leave() // If it is handed back, it needs a turn like any transaction.
+	}
+	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
+	defer timed.Stop()
 	if err := c.awaitAbandoned(timed, keys); err != nil {
 		c.noteWrite(err)
 		return nil, err
@@ -77,7 +87,7 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonUnavailable)
 		return nil, coordinator.ErrNotForwarded
 	}
-	reply, err := r.askLeader(timed, ask, receipt)
+	reply, err := c.askAndMeasure(timed, gid, ask, receipt)
 	if err == txn.ErrInDoubt {
 		reply, err = r.recall(timed, receipt, r.writableShards(keys, confined))
 	}
@@ -116,6 +126,20 @@ func (r *Router) newReceipt(ctx context.Context, key kv.Key) (_ txn.Receipt, ok 
 	}
 	r.logTimes.Store(gid, logTime{answers[0].Now, time.Now()})
 	return r.txns.NewReceipt(s, answers[0].Now)
+}
+
+// askAndMeasure is askLeader, and tells the gates whether the leader keeps up.
+func (c *Conn) askAndMeasure(ctx context.Context, gid shard.GID, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
+	gates := c.r.Admission()
+	sent := time.Now()
+	timing := gates.Time(gid, admission.Forwards, sent)
+	reply, err := c.r.askLeader(ctx, ask, receipt)
+	timing.End(err != txn.ErrInDoubt)
+	if waited := time.Since(sent); err == coordinator.ErrNotForwarded && waited >= c.r.forwardPatience() {
+		gates.NoteHandBack(gid)
+		c.ticket.NoteDelay(waited)
+	}
+	return reply, err
 }
 
 // askLeader sends a transaction once. Its errors are coordinator.ErrNotForwarded and txn.ErrInDoubt.

@@ -21,6 +21,8 @@ type gate struct {
 	overtaking atomic.Int64 // the weight under way that has overtaken them, and is not in used
 	meter      meter
 
+	handedBackAt atomic.Pointer[time.Time] // see NoteHandBack
+
 	mu      sync.Mutex
 	waiters list.List // of *waiter, the oldest first
 	shedder shedder
