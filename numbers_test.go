@@ -48,7 +48,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"peers", "node/peers/internal/control", `^Verb\.`},
 	{"rpc", "node/peers/internal/rpc", `^Code\.`},
 	{"acl", "node/internal/acl", `^(Level|Use)\.`},
-	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt|Unconfined|Confined)$`},
+	{"forward", "node/redis/internal/forward", `\.(Item\w+|Done|Refused|InDoubt|Unconfined|Overloaded|Confined)$`},
 
 	// The versions, flags and framing of encodings.
 	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies|withPatches|withCopies|copyMark)$`},
@@ -122,8 +122,8 @@ var notFormats = regexp.MustCompile(`\.(kinds|codes|verdicts|phases|orderKinds|S
 
 // The first lines of the golden file are those of releases, which nothing may change.
 const (
-	releasedNumbers = 890
-	releasedSum     = "5bccb227537e4c243c14b5245de8ae86a0865db880520ddebfeb56599e283c85"
+	releasedNumbers = 891
+	releasedSum     = "8bebe8677abb04a03524227417a0a8f25a65070da87f4ac44b1c1986fa7a2b56"
 )
 
 // renamed has the present lines of released numbers whose constants have another name now.

@@ -19,6 +19,8 @@ func (c *virtualCluster) overload(gid shard.GID) (relieve func()) {
 	for _, n := range c.nodes {
 		tickets = append(tickets, c.fillGate(n, gid, admission.Reads)...)
 		tickets = append(tickets, c.fillGate(n, gid, admission.Writes)...)
+		tickets = append(tickets, c.fillGate(n, gid, admission.Forwards)...)
+		messages = append(messages, n.router.Admission().Time(gid, admission.Forwards, time.Time{}))
 		messages = append(messages, n.router.Admission().Time(gid, admission.Queries, time.Time{}))
 	}
 	ctx, cancel := context.WithCancel(c.t.Context())
@@ -26,6 +28,7 @@ func (c *virtualCluster) overload(gid shard.GID) (relieve func()) {
 		for wake.Sleep(ctx, time.Second) {
 			for _, n := range c.nodes {
 				n.router.Admission().Time(gid, admission.Queries, time.Time{}).End(true)
+				n.router.Admission().Time(gid, admission.Forwards, time.Time{}).End(true)
 			}
 		}
 	}()

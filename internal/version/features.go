@@ -99,6 +99,7 @@ const (
 	ContinuedHashes  = V8 // A restore into a full cache can keep a part of a hash whose fields expire soon.
 	DeletedUsers     = V8 // A cluster does not remember which users were deleted.
 	Once             = V8 // A write with the prefix ONCE is refused.
+	OverloadAnswers  = V8 // Forwarded scripts all wait at an overloaded leader, and not at their sender.
 	StopPermits      = V8 // `node ok-to-stop` only checks, so two nodes can pass it together.
 	SeparateValues   = V8 // A long string or hash value shares a row with its expiry, and is written again when that changes.
 	Standby          = V8 // A cluster cannot be demoted, and does not close when another takes over its destination.

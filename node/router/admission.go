@@ -137,12 +137,22 @@ func (c *Conn) leave(ctx context.Context) {
 	c.ticket.Leave()
 }
 
-// patienceOf is short for a forwarded chain. Its sender would soon give it up in doubt, and can run it itself.
-func (r *Router) patienceOf(req *coordinator.Request) time.Duration {
-	if req.Receipt != nil {
-		return r.forwardPatience()
+// awaitTransactionTurn waits only briefly for a forwarded chain. Its sender would soon give it up in doubt, and can run it itself.
+func (c *Conn) awaitTransactionTurn(ctx context.Context, req *coordinator.Request) error {
+	if req.Receipt == nil {
+		return c.awaitTurn(ctx, c.r.cfg.Timeout)
 	}
-	return r.cfg.Timeout
+	if err := c.awaitTurn(ctx, c.r.cfg.Timeout/4); err != nil {
+		return coordinator.ErrLeaderOverloaded
+	}
+	return nil
 }
 
-func (r *Router) forwardPatience() time.Duration { return r.cfg.Timeout / 4 }
+// awaitForwardTurn has a chain wait at its sender while the leader of a group is overloaded.
+func (c *Conn) awaitForwardTurn(ctx context.Context, gid shard.GID, keys int) error {
+	if c.ticket.Held() || !c.r.Admission().LimitsForwards(gid) {
+		return nil
+	}
+	c.ticket.Add(gid, admission.Forwards, heavyWeight+keys)
+	return c.awaitTurn(ctx, c.r.cfg.Timeout)
+}

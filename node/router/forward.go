@@ -67,17 +67,14 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 		return nil, coordinator.ErrNotForwarded
 	}
 	gid := r.dispatcher.Serving(r.keys().Of([]byte(keys[0].Name)))
-	if !c.ticket.Held() && r.Admission().LimitsForwards(gid) {
-		c.ticket.Add(gid, admission.Forwards, heavyWeight+len(keys))
-		if err := c.awaitTurn(ctx, r.cfg.Timeout); err != nil {
-			c.noteWrite(err)
-			return nil, err
-		}
-		defer c.ticket.Leave() // If it is handed back, it needs a turn like any transaction.
+	if err := c.awaitForwardTurn(ctx, gid, len(keys)); err != nil {
+		c.noteWrite(err)
+		return nil, err
 	}
 	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
 	defer timed.Stop()
 	if err := c.awaitAbandoned(timed, keys); err != nil {
+		c.leave(ctx)
 		c.noteWrite(err)
 		return nil, err
 	}
@@ -87,7 +84,7 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonUnavailable)
 		return nil, coordinator.ErrNotForwarded
 	}
-	reply, err := c.askAndMeasure(timed, gid, ask, receipt)
+	reply, err := r.askLeader(timed, gid, ask, receipt)
 	if err == txn.ErrInDoubt {
 		reply, err = r.recall(timed, receipt, r.writableShards(keys, confined))
 	}
@@ -96,6 +93,7 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonOther)
 		return nil, err
 	}
+	c.leave(ctx)
 	r.observe(1, start)
 	c.lanes.Wrote()
 	c.doubtCommit(err)
@@ -128,26 +126,16 @@ func (r *Router) newReceipt(ctx context.Context, key kv.Key) (_ txn.Receipt, ok 
 	return r.txns.NewReceipt(s, answers[0].Now)
 }
 
-// askAndMeasure is askLeader, and tells the gates whether the leader keeps up.
-func (c *Conn) askAndMeasure(ctx context.Context, gid shard.GID, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
-	gates := c.r.Admission()
-	sent := time.Now()
-	timing := gates.Time(gid, admission.Forwards, sent)
-	reply, err := c.r.askLeader(ctx, ask, receipt)
-	timing.End(err != txn.ErrInDoubt)
-	if waited := time.Since(sent); err == coordinator.ErrNotForwarded && waited >= c.r.forwardPatience() {
-		gates.NoteHandBack(gid)
-		c.ticket.NoteDelay(waited)
-	}
-	return reply, err
-}
-
 // askLeader sends a transaction once. Its errors are coordinator.ErrNotForwarded and txn.ErrInDoubt.
-func (r *Router) askLeader(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
+func (r *Router) askLeader(ctx context.Context, gid shard.GID, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
 	asking, cancel := context.WithTimeout(ctx, r.cfg.Timeout*3/4) // leaves time to fetch the receipt
 	defer cancel()
+	timing := r.Admission().Time(gid, admission.Forwards, time.Time{})
 	out := r.forwards.Deliver(asking, delivery.Request[forwarded]{Body: forwarded{ask, receipt}, Shard: receipt.Shard, Alone: true, Once: true})[0]
+	timing.End(out.Final)
 	switch {
+	case out.Final && out.Answer.err == coordinator.ErrLeaderOverloaded:
+		r.Admission().NoteHandBack(gid)
 	case out.Final:
 		return out.Answer.reply, out.Answer.err
 	case out.InDoubt:
@@ -189,7 +177,7 @@ type forwarded struct {
 
 type forwardAnswer struct {
 	reply []byte
-	err   error // nil, coordinator.ErrNotForwarded or txn.ErrInDoubt
+	err   error // nil, or one that coordinator.Forward names
 }
 
 // forwardProtocol is the delivery.Protocol of forwarded transactions, each of which travels alone.
@@ -199,7 +187,7 @@ func (forwardProtocol) Send(ctx context.Context, node string, _ shard.GID, reque
 	f := requests[0].Body
 	reply, err := f.ask(ctx, node, f.receipt)
 	switch {
-	case err == nil, err == coordinator.ErrNotForwarded, err == txn.ErrInDoubt:
+	case err == nil, err == coordinator.ErrNotForwarded, err == coordinator.ErrLeaderOverloaded, err == txn.ErrInDoubt:
 		return []forwardAnswer{{reply, err}}, nil
 	case errors.Is(err, transport.ErrNotSent):
 		return nil, fmt.Errorf("%w: %w", peers.ErrRefused, err)

@@ -48,7 +48,7 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 	err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr())
 	if err == nil {
 		c.weighTransaction(&req)
-		err = c.awaitTurn(ctx, c.r.patienceOf(&req))
+		err = c.awaitTransactionTurn(ctx, &req)
 	}
 	if err == nil {
 		timed := deadline.WithTimeout(ctx, max(c.r.cfg.Timeout, req.Timeout))

@@ -30,7 +30,7 @@ const (
 	Queries                // a message of transactions, which counts for both of the following
 	Reads
 	Writes
-	Forwards // scripts that run at their leader
+	Forwards // transactions that are sent to run at their leader
 	firstCache
 )
 

@@ -6,19 +6,22 @@ import (
 	"shardkv/internal/shard"
 )
 
-// A forwarded script is one message, whose latency includes its run time and its waits for locks. A gate
-// that went by that would tie scripts together for no reason. So they pass one only while their leader is overloaded.
+// A forwarded transaction is one message, whose latency includes its run time and its waits for locks. A gate that
+// went by that would tie transactions together for no reason. So they pass one only while their leader is overloaded.
 
 // limitForwardsFor is how long a hand-back counts as a sign of overload.
 const limitForwardsFor = 2 * time.Second
 
-// NoteHandBack records that a group's leader has given back a forwarded script after a long wait.
+// NoteHandBack records that a forwarded transaction has had no turn at its leader. As in NoteDelay, the
+// wait there counts as a whole timeout.
 func (c *Controller) NoteHandBack(group shard.GID) {
-	c.gate(gateKey{group, Forwards}).handedBackAt.Store(new(time.Now()))
+	g := c.gate(gateKey{group, Forwards})
+	g.handedBackAt.Store(new(time.Now()))
+	g.meter.begin().end(c.timeout)
 }
 
-// LimitsForwards says whether scripts for a group must pass the gate of the class Forwards.
-// That begins with a hand-back, and lasts as long as any of them wait there.
+// LimitsForwards says whether transactions that are forwarded to a group must pass the gate of the class
+// Forwards. They must for a while after each hand-back, and for as long as any of them waits at that gate.
 func (c *Controller) LimitsForwards(group shard.GID) bool {
 	g := c.gate(gateKey{group, Forwards})
 	at := g.handedBackAt.Load()

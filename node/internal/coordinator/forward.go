@@ -12,8 +12,11 @@ import (
 // ErrNotForwarded says that a transaction has not taken effect elsewhere and never will. Its client's node runs it.
 var ErrNotForwarded = errors.New("TRYAGAIN the transaction was not forwarded")
 
+// ErrLeaderOverloaded is ErrNotForwarded for a transaction that has had no turn at its leader.
+var ErrLeaderOverloaded = errors.New("TRYAGAIN the leader is overloaded")
+
 // Forward asks a node to run a transaction with a receipt, and returns the body's reply. Its errors
-// are ErrNotForwarded, txn.ErrInDoubt, and those of the network.
+// are ErrNotForwarded, ErrLeaderOverloaded, txn.ErrInDoubt, and those of the network.
 type Forward func(ctx context.Context, node string, receipt txn.Receipt) ([]byte, error)
 
 // Forwarder has the transactions of one client connection run by the leader of their keys. There

@@ -74,6 +74,8 @@ func (o *Outbox) Ask(ctx context.Context, node string, key kv.Key, request []byt
 		return nil, err
 	case len(answer) > 0 && answer[0] == Done:
 		return answer[1:], nil
+	case len(answer) > 0 && answer[0] == Overloaded:
+		return nil, coordinator.ErrLeaderOverloaded
 	case len(answer) > 0 && answer[0] == Unconfined:
 		o.unconfined.set(string(answer[1:]), true)
 	case len(answer) == 0 || answer[0] != Refused:
