@@ -114,6 +114,33 @@ func TestEveryWayIsAdmitted(t *testing.T) {
 	})
 }
 
+func TestOverloadedCacheDoesNotLimitOtherScripts(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T) {
+		c := newVirtualCluster(t, 2, 1, 1)
+		leader, sender := c.nodes[0], c.nodes[1]
+		c.setCache(0, 64<<20)
+		tickets := c.fillGate(leader, 1, admission.WritesToCache(0))
+		message := leader.router.Admission().Time(1, admission.WritesToCache(0), time.Time{})
+		c.start(&workload{
+			operation: "EVAL $set 1 key@1",
+			scripts:   map[string]string{"set": "redis.call('set', KEYS[1], 1)"},
+			clients:   1, nodes: []int{1},
+		})
+		<-time.After(2 * time.Second)
+		if c.counters()["write_refusals_total/forwarded"] == 0 {
+			t.Error("no script has come back")
+		}
+		if sender.router.Admission().LimitsForwards(1) {
+			t.Error("the scripts of all databases are limited")
+		}
+		for _, ticket := range tickets {
+			ticket.Leave()
+		}
+		message.End(false)
+	})
+}
+
 // Otherwise each script would wait at the leader, come back, and be followed by its client's next.
 func TestScriptsWaitAtTheirSenderWhileTheLeaderIsOverloaded(t *testing.T) {
 	t.Parallel()

@@ -88,14 +88,18 @@ func (c *Conn) weighTransaction(req *coordinator.Request) {
 	if c.ticket.Held() || len(req.Keys) == 0 || req.Large() {
 		return
 	}
-	class := admission.Reads
-	if !req.ReadOnly {
-		var used kv.DBSet
-		used.Add(req.Keys[0].DB)
-		class = admission.WritesTo(c.r.cfg.Caches().Intersect(used))
-	}
+	class := c.r.transactionClass(req)
 	weight := heavyWeight + len(req.Keys) + req.Bytes/bytesPerWeight
 	c.divide(weight, class, len(req.Keys), func(key int) shard.ID { return c.r.keys().Of([]byte(req.Keys[key].Name)) })
+}
+
+func (r *Router) transactionClass(req *coordinator.Request) admission.Class {
+	if req.ReadOnly {
+		return admission.Reads
+	}
+	var used kv.DBSet
+	used.Add(req.Keys[0].DB)
+	return admission.WritesTo(r.cfg.Caches().Intersect(used))
 }
 
 // awaitTurn waits for a request whose time has not begun, for at most some time.
@@ -142,10 +146,12 @@ func (c *Conn) awaitTransactionTurn(ctx context.Context, req *coordinator.Reques
 	if req.Receipt == nil {
 		return c.awaitTurn(ctx, c.r.cfg.Timeout)
 	}
-	if err := c.awaitTurn(ctx, c.r.cfg.Timeout/4); err != nil {
+	err := c.awaitTurn(ctx, c.r.cfg.Timeout/4)
+	// A wait for another group or for a cache must not slow the sender's other chains.
+	if err != nil && len(req.Keys) > 0 && !c.SpansGroups(req.Keys) && c.r.transactionClass(req) == admission.Writes {
 		return coordinator.ErrLeaderOverloaded
 	}
-	return nil
+	return err
 }
 
 // awaitForwardTurn has a chain wait at its sender while the leader of a group is overloaded.

@@ -68,6 +68,7 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 	}
 	gid := r.dispatcher.Serving(r.keys().Of([]byte(keys[0].Name)))
 	if err := c.awaitForwardTurn(ctx, gid, len(keys)); err != nil {
+		r.observe(1, start)
 		c.noteWrite(err)
 		return nil, err
 	}
@@ -84,7 +85,7 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonUnavailable)
 		return nil, coordinator.ErrNotForwarded
 	}
-	reply, err := r.askLeader(timed, gid, ask, receipt)
+	reply, err := r.askLeader(timed, ask, receipt)
 	if err == txn.ErrInDoubt {
 		reply, err = r.recall(timed, receipt, r.writableShards(keys, confined))
 	}
@@ -127,12 +128,13 @@ func (r *Router) newReceipt(ctx context.Context, key kv.Key) (_ txn.Receipt, ok 
 }
 
 // askLeader sends a transaction once. Its errors are coordinator.ErrNotForwarded and txn.ErrInDoubt.
-func (r *Router) askLeader(ctx context.Context, gid shard.GID, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
+func (r *Router) askLeader(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
 	asking, cancel := context.WithTimeout(ctx, r.cfg.Timeout*3/4) // leaves time to fetch the receipt
 	defer cancel()
+	gid := r.dispatcher.Serving(receipt.Shard)
 	timing := r.Admission().Time(gid, admission.Forwards, time.Time{})
 	out := r.forwards.Deliver(asking, delivery.Request[forwarded]{Body: forwarded{ask, receipt}, Shard: receipt.Shard, Alone: true, Once: true})[0]
-	timing.End(out.Final)
+	timing.End(out.Final && out.Answer.err != coordinator.ErrNotForwarded) // That one may never have been sent.
 	switch {
 	case out.Final && out.Answer.err == coordinator.ErrLeaderOverloaded:
 		r.Admission().NoteHandBack(gid)

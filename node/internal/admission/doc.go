@@ -7,7 +7,7 @@
 //
 // A gate's limit follows the latency of the group's messages, and not that of the requests. A request
 // may also wait for a lock, a move or another group. Such requests fill the gate without slowing
-// the messages, so the limit grows until the others pass again.
+// the messages, so the limit grows until the others pass again. The exception is the class Forwards; see forwards.go.
 //
 // Nothing here affects safety.
 package admission

@@ -7,7 +7,7 @@ import (
 )
 
 // A forwarded transaction is one message, whose latency includes its run time and its waits for locks. A gate that
-// went by that would tie transactions together for no reason. So they pass one only while their leader is overloaded.
+// went by that would tie transactions together for no reason. So they pass one only once their leader has said that it is overloaded.
 
 // limitForwardsFor is how long a hand-back counts as a sign of overload.
 const limitForwardsFor = 2 * time.Second
