@@ -240,3 +240,43 @@ func TestLightRequestsPassHeavyOnes(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, the requests of a few groups fill the run queue, where all others wait behind them.
+func TestRunQueueStaysShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const groups, clients, cost, length = 5, 4000, time.Millisecond, time.Minute
+		c, start, compute := New(timeout), time.Now(), inTurn(cost)
+		c.yield = compute
+		var done atomic.Int64
+		var wg sync.WaitGroup
+		for client := range clients {
+			group := shard.GID(1 + client%groups)
+			wg.Go(func() {
+				for time.Since(start) < length {
+					var ticket Ticket
+					ticket.Add(group, Writes, weight)
+					if _, ok := c.Enter(t.Context(), &ticket); !ok {
+						t.Error("a request is refused")
+						return
+					}
+					queuedAt := time.Now()
+					compute() // A message is seen only once it leaves.
+					c.Time(group, Writes, queuedAt).End(true)
+					ticket.Leave()
+					done.Add(1)
+				}
+			})
+		}
+		var longest time.Duration
+		for time.Since(start) < length {
+			readyAt := time.Now()
+			compute()
+			longest = max(longest, time.Since(readyAt))
+		}
+		if longest > 3*maxTarget || done.Load() < int64(length/cost)*9/10 {
+			t.Errorf("a bystander has waited %v for the processor, and %d requests are done", longest, done.Load())
+		}
+		wg.Wait()
+		<-time.After(3 * forgetAfter) // for the last ticks
+	})
+}

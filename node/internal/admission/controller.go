@@ -3,6 +3,7 @@ package admission
 import (
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,6 +56,7 @@ type gateKey struct {
 // Controller has the gates of a node. It is also a prometheus.Collector.
 type Controller struct {
 	timeout  time.Duration
+	yield    func()   // runtime.Gosched, except in tests
 	gates    sync.Map // gateKey -> *gate
 	waiting  prometheus.Gauge
 	refusals prometheus.Counter
@@ -67,6 +69,7 @@ type Controller struct {
 func New(timeout time.Duration) *Controller {
 	return &Controller{
 		timeout:   timeout,
+		yield:     runtime.Gosched,
 		refusedAt: map[shard.GID]time.Time{},
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "shardkv_admission_waiting_requests", Help: "Requests that wait for their turn in a busy group.",

@@ -31,6 +31,7 @@ func (g *gate) startTuning() {
 
 // tick adjusts the limit, and comes again until that is back at its minimum and nobody waits.
 func (g *gate) tick() {
+	g.awaitProcessor()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	t := &g.tuner
@@ -55,6 +56,22 @@ func (g *gate) tick() {
 		time.AfterFunc(tickEvery, g.tick)
 	} else {
 		t.reset()
+	}
+}
+
+// awaitProcessor lets the goroutines that are ready run first. Some of them are about to send the
+// messages of admitted requests. Without those the group would look idle, and its limit would double.
+func (g *gate) awaitProcessor() {
+	start := time.Now()
+	g.controller.yield()
+	g.noteDelay(time.Since(start))
+}
+
+// noteDelay records a wait for a resource of the node, such as memory or a processor. A long one always means overload.
+// It would otherwise pass for a slow group, since a lower limit in this gate alone hardly shortens it.
+func (g *gate) noteDelay(delay time.Duration) {
+	if delay > maxTarget {
+		g.meter.begin().end(g.controller.timeout)
 	}
 }
 
