@@ -51,9 +51,14 @@ func (ws *waiters) add(w *waiter) {
 // remove does nothing if w has left already.
 func (ws *waiters) remove(w *waiter) {
 	queue := ws.queueOf(w)
-	if at := slices.Index(*queue, w); at >= 0 {
-		*queue = slices.Delete(*queue, at, at+1)
+	at := slices.Index(*queue, w)
+	if at < 0 {
+		return
 	}
+	// Most leave from the front, so the few before it move, and not the thousands behind it.
+	copy((*queue)[1:], (*queue)[:at])
+	(*queue)[0] = nil
+	*queue = (*queue)[1:]
 }
 
 // of returns a waiter of a lease, or nil.
