@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 )
 
@@ -242,30 +243,40 @@ func TestLightRequestsPassHeavyOnes(t *testing.T) {
 }
 
 // If this fails, the requests of a few groups fill the run queue, where all others wait behind them.
+// A slow group takes little of the processor, and must keep its rate beside them.
 func TestRunQueueStaysShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const groups, clients, cost, length = 5, 4000, time.Millisecond, time.Minute
+		const busyGroups, busyClients, slowClients = 5, 2000, 200
+		const cost, slowLatency, length = time.Millisecond, 2 * time.Second, time.Minute
 		c, start, compute := New(timeout), time.Now(), inTurn(cost)
 		c.yield = compute
-		var done atomic.Int64
-		var wg sync.WaitGroup
-		for client := range clients {
-			group := shard.GID(1 + client%groups)
-			wg.Go(func() {
-				for time.Since(start) < length {
-					var ticket Ticket
-					ticket.Add(group, Writes, weight)
-					if _, ok := c.Enter(t.Context(), &ticket); !ok {
-						t.Error("a request is refused")
-						return
-					}
-					queuedAt := time.Now()
-					compute() // A message is seen only once it leaves.
-					c.Time(group, Writes, queuedAt).End(true)
-					ticket.Leave()
-					done.Add(1)
+		var busyDone, slowDone atomic.Int64
+		repeat := func(group shard.GID, latency time.Duration, done *atomic.Int64) {
+			for time.Since(start) < length {
+				var ticket Ticket
+				ticket.Add(group, Writes, weight)
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				_, ok := c.Enter(ctx, &ticket)
+				cancel()
+				if !ok {
+					t.Errorf("group %d refuses a request", group)
+					return
 				}
-			})
+				queuedAt := time.Now()
+				compute() // A message is seen only once it leaves.
+				message := c.Time(group, Writes, queuedAt)
+				wake.Sleep(t.Context(), latency)
+				message.End(true)
+				ticket.Leave()
+				done.Add(1)
+			}
+		}
+		var wg sync.WaitGroup
+		for client := range busyClients {
+			wg.Go(func() { repeat(shard.GID(1+client%busyGroups), 0, &busyDone) })
+		}
+		for range slowClients {
+			wg.Go(func() { repeat(busyGroups+1, slowLatency, &slowDone) })
 		}
 		var longest time.Duration
 		for time.Since(start) < length {
@@ -273,8 +284,11 @@ func TestRunQueueStaysShort(t *testing.T) {
 			compute()
 			longest = max(longest, time.Since(readyAt))
 		}
-		if longest > 3*maxTarget || done.Load() < int64(length/cost)*9/10 {
-			t.Errorf("a bystander has waited %v for the processor, and %d requests are done", longest, done.Load())
+		if longest > 4*maxTarget || busyDone.Load() < int64(length/cost)*8/10 {
+			t.Errorf("a bystander has waited %v for the processor, and %d requests are done", longest, busyDone.Load())
+		}
+		if most := slowClients * int64(length/slowLatency); slowDone.Load() < most*7/10 {
+			t.Errorf("the slow group has done %d of %d requests", slowDone.Load(), most)
 		}
 		wg.Wait()
 		<-time.After(3 * forgetAfter) // for the last ticks

@@ -82,10 +82,13 @@ func (c *Controller) Enter(ctx context.Context, t *Ticket) (refusedBy shard.GID,
 	return 0, true
 }
 
-// NoteDelay tells the request's gates that it has waited for a resource of the node.
+// NoteDelay tells the request's gates that it has waited for a resource of the node. A long wait
+// always means overload. It would otherwise pass for a slow group, since such waits all end after the same time.
 func (t *Ticket) NoteDelay(delay time.Duration) {
 	for _, s := range t.shares[:t.entered] {
-		s.gate.noteDelay(delay)
+		if delay > maxTarget {
+			s.gate.meter.begin().end(s.gate.controller.timeout)
+		}
 	}
 }
 

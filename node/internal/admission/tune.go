@@ -8,6 +8,8 @@ const (
 	// A limit that has made nobody wait for forgetAfter falls to twice what was used, since the next
 	// burst may be of costlier requests.
 	forgetAfter = 2 * time.Second
+	// waitsPerMessage is about how often a message passes through the run queue.
+	waitsPerMessage = 3
 )
 
 // tuner is what a gate needs to adjust its limit.
@@ -17,6 +19,8 @@ type tuner struct {
 	waited    bool      // a request has waited during this period
 	calmSince time.Time // none has waited since then
 	peak      int64     // the most that was used since then
+
+	processorWait time.Duration // the longest of a tick during this period
 }
 
 // startTuning is called with the gate locked, when a request must wait.
@@ -31,13 +35,18 @@ func (g *gate) startTuning() {
 
 // tick adjusts the limit, and comes again until that is back at its minimum and nobody waits.
 func (g *gate) tick() {
-	g.awaitProcessor()
+	processorWait := g.controller.awaitProcessor()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	t := &g.tuner
+	t.processorWait = max(t.processorWait, processorWait)
 	limit := t.forget(g.limit.Load(), g.used.Load())
 	latency, periodEnded := g.meter.advance()
 	if periodEnded {
+		if t.lacksProcessor(latency) {
+			latency = g.controller.timeout
+		}
+		t.processorWait = 0
 		limit = t.next(limit, latency, t.waited)
 	}
 	if g.holdsBackInVain() {
@@ -59,20 +68,18 @@ func (g *gate) tick() {
 	}
 }
 
-// awaitProcessor lets the goroutines that are ready run first. Some of them are about to send the
-// messages of admitted requests. Without those the group would look idle, and its limit would double.
-func (g *gate) awaitProcessor() {
+// awaitProcessor goes to the back of the run queue, and returns how long that has taken. Some of those ahead
+// are about to send the messages of admitted requests. Without them the group would look idle, and its limit would double.
+func (c *Controller) awaitProcessor() time.Duration {
 	start := time.Now()
-	g.controller.yield()
-	g.noteDelay(time.Since(start))
+	c.yield()
+	return time.Since(start)
 }
 
-// noteDelay records a wait for a resource of the node, such as memory or a processor. A long one always means overload.
-// It would otherwise pass for a slow group, since a lower limit in this gate alone hardly shortens it.
-func (g *gate) noteDelay(delay time.Duration) {
-	if delay > maxTarget {
-		g.meter.begin().end(g.controller.timeout)
-	}
+// lacksProcessor says whether a period's latency stems from a long run queue. That is overload, but would
+// pass for a slow group, since the queue hardly gets shorter if only one gate lowers its limit.
+func (t *tuner) lacksProcessor(latency time.Duration) bool {
+	return latency > 0 && t.processorWait > max(maxTarget, latency/waitsPerMessage)
 }
 
 // holdsBackInVain says whether requests will soon be refused for a group that is slow or silent, but
