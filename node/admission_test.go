@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -114,19 +115,35 @@ func TestEveryWayIsAdmitted(t *testing.T) {
 	})
 }
 
+// overloadGate is like overload for one gate of one node, which also counts its group as overloaded.
+func (c *virtualCluster) overloadGate(n *Node, gid shard.GID, class admission.Class) (relieve func()) {
+	tickets := c.fillGate(n, gid, class)
+	ctx, cancel := context.WithCancel(c.t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for wake.Sleep(ctx, 10*time.Millisecond) {
+			tickets[0].NoteDelay(time.Second)
+			n.router.Admission().Time(gid, class, time.Time{}).End(true)
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
+		for _, ticket := range tickets {
+			ticket.Leave()
+		}
+	}
+}
+
 func TestOverloadedCacheDoesNotLimitOtherScripts(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T) {
 		c := newVirtualCluster(t, 2, 1, 1)
 		leader, sender := c.nodes[0], c.nodes[1]
 		c.setCache(0, 64<<20)
-		tickets := c.fillGate(leader, 1, admission.WritesToCache(0))
-		message := leader.router.Admission().Time(1, admission.WritesToCache(0), time.Time{})
-		c.start(&workload{
-			operation: "EVAL $set 1 key@1",
-			scripts:   map[string]string{"set": "redis.call('set', KEYS[1], 1)"},
-			clients:   1, nodes: []int{1},
-		})
+		defer c.overloadGate(leader, 1, admission.WritesToCache(0))()
+		defer c.overloadGate(leader, 1, admission.Writes)()
+		c.start(setByScript("1 key@1", 1, 1))
 		<-time.After(2 * time.Second)
 		if c.counters()["write_refusals_total/forwarded"] == 0 {
 			t.Error("no script has come back")
@@ -134,10 +151,26 @@ func TestOverloadedCacheDoesNotLimitOtherScripts(t *testing.T) {
 		if sender.router.Admission().LimitsForwards(1) {
 			t.Error("the scripts of all databases are limited")
 		}
-		for _, ticket := range tickets {
-			ticket.Leave()
+	})
+}
+
+// Otherwise those of a full cache could fill that gate.
+func TestScriptsOfACachePassTheGateOfForwards(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T) {
+		c := newVirtualCluster(t, 2, 1, 1)
+		sender := c.nodes[1]
+		c.setCache(0, 64<<20)
+		defer c.overloadGate(sender, 1, admission.Forwards)()
+		sender.router.Admission().NoteHandBack(1)
+		ofCache, other := setByScript("1 key@1", 1, 1), setByScript("1 key@1", 1, 1)
+		other.db = 1
+		c.start(ofCache)
+		c.start(other)
+		<-time.After(time.Second)
+		if ofCache.done.Load() == 0 || other.done.Load() > 0 {
+			t.Errorf("%d scripts of the cache are done, and %d others", ofCache.done.Load(), other.done.Load())
 		}
-		message.End(false)
 	})
 }
 
@@ -148,25 +181,45 @@ func TestScriptsWaitAtTheirSenderWhileTheLeaderIsOverloaded(t *testing.T) {
 		const clients = 300
 		c := newVirtualCluster(t, 2, 1, 1)
 		leader, sender := c.nodes[0], c.nodes[1]
-		tickets := c.fillGate(leader, 1, admission.Writes)
-		message := leader.router.Admission().Time(1, admission.Writes, time.Time{}) // Its limit stays until this ends.
-		w := c.start(&workload{
-			operation: "EVAL $set 1 key:$client@1",
-			scripts:   map[string]string{"set": "redis.call('set', KEYS[1], 1)"},
-			clients:   clients, nodes: []int{1}, pause: 100 * time.Millisecond,
-		})
+		relieve := c.overloadGate(leader, 1, admission.Writes)
+		w := c.start(setByScript("1 key:$client@1", clients, 1))
 		<-time.After(2 * time.Second)
 		if again := c.counters()["writes_total/forwarded"] - clients; again < 1 || again > clients/3 {
 			t.Errorf("%v scripts have followed the %d that were handed back", again, clients)
 		}
 
-		for _, ticket := range tickets {
-			ticket.Leave()
-		}
-		message.End(false)
+		relieve()
 		<-time.After(3 * time.Second)
 		if sender.router.Admission().LimitsForwards(1) || w.failed.Load() > 0 {
 			t.Errorf("after the overload, scripts are still limited or %d have failed", w.failed.Load())
 		}
 	})
+}
+
+// A slow group hands scripts back too, until its limit has grown. It needs more of them under way, and not fewer.
+func TestSlowGroupDoesNotLimitScripts(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T) {
+		c := newVirtualCluster(t, 4, 1, 3)
+		for _, follower := range c.nodes[1:3] {
+			networkOf(t).streams.Delay(follower.cfg.Listen.Peer, 300*time.Millisecond)
+		}
+		w := c.start(setByScript("1 key:$client@1", 600, 3))
+		<-time.After(2 * time.Second)
+		if c.counters()["write_refusals_total/forwarded"] == 0 {
+			t.Error("no script has come back")
+		}
+		if c.nodes[3].router.Admission().LimitsForwards(1) || w.failed.Load() > 0 {
+			t.Errorf("scripts are limited, or %d have failed", w.failed.Load())
+		}
+	})
+}
+
+// setByScript has the clients of a node set keys with a script. keys begins with their number.
+func setByScript(keys string, clients, node int) *workload {
+	return &workload{
+		operation: "EVAL $set " + keys,
+		scripts:   map[string]string{"set": "for _, key in ipairs(KEYS) do redis.call('set', key, 1) end"},
+		clients:   clients, nodes: []int{node}, pause: 100 * time.Millisecond,
+	}
 }

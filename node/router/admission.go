@@ -97,8 +97,12 @@ func (r *Router) transactionClass(req *coordinator.Request) admission.Class {
 	if req.ReadOnly {
 		return admission.Reads
 	}
+	return r.writeClassOf(req.Keys[0].DB)
+}
+
+func (r *Router) writeClassOf(db uint8) admission.Class {
 	var used kv.DBSet
-	used.Add(req.Keys[0].DB)
+	used.Add(db)
 	return admission.WritesTo(r.cfg.Caches().Intersect(used))
 }
 
@@ -147,18 +151,27 @@ func (c *Conn) awaitTransactionTurn(ctx context.Context, req *coordinator.Reques
 		return c.awaitTurn(ctx, c.r.cfg.Timeout)
 	}
 	err := c.awaitTurn(ctx, c.r.cfg.Timeout/4)
-	// A wait for another group or for a cache must not slow the sender's other chains.
-	if err != nil && len(req.Keys) > 0 && !c.SpansGroups(req.Keys) && c.r.transactionClass(req) == admission.Writes {
+	if err != nil && c.forwardClass(req.Keys) == admission.Forwards && c.r.Admission().Overloaded(c.r.groupOf(req.Keys[0])) {
 		return coordinator.ErrLeaderOverloaded
 	}
 	return err
 }
 
-// awaitForwardTurn has a chain wait at its sender while the leader of a group is overloaded.
-func (c *Conn) awaitForwardTurn(ctx context.Context, gid shard.GID, keys int) error {
-	if c.ticket.Held() || !c.r.Admission().LimitsForwards(gid) {
+// forwardClass leaves a forwarded chain Unmetered if it may wait for a second group or for a cache,
+// since such a wait must not slow the sender's other chains.
+func (c *Conn) forwardClass(keys []kv.Key) admission.Class {
+	if len(keys) == 0 || c.SpansGroups(keys) || c.r.writeClassOf(keys[0].DB) != admission.Writes {
+		return admission.Unmetered
+	}
+	return admission.Forwards
+}
+
+// awaitForwardTurn has a chain wait at its sender while the leader of its group is overloaded.
+func (c *Conn) awaitForwardTurn(ctx context.Context, keys []kv.Key, class admission.Class) error {
+	gid := c.r.groupOf(keys[0])
+	if class == admission.Unmetered || c.ticket.Held() || !c.r.Admission().LimitsForwards(gid) {
 		return nil
 	}
-	c.ticket.Add(gid, admission.Forwards, heavyWeight+keys)
+	c.ticket.Add(gid, class, heavyWeight+len(keys))
 	return c.awaitTurn(ctx, c.r.cfg.Timeout)
 }

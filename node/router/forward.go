@@ -32,8 +32,7 @@ func (c *Conn) Forwards(keys []kv.Key) bool {
 	if len(keys) == 0 || c.failed || len(c.doubts) > 0 || r.txnVersion() < version.Forwarding || !r.dispatcher.KnowsKeys() {
 		return false
 	}
-	m := r.keys()
-	gid := r.dispatcher.Serving(m.Of([]byte(keys[0].Name)))
+	gid := r.groupOf(keys[0])
 	if node, _ := r.cfg.Table.Leader(gid); gid == 0 || node == "" || node == r.cfg.Self {
 		return false
 	}
@@ -45,9 +44,13 @@ func (c *Conn) SpansGroups(keys []kv.Key) bool {
 	if len(keys) < 2 {
 		return false
 	}
-	m, d := c.r.keys(), c.r.dispatcher
-	gid := d.Serving(m.Of([]byte(keys[0].Name)))
-	return slices.ContainsFunc(keys[1:], func(key kv.Key) bool { return d.Serving(m.Of([]byte(key.Name))) != gid })
+	gid := c.r.groupOf(keys[0])
+	return slices.ContainsFunc(keys[1:], func(key kv.Key) bool { return c.r.groupOf(key) != gid })
+}
+
+// groupOf returns the group that serves a key, or 0.
+func (r *Router) groupOf(key kv.Key) shard.GID {
+	return r.dispatcher.Serving(r.keys().Of([]byte(key.Name)))
 }
 
 // Forward implements coordinator.Forwarder.
@@ -66,8 +69,8 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 	if !confined && c.abandonedUpTo > 0 { // only here can its undeclared keys be checked
 		return nil, coordinator.ErrNotForwarded
 	}
-	gid := r.dispatcher.Serving(r.keys().Of([]byte(keys[0].Name)))
-	if err := c.awaitForwardTurn(ctx, gid, len(keys)); err != nil {
+	class := c.forwardClass(keys)
+	if err := c.awaitForwardTurn(ctx, keys, class); err != nil {
 		r.observe(1, start)
 		c.noteWrite(err)
 		return nil, err
@@ -85,7 +88,7 @@ func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask co
 		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonUnavailable)
 		return nil, coordinator.ErrNotForwarded
 	}
-	reply, err := r.askLeader(timed, ask, receipt)
+	reply, err := r.askLeader(timed, ask, receipt, class)
 	if err == txn.ErrInDoubt {
 		reply, err = r.recall(timed, receipt, r.writableShards(keys, confined))
 	}
@@ -128,11 +131,11 @@ func (r *Router) newReceipt(ctx context.Context, key kv.Key) (_ txn.Receipt, ok 
 }
 
 // askLeader sends a transaction once. Its errors are coordinator.ErrNotForwarded and txn.ErrInDoubt.
-func (r *Router) askLeader(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt) ([]byte, error) {
+func (r *Router) askLeader(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt, class admission.Class) ([]byte, error) {
 	asking, cancel := context.WithTimeout(ctx, r.cfg.Timeout*3/4) // leaves time to fetch the receipt
 	defer cancel()
 	gid := r.dispatcher.Serving(receipt.Shard)
-	timing := r.Admission().Time(gid, admission.Forwards, time.Time{})
+	timing := r.Admission().Time(gid, class, time.Time{})
 	out := r.forwards.Deliver(asking, delivery.Request[forwarded]{Body: forwarded{ask, receipt}, Shard: receipt.Shard, Alone: true, Once: true})[0]
 	timing.End(out.Final && out.Answer.err != coordinator.ErrNotForwarded) // That one may never have been sent.
 	switch {

@@ -12,6 +12,15 @@ import (
 // limitForwardsFor is how long a hand-back counts as a sign of overload.
 const limitForwardsFor = 2 * time.Second
 
+// Overloaded says whether this node's writes to a group have lately had their limit lowered.
+// Requests also wait for a group that is only slow, until its limit has grown.
+func (c *Controller) Overloaded(group shard.GID) bool {
+	g := c.gate(gateKey{group, Writes})
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.tuner.overloaded > 0
+}
+
 // NoteHandBack records that a forwarded transaction has had no turn at its leader. As in NoteDelay, the
 // wait there counts as a whole timeout.
 func (c *Controller) NoteHandBack(group shard.GID) {
