@@ -294,3 +294,26 @@ func TestRunQueueStaysShort(t *testing.T) {
 		<-time.After(3 * forgetAfter) // for the last ticks
 	})
 }
+
+// Its next gate may be full of requests that the first has just released, and cannot know yet that it is only slow.
+func TestLongWaitForASlowGroupIsTheLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(timeout)
+		var ahead [2]Ticket
+		var last Ticket
+		for i := range ahead {
+			group := shard.GID(1 + i)
+			ahead[i].Add(group, Writes, minLimit)
+			c.Enter(t.Context(), &ahead[i])
+			defer c.Time(group, Writes, time.Time{}).End(false) // Its limit stays until this ends.
+			time.AfterFunc(timeout/2, func() { c.Time(group, Writes, time.Time{}).End(true) })
+			last.Add(group, Writes, minLimit)
+		}
+		time.AfterFunc(timeout*4/5, ahead[0].Leave)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		if refusedBy, ok := c.Enter(ctx, &last); !ok {
+			t.Errorf("refused by group %d", refusedBy)
+		}
+	})
+}

@@ -140,7 +140,11 @@ func (g *gate) leave(weight int64) {
 
 func (g *gate) admitWaiters() {
 	for g.first() != nil && g.used.Load() < g.limit.Load() {
-		g.admitFirst(admitted)
+		how := admitted
+		if g.tuner.overloaded == 0 && time.Since(g.first().began) > g.shedder.patience {
+			how = released
+		}
+		g.admitFirst(how)
 	}
 }
 
