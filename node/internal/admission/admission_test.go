@@ -246,7 +246,7 @@ func TestLightRequestsPassHeavyOnes(t *testing.T) {
 // A slow group takes little of the processor, and must keep its rate beside them.
 func TestRunQueueStaysShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const busyGroups, busyClients, slowClients = 5, 2000, 200
+		const busyGroups, busyClients, slowClients = 5, 1000, 200
 		const cost, slowLatency, length = time.Millisecond, 2 * time.Second, time.Minute
 		c, start, compute := New(timeout), time.Now(), inTurn(cost)
 		c.yield = compute
@@ -284,7 +284,7 @@ func TestRunQueueStaysShort(t *testing.T) {
 			compute()
 			longest = max(longest, time.Since(readyAt))
 		}
-		if longest > 4*maxTarget || busyDone.Load() < int64(length/cost)*8/10 {
+		if longest > 3*maxTarget || busyDone.Load() < int64(length/cost)*8/10 {
 			t.Errorf("a bystander has waited %v for the processor, and %d requests are done", longest, busyDone.Load())
 		}
 		if most := slowClients * int64(length/slowLatency); slowDone.Load() < most*7/10 {

@@ -141,7 +141,7 @@ func (g *gate) leave(weight int64) {
 func (g *gate) admitWaiters() {
 	for g.first() != nil && g.used.Load() < g.limit.Load() {
 		how := admitted
-		if g.tuner.overloaded == 0 && time.Since(g.first().began) > g.shedder.patience {
+		if g.tuner.overloaded == 0 && g.longestWait() > g.shedder.patience {
 			how = released
 		}
 		g.admitFirst(how)
@@ -165,6 +165,15 @@ func (g *gate) first() *waiter {
 		return front.Value.(*waiter)
 	}
 	return nil
+}
+
+// longestWait returns how long the first waiter has waited, at this gate and at earlier ones.
+func (g *gate) longestWait() time.Duration {
+	first := g.first()
+	if first == nil {
+		return 0
+	}
+	return time.Since(first.began)
 }
 
 func (g *gate) remove(place *list.Element) {

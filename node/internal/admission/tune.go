@@ -85,8 +85,7 @@ func (t *tuner) lacksProcessor(latency time.Duration) bool {
 // holdsBackInVain says whether requests will soon be refused for a group that is slow or silent, but
 // not overloaded. Its periods are too long to raise the limit in time.
 func (g *gate) holdsBackInVain() bool {
-	first := g.first()
-	if first == nil || time.Since(first.began) < g.shedder.patience {
+	if g.longestWait() < g.shedder.patience {
 		return false
 	}
 	return g.tuner.onlySlow() || g.meter.silentFor() > g.shedder.patience
