@@ -5,6 +5,7 @@ package e2e
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -103,8 +104,17 @@ func TestOKToStop(t *testing.T) {
 	must(t, b.Kill())
 	wantStop(t, a, 0, "reaches no majority of the ctrler", a.Name, "--wait")
 
-	// It would see the same if it were cut off from the other two.
-	wantStop(t, a, 3, "ask "+b.Name+" itself", b.Name)
+	// It would see the same if it were cut off from the other two. For 10 s after its restart, it gives another reason.
+	must(t, harness.Await(restBound, func(context.Context) error {
+		_, errs, status := a.CLI(restBound, "node", "ok-to-stop", b.Name)
+		if status != 3 {
+			t.Fatalf("exit status %d: %s", status, errs)
+		}
+		if !strings.Contains(errs, "ask "+b.Name+" itself") {
+			return errors.New(errs)
+		}
+		return nil
+	}))
 }
 
 var closedConnection = regexp.MustCompile(`EOF|connection refused|connection reset|broken pipe`)
