@@ -29,7 +29,7 @@ const maxBacklog = 12
 func (n *nemesis) change(ctx context.Context, s plan.Step) (bool, error) {
 	gid := func(i int) string { return strconv.Itoa((s.Group+i)%groups + 1) }
 	shard := func(i int) string { return strconv.Itoa((s.Shard + i) % shards) }
-	if n.away != "" && n.ask(s, "join", n.away) { // its time had no majority
+	if n.away != "" && n.ask(s, "join", n.away) {
 		n.away = ""
 	}
 	if n.watch != nil && n.watch.configBacklog() > maxBacklog {
@@ -78,7 +78,14 @@ func (n *nemesis) ask(s plan.Step, args ...string) bool {
 			return true // the answer of an earlier attempt may have got lost
 		}
 		n.refused(errs, status)
-		if strings.Contains(errs, "already") || strings.Contains(errs, "is not in config") {
+		if strings.Contains(errs, "is not in config") {
+			// A leave took effect, but its answer was lost. Unless such groups
+			// join again, only one remains, and no shard can move.
+			n.away = args[len(args)-1]
+			n.w.note("group %s has left and must join again", n.away)
+			return false
+		}
+		if strings.Contains(errs, "already") {
 			return false
 		}
 	}
