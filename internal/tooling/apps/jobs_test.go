@@ -94,9 +94,6 @@ func (q queue) benchmark(b *testing.B, setups []setup) {
 	onRedis := q.warmUp(b, startSyncedRedis(b))
 	for _, s := range setups {
 		b.Run(s.name, func(b *testing.B) {
-			if q.name == celery.name && s.name == kvrocks.name {
-				b.Skip("Celery 5.7 does not start on Kvrocks 2.14: it waits forever for the reply to a script")
-			}
 			cluster, addr := s.start(b)
 			onServers := q.warmUp(b, addr)
 			c := comparison{cluster: cluster}
