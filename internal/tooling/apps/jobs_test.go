@@ -7,6 +7,8 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -67,6 +69,7 @@ func threeGroups(name, binary string) setup {
 
 var kvrocks = setup{"Kvrocks", func(t testing.TB) (*harness.Cluster, string) {
 	t.Setenv("BULLMQ_OPTIONS", `{"skipVersionCheck": true}`) // Kvrocks calls itself Redis 4.0.
+	useRESP2InPython(t)
 	addrs, err := harness.FreeAddrs("127.0.0.1", 1)
 	must(t, err)
 	host, port, _ := net.SplitHostPort(addrs[0])
@@ -74,6 +77,19 @@ var kvrocks = setup{"Kvrocks", func(t testing.TB) (*harness.Cluster, string) {
 	awaitPong(t, addrs[0])
 	return nil, addrs[0]
 }}
+
+// useRESP2InPython changes redis-py's default protocol in the programs that t starts, since Celery
+// has no setting for it. Kvrocks 2.14 answers a script that returns nothing with RESP2's nil even
+// in RESP3, where redis-py takes that for the start of a string and waits forever.
+func useRESP2InPython(t testing.TB) {
+	const source = `import redis
+redis.utils.DEFAULT_RESP_VERSION = 2
+redis.connection.DEFAULT_RESP_VERSION = 2
+`
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "sitecustomize.py"), []byte(source), 0o644))
+	t.Setenv("PYTHONPATH", dir)
+}
 
 // BenchmarkJobs has four producers enqueue one job at a time while four workers run them.
 func BenchmarkJobs(b *testing.B) {
