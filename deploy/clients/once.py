@@ -110,6 +110,8 @@ class _Pipeline(Pipeline):
                 return send(*args, **options)
             except exceptions.RedisError:
                 if self.connection and not self.watching:
+                    # A failed WATCH stays with its connection, and would fail the next user's transaction.
+                    self.connection.disconnect()
                     # Only a connection that comes from the pool asks Sentinel for the master again.
                     self.connection_pool.release(self.connection)
                     self.connection = None

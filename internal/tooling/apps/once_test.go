@@ -112,6 +112,22 @@ func TestOnceThroughFaultyProxy(t *testing.T) {
 	}
 }
 
+// If this fails, a connection returns to redis-py's pool with the state of a WATCH that failed.
+func TestOnceForgetsAFailedWatch(t *testing.T) {
+	const source = `
+import os, redis, unittest
+from once import once
+
+check = unittest.TestCase()
+client = once(redis.from_url(os.environ["REDIS_URL"]))
+with client.pipeline() as pipe:
+    check.assertRaisesRegex(redis.ResponseError, "watches at most", pipe.watch, "k" * 2**20)
+check.assertEqual(client.pipeline().incr("count").execute(), [1])
+`
+	c := startCluster(t)
+	start(t, c.Nodes[0].Client, nil, "python", "-c", source).wait(t)
+}
+
 func TestOnceThroughFailovers(t *testing.T) {
 	c := newCluster(t)
 	var sentinels []string
