@@ -85,7 +85,8 @@ func TestFrameworksByAddress(t *testing.T) {
 }
 
 // closedInJava adds to closedConnection. MasterReplica cancels the commands of a connection that it gives up.
-var closedInJava = regexp.MustCompile(`Connection (reset|closed)|Unexpected end of stream|CancellationException`)
+// Redisson lets them time out instead, and Netty prints a closed channel with "!" between its addresses.
+var closedInJava = regexp.MustCompile(`Connection (reset|closed)|Unexpected end of stream|CancellationException|RedisResponseTimeoutException.* L:\S+ ! R:`)
 
 // TestFrameworksBySentinel takes all programs at once through a kill of their master and a rolling restart.
 // None may read a wrong value. In the restart, a command may fail only because its connection closes, as on Redis.
