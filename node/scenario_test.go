@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,14 +17,17 @@ import (
 
 // TestScenarios runs the files in testdata/scenarios, whose README has the language.
 func TestScenarios(t *testing.T) {
-	t.Parallel()
+	// Requests that are ready together share a call. With a second thread, the call leaves before
+	// all of them are ready, so the counts would depend on the host and on what else it runs.
+	threads := runtime.GOMAXPROCS(1)
+	defer runtime.GOMAXPROCS(threads)
+
 	files, _ := filepath.Glob("testdata/scenarios/*.txt")
 	if len(files) == 0 {
 		t.Fatal("no scenarios")
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			t.Parallel()
 			inVirtualTime(t, func(t *testing.T) {
 				s := scenario{t: t, scripts: map[string]string{}, running: map[string]*workload{}, measured: map[string]costs{}}
 				for _, d := range readDirectives(t, file) {
