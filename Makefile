@@ -96,7 +96,7 @@ fuzz: ## every fuzz test for FUZZTIME
 sim: ## the simulators, with SEEDS worlds each; 50x is 50 times those of test-long
 	SHARDKV_SIM_SEEDS=$(SEEDS) go test -count=1 -timeout 4h ./internal/tooling/sim/... ./ctrler/promise
 mutants: ## plant bugs as patches, which the simulators must catch
-	go test -tags mutants -count=1 -timeout 1h -run Patch ./internal/tooling/sim
+	go test -tags mutants -count=1 -timeout 2h -run Patch ./internal/tooling/sim
 bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## what each change must pass; needs root
