@@ -22,7 +22,7 @@ test-long: ## the same with every seed and size
 	SHARDKV_TEST=long go test -count=1 -timeout 30m ./...
 race: ## the packages that start goroutines, under the race detector
 	go test -vet=off -race -short -timeout 25m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) \
-		./ctrler ./group ./group/internal/... ./internal/consensus/... ./internal/transport/... ./internal/backup/... \
+		./ctrler ./group/... ./internal/consensus/... ./internal/transport/... ./internal/backup/... \
 		./internal/base/pins ./internal/rediscopy ./internal/base/workers ./membership ./migrate/driver ./node/... ./store/...
 lint: ## gofmt, vet and staticcheck
 	.ci/run gofmt vet staticcheck
@@ -31,7 +31,7 @@ lint-macos: ## vet for macOS
 test-root: ## the tests that need a small file system or a real disk; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, Redis 8.8 and Valkey 9.1, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER and SHARDKV_VALKEY_SERVER
-	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/internal/script/conformance
+	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/script/conformance
 	go test -tags redis -count=1 -timeout 18m -skip 'TestTiny|TestMixedReleases' ./internal/tooling/differential
 test-tiny: ## the same with tiny thresholds, through moves, backups and faults; SHARDKV_TINY_ROUNDS runs longer
 	go test -tags redis -count=1 -timeout 12h -run TestTiny ./internal/tooling/differential
@@ -55,7 +55,7 @@ test-browser: ## the web page in Chromium
 	go test -C internal/tooling/browser -tags browser -count=1
 # It runs on a copy, since node_modules holds Go files that ./... would match.
 lint-web: ## eslint on all JavaScript, tsc on the web page and deploy/clients; needs npm
-	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/internal/web/. "$$dir" && \
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/web/. "$$dir" && \
 		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js internal/tooling/bench/scale/*.js deploy/clients/*js "$$dir/testdata" && \
 		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint && \
 		npx tsc --ignoreConfig --checkJs --allowJs --noEmit --strict --skipLibCheck --types node --target ES2025 --module NodeNext testdata/once.mjs

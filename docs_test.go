@@ -90,13 +90,15 @@ func TestArchitectureListsTheFolders(t *testing.T) {
 			}
 		}
 	}
-	for _, parent := range []string{"internal", "node/internal"} {
+	for _, parent := range []string{"internal", "node"} {
 		entries, err := os.ReadDir(parent)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, entry := range entries {
-			if path := parent + "/" + entry.Name(); !slices.Contains(listed, path) {
+			path := parent + "/" + entry.Name()
+			inside := func(folder string) bool { return strings.HasPrefix(folder+"/", path+"/") }
+			if entry.IsDir() && entry.Name() != "testdata" && !slices.ContainsFunc(listed, inside) {
 				t.Errorf("add %s to the table of folders in docs/architecture.md", path)
 			}
 		}

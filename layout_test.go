@@ -26,27 +26,27 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/raft":             {"internal/consensus"},
 	"github.com/hashicorp/raft-wal":         {"internal/consensus/raftlog"},
 	"github.com/hashicorp/go-hclog":         {"internal/consensus"},
-	"github.com/dgraph-io/badger/v4":        {"store/internal"},
-	"github.com/dgraph-io/ristretto/v2":     {"store/internal/sstable"},
-	"github.com/google/flatbuffers":         {"store/internal/sstable"},
-	"github.com/tidwall/btree/v2":           {"internal/kv", "internal/txn", "internal/changes", "store/internal/memtable"},
+	"github.com/dgraph-io/badger/v4":        {"store/lsm", "store/sstable", "store/storetest"},
+	"github.com/dgraph-io/ristretto/v2":     {"store/sstable"},
+	"github.com/google/flatbuffers":         {"store/sstable"},
+	"github.com/tidwall/btree/v2":           {"internal/kv", "internal/txn", "internal/changes", "store/memtable"},
 	"github.com/hashicorp/memberlist":       {"membership"},
 	"github.com/BurntSushi/toml":            {"node/config"},
 	"github.com/urfave/cli/v3":              {"internal/cli"},
-	"github.com/KimMachineGun/automemlimit": {"node/internal/local/hostmem"},
-	"github.com/prometheus/procfs":          {"node/internal/local/hostmem"},
+	"github.com/KimMachineGun/automemlimit": {"node/local/hostmem"},
+	"github.com/prometheus/procfs":          {"node/local/hostmem"},
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
 	"github.com/redis/go-redis/v9":          {"internal/rediscopy", "internal/cli"},
 	"github.com/minio/minio-go/v7":          {"internal/backup/archive"},
-	"github.com/klauspost/compress":         {"internal/backup/archive", "store/internal/sstable"},
+	"github.com/klauspost/compress":         {"internal/backup/archive", "store/sstable"},
 	"gopkg.in/ini.v1":                       {"internal/backup/archive"},
 	"golang.org/x/term":                     {"internal/cli"},
 	"golang.org/x/net":                      {"node/api"},
 	"golang.org/x/sync":                     {""},
 	"google.golang.org/grpc":                {"internal/transport"},
-	"google.golang.org/protobuf":            {"store/internal/lsm"},
-	"github.com/cespare/xxhash/v2":          {"node/redis/internal/execute"},
-	"github.com/tinylib/msgp":               {"node/internal/script/lualib"},
+	"google.golang.org/protobuf":            {"store/lsm"},
+	"github.com/cespare/xxhash/v2":          {"node/redis/execute"},
+	"github.com/tinylib/msgp":               {"node/script/lualib"},
 	"github.com/tidwall/redcon":             {"internal/resp"},
 	"github.com/prometheus/client_golang":   {""},
 	"golang.org/x/sys":                      {""},
@@ -137,7 +137,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "internal/txn/series", "internal/wave", "internal/base/libm", "node/internal/contention", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/internal/databases", "internal/planner/reconcile", "internal/planner/layout", "internal/planner/diskspace", "internal/planner/affinity", "internal/settings", "internal/permit", "internal/cache", "internal/planner", "internal/backup", "internal/standby", "internal/changes", "node/internal/pubsub/interest", "node/internal/pubsub/presence", "node/redis/internal/plan"}
+	pure := []string{"internal/version", "internal/wire", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "internal/txn/series", "internal/wave", "internal/base/libm", "node/router/contention", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/databases", "internal/reconcile", "ctrler/planner/layout", "internal/diskspace", "ctrler/planner/affinity", "internal/settings", "ctrler/permit", "internal/cache", "ctrler/planner", "internal/backup", "internal/standby", "internal/changes", "node/messaging/interest", "node/messaging/presence", "node/redis/plan"}
 	for pkg := range graph {
 		if strings.HasPrefix(pkg, module+"internal/kv/") {
 			pure = append(pure, strings.TrimPrefix(pkg, module))

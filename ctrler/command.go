@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"shardkv/ctrler/placement"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/consensus"
-	"shardkv/internal/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 )

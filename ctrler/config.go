@@ -9,7 +9,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"

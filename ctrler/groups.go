@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/shard"
 )
 

@@ -3,7 +3,7 @@ package ctrler
 import (
 	"context"
 
-	"shardkv/internal/permit"
+	"shardkv/ctrler/permit"
 )
 
 // Permits returns the nodes that may stop, linearizably. Leader only.

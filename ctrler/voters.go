@@ -6,7 +6,7 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"shardkv/group/internal/publish"
 	"shardkv/group/machine"
+	"shardkv/group/publish"
 	"shardkv/internal/base/failpoint"
 	"shardkv/internal/changes"
 	"shardkv/internal/consensus"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/group/internal/consistency"
+	"shardkv/group/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"

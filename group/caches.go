@@ -5,7 +5,7 @@ import (
 	"context"
 	"path/filepath"
 
-	"shardkv/group/internal/eviction"
+	"shardkv/group/eviction"
 	"shardkv/group/machine"
 	"shardkv/internal/backup"
 	"shardkv/internal/cache"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/group/internal/consistency"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/group/consistency"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )

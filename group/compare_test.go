@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/group/internal/consistency"
+	"shardkv/group/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"shardkv/group/internal/stats"
 	"shardkv/group/machine"
+	"shardkv/group/stats"
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"

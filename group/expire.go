@@ -3,7 +3,7 @@ package group
 import (
 	"context"
 
-	"shardkv/group/internal/leader"
+	"shardkv/group/leader"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"

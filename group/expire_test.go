@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/group/internal/leader"
+	"shardkv/group/leader"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"

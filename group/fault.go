@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"shardkv/group/internal/consistency"
+	"shardkv/group/consistency"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 	"time"
 
-	"shardkv/group/internal/consistency"
+	"shardkv/group/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"

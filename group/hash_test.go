@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/group/internal/consistency"
+	"shardkv/group/consistency"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/sim"

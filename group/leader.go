@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"shardkv/group/internal/admission"
-	"shardkv/group/internal/leader"
+	"shardkv/group/admission"
+	"shardkv/group/leader"
 )
 
 // lead runs the leader's loops for a term; the function it returns ends them

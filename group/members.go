@@ -3,8 +3,8 @@ package group
 import (
 	"context"
 
-	"shardkv/group/internal/leader"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/group/leader"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/version"
 )
 

@@ -5,12 +5,12 @@ import (
 	"context"
 	"log/slog"
 
-	"shardkv/group/internal/admission"
-	"shardkv/group/internal/consistency"
-	"shardkv/group/internal/eviction"
-	"shardkv/group/internal/proposal"
-	"shardkv/group/internal/sweep"
+	"shardkv/group/admission"
+	"shardkv/group/consistency"
+	"shardkv/group/eviction"
 	"shardkv/group/machine"
+	"shardkv/group/proposal"
+	"shardkv/group/sweep"
 	"shardkv/store"
 )
 

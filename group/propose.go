@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"shardkv/group/internal/admission"
-	"shardkv/group/internal/proposal"
+	"shardkv/group/admission"
 	"shardkv/group/machine"
+	"shardkv/group/proposal"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"shardkv/group/internal/admission"
+	"shardkv/group/admission"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 )

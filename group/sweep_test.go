@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/group/internal/sweep"
 	"shardkv/group/machine"
+	"shardkv/group/sweep"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/store"

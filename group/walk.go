@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"shardkv/group/internal/stats"
 	"shardkv/group/machine"
+	"shardkv/group/stats"
 	"shardkv/internal/base/glob"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/group/internal/stats"
 	"shardkv/group/machine"
+	"shardkv/group/stats"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"

@@ -15,7 +15,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"

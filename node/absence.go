@@ -8,7 +8,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/node/internal/local/absence"
+	"shardkv/node/local/absence"
 	"shardkv/node/peers"
 )
 

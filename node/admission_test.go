@@ -10,7 +10,7 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/admission"
+	"shardkv/node/router/admission"
 )
 
 // overload fills a group's gates on all nodes with work that never ends, though the group answers, until relieve is called.

@@ -5,13 +5,13 @@ import (
 	"context"
 	"math/bits"
 
+	"shardkv/ctrler/planner"
 	"shardkv/ctrler/promise"
-	"shardkv/internal/planner"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/config"
-	"shardkv/node/internal/hostinfo"
-	"shardkv/node/internal/ops/rebalance"
+	"shardkv/node/ops/rebalance"
+	"shardkv/node/peers/hostinfo"
 )
 
 func (n *Node) openRebalance(context.Context) error {

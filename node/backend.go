@@ -16,10 +16,10 @@ import (
 	"shardkv/migrate"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/internal/walkscope"
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
+	"shardkv/node/router/walkscope"
 )
 
 // backend executes for the Redis connections of this node.

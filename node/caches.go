@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"shardkv/group"
-	"shardkv/node/internal/ops/caches"
-	"shardkv/node/internal/peercall"
+	"shardkv/node/ops/caches"
+	"shardkv/node/peers/peercall"
 	"shardkv/node/router"
 )
 

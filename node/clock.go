@@ -10,7 +10,7 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/local/clock"
+	"shardkv/node/local/clock"
 )
 
 const (

@@ -3,7 +3,7 @@ package node
 import (
 	"slices"
 
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/peers"

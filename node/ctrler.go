@@ -9,7 +9,7 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/ctrler/promise"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/local/datadir"
+	"shardkv/node/local/datadir"
 )
 
 // followCtrler adopts the cluster's identity once the ctrler replica knows it.

@@ -9,7 +9,7 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
-	"shardkv/node/internal/departure"
+	"shardkv/node/redis/departure"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/node/internal/local/reach"
-	"shardkv/node/internal/pubsub"
-	"shardkv/node/internal/sentinel"
+	"shardkv/node/local/reach"
+	"shardkv/node/messaging/pubsub"
 	"shardkv/node/peers"
+	"shardkv/node/redis/sentinel"
 )
 
 // clientReady returns nil unless clients would do better at another node.

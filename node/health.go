@@ -11,9 +11,9 @@ import (
 	"encoding/json"
 
 	"shardkv/node/api"
-	"shardkv/node/internal/local/reach"
-	"shardkv/node/internal/ops/admin"
-	"shardkv/node/internal/ops/versioncheck"
+	"shardkv/node/local/reach"
+	"shardkv/node/ops/admin"
+	"shardkv/node/ops/versioncheck"
 )
 
 // cluster is a node's api.Cluster: package admin, plus readiness and leaving.

@@ -21,8 +21,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/internal/local/datadir"
-	"shardkv/node/internal/ops/admin"
+	"shardkv/node/local/datadir"
+	"shardkv/node/ops/admin"
 )
 
 // loneNode starts one node of a cluster of three.

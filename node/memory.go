@@ -8,9 +8,9 @@ import (
 
 	"shardkv/internal/base/fairshare"
 	"shardkv/node/config"
-	"shardkv/node/internal/budget"
-	"shardkv/node/internal/local/hostmem"
-	"shardkv/node/internal/local/memplan"
+	"shardkv/node/local/budget"
+	"shardkv/node/local/hostmem"
+	"shardkv/node/local/memplan"
 	"shardkv/store"
 )
 

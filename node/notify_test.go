@@ -14,7 +14,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/internal/pubsub"
+	"shardkv/node/messaging/pubsub"
 )
 
 // listener is a subscriber to keyspace channels.

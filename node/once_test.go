@@ -11,8 +11,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"shardkv/internal/diag"
+	"shardkv/node/access/acl"
 	"shardkv/node/config"
-	"shardkv/node/internal/acl"
 )
 
 // say sends a pipeline to a node, and returns the replies with semicolons between them.

@@ -2,13 +2,13 @@ package node
 
 import (
 	"shardkv/node/api"
-	"shardkv/node/internal/departure"
-	"shardkv/node/internal/ops/backups"
-	"shardkv/node/internal/ops/caches"
-	"shardkv/node/internal/ops/traffic"
-	"shardkv/node/internal/optional"
-	"shardkv/node/internal/sentinel"
-	"shardkv/node/internal/walkscope"
+	"shardkv/node/ops/backups"
+	"shardkv/node/ops/caches"
+	"shardkv/node/ops/traffic"
+	"shardkv/node/optional"
+	"shardkv/node/redis/departure"
+	"shardkv/node/redis/sentinel"
+	"shardkv/node/router/walkscope"
 )
 
 // The HTTP and client ports find these abilities by type assertions, so a changed signature

@@ -12,8 +12,8 @@ import (
 	"shardkv/internal/base/secretpaths"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/diag"
+	"shardkv/node/access/security"
 	"shardkv/node/config"
-	"shardkv/node/internal/local/security"
 )
 
 // Reload says how a running node reads its configuration again: at each signal, and when a file

@@ -12,8 +12,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"shardkv/internal/tooling/harness"
+	"shardkv/node/access/security"
 	"shardkv/node/config"
-	"shardkv/node/internal/local/security"
 )
 
 func TestReloadAppliesTheSettingsOfConnections(t *testing.T) {

@@ -8,12 +8,12 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate/driver"
-	"shardkv/node/internal/local/datadir"
-	"shardkv/node/internal/local/supervisor"
+	"shardkv/node/local/datadir"
+	"shardkv/node/local/supervisor"
 	"shardkv/store"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
+	"shardkv/node/access/security"
 	"shardkv/node/config"
-	"shardkv/node/internal/local/security"
 )
 
 // CheckSecurity reads the certificate files of a configuration. It returns why a

@@ -6,7 +6,7 @@ import (
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/node/internal/local/slowdisk"
+	"shardkv/node/local/slowdisk"
 )
 
 func (n *Node) openSlowDisk(context.Context) error {

@@ -10,7 +10,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/coordinator"
+	"shardkv/node/router/coordinator"
 )
 
 func spanningBatch(lines ...string) coordinator.WideBatch {

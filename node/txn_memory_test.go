@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/node/internal/budget"
+	"shardkv/node/local/budget"
 )
 
 // memory checks that large reads and transactions draw from the caller's lease, leave only

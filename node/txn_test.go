@@ -17,8 +17,8 @@ import (
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
 	"shardkv/node/config"
-	"shardkv/node/internal/coordinator"
 	"shardkv/node/router"
+	"shardkv/node/router/coordinator"
 )
 
 // txnClient is a connection to a node's router.

@@ -3,10 +3,10 @@ package node
 import (
 	"context"
 
+	"shardkv/node/access/security"
+	"shardkv/node/access/users"
 	"shardkv/node/api"
-	"shardkv/node/internal/local/datadir"
-	"shardkv/node/internal/local/security"
-	"shardkv/node/internal/users"
+	"shardkv/node/local/datadir"
 	"shardkv/node/peers"
 )
 

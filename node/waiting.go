@@ -11,11 +11,11 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/blocking"
-	"shardkv/node/internal/local/reach"
-	"shardkv/node/internal/peercall"
-	"shardkv/node/internal/pubsub"
-	"shardkv/node/internal/pubsub/presence"
+	"shardkv/node/local/reach"
+	"shardkv/node/messaging/blocking"
+	"shardkv/node/messaging/presence"
+	"shardkv/node/messaging/pubsub"
+	"shardkv/node/peers/peercall"
 )
 
 // openWaiting prepares blocking commands and pub/sub.

@@ -10,8 +10,8 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/membership"
-	"shardkv/node/internal/local/datadir"
-	"shardkv/node/internal/ops/events"
+	"shardkv/node/local/datadir"
+	"shardkv/node/ops/events"
 )
 
 // watchEvery is how often a node looks at itself without being woken.

@@ -18,7 +18,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/migrate"
-	"shardkv/node/internal/coordinator"
+	"shardkv/node/router/coordinator"
 )
 
 // oneGroup starts nodes that share one group of 256 shards, and returns its leader.

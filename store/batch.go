@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"hash/maphash"
 
-	"shardkv/store/internal/lsm"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/lsm"
+	"shardkv/store/memtable"
 )
 
 // Batch is one transaction being built. Slices given to Put and Delete are kept

@@ -12,7 +12,7 @@ import (
 	"shardkv/internal/base/durable"
 	"shardkv/internal/base/failpoint"
 	"shardkv/internal/version"
-	"shardkv/store/internal/lsm"
+	"shardkv/store/lsm"
 )
 
 // metaKey is the row that says what the others stand for.

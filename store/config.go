@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"shardkv/internal/base/fairshare"
-	"shardkv/store/internal/lsm"
-	"shardkv/store/internal/sstable"
+	"shardkv/store/lsm"
+	"shardkv/store/sstable"
 )
 
 // Limits of rows and batches. A row of more is a programming error: the packages

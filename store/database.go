@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"shardkv/internal/wire"
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/lsm"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/fault"
+	"shardkv/store/lsm"
+	"shardkv/store/memtable"
 )
 
 // Rows whose key begins with this byte are the store's own.

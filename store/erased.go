@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"shardkv/store/internal/memtable"
+	"shardkv/store/memtable"
 )
 
 // The rows that batches delete lie anywhere, so to reclaim them writes all the others again.

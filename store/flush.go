@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"shardkv/internal/base/failpoint"
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/fault"
+	"shardkv/store/memtable"
 )
 
 const (

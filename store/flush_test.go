@@ -8,7 +8,7 @@ import (
 	"time"
 	"weak"
 
-	"shardkv/store/internal/lsm"
+	"shardkv/store/lsm"
 )
 
 // If this fails, clients wait for a level 0 that is being merged until their time

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"shardkv/internal/base/durable"
-	"shardkv/store/internal/storetest"
+	"shardkv/store/storetest"
 )
 
 // TestFullBetweenSamples: others fill the disk just after a commit found plenty.

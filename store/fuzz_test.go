@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"shardkv/store/internal/lsm"
+	"shardkv/store/lsm"
 )
 
 func FuzzRecord(f *testing.F) {

@@ -14,7 +14,7 @@ import (
 
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
-	"shardkv/store/internal/storetest"
+	"shardkv/store/storetest"
 )
 
 // TestDamagedHeaders: release 0.4.0 leaves files of Badger that hold no rows: its log,

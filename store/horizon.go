@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"shardkv/store/internal/memtable"
+	"shardkv/store/memtable"
 )
 
 // horizon says which versions are visible and which must be kept.

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/base/failpoint"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
-	"shardkv/store/internal/fault"
+	"shardkv/store/fault"
 )
 
 // Install replaces everything by what Export wrote: into a new directory,

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"shardkv/store/internal/lsm"
-	"shardkv/store/internal/storetest"
+	"shardkv/store/lsm"
+	"shardkv/store/storetest"
 )
 
 func exported(t testing.TB, s *Store) *bytes.Buffer {

@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"shardkv/internal/base/pins"
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/lsm"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/fault"
+	"shardkv/store/lsm"
+	"shardkv/store/memtable"
 )
 
 // baseline is the state of a store when a lasting view was opened.

@@ -1,6 +1,6 @@
 package store
 
-import "shardkv/store/internal/sstable"
+import "shardkv/store/sstable"
 
 // IfCold runs prefetch if reads have lately gone to the disk. Otherwise it would only cost time.
 func (s *Store) IfCold(prefetch func()) { sstable.IfCold(prefetch) }

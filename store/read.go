@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/lsm"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/fault"
+	"shardkv/store/lsm"
+	"shardkv/store/memtable"
 )
 
 // reading is the rows at one index: a batch's own writes over the memtables

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/fault"
+	"shardkv/store/memtable"
 )
 
 // DeletePrefixes deletes up to max rows that begin with one of the prefixes,

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/store/internal/memtable"
+	"shardkv/store/memtable"
 )
 
 // deadAndLive writes so many rows that begin with "dead", of 256 KiB, and as many that begin

@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/lsm"
+	"shardkv/store/fault"
+	"shardkv/store/lsm"
 )
 
 const (

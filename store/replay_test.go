@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/store/internal/lsm"
+	"shardkv/store/lsm"
 
 	"shardkv/internal/tooling/testsize"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/memtable"
 )
 
 // TestReplay: a store that was killed starts at its last checkpoint, whatever

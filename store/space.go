@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"shardkv/internal/base/durable"
-	"shardkv/store/internal/fault"
+	"shardkv/store/fault"
 )
 
 // Commits reuse a measurement of the free space within these limits.

@@ -11,8 +11,8 @@ import (
 
 	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/lsm"
+	"shardkv/store/fault"
+	"shardkv/store/lsm"
 )
 
 // ErrFull says that the file system lacks the room that a call needs. Nothing was

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/store/internal/memtable"
+	"shardkv/store/memtable"
 )
 
 func TestCommitAndReopen(t *testing.T) {

@@ -1,6 +1,6 @@
 package store
 
-import "shardkv/store/internal/memtable"
+import "shardkv/store/memtable"
 
 const (
 	// seekSteps is how many steps cost about as much as a seek. A scan looks for a known gap

@@ -19,7 +19,7 @@ import (
 
 	"shardkv/internal/base/durable"
 	"shardkv/internal/version"
-	"shardkv/store/internal/lsm"
+	"shardkv/store/lsm"
 )
 
 func expectUnknown(t *testing.T, err error) {

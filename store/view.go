@@ -3,8 +3,8 @@ package store
 import (
 	"bytes"
 
-	"shardkv/store/internal/fault"
-	"shardkv/store/internal/memtable"
+	"shardkv/store/fault"
+	"shardkv/store/memtable"
 )
 
 // View is the rows at one index. For one goroutine at a time. The slices that

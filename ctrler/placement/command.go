@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"shardkv/internal/permit"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/permit"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"

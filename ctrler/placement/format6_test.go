@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/formattest"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"shardkv/internal/permit"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/permit"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/tooling/formattest"
 	"shardkv/internal/version"
 )

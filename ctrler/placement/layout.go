@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )

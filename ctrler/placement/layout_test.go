@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/migrate"

@@ -1,7 +1,7 @@
 package placement
 
 import (
-	"shardkv/internal/permit"
+	"shardkv/ctrler/permit"
 	"shardkv/internal/version"
 )
 

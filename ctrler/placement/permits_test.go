@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
-	"shardkv/internal/permit"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/permit"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/tooling/formattest"
 	"shardkv/internal/version"
 )

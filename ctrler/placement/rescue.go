@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"maps"
 
-	"shardkv/internal/permit"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/permit"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

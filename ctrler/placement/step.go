@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"shardkv/internal/permit"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/permit"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 )

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"shardkv/group/internal/databases"
+	"shardkv/group/databases"
 	"shardkv/internal/cache"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"shardkv/group/internal/databases"
+	"shardkv/group/databases"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

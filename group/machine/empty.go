@@ -1,7 +1,7 @@
 package machine
 
 import (
-	"shardkv/group/internal/databases"
+	"shardkv/group/databases"
 	"shardkv/internal/shard"
 )
 

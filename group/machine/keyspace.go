@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"shardkv/group/internal/databases"
+	"shardkv/group/databases"
 	"shardkv/internal/kv"
 	_ "shardkv/internal/kv/commands" // every replica must know every op
 	"shardkv/internal/shard"

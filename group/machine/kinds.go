@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"shardkv/group/internal/databases"
+	"shardkv/group/databases"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

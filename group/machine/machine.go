@@ -1,7 +1,7 @@
 package machine
 
 import (
-	"shardkv/group/internal/databases"
+	"shardkv/group/databases"
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"shardkv/group/internal/databases"
+	"shardkv/group/databases"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/kv"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/settings"
 	"shardkv/node/config"
 

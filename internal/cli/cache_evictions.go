@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 
 	ucli "github.com/urfave/cli/v3"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 )
 
 func TestWatchCachesSaysWhenItCannotTell(t *testing.T) { synctest.Test(t, testWatchCaches) }

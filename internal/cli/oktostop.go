@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/base/wake"
-	"shardkv/internal/planner/adminapi"
 
 	ucli "github.com/urfave/cli/v3"
 )

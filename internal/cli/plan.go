@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/base/wake"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/node/api"
 )
 

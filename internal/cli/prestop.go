@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/base/wake"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"

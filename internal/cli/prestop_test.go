@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/node/api"
 )
 

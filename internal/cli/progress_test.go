@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/node/api"
 )
 

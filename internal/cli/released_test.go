@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/backup/archive"
 	"shardkv/internal/kv"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/version"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"

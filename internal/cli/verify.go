@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/kv"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/node/api"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 )
 
 func TestCaughtUpCountsBytes(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/snapshot"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 )
 
 // AddNonvoter adds a server that receives the log but does not count; nothing

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/diskspace"
 	"shardkv/internal/version"
 )
 

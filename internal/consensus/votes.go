@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 )
 
 // silentAfter is how long MarkSilent waits for a voter.

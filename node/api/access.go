@@ -11,8 +11,8 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/diag"
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/rights"
+	"shardkv/node/access/acl"
+	"shardkv/node/access/rights"
 )
 
 // levels gives the access that each route needs, by its pattern. A route that is not

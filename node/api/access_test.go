@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 func TestRoutesNeedTheirLevel(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
-	"shardkv/node/internal/optional"
+	"shardkv/node/optional"
 )
 
 // BackupBudget bounds one request of a backup or a restore, with its transfer.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
-	"shardkv/node/internal/optional"
+	"shardkv/node/optional"
 )
 
 func keysRoute(k optional.KeyRestorer) http.HandlerFunc {

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"shardkv/internal/backup"
-	"shardkv/node/internal/optional"
-	"shardkv/node/internal/rights"
+	"shardkv/node/access/rights"
+	"shardkv/node/optional"
 )
 
 // cutRoute keeps the hashes of passwords from a user who cannot see them on the Redis port either.

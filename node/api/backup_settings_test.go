@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"shardkv/internal/backup"
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 type backupsWithUser struct{ Backups }

@@ -6,10 +6,10 @@ import (
 	"net/url"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/kv"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/settings"
-	"shardkv/node/internal/optional"
+	"shardkv/node/optional"
 )
 
 // cacheBudget lets a change of a cache outlast elections.

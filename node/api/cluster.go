@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 )
 
 // Cluster is what the API asks of a node. Implementations are safe for

@@ -12,8 +12,8 @@ import (
 	"shardkv/internal/base/timespan"
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/optional"
+	"shardkv/node/access/acl"
+	"shardkv/node/optional"
 )
 
 // diagnostics is package ops/diagnostics. Its answers hold only what the user may read.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"shardkv/internal/base/sockets"
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 // Options is what an Endpoint, or Handler alone, needs.

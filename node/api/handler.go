@@ -13,8 +13,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"shardkv/node/api/internal/web"
-	"shardkv/node/internal/optional"
+	"shardkv/node/api/web"
+	"shardkv/node/optional"
 )
 
 // route is one endpoint.

@@ -9,7 +9,7 @@ import (
 const overviewKeys = 10
 
 // overview is all that the web page shows. Page and node are of one release, so
-// its form may change; internal/web/types.js mirrors it.
+// its form may change; web/types.js mirrors it.
 type overview struct {
 	Node    Node     `json:"node"`
 	Status  Status   `json:"status"`

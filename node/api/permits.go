@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"net/url"
 
-	"shardkv/internal/planner/adminapi"
-	"shardkv/node/internal/optional"
+	"shardkv/internal/adminapi"
+	"shardkv/node/optional"
 )
 
 // handlePermits adds the route if c has its method.

@@ -5,8 +5,8 @@ import (
 	"net/url"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
-	"shardkv/node/internal/optional"
+	"shardkv/internal/adminapi"
+	"shardkv/node/optional"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"shardkv/internal/planner/adminapi"
-	"shardkv/node/internal/acl"
+	"shardkv/internal/adminapi"
+	"shardkv/node/access/acl"
 )
 
 // steered counts the orders that reach it.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 func TestProfiles(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
-	"shardkv/node/internal/rights"
+	"shardkv/internal/adminapi"
+	"shardkv/node/access/rights"
 )
 
 // RecoverBudget bounds the answer to a request to recover or abandon.

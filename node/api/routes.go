@@ -14,9 +14,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"shardkv/internal/planner/adminapi"
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/rights"
+	"shardkv/internal/adminapi"
+	"shardkv/node/access/acl"
+	"shardkv/node/access/rights"
 )
 
 const (

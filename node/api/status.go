@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/internal/standby"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"shardkv/internal/planner/adminapi"
-	"shardkv/node/internal/acl"
+	"shardkv/internal/adminapi"
+	"shardkv/node/access/acl"
 )
 
 func TestUsersSeeOnlyTheirTornKeys(t *testing.T) {

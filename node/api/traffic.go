@@ -9,7 +9,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"shardkv/node/internal/rights"
+	"shardkv/node/access/rights"
 )
 
 // How many hot keys an answer lists.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 )
 
 // fragileZones names the zones without which a Raft group has no majority.

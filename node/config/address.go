@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"shardkv/node/internal/local/hostnet"
+	"shardkv/node/local/hostnet"
 )
 
 // Host is what a configuration takes from the machine it runs on.

@@ -8,7 +8,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/migrate/driver"
-	"shardkv/node/internal/budget"
+	"shardkv/node/local/budget"
 	"shardkv/node/router"
 	"shardkv/store"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"shardkv/node/internal/budget"
+	"shardkv/node/local/budget"
 	"shardkv/store"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"shardkv/internal/kv"
-	"shardkv/node/internal/command"
+	"shardkv/node/redis/command"
 )
 
 // User is one [[users]] table.

@@ -8,7 +8,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/membership"
 	"shardkv/migrate"

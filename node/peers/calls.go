@@ -10,7 +10,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/migrate/pace"
-	"shardkv/node/peers/internal/control"
+	"shardkv/node/peers/control"
 )
 
 // Change has the ctrler's leader change the config. Errors: *placement.Refusal,

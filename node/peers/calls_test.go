@@ -15,8 +15,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
-	"shardkv/node/peers/internal/calls"
-	"shardkv/node/peers/internal/rpc"
+	"shardkv/node/peers/calls"
+	"shardkv/node/peers/rpc"
 )
 
 func get(key string) kv.Command { return kv.Command{Op: kv.OpGet, Args: [][]byte{[]byte(key)}} }

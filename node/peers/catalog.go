@@ -6,8 +6,8 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
-	"shardkv/node/peers/internal/calls"
-	"shardkv/node/peers/internal/topology"
+	"shardkv/node/peers/calls"
+	"shardkv/node/peers/topology"
 )
 
 // Newest returns the newest config, linearizably, from the ctrler's leader.

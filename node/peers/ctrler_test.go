@@ -14,7 +14,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/node/peers/internal/catalog"
+	"shardkv/node/peers/catalog"
 )
 
 func (c *fakeCtrler) ServerID() string { return c.id }

@@ -10,8 +10,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
-	"shardkv/node/peers/internal/calls"
-	"shardkv/node/peers/internal/rpc"
+	"shardkv/node/peers/calls"
+	"shardkv/node/peers/rpc"
 )
 
 // Execute hands batches to a group's replica on a node; see router.Sender.

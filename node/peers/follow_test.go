@@ -10,7 +10,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/consensus"
-	"shardkv/node/peers/internal/readindex"
+	"shardkv/node/peers/readindex"
 )
 
 var oneRead = []group.Read{{Shard: 1, Command: get("k")}}

@@ -12,8 +12,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
-	"shardkv/node/peers/internal/rpc"
-	"shardkv/node/peers/internal/wiretest"
+	"shardkv/node/peers/rpc"
+	"shardkv/node/peers/wiretest"
 )
 
 func FuzzReport(f *testing.F) {

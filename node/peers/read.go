@@ -11,9 +11,9 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/wave"
 	"shardkv/internal/wire"
-	"shardkv/node/peers/internal/calls"
-	"shardkv/node/peers/internal/host"
-	"shardkv/node/peers/internal/rpc"
+	"shardkv/node/peers/calls"
+	"shardkv/node/peers/host"
+	"shardkv/node/peers/rpc"
 )
 
 // Read executes reads on a group's replica on a node; see router.Sender.

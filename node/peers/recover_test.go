@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"shardkv/internal/shard"
-	"shardkv/node/peers/internal/catalog"
+	"shardkv/node/peers/catalog"
 )
 
 func (p *Peers) adopt(c shard.Config) bool { return p.configs.Adopter()(c) }

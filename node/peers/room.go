@@ -10,7 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
-	"shardkv/node/internal/budget"
+	"shardkv/node/local/budget"
 )
 
 // The reads of one call have the same kv.Room. It follows them in the request from cluster version 3 on.

@@ -9,7 +9,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/node/internal/budget"
+	"shardkv/node/local/budget"
 )
 
 // A node that names no room must never see a refusal for lack of it, and large reads run

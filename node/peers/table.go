@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/node/peers/internal/topology"
+	"shardkv/node/peers/topology"
 )
 
 // Table returns the present table.

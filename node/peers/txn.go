@@ -9,8 +9,8 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/txn"
 	"shardkv/internal/wire"
-	"shardkv/node/peers/internal/calls"
-	"shardkv/node/peers/internal/rpc"
+	"shardkv/node/peers/calls"
+	"shardkv/node/peers/rpc"
 )
 
 // Query has a group's replica on a node answer queries of transactions; see group.Group.Query.

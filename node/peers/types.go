@@ -2,13 +2,13 @@ package peers
 
 import (
 	"shardkv/internal/wire"
-	"shardkv/node/peers/internal/catalog"
-	"shardkv/node/peers/internal/control"
-	"shardkv/node/peers/internal/host"
-	"shardkv/node/peers/internal/inspect"
-	"shardkv/node/peers/internal/rpc"
-	"shardkv/node/peers/internal/topology"
-	"shardkv/node/peers/internal/transfer"
+	"shardkv/node/peers/catalog"
+	"shardkv/node/peers/control"
+	"shardkv/node/peers/host"
+	"shardkv/node/peers/inspect"
+	"shardkv/node/peers/rpc"
+	"shardkv/node/peers/topology"
+	"shardkv/node/peers/transfer"
 )
 
 // What a node gives to Peers.

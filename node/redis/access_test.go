@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 // testAccount has the password "pw-" and its name.

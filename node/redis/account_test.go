@@ -11,8 +11,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/tooling/testsize"
-	"shardkv/node/internal/budget"
-	"shardkv/node/redis/internal/clientio"
+	"shardkv/node/local/budget"
+	"shardkv/node/redis/clientio"
 )
 
 // Many clients that pipeline reads of large values and read no reply take no

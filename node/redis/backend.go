@@ -6,10 +6,10 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/optional"
-	"shardkv/node/redis/internal/execute"
-	"shardkv/node/redis/internal/introspect"
+	"shardkv/node/optional"
+	"shardkv/node/redis/execute"
+	"shardkv/node/redis/introspect"
+	"shardkv/node/router/coordinator"
 )
 
 // Backend executes what a node cannot answer by itself. Its methods may be

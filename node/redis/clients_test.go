@@ -16,8 +16,8 @@ import (
 	"github.com/redis/rueidis"
 
 	"shardkv/internal/shard"
-	"shardkv/node/internal/command"
-	"shardkv/node/redis/internal/introspect"
+	"shardkv/node/redis/command"
+	"shardkv/node/redis/introspect"
 )
 
 func bounded(t *testing.T) context.Context {

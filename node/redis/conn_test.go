@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"shardkv/node/redis/internal/clientio"
+	"shardkv/node/redis/clientio"
 )
 
 // holdFirst makes the first data command wait. entered is closed once it does.

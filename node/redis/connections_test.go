@@ -7,7 +7,7 @@ import (
 
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 func linkedServers(t *testing.T, net *calltest.Network, users *acl.Table) (a, b *Server) {

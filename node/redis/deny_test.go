@@ -8,8 +8,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/command"
+	"shardkv/node/access/acl"
+	"shardkv/node/redis/command"
 )
 
 // limitedServer has the admins root and app, and lets a test limit app.

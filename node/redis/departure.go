@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
-	"shardkv/node/redis/internal/clients"
+	"shardkv/node/redis/clients"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"shardkv/internal/tooling/calltest"
-	"shardkv/node/internal/departure"
-	"shardkv/node/internal/pubsub"
+	"shardkv/node/messaging/pubsub"
+	"shardkv/node/redis/departure"
 )
 
 type departingBackend struct {

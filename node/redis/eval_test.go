@@ -8,8 +8,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/coordinator"
+	"shardkv/node/access/acl"
+	"shardkv/node/router/coordinator"
 )
 
 // directBackend runs transactions without isolation, and fails every WATCH.

@@ -13,7 +13,7 @@ import (
 
 	"shardkv/internal/resp"
 	"shardkv/internal/resp/resptest"
-	"shardkv/node/internal/command"
+	"shardkv/node/redis/command"
 )
 
 // replayConn is a connection whose client has sent everything already.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 
-	"shardkv/node/redis/internal/clientio"
+	"shardkv/node/redis/clientio"
 )
 
 // listeners are the ports of a Server.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"shardkv/node/internal/command"
+	"shardkv/node/redis/command"
 )
 
 // Scenarios of what a node answers by itself. Directives: connect [password]

@@ -14,8 +14,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/paging"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/paging"
 )
 
 // faultyBackend fails the writes of the key "down", and keeps a failure as the router does.

@@ -3,8 +3,8 @@ package redis
 import (
 	"testing"
 
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/pubsub"
+	"shardkv/node/access/acl"
+	"shardkv/node/messaging/pubsub"
 )
 
 func TestForgedEventsAreRefusedOnEveryRoute(t *testing.T) {

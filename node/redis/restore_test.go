@@ -6,7 +6,7 @@ import (
 
 	"shardkv/internal/rdb"
 	"shardkv/internal/version"
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 func TestRestoreIsDecodedOnlyToBeExecuted(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"shardkv/internal/version"
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/pubsub"
-	"shardkv/node/internal/sentinel"
+	"shardkv/node/access/acl"
+	"shardkv/node/messaging/pubsub"
+	"shardkv/node/redis/sentinel"
 )
 
 // manualsUser has the rules of the example in docs/users.md, without +role.

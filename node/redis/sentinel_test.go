@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"shardkv/node/internal/sentinel"
+	"shardkv/node/redis/sentinel"
 )
 
 type fakeSentinel struct{ cutOff, noMaster atomic.Bool }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/node/internal/acl"
+	"shardkv/node/access/acl"
 )
 
 func TestStandaloneRefusesCluster(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
-	"shardkv/node/internal/blocking"
-	"shardkv/node/redis/internal/clients"
+	"shardkv/node/messaging/blocking"
+	"shardkv/node/redis/clients"
 )
 
 // noRoutes knows no leader, so that nothing wakes a blocked client.

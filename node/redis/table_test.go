@@ -10,8 +10,8 @@ import (
 	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
-	"shardkv/node/internal/command"
-	"shardkv/node/redis/internal/reply"
+	"shardkv/node/redis/command"
+	"shardkv/node/redis/reply"
 )
 
 func TestNewCommandsWaitForVersion2(t *testing.T) {

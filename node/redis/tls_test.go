@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/node/redis/internal/clientio"
-	"shardkv/node/redis/internal/execute"
+	"shardkv/node/redis/clientio"
+	"shardkv/node/redis/execute"
 )
 
 // testCertificate returns the settings of a server, and of a client that trusts it.

@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
-	"shardkv/node/internal/acl"
-	"shardkv/node/internal/changefeed"
+	"shardkv/node/access/acl"
+	"shardkv/node/messaging/changefeed"
 )
 
 // scriptedStream is one group whose change stream has only what the test sends.

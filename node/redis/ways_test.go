@@ -15,8 +15,8 @@ import (
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/peercall"
+	"shardkv/node/peers/peercall"
+	"shardkv/node/router/coordinator"
 )
 
 // TestWays records how pipelines reach the Backend. testdata/ways explains the notation.

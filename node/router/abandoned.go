@@ -12,8 +12,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/lanes"
 )
 
 // A client that gives up a write reconnects and writes again, so the old write must not land behind

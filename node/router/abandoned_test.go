@@ -12,7 +12,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/lanes"
 )
 
 // hangUpOn runs a request as the client port does for a client that hangs up after a second. It

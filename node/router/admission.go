@@ -6,10 +6,10 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/admission"
-	"shardkv/node/internal/budget"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/local/budget"
+	"shardkv/node/router/admission"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/delivery"
 )
 
 // A request is weighed, awaits its turn, and leaves when it has its replies. If it must be tried

@@ -10,7 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/delivery"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
-	"shardkv/node/internal/commits"
-	"shardkv/node/internal/coordinator"
+	"shardkv/node/router/commits"
+	"shardkv/node/router/coordinator"
 )
 
 // sampleCommands offers the sampler the commands that one client commits together.

@@ -8,9 +8,9 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/wave"
-	"shardkv/node/internal/admission"
-	"shardkv/node/internal/deadline"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/admission"
+	"shardkv/node/router/deadline"
+	"shardkv/node/router/lanes"
 )
 
 // Options says how a pipeline is executed.

@@ -12,7 +12,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/node/internal/deadline"
+	"shardkv/node/router/deadline"
 )
 
 // noQueries is the Querier of a router that may send Large commands, but runs no transaction.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/delivery"
 )
 
 // While a shard's new owner waits for it the old one serves it: commands go there,

@@ -6,7 +6,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/lanes"
 )
 
 // This file decides which way a command of a round takes, and how much time it gets. Its functions are pure.

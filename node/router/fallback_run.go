@@ -9,10 +9,10 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/deadline"
-	"shardkv/node/internal/paging"
-	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/deadline"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/lanes"
+	"shardkv/node/router/paging"
 )
 
 const (

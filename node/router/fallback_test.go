@@ -17,9 +17,9 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/budget"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/paging"
+	"shardkv/node/local/budget"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/paging"
 )
 
 // scenario answers each attempt with its next outcome, after a second, and notes the attempt's way.

@@ -11,9 +11,9 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/deadline"
-	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/deadline"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/lanes"
 )
 
 // A write that was answered -TIMEOUT may still be on its way. Its connection fences it before

@@ -7,7 +7,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/lanes"
 )
 
 const lateCopy = 20 * time.Second

@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/lanes"
 )
 
 // flushShards is how many shards are flushed at a time.

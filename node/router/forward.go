@@ -12,11 +12,11 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/admission"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/deadline"
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/admission"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/deadline"
+	"shardkv/node/router/delivery"
 )
 
 var _ coordinator.Forwarder = (*Conn)(nil)

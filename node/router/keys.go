@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"shardkv/internal/shard"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/delivery"
 )
 
 // keys returns where keys lie. It is right once awaitConfig has returned nil.

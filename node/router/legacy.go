@@ -9,8 +9,8 @@ import (
 	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/router/internal/lanes"
-	"shardkv/node/router/internal/scan"
+	"shardkv/node/router/lanes"
+	"shardkv/node/router/scan"
 )
 
 // flushByWalking flushes below version.DatabaseTables: it sends ordinary DELs, a page at a time.

@@ -3,7 +3,7 @@ package router
 import (
 	"time"
 
-	"shardkv/node/router/internal/segment"
+	"shardkv/node/router/segment"
 )
 
 // The limits of this package.

@@ -5,9 +5,9 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/node/internal/budget"
-	"shardkv/node/internal/paging"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/local/budget"
+	"shardkv/node/router/lanes"
+	"shardkv/node/router/paging"
 )
 
 // turnBytes bounds the names of the keys of one turn, so that it fits a batch like any other.

@@ -13,8 +13,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/reads"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/reads"
 )
 
 func repeat(n int, line func(i int) string) (lines []string) {

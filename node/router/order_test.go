@@ -11,7 +11,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/delivery"
 )
 
 // Commands of one shard run in their order, reads among them, also through

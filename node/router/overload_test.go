@@ -15,7 +15,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/delivery"
 )
 
 // If this fails, a leader that is merely slow does its work twice, and is taken for dead.

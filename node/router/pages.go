@@ -8,9 +8,9 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/budget"
-	"shardkv/node/internal/paging"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/local/budget"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/paging"
 )
 
 // pagedReply stands in for a reply that a paging.Sink has written.

@@ -3,7 +3,7 @@ package router
 import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/lanes"
 )
 
 // spread executes a command over several shards: all of them beside each other, but

@@ -7,8 +7,8 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/lanes"
 )
 
 // pipeline cuts the commands of one Do into rounds, wherever a command must wait

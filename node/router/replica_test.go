@@ -13,8 +13,8 @@ import (
 
 	"shardkv/group"
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/reads"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/reads"
 )
 
 // ways counts what a router tells of its reads.

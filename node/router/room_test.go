@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/node/internal/budget"
+	"shardkv/node/local/budget"
 )
 
 // What waits is bounded. Large writes beyond are refused with a clear reply, and small ones pass.

@@ -7,9 +7,9 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/version"
 	"shardkv/internal/wave"
-	"shardkv/node/internal/budget"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/local/budget"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/lanes"
 )
 
 // spanningRounds is as many rounds as a transaction takes at best. The first may only fetch new marks.

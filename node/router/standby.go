@@ -5,8 +5,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/router/internal/delivery"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/lanes"
 )
 
 // DoInShards executes commands of a standby, each in its shard and in any order. Unlike Do, it never

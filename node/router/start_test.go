@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"shardkv/node/peers"
-	"shardkv/node/router/internal/delivery"
+	"shardkv/node/router/delivery"
 )
 
 // start begins a command. The function that it returns waits for the reply as text.

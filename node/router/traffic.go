@@ -5,8 +5,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/lanes"
 )
 
 // Traffic observes the commands of this node's clients. It is called inline.

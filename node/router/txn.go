@@ -11,9 +11,9 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/budget"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/deadline"
+	"shardkv/node/local/budget"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/deadline"
 )
 
 var _ coordinator.Session = (*Conn)(nil)

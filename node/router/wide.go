@@ -9,9 +9,9 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/internal/deadline"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/deadline"
+	"shardkv/node/router/lanes"
 )
 
 var _ coordinator.WideSession = (*Conn)(nil)

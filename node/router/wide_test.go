@@ -11,8 +11,8 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/internal/coordinator"
-	"shardkv/node/router/internal/lanes"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/lanes"
 )
 
 func openWide(t *testing.T, f *fake, v version.Cluster) *Router {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/diskspace"
 )
 
 // spaceCheckBytes is how much of a snapshot is read between two looks at the free space.

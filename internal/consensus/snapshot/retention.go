@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/diskspace"
 )
 
 const (

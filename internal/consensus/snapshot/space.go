@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/diskspace"
 )
 
 // retryFactor is how many times as long as a copy took to run out of space the next one waits,

@@ -16,7 +16,7 @@ import (
 
 	"shardkv/internal/base/export"
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/diskspace"
 )
 
 // rig is a Store over a real log. It is its own machine, whose state is an index in term 1.

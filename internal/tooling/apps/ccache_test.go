@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 )
 
 // Each build has the same common files and as many new ones, so that together they outgrow the cache.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/internal/tooling/harness"
 )
 

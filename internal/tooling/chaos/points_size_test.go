@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"shardkv/internal/base/durable"
-	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/diskspace"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/tooling/pointtest"
 )

@@ -15,12 +15,12 @@ var apiChange = regexp.MustCompile(`^- \./([\w/]+)\.\S+: changed from (.+)$`)
 // movedPackages renames the internal packages that released signatures name. api_test.go at the
 // root of the repository shows that the old uses of their types compile.
 var movedPackages = strings.NewReplacer(
-	"shardkv/internal/acl.", "shardkv/node/internal/acl.",
-	"shardkv/internal/adminapi.", "shardkv/internal/planner/adminapi.",
+	"shardkv/internal/acl.", "shardkv/node/access/acl.",
+	"shardkv/internal/adminapi.", "shardkv/internal/adminapi.",
 	"shardkv/internal/fairshare.", "shardkv/internal/base/fairshare.",
-	"shardkv/internal/layout.", "shardkv/internal/planner/layout.",
+	"shardkv/internal/layout.", "shardkv/ctrler/planner/layout.",
 	"shardkv/internal/pins.", "shardkv/internal/base/pins.",
-	"shardkv/internal/reconcile.", "shardkv/internal/planner/reconcile.",
+	"shardkv/internal/reconcile.", "shardkv/internal/reconcile.",
 )
 
 // withoutAliases takes out of apidiff's output the changes that only move a type behind an
@@ -50,12 +50,12 @@ func withoutAliases(changes string) (rest string) {
 
 func TestOnlyAliasesAreExcused(t *testing.T) {
 	for line, excused := range map[string]bool{
-		"- ./node/peers.Table: changed from Table to shardkv/node/peers/internal/topology.Table": true,
-		"- ./node/peers.(*Peers).Table: changed from func() *Table to func() *Table":             true,
-		"- ./node/peers.Table: changed from Table to shardkv/node/peers/internal/topology.Node":  false,
-		"- ./node/peers.(*Peers).Table: changed from func() *Table to func() Table":              false,
-		"- ./node/peers.Table: removed":                                        false,
-		"- ./store.Meta: changed from Meta to shardkv/store/internal/lsm.Meta": false, // no api_test.go
+		"- ./node/peers.Table: changed from Table to shardkv/node/peers/topology.Table": true,
+		"- ./node/peers.(*Peers).Table: changed from func() *Table to func() *Table":    true,
+		"- ./node/peers.Table: changed from Table to shardkv/node/peers/topology.Node":  false,
+		"- ./node/peers.(*Peers).Table: changed from func() *Table to func() Table":     false,
+		"- ./node/peers.Table: removed":                                                 false,
+		"- ./store.Meta: changed from Meta to shardkv/store/lsm.Meta":                   false, // no api_test.go
 
 		"- ./store.X: changed from shardkv/internal/pins.Cost to shardkv/internal/base/pins.Cost":  true,
 		"- ./store.X: changed from shardkv/internal/pins.Cost to *shardkv/internal/base/pins.Cost": false,

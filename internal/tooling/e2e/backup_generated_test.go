@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/backup"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/tooling/harness"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/diag"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/tooling/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/planner/adminapi"
+	"shardkv/internal/adminapi"
 	"shardkv/internal/tooling/harness"
 )
 

@@ -67,7 +67,7 @@ func TestEveryRouteHasARow(t *testing.T) {
 	}
 	literal := regexp.MustCompile(`"(/v\d+/[^"?]*[^"?/])"|Handle(?:Func)?\("(/\w+)"`)
 	found := map[string]bool{}
-	for _, folders := range []string{"node", "node/api", "internal/*", "internal/planner/*"} {
+	for _, folders := range []string{"node", "node/api", "internal/*", "ctrler/planner/*"} {
 		files, err := filepath.Glob(filepath.Join("../../..", folders, "*.go"))
 		must(t, err)
 		for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/base/wake"
-	"shardkv/internal/planner/adminapi"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"

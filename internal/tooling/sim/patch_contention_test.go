@@ -6,7 +6,7 @@ import "testing"
 
 // Each rule of contention is switched off. One that no scenario misses should be deleted.
 func TestPatchContention(t *testing.T) {
-	const rules, spanning = "node/internal/contention/", "node/internal/coordinator/spanning/"
+	const rules, spanning = "node/router/contention/", "node/router/spanning/"
 	const over = "over the limit"
 	for scenario, patches := range map[string][]patch{
 		"idle_keys": {

@@ -22,9 +22,9 @@ func TestPatchOnce(t *testing.T) {
 	})
 
 	// These rules are a node's, so whole nodes check them in virtual time.
-	const execute, failed = "node/redis/internal/execute/", "once_test.go"
+	const execute, failed = "node/redis/execute/", "once_test.go"
 	killPatchesIn(t, "shardkv/node", "TestOnce.*", []patch{
-		{"a waiting copy seldom reads its record", "node/internal/blocking/command.go", "time.After(recordPoll)", "time.After(10 * recordPoll)", failed},
+		{"a waiting copy seldom reads its record", "node/messaging/blocking/command.go", "time.After(recordPoll)", "time.After(10 * recordPoll)", failed},
 		{"a timeout is not stored", execute + "block.go", "cmd.Once != nil && !resent", "false && !resent", failed},
 		{"NOSCRIPT comes before the record", execute + "pipeline.go", "&& !cmd.Flags.Has(kv.FlagReadOnly)", "&& false", failed},
 		{"EVAL is another command than EVALSHA", execute + "once.go", `case "eval", "eval_ro":`, `case "eval_ro":`, failed},

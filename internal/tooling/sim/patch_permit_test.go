@@ -5,8 +5,8 @@ package sim
 import "testing"
 
 func TestPatchPermits(t *testing.T) {
-	const table, rules = "internal/permit/permit.go", "internal/permit/decide.go"
-	killPatchesIn(t, "shardkv/internal/permit", "TestSeeds", []patch{
+	const table, rules = "ctrler/permit/permit.go", "ctrler/permit/decide.go"
+	killPatchesIn(t, "shardkv/ctrler/permit", "TestSeeds", []patch{
 		{"an overtaken table is stored", table, "next.Num == t.Num+1", "next.Num >= t.Num", "MAJORITY"},
 		{"a table misses a move", table, " && next.Layout == layout", "", "MAJORITY"},
 		{"a permit never expires", table, "max(p.Granted+Lifetime-now, 0)", "1", "KEPT"},

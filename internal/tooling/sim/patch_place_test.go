@@ -5,8 +5,8 @@ package sim
 import "testing"
 
 func TestPatchPlacement(t *testing.T) {
-	const hosts, dispose, ctrler = "internal/planner/reconcile/hosts.go", "internal/planner/layout/dispose.go", "ctrler/placement/layout.go"
-	const target, schedule, choose = "internal/planner/target.go", "internal/planner/schedule.go", "internal/planner/choose.go"
+	const hosts, dispose, ctrler = "internal/reconcile/hosts.go", "ctrler/planner/layout/dispose.go", "ctrler/placement/layout.go"
+	const target, schedule, choose = "ctrler/planner/target.go", "ctrler/planner/schedule.go", "ctrler/planner/choose.go"
 	t.Setenv("SHARDKV_SIM_SEEDS", "1000") // a run ends at its first violation
 	killPatchesIn(t, "./placesim", "TestSeeds", []patch{
 		{"a voter goes before its successor votes", hosts, "g.voters() > voters &&", "g.voters() >= voters &&", "MAJORITY"},
@@ -26,9 +26,9 @@ func TestPatchPlacement(t *testing.T) {
 		{"a host receives two snapshots", schedule, "g.formed && s.receiving[ch.to] != nil", "false", "LIMIT"},
 		{"a host is removed before it is empty", schedule, "case s.uses(h) || len(h.Holds) > 0:", "case false:", "DELETE"},
 		{"a paused planner decides", schedule, "!c.in.Layout.Paused && ", "", "IDLE"},
-		{"shards move without a gain", "internal/planner/balance.go", "minGain = 1", "minGain = -1000", "CONVERGE|REST"},
+		{"shards move without a gain", "ctrler/planner/balance.go", "minGain = 1", "minGain = -1000", "CONVERGE|REST"},
 	})
-	const formation = "internal/planner/formation.go"
+	const formation = "ctrler/planner/formation.go"
 	killPatchesIn(t, "./placesim", "TestFormation", []patch{
 		{"a seed only has to clear a proposal", formation, "others = others[min(missing, len(others)):]", "others = nil", "SECOND"},
 		{"any host stands beside enough seeds", formation, "others = []string{self}", "others = nil", "SECOND"},
@@ -36,7 +36,7 @@ func TestPatchPlacement(t *testing.T) {
 }
 
 func TestPatchColocation(t *testing.T) {
-	const sets, shards = "internal/planner/sets.go", "internal/planner/shards.go"
+	const sets, shards = "ctrler/planner/sets.go", "ctrler/planner/shards.go"
 	t.Setenv("SHARDKV_SIM_SEEDS", "100")
 	killPatchesIn(t, "./placesim", "TestColocation", []patch{
 		{"sets are logged before version 6", sets, "c.in.Version < version.Colocation", "c.in.Version < version.V3", "REFUSED"},

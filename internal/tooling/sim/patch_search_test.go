@@ -5,7 +5,7 @@ package sim
 import "testing"
 
 func TestPatchSearch(t *testing.T) {
-	const pkg = "node/router/internal/delivery"
+	const pkg = "node/router/delivery"
 	const search, locator = pkg + "/search.go", pkg + "/locator.go"
 	killPatchesIn(t, "shardkv/"+pkg, "TestLocatorFindsEveryShard", []patch{
 		{"every hint is followed", search, "case s.isNew(r.hint):", "case r.hint != 0 && !r.pulling:", "LOST"},

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/planner"
-	"shardkv/internal/planner/affinity"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner"
+	"shardkv/ctrler/planner/affinity"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"

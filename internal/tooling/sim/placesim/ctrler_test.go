@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/planner"
-	"shardkv/internal/planner/diskspace"
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner"
+	"shardkv/ctrler/planner/layout"
+	"shardkv/internal/diskspace"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )

@@ -1,7 +1,7 @@
 package placesim
 
 import (
-	"shardkv/internal/planner/diskspace"
+	"shardkv/internal/diskspace"
 	"shardkv/internal/shard"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"shardkv/ctrler/planner"
 	"shardkv/ctrler/promise"
-	"shardkv/internal/planner"
 	"shardkv/internal/tooling/testsize"
 )
 

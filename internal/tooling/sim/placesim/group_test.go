@@ -3,7 +3,7 @@ package placesim
 import (
 	"slices"
 
-	"shardkv/internal/planner/reconcile"
+	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/internal/planner/layout"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/tooling/testsize"
 )
 

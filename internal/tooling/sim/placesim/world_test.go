@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"shardkv/ctrler/placement"
-	"shardkv/internal/planner"
-	"shardkv/internal/planner/affinity"
+	"shardkv/ctrler/planner"
+	"shardkv/ctrler/planner/affinity"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"

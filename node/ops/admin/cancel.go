@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+	"shardkv/node/ops/versioncheck"
+)
+
+// CancelMoves ends the moves of shards. The config number is 0 if nothing moved.
+func (a *Service) CancelMoves(ctx context.Context) (api.Changed, error) {
+	if err := a.require("migrations cancel"); err != nil {
+		return api.Changed{}, err
+	}
+	asking, cancel := firstPart(ctx, 0.8)
+	defer cancel()
+	done, err := a.peers.CancelMoves(asking)
+	if err != nil {
+		return api.Changed{}, apiError(err)
+	}
+	out := api.Changed{ConfigNum: done.Num}
+	config := a.newest(ctx, done.Num)
+	l := a.peers.Registry().Layout
+	if done.Num > 0 && plans(l) {
+		out.Warnings = []string{"the planner may start such moves again: run `shardkv rebalance pause` first to prevent that"}
+	}
+	var emptied []shard.GID
+	for _, m := range done.Moves {
+		out.Moves = append(out.Moves, api.Moving{Shard: int(m.Shard), From: uint32(m.From), To: uint32(m.To), SizeUnknown: true})
+		if !onlyAutomatic(l, m.To) && !slices.Contains(config.Owners, m.To) && !slices.Contains(emptied, m.To) {
+			emptied = append(emptied, m.To)
+			out.Warnings = append(out.Warnings, fmt.Sprintf("group %d stays in the config without a shard, and the next join or leave gives it some: `shardkv group leave %[1]d` takes it out", m.To))
+		}
+	}
+	return out, nil
+}
+
+// require refuses a command of cluster version 3 in an older cluster.
+func (a *Service) require(command string) error {
+	if a.id.Cluster().ID == "" {
+		return api.Unavailable("the cluster has not formed: see `shardkv status`")
+	}
+	return versioncheck.Require(command, version.CancelMoves, a.version(), a.peers.Table())
+}

@@ -1,0 +1,202 @@
+package backups
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/base/durable"
+	"shardkv/internal/base/timespan"
+	"shardkv/internal/version"
+	"shardkv/node/peers/peercall"
+)
+
+const (
+	announceTimeout = time.Second
+	markerTimeout   = time.Second // status may not hang on a group that is down
+)
+
+// history is what a node has heard of backups and restores. It is advisory and not
+// replicated: the node that coordinates tells the others, and each keeps it in a file.
+// Below cluster version 3 only that node knows, until it restarts.
+type history struct {
+	LastBackup int64  `json:"last_backup"` // the instant of the newest whole backup, ms
+	Restore    string `json:"restore"`     // the backup whose marker may exist
+	Restored   string `json:"-"`           // only in news: the backup whose marker is gone
+
+	Points schedule `json:"points,omitzero"` // since cluster version 5
+
+	// Only in news, since cluster version 8: the cluster was demoted, or promoted.
+	Closed bool `json:"-"`
+	Opened bool `json:"-"`
+}
+
+// schedule is the last word of `backup follow`. Its times are in ms.
+type schedule struct {
+	Told    int64 `json:"told"`
+	Overdue int64 `json:"overdue"` // when the next point is late; 0 if none is expected
+
+	Problem string `json:"problem,omitempty"` // of a standby
+}
+
+// newsOf returns what a request to release a cut says of backups.
+func (s *Service) newsOf(c backup.Cut) (news history) {
+	now := s.cfg.Wall()
+	if c.Saved {
+		news.LastBackup = min(c.Time, now)
+	}
+	if c.NextWithin != 0 && s.cfg.Net.Version() >= version.OverduePoints {
+		news.Points.Told = max(now, s.known().Points.Told+1)
+		news.Points.Problem = fmt.Sprintf("%.1000s", c.Problem)
+		if c.NextWithin > 0 {
+			news.Points.Overdue = now + 1000*min(c.NextWithin, math.MaxInt32)
+		}
+	}
+	return news
+}
+
+// historyFile holds a history.
+type historyFile struct {
+	mu    sync.Mutex
+	known history
+}
+
+// loadHistory starts empty if the file is missing or damaged.
+func (s *Service) loadHistory() {
+	if data, err := os.ReadFile(s.cfg.HistoryFile); err == nil && json.Unmarshal(data, &s.history.known) != nil {
+		s.history.known = history{}
+	}
+}
+
+func (s *Service) known() history {
+	s.history.mu.Lock()
+	defer s.history.mu.Unlock()
+	return s.history.known
+}
+
+func (s *Service) learn(news history) {
+	if news.Closed || news.Opened {
+		s.roleNews.Store(&roleNews{closed: news.Closed, heard: time.Now()})
+	}
+	s.history.mu.Lock()
+	defer s.history.mu.Unlock()
+	old := s.history.known
+	if s.history.known.merge(news); old != s.history.known && s.cfg.Net.Version() >= version.BackupHistory {
+		data, _ := json.Marshal(s.history.known) // it has only numbers and strings
+		if err := durable.WriteFile(s.cfg.HistoryFile, data); err != nil {
+			s.cfg.Log.Warn("the backup history was not saved", "err", err)
+		}
+	}
+}
+
+func (h *history) merge(news history) {
+	h.LastBackup = max(h.LastBackup, news.LastBackup)
+	if news.Points.Told > h.Points.Told {
+		h.Points = news.Points
+	}
+	if news.Restore != "" {
+		h.Restore = news.Restore
+	}
+	if news.Restored == h.Restore {
+		h.Restore = ""
+	}
+}
+
+// announce records news here and on the nodes that answer.
+func (s *Service) announce(ctx context.Context, news history) {
+	s.learn(news)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
+	defer cancel()
+	historyCall.AskAll(ctx, s.calls, s.others(), news)
+}
+
+func (s *Service) others() (nodes []string) {
+	for node := range s.cfg.Peers.Table().Nodes {
+		if node != s.cfg.Self {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// catchUp learns of the backups that were saved while this node was away.
+func (s *Service) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	nodes := s.cfg.Peers.Table().Nodes
+	answering := slices.DeleteFunc(s.others(), func(node string) bool { return !nodes[node].Answers })
+	for _, known := range knownCall.AskAll(ctx, s.calls, answering, peercall.None{}) {
+		s.learn(history{LastBackup: known.LastBackup, Points: known.Points})
+	}
+}
+
+func (s *Service) serveHistory(_ context.Context, _ string, news history) (peercall.None, error) {
+	s.learn(news)
+	return peercall.None{}, nil
+}
+
+// unfinishedRestore returns the id of a backup, or "". Its marker decides, since FLUSHALL removes it too.
+func (s *Service) unfinishedRestore(ctx context.Context) string {
+	id := s.known().Restore
+	if id == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+	defer cancel()
+	if m, err := s.marker(ctx, backup.MarkerRequest{Op: backup.GetMarker, Backup: id}); err == nil && !m.Exists {
+		s.learn(history{Restored: id})
+		return ""
+	}
+	return id
+}
+
+// Report returns the time of the newest whole backup in RFC 3339, or "". It warns of an
+// unfinished restore, and of restore points that have stopped coming.
+func (s *Service) Report(ctx context.Context) (lastBackup string, warnings []string) {
+	var asking sync.WaitGroup
+	asking.Go(func() { s.catchUp(ctx) })
+	if id := s.unfinishedRestore(ctx); id != "" {
+		warnings = append(warnings, fmt.Sprintf("the restore of backup %.40q is unfinished, so keys are missing: if `shardkv backup restore` is not running, run it again", id))
+	}
+	asking.Wait()
+	known, now := s.known(), s.cfg.Wall()
+	if known.Points.Overdue > 0 && now > known.Points.Overdue && !s.IsStandby() {
+		warnings = append(warnings, fmt.Sprintf("restore points have stopped: the last was saved %s ago; start `shardkv backup follow` or read its log, "+
+			"or if you have ended it for good, run `shardkv backup unfollow`", timespan.Format(time.Duration(now-known.Points.Told)*time.Millisecond)))
+	}
+	if known.LastBackup > 0 {
+		lastBackup = time.UnixMilli(known.LastBackup).UTC().Format(time.RFC3339)
+	}
+	return lastBackup, warnings
+}
+
+var standbyPointDesc = prometheus.NewDesc("shardkv_standby_point_timestamp_seconds",
+	"Only at a standby: the instant of its last whole restore point, or 0.", nil, nil)
+
+var lastBackupDesc = prometheus.NewDesc("shardkv_backup_last_success_timestamp_seconds",
+	"The instant of the newest whole backup that this node has heard of.", nil, nil)
+
+// Describe implements prometheus.Collector.
+func (s *Service) Describe(out chan<- *prometheus.Desc) {
+	out <- lastBackupDesc
+	out <- standbyPointDesc
+}
+
+// Collect sends nothing before the first backup.
+func (s *Service) Collect(out chan<- prometheus.Metric) {
+	closed, point := s.standbyPoint()
+	if closed {
+		out <- prometheus.MustNewConstMetric(standbyPointDesc, prometheus.GaugeValue, float64(point)/1000)
+	}
+	if at := max(s.known().LastBackup, point); at > 0 { // A standby's point is a backup too, so that no alert misses one there.
+		out <- prometheus.MustNewConstMetric(lastBackupDesc, prometheus.GaugeValue, float64(at)/1000)
+	}
+}

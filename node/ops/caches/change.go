@@ -1,0 +1,204 @@
+package caches
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"shardkv/internal/adminapi"
+	"shardkv/internal/backup"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/kv"
+	"shardkv/internal/settings"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+	"shardkv/node/ops/versioncheck"
+)
+
+const (
+	retryPause = 20 * time.Millisecond
+	// diskFactor is about how many times its size a cache takes on disk, until compactions catch up.
+	diskFactor = 3
+)
+
+// Change sets a cache, or unsets it if its Size is 0. It returns once every shard has logged that.
+// Without force it makes no cache of a database that has keys.
+func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error) {
+	return s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
+		if _, isCache := before.Find(to.DB); !isCache && to.Size > 0 && !force {
+			return to, s.requireEmpty(ctx, to.DB, api.Refused("database %d has keys, which a cache may evict: choose an empty database, or add --force", kv.DBNumber(to.DB)))
+		}
+		return to, nil
+	})
+}
+
+// ErrWouldEvict is the refusal of ChangeSafely.
+var ErrWouldEvict = errors.New("the change could evict keys that are safe now")
+
+// ChangeSafely is Change, but only if the database is empty, or none of its keys becomes evictable
+// and all still fit. If more keys follow, a smaller size never counts as fitting. It also returns the earlier settings.
+func (s *Service) ChangeSafely(ctx context.Context, to settings.Cache, keysFollow bool) (old settings.Cache, warnings []string, err error) {
+	warnings, err = s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
+		old, _ = s.learn(before).Find(to.DB)
+		old.DB = to.DB
+		exposesKeys := old.Size == 0 || old.Volatile && !to.Volatile
+		if to.Size == 0 || !exposesKeys && (to.Size >= old.Size || !keysFollow && s.fits(ctx, to)) {
+			return to, nil
+		}
+		return to, s.requireEmpty(ctx, to.DB, ErrWouldEvict)
+	})
+	return old, warnings, err
+}
+
+// fits says whether the keys of a cache are known to fit a new size.
+func (s *Service) fits(ctx context.Context, to settings.Cache) bool {
+	return slices.ContainsFunc(s.List(ctx), func(c adminapi.Cache) bool {
+		return c.DB == kv.DBNumber(to.DB) && !c.Incomplete && c.Used <= to.Size
+	})
+}
+
+// Resize is Change for the size of a cache alone.
+func (s *Service) Resize(ctx context.Context, db uint8, size int64) (now settings.Cache, warnings []string, err error) {
+	warnings, err = s.change(ctx, db, func(before settings.Caches) (settings.Cache, error) {
+		old, isCache := s.learn(before).Find(db)
+		if !isCache {
+			return old, api.Refused("database %d is no cache: see `shardkv cache list`, or make it one with `shardkv cache set`", kv.DBNumber(db))
+		}
+		now = old
+		now.Size = size
+		return now, nil
+	})
+	return now, warnings, err
+}
+
+// decideFunc returns the new settings of one cache. It is called again if another change comes between.
+type decideFunc func(before settings.Caches) (settings.Cache, error)
+
+func (s *Service) change(ctx context.Context, id uint8, decide decideFunc) (warnings []string, err error) {
+	if err := versioncheck.Require("a cache", version.Caches, s.cfg.Version(), s.cfg.Peers.Table()); err != nil {
+		return nil, err
+	}
+	before, after, err := s.store(ctx, decide)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.awaitShards(ctx, s.learn(after).Num); err != nil {
+		return nil, err
+	}
+	old, wasCache := before.Find(id)
+	to, _ := after.Find(id)
+	db := kv.DBNumber(id)
+	switch {
+	case to.Size == 0 && !wasCache:
+		return []string{fmt.Sprintf("database %d was no cache: see `shardkv cache list`", db)}, nil
+	case to.Size == 0:
+		return nil, nil
+	case old.Volatile && !to.Volatile:
+		warnings = append(warnings, fmt.Sprintf("database %d now evicts keys without an expiry too: to keep them, repeat the command with --volatile; `shardkv cache resize` changes the size alone", db))
+	}
+	ctx, cancel := context.WithTimeout(ctx, api.ReadBudget)
+	defer cancel()
+	return append(warnings, diskWarnings(s.cfg.Status(ctx), s.List(ctx))...), nil
+}
+
+// store has the ctrler store a change. Even one that alters nothing gets a new number, so that an
+// earlier edit that is still on its way is ignored.
+func (s *Service) store(ctx context.Context, decide decideFunc) (before, after settings.Caches, err error) {
+	for {
+		before, err = s.edit(ctx, settings.CacheEdit{})
+		if err != nil {
+			return before, after, api.Unavailable("the ctrler has no leader that answers, nothing was changed: see `shardkv status`")
+		}
+		to, err := decide(before)
+		if err != nil {
+			return before, after, err
+		}
+		wanted := s.learn(before).With(to, time.Now().UnixMilli())
+		after, err = s.edit(ctx, settings.CacheEdit{From: before.Num, To: wanted})
+		if err != nil {
+			return before, after, api.InDoubt("the ctrler did not answer in time, the change may still be made: repeat the command")
+		}
+		if slices.Equal(after.List, wanted.List) {
+			return before, after, nil
+		}
+	}
+}
+
+// edit repeats an edit through an election of the ctrler.
+func (s *Service) edit(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
+	for {
+		call, cancel := context.WithTimeout(ctx, api.ChangeBudget)
+		stored, err := s.cfg.Peers.EditCaches(call, e)
+		cancel()
+		if err == nil || !wake.Sleep(ctx, retryPause) {
+			return stored, err
+		}
+	}
+}
+
+// requireEmpty returns the refusal if a database has keys. The marker of a restore does not count, since it is never evicted.
+func (s *Service) requireEmpty(ctx context.Context, db uint8, refusal error) error {
+	var cursor uint64
+	for {
+		next, keys, err := s.cfg.Router().ScanDB(ctx, db, "", cursor, 100)
+		switch {
+		case err != nil:
+			return api.Unavailable("cannot tell whether database %d is empty, nothing was changed: %v", kv.DBNumber(db), err)
+		case slices.ContainsFunc(keys, func(key []byte) bool { return !backup.IsMarker(db, key) }):
+			return refusal
+		case next == 0:
+			return nil
+		}
+		cursor = next
+	}
+}
+
+// awaitShards tells the nodes the settings until each shard has those with a number, or newer
+// ones. A shard keeps them through elections and moves, so one report of it is enough.
+func (s *Service) awaitShards(ctx context.Context, num uint64) error {
+	config, err := s.cfg.Peers.Newest(ctx) // A node that has just started knows none.
+	if err != nil {
+		return api.InDoubt("the change is stored, but the ctrler no longer answers: repeat the command")
+	}
+	pending := slices.Clone(config.Owners) // by shard: its owner, or 0
+	for {
+		for _, g := range s.survey(ctx, s.everyone()).groups {
+			for _, id := range g.Shards {
+				if g.Num >= num && id < len(pending) {
+					pending[id] = 0
+				}
+			}
+		}
+		first := slices.IndexFunc(pending, func(owner shard.GID) bool { return owner != 0 })
+		if first < 0 {
+			return nil
+		}
+		if !wake.Sleep(ctx, retryPause) {
+			return api.InDoubt("the change is stored, but group %d has not confirmed it and may still evict as before: see `shardkv status`, then repeat the command", pending[first])
+		}
+	}
+}
+
+// diskWarnings names the first host that lacks the room for its part of the caches.
+func diskWarnings(status api.Status, caches []adminapi.Cache) []string {
+	var growth float64
+	for _, c := range caches {
+		growth += diskFactor * float64(max(0, c.Size-c.Used))
+	}
+	for _, m := range status.Members {
+		var needed float64
+		for _, g := range status.Groups {
+			if slices.Contains(m.Groups, g.GID) {
+				needed += growth * float64(g.Shards) / float64(status.Cluster.Shards)
+			}
+		}
+		if m.DiskUsed+m.DiskFree > 0 && needed > float64(m.DiskFree) {
+			return []string{fmt.Sprintf("the disk of %s has %.1f GiB free, and full caches may take %.1f GiB more: "+
+				"lower the size with `shardkv cache resize` or add space, or writes to all databases will get -OOM", m.Node, float64(m.DiskFree)/(1<<30), needed/(1<<30))}
+		}
+	}
+	return nil
+}

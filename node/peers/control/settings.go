@@ -1,0 +1,79 @@
+package control
+
+import (
+	"context"
+
+	"shardkv/internal/settings"
+	"shardkv/internal/transport"
+	"shardkv/internal/wire"
+	"shardkv/node/peers/rpc"
+)
+
+// Configure has the ctrler change the settings, and returns them. It may be repeated.
+func (x *Service) Configure(ctx context.Context, c settings.Change) (settings.Settings, error) {
+	r, err := x.Calls.AtLeader(ctx, 0, transport.KindConfigure, wire.AppendString(rpc.NewRequest(0), c.Events), x.configureHere)
+	return rpc.Decode(r, err, settings.Read)
+}
+
+func (x *Service) configureHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	change := settings.ReadChange(r)
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	c, err := x.Calls.Ctrler()
+	if err != nil {
+		return nil, err
+	}
+	now, err := c.Configure(ctx, change)
+	return now.Append(nil), err
+}
+
+// EditUsers is ctrler.Replica.EditUsers at the leader. If known is current, it is not sent again.
+func (x *Service) EditUsers(ctx context.Context, known settings.Users, e settings.UserEdit) (users settings.Users, applied bool, err error) {
+	request := e.AppendBody(wire.AppendUvarints(rpc.NewRequest(0), known.ID))
+	r, err := x.Calls.AtLeader(ctx, 0, transport.KindUsers, request, x.editUsersHere)
+	users, err = rpc.Decode(r, err, func(r *wire.Reader) settings.Users {
+		applied = r.Bool()
+		if r.Len() == 0 {
+			return known
+		}
+		return settings.ReadUsers(r)
+	})
+	return users, applied, err
+}
+
+func (x *Service) editUsersHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	known, edit := r.Uvarint(), settings.ReadUserEdit(r)
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	c, err := x.Calls.Ctrler()
+	if err != nil {
+		return nil, err
+	}
+	users, applied, err := c.EditUsers(ctx, edit)
+	answer := wire.AppendBool(nil, applied)
+	if err == nil && users.ID != known {
+		answer = users.Append(answer)
+	}
+	return answer, err
+}
+
+// EditCaches is ctrler.Replica.EditCaches at the leader.
+func (x *Service) EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
+	r, err := x.Calls.AtLeader(ctx, 0, transport.KindEditCaches, e.AppendBody(rpc.NewRequest(0)), x.editCachesHere)
+	return rpc.Decode(r, err, settings.ReadCaches)
+}
+
+func (x *Service) editCachesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	edit := settings.ReadCacheEdit(r)
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	c, err := x.Calls.Ctrler()
+	if err != nil {
+		return nil, err
+	}
+	caches, err := c.EditCaches(ctx, edit)
+	return caches.Append(nil), err
+}

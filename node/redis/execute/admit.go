@@ -1,0 +1,256 @@
+//lint:file-ignore ST1005 Clients get these errors in the words of Redis.
+
+package execute
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
+	"shardkv/node/redis/clients"
+	"shardkv/node/redis/command"
+	"shardkv/node/redis/introspect"
+	"shardkv/node/redis/reply"
+)
+
+// Errors, as Redis 7 words them.
+var (
+	errNoAuth = errors.New("NOAUTH Authentication required.")
+	errHTTP   = errors.New("ERR this port speaks the Redis protocol, not HTTP")
+)
+
+// maxWord bounds the words of a command that are no data, such as a script. Messages have their own limit.
+const maxWord = 4 << 20
+
+// gate refuses what a client may not send, or the cluster's version does not have yet.
+type gate struct {
+	config *Config
+	client *clients.Client
+}
+
+// find returns the command or subcommand of a request. It leaves the arguments of a command
+// on data to parse, unless that is to be queued. With an error, cmd is nil if it is unknown.
+func (g gate) find(args [][]byte, inMulti bool) (cmd *command.Command, err error) {
+	cmd = command.Lookup(args[0])
+	switch {
+	case cmd == nil && crossProtocol(args[0]):
+		return nil, errHTTP
+	case g.client.Login.Load() == nil && (cmd == nil || !cmd.Flags.Has(kv.FlagNoAuth)):
+		return cmd, errNoAuth
+	case cmd != nil && !g.config.Node.Offers(g.client, cmd):
+		return nil, introspect.WrongPort(g.client, args[0])
+	case cmd == nil || cmd.Subs != nil || cmd.Subcommands != nil:
+		if text := command.Unsupported(args); text != "" {
+			return nil, errors.New(cmp.Or(g.config.Node.Disabled(args[0]), text))
+		}
+	}
+	if cmd == nil {
+		_, err := kv.Parse(args) // knows the words
+		return nil, err
+	}
+	g.client.Last.Store(&cmd.Name)
+	if cmd.OnData && !inMulti && !pushOnly(g.client) {
+		return cmd, nil
+	}
+	g.client.Touch()
+	for i, word := range args {
+		if i == 2 && cmd.Publishes() {
+			if err := g.config.Broker.CheckSize(word); err != nil {
+				return cmd, err
+			}
+		} else if len(word) > maxWord && !cmd.OnData && (!cmd.IsEval() || i == 1) {
+			return cmd, fmt.Errorf("ERR argument larger than %d bytes", maxWord)
+		}
+	}
+	target := cmd
+	if len(cmd.Subs) > 0 && len(args) > 1 {
+		if strings.EqualFold(string(args[1]), "help") && len(args) == 2 {
+			target = cmd.Help()
+		} else if target = cmd.Sub(args[1]); target == nil {
+			return nil, fmt.Errorf("ERR unknown subcommand '%.*s'. Try %s HELP.", reply.Quoted, args[1], strings.ToUpper(cmd.Name))
+		}
+		g.client.Last.Store(&target.FullName)
+	}
+	if fits := target.Takes(len(args)); !fits && target.FullName == "exec" {
+		return target, errExecArity
+	} else if !fits {
+		return target, errors.New("ERR wrong number of arguments for '" + target.FullName + "' command")
+	}
+	return target, cmp.Or(g.available(cmd), g.available(target), g.checkSubscribed(target))
+}
+
+// crossProtocol says that a browser was made to speak to this port.
+func crossProtocol(name []byte) bool {
+	return strings.EqualFold(string(name), "post") || strings.EqualFold(string(name), "host:")
+}
+
+// checkSubscribed refuses what a RESP2 subscriber may not send.
+func (g gate) checkSubscribed(cmd *command.Command) error {
+	if !pushOnly(g.client) || cmd.ChangesSubscriptions() || cmd.FullName == "ping" || cmd.FullName == "quit" || cmd.FullName == "reset" {
+		return nil
+	}
+	return errors.New("ERR Can't execute '" + cmd.FullName + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+}
+
+// parse reads a command on data, and checks the user's rights.
+func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, error) {
+	if err := cmd.CheckName(g.client.User(), args); err != nil && cmd.Takes(len(args)) {
+		return kv.Command{}, err
+	}
+	if err := g.available(cmd); err != nil {
+		return kv.Command{}, err
+	}
+	data, err := cmd.Parse(args)
+	if err != nil {
+		return data, cmp.Or(cmd.CheckMalformed(g.client.User(), args), err)
+	}
+	if err := g.checkNewOption(data); err != nil {
+		return data, err
+	}
+	if need := data.Version(); need > cmd.Version {
+		if data.PassesRow() && g.config.ClusterVersion() < need {
+			return data, g.tooOld(&kv.Refusal{Text: kv.TextValueSize})
+		}
+		if err := g.require("the empty key", need); err != nil {
+			return data, err
+		}
+	}
+	if g.config.ClusterVersion() < version.Transactions && data.Oversized() != "" { // only a transaction could execute it
+		return data, g.tooOld(&kv.Refusal{Text: data.Oversized()})
+	}
+	if data.DB = db; data.Has(kv.FlagWrite) {
+		data.Origin = g.client.Tracker.Load().Origin()
+	}
+	data.NoTouch = g.noTouch() && cmd.FullName != "touch"
+	if g.config.Redirect {
+		if err := checkOneDatabase(data); err != nil {
+			return data, err
+		}
+	}
+	user := g.client.User()
+	return data, cmp.Or(user.Check(data), user.CheckSortPatterns(data))
+}
+
+// parseInTx is parse for a command of a transaction or a script.
+func (g gate) parseInTx(db uint8, cmd *command.Command, args [][]byte) (kv.Command, error) {
+	data, err := g.parse(db, cmd, args)
+	return data, cmp.Or(err, data.CheckTxKeys())
+}
+
+// noTouch says whether CLIENT NO-TOUCH is in effect.
+func (g gate) noTouch() bool {
+	return g.client.NoTouch.Load() && g.config.ClusterVersion() >= version.NoTouch
+}
+
+// checkNewOption refuses an option that needs a later cluster version. Like any bad option, it does not abort a MULTI.
+func (g gate) checkNewOption(cmd kv.Command) error {
+	option := cmd.NewOption()
+	if option.Name == "" || option.Name == kv.NoValues || g.config.ClusterVersion() >= option.Since {
+		return nil
+	}
+	err := g.require(strings.ToUpper(cmd.Name())+" with "+option.Name, option.Since)
+	if err == nil || errors.Is(err, errNotJoined) {
+		return err
+	}
+	return &kv.Refusal{Text: err.Error()}
+}
+
+// checkOneDatabase refuses what leaves database 0, the only one of Redis Cluster.
+func checkOneDatabase(cmd kv.Command) error {
+	switch name := cmd.Name(); {
+	case name == "move":
+		return errors.New("ERR MOVE is not allowed in cluster mode")
+	case name == "copy" && len(cmd.AllKeys()) > len(cmd.Keys()):
+		return errors.New("ERR Copying to another database is not allowed in cluster mode")
+	}
+	return nil
+}
+
+// admit returns a queued command on data, and the keys that any queued command names, or
+// the error that aborts its transaction. As in Redis, a bad option is no such error: it is that
+// command's reply, and the command has no keys.
+func (g gate) admit(db uint8, cmd *command.Command, args [][]byte) (data kv.Command, keys []kv.Key, err error) {
+	if cmd.ChangesSubscriptions() || cmd.FullName == "client|reply" || cmd.FullName == "monitor" { // its replies would not fit EXEC's reply
+		return data, nil, errors.New("ERR Command not allowed inside a transaction")
+	} else if cmd.FullName == "client|tracking" { // it would run after the reads behind it
+		return data, nil, errors.New("ERR Command not allowed inside a transaction: send CLIENT TRACKING before MULTI")
+	}
+	if !cmd.OnData {
+		if err := cmd.Authorize(g.client.User(), args); err != nil || !cmd.IsEval() {
+			return data, nil, err
+		}
+		return data, declaredKeys(db, args), nil
+	}
+	data, err = g.parseInTx(db, cmd, args)
+	if err == nil {
+		return data, data.AllKeys(), nil
+	}
+	_, fits := cmd.CheckSubcommand(args)
+	if _, malformed := errors.AsType[*kv.Refusal](err); malformed && fits && !isLimit(err) {
+		return data, nil, nil
+	}
+	return data, nil, err
+}
+
+func declaredKeys(db uint8, args [][]byte) (keys []kv.Key) {
+	declared, _ := command.EvalKeys(args)
+	for _, name := range declared {
+		if len(name) <= kv.MaxKey { // A longer one names no key, but the script may use it as data.
+			keys = append(keys, kv.Key{DB: db, Name: string(name)})
+		}
+	}
+	return keys
+}
+
+// selectDB returns the database after a SELECT, and its reply.
+func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
+	n, ok := kv.ParseInt(args[1])
+	switch {
+	case !ok:
+		return db, reply.NotInt
+	case n != int64(int32(n)):
+		return db, reply.Errorf("ERR value is out of range, value must between %d and %d", math.MinInt32, math.MaxInt32)
+	case n != 0 && g.config.Redirect:
+		return db, kv.ErrorReply("ERR SELECT is not allowed in cluster mode")
+	case n < 0 || n >= kv.Databases:
+		return db, kv.ErrorReply("ERR DB index is out of range")
+	case n >= kv.LowDatabases:
+		if err := g.require("a database above 15", version.HighDatabases); err != nil {
+			return db, reply.Error(err)
+		}
+	case n != 0:
+		if err := g.require("a database other than 0", version.Databases); err != nil {
+			return db, reply.Error(err)
+		}
+	}
+	return kv.DBOf(int(n)), reply.OK
+}
+
+func (g gate) available(cmd *command.Command) error {
+	if cmd.Version <= g.config.ClusterVersion() {
+		return nil
+	}
+	return g.require(strings.ToUpper(strings.Replace(cmd.FullName, "|", " ", 1)), cmd.Version)
+}
+
+var errNotJoined = kv.NewError(kv.Unavailable, "TRYAGAIN this node has not joined its cluster yet: see shardkv status")
+
+// tooOld returns a refusal that rests on the cluster version, unless that is not known.
+// A new or wiped node is at version 1 until it has met its cluster.
+func (g gate) tooOld(refusal error) error {
+	if !g.config.hasJoined() {
+		return errNotJoined
+	}
+	return refusal
+}
+
+func (g gate) require(what string, need version.Cluster) error {
+	if err := version.Require(what, need, g.config.ClusterVersion()); err != nil {
+		return g.tooOld(fmt.Errorf("ERR %w", err))
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package execute
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
+	"shardkv/node/access/acl"
+	"shardkv/node/messaging/blocking"
+	"shardkv/node/messaging/notify"
+	"shardkv/node/messaging/pubsub"
+	"shardkv/node/optional"
+	"shardkv/node/redis/clients"
+	"shardkv/node/redis/forward"
+	"shardkv/node/redis/introspect"
+	"shardkv/node/redis/tracking"
+	"shardkv/node/router/coordinator"
+	"shardkv/node/router/walkscope"
+	"shardkv/node/script"
+	"shardkv/node/script/function"
+)
+
+// Config is what the connections of a port share. The fields are those of redis.Config.
+type Config struct {
+	Backend func() Backend // is called at a connection's first command on data
+	Scan    func(ctx context.Context, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
+	DBSize  func(ctx context.Context) (int64, error)
+	Leader  walkscope.Leader // nil unless each master answers only for its own keys
+
+	Followers func(ctx context.Context, want int) int
+
+	Node    *introspect.Node
+	Clients *clients.Registry
+	Closing *atomic.Bool // no further batch is read
+
+	Redirect       bool
+	ClusterVersion func() version.Cluster
+	Joined         func() bool            // optional
+	Families       func() *shard.Families // optional
+	Keys           func() shard.Map       // has no shards until the node knows them
+	OnceWindow     time.Duration
+	Standby        func() bool // optional
+	Users          *acl.Table
+	Waiters        *blocking.Waiters // optional
+	Broker         *pubsub.Broker
+	Tracking       *tracking.Table
+	Notifications  *notify.Service // optional
+	Scripts        *script.Cache
+	Functions      function.Cache
+	ScriptTimeout  time.Duration
+	Log            *slog.Logger
+
+	Outdated func(ctx context.Context, established time.Time) bool // optional
+
+	advisor forward.Advisor
+	outbox  *forward.Outbox // nil without StartForwarding
+}
+
+// Backend executes the commands on data of one connection; see redis.Conn and router.Conn.
+type Backend interface {
+	Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply
+	Close()
+	coordinator.Session
+	coordinator.WideSession
+	coordinator.Forwarder
+	optional.Keyspace
+	optional.KeyMatcher
+	optional.DatabaseLister
+	optional.Abandoner
+}
+
+// Options says how a pipeline wants to be executed.
+type Options struct {
+	Redirect bool // answer "MOVED <slot> <host:port>" for keys led elsewhere instead of forwarding
+	ReadOnly bool // READONLY was sent: a replica on this node answers reads within its bound, also where Redirect would send them on
+}
+
+// ScanOptions says what one step of SCAN should return.
+type ScanOptions struct {
+	Count int // keys wanted, at least 1, at most MaxScanCount
+
+	// Both are zero at cluster version 1.
+	DB   uint8
+	Type string // in lower case; "" = all
+
+	// The Backend may ignore these, since the server matches the keys again.
+	Pattern string // "" = all
+	Search  int    // keys that may be looked at to find Count that match; 0 = Count
+}
+
+// families returns the cluster's key families as far as they are known.
+func (config *Config) families() *shard.Families {
+	if config.Families == nil {
+		return nil
+	}
+	return config.Families()
+}
+
+// hasJoined says whether ClusterVersion is that of the cluster, and not the 1 of a new or wiped node.
+func (config *Config) hasJoined() bool { return config.Joined == nil || config.Joined() }

@@ -1,0 +1,56 @@
+package coordinator
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/txn"
+	"shardkv/node/router/deadline"
+)
+
+// slowCommits is a group whose commits take 300 ms, and are in doubt if their time ends first.
+type slowCommits struct {
+	*oneGroup
+	ctx context.Context
+}
+
+func (g slowCommits) Send(steps []txn.Step) []error {
+	select {
+	case <-time.After(300 * time.Millisecond):
+		return g.oneGroup.Send(steps)
+	case <-g.ctx.Done():
+		return []error{txn.ErrInDoubt}
+	}
+}
+
+func TestLongQueueLeavesNoCommitInDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newOneGroup()
+		c := New(1, func(ctx context.Context) txn.Cluster { return slowCommits{g, ctx} }, nil)
+		defer c.Close()
+		var clients sync.WaitGroup
+		var refused, inDoubt atomic.Int64
+		for range 25 * batchJobs {
+			clients.Go(func() {
+				ctx := deadline.WithTimeout(t.Context(), 5*time.Second)
+				defer ctx.Stop()
+				_, err := c.Run(ctx, Request{Keys: []kv.Key{{Name: "hot"}}, Body: body("incr")})
+				if err != nil && strings.HasPrefix(err.Error(), "TRYAGAIN") {
+					refused.Add(1)
+				} else if err != nil {
+					inDoubt.Add(1)
+				}
+			})
+		}
+		clients.Wait()
+		if refused.Load() == 0 || inDoubt.Load() > 0 {
+			t.Errorf("%d transactions were refused, and %d are in doubt", refused.Load(), inDoubt.Load())
+		}
+	})
+}

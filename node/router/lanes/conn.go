@@ -1,0 +1,269 @@
+package lanes
+
+import (
+	"slices"
+	"time"
+
+	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/node/local/budget"
+	"shardkv/node/router/deadline"
+	"shardkv/node/router/delivery"
+	"shardkv/node/router/reads"
+	"shardkv/node/router/segment"
+)
+
+// Options says how a round is executed.
+type Options struct {
+	Redirect bool // Config.Redirect may answer its commands
+	ReadOnly bool // this node's replicas answer reads; see reads.Config.MaxStaleness
+	Admitted bool // its commands stem from an admitted request, so they are neither redirected nor wait for memory
+	Async    bool // the caller sends nothing itself, and so notices the end of its context at once
+}
+
+// Conn runs the rounds of one client connection. It is used by one goroutine at a time.
+type Conn struct {
+	set      *Set
+	deadline *deadline.Deadline
+	fences   Fences
+	turn     func() error
+	lane     int           // for when none is idle
+	pinned   *queue        // takes all writes, of a Conn that only fences
+	writes   *budget.Lease // of the present round
+	floor    time.Time     // this connection's writes were all acknowledged by then
+}
+
+// Fences says which commands must wait for earlier writes. Whoever ends a wait pokes the Notify of
+// the connection's deadline.
+type Fences struct {
+	// Unfenced says whether a write of the connection may yet reach a shard.
+	Unfenced func(shard.ID) bool
+	// Abandoned says whether the write of a client that has left could land behind a write to a shard.
+	Abandoned func(shard.ID, *kv.Command) bool
+}
+
+// Conn returns a Conn whose rounds end at d. Once a round has its memory, it calls turn, which
+// waits until the round may begin or refuses it.
+func (set *Set) Conn(d *deadline.Deadline, fences Fences, turn func() error) *Conn {
+	lane := int(set.next.Add(1)) % set.cfg.Lanes
+	return &Conn{set: set, deadline: d, fences: fences, turn: turn, lane: lane, writes: set.cfg.Pending.Lease(nil)}
+}
+
+// Wrote notes a write that went another way, which stale reads must show too.
+func (c *Conn) Wrote() { c.floor = time.Now() }
+
+// Run executes a round: cmds[i] on shards[i], those of one shard in their order, and different
+// shards side by side. It fills in every reply by the deadline, and returns the batches in doubt.
+func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) []Doubt {
+	return c.complete(c.begin(cmds, shards, opt), replies, opt.Async)
+}
+
+// complete executes the segments of a round, and ends it.
+func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts []Doubt) {
+	finished := len(r.segs) == 0 || c.await(r, async)
+	if !finished {
+		doubts = c.expire(r)
+	} else if c.writes.Held() > budget.WriteAllowance {
+		c.set.plainOutbox(c.set.dispatcher.Serving(r.lastWrite)).written.Add(1)
+		c.set.written.Add(1)
+	}
+	c.end(r, replies)
+	if finished {
+		r.recycle() // else a batch may still hold some of it
+	}
+	return doubts
+}
+
+func (c *Conn) newRound(cmds []kv.Command) *roundState {
+	r := c.newReadRound()
+	r.class = c.set.classOf(cmds)
+	return r
+}
+
+func (c *Conn) newReadRound() *roundState {
+	r := roundStates.Get().(*roundState)
+	r.call.Notify = c.deadline.Notify()
+	r.call.Until = c.deadline.At()
+	r.call.Caller = c.deadline.Caller()
+	r.call.Replies = budget.From(c.deadline.Caller())
+	return r
+}
+
+// begin makes the segments of a round.
+func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
+	r := c.newRound(cmds)
+	overload := c.admitWrites(r, cmds, shards, opt)
+	var refusal error
+	if overload == nil {
+		refusal = c.awaitTurn(r)
+	}
+	r.allocate(len(cmds))
+	if refusal != nil {
+		r.refuse(refusal)
+		return r
+	}
+	for i := range cmds {
+		o := &r.ops[i]
+		o.Cmd = cmds[i]
+		if overload != nil && o.Cmd.IsWrite() {
+			o.Reply = kv.ErrorOf(overload).Reply()
+			continue
+		}
+		if opt.Redirect && !opt.Admitted {
+			if moved, ok := c.set.cfg.Redirect(o.Cmd, shards[i], opt.ReadOnly); ok {
+				o.Reply = moved
+				continue
+			}
+		}
+		hot := c.set.cfg.Record(o.Cmd, shards[i])
+		r.link(o, shards[i], len(cmds) == 1, segment.ReadState{ReadOnly: opt.ReadOnly, Hot: hot})
+	}
+	return r
+}
+
+// awaitTurn comes after the wait for memory, which may be far longer. So the memory for writes
+// also bounds the queue for turns, and a small write does not wait behind all large ones.
+func (c *Conn) awaitTurn(r *roundState) error {
+	err := c.turn()
+	r.call.Until = c.deadline.At()
+	return err
+}
+
+// await submits the segments in their turn until all are finished; false if
+// the time is up before.
+func (c *Conn) await(r *roundState, async bool) bool {
+	left := 1
+	for !c.deadline.Expired() {
+		c.submit(r)
+		inline := c.send(r, async)
+		c.readLarge(r)
+		r.ready, left = r.call.Take(r.ready[:0])
+		if left == 0 {
+			return true
+		}
+		if inline || len(r.ready) > 0 {
+			continue
+		}
+		<-c.deadline.Notify()
+		r.ready, left = r.call.Take(r.ready[:0])
+		if left == 0 {
+			return true
+		}
+	}
+	_, left = r.call.Take(nil)
+	return left == 0
+}
+
+// submit puts the segments whose turn has come into their outboxes.
+func (c *Conn) submit(r *roundState) {
+	r.targets = r.targets[:0]
+	r.inWave = false
+	r.ready, r.held = append(r.ready, r.held...), nil
+	now := time.Now()
+	for _, s := range r.ready {
+		if c.mustWait(s) != nil {
+			r.held = append(r.held, s)
+			continue
+		}
+		if s.Locked.Load() {
+			s.RefuseRest(lockedReply)
+			continue
+		}
+		s.Submitted = true
+		s.QueuedAt = now
+		if s.Write {
+			r.addWrites(c.chooseQueue(s, r.class).submit(s))
+			continue
+		}
+		switch route, q := c.set.reads.Submit(s); route {
+		case reads.Alone:
+			r.large = append(r.large, s)
+		case reads.Unconfirmed:
+			r.stale = append(r.stale, s)
+		default:
+			r.addReads(q)
+		}
+	}
+	for _, s := range c.set.reads.ReadStale(r.stale, c.floor) {
+		r.addReads(c.set.reads.Reroute(s))
+	}
+	r.stale = r.stale[:0]
+}
+
+// mustWait returns why a segment may not be submitted yet, or nil.
+func (c *Conn) mustWait(s *segment.Segment) error {
+	switch {
+	case c.pinned != nil: // A fence waits for no other.
+		return nil
+	case c.fences.Unfenced(s.Shard):
+		return ErrUnfenced
+	case s.Write && slices.ContainsFunc(s.Ops, func(o *segment.Op) bool { return c.fences.Abandoned(s.Shard, &o.Cmd) }):
+		return ErrBehindAbandoned
+	}
+	return nil
+}
+
+// send has the round's targets sent, and says whether this goroutine did that itself (see segment.Sender).
+// It does if there is only one target, and most of its time is left. The message ends with this
+// client's deadline, which must be late enough for the other clients' commands in it.
+func (c *Conn) send(r *roundState, async bool) (inline bool) {
+	if r.inWave {
+		c.set.reads.Enter(&r.client)
+	}
+	if len(r.targets) == 1 && !async && time.Until(r.call.Until) >= c.set.cfg.Timeout*3/4 {
+		if !r.targets[0].Claim() {
+			return false
+		}
+		r.targets[0].SendOnce(segment.Sender{Until: c.deadline.SharedAt()})
+		return true
+	}
+	r.kick()
+	return false
+}
+
+// expire answers everything that has no outcome.
+func (c *Conn) expire(r *roundState) (doubts []Doubt) {
+	for i := range r.segs {
+		s := &r.segs[i]
+		switch {
+		case !s.Submitted:
+			c.refuseAll(s, doubts)
+		case s.Write:
+			q := c.chosenQueue(s, r.class)
+			if unknown := q.abandon(s); unknown {
+				doubts = append(doubts, Doubt{q})
+			}
+		default:
+			s.Expire(c.set.dispatcher.Explain)
+		}
+	}
+	return doubts
+}
+
+// refuseAll answers commands whose turn did not come.
+func (c *Conn) refuseAll(s *segment.Segment, doubts []Doubt) {
+	reply := delivery.Reason{}.Reply()
+	if err := c.mustWait(s); err != nil {
+		reply = kv.ErrorOf(err).Reply()
+	} else if slices.ContainsFunc(doubts, func(d Doubt) bool { return d.Shard() == s.Shard }) {
+		reply = kv.ErrorOf(ErrUnfenced).Reply()
+	}
+	for _, o := range s.Ops {
+		o.Reply = reply
+	}
+}
+
+// end gives each command of a round its reply, also if its segments are not finished.
+func (c *Conn) end(r *roundState, replies []kv.Reply) {
+	r.client.Leave()
+	c.writes.Release()
+	c.leaveWindows(r)
+	r.call.Replies.Shrink(r.spare)
+	r.spare = 0
+	for i := range replies {
+		replies[i] = r.ops[i].Reply
+	}
+	if r.wrote {
+		c.Wrote()
+	}
+}
