@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/tidwall/redcon"
-
 	"shardkv/internal/kv"
 )
 
@@ -104,19 +102,16 @@ func appendText[S string | []byte](w *Writer, kind byte, s S) {
 }
 
 // Int writes an integer.
-func (w *Writer) Int(n int64) {
-	w.room(lineRoom)
-	w.buf = redcon.AppendInt(w.buf, n)
-}
+func (w *Writer) Int(n int64) { w.number(':', n) }
 
 // Bulk writes a bulk string. A large one goes to the sink without a copy.
 func (w *Writer) Bulk(p []byte) {
-	w.room(lineRoom)
-	if len(w.buf)+len(p)+lineRoom <= FlushBytes {
-		w.buf = redcon.AppendBulk(w.buf, p)
+	w.header('$', len(p))
+	if len(w.buf)+len(p)+len("\r\n") <= FlushBytes {
+		w.buf = append(w.buf, p...)
+		w.buf = append(w.buf, '\r', '\n')
 		return
 	}
-	w.header('$', len(p))
 	w.payload(p)
 }
 
@@ -167,14 +162,11 @@ func (w *Writer) Null() {
 		w.buf = append(w.buf, "_\r\n"...)
 		return
 	}
-	w.buf = redcon.AppendNull(w.buf)
+	w.buf = append(w.buf, "$-1\r\n"...)
 }
 
 // Array begins an array of n elements.
-func (w *Writer) Array(n int) {
-	w.room(lineRoom)
-	w.buf = redcon.AppendArray(w.buf, n)
-}
+func (w *Writer) Array(n int) { w.header('*', n) }
 
 // NullArray writes null where an array was asked for.
 func (w *Writer) NullArray() {
@@ -213,10 +205,12 @@ func (w *Writer) Push(n int) {
 }
 
 // header writes a type byte and a number.
-func (w *Writer) header(kind byte, n int) {
+func (w *Writer) header(kind byte, n int) { w.number(kind, int64(n)) }
+
+func (w *Writer) number(kind byte, n int64) {
 	w.room(lineRoom)
 	w.buf = append(w.buf, kind)
-	w.buf = strconv.AppendInt(w.buf, int64(n), 10)
+	w.buf = strconv.AppendInt(w.buf, n, 10)
 	w.buf = append(w.buf, '\r', '\n')
 }
 
