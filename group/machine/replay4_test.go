@@ -43,7 +43,7 @@ func (r *replay) startWithShards(patterns []string) string {
 	config.Groups = oneShardConfig(1, 1).Groups
 	copy(config.Owners, []shard.GID{1, 1, 1, 2})
 	r.machine = machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(4)})
-	r.rows = new(treeRows)
+	r.rows = newTreeRows()
 	r.apply(machine.EncodeConfigs(r.clock, config))
 	return r.do("finalize")
 }

@@ -97,7 +97,7 @@ type replay struct {
 }
 
 func newReplay(t *testing.T, v version.Cluster) *replay {
-	r := &replay{machine: oneShard(1).machine, rows: new(treeRows), t: t, sum: sha256.New(), random: rand.NewPCG(3, 3), clock: 1000}
+	r := &replay{machine: oneShard(1).machine, rows: newTreeRows(), t: t, sum: sha256.New(), random: rand.NewPCG(3, 3), clock: 1000}
 	r.apply(machine.EncodeConfigs(r.clock, oneShardConfig(1, 1)))
 	r.apply(machine.EncodeUpgrade(r.clock, v))
 	return r
@@ -274,7 +274,7 @@ func (r *replay) applyBatches(batches ...machine.Batch) string {
 func (r *replay) handOver() (outcome string) {
 	donor, config := *r, machine.EncodeConfigs(r.clock, oneShardConfig(1, 1), oneShardConfig(2, 2))
 	donor.apply(config)
-	r.machine, r.rows = oneShard(2).machine, new(treeRows)
+	r.machine, r.rows = oneShard(2).machine, newTreeRows()
 	r.do("finalize")
 	r.apply(config)
 	for r.machine.Publish().Shard(0).Status == migrate.Pulling {

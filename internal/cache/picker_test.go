@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tidwall/btree/v2"
+	"github.com/google/btree"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -19,27 +19,37 @@ const modelShards = 8
 type model struct {
 	usage   Usage
 	memory  int64
-	shards  [modelShards]btree.Map[uint64, string]
+	shards  [modelShards]*btree.BTreeG[hashedKey]
 	recency [modelShards]Recency
 	now     int64
 	picker  Picker
 }
 
+type hashedKey struct {
+	hash uint64
+	key  string
+}
+
 func newModel(keys int64) *model {
-	return &model{usage: Usage{Allowance: keys, Exact: true}, memory: 1 << 30}
+	m := &model{usage: Usage{Allowance: keys, Exact: true}, memory: 1 << 30}
+	for s := range m.shards {
+		m.shards[s] = btree.NewG(16, func(a, b hashedKey) bool { return a.hash < b.hash })
+	}
+	return m
 }
 
 // keyspace shows the keys that begin with "ttl" as expiring, and those with "busy" as busy.
 func (m *model) keyspace() Keyspace {
 	walk := func(s shard.ID, position uint64, limit int, fn func([]byte, kv.Value)) (next uint64, done bool) {
-		for hash, key := range m.shards[s].Ascend(position) {
+		m.shards[s].AscendGreaterOrEqual(hashedKey{hash: position}, func(k hashedKey) bool {
 			if limit == 0 {
-				next = hash
-				break
+				next = k.hash
+				return false
 			}
 			limit--
-			fn([]byte(key), kv.Value{ExpireAt: int64(strings.Count(key, "ttl"))})
-		}
+			fn([]byte(k.key), kv.Value{ExpireAt: int64(strings.Count(k.key, "ttl"))})
+			return true
+		})
 		return next, next == 0
 	}
 	busy := func(key []byte) bool { return strings.HasPrefix(string(key), "busy") }
@@ -58,7 +68,7 @@ func (m *model) store(key string) (hit bool) {
 	m.recency[s].Recount(int64(m.shards[s].Len()))
 	m.recency[s].Fit(float64(m.memory) / float64(m.usage.Allowance*BytesPerKey))
 	m.recency[s].Touch(hash, m.now)
-	if _, hit = m.shards[s].Set(hash, key); !hit {
+	if _, hit = m.shards[s].ReplaceOrInsert(hashedKey{hash, key}); !hit {
 		m.usage.Keys++
 		m.usage.Bytes++
 	}
@@ -70,7 +80,7 @@ func (m *model) use(key string) (hit bool) {
 	for m.usage.Over() {
 		victims := m.picker.Pick(m.keyspace()).Victims
 		for _, v := range victims[:min(len(victims), int(m.usage.Surplus()))] {
-			m.shards[shard.Of(v.Key, modelShards)].Delete(kv.Hash48(v.Key))
+			m.shards[shard.Of(v.Key, modelShards)].Delete(hashedKey{hash: kv.Hash48(v.Key)})
 			m.usage.Keys--
 			m.usage.Bytes--
 		}

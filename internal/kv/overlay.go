@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/tidwall/btree/v2"
+	"github.com/google/btree"
 )
 
 // unstoredID is the ID of a collection that exists in an Overlay only.
@@ -103,16 +103,19 @@ func (o *Overlay) Now(db uint8, key []byte) int64 {
 	return 0
 }
 
+// treeDegree gives the nodes of a B-tree 15 to 31 items.
+const treeDegree = 16
+
 // pending is a key with changes on top of a View.
 type pending struct {
 	Value
 	db      uint8
 	Key     []byte
 	deleted bool
-	stored  Value                  // has the ID and Revision in the View; ID 0 = none of its elements count
-	source  *Source                // in the place of stored
-	changes *btree.Table[*Element] // pointers, since even a tree of one change has room for 63
-	changed int                    // bytes in changes
+	stored  Value                   // has the ID and Revision in the View; ID 0 = none of its elements count
+	source  *Source                 // in the place of stored
+	changes *btree.BTreeG[*Element] // nil until the first change
+	changed int                     // bytes in changes
 	events  []Event
 	origin  uint64
 }
@@ -126,15 +129,15 @@ func (p *pending) DropElements() { p.stored, p.source, p.changes, p.changed = Va
 
 func (p *pending) change(e Element) {
 	if p.changes == nil {
-		bySub := func(a, b *Element) int { return bytes.Compare(a.Sub, b.Sub) }
-		p.changes = btree.NewTableOptions(btree.TableOptions[*Element]{Compare: bySub})
+		bySub := func(a, b *Element) bool { return bytes.Compare(a.Sub, b.Sub) < 0 }
+		p.changes = btree.NewWithFreeListG(treeDegree, bySub, btree.NewFreeListG[*Element](0))
 	}
 	var old *Element
 	var had bool
 	if e.Delete && p.stored.ID == 0 && p.source == nil {
 		old, had = p.changes.Delete(&e)
 	} else {
-		old, had = p.changes.Set(&e)
+		old, had = p.changes.ReplaceOrInsert(&e)
 		p.changed += e.size()
 	}
 	if had {
@@ -154,16 +157,17 @@ func (p *pending) write() Write {
 	}
 	if p.changes != nil {
 		w.Elements = make([]Element, 0, p.changes.Len())
-		for e := range p.changes.All() {
+		p.changes.Ascend(func(e *Element) bool {
 			w.Elements = append(w.Elements, *e)
-		}
+			return true
+		})
 	}
 	return w
 }
 
 func (p *pending) element(base View, sub []byte) ([]byte, bool) {
 	if p.changes != nil {
-		if e, ok := p.changes.Lookup(&Element{Sub: sub}); ok {
+		if e, ok := p.changes.Get(&Element{Sub: sub}); ok {
 			return e.Value, !e.Delete
 		}
 	}
@@ -204,14 +208,21 @@ func (p *pending) elements(base View, r Range, fn func(sub, value []byte) bool) 
 // first returns the change that a scan meets first; its Sub is nil if there is none.
 func (p *pending) first(r Range) Element {
 	var found *Element
+	take := func(e *Element) bool {
+		if r.Reverse && len(r.To) > 0 && bytes.Equal(e.Sub, r.To) {
+			return true // a descent includes its pivot
+		}
+		found = e
+		return false
+	}
 	switch {
 	case p.changes == nil:
 	case !r.Reverse:
-		found, _ = p.changes.Seek(&Element{Sub: r.From})
+		p.changes.AscendGreaterOrEqual(&Element{Sub: r.From}, take)
 	case len(r.To) == 0:
-		found, _ = p.changes.Back()
+		p.changes.Descend(take)
 	default:
-		found, _ = p.changes.SeekPrev(&Element{Sub: r.To})
+		p.changes.DescendLessOrEqual(&Element{Sub: r.To}, take)
 	}
 	if found == nil || !r.Contains(found.Sub) {
 		return Element{}

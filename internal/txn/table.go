@@ -7,17 +7,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree/v2"
+	"github.com/google/btree"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
 
+// treeDegree is small, because each change after a snapshot copies the nodes on its path.
+const treeDegree = 8
+
 // Table indexes the records of a group and the locks of its intents. The zero value
 // is empty. It is derived from rows.
 type Table struct {
-	records *btree.Table[*Record] // nil while empty
-	locks   *btree.Table[lock]
+	records *btree.BTreeG[*Record] // nil while empty
+	locks   *btree.BTreeG[lock]
 	wide    []*Record // the intents over several shards; snapshots share the slice
 }
 
@@ -68,15 +71,15 @@ func (t *Table) Add(rec *Record) {
 		rec = rec.locksOnly()
 	}
 	if t.Empty() {
-		t.records = btree.NewTableOptions(btree.TableOptions[*Record]{Compare: compareRecords})
-		t.locks = btree.NewTableOptions(btree.TableOptions[lock]{Compare: compareLocks})
+		t.records = btree.NewG(treeDegree, func(a, b *Record) bool { return compareRecords(a, b) < 0 })
+		t.locks = btree.NewG(treeDegree, func(a, b lock) bool { return compareLocks(a, b) < 0 })
 	}
-	t.records.Set(rec)
+	t.records.ReplaceOrInsert(rec)
 	if rec.Wide() {
 		t.wide = append(slices.Clip(t.wide), rec)
 	}
 	for i := range rec.Ops {
-		t.locks.Set(lock{rec.Ops[i].Key, rec, i})
+		t.locks.ReplaceOrInsert(lock{rec.Ops[i].Key, rec, i})
 	}
 }
 
@@ -103,7 +106,8 @@ func (t *Table) Get(s shard.ID, id ID) *Record {
 			return rec
 		}
 	}
-	return t.records.Get(&Record{Step: Step{Shard: s, ID: id}})
+	rec, _ := t.records.Get(&Record{Step: Step{Shard: s, ID: id}})
+	return rec
 }
 
 // FirstPart returns the first part that a shard still has of a transaction, or nil.
@@ -111,8 +115,12 @@ func (t *Table) FirstPart(s shard.ID, id ID) *Record {
 	if t.Empty() {
 		return nil
 	}
-	rec, ok := t.records.Seek(&Record{Step: Step{Shard: s, ID: id, Part: 1}})
-	if !ok || rec.Shard != s || rec.ID != id {
+	var rec *Record
+	t.records.AscendGreaterOrEqual(&Record{Step: Step{Shard: s, ID: id, Part: 1}}, func(next *Record) bool {
+		rec = next
+		return false
+	})
+	if rec == nil || rec.Shard != s || rec.ID != id {
 		return nil
 	}
 	return rec
@@ -122,8 +130,12 @@ func (t *Table) lastPart(s shard.ID, id ID) *Record {
 	if t.Empty() {
 		return nil
 	}
-	rec, ok := t.records.SeekPrev(&Record{Step: Step{Shard: s, ID: id, Part: math.MaxInt}})
-	if !ok || rec.Shard != s || rec.ID != id || rec.Part == 0 {
+	var rec *Record
+	t.records.DescendLessOrEqual(&Record{Step: Step{Shard: s, ID: id, Part: math.MaxInt}}, func(last *Record) bool {
+		rec = last
+		return false
+	})
+	if rec == nil || rec.Shard != s || rec.ID != id || rec.Part == 0 {
 		return nil
 	}
 	return rec
@@ -242,11 +254,9 @@ func (t *Table) Holders(key kv.Key) iter.Seq2[*Record, int] {
 		if t.Empty() {
 			return
 		}
-		for l := range t.locks.Ascend(lock{key: key}) {
-			if l.key != key || !yield(l.rec, l.op) {
-				return
-			}
-		}
+		t.locks.AscendGreaterOrEqual(lock{key: key}, func(l lock) bool {
+			return l.key == key && yield(l.rec, l.op)
+		})
 	}
 }
 
@@ -271,12 +281,13 @@ func (t *Table) between(first, last shard.ID) (list []*Record) {
 	if t.Empty() {
 		return nil
 	}
-	for rec := range t.records.Ascend(&Record{Step: Step{Shard: first}}) {
+	t.records.AscendGreaterOrEqual(&Record{Step: Step{Shard: first}}, func(rec *Record) bool {
 		if rec.Shard > last {
-			break
+			return false
 		}
 		list = append(list, rec)
-	}
+		return true
+	})
 	return list
 }
 

@@ -3,7 +3,7 @@ package memtable
 import (
 	"sync"
 
-	"github.com/tidwall/btree/v2"
+	"github.com/google/btree"
 )
 
 const (
@@ -16,7 +16,7 @@ const (
 // It is safe for concurrent use, and its zero value is empty.
 type Gaps struct {
 	mu    sync.RWMutex
-	byLo  btree.Map[string, gap] // they do not overlap
+	byLo  *btree.BTreeG[gap] // they do not overlap; nil until the first Add
 	bytes int
 }
 
@@ -59,6 +59,9 @@ func (gs *Gaps) Add(b Bounds, index uint64, active *Table, limit int) {
 	}
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
+	if gs.byLo == nil {
+		gs.byLo = btree.NewG(treeDegree, func(a, b gap) bool { return a.lo < b.lo })
+	}
 	gs.cut(b.Lo, b.Hi)
 	gs.insert(gap{b.Lo, b.Hi, index})
 	for _, w := range later {
@@ -66,11 +69,15 @@ func (gs *Gaps) Add(b Bounds, index uint64, active *Table, limit int) {
 	}
 }
 
-func (gs *Gaps) find(row string) (gap, bool) {
-	for _, g := range gs.byLo.Descend(row) {
-		return g, row < g.hi
+func (gs *Gaps) find(row string) (found gap, ok bool) {
+	if gs.bytes == 0 {
+		return gap{}, false
 	}
-	return gap{}, false
+	gs.byLo.DescendLessOrEqual(gap{lo: row}, func(g gap) bool {
+		found = g
+		return false
+	})
+	return found, row < found.hi
 }
 
 func (gs *Gaps) split(w Write) {
@@ -82,16 +89,14 @@ func (gs *Gaps) split(w Write) {
 // cut takes a range out of all gaps.
 func (gs *Gaps) cut(lo, hi string) {
 	var overlapping []gap
-	for _, g := range gs.byLo.Descend(hi) {
+	gs.byLo.DescendLessOrEqual(gap{lo: hi}, func(g gap) bool {
 		if g.lo < hi && lo < g.hi {
 			overlapping = append(overlapping, g)
 		}
-		if g.lo <= lo {
-			break
-		}
-	}
+		return g.lo > lo
+	})
 	for _, g := range overlapping {
-		gs.byLo.Delete(g.lo)
+		gs.byLo.Delete(g)
 		gs.bytes -= g.size()
 	}
 	for _, g := range overlapping {
@@ -105,10 +110,10 @@ func (gs *Gaps) insert(g gap) {
 		return
 	}
 	if gs.bytes+g.size() > maxGapBytes {
-		gs.byLo.Clear()
+		gs.byLo.Clear(false)
 		gs.bytes = 0
 	}
-	gs.byLo.Set(g.lo, g)
+	gs.byLo.ReplaceOrInsert(g)
 	gs.bytes += g.size()
 }
 

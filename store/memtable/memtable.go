@@ -10,15 +10,15 @@ import (
 	"sync"
 	"unsafe"
 
-	"github.com/tidwall/btree/v2"
+	"github.com/google/btree"
 )
 
 const (
 	// RowOverhead is the memory that a version takes beside its row and value.
 	RowOverhead       = 160
 	partitionOverhead = 256
-	treeOverhead      = 1536 // of a B-tree, whose first node has its full size
-	sortedOverhead    = 48   // of a row that is in a B-tree
+	treeOverhead      = 512 // of a B-tree with one row
+	sortedOverhead    = 48  // of a row that is in a B-tree
 	// diskOverhead is what a version takes in a table file beside those.
 	diskOverhead = 32
 	// maxPending bounds the versions that are not yet in the map. Inserting many
@@ -58,9 +58,9 @@ type Table struct {
 	Base uint64 // the last index before this table took the writes
 
 	mu         sync.RWMutex
-	rows       map[string]*rowVersion           // the newest version of each row
-	partitions map[Partition]*partition         // the same, for scans
-	ordered    btree.Map[Partition, *partition] // the same partitions
+	rows       map[string]*rowVersion   // the newest version of each row
+	partitions map[Partition]*partition // the same, for scans
+	ordered    *btree.BTreeG[Partition] // the keys of partitions
 	bytes      int64
 	batches    []batch // oldest first
 	inserted   int     // so many of them are in the maps
@@ -75,7 +75,12 @@ type batch struct {
 
 // New returns a table sized for so many rows. Growing a map doubles its cost.
 func New(base uint64, rows int) *Table {
-	return &Table{Base: base, rows: make(map[string]*rowVersion, rows), partitions: map[Partition]*partition{}}
+	return &Table{
+		Base:       base,
+		rows:       make(map[string]*rowVersion, rows),
+		partitions: map[Partition]*partition{},
+		ordered:    btree.NewOrderedG[Partition](treeDegree),
+	}
 }
 
 // Add adds a batch, in which the last write of a row wins.
@@ -117,7 +122,7 @@ func (t *Table) insert(v *rowVersion) {
 	if p == nil {
 		p = new(partition)
 		t.partitions[id] = p
-		t.ordered.Set(id, p)
+		t.ordered.ReplaceOrInsert(id)
 		t.bytes += partitionOverhead
 	}
 	p.rows = append(p.rows, v)

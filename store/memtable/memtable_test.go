@@ -70,7 +70,7 @@ func TestShortScan(t *testing.T) {
 			t.Errorf("at %q with %d rows read ahead, want %q", got, left, want)
 		}
 	}
-	if n := mem.partitions[PartitionOf("rr1")].sorted.tree.Len(); n > 0 {
+	if n := mem.partitions[PartitionOf("rr1")].sorted.len(); n > 0 {
 		t.Errorf("%d rows of an unread partition are sorted", n)
 	}
 }

@@ -40,13 +40,17 @@ type partition struct {
 func (t *Table) firstPartition(from, to Partition, reverse bool) (id Partition, p *partition) {
 	t.readLock()
 	defer t.mu.RUnlock()
-	if reverse {
-		id, p, _ = t.ordered.SeekPrev(to)
-	} else {
-		id, p, _ = t.ordered.Seek(from)
+	take := func(found Partition) bool {
+		if from <= found && found < to {
+			id = found
+			p = t.partitions[found]
+		}
+		return false
 	}
-	if id < from || id >= to {
-		return 0, nil
+	if reverse {
+		t.ordered.DescendLessOrEqual(to-1, take)
+	} else {
+		t.ordered.AscendGreaterOrEqual(from, take)
 	}
 	return id, p
 }
@@ -55,18 +59,18 @@ func (t *Table) firstPartition(from, to Partition, reverse bool) (id Partition, 
 // It works in steps, so that the writer and point reads never wait long.
 func (t *Table) sort(p *partition) {
 	const step = 256
-	tree := &p.sorted.tree
+	tree := &p.sorted
 	t.mu.RLock()
-	done, all := tree.Len(), len(p.rows)
+	done, all := tree.len(), len(p.rows)
 	t.mu.RUnlock()
 	for done < all {
 		t.mu.Lock()
-		if tree.Len() == 0 {
+		if tree.len() == 0 {
 			t.bytes += treeOverhead
 		}
-		done = min(tree.Len()+step, len(p.rows))
-		for _, v := range p.rows[tree.Len():done] {
-			tree.Set(v.Key(), v)
+		done = min(tree.len()+step, len(p.rows))
+		for _, v := range p.rows[tree.len():done] {
+			tree.set(v)
 			t.bytes += sortedOverhead
 		}
 		t.mu.Unlock()
@@ -86,16 +90,25 @@ func (t *Table) collect(list []Write, p *partition, index uint64) []Write {
 	return list
 }
 
+// allPartitions returns the partitions in order.
+func (t *Table) allPartitions() []*partition {
+	t.readLock()
+	defer t.mu.RUnlock()
+	list := make([]*partition, 0, len(t.partitions))
+	t.ordered.Ascend(func(id Partition) bool {
+		list = append(list, t.partitions[id])
+		return true
+	})
+	return list
+}
+
 // All yields the newest write of every row up to index, in order. It sorts one
 // partition at a time, which is cheaper than filling its tree and leaves the rows cached.
 func (t *Table) All(index uint64) iter.Seq[Write] {
 	return func(yield func(Write) bool) {
 		var list []Write
 		var order []sortKey
-		t.readLock()
-		partitions := slices.Collect(t.ordered.Values())
-		t.mu.RUnlock()
-		for _, p := range partitions {
+		for _, p := range t.allPartitions() {
 			list = t.collect(list[:0], p, index)
 			order = sortedKeys(order[:0], list)
 			for _, k := range order {
