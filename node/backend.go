@@ -19,26 +19,16 @@ import (
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
-	"shardkv/node/router/walkscope"
 )
 
 // backend executes for the Redis connections of this node.
 type backend struct{ n *Node }
-
-var (
-	_ redis.Backend    = backend{}
-	_ walkscope.Leader = backend{}
-)
 
 // conn makes a router.Conn of the options that the Redis side knows.
 type conn struct{ *router.Conn }
 
 func (c conn) Do(ctx context.Context, cmds []kv.Command, o redis.Options) []kv.Reply {
 	return c.Conn.Do(ctx, cmds, router.Options(o))
-}
-
-func (c conn) Start(ctx context.Context, cmd kv.Command, o redis.Options, ready func()) bool {
-	return c.Conn.Start(ctx, cmd, router.Options(o), ready)
 }
 
 // runUpkeep executes the node's own commands on collections until it closes.

@@ -22,11 +22,6 @@ type cluster struct {
 	n *Node
 }
 
-var (
-	_ api.HostNamer   = cluster{}
-	_ api.NodeChecker = cluster{}
-)
-
 // NodeReady returns nil once this node has joined and its own replicas are open.
 func (c cluster) NodeReady() error {
 	n := c.n

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/base/secretpaths"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/diag"
 	"shardkv/node/access/security"
@@ -38,7 +37,7 @@ func (n *Node) watchSecrets(changed chan<- struct{}) {
 	var last string
 	for wake.Sleep(n.ctx, security.RenewalInterval) {
 		state := n.reloaded.Load()
-		changes := secretpaths.Changes(state.applied)
+		changes := state.applied.SecretChanges()
 		settled := changes == last
 		last = changes
 		if settled && (changes != "" || state.retried) {

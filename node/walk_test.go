@@ -81,7 +81,7 @@ func (w *walkRig) wantKeys(db uint8, count int, want []string) int64 {
 	w.t.Helper()
 	w.walks.Store(0)
 	var listed [][]byte
-	w.check(w.client.EachKey(w.t.Context(), db, func(keys [][]byte) bool {
+	w.check(w.client.EachMatch(w.t.Context(), db, "", func(keys [][]byte) bool {
 		listed = append(listed, keys...)
 		return true
 	}))

@@ -15,10 +15,11 @@ import (
 // noRows counts what an entry asks of the store and keeps nothing.
 type noRows struct{ gets, scans, puts int }
 
-func (n *noRows) Get([]byte) ([]byte, bool)                  { n.gets++; return nil, false }
-func (n *noRows) Scan(_, _ []byte, _ func(_, _ []byte) bool) { n.scans++ }
-func (n *noRows) Put(_, _ []byte)                            { n.puts++ }
-func (n *noRows) Delete([]byte)                              {}
+func (n *noRows) Get([]byte) ([]byte, bool)                               { n.gets++; return nil, false }
+func (n *noRows) Scan(_, _ []byte, _ func(_, _ []byte) bool)              { n.scans++ }
+func (n *noRows) ScanRange(_, _ []byte, _ bool, _ func(_, _ []byte) bool) { n.scans++ }
+func (n *noRows) Put(_, _ []byte)                                         { n.puts++ }
+func (n *noRows) Delete([]byte)                                           {}
 func oneGroup() *machine.Machine {
 	c := shard.Empty(scenarioShards)
 	c.Num, c.Owners, c.Groups[1] = 1, []shard.GID{1, 1, 1, 1}, shard.Group{Epoch: 1}

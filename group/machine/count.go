@@ -205,7 +205,7 @@ func (v *View) mayHaveExpired(r Reader, s shard.ID) (found bool) {
 	}
 	prefix := prefixOf(hintRow, s, v.shards[s].birth)
 	from, to := appendTime(slices.Clone(prefix), v.due), appendTime(prefix, v.clock+lockedRecheck+1)
-	scanRange(r, from, to, false, func(_, _ []byte) bool {
+	r.ScanRange(from, to, false, func(_, _ []byte) bool {
 		found = true
 		return false
 	})

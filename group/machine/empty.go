@@ -15,7 +15,7 @@ func (v *View) EmptyShards(r Reader, first shard.ID, n int, db uint8) int {
 		last++
 	}
 	empty := int(last-first) + 1
-	scanRange(r, v.keyPrefix(first, db), above(v.keyPrefix(last, db)), false, func(row, _ []byte) bool {
+	r.ScanRange(v.keyPrefix(first, db), above(v.keyPrefix(last, db)), false, func(row, _ []byte) bool {
 		s, _ := copyOf(row)
 		empty = int(s - first)
 		return false

@@ -55,7 +55,7 @@ func (t *journalTx) Delete(row []byte) {
 }
 
 func (t *journalTx) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
-	scanRange(t.Tx, lo, hi, reverse, fn)
+	t.Tx.ScanRange(lo, hi, reverse, fn)
 }
 
 // Fail passes on an error; see Reader.

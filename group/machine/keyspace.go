@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -126,39 +125,9 @@ func scanElements(r Reader, prefix []byte, bounds kv.Range, fn func(sub, value [
 	if len(bounds.To) == 0 {
 		hi = above(prefix)
 	}
-	scanRange(r, slices.Concat(prefix, bounds.From), hi, bounds.Reverse, func(row, value []byte) bool {
+	r.ScanRange(slices.Concat(prefix, bounds.From), hi, bounds.Reverse, func(row, value []byte) bool {
 		return fn(row[elementPrefixLen:], value)
 	})
-}
-
-// rangeReader is a Reader that scans from lo to before hi, in either direction.
-type rangeReader interface {
-	ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool)
-}
-
-// scanRange scans rows of one kind. Reader is released API and cannot gain a method,
-// so one that is no rangeReader has the range copied.
-func scanRange(r Reader, lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
-	if ranged, ok := r.(rangeReader); ok {
-		ranged.ScanRange(lo, hi, reverse, fn)
-		return
-	}
-	var found [][2][]byte
-	r.Scan(lo[:1], lo, func(row, value []byte) bool {
-		inside := bytes.Compare(row, hi) < 0
-		if inside {
-			found = append(found, [2][]byte{slices.Clone(row), slices.Clone(value)})
-		}
-		return inside
-	})
-	if reverse {
-		slices.Reverse(found)
-	}
-	for _, row := range found {
-		if !fn(row[0], row[1]) {
-			return
-		}
-	}
 }
 
 func hasRows(r Reader, prefix []byte) (found bool) {

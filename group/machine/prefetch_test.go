@@ -42,6 +42,11 @@ func (c *coldRows) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 	c.Tx.Scan(prefix, from, fn)
 }
 
+func (c *coldRows) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
+	c.Tx.ScanRange(lo, hi, reverse, func(row, _ []byte) bool { c.wait(row); return false })
+	c.Tx.ScanRange(lo, hi, reverse, fn)
+}
+
 func TestPrefetchCoversWhatEntriesRead(t *testing.T) {
 	rows, config := &sim.Rows{}, shard.Empty(1)
 	m := machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)})

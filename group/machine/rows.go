@@ -21,6 +21,8 @@ type Reader interface {
 	// at from (included), until fn returns false. Row and value are valid
 	// during the call only.
 	Scan(prefix, from []byte, fn func(row, value []byte) bool)
+	// ScanRange scans from lo to before hi, in either direction.
+	ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool)
 }
 
 // Seeker is a Reader that can be told to skip rows, as a look at all shards must.

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"syscall"
 
-	"shardkv/internal/base/secretpaths"
 	"shardkv/node/config"
 )
 
@@ -23,7 +22,7 @@ func unreadableFiles(path string, cfg config.Config) (warnings []string) {
 	if err != nil {
 		return nil
 	}
-	files := append([]string{path}, secretpaths.Of(cfg)...)
+	files := append([]string{path}, cfg.SecretPaths()...)
 	if cfg.TLS.Enabled() {
 		files = append(files, cfg.TLS.CA, cfg.TLS.CAKey, cfg.TLS.Cert, cfg.TLS.Key)
 	}

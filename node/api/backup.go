@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"strconv"
 	"time"
 
 	"shardkv/internal/backup"
-	"shardkv/node/optional"
+	"shardkv/node/access/acl"
 )
 
 // BackupBudget bounds one request of a backup or a restore, with its transfer.
@@ -24,6 +25,12 @@ type Backups interface {
 	Marker(context.Context, backup.MarkerRequest) (backup.Marker, error)
 	Load(ctx context.Context, records []byte) (struct{}, error)
 	Lookup(ctx context.Context, records []byte) (backup.Presence, error)
+	// RestoreKeys reads the body itself, once it has the memory for it.
+	RestoreKeys(ctx context.Context, body io.Reader, size int64) (backup.KeysAnswer, error)
+	RestoreSettings(context.Context, *acl.User, backup.SettingsRequest) (backup.SettingsAnswer, error)
+	RestoreFunctions(context.Context, backup.FunctionsRequest) (backup.FunctionsAnswer, error)
+	Role(context.Context, backup.RoleRequest) (backup.Site, error)
+	Apply(ctx context.Context, body []byte) (struct{}, error)
 }
 
 // unlogged has the admin routes that only continue a logged action, many times over.
@@ -41,19 +48,11 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	mux.Handle(backup.PathMarker, bulkRoute(b.Marker))
 	mux.Handle(backup.PathLoad, bulkRoute(b.Load))
 	mux.Handle(backup.PathLookup, bulkRoute(b.Lookup))
-	if s, ok := b.(optional.Standby); ok {
-		mux.Handle(backup.PathRole, bulkRoute(s.Role))
-		mux.Handle(backup.PathApply, bulkRoute(s.Apply))
-	}
-	if k, ok := b.(optional.KeyRestorer); ok {
-		mux.Handle(backup.PathKeys, keysRoute(k))
-	}
-	if s, ok := b.(optional.SettingsRestorer); ok {
-		mux.Handle(backup.PathSettings, settingsRoute(s))
-	}
-	if f, ok := b.(optional.FunctionRestorer); ok {
-		mux.Handle(backup.PathFunctions, bulkRoute(f.RestoreFunctions))
-	}
+	mux.Handle(backup.PathRole, bulkRoute(b.Role))
+	mux.Handle(backup.PathApply, bulkRoute(b.Apply))
+	mux.Handle(backup.PathKeys, keysRoute(b))
+	mux.Handle(backup.PathSettings, settingsRoute(b))
+	mux.Handle(backup.PathFunctions, bulkRoute(b.RestoreFunctions))
 }
 
 // bulkRoute serves large bodies. A []byte travels as it is, anything else as JSON.

@@ -7,10 +7,9 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
-	"shardkv/node/optional"
 )
 
-func keysRoute(k optional.KeyRestorer) http.HandlerFunc {
+func keysRoute(k Backups) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		budget := BackupBudget + time.Duration(backup.KeysExtraSeconds(r.ContentLength))*time.Second
 		ctx, cancel := context.WithTimeout(r.Context(), budget)

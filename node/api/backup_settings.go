@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/node/access/rights"
-	"shardkv/node/optional"
 )
 
 // cutRoute keeps the hashes of passwords from a user who cannot see them on the Redis port either.
@@ -22,7 +21,7 @@ func cutRoute(b Backups) http.HandlerFunc {
 	})
 }
 
-func settingsRoute(s optional.SettingsRestorer) http.HandlerFunc {
+func settingsRoute(s Backups) http.HandlerFunc {
 	return bulkRoute(func(ctx context.Context, req backup.SettingsRequest) (backup.SettingsAnswer, error) {
 		u := userOf(ctx)
 		if !u.Unlimited() {

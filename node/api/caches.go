@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/adminapi"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
-	"shardkv/node/optional"
 )
 
 // cacheBudget lets a change of a cache outlast elections.
@@ -19,10 +18,11 @@ const cacheBudget = 15 * time.Second
 type cacheService interface {
 	List(ctx context.Context) []adminapi.Cache
 	Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error)
+	// Resize changes the size alone.
+	Resize(ctx context.Context, db uint8, size int64) (now settings.Cache, warnings []string, err error)
 }
 
 func handleCaches(mux *http.ServeMux, caches cacheService) {
-	resizer, resizes := caches.(optional.CacheResizer)
 	if caches == nil {
 		return
 	}
@@ -33,7 +33,7 @@ func handleCaches(mux *http.ServeMux, caches cacheService) {
 			return nil, err
 		}
 		if r.Pattern == adminapi.PathCacheResize {
-			now, warnings, err := resizer.Resize(r.Context(), kv.DBOf(*req.DB), req.Size)
+			now, warnings, err := caches.Resize(r.Context(), kv.DBOf(*req.DB), req.Size)
 			return adminapi.CacheChanged{DB: *req.DB, Size: now.Size, Volatile: now.Volatile, Warnings: warnings}, err
 		}
 		warnings, err := caches.Change(r.Context(), settings.Cache{DB: kv.DBOf(*req.DB), Size: req.Size, Volatile: req.Volatile}, req.Force)
@@ -41,9 +41,7 @@ func handleCaches(mux *http.ServeMux, caches cacheService) {
 	}
 	mux.Handle(adminapi.PathCaches, route{http.MethodGet, nil, ReadBudget, show})
 	mux.Handle(adminapi.PathCacheSet, route{http.MethodPost, nil, cacheBudget, change})
-	if resizes {
-		mux.Handle(adminapi.PathCacheResize, route{http.MethodPost, nil, cacheBudget, change})
-	}
+	mux.Handle(adminapi.PathCacheResize, route{http.MethodPost, nil, cacheBudget, change})
 	mux.Handle(adminapi.PathCacheUnset, route{http.MethodPost, nil, cacheBudget, change})
 }
 

@@ -47,12 +47,25 @@ type Cluster interface {
 
 	// Ready returns nil once this node can serve clients, else the reason.
 	Ready() error
-}
-
-// NodeChecker is a Cluster that answers /readyz?scope=node. For any other, Ready does.
-type NodeChecker interface {
 	// NodeReady returns nil once the node has joined and its own replicas are open.
 	NodeReady() error
+	// ClientReady returns nil unless clients would do better at another node.
+	ClientReady() error
+	// VoterReady returns nil if the node serves clients and no Raft group misses its vote.
+	VoterReady() error
+
+	// CancelMoves returns the config that it made, 0 if nothing moved, and the moves that will not happen.
+	CancelMoves(ctx context.Context) (Changed, error)
+	Drain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error)
+	Rebalance(ctx context.Context, paused bool) error
+	// OKToStop grants or refuses a permit to stop.
+	OKToStop(ctx context.Context, name string) (adminapi.Stop, error)
+	// RemoveNode takes a dead node out of the cluster for good.
+	RemoveNode(ctx context.Context, name string) ([]Left, error)
+
+	// HostNames returns the names by which browsers may reach the node, with or without a port. It is
+	// called once. IP addresses, localhost and the host of Options.Listen are always allowed.
+	HostNames() []string
 }
 
 // Verbs of a Change.

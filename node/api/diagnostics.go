@@ -13,7 +13,6 @@ import (
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/node/access/acl"
-	"shardkv/node/optional"
 )
 
 // diagnostics is package ops/diagnostics. Its answers hold only what the user may read.
@@ -165,8 +164,8 @@ func (d diagnosticRoutes) events(r *http.Request, q url.Values) (any, error) {
 func (d diagnosticRoutes) timeline(r *http.Request, _ url.Values) (any, error) {
 	var points []TrafficPoint
 	var wg sync.WaitGroup
-	if m, ok := d.monitor.(optional.HourMonitor[TrafficPoint]); ok {
-		wg.Go(func() { points = m.Hour(r.Context()) })
+	if d.monitor != nil {
+		wg.Go(func() { points = d.monitor.Hour(r.Context()) })
 	}
 	events := d.history.Events(r.Context(), userOf(r.Context()), time.Now().Add(-time.Hour))
 	wg.Wait()

@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"shardkv/node/api/web"
-	"shardkv/node/optional"
 )
 
 // route is one endpoint.
@@ -59,17 +58,11 @@ func (s service) ready(w http.ResponseWriter, r *http.Request) {
 	switch scope := r.URL.Query().Get("scope"); scope {
 	case "":
 	case "node":
-		if c, ok := s.cluster.(NodeChecker); ok {
-			check = c.NodeReady
-		}
+		check = s.cluster.NodeReady
 	case "client":
-		if c, ok := s.cluster.(optional.ClientChecker); ok {
-			check = c.ClientReady
-		}
+		check = s.cluster.ClientReady
 	case "voter":
-		if c, ok := s.cluster.(optional.VoterChecker); ok {
-			check = c.VoterReady
-		}
+		check = s.cluster.VoterReady
 	default:
 		fail(w, Invalid("%.40q is not a scope: want scope=node, scope=client, scope=voter, or none", scope))
 		return

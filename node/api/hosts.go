@@ -8,21 +8,12 @@ import (
 	"strings"
 )
 
-// HostNamer is a Cluster whose node browsers may reach by name. IP addresses,
-// localhost and the host of Options.Listen are always allowed.
-type HostNamer interface {
-	// HostNames returns the names, with or without a port. It is called once.
-	HostNames() []string
-}
-
 // knownHost defends against DNS rebinding: a web page whose name is pointed at this
 // node is same-origin to the browser, and only its Host header gives it away.
 func knownHost(o Options, next http.Handler) http.Handler {
 	allowed := map[string]bool{"localhost": true, hostName(o.Listen): true}
-	if c, ok := o.Cluster.(HostNamer); ok {
-		for _, name := range c.HostNames() {
-			allowed[hostName(name)] = true
-		}
+	for _, name := range o.Cluster.HostNames() {
+		allowed[hostName(name)] = true
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host := hostName(r.Host)

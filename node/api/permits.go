@@ -5,15 +5,9 @@ import (
 	"net/url"
 
 	"shardkv/internal/adminapi"
-	"shardkv/node/optional"
 )
 
-// handlePermits adds the route if c has its method.
 func handlePermits(mux *http.ServeMux, c Cluster) {
-	p, ok := c.(optional.Permitter)
-	if !ok {
-		return
-	}
 	mux.Handle("/v1/node/ok-to-stop", route{http.MethodPost, nil, orderBudget, func(r *http.Request, _ url.Values) (any, error) {
 		var body adminapi.StopRequest
 		if err := readBody(r.Body, &body); err != nil {
@@ -22,6 +16,6 @@ func handlePermits(mux *http.ServeMux, c Cluster) {
 		if body.Node == "" || len(body.Node) > maxNodeName {
 			return nil, Invalid("a node name of %d bytes: give the name of the node to stop, as `shardkv members` lists it", len(body.Node))
 		}
-		return p.OKToStop(r.Context(), body.Node)
+		return c.OKToStop(r.Context(), body.Node)
 	}})
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/internal/adminapi"
-	"shardkv/node/optional"
 )
 
 const (
@@ -15,17 +14,12 @@ const (
 	maxNodeName  = 63
 )
 
-// handlePlacement adds the routes if c has their methods.
 func handlePlacement(mux *http.ServeMux, c Cluster) {
-	p, ok := c.(optional.Placer[Changed])
-	if !ok {
-		return
-	}
 	mux.Handle("/v1/migrations/cancel", route{http.MethodPost, nil, cancelBudget, func(r *http.Request, _ url.Values) (any, error) {
 		if err := readNothing(r.Body); err != nil {
 			return nil, err
 		}
-		done, err := p.CancelMoves(r.Context())
+		done, err := c.CancelMoves(r.Context())
 		done.Moves = list(done.Moves)
 		return done, err
 	}})
@@ -37,7 +31,7 @@ func handlePlacement(mux *http.ServeMux, c Cluster) {
 		if body.Node == "" || len(body.Node) > maxNodeName {
 			return nil, Invalid("a node name of %d bytes: give the name of the node to drain, as `shardkv members` lists it", len(body.Node))
 		}
-		done, err := p.Drain(r.Context(), body)
+		done, err := c.Drain(r.Context(), body)
 		done.Plan = list(done.Plan)
 		return done, err
 	}})
@@ -46,7 +40,7 @@ func handlePlacement(mux *http.ServeMux, c Cluster) {
 			if err := readNothing(r.Body); err != nil {
 				return nil, err
 			}
-			return adminapi.Rebalance{Paused: paused}, p.Rebalance(r.Context(), paused)
+			return adminapi.Rebalance{Paused: paused}, c.Rebalance(r.Context(), paused)
 		}})
 	}
 }

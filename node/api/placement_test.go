@@ -21,6 +21,7 @@ type steered struct {
 	orders int
 }
 
+func (*steered) HostNames() []string                            { return nil }
 func (s *steered) CancelMoves(context.Context) (Changed, error) { s.orders++; return Changed{}, nil }
 func (s *steered) Rebalance(context.Context, bool) error        { s.orders++; return nil }
 func (s *steered) Drain(_ context.Context, r adminapi.DrainRequest) (adminapi.Drain, error) {

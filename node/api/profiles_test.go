@@ -12,8 +12,8 @@ import (
 func TestProfiles(t *testing.T) {
 	const local, remote, gzip = "127.0.0.1:1", "192.0.2.1:1", "\x1f\x8b"
 	passwords := []acl.Hash{acl.Sum("secret")}
-	open := Handler(Options{Users: acl.NewTable(nil)})
-	protected := Handler(Options{Users: acl.NewTable([]acl.Account{
+	open := Handler(Options{Cluster: &steered{}, Users: acl.NewTable(nil)})
+	protected := Handler(Options{Cluster: &steered{}, Users: acl.NewTable([]acl.Account{
 		{User: acl.User{Name: "app", Access: acl.Write}, Passwords: passwords},
 		{User: acl.User{Name: "ops", Access: acl.Admin}, Passwords: passwords},
 	})})

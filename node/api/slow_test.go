@@ -44,6 +44,8 @@ func (p pipes) dial(context.Context, string, string) (net.Conn, error) {
 // slow is a cluster that compares for as long as it may.
 type slow struct{ Cluster }
 
+func (slow) HostNames() []string { return nil }
+
 func (slow) Verify(ctx context.Context) (Verification, error) {
 	end, _ := ctx.Deadline()
 	select {

@@ -23,6 +23,8 @@ type Monitor interface {
 	// Traffic returns within a second what the nodes have said by then. The API
 	// takes out the keys that the user may not read.
 	Traffic(ctx context.Context, history bool) Traffic
+	// Hour returns the traffic of the last hour.
+	Hour(ctx context.Context) []TrafficPoint
 }
 
 // Rates are accesses to keys per second. A command counts once for each of its keys.

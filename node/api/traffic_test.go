@@ -16,6 +16,8 @@ import (
 // busy is a cluster with traffic on shard 0, which moves from group 2 to group 1.
 type busy struct{ *apitest.Cluster }
 
+func (busy) Hour(context.Context) []api.TrafficPoint { return nil }
+
 func (busy) Traffic(context.Context, bool) api.Traffic {
 	rates := api.Rates{Reads: 900, Writes: 2}
 	return api.Traffic{Shards: []api.Rates{rates}, Keys: []api.HotKey{{Key: "secret"}, {Key: "app:\xff", GID: 1, Rates: rates}, {Key: "app:2"}}}

@@ -6,8 +6,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-
-	"shardkv/internal/base/secretpaths"
 )
 
 const sampleKey = "AAECAwQFBgcICQoLDA0ODw=="
@@ -51,8 +49,8 @@ func TestEnvAndSecretFiles(t *testing.T) {
 	} {
 		got, err := parseWithEnv(t, c.file, c.env)
 		want, wantErr := parseWithEnv(t, c.same, "")
-		if files := strings.Count(c.file, "_file="); c.env == "" && len(secretpaths.Of(got)) != files {
-			t.Errorf("%q with %q has read %q", c.file, c.env, secretpaths.Of(got))
+		if files := strings.Count(c.file, "_file="); c.env == "" && len(got.SecretPaths()) != files {
+			t.Errorf("%q with %q has read %q", c.file, c.env, got.SecretPaths())
 		}
 		got.secretPaths = nil
 		got.secretSums = nil

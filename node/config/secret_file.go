@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/base/secretpaths"
 	"shardkv/internal/base/textfile"
 )
 
@@ -24,15 +23,15 @@ var secretKeys = []string{"client.password", "gossip.key", "gossip.accept_keys"}
 // commentLike matches what other files would take for a comment.
 var commentLike = regexp.MustCompile(`(^|\s)(#|//|;)`)
 
-func init() {
-	secretpaths.Of = func(c any) []string { return c.(Config).secretPaths }
-	secretpaths.InClear = func(c any) []string { return c.(Config).clearPaths }
-	secretpaths.Changes = func(c any) string { return c.(Config).secretChanges() }
-}
+// SecretPaths returns the files from which passwords and gossip keys were read.
+func (c Config) SecretPaths() []string { return c.secretPaths }
 
-// secretChanges compares contents, because Kubernetes updates a secret by swapping a link. A pipe
+// ClearPaths returns the files that have a secret in clear text.
+func (c Config) ClearPaths() []string { return c.clearPaths }
+
+// SecretChanges compares contents, because Kubernetes updates a secret by swapping a link. A pipe
 // can be read only once, and a file may be deleted after the start, so neither counts as a change.
-func (c Config) secretChanges() (fingerprint string) {
+func (c Config) SecretChanges() (fingerprint string) {
 	for i, path := range c.secretPaths {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 			continue

@@ -90,7 +90,7 @@ func Open(c Config) (*Peers, error) {
 		c.Steady = c.Local.Wall
 	}
 	p := &Peers{directory: topology.NewDirectory(c.Self, c.Members), version: c.Version, largeReads: c.LargeReads}
-	p.calls = &calls.Caller{Endpoint: rpc.Endpoint{Self: c.Self, Net: c.Net}, Host: host.Host{Local: c.Local}, Directory: p.directory, Tasks: host.NewTasks()}
+	p.calls = &calls.Caller{Endpoint: rpc.Endpoint{Self: c.Self, Net: c.Net}, Host: c.Local, Directory: p.directory, Tasks: host.NewTasks()}
 	p.registry = catalog.NewRegistryCache(p.calls)
 	p.configs = catalog.NewConfigs(p.calls, c.Shards, p.Name, c.Log)
 	p.poller = &topology.Poller{

@@ -21,10 +21,10 @@ func (p *Peers) Read(ctx context.Context, node string, gid shard.GID, reads []gr
 	if node != p.calls.Self {
 		return p.readAt(ctx, node, transport.KindRead, gid, reads)
 	}
-	return p.readHere(ctx, gid, reads, func(g host.Replica, reads []group.Read) ([]group.ReadReply, error) { return g.Read(ctx, reads) })
+	return p.readHere(ctx, gid, reads, func(g host.Group, reads []group.Read) ([]group.ReadReply, error) { return g.Read(ctx, reads) })
 }
 
-func (p *Peers) readHere(ctx context.Context, gid shard.GID, reads []group.Read, read func(host.Replica, []group.Read) ([]group.ReadReply, error)) ([]group.ReadReply, error) {
+func (p *Peers) readHere(ctx context.Context, gid shard.GID, reads []group.Read, read func(host.Group, []group.Read) ([]group.ReadReply, error)) ([]group.ReadReply, error) {
 	g, err := p.calls.Replica(gid)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (p *Peers) readHere(ctx context.Context, gid shard.GID, reads []group.Read,
 // ReadWave is Read with marks and witnesses. It needs cluster version 7.
 func (p *Peers) ReadWave(ctx context.Context, node string, gid shard.GID, reads []group.Read, q *wave.Request) (replies []group.ReadReply, a wave.Answer, err error) {
 	if node == p.calls.Self {
-		replies, err = p.readHere(ctx, gid, reads, func(g host.Replica, reads []group.Read) ([]group.ReadReply, error) {
+		replies, err = p.readHere(ctx, gid, reads, func(g host.Group, reads []group.Read) ([]group.ReadReply, error) {
 			return p.readInWave(ctx, g, consensus.Witness{}, reads, q, &a)
 		})
 		return replies, a, err
@@ -58,7 +58,7 @@ func (p *Peers) ReadWave(ctx context.Context, node string, gid shard.GID, reads 
 }
 
 // readInWave has a replica answer, and adds the terms of this node's other replicas.
-func (p *Peers) readInWave(ctx context.Context, g host.Replica, w consensus.Witness, reads []group.Read, q *wave.Request, a *wave.Answer) (replies []group.ReadReply, err error) {
+func (p *Peers) readInWave(ctx context.Context, g host.Group, w consensus.Witness, reads []group.Read, q *wave.Request, a *wave.Answer) (replies []group.ReadReply, err error) {
 	replies, *a, err = g.ReadWave(ctx, w, reads, q)
 	a.Witnesses = make([]wave.Witness, len(q.TermsOf))
 	for i, gid := range q.TermsOf {
@@ -94,23 +94,23 @@ func (p *Peers) serveRead(ctx context.Context, _ string, r *wire.Reader, b []byt
 	w := rpc.ReadWitness(r)
 	call := decodeReadCall(r)
 	if r.Len() == 0 {
-		return p.answerReads(ctx, r, call, b, func(g host.Replica, reads []group.Read) ([]group.ReadReply, error) { return g.ReadFor(ctx, w, reads) })
+		return p.answerReads(ctx, r, call, b, func(g host.Group, reads []group.Read) ([]group.ReadReply, error) { return g.ReadFor(ctx, w, reads) })
 	}
 	q := wave.ReadRequest(r)
 	var a wave.Answer
-	b, err := p.answerReads(ctx, r, call, b, func(g host.Replica, reads []group.Read) ([]group.ReadReply, error) {
+	b, err := p.answerReads(ctx, r, call, b, func(g host.Group, reads []group.Read) ([]group.ReadReply, error) {
 		return p.readInWave(ctx, g, w, reads, &q, &a)
 	})
 	return a.Append(b), err
 }
 
 func (p *Peers) serveReadReplica(ctx context.Context, _ string, r *wire.Reader, b []byte) ([]byte, error) {
-	return p.answerReads(ctx, r, decodeReadCall(r), b, func(g host.Replica, reads []group.Read) ([]group.ReadReply, error) {
+	return p.answerReads(ctx, r, decodeReadCall(r), b, func(g host.Group, reads []group.Read) ([]group.ReadReply, error) {
 		return p.reader.Read(ctx, g, reads)
 	})
 }
 
-func (p *Peers) answerReads(ctx context.Context, r *wire.Reader, call readCall, b []byte, read func(host.Replica, []group.Read) ([]group.ReadReply, error)) ([]byte, error) {
+func (p *Peers) answerReads(ctx context.Context, r *wire.Reader, call readCall, b []byte, read func(host.Group, []group.Read) ([]group.ReadReply, error)) ([]byte, error) {
 	g, err := p.calls.Target(r, call.gid)
 	if err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (p *Peers) ReadReplica(ctx context.Context, node string, gid shard.GID, rea
 	if node != p.calls.Self {
 		return p.readAt(ctx, node, transport.KindReadReplica, gid, reads)
 	}
-	return p.readHere(ctx, gid, reads, func(g host.Replica, reads []group.Read) ([]group.ReadReply, error) {
+	return p.readHere(ctx, gid, reads, func(g host.Group, reads []group.Read) ([]group.ReadReply, error) {
 		return p.reader.Read(ctx, g, reads)
 	})
 }

@@ -12,7 +12,8 @@ import (
 // stub answers OK at once and allocates nothing, so that what is measured is
 // this package.
 type stub struct {
-	Backend
+	fake
+	plainConn
 	replies []kv.Reply
 }
 
@@ -25,10 +26,6 @@ func (s *stub) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Reply {
 	}
 	return s.replies
 }
-
-func (s *stub) Start(context.Context, kv.Command, Options, func()) bool { return false }
-
-func (s *stub) Finish() (kv.Reply, bool) { return kv.Reply{}, false }
 
 var ok = []byte("OK")
 

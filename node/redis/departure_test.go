@@ -9,18 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/tooling/calltest"
 	"shardkv/node/messaging/pubsub"
-	"shardkv/node/redis/departure"
 )
 
 type departingBackend struct {
 	Backend
 	sendsAway bool
-}
-
-func (departingBackend) Attach(departure.Port) *departure.Readers {
-	return departure.NewReaders(new(calltest.Network).Port(""), nil)
 }
 
 func (b departingBackend) SendsAway(netip.Addr) bool { return b.sendsAway }

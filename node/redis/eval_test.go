@@ -19,13 +19,10 @@ func (b directBackend) Conn() Conn { return directSession{b.fake.Conn()} }
 
 type directSession struct{ Conn }
 
-func (directSession) PipelineErr() error { return nil }
-func (directSession) FailPipeline()      {}
-func (directSession) EndPipeline()       {}
-func (directSession) Expect(kv.Reply)    {}
-func (directSession) Progress() error    { return nil }
-func (directSession) KeysUsed() int      { return 0 }
-func (directSession) Now(kv.Key) int64   { return 0 }
+func (directSession) Expect(kv.Reply)  {}
+func (directSession) Progress() error  { return nil }
+func (directSession) KeysUsed() int    { return 0 }
+func (directSession) Now(kv.Key) int64 { return 0 }
 
 func (directSession) KeepReply(p kv.Reply) int { return p.Footprint() }
 

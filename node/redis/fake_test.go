@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +19,9 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
+	"shardkv/node/redis/departure"
 )
 
 // fake is a Backend over a map.
@@ -74,9 +77,17 @@ func (f *fake) DBSize(context.Context) (int64, error) {
 
 func (f *fake) Topology() Topology { return f.topology }
 
+func (*fake) Attach(departure.Port) *departure.Readers {
+	return departure.NewReaders(new(calltest.Network).Port(""), nil)
+}
+
+func (*fake) SendsAway(netip.Addr) bool { return false }
+
+func (*fake) Leaders(context.Context) ([]string, error) { return nil, errNotFaked }
+
 type fakeConn struct {
-	f    *fake
-	Conn // nil: the deprecated methods must not be called
+	plainConn
+	f *fake
 }
 
 func (c *fakeConn) Close() {

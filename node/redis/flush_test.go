@@ -16,7 +16,6 @@ func (b stuckFlushes) Conn() Conn { return stuckFlushConn{Conn: b.fake.Conn(), f
 
 type stuckFlushConn struct {
 	Conn
-	unsupported
 	flush func(context.Context)
 }
 

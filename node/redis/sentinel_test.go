@@ -18,6 +18,8 @@ func (f *fakeSentinel) Master(netip.Addr) (sentinel.Master, bool) {
 	return sentinel.Master{Node: sentinel.Node{ID: "a", Addr: "[fd00::1]:7379"}, Epoch: 4}, !f.noMaster.Load()
 }
 
+func (*fakeSentinel) Polled(netip.Addr, bool) {}
+
 func (*fakeSentinel) Others() []sentinel.Node { return []sentinel.Node{{ID: "b", Addr: "host-b:7389"}} }
 
 func TestSentinel(t *testing.T) {

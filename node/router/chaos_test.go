@@ -78,7 +78,7 @@ func (c *chaos) client(t *testing.T, id int, r *Router) {
 		}
 		var replies []string
 		if len(lines) == 1 && call%2 == 0 {
-			replies = start(t, context.Background(), conn, lines[0])()
+			replies = doAsync(t, context.Background(), conn, lines[0])
 		} else {
 			replies = do(t, conn, lines...)
 		}

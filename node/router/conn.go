@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"shardkv/internal/kv"
@@ -32,9 +31,8 @@ type Conn struct {
 	deadline *deadline.Deadline // of the present request
 	replies  []kv.Reply
 	shards   []shard.ID
-	started  atomic.Pointer[kv.Reply] // by Start, until Finish
-	failed   bool                     // a write of the present pipeline has failed
-	ticket   admission.Ticket         // see admission.go
+	failed   bool             // a write of the present pipeline has failed
+	ticket   admission.Ticket // see admission.go
 
 	abandonedUpTo uint64 // the number of the last abandoned write that the present request waits for
 

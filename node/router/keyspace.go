@@ -34,13 +34,9 @@ func (c *Conn) CountKeys(ctx context.Context, db uint8) (int64, error) {
 	return c.r.scanner.Count(ctx, db)
 }
 
-// EachKey passes the keys of a database to fn, in pages and in no order, until
-// it returns false. Calls of fn do not overlap. Errors as Scan's.
-func (c *Conn) EachKey(ctx context.Context, db uint8, fn func(keys [][]byte) bool) error {
-	return c.EachMatch(ctx, db, "", fn)
-}
-
-// EachMatch is EachKey with a group.Walk.Pattern. fn also gets the pages that are left empty.
+// EachMatch passes the keys of a database to fn, in pages and in no order, until it returns false.
+// pattern is a group.Walk.Pattern, and fn also gets the pages that it leaves empty.
+// Calls of fn do not overlap. Errors as Scan's.
 func (c *Conn) EachMatch(ctx context.Context, db uint8, pattern string, fn func(keys [][]byte) bool) error {
 	c.fence(ctx)
 	return c.r.scanner.EachKey(ctx, db, pattern, fn)

@@ -52,6 +52,8 @@ func (l large) Status(ctx context.Context) api.Status {
 	return s
 }
 
+func (large) Hour(context.Context) []api.TrafficPoint { return nil }
+
 func (large) Shards(context.Context) (list []api.Shard, _ error) {
 	for i := range shard.MaxShards {
 		list = append(list, api.Shard{Shard: i, GID: uint32(i%largeGroups + 1), Keys: 39_000, Bytes: 9<<20 + int64(i)})

@@ -73,6 +73,7 @@ func (r replica) ServerID() string                                   { return r.
 func (r replica) Raft() consensus.Status                             { return r.n.Raft() }
 func (r replica) Published() (uint64, *machine.View, []migrate.Task) { return 2, r.n.View(), nil }
 func (r replica) Count(shard.ID) group.Count                         { return group.Count{Keys: 1} }
+func (r replica) Recount(context.Context)                            {}
 func (r replica) Progress() map[shard.ID]driver.Progress             { return nil }
 func (r replica) Pin() (string, uint64, error)                       { return "pin", 2, nil }
 

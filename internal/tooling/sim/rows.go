@@ -35,14 +35,33 @@ func (t *Rows) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 	p := string(prefix)
 	i, _ := t.find(max(p, string(from)))
 	for ; i < len(t.rows) && strings.HasPrefix(t.rows[i].Key, p); i++ {
-		row, value := []byte(t.rows[i].Key), slices.Clone(t.rows[i].Value)
-		more := fn(row, value)
-		clear(row) // who keeps them is found out
-		clear(value)
-		if !more {
+		if !t.rows[i].lend(fn) {
 			return
 		}
 	}
+}
+
+// ScanRange is Scan over the rows from lo to before hi, in either direction.
+func (t *Rows) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
+	first, _ := t.find(string(lo))
+	end, _ := t.find(string(hi))
+	order := slices.All[[]Row]
+	if reverse {
+		order = slices.Backward
+	}
+	for _, r := range order(t.rows[first:max(first, end)]) {
+		if !r.lend(fn) {
+			return
+		}
+	}
+}
+
+// lend gives fn a copy of the row and then wipes it, which exposes a caller that keeps it.
+func (r Row) lend(fn func(row, value []byte) bool) bool {
+	row, value := []byte(r.Key), slices.Clone(r.Value)
+	defer clear(row)
+	defer clear(value)
+	return fn(row, value)
 }
 
 // SkipScan calls fn for the first row with a prefix, and then for the first one

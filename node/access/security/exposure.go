@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"shardkv/internal/base/secretpaths"
 	"shardkv/node/config"
 )
 
@@ -22,7 +21,7 @@ func Exposure(c config.Config) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s: every user can read %s: run `chmod o-rwx` on it", key.name, key.path))
 		}
 	}
-	for _, path := range slices.Compact(slices.Sorted(slices.Values(secretpaths.InClear(c)))) {
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(c.ClearPaths()))) {
 		if readableByAll(path) {
 			warnings = append(warnings, fmt.Sprintf("every user can read %s, which has a password or a gossip key in clear text: give it the group of the node's user and mode 0640", path))
 		}

@@ -5,7 +5,6 @@ import (
 	"os"
 	"strings"
 
-	"shardkv/internal/base/secretpaths"
 	"shardkv/node/access/acl"
 	"shardkv/node/config"
 )
@@ -36,7 +35,7 @@ func HowUsersChange(c config.Config) string {
 			return "restart each node whose " + name + " is outdated, since a reload does not see variables"
 		}
 	}
-	if len(secretpaths.Of(c)) > 0 {
+	if len(c.SecretPaths()) > 0 {
 		return "wait 30 s if a file of passwords has changed, or else reload the nodes"
 	}
 	return "send SIGHUP"

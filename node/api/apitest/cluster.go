@@ -32,6 +32,7 @@ type Cluster struct {
 	Thinned  []api.Left // what Leave says
 	Asked    []api.Change
 
+	noOrders
 	mu      sync.Mutex
 	history []api.Config
 	lagging int
@@ -268,3 +269,15 @@ func (c *Cluster) Leave(context.Context) ([]api.Left, error) {
 	c.Left = c.Err == nil
 	return c.Thinned, c.Err
 }
+
+// NodeReady returns NotReady.
+func (c *Cluster) NodeReady() error { return c.Ready() }
+
+// ClientReady returns NotReady.
+func (c *Cluster) ClientReady() error { return c.Ready() }
+
+// VoterReady returns NotReady.
+func (c *Cluster) VoterReady() error { return c.Ready() }
+
+// HostNames returns none.
+func (*Cluster) HostNames() []string { return nil }

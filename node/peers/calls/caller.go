@@ -23,7 +23,7 @@ const RedirectWait = 50 * time.Millisecond
 // Caller is what every family of calls shares. It has no state of its own.
 type Caller struct {
 	rpc.Endpoint
-	Host      host.Host
+	Host      host.Local
 	Directory *topology.Directory
 	Tasks     *host.Tasks
 }
@@ -85,7 +85,7 @@ func (c *Caller) LeaderOr(gid shard.GID, try int) string {
 
 // Replica returns this node's open replica of a group, or the refusal that sends
 // the caller on.
-func (c *Caller) Replica(gid shard.GID) (host.Replica, error) {
+func (c *Caller) Replica(gid shard.GID) (host.Group, error) {
 	if g, ok := c.Host.Group(gid); ok {
 		return g, nil
 	}
@@ -94,14 +94,14 @@ func (c *Caller) Replica(gid shard.GID) (host.Replica, error) {
 
 // Named reads a request that only names a group, and returns this node's replica
 // of it.
-func (c *Caller) Named(r *wire.Reader) (shard.GID, host.Replica, error) {
+func (c *Caller) Named(r *wire.Reader) (shard.GID, host.Group, error) {
 	gid := shard.ReadGID(r)
 	g, err := c.Target(r, gid)
 	return gid, g, err
 }
 
 // Target checks that a request was well-formed, and returns the replica that it is for.
-func (c *Caller) Target(r *wire.Reader, gid shard.GID) (host.Replica, error) {
+func (c *Caller) Target(r *wire.Reader, gid shard.GID) (host.Group, error) {
 	if err := r.Close(); err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (c *Caller) Target(r *wire.Reader, gid shard.GID) (host.Replica, error) {
 
 // Ctrler returns this node's ctrler replica, or the refusal that sends the
 // caller on.
-func (c *Caller) Ctrler() (host.CtrlerReplica, error) {
+func (c *Caller) Ctrler() (host.Ctrler, error) {
 	if replica, ok := c.Host.Ctrler(); ok {
 		return replica, nil
 	}

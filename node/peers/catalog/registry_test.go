@@ -16,7 +16,7 @@ import (
 // If this fails, status shows the id of a disk that is gone instead of its host.
 func TestNamesOfWipedDisks(t *testing.T) {
 	directory := topology.NewDirectory("a", func() []membership.Member { return []membership.Member{{Node: "a", Name: "name-a"}} })
-	c := NewRegistryCache(&calls.Caller{Directory: directory, Host: host.Host{Local: noCtrler{}}})
+	c := NewRegistryCache(&calls.Caller{Directory: directory, Host: noCtrler{}})
 	c.now = Registry{At: 1, Names: map[string]string{"gone": "host-g"}}
 	for id, want := range map[string]string{"gone": "host-g", "a": "name-a", "x": ""} {
 		if got := c.Name(id); got != want {

@@ -124,7 +124,7 @@ func (x *Service) changeHere(ctx context.Context, r *wire.Reader) ([]byte, error
 }
 
 // at carries the change out at the leader.
-func (c Change) at(ctx context.Context, replica host.CtrlerReplica) (Changed, error) {
+func (c Change) at(ctx context.Context, replica host.Ctrler) (Changed, error) {
 	if c.Verb == Cancel {
 		ended, err := replica.Cancel(ctx)
 		return Changed{ended.Num, ended.Moves}, err

@@ -74,7 +74,7 @@ func (x *Service) repairsHere(ctx context.Context, r *wire.Reader) ([]byte, erro
 }
 
 // repairer ends a request and returns this node's ctrler replica.
-func (x *Service) repairer(r *wire.Reader) (host.CtrlerReplica, error) {
+func (x *Service) repairer(r *wire.Reader) (host.Ctrler, error) {
 	if c, ok := x.Calls.Host.Ctrler(); ok {
 		return c, r.Close()
 	}

@@ -8,7 +8,10 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
+	"shardkv/internal/settings"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/wave"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
 	"shardkv/migrate/pace"
@@ -49,20 +52,27 @@ type Group interface {
 	Term() uint64
 	Published() (index uint64, view *machine.View, tasks []migrate.Task)
 	Count(s shard.ID) group.Count
+	Recount(ctx context.Context)
 	States() [migrate.Statuses]int
 	Progress() map[shard.ID]driver.Progress
 	Latencies() pace.Latencies
 
 	Execute(ctx context.Context, batches []machine.Batch) ([]machine.BatchReply, error)
+	ExecuteEncoded(ctx context.Context, data []byte) ([]machine.BatchReply, error)
 	Read(ctx context.Context, reads []group.Read) ([]group.ReadReply, error)
 	ReadFor(ctx context.Context, w consensus.Witness, reads []group.Read) ([]group.ReadReply, error)
+	ReadWave(ctx context.Context, w consensus.Witness, reads []group.Read, q *wave.Request) ([]group.ReadReply, wave.Answer, error)
+	Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error)
 	Point(ctx context.Context) (group.Point, error)
+	PointFor(ctx context.Context, w consensus.Witness) (group.Point, error)
 	Reached(p group.Point) bool
 	Reach(ctx context.Context, p group.Point) error
 	ReadReached(p group.Point, reads []group.Read) ([]group.ReadReply, error)
 	Walk(ctx context.Context, w group.Walk) (group.Page, error)
+	WalkFor(ctx context.Context, w consensus.Witness, walk group.Walk) (group.Page, error)
 	Chunks(ctx context.Context, list []migrate.Place, maxBytes int) ([]machine.Chunk, error)
 	Drop(ctx context.Context, lost migrate.Lost) (migrate.Outcome, error)
+	Repair(ctx context.Context, o migrate.Order) (migrate.Inventory, error)
 	Pin() (name string, index uint64, err error)
 	Hashes(ctx context.Context, pin string, index uint64) ([]group.ShardHash, error)
 	HashSpan(ctx context.Context, pin string, index uint64, span group.Span) ([]group.ShardHash, error)
@@ -89,4 +99,11 @@ type Ctrler interface {
 	PlanMove(ctx context.Context, expect uint64, s uint64, gid shard.GID) (placement.Change, error)
 	Receive(message []byte) error
 	Remove(ctx context.Context, serverID string) error
+	RemoveNodes(ctx context.Context, ids []string) error
+	Abandon(ctx context.Context, gid shard.GID, dryRun bool) ([]string, error)
+	Repairs(ctx context.Context) (lines []string, pending bool, err error)
+	Cancel(ctx context.Context) (placement.Change, error)
+	Configure(ctx context.Context, c settings.Change) (settings.Settings, error)
+	EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error)
+	EditUsers(ctx context.Context, e settings.UserEdit) (settings.Users, bool, error)
 }

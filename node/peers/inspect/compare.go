@@ -49,7 +49,7 @@ func (x *Service) condemnHere(ctx context.Context, r *wire.Reader) ([]byte, erro
 }
 
 // server returns this node's replica of a group if it has that id.
-func (x *Service) server(r *wire.Reader, gid shard.GID, id string) (host.Replica, error) {
+func (x *Service) server(r *wire.Reader, gid shard.GID, id string) (host.Group, error) {
 	g, err := x.Calls.Target(r, gid)
 	if err == nil && g.ServerID() != id {
 		err = fmt.Errorf("%w: it is %s here", rpc.ErrNoReplica, g.ServerID())

@@ -109,7 +109,7 @@ func (x *Service) shardsHere(_ context.Context, r *wire.Reader) ([]byte, error) 
 }
 
 // reportShards lists a replica's shards in ascending order.
-func reportShards(g host.Replica, asked time.Time) ShardReport {
+func reportShards(g host.Group, asked time.Time) ShardReport {
 	_, view, _ := g.Published()
 	s := ShardReport{Config: view.Num(), Leading: g.Raft().Leading}
 	progress := g.Progress()

@@ -164,7 +164,7 @@ func (x *Reader) pointForHere(ctx context.Context, r *wire.Reader) ([]byte, erro
 // reach waits, not for long, until the replica has applied a point. On an idle
 // group it learns of the last commit up to 100 ms late
 // (consensus.Timing.Commit); asking the leader takes less.
-func (f *follower) reach(ctx context.Context, g host.Replica, point group.Point) error {
+func (f *follower) reach(ctx context.Context, g host.Group, point group.Point) error {
 	if !g.Reached(point) {
 		ctx, cancel := context.WithTimeout(ctx, CatchUp)
 		defer cancel()
@@ -190,7 +190,7 @@ func (f *follower) took(point group.Point) {
 }
 
 // renew gets a newer point and waits for the replica, in the background.
-func (f *follower) renew(g host.Replica) {
+func (f *follower) renew(g host.Group) {
 	if !f.renewing.CompareAndSwap(false, true) {
 		return
 	}
@@ -208,7 +208,7 @@ func (f *follower) renew(g host.Replica) {
 }
 
 // Read executes reads on this node's replica, whether it leads or not.
-func (x *Reader) Read(ctx context.Context, g host.Replica, reads []group.Read) ([]group.ReadReply, error) {
+func (x *Reader) Read(ctx context.Context, g host.Group, reads []group.Read) ([]group.ReadReply, error) {
 	if x.Calls.Table().Leaders[g.GID()] == x.Calls.Self {
 		return g.Read(ctx, reads)
 	}

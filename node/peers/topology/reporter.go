@@ -15,7 +15,7 @@ import (
 // Reporter makes this node's own report. It keeps it for a moment, since every other node asks for it.
 type Reporter struct {
 	Name      string
-	Host      host.Host
+	Host      host.Local
 	Counts    func() Counts                       // optional
 	Describe  func() (hostinfo.Host, []shard.GID) // optional
 	Directory *Directory

@@ -13,7 +13,6 @@ import (
 	"shardkv/node/messaging/blocking"
 	"shardkv/node/messaging/notify"
 	"shardkv/node/messaging/pubsub"
-	"shardkv/node/optional"
 	"shardkv/node/redis/clients"
 	"shardkv/node/redis/forward"
 	"shardkv/node/redis/introspect"
@@ -60,17 +59,33 @@ type Config struct {
 	outbox  *forward.Outbox // nil without StartForwarding
 }
 
-// Backend executes the commands on data of one connection; see redis.Conn and router.Conn.
+// Backend executes the commands on data of one connection; see router.Conn.
 type Backend interface {
+	// Do executes a pipeline and returns one reply per command, in order.
+	// Commands on one shard take effect in their order; one over several shards
+	// waits for all earlier ones, and all later ones wait for it. cmds itself is
+	// valid until Do returns; the bytes of its arguments are never written again
+	// and may be kept. The replies are valid until the next Do. Do returns by
+	// itself once it has made no progress for the client timeout; ctx ends when the
+	// client hangs up, or the server is closed by force.
 	Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply
+	// Close is called once, when the last command has its reply.
 	Close()
+
 	coordinator.Session
 	coordinator.WideSession
 	coordinator.Forwarder
-	optional.Keyspace
-	optional.KeyMatcher
-	optional.DatabaseLister
-	optional.Abandoner
+
+	// EachMatch passes the keys of a database to fn in pages. It may leave out those that do not match a pattern; "" = all.
+	EachMatch(ctx context.Context, db uint8, pattern string, fn func(keys [][]byte) bool) error
+	SampleKeys(ctx context.Context, db uint8) ([][]byte, error)
+	CountKeys(ctx context.Context, db uint8) (int64, error)
+	// Databases names the databases that may have keys.
+	Databases(ctx context.Context) (kv.DBSet, error)
+	Flush(ctx context.Context, db uint8, all bool) error
+
+	// Abandon keeps the write of a client that has left from landing behind later writes.
+	Abandon(keys func() []kv.Key, flush bool) (ended func())
 }
 
 // Options says how a pipeline wants to be executed.

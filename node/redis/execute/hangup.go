@@ -20,7 +20,7 @@ type hangUpWatch struct {
 
 	watcher  clientio.Watcher
 	watching bool
-	ended    func()      // see optional.Abandoner; nil until the client's input has ended
+	ended    func()      // see Backend.Abandon; nil until the client's input has ended
 	drop     *time.Timer // nil until the client has hung up
 }
 

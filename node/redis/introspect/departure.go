@@ -21,7 +21,7 @@ func programOf(c *clients.Client) departure.Program {
 // withSlotMap returns a handler that renders the topology for a client that may route by it, and records that client.
 func withSlotMap(render func(view) kv.Reply) func(request) kv.Reply {
 	return func(r request) kv.Reply {
-		if r.config.MapReaders != nil && r.client.IO != nil { // A forwarded script has no connection.
+		if r.client.IO != nil { // A forwarded script has no connection.
 			r.config.MapReaders.Add(programOf(r.client))
 		}
 		v := r.routes(r.client)
@@ -50,12 +50,12 @@ func (n *Node) routes(c *clients.Client) view {
 
 // HasReadMap says whether a connection may be that of a cluster client. Those use only database 0.
 func (n *Node) HasReadMap(c *clients.Client) bool {
-	return n.config.MapReaders != nil && !n.Standalone.Load() && !c.AtSentinelPort && c.DB() == 0 && n.config.MapReaders.Has(programOf(c))
+	return !n.Standalone.Load() && !c.AtSentinelPort && c.DB() == 0 && n.config.MapReaders.Has(programOf(c))
 }
 
 // SendsAway says whether a client is just being told to use another node.
 func (n *Node) SendsAway(c *clients.Client) bool {
-	return n.config.Departure != nil && n.config.Departure.SendsAway(c.IP())
+	return n.config.Departure.SendsAway(c.IP())
 }
 
 // Leave begins the last seconds of a node that leaves for good. It may be called once.

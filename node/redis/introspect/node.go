@@ -46,9 +46,9 @@ type Config struct {
 	Network        Network         // optional
 	Notifications  *notify.Service // optional
 	Users          *acl.Table
-	StoredUsers    *users.Service     // optional
-	MapReaders     *departure.Readers // optional
-	Departure      departure.Backend  // optional
+	StoredUsers    *users.Service // optional
+	MapReaders     *departure.Readers
+	Departure      departure.Backend
 	Peers          func() []string
 	Topology       func() Topology
 	Info           func() Info

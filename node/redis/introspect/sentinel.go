@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/node/optional"
 	"shardkv/node/redis/command"
 	"shardkv/node/redis/reply"
 	"shardkv/node/redis/sentinel"
@@ -21,6 +20,8 @@ type Sentinel interface {
 	Serves() bool
 	Master(client netip.Addr) (m sentinel.Master, ok bool)
 	Others() []sentinel.Node
+	// Polled is told which clients ask for the master.
+	Polled(client netip.Addr, repeated bool)
 }
 
 var noSuchMaster = kv.ErrorReply("ERR No such master with that name")
@@ -122,8 +123,8 @@ func (r request) sentinelSentinels() kv.Reply {
 	if !r.namesMaster() {
 		return noSuchMaster
 	}
-	if watcher, ok := r.config.Sentinel.(optional.PollWatcher); ok && r.client.AskedMaster {
-		watcher.Polled(r.client.IP(), r.client.HasPolled)
+	if r.client.AskedMaster {
+		r.config.Sentinel.Polled(r.client.IP(), r.client.HasPolled)
 		r.client.HasPolled = true
 		r.client.AskedMaster = false
 	}

@@ -73,7 +73,7 @@ func (n *Node) ListedMaster() string {
 
 // NoteFanOut records a command that goes wrong if a cluster client sends it to every master.
 func (n *Node) NoteFanOut(c *clients.Client) {
-	if n.config.MapReaders != nil && !n.config.StrictCluster && !n.Standalone.Load() && c.IO != nil && c.DB() == 0 {
+	if !n.config.StrictCluster && !n.Standalone.Load() && c.IO != nil && c.DB() == 0 {
 		n.config.MapReaders.NoteFanOut(programOf(c), c.IP())
 	}
 }

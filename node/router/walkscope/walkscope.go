@@ -14,7 +14,7 @@ type Shards []bool
 // Has says whether a shard is covered.
 func (s Shards) Has(id shard.ID) bool { return s == nil || s[id] }
 
-// Leader is an optional part of a client port's backend.
+// Leader is a part of a client port's backend.
 type Leader interface {
 	// Leaders returns the id of each shard's leader. It fails if any shard stays
 	// without one, since a walk over all masters would then miss its keys.
