@@ -8,7 +8,7 @@ SHARDKV_APPS ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/shardkv/apps
 help: ## print the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed 's/:.*## /\t/'
 build: ## the binary, ./shardkv
-	go build -o shardkv .
+	go build -tags urfave_cli_no_template,grpcnotrace -o shardkv .
 dist: ## binaries for PLATFORMS, Debian packages and checksums, in DIST
 	deploy/dist.sh "$(DIST)" $(PLATFORMS)
 manifest: ## deploy/kubernetes.yaml from the chart, and the chart's copy of the alerts; needs helm

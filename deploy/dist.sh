@@ -25,9 +25,10 @@ sha256=(sha256sum)
 hash sha256sum 2>/dev/null || sha256=(shasum -a 256)
 
 # build OS/ARCH: sets binary to the path of that platform's program.
+# The tags leave out text/template, with which the linker must keep every exported method.
 build() {
   binary=$STAGE/shardkv-${1/\//-}
-  [ -e "$binary" ] || GOOS=${1%/*} GOARCH=${1#*/} go build -trimpath -buildvcs=false \
+  [ -e "$binary" ] || GOOS=${1%/*} GOARCH=${1#*/} go build -trimpath -buildvcs=false -tags urfave_cli_no_template,grpcnotrace \
     -ldflags "-s -w -X shardkv/node/api.buildCommit=$commit" -o "$binary" .
 }
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -13,13 +12,13 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-	"text/template"
 	"time"
 
 	"shardkv/internal/transport/certs"
+	"shardkv/node/api"
 	"shardkv/node/config"
 
 	ucli "github.com/urfave/cli/v3"
@@ -46,25 +45,37 @@ They connect to port 7379 of any host, or ask these sentinels for "mymaster" wit
 
 // initSettings fills initTemplate.
 type initSettings struct {
-	Hosts                             []string
-	ClusterClients, PlainClients      bool
-	GossipKey, AdminPassword, AppHash string
+	hosts                        []string
+	clusterClients, plainClients bool
 }
 
-// Shards gives each host about ten or more.
-func (n initSettings) Shards() int {
-	if len(n.Hosts) > 25 {
-		return 512
+// configFile returns the text of shardkv.toml, with a new gossip key and a new password for the admin.
+func (n initSettings) configFile(appPassword string) string {
+	gossipKey := make([]byte, 32)
+	rand.Read(gossipKey)
+	values := map[string]string{
+		"shards":         "256",
+		"wildcard":       "0.0.0.0",
+		"join":           `"` + strings.Join(n.hosts, `", "`) + `"`,
+		"gossip_key":     base64.StdEncoding.EncodeToString(gossipKey),
+		"client_mode":    "standalone = true # clients see a single Redis",
+		"client_tls":     strconv.FormatBool(!n.plainClients),
+		"admin_password": rand.Text(),
+		"app_hash":       fmt.Sprintf("%s%x", config.HashPrefix, sha256.Sum256([]byte(appPassword))),
 	}
-	return 256
-}
-
-// Wildcard is the address to listen on.
-func (n initSettings) Wildcard() string {
-	if strings.Contains(strings.Join(n.Hosts, ""), ":") {
-		return "[::]"
+	if len(n.hosts) > 25 { // Each host should have about ten shards or more.
+		values["shards"] = "512"
 	}
-	return "0.0.0.0"
+	if len(n.hosts) == 1 {
+		values["replicas"] = "ctrler_replicas = 1 # set both to 3 on every host once there are three\ngroup_replicas  = 1\n"
+	}
+	if strings.Contains(values["join"], ":") {
+		values["wildcard"] = "[::]"
+	}
+	if n.clusterClients {
+		values["client_mode"] = "strict_cluster = true # for cluster-aware clients"
+	}
+	return os.Expand(initTemplate, func(name string) string { return values[name] })
 }
 
 func (c *command) initCluster() *ucli.Command {
@@ -95,7 +106,7 @@ func (c *command) runInit(ctx context.Context, cmd *ucli.Command) error {
 	if dir == "" {
 		return usagef("--out is empty: name a folder")
 	}
-	cluster := initSettings{Hosts: hosts, ClusterClients: cmd.Bool("cluster-clients"), PlainClients: cmd.Bool("plain-clients")}
+	cluster := initSettings{hosts: hosts, clusterClients: cmd.Bool("cluster-clients"), plainClients: cmd.Bool("plain-clients")}
 	if err := cluster.write(dir); err != nil {
 		return fmt.Errorf("%w: name a new or empty folder with --out", err)
 	}
@@ -108,19 +119,10 @@ func (c *command) runInit(ctx context.Context, cmd *ucli.Command) error {
 		return c.printJSON(map[string]any{"dir": dir, "hosts": hosts, "sentinels": sentinels})
 	}
 	transport := "over TLS with ca.pem"
-	if cluster.PlainClients {
+	if cluster.plainClients {
 		transport = "without TLS"
 	}
-	return c.print(fmt.Sprintf(initSteps, dir, shellWord(filepath.Clean(dir)), transport, strings.Join(sentinels, " ")))
-}
-
-var plainWord = regexp.MustCompile(`^[\w./-]+$`)
-
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return c.print(fmt.Sprintf(initSteps, dir, api.ShellWord(filepath.Clean(dir)), transport, strings.Join(sentinels, " ")))
 }
 
 // initialHosts checks the arguments, and returns them in the form in which they are compared.
@@ -167,16 +169,7 @@ func localHostWarnings(hosts []string) []string {
 
 // write makes the secrets and fills the folder. After a failure it leaves no file of its own there.
 func (n initSettings) write(dir string) error {
-	gossipKey := make([]byte, 32)
-	rand.Read(gossipKey)
 	appPassword := rand.Text()
-	n.GossipKey = base64.StdEncoding.EncodeToString(gossipKey)
-	n.AdminPassword = rand.Text()
-	n.AppHash = fmt.Sprintf("%s%x", config.HashPrefix, sha256.Sum256([]byte(appPassword)))
-	var file bytes.Buffer
-	if err := template.Must(template.New("").Parse(initTemplate)).Execute(&file, n); err != nil {
-		return err
-	}
 	ca, err := certs.NewAuthority(time.Now().AddDate(0, 0, authorityDays))
 	if err != nil {
 		return err
@@ -189,7 +182,7 @@ func (n initSettings) write(dir string) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteTo(toml)
+	_, err = toml.WriteString(n.configFile(appPassword))
 	env := filepath.Join(dir, "client.env")
 	login := "SHARDKV_USER=app\nSHARDKV_PASSWORD=" + appPassword + "\n"
 	err = errors.Join(err, toml.Close(), os.WriteFile(env, []byte(login), 0o600), certs.Write(dir, certs.AuthorityName, ca))

@@ -26,9 +26,9 @@ func (s *Status) ifLost(gid uint32, servers []Server) string {
 	case !s.canMend() || live > all/2 || s.Drained(gid):
 		return ""
 	case survivor.Alive && gid == 0:
-		return fmt.Sprintf(lost+"`shardkv ctrler recover --from %s`", shellWord(survivor.Node))
+		return fmt.Sprintf(lost+"`shardkv ctrler recover --from %s`", ShellWord(survivor.Node))
 	case survivor.Alive:
-		return fmt.Sprintf(lost+"`shardkv group recover %d --from %s`", gid, shellWord(survivor.Node))
+		return fmt.Sprintf(lost+"`shardkv group recover %d --from %s`", gid, ShellWord(survivor.Node))
 	case gid == 0:
 		return lost + "`shardkv ctrler recover --from NODE` once a replica runs"
 	}
@@ -40,7 +40,7 @@ func (s *Status) ifGone(names ...string) string {
 	var commands []string
 	for _, name := range slices.Compact(names) {
 		if m := s.member(name); m == nil || !m.Alive && !m.Deaf {
-			commands = append(commands, "`shardkv node remove "+shellWord(name)+"`")
+			commands = append(commands, "`shardkv node remove "+ShellWord(name)+"`")
 		}
 	}
 	if !s.canMend() || len(commands) == 0 {
@@ -59,7 +59,7 @@ func (s *Status) retire(gid uint32, servers []Server) string {
 		case m.Ctrler || len(m.Groups) > 1 || !s.canMend():
 			steps = append(steps, fmt.Sprintf("restart %s without %d in roles.groups", r.Node, gid))
 		default:
-			steps = append(steps, fmt.Sprintf("stop %s and run `shardkv node remove %s`", r.Node, shellWord(r.Node)))
+			steps = append(steps, fmt.Sprintf("stop %s and run `shardkv node remove %s`", r.Node, ShellWord(r.Node)))
 		}
 	}
 	text := "to retire it, " + strings.Join(steps, ", then ")
@@ -69,10 +69,10 @@ func (s *Status) retire(gid uint32, servers []Server) string {
 	return text
 }
 
-var plainWord = regexp.MustCompile(`^[\w.-]+$`)
+var plainWord = regexp.MustCompile(`^[\w./-]+$`)
 
-// shellWord quotes a node's name if a shell would not take it as it is.
-func shellWord(name string) string {
+// ShellWord quotes a node's name or a path if a shell would not take it as it is.
+func ShellWord(name string) string {
 	if plainWord.MatchString(name) {
 		return name
 	}

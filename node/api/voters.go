@@ -116,7 +116,7 @@ func thinned(left []Left, unremoved string) []string {
 			remedy = "the planner adds a voter if an automatic host can take it: see `shardkv status`"
 		}
 		if g.Planned && unremoved != "" {
-			remedy = "run `shardkv node remove " + shellWord(unremoved) + "`, and " + remedy
+			remedy = "run `shardkv node remove " + ShellWord(unremoved) + "`, and " + remedy
 		}
 		out = append(out, fmt.Sprintf("%s %s left with %s and %d are wanted: %s; %s",
 			named(who), or("is", "are", who), plural(g.Voters, "voter", "voters"), g.Wanted, next, remedy))

@@ -26,7 +26,7 @@ var needMoreRights = map[string]string{
 func TestRightsOfApp(t *testing.T) {
 	template, err := os.ReadFile("../../cli/init.toml.tmpl")
 	must(t, err)
-	_, rights, found := strings.Cut(string(template), `passwords = ["{{.AppHash}}"]`)
+	_, rights, found := strings.Cut(string(template), `passwords = ["${app_hash}"]`)
 	if !found {
 		t.Fatal("the template of init has no user app")
 	}
