@@ -40,6 +40,8 @@ var libraries = map[string][]string{
 	"github.com/minio/minio-go/v7":          {"internal/backup/archive"},
 	"github.com/klauspost/compress":         {"internal/backup/archive", "store/sstable"},
 	"gopkg.in/ini.v1":                       {"internal/backup/archive"},
+	"github.com/dustin/go-humanize":         {"node/config", "node/api", "internal/cli"},
+	"golang.org/x/text":                     {"internal/base/textfile"},
 	"golang.org/x/term":                     {"internal/cli"},
 	"golang.org/x/net":                      {"node/api"},
 	"golang.org/x/sync":                     {""},

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/node/api"
 
+	"github.com/dustin/go-humanize/english"
 	ucli "github.com/urfave/cli/v3"
 )
 
@@ -76,9 +77,4 @@ func replicas(servers []api.Server) string {
 	return strings.Join(names, ", ")
 }
 
-func plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return number(n) + " " + word + "s"
-}
+func plural(n int, word string) string { return english.Plural(n, word, "") }

@@ -20,7 +20,7 @@ func TestWaitPrintsWhatIsLeft(t *testing.T) {
 		p.show(api.Status{PlanBytesLeft: left << 20, PlanSecondsLeft: left}, "1 shard on the move")
 		now = now.Add(time.Second)
 	}
-	const want = `10.0 MiB left to copy, about 10s; 1 shard on the move
+	const want = `10 MiB left to copy, about 10s; 1 shard on the move
 5.0 MiB left to copy, about 5s; 1 shard on the move
 1 shard on the move
 `

@@ -63,11 +63,11 @@ func movedTo(text string) (addr string, ok bool) {
 	if len(fields) != 3 {
 		return "", false
 	}
-	colon := strings.LastIndexByte(fields[2], ':')
-	if colon < 0 {
+	host, port, found := strings.CutLast(fields[2], ":")
+	if !found {
 		return "", false
 	}
-	return net.JoinHostPort(fields[2][:colon], fields[2][colon+1:]), true
+	return net.JoinHostPort(host, port), true
 }
 
 func (c credentials) askOnce(ctx context.Context, addr string, secure bool, args []string) (reply, error) {

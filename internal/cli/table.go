@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
 )
 
 // table is aligned text: a title that begins with > is aligned right.
@@ -73,17 +75,7 @@ func sum(ns []int) (s int) {
 }
 
 // number writes n with commas: 120,031.
-func number[N int | int64 | uint64](n N) string {
-	s := fmt.Sprint(n)
-	sign := ""
-	if s[0] == '-' {
-		sign, s = "-", s[1:]
-	}
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return sign + s
-}
+func number[N int | int64 | uint64](n N) string { return humanize.Comma(int64(n)) }
 
 // none writes 0 as a dash, so that the other numbers of a column stand out.
 func none(n int) string {
@@ -101,17 +93,8 @@ func orUnknown(cell string, unknown bool) string {
 	return cell
 }
 
-// size writes bytes with a binary unit: 29.8 MiB.
-func size(n int64) string {
-	if n < 1024 {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	f, unit := float64(n), -1
-	for f >= 1023.95 && unit < 5 {
-		f, unit = f/1024, unit+1
-	}
-	return strconv.FormatFloat(f, 'f', 1, 64) + " " + string("KMGTPE"[unit]) + "iB"
-}
+// size writes bytes with a binary unit: 1.5 GiB, 30 MiB.
+func size(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
 
 // age writes a duration with two units at most: 45s, 3m12s, 2h5m, 4d3h.
 func age(d time.Duration) string {

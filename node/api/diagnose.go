@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 const (
@@ -279,27 +281,15 @@ func (s *Status) clocks() []string {
 
 // named joins names as people do.
 func named(names []string) string {
-	switch n := len(names); {
-	case n == 1:
-		return names[0]
-	case n <= maxNamed:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	default:
-		return fmt.Sprintf("%s and %d others", strings.Join(names[:maxNamed], ", "), n-maxNamed)
+	if len(names) > maxNamed {
+		return fmt.Sprintf("%s and %d others", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
 	}
+	return english.WordSeries(names, "and")
 }
 
 // or picks the word that agrees with the number of names.
-func or(one, many string, names []string) string {
-	if len(names) == 1 {
-		return one
-	}
-	return many
-}
+func or(one, many string, names []string) string { return english.PluralWord(len(names), one, many) }
 
 func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
+	return fmt.Sprintf("%d %s", n, english.PluralWord(n, one, many))
 }

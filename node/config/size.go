@@ -2,49 +2,31 @@ package config
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
-// units are what a size is given in, the longer suffix first where one ends
-// another. "MB" is taken for "MiB", as memory is counted, for disks too.
-var units = []struct {
-	name  string
-	bytes int64
-}{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}}
+// binaryUnits takes "MB" for "MiB", as memory is counted, for disks too.
+var binaryUnits = strings.NewReplacer("kb", "kib", "mb", "mib", "gb", "gib", "tb", "tib", "pb", "pib")
 
-// parseSize reads a whole number with a unit, as in "64MB"; false if it is not
-// one, or beyond 2^50 bytes.
+// parseSize reads a whole number with a unit, as in "64MiB" or "1Gi", of up to 2^50 bytes.
+// It refuses "1,5GiB" and "1G", which people mean in different ways.
 func parseSize(s string) (int64, bool) {
-	s = strings.ToUpper(s)
-	for _, u := range units {
-		digits, ok := strings.CutSuffix(s, strings.ToUpper(u.name))
-		if !ok {
-			digits, ok = strings.CutSuffix(s, strings.Replace(u.name, "i", "", 1))
-		}
-		if !ok && u.bytes > 1 { // as Kubernetes writes it
-			digits, ok = strings.CutSuffix(s, strings.ToUpper(strings.TrimSuffix(u.name, "B")))
-		}
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 50)
-		if err != nil || n > 1<<50/uint64(u.bytes) {
-			return 0, false
-		}
-		return int64(n) * u.bytes, true
-	}
-	return 0, false
+	s = binaryUnits.Replace(strings.ToLower(strings.TrimSpace(s)))
+	n, err := humanize.ParseBytes(s)
+	hasUnit := strings.HasSuffix(s, "b") || strings.HasSuffix(s, "i")
+	return int64(n), err == nil && hasUnit && !strings.ContainsAny(s, ".,") && n <= humanize.PiByte
 }
 
-// Size prints bytes in the largest unit that leaves a whole number.
+// Size prints bytes in the largest unit that leaves a whole number, so that parseSize reads the same.
 func Size(n int64) string {
-	for _, u := range units {
-		if n >= u.bytes && n%u.bytes == 0 {
-			return fmt.Sprintf("%d%s", n/u.bytes, u.name)
-		}
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	for n > 0 && n%1024 == 0 && len(units) > 1 {
+		n /= 1024
+		units = units[1:]
 	}
-	return fmt.Sprintf("%dB", n)
+	return fmt.Sprintf("%d%s", n, units[0])
 }
 
 // Rate prints a rate as a file gives it.

@@ -323,7 +323,7 @@ func TestCacheCommands(t *testing.T) {
 	if got, err := n.Metric(t.Context(), `shardkv_cache_evicted_keys_total{db="1"}`); got != float64(evicted) {
 		t.Errorf("the metric has %v of %d evictions (%v)", got, evicted, err)
 	}
-	wantMatch(t, cli(t, n, 0, "cache", "list"), `1 +256.0 KiB .*57.1% +any key`)
+	wantMatch(t, cli(t, n, 0, "cache", "list"), `1 +256 KiB .*57.1% +any key`)
 	awaitEvents(t, n, "caches/set")
 }
 
