@@ -33,6 +33,7 @@ func TestPinnedClusterVersion(t *testing.T) {
 	requirePass(t, "group/machine", fmt.Sprintf("TestVersion%dIsUnchanged", version.Latest))
 	requirePass(t, "internal/cli", fmt.Sprintf("TestReleasedDirectoryOpens/0.%d.0", version.Latest))
 	requirePass(t, "internal/cli", fmt.Sprintf("TestReleasedPointsRestore/0.%d.0", version.Latest))
+	requirePass(t, "internal/cli", fmt.Sprintf("TestKilledClusterOpens/0.%d.0", version.Latest))
 }
 
 func TestPinnedBackupFormat(t *testing.T) {

@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,11 +15,12 @@ import (
 
 	"shardkv/internal/backup/archive"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/version"
 )
 
 var (
-	recordWith = flag.String("record-with", "", "the binary of a release whose files TestRecordRelease keeps")
-	recordIn   = flag.String("record-in", "", "the new folder for those files")
+	recordWith = flag.String("record-with", "", "a release's binary with the tag failpoint, whose files TestRecordRelease keeps")
+	recordIn   = flag.String("record-in", "", "the folder for those files")
 )
 
 const (
@@ -37,7 +35,15 @@ func TestRecordRelease(t *testing.T) {
 	if *recordWith == "" {
 		t.Skip("needs -record-with and -record-in")
 	}
-	must(t, os.Mkdir(*recordIn, 0o755))
+	must(t, os.MkdirAll(*recordIn, 0o755))
+	t.Run("node", recordNode)
+	t.Run("switchover", recordSwitchover)
+	t.Run("killed", recordKilled)
+}
+
+// recordNode keeps the directory of a node whose tables have a history, and its restore points.
+func recordNode(t *testing.T) {
+	must(t, os.Mkdir(filepath.Join(*recordIn, "points"), 0o755))
 	env := []string{twoYearsAgo}
 	c := newCluster(t,
 		harness.Spec{Name: keptNode.Name, Ctrler: true, Bin: *recordWith, Env: env},
@@ -50,23 +56,13 @@ func TestRecordRelease(t *testing.T) {
 		serve(t, c, n)
 	}
 
-	// Group 1 writes more than its log keeps, so that a new replica needs a snapshot.
-	for range 200 {
-		send(t, kept, "SET filler "+strings.Repeat("x", 900_000))
-	}
-	send(t, kept, "DEL filler")
+	outgrowLog(t, kept, "filler")
 	kept.Groups = []int{2}
 	restart(kept)
 	must(t, harness.Await(nodeBound, func(context.Context) error { return bothGroupsServe(t, kept) }))
-	must(t, succeeds(kept, "cache", "set", "15", "--size", "1MiB", "--volatile"))
-	must(t, succeeds(kept, "cache", "set", "20", "--size", "64KiB"))
-	for i := range 40 {
-		send(t, kept, "SELECT 20", fmt.Sprintf("SET page:%d %s", i, strings.Repeat("x", 4000)))
-	}
-	writeEveryType(t, kept)
+	fillCaches(t, kept)
+	writeEveryType(t, kept, clusterVersion(t, kept))
 	writeLargeKeys(t, kept)
-	send(t, kept, "MSET"+numbered(8, " bull:mail:%d job rq:job:%[1]d job dramatiq:%[1]d job"), // The first are a key family.
-		"ACL SETUSER app on >password ~app:* %R~shared:* &news +@all -@dangerous", "ACL SETUSER former on nopass")
 
 	// Each stop flushes a table, and group 2 compacts after at most 15.
 	for i := range 17 {
@@ -99,11 +95,29 @@ func TestRecordRelease(t *testing.T) {
 	})
 	must(t, succeeds(kept, "standby", "demote", "--discard")) // The shards keep their term.
 	must(t, succeeds(kept, "standby", "promote", "--as-is"))
-	must(t, os.WriteFile(filepath.Join(*recordIn, usersFile), []byte(storedUsers(t, kept)), 0o644))
-	must(t, os.WriteFile(filepath.Join(*recordIn, cachesFile), []byte(storedCaches(t, kept)), 0o644))
+	recordSettings(t, kept, *recordIn)
 	must(t, kept.Kill())
-	pack(t, kept.Dir, filepath.Join(*recordIn, "node.tar.gz"))
-	recordSwitchover(t)
+	pack(t, filepath.Join(*recordIn, nodeArchive), kept.Dir, func(name string) bool {
+		return name != "peers.json" // A test must not dial the former peers, whose ports another test may have.
+	})
+}
+
+// outgrowLog writes more to a key's group than its log keeps, so that a new replica needs a snapshot.
+func outgrowLog(t *testing.T, n *harness.Node, key string) {
+	for range 200 {
+		send(t, n, "SET "+key+" "+strings.Repeat("x", 900_000))
+	}
+	send(t, n, "DEL "+key)
+}
+
+func recordSettings(t *testing.T, n *harness.Node, dir string) {
+	v := clusterVersion(t, n)
+	if v >= version.V5 {
+		must(t, os.WriteFile(filepath.Join(dir, usersFile), []byte(storedUsers(t, n)), 0o644))
+	}
+	if v >= version.V6 {
+		must(t, os.WriteFile(filepath.Join(dir, cachesFile), []byte(storedCaches(t, n)), 0o644))
+	}
 }
 
 // bothGroupsServe returns nil once each group serves half of the shards.
@@ -122,38 +136,6 @@ func bothGroupsServe(t *testing.T, n *harness.Node) error {
 		return fmt.Errorf("the groups are %+v", status.Groups)
 	}
 	return succeeds(n, "status", "--check")
-}
-
-// numbered repeats a format for the numbers below n.
-func numbered(n int, format string) string {
-	var text []byte
-	for i := range n {
-		text = fmt.Appendf(text, format, i)
-	}
-	return string(text)
-}
-
-func writeEveryType(t *testing.T, n *harness.Node) {
-	for i := range 40 {
-		send(t, n, fmt.Sprintf("SET text:%d %s", i, numbered(100+i, "word-%d,")))
-	}
-	send(t, n,
-		"ONCE stored 1 INCR once", "SET expiring v PXAT "+farFuture, "SET \xff\x00 binary", "PFADD hll a b c", "GEOADD geo 13.4 52.5 here",
-		"SET paged "+numbered(3000, "page-%d,"), "SETRANGE paged 4090 across-two-pages", "SETBIT sparse 9000000 1",
-		"HSET hash"+numbered(200, " f%d value"), "RPUSH list"+numbered(300, " e%d"), "SADD set"+numbered(200, " m%d"),
-		"ZADD zset"+numbered(1100, " %d.5 m%[1]d"),
-		"HSETEX timed PXAT "+farFuture+" FIELDS 150"+numbered(150, " f%d value"), "HSET timed lasting v",
-		"HPEXPIREAT timed 7000000000000 FIELDS 2 f5 f90",
-		"XADD stream 1 a 1", "XADD stream 2 b 2", "XADD stream 3 c 3", "XADD stream 4 d 4", "XDEL stream 4",
-		"XGROUP CREATE stream readers 0", "XREADGROUP GROUP readers one COUNT 2 STREAMS stream >",
-		"SET "+brief+"key v EX 86400", "HSETEX "+brief+"fields EX 86400 FIELDS 2 a 1 b 2")
-	for _, db := range []string{"1", "7", "15", "16", "254"} {
-		send(t, n, "SELECT "+db, "SET s "+db, "HSET h b 1 a 2", "HPEXPIREAT h "+farFuture+" FIELDS 1 a", "RPUSH l b a b", "SADD m b a",
-			"ZADD z 0.1 a -inf b", "XADD x 5 f v", "PEXPIREAT l "+farFuture)
-	}
-	conn := &harness.Client{Addr: n.Client}
-	defer conn.Close()
-	ask(t, conn, "FUNCTION", "LOAD", "#!lua name=kept\nredis.register_function('length', function(keys) return redis.call('STRLEN', keys[1]) end)")
 }
 
 // writeLargeKeys fills database 2 with a key of each type that is large enough for patches.
@@ -188,8 +170,8 @@ func recordPoints(t *testing.T, n *harness.Node, changes [releasedPoints - 1][]s
 }
 
 func recordContents(t *testing.T, n *harness.Node, dir string, point int) {
-	lines := slices.DeleteFunc(contents(t, n), func(line string) bool { return strings.Contains(line, brief) })
-	must(t, os.WriteFile(filepath.Join(dir, contentsFile(point)), []byte(strings.Join(lines, "")), 0o644))
+	lasting := slices.DeleteFunc(contents(t, n), func(line string) bool { return strings.Contains(line, brief) })
+	must(t, os.WriteFile(filepath.Join(dir, contentsFile(point)), []byte(strings.Join(lasting, "")), 0o644))
 }
 
 func startFollower(t *testing.T, n *harness.Node, dir, every, keep string) (stop func()) {
@@ -205,6 +187,7 @@ func startFollower(t *testing.T, n *harness.Node, dir, every, keep string) (stop
 // recordSwitchover saves a full copy and a final point at one cluster, and goes on at its standby.
 func recordSwitchover(t *testing.T) {
 	folder := filepath.Join(*recordIn, switchoverFolder)
+	must(t, os.Mkdir(folder, 0o755))
 	dir := filepath.Join(folder, "points")
 	site := func() *harness.Node {
 		spec := keptNode
@@ -243,27 +226,4 @@ func recordSwitchover(t *testing.T) {
 	stopWest := startFollower(t, west, dir, "5s", "9999d")
 	awaitPoints("point of the former standby", func(points []archive.Point) bool { return points[len(points)-1].Time.After(changed) })
 	stopWest()
-}
-
-// pack keeps the files of a directory without their owners and times. It leaves out the
-// addresses of former peers, so that a test does not dial them.
-func pack(t *testing.T, dir, file string) {
-	f, err := os.Create(file)
-	must(t, err)
-	zipped, err := gzip.NewWriterLevel(f, gzip.BestCompression)
-	must(t, err)
-	files := tar.NewWriter(zipped)
-	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || name == "peers.json" {
-			return err
-		}
-		data, err := os.ReadFile(filepath.Join(dir, name))
-		must(t, err)
-		must(t, files.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data)), ModTime: time.Unix(0, 0)}))
-		_, err = files.Write(data)
-		return err
-	}))
-	must(t, files.Close())
-	must(t, zipped.Close())
-	must(t, f.Close())
 }

@@ -1,14 +1,9 @@
 package cli
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
 	"context"
-	"crypto/sha256"
-	"errors"
+	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,17 +12,19 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/adminapi"
 	"shardkv/internal/backup/archive"
-	"shardkv/internal/kv"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/version"
 )
 
-// eachRelease runs a test on each folder of files that a release wrote. Never change those: see their README.
-func eachRelease(t *testing.T, test func(t *testing.T, released string)) {
+// lastRecorded is the cluster version of the newest release in testdata.
+const lastRecorded = version.V8
+
+// eachRelease runs a test on each folder of files that a release wrote, from a first one on. Never change those: see their README.
+func eachRelease(t *testing.T, first version.Cluster, test func(t *testing.T, released string)) {
 	t.Parallel()
-	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"} {
+	for v := first; v <= lastRecorded; v++ {
+		release := fmt.Sprintf("0.%d.0", v)
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			test(t, filepath.Join("testdata", release))
@@ -37,6 +34,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, released string)) {
 
 const (
 	releasedPoints = 3
+	nodeArchive    = "node.tar.gz"
 	nodeBound      = 2 * time.Minute
 	// Keys with this prefix expired a day after the recording, so the contents leave them out.
 	brief = "brief:"
@@ -49,11 +47,11 @@ var (
 )
 
 // If this fails, a node that is upgraded loses data or does not start.
-func TestReleasedDirectoryOpens(t *testing.T) { eachRelease(t, openDirectory) }
+func TestReleasedDirectoryOpens(t *testing.T) { eachRelease(t, version.V4, openDirectory) }
 
 func openDirectory(t *testing.T, released string) {
 	c, n := currentNode(t)
-	unpack(t, filepath.Join(released, "node.tar.gz"), n.Dir)
+	unpack(t, filepath.Join(released, nodeArchive), n.Dir)
 	// The second start reads what this release has added to the old files.
 	for range 2 {
 		serve(t, c, n)
@@ -67,7 +65,7 @@ func openDirectory(t *testing.T, released string) {
 }
 
 // If this fails, the restore points that a release has saved cannot be restored.
-func TestReleasedPointsRestore(t *testing.T) { eachRelease(t, restorePoints) }
+func TestReleasedPointsRestore(t *testing.T) { eachRelease(t, version.V4, restorePoints) }
 
 func restorePoints(t *testing.T, released string) {
 	c, n := currentNode(t)
@@ -85,6 +83,65 @@ func restorePoints(t *testing.T, released string) {
 		send(t, n, "FLUSHALL", "FUNCTION FLUSH")
 		must(t, succeeds(n, "backup", "restore", dir, "--at", p.Time.Format(archive.TimeLayout)))
 		wantContents(t, n, released, i+1)
+	}
+}
+
+// If this fails, `backup follow` cannot go on in the destination that it had before an upgrade.
+func TestReleasedPointsGoOn(t *testing.T) { eachRelease(t, version.V4, followOn) }
+
+func followOn(t *testing.T, released string) {
+	c, n := currentNode(t)
+	unpack(t, filepath.Join(released, nodeArchive), n.Dir)
+	serve(t, c, n)
+	awaitExpiry(t, n)
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS(filepath.Join(released, "points"))))
+	send(t, n, "SET after upgrade", "SELECT 2", "RPUSH l upgraded")
+	written := contents(t, n)
+	stopFollower := startFollower(t, n, dir, "1s", "9999d")
+	must(t, harness.Await(nodeBound, func(context.Context) error {
+		if points := listPoints(t, dir); len(points) <= releasedPoints {
+			return fmt.Errorf("the points are %v", points)
+		}
+		return nil
+	}))
+	stopFollower()
+	must(t, succeeds(n, "backup", "verify", dir))
+	send(t, n, "FLUSHALL", "FUNCTION FLUSH")
+	must(t, succeeds(n, "backup", "restore", dir, "--at", "latest"))
+	wantLines(t, "the new point", contents(t, n), written)
+}
+
+// If this fails, a backup from before there were restore points cannot be restored.
+func TestReleasedBackupsRestore(t *testing.T) {
+	t.Parallel()
+	c, n := currentNode(t)
+	serve(t, c, n)
+	for _, release := range []string{"0.2.0", "0.3.0"} {
+		released := filepath.Join("testdata", release, killedFolder)
+		dir := filepath.Join(released, "backup")
+		must(t, succeeds(n, "backup", "verify", dir))
+		must(t, succeeds(n, "backup", "restore", dir))
+		wantContents(t, n, released, backupContents)
+		send(t, n, "FLUSHALL")
+	}
+}
+
+// If this fails, the tests above leave out a backup format.
+func TestReleasedBackupsHaveEveryFormat(t *testing.T) {
+	for format, pattern := range map[int]string{
+		1: "0.2.0/killed/backup/manifest.json",
+		2: "0.3.0/killed/backup/manifest.json",
+		3: "0.4.0/points/points/*.json",
+		4: "0.5.0/points/points/*.json",
+		5: "0.7.0/points/points/*.json",
+		6: "0.8.0/switchover/points/points/*.json",
+	} {
+		manifests, err := filepath.Glob(filepath.Join("testdata", pattern))
+		must(t, err)
+		if !slices.ContainsFunc(manifests, func(file string) bool { return readJSON[struct{ Version int }](t, file).Version == format }) {
+			t.Errorf("%s is not in format %d", pattern, format)
+		}
 	}
 }
 
@@ -145,18 +202,32 @@ func must(t *testing.T, err error) {
 }
 
 func newCluster(t *testing.T, specs ...harness.Spec) *harness.Cluster {
-	c, err := harness.New(t.TempDir(), keptCluster, specs...)
+	return clusterWith(t, keptCluster, specs...)
+}
+
+func clusterWith(t *testing.T, settings harness.Settings, specs ...harness.Spec) *harness.Cluster {
+	c, err := harness.New(t.TempDir(), settings, specs...)
 	must(t, err)
-	t.Cleanup(func() { c.Close() })
+	t.Cleanup(func() {
+		if t.Failed() {
+			c.Logs(t.Output(), 10)
+		}
+		c.Close()
+	})
 	return c
 }
 
-// currentNode prepares a node that runs this test binary, which TestMain has put on the path.
-func currentNode(t *testing.T) (*harness.Cluster, *harness.Node) {
+// currentBinary returns this test binary, which TestMain has put on the path.
+func currentBinary(t *testing.T) string {
 	bin, err := exec.LookPath("shardkv")
 	must(t, err)
+	return bin
+}
+
+// currentNode prepares a node that runs the present code.
+func currentNode(t *testing.T) (*harness.Cluster, *harness.Node) {
 	spec := keptNode
-	spec.Bin = bin
+	spec.Bin = currentBinary(t)
 	c := newCluster(t, spec)
 	return c, c.Nodes[0]
 }
@@ -183,14 +254,15 @@ func succeeds(n *harness.Node, args ...string) error {
 	return nil
 }
 
-// send runs commands on a new connection. Spaces separate their words.
-func send(t *testing.T, n *harness.Node, lines ...string) {
+// send runs commands on a new connection, and returns their replies. Spaces separate their words.
+func send(t *testing.T, n *harness.Node, commands ...string) (replies []any) {
 	t.Helper()
 	conn := &harness.Client{Addr: n.Client}
 	defer conn.Close()
-	for _, line := range lines {
-		ask(t, conn, strings.Split(line, " ")...)
+	for _, line := range commands {
+		replies = append(replies, ask(t, conn, strings.Split(line, " ")...))
 	}
+	return replies
 }
 
 func ask(t *testing.T, conn *harness.Client, args ...string) any {
@@ -210,145 +282,16 @@ func listPoints(t *testing.T, dir string) []archive.Point {
 	return points
 }
 
-func contentsFile(point int) string { return fmt.Sprintf("contents%d.txt", point) }
-
-// wantContents compares all that a node holds with what the release held at a point.
-func wantContents(t *testing.T, n *harness.Node, released string, point int) {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(released, contentsFile(point)))
+func readJSON[T any](t *testing.T, file string) (value T) {
+	data, err := os.ReadFile(file)
 	must(t, err)
-	want := slices.Collect(strings.Lines(string(text)))
-	got := contents(t, n)
-	for _, line := range want {
-		if !slices.Contains(got, line) {
-			t.Errorf("point %d lacks %s", point, line)
-		}
-	}
-	for _, line := range got {
-		if !slices.Contains(want, line) {
-			t.Errorf("point %d should not have %s", point, line)
-		}
-	}
+	must(t, json.Unmarshal(data, &value))
+	return value
 }
 
-// usersFile has the stored users of a release that has any.
-const usersFile = "users.txt"
-
-func storedUsers(t *testing.T, n *harness.Node) string {
-	conn := &harness.Client{Addr: n.Client}
-	defer conn.Close()
-	var list string
-	for _, line := range texts(ask(t, conn, "ACL", "LIST")) {
-		if !strings.HasPrefix(line, "user default ") {
-			list += line + "\n"
-		}
-	}
-	return list
-}
-
-func wantUsers(t *testing.T, n *harness.Node, released string) {
-	t.Helper()
-	want, _ := os.ReadFile(filepath.Join(released, usersFile))
-	if got := storedUsers(t, n); got != string(want) {
-		t.Errorf("the stored users are\n%swant\n%s", got, want)
-	}
-}
-
-// cachesFile has the caches of a release that has any.
-const cachesFile = "caches.txt"
-
-func storedCaches(t *testing.T, n *harness.Node) (list string) {
-	var caches []adminapi.Cache
-	must(t, n.Get(t.Context(), adminapi.PathCaches, &caches))
-	for _, c := range caches {
-		list += fmt.Sprintf("database %d, size %d, volatile %t, used %d, evicted %d\n", c.DB, c.Size, c.Volatile, c.Used, c.Evicted)
-	}
-	return list
-}
-
-func wantCaches(t *testing.T, n *harness.Node, released string) {
-	t.Helper()
-	want, err := os.ReadFile(filepath.Join(released, cachesFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return
-	}
-	must(t, harness.Await(nodeBound, func(context.Context) error {
-		if got := storedCaches(t, n); got != string(want) {
-			return fmt.Errorf("the caches are\n%swant\n%s", got, want)
-		}
-		return nil
-	}))
-}
-
-// contents returns a line for the functions and for each key, with its type, expiry and value.
-func contents(t *testing.T, n *harness.Node) []string {
-	conn := &harness.Client{Addr: n.Client}
-	defer conn.Close()
-	lines := []string{fmt.Sprintln("functions", abridged(ask(t, conn, "FUNCTION", "LIST", "WITHCODE")))}
+// clusterVersion returns that of a node's cluster. The first release shows none.
+func clusterVersion(t *testing.T, n *harness.Node) version.Cluster {
 	status, err := n.Status(t.Context())
 	must(t, err)
-	for db := range kv.DatabasesAt(version.Cluster(status.Cluster.Version)) {
-		ask(t, conn, "SELECT", fmt.Sprint(db))
-		keys := texts(ask(t, conn, "KEYS", "*"))
-		slices.Sort(keys)
-		for _, key := range keys {
-			kind := ask(t, conn, "TYPE", key)
-			expiry := ask(t, conn, "PEXPIRETIME", key)
-			lines = append(lines, fmt.Sprintf("%d %q %s %d %s\n", db, key, kind, expiry, abridged(readValue(t, conn, kind, key))))
-		}
-	}
-	return lines
-}
-
-func readValue(t *testing.T, conn *harness.Client, kind any, key string) any {
-	switch kind {
-	case "hash":
-		fields := texts(ask(t, conn, "HKEYS", key))
-		expiries := append([]string{"HPEXPIRETIME", key, "FIELDS", fmt.Sprint(len(fields))}, fields...)
-		return []any{ask(t, conn, "HGETALL", key), ask(t, conn, expiries...)}
-	case "list":
-		return ask(t, conn, "LRANGE", key, "0", "-1")
-	case "set":
-		return ask(t, conn, "SMEMBERS", key)
-	case "zset":
-		return ask(t, conn, "ZRANGE", key, "0", "-1", "WITHSCORES")
-	case "stream":
-		return ask(t, conn, "XINFO", "STREAM", key, "FULL", "COUNT", "0")
-	}
-	return ask(t, conn, "GET", key)
-}
-
-func texts(reply any) (list []string) {
-	for _, item := range reply.([]any) {
-		list = append(list, item.(string))
-	}
-	return list
-}
-
-// abridged returns the beginning of a reply, and a sum of all of it.
-func abridged(reply any) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%#v", reply))
-	return fmt.Sprintf("%.24q %x", fmt.Sprint(reply), sum[:8])
-}
-
-func unpack(t *testing.T, file, dir string) {
-	f, err := os.Open(file)
-	must(t, err)
-	defer f.Close()
-	unzipped, err := gzip.NewReader(f)
-	must(t, err)
-	for files := tar.NewReader(unzipped); ; {
-		header, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			return
-		}
-		must(t, err)
-		data, err := io.ReadAll(files)
-		must(t, err)
-		path := filepath.Join(dir, header.Name)
-		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
-		// Preallocated files end in many zeros, which a hole spares the disk.
-		must(t, os.WriteFile(path, bytes.TrimRight(data, "\x00"), 0o600))
-		must(t, os.Truncate(path, header.Size))
-	}
+	return max(version.V1, version.Cluster(status.Cluster.Version))
 }
