@@ -14,7 +14,6 @@ import (
 	"shardkv/internal/tooling/chaos/plan"
 	"shardkv/internal/tooling/chaos/txnload"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 )
 
@@ -32,7 +31,7 @@ func beginAuto(t *testing.T, seed uint64, hosts, first int, replaceAfter string)
 	}
 	w.awaitRest("formed")
 	must(t, load.Fill(w.targets()[:first], bulk))
-	txns, err := txnload.Start("t.", version.Latest, seed, w.root, w.targets)
+	txns, err := txnload.Start("t.", seed, w.root, w.targets)
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &run{t: t, w: w, l: load.Start(clients/2, seed, w.targets), txns: txns, x: newWatch(w), ctx: ctx}

@@ -19,7 +19,6 @@ import (
 	"shardkv/internal/tooling/chaos/plan"
 	"shardkv/internal/tooling/chaos/txnload"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 )
 
 const (
@@ -157,7 +156,7 @@ func begin(t *testing.T, seed uint64) *run {
 	must(t, harness.Await(formBound, w.serving))
 	empty(t, w)
 	must(t, load.Fill(w.targets(), bulk))
-	txns, err := txnload.Start("t.", version.Latest, seed, w.root, w.targets)
+	txns, err := txnload.Start("t.", seed, w.root, w.targets)
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &run{t: t, w: w, l: load.Start(clients, seed, w.followedTargets), txns: txns, x: newWatch(w), ctx: ctx}

@@ -22,7 +22,6 @@ import (
 	"shardkv/internal/tooling/chaos/plan"
 	"shardkv/internal/tooling/chaos/txnload"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 )
 
@@ -246,7 +245,7 @@ func (k *walk) work() error {
 	}
 	if k.l == nil {
 		var err error
-		if k.txns, err = txnload.Start(fmt.Sprintf("t%d.", k.verdicts), version.Latest, k.seed+uint64(k.verdicts), k.w.root, k.w.targets); err != nil {
+		if k.txns, err = txnload.Start(fmt.Sprintf("t%d.", k.verdicts), k.seed+uint64(k.verdicts), k.w.root, k.w.targets); err != nil {
 			return err
 		}
 		k.l = load.StartNamed(fmt.Sprintf("v%d.", k.verdicts), walkClients, k.seed+uint64(k.verdicts), k.w.targets)

@@ -13,7 +13,6 @@ import (
 	"shardkv/internal/tooling/chaos/load"
 	"shardkv/internal/tooling/chaos/txnload"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 )
 
 const (
@@ -40,7 +39,7 @@ func TestWithinOneGiB(t *testing.T) {
 	for _, n := range source.Nodes {
 		targets = append(targets, load.Target{Name: n.Name, Addr: n.Client})
 	}
-	queues, err := txnload.Start("t.", version.Latest, 1, t.TempDir(), func() []load.Target { return targets })
+	queues, err := txnload.Start("t.", 1, t.TempDir(), func() []load.Target { return targets })
 	must(t, err)
 	defer queues.Stop()
 

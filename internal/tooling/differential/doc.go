@@ -19,5 +19,5 @@
 // The grammars in testdata/cluster need more than the state machine. A .dialogue file is a
 // fixed script of blocking commands on several connections. testdata/tiny is for TestTiny, which
 // runs the program of package tiny. testdata/releases is for TestMixedReleases, which compares
-// with replicas of earlier releases, and needs no Redis.
+// with replicas of the last release, and needs no Redis.
 package differential

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -27,17 +26,13 @@ const (
 // mixedCluster has one group on three nodes, which may run different releases.
 type mixedCluster struct{ *harness.Cluster }
 
-func releasedProgram(t *testing.T, commit string) string {
-	dir, err := harness.Released(commit)
+// startMixedCluster forms a cluster of the last release.
+func startMixedCluster(t *testing.T) mixedCluster {
+	released, err := harness.Released(harness.LastRelease)
 	check(t, err)
-	return filepath.Join(dir, "shardkv")
-}
-
-// startMixedCluster forms a cluster of one release.
-func startMixedCluster(t *testing.T, commit string) mixedCluster {
 	specs := harness.Three(1)
 	for i := range specs {
-		specs[i].Bin = releasedProgram(t, commit)
+		specs[i].Bin = released
 		specs[i].Extra = mixedSettings
 	}
 	cluster, err := harness.New(t.ArtifactDir(), harness.Settings{Shards: mixedShards, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)

@@ -18,35 +18,26 @@ import (
 )
 
 // TestMixedReleases sends the grammars to a group at each stage of a rolling upgrade. If it fails,
-// this tree applies a log entry differently from a release, and an upgrade rebuilds healthy replicas.
+// this tree applies a log entry differently from the last release, and an upgrade rebuilds healthy replicas.
 func TestMixedReleases(t *testing.T) {
-	for _, old := range []struct{ name, commit string }{
-		{"0.7.0", harness.SeventhRelease},
-		{"0.6.0", harness.SixthRelease},
-		{"0.5.0", harness.FifthRelease},
-		{"0.4.0", harness.FourthRelease},
-	} {
-		t.Run(old.name, func(t *testing.T) {
-			random := rand.New(rand.NewPCG(envNumber(t, "SHARDKV_SEED", 0), 0))
-			c := startMixedCluster(t, old.commit)
-			for range len(c.Nodes) - 1 {
-				c.upgradeOne(t)
-				c.checkEqual(t)
-				for _, path := range slices.Concat(grammarFiles(t, "testdata/*.txt"), grammarFiles(t, "testdata/releases/*.txt")) {
-					if !t.Run(grammarName(path), func(t *testing.T) { c.sendToEachShard(t, path, random) }) {
-						return
-					}
-				}
-				for _, path := range grammarFiles(t, "testdata/cluster/*.txt") {
-					c.sendSession(t, path, random)
-				}
-				c.leaveRewordedError(t)
-				c.checkEqual(t)
+	random := rand.New(rand.NewPCG(envNumber(t, "SHARDKV_SEED", 0), 0))
+	c := startMixedCluster(t)
+	for range len(c.Nodes) - 1 {
+		c.upgradeOne(t)
+		c.checkEqual(t)
+		for _, path := range slices.Concat(grammarFiles(t, "testdata/*.txt"), grammarFiles(t, "testdata/releases/*.txt")) {
+			if !t.Run(grammarName(path), func(t *testing.T) { c.sendToEachShard(t, path, random) }) {
+				return
 			}
-			c.upgradeOne(t)
-			c.checkEqual(t)
-		})
+		}
+		for _, path := range grammarFiles(t, "testdata/cluster/*.txt") {
+			c.sendSession(t, path, random)
+		}
+		c.leaveRewordedError(t)
+		c.checkEqual(t)
 	}
+	c.upgradeOne(t)
+	c.checkEqual(t)
 }
 
 // leaveRewordedError stores an error that releases word differently, so that it meets the background

@@ -9,12 +9,12 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// TestPacking compares collections around the real limit of packing with Redis. Release 0.6.0
-// writes the first of them, and they pass through an upgrade, moves and a backup.
+// TestPacking compares collections around the real limit of packing with Redis.
+// They pass through moves, a restart and a backup.
 func TestPacking(t *testing.T) {
 	t.Parallel()
 	specs := append(harness.Three(1, 2), harness.Spec{Name: "gateway"})
-	cluster := startTwoGroups(t, releasedProgram(t, harness.SixthRelease), longTimeout, specs)
+	cluster := startTwoGroups(t, thisTree, longTimeout, specs)
 	c := newComparison(t, "testdata/packing/sizes.txt", 2, envNumber(t, "SHARDKV_SEED", 0), cluster.connect(t, 2), listenAt(t, cluster.gateway))
 	stage := func(name string) {
 		passed := t.Run(name, func(t *testing.T) {
@@ -32,19 +32,15 @@ func TestPacking(t *testing.T) {
 		}
 		check(t, cluster.run("verify"))
 	}
-	stage("released")
+	stage("written")
 
 	for _, n := range cluster.Nodes {
 		_, err := n.Stop()
 		check(t, err)
-		n.Bin = thisTree
 		check(t, n.Start())
 		cluster.awaitVoters(t)
 	}
-	stage("upgraded")
-
-	check(t, cluster.run("upgrade", "finalize"))
-	stage("finalized")
+	stage("restarted")
 
 	dir := t.TempDir()
 	check(t, cluster.run("backup", "create", dir))

@@ -26,25 +26,6 @@ func TestWokenMasterRunsNothingOld(t *testing.T) {
 	}
 }
 
-func TestWokenMasterBeforeFinalize(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	specs := harness.Three(1)
-	for i := range specs {
-		specs[i].Bin = seventhRelease(t)
-	}
-	c := newCluster(t, harness.Settings{Shards: 64, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
-	must(t, c.Start())
-	must(t, c.AwaitServing(3*formBound))
-	for _, n := range c.Nodes {
-		must(t, n.Kill())
-		n.Bin = ""
-	}
-	must(t, c.Start())
-	must(t, c.AwaitServing(3*formBound))
-	deleteDuringPause(t, c, 0)
-}
-
 // deleteDuringPause pauses the master, at least until its clients have set and deleted their keys at the next one.
 func deleteDuringPause(t *testing.T, c *harness.Cluster, atLeast time.Duration) {
 	const clients = 24

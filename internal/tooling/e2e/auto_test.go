@@ -202,12 +202,12 @@ func TestAutoRecoversFromOneHost(t *testing.T) {
 	replicasEqual(t, a)
 }
 
-// A cluster of release 0.2.0 is upgraded and converted host by host, before and after
+// A cluster of the last release is upgraded and converted host by host, before and after
 // it is finalized. The nodes that are up fail no command, and no replica is rebuilt.
 func TestAutoConvertsUpgradedCluster(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c, unchanged := secondCluster(t, 1, 2, 3)
+	c, unchanged := typedCluster(t, lastRelease(t), 1, 2, 3)
 	a, kept := c.Nodes[0], keepsReplicas(t, c)
 	round := 0
 	underClients := func(down *harness.Node, step func()) {

@@ -85,11 +85,11 @@ func TestPointsDuringAFullCopyEqualTheirCuts(t *testing.T) {
 	wantBackup(t, n, 0, fmt.Sprintf("points: %d,", 3*rounds+2), "verify", dir)
 }
 
-func TestFollowGoesOnAfterSeventhRelease(t *testing.T) {
+func TestFollowGoesOnAfterLastRelease(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	old := harness.Three(1)[0]
-	old.Bin = seventhRelease(t)
+	old.Bin = lastRelease(t)
 	n, dir := startShape(t, 8, 1, 1, old).Nodes[0], t.TempDir()
 	q := fillJobQueue(t, n, "list", 1e6, 1000)
 	// follow saves points while the queue changes, until the list meets a condition. It then kills the follower.
@@ -121,23 +121,16 @@ func TestFollowGoesOnAfterSeventhRelease(t *testing.T) {
 	oneChain := func(points []archive.Point) bool {
 		return !slices.ContainsFunc(points[1:], func(p archive.Point) bool { return p.Full })
 	}
-	oldVerify := func() (string, error) {
-		out, err := exec.Command(old.Bin, "backup", "verify", dir).CombinedOutput()
-		return string(out), err
-	}
 
 	follow(old.Bin, "1h", oneChain)
 	follow(thisRelease, "1h", oneChain)
 	restartWith(t, n, "")
 	follow(thisRelease, "3s", prunedUntil(time.Now()))
-	if out, err := oldVerify(); err != nil {
-		t.Errorf("release 0.7 cannot read the points from before finalize: %s", out)
+	if out, err := exec.Command(old.Bin, "backup", "verify", dir).CombinedOutput(); err != nil {
+		t.Errorf("the last release cannot read the points from before finalize: %s", out)
 	}
 	cli(t, n, 0, "upgrade", "finalize")
 	follow(thisRelease, "3s", prunedUntil(time.Now()))
-	if out, _ := oldVerify(); !strings.Contains(out, "use a newer release") {
-		t.Errorf("release 0.7 says: %s", out)
-	}
 	wantBackup(t, n, 0, "verified", "verify", dir)
 	want := fmt.Sprint(repliesTo(t, n, "LRANGE jobs 0 -1"))
 	repliesTo(t, n, "FLUSHALL")

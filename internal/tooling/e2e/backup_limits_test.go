@@ -39,12 +39,9 @@ func TestWhateverWasStoredRestores(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "backup")
 	wantBackup(t, src, 0, "", "create", dir)
 
-	dst := beforeFinalize(t, thirdRelease(t))
+	dst := emptyNode(t, 16, 1, 2)
 	wantBackup(t, dst, 0, "", "restore", dir)
 	wantSameReplies(t, src, dst, reads...)
 	wantBackup(t, dst, 0, "replaced: 20)", "restore", dir, "--match", "*", "--replace")
-	wantSameReplies(t, src, dst, reads...)
-	dst = emptyNode(t, 16, 1)
-	wantBackup(t, dst, 0, "", "restore", dir)
 	wantSameReplies(t, src, dst, reads...)
 }

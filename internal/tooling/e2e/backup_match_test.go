@@ -60,11 +60,6 @@ func TestMatchOfFieldsThatExpire(t *testing.T) {
 	wantPrinted(t, n, "[live [-2 4000000000000 -1] OK]", "GET all", "HPEXPIRETIME some FIELDS 3 a b c", "FLUSHALL")
 	wantBackup(t, n, 0, "", "restore", dir, "--extend-ttl", "1h")
 	wantPrinted(t, n, "[1 4 [4000003600000 -1]]", "HLEN all", "HLEN some", "HPEXPIRETIME some FIELDS 2 b c")
-
-	old := beforeFinalize(t, thirdRelease(t))
-	wantBackup(t, old, 1, "needs cluster version 4", "restore", dir)
-	wantBackup(t, old, 1, `"some" is left alone`, "restore", dir, "--match", "*")
-	wantPrinted(t, old, "[0]", "DBSIZE")
 }
 
 func TestClientsNoticeMatch(t *testing.T) {
@@ -87,7 +82,7 @@ func TestClientsNoticeMatch(t *testing.T) {
 	}
 }
 
-// At cluster version 2 a transaction has at most 4.5 MiB.
+// A key that is replaced appears at once, however large it is.
 func TestMatchOfLargeKey(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -98,12 +93,8 @@ func TestMatchOfLargeKey(t *testing.T) {
 	repliesTo(t, src, "SET small v")
 	wantBackup(t, src, 0, "", "create", dir)
 
-	old := beforeFinalize(t, secondRelease(t))
-	repliesTo(t, old, "SET large live")
-	wantBackup(t, old, 1, `"large" is left alone: it is too large`, "restore", dir, "--match", "*", "--replace")
-	wantPrinted(t, old, "[[live v]]", "MGET large small")
-	wantBackup(t, old, 0, "kept: 2,", "restore", dir, "--match", "*")
-	wantBackup(t, old, 0, "kept: 2,", "restore", dir, "--match", "[,l]arge", "--match", "[^l]*")
+	wantBackup(t, src, 0, "kept: 2,", "restore", dir, "--match", "*")
+	wantBackup(t, src, 0, "kept: 2,", "restore", dir, "--match", "[,l]arge", "--match", "[^l]*")
 
 	repliesTo(t, src, "LTRIM large 0 0")
 	ctx, stop := context.WithCancel(t.Context())

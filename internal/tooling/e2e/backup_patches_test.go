@@ -5,12 +5,10 @@ package e2e
 import (
 	"context"
 	cryptorand "crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -192,52 +190,4 @@ func TestPatchedPointsEqualTheirCuts(t *testing.T) {
 		}
 	}
 	wantBackup(t, n, 0, "verified", "verify", dir)
-}
-
-func TestFollowGoesOnAfterSixthRelease(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	old := harness.Three(1)[0]
-	old.Bin = sixthRelease(t)
-	n, dir := startShape(t, 8, 1, 1, old).Nodes[0], t.TempDir()
-	q := fillJobQueue(t, n, "list", 1e6, 1000)
-	values := map[time.Time]string{}
-	// follow saves two points with a binary, and returns the format and the size of the last with data.
-	follow := func(bin string) (last struct{ Version, Bytes int }) {
-		cmd := exec.CommandContext(t.Context(), bin, "--addr", n.HTTP, "backup", "follow", dir, "--every", "1s")
-		must(t, cmd.Start())
-		awaitPoint(t, dir)
-		q.conn.Close()
-		must(t, q.add(5))
-		points := awaitPoint(t, dir)
-		values[points[len(points)-1].Time] = fmt.Sprint(repliesTo(t, n, "LRANGE jobs 0 -1"))
-		must(t, cmd.Process.Signal(syscall.SIGTERM))
-		must(t, cmd.Wait())
-		manifests, _ := filesOfPoints(t, dir+"/points/*.json")
-		for i := len(manifests) - 1; last.Bytes == 0; i-- {
-			must(t, json.Unmarshal(manifests[i], &last))
-		}
-		return last
-	}
-	current, err := harness.Binary()
-	must(t, err)
-	follow(old.Bin)
-	follow(current)
-	restartWith(t, n, "")
-	follow(current)
-	if out, err := exec.Command(old.Bin, "backup", "verify", dir).CombinedOutput(); err != nil {
-		t.Errorf("release 0.6 cannot read the points from before finalize: %s", out)
-	}
-	cli(t, n, 0, "upgrade", "finalize")
-	if last := follow(current); last.Version != 5 || last.Bytes > 10_000 {
-		t.Errorf("after finalize: %+v", last)
-	}
-	if last := follow(old.Bin); last.Version == 5 {
-		t.Errorf("by release 0.6: %+v", last)
-	}
-	for at, want := range values {
-		repliesTo(t, n, "FLUSHALL")
-		wantBackup(t, n, 0, "keys: 1,", "restore", dir, "--at", at.Format(archive.TimeLayout))
-		wantPrinted(t, n, want, "LRANGE jobs 0 -1")
-	}
 }

@@ -60,30 +60,3 @@ func TestPinsAcrossAMoveAndAnElection(t *testing.T) {
 		t.Errorf("an election has replaced %v", replaced)
 	}
 }
-
-func TestPointsAreFullUntilFinalize(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	old := harness.Three(1)[0]
-	old.Bin = thirdRelease(t)
-	c := startShape(t, 16, 1, 1, old, harness.Spec{Name: "gateway"})
-	n := c.Node("gateway")
-	addNumbered(t, n, "MSET", "k%d v", 100)
-	points := openPoints(t, n)
-	for _, p := range []*pointtest.Points{points, points, openPoints(t, c.Nodes[0])} {
-		if !nextPoint(t, p, 100).Full {
-			t.Error("release 0.3 has given an increment")
-		}
-	}
-	restartWith(t, c.Nodes[0], "")
-	nextPoint(t, points, 100)
-	if points.Cut().Lasting() {
-		t.Error("a cut is lasting before finalize")
-	}
-	cli(t, n, 0, "upgrade", "finalize")
-	nextPoint(t, points, 100)
-	repliesTo(t, n, "DEL k1")
-	if nextPoint(t, points, 99).Full {
-		t.Error("points stay full after finalize")
-	}
-}

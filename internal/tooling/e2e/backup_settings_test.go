@@ -115,10 +115,9 @@ func TestCacheShrinksOnlyIfAllKeysFit(t *testing.T) {
 	wantPrinted(t, n, "[401 [maxmemory 1048576]]", "DBSIZE", "CONFIG GET maxmemory")
 }
 
-// Release 0.7.0 sends the caches after their keys, and this one before.
 func TestCachesAreRestoredAcrossReleases(t *testing.T) {
 	t.Parallel()
-	old := seventhRelease(t)
+	old := lastRelease(t)
 	spec := harness.Three(1)[0]
 	spec.Bin = old
 	oldNode, newNode, dir := startShape(t, 4, 1, 1, spec).Nodes[0], emptyNode(t, 4, 1), t.TempDir()

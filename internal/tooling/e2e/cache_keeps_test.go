@@ -32,23 +32,19 @@ func isolateTag(t *testing.T, n *harness.Node, tag string) {
 func TestCacheLendsItsRoom(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	n := beforeFinalize(t, releasedBinary(t, harness.SixthRelease))
+	n := emptyNode(t, 16, 1, 2)
 	isolateTag(t, n, "{tag}")
 	cache := setCache(t, n, 1, 8<<20)
-	for range 2 { // before finalize, and after it
-		before := cache.figures().Evicted
-		cache.fill("{tag}", 5000, 1000)
-		cache.fill("{tag}large", 1, 2<<20)
-		if f := cache.figures(); f.Evicted > before {
-			t.Errorf("below its size: %+v", f)
-		}
-		cache.fill("{tag}more", 10_000, 1000)
-		cache.wantFull()
-		cache.write(plainWriter, 2*cache.size)
-		cache.wantFull()
-		cli(t, n, 0, "upgrade", "finalize")
-		must(t, cache.FlushDB(t.Context()).Err())
+	cache.fill("{tag}", 5000, 1000)
+	cache.fill("{tag}large", 1, 2<<20)
+	if f := cache.figures(); f.Evicted > 0 {
+		t.Errorf("below its size: %+v", f)
 	}
+	cache.fill("{tag}more", 10_000, 1000)
+	cache.wantFull()
+	cache.write(plainWriter, 2*cache.size)
+	cache.wantFull()
+	must(t, cache.FlushDB(t.Context()).Err())
 	cache.write(plainWriter, 2*cache.size)
 	cache.fill("{tag}", 3000, 1000)
 	cache.wantKept("{tag}", 3000)

@@ -327,13 +327,11 @@ func TestCacheCommands(t *testing.T) {
 	awaitEvents(t, n, "caches/set")
 }
 
-func TestCacheNeedsFinalize(t *testing.T) {
+func TestCacheEvictsKeysFromBeforeItWasSet(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	n := beforeFinalize(t, fifthRelease(t))
-	refusedWith(t, n, "upgrade finalize", "cache", "set", "0", "--size", "1MiB")
+	n := emptyNode(t, 16, 1, 2)
 	expectCLI(t, n, 0, "no database is a cache", "cache", "list")
 	inPipelines(t, dialPatiently(t, n), 30_000, func(i int) []any { return []any{"SET", i, strings.Repeat("v", 100)} })
-	cli(t, n, 0, "upgrade", "finalize")
 	setCache(t, n, 0, 1<<20, "--force").wantFull()
 }

@@ -16,13 +16,12 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// Collections of release 0.2.0 gain their index. Their trimmed rows go although every node dies
-// in turn, and no backup shows them.
-func TestLargeCollectionsOfVersion2(t *testing.T) {
+// The trimmed rows of large collections go although every node dies in turn, and no backup shows them.
+func TestTrimmedRowsArePurged(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	const size = 24_000
-	c, _ := secondCluster(t, 1)
+	c := clusterOf(t, thisRelease, 1)
 	a := c.Nodes[0]
 	for from := 0; from < size; from += 2000 {
 		zadd, rpush := []byte("ZADD board"), []byte("RPUSH queue")
@@ -32,29 +31,14 @@ func TestLargeCollectionsOfVersion2(t *testing.T) {
 		repliesTo(t, a, string(zadd), string(rpush))
 	}
 	repliesTo(t, a, "LREM queue 1 7")
-	for _, n := range c.Nodes {
-		restartWith(t, n, thisRelease)
-	}
 	usage := func(key string) int64 { return repliesTo(t, a, "MEMORY USAGE "+key)[0].(int64) }
 	before := map[string]int64{"board": usage("board"), "queue": usage("queue")}
-	await := func(what string, done func(now, before int64) bool) {
-		for key := range before {
-			must(t, harness.Await(2*time.Minute, func(context.Context) error {
-				if now := usage(key); !done(now, before[key]) {
-					return fmt.Errorf("%s is not %s: %d bytes, at first %d", key, what, now, before[key])
-				}
-				return nil
-			}))
-		}
-	}
 	want := func(want string, lines ...string) {
 		t.Helper()
 		if got := fmt.Sprint(repliesTo(t, a, lines...)); got != want {
 			t.Fatalf("%q: %s, want %s", lines, got, want)
 		}
 	}
-	cli(t, a, 0, "upgrade", "finalize")
-	await("indexed", func(now, before int64) bool { return now > before+1000 })
 	want("[12000 [m9000] 12001]", "ZRANK board m12000", "ZRANGE board 9000 9000", "LINDEX queue 12000")
 	want("[18000 OK 1]", "ZREMRANGEBYRANK board 1000 18999", "LTRIM queue 9000 14999", "ZADD board 5000 m6000")
 	dir := t.TempDir()
@@ -63,7 +47,14 @@ func TestLargeCollectionsOfVersion2(t *testing.T) {
 		must(t, n.Kill())
 		restartWith(t, n, thisRelease)
 	}
-	await("purged", func(now, before int64) bool { return now < before*3/10 })
+	for key := range before {
+		must(t, harness.Await(2*time.Minute, func(context.Context) error {
+			if now := usage(key); now >= before[key]*3/10 {
+				return fmt.Errorf("%s is not purged: %d bytes, at first %d", key, now, before[key])
+			}
+			return nil
+		}))
+	}
 	want("[1001 [m999 m6000 m19000] 9001]", "ZRANK board m19000", "ZRANGE board 999 1001", "LINDEX queue 0")
 	replicasEqual(t, a)
 	restored := emptyNode(t, 16, 1)
@@ -120,5 +111,42 @@ func TestPagedReplyShowsOneMoment(t *testing.T) {
 	}
 	if n, err := read(func() { _ = c.Node("c").Kill() }); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("without its view, the reply ends after %d items with %v", n, err)
+	}
+}
+
+// addNumbered runs a command with an element for each number below count, 1,000 at a time.
+func addNumbered(t *testing.T, n *harness.Node, command, element string, count int) {
+	for first := 0; first < count; first += 1000 {
+		line := []byte(command)
+		for i := first; i < min(first+1000, count); i++ {
+			line = fmt.Appendf(line, " "+element, i)
+		}
+		repliesTo(t, n, string(line))
+	}
+}
+
+func TestRenameOnAShortDisk(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	n := emptyNode(t, 16, 1, 2)
+	addNumbered(t, n, "SADD a", "%d", 10_000)
+	addNumbered(t, n, "RPUSH list", "%d", 100_000)
+	repliesTo(t, n, "SET huge "+strings.Repeat("x", 33<<20))
+	_, err := n.Stop()
+	must(t, err)
+	n.Extra = "[storage]\nmin_free = '1000000GiB'\n"
+	must(t, n.Start())
+	must(t, harness.Await(leaderBound, n.Serving))
+
+	repliesTo(t, n, "RENAME a b", "RENAMENX b c", "RENAME c {c}d", "MULTI", "RENAME {c}d e", "MOVE e 1", "EXEC", "RENAME list other")
+	if got := fmt.Sprint(repliesTo(t, n, "LLEN other", "SELECT 1", "SCARD e")); got != "[100000 OK 10000]" {
+		t.Errorf("after the renames: %s", got)
+	}
+	conn := &harness.Client{Addr: n.Client}
+	defer conn.Close()
+	for _, line := range []string{"COPY other copy", "RENAME huge b"} {
+		if _, _, err := conn.Do(strings.Fields(line)...); err == nil || !strings.Contains(err.Error(), "OOM disk") {
+			t.Errorf("%s: %v, want -OOM", line, err)
+		}
 	}
 }

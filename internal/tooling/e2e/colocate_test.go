@@ -66,23 +66,18 @@ func startRelatedWrites(t *testing.T, nodes ...*harness.Node) (stop func()) {
 	})
 }
 
-// A cluster that formed beside release 0.5.0 keeps that release's families. Once it is finalized,
-// related keys move into one group each, and no other shard moves.
+// Related keys that are in no family move into one group each, and no other shard moves.
 func TestAutoColocates(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	specs := harness.Automatic(4)
-	specs[1].Bin = fifthRelease(t)
+	for i := range specs {
+		specs[i] = withFamilies(specs[i], `[["bull:{}:*"], ["queues", "queue:default"], ["unacked", "unacked_index"]]`)
+	}
 	c := newCluster(t, harness.Settings{Shards: 256, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	must(t, c.Start())
 	awaitRest(t, c)
-	restartWith(t, c.Nodes[1], "")
 	n := c.Nodes[0]
-	awaitRest(t, c)
-	cli(t, n, 0, "upgrade", "finalize")
-	if s := awaitRest(t, c); len(shardsOf(t, n, queueKeys("rq:job")...)) == 1 || strings.Contains(fmt.Sprint(s.Warnings), "families") {
-		t.Errorf("the cluster has the families of version 6, or warns of its own: %q", s.Warnings)
-	}
 	var sets [][]int
 	for _, keys := range relatedKeys {
 		sets = append(sets, shardsOf(t, n, keys...))

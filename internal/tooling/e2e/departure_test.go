@@ -24,19 +24,17 @@ func hostClient(t *testing.T, host int, n *harness.Node) *harness.Client {
 	return client
 }
 
-// The nodes of an earlier release take part too, since the handover needs no new message.
+// The nodes of the last release take part too, since the handover needs no new message.
 func TestSentinelMasterHandsOver(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	for _, name := range []string{"spread", "beside 0.4.0"} {
+	for _, name := range []string{"spread", "beside the last release"} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1, 2)...)
 			stopping := c.Nodes
 			if name != "spread" {
-				dir, err := harness.Released(harness.FourthRelease)
-				must(t, err)
-				c.Nodes[1].Bin = dir + "/shardkv"
-				c.Nodes[2].Bin = dir + "/shardkv"
+				c.Nodes[1].Bin = lastRelease(t)
+				c.Nodes[2].Bin = lastRelease(t)
 				stopping = c.Nodes[:1]
 			}
 			must(t, c.Start())

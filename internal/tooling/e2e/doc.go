@@ -9,6 +9,9 @@
 // SHARDKV_BIN the binary is built first. Histories that are not legal are saved
 // with -artifacts.
 //
+// Some tests build the last release from the git history, to upgrade from it or to serve beside it.
+// The data of all releases is tested without a build, by the recordings in internal/cli/testdata.
+//
 // Tests that mostly wait run in parallel. Those that bound a time or a rate, or that
 // keep every core busy, have the machine to themselves.
 package e2e

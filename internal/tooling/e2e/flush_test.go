@@ -8,16 +8,15 @@ import (
 	"testing"
 
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 )
 
-// TestFlushAfterUpgrade counts and flushes keys of release 0.2.0. A node dies and shards move
+// TestFlushOutlastsFaults counts and flushes keys. A node dies and shards move
 // right after the flush, while its rows are being deleted.
-func TestFlushAfterUpgrade(t *testing.T) {
+func TestFlushOutlastsFaults(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	const keys, typed = 20_000, 6 // writeAllTypes makes so many in each database
-	c, unchanged := secondCluster(t, 1, 2)
+	c, unchanged := typedCluster(t, thisRelease, 1, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
 	fill := func(n int) {
 		for first := 0; first < n; first += 1000 {
@@ -35,12 +34,7 @@ func TestFlushAfterUpgrade(t *testing.T) {
 		}
 	}
 	fill(keys)
-	for _, n := range c.Nodes {
-		restartWith(t, n, thisRelease)
-	}
-	cli(t, a, 0, "upgrade", "finalize")
-	wantVersion(t, version.Latest, c.Nodes...)
-	want(a, "DBSIZE", int64(keys+typed)) // the shards begin to count
+	want(a, "DBSIZE", int64(keys+typed))
 	want(a, "DEL key0 key1 key2", int64(3))
 	want(b, "DBSIZE", int64(keys+typed-3))
 	unchanged(a)

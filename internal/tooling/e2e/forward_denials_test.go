@@ -14,9 +14,7 @@ import (
 func TestACLLogNamesTheClientOfAForwardedScript(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	old := harness.Three(1)[0]
-	old.Bin = releasedBinary(t, harness.FifthRelease)
-	c := startShape(t, 16, 1, 1, old, harness.Spec{Name: "gateway"})
+	c := startShape(t, 16, 1, 1, harness.Three(1)[0], harness.Spec{Name: "gateway"})
 	home, gateway := c.Nodes[0], c.Nodes[1]
 	admin := dial(t, gateway)
 	must(t, harness.Await(leaderBound, func(ctx context.Context) error {
@@ -24,26 +22,16 @@ func TestACLLogNamesTheClientOfAForwardedScript(t *testing.T) {
 	}))
 	client := redis.NewClient(&redis.Options{Addr: gateway.Client, Username: "app", Password: "secret", ClientName: "shop"})
 	defer client.Close()
-	deny := func() *redis.ClientInfo {
-		awaitForwarded(t, home, func() { client.Eval(t.Context(), countingScript, []string{"app:n"}) })
-		must(t, admin.ACLLogReset(t.Context()).Err())
-		if client.Eval(t.Context(), "return redis.call('incr', 'other')", []string{"app:n"}).Err() == nil {
-			t.Fatal("the script was not denied")
-		}
-		log, err := admin.ACLLog(t.Context(), 10).Result()
-		if err != nil || len(log) != 1 || log[0].Count != 1 {
-			t.Fatalf("ACL LOG: %v, %v", log, err)
-		}
-		return log[0].ClientInfo
+	awaitForwarded(t, home, func() { client.Eval(t.Context(), countingScript, []string{"app:n"}) })
+	must(t, admin.ACLLogReset(t.Context()).Err())
+	if client.Eval(t.Context(), "return redis.call('incr', 'other')", []string{"app:n"}).Err() == nil {
+		t.Fatal("the script was not denied")
 	}
-	if info := deny(); info.User != "app" {
-		t.Errorf("with a leader of the last release: %+v", info)
+	log, err := admin.ACLLog(t.Context(), 10).Result()
+	if err != nil || len(log) != 1 || log[0].Count != 1 {
+		t.Fatalf("ACL LOG: %v, %v", log, err)
 	}
-	must(t, home.Kill())
-	home.Bin = ""
-	must(t, home.Start())
-	must(t, c.AwaitServing(leaderBound))
-	if info := deny(); info.Name != "shop" || info.LAddr != gateway.Client {
-		t.Errorf("with a leader of this release: %+v", info)
+	if info := log[0].ClientInfo; info.User != "app" || info.Name != "shop" || info.LAddr != gateway.Client {
+		t.Errorf("the client is %+v", info)
 	}
 }

@@ -146,15 +146,11 @@ func TestLateScriptWithUndeclaredKeys(t *testing.T) {
 	t.Parallel()
 	const script = "redis.call('incr', KEYS[1]) return redis.call('incr', ARGV[1])"
 	for _, test := range []struct {
-		name     string
-		version5 bool
-		known    bool // earlier runs have written to the other group too
-	}{{name: "first time"}, {name: "again", known: true}, {name: "version 5", version5: true}} {
+		name  string
+		known bool // earlier runs have written to the other group too
+	}{{name: "first time"}, {name: "again", known: true}} {
 		t.Run(test.name, func(t *testing.T) {
 			specs := []harness.Spec{{Name: "a", Groups: []int{1}}, {Name: "b", Ctrler: true, Groups: []int{2}}, {Name: "gateway", Extra: "[client]\ntimeout = \"2s\"\n"}}
-			if test.version5 {
-				specs[1].Bin = releasedBinary(t, harness.FifthRelease)
-			}
 			c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1, RoundTrip: time.Millisecond}, specs...)
 			must(t, c.Start())
 			must(t, c.AwaitServing(leaderBound))
@@ -184,7 +180,7 @@ func TestLateScriptWithUndeclaredKeys(t *testing.T) {
 			}))
 			seen, _, err := conn.Do("GET", other)
 			heal()
-			if heldBack := test.known || test.version5; heldBack != strings.HasPrefix(fmt.Sprint(err), "TRYAGAIN") {
+			if test.known != strings.HasPrefix(fmt.Sprint(err), "TRYAGAIN") {
 				t.Errorf("GET in the other group: %v, %v", seen, err)
 			}
 			if err != nil {

@@ -54,7 +54,7 @@ func TestScriptsOverSeveralGroupsShareAQueue(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			specs := []harness.Spec{{Name: "a", Ctrler: true, Groups: []int{1}}, {Name: "b", Groups: []int{2}}, {Name: "gateway"}}
 			if test.oldLeader {
-				specs[0].Bin = releasedBinary(t, harness.FifthRelease)
+				specs[0].Bin = lastRelease(t)
 			}
 			c := startShape(t, 16, 1, 2, specs...)
 			keys := []string{keyOfGroup(t, c.Nodes[2], 1), keyOfGroup(t, c.Nodes[2], 2)}

@@ -121,7 +121,7 @@ func TestExpiriesCostTheSameAtAnySize(t *testing.T) {
 func TestLongValuesKeepThroughAnUpgrade(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := clusterOf(t, seventhRelease(t), 1, 2)
+	c := clusterOf(t, lastRelease(t), 1, 2)
 	a, dir := c.Nodes[0], t.TempDir()
 	must(t, c.AwaitServing(leaderBound))
 	want := map[string]string{}

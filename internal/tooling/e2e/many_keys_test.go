@@ -11,20 +11,14 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 )
 
-// The cluster is not finalized, and its gateway has the least memory.
+// The gateway has the least memory.
 func TestCommandsOfVeryManyKeys(t *testing.T) {
 	skipIfShort(t)
 	const stored, most = 140_000, 1<<20 - 1
-	home := harness.Three(1, 2)[0]
-	home.Bin = seventhRelease(t)
-	c := startShape(t, 256, 1, 2, home, harness.Spec{Name: "gateway", Extra: "[memory]\ntotal = \"512MiB\"\n"})
+	c := startShape(t, 256, 1, 2, harness.Three(1, 2)[0], harness.Spec{Name: "gateway", Extra: "[memory]\ntotal = \"512MiB\"\n"})
 	gateway := c.Node("gateway")
-	restartWith(t, c.Nodes[0], thisRelease)
-	must(t, c.AwaitServing(leaderBound))
-	wantVersion(t, version.V7, c.Nodes...)
 	client, ctx := dialPatiently(t, gateway), t.Context()
 	names := make([]string, most)
 	for i := range names {

@@ -14,9 +14,9 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-func TestOnceAfterUpgrade(t *testing.T) {
+func TestOnceRecordsLast(t *testing.T) {
 	t.Parallel()
-	n := beforeFinalize(t, seventhRelease(t))
+	n := emptyNode(t, 16, 1, 2)
 	wantReplies := func(n *harness.Node, want string, lines ...string) {
 		t.Helper()
 		if got := fmt.Sprint(repliesTo(t, n, lines...)); got != want {
@@ -24,11 +24,7 @@ func TestOnceAfterUpgrade(t *testing.T) {
 		}
 	}
 	wantReplies(n, "[0]", "ONCE a 0 EXISTS k")
-	if err := dial(t, n).Do(t.Context(), "ONCE", "a", 0, "INCR", "k").Err(); err == nil || !strings.Contains(err.Error(), "upgrade finalize") {
-		t.Fatalf("before finalize: %v", err)
-	}
 	cli(t, n, 0, "append", "text", "x")
-	cli(t, n, 0, "upgrade", "finalize")
 
 	requests := []string{"ONCE a 0 INCR k", "ONCE b 0 EVAL return(redis.call('incr',KEYS[1])) 1 k", "ONCE c 0 APPEND other y"}
 	wantReplies(n, "[1 2 1]", requests...)

@@ -7,13 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"shardkv/internal/tooling/harness"
 	"shardkv/node/api"
@@ -118,22 +116,3 @@ func TestOKToStop(t *testing.T) {
 }
 
 var closedConnection = regexp.MustCompile(`EOF|connection refused|connection reset|broken pipe`)
-
-// Among nodes of the last release, the command only checks.
-func TestOKToStopBeforeFinalize(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	old, err := harness.Released(harness.SeventhRelease)
-	must(t, err)
-	specs := harness.Three(1)
-	specs[1].Bin = filepath.Join(old, "shardkv")
-	specs[2].Bin = filepath.Join(old, "shardkv")
-	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
-	must(t, c.Start())
-	must(t, c.AwaitServing(time.Minute))
-	a, b := c.Nodes[0], c.Nodes[1]
-	wantStop(t, a, 0, "only a check", b.Name, "--wait")
-	wantStop(t, a, 0, "upgrade finalize", a.Name, "--wait")
-	must(t, b.Kill())
-	wantStop(t, a, 3, "would lose its majority", a.Name)
-}

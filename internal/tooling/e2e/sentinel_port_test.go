@@ -120,29 +120,3 @@ func TestSentinelPort(t *testing.T) {
 		t.Error("a node that is cut off keeps its subscriber")
 	}
 }
-
-func TestSentinelPortDuringUpgrade(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	c := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
-	a, b, old := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	old.Bin = releasedBinary(t, harness.FifthRelease)
-	must(t, a.AddSentinelPort())
-	must(t, b.AddSentinelPort())
-	must(t, c.Start())
-	awaitCheck(t, old)
-	repliesTo(t, a, addManualsUser)
-	openSession(t, a).want("AUTH app secret", "+OK").want("INFO server", "$")
-	awaitSentinelPorts(t, a)
-	want := awaitMaster(t, c, nil, c.Nodes...)
-	if got, _ := masterAtSentinelPort(t, c); got != want {
-		t.Errorf("the Sentinel port names %s, and the client ports %s", got.Name, want.Name)
-	}
-
-	restartWith(t, old, "")
-	awaitCheck(t, a)
-	if stdout, stderr, status := a.CLI(time.Minute, "upgrade", "finalize"); status != 0 {
-		t.Fatal(stdout, stderr)
-	}
-	awaitSentinelPorts(t, a, b)
-}

@@ -67,43 +67,26 @@ func TestDeletedKeysFreeTheDisk(t *testing.T) {
 	}))
 }
 
-// A key's expiry has a hint, which holds its name. Half of the keys are written by release 0.4.0.
+// A key's expiry has a hint, which holds its name.
 func TestDeletedKeysLeaveNoHints(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	const keys, nameBytes = 10_000, 2000
-	old, err := harness.Released(harness.FourthRelease)
-	must(t, err)
-	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
-		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}, Bin: filepath.Join(old, "shardkv")})
-	must(t, c.Start())
-	must(t, c.AwaitServing(leaderBound))
-	setAndDelete := func() {
-		client, name := dialPatiently(t, c.Nodes[0]), ""
-		inPipelines(t, client, 2*keys, func(i int) []any {
-			if i%2 == 1 {
-				return []any{"DEL", name}
-			}
-			name = randomValue(nameBytes)
-			return []any{"SET", name, "v", "EX", 30 * 24 * 3600}
-		})
-	}
-	awaitSpace := func() {
-		t.Helper()
-		must(t, harness.Await(90*time.Second, func(context.Context) error {
-			if now := tableBytes(c); now > keys*nameBytes/4 {
-				return fmt.Errorf("the tables take %d MiB", now>>20)
-			}
-			return nil
-		}))
-	}
-	setAndDelete()
-	restartWith(t, c.Nodes[0], thisRelease)
-	if before := tableBytes(c); before < keys*nameBytes/2 {
-		t.Fatalf("only %d MiB are in tables: nothing is tested", before>>20)
-	}
-	cli(t, c.Nodes[0], 0, "upgrade", "finalize")
-	awaitSpace()
-	setAndDelete()
-	awaitSpace()
+	c := startShape(t, 16, 1, 1, harness.Three(1)[0])
+	client := dialPatiently(t, c.Nodes[0])
+	var name string
+	inPipelines(t, client, 2*keys, func(i int) []any {
+		if i%2 == 1 {
+			return []any{"DEL", name}
+		}
+		name = randomValue(nameBytes)
+		return []any{"SET", name, "v", "EX", 30 * 24 * 3600}
+	})
+	restartWith(t, c.Nodes[0], thisRelease) // What is left of the hints is in tables now.
+	must(t, harness.Await(90*time.Second, func(context.Context) error {
+		if now := tableBytes(c); now > keys*nameBytes/4 {
+			return fmt.Errorf("the tables take %d MiB", now>>20)
+		}
+		return nil
+	}))
 }

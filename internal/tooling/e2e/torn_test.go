@@ -88,10 +88,10 @@ func wantMembers(t *testing.T, n *harness.Node, key string, counted, listed int)
 }
 
 // loseDecision ends group 2 when group 1 has applied only the header of the new key.
-func loseDecision(t *testing.T, bin string) (*harness.Node, largeRename) {
+func loseDecision(t *testing.T) (*harness.Node, largeRename) {
 	t.Helper()
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 1, GroupReplicas: 1},
-		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}, Bin: bin}, harness.Spec{Name: "b", Groups: []int{2}, Bin: bin})
+		harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}})
 	must(t, c.Start())
 	r := prepareRename(t, c, 2)
 	r.runUntilKilled(t)
@@ -102,7 +102,7 @@ func loseDecision(t *testing.T, bin string) (*harness.Node, largeRename) {
 func TestRenameStaysWholeWithoutItsDecision(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	a, r := loseDecision(t, thisRelease)
+	a, r := loseDecision(t)
 	if out := cli(t, a, 1, "verify", "--timeout", "10s"); strings.Contains(out, "! torn") {
 		t.Errorf("a key that is still being written counts as torn:\n%s", out)
 	}
@@ -143,42 +143,5 @@ func TestRenameIsAbsentFromALaggingSurvivor(t *testing.T) {
 	awaitOpen(t, a, "group", "recover", "1", "--from", "e")
 	t.Log(cli(t, a, 0, "group", "recover", "1", "--from", "e", acceptLoss))
 	wantMembers(t, a, r.to, 0, 0)
-	replicasEqual(t, a)
-}
-
-// Release 0.3.0 tears the key, and then hangs in an SPOP that stays in its log.
-func TestKeyTornByThirdRelease(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	a, r := loseDecision(t, releasedBinary(t, harness.ThirdRelease))
-	cli(t, a, 0, "group", "abandon", "2", acceptLoss)
-	wantMembers(t, a, r.to, renamedMembers, 0)
-	r.gateway.Env = nil
-	must(t, r.gateway.Start())
-	must(t, harness.Await(leaderBound, r.gateway.Serving))
-	if out := cli(t, r.gateway, 0, "verify"); !strings.Contains(out, "not checked for torn keys: group 1") {
-		t.Errorf("verify does not say what it left out:\n%s", out)
-	}
-	conn := harness.Client{Addr: a.Client}
-	defer conn.Close()
-	if reply, _, err := conn.Do("SPOP", r.to, "2"); err == nil {
-		t.Fatalf("SPOP answers %v", reply)
-	}
-	killEach(t, a)
-	a.Bin = thisRelease
-	must(t, a.Start())
-	replyOnceServed(t, a, "SET", "other", "x")
-
-	quoted := fmt.Sprintf("%q", r.to)
-	must(t, harness.Await(leaderBound, func(context.Context) error {
-		if out, errs, status := r.gateway.CLI(cliBound, "verify"); status != 1 || !strings.Contains(out, "torn: the set "+quoted) {
-			return fmt.Errorf("verify: exit status %d\n%s%s", status, out, errs)
-		}
-		return nil
-	}))
-	if _, errs, status := a.CLI(cliBound, "backup", "create", t.TempDir()); status != 0 || !strings.Contains(errs, quoted+" is torn") {
-		t.Errorf("backup: exit status %d\n%s", status, errs)
-	}
-	replyOnceServed(t, a, "DEL", r.to)
 	replicasEqual(t, a)
 }

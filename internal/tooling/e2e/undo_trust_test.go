@@ -137,14 +137,3 @@ func TestMatchOfManyMembersWithAShortTimeout(t *testing.T) {
 		t.Errorf("a second run:\n%s%s", out, errs)
 	}
 }
-
-func TestMatchOfAHighDatabaseWaitsForVersion5(t *testing.T) {
-	t.Parallel()
-	src, dir := emptyNode(t, 4, 1), t.TempDir()
-	repliesTo(t, src, "SET low v", "SELECT 20", "HSETEX high EX 9000 FIELDS 1 f v")
-	wantBackup(t, src, 0, "", "create", dir)
-	old := beforeFinalize(t, fourthRelease(t))
-	wantBackup(t, old, 1, "needs cluster version 5", "restore", dir)
-	wantBackup(t, old, 1, `"high" in database 20 is left alone: a database above 15 needs cluster version 5`, "restore", dir, "--match", "*")
-	wantPrinted(t, old, "[v]", "GET low")
-}

@@ -3,16 +3,13 @@
 package e2e
 
 import (
-	"encoding/json"
 	"slices"
 	"testing"
 
-	"shardkv/internal/backup"
 	"shardkv/internal/backup/archive"
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
-	"shardkv/node/api"
 )
 
 // upgradePoints runs `backup follow` on the host of a node during an upgrade. The long form
@@ -21,6 +18,7 @@ type upgradePoints struct {
 	t         *testing.T
 	unchanged func(*harness.Node) // holds in every point
 	node      *harness.Node
+	from      version.Cluster    // the old release's
 	old, bin  string             // the follower's first and present binary
 	followers []*harness.Process // the first is restarted with its node
 	dirs      []string           // of each
@@ -29,13 +27,12 @@ type upgradePoints struct {
 
 // pointPeriod is a time in which all points must pass the same check.
 type pointPeriod struct {
-	points    map[string][]archive.Point // by folder
-	finalized bool
-	check     func(*harness.Node)
+	points map[string][]archive.Point // by folder
+	check  func(*harness.Node)
 }
 
 func followUpgrade(t *testing.T, n *harness.Node, unchanged func(*harness.Node)) *upgradePoints {
-	u := &upgradePoints{t: t, unchanged: unchanged, node: n, old: n.Bin, bin: n.Bin}
+	u := &upgradePoints{t: t, unchanged: unchanged, node: n, from: versionAt(t, n), old: n.Bin, bin: n.Bin}
 	for range testsize.Pick(1, 2) {
 		dir := t.TempDir()
 		u.dirs = append(u.dirs, dir)
@@ -54,18 +51,15 @@ func (u *upgradePoints) useReleaseOfNode() {
 	}
 }
 
-// beginPeriod waits for a point of each follower. If this release has saved it before finalize, the old one restores it.
+// beginPeriod waits for a point of each follower. If this release has saved it at the old cluster version, the old one restores it.
 func (u *upgradePoints) beginPeriod(check func(*harness.Node)) {
 	period := pointPeriod{points: map[string][]archive.Point{}, check: check}
-	v := version.Cluster(cliJSON[api.Status](u.t, u.node, "status").Cluster.Version)
-	period.finalized = v == version.Latest
 	for _, dir := range u.dirs {
 		points := awaitPoint(u.t, dir)
 		period.points[dir] = points[len(points)-1:]
 	}
 	u.periods = append(u.periods, period)
-	u.wantFormats(v)
-	if u.bin == thisRelease && !period.finalized {
+	if u.bin == thisRelease && versionAt(u.t, u.node) == u.from {
 		spec := harness.Three(1)[0]
 		spec.Bin = u.old
 		old := startShape(u.t, 4, 1, 1, spec)
@@ -89,29 +83,6 @@ func (u *upgradePoints) endPeriod() {
 	}
 }
 
-// wantFormats checks that sort keys and the state for a resume wait for version 7, and format 6 for
-// version 8. Settings wait for none.
-func (u *upgradePoints) wantFormats(v version.Cluster) {
-	var format int
-	var resume, settings bool
-	manifests, _ := filesOfPoints(u.t, u.dirs[0]+"/points/*.json")
-	for _, data := range manifests {
-		var m struct {
-			Version  int
-			Resume   []byte
-			Settings *backup.Settings
-		}
-		must(u.t, json.Unmarshal(data, &m))
-		format = max(format, m.Version)
-		resume = resume || m.Resume != nil
-		settings = settings || m.Settings != nil
-	}
-	patches := v >= version.BackupPatches
-	if (format >= 5) != patches || resume != patches || format >= 6 && v < version.V8 || u.bin == thisRelease && !settings {
-		u.t.Fatalf("cluster version %d, format %d, resume: %t, settings: %t", v, format, resume, settings)
-	}
-}
-
 func (u *upgradePoints) restore(n *harness.Node, dir string, p archive.Point, check func(*harness.Node)) {
 	u.t.Logf("restoring %+v from %s", p, dir)
 	repliesTo(u.t, n, "FLUSHALL", "FUNCTION FLUSH")
@@ -121,17 +92,15 @@ func (u *upgradePoints) restore(n *harness.Node, dir string, p archive.Point, ch
 }
 
 // wantRestored stops the followers, restores the chosen points, and returns a node that holds the last.
-// The short form takes only the periods next to finalize and the last.
+// The short form takes only the last three periods, of which one is before finalize.
 func (u *upgradePoints) wantRestored() *harness.Node {
 	for _, follower := range u.followers {
 		stopFollower(u.t, follower)
 	}
-	first := slices.IndexFunc(u.periods, func(p pointPeriod) bool { return p.finalized })
-	before := u.periods[first-1]
 	n := emptyNode(u.t, 4, 1)
 	for _, dir := range slices.Backward(u.dirs) {
 		wantBackup(u.t, n, 0, "verified every", "verify", dir)
-		for _, period := range testsize.Pick([]pointPeriod{before, u.periods[first], u.periods[len(u.periods)-1]}, u.periods) {
+		for _, period := range testsize.Pick(u.periods[len(u.periods)-3:], u.periods) {
 			for _, p := range testsize.Pick(period.points[dir][:1], period.points[dir]) {
 				u.restore(n, dir, p, period.check)
 			}

@@ -38,10 +38,7 @@ const (
 
 func TestScriptsWalkLargeDatabases(t *testing.T) {
 	skipIfShort(t)
-	c := clusterOf(t, fifthRelease(t), 1, 2)
-	for _, n := range c.Nodes {
-		restartWith(t, n, "")
-	}
+	c := clusterOf(t, thisRelease, 1, 2)
 	client := dialPatiently(t, c.Nodes[0])
 	for first := 0; first < walkedKeys; first += 1000 {
 		p := client.Pipeline()
@@ -51,9 +48,7 @@ func TestScriptsWalkLargeDatabases(t *testing.T) {
 		_, err := p.Exec(t.Context())
 		must(t, err)
 	}
-	t.Run("version 5", func(t *testing.T) { searchInEveryWay(t, c) })
-	cli(t, c.Nodes[0], 0, "upgrade", "finalize")
-	t.Run("finalized", func(t *testing.T) { searchInEveryWay(t, c) })
+	searchInEveryWay(t, c)
 }
 
 func searchInEveryWay(t *testing.T, c *harness.Cluster) {

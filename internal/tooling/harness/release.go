@@ -9,30 +9,45 @@ import (
 	"sync"
 )
 
-// The commits of the releases.
-const (
-	FirstRelease   = "67220ef"  // 0.1.0, cluster version 1
-	SecondRelease  = "7d237d4"  // 0.2.0, cluster version 2
-	ThirdRelease   = "47cb7420" // 0.3.0, cluster version 3
-	FourthRelease  = "806447c3" // 0.4.0, cluster version 4
-	FifthRelease   = "ead624fe" // 0.5.0, cluster version 5
-	SixthRelease   = "97fb0484" // 0.6.0, cluster version 6
-	SeventhRelease = "274e220f" // 0.7.0, cluster version 7
-)
+// LastRelease is the commit of release 0.8.0, the only one that a node serves beside.
+const LastRelease = "31275a54"
 
-var extracting sync.Mutex
+// releasing lets parallel tests share one extraction and one build.
+var releasing sync.Mutex
 
-// Released returns a folder with the source of a release, taken from git
-// history, and its binary "shardkv". It is kept in the user's cache folder.
+// Released returns the program of a commit. It is built once, and kept beside its source.
 func Released(commit string) (string, error) {
-	extracting.Lock()
-	defer extracting.Unlock()
+	dir, err := ReleaseSource(commit)
+	if err != nil {
+		return "", err
+	}
+	releasing.Lock()
+	defer releasing.Unlock()
+	bin := filepath.Join(dir, "shardkv")
+	if _, err := os.Stat(bin); err == nil {
+		return bin, nil
+	}
+	// Another package's tests may be building it too.
+	built := fmt.Sprint(bin, ".", os.Getpid())
+	if err := runTool("go", "build", "-C", dir, "-buildvcs=false", "-o", built, "."); err != nil {
+		return "", err
+	}
+	return bin, os.Rename(built, bin)
+}
+
+// ReleaseSource returns a folder with the source of a commit, taken from the git history.
+// It is kept in the user's cache folder.
+func ReleaseSource(commit string) (string, error) {
+	releasing.Lock()
+	defer releasing.Unlock()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
 	dir := filepath.Join(cache, "shardkv-"+commit)
-	if _, err := os.Stat(filepath.Join(dir, "shardkv")); err == nil {
+	// The archive gets this name once it is extracted whole.
+	extracted := filepath.Join(dir, "source.tar")
+	if _, err := os.Stat(extracted); err == nil {
 		return dir, nil
 	}
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
@@ -42,15 +57,19 @@ func Released(commit string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	archive := filepath.Join(dir, "source.tar")
-	for _, args := range [][]string{
-		{"git", "-C", strings.TrimSpace(string(root)), "archive", "-o", archive, commit},
-		{"tar", "-C", dir, "-xf", archive},
-		{"go", "build", "-C", dir, "-buildvcs=false", "-o", "shardkv.new", "."},
-	} {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%s (a shallow clone needs git fetch --unshallow): %w\n%s", strings.Join(args, " "), err, out)
-		}
+	archive := fmt.Sprint(extracted, ".", os.Getpid())
+	if err := runTool("git", "-C", strings.TrimSpace(string(root)), "archive", "--format=tar", "-o", archive, commit); err != nil {
+		return "", fmt.Errorf("a shallow clone needs git fetch --unshallow: %w", err)
 	}
-	return dir, os.Rename(filepath.Join(dir, "shardkv.new"), filepath.Join(dir, "shardkv"))
+	if err := runTool("tar", "-C", dir, "-xf", archive); err != nil {
+		return "", err
+	}
+	return dir, os.Rename(archive, extracted)
+}
+
+func runTool(name string, args ...string) error {
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
+	}
+	return nil
 }

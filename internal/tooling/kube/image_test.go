@@ -13,7 +13,7 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-const releasedImage = "shardkv:0.7.0"
+const releasedImage = "shardkv:released"
 
 // building keeps parallel tests from writing one binary at once.
 var building sync.Mutex
@@ -51,7 +51,7 @@ func (e *environment) buildImage(t *testing.T, source, binary, name string) {
 // addRelease builds releasedImage, and returns the path of that release's manifest with the image's name filled in.
 func (e *environment) addRelease(t *testing.T) (manifest string) {
 	t.Helper()
-	source, err := harness.Released(harness.SeventhRelease)
+	source, err := harness.ReleaseSource(harness.LastRelease)
 	must(t, err)
 	binary := filepath.Join(source, "shardkv-static")
 	if _, err := os.Stat(binary); err != nil {

@@ -4,27 +4,22 @@ package kube
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
 const manifest = "deploy/kubernetes.yaml"
 
-// startRelease returns an environment in which release 0.7.0's manifest runs under writers.
+// startRelease returns an environment in which the last release's manifest runs under writers.
 func startRelease(t *testing.T, machines int) (e *environment, a access, ws *writers) {
 	t.Helper()
 	e = start(t, options{machines: machines})
 	a = access{service: "shardkv", password: "sesame"}
 	step(t, "install the release", func() {
-		old, err := os.ReadFile(e.addRelease(t))
-		must(t, err)
+		old := e.addRelease(t)
 		e.run(t, "kubectl", "create", "secret", "generic", "shardkv", "--from-literal=password="+a.password)
-		e.run(t, "kubectl", "apply", "-f", e.file(t, strings.ReplaceAll(string(old), `cpu: "1"`, "cpu: 50m")))
+		e.run(t, "kubectl", "apply", "-f", old)
 		e.awaitOutput(t, "3", "kubectl", "get", "statefulset", "shardkv", "-o", "jsonpath={.status.readyReplicas}")
-		// Its backup pod exits until the cluster has formed, and would keep an update waiting.
-		e.run(t, "kubectl", "delete", "pod", "shardkv-backup-0")
 		ws = e.startWriters(t, a)
 		e.awaitPoint(t, "/data/points")
 	})
@@ -36,7 +31,7 @@ func TestManifestOverTheLastRelease(t *testing.T) {
 	e, a, ws := startRelease(t, 4)
 	step(t, "apply", func() {
 		e.run(t, "kubectl", "apply", "--validate=strict", "--warnings-as-errors", "-f", manifest)
-		e.run(t, "deploy/kubernetes-update.sh", "--namespace", "default") // as the release's manual says
+		e.run(t, "deploy/kubernetes-update.sh", "--namespace", "default") // It waits for the rolling update.
 		e.awaitSettled(t, 3)
 		e.run(t, inPod("shardkv-0", "upgrade", "finalize")...)
 		ws.check(t, a)

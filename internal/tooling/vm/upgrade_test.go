@@ -13,7 +13,7 @@ var kills = flag.Int64("kills", 10, "how often the machine is killed under load"
 // totalWrites come to about 120 MiB, which is more than the Raft log retains.
 const totalWrites = 15_000
 
-// installUnprotected runs one small host with automatic roles, in a way that older releases accept.
+// installUnprotected runs one small host with automatic roles.
 func installUnprotected(m *machine, dist string) {
 	m.upload(dist)
 	m.run("sudo apt install ./dist/*.deb")
@@ -47,7 +47,8 @@ func upgrade(m *machine, load *workload, dist string) {
 	load.during(2000, func() { m.run("sudo systemctl restart shardkv") })
 	m.await(healthy)
 
-	m.expect("shardkv upgrade status", "cluster version 7: 1 of 1 members are ready")
+	// There is nothing to finalize until this tree has a higher cluster version than the last release.
+	m.run("shardkv upgrade status | grep -E '1 of 1 members are ready|nothing to finalize'")
 	finalize := example(m.t, "docs/upgrading.md", "Upgrade a cluster", "sh")
 	load.during(200, func() { m.run(finalize) })
 	m.expect("shardkv upgrade status", "nothing to finalize")

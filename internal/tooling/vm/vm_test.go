@@ -41,7 +41,7 @@ func TestPackage(t *testing.T) {
 	})
 	t.Run("upgraded", func(t *testing.T) {
 		t.Parallel()
-		old := releasedDist(t, harness.SeventhRelease)
+		old := releasedDist(t, harness.LastRelease)
 		m := startMachine(t, image, "1G")
 		load := newWorkload(t, m.clientAddr)
 		installUnprotected(m, old)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -46,11 +45,9 @@ func run() error {
 		return err
 	}
 	if *oldProgram == "" {
-		dir, err := harness.Released(harness.SeventhRelease)
-		if err != nil {
+		if *oldProgram, err = harness.Released(harness.LastRelease); err != nil {
 			return err
 		}
-		*oldProgram = filepath.Join(dir, "shardkv")
 	}
 	fmt.Println("| workload | command | old, µs | new, µs | new ÷ old |\n|---|---|--:|--:|--:|")
 	for _, w := range workloads {

@@ -109,6 +109,11 @@ func (c *comparison) run(ctx context.Context) error {
 
 // form starts a side's cluster, and waits until it is at rest.
 func (c *comparison) form(ctx context.Context, s *side) error {
+	if c.cluster == upgraded {
+		for _, n := range s.Nodes {
+			n.Env = append(n.Env, "SHARDKV_CLUSTER_KEY_FAMILIES=[]")
+		}
+	}
 	upgrades := c.cluster == upgraded && s.release != c.formedBy
 	if upgrades {
 		if err := startRelease(ctx, s.Cluster, c.formedBy); err != nil {

@@ -13,8 +13,8 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// upgraded names four hosts that an earlier release has formed. They lack what only new clusters get,
-// such as the default key families.
+// upgraded names four hosts that another release has formed. They have no key families,
+// like a cluster that has been upgraded ever since release 0.4.0.
 const upgraded = "upgraded"
 
 var (
@@ -39,9 +39,9 @@ func parseCostPlan(args []string) (p costPlan, err error) {
 	clusters := flags.String("clusters", strings.Join(clusterNames, ","), "three hosts, four hosts, and four that were upgraded and finalized")
 	names := flags.String("workloads", strings.Join(workloadNames(), ","), "what the clients send")
 	flags.StringVar(&p.kind, "clients", sentinel, "the kind of clients, one of "+strings.Join(kinds, ", "))
-	flags.StringVar(&p.old, "old", harness.SeventhRelease, "the commit or binary to compare with")
+	flags.StringVar(&p.old, "old", harness.LastRelease, "the commit or binary to compare with")
 	flags.StringVar(&p.new, "new", "", "the commit or binary to check (default: built from this tree)")
-	flags.StringVar(&p.formedBy, "formed-by", harness.FourthRelease, "the commit or binary that forms the upgraded cluster")
+	flags.StringVar(&p.formedBy, "formed-by", harness.LastRelease, "the commit or binary that forms the upgraded cluster")
 	flags.IntVar(&p.conns, "conns", 16, "clients for each host, except those of queues")
 	flags.IntVar(&p.queues, "queues", 6, "job queues")
 	flags.IntVar(&p.rounds, "rounds", 3, "measurements of each workload; three times as many if a count is over its limit")
@@ -72,8 +72,7 @@ func findProgram(name string) (string, error) {
 		return harness.Binary()
 	}
 	if commitHash.MatchString(name) {
-		dir, err := harness.Released(name)
-		return filepath.Join(dir, "shardkv"), err
+		return harness.Released(name)
 	}
 	if _, err := os.Stat(name); err != nil {
 		return "", fmt.Errorf("give the hash of a commit or the path of a binary: %w", err)

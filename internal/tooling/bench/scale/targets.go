@@ -80,7 +80,7 @@ func parseTargetPlan(args []string) (p costPlan, names []string, err error) {
 	for _, t := range targets {
 		names = append(names, t.name)
 	}
-	p = costPlan{plan: plan{conns: 50}, kind: sentinel, rounds: 3, formedBy: harness.FourthRelease}
+	p = costPlan{plan: plan{conns: 50}, kind: sentinel, rounds: 3}
 	flags := flag.NewFlagSet("scale targets", flag.ExitOnError)
 	p.addSharedFlags(flags)
 	only := flags.String("only", strings.Join(names, ","), "the targets to check")
@@ -92,6 +92,7 @@ func parseTargetPlan(args []string) (p costPlan, names []string, err error) {
 	case p.workers < 1:
 		return p, nil, fmt.Errorf("-workers is %d: give a positive number", p.workers)
 	}
+	p.formedBy = p.new // Only the lack of key families matters to the targets.
 	names, err = choose("-only", *only, names)
 	if err == nil && slices.Contains(names, "bullmq") {
 		err = findBullMQ(p.apps)

@@ -1,4 +1,4 @@
-// Package txnload runs and checks the chaos workloads that need cluster version 2:
+// Package txnload runs and checks the chaos workloads beyond single strings:
 // transfers, write skew, multi-key histories, queues, pipelines and large writes. No key has a hash
 // tag, so most operations span groups. Clients record each outcome, and only those of the workload "once" retry.
 package txnload
@@ -13,7 +13,6 @@ import (
 
 	"shardkv/internal/tooling/chaos/load"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 )
 
 const (
@@ -60,25 +59,13 @@ type Progress struct {
 }
 
 // Start creates the keys, whose names begin with prefix, and starts the clients.
-// Illegal histories are drawn in dir. Large writes are left out below cluster version 3,
-// expiring fields below 4, and ONCE below 8.
-func Start(prefix string, v version.Cluster, seed uint64, dir string, targets func() []load.Target) (*Load, error) {
+// Illegal histories are drawn in dir.
+func Start(prefix string, seed uint64, dir string, targets func() []load.Target) (*Load, error) {
 	l := &Load{targets: targets, bank: newBank(prefix), large: newLarge(prefix), progress: Progress{Effects: map[string]int{}}}
 	l.workloads = []workload{
-		l.bank.workload(), skewWorkload(prefix), multiKeyWorkload(prefix, dir, v),
+		l.bank.workload(), skewWorkload(prefix), multiKeyWorkload(prefix, dir),
 		listWorkload(prefix), moveWorkload(prefix), zsetWorkload(prefix), streamWorkload(prefix), pipelineWorkload(prefix),
-	}
-	if v >= version.V3 {
-		l.workloads = append(l.workloads, l.large.workload())
-	}
-	if v >= version.V4 {
-		l.workloads = append(l.workloads, fieldsWorkload(prefix))
-	}
-	if v >= version.SpanningBatches {
-		l.workloads = append(l.workloads, burstWorkload(prefix))
-	}
-	if v >= version.Once {
-		l.workloads = append(l.workloads, onceWorkload(prefix))
+		l.large.workload(), fieldsWorkload(prefix), burstWorkload(prefix), onceWorkload(prefix),
 	}
 	c := l.newClient(0, seed)
 	defer c.conn.Close()

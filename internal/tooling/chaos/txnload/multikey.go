@@ -10,7 +10,6 @@ import (
 
 	"shardkv/internal/tooling/chaos/history"
 	"shardkv/internal/tooling/harness"
-	"shardkv/internal/version"
 )
 
 const (
@@ -42,7 +41,7 @@ type keyHistory struct {
 // sender sends commands as one atomic step. Its reply has an item for each command.
 type sender func(c *client, commands ...[]string) harness.Result
 
-func multiKeyWorkload(prefix, dir string, v version.Cluster) workload {
+func multiKeyWorkload(prefix, dir string) workload {
 	m := &multiKey{prefix: prefix, dir: dir, start: time.Now()}
 	w := workload{name: "multikey", finish: m.finish, operations: []operation{
 		m.operation("EXEC", (*client).exec, "GET $a", "GETSET $a $v", "GETSET $a $v"),
@@ -55,14 +54,12 @@ func multiKeyWorkload(prefix, dir string, v version.Cluster) workload {
 	} {
 		w.operations = append(w.operations, m.operation(strings.Fields(template)[0], sendPlain, template))
 	}
-	if v >= version.V4 {
-		w.operations = append(w.operations,
-			m.operation("IFEQ", sendPlain, "SET $a $v IFEQ $old"),
-			m.operation("IFNE", sendPlain, "SET $a $v IFNE $old"),
-			m.operation("DELEX", sendPlain, "DELEX $a IFEQ $old"),
-			m.operation("MSETEX", sendPlain, "MSETEX 2 $a $v $b $v EX 1000000"),
-		)
-	}
+	w.operations = append(w.operations,
+		m.operation("IFEQ", sendPlain, "SET $a $v IFEQ $old"),
+		m.operation("IFNE", sendPlain, "SET $a $v IFNE $old"),
+		m.operation("DELEX", sendPlain, "DELEX $a IFEQ $old"),
+		m.operation("MSETEX", sendPlain, "MSETEX 2 $a $v $b $v EX 1000000"),
+	)
 	return w
 }
 
