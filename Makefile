@@ -31,14 +31,14 @@ lint-macos: ## vet for macOS
 test-root: ## the tests that need a small file system or a real disk; needs root
 	.ci/run tagged
 test-redis: ## compare replies with Redis 7.2, Redis 8.8 and Valkey 9.1, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER and SHARDKV_VALKEY_SERVER
-	go test -tags redis -count=1 -run 'AgainstRedis|OnRedis' ./node/redis ./node ./node/script/conformance
-	go test -tags redis -count=1 -timeout 18m -skip 'TestTiny|TestMixedReleases' ./internal/tooling/differential
+	go test -vet=off -tags redis -run 'AgainstRedis|OnRedis' ./node/redis ./node/redis/command ./node ./node/script/conformance
+	go test -vet=off -tags redis -count=1 -timeout 18m -skip 'TestTiny|TestMixedReleases' ./internal/tooling/differential
 test-tiny: ## the same with tiny thresholds, through moves, backups and faults; SHARDKV_TINY_ROUNDS runs longer
 	go test -tags redis -count=1 -timeout 12h -run TestTiny ./internal/tooling/differential
-test-releases: ## replicas of this tree stay equal to those of the last releases
+test-releases: ## replicas of this tree stay equal to those of the last release
 	go test -tags redis -count=1 -timeout 1h -run TestMixedReleases ./internal/tooling/differential
 test-pins: ## the newest cluster version and backup format are pinned, as a release needs
-	go test -tags release -count=1 -run 'TestNumbers|TestPinned' .
+	go test -tags release -count=1 -run TestPinned .
 test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER or PATH
 	go test -tags redis -count=1 ./internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
@@ -57,7 +57,7 @@ test-browser: ## the web page in Chromium
 lint-web: ## eslint on all JavaScript, tsc on the web page and deploy/clients; needs npm
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && cp -R node/api/web/. "$$dir" && \
 		mkdir "$$dir/testdata" && cp internal/tooling/apps/testdata/*js internal/tooling/bench/scale/*.js deploy/clients/*js "$$dir/testdata" && \
-		cd "$$dir" && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint && \
+		cd "$$dir" && npm ci --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error && npm run lint && \
 		npx tsc --ignoreConfig --checkJs --allowJs --noEmit --strict --skipLibCheck --types node --target ES2025 --module NodeNext testdata/once.mjs
 apps: ## install and run programs written for Redis; needs micromamba, npm and Maven
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
@@ -78,7 +78,7 @@ test-costs: ## what an operation costs here and in the last release; COSTS has f
 test-targets: ## the fixed limits on what commands over several groups cost; TARGETS has further flags
 	internal/tooling/apps/install.sh "$(SHARDKV_APPS)"
 	go run ./internal/tooling/bench/scale targets -apps "$(SHARDKV_APPS)" $(TARGETS)
-e2e: ## real processes, upgrades and API compatibility; needs root
+e2e: ## real processes, and the upgrade from the last release; needs root
 	go test -tags e2e -count=1 -parallel 3 -timeout 12h ./internal/tooling/e2e
 chaos: ## every fault test and failpoint once; needs root
 	go test -tags chaos -count=1 -timeout 3h ./internal/tooling/chaos/...
@@ -101,6 +101,12 @@ bench: ## beside etcd, NATS and Redis Cluster; about an hour
 	go run ./internal/tooling/bench -short
 ci: ## what each change must pass; needs root
 	.ci/run
-release-check: ## the long tests and the slow suites, or those in SUITES; needs root, takes hours
+release-check: ## what a release must pass after ci, or the suites in SUITES; needs root, 90 minutes
 	.ci/release $(SUITES)
-.PHONY: help build dist manifest test-dist test-vm test-containers test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-pins test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check
+release-extras: ## the further suites that the changes since the last release need; needs root
+	.ci/release --extras
+long-checks: ## all other tests, or the slices in SLICE; needs root, up to 30 minutes a slice
+	.ci/long $(SLICE)
+long-slices: ## the names of those slices
+	@.ci/long --list
+.PHONY: help build dist manifest test-dist test-vm test-containers test-import test-s3 dev test test-long race lint lint-macos lint-web test-browser test-root test-redis test-tiny test-releases test-pins test-costs test-targets test-monitoring apps bench-apps bench-scale e2e chaos chaos-long failpoints fuzz sim mutants bench ci release-check release-extras long-checks long-slices

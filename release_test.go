@@ -14,7 +14,7 @@ import (
 	"shardkv/internal/version"
 )
 
-// A format may change until it is released, so only the release check runs these tests.
+// A format may change until it is released, so .ci/run runs these tests only once a commit names the next release.
 
 const howToPin = "see docs/testing.md#pin-the-formats"
 

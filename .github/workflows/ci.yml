@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *" # One slice of the long checks, in rotation.
 
 permissions:
   contents: read
@@ -15,7 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The upgrade tests build the earlier releases.
+          fetch-depth: 0 # The upgrade tests build the last release.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
@@ -41,7 +43,17 @@ jobs:
         with:
           init-shell: none
       - run: sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: sudo env "PATH=$PATH" .ci/run
+      - if: github.event_name != 'schedule'
+        run: sudo env "PATH=$PATH" .ci/run
+      - if: github.event_name == 'schedule'
+        run: sudo env "PATH=$PATH" "XDG_CACHE_HOME=$RUNNER_TEMP" .ci/long --tonight
+      - if: failure() && github.event_name == 'schedule'
+        uses: actions/upload-artifact@v6
+        with:
+          name: long-checks
+          path: |
+            ${{ runner.temp }}/shardkv/logs
+            **/testdata/fuzz
 
   vulnerabilities:
     runs-on: ubuntu-24.04

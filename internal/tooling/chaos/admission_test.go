@@ -80,23 +80,36 @@ func (w queuedWork) variant(name string, across, gateway bool) queuedWork {
 func (w queuedWork) longValues() bool { return strings.HasPrefix(w.name, "SET/") }
 
 // TestQueuedWork gives a node with six groups as many clients as it serves in 4 s.
+// With -short it judges no ratio of speeds, which other work on the same cores would distort.
 func TestQueuedWork(t *testing.T) {
 	for _, w := range queuedWorks() {
 		t.Run(w.name, func(t *testing.T) {
 			r := w.measure(t, 4*time.Second)
-			if r.busy.rate < 0.6*r.calmRate() {
-				t.Errorf("the rate fell from %.0f to %.0f", r.calmRate(), r.busy.rate)
-			}
 			if timeouts, all := r.onset.timeouts+r.busy.timeouts, r.onset.answered+r.busy.answered; timeouts*1000 >= all {
 				t.Errorf("%d of %d requests ended in -TIMEOUT", timeouts, all)
 			}
 			if r.bystander.done < r.bystander.answered || r.bystander.rate < 1 {
 				t.Errorf("the client of another group got %d of %d requests done, %.1f a second", r.bystander.done, r.bystander.answered, r.bystander.rate)
 			}
-			if r.after.done < r.after.answered || r.after.rate < 0.6*r.later.rate || r.later.rate < r.calm.rate/3 {
-				t.Errorf("after the load, %d of %d requests succeed at %.0f a second, and later %.0f", r.after.done, r.after.answered, r.after.rate, r.later.rate)
+			if r.busy.done == 0 {
+				t.Error("no request succeeded under the load")
+			}
+			if r.after.done == 0 || r.after.done < r.after.answered {
+				t.Errorf("after the load, %d of %d requests succeed", r.after.done, r.after.answered)
+			}
+			if !testing.Short() {
+				r.checkRates(t)
 			}
 		})
+	}
+}
+
+func (r queuedWorkResult) checkRates(t *testing.T) {
+	if r.busy.rate < 0.6*r.calmRate() {
+		t.Errorf("the rate fell from %.0f to %.0f", r.calmRate(), r.busy.rate)
+	}
+	if r.after.rate < 0.6*r.later.rate || r.later.rate < r.calm.rate/3 {
+		t.Errorf("the rate was %.0f before the load, %.0f after it, and later %.0f", r.calm.rate, r.after.rate, r.later.rate)
 	}
 }
 

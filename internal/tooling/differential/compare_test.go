@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"shardkv/internal/tooling/testsize"
 )
 
 // recentCommands is how many commands a failure shows, and how often events are compared.
@@ -28,9 +30,10 @@ func envNumber(t *testing.T, name string, unset uint64) uint64 {
 }
 
 // compare draws so many times from each grammar that matches a pattern, on empty servers.
-// It sends them as pipelines of a random length up to depth.
+// It sends them as pipelines of a random length up to depth. The short form draws a quarter.
 func compare(t *testing.T, pattern string, draws, depth int, draw func(grammar, *rand.Rand) []command, start func(t *testing.T, protocol int) (server, eventSource)) {
 	seed := envNumber(t, "SHARDKV_SEED", 0)
+	draws = testsize.Pick(draws/4, draws)
 	for _, path := range grammarFiles(t, pattern) {
 		for _, protocol := range []int{2, 3} {
 			t.Run(fmt.Sprintf("%s/RESP%d", grammarName(path), protocol), func(t *testing.T) {

@@ -1,8 +1,8 @@
 // Package testsize chooses between the short and the long form of a test.
 //
 // The short form is the default, so that go test ./... is quick. SHARDKV_TEST=long
-// selects the long form, which the release check runs. A long form includes all that
-// its short form does. Tests that pin a release's behaviour have only one form.
+// selects the long form, which the release check and the long checks run. A long form
+// includes all that its short form does. Tests that pin a release's behaviour have only one form.
 package testsize
 
 import (
