@@ -24,7 +24,6 @@ func TestOnceRecordsLast(t *testing.T) {
 		}
 	}
 	wantReplies(n, "[0]", "ONCE a 0 EXISTS k")
-	cli(t, n, 0, "append", "text", "x")
 
 	requests := []string{"ONCE a 0 INCR k", "ONCE b 0 EVAL return(redis.call('incr',KEYS[1])) 1 k", "ONCE c 0 APPEND other y"}
 	wantReplies(n, "[1 2 1]", requests...)
@@ -41,7 +40,7 @@ func TestOnceRecordsLast(t *testing.T) {
 		wantReplies(n, "[1 2 1]", requests...)
 		cli(t, n, 0, "group", "join", gid, "--wait")
 	}
-	wantReplies(n, "[2 3]", "GET k", "DBSIZE")
+	wantReplies(n, "[2 2]", "GET k", "DBSIZE")
 	replicasEqual(t, n)
 
 	dir := filepath.Join(t.TempDir(), "backup")
