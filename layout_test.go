@@ -195,7 +195,7 @@ func TestTidy(t *testing.T) {
 var (
 	bareVersion = regexp.MustCompile(`\bversion\.V\d`)
 	// versionInTable matches a row in the tables of commands, stored rows, limits and calls.
-	versionInTable = regexp.MustCompile(`(\b(Op|Name): .*Version: |since: |needs\()version\.V\d|version\.V\d: `)
+	versionInTable = regexp.MustCompile(`(\b(Op|Name): .*Version: |since: )version\.V\d|version\.V\d: `)
 )
 
 func checkVersionsAreNamed(t *testing.T, path, src string) {

@@ -139,6 +139,9 @@ var renamed = map[string]string{
 	"execute 24 maxPerMessage": "forward 24 maxPerMessage",
 }
 
+// retired has the released numbers that no supported release sends any more. None is ever reused.
+var retired = []string{"transport.Kind 25 KindPoint", "transport.Kind 120 KindScriptFetch", "transport.Kind 177 KindCacheReads"}
+
 // TestNumbers compares the numbers that logs, disks and peers depend on with
 // testdata/numbers.golden. That file has no -rewrite: lines are only appended.
 func TestNumbers(t *testing.T) {
@@ -155,7 +158,7 @@ func TestNumbers(t *testing.T) {
 	for s := range kv.Specs() {
 		found = append(found, fmt.Sprintf("op %d %s since %d", s.Op, s.Name, s.Version))
 	}
-	found = append(found, transportKinds(t)...)
+	found = append(found, transportKinds(t, released)...)
 	for _, f := range formats {
 		found = append(found, constants(t, f.label, f.dir, regexp.MustCompile(f.pattern))...)
 	}
@@ -163,7 +166,7 @@ func TestNumbers(t *testing.T) {
 		golden[i] = cmp.Or(renamed[line], line)
 	}
 	for _, line := range golden {
-		if !slices.Contains(found, line) {
+		if !slices.Contains(found, line) && !slices.Contains(retired, line) {
 			t.Errorf("%q has changed or is gone: restore it, since stored data and older nodes depend on it", line)
 		}
 	}
@@ -212,19 +215,26 @@ func constants(t *testing.T, label, dir string, pattern *regexp.Regexp) (lines [
 }
 
 // transportKinds returns a line for each row in the table of calls, whose numbers must rise.
-func transportKinds(t *testing.T) (lines []string) {
+func transportKinds(t *testing.T, released string) (lines []string) {
 	source, err := os.ReadFile("internal/transport/kinds.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	last := 0
-	for _, m := range regexp.MustCompile(`(Kind\w+) += declare\((\d+),`).FindAllStringSubmatch(string(source), -1) {
+	for _, m := range regexp.MustCompile(`(Kind\w+) += declare\((\d+),(.*)`).FindAllStringSubmatch(string(source), -1) {
 		number, _ := strconv.Atoi(m[2])
 		if number <= last {
 			t.Errorf("%s has the number %d, and follows %d", m[1], number, last)
 		}
 		last = number
-		lines = append(lines, fmt.Sprintf("transport.Kind %d %s", number, m[1]))
+		prefix := fmt.Sprintf("transport.Kind %d ", number)
+		switch {
+		case slices.ContainsFunc(retired, func(line string) bool { return strings.HasPrefix(line, prefix) }):
+			t.Errorf("%s has the retired number %d: choose another", m[1], number)
+		case !strings.Contains(released, prefix) && !strings.Contains(m[3], "since: "):
+			t.Errorf("%s is new, so older nodes do not serve it: give its rule the newest cluster version", m[1])
+		}
+		lines = append(lines, prefix+m[1])
 	}
 	for _, line := range constants(t, "transport", "internal/transport", regexp.MustCompile(`^Kind\.`)) {
 		t.Errorf("%s has no cluster version: make it a row of the table in kinds.go", line)

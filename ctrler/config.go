@@ -36,17 +36,15 @@ type Config struct {
 	// Optional.
 	Scrubbed func()
 	// Version returns this node's cluster version, which a leader records in the
-	// log. Default: version 1.
+	// log. Default: version.Latest.
 	Version func() version.Cluster
 	// Goal returns what is wanted of the ctrler's membership, and NewCounts the voter
-	// counts that a leader is to record. Both are optional and used from version 2 on.
+	// counts that a leader is to record. Both are optional.
 	Goal      func() reconcile.Goal
 	NewCounts func() map[shard.GID]int
 	// Forming is called at the leader before it records a new cluster, with the
 	// node ids of the voters. It may raise Version. Optional.
 	Forming func(voters []string) error
-	// Families returns the key families of a cluster that forms at a version. Default: those of Setup.
-	Families func(version.Cluster) *shard.Families
 	// Force recovers the ctrler from this replica; see Replica.PlanRecovery. Optional.
 	Force *consensus.Force
 
@@ -83,13 +81,10 @@ func (c Config) withDefaults() (Config, error) {
 		c.Scrubbed = func() {}
 	}
 	if c.Version == nil {
-		c.Version = func() version.Cluster { return version.Oldest }
+		c.Version = func() version.Cluster { return version.Latest }
 	}
 	if c.Forming == nil {
 		c.Forming = func([]string) error { return nil }
-	}
-	if c.Families == nil {
-		c.Families = func(version.Cluster) *shard.Families { return setup.Families }
 	}
 	if c.lostFor == 0 {
 		c.lostFor = lostFor

@@ -13,7 +13,6 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 const (
@@ -91,7 +90,7 @@ func (d *duties) record(ctx context.Context) bool {
 	}
 	c := placement.Cluster{
 		ID: p.Cluster, Name: d.r.cfg.Setup.Name, Shards: p.Setup.Shards, Placement: p.Setup.Placement,
-		CtrlerReplicas: p.Setup.Replicas, GroupReplicas: p.GroupReplicas,
+		CtrlerReplicas: p.Setup.Replicas, GroupReplicas: p.GroupReplicas, Families: d.r.cfg.Setup.Families,
 	}
 	nodes := introductions(d.r.cfg.World.Nodes())
 	for _, v := range saved.Voters { // one that is gone already must be known by name to be replaced
@@ -102,9 +101,6 @@ func (d *duties) record(ctx context.Context) bool {
 		voters = append(voters, shard.NodeOf(s.ID))
 	}
 	err := d.r.cfg.Forming(voters)
-	if v := d.r.cfg.Version(); v >= version.Families { // Forming has settled it
-		c.Families = d.r.cfg.Families(v)
-	}
 	if err == nil {
 		_, err = d.r.propose(ctx, placement.CreateCluster{Cluster: c, Nodes: nodes})
 	}

@@ -10,7 +10,6 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/base/wake"
-	"shardkv/internal/version"
 	"shardkv/migrate"
 )
 
@@ -74,7 +73,7 @@ func (r *Replica) repair(ctx context.Context) error {
 // inspect returns the inventories of the groups whose leaders answer.
 func (r *Replica) inspect(ctx context.Context) (groups []migrate.Inventory) {
 	s := r.State()
-	if r.cfg.Order == nil || s.Version() < version.Recovery {
+	if r.cfg.Order == nil {
 		return nil
 	}
 	for _, gid := range slices.Sorted(maps.Keys(s.Groups())) {

@@ -75,7 +75,7 @@ func Open(ctx context.Context, c Config) (_ *Replica, err error) {
 		return nil, err
 	}
 	r.raft, err = consensus.Open(ctx, consensus.Config{
-		ID: c.ID, Dir: filepath.Join(c.Dir, raftDir), Machine: applier{r}, Version: c.Version,
+		ID: c.ID, Dir: filepath.Join(c.Dir, raftDir), Machine: applier{r},
 		Streams: c.Streams, Terms: c.Terms, Log: c.Log, Timing: c.Timing, Metrics: c.Metrics, Force: c.Force,
 	})
 	if err != nil {

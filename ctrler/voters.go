@@ -8,7 +8,6 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // voters brings the ctrler's own membership to what is wanted, one change at a
@@ -28,7 +27,7 @@ func (d *duties) voters(ctx context.Context) {
 		nodes[n.ID] = n
 	}
 	goal := reconcile.Goal{Voters: cluster.CtrlerReplicas}
-	if d.r.cfg.Goal != nil && d.r.State().Version() >= version.VoterChanges {
+	if d.r.cfg.Goal != nil {
 		goal = d.r.cfg.Goal()
 	}
 	servers := d.r.servers(ctx, st, candidates, nodes)
@@ -76,7 +75,7 @@ func (r *Replica) Remove(ctx context.Context, serverID string) error {
 
 // counts records the voter counts on which the members' files have come to agree.
 func (d *duties) counts(ctx context.Context) {
-	if d.r.cfg.NewCounts == nil || d.r.State().Version() < version.VoterChanges {
+	if d.r.cfg.NewCounts == nil {
 		return
 	}
 	if counts := d.r.cfg.NewCounts(); len(counts) > 0 {

@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/base/failpoint"
 	"shardkv/internal/changes"
 	"shardkv/internal/consensus"
+	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/store"
 )
@@ -119,6 +120,9 @@ func (g *Group) commit(b *store.Batch, m store.Meta) error {
 // takes to come.
 var errInstalling = errors.New("a snapshot is being installed")
 
+// errBelowFloor: the log is new or of an earlier release, and its leader has yet to raise its version.
+var errBelowFloor = fmt.Errorf("%w: its log is not at cluster version %d yet", consensus.ErrNotLeader, version.Floor)
+
 // view pins the rows of the published point; close it soon.
 func (g *Group) view() (*store.View, *publish.State, error) {
 	if !g.install.TryRLock() { // who reads has other replicas to ask
@@ -130,6 +134,9 @@ func (g *Group) view() (*store.View, *publish.State, error) {
 	}
 	for {
 		p := g.published.Load()
+		if p.View.Version() < version.Floor {
+			return nil, nil, errBelowFloor
+		}
 		v, err := g.store.ViewAt(p.Index)
 		if err == nil {
 			return v, p, nil

@@ -74,7 +74,7 @@ func TestLongReplies(t *testing.T) {
 	}
 }
 
-// If this fails, the replies to a message of GETDEL or GETEX fit none on their way
+// If this fails, the replies to a message of GETDEL or SET with GET fit none on their way
 // back, at the first attempt as at any later one.
 func TestRepliesOfOneCall(t *testing.T) {
 	t.Parallel()
@@ -86,7 +86,7 @@ func TestRepliesOfOneCall(t *testing.T) {
 	_, view, _ := g.Published()
 	var batches []machine.Batch
 	for lane := range uint32(7) {
-		batches = append(batches, machine.Batch{Lane: shard.Lane{Origin: 4, Num: lane}, Seq: 1, Shard: shard.Of([]byte("k"), testShards), Stamp: view.Clock(), Commands: []kv.Command{command(t, "GETEX k EX 1000")}})
+		batches = append(batches, machine.Batch{Lane: shard.Lane{Origin: 4, Num: lane}, Seq: 1, Shard: shard.Of([]byte("k"), testShards), Stamp: view.Clock(), Commands: []kv.Command{command(t, "SET k other NX GET")}})
 	}
 	for calls := 1; len(batches) > 0; calls++ {
 		replies, err := g.Execute(t.Context(), batches)

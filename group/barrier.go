@@ -10,7 +10,6 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/base/pins"
 	"shardkv/internal/consensus"
-	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/store"
 )
@@ -78,9 +77,6 @@ func (g *Group) LiftBarrier(ctx context.Context, id uint64) (*machine.View, erro
 }
 
 func (g *Group) changeBarrier(ctx context.Context, id uint64, raise bool) error {
-	if err := version.Require("backup", version.Backups, g.published.Load().View.Version()); err != nil {
-		return err
-	}
 	res, err := g.entry(ctx, func(stamp int64) []byte { return machine.EncodeBarrier(stamp, id, raise) })
 	if err == nil && res.Outcome != migrate.Done {
 		return errBarrier

@@ -6,7 +6,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 func TestAbandonedBarrierIsLifted(t *testing.T) {
@@ -15,12 +14,6 @@ func TestAbandonedBarrierIsLifted(t *testing.T) {
 	w.openAll(1)
 	w.config(all(1)...)
 	g := w.leader(1)
-	if _, err := g.RaiseBarrier(t.Context(), 1); err == nil {
-		t.Fatal("a barrier was logged at cluster version 1")
-	}
-	w.mu.Lock()
-	w.version = version.V2
-	w.mu.Unlock()
 	w.do(1, 1, "SET", "k", "old")
 	lifted := func() bool { return w.leader(1).published.Load().View.Barrier() == 0 }
 
@@ -53,7 +46,6 @@ func TestAbandonedBarrierIsLifted(t *testing.T) {
 func TestReplicasPinTheSameRows(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
-	w.version = version.V4
 	w.openAll(1)
 	w.config(all(1)...)
 	w.do(1, 1, "SET", "k", "old")

@@ -13,7 +13,6 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/store"
 )
 
@@ -86,9 +85,6 @@ func (g *Group) mustStay(view *machine.View, db uint8, name []byte) bool {
 }
 
 func (s source) LogCaches(ctx context.Context, c settings.Caches) error {
-	if err := version.Require("a cache", version.Caches, s.View().Version()); err != nil {
-		return err
-	}
 	_, err := s.g.entry(ctx, func(stamp int64) []byte { return machine.EncodeCaches(stamp, c) })
 	return err
 }
@@ -103,11 +99,7 @@ func (s source) Evict(ctx context.Context, db uint8, seen int64, victims []cache
 		return machine.Result{}, nil
 	}
 	res, err := g.entry(ctx, func(stamp int64) []byte {
-		entry := machine.EncodeEvict(stamp, db, seen, victims)
-		if before.View.Version() < version.CacheGrants {
-			return entry
-		}
-		return grant.Append(entry)
+		return grant.Append(machine.EncodeEvict(stamp, db, seen, victims))
 	})
 	g.counts.MarkChanged(before.View.Shards(), before.Index)
 	if g.cfg.Evicted != nil {

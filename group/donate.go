@@ -9,16 +9,15 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/consensus"
-	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
 )
 
 // Chunks hands out pieces of shards that the group lost, as machine.View.Chunks
 // does; any replica may, once the leader has prepared them. A *machine.RefusedError
-// says why not. From cluster version 2 on, maxBytes may be driver.FrozenOnly.
+// says why not. maxBytes may be driver.FrozenOnly.
 func (g *Group) Chunks(ctx context.Context, list []migrate.Place, maxBytes int) ([]machine.Chunk, error) {
-	if maxBytes == driver.FrozenOnly && g.cfg.Version != nil && g.cfg.Version() >= version.LiveMoves {
+	if maxBytes == driver.FrozenOnly {
 		view := g.published.Load().View
 		list = slices.DeleteFunc(slices.Clone(list), func(at migrate.Place) bool { return view.Shard(at.Shard).Status != migrate.BePulling })
 		if maxBytes = machine.ChunkBytes; len(list) == 0 {

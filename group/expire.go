@@ -6,7 +6,6 @@ import (
 	"shardkv/group/leader"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 )
 
 // pacer returns what proposes the Ticks of a term.
@@ -35,11 +34,7 @@ func (g *Group) expire(ctx context.Context) (machine.Result, error) {
 }
 
 func (g *Group) encodeTick(stamp int64) []byte {
-	entry := machine.EncodeTick(stamp)
-	if g.published.Load().View.Version() < version.ReservedExpiry {
-		return entry
-	}
-	return g.reserved.List().Append(entry)
+	return g.reserved.List().Append(machine.EncodeTick(stamp))
 }
 
 // advanceClock commits an entry that only moves the log clock.

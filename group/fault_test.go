@@ -32,6 +32,7 @@ func newSeeded(t *testing.T) *seeded {
 	g := &seeded{Group: storeOnly(t, 1), t: t}
 	g.cfg.Log = slog.New(quietHandler{slog.NewTextHandler(&g.log, nil), g.Group})
 	g.cfg.Copied = func(int, int) {}
+	must(t, g.applyNext(machine.EncodeUpgrade(1, version.Latest)))
 	must(t, g.applyNext(configEntry(1)))
 	must(t, g.applyNext(batchEntry(1, command(t, "SET k "+strings.Repeat("v", 1000)+" PX 100"))))
 	must(t, g.applyNext(batchEntry(2, command(t, "GETEX k PX 100")))) // a reply that only its row keeps

@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/migrate"
 )
 
@@ -148,11 +149,11 @@ func TestReadAtAPointOfLostShard(t *testing.T) {
 	}
 	place := migrate.Place{Shard: k.Shard, Cursor: migrate.Cursor{Num: 2}}
 	var refused *machine.RefusedError
-	if _, err := w.follower(1).Chunks(t.Context(), []migrate.Place{place}, 1); !errors.As(err, &refused) {
+	if _, err := w.follower(1).Chunks(t.Context(), []migrate.Place{place}, machine.ChunkBytes); !errors.As(err, &refused) {
 		t.Errorf("a replica that cannot freeze the shard hands it out: %v", err)
 	}
 	w.asLeader(func(leader *Group) error {
-		_, err := leader.Chunks(t.Context(), []migrate.Place{place}, 1)
+		_, err := leader.Chunks(t.Context(), []migrate.Place{place}, machine.ChunkBytes)
 		if errors.As(err, &refused) {
 			return consensus.ErrNotLeader // it was one
 		}
@@ -203,10 +204,11 @@ func TestReadAtAPointRefused(t *testing.T) {
 // If this fails, reads hang for as long as a replica receives a snapshot, and its node
 // cannot close meanwhile.
 func TestNoReadWaitsForASnapshot(t *testing.T) {
-	g := storeOnly(t, 1)
+	g := seeded{Group: storeOnly(t, 1), t: t}
+	must(t, g.applyNext(machine.EncodeUpgrade(1, version.Latest)))
 	in, out := io.Pipe()
 	installed := make(chan error, 1)
-	go func() { installed <- applier{g}.Install(in) }()
+	go func() { installed <- applier{g.Group}.Install(in) }()
 	if _, err := out.Write(make([]byte, 1)); err != nil { // it is read: the installation is under way
 		t.Fatal(err)
 	}

@@ -96,10 +96,10 @@ type Config struct {
 	Upkeep func(db uint8, key []byte)
 	// NewKeys says whether the change stream is to tell which keys are new, which costs each write a read. Optional.
 	NewKeys func() bool
-	// Goal returns what is wanted of the membership. From version 2 on it replaces Voters. Optional.
+	// Goal returns what is wanted of the membership. It replaces Voters. Optional.
 	Goal func() reconcile.Goal
 	// Version returns this node's cluster version, which a leader records in the log.
-	// Nil: version 1.
+	// Nil: version.Latest.
 	Version func() version.Cluster
 	// HostClock is set if Wall ignores short jumps of the host's clock. Optional.
 	HostClock leader.HostClock
@@ -202,7 +202,9 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 	}
 	c.Consensus.ID, c.Consensus.Dir = c.ServerID, filepath.Join(c.Dir, RaftDir)
 	c.Consensus.Machine, c.Consensus.Log = applier{g}, c.Log
-	c.Consensus.Version = c.Version
+	if c.Version == nil {
+		c.Version = func() version.Cluster { return version.Latest }
+	}
 	c.Consensus.Shared = c.Shared
 	if g.replica, err = consensus.Open(ctx, c.Consensus); err != nil {
 		return nil, err

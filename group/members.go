@@ -5,7 +5,6 @@ import (
 
 	"shardkv/group/leader"
 	"shardkv/internal/reconcile"
-	"shardkv/internal/version"
 )
 
 // reconciler returns what changes the membership during one term.
@@ -13,7 +12,7 @@ func (g *Group) reconciler() *leader.Reconciler {
 	return &leader.Reconciler{
 		GID: g.GID(), Self: g.cfg.ServerID, Replica: g.replica, Peers: g.cfg.Peers, Log: g.cfg.Log.With("group", g.GID()),
 		Goal: func() reconcile.Goal {
-			if g.cfg.Goal != nil && g.published.Load().View.Version() >= version.VoterChanges {
+			if g.cfg.Goal != nil {
 				return g.cfg.Goal()
 			}
 			return reconcile.Goal{Voters: g.cfg.Voters}

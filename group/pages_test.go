@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // If this fails, a paged read never begins during a series of transactions on its key, in which
@@ -17,13 +16,11 @@ import (
 func TestPagedReadOfBusyKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
-	w.version = version.V3
 	w.openAll(1)
 	w.config(all(1)...)
 	g, key := w.leader(1), kv.Key{Name: "k"}
 	s := shard.Of([]byte(key.Name), testShards)
 	w.do(1, 1, "SET", key.Name, "v") // the shard is served
-	w.await("version 3", func() bool { return g.published.Load().View.Version() == version.V3 })
 	step := func(kind txn.StepKind, seq uint64) machine.Batch {
 		st := txn.Step{Kind: kind, ID: txn.ID{Seq: seq}, Shard: s, Home: s, Stamp: g.published.Load().View.Clock()}
 		if kind == txn.Prepare {

@@ -48,7 +48,7 @@ func (s source) Reach(ctx context.Context, index uint64) error { return s.g.reac
 
 func (s source) Read(fn func(*machine.View, *store.View)) error {
 	v, p, err := s.g.view()
-	if err == errInstalling {
+	if err == errInstalling || err == errBelowFloor {
 		return store.ErrReplaced
 	}
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
@@ -42,17 +41,6 @@ func TestLeaderLogsOnlyWhatReplicasUnderstand(t *testing.T) {
 			t.Fatalf("%+v: %v", bad, err)
 		}
 	}
-	batches := []machine.Batch{batch(2, grow, command(t, "SETBIT k 0 1")), batch(3, grow)}
-	replies, err := g.Execute(t.Context(), batches)
-	if err != nil || replies[0].Code != machine.Unsupported || replies[1].Replies[0].Int != 1 {
-		t.Fatalf("at version 1: %+v, %v", replies, err)
-	}
-	_, err = g.entry(t.Context(), func(stamp int64) []byte { return machine.EncodeUpgrade(stamp, version.V2) })
-	must(t, err)
-	replies, err = g.Execute(t.Context(), batches)
-	if err != nil || replies[0].Code != machine.OK || replies[0].Replies[0].Int != 2 {
-		t.Fatalf("at version 2: %+v, %v", replies, err)
-	}
 }
 
 // If this fails, a large transaction fills the memtable at full speed, and every client stalls.
@@ -67,8 +55,7 @@ func TestApplyIsPacedByItsPart(t *testing.T) {
 	}
 }
 
-// If this fails, a wide batch reaches replicas that cannot read it, or outruns the move of a shard
-// other than its first.
+// If this fails, a wide batch outruns the move of a shard other than its first.
 func TestAdmissionOfWideBatches(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
@@ -89,11 +76,8 @@ func TestAdmissionOfWideBatches(t *testing.T) {
 		_, err := g.entry(t.Context(), func(int64) []byte { return entry })
 		must(t, err)
 	}
-	log(machine.EncodeUpgrade(0, version.V3))
-	before := send()
-	log(machine.EncodeUpgrade(0, version.V4))
-	if after := send(); before != machine.Unsupported || after != machine.OK {
-		t.Fatalf("%v at version 3, and %v at version 4", before, after)
+	if code := send(); code != machine.OK {
+		t.Fatalf("%v before the move", code)
 	}
 
 	owners := all(1)

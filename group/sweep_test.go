@@ -10,6 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/group/sweep"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/store"
 )
@@ -81,6 +82,7 @@ func newDonor(t *testing.T) donor {
 		g.wg.Wait()
 		must(t, s.Close())
 	})
+	g.commit(machine.EncodeUpgrade(1, version.Latest))
 	g.give(1, 1)
 	g.commit(machine.EncodeBatches(1, [][]byte{machine.Batch{Lane: shard.Lane{Origin: 1}, Seq: 1}.Append(nil)}))
 	return g

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// reserveTimeout is how long a query queues for its keys. It is below the time after
-	// which a sender of release 0.2 takes this node for unreachable.
+	// reserveTimeout is how long a query queues for its keys before its sender must ask again.
 	reserveTimeout = 1250 * time.Millisecond
 	// lockTimeout is how long a reader waits for locks to end.
 	lockTimeout = 250 * time.Millisecond

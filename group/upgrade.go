@@ -17,7 +17,7 @@ const versionEvery = 250 * time.Millisecond
 
 // followVersion raises the version of a group that has nothing else to propose.
 func (g *Group) followVersion(ctx context.Context) {
-	for g.cfg.Version != nil && g.published.Load().View.Version() < version.Latest {
+	for g.published.Load().View.Version() < version.Latest {
 		_ = g.raiseVersion(ctx) // the next round tries again
 		if !wake.Sleep(ctx, wake.Together(versionEvery)) {
 			return
@@ -29,9 +29,6 @@ func (g *Group) followVersion(ctx context.Context) {
 // precedes every other proposal, so what was received at a version follows that
 // version's entry. Its error is never ErrInDoubt: the caller has proposed nothing.
 func (g *Group) raiseVersion(ctx context.Context) error {
-	if g.cfg.Version == nil {
-		return nil
-	}
 	to := g.cfg.Version()
 	if to <= g.published.Load().View.Version() {
 		return nil

@@ -13,7 +13,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/store"
 )
 
@@ -24,13 +23,12 @@ type Walk struct {
 	Limit     int    // keys to look at; all those of the last one's hash come on top
 	CountOnly bool   // no keys, their number only; a shard that knows it answers with one page
 
-	// The rest needs cluster version 2.
 	DB      uint8
 	Type    string // only keys of this type; "" = all
 	ListDBs bool   // fill Page.DBs
 
 	// Shards, if not 0, extends the walk to so many shards from Shard on, as far as the group serves
-	// them and Limit allows. The answer is then in Page.Runs. It needs cluster version 4.
+	// them and Limit allows. The answer is then in Page.Runs.
 	Shards int
 
 	// Pattern, unless it is empty, leaves keys that do not match it out of Page.Keys. They still count
@@ -97,7 +95,7 @@ func (g *Group) WalkFor(ctx context.Context, witness consensus.Witness, w Walk) 
 	if !g.awaitIntents(ctx, w.Shard, view.Transactions().OfShard(w.Shard)) {
 		return Page{Code: machine.Locked, Num: recordsAhead(g.published.Load().View.Transactions(), w.Shard, math.MaxInt64)}, nil
 	}
-	if w.CountOnly && w.Shards == 0 && w.Type == "" && !w.ListDBs && view.Version() >= version.DatabaseTables {
+	if w.CountOnly && w.Shards == 0 && w.Type == "" && !w.ListDBs {
 		return g.countKeys(ctx, w)
 	}
 	return g.walk(w)

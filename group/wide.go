@@ -6,7 +6,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -75,7 +74,7 @@ func (g *Group) readsExceed(cmds []kv.Command, bytes int) bool {
 // getsSeparate says whether any batch should be refused because a command such as GETEX would store
 // a long value as its reply. A transaction writes only the expiry. A batch in doubt passes here too.
 func (g *Group) getsSeparate(encoded machine.EncodedBatch) bool {
-	if !encoded.GetsEx || g.published.Load().View.Version() < version.SeparateValues {
+	if !encoded.GetsEx {
 		return false
 	}
 	rows, p, err := g.view()

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,8 +41,8 @@ type world struct {
 	mu       sync.Mutex
 	groups   map[string]*Group // by server id
 	configs  []shard.Config
-	version  version.Cluster // of all nodes
-	seqs     sync.Map        // lane number and shard -> newest seq
+	version  atomic.Uint32 // of all nodes; 0: version.Latest
+	seqs     sync.Map      // lane number and shard -> newest seq
 	newer    wake.Signal
 	skew     map[string]int64                      // of a node's wall clock, ms
 	slow     time.Duration                         // of an answer to a question for the clock
@@ -122,7 +124,7 @@ func (w *world) open(gid shard.GID, node string) *Group {
 		Peers: worldPeers{w, gid}, Configs: w, Donors: w, Compare: w.compare, Scrubbed: w.scrubbed,
 		Wall:    func() int64 { w.mu.Lock(); defer w.mu.Unlock(); return time.Now().UnixMilli() + w.skew[node] },
 		Disk:    func() Disk { w.mu.Lock(); defer w.mu.Unlock(); return w.diskOf(gid, node) },
-		Version: func() version.Cluster { w.mu.Lock(); defer w.mu.Unlock(); return w.version },
+		Version: func() version.Cluster { return cmp.Or(version.Cluster(w.version.Load()), version.Latest) },
 		Log:     slog.New(slog.DiscardHandler),
 	})
 	must(w.t, err)

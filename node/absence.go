@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/local/absence"
 	"shardkv/node/peers"
 )
@@ -18,7 +17,6 @@ const maxWitnesses = 8
 func (n *Node) openAbsence(context.Context) error {
 	n.absence = absence.New(absence.Config{
 		Net: n.trans, Heard: n.trans.Heard, Others: n.witnesses, Alone: n.votesAloneEverywhere, Replaced: n.closeOutdated,
-		CanAsk: func() bool { return n.trans.Version() >= version.AbsenceChecks },
 		Ping: func(ctx context.Context, node string) error {
 			_, err := n.peers.Vitals(ctx, node)
 			return err

@@ -8,7 +8,6 @@ import (
 	"shardkv/ctrler/planner"
 	"shardkv/ctrler/promise"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/config"
 	"shardkv/node/ops/rebalance"
 	"shardkv/node/peers/hostinfo"
@@ -42,31 +41,18 @@ func mostGroups(r config.Roles) int {
 	return len(r.Groups)
 }
 
-// host returns what this node reports of its host; nothing below version 3.
+// host returns what this node reports of its host.
 func (n *Node) host() (hostinfo.Host, []shard.GID) {
-	current := n.trans.Version() // Read once, since later fields are encoded behind the earlier ones.
-	if current < version.AutomaticRoles {
-		return hostinfo.Host{}, nil
-	}
 	disk := n.disk.State()
 	free := max(disk.Free, 0)
 	noise := max(bits.Len64(uint64(free))-5, 0) // Five bits are within 6 %.
 	h := hostinfo.Host{
 		Auto: n.cfg.Roles.Auto, Zone: n.cfg.Zone, Weight: cmp.Or(n.cfg.Weight, 1), Free: free >> noise << noise, Short: disk.Short,
-		Seed: n.listed.Load() && n.list.Seeds()[n.dir.Node()],
+		Seed:      n.listed.Load() && n.list.Seeds()[n.dir.Node()],
+		MinGroups: max(n.cfg.Cluster.MinGroups, 1), MaxGroups: n.maxGroups(), MinFree: n.disk.Threshold(), Sentinel: n.cfg.Advertise.Sentinel,
 	}
 	if h.Auto {
 		h.MaxReplicas = mostGroups(n.cfg.Roles)
-	}
-	if current >= version.SizedGroups {
-		h.MinGroups = max(n.cfg.Cluster.MinGroups, 1)
-		h.MinFree = n.disk.Threshold()
-	}
-	if current >= version.GroupLimit {
-		h.MaxGroups = n.maxGroups()
-	}
-	if current >= version.SentinelPorts {
-		h.Sentinel = n.cfg.Advertise.Sentinel
 	}
 	return h, n.replicas.Withdrawn()
 }
@@ -94,12 +80,4 @@ func (n *Node) candidates() (v promise.View, role bool) {
 // drained says whether this node has automatic roles and no replica is left on it.
 func (n *Node) drained() bool {
 	return n.cfg.Roles.Auto && len(n.replicas.Offers()) == 0 && len(n.replicas.Withdrawn()) == 0
-}
-
-// autoProblems says why an automatic node is given nothing.
-func (n *Node) autoProblems() []string {
-	if n.cfg.Roles.Auto && n.peers.Registry().Cluster.ID != "" && n.trans.Version() < version.AutomaticRoles && len(n.replicas.Offers()) == 0 {
-		return []string{n.cfg.Name + " has automatic roles and gets no replica until `shardkv upgrade finalize`"}
-	}
-	return nil
 }

@@ -12,7 +12,7 @@ import (
 func (n *Node) openCaches(context.Context) error {
 	n.caches = caches.New(caches.Config{
 		Self: n.dir.Node(), Net: peercall.WithLoopback(n.dir.Node(), n.trans), Peers: n.peers, Router: func() *router.Router { return n.router },
-		Counters: &n.metrics.Keyspace, Replicas: n.groupReplicas, Status: n.admin.Status, Version: n.trans.Version,
+		Counters: &n.metrics.Keyspace, Replicas: n.groupReplicas, Status: n.admin.Status,
 	})
 	return n.metrics.Registry.Register(n.caches)
 }

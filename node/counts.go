@@ -5,15 +5,11 @@ import (
 
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/peers"
 )
 
-// counts returns the voter counts that this node reports; none at version 1.
+// counts returns the voter counts that this node reports.
 func (n *Node) counts() peers.Counts {
-	if n.trans.Version() < version.VoterChanges {
-		return peers.Counts{}
-	}
 	k := n.cfg.Cluster
 	return peers.Counts{
 		Ctrler: reconcile.Count{Voters: k.CtrlerReplicas, Explicit: !k.CtrlerReplicasOmitted},
@@ -35,10 +31,7 @@ func (n *Node) warnOfCounts() {
 		if n.admin.Voters(0) == k.CtrlerReplicas && !slices.ContainsFunc(gids, func(gid shard.GID) bool { return n.admin.Voters(gid) != k.GroupReplicas }) {
 			return
 		}
-		text := "the cluster has other replica counts; a Raft group takes this file's once the files of all its live members state them"
-		if n.trans.Version() < version.VoterChanges {
-			text = "the cluster was formed with other replica counts; they stay until shardkv upgrade finalize"
-		}
-		n.log.Warn(text, "ctrler_replicas", n.admin.Voters(0), "group_replicas", n.admin.Voters(gids[0]))
+		n.log.Warn("the cluster has other replica counts; a Raft group takes this file's once the files of all its live members state them",
+			"ctrler_replicas", n.admin.Voters(0), "group_replicas", n.admin.Voters(gids[0]))
 	})
 }

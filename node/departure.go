@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
-	"shardkv/internal/version"
 	"shardkv/node/redis/departure"
 )
 
@@ -39,12 +38,7 @@ func (b backend) SendsAway(client netip.Addr) bool {
 }
 
 func (n *Node) openMapReaders(context.Context) error {
-	n.mapReaders = departure.NewReaders(n.trans, func() []string {
-		if n.trans.Version() < version.SharedMapReaders {
-			return nil
-		}
-		return n.livePeers()
-	})
+	n.mapReaders = departure.NewReaders(n.trans, n.livePeers)
 	return nil
 }
 

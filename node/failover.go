@@ -8,10 +8,8 @@ import (
 	"slices"
 
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/local/reach"
 	"shardkv/node/messaging/pubsub"
-	"shardkv/node/peers"
 	"shardkv/node/redis/sentinel"
 )
 
@@ -37,7 +35,7 @@ func (n *Node) openSentinel(context.Context) error {
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
 		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) && !n.isStandby() },
-		Evict:  n.evictClients, ComparesPollers: n.comparesPollers,
+		Evict:  n.evictClients,
 	})
 	return nil
 }
@@ -76,7 +74,7 @@ func (n *Node) otherSentinelPorts() (others []sentinel.Node) {
 
 func (n *Node) otherSentinels() (others []sentinel.Node) {
 	for id, peer := range n.peers.Table().Nodes {
-		if id != n.dir.Node() && peer.Answers && peer.Supports >= version.Sentinel {
+		if id != n.dir.Node() && peer.Answers {
 			others = append(others, sentinel.Node{ID: id, Name: peer.Name, Addr: peer.Client})
 		}
 	}
@@ -84,18 +82,16 @@ func (n *Node) otherSentinels() (others []sentinel.Node) {
 	return others
 }
 
-// onlyLeader returns the node that leads the cluster's only group, or "". Nodes of earlier
-// releases choose the master by name, so beside them no leader is preferred.
+// onlyLeader returns the node that leads the cluster's only group, or "".
 func (n *Node) onlyLeader() string {
 	t := n.peers.Table()
-	if len(t.Config.Groups) != 1 || !allSupport(t, version.LeaderAsMaster) {
+	if len(t.Config.Groups) != 1 {
 		return ""
 	}
 	return t.Leaders[t.Config.GIDs()[0]]
 }
 
-// votesInGroup says whether a node is a voter of a group in the config. Nodes of earlier
-// releases do not prefer voters, so beside them every node counts as one.
+// votesInGroup says whether a node is a voter of a group in the config.
 func (n *Node) votesInGroup(node string) bool {
 	t := n.peers.Table()
 	for gid := range t.Config.Groups {
@@ -107,25 +103,12 @@ func (n *Node) votesInGroup(node string) bool {
 			}
 		}
 	}
-	return !allSupport(t, version.SpreadMasters)
-}
-
-func allSupport(t *peers.Table, v version.Cluster) bool {
-	for _, peer := range t.Nodes {
-		if peer.Answers && peer.Supports < v {
-			return false
-		}
-	}
-	return true
+	return false
 }
 
 func (n *Node) spreadsClients() bool {
 	wanted := n.reloaded.Load().applied.Client.SentinelSpread
-	return wanted && n.trans.Version() >= version.SpreadMasters && len(n.peers.Table().Config.Groups) > 1
-}
-
-func (n *Node) comparesPollers() bool {
-	return n.spreadsClients() && n.trans.Version() >= version.SentinelPorts
+	return wanted && len(n.peers.Table().Config.Groups) > 1
 }
 
 func (n *Node) clientWarnings() []string {

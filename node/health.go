@@ -13,7 +13,6 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/local/reach"
 	"shardkv/node/ops/admin"
-	"shardkv/node/ops/versioncheck"
 )
 
 // cluster is a node's api.Cluster: package admin, plus readiness and leaving.
@@ -101,11 +100,6 @@ func (n *Node) ready() error {
 		}
 	}
 	return nil
-}
-
-// knowsVersion says whether this node has learned its cluster's version.
-func (n *Node) knowsVersion() bool {
-	return versioncheck.Known(n.trans.Version(), n.peers.Table())
 }
 
 // anyLed says whether a group in use has a leader that answers.
@@ -208,7 +202,6 @@ func (n *Node) problems() (lines []string) {
 	lines = n.replicas.Problems()
 	if n.listed.Load() {
 		lines = append(lines, n.router.Coordinator().Problems()...)
-		lines = append(lines, n.autoProblems()...)
 	}
 	if n.listed.Load() && n.dir.Cluster().ID == "" {
 		lines = append(lines, fmt.Sprintf("%s waits for the cluster to form: %s", n.cfg.Name, n.waiting()))

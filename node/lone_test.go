@@ -61,8 +61,8 @@ func TestNotReadyWhileClosing(t *testing.T) {
 	}
 }
 
-// If this fails, a new node that has only heard gossip tells clients and operators to upgrade the cluster.
-func TestGossipDoesNotTellTheVersion(t *testing.T) {
+// If this fails, a new node that has only heard gossip answers for a cluster that it has not met.
+func TestGossipAloneIsNotJoining(t *testing.T) {
 	t.Parallel()
 	n := loneNode(t)
 	own := n.cfg.Cluster
@@ -72,9 +72,9 @@ func TestGossipDoesNotTellTheVersion(t *testing.T) {
 	}
 	client := goredis.NewClient(&goredis.Options{Addr: n.cfg.Listen.Client, MaxRetries: -1})
 	defer client.Close()
-	err := client.LPush(t.Context(), "list", "a").Err()
+	err := client.Publish(t.Context(), "channel", "a").Err()
 	if !goredis.HasErrorPrefix(err, "TRYAGAIN this node has not joined") {
-		t.Errorf("LPUSH: %v", err)
+		t.Errorf("PUBLISH: %v", err)
 	}
 	err = client.ConfigSet(t.Context(), "notify-keyspace-events", "").Err()
 	if err == nil || !strings.Contains(err.Error(), "this node has not joined") {

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/migrate/driver"
 	"shardkv/node/local/datadir"
 	"shardkv/node/local/supervisor"
@@ -48,7 +47,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 		Wall: n.steady.Now, HostClock: n.clocks, Disk: n.disk.State, Version: n.trans.Version, QueueBytes: n.cfg.Memory.Batches, Log: n.logOf(gid),
 		Store: store.Config{
 			ReserveBytes: datadir.StoreReserve, MemTableBytes: n.cfg.Memory.Memtable, MemTables: n.shared.Memtables, Cache: n.blocks,
-			Compress: func() bool { return n.cfg.Storage.Compression && n.trans.Version() >= version.Compression },
+			Compress: func() bool { return n.cfg.Storage.Compression },
 		},
 		Shared:  n.shared,
 		Compare: group.Compare{Every: n.cfg.Groups.CompareInterval, Throttle: &n.compareReads},
@@ -76,9 +75,10 @@ func (n *Node) openCtrler(ctx context.Context, dir *datadir.Replica) (*ctrler.Re
 		Node: n.dir.Node(), ID: id, Dir: dir.Path, World: ctrlerWorld{n}, Order: n.peers.Repair,
 		Setup: placement.Cluster{
 			Name: k.Name, Shards: k.Shards, Placement: k.Placement, CtrlerReplicas: k.CtrlerReplicas, GroupReplicas: k.GroupReplicas,
+			Families: n.cfg.Families(),
 		},
 		Streams: n.trans.Raft(0, dir.ID().StreamEpoch(), id), Force: force, Terms: n.terms(0), Log: n.logOf(0),
-		Version: n.trans.Version, Forming: n.upgrade.Bootstrap, Families: n.cfg.FamiliesAt,
+		Version: n.trans.Version, Forming: n.upgrade.Bootstrap,
 		Goal: func() reconcile.Goal { return n.admin.Goal(0) }, NewCounts: n.admin.NewCounts,
 	}
 	n.metrics.Ctrler(&c, n.peers.Wake)

@@ -32,7 +32,7 @@ import (
 
 func (n *Node) openUpgrade(context.Context) error {
 	n.upgrade = upgrade.New(upgrade.Config{
-		Self: n.dir.Node(), Net: n.trans, Gossip: n.members, Led: n.ledVersions, Joined: n.knowsVersion,
+		Self: n.dir.Node(), Net: n.trans, Gossip: n.members, Led: n.ledVersions, Joined: func() bool { return n.peers.Joined() },
 		Status:    func(ctx context.Context) api.Status { return n.admin.Status(ctx) },
 		ConfigNum: func() uint64 { return n.peers.Config().Num },
 		Founders:  func(gid uint32) []string { return n.peers.Config().Groups[shard.GID(gid)].Members },
@@ -77,18 +77,18 @@ func (n *Node) openTraffic(context.Context) error {
 }
 
 func (n *Node) openScripts(context.Context) error {
-	n.scripts = script.NewCache(n.trans, n.livePeers, n.trans.Version)
+	n.scripts = script.NewCache(n.trans, n.livePeers)
 	return nil
 }
 
 // openChanges prepares the change stream, which stays idle until a client needs it.
 func (n *Node) openChanges(context.Context) error {
 	n.changes = changefeed.New(changefeed.Config{
-		Shards: n.cfg.Cluster.Shards, Routes: n.peers, Version: n.trans.Version, Serve: n.serveChanges,
+		Shards: n.cfg.Cluster.Shards, Routes: n.peers, Serve: n.serveChanges,
 		Net: peercall.WithLoopback(n.dir.Node(), n.trans),
 	})
 	n.wg.Go(func() { n.changes.Run(n.ctx) })
-	n.notify = notify.New(notify.Config{Ctrler: n.peers, Broker: n.broker, Network: n.trans, Peers: n.livePeers, Feed: n.changes, Joined: n.knowsVersion})
+	n.notify = notify.New(notify.Config{Ctrler: n.peers, Broker: n.broker, Network: n.trans, Peers: n.livePeers, Feed: n.changes, Joined: n.peers.Joined})
 	return n.metrics.Registry.Register(n.changes)
 }
 
@@ -116,9 +116,9 @@ func (n *Node) openDiagnostics(context.Context) error {
 	n.loopback = peercall.WithLoopback(n.dir.Node(), n.trans)
 	n.diagnostics = diagnostics.New(diagnostics.Config{
 		Self: n.dir.Node(), Net: n.loopback, Table: n.peers.Table,
-		Replica: n.replicas.Group, Router: n.router, Version: n.trans.Version,
+		Replica: n.replicas.Group, Router: n.router, Joined: n.peers.Joined,
 	})
-	n.events.Open(events.Config{Net: n.trans, Peers: n.livePeers, File: n.dir.Path(datadir.EventsFile), Version: n.trans.Version, Log: n.log})
+	n.events.Open(events.Config{Net: n.trans, Peers: n.livePeers, File: n.dir.Path(datadir.EventsFile), Log: n.log})
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 
 func (n *Node) openSlowDisk(context.Context) error {
 	n.slowDisk = slowdisk.New(slowdisk.Config{
-		Self: n.dir.Node(), Net: n.trans, Version: n.trans.Version, Log: n.log,
+		Self: n.dir.Node(), Net: n.trans, Log: n.log,
 		Voters: n.replicas.OtherVoters, HandOver: n.replicas.HandOver,
 		Probe: func() error { return raftlog.Probe(n.dir.Path("probe")) },
 	})

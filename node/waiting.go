@@ -21,7 +21,7 @@ import (
 // openWaiting prepares blocking commands and pub/sub.
 func (n *Node) openWaiting(context.Context) error {
 	net := peercall.WithLoopback(n.dir.Node(), n.trans)
-	n.tickets = blocking.NewRegistry(net, n.available, n.trans.Version)
+	n.tickets = blocking.NewRegistry(net, n.available)
 	n.waiters = blocking.NewWaiters(n.ctx, net, n.peers, n.memory.AwaitedKeys)
 	deadline := time.Now().Add(joinWait)
 	joined := sync.OnceFunc(func() { n.awaitPeers(deadline) })

@@ -44,15 +44,14 @@ func (s *Store) Export(w io.Writer) (Meta, error) {
 		return Meta{}, fmt.Errorf("store: export: %w", err)
 	}
 	defer v.Close()
-	write := func(w io.Writer) error { return writeStream(w, v, m) }
 	if w, ok := w.(export.Writer); ok {
 		err = w.Begin(export.Header{
 			Index: m.Index, Term: m.Term, Membership: m.Membership, MembershipIndex: m.MembershipIndex,
 			DiskBytes: max(0, diskSize(v.db.dir)-v.db.tree.RecycledBytes()),
-		}, write)
+		})
 	}
 	if err == nil {
-		err = write(w)
+		err = writeStream(w, v, m)
 	}
 	if err != nil {
 		return Meta{}, fmt.Errorf("store: export: %w", err)

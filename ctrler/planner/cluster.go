@@ -64,7 +64,7 @@ func newCluster(in Input) *cluster {
 			continue
 		}
 		if old, ok := in.Layout.Hosts[h.Name]; ok && h.Weight == 0 {
-			h.Host = old // It has not yet learnt of version 3, and reports no settings.
+			h.Host = old // It has not reported its settings yet.
 		}
 		if h.Roles = slices.Sorted(slices.Values(h.Roles)); h.Auto {
 			h.Roles = nil

@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 	"sort"
-
-	"shardkv/internal/version"
 )
 
 const (
@@ -41,8 +39,8 @@ func (c *cluster) unlimitedGroups(hosts []*host) demand {
 	n := c.groupsForHosts(hosts)
 	pinned, _ := c.pinnedGroups()
 	// Each of these hosts stores everything, so more groups would only divide batches and add
-	// two-phase commits. Before version 4, an older ctrler leader would add them all the same.
-	if len(hosts) == c.in.Replicas && pinned == 0 && c.in.Version >= version.SizedGroups {
+	// two-phase commits.
+	if len(hosts) == c.in.Replicas && pinned == 0 {
 		n = min(n, 1)
 	}
 	want := demand{n, wanting(hosts, n)}
@@ -84,7 +82,7 @@ func (c *cluster) groupsForSetting(hosts []*host) int {
 // groupsForSize returns how many groups keep each one small enough to be copied to any host.
 func (c *cluster) groupsForSize(hosts []*host) demand {
 	fullest := c.fullest(hosts)
-	if c.in.Version < version.SizedGroups || fullest == nil {
+	if fullest == nil {
 		return demand{}
 	}
 	passing := 2 * c.reclaiming()                                                 // A shard that has just moved is also at its donor and in a log.

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"shardkv/internal/diskspace"
-	"shardkv/internal/version"
 )
 
 // A disk's headroom is its free space as a multiple of storage.min_free, so it is short below 1.
@@ -76,11 +75,7 @@ func (h *host) added(g *group) int64 {
 
 // spaceForCopy returns the free bytes with which a host accepts a copy and does not run short.
 func (c *cluster) spaceForCopy(h *host, bytes int64) int64 {
-	need := diskspace.ForCopy(bytes)
-	if c.in.Version < version.StreamedSnapshots {
-		need = diskspace.Reserve + 2*bytes // An older receiver stores the snapshot first.
-	}
-	return need + h.minFree() - diskspace.Reserve
+	return diskspace.ForCopy(bytes) + h.minFree() - diskspace.Reserve
 }
 
 // spaceForMove returns the free bytes with which a host takes shards that need so many at their peak.

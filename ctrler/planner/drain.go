@@ -6,15 +6,11 @@ import (
 	"slices"
 
 	"shardkv/ctrler/planner/layout"
-	"shardkv/internal/version"
 )
 
 // Drain simulates emptying a host. It returns the steps and the decision that starts
 // them, or one line that says why they could not finish. It may be repeated.
 func Drain(in Input, name string) ([]Step, layout.Decision, error) {
-	if err := version.Require("node drain", version.AutomaticRoles, in.Version); err != nil {
-		return nil, layout.Decision{}, err
-	}
 	d := layout.Decision{Layout: in.Layout.Next()}
 	d.Layout.Draining = slices.Compact(slices.Sorted(slices.Values(append(d.Layout.Draining, name))))
 	in.Layout = d.Layout

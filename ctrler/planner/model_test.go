@@ -14,7 +14,6 @@ import (
 	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/diskspace"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // model is a cluster that carries out every decision within a second. The simulator
@@ -38,7 +37,7 @@ func newModel(tb testing.TB, shards, replicas int) *model {
 		tb: tb, hosts: map[string]*Host{}, down: map[string]bool{}, voters: map[shard.GID][]string{}, left: map[shard.GID]bool{},
 		disks: map[string]int64{},
 		in: Input{
-			Version: version.V3, Config: shard.Empty(shards), Replicas: replicas, Shards: make([]Load, shards),
+			Config: shard.Empty(shards), Replicas: replicas, Shards: make([]Load, shards),
 			Timing: Timing{ReplaceAfter: 300_000}, Removed: map[string]bool{},
 		},
 	}

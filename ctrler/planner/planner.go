@@ -21,7 +21,7 @@ type Input struct {
 	Memory Memory // of the last Plan in this term; zero at first
 	Timing Timing
 
-	Version   version.Cluster // of the ctrler's log
+	Version   version.Cluster // of the ctrler's log; nodes of release 0.8.0 read it
 	Layout    layout.Layout
 	Config    shard.Config    // the newest
 	Ring      bool            // shards are placed by the ring
@@ -37,7 +37,7 @@ type Input struct {
 
 	Colocate bool            `json:",omitzero"`  // shards that often commit together move into one group
 	Links    []affinity.Link `json:",omitempty"` // as the nodes have reported them in this term
-	Writes   WriteMix        `json:",omitzero"`  // likewise, from version 7 on
+	Writes   WriteMix        `json:",omitzero"`  // likewise
 }
 
 // Timing holds the planner's delays. Except for ReplaceAfter, zero is the default.
@@ -128,10 +128,10 @@ func (s Step) String() string {
 	return s.Action + ": " + s.Reason
 }
 
-// Next plans. It does nothing before cluster version 3, or with explicit roles alone.
+// Next plans. It does nothing with explicit roles alone.
 func Next(in Input) Plan {
 	c := newCluster(in)
-	if in.Version < version.AutomaticRoles || !c.automatic() {
+	if !c.automatic() {
 		return Plan{Memory: c.memory}
 	}
 	c.aim()
@@ -142,7 +142,7 @@ func Next(in Input) Plan {
 // all once a config has moved it. A replica counts in full until it votes.
 func BytesLeft(in Input) (total int64) {
 	c := newCluster(in)
-	if in.Version < version.AutomaticRoles || !c.automatic() {
+	if !c.automatic() {
 		return 0
 	}
 	c.aim()

@@ -12,12 +12,11 @@ import (
 
 	"shardkv/ctrler/planner/affinity"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // TestScenarios runs the files in testdata. Their commands:
 //
-//	cluster [shards=] [replicas=] [version=] [ring]   begin anew
+//	cluster [shards=] [replicas=] [min-groups=] [ring]   begin anew
 //	host NAME... [zone=] [weight=] [max=] [free=MiB] [short=] [seed=] [roles=(GID,...)] [auto]
 //	pinned NAME... gid=    a group that has formed on hosts with its role
 //	down NAME..., up NAME..., remove NAME..., leave gid=, pause, resume, new-leader
@@ -27,7 +26,7 @@ import (
 //	stall NAME             copies to it make no progress
 //	stored percent=        what shards take on disk
 //	voters n=              the wanted count of all groups
-//	min-groups n=, max-groups n=, finalize
+//	min-groups n=, max-groups n=
 //	rebalance-after s=
 //	load [MiB=] [traffic=] [gid=] [first=]   of each shard, or the first few of one group
 //	commit SHARD... rate=  the first shard steadily commits with each other; without shards, all such load ends
@@ -44,7 +43,8 @@ func TestScenarios(t *testing.T) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "cluster" {
 				m = newModel(t, number(t, d, "shards", 48), number(t, d, "replicas", 3))
-				m.in.Version, m.in.Ring = version.Cluster(number(t, d, "version", 3)), d.HasArg("ring")
+				m.in.Ring = d.HasArg("ring")
+				m.in.MinGroups = number(t, d, "min-groups", 0)
 				return ""
 			}
 			defer m.checkDeterministic()
@@ -117,8 +117,6 @@ func (m *model) command(t *testing.T, d *datadriven.TestData) string {
 		m.in.MaxGroups = number(t, d, "n", 0)
 	case "rebalance-after":
 		m.in.Timing.Settle = 1000 * int64(number(t, d, "s", 0))
-	case "finalize":
-		m.in.Version = version.V4
 	case "load":
 		left := number(t, d, "first", len(m.in.Shards))
 		for id, l := range m.in.Shards {

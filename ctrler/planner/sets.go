@@ -6,7 +6,6 @@ import (
 
 	"shardkv/ctrler/planner/affinity"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 const (
@@ -74,7 +73,7 @@ func (p partition) sorted() (sets [][]shard.ID) {
 // the strongest links, so the sets of an earlier load never take the room of the present one.
 func (c *cluster) chooseSets() [][]shard.ID {
 	c.memory.Linked = nil
-	if !c.in.Colocate || c.in.Version < version.Colocation || c.in.Ring {
+	if !c.in.Colocate || c.in.Ring {
 		return nil
 	}
 	if !c.measured() {

@@ -9,7 +9,6 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // A fleet says what its nth host is like.
@@ -43,12 +42,15 @@ func (f fleet) add(m *model) string {
 	return m.add(fmt.Sprintf("h%02d", n), zone, f.weights[n%len(f.weights)]).Name
 }
 
+// start begins with three groups. TestGrowthFromOneGroup has the first split, which copies more.
 func (f fleet) start(tb testing.TB, hosts int) *model {
 	m := newModel(tb, f.shards, f.replicas)
 	for range hosts {
 		f.add(m)
 	}
+	m.in.MinGroups = 3
 	m.settle()
+	m.in.MinGroups = 0
 	m.fill()
 	return m
 }
@@ -88,7 +90,6 @@ func TestGrowthFromOneGroup(t *testing.T) {
 	for _, f := range fleets[:2] {
 		for _, hosts := range []int{4, 5, 6, 9, 15} {
 			m := newModel(t, f.shards, f.replicas)
-			m.in.Version = version.V4
 			for range f.replicas {
 				f.add(m)
 			}
@@ -116,7 +117,6 @@ func TestGrowthFromOneGroup(t *testing.T) {
 func TestGroupsThatJoinLateGetShards(t *testing.T) {
 	for _, early := range []int{11, 35, 47} {
 		m := newModel(t, 256, 3)
-		m.in.Version = version.V4
 		for i := range 50 {
 			m.add(fmt.Sprint("n", i), fmt.Sprint("z", i%3), 1)
 		}
@@ -260,7 +260,6 @@ func TestStuckStepsDoNotJustWaitTheirTurn(t *testing.T) {
 // If this fails, the bytes left drop to nothing whenever a batch waits for donors to reclaim space.
 func TestForecastOnTightDisks(t *testing.T) {
 	m := newModel(t, 64, 3)
-	m.in.Version = version.V4
 	for range 3 {
 		fleets[0].add(m)
 	}

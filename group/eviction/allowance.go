@@ -6,7 +6,6 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/cache"
-	"shardkv/internal/version"
 )
 
 const (
@@ -33,11 +32,9 @@ func (e *Evictor) claim(d *database, u cache.Usage) cache.Claim {
 	for _, key := range d.oversized { // No other key is to go in its place.
 		c.Bytes = max(0, c.Bytes-key.size)
 	}
-	switch p := e.published.Load(); {
-	case p.View.Version() < version.CacheGrants:
-		c.Floor = u.Allowance
-	case d.sampled < p.Expiry && p.Expiry < p.View.Clock()-overdueAfter: // Keys have expired since the sample.
-	default:
+	p := e.published.Load()
+	expiredSinceSample := d.sampled < p.Expiry && p.Expiry < p.View.Clock()-overdueAfter
+	if !expiredSinceSample {
 		c.Ages = d.ages
 	}
 	return c
@@ -54,7 +51,7 @@ func (e *Evictor) allot(d *database, db uint8) cache.Grant {
 	}
 	own, others := e.claim(d, u), peers.Claims(db, view.CacheReport())
 	if own.Bytes < u.Bytes { // An oversized key goes before the keys of all groups.
-		own = cache.Claim{Bytes: u.Bytes, Floor: own.Floor}
+		own = cache.Claim{Bytes: u.Bytes}
 	}
 	return cache.Allot(setting.Size, u.Allowance, own, others)
 }

@@ -18,7 +18,6 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 const (
@@ -174,9 +173,7 @@ func (e *Evictor) Report() cache.Report {
 		if d == nil {
 			continue
 		}
-		if e.view().Version() >= version.CacheGrants {
-			report.Claims[u.DB] = e.claim(d, u)
-		}
+		report.Claims[u.DB] = e.claim(d, u)
 		if since := d.stuckSince.Load(); since != nil && time.Since(*since) >= stuckAfter && e.usage(u.DB).Over() {
 			report.Stuck = append(report.Stuck, u.DB)
 		}

@@ -11,7 +11,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/cache"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 const (
@@ -66,7 +65,7 @@ type holder struct {
 // It names the group's other replicas, and those of a shard's former owner.
 func (e *Evictor) missing(gid shard.GID, copies []shardCopy) map[holder][]shard.ID {
 	view, peers := e.view(), e.connected()
-	if peers == nil || view.Version() < version.SharedRecency {
+	if peers == nil {
 		return nil
 	}
 	wanted := map[holder][]shard.ID{}
@@ -170,7 +169,7 @@ func (e *Evictor) Page(c cache.Cursor) cache.Page {
 // Save writes the records to a file, for the case that no other replica outlasts a restart.
 func (e *Evictor) Save(file string) error {
 	view := e.view()
-	if view.Version() < version.SharedRecency || len(view.Caches()) == 0 {
+	if len(view.Caches()) == 0 {
 		return nil
 	}
 	data := []byte{fileFormat}

@@ -9,7 +9,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/cache"
-	"shardkv/internal/version"
 )
 
 // shrink makes room in a cache if that is wanted, and returns when to look again.
@@ -91,15 +90,12 @@ func (e *Evictor) runRound(ctx context.Context, d *database, db uint8) (choice c
 		e.renewGrant(ctx, d, db)
 	}
 	grant := *d.grant.Load()
-	if e.view().Version() < version.CacheGrants {
-		err = e.readCache(d, db, func(keys cache.Keyspace) { choice.Victims = trim(choice.Victims, keys) })
-	}
 	// A shard may have arrived just before the sample, and become pending after it.
 	choice.Victims = slices.DeleteFunc(choice.Victims, func(v cache.Victim) bool { return e.pending.has(e.access(db, v.Key).Shard) })
 	if !grant.Evicts {
 		return cache.Choice{}, res, err
 	}
-	if err == nil && len(choice.Victims) > 0 {
+	if len(choice.Victims) > 0 {
 		res, err = e.replica.Evict(ctx, db, seen, choice.Victims, grant)
 		d.picker.Evicted(res.Keys, res.Freed)
 	}

@@ -5,7 +5,6 @@ import (
 	"shardkv/internal/cache"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 const (
@@ -17,12 +16,11 @@ const (
 
 // record says when the keys of one cache were last used. Every replica keeps it, through all terms.
 type record struct {
-	shards   []table
-	unplaced table // see AddReads
+	shards []table
 }
 
 func (r *record) lastUse(s shard.ID, hash uint64) int64 {
-	return max(r.shards[s].LastUse(hash), r.unplaced.LastUse(hash))
+	return r.shards[s].LastUse(hash)
 }
 
 // record returns that of a cache, which it creates if necessary.
@@ -58,8 +56,6 @@ func (e *Evictor) fitRecords() {
 			wanted += r.shards[s].Recount(keys[s])
 			tables = append(tables, &r.shards[s])
 		}
-		wanted += r.unplaced.Recount(unplacedKeys(view, uint8(db)))
-		tables = append(tables, &r.unplaced)
 	}
 	for _, t := range tables {
 		t.Fit(float64(e.replica.RecencyBytes()) / float64(wanted))
@@ -94,7 +90,7 @@ func (e *Evictor) read(a cache.Access) {
 	if e.term.Load() != nil {
 		a.At = e.now()
 		before := e.touch(a)
-		if before/readsGrain == a.At/readsGrain || e.view().Version() < version.SharedRecency {
+		if before/readsGrain == a.At/readsGrain {
 			return
 		}
 	}

@@ -82,7 +82,7 @@ const (
 type KeysAnswer struct {
 	Outcomes []Outcome `json:"outcomes,omitempty"` // in the order of the keys
 	// Same has the indexes of the keys that equal their saved values, and Differ those that do not. Only
-	// keys that were kept or, in a dry run, replaced are compared. Release 0.4 compares none.
+	// keys that were kept or, in a dry run, replaced are compared.
 	Same   []int `json:"same,omitempty"`
 	Differ []int `json:"differ,omitempty"`
 

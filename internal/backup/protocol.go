@@ -19,7 +19,6 @@ const (
 	PathLoad      = "/v1/restore/load"      // records: stores them
 	PathFunctions = "/v1/restore/functions" // FunctionsRequest -> FunctionsAnswer
 	PathSettings  = "/v1/restore/settings"  // SettingsRequest -> SettingsAnswer
-	PathLookup    = "/v1/restore/lookup"    // records -> Presence, for the command line of release 0.2
 )
 
 // Sizes in bytes. A page ends with the record that reaches PageBytes.
@@ -31,12 +30,12 @@ const (
 // CutRequest asks for a cut.
 type CutRequest struct {
 	Partial  bool `json:"partial"`            // leave out what groups that are down hold
-	Lasting  bool `json:"lasting,omitempty"`  // ignored before cluster version 4
-	Families bool `json:"families,omitempty"` // the client knows key families, without which no cut of a cluster that has some is Lasting
+	Lasting  bool `json:"lasting,omitempty"`  // needs Families and Patches
+	Families bool `json:"families,omitempty"` // the client knows key families
 
 	Settings bool `json:"settings,omitempty"` // asks for Cut.Settings
 
-	// These ask for the fields of Source, and are ignored before cluster version 7.
+	// These ask for the fields of Source.
 	Patches    bool `json:"patches,omitempty"`
 	SkipCaches bool `json:"skip_caches,omitempty"`
 }
@@ -51,7 +50,6 @@ type Cut struct {
 	Down      []shard.GID `json:"down"`
 	Undecided []string    `json:"undecided"` // transactions whose decision is in a missing shard
 
-	// Release 0.3 leaves these out.
 	Cluster string   `json:"cluster,omitempty"` // its id
 	Nodes   []string `json:"nodes,omitempty"`   // the HTTP addresses of the nodes that answer
 
@@ -60,12 +58,11 @@ type Cut struct {
 	// Lasting says that every replica has a pin, which holds no memory. The cut can be the parent of a later one.
 	Lasting bool `json:"lasting,omitempty"`
 
-	// Release 0.6 leaves these out.
-	Resumable bool      `json:"resumable,omitempty"` // the pins outlast their client for some minutes
-	Settings  *Settings `json:"settings,omitempty"`
+	// These equal Lasting. The command line of release 0.8.0 reads them.
+	Resumable bool `json:"resumable,omitempty"` // the pins outlast their client for some minutes
+	Copyable  bool `json:"copyable,omitempty"`  // it may be saved both as an increment and as a full point
 
-	// Copyable says that the cut may be saved both as an increment and as a full point, since cluster version 8.
-	Copyable bool `json:"copyable,omitempty"`
+	Settings *Settings `json:"settings,omitempty"`
 
 	// ClockStep is how far, in ms, the node's wall clock has jumped ahead of the clock that log time follows.
 	ClockStep int64 `json:"clock_step,omitempty"`
@@ -93,7 +90,7 @@ type Source struct {
 	Shards    []shard.ID `json:"shards"`
 	Committed []string   `json:"committed"` // transactions whose intents count as written
 
-	// These say how the keys are exported, since cluster version 7.
+	// These say how the keys are exported.
 	Patches    bool `json:"patches,omitempty"`     // large collections are Keyed, or a Patch
 	SkipCaches bool `json:"skip_caches,omitempty"` // keys that may be evicted are left out
 }
@@ -116,7 +113,7 @@ type Page struct {
 	Tally   Tally    `json:"tally,omitzero"` // only of a lasting cut
 	Records []byte   `json:"-"`
 
-	// NoParent says why the page was not compared with the parent of its request. Release 0.7 leaves it out.
+	// NoParent says why the page was not compared with the parent of its request.
 	NoParent string `json:"no_parent,omitempty"`
 }
 
@@ -168,20 +165,12 @@ type Marker struct {
 	Exists bool `json:"exists"`
 	Files  int  `json:"files"` // that are restored, in the manifest's order
 
-	// TakesFunctions says that the cluster can store libraries. Older nodes leave it out.
-	TakesFunctions bool `json:"takes_functions,omitempty"`
-	// TakesFieldTimes says the same of hash fields that expire.
-	TakesFieldTimes bool `json:"takes_field_times,omitempty"`
-	// TakesHighDatabases says the same of the databases above 15.
+	// These are always true. The command line of release 0.8.0 reads them.
+	TakesFunctions     bool `json:"takes_functions,omitempty"`
+	TakesFieldTimes    bool `json:"takes_field_times,omitempty"`
 	TakesHighDatabases bool `json:"takes_high_databases,omitempty"`
-	// TakesEarlierExpiry says that every node reads Record.EarlierExpiry.
 	TakesEarlierExpiry bool `json:"takes_earlier_expiry,omitempty"`
+
 	// Unfinished is another backup whose marker the node knows of. Only GetMarker tells it.
 	Unfinished string `json:"unfinished,omitempty"`
-}
-
-// Presence counts the keys that begin in some records.
-type Presence struct {
-	Present int64 `json:"present"`
-	Absent  int64 `json:"absent"` // without those that have expired
 }

@@ -55,7 +55,7 @@ type Record struct {
 	Deleted bool
 
 	// EarlierExpiry is when all fields in the earlier records of a hash have expired. It is
-	// optional, and only in requests to PathLoad. See Marker.TakesEarlierExpiry.
+	// optional, and only in requests to PathLoad.
 	EarlierExpiry int64
 }
 
@@ -131,7 +131,7 @@ func CountKeys(data []byte) (keys int64, err error) {
 	return keys, err
 }
 
-// Features says what some records have that older releases and cluster versions cannot store.
+// Features says what some records have that needs a later backup format than the first.
 type Features struct{ Functions, FieldTimes, HighDatabases, SortKeys bool }
 
 // Add notes what a checked record has.

@@ -28,11 +28,11 @@ type Cache struct {
 type SettingsRequest struct {
 	Settings Settings `json:"settings"`
 	// Replace overwrites the events. It also overwrites caches, and makes one even of a database with keys,
-	// while the cluster has the marker of a restore. Release 0.7 does that without a marker too.
+	// while the cluster has the marker of a restore.
 	Replace bool `json:"replace"`
 	// KeysFollow defers the caches that could evict a key, even if the present keys fit.
 	KeysFollow bool `json:"keys_follow,omitempty"`
-	// Exact gives a standby these settings and no others, since cluster version 8.
+	// Exact gives a standby these settings and no others.
 	Exact bool `json:"exact,omitempty"`
 }
 
@@ -40,7 +40,6 @@ type SettingsRequest struct {
 type SettingsAnswer struct {
 	Warnings []string `json:"warnings"` // they name what was not restored
 
-	// Release 0.7 leaves these out.
 	Changes  []string `json:"changes,omitempty"`  // a line for each
 	Caches   []int    `json:"caches,omitempty"`   // the databases that are caches afterwards
 	Deferred []Cache  `json:"deferred,omitempty"` // to be sent again after the keys

@@ -47,7 +47,7 @@ type Site struct {
 	Nodes    []string        `json:"nodes"` // as in a Cut
 	Families *shard.Families `json:"key_families,omitempty"`
 	Followed bool            `json:"followed"`         // `backup follow` has been heard in time
-	Shards   standby.Shards  `json:"shards,omitempty"` // none below cluster version 8, or after a change
+	Shards   standby.Shards  `json:"shards,omitempty"` // none after a change
 	Only     []shard.ID      `json:"only,omitempty"`   // after a partial read, those whose states are in Shards
 }
 

@@ -130,18 +130,3 @@ func (t *Tally) Total() (total int64) {
 	}
 	return total
 }
-
-// TallyOf returns the tally of a page of Export, in a cluster whose keys lie by a map. ended has the
-// shards that end in the page.
-func TallyOf(records []byte, keys shard.Map, ended []shard.ID) (t Tally, err error) {
-	for _, s := range ended {
-		t.replace(s, AllDatabases)
-	}
-	err = EachRecord(records, func(rec Record) error {
-		if rec.BeginsKey() {
-			t.count(keys.Of(rec.Key), rec.DB, 1)
-		}
-		return nil
-	})
-	return t, err
-}

@@ -47,7 +47,7 @@ func diagnose[T any](ctx context.Context, cmd *ucli.Command, path string, query 
 // printList prints a list that all nodes have added to, and warns of what it lacks.
 func printList[T any](c *command, list diag.List[T], raw bool, empty, text string) error {
 	if len(list.Unanswered) > 0 {
-		c.warn([]string{"nothing is listed of " + readable(strings.Join(list.Unanswered, ", ")) + ": no answer, or the upgrade is not finalized"})
+		c.warn([]string{"nothing is listed of " + readable(strings.Join(list.Unanswered, ", ")) + ": no answer"})
 	}
 	if list.OwnOnly {
 		c.warn([]string{"what other users did is left out: that takes an admin who may read all keys"})

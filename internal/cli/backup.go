@@ -10,12 +10,11 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/backup/archive"
+	"shardkv/internal/base/timespan"
 	"shardkv/node/api"
 
 	"github.com/schollz/progressbar/v3"
 	ucli "github.com/urfave/cli/v3"
-
-	"shardkv/internal/base/timespan"
 )
 
 const (
@@ -162,19 +161,12 @@ func (c *client) postBackup(ctx context.Context, path string, in, out any) error
 	} else if keys, ok := in.([]byte); ok && path == backup.PathKeys {
 		within += time.Duration(backup.KeysExtraSeconds(int64(len(keys)))) * time.Second
 	}
-	_, err := c.do(ctx, http.MethodPost, path, nil, in, within, out)
+	err := c.checkFloor(ctx)
+	if err == nil {
+		_, err = c.do(ctx, http.MethodPost, path, nil, in, within, out)
+	}
 	refused := new(refusal)
 	switch errors.As(err, &refused); {
-	case refused.status == http.StatusNotFound && path == backup.PathKeys:
-		return fmt.Errorf("%s runs a release without --match: upgrade that node, or name an upgraded one with --addr", c.addr)
-	case refused.status == http.StatusNotFound && path == backup.PathFunctions:
-		return fmt.Errorf("%s runs a release without --functions: upgrade that node, or name an upgraded one with --addr", c.addr)
-	case refused.status == http.StatusNotFound && path == backup.PathSettings:
-		return fmt.Errorf("%s runs a release without --settings: upgrade that node, or name an upgraded one with --addr", c.addr)
-	case refused.status == http.StatusNotFound && path == backup.PathRole:
-		return archive.ErrNoStandby
-	case refused.status == http.StatusNotFound:
-		return fmt.Errorf("%s runs a release without backups: upgrade every node, then run shardkv upgrade finalize", c.addr)
 	case refused.status == http.StatusServiceUnavailable:
 		return archive.Transient{Err: err}
 	case errors.Is(err, errLost), path == backup.PathKeys && (refused.status == http.StatusGatewayTimeout || errors.As(err, new(*silence))):

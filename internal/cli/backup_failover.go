@@ -65,7 +65,7 @@ func (f *failover) post(ctx context.Context, path string, in, out any) error {
 		if site, ok := out.(*backup.Site); ok && err == nil {
 			err = f.learn(turn.addr, &backup.Cut{Cluster: site.Cluster, Nodes: site.Nodes})
 		}
-		if err == nil || errors.Is(err, archive.ErrNoStandby) || nodes == 1 && turn.addr == f.first.addr || errors.Is(ctx.Err(), context.Canceled) {
+		if err == nil || nodes == 1 && turn.addr == f.first.addr || errors.Is(ctx.Err(), context.Canceled) {
 			return err
 		}
 		f.moveOn(turn)
@@ -120,9 +120,6 @@ func (f *failover) moveOn(failed *nodeTurn) {
 func (f *failover) learn(from string, cut *backup.Cut) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if cut.Cluster == "" { // Release 0.3 names neither its cluster nor the nodes.
-		return nil
-	}
 	if from != f.first.addr && cut.Cluster != f.cluster {
 		*cut = backup.Cut{}
 		return fmt.Errorf("%s belongs to another cluster", from)

@@ -30,7 +30,7 @@ func cutServer(t *testing.T, cut backup.Cut, hung chan<- struct{}, others ...*ht
 }
 
 func failoverFrom(t *testing.T, s *httptest.Server) delta.Post {
-	post := postToAnyNode("ours", &client{scheme: "http", addr: s.Listener.Addr().String(), http: s.Client()})
+	post := postToAnyNode("ours", clientOf(s))
 	if err := post(t.Context(), backup.PathCut, nil, new(backup.Cut)); err != nil {
 		t.Fatal(err)
 	}

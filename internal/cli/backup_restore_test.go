@@ -35,7 +35,7 @@ func TestWhichFailuresLeaveKeysInDoubt(t *testing.T) {
 			w.WriteHeader(status)
 			fmt.Fprint(w, `{"error":"no leader"}`)
 		}))
-		cl := &client{scheme: "http", addr: s.Listener.Addr().String(), http: s.Client()}
+		cl := clientOf(s)
 		err := cl.postBackup(t.Context(), backup.PathKeys, []byte{}, new(backup.KeysAnswer))
 		s.Close()
 		if got, ok := errors.AsType[archive.Transient](err); !ok || got.InDoubt != want {

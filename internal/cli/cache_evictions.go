@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -34,9 +32,6 @@ const evictionsUnknown = "cannot tell whether a cache has evicted keys meanwhile
 
 func watchCaches(list func() ([]adminapi.Cache, error)) (warnings func() []string) {
 	before, firstErr := list()
-	if r, ok := errors.AsType[*refusal](firstErr); ok && r.status == http.StatusNotFound {
-		return func() []string { return nil } // An old release has no caches.
-	}
 	incomplete := func(c adminapi.Cache) bool { return c.Incomplete }
 	evicted := map[int]int64{}
 	for _, c := range before {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,14 +18,12 @@ func testWatchCaches(t *testing.T) {
 	whole := answer{caches: []adminapi.Cache{{}}}
 	partial := answer{caches: []adminapi.Cache{{Incomplete: true}}}
 	failed := answer{err: errLost}
-	old := answer{err: &refusal{status: http.StatusNotFound}}
 	for name, tc := range map[string]struct {
 		before, after answer
 		want          string
 	}{
 		"complete":          {whole, whole, ""},
 		"new cache":         {answer{}, partial, evictionsUnknown},
-		"old release":       {old, old, ""},
 		"no caches":         {failed, answer{}, ""},
 		"first failed":      {failed, whole, evictionsUnknown},
 		"second failed":     {whole, failed, evictionsUnknown},

@@ -15,6 +15,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -34,9 +35,10 @@ const (
 // client speaks to one node's API.
 type client struct {
 	credentials
-	scheme string // http or https
-	addr   string
-	http   *http.Client
+	scheme  string // http or https
+	addr    string
+	http    *http.Client
+	atFloor *atomic.Bool // see checkFloor; the copies for other nodes share it
 }
 
 // globalFlags returns the client for --addr, and whether -o asks for JSON.
@@ -114,7 +116,7 @@ func newClientAt(creds credentials, from, addr string) (*client, error) {
 		return nil, usagef("%s %s: want %v", from, clip(addr), err)
 	}
 	return &client{
-		credentials: creds, scheme: scheme, addr: dialled,
+		credentials: creds, scheme: scheme, addr: dialled, atFloor: new(atomic.Bool),
 		http: &http.Client{
 			Transport:     &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, DialTLSContext: creds.dialHTTPS},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -8,7 +8,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"shardkv/internal/version"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"
@@ -160,10 +159,10 @@ func (c *command) data(ctx context.Context, cmd *ucli.Command, keys []string, ar
 	if err != nil {
 		return false, r, err
 	}
-	if args[0] != "GET" && version.Cluster(self.ClusterVersion) >= version.Once {
-		r, err = cl.writeOnce(ctx, self, givenAddrs(cmd), args)
-	} else {
+	if args[0] == "GET" {
 		r, err = cl.askNode(ctx, self, args...)
+	} else if err = belowFloor(self); err == nil {
+		r, err = cl.writeOnce(ctx, self, givenAddrs(cmd), args)
 	}
 	return raw, r, err
 }

@@ -36,7 +36,7 @@ func groupsText(groups []api.Group) string {
 		case !g.Formed:
 			leader = "(not formed)"
 		case leader == "":
-			leader, g.States.Serving, g.SizeUnknown = "NONE", 0, g.SizeUnknown || g.InConfig // older nodes do not say so
+			leader = "NONE"
 		}
 		if !g.InConfig {
 			joined = "no"

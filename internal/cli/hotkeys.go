@@ -7,11 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"shardkv/internal/diag"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"
-
-	"shardkv/internal/diag"
 )
 
 // maxShownKey is how many bytes of a key a table shows; JSON has them all.
@@ -37,7 +36,7 @@ func (c *command) hotkeys() *ucli.Command {
 				return err
 			}
 			if len(t.Unanswered) > 0 {
-				c.warn([]string{"the clients of " + readable(strings.Join(t.Unanswered, ", ")) + " are not counted: no answer, or an older release"})
+				c.warn([]string{"the clients of " + readable(strings.Join(t.Unanswered, ", ")) + " are not counted: no answer"})
 			}
 			if raw {
 				return c.printJSON(t.Keys)

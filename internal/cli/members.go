@@ -22,7 +22,7 @@ func membersText(members []api.Member) string {
 		if m.Alive {
 			up++
 		}
-		state, weight := upDown(m.Alive), cmp.Or(m.Weight, 1) // older nodes report none
+		state, weight := upDown(m.Alive), cmp.Or(m.Weight, 1) // none is known of a node that has not reported yet
 		if m.Draining {
 			state += ", draining"
 		}

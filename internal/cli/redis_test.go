@@ -102,6 +102,9 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 }
 
 func (f *fakeRedis) answer(args []string) string {
+	if args[0] == "ONCE" {
+		args = args[3:]
+	}
 	if moved := f.moved.Load(); moved != nil {
 		if len(args) > 2 && args[0] == "DEL" {
 			return "-CROSSSLOT Keys in request don't hash to the same slot\r\n"

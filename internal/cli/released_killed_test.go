@@ -75,9 +75,8 @@ func openKilled(t *testing.T, released string) {
 	unpack(t, filepath.Join(released, killedArchive), c.Root)
 	replicas := replicaFiles(t, c)
 	serveAll(t, c)
-	must(t, succeeds(a, "upgrade", "finalize"))
 	for _, n := range c.Nodes {
-		if v := clusterVersion(t, n); v != version.Latest {
+		if v := clusterVersion(t, n); v != version.Floor {
 			t.Errorf("%s is at cluster version %d", n.Name, v)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/tooling/testsize"
 	"shardkv/node"
 	"shardkv/node/api"
 	"shardkv/node/api/apitest"
@@ -23,8 +24,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rogpeppe/go-internal/testscript"
-
-	"shardkv/internal/tooling/testsize"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
@@ -210,6 +209,8 @@ func (w *world) change(ts *testscript.TestScript, args []string) {
 			st.Ctrler.Leader = ""
 			for i := range st.Groups {
 				st.Groups[i].Leader = ""
+				st.Groups[i].States.Serving = 0
+				st.Groups[i].SizeUnknown = st.Groups[i].InConfig
 			}
 		}
 	case "differ":

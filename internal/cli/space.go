@@ -34,7 +34,7 @@ func (c *command) space() *ucli.Command {
 				return err
 			}
 			if space.MissingShards > 0 {
-				c.warn([]string{"the figures lack " + plural(space.MissingShards, "shard") + ": no answer, a move, or the upgrade is not finalized"})
+				c.warn([]string{"the figures lack " + plural(space.MissingShards, "shard") + ": no answer, or a move"})
 			}
 			if raw {
 				return c.printJSON(space)

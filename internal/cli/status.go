@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"shardkv/internal/adminapi"
+	"shardkv/internal/base/timespan"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"
 	"golang.org/x/term"
-
-	"shardkv/internal/base/timespan"
 )
 
 const watchEvery = time.Second
@@ -103,8 +102,7 @@ func statusText(s api.Status, now time.Time) string {
 	if id == "" {
 		id = "not formed"
 	}
-	fmt.Fprintf(&b, "\ncluster %s (%s), %s shards, config %d, version %d\n", s.Cluster.Name, id, number(s.Cluster.Shards), s.Config.Num,
-		max(s.Cluster.Version, 1)) // the first release reports none
+	fmt.Fprintf(&b, "\ncluster %s (%s), %s shards, config %d, version %d\n", s.Cluster.Name, id, number(s.Cluster.Shards), s.Config.Num, s.Cluster.Version)
 	b.WriteString(standbyText(s.Standby))
 	if last, err := time.Parse(time.RFC3339, s.LastBackup); err == nil {
 		fmt.Fprintf(&b, "last backup %s, %s ago\n", s.LastBackup, timespan.Format(max(now.Sub(last), 0).Truncate(time.Second)))

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"shardkv/internal/consensus/raftnet"
-	"shardkv/internal/version"
 )
 
 // File names and limits of the parts, which the tests of whole replicas rely on.
@@ -31,7 +30,6 @@ const (
 type world struct {
 	t        testing.TB
 	dir      string
-	version  version.Cluster
 	mu       sync.Mutex
 	replicas map[string]*Replica
 	disks    map[string]*disk
@@ -46,7 +44,7 @@ type world struct {
 func pass(d time.Duration) { <-time.After(d) }
 
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, version: version.Latest, dir: t.TempDir(), replicas: map[string]*Replica{}, disks: map[string]*disk{},
+	w := &world{t: t, dir: t.TempDir(), replicas: map[string]*Replica{}, disks: map[string]*disk{},
 		streams: map[string]*memStreams{}, cuts: map[[2]string]bool{}}
 	t.Cleanup(func() {
 		for id := range w.replicas {
@@ -65,9 +63,8 @@ func (w *world) config(id string) Config {
 	w.streams[id] = s
 	w.mu.Unlock()
 	c := Config{ID: id, Dir: filepath.Join(w.dir, id), Machine: openMachine(w.disks[id]), Streams: s,
-		Terms:   func(ctx context.Context, to string) (uint64, error) { return w.askTerm(ctx, id, to) },
-		Version: func() version.Cluster { return w.version },
-		Bounds:  Bounds{SegmentBytes: 64 << 10},
+		Terms:  func(ctx context.Context, to string) (uint64, error) { return w.askTerm(ctx, id, to) },
+		Bounds: Bounds{SegmentBytes: 64 << 10},
 	}
 	if w.tune != nil {
 		w.tune(&c)

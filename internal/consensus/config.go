@@ -12,7 +12,6 @@ import (
 	"shardkv/internal/base/failpoint"
 	"shardkv/internal/base/fairshare"
 	"shardkv/internal/consensus/raftnet"
-	"shardkv/internal/version"
 )
 
 const (
@@ -47,8 +46,6 @@ type Config struct {
 	// ends when ctx does; any number may run at once. Required.
 	Terms func(ctx context.Context, serverID string) (uint64, error)
 	Log   *slog.Logger // default: discards
-	// Version returns the cluster version of messages. Nil: version 1.
-	Version func() version.Cluster
 
 	Timing  Timing
 	Bounds  Bounds
@@ -114,9 +111,6 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Streams != nil, "streams are missing")
 	need(c.Terms != nil, "terms is missing")
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
-	if c.Version == nil {
-		c.Version = func() version.Cluster { return version.Oldest }
-	}
 	t := &c.Timing
 	defaultTo(&t.Election, 400*time.Millisecond)
 	defaultTo(&t.Commit, 50*time.Millisecond)

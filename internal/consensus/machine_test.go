@@ -101,19 +101,16 @@ func (m *machine) Export(w io.Writer) (Meta, error) {
 	if m.during != nil {
 		m.during()
 	}
-	write := func(w io.Writer) error {
-		_, err := w.Write(b)
-		return err
-	}
 	h := export.Header{Index: meta.Index, Term: meta.Term, Membership: meta.Membership, MembershipIndex: meta.MembershipIndex}
 	h.DiskBytes = int64(len(b) / 4) // as if compressed
-	if err := w.(export.Writer).Begin(h, write); err != nil {
+	if err := w.(export.Writer).Begin(h); err != nil {
 		return meta, err
 	}
 	if m.send != nil {
 		return meta, m.send(w, b)
 	}
-	return meta, write(w)
+	_, err := w.Write(b)
+	return meta, err
 }
 
 func (m *machine) Install(r io.Reader) error {

@@ -211,7 +211,7 @@ func (r *Replica) launch() (err error) {
 	r.trans = raftnet.New(raftnet.Config{
 		ID: r.c.ID, Streams: r.c.Streams, Logger: newLogger(r.c.Log), Timeout: t.RPC, Election: t.Election, Commit: t.Commit,
 		Leads: r.leads, Follows: r.follows, Left: r.left, Leaderless: r.leaderless, Voters: r.voterIDs, Down: r.life.down,
-		LastEntry: r.lastEntry, Admit: r.admit, Version: r.c.Version, Receive: r.snaps.Receive, WaitDurable: r.log.WaitDurable,
+		LastEntry: r.lastEntry, Admit: r.admit, Receive: r.snaps.Receive, WaitDurable: r.log.WaitDurable,
 	})
 	r.log.Hooks = raftlog.Hooks{
 		CompactLimit: r.compactLimit, Overlap: r.mayOverlap, Appended: r.trans.Appended,

@@ -15,7 +15,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/raftlog"
-	"shardkv/internal/version"
 )
 
 // lag forms a group, leaves c behind by more than the log keeps, and returns
@@ -152,31 +151,28 @@ func TestLogThatASnapshotCannotReplace(t *testing.T) {
 // snapshot is installed, or one whose export failed at the very end.
 func TestSnapshotFromUnsteadyMachine(t *testing.T) {
 	t.Parallel()
-	for _, v := range []version.Cluster{version.V3, version.V4} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			w.version = v
-			l, all := lag(w)
-			m := w.machine(l.c.ID)
-			m.send = func(to io.Writer, state []byte) error {
-				attempt := m.exports.Load()
-				to.Write(state[:len(state)/2])
-				if attempt == 1 {
-					return errors.New("failed halfway")
-				}
-				pass(3 * l.c.Timing.RPC)
-				_, err := to.Write(state[len(state)/2:])
-				if attempt == 2 {
-					return errors.New("failed at the end")
-				}
-				return err
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l, all := lag(w)
+		m := w.machine(l.c.ID)
+		m.send = func(to io.Writer, state []byte) error {
+			attempt := m.exports.Load()
+			to.Write(state[:len(state)/2])
+			if attempt == 1 {
+				return errors.New("failed halfway")
 			}
-			w.start("c")
-			pass(20 * time.Second)
-			w.same(all...)
-			if exports, installs := m.exports.Load(), w.machine("c").installs; exports != 3 || installs != 1 {
-				t.Errorf("version %d: %d exports, %d installations", v, exports, installs)
+			pass(3 * l.c.Timing.RPC)
+			_, err := to.Write(state[len(state)/2:])
+			if attempt == 2 {
+				return errors.New("failed at the end")
 			}
-		})
-	}
+			return err
+		}
+		w.start("c")
+		pass(20 * time.Second)
+		w.same(all...)
+		if exports, installs := m.exports.Load(), w.machine("c").installs; exports != 3 || installs != 1 {
+			t.Errorf("%d exports, %d installations", exports, installs)
+		}
+	})
 }

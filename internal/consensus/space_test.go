@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"shardkv/internal/diskspace"
-	"shardkv/internal/version"
 )
 
 const plenty = 1 << 40
@@ -27,31 +26,29 @@ func (w *world) withSpace(free map[string]*atomic.Int64) {
 // If this fails, a snapshot needs space at its sender, or more than its size at its receiver, or
 // takes the reserve there; or a refused one is tried without a pause, or goes unnoticed.
 func TestSnapshotNeedsItsOwnSize(t *testing.T) {
-	for v, size := range map[version.Cluster]int64{version.V3: 300 << 10, version.V4: 75 << 10} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			w.version = v
-			free := map[string]*atomic.Int64{"a": {}, "b": {}, "c": {}}
-			w.withSpace(free)
-			l, all := lag(w)
-			w.withSpace(free)
-			free["c"].Store(diskspace.ForCopy(size * 9 / 10))
-			c := w.start("c")
-			if stalled := w.longest(l, "c", time.Minute, ""); stalled < 30*time.Second {
-				t.Errorf("version %d: stalled for %v of a minute", v, stalled)
-			}
-			if n := w.machine(l.c.ID).exports.Load(); n == 0 || n > 20 {
-				t.Errorf("version %d: %d exports in a minute", v, n)
-			}
-			if !c.Status().NoRoom || l.Status().NoRoom {
-				t.Errorf("version %d: the status does not tell which disk lacks room", v)
-			}
-			free["c"].Store(diskspace.ForCopy(size * 11 / 10))
-			pass(time.Second)
-			w.same(all...)
-			if c.Status().NoRoom {
-				t.Errorf("version %d: it still lacks room", v)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		const size = 75 << 10
+		free := map[string]*atomic.Int64{"a": {}, "b": {}, "c": {}}
+		w.withSpace(free)
+		l, all := lag(w)
+		w.withSpace(free)
+		free["c"].Store(diskspace.ForCopy(size * 9 / 10))
+		c := w.start("c")
+		if stalled := w.longest(l, "c", time.Minute, ""); stalled < 30*time.Second {
+			t.Errorf("stalled for %v of a minute", stalled)
+		}
+		if n := w.machine(l.c.ID).exports.Load(); n == 0 || n > 20 {
+			t.Errorf("%d exports in a minute", n)
+		}
+		if !c.Status().NoRoom || l.Status().NoRoom {
+			t.Error("the status does not tell which disk lacks room")
+		}
+		free["c"].Store(diskspace.ForCopy(size * 11 / 10))
+		pass(time.Second)
+		w.same(all...)
+		if c.Status().NoRoom {
+			t.Error("it still lacks room")
+		}
+	})
 }

@@ -76,7 +76,7 @@ var table = []Spec{
 		Doc: Doc{"string", "1.0.0", "key", "Reads a value, or nil if the key is missing."}},
 	{Op: OpSet, Version: version.V1, Name: "set", Arity: -3, Flags: FlagsGrow, Keys: OneKey, exec: call.set,
 		value: 1, check: parses(parseSet), Alone: setGets, NewOption: setComparison, Event: EventSet,
-		Doc: Doc{"string", "1.0.0", "key value [NX | XX | IFEQ old | IFNE old] [GET] [EX s | PX ms | EXAT unix-s | PXAT unix-ms | KEEPTTL]", "Stores a value. IFEQ and IFNE need version 4."}},
+		Doc: Doc{"string", "1.0.0", "key value [NX | XX | IFEQ old | IFNE old] [GET] [EX s | PX ms | EXAT unix-s | PXAT unix-ms | KEEPTTL]", "Stores a value."}},
 	{Op: OpSetEx, Version: version.V1, Name: "setex", Arity: 4, Flags: FlagsGrow, Keys: OneKey, exec: call.setEx,
 		value: 2, check: parses(parseExpire), Event: EventSet,
 		Doc: Doc{"string", "2.0.0", "key s value", "Stores a value for so many seconds."}},

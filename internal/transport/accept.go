@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
-	"shardkv/internal/version"
 )
 
 // accept takes connections until Close.
@@ -222,11 +221,10 @@ func (t *Transport) present(conn net.Conn, addr string, p preface) (net.Conn, er
 // when it was closed.
 type namedConn struct {
 	net.Conn
-	remote  nodeAddr
-	version version.Cluster
-	fence   *fence
-	closed  func() // may be nil
-	once    sync.Once
+	remote nodeAddr
+	fence  *fence
+	closed func() // may be nil
+	once   sync.Once
 }
 
 func (c *namedConn) RemoteAddr() net.Addr { return c.remote }

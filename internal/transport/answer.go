@@ -9,20 +9,18 @@ import (
 	"time"
 
 	"shardkv/internal/base/workers"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
 // answerer is the serving side of one long-lived stream.
 type answerer struct {
-	t        *Transport
-	from     string
-	out      *outbox
-	slots    chan struct{}
-	work     *workers.Pool[question]
-	wg       sync.WaitGroup
-	times    deadlines
-	expiring bool // requests end with their expiry, and answers with the time
+	t     *Transport
+	from  string
+	out   *outbox
+	slots chan struct{}
+	work  *workers.Pool[question]
+	wg    sync.WaitGroup
+	times deadlines
 }
 
 // question is one request of a peer.
@@ -43,7 +41,6 @@ func (t *Transport) serveAsks(conn *namedConn, opened time.Time) {
 	a := &answerer{
 		t: t, from: conn.remote.node, out: newOutbox(stream.send),
 		slots: make(chan struct{}, MaxInFlight), times: deadlines{parent: ctx, opened: opened},
-		expiring: conn.version >= version.ExpiringCalls,
 	}
 	a.work = workers.New(a.answerInSlot, a.wg.Go, ctx.Done())
 	a.wg.Go(func() {
@@ -71,10 +68,7 @@ func (a *answerer) read(ctx context.Context, stream *frames) error {
 		r := wire.NewReader(in)
 		for r.Len() > 0 {
 			number, k, ms, req := r.Uvarint(), Kind(r.Byte()), r.Uvarint(), r.Bytes()
-			var expiry uint64
-			if a.expiring {
-				expiry = r.Uvarint()
-			}
+			expiry := r.Uvarint()
 			if r.Err() != nil {
 				return fmt.Errorf("%w: %w", errFrame, r.Err())
 			}
@@ -112,10 +106,7 @@ func (a *answerer) answer(q question) {
 		b = binary.AppendUvarint(b, q.number)
 		b = append(b, byte(st))
 		b = wire.AppendBytes(b, body)
-		if a.expiring {
-			b = binary.AppendUvarint(b, a.now())
-		}
-		return b
+		return binary.AppendUvarint(b, a.now())
 	})
 	if err != nil && !errors.Is(err, ErrClosed) {
 		a.t.warnings.warn("answer", "answer lost with its stream", err)

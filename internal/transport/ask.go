@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -22,7 +21,7 @@ type asker struct {
 	out   *outbox
 	slots chan struct{} // one token for each Ask in flight
 	free  sync.Pool     // of *asked; not shared, for its channels belong to one synctest bubble
-	clock *remoteClock  // nil below version.ExpiringCalls
+	clock remoteClock
 
 	mu      sync.Mutex
 	pending map[uint64]*asked
@@ -39,6 +38,7 @@ type asked struct {
 
 func newAsker(send func([]byte) error) *asker {
 	a := &asker{out: newOutbox(send), slots: make(chan struct{}, MaxInFlight), pending: make(map[uint64]*asked)}
+	a.clock.opened = time.Now()
 	a.free.New = func() any { return &asked{answer: make(chan struct{}, 1)} }
 	return a
 }
@@ -95,10 +95,7 @@ func (a *asker) exchange(ctx context.Context, k Kind, expiry time.Time, req []by
 		a.pending[number] = w // fail comes later: it closes the outbox first
 		a.mu.Unlock()
 		b = appendAsk(b, number, k, timeoutOf(ctx), req)
-		if a.clock != nil {
-			b = binary.AppendUvarint(b, a.clock.convert(expiry))
-		}
-		return b
+		return binary.AppendUvarint(b, a.clock.convert(expiry))
 	})
 	if err != nil {
 		return 0, nil, fmt.Errorf("%w: %w", ErrNotSent, err)
@@ -145,12 +142,9 @@ func appendAsk(b []byte, number uint64, k Kind, timeout time.Duration, req []byt
 
 // openAsks starts the two goroutines of a fresh link. Their end is the link's
 // end, and the other way round.
-func (t *Transport) openAsks(l *link, v version.Cluster) error {
+func (t *Transport) openAsks(l *link) error {
 	stream := newFrames(l.conn)
 	a := newAsker(stream.send)
-	if v >= version.ExpiringCalls {
-		a.clock = &remoteClock{opened: time.Now()}
-	}
 	fail := func(err error) {
 		a.fail(err)
 		l.close()
@@ -177,9 +171,7 @@ func (a *asker) receive(stream *frames) error {
 		r := wire.NewReader(in)
 		for r.Len() > 0 {
 			number, st, body := r.Uvarint(), status(r.Byte()), r.Bytes()
-			if a.clock != nil {
-				a.clock.observe(r.Uvarint())
-			}
+			a.clock.observe(r.Uvarint())
 			if r.Err() != nil {
 				return r.Err()
 			}

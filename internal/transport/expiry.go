@@ -8,8 +8,8 @@ import (
 )
 
 // A link that stalls can deliver an Ask long after its caller has given up, and somebody has
-// repeated and undone it at another node. From version.ExpiringCalls on, each Ask therefore has
-// an expiry, after which its handler is not started.
+// repeated and undone it at another node. Each Ask therefore has an expiry,
+// after which its handler is not started.
 //
 // The hosts' clocks need not agree. An expiry is a time of the answering node's monotonic clock,
 // which the caller estimates from the answers on the same connection. Time for which that host is

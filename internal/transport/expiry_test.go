@@ -8,8 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"shardkv/internal/version"
 )
 
 // slowConn delays each write.
@@ -29,7 +27,6 @@ func TestExpiry(t *testing.T) {
 	const s = time.Second
 	for _, c := range []struct {
 		name                   string
-		version                version.Cluster
 		kind                   Kind
 		lastAnswer, transit    time.Duration // how long they take
 		expiry, cancelledAfter time.Duration // the deadline is 5 s
@@ -44,13 +41,9 @@ func TestExpiry(t *testing.T) {
 		{name: "an order on a slow link", kind: KindChange, transit: 3 * s / 2, runs: 1},
 		{name: "an order that was interrupted", kind: KindChange, transit: 2 * s, cancelledAfter: s, err: ErrBroken},
 		{name: "news", kind: KindPublish, transit: 6 * s, runs: 1, err: ErrBroken},
-		{name: "version 5", version: version.V5, kind: KindForward, transit: 6 * s, runs: 1, err: ErrBroken},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				if c.version == 0 {
-					c.version = version.Latest
-				}
 				tr := newRig(t, true).open("a", nil)
 				var runs atomic.Int32
 				tr.Handle(c.kind, func(context.Context, string, []byte) ([]byte, error) {
@@ -59,10 +52,10 @@ func TestExpiry(t *testing.T) {
 				})
 				var there, back atomic.Int64
 				near, far := net.Pipe()
-				go tr.serveAsks(&namedConn{Conn: slowConn{far, &back}, version: c.version, fence: &tr.fence}, time.Now().Add(-time.Hour))
+				go tr.serveAsks(&namedConn{Conn: slowConn{far, &back}, fence: &tr.fence}, time.Now().Add(-time.Hour))
 				l := &link{conn: slowConn{near, &there}, done: make(chan struct{})}
 				defer close(l.done)
-				if err := tr.openAsks(l, c.version); err != nil {
+				if err := tr.openAsks(l); err != nil {
 					t.Fatal(err)
 				}
 				back.Store(int64(c.lastAnswer))

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"shardkv/internal/tooling/formattest"
-	"shardkv/internal/version"
 )
 
 func TestVersion6AskIsUnchanged(t *testing.T) {
@@ -16,7 +15,7 @@ func TestVersion6AskIsUnchanged(t *testing.T) {
 		near, far := net.Pipe()
 		l := &link{conn: near, done: make(chan struct{})}
 		defer close(l.done)
-		if err := newRig(t, true).open("a", nil).openAsks(l, version.V6); err != nil {
+		if err := newRig(t, true).open("a", nil).openAsks(l); err != nil {
 			t.Fatal(err)
 		}
 		go func() {
@@ -36,7 +35,7 @@ func TestVersion6AnswersAreUnchanged(t *testing.T) {
 		tr.Handle(KindForward, func(_ context.Context, _ string, body []byte) ([]byte, error) { return body, nil })
 		near, far := net.Pipe()
 		defer near.Close()
-		go tr.serveAsks(&namedConn{Conn: far, version: version.V6, fence: &tr.fence}, time.Now().Add(-20*time.Millisecond))
+		go tr.serveAsks(&namedConn{Conn: far, fence: &tr.fence}, time.Now().Add(-20*time.Millisecond))
 		stream := newFrames(near)
 		answerTo := func(expiry byte) []byte {
 			request := appendAsk(make([]byte, frameHead), 2, KindForward, time.Second, []byte("body"))

@@ -10,7 +10,7 @@ type Identity struct {
 	Shards    int
 	Placement string
 	// Recoveries encodes the recoveries of Raft groups that the node knows of. It is
-	// "" if there are none, as always at cluster version 1.
+	// "" if there are none.
 	Recoveries string
 }
 

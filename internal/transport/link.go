@@ -183,7 +183,7 @@ func (t *Transport) connect(ctx context.Context, key peerKey) (*link, error) {
 	l := &link{conn: named, done: make(chan struct{})}
 	named.closed = func() { close(l.done) }
 	if key.kind == streamAsks {
-		if err := t.openAsks(l, named.version); err != nil {
+		if err := t.openAsks(l); err != nil {
 			l.close()
 			return nil, err
 		}

@@ -58,7 +58,7 @@ type Config struct {
 	Net      Net                                        // nil: TCP
 	Log      *slog.Logger                               // nil: none
 
-	Version     version.Cluster               // the cluster version on this node's disk; 0: version 1
+	Version     version.Cluster               // the cluster version on this node's disk; 0: version.Floor
 	SaveVersion func(version.Cluster) error   // makes a higher one durable; nil: it is not kept
 	Learn       func(recoveries string) error // merges a peer's Identity.Recoveries into ours; see Disconnect
 
@@ -131,7 +131,7 @@ func Open(ctx context.Context, c Config) (*Transport, error) {
 	}
 	t.tls.Store(&c.TLS)
 	t.fence.conns = make(map[net.Conn]struct{})
-	t.fence.version.Store(uint32(max(c.Version, version.Oldest)))
+	t.fence.version.Store(uint32(cmp.Or(c.Version, version.Floor)))
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.names = &hostNames{ctx: t.ctx, start: t.start, lookup: net.DefaultResolver.LookupHost, where: c.Resolve, known: map[string]*hostName{}}
 	t.server = t.newServer()

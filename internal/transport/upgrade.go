@@ -70,7 +70,7 @@ func (t *Transport) admit(conn net.Conn, v version.Cluster, remote nodeAddr) (ne
 		return nil, errRaised
 	}
 	f.conns[conn] = struct{}{}
-	return &namedConn{Conn: conn, remote: remote, version: v, fence: f}, nil
+	return &namedConn{Conn: conn, remote: remote, fence: f}, nil
 }
 
 // closeAll closes every connection. f.mu is held.

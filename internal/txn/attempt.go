@@ -210,7 +210,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	tx.overlay.Apply(writes)
 	tx.noteWrites(writes)
 	tx.grows = tx.grows || len(writes) > 0 && cmd.Grows()
-	if err := a.checkSize(tx.overlay.Size()); err != nil {
+	if err := checkSize(tx.overlay.Size()); err != nil {
 		tx.err = err
 	} else {
 		tx.takeForWrites(writes)
@@ -261,26 +261,4 @@ func recoverInterrupt() {
 	if p := recover(); p != nil && p != (interrupt{}) {
 		panic(p)
 	}
-}
-
-func (tx *Tx) exec(cmd kv.Command) (reply kv.Reply, writes []kv.Write) {
-	defer recoverInterrupt()
-	if tx.a.version < version.TransactionParts && cmd.IsWrite() {
-		// The transaction must fit one log entry. Under the log's limits a large trim copies the
-		// few elements that remain, where the wider limits would have it delete all others.
-		reply, writes = kv.Env{Version: tx.a.version}.Exec(tx.overlay, cmd)
-		if !kv.IsLimit(reply) && tx.fits(writes) {
-			return reply, writes
-		}
-	}
-	return tx.execInRoom(cmd)
-}
-
-// fits says whether some writes alone stay within the size of a transaction.
-func (tx *Tx) fits(writes []kv.Write) bool {
-	size := 0
-	for _, w := range writes {
-		size += w.Size()
-	}
-	return tx.a.checkSize(size) == nil
 }

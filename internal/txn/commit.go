@@ -8,7 +8,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // Logged says whether the attempt must end with Commit. Otherwise Validate is enough.
@@ -62,7 +61,7 @@ func (a *Attempt) Commit(id ID) error {
 		a.keys[kv.Key{DB: w.DB, Name: string(w.Key)}].op.Write = &w
 	}
 	keys := a.withReceiptKey(a.involved())
-	if err := a.checkSize(sizeOf(opsOf(keys))); err != nil {
+	if err := checkSize(sizeOf(opsOf(keys))); err != nil {
 		return err
 	}
 	home, err := a.receiptGroup(keys)
@@ -177,7 +176,7 @@ func (a *Attempt) steps(id ID, keys []*key, receipts shard.GID) (prepares []Step
 		}
 		s.Home = commit.Shard
 		commit.Participants = append(commit.Participants, s.Shard)
-		if at, ok := byGroup[gids[i]]; ok && a.version >= version.SpanningBatches && a.plan.preparesByGroup() {
+		if at, ok := byGroup[gids[i]]; ok && a.plan.preparesByGroup() {
 			prepares[at].join(&s)
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // A copy of a large collection refers to its source until the commit. That locks all keys, and
@@ -36,7 +35,7 @@ func (a remote) Lend(db uint8, name []byte) (*kv.Source, []kv.Element) {
 	a.observeCopiedFields(k) // every copy asks, whatever its size
 	header := k.state.Value
 	weight := collectionWeight(header)
-	if a.version < version.TransactionParts || weight <= 2*a.plan.partWeight() {
+	if weight <= 2*a.plan.partWeight() {
 		return nil, nil
 	}
 	a.lent += weight

@@ -5,7 +5,7 @@
 // Invariants:
 //   - An attempt takes effect only if all that it read is unchanged at one instant.
 //   - Only the home shard decides. A participant never gives up an intent by itself.
-//   - From cluster version 4 on, a shard applies all its parts or none, even if a group loses data.
+//   - A shard applies all its parts or none, even if a group loses data.
 //   - A decision is kept until every participant has applied it.
 //
 // It knows no clock, network or goroutine; those are behind Cluster.

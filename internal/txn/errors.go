@@ -10,9 +10,6 @@ const (
 
 	// MaxKeyBytes bounds the names of the keys, which replicas keep in memory while they are locked.
 	MaxKeyBytes = 32 << 20
-
-	// maxBytesV2 is MaxBytes before cluster version 3, where the whole must fit a log entry.
-	maxBytesV2 = 4608 << 10
 )
 
 // Refusal is an error that a retry would meet again. Its text is a whole error reply.
@@ -28,7 +25,6 @@ const (
 	ErrKeysTooLong  Refusal = "ERR the keys of the transaction exceed 32 MiB, each counting 96 bytes extra: split it"
 	ErrReadTooLarge Refusal = "ERR transaction reads more than 288 MiB: split it"
 	ErrCopyTooLarge Refusal = "ERR transaction copies or renames more than 16 GiB, each element counting 256 bytes extra: move the elements in batches"
-	ErrTooLargeV2   Refusal = "ERR transaction has more than 4.5 MiB of keys and writes, which needs cluster version 3: split it, or finish the upgrade"
 )
 
 // Why an attempt failed. Each text is the reply if no time is left for another attempt.

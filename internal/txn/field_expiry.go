@@ -3,7 +3,6 @@ package txn
 import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/dict"
-	"shardkv/internal/version"
 )
 
 // commitBefore makes validation fail once a field's expiry is reached. 0 is no expiry.
@@ -26,10 +25,7 @@ func (a *Attempt) nextFieldExpiry(k *key, after int64) int64 {
 }
 
 // observeCopiedFields keeps a field that expires before the commit from showing again in a copy.
-// A hash whose fields keep expiring can be copied that way only under a hold. Before cluster version 5,
-// later attempts therefore rely on the target's clock to hide such a field, unless they see a clock lag.
+// A hash whose fields keep expiring can be copied that way only under a hold.
 func (a *Attempt) observeCopiedFields(source *key) {
-	if a.version >= version.Holds || a.plan.Conflicts < strictCopies || a.anyLeaderBehind(source) {
-		source.commitBefore(a.nextFieldExpiry(source, source.now))
-	}
+	source.commitBefore(a.nextFieldExpiry(source, source.now))
 }

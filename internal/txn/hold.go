@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // A hold is a shared lock under which a key's time stands still for its owner: see DESIGN.md.
@@ -40,7 +39,7 @@ func firstExpiry(s *State) int64 {
 // holdExpiring holds those of some new keys that may expire during the attempt, and loads them
 // again, since they may have expired already.
 func (a *Attempt) holdExpiring(keys []*key, full bool) {
-	if a.plan.HoldID == (ID{}) || a.version < version.Holds || a.err != nil {
+	if a.plan.HoldID == (ID{}) || a.err != nil {
 		return
 	}
 	horizon := int64(max(a.plan.Lease, 4*a.plan.Spent)) << min(max(a.plan.Conflicts-holdAfter, 0), 8)

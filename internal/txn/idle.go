@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 )
 
 // A job queue adds its name to a set with every job, which changes nothing. An attempt that reserved
@@ -14,7 +13,7 @@ import (
 const reserveIdleAfter = 6
 
 func (a *Attempt) idleKeys() []kv.Key {
-	if a.version < version.SpanningBatches || a.plan.Conflicts+a.plan.Refusals >= reserveIdleAfter {
+	if a.plan.Conflicts+a.plan.Refusals >= reserveIdleAfter {
 		return nil
 	}
 	return a.plan.Idle

@@ -5,7 +5,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // renewEvery is how often, in ms, an attempt that advances renews its reservations.
@@ -47,7 +46,7 @@ func (a *Attempt) leaseQueries(model Query) []Query {
 }
 
 func (a *Attempt) renews() bool {
-	return a.plan.Lease > 0 && a.plan.Now != nil && a.version >= version.Holds
+	return a.plan.Lease > 0 && a.plan.Now != nil
 }
 
 // beginWork notes that the attempt no longer queues.

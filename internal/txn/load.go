@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // loadsPerProgress is how many round trips count as progress, however little they read.
@@ -25,7 +24,6 @@ type key struct {
 	state     State
 	clock     int64
 	now       int64
-	wall      int64 // Answer.Wall
 	position  Position
 	local     bool // a follower may have told the state, and position is that of an earlier answer
 	elements  elementCache
@@ -42,7 +40,6 @@ func (k *key) known(full bool) bool {
 // leaderState is what a group's leader last told an attempt, and a follower cannot.
 type leaderState struct {
 	now      int64
-	wall     int64 // Answer.Wall
 	position Position
 }
 
@@ -71,10 +68,8 @@ func checkLimits(keys, bytes int) error {
 }
 
 // checkSize refuses too many bytes of keys and writes.
-func (a *Attempt) checkSize(bytes int) error {
-	if a.version < version.TransactionParts && bytes > maxBytesV2 {
-		return ErrTooLargeV2
-	} else if bytes > MaxBytes {
+func checkSize(bytes int) error {
+	if bytes > MaxBytes {
 		return ErrTooLarge
 	}
 	return nil
@@ -223,7 +218,7 @@ func (a *Attempt) acceptAll(keys []*key, gid shard.GID, local bool, from *Answer
 	if leader := a.leaders[gid]; local {
 		from.Now, from.Position = max(leader.now, from.Clock), leader.position
 	} else {
-		a.leaders[gid] = leaderState{from.Now, from.Wall, from.Position}
+		a.leaders[gid] = leaderState{from.Now, from.Position}
 	}
 	for i, k := range keys[:len(from.States)] {
 		k.position, k.local = from.Position, local
@@ -283,7 +278,7 @@ func (a *Attempt) awaitLocks(queries []Query, answers []Answer) error {
 func (a *Attempt) accept(k *key, from *Answer, s State) {
 	if !k.loaded {
 		k.token, k.clock, k.now = s.Token, from.Clock, from.Now
-		k.wall, a.wall = from.Wall, from.Wall
+		a.wall = from.Wall
 		if s.Value.ExpireAt != 0 { // it exists until the log time says otherwise
 			k.now = min(k.now, s.Value.ExpireAt-1)
 		}

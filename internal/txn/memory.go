@@ -51,10 +51,12 @@ func (a *Attempt) take(bytes int) {
 // LockMemory returns what the attempt's locks take in the replicas of its groups, once each.
 func (a *Attempt) LockMemory() int { return a.keyBytes + len(a.used)*(lockMemory-opOverhead) }
 
-// writeMemory estimates the memory of so many bytes and rows of writes. Only some parts of a large
-// transaction are on their way at once.
+// inFlightBytes is about how much of a large transaction is on its way at once.
+const inFlightBytes = 4608 << 10
+
+// writeMemory estimates the memory of so many bytes and rows of writes.
 func writeMemory(size, rows int) int {
-	return size + writeCopies*min(size, maxBytesV2) + rows*writtenRow
+	return size + writeCopies*min(size, inFlightBytes) + rows*writtenRow
 }
 
 // takeAhead takes what the arguments of a large write will probably need, since a handler
@@ -184,9 +186,10 @@ func (a *Attempt) awaitScan(header kv.Value, rows int) {
 	}
 }
 
-// execInRoom runs a command. Before a read builds a large reply, it takes memory for it,
+// exec runs a command. Before a read builds a large reply, it takes memory for it,
 // which serves the later reads too. Strings need none, since replies share their bytes.
-func (tx *Tx) execInRoom(cmd kv.Command) (kv.Reply, []kv.Write) {
+func (tx *Tx) exec(cmd kv.Command) (reply kv.Reply, writes []kv.Write) {
+	defer recoverInterrupt()
 	env := kv.Env{Version: tx.a.version, InTx: true}
 	if tx.a.plan.Memory == nil || cmd.IsWrite() || !cmd.Op.Spec().OnCollections() {
 		return tx.lookups.ExecIn(env, tx.overlay, cmd)

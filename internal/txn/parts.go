@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // A transaction that is too large for an entry commits in parts: see DESIGN.md.
@@ -44,7 +43,7 @@ func (a *Attempt) needsParts(keys []*key) bool {
 	for _, k := range keys {
 		weight += k.op.weight()
 	}
-	return a.version >= version.TransactionParts && weight > 2*a.plan.partWeight() || slices.ContainsFunc(keys, (*key).streamed)
+	return weight > 2*a.plan.partWeight() || slices.ContainsFunc(keys, (*key).streamed)
 }
 
 // split cuts an op between its elements, so that each slice weighs about limit. The first
@@ -116,9 +115,7 @@ func (a *Attempt) schedules(id ID, keys []*key) (all []*schedule, commit Step) {
 			all = append(all, byGroup[gid])
 		}
 		byGroup[gid].last[part.Shard] = &part
-		if a.version >= version.LinkedParts {
-			part.Link = Continued
-		}
+		part.Link = Continued
 		for _, k := range keys {
 			for _, op := range k.scheduled().split(limit) {
 				byGroup[gid].add(&part, op, limit)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 )
 
 const (
@@ -101,7 +100,7 @@ func (a *Attempt) unknownInGroup(first kv.Key, names iter.Seq[string], window in
 func (a *Attempt) tryLoad(keys []*key) bool {
 	gid := a.cluster.Group(keys[0].shard)
 	load := Query{Kind: Load, Ops: opsOf(keys), Owner: a.owner, Exclusive: !a.plan.ReadOnly, InPlace: !a.expectsRows(), NoTouch: a.plan.NoTouch}
-	load.NoRows = load.InPlace && a.version >= version.HeaderLoads
+	load.NoRows = load.InPlace
 	answers, err := a.ask([]Query{load})
 	if err != nil || answers[0].Verdict != OK {
 		return false

@@ -5,7 +5,8 @@
 // understands the next one, and never falls. Code that writes a new format
 // compares the version of its Raft group, or of its node, with a feature in features.go.
 //
-// To add a version, add its constant and move Latest.
+// To add a version, add its constant and move Latest. After its release, move Floor, and
+// delete the comparisons with it outside the state machines.
 package version
 
 import (
@@ -27,8 +28,11 @@ const (
 	V7 Cluster = 7
 	V8 Cluster = 8
 
-	// Oldest is also the version of a node that has not met its cluster yet.
+	// Oldest is the version of a log before its first Upgrade entry.
 	Oldest = V1
+	// Floor is the lowest version at which a node talks to peers and serves: the highest of the previous
+	// release. Lower ones matter only where logs are replayed and stored data is read.
+	Floor = V8
 	// Latest is the highest version that this program supports.
 	Latest = V8
 )

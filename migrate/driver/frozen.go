@@ -10,7 +10,7 @@ import (
 )
 
 // FrozenOnly as the maxBytes of Donors.Chunks asks for one chunk of the shards that
-// are frozen already. It starts no move, and needs cluster version 2.
+// are frozen already. It starts no move.
 const FrozenOnly = 0
 
 // frozenEvery is how often donors are asked for such shards during a live copy.

@@ -24,7 +24,6 @@ type Backups interface {
 	Page(context.Context, backup.PageRequest) ([]byte, error)
 	Marker(context.Context, backup.MarkerRequest) (backup.Marker, error)
 	Load(ctx context.Context, records []byte) (struct{}, error)
-	Lookup(ctx context.Context, records []byte) (backup.Presence, error)
 	// RestoreKeys reads the body itself, once it has the memory for it.
 	RestoreKeys(ctx context.Context, body io.Reader, size int64) (backup.KeysAnswer, error)
 	RestoreSettings(context.Context, *acl.User, backup.SettingsRequest) (backup.SettingsAnswer, error)
@@ -34,7 +33,7 @@ type Backups interface {
 }
 
 // unlogged has the admin routes that only continue a logged action, many times over.
-var unlogged = map[string]bool{backup.PathPage: true, backup.PathRenew: true, backup.PathLookup: true, backup.PathLoad: true, backup.PathRole: true, backup.PathApply: true}
+var unlogged = map[string]bool{backup.PathPage: true, backup.PathRenew: true, backup.PathLoad: true, backup.PathRole: true, backup.PathApply: true}
 
 // handleBackups adds the routes of b, which may be nil.
 func handleBackups(mux *http.ServeMux, b Backups) {
@@ -47,7 +46,6 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	mux.Handle(backup.PathPage, bulkRoute(b.Page))
 	mux.Handle(backup.PathMarker, bulkRoute(b.Marker))
 	mux.Handle(backup.PathLoad, bulkRoute(b.Load))
-	mux.Handle(backup.PathLookup, bulkRoute(b.Lookup))
 	mux.Handle(backup.PathRole, bulkRoute(b.Role))
 	mux.Handle(backup.PathApply, bulkRoute(b.Apply))
 	mux.Handle(backup.PathKeys, keysRoute(b))

@@ -56,11 +56,11 @@ func TestDiagnose(t *testing.T) {
 			s.Members[0].Groups = append(slices.Clone(s.Members[0].Groups), 4)
 		}, 0, []string{"group 4 has not formed: 3 nodes have to have it in their roles.groups, and host-a is heard"}},
 		{"one host down", func(s *api.Status) { everywhere(s, "host-c"); s.Groups[2].Leader = "host-a" }, 0, []string{
-			"the ctrler, group 1, group 2 and group 3 have 2 of 3 voters alive: host-c does not answer: start it",
+			"the ctrler, group 1, group 2 and group 3 have 2 of 3 voters alive: host-c does not answer: start it; if it is gone for good, run `shardkv node remove host-c`",
 		}},
 		{"a host of another release", func(s *api.Status) { everywhere(s, "host-b", "host-c"); s.Members[2].Deaf = true }, 0, []string{
-			"the ctrler, group 1, group 2 and group 3 have 1 of 3 voters alive: host-b does not answer: start it; " +
-				"host-c runs, but does not answer this node: check the network to the peer port there, and that all nodes run the same release",
+			"the ctrler, group 1 and group 2 have 1 of 3 voters alive: host-b does not answer: start it; host-c runs, but does not answer this node: check the network to the peer port there, and that all nodes run the same release; if the majority is lost for good, run the `recover` or `abandon` command above",
+			"group 3 has 1 of 3 voters alive: host-b does not answer: start it; host-c runs, but does not answer this node: check the network to the peer port there, and that all nodes run the same release; if it is gone for good, run `shardkv node remove host-b`",
 		}},
 		{"two hosts down", func(s *api.Status) {
 			everywhere(s, "host-b", "host-c")
@@ -69,10 +69,11 @@ func TestDiagnose(t *testing.T) {
 			}
 			s.Ctrler.Leader = ""
 		}, 0, []string{
-			"group 1 has no leader: its 8 shards are not served; host-b and host-c do not answer: start them",
-			"group 2 has no leader: its 8 shards are not served; host-b and host-c do not answer: start them",
-			"the ctrler has no leader: the config cannot change, though groups serve without it; host-b and host-c do not answer: start them",
-			"the ctrler, group 1, group 2 and group 3 have 1 of 3 voters alive: host-b and host-c do not answer: start them",
+			"the ctrler has no leader: the config cannot change, though groups serve without it; host-b and host-c do not answer: start them; if the majority is lost for good, run `shardkv ctrler recover --from host-a`",
+			"group 1 has no leader: its 8 shards are not served; host-b and host-c do not answer: start them; if the majority is lost for good, run `shardkv group recover 1 --from host-a`",
+			"group 2 has no leader: its 8 shards are not served; host-b and host-c do not answer: start them; if the majority is lost for good, run `shardkv group recover 2 --from host-a`",
+			"the ctrler, group 1 and group 2 have 1 of 3 voters alive: host-b and host-c do not answer: start them; if the majority is lost for good, run the `recover` or `abandon` command above",
+			"group 3 has 1 of 3 voters alive: host-b and host-c do not answer: start them; if they are gone for good, run `shardkv node remove host-b` and `shardkv node remove host-c`",
 		}},
 		{"two disks lost", func(s *api.Status) {
 			dead(s.Groups[0].Servers, "host-b", "host-c")
@@ -81,10 +82,8 @@ func TestDiagnose(t *testing.T) {
 				s.Groups[0].Servers[i].Wiped = s.Groups[0].Servers[i].Node != "host-a"
 			}
 		}, 0, []string{
-			"group 1 has no leader: its 8 shards are not served; host-b and host-c came back without the data, " +
-				"and no majority is left to take them in: put the data directories of before back there",
-			"group 1 has 1 of 3 voters alive: host-b and host-c came back without the data, " +
-				"and no majority is left to take them in: put the data directories of before back there",
+			"group 1 has no leader: its 8 shards are not served; host-b and host-c came back without the data, and no majority is left to take them in: put the data directories of before back there; if the majority is lost for good, run `shardkv group recover 1 --from host-a`",
+			"group 1 has 1 of 3 voters alive: host-b and host-c came back without the data, and no majority is left to take them in: put the data directories of before back there; if the majority is lost for good, run the `recover` or `abandon` command above",
 		}},
 		{"an election", func(s *api.Status) { s.Groups[0].Leader, s.Groups[0].Shards = "", 1 }, 0, []string{
 			"group 1 has no leader: its 1 shard is not served; its nodes are electing one; if this stays, check the network between them",
@@ -109,10 +108,10 @@ func TestDiagnose(t *testing.T) {
 			s.Ctrler = api.Ctrler{}
 			s.Members[0].Ctrler, s.Members[1].Alive, s.Members[2].Alive = false, false, false
 		}, 0, []string{
-			"the ctrler has no leader: the config cannot change, though groups serve without it; none of its nodes answers: start them",
+			"the ctrler has no leader: the config cannot change, though groups serve without it; none of its nodes answers: start them; if the majority is lost for good, run `shardkv ctrler recover --from NODE` once a replica runs",
 		}},
 		{"a ctrler that starts", func(s *api.Status) { s.Ctrler = api.Ctrler{}; s.Members[2].Alive = false }, 0, []string{
-			"the ctrler has no leader: the config cannot change, though groups serve without it; the replicas on host-a and host-b are being opened or made anew; if this stays, see the log there",
+			"the ctrler has no leader: the config cannot change, though groups serve without it; the replicas on host-a and host-b are being opened or made anew; if this stays, see the log there; if the majority is lost for good, run `shardkv ctrler recover --from NODE` once a replica runs",
 		}},
 		{"no group in the config", func(s *api.Status) { s.Groups[0].InConfig, s.Groups[1].InConfig = false, false }, 0, []string{
 			"no group is in the config, so nothing can be stored: `shardkv group join 1` gives the shards to group 1",
@@ -129,7 +128,7 @@ func TestDiagnose(t *testing.T) {
 			s.Members[2].Alive = false
 			s.Cluster.GroupReplicas = 2
 		}, 0, []string{
-			"host-c does not answer: its further copy of group 2 falls behind; start it",
+			"host-c does not answer: its further copy of group 2 falls behind; start it; if it is gone for good, run `shardkv node remove host-c`",
 		}},
 		{"a spare that runs", func(s *api.Status) {
 			s.Groups[1].Servers[2].Voter, s.Groups[1].Servers[2].Alive = false, false
@@ -153,9 +152,9 @@ func TestDiagnose(t *testing.T) {
 			s.Members[0].Groups, s.Members[1].Groups, s.Members[2].Alive = []uint32{3}, nil, false
 			s.Members[2].Groups = nil
 		}, 0, []string{
-			"group 1 has no leader: its 8 shards are not served; no node that is known has that role: start its nodes, or put it back into their roles",
-			"group 2 has no leader: its 8 shards are not served; host-c does not answer: start it; host-a and host-b run without that role: put it back there",
-			"group 2 has 0 of 3 voters alive: host-c does not answer: start it; host-a and host-b run without that role: put it back there",
+			"group 1 has no leader: its 8 shards are not served; no node that is known has that role: start its nodes, or put it back into their roles; if every replica is lost for good, run `shardkv group abandon 1`",
+			"group 2 has no leader: its 8 shards are not served; host-c does not answer: start it; host-a and host-b run without that role: put it back there; if every replica is lost for good, run `shardkv group abandon 2`",
+			"group 2 has 0 of 3 voters alive: host-c does not answer: start it; host-a and host-b run without that role: put it back there; if the majority is lost for good, run the `recover` or `abandon` command above",
 		}},
 		{"a wiped disk", func(s *api.Status) {
 			servers := s.Groups[0].Servers
@@ -194,7 +193,7 @@ func TestDiagnose(t *testing.T) {
 			s.Groups[1].Servers[1].StandsStill = 0
 		}, 0, []string{
 			"the replica of group 2 on host-a has stopped: a damaged block",
-			"the ctrler, group 1, group 2 and group 3 have 2 of 3 voters alive: host-c does not answer: start it",
+			"the ctrler, group 1, group 2 and group 3 have 2 of 3 voters alive: host-c does not answer: start it; if it is gone for good, run `shardkv node remove host-c`",
 		}},
 		{"stuck moves", func(s *api.Status) { s.Migrations = append(move("group 1 has no leader", 4, 9), move("", 12)...) }, 45 * time.Second, []string{
 			"2 shards (4 and others) have made no progress from group 1 to group 2 for 45s: group 1 has no leader",
@@ -220,7 +219,6 @@ func TestDiagnose(t *testing.T) {
 		fake := apitest.New()
 		fake.Edit = c.edit
 		st := fake.Status(t.Context())
-		st.Cluster.Version = 1 // TestProblemsNameTheirCommands covers what version 2 adds.
 		st.Diagnose(apitest.Started.Add(c.after))
 		if got, want := strings.Join(st.Problems, "\n"), strings.Join(c.want, "\n"); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, want)

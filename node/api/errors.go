@@ -15,6 +15,9 @@ type Error struct {
 // Error returns the line.
 func (e *Error) Error() string { return e.Text }
 
+// ErrNotJoined refuses an operator's request at a new or wiped node.
+var ErrNotJoined = Refused("the cluster has not formed, or this node has not joined it yet: see `shardkv status`")
+
 // Invalid is a request that can never work (400).
 func Invalid(format string, args ...any) error { return failure(http.StatusBadRequest, format, args) }
 

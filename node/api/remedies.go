@@ -5,12 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"shardkv/internal/version"
 )
-
-// canMend says whether the cluster has the commands that are named here.
-func (s *Status) canMend() bool { return s.Cluster.Version >= int(version.Recovery) }
 
 // ifLost names the command for a Raft group whose majority does not come back;
 // "" while it has one, or is not needed.
@@ -23,7 +18,7 @@ func (s *Status) ifLost(gid uint32, servers []Server) string {
 	}
 	const lost = "; if the majority is lost for good, run "
 	switch live, all := CountVoters(servers); {
-	case !s.canMend() || live > all/2 || s.Drained(gid):
+	case live > all/2 || s.Drained(gid):
 		return ""
 	case survivor.Alive && gid == 0:
 		return fmt.Sprintf(lost+"`shardkv ctrler recover --from %s`", ShellWord(survivor.Node))
@@ -43,7 +38,7 @@ func (s *Status) ifGone(names ...string) string {
 			commands = append(commands, "`shardkv node remove "+ShellWord(name)+"`")
 		}
 	}
-	if !s.canMend() || len(commands) == 0 {
+	if len(commands) == 0 {
 		return ""
 	}
 	return "; if " + or("it is", "they are", commands) + " gone for good, run " + named(commands)
@@ -56,7 +51,7 @@ func (s *Status) retire(gid uint32, servers []Server) string {
 	for _, r := range servers {
 		switch m := s.member(r.Node); {
 		case m == nil || !m.Alive:
-		case m.Ctrler || len(m.Groups) > 1 || !s.canMend():
+		case m.Ctrler || len(m.Groups) > 1:
 			steps = append(steps, fmt.Sprintf("restart %s without %d in roles.groups", r.Node, gid))
 		default:
 			steps = append(steps, fmt.Sprintf("stop %s and run `shardkv node remove %s`", r.Node, ShellWord(r.Node)))

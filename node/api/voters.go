@@ -40,7 +40,7 @@ func (s *Status) voters() []string {
 					lack += "; else the planner replaces " + or("it", "them", deadOf(servers, true)) + " after cluster.replace_after, if another host can take over"
 				}
 				lack += s.ifGone(deadOf(servers, true)...)
-			} else if s.canMend() { // The same words for all, so that one line says them.
+			} else {
 				lack += "; if the majority is lost for good, run the `recover` or `abandon` command above"
 			}
 		case all < wanted && s.planned(gid):

@@ -189,7 +189,7 @@ type Storage struct {
 	// MinFree is the free space of the data directory's file system below which
 	// the groups that have a replica here refuse commands that add data.
 	MinFree Space
-	// Compression says whether new tables are compressed, from cluster version 4 on.
+	// Compression says whether new tables are compressed.
 	Compression bool
 }
 

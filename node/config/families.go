@@ -1,10 +1,7 @@
 package config
 
 import (
-	"slices"
-
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 const familiesKey = "cluster.key_families"
@@ -15,27 +12,17 @@ var defaultFamilies = [][]string{
 	{"queues", "queue:default"},  // Sidekiq
 	{"unacked", "unacked_index"}, // Celery
 	{"{}\x06\x16*"},              // Celery's priority lists, with their queue
-}
 
-// queueFamilies are further defaults from version.QueueFamilies on. These programs have keys for
-// each job or worker, which no placement of shards could keep together.
-var queueFamilies = [][]string{
+	// These programs have keys for each job or worker, which no placement of shards could keep together.
 	{"rq:*"},
 	{"dramatiq", "dramatiq:*"},
 }
 
-// Families returns the key families with which this node would form a cluster of the latest version.
-func (c Config) Families() *shard.Families { return c.FamiliesAt(version.Latest) }
-
-// FamiliesAt is Families for a cluster that forms at some version. Beside an older release
-// the defaults are those of that release, so it does not matter which node leads.
-func (c Config) FamiliesAt(v version.Cluster) *shard.Families {
+// Families returns the key families with which this node would form a cluster.
+func (c Config) Families() *shard.Families {
 	lists := c.KeyFamilies
 	if lists == nil {
 		lists = defaultFamilies
-		if v >= version.QueueFamilies {
-			lists = slices.Concat(lists, queueFamilies)
-		}
 	}
 	f, _ := shard.ParseFamilies(lists) // Complete has checked them
 	return f

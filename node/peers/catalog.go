@@ -35,6 +35,10 @@ func (p *Peers) CachedConfigs() []shard.Config { return p.configs.Cached() }
 // was last heard.
 func (p *Peers) Registry() Registry { return p.registry.Get() }
 
+// Joined says whether this node has met its cluster, and so has taken over its version. The cluster's
+// ID does not show that: it comes by gossip, and the version only with a connection to a peer.
+func (p *Peers) Joined() bool { return p.Config().Num > 0 || p.Registry().Cluster.ID != "" }
+
 // FetchRegistry asks the ctrler's replicas for the registry, this node's own
 // first unless it is behind. What it says is true, if perhaps not the newest.
 func (p *Peers) FetchRegistry(ctx context.Context) (Registry, error) { return p.registry.Fetch(ctx) }

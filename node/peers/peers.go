@@ -9,7 +9,6 @@ import (
 	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/membership"
 	"shardkv/migrate/driver"
 	"shardkv/node/local/budget"
@@ -36,9 +35,8 @@ type Config struct {
 	AutoJoin    bool                                // this node's setting of groups.auto_join
 	HasPassword bool                                // clients of this node must authenticate
 	Protected   func() bool                         // the same where it can change; optional
-	Counts      func() Counts                       // of this node's file; nil or zero at cluster version 1
-	Host        func() (hostinfo.Host, []shard.GID) // for Report.Host and Withdrawn; nil or zero below cluster version 3
-	Version     func() version.Cluster              // of the cluster; nil: 1
+	Counts      func() Counts                       // of this node's file; optional
+	Host        func() (hostinfo.Host, []shard.GID) // for Report.Host and Withdrawn; optional
 	LargeReads  *budget.Pool                        // bounds the large replies that are being built; optional
 	Steady      func() int64                        // Local.Wall without its short jumps; optional
 	ConfigFile  string                              // the newest config known; "": not kept
@@ -70,7 +68,6 @@ type Peers struct {
 	inspect   *inspect.Service
 	transfer  *transfer.Service
 
-	version    func() version.Cluster
 	largeReads *budget.Pool
 }
 
@@ -89,7 +86,7 @@ func Open(c Config) (*Peers, error) {
 	if c.Steady == nil {
 		c.Steady = c.Local.Wall
 	}
-	p := &Peers{directory: topology.NewDirectory(c.Self, c.Members), version: c.Version, largeReads: c.LargeReads}
+	p := &Peers{directory: topology.NewDirectory(c.Self, c.Members), largeReads: c.LargeReads}
 	p.calls = &calls.Caller{Endpoint: rpc.Endpoint{Self: c.Self, Net: c.Net}, Host: c.Local, Directory: p.directory, Tasks: host.NewTasks()}
 	p.registry = catalog.NewRegistryCache(p.calls)
 	p.configs = catalog.NewConfigs(p.calls, c.Shards, p.Name, c.Log)
@@ -97,7 +94,7 @@ func Open(c Config) (*Peers, error) {
 		Directory: p.directory, Endpoint: p.calls.Endpoint, Tasks: p.calls.Tasks, Configs: p.configs, Registry: p.registry,
 		Own: &topology.Reporter{Name: c.Name, Host: p.calls.Host, Counts: c.Counts, Describe: c.Host, Directory: p.directory},
 	}
-	p.reader = &readindex.Reader{Calls: p.calls, Version: c.Version}
+	p.reader = &readindex.Reader{Calls: p.calls}
 	p.control = &control.Service{Calls: p.calls, AutoJoin: c.AutoJoin, Name: p.Name}
 	p.inspect = &inspect.Service{Calls: p.calls, Steady: c.Steady, Protected: func() bool { return c.HasPassword || c.Protected != nil && c.Protected() }}
 	p.transfer = &transfer.Service{Calls: p.calls, Name: p.Name}

@@ -38,7 +38,7 @@ func (p *Peers) readHere(ctx context.Context, gid shard.GID, reads []group.Read,
 	return replies, nil
 }
 
-// ReadWave is Read with marks and witnesses. It needs cluster version 7.
+// ReadWave is Read with marks and witnesses.
 func (p *Peers) ReadWave(ctx context.Context, node string, gid shard.GID, reads []group.Read, q *wave.Request) (replies []group.ReadReply, a wave.Answer, err error) {
 	if node == p.calls.Self {
 		replies, err = p.readHere(ctx, gid, reads, func(g host.Group, reads []group.Read) ([]group.ReadReply, error) {
@@ -73,7 +73,7 @@ func (p *Peers) readAt(ctx context.Context, node string, k transport.Kind, gid s
 	if k == transport.KindRead {
 		req = rpc.AppendWitness(req, p.calls.Witness(gid))
 	}
-	r, err := rpc.Unwrap(p.calls.Net.Ask(ctx, node, k, p.appendRoom(rpc.AppendReads(req, gid, reads), reads)))
+	r, err := rpc.Unwrap(p.calls.Net.Ask(ctx, node, k, appendRoom(rpc.AppendReads(req, gid, reads), reads)))
 	return rpc.Decode(r, err, rpc.ReadReadReplies)
 }
 

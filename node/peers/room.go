@@ -8,15 +8,14 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/local/budget"
 )
 
-// The reads of one call have the same kv.Room. It follows them in the request from cluster version 3 on.
+// The reads of one call have the same kv.Room. It follows them in the request.
 
-func (p *Peers) appendRoom(req []byte, reads []group.Read) []byte {
-	if len(reads) == 0 || p.version == nil || p.version() < version.PagedReplies {
+func appendRoom(req []byte, reads []group.Read) []byte {
+	if len(reads) == 0 {
 		return req
 	}
 	return binary.AppendUvarint(req, uint64(reads[0].Command.Room))

@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 )
 
 // startRedis starts the server that an environment variable names.
@@ -53,7 +52,7 @@ func firstRow(servers []*client, name string) string {
 func TestAgainstRedis(t *testing.T) {
 	theirs := startRedis(t, "SHARDKV_REDIS_SERVER")
 	controls := []*client{theirs, startRedis(t, "SHARDKV_REDIS8_SERVER"), startRedis(t, "SHARDKV_VALKEY_SERVER")}
-	ours := dial(t, serve(t, newFake(), func(c *Config) { c.ClusterVersion = func() version.Cluster { return version.Latest } }))
+	ours := dial(t, serve(t, newFake(), nil))
 	for s := range kv.Specs() {
 		got, _, _ := strings.Cut(ours.ask("COMMAND", "INFO", s.Name), "[@")
 		want := firstRow(controls, s.Name)

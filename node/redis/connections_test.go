@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 )
 
@@ -14,7 +13,6 @@ func linkedServers(t *testing.T, net *calltest.Network, users *acl.Table) (a, b 
 	node := func(self, other string) *Server {
 		return serve(t, newFake(), func(c *Config) {
 			c.Network, c.Peers, c.Users = net.Port(self), func() []string { return []string{other} }, users
-			c.ClusterVersion = func() version.Cluster { return version.V3 }
 		})
 	}
 	return node("a", "b"), node("b", "a")

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/redis/command"
 )
@@ -23,7 +22,6 @@ func serveLimited(t *testing.T) limitedServer {
 	s := limitedServer{t: t, users: acl.NewTable(nil)}
 	s.Server = serve(t, nil, func(c *Config) {
 		c.Backend = directBackend{newFake()}
-		c.ClusterVersion = func() version.Cluster { return version.Latest }
 		c.Users = s.users
 	})
 	s.reload("", nil)

@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/router/coordinator"
 )
@@ -40,7 +39,7 @@ func (s directSession) Exec(cmd kv.Command) (kv.Reply, error) {
 
 func dialDirect(t *testing.T, change func(*Config)) *client {
 	return dial(t, serve(t, nil, func(c *Config) {
-		c.Backend, c.ClusterVersion = directBackend{newFake()}, func() version.Cluster { return version.V2 }
+		c.Backend = directBackend{newFake()}
 		change(c)
 	}))
 }
@@ -61,10 +60,8 @@ func TestRightsApplyInTransactions(t *testing.T) {
 	k.matches("EVAL redis.call('del','app:1') 0", "-NOPERM")
 }
 
-func TestFunctionsNeedRightsAndVersion3(t *testing.T) {
-	dialDirect(t, func(*Config) {}).matches("FCALL f 0", "-ERR .*upgrade finalize")
+func TestFunctionsNeedRights(t *testing.T) {
 	k := dialDirect(t, func(c *Config) {
-		c.ClusterVersion = func() version.Cluster { return version.V3 }
 		c.Users = acl.NewTable([]acl.Account{testAccount("app", acl.Write, "app:*"), testAccount("viewer", acl.Read)})
 	})
 	for _, user := range []string{"viewer", "app"} {
@@ -130,8 +127,6 @@ func TestSortPatternsObeyKeyPatterns(t *testing.T) {
 }
 
 func TestScriptsSeeTheVersionOfInfo(t *testing.T) {
-	for cluster, want := range map[version.Cluster]string{version.V3: `\[7.2.0 :459264]`, version.Latest: `\[7.4.0 :459776]`} {
-		k := dialDirect(t, func(c *Config) { c.ClusterVersion = func() version.Cluster { return cluster } })
-		k.matches("EVAL return{redis.REDIS_VERSION,redis.REDIS_VERSION_NUM} 0", want)
-	}
+	k := dialDirect(t, func(c *Config) {})
+	k.matches("EVAL return{redis.REDIS_VERSION,redis.REDIS_VERSION_NUM} 0", `\[7.4.0 :459776]`)
 }

@@ -98,6 +98,8 @@ func expected(in []byte, unauth bool) (least, most int) {
 			if len(q.Args) > 0 {
 				if name := strings.ToLower(string(q.Args[0])); name == "quit" || name == "post" || name == "host:" {
 					unauth = true // an early end: no least number from here on
+				} else if strings.HasSuffix(name, "subscribe") {
+					most += len(in) // one for each channel, and all of those are in the input
 				}
 			}
 			if !unauth {

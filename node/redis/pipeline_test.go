@@ -13,7 +13,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/paging"
 )
@@ -66,7 +65,7 @@ func (s *faultySession) Run(ctx context.Context, r coordinator.Request, _ bool) 
 
 func serveFaulty(t *testing.T, b faultyBackend, change func(*Config)) *Server {
 	return serve(t, nil, func(c *Config) {
-		c.Backend, c.ClusterVersion = b, func() version.Cluster { return version.V2 }
+		c.Backend = b
 		if change != nil {
 			change(c)
 		}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"shardkv/internal/rdb"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 )
 
@@ -13,7 +12,6 @@ func TestRestoreIsDecodedOnlyToBeExecuted(t *testing.T) {
 	// A string that claims 65 MiB, which only the decoder refuses.
 	tooLong := "\x00\xc3\x80\x00\x10\x00\x00\x80\x04\x10\x00\x00" + strings.Repeat("x", 1<<20) + "\x09" + strings.Repeat("\x00", 9)
 	k := dialDirect(t, func(c *Config) {
-		c.ClusterVersion = func() version.Cluster { return version.V4 }
 		c.Users = acl.NewTable([]acl.Account{testAccount("app", acl.Write, "app:*")})
 	})
 	k.matches("AUTH app pw-app", "OK")
@@ -26,7 +24,7 @@ func TestRestoreIsDecodedOnlyToBeExecuted(t *testing.T) {
 }
 
 func TestSlowLogShowsRestoreAsSent(t *testing.T) {
-	k := dial(t, serve(t, newFake(), func(c *Config) { c.ClusterVersion = func() version.Cluster { return version.V4 } }))
+	k := dial(t, serve(t, newFake(), nil))
 	k.matches("CONFIG SET slowlog-log-slower-than 0", "OK")
 	payload := string(rdb.EncodeString([]byte("v")))
 	k.ask("RESTORE", "k", "0", payload, "REPLACE")

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/messaging/pubsub"
 	"shardkv/node/redis/sentinel"
@@ -22,7 +21,6 @@ func dialBothPorts(t *testing.T, rules string) (s *Server, data, watcher *client
 		t.Fatal(err)
 	}
 	s = serve(t, newFake(), func(c *Config) {
-		c.ClusterVersion = func() version.Cluster { return version.Latest }
 		c.Users = acl.NewTable([]acl.Account{account})
 		c.Sentinel = new(fakeSentinel)
 		c.SentinelNames = []string{"one"}

@@ -52,7 +52,7 @@ func TestEveryUserReadsThePublicSettings(t *testing.T) {
 	k := dial(t, serve(t, newFake(), func(c *Config) { c.Users = users }))
 	k.matches("CONFIG GET timeout", "-NOAUTH")
 	k.matches("AUTH viewer pw-viewer", "OK")
-	k.matches("CONFIG GET *", `\[databases 1 maxmemory 0 maxmemory-policy noeviction notify-keyspace-events  timeout 0]$`)
+	k.matches("CONFIG GET *", `\[databases 255 maxmemory 0 maxmemory-policy noeviction notify-keyspace-events  timeout 0]$`)
 	k.matches("CONFIG GET port TIMEOUT max*", `\[maxmemory 0 maxmemory-policy noeviction TIMEOUT 0]$`)
 	for _, line := range []string{"CONFIG GET maxclients", "CONFIG GET slowlog*", "CONFIG SET timeout 1", "CONFIG RESETSTAT"} {
 		k.matches(line, "-NOPERM")

@@ -8,7 +8,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 	"shardkv/node/messaging/blocking"
 	"shardkv/node/redis/clients"
 )
@@ -20,7 +19,6 @@ func (noRoutes) Config() shard.Config                   { return shard.Config{} 
 func (noRoutes) Leader(shard.GID) (node, client string) { return "", "" }
 
 func withWaiters(c *Config) {
-	c.ClusterVersion = func() version.Cluster { return version.V2 }
 	c.Waiters = blocking.NewWaiters(context.Background(), new(calltest.Network).Port(""), noRoutes{}, 1000)
 }
 
@@ -69,8 +67,8 @@ func TestPubSubRefusals(t *testing.T) {
 	c.ask("MULTI")
 	expectPart(t, c.ask("SUBSCRIBE", "c"), "not allowed inside a transaction")
 
-	old := dial(t, serve(t, newFake(), func(c *Config) { c.ClusterVersion = nil }))
+	unjoined := dial(t, serve(t, newFake(), func(c *Config) { c.Joined = func() bool { return false } }))
 	for _, name := range []string{"SUBSCRIBE", "PUBLISH", "PUBSUB"} {
-		expectPart(t, old.ask(name, "channels", "x"), "upgrade finalize")
+		expectPart(t, unjoined.ask(name, "channels", "x"), "TRYAGAIN this node has not joined")
 	}
 }

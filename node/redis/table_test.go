@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"shardkv/internal/base/glob"
@@ -14,28 +13,8 @@ import (
 	"shardkv/node/redis/reply"
 )
 
-func TestNewCommandsWaitForVersion2(t *testing.T) {
-	var at atomic.Uint32
-	f := newFake()
-	k := dial(t, serve(t, f, func(c *Config) { c.ClusterVersion = func() version.Cluster { return version.Cluster(at.Load()) } }))
-	steps := [][2]string{
-		{"SETBIT k 1 1", ":0"}, {"GETBIT k 1", ":1"}, {"BITCOUNT k", ":1"}, {"BITPOS k 1", ":1"}, {"SUBSTR k 0 0", "@"}, {"TOUCH k x", ":1"},
-	}
-	for _, v := range []version.Cluster{version.V1, version.V2} {
-		at.Store(uint32(v))
-		for _, step := range steps {
-			args, want := strings.Fields(step[0]), step[1]
-			if v == version.V1 {
-				want = "-ERR " + version.Require(args[0], version.V2, v).Error()
-			}
-			if got := k.ask(args...); got != want {
-				t.Errorf("%s at version %d: %q, want %q", step[0], v, got, want)
-			}
-		}
-	}
-}
-
-func TestNewOptionsWaitForVersion4(t *testing.T) {
+// Version 3 stands for the one before the next new command or option.
+func TestNewCommandsAndOptionsWaitForTheirVersion(t *testing.T) {
 	k := dialDirect(t, func(c *Config) { c.ClusterVersion = func() version.Cluster { return version.V3 } })
 	for line, what := range map[string]string{
 		"SET k v IFEQ a": "SET with IFEQ", "SET k v GET ifne a": "SET with IFNE", "XREAD STREAMS s +": `XREAD with the ID \+`,
@@ -46,16 +25,10 @@ func TestNewOptionsWaitForVersion4(t *testing.T) {
 		k.matches("EVAL redis.call(unpack(ARGV)) 0 "+line, "-ERR "+what+" needs cluster version 4")
 	}
 	k.matches("XREAD STREAMS + 0", "[^-]")
-}
 
-func TestNewOptionsRefuseNothingThatVersion3Accepted(t *testing.T) {
-	k := dialDirect(t, func(c *Config) { c.ClusterVersion = func() version.Cluster { return version.V3 } })
-	k.matches("HSCAN missing 0 COUNT 5 NOVALUES", `\[0 \[]]`)
 	k.matches("MULTI", "OK")
 	k.matches("SET k v IFEQ a", "QUEUED")
-	k.matches("XREAD STREAMS s +", "QUEUED")
-	k.matches("HSCAN missing 0 NOVALUES", "QUEUED")
-	k.matches("EXEC", `\[.*IFEQ needs cluster version 4.*XREAD.*\[0 \[]]`)
+	k.matches("EXEC", `\[.*IFEQ needs cluster version 4`)
 }
 
 func TestTableIsComplete(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/messaging/changefeed"
 )
@@ -50,11 +49,11 @@ func (s scriptedStream) change(keys ...string) {
 
 // serveTracking opens a server whose stream covers the keys with the tag {b}, and not those with {a}.
 func serveTracking(t *testing.T, change func(*Config)) (*Server, scriptedStream) {
-	stream, v3 := scriptedStream{answers: make(chan changes.Answer)}, func() version.Cluster { return version.V3 }
-	feed := changefeed.New(changefeed.Config{Shards: 2, Net: new(calltest.Network).Port("n"), Routes: stream, Version: v3, Serve: stream.serve})
+	stream := scriptedStream{answers: make(chan changes.Answer)}
+	feed := changefeed.New(changefeed.Config{Shards: 2, Net: new(calltest.Network).Port("n"), Routes: stream, Serve: stream.serve})
 	go feed.Run(t.Context())
 	return serve(t, nil, func(c *Config) {
-		c.Backend, c.ClusterVersion, c.Changes = directBackend{newFake()}, v3, feed
+		c.Backend, c.Changes = directBackend{newFake()}, feed
 		if change != nil {
 			change(c)
 		}

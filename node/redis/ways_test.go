@@ -14,7 +14,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/router/coordinator"
 )
@@ -22,13 +21,10 @@ import (
 // TestWays records how pipelines reach the Backend. testdata/ways explains the notation.
 func TestWays(t *testing.T) {
 	datadriven.RunTest(t, "testdata/ways", func(t *testing.T, d *datadriven.TestData) string {
-		clusterVersion := 5
-		d.MaybeScanArgs(t, "version", &clusterVersion)
-		backend := wayBackend{version: version.Cluster(clusterVersion), fake: newFake(), remote: d.HasArg("remote"), calls: make(chan string, 1000)}
+		backend := wayBackend{fake: newFake(), remote: d.HasArg("remote"), calls: make(chan string, 1000)}
 		s, _ := serveTracking(t, func(c *Config) {
 			withWaiters(c)
 			c.Backend = backend
-			c.ClusterVersion = func() version.Cluster { return version.Cluster(clusterVersion) }
 			c.Redirect = d.HasArg("redirect")
 			c.Network = peercall.WithLoopback("leader", new(calltest.Network).Port("leader"))
 			c.Peers = func() []string { return nil }
@@ -100,7 +96,6 @@ func summarize(events []string) string {
 
 // wayBackend records its calls. It stores nothing, and the names of the keys decide each outcome.
 type wayBackend struct {
-	version version.Cluster
 	*fake
 	remote bool // another node leads the groups
 	calls  chan string
@@ -198,7 +193,7 @@ func (s *waySession) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Re
 func (s *waySession) RunWide(_ context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
 	replies, keys := s.execAll(b.Commands)
 	err := s.outcome(keys)
-	spans := b.Unlogged || b.MaySpan && s.backend.version >= version.SpanningBatches
+	spans := b.Unlogged || b.MaySpan
 	if s.failed != nil || spansGroups(keys) && !spans || hasKey(keys, "locked") || redirect && s.backend.remote {
 		err = coordinator.ErrNotWide
 	}

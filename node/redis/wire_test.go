@@ -128,16 +128,14 @@ func TestLimitsOfData(t *testing.T) {
 	k := dial(t, s)
 	big := strings.Repeat("v", 1_000_000)
 	if got := k.ask("SET", "a", big); got != "OK" {
-		t.Fatalf("largest value: %q", got)
+		t.Fatalf("a large value: %q", got)
 	}
 	if got := k.ask("GET", "a"); got != big {
-		t.Fatalf("largest value comes back as %d bytes", len(got))
+		t.Fatalf("a large value comes back as %d bytes", len(got))
 	}
 	for _, args := range [][]string{
-		{"SET", "b", big + "v"},
 		{"SET", strings.Repeat("k", 32<<10+1), "v"},
-		{"SET", "", "v"},
-		append([]string{"MGET"}, slicesOf("k", 1025)...),
+		{"MSET", "b", "v", strings.Repeat("k", 32<<10+1), "v"},
 	} {
 		if got := k.ask(args...); !strings.HasPrefix(got, "-ERR ") {
 			t.Errorf("%.20q: %.40q", args, got)

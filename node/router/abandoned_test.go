@@ -11,7 +11,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/router/lanes"
 )
 
@@ -57,7 +56,6 @@ func TestAbandonedWritesAreFenced(t *testing.T) {
 				r := open(t, f, func(c *Config) {
 					c.Lanes = 4
 					c.Querier = noQueries{}
-					c.ClusterVersion = func() version.Cluster { return version.V4 }
 				})
 				defer end(t, r)
 				hangUpOn(t, r, k, abandoned)

@@ -59,7 +59,7 @@ func (c *Conn) Close() {
 // Do executes a pipeline and returns one reply per command, valid until the
 // next Do. It returns within the timeout, and gives nothing up before seven
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
-// its time were up. From cluster version 2 on, the time starts anew at each command that
+// its time were up. The time starts anew at each command that
 // waits for earlier ones. A wait for a turn in a busy group does not count.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
 	defer c.r.observe(len(cmds), time.Now())

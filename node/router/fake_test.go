@@ -267,7 +267,7 @@ func (f *fake) applyBatch(gid shard.GID, b machine.Batch) machine.BatchReply {
 	}
 	var replies []kv.Reply
 	for _, c := range b.Commands {
-		if id, one := c.Shard(shard.Map{Shards: testShards}); id != b.Shard || !one {
+		if id, one := c.Shard(shard.Map{Shards: testShards}); len(c.Keys()) > 0 && (id != b.Shard || !one) {
 			return machine.BatchReply{Code: machine.Misrouted}
 		}
 		replies = append(replies, f.exec(b.Shard, c))
@@ -286,6 +286,10 @@ func (rows) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) 
 func (r rows) Get(_ uint8, key []byte) (kv.Value, bool) { v, ok := r[string(key)]; return v, ok }
 
 func (f *fake) exec(s shard.ID, c kv.Command) kv.Reply {
+	if strings.HasPrefix(c.Name(), "flush") {
+		clear(f.rows[s])
+		return kv.IntReply(kv.FlushDone)
+	}
 	reply, writes := kv.Env{Version: version.SeparateValues - 1, Now: f.clock}.Exec(rows(f.rows[s]), c) // It stores no elements.
 	for _, w := range writes {
 		if w.Delete {
@@ -372,15 +376,6 @@ func text(p kv.Reply) string {
 		return "[" + strings.Join(items, " ") + "]"
 	}
 	return string(p.Data)
-}
-
-// do executes lines as one pipeline and returns the replies as text.
-func do(t testing.TB, c *Conn, lines ...string) (out []string) {
-	t.Helper()
-	for _, p := range c.Do(context.Background(), commands(t, lines...), Options{}) {
-		out = append(out, text(p))
-	}
-	return out
 }
 
 // expect compares replies; a want that begins with "-" names the code only.

@@ -5,7 +5,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/router/lanes"
 )
 
@@ -72,7 +71,6 @@ type outcome struct {
 // subject is a command, and what else its way depends on.
 type subject struct {
 	cmd        kv.Command
-	version    version.Cluster
 	takesPages bool // its client can be sent a reply in pages
 	costly     bool // an earlier command with the same op and keys did not fit a transaction
 	mayResend  bool // its key may be free by now; see fallback.mayResend
@@ -134,7 +132,7 @@ func afterFailedTransaction(s subject, last try, out outcome) try {
 	code := out.reply.Code()
 	noRoom := refused && (kv.IsLimit(out.reply) || code == kv.NoSpace)
 	switch {
-	case noRoom && out.commands == 1 && s.cmd.Has(kv.FlagPages) && s.version >= version.PagedReplies:
+	case noRoom && out.commands == 1 && s.cmd.Has(kv.FlagPages):
 		return s.reread() // pages take little memory
 	case last.why == overBudget && (refused || code.Retryable()): // it may just have been too slow
 		return try{alone, overBudget, restart}
@@ -152,12 +150,9 @@ func afterReply(s subject, last try, reply kv.Reply) try {
 	if last.why.deferred() {
 		timing = progress
 	}
-	tooMany := kv.IsTooLarge(reply) && s.cmd.ValuePerKey()
 	switch {
-	case tooMany && s.version >= version.Transactions:
+	case kv.IsTooLarge(reply) && s.cmd.ValuePerKey():
 		return try{inTransaction, manyValues, timing}
-	case tooMany && len(s.cmd.Args) > 1:
-		return try{inPieces, manyValues, timing}
 	case s.rereads(reply):
 		return s.reread()
 	}
@@ -166,7 +161,7 @@ func afterReply(s subject, last try, reply kv.Reply) try {
 
 // rereads says whether a read is executed again, before the later commands of its shard.
 func (s subject) rereads(reply kv.Reply) bool {
-	return kv.IsTooLarge(reply) && !s.cmd.IsWrite() && s.version >= version.PagedReplies
+	return kv.IsTooLarge(reply) && !s.cmd.IsWrite()
 }
 
 func (s subject) reread() try {
@@ -177,24 +172,22 @@ func (s subject) reread() try {
 }
 
 // large says whether the command is marked as Large when it is sent alone.
-func (s subject) large() bool { return s.cmd.IsWrite() && s.version >= version.EntryBudgets }
+func (s subject) large() bool { return s.cmd.IsWrite() }
 
 func exceedsTransaction(err error) bool {
-	return errors.Is(err, txn.ErrTooLarge) || errors.Is(err, txn.ErrTooLargeV2) || errors.Is(err, txn.ErrReadTooLarge)
+	return errors.Is(err, txn.ErrTooLarge) || errors.Is(err, txn.ErrReadTooLarge)
 }
 
 // unbatchedWay is the only way of a command that fits no batch: its keys lie in several shards, or
 // it is too large for a log entry. With answer it returns the text of the refusal.
-func unbatchedWay(s subject, oneShard, redirect bool) (way, string) {
-	oversized, old := s.cmd.Oversized(), s.version < version.Transactions
+func unbatchedWay(cmd kv.Command, oneShard, redirect bool) (way, string) {
+	oversized := cmd.Oversized()
 	switch {
-	case oversized != "" && old:
-		return answer, oversized
-	case oversized != "" && keyBytes(s.cmd) > txn.MaxKeyBytes: // before they are copied
+	case oversized != "" && keyBytes(cmd) > txn.MaxKeyBytes: // before they are copied
 		return answer, txn.ErrKeysTooLong.Error()
-	case oversized != "" && (oneShard || s.cmd.Splittable()), oneShard && s.cmd.ManyRows(), !redirect && !old:
+	case oversized != "" && (oneShard || cmd.Splittable()), oneShard && cmd.ManyRows(), !redirect:
 		return inTransaction, ""
-	case s.cmd.Splittable():
+	case cmd.Splittable():
 		return inPieces, ""
 	}
 	return answer, textCrossSlot

@@ -89,7 +89,7 @@ func (f *fallback) settle(i int) {
 func (f *fallback) subject(i int) subject {
 	c, cmd := f.c, f.cmds[i]
 	takesPages := c.r.cfg.Pages != nil && paging.From(c.deadline.Caller()) != nil
-	return subject{cmd: cmd, version: c.r.txnVersion(), takesPages: takesPages, costly: alike(cmd, f.costly), mayResend: f.mayResend(i)}
+	return subject{cmd: cmd, takesPages: takesPages, costly: alike(cmd, f.costly), mayResend: f.mayResend(i)}
 }
 
 // mayResend says whether a command's refusal is older than a transaction, so that its key may be free.
@@ -194,11 +194,8 @@ func (f *fallback) run(i int, s subject, a try) outcome {
 
 func (f *fallback) readAgain(i int, w way) kv.Reply {
 	c, cmd := f.c, f.cmds[i]
-	switch w {
-	case inPages:
+	if w == inPages {
 		return c.readInPages(group.Read{Shard: f.shards[i], Command: cmd}, c.replies[:f.from+i])
-	case inPieces:
-		return c.halve(cmd, f.shards[i], f.opt)
 	}
 	return c.atomically(cmd)
 }
@@ -264,7 +261,7 @@ func (c *Conn) transactDeferred(cmds []kv.Command) (replies []kv.Reply, err erro
 // unbatched executes a command whose keys lie in several shards, or that is oversized.
 func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
 	_, oneShard := cmd.Shard(c.r.keys())
-	way, refusal := unbatchedWay(subject{cmd: cmd, version: c.r.txnVersion()}, oneShard, opt.Redirect && !(c.r.keys().Families != nil && oneSlot(cmd.AllKeys())))
+	way, refusal := unbatchedWay(cmd, oneShard, opt.Redirect && !(c.r.keys().Families != nil && oneSlot(cmd.AllKeys())))
 	switch way {
 	case inTransaction:
 		if cmd.Splittable() && !cmd.IsWrite() {
@@ -281,5 +278,5 @@ func (c *Conn) unbatched(cmd kv.Command, opt lanes.Options) kv.Reply {
 
 // rereads is reads.Config.Rereads.
 func (r *Router) rereads(cmd kv.Command, reply kv.Reply) bool {
-	return reply.Kind == kv.Error && subject{cmd: cmd, version: r.txnVersion()}.rereads(reply)
+	return reply.Kind == kv.Error && subject{cmd: cmd}.rereads(reply)
 }

@@ -74,7 +74,7 @@ func (s *scenario) read(_ int, reads []group.Read) ([]group.ReadReply, error, bo
 	return nil, nil, false
 }
 
-func (*scenario) Version() version.Cluster      { return version.V3 }
+func (*scenario) Version() version.Cluster      { return version.Latest }
 func (*scenario) Keys() shard.Map               { return shard.Map{Shards: testShards} }
 func (*scenario) Group(shard.ID) shard.GID      { return 1 }
 func (*scenario) Send(steps []txn.Step) []error { return make([]error, len(steps)) }
@@ -92,51 +92,44 @@ func (s *scenario) Query(queries []txn.Query) ([]txn.Answer, error) {
 // Each row is a pipeline on one shard, the outcomes of its attempts, and the ways that they took.
 // A number counts the commands of a batch, or the keys of a transaction.
 func TestFallbacks(t *testing.T) {
-	const v1, v2, v3 = version.V1, version.V2, version.V3
 	for _, tc := range []struct {
-		version                           version.Cluster
 		pipeline, outcomes, ways, replies string
 		timeouts                          time.Duration // after which it is given up; repeated ways are then named once
 	}{
-		{v3, "INCR a", "ok", "batch", "1", 0},
-		{v3, "INCR a", "locked ok", "batch txn", "1", 0},
-		{v3, "GET a", "locked ok", "batch txn", "nil", 0},
-		{v3, "INCR a;GET b", "locked ok", "batch txn2", "1,nil", 0},
-		{v3, "INCR a;INCR b", "locked oom ok", "batch2 txn2 txn txn", "1,1", 0},
-		{v3, "INCR a", "locked oom", "batch txn", "-OOM", 0},
-		{v3, "INCR a", "locked large locked ok", "batch txn alone alone", "1", 0},
-		{v2, "INCR a", "locked large ok", "batch txn batch", "1", 0},
-		{v3, "INCR a", "locked stuck!", "batch txn", "-TRYAGAIN", 1},
-		{v3, "INCR a", "locked large locked!", "batch txn alone", "-TRYAGAIN", 1},
+		{"INCR a", "ok", "batch", "1", 0},
+		{"INCR a", "locked ok", "batch txn", "1", 0},
+		{"GET a", "locked ok", "batch txn", "nil", 0},
+		{"INCR a;GET b", "locked ok", "batch txn2", "1,nil", 0},
+		{"INCR a;INCR b", "locked oom ok", "batch2 txn2 txn txn", "1,1", 0},
+		{"INCR a", "locked oom", "batch txn", "-OOM", 0},
+		{"INCR a", "locked large locked ok", "batch txn alone alone", "1", 0},
+		{"INCR a", "locked stuck!", "batch txn", "-TRYAGAIN", 1},
+		{"INCR a", "locked large locked!", "batch txn alone", "-TRYAGAIN", 1},
 
-		{v3, "INCR a", "deferred ok", "batch batch", "1", 0},
-		{v3, "INCR a", "deferred locked ok", "batch batch txn", "1", 0},
-		{v3, "INCR a", "deferred skipped deferred ok", "batch batch batch alone", "1", 0},
-		{v3, "INCR a", "skipped deferred deferred ok", "batch batch batch alone", "1", 0},
-		{v3, "INCR a", "deferred deferred limit ok", "batch batch alone txn", "1", 0},
-		{v3, "INCR a", "deferred deferred limit large", "batch batch alone txn", "-ERR", 0},
-		{v3, "INCR a;INCR b", "deferred deferred limit ok", "batch2 batch2 alone txn batch", "1,1", 0},
-		{v3, "INCR a;INCR a;INCR a", "deferred deferred ok", "batch3 batch3 alone batch2", "1,2,3", 0},
-		{v3, "INCR a;INCR a;INCR a;INCR a", "deferred deferred ok", "batch4 batch4 txn", "1,2,3,4", 0},
-		{v3, "INCR a;INCR a;INCR a;INCR a", "deferred deferred oom ok", "batch4 batch4 txn alone alone alone alone", "1,2,3,4", 0},
-		{v3, "INCR a", "deferred! deferred! locked!", "batch alone", "-TRYAGAIN", 12},
+		{"INCR a", "deferred ok", "batch batch", "1", 0},
+		{"INCR a", "deferred locked ok", "batch batch txn", "1", 0},
+		{"INCR a", "deferred skipped deferred ok", "batch batch batch alone", "1", 0},
+		{"INCR a", "skipped deferred deferred ok", "batch batch batch alone", "1", 0},
+		{"INCR a", "deferred deferred limit ok", "batch batch alone txn", "1", 0},
+		{"INCR a", "deferred deferred limit large", "batch batch alone txn", "-ERR", 0},
+		{"INCR a;INCR b", "deferred deferred limit ok", "batch2 batch2 alone txn batch", "1,1", 0},
+		{"INCR a;INCR a;INCR a", "deferred deferred ok", "batch3 batch3 alone batch2", "1,2,3", 0},
+		{"INCR a;INCR a;INCR a;INCR a", "deferred deferred ok", "batch4 batch4 txn", "1,2,3,4", 0},
+		{"INCR a;INCR a;INCR a;INCR a", "deferred deferred oom ok", "batch4 batch4 txn alone alone alone alone", "1,2,3,4", 0},
+		{"INCR a", "deferred! deferred! locked!", "batch alone", "-TRYAGAIN", 12},
 
-		{v3, "GET a", "limit ok", "batch txn", "nil", 0},
-		{v2, "GET a", "limit", "batch", "-ERR", 0},
-		{v3, "INCR a", "limit", "batch", "-ERR", 0},
-		{v3, "GET a;GET b", "limit ok", "batch2 txn batch", "nil,nil", 0},
-		{v3, "GET a", "locked oom ok", "batch txn txn", "nil", 0},
-		{v2, "GET a", "locked oom", "batch txn", "-OOM", 0},
-		{v2, "MGET a b", "limit ok", "batch txn2", "[nil nil]", 0},
-		{v1, "MGET a b", "limit ok", "batch batch batch", "[nil nil]", 0},
-		{v1, "MGET a", "limit", "batch", "-ERR", 0},
+		{"GET a", "limit ok", "batch txn", "nil", 0},
+		{"INCR a", "limit", "batch", "-ERR", 0},
+		{"GET a;GET b", "limit ok", "batch2 txn batch", "nil,nil", 0},
+		{"GET a", "locked oom ok", "batch txn txn", "nil", 0},
+		{"MGET a b", "limit ok", "batch txn2", "[nil nil]", 0},
 	} {
-		t.Run(fmt.Sprint(tc.version, " ", tc.pipeline, " ", tc.outcomes), func(t *testing.T) {
+		t.Run(fmt.Sprint(tc.pipeline, " ", tc.outcomes), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f, s := newFake(), &scenario{outcomes: strings.Fields(tc.outcomes)}
 				f.fate, f.onRead = s.write, s.read
 				r := open(t, f, func(c *Config) {
-					c.Querier, c.ClusterVersion = noQueries{}, func() version.Cluster { return tc.version }
+					c.Querier = noQueries{}
 				})
 				defer end(t, r)
 				r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)
@@ -169,7 +162,6 @@ func TestOldRefusalIsFollowedByABatch(t *testing.T) {
 			f.fate = s.write
 			r := open(t, f, func(c *Config) {
 				c.Querier = noQueries{}
-				c.ClusterVersion = func() version.Cluster { return version.V3 }
 			})
 			defer end(t, r)
 			r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)
@@ -182,7 +174,7 @@ func TestOldRefusalIsFollowedByABatch(t *testing.T) {
 }
 
 func TestLargeRepliesGoInPages(t *testing.T) {
-	s := subject{cmd: commands(t, "GET a")[0], version: version.V3, takesPages: true}
+	s := subject{cmd: commands(t, "GET a")[0], takesPages: true}
 	noMemory := txn.Refusal("OOM no room")
 	for last, out := range map[try]outcome{
 		{way: inBatch}:                    {reply: kv.ErrorReply(kv.TextReplySize)},
@@ -203,12 +195,6 @@ func TestSeveralShardsAreAtomicWhileJoining(t *testing.T) {
 		f.config = shard.Empty(testShards)
 		r := open(t, f, func(c *Config) {
 			c.Querier = noQueries{}
-			c.ClusterVersion = func() version.Cluster {
-				if f.Config().Num == 0 {
-					return version.V1
-				}
-				return version.V3
-			}
 		})
 		defer end(t, r)
 		r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)
@@ -243,7 +229,7 @@ func TestPipelineFailsBeforeItsErrorIsWritten(t *testing.T) {
 		f, s := newFake(), &scenario{outcomes: strings.Fields("locked oom oom ok")}
 		f.fate = s.write
 		r := open(t, f, func(c *Config) {
-			c.Querier, c.ClusterVersion = noQueries{}, func() version.Cluster { return version.V3 }
+			c.Querier = noQueries{}
 		})
 		defer end(t, r)
 		r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)

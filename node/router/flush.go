@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/router/delivery"
 	"shardkv/node/router/lanes"
 )
@@ -34,10 +33,8 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 	if err == nil {
 		err = c.r.awaitConfig(ctx, nil)
 	}
-	if err == nil && c.r.txnVersion() >= version.DatabaseTables {
+	if err == nil {
 		err = f.run()
-	} else if err == nil {
-		f.begun, err = c.flushByWalking(ctx, db, all)
 	}
 	c.lanes.Wrote()
 	if err != nil && f.begun {
@@ -155,7 +152,7 @@ func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 	replies = make([]kv.Reply, len(shards))
 	cmds, counts := slices.Repeat([]kv.Command{f.cmd}, len(shards)), f.c.r.flushCounts
 	for i, id := range shards {
-		if f.c.r.txnVersion() >= version.GuardedFlushes && f.overtaken[id] < maxOvertaken {
+		if f.overtaken[id] < maxOvertaken {
 			cmds[i] = kv.GuardedFlush(f.cmd, counts[id].Load())
 		}
 	}

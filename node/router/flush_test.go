@@ -11,7 +11,6 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 )
 
 func TestFailedFlushStopsThePipeline(t *testing.T) {
@@ -44,7 +43,7 @@ func TestFlushesAreShared(t *testing.T) {
 			return x
 		}
 		r := open(t, f, func(c *Config) {
-			c.Querier, c.ClusterVersion = noQueries{}, func() version.Cluster { return version.V3 }
+			c.Querier = noQueries{}
 		})
 		defer end(t, r)
 		var clients sync.WaitGroup

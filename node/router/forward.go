@@ -11,7 +11,6 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/peers"
 	"shardkv/node/router/admission"
 	"shardkv/node/router/coordinator"
@@ -29,7 +28,7 @@ const (
 // Forwards implements coordinator.Forwarder.
 func (c *Conn) Forwards(keys []kv.Key) bool {
 	r := c.r
-	if len(keys) == 0 || c.failed || len(c.doubts) > 0 || r.txnVersion() < version.Forwarding || !r.dispatcher.KnowsKeys() {
+	if len(keys) == 0 || c.failed || len(c.doubts) > 0 || !r.dispatcher.KnowsKeys() {
 		return false
 	}
 	gid := r.groupOf(keys[0])

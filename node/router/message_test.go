@@ -267,41 +267,6 @@ func TestReads(t *testing.T) {
 	})
 }
 
-// An MGET of more than a reply holds is read in pieces.
-func TestLargeMGet(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFake()
-		r := open(t, f, nil)
-		defer end(t, r)
-		var keys, other []string
-		for i := range 20 {
-			k := key(1, fmt.Sprint("k", i))
-			expect(t, do(t, r.Conn(), "SET "+k+" "+strings.Repeat("x", 1_000_000-i)), "OK")
-			keys, other = append(keys, k), append(other, k, key(2, "none"))
-		}
-		check := func(line string, step int) {
-			p := r.Conn().Do(t.Context(), commands(t, line), Options{})[0]
-			if p.Kind != kv.Array || len(p.Items) != 20*step {
-				t.Fatalf("%.200s", text(p))
-			}
-			for i := range keys {
-				if len(p.Items[i*step].Data) != 1_000_000-i {
-					t.Fatalf("value %d of %d bytes", i, len(p.Items[i*step].Data))
-				}
-			}
-		}
-		check("MGET "+strings.Join(keys, " "), 1)
-		check("MGET "+strings.Join(other, " "), 2)
-		conn := r.Conn() // a later write of the pipeline does not show in what is read again
-		p := conn.Do(t.Context(), commands(t, "MGET "+strings.Join(keys, " "), "SET "+keys[19]+" new"), Options{})[0]
-		if len(p.Items) != 20 || len(p.Items[19].Data) != 1_000_000-19 {
-			t.Errorf("an MGET before a SET: %.200s", text(p))
-		}
-		all := strings.Repeat(" "+keys[0], MaxMerged/1_000_000+1)
-		expect(t, do(t, r.Conn(), "MGET"+all, "MGET "+key(2, "none")+all), "-ERR", "-ERR")
-	})
-}
-
 // An MGET whose values are too many ends before all of them are read, whether they
 // are in many shards or many in each.
 func TestTooLargeMGetEndsEarly(t *testing.T) {
@@ -309,17 +274,17 @@ func TestTooLargeMGetEndsEarly(t *testing.T) {
 		f := newFake()
 		r := open(t, f, nil)
 		defer end(t, r)
-		asked := map[shard.ID]bool{}
+		asked, value := map[shard.ID]bool{}, make([]byte, 1_000_000)
 		f.onRead = func(_ int, reads []group.Read) ([]group.ReadReply, error, bool) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
+			var replies []group.ReadReply
 			for _, q := range reads {
 				asked[q.Shard] = true
+				values := slices.Repeat([]kv.Reply{{Kind: kv.Bulk, Data: value}}, len(q.Command.Args))
+				replies = append(replies, group.ReadReply{Reply: kv.Reply{Kind: kv.Array, Items: values}})
 			}
-			return nil, nil, false
-		}
-		for s := range testShards {
-			expect(t, do(t, r.Conn(), "SET "+key(s, "k")+" "+strings.Repeat("x", 1_000_000)), "OK")
+			return replies, nil, true
 		}
 		for each, most := range map[int]int{40: mgetTurn / 40, 100: 1} {
 			clear(asked)
@@ -327,7 +292,7 @@ func TestTooLargeMGetEndsEarly(t *testing.T) {
 			for s := range testShards {
 				line += strings.Repeat(" "+key(s, "k"), each)
 			}
-			expect(t, do(t, r.Conn(), line), "-ERR")
+			expect(t, doWith(t, r.Conn(), inPieceMode, line), "-ERR")
 			if len(asked) != most {
 				t.Errorf("%d MB in each shard: %d of %d shards were read, want %d", each, len(asked), testShards, most)
 			}

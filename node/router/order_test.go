@@ -77,10 +77,11 @@ func TestSeveralShards(t *testing.T) {
 			}
 			return fate{}
 		}
+		f.change(func() { f.leaders[2] = self }) // so that no command is redirected
 		r := open(t, f, nil)
 		defer end(t, r)
 		a, b := key(1, "a"), key(2, "b")
-		got := do(t, r.Conn(), "SET "+a+" 1", "SET "+b+" 2", "MGET "+a+" "+b+" "+a, "DEL "+b+" "+a+" none", "SET "+a+" 3", "EXISTS "+a+" "+b,
+		got := doWith(t, r.Conn(), inPieceMode, "SET "+a+" 1", "SET "+b+" 2", "MGET "+a+" "+b+" "+a, "DEL "+b+" "+a+" none", "SET "+a+" 3", "EXISTS "+a+" "+b,
 			"MSET "+a+" 1 "+b+" 2", "MGET "+a+" "+b)
 		expect(t, got, "OK", "OK", "[1 2 1]", "2", "OK", "1", "-CROSSSLOT", "[3 nil]")
 		expect(t, do(t, r.Conn(), "MSET "+a+" 5 "+a+"2 6", "MGET "+a+" "+a+"2"), "OK", "[5 6]")
@@ -95,9 +96,9 @@ func TestPartlyDone(t *testing.T) {
 		r := open(t, f, nil)
 		defer end(t, r)
 		a, b := key(1, "a"), key(2, "b")
-		expect(t, do(t, r.Conn(), "DEL "+a+" "+b), "-TIMEOUT")
-		expect(t, do(t, r.Conn(), "MGET "+a+" "+b), "-CLUSTERDOWN")
-		expect(t, do(t, r.Conn(), "DEL "+a+" "+key(3, "c")), "-CLUSTERDOWN")
+		expect(t, doWith(t, r.Conn(), inPieceMode, "DEL "+a+" "+b), "-TIMEOUT")
+		expect(t, doWith(t, r.Conn(), inPieceMode, "MGET "+a+" "+b), "-CLUSTERDOWN")
+		expect(t, doWith(t, r.Conn(), inPieceMode, "DEL "+a+" "+key(3, "c")), "-CLUSTERDOWN")
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/lanes"
 )
@@ -60,13 +59,11 @@ func (p *pipeline) add(i int) {
 	c, cmd := p.c, p.cmds[i]
 	id, one := cmd.Shard(c.r.keys())
 	c.shards = append(c.shards, id)
-	one = one && cmd.Oversized() == "" && !(cmd.ManyRows() && c.r.txnVersion() >= version.EntryBudgets)
+	one = one && cmd.Oversized() == "" && !cmd.ManyRows()
 	write := cmd.IsWrite()
 	if !one || write && p.large || p.writes.Delay(cmd, id) {
 		p.flush(i)
-		if c.r.txnVersion() >= version.Transactions {
-			c.deadline.Progress()
-		}
+		c.deadline.Progress()
 	}
 	switch {
 	case c.failed && cmd.Wakes():
@@ -76,7 +73,7 @@ func (p *pipeline) add(i int) {
 	case !one && p.readsOneGroup(cmd): // in a round of its own, which orders commands only within a shard
 		c.shards[i] = c.r.keys().Of(cmd.Args[0])
 		p.flush(i + 1)
-	case !one && hasManyKeys(cmd) && c.r.txnVersion() >= version.Transactions:
+	case !one && hasManyKeys(cmd):
 		c.writeEarlier(i)
 		p.answer(i, c.manyKeys(cmd, c.replies[:i], p.opt))
 	case !one:
@@ -92,7 +89,7 @@ func (p *pipeline) add(i int) {
 // readsOneGroup says whether a replica can answer a command on several shards as one read.
 func (p *pipeline) readsOneGroup(cmd kv.Command) bool {
 	r := p.c.r
-	if !cmd.Splittable() || cmd.IsWrite() || cmd.Oversized() != "" || p.opt.Redirect || len(p.c.doubts) > 0 || r.txnVersion() < version.WideReads {
+	if !cmd.Splittable() || cmd.IsWrite() || cmd.Oversized() != "" || p.opt.Redirect || len(p.c.doubts) > 0 {
 		return false
 	}
 	keys := r.keys()

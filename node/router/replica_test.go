@@ -60,7 +60,7 @@ func TestReadOnly(t *testing.T) {
 			t.Fatalf("%d reads from the replicas, want those that no write goes before", f.staleReads)
 		}
 		<-time.After(101 * time.Millisecond)
-		expect(t, doReadOnly(t, c, "MGET "+a+" "+b+" "+d, "EXISTS "+b+" "+d), "[1 2 nil]", "1")
+		expect(t, doReadOnly(t, c, "MGET "+a, "MGET "+b, "MGET "+d, "EXISTS "+b, "EXISTS "+d), "[1]", "[2]", "[nil]", "1", "0")
 		if f.staleReads != 7 || len(w.ages) == 0 || w.ages[0] != f.age {
 			t.Fatalf("%d reads from the replicas, ages %v", f.staleReads, w.ages)
 		}

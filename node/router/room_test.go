@@ -28,7 +28,7 @@ func TestPendingIsBounded(t *testing.T) {
 			<-time.After(time.Millisecond)
 		}
 		start := time.Now()
-		expect(t, do(t, r.Conn(), "SET "+key(0, "k")+" "+strings.Repeat("v", 50_000), "DEL "+key(0, "k")+" "+key(2, "k")), "OK", "1")
+		expect(t, do(t, r.Conn(), "SET "+key(0, "k")+" "+strings.Repeat("v", 50_000), "DEL "+key(0, "k")), "OK", "1")
 		if took := time.Since(start); took > time.Second {
 			t.Errorf("small writes took %v", took)
 		}

@@ -36,8 +36,8 @@ type Config struct {
 	Origin  uint64        // of the lanes; 0: random. Never the same twice, so set by tests only
 	Table   Table
 	Sender  Sender
-	Querier Querier          // nil: no transactions, as at cluster version 1
-	Waves   reads.WaveSender // nil: reads have no marks and no witnesses, as before cluster version 7
+	Querier Querier
+	Waves   reads.WaveSender // nil: reads have no marks and no witnesses
 	Pages   *paging.Service  // nil: no reply is paged
 
 	MaxPending    int64         // bytes of writes that wait for their outcome; more wait or are refused. 0: DefaultMaxPending
@@ -52,7 +52,7 @@ type Config struct {
 	Caches        func() kv.DBSet      // the databases whose writers may wait for eviction; optional
 	MaySend       func(shard.GID) bool // false holds back all messages to a group, as if it were unreachable; optional
 
-	ClusterVersion func() version.Cluster // decides the form of SCAN cursors; nil: version.Latest
+	ClusterVersion func() version.Cluster // nil: version.Latest
 }
 
 // Metrics are optional hooks, called inline: they must be quick.
@@ -164,10 +164,10 @@ func Open(c Config) (*Router, error) {
 		Shards: c.Shards, Timeout: c.Timeout, Lanes: c.Lanes, Origin: c.Origin, Sender: c.Sender, Pending: c.Pending, Caches: c.Caches,
 		Redirect: r.redirect, Record: r.record, DropReply: r.dropReply,
 	})
-	r.scanner = scan.New(r.dispatcher, c.Sender.Walk, c.ClusterVersion)
+	r.scanner = scan.New(r.dispatcher, c.Sender.Walk)
 	r.pins = delivery.NewService(r.dispatcher, pinProtocol{r})
 	r.forwards = delivery.NewService(r.dispatcher, forwardProtocol{})
-	r.cluster = txnclient.New(r.dispatcher, c.Sender, c.Querier, c.Table.Hosts, r.txnVersion, c.Caches).Cluster
+	r.cluster = txnclient.New(r.dispatcher, c.Sender, c.Querier, c.Table.Hosts, c.ClusterVersion, c.Caches).Cluster
 	r.txns = coordinator.New(c.Origin, r.cluster, c.LookedUp)
 	c.Commits.TakeTotalsFrom(r.txns.Totals)
 	return r, nil

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/internal/wave"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/coordinator"
@@ -18,7 +17,7 @@ const spanningRounds = 2
 // chainShare divides the timeout for the reads of a chain. If one needs a dead group, the others must go on.
 const chainShare = 8
 
-func (r *Router) hasWaves() bool { return r.cfg.Waves != nil && r.txnVersion() >= version.ReadWaves }
+func (r *Router) hasWaves() bool { return r.cfg.Waves != nil }
 
 // runReads is RunWide for a batch that only reads.
 func (c *Conn) runReads(ctx context.Context, b coordinator.WideBatch) ([]kv.Reply, error) {

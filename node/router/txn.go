@@ -3,14 +3,12 @@ package router
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/deadline"
@@ -23,19 +21,9 @@ var errPipeline = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an
 // Coordinator returns what runs the transactions of this router's connections.
 func (r *Router) Coordinator() *coordinator.Coordinator { return r.txns }
 
-// txnVersion is the cluster version as far as transactions go.
-func (r *Router) txnVersion() version.Cluster {
-	if r.cfg.Querier == nil {
-		return version.Oldest
-	}
-	return r.cfg.ClusterVersion()
-}
-
 // dropReply is lanes.Config.DropReply.
 func (r *Router) dropReply(lane shard.Lane, seq uint64, s shard.ID) {
-	if r.txnVersion() >= version.Transactions {
-		r.txns.DropReply(txn.ID{Lane: lane, Seq: seq}, s)
-	}
+	r.txns.DropReply(txn.ID{Lane: lane, Seq: seq}, s)
 }
 
 // Run implements coordinator.Session.
@@ -128,9 +116,6 @@ func failsPipeline(code kv.ErrorCode) bool {
 
 // admit refuses a transaction that is not even tried.
 func (r *Router) admit(keys []kv.Key, redirect bool) error {
-	if err := version.Require("a transaction", version.Transactions, r.txnVersion()); err != nil {
-		return fmt.Errorf("ERR %w", err)
-	}
 	for len(keys) > 0 && keys[0].IsRecord() { // It belongs to a script that declares no key.
 		keys = keys[1:]
 	}

@@ -8,7 +8,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/deadline"
 	"shardkv/node/router/lanes"
@@ -26,7 +25,7 @@ const (
 func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
 	// The other ways deal with redirects, and with writes that have failed or are not fenced, command by command.
 	hindered := c.failed || len(c.doubts) > 0 || redirect && c.r.redirects(b.Commands)
-	if hindered || c.r.txnVersion() < version.WideBatches || !c.r.dispatcher.KnowsKeys() {
+	if hindered || !c.r.dispatcher.KnowsKeys() {
 		return nil, coordinator.ErrNotWide
 	}
 	run := c.runWrites
@@ -50,7 +49,7 @@ func (c *Conn) runWrites(ctx context.Context, b coordinator.WideBatch) ([]kv.Rep
 		err = c.runInLane(ctx, b)
 		b.MetLock = err == coordinator.ErrNotWide && c.replies[0].Code() == kv.Locked
 	}
-	if (!inLane || b.MetLock) && b.MaySpan && c.r.txnVersion() >= version.SpanningBatches {
+	if (!inLane || b.MetLock) && b.MaySpan {
 		err = c.runInSteps(ctx, b)
 	}
 	if err == coordinator.ErrNotWide { // the next way counts the traffic

@@ -10,15 +10,13 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/lanes"
 )
 
-func openWide(t *testing.T, f *fake, v version.Cluster) *Router {
+func openWide(t *testing.T, f *fake) *Router {
 	return open(t, f, func(c *Config) {
 		c.Lanes, c.Querier = 1, noQueries{}
-		c.ClusterVersion = func() version.Cluster { return v }
 	})
 }
 
@@ -32,24 +30,22 @@ func increments(t *testing.T, shards ...int) (b coordinator.WideBatch) {
 
 func TestWaysOfWideBatches(t *testing.T) {
 	for name, tc := range map[string]struct {
-		version          version.Cluster
 		second           int // a shard beside 1
 		redirect, locked bool
 		sent             int
 		err              error
 	}{
-		"one group":       {version: version.V4, second: 3, sent: 1},
-		"refused":         {version: version.V4, second: 3, locked: true, sent: 1, err: coordinator.ErrNotWide},
-		"two groups":      {version: version.V4, second: 2, err: coordinator.ErrNotWide},
-		"redirected":      {version: version.V4, second: 3, redirect: true, err: coordinator.ErrNotWide},
-		"before finalize": {version: version.V3, second: 3, err: coordinator.ErrNotWide},
+		"one group":  {second: 3, sent: 1},
+		"refused":    {second: 3, locked: true, sent: 1, err: coordinator.ErrNotWide},
+		"two groups": {second: 2, err: coordinator.ErrNotWide},
+		"redirected": {second: 3, redirect: true, err: coordinator.ErrNotWide},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			if tc.locked {
 				f.fate = func(int, attempt) fate { return fate{reply: []machine.BatchReply{{Code: machine.Locked}}} }
 			}
-			r := openWide(t, f, tc.version)
+			r := openWide(t, f)
 			defer end(t, r)
 			c := r.Conn()
 			_, err := c.RunWide(t.Context(), increments(t, 1, tc.second), tc.redirect)
@@ -66,7 +62,7 @@ func TestWideBatchesShareALaneUncut(t *testing.T) {
 		const clients, size = 20, 60
 		f := newFake()
 		f.fate = func(int, attempt) fate { return fate{delay: time.Millisecond} }
-		r := openWide(t, f, version.V4)
+		r := openWide(t, f)
 		defer end(t, r)
 		var wg sync.WaitGroup
 		for range clients {
@@ -93,7 +89,7 @@ func TestFenceCoversEveryShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.fate = func(int, attempt) fate { return fate{err: errBroken, hang: true} }
-		r := openWide(t, f, version.V4)
+		r := openWide(t, f)
 		defer end(t, r)
 		c := r.Conn()
 		if _, err := c.RunWide(t.Context(), increments(t, 1, 3), false); !errors.Is(err, txn.ErrInDoubt) {

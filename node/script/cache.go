@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"sync"
 
-	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
 )
 
@@ -19,9 +18,8 @@ const (
 // where no EVAL displaces them, since their clients may not be able to send them again.
 // The zero value works without peers.
 type Cache struct {
-	net     peercall.Network
-	peers   func() []string
-	version func() version.Cluster
+	net   peercall.Network
+	peers func() []string
 
 	mu       sync.Mutex
 	compiled lru

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 )
 
 func flood(c *Cache) {
@@ -18,39 +17,37 @@ func flood(c *Cache) {
 }
 
 func TestEvalDoesNotEvictALoadedScript(t *testing.T) {
-	for _, v := range []version.Cluster{version.V3, version.V4} {
-		synctest.Test(t, func(t *testing.T) {
-			net := new(calltest.Network)
-			start := func(node string, peers ...string) *Cache {
-				return NewCache(net.Port(node), func() []string { return peers }, func() version.Cluster { return v })
+	synctest.Test(t, func(t *testing.T) {
+		net := new(calltest.Network)
+		start := func(node string, peers ...string) *Cache {
+			return NewCache(net.Port(node), func() []string { return peers })
+		}
+		a, b, late := start("a", "b"), start("b"), start("late", "b")
+		loaded, _ := a.Load(t.Context(), []byte("#!lua flags=no-writes\nreturn -7"))
+		flood(a)
+		flood(b)
+		evaluated, _ := b.Compile([]byte("return -8"))
+		if late.Find(t.Context(), loaded.SHA) == nil || late.Find(t.Context(), evaluated.SHA) == nil {
+			t.Fatal("a script was not fetched")
+		}
+		flood(late)
+		if kept := late.findHere(loaded.SHA) != nil; !kept || late.findHere(evaluated.SHA) != nil {
+			t.Errorf("the wrong fetched scripts are kept; the loaded one: %v", kept)
+		}
+		for _, c := range []*Cache{a, b} {
+			s := c.findHere(loaded.SHA)
+			if s == nil {
+				t.Fatal("the script was evicted")
 			}
-			a, b, late := start("a", "b"), start("b"), start("late", "b")
-			loaded, _ := a.Load(t.Context(), []byte("#!lua flags=no-writes\nreturn -7"))
-			flood(a)
-			flood(b)
-			evaluated, _ := b.Compile([]byte("return -8"))
-			if late.Find(t.Context(), loaded.SHA) == nil || late.Find(t.Context(), evaluated.SHA) == nil {
-				t.Fatal("a script was not fetched")
+			if r, err := s.Run(t.Context(), Input{Timeout: time.Minute}); r.Int != -7 || !s.NoWrites {
+				t.Error(r, err, s.Flags)
 			}
-			flood(late)
-			if kept := late.findHere(loaded.SHA) != nil; kept != (v == version.V4) || late.findHere(evaluated.SHA) != nil {
-				t.Errorf("version %d: the wrong fetched scripts are kept; the loaded one: %v", v, kept)
-			}
-			for _, c := range []*Cache{a, b} {
-				s := c.findHere(loaded.SHA)
-				if s == nil {
-					t.Fatal("the script was evicted")
-				}
-				if r, err := s.Run(t.Context(), Input{Timeout: time.Minute}); r.Int != -7 || !s.NoWrites {
-					t.Error(r, err, s.Flags)
-				}
-			}
-			a.Flush(t.Context())
-			if a.Find(t.Context(), loaded.SHA) != nil {
-				t.Error("the script has outlasted a flush")
-			}
-		})
-	}
+		}
+		a.Flush(t.Context())
+		if a.Find(t.Context(), loaded.SHA) != nil {
+			t.Error("the script has outlasted a flush")
+		}
+	})
 }
 
 func TestLoadedScriptsAreBounded(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/peercall"
 )
@@ -15,21 +14,14 @@ import (
 const peerTimeout = time.Second
 
 var (
-	fetchCall = peercall.New(transport.KindScriptFetch, peercall.Bytes, peercall.Bytes) // a digest, and its source or nothing
-	findCall  = peercall.New(transport.KindScriptFind, peercall.Bytes, peercall.Bytes)  // the same, and whether SCRIPT LOAD gave it
+	findCall  = peercall.New(transport.KindScriptFind, peercall.Bytes, peercall.Bytes) // a digest; its source or nothing, and whether SCRIPT LOAD gave it
 	loadCall  = peercall.New(transport.KindScriptLoad, peercall.Bytes, peercall.Empty)
 	flushCall = peercall.New(transport.KindScriptFlush, peercall.Empty, peercall.Empty)
 )
 
 // NewCache returns a cache that shares its scripts with the other live nodes.
-func NewCache(net peercall.Network, peers func() []string, clusterVersion func() version.Cluster) *Cache {
-	c := &Cache{net: net, peers: peers, version: clusterVersion}
-	fetchCall.Handle(net, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
-		if s, _ := c.lookup(string(sha)); s != nil {
-			return []byte(s.source), nil
-		}
-		return nil, nil
-	})
+func NewCache(net peercall.Network, peers func() []string) *Cache {
+	c := &Cache{net: net, peers: peers}
 	findCall.Handle(net, func(_ context.Context, _ string, sha []byte) ([]byte, error) {
 		if s, loaded := c.lookup(string(sha)); s != nil {
 			return wire.AppendBytes(wire.AppendBool(nil, loaded), []byte(s.source)), nil
@@ -62,15 +54,11 @@ func (c *Cache) Find(ctx context.Context, sha string) *Script {
 	if s := c.findHere(sha); s != nil || len(sha) != 2*sha1.Size || c.net == nil {
 		return s
 	}
-	if c.version() < version.ScriptOrigins {
-		broadcast(ctx, c, fetchCall, []byte(sha), func(source []byte) bool { return c.adopt(sha, source, false) })
-	} else {
-		broadcast(ctx, c, findCall, []byte(sha), func(answer []byte) bool {
-			r := wire.NewReader(answer)
-			loaded, source := r.Bool(), r.Bytes()
-			return r.Close() == nil && c.adopt(sha, source, loaded)
-		})
-	}
+	broadcast(ctx, c, findCall, []byte(sha), func(answer []byte) bool {
+		r := wire.NewReader(answer)
+		loaded, source := r.Bool(), r.Bytes()
+		return r.Close() == nil && c.adopt(sha, source, loaded)
+	})
 	return c.findHere(sha)
 }
 

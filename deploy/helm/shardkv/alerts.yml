@@ -160,10 +160,9 @@ groups:
           summary: "{{ $labels.instance }} is at its connection limit"
           description: Raise its limit on open files, or spread clients over more nodes.
 
-      # Nodes of release 0.2.0 export only the end, and get 14 days.
       - alert: ShardkvCertificateExpires
         expr: |
-          time() - (shardkv_tls_certificate_notice_timestamp_seconds or shardkv_tls_certificate_expiry_timestamp_seconds - 14 * 86400) > 0
+          time() - shardkv_tls_certificate_notice_timestamp_seconds > 0
         labels: {severity: warning}
         annotations:
           summary: "The certificate or CA of {{ $labels.instance }} is near its end"

@@ -22,9 +22,9 @@ type fullCopy struct {
 }
 
 // StartCopy begins a full copy of the point that Save returned last. It returns false if that is full
-// already, if a copy is under way, or below cluster version 8.
+// already, or if a copy is under way.
 func (w *Writer) StartCopy(ctx context.Context) bool {
-	if w.copy != nil || w.newest.number == w.chain.base || !w.parent.cut.Copyable {
+	if w.copy != nil || w.newest.number == w.chain.base {
 		return false
 	}
 	c := &fullCopy{of: w.parent, done: make(chan struct{}), manifest: w.parent.manifest.fullCopy()}

@@ -18,8 +18,6 @@ var copyKeep = Schedule{Every: time.Second, Keep: 8 * time.Second}
 
 // beginWithSlowCopies saves a first point. Each later full one takes 2.7 s.
 func (r *rig) beginWithSlowCopies() {
-	r.cluster.resumable = true
-	r.cluster.copyable = true
 	r.cluster.settings = &backup.Settings{Events: "Ex"}
 	_, err := r.follow(copyKeep, 1)
 	must(r.t, err)
@@ -62,19 +60,16 @@ func TestIncrementsGoOnDuringAFullCopy(t *testing.T) {
 }
 
 func TestQuickCopyIsReportedAsAFullPoint(t *testing.T) {
-	for _, copyable := range []bool{false, true} {
-		simulate(t, nil, func(r *rig) {
-			r.cluster.copyable = copyable
-			saved, err := r.follow(shortKeep, 9)
-			must(r.t, err)
-			points, spare := r.wantRestorable()
-			c, err := readCatalog(r.t.Context(), r.Storage)
-			must(r.t, err)
-			if !slices.Equal(points, saved[4:]) || len(fullPoints(points)) != 3 || len(spare) > 0 || (c.Version == withCopies) != copyable {
-				r.t.Errorf("format %d: saved %v, listed %v, left %q", c.Version, saved, points, spare)
-			}
-		})
-	}
+	simulate(t, nil, func(r *rig) {
+		saved, err := r.follow(shortKeep, 9)
+		must(r.t, err)
+		points, spare := r.wantRestorable()
+		c, err := readCatalog(r.t.Context(), r.Storage)
+		must(r.t, err)
+		if !slices.Equal(points, saved[4:]) || len(fullPoints(points)) != 3 || len(spare) > 0 || c.Version != withCopies {
+			r.t.Errorf("format %d: saved %v, listed %v, left %q", c.Version, saved, points, spare)
+		}
+	})
 }
 
 func TestFollowerKilledAtEveryStepOfACopy(t *testing.T) {
@@ -92,8 +87,6 @@ func TestFollowerKilledAtEveryStepOfACopy(t *testing.T) {
 		simulate(t, files, func(r *rig) {
 			r.wantRestorable()
 			wake.Sleep(r.t.Context(), time.Minute)
-			r.cluster.resumable = true
-			r.cluster.copyable = true
 			r.cluster.settings = &backup.Settings{Events: "Ex"}
 			saved, err := r.follow(longKeep, 2)
 			must(r.t, err)
@@ -155,7 +148,6 @@ func TestFailedCopiesStopNoIncrement(t *testing.T) {
 
 func TestChainThatBeginsDuringACopyStays(t *testing.T) {
 	simulate(t, nil, func(r *rig) {
-		r.cluster.copyable = true
 		w := r.open()
 		defer w.Close()
 		r.save(w, true, false)

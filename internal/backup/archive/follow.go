@@ -122,7 +122,6 @@ type follower struct {
 	nextCopy    time.Time     // none begins before
 
 	warner
-	warnedVersion bool
 }
 
 // save adds the next point. It first collects the results of a full copy and of pruning, which may
@@ -146,13 +145,9 @@ func (f *follower) save(ctx context.Context) (Point, error) {
 		f.noteNewChain(reason)
 	}
 	f.reason = reason
-	switch {
-	case reason == "":
-		return f.Writer.save(ctx, increment)
-	case f.damage != nil, f.copy == nil && f.copyBackoff > 0 && f.chainPoints() >= maxOverdueChainPoints:
-		return f.Writer.save(ctx, fullPoint)
-	}
-	return f.Writer.save(ctx, fullUnlessCopyable)
+	// A chain normally ends with a copy in the background, and increments go on meanwhile.
+	copiesFail := f.copy == nil && f.copyBackoff > 0 && f.chainPoints() >= maxOverdueChainPoints
+	return f.Save(ctx, reason != "" && (f.damage != nil || copiesFail))
 }
 
 // copyIfDue begins a full copy of the newest point if the chain should end. It returns the copy
@@ -236,10 +231,6 @@ func (f *follower) notePoint(p Point, start time.Time) {
 		return
 	}
 	f.noteChain(start)
-	if !f.Cut().Lasting() && !f.warnedVersion {
-		f.warnedVersion = true
-		f.o.Warn("below cluster version 4 every point is a full backup: upgrade every node, then run `shardkv upgrade finalize`")
-	}
 	if ahead := time.Until(p.Time); ahead > maxClockSkew {
 		f.o.Warn(fmt.Sprintf("the points' times are %v ahead of this host's clock, and they are kept that much longer: "+
 			"check the clock and `shardkv status`", ahead.Round(time.Second)))

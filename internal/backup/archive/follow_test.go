@@ -2,6 +2,7 @@ package archive
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,15 +14,9 @@ import (
 var shortKeep = Schedule{Every: time.Second, Keep: 4 * time.Second}
 
 func TestFollowerKilledAtEveryStep(t *testing.T) {
-	t.Run("new chain", func(t *testing.T) { killAtEveryStep(t, false) })
-	t.Run("resumed", func(t *testing.T) { killAtEveryStep(t, true) })
-}
-
-func killAtEveryStep(t *testing.T, resumable bool) {
 	var states []map[string][]byte
 	firstPoint := 0
 	simulate(t, nil, func(r *rig) {
-		r.cluster.resumable = resumable
 		r.mem.changed = func(name string) {
 			if firstPoint == 0 && strings.HasPrefix(name, pointsDir) {
 				firstPoint = len(states)
@@ -40,10 +35,9 @@ func killAtEveryStep(t *testing.T, resumable bool) {
 				r.wantRestorable()
 			}
 			wake.Sleep(r.t.Context(), time.Minute)
-			r.cluster.resumable = resumable
 			saved, err := r.follow(Schedule{Every: time.Second, Keep: time.Hour}, 2)
 			must(r.t, err)
-			if resumes := resumable && step >= firstPoint; saved[0].Full == resumes {
+			if resumes := step >= firstPoint; saved[0].Full == resumes {
 				r.t.Fatalf("after step %d, full is %t", step, saved[0].Full)
 			}
 			if _, spare := r.wantRestorable(); len(spare) > 0 || r.warnings != "" {
@@ -56,6 +50,7 @@ func killAtEveryStep(t *testing.T, resumable bool) {
 func TestOutageAtEveryRequest(t *testing.T) {
 	var opened, pruned int
 	simulate(t, nil, func(r *rig) {
+		_ = (&site{Options: r.Options}).closeIfDeposed(r.t.Context()) // as a follower does before it opens
 		defer r.open().Close()
 		opened = r.mem.requests
 	})
@@ -75,6 +70,14 @@ func TestOutageAtEveryRequest(t *testing.T) {
 				saved, err := r.follow(shortKeep, 9)
 				must(r.t, err)
 				points, spare := r.wantRestorable()
+				// A copy whose commit is in doubt keeps its files, until it succeeds or the follower starts again.
+				ofCopy := func(name string) bool { return strings.Contains(name, "-full-") }
+				if len(spare) > 0 && len(slices.DeleteFunc(slices.Clone(spare), ofCopy)) == 0 {
+					r.mem.fails = nil
+					_, err := r.follow(longKeep, 1)
+					must(r.t, err)
+					_, spare = r.wantRestorable()
+				}
 				if len(spare) > 0 || points[len(points)-1] != saved[8] || saved[8].number != 9 {
 					r.t.Fatalf("outage %+v from request %d: saved %v, listed %v, left %q", outage, first, saved, points, spare)
 				}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,8 +18,7 @@ const (
 	leaseTerm      = 12 * time.Second // the holder may write for so long after a renewal began
 	leaseExpiry    = 15 * time.Second // another follower takes a lease that it saw unchanged for so long
 	leasePoll      = time.Second
-	forcedAttempts = 5   // to take a lease, each of which a renewal may overtake
-	maxLease       = 256 // bytes
+	forcedAttempts = 5 // to take a lease, each of which a renewal may overtake
 
 	leasesDir = "leases/"
 	// released ends the label of a lease that its holder has given up.
@@ -49,9 +47,6 @@ func acquireLease(ctx context.Context, s Storage, force bool) (lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.get(ctx, lockName, maxLease); err == nil {
-		_ = s.remove(ctx, lockName) // or each start would wait for the lease of release 0.4 to expire
-	}
 	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.renewing.Go(func() {
 		for wake.Sleep(ctx, leaseRenewal) {
@@ -68,9 +63,9 @@ func acquireLease(ctx context.Context, s Storage, force bool) (lock, error) {
 
 // take adds a lease, and says whether the term of another follower may still run.
 func (l *lease) take(ctx context.Context, force bool) (held bool, err error) {
-	var old, holder string
+	var old string
 	if force {
-		old, holder, err = l.holders(ctx)
+		old, held, err = l.newest(ctx)
 	} else {
 		old, err = l.awaitExpiry(ctx)
 	}
@@ -82,7 +77,7 @@ func (l *lease) take(ctx context.Context, force bool) (held bool, err error) {
 	}
 	wake.Sleep(ctx, leasePoll) // of followers that start together, the one that is listed first wins
 	_, err = l.check(ctx)
-	return holder != "", err
+	return held, err
 }
 
 func (l *lease) series() series { return series{l.storage, leasesDir} }
@@ -90,35 +85,24 @@ func (l *lease) series() series { return series{l.storage, leasesDir} }
 // awaitExpiry returns the newest lease once nobody holds it. It counts polls instead of time, since
 // the holder cannot renew during an outage.
 func (l *lease) awaitExpiry(ctx context.Context) (string, error) {
-	name, first, err := l.holders(ctx)
-	for polls := 0; err == nil && first != "" && polls < int(leaseExpiry/leasePoll); polls++ {
+	first, held, err := l.newest(ctx)
+	name := first
+	for polls := 0; err == nil && held && polls < int(leaseExpiry/leasePoll); polls++ {
 		if !wake.Sleep(ctx, leasePoll) {
 			return "", ctx.Err()
 		}
-		var current string
-		name, current, err = l.holders(ctx)
-		if err == nil && current == "" {
-			break
-		}
-		if err == nil && current != first {
+		name, held, err = l.newest(ctx)
+		if err == nil && held && name != first {
 			return "", inUseError(l.storage)
 		}
 	}
 	return name, err
 }
 
-// holders returns the newest lease, and a text that changes at each renewal and is empty if nobody
-// holds the destination. That includes a follower of release 0.4, which rewrites one object.
-func (l *lease) holders(ctx context.Context) (name, state string, err error) {
-	old, err := l.storage.get(ctx, lockName, maxLease)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", "", err
-	}
+// newest returns the newest lease, which changes at each renewal, and whether somebody holds it.
+func (l *lease) newest(ctx context.Context) (name string, held bool, err error) {
 	name, err = l.series().newest(ctx)
-	if strings.HasSuffix(name, released) {
-		return name, string(old), err
-	}
-	return name, string(old) + name, err
+	return name, name != "" && !strings.HasSuffix(name, released), err
 }
 
 func (l *lease) write(ctx context.Context, old, label string) error {

@@ -103,7 +103,7 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 		return Summary{}, KeyCounts{}, err
 	}
 	if r.uncompared > 0 {
-		o.Warn(fmt.Sprintf("some kept keys may differ too (%d): they are too large to compare, or the node runs an older release", r.uncompared))
+		o.Warn(fmt.Sprintf("some kept keys may differ too (%d): they are too large to compare", r.uncompared))
 	}
 	if r.inDoubt {
 		o.Warn(errInDoubt.Error())

@@ -210,7 +210,7 @@ func TestRestoreNamesItsPointAndExpiredHashes(t *testing.T) {
 	c.Note = c.Warn
 	c.Post = func(_ context.Context, _ string, _, out any) error {
 		if marker, ok := out.(*backup.Marker); ok {
-			*marker = backup.Marker{Exists: true, TakesFieldTimes: true}
+			*marker = backup.Marker{Exists: true}
 		}
 		return nil
 	}

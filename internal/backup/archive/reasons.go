@@ -24,7 +24,7 @@ func (w *Writer) warnOfNewChain(cause error) {
 }
 
 // noteWholeGroups says why some or all groups have sent all their keys, although there is a parent.
-func (w *Writer) noteWholeGroups(cut, parent *delta.Cut) {
+func (w *Writer) noteWholeGroups(cut *delta.Cut) {
 	noParent := cut.NoParent()
 	groups := map[string][]string{} // by reason
 	for _, gid := range slices.Sorted(maps.Keys(noParent)) {
@@ -40,9 +40,7 @@ func (w *Writer) noteWholeGroups(cut, parent *delta.Cut) {
 		w.noteNewChain(strings.Join(reasons, "; "))
 	case len(reasons) > 0:
 		w.o.note("this increment holds some groups whole: " + strings.Join(reasons, "; "))
-	case !parent.Lasting():
-		w.noteNewChain("the last point was saved below cluster version 4")
 	case cut.Whole():
-		w.noteNewChain("every shard has moved since the last point, or is on a node of an older release that cannot compare it with that point")
+		w.noteNewChain("every shard has moved since the last point")
 	}
 }

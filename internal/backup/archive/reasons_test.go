@@ -15,22 +15,22 @@ func TestFollowerSaysWhyItStartsOver(t *testing.T) {
 		"full point: the last full point is a day old":                 func(r *rig) { wake.Sleep(r.t.Context(), 25*time.Hour) },
 		"full point: in group 1, group 2, the pin is lost":             func(r *rig) { r.cluster.lostPins = 2 },
 		"some groups whole: in group 1, the pin is lost":               func(r *rig) { r.cluster.lostPins = 1 },
-		"sends no settings": func(r *rig) { r.cluster.settings = nil },
 		"twice as large": func(r *rig) {
 			r.cluster.extra = []backup.Record{stringRecord(0, "a", 3e6), stringRecord(0, "b", 3e6)}
 			_, err := r.follow(longKeep, 1)
 			must(r.t, err)
 		},
 		"cannot be resumed": func(r *rig) {
-			r.cluster.resumable = false
 			w := r.open()
+			defer w.Close()
+			p, err := w.prepare(r.t.Context(), false)
+			must(r.t, err)
+			p.manifest.Resume = nil // as before release 0.7.0
+			w.pending = p
 			r.save(w, false)
-			w.Close()
-			r.cluster.resumable = true
 		},
 	} {
 		simulate(t, nil, func(r *rig) {
-			r.cluster.resumable = true
 			r.cluster.settings = new(backup.Settings)
 			_, err := r.follow(longKeep, 2)
 			if err != nil || r.notes != "" {

@@ -60,15 +60,6 @@ type restore struct {
 // prepare checks the cluster, and returns the first file to load.
 func (r restore) prepare(ctx context.Context) (from int, err error) {
 	marker := r.target
-	if r.features.Functions && !marker.TakesFunctions {
-		return 0, errors.New("a backup with functions needs cluster version 3: upgrade every node, then run `shardkv upgrade finalize`")
-	}
-	if r.features.FieldTimes && !marker.TakesFieldTimes {
-		return 0, errors.New("a backup with hash fields that expire needs cluster version 4: upgrade every node, then run `shardkv upgrade finalize`")
-	}
-	if r.features.HighDatabases && !marker.TakesHighDatabases {
-		return 0, errors.New("a backup with databases above 15 needs cluster version 5: upgrade every node, then run `shardkv upgrade finalize`")
-	}
 	if !marker.Exists {
 		return 0, r.advise(r.begin(ctx), marker)
 	}
@@ -240,11 +231,7 @@ func (l *loader) add(ctx context.Context, file int, rec backup.Record) error {
 	// A cache drops the later records of a missing key, which it takes to be evicted. But a hash
 	// is also missing if all its fields so far have expired, and then this record must begin it.
 	if rec.Type == kv.Hash && l.fieldsEnd < time.Now().Add(expiryMargin).UnixMilli() {
-		if l.target.TakesEarlierExpiry {
-			rec.EarlierExpiry = l.fieldsEnd
-		} else {
-			rec.Offset = 0
-		}
+		rec.EarlierExpiry = l.fieldsEnd
 	}
 	fields := rec
 	fields.ExpireAt = 0

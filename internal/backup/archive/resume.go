@@ -37,7 +37,7 @@ func (w *Writer) resume(ctx context.Context) error {
 		return err
 	}
 	if newest.Resume == nil {
-		w.noteNewChain("the last point was saved below cluster version 7 or by an older release, and cannot be resumed")
+		w.noteNewChain("the last point was saved by a release before 0.7.0 or below cluster version 7, and cannot be resumed")
 		return nil
 	}
 	state, err := decodeState(newest.Resume)

@@ -16,7 +16,6 @@ var longKeep = Schedule{Every: time.Second, Keep: time.Hour}
 // A restore reads its chain twice. The key here is written anew for each point, which is the worst case.
 func TestChainEndsBySize(t *testing.T) {
 	simulate(t, nil, func(r *rig) {
-		r.cluster.resumable = true
 		r.cluster.extra = []backup.Record{stringRecord(0, "queue", 4e6)}
 		for range testsize.Pick(4, 15) { // The size outlasts a restart.
 			saved, err := r.follow(longKeep, 2)
@@ -34,7 +33,6 @@ func TestChainEndsBySize(t *testing.T) {
 func TestDamagedChainIsNotResumed(t *testing.T) {
 	for _, dir := range []string{dataDir, pointsDir} {
 		simulate(t, nil, func(r *rig) {
-			r.cluster.resumable = true
 			_, err := r.follow(longKeep, 3)
 			must(r.t, err)
 			for name := range r.mem.files {
@@ -52,7 +50,6 @@ func TestDamagedChainIsNotResumed(t *testing.T) {
 
 func TestSettingsAreSavedWhenTheyChange(t *testing.T) {
 	simulate(t, nil, func(r *rig) {
-		r.cluster.resumable = true
 		for i, events := range []string{"Ex", "Ex", "", ""} {
 			r.cluster.settings = &backup.Settings{Events: events}
 			saved, err := r.follow(longKeep, 1)
@@ -82,22 +79,6 @@ func TestSettingsAreRefusedBeforeAnyWrite(t *testing.T) {
 		_, err = Restore(r.t.Context(), o, Source{At: At{given: true, latest: true}, Settings: true})
 		if !errors.Is(err, refused) {
 			r.t.Errorf("got %v", err)
-		}
-	})
-}
-
-func TestPointOfAnOlderNodeInheritsNoSettings(t *testing.T) {
-	simulate(t, nil, func(r *rig) {
-		w := r.open()
-		defer w.Close()
-		r.cluster.settings = &backup.Settings{Events: "Ex"}
-		r.save(w, false)
-		r.cluster.settings = nil
-		r.save(w, false, false)
-		chain, err := readChain(r.t.Context(), r.Storage, w.newest)
-		must(r.t, err)
-		if got := (&merged{chain: chain}).settings(); got != nil || len(chain) != 2 {
-			r.t.Errorf("a chain of %d points has the settings %+v", len(chain), got)
 		}
 	})
 }

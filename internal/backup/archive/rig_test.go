@@ -113,8 +113,6 @@ type fakeCluster struct {
 	extra  []backup.Record // of the first group, one in each page
 	skew   time.Duration
 
-	resumable bool
-	copyable  bool
 	wholePage func(ctx context.Context) error // optional; precedes each page that has no parent
 	settings  *backup.Settings
 	lostPins  int // so many groups, from the first on, cannot compare with a parent
@@ -141,8 +139,6 @@ func (c *fakeCluster) post(ctx context.Context, path string, in, out any) error 
 	case backup.PathCut:
 		c.pinned++
 		cut := backup.Cut{ID: rand.Uint64() | 1, Time: time.Now().Add(c.skew).UnixMilli(), Shards: c.groups, Cluster: c.id, Lasting: true}
-		cut.Resumable = c.resumable
-		cut.Copyable = c.copyable
 		cut.Settings = c.settings
 		for i := range c.groups {
 			cut.Sources = append(cut.Sources, backup.Source{GID: shard.GID(i + 1), Shards: []shard.ID{shard.ID(i)}})
@@ -199,13 +195,14 @@ func simulate(t *testing.T, files map[string][]byte, test func(*rig)) {
 func (r *rig) follow(s Schedule, points int) (saved []Point, err error) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Duration(points+100)*s.Every)
 	defer cancel()
+	before := r.cluster.pinned // The last cut of each run stays pinned for the next.
 	err = Follow(ctx, r.Options, s, func(p Point) {
 		saved = append(saved, p)
 		if len(saved) == points {
 			time.AfterFunc(time.Millisecond, cancel)
 		}
 	})
-	if err == nil && len(saved) < points || r.cluster.pinned != 0 && !r.cluster.resumable {
+	if err == nil && len(saved) < points || r.cluster.pinned-before > 1 {
 		r.t.Fatalf("%d of %d points are saved, and %d cuts stay pinned\n%s", len(saved), points, r.cluster.pinned, r.warnings)
 	}
 	return saved, err

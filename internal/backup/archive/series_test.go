@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"shardkv/internal/base/wake"
 )
 
 func TestBucketsThatForbidOverwrites(t *testing.T) {
@@ -42,26 +40,5 @@ func TestNoObjectIsWrittenOften(t *testing.T) {
 				r.t.Errorf("%s was changed %d times", name, n)
 			}
 		}
-	})
-}
-
-// Release 0.4 rewrites follower.lock and manifest.json.
-func TestFollowersOfRelease04(t *testing.T) {
-	simulate(t, nil, func(r *rig) {
-		ctx := r.t.Context()
-		renewing := time.AfterFunc(leaseRenewal, func() { must(r.t, r.mem.put(ctx, lockName, []byte("old 2"))) })
-		defer renewing.Stop()
-		must(r.t, r.mem.put(ctx, lockName, []byte("old 1")))
-		_, err := OpenWriter(ctx, r.Options)
-		r.wantError(err, "another `backup follow`")
-
-		w := r.open()
-		defer w.Close()
-		r.save(w, true, false)
-		wake.Sleep(ctx, time.Second)
-		intruder := catalog{manifestHeader: manifestHeader{Version: withPoints}, Cluster: "first", Follower: "old", Oldest: 1}
-		must(r.t, (&catalogWriter{storage: r.mem}).writeCopy(ctx, intruder))
-		_, err = w.Save(ctx, false)
-		r.wantError(err, "another `backup follow`")
 	})
 }

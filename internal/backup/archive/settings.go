@@ -15,9 +15,6 @@ var errNoSettings = errors.New("the backup is of an older release and has no set
 
 // warnOfSettings says where a new backup differs from what was asked for.
 func (o Options) warnOfSettings(m *manifest) {
-	if o.SkipCaches && !m.SkippedCaches {
-		o.Warn("below cluster version 7 the caches are saved despite --skip-caches: upgrade every node, then run `shardkv upgrade finalize`")
-	}
 	if m.Settings != nil && m.Settings.UsersDenied {
 		o.Warn("the stored users are not saved: log in as a user who may run ACL LIST")
 	}

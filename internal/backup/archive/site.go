@@ -9,9 +9,6 @@ import (
 	"shardkv/internal/standby"
 )
 
-// ErrNoStandby is what Options.Post returns for backup.PathRole if its node is of an older release.
-var ErrNoStandby = errors.New("a standby needs cluster version 8: upgrade every node, then run `shardkv upgrade finalize`")
-
 var errDeposed = errors.New("another cluster has taken over the destination, and this one may have writes that no point has: " +
 	"save them with `shardkv backup create` if you need them, then run `shardkv standby demote --discard`")
 
@@ -21,13 +18,9 @@ type site struct {
 	backup.Site
 }
 
-// readSite returns a site without shards below cluster version 8.
 func (o Options) readSite(ctx context.Context) (*site, error) {
 	s := &site{Options: o}
 	err := o.retry(ctx, pageTimeout, backup.PathRole, backup.RoleRequest{}, &s.Site)
-	if errors.Is(err, ErrNoStandby) {
-		err = nil
-	}
 	return s, err
 }
 
@@ -58,9 +51,6 @@ func (o Options) withSite(ctx context.Context, step func(*site) error) error {
 		s, err := o.readSite(ctx)
 		if err != nil {
 			return err
-		}
-		if s.Shards == nil {
-			return ErrNoStandby
 		}
 		return step(s)
 	})
@@ -171,9 +161,6 @@ func (s *site) closeRest(ctx context.Context) error {
 
 // closeIfDeposed closes a primary whose destination another cluster has taken over.
 func (s *site) closeIfDeposed(ctx context.Context) error {
-	if s.Shards == nil {
-		return nil
-	}
 	h, err := readHead(ctx, s.Storage)
 	if err != nil || !h.Deposes(s.id(), s.Shards) {
 		return nil // Saving reports a destination that cannot be read.

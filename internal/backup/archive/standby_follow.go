@@ -92,10 +92,10 @@ func (f *siteFollower) follow(ctx context.Context, s *site) error {
 		wake.Sleep(ctx, rolePoll)
 	case isConflict(err):
 		f.conflict = err
-		if claimed && s.Shards != nil && errors.Is(err, inUseError(f.o.Storage)) {
+		if claimed && errors.Is(err, inUseError(f.o.Storage)) {
 			f.giveUpAt = time.Now().Add(takeoverTime)
 		}
-		if !claimed && s.Shards != nil {
+		if !claimed {
 			f.conflict = fmt.Errorf("%w; if this cluster is to be a standby, run `shardkv standby demote` first", err)
 		}
 	case !f.started:

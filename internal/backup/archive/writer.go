@@ -24,15 +24,14 @@ type Writer struct {
 
 	demoted *site // set if the next point is the cluster's final one
 
-	newest   Point          // zero at an empty destination
-	parent   *pinnedPoint   // the newest point, if this Writer saved or resumed it
-	pending  *pinnedPoint   // a point whose commit has failed
-	copy     *fullCopy      // nil unless one is under way
-	chain    inventory      // the files that parent needs
-	resumed  *chainCheck    // nil once this Writer has begun a chain
-	clean    bool           // no failed attempt has left files
-	clock    time.Time      // the cluster's time at the latest cut or failed commit
-	reported map[dbKey]bool // the large keys that were reported in this chain
+	newest  Point        // zero at an empty destination
+	parent  *pinnedPoint // the newest point, if this Writer saved or resumed it
+	pending *pinnedPoint // a point whose commit has failed
+	copy    *fullCopy    // nil unless one is under way
+	chain   inventory    // the files that parent needs
+	resumed *chainCheck  // nil once this Writer has begun a chain
+	clean   bool         // no failed attempt has left files
+	clock   time.Time    // the cluster's time at the latest cut or failed commit
 }
 
 // pinnedPoint is a point whose cut the cluster keeps, to find what changes after it.
@@ -56,7 +55,7 @@ func OpenWriter(ctx context.Context, o Options) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{o: o, dest: dest, newest: newest, reported: map[dbKey]bool{}}
+	w := &Writer{o: o, dest: dest, newest: newest}
 	if err := w.resume(ctx); err != nil && ctx.Err() == nil {
 		w.warnOfNewChain(err)
 	}
@@ -81,25 +80,9 @@ func (w *Writer) Cut() *delta.Cut { return w.parent.cut }
 // Save adds a point, which begins a chain if full is set or there is no parent.
 // If the last call failed with all data stored, Save completes that point instead.
 func (w *Writer) Save(ctx context.Context, full bool) (Point, error) {
-	if full {
-		return w.save(ctx, fullPoint)
-	}
-	return w.save(ctx, increment)
-}
-
-// pointKind is what a point should be. Without a parent it is full in any case.
-type pointKind int
-
-const (
-	increment pointKind = iota
-	fullPoint
-	fullUnlessCopyable // an increment if StartCopy can follow
-)
-
-func (w *Writer) save(ctx context.Context, kind pointKind) (Point, error) {
 	if w.pending == nil {
 		start := time.Now()
-		p, err := w.prepare(ctx, kind)
+		p, err := w.prepare(ctx, full)
 		if err != nil {
 			return Point{}, err
 		}
@@ -147,7 +130,6 @@ func (w *Writer) addToChain(m *manifest) {
 	if m.point().Full {
 		w.resumed.stop()
 		w.resumed = nil
-		clear(w.reported)
 	}
 	w.chain.add(m)
 }
@@ -161,7 +143,7 @@ func (w *Writer) nextWithin() time.Duration {
 }
 
 // prepare takes a cut and stores its data files.
-func (w *Writer) prepare(ctx context.Context, kind pointKind) (*pinnedPoint, error) {
+func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 	// A cut pauses the cluster's writers, so none is taken while the destination is down.
 	done := w.warnIfSlow()
 	err := w.dest.check(ctx)
@@ -170,19 +152,12 @@ func (w *Writer) prepare(ctx context.Context, kind pointKind) (*pinnedPoint, err
 		return nil, err
 	}
 	var parent *delta.Cut
-	if kind != fullPoint && w.parentIsStored(ctx) {
+	if !full && w.parentIsStored(ctx) {
 		parent = w.parent.cut
 	}
 	cut, err := delta.Pin(ctx, w.post, w.o.SkipCaches)
 	if err != nil {
 		return nil, err
-	}
-	if kind == fullUnlessCopyable && !cut.Copyable {
-		parent = nil
-	}
-	if parent != nil && cut.Settings == nil && w.chain.settings != nil {
-		parent = nil // An increment would claim that they are unchanged.
-		w.noteNewChain("the node that took the cut is of an older release, and sends no settings")
 	}
 	m, err := w.store(ctx, cut, parent)
 	if err != nil {
@@ -227,9 +202,8 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 		return m, err
 	}
 	w.clock = time.UnixMilli(cut.Time)
-	var seen inspector
 	err = w.o.save(ctx, cut.Cut, &m, func(ctx context.Context, src backup.Source, fn pageFunc) error {
-		return cut.EachPage(ctx, parent, src, seen.wrap(fn))
+		return cut.EachPage(ctx, parent, src, refuseHalfRestored(fn))
 	})
 	if err != nil {
 		w.clean = false
@@ -237,16 +211,14 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 		return m, err
 	}
 	m.Keys = cut.Keys()
-	if cut.Resumable {
-		m.Resume = encodeState(cut.State())
-	}
+	m.Resume = encodeState(cut.State())
 	if m.Settings != nil && m.Settings.Unconfirmed && w.chain.settings != nil {
 		m.Settings = new(*w.chain.settings) // These are more likely to be whole.
 		m.Settings.Unconfirmed = true
 	}
 	full := parent == nil || cut.Whole()
-	if parent != nil && cut.Lasting() {
-		w.noteWholeGroups(cut, parent)
+	if parent != nil {
+		w.noteWholeGroups(cut)
 	}
 	if !full && reflect.DeepEqual(m.Settings, w.chain.settings) {
 		m.Settings = nil
@@ -263,7 +235,6 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 	if m.Replaced.NamesHighDatabases() {
 		m.Version = max(m.Version, withFamilies)
 	}
-	w.reportLargeKeys(&m, seen.large)
 	return m, nil
 }
 

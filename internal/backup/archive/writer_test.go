@@ -29,7 +29,7 @@ func TestRequestsDoNotGrowWithGroupsOrPoints(t *testing.T) {
 	})
 }
 
-func TestLargeKeyStaysInOrderAndIsReportedOnce(t *testing.T) {
+func TestLargeKeyStaysInOrder(t *testing.T) {
 	simulate(t, nil, func(r *rig) {
 		for offset := range int64(5) {
 			rec := stringRecord(3, "scores", 1<<20)
@@ -39,9 +39,6 @@ func TestLargeKeyStaysInOrderAndIsReportedOnce(t *testing.T) {
 		w := r.open()
 		defer w.Close()
 		r.save(w, true, false, false)
-		if strings.Count(r.warnings, `"scores" in database 3 has 5.0 MiB`) != 1 {
-			r.t.Fatalf("warnings: %s", r.warnings)
-		}
 		order := ""
 		must(r.t, r.eachFile(r.t.Context(), "", w.parent.manifest.Files, func(_ int, records []byte, _ error) error {
 			order += "|"
@@ -252,7 +249,7 @@ func (hungLock) guard(ctx context.Context, _ func(context.Context) error) error 
 }
 
 func TestWaitsForTheDestinationAreReported(t *testing.T) {
-	simulate(t, map[string][]byte{lockName: []byte("killed")}, func(r *rig) {
+	simulate(t, map[string][]byte{leasesDir + "000000000009-killed": nil}, func(r *rig) {
 		r.Note = r.Warn
 		w := r.open()
 		defer w.Close()

@@ -38,7 +38,6 @@ type Cut struct {
 
 	mu       sync.Mutex
 	lastRead time.Time
-	fetched  int // sources
 	tally    backup.Tally
 	noParent map[shard.GID]string
 	detached atomic.Bool
@@ -71,9 +70,9 @@ func Resume(ctx context.Context, post Post, s State) *Cut {
 	return c
 }
 
-// Detach is Close, but leaves the pins for Resume if the nodes keep them long enough.
+// Detach is Close, but leaves the pins for Resume. The nodes keep them for some minutes.
 func (c *Cut) Detach() {
-	c.detached.Store(c.Resumable)
+	c.detached.Store(true)
 	c.Close()
 }
 
@@ -85,21 +84,13 @@ func (c *Cut) Close() {
 	}
 }
 
-// Lasting says whether the cut can be a parent. Before cluster version 4 it cannot.
-func (c *Cut) Lasting() bool { return c.Cut.Lasting }
-
-// keep renews the pins until ctx ends. Nodes limit only what a lasting pin holds, so any other is
-// released once it is no longer read.
+// keep renews the pins until ctx ends.
 func (c *Cut) keep(ctx context.Context) {
 	cut := c.Pins()
 	for wake.Sleep(ctx, renewInterval) {
 		c.mu.Lock()
 		cut.Idle = time.Since(c.lastRead) > idleAfter
-		complete := c.fetched == len(c.Sources)
 		c.mu.Unlock()
-		if !cut.Lasting && (cut.Idle || complete) {
-			break
-		}
 		c.notify(ctx, backup.PathRenew, cut)
 	}
 	if !c.detached.Load() {
@@ -134,14 +125,13 @@ func (c *Cut) EachPage(ctx context.Context, parent *Cut, src backup.Source, fn f
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tally.Add(tally)
-	c.fetched++
 	if noParent != "" {
 		c.noParent[src.GID] = noParent
 	}
 	return nil
 }
 
-// EachWholePage is EachPage without a parent, for a lasting cut that is fetched already. It leaves
+// EachWholePage is EachPage without a parent, for a cut that is fetched already. It leaves
 // the results of that as they are, so the cut may be a parent meanwhile.
 func (c *Cut) EachWholePage(ctx context.Context, src backup.Source, fn func(page backup.Page, shards uint) error) error {
 	return c.read(ctx, nil, src, fn)
@@ -165,7 +155,7 @@ func (c *Cut) read(ctx context.Context, parent *Cut, src backup.Source, fn func(
 
 func (c *Cut) firstRequest(parent *Cut, src backup.Source) backup.PageRequest {
 	req := backup.PageRequest{ID: c.ID, Source: src}
-	if parent == nil || !parent.Lasting() || !c.Lasting() {
+	if parent == nil {
 		return req
 	}
 	for _, older := range parent.Sources {
@@ -197,10 +187,7 @@ func (c *Cut) fetch(ctx context.Context, req backup.PageRequest) (backup.Page, e
 	if page.Shards < req.Cursor.Shards || page.Shards > uint(len(req.Source.Shards)) {
 		return backup.Page{}, errors.New("a page ends outside its source")
 	}
-	if !c.Lasting() {
-		page.Tally, err = backup.TallyOf(page.Records, shard.Map{Shards: c.Shards, Families: c.Families}, req.Source.Shards[req.Cursor.Shards:page.Shards])
-	}
-	return page, err
+	return page, nil
 }
 
 // Replaced returns what the pages hold whole, once all sources are fetched.

@@ -15,7 +15,6 @@ type Header struct {
 // Writer takes a snapshot.
 type Writer interface {
 	io.Writer
-	// Begin is called once, before the first Write. It may call preview, which writes the very
-	// bytes that will follow, in order to count them.
-	Begin(h Header, preview func(io.Writer) error) error
+	// Begin is called once, before the first Write.
+	Begin(h Header) error
 }

@@ -27,9 +27,9 @@ const (
 	rpcVote
 	rpcPreVote
 	rpcTimeoutNow
-	rpcSnapshot // the data of the snapshot follows the message
+	rpcSnapshot // the answer to rpcStream
 	rpcRefusal  // why there is no answer, as text
-	rpcStream   // a streamRequest, which is answered like rpcSnapshot
+	rpcStream   // the data of a snapshot follows the message
 )
 
 var errRefused = errors.New("the peer refuses")
@@ -90,11 +90,8 @@ func appendRequest(b []byte, q raft.WithRPCHeader) []byte {
 	case *raft.TimeoutNowRequest:
 		kind = rpcTimeoutNow
 	case *raft.InstallSnapshotRequest:
-		kind = rpcSnapshot
-		b = appendSnapshot(b, q)
-	case streamRequest:
 		kind = rpcStream
-		b = appendSnapshot(b, q.InstallSnapshotRequest)
+		b = appendSnapshot(b, q)
 	default:
 		panic(fmt.Sprintf("consensus: no raft request: %T", q))
 	}
@@ -127,16 +124,13 @@ func decodeRequest(kind rpcKind, body []byte) (raft.WithRPCHeader, error) {
 			LastLogIndex: r.Uvarint(), LastLogTerm: r.Uvarint()}
 	case rpcTimeoutNow:
 		q = &raft.TimeoutNowRequest{RPCHeader: readSender(r)}
-	case rpcSnapshot, rpcStream:
+	case rpcStream:
 		s := &raft.InstallSnapshotRequest{RPCHeader: readSender(r), SnapshotVersion: raft.SnapshotVersion(r.Uvarint()), Term: r.Uvarint(),
 			LastLogIndex: r.Uvarint(), LastLogTerm: r.Uvarint(), ConfigurationIndex: r.Uvarint(), Size: int64(r.Uvarint()), Configuration: r.Bytes()}
 		if s.Size < 0 {
 			r.Fail("a snapshot of more than %d bytes", math.MaxInt64)
 		}
 		q = s
-		if kind == rpcStream {
-			q = streamRequest{s}
-		}
 	default:
 		r.Fail("unknown kind %d of a raft request", kind)
 	}

@@ -7,8 +7,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"shardkv/internal/version"
 )
 
 // MaxAppendEntries bounds the entries of one AppendEntries call, one local append and one
@@ -50,7 +48,6 @@ type Config struct {
 	Admit       func(request any) bool      // waits until the library may see a request; false drops it
 	WaitDurable func(index uint64) error    // waits until the local log has synced an entry
 
-	Version func() version.Cluster
 	// Receive is snapshot.Store.Receive.
 	Receive func(q *raft.InstallSnapshotRequest, data io.Reader) (done func(), err error)
 }

@@ -9,8 +9,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"shardkv/internal/version"
 )
 
 // pass lets the time of the bubble pass.
@@ -65,7 +63,6 @@ func testConfig(id string, s Streams) Config {
 		Leads: never, Left: never, Follows: func(term uint64) bool { return term == 1 },
 		Voters:      func() []raft.ServerID { return nil },
 		Admit:       func(any) bool { return true },
-		Version:     func() version.Cluster { return version.Latest },
 		WaitDurable: func(uint64) error { return nil },
 	}
 }

@@ -32,7 +32,6 @@ func everyRequest() []raft.WithRPCHeader {
 		&raft.RequestVoteRequest{RPCHeader: sender, Term: 7, LastLogIndex: 9, LastLogTerm: 6, LeadershipTransfer: true},
 		&raft.RequestPreVoteRequest{RPCHeader: sender, Term: 7, LastLogIndex: 9, LastLogTerm: 6},
 		&raft.TimeoutNowRequest{RPCHeader: sender},
-		streamRequest{&raft.InstallSnapshotRequest{RPCHeader: sender, Term: 7, Size: 9, Configuration: []byte("c")}},
 		&raft.InstallSnapshotRequest{RPCHeader: sender, SnapshotVersion: 1, Term: 7, LastLogIndex: 9, LastLogTerm: 6,
 			Configuration: []byte("c"), ConfigurationIndex: 3, Size: 1 << 40},
 	}

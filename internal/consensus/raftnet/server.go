@@ -56,10 +56,7 @@ func (n *Endpoint) serve(c net.Conn) {
 				n.watch.opened(q)
 			}
 		case *raft.InstallSnapshotRequest:
-			n.serveSnapshot(c, q, io.LimitReader(&timeoutReader{conn: c, in: in, wait: n.Timeout}, q.Size))
-			return
-		case streamRequest:
-			n.serveSnapshot(c, q.InstallSnapshotRequest, &timeoutReader{conn: c, in: in, wait: n.Timeout})
+			n.serveSnapshot(c, q, &timeoutReader{conn: c, in: in, wait: n.Timeout})
 			return
 		}
 		answer := make(chan raft.RPCResponse, 1)

@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/snapshot"
-	"shardkv/internal/version"
 )
 
 // InstallSnapshot implements raft.Transport. The time that it takes does not count as a stall.
@@ -33,7 +32,6 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 
 // install sends a snapshot unless the follower is away, is busy, or needs none.
 func (t *Transport) install(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, own *throttledReader) error {
-	exact := t.Version() < version.StreamedSnapshots
 	if e, ok := own.Reader.(*snapshot.Export); ok {
 		needed, err := t.needsSnapshot(id, to, q, a, e)
 		if err != nil {
@@ -42,15 +40,12 @@ func (t *Transport) install(id raft.ServerID, to raft.ServerAddress, q *raft.Ins
 		if !needed {
 			return err
 		}
-		if err := e.Prepare(q, exact, own.check); err != nil {
+		if err := e.Prepare(q); err != nil {
 			own.failed = true
 			return fmt.Errorf("export snapshot: %w", err)
 		}
 	}
-	if exact {
-		return t.sendSnapshot(to, q, a, own)
-	}
-	return t.sendSnapshot(to, streamRequest{q}, a, own)
+	return t.sendSnapshot(to, q, a, own)
 }
 
 // needsSnapshot asks the follower for the entry that q names, and then tries the follower's own

@@ -110,7 +110,7 @@ func TestSenderLearnsOfRefusal(t *testing.T) {
 		leader, follower := pairOfEndpoints(t)
 		follower.Receive = func(*raft.InstallSnapshotRequest, io.Reader) (func(), error) { return nil, errors.New("no room") }
 		endless := readerFunc(func(p []byte) (int, error) { return len(p), nil })
-		err := leader.sendSnapshot("b", streamRequest{&raft.InstallSnapshotRequest{RPCHeader: sender}}, new(raft.InstallSnapshotResponse), endless)
+		err := leader.sendSnapshot("b", &raft.InstallSnapshotRequest{RPCHeader: sender}, new(raft.InstallSnapshotResponse), endless)
 		if !errors.Is(err, errRefused) || !strings.HasSuffix(err.Error(), "no room") {
 			t.Error(err)
 		}

@@ -3,7 +3,6 @@ package raftnet
 import (
 	"bufio"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -17,18 +16,15 @@ const (
 	// installCalls is how many calls long a follower may take to read on, or to install a
 	// snapshot however small: it makes new files, on a disk that may be busy.
 	installCalls = 15
-	// snapshotScale is how many bytes of a snapshot add one call to the wait for its answer. A
-	// follower of release 0.3.0 installs it only once it has all of it.
+	// snapshotScale is how many bytes of a snapshot add one call to the wait for its answer, since
+	// the follower still has to sync its tables.
 	snapshotScale = 256 << 10
 )
 
-// streamRequest announces a snapshot whose length is unknown, and whose own format marks its end.
-// Size is what it takes on the sender's disk. It is sent from cluster version 4 on.
-type streamRequest struct{ *raft.InstallSnapshotRequest }
-
 // sendSnapshot sends a request and its data on a connection of their own. The follower may answer
-// before the end, to say why it refuses.
-func (n *Endpoint) sendSnapshot(to raft.ServerAddress, q raft.WithRPCHeader, a *raft.InstallSnapshotResponse, data io.Reader) error {
+// before the end, to say why it refuses. The data's own format marks its end, and q.Size is what
+// it takes on the sender's disk.
+func (n *Endpoint) sendSnapshot(to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
 	c, err := n.dial(to, n.Timeout)
 	if err != nil {
 		return err
@@ -51,7 +47,7 @@ func (n *Endpoint) sendSnapshot(to raft.ServerAddress, q raft.WithRPCHeader, a *
 }
 
 // writeSnapshot writes a request and its data, and sets the deadline for the answer.
-func (n *Endpoint) writeSnapshot(c net.Conn, q raft.WithRPCHeader, data io.Reader) error {
+func (n *Endpoint) writeSnapshot(c net.Conn, q *raft.InstallSnapshotRequest, data io.Reader) error {
 	w := timeoutWriter{c, installCalls * n.Timeout}
 	if _, err := w.Write(appendRequest(nil, q)); err != nil {
 		return err
@@ -59,9 +55,6 @@ func (n *Endpoint) writeSnapshot(c net.Conn, q raft.WithRPCHeader, data io.Reade
 	size, err := io.Copy(w, data)
 	if err != nil {
 		return err
-	}
-	if q, exact := q.(*raft.InstallSnapshotRequest); exact && size != q.Size {
-		return fmt.Errorf("%d bytes of a snapshot of %d", size, q.Size)
 	}
 	return c.SetReadDeadline(time.Now().Add(n.Timeout * time.Duration(installCalls+size/snapshotScale)))
 }

@@ -40,10 +40,8 @@ type Export struct {
 	began time.Time
 }
 
-// Prepare pins the machine's current state and describes it in q. With exact, q.Size is the length
-// of the stream, which takes a pass over the state; otherwise it is the state's size on disk. The
-// export stops when check fails.
-func (e *Export) Prepare(q *raft.InstallSnapshotRequest, exact bool, check func() error) error {
+// Prepare pins the machine's current state and describes it in q. q.Size is the state's size on disk.
+func (e *Export) Prepare(q *raft.InstallSnapshotRequest) error {
 	e.from.install.RLock()
 	defer e.from.install.RUnlock()
 	free, _, err := e.from.c.Space(e.from.c.Dir)
@@ -52,7 +50,7 @@ func (e *Export) Prepare(q *raft.InstallSnapshotRequest, exact bool, check func(
 	}
 	e.free = free
 	e.from.transfers.start(e)
-	e.pipe = &pipe{exact: exact, check: check, size: &e.size, chunks: make(chan []byte), closed: make(chan struct{})}
+	e.pipe = &pipe{size: &e.size, chunks: make(chan []byte), closed: make(chan struct{})}
 	go e.pipe.run(e.from.c.Machine)
 	e.fill(nil)
 	if e.end != nil && e.end != io.EOF {
@@ -129,8 +127,6 @@ func (e *Export) Close() error {
 
 // pipe is the export.Writer that carries a machine's writes to an Export, one at a time.
 type pipe struct {
-	exact  bool
-	check  func() error
 	size   *atomic.Int64
 	chunks chan []byte
 	closed chan struct{} // the Export reads no more
@@ -144,11 +140,8 @@ func (p *pipe) run(m Machine) {
 	p.err = m.Export(p)
 }
 
-func (p *pipe) Begin(h export.Header, preview func(io.Writer) error) error {
+func (p *pipe) Begin(h export.Header) error {
 	p.meta = Meta{h.Index, h.Term, h.Membership, h.MembershipIndex}
-	if p.exact {
-		return preview(counter{p.size, p.check})
-	}
 	p.size.Store(h.DiskBytes)
 	return nil
 }
@@ -160,15 +153,4 @@ func (p *pipe) Write(b []byte) (int, error) {
 	case <-p.closed:
 		return 0, io.ErrClosedPipe
 	}
-}
-
-// counter adds up the length of what is written, until check fails.
-type counter struct {
-	bytes *atomic.Int64
-	check func() error
-}
-
-func (c counter) Write(b []byte) (int, error) {
-	c.bytes.Add(int64(len(b)))
-	return len(b), c.check()
 }

@@ -15,7 +15,7 @@ func (r *rig) export() *Export {
 	_, file, err := r.Open(stateID)
 	r.must(err)
 	e := file.(*Export)
-	r.must(e.Prepare(new(raft.InstallSnapshotRequest), false, func() error { return nil }))
+	r.must(e.Prepare(new(raft.InstallSnapshotRequest)))
 	return e
 }
 

@@ -35,7 +35,7 @@ func (r *rig) Checkpoint() (Meta, error) { return r.Meta(), nil }
 func (r *rig) Publish(Meta)              {}
 
 func (r *rig) Export(w export.Writer) error {
-	if err := w.Begin(export.Header{Index: r.applied, Term: 1, Membership: r.Meta().Membership}, nil); err != nil {
+	if err := w.Begin(export.Header{Index: r.applied, Term: 1, Membership: r.Meta().Membership}); err != nil {
 		return err
 	}
 	_, err := w.Write(r.state)
@@ -176,7 +176,7 @@ func TestExportEndsWhenItsDiskFills(t *testing.T) {
 		r.setFree(c.before << 20)
 		_, e, err := r.Open(stateID)
 		r.must(err)
-		r.must(e.(*Export).Prepare(new(raft.InstallSnapshotRequest), false, nil))
+		r.must(e.(*Export).Prepare(new(raft.InstallSnapshotRequest)))
 		r.setFree(c.after << 20)
 		if _, err := io.Copy(io.Discard, e); !errors.Is(err, c.want) {
 			t.Errorf("from %d to %d MiB: %v", c.before, c.after, err)

@@ -35,7 +35,7 @@ var ExpiryCommands = []kv.Spec{
 		Doc: kv.Doc{Group: "hash", Since: "8.0.0", Syntax: "key [EX seconds | PX ms | EXAT unix-seconds | PXAT unix-ms | PERSIST] FIELDS n field [field ...]", Summary: "Reads fields and changes their expiry."}},
 	{Op: 63, Version: version.V4, Name: "hsetex", Arity: -6, Flags: kv.FlagsGrow | kv.FlagFast, Keys: kv.OneKey,
 		Run: hsetex, RowsPerArg: rowsPerTimedField, ExpiresAt: setSyntax.expiresAt, NewOption: keyConditionOption,
-		Doc: kv.Doc{Group: "hash", Since: "8.0.0", Syntax: "key [NX | XX] [FNX | FXX] [EX seconds | PX ms | EXAT unix-seconds | PXAT unix-ms | KEEPTTL] FIELDS n field value [field value ...]", Summary: "Stores fields with an expiry. With FNX none of them may exist, and with FXX all must. NX and XX ask the same of the key, and need version 5."}},
+		Doc: kv.Doc{Group: "hash", Since: "8.0.0", Syntax: "key [NX | XX] [FNX | FXX] [EX seconds | PX ms | EXAT unix-seconds | PXAT unix-ms | KEEPTTL] FIELDS n field value [field value ...]", Summary: "Stores fields with an expiry. With FNX none of them may exist, and with FXX all must. NX and XX ask the same of the key."}},
 	{Op: 64, Version: version.V4, Name: "hgetdel", Arity: -5, Flags: kv.FlagWrite | kv.FlagFast, Keys: kv.OneKey,
 		Run: hgetdel, RowsPerArg: rowsPerTimedField, Alone: kv.Command.IsWrite, Event: kv.EventHDel,
 		Doc: kv.Doc{Group: "hash", Since: "8.0.0", Syntax: "key FIELDS n field [field ...]", Summary: "Reads fields and removes them."}},

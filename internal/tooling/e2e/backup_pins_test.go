@@ -27,7 +27,7 @@ func nextPoint(t *testing.T, points *pointtest.Points, keys int64) (point archiv
 	if point.Keys != keys {
 		t.Errorf("the point has %d keys, want %d", point.Keys, keys)
 	}
-	if points.Cut().Lasting() {
+	if points.Cut().Lasting {
 		must(t, points.Check(t.Context(), point))
 	}
 	return point

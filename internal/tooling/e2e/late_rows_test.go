@@ -108,7 +108,7 @@ var harmlessWhenLate = map[string]string{
 		KindBackupsKnown KindSyncTime KindPlannerInput KindMembership KindStoredBytes KindChanges KindCommitSets KindExpectedNodes KindWentOn
 		KindReadPermits KindProcess KindClusterKeys
 		acl|dryrun acl|getuser acl|list acl|users client|list config|get module|list latency|histogram latency|history latency|latest
-		slowlog|get slowlog|len /v1/backup/page /v1/restore/lookup`,
+		slowlog|get slowlog|len /v1/backup/page`,
 	"it stays at its node":                                   "acl|save client|no-evict config|resetstat latency|reset slowlog|reset",
 	"it concerns one pin or lease, which ends by itself":     "KindPin KindPages KindQuery KindLease KindRevoke KindMonitor monitor /v1/backup/renew /v1/backup/release",
 	"it names the config, round or log index that it is for": "KindChunks KindDrop KindRepair KindPromise KindCondemn",

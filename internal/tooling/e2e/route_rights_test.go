@@ -54,7 +54,7 @@ var routeExposures = map[string]exposure{
 	"/v1/upgrade/finalize": clusterChange, "/v1/caches/set": clusterChange, "/v1/caches/resize": clusterChange, "/v1/caches/unset": clusterChange,
 
 	"/v1/backup/cut": allData, "/v1/backup/renew": allData, "/v1/backup/release": allData, "/v1/backup/page": allData,
-	"/v1/restore/marker": allData, "/v1/restore/load": allData, "/v1/restore/lookup": allData, "/v1/restore/keys": allData,
+	"/v1/restore/marker": allData, "/v1/restore/load": allData, "/v1/restore/keys": allData,
 	"/v1/restore/functions": allData, "/v1/restore/settings": allData, "/v1/standby/role": allData, "/v1/standby/apply": allData,
 }
 

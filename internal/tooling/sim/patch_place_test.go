@@ -39,7 +39,6 @@ func TestPatchColocation(t *testing.T) {
 	const sets, shards = "ctrler/planner/sets.go", "ctrler/planner/shards.go"
 	t.Setenv("SHARDKV_SIM_SEEDS", "100")
 	killPatchesIn(t, "./placesim", "TestColocation", []patch{
-		{"sets are logged before version 6", sets, "c.in.Version < version.Colocation", "c.in.Version < version.V3", "REFUSED"},
 		{"a set has any size", sets, "float64(c.bytesOf(set)) <= limit", "limit > 0", "SHARE"},
 		{"a full set trades shards", sets, "memberBonus = 4", "memberBonus = 1", "CONVERGE|REST"},
 		{"a burst makes a set", sets, "l.Steady() && ", "", "NOISE"},

@@ -12,7 +12,6 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/settings"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 )
 
@@ -45,7 +44,7 @@ func recordDeletions(users settings.Users, names []string) settings.Swap {
 
 // Confirmed says whether the ctrler's leader has confirmed this node's copy since the node started.
 func (s *Service) Confirmed() bool {
-	return s.config.Version() < version.StoredUsers || s.confirmed.Load() != nil
+	return s.confirmed.Load() != nil
 }
 
 // Export returns the stored users by name.
@@ -101,7 +100,7 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 				warnings = append(warnings, fmt.Sprintf("the user %.100q is not restored: %s", name, why))
 			}
 		}
-		if !sameCluster && !repeated && s.config.Version() >= version.RestoredUsers {
+		if !sameCluster && !repeated {
 			swaps = append(swaps, settings.Swap{Key: restoredPrefix + saved.Cluster, New: "1"})
 		}
 		return swaps, nil

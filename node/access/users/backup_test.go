@@ -8,7 +8,6 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/settings"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 )
 
@@ -18,23 +17,16 @@ func TestDeletedUserIsNotRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	by := Editor{User: &admin.User}
-	for v, deletionRecord := range map[version.Cluster]string{version.V7: "", version.V8: "oXLO3K5HR0s"} {
-		s := serviceAt(t, v)
-		if err := s.Set(t.Context(), by, "app", []string{"on", "nopass"}); err != nil {
-			t.Fatal(err)
-		}
-		saved := backup.Settings{Cluster: "other", Users: s.Export(t.Context())}
-		if v < version.DeletedUsers { // Only an earlier restore protects the deletion, even if it adds nobody.
-			if _, _, err := s.Restore(t.Context(), by.User, saved, false); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if deleted, err := s.Delete(t.Context(), by, []string{"app"}); deleted != 1 || s.Users().Records["d"] != deletionRecord {
-			t.Errorf("version %d deleted %d users (%v), and has the records %q", v, deleted, err, s.Users().Records)
-		}
-		if added, warnings, err := s.Restore(t.Context(), by.User, saved, false); len(added) > 0 || len(warnings) != 1 {
-			t.Errorf("version %d added %q, with the warnings %q (%v)", v, added, warnings, err)
-		}
+	s := newService(t)
+	if err := s.Set(t.Context(), by, "app", []string{"on", "nopass"}); err != nil {
+		t.Fatal(err)
+	}
+	saved := backup.Settings{Cluster: "other", Users: s.Export(t.Context())}
+	if deleted, err := s.Delete(t.Context(), by, []string{"app"}); deleted != 1 || s.Users().Records["d"] != "oXLO3K5HR0s" {
+		t.Errorf("deleted %d users (%v), and has the records %q", deleted, err, s.Users().Records)
+	}
+	if added, warnings, err := s.Restore(t.Context(), by.User, saved, false); len(added) > 0 || len(warnings) != 1 {
+		t.Errorf("added %q, with the warnings %q (%v)", added, warnings, err)
 	}
 }
 

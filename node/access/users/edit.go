@@ -14,7 +14,6 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/redis/command"
 )
@@ -109,7 +108,7 @@ func (s *Service) Delete(ctx context.Context, by Editor, names []string) (delete
 			}
 		}
 		deleted = len(present)
-		if deleted > 0 && s.config.Version() >= version.DeletedUsers {
+		if deleted > 0 {
 			swaps = append(swaps, recordDeletions(users, present))
 		}
 		return swaps, nil

@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/settings"
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 )
 
@@ -22,7 +21,7 @@ func (acceptingCtrler) EditUsers(_ context.Context, known settings.Users, e sett
 	return known.With(e), true, nil
 }
 
-func serviceAt(t *testing.T, v version.Cluster) *Service {
+func newService(t *testing.T) *Service {
 	return New(Config{
 		Path:    filepath.Join(t.TempDir(), "users"),
 		Table:   acl.NewTable(nil),
@@ -30,7 +29,6 @@ func serviceAt(t *testing.T, v version.Cluster) *Service {
 		Ctrler:  acceptingCtrler{},
 		Network: new(calltest.Network).Port("a"),
 		Peers:   func() []string { return nil },
-		Version: func() version.Cluster { return v },
 		Log:     slog.New(slog.DiscardHandler),
 	})
 }
@@ -41,14 +39,12 @@ func TestVersion7RecordOfARestoreIsUnchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	saved := backup.Settings{Cluster: "1234", Users: []backup.User{{Name: []byte("app"), Rules: []byte("on nopass")}}}
-	for v, want := range map[version.Cluster]string{version.V6: "", version.V7: "1"} {
-		s := serviceAt(t, v)
-		_, warnings, err := s.Restore(t.Context(), &admin.User, saved, false)
-		if err != nil || len(warnings) > 0 {
-			t.Fatal(err, warnings)
-		}
-		if records := s.Users().Records; records["r1234"] != want {
-			t.Errorf("version %d has the records %q", v, records)
-		}
+	s := newService(t)
+	_, warnings, err := s.Restore(t.Context(), &admin.User, saved, false)
+	if err != nil || len(warnings) > 0 {
+		t.Fatal(err, warnings)
+	}
+	if records := s.Users().Records; records["r1234"] != "1" {
+		t.Errorf("the records are %q", records)
 	}
 }

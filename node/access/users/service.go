@@ -25,7 +25,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/settings"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/access/acl"
 	"shardkv/node/peers/peercall"
@@ -69,7 +68,6 @@ type Config struct {
 	Ctrler   Ctrler
 	Network  peercall.Network
 	Peers    func() []string // the ids of the other live nodes
-	Version  func() version.Cluster
 	Log      *slog.Logger
 }
 
@@ -120,7 +118,7 @@ func (s *Service) Users() settings.Users { return *s.users.Load() }
 // Run follows the ctrler until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	for wake.Sleep(ctx, wake.Together(recheck)) {
-		if s.config.Version() < version.StoredUsers || !s.config.Ctrler.Answers() {
+		if !s.config.Ctrler.Answers() {
 			continue
 		}
 		if s.wasAway() || s.config.Ctrler.UsersID() != s.Users().ID || len(s.fileSwaps(s.Users())) > 0 {
@@ -140,7 +138,7 @@ func (s *Service) wasAway() bool {
 // A node that was away fetches them first.
 func (s *Service) Ready(ctx context.Context) error {
 	expected := func() bool { return s.config.Ctrler.Answers() || time.Since(s.started) < startGrace }
-	if s.config.Version() < version.StoredUsers || !s.wasAway() || !expected() {
+	if !s.wasAway() || !expected() {
 		return nil
 	}
 	if err := s.exchange(ctx, fetchTimeout, s.wasAway, s.recordFile); err != nil && expected() {
@@ -159,9 +157,6 @@ func (s *Service) AwaitUser(ctx context.Context, name string) {
 
 // Refresh fetches the newest users, and records those of this node's file in the ctrler.
 func (s *Service) Refresh(ctx context.Context) error {
-	if s.config.Version() < version.StoredUsers {
-		return nil
-	}
 	return s.exchange(ctx, fetchTimeout, always, s.recordFile)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/node/api"
 )
 
@@ -43,7 +44,7 @@ type Cluster struct {
 // New returns the cluster as described there.
 func New() *Cluster {
 	c := &Cluster{
-		Node: api.Node{Name: "host-a", ID: id("a"), Client: "127.0.0.1:7379", ClientTimeout: 5, Version: "0.1.0"},
+		Node: api.Node{Name: "host-a", ID: id("a"), Client: "127.0.0.1:7379", ClientTimeout: 5, Version: "0.1.0", ClusterVersion: int(version.Floor)},
 		done: map[string]api.Changed{},
 	}
 	c.history = []api.Config{{Shards: make([]uint32, Shards), Groups: map[string][]string{}}}

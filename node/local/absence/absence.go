@@ -51,10 +51,8 @@ type Config struct {
 	Heard func() bool
 	// Others returns the ids of some nodes to ask.
 	Others func() []string
-	// Ping waits for any answer of a node, at every cluster version.
+	// Ping waits for any answer of a node.
 	Ping func(ctx context.Context, node string) error
-	// CanAsk is false below cluster version 8.
-	CanAsk func() bool
 	// Alone says whether this node is the only voter of every group, so that no other can replace it.
 	Alone func() bool
 	// Replaced ends the work of the connections that were established before a time.
@@ -129,7 +127,7 @@ func (m *Monitor) Run(ctx context.Context) {
 			probes.Go(func() { m.pingOthers(ctx) })
 		}
 		if paused := !m.awake(); joined && (paused || silence >= silentAfter) {
-			now = m.awaitReturn(ctx, paused)
+			now = m.awaitReturn(ctx)
 			silence = 0
 			heard = true
 		}
@@ -155,7 +153,7 @@ func (m *Monitor) stayAwake(until time.Duration) {
 }
 
 // awaitReturn lasts until the node knows whether it was replaced, and returns when its absence ended.
-func (m *Monitor) awaitReturn(ctx context.Context, paused bool) (end time.Duration) {
+func (m *Monitor) awaitReturn(ctx context.Context) (end time.Duration) {
 	m.absent.Store(true)
 	defer m.absent.Store(false)
 	for unanswered := 0; ; {
@@ -167,7 +165,7 @@ func (m *Monitor) awaitReturn(ctx context.Context, paused bool) (end time.Durati
 		if !answered && m.cfg.Heard() {
 			unanswered++
 		}
-		cannotKnow := unanswered >= maxUnanswered || !m.cfg.CanAsk() && (paused || unanswered > 0)
+		cannotKnow := unanswered >= maxUnanswered
 		if replaced || cannotKnow {
 			before := m.started.Add(end - youngConnection)
 			m.replacedAt.Store(&before)

@@ -23,7 +23,7 @@ type world struct {
 	replaced          []string
 }
 
-func newWorld(t *testing.T, nodes string, canAsk bool) *world {
+func newWorld(t *testing.T, nodes string) *world {
 	w := &world{monitors: map[string]*Monitor{}}
 	network := new(calltest.Network)
 	network.Inject(func(from, to string) calltest.Fault {
@@ -46,14 +46,8 @@ func newWorld(t *testing.T, nodes string, canAsk bool) *world {
 				w.run(node)
 				return !w.away(node) && slices.ContainsFunc(others, func(other string) bool { return !w.away(other) })
 			},
-			Others: func() []string {
-				if !canAsk {
-					return nil
-				}
-				return others
-			},
+			Others: func() []string { return others },
 			Ping:   func(context.Context, string) error { return nil }, // Heard needs no traffic here.
-			CanAsk: func() bool { return canAsk },
 			Alone:  func() bool { return len(others) == 0 },
 			Replaced: func(time.Time) {
 				if w.monitors[node].Present() {
@@ -110,27 +104,22 @@ func TestWhoIsReplaced(t *testing.T) {
 	for name, tc := range map[string]struct {
 		nodes, paused, unplugged string
 		lasts                    time.Duration
-		beforeFinalize           bool
 		replaced                 string
 	}{
-		"a paused node":                   {nodes: "abc", paused: "a", lasts: 2100 * time.Millisecond, replaced: "a"},
-		"an unplugged node":               {nodes: "abc", unplugged: "a", lasts: 1800 * time.Millisecond, replaced: "a"},
-		"a long absence":                  {nodes: "abc", unplugged: "a", lasts: time.Hour, replaced: "a"},
-		"two of five":                     {nodes: "abcde", paused: "a", unplugged: "b", lasts: time.Minute, replaced: "ab"},
-		"a short pause":                   {nodes: "abc", paused: "a", lasts: 1700 * time.Millisecond},
-		"a short loss":                    {nodes: "abc", unplugged: "a", lasts: 1200 * time.Millisecond},
-		"a lone node":                     {nodes: "a", paused: "a", lasts: time.Minute},
-		"the whole cluster":               {nodes: "abc", paused: "abc", lasts: time.Minute},
-		"two of three":                    {nodes: "abc", paused: "ab", lasts: 8 * time.Second},
-		"the whole network":               {nodes: "abc", unplugged: "abc", lasts: 8 * time.Second},
-		"a pause before finalize":         {nodes: "abc", paused: "a", lasts: 3 * time.Second, beforeFinalize: true, replaced: "a"},
-		"a loss before finalize":          {nodes: "abc", unplugged: "a", lasts: 3 * time.Second, beforeFinalize: true, replaced: "a"},
-		"a lone node before finalize":     {nodes: "a", paused: "a", lasts: time.Minute, beforeFinalize: true},
-		"a short pause before finalizing": {nodes: "abc", paused: "a", lasts: time.Second, beforeFinalize: true},
+		"a paused node":     {nodes: "abc", paused: "a", lasts: 2100 * time.Millisecond, replaced: "a"},
+		"an unplugged node": {nodes: "abc", unplugged: "a", lasts: 1800 * time.Millisecond, replaced: "a"},
+		"a long absence":    {nodes: "abc", unplugged: "a", lasts: time.Hour, replaced: "a"},
+		"two of five":       {nodes: "abcde", paused: "a", unplugged: "b", lasts: time.Minute, replaced: "ab"},
+		"a short pause":     {nodes: "abc", paused: "a", lasts: 1700 * time.Millisecond},
+		"a short loss":      {nodes: "abc", unplugged: "a", lasts: 1200 * time.Millisecond},
+		"a lone node":       {nodes: "a", paused: "a", lasts: time.Minute},
+		"the whole cluster": {nodes: "abc", paused: "abc", lasts: time.Minute},
+		"two of three":      {nodes: "abc", paused: "ab", lasts: 8 * time.Second},
+		"the whole network": {nodes: "abc", unplugged: "abc", lasts: 8 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, tc.nodes, !tc.beforeFinalize)
+				w := newWorld(t, tc.nodes)
 				a := w.monitors["a"]
 				before := time.Now()
 				giveBack := w.takeAway(tc.paused, tc.unplugged)
@@ -164,34 +153,31 @@ func TestWhoIsReplaced(t *testing.T) {
 
 // If this fails, an idle gateway closes its connections when the one node that it polls stalls.
 func TestIdleGatewayPingsOthers(t *testing.T) {
-	for _, canAsk := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			var heard atomic.Bool
-			heard.Store(true)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			var m *Monitor
-			m = New(Config{
-				Net: new(calltest.Network).Port("gateway"),
-				Heard: func() bool {
-					if !m.Present() {
-						t.Errorf("the gateway counts as absent, with canAsk %v", canAsk)
-						cancel()
-					}
-					return heard.Swap(false)
-				},
-				Others: func() []string { return []string{"storage"} },
-				Ping: func(context.Context, string) error {
-					heard.Store(true)
-					return nil
-				},
-				CanAsk:   func() bool { return canAsk },
-				Alone:    func() bool { return false },
-				Replaced: func(time.Time) { t.Error("the gateway closes its connections") },
-			})
-			m.Run(ctx)
+	synctest.Test(t, func(t *testing.T) {
+		var heard atomic.Bool
+		heard.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var m *Monitor
+		m = New(Config{
+			Net: new(calltest.Network).Port("gateway"),
+			Heard: func() bool {
+				if !m.Present() {
+					t.Error("the gateway counts as absent")
+					cancel()
+				}
+				return heard.Swap(false)
+			},
+			Others: func() []string { return []string{"storage"} },
+			Ping: func(context.Context, string) error {
+				heard.Store(true)
+				return nil
+			},
+			Alone:    func() bool { return false },
+			Replaced: func(time.Time) { t.Error("the gateway closes its connections") },
 		})
-	}
+		m.Run(ctx)
+	})
 }
 
 // If this fails, the only storage node tells its gateway that it has gone on, although it has heard nobody.

@@ -9,7 +9,6 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/membership"
 	"shardkv/node/peers"
@@ -101,7 +100,7 @@ func (s *Service) askOthers(ctx context.Context) (samples []sample, asked int) {
 	nodes := s.others()
 	start := time.Now()
 	answers := peercall.Gather(ctx, nodes, func(ctx context.Context, node string) (sample, error) {
-		answer, err := s.ask(ctx, node)
+		answer, err := clockCall.Ask(ctx, s.Net, node, peercall.None{})
 		answer.time -= time.Since(start).Milliseconds()
 		return answer, cmp.Or(err, ctx.Err())
 	})
@@ -110,13 +109,4 @@ func (s *Service) askOthers(ctx context.Context) (samples []sample, asked int) {
 		samples = append(samples, answer)
 	}
 	return samples, len(nodes)
-}
-
-func (s *Service) ask(ctx context.Context, node string) (sample, error) {
-	if s.Net.Version() < version.ConfirmedClocks {
-		// Vitals do not say which clocks are confirmed, so all rank like this one.
-		vitals, err := s.Peers.Vitals(ctx, node)
-		return sample{vitals.Wall, s.read().confirmed}, err
-	}
-	return clockCall.Ask(ctx, s.Net, node, peercall.None{})
 }

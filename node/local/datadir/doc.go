@@ -4,7 +4,7 @@
 //	node.json                 node id, name and cluster version
 //	cluster.json              the cluster, once it is known
 //	recoveries.json           the latest recovery of each Raft group, if any
-//	events.bin                the history of events, from cluster version 5
+//	events.bin                the history of events
 //	backups.json              the newest backup and an unfinished restore, if any
 //	peers.json, config.bin    caches of gossip addresses and of the newest config
 //	ctrler/, groups/N/        one replica each; replica.json holds its server id

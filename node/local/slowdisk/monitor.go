@@ -18,7 +18,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/diag"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/peercall"
 )
@@ -39,10 +38,9 @@ var compareCall = peercall.New(transport.KindSyncTime,
 
 // Config connects a Monitor to its node.
 type Config struct {
-	Self    string // the node's id
-	Net     peercall.Network
-	Version func() version.Cluster
-	Log     *slog.Logger
+	Self string // the node's id
+	Net  peercall.Network
+	Log  *slog.Logger
 
 	Probe    func() error                              // makes one small write durable
 	Voters   func() []string                           // the other nodes that vote in this node's Raft groups
@@ -136,9 +134,6 @@ func (m *Monitor) Gauge() prometheus.Collector {
 // Run watches the disk until ctx ends, and gives leaderships away while it is slow.
 func (m *Monitor) Run(ctx context.Context) {
 	for wake.Sleep(ctx, wake.Together(sampleEvery)) {
-		if m.cfg.Version() < version.SlowDisks {
-			continue
-		}
 		if m.needsProbe() {
 			m.probe(ctx)
 		}

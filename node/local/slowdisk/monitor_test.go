@@ -12,7 +12,6 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 )
 
 const slower = 200 * time.Millisecond
@@ -37,7 +36,6 @@ func startHost(ctx context.Context, net *calltest.Network, name string, others .
 	h := new(host)
 	h.Monitor = New(Config{
 		Self: name, Net: net.Port(name), Log: slog.New(slog.DiscardHandler),
-		Version:  func() version.Cluster { return version.V4 },
 		HandOver: func(context.Context, []string) { h.handovers.Add(1) },
 		Probe: func() error {
 			h.probes.Add(1)

@@ -8,7 +8,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/kv/stream"
-	"shardkv/internal/version"
 )
 
 // call is a Request in progress.
@@ -66,12 +65,11 @@ func (c *call) attemptInTurn(ctx context.Context, mayQueue bool) kv.Reply {
 			return kv.Reply{}
 		}
 		behind = behind || keys.contested == len(c.conds)
-		mayBeDrained := keys.contested > 0 && c.Version < version.CountedWakeups
-		if !c.Idle && !behind && !keys.drained && !mayBeDrained {
+		if !c.Idle && !behind && !keys.drained {
 			break
 		}
 		began := time.Now()
-		replies, found := Probe([]kv.Command{c.Command}, c.Version, c.Exec)
+		replies, found := Probe([]kv.Command{c.Command}, c.Exec)
 		if found == condition.Nothing {
 			return c.record(replies[0], began)
 		}
@@ -89,7 +87,7 @@ func (c *call) consumerIsIdle() bool {
 	if len(probes) == 0 {
 		return true
 	}
-	return c.Version >= version.CountedWakeups && !slices.ContainsFunc(c.Exec(probes...), func(answer kv.Reply) bool {
+	return !slices.ContainsFunc(c.Exec(probes...), func(answer kv.Reply) bool {
 		reply, found := condition.Interpret(c.Command, answer)
 		return found == condition.Unknown || !empty(reply)
 	})

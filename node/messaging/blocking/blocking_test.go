@@ -15,7 +15,6 @@ import (
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 )
 
 // prompt is less than any timer that could stand in for a wake-up.
@@ -87,17 +86,12 @@ func TestWideCommandsLeaveRoomForOthers(t *testing.T) {
 }
 
 func TestNewClientDoesNotOvertake(t *testing.T) {
-	newClientDoesNotOvertake(t, version.V3)
-	newClientDoesNotOvertake(t, version.Latest)
-}
-
-func newClientDoesNotOvertake(t *testing.T, v version.Cluster) {
 	for _, c := range []struct{ wait, add string }{
 		{"BLPOP q 0", "RPUSH q %d"}, {"BLMOVE q r LEFT LEFT 0", "RPUSH q %d"}, {"BLMPOP 0 2 p q LEFT", "RPUSH q %d"},
 		{"BZPOPMIN q 0", "ZADD q %d m%[1]d"}, {"XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS s >", "XADD s * f %d"},
 	} {
 		for elements := 1; elements <= 4; elements++ {
-			simulateAt(t, v, func(w *world) {
+			simulate(t, func(w *world) {
 				w.do("XGROUP CREATE s g $ MKSTREAM")
 				clients := []client{w.block("b", c.wait), w.block("c", c.wait)}
 				for i := range elements {
@@ -129,7 +123,7 @@ func TestShortTimeoutAndWrongTypeBesideAWaiter(t *testing.T) {
 
 func TestBacklogIsPoppedInParallelOnceTheWaitersAreServed(t *testing.T) {
 	simulate(t, func(w *world) {
-		r := Request{Command: w.parse("BLPOP q 0"), Yield: true, Version: w.version, Exec: w.attempt, Blocked: func() {}}
+		r := Request{Command: w.parse("BLPOP q 0"), Yield: true, Exec: w.attempt, Blocked: func() {}}
 		for i := range burst - 1 { // so few are woken one at a time
 			go func() {
 				for w.waiters[nodes[i%3]].Do(w.t.Context(), r).Kind == kv.Array {

@@ -12,7 +12,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
-	"shardkv/internal/version"
 )
 
 // missPause spaces the attempts of a client that keeps finding nothing, as when a deposed
@@ -31,10 +30,9 @@ type Request struct {
 	// Idle says that there is probably nothing to pop. A read then checks first, so that
 	// workers that poll an empty queue write nothing to the log.
 	Idle bool
-	// Yield lets the clients that already wait pop first. It needs cluster version 3.
-	Yield   bool
-	Version version.Cluster
-	Exec    Exec
+	// Yield lets the clients that already wait pop first.
+	Yield bool
+	Exec  Exec
 	// Blocked is called once, when the client begins to wait for data or for the end of an outage.
 	Blocked func()
 }
@@ -64,7 +62,7 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 	if !empty(reply) {
 		return reply
 	}
-	w := ws.add(c.conds, c.arrival, r.takes())
+	w := ws.add(c.conds, c.arrival, condition.Takes(r.Command))
 	if w == nil {
 		return kv.ErrorReply(fmt.Sprintf("OOM the clients of a node may wait for %d keys, or %d with so many in one command: use fewer keys or more nodes, or raise memory.total",
 			ws.maxKeys, ws.maxWideKeys()))
@@ -76,14 +74,6 @@ func (ws *Waiters) Do(ctx context.Context, r Request) kv.Reply {
 		return c.lastAttempt(connected)
 	}
 	return reply
-}
-
-// takes is condition.Takes, or 0 if the leaders cannot be told.
-func (r *Request) takes() int {
-	if r.Version < version.CountedWakeups {
-		return 0
-	}
-	return condition.Takes(r.Command)
 }
 
 // await runs the command whenever its client is woken, until it has a reply or ctx ends.

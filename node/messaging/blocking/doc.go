@@ -4,7 +4,7 @@
 // ticket for each key in the Registry of the key's leader. The registry queues tickets by
 // age, evaluates their condition when they arrive and after each write to the key, and
 // wakes the oldest, or many at once for a burst of data. The woken client then runs its command
-// in the ordinary way. From cluster version 3 on, a new client first yields to those who wait.
+// in the ordinary way. A new client first yields to those who wait.
 //
 // A client that probably has nothing to take sends a read, its probe, in the place of its command.
 // If its keys span slots and others wait before it, even that is put off until its timeout.

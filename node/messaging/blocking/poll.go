@@ -4,7 +4,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/kv/stream"
-	"shardkv/internal/version"
 )
 
 // idleAfter polls in a row that found nothing make a connection idle. After a single one,
@@ -39,10 +38,10 @@ func (p *Poller) Observe(cmds []kv.Command, replies []kv.Reply) {
 
 // Probe finds out by reads whether all commands would take nothing. If so it returns their
 // replies. It also returns replies if the keys are unavailable, since the commands' time is up then.
-func Probe(cmds []kv.Command, v version.Cluster, exec Exec) ([]kv.Reply, condition.Finding) {
+func Probe(cmds []kv.Command, exec Exec) ([]kv.Reply, condition.Finding) {
 	var probes []kv.Command
 	for _, cmd := range cmds {
-		probe, ok := condition.Probe(cmd, v)
+		probe, ok := condition.Probe(cmd)
 		if !ok {
 			return nil, condition.Unknown
 		}

@@ -44,14 +44,14 @@ type change struct {
 	removed bool
 	age     time.Duration // not a time, since the nodes' clocks differ
 	cond    condition.Condition
-	takes   int // see condition.Takes; 0 before cluster version 4
+	takes   int // see condition.Takes
 }
 
 // The kinds of changes.
 const (
 	changeRegister        = 0
 	changeRemove          = 1
-	changeRegisterCounted = 2 // since cluster version 4
+	changeRegisterCounted = 2
 )
 
 // appendHeader encodes all but the changes, which follow it.

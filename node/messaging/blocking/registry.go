@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
 )
 
@@ -21,7 +20,6 @@ type Evaluator func(shard.GID, condition.Condition) (elements int, ask shard.GID
 type Registry struct {
 	net      peercall.Network
 	evaluate Evaluator
-	version  func() version.Cluster
 	work     chan struct{} // capacity 1: dirty has grown
 
 	mu       sync.Mutex // never held during I/O, since replicas take it while they apply
@@ -44,9 +42,9 @@ type session struct {
 }
 
 // NewRegistry returns a registry that accepts tickets. Run wakes them.
-func NewRegistry(net peercall.Network, evaluate Evaluator, clusterVersion func() version.Cluster) *Registry {
+func NewRegistry(net peercall.Network, evaluate Evaluator) *Registry {
 	r := &Registry{
-		net: net, evaluate: evaluate, version: clusterVersion, work: make(chan struct{}, 1),
+		net: net, evaluate: evaluate, work: make(chan struct{}, 1),
 		sessions: map[sessionKey]*session{}, queues: map[keyHash]map[condition.Condition]*queue{}, dirty: map[*queue]bool{},
 	}
 	updateCall.Handle(net, r.serveUpdate)

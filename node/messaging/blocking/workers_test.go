@@ -115,7 +115,7 @@ func TestProbesAnswerLikeTheirCommands(t *testing.T) {
 				w.do(change)
 				w.do("XGROUP CREATECONSUMER k g c")
 				w.do("XGROUP CREATECONSUMER d g c")
-				got, found := Probe([]kv.Command{cmd}, w.version, w.attempt)
+				got, found := Probe([]kv.Command{cmd}, w.attempt)
 				want := w.exec(cmd)
 				if nothing := found == condition.Nothing; nothing != condition.TookNothing(cmd, want) || nothing && fmt.Sprint(got[0]) != fmt.Sprint(want) {
 					t.Errorf("%s after %s: the probe says %v, the command %v", poll, change, got, want)

@@ -14,7 +14,6 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 )
 
 var nodes = []string{"a", "b", "c"}
@@ -22,7 +21,6 @@ var nodes = []string{"a", "b", "c"}
 // world is a cluster with one shard, in fake time. Only the leader sees writes.
 type world struct {
 	t          *testing.T
-	version    version.Cluster
 	net        calltest.Network
 	waiters    map[string]*Waiters
 	registries map[string]*Registry
@@ -46,16 +44,14 @@ func (noKeys) Get(uint8, []byte) (kv.Value, bool)                               
 func (noKeys) Element(uint8, []byte, kv.Value, []byte) ([]byte, bool)             { return nil, false }
 func (noKeys) Elements(uint8, []byte, kv.Value, kv.Range, func(_, _ []byte) bool) {}
 
-func simulate(t *testing.T, test func(w *world)) { simulateAt(t, version.Latest, test) }
-
-func simulateAt(t *testing.T, v version.Cluster, test func(w *world)) {
+func simulate(t *testing.T, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			t: t, version: v, waiters: map[string]*Waiters{}, registries: map[string]*Registry{},
+			t: t, waiters: map[string]*Waiters{}, registries: map[string]*Registry{},
 			data: kv.NewOverlay(noKeys{}), leader: "a", owner: 1, server: 1, commit: 2 * time.Millisecond,
 		}
 		for _, node := range nodes {
-			w.registries[node] = NewRegistry(w.net.Port(node), w.evaluator(node), func() version.Cluster { return v })
+			w.registries[node] = NewRegistry(w.net.Port(node), w.evaluator(node))
 			w.waiters[node] = NewWaiters(t.Context(), w.net.Port(node), w, maxKeys)
 			go w.registries[node].Run(t.Context())
 			go w.waiters[node].Run()
@@ -125,9 +121,7 @@ func (w *world) attempt(cmds ...kv.Command) (replies []kv.Reply) {
 	w.mu.Lock()
 	failure, commit := w.failure, w.commit
 	for _, cmd := range cmds {
-		if cmd.Version() > w.version {
-			w.t.Errorf("%s is sent at version %d", cmd.Name(), w.version)
-		} else if cmd.IsWrite() {
+		if cmd.IsWrite() {
 			writes++
 		} else if len(cmd.Keys()) > 1 {
 			w.wideReads++
@@ -165,7 +159,7 @@ type client struct {
 
 func (w *world) block(node, line string) client {
 	ctx, cancel := context.WithCancel(w.t.Context())
-	c, r := client{make(chan kv.Reply, 1), cancel}, Request{Command: w.parse(line), Idle: true, Yield: true, Version: w.version, Exec: w.attempt, Blocked: func() {}}
+	c, r := client{make(chan kv.Reply, 1), cancel}, Request{Command: w.parse(line), Idle: true, Yield: true, Exec: w.attempt, Blocked: func() {}}
 	go func() { c.reply <- w.waiters[node].Do(ctx, r) }()
 	<-time.After(10 * time.Millisecond)
 	return c

@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -29,7 +28,7 @@ const (
 // keyStates is what leaders tell of a command's keys. It may be stale.
 type keyStates struct {
 	contested int  // keys for which clients still wait
-	drained   bool // no key has a reply for a new client; told from cluster version 4 on
+	drained   bool // no key has a reply for a new client
 }
 
 // yield lets earlier clients pop. A leader that does not answer has none.
@@ -92,7 +91,7 @@ func (ws *Waiters) askYield(ctx context.Context, gid shard.GID, conds []conditio
 func (r *Registry) serveYield(ctx context.Context, _ string, req []byte) (answer []byte, err error) {
 	in, deadline := wire.NewReader(req), time.Now().Add(yieldTimeout)
 	gid := shard.GID(in.Uvarint())
-	drained := r.version() >= version.CountedWakeups
+	drained := true
 	for in.Err() == nil && in.Len() > 0 {
 		c := condition.Read(in)
 		contested, empty := r.awaitServed(ctx, gid, c, deadline)

@@ -14,16 +14,14 @@ import (
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
 )
 
 // Config of a Feed.
 type Config struct {
-	Shards  int
-	Net     peercall.Network // with a loopback
-	Routes  Routes
-	Version func() version.Cluster
+	Shards int
+	Net    peercall.Network // with a loopback
+	Routes Routes
 	// Serve answers a poll of this node's replica of a group.
 	Serve func(ctx context.Context, req changes.Request) (changes.Answer, error)
 }
@@ -131,7 +129,7 @@ func (s *Subscription) Select(filter changes.Filter) {
 }
 
 // Wait returns once every group has taken the filter or was given up, which takes at most
-// giveUpAfter. Below cluster version 3 it returns at once.
+// giveUpAfter.
 func (s *Subscription) Wait(ctx context.Context) {
 	for f := s.feed; ; {
 		next := f.progress.Next()
@@ -152,14 +150,13 @@ func (f *Feed) inForce() bool {
 	if !f.wanted() {
 		return true
 	} else if f.session == nil {
-		wake.Poke(f.selected) // the version may have just risen
 		return false
 	}
 	return f.session.inForce()
 }
 
 func (f *Feed) wanted() bool {
-	return f.filter != changes.Filter{} && f.config.Version() >= version.ChangeStream
+	return f.filter != changes.Filter{}
 }
 
 // Run polls the groups until ctx ends.

@@ -12,7 +12,6 @@ import (
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 )
 
 // rig is a group with one shard on the nodes a and b, and a listener at a third node.
@@ -35,7 +34,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, leader: "a", ring: changes.NewRing(0, changes.RingBytes)}
 	for _, node := range []string{"a", "b", "listener"} {
-		r.Feed = New(Config{Shards: 1, Net: r.net.Port(node), Routes: r, Serve: r.serve, Version: func() version.Cluster { return version.V3 }})
+		r.Feed = New(Config{Shards: 1, Net: r.net.Port(node), Routes: r, Serve: r.serve})
 	}
 	r.sub = r.Listen(r)
 	go r.Run(t.Context())

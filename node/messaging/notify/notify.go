@@ -19,7 +19,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/messaging/changefeed"
 	"shardkv/node/messaging/pubsub"
 	"shardkv/node/peers/peercall"
@@ -49,7 +48,7 @@ type Config struct {
 	Network pubsub.Network
 	Peers   func() []string // the ids of the other live nodes
 	Feed    *changefeed.Feed
-	Joined  func() bool // whether the node has learned its cluster's version
+	Joined  func() bool // whether the node has joined its cluster
 }
 
 // Service is one node's part of keyspace notifications.
@@ -147,11 +146,6 @@ func (s *Service) Flags(ctx context.Context) Flags {
 func (s *Service) Set(ctx context.Context, f Flags) error {
 	if !s.config.Joined() {
 		return errors.New("this node has not joined its cluster yet: see shardkv status")
-	}
-	if err := version.Require("notify-keyspace-events", version.ChangeStream, s.config.Network.Version()); err != nil && f != 0 {
-		return err
-	} else if err != nil {
-		return nil
 	}
 	storing, cancel := context.WithTimeout(ctx, setTimeout)
 	defer cancel()

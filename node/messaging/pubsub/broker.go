@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
-	"shardkv/node/access/acl"
 	"shardkv/node/local/budget"
 	"shardkv/node/messaging/interest"
 	"shardkv/node/messaging/presence"
@@ -37,7 +35,6 @@ var (
 // Network is the part of *transport.Transport that a Broker uses.
 type Network interface {
 	peercall.Network
-	Version() version.Cluster
 }
 
 // Broker is one node's part of pub/sub.
@@ -83,9 +80,7 @@ func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 		b.arriving = memory.Lease(nil)
 		b.room = roomIn(memory.Stats().Limit)
 	}
-	if net.Version() >= version.SubscriberLeases {
-		b.grants.core = interest.Restarted(b.now())
-	}
+	b.grants.core = interest.Restarted(b.now())
 	leaseCall.Handle(net, b.serveLease)
 	revokeCall.Handle(net, b.serveRevoke)
 	publishCall.Handle(net, b.servePublish)
@@ -222,16 +217,7 @@ func (b *Broker) servePublish(_ context.Context, from string, req []byte) (count
 	}
 	s.epoch, s.seq = epoch, seq
 	for _, m := range messages {
-		counts = wire.AppendUvarints(counts, uint64(b.deliverRelayed(m)))
+		counts = wire.AppendUvarints(counts, uint64(b.index.deliver(m)))
 	}
 	return counts, nil
-}
-
-// deliverRelayed delivers a peer's message, unless it is on a channel of Sentinel. Nodes never
-// send each other their own events, but older releases relay those of clients.
-func (b *Broker) deliverRelayed(m *Message) (receivers int) {
-	if acl.IsSentinelChannel(m.Channel) {
-		return 0
-	}
-	return b.index.deliver(m)
 }

@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 )
 
 func start(t *testing.T, net *calltest.Network, node string, peers ...string) *Broker {
-	return startOn(t, port{Port: net.Port(node), version: version.V3}, peers...)
+	return startOn(t, port{Port: net.Port(node)}, peers...)
 }
 
 func startOn(t *testing.T, net port, peers ...string) *Broker {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/messaging/interest"
 	"shardkv/node/peers/peercall"
@@ -58,7 +57,7 @@ func (b *Broker) keepLeases() {
 	l := &b.leases
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.published = time.Now(); !l.renewing && b.net.Version() >= version.SubscriberLeases {
+	if l.published = time.Now(); !l.renewing {
 		l.renewing = true
 		b.senders.Go(func() {
 			for b.renewLeases() && wake.Sleep(b.ctx, milliseconds(interest.RenewEvery)) {

@@ -11,7 +11,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/messaging/interest"
 )
 
@@ -20,16 +19,10 @@ const term = interest.Term * time.Millisecond
 // port is a node's network at a cluster version. Calls to the node paused take 180 ms.
 type port struct {
 	calltest.Port
-	version version.Cluster
-	paused  string
+	paused string
 }
 
-func (p port) Version() version.Cluster { return p.version }
-
 func (p port) Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error) {
-	if p.version < version.V3 && (k == transport.KindLease || k == transport.KindRevoke) || p.version < version.V4 && k == transport.KindPublishPart {
-		panic("a call that an older release does not know")
-	}
 	if len(req) > transport.MaxMessage {
 		return nil, transport.ErrNotSent
 	}
@@ -43,7 +36,7 @@ func (p port) Ask(ctx context.Context, node string, k transport.Kind, req []byte
 func leased(t *testing.T, paused string, f func(t *testing.T, net *calltest.Network, a, b, c *Broker)) {
 	synctest.Test(t, func(t *testing.T) {
 		net := new(calltest.Network)
-		a := startOn(t, port{net.Port("a"), version.V3, paused}, "b", "c")
+		a := startOn(t, port{net.Port("a"), paused}, "b", "c")
 		b, c := start(t, net, "b", "a", "c"), start(t, net, "c", "a", "b")
 		a.Publish(numbered(0))
 		<-time.After(2 * term)
@@ -153,17 +146,6 @@ func TestNodeWithManyChannelsGetsEverything(t *testing.T) {
 		<-time.After(3 * term)
 		if n := a.Publish(numbered(7))[0]; n != 1 {
 			t.Errorf("%d receivers", n)
-		}
-	})
-}
-
-func TestNoLeasesBeforeVersion3(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		net := new(calltest.Network)
-		a, b := startOn(t, port{Port: net.Port("a"), version: version.V2}, "b"), startOn(t, port{Port: net.Port("b"), version: version.V2}, "a")
-		a.Publish(numbered(0))
-		if d := took(func() { listen(t, b) }); d > time.Millisecond || a.Publish(numbered(1))[0] != 1 {
-			t.Errorf("no receiver, or confirmed only after %v", d)
 		}
 	})
 }

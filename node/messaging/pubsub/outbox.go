@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/peercall"
 )
@@ -103,7 +102,7 @@ func (o *outbox) nextBatch() (batch []item, all bool) {
 
 func (o *outbox) send(batch []item) (counts []byte, err error) {
 	b := o.broker
-	if len(batch) == 1 && batch[0].large() && b.net.Version() >= version.MessageParts {
+	if len(batch) == 1 && batch[0].large() {
 		return o.sendParts(batch[0].Message)
 	}
 	req := wire.AppendUvarints(nil, b.epoch, b.seq.Add(1))

@@ -7,19 +7,15 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
 // Sizes of a payload, in bytes.
 const (
 	maxPayload = 64 << 20
-	// largePayload is the size beyond which a message travels alone, and from cluster version 4
-	// on in parts, so that other calls pass between them.
+	// largePayload is the size beyond which a message travels alone and in parts,
+	// so that other calls pass between them.
 	largePayload = 4 << 20
-	// maxWhole fits one call together with the longest channel.
-	maxWhole = transport.MaxMessage - 64<<10
 )
 
 // partTimeout is how long a node waits for the next part of a message.
@@ -45,12 +41,6 @@ func (b *Broker) CheckSize(payload []byte) error {
 		return fmt.Errorf("ERR a message may have %d MiB: send a smaller one", maxPayload>>20)
 	case size > b.room:
 		return errors.New("ERR a message may take half of memory.client_output: send a smaller one, or raise that")
-	case size <= maxWhole || b.net == nil:
-		return nil
-	}
-	what := fmt.Sprintf("a message of more than %d bytes", maxWhole)
-	if err := version.Require(what, version.MessageParts, b.net.Version()); err != nil {
-		return fmt.Errorf("ERR %w", err)
 	}
 	return nil
 }
@@ -109,7 +99,7 @@ func (b *Broker) servePart(_ context.Context, from string, req []byte) (counts [
 		return nil, nil
 	}
 	b.endPartial(s)
-	return wire.AppendUvarints(nil, uint64(b.deliverRelayed(p.Message))), nil
+	return wire.AppendUvarints(nil, uint64(b.index.deliver(p.Message))), nil
 }
 
 // beginPartial takes the memory for a message. It does not wait for it, since publishers

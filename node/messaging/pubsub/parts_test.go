@@ -11,35 +11,33 @@ import (
 	"time"
 
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 )
 
 func TestLargestMessageReachesAPeerInOrder(t *testing.T) {
-	for v, size := range map[version.Cluster]int{version.V3: maxWhole, version.V4: maxPayload} {
-		synctest.Test(t, func(t *testing.T) {
-			net := new(calltest.Network)
-			a := startOn(t, port{Port: net.Port("a"), version: v}, "b")
-			s := listen(t, startOn(t, port{Port: net.Port("b"), version: v}, "a"))
-			payload := make([]byte, size+1)
-			if a.CheckSize(payload[:size]) != nil || a.CheckSize(payload) == nil {
-				t.Errorf("version %d: the limit is not %d", v, size)
-			}
-			counts := a.Publish(sized(batchBytes/2), sized(size), sized(1))
-			var sizes []int
-			s.Drain(func(d Delivery) { sizes = append(sizes, len(d.Payload)) })
-			if !slices.Equal(counts, []int{1, 1, 1}) || !slices.Equal(sizes, []int{batchBytes / 2, size, 1}) {
-				t.Errorf("version %d: counts %v, sizes %v", v, counts, sizes)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		net := new(calltest.Network)
+		a := startOn(t, port{Port: net.Port("a")}, "b")
+		s := listen(t, startOn(t, port{Port: net.Port("b")}, "a"))
+		const size = maxPayload
+		payload := make([]byte, size+1)
+		if a.CheckSize(payload[:size]) != nil || a.CheckSize(payload) == nil {
+			t.Errorf("the limit is not %d", size)
+		}
+		counts := a.Publish(sized(batchBytes/2), sized(size), sized(1))
+		var sizes []int
+		s.Drain(func(d Delivery) { sizes = append(sizes, len(d.Payload)) })
+		if !slices.Equal(counts, []int{1, 1, 1}) || !slices.Equal(sizes, []int{batchBytes / 2, size, 1}) {
+			t.Errorf("counts %v, sizes %v", counts, sizes)
+		}
+	})
 }
 
 func TestPartsArriveWholeOrNotAtAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, pool := new(calltest.Network), budget.NewPool("client_output", 16<<20)
-		a := startOn(t, port{Port: net.Port("a"), version: version.V4}, "b")
-		b := New(port{Port: net.Port("b"), version: version.V4}, func() []string { return nil }, pool)
+		a := startOn(t, port{Port: net.Port("a")}, "b")
+		b := New(port{Port: net.Port("b")}, func() []string { return nil }, pool)
 		defer b.Close()
 		s := listen(t, b)
 		var mu sync.Mutex
@@ -80,8 +78,8 @@ func TestPartsArriveWholeOrNotAtAll(t *testing.T) {
 func TestMessageMustFitThePool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, m := new(calltest.Network), sized(5<<20)
-		a := startOn(t, port{Port: net.Port("a"), version: version.V4}, "b")
-		b := New(port{Port: net.Port("b"), version: version.V4}, func() []string { return nil }, budget.NewPool("client_output", 8<<20))
+		a := startOn(t, port{Port: net.Port("a")}, "b")
+		b := New(port{Port: net.Port("b")}, func() []string { return nil }, budget.NewPool("client_output", 8<<20))
 		defer b.Close()
 		s := listen(t, b)
 		if err := b.CheckSize(m.Payload); err == nil || !strings.Contains(err.Error(), "memory.client_output") {

@@ -6,14 +6,12 @@ import (
 	"slices"
 
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/api"
-	"shardkv/node/ops/versioncheck"
 )
 
 // CancelMoves ends the moves of shards. The config number is 0 if nothing moved.
 func (a *Service) CancelMoves(ctx context.Context) (api.Changed, error) {
-	if err := a.require("migrations cancel"); err != nil {
+	if err := a.requireJoined(); err != nil {
 		return api.Changed{}, err
 	}
 	asking, cancel := firstPart(ctx, 0.8)
@@ -39,10 +37,13 @@ func (a *Service) CancelMoves(ctx context.Context) (api.Changed, error) {
 	return out, nil
 }
 
-// require refuses a command of cluster version 3 in an older cluster.
-func (a *Service) require(command string) error {
+// requireJoined refuses an operator's change at a node that does not know its cluster.
+func (a *Service) requireJoined() error {
 	if a.id.Cluster().ID == "" {
 		return api.Unavailable("the cluster has not formed: see `shardkv status`")
 	}
-	return versioncheck.Require(command, version.CancelMoves, a.version(), a.peers.Table())
+	if !a.peers.Joined() {
+		return api.ErrNotJoined
+	}
+	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/peers"
 )
@@ -25,7 +24,7 @@ func (a *Service) Voters(gid shard.GID) int {
 	return cmp.Or(reg.Hosts.Wanted(reg.Cluster, gid), own)
 }
 
-// Goal returns what the leader of a Raft group is to bring about at version 2.
+// Goal returns what the leader of a Raft group is to bring about.
 func (a *Service) Goal(gid shard.GID) reconcile.Goal {
 	goal := goalOf(a.peers.Table(), a.peers.Registry(), gid)
 	goal.ReplaceAfter = a.cfg.Cluster.ReplaceAfter.Milliseconds()
@@ -118,7 +117,7 @@ func filesOf(t *peers.Table, gid shard.GID) map[string]reconcile.Count {
 
 // addCounts puts the groups' voter counts into a status, and says where files differ.
 func (a *Service) addCounts(s *api.Status) {
-	if a.version() < version.VoterChanges || s.Cluster.ID == "" {
+	if s.Cluster.ID == "" {
 		return
 	}
 	s.Problems = append(s.Problems, a.disagreement(0, "ctrler_replicas")...)

@@ -8,7 +8,6 @@ import (
 	"shardkv/ctrler/planner"
 	"shardkv/internal/adminapi"
 	"shardkv/internal/base/wake"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 )
 
@@ -20,7 +19,7 @@ const (
 
 // Drain starts to move all replicas off an automatic node, which may be repeated, or cancels that.
 func (a *Service) Drain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error) {
-	if err := a.require("node drain"); err != nil {
+	if err := a.requireJoined(); err != nil {
 		return adminapi.Drain{}, err
 	}
 	if r.Cancel {
@@ -82,9 +81,6 @@ func knowsHost(in planner.Input, name string) bool {
 }
 
 func (a *Service) cancelDrain(ctx context.Context, r adminapi.DrainRequest) (adminapi.Drain, error) {
-	if err := version.Require("node drain --cancel", version.CancelDrains, a.version()); err != nil {
-		return adminapi.Drain{}, api.Refused("%v", err)
-	}
 	in, err := a.awaitInput(ctx)
 	if err != nil {
 		return adminapi.Drain{}, err

@@ -2,14 +2,12 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/peers"
 )
@@ -29,7 +27,7 @@ func (a *Service) PlanLeave(ctx context.Context) (plan LeavePlan, err error) {
 	if a.id.Cluster().ID == "" {
 		return plan, api.Unavailable("the cluster has not formed: there is nothing to leave")
 	}
-	if a.cfg.Roles.Auto && a.version() >= version.AutomaticRoles {
+	if a.cfg.Roles.Auto {
 		return plan, api.Refused("this node has automatic roles: run `shardkv node drain %s`, which moves its replicas first", a.cfg.Name)
 	}
 	if err := a.needRegistry(ctx); err != nil {
@@ -58,11 +56,8 @@ func (a *Service) PlanLeave(ctx context.Context) (plan LeavePlan, err error) {
 		}
 	}
 	if len(drained) > 0 {
-		remedy := fmt.Sprintf("stop this node, then run `shardkv node remove %s` at another", a.cfg.Name)
-		if a.version() < version.VoterChanges {
-			remedy = fmt.Sprintf("restart this node without %d in roles.groups, then try again", drained[0])
-		}
-		return plan, api.Refused("group %d has no shard, and too few voters to let this node go: %s", drained[0], remedy)
+		return plan, api.Refused("group %d has no shard, and too few voters to let this node go: stop this node, then run `shardkv node remove %s` at another",
+			drained[0], a.cfg.Name)
 	}
 	plan.servers = servers
 	return plan, nil

@@ -14,7 +14,6 @@ import (
 	"shardkv/internal/base/timespan"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/peers/peercall"
 )
@@ -103,10 +102,9 @@ func (a *Service) OKToStop(ctx context.Context, name string) (adminapi.Stop, err
 
 // tryPermit takes the steps of the protocol once. Unless its answer is final, another try may do better.
 func (a *Service) tryPermit(ctx context.Context, name string) (answer adminapi.Stop, final bool, err error) {
-	stores := a.version() >= version.StopPermits
 	held, readErr := askCtrler(ctx, a, readPermitsCall, peercall.None{})
 	seen, ctrlerRuns := a.survey(ctx, held.Now)
-	isolated := !ctrlerRuns && (readErr != nil || !stores)
+	isolated := !ctrlerRuns && readErr != nil
 	next, refusal := held.Table.Decide(name, seen)
 	answer = adminapi.Stop{Node: name}
 	switch {
@@ -127,9 +125,6 @@ func (a *Service) tryPermit(ctx context.Context, name string) (answer adminapi.S
 	case isolated:
 		answer.OK = true
 		answer.Warnings = []string{"this is only a check, and gives no permit: " + a.cfg.Name + " reaches no majority of the ctrler"}
-	case !stores:
-		answer.OK = true
-		answer.Warnings = []string{"this is only a check, and gives no permit until `shardkv upgrade finalize`: stop one node at a time"}
 	default:
 		err = readErr
 		if err == nil {

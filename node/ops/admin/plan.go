@@ -10,7 +10,6 @@ import (
 	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/adminapi"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/peers"
 	"shardkv/node/peers/hostinfo"
@@ -26,7 +25,7 @@ type Planner interface {
 
 // Rebalance stops or starts the planner.
 func (a *Service) Rebalance(ctx context.Context, paused bool) error {
-	if err := a.require("rebalance"); err != nil {
+	if err := a.requireJoined(); err != nil {
 		return err
 	}
 	return a.planner.Pause(ctx, paused)
@@ -57,7 +56,7 @@ func (a *Service) fetchPlan(ctx context.Context) planning {
 	for _, n := range a.peers.Table().Nodes {
 		automatic = automatic || n.Report.Host.Auto
 	}
-	if !automatic || a.version() < version.AutomaticRoles {
+	if !automatic {
 		return p
 	}
 	in, err := a.planner.Input(ctx)

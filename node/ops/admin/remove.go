@@ -8,9 +8,7 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/api"
-	"shardkv/node/ops/versioncheck"
 )
 
 const (
@@ -29,7 +27,7 @@ func (a *Service) RemoveNode(ctx context.Context, name string) ([]api.Left, erro
 	if a.id.Cluster().ID == "" {
 		return nil, api.Unavailable("the cluster has not formed: there is nothing to remove a node from")
 	}
-	if err := versioncheck.Require("node remove", version.VoterChanges, a.version(), a.peers.Table()); err != nil {
+	if err := a.requireJoined(); err != nil {
 		return nil, err
 	}
 	ids, err := a.awaitDead(ctx, name)

@@ -28,7 +28,7 @@ func (a *Service) survey(ctx context.Context, now int64) (seen permit.View, ctrl
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	type answer struct {
-		process processState // zero before version 8
+		process processState
 		report  peers.Report
 	}
 	answers := askNodes(ctx, a.peers.Table(), func(ctx context.Context, node string) (answer, error) {

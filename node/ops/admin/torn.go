@@ -20,7 +20,7 @@ import (
 	"shardkv/node/peers/peercall"
 )
 
-// KeyChecker has a node look for torn keys in one of its replicas. Releases up to 0.3.0 refuse the call.
+// KeyChecker has a node look for torn keys in one of its replicas.
 type KeyChecker struct {
 	net     peercall.Network
 	replica func(shard.GID) *group.Group
@@ -106,7 +106,7 @@ func (v view) tornKeys(ctx context.Context, gid shard.GID, replicas []*pinned) (
 
 // checkShare asks the replicas in turn until one answers.
 func (v view) checkShare(ctx context.Context, part share, replicas []*pinned) adminapi.Torn {
-	why := "its nodes have stopped answering, or run a release without this check"
+	why := "its nodes have stopped answering"
 	for _, r := range replicas {
 		torn, err := v.checkKeys(ctx, r.node, part)
 		switch {

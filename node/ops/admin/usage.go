@@ -53,7 +53,7 @@ func hasNonVoter(servers []consensus.Server) bool {
 	return slices.ContainsFunc(servers, func(s consensus.Server) bool { return !s.Voter })
 }
 
-// gatherUsage returns the answers by node id. Release 0.3.0 gives none.
+// gatherUsage returns the answers by node id.
 func (a *Service) gatherUsage(ctx context.Context) map[string]usage {
 	return askNodes(ctx, a.peers.Table(), func(ctx context.Context, node string) (usage, error) {
 		return usageCall.Ask(ctx, a.usage.net, node, peercall.None{})

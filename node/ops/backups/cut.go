@@ -14,9 +14,7 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/api"
-	"shardkv/node/ops/versioncheck"
 )
 
 const (
@@ -27,13 +25,16 @@ const (
 
 // Cut pins the cluster at one instant.
 func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, error) {
-	if err := s.checkVersion("backup create"); err != nil {
+	if err := s.requireJoined(); err != nil {
 		return backup.Cut{}, err
+	}
+	if req.Lasting && !(req.Families && req.Patches) {
+		return backup.Cut{}, api.Refused("this `backup follow` is of a release before 0.7.0: restart it with the new binary")
 	}
 	start, lastUp := time.Now(), map[shard.GID]time.Duration{}
 	for {
 		cut, err := s.survey(ctx)
-		cut.Lasting = req.Lasting && s.cfg.Net.Version() >= version.RestorePoints && (req.Families || cut.Families == nil)
+		cut.Lasting = req.Lasting
 		surveyed := time.Since(start)
 		for _, src := range cut.Sources {
 			lastUp[src.GID] = surveyed
@@ -66,23 +67,25 @@ func (s *Service) Cut(ctx context.Context, req backup.CutRequest) (backup.Cut, e
 	}
 }
 
-// withOptions adds what a request asks for, as far as the cluster version allows.
+// withOptions adds what a request asks for.
 func (s *Service) withOptions(ctx context.Context, cut backup.Cut, req backup.CutRequest) backup.Cut {
-	v := s.cfg.Net.Version()
 	for i := range cut.Sources {
-		cut.Sources[i].Patches = req.Patches && cut.Lasting && v >= version.BackupPatches
-		cut.Sources[i].SkipCaches = req.SkipCaches && v >= version.SkippedCaches
+		cut.Sources[i].Patches = cut.Lasting
+		cut.Sources[i].SkipCaches = req.SkipCaches
 	}
-	cut.Resumable = cut.Lasting && v >= version.BackupPatches
-	cut.Copyable = cut.Lasting && v >= version.BackgroundCopies
-	if req.Settings { // They need no new format: older releases neither ask for them nor read them.
+	cut.Resumable = cut.Lasting
+	cut.Copyable = cut.Lasting
+	if req.Settings {
 		cut.Settings = s.settings(ctx)
 	}
 	return cut
 }
 
-func (s *Service) checkVersion(what string) error {
-	return versioncheck.Require(what, version.Backups, s.cfg.Net.Version(), s.cfg.Peers.Table())
+func (s *Service) requireJoined() error {
+	if !s.cfg.Peers.Joined() {
+		return api.ErrNotJoined
+	}
+	return nil
 }
 
 func downError(c backup.Cut) error {

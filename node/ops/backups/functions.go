@@ -9,10 +9,8 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/local/budget"
-	"shardkv/node/ops/versioncheck"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/script"
 	"shardkv/node/script/function"
@@ -20,7 +18,7 @@ import (
 
 // RestoreFunctions stores saved libraries in one transaction, and leaves the others alone.
 func (s *Service) RestoreFunctions(ctx context.Context, req backup.FunctionsRequest) (answer backup.FunctionsAnswer, err error) {
-	if err := versioncheck.Require("a function", version.Functions, s.cfg.Net.Version(), s.cfg.Peers.Table()); err != nil {
+	if err := s.requireJoined(); err != nil {
 		return answer, err
 	}
 	saved, err := readLibraries(req.Records)

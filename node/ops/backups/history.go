@@ -15,7 +15,6 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/base/durable"
 	"shardkv/internal/base/timespan"
-	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
 )
 
@@ -26,7 +25,6 @@ const (
 
 // history is what a node has heard of backups and restores. It is advisory and not
 // replicated: the node that coordinates tells the others, and each keeps it in a file.
-// Below cluster version 3 only that node knows, until it restarts.
 type history struct {
 	LastBackup int64  `json:"last_backup"` // the instant of the newest whole backup, ms
 	Restore    string `json:"restore"`     // the backup whose marker may exist
@@ -53,7 +51,7 @@ func (s *Service) newsOf(c backup.Cut) (news history) {
 	if c.Saved {
 		news.LastBackup = min(c.Time, now)
 	}
-	if c.NextWithin != 0 && s.cfg.Net.Version() >= version.OverduePoints {
+	if c.NextWithin != 0 {
 		news.Points.Told = max(now, s.known().Points.Told+1)
 		news.Points.Problem = fmt.Sprintf("%.1000s", c.Problem)
 		if c.NextWithin > 0 {
@@ -89,7 +87,7 @@ func (s *Service) learn(news history) {
 	s.history.mu.Lock()
 	defer s.history.mu.Unlock()
 	old := s.history.known
-	if s.history.known.merge(news); old != s.history.known && s.cfg.Net.Version() >= version.BackupHistory {
+	if s.history.known.merge(news); old != s.history.known {
 		data, _ := json.Marshal(s.history.known) // it has only numbers and strings
 		if err := durable.WriteFile(s.cfg.HistoryFile, data); err != nil {
 			s.cfg.Log.Warn("the backup history was not saved", "err", err)

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/coordinator"
@@ -25,7 +24,7 @@ var (
 // RestoreKeys reads a request of some size and restores its keys in one transaction.
 // It draws on the memory budget as a client's transaction does.
 func (s *Service) RestoreKeys(ctx context.Context, body io.Reader, size int64) (backup.KeysAnswer, error) {
-	if err := s.checkVersion("backup restore"); err != nil {
+	if err := s.requireJoined(); err != nil {
 		return backup.KeysAnswer{}, err
 	}
 	request, work := s.cfg.Budget.Clients.Lease(nil), s.cfg.Budget.Work.Lease(nil)
@@ -49,7 +48,7 @@ func (s *Service) RestoreKeys(ctx context.Context, body io.Reader, size int64) (
 	if err := request.Grow(ctx, decoded); err != nil {
 		return backup.KeysAnswer{}, api.Unavailable("%v", err)
 	}
-	t, err := readKeysTxn(data, s.cfg.Net.Version())
+	t, err := readKeysTxn(data)
 	if err != nil {
 		return backup.KeysAnswer{}, api.Invalid("malformed request: %v", err)
 	}
@@ -82,17 +81,16 @@ func keysFailure(err error, overBudget budget.Refusal) (backup.KeysAnswer, error
 // keysTxn is the transaction that restores some keys.
 type keysTxn struct {
 	backup.KeysMode
-	version  version.Cluster
 	bytes    int
 	keys     [][]backup.Record
 	outcomes []backup.Outcome
 	excluded []bool // the key's outcome is final, and later runs skip it
 }
 
-func readKeysTxn(data []byte, v version.Cluster) (*keysTxn, error) {
+func readKeysTxn(data []byte) (*keysTxn, error) {
 	mode, keys, err := backup.ReadKeys(data)
 	return &keysTxn{
-		KeysMode: mode, version: v, bytes: len(data), keys: keys,
+		KeysMode: mode, bytes: len(data), keys: keys,
 		outcomes: make([]backup.Outcome, len(keys)), excluded: make([]bool, len(keys)),
 	}, err
 }
@@ -108,12 +106,7 @@ func (t *keysTxn) timeout() time.Duration {
 
 func (t *keysTxn) run(ctx context.Context, session coordinator.Session) error {
 	req := coordinator.Request{ReadOnly: t.DryRun, Bytes: t.bytes, Timeout: t.timeout(), Body: t.body}
-	for i, records := range t.keys {
-		if err := version.Require("a database above 15", version.HighDatabases, t.version); err != nil && records[0].DB >= kv.DBOf(kv.LowDatabases) {
-			t.outcomes[i] = backup.Outcome(err.Error())
-			t.excluded[i] = true
-			continue
-		}
+	for _, records := range t.keys {
 		req.Keys = append(req.Keys, records[0].Name())
 	}
 	for {
@@ -168,13 +161,6 @@ func (t *keysTxn) load(tx coordinator.Tx, records []backup.Record) (backup.Outco
 		cmd, err := rec.LoadCommand(i == 0)
 		if err != nil {
 			return "", err
-		}
-		needed := cmd.Version()
-		if rec.Type == kv.Paged {
-			needed = max(needed, version.LongValues)
-		}
-		if err := version.Require("its value", needed, t.version); err != nil {
-			return backup.Outcome(err.Error()), nil
 		}
 		reply, err := tx.Exec(cmd)
 		if err != nil || reply.Kind == kv.Error {

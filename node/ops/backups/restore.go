@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"context"
 	"strconv"
-	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/router"
 	"shardkv/node/router/coordinator"
@@ -74,29 +72,6 @@ func (s *Service) mayBeEvicted(rec backup.Record) bool {
 	return isCache && (!c.Volatile || rec.ExpireAt != 0)
 }
 
-// Lookup counts which keys of some records the cluster has.
-func (s *Service) Lookup(ctx context.Context, records []byte) (backup.Presence, error) {
-	var present, absent atomic.Int64
-	err := s.inRuns(ctx, records, func(run []backup.Record) error {
-		cmds := make([]kv.Command, len(run))
-		for i, rec := range run {
-			cmds[i] = kv.Command{Op: kv.OpExists, DB: rec.DB, Args: [][]byte{rec.Key}}
-		}
-		replies, err := s.do(ctx, cmds...)
-		for i, reply := range replies {
-			switch {
-			case run[i].Offset > 0:
-			case reply.Int > 0:
-				present.Add(1)
-			case !kv.Expired(kv.Value{ExpireAt: run[i].ExpireAt}, s.cfg.Wall()):
-				absent.Add(1)
-			}
-		}
-		return err
-	})
-	return backup.Presence{Present: present.Load(), Absent: absent.Load()}, err
-}
-
 // inRuns calls fn concurrently for runs of records. The records of one key share a run.
 func (s *Service) inRuns(ctx context.Context, records []byte, fn func([]backup.Record) error) error {
 	if _, err := backup.CountKeys(records); err != nil {
@@ -155,16 +130,15 @@ func (s *Service) marker(ctx context.Context, req backup.MarkerRequest) (backup.
 		return backup.Marker{}, err
 	}
 	n, err := strconv.Atoi(string(replies[1].Data))
-	v := s.cfg.Net.Version()
 	return backup.Marker{
-		Exists: err == nil && n >= 0, Files: n, TakesEarlierExpiry: v >= version.ContinuedHashes,
-		TakesFunctions: v >= version.Functions, TakesFieldTimes: v >= version.FieldExpiry, TakesHighDatabases: v >= version.HighDatabases,
+		Exists: err == nil && n >= 0, Files: n, TakesEarlierExpiry: true,
+		TakesFunctions: true, TakesFieldTimes: true, TakesHighDatabases: true,
 	}, nil
 }
 
 // do runs a pipeline. Its first error reply becomes the error.
 func (s *Service) do(ctx context.Context, cmds ...kv.Command) ([]kv.Reply, error) {
-	if err := s.checkVersion("backup restore"); err != nil {
+	if err := s.requireJoined(); err != nil {
 		return nil, err
 	}
 	conn := s.cfg.Router.Conn()

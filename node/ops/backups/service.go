@@ -100,7 +100,7 @@ const (
 	renew
 	release
 
-	// These are for lasting cuts, since cluster version 4.
+	// These are for lasting cuts.
 	expect // precedes raiseLasting, on every replica
 	raiseLasting
 	renewIdle

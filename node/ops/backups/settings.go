@@ -121,7 +121,7 @@ func (s *Service) restoreCache(ctx context.Context, c backup.Cache, req backup.S
 	}
 	wanted := settings.Cache{DB: kv.DBOf(c.DB), Size: c.Size, Volatile: c.Volatile}
 	before, warnings, err := s.cfg.Caches.ChangeSafely(ctx, wanted, req.KeysFollow)
-	// A restore into an empty cluster has loaded these keys itself, if it was resumed or is of release 0.7.
+	// A restore into an empty cluster has loaded these keys itself, if it was resumed.
 	if errors.Is(err, caches.ErrWouldEvict) && (req.Exact || req.Replace && s.unfinishedRestore(ctx) != "") {
 		warnings, err = s.cfg.Caches.Change(ctx, wanted, true)
 	}

@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/peertest"
-	"shardkv/internal/version"
 )
 
 // A group whose leader is not known yet is waited for, even by a backup that may leave some out.
@@ -17,9 +16,6 @@ func TestCutBeforeReports(t *testing.T) {
 	for _, partial := range []bool{false, true} {
 		peertest.Run(t, func(t *testing.T, c *peertest.Cluster) {
 			for _, n := range c.Nodes {
-				if err := n.Net.Raise(version.V2); err != nil {
-					t.Fatal(err)
-				}
 				if n.GID != 0 && n.Leads() {
 					controlCall.Handle(n.Net, func(context.Context, string, request) (backup.State, error) {
 						return backup.StateOf(n.View()), nil

@@ -11,22 +11,21 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/api"
-	"shardkv/node/ops/versioncheck"
 )
 
 // Role reads or replaces the states of all shards.
 func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup.Site, err error) {
-	if req.Next != nil {
+	switch {
+	case req.Next != nil:
 		err = s.changeRoles(ctx, req)
-	} else if s.cfg.Net.Version() >= version.Standby && req.Partial {
-		site.Only, site.Shards, err = s.readAnsweringRoles(ctx)
-	} else if s.cfg.Net.Version() >= version.Standby {
-		site.Shards, err = s.readRoles(ctx, s.allShards())
-	} else if !versioncheck.Known(s.cfg.Net.Version(), s.cfg.Peers.Table()) {
+	case !s.cfg.Peers.Joined():
 		err = api.Unavailable("this node has not joined its cluster yet")
+	case req.Partial:
+		site.Only, site.Shards, err = s.readAnsweringRoles(ctx)
+	default:
+		site.Shards, err = s.readRoles(ctx, s.allShards())
 	}
 	site.Cluster = s.cfg.Cluster()
 	site.Nodes = s.httpAddresses()
@@ -111,7 +110,7 @@ func (s *Service) checkSite(cluster string) error {
 	if own := s.cfg.Cluster(); cluster != own {
 		return api.Refused("this node belongs to the cluster %s, not to %.40q: check --addr", own, cluster)
 	}
-	return versioncheck.Require("a standby", version.Standby, s.cfg.Net.Version(), s.cfg.Peers.Table())
+	return s.requireJoined()
 }
 
 func (s *Service) allShards() (shards []shard.ID) {

@@ -13,9 +13,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/api"
-	"shardkv/node/ops/versioncheck"
 )
 
 const (
@@ -78,8 +76,8 @@ func (s *Service) Resize(ctx context.Context, db uint8, size int64) (now setting
 type decideFunc func(before settings.Caches) (settings.Cache, error)
 
 func (s *Service) change(ctx context.Context, id uint8, decide decideFunc) (warnings []string, err error) {
-	if err := versioncheck.Require("a cache", version.Caches, s.cfg.Version(), s.cfg.Peers.Table()); err != nil {
-		return nil, err
+	if !s.cfg.Peers.Joined() {
+		return nil, api.ErrNotJoined
 	}
 	before, after, err := s.store(ctx, decide)
 	if err != nil {

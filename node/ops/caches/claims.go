@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/cache"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 const (
@@ -141,11 +140,7 @@ func (s *Service) startExchange(ctx context.Context, node string, own nodeUse) (
 func (s *Service) askClaims(ctx context.Context, node string, own nodeUse) (answer nodeUse) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if s.cfg.Version() < version.CacheGrants {
-		answer, _ = useCall.Ask(ctx, s.cfg.Net, node, own.Settings)
-	} else {
-		answer, _ = claimsCall.Ask(ctx, s.cfg.Net, node, own)
-	}
+	answer, _ = claimsCall.Ask(ctx, s.cfg.Net, node, own)
 	return answer
 }
 

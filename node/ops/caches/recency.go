@@ -7,7 +7,6 @@ import (
 	"shardkv/group"
 	"shardkv/internal/cache"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
 )
 
@@ -19,12 +18,6 @@ type replicaReads struct {
 
 // passOnReads starts the calls that send a replica's latest reads.
 func (s *Service) passOnReads(ctx context.Context, g *group.Group, calls *sync.WaitGroup) {
-	if s.cfg.Version() < version.SharedRecency {
-		if keys := g.Caches().TakeReads(); len(keys) > 0 {
-			calls.Go(func() { s.sendReads(ctx, followerReads{g.GID(), keys}) })
-		}
-		return
-	}
 	if accesses := g.Caches().TakeAccesses(); len(accesses) > 0 {
 		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, callTimeout)

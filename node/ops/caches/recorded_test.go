@@ -9,7 +9,6 @@ import (
 func TestReleasedMessages(t *testing.T) {
 	calltest.Recorded(t, "0.6.0/use_request.json", useCall.Request)
 	calltest.Recorded(t, "0.6.0/use_answer.json", useCall.Answer)
-	calltest.Recorded(t, "0.6.0/reads_request.gob", readsCall.Request)
 
 	calltest.Recorded(t, "0.7.0/use_answer.json", useCall.Answer)
 	calltest.Recorded(t, "0.7.0/claims.json", claimsCall.Request)

@@ -18,7 +18,6 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/local/metrics"
 	"shardkv/node/peers"
@@ -37,18 +36,12 @@ const (
 
 var (
 	// useCall tells a node the settings, and asks for its figures.
-	useCall   = peercall.New(transport.KindCacheUse, peercall.JSON[settings.Caches](), peercall.JSON[nodeUse]())
-	readsCall = peercall.New(transport.KindCacheReads, peercall.Gob[followerReads](), peercall.Empty)
+	useCall = peercall.New(transport.KindCacheUse, peercall.JSON[settings.Caches](), peercall.JSON[nodeUse]())
 	// claimsCall is a useCall that also tells the caller's figures.
 	claimsCall   = peercall.New(transport.KindCacheClaims, peercall.JSON[nodeUse](), peercall.JSON[nodeUse]())
 	accessesCall = peercall.New(transport.KindCacheAccesses, peercall.Gob[replicaReads](), peercall.Empty)
 	pageCall     = peercall.New(transport.KindCacheRecency, peercall.JSON[cache.Cursor](), peercall.Gob[cache.Page]())
 )
-
-type followerReads struct {
-	GID  shard.GID
-	Keys []cache.Use
-}
 
 // Config is what the service uses of its node.
 type Config struct {
@@ -59,7 +52,6 @@ type Config struct {
 	Counters *metrics.Keyspace
 	Replicas func() []*group.Group // those that are open
 	Status   func(context.Context) api.Status
-	Version  func() version.Cluster
 }
 
 // Service is one node's part of the caches.
@@ -77,7 +69,6 @@ func New(c Config) *Service {
 	s := &Service{cfg: c, reports: reports{groups: map[shard.GID]heard{}, calls: map[string]*call{}}}
 	s.newest.Store(new(settings.Caches))
 	useCall.Handle(c.Net, s.serveUse)
-	readsCall.Handle(c.Net, s.serveReads)
 	claimsCall.Handle(c.Net, s.serveClaims)
 	accessesCall.Handle(c.Net, s.serveAccesses)
 	pageCall.Handle(c.Net, s.servePage)
@@ -134,19 +125,4 @@ func (s *Service) restore(ctx context.Context, edit settings.CacheEdit) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	_, _ = s.cfg.Peers.EditCaches(ctx, edit) // or in the next round
-}
-
-func (s *Service) sendReads(ctx context.Context, reads followerReads) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	_, _ = readsCall.Ask(ctx, s.cfg.Net, s.cfg.Peers.Table().Leaders[reads.GID], reads) // They are only hints.
-}
-
-func (s *Service) serveReads(_ context.Context, _ string, reads followerReads) (peercall.None, error) {
-	for _, g := range s.cfg.Replicas() {
-		if g.GID() == reads.GID {
-			g.Caches().AddReads(reads.Keys)
-		}
-	}
-	return peercall.None{}, nil
 }

@@ -103,9 +103,6 @@ func (s *Service) run(ctx context.Context, conn *router.Conn, u *acl.User, db in
 		return kv.Reply{}, api.Invalid("%v", err)
 	}
 	cmd.DB = kv.DBOf(db)
-	if cmd.Version() > s.cfg.Version() {
-		return kv.Reply{}, unavailable("inspect needs a newer cluster version: see `shardkv upgrade status`")
-	}
 	p := conn.Do(ctx, []kv.Command{cmd}, router.Options{})[0]
 	switch {
 	case p.Kind != kv.Error:

@@ -11,7 +11,6 @@ import (
 	"shardkv/node/access/acl"
 	"shardkv/node/access/rights"
 	"shardkv/node/api"
-	"shardkv/node/ops/versioncheck"
 )
 
 // A step of a search ends once it has enough keys or has used its time.
@@ -60,11 +59,11 @@ func (s *Service) Search(ctx context.Context, u *acl.User, db int, pattern strin
 }
 
 func (s *Service) checkDB(db int) error {
-	if !versioncheck.Known(s.cfg.Version(), s.cfg.Table()) { // The number of databases depends on the version.
-		return unavailable(versioncheck.Unknown)
+	if !s.cfg.Joined() {
+		return unavailable(api.ErrNotJoined.Error())
 	}
-	if databases := kv.DatabasesAt(s.cfg.Version()); db >= databases {
-		return api.Invalid("there is no database %d: want 0 to %d", db, databases-1)
+	if db >= kv.Databases {
+		return api.Invalid("there is no database %d: want 0 to %d", db, kv.Databases-1)
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"shardkv/group"
 	"shardkv/internal/diag"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/access/rights"
 	"shardkv/node/api"
@@ -41,7 +40,7 @@ type Config struct {
 	Table   func() *peers.Table
 	Replica func(shard.GID) *group.Group // nil if none is open
 	Router  *router.Router
-	Version func() version.Cluster
+	Joined  func() bool // whether the node has met its cluster
 }
 
 // Service is one node's part.

@@ -11,7 +11,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/access/acl"
 	"shardkv/node/access/rights"
@@ -72,9 +71,6 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 		sum.Add(answer.Space)
 		covered += answer.Shards
 	}
-	if covered == 0 && s.cfg.Version() < version.Diagnostics {
-		return diag.Space{}, unavailable("before `shardkv upgrade finalize`, a node counts only its own replicas: ask one that holds a group")
-	}
 	if covered == 0 {
 		return diag.Space{}, unavailable("no group has answered: see `shardkv status`")
 	}
@@ -92,9 +88,6 @@ func (s *Service) Space(ctx context.Context, u *acl.User, q diag.SpaceQuery) (di
 
 // replicaOf returns the node to ask about a group. Without a leader, any replica knows enough.
 func (s *Service) replicaOf(gid shard.GID) string {
-	if s.cfg.Version() < version.Diagnostics { // No other node can be asked yet.
-		return s.cfg.Self
-	}
 	table := s.cfg.Table()
 	if holders := table.Holders[gid]; table.Leaders[gid] == "" && len(holders) > 0 {
 		return holders[0].Node
@@ -123,7 +116,7 @@ func (s *Service) askGroup(ctx context.Context, req spaceRequest) (spaceAnswer, 
 func (s *Service) serveSpace(ctx context.Context, _ string, req spaceRequest) (spaceAnswer, error) {
 	r := wire.NewReader(req.User)
 	user := acl.ReadUser(r)
-	if r.Close() != nil || req.Query.Count < 1 || req.Query.DB < diag.AllDatabases || req.Query.DB >= kv.DatabasesAt(s.cfg.Version()) {
+	if r.Close() != nil || req.Query.Count < 1 || req.Query.DB < diag.AllDatabases || req.Query.DB >= kv.Databases {
 		return spaceAnswer{}, errors.New("malformed request")
 	}
 	g := s.cfg.Replica(req.GID)

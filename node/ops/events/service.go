@@ -20,7 +20,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/diag"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/access/rights"
 	"shardkv/node/peers/peercall"
@@ -50,11 +49,10 @@ var (
 
 // Config connects a Service to its node.
 type Config struct {
-	Net     peercall.Network
-	Peers   func() []string // the ids of the other live nodes
-	File    string
-	Version func() version.Cluster
-	Log     *slog.Logger
+	Net   peercall.Network
+	Peers func() []string // the ids of the other live nodes
+	File  string
+	Log   *slog.Logger
 }
 
 // Service is one node's copy of the history.
@@ -140,9 +138,6 @@ func (s *Service) serve(_ context.Context, _ string, req exchange) ([]diag.Event
 func (s *Service) Events(ctx context.Context, u *acl.User, since time.Time) diag.List[diag.Event] {
 	s.fetch(ctx, since)
 	list := diag.List[diag.Event]{Items: []diag.Event{}, OwnOnly: !rights.SeesOthersCommands(u)}
-	if s.cfg.Version() < version.Diagnostics && len(s.cfg.Peers()) > 0 {
-		list.Unanswered = []string{"the other nodes"}
-	}
 	for _, e := range s.history.since(since) {
 		if !list.OwnOnly || e.User == "" || e.User == u.Name {
 			list.Items = append(list.Items, e)
@@ -186,7 +181,7 @@ func (s *Service) Run(ctx context.Context) {
 // send passes this node's new events on. They stay unsent until some node has taken them.
 func (s *Service) send(timeout time.Duration) {
 	peers := s.cfg.Peers()
-	if len(peers) == 0 || s.cfg.Version() < version.Diagnostics { // they would be encoded in vain
+	if len(peers) == 0 { // they would be encoded in vain
 		return
 	}
 	since := s.unsent.Swap(nil)
@@ -208,7 +203,7 @@ func (s *Service) send(timeout time.Duration) {
 
 // save writes the history. After a failure, such as a full disk, the next event tries again.
 func (s *Service) save() {
-	if s.cfg.Version() < version.Diagnostics || !s.unsaved.Swap(false) {
+	if !s.unsaved.Swap(false) {
 		return
 	}
 	data, err := listCodec.Encode(s.history.since(time.Time{}))

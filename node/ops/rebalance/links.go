@@ -8,7 +8,6 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/ctrler/planner/affinity"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/config"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/router/commits"
@@ -31,7 +30,7 @@ func (s *Service) Commits() *commits.Sampler { return &s.commits }
 
 func (s *Service) colocates(state *placement.State) bool {
 	cluster, _ := state.Cluster()
-	return s.cfg.Colocate() && state.Version() >= version.Colocation && cluster.Placement != config.Ring
+	return s.cfg.Colocate() && cluster.Placement != config.Ring
 }
 
 // collectLinks adds a round of reports if one is due. It does so for a single group too, whose sets

@@ -7,7 +7,6 @@ import (
 
 	"shardkv/ctrler/planner"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 const (
@@ -41,7 +40,7 @@ func (l loads) storedBy(gid shard.GID, owners []shard.GID) int64 {
 
 // measure renews old loads. A shard keeps its last size while no leader has counted it,
 // as during a move.
-func (s *Service) measure(ctx context.Context, last loads, v version.Cluster) loads {
+func (s *Service) measure(ctx context.Context, last loads) loads {
 	t := s.cfg.Peers.Table()
 	if time.Since(last.at) < measureEvery || t.Config.Num == 0 {
 		return last
@@ -54,17 +53,15 @@ func (s *Service) measure(ctx context.Context, last loads, v version.Cluster) lo
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for gid := range t.Config.Groups {
-		if v >= version.SizedGroups {
-			wg.Go(func() {
-				bytes, err := askLeader(ctx, s, gid, storedCall, gid)
-				if err != nil {
-					bytes = last.stored[gid]
-				}
-				mu.Lock()
-				defer mu.Unlock()
-				stored[gid] = bytes
-			})
-		}
+		wg.Go(func() {
+			bytes, err := askLeader(ctx, s, gid, storedCall, gid)
+			if err != nil {
+				bytes = last.stored[gid]
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			stored[gid] = bytes
+		})
 		wg.Go(func() {
 			report, _ := s.cfg.Peers.SizesOf(ctx, t.Leaders[gid], gid) // empty if the leader does not answer
 			for _, h := range report.Shards {

@@ -21,7 +21,7 @@ type order struct {
 	Drain  string // a host; "" sets Paused instead
 	DryRun bool
 	Paused bool
-	Cancel bool `json:",omitempty"` // of the drain; since version.CancelDrains
+	Cancel bool `json:",omitempty"` // of the drain
 }
 
 type outcome struct {
@@ -93,7 +93,7 @@ func (s *Service) simulate(ctx context.Context, c *ctrler.Replica, r round, o or
 	if o.Drain == "" {
 		return nil, c.State().Layout().Pause(o.Paused), nil
 	}
-	r.loads = s.measure(ctx, r.loads, c.State().Version())
+	r.loads = s.measure(ctx, r.loads)
 	if o.Cancel {
 		return planner.CancelDrain(s.input(c, r), o.Drain)
 	}

@@ -45,8 +45,8 @@ func appendGID(b []byte, gid shard.GID) []byte { return binary.AppendUvarint(b, 
 // Config is what a Service needs.
 type Config struct {
 	Self, Name string      // id and name of this node
-	MinGroups  int         // this node's setting; the others report theirs from version 4 on
-	MaxGroups  func() int  // likewise, from version 5 on
+	MinGroups  int         // this node's setting; the others report theirs
+	MaxGroups  func() int  // likewise
 	Colocate   func() bool // only that of the ctrler's leader counts
 	Timing     planner.Timing
 	Net        peercall.Network
@@ -118,12 +118,12 @@ func (s *Service) leading() (*ctrler.Replica, round) {
 // plan runs the planner once and says whether a step is under way.
 func (s *Service) plan(ctx context.Context) (busy bool) {
 	c, r := s.leading()
-	if c == nil || c.State().Version() < version.AutomaticRoles || c.State().Layout().Num == 0 && !anyAutomatic(s.cfg.Peers.Table()) {
+	if c == nil || c.State().Version() < version.Floor || c.State().Layout().Num == 0 && !anyAutomatic(s.cfg.Peers.Table()) {
 		return false
 	}
-	r.loads = s.measure(ctx, r.loads, c.State().Version())
+	r.loads = s.measure(ctx, r.loads)
 	r.links = s.collectLinks(ctx, r.links, c.State())
-	r.writes = s.collectWrites(ctx, r.writes, c.State().Version())
+	r.writes = s.collectWrites(ctx, r.writes)
 	plan := planner.Next(s.input(c, r))
 	begun := slices.DeleteFunc(plan.Steps, func(step planner.Step) bool { return step.Waiting != "" })
 	if plan.Decision == nil || s.decide(ctx, c, *plan.Decision, begun, r.begun) {
@@ -155,11 +155,7 @@ func (s *Service) decide(ctx context.Context, c *ctrler.Replica, d layout.Decisi
 
 // Input returns what the planner at the ctrler's leader would be given now.
 func (s *Service) Input(ctx context.Context) (planner.Input, error) {
-	in, err := askLeader(ctx, s, 0, inputCall, peercall.None{})
-	if in.Version < version.GroupLimit {
-		in.MaxGroups = s.cfg.MaxGroups() // The leader does not send its setting, which should be the same.
-	}
-	return in, err
+	return askLeader(ctx, s, 0, inputCall, peercall.None{})
 }
 
 func (s *Service) serveInput(context.Context, string, peercall.None) (planner.Input, error) {
@@ -167,12 +163,7 @@ func (s *Service) serveInput(context.Context, string, peercall.None) (planner.In
 	if c == nil {
 		return planner.Input{}, errNoLeader
 	}
-	in := s.input(c, r)
-	if in.Version < version.GroupLimit { // The answer of that version has no such fields.
-		in.MaxGroups = 0
-		in.Memory.Room = planner.Room{}
-	}
-	return in, nil
+	return s.input(c, r), nil
 }
 
 // askLeader calls the leader of a Raft group once.

@@ -6,7 +6,6 @@ import (
 
 	"shardkv/ctrler/planner"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/router/commits"
 )
@@ -21,8 +20,8 @@ type writes struct {
 }
 
 // collectWrites adds a round of reports if one is due.
-func (s *Service) collectWrites(ctx context.Context, last writes, v version.Cluster) writes {
-	if v < version.WriteMix || time.Since(last.at) < linksEvery {
+func (s *Service) collectWrites(ctx context.Context, last writes) writes {
+	if time.Since(last.at) < linksEvery {
 		return last
 	}
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)

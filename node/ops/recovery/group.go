@@ -28,7 +28,7 @@ func planGroup(p *plan, own replica, generation uint64) {
 // Abandon fences every replica of a group and has other groups take its shards.
 func (s *Service) Abandon(ctx context.Context, req api.RecoverRequest) (api.Recovered, error) {
 	gid, done := shard.GID(req.GID), api.Recovered{GID: req.GID}
-	if err := s.require("group abandon"); err != nil {
+	if err := s.requireJoined(); err != nil {
 		return done, err
 	}
 	v, err := s.leaderless(ctx, gid)

@@ -15,7 +15,7 @@ import (
 
 // Recover makes a Raft group go on from one replica, and waits until it has a leader.
 func (s *Service) Recover(ctx context.Context, req api.RecoverRequest) (api.Recovered, error) {
-	if err := s.require("recover"); err != nil {
+	if err := s.requireJoined(); err != nil {
 		return api.Recovered{}, err
 	}
 	gid, node := shard.GID(req.GID), ""

@@ -3,40 +3,11 @@ package recovery
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
-	"shardkv/internal/tooling/memnet"
-	"shardkv/internal/tooling/peertest"
-	"shardkv/internal/transport"
-	"shardkv/node/api"
 )
-
-func TestNeedsVersionTwo(t *testing.T) {
-	net, err := transport.Open(t.Context(), transport.Config{
-		Listen: "a", Net: memnet.New().Host("a"), Identity: func() transport.Identity { return transport.Identity{} },
-		Resolve: func(node string) (string, error) { return node, nil },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer net.Close()
-	peertest.Run(t, func(t *testing.T, c *peertest.Cluster) {
-		c.Resume()
-		<-time.After(10 * time.Second) // The config shows the node that it has joined.
-		s := &Service{Net: net, Peers: c.Nodes["04"].Peers}
-		req := api.RecoverRequest{GID: 1, AcceptDataLoss: true}
-		_, recovering := s.Recover(c.Ctx, req)
-		_, abandoning := s.Abandon(c.Ctx, req)
-		for _, err := range []error{recovering, abandoning} {
-			if err == nil || !strings.Contains(err.Error(), "upgrade finalize") {
-				t.Errorf("at version 1: %v", err)
-			}
-		}
-	})
-}
 
 // Each letter is a node. The ctrler is on a, b and c, and has lost b and c.
 func TestWhichGroupsAreHeard(t *testing.T) {

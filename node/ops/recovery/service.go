@@ -14,11 +14,9 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/local/datadir"
 	"shardkv/node/local/supervisor"
-	"shardkv/node/ops/versioncheck"
 	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
 )
@@ -66,8 +64,11 @@ func (s *Service) nextRecovery(gid shard.GID, epoch uint64, survivor string) dat
 	return datadir.Recovery{Epoch: epoch, Generation: last + 1, Time: time.Now().UnixMilli(), Survivor: survivor}
 }
 
-func (s *Service) require(what string) error {
-	return versioncheck.Require(what, version.Recovery, s.Net.Version(), s.Peers.Table())
+func (s *Service) requireJoined() error {
+	if !s.Peers.Joined() {
+		return api.ErrNotJoined
+	}
+	return nil
 }
 
 // leaderless returns a survey in which a group has no leader and cannot elect one.

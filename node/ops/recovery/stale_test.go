@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"shardkv/internal/tooling/peertest"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/config"
 	"shardkv/node/local/datadir"
@@ -16,9 +15,6 @@ import (
 func TestLiveGroupIsRefusedBeforeReports(t *testing.T) {
 	peertest.Run(t, func(t *testing.T, c *peertest.Cluster) {
 		for _, n := range c.Nodes {
-			if err := n.Net.Raise(version.V2); err != nil {
-				t.Fatal(err)
-			}
 			surveyCall.Handle(n.Net, handler(func(context.Context, question) (answer, error) {
 				return answer{Replicas: []replica{{GID: n.GID, Epoch: 1, Server: n.ID + ".1", Leader: n.Raft().LeaderID, Servers: n.Raft().Servers}}}, nil
 			}))

@@ -20,7 +20,7 @@ type transactions struct {
 
 type intents struct {
 	Home   shard.ID
-	Shards []shard.ID // release 0.3.0 repeats a shard for each part
+	Shards []shard.ID
 
 	Partial []shard.ID `json:",omitempty"` // those that may lack parts
 	Keys    []string   `json:",omitempty"` // that they write, quoted; up to maxNamedKeys and one more

@@ -56,7 +56,7 @@ func (t *Tracker) lastHour() []second {
 	return slices.Clone(t.hour.points)
 }
 
-// Hour returns the last hour of all live nodes, oldest first. Below version.Diagnostics it is this node's alone.
+// Hour returns the last hour of all live nodes, oldest first.
 func (s *Service) Hour(ctx context.Context) []api.TrafficPoint {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/version"
 	"shardkv/node/api"
-	"shardkv/node/ops/versioncheck"
 )
 
 const pollInterval = 100 * time.Millisecond
@@ -42,7 +41,7 @@ func (s *Service) Finalize(ctx context.Context, without []string) (api.Finalized
 	done := api.Finalized{Version: u.Latest, Previous: u.Version}
 	names := s.cfg.Names()
 	if u.NotJoined && status.Ctrler.Leader == "" {
-		return done, api.Unavailable("nothing was changed, since %s", versioncheck.Unknown)
+		return done, api.Unavailable("nothing was changed, since %s", api.ErrNotJoined)
 	}
 	if u.Version < u.Latest {
 		if err := check(u, names, without); err != nil {

@@ -32,7 +32,7 @@ type Config struct {
 	Net    Network
 	Gossip func() []membership.Member
 	Status func(context.Context) api.Status
-	// Joined says whether this node has learned its cluster's version.
+	// Joined says whether this node has joined its cluster, and so knows its version.
 	Joined func() bool
 	// ConfigNum returns the number of the config that Founders reads.
 	ConfigNum func() uint64
@@ -86,8 +86,7 @@ func overlooked(members []api.UpgradeMember, probes map[string]probe) (more []ap
 	return more
 }
 
-// probeAll returns the probes of the members that answer, by node id. The first
-// release refuses the call.
+// probeAll returns the probes of the members that answer, by node id.
 func (s *Service) probeAll(ctx context.Context, members []api.UpgradeMember) map[string]probe {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

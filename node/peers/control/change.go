@@ -24,7 +24,7 @@ const (
 	Join Verb = 1 + iota
 	Leave
 	Move
-	Cancel // needs cluster version 3; takes no arguments and is never retried
+	Cancel // takes no arguments and is never retried
 )
 
 // Change is a wanted change of the config.

@@ -66,7 +66,7 @@ type keyspace [kv.Databases]DBStats
 
 func (k *keyspace) encode() (b []byte) {
 	end := len(k)
-	for end > kv.LowDatabases && k[end-1] == (DBStats{}) { // older nodes expect only the low ones
+	for end > kv.LowDatabases && k[end-1] == (DBStats{}) { // the message always has the low ones
 		end--
 	}
 	for _, db := range k[:end] {

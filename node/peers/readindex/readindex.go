@@ -12,7 +12,6 @@ import (
 	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/calls"
 	"shardkv/node/peers/host"
@@ -28,15 +27,13 @@ const (
 
 // Reader reads from this node's replicas, and gives points to those of other nodes.
 type Reader struct {
-	Calls   *calls.Caller
-	Version func() version.Cluster // of the cluster; nil: 1
+	Calls *calls.Caller
 
 	followers sync.Map // shard.GID -> *follower
 }
 
 // Serve answers the other nodes.
 func (x *Reader) Serve() {
-	x.Calls.Handle(transport.KindPoint, rpc.Whole(x.pointHere))
 	x.Calls.Handle(transport.KindPointFor, rpc.Whole(x.pointForHere))
 }
 
@@ -118,17 +115,14 @@ func (x *Reader) Point(gid shard.GID) (point group.Point, err error) {
 	ctx, cancel := context.WithTimeout(x.Calls.Tasks.Ctx, pointTimeout)
 	defer cancel()
 	asked := time.Now() // before the witness speaks
-	kind, req, here := transport.KindPoint, rpc.GroupRequest(gid), x.pointHere
-	if x.Version != nil && x.Version() >= version.WitnessedPoints {
-		kind, req, here = transport.KindPointFor, rpc.AppendWitness(req, x.Calls.Witness(gid)), x.pointForHere
-	}
+	req := rpc.AppendWitness(rpc.GroupRequest(gid), x.Calls.Witness(gid))
 	for range 2 {
 		node := x.Calls.Table().Leaders[gid]
 		if node == "" {
 			return point, &rpc.NotLeaderError{}
 		}
 		var r *wire.Reader
-		if r, err = x.Calls.Ask(ctx, node, kind, req, here); err == nil {
+		if r, err = x.Calls.Ask(ctx, node, transport.KindPointFor, req, x.pointForHere); err == nil {
 			point = rpc.ReadPoint(r)
 			point.Asked = asked
 			return point, rpc.Finish(r)
@@ -140,15 +134,6 @@ func (x *Reader) Point(gid shard.GID) (point group.Point, err error) {
 		x.Calls.Directory.NotLeader(gid, node, other.Leader)
 	}
 	return point, err
-}
-
-func (x *Reader) pointHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
-	_, g, err := x.Calls.Named(r)
-	if err != nil {
-		return nil, err
-	}
-	point, err := g.Point(ctx)
-	return rpc.AppendPoint(nil, point), calls.Hinted(g, err)
 }
 
 func (x *Reader) pointForHere(ctx context.Context, r *wire.Reader) ([]byte, error) {

@@ -22,7 +22,7 @@ type probe struct {
 	server string
 }
 
-// TermRequest asks for the term of one server. Nodes of the first release may ask for several at once.
+// TermRequest asks for the term of one server. The message has the form of a list.
 func TermRequest(gid shard.GID, server string) []byte {
 	return appendProbes(NewRequest(64), []probe{{gid, server}})
 }

@@ -93,8 +93,7 @@ func (p *Poller) serveRelay(_ context.Context, from string, r *wire.Reader, b []
 	return b, nil
 }
 
-// askRelay returns the relay's reports. It returns none if the call fails, as it
-// does with a release that does not know it.
+// askRelay returns the relay's reports. It returns none if the call fails.
 func (p *Poller) askRelay(relay string) []relayedReport {
 	p.mu.Lock()
 	known := make([]Report, 0, len(p.nodes))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/version"
 )
 
 const (
@@ -48,7 +49,7 @@ func reference() (text string) {
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(rows)) {
-		text += "\n### " + strings.ToUpper(group[:1]) + group[1:] + "\n\n| command | effect | access | version |\n|---|---|---|---|\n" + rows[group]
+		text += "\n### " + strings.ToUpper(group[:1]) + group[1:] + "\n\n| command | effect | access |\n|---|---|---|\n" + rows[group]
 	}
 	text += "\n## Unsupported commands\n\nThese are the other commands of Redis 7.2. Each gets an `-ERR` that says what to use instead.\n\n| commands | instead |\n|---|---|\n"
 	for _, row := range unsupported {
@@ -69,5 +70,9 @@ func referenceRow(prefix string, cmd *Command) string {
 		access = "reads"
 	}
 	usage := strings.TrimSpace(strings.ToUpper(prefix+cmd.Name) + " " + cmd.Doc.Syntax)
-	return fmt.Sprintf("| `%s` | %s | %s | %d |\n", strings.ReplaceAll(usage, "|", `\|`), cmd.Doc.Summary, access, cmd.Version)
+	summary := cmd.Doc.Summary
+	if cmd.Version > version.Floor {
+		summary += fmt.Sprintf(" It needs [cluster version](upgrading.md) %d.", cmd.Version)
+	}
+	return fmt.Sprintf("| `%s` | %s | %s |\n", strings.ReplaceAll(usage, "|", `\|`), summary, access)
 }

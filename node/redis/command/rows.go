@@ -2,7 +2,6 @@ package command
 
 import (
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 )
 
 const (
@@ -20,14 +19,14 @@ const (
 var serverRows = []*Command{
 	row("acl", -2, 0, "server", "6.0.0", "", "Commands about users.",
 		row("cat", -2, ofConn, "server", "6.0.0", "[category]", "Names the categories of commands, or the commands of one."),
-		needs(version.V5, row("deluser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [user ...]", "Removes stored users, and closes their connections at all nodes.")),
+		row("deluser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [user ...]", "Removes stored users, and closes their connections at all nodes."),
 		row("dryrun", -4, ofConn|kv.FlagAdmin, "server", "7.0.0", "user command [arg ...]", "Tells whether a user may run a command."),
 		row("genpass", -2, ofConn, "server", "6.0.0", "[bits]", "Makes a random password."),
 		row("getuser", 3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user", "Describes a user."),
 		row("list", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Lists the users with their rules."),
 		row("log", -2, ofConn|kv.FlagAdmin, "server", "6.0.0", "[count | RESET]", "Lists the newest denials and failed logins at all nodes."),
 		row("save", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Accepted and without effect: every change is already on disk."),
-		needs(version.V5, row("setuser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [rule ...]", "Creates or changes a stored user, for the whole cluster.")),
+		row("setuser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [rule ...]", "Creates or changes a stored user, for the whole cluster."),
 		row("users", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Names the users."),
 		row("whoami", 2, ofConn, "server", "6.0.0", "", "Names this connection's user."),
 	),
@@ -43,13 +42,13 @@ var serverRows = []*Command{
 		row("list", -2, ofConn|kv.FlagAdmin, "connection", "2.4.0",
 			"[TYPE type | ID id ...]", "Describes the connections to all nodes."),
 		row("no-evict", 3, ofConn|kv.FlagAdmin, "connection", "7.0.0", "ON | OFF", "Accepted and without effect."),
-		row("no-touch", 3, ofConn, "connection", "7.2.0", "ON | OFF", "Keeps the commands of this connection, except TOUCH, from counting as use in a cache. Takes effect from version 7."),
+		row("no-touch", 3, ofConn, "connection", "7.2.0", "ON | OFF", "Keeps the commands of this connection, except TOUCH, from counting as use in a cache."),
 		row("reply", 3, ofConn, "connection", "3.2.0", "ON | OFF | SKIP", "Turns replies on or off, or skips that of the next command."),
 		row("setinfo", 4, ofConn, "connection", "7.2.0",
 			"LIB-NAME name | LIB-VER version", "Records the client library for CLIENT LIST."),
 		row("setname", 3, ofConn, "connection", "2.6.9", "name", "Names this connection."),
 		row("tracking", -3, ofConn, "connection", "6.0.0",
-			"ON | OFF [REDIRECT id] [BCAST] [PREFIX prefix ...] [OPTIN] [OPTOUT] [NOLOOP]", "Sends invalidations for a client-side cache. Needs version 3."),
+			"ON | OFF [REDIRECT id] [BCAST] [PREFIX prefix ...] [OPTIN] [OPTOUT] [NOLOOP]", "Sends invalidations for a client-side cache."),
 		row("trackinginfo", 2, ofConn, "connection", "6.2.0", "", "Describes this connection's tracking."),
 		row("unblock", -3, ofConn|kv.FlagAdmin, "connection", "5.0.0",
 			"id [TIMEOUT | ERROR]", "Ends the wait of a blocked client of any node."),
@@ -79,11 +78,11 @@ var serverRows = []*Command{
 	),
 	row("discard", 1, ofMulti, "transactions", "2.0.0", "", "Drops the queued commands and the watches."),
 	row("exec", 1, ofConn|kv.FlagEndsMulti, "transactions", "1.2.0", "", "Runs the queued commands as one atomic step, unless a watched key has changed."),
-	row("multi", 1, ofMulti, "transactions", "1.2.0", "", "Queues the following commands until EXEC. At version 1 they are refused."),
+	row("multi", 1, ofMulti, "transactions", "1.2.0", "", "Queues the following commands until EXEC."),
 	row("unwatch", 1, ofMulti&^kv.FlagEndsMulti, "transactions", "2.2.0", "", "Drops the watches."),
-	v2(allKeys(row("watch", -2, ofMulti, "transactions", "2.2.0", "key [key ...]", "Makes the next EXEC answer nil if one of the keys changes."))),
-	needs(version.Once, row("once", -4, kv.FlagNoScript|kv.FlagMovableKeys, "connection", "0.8.0", "id number command [arg ...]",
-		"Makes a write take effect once, however often it is sent with the same id and number. Redis does not have it.")),
+	allKeys(row("watch", -2, ofMulti, "transactions", "2.2.0", "key [key ...]", "Makes the next EXEC answer nil if one of the keys changes.")),
+	row("once", -4, kv.FlagNoScript|kv.FlagMovableKeys, "connection", "0.8.0", "id number command [arg ...]",
+		"Makes a write take effect once, however often it is sent with the same id and number. Redis does not have it."),
 	row("echo", 2, anyState|kv.FlagFast, "connection", "1.0.0", "text", "Answers with the text."),
 	row("hello", -1, preAuth, "connection", "6.0.0",
 		"[2 | 3 [AUTH user password] [SETNAME name]]", "Chooses RESP2 or RESP3 and describes the node."),
@@ -112,12 +111,12 @@ var serverRows = []*Command{
 	),
 	row("scan", -2, kv.FlagReadOnly, "generic", "2.8.0",
 		"cursor [MATCH pattern] [COUNT n] [TYPE type] [SCOPE CLUSTER]", "Lists the keys of the database, a page at a time."),
-	row("select", 2, anyState|kv.FlagFast, "connection", "1.0.0", "index", "Chooses a database from 0 to 254. Version 1 has only 0, and versions 2 to 4 end at 15."),
+	row("select", 2, anyState|kv.FlagFast, "connection", "1.0.0", "index", "Chooses a database from 0 to 254."),
 	row("dbsize", 1, kv.FlagReadOnly|kv.FlagFast, "server", "1.0.0", "", "Counts the keys of the database."),
-	v2(row("keys", 2, kv.FlagReadOnly, "generic", "1.0.0", "pattern", "Lists the keys that match, up to a limit.")),
-	v2(row("randomkey", 1, kv.FlagReadOnly, "generic", "1.0.0", "", "Names a random key.")),
-	v2(row("flushdb", -1, kv.FlagWrite, "server", "1.0.0", "[ASYNC | SYNC]", "Deletes the keys of the database, shard by shard.")),
-	v2(row("flushall", -1, kv.FlagWrite, "server", "1.0.0", "[ASYNC | SYNC]", "Deletes the keys of all databases, shard by shard.")),
+	row("keys", 2, kv.FlagReadOnly, "generic", "1.0.0", "pattern", "Lists the keys that match, up to a limit."),
+	row("randomkey", 1, kv.FlagReadOnly, "generic", "1.0.0", "", "Names a random key."),
+	row("flushdb", -1, kv.FlagWrite, "server", "1.0.0", "[ASYNC | SYNC]", "Deletes the keys of the database, shard by shard."),
+	row("flushall", -1, kv.FlagWrite, "server", "1.0.0", "[ASYNC | SYNC]", "Deletes the keys of all databases, shard by shard."),
 	row("latency", -2, 0, "server", "2.8.13", "", "Commands about this node's latencies.",
 		row("histogram", -2, anyState|kv.FlagAdmin|kv.FlagNoScript, "server", "7.0.0", "[command [command ...]]", "Counts the calls of each command by how long they took."),
 		row("history", 3, anyState|kv.FlagAdmin|kv.FlagNoScript, "server", "2.8.13", "event", "Lists nothing: there is no latency monitor."),
@@ -141,15 +140,15 @@ var scriptRows = []*Command{
 	evalRow("evalsha", 0, "2.6.0", "sha1", "Runs a cached script."),
 	evalRow("eval_ro", kv.FlagReadOnly, "7.0.0", "script", "Runs a script that may not write."),
 	evalRow("evalsha_ro", kv.FlagReadOnly, "7.0.0", "sha1", "Runs a cached script that may not write."),
-	v2(row("script", -2, 0, "scripting", "2.6.0", "", "Commands about the script cache.",
+	row("script", -2, 0, "scripting", "2.6.0", "", "Commands about the script cache.",
 		row("exists", -3, kv.FlagNoScript, "scripting", "2.6.0", "sha1 [sha1 ...]", "Tells which scripts are cached on any node."),
 		row("flush", -2, kv.FlagNoScript, "scripting", "2.6.0", "[ASYNC | SYNC]", "Empties the cache of every node."),
 		row("kill", 2, kv.FlagNoScript|kv.FlagAllowBusy, "scripting", "2.6.0", "", "Answers -NOTBUSY: a script ends at its time limit."),
 		row("load", 3, kv.FlagNoScript|kv.FlagStale, "scripting", "2.6.0", "script", "Caches a script on every node."),
-	)),
-	needs(version.V3, evalRow("fcall", 0, "7.0.0", "function", "Runs a function of a library as one atomic step.")),
-	needs(version.V3, evalRow("fcall_ro", kv.FlagReadOnly, "7.0.0", "function", "Runs a function that has the flag no-writes.")),
-	needs(version.V3, row("function", -2, 0, "scripting", "7.0.0", "", "Commands about the libraries of functions.",
+	),
+	evalRow("fcall", 0, "7.0.0", "function", "Runs a function of a library as one atomic step."),
+	evalRow("fcall_ro", kv.FlagReadOnly, "7.0.0", "function", "Runs a function that has the flag no-writes."),
+	row("function", -2, 0, "scripting", "7.0.0", "", "Commands about the libraries of functions.",
 		row("delete", 3, kv.FlagWrite|kv.FlagNoScript, "scripting", "7.0.0", "library", "Deletes a library."),
 		row("dump", 2, kv.FlagNoScript, "scripting", "7.0.0", "", "Serializes all libraries in Redis's format."),
 		row("flush", -2, kv.FlagWrite|kv.FlagNoScript, "scripting", "7.0.0", "[ASYNC | SYNC]", "Deletes all libraries."),
@@ -158,11 +157,11 @@ var scriptRows = []*Command{
 		row("load", -3, kv.FlagWrite|kv.FlagDenyOOM|kv.FlagNoScript, "scripting", "7.0.0", "[REPLACE] code", "Stores a library for the whole cluster."),
 		row("restore", -3, kv.FlagWrite|kv.FlagDenyOOM|kv.FlagNoScript, "scripting", "7.0.0", "payload [APPEND | REPLACE | FLUSH]", "Stores all libraries of a FUNCTION DUMP, or none."),
 		row("stats", 2, kv.FlagNoScript|kv.FlagAllowBusy, "scripting", "7.0.0", "", "Counts the libraries and functions."),
-	)),
+	),
 }
 
 // Cluster clients route shard channels by their key positions.
-var pubsubRows = allV2(
+var pubsubRows = []*Command{
 	row("subscribe", -2, subscribes, "pubsub", "2.0.0",
 		"channel [channel ...]", "Receives what is published to the channels at any node."),
 	row("psubscribe", -2, subscribes, "pubsub", "2.0.0",
@@ -181,34 +180,15 @@ var pubsubRows = allV2(
 		row("shardchannels", -2, ofPubSub, "pubsub", "7.0.0", "[pattern]", "Like PUBSUB CHANNELS, for SSUBSCRIBE."),
 		row("shardnumsub", -2, ofPubSub, "pubsub", "7.0.0", "[channel ...]", "Like PUBSUB NUMSUB, for SSUBSCRIBE."),
 	),
-)
+}
 
 func evalRow(name string, flags kv.Flags, since, first, summary string) *Command {
-	return v2(row(name, -3, flags|evaluates, "scripting", since, first+" numkeys [key ...] [arg ...]", summary))
+	return row(name, -3, flags|evaluates, "scripting", since, first+" numkeys [key ...] [arg ...]", summary)
 }
 
 func row(name string, arity int, flags kv.Flags, group, since, syntax, summary string, subs ...*Command) *Command {
 	doc := kv.Doc{Group: group, Since: since, Syntax: syntax, Summary: summary}
-	return &Command{Spec: kv.Spec{Name: name, Arity: arity, Flags: flags, Version: version.V1, Doc: doc}, Subs: subs}
-}
-
-// v2 marks a command that needs cluster version 2.
-func v2(cmd *Command) *Command { return needs(version.V2, cmd) }
-
-// needs marks a command that needs a cluster version.
-func needs(v version.Cluster, cmd *Command) *Command {
-	cmd.Version = v
-	for _, sub := range cmd.Subs {
-		sub.Version = v
-	}
-	return cmd
-}
-
-func allV2(cmds ...*Command) []*Command {
-	for _, cmd := range cmds {
-		v2(cmd)
-	}
-	return cmds
+	return &Command{Spec: kv.Spec{Name: name, Arity: arity, Flags: flags, Doc: doc}, Subs: subs}
 }
 
 // oneKey marks a command whose first argument is a key.

@@ -111,21 +111,10 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 	if err := g.checkNewOption(data); err != nil {
 		return data, err
 	}
-	if need := data.Version(); need > cmd.Version {
-		if data.PassesRow() && g.config.ClusterVersion() < need {
-			return data, g.tooOld(&kv.Refusal{Text: kv.TextValueSize})
-		}
-		if err := g.require("the empty key", need); err != nil {
-			return data, err
-		}
-	}
-	if g.config.ClusterVersion() < version.Transactions && data.Oversized() != "" { // only a transaction could execute it
-		return data, g.tooOld(&kv.Refusal{Text: data.Oversized()})
-	}
 	if data.DB = db; data.Has(kv.FlagWrite) {
 		data.Origin = g.client.Tracker.Load().Origin()
 	}
-	data.NoTouch = g.noTouch() && cmd.FullName != "touch"
+	data.NoTouch = g.client.NoTouch.Load() && cmd.FullName != "touch"
 	if g.config.Redirect {
 		if err := checkOneDatabase(data); err != nil {
 			return data, err
@@ -141,15 +130,10 @@ func (g gate) parseInTx(db uint8, cmd *command.Command, args [][]byte) (kv.Comma
 	return data, cmp.Or(err, data.CheckTxKeys())
 }
 
-// noTouch says whether CLIENT NO-TOUCH is in effect.
-func (g gate) noTouch() bool {
-	return g.client.NoTouch.Load() && g.config.ClusterVersion() >= version.NoTouch
-}
-
 // checkNewOption refuses an option that needs a later cluster version. Like any bad option, it does not abort a MULTI.
 func (g gate) checkNewOption(cmd kv.Command) error {
 	option := cmd.NewOption()
-	if option.Name == "" || option.Name == kv.NoValues || g.config.ClusterVersion() >= option.Since {
+	if option.Name == "" || g.config.ClusterVersion() >= option.Since {
 		return nil
 	}
 	err := g.require(strings.ToUpper(cmd.Name())+" with "+option.Name, option.Since)
@@ -218,19 +202,14 @@ func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
 		return db, kv.ErrorReply("ERR SELECT is not allowed in cluster mode")
 	case n < 0 || n >= kv.Databases:
 		return db, kv.ErrorReply("ERR DB index is out of range")
-	case n >= kv.LowDatabases:
-		if err := g.require("a database above 15", version.HighDatabases); err != nil {
-			return db, reply.Error(err)
-		}
-	case n != 0:
-		if err := g.require("a database other than 0", version.Databases); err != nil {
-			return db, reply.Error(err)
-		}
 	}
 	return kv.DBOf(int(n)), reply.OK
 }
 
 func (g gate) available(cmd *command.Command) error {
+	if cmd.Flags.Has(kv.FlagPubSub) && !g.config.hasJoined() { // It would miss the other nodes' clients.
+		return errNotJoined
+	}
 	if cmd.Version <= g.config.ClusterVersion() {
 		return nil
 	}
@@ -239,18 +218,13 @@ func (g gate) available(cmd *command.Command) error {
 
 var errNotJoined = kv.NewError(kv.Unavailable, "TRYAGAIN this node has not joined its cluster yet: see shardkv status")
 
-// tooOld returns a refusal that rests on the cluster version, unless that is not known.
-// A new or wiped node is at version 1 until it has met its cluster.
-func (g gate) tooOld(refusal error) error {
-	if !g.config.hasJoined() {
+func (g gate) require(what string, need version.Cluster) error {
+	err := version.Require(what, need, g.config.ClusterVersion())
+	switch {
+	case err == nil:
+		return nil
+	case !g.config.hasJoined(): // A new or wiped node is at version.Floor until it has met its cluster.
 		return errNotJoined
 	}
-	return refusal
-}
-
-func (g gate) require(what string, need version.Cluster) error {
-	if err := version.Require(what, need, g.config.ClusterVersion()); err != nil {
-		return g.tooOld(fmt.Errorf("ERR %w", err))
-	}
-	return nil
+	return fmt.Errorf("ERR %w", err)
 }

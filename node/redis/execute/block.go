@@ -8,7 +8,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/messaging/blocking"
 	"shardkv/node/redis/clientio"
 	"shardkv/node/redis/clients"
@@ -66,8 +65,8 @@ func (c *conn) block(cmd kv.Command) {
 	})
 	refused := b.options.Redirect && shard.SpansSlots(cmd.Keys()) // which a read of the keys would not show
 	p := c.config.Waiters.Do(waiting, blocking.Request{
-		Command: cmd, Exec: b.exec, Blocked: b.begin, Version: c.config.ClusterVersion(),
-		Idle: c.timedOut && !refused, Yield: !refused && c.config.ClusterVersion() >= version.FairPops,
+		Command: cmd, Exec: b.exec, Blocked: b.begin,
+		Idle: c.timedOut && !refused, Yield: !refused,
 	})
 	cause := context.Cause(waiting)
 	var moved error // sends the client to another node

@@ -55,7 +55,7 @@ func (ch *chain) commit() error {
 
 // transact is conn.transact for the chain's items. A TOUCH among them makes all their reads count.
 func (ch *chain) transact(r coordinator.Request, body func(*scope)) (kv.Reply, error) {
-	r.NoTouch = ch.conn.gate.noTouch() && !slices.ContainsFunc(commandsOf(ch.items, nil), kv.Command.Touches)
+	r.NoTouch = ch.conn.client.NoTouch.Load() && !slices.ContainsFunc(commandsOf(ch.items, nil), kv.Command.Touches)
 	return ch.conn.transact(r, body)
 }
 

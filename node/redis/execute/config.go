@@ -98,7 +98,6 @@ type Options struct {
 type ScanOptions struct {
 	Count int // keys wanted, at least 1, at most MaxScanCount
 
-	// Both are zero at cluster version 1.
 	DB   uint8
 	Type string // in lower case; "" = all
 
@@ -115,5 +114,5 @@ func (config *Config) families() *shard.Families {
 	return config.Families()
 }
 
-// hasJoined says whether ClusterVersion is that of the cluster, and not the 1 of a new or wiped node.
+// hasJoined says whether the node has met its cluster, and so knows its ClusterVersion.
 func (config *Config) hasJoined() bool { return config.Joined == nil || config.Joined() }

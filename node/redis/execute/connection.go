@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/node/access/acl"
 	"shardkv/node/redis/clients"
+	"shardkv/node/redis/introspect"
 	"shardkv/node/redis/reply"
 )
 
@@ -168,7 +169,7 @@ func (c *conn) hello(args [][]byte) kv.Reply {
 	c.setProtocol(protocol)
 	text := reply.Text
 	fields := []kv.Reply{
-		text("server"), text("redis"), text("version"), text(c.config.Node.Version()), text("proto"), reply.Int(protocol),
+		text("server"), text("redis"), text("version"), text(introspect.RedisVersion), text("proto"), reply.Int(protocol),
 		text("id"), reply.Int(c.client.ID),
 	}
 	if c.client.AtSentinelPort {

@@ -9,6 +9,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/node/redis/command"
+	"shardkv/node/redis/introspect"
 	"shardkv/node/redis/reply"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/script"
@@ -112,7 +113,7 @@ func (e *evalCall) run(s *scope) kv.Reply {
 	s.tx.Expect(reply.List(e.args[:min(len(e.args), kv.MaxTxKeys)], kv.BulkReply))
 	p, err := e.code(s.ctx, script.Input{
 		Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log, KeysUsed: s.keysUsed,
-		Expect: s.tx.Expect, Version: config.Node.Version(),
+		Expect: s.tx.Expect, Version: introspect.RedisVersion,
 	})
 	s.db = db // a SELECT ends with its script
 	if err != nil {

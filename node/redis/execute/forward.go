@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/access/acl"
 	"shardkv/node/messaging/pubsub"
@@ -87,9 +86,6 @@ func (ch *chain) forward(ctx context.Context) error {
 // mayBeConfined says whether the chain is expected to write only to the shards of its keys.
 func (ch *chain) mayBeConfined() bool {
 	config := ch.conn.config
-	if config.ClusterVersion() < version.ConfinedScripts {
-		return false
-	}
 	return !slices.ContainsFunc(ch.items, func(it item) bool { return it.script() != nil && config.outbox.Unconfined(it.script().name) })
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/access/acl"
 	"shardkv/node/local/budget"
@@ -71,7 +70,7 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 		return append([]byte{forward.Done}, result.Data...)
 	case errors.Is(err, txn.ErrInDoubt):
 		return []byte{forward.InDoubt}
-	case errors.Is(err, coordinator.ErrLeaderOverloaded) && config.ClusterVersion() >= version.OverloadAnswers:
+	case errors.Is(err, coordinator.ErrLeaderOverloaded):
 		return []byte{forward.Overloaded}
 	case errors.Is(err, txn.ErrConfined):
 		return append([]byte{forward.Unconfined}, unfit...)

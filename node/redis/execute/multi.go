@@ -10,7 +10,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 	"shardkv/node/redis/clientio"
 	"shardkv/node/redis/command"
@@ -47,8 +46,6 @@ type multi struct {
 	watches watches
 }
 
-// beginMulti succeeds even at cluster version 1, where all that follows is refused. Clients
-// send the commands along with it, and those must not run one by one.
 func (c *conn) beginMulti([][]byte) kv.Reply {
 	if c.multi.open {
 		return kv.ErrorReply("ERR MULTI calls can not be nested")
@@ -99,9 +96,6 @@ func (m *multi) room() (int64, string) {
 
 // enqueue takes a command whose name and number of arguments are right.
 func (m *multi) enqueue(g gate, cmd *command.Command, args [][]byte) error {
-	if err := g.require("MULTI", version.Transactions); err != nil {
-		return err
-	}
 	_, keys, err := g.admit(g.client.DB(), cmd, args)
 	if err != nil {
 		return err
@@ -195,7 +189,7 @@ func newTransaction(g gate, queue []call) (*transaction, error) {
 		tx.alone = tx.alone || !(queued.cmd.OnData || queued.cmd.IsEval() || queued.cmd.Publishes())
 	}
 	tx.request.Batchable = tx.commands != nil
-	return tx, g.require("MULTI", version.Transactions)
+	return tx, nil
 }
 
 // transactional says that a queued command runs in the transaction. The others touch no

@@ -15,7 +15,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/generic"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/redis/command"
 	"shardkv/node/redis/reply"
 	"shardkv/node/router/coordinator"
@@ -33,9 +32,6 @@ var errStoredReply = errors.New("ONCE this id and number were used for another t
 
 // newOnce returns the Once of some calls. Their first key chooses the shard of its record, or else the id.
 func (c *conn) newOnce(prefix command.Prefix, keys [][]byte, calls ...call) (*kv.Once, error) {
-	if err := c.gate.require("ONCE", version.Once); err != nil {
-		return nil, err
-	}
 	if len(keys) >= kv.MaxTxKeys { // The record is one more, and pieces could not share it.
 		return nil, errOnceKeys
 	}

@@ -138,7 +138,7 @@ func (p *pipeline) addData(cmd *command.Command, args [][]byte, prefix command.P
 		return
 	}
 	c.track(data, c.tracks())
-	if plan.NeedsTransaction(data, c.config.ClusterVersion()) {
+	if plan.NeedsTransaction(data) {
 		if p.flush() {
 			p.addItem(item{data: data})
 			p.flush()

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/redis/reply"
 )
 
@@ -88,15 +87,6 @@ func (s *scope) scan(args [][]byte) kv.Reply {
 }
 
 func (s *scope) scanPage(a scanArgs) kv.Reply {
-	config := s.conn.config
-	if !config.hasJoined() { // The cursor and the type depend on the cluster version, which any page tells.
-		if _, _, err := config.Scan(s.ctx, 0, ScanOptions{Count: 1}); err != nil {
-			return s.fail(err)
-		}
-	}
-	if a.keyType != "" && config.ClusterVersion() < version.Collections { // every key is a string
-		a.none, a.keyType = a.keyType != "string", ""
-	}
 	if a.none {
 		return scanReply(0, nil)
 	}

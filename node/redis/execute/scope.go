@@ -119,7 +119,7 @@ func (s *scope) call(cmd *command.Command, args [][]byte) kv.Reply {
 		} else if data.Op == kv.OpRestore {
 			return s.restore(data)
 		}
-		if cmd.FullName == "touch" && s.conn.gate.noTouch() {
+		if cmd.FullName == "touch" && s.conn.client.NoTouch.Load() {
 			s.hold(argsSize(args), argsSize(args))
 			s.touches = append(s.touches, data)
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/redis/command"
 	"shardkv/node/redis/reply"
 	"shardkv/node/redis/tracking"
@@ -22,9 +21,7 @@ func (c *conn) clientTracking(args [][]byte) kv.Reply {
 	case !kv.IsWord(args[2], "ON"):
 		return reply.Syntax
 	}
-	if err := c.gate.require("CLIENT TRACKING", version.ChangeStream); err != nil {
-		return reply.Error(err)
-	} else if !c.config.Tracking.Available() {
+	if !c.config.Tracking.Available() {
 		return kv.ErrorReply("ERR this server has no change stream: turn off the client's cache")
 	} else if err := c.tracker.Start(options); err != nil {
 		return reply.Error(err)

@@ -18,9 +18,9 @@ func (c *conn) choose(items []item, history plan.History, blocked bool) plan.Cho
 		Waiting: len(items),
 		Item:    func(i int) plan.Item { return c.describe(&items[i]) },
 		LedElsewhere: func(n int) bool {
-			return c.config.outbox != nil && !c.gate.noTouch() && c.session.open().Forwards(c.routingKeys(items[:n]))
+			return c.config.outbox != nil && !c.client.NoTouch.Load() && c.session.open().Forwards(c.routingKeys(items[:n]))
 		},
-		Version: c.config.ClusterVersion(), Families: c.config.families(), Redirect: c.options().Redirect,
+		Families: c.config.families(), Redirect: c.options().Redirect,
 		Tracking: c.tracker.Options() != nil, Failed: c.session.pipelineErr() != nil, Idle: c.poller.Idle(),
 		Blocking: blocked, AmongScripts: blocked && c.config.advisor.UsesAny(items[0].data.AllKeys()),
 		Anchored: items[0].anchor != nil,
@@ -177,7 +177,7 @@ func (ch *chain) distribute(replies []kv.Reply) {
 // probe gets the replies to polls by reads, unless a queue has elements.
 func (ch *chain) probe() error {
 	c := ch.conn
-	ch.replies, _ = blocking.Probe(commandsOf(ch.items, nil), c.config.ClusterVersion(), func(probes ...kv.Command) []kv.Reply {
+	ch.replies, _ = blocking.Probe(commandsOf(ch.items, nil), func(probes ...kv.Command) []kv.Reply {
 		return c.session.do(c.session.ctx, probes, Options{Redirect: c.options().Redirect})
 	})
 	if ch.replies == nil {

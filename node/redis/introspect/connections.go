@@ -9,7 +9,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/redis/clients"
@@ -61,7 +60,7 @@ func (r request) everywhere(here kv.Reply) (sum kv.Reply, silent bool) {
 			silent = true
 		}
 	}
-	return here, silent || r.config.ClusterVersion() >= version.ClusterClients && missesNode(r.Node, answers)
+	return here, silent || missesNode(r.Node, answers)
 }
 
 // missesNode says whether some answers lack a node that runs, or has only lately fallen silent.

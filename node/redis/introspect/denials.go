@@ -11,7 +11,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/redis/clients"
@@ -94,7 +93,7 @@ func (n *Node) allDenials(reset bool) (all []loggedDenial, silent bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), denialsTimeout)
 		defer cancel()
 		answers := denialsCall.AskAll(ctx, n.config.Network, n.config.Peers(), reset)
-		silent = n.config.ClusterVersion() >= version.StoredUsers && missesNode(n, answers)
+		silent = missesNode(n, answers)
 		for _, entries := range answers {
 			all = append(all, entries...)
 		}
@@ -124,12 +123,11 @@ func (r request) aclLog() kv.Reply {
 	now, text := r.config.Now(), reply.Text
 	return reply.List(entries[:min(max(count, 0), int64(len(entries)))], func(e loggedDenial) kv.Reply {
 		age := max(0, now.Sub(e.Updated)).Truncate(time.Millisecond).Seconds()
-		client := cmp.Or(e.Client, "id=0 user="+e.User) // Release 0.5 has none for a forwarded script, which go-redis cannot parse.
 		return reply.Map(
 			text("count"), reply.Int(e.Count), text("reason"), text(string(e.Reason)), text("context"), text(e.Context),
 			text("object"), text(e.Object), text("username"), text(e.User),
 			text("age-seconds"), kv.Reply{Kind: kv.Double, Data: strconv.AppendFloat(nil, age, 'f', -1, 64)},
-			text("client-info"), text(client), text("entry-id"), reply.Int(e.ID),
+			text("client-info"), text(e.Client), text("entry-id"), reply.Int(e.ID),
 			text("timestamp-created"), reply.Int(e.Created.UnixMilli()), text("timestamp-last-updated"), reply.Int(e.Updated.UnixMilli()),
 		)
 	})

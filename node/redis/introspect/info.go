@@ -94,7 +94,7 @@ func (r request) sections(withKeyspace bool) []Section {
 	}
 	sections := []Section{
 		{"Server", []Field{
-			{"redis_version", n.Version()}, {"shardkv_version", in.Version}, {"redis_mode", n.Mode()},
+			{"redis_version", RedisVersion}, {"shardkv_version", in.Version}, {"redis_mode", n.Mode()},
 			{"os", runtime.GOOS + " " + runtime.GOARCH}, {"arch_bits", strconv.Itoa(strconv.IntSize)},
 			{"go_version", runtime.Version()}, {"process_id", strconv.Itoa(os.Getpid())}, {"run_id", n.runID},
 			{"tcp_port", n.config.Port}, {"server_time_usec", number(n.config.Now().UnixMicro())},
@@ -151,7 +151,7 @@ func (n *Node) databases() int {
 	if n.config.Redirect {
 		return 1
 	}
-	return kv.DatabasesAt(n.config.ClusterVersion())
+	return kv.Databases
 }
 
 func (n *Node) topics(k pubsub.Kind) string { return strconv.Itoa(n.config.Broker.Topics(k)) }

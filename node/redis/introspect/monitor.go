@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/redis/clients"
@@ -200,13 +199,13 @@ func (m *Monitor) poll(ctx context.Context) (lines []string) {
 		lines = append(lines, p.lines...)
 	}
 	m.cursors = cursors
-	m.partial = m.node.config.ClusterVersion() >= version.ClusterClients && missesNode(m.node, pages)
+	m.partial = missesNode(m.node, pages)
 	return lines
 }
 
-// peers returns the other live nodes, if the cluster's version lets this one ask about their clients.
+// peers returns the other live nodes.
 func (n *Node) peers() []string {
-	if n.config.Network == nil || n.config.ClusterVersion() < version.ClusterClients {
+	if n.config.Network == nil {
 		return nil
 	}
 	return n.config.Peers()

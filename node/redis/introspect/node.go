@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 	"shardkv/node/access/users"
 	"shardkv/node/messaging/notify"
@@ -31,37 +30,36 @@ import (
 	"shardkv/node/redis/tracking"
 )
 
-// RedisVersion is the version of Redis that a node names before its cluster has the commands of 7.4.
-const RedisVersion = "7.2.0"
+// RedisVersion is the version of Redis by which clients choose their commands.
+const RedisVersion = "7.4.0"
 
 // Config says where a Node finds what it shows. The fields are those of redis.Config.
 type Config struct {
-	Port           string
-	Redirect       bool
-	StrictCluster  bool
-	Clients        *clients.Registry
-	Metrics        *Metrics
-	Broker         *pubsub.Broker
-	Tracking       *tracking.Table
-	Network        Network         // optional
-	Notifications  *notify.Service // optional
-	Users          *acl.Table
-	StoredUsers    *users.Service // optional
-	MapReaders     *departure.Readers
-	Departure      departure.Backend
-	Peers          func() []string
-	Topology       func() Topology
-	Info           func() Info
-	ClusterVersion func() version.Cluster
-	UnservedSlots  func() int                // optional
-	Keyspace       func() ([]DBStats, error) // optional
-	Caches         Caches                    // optional
-	Sentinel       Sentinel
-	SentinelNames  []string
-	SentinelPort   string // "" if there is none
-	SentinelPorts  func() []sentinel.Node
-	Now            func() time.Time
-	Log            *slog.Logger
+	Port          string
+	Redirect      bool
+	StrictCluster bool
+	Clients       *clients.Registry
+	Metrics       *Metrics
+	Broker        *pubsub.Broker
+	Tracking      *tracking.Table
+	Network       Network         // optional
+	Notifications *notify.Service // optional
+	Users         *acl.Table
+	StoredUsers   *users.Service // optional
+	MapReaders    *departure.Readers
+	Departure     departure.Backend
+	Peers         func() []string
+	Topology      func() Topology
+	Info          func() Info
+	UnservedSlots func() int                // optional
+	Keyspace      func() ([]DBStats, error) // optional
+	Caches        Caches                    // optional
+	Sentinel      Sentinel
+	SentinelNames []string
+	SentinelPort  string // "" if there is none
+	SentinelPorts func() []sentinel.Node
+	Now           func() time.Time
+	Log           *slog.Logger
 }
 
 // Node is what one client port shows of itself. Any goroutine may use it.
@@ -94,14 +92,6 @@ func New(config Config) *Node {
 		peercall.BusyClients.Handle(config.Network, n.serveBusy)
 	}
 	return n
-}
-
-// Version is the version of Redis by which clients choose their commands.
-func (n *Node) Version() string {
-	if n.config.ClusterVersion() < version.FieldExpiry {
-		return RedisVersion
-	}
-	return "7.4.0"
 }
 
 // Mode is what a node says it is: with redirects clients should follow the

@@ -6,7 +6,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 const (
@@ -109,8 +108,8 @@ func (f *Facts) wideLength(least, most int) (n int) {
 	var sum costs
 	var batch wideBatch
 	full := false
-	for ; f.Version >= version.WideBatches && n < most && batch.add(f.Item(n)); n++ {
-		if f.Item(n).Watches && (most > 1 || f.Version < version.SpanningBatches) {
+	for ; n < most && batch.add(f.Item(n)); n++ {
+		if f.Item(n).Watches && most > 1 {
 			break
 		}
 		next := sum.add(f.Item(n), f.Families)

@@ -12,7 +12,6 @@ import (
 	"shardkv/internal/kv/generic"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/internal/wave"
 )
 
@@ -63,7 +62,6 @@ type Facts struct {
 	Waiting      int // at least 1
 	Item         func(i int) Item
 	LedElsewhere func(n int) bool // whether the first n items have a leader to be forwarded to
-	Version      version.Cluster
 	Families     *shard.Families
 	Redirect     bool // the rules of Redis Cluster apply
 	Tracking     bool // the client's reads are registered at this node as they run
@@ -119,7 +117,7 @@ func (h History) After(c Choice, ran, waiting int) History {
 // Next returns the next way, and how many items take it. Local, Rounds and Transaction never refuse.
 func Next(f *Facts, h History) Choice {
 	c := f.next(h)
-	mayRead := f.Version >= version.ReadWaves && h.refused[SpanningRead] != c.Items
+	mayRead := h.refused[SpanningRead] != c.Items
 	if (c.Way == Chain || c.Way == Transaction) && mayRead && f.leading(c.Items, Item.onlyReads) == c.Items {
 		c.Way = SpanningRead
 	}
@@ -160,7 +158,7 @@ func (f *Facts) next(h History) Choice {
 		}
 	}
 	switch {
-	case !chained || f.Failed || f.Version < version.Transactions:
+	case !chained || f.Failed:
 		return f.inTurn(h, n)
 	case h.refused[Forwarded] != n && f.forwards(n):
 		return Choice{Way: Forwarded, Items: n}
@@ -173,7 +171,7 @@ func (f *Facts) inTurn(h History, n int) Choice {
 	switch first := f.Item(0); {
 	case first.local():
 		return Choice{Way: Local, Items: f.leading(n, Item.local), inTurn: n}
-	case first.onData() && !NeedsTransaction(*first.Data, f.Version) && (h.refused[Wide] == 1 || !f.writesAcross(first)):
+	case first.onData() && !NeedsTransaction(*first.Data) && (h.refused[Wide] == 1 || !f.writesAcross(first)):
 		return Choice{Way: Rounds, Items: f.roundsLength(n), inTurn: n}
 	case h.refused[Wide] != 1 && f.wideLength(1, 1) == 1:
 		return Choice{Way: Wide, Items: 1, MaySpan: true, inTurn: n}
@@ -197,7 +195,7 @@ func (f *Facts) roundsLength(n int) int {
 // it would be a transaction.
 func (f *Facts) writesAcross(it Item) bool {
 	cmd := it.Data
-	if f.Version < version.SpanningBatches || f.Redirect || !cmd.Splittable() && cmd.Op != kv.OpMSet {
+	if f.Redirect || !cmd.Splittable() && cmd.Op != kv.OpMSet {
 		return false
 	}
 	return cmd.IsWrite() && f.Families.Spans(cmd.Keys()) && txn.FitsWide(*cmd) && cmd.Weight() <= txn.MaxWideWeight
@@ -221,10 +219,10 @@ func (f *Facts) wayOfPop(h History) Way {
 }
 
 // NeedsTransaction says whether a command must run at this node, as the only waiting item. A SORT
-// with patterns reads keys that it does not name, and an old leader may not know HSCAN's NOVALUES.
-func NeedsTransaction(cmd kv.Command, v version.Cluster) bool {
+// with patterns reads keys that it does not name.
+func NeedsTransaction(cmd kv.Command) bool {
 	_, unnamedKeys := generic.AsPatternSort(cmd)
-	return unnamedKeys || v < version.ScanNoValues && cmd.NewOption().Name == kv.NoValues
+	return unnamedKeys
 }
 
 // hasProbe leaves out a poll that gets -CROSSSLOT, which its probe would not show.

@@ -14,7 +14,7 @@
 //     If none does, as when the master's disk is slow, the master names the leader instead.
 //   - A node that is about to stop names its successors itself, while its port is still open.
 //
-// With several groups, from cluster version 5 on, the register also has shares: the addresses of
+// With several groups, the register also has shares: the addresses of
 // clients hash to buckets, and each bucket has a voter as the master of its clients. The register's
 // master then keeps the shares, and raises the epoch with each change.
 //

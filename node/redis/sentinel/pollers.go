@@ -62,7 +62,7 @@ func (s *Service) HasPollers() bool {
 
 // refreshPollers forgets the pollers that have gone, and computes the set that messages carry.
 func (s *Service) refreshPollers() {
-	wanted := s.cfg.ComparesPollers()
+	wanted := s.cfg.Spreads()
 	forgetAfter := forgetPollerAfter * time.Duration(len(s.cfg.Others())+1)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -60,10 +60,8 @@ type Config struct {
 	Leader func() string
 	// Votes says whether the node with this id is a voter of a group. Others have to forward every command.
 	Votes func(id string) bool
-	// Spreads says whether this node wants clients spread. It is false below cluster version 5.
+	// Spreads says whether this node wants clients spread.
 	Spreads func() bool
-	// ComparesPollers says whether messages list the pollers. It is false below cluster version 6.
-	ComparesPollers func() bool
 	// Publish sends an event to some of this node's subscribers. Every other node tells its own.
 	Publish func(channel, payload string, to func(client netip.Addr) bool)
 	// Switched is told whenever clients are sent from one address to another, in order.
@@ -104,13 +102,12 @@ type message struct {
 	Master  Master `json:"master"`
 	Vouches bool   `json:"vouches"` // the sender hears Master
 
-	// These are set from cluster version 5 on.
 	Spreads  bool   `json:"spreads,omitempty"`
 	Shares   shares `json:"shares,omitempty"`   // of Master's epoch
 	Suspects []Node `json:"suspects,omitempty"` // in a request: the nodes to call for the master
 	Heard    []Node `json:"heard,omitempty"`    // in its answer: those of them that serve
 
-	Pollers pollerSet `json:"pollers,omitempty"` // from cluster version 6 on
+	Pollers pollerSet `json:"pollers,omitempty"`
 }
 
 // New returns a Service that answers other nodes. Run does the rest.

@@ -66,7 +66,6 @@ func (h *host) start() {
 	count := func(n *int) { h.w.locked(func() { *n++ }) }
 	h.Service = New(Config{
 		Self: h.node, Net: h, Others: h.others, Switched: func(_, _ Node) { count(&h.switches) },
-		ComparesPollers: func() bool { return true },
 		Evict: func(wasMaster bool) {
 			if wasMaster {
 				count(&h.evicted)

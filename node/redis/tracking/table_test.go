@@ -11,7 +11,6 @@ import (
 	"shardkv/internal/changes"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/calltest"
-	"shardkv/internal/version"
 	"shardkv/node/messaging/changefeed"
 )
 
@@ -28,7 +27,7 @@ func (quietGroup) Changed() <-chan struct{}          { return nil }
 func withTable(t *testing.T, limit int, test func(*testing.T, *Table)) {
 	synctest.Test(t, func(t *testing.T) {
 		feed := changefeed.New(changefeed.Config{
-			Shards: 1, Net: new(calltest.Network).Port("n"), Routes: quietGroup{}, Version: func() version.Cluster { return version.V3 },
+			Shards: 1, Net: new(calltest.Network).Port("n"), Routes: quietGroup{},
 			Serve: func(context.Context, changes.Request) (changes.Answer, error) {
 				return changes.Answer{Shards: []changes.Holding{{Serves: true}}}, nil
 			},

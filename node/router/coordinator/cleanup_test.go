@@ -44,7 +44,7 @@ type agreeable struct {
 	leases   int
 }
 
-func (*agreeable) Version() version.Cluster   { return version.V2 }
+func (*agreeable) Version() version.Cluster   { return version.Latest }
 func (*agreeable) Keys() shard.Map            { return shard.Map{Shards: 2} }
 func (*agreeable) Group(s shard.ID) shard.GID { return shard.GID(s + 1) }
 
@@ -89,7 +89,7 @@ func TestCleanupCostsSuccessorsLittle(t *testing.T) {
 	})
 }
 
-// slowDisk commits one transaction at a time, in 500 ms, whether or not its client still waits.
+// slowDisk takes one message at a time, and 500 ms for 4 MiB, whether or not its client still waits.
 type slowDisk struct {
 	*agreeable
 	ctx  context.Context
@@ -98,11 +98,15 @@ type slowDisk struct {
 
 func (g slowDisk) Send(steps []txn.Step) []error {
 	g.turn <- struct{}{}
-	<-time.After(500 * time.Millisecond)
-	if <-g.turn; g.ctx.Err() != nil {
-		return []error{txn.ErrInDoubt}
+	for _, s := range steps {
+		for _, op := range s.Ops {
+			<-time.After(time.Duration(op.Write.Size()) * 500 * time.Millisecond / (4 << 20))
+		}
 	}
-	return []error{nil}
+	if <-g.turn; g.ctx.Err() != nil {
+		return slices.Repeat([]error{txn.ErrInDoubt}, len(steps))
+	}
+	return make([]error, len(steps))
 }
 
 // If this fails, many large transactions all begin to commit, and most end in doubt.
@@ -129,7 +133,8 @@ func TestLargeCommitsTakeTurns(t *testing.T) {
 		for range 30 {
 			count[<-outcomes]++
 		}
-		if count[nil] < 7 || count[nil]+count[errLargeCommits] != 30 {
+		// Three share the window and end together, so it opens twice while the others may wait.
+		if count[nil] < 6 || count[nil]+count[errLargeCommits] != 30 {
 			t.Errorf("outcomes: %v", count)
 		}
 	})

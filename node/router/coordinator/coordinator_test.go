@@ -30,12 +30,12 @@ type oneGroup struct {
 func newOneGroup() *oneGroup {
 	g := &oneGroup{m: machine.New(machine.Config{GID: 1, Epoch: 1, Base: shard.Empty(1)})}
 	g.m.KeepHistory(1)
-	g.m.Step(&g.rows, machine.EncodeUpgrade(1, version.V2))
+	g.m.Step(&g.rows, machine.EncodeUpgrade(1, version.Latest))
 	g.m.Step(&g.rows, machine.EncodeConfigs(1, shard.Config{Num: 1, Owners: []shard.GID{1}, Groups: map[shard.GID]shard.Group{1: {Epoch: 1}}}))
 	return g
 }
 
-func (*oneGroup) Version() version.Cluster { return version.V2 }
+func (*oneGroup) Version() version.Cluster { return version.Latest }
 func (*oneGroup) Keys() shard.Map          { return shard.Map{Shards: 1} }
 func (*oneGroup) Group(shard.ID) shard.GID { return 1 }
 

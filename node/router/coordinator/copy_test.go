@@ -10,10 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/deadline"
 )
@@ -34,7 +32,6 @@ func (g agedLocks) Query(queries []txn.Query) (answers []txn.Answer, _ error) {
 // withLongList returns a coordinator whose list "source" has 30 elements, and takes 16 s to copy.
 func withLongList(t *testing.T, hangAt int) *Coordinator {
 	g := newOneGroup()
-	g.m.Step(&g.rows, machine.EncodeUpgrade(1, version.V3))
 	c := New(1, func(ctx context.Context) txn.Cluster { return agedLocks{slowGroup{g, ctx, hangAt}} }, nil)
 	t.Cleanup(c.Close)
 	for range 30 {

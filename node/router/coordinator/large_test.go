@@ -12,7 +12,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/deadline"
 )
@@ -23,8 +22,6 @@ type slowGroup struct {
 	ctx    context.Context
 	hangAt int // number of a part
 }
-
-func (slowGroup) Version() version.Cluster { return version.V3 }
 
 func (g slowGroup) Send(steps []txn.Step) []error {
 	if s := steps[0]; s.Part == g.hangAt {
@@ -77,15 +74,6 @@ func TestTimeCountsFromProgress(t *testing.T) {
 				t.Errorf("%+v: keys are still locked", test)
 			}
 		})
-	}
-}
-
-func TestPartsNeedVersion3(t *testing.T) {
-	g := newOneGroup()
-	c := New(1, func(context.Context) txn.Cluster { return g }, nil)
-	defer c.Close()
-	if err := runTwentyParts(t.Context(), c, ""); !errors.Is(err, txn.ErrTooLargeV2) || g.commits > 0 {
-		t.Errorf("%v, after %d steps", err, g.commits)
 	}
 }
 

@@ -8,45 +8,20 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/router/walkscope"
 )
 
 // walkAhead asks for up to w.Shards shards, as far as the group of the first serves them. It returns
 // group.Page.Runs, without the keys that the walk skips.
 func (s *Scanner) walkAhead(ctx context.Context, w group.Walk) ([]group.Page, error) {
-	sent := w
-	if s.version() >= version.GroupWalks {
-		sent.Shards = min(w.Shards, s.shards-int(w.Shard))
-	} else {
-		sent.Shards = 0
-		sent.Limit = min(w.Limit, PageKeys)
-	}
-	if s.version() < version.KeyPatterns {
-		sent.Pattern = ""
-	}
-	p, err := s.walk(ctx, sent)
+	w.Shards = min(w.Shards, s.shards-int(w.Shard))
+	p, err := s.walk(ctx, w)
 	runs := p.Runs
 	if len(runs) == 0 {
 		p.First, p.Last = w.Shard, w.Shard
 		runs = []group.Page{p}
 	}
-	if sent.Pattern != w.Pattern {
-		for i := range runs {
-			runs[i].Keys = matching(runs[i].Keys, w)
-		}
-	}
 	return runs, err
-}
-
-// matching copies the keys that a walk does not skip, so that they do not keep their whole page alive.
-func matching(keys [][]byte, w group.Walk) (kept [][]byte) {
-	for _, key := range keys {
-		if !w.Skips(key) {
-			kept = append(kept, slices.Clone(key))
-		}
-	}
-	return kept
 }
 
 // progress is how far a walk of all shards has come in each.
@@ -86,9 +61,6 @@ func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) 
 	scope := walkscope.From(ctx)
 	for id := range shard.ID(s.shards) {
 		p.shards[id].done = !scope.Has(id)
-	}
-	if s.version() < version.GroupWalks {
-		return p.shards, nil
 	}
 	ask := func(ctx context.Context, id shard.ID) error {
 		w := w

@@ -3,16 +3,14 @@ package scan
 import (
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 )
 
 // offset is a place in the order of SCAN: a shard (14 bits) and a position in
 // it (48 bits). It is the same on every node and outlasts moves.
 //
 // Some clients keep the cursor in a float64, so a step of SCAN ends only at a
-// multiple of cursorStep. At cluster version 1 the cursor is that offset, which
-// is how nodes of the first release read it. From version 2 on it is the odd
-// number 2*(offset/cursorStep)+1, which is below 2^40.
+// multiple of cursorStep. The cursor is the odd number 2*(offset/cursorStep)+1,
+// which is below 2^40.
 type offset uint64
 
 const (
@@ -36,18 +34,13 @@ func (s *Scanner) endOffset() offset { return offset(s.shards) << positionBits }
 
 // encodeCursor returns the cursor of a multiple of cursorStep.
 func (s *Scanner) encodeCursor(o offset) uint64 {
-	if s.version() < version.ShortCursors {
-		return uint64(o)
-	}
 	return uint64(o/cursorStep*2 + 1)
 }
 
-// decodeCursor accepts both forms, so that a scan outlasts the upgrade. A node
-// that has not yet heard of version 2 takes the short form for an earlier offset:
-// it repeats keys and skips none.
+// decodeCursor takes any other number, such as 0, for an offset, since Redis accepts every cursor.
 func (s *Scanner) decodeCursor(cursor uint64) offset {
 	o := offset(cursor)
-	if s.version() >= version.ShortCursors && o%2 == 1 && o/2 <= s.endOffset()/cursorStep {
+	if o%2 == 1 && o/2 <= s.endOffset()/cursorStep {
 		return o / 2 * cursorStep
 	}
 	return o

@@ -12,7 +12,6 @@ import (
 	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
-	"shardkv/internal/version"
 	"shardkv/node/router/delivery"
 )
 
@@ -21,16 +20,15 @@ import (
 type keyspace struct {
 	scanner *Scanner
 	owners  []shard.GID
-	version version.Cluster
 	keys    []string // in the order of SCAN
 	byShard map[shard.ID][]string
 }
 
-func newKeyspace(t *testing.T, shards int, v version.Cluster, keys []string) *keyspace {
-	k := &keyspace{owners: slices.Repeat([]shard.GID{1}, shards), version: v, keys: keys, byShard: map[shard.ID][]string{}}
+func newKeyspace(t *testing.T, shards int, keys []string) *keyspace {
+	k := &keyspace{owners: slices.Repeat([]shard.GID{1}, shards), keys: keys, byShard: map[shard.ID][]string{}}
 	d := delivery.Open(k, shards, "n1", time.Minute, nil)
 	t.Cleanup(d.Close)
-	k.scanner = New(d, k.Walk, func() version.Cluster { return k.version })
+	k.scanner = New(d, k.Walk)
 	slices.SortFunc(keys, func(a, b string) int { return cmp.Compare(k.offset(a), k.offset(b)) })
 	for _, key := range keys {
 		id := k.offset(key).shard()
@@ -77,19 +75,10 @@ func (k *keyspace) step(t *testing.T, cursor uint64, count int) (uint64, []strin
 		t.Fatal(err)
 	}
 	f := float64(next)
-	if uint64(f) != next || strconv.FormatFloat(f, 'f', -1, 64) != fmt.Sprint(next) || k.version >= version.V2 && next >= 1<<53 {
+	if uint64(f) != next || strconv.FormatFloat(f, 'f', -1, 64) != fmt.Sprint(next) || next >= 1<<53 {
 		t.Fatalf("cursor %d does not survive a float64", next)
 	}
 	return next, repeat(len(keys), func(i int) string { return string(keys[i]) })
-}
-
-// oldStep is a step of SCAN at a node of the first release.
-func (k *keyspace) oldStep(cursor uint64, count int) (uint64, []string) {
-	i, _ := slices.BinarySearchFunc(k.keys, offset(cursor), func(key string, o offset) int { return cmp.Compare(k.offset(key), o) })
-	if i+count >= len(k.keys) {
-		return 0, k.keys[i:]
-	}
-	return uint64(k.offset(k.keys[i+count])), k.keys[i : i+count]
 }
 
 // scan wants the steps to end and to return every key once.
@@ -110,18 +99,16 @@ func (k *keyspace) scan(t *testing.T, step func(n int, cursor uint64) (uint64, [
 
 func TestCursorSurvivesFloat64(t *testing.T) {
 	for _, shards := range []int{1, 33, 256, 625, shard.MaxShards} {
-		for _, v := range []version.Cluster{version.V1, version.V2} {
-			k := newKeyspace(t, shards, v, repeat(1000, strconv.Itoa))
-			for _, count := range testsize.Pick([]int{1}, []int{1, 10, 5000}) {
-				k.scan(t, func(_ int, cursor uint64) (uint64, []string) { return k.step(t, cursor, count) })
-			}
+		k := newKeyspace(t, shards, repeat(1000, strconv.Itoa))
+		for _, count := range testsize.Pick([]int{1}, []int{1, 10, 5000}) {
+			k.scan(t, func(_ int, cursor uint64) (uint64, []string) { return k.step(t, cursor, count) })
 		}
 	}
 }
 
 // No cursor lies between keys that are closer than cursorStep: they come together.
 func TestScanOfCloseKeys(t *testing.T) {
-	all := newKeyspace(t, 1, version.V2, repeat(30_000, strconv.Itoa))
+	all := newKeyspace(t, 1, repeat(30_000, strconv.Itoa))
 	var pairs []string
 	for i, key := range all.keys[1:] {
 		if all.offset(key).floor() == all.offset(all.keys[i]).floor() {
@@ -131,23 +118,8 @@ func TestScanOfCloseKeys(t *testing.T) {
 	if len(pairs) < 8 {
 		t.Fatalf("only %d close keys", len(pairs))
 	}
-	k := newKeyspace(t, 1, version.V2, slices.Compact(pairs))
+	k := newKeyspace(t, 1, slices.Compact(pairs))
 	for count := range 4 {
 		k.scan(t, func(_ int, cursor uint64) (uint64, []string) { return k.step(t, cursor, count) })
-	}
-}
-
-// A scan alternates between old and new nodes, and goes on after the upgrade is finalized.
-func TestCursorThroughAnUpgrade(t *testing.T) {
-	for _, finalized := range []int{1, 2, 7, 8, 100, 101, 10_000} {
-		k := newKeyspace(t, 256, version.V1, repeat(1000, strconv.Itoa))
-		k.scan(t, func(n int, cursor uint64) (uint64, []string) {
-			if n >= finalized {
-				k.version = version.V2
-			} else if n%2 == 0 {
-				return k.oldStep(cursor, 3)
-			}
-			return k.step(t, cursor, 3)
-		})
 	}
 }

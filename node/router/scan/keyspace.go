@@ -11,7 +11,6 @@ import (
 	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/walkscope"
 )
@@ -78,9 +77,6 @@ func (s *Scanner) SampleKeys(ctx context.Context, db uint8) ([][]byte, error) {
 
 // Databases returns the databases that may have keys.
 func (s *Scanner) Databases(ctx context.Context) (dbs kv.DBSet, err error) {
-	if v := s.version(); v < version.HighDatabases { // walking the few that exist costs less than asking each shard
-		return kv.FirstDatabases(kv.DatabasesAt(v)), nil
-	}
 	var mu sync.Mutex
 	err = s.EachShard(ctx, func(ctx context.Context, id shard.ID) error {
 		page, err := s.walk(ctx, group.Walk{Shard: id, Limit: 1, CountOnly: true, ListDBs: true})

@@ -14,7 +14,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/deadline"
 	"shardkv/node/router/delivery"
@@ -49,14 +48,13 @@ type Scanner struct {
 	dispatcher *delivery.Dispatcher
 	shards     int
 	timeout    time.Duration
-	version    func() version.Cluster
 	pages      *delivery.Service[group.Walk, group.Page]
 	walks      chan struct{} // a token for each page on its way
 }
 
-// New returns a Scanner. The cluster version decides the form of cursors.
-func New(d *delivery.Dispatcher, walk WalkFunc, version func() version.Cluster) *Scanner {
-	return &Scanner{d, d.Shards(), d.Timeout(), version, delivery.NewService(d, walkProtocol{d, walk}), make(chan struct{}, maxWalks)}
+// New returns a Scanner.
+func New(d *delivery.Dispatcher, walk WalkFunc) *Scanner {
+	return &Scanner{d, d.Shards(), d.Timeout(), delivery.NewService(d, walkProtocol{d, walk}), make(chan struct{}, maxWalks)}
 }
 
 // Scan is router.Router.ScanMatches.

@@ -41,8 +41,8 @@ tests:
         values: 0+0x20 -3+0x60
       - series: shardkv_redis_connections_rejected_total{job="shardkv",instance="a"}
         values: 0+0x20 0+3x60
-      - series: shardkv_tls_certificate_expiry_timestamp_seconds{job="shardkv",instance="a"}
-        values: 1211400+0x20 1211400+0x60
+      - series: shardkv_tls_certificate_notice_timestamp_seconds{job="shardkv",instance="a"}
+        values: 1800+0x20 1800+0x60
       - series: shardkv_raft_voters_unreachable{job="shardkv",instance="a",group="1"}
         values: 0+0x20 1+0x60
       - series: shardkv_config_last_reload_successful{job="shardkv",instance="a"}

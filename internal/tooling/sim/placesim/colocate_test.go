@@ -10,7 +10,6 @@ import (
 	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
-	"shardkv/internal/version"
 )
 
 // program is a load whose commits each have its first shard and one of the others.
@@ -23,9 +22,6 @@ func TestColocation(t *testing.T) {
 		w := newWorld(r)
 		w.colocate = true
 		for w.now < faultTicks {
-			if w.now == faultTicks/5 {
-				w.apply(placement.Upgrade{To: version.Colocation})
-			}
 			if w.chance(3) {
 				w.programs = []program{w.newProgram(2), w.newProgram(3), w.newProgram(2 + w.rng.IntN(12))}
 			}

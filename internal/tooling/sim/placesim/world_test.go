@@ -113,11 +113,8 @@ func newWorld(r *trial) *world {
 		w.loads[i].Bytes = 50<<20 + r.rng.Int64N(50<<20)
 	}
 	w.apply(placement.CreateCluster{Cluster: placement.Cluster{ID: "c", Shards: shards, Placement: rule, CtrlerReplicas: 3, GroupReplicas: w.voters}})
-	w.apply(placement.Upgrade{To: version.V3})
-	if r.chance(70) {
-		w.apply(placement.Upgrade{To: version.V4})
-		w.smallDisks = r.chance(60)
-	}
+	w.apply(placement.Upgrade{To: version.Latest})
+	w.smallDisks = r.chance(40)
 	pinned := r.chance(30)
 	var founders []*host
 	for i := range max(3, w.voters) {

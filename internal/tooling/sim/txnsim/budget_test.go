@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // TestEntryBudget has other commands use up the budget of many entries. A deferred command runs
@@ -20,10 +19,6 @@ func TestEntryBudget(t *testing.T) {
 	seeds := testsize.Seeds{Least: testsize.Pick(1, 2), Most: 20}
 	explore(t, seeds, want, func(seed uint64, reached map[string]int) {
 		w := newWorld(t, seed, reached)
-		for _, g := range w.groups {
-			g.commit(machine.EncodeUpgrade(0, version.V3))
-		}
-		w.version = version.V3
 		w.addBallast()
 		for range steps {
 			if len(w.processes) < 3 {

@@ -11,7 +11,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 var (
@@ -142,7 +141,7 @@ func (p *process) watch(key kv.Key) *watch {
 func (p *process) transact(watched *watch) {
 	w, op := p.w, &operation{watch: watched, bodies: make([][]kv.Command, pick(p.w, 1, 1, 2))}
 	plan := txn.Plan{ReadOnly: w.chance(30), Conflicts: pick(w, 0, 0, 0, 9), Faults: pick(w, 0, 0, 1), Loads: pick(w, 0, 1000)}
-	if w.version >= version.V5 && w.chance(40) {
+	if w.chance(40) {
 		plan.Lease, plan.Spent, plan.Began = 500, 1000, 1+w.now
 	}
 	plan.Idle = []kv.Key{{Name: "a"}}

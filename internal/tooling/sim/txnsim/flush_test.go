@@ -15,13 +15,12 @@ import (
 )
 
 // TestFlushes flushes shards among transactions and moves. Each world begins with keys of
-// cluster version 2, and its groups upgrade one by one.
+// cluster version 2, which were never counted.
 func TestFlushes(t *testing.T) {
 	want := []string{"flush", "flush locked", "flush repeated", "flushed rows stored", "keys counted", "keys not counted", "expired key not counted", "late flush refused"}
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V2)
 		w.flushes = true
-		target := []version.Cluster{version.Latest, version.V5, version.V4, version.V3}[seed%4]
 		w.spawn(func(p *process) {
 			p.fill("queue", pick(w, 50, 500))
 			for i := range pick(w, 0, 0, 8) { // more than one entry counts or deletes
@@ -31,17 +30,16 @@ func TestFlushes(t *testing.T) {
 		for len(w.processes) > 0 {
 			w.resume(w.processes[0])
 		}
+		w.version = version.Latest
+		for _, g := range w.groups {
+			g.commit(machine.EncodeUpgrade(0, w.version))
+		}
 		for i := range steps {
 			if len(w.processes) < 4 {
 				w.spawn(pick(w, (*process).flusher, (*process).client, (*process).client))
 			}
-			if w.version >= version.SpanningBatches && i%200 == 0 {
+			if i%200 == 0 {
 				w.spawn((*process).spanningBatches)
-			}
-			if g := i / 100; i%100 == 50 && g < groups {
-				w.groups[g].commit(machine.EncodeUpgrade(0, target))
-			} else if g == groups {
-				w.version = target
 			}
 			if w.step(); w.chance(3) {
 				pick(w, w.groups...).commit(machine.EncodeCount(0, shard.ID(w.rng.IntN(shards))))
@@ -70,7 +68,7 @@ func (p *process) flusher() {
 			p.fill(tag, pick(w, 5, 50))
 		}
 		cmd, s := kv.FlushCommand(uint8(w.rng.IntN(2)), w.chance(50)), shard.Of([]byte(tag), shards)
-		for w.version >= version.V3 && w.chance(90) && !p.flush(cmd, s) {
+		for w.chance(90) && !p.flush(cmd, s) {
 		}
 	}
 }
@@ -79,13 +77,11 @@ func (p *process) flusher() {
 // repeated on another lane. The first must not take effect after the second.
 func (p *process) flush(cmd kv.Command, s shard.ID) bool {
 	w, op := p.w, new(operation)
-	if w.version >= version.V5 {
-		cmd = kv.GuardedFlush(cmd, w.flushCounts[s])
-	}
+	cmd = kv.GuardedFlush(cmd, w.flushCounts[s])
 	p.id.Seq++
 	w.oracle.byID[p.id] = op
 	b := machine.Batch{Lane: p.id.Lane, Seq: p.id.Seq, Shard: s, Stamp: w.route(s).leader.Clock(), Commands: []kv.Command{cmd}}
-	if w.version >= version.V5 && w.chance(20) {
+	if w.chance(20) {
 		p.id.Lane.Origin++
 		for !p.flush(cmd, s) {
 		}
@@ -164,7 +160,7 @@ func (w *world) checkCounts(s shard.ID) {
 			w.fail("WALK", "shard %d shows %d keys in database %d, not %d", s, walked, db, want[db])
 		}
 		switch n, ok := view.KeyCount(&r.rows, s, db); {
-		case !ok && walked > 0 && view.Version() >= version.V3:
+		case !ok && walked > 0:
 			w.reached["keys not counted"]++
 		case !ok:
 		case n != walked:

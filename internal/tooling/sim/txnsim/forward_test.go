@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // A node forwards a body and loses the answer. Whatever the receipt then says must stay true,
@@ -19,7 +18,7 @@ func TestForwardedBodies(t *testing.T) {
 	want := []string{"receipt found", "receipt fenced", "commit behind the fence", "receipt moved", "two-phase commit", "late step", "reply dropped", "confined body refused"}
 	want = append(want, "commit without a key of the receipt's shard")
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
-		w := newWorldAt(t, seed, reached, version.V5)
+		w := newWorld(t, seed, reached)
 		w.spawn((*process).client)
 		for range steps {
 			if len(w.processes) < 4 {

@@ -9,23 +9,19 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // At every step of a transaction in parts, each group loses its last entries or all its data.
 // The coordinator goes on or dies. Each key must then be as before, as after, or gone with its
-// group. The same holds for a backup that lacks the decision. Version 3 shows that the test can tell.
+// group. The same holds for a backup that lacks the decision.
 func TestLossOfDataTearsNoKey(t *testing.T) {
 	for _, body := range [][]string{
 		{"RENAME queue done"},
 		{"COPY queue {done}copy", "COPY hash done REPLACE", "LPOP queue"},
 		{"SORT queue STORE done", "HSET hash 1 x 3 x 5 x 7 x 9 x", "RPOP queue 5"},
 	} {
-		if torn := tornByLosses(t, version.V4, body); torn != "" {
+		if torn := tornByLosses(t, body); torn != "" {
 			t.Errorf("%q: %s", body, torn)
-		}
-		if tornByLosses(t, version.V3, body) == "" {
-			t.Errorf("%q tears no key at version 3", body)
 		}
 	}
 }
@@ -39,12 +35,12 @@ type loss struct {
 const allEntries = -1
 
 // tornByLosses describes the first loss that tears a key, or returns "".
-func tornByLosses(t *testing.T, v version.Cluster, body []string) string {
+func tornByLosses(t *testing.T, body []string) string {
 	for after := 1; ; after += testsize.Pick(5, 1) {
 		for group := range groups {
 			for i, entries := range []int{1, 2, 3, 5, 8, 13, allEntries, allEntries} {
 				l := loss{after, group, entries, (after+i)%2 == 0}
-				torn, reached := l.run(newWorldAt(t, uint64(after), map[string]int{}, v), body)
+				torn, reached := l.run(newWorld(t, uint64(after), map[string]int{}), body)
 				if !reached {
 					return ""
 				}

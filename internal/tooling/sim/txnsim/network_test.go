@@ -61,7 +61,7 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 		if q.Queue {
 			w.reached["load awaits a lock"]++
 		}
-		if q.Kind == txn.Load && len(q.Ops) > 1 && w.version >= version.V4 && w.chance(w.faults) {
+		if q.Kind == txn.Load && len(q.Ops) > 1 && w.chance(w.faults) {
 			w.reached["load ends early"]++ // as it does among large values
 			q.Ops = q.Ops[:1+w.rng.IntN(len(q.Ops)-1)]
 		}

@@ -12,7 +12,6 @@ import (
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // TestOnce has programs send several copies of each request, in every way that a write can take, and
@@ -25,7 +24,7 @@ func TestOnce(t *testing.T) {
 		"nil replayed", "error replayed", "timeout replayed", "copy overtaken", "record moved", "late step",
 	}
 	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) {
-		w := &onceWorld{world: newWorldAt(t, seed, reached, version.Once), current: make([]*request, 3)}
+		w := &onceWorld{world: newWorld(t, seed, reached), current: make([]*request, 3)}
 		for range 2 * steps {
 			if len(w.processes) < 5 {
 				w.sendCopy(w.chooseRequest())
@@ -171,7 +170,7 @@ func (w *onceWorld) attempt(p *process, r *request, waits bool) (reply kv.Reply,
 
 // probe answers a pop by a read, if a node would.
 func (w *onceWorld) probe(cmd kv.Command) []kv.Reply {
-	probe, ok := condition.Probe(cmd, w.version)
+	probe, ok := condition.Probe(cmd)
 	if !ok {
 		return nil
 	}

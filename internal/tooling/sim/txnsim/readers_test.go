@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // TestReadersBesideMoves moves shards between a reader's Loads and its validation. The reader must
@@ -15,7 +14,7 @@ import (
 func TestReadersBesideMoves(t *testing.T) {
 	want := []string{"shard came back", "read beside a move", "read of a leaving shard"}
 	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) {
-		w := newWorldAt(t, seed, reached, version.V3, version.V7, version.Latest)
+		w := newWorld(t, seed, reached)
 		w.faults = 0
 		w.spawn(func(p *process) {
 			for range 20 {
@@ -75,7 +74,7 @@ func (p *process) readBesideMoves() {
 // reservations until their lease ends, since it still serves the other keys.
 func TestReservationsEndBesideMoves(t *testing.T) {
 	explore(t, allSeeds(t), []string{"reserved key moved"}, func(seed uint64, reached map[string]int) {
-		w := newWorldAt(t, seed, reached, version.Latest)
+		w := newWorld(t, seed, reached)
 		w.faults = 0
 		w.spawn(func(p *process) {
 			keys := command("MGET a b c d e").AllKeys()
@@ -104,7 +103,7 @@ func (w *world) checkNoReservations() {
 func TestReadersShareReservations(t *testing.T) {
 	want := []string{"readers shared", "reader locked", "writer among readers"}
 	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) {
-		w := newWorldAt(t, seed, reached, version.Latest)
+		w := newWorld(t, seed, reached)
 		w.faults = 0
 		w.timed = true
 		r := &readers{withWriters: seed%2 == 1}

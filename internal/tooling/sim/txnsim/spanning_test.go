@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 )
 
 // TestSpanningBatches has steps carry commands, beside all other ways to write. The oracle runs the
@@ -21,7 +20,7 @@ func TestSpanningBatches(t *testing.T) {
 		"commit fenced", "wide intent at a barrier", "record moved", "locked key expired", "late step",
 	}
 	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) {
-		w := newWorldAt(t, seed, reached, version.SpanningBatches)
+		w := newWorld(t, seed, reached)
 		clients := pick(w, 2, 3, 5)
 		for range steps {
 			if len(w.processes) < clients {

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
-	"shardkv/internal/version"
 )
 
 // TestWideBatches sends wide batches beside transactions, through moves, elections and late copies.
@@ -21,7 +20,7 @@ func TestWideBatches(t *testing.T) {
 		"wide batch repeated at another group", "wide batch fenced", "late step", "reply dropped",
 	}
 	explore(t, fewSeeds(t), want, func(seed uint64, reached map[string]int) {
-		w := newWorldAt(t, seed, reached, version.V4)
+		w := newWorld(t, seed, reached)
 		for range steps {
 			if len(w.processes) < 4 {
 				w.spawn(pick(w, (*process).wideBatches, (*process).wideBatches, (*process).client))
@@ -36,7 +35,7 @@ func TestWideBatches(t *testing.T) {
 // their first write.
 func TestWideBatchLimits(t *testing.T) {
 	reached := testsize.Reached{}
-	w := newWorldAt(t, 1, reached, version.V4)
+	w := newWorld(t, 1, reached)
 	w.faults = 60
 	w.addBallast()
 	w.spawn(func(p *process) {

@@ -75,7 +75,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, seed uint64, reached map[string]int) *world {
-	return newWorldAt(t, seed, reached, version.V2, version.V3, version.V4, version.V5, version.Latest)
+	return newWorldAt(t, seed, reached, version.Floor, version.Latest)
 }
 
 func newWorldAt(t *testing.T, seed uint64, reached map[string]int, versions ...version.Cluster) *world {

@@ -21,7 +21,7 @@ export function initActivity() {
 function listing({ items, unanswered, own_only }, none, titles, row) {
   return [
     items.length > 0 ? table(titles, items.map(row)) : empty(none),
-    unanswered && el("p", { class: "note" }, `Nothing is listed of ${unanswered.join(", ")}: no answer, or the upgrade is not finalized.`),
+    unanswered && el("p", { class: "note" }, `Nothing is listed of ${unanswered.join(", ")}: no answer.`),
     own_only && el("p", { class: "note" }, "What other users did is left out: that takes an admin who may read all keys."),
   ];
 }
