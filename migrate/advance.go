@@ -30,7 +30,7 @@ func (s *State) Advance(next shard.Config) ([]shard.ID, Outcome) {
 // gained is a shard that a config gives to us: at once and empty if nobody had
 // it before, since nobody would answer a pull.
 func (s *State) gained(num uint64, from shard.GID) Shard {
-	if from == 0 && s.mutant != NobodyDonates {
+	if from == 0 {
 		return Shard{Status: Serving, Num: num, Birth: num}
 	}
 	return Shard{Status: Pulling, Num: num, Birth: num, Peer: from, PeerEpoch: s.Config.Groups[from].Epoch, Cursor: Cursor{Num: num}}
@@ -39,20 +39,20 @@ func (s *State) gained(num uint64, from shard.GID) Shard {
 // owns compares the epoch too: a config that names another epoch of this gid
 // does not mean us.
 func (s *State) owns(c shard.Config, i int) bool {
-	return c.Owners[i] == s.GID && (c.Groups[s.GID].Epoch == s.Epoch || s.mutant == EpochIgnored)
+	return c.Owners[i] == s.GID && c.Groups[s.GID].Epoch == s.Epoch
 }
 
 func (s *State) admits(next shard.Config) Outcome {
 	switch {
 	case next.Num <= s.Config.Num:
 		return Already
-	case next.Num > s.Config.Num+1 && s.mutant != SkipConfigs:
+	case next.Num > s.Config.Num+1:
 		return Early
 	case len(next.Owners) != len(s.Shards):
 		return Invalid
 	}
 	for i := range s.Shards {
-		if !s.Shards[i].Status.Settled() && !s.ignores(s.Shards[i].Status) {
+		if !s.Shards[i].Status.Settled() {
 			return Moving
 		}
 		// What we hold can only go to somebody who will pull it.
@@ -61,8 +61,4 @@ func (s *State) admits(next shard.Config) Outcome {
 		}
 	}
 	return Done
-}
-
-func (s *State) ignores(status Status) bool {
-	return s.mutant == ConfigWhileMoving || s.mutant == ConfigWhileGCing && status == GCing
 }

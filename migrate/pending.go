@@ -55,7 +55,7 @@ func (s *State) Pending() []Task {
 			tasks = append(tasks, Task{Kind: Drop, Num: h.Num, Shard: shard.ID(i), Peer: h.Peer, Epoch: h.PeerEpoch})
 		}
 	}
-	if settled || s.mutant == ConfigWhileMoving || s.mutant == ConfigWhileGCing {
+	if settled {
 		tasks = append(tasks, Task{Kind: NextConfig, Num: s.Config.Num + 1})
 	}
 	return append(begun, tasks...)

@@ -56,7 +56,7 @@ func do(t *testing.T, s *migrate.State, d *datadriven.TestData) string {
 	case "served":
 		return fmt.Sprintf("%v\n", s.Served(id, num(t, d, "num"))) + show(s)
 	case "answers":
-		return fmt.Sprintf("%v\n", migrate.Answers(s.Config.Num, s.Shards[id], num(t, d, "num"), migrate.None))
+		return fmt.Sprintf("%v\n", migrate.Answers(s.Config.Num, s.Shards[id], num(t, d, "num")))
 	case "pending":
 		out := ""
 		for _, task := range s.Pending() {

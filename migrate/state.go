@@ -49,7 +49,6 @@ type State struct {
 	Config shard.Config // the newest config taken; never changed in place
 	Shards []Shard      // by shard.ID
 	Repair Repair
-	mutant Mutant
 }
 
 // New returns the state of a group that begins at base and owns nothing there.

@@ -5,10 +5,8 @@ import "shardkv/internal/shard"
 // Answers says whether a donor at config have hands out a shard for the move
 // of config num. Only exactly there can the shard be frozen for that move: before,
 // and until the Freeze, it is still written; after, it is gone.
-func Answers(have uint64, h Shard, num uint64, mutant Mutant) Outcome {
+func Answers(have uint64, h Shard, num uint64) Outcome {
 	switch {
-	case mutant == PullAnyStatus && h.Status != Absent, mutant == PullAnyConfig && h.Status == BePulling:
-		return Done
 	case have < num:
 		return Early
 	case have > num:
@@ -25,7 +23,6 @@ func Answers(have uint64, h Shard, num uint64, mutant Mutant) Outcome {
 // owner can pull it.
 func (s *State) Freeze(id shard.ID, num uint64) Outcome {
 	switch out := s.leaving(id, num); {
-	case s.mutant == FreezeAnyStatus && s.Shards[id].Status.Serves():
 	case out != Done:
 		return out
 	case s.Shards[id].Journal.ID != 0: // it waits for its Cutover
@@ -57,15 +54,10 @@ func (s *State) Accept(id shard.ID, from, next Cursor, last bool) Outcome {
 }
 
 func (s *State) acceptable(h *Shard, from Cursor) Outcome {
-	if s.mutant == ChunkAnyStatus && h.Status != Absent && h.Status != BePulling {
-		return Done
-	}
 	if h.Status != Pulling {
 		return WrongStatus
 	}
 	switch at := h.Cursor; {
-	case s.mutant == ChunkAnyPlace:
-	case s.mutant == ChunkAnyNum && at.Phase == from.Phase && at.After == from.After:
 	case from.Num < at.Num:
 		return Late
 	case from.Num > at.Num:
@@ -85,12 +77,8 @@ func (s *State) Drop(id shard.ID, num, epoch uint64) Outcome {
 		return Invalid
 	}
 	h := &s.Shards[id]
-	if s.mutant == DropAnyStatus && s.Config.Num == num || s.mutant == DropAnyNum && h.Status == BePulling {
-		*h = Shard{}
-		return Done
-	}
 	switch {
-	case epoch < s.Epoch && s.mutant != DropNewerEpochRefused:
+	case epoch < s.Epoch:
 		return Already
 	case epoch != s.Epoch:
 		return WrongEpoch
@@ -102,8 +90,6 @@ func (s *State) Drop(id shard.ID, num, epoch uint64) Outcome {
 		return Already
 	case h.Status != BePulling || h.Num != num:
 		return WrongStatus
-	case s.mutant == DropNever:
-		return Done
 	}
 	*h = Shard{}
 	return Done
@@ -116,7 +102,6 @@ func (s *State) Served(id shard.ID, num uint64) Outcome {
 	}
 	h := &s.Shards[id]
 	switch {
-	case s.mutant == ServedAnyNum && h.Status == GCing:
 	case s.Config.Num < num:
 		return Early
 	case s.Config.Num > num || h.Status == Serving:
@@ -127,6 +112,3 @@ func (s *State) Served(id shard.ID, num uint64) Outcome {
 	*h = Shard{Status: Serving, Num: h.Num, Birth: h.Birth}
 	return Done
 }
-
-// Break plants a bug; see Mutant.
-func (s *State) Break(x Mutant) { s.mutant = x }

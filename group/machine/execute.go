@@ -5,7 +5,6 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/migrate"
 )
 
 // execute runs the batches of one entry in order.
@@ -33,7 +32,7 @@ func (m *Machine) execute(tx Tx, batches []Batch, res *Result) {
 // go into the slice given, the others are counted.
 func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchReply {
 	if code := m.accepts(b); code != OK {
-		m.recordRefusal(tx, b, code)
+		// A refusal is not recorded, since it would answer the retry that could succeed.
 		return BatchReply{Code: code, Ask: m.Publish().Ask(b.Shard)}
 	}
 	if b.Step != nil && b.Step.Kind == txn.Recall {
@@ -45,7 +44,7 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 	}
 	table := &m.dedup[b.Shard]
 	verdict, rec := table.Check(b.Lane, b.Seq)
-	switch m.judged(verdict) {
+	switch verdict {
 	case shard.Duplicate:
 		res.Retried += len(b.Commands)
 		if rec.Last < m.since[b.Shard] { // the record came with the shard
@@ -55,7 +54,7 @@ func (m *Machine) batch(tx Tx, b *Batch, replies []kv.Reply, res *Result) BatchR
 	case shard.Fenced:
 		return BatchReply{Code: Fenced}
 	}
-	if b.Stamp < m.clock-shard.LaneTTL && m.mutant != migrate.NoHorizon {
+	if b.Stamp < m.clock-shard.LaneTTL {
 		return BatchReply{Code: Expired}
 	}
 	if b.Step != nil && b.Wide {
@@ -101,10 +100,7 @@ func (m *Machine) accepts(b *Batch) Code {
 	if m.barrier != 0 {
 		return Throttled
 	}
-	if m.mutant == migrate.OwnershipUnchecked {
-		return OK
-	}
-	return codeOf(m.state.Shards[b.Shard].Status, m.mutant)
+	return codeOf(m.state.Shards[b.Shard].Status)
 }
 
 func within(c kv.Command, s shard.ID, keys shard.Map) bool {

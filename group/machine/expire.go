@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
-	"shardkv/migrate"
 )
 
 // Limits of one Tick, so that an entry stays a small transaction. The leader
@@ -105,9 +104,6 @@ func (m *Machine) NextExpiry() (at int64, ok bool) {
 
 // expire deletes the keys and lanes that are due, as many as one entry may.
 func (m *Machine) expire(tx Tx, reserved txn.Reserved) (gone, keys int, more bool) {
-	if m.mutant == migrate.TickDoesNothing {
-		return 0, 0, false
-	}
 	left, budget := MaxHintsPerTick, cleanupRows
 	for s, due := range m.due {
 		if due == 0 || due > m.clock || !m.expires(shard.ID(s)) {
@@ -126,8 +122,7 @@ func (m *Machine) expire(tx Tx, reserved txn.Reserved) (gone, keys int, more boo
 
 // expires says whether keys of a shard may go now.
 func (m *Machine) expires(s shard.ID) bool {
-	status := m.state.Shards[s].Status
-	return status.Serves() || status == migrate.BePulling && m.mutant == migrate.FrozenKeysExpire
+	return m.state.Shards[s].Status.Serves()
 }
 
 // findNext recomputes next, after hints were used up or a shard changed.
@@ -191,7 +186,7 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, reserved txn.Reserved, limit int
 			m.putHint(tx, data, m.clock+lockedRecheck)
 		case kv.Expired(val, m.clock) && data[0] == watchRow:
 			tx.Delete(data)
-		case kv.Expired(val, m.clock) || m.mutant == migrate.HintTrusted:
+		case kv.Expired(val, m.clock):
 			tx.Delete(data)
 			m.noteExpiry(data)
 			m.dropElements(tx, data, val)

@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
-	"shardkv/migrate"
 )
 
 const (
@@ -118,40 +117,12 @@ func (m *Machine) remembered(tx Tx, b *Batch, rec *shard.Record) []kv.Reply {
 // retry with that stamp must find the record for as long as the stamp is above
 // the horizon.
 func (m *Machine) age(old shard.Record, b *Batch) int64 {
-	switch m.mutant {
-	case migrate.LaneAgeByClock:
-		return m.clock
-	case migrate.LaneAgeNotMax:
-		return b.Stamp
-	}
 	return max(old.Last, m.clock, b.Stamp)
 }
 
 func (m *Machine) laneRow(s shard.ID, l shard.Lane) []byte {
 	row := appendPrefix(m.slab.take(prefixLen+laneLen), laneRow, s, m.state.Shards[s].Birth)
 	return appendLane(row, l)
-}
-
-// judged is the verdict, bent by mutants.
-func (m *Machine) judged(v shard.Verdict) shard.Verdict {
-	switch {
-	case m.mutant == migrate.None:
-		return v
-	case m.mutant == migrate.NoDedup,
-		m.mutant == migrate.DuplicateReexecuted && v == shard.Duplicate,
-		m.mutant == migrate.OldSeqAccepted && v == shard.Fenced:
-		return shard.Fresh
-	}
-	return v
-}
-
-// recordRefusal does nothing: a refusal that was remembered would answer the
-// retry that could succeed. A mutant does.
-func (m *Machine) recordRefusal(tx Tx, b *Batch, code Code) {
-	if m.mutant == migrate.RefusalsRecorded && code != Misrouted {
-		_, old := m.dedup[b.Shard].Check(b.Lane, b.Seq)
-		m.record(tx, b, old, nil)
-	}
 }
 
 // forget drops the tables of a shard from memory; its rows are garbage.
@@ -162,9 +133,6 @@ func (m *Machine) forget(s shard.ID) {
 
 // putLanes stores the dedup records of a chunk, which ReadChunk has checked.
 func (m *Machine) putLanes(tx Tx, c Chunk) {
-	if m.mutant == migrate.DedupStays {
-		return
-	}
 	for _, l := range c.Lanes {
 		rec, _ := readRecord(l.Record)
 		rec.Reply = kept(rec.Reply)
@@ -183,9 +151,6 @@ func (m *Machine) watchLanes(s shard.ID) {
 
 // unwatchLanes drops the lanes of shards that are served no more.
 func (m *Machine) unwatchLanes() {
-	if m.mutant == migrate.FrozenLanesExpire {
-		return
-	}
 	m.idle = slices.DeleteFunc(m.idle, func(l idleLane) bool {
 		h := m.state.Shards[l.shard]
 		return !h.Status.Serves() || h.Birth != l.birth

@@ -55,7 +55,6 @@ type Machine struct {
 	upkeep, readUpkeep upkeepFunc                             // see OnUpkeep
 	used, readUsed     useFunc                                // see OnUse
 	stored             func(db uint8, key []byte, size int64) // see OnStored
-	mutant             migrate.Mutant
 }
 
 // New returns the machine of a group that has applied nothing.
@@ -71,13 +70,6 @@ func New(c Config) *Machine {
 		watched: make([]bool, n),
 		since:   make([]int64, n),
 	}
-}
-
-// Break plants a bug, for the simulator; see migrate.Mutant.
-func (m *Machine) Break(x migrate.Mutant) {
-	m.mutant = x
-	m.state.Break(x)
-	m.view = nil
 }
 
 // OnSignal has f told of each write that may end a blocked client's wait. f must not keep the key.
@@ -111,7 +103,7 @@ func (m *Machine) Publish() *View {
 	}
 	m.view = &View{
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
-		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(), mutant: m.mutant,
+		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(),
 		txns: m.txns.Snapshot(), history: m.history, upkeep: m.readUpkeep, due: m.next,
 		caches: m.sumCaches(), used: m.readUsed,
 	}

@@ -94,9 +94,7 @@ func (m *Machine) install(tx Tx, c Chunk) migrate.Outcome {
 		m.putShard(tx, c.Shard)
 		return out
 	}
-	if m.mutant != migrate.ClockStays && m.mutant != migrate.ClockGoesBack {
-		m.advance(tx, c.Clock)
-	}
+	m.advance(tx, c.Clock)
 	m.moved(tx, c.Shard)
 	m.adoptTransactions(tx, c.Shard)
 	m.adoptTable(tx, c)
@@ -112,10 +110,6 @@ func (m *Machine) putRows(tx Tx, c Chunk) {
 		data := make([]byte, 0, prefixLen+len(row.Place))
 		data = append(appendPrefix(data, dataRow, s, m.state.Shards[s].Birth), row.Place...)
 		val, _ := kv.ReadValue(row.Value)
-		if m.mutant == migrate.ExpiryStays {
-			val.ExpireAt = 0
-			row.Value = kv.Value{Data: val.Data}.Append(nil)
-		}
 		tx.Put(data, row.Value)
 		if at := m.nextVisit(val); at != 0 {
 			m.hint(tx, data, at)

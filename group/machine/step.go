@@ -176,7 +176,7 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 
 // advance moves the clock to a stamp, never back.
 func (m *Machine) advance(tx Tx, stamp int64) {
-	if stamp > m.clock || m.mutant == migrate.ClockGoesBack && stamp != m.clock {
+	if stamp > m.clock {
 		m.clock = stamp
 		m.view = nil
 		m.putGroup(tx)

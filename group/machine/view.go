@@ -44,7 +44,6 @@ type View struct {
 	upkeep   upkeepFunc
 	caches   cacheTotals
 	used     useFunc
-	mutant   migrate.Mutant
 }
 
 // GID returns the group.
@@ -80,7 +79,7 @@ func (v *View) Accepts(s shard.ID) Code {
 	if int(s) >= len(v.shards) {
 		return Misrouted
 	}
-	return codeOf(v.shards[s].status, v.mutant)
+	return codeOf(v.shards[s].status)
 }
 
 // Ask returns the group to ask for a shard that is not served here, as far as this
@@ -104,17 +103,12 @@ func (v *View) Refusal(s shard.ID) BatchReply {
 	return BatchReply{Code: v.Accepts(s), Clock: v.clock, Ask: v.Ask(s)}
 }
 
-func codeOf(status migrate.Status, mutant migrate.Mutant) Code {
+func codeOf(status migrate.Status) Code {
 	switch {
 	case status.Serves():
 		return OK
 	case status == migrate.Pulling:
-		if mutant == migrate.ServeWhilePulling {
-			return OK
-		}
 		return Moving
-	case status == migrate.BePulling && mutant == migrate.ServeWhileBePulling:
-		return OK
 	default:
 		return WrongGroup
 	}
@@ -235,5 +229,5 @@ func (v *View) answers(s shard.ID, num uint64) migrate.Outcome {
 		return migrate.Invalid
 	}
 	h := v.shards[s]
-	return migrate.Answers(v.config.Num, migrate.Shard{Status: h.status, Num: h.num}, num, v.mutant)
+	return migrate.Answers(v.config.Num, migrate.Shard{Status: h.status, Num: h.num}, num)
 }

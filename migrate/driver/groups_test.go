@@ -105,7 +105,7 @@ func (g *groups) Chunks(ctx context.Context, gid shard.GID, _ uint64, list []mig
 	var err error
 	for _, at := range list {
 		donor.Freeze(at.Shard, at.Cursor.Num)
-		if out := migrate.Answers(donor.Config.Num, donor.Shards[at.Shard], at.Cursor.Num, migrate.None); out != migrate.Done {
+		if out := migrate.Answers(donor.Config.Num, donor.Shards[at.Shard], at.Cursor.Num); out != migrate.Done {
 			g.refused[out]++
 			err = &machine.RefusedError{Outcome: out}
 			continue

@@ -69,7 +69,7 @@ func TestAbandonedAttemptIsNoCut(t *testing.T) {
 
 func takeCuts(seed uint64, useAbandoned bool) (covered testsize.Reached, verdict string) {
 	covered = testsize.Reached{}
-	w := newWorld(seed, migrate.None, sound)
+	w := newWorld(seed, sound)
 	delays := new(backup.Delays)
 	var runs []*backupRun
 	run := &backupRun{}

@@ -57,12 +57,6 @@ func (c *ctrler) create(gid shard.GID) {
 		return
 	}
 	base := c.state.Groups()[gid].Base
-	switch {
-	case w.flaw == baseZero:
-		base = 0
-	case w.flaw == baseBeforeNewest && base > 0:
-		base--
-	}
 	w.groups[gid] = newGroup(w, gid, reply.Epoch, c.query(base))
 	w.oracle.newest[gid] = 0
 	if reply.Epoch > 1 {

@@ -11,8 +11,8 @@ import (
 	"shardkv/migrate"
 )
 
-// Traces for mutants that seeds seldom or never meet. Each is played on the
-// product, which must come through, and on the mutant, which must not.
+// Traces for mutants that seeds seldom or never meet. The product must come
+// through each, and TestPatchTraces has a mutant for each that must not.
 
 // single is one group with one replica, without a world around it.
 type single struct {
@@ -22,18 +22,13 @@ type single struct {
 
 // duo is two groups between which shard 0 goes to and fro: all shards are
 // group 1's in config 1, and shard 0 is group 2's in every even config.
-type duo struct {
-	one, two single
-	mutant   migrate.Mutant
-}
+type duo struct{ one, two single }
 
-func newDuo(x migrate.Mutant) *duo {
+func newDuo() *duo {
 	open := func(gid shard.GID) single {
-		s := single{&Rows{}, machine.New(machine.Config{GID: gid, Epoch: 1, Base: shard.Empty(shards)})}
-		s.m.Break(x)
-		return s
+		return single{&Rows{}, machine.New(machine.Config{GID: gid, Epoch: 1, Base: shard.Empty(shards)})}
 	}
-	d := &duo{open(1), open(2), x}
+	d := &duo{open(1), open(2)}
 	d.one.configs(1000, 1)
 	d.two.configs(1000, 1)
 	return d
@@ -45,7 +40,6 @@ func (d *duo) restart() {
 	if err != nil {
 		panic(err)
 	}
-	m.Break(d.mutant)
 	d.one.m = m
 }
 
@@ -68,7 +62,9 @@ func (s single) step(entry []byte) machine.Result { return s.m.Step(s.rows, entr
 func (s single) configs(stamp int64, nums ...uint64) {
 	for _, num := range nums {
 		s.step(machine.EncodeConfigs(stamp, duoConfig(num)))
-		s.step(machine.EncodeFreeze(stamp, lost(num)))
+		if s.status() == migrate.Leaving {
+			s.step(machine.EncodeFreeze(stamp, lost(num)))
+		}
 	}
 }
 
@@ -127,8 +123,8 @@ func lost(num uint64) migrate.Lost {
 
 // directed is a trace; it returns what went wrong.
 type directed struct {
-	mutant migrate.Mutant
-	trace  func(d *duo) string
+	name  string
+	trace func(d *duo) string
 }
 
 func once(got, want string) string {
@@ -139,21 +135,21 @@ func once(got, want string) string {
 }
 
 var traces = []directed{
-	{migrate.NoHorizon, func(d *duo) string {
+	{"a retry after its record", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.one.step(machine.EncodeTick(700_000))
 		d.one.batch(700_001, 1, 2000, "append", duoKey, "x")
 		return once(d.one.get(), "x")
 	}},
 	// The stamp is ahead of this group's clock: it was told by the shard's last owner.
-	{migrate.LaneAgeByClock, func(d *duo) string {
+	{"a stamp ahead of the clock", func(d *duo) string {
 		d.one.batch(2000, 1, 300_000, "append", duoKey, "x")
 		d.one.step(machine.EncodeTick(700_000))
 		d.one.batch(700_001, 1, 300_000, "append", duoKey, "x")
 		return once(d.one.get(), "x")
 	}},
 	// The first batch, given up, comes late once more; the second had a lower stamp.
-	{migrate.LaneAgeNotMax, func(d *duo) string {
+	{"a falling stamp", func(d *duo) string {
 		d.one.batch(2000, 1, 300_000, "append", duoKey, "x")
 		d.one.batch(2001, 2, 2001, "append", duoKey, "y")
 		d.restart()
@@ -161,14 +157,14 @@ var traces = []directed{
 		d.one.batch(700_001, 1, 300_000, "append", duoKey, "x")
 		return once(d.one.get(), "xy")
 	}},
-	{migrate.FrozenLanesExpire, func(d *duo) string {
+	{"a frozen lane", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.one.configs(2001, 2)
 		frozen := d.one.content()
 		d.one.step(machine.EncodeTick(700_000))
 		return once(fmt.Sprint(d.one.content()), fmt.Sprint(frozen))
 	}},
-	{migrate.FrozenKeysExpire, func(d *duo) string {
+	{"a frozen key", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "set", duoKey, "x", "px", "100")
 		d.one.configs(2001, 2)
 		frozen := d.one.content()
@@ -176,7 +172,7 @@ var traces = []directed{
 		return once(fmt.Sprint(d.one.content()), fmt.Sprint(frozen))
 	}},
 	// A chunk of the first move comes when the shard moves there a second time.
-	{migrate.ChunkAnyNum, func(d *duo) string {
+	{"a chunk of an earlier move", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.one.configs(2001, 2)
 		late := d.one.chunk(2, "", machine.ChunkBytes)
@@ -190,7 +186,7 @@ var traces = []directed{
 		return once(d.two.get(), "xy")
 	}},
 	// Of two leaders one is ahead: its last chunk skips what the other has not proposed.
-	{migrate.ChunkAnyPlace, func(d *duo) string {
+	{"a chunk out of order", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.one.batch(2000, 2, 2000, "append", newListKey(shards).name, "x")
 		d.one.configs(2001, 2)
@@ -200,7 +196,7 @@ var traces = []directed{
 		d.two.take(2002, d.one.chunk(2, "", machine.ChunkBytes))
 		return once(fmt.Sprint(d.two.content()), fmt.Sprint(d.one.content()))
 	}},
-	{migrate.ChunkAnyStatus, func(d *duo) string {
+	{"a chunk after the move", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.one.configs(2001, 2)
 		again := d.one.chunk(2, "", machine.ChunkBytes)
@@ -209,7 +205,7 @@ var traces = []directed{
 		d.two.take(2003, again)
 		return once(d.two.get(), "xy")
 	}},
-	{migrate.DropAnyNum, func(d *duo) string {
+	{"a late Drop", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.cross(2, 2001)
 		d.cross(3, 2002)
@@ -220,14 +216,14 @@ var traces = []directed{
 		return once(d.two.get(), "x")
 	}},
 	// A Drop that reaches the new owner, from a peer that took it for the old one.
-	{migrate.DropAnyStatus, func(d *duo) string {
+	{"a Drop at the new owner", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.cross(2, 2001)
 		d.two.step(machine.EncodeDrop(2003, lost(2)))
 		return once(d.two.get(), "x")
 	}},
 	// A Freeze of the first move, late: the shard is back, and nobody will pull it.
-	{migrate.FreezeAnyStatus, func(d *duo) string {
+	{"a late Freeze", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.cross(2, 2001)
 		d.cross(3, 2002)
@@ -235,7 +231,7 @@ var traces = []directed{
 		return once(d.one.get(), "x")
 	}},
 	// Served of the first move, late: the donor of the second is never told.
-	{migrate.ServedAnyNum, func(d *duo) string {
+	{"a late Served", func(d *duo) string {
 		d.cross(2, 2001)
 		d.cross(3, 2002)
 		d.one.configs(2003, 4)
@@ -247,28 +243,27 @@ var traces = []directed{
 		}
 		return ""
 	}},
-	{migrate.ClockStays, func(d *duo) string {
+	{"an expired key that moves", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "set", duoKey, "x", "px", "100")
 		d.one.step(machine.EncodeBatches(2200, nil))
 		seen := d.one.get()
 		d.cross(2, 0)
 		return once(d.two.get(), seen)
 	}},
-	{migrate.HintTrusted, func(d *duo) string {
+	{"a stale hint", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "set", duoKey, "x", "px", "100")
 		d.one.batch(2001, 2, 2001, "persist", duoKey)
 		d.one.step(machine.EncodeTick(3000))
 		return once(d.one.get(), "x")
 	}},
-	{migrate.OldSeqAccepted, func(d *duo) string {
+	{"an overtaken batch", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "append", duoKey, "x")
 		d.one.batch(2001, 2, 2000, "append", duoKey, "y")
 		d.one.batch(2002, 1, 2000, "append", duoKey, "x")
 		return once(d.one.get(), "xy")
 	}},
-	{migrate.DropNewerEpochRefused, func(d *duo) string {
+	{"a Drop for an earlier epoch", func(d *duo) string {
 		reborn := machine.New(machine.Config{GID: 1, Epoch: 2, Base: duoConfig(2)})
-		reborn.Break(d.mutant)
 		if out := reborn.Step(&Rows{}, machine.EncodeDrop(1, lost(2))).Outcome; !out.OK() {
 			return "the new owner waits for ever: " + out.String()
 		}
@@ -278,21 +273,8 @@ var traces = []directed{
 
 func TestTraces(t *testing.T) {
 	for _, d := range traces {
-		name := nameOf(d.mutant)
-		if wrong := d.trace(newDuo(migrate.None)); wrong != "" {
-			t.Errorf("the product fails the trace of %q: %s", name, wrong)
-		}
-		if d.trace(newDuo(d.mutant)) == "" {
-			t.Errorf("survives its trace: %s", name)
+		if wrong := d.trace(newDuo()); wrong != "" {
+			t.Errorf("%s: %s", d.name, wrong)
 		}
 	}
-}
-
-func nameOf(x migrate.Mutant) string {
-	for _, m := range mutants {
-		if m.product == x && m.flaw == sound {
-			return m.name
-		}
-	}
-	return fmt.Sprint(x)
 }

@@ -28,7 +28,7 @@ func runDisasters(t *testing.T, deaths, cancels int, reach ...string) {
 		if t.Failed() {
 			return nil
 		}
-		d := &disasters{world: newWorld(seed, migrate.None, sound), seen: map[string]int{}}
+		d := &disasters{world: newWorld(seed, sound), seen: map[string]int{}}
 		if d.run(deaths, cancels); d.verdict != "" {
 			t.Errorf("seed %d: %s", seed, d.verdict)
 		}

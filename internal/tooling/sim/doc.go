@@ -9,10 +9,13 @@
 // broken, proves that they would notice.
 //
 // TestSeeds runs the product (SHARDKV_SIM_SEEDS=100000 for a long run) and says
-// which states were reached; TestMutants with SHARDKV_TEST=long counts the seeds that catch each mutant;
-// TestTraces and TestScripts play the traces of those that seeds seldom meet;
+// which states were reached; TestMutants with SHARDKV_TEST=long counts the seeds that catch each flaw of the model;
+// TestTraces and TestScripts play the traces of mutants that seeds seldom meet;
 // TestSeed with SHARDKV_SIM_SEED=N shows what happened in one world that failed.
-// Mutants that are patches of the source (TestPatch*) need the build tag mutants.
+//
+// Mutants of the product are patches of its source (TestPatch*). They are built and run only with the
+// build tag mutants; without it, the tests check that each still applies. If SHARDKV_CHANGED_SINCE names a
+// commit, only those run whose target file, simulator's folder or own table differs from that commit.
 //
 // The tests are the purpose; the code outside of them is what other packages'
 // tests may use too (Rows). It must not be imported by the product.

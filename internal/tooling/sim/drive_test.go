@@ -74,12 +74,8 @@ func (r *replica) nextConfig(task migrate.Task) {
 		return
 	}
 	last := min(have, task.Num+uint64(w.n(3)))
-	first := task.Num
-	if w.mutant == migrate.SkipConfigs {
-		first = last
-	}
 	var configs []shard.Config
-	for num := first; num <= last; num++ {
+	for num := task.Num; num <= last; num++ {
 		configs = append(configs, w.ctrler.query(num))
 	}
 	w.send(r.host.id, func() {

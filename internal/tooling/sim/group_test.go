@@ -92,7 +92,6 @@ func (r *replica) load() {
 		r.g.w.fail("RESTEQ", "group %d: %v", r.g.gid, err)
 		m = machine.New(r.g.config)
 	}
-	m.Break(r.g.w.mutant)
 	r.m = m
 }
 

@@ -1,5 +1,3 @@
-//go:build mutants
-
 package sim
 
 import "testing"

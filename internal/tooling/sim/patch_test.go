@@ -1,9 +1,9 @@
-//go:build mutants
-
 package sim
 
 import (
+	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +13,14 @@ import (
 	"testing"
 )
 
-// patch is a mutant: a replacement in one file of the product.
+// root is the module's root, as seen from this package.
+const root = "../../.."
+
+// runsPatches is set by the build tag mutants, since each patch needs a build of its own.
+var runsPatches bool
+
+// patch is a mutant: a replacement in one file. A mutant that needs several
+// replacements continues in rows whose name is also.
 type patch struct {
 	name     string
 	file     string // relative to the module's root
@@ -21,26 +28,51 @@ type patch struct {
 	oracle   string // a regular expression for the expected verdict
 }
 
+const also = ""
+
 // killPatches runs a test of this package once with each patch, and expects it to
 // fail with the patch's verdict. The files on disk are not changed.
 func killPatches(t *testing.T, test string, patches []patch) { killPatchesIn(t, ".", test, patches) }
 
 // killPatchesIn is killPatches for a test of any package.
 func killPatchesIn(t *testing.T, pkg, test string, patches []patch) {
+	var due [][]patch
+	for _, rows := range byMutant(patches) {
+		if _, err := patched(rows); err != nil {
+			t.Errorf("%s: %v", rows[0].name, err)
+		} else if runsPatches && affected(t, pkg, rows) {
+			due = append(due, rows)
+		}
+	}
+	if len(due) == 0 {
+		return
+	}
 	// A test that fails by itself would seem to catch every patch.
 	if out, err := runLongForm(t, pkg, test); err != nil {
 		t.Fatalf("%s fails without a patch:\n%.2000s", test, out)
 	}
-	for _, p := range patches {
+	for _, rows := range due {
+		p := rows[0]
 		t.Run(p.name, func(t *testing.T) {
-			out, err := runLongForm(t, pkg, test, "-overlay", p.overlay(t))
+			out, err := runLongForm(t, pkg, test, "-overlay", overlay(t, rows))
 			verdict := regexp.MustCompile(".*(" + p.oracle + ").*").Find(out)
-			if err == nil || verdict == nil {
+			if err == nil || verdict == nil || bytes.Contains(out, []byte("[build failed]")) {
 				t.Fatalf("not caught by %s:\n%.2000s", p.oracle, out)
 			}
 			t.Logf("%s", verdict)
 		})
 	}
+}
+
+// byMutant groups the rows that are applied together.
+func byMutant(patches []patch) (list [][]patch) {
+	for _, p := range patches {
+		if p.name != also {
+			list = append(list, nil)
+		}
+		list[len(list)-1] = append(list[len(list)-1], p)
+	}
+	return list
 }
 
 // runLongForm runs one test with further flags of go test, and returns its output.
@@ -51,37 +83,47 @@ func runLongForm(t *testing.T, pkg, test string, flags ...string) ([]byte, error
 	return cmd.CombinedOutput()
 }
 
-// overlay writes the patched file and returns the argument of go's -overlay flag.
-func (p patch) overlay(t *testing.T) string {
+// patched returns the new text of each file that a mutant changes.
+func patched(rows []patch) (map[string]string, error) {
+	files := map[string]string{}
+	for _, p := range rows {
+		text, ok := files[p.file]
+		if !ok {
+			data, err := os.ReadFile(filepath.Join(root, p.file))
+			if err != nil {
+				return nil, err
+			}
+			text = string(data)
+		}
+		if n := strings.Count(text, p.old); n != 1 {
+			return nil, fmt.Errorf("%s has %q %d times: update the patch", p.file, p.old, n)
+		}
+		files[p.file] = strings.Replace(text, p.old, p.new, 1)
+	}
+	return files, nil
+}
+
+// overlay writes the patched files and returns the argument of go's -overlay flag.
+func overlay(t *testing.T, rows []patch) string {
 	must := func(err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	path, err := filepath.Abs(filepath.Join("..", "..", "..", p.file))
-	must(err)
-	text, err := os.ReadFile(path)
-	must(err)
-	if n := strings.Count(string(text), p.old); n != 1 {
-		t.Fatalf("%s has %q %d times: update the patch", p.file, p.old, n)
+	write := func(data []byte) string {
+		path := filepath.Join(t.TempDir(), "patched")
+		must(os.WriteFile(path, data, 0o600))
+		return path
 	}
-	patched := filepath.Join(t.TempDir(), "patched")
-	must(os.WriteFile(patched, []byte(strings.Replace(string(text), p.old, p.new, 1)), 0o600))
-	spec, err := json.Marshal(map[string]any{"Replace": map[string]string{path: patched}})
+	files, err := patched(rows)
 	must(err)
-	must(os.WriteFile(patched+".json", spec, 0o600))
-	return patched + ".json"
-}
-
-func TestPatchLiveMoves(t *testing.T) {
-	const rules, journal, live = "migrate/journal.go", "group/machine/journal.go", "group/machine/live.go"
-	killPatches(t, "TestSeeds", []patch{
-		{"a lost delete", journal, "t.record(row, 0)", "", "COPY"},
-		{"a change during the copy", live, "c.From.Covers(kind.phase, place)", "c.From.Phase == migrate.CatchUp", "COPY"},
-		{"a freeze with a backlog", rules, "!h.Journal.CaughtUp(at.Cursor)", "false", "PAUSE"},
-		{"a last chunk before the freeze", live, "!c.Live && c.Backlog == 0", "c.Backlog == 0", "OWNER"},
-		{"a restart keeps the old rows", rules, "h.Birth += restartStep", "", "COPY"},
-		{"a lagging replica answers", live, "behind := c.Offset > j.End", "behind := false", "COPY"},
-		{"an unbounded journal", journal, "j.Size > j.Limit", "false", "SPACE"},
-	})
+	replace := map[string]string{}
+	for file, text := range files {
+		path, err := filepath.Abs(filepath.Join(root, file))
+		must(err)
+		replace[path] = write([]byte(text))
+	}
+	spec, err := json.Marshal(map[string]any{"Replace": replace})
+	must(err)
+	return write(spec)
 }

@@ -5,7 +5,6 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/shard"
-	"shardkv/migrate"
 )
 
 // script is a world without random faults, for traces of the router and the
@@ -17,8 +16,8 @@ type script struct {
 	group  *group // of shard 0
 }
 
-func newScript(seed uint64, m migrate.Mutant, f flaw) *script {
-	s := &script{world: newWorld(seed, m, f)}
+func newScript(seed uint64, f flaw) *script {
+	s := &script{world: newWorld(seed, f)}
 	s.lossy = false
 	s.rounds(20)
 	s.group = s.groups[s.ctrler.newest().Owners[0]]
@@ -177,29 +176,34 @@ func rebornAtOnce(s *script) string {
 	return s.end()
 }
 
+func TestRebornGroup(t *testing.T) {
+	for seed := range uint64(20) {
+		if wrong := rebornAtOnce(newScript(seed, sound)); wrong != "" {
+			t.Errorf("seed %d: %s", seed, wrong)
+		}
+	}
+}
+
 type scripted struct {
-	product migrate.Mutant
-	flaw    flaw
-	trace   func(*script) string
+	flaw  flaw
+	trace func(*script) string
 }
 
 var scripts = []scripted{
-	{migrate.None, stampRenewed, wakesLate},
-	{migrate.None, restampedAfterPause, wakesLate},
-	{migrate.None, writesBeforeExchange, idleThenLife},
-	{migrate.None, ownClockForReads, clockAhead},
-	{migrate.EpochIgnored, baseBeforeNewest, rebornAtOnce},
-	{migrate.EpochIgnored, baseZero, rebornAtOnce},
+	{stampRenewed, wakesLate},
+	{restampedAfterPause, wakesLate},
+	{writesBeforeExchange, idleThenLife},
+	{ownClockForReads, clockAhead},
 }
 
 func TestScripts(t *testing.T) {
 	for _, s := range scripts {
 		caught := 0
 		for seed := range uint64(20) {
-			if wrong := s.trace(newScript(seed, migrate.None, sound)); wrong != "" {
+			if wrong := s.trace(newScript(seed, sound)); wrong != "" {
 				t.Errorf("the product fails the trace of flaw %d, seed %d: %s", s.flaw, seed, wrong)
 			}
-			if s.trace(newScript(seed, s.product, s.flaw)) != "" {
+			if s.trace(newScript(seed, s.flaw)) != "" {
 				caught++
 			}
 		}

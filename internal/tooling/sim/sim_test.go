@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"shardkv/internal/tooling/testsize"
-	"shardkv/migrate"
 )
 
 const steps = 1000
@@ -25,7 +24,7 @@ func TestSeeds(t *testing.T) {
 		if failFast && t.Failed() {
 			return nil
 		}
-		w := newWorld(seed, migrate.None, sound)
+		w := newWorld(seed, sound)
 		if verdict := w.run(steps); verdict != "" {
 			t.Errorf("seed %d: %s", seed, verdict)
 		}
@@ -85,7 +84,7 @@ func TestSeed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorld(seed, migrate.None, sound)
+	w := newWorld(seed, sound)
 	w.log = []string{}
 	if verdict := w.run(steps); verdict != "" {
 		t.Errorf("%s\n%s", strings.Join(w.log, "\n"), verdict)
@@ -97,7 +96,7 @@ func TestSameSeedSameWorld(t *testing.T) {
 	for seed := range testsize.Pick[uint64](3, 10) {
 		var logs [2]string
 		for i := range logs {
-			w := newWorld(seed, migrate.None, sound)
+			w := newWorld(seed, sound)
 			w.log = []string{}
 			w.run(steps)
 			logs[i] = strings.Join(w.log, "\n")
@@ -121,7 +120,7 @@ func TestMutants(t *testing.T) {
 		var first atomic.Pointer[string]
 		try := func(seed int) {
 			tried.Add(1)
-			if verdict := newWorld(uint64(seed), m.product, m.flaw).run(steps); verdict != "" {
+			if verdict := newWorld(uint64(seed), m.flaw).run(steps); verdict != "" {
 				caught.Add(1)
 				first.CompareAndSwap(nil, &verdict)
 			}
@@ -143,8 +142,7 @@ func TestMutants(t *testing.T) {
 	}
 }
 
-// traced says whether TestTraces or TestScripts holds the mutant to account.
+// traced says whether TestScripts holds the mutant to account.
 func traced(m mutant) bool {
-	byTrace := slices.ContainsFunc(traces, func(d directed) bool { return d.mutant == m.product && m.flaw == sound })
-	return byTrace || slices.ContainsFunc(scripts, func(s scripted) bool { return s.flaw == m.flaw && m.flaw != sound })
+	return slices.ContainsFunc(scripts, func(s scripted) bool { return s.flaw == m.flaw })
 }

@@ -6,7 +6,6 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/shard"
-	"shardkv/migrate"
 )
 
 // Size of the world.
@@ -46,10 +45,9 @@ var profiles = []profile{
 type world struct {
 	rng     *rand.Rand
 	profile profile
-	mutant  migrate.Mutant // rule of the product that is broken
-	flaw    flaw           // rule outside of the groups that is broken
-	now     int64          // true time, ms
-	order   int            // counts events: the real-time order of operations
+	flaw    flaw  // rule outside of the groups that is broken
+	now     int64 // true time, ms
+	order   int   // counts events: the real-time order of operations
 
 	hosts   []*host
 	groups  [maxGID + 1]*group // nil = its disks are gone
@@ -76,8 +74,8 @@ type message struct {
 	lost    func()
 }
 
-func newWorld(seed uint64, m migrate.Mutant, f flaw) *world {
-	w := &world{profile: profiles[seed%uint64(len(profiles))], rng: rand.New(rand.NewPCG(seed, 0x5eed)), mutant: m, flaw: f, now: 1_700_000_000_000, lossy: true}
+func newWorld(seed uint64, f flaw) *world {
+	w := &world{profile: profiles[seed%uint64(len(profiles))], rng: rand.New(rand.NewPCG(seed, 0x5eed)), flaw: f, now: 1_700_000_000_000, lossy: true}
 	w.oracle = newOracle()
 	for i := range hosts {
 		w.hosts = append(w.hosts, newHost(w, i))
