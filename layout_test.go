@@ -81,6 +81,9 @@ func TestImports(t *testing.T) {
 	for _, pkg := range slices.Sorted(maps.Keys(graph)) {
 		b.WriteString(strings.TrimPrefix(pkg, module))
 		for _, imp := range graph[pkg] {
+			if strings.HasPrefix(imp, module+"internal/tooling/") && !strings.HasPrefix(pkg, module+"internal/tooling/") {
+				t.Errorf("%s imports %s, which is only for tests", pkg, imp)
+			}
 			if strings.HasPrefix(imp, module) {
 				b.WriteString("\n\t" + strings.TrimPrefix(imp, module))
 			}

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/base/durable"
+	"shardkv/internal/base/export"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
@@ -199,7 +200,7 @@ func (a applier) Checkpoint() (consensus.Meta, error) {
 	return consensus.Meta(m), a.r.check(err)
 }
 
-func (a applier) Export(w io.Writer) (consensus.Meta, error) {
+func (a applier) Export(w export.Writer) (consensus.Meta, error) {
 	m, err := a.r.store.Export(w)
 	return consensus.Meta(m), a.r.check(err)
 }

@@ -57,7 +57,7 @@ func (s source) ReadCache(db uint8, fn func(cache.Keyspace)) error {
 			r = rows
 		}
 		keys.Walk = func(id shard.ID, position uint64, limit int, visit func([]byte, kv.Value)) (uint64, bool) {
-			return view.WalkDB(r, id, db, position, limit, visit)
+			return view.Walk(r, id, db, position, limit, visit)
 		}
 		keys.Get = func(name []byte) (kv.Value, bool) {
 			id := view.Config().Map().Of(name)

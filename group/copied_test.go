@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/export"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 )
@@ -26,7 +27,7 @@ func TestCopiedIsCounted(t *testing.T) {
 		}
 		return applier{g}
 	}
-	var snapshot bytes.Buffer
+	var snapshot snapshotBuffer
 	_, err := replica(2).Export(&snapshot)
 	must(t, err)
 	for last, want := range []int{2, 1} {
@@ -36,3 +37,8 @@ func TestCopiedIsCounted(t *testing.T) {
 		}
 	}
 }
+
+// snapshotBuffer is an export.Writer in memory.
+type snapshotBuffer struct{ bytes.Buffer }
+
+func (*snapshotBuffer) Begin(export.Header) error { return nil }

@@ -7,7 +7,6 @@ import (
 	"shardkv/group/machine"
 	"shardkv/group/stats"
 	"shardkv/internal/diag"
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )
@@ -18,15 +17,6 @@ type Count stats.Count
 
 // Used splits the count by the databases' numbers, in the proportions of the keys that were seen.
 func (n Count) Used() map[int]machine.DBTally { return stats.Count(n).Used() }
-
-// Databases is Used for the first 16 databases.
-func (n Count) Databases() (dbs [kv.LowDatabases]machine.DBTally) {
-	used := n.Used()
-	for number := range dbs {
-		dbs[number] = used[number]
-	}
-	return dbs
-}
 
 // Covers says whether the figures reflect all writes acknowledged before t, to within 20 %.
 func (n Count) Covers(t time.Time) bool { return stats.Count(n).Covers(t) }

@@ -150,7 +150,7 @@ func TestUnknownRowStopsLoadAndInstall(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			from, to := newSeeded(t), newSeeded(t)
 			from.plant(byte(kind))
-			var snapshot bytes.Buffer
+			var snapshot snapshotBuffer
 			_, err := from.store.Export(&snapshot)
 			must(t, err)
 			for _, err := range []error{from.load(), applier{to.Group}.Install(&snapshot)} {

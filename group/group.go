@@ -22,6 +22,7 @@ import (
 	"shardkv/group/publish"
 	"shardkv/group/stats"
 	"shardkv/group/sweep"
+	"shardkv/internal/base/export"
 	"shardkv/internal/base/fairshare"
 	"shardkv/internal/changes"
 	"shardkv/internal/consensus"
@@ -64,7 +65,7 @@ type Config struct {
 	Log       *slog.Logger
 	Pulls     driver.Settings
 	Pulled    driver.Metrics
-	// PullRate, if set, takes the place of Pulls.BytesPerSecond, so that it may change.
+	// PullRate is driver.Config.Rate. Optional.
 	PullRate func() int64
 	// QueueBytes bounds the batches that wait for an entry; beyond, they are refused with
 	// consensus.ErrOverloaded. 0: DefaultQueueBytes.
@@ -322,7 +323,7 @@ func (a applier) Checkpoint() (consensus.Meta, error) {
 	return consensus.Meta(m), a.g.check(err)
 }
 
-func (a applier) Export(w io.Writer) (consensus.Meta, error) {
+func (a applier) Export(w export.Writer) (consensus.Meta, error) {
 	if err := a.g.answer(nil); err != nil {
 		return consensus.Meta{}, err
 	}
@@ -355,8 +356,3 @@ func (g *Group) Size() int64 { return g.store.Size() }
 // Skew returns how far this host's clock was from its voters', in ms, when this
 // replica last compared them as leader.
 func (g *Group) Skew() int64 { return g.clock.Skew() }
-
-// QueueMemory returns the bytes that the client commands of a group with that
-// Config.QueueBytes may take here: the batches that wait for an entry, and the
-// entries on their way, each as commands and encoded.
-func QueueMemory(queueBytes int64) int64 { return queueBytes + proposal.EntryMemory }

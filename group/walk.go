@@ -158,7 +158,7 @@ func readerFor(rows *store.View, w Walk) machine.Reader {
 	return keyReader{rows}
 }
 
-// keyReader has machine.View.WalkDB leave out the values where it can.
+// keyReader has machine.View.Walk leave out the values where it can.
 type keyReader struct{ *store.View }
 
 func (r keyReader) ScanKeys(prefix, from []byte, fn func(row []byte) bool) {
@@ -183,7 +183,7 @@ func walkAt(rows machine.Reader, view *machine.View, w Walk) Page {
 	if w.ListDBs {
 		page.DBs = view.Databases(rows, w.Shard)
 	}
-	page.Next, page.Done = view.WalkDB(rows, w.Shard, w.DB, w.Position, w.Limit, func(key []byte, val kv.Value) {
+	page.Next, page.Done = view.Walk(rows, w.Shard, w.DB, w.Position, w.Limit, func(key []byte, val kv.Value) {
 		page.take(w, key, val)
 	})
 	return page

@@ -142,7 +142,7 @@ func (k *shardWalker) remember(s shard.ID, keys int) {
 func (k *shardWalker) extend(page *Page) {
 	limit := min(k.walk.Limit-k.seen, walkChunk)
 	seen := 0
-	page.Next, page.Done = k.view.WalkDB(k.rows, page.Last, k.walk.DB, page.Next, limit, func(key []byte, val kv.Value) {
+	page.Next, page.Done = k.view.Walk(k.rows, page.Last, k.walk.DB, page.Next, limit, func(key []byte, val kv.Value) {
 		seen++
 		k.bytes += page.take(k.walk, key, val)
 	})

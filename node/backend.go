@@ -19,6 +19,7 @@ import (
 	"shardkv/node/peers"
 	"shardkv/node/redis"
 	"shardkv/node/router"
+	"shardkv/node/router/walkscope"
 )
 
 // backend executes for the Redis connections of this node.
@@ -40,11 +41,13 @@ func (n *Node) runUpkeep() {
 
 func (b backend) Conn() redis.Conn { return conn{b.n.router.Conn()} }
 
-func (b backend) Scan(ctx context.Context, cursor uint64, o redis.ScanOptions) (uint64, [][]byte, error) {
-	return b.n.router.ScanMatches(ctx, group.Walk{DB: o.DB, Type: o.Type, Pattern: o.Pattern, Limit: o.Search}, cursor, o.Count)
+func (b backend) Scan(ctx context.Context, within walkscope.Shards, cursor uint64, o redis.ScanOptions) (uint64, [][]byte, error) {
+	return b.n.router.Scan(ctx, within, group.Walk{DB: o.DB, Type: o.Type, Pattern: o.Pattern, Limit: o.Search}, cursor, o.Count)
 }
 
-func (b backend) DBSize(ctx context.Context) (int64, error) { return b.n.router.DBSize(ctx) }
+func (b backend) DBSize(ctx context.Context, within walkscope.Shards) (int64, error) {
+	return b.n.router.DBSize(ctx, within)
+}
 
 var errLeaderless = kv.NewError(kv.Unavailable, "TRYAGAIN some shards have no leader, so no master would cover their keys: see `shardkv status`")
 

@@ -14,31 +14,6 @@ import (
 	"shardkv/store"
 )
 
-// Share is a part of the memory that a node may take.
-type Share struct {
-	What  string
-	Bytes int64 // of one
-	Times int   // how many there are
-}
-
-// Sum adds shares up, in bytes.
-func Sum(shares []Share) (n int64) {
-	for _, s := range shares {
-		n += s.Bytes * int64(s.Times)
-	}
-	return n
-}
-
-// Memory is what a node with this configuration may take on this host, part by part:
-// the sum that `shardkv check` prints. Nothing is spent in advance; a part is what
-// it may grow to.
-func Memory(c config.Config) (shares []Share) {
-	for _, part := range PlanMemory(c).Parts() {
-		shares = append(shares, Share(part))
-	}
-	return shares
-}
-
 // PlanMemory returns how a node with this configuration divides its memory on this host.
 func PlanMemory(c config.Config) memplan.Plan { return planMemory(c, 1) }
 

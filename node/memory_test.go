@@ -11,7 +11,7 @@ func TestMemory(t *testing.T) {
 	base := config.Default()
 	base.Roles = config.Roles{Auto: true}
 	base.Memory.Total = 64 << 30
-	sum := Sum(Memory(base))
+	sum := PlanMemory(base).Sum()
 	for what, change := range map[string]func(*config.Config){
 		"memtable":      func(c *config.Config) { c.Memory.Memtable = config.MaxMemtable },
 		"log cache":     func(c *config.Config) { c.Memory.LogCache *= 4 },
@@ -23,13 +23,13 @@ func TestMemory(t *testing.T) {
 	} {
 		c := base
 		change(&c)
-		if got := Sum(Memory(c)); got <= sum {
+		if got := PlanMemory(c).Sum(); got <= sum {
 			t.Errorf("more %s: %d MiB, before %d", what, got>>20, sum>>20)
 		}
 	}
 	gateway := base
 	gateway.Roles = config.Roles{}
-	if got := Sum(Memory(gateway)); got >= sum {
+	if got := PlanMemory(gateway).Sum(); got >= sum {
 		t.Errorf("a gateway takes %d MiB, a replica %d", got>>20, sum>>20)
 	}
 }

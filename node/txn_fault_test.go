@@ -47,7 +47,7 @@ func TestDeadCoordinator(t *testing.T) {
 		orphan(t, n, txn.Prepare, 1, committed, home)
 		orphan(t, n, txn.Commit, 1, home, committed)
 		orphan(t, n, txn.Prepare, 2, undecided, home)
-		if keys, err := n.router.DBSize(t.Context()); err == nil && keys != 2 {
+		if keys, err := n.router.DBSize(t.Context(), nil); err == nil && keys != 2 {
 			t.Errorf("DBSIZE counts %d keys", keys)
 		}
 		await(t, "recovery", func() bool { return len(n.ledRecords()) == 0 })

@@ -162,9 +162,9 @@ func (r txnRig) commands() {
 	r.want("OK 1 2 1 2 2 0", "MSET %s 1 %s 2; GET %[1]s; GET %s; MGET %[1]s %s; EXISTS %[1]s %s; MSETNX %[1]s 3 %s 4", r.a, r.b)
 	r.want("1 OK nil 1 4000000000 1", "EXPIREAT %s 4000000000; RENAME %[1]s %s; MGET %[1]s %s; EXPIRETIME %[2]s; DEL %[1]s %s", r.a, r.b)
 	r.want("2001 OK last 2000", "RPUSH %s %[3]s last; RENAME %[1]s %s; LMOVE %[2]s %[1]s RIGHT LEFT; LLEN %s", r.a, r.b, strings.Repeat("x ", 2000))
-	before, _ := r.nodes[0].router.DBSize(r.t.Context())
+	before, _ := r.nodes[0].router.DBSize(r.t.Context(), nil)
 	r.want("2", "DEL %s %s", r.a, r.b)
-	if after, err := r.nodes[0].router.DBSize(r.t.Context()); err != nil || after != before-2 {
+	if after, err := r.nodes[0].router.DBSize(r.t.Context(), nil); err != nil || after != before-2 {
 		r.t.Errorf("DBSIZE went from %d to %d: %v", before, after, err)
 	}
 }

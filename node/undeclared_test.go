@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/base/sockets"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/migrate"
+	"shardkv/node/local/budget"
 	"shardkv/node/redis"
 	"shardkv/node/router"
 )
@@ -51,7 +52,7 @@ func tapFollower(t *testing.T) (*goredis.Client, *tappedPeers) {
 	})
 	_, p := tap(t, follower, time.Minute)
 	server, err := redis.Open(sockets.Replace(t.Context(), networkOf(t)), redis.Config{Listen: "127.0.0.1:0", Backend: tappedBackend{backend{follower}, p.router},
-		ScriptTimeout: time.Minute, ClusterVersion: follower.trans.Version, OutputTotal: 1 << 20, Log: slog.New(slog.DiscardHandler)})
+		ScriptTimeout: time.Minute, ClusterVersion: follower.trans.Version, Budget: budget.New(budget.Limits{Clients: 1 << 20, Work: budget.DefaultWork}), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

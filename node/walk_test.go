@@ -67,7 +67,7 @@ func (w *walkRig) fill(db uint8, prefix string, n int) (keys []string) {
 
 func (w *walkRig) scan(db uint8, keyType string, count int) (all [][]byte) {
 	for cursor := uint64(0); ; {
-		next, keys, err := w.router.ScanDB(w.t.Context(), db, keyType, cursor, count)
+		next, keys, err := w.router.Scan(w.t.Context(), nil, group.Walk{DB: db, Type: keyType}, cursor, count)
 		w.check(err)
 		all, cursor = append(all, keys...), next
 		if cursor == 0 {
@@ -81,7 +81,7 @@ func (w *walkRig) wantKeys(db uint8, count int, want []string) int64 {
 	w.t.Helper()
 	w.walks.Store(0)
 	var listed [][]byte
-	w.check(w.client.EachMatch(w.t.Context(), db, "", func(keys [][]byte) bool {
+	w.check(w.client.EachMatch(w.t.Context(), nil, db, "", func(keys [][]byte) bool {
 		listed = append(listed, keys...)
 		return true
 	}))
@@ -92,7 +92,7 @@ func (w *walkRig) wantKeys(db uint8, count int, want []string) int64 {
 			w.t.Fatalf("%s gives %d keys, which are not the %d of database %d", name, len(got), len(want), db)
 		}
 	}
-	n, err := w.client.CountKeys(w.t.Context(), db)
+	n, err := w.client.CountKeys(w.t.Context(), nil, db)
 	if err != nil || n != int64(len(want)) {
 		w.t.Fatalf("DBSIZE is %d, want %d: %v", n, len(want), err)
 	}
@@ -148,7 +148,7 @@ func TestGroupsMatchPatterns(t *testing.T) {
 		settle()
 		keys := slices.Concat(w.fill(0, "common", 2000), w.fill(0, "rare", 5))
 		found := 0
-		w.check(w.client.EachMatch(t.Context(), 0, "r?re*", func(keys [][]byte) bool {
+		w.check(w.client.EachMatch(t.Context(), nil, 0, "r?re*", func(keys [][]byte) bool {
 			found += len(keys)
 			return true
 		}))
@@ -159,7 +159,7 @@ func TestGroupsMatchPatterns(t *testing.T) {
 			found, steps := 0, 0
 			w.names.Store(0)
 			for cursor := uint64(0); steps == 0 || cursor != 0; steps++ {
-				next, keys, err := w.router.ScanMatches(t.Context(), group.Walk{Pattern: "rare*", Limit: want.limit}, cursor, 100)
+				next, keys, err := w.router.Scan(t.Context(), nil, group.Walk{Pattern: "rare*", Limit: want.limit}, cursor, 100)
 				w.check(err)
 				found += len(keys)
 				cursor = next

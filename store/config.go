@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"shardkv/internal/base/fairshare"
-	"shardkv/store/lsm"
 	"shardkv/store/sstable"
 )
 
@@ -90,14 +89,3 @@ func (c Config) withDefaults() (Config, error) {
 // memtableLimit returns the size at which the active memtable is full. The other half of the
 // store's share is for the one being flushed.
 func (c *Config) memtableLimit() int64 { return c.MemTables.Limit(2*c.MemTableBytes) / 2 }
-
-// Memory returns the bytes of Go heap that a store of this configuration may
-// take. Tables and their indexes are mapped and do not count.
-func (c Config) Memory() int64 {
-	size := cmp.Or(c.MemTableBytes, DefaultMemTable)
-	memtables := (2 + keptMemtables) * size // the active one, one being flushed, held ones
-	// A flush and a compaction each build an index, in a buffer that grows by
-	// doubling. With keys as large as blocks it is as large as its table.
-	indexes := 3 * (size + lsm.TableBytes)
-	return memtables + indexes
-}

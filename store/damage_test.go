@@ -175,7 +175,7 @@ func TestDamagedBlock(t *testing.T) {
 			b.Get(row)
 			return b.Commit(testMeta(3001))
 		},
-		"export":  func(t *testing.T, s *Store, row []byte) error { _, err := s.Export(discard{}); return err },
+		"export":  func(t *testing.T, s *Store, row []byte) error { _, err := s.Export(new(snapshotBuffer)); return err },
 		"scrub":   func(t *testing.T, s *Store, row []byte) error { return s.scrubOnce(t.Context(), math.MaxInt64) },
 		"reclaim": func(t *testing.T, s *Store, row []byte) error { return s.db.Load().compact(t.Context()) },
 	} {
@@ -198,10 +198,6 @@ func TestDamagedBlock(t *testing.T) {
 		})
 	}
 }
-
-type discard struct{}
-
-func (discard) Write(p []byte) (int, error) { return len(p), nil }
 
 // TestDamageMended: a store that failed is whole again after Install; and one
 // store's damage does not end another's.

@@ -3,25 +3,23 @@ package store
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"maps"
 	"testing"
 
 	"shardkv/internal/base/export"
 )
 
-// previewed is an export.Writer that calls between after the preview.
-type previewed struct {
+// announced is an export.Writer that calls between after the header.
+type announced struct {
 	bytes.Buffer
 	header  export.Header
-	preview bytes.Buffer
 	between func()
 }
 
-func (p *previewed) Begin(h export.Header, preview func(io.Writer) error) error {
-	defer p.between()
+func (p *announced) Begin(h export.Header) error {
 	p.header = h
-	return preview(&p.preview)
+	p.between()
+	return nil
 }
 
 // If this fails, a snapshot is not what was announced, or loses a row between two scans.
@@ -42,12 +40,12 @@ func TestExportIsWhatItAnnounces(t *testing.T) {
 	writeAll()
 	want := from.View()
 	defer want.Close()
-	w := &previewed{between: writeAll}
+	w := &announced{between: writeAll}
 	if _, err := from.Export(w); err != nil {
 		t.Fatal(err)
 	}
-	if w.header.Index != rows || w.header.DiskBytes == 0 || !bytes.Equal(w.Bytes(), w.preview.Bytes()) {
-		t.Errorf("%+v: %d bytes after a preview of %d", w.header, w.Len(), w.preview.Len())
+	if w.header.Index != rows || w.header.DiskBytes == 0 {
+		t.Errorf("the header is %+v", w.header)
 	}
 	if err := to.Install(w); err != nil {
 		t.Fatal(err)
@@ -79,7 +77,7 @@ func TestExportKeepsOneVersionOfEachRow(t *testing.T) {
 		}
 	}
 	overwrite()
-	if _, err := s.Export(&previewed{between: overwrite}); err != nil {
+	if _, err := s.Export(&announced{between: overwrite}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -12,17 +12,18 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"shardkv/internal/base/export"
 	"shardkv/store/lsm"
 	"shardkv/store/storetest"
 )
 
 func exported(t testing.TB, s *Store) *bytes.Buffer {
 	t.Helper()
-	var b bytes.Buffer
+	var b snapshotBuffer
 	if m, err := s.Export(&b); err != nil || m.Index != s.Meta().Index {
 		t.Fatal(m, err)
 	}
-	return &b
+	return &b.Buffer
 }
 
 func TestExportInstall(t *testing.T) {
@@ -255,3 +256,8 @@ func TestCreateKilled(t *testing.T) {
 	}
 	expect(t, open(t, dir), 0)
 }
+
+// snapshotBuffer is an export.Writer in memory.
+type snapshotBuffer struct{ bytes.Buffer }
+
+func (*snapshotBuffer) Begin(export.Header) error { return nil }

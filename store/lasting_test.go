@@ -177,3 +177,7 @@ func TestChangesSkipOlderTables(t *testing.T) {
 		t.Errorf("%d rows have changed: %v", changed, newer.Err())
 	}
 }
+
+// TableBytes returns the size of the tables in use, and what it would be without
+// compression. Unlike Size it does not ask the file system.
+func (s *Store) TableBytes() (stored, data int64) { return s.db.Load().tree.Bytes() }

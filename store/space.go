@@ -43,7 +43,3 @@ func (db *database) admit(bytes int64) error {
 	}
 	return fault.CheckFree(db.conf.Dir, db.space.free, want)
 }
-
-// TableBytes returns the size of the tables in use, and what it would be without
-// compression. Unlike Size it does not ask the file system.
-func (s *Store) TableBytes() (stored, data int64) { return s.db.Load().tree.Bytes() }

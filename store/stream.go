@@ -34,9 +34,8 @@ const (
 )
 
 // Export writes the rows at the last committed index: a checksummed stream that
-// Install reads. It holds a lasting view meanwhile, and one frame in memory. If w is an
-// export.Writer, it is told first what will come.
-func (s *Store) Export(w io.Writer) (Meta, error) {
+// Install reads. It holds a lasting view meanwhile, and one frame in memory. w is told first what will come.
+func (s *Store) Export(w export.Writer) (Meta, error) {
 	s.busy.RLock()
 	defer s.busy.RUnlock()
 	v, m, err := s.viewMeta()
@@ -44,12 +43,10 @@ func (s *Store) Export(w io.Writer) (Meta, error) {
 		return Meta{}, fmt.Errorf("store: export: %w", err)
 	}
 	defer v.Close()
-	if w, ok := w.(export.Writer); ok {
-		err = w.Begin(export.Header{
-			Index: m.Index, Term: m.Term, Membership: m.Membership, MembershipIndex: m.MembershipIndex,
-			DiskBytes: max(0, diskSize(v.db.dir)-v.db.tree.RecycledBytes()),
-		})
-	}
+	err = w.Begin(export.Header{
+		Index: m.Index, Term: m.Term, Membership: m.Membership, MembershipIndex: m.MembershipIndex,
+		DiskBytes: max(0, diskSize(v.db.dir)-v.db.tree.RecycledBytes()),
+	})
 	if err == nil {
 		err = writeStream(w, v, m)
 	}

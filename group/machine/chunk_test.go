@@ -141,7 +141,7 @@ func TestWalkKeepsTwinsTogether(t *testing.T) {
 	var position uint64
 	for done := false; !done; {
 		var page [][]byte
-		position, done = v.Walk(g.rows, 0, position, 1, func(key []byte, _ kv.Value) { page = append(page, bytes.Clone(key)) })
+		position, done = v.Walk(g.rows, 0, 0, position, 1, func(key []byte, _ kv.Value) { page = append(page, bytes.Clone(key)) })
 		for _, key := range page {
 			seen[string(key)]++
 		}

@@ -157,7 +157,7 @@ func (w *world) walk(d *datadriven.TestData) (out string) {
 	var position uint64
 	for done := false; !done; {
 		out += "-"
-		position, done = g.machine.Publish().Walk(g.rows, s, position, num(w, d, "limit", 10), func(key []byte, _ kv.Value) {
+		position, done = g.machine.Publish().Walk(g.rows, s, 0, position, num(w, d, "limit", 10), func(key []byte, _ kv.Value) {
 			out += " " + shown(key)
 		})
 		out += "\n"

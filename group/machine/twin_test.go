@@ -97,7 +97,7 @@ func TestLikeAMap(t *testing.T) {
 func compare(t *rapid.T, g *group, plain twin, clock int64) {
 	for range 1000 {
 		shownKeys := map[string]kv.Value{}
-		g.machine.Publish().Walk(g.rows, 0, 0, 1000, func(key []byte, val kv.Value) {
+		g.machine.Publish().Walk(g.rows, 0, 0, 0, 1000, func(key []byte, val kv.Value) {
 			shownKeys[string(key)] = kv.Value{Data: append([]byte{}, val.Data...), ExpireAt: val.ExpireAt}
 		})
 		alive := map[string]kv.Value{}

@@ -165,24 +165,20 @@ func (v *View) ReadPages(r Reader, s shard.ID, c kv.Command) (Code, iter.Seq[kv.
 // ScanPosition returns the 48-bit position at which Walk finds a key.
 func ScanPosition(key []byte) uint64 { return hash48(key) }
 
-// Walk calls fn for the keys of a shard's database 0 in the order of SCAN, beginning at a
-// 48-bit position, and returns the position to go on at; done says that there
-// is none. It looks at limit keys and at all further ones of the last one's
-// hash, so that a position never falls between two keys. Expired keys are not
-// shown. The slices are valid during the call only. Ask Accepts first: of a
-// shard that is not served nothing is shown, and done is true.
-func (v *View) Walk(r Reader, s shard.ID, position uint64, limit int, fn func(key []byte, val kv.Value)) (next uint64, done bool) {
-	return v.WalkDB(r, s, 0, position, limit, fn)
-}
-
 // keyReader is a Reader whose owner needs only the names from a walk.
 type keyReader interface {
 	// ScanKeys is Scan without the values, which may save reading them.
 	ScanKeys(prefix, from []byte, fn func(row []byte) bool)
 }
 
-// WalkDB is Walk for any database. If r has a method ScanKeys, fn may get zero values.
-func (v *View) WalkDB(r Reader, s shard.ID, db uint8, position uint64, limit int, fn func(key []byte, val kv.Value)) (next uint64, done bool) {
+// Walk calls fn for the keys of a shard's database in the order of SCAN, beginning at a
+// 48-bit position, and returns the position to go on at; done says that there
+// is none. It looks at limit keys and at all further ones of the last one's
+// hash, so that a position never falls between two keys. Expired keys are not
+// shown. The slices are valid during the call only. Ask Accepts first: of a
+// shard that is not served nothing is shown, and done is true.
+// If r has a method ScanKeys, fn may get zero values.
+func (v *View) Walk(r Reader, s shard.ID, db uint8, position uint64, limit int, fn func(key []byte, val kv.Value)) (next uint64, done bool) {
 	if v.Accepts(s) != OK || position>>hashBits != 0 {
 		return 0, true
 	}

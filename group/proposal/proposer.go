@@ -13,9 +13,6 @@ import (
 	"shardkv/internal/consensus"
 )
 
-// EntryMemory is what the entries under way may take, each as commands and encoded.
-const EntryMemory = 2 * proposers * entryBytes
-
 // holdTimeout is enough for a client to get a reply, and for its next transaction to come this far.
 const holdTimeout = 25 * time.Millisecond
 

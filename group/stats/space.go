@@ -109,7 +109,7 @@ func (c *spaceScan) measureLargeKeys(ctx context.Context) {
 		}
 		c.exact[p] = true
 		for _, db := range c.databases[p.shard] {
-			c.view.WalkDB(c.rows, p.shard, db, p.hash, 1, func(key []byte, val kv.Value) {
+			c.view.Walk(c.rows, p.shard, db, p.hash, 1, func(key []byte, val kv.Value) {
 				read += len(val.Data) + len(val.Packed)
 				if machine.ScanPosition(key) == p.hash && c.add(c.prefixes, db, key, val) {
 					found++
@@ -127,7 +127,7 @@ func (c *spaceScan) walkSample(s shard.ID, db uint8, parts int, fn func(key []by
 	var next uint64
 	done := false
 	for page := firstPage; !done && page > 0; {
-		next, done = c.view.WalkDB(c.rows, s, db, next, page, func(key []byte, val kv.Value) {
+		next, done = c.view.Walk(c.rows, s, db, next, page, func(key []byte, val kv.Value) {
 			read += len(val.Data) + len(val.Packed)
 			fn(key, val)
 		})

@@ -33,7 +33,7 @@ type Keyspace struct {
 	KeysByShard []int64 // expired ones too; 0 for a shard that is not served
 	// LastUse is Recency.LastUse.
 	LastUse func(s shard.ID, hash uint64) int64
-	// Walk is machine.View.WalkDB. It may leave out the values unless the cache is volatile.
+	// Walk is machine.View.Walk. It may leave out the values unless the cache is volatile.
 	Walk func(s shard.ID, position uint64, limit int, fn func(key []byte, v kv.Value)) (next uint64, done bool)
 	// Get finds a key that has not expired.
 	Get func(key []byte) (kv.Value, bool)

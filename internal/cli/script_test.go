@@ -18,6 +18,7 @@ import (
 
 	"shardkv/internal/tooling/testsize"
 	"shardkv/node"
+	"shardkv/node/access/acl"
 	"shardkv/node/api"
 	"shardkv/node/api/apitest"
 	"shardkv/node/config"
@@ -122,7 +123,7 @@ func setup(env *testscript.Env) error {
 
 func (w *world) serve(password string) {
 	w.http = httptest.NewServer(api.Handler(api.Options{
-		Cluster: w.api, Password: password, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
+		Cluster: w.api, Users: acl.NewTable(acl.DefaultAccounts(password)), Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 	}))
 }
 

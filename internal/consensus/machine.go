@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"io"
 	"time"
+
+	"shardkv/internal/base/export"
 )
 
 // Kind says what a committed entry is.
@@ -76,9 +78,8 @@ type Machine interface {
 	Meta() Meta
 	// Checkpoint makes everything applied durable and returns its meta.
 	Checkpoint() (Meta, error)
-	// Export writes the whole state at one index and returns its meta. It must call
-	// Begin first if w is an export.Writer.
-	Export(w io.Writer) (Meta, error)
+	// Export writes the whole state at one index and returns its meta. It must call w.Begin first.
+	Export(w export.Writer) (Meta, error)
 	// Install replaces everything by an exported state, atomically and
 	// durably. Meta is the stream's afterwards, or unchanged after an error.
 	// r may be a connection, so the format itself must show its end and any damage.

@@ -95,7 +95,7 @@ func (m *machine) Checkpoint() (Meta, error) {
 	return meta, m.failed
 }
 
-func (m *machine) Export(w io.Writer) (Meta, error) {
+func (m *machine) Export(w export.Writer) (Meta, error) {
 	b, meta := m.encode()
 	m.exports.Add(1)
 	if m.during != nil {
@@ -103,7 +103,7 @@ func (m *machine) Export(w io.Writer) (Meta, error) {
 	}
 	h := export.Header{Index: meta.Index, Term: meta.Term, Membership: meta.Membership, MembershipIndex: meta.MembershipIndex}
 	h.DiskBytes = int64(len(b) / 4) // as if compressed
-	if err := w.(export.Writer).Begin(h); err != nil {
+	if err := w.Begin(h); err != nil {
 		return meta, err
 	}
 	if m.send != nil {

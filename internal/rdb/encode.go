@@ -5,17 +5,11 @@ import (
 	"encoding/binary"
 	"iter"
 	"math"
-	"slices"
 
 	"shardkv/internal/kv"
 )
 
-// EncodeString returns the payload of a string.
-func EncodeString(value []byte) []byte {
-	return EncodePieces(len(value), slices.Values([][]byte{value}))
-}
-
-// EncodePieces is EncodeString for a string of some size that comes in pieces.
+// EncodePieces returns the payload of a string of some size that comes in pieces.
 func EncodePieces(size int, pieces iter.Seq[[]byte]) []byte {
 	b := append(make([]byte, 0, 1+countBytes+size+footerBytes), stringPlain)
 	b = appendLengths(b, uint64(size))

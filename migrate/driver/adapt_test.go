@@ -26,7 +26,7 @@ func TestAuto(t *testing.T) {
 		latencies.Store(&pace.Latencies{})
 		var rate atomic.Int64
 		d, stop := g.start(t, 1, func(c *Config) {
-			c.BytesPerSecond = Auto
+			c.Rate = fixedRate(Auto)
 			c.Metrics.Paced = func(r int64) { rate.Store(r) }
 			c.Foreground = func(_ context.Context, donors []shard.GID) map[string]pace.Latencies {
 				return map[string]pace.Latencies{"a": *latencies.Load()}
@@ -76,7 +76,7 @@ func TestSourceThatOftenIsSilent(t *testing.T) {
 		defer stop()
 		var rate atomic.Int64
 		_, stop = g.start(t, 1, func(c *Config) {
-			c.BytesPerSecond, c.Donors = Auto, &losing{groups: g}
+			c.Rate, c.Donors = fixedRate(Auto), &losing{groups: g}
 			c.Metrics.Paced = func(r int64) { rate.Store(r) }
 			start, calls := time.Now(), 0
 			c.Foreground = func(context.Context, []shard.GID) map[string]pace.Latencies {
@@ -130,3 +130,5 @@ func TestParallelPulls(t *testing.T) {
 		}
 	})
 }
+
+func fixedRate(bytesPerSecond int64) func() int64 { return func() int64 { return bytesPerSecond } }

@@ -52,10 +52,7 @@ const (
 	// pipelineDepth times as many may be under way, with those that are finishing. A shard of a
 	// few chunks spends most of its move on its last commits, in which the rate would go unused.
 	pipelineDepth = 3
-	// PullMemory is the bytes that one pull may take: the piece that is
-	// being stored and the next one, each as bytes, rows and entry.
-	PullMemory = 2 * 3 * machine.MaxChunkBytes
-	// Auto as Config.BytesPerSecond: as fast as clients do not feel it.
+	// Auto as Config.Rate: as fast as clients do not feel it.
 	Auto = -1
 	// lookAgain is how often tasks are derived anew without being woken.
 	lookAgain = time.Second
@@ -107,7 +104,8 @@ type Config struct {
 	// Without it there is no Auto: it means no limit.
 	Foreground func(ctx context.Context, donors []shard.GID) map[string]pace.Latencies
 	Settings
-	// Rate, if set, takes the place of BytesPerSecond. It is asked at least once a second.
+	// Rate returns the bytes per second of all pulls together, or Auto. 0 or nil: as fast
+	// as it goes. It is asked at least once a second.
 	Rate    func() int64
 	Log     *slog.Logger // default: discard
 	Metrics Metrics
@@ -115,8 +113,7 @@ type Config struct {
 
 // Settings bound the pulls of one group.
 type Settings struct {
-	BytesPerSecond int64 // of all pulls together; 0 = as fast as it goes; or Auto
-	Pulls          int   // pulls that copy rows at once, up to MaxPulls; 0 = DefaultPulls
+	Pulls int // pulls that copy rows at once, up to MaxPulls; 0 = DefaultPulls
 }
 
 // Metrics are optional hooks, called inline.
@@ -146,7 +143,7 @@ type Driver struct {
 	progress map[shard.ID]Progress
 	answers  map[shard.GID]bool // the group answered when it was last asked
 	pulls    map[shard.GID]int  // pulls under way
-	rate     int64              // the setting in force; see Settings.BytesPerSecond
+	rate     int64              // the setting in force; see Config.Rate
 	adapting bool
 }
 
@@ -176,7 +173,7 @@ func New(c Config) *Driver {
 		c.Pulls = DefaultPulls
 	}
 	if c.Rate == nil {
-		c.Rate = func() int64 { return c.BytesPerSecond }
+		c.Rate = func() int64 { return 0 }
 	}
 	return &Driver{cfg: c, done: make(chan ended, 2*maxTasks+maxDrops), limit: newLimiter(0), room: make(chan struct{}, 1),
 		progress: make(map[shard.ID]Progress), answers: make(map[shard.GID]bool), pulls: make(map[shard.GID]int)}

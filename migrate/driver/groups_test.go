@@ -343,7 +343,7 @@ func TestPace(t *testing.T) {
 		var bytes int
 		start := time.Now()
 		_, stop := g.start(t, 1, func(c *Config) {
-			c.BytesPerSecond = 50
+			c.Rate = fixedRate(50)
 			c.Metrics.Pulled = func(n int, taken bool) {
 				g.mu.Lock()
 				defer g.mu.Unlock()
@@ -372,7 +372,7 @@ func TestQueuedShardsAreNotStuck(t *testing.T) {
 			_, stop := g.start(t, gid)
 			defer stop()
 		}
-		d, stop := g.start(t, 1, func(c *Config) { c.BytesPerSecond = 50 })
+		d, stop := g.start(t, 1, func(c *Config) { c.Rate = fixedRate(50) })
 		defer stop()
 		const stuck = 30 * time.Second // for status; three pulls in turn at this rate take 20 s
 		for range 120 {

@@ -72,7 +72,7 @@ func TestPauseLetsLostAnswersComeAgain(t *testing.T) {
 		}
 		l := &losing{groups: g}
 		_, stop := g.start(t, 1, func(c *Config) {
-			c.BytesPerSecond, c.Donors = Auto, l
+			c.Rate, c.Donors = fixedRate(Auto), l
 			c.Metrics.Paced = func(rate int64) {
 				if rate == 0 {
 					l.paused.Store(true)

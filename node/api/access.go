@@ -81,7 +81,7 @@ func userOf(ctx context.Context) *acl.User {
 func authenticated(o Options, next http.Handler) http.Handler {
 	users := o.Users
 	if users == nil {
-		users = acl.NewTable(acl.DefaultAccounts(o.Password))
+		users = acl.NewTable(acl.DefaultAccounts(""))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if name, _, ok := r.BasicAuth(); ok && o.StoredUsers != nil {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/node/access/acl"
 	"shardkv/node/api"
 	"shardkv/node/api/apitest"
 
@@ -25,7 +26,7 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 func handler(c api.Cluster, password string) http.Handler {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "shardkv_test_total", Help: "A counter."}))
-	return api.Handler(api.Options{Cluster: c, Password: password, Metrics: reg, Log: slog.New(slog.DiscardHandler)})
+	return api.Handler(api.Options{Cluster: c, Users: acl.NewTable(acl.DefaultAccounts(password)), Metrics: reg, Log: slog.New(slog.DiscardHandler)})
 }
 
 func ask(h http.Handler, method, target, body string, header ...string) (int, string) {

@@ -22,8 +22,7 @@ import (
 type Options struct {
 	Listen      string // host:port
 	Cluster     Cluster
-	Password    string              // "" = none; else the bearer token
-	Users       *acl.Table          // if set, takes the place of Password
+	Users       *acl.Table          // nil: no login is needed
 	StoredUsers userSource          // if set, is awaited before a login
 	Metrics     prometheus.Gatherer // served at /metrics
 	Log         *slog.Logger

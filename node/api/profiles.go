@@ -74,10 +74,7 @@ func recordProfile(w http.ResponseWriter, r *http.Request, seconds int, start fu
 }
 
 func checkProfileRequest(o Options, r *http.Request) error {
-	needsLogin := o.Password != ""
-	if o.Users != nil {
-		needsLogin = o.Users.Protected()
-	}
+	needsLogin := o.Users != nil && o.Users.Protected()
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
 	if !needsLogin && !client.Addr().IsLoopback() {
 		return &Error{http.StatusForbidden, "a node without users gives profiles only to loopback: ask 127.0.0.1 on its host, or add an admin to [[users]]"}

@@ -9,7 +9,7 @@ import (
 )
 
 // Memory bounds what a node may take, in bytes. The sizes that Stated leaves out follow
-// from Total. The sum of all parts is node.Memory's.
+// from Total. The sum of all parts is memplan.Plan.Sum.
 type Memory struct {
 	Memtable     int64 // of each group's store: its newest writes, until they are a table
 	LogCache     int64 // newest entries of each Raft log

@@ -26,21 +26,20 @@ import (
 
 // Config of Peers.
 type Config struct {
-	Self        string // node id of this node
-	Name        string
-	Shards      int                                 // of the cluster
-	Net         Network                             // *transport.Transport
-	Members     func() []membership.Member          // what gossip says now; must not call Peers. Wake after a change
-	Local       Local                               // what this node holds
-	AutoJoin    bool                                // this node's setting of groups.auto_join
-	HasPassword bool                                // clients of this node must authenticate
-	Protected   func() bool                         // the same where it can change; optional
-	Counts      func() Counts                       // of this node's file; optional
-	Host        func() (hostinfo.Host, []shard.GID) // for Report.Host and Withdrawn; optional
-	LargeReads  *budget.Pool                        // bounds the large replies that are being built; optional
-	Steady      func() int64                        // Local.Wall without its short jumps; optional
-	ConfigFile  string                              // the newest config known; "": not kept
-	Log         *slog.Logger                        // nil: none
+	Self       string // node id of this node
+	Name       string
+	Shards     int                                 // of the cluster
+	Net        Network                             // *transport.Transport
+	Members    func() []membership.Member          // what gossip says now; must not call Peers. Wake after a change
+	Local      Local                               // what this node holds
+	AutoJoin   bool                                // this node's setting of groups.auto_join
+	Protected  func() bool                         // clients of this node must authenticate; optional
+	Counts     func() Counts                       // of this node's file; optional
+	Host       func() (hostinfo.Host, []shard.GID) // for Report.Host and Withdrawn; optional
+	LargeReads *budget.Pool                        // bounds the large replies that are being built; optional
+	Steady     func() int64                        // Local.Wall without its short jumps; optional
+	ConfigFile string                              // the newest config known; "": not kept
+	Log        *slog.Logger                        // nil: none
 }
 
 func (c *Config) check() error {
@@ -96,7 +95,7 @@ func Open(c Config) (*Peers, error) {
 	}
 	p.reader = &readindex.Reader{Calls: p.calls}
 	p.control = &control.Service{Calls: p.calls, AutoJoin: c.AutoJoin, Name: p.Name}
-	p.inspect = &inspect.Service{Calls: p.calls, Steady: c.Steady, Protected: func() bool { return c.HasPassword || c.Protected != nil && c.Protected() }}
+	p.inspect = &inspect.Service{Calls: p.calls, Steady: c.Steady, Protected: func() bool { return c.Protected != nil && c.Protected() }}
 	p.transfer = &transfer.Service{Calls: p.calls, Name: p.Name}
 	if c.ConfigFile != "" {
 		p.configs.Persist(c.ConfigFile)

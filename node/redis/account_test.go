@@ -25,7 +25,7 @@ func TestOutputsOfAllClients(t *testing.T) {
 	f.data["big"] = kv.Value{Data: make([]byte, 100_000)}
 	reg := prometheus.NewRegistry()
 	s := serve(t, f, func(c *Config) {
-		c.OutputTotal, c.OutputLimit, c.WriteTimeout, c.Registerer = total, 4<<20, 2*time.Second, reg
+		c.Budget, c.OutputLimit, c.WriteTimeout, c.Registerer = budgetOf(total), 4<<20, 2*time.Second, reg
 	})
 	reader := dial(t, s)
 	var gone atomic.Int32
@@ -72,7 +72,7 @@ func TestOutputsOfAllClients(t *testing.T) {
 // The largest holder goes, not the one that passes the limit.
 func TestEvictsTheLargest(t *testing.T) {
 	reg := prometheus.NewRegistry()
-	s := serve(t, newFake(), func(c *Config) { c.OutputTotal, c.Registerer = 1_000_000, reg })
+	s := serve(t, newFake(), func(c *Config) { c.Budget, c.Registerer = budgetOf(1_000_000), reg })
 	for range 3 {
 		if dial(t, s).ask("PING") != "PONG" {
 			t.Fatal("no answer")
@@ -99,7 +99,7 @@ func TestEvictsTheLargest(t *testing.T) {
 func TestHalfSentCommandsAreBounded(t *testing.T) {
 	t.Parallel()
 	const total, stalled = 8 << 20, 8
-	s := serve(t, newFake(), func(c *Config) { c.OutputTotal = total })
+	s := serve(t, newFake(), func(c *Config) { c.Budget = budgetOf(total) })
 	command := frame("ECHO", strings.Repeat("v", 1_000_000))
 	for range stalled {
 		k := dial(t, s)
@@ -128,7 +128,7 @@ func TestHalfSentCommandsAreBounded(t *testing.T) {
 
 // Large commands that do not fit together are read in turn, and no client is closed.
 func TestLargeCommandsTakeTurns(t *testing.T) {
-	s := serve(t, newFake(), func(c *Config) { c.OutputTotal = 4 << 20 })
+	s := serve(t, newFake(), func(c *Config) { c.Budget = budgetOf(4 << 20) })
 	var wg sync.WaitGroup
 	command := []byte(frame("ECHO", strings.Repeat("v", 1_000_000)))
 	for range 32 {
@@ -141,4 +141,9 @@ func TestLargeCommandsTakeTurns(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+// budgetOf returns a budget in which all clients together may hold so many bytes.
+func budgetOf(clients int64) budget.Budget {
+	return budget.New(budget.Limits{Clients: clients, Work: budget.DefaultWork})
 }

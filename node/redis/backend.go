@@ -21,10 +21,10 @@ type Backend interface {
 	// than opt.Count, and there may be none though next is not 0. An error's
 	// text is sent to the client as an error reply ("TRYAGAIN …"); without a
 	// leading code in capitals it is sent as "ERR …".
-	Scan(ctx context.Context, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
+	Scan(ctx context.Context, within walkscope.Shards, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
 
-	// DBSize counts the keys of database 0 in the whole cluster, exactly. Errors as Scan's.
-	DBSize(ctx context.Context) (int64, error)
+	// DBSize counts the keys of database 0 exactly. Errors as Scan's.
+	DBSize(ctx context.Context, within walkscope.Shards) (int64, error)
 
 	// Topology says who leads what, as this node knows it now. The value is
 	// shared and must not be changed by either side.

@@ -16,6 +16,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"shardkv/internal/shard"
+	"shardkv/node/access/acl"
 	"shardkv/node/redis/command"
 	"shardkv/node/redis/introspect"
 )
@@ -32,7 +33,7 @@ func TestGoRedis(t *testing.T) {
 	for _, password := range []string{"", "secret"} {
 		for _, protocol := range []int{2, 3} {
 			t.Run(fmt.Sprintf("RESP%d%s", protocol, password), func(t *testing.T) {
-				s := serve(t, newFake(), func(c *Config) { c.Password = password })
+				s := serve(t, newFake(), func(c *Config) { c.Users = withPassword(password) })
 				c := goredis.NewClient(&goredis.Options{Addr: s.Addr().String(), Protocol: protocol, Password: password, ClientName: "test", MaxRetries: -1})
 				defer c.Close()
 				useGoRedis(t, c)
@@ -121,7 +122,7 @@ func useGoRedisAdmin(t *testing.T, ctx context.Context, c *goredis.Client) {
 // RESP3.
 func TestRueidis(t *testing.T) {
 	for _, resp2 := range []bool{false, true} {
-		s := serve(t, newFake(), func(c *Config) { c.Password = "secret" })
+		s := serve(t, newFake(), func(c *Config) { c.Users = withPassword("secret") })
 		c, err := rueidis.NewClient(rueidis.ClientOption{
 			InitAddress: []string{s.Addr().String()}, Password: "secret", ClientName: "test", DisableCache: true, AlwaysRESP2: resp2,
 			ClientNoTouch: true, ClientNoEvict: true, ForceSingleClient: true,
@@ -258,3 +259,5 @@ func TestMoved(t *testing.T) {
 		t.Errorf("%q, %v, want %q", got, err, want)
 	}
 }
+
+func withPassword(password string) *acl.Table { return acl.NewTable(acl.DefaultAccounts(password)) }

@@ -22,6 +22,7 @@ import (
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
 	"shardkv/node/redis/departure"
+	"shardkv/node/router/walkscope"
 )
 
 // fake is a Backend over a map.
@@ -50,7 +51,7 @@ func (f *fake) Conn() Conn {
 	return &fakeConn{f: f}
 }
 
-func (f *fake) Scan(_ context.Context, cursor uint64, opt ScanOptions) (uint64, [][]byte, error) {
+func (f *fake) Scan(_ context.Context, _ walkscope.Shards, cursor uint64, opt ScanOptions) (uint64, [][]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.fail != nil {
@@ -69,7 +70,7 @@ func (f *fake) Scan(_ context.Context, cursor uint64, opt ScanOptions) (uint64, 
 	return uint64(end), all[first:end], nil
 }
 
-func (f *fake) DBSize(context.Context) (int64, error) {
+func (f *fake) DBSize(context.Context, walkscope.Shards) (int64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return int64(len(f.data)), f.fail
@@ -149,7 +150,7 @@ func serve(t testing.TB, f *fake, change func(*Config)) *Server {
 
 func serveWith(ctx context.Context, t testing.TB, f *fake, change func(*Config)) *Server {
 	t.Helper()
-	config := Config{Listen: "127.0.0.1:0", Backend: f, OutputTotal: 64 << 20, Log: slog.New(slog.DiscardHandler)}
+	config := Config{Listen: "127.0.0.1:0", Backend: f, Budget: budgetOf(64 << 20), Log: slog.New(slog.DiscardHandler)}
 	if change != nil {
 		change(&config)
 	}

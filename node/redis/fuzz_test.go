@@ -55,7 +55,7 @@ func FuzzConn(f *testing.F) {
 		}
 	}
 	f.Add([]byte("AUTH secret\r\nHELLO 3\r\nGET a\r\nRESET\r\nGET a\r\nHELLO 3 AUTH default secret\r\nQUIT\r\n"), uint8(60), true)
-	open, locked := serve(f, newFake(), nil), serve(f, newFake(), func(c *Config) { c.Password = "secret" })
+	open, locked := serve(f, newFake(), nil), serve(f, newFake(), func(c *Config) { c.Users = withPassword("secret") })
 	f.Fuzz(func(t *testing.T, in []byte, size uint8, unauth bool) {
 		s := open
 		if unauth {

@@ -14,6 +14,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/tooling/testsize"
+	"shardkv/node/redis/execute"
+	"shardkv/node/router/walkscope"
 )
 
 func TestConfigReportsEveryFault(t *testing.T) {
@@ -86,7 +88,7 @@ type onePage struct {
 	scanned chan struct{}
 }
 
-func (p onePage) Scan(context.Context, uint64, ScanOptions) (uint64, [][]byte, error) {
+func (p onePage) Scan(context.Context, walkscope.Shards, uint64, ScanOptions) (uint64, [][]byte, error) {
 	close(p.scanned)
 	return 0, p.keys, nil
 }
@@ -101,7 +103,7 @@ func TestCloseDuringScan(t *testing.T) {
 		c.DrainTimeout = 50 * time.Millisecond
 	})
 	k := dial(t, s)
-	slow := "*[" + strings.Repeat("b", MaxPattern-3) + "]"
+	slow := "*[" + strings.Repeat("b", execute.MaxPattern-3) + "]"
 	if got := k.ask("SCAN", "0", "MATCH", slow+"b"); got != "-ERR pattern of 1025 bytes, at most 1024 are allowed" {
 		t.Errorf("a long pattern: %.200s", got)
 	}
@@ -146,7 +148,7 @@ func TestSlowReaderIsCutOff(t *testing.T) {
 	f := newFake()
 	f.data["big"] = kv.Value{Data: make([]byte, 100_000)}
 	reg := prometheus.NewRegistry()
-	s := serve(t, f, func(c *Config) { c.OutputTotal, c.WriteTimeout, c.Registerer = 2<<20, 200*time.Millisecond, reg })
+	s := serve(t, f, func(c *Config) { c.Budget, c.WriteTimeout, c.Registerer = budgetOf(2<<20), 200*time.Millisecond, reg })
 	k := dial(t, s)
 	other := dial(t, s)
 	var peak uint64

@@ -26,7 +26,7 @@ func TestLocalCommands(t *testing.T) {
 				s := serve(t, f, func(c *Config) {
 					c.Redirect = d.HasArg("redirect")
 					if d.HasArg("password") {
-						c.Password = "secret"
+						c.Users = withPassword("secret")
 					}
 					c.Keyspace = func() ([]DBStats, error) { return []DBStats{{Keys: 7, Expiring: 2, MeanTTL: 900}}, nil }
 					c.Info = func() Info {

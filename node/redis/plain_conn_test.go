@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/node/router/coordinator"
+	"shardkv/node/router/walkscope"
 )
 
 var errNotFaked = errors.New("ERR the fake backend does not have the command")
@@ -43,9 +44,13 @@ func (plainConn) Databases(context.Context) (kv.DBSet, error) {
 	return kv.FirstDatabases(kv.Databases), nil
 }
 
-func (plainConn) EachMatch(context.Context, uint8, string, func([][]byte) bool) error {
+func (plainConn) EachMatch(context.Context, walkscope.Shards, uint8, string, func([][]byte) bool) error {
 	return errNotFaked
 }
-func (plainConn) SampleKeys(context.Context, uint8) ([][]byte, error) { return nil, errNotFaked }
-func (plainConn) CountKeys(context.Context, uint8) (int64, error)     { return 0, errNotFaked }
-func (plainConn) Flush(context.Context, uint8, bool) error            { return errNotFaked }
+func (plainConn) SampleKeys(context.Context, walkscope.Shards, uint8) ([][]byte, error) {
+	return nil, errNotFaked
+}
+func (plainConn) CountKeys(context.Context, walkscope.Shards, uint8) (int64, error) {
+	return 0, errNotFaked
+}
+func (plainConn) Flush(context.Context, uint8, bool) error { return errNotFaked }

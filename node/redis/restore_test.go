@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +27,11 @@ func TestRestoreIsDecodedOnlyToBeExecuted(t *testing.T) {
 func TestSlowLogShowsRestoreAsSent(t *testing.T) {
 	k := dial(t, serve(t, newFake(), nil))
 	k.matches("CONFIG SET slowlog-log-slower-than 0", "OK")
-	payload := string(rdb.EncodeString([]byte("v")))
+	payload := string(encodeString([]byte("v")))
 	k.ask("RESTORE", "k", "0", payload, "REPLACE")
 	expectPart(t, k.ask("SLOWLOG", "GET", "1"), "[RESTORE k 0 "+payload+" REPLACE]")
+}
+
+func encodeString(value []byte) []byte {
+	return rdb.EncodePieces(len(value), slices.Values([][]byte{value}))
 }

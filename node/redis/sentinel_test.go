@@ -24,7 +24,7 @@ func (*fakeSentinel) Others() []sentinel.Node { return []sentinel.Node{{ID: "b",
 
 func TestSentinel(t *testing.T) {
 	k := dial(t, serve(t, newFake(), func(c *Config) {
-		c.Sentinel, c.SentinelNames, c.Password = new(fakeSentinel), []string{"one", "two"}, "secret"
+		c.Sentinel, c.SentinelNames, c.Users = new(fakeSentinel), []string{"one", "two"}, withPassword("secret")
 	}))
 	k.matches("SENTINEL MASTERS", "-NOAUTH")
 	k.matches("AUTH secret", "OK")

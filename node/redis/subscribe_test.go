@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/tooling/calltest"
 	"shardkv/node/messaging/blocking"
 	"shardkv/node/redis/clients"
+	"shardkv/node/redis/execute"
 )
 
 // noRoutes knows no leader, so that nothing wakes a blocked client.
@@ -62,7 +63,7 @@ func TestPubSubRefusals(t *testing.T) {
 	c, long := dial(t, serve(t, newFake(), withWaiters)), strings.Repeat("x", kv.MaxKey+1)
 	expectPart(t, c.ask("SUBSCRIBE", "c", long), "a channel may have")
 	expectPart(t, c.ask("PUBLISH", long, "x"), "a channel may have")
-	expectPart(t, c.ask("PSUBSCRIBE", long[:MaxPattern+1]), "a pattern may have")
+	expectPart(t, c.ask("PSUBSCRIBE", long[:execute.MaxPattern+1]), "a pattern may have")
 	expectPart(t, c.ask(slicesOf("PSUBSCRIBE", 10_002)...), "may subscribe to 10000 patterns")
 	c.ask("MULTI")
 	expectPart(t, c.ask("SUBSCRIBE", "c"), "not allowed inside a transaction")

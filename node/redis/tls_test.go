@@ -89,7 +89,7 @@ func TestTLSEvictionDoesNotWait(t *testing.T) {
 		k.ask("PING")
 		synctest.Wait()
 		start := time.Now()
-		s.clients.All()[0].IO.Account.Charge(2 * s.config.OutputTotal)
+		s.clients.All()[0].IO.Account.Charge(2 * s.config.Budget.Clients.Stats().Limit)
 		if took := time.Since(start); took > 0 {
 			t.Errorf("the eviction took %v", took)
 		}

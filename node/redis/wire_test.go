@@ -16,7 +16,7 @@ import (
 // connection never notices.
 func TestMalformedInputs(t *testing.T) {
 	open := serve(t, newFake(), nil)
-	locked := serve(t, newFake(), func(c *Config) { c.Password = "secret" })
+	locked := serve(t, newFake(), func(c *Config) { c.Users = withPassword("secret") })
 	bystander := dial(t, open)
 	for _, c := range resptest.Cases() {
 		s := open

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/node/router/delivery"
 )
@@ -28,7 +29,7 @@ func TestDetour(t *testing.T) {
 		if n := f.sentTo(1); n != 1 {
 			t.Errorf("the owner that does not serve yet was sent %d batches of 100", n)
 		}
-		if _, keys, err := r.Scan(t.Context(), 1<<48, 10); err != nil || len(keys) != 1 {
+		if _, keys, err := r.Scan(t.Context(), nil, group.Walk{}, 1<<48, 10); err != nil || len(keys) != 1 {
 			t.Errorf("scan of the shard: %q, %v", keys, err)
 		}
 		begin, pause := time.Now(), 300*time.Millisecond
@@ -67,7 +68,7 @@ func TestDetourWithoutTheOwner(t *testing.T) {
 				if d := time.Since(begin); d > 2200*time.Millisecond {
 					t.Errorf("100 writes and reads took %v more than their pauses", d-2*time.Second)
 				}
-				if _, keys, err := r.Scan(t.Context(), 1<<48, 10); err != nil || len(keys) != 1 {
+				if _, keys, err := r.Scan(t.Context(), nil, group.Walk{}, 1<<48, 10); err != nil || len(keys) != 1 {
 					t.Errorf("scan of the shard: %q, %v", keys, err)
 				}
 				f.freeze(1)

@@ -14,10 +14,6 @@ const (
 	DefaultLanes = 16
 	// DefaultTimeout is how long a command is tried.
 	DefaultTimeout = 5 * time.Second
-	// DefaultMaxStaleness has no effect.
-	//
-	// Deprecated: reads are stale only if Config.MaxStaleness names a bound.
-	DefaultMaxStaleness = time.Second
 	// DefaultMaxPending bounds the bytes of all writes that wait for their outcome.
 	DefaultMaxPending = 64 << 20
 	// MaxBatchCommands and MaxBatchBytes bound a batch, and a message of several

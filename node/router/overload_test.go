@@ -101,7 +101,7 @@ func TestProgressUnderOverload(t *testing.T) {
 			f, cmds := newFake(), commands(t, line)
 			f.replicas = []string{"n2"}
 			r := open(t, f, func(c *Config) {
-				c.Sender, c.Lanes, c.MaxPending = busyLeader{f, make(chan struct{}, 1)}, DefaultLanes, 1<<30
+				c.Sender, c.Lanes, c.Pending = busyLeader{f, make(chan struct{}, 1)}, DefaultLanes, pendingOf(1<<30)
 			})
 			defer r.Close()
 			var wg sync.WaitGroup

@@ -15,7 +15,7 @@ func TestPendingIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.moving[1] = true
-		r := open(t, f, func(c *Config) { c.MaxPending = 8_800_000 })
+		r := open(t, f, func(c *Config) { c.Pending = pendingOf(8_800_000) })
 		defer end(t, r)
 		line := "SET " + key(1, "k") + " " + strings.Repeat("x", 1_000_000)
 		var waits []func()
@@ -104,7 +104,7 @@ func TestWritesWaitWhileOthersAdvance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.fate = func(int, attempt) fate { return fate{delay: 200 * time.Millisecond} }
-		r := open(t, f, func(c *Config) { c.MaxPending = 1 << 20 })
+		r := open(t, f, func(c *Config) { c.Pending = pendingOf(1 << 20) })
 		defer end(t, r)
 		line, start := "SET "+key(1, "k")+" "+strings.Repeat("x", 500_000), time.Now()
 		var waits []func()
@@ -119,3 +119,5 @@ func TestWritesWaitWhileOthersAdvance(t *testing.T) {
 		}
 	})
 }
+
+func pendingOf(bytes int64) *budget.Pool { return budget.New(budget.Limits{Commands: bytes}).Commands }

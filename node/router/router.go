@@ -40,8 +40,7 @@ type Config struct {
 	Waves   reads.WaveSender // nil: reads have no marks and no witnesses
 	Pages   *paging.Service  // nil: no reply is paged
 
-	MaxPending    int64         // bytes of writes that wait for their outcome; more wait or are refused. 0: DefaultMaxPending
-	Pending       *budget.Pool  // takes the place of MaxPending; optional
+	Pending       *budget.Pool  // writes that wait for their outcome; more wait or are refused. nil: DefaultMaxPending
 	FollowerReads bool          // where this node has a replica, reads are executed on it, linearizable
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: its reads are linearizable
 	Balance       Balance       // where reads are forwarded to
@@ -86,8 +85,8 @@ func (c *Config) check() error {
 	if c.Shards < 1 || c.Shards > shard.MaxShards {
 		errs = append(errs, fmt.Errorf("%d shards", c.Shards))
 	}
-	if c.Timeout < 0 || c.Lanes < 0 || c.MaxStaleness < 0 || c.MaxPending < 0 {
-		errs = append(errs, errors.New("negative timeout, staleness, number of lanes or pending bytes"))
+	if c.Timeout < 0 || c.Lanes < 0 || c.MaxStaleness < 0 {
+		errs = append(errs, errors.New("negative timeout, staleness or number of lanes"))
 	}
 	if c.Balance > LeastOutstanding {
 		errs = append(errs, fmt.Errorf("balance %d", c.Balance))
@@ -97,9 +96,8 @@ func (c *Config) check() error {
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.Lanes = cmp.Or(c.Lanes, DefaultLanes)
-	c.MaxPending = cmp.Or(c.MaxPending, DefaultMaxPending)
 	if c.Pending == nil {
-		c.Pending = budget.New(budget.Limits{Commands: c.MaxPending}).Commands
+		c.Pending = budget.New(budget.Limits{Commands: DefaultMaxPending}).Commands
 	}
 	if c.ClusterVersion == nil {
 		c.ClusterVersion = func() version.Cluster { return version.Latest }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"shardkv/group"
 )
 
 // SCAN returns every key once while nothing changes, in steps that its cursor
@@ -27,7 +29,7 @@ func TestScanAndDBSize(t *testing.T) {
 			var got []string
 			cursor, steps := uint64(0), 0
 			for {
-				next, keys, err := r.Scan(t.Context(), cursor, count)
+				next, keys, err := r.Scan(t.Context(), nil, group.Walk{}, cursor, count)
 				if err != nil || len(keys) > count {
 					t.Fatal(len(keys), err)
 				}
@@ -49,7 +51,7 @@ func TestScanAndDBSize(t *testing.T) {
 				t.Fatalf("count %d: %d keys in %d steps", count, len(got), steps)
 			}
 		}
-		if n, err := r.DBSize(t.Context()); n != 100 || err != nil {
+		if n, err := r.DBSize(t.Context(), nil); n != 100 || err != nil {
 			t.Fatal(n, err)
 		}
 	})
@@ -61,20 +63,20 @@ func TestScanFaults(t *testing.T) {
 		r := open(t, f, nil)
 		defer end(t, r)
 		expect(t, do(t, r.Conn(), "SET "+key(0, "k")+" v"), "OK")
-		if _, _, err := r.Scan(t.Context(), testShards<<48, 1); err == nil || err.Error() != "ERR invalid cursor" {
+		if _, _, err := r.Scan(t.Context(), nil, group.Walk{}, testShards<<48, 1); err == nil || err.Error() != "ERR invalid cursor" {
 			t.Fatal(err)
 		}
 		f.change(func() { f.leaders[2] = "" })
 		begin := time.Now()
-		next, keys, err := r.Scan(t.Context(), 0, 10) // shard 0 answers, shard 1 does not: the cursor is the last before it
+		next, keys, err := r.Scan(t.Context(), nil, group.Walk{}, 0, 10) // shard 0 answers, shard 1 does not: the cursor is the last before it
 		if next != 1<<48/10_240_000*2+1 || len(keys) != 1 || err != nil {
 			t.Fatal(next, keys, err)
 		}
-		if _, _, err = r.Scan(t.Context(), next, 10); err == nil {
+		if _, _, err = r.Scan(t.Context(), nil, group.Walk{}, next, 10); err == nil {
 			t.Fatal("no error")
 		}
 		expect(t, []string{"-" + err.Error()}, "-CLUSTERDOWN")
-		_, err = r.DBSize(t.Context())
+		_, err = r.DBSize(t.Context(), nil)
 		if err == nil {
 			t.Fatal("no error")
 		}
@@ -83,7 +85,7 @@ func TestScanFaults(t *testing.T) {
 			t.Fatalf("took %v", d)
 		}
 		wait := later(time.Second, func() { f.change(func() { f.leaders[2] = "n2" }) })
-		if n, err := r.DBSize(t.Context()); n != 1 || err != nil {
+		if n, err := r.DBSize(t.Context(), nil); n != 1 || err != nil {
 			t.Fatal(n, err)
 		}
 		wait()

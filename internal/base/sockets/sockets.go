@@ -1,6 +1,6 @@
 // Package sockets lets a test open a whole node without sockets, so that the node can run in
-// virtual time. The substitute travels in the context of the opening, which keeps it out of the
-// exported configurations.
+// virtual time. The substitute travels in the context of the opening, which already reaches
+// every part that listens or dials.
 package sockets
 
 import (

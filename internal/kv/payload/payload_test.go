@@ -59,7 +59,7 @@ func numbered(n int, format string) (lines []string) {
 }
 
 var small = []string{
-	string(rdb.EncodeString(nil)),
+	string(encodeString(nil)),
 	encode(kv.Hash, numbered(20, "f%d v")...),
 	encode(kv.Hash, "f v", "g w  2000"),
 	encode(kv.Set, numbered(20, "m%d")...),
@@ -69,7 +69,7 @@ var small = []string{
 }
 
 func TestOnlyItemsAreLogged(t *testing.T) {
-	large := []string{string(rdb.EncodeString(make([]byte, 5<<20))), encode(kv.List, numbered(25_000, "%d")...)}
+	large := []string{string(encodeString(make([]byte, 5<<20))), encode(kv.List, numbered(25_000, "%d")...)}
 	for i, payload := range slices.Concat(small, large) {
 		keys := kv.NewOverlay(nil)
 		if reply := run(keys, "restore", "k", "0", payload); reply != "OK" || run(keys, "dump", "k") != payload {
@@ -126,7 +126,7 @@ func TestRestoreWakesLikeOtherWritesOfItsType(t *testing.T) {
 }
 
 func TestDumpOfTheLongestStringFitsAnArgument(t *testing.T) {
-	if size := len(rdb.EncodeString(make([]byte, kv.MaxString))); size > resp.MaxArg {
+	if size := len(encodeString(make([]byte, kv.MaxString))); size > resp.MaxArg {
 		t.Errorf("it has %d bytes", size)
 	}
 }
@@ -179,4 +179,8 @@ func FuzzRestore(f *testing.F) {
 			t.Fatal(reply, torn, again)
 		}
 	})
+}
+
+func encodeString(value []byte) []byte {
+	return rdb.EncodePieces(len(value), slices.Values([][]byte{value}))
 }

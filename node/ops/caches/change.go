@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"shardkv/group"
 	"shardkv/internal/adminapi"
 	"shardkv/internal/backup"
 	"shardkv/internal/base/wake"
@@ -141,7 +142,7 @@ func (s *Service) edit(ctx context.Context, e settings.CacheEdit) (settings.Cach
 func (s *Service) requireEmpty(ctx context.Context, db uint8, refusal error) error {
 	var cursor uint64
 	for {
-		next, keys, err := s.cfg.Router().ScanDB(ctx, db, "", cursor, 100)
+		next, keys, err := s.cfg.Router().Scan(ctx, nil, group.Walk{DB: db}, cursor, 100)
 		switch {
 		case err != nil:
 			return api.Unavailable("cannot tell whether database %d is empty, nothing was changed: %v", kv.DBNumber(db), err)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"shardkv/group"
 	"shardkv/internal/base/glob"
 	"shardkv/internal/diag"
 	"shardkv/internal/kv"
@@ -31,7 +32,7 @@ func (s *Service) Search(ctx context.Context, u *acl.User, db int, pattern strin
 	found := diag.Found{Keys: []diag.KeyName{}}
 	start := time.Now()
 	for page := searchKeys; ; page = min(2*page, maxSearchPage) {
-		next, keys, err := s.cfg.Router.ScanDB(ctx, kv.DBOf(db), "", cursor, page)
+		next, keys, err := s.cfg.Router.Scan(ctx, nil, group.Walk{DB: kv.DBOf(db)}, cursor, page)
 		if err != nil {
 			return diag.Found{}, unavailable(err.Error())
 		}

@@ -36,7 +36,7 @@ func TestBacklogInPieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		var o output
-		o.init(near, 1<<20, time.Second, func() {}, &NewPool(Config{Total: 1 << 30, Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil).Account)
+		o.init(near, 1<<20, time.Second, func() {}, &NewPool(Config{Budget: budgetOf(1 << 30), Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil).Account)
 		var want []byte
 		for i, size := range []int{1, writeChunk - 1, 1, writeChunk, 3 * writeChunk, 5, 5, writeChunk + 1, 7} {
 			p := bytes.Repeat([]byte{byte('a' + i)}, size)
@@ -61,7 +61,7 @@ func TestOutput(t *testing.T) {
 		near, far := net.Pipe()
 		slow := 0
 		var o output
-		o.init(near, 1000, time.Second, func() { slow++ }, &NewPool(Config{Total: 1 << 20, Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil).Account)
+		o.init(near, 1000, time.Second, func() { slow++ }, &NewPool(Config{Budget: budgetOf(1 << 20), Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil).Account)
 		for i := range 100 {
 			if i == 50 { // 50 × 10 bytes wait by now
 				go func() {
@@ -132,7 +132,7 @@ func TestEveryByteEndsASilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		c := NewPool(Config{Total: 1 << 20, Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil)
+		c := NewPool(Config{Budget: budgetOf(1 << 20), Slow: prometheus.NewCounter(prometheus.CounterOpts{})}).NewConn(near, nil)
 		go c.Next(nil)
 		for range 3 {
 			far.Write([]byte("x"))

@@ -14,7 +14,6 @@ import (
 // Config holds the limits and counters of a Pool.
 type Config struct {
 	Budget       budget.Budget // of the node
-	Total        int64         // without one: bytes that all connections together may hold
 	OutputLimit  int           // bytes that wait for one client, unless it must send before it reads
 	WriteTimeout time.Duration // for a client to read while there is no memory for its replies
 
@@ -32,9 +31,6 @@ type Pool struct {
 
 // NewPool returns a Pool without connections.
 func NewPool(config Config) *Pool {
-	if config.Budget.Clients == nil {
-		config.Budget = budget.New(budget.Limits{Clients: config.Total, Work: budget.DefaultWork})
-	}
 	return &Pool{config: config, started: time.Now(), gathering: make(chan struct{}, maxGathering)}
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/node/local/budget"
+
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -21,7 +23,7 @@ func (o *observer) HungUp()     { close(o.hungUp) }
 
 func newTestPool() *Pool {
 	counter := prometheus.NewCounter(prometheus.CounterOpts{})
-	return NewPool(Config{Total: 1 << 30, Slow: counter, Sent: counter})
+	return NewPool(Config{Budget: budgetOf(1 << 30), Slow: counter, Sent: counter})
 }
 
 // connect returns both ends of a TCP connection, which is accepted after a delay.
@@ -181,4 +183,9 @@ func TestACloseCountsOnce(t *testing.T) {
 	if p.watched.closing != 0 {
 		t.Errorf("%d sockets are still closing", p.watched.closing)
 	}
+}
+
+// budgetOf returns a budget in which all clients together may hold so many bytes.
+func budgetOf(clients int64) budget.Budget {
+	return budget.New(budget.Limits{Clients: clients, Work: budget.DefaultWork})
 }

@@ -26,8 +26,8 @@ import (
 // Config is what the connections of a port share. The fields are those of redis.Config.
 type Config struct {
 	Backend func() Backend // is called at a connection's first command on data
-	Scan    func(ctx context.Context, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
-	DBSize  func(ctx context.Context) (int64, error)
+	Scan    func(ctx context.Context, within walkscope.Shards, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
+	DBSize  func(ctx context.Context, within walkscope.Shards) (int64, error)
 	Leader  walkscope.Leader // nil unless each master answers only for its own keys
 
 	Followers func(ctx context.Context, want int) int
@@ -77,9 +77,9 @@ type Backend interface {
 	coordinator.Forwarder
 
 	// EachMatch passes the keys of a database to fn in pages. It may leave out those that do not match a pattern; "" = all.
-	EachMatch(ctx context.Context, db uint8, pattern string, fn func(keys [][]byte) bool) error
-	SampleKeys(ctx context.Context, db uint8) ([][]byte, error)
-	CountKeys(ctx context.Context, db uint8) (int64, error)
+	EachMatch(ctx context.Context, within walkscope.Shards, db uint8, pattern string, fn func(keys [][]byte) bool) error
+	SampleKeys(ctx context.Context, within walkscope.Shards, db uint8) ([][]byte, error)
+	CountKeys(ctx context.Context, within walkscope.Shards, db uint8) (int64, error)
 	// Databases names the databases that may have keys.
 	Databases(ctx context.Context) (kv.DBSet, error)
 	Flush(ctx context.Context, db uint8, all bool) error

@@ -124,7 +124,7 @@ func (s *scope) randomKey([][]byte) (p kv.Reply) {
 		}
 		return len(keys) == 0
 	}
-	sample, err := s.conn.session.open().SampleKeys(s.ctx, s.db)
+	sample, err := s.conn.session.open().SampleKeys(s.ctx, s.walks.within, s.db)
 	if err == nil && s.notePage() && pick(sample) && pick(s.writtenKeys(s.db, keepAll)) {
 		err = s.fetchKeys(s.db, "", pick)
 	}
@@ -150,9 +150,9 @@ func (s *scope) countKeys() (n int64, err error) {
 	case last != nil && last.db == s.db:
 		return last.keys, nil
 	case s.db == 0:
-		n, err = s.conn.config.DBSize(s.ctx)
+		n, err = s.conn.config.DBSize(s.ctx, s.walks.within)
 	default:
-		n, err = s.conn.session.open().CountKeys(s.ctx, s.db)
+		n, err = s.conn.session.open().CountKeys(s.ctx, s.walks.within, s.db)
 	}
 	if err == nil && s.notePage() {
 		s.walks.lastCount = &keyCount{s.db, n}

@@ -110,7 +110,7 @@ func (s *scope) scanStep(a scanArgs) (next uint64, keys [][]byte, err error) {
 	if s.tx != nil {
 		options.Search = MaxScanCount
 	}
-	next, keys, err = s.conn.config.Scan(s.ctx, a.cursor, options)
+	next, keys, err = s.conn.config.Scan(s.ctx, s.walks.within, a.cursor, options)
 	if next != 0 {
 		s.notePage()
 	} else {

@@ -28,6 +28,7 @@ const (
 
 // walks is what one attempt knows of its walks. A retry walks anew, to see what it conflicted with.
 type walks struct {
+	within    walkscope.Shards // of the command at hand; see asMaster
 	pages     int
 	took      time.Duration
 	listings  map[uint8]*listing // by database
@@ -84,9 +85,9 @@ func (s *scope) asMaster(walk func() kv.Reply) kv.Reply {
 	if err != nil {
 		return s.fail(err)
 	}
-	whole := s.ctx
-	defer func() { s.ctx = whole }()
-	s.ctx = walkscope.With(whole, walkscope.LedBy(config.Node.ListedMaster(), leaders))
+	before := s.walks.within
+	defer func() { s.walks.within = before }()
+	s.walks.within = walkscope.LedBy(config.Node.ListedMaster(), leaders)
 	return walk()
 }
 
@@ -102,15 +103,15 @@ func (s *scope) notePage() bool {
 // keysUsed is script.Input.KeysUsed.
 func (s *scope) keysUsed() int { return s.tx.KeysUsed() + s.walks.pages }
 
-// fetchKeys is KeyMatcher.EachMatch with progress.
+// fetchKeys is Backend.EachMatch with progress.
 func (s *scope) fetchKeys(db uint8, pattern string, fn func(keys [][]byte) bool) error {
-	err := s.conn.session.open().EachMatch(s.ctx, db, pattern, func(keys [][]byte) bool { return s.notePage() && fn(keys) })
+	err := s.conn.session.open().EachMatch(s.ctx, s.walks.within, db, pattern, func(keys [][]byte) bool { return s.notePage() && fn(keys) })
 	return cmp.Or(s.err, err)
 }
 
 // storedKeys is fetchKeys, which from the second time on tries to answer from a listing.
 func (s *scope) storedKeys(db uint8, pattern string, fn func(keys [][]byte) bool) error {
-	if s.conn.config.Leader != nil && walkscope.From(s.ctx) == nil { // The listings have only this master's keys.
+	if s.conn.config.Leader != nil && s.walks.within == nil { // The listings have only this master's keys.
 		return s.fetchKeys(db, pattern, fn)
 	}
 	l := s.notePattern(db, pattern)

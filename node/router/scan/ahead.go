@@ -56,11 +56,10 @@ func (p *progress) merge(runs []group.Page) (all group.Page) {
 }
 
 // survey asks each group once for all its shards, which covers the whole of a small database.
-func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) error) ([]shardProgress, error) {
+func (s *Scanner) survey(ctx context.Context, within walkscope.Shards, w group.Walk, fn func(group.Page) error) ([]shardProgress, error) {
 	p := progress{shards: make([]shardProgress, s.shards)}
-	scope := walkscope.From(ctx)
 	for id := range shard.ID(s.shards) {
-		p.shards[id].done = !scope.Has(id)
+		p.shards[id].done = !within.Has(id)
 	}
 	ask := func(ctx context.Context, id shard.ID) error {
 		w := w
@@ -73,7 +72,7 @@ func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) 
 		return deliver(ctx, p.merge(runs), fn)
 	}
 	// RANDOMKEY picks from the first page, which must not always be that of the nearest group.
-	firsts := s.firstShards(scope)
+	firsts := s.firstShards(within)
 	if len(firsts) == 0 {
 		return p.shards, nil
 	}
@@ -85,10 +84,10 @@ func (s *Scanner) survey(ctx context.Context, w group.Walk, fn func(group.Page) 
 }
 
 // firstShards returns the lowest shard of each group, within a scope.
-func (s *Scanner) firstShards(scope walkscope.Shards) (firsts []shard.ID) {
+func (s *Scanner) firstShards(within walkscope.Shards) (firsts []shard.ID) {
 	seen := map[shard.GID]bool{}
 	for id := range shard.ID(s.shards) {
-		if gid := s.dispatcher.Serving(id); scope.Has(id) && !seen[gid] {
+		if gid := s.dispatcher.Serving(id); within.Has(id) && !seen[gid] {
 			seen[gid] = true
 			firsts = append(firsts, id)
 		}

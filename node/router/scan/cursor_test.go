@@ -70,7 +70,7 @@ func (k *keyspace) Walk(_ context.Context, _ string, _ shard.GID, w group.Walk) 
 
 func (k *keyspace) step(t *testing.T, cursor uint64, count int) (uint64, []string) {
 	t.Helper()
-	next, keys, err := k.scanner.Scan(t.Context(), group.Walk{}, cursor, count)
+	next, keys, err := k.scanner.Scan(t.Context(), nil, group.Walk{}, cursor, count)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,13 +18,13 @@ import (
 var errStopped = errors.New("the caller has seen enough keys")
 
 // Count counts the keys of a database.
-func (s *Scanner) Count(ctx context.Context, db uint8) (int64, error) {
+func (s *Scanner) Count(ctx context.Context, within walkscope.Shards, db uint8) (int64, error) {
 	var sum atomic.Int64
 	add := func(p group.Page) error {
 		sum.Add(int64(p.Num))
 		return nil
 	}
-	reached, err := s.survey(ctx, group.Walk{DB: db, Limit: surveyCount, CountOnly: true}, add)
+	reached, err := s.survey(ctx, within, group.Walk{DB: db, Limit: surveyCount, CountOnly: true}, add)
 	if err != nil {
 		return 0, err
 	}
@@ -38,7 +38,7 @@ func (s *Scanner) Count(ctx context.Context, db uint8) (int64, error) {
 }
 
 // EachKey is router.Conn.EachMatch.
-func (s *Scanner) EachKey(ctx context.Context, db uint8, pattern string, fn func(keys [][]byte) bool) error {
+func (s *Scanner) EachKey(ctx context.Context, within walkscope.Shards, db uint8, pattern string, fn func(keys [][]byte) bool) error {
 	var mu sync.Mutex
 	stopped := false
 	pass := func(p group.Page) error {
@@ -49,7 +49,7 @@ func (s *Scanner) EachKey(ctx context.Context, db uint8, pattern string, fn func
 		}
 		return nil
 	}
-	reached, err := s.survey(ctx, group.Walk{DB: db, Limit: aheadKeys, Pattern: pattern}, pass)
+	reached, err := s.survey(ctx, within, group.Walk{DB: db, Limit: aheadKeys, Pattern: pattern}, pass)
 	if err == nil {
 		err = inParallel(ctx, unfinished(reached), func(ctx context.Context, id shard.ID) error {
 			return s.EachPage(ctx, group.Walk{Shard: id, Position: reached[id].next, DB: db, Limit: aheadKeys, Pattern: pattern, Shards: 1}, pass)
@@ -62,13 +62,12 @@ func (s *Scanner) EachKey(ctx context.Context, db uint8, pattern string, fn func
 }
 
 // SampleKeys returns a few keys from a random place. There may be none in a small database.
-func (s *Scanner) SampleKeys(ctx context.Context, db uint8) ([][]byte, error) {
-	scope := walkscope.From(ctx)
-	if scope != nil && !slices.Contains(scope, true) {
+func (s *Scanner) SampleKeys(ctx context.Context, within walkscope.Shards, db uint8) ([][]byte, error) {
+	if within != nil && !slices.Contains(within, true) {
 		return nil, nil
 	}
 	at := rand.N(s.endOffset())
-	for !scope.Has(at.shard()) {
+	for !within.Has(at.shard()) {
 		at = rand.N(s.endOffset())
 	}
 	p, err := s.walk(ctx, group.Walk{Shard: at.shard(), DB: db, Position: at.position(), Limit: sampleKeys})

@@ -58,7 +58,7 @@ func New(d *delivery.Dispatcher, walk WalkFunc) *Scanner {
 }
 
 // Scan is router.Router.ScanMatches.
-func (s *Scanner) Scan(ctx context.Context, filter group.Walk, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
+func (s *Scanner) Scan(ctx context.Context, within walkscope.Shards, filter group.Walk, cursor uint64, count int) (next uint64, keys [][]byte, err error) {
 	from := s.decodeCursor(cursor)
 	if from >= s.endOffset() {
 		return 0, nil, errCursor
@@ -74,9 +74,8 @@ func (s *Scanner) Scan(ctx context.Context, filter group.Walk, cursor uint64, co
 	count = max(count, 1)
 	maxSeen := max(count, filter.Limit)
 	skipped := 0 // keys that did not match the pattern
-	scope := walkscope.From(ctx)
 	for calls := 0; at < s.endOffset(); {
-		if !scope.Has(at.shard()) {
+		if !within.Has(at.shard()) {
 			at = offsetAt(at.shard()+1, 0)
 			continue
 		}
@@ -118,8 +117,8 @@ func (s *Scanner) Scan(ctx context.Context, filter group.Walk, cursor uint64, co
 		}
 		bytes += size
 	}
-	if scope != nil { // During a move, a group's runs include shards that it no longer owns.
-		keys = slices.DeleteFunc(keys, func(key []byte) bool { return !scope.Has(s.dispatcher.Keys().Of(key)) })
+	if within != nil { // During a move, a group's runs include shards that it no longer owns.
+		keys = slices.DeleteFunc(keys, func(key []byte) bool { return !within.Has(s.dispatcher.Keys().Of(key)) })
 	}
 	next, keys = s.endStep(from, at, keys, count)
 	return next, keys, nil

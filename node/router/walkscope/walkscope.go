@@ -1,5 +1,4 @@
-// Package walkscope limits a request's walks over the keys to some shards. The limit travels
-// in the context, because the interfaces between the client port and the router are released.
+// Package walkscope limits a request's walks over the keys to some shards.
 package walkscope
 
 import (
@@ -28,15 +27,4 @@ func LedBy(node string, leaders []string) Shards {
 		led[id] = leader == node
 	}
 	return led
-}
-
-type key struct{}
-
-// With returns a context whose walks cover only some shards.
-func With(ctx context.Context, s Shards) context.Context { return context.WithValue(ctx, key{}, s) }
-
-// From returns the shards that a request's walks cover.
-func From(ctx context.Context) Shards {
-	s, _ := ctx.Value(key{}).(Shards)
-	return s
 }

@@ -155,7 +155,7 @@ func (w *world) checkCounts(s shard.ID) {
 	}
 	for db := range uint8(2) {
 		var walked int64
-		view.WalkDB(&r.rows, s, db, 0, 1<<30, func([]byte, kv.Value) { walked++ })
+		view.Walk(&r.rows, s, db, 0, 1<<30, func([]byte, kv.Value) { walked++ })
 		if walked != want[db] && len(view.Transactions().OfShard(s)) == 0 {
 			w.fail("WALK", "shard %d shows %d keys in database %d, not %d", s, walked, db, want[db])
 		}
