@@ -8,7 +8,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/node/local/absence"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // maxWitnesses is how many nodes are asked at once whether they have gone on without this one.
@@ -32,7 +32,7 @@ func (n *Node) maySend(gid shard.GID) bool { return n.absence.Present() || n.vot
 func (n *Node) votesAlone(gid shard.GID) bool {
 	self := n.dir.Node()
 	otherVoter := func(s consensus.Server) bool { return s.Voter && shard.NodeOf(s.ID) != self }
-	return slices.ContainsFunc(n.peers.Table().Holders[gid], func(h peers.Held) bool {
+	return slices.ContainsFunc(n.peers.Table().Holders[gid], func(h topology.Held) bool {
 		return h.Node == self && len(h.Servers) > 0 && !slices.ContainsFunc(h.Servers, otherVoter)
 	})
 }

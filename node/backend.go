@@ -16,9 +16,11 @@ import (
 	"shardkv/migrate"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/peers"
-	"shardkv/node/redis"
+	"shardkv/node/peers/topology"
+	"shardkv/node/redis/execute"
+	"shardkv/node/redis/introspect"
 	"shardkv/node/router"
+	"shardkv/node/router/reads"
 	"shardkv/node/router/walkscope"
 )
 
@@ -28,7 +30,7 @@ type backend struct{ n *Node }
 // conn makes a router.Conn of the options that the Redis side knows.
 type conn struct{ *router.Conn }
 
-func (c conn) Do(ctx context.Context, cmds []kv.Command, o redis.Options) []kv.Reply {
+func (c conn) Do(ctx context.Context, cmds []kv.Command, o execute.Options) []kv.Reply {
 	return c.Conn.Do(ctx, cmds, router.Options(o))
 }
 
@@ -39,9 +41,9 @@ func (n *Node) runUpkeep() {
 	n.upkeep.Run(n.ctx, func(cmd kv.Command) kv.Reply { return c.Do(n.ctx, []kv.Command{cmd}, router.Options{})[0] })
 }
 
-func (b backend) Conn() redis.Conn { return conn{b.n.router.Conn()} }
+func (b backend) Conn() execute.Backend { return conn{b.n.router.Conn()} }
 
-func (b backend) Scan(ctx context.Context, within walkscope.Shards, cursor uint64, o redis.ScanOptions) (uint64, [][]byte, error) {
+func (b backend) Scan(ctx context.Context, within walkscope.Shards, cursor uint64, o execute.ScanOptions) (uint64, [][]byte, error) {
 	return b.n.router.Scan(ctx, within, group.Walk{DB: o.DB, Type: o.Type, Pattern: o.Pattern, Limit: o.Search}, cursor, o.Count)
 }
 
@@ -65,7 +67,7 @@ func (b backend) Leaders(ctx context.Context) ([]string, error) {
 	}
 }
 
-func leadersOf(t *peers.Table) (leaders []string, complete bool) {
+func leadersOf(t *topology.Table) (leaders []string, complete bool) {
 	for _, gid := range t.Config.Owners {
 		if gid == 0 || !t.Nodes[t.Leaders[gid]].Reachable() {
 			return nil, false
@@ -76,24 +78,24 @@ func leadersOf(t *peers.Table) (leaders []string, complete bool) {
 }
 
 // Topology shows the cluster as CLUSTER SLOTS and its kin do.
-func (b backend) Topology() redis.Topology {
+func (b backend) Topology() introspect.Topology {
 	t := b.n.peers.Table()
-	top := redis.Topology{Self: b.n.dir.Node(), Epoch: t.Config.Num}
+	top := introspect.Topology{Self: b.n.dir.Node(), Epoch: t.Config.Num}
 	for id, n := range t.Nodes {
 		host, port, err := net.SplitHostPort(n.Client)
 		if err != nil {
 			continue
 		}
 		num, _ := strconv.Atoi(port)
-		top.Nodes = append(top.Nodes, redis.Peer{ID: id, Name: n.Name, Host: host, Port: num, Alive: n.Reachable()})
+		top.Nodes = append(top.Nodes, introspect.Peer{ID: id, Name: n.Name, Host: host, Port: num, Alive: n.Reachable()})
 	}
-	slices.SortFunc(top.Nodes, func(a, b redis.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(top.Nodes, func(a, b introspect.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	top.Ranges = ranges(t)
 	return top
 }
 
 // ranges joins neighbouring shards of one owner.
-func ranges(t *peers.Table) (list []redis.SlotRange) {
+func ranges(t *topology.Table) (list []introspect.SlotRange) {
 	shards := len(t.Config.Owners)
 	for i, gid := range t.Config.Owners {
 		first, last := shard.SlotRange(shard.ID(i), shards)
@@ -104,7 +106,7 @@ func ranges(t *peers.Table) (list []redis.SlotRange) {
 			list[n-1].Last = last
 			continue
 		}
-		r := redis.SlotRange{First: first, Last: last, GID: uint32(gid), Leader: t.Leaders[gid]}
+		r := introspect.SlotRange{First: first, Last: last, GID: uint32(gid), Leader: t.Leaders[gid]}
 		for _, h := range t.Holders[gid] {
 			if h.Node != r.Leader {
 				r.Replicas = append(r.Replicas, h.Node)
@@ -117,25 +119,25 @@ func ranges(t *peers.Table) (list []redis.SlotRange) {
 }
 
 // info is what INFO says of the node.
-func (n *Node) info() redis.Info {
+func (n *Node) info() introspect.Info {
 	k := &n.metrics.Keyspace
-	return redis.Info{
+	return introspect.Info{
 		Version: api.Version(), Node: n.cfg.Name, Cluster: n.cfg.Cluster.Name, Keys: countKeys(n.peers.Table(), n.peers.Registry().Groups),
 		Hits: k.Hits(), Misses: k.Misses(), Expired: k.Expired.Load(),
 	}
 }
 
-func (n *Node) keyspace() (stats []redis.DBStats, err error) {
+func (n *Node) keyspace() (stats []introspect.DBStats, err error) {
 	dbs, err := n.peers.Keyspace(n.ctx)
 	for _, db := range dbs {
-		stats = append(stats, redis.DBStats(db))
+		stats = append(stats, introspect.DBStats(db))
 	}
 	return stats, err
 }
 
 // countKeys adds up the leaders' estimates; -1 if shards may be at a group without a leader,
 // which need not be in the config any more.
-func countKeys(t *peers.Table, groups map[shard.GID]placement.Group) (keys int64) {
+func countKeys(t *topology.Table, groups map[shard.GID]placement.Group) (keys int64) {
 	served, leaderless := 0, len(groups) == 0
 	for gid := range groups {
 		led := false // The news of a leader comes before its report, and only a leader's has counts.
@@ -155,8 +157,8 @@ func countKeys(t *peers.Table, groups map[shard.GID]placement.Group) (keys int64
 }
 
 // balances are the router's words for client.balance.
-var balances = map[string]router.Balance{
-	config.BalanceLeader: router.ToLeader, config.BalanceRoundRobin: router.RoundRobin, config.BalanceLeastOutstanding: router.LeastOutstanding,
+var balances = map[string]reads.Balance{
+	config.BalanceLeader: reads.ToLeader, config.BalanceRoundRobin: reads.RoundRobin, config.BalanceLeastOutstanding: reads.LeastOutstanding,
 }
 
 // knownKeys is redis.Config.Keys. Before the first config, the cluster's key families are unknown.

@@ -5,13 +5,13 @@ import (
 
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // counts returns the voter counts that this node reports.
-func (n *Node) counts() peers.Counts {
+func (n *Node) counts() topology.Counts {
 	k := n.cfg.Cluster
-	return peers.Counts{
+	return topology.Counts{
 		Ctrler: reconcile.Count{Voters: k.CtrlerReplicas, Explicit: !k.CtrlerReplicasOmitted},
 		Group:  reconcile.Count{Voters: k.GroupReplicas, Explicit: !k.GroupReplicasOmitted},
 	}

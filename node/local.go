@@ -3,22 +3,22 @@ package node
 import (
 	"shardkv/group"
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/host"
 )
 
 // local is what this node holds, as its peers package asks for it.
 type local struct{ n *Node }
 
-var _ peers.Local = local{}
+var _ host.Local = local{}
 
-func (l local) Group(gid shard.GID) (peers.Group, bool) {
+func (l local) Group(gid shard.GID) (host.Group, bool) {
 	if g := l.n.replicas.Group(gid); g != nil {
 		return g, true
 	}
 	return nil, false
 }
 
-func (l local) Ctrler() (peers.Ctrler, bool) {
+func (l local) Ctrler() (host.Ctrler, bool) {
 	if c := l.n.replicas.Ctrler(); c != nil {
 		return c, true
 	}
@@ -27,7 +27,7 @@ func (l local) Ctrler() (peers.Ctrler, bool) {
 
 // Offers lists the replicas of this node, by group; one that has left its
 // group offers itself no more.
-func (l local) Offers() []peers.Offer {
+func (l local) Offers() []host.Offer {
 	if l.n.leaving.Load() {
 		return nil
 	}

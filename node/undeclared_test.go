@@ -14,6 +14,7 @@ import (
 	"shardkv/migrate"
 	"shardkv/node/local/budget"
 	"shardkv/node/redis"
+	"shardkv/node/redis/execute"
 	"shardkv/node/router"
 )
 
@@ -23,7 +24,7 @@ type tappedBackend struct {
 	tapped *router.Router
 }
 
-func (b tappedBackend) Conn() redis.Conn { return conn{b.tapped.Conn()} }
+func (b tappedBackend) Conn() execute.Backend { return conn{b.tapped.Conn()} }
 
 // tapFollower returns a client of a node that follows both groups of a cluster in virtual time.
 func tapFollower(t *testing.T) (*goredis.Client, *tappedPeers) {

@@ -77,8 +77,8 @@ func (n *network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return n.streams.Host("127.0.0.1:0").Dial(ctx, addr)
 }
 
-// host is the sockets.Network of one node, and the transport of its gossip.
-type host struct {
+// virtualHost is the sockets.Network of one node, and the transport of its gossip.
+type virtualHost struct {
 	*network
 	peer    string // its address, by which its links are cut or delayed
 	gossip  net.Listener
@@ -86,15 +86,15 @@ type host struct {
 	conns   chan net.Conn
 }
 
-var _ memberlist.Transport = (*host)(nil)
+var _ memberlist.Transport = (*virtualHost)(nil)
 
-func (n *network) newHost(peerAddr, gossipAddr string) (*host, error) {
+func (n *network) newHost(peerAddr, gossipAddr string) (*virtualHost, error) {
 	const backlog = 256
 	l, err := n.Listen(gossipAddr)
 	if err != nil {
 		return nil, err
 	}
-	h := &host{n, peerAddr, l, make(chan *memberlist.Packet, backlog), make(chan net.Conn, backlog)}
+	h := &virtualHost{n, peerAddr, l, make(chan *memberlist.Packet, backlog), make(chan net.Conn, backlog)}
 	n.hosts.Store(gossipAddr, h)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
@@ -104,29 +104,29 @@ func (n *network) newHost(peerAddr, gossipAddr string) (*host, error) {
 	return h, nil
 }
 
-func (h *host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (h *virtualHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return h.streams.Host(h.peer).Dial(ctx, addr)
 }
 
-func (h *host) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
+func (h *virtualHost) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	return net.ParseIP(ip).To4(), port, nil
 }
 
 // WriteTo drops a packet that finds no room, as UDP does.
-func (h *host) WriteTo(b []byte, addr string) (time.Time, error) {
+func (h *virtualHost) WriteTo(b []byte, addr string) (time.Time, error) {
 	if to, ok := h.hosts.Load(addr); ok {
 		select {
-		case to.(*host).packets <- &memberlist.Packet{Buf: slices.Clone(b), From: h.gossip.Addr(), Timestamp: time.Now()}:
+		case to.(*virtualHost).packets <- &memberlist.Packet{Buf: slices.Clone(b), From: h.gossip.Addr(), Timestamp: time.Now()}:
 		default:
 		}
 	}
 	return time.Now(), nil
 }
 
-func (h *host) DialTimeout(addr string, _ time.Duration) (net.Conn, error) {
+func (h *virtualHost) DialTimeout(addr string, _ time.Duration) (net.Conn, error) {
 	return h.Dial(context.Background(), addr)
 }
 
-func (h *host) PacketCh() <-chan *memberlist.Packet { return h.packets }
-func (h *host) StreamCh() <-chan net.Conn           { return h.conns }
-func (h *host) Shutdown() error                     { return h.gossip.Close() }
+func (h *virtualHost) PacketCh() <-chan *memberlist.Packet { return h.packets }
+func (h *virtualHost) StreamCh() <-chan net.Conn           { return h.conns }
+func (h *virtualHost) Shutdown() error                     { return h.gossip.Close() }

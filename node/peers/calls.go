@@ -11,18 +11,19 @@ import (
 	"shardkv/migrate"
 	"shardkv/migrate/pace"
 	"shardkv/node/peers/control"
+	"shardkv/node/peers/inspect"
 )
 
 // Change has the ctrler's leader change the config. Errors: *placement.Refusal,
 // the rules forbid it; ErrRefused, certainly nothing was changed, such as
 // for want of a leader; consensus.ErrInDoubt, unknown.
-func (p *Peers) Change(ctx context.Context, c Change) (Changed, error) {
+func (p *Peers) Change(ctx context.Context, c control.Change) (control.Changed, error) {
 	return p.control.Change(ctx, c)
 }
 
 // CancelMoves has the ctrler's leader end the moves of shards. Errors as with Change.
-func (p *Peers) CancelMoves(ctx context.Context) (Changed, error) {
-	return p.control.Change(ctx, Change{Verb: control.Cancel})
+func (p *Peers) CancelMoves(ctx context.Context) (control.Changed, error) {
+	return p.control.Change(ctx, control.Change{Verb: control.Cancel})
 }
 
 // Promise delivers a bootstrap message to the ctrler of another node.
@@ -67,13 +68,13 @@ func (p *Peers) Repairs(ctx context.Context) (lines []string, pending bool, err 
 }
 
 // ShardsOf asks a node what its replica of a group holds.
-func (p *Peers) ShardsOf(ctx context.Context, node string, gid shard.GID) (ShardReport, error) {
+func (p *Peers) ShardsOf(ctx context.Context, node string, gid shard.GID) (inspect.ShardReport, error) {
 	return p.inspect.ShardsOf(ctx, node, gid)
 }
 
 // SizesOf is ShardsOf with up-to-date sizes, for which a leader may take half a
 // second. It also sets the remaining fields, unless the node is too old to tell.
-func (p *Peers) SizesOf(ctx context.Context, node string, gid shard.GID) (ShardReport, error) {
+func (p *Peers) SizesOf(ctx context.Context, node string, gid shard.GID) (inspect.ShardReport, error) {
 	return p.inspect.SizesOf(ctx, node, gid)
 }
 
@@ -85,7 +86,9 @@ func (p *Peers) HasPassword(ctx context.Context, node string) (bool, error) {
 
 // Keyspace estimates the keys of each database.
 // It fails unless every owner's leader can tell.
-func (p *Peers) Keyspace(ctx context.Context) ([]DBStats, error) { return p.inspect.Keyspace(ctx) }
+func (p *Peers) Keyspace(ctx context.Context) ([]inspect.DBStats, error) {
+	return p.inspect.Keyspace(ctx)
+}
 
 // Latencies returns, by node, how long client commands took in the groups led there,
 // from every node that holds a replica of one of these groups and answers.

@@ -68,28 +68,28 @@ func TestSenderErrors(t *testing.T) {
 			g.set(following("c", 2), c.err)
 			for _, n := range []*testNode{r.nodes["a"], r.nodes["b"]} {
 				_, err := n.Execute(t.Context(), "b", 1, []machine.Batch{{}})
-				if err == nil || errors.Is(err, ErrRefused) != c.refused {
+				if err == nil || errors.Is(err, rpc.ErrRefused) != c.refused {
 					t.Errorf("%s from %s: %v", name, n.id, err)
 				}
-				var other *NotLeaderError
+				var other *rpc.NotLeaderError
 				if errors.As(err, &other) != (name == "not leader") || other != nil && other.Leader != c.hint {
 					t.Errorf("%s from %s: %#v", name, n.id, other)
 				}
-				if errors.Is(err, ErrOverloaded) != (name == "overloaded") {
+				if errors.Is(err, rpc.ErrOverloaded) != (name == "overloaded") {
 					t.Errorf("%s from %s: %v", name, n.id, err)
 				}
 			}
 		}
-		if _, err := r.nodes["a"].Execute(t.Context(), "b", 2, nil); !errors.As(err, new(*NotLeaderError)) {
+		if _, err := r.nodes["a"].Execute(t.Context(), "b", 2, nil); !errors.As(err, new(*rpc.NotLeaderError)) {
 			t.Errorf("no replica there: %v", err)
 		}
-		if _, err := r.nodes["a"].Execute(t.Context(), "nobody", 1, nil); !errors.Is(err, ErrRefused) {
+		if _, err := r.nodes["a"].Execute(t.Context(), "nobody", 1, nil); !errors.Is(err, rpc.ErrRefused) {
 			t.Errorf("no such node: %v", err)
 		}
 		r.net.Cut("b", "a")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := r.nodes["a"].Execute(ctx, "b", 1, nil); err == nil || errors.Is(err, ErrRefused) {
+		if _, err := r.nodes["a"].Execute(ctx, "b", 1, nil); err == nil || errors.Is(err, rpc.ErrRefused) {
 			t.Errorf("answer lost: %v", err)
 		}
 	}, "a", "b")
@@ -179,7 +179,7 @@ func TestPullsAndDrops(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := a.Drop(ctx, 7, migrate.Lost{Num: 2, Epoch: 3, Shards: []shard.ID{5}}); !errors.Is(err, calls.ErrNoLeader) && !errors.Is(err, ErrRefused) {
+		if _, err := a.Drop(ctx, 7, migrate.Lost{Num: 2, Epoch: 3, Shards: []shard.ID{5}}); !errors.Is(err, calls.ErrNoLeader) && !errors.Is(err, rpc.ErrRefused) {
 			t.Errorf("drop at nobody: %v", err)
 		}
 	}, "a", "b", "c")
@@ -238,7 +238,7 @@ func TestAnOverloadedLeaderIsALeader(t *testing.T) {
 		changed := a.Changed()
 		ctx, cancel := context.WithTimeout(t.Context(), 980*time.Millisecond)
 		defer cancel()
-		if _, err := a.Drop(ctx, 1, migrate.Lost{Num: 2, Epoch: 3}); !errors.Is(err, ErrOverloaded) {
+		if _, err := a.Drop(ctx, 1, migrate.Lost{Num: 2, Epoch: 3}); !errors.Is(err, rpc.ErrOverloaded) {
 			t.Errorf("drop: %v", err)
 		}
 		select {

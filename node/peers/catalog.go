@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/node/peers/calls"
+	"shardkv/node/peers/catalog"
 	"shardkv/node/peers/topology"
 )
 
@@ -33,7 +34,7 @@ func (p *Peers) CachedConfigs() []shard.Config { return p.configs.Cached() }
 
 // Registry returns the registry as this node's ctrler replica has it, or as it
 // was last heard.
-func (p *Peers) Registry() Registry { return p.registry.Get() }
+func (p *Peers) Registry() catalog.Registry { return p.registry.Get() }
 
 // Joined says whether this node has met its cluster, and so has taken over its version. The cluster's
 // ID does not show that: it comes by gossip, and the version only with a connection to a peer.
@@ -41,7 +42,9 @@ func (p *Peers) Joined() bool { return p.Config().Num > 0 || p.Registry().Cluste
 
 // FetchRegistry asks the ctrler's replicas for the registry, this node's own
 // first unless it is behind. What it says is true, if perhaps not the newest.
-func (p *Peers) FetchRegistry(ctx context.Context) (Registry, error) { return p.registry.Fetch(ctx) }
+func (p *Peers) FetchRegistry(ctx context.Context) (catalog.Registry, error) {
+	return p.registry.Fetch(ctx)
+}
 
 // Configure has the ctrler change the settings, and returns them. Errors as with Change.
 func (p *Peers) Configure(ctx context.Context, c settings.Change) (settings.Settings, error) {

@@ -15,6 +15,8 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/node/peers/catalog"
+	"shardkv/node/peers/control"
+	"shardkv/node/peers/rpc"
 )
 
 func (c *fakeCtrler) ServerID() string { return c.id }
@@ -107,16 +109,16 @@ func TestChangesGoToTheLeader(t *testing.T) {
 		r.nodes["c"].keep("c", 1)
 		id := placement.RequestID{1}
 		for _, n := range r.nodes {
-			got, err := n.Change(t.Context(), Change{Verb: Join, Request: id, GIDs: []shard.GID{1}})
+			got, err := n.Change(t.Context(), control.Change{Verb: control.Join, Request: id, GIDs: []shard.GID{1}})
 			if err != nil || got.Num != 5 {
 				t.Errorf("join from %s: %v, %v", n.id, got, err)
 			}
-			_, err = n.Change(t.Context(), Change{Verb: Join, Request: id, GIDs: []shard.GID{9}})
+			_, err = n.Change(t.Context(), control.Change{Verb: control.Join, Request: id, GIDs: []shard.GID{9}})
 			var refusal *placement.Refusal
 			if !errors.As(err, &refusal) || refusal.Text != "group 9 has not formed" {
 				t.Errorf("refused join from %s: %v", n.id, err)
 			}
-			got, err = n.Change(t.Context(), Change{Verb: Move, Shard: 3, To: 2, DryRun: true})
+			got, err = n.Change(t.Context(), control.Change{Verb: control.Move, Shard: 3, To: 2, DryRun: true})
 			if err != nil || got.Num != 6 || len(got.Moves) != 1 || got.Moves[0] != (placement.Transfer{Shard: 3, From: 1, To: 2}) {
 				t.Errorf("dry run from %s: %+v, %v", n.id, got, err)
 			}
@@ -132,7 +134,7 @@ func TestChangesGoToTheLeader(t *testing.T) {
 		r.nodes["c"].mu.Unlock()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		if _, err := r.nodes["a"].Change(ctx, Change{Verb: Join, Request: id, GIDs: []shard.GID{1}}); !errors.Is(err, ErrRefused) {
+		if _, err := r.nodes["a"].Change(ctx, control.Change{Verb: control.Join, Request: id, GIDs: []shard.GID{1}}); !errors.Is(err, rpc.ErrRefused) {
 			t.Errorf("no ctrler: %v", err)
 		}
 		if _, err := r.nodes["a"].FetchRegistry(t.Context()); err == nil {
@@ -153,8 +155,8 @@ func TestChangeStaysInDoubt(t *testing.T) {
 			<-time.After(time.Second)
 			b.set(func() { b.err, b.status = nil, following("", 2) })
 		}()
-		_, err := r.nodes["a"].Change(ctx, Change{Verb: Join, Request: placement.RequestID{1}, GIDs: []shard.GID{1}})
-		if !errors.Is(err, consensus.ErrInDoubt) || errors.Is(err, ErrRefused) {
+		_, err := r.nodes["a"].Change(ctx, control.Change{Verb: control.Join, Request: placement.RequestID{1}, GIDs: []shard.GID{1}})
+		if !errors.Is(err, consensus.ErrInDoubt) || errors.Is(err, rpc.ErrRefused) {
 			t.Errorf("in doubt, then without a leader: %v", err)
 		}
 	}, "a", "b")

@@ -23,7 +23,7 @@ func (p *Peers) Execute(ctx context.Context, node string, gid shard.GID, batches
 		}
 		replies, err := g.Execute(ctx, batches)
 		if errors.Is(err, wire.ErrMalformed) {
-			return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+			return nil, fmt.Errorf("%w: %w", rpc.ErrRefused, err)
 		}
 		return replies, calls.Local(g, err)
 	}

@@ -9,13 +9,14 @@ import (
 	"shardkv/ctrler/placement"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/node/peers/host"
 )
 
 // fakeCtrler holds a history, and changes nothing.
 type fakeCtrler struct {
 	id string
 
-	Ctrler
+	host.Ctrler
 	mu     sync.Mutex
 	status consensus.Status
 	newest uint64

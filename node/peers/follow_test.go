@@ -11,6 +11,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/consensus"
 	"shardkv/node/peers/readindex"
+	"shardkv/node/peers/rpc"
 )
 
 var oneRead = []group.Read{{Shard: 1, Command: get("k")}}
@@ -33,7 +34,7 @@ func TestReadReplica(t *testing.T) {
 		a.edit(func() { a.applied = 6 })
 		for _, n := range []*testNode{r.nodes["a"], r.nodes["c"]} {
 			begin := time.Now()
-			if _, err := n.ReadReplica(t.Context(), "a", 1, oneRead); !errors.Is(err, ErrBehind) || !errors.Is(err, ErrRefused) || time.Since(begin) != readindex.CatchUp {
+			if _, err := n.ReadReplica(t.Context(), "a", 1, oneRead); !errors.Is(err, rpc.ErrBehind) || !errors.Is(err, rpc.ErrRefused) || time.Since(begin) != readindex.CatchUp {
 				t.Errorf("from %s, behind: %v after %v", n.id, err, time.Since(begin))
 			}
 			time.AfterFunc(readindex.CatchUp/2, func() { a.edit(func() { a.applied = 7 }) })
@@ -46,7 +47,7 @@ func TestReadReplica(t *testing.T) {
 			if replies, err = n.ReadReplica(t.Context(), "b", 1, oneRead); err != nil || string(replies[0].Reply.Data) != "k" || b.points != asked {
 				t.Errorf("from %s, at the leader: %v, %v", n.id, replies, err)
 			}
-			if _, err := n.ReadReplica(t.Context(), "c", 1, oneRead); !errors.As(err, new(*NotLeaderError)) {
+			if _, err := n.ReadReplica(t.Context(), "c", 1, oneRead); !errors.As(err, new(*rpc.NotLeaderError)) {
 				t.Errorf("from %s, at a node without a replica: %v", n.id, err)
 			}
 		}

@@ -8,11 +8,12 @@ import (
 	"shardkv/group"
 	"shardkv/internal/tooling/formattest"
 	"shardkv/internal/transport"
+	"shardkv/node/peers/rpc"
 )
 
 // recordingNet keeps the last request instead of sending it.
 type recordingNet struct {
-	Network
+	rpc.Network
 	sent []byte
 }
 

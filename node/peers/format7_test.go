@@ -13,11 +13,12 @@ import (
 	"shardkv/internal/tooling/formattest"
 	"shardkv/internal/transport"
 	"shardkv/internal/wave"
+	"shardkv/node/peers/rpc"
 )
 
 // readRecorder keeps the request and the answer of the last read.
 type readRecorder struct {
-	Network
+	rpc.Network
 	request, answer []byte
 }
 

@@ -13,21 +13,22 @@ import (
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 	"shardkv/node/peers/rpc"
+	"shardkv/node/peers/topology"
 	"shardkv/node/peers/wiretest"
 )
 
 func FuzzReport(f *testing.F) {
-	full := Replica{
+	full := topology.Replica{
 		GID: 1<<32 - 1, Epoch: 2, Server: server("a"), Running: true, Fault: "slow", Leader: server("b"), Term: 3, Leading: true, Ready: true,
 		Commit: 4, Applied: 5, Servers: []consensus.Server{{ID: "a", Voter: true}, {ID: "b", StandsStill: 7 * time.Second}}, Config: 7, Keys: 8, Bytes: 9,
 		States: [migrate.Statuses]int{1, 2, 3, 4, 5, 6},
 	}
-	wiretest.Fuzz(f, ReadReport, func(p Report) []byte { return p.Append(nil) },
-		Report{Node: "a", Name: "host-a", Wall: -1, Config: 3, Replicas: []Replica{full, {GID: 2, Server: "x", Fault: "gone"}}, Problems: []string{"x"}}, Report{})
+	wiretest.Fuzz(f, topology.ReadReport, func(p topology.Report) []byte { return p.Append(nil) },
+		topology.Report{Node: "a", Name: "host-a", Wall: -1, Config: 3, Replicas: []topology.Replica{full, {GID: 2, Server: "x", Fault: "gone"}}, Problems: []string{"x"}}, topology.Report{})
 }
 
 func FuzzHint(f *testing.F) {
-	wiretest.Fuzz(f, ReadHint, func(h Hint) []byte { return h.Append(nil) }, Hint{Config: 3, Registry: 4, Leading: []Leading{{GID: 1, Epoch: 2, Term: 3}}})
+	wiretest.Fuzz(f, topology.ReadHint, func(h topology.Hint) []byte { return h.Append(nil) }, topology.Hint{Config: 3, Registry: 4, Leading: []topology.Leading{{GID: 1, Epoch: 2, Term: 3}}})
 }
 
 // A leader accepts exactly the batches that its replicas can decode, and logs them as they came.

@@ -6,6 +6,7 @@ import (
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
+	"shardkv/node/peers/topology"
 )
 
 // If this fails, a replica that does nothing more passes for one that is well, or
@@ -78,11 +79,11 @@ func dawdle(d time.Duration) {
 }
 
 // replicaOf returns what the report says of a group; zero if nothing.
-func replicaOf(p Report, gid shard.GID) Replica {
+func replicaOf(p topology.Report, gid shard.GID) topology.Replica {
 	for _, r := range p.Replicas {
 		if r.GID == gid {
 			return r
 		}
 	}
-	return Replica{}
+	return topology.Replica{}
 }

@@ -29,12 +29,12 @@ type Config struct {
 	Self       string // node id of this node
 	Name       string
 	Shards     int                                 // of the cluster
-	Net        Network                             // *transport.Transport
+	Net        rpc.Network                         // *transport.Transport
 	Members    func() []membership.Member          // what gossip says now; must not call Peers. Wake after a change
-	Local      Local                               // what this node holds
+	Local      host.Local                          // what this node holds
 	AutoJoin   bool                                // this node's setting of groups.auto_join
 	Protected  func() bool                         // clients of this node must authenticate; optional
-	Counts     func() Counts                       // of this node's file; optional
+	Counts     func() topology.Counts              // of this node's file; optional
 	Host       func() (hostinfo.Host, []shard.GID) // for Report.Host and Withdrawn; optional
 	LargeReads *budget.Pool                        // bounds the large replies that are being built; optional
 	Steady     func() int64                        // Local.Wall without its short jumps; optional

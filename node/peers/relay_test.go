@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/transport"
+	"shardkv/node/peers/rpc"
 )
 
 // silentAfter is how long a node that sends no report still counts as answering.
@@ -18,7 +19,7 @@ const silentAfter = 2500 * time.Millisecond
 
 // countingNet counts a node's Asks and the bytes of their answers.
 type countingNet struct {
-	Network
+	rpc.Network
 	n *testNode
 }
 

@@ -21,6 +21,7 @@ import (
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
 	"shardkv/migrate/pace"
+	"shardkv/node/peers/host"
 )
 
 const testShards = 8
@@ -127,28 +128,28 @@ func until(t *testing.T, what string, ok func() bool) {
 
 func server(node string) string { return node + ".00000001" }
 
-func (n *testNode) Group(gid shard.GID) (Group, bool) {
+func (n *testNode) Group(gid shard.GID) (host.Group, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	g := n.groups[gid]
 	return g, g != nil
 }
 
-func (n *testNode) Ctrler() (Ctrler, bool) {
+func (n *testNode) Ctrler() (host.Ctrler, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.ctrl, n.ctrl != nil
 }
 
-func (n *testNode) Offers() []Offer {
+func (n *testNode) Offers() []host.Offer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var list []Offer
+	var list []host.Offer
 	if n.ctrl != nil {
-		list = append(list, Offer{Server: server(n.id)})
+		list = append(list, host.Offer{Server: server(n.id)})
 	}
 	for gid, g := range n.groups {
-		list = append(list, Offer{GID: gid, Server: server(n.id), Epoch: g.Epoch()})
+		list = append(list, host.Offer{GID: gid, Server: server(n.id), Epoch: g.Epoch()})
 	}
 	return list
 }
@@ -170,7 +171,7 @@ func (n *testNode) host(gid shard.GID) *fakeGroup {
 
 // fakeGroup answers with what it was told to.
 type fakeGroup struct {
-	Group
+	host.Group
 	node    string
 	view    *machine.View
 	mu      sync.Mutex

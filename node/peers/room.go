@@ -10,6 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/wire"
 	"shardkv/node/local/budget"
+	"shardkv/node/peers/rpc"
 )
 
 // The reads of one call have the same kv.Room. It follows them in the request.
@@ -43,7 +44,7 @@ func withinRoom(ctx context.Context, lease *budget.Lease, reads []group.Read, re
 	if len(reads) > 0 && reads[0].Command.Room > kv.SmallRoom {
 		room := int64(reads[0].Command.Room)
 		if lease.Grow(ctx, room+min(room, kv.MaxReply)) != nil {
-			return nil, ErrOverloaded
+			return nil, rpc.ErrOverloaded
 		}
 	}
 	return read(reads)

@@ -10,6 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/node/local/budget"
+	"shardkv/node/peers/rpc"
 )
 
 // A node that names no room must never see a refusal for lack of it, and large reads run
@@ -53,7 +54,7 @@ func TestReadsOfANodeWithoutRooms(t *testing.T) {
 	if err := errors.Join(pool.Lease(nil).Grow(ctx, 80<<20), pool.Lease(nil).Grow(ctx, 80<<20)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readForPeer(ctx, pool.Lease(nil), make([]group.Read, 1), kv.FullRoom, needs(kv.FullRoom)); !errors.Is(err, ErrOverloaded) {
+	if _, err := readForPeer(ctx, pool.Lease(nil), make([]group.Read, 1), kv.FullRoom, needs(kv.FullRoom)); !errors.Is(err, rpc.ErrOverloaded) {
 		t.Errorf("without memory: %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Table returns the present table.
-func (p *Peers) Table() *Table { return p.directory.Table() }
+func (p *Peers) Table() *topology.Table { return p.directory.Table() }
 
 // Resolve returns the peer address of a node: what transport dials.
 func (p *Peers) Resolve(node string) (string, error) { return p.directory.Resolve(node) }
@@ -58,7 +58,7 @@ func (p *Peers) Donors() []shard.GID { return topology.Donors(p.Table()) }
 func (p *Peers) Config() shard.Config { return p.Table().Config }
 
 // NodeReport asks a node for its report.
-func (p *Peers) NodeReport(ctx context.Context, node string) (Report, error) {
+func (p *Peers) NodeReport(ctx context.Context, node string) (topology.Report, error) {
 	return p.poller.NodeReport(ctx, node)
 }
 
@@ -87,7 +87,7 @@ func (p *Peers) Candidates(gid shard.GID) []reconcile.Candidate {
 func (p *Peers) Server(gid shard.GID, serverID string) (name string, reachable bool) {
 	node := shard.NodeOf(serverID)
 	n := p.Table().Nodes[node]
-	reachable = n.Answers && slices.ContainsFunc(n.Report.Replicas, func(r Replica) bool { return r.GID == gid && r.Server == serverID && r.Running })
+	reachable = n.Answers && slices.ContainsFunc(n.Report.Replicas, func(r topology.Replica) bool { return r.GID == gid && r.Server == serverID && r.Running })
 	return cmp.Or(n.Name, p.registry.Name(node)), reachable
 }
 

@@ -14,48 +14,22 @@ import (
 type Backend interface {
 	// Conn returns the place where the commands of one client connection are
 	// executed in order. It is called at the connection's first data command.
-	Conn() Conn
+	Conn() execute.Backend
 
 	// Scan returns keys from cursor on and the cursor that continues, 0 at the
 	// end. Keys of equal position are returned together, so there may be more
 	// than opt.Count, and there may be none though next is not 0. An error's
 	// text is sent to the client as an error reply ("TRYAGAIN …"); without a
 	// leading code in capitals it is sent as "ERR …".
-	Scan(ctx context.Context, within walkscope.Shards, cursor uint64, opt ScanOptions) (next uint64, keys [][]byte, err error)
+	Scan(ctx context.Context, within walkscope.Shards, cursor uint64, opt execute.ScanOptions) (next uint64, keys [][]byte, err error)
 
 	// DBSize counts the keys of database 0 exactly. Errors as Scan's.
 	DBSize(ctx context.Context, within walkscope.Shards) (int64, error)
 
 	// Topology says who leads what, as this node knows it now. The value is
 	// shared and must not be changed by either side.
-	Topology() Topology
+	Topology() introspect.Topology
 
 	departure.Backend
 	walkscope.Leader
 }
-
-// Conn executes the data commands of one client connection. It is used by one
-// goroutine at a time.
-type Conn = execute.Backend
-
-// The types of Backend and Config.
-type (
-	// Options says how a pipeline wants to be executed.
-	Options = execute.Options
-	// ScanOptions says what one step of SCAN should return.
-	ScanOptions = execute.ScanOptions
-	// Topology is a snapshot of the cluster for the CLUSTER commands.
-	Topology = introspect.Topology
-	// Peer is a node as its clients see it.
-	Peer = introspect.Peer
-	// SlotRange is a range of slots owned by one group.
-	SlotRange = introspect.SlotRange
-	// Info is what the node tells INFO about itself.
-	Info = introspect.Info
-	// DBStats is a line of INFO keyspace.
-	DBStats = introspect.DBStats
-	// Section is a part of the INFO reply.
-	Section = introspect.Section
-	// Field is one line of a Section.
-	Field = introspect.Field
-)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	"shardkv/node/redis/execute"
 )
 
 // stub answers OK at once and allocates nothing, so that what is measured is
@@ -19,7 +20,7 @@ type stub struct {
 
 func (s *stub) Conn() Conn { return s }
 func (s *stub) Close()     {}
-func (s *stub) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Reply {
+func (s *stub) Do(_ context.Context, cmds []kv.Command, _ execute.Options) []kv.Reply {
 	s.replies = s.replies[:0]
 	for range cmds {
 		s.replies = append(s.replies, kv.Reply{Kind: kv.Status, Data: ok})

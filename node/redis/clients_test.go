@@ -159,17 +159,17 @@ func TestRueidis(t *testing.T) {
 // twoNodes serves two halves of the slots from two servers with redirects.
 func twoNodes(t *testing.T) [2]*fake {
 	fakes := [2]*fake{newFake(), newFake()}
-	var peers []Peer
+	var peers []introspect.Peer
 	var addrs [2]string
 	for i, f := range fakes {
 		s := serve(t, f, func(c *Config) { c.Redirect = true })
 		addrs[i] = s.Addr().String()
 		host, port, _ := net.SplitHostPort(addrs[i])
 		p, _ := strconv.Atoi(port)
-		peers = append(peers, Peer{ID: nodeID(byte(i + 1)), Name: "host-" + strconv.Itoa(i), Host: host, Port: p, Alive: true})
+		peers = append(peers, introspect.Peer{ID: nodeID(byte(i + 1)), Name: "host-" + strconv.Itoa(i), Host: host, Port: p, Alive: true})
 	}
 	for i, f := range fakes {
-		f.topology = Topology{Self: peers[i].ID, Epoch: 1, Nodes: peers, Ranges: []SlotRange{
+		f.topology = introspect.Topology{Self: peers[i].ID, Epoch: 1, Nodes: peers, Ranges: []introspect.SlotRange{
 			{First: 0, Last: 8191, GID: 1, Leader: peers[0].ID, Replicas: []string{peers[1].ID}}, {First: 8192, Last: shard.Slots - 1, GID: 2, Leader: peers[1].ID, Replicas: []string{peers[0].ID}},
 		}}
 	}

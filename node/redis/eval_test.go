@@ -8,6 +8,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
 	"shardkv/node/access/acl"
+	"shardkv/node/redis/execute"
 	"shardkv/node/router/coordinator"
 )
 
@@ -34,7 +35,7 @@ func (s directSession) Run(ctx context.Context, r coordinator.Request, _ bool) (
 }
 
 func (s directSession) Exec(cmd kv.Command) (kv.Reply, error) {
-	return s.Do(context.Background(), []kv.Command{cmd}, Options{})[0], nil
+	return s.Do(context.Background(), []kv.Command{cmd}, execute.Options{})[0], nil
 }
 
 func dialDirect(t *testing.T, change func(*Config)) *client {

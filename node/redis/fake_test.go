@@ -22,6 +22,8 @@ import (
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/version"
 	"shardkv/node/redis/departure"
+	"shardkv/node/redis/execute"
+	"shardkv/node/redis/introspect"
 	"shardkv/node/router/walkscope"
 )
 
@@ -29,7 +31,7 @@ import (
 type fake struct {
 	mu       sync.Mutex
 	data     map[string]kv.Value
-	topology Topology
+	topology introspect.Topology
 	before   func(ctx context.Context) // called by Do
 	conns    int                       // open ones
 	largest  int                       // commands of one Do
@@ -51,7 +53,7 @@ func (f *fake) Conn() Conn {
 	return &fakeConn{f: f}
 }
 
-func (f *fake) Scan(_ context.Context, _ walkscope.Shards, cursor uint64, opt ScanOptions) (uint64, [][]byte, error) {
+func (f *fake) Scan(_ context.Context, _ walkscope.Shards, cursor uint64, opt execute.ScanOptions) (uint64, [][]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.fail != nil {
@@ -76,7 +78,7 @@ func (f *fake) DBSize(context.Context, walkscope.Shards) (int64, error) {
 	return int64(len(f.data)), f.fail
 }
 
-func (f *fake) Topology() Topology { return f.topology }
+func (f *fake) Topology() introspect.Topology { return f.topology }
 
 func (*fake) Attach(departure.Port) *departure.Readers {
 	return departure.NewReaders(new(calltest.Network).Port(""), nil)
@@ -97,7 +99,7 @@ func (c *fakeConn) Close() {
 	c.f.conns--
 }
 
-func (c *fakeConn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
+func (c *fakeConn) Do(ctx context.Context, cmds []kv.Command, opt execute.Options) []kv.Reply {
 	if c.f.before != nil {
 		c.f.before(ctx)
 	}
@@ -125,7 +127,7 @@ func (c *fakeConn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.
 }
 
 // elsewhere is the redirect for a command whose first key another node leads.
-func (f *fake) elsewhere(cmd kv.Command, opt Options) string {
+func (f *fake) elsewhere(cmd kv.Command, opt execute.Options) string {
 	if !opt.Redirect {
 		return ""
 	}

@@ -88,7 +88,7 @@ type onePage struct {
 	scanned chan struct{}
 }
 
-func (p onePage) Scan(context.Context, walkscope.Shards, uint64, ScanOptions) (uint64, [][]byte, error) {
+func (p onePage) Scan(context.Context, walkscope.Shards, uint64, execute.ScanOptions) (uint64, [][]byte, error) {
 	close(p.scanned)
 	return 0, p.keys, nil
 }

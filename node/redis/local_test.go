@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"shardkv/node/redis/command"
+	"shardkv/node/redis/introspect"
 )
 
 // Scenarios of what a node answers by itself. Directives: connect [password]
@@ -28,9 +29,11 @@ func TestLocalCommands(t *testing.T) {
 					if d.HasArg("password") {
 						c.Users = withPassword("secret")
 					}
-					c.Keyspace = func() ([]DBStats, error) { return []DBStats{{Keys: 7, Expiring: 2, MeanTTL: 900}}, nil }
-					c.Info = func() Info {
-						return Info{Version: "1.0", Node: "host-a", Cluster: "prod", Keys: 7, Sections: []Section{{Name: "Shards", Fields: []Field{{Name: "serving", Value: "3"}}}}}
+					c.Keyspace = func() ([]introspect.DBStats, error) {
+						return []introspect.DBStats{{Keys: 7, Expiring: 2, MeanTTL: 900}}, nil
+					}
+					c.Info = func() introspect.Info {
+						return introspect.Info{Version: "1.0", Node: "host-a", Cluster: "prod", Keys: 7, Sections: []introspect.Section{{Name: "Shards", Fields: []introspect.Field{{Name: "serving", Value: "3"}}}}}
 					}
 				})
 				k = dial(t, s)
@@ -58,12 +61,12 @@ func do(t *testing.T, k *client, lines string) string {
 	return b.String()
 }
 
-func threeNodes() Topology {
+func threeNodes() introspect.Topology {
 	a, b, c, d := nodeID(0xaa), nodeID(0xbb), nodeID(0xcc), nodeID(0xdd)
-	return Topology{
+	return introspect.Topology{
 		Self: a, Epoch: 4,
-		Nodes: []Peer{{ID: a, Name: "host-a", Host: "10.0.0.1", Port: 7379, Alive: true}, {ID: b, Name: "host-b", Host: "10.0.0.2", Port: 7379, Alive: true}, {ID: c, Name: "host-c", Host: "10.0.0.3", Port: 7379, Alive: false}, {ID: d, Name: "host-d", Host: "fd00::1", Port: 7379, Alive: true}},
-		Ranges: []SlotRange{
+		Nodes: []introspect.Peer{{ID: a, Name: "host-a", Host: "10.0.0.1", Port: 7379, Alive: true}, {ID: b, Name: "host-b", Host: "10.0.0.2", Port: 7379, Alive: true}, {ID: c, Name: "host-c", Host: "10.0.0.3", Port: 7379, Alive: false}, {ID: d, Name: "host-d", Host: "fd00::1", Port: 7379, Alive: true}},
+		Ranges: []introspect.SlotRange{
 			{First: 0, Last: 63, GID: 1, Leader: a, Replicas: []string{b, c}}, {First: 64, Last: 127, GID: 1, Leader: a, Replicas: []string{b, c}}, {First: 128, Last: 191, GID: 2, Leader: b, Replicas: []string{a}},
 			{First: 192, Last: 255, GID: 1, Leader: a, Replicas: []string{b, c}}, {First: 300, Last: 300, GID: 3, Leader: "", Replicas: []string{c}},
 		},
@@ -98,8 +101,8 @@ func TestScenariosNameEveryCommand(t *testing.T) {
 func TestInfoLeavesOutAnUnknownKeyCount(t *testing.T) {
 	for keys, err := range map[int64]error{-1: nil, 7: ErrClosed} {
 		s := serve(t, newFake(), func(c *Config) {
-			c.Info = func() Info { return Info{Keys: keys} }
-			c.Keyspace = func() ([]DBStats, error) { return []DBStats{{Keys: 3}}, err }
+			c.Info = func() introspect.Info { return introspect.Info{Keys: keys} }
+			c.Keyspace = func() ([]introspect.DBStats, error) { return []introspect.DBStats{{Keys: 3}}, err }
 		})
 		if got := dial(t, s).ask("INFO", "keyspace"); got != "# Keyspace\r\n" {
 			t.Error(got)

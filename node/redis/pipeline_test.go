@@ -13,6 +13,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
+	"shardkv/node/redis/execute"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/paging"
 )
@@ -38,7 +39,7 @@ var errEarlier = errors.New("TRYAGAIN earlier")
 func (s *faultySession) PipelineErr() error { return s.err }
 func (s *faultySession) EndPipeline()       { s.err = nil }
 
-func (s *faultySession) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
+func (s *faultySession) Do(ctx context.Context, cmds []kv.Command, opt execute.Options) []kv.Reply {
 	replies := s.directSession.Do(ctx, cmds, opt)
 	for i, cmd := range cmds {
 		if string(cmd.Args[0]) == "down" {
@@ -259,7 +260,7 @@ type emptyQueues struct{ *faultySession }
 
 func (s emptyQueues) FailPipeline() { s.err = errEarlier }
 
-func (s emptyQueues) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Reply {
+func (s emptyQueues) Do(_ context.Context, cmds []kv.Command, _ execute.Options) []kv.Reply {
 	replies := make([]kv.Reply, len(cmds))
 	for i, cmd := range cmds {
 		if !cmd.IsWrite() && string(cmd.Keys()[0]) == "down" {

@@ -6,9 +6,13 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
+	"shardkv/node/redis/execute"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/walkscope"
 )
+
+// Conn is the name under which the fakes embed what they wrap.
+type Conn = execute.Backend
 
 var errNotFaked = errors.New("ERR the fake backend does not have the command")
 

@@ -15,6 +15,7 @@ import (
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/txn"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/redis/execute"
 	"shardkv/node/router/coordinator"
 )
 
@@ -178,7 +179,7 @@ func (s *waySession) execAll(cmds []kv.Command) (replies []kv.Reply, keys []kv.K
 	return replies, keys
 }
 
-func (s *waySession) Do(_ context.Context, cmds []kv.Command, _ Options) []kv.Reply {
+func (s *waySession) Do(_ context.Context, cmds []kv.Command, _ execute.Options) []kv.Reply {
 	replies, keys := s.execAll(cmds)
 	if !slices.ContainsFunc(cmds, kv.Command.IsWrite) {
 		s.record("reads", len(cmds), nil)

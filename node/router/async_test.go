@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/router/lanes"
 )
 
@@ -25,7 +25,7 @@ func TestAsyncWriteEndsAsDoDoes(t *testing.T) {
 	}{
 		"answered":       {fate: fate{delay: time.Second}, want: "1", takes: time.Second},
 		"in doubt":       {fate: fate{err: errBroken, hang: true}, want: "-TIMEOUT", takes: DefaultTimeout},
-		"refused":        {fate: fate{err: peers.ErrRefused}, want: "-TRYAGAIN", takes: DefaultTimeout},
+		"refused":        {fate: fate{err: rpc.ErrRefused}, want: "-TRYAGAIN", takes: DefaultTimeout},
 		"caller gave up": {fate{err: errBroken, hang: true}, func(_ *Router, cancel context.CancelFunc) { cancel() }, "-TIMEOUT", time.Second},
 		"router closed":  {fate{err: errBroken, hang: true}, func(r *Router, _ context.CancelFunc) { r.Close() }, "-TIMEOUT", time.Second},
 	} {

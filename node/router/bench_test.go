@@ -10,12 +10,13 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/node/router/segment"
 )
 
 // instant answers everything at once: what is measured is the router alone.
 type instant struct{ *fake }
 
-var instantReplies = slices.Repeat([]kv.Reply{{Kind: kv.Status, Data: []byte("OK")}}, MaxBatchCommands)
+var instantReplies = slices.Repeat([]kv.Reply{{Kind: kv.Status, Data: []byte("OK")}}, segment.MaxBatchCommands)
 
 func (instant) Execute(_ context.Context, _ string, _ shard.GID, batches []machine.Batch) ([]machine.BatchReply, error) {
 	replies := make([]machine.BatchReply, len(batches))

@@ -14,7 +14,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/testsize"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 const (
@@ -42,11 +42,11 @@ func (c *chaos) fate(int, attempt) fate {
 	ms := time.Duration(c.n(40)) * time.Millisecond
 	switch c.n(16) {
 	case 0:
-		return fate{err: peers.ErrRefused, delay: ms}
+		return fate{err: rpc.ErrRefused, delay: ms}
 	case 1:
-		return fate{err: &peers.NotLeaderError{Leader: []string{"", "n1", "n2"}[c.n(3)]}}
+		return fate{err: &rpc.NotLeaderError{Leader: []string{"", "n1", "n2"}[c.n(3)]}}
 	case 2:
-		return fate{err: peers.ErrOverloaded, delay: ms}
+		return fate{err: rpc.ErrOverloaded, delay: ms}
 	case 3:
 		return fate{err: errBroken, lost: true, delay: ms}
 	case 4:

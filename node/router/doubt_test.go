@@ -10,7 +10,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 // later runs f d from now in its own goroutine; the returned func waits for it.
@@ -39,10 +39,10 @@ func TestRetryAfterDoubtIsUnchanged(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			k := key(1, "k")
-			f.fate = script(fate{err: errBroken, lost: lost, delay: 100 * time.Millisecond}, fate{err: errBroken}, fate{err: &peers.NotLeaderError{}},
+			f.fate = script(fate{err: errBroken, lost: lost, delay: 100 * time.Millisecond}, fate{err: errBroken}, fate{err: &rpc.NotLeaderError{}},
 				fate{reply: []machine.BatchReply{{Code: machine.WrongGroup}}, err: nil, delay: 1})
 			if lost {
-				f.fate = script(fate{err: errBroken, lost: true, delay: 100 * time.Millisecond}, fate{err: errBroken}, fate{err: &peers.NotLeaderError{}})
+				f.fate = script(fate{err: errBroken, lost: true, delay: 100 * time.Millisecond}, fate{err: errBroken}, fate{err: &rpc.NotLeaderError{}})
 			}
 			r := open(t, f, nil)
 			defer end(t, r)
@@ -91,7 +91,7 @@ func TestPartOfTheReplies(t *testing.T) {
 // Once an attempt is in doubt no refusal of a later one is the outcome.
 func TestRefusalAfterDoubtIsNoRefusal(t *testing.T) {
 	refusals := []fate{
-		{err: &peers.NotLeaderError{}}, {err: peers.ErrOverloaded}, {err: peers.ErrRefused},
+		{err: &rpc.NotLeaderError{}}, {err: rpc.ErrOverloaded}, {err: rpc.ErrRefused},
 		{reply: []machine.BatchReply{{Code: machine.WrongGroup}}},
 		{reply: []machine.BatchReply{{Code: machine.Moving}}},
 		{reply: []machine.BatchReply{{Code: machine.Expired}}},
@@ -132,7 +132,7 @@ func TestTakenOutBeforeDoubt(t *testing.T) {
 		begin := time.Now()
 		f.fate = func(int, attempt) fate {
 			if time.Since(begin) < 6*time.Second {
-				return fate{err: peers.ErrRefused}
+				return fate{err: rpc.ErrRefused}
 			}
 			return fate{}
 		}
@@ -165,7 +165,7 @@ func TestTimeoutInsideABatch(t *testing.T) {
 		f.fate = func(n int, _ attempt) fate {
 			switch at := time.Since(begin); {
 			case at < 3*time.Second:
-				return fate{err: peers.ErrRefused} // until the second command is there, too
+				return fate{err: rpc.ErrRefused} // until the second command is there, too
 			case at < 6*time.Second:
 				return fate{err: errBroken}
 			}

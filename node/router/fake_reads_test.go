@@ -9,7 +9,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 // Replicas are the same for every group.
@@ -28,7 +28,7 @@ func (f *fake) Read(ctx context.Context, node string, gid shard.GID, reads []gro
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.leaders[gid] != node {
-		return nil, &peers.NotLeaderError{Leader: f.leaders[gid]}
+		return nil, &rpc.NotLeaderError{Leader: f.leaders[gid]}
 	}
 	return f.answer(gid, reads), nil
 }
@@ -82,7 +82,7 @@ func (f *fake) Walk(ctx context.Context, node string, gid shard.GID, w group.Wal
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.leaders[gid] != node {
-		return group.Page{}, &peers.NotLeaderError{Leader: f.leaders[gid]}
+		return group.Page{}, &rpc.NotLeaderError{Leader: f.leaders[gid]}
 	}
 	if code, ask := f.accepts(gid, w.Shard); code != machine.OK {
 		return group.Page{Code: code, Ask: ask}, nil

@@ -13,6 +13,7 @@ import (
 	"shardkv/node/router/delivery"
 	"shardkv/node/router/lanes"
 	"shardkv/node/router/paging"
+	"shardkv/node/router/segment"
 )
 
 const (
@@ -41,7 +42,7 @@ type fallback struct {
 
 // fallBack gives each command of a round its final reply, in order.
 func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
-	f := fallback{c: c, opt: opt, from: from, cmds: cmds, shards: shards, replies: replies, perTransaction: MaxBatchCommands}
+	f := fallback{c: c, opt: opt, from: from, cmds: cmds, shards: shards, replies: replies, perTransaction: segment.MaxBatchCommands}
 	failed := false
 	for i := range cmds {
 		if replies[i].Kind != kv.Error {
@@ -144,7 +145,7 @@ func (f *fallback) noteFailure(i int, out outcome, next try) {
 
 // unanswered returns a command and the later ones of its shard that were handed back, with their indexes.
 func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
-	for j := i; j < len(f.cmds) && len(at) < MaxBatchCommands; j++ {
+	for j := i; j < len(f.cmds) && len(at) < segment.MaxBatchCommands; j++ {
 		if f.shards[j] == f.shards[i] && lanes.HandedBack(f.replies[j]) {
 			at = append(at, j)
 			cmds = append(cmds, f.cmds[j])

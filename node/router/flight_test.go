@@ -11,7 +11,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 // pair begins an APPEND of x on a shard of group 2 and one of group 1, so that
@@ -32,10 +32,10 @@ func TestGivenUpThenRefused(t *testing.T) {
 		k := key(1, "k")
 		f.fate = func(n int, a attempt) fate {
 			if a.gid == 2 && time.Since(a.at) == 0 && len(a.batches[0].Commands) == 2 {
-				return fate{err: peers.ErrRefused, delay: 300 * time.Millisecond}
+				return fate{err: rpc.ErrRefused, delay: 300 * time.Millisecond}
 			}
 			if a.gid == 2 && n == 1 {
-				return fate{err: peers.ErrRefused}
+				return fate{err: rpc.ErrRefused}
 			}
 			return fate{}
 		}

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/txn"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/router/admission"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/deadline"
@@ -194,7 +194,7 @@ func (forwardProtocol) Send(ctx context.Context, node string, _ shard.GID, reque
 	case err == nil, err == coordinator.ErrNotForwarded, err == coordinator.ErrLeaderOverloaded, err == txn.ErrInDoubt:
 		return []forwardAnswer{{reply, err}}, nil
 	case errors.Is(err, transport.ErrNotSent):
-		return nil, fmt.Errorf("%w: %w", peers.ErrRefused, err)
+		return nil, fmt.Errorf("%w: %w", rpc.ErrRefused, err)
 	}
 	return nil, err
 }

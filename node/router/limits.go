@@ -2,8 +2,6 @@ package router
 
 import (
 	"time"
-
-	"shardkv/node/router/segment"
 )
 
 // The limits of this package.
@@ -16,10 +14,6 @@ const (
 	DefaultTimeout = 5 * time.Second
 	// DefaultMaxPending bounds the bytes of all writes that wait for their outcome.
 	DefaultMaxPending = 64 << 20
-	// MaxBatchCommands and MaxBatchBytes bound a batch, and a message of several
-	// batches, by its commands and their weight; one larger command travels alone.
-	MaxBatchCommands = segment.MaxBatchCommands
-	MaxBatchBytes    = segment.MaxBatchBytes
 	// MaxMerged bounds the values of an MGET over several shards, in bytes.
 	MaxMerged = 64 << 20
 

@@ -12,9 +12,10 @@ import (
 	"shardkv/group"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/router/delivery"
 	"shardkv/node/router/reads"
+	"shardkv/node/router/segment"
 )
 
 func repeat(n int, line func(i int) string) (lines []string) {
@@ -184,8 +185,8 @@ func TestFullMessagesLeaveTogether(t *testing.T) {
 		defer end(t, r)
 		for _, command := range []string{"SET %s v", "GET %s"} {
 			for _, s := range []int{0, 1} { // of the group that this node leads, and of the other
-				lines := repeat(2*MaxBatchCommands, func(i int) string {
-					return fmt.Sprintf(command, key(s+i/MaxBatchCommands*2, "k"))
+				lines := repeat(2*segment.MaxBatchCommands, func(i int) string {
+					return fmt.Sprintf(command, key(s+i/segment.MaxBatchCommands*2, "k"))
 				})
 				begin := time.Now()
 				do(t, r.Conn(), lines...)
@@ -203,8 +204,8 @@ func TestManyQueuesLeaveTogether(t *testing.T) {
 		name             string
 		queues, commands int
 	}{
-		{"a message does not even look at the last", MaxBatchCommands + 1, 1},
-		{"a message has room for half of the last", 2, 2 * MaxBatchCommands / 3},
+		{"a message does not even look at the last", segment.MaxBatchCommands + 1, 1},
+		{"a message has room for half of the last", 2, 2 * segment.MaxBatchCommands / 3},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const delay = 10 * time.Millisecond
@@ -250,7 +251,7 @@ func TestReads(t *testing.T) {
 			case 1:
 				return nil, errBroken, true
 			case 2:
-				return nil, &peers.NotLeaderError{}, true
+				return nil, &rpc.NotLeaderError{}, true
 			case 3:
 				return nil, nil, true // no reply at all is no answer
 			}

@@ -10,7 +10,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/router/delivery"
 )
 
@@ -19,7 +19,7 @@ import (
 func TestOrderOnAShard(t *testing.T) {
 	fates := map[string][]fate{
 		"smooth":  nil,
-		"refused": {{err: peers.ErrRefused}, {err: peers.ErrOverloaded}},
+		"refused": {{err: rpc.ErrRefused}, {err: rpc.ErrOverloaded}},
 		"doubt":   {{err: errBroken, lost: true}, {err: errBroken}, {}, {err: errBroken}},
 	}
 	for name, fates := range fates {
@@ -113,7 +113,7 @@ func TestHangsAtTheEnd(t *testing.T) {
 			case a.batches[0].Commands[0].Name() == "incr":
 				return fate{err: errBroken, hang: true}
 			case time.Since(begin) < DefaultTimeout-time.Second:
-				return fate{err: peers.ErrRefused}
+				return fate{err: rpc.ErrRefused}
 			}
 			return fate{}
 		}
@@ -156,11 +156,11 @@ func TestRefusals(t *testing.T) {
 		"no config":   {func(f *fake) { f.config.Owners = nil }, "-CLUSTERDOWN"},
 		"no owner":    {func(f *fake) { f.own(1, 0) }, "-CLUSTERDOWN"},
 		"no leader":   {func(f *fake) { f.leaders[2] = "" }, "-CLUSTERDOWN"},
-		"not leader":  {func(f *fake) { f.fate = func(int, attempt) fate { return fate{err: &peers.NotLeaderError{}} } }, "-CLUSTERDOWN"},
+		"not leader":  {func(f *fake) { f.fate = func(int, attempt) fate { return fate{err: &rpc.NotLeaderError{}} } }, "-CLUSTERDOWN"},
 		"moving":      {func(f *fake) { f.moving[1] = true }, "-TRYAGAIN"},
 		"not owned":   {func(f *fake) { f.fate = always(machine.WrongGroup) }, "-TRYAGAIN"},
-		"overloaded":  {func(f *fake) { f.fate = func(int, attempt) fate { return fate{err: peers.ErrOverloaded} } }, "-TRYAGAIN"},
-		"unreachable": {func(f *fake) { f.fate = func(int, attempt) fate { return fate{err: peers.ErrRefused} } }, "-TRYAGAIN"},
+		"overloaded":  {func(f *fake) { f.fate = func(int, attempt) fate { return fate{err: rpc.ErrOverloaded} } }, "-TRYAGAIN"},
+		"unreachable": {func(f *fake) { f.fate = func(int, attempt) fate { return fate{err: rpc.ErrRefused} } }, "-TRYAGAIN"},
 		"misrouted":   {func(f *fake) { f.fate = always(machine.Misrouted) }, "-ERR"},
 	}
 	for name, test := range tests {
@@ -234,7 +234,7 @@ func TestNewLeader(t *testing.T) {
 			t.Fatalf("took %v", d)
 		}
 		wait()
-		f.fate = script(fate{}, fate{err: &peers.NotLeaderError{Leader: "n2"}})
+		f.fate = script(fate{}, fate{err: &rpc.NotLeaderError{Leader: "n2"}})
 		begin = time.Now()
 		expect(t, do(t, r.Conn(), "SET "+key(1, "k")+" 1"), "OK")
 		if calls := f.calls(); calls[len(calls)-1].node != "n2" || time.Since(begin) > delivery.FirstPause {

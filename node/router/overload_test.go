@@ -14,7 +14,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/router/delivery"
 )
 
@@ -56,7 +56,7 @@ func TestFullConnectionIsOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		f.replicas = []string{"n2"}
-		f.fate = func(int, attempt) fate { return fate{err: fmt.Errorf("%w: %w", peers.ErrRefused, transport.ErrFull)} }
+		f.fate = func(int, attempt) fate { return fate{err: fmt.Errorf("%w: %w", rpc.ErrRefused, transport.ErrFull)} }
 		r := open(t, f, nil)
 		defer end(t, r)
 		expect(t, do(t, r.Conn(), "INCR "+key(1, "k")), "-TRYAGAIN group 2 is overloaded")

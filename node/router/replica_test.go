@@ -12,21 +12,22 @@ import (
 	"time"
 
 	"shardkv/group"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/router/delivery"
 	"shardkv/node/router/reads"
+	"shardkv/node/router/segment"
 )
 
 // ways counts what a router tells of its reads.
 type ways struct {
 	mu    sync.Mutex
-	reads [Ways]int
+	reads [reads.Ways]int
 	ages  []time.Duration
 }
 
 func (w *ways) hook(c *Config) {
 	c.Metrics = Metrics{
-		Read:  func(way Way, reads int) { w.mu.Lock(); defer w.mu.Unlock(); w.reads[way] += reads },
+		Read:  func(way reads.Way, reads int) { w.mu.Lock(); defer w.mu.Unlock(); w.reads[way] += reads },
 		Stale: func(age time.Duration) { w.mu.Lock(); defer w.mu.Unlock(); w.ages = append(w.ages, age) },
 	}
 }
@@ -71,7 +72,7 @@ func TestReadOnly(t *testing.T) {
 		if f.staleReads != 7 {
 			t.Fatal("read from a replica that is too old, or without being told to")
 		}
-		if want := [Ways]int{AtLeader: 1, AtFollower: 2, Stale: 7, Forwarded: 2}; w.reads != want {
+		if want := [reads.Ways]int{reads.AtLeader: 1, reads.AtFollower: 2, reads.Stale: 7, reads.Forwarded: 2}; w.reads != want {
 			t.Fatalf("ways %v, want %v", w.reads, want)
 		}
 	})
@@ -86,7 +87,7 @@ func TestReadOnlyIsLinearizableByDefault(t *testing.T) {
 		f.hosts[2], f.age = true, time.Nanosecond
 		r := open(t, f, w.hook)
 		got := r.Conn().Do(t.Context(), commands(t, "GET "+key(1, "k")), Options{ReadOnly: true, Redirect: redirect})
-		if text(got[0]) != "nil" || w.reads != [Ways]int{AtFollower: 1} {
+		if text(got[0]) != "nil" || w.reads != [reads.Ways]int{reads.AtFollower: 1} {
 			t.Errorf("redirect %v: %s, ways %v", redirect, text(got[0]), w.reads)
 		}
 		end(t, r)
@@ -146,26 +147,26 @@ func TestFollowerReads(t *testing.T) {
 		defer end(t, r)
 		k, c := key(1, "k"), r.Conn()
 		expect(t, do(t, c, "SET "+k+" v", "GET "+k, "GET "+key(2, "own")), "OK", "v", "nil")
-		if w.reads != [Ways]int{AtFollower: 1, AtLeader: 1} {
+		if w.reads != [reads.Ways]int{reads.AtFollower: 1, reads.AtLeader: 1} {
 			t.Fatalf("ways %v", w.reads)
 		}
-		fault, tries := error(peers.ErrBehind), 0
+		fault, tries := error(rpc.ErrBehind), 0
 		f.onReplica = func(context.Context, string, []group.Read) error { tries++; return fault }
 		for _, pause := range []time.Duration{delivery.BehindPause, delivery.FailedPause} {
-			w.reads, tries = [Ways]int{}, 0
+			w.reads, tries = [reads.Ways]int{}, 0
 			begin := time.Now()
 			for time.Since(begin) < pause {
 				expect(t, do(t, c, "GET "+k), "v")
 				<-time.After(pause / 10)
 			}
-			if w.reads != [Ways]int{Forwarded: 10} || tries != 1 {
+			if w.reads != [reads.Ways]int{reads.Forwarded: 10} || tries != 1 {
 				t.Errorf("%v: ways %v, the replica was tried %d times", fault, w.reads, tries)
 			}
 			fault = errBroken
 		}
 		f.onReplica = nil
 		expect(t, do(t, c, "GET "+k), "v")
-		if w.reads[AtFollower] != 1 {
+		if w.reads[reads.AtFollower] != 1 {
 			t.Errorf("the replica was forgotten: %v", w.reads)
 		}
 	})
@@ -188,7 +189,7 @@ func TestFollowerHangs(t *testing.T) {
 }
 
 // gateway is a node without replicas, whose reads go to a group of three.
-func gateway(t *testing.T, f *fake, how Balance) *Router {
+func gateway(t *testing.T, f *fake, how reads.Balance) *Router {
 	f.hosts = nil
 	f.replicas = []string{"n2", "n3", "n4"}
 	for s := range testShards {
@@ -200,7 +201,7 @@ func gateway(t *testing.T, f *fake, how Balance) *Router {
 func TestRoundRobin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		r := gateway(t, f, RoundRobin)
+		r := gateway(t, f, reads.RoundRobin)
 		defer end(t, r)
 		c, k := r.Conn(), key(1, "k")
 		reads := func(n int) map[string]int {
@@ -220,7 +221,7 @@ func TestRoundRobin(t *testing.T) {
 		}
 		f.onReplica = func(_ context.Context, node string, _ []group.Read) error {
 			if node == "n3" {
-				return peers.ErrRefused
+				return rpc.ErrRefused
 			}
 			return nil
 		}
@@ -242,7 +243,7 @@ func TestRoundRobin(t *testing.T) {
 func TestLeastOutstanding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		r := gateway(t, f, LeastOutstanding)
+		r := gateway(t, f, reads.LeastOutstanding)
 		defer end(t, r)
 		release := make(chan struct{})
 		f.onReplica = func(ctx context.Context, node string, _ []group.Read) error {
@@ -287,12 +288,12 @@ func TestLeastOutstanding(t *testing.T) {
 func TestNoBalanceAtTheLeader(t *testing.T) {
 	f, w := newFake(), &ways{}
 	f.replicas = []string{self, "n3"}
-	r := open(t, f, func(c *Config) { w.hook(c); c.Balance, c.FollowerReads = RoundRobin, true })
+	r := open(t, f, func(c *Config) { w.hook(c); c.Balance, c.FollowerReads = reads.RoundRobin, true })
 	defer end(t, r)
 	for range 5 {
 		expect(t, do(t, r.Conn(), "GET "+key(2, "k")), "nil")
 	}
-	if w.reads != [Ways]int{AtLeader: 5} {
+	if w.reads != [reads.Ways]int{reads.AtLeader: 5} {
 		t.Errorf("ways %v", w.reads)
 	}
 }
@@ -305,7 +306,7 @@ func TestReadOnlyPipeline(t *testing.T) {
 		r := open(t, f, allowStale)
 		defer end(t, r)
 		var sets, gets, want []string
-		for i := range 3 * MaxBatchCommands {
+		for i := range 3 * segment.MaxBatchCommands {
 			k := key(i%testShards, "k"+string(rune('a'+i%20)))
 			v := string(rune('a' + i%20))
 			sets, gets, want = append(sets, "SET "+k+" "+v), append(gets, "GET "+k), append(want, v)

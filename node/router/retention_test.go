@@ -10,7 +10,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/kv"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 func countLive(values []weak.Pointer[byte]) (live int) {
@@ -28,7 +28,7 @@ func countLive(values []weak.Pointer[byte]) (live int) {
 func TestAnsweredCommandsAreFreed(t *testing.T) {
 	fates := map[string]func(int, attempt) fate{
 		"executed": nil,
-		"refused":  func(int, attempt) fate { return fate{err: peers.ErrRefused} },
+		"refused":  func(int, attempt) fate { return fate{err: rpc.ErrRefused} },
 		"in doubt": func(int, attempt) fate { return fate{err: errBroken} },
 	}
 	for name, fate := range fates {

@@ -43,7 +43,7 @@ type Config struct {
 	Pending       *budget.Pool  // writes that wait for their outcome; more wait or are refused. nil: DefaultMaxPending
 	FollowerReads bool          // where this node has a replica, reads are executed on it, linearizable
 	MaxStaleness  time.Duration // bound of what a connection that sent READONLY reads; 0: its reads are linearizable
-	Balance       Balance       // where reads are forwarded to
+	Balance       reads.Balance // where reads are forwarded to
 	Metrics       Metrics
 	LookedUp      func(kv.Lookups)     // is told of the hits and misses of transactions; optional
 	Traffic       Traffic              // optional
@@ -56,29 +56,9 @@ type Config struct {
 
 // Metrics are optional hooks, called inline: they must be quick.
 type Metrics struct {
-	Read  func(way Way, reads int) // executed
-	Stale func(age time.Duration)  // how old the state may have been, for each time that READONLY reads were executed
+	Read  func(way reads.Way, reads int) // executed
+	Stale func(age time.Duration)        // how old the state may have been, for each time that READONLY reads were executed
 }
-
-// Way is how reads were executed.
-type Way = reads.Way
-
-const (
-	AtLeader   = reads.AtLeader   // by the leader, on this node
-	Forwarded  = reads.Forwarded  // by another node
-	AtFollower = reads.AtFollower // on this node's replica, at a point that the leader gave
-	Stale      = reads.Stale      // on this node's replica, within the bound of READONLY
-	Ways       = reads.Ways       // their number
-)
-
-// Balance says where reads go that are forwarded to another node.
-type Balance = reads.Balance
-
-const (
-	ToLeader         = reads.ToLeader         // to the group's leader
-	RoundRobin       = reads.RoundRobin       // to its replicas in turn
-	LeastOutstanding = reads.LeastOutstanding // to the replica with the fewest reads from here on their way; ties in turn
-)
 
 func (c *Config) check() error {
 	var errs []error
@@ -88,7 +68,7 @@ func (c *Config) check() error {
 	if c.Timeout < 0 || c.Lanes < 0 || c.MaxStaleness < 0 {
 		errs = append(errs, errors.New("negative timeout, staleness or number of lanes"))
 	}
-	if c.Balance > LeastOutstanding {
+	if c.Balance > reads.LeastOutstanding {
 		errs = append(errs, fmt.Errorf("balance %d", c.Balance))
 	}
 	if c.Table == nil || c.Sender == nil {
@@ -115,7 +95,7 @@ func (c *Config) check() error {
 		c.Commits = new(commits.Sampler)
 	}
 	if c.Metrics.Read == nil {
-		c.Metrics.Read = func(Way, int) {}
+		c.Metrics.Read = func(reads.Way, int) {}
 	}
 	if c.Metrics.Stale == nil {
 		c.Metrics.Stale = func(time.Duration) {}

@@ -30,7 +30,7 @@ type Sender interface {
 	Read(ctx context.Context, node string, gid shard.GID, reads []group.Read) ([]group.ReadReply, error)
 
 	// ReadReplica does the same on any replica of the group, which has the leader
-	// tell how far the log is. An error that wraps peers.ErrBehind says that the
+	// tell how far the log is. An error that wraps rpc.ErrBehind says that the
 	// replica has not come that far.
 	ReadReplica(ctx context.Context, node string, gid shard.GID, reads []group.Read) ([]group.ReadReply, error)
 

@@ -10,7 +10,8 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
+	"shardkv/node/router/reads"
 )
 
 // namedHot takes the keys with "hot" in their name for hot.
@@ -33,7 +34,7 @@ func TestHotReadsUseTheLocalReplica(t *testing.T) {
 		expect(t, do(t, c, "SET "+hot+" 1", "GET "+hot), "OK", "1")
 		expect(t, do(t, r.Conn(), "GET "+hot), "1")
 		expect(t, do(t, c, "GET "+key(1, "cold")), "nil")
-		if want := [Ways]int{AtFollower: 1, Forwarded: 2}; w.reads != want || *seen != (namedHot{4, 4}) {
+		if want := [reads.Ways]int{reads.AtFollower: 1, reads.Forwarded: 2}; w.reads != want || *seen != (namedHot{4, 4}) {
 			t.Fatalf("ways %v, want %v; counted %+v", w.reads, want, *seen)
 		}
 	})
@@ -53,7 +54,7 @@ func TestHotReadsOfAGatewayUseAllReplicas(t *testing.T) {
 		}
 		read("cold")
 		read("hot")
-		f.onReplica = func(context.Context, string, []group.Read) error { return peers.ErrBehind }
+		f.onReplica = func(context.Context, string, []group.Read) error { return rpc.ErrBehind }
 		read("hot")
 		if slices.Sort(f.asked); !slices.Equal(f.asked, []string{"x", "x", "y", "y"}) || f.reads != 14 {
 			t.Fatalf("followers answered %v and the leader %d reads", f.asked, f.reads)

@@ -12,7 +12,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/wave"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 // waveFake has two groups in term 1. This node leads the first, which has a follower at the second's leader.
@@ -43,7 +43,7 @@ func (f *waveFake) ReadWave(ctx context.Context, node string, gid shard.GID, rea
 		a.Quorum = wave.Quorum{Term: 1, Missing: 1, Voters: []string{"n2", "n3"}}
 	case stale:
 		f.change(func() { f.leaders[1] = "n3" })
-		return nil, a, &peers.NotLeaderError{Leader: "n3"}
+		return nil, a, &rpc.NotLeaderError{Leader: "n3"}
 	default:
 		f.probes.Add(1)
 	}

@@ -11,14 +11,15 @@ import (
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/deadline"
 	"shardkv/node/router/lanes"
+	"shardkv/node/router/segment"
 )
 
 var _ coordinator.WideSession = (*Conn)(nil)
 
 // These fail to compile if a wide batch could be too large for a lane.
 const (
-	_ = uint(MaxBatchCommands - txn.MaxWideCommands)
-	_ = uint(MaxBatchBytes - txn.MaxWideWeight)
+	_ = uint(segment.MaxBatchCommands - txn.MaxWideCommands)
+	_ = uint(segment.MaxBatchBytes - txn.MaxWideWeight)
 )
 
 // RunWide implements coordinator.WideSession.

@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/lanes"
+	"shardkv/node/router/segment"
 )
 
 func openWide(t *testing.T, f *fake) *Router {
@@ -74,7 +75,7 @@ func TestWideBatchesShareALaneUncut(t *testing.T) {
 		}
 		wg.Wait()
 		for _, a := range f.calls() {
-			if b := a.batches[0]; !b.Wide || len(b.Commands)%size != 0 || len(b.Commands) > MaxBatchCommands {
+			if b := a.batches[0]; !b.Wide || len(b.Commands)%size != 0 || len(b.Commands) > segment.MaxBatchCommands {
 				t.Errorf("a batch has %d commands; wide: %v", len(b.Commands), b.Wide)
 			}
 		}

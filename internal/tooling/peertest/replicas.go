@@ -13,7 +13,7 @@ import (
 	"shardkv/internal/tooling/sim"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
-	"shardkv/node/peers"
+	"shardkv/node/peers/host"
 )
 
 func config(num uint64) shard.Config {
@@ -47,24 +47,24 @@ func (n *Node) Raft() consensus.Status {
 	return s
 }
 
-// local implements peers.Local.
+// local implements host.Local.
 type local struct{ n *Node }
 
 func (l local) Wall() int64        { return time.Now().UnixMilli() }
 func (l local) Disk() group.Disk   { return group.Disk{} }
 func (l local) Problems() []string { return nil }
 
-func (l local) Offers() []peers.Offer { return []peers.Offer{{GID: l.n.GID, Server: l.n.ID + ".1"}} }
+func (l local) Offers() []host.Offer { return []host.Offer{{GID: l.n.GID, Server: l.n.ID + ".1"}} }
 
-func (l local) Ctrler() (peers.Ctrler, bool) { return ctrler{n: l.n}, l.n.GID == 0 }
+func (l local) Ctrler() (host.Ctrler, bool) { return ctrler{n: l.n}, l.n.GID == 0 }
 
-func (l local) Group(gid shard.GID) (peers.Group, bool) {
+func (l local) Group(gid shard.GID) (host.Group, bool) {
 	return replica{n: l.n}, gid != 0 && gid == l.n.GID && l.n.cluster.formed.Load()
 }
 
-// replica has the methods of peers.Group that commands which only look need.
+// replica has the methods of host.Group that commands which only look need.
 type replica struct {
-	peers.Group
+	host.Group
 	n *Node
 }
 
@@ -90,7 +90,7 @@ func (r replica) Hashes(context.Context, string, uint64) (list []group.ShardHash
 }
 
 type ctrler struct {
-	peers.Ctrler
+	host.Ctrler
 	n *Node
 }
 

@@ -11,7 +11,7 @@ import (
 	"shardkv/node/access/security"
 	"shardkv/node/config"
 	"shardkv/node/local/datadir"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // Gauges is a collector that reads the node's state when it is scraped.
@@ -20,7 +20,7 @@ type Gauges struct {
 	Roles  func() config.Roles          // what the node holds at present
 	Group  func(shard.GID) *group.Group // nil while the replica is down
 	Ctrler func() *ctrler.Replica       // likewise
-	Table  func() *peers.Table
+	Table  func() *topology.Table
 	Disk   *datadir.Disk
 	TLS    func() *security.Credentials // optional
 

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"shardkv/node/router"
+	"shardkv/node/router/reads"
 )
 
 // Reads registers what is counted of the reads of this node's clients.
@@ -19,12 +20,12 @@ func (s *Set) Reads() router.Metrics {
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 16),
 	})
 	s.Registry.MustRegister(read, stale)
-	var ways [router.Ways]prometheus.Counter
-	for way := range router.Ways {
+	var ways [reads.Ways]prometheus.Counter
+	for way := range reads.Ways {
 		ways[way] = read.WithLabelValues(way.String())
 	}
 	return router.Metrics{
-		Read:  func(way router.Way, reads int) { ways[way].Add(float64(reads)) },
+		Read:  func(way reads.Way, reads int) { ways[way].Add(float64(reads)) },
 		Stale: func(age time.Duration) { stale.Observe(age.Seconds()) },
 	}
 }

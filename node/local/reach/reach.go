@@ -13,11 +13,11 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/migrate"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // CutOff returns why clients would do better at another node, or nil.
-func CutOff(t *peers.Table) error {
+func CutOff(t *topology.Table) error {
 	if t.Config.Num == 0 {
 		return errors.New("no configuration is known")
 	}
@@ -46,7 +46,7 @@ func CutOff(t *peers.Table) error {
 }
 
 // cutOffFrom returns an error if a group works, but this node cannot use it.
-func cutOffFrom(t *peers.Table, gid shard.GID) error {
+func cutOffFrom(t *topology.Table, gid shard.GID) error {
 	if majority(t, gid) {
 		if leader, ok := deafLeader(t, gid); ok {
 			return fmt.Errorf("this node is cut off from %s, which leads group %d", leader.Name, gid)
@@ -61,7 +61,7 @@ func cutOffFrom(t *peers.Table, gid shard.GID) error {
 
 // GroupsInUse lists the groups that clients depend on: those in the config, and those
 // that have left it but still serve shards. The ctrler has no shards, so it is never listed.
-func GroupsInUse(t *peers.Table) []shard.GID {
+func GroupsInUse(t *topology.Table) []shard.GID {
 	gids := t.Config.GIDs()
 	for gid, replicas := range t.Holders {
 		_, inConfig := t.Config.Groups[gid]
@@ -73,8 +73,8 @@ func GroupsInUse(t *peers.Table) []shard.GID {
 }
 
 // servesShards judges a group by its most advanced replica, since one behind a broken link is out of date.
-func servesShards(replicas []peers.Held) bool {
-	newest := slices.MaxFunc(replicas, func(a, b peers.Held) int { return cmp.Compare(a.Applied, b.Applied) })
+func servesShards(replicas []topology.Held) bool {
+	newest := slices.MaxFunc(replicas, func(a, b topology.Held) int { return cmp.Compare(a.Applied, b.Applied) })
 	for status, shards := range newest.States {
 		if shards > 0 && migrate.Status(status).Serves() {
 			return true
@@ -85,7 +85,7 @@ func servesShards(replicas []peers.Held) bool {
 
 // Quorum says whether the node reaches a majority of most groups. The ctrler breaks a tie,
 // so this holds on at most one side of a partition.
-func Quorum(t *peers.Table) bool {
+func Quorum(t *topology.Table) bool {
 	reached := 0
 	for gid := range t.Config.Groups {
 		if majority(t, gid) {
@@ -97,7 +97,7 @@ func Quorum(t *peers.Table) bool {
 }
 
 // AnyGroup says whether the node reaches a majority of some group in use.
-func AnyGroup(t *peers.Table) bool {
+func AnyGroup(t *topology.Table) bool {
 	for _, gid := range GroupsInUse(t) {
 		if majority(t, gid) {
 			return true
@@ -107,16 +107,16 @@ func AnyGroup(t *peers.Table) bool {
 }
 
 // majority says whether most voters of a Raft group answer.
-func majority(t *peers.Table, gid shard.GID) bool {
-	return slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool {
+func majority(t *topology.Table, gid shard.GID) bool {
+	return slices.ContainsFunc(t.Holders[gid], func(h topology.Held) bool {
 		heard, voters := answering(t, h)
 		return heard > voters/2
 	})
 }
 
 // majorityRuns says whether most voters of a Raft group answer this node, or are heard by others.
-func majorityRuns(t *peers.Table, gid shard.GID) bool {
-	return slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool {
+func majorityRuns(t *topology.Table, gid shard.GID) bool {
+	return slices.ContainsFunc(t.Holders[gid], func(h topology.Held) bool {
 		running, voters := answering(t, h)
 		for _, s := range h.Servers {
 			if s.Voter && t.Nodes[shard.NodeOf(s.ID)].Deaf() {
@@ -129,10 +129,10 @@ func majorityRuns(t *peers.Table, gid shard.GID) bool {
 
 // deafLeader returns a leader that some replica follows and that does not answer this node.
 // Every replica counts: the one on this node knows no leader if the link to it is broken.
-func deafLeader(t *peers.Table, gid shard.GID) (leader peers.Node, ok bool) {
+func deafLeader(t *topology.Table, gid shard.GID) (leader topology.Node, ok bool) {
 	for _, h := range t.Holders[gid] {
 		if h.Leading { // Those who name another are about to hear of it.
-			return peers.Node{}, false
+			return topology.Node{}, false
 		}
 		if followed := t.Nodes[shard.NodeOf(h.Leader)]; followed.Deaf() {
 			leader = followed
@@ -143,28 +143,28 @@ func deafLeader(t *peers.Table, gid shard.GID) (leader peers.Node, ok bool) {
 }
 
 // whole says whether all voters of a Raft group answer.
-func whole(t *peers.Table, gid shard.GID) bool {
-	return slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool {
+func whole(t *topology.Table, gid shard.GID) bool {
+	return slices.ContainsFunc(t.Holders[gid], func(h topology.Held) bool {
 		heard, voters := answering(t, h)
 		return voters > 0 && heard == voters
 	})
 }
 
 // answering counts the voters that a replica knows, and those of them that answer.
-func answering(t *peers.Table, h peers.Held) (heard, voters int) {
+func answering(t *topology.Table, h topology.Held) (heard, voters int) {
 	for _, s := range h.Servers {
 		if !s.Voter {
 			continue
 		}
 		voters++
-		if slices.ContainsFunc(t.Holders[h.GID], func(other peers.Held) bool { return other.Server == s.ID }) {
+		if slices.ContainsFunc(t.Holders[h.GID], func(other topology.Held) bool { return other.Server == s.ID }) {
 			heard++
 		}
 	}
 	return heard, voters
 }
 
-func alone(t *peers.Table) bool {
+func alone(t *topology.Table) bool {
 	heard := 0
 	for _, n := range t.Nodes {
 		if n.Answers {

@@ -8,20 +8,20 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/membership"
 	"shardkv/migrate"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // table has a word in layout for the ctrler and for each group, with a letter for each
 // voter. The first one leads. A node that is deaf runs and does not answer.
-func table(layout, answering, deaf string) *peers.Table {
-	t := &peers.Table{Nodes: map[string]peers.Node{}, Holders: map[shard.GID][]peers.Held{}}
+func table(layout, answering, deaf string) *topology.Table {
+	t := &topology.Table{Nodes: map[string]topology.Node{}, Holders: map[shard.GID][]topology.Held{}}
 	t.Config.Num, t.Config.Groups = 1, map[shard.GID]shard.Group{}
 	id := func(node rune) string { return strings.Repeat(string(node), 32) }
 	for _, node := range answering {
-		t.Nodes[id(node)] = peers.Node{Answers: true}
+		t.Nodes[id(node)] = topology.Node{Answers: true}
 	}
 	for _, node := range deaf {
-		t.Nodes[id(node)] = peers.Node{Member: membership.Member{Alive: true}}
+		t.Nodes[id(node)] = topology.Node{Member: membership.Member{Alive: true}}
 	}
 	for i, voters := range strings.Fields(layout) {
 		gid := shard.GID(i)
@@ -34,8 +34,8 @@ func table(layout, answering, deaf string) *peers.Table {
 		}
 		for j, node := range voters {
 			if strings.ContainsRune(answering, node) {
-				replica := peers.Replica{GID: gid, Server: servers[j].ID, Leader: servers[0].ID, Servers: servers}
-				t.Holders[gid] = append(t.Holders[gid], peers.Held{Node: id(node), Replica: replica})
+				replica := topology.Replica{GID: gid, Server: servers[j].ID, Leader: servers[0].ID, Servers: servers}
+				t.Holders[gid] = append(t.Holders[gid], topology.Held{Node: id(node), Replica: replica})
 			}
 		}
 	}

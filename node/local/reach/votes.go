@@ -12,7 +12,8 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/catalog"
+	"shardkv/node/peers/topology"
 )
 
 // stalledAfter is how long a voter may take nothing of the log before its vote counts as missing.
@@ -21,8 +22,8 @@ const stalledAfter = 5 * time.Second
 // View is what a node knows of itself and its cluster.
 type View struct {
 	ID, Name string
-	Table    *peers.Table
-	Registry peers.Registry
+	Table    *topology.Table
+	Registry catalog.Registry
 }
 
 // Votes tells whether the Raft groups that count on a node have its vote, so that
@@ -74,24 +75,24 @@ func (v View) groups() []shard.GID {
 }
 
 // replica returns a node's open replica of a group, or the zero value.
-func (v View) replica(gid shard.GID, node string) peers.Replica {
+func (v View) replica(gid shard.GID, node string) topology.Replica {
 	for _, h := range v.Table.Holders[gid] {
 		if h.Node == node {
 			return h.Replica
 		}
 	}
-	return peers.Replica{}
+	return topology.Replica{}
 }
 
 // assigned says whether the layout or the node's roles give it a replica of a group.
 func (v View) assigned(gid shard.GID) bool {
-	offered := slices.ContainsFunc(v.Table.Nodes[v.ID].Report.Replicas, func(r peers.Replica) bool { return r.GID == gid })
+	offered := slices.ContainsFunc(v.Table.Nodes[v.ID].Report.Replicas, func(r topology.Replica) bool { return r.GID == gid })
 	return offered || slices.Contains(v.Registry.Layout.Groups[gid], v.Name)
 }
 
 // checkRunning fails if a leader has a voter on this host that does not work. A
 // host with a new disk has a new id, so its earlier voters are found by its name.
-func (v View) checkRunning(leader peers.Replica) error {
+func (v View) checkRunning(leader topology.Replica) error {
 	own := v.replica(leader.GID, v.ID)
 	for _, s := range leader.Servers {
 		node := shard.NodeOf(s.ID)
@@ -108,7 +109,7 @@ func (v View) checkRunning(leader peers.Replica) error {
 }
 
 // checkCaughtUp fails if the node's voter is behind target, or its group still lacks that voter.
-func (v View) checkCaughtUp(leader peers.Replica, target uint64) error {
+func (v View) checkCaughtUp(leader topology.Replica, target uint64) error {
 	gid := leader.GID
 	own := v.replica(gid, v.ID)
 	if isVoter(leader.Servers, own.Server) {
@@ -117,7 +118,7 @@ func (v View) checkCaughtUp(leader peers.Replica, target uint64) error {
 		}
 		return nil
 	}
-	heard, _ := answering(v.Table, peers.Held{Replica: leader})
+	heard, _ := answering(v.Table, topology.Held{Replica: leader})
 	if v.assigned(gid) && heard < v.Registry.Hosts.Wanted(v.Registry.Cluster, gid) {
 		return fmt.Errorf("this node does not vote in %s yet", api.GroupName(gid))
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // viewOf is the view of node c, to which group 1 is assigned. Node x had its name before.
@@ -29,7 +29,7 @@ func viewOf(layout, answering string) View {
 func TestVotes(t *testing.T) {
 	for _, c := range []struct {
 		name, layout, answering string
-		change                  func(group1 []peers.Held)
+		change                  func(group1 []topology.Held)
 		passes, keepsPassing    bool
 	}{
 		{"all is well", "abc abc", "abc", nil, true, true},
@@ -42,9 +42,9 @@ func TestVotes(t *testing.T) {
 		{"it relieves a live host", "abc abd", "abcd", nil, true, true},
 		{"an election", "bca abc", "bc", nil, false, true},
 		{"the other voters are down", "abc dec abc", "abc", nil, true, true},
-		{"behind", "abc abc", "abc", func(g []peers.Held) { g[0].Applied = 9 }, false, true},
-		{"failed", "abc abc", "abc", func(g []peers.Held) { g[2].Fault = "damaged" }, false, false},
-		{"stalled", "abc abc", "abc", func(g []peers.Held) { g[0].Servers[2].StandsStill = time.Minute }, false, false},
+		{"behind", "abc abc", "abc", func(g []topology.Held) { g[0].Applied = 9 }, false, true},
+		{"failed", "abc abc", "abc", func(g []topology.Held) { g[2].Fault = "damaged" }, false, false},
+		{"stalled", "abc abc", "abc", func(g []topology.Held) { g[0].Servers[2].StandsStill = time.Minute }, false, false},
 	} {
 		view := viewOf(c.layout, c.answering)
 		if c.change != nil {

@@ -18,7 +18,9 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/config"
 	"shardkv/node/local/datadir"
-	"shardkv/node/peers"
+	"shardkv/node/peers/catalog"
+	"shardkv/node/peers/host"
+	"shardkv/node/peers/topology"
 )
 
 // Config is what a Supervisor needs. Its functions are called only during Run.
@@ -46,8 +48,8 @@ type Disk interface {
 
 // Peers is the rest of the cluster; *peers.Peers.
 type Peers interface {
-	Table() *peers.Table
-	Registry() peers.Registry
+	Table() *topology.Table
+	Registry() catalog.Registry
 	ConfigOf(ctx context.Context, num uint64) (shard.Config, error)
 	// Assent and Newest pass a read barrier at the leader of a group and of the ctrler.
 	Assent(ctx context.Context, gid shard.GID) (ctrler.Assent, error)
@@ -235,13 +237,13 @@ func (s *Supervisor) Ctrler() *ctrler.Replica {
 func (s *Supervisor) Fault(gid shard.GID) error { return s.stateOf(gid).fault }
 
 // Offers lists the servers that this node offers to its Raft groups.
-func (s *Supervisor) Offers() (offers []peers.Offer) {
+func (s *Supervisor) Offers() (offers []host.Offer) {
 	for _, sl := range s.all() {
 		if !sl.offered() {
 			continue
 		}
 		id, st := sl.dir.ID(), sl.state.Load()
-		o := peers.Offer{GID: sl.dir.GID, Server: id.ServerID, Epoch: id.Epoch}
+		o := host.Offer{GID: sl.dir.GID, Server: id.ServerID, Epoch: id.Epoch}
 		if o.Epoch > 0 && st.replica != nil && len(st.replica.Raft().Servers) == 0 {
 			o.Epoch = 0 // it runs, but no leader has sent it any state
 		}

@@ -19,7 +19,8 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/config"
 	"shardkv/node/local/datadir"
-	"shardkv/node/peers"
+	"shardkv/node/peers/catalog"
+	"shardkv/node/peers/topology"
 	"shardkv/store"
 )
 
@@ -47,23 +48,23 @@ type rig struct {
 	noRoom                   atomic.Bool
 }
 
-func (r *rig) Failed() <-chan error     { return r.failed }
-func (r *rig) Close() error             { r.onClose(); r.open.Store(false); return nil }
-func (r *rig) State() group.Disk        { return group.Disk{Short: r.short.Load()} }
-func (r *rig) Has(int64) bool           { return !r.full.Load() }
-func (r *rig) Probe(func())             { r.probes.Add(1) }
-func (r *rig) Size() int64              { return 100 }
-func (r *rig) Wake()                    {}
-func (r *rig) Registry() peers.Registry { return peers.Registry{} }
+func (r *rig) Failed() <-chan error       { return r.failed }
+func (r *rig) Close() error               { r.onClose(); r.open.Store(false); return nil }
+func (r *rig) State() group.Disk          { return group.Disk{Short: r.short.Load()} }
+func (r *rig) Has(int64) bool             { return !r.full.Load() }
+func (r *rig) Probe(func())               { r.probes.Add(1) }
+func (r *rig) Size() int64                { return 100 }
+func (r *rig) Wake()                      {}
+func (r *rig) Registry() catalog.Registry { return catalog.Registry{} }
 
 func (r *rig) Raft() consensus.Status {
 	return consensus.Status{Servers: *r.servers.Load(), NoRoom: r.noRoom.Load(), Shortfall: r.shortfall.Load()}
 }
 
 // Table names a leader whether or not there still is one.
-func (r *rig) Table() *peers.Table {
-	nodes := map[string]peers.Node{"b": {Answers: true}, "c": {Answers: !r.alone.Load()}}
-	return &peers.Table{Nodes: nodes, Leaders: map[shard.GID]string{0: "b", 7: "b"}}
+func (r *rig) Table() *topology.Table {
+	nodes := map[string]topology.Node{"b": {Answers: true}, "c": {Answers: !r.alone.Load()}}
+	return &topology.Table{Nodes: nodes, Leaders: map[shard.GID]string{0: "b", 7: "b"}}
 }
 
 func (r *rig) Newest(context.Context) (_ shard.Config, err error) {

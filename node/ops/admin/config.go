@@ -13,7 +13,9 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/control"
+	"shardkv/node/peers/inspect"
+	"shardkv/node/peers/rpc"
 )
 
 // Config returns a config, the newest one from the ctrler's leader.
@@ -61,11 +63,11 @@ func (a *Service) configOf(ctx context.Context, num uint64) (shard.Config, error
 }
 
 // verbs maps the API's names.
-var verbs = map[string]peers.Verb{api.Join: peers.Join, api.Leave: peers.Leave, api.Move: peers.Move}
+var verbs = map[string]control.Verb{api.Join: control.Join, api.Leave: control.Leave, api.Move: control.Move}
 
 // Change has the ctrler change the config.
 func (a *Service) Change(ctx context.Context, change api.Change) (api.Changed, error) {
-	p := peers.Change{Verb: verbs[change.Verb], Shard: uint64(change.Shard), To: shard.GID(change.To), DryRun: change.DryRun}
+	p := control.Change{Verb: verbs[change.Verb], Shard: uint64(change.Shard), To: shard.GID(change.To), DryRun: change.DryRun}
 	for _, gid := range change.GIDs {
 		p.GIDs = append(p.GIDs, shard.GID(gid))
 	}
@@ -107,17 +109,17 @@ func (a *Service) Change(ctx context.Context, change api.Change) (api.Changed, e
 
 // quorumWarnings names donors of a change that cannot give their shards away; owners
 // are those of before.
-func (a *Service) quorumWarnings(ctx context.Context, p peers.Change, done peers.Changed, owners []shard.GID) (lines []string) {
+func (a *Service) quorumWarnings(ctx context.Context, p control.Change, done control.Changed, owners []shard.GID) (lines []string) {
 	donors := map[shard.GID]bool{}
 	for _, m := range done.Moves {
 		donors[m.From] = m.From != 0
 	}
-	if p.Verb == peers.Leave {
+	if p.Verb == control.Leave {
 		for _, gid := range p.GIDs {
 			donors[gid] = true
 		}
 	}
-	if p.Verb == peers.Move && int(p.Shard) < len(owners) {
+	if p.Verb == control.Move && int(p.Shard) < len(owners) {
 		donors[owners[p.Shard]] = true
 	}
 	ctx, cancel := firstPart(ctx, 0.1)
@@ -133,9 +135,9 @@ func (a *Service) quorumWarnings(ctx context.Context, p peers.Change, done peers
 
 // leaderGone asks a group's hosts, since the routing table learns of a failure or an
 // election only seconds later. A slow host may be the leader.
-func leaderGone(ctx context.Context, hosts []string, gid shard.GID, ask func(context.Context, string, shard.GID) (peers.ShardReport, error)) bool {
+func leaderGone(ctx context.Context, hosts []string, gid shard.GID, ask func(context.Context, string, shard.GID) (inspect.ShardReport, error)) bool {
 	var slow atomic.Bool
-	held := askReplicas(ctx, map[shard.GID][]string{gid: hosts}, func(ctx context.Context, node string, gid shard.GID) (peers.ShardReport, error) {
+	held := askReplicas(ctx, map[shard.GID][]string{gid: hosts}, func(ctx context.Context, node string, gid shard.GID) (inspect.ShardReport, error) {
 		r, err := ask(ctx, node, gid)
 		if err != nil && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)) {
 			slow.Store(true)
@@ -151,7 +153,7 @@ func apiError(err error) error {
 	switch {
 	case errors.As(err, &refusal):
 		return api.Refused("%s", refusal.Text)
-	case errors.Is(err, peers.ErrRefused), errors.Is(err, ctrler.ErrNotFormed), errors.Is(err, consensus.ErrNotLeader):
+	case errors.Is(err, rpc.ErrRefused), errors.Is(err, ctrler.ErrNotFormed), errors.Is(err, consensus.ErrNotLeader):
 		return api.Unavailable("the ctrler has no leader that answers, nothing was changed: see `shardkv status`")
 	case errors.Is(err, consensus.ErrInDoubt), errors.Is(err, context.DeadlineExceeded):
 		return api.InDoubt("the ctrler did not answer in time, the change may still be made: see `shardkv config`")

@@ -11,7 +11,8 @@ import (
 	"shardkv/internal/reconcile"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/catalog"
+	"shardkv/node/peers/topology"
 )
 
 // Voters is the wanted number of voters of a Raft group, 0 being the ctrler: the
@@ -31,7 +32,7 @@ func (a *Service) Goal(gid shard.GID) reconcile.Goal {
 	return goal
 }
 
-func goalOf(t *peers.Table, reg peers.Registry, gid shard.GID) reconcile.Goal {
+func goalOf(t *topology.Table, reg catalog.Registry, gid shard.GID) reconcile.Goal {
 	goal := reconcile.Goal{Removed: reg.Hosts.Removed, Hosts: reg.Layout.Groups[gid]}
 	for _, n := range t.Nodes {
 		if len(goal.Hosts) > 0 && n.Answers && !n.Report.Host.Auto && !n.Resigned(gid) {
@@ -54,7 +55,7 @@ func (a *Service) NewCounts() map[shard.GID]int {
 	return newCounts(a.peers.Table(), a.peers.Registry(), append(view{Service: a}.groups(), 0))
 }
 
-func newCounts(t *peers.Table, reg peers.Registry, gids []shard.GID) map[shard.GID]int {
+func newCounts(t *topology.Table, reg catalog.Registry, gids []shard.GID) map[shard.GID]int {
 	counts := map[shard.GID]int{}
 	for _, gid := range gids {
 		files, recorded := filesOf(t, gid), reg.Hosts.Voters[gid]
@@ -74,7 +75,7 @@ func newCounts(t *peers.Table, reg peers.Registry, gids []shard.GID) map[shard.G
 }
 
 // votersAmong counts a group's voters, and those with a file; none without a leader.
-func votersAmong(t *peers.Table, gid shard.GID, files map[string]reconcile.Count) (heard, voters int) {
+func votersAmong(t *topology.Table, gid shard.GID, files map[string]reconcile.Count) (heard, voters int) {
 	leader, _ := leaderOf(t, gid)
 	for _, s := range leader.Servers {
 		if s.Voter {
@@ -87,18 +88,18 @@ func votersAmong(t *peers.Table, gid shard.GID, files map[string]reconcile.Count
 	return heard, voters
 }
 
-func leaderOf(t *peers.Table, gid shard.GID) (peers.Replica, bool) {
+func leaderOf(t *topology.Table, gid shard.GID) (topology.Replica, bool) {
 	for _, h := range t.Holders[gid] {
 		if h.Node == t.Leaders[gid] && h.Ready {
 			return h.Replica, true
 		}
 	}
-	return peers.Replica{}, false
+	return topology.Replica{}, false
 }
 
 // filesOf returns the counts of a group's live members, by node id. That of a
 // node which only gossip hears is unknown.
-func filesOf(t *peers.Table, gid shard.GID) map[string]reconcile.Count {
+func filesOf(t *topology.Table, gid shard.GID) map[string]reconcile.Count {
 	files := map[string]reconcile.Count{}
 	for id, n := range t.Nodes {
 		count, role := n.Report.Counts.Group, slices.Contains(n.Groups, gid)

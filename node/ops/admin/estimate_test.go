@@ -10,7 +10,8 @@ import (
 	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/inspect"
+	"shardkv/node/peers/topology"
 )
 
 func sameName(node string) string { return node }
@@ -32,7 +33,7 @@ func oneGroup(up string) planner.Input {
 
 // ledByA is a group with a shard of 1000 bytes in each of these states.
 func ledByA(config uint64, states ...migrate.Status) []heldShards {
-	report := peers.ShardReport{Leading: true, Config: config, Shards: make([]peers.Shard, len(states))}
+	report := inspect.ShardReport{Leading: true, Config: config, Shards: make([]inspect.Shard, len(states))}
 	for id, status := range states {
 		h := &report.Shards[id]
 		h.Shard, h.Status, h.Bytes = shard.ID(id), status, 1000
@@ -106,7 +107,7 @@ func TestMeter(t *testing.T) {
 }
 
 func TestMovesBetweenReportsAreMeasured(t *testing.T) {
-	idle := &peers.Table{}
+	idle := &topology.Table{}
 	if !copying(idle, layout.Layout{Filling: true}) || !copying(idle, layout.Layout{Draining: []string{"a"}}) {
 		t.Error("a join or a drain is not measured")
 	}

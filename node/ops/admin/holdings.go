@@ -8,13 +8,14 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/migrate"
-	"shardkv/node/peers"
+	"shardkv/node/peers/inspect"
+	"shardkv/node/peers/topology"
 )
 
 // heldShards is what one node's replica of a group holds.
 type heldShards struct {
 	node string
-	peers.ShardReport
+	inspect.ShardReport
 }
 
 // holdings is what the replicas that answered hold. Each group's leader comes first,
@@ -28,7 +29,7 @@ func (a *Service) gatherShards(ctx context.Context) holdings {
 
 // hostsOf lists, by group, the nodes that may hold a replica. Their reports alone would
 // miss one that has just opened, so their roles and the news of leaders count too.
-func hostsOf(t *peers.Table) map[shard.GID][]string {
+func hostsOf(t *topology.Table) map[shard.GID][]string {
 	hosts := map[shard.GID][]string{}
 	add := func(gid shard.GID, node string) {
 		if gid != 0 && t.Nodes[node].Live() && !slices.Contains(hosts[gid], node) {
@@ -51,7 +52,7 @@ func hostsOf(t *peers.Table) map[shard.GID][]string {
 
 // askReplicas asks all replicas in parallel. With untilLeader it stops waiting for a
 // group once its leader has answered.
-func askReplicas(ctx context.Context, hosts map[shard.GID][]string, ask func(context.Context, string, shard.GID) (peers.ShardReport, error), untilLeader bool) holdings {
+func askReplicas(ctx context.Context, hosts map[shard.GID][]string, ask func(context.Context, string, shard.GID) (inspect.ShardReport, error), untilLeader bool) holdings {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	held := holdings{}
@@ -95,29 +96,29 @@ func (held holdings) configNum() (num uint64) {
 }
 
 // at returns a group's copy of a shard; it is Absent if none is known.
-func (held holdings) at(gid shard.GID, s shard.ID) peers.Shard {
+func (held holdings) at(gid shard.GID, s shard.ID) inspect.Shard {
 	if list := held[gid]; len(list) > 0 {
-		if i, ok := slices.BinarySearchFunc(list[0].Shards, s, func(h peers.Shard, s shard.ID) int { return cmp.Compare(h.Shard, s) }); ok {
+		if i, ok := slices.BinarySearchFunc(list[0].Shards, s, func(h inspect.Shard, s shard.ID) int { return cmp.Compare(h.Shard, s) }); ok {
 			return list[0].Shards[i]
 		}
 	}
-	return peers.Shard{}
+	return inspect.Shard{}
 }
 
 // size returns the copy whose size a shard adds to a group. A moving shard counts at
 // its donor while that serves it, and at its new owner from then on.
-func (held holdings) size(gid shard.GID, s shard.ID) peers.Shard {
+func (held holdings) size(gid shard.GID, s shard.ID) inspect.Shard {
 	h := held.at(gid, s)
 	if !held.led(gid) || h.Status.Serves() {
 		return h
 	}
 	if h.Status == migrate.BePulling && h.Peer == 0 {
-		return peers.Shard{} // Frozen by a recovery: the ctrler has yet to say whose copy counts.
+		return inspect.Shard{} // Frozen by a recovery: the ctrler has yet to say whose copy counts.
 	}
 	if donor := held.at(h.Peer, s); h.Status == migrate.Pulling && !(held.led(h.Peer) && donor.Status.Serves()) {
 		return donor
 	}
-	return peers.Shard{SizeKnown: true}
+	return inspect.Shard{SizeKnown: true}
 }
 
 // outages returns the shards that no group can serve, each with the leaderless group

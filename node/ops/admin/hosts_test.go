@@ -8,23 +8,24 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/membership"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/catalog"
+	"shardkv/node/peers/topology"
 )
 
 // ctrlerOfThree returns a ctrler whose files state these counts: 0 is a dead node,
 // -1 one that only gossip hears.
-func ctrlerOfThree(recorded int, files [3]int) (*peers.Table, peers.Registry) {
-	t := &peers.Table{Nodes: map[string]peers.Node{}, Leaders: map[shard.GID]string{0: "a"}}
-	leader := peers.Replica{Ready: true, Applied: 9}
+func ctrlerOfThree(recorded int, files [3]int) (*topology.Table, catalog.Registry) {
+	t := &topology.Table{Nodes: map[string]topology.Node{}, Leaders: map[shard.GID]string{0: "a"}}
+	leader := topology.Replica{Ready: true, Applied: 9}
 	for i, id := range []string{"a", "b", "c"} {
 		leader.Servers = append(leader.Servers, consensus.Server{ID: id + ".1", Voter: true})
-		t.Nodes[id] = peers.Node{
+		t.Nodes[id] = topology.Node{
 			Member: membership.Member{Ctrler: true, Alive: files[i] != 0}, Answers: files[i] > 0,
-			Report: peers.Report{Node: id, Replicas: []peers.Replica{{}}, Counts: peers.Counts{Ctrler: reconcile.Count{Voters: files[i], Explicit: true}}},
+			Report: topology.Report{Node: id, Replicas: []topology.Replica{{}}, Counts: topology.Counts{Ctrler: reconcile.Count{Voters: files[i], Explicit: true}}},
 		}
 	}
-	t.Holders = map[shard.GID][]peers.Held{0: {{Node: "a", Replica: leader}}}
-	reg := peers.Registry{At: 9}
+	t.Holders = map[shard.GID][]topology.Held{0: {{Node: "a", Replica: leader}}}
+	reg := catalog.Registry{At: 9}
 	reg.Cluster.CtrlerReplicas, reg.Hosts.Voters = 1, map[shard.GID]int{0: recorded}
 	return t, reg
 }

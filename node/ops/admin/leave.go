@@ -9,7 +9,7 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // reportAge is how long a leader may act on an old report in which this node
@@ -121,7 +121,7 @@ func (a *Service) takesPart(gid shard.GID, formed bool) bool {
 // serversOf lists a node's servers in a group, given the replicas that answer. The
 // server ids come from the group: the node does not know its own one if that
 // replica is damaged, and an older one may still be counted beside its present one.
-func serversOf(node string, gid shard.GID, replicas map[string]peers.Replica) (servers []localServer) {
+func serversOf(node string, gid shard.GID, replicas map[string]topology.Replica) (servers []localServer) {
 	b, _ := best(replicas)
 	s := localServer{gid: gid, node: node, members: b.Servers, answers: map[string]bool{}}
 	for other := range replicas {

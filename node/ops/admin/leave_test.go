@@ -8,7 +8,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/node/api"
 	"shardkv/node/config"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // If this fails, a node that leaves stays a member whose server id it does not know
@@ -16,10 +16,10 @@ import (
 func TestLocalServers(t *testing.T) {
 	self := strings.Repeat("a", 32)
 	b, c := strings.Repeat("b", 32), strings.Repeat("c", 32)
-	leader := peers.Replica{GID: 2, Running: true, Ready: true, Term: 3, Server: b + ".1", Servers: []consensus.Server{
+	leader := topology.Replica{GID: 2, Running: true, Ready: true, Term: 3, Server: b + ".1", Servers: []consensus.Server{
 		{ID: self + ".1", Voter: true}, {ID: b + ".1", Voter: true}, {ID: c + ".1", Voter: true}, {ID: self + ".2"},
 	}}
-	replicas := map[string]peers.Replica{b: leader, c: {GID: 2, Running: true, Server: c + ".1"}}
+	replicas := map[string]topology.Replica{b: leader, c: {GID: 2, Running: true, Server: c + ".1"}}
 	servers := serversOf(self, 2, replicas)
 	if len(servers) != 2 || servers[0].server != self+".1" || servers[1].server != self+".2" || servers[0].gid != 2 {
 		t.Fatalf("%+v", servers)
@@ -29,7 +29,7 @@ func TestLocalServers(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	replicas[self] = peers.Replica{GID: 2, Running: true, Server: self + ".2"}
+	replicas[self] = topology.Replica{GID: 2, Running: true, Server: self + ".2"}
 	delete(replicas, c) // one of the two other voters answers, and this node's newer replica
 	if err := serversOf(self, 2, replicas)[0].checkRemoval(); err == nil {
 		t.Error("a group may be left that has no live majority then")

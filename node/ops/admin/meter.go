@@ -10,7 +10,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 const (
@@ -43,7 +43,7 @@ func (a *Service) Run(ctx context.Context) {
 
 // copying says whether data is being copied. It also asks the layout, since small shards move
 // so quickly that no report may show them.
-func copying(t *peers.Table, l layout.Layout) bool {
+func copying(t *topology.Table, l layout.Layout) bool {
 	if !l.Paused && (l.Filling || len(l.Leaving) > 0 || len(l.Draining) > 0) {
 		return true
 	}

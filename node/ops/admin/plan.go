@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/control"
 	"shardkv/node/peers/hostinfo"
 )
 
@@ -115,20 +115,20 @@ func forgetReplaced(m *api.Member, groups []api.Group) {
 
 // checkPlanned refuses a change that gives shards to a group which the planner has ended,
 // and warns of one that the planner will undo.
-func checkPlanned(l layout.Layout, c peers.Change) (warnings []string, err error) {
+func checkPlanned(l layout.Layout, c control.Change) (warnings []string, err error) {
 	gids := c.GIDs
-	if c.Verb == peers.Move {
+	if c.Verb == control.Move {
 		gids = []shard.GID{c.To}
 	}
 	for _, gid := range gids {
 		switch {
 		case l.IsRetired(gid):
 			return nil, api.Refused("group %d is retired, and its number is not used again: `shardkv groups` lists the others", gid)
-		case c.Verb != peers.Leave && slices.Contains(l.Leaving, gid):
+		case c.Verb != control.Leave && slices.Contains(l.Leaving, gid):
 			return nil, api.Refused("group %d is being retired and takes no shards: `shardkv status` shows the plan", gid)
-		case c.Verb == peers.Leave && onlyAutomatic(l, gid):
+		case c.Verb == control.Leave && onlyAutomatic(l, gid):
 			warnings = append(warnings, fmt.Sprintf("group %d is retired for good once it is empty, and the planner may create another: `shardkv node drain NAME` shrinks the cluster", gid))
-		case c.Verb == peers.Move && plans(l):
+		case c.Verb == control.Move && plans(l):
 			warnings = append(warnings, "the planner may move the shard again to even out the load, or back to those that it commits with: `shardkv rebalance pause` stops it")
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/inspect"
 )
 
 // position is a complete copy of a shard, and the last config that is known to leave it where it is.
 type position struct {
-	shard peers.Shard
+	shard inspect.Shard
 	num   uint64
 }
 
@@ -80,7 +80,7 @@ func (held holdings) reached(gid shard.GID) uint64 {
 	return held[gid][0].Config
 }
 
-func (held holdings) queued(h peers.Shard, from, to shard.GID, num uint64) api.Migration {
+func (held holdings) queued(h inspect.Shard, from, to shard.GID, num uint64) api.Migration {
 	return api.Migration{
 		Shard: int(h.Shard), From: uint32(from), To: uint32(to), ConfigNum: num,
 		State: migrate.Pulling.String(), Phase: "waiting", WaitsFor: held.whyBehind(to),
@@ -95,7 +95,7 @@ func (held holdings) whyBehind(gid shard.GID) string {
 	}
 	leader := held[gid][0]
 	text := fmt.Sprintf("group %d: still at config %d", gid, leader.Config)
-	if i := slices.IndexFunc(leader.Shards, func(h peers.Shard) bool { return !h.Status.Settled() }); i >= 0 {
+	if i := slices.IndexFunc(leader.Shards, func(h inspect.Shard) bool { return !h.Status.Settled() }); i >= 0 {
 		text += fmt.Sprintf(", until shard %d has moved", leader.Shards[i].Shard)
 	}
 	return text

@@ -8,7 +8,7 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/migrate"
-	"shardkv/node/peers"
+	"shardkv/node/peers/inspect"
 )
 
 // The one shard belongs to the groups 1, 3, 3, 4 and 1 in the configs 1 to 5.
@@ -18,9 +18,9 @@ func TestQueuedMoves(t *testing.T) {
 		return shard.Config{Num: num, Owners: owners[num : num+1]}, nil
 	}
 	newest, _ := configOf(t.Context(), 5)
-	serving := peers.Shard{Status: migrate.Serving}
-	leaving := peers.Shard{Status: migrate.Leaving, Num: 4, Peer: 4}
-	other := peers.Shard{Shard: 7, Status: migrate.Leaving, Num: 1, Peer: 2}
+	serving := inspect.Shard{Status: migrate.Serving}
+	leaving := inspect.Shard{Status: migrate.Leaving, Num: 4, Peer: 4}
+	other := inspect.Shard{Shard: 7, Status: migrate.Leaving, Num: 1, Peer: 2}
 	for name, c := range map[string]struct {
 		held holdings
 		want []string
@@ -35,14 +35,14 @@ func TestQueuedMoves(t *testing.T) {
 			[]string{"3 to 4 at 4: group 4: still at config 3"},
 		},
 		"behind one that has begun": {
-			holdings{1: leaderWith(3), 3: leaderWith(4, leaving), 4: leaderWith(4, peers.Shard{Status: migrate.Pulling, Num: 4, Peer: 3})},
+			holdings{1: leaderWith(3), 3: leaderWith(4, leaving), 4: leaderWith(4, inspect.Shard{Status: migrate.Pulling, Num: 4, Peer: 3})},
 			[]string{"3 to 4 at 4: its turn", "4 to 1 at 5: group 1: still at config 3"},
 		},
 		"the recipient is down": {
 			holdings{3: leaderWith(4, leaving)},
 			[]string{"3 to 4 at 4: a leader of group 4", "4 to 1 at 5: a leader of group 1"},
 		},
-		"frozen by a recovery": {holdings{3: leaderWith(3, peers.Shard{Status: migrate.BePulling, Num: 4})}, nil},
+		"frozen by a recovery": {holdings{3: leaderWith(3, inspect.Shard{Status: migrate.BePulling, Num: 4})}, nil},
 	} {
 		w := work{held: c.held, moves: new(Service).migrations(c.held)}
 		var got []string

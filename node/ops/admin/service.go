@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"sync/atomic"
+
 	"shardkv/internal/adminapi"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
@@ -15,7 +17,7 @@ import (
 	"shardkv/node/local/datadir"
 	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
-	"sync/atomic"
+	"shardkv/node/peers/topology"
 )
 
 // Identity says who this node is; *datadir.Dir.
@@ -72,12 +74,12 @@ func (a *Service) HostNames() []string {
 }
 
 // gather asks every known node for its report. Those in the routing table may be seconds old.
-func (a *Service) gather(ctx context.Context) map[string]peers.Report {
+func (a *Service) gather(ctx context.Context) map[string]topology.Report {
 	return askNodes(ctx, a.peers.Table(), a.freshReport)
 }
 
 // freshReport asks a node for its report. If that is the ctrler's leader, it also renews this node's config and registry.
-func (a *Service) freshReport(ctx context.Context, node string) (peers.Report, error) {
+func (a *Service) freshReport(ctx context.Context, node string) (topology.Report, error) {
 	report, err := a.peers.NodeReport(ctx, node)
 	for _, r := range report.Replicas {
 		if r.GID != 0 || !r.Ready {
@@ -95,7 +97,7 @@ func (a *Service) freshReport(ctx context.Context, node string) (peers.Report, e
 }
 
 // askNodes asks every known node in parallel and returns the answers by node id.
-func askNodes[T any](ctx context.Context, t *peers.Table, ask func(context.Context, string) (T, error)) map[string]T {
+func askNodes[T any](ctx context.Context, t *topology.Table, ask func(context.Context, string) (T, error)) map[string]T {
 	return peercall.Gather(ctx, slices.Collect(maps.Keys(t.Nodes)), ask)
 }
 

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/inspect"
 )
 
 // Shards lists each shard once per group that owns it, or still holds it.
@@ -64,7 +64,7 @@ func (a *Service) sizeMoves(ctx context.Context, list []api.Moving) {
 	held := a.gatherShards(ctx)
 	for i := range list {
 		m := &list[i]
-		var newest peers.Shard // an earlier move may not have reached m.From yet
+		var newest inspect.Shard // an earlier move may not have reached m.From yet
 		for gid := range held {
 			h := held.at(gid, shard.ID(m.Shard))
 			if h.Status.Serves() || h.Status == migrate.BePulling && held.at(h.Peer, h.Shard).Status == migrate.Pulling {
@@ -90,12 +90,12 @@ func shownState(s migrate.Status) string {
 type moves struct {
 	*Service
 	held holdings
-	to   map[shard.GID][]peers.Shard
+	to   map[shard.GID][]inspect.Shard
 }
 
 // migrations lists the moves that have begun, and what they wait for.
 func (a *Service) migrations(held holdings) (list []api.Migration) {
-	m := moves{a, held, map[shard.GID][]peers.Shard{}}
+	m := moves{a, held, map[shard.GID][]inspect.Shard{}}
 	for gid, replicas := range held {
 		for _, h := range replicas[0].Shards {
 			if h.Status == migrate.Pulling || h.Status == migrate.GCing {
@@ -103,7 +103,7 @@ func (a *Service) migrations(held holdings) (list []api.Migration) {
 			}
 			gives := held.led(gid) && h.Peer != 0 && (h.Status == migrate.Leaving || h.Status == migrate.BePulling)
 			if gives && !held.led(h.Peer) && held.at(h.Peer, h.Shard).Num < h.Num { // only the donor knows of this move
-				m.to[h.Peer] = append(m.to[h.Peer], peers.Shard{Shard: h.Shard, Status: migrate.Pulling, Num: h.Num, Peer: gid})
+				m.to[h.Peer] = append(m.to[h.Peer], inspect.Shard{Shard: h.Shard, Status: migrate.Pulling, Num: h.Num, Peer: gid})
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func byShard(a, b api.Migration) int {
 	return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.ConfigNum, b.ConfigNum), cmp.Compare(a.To, b.To))
 }
 
-func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
+func (m moves) one(gid shard.GID, h inspect.Shard) api.Migration {
 	out := api.Migration{Shard: int(h.Shard), From: uint32(h.Peer), To: uint32(gid), ConfigNum: h.Num, State: h.Status.String()}
 	if p := h.Pull; p != nil {
 		out.Bytes, out.Started = p.Bytes, p.Started
@@ -159,7 +159,7 @@ func (m moves) one(gid shard.GID, h peers.Shard) api.Migration {
 }
 
 // phase names how far a move is. Only a frozen shard is not served.
-func phase(recipient, donor peers.Shard) string {
+func phase(recipient, donor inspect.Shard) string {
 	switch {
 	case recipient.Status == migrate.GCing:
 		return "cleanup"
@@ -174,7 +174,7 @@ func phase(recipient, donor peers.Shard) string {
 }
 
 // chain says whom a shard waits for, whom that one waits for, and so on.
-func (m moves) chain(h peers.Shard, reason string, seen []shard.GID) string {
+func (m moves) chain(h inspect.Shard, reason string, seen []shard.GID) string {
 	donor := h.Peer
 	if slices.Contains(seen, donor) {
 		return fmt.Sprintf("group %d", donor)

@@ -14,7 +14,7 @@ import (
 	"shardkv/migrate"
 	"shardkv/node/api"
 	"shardkv/node/local/datadir"
-	"shardkv/node/peers"
+	"shardkv/node/peers/control"
 )
 
 type identity string
@@ -90,12 +90,12 @@ func TestLocateBeforeReports(t *testing.T) {
 
 func TestChangeWarnsOfNoDonorBeforeReports(t *testing.T) {
 	beforeReports(t, func(t *testing.T, c *peertest.Cluster, a *Service) {
-		leave := peers.Change{Verb: peers.Leave, GIDs: []shard.GID{3}}
-		if lines := a.quorumWarnings(c.Ctx, leave, peers.Changed{}, nil); len(lines) > 0 {
+		leave := control.Change{Verb: control.Leave, GIDs: []shard.GID{3}}
+		if lines := a.quorumWarnings(c.Ctx, leave, control.Changed{}, nil); len(lines) > 0 {
 			t.Errorf("its leader answers: %q", lines)
 		}
 		c.Nodes["09"].Net.Close()
-		if lines := a.quorumWarnings(c.Ctx, leave, peers.Changed{}, nil); len(lines) != 1 {
+		if lines := a.quorumWarnings(c.Ctx, leave, control.Changed{}, nil); len(lines) != 1 {
 			t.Errorf("its leader has stopped: %q", lines)
 		}
 	})

@@ -10,8 +10,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/peers/topology"
 )
 
 // Status puts together what all nodes that answer say.
@@ -83,8 +83,8 @@ func (a *Service) Status(ctx context.Context) api.Status {
 // view is the cluster as the reports that came in show it.
 type view struct {
 	*Service
-	reports map[string]peers.Report // by node id
-	names   map[string]string       // by node id, for those that peers cannot name
+	reports map[string]topology.Report // by node id
+	names   map[string]string          // by node id, for those that peers cannot name
 }
 
 func (v view) name(node string) string {
@@ -112,8 +112,8 @@ func (v view) groups() []shard.GID {
 }
 
 // replicas returns the running replicas of a group, by node id.
-func (v view) replicas(gid shard.GID) map[string]peers.Replica {
-	found := map[string]peers.Replica{}
+func (v view) replicas(gid shard.GID) map[string]topology.Replica {
+	found := map[string]topology.Replica{}
 	for node, r := range v.reports {
 		for _, replica := range r.Replicas {
 			if replica.GID == gid && replica.Running {
@@ -126,7 +126,7 @@ func (v view) replicas(gid shard.GID) map[string]peers.Replica {
 
 // best returns the replica that knows most of the group: its leader, else the
 // most advanced one; and the leader's node, "" if none answers.
-func best(replicas map[string]peers.Replica) (best peers.Replica, leader string) {
+func best(replicas map[string]topology.Replica) (best topology.Replica, leader string) {
 	for _, node := range slices.Sorted(maps.Keys(replicas)) {
 		switch r := replicas[node]; {
 		case r.Ready && (leader == "" || r.Term > best.Term):
@@ -192,7 +192,7 @@ func (v view) fault(gid shard.GID, node string) string {
 func (v view) offset(node string) int64 { return v.peers.Table().Nodes[node].Offset }
 
 // clock returns the lower median of the offsets of a group's voters.
-func (v view) clock(r peers.Replica) int64 {
+func (v view) clock(r topology.Replica) int64 {
 	var offsets []int64
 	for _, s := range r.Servers {
 		node := shard.NodeOf(s.ID)

@@ -13,8 +13,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/peers/topology"
 )
 
 const (
@@ -29,7 +29,7 @@ func (a *Service) survey(ctx context.Context, now int64) (seen permit.View, ctrl
 	defer cancel()
 	type answer struct {
 		process processState
-		report  peers.Report
+		report  topology.Report
 	}
 	answers := askNodes(ctx, a.peers.Table(), func(ctx context.Context, node string) (answer, error) {
 		// In the other order, the report of a process that has ended could vouch for its successor.
@@ -37,7 +37,7 @@ func (a *Service) survey(ctx context.Context, now int64) (seen permit.View, ctrl
 		report, err := a.freshReport(ctx, node)
 		return answer{process, report}, err
 	})
-	v := view{Service: a, reports: map[string]peers.Report{}}
+	v := view{Service: a, reports: map[string]topology.Report{}}
 	plan := a.peers.Registry().Layout
 	seen = permit.View{Now: now, Layout: plan.Num, Processes: map[string]permit.Process{}}
 	transient := map[string]bool{}
@@ -122,7 +122,7 @@ func (v view) gossipedServers(gid shard.GID) (servers []consensus.Server) {
 }
 
 // health judges a voter by its own report, which is zero if there is none, and by that of its leader.
-func (v view) health(s consensus.Server, own, leader peers.Replica) permit.Health {
+func (v view) health(s consensus.Server, own, leader topology.Replica) permit.Health {
 	id := shard.NodeOf(s.ID)
 	node := v.peers.Table().Nodes[id]
 	_, answered := v.reports[id]

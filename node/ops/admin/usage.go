@@ -10,8 +10,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/local/datadir"
-	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/peers/topology"
 )
 
 var usageCall = peercall.New(transport.KindUsage, peercall.Empty, peercall.JSON[usage]())
@@ -30,7 +30,7 @@ type Usage struct {
 }
 
 // NewUsage has the node that owns dir answer the others.
-func NewUsage(dir *datadir.Dir, net peercall.Network, table func() *peers.Table) Usage {
+func NewUsage(dir *datadir.Dir, net peercall.Network, table func() *topology.Table) Usage {
 	u := Usage{peercall.WithLoopback(dir.Node(), net), new(meter), new(meter)}
 	usageCall.Handle(u.net, func(context.Context, string, peercall.None) (own usage, err error) {
 		own.Rate = u.rate(time.Now())

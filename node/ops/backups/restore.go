@@ -12,6 +12,7 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/router"
 	"shardkv/node/router/coordinator"
+	"shardkv/node/router/segment"
 )
 
 const (
@@ -82,7 +83,7 @@ func (s *Service) inRuns(ctx context.Context, records []byte, fn func([]backup.R
 	var run []backup.Record
 	size := 0
 	err := backup.EachRecord(records, func(rec backup.Record) error {
-		if full := run; (len(run) >= router.MaxBatchCommands || size >= pipelineBytes) && !sameKey(run[len(run)-1], rec) {
+		if full := run; (len(run) >= segment.MaxBatchCommands || size >= pipelineBytes) && !sameKey(run[len(run)-1], rec) {
 			calls.Go(func() error { return fn(full) })
 			run, size = nil, 0
 		}

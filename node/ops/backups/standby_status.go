@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"shardkv/internal/standby"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // roleNewsLife is how long the news of a demotion or a promotion overrules the nodes' reports, which lag behind it.
@@ -29,7 +29,7 @@ func (s *Service) standbyPoint() (closed bool, point int64) {
 		if len(replicas) == 0 {
 			continue
 		}
-		newest := slices.MaxFunc(replicas, func(a, b peers.Held) int { return cmp.Compare(a.Applied, b.Applied) })
+		newest := slices.MaxFunc(replicas, func(a, b topology.Held) int { return cmp.Compare(a.Applied, b.Applied) })
 		if newest.Closed && (!closed || newest.Point < point) {
 			closed = true
 			point = newest.Point

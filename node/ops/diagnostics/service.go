@@ -20,8 +20,8 @@ import (
 	"shardkv/node/access/acl"
 	"shardkv/node/access/rights"
 	"shardkv/node/api"
-	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/peers/topology"
 	"shardkv/node/router"
 )
 
@@ -37,7 +37,7 @@ const (
 type Config struct {
 	Self    string           // this node's id
 	Net     peercall.Network // on which the node can also call itself
-	Table   func() *peers.Table
+	Table   func() *topology.Table
 	Replica func(shard.GID) *group.Group // nil if none is open
 	Router  *router.Router
 	Joined  func() bool // whether the node has met its cluster

@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/membership"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 func TestHistoriesAgreeAndAreBounded(t *testing.T) {
@@ -33,10 +33,10 @@ func TestHistoriesAgreeAndAreBounded(t *testing.T) {
 	}
 }
 
-func tableOf(leader string, alive map[string]bool) *peers.Table {
-	t := &peers.Table{Nodes: map[string]peers.Node{}, Leaders: map[shard.GID]string{0: leader}}
+func tableOf(leader string, alive map[string]bool) *topology.Table {
+	t := &topology.Table{Nodes: map[string]topology.Node{}, Leaders: map[shard.GID]string{0: leader}}
 	for name, up := range alive {
-		t.Nodes[name] = peers.Node{Member: membership.Member{Name: name, Alive: up}}
+		t.Nodes[name] = topology.Node{Member: membership.Member{Name: name, Alive: up}}
 	}
 	return t
 }

@@ -12,7 +12,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/migrate"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // leaderlessAfter is how long the ctrler must lack a leader before another node reports on hosts.
@@ -39,7 +39,7 @@ func NewWatcher(events *Service, self string) *Watcher {
 }
 
 // Observe compares the cluster with what the last call saw.
-func (w *Watcher) Observe(t *peers.Table, v version.Cluster) {
+func (w *Watcher) Observe(t *topology.Table, v version.Cluster) {
 	w.observeElections(t)
 	leads := t.Leaders[0] == w.self
 	if t.Leaders[0] != "" {
@@ -71,7 +71,7 @@ func (w *Watcher) Observe(t *peers.Table, v version.Cluster) {
 	}
 }
 
-func (w *Watcher) observeElections(t *peers.Table) {
+func (w *Watcher) observeElections(t *topology.Table) {
 	for gid, holders := range t.Holders {
 		for _, h := range holders {
 			now := leadership{h.Epoch, h.Term}
@@ -87,7 +87,7 @@ func (w *Watcher) observeElections(t *peers.Table) {
 
 // observeHosts compares with the history, not with the last call. So a new leader reports
 // the death of the old one, whichever it noticed first.
-func (w *Watcher) observeHosts(t *peers.Table, suffix string) {
+func (w *Watcher) observeHosts(t *topology.Table, suffix string) {
 	up := map[string]bool{}
 	for _, node := range t.Nodes { // A host that was replaced has two ids.
 		up[node.Name] = up[node.Name] || node.Live()
@@ -103,7 +103,7 @@ func (w *Watcher) observeHosts(t *peers.Table, suffix string) {
 	}
 }
 
-func firstAlive(t *peers.Table, self string) bool {
+func firstAlive(t *topology.Table, self string) bool {
 	for id, node := range t.Nodes {
 		if id < self && node.Alive {
 			return false
@@ -147,9 +147,9 @@ func groupNames(gids map[shard.GID]bool) string {
 }
 
 // atRest says whether each group serves all its shards of the newest config.
-func atRest(t *peers.Table) bool {
+func atRest(t *topology.Table) bool {
 	for gid, shards := range t.Config.Counts() {
-		serves := slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool {
+		serves := slices.ContainsFunc(t.Holders[gid], func(h topology.Held) bool {
 			return h.Ready && h.Config >= t.Config.Num && h.States[migrate.Serving]+h.States[migrate.GCing] >= shards
 		})
 		if gid != 0 && shards > 0 && !serves {

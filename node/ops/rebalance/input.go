@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 	"shardkv/node/config"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // input describes the cluster as the ctrler's leader sees it.
@@ -60,7 +60,7 @@ func lowerLimit(a, b int) int {
 	return min(a, b)
 }
 
-func anyAutomatic(t *peers.Table) bool {
+func anyAutomatic(t *topology.Table) bool {
 	for _, n := range t.Nodes {
 		if n.Report.Host.Auto {
 			return true
@@ -69,7 +69,7 @@ func anyAutomatic(t *peers.Table) bool {
 	return false
 }
 
-func hostOf(r peers.Report) planner.Host {
+func hostOf(r topology.Report) planner.Host {
 	h := planner.Host{
 		Name: r.Name, Free: r.Host.Free, MinFree: r.Host.MinFree, Short: r.Host.Short, Holds: slices.Clone(r.Withdrawn),
 		Host: layout.Host{ID: r.Node, Zone: r.Host.Zone, Weight: r.Host.Weight, Auto: r.Host.Auto, MaxReplicas: r.Host.MaxReplicas, Seed: r.Host.Seed},
@@ -84,9 +84,9 @@ func hostOf(r peers.Report) planner.Host {
 }
 
 // groupOf describes a Raft group by its leader's report.
-func (s *Service) groupOf(t *peers.Table, gid shard.GID, newest uint64) planner.Group {
+func (s *Service) groupOf(t *topology.Table, gid shard.GID, newest uint64) planner.Group {
 	g := planner.Group{GID: gid}
-	at := slices.IndexFunc(t.Holders[gid], func(h peers.Held) bool { return h.Node == t.Leaders[gid] && h.Ready })
+	at := slices.IndexFunc(t.Holders[gid], func(h topology.Held) bool { return h.Node == t.Leaders[gid] && h.Ready })
 	if at < 0 {
 		return g
 	}
@@ -94,7 +94,7 @@ func (s *Service) groupOf(t *peers.Table, gid shard.GID, newest uint64) planner.
 	moving := leader.States[migrate.Pulling] + leader.States[migrate.Leaving] + leader.States[migrate.BePulling] + leader.States[migrate.GCing]
 	g.Led, g.Settled = true, gid == 0 || leader.Config == newest && moving == 0
 	for _, server := range leader.Servers {
-		live := slices.ContainsFunc(t.Holders[gid], func(h peers.Held) bool { return h.Server == server.ID && h.Fault == "" })
+		live := slices.ContainsFunc(t.Holders[gid], func(h topology.Held) bool { return h.Server == server.ID && h.Fault == "" })
 		g.Members = append(g.Members, planner.Member{
 			Host: s.cfg.Peers.Name(shard.NodeOf(server.ID)), Voter: server.Voter, Live: live, Stalled: server.StandsStill.Milliseconds(),
 		})

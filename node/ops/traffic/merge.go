@@ -8,11 +8,11 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // merge makes the cluster's traffic of the nodes' reports.
-func merge(reports []report, shards int, table *peers.Table, sets [][]shard.ID) api.Traffic {
+func merge(reports []report, shards int, table *topology.Table, sets [][]shard.ID) api.Traffic {
 	owners := table.Config.Owners
 	t := api.Traffic{
 		Keys:  mergeKeys(reports, owners),

@@ -8,8 +8,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/api"
-	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/peers/topology"
 )
 
 const gatherTimeout = time.Second
@@ -21,12 +21,12 @@ var reportCall = peercall.New(transport.KindTraffic, peercall.Bool, peercall.Gob
 type Service struct {
 	tracker *Tracker
 	net     peercall.Network
-	table   func() *peers.Table
+	table   func() *topology.Table
 	sets    func() [][]shard.ID // that the planner keeps together
 }
 
 // NewService returns the service and has it answer the other nodes.
-func NewService(self string, t *Tracker, net peercall.Network, table func() *peers.Table, sets func() [][]shard.ID) *Service {
+func NewService(self string, t *Tracker, net peercall.Network, table func() *topology.Table, sets func() [][]shard.ID) *Service {
 	net = peercall.WithLoopback(self, net)
 	reportCall.Handle(net, func(_ context.Context, _ string, history bool) (report, error) {
 		return t.report(time.Now(), history), nil
@@ -44,7 +44,7 @@ func (s *Service) Traffic(ctx context.Context, history bool) api.Traffic {
 	return t
 }
 
-func (s *Service) gather(ctx context.Context, table *peers.Table, history bool) (reports []report, unanswered []string) {
+func (s *Service) gather(ctx context.Context, table *topology.Table, history bool) (reports []report, unanswered []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	live := table.LiveNodes()

@@ -13,7 +13,7 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/membership"
 	"shardkv/node/api"
-	"shardkv/node/peers"
+	"shardkv/node/peers/topology"
 )
 
 // fakeNet connects services. A node without one never answers.
@@ -34,16 +34,16 @@ func (n fakeNet) Ask(ctx context.Context, node string, k transport.Kind, req []b
 
 func TestReportsAddUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		table := &peers.Table{Config: shard.Config{Owners: testOwners}, Nodes: map[string]peers.Node{}}
+		table := &topology.Table{Config: shard.Config{Owners: testOwners}, Nodes: map[string]topology.Node{}}
 		for _, name := range []string{"a", "b", "hung", "dead"} {
-			table.Nodes[name] = peers.Node{Member: membership.Member{Name: name, Alive: name != "dead"}}
+			table.Nodes[name] = topology.Node{Member: membership.Member{Name: name, Alive: name != "dead"}}
 		}
 		var s *Service
 		handlers := map[string]transport.Handler{}
 		for i, name := range []string{"a", "b"} {
 			tr := newTracker()
 			go tr.Run(t.Context())
-			s = NewService(name, tr, fakeNet{name, handlers}, func() *peers.Table { return table }, noSets)
+			s = NewService(name, tr, fakeNet{name, handlers}, func() *topology.Table { return table }, noSets)
 			for range 300 {
 				tr.Record(2, 1, []byte("\xff"), false)
 				tr.Record(0, 0, []byte(name), true)

@@ -59,7 +59,7 @@ type Config struct {
 	outbox  *forward.Outbox // nil without StartForwarding
 }
 
-// Backend executes the commands on data of one connection; see router.Conn.
+// Backend executes the commands on data of one connection, for one goroutine at a time; see router.Conn.
 type Backend interface {
 	// Do executes a pipeline and returns one reply per command, in order.
 	// Commands on one shard take effect in their order; one over several shards

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 // How long a replica is passed over.
@@ -94,7 +94,7 @@ func (t *Targets) Returned(node string, n int) {
 // PassOver has a node rest that could not answer.
 func (t *Targets) PassOver(node string, why error) {
 	pause := FailedPause
-	if errors.Is(why, peers.ErrBehind) {
+	if errors.Is(why, rpc.ErrBehind) {
 		pause = BehindPause
 	}
 	t.mu.Lock()

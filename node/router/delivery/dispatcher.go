@@ -24,7 +24,7 @@ import (
 	"shardkv/internal/base/workers"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/router/admission"
 )
 
@@ -154,7 +154,7 @@ func Call[A any](d *Dispatcher, m Message, shardOf func(int) shard.ID, send func
 	timing.End(err == nil)
 	s.end(err == nil)
 	if err != nil {
-		return nil, &Failure{Reason{Cause: s.classify(ctx, err), Group: m.Group}, !errors.Is(err, peers.ErrRefused)}
+		return nil, &Failure{Reason{Cause: s.classify(ctx, err), Group: m.Group}, !errors.Is(err, rpc.ErrRefused)}
 	}
 	return answers, nil
 }
@@ -175,12 +175,12 @@ func CheckCount(answers, requests int) error {
 // classify is the one place that reads the error of a call. It tells the table what the error
 // says of the leader. Slowness says nothing.
 func (s *leaderSession) classify(ctx context.Context, err error) Cause {
-	var other *peers.NotLeaderError
+	var other *rpc.NotLeaderError
 	switch {
 	case errors.As(err, &other):
 		s.d.table.NotLeader(s.gid, s.node, other.Leader)
 		return NoLeader
-	case errors.Is(err, peers.ErrOverloaded), errors.Is(err, transport.ErrFull):
+	case errors.Is(err, rpc.ErrOverloaded), errors.Is(err, transport.ErrFull):
 		return Overloaded
 	case s.d.ctx.Err() != nil:
 		return Closing

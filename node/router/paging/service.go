@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
-	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/peers/rpc"
 )
 
 // op begins a request, and status an answer.
@@ -82,9 +82,9 @@ func (s *Service) ask(ctx context.Context, node string, request []byte) (r *wire
 	case statusOK:
 		return r, nil
 	case statusNotLeader:
-		return nil, &peers.NotLeaderError{}
+		return nil, &rpc.NotLeaderError{}
 	case statusFull:
-		return nil, peers.ErrOverloaded
+		return nil, rpc.ErrOverloaded
 	}
 	return nil, errLost
 }

@@ -8,7 +8,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/wave"
-	"shardkv/node/peers"
+	"shardkv/node/peers/rpc"
 )
 
 // A leader may have been replaced without knowing it. Its answer to a read is linearizable only if a
@@ -144,7 +144,7 @@ func (set *Set) awaitWitnesses(quorum *wave.Quorum, witnesses <-chan wave.Witnes
 func (o *outbox) confirmAtLeader(ctx context.Context, node string, first *wave.Answer) error {
 	_, second, err := o.set.cfg.Waves.ReadWave(ctx, node, o.gid, nil, new(wave.Request))
 	if err == nil && !second.Confirms(first) {
-		return &peers.NotLeaderError{Leader: node} // It has been elected anew.
+		return &rpc.NotLeaderError{Leader: node} // It has been elected anew.
 	}
 	return err
 }
