@@ -76,7 +76,7 @@ func openKilled(t *testing.T, released string) {
 	replicas := replicaFiles(t, c)
 	serveAll(t, c)
 	for _, n := range c.Nodes {
-		if v := clusterVersion(t, n); v != version.Floor {
+		if v := clusterVersion(t, n); v != max(open.Version, version.Floor) {
 			t.Errorf("%s is at cluster version %d", n.Name, v)
 		}
 	}
