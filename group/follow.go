@@ -33,13 +33,8 @@ func (p Point) now() int64 {
 	return p.Clock + p.Age().Milliseconds()
 }
 
-// Point returns a point for replicas that read at it. Leader only, as Read.
-func (g *Group) Point(ctx context.Context) (Point, error) {
-	return g.PointFor(ctx, consensus.Witness{})
-}
-
-// PointFor is Point with a witness, as in ReadFor. The caller must set Asked to a
-// time before the witness spoke.
+// PointFor returns a point for replicas that read at it. Leader only, and with a witness as in
+// ReadFor. The caller must set Asked to a time before the witness spoke.
 func (g *Group) PointFor(ctx context.Context, w consensus.Witness) (Point, error) {
 	p := Point{Epoch: g.cfg.Machine.Epoch, Asked: time.Now()}
 	g.replica.NoteFollowerRead()

@@ -44,7 +44,7 @@ func (w *world) asLeader(do func(*Group) error) {
 func (w *world) point() (p Point) {
 	w.t.Helper()
 	w.asLeader(func(leader *Group) (err error) {
-		p, err = leader.Point(w.t.Context())
+		p, err = leader.PointFor(w.t.Context(), consensus.Witness{})
 		return err
 	})
 	return p
@@ -91,7 +91,7 @@ func TestReadAtAPoint(t *testing.T) {
 		}
 	}
 	w.await("refusal of a follower to give a point", func() bool { // it may just have become leader
-		_, err := w.follower(1).Point(t.Context())
+		_, err := w.follower(1).PointFor(t.Context(), consensus.Witness{})
 		return errors.Is(err, consensus.ErrNotLeader)
 	})
 }

@@ -3,7 +3,6 @@ package version
 // Each feature is the first cluster version that has it. Its comment says what happens below that version,
 // which for a version up to Floor is only while an old log is replayed.
 const (
-	Backups      = V2 // Backups and restores are refused.
 	Collections  = V2 // Every key is a string, and the dedup table keeps only small replies.
 	Databases    = V2 // Only database 0 exists, and no key has an empty name.
 	LiveMoves    = V2 // A shard is frozen for its whole move, which goes on that way after an upgrade.

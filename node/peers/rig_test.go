@@ -239,10 +239,11 @@ func (g *fakeGroup) Read(_ context.Context, reads []group.Read) ([]group.ReadRep
 	return replies, g.call()
 }
 
-func (g *fakeGroup) Point(context.Context) (group.Point, error) {
+// PointFor gives the witness back as the point's clock.
+func (g *fakeGroup) PointFor(_ context.Context, w consensus.Witness) (group.Point, error) {
 	g.mu.Lock()
 	g.points++
-	p, slow := group.Point{Epoch: g.view.Epoch() + g.epoch, Index: g.log, Clock: 5}, g.slow
+	p, slow := group.Point{Epoch: g.view.Epoch() + g.epoch, Index: g.log, Clock: 1e6 + int64(w.Term)}, g.slow
 	g.mu.Unlock()
 	dawdle(slow)
 	return p, g.call()

@@ -63,7 +63,6 @@ type Group interface {
 	ReadFor(ctx context.Context, w consensus.Witness, reads []group.Read) ([]group.ReadReply, error)
 	ReadWave(ctx context.Context, w consensus.Witness, reads []group.Read, q *wave.Request) ([]group.ReadReply, wave.Answer, error)
 	Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error)
-	Point(ctx context.Context) (group.Point, error)
 	PointFor(ctx context.Context, w consensus.Witness) (group.Point, error)
 	Reached(p group.Point) bool
 	Reach(ctx context.Context, p group.Point) error
