@@ -182,6 +182,9 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 	if c.Copied == nil {
 		c.Copied = func(int, int) {}
 	}
+	if c.Version == nil {
+		c.Version = func() version.Cluster { return version.Latest }
+	}
 	g := newGroup(c)
 	c.Shared.Join()
 	c.Log = g.cfg.Log
@@ -203,9 +206,6 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 	}
 	c.Consensus.ID, c.Consensus.Dir = c.ServerID, filepath.Join(c.Dir, RaftDir)
 	c.Consensus.Machine, c.Consensus.Log = applier{g}, c.Log
-	if c.Version == nil {
-		c.Version = func() version.Cluster { return version.Latest }
-	}
 	c.Consensus.Shared = c.Shared
 	if g.replica, err = consensus.Open(ctx, c.Consensus); err != nil {
 		return nil, err

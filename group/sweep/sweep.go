@@ -44,7 +44,7 @@ type Replica interface {
 	// View returns the published state.
 	View() *machine.View
 	// Read calls fn with the published state and its rows. It returns store.ErrReplaced while a
-	// snapshot is being installed.
+	// snapshot is being installed, or the log is below version.Floor.
 	Read(fn func(*machine.View, *store.View)) error
 	// Moved returns a channel that is closed when a shard next changes its state.
 	Moved() <-chan struct{}

@@ -282,7 +282,7 @@ func TestBrokenOutput(t *testing.T) {
 
 func TestUnits(t *testing.T) {
 	for n, want := range map[int64]string{
-		0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 122000: "119 KiB", 1 << 20: "1.0 MiB", 31208060: "30 MiB", 1 << 40: "1.0 TiB", 1<<63 - 1: "8.0 EiB",
+		0: "0 B", 1023: "1023 B", 1024: "1.0 KiB", 122000: "119 KiB", 1<<20 - 1: "1024 KiB", 1 << 20: "1.0 MiB", 31208060: "30 MiB", 1 << 40: "1.0 TiB", 1<<63 - 1: "8.0 EiB",
 	} {
 		if got := size(n); got != want {
 			t.Errorf("size(%d) = %q, want %q", n, got, want)

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/http"
 
 	"shardkv/internal/version"
 	"shardkv/node/api"
@@ -12,6 +13,10 @@ import (
 func belowFloor(node api.Node) error {
 	if node.ClusterVersion >= int(version.Floor) {
 		return nil
+	}
+	if node.ClusterVersion == int(version.Oldest) { // A new or wiped node of release 0.8.0 says so, and may join at any moment.
+		text := fmt.Sprintf("%s has not joined its cluster yet, or that is below version %d: see `shardkv status`", readable(node.Name), version.Floor)
+		return &refusal{http.StatusServiceUnavailable, text}
 	}
 	return fmt.Errorf("%s runs release %s below cluster version %d, and nothing was changed: use the shardkv of that release, or finish the upgrade",
 		readable(node.Name), readable(node.Version), version.Floor)

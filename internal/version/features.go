@@ -29,7 +29,7 @@ const (
 	LastEntryID      = V4 // XREAD does not take the ID +.
 	LinkedParts      = V4 // After a loss of data, a shard may apply only some parts of a transaction.
 	PartialLoads     = V4 // A leader answers for all keys of a Load, however much it must read.
-	ScanNoValues     = V4 // HSCAN with NOVALUES runs at its client's node.
+	ScanNoValues     = V4 // A logged HSCAN does not take NOVALUES.
 	SmallPages       = V4 // A write to a part of a string rewrites a whole row or a page of 16 KiB.
 	TornKeyErrors    = V4 // A logged command passes over the missing rows of a collection.
 	WideBatches      = V4 // Commands on several shards of one group need a transaction.

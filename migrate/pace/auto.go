@@ -7,7 +7,7 @@ import (
 
 const (
 	// Least is the rate that a move keeps whatever clients feel, in bytes a second. Later
-	// changes of the config wait for the move, and at cluster version 1 so do its clients.
+	// changes of the config wait for the move.
 	// Start is the rate at which a pull begins if there are clients.
 	Least = 5 << 20
 	Start = 16 << 20

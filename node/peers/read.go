@@ -81,12 +81,15 @@ func (p *Peers) readAt(ctx context.Context, node string, k transport.Kind, gid s
 type readCall struct {
 	gid   shard.GID
 	reads []group.Read
-	room  kv.Room
 }
 
 func decodeReadCall(r *wire.Reader) readCall {
 	gid, reads := rpc.ReadReads(r)
-	return readCall{gid, reads, readRoom(r)}
+	room := max(readRoom(r), kv.SmallRoom)
+	for i := range reads {
+		reads[i].Command.Room = room
+	}
+	return readCall{gid, reads}
 }
 
 // serveRead answers Read, and ReadWave, whose request and answer are longer.
@@ -117,7 +120,7 @@ func (p *Peers) answerReads(ctx context.Context, r *wire.Reader, call readCall, 
 	}
 	lease := p.largeReads.Lease(nil)
 	defer lease.Release()
-	replies, err := readForPeer(ctx, lease, call.reads, call.room, func(reads []group.Read) ([]group.ReadReply, error) { return read(g, reads) })
+	replies, err := withinRoom(ctx, lease, call.reads, func(reads []group.Read) ([]group.ReadReply, error) { return read(g, reads) })
 	if err != nil {
 		return nil, calls.Hinted(g, err)
 	}

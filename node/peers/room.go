@@ -3,10 +3,8 @@ package peers
 import (
 	"context"
 	"encoding/binary"
-	"slices"
 
 	"shardkv/group"
-	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/wire"
 	"shardkv/node/local/budget"
@@ -48,23 +46,4 @@ func withinRoom(ctx context.Context, lease *budget.Lease, reads []group.Read, re
 		}
 	}
 	return read(reads)
-}
-
-// readForPeer executes another node's reads. A node that names no room does not understand a
-// refusal for lack of it, so it is answered up to its first large read, or that one alone.
-func readForPeer(ctx context.Context, lease *budget.Lease, reads []group.Read, room kv.Room, read readFunc) ([]group.ReadReply, error) {
-	for try := max(room, kv.SmallRoom); ; try, reads = try.Next(), reads[:1] {
-		for i := range reads {
-			reads[i].Command.Room = try
-		}
-		lease.Release()
-		replies, err := withinRoom(ctx, lease, reads, read)
-		large := slices.IndexFunc(replies, func(r group.ReadReply) bool { return r.Code == machine.Throttled })
-		switch {
-		case room != 0 || large < 0 || try == kv.FullRoom:
-			return replies, err
-		case large > 0:
-			return replies[:large], err
-		}
-	}
 }

@@ -13,9 +13,10 @@ import (
 	"shardkv/node/peers/rpc"
 )
 
-// A node that names no room must never see a refusal for lack of it, and large reads run
-// only with memory.
-func TestReadsOfANodeWithoutRooms(t *testing.T) {
+func TestLargeReadsRunOnlyWithMemory(t *testing.T) {
+	readsOf := func(n int, room kv.Room) []group.Read {
+		return slices.Repeat([]group.Read{{Command: kv.Command{Room: room}}}, n)
+	}
 	pool := budget.NewPool("reads", 128<<20)
 	needs := func(rooms ...kv.Room) readFunc {
 		return func(reads []group.Read) (replies []group.ReadReply, err error) {
@@ -36,13 +37,11 @@ func TestReadsOfANodeWithoutRooms(t *testing.T) {
 		needs []kv.Room
 		want  []machine.Code
 	}{
-		{0, []kv.Room{kv.SmallRoom, kv.FullRoom, kv.SmallRoom}, []machine.Code{machine.OK}},
-		{0, []kv.Room{kv.FullRoom, kv.SmallRoom}, []machine.Code{machine.OK}},
 		{kv.SmallRoom, []kv.Room{kv.MediumRoom, kv.SmallRoom}, []machine.Code{machine.Throttled, machine.OK}},
 		{kv.MediumRoom, []kv.Room{kv.MediumRoom}, []machine.Code{machine.OK}},
 	} {
 		lease := pool.Lease(nil)
-		replies, err := readForPeer(t.Context(), lease, make([]group.Read, len(c.needs)), c.room, needs(c.needs...))
+		replies, err := withinRoom(t.Context(), lease, readsOf(len(c.needs), c.room), needs(c.needs...))
 		lease.Release()
 		if err != nil || !slices.EqualFunc(replies, c.want, func(r group.ReadReply, code machine.Code) bool { return r.Code == code }) {
 			t.Errorf("room %d for %v: %+v, %v", c.room, c.needs, replies, err)
@@ -54,7 +53,7 @@ func TestReadsOfANodeWithoutRooms(t *testing.T) {
 	if err := errors.Join(pool.Lease(nil).Grow(ctx, 80<<20), pool.Lease(nil).Grow(ctx, 80<<20)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readForPeer(ctx, pool.Lease(nil), make([]group.Read, 1), kv.FullRoom, needs(kv.FullRoom)); !errors.Is(err, rpc.ErrOverloaded) {
+	if _, err := withinRoom(ctx, pool.Lease(nil), readsOf(1, kv.FullRoom), needs(kv.FullRoom)); !errors.Is(err, rpc.ErrOverloaded) {
 		t.Errorf("without memory: %v", err)
 	}
 }

@@ -158,17 +158,23 @@ func wantRefusedBy(t *testing.T, c *harness.Cluster, old string) {
 	t.Helper()
 	must(t, c.Close())
 	for _, n := range c.Nodes {
-		before := fileDigests(t, n.Dir, "*")
 		n.Bin = old
-		must(t, n.Start())
-		if status, err := n.ExitCode(); err != nil || status != 1 || !strings.Contains(n.LogTail(1), fmt.Sprint("format version ", version.Latest)) {
-			t.Errorf("the old binary on %s: exit status %d, %v: %s", n.Name, status, err, n.LogTail(1))
-		}
-		if !maps.Equal(before, fileDigests(t, n.Dir, "*")) {
-			t.Errorf("the old binary changed the directory of %s", n.Name)
-		}
+		wantRefusedStart(t, n, fmt.Sprint("format version ", version.Latest))
 		n.Bin = thisRelease
 	}
 	must(t, c.Start())
 	awaitCheck(t, c.Nodes[0])
+}
+
+// wantRefusedStart checks that a node exits with a reason, and does not change its directory.
+func wantRefusedStart(t *testing.T, n *harness.Node, reason string) {
+	t.Helper()
+	before := fileDigests(t, n.Dir, "*")
+	must(t, n.Start())
+	if status, err := n.ExitCode(); err != nil || status != 1 || !strings.Contains(n.LogTail(1), reason) {
+		t.Errorf("%s: exit status %d, %v: %s", n.Name, status, err, n.LogTail(1))
+	}
+	if !maps.Equal(before, fileDigests(t, n.Dir, "*")) {
+		t.Errorf("the refused start changed the directory of %s", n.Name)
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -165,7 +164,6 @@ func (f *Feed) Run(ctx context.Context) {
 	defer pollers.Wait()
 	for ctx.Err() == nil {
 		rerouted := f.config.Routes.Changed()
-		var upgraded <-chan time.Time
 		f.mu.Lock()
 		if f.wanted() {
 			if f.session == nil {
@@ -173,15 +171,12 @@ func (f *Feed) Run(ctx context.Context) {
 			}
 			f.session.followRoutes()
 			f.progress.Wake()
-		} else if f.filter != (changes.Filter{}) {
-			upgraded = time.After(time.Second)
 		}
 		f.mu.Unlock()
 		select {
 		case <-ctx.Done():
 		case <-f.selected:
 		case <-rerouted:
-		case <-upgraded:
 		}
 	}
 }

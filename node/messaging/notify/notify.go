@@ -45,7 +45,7 @@ var configuredCall = peercall.New(transport.KindConfigured, peercall.Uvarint, pe
 type Config struct {
 	Ctrler  Ctrler
 	Broker  *pubsub.Broker
-	Network pubsub.Network
+	Network peercall.Network
 	Peers   func() []string // the ids of the other live nodes
 	Feed    *changefeed.Feed
 	Joined  func() bool // whether the node has joined its cluster

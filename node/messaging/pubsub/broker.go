@@ -32,14 +32,9 @@ var (
 	revokeCall   = peercall.New(transport.KindRevoke, peercall.Empty, peercall.Empty)
 )
 
-// Network is the part of *transport.Transport that a Broker uses.
-type Network interface {
-	peercall.Network
-}
-
 // Broker is one node's part of pub/sub.
 type Broker struct {
-	net       Network
+	net       peercall.Network
 	peers     func() []string
 	index     index
 	epoch     uint64        // tells this process from earlier ones of the node
@@ -73,7 +68,7 @@ func NewLocal() *Broker {
 
 // New returns a broker that answers other nodes. peers lists the ids of the other live nodes.
 // The backlogs of lagging peers and the parts of large messages draw from memory, which may be nil.
-func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
+func New(net peercall.Network, peers func() []string, memory *budget.Pool) *Broker {
 	b := NewLocal()
 	b.net, b.peers, b.backlog = net, peers, memory.Lease(nil)
 	if memory != nil {

@@ -15,7 +15,7 @@ const maxWarnings = 32
 var warningsCall = peercall.New(transport.KindWarnings, peercall.Empty, peercall.Wire(wire.AppendStrings, (*wire.Reader).Strings))
 
 // Warnings exchanges the nodes' own warnings. They have a call of their own, since
-// release 0.2.0 rejects a report with a further field.
+// a node rejects a report with a field that it does not know.
 type Warnings struct{ net peercall.Network }
 
 // NewWarnings has the node with the id self answer the others with own.

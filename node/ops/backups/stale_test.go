@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,4 +34,14 @@ func TestCutBeforeReports(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If this fails, a follower that knows no key families saves points that lack keys.
+func TestOldFollowerIsRefused(t *testing.T) {
+	peertest.Run(t, func(t *testing.T, c *peertest.Cluster) {
+		s := Service{cfg: Config{Peers: c.Nodes["04"].Peers}}
+		if _, err := s.Cut(c.Ctx, backup.CutRequest{Lasting: true}); err == nil || !strings.Contains(err.Error(), "restart it with the new binary") {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -125,3 +125,14 @@ func TestBootstrap(t *testing.T) {
 		}
 	}
 }
+
+func TestOldMemberIsNamed(t *testing.T) {
+	w := newWorld()
+	w.version = version.Floor
+	w.gossip[1].Supports = version.Floor - 1
+	w.gossip[2].Supports = version.Floor - 1
+	w.gossip[2].Alive = false
+	if got := w.service().Problems(); len(got) != 1 || !strings.HasPrefix(got[0], "b runs a release that is too old") {
+		t.Errorf("the problems are %q", got)
+	}
+}

@@ -18,13 +18,10 @@ type Host struct {
 	Free        int64 // bytes of its disk, rounded down so that the report seldom changes
 	Short       bool  // its disk should take no more data
 
-	// These are sent from cluster version 4 on.
-	MinGroups int   // cluster.min_groups; 0 in an earlier version
-	MinFree   int64 // bytes below which its disk is short
-
-	MaxGroups int // cluster.max_groups; it is sent from cluster version 5 on
-
-	Sentinel string // advertise.sentinel; it is sent from cluster version 6 on
+	MinGroups int    // cluster.min_groups
+	MinFree   int64  // bytes below which its disk is short
+	MaxGroups int    // cluster.max_groups
+	Sentinel  string // advertise.sentinel
 }
 
 // Append appends the encoding that Read reads.

@@ -25,11 +25,9 @@ type Report struct {
 	Replicas []Replica
 	Problems []string
 
-	// These are sent from cluster version 2 on.
 	Counts       Counts
 	askerRemoved bool // the node that asked has been removed
 
-	// These are sent from cluster version 3 on.
 	Host      hostinfo.Host
 	Withdrawn []shard.GID // replicas that are still on its disk, and not offered
 }
@@ -54,7 +52,7 @@ type Replica struct {
 	Keys    int64                 // estimates of what it serves, by the leader only
 	Bytes   int64
 
-	// These are set from cluster version 8 on; see machine.View.Standby.
+	// See machine.View.Standby.
 	Closed bool
 	Point  int64
 }

@@ -207,7 +207,9 @@ func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
 }
 
 func (g gate) available(cmd *command.Command) error {
-	if cmd.Flags.Has(kv.FlagPubSub) && !g.config.hasJoined() { // It would miss the other nodes' clients.
+	// These work on all nodes without the router, which would wait for the cluster.
+	onAllNodes := cmd.Flags.Has(kv.FlagPubSub) || cmd.FullName == "script"
+	if onAllNodes && !g.config.hasJoined() {
 		return errNotJoined
 	}
 	if cmd.Version <= g.config.ClusterVersion() {

@@ -71,7 +71,7 @@ func (w Reason) Text() string {
 	case Misrouted:
 		return fmt.Sprintf("ERR this node and group %d disagree about the keys of shard %d", w.Group, w.Shard)
 	case Upgrading:
-		return fmt.Sprintf("TRYAGAIN group %d has not yet reached the cluster version of this command: see shardkv upgrade finalize", w.Group)
+		return fmt.Sprintf("TRYAGAIN group %d has not yet reached the cluster version of this command: see shardkv status", w.Group)
 	case Throttled:
 		return fmt.Sprintf("TRYAGAIN writes to shard %d are slowed until its move has caught up, or for a backup or a transaction", w.Shard)
 	case Locked:

@@ -56,7 +56,7 @@ func (m *message) accept(s *segment.Segment, p group.ReadReply) bool {
 	case p.Code == machine.Throttled:
 		s.Read.Room = m.room().Next()
 	case p.Code != machine.OK:
-	case m.reserved != 0 && size > int64(m.reserved): // a replica of an older release knows no rooms
+	case m.reserved != 0 && size > int64(m.reserved): // It is here already, so it must be counted.
 		s.Call.Replies.Charge(size)
 	case m.reserved != 0:
 		m.used = size
