@@ -53,6 +53,12 @@ func TestPatchLongTransactions(t *testing.T) {
 	})
 }
 
+func TestPatchLinkedParts(t *testing.T) {
+	killPatchesIn(t, "./txnsim", "TestLossOfDataTearsNoKey", []patch{
+		{"a shard cannot tell that it lacks a part", "internal/txn/parts.go", "part.Link = Continued", "part.Link = Unlinked", "tears"},
+	})
+}
+
 func TestPatchReaders(t *testing.T) {
 	const table, history = "internal/txn/reservations.go", "internal/txn/history.go"
 	t.Setenv("SHARDKV_SIM_SEEDS", "500")
