@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/tooling/harness"
 	"shardkv/internal/version"
 	"shardkv/membership"
+	"shardkv/node/api"
 )
 
 // oldMember joins the gossip of a cluster as a gateway whose release ends below the floor.
@@ -48,6 +49,8 @@ func TestUpgradeWithoutFinalize(t *testing.T) {
 		}))
 	}
 	must(t, c.AwaitServing(leaderBound))
+	id := cliJSON[api.Status](t, a, "status").Cluster.ID
+	must(t, old.Update(func(m *membership.Member) { m.Cluster = id }))
 	wantVersion(t, version.Floor-1, c.Nodes...)
 	repliesTo(t, a, "MSET a 1 b 2 c 3", "HSET h f v", "RPUSH l x y")
 	unchanged := keepsReplies(t, a, []string{"MGET a b c", "HGETALL h", "LRANGE l 0 -1"})
