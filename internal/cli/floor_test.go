@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/version"
 	"shardkv/node/api"
 )
 
@@ -27,7 +26,7 @@ func TestOldClusterIsRefusedAtOnce(t *testing.T) {
 		if r.Method != http.MethodGet {
 			t.Errorf("the old node was sent %s", r.URL.Path)
 		} else if r.URL.Path == "/v1/node" {
-			answer = api.Node{Name: "a", Version: "0.7.0", ClusterVersion: int(version.Floor - 1)}
+			answer = api.Node{Name: "a", Version: "0.7.0"}
 		}
 		json.NewEncoder(w).Encode(answer)
 	}))
@@ -39,7 +38,7 @@ func TestOldClusterIsRefusedAtOnce(t *testing.T) {
 		{"backup", "restore", "testdata/0.8.0/points", "--at", "latest"},
 	} {
 		status, _, errs := run(time.Now(), append(args, "--addr", old.Listener.Addr().String())...)
-		if status != 1 || !strings.Contains(errs, "a runs release 0.7.0 below cluster version") {
+		if status != 1 || !strings.Contains(errs, "a runs release 0.7.0, which is too old") {
 			t.Errorf("%s: exit status %d: %s", args, status, errs)
 		}
 	}

@@ -106,5 +106,5 @@ func explainOldNode(ctx context.Context, cmd *ucli.Command, err error) error {
 	if _, err := cl.get(ctx, "/v1/node", nil, answerTimeout, &node); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s runs the old release %s, which lacks this command: upgrade it, or give --addr of an upgraded node", node.Name, node.Version)
+	return fmt.Errorf("%s runs the old release %s, which lacks this command: upgrade the cluster, or give --addr of an upgraded node", node.Name, node.Version)
 }

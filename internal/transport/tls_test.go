@@ -11,6 +11,7 @@ import (
 
 	"shardkv/internal/tooling/certtest"
 	"shardkv/internal/transport/certs"
+	"shardkv/internal/version"
 )
 
 // tlsPair opens the nodes a and b with valid certificates.
@@ -172,5 +173,14 @@ func TestPeerNames(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestVersionOfOverTLS(t *testing.T) {
+	a, b := tlsPair(t, certtest.New(t), TLSRequire, TLSRequire)
+	c := a.config
+	c.TLS = *a.tls.Load()
+	if v, err := VersionOf(t.Context(), c, "b", b.Addr().String()); err != nil || v != version.Floor {
+		t.Errorf("version %d, %v", v, err)
 	}
 }

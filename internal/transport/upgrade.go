@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -86,4 +87,28 @@ func (f *fence) release(conn net.Conn) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.conns, conn)
+}
+
+// VersionOf asks the node at an address for its cluster version, for a node whose own transport is not open yet.
+// It claims the oldest version, so that it raises nobody, and hangs up after the handshake.
+func VersionOf(ctx context.Context, c Config, node, addr string) (version.Cluster, error) {
+	if err := c.check(); err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, prefaceTimeout)
+	defer cancel()
+	t := &Transport{ctx: ctx, config: c, warnings: newWarnings(c.Log)}
+	conn, err := t.dialTLS(ctx, &c.TLS, node, addr)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+	p := preface{Version: version.Oldest, From: c.Identity(), Target: node, Type: streamCalls}
+	if _, err := conn.Write(p.encode()); err != nil {
+		return 0, err
+	}
+	_, v, err := readAnswer(conn)
+	return v, err
 }

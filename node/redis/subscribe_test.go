@@ -69,7 +69,7 @@ func TestPubSubRefusals(t *testing.T) {
 	expectPart(t, c.ask("SUBSCRIBE", "c"), "not allowed inside a transaction")
 
 	unjoined := dial(t, serve(t, newFake(), func(c *Config) { c.Joined = func() bool { return false } }))
-	for _, line := range []string{"SUBSCRIBE c", "PUBLISH c m", "PUBSUB CHANNELS", "SCRIPT FLUSH"} {
+	for _, line := range []string{"SUBSCRIBE c", "PUBLISH c m", "PUBSUB CHANNELS", "SCRIPT FLUSH", "ACL DELUSER u"} {
 		expectPart(t, unjoined.ask(strings.Fields(line)...), "TRYAGAIN this node has not joined")
 	}
 }

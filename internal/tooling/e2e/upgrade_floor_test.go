@@ -16,10 +16,10 @@ import (
 )
 
 // oldMember joins the gossip of a cluster as a gateway whose release ends below the floor.
-func oldMember(t *testing.T, c *harness.Cluster) *membership.List {
+func oldMember(t *testing.T, c *harness.Cluster, id string) *membership.List {
 	addrs, err := harness.FreeAddrs("127.0.0.1", 1)
 	must(t, err)
-	self := membership.Member{Name: "old", Node: strings.Repeat("0", 32), Shards: c.Shards, Placement: "balanced", CtrlerReplicas: 3, Supports: version.Floor - 1}
+	self := membership.Member{Name: "old", Node: strings.Repeat("0", 32), Cluster: id, Shards: c.Shards, Placement: "balanced", CtrlerReplicas: 3, Supports: version.Floor - 1}
 	self.Client, self.Peer, self.HTTP = addrs[0], addrs[0], addrs[0] // Only gossip listens there.
 	list, err := membership.Open(t.Context(), membership.Config{Self: self, ClusterName: c.Name, Bind: addrs[0], Join: []string{c.Nodes[0].Gossip}})
 	must(t, err)
@@ -38,7 +38,7 @@ func TestUpgradeWithoutFinalize(t *testing.T) {
 	}
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	a := c.Nodes[0]
-	old := oldMember(t, c)
+	old := oldMember(t, c, "")
 	for i, n := range c.Nodes { // Each must know the old member before it can form the cluster.
 		must(t, n.Start())
 		must(t, harness.Await(time.Minute, func(ctx context.Context) error {
@@ -72,4 +72,18 @@ func TestUpgradeWithoutFinalize(t *testing.T) {
 	restartWith(t, a, last)
 	unchanged(a)
 	replicasEqual(t, a)
+
+	// An old node that returns now is shut out, and keeps no new one from starting.
+	oldMember(t, c, id)
+	must(t, harness.Await(time.Minute, func(ctx context.Context) error {
+		if s, err := a.Status(ctx); !strings.Contains(strings.Join(s.Problems, ";"), "old runs a release that is too old") {
+			return fmt.Errorf("the problems are %q (%v)", s.Problems, err)
+		}
+		return nil
+	}))
+	late, err := c.Add(harness.Spec{Name: "late"})
+	must(t, err)
+	must(t, late.Start())
+	must(t, c.AwaitServing(leaderBound))
+	unchanged(late)
 }

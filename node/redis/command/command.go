@@ -20,6 +20,7 @@ type Command struct {
 	kv.Spec
 	FullName string     // as in "config|get"
 	OnData   bool       // package kv gives it its meaning; the node answers the others itself
+	AllNodes bool       // it acts on all nodes without the router, so a node that has not joined refuses it
 	Subs     []*Command // by name; their arguments still hold both names
 
 	Categories acl.Category

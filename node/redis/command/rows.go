@@ -19,14 +19,14 @@ const (
 var serverRows = []*Command{
 	row("acl", -2, 0, "server", "6.0.0", "", "Commands about users.",
 		row("cat", -2, ofConn, "server", "6.0.0", "[category]", "Names the categories of commands, or the commands of one."),
-		row("deluser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [user ...]", "Removes stored users, and closes their connections at all nodes."),
+		allNodes(row("deluser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [user ...]", "Removes stored users, and closes their connections at all nodes.")),
 		row("dryrun", -4, ofConn|kv.FlagAdmin, "server", "7.0.0", "user command [arg ...]", "Tells whether a user may run a command."),
 		row("genpass", -2, ofConn, "server", "6.0.0", "[bits]", "Makes a random password."),
 		row("getuser", 3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user", "Describes a user."),
 		row("list", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Lists the users with their rules."),
 		row("log", -2, ofConn|kv.FlagAdmin, "server", "6.0.0", "[count | RESET]", "Lists the newest denials and failed logins at all nodes."),
 		row("save", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Accepted and without effect: every change is already on disk."),
-		row("setuser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [rule ...]", "Creates or changes a stored user, for the whole cluster."),
+		allNodes(row("setuser", -3, ofConn|kv.FlagAdmin, "server", "6.0.0", "user [rule ...]", "Creates or changes a stored user, for the whole cluster.")),
 		row("users", 2, ofConn|kv.FlagAdmin, "server", "6.0.0", "", "Names the users."),
 		row("whoami", 2, ofConn, "server", "6.0.0", "", "Names this connection's user."),
 	),
@@ -140,12 +140,12 @@ var scriptRows = []*Command{
 	evalRow("evalsha", 0, "2.6.0", "sha1", "Runs a cached script."),
 	evalRow("eval_ro", kv.FlagReadOnly, "7.0.0", "script", "Runs a script that may not write."),
 	evalRow("evalsha_ro", kv.FlagReadOnly, "7.0.0", "sha1", "Runs a cached script that may not write."),
-	row("script", -2, 0, "scripting", "2.6.0", "", "Commands about the script cache.",
+	allNodes(row("script", -2, 0, "scripting", "2.6.0", "", "Commands about the script cache.",
 		row("exists", -3, kv.FlagNoScript, "scripting", "2.6.0", "sha1 [sha1 ...]", "Tells which scripts are cached on any node."),
 		row("flush", -2, kv.FlagNoScript, "scripting", "2.6.0", "[ASYNC | SYNC]", "Empties the cache of every node."),
 		row("kill", 2, kv.FlagNoScript|kv.FlagAllowBusy, "scripting", "2.6.0", "", "Answers -NOTBUSY: a script ends at its time limit."),
 		row("load", 3, kv.FlagNoScript|kv.FlagStale, "scripting", "2.6.0", "script", "Caches a script on every node."),
-	),
+	)),
 	evalRow("fcall", 0, "7.0.0", "function", "Runs a function of a library as one atomic step."),
 	evalRow("fcall_ro", kv.FlagReadOnly, "7.0.0", "function", "Runs a function that has the flag no-writes."),
 	row("function", -2, 0, "scripting", "7.0.0", "", "Commands about the libraries of functions.",
@@ -161,7 +161,7 @@ var scriptRows = []*Command{
 }
 
 // Cluster clients route shard channels by their key positions.
-var pubsubRows = []*Command{
+var pubsubRows = eachOnAllNodes(
 	row("subscribe", -2, subscribes, "pubsub", "2.0.0",
 		"channel [channel ...]", "Receives what is published to the channels at any node."),
 	row("psubscribe", -2, subscribes, "pubsub", "2.0.0",
@@ -180,7 +180,7 @@ var pubsubRows = []*Command{
 		row("shardchannels", -2, ofPubSub, "pubsub", "7.0.0", "[pattern]", "Like PUBSUB CHANNELS, for SSUBSCRIBE."),
 		row("shardnumsub", -2, ofPubSub, "pubsub", "7.0.0", "[channel ...]", "Like PUBSUB NUMSUB, for SSUBSCRIBE."),
 	),
-}
+)
 
 func evalRow(name string, flags kv.Flags, since, first, summary string) *Command {
 	return row(name, -3, flags|evaluates, "scripting", since, first+" numkeys [key ...] [arg ...]", summary)
@@ -189,6 +189,18 @@ func evalRow(name string, flags kv.Flags, since, first, summary string) *Command
 func row(name string, arity int, flags kv.Flags, group, since, syntax, summary string, subs ...*Command) *Command {
 	doc := kv.Doc{Group: group, Since: since, Syntax: syntax, Summary: summary}
 	return &Command{Spec: kv.Spec{Name: name, Arity: arity, Flags: flags, Doc: doc}, Subs: subs}
+}
+
+func allNodes(cmd *Command) *Command {
+	cmd.AllNodes = true
+	return cmd
+}
+
+func eachOnAllNodes(cmds ...*Command) []*Command {
+	for _, cmd := range cmds {
+		allNodes(cmd)
+	}
+	return cmds
 }
 
 // oneKey marks a command whose first argument is a key.

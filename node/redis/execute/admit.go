@@ -207,9 +207,7 @@ func (g gate) selectDB(db uint8, args [][]byte) (uint8, kv.Reply) {
 }
 
 func (g gate) available(cmd *command.Command) error {
-	// These work on all nodes without the router, which would wait for the cluster.
-	onAllNodes := cmd.Flags.Has(kv.FlagPubSub) || cmd.FullName == "script"
-	if onAllNodes && !g.config.hasJoined() {
+	if cmd.AllNodes && !g.config.hasJoined() {
 		return errNotJoined
 	}
 	if cmd.Version <= g.config.ClusterVersion() {

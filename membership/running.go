@@ -5,16 +5,15 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
-
-	"shardkv/internal/version"
 )
 
-// Older returns the names of the running nodes of a cluster that do not support a version. It finds
-// them through the seeds and the last known peers. Unlike Open it joins nobody and writes no file.
-func Older(ctx context.Context, c Config, v version.Cluster) (names []string, err error) {
+// Running returns the other nodes of a cluster that answer at present, by name. It finds them through
+// the seeds and the last known peers. Unlike Open it joins nobody and writes no file.
+func Running(ctx context.Context, c Config) (members []Member, err error) {
 	l := &List{config: c, log: cmp.Or(c.Log, slog.New(slog.DiscardHandler)), resolved: map[string][]netip.AddrPort{}}
 	conf, err := l.gossipConfig(ctx)
 	if err != nil {
@@ -22,28 +21,30 @@ func Older(ctx context.Context, c Config, v version.Cluster) (names []string, er
 	}
 	l.library = *conf
 	l.resolve(ctx)
-	older := func(r record) bool {
-		ours := c.Self.Cluster == "" || r.Cluster == c.Self.Cluster
-		return ours && r.Node != c.Self.Node && r.Supports < v
+	isFellow := func(r record) bool {
+		return r.Node != c.Self.Node && (c.Self.Cluster == "" || r.Cluster == c.Self.Cluster)
 	}
+	found := l.peekAll(append(l.seedAddrs(), readPeers(c.PeersFile, l.log)...))
 	var listed []netip.AddrPort
-	for _, view := range l.peekAll(append(l.seedAddrs(), readPeers(c.PeersFile, l.log)...)) {
+	for _, view := range found {
 		for _, r := range view {
-			if older(r) {
+			if _, asked := found[r.addr]; !asked && isFellow(r) {
 				listed = append(listed, r.addr)
 			}
 		}
 	}
+	maps.Copy(found, l.peekAll(listed))
+
 	// A view may list a node that has been stopped or upgraded since, so only a node's own word counts.
-	for addr, view := range l.peekAll(listed) {
+	for addr, view := range found {
 		for _, r := range view {
-			if r.addr == addr && older(r) {
-				names = append(names, r.Name)
+			if r.addr == addr && isFellow(r) {
+				members = append(members, r.Member)
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names), ctx.Err()
+	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	return members, ctx.Err()
 }
 
 // peekAll asks all addresses at once, so that dead ones cost one timeout together.
