@@ -196,9 +196,6 @@ func (b *Batch) Fail(err error) {
 	}
 }
 
-// Err returns the first fault, which Commit would return.
-func (b *Batch) Err() error { return b.err }
-
 // Commit makes the batch and the meta at m.Index, which must be greater than
 // the last committed index, what readers see. If the file system lacks the room
 // for it (see admit) it changes nothing and returns ErrFull; the batch is kept, and

@@ -28,14 +28,6 @@ func NewWriter(sink io.Writer) *Writer { return &Writer{sink: sink} }
 // SetProtocol switches to RESP2 or RESP3.
 func (w *Writer) SetProtocol(version int) { w.resp3 = version >= 3 }
 
-// Protocol returns 2 or 3.
-func (w *Writer) Protocol() int {
-	if w.resp3 {
-		return 3
-	}
-	return 2
-}
-
 // Sent returns the bytes written since the writer was made.
 func (w *Writer) Sent() int64 { return w.sent + int64(len(w.buf)) }
 
@@ -78,9 +70,6 @@ func (w *Writer) room(n int) {
 
 // lineRoom is more than a type byte, a 64-bit number and a line end take.
 const lineRoom = 32
-
-// Status writes a simple string. Control characters in it become blanks.
-func (w *Writer) Status(s string) { appendText(w, '+', s) }
 
 // Error writes an error; text begins with its code, as "ERR …". Control
 // characters in it, which may be a client's own, become blanks.

@@ -15,8 +15,7 @@ func TestWriter(t *testing.T) {
 		write        func(w *Writer)
 		resp2, resp3 string // resp3 "" = the same
 	}{
-		{"status", func(w *Writer) { w.Status("OK") }, "+OK\r\n", ""},
-		{"status of two lines", func(w *Writer) { w.Status("a\r\nb") }, "+a  b\r\n", ""},
+		{"status of two lines", func(w *Writer) { w.Reply(kv.Reply{Kind: kv.Status, Data: []byte("a\r\nb")}) }, "+a  b\r\n", ""},
 		{"error", func(w *Writer) { w.Error("ERR a\nb") }, "-ERR a b\r\n", ""},
 		{"int", func(w *Writer) { w.Int(-42) }, ":-42\r\n", ""},
 		{"smallest int", func(w *Writer) { w.Int(-1 << 63) }, ":-9223372036854775808\r\n", ""},
