@@ -23,16 +23,13 @@ type skewedCluster struct {
 	clocks [2]int64
 	plan   txn.Plan
 	seq    uint64
-
-	version    version.Cluster
-	afterQuery func()
 }
 
 func newSkewedCluster(t *testing.T) *skewedCluster {
 	if shard.Of([]byte("b"), 2) != 0 || shard.Of([]byte("a"), 2) != 1 {
 		t.Fatal("the keys are in other shards")
 	}
-	c := &skewedCluster{t: t, clocks: [2]int64{1000, 1000}, version: version.V4, afterQuery: func() {}}
+	c := &skewedCluster{t: t, clocks: [2]int64{1000, 1000}}
 	config := shard.Empty(2)
 	config.Num, config.Owners[0], config.Owners[1] = 1, 1, 2
 	config.Groups[1], config.Groups[2] = shard.Group{Epoch: 1}, shard.Group{Epoch: 1}
@@ -40,13 +37,13 @@ func newSkewedCluster(t *testing.T) *skewedCluster {
 		own := machine.Config{GID: shard.GID(i + 1), Epoch: 1, Base: shard.Empty(2)}
 		c.groups[i] = &group{own, &sim.Rows{}, machine.New(own)}
 		c.groups[i].step(machine.EncodeConfigs(1000, config))
-		c.groups[i].step(machine.EncodeUpgrade(1000, version.V4))
+		c.groups[i].step(machine.EncodeUpgrade(1000, version.Floor))
 	}
 	return c
 }
 
 func (*skewedCluster) Keys() shard.Map            { return shard.Map{Shards: 2} }
-func (c *skewedCluster) Version() version.Cluster { return c.version }
+func (*skewedCluster) Version() version.Cluster   { return version.Floor }
 func (*skewedCluster) Group(s shard.ID) shard.GID { return shard.GID(s + 1) }
 
 func (c *skewedCluster) Query(queries []txn.Query) (answers []txn.Answer, err error) {
@@ -55,7 +52,6 @@ func (c *skewedCluster) Query(queries []txn.Query) (answers []txn.Answer, err er
 		a := g.machine.Publish().Query(g.rows, &q, 0)
 		a.Wall = c.clocks[0]
 		answers = append(answers, a)
-		c.afterQuery()
 	}
 	return answers, nil
 }
@@ -178,11 +174,10 @@ func TestFieldExpiresDuringACopy(t *testing.T) {
 	for name, test := range map[string]struct {
 		conflicts int
 		lag       int64
-		err       error
 	}{
-		"first attempt":              {0, 0, txn.ErrConflict},
-		"late attempt, target lags":  {9, 5, txn.ErrConflict},
-		"late attempt, clocks agree": {9, 0, nil},
+		"first attempt":              {0, 0},
+		"late attempt, target lags":  {9, 5},
+		"late attempt, clocks agree": {9, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newSkewedCluster(t)
@@ -193,7 +188,7 @@ func TestFieldExpiresDuringACopy(t *testing.T) {
 			a, _ := c.start("RENAME b a")
 			c.advance(0, 10)
 			c.advance(1, 10)
-			c.commit(a, test.err)
+			c.commit(a, txn.ErrConflict)
 			if c.run("HEXISTS a lease") != "0" {
 				t.Error("the field has returned")
 			}
@@ -201,33 +196,9 @@ func TestFieldExpiresDuringACopy(t *testing.T) {
 	}
 }
 
-// The answers of two leaders are of different moments, which is no skew.
-func TestCopyRelaxesAlthoughItsTargetWasReadFirst(t *testing.T) {
-	c := newSkewedCluster(t)
-	c.run("HSETEX a PX 100 FIELDS 1 f v")
-	c.run("HSET a g v")
-	c.plan.Conflicts = 3
-	c.afterQuery = func() {
-		c.advance(0, 5)
-		c.advance(1, 5)
-	}
-	c.seq++
-	a := txn.Begin(c, txn.Owner{Origin: 9, Num: c.seq}, c.plan, []kv.Key{{Name: "a"}, {Name: "b"}})
-	a.Run(nil, func(tx *txn.Tx) (kv.Reply, error) {
-		return tx.Exec(mustParse(t, "COPY a b"))
-	})
-	c.advance(0, 200)
-	c.advance(1, 200)
-	c.commit(a, nil)
-}
-
 func TestHeldFieldsOutlastTheirTime(t *testing.T) {
 	for _, recovered := range []bool{false, true} {
 		c := newSkewedCluster(t)
-		c.version = version.V5
-		for _, g := range c.groups {
-			g.step(machine.EncodeUpgrade(1000, version.V5))
-		}
 		c.run("HSETEX a PX 100 FIELDS 1 f v")
 		c.run("HSET a g v")
 		c.plan = txn.Plan{Lease: 500, HoldID: txn.ID{Lane: shard.Lane{Origin: 9, Num: 9}, Seq: 1}}

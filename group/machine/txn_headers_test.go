@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -43,16 +42,13 @@ func TestLoopsFetchOnlyTheRowsThatTheyNeed(t *testing.T) {
 	for _, test := range []struct {
 		command     string
 		remote      bool
-		version     version.Cluster
 		least, most int // rows
 	}{
-		{"HLEN h:%d", false, version.V5, 0, 0},
-		{"HLEN h:%d", true, version.V6, 0, 10},
-		{"HLEN h:%d", true, version.V5, hashes, hashes},
-		{"HSTRLEN h:%d f", false, version.V6, hashes, hashes},
-		{"HSTRLEN h:%d f", true, version.V6, hashes, hashes},
+		{"HLEN h:%d", false, 0, 0},
+		{"HLEN h:%d", true, 0, 10},
+		{"HSTRLEN h:%d f", false, hashes, hashes},
+		{"HSTRLEN h:%d f", true, hashes, hashes},
 	} {
-		stored.version = test.version
 		c := &countingCluster{skewedCluster: stored, remote: test.remote}
 		txn.Begin(c, txn.Owner{Origin: 1}, txn.Plan{}, nil).Run(nil, func(tx *txn.Tx) (kv.Reply, error) {
 			for i := range hashes {
