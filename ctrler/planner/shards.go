@@ -153,13 +153,20 @@ func (s *scheduler) moveShards(moves []shardMove) (filling string) {
 	return filling
 }
 
+// awaitsRepair says that one of the group's hosts is gone, and that no other is receiving a copy.
+func (g *group) awaitsRepair() bool {
+	gone := func(h *host) bool { return h.gone }
+	arriving := g.arriving()
+	return slices.ContainsFunc(g.hosts, gone) && len(filter(arriving, gone)) == len(arriving)
+}
+
 func (s *scheduler) shardObstacle(m shardMove) string {
 	switch {
 	case !m.to.joined:
 		return m.to.name() + " has not joined yet"
 	case !slices.Equal(s.next[m.to], m.to.hosts):
 		return m.to.name() + " has a change under way"
-	case m.from.leaving && len(m.to.arriving()) == 0 && slices.ContainsFunc(m.to.hosts, func(h *host) bool { return h.gone }):
+	case m.from.leaving && m.to.awaitsRepair():
 		return "" // Its repair may be waiting for the room that the leaving group takes.
 	case m.from.leaving:
 		return s.unready(m.to)
