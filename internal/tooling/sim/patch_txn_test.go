@@ -32,7 +32,6 @@ func TestPatchTransactions(t *testing.T) {
 		{"all parts have one place in their lane", "internal/txn/step.go", "s.ID.Seq<<16 | uint64(s.Part)", "s.ID.Seq<<16 | 1", wrong},
 		{"each slice replaces its collection", "internal/txn/parts.go", "max(w.Value.ID, 1)", "w.Value.ID", wrong},
 		{"a copy commits after a failed scan", commit, "if a.err != nil {\n", "if false {\n", wrong},
-		{"an Apply hides further parts", "group/machine/txn_parts.go", "return verdictReply(txn.Busy)", "return verdictReply(txn.OK)", "STUCK|" + wrong},
 		{"an Apply drops the decision", step, "rec.Kind == txn.Commit && resolves", "rec.Kind == txn.Commit && resolves && false", wrong},
 		{"a backup misses applied slices", "group/machine/txn_committed.go", "w.Value.ID = old.ID", "w.Value.ID = max(old.ID, 1<<40)", "CUT"},
 		{"a participant gives up alone", resolve, "decide(c, rec.ID, rec.Home, ", "resolve(c, Rollback, rec.ID, ", wrong},
@@ -56,6 +55,10 @@ func TestPatchLongTransactions(t *testing.T) {
 func TestPatchLinkedParts(t *testing.T) {
 	killPatchesIn(t, "./txnsim", "TestLossOfDataTearsNoKey", []patch{
 		{"a shard cannot tell that it lacks a part", "internal/txn/parts.go", "part.Link = Continued", "part.Link = Unlinked", "tears"},
+	})
+	// Recovery applies the rest of linked parts, so no client of the simulator notices this one.
+	killPatchesIn(t, "../../../group/machine", "TestVersion8IsUnchanged", []patch{
+		{"an Apply hides further parts", "group/machine/txn_parts.go", "return verdictReply(txn.Busy)", "return verdictReply(txn.OK)", "--- FAIL"},
 	})
 }
 
