@@ -153,8 +153,9 @@ func (b *balance) evacuate() (moves []shardMove, stuck *group) {
 	for _, u := range leaving {
 		best, least := -1, math.Inf(1)
 		for i, g := range b.groups {
-			// A group that is not yet logged may be waiting for the room that the leaving one takes.
-			if cost := b.rise(i, u.score, nil); cost < least && (g.known || g.formed) && b.hasRoom(u.owner, g, u.Bytes) {
+			// A new group whose hosts are not all logged yet may be waiting for the room that the leaving one takes.
+			placed := g.formed || g.known && slices.Equal(g.hosts, g.target)
+			if cost := b.rise(i, u.score, nil); cost < least && placed && b.hasRoom(u.owner, g, u.Bytes) {
 				best, least = i, cost
 			}
 		}

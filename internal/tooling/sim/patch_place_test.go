@@ -9,6 +9,7 @@ func TestPatchPlacement(t *testing.T) {
 	killPatchesIn(t, "./placesim", "TestSeeds", []patch{
 		{"a voter goes before its successor votes", hosts, "g.voters() > voters &&", "g.voters() >= voters &&", "MAJORITY"},
 		{"a leaving group waits for a dead newcomer", "ctrler/planner/shards.go", "len(filter(arriving, gone)) == len(arriving)", "len(arriving) == 0", "CONVERGE"},
+		{"a leaving group waits for one that cannot form", "ctrler/planner/balance.go", "g.known && slices.Equal(g.hosts, g.target)", "g.known", "CONVERGE"},
 		{"a live voter goes before a dead one", hosts, "if s.Voter && !s.Reachable {", "if s.Voter && false {", "MAJORITY"},
 		{"a newcomer votes before it has caught up", hosts, "wanted(s) && g.spare(s)", "wanted(s) && !s.Voter", "MAJORITY"},
 		{"a swap demotes a wanted host", hosts, "return g.servers[i], true", "return g.servers[0], true", "CONVERGE|MAJORITY"},
