@@ -57,7 +57,7 @@ var limitsV3 = func() Limits {
 
 var limitsOf = [version.Latest + 1]*Limits{
 	version.V1: &limitsV2, version.V2: &limitsV2, version.V3: &limitsV3, version.V4: &limitsV3, version.V5: &limitsV3,
-	version.V6: &limitsV3, version.V7: &limitsV3, version.V8: &limitsV3,
+	version.V6: &limitsV3, version.V7: &limitsV3, version.V8: &limitsV3, version.V9: &limitsV3,
 }
 
 var latest = limitsOf[version.Latest]
@@ -65,7 +65,7 @@ var latest = limitsOf[version.Latest]
 // txLimitsOf is limitsOf for a command in a transaction.
 var txLimitsOf = [version.Latest + 1]*Limits{
 	version.V1: widen(limitsV2), version.V2: widen(limitsV2), version.V3: widen(limitsV3), version.V4: widen(limitsV3), version.V5: widen(limitsV3),
-	version.V6: widen(limitsV3), version.V7: widen(limitsV3), version.V8: widen(limitsV3),
+	version.V6: widen(limitsV3), version.V7: widen(limitsV3), version.V8: widen(limitsV3), version.V9: widen(limitsV3),
 }
 
 func widen(l Limits) *Limits {

@@ -27,6 +27,7 @@ const (
 	V6 Cluster = 6
 	V7 Cluster = 7
 	V8 Cluster = 8
+	V9 Cluster = 9
 
 	// Oldest is the version of a log before its first Upgrade entry.
 	Oldest = V1
@@ -34,7 +35,7 @@ const (
 	// release. Lower ones matter only where logs are replayed and stored data is read.
 	Floor = V8
 	// Latest is the highest version that this program supports.
-	Latest = V8
+	Latest = V9
 )
 
 // ErrUnknown marks data that matches its checksum but has a version, kind or
