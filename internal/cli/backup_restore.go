@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/backup/archive"
@@ -15,22 +14,10 @@ import (
 	ucli "github.com/urfave/cli/v3"
 )
 
-// patterns is a flag that may be repeated. A StringSliceFlag would split a pattern at its commas.
-type patterns []string
-
-func (p *patterns) String() string { return strings.Join(*p, " ") }
-
-func (p *patterns) Get() any { return []string(*p) }
-
-func (p *patterns) Set(pattern string) error {
-	*p = append(*p, pattern)
-	return nil
-}
-
 func restoreFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringFlag{Name: "at", Usage: "restore the newest point not after `TIME`: 14:03, '2026-03-01 14:03', RFC 3339, an age such as 10m, or latest"},
-		&ucli.GenericFlag{Name: "match", Value: new(patterns), Usage: "restore only the keys that match `PATTERN`, into a cluster that may hold others; may be repeated"},
+		matchFlag("restore only the keys that match `PATTERN`, into a cluster that may hold others"),
 		&ucli.IntFlag{Name: "db", Usage: "with --match, only in database `N`", DefaultText: "all"},
 		&ucli.IntFlag{Name: "to-db", Usage: "with --match and --db, put the keys into database `M`", DefaultText: "the same"},
 		&ucli.BoolFlag{Name: "functions", Usage: "restore only the libraries of functions, into a cluster that may hold others"},
