@@ -114,9 +114,6 @@ func (n *Node) apply(next config.Config) error {
 	if next.Client.Standalone && n.cfg.Client.Redirect {
 		return errors.New("client.standalone needs client.redirect to be off, which takes a restart")
 	}
-	if next.Client.Standalone && n.cfg.Client.StrictCluster {
-		return errors.New("client.standalone needs client.strict_cluster to be off, which takes a restart")
-	}
 	// The certificate must serve the ports that speak TLS now, and those that will after a restart.
 	secured := n.withOpenPorts(next)
 	files := &secured.TLS
@@ -140,6 +137,9 @@ func (n *Node) apply(next config.Config) error {
 	_ = n.storedUsers.Refresh(n.ctx) // It records the file's users in the ctrler, and otherwise tries again by itself.
 	n.redis.SetIdleTimeout(next.Client.IdleTimeout)
 	n.redis.SetStandalone(next.Client.Standalone)
+	if !n.cfg.Client.Redirect { // With redirects it decides which keys a walk covers, so it waits for a restart.
+		n.redis.SetStrictCluster(next.StrictCluster(false))
+	}
 	n.admin.NoteFile(next)
 	n.limiter.SetClients(n.memory.WithClients(next.Client.MaxClients).Clients)
 	return nil
@@ -151,6 +151,10 @@ func needRestart(running, next config.Config) (keys []string) {
 	next.Client.MaxClients = running.Client.MaxClients
 	next.Client.IdleTimeout = running.Client.IdleTimeout
 	next.Client.Standalone = running.Client.Standalone
+	if !running.Client.Redirect {
+		next.Client.StrictCluster = running.Client.StrictCluster
+	}
+	next.Client.PipelineOrder = running.Client.PipelineOrder
 	next.Client.SentinelSpread = running.Client.SentinelSpread
 	next.Cluster.MaxGroups = running.Cluster.MaxGroups
 	next.Cluster.Colocate = running.Cluster.Colocate

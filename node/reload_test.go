@@ -21,13 +21,20 @@ func TestReloadAppliesTheSettingsOfConnections(t *testing.T) {
 	n := loneNode(t)
 	client := goredis.NewClient(&goredis.Options{Addr: n.redis.Addr().String(), ReadTimeout: time.Minute})
 	defer client.Close()
-	if err := client.ClusterNodes(t.Context()).Err(); err != nil {
-		t.Fatal(err)
+	wantOneMaster := func() {
+		t.Helper()
+		// A lone node knows no master. Without client.strict_cluster it would list itself.
+		if nodes, err := client.ClusterNodes(t.Context()).Result(); !goredis.HasErrorPrefix(err, "CLUSTERDOWN") {
+			t.Errorf("CLUSTER NODES: %q, %v", nodes, err)
+		}
 	}
+	wantOneMaster()
 	next := n.cfg
 	next.Client.MaxClients = 7
 	next.Client.IdleTimeout = time.Hour
 	next.Client.Standalone = true
+	next.Client.StrictCluster = false
+	next.Client.PipelineOrder = config.OrderShard
 	n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }}, false)
 	if state := n.reloaded.Load(); state.failure != nil || len(state.restart) > 0 {
 		t.Errorf("failure %v, a restart for %v", state.failure, state.restart)
@@ -38,6 +45,12 @@ func TestReloadAppliesTheSettingsOfConnections(t *testing.T) {
 	if err := client.ClusterNodes(t.Context()).Err(); !goredis.HasErrorPrefix(err, "This instance has cluster support disabled") {
 		t.Errorf("CLUSTER NODES: %v", err)
 	}
+
+	// Redirects wait for a restart, and until then a cluster client must get each key once.
+	next.Client.Standalone = false
+	next.Client.Redirect = true
+	n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }}, false)
+	wantOneMaster()
 }
 
 func TestReloadAppliesTheSeeds(t *testing.T) {

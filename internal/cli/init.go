@@ -45,6 +45,7 @@ They connect to port 7379 of any host, or ask these sentinels for "mymaster" wit
 
 // initSettings fills initTemplate.
 type initSettings struct {
+	name                         string
 	hosts                        []string
 	clusterClients, plainClients bool
 }
@@ -54,6 +55,7 @@ func (n initSettings) configFile(appPassword string) string {
 	gossipKey := make([]byte, 32)
 	rand.Read(gossipKey)
 	values := map[string]string{
+		"name":           strconv.Quote(n.name), // A name is printable, so Go's quoting is valid TOML.
 		"shards":         "256",
 		"wildcard":       "0.0.0.0",
 		"join":           `"` + strings.Join(n.hosts, `", "`) + `"`,
@@ -85,6 +87,7 @@ func (c *command) initCluster() *ucli.Command {
 		ArgsUsage: "HOST…",
 		Flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "out", Usage: "write to `DIR`, which must be new or empty", Value: "shardkv-config"},
+			&ucli.StringFlag{Name: "name", Usage: "call the cluster `NAME`", Value: config.Default().Cluster.Name},
 			&ucli.BoolFlag{Name: "cluster-clients", Usage: "serve cluster-aware clients, instead of acting as a single Redis"},
 			&ucli.BoolFlag{Name: "plain-clients", Usage: "leave TLS off the client and Sentinel ports; they still need a password"},
 		},
@@ -106,7 +109,11 @@ func (c *command) runInit(ctx context.Context, cmd *ucli.Command) error {
 	if dir == "" {
 		return usagef("--out is empty: name a folder")
 	}
-	cluster := initSettings{hosts: hosts, clusterClients: cmd.Bool("cluster-clients"), plainClients: cmd.Bool("plain-clients")}
+	name := cmd.String("name")
+	if err := checkClusterName(name); err != nil {
+		return err
+	}
+	cluster := initSettings{name: name, hosts: hosts, clusterClients: cmd.Bool("cluster-clients"), plainClients: cmd.Bool("plain-clients")}
 	if err := cluster.write(dir); err != nil {
 		return fmt.Errorf("%w: name a new or empty folder with --out", err)
 	}
@@ -123,6 +130,16 @@ func (c *command) runInit(ctx context.Context, cmd *ucli.Command) error {
 		transport = "without TLS"
 	}
 	return c.print(fmt.Sprintf(initSteps, dir, api.ShellWord(filepath.Clean(dir)), transport, strings.Join(sentinels, " ")))
+}
+
+func checkClusterName(name string) error {
+	trial := config.Default()
+	trial.Cluster.Name = name
+	_, err := trial.Complete(config.Host{Name: "trial"})
+	if bad, ok := errors.AsType[*config.Error](err); ok {
+		return usagef("--name: %s", bad.Faults[0].Text)
+	}
+	return err
 }
 
 // initialHosts checks the arguments, and returns them in the form in which they are compared.

@@ -29,6 +29,8 @@ func (c Config) Complete(h Host) (Config, error) {
 func (c Config) complete(h Host) (Config, []Fault) {
 	j := &judge{}
 	c.Cluster.Placement, c.Client.Balance = strings.ToLower(c.Cluster.Placement), strings.ToLower(c.Client.Balance)
+	c.Client.PipelineOrder = strings.ToLower(c.Client.PipelineOrder)
+	c.Client.StrictCluster = c.StrictCluster(c.Client.Redirect)
 	if c.Name == "" {
 		c.Name = h.Name
 		j.check("name", c.Name != "", "this host has no name: set one")
@@ -185,6 +187,8 @@ func (j *judge) connections(c Client) {
 	}
 	j.check("client.idle_timeout", c.IdleTimeout >= 0, `%v is negative: want a duration such as "5m", or "0s" for never`, c.IdleTimeout)
 	j.check("client.once_window", c.OnceWindow == 0 || c.OnceWindow >= time.Millisecond, "%v is too short: want 1ms or more", c.OnceWindow)
+	j.check("client.pipeline_order", c.PipelineOrder == OrderStrict || c.PipelineOrder == OrderShard,
+		"%q is not an order: want %q or %q", clip(c.PipelineOrder), OrderStrict, OrderShard)
 	j.check("client.strict_cluster", !c.StrictCluster || !c.Standalone, "it is for cluster clients, which client.standalone refuses: set one of the two to false")
 	j.check("client.standalone", !c.Standalone || !c.Redirect, "clients need CLUSTER to follow client.redirect: set one of the two to false")
 }

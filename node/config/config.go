@@ -72,6 +72,8 @@ type Config struct {
 	KeyFamilies [][]string
 	// StandaloneOmitted says that it came from a file without client.standalone.
 	StandaloneOmitted bool
+	// StrictClusterOmitted says that client.strict_cluster follows from the other keys; see StrictCluster.
+	StrictClusterOmitted bool
 	// ResetIfDrained is the flag --reset-if-drained of `shardkv serve`.
 	ResetIfDrained bool
 
@@ -167,6 +169,23 @@ type Client struct {
 	SentinelSpread bool // with several groups, each address of Sentinel clients gets a master of its own
 
 	OnceWindow time.Duration // how long ONCE remembers a command; 0 = 10 minutes
+
+	PipelineOrder string // OrderStrict or OrderShard
+}
+
+// The values of Client.PipelineOrder: which commands of a pipeline take effect in the order in which they were sent.
+const (
+	OrderStrict = "strict" // all of them
+	OrderShard  = "shard"  // those of one shard
+)
+
+// StrictCluster returns client.strict_cluster for a node that runs with the given client.redirect.
+// After a reload that may differ from c.Client.Redirect, which waits for a restart.
+func (c Config) StrictCluster(redirect bool) bool {
+	if c.StrictClusterOmitted {
+		return !c.Client.Standalone && !redirect
+	}
+	return c.Client.StrictCluster
 }
 
 // The values of Client.Balance: where reads are forwarded to.
@@ -229,13 +248,17 @@ func Default() Config {
 		SentinelNames: []string{"mymaster"},
 		Gossip:        Gossip{Join: []string{"127.0.0.1:7381"}},
 		Groups:        Groups{AutoJoin: true, CompareInterval: time.Hour},
-		Client:        Client{Timeout: 5 * time.Second, OnceWindow: 10 * time.Minute, Balance: BalanceLeader, SpreadHotKeys: true, SentinelSpread: true},
-		TLS:           TLS{Peer: PeerOff},
-		Storage:       Storage{MinFree: Space{Percent: 5}, Compression: true},
-		Migration:     Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},
+		Client: Client{
+			Timeout: 5 * time.Second, OnceWindow: 10 * time.Minute, Balance: BalanceLeader, PipelineOrder: OrderStrict,
+			SpreadHotKeys: true, SentinelSpread: true, StrictCluster: true,
+		},
+		TLS:       TLS{Peer: PeerOff},
+		Storage:   Storage{MinFree: Space{Percent: 5}, Compression: true},
+		Migration: Migration{PullRate: AutoRate, ParallelPulls: driver.DefaultPulls},
 		Memory: Memory{
 			Memtable: store.DefaultMemTable, LogCache: consensus.DefaultCacheBytes, ClientOutput: 256 << 20,
 			Commands: router.DefaultMaxPending, Batches: group.DefaultQueueBytes, Work: budget.DefaultWork,
 		},
+		StrictClusterOmitted: true,
 	}
 }

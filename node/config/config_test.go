@@ -107,7 +107,7 @@ func TestGood(t *testing.T) {
 		Advertise: Addresses{
 			"host-a.example.com:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382", "",
 		},
-		TLS: TLS{Peer: PeerOff}, peerOmitted: true, StandaloneOmitted: true, SentinelNames: []string{"mymaster"}, clearPaths: []string{"host-a.toml"},
+		TLS: TLS{Peer: PeerOff}, peerOmitted: true, StandaloneOmitted: true, StrictClusterOmitted: true, SentinelNames: []string{"mymaster"}, clearPaths: []string{"host-a.toml"},
 		Gossip: Gossip{
 			[]string{"10.0.0.1:7381", "10.0.0.2:7381", "ctrlers.example.com:7381", "[fd00::3]:7381"},
 			"\x00\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f",
@@ -115,7 +115,7 @@ func TestGood(t *testing.T) {
 			false,
 		},
 		Groups:    Groups{false, 10 * time.Minute},
-		Client:    Client{750 * time.Millisecond, true, "open sesame", 250 * time.Millisecond, true, true, BalanceRoundRobin, 0, 0, false, false, true, 10 * time.Minute},
+		Client:    Client{750 * time.Millisecond, true, "open sesame", 250 * time.Millisecond, true, true, BalanceRoundRobin, 0, 0, false, false, true, 10 * time.Minute, OrderStrict},
 		Storage:   Storage{Space{Bytes: 20 << 30}, true},
 		Migration: Migration{12 << 20, 4},
 		Memory:    Memory{64 << 20, 8 << 20, 1 << 30, 128 << 20, 8 << 20, 512 << 20, 0, false, [...]bool{true, true, true, true, true, true}},
@@ -266,6 +266,7 @@ func TestSpellings(t *testing.T) {
 		{"log_level", `"WARN"`, `"warn"`},
 		{"cluster.placement", `"Ring"`, `"ring"`},
 		{"client.balance", `"Round-Robin"`, `"round-robin"`},
+		{"client.pipeline_order", `"Shard"`, `"shard"`},
 		{"client.max_staleness", `"0"`, `"0s"`},
 		{"migration.pull_rate", `"Unlimited"`, `"unlimited"`},
 		{"migration.pull_rate", `"AUTO"`, `"auto"`},
@@ -279,6 +280,22 @@ func TestSpellings(t *testing.T) {
 		want, wantErr := Parse("f.toml", []byte(c.key+"="+c.normal), testHost)
 		if err != nil || wantErr != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s = %s:\ngot  %+v, %v\nwant %+v, %v", c.key, c.typed, got, err, want, wantErr)
+		}
+	}
+}
+
+func TestStrictClusterFollowsTheMode(t *testing.T) {
+	for text, want := range map[string]bool{
+		"":                                       true,
+		"standalone = false":                     true,
+		"standalone = true":                      false,
+		"redirect = true":                        false,
+		"strict_cluster = false":                 false,
+		"redirect = true\nstrict_cluster = true": true,
+	} {
+		c, err := Parse("f.toml", []byte("[client]\n"+text), testHost)
+		if err != nil || c.Client.StrictCluster != want {
+			t.Errorf("%q: strict_cluster is %v, %v", text, c.Client.StrictCluster, err)
 		}
 	}
 }

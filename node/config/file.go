@@ -69,6 +69,7 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	c.peerOmitted = tls["peer"] == nil || tls["peer"] == ""
 	client, _ := tree["client"].(map[string]any)
 	c.StandaloneOmitted = client["standalone"] == nil
+	c.StrictClusterOmitted = client["strict_cluster"] == nil
 	cluster, _ := tree["cluster"].(map[string]any)
 	c.Cluster.CtrlerReplicasOmitted, c.Cluster.GroupReplicasOmitted = cluster["ctrler_replicas"] == nil, cluster["group_replicas"] == nil
 	c.Memory.noteKeys(tree)
@@ -214,6 +215,7 @@ var keys = map[string]func(*Config, any) string{
 	"client.max_clients":     maxClients,
 	"client.idle_timeout":    duration(func(c *Config) *time.Duration { return &c.Client.IdleTimeout }),
 	"client.once_window":     onceWindow,
+	"client.pipeline_order":  text(func(c *Config) *string { return &c.Client.PipelineOrder }),
 	"client.strict_cluster":  boolean(func(c *Config) *bool { return &c.Client.StrictCluster }),
 	"client.standalone":      boolean(func(c *Config) *bool { return &c.Client.Standalone }),
 	"client.sentinel_spread": boolean(func(c *Config) *bool { return &c.Client.SentinelSpread }),

@@ -33,6 +33,7 @@ func (t tools) startShardkv(bin, dir string, groups int) (servers, error) {
 	specs := harness.Three(gids...)
 	for i := range specs {
 		specs[i].Bin = bin
+		specs[i].Env = []string{harness.LeadersInSlotMap}
 	}
 	settings := harness.Settings{Name: "bench", Shards: shards, CtrlerReplicas: members, GroupReplicas: members, RoundTrip: t.roundTrip}
 	c, err := harness.New(dir, settings, specs...)

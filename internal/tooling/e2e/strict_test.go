@@ -106,10 +106,18 @@ func awaitEachKeyOnce(t *testing.T, c *harness.Cluster, want []string) {
 func TestStrictClusterHasOneMaster(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c, keys := clusterWithKeys(t, false, "SHARDKV_CLIENT_STRICT_CLUSTER=true")
+	c, keys := clusterWithKeys(t, false)
 	awaitEachKeyOnce(t, c, keys)
 	master := awaitMaster(t, c, nil, c.Nodes...)
 	for _, n := range c.Nodes {
+		client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{n.Client}})
+		defer client.Close()
+		if size, err := client.DBSize(t.Context()).Result(); int(size) != len(keys) {
+			t.Errorf("a cluster client of %s counts %d keys, %v", n.Name, size, err)
+		}
+		if all, err := keysOfMaster(t.Context(), n.Client); !slices.Equal(all, keys) {
+			t.Errorf("a plain client of %s sees %d keys, %v", n.Name, len(all), err)
+		}
 		table := fmt.Sprint(do(t, n, "CLUSTER", "NODES"))
 		if strings.Count(table, "master") != 1 || strings.Count(table, "slave") != 3 || !strings.Contains(table, " 0-16383\n") {
 			t.Errorf("%s lists:\n%s", n.Name, table)
@@ -150,7 +158,12 @@ func TestStrictClusterWithRedirects(t *testing.T) {
 func TestStatusNamesStrictCluster(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := three(t, 1)
+	c := newCluster(t, harness.Settings{Shards: 32, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
+	for _, n := range c.Nodes {
+		n.Env = []string{harness.LeadersInSlotMap}
+	}
+	must(t, c.Start())
+	must(t, c.AwaitServing(time.Minute))
 	warns := func(ctx context.Context) error {
 		status, err := c.Nodes[0].Status(ctx)
 		if err == nil && !strings.Contains(fmt.Sprint(status.Warnings), "client.strict_cluster") {

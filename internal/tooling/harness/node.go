@@ -27,6 +27,9 @@ type Spec struct {
 	Bin    string   // the program; default Binary
 }
 
+// LeadersInSlotMap is a variable for Spec.Env. With it, CLUSTER SLOTS names each group's leader although the node forwards.
+const LeadersInSlotMap = "SHARDKV_CLIENT_STRICT_CLUSTER=false"
+
 // Node is one member of a Cluster, whether its process runs or not.
 type Node struct {
 	Spec

@@ -52,7 +52,8 @@ func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() ver
 
 // NoteFile takes from the node's newest file what Self reports and a reload can change.
 func (a *Service) NoteFile(c config.Config) {
-	a.standaloneOmitted.Store(c.StandaloneOmitted && !c.Client.Redirect && !c.Client.StrictCluster)
+	choseCluster := c.Client.Redirect || c.Client.StrictCluster && !c.StrictClusterOmitted
+	a.standaloneOmitted.Store(c.StandaloneOmitted && !choseCluster)
 }
 
 // Self describes this node.

@@ -56,7 +56,7 @@ func (n *Node) topology() view {
 	for _, p := range v.Nodes {
 		v.peers[p.ID] = p
 	}
-	if n.config.StrictCluster && n.config.Redirect {
+	if n.StrictCluster.Load() && n.config.Redirect {
 		v.Ranges = byMaster(v.Ranges)
 	}
 	// Ranges of one group beside each other are one range to a client.

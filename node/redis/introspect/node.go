@@ -37,7 +37,6 @@ const RedisVersion = "7.4.0"
 type Config struct {
 	Port          string
 	Redirect      bool
-	StrictCluster bool
 	Clients       *clients.Registry
 	Metrics       *Metrics
 	Broker        *pubsub.Broker
@@ -66,6 +65,8 @@ type Config struct {
 type Node struct {
 	Stats      *Stats
 	Standalone atomic.Bool // the client port refuses CLUSTER, and SENTINEL if that has its own port
+
+	StrictCluster atomic.Bool // a cluster client that asks every master gets each key once
 
 	config   Config
 	started  time.Time

@@ -9,7 +9,7 @@ import (
 )
 
 // hasOneMaster says whether the slot map gives all slots to one node.
-func (n *Node) hasOneMaster() bool { return n.config.StrictCluster && !n.config.Redirect }
+func (n *Node) hasOneMaster() bool { return n.StrictCluster.Load() && !n.config.Redirect }
 
 // oneRange gives all slots to the client's Sentinel master. It is empty if none is known.
 func (n *Node) oneRange(c *clients.Client, nodes []Peer) []SlotRange {
@@ -73,14 +73,14 @@ func (n *Node) ListedMaster() string {
 
 // NoteFanOut records a command that goes wrong if a cluster client sends it to every master.
 func (n *Node) NoteFanOut(c *clients.Client) {
-	if !n.config.StrictCluster && !n.Standalone.Load() && c.IO != nil && c.DB() == 0 {
+	if !n.StrictCluster.Load() && !n.Standalone.Load() && c.IO != nil && c.DB() == 0 {
 		n.config.MapReaders.NoteFanOut(programOf(c), c.IP())
 	}
 }
 
 // scanScope tells INFO what a plain SCAN covers. Programs also learn from it that SCAN takes SCOPE.
 func (n *Node) scanScope() string {
-	if n.config.StrictCluster && n.config.Redirect {
+	if n.StrictCluster.Load() && n.config.Redirect {
 		return "master"
 	}
 	return "cluster"

@@ -41,7 +41,7 @@ func equalHosts(hosts int, p plan) []harness.Spec {
 	for i := range specs {
 		specs[i].Zone = ""
 		specs[i].Bin = p.bin
-		specs[i].Env = []string{fmt.Sprint("GOMAXPROCS=", p.procs)}
+		specs[i].Env = []string{fmt.Sprint("GOMAXPROCS=", p.procs), harness.LeadersInSlotMap}
 	}
 	return specs
 }
