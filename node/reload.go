@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -114,8 +115,12 @@ func (n *Node) apply(next config.Config) error {
 	if next.Client.Standalone && n.cfg.Client.Redirect {
 		return errors.New("client.standalone needs client.redirect to be off, which takes a restart")
 	}
-	// The certificate must serve the ports that speak TLS now, and those that will after a restart.
+	// The ports that are open now must be protected, and so must those that will be after a restart.
 	secured := n.withOpenPorts(next)
+	if err := cmp.Or(security.CheckPorts(secured), security.CheckPorts(next), next.CheckSlips()); err != nil {
+		return err
+	}
+	// Likewise, the certificate must serve the ports that speak TLS now, and those that will.
 	files := &secured.TLS
 	files.Client = files.Client || next.TLS.Client
 	files.HTTP = files.HTTP || next.TLS.HTTP

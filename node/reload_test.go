@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -121,5 +122,23 @@ func TestChangedPasswordFilesAreReloaded(t *testing.T) {
 	t.Setenv("SHARDKV_CLIENT_PASSWORD", "old")
 	if advice := security.HowUsersChange(config.Config{}); !strings.HasPrefix(advice, "restart") {
 		t.Errorf("with a variable: %s", advice)
+	}
+}
+
+func TestReloadOpensNoPort(t *testing.T) {
+	t.Parallel()
+	n := loneNode(t)
+	reload := func(next config.Config) string {
+		n.reload(Reload{Level: new(slog.LevelVar), Load: func() (config.Config, error) { return next, nil }}, false)
+		return fmt.Sprint(n.reloaded.Load().failure)
+	}
+	next := n.cfg
+	next.Listen.Peer = "0.0.0.0:7380" // only after a restart
+	if failure := reload(next); !strings.Contains(failure, "SHARDKV_LISTEN_UNPROTECTED=peer") {
+		t.Errorf("without listen.unprotected: %s", failure)
+	}
+	next.Unprotected = []string{"peer"}
+	if failure := reload(next); failure != "<nil>" {
+		t.Errorf("with listen.unprotected: %s", failure)
 	}
 }

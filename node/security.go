@@ -9,9 +9,12 @@ import (
 	"shardkv/node/config"
 )
 
-// CheckSecurity reads the certificate files of a configuration. It returns why a
+// CheckSecurity judges the slips of a configuration, and reads its certificate files. It returns why a
 // node could not start with them, or warnings about the certificate and unprotected ports.
 func CheckSecurity(c config.Config) (warnings []string, err error) {
+	if err := c.CheckSlips(); err != nil {
+		return nil, err
+	}
 	creds, err := security.Load(c)
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"shardkv/node"
+	"shardkv/node/access/security"
 	"shardkv/node/config"
 
 	ucli "github.com/urfave/cli/v3"
@@ -15,7 +16,7 @@ import (
 func (c *command) check() *ucli.Command {
 	return &ucli.Command{
 		Name:      "check",
-		Usage:     "say whether a configuration file is right; exit status 2 if not",
+		Usage:     "say whether a configuration file is right; exit status 2 if not, and 1 for an unprotected port",
 		ArgsUsage: "FILE",
 		Before:    arity(1, 1),
 		Action: func(ctx context.Context, cmd *ucli.Command) error {
@@ -27,9 +28,9 @@ func (c *command) check() *ucli.Command {
 			if err != nil {
 				return err
 			}
-			warnings, err := node.CheckSecurity(cfg)
+			warnings, err := checkSecurity(cmd.Args().First(), cfg)
 			if err != nil {
-				return usagef("%s: %v", cmd.Args().First(), err)
+				return err
 			}
 			if w := cfg.Warning(); w != "" {
 				warnings = append([]string{w}, warnings...)
@@ -61,6 +62,18 @@ func loadConfig(path string, h config.Host) (config.Config, error) {
 		return cfg, usagef("%v", e)
 	}
 	return cfg, err
+}
+
+// checkSecurity returns why a node must not start with a file, or else warnings.
+func checkSecurity(path string, cfg config.Config) (warnings []string, err error) {
+	if err := security.CheckPorts(cfg); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	warnings, err = node.CheckSecurity(cfg)
+	if err != nil {
+		return nil, usagef("%s: %v", path, err)
+	}
+	return warnings, nil
 }
 
 // memoryOf is the table of what the node's memory may go to, and of the limits that this lowers.

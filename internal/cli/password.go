@@ -70,7 +70,11 @@ func readPasswords(path string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	passwords := slices.DeleteFunc(strings.Split(string(textfile.Normalize(raw)), "\n"), cannotLogIn)
+	text := string(textfile.Normalize(raw))
+	passwords := slices.DeleteFunc(strings.Split(text, "\n"), cannotLogIn)
+	if line := config.CommentLine(text); line > 0 && len(passwords) > 1 { // A single line may be a client.password_file.
+		return nil, fmt.Errorf("%s: line %d is a comment, which would count as a password: remove it", path, line)
+	}
 	if len(passwords) == 0 || len(raw) > maxPasswordFile {
 		return nil, fmt.Errorf("%s: want a password in clear text on each line, and up to %d KiB", path, maxPasswordFile>>10)
 	}

@@ -61,9 +61,9 @@ func (c *command) serveFile(ctx context.Context, cmd *ucli.Command, file string,
 		return err
 	}
 	cfg.ResetIfDrained = cmd.Bool("reset-if-drained")
-	warnings, err := node.CheckSecurity(cfg)
+	warnings, err := checkSecurity(file, cfg)
 	if err != nil {
-		return usagef("%s: %v", file, err)
+		return err
 	}
 	reload.Level.Set(cfg.LogLevel)
 	log, err := c.logger(cmd, reload.Level)

@@ -53,6 +53,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	j.roles(c.Roles)
 
 	listenFine := j.listen(c.Listen, h)
+	c.Unprotected = j.unprotected(c.Unprotected)
 	stated := c.Advertise
 	c.Advertise = j.advertise(c.Listen, c.Advertise, listenFine, h, c.Gossip)
 	if stated.Peer == "" && c.Advertise.Peer != c.Listen.Peer {
@@ -102,15 +103,6 @@ func (c Config) Warning() string {
 func (c Config) Warnings() []string {
 	warnings := slices.Clone(c.warnings)
 	for i, u := range c.Users {
-		if slices.ContainsFunc(u.Passwords, hashesNothing) {
-			warnings = append(warnings, u.label(i)+": a hash is that of an empty password, which lets anybody in: hash the password again.")
-		}
-		if slices.ContainsFunc(u.Passwords, hasMistypedPrefix) {
-			warnings = append(warnings, u.label(i)+`: a password begins with "SHA256:", and so counts as clear text: write "sha256:" in lower case.`)
-		}
-		if slices.ContainsFunc(u.Passwords, isPasswordRule) {
-			warnings = append(warnings, u.label(i)+`: a password looks like a hash of ACL LIST, but counts as clear text: write "sha256:" in place of "#".`)
-		}
 		if slices.ContainsFunc(u.Keys, isKeyRule) {
 			warnings = append(warnings, u.label(i)+`: keys takes plain patterns, not ACL rules: write "app:*" for "~app:*".`)
 		}
@@ -229,6 +221,7 @@ func (j *judge) allowedHosts(hosts []string) (names []string) {
 
 func (j *judge) password(p string) {
 	j.check("client.password", len(p) <= MaxPassword, "%d bytes long: want %d or fewer", len(p), MaxPassword)
+	j.check("client.password", !hashesNothing(Secret(p)), "it is the hash of an empty password, which anybody can guess: give a password in clear text")
 	// It travels as an HTTP bearer token too.
 	j.check("client.password", strings.IndexFunc(p, unicode.IsControl) < 0, "holds a control character: HTTP cannot carry it")
 	j.check("client.password", strings.TrimSpace(p) == p, "begins or ends with a space: HTTP cannot carry it")

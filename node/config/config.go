@@ -62,6 +62,8 @@ type Config struct {
 	TLS       TLS
 	Users     []User
 
+	// Unprotected is listen.unprotected: the ports that may be open to the network, in lower case.
+	Unprotected []string
 	// SentinelNames is client.sentinel_names. It is no field of Client, which has to stay comparable.
 	SentinelNames []string
 	// TLSHosts is tls.hosts. Likewise, it is no field of TLS.
@@ -80,6 +82,7 @@ type Config struct {
 	unset       bool     // it came from a file that sets no key
 	peerOmitted bool     // it came from a file without tls.peer
 	warnings    []string // about misspelled variables and the files of secrets
+	slips       []string // see CheckSlips
 	secretPaths []string // from which passwords and gossip keys were read
 	secretSums  []Secret // of what each of those held
 	clearPaths  []string // the files, this one included, that have such a secret in clear text

@@ -155,15 +155,19 @@ func blameEnv(f *Fault, env map[string]string) {
 	}
 }
 
-// envTypos warns of variables that nearly name a key. An unknown variable is no
+// envTypos finds the variables that nearly name a key. An unknown variable is no
 // fault: the command line has its own, and Kubernetes adds some for each service.
-func envTypos(env map[string]string) (warnings []string) {
+func envTypos(env map[string]string) (warnings, slips []string) {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		distance := func(key string) int { return edits(name, envName(key)) }
 		key := slices.MinFunc(allKeys(), func(a, b string) int { return distance(a) - distance(b) })
-		if name != envName(key) && name != "SHARDKV_USER" && !strings.HasSuffix(name, "_PORT") && distance(key) <= 2 {
+		switch {
+		case name == envName(key), name == "SHARDKV_USER", strings.HasSuffix(name, "_PORT"), distance(key) > 2:
+		case slices.Contains(protectingKeys, key):
+			slips = append(slips, fmt.Sprintf("%q is misspelled: write %s, or unset it", name, envName(key)))
+		default:
 			warnings = append(warnings, fmt.Sprintf("%q is ignored: did you mean %s?", name, envName(key)))
 		}
 	}
-	return warnings
+	return warnings, slips
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -15,6 +16,7 @@ func parseWithEnv(t *testing.T, text, env string) (Config, error) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"one": "\ufeffopen sesame\r\n\r\n", "two": "sesame1\nsesame2", "key": sampleKey + "\n", "empty": "\n", "utf16": "a\x00",
+		"comment": "sesame\r\n\n# old\r\n", "indented": "\t#\n" + sampleKey,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
@@ -35,6 +37,7 @@ func TestEnvAndSecretFiles(t *testing.T) {
 		{"listen.peer='h:1'", "LISTEN_CLIENT=[::1]:2", "listen={peer='h:1',client='[::1]:2'}"},
 		{"", "CLUSTER_GROUP_REPLICAS=3", "cluster.group_replicas=3"},
 		{"", "ROLES_CTRLER=False;ROLES_GROUPS=2, 3", "roles={ctrler=false,groups=[2,3]}"},
+		{"", "LISTEN_UNPROTECTED=Peer, gossip", "listen.unprotected=['peer','gossip']"},
 		{"", "ROLES_GROUPS=[]", "roles.groups=[]"},
 		{"", "GOSSIP_JOIN=[::1]:1,b", "gossip.join=['[::1]:1','b']"},
 		{"", `GOSSIP_JOIN=["a", "b"]`, "gossip.join=['a','b']"},
@@ -78,6 +81,9 @@ func TestEnvAndSecretFileFaults(t *testing.T) {
 		{"client.password_file='utf16'", "", "UTF-8"},
 		{"client.pasword_file='one'", "", "did you mean client.password_file?"},
 		{"[[users]]\nname='app'\npasswords_file='empty'", "", `user "app": passwords_file: the file is empty`},
+		{"[[users]]\nname='app'\npasswords_file='comment'", "", `user "app": passwords_file: line 3 is a comment`},
+		{"gossip.accept_keys_file='indented'", "", "gossip.accept_keys_file: line 1 is a comment"},
+		{"", "LISTEN_UNPROTECTED=client,all", `"all" is not a port: want some of client, sentinel, http, peer, gossip (set by SHARDKV_LISTEN_UNPROTECTED)`},
 		{"[[users]]\nname='app'\npasswords_file=1", "", `user "app": passwords_file: want a path`},
 	} {
 		_, err := parseWithEnv(t, c.file, c.env)
@@ -88,10 +94,30 @@ func TestEnvAndSecretFileFaults(t *testing.T) {
 }
 
 func TestEnvTypoWarns(t *testing.T) {
-	t.Setenv("SHARDKV_CLIENT_PASWORD", "p")
+	t.Setenv("SHARDKV_CLIENT_TIMOUT", "1s")
 	c, err := Parse("f.toml", nil, ThisHost())
-	if err != nil || !strings.Contains(c.Warning(), "did you mean SHARDKV_CLIENT_PASSWORD?") {
+	if err != nil || !strings.Contains(c.Warning(), "did you mean SHARDKV_CLIENT_TIMEOUT?") {
 		t.Errorf("got %q, %v", c.Warning(), err)
+	}
+}
+
+func TestSlips(t *testing.T) {
+	for _, c := range []struct{ file, env, want string }{
+		{"client.password=''", "", "client.password is empty"},
+		{"", "CLIENT_PASSWORD=", "SHARDKV_CLIENT_PASSWORD is empty"},
+		{"", "CLIENT_PASSWORD_FILE=", "SHARDKV_CLIENT_PASSWORD_FILE is empty"},
+		{"", "CLIENT_PASWORD=sesame", `"SHARDKV_CLIENT_PASWORD" is misspelled: write SHARDKV_CLIENT_PASSWORD`},
+		{"", "client_password=sesame", "is misspelled"},
+		{"", "GOSIP_KEY=sesame", "write SHARDKV_GOSSIP_KEY"},
+		{"", "TLS_PEERS=require", "write SHARDKV_TLS_PEER"},
+		{"client.password='p'", "CLIENT_PASSWORD=", "<nil>"},
+		{"client={password='',password_file='one'}", "", "<nil>"},
+		{"client.password=''", "CLIENT_PASSWORD=p;USER=u;PASSWORD=p", "<nil>"},
+	} {
+		cfg, err := parseWithEnv(t, c.file, c.env)
+		if got := fmt.Sprint(cfg.CheckSlips()); err != nil || !strings.Contains(got, c.want) || strings.Contains(got, "sesame") {
+			t.Errorf("%q with %q: got %s, %v; want %q and no secret", c.file, c.env, got, err, c.want)
+		}
 	}
 }
 

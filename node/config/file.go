@@ -64,7 +64,10 @@ func Parse(file string, text []byte, h Host) (Config, error) {
 	c.secretPaths = secrets.paths
 	c.secretSums = secrets.sums
 	c.clearPaths = secrets.clearPaths
-	faults, c.warnings = append(faults, secrets.faults...), append(envTypos(h.Env), secrets.warnings...)
+	faults = append(faults, secrets.faults...)
+	c.warnings, c.slips = envTypos(h.Env)
+	c.warnings = append(c.warnings, secrets.warnings...)
+	c.slips = append(c.slips, emptyPasswordSlips(tree, h.Env)...)
 	tls, _ := tree["tls"].(map[string]any)
 	c.peerOmitted = tls["peer"] == nil || tls["peer"] == ""
 	client, _ := tree["client"].(map[string]any)
@@ -174,6 +177,8 @@ var keys = map[string]func(*Config, any) string{
 	"listen.peer":   text(func(c *Config) *string { return &c.Listen.Peer }),
 	"listen.gossip": text(func(c *Config) *string { return &c.Listen.Gossip }),
 	"listen.http":   text(func(c *Config) *string { return &c.Listen.HTTP }),
+
+	"listen.unprotected": texts("ports", "client", func(c *Config) *[]string { return &c.Unprotected }),
 
 	"advertise.client": given(text(func(c *Config) *string { return &c.Advertise.Client })),
 	"advertise.peer":   given(text(func(c *Config) *string { return &c.Advertise.Peer })),

@@ -123,6 +123,8 @@ func (f *secretFiles) read(table map[string]any, name, label string, isList bool
 		return "the file cannot be read: " + cmp.Or(errors.Unwrap(err), err).Error()
 	case len(raw) > maxFile || strings.ContainsRune(text, 0):
 		return fmt.Sprintf("want a file of UTF-8 text, up to %d KiB", maxFile>>10)
+	case isList && CommentLine(text) > 0:
+		return fmt.Sprintf("line %d is a comment, which would count as a secret: remove it", CommentLine(text))
 	case name == "passwords" && len(lines) == 0:
 		return "the file is empty: want a password on each line"
 	case isList:
@@ -139,6 +141,14 @@ func (f *secretFiles) read(table map[string]any, name, label string, isList bool
 		f.checkPasswords(label, text)
 	}
 	return ""
+}
+
+// CommentLine returns the number of the first line in a file of secrets whose first word is "#", or 0.
+func CommentLine(text string) int {
+	return 1 + slices.IndexFunc(strings.Split(text, "\n"), func(line string) bool {
+		words := strings.Fields(line)
+		return len(words) > 0 && words[0] == "#"
+	})
 }
 
 // checkPasswords warns of lines that are hardly meant as they stand. They remain

@@ -53,6 +53,11 @@ func TestSecurityFaults(t *testing.T) {
 		{edit("['hunter2']", "'hunter2'"), "want a list"},
 		{edit("hunter2", "sha256:hunter2"), "64 hex digits"},
 		{edit("hunter2", ""), "0 bytes"},
+		{edit("hunter2", fmt.Sprintf("sha256:%x", sha256.Sum256(nil))), "hash of an empty password"},
+		{edit("hunter2", fmt.Sprintf("sha256:%X", sha256.Sum256([]byte("\n")))), "hash of an empty password"},
+		{fmt.Sprintf("client.password = 'sha256:%x'", sha256.Sum256(nil)), "hash of an empty password"},
+		{edit("hunter2", "SHA256:"+strings.Repeat("ab", 32)), `begins with "SHA256:", and so would count as clear text`},
+		{edit("hunter2", "#"+strings.Repeat("ab", 32)), `begins with "#"`},
 		{edit("write", "root"), "access: want"},
 		{edit("app", ""), "user 1: name: missing"},
 		{edit("app", "a:b"), "colon"},
@@ -117,12 +122,11 @@ func TestReloadNamesTheEnvironment(t *testing.T) {
 func TestDoubtfulPasswords(t *testing.T) {
 	dir := t.TempDir()
 	for text, want := range map[string]string{
-		"\ufeffhunter2\r\n\r\nhunter#3\r\n":          "",
-		"\n# hunter's\nhunter2\n":                    `user "app": passwords_file: line 2 looks like a comment`,
-		"hunter2 # old\n":                            "line 1 looks like a comment",
-		"hunter2\n// hunter":                         "line 2 looks like a comment",
-		"hunter2 \n":                                 "line 1 begins or ends with a space",
-		fmt.Sprintf("sha256:%x", sha256.Sum256(nil)): "empty password",
+		"\ufeffhunter2\r\n\r\nhunter#3\r\n": "",
+		"\n#hunter's\nhunter2\n":            `user "app": passwords_file: line 2 looks like a comment`,
+		"hunter2 # old\n":                   "line 1 looks like a comment",
+		"hunter2\n// hunter":                "line 2 looks like a comment",
+		"hunter2 \n":                        "line 1 begins or ends with a space",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, "p"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

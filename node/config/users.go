@@ -191,8 +191,9 @@ func (j *judge) user(u User) {
 		j.check("passwords", !strings.ContainsFunc(string(p), unicode.IsControl), "one holds a control character: HTTP cannot carry it")
 		if digits, hashed := strings.CutPrefix(string(p), HashPrefix); hashed {
 			sum, err := hex.DecodeString(digits)
-			j.check("passwords", err == nil && len(sum) == sha256.Size, "want 64 hex digits after %q, as sha256sum prints them", HashPrefix)
+			j.check("passwords", err == nil && len(sum) == sha256.Size, "want 64 hex digits after %q, as `sha256sum | cut -c1-64` prints them", HashPrefix)
 		}
+		j.userHash(p)
 	}
 	j.check("access", slices.Contains(accessLevels, u.Access),
 		"want %q, %q or %q, found %q", AccessRead, AccessWrite, AccessAdmin, clip(u.Access))
@@ -222,21 +223,4 @@ func isKeyRule(pattern string) bool {
 
 func isChannelRule(pattern string) bool {
 	return strings.HasPrefix(pattern, "&") || pattern == "allchannels"
-}
-
-// hasMistypedPrefix recognizes a hash that counts as clear text.
-func hasMistypedPrefix(password Secret) bool {
-	return strings.HasPrefix(strings.ToLower(string(password)), HashPrefix) && !strings.HasPrefix(string(password), HashPrefix)
-}
-
-// isPasswordRule recognizes a hash in the syntax of ACL SETUSER, which a file takes as clear text.
-func isPasswordRule(password Secret) bool {
-	digits, isHash := strings.CutPrefix(string(password), "#")
-	sum, err := hex.DecodeString(digits)
-	return isHash && err == nil && len(sum) == sha256.Size
-}
-
-// hashesNothing recognizes what sha256sum prints for an unset shell variable.
-func hashesNothing(password Secret) bool {
-	return strings.EqualFold(string(password), fmt.Sprintf("%s%x", HashPrefix, sha256.Sum256(nil)))
 }

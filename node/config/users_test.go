@@ -25,11 +25,9 @@ func TestFaultOfUserNamesItsLine(t *testing.T) {
 
 func TestRulesOfRedisInAFileAreWarnings(t *testing.T) {
 	for text, want := range map[string]string{
-		firstUser + "keys = ['~app:*']":                                         "keys takes plain patterns",
-		firstUser + "keys = ['%R~app:*']":                                       "keys takes plain patterns",
-		firstUser + "channels = ['&app:*']":                                     "channels takes plain patterns",
-		strings.Replace(firstUser, "'p'", "'#"+strings.Repeat("ab", 32)+"'", 1): "counts as clear text",
-		strings.Replace(firstUser, "'p'", "'SHA256:ab'", 1):                     "counts as clear text",
+		firstUser + "keys = ['~app:*']":     "keys takes plain patterns",
+		firstUser + "keys = ['%R~app:*']":   "keys takes plain patterns",
+		firstUser + "channels = ['&app:*']": "channels takes plain patterns",
 	} {
 		c, err := parseForTest(text)
 		if warnings := strings.Join(c.Warnings(), "\n"); err != nil || !strings.Contains(warnings, want) {

@@ -62,7 +62,7 @@ func TestReloadKeepsAuthentication(t *testing.T) {
 	wantMetric(0)
 	awaitLines(t, other, []string{"the last reload of " + n.Name + " failed"}, nil)
 
-	must(t, os.WriteFile(n.File+".passwords", []byte("# old\nhunter1\n"), 0o600))
+	must(t, os.WriteFile(n.File+".passwords", []byte("// old\nhunter1\n"), 0o600))
 	n.Extra = fmt.Sprintf("[[users]]\nname = 'app'\naccess = 'read'\npasswords_file = %q\n[storage]\nmin_free = '1%%'\n", n.File+".passwords")
 	must(t, n.Reload())
 	wantMetric(1)

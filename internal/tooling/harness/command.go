@@ -27,6 +27,7 @@ func (n *Node) CLI(bound time.Duration, args ...string) (stdout, stderr string, 
 	if file, secure := authorities.Load(n.HTTP); secure {
 		cmd.Env = append(cmd.Environ(), "SHARDKV_CA="+file.(string))
 	}
+	cmd.Env = append(cmd.Environ(), n.unprotectedEnv()...) // for `check`
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return out.String(), err.Error(), -1
 	}

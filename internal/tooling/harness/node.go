@@ -3,6 +3,7 @@ package harness
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -86,7 +87,10 @@ func (n *Node) config() string {
 		fmt.Fprintf(&b, "accept_keys = [%s]\n", quoted(c.AcceptKeys))
 	}
 	if c.Password != "" || c.Redirect {
-		fmt.Fprintf(&b, "[client]\npassword = %q\nredirect = %v\n", c.Password, c.Redirect)
+		fmt.Fprintf(&b, "[client]\nredirect = %v\n", c.Redirect)
+	}
+	if c.Password != "" {
+		fmt.Fprintf(&b, "password = %q\n", c.Password)
 	}
 	b.WriteString(n.Extra)
 	return b.String()
@@ -95,12 +99,20 @@ func (n *Node) config() string {
 // env returns the process's variables. They hold what differs between automatic nodes, whose files are the same.
 func (n *Node) env() []string {
 	if !n.Auto {
-		return n.Env
+		return append(n.unprotectedEnv(), n.Env...)
 	}
-	return append([]string{
+	return slices.Concat(n.unprotectedEnv(), []string{
 		"SHARDKV_NAME=" + n.Name, "SHARDKV_DATA_DIR=" + n.Dir, "SHARDKV_ZONE=" + n.Zone, "SHARDKV_LISTEN_CLIENT=" + n.Client,
 		"SHARDKV_LISTEN_PEER=" + n.Peer, "SHARDKV_LISTEN_GOSSIP=" + n.Gossip, "SHARDKV_LISTEN_HTTP=" + n.HTTP,
-	}, n.Env...)
+	}, n.Env)
+}
+
+// unprotectedEnv lets a node listen beyond loopback, as in a network namespace. The last release would refuse the key in its file.
+func (n *Node) unprotectedEnv() []string {
+	if net.ParseIP(n.Host).IsLoopback() {
+		return nil
+	}
+	return []string{"SHARDKV_LISTEN_UNPROTECTED=client,sentinel,http,peer,gossip"}
 }
 
 func quoted(list []string) string {

@@ -43,7 +43,10 @@ func upgrade(m *machine, load *workload, dist string) {
 	m.run("sudo apt install -o Dpkg::Options::=--force-confold ./dist/*.deb")
 	m.expect("sudo sha256sum "+configFile, edited)
 	m.expect(mainPID, pid)
-	m.run("sudo shardkv check " + configFile)
+	const unprotected = "SHARDKV_LISTEN_UNPROTECTED=client,peer,gossip,http"
+	m.run("! sudo shardkv check " + configFile + " 2>refusal && grep -F " + unprotected + " refusal")
+	m.run("echo " + unprotected + " | sudo tee -a /etc/default/shardkv")
+	m.run("sudo " + unprotected + " shardkv check " + configFile)
 	load.during(2000, func() { m.run("sudo systemctl restart shardkv") })
 	m.await(healthy)
 

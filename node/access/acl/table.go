@@ -15,6 +15,9 @@ type Hash [sha256.Size]byte
 // Sum hashes a password or a name.
 func Sum(text string) Hash { return sha256.Sum256([]byte(text)) }
 
+// OfNothing recognizes the hash of an unset shell variable, from printf or from echo.
+func (h Hash) OfNothing() bool { return h == Sum("") || h == Sum("\n") }
+
 // Account is a user with the passwords that prove it.
 type Account struct {
 	User
@@ -155,7 +158,7 @@ func (t *Table) Authenticate(name, password string) *Login {
 	for _, own := range e.Passwords {
 		proven = subtle.ConstantTimeCompare(sum[:], own[:]) == 1 || proven
 	}
-	if !proven {
+	if !proven || !e.NoPass && sum.OfNothing() { // An older release or a backup may have stored that hash.
 		return nil
 	}
 	return e.login

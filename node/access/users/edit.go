@@ -77,10 +77,14 @@ func (s *Service) Set(ctx context.Context, by Editor, name string, rules []strin
 		if swap.Old == "" {
 			a.Birth = birth
 		}
+		hadEmpty := slices.ContainsFunc(a.Passwords, acl.Hash.OfNothing)
 		for _, rule := range rules {
 			if err := a.Apply(rule, command.ValidRule); err != nil {
 				return nil, refuse("ERR Error in ACL SETUSER modifier '%.*s': %v", kv.MaxQuoted, rule, err)
 			}
+		}
+		if !hadEmpty && slices.ContainsFunc(a.Passwords, acl.Hash.OfNothing) {
+			return nil, refuse("ERR the password is empty, or the hash of an empty one, which would let anybody in: give a password, or write nopass")
 		}
 		swap.New = encodeAccount(a)
 		if len(swap.New) > maxRules {

@@ -17,6 +17,8 @@ type acceptingCtrler struct{ Ctrler }
 
 func (acceptingCtrler) Removed(string) bool { return false }
 
+func (acceptingCtrler) Answers() bool { return true }
+
 func (acceptingCtrler) EditUsers(_ context.Context, known settings.Users, e settings.UserEdit) (settings.Users, bool, error) {
 	return known.With(e), true, nil
 }
