@@ -11,6 +11,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv/condition"
 	"shardkv/internal/shard"
+	"shardkv/node/local/datadir"
 	"shardkv/node/local/reach"
 	"shardkv/node/messaging/blocking"
 	"shardkv/node/messaging/presence"
@@ -27,6 +28,7 @@ func (n *Node) openWaiting(context.Context) error {
 	joined := sync.OnceFunc(func() { n.awaitPeers(deadline) })
 	n.broker = pubsub.New(n.trans, func() []string { joined(); return n.livePeers() }, n.budget.Clients)
 	n.broker.SetView(n.presence)
+	n.broker.SetMarker(n.dir.Path(datadir.UnsentFile))
 	n.wg.Go(func() { n.tickets.Run(n.ctx) })
 	n.wg.Go(n.waiters.Run)
 	return nil

@@ -28,7 +28,7 @@ const (
 	following state = iota
 	initial         // it has yet to start at the end of the log
 	lost            // likewise, and records were missed
-	down            // likewise, and the gap has been reported
+	down            // likewise, and the group does not answer
 )
 
 // stream is the reading of one group's log.
@@ -37,12 +37,14 @@ type stream struct {
 	cursor Cursor
 	nums   []uint64 // by shard; see Holding.Num
 	held   []Record // they begin with an arrival
+	late   bool     // its leader has not confirmed the cursor lately, but may still have what follows
 }
 
 // Output is what listeners are told.
 type Output struct {
 	Records []Record
 	Gap     bool // some were lost
+	Late    bool // some may come late, so their shards are no longer covered
 	Moved   bool // Covers, Needed or Next may have changed
 }
 
@@ -82,6 +84,32 @@ func (m *Merger) Receive(gid shard.GID, a Answer) Output {
 		s.cursor, s.held = a.Next, a.Records
 		m.release(gid, s)
 	}
+	return m.settle()
+}
+
+// Overdue notes that a group's leader has not confirmed its cursor lately. The cursor is kept,
+// so nothing is lost if the group answers again in time.
+func (m *Merger) Overdue(gid shard.GID) Output {
+	switch s := m.stream(gid); {
+	case s.state == lost:
+		return m.Fail(gid)
+	case s.state == initial: // Its start will be a gap.
+		s.state = down
+	case s.state == down || s.late:
+		return Output{}
+	default:
+		s.late = true
+	}
+	m.out.Late = true
+	m.out.Moved = true
+	return m.settle()
+}
+
+// Confirmed ends what Overdue has begun.
+func (m *Merger) Confirmed(gid shard.GID) Output {
+	s := m.stream(gid)
+	m.out.Moved = s.late
+	s.late = false
 	return m.settle()
 }
 
@@ -206,7 +234,7 @@ func (m *Merger) Needed(routed []shard.GID) (gids []shard.GID) {
 	return slices.Compact(gids)
 }
 
-// Covers says, by shard, whether each later write will be delivered or followed by a gap.
+// Covers says, by shard, whether each later write will soon be delivered, or followed by Gap or Late.
 func (m *Merger) Covers() []bool {
 	covers := make([]bool, len(m.shards))
 	for _, s := range m.streams {
@@ -215,7 +243,7 @@ func (m *Merger) Covers() []bool {
 		}
 	}
 	for i, at := range m.shards {
-		covers[i] = at.holder != 0 && m.streams[at.holder].state == following
+		covers[i] = at.holder != 0 && m.streams[at.holder].state == following && !m.streams[at.holder].late
 	}
 	return covers
 }

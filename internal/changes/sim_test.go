@@ -174,6 +174,7 @@ func (w *world) ask(g *group, confirm bool) {
 func (w *world) receive(g *group) {
 	if a := g.inFlight; a != nil {
 		g.inFlight = nil
+		w.take(w.merger.Confirmed(g.gid))
 		w.take(w.merger.Receive(g.gid, *a))
 	}
 }
@@ -252,7 +253,11 @@ func (w *world) run(steps int, faults bool) {
 }
 
 func (w *world) fault() {
-	switch g := w.anyGroup(); w.IntN(3) {
+	switch g := w.anyGroup(); w.IntN(4) {
+	case 2:
+		late := w.polled()
+		late.inFlight = nil
+		w.take(w.merger.Overdue(late.gid))
 	case 0:
 		g.cutOff = !g.cutOff
 	case 1:

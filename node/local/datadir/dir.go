@@ -26,6 +26,7 @@ const (
 	UsersFile   = "users.bin"
 	EventsFile  = "events.bin"
 	BackupsFile = "backups.json"
+	UnsentFile  = "unsent"
 	ctrlerDir   = "ctrler"
 	groupsDir   = "groups"
 	formatOne   = 1 // version of the JSON files

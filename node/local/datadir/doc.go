@@ -6,6 +6,7 @@
 //	recoveries.json           the latest recovery of each Raft group, if any
 //	events.bin                the history of events
 //	backups.json              the newest backup and an unfinished restore, if any
+//	unsent                    exists while published messages wait, and no other node knows of it
 //	peers.json, config.bin    caches of gossip addresses and of the newest config
 //	ctrler/, groups/N/        one replica each; replica.json holds its server id
 //	base.bin                  in a group's replica: the config at which its epoch began

@@ -8,7 +8,7 @@ import (
 )
 
 // memberFiles belong to a node's life in its cluster. Other files may be the operator's, and stay.
-var memberFiles = []string{clusterFile, PeersFile, ConfigFile, recoveriesFile, UsersFile, EventsFile, BackupsFile}
+var memberFiles = []string{clusterFile, PeersFile, ConfigFile, recoveriesFile, UsersFile, EventsFile, BackupsFile, UnsentFile}
 
 // reset gives the directory of a node that has left a new identity, unless it still has a replica.
 // The identity is replaced last, so the next start repeats a reset that a crash has interrupted.

@@ -53,6 +53,8 @@ type Listener interface {
 	Changes(records []changes.Record)
 	// Gap says that records may have been lost.
 	Gap()
+	// Late says that records may be delayed for seconds. They follow, or else a Gap does.
+	Late()
 }
 
 // Feed is a node's end of the change stream. It is a prometheus.Collector.
@@ -78,12 +80,12 @@ func New(c Config) *Feed {
 	})
 	return &Feed{config: c, selected: make(chan struct{}, 1), Counter: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "shardkv_change_stream_gaps_total",
-		Help: "Times that this node may have missed changes, so that keyspace notifications were lost and clients' caches emptied.",
+		Help: "Times that this node may have missed changes, so that it disconnected the subscribers of keyspace notifications and emptied clients' caches.",
 	})}
 }
 
 // Covers says whether every later write of a key reaches the listeners who have waited for
-// their filter, or else a Gap does.
+// their filter, or else Gap or Late does.
 func (f *Feed) Covers(key []byte) bool {
 	covers := f.covers.Load()
 	return covers != nil && (*covers)[shard.Map{Shards: f.config.Shards, Families: f.config.Routes.Config().Families}.Of(key)]
@@ -127,8 +129,8 @@ func (s *Subscription) Select(filter changes.Filter) {
 	f.progress.Wake()
 }
 
-// Wait returns once every group has taken the filter or was given up, which takes at most
-// giveUpAfter.
+// Wait returns once every group has taken the filter or is overdue, which takes at most
+// overdueAfter.
 func (s *Subscription) Wait(ctx context.Context) {
 	for f := s.feed; ; {
 		next := f.progress.Next()
@@ -198,8 +200,12 @@ func (f *Feed) deliver(out changes.Output) {
 		if records := selected(out.Records, s.filter); len(records) > 0 {
 			s.listener.Changes(records)
 		}
-		if out.Gap && s.filter != (changes.Filter{}) {
+		switch {
+		case s.filter == changes.Filter{}:
+		case out.Gap:
 			s.listener.Gap()
+		case out.Late:
+			s.listener.Late()
 		}
 	}
 }

@@ -51,6 +51,7 @@ func (r *rig) Config() shard.Config     { return shard.Config{Groups: map[shard.
 func (r *rig) Donors() []shard.GID      { return nil }
 func (r *rig) Changed() <-chan struct{} { return r.rerouted.Next() }
 func (r *rig) Gap()                     { r.locked(func() { r.heard += "!" }) }
+func (r *rig) Late()                    { r.locked(func() { r.heard += "?" }) }
 
 func (r *rig) Leader(shard.GID) (node, _ string) {
 	r.locked(func() { node = r.leader })
@@ -98,7 +99,7 @@ func (r *rig) listen(filter changes.Filter) {
 	r.sub.Wait(r.t.Context())
 }
 
-// expect takes what was heard within some time, with ! for a gap.
+// expect takes what was heard within some time, with ! for a gap and ? for a delay.
 func (r *rig) expect(within time.Duration, heard string, covered bool) {
 	r.t.Helper()
 	wake.Sleep(r.t.Context(), within)
@@ -150,6 +151,23 @@ func TestNewLeaderContinues(t *testing.T) {
 	})
 }
 
+// If this fails, a stall or a slow election loses events, or disconnects their subscribers.
+func TestOverdueGroupContinues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.listen(changes.Filter{Keys: true})
+		r.net.Isolate("a", calltest.Hang)
+		r.expect(time.Second, "", true)
+		r.write(changes.Changed, "a")
+		r.listen(changes.Filter{Keys: true, Events: [2]uint64{1}})
+		r.write(changes.Event, "b")
+		r.expect(4*time.Second, "?", false)
+		r.net.Inject(nil)
+		r.expect(callTimeout+time.Second, "ab", true)
+		r.expect(time.Minute, "", true)
+	})
+}
+
 func TestUnconfirmedLeaderIsGivenUp(t *testing.T) {
 	for name, fault := range map[string]func(r *rig, on bool){
 		"deposed": func(r *rig, on bool) { r.locked(func() { r.deposed = on }) },
@@ -160,11 +178,12 @@ func TestUnconfirmedLeaderIsGivenUp(t *testing.T) {
 				r := newRig(t)
 				fault(r, true)
 				r.listen(changes.Filter{Keys: true})
-				r.expect(soon, "!", false)
+				r.expect(soon, "?", false)
 				fault(r, false)
 				r.expect(callTimeout+retryPause, "!", true)
 				fault(r, true)
-				r.expect(giveUpAfter+soon, "!", false)
+				r.expect(overdueAfter+soon, "?", false)
+				r.expect(giveUpAfter-overdueAfter+callTimeout, "!", false)
 				r.expect(time.Minute, "", false)
 			})
 		})

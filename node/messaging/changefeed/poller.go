@@ -13,7 +13,10 @@ import (
 const (
 	// A deposed leader may answer polls without news, so some must be confirmed.
 	confirmEvery = 500 * time.Millisecond
-	giveUpAfter  = 3 * time.Second // without a confirmed answer
+	// After overdueAfter without a confirmed answer, clients' caches are emptied.
+	overdueAfter = 3 * time.Second
+	// After giveUpAfter subscribers are disconnected too, so it outlasts a slow election.
+	giveUpAfter = 10 * time.Second
 
 	callTimeout = 1500 * time.Millisecond
 	retryPause  = 50 * time.Millisecond
@@ -37,11 +40,11 @@ type poller struct {
 	revision uint64 // of the Feed's filter; 0 before the first confirmed answer
 
 	confirmed time.Time // all that was acknowledged before has been received
-	down      bool      // the group was given up, and has not answered since
+	answered  time.Time // a leader has confirmed an answer, perhaps with more to come
 }
 
 func newPoller(s *session, gid shard.GID) *poller {
-	p := &poller{session: s, gid: gid, interrupt: func() {}, filter: s.feed.filter, confirmed: time.Now()}
+	p := &poller{session: s, gid: gid, interrupt: func() {}, filter: s.feed.filter, confirmed: time.Now(), answered: time.Now()}
 	p.ctx, p.stop = context.WithCancel(s.ctx)
 	return p
 }
@@ -80,11 +83,14 @@ func (p *poller) begin() (c call) {
 	defer f.mu.Unlock()
 	c.sent = time.Now()
 	timeout, silent := callTimeout, c.sent.Sub(p.confirmed)
-	if silent < giveUpAfter {
-		timeout = min(timeout, giveUpAfter-silent)
+	if silent < overdueAfter {
+		timeout = min(timeout, overdueAfter-silent)
 	} else if p.ctx.Err() == nil {
-		p.down = true
-		s.pass(s.merger.Fail(p.gid))
+		s.pass(s.merger.Overdue(p.gid))
+		if c.sent.Sub(p.answered) >= giveUpAfter {
+			s.pass(s.merger.Fail(p.gid))
+		}
+		p.takeFilter() // Subscribers wait no longer, and an early event is better than a missing one.
 	}
 	c.ctx, c.cancel = context.WithTimeout(p.ctx, timeout)
 	c.node, _ = f.config.Routes.Leader(p.gid)
@@ -113,12 +119,23 @@ func (p *poller) receive(c call, a changes.Answer) {
 	if p.ctx.Err() != nil {
 		return
 	}
+	if c.Confirm {
+		p.answered = c.sent
+	}
 	if c.Confirm && !a.More && !a.Lost {
-		p.confirmed, p.down = c.sent, false
-		if p.revision != f.revision && (c.Start || !c.Wait) {
-			p.filter, p.revision = f.filter, f.revision
-			f.progress.Wake()
+		p.confirmed = c.sent
+		s.pass(s.merger.Confirmed(p.gid))
+		if c.Start || !c.Wait {
+			p.takeFilter()
 		}
 	}
 	s.pass(s.merger.Receive(p.gid, a))
+}
+
+func (p *poller) takeFilter() {
+	if f := p.session.feed; p.revision != f.revision {
+		p.filter = f.filter
+		p.revision = f.revision
+		f.progress.Wake()
+	}
 }

@@ -63,7 +63,7 @@ func (s *session) interrupt() {
 
 func (s *session) inForce() bool {
 	for _, p := range s.pollers {
-		if p.revision != s.feed.revision && !p.down {
+		if p.revision != s.feed.revision {
 			return false
 		}
 	}

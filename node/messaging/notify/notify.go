@@ -201,5 +201,16 @@ func (s *Service) Changes(records []changes.Record) {
 	}
 }
 
-// Gap implements changefeed.Listener. Pub/sub has no way to tell a subscriber of a loss.
-func (*Service) Gap() {}
+// Gap implements changefeed.Listener. Pub/sub has no way to tell a subscriber of a loss, but to disconnect it.
+func (s *Service) Gap() {
+	var selected Flags
+	for _, kinds := range s.routes.Load() {
+		selected |= kinds
+	}
+	s.config.Broker.Disconnect(func(k pubsub.Kind, name string) bool {
+		return selected&keyspace != 0 && mayBegin(k, name, keyspaceStem) || selected&keyevent != 0 && mayBegin(k, name, keyeventStem)
+	})
+}
+
+// Late implements changefeed.Listener. Subscribers can wait.
+func (*Service) Late() {}

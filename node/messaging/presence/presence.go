@@ -7,6 +7,7 @@
 //   - A node closes them when it has been paused, or without a quorum, for CloseAfter.
 //   - A node leaves out another after OmitAfter of silence, during which it had a quorum itself.
 //
+// A node that has closed them without a quorum does so again when it has one, since the others may have left it out.
 // At most one side of a partition has a quorum. A node that has just started need not watch
 // the silence itself, if all live nodes have done so.
 package presence
@@ -40,6 +41,7 @@ type Roster struct {
 	viewedAt int64
 	safeAt   int64 // when this node last had a quorum, or no subscribers
 	informed bool
+	cutOff   bool // it has closed its subscribers, and has had no quorum since
 }
 
 // New returns the Roster of a node that starts.
@@ -80,7 +82,9 @@ func (r *Roster) Observe(v View, now int64) (closeSubscribers bool) {
 			r.Heard(node)
 		}
 	}
-	return closeSubscribers
+	returned := r.cutOff && v.Quorum
+	r.cutOff = r.informed && !v.Quorum && (r.cutOff || closeSubscribers)
+	return closeSubscribers || returned
 }
 
 // Heard notes that a node runs, and may have subscribers.

@@ -2,6 +2,7 @@ package presence
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -52,6 +53,20 @@ func TestLongPauseClosesSubscribersDespiteAnOldView(t *testing.T) {
 	}
 	if !r.Observe(view(false, true), 60_000) || omits(r) {
 		t.Errorf("after a long pause: %+v", r)
+	}
+}
+
+func TestSubscribersOfACutOffNodeAreClosedAtItsReturn(t *testing.T) {
+	r := New()
+	var closed []int64
+	for now := int64(0); now < 60_000; now += ObserveEvery {
+		inTouch := now == 0 || now >= 25_000
+		if r.Observe(view(inTouch, inTouch), now) {
+			closed = append(closed, now)
+		}
+	}
+	if !slices.Equal(closed, []int64{CloseAfter, 2 * CloseAfter, 25_000}) {
+		t.Errorf("closed at %v", closed)
 	}
 }
 

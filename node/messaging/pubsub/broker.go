@@ -3,13 +3,16 @@ package pubsub
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/local/budget"
+	"shardkv/node/messaging/gaps"
 	"shardkv/node/messaging/interest"
 	"shardkv/node/messaging/presence"
 	"shardkv/node/peers/peercall"
@@ -32,13 +35,19 @@ var (
 	revokeCall   = peercall.New(transport.KindRevoke, peercall.Empty, peercall.Empty)
 )
 
+// Network carries calls between nodes. *transport.Transport implements it.
+type Network interface {
+	peercall.Network
+	Version() version.Cluster
+}
+
 // Broker is one node's part of pub/sub.
 type Broker struct {
-	net       peercall.Network
+	net       Network
 	peers     func() []string
 	index     index
 	epoch     uint64        // tells this process from earlier ones of the node
-	seq       atomic.Uint64 // of the last batch to any peer
+	seq       atomic.Uint64 // of the last batch, notice or loss for any peer
 	sources   sync.Map      // of *source, by node id
 	dropped   atomic.Int64
 	backlog   *budget.Lease // of what is queued for lagging peers
@@ -50,17 +59,26 @@ type Broker struct {
 	grants    grants
 	roster    roster
 
+	notices      notices
+	marker       marker
+	disconnected atomic.Int64
+
 	ctx     context.Context
 	cancel  context.CancelFunc
 	senders sync.WaitGroup
 
 	mu       sync.Mutex
 	outboxes map[string]*outbox // by node id; each has a sender
+	// publications counts the calls of Publish, and offered has that count as of the last
+	// one that included each node. A node that has a lower count was left out as dead or unknown.
+	publications uint64
+	offered      map[string]uint64
 }
 
 // NewLocal returns a broker without peers.
 func NewLocal() *Broker {
 	b := &Broker{peers: func() []string { return nil }, epoch: rand.Uint64(), started: time.Now(), room: maxPayload, outboxes: map[string]*outbox{}}
+	b.offered = map[string]uint64{}
 	b.roster = roster{view: b.peersAsView, core: presence.New()}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
@@ -68,7 +86,7 @@ func NewLocal() *Broker {
 
 // New returns a broker that answers other nodes. peers lists the ids of the other live nodes.
 // The backlogs of lagging peers and the parts of large messages draw from memory, which may be nil.
-func New(net peercall.Network, peers func() []string, memory *budget.Pool) *Broker {
+func New(net Network, peers func() []string, memory *budget.Pool) *Broker {
 	b := NewLocal()
 	b.net, b.peers, b.backlog = net, peers, memory.Lease(nil)
 	if memory != nil {
@@ -84,12 +102,15 @@ func New(net peercall.Network, peers func() []string, memory *budget.Pool) *Brok
 	expectedCall.Handle(net, b.serveExpected)
 	queryCall.Handle(net, b.serveQuery)
 	announceCall.Handle(net, b.serveAnnounce)
+	noticeCall.Handle(net, b.serveNotice)
 	return b
 }
 
 // Close drops what is unsent and waits for the senders. No Publish or Subscribe may run or follow.
 func (b *Broker) Close() {
+	b.mu.Lock() // Watch starts no sender after this.
 	b.cancel()
+	b.mu.Unlock()
 	b.senders.Wait()
 }
 
@@ -102,6 +123,8 @@ type publication struct {
 	awaited   map[*outbox]int // how many counts each owes
 	queued    int64           // bytes in the fullest of those outboxes, when it was added
 	done      chan struct{}   // closed when awaited becomes empty
+	// witnessed has outbox.witnessed of each peer that is not awaited, although it lacks a message.
+	witnessed []<-chan struct{}
 }
 
 func (p *publication) release(o *outbox) {
@@ -122,9 +145,17 @@ func (b *Broker) Publish(messages ...Message) []int {
 		items[i] = item{Message: messages[i].clone(), publication: p, position: i}
 		p.receivers[i] = b.index.deliver(items[i].Message)
 	}
-	if len(items) == 0 || !b.enqueue(p, items) {
-		return p.receivers
+	if len(items) > 0 && b.enqueue(p, items) {
+		b.awaitCounts(p)
 	}
+	for _, witnessed := range p.witnessed {
+		<-witnessed
+	}
+	return p.receivers
+}
+
+// awaitCounts returns once no outbox is awaited.
+func (b *Broker) awaitCounts(p *publication) {
 	select {
 	case <-p.done:
 	case <-time.After(countTimeout + time.Duration(p.queued)*time.Second/slowestPeer):
@@ -134,7 +165,6 @@ func (b *Broker) Publish(messages ...Message) []int {
 			o.setLagging()
 		}
 	}
-	return p.receivers
 }
 
 // PublishHere sends a message to this node's subscribers alone. It does not block.
@@ -149,35 +179,69 @@ func (b *Broker) Notify(key, channel, payload []byte) {
 // loses its last (-1). It is called before the first subscription. f must not use the broker.
 func (b *Broker) OnTopic(f func(k Kind, name string, change int)) { b.index.onTopic = f }
 
+// recipients returns the other nodes that may have subscribers. Those include one that has only lately fallen silent.
+func (b *Broker) recipients() []string {
+	live := b.peers()
+	b.roster.mu.Lock()
+	nodes, _ := b.roster.core.Expected()
+	b.roster.mu.Unlock()
+	nodes = append(nodes, live...)
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
 // enqueue hands each peer's outbox the items that it may want, and reports whether any is awaited.
 func (b *Broker) enqueue(p *publication, items []item) bool {
-	peers := b.peers()
-	if len(peers) == 0 {
-		return false
+	peers := b.recipients()
+	if len(peers) > 0 {
+		b.keepLeases()
 	}
-	b.keepLeases()
 	wanted := make([][]item, len(peers))
 	for i, node := range peers {
 		wanted[i] = b.wanted(node, items)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.noteReturns(peers)
+	b.publications++
 	for i, node := range peers {
+		b.offered[node] = b.publications
 		if len(wanted[i]) == 0 {
 			continue
 		}
-		o := b.outboxes[node]
-		if o == nil {
-			o = &outbox{broker: b, node: node}
-			b.outboxes[node] = o
-			b.senders.Go(o.run)
-		}
-		if o.add(wanted[i]); !o.lagging {
+		o := b.outboxOf(node)
+		o.add(wanted[i])
+		if o.lagging {
+			p.witnessed = append(p.witnessed, o.witnessed)
+		} else {
 			p.awaited[o] = len(wanted[i])
 			p.queued = max(p.queued, o.bytes)
 		}
 	}
 	return len(p.awaited) > 0
+}
+
+// noteReturns has those of some nodes told that were left out of a publication. Broker.mu is held.
+func (b *Broker) noteReturns(nodes []string) {
+	for _, node := range nodes {
+		if b.offered[node] != b.publications {
+			b.offered[node] = b.publications
+			o := b.outboxOf(node)
+			o.lost = gaps.Loss{Num: b.seq.Add(1), All: true}
+			o.setLagging()
+		}
+	}
+}
+
+// outboxOf starts an outbox if the node has none. Broker.mu is held.
+func (b *Broker) outboxOf(node string) *outbox {
+	o := b.outboxes[node]
+	if o == nil {
+		o = &outbox{broker: b, node: node}
+		b.outboxes[node] = o
+		b.senders.Go(o.run)
+	}
+	return o
 }
 
 // source is the last batch from a peer.
@@ -211,6 +275,7 @@ func (b *Broker) servePublish(_ context.Context, from string, req []byte) (count
 		return nil, nil
 	}
 	s.epoch, s.seq = epoch, seq
+	b.noteBatch(from, epoch)
 	for _, m := range messages {
 		counts = wire.AppendUvarints(counts, uint64(b.index.deliver(m)))
 	}

@@ -53,13 +53,19 @@ func received(s *Subscriber) (all []int) {
 func TestOrderedAndAtMostOnceUnderFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, random := new(calltest.Network), rand.New(rand.NewPCG(1, 2))
-		a, s := start(t, net, "a", "b"), listen(t, start(t, net, "b", "a"))
+		a, b := start(t, net, "a", "b"), start(t, net, "b", "a")
+		s := listen(t, b)
+		var got []int
 		net.Inject(func(_, _ string) calltest.Fault { return calltest.Fault(random.IntN(int(calltest.Faults))) })
 		for i := range 5000 {
 			a.Publish(numbered(i))
 			<-time.After(70 * time.Millisecond)
+			if got = append(got, received(s)...); s.conn.(*conn).interrupts.Load() > 0 {
+				got = append(got, received(s)...)
+				s.UnsubscribeAll()
+				s = listen(t, b)
+			}
 		}
-		got := received(s)
 		if n := len(got); n < 500 || !slices.IsSorted(got) || len(slices.Compact(got)) != n {
 			t.Errorf("received %v", got)
 		}
@@ -128,7 +134,7 @@ func TestBacklogsOfAllPeersShareTheBudget(t *testing.T) {
 			t.Errorf("%+v, dropped %d", s, a.Dropped())
 		}
 		net.Inject(nil)
-		if <-time.After(2 * sendTimeout); pool.Stats().Used != 0 {
+		if <-time.After(2 * giveUpAfter); pool.Stats().Used != 0 {
 			t.Errorf("afterwards: %+v", pool.Stats())
 		}
 	})

@@ -11,4 +11,7 @@
 // A publisher waits for the peers' counts of receivers, which also slows it to their pace.
 // A peer that fails or takes too long for what it was sent is lagging: it is still sent what fits
 // its queue, but nobody waits for it until it has caught up.
+//
+// A subscriber that may have missed a message is disconnected. The peer learns of a dropped
+// message before it gets a later one (package gaps).
 package pubsub

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/node/messaging/interest"
 )
 
@@ -19,8 +21,11 @@ const term = interest.Term * time.Millisecond
 // port is a node's network at a cluster version. Calls to the node paused take 180 ms.
 type port struct {
 	calltest.Port
-	paused string
+	paused  string
+	version version.Cluster // zero stands for the latest
 }
+
+func (p port) Version() version.Cluster { return cmp.Or(p.version, version.Latest) }
 
 func (p port) Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error) {
 	if len(req) > transport.MaxMessage {
@@ -29,14 +34,18 @@ func (p port) Ask(ctx context.Context, node string, k transport.Kind, req []byte
 	if node == p.paused {
 		wake.Sleep(ctx, 180*time.Millisecond)
 	}
-	return p.Port.Ask(ctx, node, k, req)
+	answer, err := p.Port.Ask(ctx, node, k, req)
+	if err != nil && err != transport.ErrNotSent && err != transport.ErrBroken {
+		return nil, &transport.RemoteError{Text: err.Error()}
+	}
+	return answer, err
 }
 
 // leased runs f once a, which publishes, holds leases of b and c.
 func leased(t *testing.T, paused string, f func(t *testing.T, net *calltest.Network, a, b, c *Broker)) {
 	synctest.Test(t, func(t *testing.T) {
 		net := new(calltest.Network)
-		a := startOn(t, port{net.Port("a"), paused}, "b", "c")
+		a := startOn(t, port{Port: net.Port("a"), paused: paused}, "b", "c")
 		b, c := start(t, net, "b", "a", "c"), start(t, net, "c", "a", "b")
 		a.Publish(numbered(0))
 		<-time.After(2 * term)

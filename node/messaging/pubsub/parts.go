@@ -81,6 +81,7 @@ func (b *Broker) servePart(_ context.Context, from string, req []byte) (counts [
 	s := b.sourceOf(from)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	b.noteBatch(from, epoch)
 	if offset == 0 && (epoch != s.epoch || seq > s.seq) {
 		if err := b.beginPartial(s, part, size); err != nil {
 			return nil, err

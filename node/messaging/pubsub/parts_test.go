@@ -55,6 +55,8 @@ func TestPartsArriveWholeOrNotAtAll(t *testing.T) {
 		})
 		total := 0
 		for i := range 30 {
+			s.UnsubscribeAll() // A lost message has closed it.
+			s = listen(t, b)
 			m.Payload[0] = byte(i)
 			a.Publish(m)
 			<-time.After(time.Minute)
@@ -85,9 +87,11 @@ func TestMessageMustFitThePool(t *testing.T) {
 		if err := b.CheckSize(m.Payload); err == nil || !strings.Contains(err.Error(), "memory.client_output") {
 			t.Error(err)
 		}
-		a.Publish(m, numbered(7))
+		other := subscriber(t, b)
+		other.Subscribe(Channel, "other")
+		a.Publish(m, numbered(7), Message{Channel: []byte("other"), Payload: []byte("8")})
 		<-time.After(time.Minute)
-		if got := received(s); !slices.Equal(got, []int{7}) || a.Dropped() != 1 {
+		if got := append(received(s), received(other)...); !slices.Equal(got, []int{8}) || a.Dropped() != 1 || b.Disconnected() != 1 {
 			t.Errorf("received %v, dropped %d", got, a.Dropped())
 		}
 	})

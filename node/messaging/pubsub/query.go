@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
+	"shardkv/node/messaging/gaps"
 	"shardkv/node/peers/peercall"
 )
 
@@ -126,13 +127,26 @@ func (b *Broker) announce() {
 			}
 		}
 	})
+	b.notices.mu.Lock()
+	defer b.notices.mu.Unlock()
+	b.notices.receiver.Begin()
 }
 
 func (b *Broker) serveAnnounce(_ context.Context, from string, _ peercall.None) (bool, error) {
 	b.roster.heard(from)
+	b.notices.mu.Lock()
+	b.notices.witness.Forget(from)
+	b.notices.mu.Unlock()
 	listed := slices.Contains(b.peers(), from)
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if err := b.ctx.Err(); err != nil {
+		return false, err
+	}
+	b.noteReturns([]string{from})
 	o := b.outboxes[from]
+	if o != nil {
+		o.lost = gaps.Loss{} // The node has had no subscriber so far.
+	}
 	return listed && (o == nil || !o.lagging), nil
 }

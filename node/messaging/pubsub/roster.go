@@ -27,6 +27,7 @@ func (b *Broker) SetView(view func() presence.View) { b.roster.view = view }
 func (b *Broker) peersAsView() presence.View { return presence.View{Live: b.peers(), Quorum: true} }
 
 // Watch calls closeSubscribers whenever other nodes may stop counting them, until ctx ends.
+// It also keeps the notices of package gaps going.
 func (b *Broker) Watch(ctx context.Context, closeSubscribers func()) {
 	for wake.Sleep(ctx, wake.Together(milliseconds(presence.ObserveEvery))) {
 		b.roster.mu.Lock()
@@ -38,6 +39,7 @@ func (b *Broker) Watch(ctx context.Context, closeSubscribers func()) {
 		if due {
 			closeSubscribers()
 		}
+		b.tickNotices()
 		if len(unheard) > 0 {
 			b.omitLongSilent(ctx, unheard)
 		}

@@ -31,6 +31,8 @@ type Conn interface {
 	Backlog() int64
 	// CutOff disconnects a client that has left too much unread.
 	CutOff()
+	// Interrupt disconnects a client that may have missed a message.
+	Interrupt()
 }
 
 // Delivery is a message for one subscription.
@@ -177,6 +179,16 @@ func (s *Subscriber) checkSoft() {
 		s.disconnect()
 	default:
 		time.AfterFunc(softPoll, s.checkSoft)
+	}
+}
+
+func (s *Subscriber) closeAfterGap() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.cutOff {
+		s.cutOff = true
+		s.broker.disconnected.Add(1)
+		s.conn.Interrupt()
 	}
 }
 

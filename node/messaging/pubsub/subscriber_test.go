@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-type conn struct{ held, backlog, cuts atomic.Int64 }
+type conn struct{ held, backlog, cuts, interrupts atomic.Int64 }
 
 func (c *conn) Charge(n int64) { c.held.Add(n) }
 func (c *conn) Backlog() int64 { return c.backlog.Load() }
 func (c *conn) CutOff()        { c.cuts.Add(1) }
+func (c *conn) Interrupt()     { c.interrupts.Add(1) }
 
 func sized(bytes int) Message { return Message{Channel: []byte("news"), Payload: make([]byte, bytes)} }
 

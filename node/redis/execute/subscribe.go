@@ -54,6 +54,9 @@ func (p *pushes) Backlog() int64 { return p.client.IO.Backlog() }
 // CutOff implements pubsub.Conn.
 func (p *pushes) CutOff() { p.client.IO.CutOff() }
 
+// Interrupt implements pubsub.Conn.
+func (p *pushes) Interrupt() { p.client.IO.Interrupt() }
+
 func (p *pushes) run() {
 	defer close(p.done)
 	leaving := p.node.Leaving()

@@ -112,7 +112,7 @@ func (r request) sections(withKeyspace bool) []Section {
 			{"instantaneous_ops_per_sec", number(n.totals.rate(n.Stats.received.Load()))}, total("total_error_replies"),
 			total("expired_keys"), total("keyspace_hits"), total("keyspace_misses"),
 			{"pubsub_channels", n.topics(pubsub.Channel)}, {"pubsub_patterns", n.topics(pubsub.Pattern)},
-			{"pubsubshard_channels", n.topics(pubsub.ShardChannel)}, total("pubsub_dropped_messages"),
+			{"pubsubshard_channels", n.topics(pubsub.ShardChannel)}, total("pubsub_dropped_messages"), total("pubsub_gap_disconnections"),
 			{"tracking_total_keys", strconv.Itoa(tracked.Keys)}, {"tracking_total_items", strconv.Itoa(tracked.Items)},
 			{"tracking_total_prefixes", strconv.Itoa(tracked.Prefixes)},
 		}},

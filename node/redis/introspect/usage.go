@@ -78,7 +78,7 @@ func (n *Node) counters(in Info) map[string]int64 {
 	return map[string]int64{
 		"total_connections_received": n.config.Clients.Admitted.Load(), "total_commands_processed": n.Stats.received.Load(),
 		"total_error_replies": n.Stats.errors.Load(), "expired_keys": in.Expired, "keyspace_hits": in.Hits, "keyspace_misses": in.Misses,
-		"pubsub_dropped_messages": n.config.Broker.Dropped(),
+		"pubsub_dropped_messages": n.config.Broker.Dropped(), "pubsub_gap_disconnections": n.config.Broker.Disconnected(),
 	}
 }
 

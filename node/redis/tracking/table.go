@@ -106,6 +106,9 @@ func (t *Table) Gap() {
 	t.reset(t.clock.Add(1))
 }
 
+// Late implements changefeed.Listener. A cache must not stay stale for so long.
+func (t *Table) Late() { t.Gap() }
+
 // Written invalidates a key that a client of this node has written, ahead of the change stream.
 // Broadcasts are left to that, or each would come twice.
 func (t *Table) Written(key []byte, origin uint64) {
