@@ -1,13 +1,9 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"os"
-	"slices"
 	"strconv"
-	"strings"
 
 	"shardkv/internal/adminapi"
 	"shardkv/internal/kv"
@@ -15,7 +11,6 @@ import (
 	"shardkv/node/config"
 
 	ucli "github.com/urfave/cli/v3"
-	"golang.org/x/term"
 )
 
 func (c *command) cache() *ucli.Command {
@@ -86,42 +81,12 @@ func (c *command) changeCache(ctx context.Context, cmd *ucli.Command, path strin
 		return usagef("%.40q is not a database: want 0 to %d", cmd.Args().First(), kv.Databases-1)
 	}
 	request.DB = &db
-	if path == adminapi.PathCacheSet && !request.Volatile && !request.Force {
-		if err := c.confirmAllKeys(ctx, cmd, db); err != nil {
-			return err
-		}
-	}
 	return post(c, ctx, cmd, path, request, func(done adminapi.CacheChanged) (string, []string) {
 		if done.Size == 0 {
 			return fmt.Sprintf("database %d evicts nothing\n", db), done.Warnings
 		}
 		return fmt.Sprintf("database %d is a cache of %s, and may evict %s\n", db, size(done.Size), evictable(done.Volatile)), done.Warnings
 	})
-}
-
-// confirmAllKeys asks a person at a terminal before a volatile cache may evict any key.
-func (c *command) confirmAllKeys(ctx context.Context, cmd *ucli.Command, db int) error {
-	if f, ok := c.stdin.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-		return nil
-	}
-	caches, err := listCaches(ctx, cmd)
-	if !slices.ContainsFunc(caches, func(c adminapi.Cache) bool { return c.DB == db && c.Volatile }) {
-		return explainOldNode(ctx, cmd, err)
-	}
-	fmt.Fprintf(c.stderr, "database %d keeps its keys that have no expiry, and without --volatile they may be evicted at once. Go on? [y/N] ", db)
-	answers := make(chan string, 1)
-	go func() { // An interrupt does not end the read.
-		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
-		answers <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case answer := <-answers:
-		if answer == "y" || answer == "yes" {
-			return nil
-		}
-	case <-ctx.Done():
-	}
-	return fmt.Errorf("nothing was changed: `shardkv cache resize %d --size SIZE` changes the size alone", db)
 }
 
 func evictable(volatile bool) string {

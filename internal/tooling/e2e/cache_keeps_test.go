@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/tooling/harness"
 	"shardkv/node/api"
 )
@@ -188,15 +189,20 @@ func TestCacheResize(t *testing.T) {
 	cache.fill("lasting", 4000, 1000)
 	awaitWarning(t, n, "shardkv cache resize 1", true)
 	expectCLI(t, n, 0, "2.0 MiB, and may evict keys with an expiry", "cache", "resize", "1", "--size", "2MiB")
-	for _, answer := range []string{"\n", "no\n", "\x04"} {
-		wantMatch(t, atTerminal(t, n, answer, "cache", "set", "1", "--size", "3MiB"), `\[y/N\].*nothing was changed.*cache resize 1`)
-	}
+	refusedWith(t, n, "add --volatile", "cache", "set", "1", "--size", "3MiB")
+	request := adminapi.CacheRequest{DB: new(1), Size: 3 << 20}
+	wantMatch(t, fmt.Sprint(n.Post(t.Context(), adminapi.PathCacheSet, request, new(adminapi.CacheChanged))), "add --volatile")
 	if f := cache.figures(); f.Size != 2<<20 || !f.Volatile || f.Evicted > 0 {
 		t.Errorf("%+v", f)
 	}
-	wantMatch(t, atTerminal(t, n, "y\n", "cache", "set", "1", "--size", "3MiB"), "may evict any key")
-	wantMatch(t, atTerminal(t, n, "n\n", "cache", "set", "1", "--size", "3MiB", "--volatile"), "may evict keys with an expiry")
-	wantMatch(t, atTerminal(t, n, "n\n", "cache", "set", "1", "--size", "3MiB", "--force"), "may evict any key")
+	expectCLI(t, n, 0, "may evict any key", "cache", "set", "1", "--size", "3MiB", "--force")
+	expectCLI(t, n, 0, "may evict any key", "cache", "set", "1", "--size", "1MiB")
+
+	setCache(t, n, 2, 1<<20, "--volatile").fill("expiring", 3000, 10, "EX", 9000)
+	repliesTo(t, n, "SELECT 2", "SET lasting v")
+	refusedWith(t, n, "add --volatile", "cache", "set", "2", "--size", "1MiB")
+	repliesTo(t, n, "SELECT 2", "DEL lasting")
+	expectCLI(t, n, 0, "may evict any key", "cache", "set", "2", "--size", "1MiB")
 }
 
 func TestCacheUseInInfo(t *testing.T) {

@@ -309,7 +309,7 @@ func TestCacheCommands(t *testing.T) {
 	listener := dialRaw(t, n).send("SUBSCRIBE __keyspace@1__:watched").expect("*3 $9 subscribe $22 __keyspace@1__:watched :1")
 	reader, receiver := dialTracking(t, n, "")
 	reader.send("SELECT 1", "GET watched", "WATCH watched").expect("+OK $1 v +OK")
-	expectCLI(t, n, 0, "without an expiry too", "cache", "set", "1", "--size", "256KiB")
+	expectCLI(t, n, 0, "without an expiry too", "cache", "set", "1", "--size", "256KiB", "--force")
 	cache.write(plainWriter, 3*cache.size)
 	listener.expect("*3 $7 message $22 __keyspace@1__:watched $7 evicted")
 	if key := receiver.invalidation(); key != "watched" {

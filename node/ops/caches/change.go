@@ -7,9 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"shardkv/group"
 	"shardkv/internal/adminapi"
-	"shardkv/internal/backup"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
@@ -24,11 +22,17 @@ const (
 )
 
 // Change sets a cache, or unsets it if its Size is 0. It returns once every shard has logged that.
-// Without force it makes no cache of a database that has keys.
+// Without force it makes no cache of a database that has keys, and lets no cache evict keys that it has kept so far.
 func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error) {
+	db := kv.DBNumber(to.DB)
 	return s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
-		if _, isCache := before.Find(to.DB); !isCache && to.Size > 0 && !force {
-			return to, s.requireEmpty(ctx, to.DB, api.Refused("database %d has keys, which a cache may evict: choose an empty database, or add --force", kv.DBNumber(to.DB)))
+		switch old, isCache := s.learn(before).Find(to.DB); {
+		case force || to.Size == 0:
+		case !isCache:
+			return to, s.requireEmpty(ctx, to.DB, api.Refused("database %d has keys, which a cache may evict: choose an empty database, or add --force", db))
+		case old.Volatile && !to.Volatile:
+			return to, s.requireExpiries(ctx, to.DB, api.Refused("database %d has keys without an expiry, which only --volatile keeps from eviction: "+
+				"add --volatile, or change the size alone with `shardkv cache resize`, or add --force", db))
 		}
 		return to, nil
 	})
@@ -135,23 +139,6 @@ func (s *Service) edit(ctx context.Context, e settings.CacheEdit) (settings.Cach
 		if err == nil || !wake.Sleep(ctx, retryPause) {
 			return stored, err
 		}
-	}
-}
-
-// requireEmpty returns the refusal if a database has keys. The marker of a restore does not count, since it is never evicted.
-func (s *Service) requireEmpty(ctx context.Context, db uint8, refusal error) error {
-	var cursor uint64
-	for {
-		next, keys, err := s.cfg.Router().Scan(ctx, nil, group.Walk{DB: db}, cursor, 100)
-		switch {
-		case err != nil:
-			return api.Unavailable("cannot tell whether database %d is empty, nothing was changed: %v", kv.DBNumber(db), err)
-		case slices.ContainsFunc(keys, func(key []byte) bool { return !backup.IsMarker(db, key) }):
-			return refusal
-		case next == 0:
-			return nil
-		}
-		cursor = next
 	}
 }
 
