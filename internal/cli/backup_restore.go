@@ -18,6 +18,7 @@ func restoreFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringFlag{Name: "at", Usage: "restore the newest point not after `TIME`: 14:03, '2026-03-01 14:03', RFC 3339, an age such as 10m, or latest"},
 		matchFlag("restore only the keys that match `PATTERN`, into a cluster that may hold others"),
+		excludeFlag(),
 		&ucli.IntFlag{Name: "db", Usage: "with --match, only in database `N`", DefaultText: "all"},
 		&ucli.IntFlag{Name: "to-db", Usage: "with --match and --db, put the keys into database `M`", DefaultText: "the same"},
 		&ucli.BoolFlag{Name: "functions", Usage: "restore only the libraries of functions, into a cluster that may hold others"},
@@ -25,6 +26,7 @@ func restoreFlags() []ucli.Flag {
 		&ucli.BoolFlag{Name: "settings-only", Usage: "restore those settings and no key, into a cluster that may be serving"},
 		&ucli.BoolFlag{Name: "replace", Usage: "with --match or --functions, overwrite what exists"},
 		&ucli.BoolFlag{Name: "dry-run", Usage: "with --match or --functions, list what would change and write nothing"},
+		&ucli.BoolFlag{Name: "force", Usage: "go on although a cache may then evict restored keys that have no expiry"},
 		&ucli.GenericFlag{Name: "extend-ttl", Value: new(duration), Usage: "add `DURATION` to each expiry time, so that keys that have expired since come back"},
 	}
 }
@@ -40,8 +42,15 @@ func (c *command) restoreBackup(ctx context.Context, cmd *ucli.Command) error {
 	if cmd.Bool("functions") {
 		return c.restoreFunctions(ctx, cmd, from)
 	}
+	keys, err := keyFilter(cmd)
+	if err != nil {
+		return err
+	}
+	if !cmd.Bool("force") {
+		from.Caches = func() ([]backup.Cache, error) { return cacheSettings(ctx, cmd) }
+	}
 	if cmd.IsSet("match") {
-		return c.restoreKeys(ctx, cmd, from)
+		return c.restoreKeys(ctx, cmd, from, keys)
 	}
 	for _, flag := range []string{"db", "to-db", "replace", "dry-run"} {
 		if cmd.IsSet(flag) {
@@ -50,7 +59,7 @@ func (c *command) restoreBackup(ctx context.Context, cmd *ucli.Command) error {
 	}
 	return c.runBackup(ctx, cmd, "restored", func(call context.Context, o archive.Options) (archive.Summary, error) {
 		evictions := watchEvictions(ctx, cmd)
-		s, err := archive.Restore(call, o, from)
+		s, err := archive.Restore(call, o, from, keys.Exclude...)
 		if err == nil {
 			for _, line := range evictions() {
 				o.Warn(line)
@@ -58,6 +67,14 @@ func (c *command) restoreBackup(ctx context.Context, cmd *ucli.Command) error {
 		}
 		return s, err
 	})
+}
+
+func cacheSettings(ctx context.Context, cmd *ucli.Command) (settings []backup.Cache, err error) {
+	caches, err := listCaches(ctx, cmd)
+	for _, c := range caches {
+		settings = append(settings, backup.Cache{DB: c.DB, Size: c.Size, Volatile: c.Volatile})
+	}
+	return settings, err
 }
 
 func (c *command) restoreSource(cmd *ucli.Command) (from archive.Source, err error) {
@@ -81,13 +98,8 @@ func (c *command) restoreSource(cmd *ucli.Command) (from archive.Source, err err
 	return from, nil
 }
 
-func matchFlags(cmd *ucli.Command) (archive.Match, error) {
-	m := archive.Match{Patterns: cmd.StringSlice("match"), KeysMode: backup.KeysMode{Replace: cmd.Bool("replace"), DryRun: cmd.Bool("dry-run")}}
-	for _, pattern := range m.Patterns {
-		if pattern == "" || len(pattern) > glob.MaxPattern {
-			return m, usagef("--match: want a pattern of 1 to %d bytes, such as 'user:*'", glob.MaxPattern)
-		}
-	}
+func matchFlags(cmd *ucli.Command, keys glob.Filter) (archive.Match, error) {
+	m := archive.Match{Keys: keys, KeysMode: backup.KeysMode{Replace: cmd.Bool("replace"), DryRun: cmd.Bool("dry-run")}}
 	var err error
 	if m.DB, err = databaseFlag(cmd, "db"); err != nil {
 		return m, err
@@ -111,7 +123,7 @@ func databaseFlag(cmd *ucli.Command, name string) (*uint8, error) {
 }
 
 func (c *command) restoreSettings(ctx context.Context, cmd *ucli.Command, at archive.At) error {
-	for _, flag := range []string{"match", "db", "to-db", "extend-ttl", "functions", "dry-run"} {
+	for _, flag := range []string{"match", "exclude", "db", "to-db", "extend-ttl", "functions", "dry-run"} {
 		if cmd.IsSet(flag) {
 			return usagef("--settings-only restores the settings and nothing else: leave out --%s", flag)
 		}
@@ -131,7 +143,7 @@ func (c *command) restoreSettings(ctx context.Context, cmd *ucli.Command, at arc
 }
 
 func (c *command) restoreFunctions(ctx context.Context, cmd *ucli.Command, from archive.Source) error {
-	for _, flag := range []string{"match", "db", "to-db", "extend-ttl"} {
+	for _, flag := range []string{"match", "exclude", "db", "to-db", "extend-ttl"} {
 		if cmd.IsSet(flag) {
 			return usagef("--functions restores no keys: leave out --%s, and restore them with a second command", flag)
 		}
@@ -163,8 +175,8 @@ func (c *command) restoreFunctions(ctx context.Context, cmd *ucli.Command, from 
 		done, s.ID, s.FormatTime(), libraries.Created, libraries.Replaced, len(libraries.Kept), len(libraries.Unchanged)))
 }
 
-func (c *command) restoreKeys(ctx context.Context, cmd *ucli.Command, from archive.Source) error {
-	match, err := matchFlags(cmd)
+func (c *command) restoreKeys(ctx context.Context, cmd *ucli.Command, from archive.Source, keys glob.Filter) error {
+	match, err := matchFlags(cmd, keys)
 	if err != nil {
 		return err
 	}

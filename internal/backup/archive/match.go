@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,25 +35,20 @@ var errInDoubt = errors.New("check the keys named above, since another run may r
 // Match chooses the keys that RestoreKeys restores, and how.
 type Match struct {
 	backup.KeysMode
-	Patterns []string // as for KEYS; a key must match one of them
-	DB       *uint8   // nil: all databases
-	ToDB     *uint8   // nil: each key stays in its database
+	Keys glob.Filter
+	DB   *uint8 // nil: all databases
+	ToDB *uint8 // nil: each key stays in its database
 
 	// Restored, if set, is told of each key that is created or replaced by another value, by one goroutine at a time.
 	Restored func(kv.Key, backup.Outcome)
 }
 
 func (m Match) filter() func(db uint8, key []byte) bool {
-	all := slices.Contains(m.Patterns, "*") // as in KEYS, * has the empty key too
-	var patterns [][]byte
-	for _, pattern := range m.Patterns {
-		patterns = append(patterns, []byte(pattern))
-	}
 	return func(db uint8, key []byte) bool {
 		if backup.IsMarker(db, key) || db == kv.FunctionDB || m.DB != nil && db != *m.DB {
 			return false
 		}
-		return all || slices.ContainsFunc(patterns, func(pattern []byte) bool { return glob.Match(pattern, key, false) })
+		return m.Keys.Keeps(key)
 	}
 }
 
@@ -89,6 +83,12 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 	if err := m.restoreCaches(ctx, backup.SettingsRequest{KeysFollow: true}); err != nil {
 		return Summary{}, KeyCounts{}, err
 	}
+	if err := m.checkCaches(match.ToDB); err != nil {
+		if !match.DryRun {
+			return Summary{}, KeyCounts{}, err
+		}
+		o.Warn(err.Error())
+	}
 	err = r.run(ctx, m)
 	if err == nil {
 		err = m.restoreOtherSettings(ctx, match.Replace)
@@ -109,7 +109,7 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 		o.Warn(errInDoubt.Error())
 	}
 	if r.counts.Matched == 0 && !from.Settings {
-		o.Warn(fmt.Sprintf("no key matched %.100q at %s: check the pattern, or choose an earlier backup or point", strings.Join(match.Patterns, " or "), exactTime(m.Time)))
+		o.Warn(fmt.Sprintf("no key matched %.100q at %s: check the pattern, or choose an earlier backup or point", strings.Join(match.Keys.Match, " or "), exactTime(m.Time)))
 	}
 	m.warnExpired(r.counts.Expired)
 	return m.Summary, r.counts, nil

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 )
 
@@ -33,7 +34,7 @@ func matchAll(t *testing.T, keys []kv.Key) (counts KeyCounts, requests int32, wa
 		}
 		return err
 	}
-	_, counts, err := RestoreKeys(t.Context(), c.Options, Source{}, Match{Patterns: []string{"*"}})
+	_, counts, err := RestoreKeys(t.Context(), c.Options, Source{}, Match{Keys: glob.Filter{Match: []string{"*"}}})
 	must(t, err)
 	return counts, calls.Load(), warnings
 }
@@ -69,7 +70,7 @@ func TestTransactionInDoubtIsNotResent(t *testing.T) {
 				calls++
 				return Transient{Err: errOutage, InDoubt: test.inDoubt}
 			}
-			match := Match{Patterns: []string{"*"}, KeysMode: backup.KeysMode{DryRun: test.dryRun}}
+			match := Match{Keys: glob.Filter{Match: []string{"*"}}, KeysMode: backup.KeysMode{DryRun: test.dryRun}}
 			_, counts, err := RestoreKeys(r.t.Context(), r.Options, Source{}, match)
 			if err != nil || counts.Failed != 2 || !strings.Contains(r.warnings, "outage") {
 				r.t.Errorf("%+v: %+v, %v", test, counts, err)
@@ -96,7 +97,7 @@ func TestOneKeysFailureStopsNoOther(t *testing.T) {
 			out.(*backup.KeysAnswer).Outcomes = slices.Repeat([]backup.Outcome{backup.KeyCreated}, len(keys))
 			return err
 		}
-		match := Match{Patterns: []string{"*"}}
+		match := Match{Keys: glob.Filter{Match: []string{"*"}}}
 		if _, counts, err := RestoreKeys(r.t.Context(), r.Options, Source{}, match); err != nil || counts.Restored != 39 || counts.Failed != 1 {
 			r.t.Errorf("%+v, %v", counts, err)
 		}

@@ -14,6 +14,9 @@ type Source struct {
 	At        At
 	ExtendTTL time.Duration // is added to the expiry time of each key and field that was alive then
 	Settings  bool          // the saved settings are restored too
+
+	// Caches returns those of the cluster, so that none gets a key that it may evict and that was safe. Nil skips the check.
+	Caches func() ([]backup.Cache, error)
 }
 
 // Read verifies a point and calls fn for its records, which are valid during the call.
@@ -79,6 +82,9 @@ type merged struct {
 
 	features  backup.Features
 	databases kv.DBSet // of the wanted keys
+	lasting   kv.DBSet // of those among them that have no expiry
+
+	wantedKeys int64 // as the last call of each has counted them, if there is a filter
 
 	deferredCaches []backup.Cache // whose settings wait for the keys
 }
@@ -101,6 +107,9 @@ func (m *merged) open(ctx context.Context, p Point) (err error) {
 		if !rec.Deleted && newest || rec.Form == backup.Patch {
 			m.features.Add(rec)
 			m.databases.Add(rec.DB)
+			if rec.BeginsKey() && rec.ExpireAt == 0 && !backup.IsMarker(rec.DB, rec.Key) {
+				m.lasting.Add(rec.DB)
+			}
 		}
 		return m.patches.gather(m.Storage, m.numberOf(file), &m.files[file], rec)
 	}))
@@ -139,8 +148,12 @@ func (m *merged) numberOf(file int) int64 { return m.chain[m.points[file]].Numbe
 // each calls fn for the records from a file on, with the index of their file.
 func (m *merged) each(ctx context.Context, phase string, from int, fn func(file int, rec backup.Record) error) error {
 	defer m.seen.rewind()
+	m.wantedKeys = 0
 	p := patcher{patches: &m.patches}
 	p.emit = func(file int, rec backup.Record) error {
+		if rec.BeginsKey() {
+			m.wantedKeys++
+		}
 		if file < from {
 			return nil
 		}
@@ -158,7 +171,7 @@ func (m *merged) each(ctx context.Context, phase string, from int, fn func(file 
 		return p.add(m.numberOf(file), file, rec)
 	})
 	skipped := 0
-	if len(m.chain) == 1 && !m.features.SortKeys { // otherwise the records depend on the earlier files
+	if len(m.chain) == 1 && !m.features.SortKeys && m.filter == nil { // otherwise the records or their count depend on the earlier files
 		skipped = from
 	}
 	err := m.eachFile(ctx, phase, m.files[skipped:], func(i int, records []byte, err error) error {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
@@ -153,7 +154,7 @@ func TestLossInChainStopsRestore(t *testing.T) {
 		path := c.Storage.path(name)
 		must(t, os.Rename(path, path+".away"))
 		_, whole := Restore(t.Context(), c.Options, latest)
-		_, _, matching := RestoreKeys(t.Context(), c.Options, latest, Match{Patterns: []string{"2"}})
+		_, _, matching := RestoreKeys(t.Context(), c.Options, latest, Match{Keys: glob.Filter{Match: []string{"2"}}})
 		if strings.Count(fmt.Sprint(whole, matching), path+" is missing: try an earlier --at") != 2 {
 			t.Errorf("without %s: %v; with a pattern: %v", name, whole, matching)
 		}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/tooling/testsize"
 )
@@ -140,7 +141,7 @@ func TestBadPatchIsRefusedBeforeAnyWrite(t *testing.T) {
 			must(t, fault.damage(path))
 		}
 		_, whole := Restore(t.Context(), c.Options, from)
-		_, _, matched := RestoreKeys(t.Context(), c.Options, from, Match{Patterns: []string{"l"}})
+		_, _, matched := RestoreKeys(t.Context(), c.Options, from, Match{Keys: glob.Filter{Match: []string{"l"}}})
 		_, verified := Verify(t.Context(), c.Options)
 		for _, err := range []error{whole, matched, verified} {
 			if text := fmt.Sprint(err); !strings.Contains(text, path) || !strings.Contains(text, fault.want) {

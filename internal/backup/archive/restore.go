@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 )
 
@@ -25,15 +26,21 @@ var errOtherFunctions = errors.New("the cluster has libraries of functions, whic
 	"keep clients away, then run FUNCTION FLUSH, or keep the libraries and restore only the keys with --match '*'")
 
 // Restore verifies a backup or a point, and loads it into a cluster that is empty, or holds
-// nothing but an interrupted restore of the same.
-func Restore(ctx context.Context, o Options, from Source) (Summary, error) {
-	m, points, err := from.open(ctx, o, nil)
+// nothing but an interrupted restore of the same. Keys that match a pattern of exclude are
+// left out of the backup, and ignored in the cluster.
+func Restore(ctx context.Context, o Options, from Source, exclude ...string) (Summary, error) {
+	m, points, err := from.open(ctx, o, excluding(exclude))
 	if err != nil {
 		return Summary{}, err
 	}
 	defer m.close()
 	if err := m.checkSettingsAllowed(ctx); err != nil {
 		return Summary{}, err
+	}
+	if !from.Settings || m.settings() == nil { // Otherwise the caches are about to change.
+		if err := m.checkCaches(nil); err != nil {
+			return Summary{}, err
+		}
 	}
 	r := restore{merged: m, listed: points}
 	r.target, err = r.marker(ctx, backup.GetMarker, 0)
@@ -48,7 +55,20 @@ func Restore(ctx context.Context, o Options, from Source) (Summary, error) {
 	if err := r.load(ctx, first); err != nil {
 		return Summary{}, m.hintRepeat(fmt.Errorf("%w; the restore is incomplete", err))
 	}
+	if m.filter != nil {
+		m.Keys = m.wantedKeys
+	}
 	return m.Summary, nil
+}
+
+// excluding returns the filter for some patterns. They apply neither to libraries nor to the markers of restores.
+func excluding(patterns []string) func(db uint8, key []byte) bool {
+	if len(patterns) == 0 {
+		return nil
+	}
+	return func(db uint8, key []byte) bool {
+		return db == kv.FunctionDB || backup.IsMarker(db, key) || glob.Filter{Exclude: patterns}.Keeps(key)
+	}
 }
 
 type restore struct {
@@ -107,7 +127,7 @@ func (r restore) advise(err error, marker backup.Marker) error {
 func (r restore) resume(ctx context.Context, cut backup.Cut, from int) (int, error) {
 	c := newComparison(r.Keys, cut.Time)
 	defer c.close()
-	err := r.eachRecord(ctx, cut, func(rec backup.Record) error {
+	err := r.eachWanted(ctx, cut, func(rec backup.Record) error {
 		if rec.DB == backup.MarkerDB && string(rec.Key) == backup.MarkerPrefix+r.ID || rec.DB == kv.FunctionDB && !r.features.Functions {
 			return nil
 		}
@@ -153,7 +173,7 @@ func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m m
 // The cluster may have libraries only if the backup has none.
 func (r restore) requireAtMost(ctx context.Context, keys int64) error {
 	return r.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
-		return r.eachRecord(ctx, cut, func(rec backup.Record) error {
+		return r.eachWanted(ctx, cut, func(rec backup.Record) error {
 			if rec.DB == kv.FunctionDB && r.features.Functions {
 				return errOtherFunctions
 			}
@@ -168,6 +188,16 @@ func (r restore) requireAtMost(ctx context.Context, keys int64) error {
 	})
 }
 
+// eachWanted is eachRecord without the excluded keys.
+func (r restore) eachWanted(ctx context.Context, cut backup.Cut, fn func(backup.Record) error) error {
+	return r.eachRecord(ctx, cut, func(rec backup.Record) error {
+		if r.filter != nil && !r.filter(rec.DB, rec.Key) {
+			return nil
+		}
+		return fn(rec)
+	})
+}
+
 func (o Options) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.Record) error) error {
 	for _, src := range cut.Sources {
 		if err := o.eachPage(ctx, cut, src, func(page backup.Page, _ uint) error { return backup.EachRecord(page.Records, fn) }); err != nil {
@@ -179,7 +209,11 @@ func (o Options) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.
 
 // load stores the records in order, since a key may have several, and removes the marker.
 func (r restore) load(ctx context.Context, from int) error {
-	if err := r.restoreCaches(ctx, backup.SettingsRequest{Replace: true}); err != nil {
+	shared := r.filter != nil // The cluster may have excluded keys, which the saved caches must not evict.
+	if err := r.restoreCaches(ctx, backup.SettingsRequest{Replace: !shared, KeysFollow: shared}); err != nil {
+		return err
+	}
+	if err := r.checkCaches(nil); err != nil {
 		return err
 	}
 	// A resumed restore may begin within a hash, whose earlier fields then count as lasting.
