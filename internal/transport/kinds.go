@@ -110,7 +110,7 @@ var (
 	KindUsers         = declare(245, rule{lifetime: brief})
 	KindUsersChanged  = declare(246, rule{lifetime: unlimited}) // users
 
-	KindGapNotice = declare(165, rule{since: version.NumberedMessages, lifetime: unlimited}) // pubsub
+	KindGapNotice = declare(251, rule{since: version.NumberedMessages, lifetime: unlimited}) // pubsub
 )
 
 // rule says when a kind may be sent, and when it expires.
