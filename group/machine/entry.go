@@ -32,10 +32,11 @@ const (
 	Count                 // have a shard count its keys; since version 3
 	Caches                // give shards the settings of the caches, and measure these; since version 6
 	Evict                 // delete keys of a cache that is too large; since version 6
+	SetOffset             // say how far log time is ahead of the clocks; since version 9
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count", "caches", "evict"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count", "caches", "evict", "set-offset"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

@@ -116,7 +116,7 @@ func within(c kv.Command, s shard.ID, keys shard.Map) bool {
 // ones through the transaction. One that passes the entry's budget ends the batch,
 // so that none overtakes it.
 func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
-	m.reads = rows{tx, b.Shard, m.state.Shards[b.Shard].Birth, m.generations(b.Shard), m.reads.row}
+	m.reads = rows{tx, b.Shard, m.state.Shards[b.Shard].Birth, m.generations(b.Shard), m.reads.row, m.offset}
 	env := kv.Env{Version: m.version, Now: m.clock, Writes: m.arena.write[:], Budget: &m.arena.budget}
 	for i, c := range b.Commands {
 		if reply, refused := m.refusal(b.Shard, &c); refused {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/internal/wire"
@@ -18,6 +19,9 @@ func (m *Machine) putGroup(tx Tx) {
 	b = binary.AppendUvarint(b, uint64(m.state.GID))
 	b = binary.AppendUvarint(b, m.state.Epoch)
 	b = binary.AppendVarint(b, m.clock)
+	if m.version >= version.ClockOffset {
+		b = m.offset.Append(b)
+	}
 	if m.state.Repair != (migrate.Repair{}) || m.barrier != 0 {
 		b = m.state.Repair.Append(b)
 	}
@@ -33,6 +37,9 @@ func (m *Machine) readGroup(value []byte) error {
 	m.version = r.ClusterVersion()
 	gid, epoch := shard.ReadGID(r), r.Uvarint()
 	m.clock = r.Varint()
+	if m.version >= version.ClockOffset {
+		m.offset = logtime.ReadOffset(r)
+	}
 	if m.version >= version.Recovery && r.Len() > 0 {
 		m.state.Repair = migrate.ReadRepair(r)
 		if r.Len() > 0 {

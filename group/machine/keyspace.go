@@ -7,6 +7,7 @@ import (
 	"shardkv/group/databases"
 	"shardkv/internal/kv"
 	_ "shardkv/internal/kv/commands" // every replica must know every op
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 )
@@ -60,6 +61,8 @@ type rows struct {
 	birth uint64
 	gens  databases.Generations
 	row   []byte // reused by lookups
+
+	offset logtime.Offset
 }
 
 // countedRows is all that one read needs, in one allocation.
@@ -73,12 +76,14 @@ type countedRows struct {
 
 func newRows(r Reader, s shard.ID, birth uint64, gens databases.Generations) *countedRows {
 	v := new(countedRows)
-	v.rows = rows{r, s, birth, gens, v.room[:0]}
+	v.rows = rows{r: r, shard: s, birth: birth, gens: gens, row: v.room[:0]}
 	return v
 }
 
 func (v *View) rows(r Reader, s shard.ID) *countedRows {
-	return newRows(r, s, v.shards[s].birth, v.shards[s].gens)
+	keys := newRows(r, s, v.shards[s].birth, v.shards[s].gens)
+	keys.offset = v.offset
+	return keys
 }
 
 // Keyspace returns the keys of a shard, whether or not it is served or locked.

@@ -3,6 +3,7 @@ package machine
 import (
 	"shardkv/group/databases"
 	"shardkv/internal/changes"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
@@ -22,6 +23,7 @@ type Machine struct {
 	state   migrate.State
 	version version.Cluster
 	clock   int64
+	offset  logtime.Offset
 	barrier uint64        // see EncodeBarrier; 0 = none
 	dedup   []shard.Dedup // by shard; the rows 'l' in memory
 	due     []int64       // by shard: time of its first hint, 0 = none
@@ -103,7 +105,7 @@ func (m *Machine) Publish() *View {
 	}
 	m.view = &View{
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
-		version: m.version, clock: m.clock, shards: m.held, journals: m.journals(),
+		version: m.version, clock: m.clock, offset: m.offset, shards: m.held, journals: m.journals(),
 		txns: m.txns.Snapshot(), history: m.history, upkeep: m.readUpkeep, due: m.next,
 		caches: m.sumCaches(), used: m.readUsed,
 	}

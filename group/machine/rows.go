@@ -47,7 +47,7 @@ type Tx interface {
 // of the copy, so that a copy that left is found, and deleted, by prefix.
 //
 //	'c'                                        config
-//	'm'                                        group: gid, epoch, clock
+//	'm'                                        group: gid, epoch, clock, offset
 //	's' shard                                  migrate.Shard, unless Absent
 //	'd' shard birth hash key                   kv.Value of a key in the first prefix of database 0
 //	'k' shard birth prefix hash key            kv.Value of a key in another prefix; see databases.Prefix

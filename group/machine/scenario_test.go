@@ -10,6 +10,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
 )
@@ -43,12 +44,18 @@ func (w *world) do(t *testing.T, d *datadriven.TestData) string {
 		"install": w.install, "freeze": w.freeze, "drop": w.drop, "served": w.served, "tick": w.tick, "pending": w.pending,
 		"state": w.state, "restart": w.restart, "same": w.same, "garbage": w.garbage, "walk": w.walk,
 		"next": w.nextExpiry, "rows": w.countRows, "upgrade": w.upgrade, "caches": w.caches, "evict": w.evict, "usage": w.usage, "barrier": w.barrier,
+		"offset": w.offset,
 	}
 	verb := verbs[d.Cmd]
 	if verb == nil {
 		d.Fatalf(t, "unknown verb %q", d.Cmd)
 	}
 	return verb(d)
+}
+
+func (w *world) offset(d *datadriven.TestData) string {
+	to := logtime.Offset{Num: num(w, d, "num", uint64(1)), Millis: num(w, d, "ms", int64(0))}
+	return w.group(d).step(machine.EncodeSetOffset(0, to)).Outcome.String()
 }
 
 func (w *world) pending(d *datadriven.TestData) (out string) {
@@ -116,7 +123,7 @@ func (w *world) reload(g *group) {
 			w.t.Errorf("shard %d is %+v after the restart, %+v before", s, y, x)
 		}
 	}
-	if a.Clock() != b.Clock() || a.Num() != b.Num() {
+	if a.Clock() != b.Clock() || a.Num() != b.Num() || a.Offset() != b.Offset() {
 		w.t.Errorf("clock %d config %d after the restart, %d %d before", b.Clock(), b.Num(), a.Clock(), a.Num())
 	}
 }

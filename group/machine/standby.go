@@ -80,7 +80,7 @@ func (m *Machine) refusal(s shard.ID, c *kv.Command) (_ kv.Reply, refused bool) 
 // primary may have prolonged them, and the point that says so has only what has changed.
 func (m *Machine) holdsExpired(s shard.ID, v kv.Value) bool {
 	due := kv.Expired(v, m.clock) || v.FieldTimes().Due(m.clock)
-	return due && m.closed(s) && v.Type != kv.String && !kv.Expired(v, min(m.clock, m.role(s).PointTime()-heldExpiry))
+	return due && m.closed(s) && v.Type != kv.String && !kv.Expired(v, min(m.clock, m.offset.ToLog(m.role(s).PointTime())-heldExpiry))
 }
 
 // Closed says whether a shard refuses clients.

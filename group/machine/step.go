@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
@@ -77,6 +78,8 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		res.Outcome = m.freeze(tx, d.lost)
 	case Upgrade:
 		res.Outcome = m.upgrade(tx, d.version)
+	case SetOffset:
+		res.Outcome = m.setOffset(tx, d.offset)
 	case Barrier:
 		res.Outcome = m.changeBarrier(tx, d.barrier)
 	case Count:
@@ -116,6 +119,7 @@ type decoded struct {
 	place   migrate.Place
 	journal migrate.Journal
 	barrier barrierChange
+	offset  logtime.Offset
 
 	reserved txn.Reserved
 	caches   settings.Caches
@@ -157,6 +161,8 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 		d.lost = migrate.ReadLost(r)
 	case Upgrade:
 		d.version = r.ClusterVersion()
+	case SetOffset:
+		d.offset = logtime.ReadOffset(r)
 	case Barrier:
 		d.barrier = barrierChange{r.Uint64(), r.Bool()}
 	case Count:

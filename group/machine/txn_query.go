@@ -19,7 +19,7 @@ const (
 // Query answers a query of a transaction, apart from reservations. now is the
 // leader's running clock, or 0.
 func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
-	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Position: v.history.End(), Here: true}
+	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Offset: v.offset, Position: v.history.End(), Here: true}
 	if q.Kind == txn.Load {
 		a.States = make([]txn.State, 0, len(q.Ops))
 	}

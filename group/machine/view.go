@@ -6,6 +6,7 @@ import (
 
 	"shardkv/group/databases"
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
@@ -35,6 +36,7 @@ type View struct {
 	repair   migrate.Repair
 	version  version.Cluster
 	clock    int64
+	offset   logtime.Offset
 	due      int64 // no key of a served shard expires before; 0 = none does
 	barrier  uint64
 	shards   []held

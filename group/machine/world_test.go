@@ -175,7 +175,7 @@ func showReply(r kv.Reply) string {
 		return "(nil)"
 	case kv.Int:
 		return strconv.FormatInt(r.Int, 10)
-	case kv.Array:
+	case kv.Array, kv.Map:
 		var items []string
 		for _, item := range r.Items {
 			items = append(items, showReply(item))

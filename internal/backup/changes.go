@@ -31,8 +31,8 @@ func (p *Parent) has(s shard.ID) bool {
 // shards are replaced. Since a comparison can take long and find nothing, the page also ends
 // soon after late returns true.
 func ExportChanges(p Pin, parent *Parent, from Cursor, limit int, late func() bool) (Page, error) {
-	unlike := parent != nil && !p.exportsLike(parent.Pin)
-	if unlike {
+	unlike := p.unlike(parent)
+	if unlike != "" {
 		parent = nil
 	}
 	if from.Compared && parent == nil {
@@ -41,10 +41,21 @@ func ExportChanges(p Pin, parent *Parent, from Cursor, limit int, late func() bo
 	e := newExporter(p, from, limit)
 	e.parent, e.late = parent, late
 	page := e.page()
-	if unlike {
-		page.NoParent = "--skip-caches covers other databases, or the cluster version has changed"
-	}
+	page.NoParent = unlike
 	return page, nil
+}
+
+// unlike says why an unchanged key might not have the same records as in a parent, or returns "".
+func (p Pin) unlike(parent *Parent) string {
+	switch {
+	case parent == nil:
+		return ""
+	case !p.exportsLike(parent.Pin):
+		return "--skip-caches covers other databases, or the cluster version has changed"
+	case p.View.Offset().Millis != parent.View.Offset().Millis:
+		return "the hosts' clocks were corrected"
+	}
+	return ""
 }
 
 // comparison exports what differs in one shard.

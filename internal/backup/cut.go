@@ -29,7 +29,7 @@ type Intent struct {
 
 // State is a group at one point of its log.
 type State struct {
-	Clock     int64
+	Clock     int64             // the log time, less its offset from the clocks
 	Copies    map[shard.ID]Copy // without absent shards
 	Intents   []Intent
 	Committed []string // transactions with a commit record here
@@ -37,7 +37,7 @@ type State struct {
 
 // StateOf summarizes a view.
 func StateOf(v *machine.View) State {
-	st := State{Clock: v.Clock(), Copies: map[shard.ID]Copy{}}
+	st := State{Clock: v.Offset().ToWall(v.Clock()), Copies: map[shard.ID]Copy{}}
 	for s := range shard.ID(v.Shards()) {
 		if h := v.Shard(s); h.Status != migrate.Absent {
 			st.Copies[s] = Copy{h.Status, h.Num, h.Birth, h.Peer}

@@ -139,7 +139,7 @@ func (e *exporter) wholeShard(s shard.ID) bool {
 // key exports the rest of a key, and returns false if the page is full before.
 func (e *exporter) key(keys kv.View, db uint8, key []byte, val kv.Value) bool {
 	for !e.full() {
-		e.rec = Record{DB: db, Key: key, Type: val.DumpType(), ExpireAt: val.ExpireAt, Offset: e.at.Offset, Items: e.rec.Items[:0]}
+		e.rec = Record{DB: db, Key: key, Type: val.DumpType(), ExpireAt: e.View.Offset().ToWall(val.ExpireAt), Offset: e.at.Offset, Items: e.rec.Items[:0]}
 		add := func(_ []byte, item [][]byte) bool { return e.rec.Add(item) }
 		if e.isKeyed(db, val) {
 			e.rec.Form = Keyed

@@ -58,7 +58,8 @@ func anyRow(scans []kv.RowScan) (found bool) {
 }
 
 func (e *exporter) patch(before, after kv.Snapshot, written []kv.RowScan) bool {
-	rec := Record{DB: after.DB, Key: after.Key, Type: after.Header.DumpType(), Form: Patch, ExpireAt: after.Header.ExpireAt, Offset: e.at.Offset}
+	expireAt := e.View.Offset().ToWall(after.Header.ExpireAt)
+	rec := Record{DB: after.DB, Key: after.Key, Type: after.Header.DumpType(), Form: Patch, ExpireAt: expireAt, Offset: e.at.Offset}
 	if rec.Offset == 0 { // Every patch has this item, so that a change of the expiry alone makes a record.
 		rec.AddKeyed(nil, after.Item(nil))
 	}

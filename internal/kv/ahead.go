@@ -9,7 +9,8 @@ import (
 // ClockTolerance is by how many ms two clocks may differ and still count as agreeing.
 const ClockTolerance = 2000
 
-// Clocks is a group's log time beside a node's wall clock, in ms. Wall is 0 if it is unknown.
+// Clocks is a group's log time, less its offset, beside a node's wall clock, in ms. Wall is 0 if it is unknown.
+// They differ while only some hosts' clocks have been set back, and below cluster version 9.
 // A logged command never depends on it.
 type Clocks struct{ Log, Wall int64 }
 

@@ -149,7 +149,7 @@ const TextBadItem = "ERR malformed item in a piece of a key"
 func (s *Stage) load() Reply {
 	c := s.OpenAny(s.DB, s.Args[0])
 	r := wire.NewReader(s.Args[1])
-	t, expireAt, first := Type(r.Int(int(typeEnd-1))), int64(r.Uvarint()), r.Bool()
+	t, expireAt, first := Type(r.Int(int(typeEnd-1))), s.ToLog(int64(r.Uvarint())), r.Bool()
 	ifExists := s.Version >= version.Caches && r.Len() > 0 && r.Bool()
 	if r.Close() != nil || t == Paged && s.Limits.String.Bytes <= MaxValue || expireAt < 0 || len(s.Args[0]) > MaxKey {
 		return s.Fail(TextBadItem)

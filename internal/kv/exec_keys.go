@@ -81,7 +81,7 @@ func (x call) expire() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := o.expiry.at(x.Now)
+	at, ok := x.logTime(o.expiry)
 	if !ok {
 		return ErrorReply(expireText(x.Op)), nil
 	}
@@ -114,7 +114,7 @@ func (x call) ttl() Reply {
 	if v.ExpireAt == 0 {
 		return IntReply(-1)
 	}
-	ms := v.ExpireAt
+	ms := x.ToWall(v.ExpireAt)
 	if x.Op == OpTTL || x.Op == OpPTTL {
 		ms = v.ExpireAt - x.Now
 	}

@@ -60,7 +60,7 @@ func (x call) msetEx() (Reply, []Write) {
 	for pair := range slices.Chunk(pairs, 2) {
 		key, data := pair[0], pair[1]
 		x.Now = x.timeOf(x.DB, key) // Each group has its own log time.
-		at, ok := o.expiry.at(x.Now)
+		at, ok := x.logTime(o.expiry)
 		if !ok {
 			return ErrorReply(expireText(x.Op)), nil
 		}

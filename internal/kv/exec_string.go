@@ -22,7 +22,7 @@ func (x call) set() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := o.expiry.at(x.Now)
+	at, ok := x.logTime(o.expiry)
 	if !ok {
 		return ErrorReply(expireText(x.Op)), nil
 	}
@@ -75,7 +75,7 @@ func (x call) setEx() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := e.at(x.Now)
+	at, ok := x.logTime(e)
 	if !ok {
 		return ErrorReply(expireText(x.Op)), nil
 	}
@@ -112,7 +112,7 @@ func (x call) getEx() (Reply, []Write) {
 	if text != "" {
 		return ErrorReply(text), nil
 	}
-	at, ok := o.expiry.at(x.Now)
+	at, ok := x.logTime(o.expiry)
 	if !ok {
 		return ErrorReply(expireText(x.Op)), nil
 	}

@@ -19,15 +19,15 @@ type expiry struct {
 	amount int64 // ms, from now or since the epoch as unit says
 }
 
-// at returns the log time of the expiry, in ms; ok is false if no clock holds it.
-func (e expiry) at(now int64) (ms int64, ok bool) {
+// logTime returns the log time of an expiry, in ms; ok is false if no clock holds it.
+func (x call) logTime(e expiry) (ms int64, ok bool) {
 	if e.unit == atSeconds || e.unit == atMillis {
-		return e.amount, true
+		return x.ToLog(e.amount), true
 	}
-	if now > 0 && e.amount > math.MaxInt64-now {
+	if x.Now > 0 && e.amount > math.MaxInt64-x.Now {
 		return 0, false
 	}
-	return now + e.amount, true
+	return x.Now + e.amount, true
 }
 
 // options are those of SET, MSETEX and GETEX.

@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/google/btree"
+
+	"shardkv/internal/logtime"
 )
 
 // unstoredID is the ID of a collection that exists in an Overlay only.
@@ -102,6 +104,9 @@ func (o *Overlay) Now(db uint8, key []byte) int64 {
 	}
 	return 0
 }
+
+// Offset implements Converter.
+func (o *Overlay) Offset() logtime.Offset { return OffsetOf(o.base) }
 
 // treeDegree gives the nodes of a B-tree 15 to 31 items.
 const treeDegree = 16

@@ -78,6 +78,7 @@ func standbySpecs() []Spec {
 func (s *Stage) apply() Reply {
 	key, items := s.Args[0], s.Args[2:]
 	p, ok := readPiece(s.Args[1])
+	p.ExpireAt = s.ToLog(p.ExpireAt)
 	switch {
 	case !ok || len(key) > MaxKey:
 		return s.Fail(TextBadItem)

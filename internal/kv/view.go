@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"shardkv/internal/logtime"
 	"shardkv/internal/wire"
 )
 
@@ -34,6 +35,20 @@ type View interface {
 type Clock interface {
 	// Now returns the log time of a key's shard, or 0 for the time given to Exec.
 	Now(db uint8, key []byte) int64
+}
+
+// Converter is implemented by a View whose log time may be ahead of the clocks. Stored times
+// are log times. The absolute times in arguments, replies and items are those of the clocks.
+type Converter interface {
+	Offset() logtime.Offset
+}
+
+// OffsetOf returns what converts the absolute times of a View.
+func OffsetOf(v View) logtime.Offset {
+	if c, ok := v.(Converter); ok {
+		return c.Offset()
+	}
+	return logtime.Offset{}
 }
 
 // Range selects element rows by their subkeys. The zero value selects all.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn/series"
 	"shardkv/internal/version"
@@ -42,6 +43,7 @@ type Attempt struct {
 	ahead     int                    // see Ahead
 	level     Level                  // of the command at hand
 	wall      int64                  // Answer.Wall of the latest load
+	offset    logtime.Offset         // Answer.Offset of the first, so that the absolute times of an attempt agree
 	opened    int                    // keys whose rows a command has needed
 	keyBytes  int
 	read      int     // bytes
@@ -190,7 +192,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	tx.readAhead(keys)
 	a.load(keys, cmd.ValuePerKey())
 	for _, name := range keys {
-		clocks := kv.Clocks{Log: a.use(name).now, Wall: a.wall}
+		clocks := kv.Clocks{Log: a.offset.ToWall(a.use(name).now), Wall: a.wall}
 		if clocks.Refuses(cmd) {
 			return clocks.Refusal(), a.err
 		}
@@ -218,8 +220,8 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	return reply, cmp.Or(a.err, tx.err)
 }
 
-// Now returns the log time, in ms, by which a key that a command has used expires.
-func (tx *Tx) Now(name kv.Key) int64 { return tx.a.use(name).now }
+// Now returns the time of the hosts' clocks, in ms, by which a key that a command has used expires.
+func (tx *Tx) Now(name kv.Key) int64 { return tx.a.offset.ToWall(tx.a.use(name).now) }
 
 // execOnce reads and writes the record by commands of its own, so that the other keys are loaded
 // and validated as without it.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 )
@@ -54,5 +55,5 @@ func FuzzQuery(f *testing.F) {
 func FuzzAnswer(f *testing.F) {
 	rows := []kv.Element{{Sub: []byte("s"), Value: []byte("v")}}
 	states := []State{{true, kv.Value{Data: []byte("v")}, false, rows, Token{Serial: 1}, 2}}
-	fuzzCodec(f, Answer{1, 2, 3, Busy, 4, 5, 0, false, Position{6, 7}, states, rows, true, 0}, (*Answer).Append, ReadAnswer)
+	fuzzCodec(f, Answer{1, 2, 3, Busy, 4, 5, 0, logtime.Offset{Num: 1, Millis: 9}, false, Position{6, 7}, states, rows, true, 0}, (*Answer).Append, ReadAnswer)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 )
 
@@ -278,6 +279,9 @@ func (a *Attempt) awaitLocks(queries []Query, answers []Answer) error {
 func (a *Attempt) accept(k *key, from *Answer, s State) {
 	if !k.loaded {
 		k.token, k.clock, k.now = s.Token, from.Clock, from.Now
+		if a.wall == 0 {
+			a.offset = from.Offset
+		}
 		a.wall = from.Wall
 		if s.Value.ExpireAt != 0 { // it exists until the log time says otherwise
 			k.now = min(k.now, s.Value.ExpireAt-1)
@@ -346,6 +350,9 @@ func (a remote) Now(db uint8, name []byte) int64 {
 	}
 	return k.now
 }
+
+// Offset implements kv.Converter.
+func (a remote) Offset() logtime.Offset { return a.offset }
 
 // levelForExpiry returns what must be compared to notice that a key has expired since its Load.
 func (k *key) levelForExpiry() Level {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 )
@@ -102,10 +103,11 @@ type Answer struct {
 	Ask   shard.GID
 
 	Verdict  Verdict
-	Clock    int64 // the log time, which decides whether a key exists
-	Now      int64 // the leader's running clock, from which a new expiry counts
-	Wall     int64 // the asking node's clock when the answer came, or 0; it is not encoded
-	Here     bool  // a replica on the asking node has answered; it is not encoded
+	Clock    int64          // the log time, which decides whether a key exists
+	Now      int64          // the leader's running clock, from which a new expiry counts
+	Wall     int64          // the asking node's clock when the answer came, or 0; it is not encoded
+	Offset   logtime.Offset // of Clock and Now from the hosts' clocks; zero below cluster version 9
+	Here     bool           // a replica on the asking node has answered; it is not encoded
 	Position Position
 	States   []State      // of Load; from cluster version 4 on, possibly only of its first keys
 	Elements []kv.Element // of Scan
@@ -174,12 +176,15 @@ func ElementBytes(elements ...kv.Element) (n int) {
 
 // Size returns the bytes that Append adds, or some more.
 func (a *Answer) Size() int {
-	n := 64 + ElementBytes(a.Elements...)
+	n := 80 + ElementBytes(a.Elements...)
 	for i := range a.States {
 		n += 48 + a.States[i].Value.Size() + ElementBytes(a.States[i].Elements...)
 	}
 	return n
 }
+
+// withOffset is a bit in the encoding of Answer.More.
+const withOffset = 2
 
 // Append appends the encoding of a.
 func (a *Answer) Append(b []byte) []byte {
@@ -191,7 +196,12 @@ func (a *Answer) Append(b []byte) []byte {
 		b = appendElements(wire.AppendBool(wire.AppendBool(wire.AppendBytes(b, value), s.Exists), s.Partial), s.Elements)
 		b = binary.AppendVarint(s.Token.Append(b), s.TokenExpiry)
 	}
-	if b = wire.AppendBool(appendElements(b, a.Elements), a.More); a.Verdict == Behind {
+	b = wire.AppendBool(appendElements(b, a.Elements), a.More)
+	if a.Offset.Num != 0 {
+		b[len(b)-1] |= withOffset
+		b = a.Offset.Append(b)
+	}
+	if a.Verdict == Behind {
 		b = binary.AppendUvarint(b, uint64(a.Records))
 	}
 	return b
@@ -211,7 +221,13 @@ func ReadAnswer(r *wire.Reader) Answer {
 		}
 		a.States[i] = State{r.Bool(), value, r.Bool(), readElements(r), ReadToken(r), r.Varint()}
 	}
-	if a.Elements, a.More = readElements(r), r.Bool(); a.Verdict == Behind {
+	a.Elements = readElements(r)
+	flags := r.Int(withOffset | 1)
+	a.More = flags&1 != 0
+	if flags&withOffset != 0 {
+		a.Offset = logtime.ReadOffset(r)
+	}
+	if a.Verdict == Behind {
 		a.Records = r.Int(maxRecords)
 	}
 	return a

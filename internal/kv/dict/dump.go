@@ -37,7 +37,7 @@ func dumpTimed(d Dict, sub, row []byte) [][]byte {
 		return nil
 	}
 	value := d.numbered(f)
-	return [][]byte{f.name, payload(value), numberText(value), kv.IntText(f.expiry)}
+	return [][]byte{f.name, payload(value), numberText(value), kv.IntText(d.Stage.ToWall(f.expiry))}
 }
 
 func numberText(value []byte) []byte { return kv.IntText(int64(min(sequence(value), math.MaxInt64))) }
@@ -72,7 +72,7 @@ func loadTimed(d Dict, item [][]byte) bool {
 	if len(item[2]) > 0 {
 		number = uint64(s.IntFrom(item[2], 0, kv.TextBadItem))
 	}
-	expiry := min(s.IntFrom(item[3], 1, kv.TextBadItem), maxStoredTime)
+	expiry := min(s.ToLog(s.IntFrom(item[3], 1, kv.TextBadItem)), maxStoredTime)
 	old := d.lookUp(item[0])
 	if expiry > s.Now {
 		d.store(old, d.takeNumber(number), item[1], expiry)

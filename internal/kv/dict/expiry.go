@@ -120,9 +120,9 @@ func (u unit) ttl(s *kv.Stage) kv.Reply {
 		case f.expiry == 0:
 			return kv.IntReply(noExpiry)
 		}
-		ms := f.expiry
+		ms := s.ToWall(f.expiry)
 		if !u.absolute {
-			ms = max(1, ms-s.Now-s.Leader.Ahead)
+			ms = max(1, f.expiry-s.Now-s.Leader.Ahead)
 		}
 		return kv.IntReply((ms + u.ms - 1) / u.ms)
 	})

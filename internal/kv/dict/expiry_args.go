@@ -48,6 +48,9 @@ func (u unit) parse(s *kv.Stage, arg []byte) int64 {
 		s.Fail("ERR invalid expire time in '" + s.Spec().Name + "' command")
 		return 0
 	}
+	if u.absolute {
+		return s.ToLog(n * u.ms)
+	}
 	return base + n*u.ms
 }
 

@@ -18,7 +18,9 @@ func restore(s *kv.Stage) kv.Reply {
 		return s.Fail("BUSYKEY Target key name already exists.")
 	}
 	expireAt := s.AtLeast(r.TTL, 0, "ERR Invalid TTL value, must be >= 0")
-	if expireAt != 0 && !r.Absolute {
+	if r.Absolute {
+		expireAt = s.ToLog(expireAt)
+	} else if expireAt != 0 {
 		expireAt += s.Now
 	}
 	if expireAt < 0 {
@@ -79,7 +81,7 @@ func add(c *kv.Collection, item [][]byte) bool {
 	switch {
 	case c.IsString():
 		c.WriteAt(c.StringSize(), item[0])
-	case c.Type == kv.Hash && kv.Expired(kv.Value{ExpireAt: rdb.FieldExpiry(item)}, c.Stage.Now):
+	case c.Type == kv.Hash && kv.Expired(kv.Value{ExpireAt: c.Stage.ToLog(rdb.FieldExpiry(item))}, c.Stage.Now):
 	default:
 		ok = c.Load(item) && (c.Len > before || c.Type == kv.Stream)
 	}

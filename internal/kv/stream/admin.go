@@ -208,7 +208,7 @@ func (g *consumerGroup) fullInfo(count int64) kv.Reply {
 			if of == nil {
 				item = append(item, s.Bulk(d.consumer))
 			}
-			items = append(items, kv.ArrayOf(append(item, kv.IntReply(d.time), kv.IntReply(d.count))...))
+			items = append(items, kv.ArrayOf(append(item, kv.IntReply(g.stream.Stage.ToWall(d.time)), kv.IntReply(d.count))...))
 			return int64(len(items)) < count
 		})
 		return kv.ArrayOf(items...)
@@ -216,7 +216,7 @@ func (g *consumerGroup) fullInfo(count int64) kv.Reply {
 	var consumers []kv.Reply
 	g.eachConsumer(func(c *consumer) {
 		s.Hold(10 * kv.ReplyOverhead)
-		consumers = append(consumers, with(with(with(with(named(c.name), "seen-time", kv.IntReply(g.lastSeen(c))), "active-time", kv.IntReply(c.active)), "pel-count", kv.IntReply(c.pending)), "pending", pending(c)))
+		consumers = append(consumers, with(with(with(with(named(c.name), "seen-time", kv.IntReply(g.stream.Stage.ToWall(g.lastSeen(c)))), "active-time", kv.IntReply(g.stream.Stage.ToWall(c.active))), "pel-count", kv.IntReply(c.pending)), "pending", pending(c)))
 	})
 	return with(with(with(g.withProgress(named(g.name)), "pel-count", kv.IntReply(g.pending)), "pending", pending(nil)), "consumers", kv.ArrayOf(consumers...))
 }

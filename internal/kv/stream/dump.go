@@ -53,13 +53,13 @@ func dumpStreamRow(c *kv.Collection, sub, value []byte) [][]byte {
 	}
 	if sub[0] == consumerRow {
 		m := decodeConsumer(sub[serialPrefixLen:], value)
-		return streamItem("consumer", group, m.name, kv.IntText(m.seen), kv.IntText(m.active))
+		return streamItem("consumer", group, m.name, kv.IntText(c.Stage.ToWall(m.seen)), kv.IntText(c.Stage.ToWall(m.active)))
 	}
 	d := decodeDelivery(idOf(sub), value)
 	if len(d.consumer) > maxStreamName {
 		return c.Malformed()
 	}
-	return streamItem("pending", group, d.id.text(), d.consumer, kv.IntText(d.time), kv.IntText(d.count))
+	return streamItem("pending", group, d.id.text(), d.consumer, kv.IntText(c.Stage.ToWall(d.time)), kv.IntText(d.count))
 }
 
 func loadStreamItem(c *kv.Collection, item [][]byte) bool {
@@ -102,9 +102,10 @@ func (g *consumerGroup) load(word string, parts [][]byte) bool {
 	switch s := g.stream.Stage; {
 	case word == "consumer" && len(parts) == 3:
 		c := g.consumer(parts[0], true)
-		c.seen, c.active = s.Int(parts[1]), s.Int(parts[2])
+		c.seen = s.ToLog(s.Int(parts[1]))
+		c.active = s.ToLog(s.Int(parts[2]))
 	case word == "pending" && len(parts) == 4:
-		g.assign(g.delivery(idArg(s, parts[0])), g.consumer(parts[1], true), s.Int(parts[2]), s.Int(parts[3]))
+		g.assign(g.delivery(idArg(s, parts[0])), g.consumer(parts[1], true), s.ToLog(s.Int(parts[2])), s.Int(parts[3]))
 	default:
 		return false
 	}

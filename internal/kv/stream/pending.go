@@ -160,7 +160,7 @@ func claimOptions(s *kv.Stage, rest [][]byte) (c claim, last streamID) {
 		case more && kv.IsWord(word, "IDLE"):
 			c.time, rest = s.Now-number(rest[1], "IDLE option"), rest[2:]
 		case more && kv.IsWord(word, "TIME"):
-			c.time, rest = number(rest[1], "TIME option"), rest[2:]
+			c.time, rest = s.ToLog(number(rest[1], "TIME option")), rest[2:]
 		case more && kv.IsWord(word, "RETRYCOUNT"):
 			c.retries, rest = number(rest[1], "RETRYCOUNT option"), rest[2:]
 		case more && kv.IsWord(word, "LASTID"):

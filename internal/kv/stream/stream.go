@@ -63,7 +63,7 @@ var Commands = []kv.Spec{
 
 func xadd(s *kv.Stage) kv.Reply {
 	o, rest := parseTrim(s, s.Args[1:])
-	id, auto, autoSeq := streamID{ms: uint64(s.Now)}, len(rest) == 0 || kv.IsWord(rest[0], "*"), false
+	id, auto, autoSeq := streamID{ms: uint64(s.ToWall(s.Now))}, len(rest) == 0 || kv.IsWord(rest[0], "*"), false
 	if !auto {
 		text, cut := bytes.CutSuffix(rest[0], []byte("-*"))
 		if id, autoSeq = idArg(s, text), cut; cut && bytes.ContainsRune(text, '-') {

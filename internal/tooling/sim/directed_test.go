@@ -6,7 +6,9 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 )
@@ -249,6 +251,13 @@ var traces = []directed{
 		seen := d.one.get()
 		d.cross(2, 0)
 		return once(d.two.get(), seen)
+	}},
+	{"clocks that are set back", func(d *duo) string {
+		d.one.step(machine.EncodeUpgrade(60_000, version.ClockOffset))
+		d.one.batch(60_000, 1, 60_000, "set", duoKey, "old", "px", "100")
+		d.one.step(machine.EncodeSetOffset(60_200, logtime.Offset{Num: 1, Millis: 50_000}))
+		d.one.batch(10_200, 2, 60_200, "set", duoKey, "new", "nx", "pxat", "11000")
+		return once(d.one.get(), "new")
 	}},
 	{"a stale hint", func(d *duo) string {
 		d.one.batch(2000, 1, 2000, "set", duoKey, "x", "px", "100")

@@ -68,6 +68,8 @@ func TestPatchTraces(t *testing.T) {
 		{"keys expire while frozen", expire, serves, serves + " || m.state.Shards[s].Status == migrate.BePulling", "a frozen key"},
 		{also, expire, `"shardkv/internal/txn"`, `"shardkv/internal/txn"; "shardkv/migrate"`, ""},
 		{"an index entry trusted unread", expire, "case kv.Expired(val, m.clock):", "case true:", "a stale hint"},
+		{"an offset takes log time back", "group/machine/offset.go", "m.offset = to", "m.offset = to; m.clock -= to.Millis", "clocks that are set back"},
+		{"absolute times not converted", execute, "m.reads.row, m.offset}", "m.reads.row, m.offset}; m.reads.offset.Millis = 0", "clocks that are set back"},
 		{"clock not carried with the shard", moves, "m.advance(tx, c.Clock)", "", "an expired key that moves"},
 		{"chunk without its config number", steps, late, "case at.Phase == from.Phase && at.After == from.After:\n" + late, "a chunk of an earlier move"},
 		{"chunk without config and cursor", steps, late, "case true:\n" + late, "a chunk out of order"},

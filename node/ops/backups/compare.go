@@ -63,7 +63,7 @@ func equalsSaved(tx inspector, records []backup.Record, now int64) (same bool, e
 	}
 	name := records[0].Name()
 	err = tx.Inspect(name, func(view kv.View, header kv.Value) {
-		live := backup.Digest{Type: header.DumpType(), ExpireAt: header.ExpireAt}
+		live := backup.Digest{Type: header.DumpType(), ExpireAt: kv.OffsetOf(view).ToWall(header.ExpireAt)}
 		if live.Type != saved.Type || live.ExpireAt != saved.ExpireAt {
 			return
 		}
