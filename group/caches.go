@@ -44,7 +44,7 @@ func (g *Group) startRecency() {
 
 func (s source) RecencyBytes() int64 { return s.g.cfg.Shared.Recency.Limit(maxRecencyBytes) }
 
-func (s source) LogTime() int64   { return s.g.clocks().Log }
+func (s source) LogTime() int64   { return s.g.logTime() }
 func (s source) EntryTime() int64 { return s.g.mach.Clock() }
 
 func (s source) Tick(ctx context.Context) (machine.Result, error) { return s.g.expire(ctx) }

@@ -16,10 +16,15 @@ func (g *Group) pacer(term uint64) leader.Pacer {
 	}
 }
 
-// clocks returns the log time of an entry that is proposed now, and this host's clock.
+// logTime returns that of an entry that is proposed now.
+func (g *Group) logTime() int64 {
+	return max(g.published.Load().View.Clock(), g.clock.Stamp(g.replica.Term()))
+}
+
+// clocks returns the time by which such an entry judges absolute expiries, and this host's clock.
 func (g *Group) clocks() kv.Clocks {
-	logTime := max(g.published.Load().View.Clock(), g.clock.Stamp(g.replica.Term()))
-	return kv.Clocks{Log: logTime, Wall: g.clock.Earliest()}
+	wall := g.clock.Earliest(g.ctx) // first, since it may change the offset
+	return kv.Clocks{Log: g.clock.Offset().ToWall(g.logTime()), Wall: wall}
 }
 
 // expire commits a Tick, which deletes what is due.

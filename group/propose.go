@@ -255,7 +255,7 @@ func (g *Group) leads(term uint64) bool {
 
 // entry proposes what encode makes of the leader's stamp.
 func (g *Group) entry(ctx context.Context, encode func(stamp int64) []byte) (machine.Result, error) {
-	if err := g.raiseVersion(ctx); err != nil {
+	if err := g.logPremises(ctx); err != nil {
 		return machine.Result{}, err
 	}
 	answer, err := g.replica.Propose(ctx, encode(g.clock.Stamp(g.replica.Term())))

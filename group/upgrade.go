@@ -12,17 +12,42 @@ import (
 	"shardkv/internal/version"
 )
 
-// versionEvery is how often a leader compares its log's version with its node's.
-const versionEvery = 250 * time.Millisecond
+// How often an idle leader compares its log's version, and its offset, with its node's.
+const (
+	versionEvery = 250 * time.Millisecond
+	offsetEvery  = time.Second
+)
 
-// followVersion raises the version of a group that has nothing else to propose.
-func (g *Group) followVersion(ctx context.Context) {
-	for g.published.Load().View.Version() < version.Latest {
-		_ = g.raiseVersion(ctx) // the next round tries again
-		if !wake.Sleep(ctx, wake.Together(versionEvery)) {
+// followNode calls logPremises for a group that has nothing else to propose.
+func (g *Group) followNode(ctx context.Context) {
+	for {
+		_ = g.logPremises(ctx) // the next round tries again
+		pause := offsetEvery
+		if g.published.Load().View.Version() < version.Latest {
+			pause = versionEvery
+		}
+		if !wake.Sleep(ctx, wake.Together(pause)) {
 			return
 		}
 	}
+}
+
+// logPremises logs what the next entry depends on: the node's cluster version, and its offset
+// from the clocks. Its error is never ErrInDoubt: the caller has proposed nothing.
+func (g *Group) logPremises(ctx context.Context) error {
+	if err := g.raiseVersion(ctx); err != nil {
+		return err
+	}
+	view := g.published.Load().View
+	offset := g.clock.Offset()
+	if view.Version() < version.ClockOffset || !offset.Replaces(view.Offset()) {
+		return nil
+	}
+	_, err := g.replica.Propose(ctx, machine.EncodeSetOffset(g.clock.Stamp(g.replica.Term()), offset))
+	if errors.Is(err, consensus.ErrInDoubt) {
+		return fmt.Errorf("%w: the correction of the clocks is not in its log yet", consensus.ErrNotLeader)
+	}
+	return g.answer(closed(err))
 }
 
 // raiseVersion records the node's cluster version in the log if that is behind. It

@@ -8,8 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/logtime"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/internal/version"
 	"shardkv/node/local/clock"
 )
 
@@ -76,9 +78,28 @@ func (c *wallClock) Now() int64 {
 }
 
 func (n *Node) openClock(context.Context) error {
-	n.clocks = &clock.Service{Steady: n.steady, Self: n.dir.Node(), Net: n.trans, Peers: n.peers, Gossip: n.list}
-	n.steady.Serve(n.trans)
+	n.clocks = &clock.Service{Steady: n.steady, Self: n.dir.Node(), Net: n.trans, Peers: n.peers, Gossip: n.list, Logs: n.logTimes}
+	n.clocks.Serve()
 	return nil
+}
+
+// logTimes returns what the replicas here know of log time, and whether they have applied their whole logs.
+func (n *Node) logTimes() (latest logtime.Latest, applied bool) {
+	applied = true
+	for _, gid := range n.replicas.Roles().Groups {
+		g := n.replicas.Group(gid)
+		if g == nil {
+			applied = false
+			continue
+		}
+		if status := g.Raft(); status.Applied < status.LastLog {
+			applied = false
+		}
+		if _, view, _ := g.Published(); view.Version() >= version.ClockOffset {
+			latest = latest.Merge(logtime.Latest{Time: view.Clock(), Offset: view.Offset()})
+		}
+	}
+	return latest, applied
 }
 
 // logTimeProblems names the groups led here whose log time is far ahead.
@@ -86,7 +107,7 @@ func (n *Node) logTimeProblems() (lines []string) {
 	for _, gid := range n.replicas.Roles().Groups {
 		if g := n.replicas.Group(gid); g != nil && g.Raft().Ready {
 			_, view, _ := g.Published()
-			lines = append(lines, n.clocks.Problems(gid, view.Clock())...)
+			lines = append(lines, n.clocks.Problems(gid, n.steady.Offset().ToWall(view.Clock()))...)
 		}
 	}
 	return lines
@@ -97,9 +118,14 @@ type clockedQuerier struct{ n *Node }
 
 func (q clockedQuerier) Query(ctx context.Context, node string, gid shard.GID, queries []txn.Query) ([]txn.Answer, error) {
 	answers, err := q.n.peers.Query(ctx, node, gid, queries)
+	q.n.clocks.Settle(ctx)
 	wall := q.n.steady.Earliest()
+	offset := q.n.steady.Offset()
 	for i := range answers {
 		answers[i].Wall = wall
+		if offset.Replaces(answers[i].Offset) { // The group has yet to log it.
+			answers[i].Offset = offset
+		}
 	}
 	return answers, err
 }

@@ -53,3 +53,35 @@ func TestNoMajorityNoVerdict(t *testing.T) {
 		t.Error("an exchange with nobody counted")
 	}
 }
+
+// laggingHost has only the Lag of a HostClock.
+type laggingHost struct {
+	HostClock
+	lag int64
+}
+
+func (h laggingHost) Lag() int64 { return h.lag }
+
+func TestStampsDoNotDependOnWhoLeads(t *testing.T) {
+	const right = 1_000_000
+	for name, c := range map[string]struct {
+		own, lag int64
+		others   []int64
+	}{
+		"a fast leader":                {own: right + 8000, others: []int64{right, right}},
+		"a slow leader":                {own: right - 8000, others: []int64{right, right}},
+		"a fast leader and one voter":  {own: right + 8000, lag: -8000, others: []int64{right}},
+		"a slow leader and one voter":  {own: right - 8000, lag: 8000, others: []int64{right}},
+		"one slow voter":               {own: right, others: []int64{right - 8000}},
+		"one fast voter":               {own: right, others: []int64{right + 8000}},
+		"a lag that no voter confirms": {own: right, lag: 3000, others: []int64{right}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			clock := &Clock{Wall: func() int64 { return c.own }, Host: laggingHost{lag: c.lag}}
+			clock.Exchanged(1, c.others, 3)
+			if got := clock.Stamp(1); got != right {
+				t.Errorf("%s: the stamp is off by %d ms", name, got-right)
+			}
+		})
+	}
+}

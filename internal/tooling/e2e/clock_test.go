@@ -95,47 +95,112 @@ func TestShortClockJumps(t *testing.T) {
 	unchanged("all clocks right again")
 }
 
-func TestLogTimeAhead(t *testing.T) {
+func TestClocksThatBootAheadAreCorrected(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := clockedCluster(t, 1, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}}, harness.Spec{Name: "proxy"})
-	n, dir := c.Nodes[1], filepath.Join(t.TempDir(), "backup")
-	do(t, n, "SADD", "saved", "v")
-	do(t, n, "EXPIRE", "saved", "3600")
+	c := clockedCluster(t, 3, append(harness.Three(1, 2), harness.Spec{Name: "proxy"})...)
+	n, dir := c.Nodes[3], filepath.Join(t.TempDir(), "backup")
+	at := unixIn(time.Hour)
+	repliesTo(t, n, "HSET saved f v", "EXPIREAT saved "+at, "HEXPIREAT saved "+at+" FIELDS 1 f")
 	wantBackup(t, n, 0, "", "create", dir)
-	restartWithClocks(t, c, 24*time.Hour, c.Nodes...) // as after a long stop
+	restartWithClocks(t, c, 2*time.Hour, c.Nodes...)
 	awaitGone(t, n, "saved", time.Minute)
+	do(t, n, "SET", "session", "v", "EX", "600")
 
+	shiftClocks(t, c, 0, n)
+	conn := &harness.Client{Addr: n.Client}
+	defer conn.Close()
+	early := []string{"EVAL", "return redis.call('EXPIREAT', 'session', ARGV[1])", "0", at}
+	if got := fmt.Sprint(conn.Pipeline(early)); !strings.Contains(got, "log time") {
+		t.Errorf("while only one clock is corrected: %s", got)
+	}
 	shiftClocks(t, c, 0, c.Nodes...)
-	wantBackup(t, n, 1, "log time", "restore", dir)
-	wantExpiriesRefused(t, n)
+	wantTimesRight(t, n)
 	restartWithClocks(t, c, 0, c.Nodes...)
-	wantExpiriesRefused(t, n)
+	group(t, n, "leave", "2")
+	wantTimesRight(t, n)
+	if left := do(t, n, "TTL", "session").(int64); left < 300 || left > 600 || do(t, n, "EXISTS", "saved") != int64(0) {
+		t.Errorf("the session has %d s left, or an expired key is back", left)
+	}
+	wantBackup(t, n, 0, "", "restore", dir, "--match", "saved")
+	wantPrinted(t, n, fmt.Sprintf("[%s [%[1]s]]", at), "EXPIRETIME saved", "HEXPIRETIME saved FIELDS 1 f")
+
+	dir = filepath.Join(t.TempDir(), "corrected")
+	wantBackup(t, n, 0, "", "create", dir)
+	other := emptyNode(t, 16, 1)
+	wantBackup(t, other, 0, "", "restore", dir)
+	wantPrinted(t, other, fmt.Sprintf("[%s [%[1]s]]", at), "EXPIRETIME saved", "HEXPIRETIME saved FIELDS 1 f")
 }
 
-func wantExpiriesRefused(t *testing.T, n *harness.Node) {
+func TestClockIsCorrectedWhileItsHostIsDown(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	const years = 3 * 365 * 24 * time.Hour
+	c := clockedCluster(t, 1, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1, 2}})
+	n := c.Nodes[0]
+	do(t, n, "SET", "session", "v", "EX", "600")
+	restartWithClocks(t, c, -years, n)
+	do(t, n, "SET", "lock", "v", "PX", "1000")
+	awaitGone(t, n, "lock", 30*time.Second)
+	restartWithClocks(t, c, 0, n)
+	wantTimesRight(t, n)
+	wantPrinted(t, n, "[v]", "GET session")
+
+	restartWithClocks(t, c, years, n)
+	awaitGone(t, n, "session", time.Minute)
+	restartWithClocks(t, c, 0, n)
+	wantTimesRight(t, n)
+	wantPrinted(t, n, "[0]", "EXISTS session")
+}
+
+// wantTimesRight tries relative and absolute times alone, in a script and in a transaction.
+func wantTimesRight(t *testing.T, n *harness.Node) {
 	t.Helper()
 	conn := &harness.Client{Addr: n.Client}
 	defer conn.Close()
-	do(t, n, "SET", "k", "old", "EXAT", unixIn(48*time.Hour))
-	for _, form := range []string{"SET k new EXAT %s", "set k new get pxat %s000", "GETEX k EXAT %s", "EXPIREAT k %s LT", "PEXPIREAT k %s000"} {
-		args := strings.Fields(fmt.Sprintf(form, unixIn(time.Hour)))
+	at := unixIn(time.Hour)
+	for _, form := range []string{"SET k new EXAT %s", "GETEX k EXAT %s", "EXPIREAT k %s", "PEXPIREAT k %s000", "MSETEX 3 k 1 a 2 b 3 EXAT %s"} {
+		args := strings.Fields(fmt.Sprintf(form, at))
 		script := append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, args...)
 		for _, commands := range [][][]string{{args}, {script}, {{"MULTI"}, args, {"EXEC"}}} {
+			do(t, n, "SET", "k", "old")
 			got := fmt.Sprint(conn.Pipeline(commands...))
-			if value := do(t, n, "GET", "k"); value != "old" || !strings.Contains(got, "log time") {
-				t.Fatalf("%v: %s, and the key is %v", commands, got, value)
+			if left := do(t, n, "TTL", "k").(int64); left < 3500 || left > 3660 || fmt.Sprint(do(t, n, "EXPIRETIME", "k")) != at {
+				t.Fatalf("%v: %s, and the key has %d s left", commands, got, left)
 			}
 		}
 	}
-	if do(t, n, "EXPIREAT", "k", unixIn(-time.Minute)) != int64(1) || do(t, n, "GET", "k") != nil {
-		t.Error("an expiry in the past did not delete the key")
+	do(t, n, "DEL", "stream")
+	if id := do(t, n, "XADD", "stream", "*", "f", "v").(string); id < unixIn(-time.Minute) || id > unixIn(time.Minute) {
+		t.Errorf("stream id %s", id)
 	}
+	do(t, n, "SET", "lock", "v", "PX", "1000")
+	awaitGone(t, n, "lock", 30*time.Second)
 	must(t, harness.Await(time.Minute, func(ctx context.Context) error {
 		s, err := n.Status(ctx)
-		if err == nil && !strings.Contains(fmt.Sprint(s.Problems), "restore a backup into a new cluster") {
+		if err == nil && len(s.Problems) > 0 {
 			return fmt.Errorf("problems: %q", s.Problems)
 		}
 		return err
 	}))
+}
+
+func TestStandbyReloadsAfterItsClockIsCorrected(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	primary := emptyNode(t, 16, 1)
+	c := clockedCluster(t, 1, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1, 2}})
+	standby, dir := c.Nodes[0], filepath.Join(t.TempDir(), "points")
+	soon, late := unixIn(time.Hour), unixIn(3*time.Hour)
+	repliesTo(t, primary, "SET soon v EXAT "+soon, "SET late v EXAT "+late)
+	restartWithClocks(t, c, 2*time.Hour, standby)
+	wantStandby(t, standby, 0, "is a standby", "demote")
+	runFollower(t, primary.HTTP, dir, "1h")
+	runFollower(t, standby.HTTP, dir, "1h")
+	awaitStandbyPoint(t, standby)
+
+	restartWithClocks(t, c, 0, standby)
+	awaitStandbyPoint(t, standby)
+	wantStandby(t, standby, 0, "", "promote", dir, "--force")
+	wantPrinted(t, standby, fmt.Sprintf("[%s %s]", soon, late), "EXPIRETIME soon", "EXPIRETIME late")
 }

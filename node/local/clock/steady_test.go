@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"shardkv/internal/logtime"
 )
 
 const day = 24 * time.Hour
@@ -17,7 +19,7 @@ type host struct {
 func newHost(offset time.Duration) *host {
 	h := &host{offset: offset}
 	h.Steady = NewSteady(func() int64 { return time.Now().Add(h.offset).UnixMilli() })
-	h.use()
+	h.use(logtime.Latest{})
 	return h
 }
 
@@ -89,7 +91,8 @@ func TestComparison(t *testing.T) {
 				h.offset, h.confirmed = c.wall, c.confirmed
 				var samples []sample
 				for i, offset := range append(c.running, c.starting...) {
-					samples = append(samples, sample{time.Now().Add(offset).UnixMilli(), i < len(c.running)})
+					now := time.Now().Add(offset).UnixMilli()
+					samples = append(samples, sample{time: now, wall: now, confirmed: i < len(c.running)})
 				}
 				h.compare(samples, len(samples))
 				h.wantOff(t, c.want)
