@@ -204,6 +204,7 @@ func (tx *Tx) Exec(cmd kv.Command) (kv.Reply, error) {
 	a.seed++
 	cmd.Seed = a.seed
 	reply, writes := tx.exec(cmd)
+	a.observeListedFields(cmd, keys)
 	tx.lastOp, tx.lastKeys = cmd.Op, keys
 	tx.Expect(reply)
 	if kv.IsLimit(reply) {

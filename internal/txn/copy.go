@@ -32,7 +32,7 @@ func collectionWeight(header kv.Value) int { return int(header.Bytes + header.Le
 // Lend implements kv.Lender.
 func (a remote) Lend(db uint8, name []byte) (*kv.Source, []kv.Element) {
 	k := a.use(kv.Key{DB: db, Name: string(name)})
-	a.observeCopiedFields(k) // every copy asks, whatever its size
+	a.observeAllFields(k) // every copy asks, whatever its size
 	header := k.state.Value
 	weight := collectionWeight(header)
 	if weight <= 2*a.plan.partWeight() {

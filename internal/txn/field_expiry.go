@@ -24,8 +24,16 @@ func (a *Attempt) nextFieldExpiry(k *key, after int64) int64 {
 	return dict.NextExpiry(hash, after)
 }
 
-// observeCopiedFields keeps a field that expires before the commit from showing again in a copy.
-// A hash whose fields keep expiring can be copied that way only under a hold.
-func (a *Attempt) observeCopiedFields(source *key) {
-	source.commitBefore(a.nextFieldExpiry(source, source.now))
+// observeAllFields makes validation fail once any further field of a hash has expired. So a
+// hash whose fields keep expiring can be copied, counted or listed only under a hold.
+func (a *Attempt) observeAllFields(k *key) {
+	k.commitBefore(a.nextFieldExpiry(k, k.now))
+}
+
+// observeListedFields follows a command, whose reply may depend on fields that it has not named.
+func (a *Attempt) observeListedFields(cmd kv.Command, keys []kv.Key) {
+	switch cmd.Name() {
+	case "hlen", "hgetall", "hkeys", "hvals", "hscan", "hrandfield", "dump":
+		a.observeAllFields(a.use(keys[0]))
+	}
 }
